@@ -10,15 +10,12 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/flotilla-log/flotilla/scripts/procs"
@@ -32,6 +29,8 @@ type options struct {
 	profiles string
 	extra    string
 	tls      bool
+	trickle  bool
+	rounds   int
 }
 
 func main() {
@@ -43,14 +42,11 @@ func main() {
 	flag.StringVar(&o.extra, "flags", "",
 		"more flags for each 'flotilla bench produce' and 'latency', separated by spaces")
 	flag.BoolVar(&o.tls, "tls", false, "compare producing with TLS and without instead")
+	flag.BoolVar(&o.trickle, "trickle", false, "compare flush=quorum and flush=os on many partitions instead")
+	flag.IntVar(&o.rounds, "rounds", 5, "how often each side of a comparison has its turn")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, o, os.Stdout)
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(1)
-	}
+	o.rounds = max(o.rounds, 1)
+	procs.Main("bench", func(ctx context.Context) error { return run(ctx, o, os.Stdout) })
 }
 
 func run(ctx context.Context, o options, out io.Writer) (err error) {
@@ -61,6 +57,9 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	}
 	if o.tls {
 		return compareTLS(ctx, o, out)
+	}
+	if o.trickle {
+		return compareFlush(ctx, o, out)
 	}
 	cfg := procs.Config{Binary: o.binary, Brokers: brokers, Kafka: true, Metrics: o.profiles != ""}
 	cluster, err := procs.NewCluster(cfg)
@@ -97,12 +96,7 @@ type bench struct {
 // step runs one benchmark while the brokers are profiled. The profiles end with the benchmark, or after --time if that
 // is earlier.
 func (b *bench) step(ctx context.Context, name string, args []string) error {
-	var pids []string
-	for i := range brokers {
-		pids = append(pids, strconv.Itoa(b.cluster.Pid(i)))
-	}
-	argv := append([]string{"bench"}, args...)
-	argv = append(argv, "--brokers", strings.Join(b.cluster.Addrs(), ","), "--broker-pids", strings.Join(pids, ","))
+	argv := slices.Concat([]string{"bench"}, args, flagsFor(b.cluster))
 	if b.profiles != "" {
 		argv = append(argv, "--cpuprofile", filepath.Join(b.profiles, name+"-client.prof"))
 	}
@@ -127,32 +121,9 @@ func (b *bench) profile(ctx context.Context, name string) error {
 	errs := make([]error, brokers)
 	var wg sync.WaitGroup
 	for i := range errs {
-		url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", b.cluster.MetricsAddr(i), seconds)
-		wg.Go(func() {
-			errs[i] = download(ctx, url, filepath.Join(b.profiles, fmt.Sprintf("%s-broker-%d.prof", name, i+1)))
-		})
+		file := filepath.Join(b.profiles, fmt.Sprintf("%s-broker-%d.prof", name, i+1))
+		wg.Go(func() { errs[i] = b.cluster.Profile(ctx, i, fmt.Sprint("profile?seconds=", seconds), file) })
 	}
 	wg.Wait()
 	return errors.Join(errs...)
-}
-
-func download(ctx context.Context, url, file string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return err
-	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = res.Body.Close() }()
-	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", url, res.Status)
-	}
-	f, err := os.Create(file)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(f, res.Body)
-	return errors.Join(err, f.Close())
 }

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,13 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/flotilla-log/flotilla/scripts/procs"
 )
-
-// rounds is how often each cluster is measured, in turn: what else the machine does then meets both.
-const rounds = 5
 
 // side is one of two clusters that are compared.
 type side struct {
@@ -56,52 +50,27 @@ func compareTLS(ctx context.Context, o options, out io.Writer) (err error) {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
-	var ratios []float64
-	for range rounds {
+	for range o.rounds {
 		for _, s := range []*side{plain, secured} {
 			if err := s.produce(ctx, o); err != nil {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}
 		}
-		ratios = append(ratios, secured.rates[len(ratios)]/plain.rates[len(ratios)])
 	}
 	for _, s := range []*side{plain, secured} {
 		fmt.Fprintf(out, "%-5s  %4.0f MB/s, brokers use %.1f s/GB\n", s.name, median(s.rates)/1e6, median(s.cpu))
 	}
-	fmt.Fprintf(out, "With TLS the rate is %.0f %% of that without (rounds: %.2f).\n", 100*median(ratios), ratios)
+	rates := ratios(secured.rates, plain.rates)
+	fmt.Fprintf(out, "With TLS the rate is %.0f %% of that without (rounds: %.2f).\n", 100*median(rates), rates)
 	return nil
 }
 
 func (s *side) produce(ctx context.Context, o options) error {
-	var pids []string
-	for i := range brokers {
-		pids = append(pids, strconv.Itoa(s.cluster.Pid(i)))
-	}
-	argv := append([]string{
-		"bench", "produce", "--duration", o.time.String(), "-o", "json",
-		"--brokers", strings.Join(s.cluster.Addrs(), ","), "--broker-pids", strings.Join(pids, ","),
-	}, s.flags...)
+	args := s.flags
 	if o.profiles != "" {
-		argv = append(argv, "--cpuprofile", filepath.Join(o.profiles, s.name+"-client.prof"))
+		args = append(args, "--cpuprofile", filepath.Join(o.profiles, s.name+"-client.prof"))
 	}
-	var stdout bytes.Buffer
-	cmd := exec.CommandContext(ctx, o.binary, append(argv, strings.Fields(o.extra)...)...)
-	cmd.Stdout, cmd.Stderr = &stdout, os.Stderr
-	if err := cmd.Run(); err != nil {
-		return err
-	}
-	var r struct {
-		BytesPerSecond float64
-		Brokers        struct{ CPUSecondsPerGB float64 }
-	}
-	if err := json.Unmarshal(stdout.Bytes(), &r); err != nil {
-		return fmt.Errorf("%w in %q", err, stdout.String())
-	}
+	r, err := produce(ctx, o, s.cluster, args)
 	s.rates, s.cpu = append(s.rates, r.BytesPerSecond), append(s.cpu, r.Brokers.CPUSecondsPerGB)
-	return nil
-}
-
-func median(x []float64) float64 {
-	x = slices.Sorted(slices.Values(x))
-	return x[len(x)/2]
+	return err
 }

@@ -28,15 +28,7 @@ func newFlotilla(binary string, flags []string, profiles bool) (*flotilla, error
 	return &flotilla{brokers: brokers{c}}, err
 }
 
-// profilesAt are the addresses of the brokers' profiles, if they serve any.
-func (b brokers) profilesAt() (addrs []string) {
-	for i := range servers {
-		if a := b.cluster.MetricsAddr(i); a != "" {
-			addrs = append(addrs, a)
-		}
-	}
-	return addrs
-}
+func (b brokers) processes() *procs.Cluster { return b.cluster }
 
 // flotillaByKafka is our brokers with Kafka's clients.
 type flotillaByKafka struct {

@@ -4,19 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"runtime/pprof"
 	"strings"
 	"sync"
+
+	"github.com/flotilla-log/flotilla/scripts/procs"
 )
 
 // profile takes CPU profiles of this program and of our brokers for as long as a load lasts, if the user asked for
 // that. end waits for them.
 func (r *run) profile(ctx context.Context, label string) (end func() error, err error) {
-	b, ok := r.sys.(interface{ profilesAt() []string })
+	b, ok := r.sys.(interface{ processes() *procs.Cluster })
 	if r.cfg.profiles == "" || !ok {
 		return func() error { return nil }, nil
 	}
@@ -30,34 +30,13 @@ func (r *run) profile(ctx context.Context, label string) (end func() error, err 
 	}
 	errs := make([]error, servers)
 	var wg sync.WaitGroup
-	for i, addr := range b.profilesAt() {
-		url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", addr, max(int(r.cfg.load.Seconds()), 1))
-		wg.Go(func() { errs[i] = save(ctx, url, fmt.Sprintf("%s-%d.pprof", file, i+1)) })
+	what := fmt.Sprint("profile?seconds=", max(int(r.cfg.load.Seconds()), 1))
+	for i := range servers {
+		wg.Go(func() { errs[i] = b.processes().Profile(ctx, i, what, fmt.Sprintf("%s-%d.pprof", file, i+1)) })
 	}
 	return func() error {
 		wg.Wait()
 		pprof.StopCPUProfile()
 		return errors.Join(append(errs, own.Close())...)
 	}, nil
-}
-
-func save(ctx context.Context, url, file string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", url, resp.Status)
-	}
-	out, err := os.Create(file)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, resp.Body)
-	return errors.Join(err, out.Close())
 }

@@ -110,7 +110,7 @@ func watch(ctx context.Context, o options, cluster *procs.Cluster, out io.Writer
 		used := u.CPU - before[i].CPU
 		total += used
 		fmt.Fprintf(out, "broker %d: %.1f %% of one core, %d MB resident", i+1, percent(used, took), u.RSS/1e6)
-		m, err := runtimeMetrics(ctx, cluster.MetricsAddr(i))
+		m, err := cluster.Metrics(ctx, i)
 		if err != nil {
 			return err
 		}

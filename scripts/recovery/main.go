@@ -206,14 +206,11 @@ const calmFor = 5 * time.Second
 func (b *bench) awaitCalm(ctx context.Context) (last time.Time, elections int, err error) {
 	last, elections = time.Now(), -1
 	for time.Since(last) < calmFor {
-		n := 0
-		for i := range brokers {
-			v, err := metric(ctx, b.cluster.MetricsAddr(i), "flotilla_leader_elections_total")
-			if err != nil {
-				return last, n, err
-			}
-			n += int(v)
+		sum, err := b.cluster.Sum(ctx, "flotilla_leader_elections_total")
+		if err != nil {
+			return last, 0, err
 		}
+		n := int(sum)
 		if n != elections {
 			last, elections = time.Now(), n
 		}
