@@ -104,12 +104,39 @@ type logGuard struct {
 
 // StoreLogs implements raft.LogStore. It poisons a log that could not store a configuration. When the log is opened
 // again, it gets the configuration that the others have.
+//
+// Raft takes the entries for durable when StoreLogs returns, but as a rule they are not yet. The transport holds back
+// the answers by which they could be committed until they are (transport.GroupOptions.Flush).
 func (g *logGuard) StoreLogs(logs []*raft.Log) error {
-	err := g.Log.StoreLogs(logs)
+	store := g.Log.WriteLogs
+	if g.commitsAlone() {
+		store = g.Log.StoreLogs
+	}
+	err := store(logs)
 	if g.Stored(logs, err) {
 		return g.Poison(fmt.Errorf("%w: the entry of a new configuration could not be stored: %w", raftlog.ErrOutOfStep, err))
 	}
 	return err
+}
+
+// commitsAlone says that raft may commit what it stores without an answer of anybody. Raft's main goroutine calls it,
+// which is the one that changes the configuration. The entry that leaves a leader as the only voter is durable at once,
+// like any configuration, and so are all before it.
+func (g *logGuard) commitsAlone() bool {
+	node := g.Node()
+	if node == nil {
+		return true
+	}
+	if node.State() == raft.Follower {
+		return false
+	}
+	voters := 0
+	for _, s := range node.GetConfiguration().Configuration().Servers {
+		if s.Suffrage == raft.Voter {
+			voters++
+		}
+	}
+	return voters < 2
 }
 
 // DeleteRange implements raft.LogStore. Raft's main goroutine calls it, which is the one that moves the commit index.

@@ -136,7 +136,7 @@ func (r *Replica) openRaft() (err error) {
 	guard := &logGuard{Log: r.log}
 	r.group, err = r.cfg.Transport.Group(r.cfg.Group, transport.GroupOptions{ServerID: r.cfg.LocalID,
 		CheckResponse: guard.CheckResponse, Stalled: r.stalled, PayloadSum: r.log.PayloadSum, Load: r.log.GetLog,
-		HasEntry: r.log.Holds})
+		HasEntry: r.log.Holds, Flush: r.log.Flush})
 	if err != nil {
 		return err
 	}
@@ -322,8 +322,7 @@ func (r *Replica) close(ctx context.Context) error {
 	r.resend.close()
 	r.watchers.wakeAll(true)
 	r.keeper.work.close()
-	if !stopped {
-		r.group.Close()
+	if !stopped { // the group is being closed, and may hang in the same system call
 		return fmt.Errorf("%s: raft did not stop in time; its log stays open", r.cfg.Name)
 	}
 	r.seq.wait(collectTimeout)

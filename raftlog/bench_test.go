@@ -104,7 +104,7 @@ func BenchmarkEncodeFrames(b *testing.B) {
 			b.SetBytes(int64(len(logs) * len(data)))
 			b.ReportAllocs()
 			for b.Loop() {
-				newRun(seg, logs).close()
+				newRun(seg, seg.synced, logs).close()
 			}
 		})
 	}
@@ -115,7 +115,7 @@ func BenchmarkDecodeFrame(b *testing.B) {
 	for _, size := range []int{100, 1 << 10, 64 << 10} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			seg := newSegment("", segmentHeader{salt: 1, first: 1})
-			r := newRun(seg, []*raft.Log{{Index: 1, Term: 1, Data: batch(b, 0, 1, size, 1)}})
+			r := newRun(seg, seg.synced, []*raft.Log{{Index: 1, Term: 1, Data: batch(b, 0, 1, size, 1)}})
 			var raw []byte
 			for _, v := range r.vec {
 				raw = append(raw, v...)

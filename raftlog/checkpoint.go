@@ -290,33 +290,6 @@ func (l *Log) stateOnDisk(i Index) (uint64, record.Offset, error) {
 	return sc.term, sc.next, nil
 }
 
-// syncUpTo makes the entries up to an index durable. Under DurabilityQuorum they are.
-func (l *Log) syncUpTo(i Index) error {
-	l.mu.RLock()
-	seg := l.active()
-	var h *handle
-	end, version := int64(0), l.version
-	if seg != nil && i >= seg.header.first && seg.synced < seg.end {
-		h, end = l.files.get(seg), seg.end
-	}
-	l.mu.RUnlock()
-	if h == nil {
-		return nil // synced, or sealed, which implies it
-	}
-	defer l.files.release(h)
-	if err := h.file.Datasync(); err != nil {
-		return l.poison(fmt.Errorf("fsync of %s: %w", seg.path, err))
-	}
-	l.wmu.Lock()
-	defer l.wmu.Unlock()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if version == l.version { // otherwise what lay before end may be replaced
-		seg.synced = max(seg.synced, end)
-	}
-	return nil
-}
-
 // LatestCheckpoint returns the newest checkpoint; ok is false if there is none. A damaged one is a *DamageError.
 func (l *Log) LatestCheckpoint() (c Checkpoint, ok bool, err error) {
 	l.adm.Lock()

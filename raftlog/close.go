@@ -16,6 +16,8 @@ func (l *Log) Close() error {
 	defer l.adm.Unlock()
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
+	l.smu.Lock()
+	defer l.smu.Unlock()
 	if l.closed.Load() {
 		return nil
 	}

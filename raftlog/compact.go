@@ -228,7 +228,7 @@ func (r *rewriter) flush() error {
 	if len(r.logs) == 0 {
 		return nil
 	}
-	run := newRun(r.seg, r.logs)
+	run := newRun(r.seg, r.seg.synced, r.logs)
 	defer run.close()
 	at := r.seg.end
 	if _, err := r.out.WriteVecAt(run.vec, at); err != nil {

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -53,6 +54,7 @@ func TestCrashesWithJournal(t *testing.T) {
 		"reopened":            TestCrashReopened, "install": TestCrashInstall, "rewrite": TestCrashRewrite,
 		"truncate with flush=os": TestCrashTruncateUnderOS,
 		"copied segments":        TestCrashCopySealed,
+		"flush":                  TestCrashFlush,
 	} {
 		t.Run(name, test)
 	}
@@ -198,6 +200,27 @@ func TestCrashStore(t *testing.T) {
 	}
 	if len(r.log.Segments()) < 3 {
 		t.Fatalf("%d segments: too few to say anything about rolling", len(r.log.Segments()))
+	}
+	r.close()
+}
+
+// TestCrashFlush: what Flush has returned for survives, while more is written beside it.
+func TestCrashFlush(t *testing.T) {
+	r := newCrashRun(t, DurabilityQuorum)
+	var all []*raft.Log
+	flushed := 0
+	for range 12 {
+		written, more := len(all), r.random(appenderFor(t, r.log), 6)
+		all = append(all, more...)
+		r.expect(between(all, flushed))
+		done := make(chan error)
+		go func() { done <- r.log.Flush(uint64(written)) }()
+		if err := errors.Join(r.log.WriteLogs(more), <-done); err != nil {
+			t.Fatal(err)
+		}
+		flushed = written
+		r.expect(between(all, flushed))
+		r.crash("after a flush")
 	}
 	r.close()
 }

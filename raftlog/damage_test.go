@@ -287,7 +287,7 @@ func TestTornTail(t *testing.T) {
 	end := l.active().end
 	a := appenderFor(t, l)
 	torn := []*raft.Log{a.batch(1, 300, 1), a.batch(1, 300, 2), a.batch(1, 300, 3)}
-	frames := newRun(l.active(), torn)
+	frames := newRun(l.active(), l.active().synced, torn)
 	var bytes []byte
 	for _, v := range frames.vec {
 		bytes = append(bytes, v...)

@@ -107,7 +107,7 @@ func FuzzCheckpoint(f *testing.F) {
 // what it accepts survives reopening, and what it refuses is damage.
 func FuzzSegment(f *testing.F) {
 	seg := newSegment(testDir, segmentHeader{epoch: 1, salt: 1, first: 1})
-	r := newRun(seg, []*raft.Log{
+	r := newRun(seg, seg.synced, []*raft.Log{
 		{Index: 1, Term: 1, Type: raft.LogNoop}, {Index: 2, Term: 1, Data: []byte{0xF0, 1, 2, 3}, Extensions: []byte("x")},
 		{Index: 3, Term: 2, Data: make([]byte, 100)},
 	})

@@ -18,10 +18,12 @@ import (
 
 // Log is an open log. It implements raft.LogStore and raft.MonotonicLogStore.
 //
-// Locks are taken in the order adm, wmu, mu. adm is for what changes the log's beginning or its checkpoints, wmu for
-// what changes its end, and both are held during disk writes. mu guards the state below it and is held only while
-// memory is read or changed; readers take nothing else. Segments and end are changed with wmu and mu held, so either is
-// enough to read them; checkpoints likewise with adm and mu.
+// Locks are taken in the order adm, wmu, smu, mu. adm is for what changes the log's beginning or its checkpoints, wmu
+// for what changes its end, and both are held during disk writes. smu is held during a sync of the active segment, and
+// until its failure has poisoned the log: of two syncs at a time, only one might hear of the failure. mu guards the
+// state below it and is held only while memory is read or changed; readers take nothing else. Segments and end are
+// changed with wmu and mu held, so either is enough to read them; checkpoints likewise with adm and mu. How far a
+// segment is synced changes without wmu.
 //
 // The only goroutines are those that write the index of a segment just sealed; background counts them, and Close waits
 // for them.
@@ -49,6 +51,7 @@ type Log struct {
 	closing   atomic.Bool // Rewrite is to end
 
 	adm gate
+	smu gate
 
 	wmu       gate
 	alloc     int64 // size of the active file with what was preallocated

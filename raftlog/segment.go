@@ -51,9 +51,11 @@ type segment struct {
 	maxTS    int64
 	end      int64 // position behind the last stored frame
 	synced   int64 // position up to which the file is known to be synced
-	gen      uint8 // generation of the next frames
-	sealed   bool
-	points   sparse // nil when it is sealed and its index file is written
+	// syncedLast is an entry at or before that position; 0: none is known.
+	syncedLast Index
+	gen        uint8 // generation of the next frames
+	sealed     bool
+	points     sparse // nil when it is sealed and its index file is written
 	// aborted is in memory as long as points is; abortedSum describes it always.
 	aborted    abortedList
 	abortedSum abortedSum

@@ -39,12 +39,21 @@ func (l *Log) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log
 // If it fails, none of the entries are there. With ErrNoSpace the log is healthy; after a failed fsync it is poisoned.
 // If the entries were to replace some that DeleteRange has just removed, any failure poisons it with ErrOutOfStep.
 func (l *Log) StoreLogs(logs []*raft.Log) error {
+	return l.append(logs, l.settings.Load().durability == DurabilityQuorum)
+}
+
+// WriteLogs is StoreLogs that does not wait for the disk. The entries can be read at once, but a power failure may take
+// them until Flush has returned. A configuration is durable at once, as under DurabilityOS.
+func (l *Log) WriteLogs(logs []*raft.Log) error { return l.append(logs, false) }
+
+// append stores entries, and syncs them if they are to be durable.
+func (l *Log) append(logs []*raft.Log, durable bool) error {
 	if len(logs) == 0 {
 		return nil
 	}
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
-	err := l.store(logs)
+	err := l.store(logs, durable)
 	if err == nil {
 		l.truncated = false
 	} else if l.truncated {
@@ -57,7 +66,7 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 	return err
 }
 
-func (l *Log) store(logs []*raft.Log) error {
+func (l *Log) store(logs []*raft.Log, durable bool) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
@@ -66,7 +75,7 @@ func (l *Log) store(logs []*raft.Log) error {
 	}
 	before := l.last // wmu is enough to read it
 	for rest := logs; len(rest) > 0; {
-		n, err := l.storeRun(rest)
+		n, err := l.storeRun(rest, durable)
 		if err != nil {
 			return l.undoRuns(before,
 				fmt.Errorf("%s: store entries %d to %d: %w", l.dir, logs[0].Index, logs[len(logs)-1].Index, err))
@@ -106,7 +115,7 @@ func (l *Log) undoRuns(last Index, cause error) error {
 }
 
 // storeRun stores as many entries as belong into one segment, and returns how many.
-func (l *Log) storeRun(logs []*raft.Log) (int, error) {
+func (l *Log) storeRun(logs []*raft.Log, durable bool) (int, error) {
 	set := l.settings.Load()
 	h, err := l.writable(entrySize(logs[0]), set)
 	if err != nil {
@@ -121,18 +130,18 @@ func (l *Log) storeRun(logs []*raft.Log) (int, error) {
 	if err := l.preallocate(h, h.seg.end+size, set.segmentBytes); err != nil {
 		return 0, err
 	}
-	r := newRun(h.seg, logs[:n])
+	l.mu.RLock()
+	synced := h.seg.synced
+	l.mu.RUnlock()
+	r := newRun(h.seg, synced, logs[:n])
 	defer r.close()
 	if _, err := h.file.WriteVecAt(r.vec, h.seg.end); err != nil {
 		return 0, l.undoWrite(h, err)
 	}
-	synced := h.seg.synced
-	if set.durability == DurabilityQuorum || slices.ContainsFunc(logs[:n], isConfiguration) {
-		began := time.Now()
-		if err := h.file.Datasync(); err != nil {
-			return 0, l.syncFailed(h, err)
+	if durable || slices.ContainsFunc(logs[:n], isConfiguration) {
+		if err := l.syncRun(h); err != nil {
+			return 0, err
 		}
-		l.onSync(time.Since(began))
 		synced = h.seg.end + size
 	}
 	l.publish(h.seg, r.frames, logs[:n], synced)
@@ -160,7 +169,10 @@ func (l *Log) publish(seg *segment, frames []frame, logs []*raft.Log, synced int
 // higher generation, so they cannot follow on such leftovers.
 func (l *Log) undoWrite(h *handle, cause error) error {
 	l.failedGen = true
-	err := h.file.Truncate(h.seg.end)
+	err := l.Sync() // so that no Flush is left to rely on a sync beside the one below
+	if err == nil {
+		err = h.file.Truncate(h.seg.end)
+	}
 	if err == nil {
 		err = h.file.Sync()
 	}
@@ -237,16 +249,14 @@ func (l *Log) Roll() error {
 	return l.roll(l.settings.Load())
 }
 
-// roll begins a new segment. The order is: the old one is synced (under DurabilityOS it may not be), the new file is
+// roll begins a new segment. The order is: the old one is synced (it may not be yet), the new file is
 // durable under its final name, then the first frame is written to it. So a crash never leaves frames in a file that
 // may vanish, and only the newest segment can end in a torn tail. The old one's index follows in the background; until
 // it is there, recovery scans that segment.
 func (l *Log) roll(set *settings) error {
 	old := l.active()
-	if old != nil {
-		if err := l.syncSegment(old); err != nil {
-			return err
-		}
+	if err := l.Sync(); err != nil {
+		return err
 	}
 	l.background.Wait() // at most one index is being written at a time
 	seg, file, err := l.createSegment()
@@ -344,6 +354,12 @@ func (l *Log) preallocate(h *handle, end, segmentBytes int64) error {
 	}
 	ahead := max(end, min(end+min(max(end, preallocateMin), preallocateMax), segmentBytes))
 	err := h.file.Preallocate(l.alloc, ahead-l.alloc)
+	if err != nil {
+		// To shorten a file may sync it. That must not hide a failure from frames that wait for a Flush.
+		if err := l.Sync(); err != nil {
+			return err
+		}
+	}
 	if err != nil && ahead > end {
 		h.file.Truncate(l.alloc) // a failed one may have got a part
 		ahead = end
@@ -354,39 +370,6 @@ func (l *Log) preallocate(h *handle, end, segmentBytes int64) error {
 		return err
 	}
 	l.alloc = ahead
-	return nil
-}
-
-// Sync makes everything stored so far durable. Only DurabilityOS needs it.
-func (l *Log) Sync() error {
-	l.wmu.Lock()
-	defer l.wmu.Unlock()
-	if err := l.usable(); err != nil {
-		return err
-	}
-	if seg := l.active(); seg != nil {
-		return l.syncSegment(seg)
-	}
-	return nil
-}
-
-// syncSegment syncs the active segment if it has unsynced frames. The caller holds wmu. (Sealed ones were synced when
-// they were sealed.)
-func (l *Log) syncSegment(seg *segment) error {
-	if seg.synced >= seg.end {
-		return nil
-	}
-	h := l.files.get(seg)
-	if h == nil {
-		return ErrClosed
-	}
-	defer l.files.release(h)
-	if err := h.file.Datasync(); err != nil {
-		return l.poison(fmt.Errorf("fsync of %s: %w", seg.path, err))
-	}
-	l.mu.Lock()
-	seg.synced = seg.end
-	l.mu.Unlock()
 	return nil
 }
 
@@ -402,8 +385,8 @@ type run struct {
 
 var arenas = sync.Pool{New: func() any { return new([]byte) }}
 
-// newRun encodes entries as frames that follow the segment's last one.
-func newRun(seg *segment, logs []*raft.Log) *run {
+// newRun encodes entries as frames that follow the segment's last one. The file is durable up to position synced.
+func newRun(seg *segment, synced int64, logs []*raft.Log) *run {
 	r := &run{arena: arenas.Get().(*[]byte), frames: make([]frame, 0, len(logs))}
 	need := 0
 	for _, e := range logs {
@@ -418,7 +401,7 @@ func newRun(seg *segment, logs []*raft.Log) *run {
 	b := (*r.arena)[:0] // never grows beyond need, so that slices of it stay valid
 	cut, pos, next := 0, seg.end, seg.next
 	for _, e := range logs {
-		f := newFrame(seg, e, pos, next)
+		f := newFrame(seg, e, pos, synced, next)
 		b = append(b, make([]byte, frameHeaderSize)...)
 		hdr := b[len(b)-frameHeaderSize:]
 		f.header.put(hdr)
@@ -440,9 +423,9 @@ func newRun(seg *segment, logs []*raft.Log) *run {
 }
 
 // newFrame is an entry's frame at a position.
-func newFrame(seg *segment, e *raft.Log, pos int64, next record.Offset) frame {
+func newFrame(seg *segment, e *raft.Log, pos, synced int64, next record.Offset) frame {
 	f := frame{pos: pos, before: next, after: next, header: frameHeader{
-		length: uint32(len(e.Data)), index: Index(e.Index), term: e.Term, durableEnd: uint32(seg.synced),
+		length: uint32(len(e.Data)), index: Index(e.Index), term: e.Term, durableEnd: uint32(synced),
 		kind: e.Type, generation: seg.gen, extLen: uint16(len(e.Extensions)),
 	}}
 	if !e.AppendedAt.IsZero() {

@@ -72,8 +72,8 @@ func (l *Log) truncateAfter(keep Index) error {
 	if err != nil {
 		return l.readFailed(err)
 	}
-	// what stays has to be there when recovery reads the record: under DurabilityOS it may not be yet
-	if err := l.syncSegment(l.active()); err != nil {
+	// what stays has to be there when recovery reads the record, and it may not be yet
+	if err := l.Sync(); err != nil {
 		return err
 	}
 	rec := cutRecord{epoch: l.start.epoch, segment: l.segs[k].header.first, last: keep, end: uint32(cut.rec.end)}
@@ -173,6 +173,7 @@ func (l *Log) forgetAfter(k int, c cut) {
 	synced := min(seg.synced, c.rec.end)
 	seg.restore(c.rec)
 	seg.points, seg.aborted, seg.synced = c.points, c.list, synced
+	seg.syncedLast = min(seg.syncedLast, seg.last)
 	if seg.gen < math.MaxUint8 {
 		seg.gen++
 	} else {

@@ -25,7 +25,7 @@ type followers struct {
 
 // accepted notes that a server has taken the entries of a request.
 func (f *followers) accepted(id raft.ServerID, args *raft.AppendEntriesRequest, now time.Time) {
-	match := args.PrevLogEntry + uint64(len(args.Entries))
+	match := lastIndex(args)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if args.Term < f.term {

@@ -48,6 +48,10 @@ type GroupOptions struct {
 	// paper, figure 13, step 6; hashicorp/raft would replace the log by the snapshot). It may read the disk. Nil: it
 	// never does.
 	HasEntry func(index, term uint64) bool
+	// Flush returns when the log is durable up to an index. It is for a log whose StoreLogs does not wait for the disk;
+	// nil: StoreLogs does. A follower calls it before it acknowledges entries. A leader calls it when it has sent
+	// entries, and before raft hears the answer. So raft counts no follower for an entry that is not on the disks of both.
+	Flush func(index uint64) error
 	// Prompt keeps the group's heartbeats and empty appends from waiting for HeartbeatWindow, on either side, and has
 	// followers told of what is committed without waiting for a round of claims, if TellCommit is called when something
 	// was applied.
@@ -218,7 +222,37 @@ func (g *Group) appendOnce(
 
 // sendAppend sends one frame's worth of entries, and returns cl, registered, or frees it. With lazy, the request and
 // its reply may wait to share a write.
+//
+// It returns when the entries are durable here, so this disk works while the follower's does (Raft dissertation,
+// section 10.2.1). Entries that are proposed meanwhile go into the next request together.
 func (g *Group) sendAppend(c *conn, server raft.ServerID, args *raft.AppendEntriesRequest, cl *call, lazy bool,
+	stop <-chan struct{}) (*call, error) {
+	cl, err := g.sendEntries(c, server, args, cl, lazy, stop)
+	if err != nil {
+		return nil, err
+	}
+	if err := g.flush(lastIndex(args)); err != nil {
+		c.abandon(cl)
+		cl.free()
+		return nil, err
+	}
+	return cl, nil
+}
+
+// lastIndex is the index up to which a follower that accepts the request has its leader's log.
+func lastIndex(args *raft.AppendEntriesRequest) uint64 {
+	return args.PrevLogEntry + uint64(len(args.Entries))
+}
+
+func (g *Group) flush(index uint64) error {
+	if g.opts.Flush == nil {
+		return nil
+	}
+	return g.opts.Flush(index)
+}
+
+// sendEntries is the half of sendAppend that sends.
+func (g *Group) sendEntries(c *conn, server raft.ServerID, args *raft.AppendEntriesRequest, cl *call, lazy bool,
 	stop <-chan struct{}) (*call, error) {
 	flags := uint8(0)
 	if lazy {

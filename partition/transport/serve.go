@@ -234,14 +234,23 @@ func (g *Group) answer(s *served, r raft.RPCResponse) {
 	s.free()
 }
 
-// check returns the error to send instead of the response.
+// check returns the error to send instead of the response. It returns when the entries that the response acknowledges
+// are durable. Raft takes the next requests meanwhile, and their entries share the next sync.
 func (g *Group) check(s *served, r raft.RPCResponse) error {
 	if r.Error != nil {
 		return r.Error
 	}
 	req, isAppend := s.rpc.Command.(*raft.AppendEntriesRequest)
 	resp, ok := r.Response.(*raft.AppendEntriesResponse)
-	if g.opts.CheckResponse == nil || s.h.kind == kindHeartbeats || !isAppend || !ok || resp.Term > req.Term {
+	if s.h.kind == kindHeartbeats || !isAppend || !ok {
+		return nil
+	}
+	if resp.Success {
+		if err := g.flush(lastIndex(req)); err != nil {
+			return err
+		}
+	}
+	if g.opts.CheckResponse == nil || resp.Term > req.Term {
 		return nil
 	}
 	return g.opts.CheckResponse(req, resp)

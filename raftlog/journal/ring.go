@@ -3,6 +3,7 @@ package journal
 import (
 	"cmp"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -139,6 +140,9 @@ func (r *ring) wait(c *commit) error {
 
 // write stores the first commit of the queue, and hands the lead to somebody who waits for the next one.
 func (r *ring) write(c *commit) {
+	// Goroutines that are ready to run may have records, too, or something to send. The sync would keep them from this
+	// processor.
+	runtime.Gosched()
 	r.mu.Lock()
 	r.queue = r.queue[1:]
 	err := r.err

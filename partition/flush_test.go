@@ -1,0 +1,72 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/flotilla-log/flotilla/proto/record/recordtest"
+	"github.com/flotilla-log/flotilla/raftlog/vfs"
+)
+
+// TestCommitWaitsForDisks: raft takes an entry for stored that is only written. Still nothing is committed before a
+// quorum has synced it, and a leader's sync does not hold up its replication.
+func TestCommitWaitsForDisks(t *testing.T) {
+	for name, tc := range map[string]struct {
+		replicas int
+		slow     func(*cluster) []*node
+	}{
+		"only voter":              {1, func(c *cluster) []*node { return c.nodes }},
+		"leader and one follower": {3, func(c *cluster) []*node { return []*node{c.leader(), c.followers()[0]} }},
+		"both followers":          {3, (*cluster).followers},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, tc.replicas)
+			c.fill(1, 10)
+			c.waitReplicated()
+			leader, held := c.leader().rep, make(chan struct{})
+			release := sync.OnceFunc(func() { close(held) })
+			defer release()
+			for _, n := range tc.slow(c) {
+				n.disk.Add(vfs.Rule{Op: vfs.OpSync, Glob: "*.log", Until: held})
+			}
+			acknowledged := make(chan error, 1)
+			leader.AppendAsync(context.Background(), AppendRequest{Batch: recordtest.Batch(1, 10)},
+				func(_ AppendResult, err error) { acknowledged <- err })
+			for _, n := range c.followers() {
+				c.eventually("the follower has the batch", func() bool { return n.rep.log.NextOffset() == 2 })
+			}
+			select {
+			case err := <-acknowledged:
+				t.Fatalf("the append has ended while a quorum has not synced it: %v", err)
+			case <-time.After(200 * time.Millisecond):
+			}
+			release()
+			if err := <-acknowledged; err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+}
+
+// TestLeaderLosesWhatItHasSent: a leader whose sync fails has sent the batch already. It comes back without the batch,
+// and all replicas agree.
+func TestLeaderLosesWhatItHasSent(t *testing.T) {
+	c := newCluster(t, 3)
+	c.fill(1, 10)
+	c.waitReplicated()
+	leader := c.leader()
+	leader.disk.Add(vfs.Rule{Op: vfs.OpSync, Glob: "*.log", Err: errors.New("the disk burns")})
+	_, err := leader.rep.Append(context.Background(), AppendRequest{Batch: recordtest.Batch(1, 10)})
+	if !errors.Is(err, ErrOutcomeUnknown) {
+		t.Fatalf("append: %v", err)
+	}
+	leader.crash(nil)
+	leader.disk.Clear()
+	leader.start()
+	c.fill(1, 10)
+	c.waitReplicated()
+	c.ensureSame()
+}

@@ -1,0 +1,91 @@
+package raftlog
+
+import (
+	"fmt"
+	"math"
+	"time"
+)
+
+// Flush returns when the entries up to an index are as durable as StoreLogs would have made them (see Durability). It
+// is the second half of WriteLogs. Any number of goroutines may call it, and they share syncs. Writes go on meanwhile.
+//
+// A failed sync poisons the log. Then nobody knows whether the entries are there after a restart.
+func (l *Log) Flush(index uint64) error {
+	if l.settings.Load().durability != DurabilityQuorum {
+		return nil
+	}
+	return l.syncUpTo(Index(index))
+}
+
+// Sync makes everything stored so far durable, whatever the Durability.
+func (l *Log) Sync() error {
+	if err := l.usable(); err != nil {
+		return err
+	}
+	return l.syncUpTo(math.MaxUint64)
+}
+
+// syncUpTo makes the entries up to an index durable, and with them all that are written by then.
+func (l *Log) syncUpTo(i Index) error {
+	l.mu.RLock()
+	synced := l.isSynced(i)
+	l.mu.RUnlock()
+	if synced {
+		return nil
+	}
+	l.smu.Lock()
+	defer l.smu.Unlock()
+	l.mu.RLock()
+	if l.isSynced(i) { // by the goroutine that had smu
+		l.mu.RUnlock()
+		return nil
+	}
+	seg := l.active()
+	h, end, last := l.files.get(seg), seg.end, seg.last
+	l.mu.RUnlock()
+	if h == nil {
+		return ErrClosed
+	}
+	defer l.files.release(h)
+	if err := l.usable(); err != nil { // a sync after a failed one may succeed without having written anything
+		return err
+	}
+	if err := l.datasync(h); err != nil {
+		return l.poison(fmt.Errorf("fsync of %s: %w", seg.path, err))
+	}
+	// These frames are still there: whoever removes frames syncs first, and so waits for smu.
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	seg.synced, seg.syncedLast = max(seg.synced, end), last
+	return nil
+}
+
+// isSynced says that the entries up to an index are known to be durable. A segment is synced before it is sealed, so
+// only the active one counts. The caller holds mu.
+func (l *Log) isSynced(i Index) bool {
+	seg := l.active()
+	return seg == nil || i < seg.header.first || i <= seg.syncedLast || seg.synced >= seg.end
+}
+
+// syncRun makes the frames durable that storeRun has written and not published. The caller holds wmu.
+func (l *Log) syncRun(h *handle) error {
+	l.smu.Lock()
+	defer l.smu.Unlock()
+	if err := l.usable(); err != nil {
+		return err
+	}
+	if err := l.datasync(h); err != nil {
+		return l.syncFailed(h, err)
+	}
+	return nil
+}
+
+// datasync syncs the active segment's file. The caller holds smu.
+func (l *Log) datasync(h *handle) error {
+	began := time.Now()
+	err := h.file.Datasync()
+	if err == nil {
+		l.onSync(time.Since(began))
+	}
+	return err
+}
