@@ -56,7 +56,8 @@ func (n *node) undone(from, to int64) bool {
 }
 
 // noteLocked takes a write of size bytes into account. A file that writes much does not fill the journal, of which
-// others have more use. What is never synced does not fill the memory.
+// others have more use, unless its writes are so small that a sync of its own would cost more than the copy. What is
+// never synced does not fill the memory.
 func (j *FS) noteLocked(n *node, bufs [][]byte, size int, off int64) {
 	most := j.ring.copyMax()
 	n.writes++
@@ -78,7 +79,8 @@ func (j *FS) noteLocked(n *node, bufs [][]byte, size int, off int64) {
 		n.journaled = 0
 	}
 	cost := size + recordHead + len(n.dir.path) + 1 + len(n.name)
-	if n.pendingBytes+cost > most || n.journaled+cost > 16*most || int64(j.copied+cost) > j.ring.size/2 {
+	bulk := size > most/4 && n.journaled+cost > 16*most
+	if n.pendingBytes+cost > most || bulk || int64(j.copied+cost) > j.ring.size/2 {
 		j.setDirectLocked(n)
 		return
 	}
