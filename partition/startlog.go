@@ -10,7 +10,7 @@ import (
 
 // startLog spares raft's start from reading again what recovery has just read. Before raft runs, it reads every entry
 // after the newest checkpoint, up to Limits.CheckpointBytes of them, and uses only the configurations. So it gets
-// commands without their data. Of the last entry it uses index and term.
+// all others as commands without data. Of the last entry it uses index and term.
 type startLog struct {
 	*logGuard
 	newest  uint64 // index of the last entry: raft wants its term
@@ -26,7 +26,7 @@ func newStartLog(g *logGuard) (*startLog, error) {
 func (s *startLog) GetLog(index uint64, out *raft.Log) error {
 	switch {
 	case s.running.Load():
-	case index != s.newest && s.WasCommand(index):
+	case index != s.newest && s.NoConfiguration(index):
 		*out = raft.Log{Index: index, Type: raft.LogCommand}
 		return nil
 	case index == s.newest && index > 0 && s.InCheckpoint(index):

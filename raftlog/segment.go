@@ -60,10 +60,10 @@ type segment struct {
 	aborted    abortedList
 	abortedSum abortedSum
 
-	// notCommands are the entries of other types that recovery found when it scanned the segment, up to scannedTo; nil
+	// configurations are those that recovery found when it scanned the segment, up to scannedTo; nil
 	// if it did not, and once raft runs.
-	notCommands []Index
-	scannedTo   Index
+	configurations []Index
+	scannedTo      Index
 }
 
 func newSegment(dir string, h segmentHeader) *segment {

@@ -24,21 +24,21 @@ func (l *Log) ServeFollowers() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segs {
-		s.notCommands = nil
+		s.configurations = nil
 	}
 }
 
-// WasCommand tells whether recovery has read an entry, found it good, and found that it is a command. Before raft
-// starts, it reads every entry after the newest checkpoint to find configurations, and need not read such an entry
-// again. WasCommand knows nothing once ServeFollowers was called.
-func (l *Log) WasCommand(index uint64) bool {
+// NoConfiguration tells whether recovery has read an entry, found it good, and found that it is no configuration.
+// Before raft starts, it reads every entry after the newest checkpoint to find configurations, and need not read such
+// an entry again. NoConfiguration knows nothing once ServeFollowers was called.
+func (l *Log) NoConfiguration(index uint64) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	i := Index(index)
 	for _, s := range l.segs {
-		if s.notCommands != nil && s.header.first <= i && i <= s.scannedTo {
-			_, other := slices.BinarySearch(s.notCommands, i)
-			return !other
+		if s.configurations != nil && s.header.first <= i && i <= s.scannedTo {
+			_, found := slices.BinarySearch(s.configurations, i)
+			return !found
 		}
 	}
 	return false

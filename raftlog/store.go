@@ -20,6 +20,9 @@ const (
 	// segments. After a crash, recovery reads what was preallocated.
 	preallocateMin = 16 << 10
 	preallocateMax = 16 << 20
+	// firstBlock is what a segment has on the disk for its header in any case. It is enough for a new log, which
+	// has only raft's own entries.
+	firstBlock = 4 << 10
 
 	// copyMax is up to which size payloads are copied into one buffer instead of being written from where they are.
 	copyMax = 1 << 10
@@ -127,7 +130,9 @@ func (l *Log) storeRun(logs []*raft.Log, durable bool) (int, error) {
 		size += entrySize(logs[n])
 		n++
 	}
-	if err := l.preallocate(h, h.seg.end+size, set.segmentBytes); err != nil {
+	if end := h.seg.end + size; end <= firstBlock && l.next == 0 && !slices.ContainsFunc(logs[:n], isCommand) {
+		l.alloc = max(l.alloc, end)
+	} else if err := l.preallocate(h, end, set.segmentBytes); err != nil {
 		return 0, err
 	}
 	l.mu.RLock()
@@ -151,6 +156,8 @@ func (l *Log) storeRun(logs []*raft.Log, durable bool) (int, error) {
 // isConfiguration tells entries that are durable at once in any case: a group of which no replica knows who belongs to
 // it has no leader ever again.
 func isConfiguration(e *raft.Log) bool { return e.Type == raft.LogConfiguration }
+
+func isCommand(e *raft.Log) bool { return e.Type == raft.LogCommand }
 
 // publish makes stored entries visible to readers.
 func (l *Log) publish(seg *segment, frames []frame, logs []*raft.Log, synced int64) {

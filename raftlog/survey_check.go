@@ -87,7 +87,7 @@ func (s *survey) checkSealed(seg, next *segment, deep bool) error {
 // rebuild scans the frames of a segment into it, up to the first position without one, and says why there is none.
 func (s *segment) rebuild(file io.ReaderAt, size int64) (*badFrame, error) {
 	s.restore(newSegment("", s.header).record(false))
-	s.points, s.aborted, s.notCommands = nil, nil, []Index{}
+	s.points, s.aborted, s.configurations = nil, nil, []Index{}
 	sc := s.scanAll(file, size)
 	defer sc.close()
 	for {
@@ -96,8 +96,8 @@ func (s *segment) rebuild(file io.ReaderAt, size int64) (*badFrame, error) {
 		switch {
 		case err == nil:
 			s.note(f)
-			if f.header.kind != raft.LogCommand {
-				s.notCommands = append(s.notCommands, f.header.index)
+			if f.header.kind == raft.LogConfiguration {
+				s.configurations = append(s.configurations, f.header.index)
 			}
 			s.scannedTo = f.header.index
 			s.gen = f.header.generation

@@ -63,21 +63,22 @@ func TestZeros(t *testing.T) {
 	}
 }
 
-// After a crash the log knows of the entries that recovery has read which are commands; of others, and later, it says
-// nothing.
-func TestWasCommand(t *testing.T) {
+// After a crash the log knows which of the entries that recovery has read are configurations; of others, and later, it
+// says nothing.
+func TestNoConfiguration(t *testing.T) {
 	fs := newMem(t)
 	l := mustOpen(t, testOptions(fs))
 	a := appenderFor(t, l)
 	var entries []*raft.Log
 	for range 40 { // several segments
 		entries = append(entries, a.batch(2, 300, 1), a.noop(), a.command("x"), a.dead(1, 20))
+		entries[len(entries)-3].Type = raft.LogConfiguration
 		for _, e := range entries[len(entries)-4:] {
 			if err := l.StoreLog(e); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if l.WasCommand(entries[len(entries)-1].Index) {
+		if l.NoConfiguration(entries[len(entries)-1].Index) {
 			t.Fatal("it knows of an entry that recovery has not read")
 		}
 	}
@@ -88,34 +89,34 @@ func TestWasCommand(t *testing.T) {
 	l = mustOpen(t, testOptions(crashed))
 	known := 0
 	for _, e := range entries {
-		if l.WasCommand(e.Index) {
+		if l.NoConfiguration(e.Index) {
 			known++
-			if e.Type != raft.LogCommand {
+			if e.Type == raft.LogConfiguration {
 				t.Errorf("entry %d is of type %d", e.Index, e.Type)
 			}
 		} else if e.Type == raft.LogCommand && e.Index >= uint64(l.segs[len(l.segs)-1].header.first) {
 			t.Errorf("entry %d, of the newest segment, was read", e.Index)
 		}
 	}
-	if known == 0 || l.WasCommand(0) || l.WasCommand(uint64(len(entries)+1)) {
+	if known == 0 || l.NoConfiguration(0) || l.NoConfiguration(uint64(len(entries)+1)) {
 		t.Errorf("%d of %d entries are known", known, len(entries))
 	}
 	later := appenderFor(t, l).batch(1, 10, 1)
 	if err := l.StoreLog(later); err != nil {
 		t.Fatal(err)
 	}
-	if l.WasCommand(later.Index) {
+	if l.NoConfiguration(later.Index) {
 		t.Error("it knows of an entry that was stored afterwards")
 	}
 	l.ServeFollowers()
-	if l.WasCommand(entries[len(entries)-1].Index) {
+	if l.NoConfiguration(entries[len(entries)-1].Index) {
 		t.Error("it knows after raft has started")
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
 	l = mustOpen(t, testOptions(crashed)) // closed in order: nothing was read
-	if l.WasCommand(entries[len(entries)-1].Index) {
+	if l.NoConfiguration(entries[len(entries)-1].Index) {
 		t.Error("it knows of an entry that nobody read")
 	}
 	if err := l.Close(); err != nil {

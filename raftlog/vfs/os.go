@@ -37,7 +37,7 @@ func (osFS) Remove(name string) error { return mapError(os.Remove(name)) }
 
 func (osFS) RemoveAll(name string) error { return mapError(os.RemoveAll(name)) }
 
-func (osFS) Rename(oldName, newName string) error { return mapError(os.Rename(oldName, newName)) }
+func (osFS) Rename(oldName, newName string) error { return mapError(rename(oldName, newName)) }
 
 func (osFS) MkdirAll(name string) error { return mapError(os.MkdirAll(name, 0o700)) }
 
@@ -48,6 +48,10 @@ func (osFS) ReadDir(name string) ([]Info, error) {
 	}
 	infos := make([]Info, 0, len(entries))
 	for _, e := range entries {
+		if e.IsDir() { // a broker has thousands of them in one directory
+			infos = append(infos, Info{Name: e.Name(), Dir: true})
+			continue
+		}
 		fi, err := e.Info()
 		if os.IsNotExist(err) {
 			continue // removed since the listing
@@ -55,7 +59,7 @@ func (osFS) ReadDir(name string) ([]Info, error) {
 		if err != nil {
 			return nil, mapError(err)
 		}
-		infos = append(infos, Info{Name: e.Name(), Size: fi.Size(), Dir: e.IsDir()})
+		infos = append(infos, Info{Name: e.Name(), Size: fi.Size()})
 	}
 	return infos, nil
 }

@@ -34,6 +34,14 @@ func openFile(name string, flag int, perm uint32) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
+// rename is os.Rename without its look whether the new name is a directory.
+func rename(oldName, newName string) error {
+	if err := retry(func() error { return unix.Rename(oldName, newName) }); err != nil {
+		return &os.LinkError{Op: "rename", Old: oldName, New: newName, Err: err}
+	}
+	return nil
+}
+
 // lockFile holds a flock, which the kernel drops when the process dies, however it dies. Two open files of one process
 // exclude each other too.
 func lockFile(name string) (io.Closer, error) {

@@ -88,6 +88,6 @@ type Tree interface {
 // Info describes a file.
 type Info struct {
 	Name string // without the directory
-	Size int64  // bytes
+	Size int64  // bytes; of a directory it means nothing
 	Dir  bool
 }
