@@ -225,6 +225,9 @@ func (s *State) BrokerValue(id api.BrokerID, key string) (string, bool) {
 // TopicConfig returns a topic's settings in effect on a broker.
 func (s *State) TopicConfig(t *Topic, id api.BrokerID) TopicConfig {
 	c := t.Config()
+	if len(s.BrokerSettings) == 0 {
+		return c
+	}
 	for _, own := range settings {
 		key, ok := inherited[own.key]
 		if v, set := t.Settings[own.key]; !ok || set && own.parse(&TopicConfig{}, v) == nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -286,14 +287,22 @@ func parseMaxMessage(c *TopicConfig, value string) error {
 // Config returns the topic's settings in effect. Values that this release does not accept (written by another one)
 // count as not set.
 func (t *Topic) Config() TopicConfig {
-	var c TopicConfig
+	c := defaultConfig()
 	for _, s := range settings {
-		if value, ok := t.Settings[s.key]; !ok || s.parse(&c, value) != nil {
-			_ = s.parse(&c, s.def) // a test makes sure that defaults parse
+		if value, ok := t.Settings[s.key]; ok && s.parse(&c, value) != nil {
+			_ = s.parse(&c, s.def)
 		}
 	}
 	return c
 }
+
+// defaultConfig is that of a topic without settings. It is parsed once: queues ask for their settings with each call.
+var defaultConfig = sync.OnceValue(func() (c TopicConfig) {
+	for _, s := range settings {
+		_ = s.parse(&c, s.def) // a test makes sure that defaults parse
+	}
+	return c
+})
 
 // DescribeSettings lists the settings in effect on a topic with that many replicas, by key, with their documentation.
 // Those of granted, and notes, are listed where they are set.

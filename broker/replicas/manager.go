@@ -177,7 +177,7 @@ const (
 	passPause = 10 * time.Millisecond
 	// passShare is how many times as long as a pass the pause after it is, at the least: a pass looks at all partitions,
 	// and the more there are, the more changes have to go into one.
-	passShare = 10
+	passShare = 30
 	// passPauseMax bounds that: a pass that has to wait for a processor takes long, too.
 	passPauseMax = 500 * time.Millisecond
 	// newShare and newPauseMax take the place of passShare and passPauseMax when there are new partitions: somebody waits
@@ -394,7 +394,7 @@ func (m *Manager) present(
 func (m *Manager) wanted(
 	s *metadata.State, dirs []replicaDir, groups map[transport.GroupID]*metadata.Partition,
 ) map[transport.GroupID]wanted {
-	want := map[transport.GroupID]wanted{}
+	want := make(map[transport.GroupID]wanted, len(dirs))
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
 			if r, ok := p.Local(m.cfg.ID, m.cfg.Incarnation); ok {
@@ -439,12 +439,17 @@ func (m *Manager) openMissing(want map[transport.GroupID]wanted) {
 	if m.closed {
 		return
 	}
-	for g, w := range want {
+	var missing []transport.GroupID
+	for g := range want {
 		if m.hosted[g] == nil && !m.removals.votes(g) {
-			h := newReplica(m, w)
-			m.hosted[g] = h
-			go h.run()
+			missing = append(missing, g)
 		}
+	}
+	slices.Sort(missing) // the first ones find free slots, and are to be the same on all brokers: see openSlots
+	for _, g := range missing {
+		h := newReplica(m, want[g])
+		m.hosted[g] = h
+		go h.run()
 	}
 }
 

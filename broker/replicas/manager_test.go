@@ -10,7 +10,7 @@ import (
 func TestPausesAreBounded(t *testing.T) {
 	for _, c := range []struct{ took, fresh, others time.Duration }{
 		{0, passPause, passPause},
-		{10 * time.Millisecond, 20 * time.Millisecond, 100 * time.Millisecond},
+		{10 * time.Millisecond, 20 * time.Millisecond, 300 * time.Millisecond},
 		{time.Minute, newPauseMax, passPauseMax},
 	} {
 		if fresh, others := pauses(c.took); fresh != c.fresh || others != c.others {

@@ -406,7 +406,8 @@ func (h *Replica) serve() error {
 		default:
 		}
 		if again := h.doDuties(); again > 0 {
-			h.again.Reset(again)
+			h.again.Stop()
+			h.again = time.AfterFunc(again, h.wakeUp) // Reset would have the runtime look through all timers
 		}
 		if h.park() {
 			return errParked

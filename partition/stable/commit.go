@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/flotilla-log/flotilla/partition/transport"
@@ -91,6 +92,7 @@ func (s *Store) run() {
 	defer s.refuseRest()
 	attempt := 0
 	for {
+		runtime.Gosched() // goroutines that are ready to run may have writes, too
 		batch := s.takeQueue()
 		if len(batch) == 0 {
 			select {

@@ -66,7 +66,7 @@ func TestReplyWaitsForRaft(t *testing.T) {
 
 func TestConnectionLossFailsAllInFlight(t *testing.T) {
 	_, leader, follower := pair(t, GroupOptions{MaxInflight: 8})
-	p, err := leader.AppendEntriesPipeline("2", "2")
+	p, err := busy(leader).AppendEntriesPipeline("2", "2")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func TestConnectionLossFailsAllInFlight(t *testing.T) {
 	}
 	// A new one works, over a new connection.
 	eventually(t, "a new pipeline", func() bool {
-		p2, err := leader.AppendEntriesPipeline("2", "2")
+		p2, err := busy(leader).AppendEntriesPipeline("2", "2")
 		if err != nil {
 			return false
 		}
@@ -107,7 +107,7 @@ func TestConnectionLossFailsAllInFlight(t *testing.T) {
 // send.
 func TestConnectionLossEndsIdlePipeline(t *testing.T) {
 	_, leader, follower := pair(t, GroupOptions{MaxInflight: 8})
-	p, err := leader.AppendEntriesPipeline("2", "2")
+	p, err := busy(leader).AppendEntriesPipeline("2", "2")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +127,7 @@ func TestConnectionLossEndsIdlePipeline(t *testing.T) {
 // So does one whose connection ends right after the last answer.
 func TestConnectionLossAfterAnswer(t *testing.T) {
 	_, leader, follower := pair(t, GroupOptions{MaxInflight: 8})
-	first, err := leader.AppendEntriesPipeline("2", "2")
+	first, err := busy(leader).AppendEntriesPipeline("2", "2")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +163,7 @@ func TestConnectionLossAfterAnswer(t *testing.T) {
 func TestClosedPipelineDismissesItsReader(t *testing.T) {
 	for _, answered := range []int{0, 1, 2} {
 		_, leader, follower := pair(t, GroupOptions{MaxInflight: 2})
-		p, err := leader.AppendEntriesPipeline("2", "2")
+		p, err := busy(leader).AppendEntriesPipeline("2", "2")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -196,7 +196,7 @@ func TestPipelineWindowAndClose(t *testing.T) {
 		"bytes": {MaxInflight: 60, MaxInflightBytes: 3000}} {
 		t.Run(name, func(t *testing.T) {
 			_, leader, _ := pair(t, opts)
-			p, err := leader.AppendEntriesPipeline("2", "2")
+			p, err := busy(leader).AppendEntriesPipeline("2", "2")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -701,3 +701,18 @@ func TestSnapshotWhenTheOtherIsGone(t *testing.T) {
 }
 
 func respond(rpc raft.RPC, resp any, err error) { rpc.Respond(resp, err) }
+
+// busy makes a group one that has just sent a command, and so gets pipelines.
+func busy(g *Group) *Group {
+	g.carries(&raft.AppendEntriesRequest{Entries: []*raft.Log{{Type: raft.LogCommand}}})
+	return g
+}
+
+// A leader that has only begun its term gets no pipelines.
+func TestNoPipelineBeforeCommands(t *testing.T) {
+	_, leader, _ := pair(t, GroupOptions{})
+	leader.carries(&raft.AppendEntriesRequest{Entries: []*raft.Log{{Type: raft.LogNoop}, {Type: raft.LogBarrier}}})
+	if _, err := leader.AppendEntriesPipeline("2", "2"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
+		t.Errorf("a pipeline: %v", err)
+	}
+}

@@ -80,7 +80,7 @@ func BenchmarkPipeline(b *testing.B) {
 			}
 		}
 	})
-	p, err := leader.AppendEntriesPipeline("2", "2")
+	p, err := busy(leader).AppendEntriesPipeline("2", "2")
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -86,7 +86,7 @@ func TestLiveAppendsPassCatchUp(t *testing.T) {
 		if err := lg.AppendEntries("2", "2", entry(1, 100), &resp); err != nil || !resp.Success {
 			t.Errorf("%+v, %v", resp, err)
 		}
-		p, err := lg.AppendEntriesPipeline("2", "2")
+		p, err := busy(lg).AppendEntriesPipeline("2", "2")
 		if err != nil {
 			t.Error(err)
 			return
@@ -270,11 +270,11 @@ func TestNoPipelineWhileFar(t *testing.T) {
 		}
 	}
 	send(oldEntries(0, 1, 10<<10))
-	if _, err := leader.AppendEntriesPipeline("2", "2"); err != raft.ErrPipelineReplicationNotSupported {
+	if _, err := busy(leader).AppendEntriesPipeline("2", "2"); err != raft.ErrPipelineReplicationNotSupported {
 		t.Fatalf("a pipeline to a follower that is far behind: %v", err)
 	}
 	send(entry(100_001, 10<<10))
-	p, err := leader.AppendEntriesPipeline("2", "2")
+	p, err := busy(leader).AppendEntriesPipeline("2", "2")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -282,7 +282,7 @@ func TestNoPipelineWhileFar(t *testing.T) {
 	if _, err := p.AppendEntries(oldEntries(100_002, 1, 10<<10), &raft.AppendEntriesResponse{}); err == nil {
 		t.Fatal("the pipeline goes on although the follower is far behind")
 	}
-	if _, err := leader.AppendEntriesPipeline("2", "2"); err != raft.ErrPipelineReplicationNotSupported {
+	if _, err := busy(leader).AppendEntriesPipeline("2", "2"); err != raft.ErrPipelineReplicationNotSupported {
 		t.Fatalf("a new pipeline: %v", err)
 	}
 }

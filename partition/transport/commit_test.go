@@ -230,7 +230,7 @@ func TestPipelineSplits(t *testing.T) {
 					rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: !bad, LastLog: uint64(part)}, nil)
 				}
 			}()
-			p, err := lg.AppendEntriesPipeline("2", "2")
+			p, err := busy(lg).AppendEntriesPipeline("2", "2")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -83,7 +83,7 @@ func TestDeferredEntriesArrive(t *testing.T) {
 					}
 					return
 				}
-				p, err := leader.AppendEntriesPipeline("2", "2")
+				p, err := busy(leader).AppendEntriesPipeline("2", "2")
 				if err != nil {
 					t.Fatal(err)
 				}

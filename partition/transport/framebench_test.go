@@ -78,7 +78,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 		}
 	}()
 	defer func() { close(stop); <-stopped }()
-	p, err := leader.AppendEntriesPipeline("2", "2")
+	p, err := busy(leader).AppendEntriesPipeline("2", "2")
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -77,11 +77,11 @@ type Group struct {
 	claimant atomic.Pointer[Claimant]
 	claims   groupClaims
 
-	carried atomic.Int64           // when entries were last sent, in the transport's clock
-	commit  atomic.Uint64          // the highest commit index that raft has sent
-	farMu   sync.Mutex             // innermost
-	far     map[raft.ServerID]bool // followers that were far behind when last sent something
-	proven  proven                 // see prove
+	busyUntil atomic.Int64           // pipelineIdle after commands were last sent, in the transport's clock
+	commit    atomic.Uint64          // the highest commit index that raft has sent
+	farMu     sync.Mutex             // innermost
+	far       map[raft.ServerID]bool // followers that were far behind when last sent something
+	proven    proven                 // see prove
 	// followers are how far they are.
 	followers followers
 

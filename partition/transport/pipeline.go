@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -145,15 +146,16 @@ func (p *pipeline) failure(err error) error {
 	return p.g.failure("append entries", p.target, err)
 }
 
-// carries notes a request that has entries.
+// carries notes a request that has commands. The entries with which a leader begins its term are not worth a pipeline:
+// after a restart there are thousands of new leaders, and most have nothing else to send.
 func (g *Group) carries(args *raft.AppendEntriesRequest) {
-	if len(args.Entries) > 0 {
-		g.carried.Store(int64(g.t.now()))
+	if slices.ContainsFunc(args.Entries, func(l *raft.Log) bool { return l.Type == raft.LogCommand }) {
+		g.busyUntil.Store(int64(g.t.now() + pipelineIdle))
 	}
 }
 
-// quiet tells whether the group has sent no entries for a while.
-func (g *Group) quiet() bool { return g.t.now()-time.Duration(g.carried.Load()) > pipelineIdle }
+// quiet tells whether the group has sent no commands for a while.
+func (g *Group) quiet() bool { return g.t.now() >= time.Duration(g.busyUntil.Load()) }
 
 // retire makes raft leave a pipeline that is idle: it does, without a word, after an answer that refuses. There is
 // nothing that it would send again.

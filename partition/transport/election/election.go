@@ -318,7 +318,10 @@ func (e *Elector) schedule(wait time.Duration) {
 		return
 	}
 	e.pending, e.due = true, due
-	e.timer.Reset(wait)
+	// A new timer is cheaper than Reset, after which the runtime looks through all timers of the processor. There are
+	// several for each group.
+	e.timer.Stop()
+	e.timer = time.AfterFunc(wait, e.fire)
 }
 
 // fire runs when the timer fires.
