@@ -75,3 +75,15 @@ func (e *eagerness) answered() {
 		pp.wakeUp()
 	}
 }
+
+// lingerBehind takes the place of DefaultLinger while the partition's last batch has no answer. Brokers that are slow to
+// answer have much to do, and more small batches would make that worse.
+const lingerBehind = 10 * DefaultLinger
+
+// linger is how long the partition's open batch waits for more records, at the most.
+func (pp *partitionProducer) linger() time.Duration {
+	if pp.p.eager.on && pp.inFlight > 0 {
+		return lingerBehind
+	}
+	return pp.p.cfg.linger
+}

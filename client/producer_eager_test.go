@@ -62,3 +62,24 @@ func TestTheRateOfBatchesThatDoNotLingerIsBounded(t *testing.T) {
 		t.Error("a linger that was asked for was not kept")
 	}
 }
+
+func TestBatchWaitsBehindOneInFlight(t *testing.T) {
+	created := time.Unix(1000, 0)
+	for _, tc := range []struct {
+		byDefault bool
+		inFlight  int
+		age       time.Duration
+		goes      bool
+	}{
+		{true, 0, DefaultLinger, true}, {true, 1, DefaultLinger, false}, {true, 1, lingerBehind, true},
+		{false, 1, DefaultLinger, true},
+	} {
+		pp := &partitionProducer{p: &Producer{}, inFlight: tc.inFlight}
+		pp.p.cfg.linger, pp.p.cfg.maxInFlight, pp.p.eager.on = DefaultLinger, 5, tc.byDefault
+		pp.p.eager.sent()
+		pp.acc.open = &batch{created: created}
+		if now := created.Add(tc.age); pp.pending(now, &alarm{now: now}) != tc.goes {
+			t.Errorf("%+v: not so", tc)
+		}
+	}
+}

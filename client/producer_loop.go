@@ -162,7 +162,7 @@ func (pp *partitionProducer) pending(now time.Time, wake *alarm) bool {
 	case o.urgent || pp.p.waiting.Load() > 0:
 		return true
 	}
-	due := o.created.Add(pp.p.cfg.linger)
+	due := o.created.Add(pp.linger())
 	if !now.Before(due) {
 		// and no alarm: it would ring again and again while a backoff, or the lack of a leader, keeps the batch here
 		return true

@@ -74,14 +74,15 @@ func (c *producerConfig) validate() error {
 	return nil
 }
 
-// DefaultLinger is how long a batch waits for more records at the most, if WithLinger does not say otherwise. It is
+// DefaultLinger is how long a batch waits for more records as a rule, if WithLinger does not say otherwise. It is
 // Kafka's default. With exactly this linger, a batch goes at once while nothing of the producer is in flight, and
 // otherwise with the answer to the last batch in flight, up to 2,000 times a second. So a producer of few records does
-// not wait in vain.
+// not wait in vain. A batch that is not full also waits for the answer to the one before it in its partition, for up to
+// 50 ms. So batches grow when brokers are busy.
 const DefaultLinger = 5 * time.Millisecond
 
 // WithLinger is how long a batch waits for more records before it is sent, unless it is full or a Flush is under way. 0
-// never waits. The default, DefaultLinger, is an upper bound.
+// never waits. The default, DefaultLinger, adapts to the load.
 func WithLinger(d time.Duration) ProducerOption { return func(c *producerConfig) { c.linger = d } }
 
 // WithBatchBytes is the size at which a batch is full, before compression. Default 256 KiB. A record larger than that

@@ -210,7 +210,7 @@ func (pp *partitionProducer) take(now time.Time) (*batch, time.Time) {
 	if o == nil {
 		return nil, time.Time{}
 	}
-	due := o.created.Add(pp.p.cfg.linger)
+	due := o.created.Add(pp.linger())
 	eager := false
 	if !o.urgent && now.Before(due) && pp.p.waiting.Load() == 0 {
 		if eager = pp.p.eager.may(pp, now); !eager {

@@ -161,7 +161,7 @@ func (m *Message) say(ctx context.Context, s *pb.Settlement) error {
 			Partition: -1}
 	}
 	s.Token = m.token
-	return m.queue.client.settler.do(ctx, m.queue, s)
+	return m.queue.client.settler.do(ctx, m.queue, s, false)
 }
 
 func accept() *pb.Settlement {

@@ -2,19 +2,32 @@ package client
 
 import (
 	"context"
+	"runtime"
 	"sync"
+	"time"
 
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
-// settleAtOnce bounds the settlements of one call.
-const settleAtOnce = 1000
+const (
+	// settleAtOnce bounds the settlements of one call.
+	settleAtOnce = 1000
+	// settleLinger is how long a settlement that nobody waits for waits for others. Each call is a write to the disks of
+	// a quorum, behind which the next messages of the queue have to wait.
+	settleLinger = 10 * time.Millisecond
+)
 
 // settler has the settlements of many goroutines travel together, also if each has a Queue of its own. Each queue has
 // one call on its way, during which the next one collects.
 type settler struct {
 	mu     sync.Mutex
-	queues map[queueName][]*settling // those with a call on its way, and what waits for the next one
+	queues map[queueName]*settlements // those that have a goroutine
+}
+
+// settlements are what waits for the next call about a queue.
+type settlements struct {
+	waiting []*settling
+	hurry   chan struct{} // has something in it if one of them may not linger
 }
 
 type queueName struct{ queue, subscription string }
@@ -25,19 +38,23 @@ type settling struct {
 }
 
 // do settles one message. If ctx ends first, it may still happen.
-func (s *settler) do(ctx context.Context, q *Queue, what *pb.Settlement) error {
+func (s *settler) do(ctx context.Context, q *Queue, what *pb.Settlement, mayLinger bool) error {
 	one := &settling{what: what, done: make(chan error, 1)}
 	name := queueName{q.ref.Queue, q.ref.Subscription}
 	s.mu.Lock()
 	if s.queues == nil {
-		s.queues = map[queueName][]*settling{}
+		s.queues = map[queueName]*settlements{}
 	}
-	waiting, busy := s.queues[name]
-	s.queues[name] = append(waiting, one)
+	all := s.queues[name]
+	if all == nil {
+		all = &settlements{hurry: make(chan struct{}, 1)}
+		s.queues[name] = all
+		go s.run(q, name, all)
+	}
+	if all.waiting = append(all.waiting, one); !mayLinger {
+		wakeUp(all.hurry)
+	}
 	s.mu.Unlock()
-	if !busy {
-		go s.run(q, name)
-	}
 	select {
 	case err := <-one.done:
 		return err
@@ -47,8 +64,9 @@ func (s *settler) do(ctx context.Context, q *Queue, what *pb.Settlement) error {
 }
 
 // run ends when nothing waits, at the latest when the client is closed.
-func (s *settler) run(q *Queue, name queueName) {
-	for now := s.next(name); len(now) > 0; now = s.next(name) {
+func (s *settler) run(q *Queue, name queueName, all *settlements) {
+	for more := true; more; more = !s.rest(name) {
+		now := s.next(all)
 		list := make([]*pb.Settlement, len(now))
 		for i, one := range now {
 			list[i] = one.what
@@ -64,16 +82,32 @@ func (s *settler) run(q *Queue, name queueName) {
 	}
 }
 
-// next takes what goes into the next call. If there is nothing, none is on its way any more.
-func (s *settler) next(name queueName) []*settling {
+// next takes what goes into the next call, when it is time for that.
+func (s *settler) next(all *settlements) []*settling {
+	select {
+	case <-all.hurry:
+		runtime.Gosched() // goroutines that are ready to run may have settlements, too
+	case <-time.After(settleLinger):
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	waiting := s.queues[name]
-	n := min(len(waiting), settleAtOnce)
-	if n == 0 {
-		delete(s.queues, name)
-		return nil
+	n := min(len(all.waiting), settleAtOnce)
+	now := all.waiting[:n:n]
+	if all.waiting = all.waiting[n:]; len(all.waiting) > 0 {
+		wakeUp(all.hurry)
+	} else if len(all.hurry) > 0 {
+		<-all.hurry
 	}
-	s.queues[name] = waiting[n:]
-	return waiting[:n:n]
+	return now
+}
+
+// rest tells run to return, if nothing waits.
+func (s *settler) rest(name queueName) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.queues[name].waiting) > 0 {
+		return false
+	}
+	delete(s.queues, name)
+	return true
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"sync"
 	"time"
 
@@ -222,6 +223,7 @@ func (w *worker) giveCredit(ctx, own context.Context, end func(), stream pb.Queu
 	for {
 		select {
 		case <-w.more:
+			runtime.Gosched() // handlers that began together often end together
 			n := w.takeOwed()
 			if n == 0 {
 				continue
@@ -274,7 +276,7 @@ func (w *worker) start(m *Message) {
 		err := w.handle(ctx, m)
 		w.settling <- struct{}{}
 		w.owe(1) // the next message may come while the cluster hears of this one
-		w.settle(ctx, m, err)
+		w.settle(m, err)
 		<-w.settling
 		w.mu.Lock()
 		delete(w.held, m)
@@ -285,28 +287,35 @@ func (w *worker) start(m *Message) {
 
 // settle says what became of a message. Each call to a broker ends with the request timeout. If it fails, the lock
 // ends, and somebody gets the message again.
-func (w *worker) settle(ctx context.Context, m *Message, err error) {
-	ctx = context.WithoutCancel(ctx)
-	var rejected rejection
-	var later retryAfter
-	what := accept()
-	switch {
-	case errors.As(err, &rejected):
-		what = reject(rejected.Error())
-	case errors.As(err, &later):
-		what = release(max(later.delay, 0))
-	case err != nil:
-		what = release(-1)
-	}
+//
+// Success may wait for company, unless the next message of the key waits for it, or handlers soon would.
+func (w *worker) settle(m *Message, err error) {
+	what := outcomeOf(err)
+	what.Token = m.token
+	mayLinger := err == nil && m.Key == nil && 2*len(w.settling) < cap(w.settling)
 	logger := w.queue.client.cfg.logger
 	if err != nil {
 		logger.Info("a message could not be dealt with", "queue", m.Topic, "partition", m.Partition, "offset", m.Offset,
 			"deliveries", m.Deliveries, "error", err)
 	}
-	if err := m.say(ctx, what); err != nil {
+	if err := w.queue.client.settler.do(context.Background(), w.queue, what, mayLinger); err != nil {
 		logger.Warn("a message may be given out again, as its outcome could not be told", "queue", m.Topic,
 			"partition", m.Partition, "offset", m.Offset, "error", err)
 	}
+}
+
+// outcomeOf is what to say of a message whose handler has returned err.
+func outcomeOf(err error) *pb.Settlement {
+	if err == nil {
+		return accept()
+	}
+	if rejected, ok := errors.AsType[rejection](err); ok {
+		return reject(rejected.Error())
+	}
+	if later, ok := errors.AsType[retryAfter](err); ok {
+		return release(max(later.delay, 0))
+	}
+	return release(-1)
 }
 
 // errLockLost ends the context of a handler.
