@@ -49,6 +49,9 @@ type EndTransactionRequest struct {
 	Commit bool
 	// NextEpoch gives the producer a new epoch for its next transaction, which keeps the two apart (KIP-890 part 2).
 	NextEpoch bool
+	// Prompt asks for the answer as soon as the decision is durable, as Kafka gives it. Otherwise the answer waits a
+	// moment for the markers, so that readers mostly see the records by then.
+	Prompt bool
 }
 
 // ErrOldConnection is the cause of a refusal by EndTransaction: the client has begun another transaction, by a newer

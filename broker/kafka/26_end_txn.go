@@ -18,6 +18,8 @@ func (s *service) endTxn(ctx context.Context, r *request, req *kmsg.EndTxnReques
 	id, err := s.broker.EndTransaction(ctx, api.EndTransactionRequest{
 		TransactionRef: r.transaction(req.TransactionalID, req.ProducerID, req.ProducerEpoch), Commit: req.Commit,
 		NextEpoch: req.Version >= 5,
+		// Older clients register partitions by themselves, and pause for long if they come before the markers are written.
+		Prompt: req.Version >= 5,
 	})
 	if errors.Is(err, api.ErrOldConnection) {
 		r.conn.log.Info("a request to end a transaction comes too late and is dropped with its connection", "error", err)

@@ -137,7 +137,7 @@ func (f *firstBatches) take(who registrant) []*first {
 // registerAgainMin and registerAgainMax are the pauses before a coordinator is asked again. The first ones are short:
 // mostly, the markers of the producer's last transaction are about to be written.
 const (
-	registerAgainMin = 5 * time.Millisecond
+	registerAgainMin = time.Millisecond
 	registerAgainMax = 100 * time.Millisecond
 )
 

@@ -217,9 +217,9 @@ func (c *Coordinator) Verify(ref api.TransactionRef, partitions []Participant) (
 	return reg, err
 }
 
-// End commits or aborts the transaction. When it returns that is decided for good, and mostly the markers are written,
-// too. The producer goes on with the ID that it returns. CodeInvalidTransactionState, CodeUnknownProducer,
-// CodeProducerFenced, CodeConcurrentTransactions, api.ErrOldConnection.
+// End commits or aborts the transaction. When it returns that is decided for good. Without req.Prompt the markers are
+// mostly written, too. The producer goes on with the ID that it returns. CodeInvalidTransactionState,
+// CodeUnknownProducer, CodeProducerFenced, CodeConcurrentTransactions, api.ErrOldConnection.
 func (c *Coordinator) End(ctx context.Context, req api.EndTransactionRequest) (api.ProducerID, error) {
 	t, err := c.lead()
 	if err != nil {
@@ -233,7 +233,9 @@ func (c *Coordinator) End(ctx context.Context, req api.EndTransactionRequest) (a
 	if err != nil {
 		return api.ProducerID{}, err
 	}
-	t.await(ctx, req.TransactionalID, patience, isWritten)
+	if !req.Prompt {
+		t.await(ctx, req.TransactionalID, patience, isWritten)
+	}
 	return api.ProducerID{ID: res.ProducerID, Epoch: res.Epoch}, nil
 }
 

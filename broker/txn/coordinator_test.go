@@ -246,6 +246,28 @@ func TestStuckPartition(t *testing.T) {
 	})
 }
 
+// TestPromptEnd: the answer waits for the decision and for no marker. The markers are written all the same.
+func TestPromptEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newCluster(t).lead()
+		defer n.LeaderStop()
+		ref := n.init()
+		n.register(ref, "a", "b")
+		n.mu.Lock()
+		n.stuck = "a"
+		n.mu.Unlock()
+		req, begin := commit(ref), time.Now()
+		req.Prompt = true
+		if _, err := n.End(t.Context(), req); err != nil || time.Since(begin) > 0 || n.state() != PrepareCommit {
+			t.Fatalf("%v after %v: %v", n.state(), time.Since(begin), err)
+		}
+		synctest.Wait()
+		if got := n.written(); len(got) != 1 || got[0].Topic != "b" {
+			t.Fatalf("markers %+v", got)
+		}
+	})
+}
+
 // TestFailoverCarriesOn: a decision is irrevocable, whoever coordinates; and a timeout goes on from the transaction's
 // beginning, whatever time the new coordinator has.
 func TestFailoverCarriesOn(t *testing.T) {
