@@ -61,7 +61,10 @@ func encodeEvent(ev Event) []byte {
 		if more {
 			kind = kindTakeFacts
 			b = wire.PutList(b, e.Facts, putFacts)
-			if b = wire.PutList(b, e.Lanes, putLane); e.Dead {
+			if b = wire.PutList(b, e.Lanes, putLane); e.Rule != NoRule {
+				kind, b = kindTakeRule, append(b, byte(e.Rule))
+			}
+			if e.Dead {
 				b = wire.PutBool(b, true)
 			}
 		}
@@ -89,9 +92,9 @@ func encodeEvent(ev Event) []byte {
 	return wire.PutBytes([]byte{byte(kind)}, b)
 }
 
-// more says that a Take has what only a kindTakeFacts can hold.
+// more says that a Take has what a kindTake cannot hold.
 func (e *Take) more() bool {
-	return e.Dead || len(e.Lanes) > 0 || slices.ContainsFunc(e.Facts, facts.more)
+	return e.Dead || e.Rule != NoRule || len(e.Lanes) > 0 || slices.ContainsFunc(e.Facts, facts.more)
 }
 
 // more says that there is something to remember besides the key.
@@ -141,7 +144,7 @@ func (r *reader) event() Event {
 	if r.Err() != nil {
 		return nil
 	}
-	if kind == 0 || kind > kindPageIn {
+	if kind == 0 || kind > kindTakeRule {
 		r.FailWith(fmt.Errorf("%w: event kind %d of queues", wire.ErrNewerFormat, kind))
 		return nil
 	}
@@ -155,7 +158,7 @@ func (r *reader) event() Event {
 func (r *reader) payload(kind eventKind) Event {
 	name := r.name()
 	switch kind {
-	case kindTake, kindTakeFacts:
+	case kindTake, kindTakeFacts, kindTakeRule:
 		e := &Take{
 			Group: name, Next: r.offset(), UpTo: r.offset(),
 			Give: wire.List(&r.Reader, 2, func() Give { return Give{Offset: r.offset(), LockMs: r.ms()} }),
@@ -170,9 +173,12 @@ func (r *reader) payload(kind eventKind) Event {
 				r.Fail("an order of nothing")
 			}
 		}
-		if kind == kindTakeFacts {
+		if kind != kindTake {
 			r.moreFacts(len(e.Facts), func(i int) *facts { return &e.Facts[i] })
 			e.Lanes = wire.List(&r.Reader, 4, r.lane)
+			if kind == kindTakeRule {
+				e.Rule = r.rule()
+			}
 			if e.Dead = r.More() && r.Bool(); r.Err() == nil && !e.more() {
 				r.Fail("no facts")
 			}
@@ -244,6 +250,14 @@ func (r *reader) item() Item {
 		r.FailWith(fmt.Errorf("%w: verb %d of queues", wire.ErrNewerFormat, it.Verb))
 	}
 	return it
+}
+
+func (r *reader) rule() KeyRule {
+	rule := KeyRule(r.Byte())
+	if r.Err() == nil && (rule == NoRule || rule > OneWorker) {
+		r.FailWith(fmt.Errorf("%w: rule %d of queues", wire.ErrNewerFormat, rule))
+	}
+	return rule
 }
 
 func (r *reader) name() string {

@@ -29,6 +29,7 @@ func oneOfEach() []Event {
 			List: []Waiting{{Later{7, 10}, facts{priority: 31}}, {Later{3, 1 << 40}, facts{expires: 1 << 40}}}},
 		&PageIn{Group: "g", Turns: []Turn{{place: place{1 << 40, 2}, Read: 5, List: []Waiting{{Later: Later{7, 10}}},
 			Left: 1, Oldest: 3, Due: 1 << 40}}},
+		&Take{Group: "g", Give: []Give{{3, 30_000}}, Facts: []facts{{key: 5}}, Rule: OneWorker},
 	}
 }
 
@@ -42,8 +43,8 @@ func encoded(events ...Event) []byte {
 
 func TestCommandRoundTrip(t *testing.T) {
 	want := oneOfEach()
-	if len(want) != int(kindPageIn) {
-		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindPageIn)
+	if len(want) != int(kindTakeRule) {
+		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindTakeRule)
 	}
 	b := encoded(want...)
 	got, err := decodeCommand(b)

@@ -239,6 +239,7 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 	}
 	deal := newDealing(d.name, customers, settings.Lock)
 	ev, p := deal.ev, &pass{settings: settings, deal: deal, busy: map[key]bool{}}
+	ev.Rule = settings.rule()
 	var free []message
 	var lanes map[uint8]lane
 	var last int64 // the time of the last message with an ID

@@ -25,6 +25,8 @@ const (
 	kindSeekAnew
 	kindPageOut
 	kindPageIn
+	// kindTakeRule is a Take with a Rule.
+	kindTakeRule
 )
 
 // Take gives messages to workers.
@@ -34,7 +36,7 @@ type Take struct {
 	// there: what is between the two and in neither Give nor Later is no message (a marker, or a record of an aborted
 	// transaction). The event does nothing if the group has another Next.
 	Next, UpTo record.Offset
-	Give       []Give  // ascending
+	Give       []Give  // those of one key ascend
 	Later      []Later // ascending
 	// Gone are messages that are not in the log any more.
 	Gone []record.Offset
@@ -47,7 +49,20 @@ type Take struct {
 	Forget int64
 	// Dead says that the messages in Give are to become dead letters. So those behind them do not come again.
 	Dead bool
+	// Rule says which messages in Give have to wait for others with their key, as things are when the event is applied.
+	Rule KeyRule
 }
+
+// KeyRule is how messages with the same key wait for one another.
+type KeyRule uint8
+
+// The rules, as stored: never renumber.
+const (
+	// NoRule leaves the order to the leader's choice.
+	NoRule KeyRule = iota
+	// OneWorker has a message wait for those before it, and while a worker has any other one.
+	OneWorker
+)
 
 // Give is one message for one worker.
 type Give struct {

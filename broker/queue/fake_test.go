@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/flotilla-log/flotilla/partition"
@@ -32,6 +33,7 @@ type fakePartition struct {
 	end      record.Offset
 	watchers map[chan<- struct{}]bool
 	buried   []Dead
+	overtake Event // is applied just before the next command
 	refuse   error // of the dead-letter topic
 	refused  int   // how often it has refused messages
 }
@@ -114,10 +116,29 @@ func (p *fakePartition) Term() uint64 {
 
 func (p *fakePartition) Propose(_ context.Context, cmd []byte) (any, error) {
 	p.mu.Lock()
+	first := p.overtake
+	p.overtake = nil
+	p.mu.Unlock()
+	if first != nil {
+		p.apply(encoded(first))
+	}
+	return p.apply(cmd), nil
+}
+
+// overtakeWith has an event come between the leader's next look at the state and the command that it makes of it.
+func (p *fakePartition) overtakeWith(ev Event) {
+	synctest.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.overtake = ev
+}
+
+func (p *fakePartition) apply(cmd []byte) any {
+	p.mu.Lock()
 	p.commands = append(p.commands, cmd)
 	index := raftlog.Index(len(p.commands))
 	p.mu.Unlock()
-	return p.machine.Apply(cmd, time.Now(), index), nil
+	return p.machine.Apply(cmd, time.Now(), index)
 }
 
 // trim removes what is in the log, of records and commands.

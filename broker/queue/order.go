@@ -74,13 +74,21 @@ func (s *seenIDs) add(list []Seen, forget int64) {
 	}
 }
 
+// rule is what the state machine checks when messages are given out.
+func (s *Settings) rule() KeyRule {
+	if !s.Order || s.NoRules {
+		return NoRule
+	}
+	return OneWorker
+}
+
 // inTurn returns the open messages that may be given out now, in the order of the log, and the keys of which nothing
 // may be that comes behind all of the open ones.
 func (g *group) inTurn(now int64, settings *Settings) (free []message, busy map[key]bool) {
 	busy = map[key]bool{}
 	all := make([]message, len(g.due))
 	for i, m := range g.due {
-		if all[i] = *m; m.locked && m.free > now && !m.finished() {
+		if all[i] = *m; m.held(now) {
 			busy[m.key] = true
 		}
 	}

@@ -68,6 +68,7 @@ type Settings struct {
 	Backoff    time.Duration // before the second delivery of a message that failed; it doubles with each
 	BackoffMax time.Duration
 	KeysOnly   bool          // not all brokers know of expiry, priorities and pages yet: there are none
+	NoRules    bool          // not all brokers know of Take.Rule yet
 	DeadLetter string        // a topic for messages that are rejected; empty: they stay in the log only
 	Saved      time.Time     // the group is a saved position, and ends then: nobody receives from it; zero: it is none
 	OpenMax    int           // how many messages may be open; 0: openMax, or orderedMax

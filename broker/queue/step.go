@@ -39,6 +39,9 @@ type message struct {
 	worker string
 }
 
+// held says that a worker has the message.
+func (m *message) held(at int64) bool { return m.locked && m.free > at && !m.finished() }
+
 func (m *message) expired(at int64) bool { return m.expires > 0 && m.expires <= at }
 
 // has says whether the worker that says something about the message still has it, as far as it minds.
@@ -111,6 +114,7 @@ func (g *group) take(e *Take, at int64) Result {
 	}
 	g.seen.add(e.Seen, e.Forget)
 	res := Result{Given: make([]Given, len(e.Give))}
+	keys := handover{g: g, rule: e.Rule, at: at}
 	for i, give := range e.Give {
 		m := g.open[give.Offset]
 		switch {
@@ -121,6 +125,9 @@ func (g *group) take(e *Take, at int64) Result {
 		case m == nil:
 			m = &message{offset: give.Offset, facts: e.facts(i)}
 			g.add(m)
+		}
+		if !keys.admit(m) {
+			continue // it stays open, and is given out when its turn has come
 		}
 		if m.turn == 0 {
 			m.turn, m.first = g.turn, at
@@ -133,6 +140,7 @@ func (g *group) take(e *Take, at int64) Result {
 		g.hold(m, true, later(at, give.LockMs))
 		res.Given[i] = m.given()
 	}
+	keys.end()
 	g.next = max(g.next, e.UpTo)
 	g.move(e.Lanes)
 	return res

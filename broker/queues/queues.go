@@ -147,6 +147,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	if s.Level < feature.QueueFacts {
 		out.KeysOnly, out.Priorities = true, false
 	}
+	out.NoRules = s.Level < feature.KeyRules
 	out.Filter, _ = filter.Parse(c.Filter) // it was checked
 	return out
 }

@@ -4,7 +4,7 @@ package feature
 // brokers support.
 const (
 	Oldest = Base
-	Newest = Level(3)
+	Newest = Level(4)
 )
 
 // The table: each feature is the first level that allows it.
@@ -44,7 +44,10 @@ const (
 	// place among the commits, and checkpoints that keep it.
 	CommitOrder Level = 3
 
-	// Levels 2 and 3 are open until 0.1.0 is released: whatever is new until then belongs to 3, so that clusters of
+	// KeyRules: the state machine of a queue checks the order of keys itself when it gives out messages.
+	KeyRules Level = 4
+
+	// Levels 2 to 4 are open until 0.1.0 is released: whatever is new until then belongs to 4, so that clusters of
 	// earlier builds can be upgraded broker by broker.
 )
 
