@@ -146,6 +146,10 @@ const (
 	PushEndpoint = PubSubPrefix + "push.endpoint"
 )
 
+// SQSFIFO is the one note that the queues themselves read. If it is "true", the keys of a queue with an order take
+// turns as the groups of a FIFO queue of SQS do.
+const SQSFIFO = SQSPrefix + "FifoQueue"
+
 // SubscriptionDetached is the setting of a subscription that is there, and gets nothing any more.
 const SubscriptionDetached = PubSubPrefix + "detached"
 

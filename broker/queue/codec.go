@@ -254,7 +254,7 @@ func (r *reader) item() Item {
 
 func (r *reader) rule() KeyRule {
 	rule := KeyRule(r.Byte())
-	if r.Err() == nil && (rule == NoRule || rule > OneWorker) {
+	if r.Err() == nil && (rule == NoRule || rule > FIFO) {
 		r.FailWith(fmt.Errorf("%w: rule %d of queues", wire.ErrNewerFormat, rule))
 	}
 	return rule

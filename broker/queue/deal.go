@@ -57,11 +57,17 @@ func (d *dealing) owned(k key) bool {
 	return ok
 }
 
+// enoughOf says that the customer who has messages of a key takes no more of them.
+func (d *dealing) enoughOf(k key) bool {
+	i, owned := d.owners[k]
+	return owned && (d.customers[i].OneOfKey || !d.hasRoom(i))
+}
+
 // give returns false if the message has to wait, as its customer has enough: the one who has others of the same key, or
 // else all.
 func (d *dealing) give(r *record.Record, f facts) bool {
 	i, owned := d.owners[f.key]
-	if owned && (d.customers[i].OneOfKey || !d.hasRoom(i)) || !owned && !d.anyRoom() {
+	if d.enoughOf(f.key) || !owned && !d.anyRoom() {
 		return false
 	}
 	if !owned {
@@ -95,6 +101,7 @@ type pass struct {
 	deal     *dealing
 	clock    int64
 	busy     map[key]bool // nobody gets messages of these keys now
+	ahead    *lookahead   // only in a FIFO queue
 	room     int          // how many messages may be open besides
 	seen     int          // how many records it has looked at
 	blocked  bool         // a message is there that customers could have
@@ -122,6 +129,8 @@ func (p *pass) offer(r *record.Record) bool {
 	switch {
 	case f.expires > 0 && f.expires <= p.clock:
 		return p.settings.DeadLetter == "" || p.postpone(r, f.expires, f)
+	case p.ahead != nil:
+		return p.lineUp(r, due, f)
 	case due > p.clock || p.busy[f.key]:
 	case p.room <= 0 || !p.deal.owned(f.key) && !p.deal.anyRoom():
 		if p.blocked = true; p.expires == 0 || f.expires > 0 && f.expires < p.expires {

@@ -263,7 +263,9 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 	if settings.Priorities || len(lanes) > 0 {
 		return deal, d.byPriority(log, p, free, lanes)
 	}
-	if err := d.again(log, p, free); err != nil || deal.most > 0 && !deal.anyRoom() {
+	if ev.Rule == FIFO && deal.most > 0 {
+		p.ahead = newLookahead(free)
+	} else if err := d.again(log, p, free); err != nil || deal.most > 0 && !deal.anyRoom() {
 		return deal, err
 	}
 	ev.UpTo, err = d.shelf.walk(d.t.Context(), log, ev.Next, p.readFirst(), func(r *record.Record) bool {
@@ -290,14 +292,20 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 		}
 		return true
 	})
+	if err == nil && p.ahead != nil {
+		err = d.again(log, p, p.ahead.byKey())
+	}
 	return deal, err
 }
 
-// again gives out messages that were given out before, in this order.
+// again gives out open messages, in this order.
 func (d *desk) again(log Records, p *pass, free []message) error {
 	for _, m := range free {
 		if !p.deal.anyRoom() {
 			break
+		}
+		if p.deal.enoughOf(m.key) {
+			continue
 		}
 		found, gone, err := d.old.collect(d.t.Context(), log, []record.Offset{m.offset}, 1, 1)
 		if err != nil {

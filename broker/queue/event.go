@@ -62,6 +62,8 @@ const (
 	NoRule KeyRule = iota
 	// OneWorker has a message wait for those before it, and while a worker has any other one.
 	OneWorker
+	// FIFO has a message wait only for those before it, as in the FIFO queues of SQS. See fifo.go.
+	FIFO
 )
 
 // Give is one message for one worker.

@@ -20,7 +20,7 @@ func (h *handover) admit(m *message) bool {
 		return true
 	}
 	list, passed := h.g.keys[m.key], h.passed[m.key]
-	if passed == 0 && slices.ContainsFunc(list, h.held) {
+	if h.rule == OneWorker && passed == 0 && slices.ContainsFunc(list, h.held) {
 		return false
 	}
 	i, _ := among(list, m)

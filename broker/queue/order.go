@@ -76,8 +76,11 @@ func (s *seenIDs) add(list []Seen, forget int64) {
 
 // rule is what the state machine checks when messages are given out.
 func (s *Settings) rule() KeyRule {
-	if !s.Order || s.NoRules {
+	switch {
+	case !s.Order || s.NoRules:
 		return NoRule
+	case s.FIFO:
+		return FIFO
 	}
 	return OneWorker
 }
@@ -88,7 +91,7 @@ func (g *group) inTurn(now int64, settings *Settings) (free []message, busy map[
 	busy = map[key]bool{}
 	all := make([]message, len(g.due))
 	for i, m := range g.due {
-		if all[i] = *m; m.held(now) {
+		if all[i] = *m; m.held(now) && settings.rule() != FIFO {
 			busy[m.key] = true
 		}
 	}

@@ -22,10 +22,10 @@ type ordered []struct {
 }
 
 // next are the messages that a worker should get, in this order.
-func (o ordered) next(now time.Time, most int) (out []record.Offset) {
+func (o ordered) next(now time.Time, most int, fifo bool) (out []record.Offset) {
 	busy := map[int]bool{}
 	for _, m := range o {
-		if !m.settled && m.locked && m.free.After(now) {
+		if !fifo && !m.settled && m.locked && m.free.After(now) {
 			busy[m.key] = m.key != 0
 		}
 	}
@@ -43,11 +43,29 @@ func (o ordered) next(now time.Time, most int) (out []record.Offset) {
 
 // TestOrder does 5000 things in random order with messages that have keys and IDs. After each, a worker gets exactly
 // the messages that it should, whoever leads.
-func TestOrder(t *testing.T) {
+func TestOrder(t *testing.T) { testOrder(t, false) }
+
+// TestOrderOfFIFO does the same with a FIFO queue. Which key goes first is left to TestFIFO.
+func TestOrderOfFIFO(t *testing.T) { testOrder(t, true) }
+
+// keysAsIn chooses so many of the free messages, each time the first one with the key of the next message in got.
+func (o ordered) keysAsIn(got, free []record.Offset, most int) (out []record.Offset) {
+	for _, g := range got {
+		same := func(f record.Offset) bool { return f == g || o[g].key != 0 && o[f].key == o[g].key }
+		if i := slices.IndexFunc(free, same); i >= 0 {
+			out = append(out, free[i])
+			free = slices.Delete(free, i, i+1)
+		}
+	}
+	out = append(out, free...)
+	return out[:min(len(out), most)]
+}
+
+func testOrder(t *testing.T, fifo bool) {
 	synctest.Test(t, func(t *testing.T) {
 		const window = 5 * time.Minute
 		rng := rand.New(rand.NewPCG(5, 0))
-		p := newFake(t, Settings{Lock: time.Minute, Order: true, Dedup: window})
+		p := newFake(t, Settings{Lock: time.Minute, Order: true, FIFO: fifo, Dedup: window})
 		defer func() { p.service.LeaderStop() }()
 		var o ordered
 		var held []Item
@@ -83,7 +101,11 @@ func TestOrder(t *testing.T) {
 				for _, m := range got {
 					offsets = append(offsets, m.Offset)
 				}
-				if want := o.next(now, most); !slices.Equal(offsets, want) {
+				want := o.next(now, most, fifo)
+				if fifo {
+					want = o.keysAsIn(offsets, o.next(now, len(o), fifo), most)
+				}
+				if !slices.Equal(offsets, want) {
 					t.Fatalf("step %d: received %v, not %v", step, offsets, want)
 				}
 				for _, m := range got {

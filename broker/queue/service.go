@@ -61,6 +61,7 @@ type Settings struct {
 	Lock       time.Duration // of a message that is given out, if the worker does not say
 	Delay      time.Duration // before the first delivery, of messages that do not say when they are due
 	Order      bool          // messages with the same key are given out in order
+	FIFO       bool          // with Order: keys take turns as the groups of a FIFO queue of SQS do
 	Dedup      time.Duration // within so long, only one message with the same ID is given out; 0: all are
 	Priorities bool          // messages with a higher priority go first; not with Order, Dedup or Delay
 	Expire     time.Duration // after so long nobody needs a message; 0: unless it says so itself, it does not expire

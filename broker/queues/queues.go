@@ -148,6 +148,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 		out.KeysOnly, out.Priorities = true, false
 	}
 	out.NoRules = s.Level < feature.KeyRules
+	out.FIFO = group == "" && t.Settings[api.SQSFIFO] == "true"
 	out.Filter, _ = filter.Parse(c.Filter) // it was checked
 	return out
 }

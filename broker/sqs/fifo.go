@@ -27,7 +27,7 @@ const (
 )
 
 // fifoSettings are those of a FIFO queue's topic. SQS looks for duplicates within five minutes.
-var fifoSettings = map[string]string{"queue.order": "key", "queue.dedup.ms": "300000"}
+var fifoSettings = map[string]string{"queue.order": "key", "queue.dedup.ms": "300000", api.SQSFIFO: "true"}
 
 // ofFIFO are the other attributes that only FIFO queues have, with their values, the default first. They are notes of
 // the topic. Nothing limits the throughput.

@@ -51,9 +51,11 @@ for n in range(6):
         fifo.send_message(MessageBody=str(n), MessageGroupId="even" if n % 2 == 0 else "odd")
 first = fifo.receive_messages(MaxNumberOfMessages=2, WaitTimeSeconds=20)
 rest = fifo.receive_messages(MaxNumberOfMessages=10)
-assert [m.body for m in first] == ["0", "1"] and not rest, (first, rest)
+assert [m.body for m in first] == ["0", "2"] and [m.body for m in rest] == ["1", "3", "5"], (first, rest)
 first[0].delete()
-assert [m.body for m in fifo.receive_messages(MaxNumberOfMessages=10)] == ["2", "4"]
+assert not fifo.receive_messages()
+first[1].delete()
+assert [m.body for m in fifo.receive_messages(MaxNumberOfMessages=10)] == ["4"]
 
 queue.purge()
 queue.delete()
