@@ -231,7 +231,10 @@ func (s *Service) Count(ctx context.Context, name string) (c Counts, err error) 
 		}
 	}
 	offsets, settings := log.Offsets(), s.cfg.Settings(name)
+	var next record.Offset
+	var clock int64
 	s.cfg.Machine.view(name, func(g *group, now int64) {
+		next, clock = max(g.next, offsets.LogStart), now
 		for _, m := range g.due {
 			switch {
 			case m.free > now && m.locked:
@@ -256,7 +259,28 @@ func (s *Service) Count(ctx context.Context, name string) (c Counts, err error) 
 		c.Ready += int(max(offsets.Stable-max(g.next, offsets.LogStart), 0) + record.Offset(g.waiting()))
 		c.Oldest = max(g.oldest(), offsets.LogStart)
 	})
-	return c, nil
+	delayed, err := countLater(ctx, log, &settings, next, offsets.Stable, clock)
+	c.Ready, c.Later = c.Ready-delayed, c.Later+delayed
+	return c, err
+}
+
+// countBytes is how much of the log is read for a count. Counts are polled, so they must not cost more in long queues.
+const countBytes = 64 << 10
+
+// countLater counts the messages that are not due yet among the first ones between two offsets.
+func countLater(ctx context.Context, log Records, s *Settings, from, to record.Offset, now int64) (n int, err error) {
+	if from >= to {
+		return 0, nil
+	}
+	var first shelf
+	err = first.load(ctx, log, from, countBytes)
+	for i := range first.records {
+		r := &first.records[i]
+		if m := (message{facts: s.facts(r)}); r.Offset >= from && r.Offset < to && s.due(r) > now && !m.expired(now) {
+			n++
+		}
+	}
+	return n, err
 }
 
 // readyMax is the most messages that Ready counts. The count says how many waiting calls to wake.

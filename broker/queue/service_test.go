@@ -365,3 +365,19 @@ func TestFullWatch(t *testing.T) {
 		}
 	})
 }
+
+// TestCountLaterBehindOthers: a delayed message counts as such although nobody has taken the one before it.
+func TestCountLaterBehindOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newFake(t, Settings{Lock: time.Minute})
+		defer func() { p.service.LeaderStop() }()
+		p.send(1)
+		p.sendWith(2, record.Due(time.Now().Add(time.Minute)))
+		for _, want := range []Counts{{Ready: 1, Later: 2}, {Ready: 3}} {
+			if c, err := p.service.Count(t.Context(), ""); err != nil || c != want {
+				t.Errorf("%+v, %v; it should be %+v", c, err, want)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}
