@@ -186,6 +186,8 @@ type ReceiveRequest struct {
 	// OneOfKey is for those who work on several messages at the same time: in a queue with an order, they get the next one
 	// with the same key when this one is settled, and not together with it.
 	OneOfKey bool
+	// Sweep has a leader that gives out nothing write its dead letters before it answers, and not within a second.
+	Sweep bool
 }
 
 const (

@@ -88,8 +88,10 @@ func (t *term) tendAll() (end record.Offset, quiet bool) {
 			continue
 		}
 		next := t.passExpired(name, log.Offsets())
+		t.burying <- struct{}{}
 		for t.buryDead(name) == buryAtOnce {
 		}
+		<-t.burying
 		t.s.cfg.Machine.view(name, func(g *group, _ int64) { quiet = quiet && len(g.open)+len(g.pages) == 0 && next == 0 })
 	}
 	return end, quiet
@@ -147,8 +149,37 @@ func (t *term) passExpired(name string, offsets record.Offsets) (next int64) {
 	return d.head.expires
 }
 
+// Sweep writes a group's dead letters now. It waits for that until ctx ends, and what has begun goes on afterwards.
+// What fails is left to tend.
+func (s *Service) Sweep(ctx context.Context, name string) {
+	t, err := s.lead()
+	if err != nil {
+		return
+	}
+	done := make(chan struct{})
+	err = t.start(func() {
+		defer close(done)
+		select {
+		case t.burying <- struct{}{}:
+			if t.confirm(t.Context()) == nil {
+				t.buryDead(name)
+			}
+			<-t.burying
+		case <-ctx.Done():
+		}
+	})
+	if err != nil {
+		return
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
 // buryDead moves messages that nobody gets again to the dead-letter topic, if there is one, and ends them. It takes
 // them first, as a worker would, so that nobody else can settle them meanwhile. It returns how many it has ended.
+// The caller holds t.burying.
 func (t *term) buryDead(name string) int {
 	if time.Since(t.refused[name]) < buryAgain {
 		return 0

@@ -381,3 +381,17 @@ func TestCountLaterBehindOthers(t *testing.T) {
 		}
 	})
 }
+
+// TestSweep: a dead letter is in its topic when Sweep returns, without any time having passed.
+func TestSweep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newFake(t, Settings{Lock: time.Minute, Deliveries: 1, DeadLetter: "dead"})
+		defer func() { p.service.LeaderStop() }()
+		p.send(2)
+		p.settle(p.take(2)[0], Settlement{Item: Item{Verb: Release}})
+		p.service.Sweep(t.Context(), "")
+		if dead := p.dead(); len(dead) != 1 || dead[0].Record.Offset != 0 {
+			t.Errorf("dead letters: %+v", dead)
+		}
+	})
+}

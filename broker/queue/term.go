@@ -36,7 +36,8 @@ type term struct {
 	tending  bool                   // the goroutine of tend runs
 	news     chan struct{}          // wakes it
 
-	refused map[string]time.Time // by group: when the dead-letter topic refused messages; only tend's
+	burying chan struct{}        // a lock, before mu: whoever has it writes dead letters, and may use refused
+	refused map[string]time.Time // by group: when the dead-letter topic refused messages
 	synced  atomic.Int64         // when the settings were up to date, Unix ns
 
 	watching sync.Mutex // after the machine's
@@ -44,7 +45,7 @@ type term struct {
 }
 
 func (s *Service) begin(st *service.Term) (_ *term, end func()) {
-	t := &term{Term: st, s: s, news: make(chan struct{}, 1)}
+	t := &term{Term: st, s: s, news: make(chan struct{}, 1), burying: make(chan struct{}, 1)}
 	s.cfg.Machine.observe(t.changed)
 	t.tend()
 	return t, t.end

@@ -35,6 +35,7 @@ func receiveFields(f *calls.Fields, r *api.ReceiveRequest) {
 	calls.Bool(f, &r.Subscribed)
 	calls.String(f, &r.Worker)
 	calls.Bool(f, &r.OneOfKey)
+	calls.Bool(f, &r.Sweep)
 }
 
 func deliveryFields(f *calls.Fields, d *api.Delivery) {

@@ -109,7 +109,21 @@ func (q *Queues) takeHere(ctx context.Context, req api.ReceiveRequest) (out []ap
 	if len(out) > 0 {
 		return out, nil
 	}
+	if req.Sweep {
+		sweep(ctx, list, req.Subscription)
+	}
 	return nil, err
+}
+
+// sweepWait is how long a worker waits for dead letters to be written, as their topic may have no leader.
+const sweepWait = 500 * time.Millisecond
+
+func sweep(ctx context.Context, list []partition, subscription string) {
+	ctx, cancel := context.WithTimeout(ctx, sweepWait)
+	defer cancel()
+	for _, p := range list {
+		p.Sweep(ctx, subscription)
+	}
 }
 
 // onTake serves takeAnywhere of other brokers.

@@ -224,6 +224,7 @@ func (c *call) receiveMessage(ctx context.Context, req *receiveRequest) (*receiv
 		}
 	}
 	get := api.ReceiveRequest{QueueRef: api.QueueRef{Queue: q.Name}, Max: most, Wait: time.Duration(wait) * time.Second}
+	get.Sweep = q.DeadLetter != "" && wait == 0 // in SQS it is a receive that moves dead letters
 	if req.VisibilityTimeout != nil {
 		if get.Lock, err = toLock(*req.VisibilityTimeout); err != nil {
 			return nil, err
