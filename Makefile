@@ -24,7 +24,7 @@ PKGS      ?= ./...
 ARGS      ?=
 
 .DEFAULT_GOAL := help
-.PHONY: bench bench-peers bench-queues memory recovery schedule help check-go build install demo streams chaos sim test race conformance conformance-sqs conformance-pubsub conformance-kgo test-console test-monitoring fuzz-kafka fmt vet lint vulns proto proto-check ci clean
+.PHONY: bench bench-peers bench-queues memory recovery schedule help check-go build install demo streams chaos sim test race conformance conformance-kafka conformance-sqs conformance-pubsub conformance-kgo test-console test-monitoring fuzz-kafka fmt vet lint vulns proto proto-check ci clean
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -89,14 +89,18 @@ test: check-go ## Run all tests
 race: check-go ## Run all tests, with fewer repetitions, under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -short -parallel 1 -timeout $(RACE_TIMEOUT) $(PKGS)
 
-conformance: build ## Drive a cluster with Kafka clients of five languages, which it sets up (CONFORMANCE_CACHE), and print what works
+conformance: conformance-sqs conformance-pubsub conformance-kafka ## Drive clusters with the clients of SQS, Pub/Sub and Kafka
+
+conformance-kafka: build ## Drive a cluster with Kafka clients of five languages, which it sets up (CONFORMANCE_CACHE), and print what works
 	./broker/kafka/conformance/setup
 	cd broker/kafka/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 25m -v .
 
-conformance-sqs: build ## Drive a cluster with SDKs of AWS: for Go, and, where Python is installed, boto3 and Celery
+conformance-sqs: build ## Drive a cluster with SDKs of AWS: for Go, and, where they are installed, Python (boto3, Celery), Java and JavaScript
 	@test -x bin/sqs-python/bin/python || ! command -v python3 >/dev/null || python3 -m venv bin/sqs-python
 	@test ! -x bin/sqs-python/bin/pip || bin/sqs-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/sqs/conformance/requirements.txt
-	cd broker/sqs/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_SQS_PYTHON='$(CURDIR)/bin/sqs-python' $(GO) test -count=1 -timeout 10m -v .
+	@test -d bin/sqs-java || ! command -v mvn >/dev/null || mvn -q -B -f broker/sqs/conformance/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/sqs-java'
+	@test -d bin/sqs-js/node_modules || ! command -v npm >/dev/null || { mkdir -p bin/sqs-js && cp broker/sqs/conformance/package*.json bin/sqs-js && cd bin/sqs-js && npm ci --no-audit --no-fund --ignore-scripts; }
+	cd broker/sqs/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_SQS_PYTHON='$(CURDIR)/bin/sqs-python' CONFORMANCE_SQS_JAVA='$(CURDIR)/bin/sqs-java' CONFORMANCE_SQS_JS='$(CURDIR)/bin/sqs-js/node_modules' $(GO) test -count=1 -timeout 10m -v .
 
 conformance-pubsub: build ## Drive a cluster that loses brokers with Google's Pub/Sub clients: for Go, and, where they are installed, Python and Java
 	@test -x bin/pubsub-python/bin/python || ! command -v python3 >/dev/null || python3 -m venv bin/pubsub-python

@@ -1,5 +1,5 @@
-// Package conformance drives a cluster with SDKs of AWS: that for Go, and boto3 for Python. It is a module of its own,
-// so that nobody else needs them.
+// Package conformance drives a cluster with SDKs of AWS: those for Go, Python, Java and JavaScript. It is a module of
+// its own, so that nobody else needs them.
 package conformance
 
 import (
@@ -62,20 +62,34 @@ func TestSDKs(t *testing.T) {
 	t.Run("go", testGo)
 	t.Run("boto3", func(t *testing.T) { runPython(t, "boto3_sqs.py") })
 	t.Run("celery", func(t *testing.T) { runPython(t, "celery_sqs.py") })
+	t.Run("java", func(t *testing.T) {
+		jars := os.Getenv("CONFORMANCE_SQS_JAVA")
+		runClient(t, jars, "java", "-cp", filepath.Join(jars, "*"), "Client.java")
+	})
+	t.Run("javascript", func(t *testing.T) {
+		modules := os.Getenv("CONFORMANCE_SQS_JS")
+		t.Setenv("NODE_PATH", modules)
+		runClient(t, modules, "node", "client.js")
+	})
 }
 
-// runPython runs a program with the Python that has the packages of requirements.txt (see setup).
+// runPython runs a program with the Python that has the packages of requirements.txt.
 func runPython(t *testing.T, program string) {
 	python := filepath.Join(os.Getenv("CONFORMANCE_SQS_PYTHON"), "bin", "python")
-	if _, err := os.Stat(python); err != nil {
-		t.Skip("CONFORMANCE_SQS_PYTHON names no virtual environment: 'make conformance-sqs' makes one")
+	runClient(t, python, python, program)
+}
+
+// runClient runs a program in another language, if 'make conformance-sqs' has found what it needs.
+func runClient(t *testing.T, needs string, argv ...string) {
+	if _, err := os.Stat(needs); err != nil {
+		t.Skip("what this client needs is not there: 'make conformance-sqs' fetches it, where its language is installed")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, python, program)
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", program, err, out)
+		t.Fatalf("%v: %v\n%s", argv, err, out)
 	}
 }
 
