@@ -16,7 +16,7 @@ import (
 // if it returns an error: after the queue's backoff, or as RetryAfter and Reject say.
 //
 // ctx ends when others may get the message: there is no use in going on then. It also ends when Work has waited long
-// enough for its handlers to finish. A handler that wants to do something before and after another one calls it.
+// enough for its handlers to finish. Chain wraps a handler in middleware.
 type Handler func(ctx context.Context, m *Message) error
 
 // WorkOption configures Work.
