@@ -388,6 +388,51 @@ func TestExpiryWaitsForUpgrades(t *testing.T) {
 	}
 }
 
+// TestFullQueue: a queue refuses messages at its bound, loses none, and takes more when workers have made room.
+func TestFullQueue(t *testing.T) {
+	t.Parallel()
+	const size, segment, bound = 16 << 10, 64 << 10, 128 << 10
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	c.CreateTopic("jobs", 1, 1, "queue", "true", "segment.bytes", fmt.Sprint(segment),
+		"max.unsettled.bytes", fmt.Sprint(bound))
+	ctx, cancel := c.Context()
+	defer cancel()
+	send := func() error {
+		sent, err := c.Broker(1).SendMessages(ctx, "jobs", []api.Message{{Value: make([]byte, size)}})
+		if err != nil {
+			return err
+		}
+		return sent[0].Err
+	}
+	c.Eventually("the queue takes a message", send)
+	taken, err := 1, send()
+	for ; err == nil && taken*size < 2*bound; err = send() {
+		taken++
+	}
+	if api.CodeOf(err) != api.CodeStorageFull || taken*size < bound || taken*size > bound+segment+size {
+		t.Fatalf("after %d messages: %v", taken, err)
+	}
+	got := receive(t, c, 1, 100, time.Minute, time.Hour)
+	if len(got) != taken {
+		t.Fatalf("received %d of %d messages", len(got), taken)
+	}
+	settle(t, c, 1, got, api.Settlement{Verb: api.SettleAccept})
+	c.Eventually("the queue takes messages again", send)
+}
+
+// TestBoundWaitsForUpgrades: a queue gets no bound while a broker may lead that would ignore it.
+func TestBoundWaitsForUpgrades(t *testing.T) {
+	t.Parallel()
+	older := release(feature.Range{Oldest: feature.Base, Newest: feature.QueueBound - 1})
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: older})
+	ctx, cancel := c.Context()
+	defer cancel()
+	req := api.CreateTopicRequest{Name: "jobs", Settings: map[string]string{"max.unsettled.bytes": "1"}}
+	if _, err := c.Broker(1).CreateTopic(ctx, req); api.CodeOf(err) != api.CodeInvalidConfig {
+		t.Errorf("creating it: %v", err)
+	}
+}
+
 // TestExpiryBegins: messages expire in a topic that becomes a queue, although no worker comes.
 func TestExpiryBegins(t *testing.T) {
 	t.Parallel()

@@ -62,6 +62,8 @@ type Settings struct {
 	Compaction      Compaction          // cleanup.policy names compact
 	// KeepUnsettled: retention leaves what the Machine, which is a Keeper, still needs.
 	KeepUnsettled bool
+	// UnsettledBytes: with KeepUnsettled, appends are refused while so much is kept for the Machine. 0: no limit.
+	UnsettledBytes int64
 	// MachineTrimBytes: groups without records drop log entries that a checkpoint covers once this many bytes are in
 	// sealed segments. 0: 64 MiB, below 0: never.
 	MachineTrimBytes int64

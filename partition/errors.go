@@ -38,6 +38,8 @@ var (
 	ErrOffsetOutOfRange = errors.New("offset out of range")
 	// ErrTooLarge: the batch is larger than max.message.bytes. Definite.
 	ErrTooLarge = errors.New("batch too large")
+	// ErrQueueFull: the log has reached Settings.UnsettledBytes. Definite; try again later.
+	ErrQueueFull = errors.New("the queue is full: it takes messages again when its oldest ones are settled")
 	// ErrStorageFull: the disk is full, or nearly so. Definite; try again later.
 	ErrStorageFull = errors.New("the disk is full: reads go on, writes will again once there is space")
 	// ErrThrottled: too many callers wait for the budget of bytes in flight. Definite; try again later.

@@ -53,6 +53,7 @@ type Replica struct {
 	led           leadership
 	upkeep        lazy            // runs runUpkeep
 	clock         wallclock.Guard // of runUpkeep
+	unsettled     unsettledGuard
 	timerMu       sync.Mutex
 	timer         *time.Timer
 

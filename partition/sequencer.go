@@ -141,6 +141,7 @@ type submission struct {
 	header   record.Header
 	expected *record.Offset
 	ticket   *Ticket
+	full     error                // the batch is refused with this, unless the log has it already
 	marker   *Marker              // the batch is this one
 	reply    func(proposalResult) // called once, from another goroutine, if submit returned nil
 }
@@ -243,6 +244,9 @@ func (s *sequencer) enterBatch(sub submission) error {
 	}
 	if err := s.checkOffset(sub); err != nil {
 		return err
+	}
+	if sub.full != nil {
+		return sub.full
 	}
 	if err := s.space.check(len(sub.data), false); err != nil {
 		return fmt.Errorf("%s: %w", s.name, err)

@@ -24,6 +24,7 @@ type TopicConfig struct {
 	DirtyRatio      float64       // min.cleanable.dirty.ratio
 	RetentionAge    time.Duration // -1: without limit
 	RetentionBytes  int64         // per partition; -1: without limit
+	UnsettledBytes  int64         // per partition; 0: without limit
 	SegmentBytes    int64
 	SegmentAge      time.Duration
 	MaxMessageBytes int    // of one batch as stored
@@ -100,6 +101,10 @@ var settings = []setting{
 	{"max.message.bytes", "1048588",
 		"The largest record batch, in bytes as stored. From 1 KiB to 32 MiB.",
 		parseMaxMessage},
+	{MaxUnsettledBytes, "0",
+		"A partition of a queue refuses new messages while so many bytes follow the segment with its oldest message that " +
+			"is not settled. 0: no limit. (Flotilla's own.)",
+		number(0, math.MaxInt64, func(c *TopicConfig, n int64) { c.UnsettledBytes = n })},
 	{"message.timestamp.type", "CreateTime",
 		"CreateTime keeps the producer's timestamps; LogAppendTime replaces them with the leader's clock.",
 		choice(func(c *TopicConfig) *bool { return &c.LogAppendTime }, "LogAppendTime", "CreateTime")},
@@ -184,6 +189,9 @@ const (
 	minMessageBytes = 1 << 10
 	maxMessageBytes = 32 << 20
 )
+
+// MaxUnsettledBytes is the setting that bounds the space of a queue.
+const MaxUnsettledBytes = "max.unsettled.bytes"
 
 // DeadLetterTopic is the setting that names a queue's dead-letter topic.
 const DeadLetterTopic = "queue.dead.letter.topic"

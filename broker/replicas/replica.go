@@ -474,7 +474,7 @@ func toSettings(c metadata.TopicConfig) partition.Settings {
 		RetentionBytes:  c.RetentionBytes,
 		MaxMessageBytes: c.MaxMessageBytes, Compression: compressionOf(c.Compression), LogAppendTime: c.LogAppendTime,
 	}
-	s.KeepUnsettled = c.Queue.Enabled
+	s.KeepUnsettled, s.UnsettledBytes = c.Queue.Enabled, c.UnsettledBytes
 	if !c.FlushQuorum {
 		s.Flush = raftlog.DurabilityOS
 	}

@@ -32,6 +32,7 @@ var errorCodes = []struct {
 	{partition.ErrOffsetOutOfRange, api.CodeOffsetOutOfRange},
 	{partition.ErrTooLarge, api.CodeMessageTooLarge},
 	{partition.ErrStorageFull, api.CodeStorageFull},
+	{partition.ErrQueueFull, api.CodeStorageFull},
 	{partition.ErrThrottled, api.CodeThrottled},
 	{partition.ErrClosed, api.CodeLeaderNotAvailable}, // closing: it moves elsewhere, or this broker stops
 	{partition.ErrFailed, api.CodeStorageError},

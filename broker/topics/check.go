@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // checkNewTopic refuses what cannot be, and fills in defaults.
@@ -88,6 +89,11 @@ func (ts *Topics) checkAssignment(topic string, first int, rf int16, assignment 
 func (ts *Topics) checkSettings(set map[string]string) error {
 	if err := metadata.ValidateSettings(set); err != nil {
 		return err
+	}
+	if level := ts.route.Metadata.Level(); set[metadata.MaxUnsettledBytes] != "" && level < feature.QueueBound {
+		return api.Errorf(api.CodeInvalidConfig,
+			"%s needs feature level %d and the cluster has %d: upgrade all brokers first",
+			metadata.MaxUnsettledBytes, feature.QueueBound, level)
 	}
 	return metadata.CheckMessageBytes("max.message.bytes", set, ts.cfg.MaxMessageBytes)
 }

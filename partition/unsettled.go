@@ -1,0 +1,58 @@
+package partition
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/raftlog"
+)
+
+// unsettledInterval is for how long a measurement counts. Finding the first unsettled record may take a millisecond.
+const unsettledInterval = 100 * time.Millisecond
+
+// unsettledGuard remembers how much of the log a Keeper holds back from retention.
+type unsettledGuard struct {
+	mu    sync.Mutex // before the machine's and the log's
+	next  time.Time  // when to measure again
+	bytes int64      // as measured
+	since int64      // bytes let through since
+}
+
+// checkUnsettled lets n bytes through, or returns ErrQueueFull while the log has reached Settings.UnsettledBytes.
+func (r *Replica) checkUnsettled(s *Settings, n int) error {
+	if !s.KeepUnsettled || s.UnsettledBytes <= 0 {
+		return nil
+	}
+	k, ok := r.cfg.Machine.(Keeper)
+	if !ok {
+		return nil
+	}
+	g := &r.unsettled
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if now := time.Now(); !now.Before(g.next) || g.since > 0 && g.bytes+g.since >= s.UnsettledBytes {
+		g.next, g.bytes, g.since = now.Add(unsettledInterval), bytesBehind(r.log.Segments(), k.Unsettled()), 0
+	}
+	if g.bytes >= s.UnsettledBytes {
+		return fmt.Errorf("%s: %w (%d bytes follow its oldest message, and max.unsettled.bytes is %d)",
+			r.cfg.Name, ErrQueueFull, g.bytes, s.UnsettledBytes)
+	}
+	g.since += int64(n)
+	return nil
+}
+
+// bytesBehind is the size of the segments after the one that has an offset. That one does not count, as nearly all of
+// it may be settled.
+func bytesBehind(segments []raftlog.SegmentInfo, offset record.Offset) (bytes int64) {
+	i := slices.IndexFunc(segments, func(s raftlog.SegmentInfo) bool { return s.NextOffset > offset })
+	if i < 0 {
+		return 0
+	}
+	for _, s := range segments[i+1:] {
+		bytes += s.Bytes
+	}
+	return bytes
+}
