@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
@@ -153,6 +155,34 @@ func TestSQS(t *testing.T) {
 		if n, err := c.Broker(1).CountMessages(ctx, api.QueueRef{Queue: queue}); err != nil || n != (api.QueueCounts{}) {
 			t.Errorf("in %s there are %+v, %v", queue, n, err)
 		}
+	}
+}
+
+// TestSQSAndKafka: SQS receives what Kafka has produced, and Kafka replays what SQS has sent and deleted.
+func TestSQSAndKafka(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: withSQS})
+	ctx, cancel := c.Context()
+	defer cancel()
+	const queue = "jobs.fifo"
+	s := &sqsClient{t: t, url: "http://" + c.Broker(1).SQSAddr(), http: http.DefaultClient}
+	s.must(ctx, "CreateQueue", object{"QueueName": queue, "Attributes": object{"FifoQueue": "true"}})
+	s.must(ctx, "SendMessage", object{"QueueUrl": queue, "MessageBody": "by SQS", "MessageGroupId": "a",
+		"MessageDeduplicationId": "1"})
+	err := kafkaClient(t, c, kgo.DefaultProduceTopic(queue)).
+		ProduceSync(ctx, kgo.KeyStringRecord("b", "another group"), kgo.KeyStringRecord("a", "by Kafka")).FirstErr()
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, _ := s.must(ctx, "ReceiveMessage", object{"QueueUrl": queue, "MaxNumberOfMessages": 2,
+		"WaitTimeSeconds": 20, "VisibilityTimeout": 600})["Messages"].([]any)
+	if len(list) != 2 || list[0].(object)["Body"] != "by SQS" || list[1].(object)["Body"] != "by Kafka" {
+		t.Fatalf("received %v", list)
+	}
+	s.must(ctx, "DeleteMessage", object{"QueueUrl": queue, "ReceiptHandle": list[0].(object)["ReceiptHandle"]})
+	read := kafkaClient(t, c, kgo.ConsumeTopics(queue)).PollRecords(ctx, 1)
+	if r := read.Records(); len(r) != 1 || string(r[0].Key) != "a" || string(r[0].Value) != "by SQS" {
+		t.Errorf("consumed %v, %v", r, read.Err())
 	}
 }
 
