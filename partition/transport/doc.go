@@ -31,6 +31,12 @@
 // A reply leaves only after the follower's raft has answered the request. When a connection is lost all requests
 // in flight on it fail at once, and raft falls back from pipelined to single-step replication.
 //
+// # Who waits for the disk
+//
+// Raft takes an entry for durable when its log's StoreLogs has returned. A group whose log only writes at that point
+// sets GroupOptions.Flush. Then an acknowledgement leaves the follower when the entries are durable there, and reaches
+// the leader's raft when they are durable on the leader, too.
+//
 // # Splitting and shortening
 //
 // hashicorp/raft bounds an AppendEntries request by the number of entries alone, so a request may be far larger
