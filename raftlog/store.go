@@ -176,10 +176,7 @@ func (l *Log) publish(seg *segment, frames []frame, logs []*raft.Log, synced int
 // higher generation, so they cannot follow on such leftovers.
 func (l *Log) undoWrite(h *handle, cause error) error {
 	l.failedGen = true
-	err := l.Sync() // so that no Flush is left to rely on a sync beside the one below
-	if err == nil {
-		err = h.file.Truncate(h.seg.end)
-	}
+	err := l.truncateActive(h, h.seg.end)
 	if err == nil {
 		err = h.file.Sync()
 	}
@@ -361,23 +358,17 @@ func (l *Log) preallocate(h *handle, end, segmentBytes int64) error {
 	}
 	ahead := max(end, min(end+min(max(end, preallocateMin), preallocateMax), segmentBytes))
 	err := h.file.Preallocate(l.alloc, ahead-l.alloc)
-	if err != nil {
-		// To shorten a file may sync it. That must not hide a failure from frames that wait for a Flush.
-		if err := l.Sync(); err != nil {
-			return err
-		}
-	}
 	if err != nil && ahead > end {
-		h.file.Truncate(l.alloc) // a failed one may have got a part
+		l.truncateActive(h, l.alloc) // a failed one may have got a part
 		ahead = end
 		err = h.file.Preallocate(l.alloc, ahead-l.alloc)
 	}
 	if err != nil {
-		h.file.Truncate(l.alloc)
+		l.truncateActive(h, l.alloc)
 		return err
 	}
 	l.alloc = ahead
-	return nil
+	return l.usable()
 }
 
 func entrySize(e *raft.Log) int64 { return frameSize(len(e.Data), len(e.Extensions)) }

@@ -17,12 +17,13 @@ func (l *Log) Flush(index uint64) error {
 	return l.syncUpTo(Index(index))
 }
 
-// Sync makes everything stored so far durable, whatever the Durability.
+// Sync makes everything stored so far durable, whatever the Durability. It also waits for a Flush that is under way. So
+// a caller who holds wmu has the active file to itself afterwards.
 func (l *Log) Sync() error {
-	if err := l.usable(); err != nil {
+	if err := l.syncInTurn(math.MaxUint64); err != nil {
 		return err
 	}
-	return l.syncUpTo(math.MaxUint64)
+	return l.usable()
 }
 
 // syncUpTo makes the entries up to an index durable, and with them all that are written by then.
@@ -33,10 +34,15 @@ func (l *Log) syncUpTo(i Index) error {
 	if synced {
 		return nil
 	}
+	return l.syncInTurn(i)
+}
+
+// syncInTurn is syncUpTo after all syncs that have begun before. One of these may do the work.
+func (l *Log) syncInTurn(i Index) error {
 	l.smu.Lock()
 	defer l.smu.Unlock()
 	l.mu.RLock()
-	if l.isSynced(i) { // by the goroutine that had smu
+	if l.isSynced(i) {
 		l.mu.RUnlock()
 		return nil
 	}
@@ -53,7 +59,7 @@ func (l *Log) syncUpTo(i Index) error {
 	if err := l.datasync(h); err != nil {
 		return l.poison(fmt.Errorf("fsync of %s: %w", seg.path, err))
 	}
-	// These frames are still there: whoever removes frames syncs first, and so waits for smu.
+	// These frames are still there: whoever removes frames calls Sync first.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	seg.synced, seg.syncedLast = max(seg.synced, end), last
@@ -65,6 +71,15 @@ func (l *Log) syncUpTo(i Index) error {
 func (l *Log) isSynced(i Index) bool {
 	seg := l.active()
 	return seg == nil || i < seg.header.first || i <= seg.syncedLast || seg.synced >= seg.end
+}
+
+// truncateActive shortens the active segment's file, to its last frame at the most. The caller holds wmu. The journal
+// may sync a file that is shortened, and only one sync hears of a failure. So frames that wait for a Flush go first.
+func (l *Log) truncateActive(h *handle, size int64) error {
+	if err := l.Sync(); err != nil {
+		return err
+	}
+	return h.file.Truncate(size)
 }
 
 // syncRun makes the frames durable that storeRun has written and not published. The caller holds wmu.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/flotilla-log/flotilla/raftlog/journal"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
 
@@ -76,4 +77,88 @@ func TestFlushAfterTruncation(t *testing.T) {
 	if got, _ := crashed.End(); got != last {
 		t.Errorf("the log ends at %d after a power failure, want %d", got, last)
 	}
+}
+
+// TestTruncationWaitsForFlush: a flush that outlived a truncation would call the entries durable that come in the place
+// of its own. That holds also if somebody else has synced everything meanwhile.
+func TestTruncationWaitsForFlush(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := mustOpen(t, testOptions(newMem(t)))
+		defer l.Close()
+		fill(t, l, 2, 40)
+		l.smu.Lock()
+		done := make(chan error, 1)
+		go func() { done <- l.DeleteRange(2, 2) }()
+		synctest.Wait()
+		if len(done) > 0 {
+			t.Error("entries were removed during a flush")
+		}
+		l.smu.Unlock()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// openOnJournal opens a log with large segments behind a journal.
+func openOnJournal(t *testing.T, disk vfs.FS) *Log {
+	t.Helper()
+	j, err := journal.Open(journal.Options{FS: disk, Root: "/data", Path: "/journal", Bytes: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	opts := testOptions(j)
+	opts.SegmentBytes = 8 << 20
+	l := mustOpen(t, opts)
+	t.Cleanup(func() {
+		l.Close()
+		j.Abandon()
+	})
+	return l
+}
+
+// writeLarge stores a batch that is too large for the journal, writes another one, and returns its index.
+func writeLarge(t *testing.T, l *Log) uint64 {
+	t.Helper()
+	mustStore(t, l, appenderFor(t, l).batch(1, 50_000, 1))
+	e := appenderFor(t, l).batch(1, 40_000, 1)
+	if err := l.WriteLogs([]*raft.Log{e}); err != nil {
+		t.Fatal(err)
+	}
+	return e.Index
+}
+
+// TestShorteningHidesNoFailedSync: a trim on a full disk gives back what was preallocated, for which the journal syncs
+// the file. If that fails, the next sync succeeds and has written nothing.
+func TestShorteningHidesNoFailedSync(t *testing.T) {
+	mem := newMem(t)
+	l := openOnJournal(t, mem)
+	index := writeLarge(t, l)
+	mem.FailSync("*.log", syscall.ENOSPC)
+	l.giveBack()
+	if err := l.Flush(index); !errors.Is(err, ErrPoisoned) {
+		t.Errorf("the flush returned %v", err)
+	}
+}
+
+// TestSmallEntriesReturnToTheJournal: after a large batch, a log that is written during each of its syncs does not go
+// on to sync its own file.
+func TestSmallEntriesReturnToTheJournal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := newMem(t)
+		disk := vfs.NewFaulty(mem)
+		l := openOnJournal(t, disk)
+		large, held, done := writeLarge(t, l), make(chan struct{}), make(chan error)
+		disk.Add(vfs.Rule{Op: vfs.OpSync, Glob: "*.log", Until: held})
+		go func() { done <- l.Flush(large) }()
+		synctest.Wait()
+		mustWrite(t, l)
+		close(held)
+		if err := errors.Join(<-done, l.Flush(mustWrite(t, l))); err != nil || disk.Hits() != 1 {
+			t.Errorf("%d syncs of the segment, want 1: %v", disk.Hits(), err)
+		}
+		if got, _ := openOnJournal(t, mem.CrashClone(nil)).End(); got != large+2 {
+			t.Errorf("the log ends at %d after a power failure, want %d", got, large+2)
+		}
+	})
 }

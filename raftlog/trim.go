@@ -50,7 +50,7 @@ func (l *Log) giveBack() bool {
 		return false
 	}
 	defer l.files.release(h)
-	if err := h.file.Truncate(seg.end); err != nil {
+	if err := l.truncateActive(h, seg.end); err != nil {
 		return false
 	}
 	l.alloc = seg.end

@@ -61,7 +61,7 @@ func (n *node) undone(from, to int64) bool {
 func (j *FS) noteLocked(n *node, bufs [][]byte, size int, off int64) {
 	most := j.ring.copyMax()
 	n.writes++
-	if n.gone || n.large || n.direct || size == 0 {
+	if n.gone || n.large || n.direct && !n.returning || size == 0 {
 		return
 	}
 	if n.fresh {
@@ -99,7 +99,7 @@ func copyVec(to []byte, bufs [][]byte) {
 }
 
 func (j *FS) setDirectLocked(n *node) {
-	n.direct = true
+	n.direct, n.returning = true, false
 	j.dropLocked(n)
 }
 
@@ -165,19 +165,21 @@ func (f *file) sync(directly func() error) error {
 	case n.fresh:
 		j.mu.Unlock()
 		return directly()
+	case n.direct && (counts(n.whole) || counts(n.cut)):
+		j.mu.Unlock()
+		return f.release(directly)
 	case n.direct:
-		whole, writes := counts(n.whole) || counts(n.cut), n.writes
+		n.returning = true
 		j.mu.Unlock()
-		if whole {
-			return f.release(directly)
-		}
-		if err := directly(); err != nil {
-			return err
-		}
+		err := directly()
 		j.mu.Lock()
-		n.direct = n.writes != writes
-		j.mu.Unlock()
-		return nil
+		defer j.mu.Unlock()
+		if err == nil && n.returning {
+			n.direct, n.returning = false, false
+		} else {
+			j.setDirectLocked(n)
+		}
+		return err
 	case len(n.pending) > 0:
 		j.commitLocked(n, nil, false)
 	}

@@ -79,6 +79,9 @@ type node struct {
 	pending      []record
 	pendingBytes int
 	direct       bool
+	// returning: a direct file is being synced, and pending has all that was written since that began. So the next sync
+	// can be the journal's.
+	returning bool
 
 	// What a replay would do to the file: the newest record, the one that has it as a whole, the one that made it
 	// shorter, and the range of bytes that records write.
