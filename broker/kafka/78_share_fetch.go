@@ -99,6 +99,7 @@ func (a *shareAnswer) of(p sharePart) *kmsg.ShareFetchResponseTopicPartition {
 	if a.at[p] == nil {
 		part := kmsg.NewShareFetchResponseTopicPartition()
 		part.Partition, part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = p.partition, noHint.id, noHint.epoch
+		part.Records = []byte{} // kmsg writes nil as null, which the protocol forbids here
 		a.at[p], a.order = &part, append(a.order, p)
 	}
 	return a.at[p]

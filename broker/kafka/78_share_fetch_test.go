@@ -144,6 +144,17 @@ func TestShareSession(t *testing.T) {
 	eventually(t, func() bool { return held() == 0 })
 }
 
+// A partition without records has an empty list of them. The Java client cannot read an answer with null in its place.
+func TestShareFetchWithoutRecords(t *testing.T) {
+	_, addr := serve(t, newFake(), Options{})
+	m := &sharer{dial(t, addr)}
+	ask[*kmsg.ProduceResponse](m.wire, produceRequest(9, -1, 0, batch(t, "a")))
+	m.fetch(0)
+	if code, p := m.fetch(1, ack{0, 0, []int8{1}}); code != errNone || p.Records == nil || len(p.Records) > 0 {
+		t.Errorf("%d, %#v", code, p.Records)
+	}
+}
+
 // What a request says of a partition that it names several times counts as said at once: the broker does no more work
 // than there are records that the member has.
 func TestShareAcknowledgeRepeatedPartition(t *testing.T) {
