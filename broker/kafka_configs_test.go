@@ -268,6 +268,10 @@ func TestKafkaConfigsRefused(t *testing.T) {
 		{brokerConfig, "", "no.such.setting", "1", kafkaInvalidConfig},
 		{brokerConfig, "", "no.such.setting", "", 0}, // as kafka-reassign-partitions --verify does
 		{topicConfig, "t", "leader.replication.throttled.replicas", "", 0},
+		{topicConfig, "t", "leader.replication.throttled.replicas", "0:1,0:2", 0}, // and these three with --throttle
+		{topicConfig, "t", "follower.replication.throttled.replicas", "0:3", 0},
+		{brokerConfig, "1", "follower.replication.throttled.rate", "50000000", 0},
+		{topicConfig, "t", "follower.replication.throttled.replicas", "all", kafkaInvalidConfig},
 		{brokerConfig, "", "broker.rack", "r1", kafkaInvalidRequest},
 		{brokerConfig, "", "message.max.bytes", "33554433", kafkaInvalidConfig},
 		{brokerConfig, "9", "log.retention.ms", "1000", kafkaUnknownBroker},

@@ -117,6 +117,7 @@ func (b *Broker) programDefaults() map[string]string {
 		metadata.DefaultReplicationFactor: strconv.Itoa(int(b.defaultRF(0))),
 		metadata.MinInsyncReplicas:        strconv.Itoa(b.defaultMajority()),
 		metadata.RebuildDiffering:         strconv.FormatBool(d.RebuildDiffering),
+		metadata.FollowerRate:             "-1",
 		metadata.ScrubRate:                strconv.FormatInt(d.Scrub.BytesPerSecond, 10),
 	}
 }

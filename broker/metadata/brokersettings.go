@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,6 +48,7 @@ const (
 	CompactionRate           = "log.cleaner.io.max.bytes.per.second"
 	DefaultPartitions        = "num.partitions"
 	DefaultReplicationFactor = "default.replication.factor"
+	FollowerRate             = "follower.replication.throttled.rate"
 	MinInsyncReplicas        = "min.insync.replicas" // also of topics, which do not inherit it
 	RebuildDiffering         = "rebuild.differing.replicas"
 	ScrubRate                = "scrub.bytes.per.second"
@@ -75,6 +77,9 @@ func brokerSettings() []BrokerSettingDef {
 			"", wholeNumber(1, maxPartitionsPerTopic)},
 		{DefaultReplicationFactor, "The replication factor of topics that are created without saying.", api.ConfigInt,
 			"", wholeNumber(1, maxReplicas)},
+		{FollowerRate,
+			"Without effect: only the sender throttles, by " + CatchUpRate + ". Kafka's tools set both.",
+			api.ConfigLong, "", wholeNumber(0, math.MaxInt64, -1)},
 		{MinInsyncReplicas,
 			"How many replicas have a record before it is acknowledged, at least, in topics with the default replication " +
 				"factor. It is always a majority of them.",

@@ -1,8 +1,10 @@
 package metadata
 
 import (
+	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,7 +30,9 @@ var granted = []setting{
 	{flushMs, "0",
 		"Every append is on disks before it is acknowledged (flush=quorum), which is as soon as can be asked for.",
 		atLeast(0)},
+	{"follower.replication.throttled.replicas", "*", allThrottled, parseReplicaList},
 	{"index.interval.bytes", "4096", "Without effect: indexes are as dense as they need to be.", atLeast(0)},
+	{"leader.replication.throttled.replicas", "*", allThrottled, parseReplicaList},
 	{"message.timestamp.after.max.ms", noLimit, "Records may have any time.", only("records may have any time", noLimit)},
 	{"message.timestamp.before.max.ms", noLimit, "Records may have any time.", only("records may have any time", noLimit)},
 	{"message.timestamp.difference.max.ms", noLimit, "Records may have any time.",
@@ -41,7 +45,8 @@ var granted = []setting{
 }
 
 const (
-	usualLevel = "Without effect: what brokers compress, they compress at the usual level."
+	usualLevel   = "Without effect: what brokers compress, they compress at the usual level."
+	allThrottled = "Without effect: " + CatchUpRate + " holds for all replicas that are far behind."
 
 	flushMessages, flushMs = "flush.messages", "flush.ms"
 	// noLimit is Kafka's way to say so.
@@ -52,6 +57,16 @@ func ignored(*TopicConfig, int64) {}
 
 func atLeast(least int64) func(*TopicConfig, string) error {
 	return number(least, math.MaxInt64, ignored)
+}
+
+var replicaList = regexp.MustCompile(`^(\*|\d+:\d+(, *\d+:\d+)*)?$`)
+
+// parseReplicaList accepts what kafka-reassign-partitions --throttle sets.
+func parseReplicaList(_ *TopicConfig, value string) error {
+	if !replicaList.MatchString(value) {
+		return errors.New("it must be * or a list of PARTITION:BROKER")
+	}
+	return nil
 }
 
 // only accepts the values named, and says why there are no others.

@@ -27,8 +27,8 @@ type kafkaFinding struct {
 	Do     string   `json:"do"`
 }
 
-// otherSettings are topic settings of Kafka that Flotilla does not know, and why nobody misses them. Any other one is
-// missing.
+// otherSettings are topic settings of Kafka that mean nothing here, and why nobody misses them. Any other one that
+// Flotilla does not know is missing.
 var otherSettings = map[string]string{
 	"errors.deadletterqueue.group.enable":     "any topic may have dead letters",
 	"follower.replication.throttled.replicas": "moves of replicas are throttled anyway",
