@@ -714,3 +714,36 @@ func flipBytes(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 }
+
+// A deletion waits for a leader of the metadata, as other changes of topics do.
+func TestDeletionWaitsForTheController(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	c.CreateTopic("t", 1, 3)
+	c.Crash(2)
+	c.Crash(3)
+	ctx, cancel := c.Context()
+	defer cancel()
+	admin := pb.NewAdminClient(c.Conn(1))
+	lookUp := func() error {
+		_, err := admin.DescribeTopic(ctx, &pb.DescribeTopicRequest{Topic: "other"})
+		if code := brokertest.Detail(err).GetCode(); code != pb.ErrorCode_ERROR_CODE_LEADER_NOT_AVAILABLE {
+			return fmt.Errorf("its answer is %v", code)
+		}
+		return nil
+	}
+	c.Eventually("the broker cannot tell which topics there are", lookUp)
+	deleted := make(chan error, 1)
+	go func() {
+		_, err := admin.DeleteTopic(ctx, &pb.DeleteTopicRequest{Topic: "t"})
+		deleted <- err
+	}()
+	for range 2 {
+		c.Eventually("a look-up gives up meanwhile", lookUp)
+	}
+	c.Launch(2)
+	c.Launch(3)
+	if err := <-deleted; err != nil {
+		t.Error(err)
+	}
+}

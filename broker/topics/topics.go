@@ -192,14 +192,19 @@ func (ts *Topics) changeable(ctx context.Context, name string) (*metadata.Topic,
 	return t, err
 }
 
+// deleteWait bounds how long a deletion waits for current metadata. It outlasts an election of the metadata's leader,
+// as a proposal does: librdkafka does not repeat a deletion that was refused.
+const deleteWait = 30 * time.Second
+
 // DeleteTopic implements api.Topics. It returns when the deletion is decided; the files go within moments on the
 // brokers that are up, and on the others when they come back.
 func (ts *Topics) DeleteTopic(ctx context.Context, name string) error {
 	// A broker that has just started may know only an earlier topic of that name. To delete that one does nothing, and the
 	// caller would hear that there is none.
-	if !ts.route.Sync(ctx) {
-		return api.Errorf(api.CodeLeaderNotAvailable,
-			"broker %d cannot tell at the moment whether there is a topic %q: try again shortly", ts.route.ID, name)
+	syncing, cancel := context.WithTimeout(ctx, deleteWait)
+	defer cancel()
+	if err := ts.route.Metadata.Sync(syncing); err != nil {
+		return ts.route.Error(err, nil)
 	}
 	t, err := ts.changeable(ctx, name)
 	if err != nil {
