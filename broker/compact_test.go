@@ -177,4 +177,19 @@ func TestCompactedTopic(t *testing.T) {
 	c.Eventually("records need no key any more", func() error {
 		return producer.ProduceSync(ctx, &kgo.Record{Value: []byte("no key")}).FirstErr()
 	})
+
+	if code := alterConfig(c, 1, topicConfig, "t", "cleanup.policy", "compact", false); code != 0 {
+		t.Errorf("to compact again: error %d", code)
+	}
+	keyless := last + 1
+	want["0"] = strings.Repeat("y", 30_000)
+	for range 10 { // several segments
+		r, err := producer.ProduceSync(ctx, &kgo.Record{Key: []byte("0"), Value: []byte(want["0"])}).First()
+		if err != nil {
+			t.Fatal(err)
+		}
+		last = r.Offset
+	}
+	awaitCompacted(c, keyless+1)
+	check() // the record without a key has gone
 }
