@@ -99,6 +99,10 @@ func (p *producer) answer() identity {
 	return p.identity
 }
 
+// ahead says that a client has gone on to its next transaction while the markers of its last one are being written.
+// That is its right: End answers without waiting for slow markers.
+func (p *producer) ahead(who identity) bool { return p.state.preparing() && who == p.answer() }
+
 // open says that the producer has a transaction whose markers are not all written.
 func (p *producer) open() bool { return p.state == Ongoing || p.state.preparing() }
 

@@ -117,6 +117,8 @@ func (s *step) raise(spare int64) bool {
 func (s *step) register(e *Register) {
 	p, who := s.p, identity{e.ProducerID, e.Epoch}
 	switch {
+	case p.ahead(who):
+		s.concurrent()
 	case p.fresh || e.ProducerID != p.producerID && !p.was(who):
 		s.unknown(who)
 	case who != p.identity:
@@ -155,6 +157,8 @@ func (s *step) fits(add []Participant) bool {
 func (s *step) end(e *End) {
 	p, who := s.p, identity{e.ProducerID, e.Epoch}
 	switch {
+	case e.Raise && p.ahead(who):
+		s.concurrent()
 	case p.fresh || e.ProducerID != p.producerID && !p.was(who):
 		s.unknown(who)
 	case p.was(who):
@@ -194,7 +198,7 @@ func (s *step) repeated(commit bool) {
 // gets its next epoch all the same: what it may have on its way is refused from then on.
 func (s *step) endNothing(e *End) {
 	switch {
-	case s.p.state.preparing():
+	case s.p.state.preparing(): // with the last epoch of a producer ID, which only markers have
 		s.fenced(identity{e.ProducerID, e.Epoch})
 	case e.Commit:
 		s.nothingToEnd()
