@@ -62,7 +62,7 @@ type SharedRequest struct {
 	Group      string
 	Partitions []TopicPartition
 	Max        int // 1 to MaxReceive
-	MaxBytes   int // no more messages are given once there are so many bytes
+	MaxBytes   int // with the frames of Kafka's protocol. Only the first message may go beyond it
 	Wait       time.Duration
 	Worker     string // as in ReceiveRequest
 }

@@ -15,6 +15,7 @@ type dealing struct {
 	most      int // how many messages the customers want, all together
 	customers []*customer
 	shares    []share
+	fitting   []int // the indexes of the customers whose Bound is not Loose
 	turn      int
 	bytes     int
 	owners    map[key]int // the index of who has messages of a key
@@ -25,12 +26,19 @@ type dealing struct {
 	gave, later []facts         // of ev.Give, and of ev.Later
 }
 
-type share struct{ count, bytes int }
+type share struct {
+	count, bytes int
+	framed       int  // the sum of FramedSize
+	full         bool // a message did not fit. Smaller ones behind it do not overtake it
+}
 
 func newDealing(group string, customers []*customer, lock time.Duration) *dealing {
 	d := &dealing{ev: &Take{Group: group}, customers: customers, shares: make([]share, len(customers)),
 		owners: map[key]int{}, lock: lock}
-	for _, c := range customers {
+	for i, c := range customers {
+		if c.Bound != Loose {
+			d.fitting = append(d.fitting, i)
+		}
 		d.most = min(d.most+c.Max, giveAtOnce)
 	}
 	return d
@@ -38,7 +46,18 @@ func newDealing(group string, customers []*customer, lock time.Duration) *dealin
 
 func (d *dealing) hasRoom(i int) bool {
 	s, c := d.shares[i], d.customers[i]
-	return s.count < c.Max && (s.count == 0 || s.bytes < c.MaxBytes) && len(d.records) < d.most && d.bytes < giveBytes
+	return !s.full && s.count < c.Max && (s.count == 0 || s.bytes < c.MaxBytes) &&
+		len(d.records) < d.most && d.bytes < giveBytes
+}
+
+// measure ends the shares in which the next message does not fit.
+func (d *dealing) measure(r *record.Record) {
+	for _, i := range d.fitting {
+		s, c := &d.shares[i], d.customers[i]
+		if s.framed+FramedSize(r) > c.MaxBytes && (s.count > 0 || c.Bound == Fit) {
+			s.full = true
+		}
+	}
 }
 
 // anyRoom goes on to the next customer who wants more; false: there is none.
@@ -79,6 +98,7 @@ func (d *dealing) give(r *record.Record, f facts) bool {
 	}
 	d.shares[i].count++
 	d.shares[i].bytes += sizeOf(r)
+	d.shares[i].framed += FramedSize(r)
 	d.bytes += sizeOf(r)
 	lock := max(cmp.Or(d.customers[i].Lock, d.lock).Milliseconds(), 1)
 	d.ev.Give = append(d.ev.Give, Give{Offset: r.Offset, LockMs: lock})
@@ -126,6 +146,7 @@ func (p *pass) readFirst() int {
 // it. It returns false if that has to be done another time.
 func (p *pass) offer(r *record.Record) bool {
 	f, due := p.settings.facts(r), p.settings.due(r)
+	p.deal.measure(r)
 	switch {
 	case f.expires > 0 && f.expires <= p.clock:
 		return p.settings.DeadLetter == "" || p.postpone(r, f.expires, f)

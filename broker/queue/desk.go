@@ -312,6 +312,7 @@ func (d *desk) again(log Records, p *pass, free []message) error {
 			return err
 		}
 		if p.deal.ev.Gone = append(p.deal.ev.Gone, gone...); len(found) > 0 {
+			p.deal.measure(&found[0])
 			p.deal.give(&found[0], m.facts)
 		}
 	}

@@ -190,10 +190,30 @@ func (s *Service) lead() (*term, error) {
 type TakeRequest struct {
 	Group    string
 	Max      int
-	MaxBytes int           // of keys and values; the first message is given whatever its size
+	MaxBytes int // of keys, values and headers
+	Bound    Bound
 	Lock     time.Duration // 0: as the queue's settings say
 	Worker   string        // who gets the messages, for Browse
 	OneOfKey bool          // not several with the same key together, in a queue with an order
+}
+
+// Bound says how strictly TakeRequest.MaxBytes holds.
+type Bound uint8
+
+const (
+	// Loose gives messages until there are MaxBytes. The last one may go beyond that.
+	Loose Bound = iota
+	// FitAfterFirst is like Fit, but gives the first message whatever its size.
+	FitAfterFirst
+	// Fit stops before a message that does not fit. Messages count with their FramedSize.
+	Fit
+)
+
+// FramedSize is the most bytes that a record takes in an answer to a Kafka client. At worst the record has a batch, a
+// partition and a topic to itself.
+func FramedSize(r *record.Record) int {
+	const frameBytes, headerFrameBytes = 192, 10
+	return sizeOf(r) + frameBytes + headerFrameBytes*len(r.Headers)
 }
 
 // Take gives out what there is, without waiting for more. When it returns, the locks are on a quorum's disks. If ctx

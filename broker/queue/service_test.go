@@ -3,6 +3,7 @@ package queue
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -167,6 +168,34 @@ func TestCustomerLeaves(t *testing.T) {
 		synctest.Wait()
 		if got := p.take(1); len(got) != 1 || got[0].Count != 1 {
 			t.Errorf("%+v", got)
+		}
+	})
+}
+
+// TestBounds: a message that does not fit stays for the next call, and nothing overtakes it. That holds for new
+// messages and for those whose locks have ended.
+func TestBounds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newFake(t, Settings{Lock: time.Minute})
+		defer func() { p.service.LeaderStop() }()
+		p.send(2)
+		p.sendKeyed(1, make([]byte, 5000))
+		p.send(2)
+		p.sendKeyed(1, make([]byte, 5000))
+		for round := range 2 {
+			for i, step := range []struct {
+				bound Bound
+				want  []record.Offset
+			}{
+				{FitAfterFirst, []record.Offset{0, 1}}, {Fit, nil}, {FitAfterFirst, []record.Offset{2}},
+				{Loose, []record.Offset{3, 4, 5}},
+			} {
+				got, err := p.service.Take(t.Context(), TakeRequest{Max: 10, MaxBytes: 1000, Bound: step.bound})
+				if err != nil || !slices.EqualFunc(got, step.want, func(m Message, o record.Offset) bool { return m.Offset == o }) {
+					t.Fatalf("round %d, step %d: %d messages, want %v: %v", round, i, len(got), step.want, err)
+				}
+			}
+			time.Sleep(time.Hour) // on the virtual clock
 		}
 	})
 }

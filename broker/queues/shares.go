@@ -65,6 +65,7 @@ func (q *Queues) takeShared(
 	ctx context.Context, req api.SharedRequest, lock time.Duration, news chan struct{},
 ) (got []api.SharedPartition, next time.Time, unwatch func()) {
 	var watches []func()
+	bound := queue.FitAfterFirst
 	first := int(q.turn.Add(1) % math.MaxInt32)
 	for i := 0; i < len(req.Partitions) && req.Max > 0 && req.MaxBytes > 0; i++ {
 		tp := req.Partitions[(first+i)%len(req.Partitions)]
@@ -78,7 +79,7 @@ func (q *Queues) takeShared(
 			}
 			if err = e; err == nil && ready > 0 {
 				messages, err = p.Take(ctx, queue.TakeRequest{Group: req.Group, Max: req.Max, MaxBytes: req.MaxBytes, Lock: lock,
-					Worker: req.Worker})
+					Worker: req.Worker, Bound: bound})
 			}
 		}
 		if ctx.Err() == nil && err != nil || len(messages) > 0 {
@@ -87,7 +88,8 @@ func (q *Queues) takeShared(
 		}
 		req.Max -= len(messages)
 		for i := range messages {
-			req.MaxBytes -= len(messages[i].Value)
+			req.MaxBytes -= queue.FramedSize(&messages[i].Record)
+			bound = queue.Fit
 		}
 	}
 	return got, next, func() {
