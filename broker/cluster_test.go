@@ -747,3 +747,35 @@ func TestDeletionWaitsForTheController(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A share group begins where its setting says, also if the partition's leader has not heard of the setting yet.
+func TestShareGroupBeginsByCurrentSettings(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	c.CreateTopic("t", 3, 1)
+	ctx, cancel := c.Context()
+	defer cancel()
+	for p := range int32(3) {
+		c.Produce("t", p, "v")
+		leader := c.Broker(c.Leader("t", p))
+		for i := range 6 {
+			group := fmt.Sprint("g", p, "-", i)
+			if err := c.Broker(api.BrokerID(i%3+1)).AlterGroup(ctx, api.AlterGroupRequest{Group: group,
+				Set: map[string]string{"share.auto.offset.reset": "earliest"}}); err != nil {
+				t.Fatal(err)
+			}
+			var got api.SharedMessages
+			c.Eventually("the leader answers", func() (err error) {
+				got, err = leader.ReceiveShared(ctx, api.SharedRequest{Group: group, Max: 1, MaxBytes: 1,
+					Partitions: []api.TopicPartition{{Topic: "t", Partition: p}}})
+				if err == nil && len(got.Partitions) > 0 {
+					err = got.Partitions[0].Err
+				}
+				return err
+			})
+			if len(got.Partitions) == 0 {
+				t.Fatalf("group %s has begun behind the record", group)
+			}
+		}
+	}
+}

@@ -119,6 +119,11 @@ func (q *Queues) sharedQueue(ctx context.Context, group string, tp api.TopicPart
 		return p, nil
 	}
 	offsets := r.Offsets()
+	// A group begins only once. By old settings it could begin at the end, and would never get what is there.
+	if !q.route.Sync(ctx) {
+		return partition{}, api.Errorf(api.CodeCoordinatorNotAvailable,
+			"broker %d cannot tell at the moment where group %q begins: try again shortly", q.route.ID, group)
+	}
 	at := offsets.End(record.ReadCommitted)
 	if q.beginsEarliest(group) {
 		at = offsets.LogStart
