@@ -11,7 +11,12 @@ import (
 // TestShareGroup: three members of a share group (KIP-932), two of which acknowledge each record. One of them is
 // killed, then a broker, which comes back, while records keep coming. None is missed, and all are settled in the end.
 func TestShareGroup(t *testing.T) {
-	i := java()
+	for _, i := range []installed{java(), confluent()} {
+		t.Run(i.name, func(t *testing.T) { shareGroup(t, i) })
+	}
+}
+
+func shareGroup(t *testing.T, i installed) {
 	if why := i.reason(); why != "" {
 		note("no share groups with %s: %s", i.name, why)
 		return
@@ -78,7 +83,7 @@ func TestShareGroup(t *testing.T) {
 		}
 	}
 	rs, err := show.all()
-	note("a share group of java loses a member and a broker: %v, %d records, %d shown twice",
+	note("a share group of %s loses a member and a broker: %v, %d records, %d shown twice", i.name,
 		map[bool]string{true: "ok", false: "FAILED"}[!t.Failed()], sent, len(rs)-sent)
 	if err != nil {
 		t.Error(err)

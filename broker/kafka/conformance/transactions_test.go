@@ -3,10 +3,12 @@ package conformance
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -22,10 +24,12 @@ func TestTransactions(t *testing.T) {
 	c.createTopic(t, from, 3)
 	send(t, c, franz{}, from, "lz4", 0, n)
 	names, copiers := []string{"franz-go"}, []copier{copyWithFranz}
-	if i := confluent(); i.reason() == "" {
+	for _, i := range []installed{confluent(), java()} {
+		if why := i.reason(); why != "" {
+			note("no transactions with %s: %s", i.name, why)
+			continue
+		}
 		names, copiers = append(names, i.name), append(copiers, i.client.(*program).copy)
-	} else {
-		note("no transactions with %s: %s", i.name, i.reason())
 	}
 	for i, name := range names {
 		ok := t.Run(name, func(t *testing.T) {
@@ -58,6 +62,52 @@ func TestTransactions(t *testing.T) {
 		note("copying in transactions with %s while a broker is killed: %s", name,
 			map[bool]string{true: "ok", false: "FAILED"}[ok])
 	}
+}
+
+// TestTransactionsHandedOn: the clients that TestTransactions leaves out take turns with franz-go at copying a topic,
+// in one group and under one transactional ID. So the old protocol and the new one follow each other, and each copier
+// goes on from offsets that another client committed in a transaction.
+func TestTransactionsHandedOn(t *testing.T) {
+	const from, to, turn = "copied", "copy", 600
+	t.Setenv("NODE_PATH", cache("js", "node_modules"))
+	c := startCluster(t)
+	c.createTopic(t, from, 1)
+	c.createTopic(t, to, 1)
+	names, copiers := []string{"franz-go", "sarama"}, []copier{copyWithFranz, copyWithSarama}
+	for _, i := range []installed{kafkaJS(), kafkaPython()} {
+		if why := i.reason(); why != "" {
+			note("no transactions with %s: %s", i.name, why)
+			continue
+		}
+		names, copiers = append(names, i.name), append(copiers, i.client.(*program).copy)
+	}
+	names, copiers = append(names, "franz-go"), append(copiers, copyWithFranz)
+	reader := c.client(t, kgo.ConsumeTopics(to), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	var got []*kgo.Record
+	for i, name := range names {
+		t.Log("the turn of", name)
+		send(t, c, franz{}, from, "none", i*turn, (i+1)*turn)
+		m := copiers[i](t, c, "copiers", "copier", from, to)
+		got = append(got, readUntil(t, reader, func(rs []*kgo.Record) bool { return len(rs) >= turn })...)
+		// Old clients do not wait for offsets whose marker is still on its way.
+		eventually(t, "the offset is committed", func() error {
+			offsets, err := c.adm.FetchOffsets(testContext(t), "copiers")
+			if o, _ := offsets.Lookup(from, 0); err == nil && o.At != int64((i+1)*turn) {
+				err = fmt.Errorf("it is %d", o.At)
+			}
+			return err
+		})
+		if err := m.stop(); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+	}
+	stored := readingsOf(append(got, c.rest(t, reader, 1, to)...))
+	if err := errors.Join(exactly(stored, 0, len(names)*turn), ordered(stored)); err != nil {
+		t.Error(err)
+	}
+	note("one transactional ID, used in turn by %s: %s", strings.Join(names, ", "),
+		map[bool]string{true: "FAILED", false: "ok"}[t.Failed()])
 }
 
 // rest writes a last record to each partition of some topics, and returns what reader finds before these.
@@ -159,4 +209,59 @@ func copyInSession(ctx context.Context, session *kgo.GroupTransactSession, to st
 		}
 	}
 	return nil
+}
+
+// saramaCopier copies one partition. It copies what it reads twice: in a transaction that it aborts, and in one that it
+// commits.
+type saramaCopier struct {
+	saramaMember
+	producer  sarama.SyncProducer
+	group, to string
+	err       error
+}
+
+func (s *saramaCopier) ConsumeClaim(_ sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
+	for first := range claim.Messages() {
+		read := []*sarama.ConsumerMessage{first}
+		for range len(claim.Messages()) {
+			read = append(read, <-claim.Messages())
+		}
+		if s.err = errors.Join(s.copy(read, s.producer.AbortTxn), s.copy(read, s.producer.CommitTxn)); s.err != nil {
+			break
+		}
+	}
+	return s.err
+}
+
+func (s *saramaCopier) copy(read []*sarama.ConsumerMessage, end func() error) error {
+	var copies []*sarama.ProducerMessage
+	for _, m := range read {
+		copies = append(copies,
+			&sarama.ProducerMessage{Topic: s.to, Key: sarama.ByteEncoder(m.Key), Value: sarama.ByteEncoder(m.Value)})
+	}
+	return errors.Join(s.producer.BeginTxn(), s.producer.SendMessages(copies),
+		s.producer.AddMessageToTxn(read[len(read)-1], s.group, nil), end())
+}
+
+func copyWithSarama(t *testing.T, c *cluster, group, transactionalID, from, to string) member {
+	t.Helper()
+	cfg := saramaConfig(c)
+	cfg.Producer.Transaction.ID = transactionalID
+	cfg.Consumer.IsolationLevel, cfg.Consumer.Offsets.AutoCommit.Enable = sarama.ReadCommitted, false
+	p, err := sarama.NewSyncProducer(c.seeds(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g, err := sarama.NewConsumerGroup(c.seeds(), group, cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() {
+		s := &saramaCopier{producer: p, group: group, to: to}
+		err := g.Consume(ctx, []string{from}, s)
+		done <- errors.Join(err, s.err, g.Close(), p.Close())
+	}()
+	return stopper(func() error { cancel(); return <-done })
 }

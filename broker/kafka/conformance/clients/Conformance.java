@@ -18,6 +18,7 @@ public class Conformance {
             case "version" -> System.out.println("java " + AppInfoParser.getVersion());
             case "produce" -> produce(args[1], args[2], args[3]);
             case "consume" -> consume(args[1], args[2], args[3], args.length > 4);
+            case "copy" -> copy(args[1], args[2], args[3], args[4], args[5]);
             case "share" -> share(args[1], args[2], args[3], args[4].equals("explicit"));
             case "seek" -> seek(args[1], args[2], Integer.parseInt(args[3]), args[4], Long.parseLong(args[5]));
             case "admin" -> System.exit(new Operations(args[1], args[2], args[3], args[4]).perform(args[5].split(",")));
@@ -99,6 +100,29 @@ public class Conformance {
                 newer ? "group.protocol" : "heartbeat.interval.ms", newer ? "consumer" : "300", "auto.commit.interval.ms", "300"))) {
             c.subscribe(List.of(topic));
             while (!ended.get()) c.poll(Duration.ofMillis(100)).forEach(Conformance::show);
+        }
+    }
+
+    static void copy(String brokers, String group, String transactionalId, String from, String to) {
+        var ended = ended();
+        try (var p = new KafkaProducer<String, String>(with(brokers, "transactional.id", transactionalId));
+             var c = new KafkaConsumer<String, String>(with(brokers, "group.id", group, "auto.offset.reset", "earliest",
+                 "enable.auto.commit", "false", "isolation.level", "read_committed", "max.poll.records", "200"))) {
+            p.initTransactions();
+            c.subscribe(List.of(from));
+            while (!ended.get()) {
+                var read = c.poll(Duration.ofMillis(200));
+                if (read.isEmpty()) continue;
+                p.beginTransaction();
+                try {
+                    read.forEach(r -> p.send(new ProducerRecord<>(to, r.key(), r.value())));
+                    p.sendOffsetsToTransaction(read.nextOffsets(), c.groupMetadata());
+                    p.commitTransaction();
+                } catch (KafkaException e) {
+                    p.abortTransaction(); // throws if the producer cannot go on
+                    read.partitions().forEach(tp -> c.seek(tp, read.records(tp).get(0).offset()));
+                }
+            }
         }
     }
 

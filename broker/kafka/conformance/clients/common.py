@@ -5,7 +5,7 @@ import threading
 import time
 import traceback
 
-ended = threading.Event()  # set when the input of consume or copy has ended
+ended = threading.Event()  # set when the input of consume, copy or share has ended
 
 
 def login():
@@ -66,7 +66,7 @@ def main(version, **verbs):
     if verb == "version":
         print(version())
         return
-    if verb in ("consume", "copy"):
+    if verb in ("consume", "copy", "share"):
         threading.Thread(target=watch_input, daemon=True).start()
     if verb == "admin":
         args[4:] = args[4].split(",")

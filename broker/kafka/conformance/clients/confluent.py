@@ -89,6 +89,24 @@ def rewind(c):
         c.seek(at)
 
 
+def share(brokers, group, topic, mode):
+    with ck.ShareConsumer({**connect(brokers), "group.id": group, "share.acknowledgement.mode": mode}) as c:
+        c.subscribe([topic])
+        while not ended.is_set():
+            accepted = []
+            for m in c.poll(0.1):
+                require(not m.error(), m.error())
+                release = mode == "explicit" and m.offset() % 3 == 0 and m.delivery_count() == 1
+                if mode == "explicit":
+                    c.acknowledge(m, ck.AcknowledgeType.RELEASE if release else ck.AcknowledgeType.ACCEPT)
+                if not release:
+                    accepted.append(m)
+            failed = {at.partition for at, error in c.commit_sync().items() if error}
+            for m in accepted:
+                if m.partition() not in failed:
+                    display(m)
+
+
 def seek(brokers, topic, partition, by, at):
     c = Consumer({**connect(brokers), "group.id": "confluent-seek", "auto.offset.reset": "error"})
     p = TopicPartition(topic, int(partition), int(at))
@@ -180,4 +198,4 @@ def admin(brokers, topic, data, group, *operations):
     })
 
 
-main(version=version, produce=produce, consume=consume, copy=copy, seek=seek, admin=admin)
+main(version=version, produce=produce, consume=consume, copy=copy, share=share, seek=seek, admin=admin)

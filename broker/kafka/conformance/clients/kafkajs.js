@@ -73,6 +73,29 @@ async function consume (brokers, groupId, topic) {
   await consumer.disconnect()
 }
 
+// Each batch is copied twice: in a transaction that is aborted, and in one that is committed.
+async function copy (brokers, groupId, transactionalId, from, to) {
+  const kafka = connect(brokers)
+  const producer = kafka.producer({ transactionalId, idempotent: true, maxInFlightRequests: 1 })
+  const consumer = kafka.consumer({ groupId, maxWaitTimeInMs: 100 })
+  await producer.connect()
+  await consumer.connect()
+  await consumer.subscribe({ topic: from, fromBeginning: true })
+  const eachBatch = async ({ batch }) => {
+    const partitions = [{ partition: batch.partition, offset: String(Number(batch.lastOffset()) + 1) }]
+    for (const end of ['abort', 'commit']) {
+      const transaction = await producer.transaction()
+      await transaction.send({ topic: to, messages: batch.messages.map(({ key, value }) => ({ key, value })) })
+      await transaction.sendOffsets({ consumerGroupId: groupId, topics: [{ topic: from, partitions }] })
+      await transaction[end]()
+    }
+  }
+  await consumer.run({ autoCommit: false, eachBatch })
+  await inputEnded()
+  await consumer.disconnect()
+  await producer.disconnect()
+}
+
 // A consumer of kafkajs is always in a group, and seeks once it runs.
 async function seek (brokers, topic, partition, by, at) {
   partition = Number(partition)
@@ -162,6 +185,6 @@ async function admin (brokers, topic, data, groupId, list) {
   if (failed) throw new Error('not all operations worked')
 }
 
-const verbs = { version: async () => console.log('kafkajs ' + require('kafkajs/package.json').version), produce, consume, seek, admin }
+const verbs = { version: async () => console.log('kafkajs ' + require('kafkajs/package.json').version), produce, consume, copy, seek, admin }
 const [verb, ...args] = process.argv.slice(2)
 verbs[verb](...args).then(() => process.exit(0), e => { console.error(e); process.exit(1) })
