@@ -37,12 +37,12 @@ func runConnect(t *testing.T, class string, config properties) *running {
 // javaTool begins a command that runs a class of Kafka's jars.
 func javaTool(options ...string) []string {
 	return slices.Concat([]string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}, options,
-		[]string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", cache("tools", "lib", "*")})
+		[]string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", cache("connect", "lib", "*")})
 }
 
 // noConnect notes that a test does not run for lack of Kafka Connect, and returns whether that is so.
 func noConnect() bool {
-	found, _ := filepath.Glob(cache("tools", "lib", "connect-mirror-4*.jar"))
+	found, _ := filepath.Glob(cache("connect", "lib", "connect-mirror-4*.jar"))
 	if len(found) == 0 {
 		note("Kafka Connect was not run: its jars are not there")
 	}

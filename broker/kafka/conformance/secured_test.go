@@ -277,7 +277,7 @@ func TestSecuredTools(t *testing.T) {
 			t.Errorf("%s %q: %v: want %q in %s", class, args, err, want, out)
 		}
 	}
-	const acls, configs = "org.apache.kafka.tools.AclCommand", "kafka.admin.ConfigCommand"
+	const acls, configs = "org.apache.kafka.tools.AclCommand", "org.apache.kafka.tools.ConfigCommand"
 	tool("", acls, "--add", "--allow-principal", "User:alice", "--operation", "Read", "--topic", "orders",
 		"--group", "billing")
 	tool("", acls, "--add", "--allow-principal", "User:bob", "--allow-host", "10.0.0.1", "--producer", "--topic", "ord",

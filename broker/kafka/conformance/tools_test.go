@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,11 +19,13 @@ var toolClasses = map[string]string{
 	"kafka-broker-api-versions":       "org.apache.kafka.tools.BrokerApiVersionsCommand",
 	"kafka-client-metrics":            "org.apache.kafka.tools.ClientMetricsCommand",
 	"kafka-cluster":                   "org.apache.kafka.tools.ClusterTool",
-	"kafka-configs":                   "kafka.admin.ConfigCommand",
+	"kafka-configs":                   "org.apache.kafka.tools.ConfigCommand",
 	"kafka-console-consumer":          "org.apache.kafka.tools.consumer.ConsoleConsumer",
 	"kafka-console-producer":          "org.apache.kafka.tools.ConsoleProducer",
+	"kafka-console-share-consumer":    "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
 	"kafka-consumer-groups":           "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
 	"kafka-consumer-perf-test":        "org.apache.kafka.tools.ConsumerPerformance",
+	"kafka-delegation-tokens":         "org.apache.kafka.tools.DelegationTokenCommand",
 	"kafka-delete-records":            "org.apache.kafka.tools.DeleteRecordsCommand",
 	"kafka-e2e-latency":               "org.apache.kafka.tools.EndToEndLatency",
 	"kafka-features":                  "org.apache.kafka.tools.FeatureCommand",
@@ -35,11 +36,15 @@ var toolClasses = map[string]string{
 	"kafka-metadata-quorum":           "org.apache.kafka.tools.MetadataQuorumCommand",
 	"kafka-producer-perf-test":        "org.apache.kafka.tools.ProducerPerformance",
 	"kafka-reassign-partitions":       "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+	"kafka-share-consumer-perf-test":  "org.apache.kafka.tools.ShareConsumerPerformance",
+	"kafka-share-groups":              "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
 	"kafka-streams-application-reset": "org.apache.kafka.tools.StreamsResetter",
+	"kafka-streams-groups":            "org.apache.kafka.tools.streams.StreamsGroupCommand",
 	"kafka-topics":                    "org.apache.kafka.tools.TopicCommand",
 	"kafka-transactions":              "org.apache.kafka.tools.TransactionsCommand",
 	"kafka-verifiable-consumer":       "org.apache.kafka.tools.VerifiableConsumer",
 	"kafka-verifiable-producer":       "org.apache.kafka.tools.VerifiableProducer",
+	"kafka-verifiable-share-consumer": "org.apache.kafka.tools.VerifiableShareConsumer",
 }
 
 // toolCalls are calls of the tools, one after the other on one cluster, and what they have to print. BROKERS and DIR
@@ -55,11 +60,12 @@ var toolCalls = []struct{ call, stdin, want string }{
 	{"kafka-console-consumer --bootstrap-server BROKERS --topic orders --from-beginning --max-messages 3 --timeout-ms " +
 		"30000 --group old", "", "Processed a total of 3 messages"},
 	{"kafka-console-consumer --bootstrap-server BROKERS --topic orders --from-beginning --max-messages 3 --timeout-ms " +
-		"30000 --group new --consumer-property group.protocol=consumer", "", "Processed a total of 3 messages"},
-	{"kafka-producer-perf-test --topic orders --num-records 2000 --record-size 100 --throughput -1 --producer-props " +
-		"bootstrap.servers=BROKERS", "", "2000 records sent"},
-	{"kafka-consumer-perf-test --bootstrap-server BROKERS --topic orders --messages 2000", "", "MB.sec"},
-	{"kafka-e2e-latency BROKERS orders 10 all 100", "", "Percentiles"},
+		"30000 --group new --command-property group.protocol=consumer", "", "Processed a total of 3 messages"},
+	{"kafka-producer-perf-test --topic orders --num-records 2000 --record-size 100 --throughput -1 " +
+		"--bootstrap-server BROKERS", "", "2000 records sent"},
+	{"kafka-consumer-perf-test --bootstrap-server BROKERS --topic orders --num-records 2000", "", "MB.sec"},
+	{"kafka-e2e-latency --bootstrap-server BROKERS --topic orders --num-records 10 --producer-acks all " +
+		"--record-size 100", "", "Percentiles"},
 	{"kafka-verifiable-producer --bootstrap-server BROKERS --topic orders --max-messages 10", "", "tool_data"},
 	{"kafka-verifiable-consumer --bootstrap-server BROKERS --topic orders --group-id verified --max-messages 10 " +
 		"--reset-policy earliest", "", "shutdown_complete"},
@@ -91,6 +97,23 @@ var toolCalls = []struct{ call, stdin, want string }{
 		"producer_byte_rate=100000000", "", "Completed updating default config"},
 	{"kafka-configs --bootstrap-server BROKERS --describe --entity-type clients", "", "producer_byte_rate=1"},
 	{"kafka-configs --bootstrap-server BROKERS --describe --entity-type users", "", "SCRAM-SHA-256"},
+	{"kafka-configs --bootstrap-server BROKERS --alter --entity-type groups --entity-name shared " +
+		"--add-config share.auto.offset.reset=earliest", "", "Completed updating config"},
+	{"kafka-console-share-consumer --bootstrap-server BROKERS --topic orders --max-messages 3 --group shared",
+		"", "Processed a total of 3 messages"},
+	{"kafka-share-consumer-perf-test --bootstrap-server BROKERS --topic orders --num-records 500 --group shared " +
+		"--timeout 60000", "", `(?m), [1-9]\d{2,}, \d+$`},
+	{"kafka-verifiable-share-consumer --bootstrap-server BROKERS --topic orders --group-id checked " +
+		"--max-messages 10 --offset-reset-strategy earliest", "", "records_consumed"},
+	{"kafka-share-groups --bootstrap-server BROKERS --list", "", "(?m)^shared$"},
+	{"kafka-share-groups --bootstrap-server BROKERS --describe --group shared", "", `shared\s+orders\s+0`},
+	{"kafka-share-groups --bootstrap-server BROKERS --describe --group shared --state", "", "Empty"},
+	{"kafka-share-groups --bootstrap-server BROKERS --describe --group shared --members", "", "no active members"},
+	{"kafka-share-groups --bootstrap-server BROKERS --group shared --topic orders --reset-offsets --to-earliest " +
+		"--execute", "", `shared\s+orders\s+0\s+0`},
+	{"kafka-share-groups --bootstrap-server BROKERS --group shared --topic orders --delete-offsets", "", "Successful"},
+	{"kafka-share-groups --bootstrap-server BROKERS --group shared --delete", "", "successful"},
+	{"kafka-streams-groups --bootstrap-server BROKERS --list", "", ""},
 	{"kafka-client-metrics --bootstrap-server BROKERS --list", "", ""},
 	{"kafka-acls --bootstrap-server BROKERS --add --allow-principal User:ada --operation Read --topic orders", "",
 		"User:ada"},
@@ -110,6 +133,11 @@ var toolCalls = []struct{ call, stdin, want string }{
 	{"kafka-reassign-partitions --bootstrap-server BROKERS --execute --reassignment-json-file DIR/move.json", "",
 		"Successfully started partition reassignment"},
 	{"kafka-reassign-partitions --bootstrap-server BROKERS --list", "", "reassignments"},
+	{"kafka-reassign-partitions --bootstrap-server BROKERS --verify --reassignment-json-file DIR/move.json",
+		"", "orders-0 is (completed|still in progress)"},
+	{"kafka-reassign-partitions --bootstrap-server BROKERS --execute --additional --throttle 50000000 " +
+		"--reassignment-json-file DIR/back.json", "", "Successfully started"},
+	{"kafka-reassign-partitions --bootstrap-server BROKERS --cancel --reassignment-json-file DIR/back.json", "", ""},
 	{"kafka-transactions --bootstrap-server BROKERS list", "", "payments"},
 	{"kafka-transactions --bootstrap-server BROKERS describe --transactional-id payments", "", "payments"},
 	{"kafka-transactions --bootstrap-server BROKERS describe-producers --topic orders --partition 0", "", "ProducerId"},
@@ -118,6 +146,15 @@ var toolCalls = []struct{ call, stdin, want string }{
 	{"kafka-streams-application-reset --bootstrap-server BROKERS --application-id app --input-topics orders --dry-run", "",
 		""},
 	{"kafka-topics --bootstrap-server BROKERS --delete --topic orders", "", ""},
+}
+
+// refusedCalls ask for what Flotilla does not have. The tools have to say so.
+var refusedCalls = []struct{ call, want string }{
+	{"kafka-delegation-tokens --bootstrap-server BROKERS --describe --command-config DIR/none.properties",
+		"does not support DESCRIBE_DELEGATION_TOKEN"},
+	{"kafka-client-metrics --bootstrap-server BROKERS --alter --name all --metrics org.apache", "InvalidRequestException"},
+	{"kafka-configs --bootstrap-server BROKERS --describe --entity-type broker-loggers --entity-name 1",
+		"InvalidRequestException"},
 }
 
 // TestTools: Kafka's command line tools do what they do with Kafka.
@@ -130,9 +167,11 @@ func TestTools(t *testing.T) {
 	c := startCluster(t)
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"delete.json": `{"version":1,"partitions":[{"topic":"orders","partition":0,"offset":-1}]}`,
-		"topics.json": `{"version":1,"topics":[{"topic":"orders"}]}`,
-		"move.json":   `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[3,2,1]}]}`,
+		"delete.json":     `{"version":1,"partitions":[{"topic":"orders","partition":0,"offset":-1}]}`,
+		"topics.json":     `{"version":1,"topics":[{"topic":"orders"}]}`,
+		"back.json":       `{"version":1,"partitions":[{"topic":"orders","partition":1,"replicas":[1,2]}]}`,
+		"none.properties": "",
+		"move.json":       `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[3,2,1]}]}`,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
@@ -150,29 +189,37 @@ func TestTools(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		out, err := runTool(jars, works.Replace(tc.call), tc.stdin)
-		result := "yes"
-		if err != nil || !regexp.MustCompile(tc.want).MatchString(out) {
+		out, err := runTool(t, jars, works.Replace(tc.call), tc.stdin)
+		// Some tools print an exception and end as if all were well.
+		ok := err == nil && regexp.MustCompile(tc.want).MatchString(out) && !strings.Contains(out, "Exception")
+		if !ok {
 			t.Errorf("%s: %v\n%s", tc.call, err, out)
-			result = "NO"
 		}
-		tool, args, _ := strings.Cut(tc.call, " ")
-		note("| %s | `%s` | %s |", tool, strings.TrimPrefix(strings.Replace(args, "--bootstrap-server BROKERS ", "", 1),
-			" "), result)
+		noteCall(tc.call, map[bool]string{true: "yes", false: "FAILED"}[ok])
+	}
+	for _, tc := range refusedCalls {
+		out, err := runTool(t, jars, works.Replace(tc.call), "")
+		ok := strings.Contains(out, tc.want)
+		if !ok {
+			t.Errorf("%s: %v\n%s", tc.call, err, out)
+		}
+		noteCall(tc.call, map[bool]string{true: "refused", false: "FAILED"}[ok])
 	}
 }
 
-func runTool(jars, call, stdin string) (string, error) {
+func noteCall(call, result string) {
+	tool, args, _ := strings.Cut(strings.Replace(call, " --bootstrap-server BROKERS", "", 1), " ")
+	note("| %s | `%s` | %s |", tool, args, result)
+}
+
+func runTool(t *testing.T, jars, call, stdin string) (string, error) {
+	t.Log(call)
 	argv := strings.Fields(call)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx,
-		"java", append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-cp", jars, toolClasses[argv[0]]},
-			argv[1:]...)...)
+	cmd := exec.CommandContext(ctx, "java", append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m",
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", jars, toolClasses[argv[0]]}, argv[1:]...)...)
 	cmd.Stdin, cmd.WaitDelay = strings.NewReader(stdin), time.Second
 	out, err := cmd.CombinedOutput()
-	if err != nil {
-		err = fmt.Errorf("%s: %w", argv[0], err)
-	}
 	return string(out), err
 }
