@@ -1,9 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,8 +20,12 @@ import (
 // librdkafkaParts are those of librdkafka's tests that need a cluster and nothing else. src is a copy of its repository
 // in which they are built.
 func librdkafkaParts(src string) []part {
+	must := maps.Clone(librdkafkaExpected)
+	if os.Getenv("KAFKA_PATH") == "" {
+		must["0052_msg_timestamps"], must["0077_compaction"] = kafkasTools, kafkasTools
+	}
 	return []part{{
-		name: "librdkafka", timeout: 15 * time.Minute, must: librdkafkaExpected,
+		name: "librdkafka", timeout: 15 * time.Minute, must: must,
 		cluster: procs.Config{Extra: []string{"--default-partitions", "4"}},
 		program: func(ctx context.Context, dir, seeds, only string, verbose bool) (map[string]*result, error) {
 			return runLibrdkafka(ctx, src, dir, seeds, only, verbose)
@@ -28,14 +35,14 @@ func librdkafkaParts(src string) []part {
 
 // librdkafkaSkipped want users and certificates, cut their connections by themselves, or do not come to an end by
 // themselves.
-const librdkafkaSkipped = "0049 0068 0075 0076 0077 0088 0097 0101 0107 0115 0119 0126 0135 0142 8000 8001"
+const librdkafkaSkipped = "0049 0068 0075 0076 0088 0097 0101 0107 0115 0119 0126 0135 0142 8000 8001"
 
 const kafkasTools = "it calls Apache Kafka's command line tools"
 
 var librdkafkaExpected = expected{
-	"0052_msg_timestamps":     kafkasTools,
-	"0081_admin":              "it alters a setting of brokers that there is not: sasl.kerberos.min.time.before.relogin",
-	"0109_auto_create_topics": kafkasTools,
+	"0081_admin":                       "it alters a setting of brokers that there is not: sasl.kerberos.min.time.before.relogin",
+	"0109_auto_create_topics":          kafkasTools + ", and wants permissions enforced in an open cluster",
+	"0177_share_consumer_transactions": "its second half wants share.isolation.level=read_uncommitted",
 }
 
 func runLibrdkafka(
@@ -49,17 +56,25 @@ func runLibrdkafka(
 	if err := os.WriteFile(conf, []byte("metadata.broker.list="+seeds+"\n"), 0o600); err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, "./test-runner", "-p2", "-Q", "-L")
+	cmd := exec.CommandContext(ctx, "./test-runner", "-p4", "-L")
 	cmd.Dir = tests
-	cmd.Env = append(os.Environ(), "RDKAFKA_TEST_CONF="+conf, "TEST_REPORT="+report, "TEST_KAFKA_VERSION=4.0.0",
+	cmd.Env = append(os.Environ(), "RDKAFKA_TEST_CONF="+conf, "TEST_REPORT="+report, "BROKERS="+seeds,
 		"LD_LIBRARY_PATH=../src:../src-cpp", "TESTS_SKIP="+librdkafkaSkipped)
 	if only != "" {
-		cmd.Env = append(cmd.Env, "TESTS="+only)
+		cmd.Env = append(cmd.Env, "TESTS="+only, "TEST_KAFKA_VERSION=4.2.0")
+	} else {
+		// A run of all tests is a quick one. The older version leaves out the tests of share groups: they have
+		// hardly any quick cases, and would pass without doing anything.
+		cmd.Args, cmd.Env = append(cmd.Args, "-Q"), append(cmd.Env, "TEST_KAFKA_VERSION=4.0.0")
 	}
-	out, _ := cmd.CombinedOutput() // it fails if a test fails, and judge decides on that
+	var printed bytes.Buffer
+	cmd.Stdout = &printed
 	if verbose {
-		fmt.Printf("%s", out)
+		cmd.Stdout = io.MultiWriter(&printed, os.Stdout)
 	}
+	cmd.Stderr = cmd.Stdout
+	_ = cmd.Run() // it fails if a test fails, and judge decides on that
+	out := printed.Bytes()
 	b, err := os.ReadFile(report)
 	if err != nil {
 		return nil, fmt.Errorf("librdkafka's tests left no report: %w: %s", err, out[max(0, len(out)-2000):])

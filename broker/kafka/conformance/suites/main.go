@@ -76,6 +76,9 @@ func run(ctx context.Context, args []string) error {
 	}
 	if *librdkafka != "" {
 		parts = librdkafkaParts(*librdkafka)
+		if *kill > 0 {
+			parts[0].cluster.Brokers = 4 // its tests create topics with three replicas while a broker is away
+		}
 	}
 	if *only != "" { // whichever part they are in
 		parts = parts[:1]
