@@ -27,6 +27,12 @@ func (s *service) metadata(ctx context.Context, r *request, req *kmsg.MetadataRe
 		}
 	}
 	m, synced := s.current(ctx, names)
+	if len(m.Brokers) == 0 {
+		// This broker has just started. The client would take an answer for a cluster without brokers and topics. Without
+		// its connection, it asks another broker.
+		r.conn.log.Debug("no metadata to tell yet: the connection is closed")
+		return nil
+	}
 	s.fillCluster(resp, m, r.conn.listener)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = int32(s.broker.AuthorizedOperations(api.ResourceCluster, api.ClusterName))
@@ -52,11 +58,12 @@ func (s *service) metadata(ctx context.Context, r *request, req *kmsg.MetadataRe
 
 // current returns the metadata of topics; nil means all. If one of them is not known here or has no leader, the
 // metadata is brought up to date first, since the client may have heard of the topic from another broker. current
-// returns false if that was not possible: then topics that are called unknown may exist.
+// returns false if that was not possible: then topics that are called unknown may exist. Metadata without
+// any broker is brought up to date, too.
 func (s *service) current(ctx context.Context, names []string) (api.Metadata, bool) {
 	m := s.broker.Metadata(names)
 	leaderless := func(p api.PartitionMetadata) bool { return p.Leader == api.NoBroker }
-	if !slices.ContainsFunc(m.Topics, func(t api.TopicMetadata) bool {
+	if len(m.Brokers) > 0 && !slices.ContainsFunc(m.Topics, func(t api.TopicMetadata) bool {
 		return t.Unknown || t.Denied || slices.ContainsFunc(t.Partitions, leaderless)
 	}) {
 		return m, true

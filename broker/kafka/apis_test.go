@@ -403,3 +403,30 @@ func TestMembersLeaveTogether(t *testing.T) {
 		t.Errorf("error %d, %d members", resp.ErrorCode, len(resp.Members))
 	}
 }
+
+// startingBroker knows nothing of its cluster until its metadata was brought up to date.
+type startingBroker struct{ *fakeBroker }
+
+func (b startingBroker) Metadata(topics []string) api.Metadata {
+	b.mu.Lock()
+	current := b.syncs > 0 && !b.lags
+	b.mu.Unlock()
+	if !current {
+		return api.Metadata{}
+	}
+	return b.fakeBroker.Metadata(topics)
+}
+
+// A broker that has just started never tells of a cluster without brokers.
+func TestMetadataOfAStartingBroker(t *testing.T) {
+	_, addr := serve(t, startingBroker{newFake()}, Options{})
+	if resp := ask[*kmsg.MetadataResponse](dial(t, addr), kmsg.NewPtrMetadataRequest()); len(resp.Brokers) == 0 {
+		t.Errorf("%+v", resp)
+	}
+	cutOff := newFake()
+	cutOff.lags = true
+	_, addr = serve(t, startingBroker{cutOff}, Options{})
+	w := dial(t, addr)
+	w.send(kmsg.NewPtrMetadataRequest(), 1)
+	w.closed()
+}
