@@ -40,7 +40,7 @@ const librdkafkaSkipped = "0049 0068 0075 0076 0088 0097 0101 0107 0115 0119 012
 const kafkasTools = "it calls Apache Kafka's command line tools"
 
 var librdkafkaExpected = expected{
-	"0081_admin":                       "it alters a setting of brokers that there is not: sasl.kerberos.min.time.before.relogin",
+	"0081_admin":                       "it alters an unknown setting: sasl.kerberos.min.time.before.relogin",
 	"0109_auto_create_topics":          kafkasTools + ", and wants permissions enforced in an open cluster",
 	"0177_share_consumer_transactions": "its second half wants share.isolation.level=read_uncommitted",
 }
