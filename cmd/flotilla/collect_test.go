@@ -5,12 +5,21 @@ import "testing"
 func TestBusyPercent(t *testing.T) {
 	for live, want := range map[uint64]int{0: collectMost, 10 << 20: collectMost, collectSpare / 3: collectMost,
 		collectSpare / 2: 200, collectSpare: collectBusy, 10 << 30: collectBusy} {
-		if got := busyPercent(10<<30, live); got != want {
+		if got := busyPercent(10<<30, live, live); got != want {
 			t.Errorf("with %d bytes alive: %d percent, want %d", live, got, want)
 		}
-		if got := busyPercent(100<<20, live); got != collectBusy {
+		if got := busyPercent(min(live, 100<<20), live, live); got != collectBusy {
 			t.Errorf("with %d bytes alive, and little allocated: %d percent, want %d", live, got, collectBusy)
 		}
+	}
+}
+
+func TestUnderLoad(t *testing.T) {
+	if !underLoad(100<<20, 40<<20, 45<<20) {
+		t.Error("a trickle over many partitions is no load")
+	}
+	if underLoad(100<<20, 5<<20, 45<<20) {
+		t.Error("the creation of partitions is a load")
 	}
 }
 
