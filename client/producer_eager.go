@@ -80,10 +80,22 @@ func (e *eagerness) answered() {
 // answer have much to do, and more small batches would make that worse.
 const lingerBehind = 10 * DefaultLinger
 
-// linger is how long the partition's open batch waits for more records, at the most.
-func (pp *partitionProducer) linger() time.Duration {
-	if pp.p.eager.on && pp.inFlight > 0 {
-		return lingerBehind
+// due is when the partition's open batch goes, unless it is full or eager before.
+func (pp *partitionProducer) due(open *batch) time.Time {
+	switch {
+	case !pp.p.eager.on:
+	case pp.inFlight > 0:
+		return open.created.Add(lingerBehind)
+	case !pp.lone.IsZero() && open.created.Sub(pp.lone) >= DefaultLinger:
+		return open.created // the partition's records come so rarely that this one would wait in vain
 	}
-	return pp.p.cfg.linger
+	return open.created.Add(pp.p.cfg.linger)
+}
+
+// noteLone takes note of a batch that is about to be sent for the first time.
+func (pp *partitionProducer) noteLone(b *batch) {
+	pp.lone = time.Time{}
+	if b.count() == 1 {
+		pp.lone = b.created
+	}
 }

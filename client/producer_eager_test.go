@@ -83,3 +83,14 @@ func TestBatchWaitsBehindOneInFlight(t *testing.T) {
 		}
 	}
 }
+
+func TestRareRecordsDoNotLinger(t *testing.T) {
+	pp := &partitionProducer{p: &Producer{}, lone: time.Unix(1000, 0)}
+	pp.p.cfg.linger, pp.p.eager.on = DefaultLinger, true
+	for apart, want := range map[time.Duration]time.Duration{DefaultLinger / 2: DefaultLinger, DefaultLinger: 0} {
+		b := &batch{created: pp.lone.Add(apart)}
+		if got := pp.due(b).Sub(b.created); got != want {
+			t.Errorf("a record %v after a single one lingers for %v, want %v", apart, got, want)
+		}
+	}
+}

@@ -162,7 +162,7 @@ func (pp *partitionProducer) pending(now time.Time, wake *alarm) bool {
 	case o.urgent || pp.p.waiting.Load() > 0:
 		return true
 	}
-	due := o.created.Add(pp.linger())
+	due := pp.due(o)
 	if !now.Before(due) {
 		// and no alarm: it would ring again and again while a backoff, or the lack of a leader, keeps the batch here
 		return true
@@ -260,6 +260,7 @@ func (pp *partitionProducer) send(now time.Time, leader Broker, wake *alarm) {
 		if b == nil {
 			return
 		}
+		pp.noteLone(b)
 		pp.sent = append(pp.sent, b)
 		if !pp.dispatch(b, now, leader, wake) {
 			return

@@ -75,10 +75,13 @@ func (c *producerConfig) validate() error {
 }
 
 // DefaultLinger is how long a batch waits for more records as a rule, if WithLinger does not say otherwise. It is
-// Kafka's default. With exactly this linger, a batch goes at once while nothing of the producer is in flight, and
-// otherwise with the answer to the last batch in flight, up to 2,000 times a second. So a producer of few records does
-// not wait in vain. A batch that is not full also waits for the answer to the one before it in its partition, for up to
-// 50 ms. So batches grow when brokers are busy.
+// Kafka's default. With exactly this linger, the producer adapts to its load:
+//
+//   - A batch goes at once while nothing of the producer is in flight, and otherwise with the answer to the last batch
+//     in flight, up to 2,000 times a second. So a producer of few records does not wait in vain.
+//   - A batch goes at once in a partition whose records come one by one, more than the linger apart.
+//   - A batch that is not full waits for the answer to the one before it in its partition, for up to 50 ms. So batches
+//     grow when brokers are busy.
 const DefaultLinger = 5 * time.Millisecond
 
 // WithLinger is how long a batch waits for more records before it is sent, unless it is full or a Flush is under way. 0

@@ -89,6 +89,7 @@ type partitionProducer struct {
 	next     int32 // sequence of the next batch
 	badID    int64 // an ID that must be replaced
 	auto     autoCompression
+	lone     time.Time // when the last batch was begun, if it had a single record; else zero
 	hunt     hunt      // for another leader
 	askedAt  time.Time // when suspect last asked who leads
 	failures int       // drains since the last success
@@ -210,7 +211,7 @@ func (pp *partitionProducer) take(now time.Time) (*batch, time.Time) {
 	if o == nil {
 		return nil, time.Time{}
 	}
-	due := o.created.Add(pp.linger())
+	due := pp.due(o)
 	eager := false
 	if !o.urgent && now.Before(due) && pp.p.waiting.Load() == 0 {
 		if eager = pp.p.eager.may(pp, now); !eager {
