@@ -29,7 +29,7 @@ func (s *startLog) GetLog(index uint64, out *raft.Log) error {
 	case index != s.newest && s.NoConfiguration(index):
 		*out = raft.Log{Index: index, Type: raft.LogCommand}
 		return nil
-	case index == s.newest && index > 0 && s.InCheckpoint(index):
+	case index == s.newest && index > 0 && (s.InCheckpoint(index) || s.NoConfiguration(index)):
 		_, term := s.End()
 		*out = raft.Log{Index: index, Term: term, Type: raft.LogCommand}
 		return nil

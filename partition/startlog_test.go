@@ -50,8 +50,9 @@ func TestStartLog(t *testing.T) {
 			if err := start.GetLog(want.Index, &got); err != nil || got.Index != want.Index || got.Type != want.Type {
 				t.Fatalf("entry %d: %+v, %v", want.Index, got, err)
 			}
-			whole := running || want.Type != raft.LogCommand || want.Index == 5
-			if bytes.Equal(got.Data, want.Data) != whole || whole && got.Term != want.Term || !whole && len(got.Data) > 0 {
+			whole := running || want.Type != raft.LogCommand
+			termCounts := whole || want.Index == 5
+			if bytes.Equal(got.Data, want.Data) != whole || termCounts && got.Term != want.Term || !whole && len(got.Data) > 0 {
 				t.Errorf("running %v: entry %d has %d bytes and term %d", running, want.Index, len(got.Data), got.Term)
 			}
 		}
