@@ -201,6 +201,7 @@ func (r *rabbitMQ) publish(ctx context.Context, topic string, value []byte) (err
 		return err
 	}
 	if ok, err := sent.WaitContext(ctx); err != nil || !ok {
+		r.one = nil // a channel that was opened during an election may go on to refuse; it ends with its connection
 		return errors.Join(err, errNotConfirmed)
 	}
 	return nil
