@@ -76,8 +76,8 @@ func (e *eagerness) answered() {
 	}
 }
 
-// lingerBehind takes the place of DefaultLinger while the partition's last batch has no answer. Brokers that are slow to
-// answer have much to do, and more small batches would make that worse.
+// lingerBehind takes the place of DefaultLinger while the partition's last batch has no answer. Brokers that are slow
+// to answer have much to do, and more small batches would make that worse.
 const lingerBehind = 10 * DefaultLinger
 
 // due is when the partition's open batch goes, unless it is full or eager before.

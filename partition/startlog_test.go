@@ -11,8 +11,8 @@ import (
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
 
-// Raft's start gets configurations and the last entry as they are, and of other commands that recovery has read no more
-// than what they are. Afterwards it gets everything.
+// Raft's start gets configurations as they are, the term of the last entry, and of other commands that recovery has
+// read no more than what they are. Afterwards it gets everything.
 func TestStartLog(t *testing.T) {
 	mem := vfs.NewMem()
 	opts := raftlog.Options{FS: mem, Dir: "/data/p", TailCacheBytes: -1}

@@ -58,8 +58,8 @@ func (s *service) metadata(ctx context.Context, r *request, req *kmsg.MetadataRe
 
 // current returns the metadata of topics; nil means all. If one of them is not known here or has no leader, the
 // metadata is brought up to date first, since the client may have heard of the topic from another broker. current
-// returns false if that was not possible: then topics that are called unknown may exist. Metadata without
-// any broker is brought up to date, too.
+// returns false if that was not possible: then topics that are called unknown may exist. Metadata without any broker
+// is brought up to date, too.
 func (s *service) current(ctx context.Context, names []string) (api.Metadata, bool) {
 	m := s.broker.Metadata(names)
 	leaderless := func(p api.PartitionMetadata) bool { return p.Leader == api.NoBroker }
