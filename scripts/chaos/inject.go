@@ -21,8 +21,8 @@ type injection struct {
 	calls string // separated by commas
 	what  string // as strace has it: error=EIO, delay_enter=200000 (in microseconds)
 	time  time.Duration
-	// onePartition limits it to the segments of a partition that the victim leads; otherwise everything on its disk is
-	// struck.
+	// onePartition limits it to the segments of a partition that the victim leads, and to the journal, in which their
+	// small appends are synced; otherwise everything on its disk is struck.
 	onePartition bool
 }
 
@@ -68,7 +68,7 @@ func (e *env) strike(ctx context.Context, i int, in injection) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		for _, f := range files {
+		for _, f := range append(files, filepath.Join(e.cluster.Dir(i), "journal.log")) {
 			argv = append(argv, "-P", f)
 		}
 	}

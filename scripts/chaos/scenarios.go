@@ -135,7 +135,7 @@ var scenarios = []scenario{
 		run: rounds(corruptRunning("*.ckpt", flipInPlace))},
 	{name: "mixed", what: "one fault of all kinds after another, at random", isolated: true, tools: []string{"tc"},
 		flags: scrubFlags, run: rounds(anyFault)},
-	{name: "fsync-error", what: "fdatasync of a partition's segments fails with EIO on its leader",
+	{name: "fsync-error", what: "fdatasync of a partition's segments and the journal fails with EIO on its leader",
 		tools: []string{"strace"},
 		run: struckEnough(rounds(inject(injection{name: "fsync EIO", calls: flushCalls, what: "error=EIO",
 			time: 3 * time.Second, onePartition: true})))},
