@@ -173,7 +173,8 @@ const maxMessageBytes = 32 << 20
 // CompactionConfig says how partitions with cleanup.policy=compact are compacted in the background, one replica at a
 // time.
 type CompactionConfig struct {
-	// BytesPerSecond bounds the rate of reading and writing. Default 128 MiB; negative: no limit.
+	// BytesPerSecond bounds the rate of reading and writing. Default 192 MiB; negative: no limit. A pass reads new records
+	// twice, so this has to be well over twice the rate at which producers write to compacted replicas of the broker.
 	BytesPerSecond int64
 	// MemoryBytes holds the keys of a pass, 32 bytes for each. With more keys it takes several passes. Default 64 MiB.
 	MemoryBytes int64
@@ -182,7 +183,7 @@ type CompactionConfig struct {
 }
 
 func (c *CompactionConfig) setDefaults() {
-	setDefault(&c.BytesPerSecond, 128<<20)
+	setDefault(&c.BytesPerSecond, 192<<20)
 	setDefault(&c.MemoryBytes, 64<<20)
 	setDefault(&c.Every, 15*time.Second)
 }

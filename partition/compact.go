@@ -62,10 +62,13 @@ func (r *Replica) Backlog() Backlog {
 		return Backlog{}
 	}
 	now := r.believedNow()
-	d := findDirty(r.log.Segments(), r.log.Compaction().Clean, r.Offsets().Stable, r.keeper.durableIndex(),
-		&s.Compaction, now)
+	d := r.dirty(&s.Compaction, now)
 	d.Compacts, d.Due = true, d.Due || r.tombstonesDue(&s.Compaction, now)
 	return d.Backlog
+}
+
+func (r *Replica) dirty(s *Compaction, now time.Time) dirty {
+	return findDirty(r.log.Segments(), r.log.Compaction().Clean, r.Offsets().Stable, r.keeper.durableIndex(), s, now)
 }
 
 // tombstonesDue says whether tombstones may go that are still there.
@@ -103,12 +106,16 @@ func findDirty(
 	return d
 }
 
-// Compact makes the passes that are due, and returns when the log is clean, as far as it may be. Each pass notes as
-// many keys as fit into so many bytes of memory. pace is called with the bytes that were read or written since it was
-// called last, and may wait; its error ends the pass. Compact may run beside everything else, but not twice at a time.
+// Compact makes the passes that are due, until what may be compacted now is clean. Records that come meanwhile are left
+// to the next call: a partition that is written to all the time would keep the others from their turn.
+//
+// Each pass notes as many keys as fit into so many bytes of memory. pace is called with the bytes that were read or
+// written since it was called last, and may wait; its error ends the pass. Compact may run beside everything else, but
+// not twice at a time.
 func (r *Replica) Compact(
 	ctx context.Context, memory int64, pace func(context.Context, int) error,
 ) (done Compacted, err error) {
+	goal := r.dirty(&r.settings.Load().Compaction, r.believedNow()).to
 	for r.Backlog().Due {
 		was := r.log.Compaction()
 		c := &compactor{r: r, pace: pace, now: r.believedNow()}
@@ -120,8 +127,8 @@ func (r *Replica) Compact(
 		if err != nil {
 			return done, fmt.Errorf("%s: compaction: %w", r.cfg.Name, err)
 		}
-		if r.log.Compaction() == was {
-			break // another pass would find nothing either
+		if now := r.log.Compaction(); now == was || now.Clean >= goal {
+			break
 		}
 	}
 	return done, nil
@@ -151,7 +158,7 @@ func (c *compactor) pass(ctx context.Context, memory int64) error {
 		return err
 	}
 	log, was := c.r.log, c.r.log.Compaction()
-	d := findDirty(log.Segments(), was.Clean, c.r.Offsets().Stable, c.r.keeper.durableIndex(), s, c.now)
+	d := c.r.dirty(s, c.now)
 	c.removable = min(c.r.cleaned().tombstonesUpTo(c.now, s.TombstoneAge), was.Clean)
 	c.keys, c.end = newOffsetMap(int64(d.to-d.from), memory), max(d.from, was.Clean)
 	begin := c.end

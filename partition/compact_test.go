@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -346,6 +347,29 @@ func TestCompactionObeysTheNewestSettings(t *testing.T) {
 	if _, err := n.rep.Append(testContext(t), AppendRequest{Batch: keyless}); !errors.Is(err, record.ErrInvalid) {
 		t.Errorf("records without a key in a compacted topic: %v", err)
 	}
+}
+
+// TestCompactionEndsUnderLoad: a broker compacts one replica at a time, so Compact has to return although a producer
+// keeps another pass due.
+func TestCompactionEndsUnderLoad(t *testing.T) {
+	var clock atomic.Int64
+	c := newCluster(t, 1, compacted(&clock))
+	m, n := newKeyedModel(c, 1), c.leader()
+	produce := func() {
+		before := n.rep.Backlog().DirtyBytes
+		for range 200 {
+			m.append()
+		}
+		c.eventually("there is more to compact", func() bool { return n.rep.Backlog().DirtyBytes > before })
+	}
+	produce()
+	end := n.rep.Offsets().HighWatermark
+	meanwhile := sync.OnceFunc(produce)
+	_, err := n.rep.Compact(testContext(t), 1<<20, func(context.Context, int) error { meanwhile(); return nil })
+	if clean := n.rep.log.Compaction().Clean; err != nil || clean == 0 || clean > end {
+		t.Errorf("compacted up to offset %d of the %d that there were at first: %v", clean, end, err)
+	}
+	m.check(n)
 }
 
 // TestCompactionNeedsSpace: a segment is written anew only if that leaves the disk's reserve free.

@@ -1,8 +1,10 @@
 package record
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
 // NoTimestamp is the largest timestamp of a batch without records, as in Kafka.
@@ -34,7 +36,7 @@ func Filter(b []byte, limit int, keep func(*Record) bool) (out []byte, left int,
 	}
 	h, all := p.header, p.rest
 	var r Record
-	var kept []byte // the encoded records that stay; nil until the first one is refused
+	var kept [][]byte // the encoded records that stay; nil until the first one is refused
 	refused, latest := false, int64(NoTimestamp)
 	for range h.Count {
 		before := p.rest
@@ -45,12 +47,12 @@ func Filter(b []byte, limit int, keep func(*Record) bool) (out []byte, left int,
 		if !keep(&r) {
 			if !refused {
 				refused = true
-				kept = append(make([]byte, 0, len(all)), all[:len(all)-len(before)]...)
+				kept = append(kept, all[:len(all)-len(before)])
 			}
 			continue
 		}
 		if refused {
-			kept = append(kept, before[:len(before)-len(p.rest)]...)
+			kept = append(kept, before[:len(before)-len(p.rest)])
 		}
 		left++
 		latest = max(latest, r.Timestamp)
@@ -66,14 +68,17 @@ func Filter(b []byte, limit int, keep func(*Record) bool) (out []byte, left int,
 }
 
 // rebuild encodes a batch with this header around other records.
-func (h Header) rebuild(records []byte, count int32, latest int64) ([]byte, error) {
+func (h Header) rebuild(records [][]byte, count int32, latest int64) ([]byte, error) {
 	c := h.Attributes.Compression()
 	if count == 0 {
 		c = None // a batch without records is a header alone
 	}
-	out, err := appendCompressed(make([]byte, HeaderSize, HeaderSize+len(records)), c, records)
-	if err != nil {
-		return nil, err
+	out := bytes.Join(slices.Insert(records, 0, make([]byte, HeaderSize)), nil)
+	if c != None {
+		var err error
+		if out, err = appendCompressed(make([]byte, HeaderSize, len(out)), c, out[HeaderSize:]); err != nil {
+			return nil, err
+		}
 	}
 	h.Attributes = h.Attributes.withCompression(c)
 	h.Length, h.Count, h.MaxTimestamp = int32(len(out)-lengthOverhead), count, latest
