@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -64,7 +64,7 @@ func (d *Descriptors) ForReplica() error {
 	limit := d.limit()
 	reserve := min(limit/4, 1024)
 	// A new descriptor has the lowest number that is free.
-	fd, err := syscall.Open(os.DevNull, syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
+	fd, err := unix.FcntlInt(uintptr(unix.Stdin), unix.F_DUPFD_CLOEXEC, 0)
 	if err == nil {
 		_ = syscall.Close(fd)
 		if limit == 0 || uint64(fd) < limit-reserve {

@@ -20,16 +20,19 @@ func Up(ch chan<- struct{}) {
 // channel.
 type Notifier struct {
 	mu sync.Mutex
-	ch chan struct{}
+	ch chan struct{} // nil: nobody waits
 }
 
 // NewNotifier returns a Notifier.
-func NewNotifier() *Notifier { return &Notifier{ch: make(chan struct{})} }
+func NewNotifier() *Notifier { return &Notifier{} }
 
 // Wait returns a channel that is closed at the next Notify.
 func (n *Notifier) Wait() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.ch == nil {
+		n.ch = make(chan struct{})
+	}
 	return n.ch
 }
 
@@ -37,8 +40,10 @@ func (n *Notifier) Wait() <-chan struct{} {
 func (n *Notifier) Notify() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	close(n.ch)
-	n.ch = make(chan struct{})
+	if n.ch != nil {
+		close(n.ch)
+		n.ch = nil
+	}
 }
 
 // Pause returns after d, or false as soon as ctx ends.

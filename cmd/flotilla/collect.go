@@ -20,7 +20,8 @@ import (
 //
 // A broker that starts, or creates partitions, counts as busy and not as under load (underLoad). What it allocates
 // then lives long. With much garbage in between, these objects would lie scattered over many pages, and none of the
-// pages would become free again.
+// pages would become free again. That price is paid only from about 1,500 replicas on (opening): there collections
+// take a sixth of the time that partitions wait for their leaders, and find little.
 const (
 	collectEvery   = 5 * time.Second
 	collectBusy    = 100       // percent, Go's default
@@ -33,6 +34,27 @@ const (
 	idleTicks      = 3         // ticks in a row with little allocated, after which a broker is idle
 )
 
+// A replica has about six goroutines.
+const (
+	openingFrom  = 8000      // goroutines
+	openingBy    = 500       // more goroutines than at the last tick
+	openingSpare = 256 << 20 // bytes of garbage
+	openingMost  = 600       // percent
+)
+
+// heapState is what the collector is tuned by.
+type heapState struct {
+	allocated  uint64 // bytes, since the start
+	live       uint64 // bytes in use after the last collection
+	goroutines int
+}
+
+func readHeap() heapState {
+	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
+	metrics.Read(sample)
+	return heapState{sample[0].Value.Uint64(), sample[1].Value.Uint64(), runtime.NumGoroutine()}
+}
+
 // collectLess adapts Go's garbage collector to what the broker does, until ctx ends. When the broker becomes idle,
 // collectLess also gives free memory back to the operating system. If the variable GOGC is set, collectLess changes
 // nothing.
@@ -43,36 +65,64 @@ func collectLess(ctx context.Context) {
 	tick := time.NewTicker(collectEvery)
 	defer tick.Stop()
 	defer debug.SetGCPercent(collectBusy)
-	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
-	metrics.Read(sample)
-	last, lastLive, percent := sample[0].Value.Uint64(), sample[1].Value.Uint64(), collectBusy
-	for idle := 0; ; {
+	t := tuner{last: readHeap(), percent: collectBusy}
+	for collected := nextCollection(); ; {
+		was := t.percent
 		select {
 		case <-tick.C:
+			t.tick(readHeap())
+		case <-collected: // thousands of replicas open within one tick
+			collected = nextCollection()
+			t.opening(readHeap())
 		case <-ctx.Done():
 			return
 		}
-		metrics.Read(sample)
-		now, live := sample[0].Value.Uint64(), sample[1].Value.Uint64()
-		was, allocated := idle, now-last
-		idle = idleFor(idle, allocated, live)
-		busy := busyPercent(allocated, lastLive, live)
-		last, lastLive = now, live
-		switch {
-		case idle < idleTicks:
-			if busy != percent {
-				percent = busy
-				debug.SetGCPercent(percent)
-			}
-		case was < idleTicks:
-			percent = collectIdle
-			debug.SetGCPercent(percent)
+		if t.percent == was {
+			continue
+		}
+		if debug.SetGCPercent(t.percent); t.percent == collectIdle {
 			for range idleTicks { // each collection halves the stacks that are mostly unused
 				runtime.GC()
 			}
 			debug.FreeOSMemory()
 		}
 	}
+}
+
+// nextCollection returns a channel that is closed after the next collection.
+func nextCollection() <-chan struct{} {
+	done := make(chan struct{})
+	runtime.AddCleanup(new(heapState), func(done chan struct{}) { close(done) }, done)
+	return done
+}
+
+// tuner decides by how many percent the heap may grow between two collections.
+type tuner struct {
+	percent int
+	last    heapState // at the last tick
+	idle    int       // ticks in a row
+}
+
+func (t *tuner) tick(now heapState) {
+	allocated := now.allocated - t.last.allocated
+	t.percent = busyPercent(allocated, t.last.live, now.live)
+	if t.idle = idleFor(t.idle, allocated, now.live); t.idle == idleTicks {
+		t.percent = collectIdle
+	}
+	t.opening(now)
+	t.last = now
+}
+
+// opening lets more garbage gather if a broker with many replicas is opening more.
+func (t *tuner) opening(now heapState) {
+	if now.goroutines >= openingFrom && now.goroutines >= t.last.goroutines+openingBy {
+		t.percent, t.idle = sparePercent(openingSpare, now.live, openingMost), 0
+	}
+}
+
+// sparePercent is what lets so many bytes of garbage gather beside a live heap, in steps of ten.
+func sparePercent(spare, live, most uint64) int {
+	return int(min(max(10*spare/max(live, 1)*10, collectBusy), most))
 }
 
 // busyPercent returns by how many percent the heap of a busy broker may grow between two collections, in steps of ten.
@@ -82,7 +132,7 @@ func busyPercent(allocated, before, live uint64) int {
 	if !underLoad(allocated, before, live) {
 		return collectBusy
 	}
-	return int(min(max(10*collectSpare/max(live, 1)*10, collectBusy), collectMost))
+	return sparePercent(collectSpare, live, collectMost)
 }
 
 // underLoad says that a broker allocates very much, or more than its heap holds while the heap hardly grows.

@@ -39,3 +39,22 @@ func TestIdleFor(t *testing.T) {
 		t.Error("a broker with a small heap is not idle")
 	}
 }
+
+// TestTunerWhileReplicasOpen: only a broker with many replicas lets more garbage gather, and only while they open.
+func TestTunerWhileReplicasOpen(t *testing.T) {
+	tuned := tuner{percent: collectIdle, idle: idleTicks}
+	few, many := heapState{50 << 20, 20 << 20, 6000}, heapState{150 << 20, 64 << 20, 18_000}
+	for i, step := range []struct {
+		do   func(heapState)
+		now  heapState
+		want int
+	}{
+		{tuned.tick, few, collectBusy}, {tuned.opening, many, 400}, {tuned.tick, many, 400},
+		{tuned.tick, many, collectBusy}, {tuned.opening, many, collectBusy}, {tuned.tick, many, collectBusy},
+		{tuned.tick, many, collectIdle},
+	} {
+		if step.do(step.now); tuned.percent != step.want {
+			t.Errorf("step %d: %d percent, want %d", i, tuned.percent, step.want)
+		}
+	}
+}
