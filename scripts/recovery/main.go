@@ -15,11 +15,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/scripts/measure"
@@ -35,6 +36,7 @@ type options struct {
 	binary     string
 	partitions int
 	topic      int
+	creators   int
 	busy       int
 	limit      time.Duration
 	profiles   string
@@ -46,6 +48,7 @@ func main() {
 	flag.StringVar(&o.binary, "flotilla", "bin/flotilla", "the flotilla binary")
 	flag.IntVar(&o.partitions, "partitions", 5000, "partitions, three replicas each")
 	flag.IntVar(&o.topic, "per-topic", 500, "partitions of each topic")
+	flag.IntVar(&o.creators, "creators", 2, "how many topics are created at the same time")
 	flag.IntVar(&o.busy, "busy", 0, "how many processors this program keeps busy beside the brokers")
 	flag.DurationVar(&o.limit, "limit", 330*time.Second, "end after this long, with what was measured until then")
 	flag.StringVar(&o.profiles, "profiles", "", "directory to write CPU profiles of each step to; empty: none")
@@ -88,9 +91,9 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	return nil
 }
 
+// spin keeps one processor busy. It must not yield: that wakes other threads, which would take a part of a second one.
 func spin(ctx context.Context) {
 	for ctx.Err() == nil {
-		runtime.Gosched()
 	}
 }
 
@@ -98,14 +101,19 @@ func (b *bench) create(ctx context.Context) (r result, err error) {
 	r.step = creation
 	defer b.profile(ctx, r.step)()
 	start := time.Now()
-	for made := 0; made < b.partitions; {
-		n := min(b.topic, b.partitions-made)
-		spec := client.TopicSpec{Name: fmt.Sprintf("t%d", len(b.topics)), Partitions: int32(n), ReplicationFactor: brokers}
-		if _, err := b.client.Admin().CreateTopic(ctx, spec); err != nil {
-			return r, fmt.Errorf("after %d partitions: %w", made, err)
-		}
+	var creators errgroup.Group
+	creators.SetLimit(max(b.creators, 1))
+	for made := 0; made < b.partitions; made += b.topic {
+		spec := client.TopicSpec{Name: fmt.Sprintf("t%d", len(b.topics)), Partitions: int32(min(b.topic, b.partitions-made)),
+			ReplicationFactor: brokers}
 		b.topics = append(b.topics, spec.Name)
-		made += n
+		creators.Go(func() error {
+			_, err := b.client.Admin().CreateTopic(ctx, spec)
+			return err
+		})
+	}
+	if err := creators.Wait(); err != nil {
+		return r, err
 	}
 	return r, b.settle(ctx, start, &r)
 }

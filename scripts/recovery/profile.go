@@ -17,7 +17,7 @@ import (
 const profileFor = 10
 
 // profile has each broker profile its processor time, one file after the other, if that was asked for. The returned
-// function ends that and waits for the last files.
+// function ends that, waits for the last files, and adds one about the first broker's memory.
 func (b *bench) profile(ctx context.Context, step string) (wait func()) {
 	if b.profiles == "" {
 		return func() {}
@@ -39,7 +39,13 @@ func (b *bench) profile(ctx context.Context, step string) (wait func()) {
 			}
 		})
 	}
-	return func() { close(ended); wg.Wait() }
+	return func() {
+		close(ended)
+		wg.Wait()
+		if err := b.cluster.Profile(ctx, 0, "allocs", filepath.Join(b.profiles, step+"-1-memory.pprof")); err != nil {
+			fmt.Fprintf(b.out, "no profile of the memory of broker 1: %v\n", err)
+		}
+	}
 }
 
 func (b *bench) save(ctx context.Context, i int, file string) error {
