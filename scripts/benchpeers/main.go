@@ -26,8 +26,10 @@ type config struct {
 	waiting      int
 	rows         string
 	only         string
+	without      string
 	reps         int
 	load         time.Duration
+	table        time.Duration
 	idleShards   int
 	idleOwn      int
 	settle       time.Duration
@@ -57,8 +59,11 @@ func main() {
 	flag.IntVar(&c.waiting, "waiting", 1_000_000, "how many messages wait in the row about that")
 	flag.StringVar(&c.rows, "rows", "", "only these rows, separated by commas: first, idle, floor, or "+rowNames())
 	flag.StringVar(&c.only, "only", "", "only the systems whose names contain this")
+	flag.StringVar(&c.without, "without", "", "not the systems whose names contain this")
 	flag.IntVar(&c.reps, "reps", 3, "repetitions, in each of which every system has its turn")
 	flag.DurationVar(&c.load, "load", 5*time.Second, "how long each load lasts")
+	flag.DurationVar(&c.table, "table", 30*time.Second,
+		"how long keys are overwritten in the row about compaction; each second takes 300 MB of disk at the most")
 	flag.IntVar(&c.idleShards, "idle", 500, "partitions or streams of the idle row")
 	flag.IntVar(&c.idleOwn, "idle-own", 1000,
 		"partitions of the second idle row, which is Flotilla's alone; 0: there is none")
@@ -156,13 +161,18 @@ func (c *config) comparisons() []*comparison {
 	for _, t := range all {
 		t.results = newReport()
 		t.candidates = slices.DeleteFunc(t.candidates, func(k candidate) bool {
-			return !strings.Contains(strings.ToLower(k.name), strings.ToLower(c.only))
+			return !k.named(c.only) || c.without != "" && k.named(c.without)
 		})
 		if len(t.candidates) > 0 {
 			kept = append(kept, t)
 		}
 	}
 	return kept
+}
+
+// named says whether a candidate's name contains a text, in whatever case.
+func (k candidate) named(text string) bool {
+	return strings.Contains(strings.ToLower(k.name), strings.ToLower(text))
 }
 
 func compare(ctx context.Context, c *config) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 )
 
 // byKafka is what the rows about Kafka's own features need of a system.
@@ -53,7 +54,10 @@ func (r *run) transactionsOf(ctx context.Context, records int) error {
 	if err := sys.create(ctx, topic, many); err != nil {
 		return err
 	}
-	c, err := sys.client(kgo.TransactionalID(topic), kgo.DefaultProduceTopic(topic))
+	// Kafka refuses records for a moment after a commit. By its defaults franz-go would then pause for seconds.
+	const retryAfter = 10 * time.Millisecond
+	c, err := sys.client(kgo.TransactionalID(topic), kgo.DefaultProduceTopic(topic), kgo.MetadataMinAge(retryAfter),
+		kgo.RetryBackoffFn(func(int) time.Duration { return retryAfter }))
 	if err != nil {
 		return err
 	}
@@ -79,7 +83,7 @@ func (r *run) transactionsOf(ctx context.Context, records int) error {
 		err := c.EndTransaction(ctx, kgo.TryCommit)
 		return time.Since(start), err
 	}
-	for range 3 { // the first ones find out where everything is
+	for began := time.Now(); time.Since(began) < r.cfg.load; { // a JVM compiles what it runs
 		if _, err := commit(); err != nil {
 			return err
 		}
@@ -107,7 +111,7 @@ const (
 )
 
 // compaction overwrites a million keys at 50 MB/s, first in a topic that keeps everything, then in one that is
-// compacted meanwhile. It lasts for four loads each, so that there is something to compact.
+// compacted meanwhile. Compaction keeps up if the size of that one levels off, which takes a minute or two.
 func (r *run) compaction(ctx context.Context) error {
 	sys := r.sys.(byKafka)
 	for _, policy := range []string{"delete", "compact"} {
@@ -133,17 +137,25 @@ func (r *run) overwrite(ctx context.Context, sys byKafka, topic, policy string) 
 		return err
 	}
 	defer c.Close()
-	total := int(4 * r.cfg.load.Seconds() * tableRate)
+	total := int(r.cfg.table.Seconds() * tableRate)
 	took, errs := make([]time.Duration, total), make([]error, total)
 	rng, value := rand.New(rand.NewPCG(1, 2)), values(tableBytes)[0]
+	var sizes errgroup.Group
+	var stored [3]float64 // after each third of the time
 	start := time.Now()
 	err = schedule(tableRate, total, func(i int, due time.Time) error {
 		c.Produce(ctx, &kgo.Record{Key: fmt.Append(nil, rng.IntN(tableKeys)), Value: value}, func(_ *kgo.Record, err error) {
 			took[i], errs[i] = time.Since(due), err
 		})
+		if third := total / len(stored); (i+1)%third == 0 {
+			sizes.Go(func() (err error) {
+				stored[i/third], err = storedBytes(ctx, c, topic)
+				return err
+			})
+		}
 		return nil
 	})
-	if err = errors.Join(err, c.Flush(ctx)); err == nil {
+	if err = errors.Join(err, c.Flush(ctx), sizes.Wait()); err == nil {
 		err = errors.Join(errs...)
 	}
 	if err != nil {
@@ -152,5 +164,28 @@ func (r *run) overwrite(ctx context.Context, sys byKafka, topic, policy string) 
 	label := "overwriting 1 million keys at 50 MB/s, cleanup.policy=" + policy
 	r.throughput(label, total, tableBytes, time.Since(start))
 	r.percentiles(label, took[total/10:])
+	for i, bytes := range stored {
+		after := r.cfg.table.Seconds() * float64(i+1) / float64(len(stored))
+		r.report.add(r.name, fmt.Sprintf("%s: on each server after %.0f s", label, after), "MB", fewer, bytes/1e6)
+	}
 	return nil
+}
+
+// storedBytes is what a topic takes on a server, on average.
+func storedBytes(ctx context.Context, c *kgo.Client, topic string) (float64, error) {
+	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, c)
+	if err != nil {
+		return 0, fmt.Errorf("the size of %s: %w", topic, err)
+	}
+	var sum int64
+	for _, dir := range resp.Dirs {
+		for _, t := range dir.Topics {
+			for _, p := range t.Partitions {
+				if t.Topic == topic {
+					sum += p.Size
+				}
+			}
+		}
+	}
+	return float64(sum) / servers, nil
 }
