@@ -161,12 +161,13 @@ func (m *Message) say(ctx context.Context, s *pb.Settlement) error {
 			Partition: -1}
 	}
 	s.Token = m.token
-	return m.queue.client.settler.do(ctx, m.queue, s, false)
+	return m.queue.client.settler.do(ctx, m.queue, s)
 }
 
-func accept() *pb.Settlement {
-	return &pb.Settlement{Verb: &pb.Settlement_Accept_{Accept: &pb.Settlement_Accept{}}}
-}
+// accepted is shared by all settlements that accept.
+var accepted = &pb.Settlement_Accept_{Accept: &pb.Settlement_Accept{}}
+
+func accept() *pb.Settlement { return &pb.Settlement{Verb: accepted} }
 
 // release without a delay below 0 waits as the queue's settings say.
 func release(delay time.Duration) *pb.Settlement {

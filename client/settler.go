@@ -26,7 +26,7 @@ type settler struct {
 
 // settlements are what waits for the next call about a queue.
 type settlements struct {
-	waiting []*settling
+	waiting []settling
 	hurry   chan struct{} // has something in it if one of them may not linger
 }
 
@@ -34,14 +34,26 @@ type queueName struct{ queue, subscription string }
 
 type settling struct {
 	what *pb.Settlement
-	done chan error // has room for the outcome
+	done func(error) // gets the outcome, and must not block
 }
 
-// do settles one message. If ctx ends first, it may still happen.
-func (s *settler) do(ctx context.Context, q *Queue, what *pb.Settlement, mayLinger bool) error {
-	one := &settling{what: what, done: make(chan error, 1)}
+// do settles one message now. If ctx ends first, it may still happen.
+func (s *settler) do(ctx context.Context, q *Queue, what *pb.Settlement) error {
+	done := make(chan error, 1)
+	s.add(q, settling{what, func(err error) { done <- err }}, false)
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// add has a message settled, and does not wait for that.
+func (s *settler) add(q *Queue, one settling, mayLinger bool) {
 	name := queueName{q.ref.Queue, q.ref.Subscription}
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.queues == nil {
 		s.queues = map[queueName]*settlements{}
 	}
@@ -53,13 +65,6 @@ func (s *settler) do(ctx context.Context, q *Queue, what *pb.Settlement, mayLing
 	}
 	if all.waiting = append(all.waiting, one); !mayLinger {
 		wakeUp(all.hurry)
-	}
-	s.mu.Unlock()
-	select {
-	case err := <-one.done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 
@@ -74,16 +79,16 @@ func (s *settler) run(q *Queue, name queueName, all *settlements) {
 		outcomes, err := q.say(q.client.ctx, list)
 		for i, one := range now {
 			if err == nil {
-				one.done <- outcomes[i]
+				one.done(outcomes[i])
 			} else {
-				one.done <- err
+				one.done(err)
 			}
 		}
 	}
 }
 
 // next takes what goes into the next call, when it is time for that.
-func (s *settler) next(all *settlements) []*settling {
+func (s *settler) next(all *settlements) []settling {
 	select {
 	case <-all.hurry:
 		runtime.Gosched() // goroutines that are ready to run may have settlements, too

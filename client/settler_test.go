@@ -33,11 +33,13 @@ func TestSettlementsLinger(t *testing.T) {
 			var wg sync.WaitGroup
 			began := time.Now()
 			for _, may := range mayLinger {
-				wg.Go(func() {
-					if err := c.settler.do(t.Context(), c.Queue("q"), accept(), may); err != nil {
+				wg.Add(1)
+				c.settler.add(c.Queue("q"), settling{accept(), func(err error) {
+					defer wg.Done()
+					if err != nil {
 						t.Error(err)
 					}
-				})
+				}}, may)
 				synctest.Wait()
 			}
 			wg.Wait()

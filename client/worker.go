@@ -65,7 +65,8 @@ func (q *Queue) Work(ctx context.Context, handle Handler, opts ...WorkOption) er
 		return err
 	}
 	var end context.CancelFunc
-	w.ctx, end = context.WithCancel(context.WithoutCancel(ctx))
+	w.values = context.WithoutCancel(ctx)
+	w.ctx, end = context.WithCancel(w.values)
 	extended := make(chan struct{})
 	go func() {
 		defer close(extended)
@@ -104,8 +105,9 @@ type worker struct {
 	lock        time.Duration
 	stopTimeout time.Duration
 
-	ctx      context.Context // of the handlers
-	handlers sync.WaitGroup
+	values   context.Context // has those of the caller's context, and never ends: each job is ended by itself
+	ctx      context.Context // ends when all jobs have
+	jobs     sync.WaitGroup
 	more     chan struct{} // has something in it when owed has grown
 	settling chan struct{} // has one for each message whose handler is done; so there are never more than concurrency
 
@@ -120,12 +122,12 @@ type job struct {
 	until  time.Time // the lock lasts so long, at least
 }
 
-// finish waits for the handlers.
+// finish waits for the handlers, and until their outcomes are told.
 func (w *worker) finish() {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		w.handlers.Wait()
+		w.jobs.Wait()
 	}()
 	late := time.NewTimer(w.stopTimeout)
 	defer late.Stop()
@@ -266,23 +268,19 @@ func (w *worker) owe(n int) {
 	}
 }
 
-// start works on a message in a goroutine.
+// start works on a message in a goroutine. The goroutine does not wait for the cluster to hear of the outcome.
 func (w *worker) start(m *Message) {
-	ctx, cancel := context.WithCancelCause(w.ctx)
+	ctx, cancel := context.WithCancelCause(w.values)
 	w.mu.Lock()
 	w.held[m] = &job{cancel: cancel, until: time.Now().Add(w.lock)}
 	w.mu.Unlock()
-	w.handlers.Go(func() {
+	w.jobs.Add(1)
+	go func() {
 		err := w.handle(ctx, m)
 		w.settling <- struct{}{}
 		w.owe(1) // the next message may come while the cluster hears of this one
 		w.settle(m, err)
-		<-w.settling
-		w.mu.Lock()
-		delete(w.held, m)
-		w.mu.Unlock()
-		cancel(nil)
-	})
+	}()
 }
 
 // settle says what became of a message. Each call to a broker ends with the request timeout. If it fails, the lock
@@ -293,15 +291,25 @@ func (w *worker) settle(m *Message, err error) {
 	what := outcomeOf(err)
 	what.Token = m.token
 	mayLinger := err == nil && m.Key == nil && 2*len(w.settling) < cap(w.settling)
-	logger := w.queue.client.cfg.logger
 	if err != nil {
-		logger.Info("a message could not be dealt with", "queue", m.Topic, "partition", m.Partition, "offset", m.Offset,
-			"deliveries", m.Deliveries, "error", err)
+		w.queue.client.cfg.logger.Info("a message could not be dealt with", "queue", m.Topic, "partition", m.Partition,
+			"offset", m.Offset, "deliveries", m.Deliveries, "error", err)
 	}
-	if err := w.queue.client.settler.do(context.Background(), w.queue, what, mayLinger); err != nil {
-		logger.Warn("a message may be given out again, as its outcome could not be told", "queue", m.Topic,
-			"partition", m.Partition, "offset", m.Offset, "error", err)
+	w.queue.client.settler.add(w.queue, settling{what, func(err error) { w.settled(m, err) }}, mayLinger)
+}
+
+// settled ends a job.
+func (w *worker) settled(m *Message, err error) {
+	defer w.jobs.Done()
+	if err != nil {
+		w.queue.client.cfg.logger.Warn("a message may be given out again, as its outcome could not be told",
+			"queue", m.Topic, "partition", m.Partition, "offset", m.Offset, "error", err)
 	}
+	<-w.settling
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.held[m].cancel(nil)
+	delete(w.held, m)
 }
 
 // outcomeOf is what to say of a message whose handler has returned err.

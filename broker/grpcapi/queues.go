@@ -23,6 +23,8 @@ type queuesService struct {
 const (
 	// receiveWait is how long a stream waits for messages before it looks whether its client is still there.
 	receiveWait = 30 * time.Second
+	// firstReceive bounds the first messages of a stream, so that its worker begins while the others are being taken.
+	firstReceive = 16
 	// queueCreditMax keeps sums of credit far from overflowing.
 	queueCreditMax = 1 << 20
 )
@@ -157,7 +159,7 @@ func (s *queuesService) receive(
 	b := brokerOf(stream.Context())
 	req := api.ReceiveRequest{QueueRef: fromQueueRef(first.GetQueue()), Lock: fromMs(first.GetLockMs()), Wait: receiveWait,
 		OneOfKey: true}
-	for {
+	for most := firstReceive; ; {
 		left, ended := c.get()
 		if ended {
 			return nil
@@ -176,7 +178,7 @@ func (s *queuesService) receive(
 		if d := b.Throttled(api.UsesFetch); d > 0 && !pause(ctx, d) {
 			return nil // the client is gone or wants no more, or the broker stops
 		}
-		req.Max = min(left, api.MaxReceive)
+		req.Max = min(left, most)
 		resp, err := s.take(ctx, req)
 		n := len(resp.GetMessages())
 		if _, ended := c.get(); ended && n == 0 {
@@ -188,6 +190,7 @@ func (s *queuesService) receive(
 		if n == 0 {
 			continue
 		}
+		most = api.MaxReceive
 		c.add(-n, false)
 		if err := stream.Send(resp); err != nil {
 			s.giveBack(ctx, b, req.QueueRef, resp)

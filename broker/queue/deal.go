@@ -136,10 +136,8 @@ func (p *pass) more() bool {
 
 // readFirst is how much of the log to read at first. Who only looks stops at the first message.
 func (p *pass) readFirst() int {
-	if p.deal.most == 0 {
-		return 1
-	}
-	return readBytes
+	const messageBytes = 1 << 10 // a guess: more is read if it is too small
+	return min(1+p.deal.most*messageBytes, readBytes)
 }
 
 // offer gives a message to a customer, or has it wait until it is due, its key is free, or the dead-letter topic has

@@ -124,6 +124,9 @@ func (g *group) take(e *Take, at int64) Result {
 			continue // it is settled
 		case m == nil:
 			m = &message{offset: give.Offset, facts: e.facts(i)}
+			if m.key == 0 { // it is given out for certain, so it need not go to the top of the heap and down again
+				m.free = later(at, give.LockMs)
+			}
 			g.add(m)
 		}
 		if !keys.admit(m) {
