@@ -1,8 +1,10 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -213,6 +215,8 @@ func (a *shareAnswer) reserve(ctx context.Context, out *shareReply, err error) e
 
 // fillShared makes a batch of each run of records that follow one another and were given out equally often.
 func fillShared(out *kmsg.ShareFetchResponseTopicPartition, messages []api.Delivery) {
+	// Clients expect the order of the log, which is not always that in which a queue gives out messages.
+	slices.SortFunc(messages, func(a, b api.Delivery) int { return cmp.Compare(a.Offset, b.Offset) })
 	for len(messages) > 0 {
 		first, n := &messages[0], 0
 		b := record.NewBuilder(record.BuilderOptions{BaseOffset: first.Offset})

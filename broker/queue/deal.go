@@ -174,3 +174,21 @@ func (p *pass) postpone(r *record.Record, until int64, f facts) bool {
 	p.deal.later = append(p.deal.later, f)
 	return true
 }
+
+// failingFrom is after how many deliveries a message counts as one that keeps failing.
+const failingFrom = 3
+
+// putBehind takes out the messages that keep failing, and all that have to wait for these. Without a backoff and a
+// limit of deliveries, they would be all that workers ever get.
+func (p *pass) putBehind(free []message) (others, failing []message) {
+	behind := map[key]bool{}
+	for _, m := range free {
+		if m.count < failingFrom && !behind[m.key] {
+			others = append(others, m)
+			continue
+		}
+		failing = append(failing, m)
+		behind[m.key], p.busy[m.key] = m.key != 0, m.key != 0
+	}
+	return others, failing
+}

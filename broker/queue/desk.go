@@ -3,6 +3,7 @@ package queue
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -39,6 +40,8 @@ type desk struct {
 	shelf shelf            // messages that nobody has had
 	lanes map[uint8]*shelf // the same, of one priority each
 	old   finder           // messages that were given out before
+	// crowded says that the last Take had room for open messages only. In the next one those that keep failing go last.
+	crowded bool
 
 	pages map[place]pageRead
 	// Until noneLate (Unix ms) there are not enough messages for another page, unless many more than noneAmong are open.
@@ -49,6 +52,7 @@ type desk struct {
 // customer is a call of Take.
 type customer struct {
 	TakeRequest
+	end    record.Offset // of the log when the customer came
 	answer chan served
 	// state makes sure that either the caller gets the messages, or the queue has them back.
 	state atomic.Uint32
@@ -67,7 +71,11 @@ const (
 )
 
 func (t *term) take(ctx context.Context, req TakeRequest) ([]Message, error) {
-	c := &customer{TakeRequest: req, answer: make(chan served, 1)}
+	log, err := t.s.records()
+	if err != nil {
+		return nil, err
+	}
+	c := &customer{TakeRequest: req, end: log.Offsets().Stable, answer: make(chan served, 1)}
 	if err := t.desk(req.Group).queue(c); err != nil {
 		return nil, err
 	}
@@ -160,72 +168,88 @@ func (d *desk) next(mayClose bool) []*customer {
 	return customers
 }
 
-// serve gives messages to customers, in the order in which they came.
+// serve gives messages to customers, in the order in which they came. That takes several commands where the first ones
+// only pass messages that nobody gets now. Those who come meanwhile join in.
 func (d *desk) serve(customers []*customer) {
-	customers = slices.DeleteFunc(customers, func(c *customer) bool { return c.state.Load() == customerLeft })
-	if len(customers) == 0 {
-		return
-	}
-	shares, err := d.give(customers)
-	for i, c := range customers {
-		s := served{err: err}
-		if err == nil {
-			s.messages = shares[i]
+	for ; len(customers) > 0; customers = append(customers, d.next(false)...) {
+		customers = slices.DeleteFunc(customers, func(c *customer) bool { return c.state.Load() == customerLeft })
+		if len(customers) == 0 {
+			return
 		}
-		if c.state.CompareAndSwap(customerWaits, customerServed) {
-			if c.Worker != "" && len(s.messages) > 0 {
-				d.t.s.cfg.Machine.gave(d.name, s.messages, c.Worker)
+		shares := make([][]Message, len(customers))
+		searched, err := d.give(customers, shares)
+		var rest []*customer
+		for i, c := range customers {
+			if err == nil && searched < c.end {
+				rest = append(rest, c)
+			} else {
+				d.answer(c, served{shares[i], err})
 			}
-			c.answer <- s
-		} else if len(s.messages) > 0 {
-			d.giveBack(s.messages)
+		}
+		if customers = rest; len(rest) == 0 {
+			return
 		}
 	}
 }
 
-// give returns what each customer gets.
-func (d *desk) give(customers []*customer) ([][]Message, error) {
-	for {
-		log, err := d.t.s.records()
-		if err != nil {
-			return nil, err
+func (d *desk) answer(c *customer, s served) {
+	if c.state.CompareAndSwap(customerWaits, customerServed) {
+		if c.Worker != "" && len(s.messages) > 0 {
+			d.t.s.cfg.Machine.gave(d.name, s.messages, c.Worker)
 		}
-		if err := d.turnPages(log); err != nil {
-			return nil, err
-		}
-		deal, err := d.choose(log, customers)
-		if err != nil {
-			return nil, err
-		}
-		ev, shares := deal.event(), make([][]Message, len(customers))
-		if len(ev.Give)+len(ev.Gone)+len(ev.Lanes) == 0 && ev.UpTo <= ev.Next {
-			return shares, nil
-		}
-		res, err := d.t.propose(d.t.Context(), ev)
-		switch {
-		case err != nil:
-			return nil, err
-		case res.Stale && !d.t.s.cfg.Machine.has(d.name): // the group was removed meanwhile: nobody begins it anew here
-			return shares, nil
-		case res.Stale: // the queue was purged meanwhile
-			continue
-		case len(ev.Give) == 0 && !left(customers): // there may be others behind those that were passed
-			continue
-		}
-		for i, given := range res.Given {
-			if given.Turn > 0 {
-				to := deal.takers[i]
-				shares[to] = append(shares[to], Message{Record: deal.records[i], Given: given, Locked: true})
-			}
-		}
-		return shares, nil
+		c.answer <- s
+	} else if len(s.messages) > 0 {
+		d.giveBack(s.messages)
 	}
 }
 
-// left says that nobody waits for an answer any more.
-func left(customers []*customer) bool {
-	return !slices.ContainsFunc(customers, func(c *customer) bool { return c.state.Load() != customerLeft })
+// What give may return in place of an offset.
+const (
+	searchedAll     record.Offset = math.MaxInt64
+	searchedNothing record.Offset = -1
+)
+
+// give fills in what each customer gets by one Take. Another one would find nothing more before searched. Customers do
+// not wait for a search of what came after them: producers could keep that going for ever.
+func (d *desk) give(customers []*customer, shares [][]Message) (searched record.Offset, err error) {
+	log, err := d.t.s.records()
+	if err != nil {
+		return 0, err
+	}
+	if err := d.turnPages(log); err != nil {
+		return 0, err
+	}
+	deal, err := d.choose(log, customers)
+	if err != nil {
+		return 0, err
+	}
+	ev := deal.event()
+	// To look at a group that was removed must not begin it anew.
+	if len(ev.Give)+len(ev.Gone)+len(ev.Lanes) == 0 && ev.UpTo <= ev.Next || deal.most == 0 && d.absent() {
+		return searchedAll, nil
+	}
+	res, err := d.t.propose(d.t.Context(), ev)
+	switch {
+	case err != nil:
+		return 0, err
+	case res.Stale && d.absent(): // the group was removed meanwhile
+		return searchedAll, nil
+	case res.Stale, len(ev.Give) == 0 && ev.UpTo <= ev.Next: // it was purged meanwhile, or old messages were passed
+		return searchedNothing, nil
+	case len(ev.Give) == 0:
+		return ev.Next, nil
+	}
+	for i, given := range res.Given {
+		if given.Turn > 0 {
+			to := deal.takers[i]
+			shares[to] = append(shares[to], Message{Record: deal.records[i], Given: given, Locked: true})
+		}
+	}
+	return searchedAll, nil
 }
+
+// absent says that there is no such group. A queue always has its own.
+func (d *desk) absent() bool { return d.name != "" && !d.t.s.cfg.Machine.has(d.name) }
 
 // choose finds messages for customers: those that were given out before and are free again, and then those that nobody
 // has had.
@@ -240,7 +264,7 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 	deal := newDealing(d.name, customers, settings.Lock)
 	ev, p := deal.ev, &pass{settings: settings, deal: deal, busy: map[key]bool{}}
 	ev.Rule = settings.rule()
-	var free []message
+	var free, failing []message
 	var lanes map[uint8]lane
 	var last int64 // the time of the last message with an ID
 	d.t.s.cfg.Machine.view(d.name, func(g *group, now int64) {
@@ -265,8 +289,14 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 	}
 	if ev.Rule == FIFO && deal.most > 0 {
 		p.ahead = newLookahead(free)
-	} else if err := d.again(log, p, free); err != nil || deal.most > 0 && !deal.anyRoom() {
-		return deal, err
+	} else if deal.most > 0 {
+		if d.crowded {
+			free, failing = p.putBehind(free)
+		}
+		err := d.again(log, p, free)
+		if d.crowded = !d.crowded && !deal.anyRoom(); err != nil || !deal.anyRoom() {
+			return deal, err
+		}
 	}
 	ev.UpTo, err = d.shelf.walk(d.t.Context(), log, ev.Next, p.readFirst(), func(r *record.Record) bool {
 		if !p.more() {
@@ -292,10 +322,13 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 		}
 		return true
 	})
-	if err == nil && p.ahead != nil {
-		err = d.again(log, p, p.ahead.byKey())
+	switch {
+	case err != nil:
+		return deal, err
+	case p.ahead != nil:
+		return deal, d.again(log, p, p.ahead.byKey())
 	}
-	return deal, err
+	return deal, d.again(log, p, failing)
 }
 
 // again gives out open messages, in this order.

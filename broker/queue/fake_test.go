@@ -33,9 +33,10 @@ type fakePartition struct {
 	end      record.Offset
 	watchers map[chan<- struct{}]bool
 	buried   []Dead
-	overtake Event // is applied just before the next command
-	refuse   error // of the dead-letter topic
-	refused  int   // how often it has refused messages
+	overtake Event  // is applied just before the next command
+	sender   func() // is called before each command
+	refuse   error  // of the dead-letter topic
+	refused  int    // how often it has refused messages
 }
 
 const savedGroup = "saved"
@@ -116,9 +117,12 @@ func (p *fakePartition) Term() uint64 {
 
 func (p *fakePartition) Propose(_ context.Context, cmd []byte) (any, error) {
 	p.mu.Lock()
-	first := p.overtake
+	first, sender := p.overtake, p.sender
 	p.overtake = nil
 	p.mu.Unlock()
+	if sender != nil {
+		sender()
+	}
 	if first != nil {
 		p.apply(encoded(first))
 	}

@@ -89,22 +89,33 @@ func (s *Settings) rule() KeyRule {
 // may be that comes behind all of the open ones.
 func (g *group) inTurn(now int64, settings *Settings) (free []message, busy map[key]bool) {
 	busy = map[key]bool{}
-	all := make([]message, len(g.due))
-	for i, m := range g.due {
-		if all[i] = *m; m.held(now) && settings.rule() != FIFO {
-			busy[m.key] = true
+	var found []*message
+	g.free(now, func(m *message) bool {
+		if m.key == 0 && !m.finished() && !settings.dead(m, now) {
+			found = append(found, m)
+		}
+		return true
+	})
+	for k, list := range g.keys {
+		if settings.rule() != FIFO && slices.ContainsFunc(list, func(m *message) bool { return m.held(now) }) {
+			busy[k] = true
+			continue
+		}
+		for _, m := range list {
+			if m.finished() || m.free <= now && m.expired(now) {
+				continue
+			}
+			if m.free > now || settings.dead(m, now) {
+				busy[k] = true
+				break
+			}
+			found = append(found, m)
 		}
 	}
-	delete(busy, 0)
-	slices.SortFunc(all, func(a, b message) int { return cmp.Compare(a.offset, b.offset) })
-	for _, m := range all {
-		switch {
-		case busy[m.key] || m.finished() || m.free <= now && m.expired(now):
-		case m.free > now || settings.dead(&m, now):
-			busy[m.key] = m.key != 0
-		default:
-			free = append(free, m)
-		}
+	slices.SortFunc(found, inLog)
+	free = make([]message, len(found))
+	for i, m := range found {
+		free[i] = *m
 	}
 	return free, busy
 }

@@ -18,6 +18,7 @@ type ordered []struct {
 	key     int // 0: none
 	settled bool
 	locked  bool
+	count   int // of deliveries
 	free    time.Time
 }
 
@@ -102,13 +103,15 @@ func testOrder(t *testing.T, fifo bool) {
 					offsets = append(offsets, m.Offset)
 				}
 				want := o.next(now, most, fifo)
-				if fifo {
+				// Other keys may pass a message that keeps failing.
+				if fifo || slices.ContainsFunc(want, func(i record.Offset) bool { return o[i].count >= failingFrom }) {
 					want = o.keysAsIn(offsets, o.next(now, len(o), fifo), most)
 				}
 				if !slices.Equal(offsets, want) {
 					t.Fatalf("step %d: received %v, not %v", step, offsets, want)
 				}
 				for _, m := range got {
+					o[m.Offset].count++
 					o[m.Offset].locked, o[m.Offset].free = true, now.Add(time.Minute)
 					held = append(held, Item{Offset: m.Offset, Turn: m.Turn, Strict: true})
 				}

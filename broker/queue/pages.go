@@ -114,6 +114,9 @@ func (g *group) pageRoom(now int64, settings *Settings) int {
 	if room < most/10 && len(g.ready(now, enough, settings)) == enough {
 		return 0
 	}
+	if room <= 0 && g.nearing(now) { // the rest of the room is for new messages, but these must not overtake for ever
+		return min(most-len(g.open), enough)
+	}
 	return room
 }
 
