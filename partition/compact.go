@@ -83,8 +83,8 @@ func findDirty(
 	segments []raftlog.SegmentInfo, clean, stable record.Offset, covered raftlog.Index, s *Compaction, now time.Time,
 ) (d dirty) {
 	late := false
-	for _, seg := range segments {
-		young := s.MinLag > 0 && seg.MaxTimestamp > now.Add(-s.MinLag).UnixMilli()
+	for i, seg := range segments {
+		young := s.MinLag > 0 && newestTime(segments, i, now) > now.Add(-s.MinLag).UnixMilli()
 		if !seg.Sealed || seg.LastIndex > covered || seg.NextOffset > stable || young && seg.NextOffset > clean {
 			break
 		}
@@ -185,6 +185,15 @@ func (c *compactor) pass(ctx context.Context, memory int64) error {
 	return log.SetCompaction(raftlog.Compaction{Clean: c.end, Tombstones: c.tombstones})
 }
 
+// step is called after each piece that the pass has read or written. Nobody knows beforehand how much space a pass
+// needs: often next to nothing is left of a segment.
+func (c *compactor) step(ctx context.Context, bytes int) error {
+	if err := c.r.seq.space.checkCompaction(); err != nil {
+		return err
+	}
+	return c.pace(ctx, bytes)
+}
+
 // settings returns those of the topic as they are now. What this broker last heard of them may be old, and what a pass
 // removes does not come back.
 func (c *compactor) settings(ctx context.Context) (*Compaction, error) {
@@ -226,7 +235,7 @@ func (c *compactor) readKeys(ctx context.Context, d dirty) error {
 			return err
 		}
 		c.end = res.Next
-		if err := c.pace(ctx, res.Bytes); err != nil {
+		if err := c.step(ctx, res.Bytes); err != nil {
 			return err
 		}
 	}
@@ -262,14 +271,11 @@ func (c *compactor) rewrite(ctx context.Context, seg raftlog.SegmentInfo) error 
 	if _, err := c.settings(ctx); err != nil {
 		return err
 	}
-	if err := c.r.seq.space.checkFile(seg.Bytes); err != nil {
-		return err
-	}
 	aborted, err := c.r.log.AbortedBatches(seg.BaseOffset, seg.NextOffset)
 	if err == nil {
 		var saved int64
 		edit := func(batch []byte) ([]byte, error) { return c.edit(batch, aborted) }
-		saved, err = c.r.log.Rewrite(ctx, seg.FirstIndex, edit, c.pace)
+		saved, err = c.r.log.Rewrite(ctx, seg.FirstIndex, edit, c.step)
 		c.done.Bytes += saved
 	}
 	if err != nil && c.r.log.FirstOffset() > seg.BaseOffset {

@@ -59,6 +59,7 @@ func TestFindDirty(t *testing.T) {
 			Bytes:      100, MaxTimestamp: int64(100_000 * n), CreatedAt: time.UnixMilli(int64(100_000 * i)), Sealed: i < 4,
 		}
 	}
+	segments[1].MaxTimestamp *= 1000 // a producer has written microseconds
 	for _, c := range []struct {
 		name           string
 		clean, stable  record.Offset
@@ -349,7 +350,7 @@ func TestCompactionObeysTheNewestSettings(t *testing.T) {
 	}
 }
 
-// TestCompactionEndsUnderLoad: a broker compacts one replica at a time, so Compact has to return although a producer
+// TestCompactionEndsUnderLoad: a broker compacts few replicas at a time, so Compact has to return although a producer
 // keeps another pass due.
 func TestCompactionEndsUnderLoad(t *testing.T) {
 	var clock atomic.Int64
@@ -372,7 +373,7 @@ func TestCompactionEndsUnderLoad(t *testing.T) {
 	m.check(n)
 }
 
-// TestCompactionNeedsSpace: a segment is written anew only if that leaves the disk's reserve free.
+// TestCompactionNeedsSpace: it leaves half of the disk's reserve free, and so goes on when producers are refused.
 func TestCompactionNeedsSpace(t *testing.T) {
 	var clock atomic.Int64
 	c := newCluster(t, 1, compacted(&clock))
@@ -382,11 +383,11 @@ func TestCompactionNeedsSpace(t *testing.T) {
 	}
 	n := c.leader()
 	c.eventually("there is something to compact", func() bool { return n.rep.Backlog().Due })
-	n.mem.SetFreeBytes(n.config().Limits.ReserveBytes + 1<<10)
+	n.mem.SetFreeBytes(n.config().Limits.ReserveBytes/2 - 1)
 	if _, err := n.rep.Compact(testContext(t), 1<<20, noPace); !errors.Is(err, ErrStorageFull) {
-		t.Errorf("with 1 KiB to spare: %v", err)
+		t.Errorf("with less than half of the reserve: %v", err)
 	}
-	n.mem.SetFreeBytes(1 << 30)
+	n.mem.SetFreeBytes(n.config().Limits.ReserveBytes - 1)
 	if done, err := n.rep.Compact(testContext(t), 1<<20, noPace); err != nil || done.Records == 0 {
 		t.Errorf("with space: %+v, %v", done, err)
 	}

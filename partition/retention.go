@@ -111,11 +111,7 @@ func retainedFrom(segments []raftlog.SegmentInfo, s *Settings, now time.Time) re
 	}
 	var from record.Offset
 	for i, seg := range segments {
-		if seg.MaxTimestamp > now.UnixMilli() && i+1 < len(segments) {
-			// Times of the future would keep the segment, and all after it, until then. What counts is when its
-			// successor was begun.
-			seg.MaxTimestamp = segments[i+1].CreatedAt.UnixMilli()
-		}
+		seg.MaxTimestamp = newestTime(segments, i, now)
 		tooMuch := s.RetentionBytes >= 0 && total-seg.Bytes >= s.RetentionBytes
 		if !seg.Sealed || (!tooMuch && !expired(seg, s, now)) {
 			break
@@ -124,6 +120,15 @@ func retainedFrom(segments []raftlog.SegmentInfo, s *Settings, now time.Time) re
 		from = seg.NextOffset
 	}
 	return from
+}
+
+// newestTime is the time of the newest record in segment i, Unix ms. A time of the future would keep the segment, and
+// all after it, as they are until then. What counts instead is when its successor was begun.
+func newestTime(segments []raftlog.SegmentInfo, i int, now time.Time) int64 {
+	if segments[i].MaxTimestamp > now.UnixMilli() && i+1 < len(segments) {
+		return segments[i+1].CreatedAt.UnixMilli()
+	}
+	return segments[i].MaxTimestamp
 }
 
 // expired tells whether all records of a segment are older than retention.ms. A segment without any goes with those

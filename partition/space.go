@@ -64,10 +64,11 @@ func (g *spaceGuard) check(n int, command bool) error {
 	return nil
 }
 
-// checkFile is for a file of n bytes that is to be written beside the log: it must leave the reserve free.
-func (g *spaceGuard) checkFile(n int64) error {
-	if free := g.ask(); g.reserve >= 0 && free >= 0 && free-n < g.reserve {
-		return fmt.Errorf("%w (%d bytes are free, and %d are kept in reserve)", ErrStorageFull, free, g.reserve)
+// checkCompaction returns ErrStorageFull while less than half of the reserve is free. Compaction may use the other half:
+// where producers have filled the disk, only compaction makes room again.
+func (g *spaceGuard) checkCompaction() error {
+	if free, keep := g.ask(), g.reserve/2; free >= 0 && free < keep {
+		return fmt.Errorf("%w (%d bytes are free, and %d are kept in reserve)", ErrStorageFull, free, keep)
 	}
 	return nil
 }
