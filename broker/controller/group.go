@@ -191,12 +191,17 @@ func (g *groupPlanner) demotion() (GroupStep, bool) {
 	case len(g.good) < g.target() || len(g.good) == 0:
 		return GroupStep{}, false
 	case len(g.bad) > 0:
-		// The leader last, so that it hands over to one that stays.
-		s = slices.MinFunc(g.bad, func(a, b metadata.Server) int { return leads(a, g.Self) - leads(b, g.Self) })
+		// Those first that are away. The leader last, so that it hands over to one that stays.
+		s = slices.MinFunc(g.bad, func(a, b metadata.Server) int {
+			return cmp.Or(g.living(a)-g.living(b), leads(a, g.Self)-leads(b, g.Self))
+		})
 		why = fmt.Sprintf("broker %d is leaving", s.Broker)
 	case len(g.good) > g.target():
 		s, why = g.surplus(), fmt.Sprintf("%d voters are enough", g.target())
 	default:
+		return GroupStep{}, false
+	}
+	if g.quorumNeeds(s) {
 		return GroupStep{}, false
 	}
 	if s.Broker == g.Self {
@@ -205,11 +210,27 @@ func (g *groupPlanner) demotion() (GroupStep, bool) {
 	return GroupStep{DemoteMember, s, why}, true
 }
 
-// surplus picks from the most crowded rack the highest ID that does not lead.
+// quorumNeeds says that without a voter, those that are alive would be no majority.
+func (g *groupPlanner) quorumNeeds(s metadata.Server) bool {
+	voters := slices.Concat(g.good, g.bad)
+	return g.Alive[s.Broker] && 2*(g.living(voters...)-1) <= len(voters)-1
+}
+
+// living counts the servers whose brokers are alive.
+func (g *groupPlanner) living(servers ...metadata.Server) (n int) {
+	for _, s := range servers {
+		if g.Alive[s.Broker] {
+			n++
+		}
+	}
+	return n
+}
+
+// surplus picks from the most crowded rack one that is away, or else the highest ID that does not lead.
 func (g *groupPlanner) surplus() metadata.Server {
 	return slices.MaxFunc(g.good, func(a, b metadata.Server) int {
-		return cmp.Or(cmp.Compare(g.crowd(g.rack(a)), g.crowd(g.rack(b))), leads(b, g.Self)-leads(a, g.Self),
-			cmp.Compare(a.Broker, b.Broker))
+		return cmp.Or(cmp.Compare(g.crowd(g.rack(a)), g.crowd(g.rack(b))), g.living(b)-g.living(a),
+			leads(b, g.Self)-leads(a, g.Self), cmp.Compare(a.Broker, b.Broker))
 	})
 }
 

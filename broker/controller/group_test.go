@@ -153,6 +153,25 @@ func TestGroupLeaderLeavesLast(t *testing.T) {
 	}
 }
 
+// TestGroupKeepsItsQuorum: of five voters two are down, so a third one that is decommissioned has to wait for them.
+func TestGroupKeepsItsQuorum(t *testing.T) {
+	g := &groupWorld{world: newWorld(t), self: 3}
+	for id := range api.BrokerID(5) {
+		g.broker(id+1, "")
+		g.servers = append(g.servers, metadata.Server{Broker: id + 1, ServerID: metadata.MemberID(id+1, "i0"), Voter: true})
+	}
+	g.kill(1)
+	g.kill(2)
+	g.do(&metadata.SetDraining{ID: 5, Draining: true})
+	if got := g.run(); got != "" {
+		t.Errorf("with two voters down: %s", got)
+	}
+	g.revive(1, false)
+	if got := g.run(); got != "demote 5; demote 2" {
+		t.Errorf("with one voter down: %s", got)
+	}
+}
+
 func TestGroupSmall(t *testing.T) {
 	for n, want := range map[int]string{1: "1", 2: "1 2", 3: "1 2 3", 4: "1 2 3 -4"} {
 		g := &groupWorld{world: newWorld(t), self: 1, behind: map[api.BrokerID]bool{}}
