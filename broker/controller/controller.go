@@ -91,6 +91,8 @@ const (
 	// planShare is how many times as long as it took to plan that pause is, at the least: a plan looks at all partitions,
 	// and while some are created there is always something new.
 	planShare = 20
+	// breatherMax bounds that: new brokers and repairs wait meanwhile.
+	breatherMax = time.Second
 	// stepTimeout bounds each thing that the controller does.
 	stepTimeout = 5 * time.Second
 	// maxChanges bounds the partitions in one command.
@@ -143,7 +145,7 @@ func (c *Controller) run() {
 	defer tick.Stop()
 	for {
 		changed := c.cfg.Node.Changed()
-		if c.look() && !c.pause(max(breather, planShare*c.planned)) {
+		if c.look() && !c.pause(max(breather, min(planShare*c.planned, breatherMax))) {
 			return
 		}
 		select {

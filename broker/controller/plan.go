@@ -357,7 +357,7 @@ func (p *planner) rebalance() {
 	if !p.State.Rebalance || len(p.plan.Changes) > 0 || p.slots <= 0 {
 		return
 	}
-	m := rebalanced(p.View, false)
+	m := rebalanced(p.View, false, p.slots+movesAhead)
 	moving := p.slots < p.lim.MaxMoving
 	for _, mp := range m.parts {
 		if moves := mp.moves(); len(moves) > 0 && p.slots > 0 && p.begin(moves) {

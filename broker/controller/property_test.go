@@ -424,3 +424,23 @@ func (w *world) reassignRandomly(r *rand.Rand, want, original map[string][]api.B
 		w.t.Fatalf("%s: nothing to cancel: %v", p, res.Failures)
 	}
 }
+
+// BenchmarkPlanOfAJoin is what the controller does before each few moves to a new broker.
+func BenchmarkPlanOfAJoin(b *testing.B) {
+	w := newWorld(b)
+	for id := range api.BrokerID(3) {
+		w.broker(id+1, "")
+	}
+	for i := range 10 {
+		if err := w.create(fmt.Sprint("t", i), 500, 3); err != nil {
+			b.Fatal(err)
+		}
+	}
+	w.broker(4, "")
+	w.do(&metadata.SetRebalance{On: true})
+	for b.Loop() {
+		if len(MakePlan(w.view(), w.limits).Changes) == 0 {
+			b.Fatal("nothing moves")
+		}
+	}
+}

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -113,10 +114,15 @@ func (m *model) betterRack(mp *modelPart) (from, to api.BrokerID, ok bool) {
 	return from, to, ok
 }
 
-// even moves replicas until the brokers have equally many, as far as racks allow.
-func (m *model) even() {
-	for m.evenOnce() {
+// even moves replicas until the brokers have equally many, as far as racks allow. It returns false if so many moves
+// were not enough.
+func (m *model) even(moves int) bool {
+	for range moves {
+		if !m.evenOnce() {
+			return true
+		}
 	}
+	return false
 }
 
 func (m *model) evenOnce() bool {
@@ -145,13 +151,16 @@ func (m *model) evenOnce() bool {
 // over the two, and best one that the broker does not lead.
 func (m *model) movable(from, to api.BrokerID) *modelPart {
 	var best *modelPart
-	bestSkew := 0
+	var topic string // that skew is of: its partitions mostly follow one another
+	var skew, bestSkew int
 	for _, mp := range m.on[from] {
-		if mp.fixed || slices.Contains(mp.brokers, to) || m.spread(replaced(mp.brokers, from, to)) < m.spread(mp.brokers) {
-			continue
+		if mp.p.Topic != topic {
+			topic = mp.p.Topic
+			skew = m.topics[topic][from] - m.topics[topic][to]
 		}
-		skew := m.topics[mp.p.Topic][from] - m.topics[mp.p.Topic][to]
-		if best == nil || skew > bestSkew || skew == bestSkew && best.brokers[0] == from && mp.brokers[0] != from {
+		better := best == nil || skew > bestSkew || skew == bestSkew && best.brokers[0] == from && mp.brokers[0] != from
+		if better && !mp.fixed && !slices.Contains(mp.brokers, to) &&
+			m.spread(replaced(mp.brokers, from, to)) >= m.spread(mp.brokers) {
 			best, bestSkew = mp, skew
 		}
 	}
@@ -172,12 +181,16 @@ func (m *model) evenLeaders() {
 	balanceLeaders(lists, counts, func(id api.BrokerID) bool { return m.brokers[id] != nil })
 }
 
-// rebalanced is the model after a whole rebalance.
-func rebalanced(v View, byHand bool) *model {
+// movesAhead is how far a plan looks. It begins only a few moves, and a whole rebalance may have thousands.
+const movesAhead = 64
+
+// rebalanced is the model after so many moves of a rebalance. Leaders are evened out if these are all.
+func rebalanced(v View, byHand bool, moves int) *model {
 	m := newModel(v, byHand)
 	m.spreadRacks()
-	m.even()
-	m.evenLeaders()
+	if m.even(moves) {
+		m.evenLeaders()
+	}
 	return m
 }
 
@@ -221,7 +234,7 @@ func keep(p *metadata.Partition, id api.BrokerID) metadata.Replica {
 // PlanRebalance says what metadata.SetRebalance{On: true, Everything: true} would lead to.
 func PlanRebalance(v View) api.RebalancePlan {
 	var plan api.RebalancePlan
-	for _, mp := range rebalanced(v, true).parts {
+	for _, mp := range rebalanced(v, true, math.MaxInt).parts {
 		plan.Moves = append(plan.Moves, mp.moves()...)
 		if mp.brokers[0] != mp.p.Replicas[0].Broker {
 			plan.LeaderTransfers++
