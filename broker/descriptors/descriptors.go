@@ -62,7 +62,18 @@ const raiseDescriptors = "raise the limit of open files (ulimit -n)"
 // ForReplica says whether another replica may be opened; if not, the error wraps ErrShort.
 func (d *Descriptors) ForReplica() error {
 	limit := d.limit()
-	reserve := min(limit/4, 1024)
+	return d.leave(limit, min(limit/4, 1024), "connections")
+}
+
+// forConnection is ForReplica for connections. They leave a few descriptors, too: a broker has to stop if it cannot
+// open a directory in order to sync it.
+func (d *Descriptors) forConnection() error {
+	limit := d.limit()
+	return d.leave(limit, min(limit/16, 256), "its files")
+}
+
+// leave returns ErrShort unless there is a descriptor besides the reserve.
+func (d *Descriptors) leave(limit, reserve uint64, purpose string) error {
 	// A new descriptor has the lowest number that is free.
 	fd, err := unix.FcntlInt(uintptr(unix.Stdin), unix.F_DUPFD_CLOEXEC, 0)
 	if err == nil {
@@ -71,9 +82,9 @@ func (d *Descriptors) ForReplica() error {
 			return nil
 		}
 	} else if !outOfDescriptors(err) {
-		return nil // whatever it is, opening the replica will tell
+		return nil // whatever it is, the caller will find out
 	}
-	err = fmt.Errorf("%w: the process may have %d and keeps %d for connections: %s", ErrShort, limit, reserve,
+	err = fmt.Errorf("%w: the process may have %d and keeps %d for %s: %s", ErrShort, limit, reserve, purpose,
 		raiseDescriptors)
 	d.say(err)
 	return err
@@ -110,11 +121,13 @@ const acceptAgain = 100 * time.Millisecond
 
 func (l *patientListener) Accept() (net.Conn, error) {
 	for {
-		c, err := l.Listener.Accept()
-		if err == nil || !outOfDescriptors(err) {
-			return c, err
+		if l.d.forConnection() == nil {
+			c, err := l.Listener.Accept()
+			if err == nil || !outOfDescriptors(err) {
+				return c, err
+			}
+			l.d.say(fmt.Errorf("%w: %s", err, raiseDescriptors))
 		}
-		l.d.say(fmt.Errorf("%w: %s", err, raiseDescriptors))
 		again := time.NewTimer(acceptAgain)
 		select {
 		case <-again.C:

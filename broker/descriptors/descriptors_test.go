@@ -79,3 +79,30 @@ func TestAcceptOutlastsALackOfDescriptors(t *testing.T) {
 		t.Errorf("after Close: %v", err)
 	}
 }
+
+// A connection is not accepted while only the descriptors for files are left.
+func TestConnectionsLeaveDescriptors(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, looks := New(hclog.NewNullLogger()), 0
+	d.limit = func() uint64 {
+		if looks++; looks == 1 {
+			return 1
+		}
+		return 1 << 20
+	}
+	l := d.Listener(ln)
+	defer l.Close()
+	client, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	c, err := l.Accept()
+	if err != nil || looks != 2 {
+		t.Fatalf("accepted after %d looks at the limit, of which the second one found room: %v", looks, err)
+	}
+	_ = c.Close()
+}
