@@ -47,8 +47,10 @@ func (l *Log) scrubHeads(ctx context.Context, pace func(context.Context, int) er
 	if err := l.scrubStart(); err != nil {
 		return err
 	}
-	var done Index
-	for {
+	l.mu.RLock()
+	last := l.last // a busy log may get new checkpoints faster than they are checked
+	l.mu.RUnlock()
+	for done := Index(0); done < last; {
 		n, next, err := l.scrubCheckpointAfter(done)
 		if err != nil || n == 0 {
 			return err
@@ -58,6 +60,7 @@ func (l *Log) scrubHeads(ctx context.Context, pace func(context.Context, int) er
 		}
 		done = next
 	}
+	return nil
 }
 
 func (l *Log) scrubStart() error {
