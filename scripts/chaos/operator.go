@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -86,22 +87,18 @@ func (o *operated) write(w *workload) error {
 	return nil
 }
 
-// round asks the cluster for one or two things. Soon after, it ends or restarts brokers, whether the cluster is through
-// with them or not. A refusal is no failure: a broker may just be away.
+// round does one thing. Soon after, it ends or restarts brokers, whether the cluster is through with it or not. A
+// refusal is no failure.
 func (o *operated) round(ctx context.Context, e *env) error {
-	var did []string
-	for range 1 + e.rnd.IntN(2) {
-		what, err := o.ask(ctx, e)
-		if err != nil {
-			what += " (refused: " + client.CodeOf(err).String() + ")"
-		}
-		did = append(did, what)
-		if err := measure.Pause(ctx, time.Duration(e.rnd.IntN(3000))*time.Millisecond); err != nil {
-			return err
-		}
+	did, err := o.ask(ctx, e)
+	if err != nil {
+		did += " (refused: " + client.CodeOf(err).String() + ")"
+	}
+	if err := measure.Pause(ctx, time.Duration(e.rnd.IntN(3000))*time.Millisecond); err != nil {
+		return err
 	}
 	what, err := e.strikeSome(ctx)
-	e.notes = append(e.notes, strings.Join(append(did, what), ", "))
+	e.notes = append(e.notes, did+", "+what)
 	return err
 }
 
@@ -109,7 +106,7 @@ func (o *operated) ask(ctx context.Context, e *env) (what string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, healthWithin)
 	defer cancel()
 	a := e.client.Admin()
-	switch at := e.rnd.IntN(12); {
+	switch at := e.rnd.IntN(14); {
 	case at < 5:
 		t := client.PartitionTarget{TopicPartition: client.TopicPartition{Topic: eventsTopic,
 			Partition: int32(e.rnd.IntN(eventsPartitions))}}
@@ -139,9 +136,36 @@ func (o *operated) ask(ctx context.Context, e *env) (what string, err error) {
 		return fmt.Sprint("decommission ", id), err
 	case at == 11:
 		return "recommission", e.takeBack(ctx)
+	case at >= 12:
+		if i := e.rnd.IntN(e.n); e.dispensable(ctx, int32(i+1)) {
+			return fmt.Sprint("replace ", i+1), e.replace(ctx, i)
+		}
 	}
 	_, err = a.Rebalance(ctx, false)
 	return "rebalance", err
+}
+
+// dispensable says that everything has a quorum without a broker's disk. Only the topic of events is ever reassigned to
+// fewer than three brokers.
+func (e *env) dispensable(ctx context.Context, id int32) bool {
+	s, err := e.client.Admin().Status(ctx)
+	if err != nil || len(slices.DeleteFunc(s.Brokers, func(b client.BrokerStatus) bool { return !b.MetadataVoter })) < 3 {
+		return false
+	}
+	t, err := e.client.Admin().DescribeTopic(ctx, eventsTopic)
+	return err == nil && !slices.ContainsFunc(t.Partitions, func(p client.PartitionDescription) bool {
+		moving := !slices.Equal(slices.Sorted(slices.Values(p.Voters)), slices.Sorted(slices.Values(p.Replicas)))
+		return moving || len(p.Voters) < 3 && slices.Contains(p.Voters, id)
+	})
+}
+
+// replace puts a machine with an empty disk in the place of a broker.
+func (e *env) replace(ctx context.Context, i int) error {
+	e.cluster.Kill(i)
+	if err := os.RemoveAll(e.cluster.Dir(i)); err != nil {
+		return err
+	}
+	return e.start(ctx, i)
 }
 
 // remake deletes the topic and makes it again at once. It tries until the topic is there again.

@@ -314,11 +314,7 @@ func killAllOften(ctx context.Context, e *env) error {
 func loseDisk(ctx context.Context, e *env) error {
 	i := e.victim(ctx)
 	err := e.fault(ctx, "lose a disk", i, func() error {
-		e.cluster.Kill(i)
-		if err := os.RemoveAll(e.cluster.Dir(i)); err != nil {
-			return err
-		}
-		if err := e.start(ctx, i); err != nil {
+		if err := e.replace(ctx, i); err != nil {
 			return err
 		}
 		return e.healthy(ctx)
