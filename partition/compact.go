@@ -106,32 +106,25 @@ func findDirty(
 	return d
 }
 
-// Compact makes the passes that are due, until what may be compacted now is clean. Records that come meanwhile are left
-// to the next call: a partition that is written to all the time would keep the others from their turn.
+// Compact makes one pass, if one is due. It is only one, since a partition that is written to all the time would keep
+// the broker's others from their turn.
 //
-// Each pass notes as many keys as fit into so many bytes of memory. pace is called with the bytes that were read or
+// The pass notes as many keys as fit into so many bytes of memory. pace is called with the bytes that were read or
 // written since it was called last, and may wait; its error ends the pass. Compact may run beside everything else, but
 // not twice at a time.
-func (r *Replica) Compact(
-	ctx context.Context, memory int64, pace func(context.Context, int) error,
-) (done Compacted, err error) {
-	goal := r.dirty(&r.settings.Load().Compaction, r.believedNow()).to
-	for r.Backlog().Due {
-		was := r.log.Compaction()
-		c := &compactor{r: r, pace: pace, now: r.believedNow()}
-		err := c.pass(ctx, memory)
-		done.Records, done.Bytes = done.Records+c.done.Records, done.Bytes+c.done.Bytes
-		if broken := r.broken(); broken != nil {
-			return done, broken
-		}
-		if err != nil {
-			return done, fmt.Errorf("%s: compaction: %w", r.cfg.Name, err)
-		}
-		if now := r.log.Compaction(); now == was || now.Clean >= goal {
-			break
-		}
+func (r *Replica) Compact(ctx context.Context, memory int64, pace func(context.Context, int) error) (Compacted, error) {
+	if !r.Backlog().Due {
+		return Compacted{}, nil
 	}
-	return done, nil
+	c := &compactor{r: r, pace: pace, now: r.believedNow()}
+	err := c.pass(ctx, memory)
+	if broken := r.broken(); broken != nil {
+		return c.done, broken
+	}
+	if err != nil {
+		return c.done, fmt.Errorf("%s: compaction: %w", r.cfg.Name, err)
+	}
+	return c.done, nil
 }
 
 // compactor is one pass.
@@ -171,6 +164,7 @@ func (c *compactor) pass(ctx context.Context, memory int64) error {
 		from, to = was.Tombstones, c.removable
 	}
 	c.tombstones = to
+	var full error
 	for _, seg := range log.Segments() {
 		if seg.BaseOffset >= to || !seg.Sealed {
 			break
@@ -178,9 +172,14 @@ func (c *compactor) pass(ctx context.Context, memory int64) error {
 		if seg.NextOffset <= from {
 			continue
 		}
-		if err := c.rewrite(ctx, seg); err != nil {
+		if err := c.rewrite(ctx, seg); errors.Is(err, ErrStorageFull) {
+			full = err // less may be left of later segments, which makes room for the next pass
+		} else if err != nil {
 			return err
 		}
+	}
+	if full != nil {
+		return full
 	}
 	return log.SetCompaction(raftlog.Compaction{Clean: c.end, Tombstones: c.tombstones})
 }
@@ -188,7 +187,7 @@ func (c *compactor) pass(ctx context.Context, memory int64) error {
 // step is called after each piece that the pass has read or written. Nobody knows beforehand how much space a pass
 // needs: often next to nothing is left of a segment.
 func (c *compactor) step(ctx context.Context, bytes int) error {
-	if err := c.r.seq.space.checkCompaction(); err != nil {
+	if err := c.r.space.checkCompaction(); err != nil {
 		return err
 	}
 	return c.pace(ctx, bytes)

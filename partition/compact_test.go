@@ -350,7 +350,7 @@ func TestCompactionObeysTheNewestSettings(t *testing.T) {
 	}
 }
 
-// TestCompactionEndsUnderLoad: a broker compacts few replicas at a time, so Compact has to return although a producer
+// TestCompactionEndsUnderLoad: a broker compacts one replica at a time, so Compact has to return although a producer
 // keeps another pass due.
 func TestCompactionEndsUnderLoad(t *testing.T) {
 	var clock atomic.Int64

@@ -100,6 +100,7 @@ func (barrierFuture) Response() any { return nil }
 type logGuard struct {
 	*raftlog.Log
 	shim.Guard // started when NewRaft has returned: nothing is committed by then
+	follower   followerSpace
 }
 
 // StoreLogs implements raft.LogStore. It poisons a log that could not store a configuration. When the log is opened
@@ -108,13 +109,30 @@ type logGuard struct {
 // Raft takes the entries for durable when StoreLogs returns, but as a rule they are not yet. The transport holds back
 // the answers by which they could be committed until they are (transport.GroupOptions.Flush).
 func (g *logGuard) StoreLogs(logs []*raft.Log) error {
-	store := g.Log.WriteLogs
-	if g.commitsAlone() {
-		store = g.Log.StoreLogs
-	}
-	err := store(logs)
+	err := g.store(logs)
 	if g.Stored(logs, err) {
 		return g.Poison(fmt.Errorf("%w: the entry of a new configuration could not be stored: %w", raftlog.ErrOutOfStep, err))
+	}
+	return err
+}
+
+func (g *logGuard) store(logs []*raft.Log) error {
+	if g.commitsAlone() {
+		return g.Log.StoreLogs(logs)
+	}
+	if g.Node().State() == raft.Follower {
+		if err := g.follower.admit(logs); err != nil {
+			return err
+		}
+	}
+	return g.Log.WriteLogs(logs)
+}
+
+// CheckResponse is that of shim.Guard. It also tells followerSpace what the leader has committed.
+func (g *logGuard) CheckResponse(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	err := g.Guard.CheckResponse(req, resp)
+	if errors.Is(err, ErrStorageFull) {
+		g.follower.noteRefusal(resp.LastLog+1, req.LeaderCommitIndex)
 	}
 	return err
 }
@@ -145,6 +163,7 @@ func (g *logGuard) DeleteRange(from, to uint64) error {
 		return g.Poison(fmt.Errorf("%w: the leader replaces entry %d, and %d was committed: a quorum has lost it",
 			raftlog.ErrOutOfStep, from, node.CommitIndex()))
 	}
+	g.follower.needed.Store(from) // raft cannot go on if what replaces these entries is refused
 	err := g.Log.DeleteRange(from, to)
 	var damage *raftlog.DamageError
 	if errors.As(err, &damage) {

@@ -44,6 +44,7 @@ type Replica struct {
 	state    *state
 	fsm      *fsm
 	seq      *sequencer
+	space    *spaceGuard
 	keeper   *keeper
 	watchers watchers
 
@@ -134,7 +135,8 @@ func (r *Replica) openRaft() (err error) {
 	if err := r.bootstrap(); err != nil {
 		return err
 	}
-	guard := &logGuard{Log: r.log}
+	r.space = &spaceGuard{log: r.log, reserve: r.cfg.Limits.ReserveBytes}
+	guard := &logGuard{Log: r.log, follower: followerSpace{space: r.space}}
 	r.group, err = r.cfg.Transport.Group(r.cfg.Group, transport.GroupOptions{ServerID: r.cfg.LocalID,
 		CheckResponse: guard.CheckResponse, Stalled: r.stalled, PayloadSum: r.log.PayloadSum, Load: r.log.GetLog,
 		HasEntry: r.log.Holds, Flush: r.log.Flush})
@@ -191,8 +193,7 @@ func (r *Replica) start() {
 func (r *Replica) newSequencer() *sequencer {
 	l := r.cfg.Limits
 	return &sequencer{
-		name: r.cfg.Name, raft: raftNode{r.raft}, state: r.state,
-		space:  &spaceGuard{log: r.log, reserve: l.ReserveBytes},
+		name: r.cfg.Name, raft: raftNode{r.raft}, state: r.state, space: r.space,
 		budget: NewBudget(l.InflightBytes, l.Waiters), least: l.InflightBytes / int64(l.Inflight), shared: r.cfg.Budget,
 		ready: r.cfg.Timing.Ready, opened: r.opened,
 	}

@@ -41,12 +41,16 @@ const askShare = 64
 // check lets n bytes through, or returns ErrStorageFull while less than the reserve is free, or, for a command of a
 // Machine, a share of it.
 func (g *spaceGuard) check(n int, command bool) error {
+	if command {
+		return g.leave(n, g.reserve/commandShare)
+	}
+	return g.leave(n, g.reserve)
+}
+
+// leave lets n bytes through, or returns ErrStorageFull while fewer than keep are free.
+func (g *spaceGuard) leave(n int, keep int64) error {
 	if g.reserve < 0 {
 		return nil
-	}
-	keep := g.reserve
-	if command {
-		keep /= commandShare
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -107,15 +111,15 @@ func (g *spaceGuard) lastStore() error {
 
 // ShortOfSpace tells whether the last append found less free than the reserve, or could not be written for lack of
 // space. Unlike StorageFull it does not ask the file system, so that many replicas can be looked at often.
-func (r *Replica) ShortOfSpace() bool { return r.seq.space.shortAsOfLate() }
+func (r *Replica) ShortOfSpace() bool { return r.space.shortAsOfLate() }
 
 // StorageFull returns ErrStorageFull while this replica's last write failed for lack of space, or less than the reserve
 // is free. With no leader in sight, that is why: a leader has to write before it serves, and its followers too.
 func (r *Replica) StorageFull() error {
-	if err := r.seq.space.lastStore(); err != nil {
+	if err := r.space.lastStore(); err != nil {
 		return fmt.Errorf("%s: %w: %w", r.cfg.Name, ErrStorageFull, err)
 	}
-	if err := r.seq.space.check(0, false); err != nil {
+	if err := r.space.check(0, false); err != nil {
 		return fmt.Errorf("%s: %w", r.cfg.Name, err)
 	}
 	return nil

@@ -221,7 +221,10 @@ func (s *sink) Close() error {
 		return fmt.Errorf("%s: %w: received the snapshot of index %d, term %d instead of %d, %d", s.l.dir, ErrInvalid,
 			c.Index, c.Term, s.info.index, s.info.term)
 	}
-	return s.l.install(c)
+	if err = s.l.install(c); errors.Is(err, ErrNoSpace) && s.l.giveBack() {
+		err = s.l.install(c)
+	}
+	return err
 }
 
 // install resets the log to a leader's checkpoint, in an order that a crash can interrupt anywhere:

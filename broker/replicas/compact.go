@@ -32,7 +32,7 @@ func (m *Manager) compactLoop() {
 	}
 }
 
-// compactAll compacts each replica for which that is due, the dirtiest first. It returns whether any was compacted.
+// compactAll makes a pass over each replica for which one is due, the dirtiest first. It returns whether it made any.
 func (m *Manager) compactAll() (worked bool) {
 	tried := map[*Replica]bool{}
 	for m.ctx.Err() == nil {
