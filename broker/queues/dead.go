@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -23,7 +24,8 @@ const (
 	headerReason       = deadHeaders + "reason"
 	headerDeliveries   = deadHeaders + "deliveries"
 	headerSubscription = deadHeaders + "subscription" // whose workers could not do it, if it has a name
-	headerFirst        = deadHeaders + "first"        // when that was the first time, Unix ms; not if there was none
+	headerSent         = deadHeaders + "sent"         // the timestamp that the message had, Unix ms
+	headerFirst        = deadHeaders + "first"        // its first delivery, Unix ms; not if there was none
 )
 
 // bury appends messages to a dead-letter topic.
@@ -34,29 +36,9 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 	}
 	by := map[int32][]record.Record{}
 	for _, d := range dead {
-		r, p := d.Record, int32(q.turn.Add(1)%uint32(len(t.Partitions)))
+		r, p := deadLetter(from, d, q.cfg.Now()), int32(q.turn.Add(1)%uint32(len(t.Partitions)))
 		if r.Key != nil {
 			p = record.PartitionForKey(r.Key, int32(len(t.Partitions)))
-		}
-		id, hasID := r.Header(record.DedupHeader)
-		r.Headers = slices.DeleteFunc(slices.Clone(r.Headers), func(h record.HeaderField) bool {
-			return h.Key == record.ExpiresHeader || h.Key == record.DedupHeader
-		})
-		if hasID {
-			death := fmt.Sprintf("%s\x00%s/%d/%d/%s", id, from.Topic, from.Partition, r.Offset, d.Group)
-			r.Headers = append(r.Headers, record.HeaderField{Key: record.DedupHeader, Value: []byte(death)})
-		}
-		for _, h := range [][2]string{
-			{headerQueue, from.Topic}, {headerPartition, fmt.Sprint(from.Partition)}, {headerOffset, fmt.Sprint(r.Offset)},
-			{headerReason, d.Reason}, {headerDeliveries, fmt.Sprint(d.Count)},
-		} {
-			r.Headers = append(r.Headers, record.HeaderField{Key: h[0], Value: []byte(h[1])})
-		}
-		if d.Count > 0 {
-			r.Headers = append(r.Headers, record.HeaderField{Key: headerFirst, Value: fmt.Append(nil, d.First.UnixMilli())})
-		}
-		if d.Group != "" {
-			r.Headers = append(r.Headers, record.HeaderField{Key: headerSubscription, Value: []byte(d.Group)})
 		}
 		_, own := q.route.Metadata.State().GroupSettings[d.Group][metadata.DeadLetterTopic]
 		if q.isShareGroup(from.Topic, d.Group) && !own {
@@ -72,4 +54,36 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 		}
 	}
 	return nil
+}
+
+// deadLetter makes the record for the dead-letter topic. The record has the time of the death: with the time of the
+// message, retention or expiry there could end it at once.
+func deadLetter(from api.TopicPartition, d queue.Dead, now time.Time) record.Record {
+	r := record.Record{Timestamp: now.UnixMilli(), Key: d.Record.Key, Value: d.Record.Value}
+	r.Headers = slices.DeleteFunc(slices.Clone(d.Record.Headers), func(h record.HeaderField) bool {
+		return h.Key == record.ExpiresHeader || h.Key == record.DedupHeader
+	})
+	add := func(key string, value any) {
+		r.Headers = append(r.Headers, record.HeaderField{Key: key, Value: []byte(fmt.Sprint(value))})
+	}
+	if id, ok := d.Record.Header(record.DedupHeader); ok {
+		add(record.DedupHeader, fmt.Sprintf("%s\x00%s/%d/%d/%s", id, from.Topic, from.Partition, d.Record.Offset, d.Group))
+	}
+	add(headerQueue, from.Topic)
+	add(headerPartition, from.Partition)
+	add(headerOffset, d.Record.Offset)
+	add(headerReason, d.Reason)
+	add(headerDeliveries, d.Count)
+	if sent, ok := d.Record.Header(headerSent); ok {
+		add(headerSent, string(sent))
+	} else {
+		add(headerSent, d.Record.Timestamp)
+	}
+	if d.Count > 0 {
+		add(headerFirst, d.First.UnixMilli())
+	}
+	if d.Group != "" {
+		add(headerSubscription, d.Group)
+	}
+	return r
 }

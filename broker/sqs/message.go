@@ -49,6 +49,7 @@ const (
 	// and ownHeaders, for those who read the topic.
 	headerDeadQueue = deadHeaders + "queue"
 	headerDeadCount = deadHeaders + "deliveries" // how often it was received there
+	headerDeadSent  = deadHeaders + "sent"       // when it was sent there, Unix ms
 	deadHeaders     = ownHeaders + "dead-"
 	ownHeaders      = "flotilla-"
 )
@@ -228,6 +229,10 @@ func (c *call) fromDelivery(d *api.Delivery, system, own []string) message {
 			out.Attributes[sequenceNumber] = sequence(d.Offset)
 		case h.Key == headerDeadQueue:
 			out.Attributes[deadSource] = c.arn(string(h.Value))
+		case h.Key == headerDeadSent:
+			if ms, err := strconv.ParseInt(string(h.Value), 10, 64); err == nil {
+				out.Attributes[sentAt] = count(ms)
+			}
 		case h.Key == headerDeadCount:
 			before, _ := strconv.Atoi(string(h.Value))
 			out.Attributes[receiveCount] = strconv.Itoa(d.Count + max(before, 0))

@@ -314,10 +314,11 @@ func TestOtherProducers(t *testing.T) {
 	m := c.fromDelivery(&api.Delivery{Token: make([]byte, 16), Partition: 2, Record: record.Record{
 		Offset: 7, Key: []byte("ada"), Value: []byte{0xFF},
 		Headers: []record.HeaderField{{Key: "trace", Value: []byte("x")}, {Key: "raw", Value: []byte{0}},
-			{Key: headerDeadQueue, Value: []byte("jobs")}, {Key: headerDeadCount, Value: []byte("5")}},
+			{Key: headerDeadQueue, Value: []byte("jobs")}, {Key: headerDeadCount, Value: []byte("5")},
+			{Key: headerDeadSent, Value: []byte("1234")}},
 	}, Count: 1}, []string{"All"}, []string{"*"})
 	if m.Body != "/w==" || m.MessageId != "00000000-0000-0002-0000-000000000007" || m.Attributes[groupID] != "ada" ||
-		m.Attributes[receiveCount] != "6" ||
+		m.Attributes[receiveCount] != "6" || m.Attributes[sentAt] != "1234" ||
 		m.Attributes[deadSource] != "arn:aws:sqs:us-east-1:000000000000:jobs" || len(m.MessageAttributes) != 2 ||
 		*m.MessageAttributes["trace"].StringValue != "x" || m.MessageAttributes["raw"].DataType != "Binary" {
 		t.Errorf("%+v", m)

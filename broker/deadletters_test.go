@@ -1,0 +1,40 @@
+package broker_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/client"
+)
+
+// withDeadLetters starts a broker with the queue "jobs", and "dead" for its dead letters, which has these settings.
+func withDeadLetters(t *testing.T, settings ...string) *brokertest.Cluster {
+	t.Helper()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	c.CreateTopic("dead", 1, 1, append(settings, "queue", "true")...)
+	c.CreateTopic("jobs", 1, 1, "queue", "true", "queue.dead.letter.topic", "dead")
+	return c
+}
+
+// TestDeadLetterOfOldMessage: the age of a message does not end its dead letter.
+func TestDeadLetterOfOldMessage(t *testing.T) {
+	t.Parallel()
+	c := withDeadLetters(t, "queue.expire.ms", "3600000")
+	ctx, cancel := c.Context()
+	defer cancel()
+	sent := time.Now().Add(-24 * time.Hour)
+	if err := newClient(t, c).Queue("jobs").Send(ctx, &client.Record{Timestamp: sent}); err != nil {
+		t.Fatal(err)
+	}
+	settle(t, c, 1, receive(t, c, 1, 1, brokertest.Patience, 0), api.Settlement{Verb: api.SettleReject})
+	got, err := c.Broker(1).ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: api.QueueRef{Queue: "dead"}, Max: 1})
+	if err != nil || len(got) != 1 {
+		t.Fatalf("%d dead letters, %v", len(got), err)
+	}
+	if at, _ := got[0].Header("flotilla-dead-sent"); string(at) != fmt.Sprint(sent.UnixMilli()) {
+		t.Errorf("it was sent at %d, not at %q", sent.UnixMilli(), at)
+	}
+}
