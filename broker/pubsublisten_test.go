@@ -25,6 +25,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -508,5 +509,41 @@ func TestPubSubSubscription(t *testing.T) {
 		"CloudPubSubDeadLetterSourceDeliveryCount": "5"}
 	if m := got.GetReceivedMessages()[0].GetMessage(); string(m.GetData()) != "2" || !maps.Equal(m.GetAttributes(), want) {
 		t.Errorf("the dead letter is %v", m)
+	}
+}
+
+// TestPubSubRetention: a topic keeps messages for as long as its subscriptions say.
+func TestPubSubRetention(t *testing.T) {
+	t.Parallel()
+	const day = 24 * time.Hour
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: withPubSub})
+	ctx, cancel := c.Context()
+	defer cancel()
+	a := newPubSubClient(t, c, 1)
+	topic, err := a.CreateTopic(ctx, &pb.Topic{Name: ordersTopic, MessageRetentionDuration: durationpb.New(time.Hour)})
+	if err != nil || topic.GetMessageRetentionDuration().AsDuration() != 7*day {
+		t.Errorf("created: %v, %v", topic, err)
+	}
+	update := func(to *durationpb.Duration, want time.Duration) {
+		t.Helper()
+		topic, err := a.UpdateTopic(ctx, &pb.UpdateTopicRequest{
+			Topic:      &pb.Topic{Name: ordersTopic, MessageRetentionDuration: to},
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"message_retention_duration"}},
+		})
+		if err != nil || topic.GetMessageRetentionDuration().AsDuration() != want {
+			t.Errorf("updated to %v: %v, %v", to, topic, err)
+		}
+	}
+	update(durationpb.New(30*day), 30*day)
+	a.create(ctx, &pb.Subscription{MessageRetentionDuration: durationpb.New(20 * day)})
+	update(durationpb.New(time.Hour), 20*day)
+	update(nil, 20*day)
+	lower := api.AlterTopicRequest{Name: "orders", Set: map[string]string{"retention.ms": "3600000"}}
+	if _, err := c.Broker(1).AlterTopic(ctx, lower); err != nil {
+		t.Fatal(err)
+	}
+	sub, err := a.GetSubscription(ctx, &pb.GetSubscriptionRequest{Subscription: billingSub})
+	if err != nil || sub.GetMessageRetentionDuration().AsDuration() != time.Hour {
+		t.Errorf("after an operator has lowered it: %v, %v", sub, err)
 	}
 }

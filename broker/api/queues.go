@@ -111,6 +111,8 @@ type SubscriptionDescription struct {
 	Topic string
 	// Settings are those that are set for the subscription, by key. They must not be changed.
 	Settings map[string]string
+	// Kept is the age at which the topic drops messages, settled or not; 0: it keeps those that are not settled.
+	Kept time.Duration
 }
 
 // QueuePosition is where a subscription is to go on.

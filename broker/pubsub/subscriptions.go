@@ -90,6 +90,9 @@ func (s *subscriber) CreateSubscription(ctx context.Context, req *pb.Subscriptio
 	if err := create(ctx, b, r, &d, api.QueuePosition{Kind: api.PositionLatest}); err != nil {
 		return nil, err
 	}
+	if made, err := b.DescribeSubscription(ctx, d.Name); err == nil {
+		d.Kept = made.Kept
+	}
 	return toSubscription(r, &d), nil
 }
 
@@ -236,6 +239,9 @@ func toSubscription(r resource, s *api.SubscriptionDescription) *pb.Subscription
 		MessageRetentionDuration: durationpb.New(duration(set[expirySetting], retentionDefault)),
 		PushConfig:               toPushConfig(set), ExpirationPolicy: &pb.ExpirationPolicy{}, // it never expires
 	}
+	if s.Kept > 0 && s.Kept < out.MessageRetentionDuration.AsDuration() { // retention.ms was set in another way
+		out.MessageRetentionDuration = durationpb.New(s.Kept)
+	}
 	if s.Topic != "" {
 		out.Topic = r.other(kindTopic, s.Topic)
 	}
@@ -327,7 +333,8 @@ func (s *subscriber) alter(
 	if err := b.AlterGroup(ctx, api.AlterGroupRequest{Group: r.name, Set: set, Replace: true}); err != nil {
 		return nil, err
 	}
-	return toSubscription(r, &api.SubscriptionDescription{Name: d.Name, Topic: d.Topic, Settings: set}), nil
+	d.Settings = set
+	return toSubscription(r, &d), nil
 }
 
 // update copies the fields that a mask names.

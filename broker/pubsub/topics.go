@@ -39,7 +39,7 @@ func (p *publisher) CreateTopic(ctx context.Context, req *pb.Topic) (*pb.Topic, 
 		set[api.TagPrefix+key] = value
 	}
 	if d := req.GetMessageRetentionDuration(); d != nil {
-		set[retentionSetting] = milliseconds(d.AsDuration())
+		set[retentionSetting] = milliseconds(max(d.AsDuration(), retentionDefault))
 	}
 	b := grpcdoor.BrokerOf(ctx)
 	if _, err := b.CreateTopic(ctx, api.CreateTopicRequest{Name: r.name, Settings: set}); err != nil {
@@ -158,10 +158,8 @@ func (p *publisher) UpdateTopic(ctx context.Context, req *pb.UpdateTopicRequest)
 				change.Set[api.TagPrefix+key] = value
 			}
 		case "message_retention_duration":
-			if d := req.GetTopic().GetMessageRetentionDuration(); d != nil {
-				change.Set[retentionSetting] = milliseconds(d.AsDuration())
-			} else {
-				change.Unset = append(change.Unset, retentionSetting)
+			if err := changeRetention(ctx, b, req.GetTopic().GetMessageRetentionDuration(), &change); err != nil {
+				return nil, err
 			}
 		default:
 			return nil, invalid("Invalid update_mask provided in the UpdateTopicRequest: '%s' cannot be changed", clip(path))
@@ -174,6 +172,27 @@ func (p *publisher) UpdateTopic(ctx context.Context, req *pb.UpdateTopicRequest)
 		return nil, err
 	}
 	return describeTopic(ctx, b, r)
+}
+
+// changeRetention has a topic keep messages for d (nil: the default), and at least for as long as its subscriptions
+// are promised. They have no copies of their own. Those to come are promised retentionDefault.
+func changeRetention(ctx context.Context, b api.Broker, d *durationpb.Duration, change *api.AlterTopicRequest) error {
+	all, err := b.ListSubscriptions(ctx)
+	if err != nil {
+		return err
+	}
+	kept := max(d.AsDuration(), retentionDefault)
+	for _, s := range all {
+		if s.Topic == change.Name {
+			kept = max(kept, duration(s.Settings[expirySetting], 0))
+		}
+	}
+	if d == nil && kept == retentionDefault {
+		change.Unset = append(change.Unset, retentionSetting)
+	} else {
+		change.Set[retentionSetting] = milliseconds(kept)
+	}
+	return nil
 }
 
 func (p *publisher) DeleteTopic(ctx context.Context, req *pb.DeleteTopicRequest) (*emptypb.Empty, error) {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -17,11 +18,11 @@ import (
 
 // DescribeSubscription implements api.Queues.
 func (q *Queues) DescribeSubscription(ctx context.Context, name string) (api.SubscriptionDescription, error) {
-	if s, ok := subscription(q.route.Metadata.State(), name); ok {
+	if s, ok := q.subscription(q.route.Metadata.State(), name); ok {
 		return s, nil
 	}
 	synced := q.route.Sync(ctx)
-	if s, ok := subscription(q.route.Metadata.State(), name); ok {
+	if s, ok := q.subscription(q.route.Metadata.State(), name); ok {
 		return s, nil
 	}
 	if !synced {
@@ -36,14 +37,14 @@ func (q *Queues) ListSubscriptions(ctx context.Context) (out []api.SubscriptionD
 	q.route.Sync(ctx)
 	state := q.route.Metadata.State()
 	for _, name := range slices.Sorted(maps.Keys(state.GroupSettings)) {
-		if s, ok := subscription(state, name); ok {
+		if s, ok := q.subscription(state, name); ok {
 			out = append(out, s)
 		}
 	}
 	return out, nil
 }
 
-func subscription(state *metadata.State, name string) (api.SubscriptionDescription, bool) {
+func (q *Queues) subscription(state *metadata.State, name string) (api.SubscriptionDescription, bool) {
 	set := state.GroupSettings[name]
 	id := set[api.SubscriptionTopic]
 	if id == "" {
@@ -53,6 +54,9 @@ func subscription(state *metadata.State, name string) (api.SubscriptionDescripti
 	topic, _, _ := strings.Cut(id, "/")
 	if t := state.Topics[topic]; t != nil && api.TopicAndID(topic, t.ID) == id {
 		out.Topic = topic
+		if c := state.TopicConfig(t, q.route.ID); c.Deletes && !c.Queue.Enabled && c.RetentionAge >= 0 {
+			out.Kept = max(c.RetentionAge, time.Millisecond)
+		}
 	}
 	return out, true
 }
