@@ -1,7 +1,9 @@
 package broker_test
 
 import (
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -36,5 +38,35 @@ func TestDeadLetterOfOldMessage(t *testing.T) {
 	}
 	if at, _ := got[0].Header("flotilla-dead-sent"); string(at) != fmt.Sprint(sent.UnixMilli()) {
 		t.Errorf("it was sent at %d, not at %q", sent.UnixMilli(), at)
+	}
+}
+
+// TestDeadLetterTooLarge: a message that does not fit, not even compressed, stays until there is room. Others go.
+func TestDeadLetterTooLarge(t *testing.T) {
+	t.Parallel()
+	c := withDeadLetters(t, "max.message.bytes", "1024")
+	ctx, cancel := c.Context()
+	defer cancel()
+	noise := make([]byte, 2000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	c.Produce("jobs", 0, "small", string(noise), string(make([]byte, 2000)))
+	got := receive(t, c, 1, 3, brokertest.Patience, time.Hour)
+	var list []api.Settlement
+	for _, m := range got {
+		list = append(list, api.Settlement{Token: m.Token, Verb: api.SettleReject})
+	}
+	errs, err := c.Broker(1).SettleMessages(ctx, api.QueueRef{Queue: "jobs"}, list)
+	if err != nil || len(errs) != 3 || errs[0] != nil || api.CodeOf(errs[1]) != api.CodePolicyViolation || errs[2] != nil {
+		t.Fatalf("%v, %v", errs, err)
+	}
+	if err := newClient(t, c).Queue("dead").Alter(ctx, nil, "max.message.bytes"); err != nil {
+		t.Fatal(err)
+	}
+	c.Eventually("the large message goes, too", func() error {
+		errs, err := c.Broker(1).SettleMessages(ctx, api.QueueRef{Queue: "jobs"}, list)
+		return errors.Join(append(errs, err)...)
+	})
+	if dead := c.ReadAll("dead", 0); len(dead) != 3 || string(dead[2].Value) != string(noise) {
+		t.Errorf("%d dead letters", len(dead))
 	}
 }

@@ -2,6 +2,8 @@ package queue
 
 import (
 	"context"
+	"errors"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -19,9 +21,17 @@ const (
 	// the pause after that has failed.
 	buryLock  = time.Minute
 	buryAgain = 10 * time.Second
+	// unfitAgain is the pause for a single message, after ErrUnfit.
+	unfitAgain = time.Minute
 	// savedSlack is how long a saved position stays after its end, as the clocks of brokers differ.
 	savedSlack = time.Hour
 )
+
+// letter names a message of a group.
+type letter struct {
+	group  string
+	offset record.Offset
+}
 
 // tend has a goroutine look for dead letters, where the topic is a queue or somebody has used the partition as one.
 // While there is nothing that could become one, the goroutine sleeps.
@@ -178,7 +188,7 @@ func (s *Service) Sweep(ctx context.Context, name string) {
 }
 
 // buryDead moves messages that nobody gets again to the dead-letter topic, if there is one, and ends them. It takes
-// them first, as a worker would, so that nobody else can settle them meanwhile. It returns how many it has ended.
+// them first, as a worker would, so that nobody else can settle them meanwhile. It returns how many it has tried.
 // The caller holds t.burying.
 func (t *term) buryDead(name string) int {
 	if time.Since(t.refused[name]) < buryAgain {
@@ -187,9 +197,10 @@ func (t *term) buryDead(name string) int {
 	settings := t.s.cfg.Settings(name)
 	ev := &Take{Group: name, Dead: settings.Order && !settings.KeysOnly}
 	var reasons []string
+	maps.DeleteFunc(t.unfit, func(_ letter, at time.Time) bool { return time.Since(at) >= unfitAgain })
 	t.s.cfg.Machine.view(name, func(g *group, now int64) {
 		g.free(now, func(m *message) bool {
-			if settings.dead(m, now) {
+			if settings.dead(m, now) && t.unfit[letter{name, m.offset}].IsZero() {
 				ev.Give = append(ev.Give, Give{Offset: m.offset, LockMs: buryLock.Milliseconds()})
 				reason := ReasonDeliveries
 				if !settings.exhausted(m) {
@@ -218,21 +229,34 @@ func (t *term) buryDead(name string) int {
 			dead = append(dead, Settlement{Item: item, Reject: true, Reason: reasons[i]})
 		}
 	}
-	if err = t.bury(ctx, name, dead, 1); err != nil {
-		t.s.cfg.Logger.Warn("dead messages could not be written to the dead-letter topic; it is tried again",
-			"partition", t.s.cfg.Partition.Name(), "topic", settings.DeadLetter, "error", err)
-		if t.refused == nil {
-			t.refused = map[string]time.Time{}
-		}
-		t.refused[name] = time.Now()
-		for i := range settle.Items {
-			settle.Items[i].Verb = Return
+	var failed error
+	for i, err := range t.bury(ctx, name, dead, 1) {
+		if err != nil {
+			settle.Items[i].Verb, failed = Return, err
+			t.putOff(letter{name, dead[i].Offset}, err)
 		}
 	}
-	if _, e := t.propose(t.Context(), settle); err != nil || e != nil { // the locks end, and it is done again
+	if failed != nil {
+		t.s.cfg.Logger.Warn("dead messages could not be written to the dead-letter topic; it is tried again",
+			"partition", t.s.cfg.Partition.Name(), "topic", settings.DeadLetter, "error", failed)
+	}
+	if _, err := t.propose(t.Context(), settle); err != nil { // the locks end, and it is done again
 		return 0
 	}
 	return len(dead)
+}
+
+// putOff has a message wait that could not be written. Its whole group waits, unless the fault is the message's own.
+// The caller holds t.burying.
+func (t *term) putOff(l letter, err error) {
+	if t.refused == nil {
+		t.refused, t.unfit = map[string]time.Time{}, map[letter]time.Time{}
+	}
+	if errors.Is(err, ErrUnfit) {
+		t.unfit[l] = time.Now()
+	} else {
+		t.refused[l.group] = time.Now()
+	}
 }
 
 // The reasons of dead letters that no worker has rejected.
@@ -240,38 +264,3 @@ const (
 	ReasonDeliveries = "deliveries" // given out too often
 	ReasonExpired    = "expired"
 )
-
-// bury writes messages to the dead-letter topic, if there is one. It leaves out messages that were settled or given out
-// again since. uncounted is how many of a message's deliveries were not to workers.
-func (t *term) bury(ctx context.Context, name string, rejected []Settlement, uncounted uint32) error {
-	topic := t.s.cfg.Settings(name).DeadLetter
-	log, err := t.s.records()
-	if err != nil || topic == "" {
-		return err
-	}
-	var dead []Dead
-	var old finder
-	for _, s := range rejected {
-		var m message
-		t.s.cfg.Machine.view(name, func(g *group, now int64) {
-			if open := g.open[s.Offset]; open != nil && open.has(&s.Item, now) {
-				m = *open
-			}
-		})
-		if m.turn == 0 {
-			continue
-		}
-		found, _, err := old.collect(ctx, log, []record.Offset{s.Offset}, 1, 1)
-		if err != nil {
-			return err
-		}
-		for _, r := range found {
-			dead = append(dead, Dead{Record: r, Group: name, Reason: s.Reason, Count: m.count - uncounted,
-				First: time.UnixMilli(m.first)})
-		}
-	}
-	if len(dead) == 0 {
-		return nil
-	}
-	return t.s.cfg.Bury(ctx, topic, dead)
-}

@@ -228,4 +228,6 @@ const (
 	Lost
 	// Over: the message was settled before, by this worker or another one.
 	Over
+	// Unfit: the message was rejected and is not settled, because of ErrUnfit. The leader says so, never the machine.
+	Unfit
 )

@@ -37,6 +37,7 @@ type fakePartition struct {
 	sender   func() // is called before each command
 	refuse   error  // of the dead-letter topic
 	refused  int    // how often it has refused messages
+	mostDead int    // that came in one call
 }
 
 const savedGroup = "saved"
@@ -63,20 +64,33 @@ func (p *fakePartition) lead(m *Machine) {
 			return s
 		},
 		Sync: func(context.Context) bool { return !p.alone.Load() },
-		Bury: func(_ context.Context, _ string, dead []Dead) error {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			if p.refuse == nil {
-				p.buried = append(p.buried, dead...)
-			} else {
-				p.refused++
-			}
-			return p.refuse
-		},
+		Bury: p.bury,
 	})
 	if err := p.service.LeaderStart(); err != nil {
 		p.t.Fatal(err)
 	}
+}
+
+// unfitKey is the key of messages that the dead-letter topic never takes.
+const unfitKey = "unfit"
+
+func (p *fakePartition) bury(_ context.Context, _ string, dead []Dead) []error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mostDead = max(p.mostDead, len(dead))
+	errs := slices.Repeat([]error{p.refuse}, len(dead))
+	if p.refuse != nil {
+		p.refused++
+		return errs
+	}
+	for i, d := range dead {
+		if string(d.Record.Key) == unfitKey {
+			errs[i] = ErrUnfit
+		} else {
+			p.buried = append(p.buried, d)
+		}
+	}
+	return errs
 }
 
 // fail has another broker lead, which knows what is replicated.

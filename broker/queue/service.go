@@ -40,8 +40,8 @@ type Config struct {
 	Settings func(group string) Settings
 	// Sync brings the settings up to date with the cluster; false: that was not possible.
 	Sync func(context.Context) bool
-	// Bury appends to a topic what workers could not do.
-	Bury   func(ctx context.Context, topic string, dead []Dead) error
+	// Bury appends to a topic what workers could not do. It returns an error or nil for each message: see ErrUnfit.
+	Bury   func(ctx context.Context, topic string, dead []Dead) []error
 	Logger hclog.Logger
 }
 

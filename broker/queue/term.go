@@ -1,7 +1,9 @@
 package queue
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,8 +38,9 @@ type term struct {
 	tending  bool                   // the goroutine of tend runs
 	news     chan struct{}          // wakes it
 
-	burying chan struct{}        // a lock, before mu: whoever has it writes dead letters, and may use refused
+	burying chan struct{}        // a lock, before mu: whoever has it writes dead letters, and may use the maps
 	refused map[string]time.Time // by group: when the dead-letter topic refused messages
+	unfit   map[letter]time.Time // when it refused single ones
 	synced  atomic.Int64         // when the settings were up to date, Unix ns
 
 	watching sync.Mutex // after the machine's
@@ -124,15 +127,37 @@ func (t *term) confirm(ctx context.Context) error {
 }
 
 // settle writes the dead letters of rejected messages first. So a crash in between leaves such a message in both
-// places, and never in none.
+// places, and never in none. A dead letter that cannot be written leaves only its own message unsettled.
 func (t *term) settle(ctx context.Context, name string, list []Settlement) ([]Outcome, error) {
-	if dead := rejected(list); len(dead) > 0 {
-		if err := t.confirm(ctx); err != nil {
-			return nil, err
+	if !slices.ContainsFunc(list, func(s Settlement) bool { return s.Reject }) {
+		return t.proposeSettle(ctx, name, list)
+	}
+	if err := t.confirm(ctx); err != nil {
+		return nil, err
+	}
+	errs := t.bury(ctx, name, list, 0)
+	var rest []Settlement
+	for i, err := range errs {
+		if err == nil {
+			rest = append(rest, list[i])
 		}
-		if err := t.bury(ctx, name, dead, 0); err != nil {
-			return nil, err
+	}
+	settled, err := t.proposeSettle(ctx, name, rest)
+	if err = cmp.Or(failure(errs), err); err != nil {
+		return nil, err
+	}
+	outcomes := make([]Outcome, len(list))
+	for i, err := range errs {
+		if outcomes[i] = Unfit; err == nil {
+			outcomes[i], settled = settled[0], settled[1:]
 		}
+	}
+	return outcomes, nil
+}
+
+func (t *term) proposeSettle(ctx context.Context, name string, list []Settlement) ([]Outcome, error) {
+	if len(list) == 0 {
+		return nil, nil
 	}
 	ev := &Settle{Group: name, Items: make([]Item, len(list))}
 	settings := t.s.cfg.Settings(name)
@@ -149,13 +174,4 @@ func (t *term) settle(ctx context.Context, name string, list []Settlement) ([]Ou
 	})
 	res, err := t.propose(ctx, ev)
 	return res.Outcomes, err
-}
-
-func rejected(list []Settlement) (out []Settlement) {
-	for _, s := range list {
-		if s.Reject {
-			out = append(out, s)
-		}
-	}
-	return out
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -28,14 +29,16 @@ const (
 	headerFirst        = deadHeaders + "first"        // its first delivery, Unix ms; not if there was none
 )
 
-// bury appends messages to a dead-letter topic.
-func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string, dead []queue.Dead) error {
+// bury appends messages to a dead-letter topic. It returns an error or nil for each.
+func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string, dead []queue.Dead) []error {
 	t, err := q.route.FindTopic(ctx, topic)
 	if err != nil {
-		return fmt.Errorf("%s of queue %q: %w", metadata.DeadLetterTopic, from.Topic, err)
+		err = fmt.Errorf("%s of queue %q: %w", metadata.DeadLetterTopic, from.Topic, err)
+		return slices.Repeat([]error{err}, len(dead))
 	}
-	by := map[int32][]record.Record{}
-	for _, d := range dead {
+	errs := make([]error, len(dead))
+	by, places := map[int32][]record.Record{}, map[int32][]int{}
+	for i, d := range dead {
 		r, p := deadLetter(from, d, q.cfg.Now()), int32(q.turn.Add(1)%uint32(len(t.Partitions)))
 		if r.Key != nil {
 			p = record.PartitionForKey(r.Key, int32(len(t.Partitions)))
@@ -44,16 +47,38 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 		if q.isShareGroup(from.Topic, d.Group) && !own {
 			r = q.shareDeadLetter(from, d)
 		}
-		by[p] = append(by[p], r)
+		by[p], places[p] = append(by[p], r), append(places[p], i)
 	}
+	var wg sync.WaitGroup
 	for p, records := range by {
-		for _, sent := range q.appendRecords(ctx, t, p, records) {
-			if sent.Err != nil {
-				return sent.Err
+		wg.Go(func() {
+			for i, sent := range q.appendRecords(ctx, t, p, records) {
+				at := places[p][i]
+				if errs[at] = sent.Err; api.CodeOf(sent.Err) == api.CodeMessageTooLarge {
+					errs[at] = q.buryLarge(ctx, api.TopicPartition{Topic: topic, Partition: p}, records[i])
+				}
 			}
-		}
+		})
 	}
-	return nil
+	wg.Wait()
+	return errs
+}
+
+// buryLarge appends a dead letter by itself, and compressed: its message may have fitted into the queue only so.
+func (q *Queues) buryLarge(ctx context.Context, to api.TopicPartition, r record.Record) error {
+	builder := record.NewBuilder(record.BuilderOptions{MaxBytes: queue.FramedSize(&r), Compression: record.Gzip})
+	var batch []byte
+	err := builder.Append(r)
+	if err == nil {
+		batch, err = builder.Take()
+	}
+	if err == nil {
+		_, err = q.cfg.Append(ctx, api.AppendRequest{TopicPartition: to, Batch: batch})
+	}
+	if err = q.route.Error(err, &to); api.CodeOf(err) == api.CodeMessageTooLarge {
+		return fmt.Errorf("%w: raise its max.message.bytes: %w", queue.ErrUnfit, err)
+	}
+	return err
 }
 
 // deadLetter makes the record for the dead-letter topic. The record has the time of the death: with the time of the

@@ -84,7 +84,7 @@ func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 			}
 			return nil
 		},
-		Bury: func(ctx context.Context, topic string, dead []queue.Dead) error {
+		Bury: func(ctx context.Context, topic string, dead []queue.Dead) []error {
 			return q.bury(ctx, h.TP, topic, dead)
 		},
 	})

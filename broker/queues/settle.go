@@ -153,6 +153,10 @@ func (q *Queues) onSettle(ctx context.Context, req settleRequest) ([]*api.Error,
 		if outcome == queue.Lost || outcome == queue.Over && !(ends && (req.Again || !s.Strict)) {
 			out[known[i]] = lockLost(s)
 		}
+		if outcome == queue.Unfit {
+			out[known[i]] = api.Errorf(api.CodePolicyViolation, "partition %d, offset %d: the message stays in its queue: "+
+				"it is too large for the dead-letter topic", req.Partition, settlements[i].Offset)
+		}
 	}
 	return out, nil
 }

@@ -1,0 +1,80 @@
+package queue
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// ErrUnfit is wrapped by Config.Bury for a message that cannot go to the dead-letter topic, although others can. The
+// message stays in its queue until somebody alters the settings.
+var ErrUnfit = errors.New("the dead-letter topic cannot take this message")
+
+// buryBytes bounds the dead letters that are in memory at a time. The last one may go beyond it.
+const buryBytes = 4 << 20
+
+// bury writes the rejected messages of a list to the dead-letter topic, if there is one. It returns an error or nil for
+// each settlement. uncounted is how many of a message's deliveries were not to workers.
+func (t *term) bury(ctx context.Context, name string, list []Settlement, uncounted uint32) []error {
+	errs := make([]error, len(list))
+	topic := t.s.cfg.Settings(name).DeadLetter
+	var old finder
+	for next := 0; topic != "" && next < len(list); {
+		var dead []Dead
+		var places []int
+		for bytes := 0; next < len(list) && bytes < buryBytes; next++ {
+			var d *Dead
+			if d, errs[next] = t.readDead(ctx, &old, name, &list[next]); d != nil {
+				d.Count -= uncounted
+				dead, places, bytes = append(dead, *d), append(places, next), bytes+sizeOf(&d.Record)
+			}
+		}
+		if len(dead) == 0 {
+			break
+		}
+		for i, err := range t.s.cfg.Bury(ctx, topic, dead) {
+			errs[places[i]] = err
+		}
+		if err := failure(errs); err != nil { // the rest is not read in vain
+			for ; next < len(list); next++ {
+				if list[next].Reject {
+					errs[next] = err
+				}
+			}
+		}
+	}
+	return errs
+}
+
+// failure is the first error that is not about its message alone.
+func failure(errs []error) error {
+	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil && !errors.Is(err, ErrUnfit) }); i >= 0 {
+		return errs[i]
+	}
+	return nil
+}
+
+// readDead reads a rejected message. It returns nil for others, and if the message was settled or given out again.
+func (t *term) readDead(ctx context.Context, old *finder, name string, s *Settlement) (*Dead, error) {
+	var m message
+	t.s.cfg.Machine.view(name, func(g *group, now int64) {
+		if open := g.open[s.Offset]; s.Reject && open != nil && open.has(&s.Item, now) {
+			m = *open
+		}
+	})
+	if m.turn == 0 {
+		return nil, nil
+	}
+	log, err := t.s.records()
+	if err != nil {
+		return nil, err
+	}
+	found, _, err := old.collect(ctx, log, []record.Offset{s.Offset}, 1, 1)
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	return &Dead{Record: found[0], Group: name, Reason: s.Reason, Count: m.count, First: time.UnixMilli(m.first)}, nil
+}
