@@ -545,3 +545,28 @@ func TestWorkMatching(t *testing.T) {
 		t.Error("that is no regular expression")
 	}
 }
+
+// TestNoPartitionStarves: calls that come in a pattern get to all partitions.
+func TestNoPartitionStarves(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	c.CreateTopic("jobs", 3, 1, "queue", "true")
+	ctx, cancel := c.Context()
+	defer cancel()
+	const rounds = 40
+	for p := range int32(3) {
+		c.Produce("jobs", p, slices.Repeat([]string{"job"}, rounds)...)
+	}
+	to, from := map[int32]int{}, map[int32]int{}
+	for range rounds {
+		sent, err := c.Broker(1).SendMessages(ctx, "jobs", []api.Message{{}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		to[sent[0].Partition]++
+		from[receive(t, c, 1, 1, brokertest.Patience, time.Hour)[0].Partition]++
+	}
+	if len(to) != 3 || len(from) != 3 {
+		t.Errorf("sent to %v, received from %v", to, from)
+	}
+}

@@ -39,7 +39,7 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 	errs := make([]error, len(dead))
 	by, places := map[int32][]record.Record{}, map[int32][]int{}
 	for i, d := range dead {
-		r, p := deadLetter(from, d, q.cfg.Now()), int32(q.turn.Add(1)%uint32(len(t.Partitions)))
+		r, p := deadLetter(from, d, q.cfg.Now()), int32(q.spread.among(len(t.Partitions)))
 		if r.Key != nil {
 			p = record.PartitionForKey(r.Key, int32(len(t.Partitions)))
 		}

@@ -12,6 +12,7 @@ package queues
 
 import (
 	"context"
+	"math/rand/v2"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -44,7 +45,7 @@ type Queues struct {
 	takes    *calls.Batches[api.ReceiveRequest, []api.Delivery]
 	settles  *calls.Batches[settleRequest, []*api.Error]
 	lookouts lookouts
-	turn     atomic.Uint32 // goes round leaders and partitions
+	spread   spread
 }
 
 var _ api.Queues = (*Queues)(nil)
@@ -52,7 +53,7 @@ var _ api.Queues = (*Queues)(nil)
 // New returns Queues, which are to be closed. Other brokers get answers from Serve on.
 func New(r *route.Router, cfg Config) *Queues {
 	return &Queues{
-		route: r, cfg: cfg,
+		route: r, cfg: cfg, spread: spread{source: *rand.NewPCG(uint64(r.ID), 0)},
 		takes:   calls.NewBatches(methodTake, r.Peers, r.CallTimeout),
 		settles: calls.NewBatches(methodSettle, r.Peers, r.CallTimeout),
 	}

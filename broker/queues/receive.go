@@ -47,7 +47,7 @@ func lockTooLong(d time.Duration) error {
 	return api.Errorf(api.CodeInvalidRequest, "a lock of %v: it can last up to %v, and be extended", d, api.MaxLock)
 }
 
-// takeAnywhere asks one leader after the other, without waiting, until one has messages. Each time another one is the
+// takeAnywhere asks one leader after the other, without waiting, until one has messages. Any of them may be the
 // first. If none has any, the error is that of the last one.
 func (q *Queues) takeAnywhere(ctx context.Context, req api.ReceiveRequest) (out []api.Delivery, err error) {
 	leaders := q.route.LeadersOf(req.Queue)
@@ -58,7 +58,7 @@ func (q *Queues) takeAnywhere(ctx context.Context, req api.ReceiveRequest) (out 
 	// What a leader has locked must arrive here, even if the client has left meanwhile.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), q.route.CallTimeout)
 	defer cancel()
-	first := int(q.turn.Add(1))
+	first := q.spread.among(len(leaders))
 	for i := range leaders {
 		leader := leaders[(first+i)%len(leaders)]
 		if leader == q.route.ID {
@@ -80,7 +80,7 @@ func (q *Queues) takeHere(ctx context.Context, req api.ReceiveRequest) (out []ap
 	if err != nil {
 		return nil, err
 	}
-	first := int(q.turn.Add(1))
+	first := q.spread.among(len(list))
 	for i := range list {
 		p := list[(first+i)%len(list)]
 		if req.Subscribed {

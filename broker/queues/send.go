@@ -9,8 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// SendMessages implements api.Queues. All messages without a key in one call go to the same partition, those of the
-// next call to the next one.
+// SendMessages implements api.Queues. All messages without a key in one call go to the same partition, any one.
 func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.Message) ([]api.SentMessage, error) {
 	t, err := q.findTopic(ctx, name)
 	if err != nil {
@@ -18,7 +17,7 @@ func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.M
 	}
 	ctx, cancel := q.route.Deadline(ctx)
 	defer cancel()
-	keyless := int32(q.turn.Add(1) % uint32(len(t.Partitions)))
+	keyless := int32(q.spread.among(len(t.Partitions)))
 	by := map[int32][]int{}
 	for i := range messages {
 		p := keyless

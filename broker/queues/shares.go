@@ -3,7 +3,6 @@ package queues
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"sync"
@@ -59,14 +58,14 @@ func (q *Queues) ReceiveShared(ctx context.Context, req api.SharedRequest) (api.
 	}
 }
 
-// takeShared takes what there is, beginning with another partition each time. If there is nothing, there may be more at
+// takeShared takes what there is, beginning with any of the partitions. If there is nothing, there may be more at
 // next (zero: not known), or when something is sent on news. The caller calls unwatch.
 func (q *Queues) takeShared(
 	ctx context.Context, req api.SharedRequest, lock time.Duration, news chan struct{},
 ) (got []api.SharedPartition, next time.Time, unwatch func()) {
 	var watches []func()
 	bound := queue.FitAfterFirst
-	first := int(q.turn.Add(1) % math.MaxInt32)
+	first := q.spread.among(len(req.Partitions))
 	for i := 0; i < len(req.Partitions) && req.Max > 0 && req.MaxBytes > 0; i++ {
 		tp := req.Partitions[(first+i)%len(req.Partitions)]
 		p, err := q.sharedQueue(ctx, req.Group, tp)
