@@ -1,13 +1,13 @@
 package calls
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/partition/transport"
@@ -35,6 +35,8 @@ type Batches[Req, Resp any] struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
+	undo    func(Req, Resp) // may be nil: see SetUndo
+	noRoom  []byte          // with undo: the answer that has the caller ask again
 
 	mu     sync.Mutex
 	lines  map[raft.ServerAddress]*line // of brokers that are being asked
@@ -74,33 +76,34 @@ func batch(n transport.Method) Method[[][]byte, [][]byte] {
 // Handle has serve answer each question. Several are served at the same time, in any order.
 func (b *Batches[Req, Resp]) Handle(serve func(context.Context, Req) (Resp, error)) {
 	batch(b.method.Number).Handle(b.peers, func(ctx context.Context, questions [][]byte) ([][]byte, error) {
-		answers := make([][]byte, len(questions))
-		var g errgroup.Group
-		g.SetLimit(serveAtOnce)
-		for i, q := range questions {
-			g.Go(func() error {
-				answers[i] = b.method.serve(ctx, q, serve)
-				return nil
-			})
+		if b.undo != nil {
+			return b.serveBounded(ctx, questions, serve)
 		}
-		return answers, g.Wait()
+		answers := make([][]byte, len(questions))
+		each(len(questions), func(i int) { answers[i] = b.method.serve(ctx, questions[i], serve) })
+		return answers, nil
 	})
 }
 
 // Call is like Method.Call. When ctx ends, the broker may still do what it was asked.
 func (b *Batches[Req, Resp]) Call(ctx context.Context, to raft.ServerAddress, req Req) (Resp, error) {
 	q := question{encode(&req, b.method.Request), make(chan outcome, 1)}
-	if err := b.add(to, q); err != nil {
-		return *new(Resp), err
-	}
-	select {
-	case o := <-q.answer:
-		if o.err != nil {
-			return *new(Resp), o.err
+	for {
+		if err := b.add(to, q); err != nil {
+			return *new(Resp), err
 		}
-		return b.method.read(to, o.payload)
-	case <-ctx.Done():
-		return *new(Resp), fmt.Errorf("calling broker %s: %w", to, ctx.Err())
+		select {
+		case o := <-q.answer:
+			if o.err != nil {
+				return *new(Resp), o.err
+			}
+			if b.undo == nil || !bytes.Equal(o.payload, b.noRoom) {
+				return b.method.read(to, o.payload)
+			}
+		case <-ctx.Done():
+			b.abandon(q)
+			return *new(Resp), fmt.Errorf("calling broker %s: %w", to, ctx.Err())
+		}
 	}
 }
 

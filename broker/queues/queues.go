@@ -52,16 +52,18 @@ var _ api.Queues = (*Queues)(nil)
 
 // New returns Queues, which are to be closed. Other brokers get answers from Serve on.
 func New(r *route.Router, cfg Config) *Queues {
-	return &Queues{
+	q := &Queues{
 		route: r, cfg: cfg, spread: spread{source: *rand.NewPCG(uint64(r.ID), 0)},
 		takes:   calls.NewBatches(methodTake, r.Peers, r.CallTimeout),
 		settles: calls.NewBatches(methodSettle, r.Peers, r.CallTimeout),
 	}
+	q.takes.SetUndo(func(req api.ReceiveRequest, taken []api.Delivery) { q.giveBack(req.QueueRef, taken) })
+	return q
 }
 
 // Serve answers other brokers from now on.
 func (q *Queues) Serve() {
-	q.takes.Handle(route.Coded(q.route, q.onTake))
+	q.takes.Handle(route.Coded(q.route, q.takeHere))
 	q.settles.Handle(route.Coded(q.route, q.onSettle))
 	methodReady.Handle(q.route.Peers, route.Coded(q.route, q.onReady))
 	methodAdmin.Handle(q.route.Peers, route.Coded(q.route, q.onAdmin))

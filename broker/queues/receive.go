@@ -100,7 +100,7 @@ func (q *Queues) takeHere(ctx context.Context, req api.ReceiveRequest) (out []ap
 		}
 		out = append(out, toDeliveries(p, messages)...)
 		for i := range messages {
-			req.MaxBytes -= len(messages[i].Value)
+			req.MaxBytes -= queue.FramedSize(&messages[i].Record)
 		}
 		if req.Max -= len(messages); req.Max <= 0 || req.MaxBytes <= 0 {
 			break
@@ -126,17 +126,11 @@ func sweep(ctx context.Context, list []partition, subscription string) {
 	}
 }
 
-// onTake serves takeAnywhere of other brokers.
-func (q *Queues) onTake(ctx context.Context, req api.ReceiveRequest) ([]api.Delivery, error) {
-	out, err := q.takeHere(ctx, req)
-	if ctx.Err() != nil && len(out) > 0 { // nobody is there to hear of them
-		q.route.Go(func() { q.giveBack(req.QueueRef, out) })
-	}
-	return out, err
-}
-
 // giveBack returns messages that did not reach a worker, so that others get them.
 func (q *Queues) giveBack(ref api.QueueRef, messages []api.Delivery) {
+	if len(messages) == 0 {
+		return
+	}
 	list := make([]api.Settlement, len(messages))
 	for i := range messages {
 		list[i] = api.Settlement{Token: messages[i].Token, Verb: api.SettleReturn}
