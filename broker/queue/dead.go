@@ -98,10 +98,10 @@ func (t *term) tendAll() (end record.Offset, quiet bool) {
 			continue
 		}
 		next := t.passExpired(name, log.Offsets())
-		t.burying <- struct{}{}
-		for t.buryDead(name) == buryAtOnce {
-		}
-		<-t.burying
+		t.whileBurying(t.Context(), func() {
+			for t.buryDead(name) == buryAtOnce {
+			}
+		})
 		t.s.cfg.Machine.view(name, func(g *group, _ int64) { quiet = quiet && len(g.open)+len(g.pages) == 0 && next == 0 })
 	}
 	return end, quiet
@@ -159,24 +159,39 @@ func (t *term) passExpired(name string, offsets record.Offsets) (next int64) {
 	return d.head.expires
 }
 
+// whileBurying calls f with t.burying held, unless ctx ends first.
+func (t *term) whileBurying(ctx context.Context, f func()) {
+	select {
+	case t.burying <- struct{}{}:
+		t.began.Store(time.Now().UnixNano())
+		f()
+		t.began.Store(0)
+		<-t.burying
+	case <-ctx.Done():
+	}
+}
+
+// SweepWait is how long a worker should wait for dead letters to be written, as their topic may have no leader.
+const SweepWait = 500 * time.Millisecond
+
 // Sweep writes a group's dead letters now. It waits for that until ctx ends, and what has begun goes on afterwards.
-// What fails is left to tend.
+// What fails is left to tend. Sweep does not wait behind a burial that has taken SweepWait already.
 func (s *Service) Sweep(ctx context.Context, name string) {
 	t, err := s.lead()
 	if err != nil {
 		return
 	}
+	if began := t.began.Load(); began != 0 && time.Since(time.Unix(0, began)) >= SweepWait {
+		return
+	}
 	done := make(chan struct{})
 	err = t.start(func() {
 		defer close(done)
-		select {
-		case t.burying <- struct{}{}:
+		t.whileBurying(ctx, func() {
 			if t.confirm(t.Context()) == nil {
 				t.buryDead(name)
 			}
-			<-t.burying
-		case <-ctx.Done():
-		}
+		})
 	})
 	if err != nil {
 		return

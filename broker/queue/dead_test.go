@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,6 +36,29 @@ func TestLargeDeadLetters(t *testing.T) {
 		time.Sleep(time.Minute)
 		if len(p.dead()) != 20 || p.mostDead > 8 {
 			t.Errorf("%d dead letters, up to %d at a time", len(p.dead()), p.mostDead)
+		}
+	})
+}
+
+// TestSweepBehindStuckBurial: while the dead-letter topic does not answer, only the first worker waits for it.
+func TestSweepBehindStuckBurial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newFake(t, Settings{Lock: time.Minute, Deliveries: 1, DeadLetter: "dead"})
+		defer func() { p.service.LeaderStop() }()
+		p.service.cfg.Bury = func(ctx context.Context, _ string, _ []Dead) []error {
+			<-ctx.Done()
+			return []error{ctx.Err()}
+		}
+		p.send(1)
+		p.settle(p.take(1)[0], Settlement{Item: Item{Verb: Release}})
+		began := time.Now()
+		for range 10 {
+			ctx, cancel := context.WithTimeout(t.Context(), SweepWait)
+			p.service.Sweep(ctx, "")
+			cancel()
+		}
+		if took := time.Since(began); took != SweepWait {
+			t.Errorf("ten sweeps took %v", took)
 		}
 	})
 }

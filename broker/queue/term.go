@@ -41,6 +41,7 @@ type term struct {
 	burying chan struct{}        // a lock, before mu: whoever has it writes dead letters, and may use the maps
 	refused map[string]time.Time // by group: when the dead-letter topic refused messages
 	unfit   map[letter]time.Time // when it refused single ones
+	began   atomic.Int64         // when burying was locked, Unix ns; 0: it is not
 	synced  atomic.Int64         // when the settings were up to date, Unix ns
 
 	watching sync.Mutex // after the machine's

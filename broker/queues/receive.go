@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
+	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
 // receiveBytes is the default of ReceiveRequest.MaxBytes, and the most.
@@ -28,18 +29,37 @@ func (q *Queues) ReceiveMessages(ctx context.Context, req api.ReceiveRequest) ([
 		req.MaxBytes = receiveBytes
 	}
 	req.MaxBytes = min(req.MaxBytes, receiveBytesMax)
-	until := time.Now().Add(req.Wait)
+	out, err := poll(ctx, req.Wait, q.route.Stopping,
+		func() ([]api.Delivery, error) { return q.takeAnywhere(ctx, req) },
+		func(left time.Duration) { q.lookouts.wait(ctx, q, req.QueueRef, left) })
+	if ctx.Err() != nil && len(out) > 0 {
+		q.route.Go(func() { q.giveBack(req.QueueRef, out) })
+		return nil, q.route.Error(ctx.Err(), nil)
+	}
+	return out, err
+}
+
+// takePauseMax is the longest pause after a take that has failed. Pauses begin at a millisecond, and double.
+const takePauseMax = 100 * time.Millisecond
+
+// poll takes until there are messages, or the wait is over. await returns when there may be some. It returns at once
+// if a leader has messages and cannot give them out, so poll pauses after an error.
+func poll(
+	ctx context.Context, wait time.Duration, stopping func() bool,
+	take func() ([]api.Delivery, error), await func(left time.Duration),
+) ([]api.Delivery, error) {
+	until, pause := time.Now().Add(wait), time.Millisecond
 	for {
-		out, err := q.takeAnywhere(ctx, req)
-		if ctx.Err() != nil && len(out) > 0 {
-			q.route.Go(func() { q.giveBack(req.QueueRef, out) })
-			return nil, q.route.Error(ctx.Err(), nil)
-		}
+		out, err := take()
 		left := time.Until(until)
-		if len(out) > 0 || left <= 0 || ctx.Err() != nil || q.route.Stopping() || err != nil && !api.CodeOf(err).Retriable() {
+		if len(out) > 0 || left <= 0 || ctx.Err() != nil || stopping() || err != nil && !api.CodeOf(err).Retriable() {
 			return out, err
 		}
-		q.lookouts.wait(ctx, q, req.QueueRef, left)
+		if err != nil {
+			wake.Pause(ctx, min(pause, left))
+			pause = min(2*pause, takePauseMax)
+		}
+		await(time.Until(until))
 	}
 }
 
@@ -58,8 +78,9 @@ func (q *Queues) takeAnywhere(ctx context.Context, req api.ReceiveRequest) (out 
 	// What a leader has locked must arrive here, even if the client has left meanwhile.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), q.route.CallTimeout)
 	defer cancel()
-	first := q.spread.among(len(leaders))
+	first, began := q.spread.among(len(leaders)), time.Now()
 	for i := range leaders {
+		req.Sweep = req.Sweep && time.Since(began) < queue.SweepWait
 		leader := leaders[(first+i)%len(leaders)]
 		if leader == q.route.ID {
 			out, err = q.takeHere(ctx, req)
@@ -115,11 +136,8 @@ func (q *Queues) takeHere(ctx context.Context, req api.ReceiveRequest) (out []ap
 	return nil, err
 }
 
-// sweepWait is how long a worker waits for dead letters to be written, as their topic may have no leader.
-const sweepWait = 500 * time.Millisecond
-
 func sweep(ctx context.Context, list []partition, subscription string) {
-	ctx, cancel := context.WithTimeout(ctx, sweepWait)
+	ctx, cancel := context.WithTimeout(ctx, queue.SweepWait)
 	defer cancel()
 	for _, p := range list {
 		p.Sweep(ctx, subscription)
