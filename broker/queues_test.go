@@ -570,3 +570,33 @@ func TestNoPartitionStarves(t *testing.T) {
 		t.Errorf("sent to %v, received from %v", to, from)
 	}
 }
+
+// TestSubscriptionsOnly: nothing is kept for the queue itself, so a subscription alone makes room in a full one.
+func TestSubscriptionsOnly(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	c.CreateTopic("jobs", 1, 1, "queue", "true", "subscriptions.only", "true", "segment.bytes", "65536",
+		"max.unsettled.bytes", "131072")
+	ctx, cancel := c.Context()
+	defer cancel()
+	send := func() error {
+		sent, err := c.Broker(1).SendMessages(ctx, "jobs", []api.Message{{Value: make([]byte, 16<<10)}})
+		if err != nil {
+			return err
+		}
+		return sent[0].Err
+	}
+	for n := 0; api.CodeOf(send()) != api.CodeStorageFull; n++ {
+		if n > 100 {
+			t.Fatal("nothing is kept for the first subscription")
+		}
+	}
+	cl := newClient(t, c)
+	if _, err := cl.Queue("jobs").Receive(ctx, 1, 0); !errors.Is(err, client.CodeInvalidRequest) {
+		t.Errorf("receiving from the queue itself: %v", err)
+	}
+	if err := cl.Subscription("jobs", "billing").Purge(ctx); err != nil {
+		t.Fatal(err)
+	}
+	c.Eventually("the queue takes messages again", send)
+}

@@ -37,6 +37,7 @@ type TopicConfig struct {
 // QueueConfig is the settings of a topic as a queue.
 type QueueConfig struct {
 	Enabled    bool          // queue
+	NamedOnly  bool          // subscriptions.only
 	Lock       time.Duration // queue.lock.ms
 	Delay      time.Duration // queue.delay.ms
 	Order      bool          // queue.order=key
@@ -179,6 +180,10 @@ var settings = []setting{
 	{"segment.ms", "604800000",
 		"The age at which a new segment begins even if the last is not full, in milliseconds (default 7 days).",
 		number(1, maxMs, func(c *TopicConfig, n int64) { c.SegmentAge = milliseconds(n) })},
+	{SubscriptionsOnly, "false",
+		"Whether a queue is used only through subscriptions with names. Nobody can receive from the queue itself then, " +
+			"and retention keeps no messages for it. (Flotilla's own.)",
+		choice(func(c *TopicConfig) *bool { return &c.Queue.NamedOnly }, "true", "false")},
 	{"unclean.leader.election.enable", "false",
 		"Whether a replica that may lack acknowledged records can lead. It never can, so only false is accepted.",
 		only("a replica that may lack acknowledged records never leads", "false")},
@@ -192,6 +197,9 @@ const (
 
 // MaxUnsettledBytes is the setting that bounds the space of a queue.
 const MaxUnsettledBytes = "max.unsettled.bytes"
+
+// SubscriptionsOnly is the setting of a queue that has no workers of its own.
+const SubscriptionsOnly = "subscriptions.only"
 
 // DeadLetterTopic is the setting that names a queue's dead-letter topic.
 const DeadLetterTopic = "queue.dead.letter.topic"

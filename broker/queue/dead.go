@@ -61,8 +61,11 @@ func (t *term) tend() {
 
 // groups are those that there are. A queue has its own.
 func (t *term) groups() []string {
-	names := t.s.cfg.Machine.names()
-	if t.s.cfg.Settings("").Queue && !slices.Contains(names, "") {
+	names, own := t.s.cfg.Machine.names(), t.s.cfg.Settings("")
+	if own.NamedOnly {
+		return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+	}
+	if own.Queue && !slices.Contains(names, "") {
 		names = append(names, "")
 	}
 	return names

@@ -3,6 +3,7 @@ package queue
 import (
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -20,6 +21,8 @@ import (
 // the last good one and the log behind it stay. After the broker's upgrade the log is applied from there.
 type Machine struct {
 	logger hclog.Logger
+	// namedOnly tells Settings.NamedOnly to Unsettled. No command depends on it. New sets it, before the machine runs.
+	namedOnly func() bool
 
 	mu       sync.RWMutex
 	groups   map[string]*group
@@ -114,16 +117,21 @@ func (m *Machine) Restore(b []byte) error {
 }
 
 // Unsettled implements partition.Keeper: it is the first offset that a group still needs. The queue's own group needs
-// everything, also before its first worker has come.
+// everything, also before its first worker has come. With Settings.NamedOnly it needs nothing, and everything is kept
+// until there is a subscription.
 func (m *Machine) Unsettled() record.Offset {
+	own := m.namedOnly == nil || !m.namedOnly()
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	var oldest record.Offset
-	if own := m.groups[""]; own != nil {
-		oldest = own.oldest()
+	const none = record.Offset(math.MaxInt64)
+	oldest := none
+	for name, g := range m.groups {
+		if own || name != "" {
+			oldest = min(oldest, g.oldest())
+		}
 	}
-	for _, g := range m.groups {
-		oldest = min(oldest, g.oldest())
+	if oldest == none || own && m.groups[""] == nil {
+		return 0
 	}
 	return oldest
 }

@@ -152,7 +152,8 @@ func (q *Queues) PurgeQueue(ctx context.Context, ref api.QueueRef) error {
 func (q *Queues) DropSubscription(ctx context.Context, ref api.QueueRef) error {
 	if ref.Subscription == "" {
 		return api.Errorf(api.CodeInvalidRequest,
-			"a queue is deleted with its topic; only subscriptions with a name can be dropped")
+			"a queue is deleted with its topic; only subscriptions with a name can be dropped. "+
+				"If only those are used, set subscriptions.only=true")
 	}
 	_, err := q.askAll(ctx, adminRequest{Op: opDrop, Browse: api.BrowseRequest{QueueRef: ref}})
 	return err

@@ -137,7 +137,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	}
 	out := queue.Settings{
 		Lock: c.Lock, Delay: c.Delay, Order: c.Order, Dedup: c.Dedup, Deliveries: c.Deliveries, Backoff: c.Backoff,
-		BackoffMax: c.BackoffMax, OpenMax: q.cfg.OpenMax,
+		BackoffMax: c.BackoffMax, OpenMax: q.cfg.OpenMax, NamedOnly: c.NamedOnly,
 		DeadLetter: c.DeadLetter, Expire: c.Expire, Priorities: c.Priorities, Queue: queueTopic,
 	}
 	if c.DeadLetter == "" && !q.isShareGroup(topic, group) {

@@ -22,8 +22,13 @@ func (q *Queues) ReceiveMessages(ctx context.Context, req api.ReceiveRequest) ([
 	if req.Lock < 0 || req.Lock > api.MaxLock {
 		return nil, lockTooLong(req.Lock)
 	}
-	if _, err := q.findQueue(ctx, req.QueueRef); err != nil {
+	t, err := q.findQueue(ctx, req.QueueRef)
+	if err != nil {
 		return nil, err
+	}
+	if req.Subscription == "" && t.Settings[metadata.SubscriptionsOnly] == "true" {
+		return nil, api.Errorf(api.CodeInvalidRequest, "queue %q has %s=true: name a subscription", req.Queue,
+			metadata.SubscriptionsOnly)
 	}
 	if req.MaxBytes <= 0 {
 		req.MaxBytes = receiveBytes

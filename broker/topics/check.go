@@ -90,10 +90,11 @@ func (ts *Topics) checkSettings(set map[string]string) error {
 	if err := metadata.ValidateSettings(set); err != nil {
 		return err
 	}
-	if level := ts.route.Metadata.Level(); set[metadata.MaxUnsettledBytes] != "" && level < feature.QueueBound {
-		return api.Errorf(api.CodeInvalidConfig,
-			"%s needs feature level %d and the cluster has %d: upgrade all brokers first",
-			metadata.MaxUnsettledBytes, feature.QueueBound, level)
+	for _, key := range []string{metadata.MaxUnsettledBytes, metadata.SubscriptionsOnly} {
+		if level := ts.route.Metadata.Level(); set[key] != "" && level < feature.QueueBound {
+			return api.Errorf(api.CodeInvalidConfig,
+				"%s needs feature level %d and the cluster has %d: upgrade all brokers first", key, feature.QueueBound, level)
+		}
 	}
 	return metadata.CheckMessageBytes("max.message.bytes", set, ts.cfg.MaxMessageBytes)
 }

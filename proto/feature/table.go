@@ -47,7 +47,7 @@ const (
 	// KeyRules: the state machine of a queue checks the order of keys itself when it gives out messages.
 	KeyRules Level = 4
 
-	// QueueBound: the setting max.unsettled.bytes, which leaders of older releases would ignore.
+	// QueueBound: the settings max.unsettled.bytes and subscriptions.only, which older releases would ignore.
 	QueueBound Level = 4
 
 	// Levels 2 to 4 are open until 0.1.0 is released: whatever is new until then belongs to 4, so that clusters of
