@@ -70,3 +70,43 @@ func TestDeadLetterTooLarge(t *testing.T) {
 		t.Errorf("%d dead letters", len(dead))
 	}
 }
+
+// TestDeadLetterCircle: subscriptions can pass a dead letter on, but not back.
+func TestDeadLetterCircle(t *testing.T) {
+	t.Parallel()
+	c := withDeadLetters(t)
+	id := c.CreateTopic("last", 1, 1, "queue", "true").GetTopicId()
+	ctx, cancel := c.Context()
+	defer cancel()
+	cl := newClient(t, c)
+	c.Produce("jobs", 0, "job")
+	for _, hop := range [][2]string{{"jobs", "dead"}, {"dead", "last"}, {"last", "jobs"}} {
+		q := cl.Subscription(hop[0], "of-"+hop[0])
+		if err := q.Alter(ctx, map[string]string{"queue.dead.letter.topic": hop[1]}); err != nil {
+			t.Fatal(err)
+		}
+		got, err := q.Receive(ctx, 1, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		seen := map[string]int{}
+		for _, h := range got[0].Headers {
+			if seen[h.Key]++; seen[h.Key] > 1 {
+				t.Errorf("in %s, the header %s is there twice", hop[0], h.Key)
+			}
+		}
+		if err := got[0].Reject(ctx, "no"); (err != nil) != (hop[1] == "jobs") {
+			t.Errorf("from %s to %s: %v", hop[0], hop[1], err)
+		}
+	}
+	bind := func(topic string, id []byte, to string) error {
+		return c.Broker(1).AlterGroup(ctx, api.AlterGroupRequest{Group: "bound-" + topic, Set: map[string]string{
+			api.SubscriptionTopic: api.TopicAndID(topic, [16]byte(id)), "queue.dead.letter.topic": to}})
+	}
+	if err := bind("dead", c.Describe("dead").GetTopicId(), "last"); err != nil {
+		t.Errorf("a chain: %v", err)
+	}
+	if err := bind("last", id, "jobs"); api.CodeOf(err) != api.CodeInvalidConfig {
+		t.Errorf("a circle: %v", err)
+	}
+}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -51,6 +52,12 @@ func (b *Broker) AlterGroup(ctx context.Context, req api.AlterGroupRequest) erro
 	for _, key := range []string{metadata.ShareDeadLetter, metadata.DeadLetterTopic} {
 		if dead := req.Set[key]; dead != "" && s.Topics[dead] == nil {
 			return api.Errorf(api.CodeInvalidConfig, "%s=%s: there is no such topic: create it first", key, dead)
+		}
+	}
+	from := s.SubscribedTopic(cmp.Or(req.Set[api.SubscriptionTopic], s.GroupSettings[req.Group][api.SubscriptionTopic]))
+	if to := req.Set[metadata.DeadLetterTopic]; from != "" && to != "" && to != from { // its own topic counts as none
+		if err := s.CheckDeadLetterCircle(from, to); err != nil {
+			return err
 		}
 	}
 	cmd := &metadata.AlterGroup{Group: req.Group, New: req.New, Set: req.Set}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 // The headers of a dead letter say where it comes from, and why it is one. The message's own headers stay, too, with
 // two exceptions. A dead letter does not expire, so there is no record.ExpiresHeader. And the ID in record.DedupHeader
 // tells this death from others: else the dead letter would be a duplicate of an earlier one, or, when it is sent back,
-// of the message that it was, and nobody would get it.
+// of the message that it was, and nobody would get it. The headers of an earlier death are replaced.
 const (
 	deadHeaders        = "flotilla-dead-"
 	headerQueue        = deadHeaders + "queue"
@@ -26,6 +27,7 @@ const (
 	headerDeliveries   = deadHeaders + "deliveries"
 	headerSubscription = deadHeaders + "subscription" // whose workers could not do it, if it has a name
 	headerSent         = deadHeaders + "sent"         // the timestamp that the message had, Unix ms
+	headerBefore       = deadHeaders + "before"       // the topics in which it died earlier, with commas between them
 	headerFirst        = deadHeaders + "first"        // its first delivery, Unix ms; not if there was none
 )
 
@@ -39,6 +41,11 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 	errs := make([]error, len(dead))
 	by, places := map[int32][]record.Record{}, map[int32][]int{}
 	for i, d := range dead {
+		before := diedIn(&d.Record)
+		if slices.Contains(before, topic) {
+			errs[i] = fmt.Errorf("%w: it has died in %q before, and would go round in circles", queue.ErrUnfit, topic)
+			continue
+		}
 		r, p := deadLetter(from, d, q.cfg.Now()), int32(q.spread.among(len(t.Partitions)))
 		if r.Key != nil {
 			p = record.PartitionForKey(r.Key, int32(len(t.Partitions)))
@@ -46,6 +53,9 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 		_, own := q.route.Metadata.State().GroupSettings[d.Group][metadata.DeadLetterTopic]
 		if q.isShareGroup(from.Topic, d.Group) && !own {
 			r = q.shareDeadLetter(from, d)
+		}
+		if len(before) > 0 {
+			r.Headers = append(r.Headers, record.HeaderField{Key: headerBefore, Value: []byte(strings.Join(before, ","))})
 		}
 		by[p], places[p] = append(by[p], r), append(places[p], i)
 	}
@@ -86,7 +96,7 @@ func (q *Queues) buryLarge(ctx context.Context, to api.TopicPartition, r record.
 func deadLetter(from api.TopicPartition, d queue.Dead, now time.Time) record.Record {
 	r := record.Record{Timestamp: now.UnixMilli(), Key: d.Record.Key, Value: d.Record.Value}
 	r.Headers = slices.DeleteFunc(slices.Clone(d.Record.Headers), func(h record.HeaderField) bool {
-		return h.Key == record.ExpiresHeader || h.Key == record.DedupHeader
+		return h.Key == record.ExpiresHeader || h.Key == record.DedupHeader || ofDeath(h)
 	})
 	add := func(key string, value any) {
 		r.Headers = append(r.Headers, record.HeaderField{Key: key, Value: []byte(fmt.Sprint(value))})
@@ -111,4 +121,23 @@ func deadLetter(from api.TopicPartition, d queue.Dead, now time.Time) record.Rec
 		add(headerSubscription, d.Group)
 	}
 	return r
+}
+
+// shareDeadHeaders begins the headers that Kafka gives to the dead letters of share groups.
+const shareDeadHeaders = "__dlq.errors."
+
+func ofDeath(h record.HeaderField) bool {
+	return strings.HasPrefix(h.Key, deadHeaders) || strings.HasPrefix(h.Key, shareDeadHeaders)
+}
+
+// diedIn lists the topics that a record has left as a dead letter, by name. Settings alone do not show all circles,
+// since those of a subscription count in every queue that it is used with.
+func diedIn(r *record.Record) (topics []string) {
+	for _, key := range []string{headerBefore, headerQueue, shareDeadHeaders + "topic"} {
+		if value, ok := r.Header(key); ok {
+			topics = append(topics, strings.Split(string(value), ",")...)
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }

@@ -155,7 +155,7 @@ func (q *Queues) onSettle(ctx context.Context, req settleRequest) ([]*api.Error,
 		}
 		if outcome == queue.Unfit {
 			out[known[i]] = api.Errorf(api.CodePolicyViolation, "partition %d, offset %d: the message stays in its queue: "+
-				"it is too large for the dead-letter topic", req.Partition, settlements[i].Offset)
+				"it is too large for the dead-letter topic, or has died there before", req.Partition, settlements[i].Offset)
 		}
 	}
 	return out, nil

@@ -235,7 +235,7 @@ func (q *Queues) shareDeadLetter(from api.TopicPartition, d queue.Dead) record.R
 	for _, def := range metadata.GroupSettings {
 		if def.Key == metadata.ShareDeadCopy &&
 			q.route.Metadata.State().GroupValues(d.Group, q.route.ID, def)[0].Value == "true" {
-			r.Key, r.Value, r.Headers = d.Record.Key, d.Record.Value, slices.Clone(d.Record.Headers)
+			r.Key, r.Value, r.Headers = d.Record.Key, d.Record.Value, slices.DeleteFunc(slices.Clone(d.Record.Headers), ofDeath)
 		}
 	}
 	for _, h := range [][2]string{
@@ -243,7 +243,7 @@ func (q *Queues) shareDeadLetter(from api.TopicPartition, d queue.Dead) record.R
 		{"group", d.Group},
 		{"delivery.count", fmt.Sprint(d.Count)}, {"message", d.Reason},
 	} {
-		r.Headers = append(r.Headers, record.HeaderField{Key: "__dlq.errors." + h[0], Value: []byte(h[1])})
+		r.Headers = append(r.Headers, record.HeaderField{Key: shareDeadHeaders + h[0], Value: []byte(h[1])})
 	}
 	return r
 }

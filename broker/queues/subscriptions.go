@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -50,10 +49,8 @@ func (q *Queues) subscription(state *metadata.State, name string) (api.Subscript
 	if id == "" {
 		return api.SubscriptionDescription{}, false
 	}
-	out := api.SubscriptionDescription{Name: name, Settings: set}
-	topic, _, _ := strings.Cut(id, "/")
-	if t := state.Topics[topic]; t != nil && api.TopicAndID(topic, t.ID) == id {
-		out.Topic = topic
+	out := api.SubscriptionDescription{Name: name, Topic: state.SubscribedTopic(id), Settings: set}
+	if t := state.Topics[out.Topic]; t != nil {
 		if c := state.TopicConfig(t, q.route.ID); c.Deletes && !c.Queue.Enabled && c.RetentionAge >= 0 {
 			out.Kept = max(c.RetentionAge, time.Millisecond)
 		}

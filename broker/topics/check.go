@@ -123,7 +123,7 @@ func checkDeadLetters(s *metadata.State, topic string, set map[string]string) er
 			return refuse("%s sends its dead letters to %s, where they stay", name, topic)
 		}
 	}
-	return nil
+	return s.CheckDeadLetterCircle(topic, target)
 }
 
 // checkBrokers refuses brokers that no replica can be put on now: CodeInvalidReplicaAssignment.
