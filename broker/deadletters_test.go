@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,7 +17,7 @@ import (
 // withDeadLetters starts a broker with the queue "jobs", and "dead" for its dead letters, which has these settings.
 func withDeadLetters(t *testing.T, settings ...string) *brokertest.Cluster {
 	t.Helper()
-	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: withSQS})
 	c.CreateTopic("dead", 1, 1, append(settings, "queue", "true")...)
 	c.CreateTopic("jobs", 1, 1, "queue", "true", "queue.dead.letter.topic", "dead")
 	return c
@@ -108,5 +110,64 @@ func TestDeadLetterCircle(t *testing.T) {
 	}
 	if err := bind("last", id, "jobs"); api.CodeOf(err) != api.CodeInvalidConfig {
 		t.Errorf("a circle: %v", err)
+	}
+}
+
+// withBoomerangs starts a broker whose queue "dead" has three letters that are there again as soon as they are sent
+// back. A worker has the first one.
+func withBoomerangs(t *testing.T) (*brokertest.Cluster, *client.Queue, *client.Message) {
+	t.Helper()
+	c := withDeadLetters(t)
+	ctx, cancel := c.Context()
+	defer cancel()
+	dead := newClient(t, c).Queue("dead")
+	for range 3 {
+		letter := &client.Record{Headers: []client.Header{{Key: client.DeadLetterQueue, Value: []byte("dead")}}}
+		if err := dead.Send(ctx, letter); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, err := dead.Receive(ctx, 1, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c, dead, got[0]
+}
+
+// TestRedriveEnds: letters that come meanwhile are left alone, and one that could not be sent back is told of.
+func TestRedriveEnds(t *testing.T) {
+	t.Parallel()
+	c, dead, _ := withBoomerangs(t)
+	ctx, cancel := c.Context()
+	defer cancel()
+	if n, err := dead.Redrive(ctx); n != 2 || err == nil || !strings.Contains(err.Error(), "messages are left") {
+		t.Errorf("%d were sent back, %v", n, err)
+	}
+	if counts, err := dead.Count(ctx); err != nil || counts.Ready != 2 {
+		t.Errorf("%+v, %v", counts, err)
+	}
+}
+
+// TestMoveTaskEnds: a task of SQS leaves alone letters that come meanwhile, and waits for one that a worker has.
+func TestMoveTaskEnds(t *testing.T) {
+	t.Parallel()
+	c, _, held := withBoomerangs(t)
+	ctx, cancel := c.Context()
+	defer cancel()
+	sqs := &sqsClient{t: t, url: "http://" + c.Broker(1).SQSAddr(), http: http.DefaultClient}
+	source := object{"SourceArn": "arn:aws:sqs:us-east-1:000000000000:dead"}
+	sqs.must(ctx, "StartMessageMoveTask", source)
+	if err := held.Release(ctx, 500*time.Millisecond); err != nil {
+		t.Fatal(err)
+	}
+	var task object
+	c.Eventually("the task ends", func() error {
+		if task = sqs.must(ctx, "ListMessageMoveTasks", source)["Results"].([]any)[0].(object); task["Status"] == "RUNNING" {
+			return fmt.Errorf("%v", task)
+		}
+		return nil
+	})
+	if task["Status"] != "COMPLETED" || task["ApproximateNumberOfMessagesMoved"] != 3.0 {
+		t.Errorf("%v", task)
 	}
 }

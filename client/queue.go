@@ -264,21 +264,62 @@ const (
 	DeadLetterReason  = deadLetterHeaders + "reason"
 )
 
-// Redrive sends the messages of a dead-letter queue back to where they come from, until there are none left, and
-// returns how many it has sent. If it fails, a few messages may be in both queues.
+// Redrive sends the messages that a dead-letter queue has now back to where they come from, and returns how many it
+// has sent. Those that die meanwhile stay. It fails if it has to leave messages that others have, or that are not due.
+// After other failures, a few messages may be in both queues.
 func (q *Queue) Redrive(ctx context.Context) (n int, err error) {
+	ends, err := q.ends(ctx)
+	if err != nil {
+		return 0, err
+	}
+	old := func(m *Message) bool { return m.Offset < ends[m.Partition] }
+	var held []*Message // newer ones stay locked until the end, or they would come before the rest again
+	defer func() {
+		for part := range slices.Chunk(held, 1000) {
+			err = errors.Join(err, q.giveBack(part))
+		}
+	}()
 	for {
 		messages, err := q.take(ctx, 100, time.Minute, 0)
-		if err != nil || len(messages) == 0 {
+		if err != nil {
 			return n, err
 		}
-		for _, m := range messages {
+		for i, m := range messages {
+			if !old(m) {
+				held = append(held, &Message{token: m.token})
+				continue
+			}
 			if err := m.redrive(ctx); err != nil {
-				return n, errors.Join(err, q.giveBack(messages))
+				held = append(held, messages[i:]...)
+				return n, err
 			}
 			n++
 		}
+		if slices.ContainsFunc(messages, old) {
+			continue
+		}
+		if first, err := q.Browse(ctx, 1); err != nil || !slices.ContainsFunc(first, old) {
+			return n, err
+		}
+		if len(messages) == 0 {
+			return n, fmt.Errorf("queue %s: messages are left that others have, or that are not due: try again later",
+				q.ref.Queue)
+		}
 	}
+}
+
+// ends are the offsets that the next messages will have, by partition.
+func (q *Queue) ends(ctx context.Context) (map[int32]int64, error) {
+	t, err := q.client.Admin().DescribeTopic(ctx, q.ref.Queue)
+	ends := map[int32]int64{}
+	for _, p := range t.Partitions {
+		end, err := q.client.listOffset(ctx, TopicPartition{Topic: q.ref.Queue, Partition: p.Partition}, Latest())
+		if err != nil {
+			return nil, err
+		}
+		ends[p.Partition] = end.Offset
+	}
+	return ends, err
 }
 
 func (m *Message) redrive(ctx context.Context) error {

@@ -27,6 +27,8 @@ const (
 	moveSilence = 30 * time.Second
 	moveLock    = time.Minute
 	moveRateMax = 500 // messages per second
+	// movePatience is how long a task waits for messages that it cannot get.
+	movePatience = 2 * moveLock
 )
 
 // The states of a task.
@@ -116,17 +118,34 @@ func (c *call) startMove(ctx context.Context, req *startMoveRequest) (*startMove
 	if err != nil {
 		return nil, err
 	}
-	m := &mover{call: c, from: from.Name, to: to, task: moveTask{
+	ends, err := c.ends(ctx, from.Name)
+	if err != nil {
+		return nil, err
+	}
+	m := &mover{call: c, from: from.Name, to: to, ends: ends, task: moveTask{
 		TaskHandle: base64.RawURLEncoding.EncodeToString([]byte(from.Name + "/" + newID().String())), Status: moveRunning,
 		SourceArn: req.SourceArn, DestinationArn: req.DestinationArn,
 		MaxNumberOfMessagesPerSecond:      req.MaxNumberOfMessagesPerSecond,
-		ApproximateNumberOfMessagesToMove: n.Ready, StartedTimestamp: c.now.UnixMilli(),
+		ApproximateNumberOfMessagesToMove: n.Ready + n.Locked + n.Waiting + n.Later, StartedTimestamp: c.now.UnixMilli(),
 	}}
 	if err := m.tell(ctx); err != nil {
 		return nil, err
 	}
 	c.background(m.run)
 	return &startMoveResult{m.task.TaskHandle}, nil
+}
+
+// ends are the offsets that the next messages of a queue will have, by partition.
+func (c *call) ends(ctx context.Context, queue string) (map[int32]record.Offset, error) {
+	t, err := c.DescribeTopic(ctx, queue)
+	ends := map[int32]record.Offset{}
+	for _, p := range t.Partitions {
+		if p.HighWatermark < 0 {
+			return nil, api.Errorf(api.CodeLeaderNotAvailable, "%s/%d has no leader at the moment", queue, p.Partition)
+		}
+		ends[p.Partition] = p.HighWatermark
+	}
+	return ends, err
 }
 
 type listMovesRequest struct{ SourceArn string }
@@ -179,6 +198,25 @@ type mover struct {
 	*call
 	from, to string // to is empty: to where each message comes from
 	task     moveTask
+	// ends are those of the queue when the task began. Newer messages stay, or the task would never end while workers
+	// reject what it sends. They are held until the task ends or waits, so that they do not come before the rest again.
+	ends map[int32]record.Offset
+	held []api.Settlement
+}
+
+func (m *mover) old(d api.Delivery) bool { return d.Offset < m.ends[d.Partition] }
+
+// done says that the queue is known to have none of the task's messages any more.
+func (m *mover) done(ctx context.Context) bool {
+	first, err := m.BrowseMessages(ctx, api.BrowseRequest{QueueRef: api.QueueRef{Queue: m.from}, Partition: -1, Max: 1})
+	return err == nil && !slices.ContainsFunc(first, m.old)
+}
+
+func (m *mover) giveBack(ctx context.Context) {
+	for part := range slices.Chunk(m.held, api.MaxReceive) {
+		_, _ = m.SettleMessages(ctx, api.QueueRef{Queue: m.from}, part) // else their locks end by themselves
+	}
+	m.held = nil
 }
 
 // tell writes down how far the task is.
@@ -194,21 +232,30 @@ func (m *mover) tell(ctx context.Context) error {
 // run ends with the task, or with ctx when the broker stops. Other brokers notice that by its silence.
 func (m *mover) run(ctx context.Context) {
 	rate := cmp.Or(m.task.MaxNumberOfMessagesPerSecond, moveRateMax)
-	told := time.Now()
+	told, moved := time.Now(), time.Now()
 	for m.task.Status == moveRunning && ctx.Err() == nil {
 		next := time.Now().Add(time.Second)
-		n, err := m.some(ctx, max(min(rate/10, batchMax), 1))
+		n, got, err := m.some(ctx, max(min(rate/10, batchMax), 1))
+		if n > 0 {
+			moved = time.Now()
+		}
 		m.task.ApproximateNumberOfMessagesMoved += int64(n)
 		q, _ := m.DescribeQueue(ctx, m.from)
 		switch {
 		case err != nil && !api.CodeOf(err).Retriable() || queueDoesNotExist.is(err):
 			m.task.Status, m.task.FailureReason = moveFailed, toFault(err).code
-		case err == nil && n == 0:
+		case err == nil && n == 0 && m.done(ctx):
 			m.task.Status = moveCompleted
 		case q.Notes[cancelNote] == m.task.TaskHandle:
 			m.task.Status = moveCancelled
-		case err == nil:
+		case err == nil && time.Since(moved) > movePatience:
+			m.task.Status = moveFailed
+			m.task.FailureReason = "Messages are left that are in flight or delayed: start the task again."
+		case err == nil && got > 0:
 			next = next.Add(time.Duration(n)*time.Second/time.Duration(rate) - time.Second)
+		}
+		if got == 0 || m.task.Status != moveRunning {
+			m.giveBack(ctx)
 		}
 		if time.Since(told) >= moveReport || m.task.Status != moveRunning {
 			_ = m.tell(ctx) // if it fails, the next report or the silence says it
@@ -221,11 +268,16 @@ func (m *mover) run(ctx context.Context) {
 }
 
 // some moves a few messages. They are sent first, so that one that is sent and not deleted is there twice, and none is
-// lost.
-func (m *mover) some(ctx context.Context, most int) (moved int, err error) {
+// lost. got is how many it has received.
+func (m *mover) some(ctx context.Context, most int) (moved, got int, err error) {
 	source := api.QueueRef{Queue: m.from}
 	list, err := m.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: source, Max: most, Lock: moveLock})
+	got = len(list)
 	for _, d := range list {
+		if !m.old(d) {
+			m.held = append(m.held, api.Settlement{Token: d.Token, Verb: api.SettleReturn})
+			continue
+		}
 		to, message := m.to, api.Message{Key: d.Key, Value: d.Value}
 		for _, h := range d.Headers {
 			if h.Key == headerDeadQueue && m.to == "" {
@@ -236,23 +288,24 @@ func (m *mover) some(ctx context.Context, most int) (moved int, err error) {
 			}
 		}
 		if to == "" {
-			return moved, invalidParameter.errorf("A message does not say which queue it comes from: name a destination.")
+			return moved, got, invalidParameter.errorf(
+				"A message does not say which queue it comes from: name a destination.")
 		}
 		sent, err := m.SendMessages(ctx, to, []api.Message{message})
 		if err == nil {
 			err = sent[0].Err
 		}
 		if err != nil {
-			return moved, err
+			return moved, got, err
 		}
 		done, err := m.SettleMessages(ctx, source, []api.Settlement{{Token: d.Token, Verb: api.SettleAccept}})
 		if err == nil {
 			err = done[0]
 		}
 		if err != nil {
-			return moved, err
+			return moved, got, err
 		}
 		moved++
 	}
-	return moved, err
+	return moved, got, err
 }
