@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/feature"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // receive takes messages by way of a broker, which may lead the queue or not.
@@ -599,4 +600,27 @@ func TestSubscriptionsOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Eventually("the queue takes messages again", send)
+}
+
+// TestDuplicatesWithoutKey: messages with the same ID meet in one partition, whoever sends them.
+func TestDuplicatesWithoutKey(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	c.CreateTopic("jobs", 3, 1, "queue", "true", "queue.dedup.ms", "3600000")
+	ctx, cancel := c.Context()
+	defer cancel()
+	q := newClient(t, c).Queue("jobs")
+	for i := range 20 {
+		id := record.HeaderField{Key: record.DedupHeader, Value: fmt.Append(nil, i/2)}
+		if err := q.Send(ctx, &client.Record{Headers: []client.Header{client.Header(id)}}); err != nil {
+			t.Fatal(err)
+		}
+		sent, err := c.Broker(1).SendMessages(ctx, "jobs", []api.Message{{Headers: []record.HeaderField{id}}})
+		if err != nil || sent[0].Err != nil {
+			t.Fatal(err, sent)
+		}
+	}
+	if got := receive(t, c, 1, 100, brokertest.Patience, time.Hour); len(got) != 10 {
+		t.Errorf("%d messages with 10 IDs", len(got))
+	}
 }

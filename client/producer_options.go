@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -170,13 +171,19 @@ func (f PartitionerFunc) Partition(r *Record, partitions int32) int32 { return f
 
 // ByKey chooses the partition by the key's murmur2 hash, as Kafka's Java producer does: the same key goes to the same
 // partition, whichever client produced it, as long as the number of partitions stays. Records with a nil key go to any
-// partition, a batch at a time.
+// partition, a batch at a time, unless they have an ID (header flotilla-dedup). The ID then stands for the key, as a
+// queue finds duplicates only within a partition.
 func ByKey() Partitioner {
 	return PartitionerFunc(func(r *Record, n int32) int32 {
-		if r.Key == nil {
-			return PartitionSticky
+		if r.Key != nil {
+			return record.PartitionForKey(r.Key, n)
 		}
-		return record.PartitionForKey(r.Key, n)
+		for _, h := range slices.Backward(r.Headers) {
+			if h.Key == record.DedupHeader {
+				return record.PartitionForKey(h.Value, n)
+			}
+		}
+		return PartitionSticky
 	})
 }
 

@@ -46,10 +46,8 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 			errs[i] = fmt.Errorf("%w: it has died in %q before, and would go round in circles", queue.ErrUnfit, topic)
 			continue
 		}
-		r, p := deadLetter(from, d, q.cfg.Now()), int32(q.spread.among(len(t.Partitions)))
-		if r.Key != nil {
-			p = record.PartitionForKey(r.Key, int32(len(t.Partitions)))
-		}
+		r := deadLetter(from, d, q.cfg.Now())
+		p := partitionFor(t, &r, int32(q.spread.among(len(t.Partitions))))
 		_, own := q.route.Metadata.State().GroupSettings[d.Group][metadata.DeadLetterTopic]
 		if q.isShareGroup(from.Topic, d.Group) && !own {
 			r = q.shareDeadLetter(from, d)

@@ -9,7 +9,8 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// SendMessages implements api.Queues. All messages without a key in one call go to the same partition, any one.
+// SendMessages implements api.Queues. All messages of a call that have neither a key nor an ID go to the same
+// partition, any one.
 func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.Message) ([]api.SentMessage, error) {
 	t, err := q.findTopic(ctx, name)
 	if err != nil {
@@ -20,10 +21,7 @@ func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.M
 	keyless := int32(q.spread.among(len(t.Partitions)))
 	by := map[int32][]int{}
 	for i := range messages {
-		p := keyless
-		if messages[i].Key != nil {
-			p = record.PartitionForKey(messages[i].Key, int32(len(t.Partitions)))
-		}
+		p := partitionFor(t, &record.Record{Key: messages[i].Key, Headers: messages[i].Headers}, keyless)
 		by[p] = append(by[p], i)
 	}
 	out := make([]api.SentMessage, len(messages))
@@ -42,6 +40,17 @@ func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.M
 	}
 	wg.Wait()
 	return out, nil
+}
+
+// partitionFor chooses by a message's key, or else by its ID: a duplicate is found only within a partition.
+func partitionFor(t *metadata.Topic, r *record.Record, otherwise int32) int32 {
+	if r.Key != nil {
+		return record.PartitionForKey(r.Key, int32(len(t.Partitions)))
+	}
+	if id, ok := r.Header(record.DedupHeader); ok {
+		return record.PartitionForKey(id, int32(len(t.Partitions)))
+	}
+	return otherwise
 }
 
 // appendRecords appends records in as few batches as the topic takes, wherever their partition is led.
