@@ -155,6 +155,9 @@ const SQSFIFO = SQSPrefix + "FifoQueue"
 // SubscriptionDetached is the setting of a subscription that is there, and gets nothing any more.
 const SubscriptionDetached = PubSubPrefix + "detached"
 
+// SubscriptionDeleting is the value of SubscriptionDetached while a subscription is being deleted.
+const SubscriptionDeleting = "deleting"
+
 // SubscriptionSaved is the setting of a subscription from which nobody receives: it is a saved position. Its value is
 // when it ends, in Unix ms.
 const SubscriptionSaved = PubSubPrefix + "expire.time.ms"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -192,5 +193,35 @@ func TestManyWrongDeadlines(t *testing.T) {
 	err := p.hear(t.Context(), req)
 	if status.Code(err) != codes.InvalidArgument || len(err.Error()) > 1000 {
 		t.Errorf("%.100s...", err)
+	}
+}
+
+// dropping has the settings of one subscription, and partitions that answer a drop with err.
+type dropping struct {
+	api.Broker
+	set map[string]string
+	err error
+}
+
+func (b *dropping) DropSubscription(context.Context, api.QueueRef) error { return b.err }
+
+func (b *dropping) AlterGroup(_ context.Context, req api.AlterGroupRequest) error {
+	if req.Replace {
+		clear(b.set)
+	}
+	maps.Copy(b.set, req.Set)
+	return nil
+}
+
+// TestRemoveAgain: a subscription that partitions still have can be found, and removed again.
+func TestRemoveAgain(t *testing.T) {
+	b := &dropping{set: map[string]string{api.SubscriptionTopic: "orders/1"}, err: context.DeadlineExceeded}
+	d := &api.SubscriptionDescription{Name: "billing", Topic: "orders", Settings: b.set}
+	if err := remove(t.Context(), b, d); err == nil || b.set[api.SubscriptionTopic] == "" || b.set[detachedNote] == "" {
+		t.Errorf("after a failure: %v, %v", b.set, err)
+	}
+	b.err = nil
+	if err := remove(t.Context(), b, d); err != nil || len(b.set) > 0 {
+		t.Errorf("in the end: %v, %v", b.set, err)
 	}
 }

@@ -41,6 +41,8 @@ func findSource(ctx context.Context, b api.Broker, name string) (source, error) 
 	switch {
 	case err != nil:
 		return source{}, err
+	case d.Settings[detachedNote] == api.SubscriptionDeleting:
+		return source{}, notFound(r)
 	case d.Settings[detachedNote] == yes:
 		return source{}, status.Errorf(codes.FailedPrecondition, "Subscription %s is detached from its topic.", clip(r.name))
 	case d.Topic == "":

@@ -115,7 +115,7 @@ func (p *pusher) run(ctx context.Context) {
 		}
 		there := map[string]bool{}
 		for _, d := range list {
-			if d.Settings[pushNote] == "" || d.Settings[detachedNote] == yes || d.Topic == "" {
+			if d.Settings[pushNote] == "" || d.Settings[detachedNote] != "" || d.Topic == "" {
 				continue
 			}
 			there[d.Name] = true

@@ -235,7 +235,7 @@ func toSubscription(r resource, s *api.SubscriptionDescription) *pb.Subscription
 		Name: r.String(), Topic: deletedTopic, State: pb.Subscription_ACTIVE, Filter: set[filterSetting],
 		AckDeadlineSeconds:    int32(duration(set[lockSetting], deadlineDefault*time.Second) / time.Second),
 		EnableMessageOrdering: set[orderSetting] == orderByKey, EnableExactlyOnceDelivery: set[exactlyOnceNote] == yes,
-		RetainAckedMessages: set[retainNote] == yes, Detached: set[detachedNote] == yes,
+		RetainAckedMessages: set[retainNote] == yes, Detached: set[detachedNote] != "",
 		MessageRetentionDuration: durationpb.New(duration(set[expirySetting], retentionDefault)),
 		PushConfig:               toPushConfig(set), ExpirationPolicy: &pb.ExpirationPolicy{}, // it never expires
 	}
@@ -429,13 +429,24 @@ func (s *subscriber) DeleteSubscription(
 	return &emptypb.Empty{}, remove(ctx, b, &d)
 }
 
-// remove removes a subscription or a snapshot. It is gone with its settings. What it had settled has to go after that,
-// or somebody who receives would begin it anew.
+// remove removes a subscription or a snapshot in three steps. It is marked first, or somebody who receives would begin
+// it anew. Then the partitions drop it. Its settings go last, so that it can be found and removed after a failure.
 func remove(ctx context.Context, b api.Broker, d *api.SubscriptionDescription) error {
-	if err := b.AlterGroup(ctx, api.AlterGroupRequest{Group: d.Name, Replace: true}); err != nil || d.Topic == "" {
-		return err
+	if d.Topic != "" {
+		mark := map[string]string{
+			api.SubscriptionTopic: d.Settings[api.SubscriptionTopic], detachedNote: api.SubscriptionDeleting,
+		}
+		if d.Settings[expiryNote] != "" {
+			mark[expiryNote] = "0" // nobody seeks to what is left of a snapshot
+		}
+		if err := b.AlterGroup(ctx, api.AlterGroupRequest{Group: d.Name, Set: mark}); err != nil {
+			return err
+		}
+		if err := b.DropSubscription(ctx, api.QueueRef{Queue: d.Topic, Subscription: d.Name}); err != nil {
+			return err
+		}
 	}
-	return b.DropSubscription(ctx, api.QueueRef{Queue: d.Topic, Subscription: d.Name})
+	return b.AlterGroup(ctx, api.AlterGroupRequest{Group: d.Name, Replace: true})
 }
 
 func (p *publisher) DetachSubscription(

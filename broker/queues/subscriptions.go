@@ -65,7 +65,7 @@ func (q *Queues) begin(ctx context.Context, p partition, ref api.QueueRef) error
 	if err != nil {
 		return err
 	}
-	if s.Topic != ref.Queue {
+	if s.Topic != ref.Queue || s.Settings[api.SubscriptionDetached] == api.SubscriptionDeleting {
 		return api.Errorf(api.CodeUnknownGroup, "there is no subscription %q to topic %q", ref.Subscription, ref.Queue)
 	}
 	if s.Settings[api.SubscriptionDetached] != "" {
