@@ -547,3 +547,29 @@ func TestPubSubRetention(t *testing.T) {
 		t.Errorf("after an operator has lowered it: %v, %v", sub, err)
 	}
 }
+
+// TestPubSubConfirms: with exactly-once delivery a stream tells what became of each acknowledgement, and goes on.
+func TestPubSubConfirms(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: withPubSub})
+	ctx, cancel := c.Context()
+	defer cancel()
+	a := newPubSubClient(t, c, 1)
+	c.CreateTopic("orders", 1, 1)
+	a.create(ctx, &pb.Subscription{EnableExactlyOnceDelivery: true})
+	a.publish(ctx, "", "1")
+	s := a.stream(ctx, 0)
+	late := a.next(s, "1")
+	a.nack(ctx, late...)
+	good := a.next(s, "1")
+	if err := s.Send(&pb.StreamingPullRequest{AckIds: slices.Concat(late, good)}); err != nil {
+		t.Fatal(err)
+	}
+	resp, err := s.Recv()
+	got := resp.GetAcknowledgeConfirmation()
+	if !slices.Equal(got.GetAckIds(), good) || !slices.Equal(got.GetInvalidAckIds(), late) {
+		t.Fatalf("%v, %v", resp, err)
+	}
+	a.publish(ctx, "", "2")
+	a.next(s, "2")
+}

@@ -92,3 +92,13 @@ func ackFailures(failed map[string]string) error {
 	}
 	return with.Err()
 }
+
+// failedAcks is the inverse of ackFailures. It returns nil for other errors.
+func failedAcks(err error) map[string]string {
+	for _, detail := range status.Convert(err).Details() {
+		if info, ok := detail.(*errdetails.ErrorInfo); ok {
+			return info.GetMetadata()
+		}
+	}
+	return nil
+}

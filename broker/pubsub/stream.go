@@ -114,8 +114,9 @@ func (p *pullStream) hear(ctx context.Context, req *pb.StreamingPullRequest) err
 	if err != nil {
 		return err
 	}
+	var acks, deadlines confirmation
 	if len(req.GetAckIds()) > 0 {
-		err = p.s.settle(ctx, p.b, &src, req.GetAckIds(), accept)
+		err = acks.add(req.GetAckIds(), p.s.settle(ctx, p.b, &src, req.GetAckIds(), accept))
 	}
 	by := map[int32][]string{}
 	for i, id := range ids {
@@ -124,13 +125,52 @@ func (p *pullStream) hear(ctx context.Context, req *pb.StreamingPullRequest) err
 	for seconds, ids := range by {
 		v, e := src.deadline(seconds)
 		if e == nil {
-			e = p.s.settle(ctx, p.b, &src, ids, v)
+			e = deadlines.add(ids, p.s.settle(ctx, p.b, &src, ids, v))
 		}
 		if err == nil { // one is enough to end the stream, and there may be as many as a request has numbers
 			err = e
 		}
 	}
-	return err
+	if err != nil || !src.exactlyOnce {
+		return err
+	}
+	return p.answer(&pb.StreamingPullResponse{
+		SubscriptionProperties: src.properties(),
+		AcknowledgeConfirmation: &pb.StreamingPullResponse_AcknowledgeConfirmation{
+			AckIds: acks.done, InvalidAckIds: acks.lost, TemporaryFailedAckIds: acks.again,
+		},
+		ModifyAckDeadlineConfirmation: &pb.StreamingPullResponse_ModifyAckDeadlineConfirmation{
+			AckIds: deadlines.done, InvalidAckIds: deadlines.lost, TemporaryFailedAckIds: deadlines.again,
+		},
+	})
+}
+
+// confirmation is what became of acknowledgement IDs. Clients are told where delivery is exactly once.
+type confirmation struct{ done, lost, again []string }
+
+// add sorts IDs by what settle has returned for them. It returns an error that is not about single IDs.
+func (c *confirmation) add(ids []string, err error) error {
+	failed := failedAcks(err)
+	if err != nil && failed == nil {
+		return err
+	}
+	for _, id := range ids {
+		switch failed[id] {
+		case ackLost:
+			c.lost = append(c.lost, id)
+		case ackAgain:
+			c.again = append(c.again, id)
+		default:
+			c.done = append(c.done, id)
+		}
+	}
+	return nil
+}
+
+func (src *source) properties() *pb.StreamingPullResponse_SubscriptionProperties {
+	return &pb.StreamingPullResponse_SubscriptionProperties{
+		ExactlyOnceDeliveryEnabled: src.exactlyOnce, MessageOrderingEnabled: src.ordered,
+	}
 }
 
 func (p *pullStream) answer(resp *pb.StreamingPullResponse) error {
@@ -169,10 +209,8 @@ func (p *pullStream) send(ctx context.Context) error {
 			continue
 		}
 		resp := &pb.StreamingPullResponse{
-			ReceivedMessages: src.toReceived(got),
-			SubscriptionProperties: &pb.StreamingPullResponse_SubscriptionProperties{
-				ExactlyOnceDeliveryEnabled: src.exactlyOnce, MessageOrderingEnabled: src.ordered,
-			},
+			ReceivedMessages:       src.toReceived(got),
+			SubscriptionProperties: src.properties(),
 		}
 		if ok, err := p.s.count(ctx, p.b, &src, resp, got); err != nil {
 			return err
