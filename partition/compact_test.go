@@ -373,7 +373,7 @@ func TestCompactionEndsUnderLoad(t *testing.T) {
 	m.check(n)
 }
 
-// TestCompactionNeedsSpace: it leaves half of the disk's reserve free, and so goes on when producers are refused.
+// TestCompactionNeedsSpace: it leaves only a part of the disk's reserve free, and so goes on when producers are refused.
 func TestCompactionNeedsSpace(t *testing.T) {
 	var clock atomic.Int64
 	c := newCluster(t, 1, compacted(&clock))
@@ -383,11 +383,11 @@ func TestCompactionNeedsSpace(t *testing.T) {
 	}
 	n := c.leader()
 	c.eventually("there is something to compact", func() bool { return n.rep.Backlog().Due })
-	n.mem.SetFreeBytes(n.config().Limits.ReserveBytes/2 - 1)
+	n.mem.SetFreeBytes(n.config().Limits.ReserveBytes/commandShare - 1)
 	if _, err := n.rep.Compact(testContext(t), 1<<20, noPace); !errors.Is(err, ErrStorageFull) {
-		t.Errorf("with less than half of the reserve: %v", err)
+		t.Errorf("with less than that: %v", err)
 	}
-	n.mem.SetFreeBytes(n.config().Limits.ReserveBytes - 1)
+	n.mem.SetFreeBytes(n.config().Limits.ReserveBytes/2 - 1)
 	if done, err := n.rep.Compact(testContext(t), 1<<20, noPace); err != nil || done.Records == 0 {
 		t.Errorf("with space: %+v, %v", done, err)
 	}

@@ -1,8 +1,6 @@
 package partition
 
 import (
-	"sync/atomic"
-
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/raftlog"
@@ -15,9 +13,11 @@ import (
 // Records that cannot be committed without this follower are stored all the same. Else they would hold up all that
 // comes behind them, also what makes room.
 type followerSpace struct {
-	space   *spaceGuard
-	refused atomic.Uint64 // the entry that was refused last, before it was committed
-	needed  atomic.Uint64 // entries that begin with this one are stored
+	space  *spaceGuard
+	needed func() bool // the leader has no quorum without this follower
+	// replaces is where entries were removed last. Raft cannot go on if those are refused that take their place. It
+	// belongs to raft's main goroutine.
+	replaces uint64
 }
 
 // admit returns ErrStorageFull for entries with records while less than half of the reserve is free.
@@ -30,16 +30,8 @@ func (f *followerSpace) admit(logs []*raft.Log) error {
 			return nil // it makes room
 		}
 	}
-	if bytes == 0 || logs[0].Index == f.needed.Load() {
+	if bytes == 0 || logs[0].Index == f.replaces || f.needed() {
 		return nil
 	}
 	return f.space.leave(bytes, f.space.reserve/2)
-}
-
-// noteRefusal is told of the first entry that was refused, and of the leader's commit index in that request. If the
-// leader sends an entry again and has not committed it meanwhile, it has no quorum without this follower.
-func (f *followerSpace) noteRefusal(first, committed uint64) {
-	if committed < first && f.refused.Swap(first) == first {
-		f.needed.Store(first)
-	}
 }

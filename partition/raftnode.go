@@ -128,15 +128,6 @@ func (g *logGuard) store(logs []*raft.Log) error {
 	return g.Log.WriteLogs(logs)
 }
 
-// CheckResponse is that of shim.Guard. It also tells followerSpace what the leader has committed.
-func (g *logGuard) CheckResponse(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	err := g.Guard.CheckResponse(req, resp)
-	if errors.Is(err, ErrStorageFull) {
-		g.follower.noteRefusal(resp.LastLog+1, req.LeaderCommitIndex)
-	}
-	return err
-}
-
 // commitsAlone says that raft may commit what it stores without an answer of anybody. Raft's main goroutine calls it,
 // which is the one that changes the configuration. The entry that leaves a leader as the only voter is durable at once,
 // like any configuration, and so are all before it.
@@ -163,7 +154,7 @@ func (g *logGuard) DeleteRange(from, to uint64) error {
 		return g.Poison(fmt.Errorf("%w: the leader replaces entry %d, and %d was committed: a quorum has lost it",
 			raftlog.ErrOutOfStep, from, node.CommitIndex()))
 	}
-	g.follower.needed.Store(from) // raft cannot go on if what replaces these entries is refused
+	g.follower.replaces = from
 	err := g.Log.DeleteRange(from, to)
 	var damage *raftlog.DamageError
 	if errors.As(err, &damage) {

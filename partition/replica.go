@@ -136,13 +136,14 @@ func (r *Replica) openRaft() (err error) {
 		return err
 	}
 	r.space = &spaceGuard{log: r.log, reserve: r.cfg.Limits.ReserveBytes}
-	guard := &logGuard{Log: r.log, follower: followerSpace{space: r.space}}
+	guard := &logGuard{Log: r.log}
 	r.group, err = r.cfg.Transport.Group(r.cfg.Group, transport.GroupOptions{ServerID: r.cfg.LocalID,
 		CheckResponse: guard.CheckResponse, Stalled: r.stalled, PayloadSum: r.log.PayloadSum, Load: r.log.GetLog,
 		HasEntry: r.log.Holds, Flush: r.log.Flush})
 	if err != nil {
 		return err
 	}
+	guard.follower = followerSpace{space: r.space, needed: r.group.Needed}
 	return r.newRaft(guard)
 }
 

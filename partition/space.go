@@ -68,10 +68,10 @@ func (g *spaceGuard) leave(n int, keep int64) error {
 	return nil
 }
 
-// checkCompaction returns ErrStorageFull while less than half of the reserve is free. Compaction may use the other half:
-// where producers have filled the disk, only compaction makes room again.
+// checkCompaction returns ErrStorageFull while less is free than commands leave. Compaction may use the rest of the
+// reserve: where producers have filled the disk, only compaction makes room again.
 func (g *spaceGuard) checkCompaction() error {
-	if free, keep := g.ask(), g.reserve/2; free >= 0 && free < keep {
+	if free, keep := g.ask(), g.reserve/commandShare; free >= 0 && free < keep {
 		return fmt.Errorf("%w (%d bytes are free, and %d are kept in reserve)", ErrStorageFull, free, keep)
 	}
 	return nil

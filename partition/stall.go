@@ -12,15 +12,19 @@ const stallAfter = time.Second
 // far behind, and the transport does not slow them down.
 type stall struct {
 	mu     sync.Mutex
-	commit uint64    // the commit index when it was last seen to change, or to be all there is
-	since  time.Time // when that was
+	commit uint64    // the commit index when it was last seen to change
+	since  time.Time // when that was; zero: nothing waited at the last look
 }
 
 // look takes the present state of a log and says whether it has been stuck for stallAfter.
 func (s *stall) look(now time.Time, commit, last uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if commit != s.commit || commit >= last || s.since.IsZero() {
+	if commit >= last {
+		s.since = time.Time{}
+		return false
+	}
+	if commit != s.commit || s.since.IsZero() {
 		s.commit, s.since = commit, now
 		return false
 	}

@@ -42,6 +42,8 @@ const (
 	flagLazy = 1
 	// flagPrompt in heartbeats says that their replies may not.
 	flagPrompt = 2
+	// flagNeeded in an append says that the leader waits in vain for a quorum. Older releases ignore it.
+	flagNeeded = 4
 )
 
 type kind uint8

@@ -69,6 +69,7 @@ type Group struct {
 	consumer chan raft.RPC
 	inflight chan *served  // what was put into consumer, in that order, until it is answered
 	ready    atomic.Bool   // raft runs
+	needed   atomic.Bool   // see Needed
 	current  *served       // run's own: the head of inflight
 	latest   time.Duration // run's own: when it took a request
 	lively   bool          // run's own: requests come in quick succession
@@ -147,6 +148,9 @@ func (g *Group) Close() error {
 	g.wg.Wait()
 	return nil
 }
+
+// Needed tells a follower whether its leader was stalled (GroupOptions.Stalled) when it sent the latest append.
+func (g *Group) Needed() bool { return g.needed.Load() }
 
 // Consumer implements raft.Transport.
 func (g *Group) Consumer() <-chan raft.RPC { return g.consumer }
@@ -257,6 +261,9 @@ func (g *Group) sendEntries(c *conn, server raft.ServerID, args *raft.AppendEntr
 	flags := uint8(0)
 	if lazy {
 		flags = flagLazy
+	}
+	if g.stalled() {
+		flags |= flagNeeded
 	}
 	args, release, err := g.load(c, args, stop)
 	if err != nil {

@@ -127,6 +127,9 @@ func (t *Transport) tryDeliver(s *served) (uint16, error) {
 	if t.queued.tryEnter(s.size) != nil {
 		return codeBusy, ErrBusy
 	}
+	if s.h.kind == kindAppend {
+		g.needed.Store(s.h.flags&flagNeeded != 0)
+	}
 	code, err := g.enqueue(s)
 	if code != codeOK {
 		t.queued.leave(1, s.size)
