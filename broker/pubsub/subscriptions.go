@@ -313,7 +313,9 @@ func (s *subscriber) alter(
 	if err != nil {
 		return nil, err
 	}
-	next := toSubscription(r, &d)
+	asked := d
+	asked.Kept = 0 // a shorter retention.ms of the moment must not become the setting of the subscription
+	next := toSubscription(r, &asked)
 	if d.Settings[expirySetting] == "" {
 		next.MessageRetentionDuration = nil
 	}
