@@ -576,7 +576,7 @@ func TestNoPartitionStarves(t *testing.T) {
 func TestSubscriptionsOnly(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
-	c.CreateTopic("jobs", 1, 1, "queue", "true", "subscriptions.only", "true", "segment.bytes", "65536",
+	c.CreateTopic("jobs", 1, 1, "queue", "true", "subscriptions.only", "billing", "segment.bytes", "65536",
 		"max.unsettled.bytes", "131072")
 	ctx, cancel := c.Context()
 	defer cancel()

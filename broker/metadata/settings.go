@@ -37,7 +37,7 @@ type TopicConfig struct {
 // QueueConfig is the settings of a topic as a queue.
 type QueueConfig struct {
 	Enabled    bool          // queue
-	NamedOnly  bool          // subscriptions.only
+	Only       string        // subscriptions.only: names, separated by commas
 	Lock       time.Duration // queue.lock.ms
 	Delay      time.Duration // queue.delay.ms
 	Order      bool          // queue.order=key
@@ -180,10 +180,13 @@ var settings = []setting{
 	{"segment.ms", "604800000",
 		"The age at which a new segment begins even if the last is not full, in milliseconds (default 7 days).",
 		number(1, maxMs, func(c *TopicConfig, n int64) { c.SegmentAge = milliseconds(n) })},
-	{SubscriptionsOnly, "false",
-		"Whether a queue is used only through subscriptions with names. Nobody can receive from the queue itself then, " +
-			"and retention keeps no messages for it. (Flotilla's own.)",
-		choice(func(c *TopicConfig) *bool { return &c.Queue.NamedOnly }, "true", "false")},
+	{SubscriptionsOnly, "",
+		"The subscriptions, separated by commas, for which retention keeps messages in place of the queue itself. " +
+			"Nobody can receive from the queue itself then. (Flotilla's own.)",
+		func(c *TopicConfig, names string) error {
+			c.Queue.Only = names
+			return nil
+		}},
 	{"unclean.leader.election.enable", "false",
 		"Whether a replica that may lack acknowledged records can lead. It never can, so only false is accepted.",
 		only("a replica that may lack acknowledged records never leads", "false")},

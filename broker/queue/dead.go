@@ -62,7 +62,7 @@ func (t *term) tend() {
 // groups are those that there are. A queue has its own.
 func (t *term) groups() []string {
 	names, own := t.s.cfg.Machine.names(), t.s.cfg.Settings("")
-	if own.NamedOnly {
+	if len(own.Only) > 0 {
 		return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 	}
 	if own.Queue && !slices.Contains(names, "") {

@@ -88,3 +88,18 @@ func TestDueBesideManyLocks(t *testing.T) {
 		}
 	})
 }
+
+// TestKeptForWhoHasNotCome: a subscription may not have received from this partition yet, while others have.
+func TestKeptForWhoHasNotCome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newFake(t, Settings{Queue: true, Only: []string{"quick", "late"}})
+		defer p.service.LeaderStop()
+		p.send(3)
+		for i, want := range []record.Offset{0, 3} {
+			name := p.settings.Only[i]
+			if err := p.service.Purge(t.Context(), name); err != nil || p.machine.Unsettled() != want {
+				t.Errorf("when %s is through, offset %d is needed, want %d: %v", name, p.machine.Unsettled(), want, err)
+			}
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,8 +22,8 @@ import (
 // the last good one and the log behind it stay. After the broker's upgrade the log is applied from there.
 type Machine struct {
 	logger hclog.Logger
-	// namedOnly tells Settings.NamedOnly to Unsettled. No command depends on it. New sets it, before the machine runs.
-	namedOnly func() bool
+	// only tells Settings.Only to Unsettled. No command depends on it. New sets it, before the machine runs.
+	only func() []string
 
 	mu       sync.RWMutex
 	groups   map[string]*group
@@ -36,7 +37,7 @@ func NewMachine(logger hclog.Logger) *Machine {
 	if logger == nil {
 		logger = hclog.NewNullLogger()
 	}
-	return &Machine{logger: logger, groups: map[string]*group{}}
+	return &Machine{logger: logger, only: func() []string { return nil }, groups: map[string]*group{}}
 }
 
 // Apply applies a command. It returns a []Result, one for each event, or an error for a command that cannot be read.
@@ -117,21 +118,23 @@ func (m *Machine) Restore(b []byte) error {
 }
 
 // Unsettled implements partition.Keeper: it is the first offset that a group still needs. The queue's own group needs
-// everything, also before its first worker has come. With Settings.NamedOnly it needs nothing, and everything is kept
-// until there is a subscription.
+// everything before its first worker has come to this partition. So do those that take its place (Settings.Only).
 func (m *Machine) Unsettled() record.Offset {
-	own := m.namedOnly == nil || !m.namedOnly()
+	expected := m.only()
+	own := len(expected) == 0
+	if own {
+		expected = []string{""}
+	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	const none = record.Offset(math.MaxInt64)
-	oldest := none
+	if slices.ContainsFunc(expected, func(name string) bool { return m.groups[name] == nil }) {
+		return 0
+	}
+	oldest := record.Offset(math.MaxInt64)
 	for name, g := range m.groups {
 		if own || name != "" {
 			oldest = min(oldest, g.oldest())
 		}
-	}
-	if oldest == none || own && m.groups[""] == nil {
-		return 0
 	}
 	return oldest
 }

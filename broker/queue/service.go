@@ -58,7 +58,7 @@ var _ Records = (*partition.Replica)(nil)
 // Settings are a queue's settings.
 type Settings struct {
 	Queue      bool          // the topic is a queue: its own group is there before the first worker comes
-	NamedOnly  bool          // the queue's own group is not used, and needs no messages
+	Only       []string      // groups that take the place of the queue's own, which then needs no messages
 	Lock       time.Duration // of a message that is given out, if the worker does not say
 	Delay      time.Duration // before the first delivery, of messages that do not say when they are due
 	Order      bool          // messages with the same key are given out in order
@@ -157,7 +157,7 @@ func New(cfg Config) *Service {
 		cfg.Logger = hclog.NewNullLogger()
 	}
 	s := &Service{cfg: cfg}
-	cfg.Machine.namedOnly = func() bool { return cfg.Settings("").NamedOnly }
+	cfg.Machine.only = func() []string { return cfg.Settings("").Only }
 	s.Leadership = service.NewLeadership(cfg.Partition, s.begin)
 	return s
 }

@@ -153,7 +153,7 @@ func (q *Queues) DropSubscription(ctx context.Context, ref api.QueueRef) error {
 	if ref.Subscription == "" {
 		return api.Errorf(api.CodeInvalidRequest,
 			"a queue is deleted with its topic; only subscriptions with a name can be dropped. "+
-				"If only those are used, set subscriptions.only=true")
+				"If only those are used, name them in the setting subscriptions.only")
 	}
 	_, err := q.askAll(ctx, adminRequest{Op: opDrop, Browse: api.BrowseRequest{QueueRef: ref}})
 	return err

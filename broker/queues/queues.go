@@ -14,6 +14,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -137,7 +138,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	}
 	out := queue.Settings{
 		Lock: c.Lock, Delay: c.Delay, Order: c.Order, Dedup: c.Dedup, Deliveries: c.Deliveries, Backoff: c.Backoff,
-		BackoffMax: c.BackoffMax, OpenMax: q.cfg.OpenMax, NamedOnly: c.NamedOnly,
+		BackoffMax: c.BackoffMax, OpenMax: q.cfg.OpenMax,
 		DeadLetter: c.DeadLetter, Expire: c.Expire, Priorities: c.Priorities, Queue: queueTopic,
 	}
 	if c.DeadLetter == "" && !q.isShareGroup(topic, group) {
@@ -149,6 +150,11 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	}
 	if s.Level < feature.QueueFacts {
 		out.KeysOnly, out.Priorities = true, false
+	}
+	for name := range strings.SplitSeq(c.Only, ",") {
+		if name = strings.TrimSpace(name); name != "" {
+			out.Only = append(out.Only, name)
+		}
 	}
 	out.NoRules = s.Level < feature.KeyRules
 	out.FIFO = group == "" && t.Settings[api.SQSFIFO] == "true"

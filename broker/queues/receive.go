@@ -26,8 +26,8 @@ func (q *Queues) ReceiveMessages(ctx context.Context, req api.ReceiveRequest) ([
 	if err != nil {
 		return nil, err
 	}
-	if req.Subscription == "" && t.Settings[metadata.SubscriptionsOnly] == "true" {
-		return nil, api.Errorf(api.CodeInvalidRequest, "queue %q has %s=true: name a subscription", req.Queue,
+	if req.Subscription == "" && t.Settings[metadata.SubscriptionsOnly] != "" {
+		return nil, api.Errorf(api.CodeInvalidRequest, "queue %q has the setting %s: name a subscription", req.Queue,
 			metadata.SubscriptionsOnly)
 	}
 	if req.MaxBytes <= 0 {
