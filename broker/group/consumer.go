@@ -52,11 +52,15 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, req api.ConsumerHea
 		case ev.Epoch < 0:
 			return api.ConsumerPlace{MemberID: ev.MemberID, Epoch: ev.Epoch}, nil
 		}
-		if err := t.settle(ctx, ev.Group, res, ev.Owned); err != nil {
+		owned := ev.Owned
+		if owned == nil { // the member has not heard yet of what this heartbeat gave it, so it cannot give that up
+			owned = partitionsOf(slices.Concat(before.parts, before.revoking))
+		}
+		if err := t.settle(ctx, ev.Group, res, owned); err != nil {
 			return api.ConsumerPlace{}, err
 		}
 	}
-	return t.placeOf(ev, before)
+	return t.placeOf(ev, before.parts)
 }
 
 func (c *Coordinator) heartbeatEvent(req api.ConsumerHeartbeat) (*Heartbeat, error) {
@@ -140,8 +144,8 @@ func compile(expr string) (*regexp.Regexp, error) {
 	return regexp.Compile("^(?:" + expr + ")$")
 }
 
-// consider says whether a heartbeat changes the group, and which partitions its member has now.
-func (t *term) consider(ev *Heartbeat) (before []part, changes bool, err error) {
+// consider says whether a heartbeat changes the group, and where its member stands now.
+func (t *term) consider(ev *Heartbeat) (before place, changes bool, err error) {
 	t.machine.view(ev.Group, func(g *group) {
 		if g == nil {
 			g = newGroup(ev.Group)
@@ -150,7 +154,7 @@ func (t *term) consider(ev *Heartbeat) (before []part, changes bool, err error) 
 			return
 		}
 		if m := g.members[ev.MemberID]; m != nil {
-			before = m.parts
+			before = m.place
 		}
 		if ev.Epoch <= 0 {
 			changes = true
@@ -158,13 +162,30 @@ func (t *term) consider(ev *Heartbeat) (before []part, changes bool, err error) 
 		}
 		m, refused := g.checkNewer(ev.MemberID, ev.InstanceID, ev.Epoch, ev.Owned)
 		if refused != nil {
-			err = refused
+			if refused.Code != api.CodeFencedMemberEpoch || !g.members[ev.MemberID].missedAnswer(ev) {
+				err = refused
+			}
 			return
 		}
 		next := g.advance(m, ev.Owned)
 		changes = m.wants(ev) != "" || !next.same(m.place)
 	})
 	return before, changes, err
+}
+
+// missedAnswer says that a heartbeat with an older epoch asks for nothing new, and claims only partitions that the
+// member has had since that epoch. Such a heartbeat changes nothing, and is told the member's place. The member's
+// previous epoch does not cover this: with settle, one heartbeat can take a member two steps.
+func (m *member) missedAnswer(ev *Heartbeat) bool {
+	foreign := func(tp api.TopicPartition) bool {
+		p, ok := find(m.parts, part{TopicPartition: tp})
+		if !ok {
+			p, ok = find(m.revoking, part{TopicPartition: tp})
+		}
+		return !ok || p.epoch > ev.Epoch
+	}
+	return !m.classic() && ev.Epoch < m.epoch && m.wants(ev) == "" && (ev.Owned != nil || ev.Share) &&
+		!slices.ContainsFunc(ev.Owned, foreign)
 }
 
 // settle waits for the assignment that follows from a member's call, and has the member take of it what is free. If

@@ -204,3 +204,54 @@ func TestWrongHeartbeats(t *testing.T) {
 		}
 	})
 }
+
+// behindTarget returns the place of member a, which has not heard yet that the target gives it the new topic "late".
+func behindTarget(t *testing.T, l *fakeLog, c *Coordinator, topics ...string) api.ConsumerPlace {
+	t.Helper()
+	place := must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, joining("a", append(topics, "late")...)))
+	l.create("late", 0, 1)
+	must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, joining("b", "other")))
+	return place
+}
+
+// TestUntoldPartitionsAreNotRevoked: a member cannot give up a partition that it has never heard of.
+func TestUntoldPartitionsAreNotRevoked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newFakeLog(t, 1, Settings{})
+		l.create("u", 0, 1)
+		b := l.start(0)
+		defer l.stop()
+		req := beating("a", behindTarget(t, l, b.Coordinator).Epoch)
+		req.Topics, req.Owned = []string{"u"}, nil
+		if place := must[api.ConsumerPlace](t)(b.ConsumerHeartbeat(ctx, req)); fmt.Sprint(place.Assignment) != "[{u 0}]" {
+			t.Errorf("%+v", place)
+		}
+	})
+}
+
+// TestLostAnswerToNewSubscription: a member may repeat a heartbeat that took it two steps, also at the next
+// coordinator. It is fenced if it claims a partition that it did not have at its epoch.
+func TestLostAnswerToNewSubscription(t *testing.T) {
+	for name, topics := range map[string][]string{"two epochs": {"t", "u"}, "an epoch and a revocation": {"u"}} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newFakeLog(t, 2, Settings{})
+			l.create("t", 0, 1)
+			l.create("u", 0, 1)
+			b := l.start(0)
+			defer l.stop()
+			place := behindTarget(t, l, b.Coordinator, "t")
+			req := beating("a", place.Epoch, place.Assignment...)
+			req.Topics = topics
+			lost := must[api.ConsumerPlace](t)(b.ConsumerHeartbeat(ctx, req))
+			next := l.start(1)
+			b.LeaderStop()
+			again, err := next.ConsumerHeartbeat(ctx, req)
+			if err != nil || again.Epoch != lost.Epoch || !slices.Equal(again.Assignment, lost.Assignment) {
+				t.Errorf("%s: %+v became %+v, %v", name, lost, again, err)
+			}
+			req.Owned = append(req.Owned, api.TopicPartition{Topic: "u"})
+			_, err = next.ConsumerHeartbeat(ctx, req)
+			wantCode(t, err, api.CodeFencedMemberEpoch)
+		})
+	}
+}
