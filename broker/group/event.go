@@ -204,6 +204,8 @@ const (
 	Targeted
 	// Upgraded: a classic group with members follows the newer protocol now.
 	Upgraded
+	// Revoked: the member has given up what it was told to, so the deadline for that ends.
+	Revoked
 )
 
 // Action is one thing that happened.

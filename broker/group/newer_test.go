@@ -255,3 +255,31 @@ func TestLostAnswerToNewSubscription(t *testing.T) {
 		})
 	}
 }
+
+// TestEachRevocationHasItsDeadline: the rebalance timeout begins anew when a member has given up what it was told to,
+// and has to give up more.
+func TestEachRevocationHasItsDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newFakeLog(t, 1, Settings{})
+		l.create("t", 0, 6)
+		b := l.start(0)
+		defer l.stop()
+		beat := func(req api.ConsumerHeartbeat) []api.TopicPartition {
+			t.Helper()
+			return must[api.ConsumerPlace](t)(b.ConsumerHeartbeat(ctx, req)).Assignment
+		}
+		six := beat(joining("a", "t"))
+		beat(joining("b", "t"))
+		three := beat(beating("a", 1, six...))
+		beat(joining("c", "t"))
+		time.Sleep(40 * time.Second) // on the virtual clock; a has a minute
+		if two := beat(beating("a", 1, three...)); len(two) != 2 {
+			t.Fatalf("a keeps %v of %v", two, three)
+		}
+		time.Sleep(40 * time.Second)
+		beat(beating("a", 1, three...))
+		time.Sleep(21 * time.Second)
+		_, err := b.ConsumerHeartbeat(ctx, beating("a", 1, three...))
+		wantCode(t, err, api.CodeUnknownMember)
+	})
+}

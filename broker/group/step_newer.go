@@ -109,7 +109,11 @@ func topicsBytes(topics []string) int64 {
 
 // advance moves a member, and says what the coordinator has to wait for.
 func (s *step) advance(m *member, owned []api.TopicPartition) {
-	s.g.move(m, s.g.advance(m, owned))
+	next := s.g.advance(m, owned)
+	if len(m.revoking) > 0 && !slices.Equal(m.revoking, next.revoking) {
+		s.act(Revoked, m.id, "")
+	}
+	s.g.move(m, next)
 	s.res.MemberID, s.res.Epoch = m.id, s.g.generation
 	s.act(MemberTouched, m.id, "")
 }

@@ -132,6 +132,8 @@ func (t *term) react(id string, g *group, a Action) {
 	case MemberTouched:
 		t.armSession(g, a.Member)
 		t.armRevocation(g, a.Member)
+	case Revoked:
+		t.timers.Drop(timerKey{revokeTimer, id, a.Member})
 	case MemberRemoved:
 		t.timers.Drop(timerKey{sessionTimer, id, a.Member})
 		t.timers.Drop(timerKey{revokeTimer, id, a.Member})
