@@ -162,7 +162,9 @@ func (s *step) end(e *End) {
 	case p.fresh || e.ProducerID != p.producerID && !p.was(who):
 		s.unknown(who)
 	case p.was(who):
-		if p.state == Empty || p.state == Ongoing {
+		// An old client's own abort keeps its epoch. So this abort was the coordinator's, and the request repeats nothing.
+		overruled := !e.Raise && !p.state.committed()
+		if p.state == Empty || p.state == Ongoing || overruled {
 			s.fenced(who)
 			return
 		}
@@ -234,7 +236,7 @@ func (s *step) decide(commit, raise bool, spare int64) bool {
 }
 
 // abort raises the epoch, so that nothing more comes of the transaction. The client may go on: it learns its new epoch
-// when it aborts, too, or asks for one.
+// when it asks for one or, in the newer protocol, aborts too.
 func (s *step) abort(e *Abort) {
 	if s.p.state == Ongoing && s.p.number == e.Number {
 		s.decide(false, true, e.Spare)
