@@ -20,7 +20,7 @@ type Settings struct {
 	Retention time.Duration
 	// StateBytesMax bounds the memory of all transactional IDs of this coordinator partition, estimated, in bytes.
 	// Default 64 MiB. What would grow the state further is refused with CodeStorageFull; transactions can still be
-	// ended.
+	// ended. Near the limit, unused IDs are forgotten early and new ones are refused.
 	StateBytesMax int64
 }
 

@@ -73,7 +73,7 @@ func checkID(id string) error {
 const patience = 100 * time.Millisecond
 
 // Init gives the transactional ID to a producer. CodeInvalidTransactionTimeout, CodeProducerFenced,
-// CodeConcurrentTransactions.
+// CodeConcurrentTransactions, CodeStorageFull.
 func (c *Coordinator) Init(ctx context.Context, req api.InitTransactionsRequest) (api.ProducerID, error) {
 	if err := checkID(req.TransactionalID); err != nil {
 		return api.ProducerID{}, err
@@ -85,6 +85,13 @@ func (c *Coordinator) Init(ctx context.Context, req api.InitTransactionsRequest)
 		return api.ProducerID{}, api.Errorf(api.CodeInvalidTransactionTimeout,
 			"transactional ID %q: a timeout of %v; transaction.max.timeout.ms is %d",
 			req.TransactionalID, req.Timeout, c.settings.TimeoutMax.Milliseconds())
+	}
+	t, err := c.lead()
+	if err != nil {
+		return api.ProducerID{}, err
+	}
+	if err := t.admit(req.TransactionalID); err != nil {
+		return api.ProducerID{}, err
 	}
 	e := &Init{ID: req.TransactionalID, TimeoutMs: int32(req.Timeout.Milliseconds()), ProducerID: -1, Epoch: -1}
 	if p := req.Producer; p != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -391,5 +392,36 @@ func TestUnusedIDsAreForgotten(t *testing.T) {
 				t.Fatal("it is still there")
 			}
 		})
+	})
+}
+
+// TestManyIDs: IDs that are used once take no room from the transactions of others, and are forgotten early.
+func TestManyIDs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newCluster(t).follow()
+		n.settings.StateBytesMax = 16 << 10
+		n.takeOver()
+		defer n.LeaderStop()
+		another := func(id string) error {
+			_, err := n.Init(t.Context(), api.InitTransactionsRequest{TransactionalID: id, Timeout: time.Minute})
+			return err
+		}
+		n.init()
+		for i := range 100 {
+			if another(strconv.Itoa(i)) != nil {
+				break
+			}
+		}
+		time.Sleep(55 * time.Minute) // on the virtual clock
+		wantCode(t, another("new"), api.CodeStorageFull)
+		ref := n.init()
+		n.register(ref, "a", "b", "c", "d", "e", "f")
+		time.Sleep(2 * forgetEvery)
+		if err := another("new"); err != nil {
+			t.Fatal(err)
+		}
+		if again := n.init(); again.Producer.ID != ref.Producer.ID {
+			t.Errorf("an ID that was used lately is forgotten: %+v became %+v", ref, again)
+		}
 	})
 }

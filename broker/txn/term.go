@@ -178,7 +178,11 @@ func (t *term) expired(tm service.Timer[string]) {
 func (t *term) forget() {
 	t.timers.Set("", time.Now().Add(forgetEvery), 0)
 	now, _ := t.c.guard.Believe(t.c.now(), time.Now())
-	before, due := now.Add(-t.c.settings.Retention).UnixMilli(), false
+	keep := t.retention(now)
+	if keep < t.c.settings.Retention {
+		t.c.logger.Warn("room for transactional IDs is short: unused ones are forgotten early", "unused_for", keep)
+	}
+	before, due := now.Add(-keep).UnixMilli(), false
 	t.machine.each(func(p *producer) { due = due || p.unused(before) })
 	if due {
 		_ = t.queue.Add(encodeEvent(&Forget{Before: before}), func(Result, *api.Error) {}) // else at the next look
