@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/broker/sqs"
+	"github.com/flotilla-log/flotilla/broker/txn"
 	"github.com/flotilla-log/flotilla/membership"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/raftlog/journal"
@@ -132,6 +134,11 @@ type Config struct {
 	// Default 16, and the smaller of 3 and the number of brokers.
 	OffsetsPartitions        int32
 	OffsetsReplicationFactor int16
+	// TransactionMaxTimeout (transaction.max.timeout.ms) is the longest timeout that a producer may ask for. Default 15
+	// minutes. TransactionalIDExpiration (transactional.id.expiration.ms) is how long an unused transactional ID is
+	// remembered. Default 7 days. The values of the ID's coordinator count, so give all brokers the same.
+	TransactionMaxTimeout     time.Duration
+	TransactionalIDExpiration time.Duration
 
 	// ReplaceAfter is how long a broker may be away before its replicas are rebuilt on others. Default 10 min;
 	// negative: never.
@@ -298,6 +305,8 @@ func (c *Config) setDefaults() {
 	setDefault(&c.Version, "dev")
 	setDefault(&c.DefaultPartitions, 1)
 	setDefault(&c.OffsetsPartitions, 16)
+	setDefault(&c.TransactionMaxTimeout, txn.DefaultTimeoutMax)
+	setDefault(&c.TransactionalIDExpiration, txn.DefaultRetention)
 	setDefault(&c.ReplaceAfter, 10*time.Minute)
 	setDefault(&c.DiskReserve, 128<<20)
 	setDefault(&c.AuditLogBytes, 64<<20)
@@ -415,6 +424,10 @@ func (c *Config) validateLimits(add func(ok bool, format string, args ...any)) {
 	add(c.DefaultReplicationFactor >= 0,
 		"the default replication factor is %d: it must be at least 1, or 0 to let the broker choose",
 		c.DefaultReplicationFactor)
+	add(c.TransactionMaxTimeout >= time.Millisecond && c.TransactionMaxTimeout.Milliseconds() <= math.MaxInt32,
+		"the longest timeout of transactions is %s: it must be from 1 to %d ms", c.TransactionMaxTimeout, math.MaxInt32)
+	add(c.TransactionalIDExpiration >= time.Millisecond && c.TransactionalIDExpiration.Milliseconds() <= math.MaxInt32,
+		"transactional IDs expire after %s: it must be from 1 to %d ms", c.TransactionalIDExpiration, math.MaxInt32)
 	add(c.OffsetsPartitions > 0, "the number of partitions for consumer groups is %d: it must be at least 1",
 		c.OffsetsPartitions)
 	add(c.OffsetsReplicationFactor >= 0,

@@ -202,6 +202,10 @@ func (b *Broker) fixedSettings() []api.BrokerSetting {
 		static, "Of the internal topic of consumer groups, when it is created.")
 	add("socket.request.max.bytes", number(b.cfg.Memory.MaxMessageBytes+1<<20), api.ConfigInt, static,
 		"The largest request. max.message.bytes of a topic may be up to 1 MiB less.")
+	add("transaction.max.timeout.ms", number(int(b.cfg.TransactionMaxTimeout.Milliseconds())), api.ConfigInt, static,
+		"The longest timeout of transactions that a producer may ask for.")
+	add("transactional.id.expiration.ms", number(int(b.cfg.TransactionalIDExpiration.Milliseconds())), api.ConfigInt,
+		static, "How long an unused transactional ID is remembered.")
 	return out
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/topics"
 	"github.com/flotilla-log/flotilla/broker/transactions"
+	"github.com/flotilla-log/flotilla/broker/txn"
 	"github.com/flotilla-log/flotilla/partition/stable"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/raftlog/journal"
@@ -214,6 +215,7 @@ func (b *Broker) openServices(context.Context) error {
 	b.coordinators = coordinators.New(b.route, b.createCoordinators)
 	b.transactions = transactions.New(b.route, transactions.Config{
 		Coordinators: b.coordinators, NewProducerID: b.newProducerID, HangingAfter: b.cfg.Timing.HangingAfter,
+		Settings: txn.Settings{TimeoutMax: b.cfg.TransactionMaxTimeout, Retention: b.cfg.TransactionalIDExpiration},
 	})
 	b.records = records.New(b.route, records.Config{
 		Append: b.transactions.Append, Fetched: b.countFetched, FetchBytes: b.cfg.Memory.FetchBytes,

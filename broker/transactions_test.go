@@ -280,3 +280,19 @@ func TestTransactionsWaitForTheUpgrade(t *testing.T) {
 		t.Errorf("a producer of transactions: %v", err)
 	}
 }
+
+// TestTransactionMaxTimeout: the broker's setting reaches the coordinators.
+func TestTransactionMaxTimeout(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t,
+		brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) { cfg.TransactionMaxTimeout = time.Hour }})
+	c.CreateTopic("t", 1, 1)
+	ctx, cancel := c.Context()
+	defer cancel()
+	cl := newClient(t, c)
+	begin(ctx, t, transactional(t, cl, "x", client.WithTransactionTimeout(time.Hour)), "t", "v")
+	_, err := tryBegin(ctx, transactional(t, cl, "y", client.WithTransactionTimeout(time.Hour+time.Second)), "t", "v")
+	if e := new(client.Error); !errors.As(err, &e) || e.Code != client.CodeInvalidTransactionTimeout {
+		t.Errorf("a timeout above the limit: %v", err)
+	}
+}

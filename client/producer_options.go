@@ -136,7 +136,7 @@ func WithTransactionalID(id string) ProducerOption {
 }
 
 // WithTransactionTimeout is how long a transaction may take before the brokers abort it. Default 1 min, Kafka's.
-// Brokers take 15 min at the most.
+// Brokers take 15 min at the most, unless their --transaction-max-timeout says otherwise.
 func WithTransactionTimeout(d time.Duration) ProducerOption {
 	return func(c *producerConfig) { c.transactionTimeout = d }
 }

@@ -39,6 +39,8 @@ type Config struct {
 	NewProducerID func(context.Context) (int64, error)
 	// a transaction is open in a partition for so long before its coordinator is asked about it
 	HangingAfter time.Duration
+	// Settings are those of the coordinators on this broker.
+	Settings txn.Settings
 }
 
 // Transactions are all transactions of the cluster, as seen from one broker.
@@ -69,6 +71,7 @@ func New(r *route.Router, cfg Config) *Transactions {
 func (t *Transactions) NewCoordinator(p service.Partition) (*txn.Coordinator, error) {
 	return txn.NewCoordinator(txn.Config{
 		Partition: p, Machine: txn.NewMachine(t.log), NewProducerID: t.cfg.NewProducerID, Mark: t.mark, Logger: t.log,
+		Settings: t.cfg.Settings,
 	})
 }
 

@@ -24,12 +24,18 @@ type Settings struct {
 	StateBytesMax int64
 }
 
+// The defaults of Settings, which are Kafka's.
+const (
+	DefaultTimeoutMax = 15 * time.Minute
+	DefaultRetention  = 7 * 24 * time.Hour
+)
+
 func (s Settings) withDefaults() Settings {
 	if s.TimeoutMax == 0 {
-		s.TimeoutMax = 15 * time.Minute
+		s.TimeoutMax = DefaultTimeoutMax
 	}
 	if s.Retention == 0 {
-		s.Retention = 7 * 24 * time.Hour
+		s.Retention = DefaultRetention
 	}
 	if s.StateBytesMax == 0 {
 		s.StateBytesMax = 64 << 20

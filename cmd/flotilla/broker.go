@@ -207,6 +207,10 @@ func (o *brokerOptions) registerPolicies(fs *pflag.FlagSet) {
 		"partitions of the internal topic of consumer groups, when it is created")
 	fs.Int16Var(&c.OffsetsReplicationFactor, "offsets-replication-factor", c.OffsetsReplicationFactor,
 		"its replicas; 0: 3, or the number of brokers if that is less")
+	fs.DurationVar(&c.TransactionMaxTimeout, "transaction-max-timeout", c.TransactionMaxTimeout,
+		"the longest timeout of transactions that a producer may ask for")
+	fs.DurationVar(&c.TransactionalIDExpiration, "transactional-id-expiration", c.TransactionalIDExpiration,
+		"forget a transactional ID that is not used for so long")
 	fs.DurationVar(&c.ReplaceAfter, "replace-after", c.ReplaceAfter,
 		"rebuild the replicas of a broker that stays away for so long; negative: never")
 	fs.BoolVar(&c.AutoBalanceLeaders, "auto-balance-leaders", c.AutoBalanceLeaders,

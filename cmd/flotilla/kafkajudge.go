@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/txn"
 )
 
 // The kinds of findings of kafka-check, in the order in which they are shown.
@@ -177,19 +179,22 @@ func (j *kafkaJudge) brokers(set map[string]string) {
 			"use certificates, passwords (SCRAM) or tokens (OAUTHBEARER)",
 		)
 	}
-	if n, _ := strconv.Atoi(set["transaction.max.timeout.ms"]); n > 900_000 {
-		j.add(
-			findingMissing,
-			"transactions may take longer than 15 minutes (transaction.max.timeout.ms="+set["transaction.max.timeout.ms"]+")",
-			"give producers a transaction.timeout.ms of 900000 at the most",
-		)
-	}
+	j.durationFlag(set, "transaction.max.timeout.ms", "--transaction-max-timeout", txn.DefaultTimeoutMax)
+	j.durationFlag(set, "transactional.id.expiration.ms", "--transactional-id-expiration", txn.DefaultRetention)
 	if v, ok := set["offsets.retention.minutes"]; ok && v != "10080" {
 		j.add(
 			findingDiffers,
 			"offsets of groups without members are kept for 7 days, not for "+v+" minutes",
 			"have a member in each group at least once a week",
 		)
+	}
+}
+
+// durationFlag names the flag for a setting of Kafka's brokers, in milliseconds, unless the setting has its default.
+func (j *kafkaJudge) durationFlag(set map[string]string, key, flag string, usual time.Duration) {
+	if ms, err := strconv.ParseInt(set[key], 10, 32); err == nil && ms != usual.Milliseconds() {
+		j.add(findingByHand, "brokers: "+key+"="+set[key],
+			fmt.Sprintf("start all brokers with %s %s", flag, time.Duration(ms)*time.Millisecond))
 	}
 }
 
