@@ -271,3 +271,36 @@ func testResets(t *testing.T, c *brokertest.Cluster, admin pb.AdminClient) {
 		}
 	}
 }
+
+// TestAnyBrokerTellsOffsets: a client that has not heard that the coordinator has moved gets its offsets all the same.
+func TestAnyBrokerTellsOffsets(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	c.CreateTopic("t", 2, 3)
+	ctx, cancel := c.Context()
+	defer cancel()
+	tps := []api.TopicPartition{{Topic: "t"}, {Topic: "t", Partition: 1}}
+	c.Eventually("a commit", func() error {
+		e, err := c.Broker(1).FindCoordinator(ctx, "g")
+		if err != nil {
+			return err
+		}
+		return c.Broker(e.ID).CommitOffsets(ctx, api.MemberRef{Group: "g", Generation: -1},
+			[]api.OffsetCommit{{TopicPartition: tps[0], Offset: 7}})
+	})
+	for id := api.BrokerID(1); id <= 3; id++ {
+		for want, asked := range map[string][]api.TopicPartition{"[7]": nil, "[]": {}, "[7 -1]": tps} {
+			c.Eventually("the offsets", func() error {
+				commits, err := c.Broker(id).FetchOffsets(ctx, "g", asked)
+				var offsets []int64
+				for _, o := range commits {
+					offsets = append(offsets, int64(o.Offset))
+				}
+				if err == nil && fmt.Sprint(offsets) != want {
+					t.Errorf("broker %d tells %v, want %s", id, offsets, want)
+				}
+				return err
+			})
+		}
+	}
+}

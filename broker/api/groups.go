@@ -32,7 +32,8 @@ type Groups interface {
 	// any more.
 	CommitOffsets(ctx context.Context, m MemberRef, offsets []OffsetCommit) error
 	// FetchOffsets returns the committed offsets; tps nil means all. Those asked for that do not exist have Offset -1.
-	// Offsets go with their topic: one that is made anew under the same name has none.
+	// Offsets go with their topic: one that is made anew under the same name has none. Any broker answers, if it
+	// reaches the coordinator.
 	FetchOffsets(ctx context.Context, group string, tps []TopicPartition) ([]OffsetCommit, error)
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
-// operation is what brokers ask a coordinator's broker to do for an operator.
+// operation is what brokers ask a coordinator's broker to do, mostly for an operator.
 type operation string
 
 const (
@@ -24,12 +24,24 @@ const (
 	opDelete   operation = "delete"
 	opSet      operation = "set-offsets"
 	opForget   operation = "forget-offsets"
+
+	opOffsets    operation = "offsets" // of the request's partitions
+	opAllOffsets operation = "all-offsets"
 )
 
 type adminRequest struct {
 	Op      operation
 	Group   string
 	Offsets []api.OffsetCommit
+}
+
+// partitions are those of the request's offsets; never nil.
+func (r adminRequest) partitions() []api.TopicPartition {
+	tps := make([]api.TopicPartition, len(r.Offsets))
+	for i, o := range r.Offsets {
+		tps[i] = o.TopicPartition
+	}
+	return tps
 }
 
 type adminReply struct {
@@ -41,8 +53,13 @@ type adminReply struct {
 
 // onAdmin serves an operator's request here, for groups that this broker coordinates.
 func (g *Groups) onAdmin(ctx context.Context, req adminRequest) (adminReply, error) {
-	if req.Op == opList {
+	switch req.Op {
+	case opList:
 		return g.listHere(ctx)
+	case opOffsets:
+		return g.onOffsets(ctx, req.Group, req.partitions())
+	case opAllOffsets:
+		return g.onOffsets(ctx, req.Group, nil)
 	}
 	pair, err := g.cfg.Coordinators.Here(ctx, req.Group)
 	if err != nil {
@@ -57,11 +74,7 @@ func (g *Groups) onAdmin(ctx context.Context, req adminRequest) (adminReply, err
 	case opSet:
 		return adminReply{}, c.SetOffsets(ctx, req.Group, req.Offsets)
 	case opForget:
-		tps := make([]api.TopicPartition, len(req.Offsets))
-		for i, o := range req.Offsets {
-			tps[i] = o.TopicPartition
-		}
-		subscribed, err := c.Forget(ctx, req.Group, tps)
+		subscribed, err := c.Forget(ctx, req.Group, req.partitions())
 		return adminReply{Subscribed: subscribed}, err
 	}
 	return adminReply{}, api.Errorf(api.CodeInvalidRequest, "broker %d does not know the group operation %q", g.route.ID,

@@ -185,8 +185,44 @@ func (g *Groups) CommitOffsets(ctx context.Context, m api.MemberRef, offsets []a
 	})
 }
 
-// FetchOffsets implements api.Groups.
-func (g *Groups) FetchOffsets(
+// FetchOffsets implements api.Groups. If another broker coordinates the group, this one asks it: librdkafka does not
+// repeat the request after NOT_COORDINATOR, and hands that error to its application.
+func (g *Groups) FetchOffsets(ctx context.Context, name string, tps []api.TopicPartition) ([]api.OffsetCommit, error) {
+	offsets, refused := g.offsetsHere(ctx, name, tps)
+	if refused == nil || api.CodeOf(refused) != api.CodeNotCoordinator {
+		return offsets, refused
+	}
+	req := adminRequest{Op: opOffsets, Group: name}
+	if tps == nil {
+		req.Op = opAllOffsets
+	}
+	for _, tp := range tps {
+		req.Offsets = append(req.Offsets, api.OffsetCommit{TopicPartition: tp})
+	}
+	ctx, cancel := context.WithTimeout(ctx, g.route.CallTimeout)
+	defer cancel()
+	r, err := g.askCoordinator(ctx, req)
+	if err != nil { // as from a coordinator of an older release; the client can still go there itself
+		return nil, refused
+	}
+	for _, o := range r.Description.Offsets {
+		offsets = append(offsets, o.OffsetCommit)
+	}
+	return offsets, nil
+}
+
+// onOffsets serves FetchOffsets of another broker, with a description that has only offsets.
+func (g *Groups) onOffsets(ctx context.Context, name string, tps []api.TopicPartition) (adminReply, error) {
+	offsets, err := g.offsetsHere(ctx, name, tps)
+	var r adminReply
+	for _, o := range offsets {
+		r.Description.Offsets = append(r.Description.Offsets, api.GroupOffset{OffsetCommit: o})
+	}
+	return r, err
+}
+
+// offsetsHere reads the offsets of a group that this broker coordinates.
+func (g *Groups) offsetsHere(
 	ctx context.Context, name string, tps []api.TopicPartition,
 ) (offsets []api.OffsetCommit, err error) {
 	err = g.cfg.Coordinators.Read(ctx, name, func(c *coordinators.Pair) (err error) {

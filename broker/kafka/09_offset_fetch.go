@@ -105,7 +105,7 @@ func (s *service) groupOffsets(
 			}
 		}
 	}
-	// An empty list asks whether the coordinator is here; nil would ask for everything.
+	// An empty list asks whether the coordinator answers; nil would ask for everything.
 	commits, err := s.broker.FetchOffsets(ctx, in.Group, append([]api.TopicPartition{}, tps...))
 	out.ErrorCode = codeOf(err, group)
 	for i := range places {
