@@ -110,6 +110,10 @@ func (c *Coordinator) checkConsumer(req api.ConsumerHeartbeat) error {
 			req.Group, away)
 	case req.Generation != 0 && req.MemberID == "":
 		return invalid("group %q: the member has no ID", req.Group)
+	case req.Generation == 0 && req.RebalanceTimeout < 0 && req.Owned == nil:
+		// librdkafka sends this if it left during a revocation and subscribes again. INVALID_REQUEST would be fatal to it.
+		return api.Errorf(api.CodeUnknownMember,
+			"group %q: the member has not joined: join with a rebalance timeout and an empty list of partitions", req.Group)
 	case req.Generation == 0 &&
 		(req.RebalanceTimeout < 0 || req.Owned == nil || len(req.Owned) > 0 || req.Topics == nil && req.Regex == nil):
 		return invalid("group %q: who joins tells its rebalance timeout and its subscription, and has no partitions",

@@ -186,6 +186,8 @@ func TestWrongHeartbeats(t *testing.T) {
 		}{
 			"joins with partitions": {with(func(r *api.ConsumerHeartbeat) { r.Owned = []api.TopicPartition{{Topic: "t"}} }),
 				api.CodeInvalidRequest},
+			"takes itself for a member": {with(func(r *api.ConsumerHeartbeat) { r.RebalanceTimeout, r.Owned = -1, nil }),
+				api.CodeUnknownMember},
 			"joins without topics": {with(func(r *api.ConsumerHeartbeat) { r.Topics = nil }), api.CodeInvalidRequest},
 			"no timeout":           {with(func(r *api.ConsumerHeartbeat) { r.RebalanceTimeout = -1 }), api.CodeInvalidRequest},
 			"no such epoch":        {with(func(r *api.ConsumerHeartbeat) { r.Generation = -3 }), api.CodeInvalidRequest},
