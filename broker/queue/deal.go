@@ -126,6 +126,8 @@ type pass struct {
 	seen     int          // how many records it has looked at
 	blocked  bool         // a message is there that customers could have
 	expires  int64        // when the first of those expires; 0: none does
+
+	failingLast bool // see putBehind
 }
 
 // more returns false when it has looked at enough records.

@@ -264,6 +264,9 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 	deal := newDealing(d.name, customers, settings.Lock)
 	ev, p := deal.ev, &pass{settings: settings, deal: deal, busy: map[key]bool{}}
 	ev.Rule = settings.rule()
+	if deal.most > 0 {
+		p.failingLast, d.crowded = d.crowded, false
+	}
 	var free, failing []message
 	var lanes map[uint8]lane
 	var last int64 // the time of the last message with an ID
@@ -289,14 +292,8 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 	}
 	if ev.Rule == FIFO && deal.most > 0 {
 		p.ahead = newLookahead(free)
-	} else if deal.most > 0 {
-		if d.crowded {
-			free, failing = p.putBehind(free)
-		}
-		err := d.again(log, p, free)
-		if d.crowded = !d.crowded && !deal.anyRoom(); err != nil || !deal.anyRoom() {
-			return deal, err
-		}
+	} else if failing, err = d.againFirst(log, p, free); err != nil || deal.most > 0 && !deal.anyRoom() {
+		return deal, err
 	}
 	ev.UpTo, err = d.shelf.walk(d.t.Context(), log, ev.Next, p.readFirst(), func(r *record.Record) bool {
 		if !p.more() {
@@ -329,6 +326,18 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 		return deal, d.again(log, p, p.ahead.byKey())
 	}
 	return deal, d.again(log, p, failing)
+}
+
+// againFirst gives out the open messages that go before new ones, and returns those that go behind them.
+func (d *desk) againFirst(log Records, p *pass, free []message) (failing []message, err error) {
+	if p.failingLast {
+		free, failing = p.putBehind(free)
+	}
+	err = d.again(log, p, free)
+	if len(free) > 0 && !p.failingLast && !p.deal.anyRoom() {
+		d.crowded = true
+	}
+	return failing, err
 }
 
 // again gives out open messages, in this order.

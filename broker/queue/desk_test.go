@@ -33,9 +33,9 @@ func TestSteadySender(t *testing.T) {
 
 // TestFailingMessageLetsOthersPass: it has no backoff and no limit of deliveries. Only its own key waits for it.
 func TestFailingMessageLetsOthersPass(t *testing.T) {
-	for order, want := range map[bool]int{false: 6, true: 5} {
+	for kind, want := range map[string]int{"plain": 6, "priorities": 6, "order": 5} {
 		synctest.Test(t, func(t *testing.T) {
-			p := newFake(t, Settings{Lock: time.Minute, Order: order})
+			p := newFake(t, Settings{Lock: time.Minute, Order: kind == "order", Priorities: kind == "priorities"})
 			defer p.service.LeaderStop()
 			p.sendKeyed(2, []byte("fails"))
 			p.sendKeyed(5, []byte("works"))
@@ -48,7 +48,7 @@ func TestFailingMessageLetsOthersPass(t *testing.T) {
 				p.settle(m, Settlement{Item: Item{Verb: verb}})
 			}
 			if done != want {
-				t.Errorf("with an order: %v: %d other messages are done, want %d", order, done, want)
+				t.Errorf("%s: %d other messages are done, want %d", kind, done, want)
 			}
 		})
 	}

@@ -110,13 +110,18 @@ func (d *desk) byPriority(log Records, p *pass, free []message, lanes map[uint8]
 		for n < len(free) && int(free[n].priority) == priority {
 			n++
 		}
-		if err := d.again(log, p, free[:n]); err != nil {
-			return err
-		}
+		open := free[:n]
 		free = free[n:]
 		l, ok := now[uint8(priority)]
 		if !ok {
+			if err := d.again(log, p, open); err != nil {
+				return err
+			}
 			continue
+		}
+		failing, err := d.againFirst(log, p, open)
+		if err != nil {
+			return err
 		}
 		shelf := d.laneShelf(uint8(priority), l.from)
 		l.from, err = shelf.walk(d.t.Context(), log, l.from, p.readFirst(), func(r *record.Record) bool {
@@ -132,7 +137,9 @@ func (d *desk) byPriority(log Records, p *pass, free []message, lanes map[uint8]
 			l.left--
 			return true
 		})
-		now[uint8(priority)] = l
+		if now[uint8(priority)] = l; err == nil {
+			err = d.again(log, p, failing)
+		}
 		if err != nil || l.left > 0 && l.from < ev.UpTo && p.deal.most > 0 && p.room > 0 {
 			return err // there are more of them, so lower ones have to wait; not if these wait for room themselves
 		}
