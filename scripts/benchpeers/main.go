@@ -62,8 +62,8 @@ func main() {
 	flag.StringVar(&c.without, "without", "", "not the systems whose names contain this")
 	flag.IntVar(&c.reps, "reps", 3, "repetitions, in each of which every system has its turn")
 	flag.DurationVar(&c.load, "load", 5*time.Second, "how long each load lasts")
-	flag.DurationVar(&c.table, "table", 30*time.Second,
-		"how long keys are overwritten in the row about compaction; each second takes 300 MB of disk at the most")
+	flag.DurationVar(&c.table, "table", time.Minute,
+		"how long keys are overwritten in the row about compaction; each second takes 200 MB of disk at the most")
 	flag.IntVar(&c.idleShards, "idle", 500, "partitions or streams of the idle row")
 	flag.IntVar(&c.idleOwn, "idle-own", 1000,
 		"partitions of the second idle row, which is Flotilla's alone; 0: there is none")

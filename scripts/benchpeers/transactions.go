@@ -107,11 +107,14 @@ func (r *run) transactionsOf(ctx context.Context, records int) error {
 const (
 	tableKeys  = 1_000_000
 	tableBytes = kib
+	tableLooks = 6      // at the topic's size
 	tableRate  = 50_000 // records per second
+	// tableSegment is the default of Flotilla. With that of Kafka, 1 GiB, nothing would be compacted for minutes.
+	tableSegment = "134217728"
 )
 
 // compaction overwrites a million keys at 50 MB/s, first in a topic that keeps everything, then in one that is
-// compacted meanwhile. Compaction keeps up if the size of that one levels off, which takes a minute or two.
+// compacted meanwhile. Compaction keeps up if the size of that one levels off, which takes some minutes (-table).
 func (r *run) compaction(ctx context.Context) error {
 	sys := r.sys.(byKafka)
 	for _, policy := range []string{"delete", "compact"} {
@@ -119,9 +122,7 @@ func (r *run) compaction(ctx context.Context) error {
 		if err := sys.create(ctx, topic, many); err != nil {
 			return err
 		}
-		if err := sys.set(ctx, topic, map[string]string{
-			"cleanup.policy": policy, "segment.bytes": "16777216", "min.cleanable.dirty.ratio": "0.1",
-		}); err != nil {
+		if err := sys.set(ctx, topic, map[string]string{"cleanup.policy": policy, "segment.bytes": tableSegment}); err != nil {
 			return err
 		}
 		if err := r.overwrite(ctx, sys, topic, policy); err != nil {
@@ -137,19 +138,24 @@ func (r *run) overwrite(ctx context.Context, sys byKafka, topic, policy string) 
 		return err
 	}
 	defer c.Close()
-	total := int(r.cfg.table.Seconds() * tableRate)
+	stored := make([]float64, tableLooks) // bytes
+	if policy == "delete" {
+		stored = stored[:tableLooks/3] // it only grows
+	}
+	every := r.cfg.table.Seconds() / tableLooks
+	between := int(every * tableRate) // records
+	total := between * len(stored)
 	took, errs := make([]time.Duration, total), make([]error, total)
 	rng, value := rand.New(rand.NewPCG(1, 2)), values(tableBytes)[0]
 	var sizes errgroup.Group
-	var stored [3]float64 // after each third of the time
 	start := time.Now()
 	err = schedule(tableRate, total, func(i int, due time.Time) error {
 		c.Produce(ctx, &kgo.Record{Key: fmt.Append(nil, rng.IntN(tableKeys)), Value: value}, func(_ *kgo.Record, err error) {
 			took[i], errs[i] = time.Since(due), err
 		})
-		if third := total / len(stored); (i+1)%third == 0 {
+		if (i+1)%between == 0 {
 			sizes.Go(func() (err error) {
-				stored[i/third], err = storedBytes(ctx, c, topic)
+				stored[i/between], err = storedBytes(ctx, c, topic)
 				return err
 			})
 		}
@@ -165,7 +171,7 @@ func (r *run) overwrite(ctx context.Context, sys byKafka, topic, policy string) 
 	r.throughput(label, total, tableBytes, time.Since(start))
 	r.percentiles(label, took[total/10:])
 	for i, bytes := range stored {
-		after := r.cfg.table.Seconds() * float64(i+1) / float64(len(stored))
+		after := every * float64(i+1)
 		r.report.add(r.name, fmt.Sprintf("%s: on each server after %.0f s", label, after), "MB", fewer, bytes/1e6)
 	}
 	return nil
