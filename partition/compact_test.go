@@ -373,7 +373,7 @@ func TestCompactionEndsUnderLoad(t *testing.T) {
 	m.check(n)
 }
 
-// TestCompactionNeedsSpace: it leaves only a part of the disk's reserve free, and so goes on when producers are refused.
+// TestCompactionNeedsSpace: compaction may use most of the disk's reserve, so it goes on when producers are refused.
 func TestCompactionNeedsSpace(t *testing.T) {
 	var clock atomic.Int64
 	c := newCluster(t, 1, compacted(&clock))

@@ -122,7 +122,8 @@ func (r *run) compaction(ctx context.Context) error {
 		if err := sys.create(ctx, topic, many); err != nil {
 			return err
 		}
-		if err := sys.set(ctx, topic, map[string]string{"cleanup.policy": policy, "segment.bytes": tableSegment}); err != nil {
+		settings := map[string]string{"cleanup.policy": policy, "segment.bytes": tableSegment}
+		if err := sys.set(ctx, topic, settings); err != nil {
 			return err
 		}
 		if err := r.overwrite(ctx, sys, topic, policy); err != nil {
