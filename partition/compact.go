@@ -153,7 +153,7 @@ func (c *compactor) pass(ctx context.Context, memory int64) error {
 	log, was := c.r.log, c.r.log.Compaction()
 	d := c.r.dirty(s, c.now)
 	c.removable = min(c.r.cleaned().tombstonesUpTo(c.now, s.TombstoneAge), was.Clean)
-	c.keys, c.end = newOffsetMap(int64(d.to-d.from), memory), max(d.from, was.Clean)
+	c.keys, c.end = newOffsetMap(d.from, d.to, memory), max(d.from, was.Clean)
 	begin := c.end
 	if err := c.readKeys(ctx, d); err != nil {
 		return err

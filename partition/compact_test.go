@@ -18,29 +18,23 @@ import (
 )
 
 func TestOffsetMap(t *testing.T) {
-	m := newOffsetMap(1<<40, 100*offsetSlotBytes)
-	want := map[string]record.Offset{}
-	for o := record.Offset(0); ; o++ {
-		key := fmt.Sprint(o * o % 401) // one of 201
-		if !m.put([]byte(key), o) {
-			if _, known := want[key]; known {
-				t.Fatalf("no room for key %s, which is there", key)
-			}
-			break
-		}
-		want[key] = o
+	const first = 1000
+	m := newOffsetMap(first, 1<<40, 100*offsetSlotBytes)
+	newest := map[string]record.Offset{}
+	keyAt := func(o record.Offset) string { return fmt.Sprint(o * o % 401 % (1 + o/30)) } // ever more of them
+	end := record.Offset(first)
+	for ; m.put([]byte(keyAt(end)), end); end++ {
+		newest[keyAt(end)] = end
 	}
-	if len(want) != 75 {
-		t.Errorf("there was room for %d keys in 100 slots", len(want))
+	if _, known := newest[keyAt(end)]; known || len(newest) != 75 {
+		t.Errorf("there was room for %d keys in 100 slots; the next one was known: %v", len(newest), known)
 	}
-	for key, newest := range want {
-		for _, c := range []struct {
-			at   record.Offset
-			want bool
-		}{{newest - 1, true}, {newest, false}} {
-			if got := m.superseded(&record.Record{Key: []byte(key), Offset: c.at}); got != c.want {
-				t.Errorf("key %s at %d, newest at %d: superseded is %v", key, c.at, newest, got)
-			}
+	if in, _ := m.bit(end - 1); in != nil {
+		t.Error("all records have a bit")
+	}
+	for o := range end {
+		if got := m.superseded(&record.Record{Key: []byte(keyAt(o)), Offset: o}); got != (newest[keyAt(o)] > o) {
+			t.Errorf("key %s at %d, newest at %d: superseded is %v", keyAt(o), o, newest[keyAt(o)], got)
 		}
 	}
 	if m.superseded(&record.Record{Key: []byte("another")}) {

@@ -12,6 +12,7 @@ func (l *Log) Close() error {
 	l.closing.Store(true)
 	l.rewriting.Lock()
 	defer l.rewriting.Unlock()
+	l.reclaiming.Wait()
 	l.adm.Lock()
 	defer l.adm.Unlock()
 	l.wmu.Lock()

@@ -18,7 +18,7 @@ const (
 	// rewriteChunk is how many bytes of frames are written at once.
 	rewriteChunk = 1 << 20
 	// rewriteSync is after how many bytes they are synced. One sync of a whole segment would hold up those of appends.
-	rewriteSync = 8 << 20
+	rewriteSync = 2 << 20
 )
 
 // Rewrite replaces the batches of a sealed segment by what edit makes of them, and returns by how many bytes the
@@ -43,20 +43,11 @@ func (l *Log) Rewrite(
 	if err != nil {
 		return 0, err
 	}
-	h, err := l.acquire(seg)
-	if err != nil {
+	r := &rewriter{log: l, old: seg, edit: edit, pace: func(n int) error { return pace(ctx, n) }}
+	if changed, err := r.run(); err != nil || !changed {
 		return 0, l.readFailed(err)
 	}
-	defer l.files.release(h)
-	r := &rewriter{log: l, old: seg, file: h.file, edit: edit, pace: func(n int) error { return pace(ctx, n) }}
-	changed, err := r.findChange()
-	if err != nil || !changed {
-		return 0, l.readFailed(err)
-	}
-	if err := r.write(); err != nil {
-		return 0, l.readFailed(fmt.Errorf("rewrite %s: %w", seg.path, err))
-	}
-	if err := l.replaceSegment(seg, r.seg, r.out); err != nil {
+	if err := l.replaceAndReclaim(seg, r.seg, r.out); err != nil {
 		return 0, fmt.Errorf("rewrite %s: %w", seg.path, err)
 	}
 	return seg.end - r.seg.end, nil
@@ -93,6 +84,23 @@ type rewriter struct {
 	logs   []*raft.Log // to be written behind seg's end
 	buf    []byte      // their data, as far as it is not edit's
 	synced int64
+}
+
+// run writes the new file, if edit changes any batch.
+func (r *rewriter) run() (changed bool, err error) {
+	h, err := r.log.acquire(r.old)
+	if err != nil {
+		return false, err
+	}
+	defer r.log.files.release(h)
+	r.file = h.file
+	if changed, err := r.findChange(); err != nil || !changed {
+		return false, err
+	}
+	if err := r.write(); err != nil {
+		return false, fmt.Errorf("rewrite %s: %w", r.old.path, err)
+	}
+	return true, nil
 }
 
 // findChange looks for the first batch that edit changes.
@@ -245,6 +253,21 @@ func (r *rewriter) flush() error {
 		r.synced = r.seg.end
 	}
 	return r.pace(int(r.seg.end - at))
+}
+
+// replaceAndReclaim is replaceSegment, after which the old file is freed in the background. That may last until the
+// next segment is written. The caller holds rewriting.
+func (l *Log) replaceAndReclaim(old, seg *segment, file vfs.File) error {
+	l.reclaiming.Wait()
+	oldFile, err := l.fs.OpenFile(old.path)
+	if err != nil {
+		return l.replaceSegment(old, seg, file) // which frees it at once, or says that retention has
+	}
+	if err := l.replaceSegment(old, seg, file); err != nil {
+		return errors.Join(err, oldFile.Close())
+	}
+	l.reclaiming.Go(func() { l.reclaim(oldFile) })
+	return nil
 }
 
 // replaceSegment puts a rewritten segment in the place of the old one. The new file has its temporary name until then.

@@ -94,20 +94,21 @@ func (c *fileCache) evict() {
 func (c *fileCache) forget(i int) {
 	h := c.open[i]
 	c.open = append(c.open[:i], c.open[i+1:]...)
-	c.unref(h)
-}
-
-func (c *fileCache) unref(h *handle) {
 	if h.refs--; h.refs == 0 {
 		h.file.Close()
 	}
 }
 
-// release ends a reference.
+// release ends a reference. The last one may be to a file that was removed or replaced meanwhile. Closing that file
+// frees its blocks, which can take a tenth of a second, and appends need the lock.
 func (c *fileCache) release(h *handle) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.unref(h)
+	h.refs--
+	last := h.refs == 0
+	c.mu.Unlock()
+	if last {
+		h.file.Close()
+	}
 }
 
 // unpin makes the file one of the cached ones, when its segment is sealed.

@@ -25,8 +25,8 @@ import (
 // changed with wmu and mu held, so either is enough to read them; checkpoints likewise with adm and mu. How far a
 // segment is synced changes without wmu.
 //
-// The only goroutines are those that write the index of a segment just sealed; background counts them, and Close waits
-// for them.
+// The only goroutines are those that write the index of a segment just sealed (background), and the one that frees a
+// replaced segment (reclaiming). Close waits for them.
 type Log struct {
 	fs       vfs.FS
 	dir      string
@@ -47,8 +47,9 @@ type Log struct {
 	lastSealed atomic.Uint64 // last index of the newest sealed segment, 0 if none
 	background sync.WaitGroup
 
-	rewriting sync.Mutex  // held by Rewrite, and by Close to wait for it; before adm
-	closing   atomic.Bool // Rewrite is to end
+	rewriting  sync.Mutex     // held by Rewrite, and by Close to wait for it; before adm
+	closing    atomic.Bool    // Rewrite and reclaim are to end
+	reclaiming sync.WaitGroup // with rewriting
 
 	adm gate
 	smu gate

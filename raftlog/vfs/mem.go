@@ -52,6 +52,7 @@ type memNode struct {
 	sizes   []int    // sizes since the last sync
 	dirty   []extent // what a sync would write
 	least   int      // smallest size since the last sync: durable bytes behind it go with the next
+	handles int      // that are open
 }
 
 // extent is a range of bytes.
@@ -302,6 +303,7 @@ func (d *memDir) change(c dirChange) {
 }
 
 func (m *Mem) handle(name string, node *memNode, writable bool) *memFile {
+	node.handles++
 	return &memFile{m: m, name: name, node: node, epoch: m.epoch, writable: writable}
 }
 

@@ -171,6 +171,19 @@ func (f *memFile) Size() (int64, error) {
 	return int64(len(f.node.now)), nil
 }
 
+func (f *memFile) Orphaned() bool {
+	f.m.mu.Lock()
+	defer f.m.mu.Unlock()
+	for _, d := range f.m.dirs {
+		for _, node := range d.now {
+			if node == f.node {
+				return false
+			}
+		}
+	}
+	return f.check("stat") == nil && f.node.handles == 1
+}
+
 func (f *memFile) Close() error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
@@ -178,5 +191,6 @@ func (f *memFile) Close() error {
 		return &fs.PathError{Op: "close", Path: f.name, Err: fs.ErrClosed}
 	}
 	f.closed = true
+	f.node.handles--
 	return nil
 }

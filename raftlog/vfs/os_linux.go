@@ -49,6 +49,20 @@ func (o *osFile) Preallocate(off, n int64) error {
 	return o.wrap("fallocate", err)
 }
 
+// Orphaned asks for a write lease, which the kernel grants only to the sole user of a file (fcntl(2)).
+func (o *osFile) Orphaned() bool {
+	defer runtime.KeepAlive(o.f)
+	var st unix.Stat_t
+	if unix.Fstat(o.fd, &st) != nil || st.Nlink > 0 {
+		return false
+	}
+	_, err := unix.FcntlInt(uintptr(o.fd), unix.F_SETLEASE, unix.F_WRLCK)
+	if err == nil {
+		_, err = unix.FcntlInt(uintptr(o.fd), unix.F_SETLEASE, unix.F_UNLCK)
+	}
+	return err == nil
+}
+
 func (o *osFile) WriteVecAt(bufs [][]byte, off int64) (int64, error) {
 	if len(bufs) == 1 {
 		n, err := o.WriteAt(bufs[0], off)

@@ -43,6 +43,9 @@ func (o *osFile) Datasync() error { return o.Sync() }
 // Preallocate does nothing: without fallocate the file simply grows.
 func (o *osFile) Preallocate(off, n int64) error { return nil }
 
+// Orphaned cannot tell who has the file open.
+func (o *osFile) Orphaned() bool { return false }
+
 func (o *osFile) WriteVecAt(bufs [][]byte, off int64) (int64, error) { return writeEach(o, bufs, off) }
 
 // writeEach is WriteVecAt by one WriteAt per buffer.

@@ -74,6 +74,9 @@ type File interface {
 	Truncate(size int64) error
 	// Size is the present size.
 	Size() (int64, error)
+	// Orphaned says that the file has no name, and is open only by this handle, in any process. So nobody else will
+	// see its content again, unless a crash brings back a name. It is false where that cannot be told.
+	Orphaned() bool
 }
 
 // Tree is a directory with all that is below it.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -275,5 +276,38 @@ func TestNoSpaceIsMapped(t *testing.T) {
 	}
 	if err := mapError(syscall.EIO); errors.Is(err, ErrNoSpace) || !errors.Is(err, syscall.EIO) {
 		t.Errorf("EIO became %v", err)
+	}
+}
+
+// TestOrphaned: neither a name nor another handle may be left. Some file systems never can tell.
+func TestOrphaned(t *testing.T) {
+	each(t, func(t *testing.T, fsys FS, dir string) {
+		path := filepath.Join(dir, "a")
+		f := write(t, fsys, path, "content", true)
+		defer f.Close()
+		if f.Orphaned() {
+			t.Error("it has a name")
+		}
+		reader, err := fsys.Open(path)
+		must(t, err)
+		must(t, fsys.Remove(path))
+		if f.Orphaned() {
+			t.Error("it has a reader")
+		}
+		must(t, reader.Close())
+		if !f.Orphaned() && fsys != OS() {
+			t.Error("nobody else has it")
+		}
+	})
+}
+
+func TestLinkedIsNoOrphan(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "a")
+	f := write(t, OS(), path, "content", false)
+	defer f.Close()
+	must(t, os.Link(path, path+".backup"))
+	must(t, os.Remove(path))
+	if f.Orphaned() {
+		t.Error("a backup has a link to it")
 	}
 }

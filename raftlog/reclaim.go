@@ -1,0 +1,30 @@
+package raftlog
+
+import (
+	"time"
+
+	"github.com/flotilla-log/flotilla/raftlog/vfs"
+)
+
+// reclaimStep is how many bytes of a replaced segment are freed at a time.
+const reclaimStep = 2 << 20
+
+// reclaim frees the blocks of a segment's old file step by step, and closes it. The file has lost its name durably.
+//
+// A file system that discards freed blocks keeps the disk busy for tens of milliseconds when a whole segment goes, and
+// the syncs of all partitions wait meanwhile. RocksDB's delete scheduler has the same reason. A file that somebody
+// still reads, or that a backup has a link to, stays as it is.
+func (l *Log) reclaim(old vfs.File) {
+	defer old.Close()
+	size, err := old.Size()
+	if err != nil || !old.Orphaned() {
+		return
+	}
+	for size -= reclaimStep; size > 0 && !l.closing.Load(); size -= reclaimStep {
+		began := time.Now()
+		if old.Truncate(size) != nil {
+			return // Close frees the rest
+		}
+		time.Sleep(time.Since(began)) // the disk is the appends' for half of the time
+	}
+}
