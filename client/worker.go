@@ -108,12 +108,13 @@ type worker struct {
 	values   context.Context // has those of the caller's context, and never ends: each job is ended by itself
 	ctx      context.Context // ends when all jobs have
 	jobs     sync.WaitGroup
-	more     chan struct{} // has something in it when owed has grown
+	more     chan struct{} // has something in it when the broker is to hear of owed
 	settling chan struct{} // has one for each message whose handler is done; so there are never more than concurrency
 
-	mu   sync.Mutex
-	owed int // handlers that have nothing to do, and that no broker knows of
-	held map[*Message]*job
+	mu     sync.Mutex
+	owed   int // handlers that have nothing to do, and that no broker knows of
+	credit int // handlers that have nothing to do, and that the broker knows of
+	held   map[*Message]*job
 }
 
 // job is a message that is being worked on.
@@ -201,6 +202,7 @@ func (w *worker) stream(ctx context.Context, addr string) error {
 		}
 		messages := w.queue.messagesFrom(resp)
 		received += len(messages)
+		w.account(0, len(messages))
 		if ctx.Err() != nil {
 			_ = w.queue.giveBack(messages) // else their locks end
 			continue
@@ -211,7 +213,7 @@ func (w *worker) stream(ctx context.Context, addr string) error {
 	}
 	cancel()
 	sender.Wait()
-	w.owe(given - received)
+	w.account(given-received, given-received)
 	if errors.Is(err, io.EOF) {
 		return &Error{Op: "Receive", Code: CodeUnavailable, Message: "the broker ended the stream", Retriable: true,
 			Partition: -1}
@@ -254,17 +256,21 @@ func (w *worker) takeOwed() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := w.owed
-	w.owed = 0
+	w.owed, w.credit = 0, w.credit+n
 	return n
 }
 
-func (w *worker) owe(n int) {
+// creditShare saves a request for each message: the broker hears of free handlers only when it has less than so many
+// times as much credit left.
+const creditShare = 8
+
+// account notes handlers that have become free, and messages that have used up credit.
+func (w *worker) account(free, used int) {
 	w.mu.Lock()
-	w.owed += n
-	w.mu.Unlock()
-	select {
-	case w.more <- struct{}{}:
-	default:
+	defer w.mu.Unlock()
+	w.owed, w.credit = w.owed+free, w.credit-used
+	if w.owed > 0 && w.owed*creditShare >= w.credit {
+		wakeUp(w.more)
 	}
 }
 
@@ -278,7 +284,7 @@ func (w *worker) start(m *Message) {
 	go func() {
 		err := w.handle(ctx, m)
 		w.settling <- struct{}{}
-		w.owe(1) // the next message may come while the cluster hears of this one
+		w.account(1, 0) // the next message may come while the cluster hears of this one
 		w.settle(m, err)
 	}()
 }
