@@ -96,6 +96,34 @@ func TestLocksOutliveLeaders(t *testing.T) {
 	c.EnsureSame("jobs", 0)
 }
 
+// TestLockedAhead: messages are locked for a worker that has waited, and does not come again. Then their leader stops,
+// with a successor or without. The next worker gets them for the first time.
+func TestLockedAhead(t *testing.T) {
+	t.Parallel()
+	for _, replicas := range []int32{1, 3} {
+		c := brokertest.Start(t, brokertest.Options{})
+		c.CreateTopic("jobs", 1, replicas, "queue", "true")
+		ctx, cancel := c.Context()
+		defer cancel()
+		leader := c.Leader("jobs", 0)
+		send := func() {
+			sent, err := c.Broker(leader).SendMessages(ctx, "jobs", []api.Message{{Value: []byte("job")}})
+			if err != nil || sent[0].Err != nil {
+				t.Fatal(err, sent)
+			}
+		}
+		send()
+		settle(t, c, leader, receive(t, c, leader, 1, brokertest.Patience, 0), api.Settlement{Verb: api.SettleAccept})
+		receive(t, c, leader, 1, time.Millisecond, 0)
+		send()
+		c.Stop(leader)
+		c.Restart(leader)
+		if got := receive(t, c, c.Leader("jobs", 0), 1, brokertest.Patience, 0); len(got) != 1 || got[0].Count != 1 {
+			t.Errorf("%d replicas: %+v", replicas, got)
+		}
+	}
+}
+
 // TestReceiveWaits: who waits at one broker gets what comes to another one.
 func TestReceiveWaits(t *testing.T) {
 	t.Parallel()

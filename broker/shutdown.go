@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/queue"
 )
 
 const (
@@ -51,6 +52,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.server.SetServing(false)
 	b.stopping.Store(true)
 	b.replicas.StandNoMore()
+	b.expectNoWorkers(ctx)
 	b.handOver(ctx)
 	if m := b.members.Load(); m != nil {
 		if err := m.Leave(ctx); err != nil {
@@ -67,6 +69,19 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.stopAll()
 	b.log.Info("stopped")
 	return nil
+}
+
+// expectNoWorkers has queues give back the messages that they have locked ahead. Perhaps no other broker takes over.
+func (b *Broker) expectNoWorkers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	for _, h := range b.replicas.All() {
+		if q, ok := h.Service().(*queue.Service); ok {
+			if err := q.ExpectNobody(ctx); err != nil {
+				b.log.Debug("messages that nobody got wait for the end of their locks", "partition", h.Name(), "error", err)
+			}
+		}
+	}
 }
 
 // stopFronts ends all front ends at the same time.

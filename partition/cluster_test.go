@@ -145,7 +145,7 @@ func (n *node) config() Config {
 	for _, change := range n.c.change {
 		change(&cfg)
 	}
-	if cfg.Machine != nil {
+	if _, words := cfg.Machine.(*wordMachine); words {
 		n.words = &wordMachine{}
 		cfg.Machine = n.words
 	}

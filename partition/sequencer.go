@@ -264,6 +264,9 @@ func (s *sequencer) stampAndPropose(sub submission, view producerView, extension
 	h.BaseOffset, h.LeaderEpoch = s.next, int32(s.term)
 	record.Stamp(sub.data, h.BaseOffset, h.LeaderEpoch)
 	s.next = h.Next()
+	if extensions == nil && !h.Attributes.IsTransactional() {
+		extensions, sub.reply = s.piggyback(h, sub)
+	}
 	p := &proposal{future: s.raft.propose(sub.data, extensions), header: h, batch: true, marker: sub.marker != nil,
 		reply: sub.reply}
 	s.enqueue(p)

@@ -61,7 +61,8 @@ func (s *state) applyEntry(l *raft.Log) (applyResult, error) {
 	case raftlog.IsBatch(l.Type, l.Data):
 		return s.applyBatch(l)
 	case l.Data[0] < ownCommandMin:
-		return s.applyMachine(l)
+		value, err := s.applyMachine(l.Data, l.Index)
+		return applyResult{value: value}, err
 	default:
 		return s.applyOwn(l.Data)
 	}
@@ -119,7 +120,8 @@ func (s *state) applyBatch(l *raft.Log) (applyResult, error) {
 	case h.Idempotent():
 		s.producers.record(h, begins, s.writing)
 	}
-	return applyResult{accepted: true}, nil
+	value, err := s.applyPiggyback(l)
+	return applyResult{accepted: true, value: value}, err
 }
 
 // transactionIn tells which transaction a batch begins, or ends as a marker. What the leader knew of the producer's
@@ -177,11 +179,11 @@ func (s *state) remembers(h record.Header) (remembered, bool) {
 	return p.find(h.BaseSequence, h.Count)
 }
 
-func (s *state) applyMachine(l *raft.Log) (applyResult, error) {
+func (s *state) applyMachine(cmd []byte, index uint64) (any, error) {
 	if s.host == nil {
-		return applyResult{}, fmt.Errorf("%w: this group has no machine", errCommand)
+		return nil, fmt.Errorf("%w: this group has no machine", errCommand)
 	}
-	return applyResult{value: s.host.Apply(l.Data, time.Unix(0, s.clock).UTC(), raftlog.Index(l.Index))}, nil
+	return s.host.Apply(cmd, time.Unix(0, s.clock).UTC(), raftlog.Index(index)), nil
 }
 
 // applyOwn applies a command of this package.

@@ -36,10 +36,12 @@ func markerOf(c traceCommand) Marker {
 }
 
 // extensionsOf are those of an entry that another leader proposed: "begins" is the number of the transaction that a
-// batch begins, "ends" that of a marker.
+// batch begins, "ends" that of a marker, and "word" a command that travels with the batch.
 func extensionsOf(c traceCommand) []byte {
 	t := raftlog.Transaction{CoordinatorEpoch: int32(c.num("coordinator", 1))}
 	switch {
+	case c.has("word"):
+		return raftlog.AppendExtension(nil, raftlog.ExtCommand, append([]byte{0xE1}, c.args["word"]...))
 	case c.has("begins"):
 		t.First, t.Number = record.Offset(c.num("base", 0)), uint64(c.num("begins", 0))
 	case c.has("ends"):

@@ -19,6 +19,8 @@ const (
 	ExtTransaction = 1
 	// ExtCompacted is on a batch that lost records to compaction.
 	ExtCompacted = 2
+	// ExtCommand is a command of the state machine that is applied together with the batch.
+	ExtCommand = 3
 )
 
 // ErrExtensions comes for extensions that cannot be read. A later release may have written them.

@@ -82,7 +82,9 @@ func encodeEvent(ev Event) []byte {
 	case *Copy:
 		b = wire.PutString(b, e.From)
 	case *PageOut:
-		b = putWaiting(b, e.List)
+		if b = putWaiting(b, e.List); e.Key != 0 {
+			kind, b = kindPageOutKey, wire.PutUint(b, uint64(e.Key))
+		}
 	case *PageIn:
 		b = wire.PutList(b, e.Turns, func(b []byte, t Turn) []byte {
 			b = putWaiting(wire.PutUint(putPlace(b, t.place), uint64(t.Read)), t.List)
@@ -144,7 +146,7 @@ func (r *reader) event() Event {
 	if r.Err() != nil {
 		return nil
 	}
-	if kind == 0 || kind > kindTakeRule {
+	if kind == 0 || kind > kindPageOutKey {
 		r.FailWith(fmt.Errorf("%w: event kind %d of queues", wire.ErrNewerFormat, kind))
 		return nil
 	}
@@ -194,6 +196,8 @@ func (r *reader) payload(kind eventKind) Event {
 		return &Copy{Group: name, From: r.name()}
 	case kindPageOut:
 		return &PageOut{Group: name, List: r.waiting()}
+	case kindPageOutKey:
+		return &PageOut{Group: name, List: r.waiting(), Key: key(r.Uint())}
 	case kindPageIn:
 		return &PageIn{Group: name, Turns: wire.List(&r.Reader, 7, func() Turn {
 			return Turn{place: r.place(), Read: r.int(), List: r.waiting(), Left: r.int(), Oldest: r.offset(), Due: r.ms()}
@@ -246,7 +250,7 @@ func (r *reader) seen() (s Seen) {
 
 func (r *reader) item() Item {
 	it := Item{Offset: r.offset(), Turn: r.turn(), Verb: Verb(r.Byte()), Ms: r.ms(), Strict: r.Bool()}
-	if r.Err() == nil && (it.Verb == 0 || it.Verb > Finish) {
+	if r.Err() == nil && (it.Verb == 0 || it.Verb > Recall) {
 		r.FailWith(fmt.Errorf("%w: verb %d of queues", wire.ErrNewerFormat, it.Verb))
 	}
 	return it
@@ -325,7 +329,7 @@ func (r *reader) lastTurn() uint16 {
 // A checkpoint has no bytes at all if nobody has used the partition as a queue. Else:
 //
 //	byte     version (1; 2 if any group has keys or IDs; 3 if any has lanes, priorities or times of expiry; 4 if any has
-//	         pages or was set back)
+//	         pages or was set back; 5 if any page belongs to a key)
 //	uvarint  number of groups, by name; each:
 //	  string   name; the queue's own group has an empty one
 //	  uvarint  first offset that nobody has had
@@ -335,8 +339,9 @@ func (r *reader) lastTurn() uint16 {
 //
 // Version 2 goes on with the keys of its messages and with the last IDs and their times, for each group. Then version 3
 // goes on with the priorities and times of expiry of its messages, and with its lanes, for each group. And version 4
-// goes on with where its deliveries are numbered from, and with its pages, for each group.
-const checkpointVersion, orderedVersion, factsVersion, pagesVersion = 1, 2, 3, 4
+// goes on with where its deliveries are numbered from, and with its pages, for each group. In version 5 each page ends
+// with its key.
+const checkpointVersion, orderedVersion, factsVersion, pagesVersion, backlogsVersion = 1, 2, 3, 4, 5
 
 func encodeCheckpoint(groups map[string]*group) []byte {
 	if len(groups) == 0 {
@@ -385,7 +390,11 @@ func encodeCheckpoint(groups map[string]*group) []byte {
 	for _, name := range names {
 		b = wire.PutList(wire.PutUint(b, uint64(groups[name].turn)), groups[name].pages, func(b []byte, p page) []byte {
 			b = wire.PutUint(wire.PutUint(putPlace(b, p.place), uint64(p.read)), uint64(p.left))
-			return wire.PutUint(wire.PutUint(wire.PutUint(b, uint64(p.oldest)), uint64(p.due)), uint64(p.last))
+			b = wire.PutUint(wire.PutUint(wire.PutUint(b, uint64(p.oldest)), uint64(p.due)), uint64(p.last))
+			if version >= backlogsVersion {
+				b = wire.PutUint(b, uint64(p.key))
+			}
+			return b
 		})
 	}
 	return b
@@ -394,6 +403,8 @@ func encodeCheckpoint(groups map[string]*group) []byte {
 // version is the first version of checkpoints that has room for what the group has.
 func (g *group) version() byte {
 	switch {
+	case len(g.backlogs) > 0:
+		return backlogsVersion
 	case len(g.pages) > 0 || g.turn > 0:
 		return pagesVersion
 	case len(g.lanes) > 0 || slices.ContainsFunc(g.due, func(m *message) bool { return m.more() }):
@@ -411,7 +422,7 @@ func decodeCheckpoint(b []byte) (map[string]*group, error) {
 	}
 	r := &reader{wire.NewReader(b)}
 	version := r.Byte()
-	if version < checkpointVersion || version > pagesVersion {
+	if version < checkpointVersion || version > backlogsVersion {
 		return nil, fmt.Errorf("%w: checkpoint of queues, version %d", wire.ErrNewerFormat, version)
 	}
 	for range r.Count(3) {
@@ -447,7 +458,7 @@ func decodeCheckpoint(b []byte) (map[string]*group, error) {
 	}
 	if version >= pagesVersion {
 		for _, name := range names {
-			r.pages(groups[name])
+			r.pages(groups[name], version)
 		}
 	}
 	return groups, r.End()
@@ -479,14 +490,19 @@ func (r *reader) facts(g *group) {
 	}
 }
 
-func (r *reader) pages(g *group) {
+func (r *reader) pages(g *group, version byte) {
 	g.turn = r.lastTurn()
 	for _, p := range wire.List(&r.Reader, 7, func() page {
-		return page{place: r.place(), read: r.int(), left: r.int(), oldest: r.offset(), due: r.ms(), last: r.ms()}
+		p := page{place: r.place(), read: r.int(), left: r.int(), oldest: r.offset(), due: r.ms(), last: r.ms()}
+		if version >= backlogsVersion {
+			p.key = key(r.Uint())
+		}
+		return p
 	}) {
 		if n := len(g.pages); p.left == 0 || n > 0 && g.pages[n-1].compare(p.place) >= 0 {
 			r.Fail("a page without messages, or twice")
 		}
 		g.pages = append(g.pages, p)
 	}
+	g.findBacklogs()
 }

@@ -30,6 +30,7 @@ func oneOfEach() []Event {
 		&PageIn{Group: "g", Turns: []Turn{{place: place{1 << 40, 2}, Read: 5, List: []Waiting{{Later: Later{7, 10}}},
 			Left: 1, Oldest: 3, Due: 1 << 40}}},
 		&Take{Group: "g", Give: []Give{{3, 30_000}}, Facts: []facts{{key: 5}}, Rule: OneWorker},
+		&PageOut{Group: "g", List: []Waiting{{Later: Later{7, 10}}}, Key: 1 << 63},
 	}
 }
 
@@ -43,8 +44,8 @@ func encoded(events ...Event) []byte {
 
 func TestCommandRoundTrip(t *testing.T) {
 	want := oneOfEach()
-	if len(want) != int(kindTakeRule) {
-		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindTakeRule)
+	if len(want) != int(kindPageOutKey) {
+		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindPageOutKey)
 	}
 	b := encoded(want...)
 	got, err := decodeCommand(b)
@@ -94,6 +95,7 @@ func busy() *Machine {
 			Lanes: []Lane{{Priority: 4, From: 5, Left: 2}}},
 		&Take{Group: "l", UpTo: 9, Later: []Later{{6, 500}, {7, 400}, {8, 300}}},
 		&PageOut{Group: "l", List: []Waiting{{Later: Later{8, 300}}, {Later: Later{7, 400}}}},
+		&PageOut{Group: "o", List: []Waiting{{Later: Later{8, 0}}}, Key: 5},
 	), time.UnixMilli(100), 1)
 	return m
 }

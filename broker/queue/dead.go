@@ -150,7 +150,8 @@ func (t *term) passExpired(name string, offsets record.Offsets) (next int64) {
 	altered := h.by != settings.expiry()
 	t.s.cfg.Machine.view(name, func(g *group, now int64) {
 		old := !h.known || altered || h.next != g.next || offsets.Stable > h.end || h.expires > 0 && h.expires <= now
-		look = old && (g.next < offsets.Stable || g.waiting() > 0) || g.nearing(now+pageAhead.Milliseconds())
+		_, turning := g.runningOut(now, &settings)
+		look = old && (g.next < offsets.Stable || g.waiting() > 0) || turning > 0 || g.nearing(now+pageAhead.Milliseconds())
 	})
 	if look {
 		if _, err := t.take(t.Context(), TakeRequest{Group: name, MaxBytes: 1}); err != nil {

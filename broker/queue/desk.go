@@ -21,6 +21,8 @@ const (
 	giveBytes  = 16 << 20
 	// passAtOnce is how many records are looked at for one command. Most of them may be such that nobody gets.
 	passAtOnce = 100_000
+	// searchMax is how long a customer waits while the desk passes such records. The next customer goes on from there.
+	searchMax = 2 * time.Second
 )
 
 // desk gives out the messages of one group. Whoever comes while a command is on its way is served by the next one, all
@@ -33,6 +35,7 @@ type desk struct {
 	mu      sync.Mutex
 	waiting []*customer
 	open    bool // its goroutine runs
+	stock   stock
 
 	head head // of the messages that nobody has had
 
@@ -53,6 +56,7 @@ type desk struct {
 type customer struct {
 	TakeRequest
 	end    record.Offset // of the log when the customer came
+	came   time.Time
 	answer chan served
 	// state makes sure that either the caller gets the messages, or the queue has them back.
 	state atomic.Uint32
@@ -75,7 +79,7 @@ func (t *term) take(ctx context.Context, req TakeRequest) ([]Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &customer{TakeRequest: req, end: log.Offsets().Stable, answer: make(chan served, 1)}
+	c := &customer{TakeRequest: req, end: log.Offsets().Stable, came: time.Now(), answer: make(chan served, 1)}
 	if err := t.desk(req.Group).queue(c); err != nil {
 		return nil, err
 	}
@@ -100,7 +104,7 @@ func (t *term) desk(name string) *desk {
 		if t.desks == nil {
 			t.desks = map[string]*desk{}
 		}
-		d = &desk{t: t, name: name, wake: make(chan struct{}, 1)}
+		d = &desk{t: t, name: name, wake: make(chan struct{}, 1), stock: stock{old: time.NewTimer(stockLife)}}
 		t.desks[name] = d
 	}
 	return d
@@ -143,6 +147,9 @@ func (d *desk) run() {
 			}
 			idle.Reset(lingering)
 			continue
+		case <-d.stock.old.C:
+			d.clearStock()
+			continue
 		case <-idle.C:
 		case <-d.t.Context().Done():
 		}
@@ -163,6 +170,7 @@ func (d *desk) next(mayClose bool) []*customer {
 	d.waiting = nil
 	if mayClose && len(customers) == 0 {
 		d.open = false
+		d.closeStock()
 		d.shelf, d.old, d.lanes = shelf{}, finder{}, nil
 	}
 	return customers
@@ -180,7 +188,7 @@ func (d *desk) serve(customers []*customer) {
 		searched, err := d.give(customers, shares)
 		var rest []*customer
 		for i, c := range customers {
-			if err == nil && searched < c.end {
+			if err == nil && len(shares[i]) == 0 && searched < c.end && time.Since(c.came) < searchMax {
 				rest = append(rest, c)
 			} else {
 				d.answer(c, served{shares[i], err})
@@ -197,15 +205,20 @@ func (d *desk) answer(c *customer, s served) {
 		if c.Worker != "" && len(s.messages) > 0 {
 			d.t.s.cfg.Machine.gave(d.name, s.messages, c.Worker)
 		}
+		d.mu.Lock()
+		d.stock.wanted = max(d.stock.wanted-len(s.messages), 0)
+		d.mu.Unlock()
 		c.answer <- s
-	} else if len(s.messages) > 0 {
-		d.giveBack(s.messages)
+	} else {
+		d.giveBack(s.messages, Return)
 	}
 }
 
+const maxOffset record.Offset = math.MaxInt64
+
 // What give may return in place of an offset.
 const (
-	searchedAll     record.Offset = math.MaxInt64
+	searchedAll     record.Offset = maxOffset
 	searchedNothing record.Offset = -1
 )
 
@@ -216,7 +229,13 @@ func (d *desk) give(customers []*customer, shares [][]Message) (searched record.
 	if err != nil {
 		return 0, err
 	}
+	if gave, err := d.fromStock(log, customers, shares); gave || err != nil {
+		return searchedNothing, err
+	}
 	if err := d.turnPages(log); err != nil {
+		return 0, err
+	}
+	if err := d.turnBacklogs(log); err != nil {
 		return 0, err
 	}
 	deal, err := d.choose(log, customers)
@@ -224,6 +243,9 @@ func (d *desk) give(customers []*customer, shares [][]Message) (searched record.
 		return 0, err
 	}
 	ev := deal.event()
+	if d.inStock(ev.Next) > 0 { // these have come meanwhile, and go first
+		return searchedNothing, nil
+	}
 	// To look at a group that was removed must not begin it anew.
 	if len(ev.Give)+len(ev.Gone)+len(ev.Lanes) == 0 && ev.UpTo <= ev.Next || deal.most == 0 && d.absent() {
 		return searchedAll, nil
@@ -361,11 +383,20 @@ func (d *desk) again(log Records, p *pass, free []message) error {
 	return nil
 }
 
-// giveBack returns messages whose customer has left, so that others get them.
-func (d *desk) giveBack(messages []Message) {
-	ev := &Settle{Group: d.name}
-	for _, m := range messages {
-		ev.Items = append(ev.Items, Item{Offset: m.Offset, Turn: m.Turn, Verb: Return})
+// giveBack returns messages that have not reached a worker, so that others get them.
+func (d *desk) giveBack(messages []Message, verb Verb) {
+	if len(messages) == 0 {
+		return
 	}
-	_, _ = d.t.propose(d.t.Context(), ev) // else the locks end by themselves
+	if _, err := d.t.propose(d.t.Context(), returning(d.name, messages, verb)); err != nil {
+		d.t.s.cfg.GiveBack(d.name, messages)
+	}
+}
+
+func returning(group string, messages []Message, verb Verb) *Settle {
+	ev := &Settle{Group: group}
+	for _, m := range messages {
+		ev.Items = append(ev.Items, Item{Offset: m.Offset, Turn: m.Turn, Verb: verb})
+	}
+	return ev
 }

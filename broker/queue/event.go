@@ -27,6 +27,8 @@ const (
 	kindPageIn
 	// kindTakeRule is a Take with a Rule.
 	kindTakeRule
+	// kindPageOutKey is a PageOut with a Key.
+	kindPageOutKey
 )
 
 // Take gives messages to workers.
@@ -125,6 +127,8 @@ const (
 	Extend
 	// Finish is Accept of a message that comes again if one before it does that has the same key.
 	Finish
+	// Recall is Return of a message that has never left the leader (stock.go). Its first delivery is yet to come.
+	Recall
 )
 
 // Purge ends all messages below an offset.
@@ -155,6 +159,9 @@ type Copy struct{ Group, From string }
 type PageOut struct {
 	Group string
 	List  []Waiting // by Due
+	// Key is that of all the messages, if they wait for their turn (backlog.go). List is in the order of the log then,
+	// too: a message is listed as due when those before it are.
+	Key key
 }
 
 // Waiting is a message that nobody has had. If it expires before it is due, Due is that time.

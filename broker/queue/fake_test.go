@@ -23,6 +23,7 @@ type fakePartition struct {
 	saved    time.Time   // when savedGroup ends, if it is a saved position
 	alone    atomic.Bool // nobody tells whether the settings are up to date
 	service  *Service
+	proposed atomic.Int32 // commands, without those that came with batches
 
 	mu       sync.Mutex
 	machine  *Machine
@@ -63,8 +64,9 @@ func (p *fakePartition) lead(m *Machine) {
 			}
 			return s
 		},
-		Sync: func(context.Context) bool { return !p.alone.Load() },
-		Bury: p.bury,
+		Sync:     func(context.Context) bool { return !p.alone.Load() },
+		Bury:     p.bury,
+		GiveBack: func(group string, messages []Message) { p.apply(encoded(returning(group, messages, Return))) },
 	})
 	if err := p.service.LeaderStart(); err != nil {
 		p.t.Fatal(err)
@@ -130,6 +132,7 @@ func (p *fakePartition) Term() uint64 {
 }
 
 func (p *fakePartition) Propose(_ context.Context, cmd []byte) (any, error) {
+	p.proposed.Add(1)
 	p.mu.Lock()
 	first, sender := p.overtake, p.sender
 	p.overtake = nil
@@ -186,6 +189,14 @@ func (p *fakePartition) sendKeyed(n int, key []byte, headers ...record.HeaderFie
 
 // sendAt sends messages of another time, Unix ms.
 func (p *fakePartition) sendAt(ms int64, n int, key []byte, headers ...record.HeaderField) {
+	batch := p.store(ms, n, key, headers)
+	h, _ := record.ParseHeader(batch)
+	if cmd, done := p.machine.Piggyback(h, batch); cmd != nil {
+		done(p.apply(cmd))
+	}
+}
+
+func (p *fakePartition) store(ms int64, n int, key []byte, headers []record.HeaderField) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	b := record.NewBuilder(record.BuilderOptions{BaseOffset: p.end})
@@ -207,6 +218,7 @@ func (p *fakePartition) sendAt(ms int64, n int, key []byte, headers ...record.He
 		default:
 		}
 	}
+	return batch
 }
 
 func (p *fakePartition) Offsets() record.Offsets {

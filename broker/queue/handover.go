@@ -24,7 +24,7 @@ func (h *handover) admit(m *message) bool {
 		return false
 	}
 	i, _ := among(list, m)
-	if i < passed || slices.ContainsFunc(list[passed:i], h.toDo) {
+	if i < passed || i >= len(h.g.inFront(m.key)) || slices.ContainsFunc(list[passed:i], h.toDo) {
 		return false
 	}
 	if h.passed == nil {

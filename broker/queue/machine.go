@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -24,12 +25,13 @@ type Machine struct {
 	logger hclog.Logger
 	// only tells Settings.Only to Unsettled. No command depends on it. New sets it, before the machine runs.
 	only func() []string
+	// leader is the running term, or nil. It is told of batches and commands. No command depends on it.
+	leader atomic.Pointer[term]
 
-	mu       sync.RWMutex
-	groups   map[string]*group
-	clock    int64 // the time of the last command, Unix ms; not part of the state
-	failed   error
-	observer func()
+	mu     sync.RWMutex
+	groups map[string]*group
+	clock  int64 // the time of the last command, Unix ms; not part of the state
+	failed error
 }
 
 // NewMachine returns a machine that nobody has used.
@@ -60,8 +62,8 @@ func (m *Machine) Apply(cmd []byte, at time.Time, index raftlog.Index) any {
 	for i, ev := range events {
 		results[i] = m.step(ev, place{index, i})
 	}
-	if m.observer != nil {
-		m.observer()
+	if t := m.leader.Load(); t != nil {
+		t.changed()
 	}
 	return results
 }
@@ -137,13 +139,6 @@ func (m *Machine) Unsettled() record.Offset {
 		}
 	}
 	return oldest
-}
-
-// observe sets who is told after each command, under the machine's lock, on the goroutine that applies; nil ends it.
-func (m *Machine) observe(f func()) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.observer = f
 }
 
 // view calls f with a group under the read lock. f must neither keep nor change it, nor ask the partition, which holds

@@ -17,7 +17,8 @@ import (
 // Both times are those of the records, so it does not matter when workers come.
 
 const (
-	// orderedMax is openMax of queues with an order. Messages that wait for others of their key are open, too.
+	// orderedMax is openMax of queues with an order. Messages that wait for others of their key are open, too,
+	// unless they are many (backlog.go).
 	orderedMax = 20_000
 	// seenMax is how many IDs are remembered. Beyond it the oldest is forgotten early.
 	seenMax = 1_000_000
@@ -96,12 +97,15 @@ func (g *group) inTurn(now int64, settings *Settings) (free []message, busy map[
 		}
 		return true
 	})
+	for k := range g.backlogs {
+		busy[k] = true
+	}
 	for k, list := range g.keys {
 		if settings.rule() != FIFO && slices.ContainsFunc(list, func(m *message) bool { return m.held(now) }) {
 			busy[k] = true
 			continue
 		}
-		for _, m := range list {
+		for _, m := range g.inFront(k) {
 			if m.finished() || m.free <= now && m.expired(now) {
 				continue
 			}

@@ -37,6 +37,7 @@ type page struct {
 	oldest record.Offset // the first one of these in the log
 	due    int64         // when the first of them is due, Unix ms
 	last   int64         // when the last of them is due
+	key    key           // of all of them, if they wait for their turn (backlog.go); due is never then
 }
 
 func (g *group) page(at place) (int, bool) {
@@ -57,7 +58,8 @@ func (g *group) pageOut(e *PageOut, at place) Result {
 	}
 	p := page{place: at, left: len(e.List), oldest: g.next, due: e.List[0].Due, last: e.List[len(e.List)-1].Due}
 	for _, w := range e.List {
-		if m := g.open[w.Offset]; m == nil || m.turn > 0 || m.free != w.Due || m.facts != w.facts {
+		m := g.open[w.Offset]
+		if w.key = e.Key; m == nil || m.turn > 0 || m.facts != w.facts || m.free > w.Due || m.free < w.Due && e.Key == 0 {
 			return Result{Stale: true}
 		}
 		p.oldest = min(p.oldest, w.Offset)
@@ -65,7 +67,11 @@ func (g *group) pageOut(e *PageOut, at place) Result {
 	for _, w := range e.List {
 		g.remove(g.open[w.Offset])
 	}
+	if e.Key != 0 {
+		p.key, p.due = e.Key, never
+	}
 	g.pages = append(g.pages, p)
+	g.findBacklogs()
 	return Result{}
 }
 
@@ -76,18 +82,21 @@ func (g *group) pageIn(e *PageIn) Result {
 		if !ok || g.pages[i].read != t.Read {
 			continue
 		}
+		p := &g.pages[i]
 		for _, w := range t.List {
-			if w.Offset < g.next && g.open[w.Offset] == nil {
+			if w.key = p.key; w.Offset < g.next && g.open[w.Offset] == nil {
 				g.add(&message{offset: w.Offset, free: w.Due, facts: w.facts})
 			}
 		}
-		p := &g.pages[i]
-		p.read, p.left, p.oldest, p.due = p.read+len(t.List), t.Left, t.Oldest, t.Due
+		if p.read, p.left, p.oldest = p.read+len(t.List), t.Left, t.Oldest; p.key == 0 {
+			p.due = t.Due
+		}
 		if t.Left == 0 {
 			g.pages = slices.Delete(g.pages, i, i+1)
 		}
 		res.Stale = false
 	}
+	g.findBacklogs()
 	return res
 }
 
@@ -121,9 +130,9 @@ func (g *group) pageRoom(now int64, settings *Settings) int {
 }
 
 // thinnest is the page with the fewest messages, if there are many more pages than their messages need. What is on it
-// comes back, and goes to another page together with others.
+// comes back, and goes to another page together with others. That would break the order of pages that belong to keys.
 func (g *group) thinnest(most int) []page {
-	if len(g.pages) <= 16+2*g.paged()/(most/10) {
+	if len(g.backlogs) > 0 || len(g.pages) <= 16+2*g.paged()/(most/10) {
 		return nil
 	}
 	return []page{slices.MinFunc(g.pages, func(a, b page) int { return cmp.Compare(a.left, b.left) })}

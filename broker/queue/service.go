@@ -41,8 +41,11 @@ type Config struct {
 	// Sync brings the settings up to date with the cluster; false: that was not possible.
 	Sync func(context.Context) bool
 	// Bury appends to a topic what workers could not do. It returns an error or nil for each message: see ErrUnfit.
-	Bury   func(ctx context.Context, topic string, dead []Dead) []error
-	Logger hclog.Logger
+	Bury func(ctx context.Context, topic string, dead []Dead) []error
+	// GiveBack returns messages that no worker got, whichever broker leads by now. It does not wait for that. If it
+	// fails, their locks end by themselves.
+	GiveBack func(group string, messages []Message)
+	Logger   hclog.Logger
 }
 
 // Records is what a Service needs of the partition's log. *partition.Replica implements it.
@@ -71,6 +74,8 @@ type Settings struct {
 	BackoffMax time.Duration
 	KeysOnly   bool          // not all brokers know of expiry, priorities and pages yet: there are none
 	NoRules    bool          // not all brokers know of Take.Rule yet
+	NoStock    bool          // not all brokers apply a Take that travels with a batch yet
+	NoKeyPages bool          // not all brokers know of PageOut.Key yet
 	DeadLetter string        // a topic for messages that are rejected; empty: they stay in the log only
 	Saved      time.Time     // the group is a saved position, and ends then: nobody receives from it; zero: it is none
 	OpenMax    int           // how many messages may be open; 0: openMax, or orderedMax
@@ -316,7 +321,9 @@ func (s *Service) Ready(name string) (n int, next time.Time, err error) {
 		return 0, next, err
 	}
 	offsets, settings := log.Offsets(), s.cfg.Settings(name)
+	var passed record.Offset
 	s.cfg.Machine.view(name, func(g *group, now int64) {
+		passed = g.next
 		soonest := g.free(now, func(m *message) bool {
 			if !settings.dead(m, now) {
 				n++
@@ -334,7 +341,8 @@ func (s *Service) Ready(name string) (n int, next time.Time, err error) {
 				soonest = p.due
 			}
 		}
-		if soonest > 0 {
+		_, turning := g.runningOut(now, &settings)
+		if n += turning; soonest > 0 && soonest != never {
 			next = time.UnixMilli(soonest)
 		}
 		if len(g.open) < settings.openMax() {
@@ -342,7 +350,7 @@ func (s *Service) Ready(name string) (n int, next time.Time, err error) {
 			n = int(min(int64(n)+fresh, readyMax))
 		}
 	})
-	return n, next, nil
+	return min(n+s.inStock(name, passed), readyMax), next, nil
 }
 
 // Watch sends on ch, without blocking, when a message may have become ready. It may send for nothing. Give ch a buffer
@@ -498,6 +506,11 @@ func (s *Service) Forget(ctx context.Context, name string) error {
 	t, err := s.lead()
 	if err != nil {
 		return err
+	}
+	if d := s.knownDesk(name); d != nil { // given back later, its stock could be taken for that of a new group
+		if err := d.expectNobody(ctx); err != nil {
+			return err
+		}
 	}
 	if _, err = t.propose(ctx, &Forget{Group: name}); err == nil {
 		t.mu.Lock()

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"container/heap"
 	"maps"
 	"math"
@@ -21,6 +22,8 @@ type group struct {
 	lanes map[uint8]lane // by priority
 	pages []page         // by place
 	turn  uint16         // the number before that of a message's first delivery
+
+	backlogs map[key]backlog // of the keys that have pages
 }
 
 // message is a message that was given out and is not settled, or one that is due later.
@@ -68,6 +71,7 @@ func (g *group) copy(at place) *group {
 		out.add(c)
 	}
 	out.seen.add(g.seen.order, 0)
+	out.findBacklogs()
 	return out
 }
 
@@ -133,11 +137,11 @@ func (g *group) take(e *Take, at int64) Result {
 			continue // it stays open, and is given out when its turn has come
 		}
 		if m.turn == 0 {
-			m.turn, m.first = g.turn, at
+			m.turn = g.turn
 		} else if !e.Dead {
 			g.reopen(m, at)
 		}
-		m.turn = nextTurn(m.turn)
+		m.turn, m.first = nextTurn(m.turn), cmp.Or(m.first, at)
 		m.count++
 		m.worker = ""
 		g.hold(m, true, later(at, give.LockMs))
@@ -210,12 +214,15 @@ func (g *group) settle(it *Item, at int64) Outcome {
 		g.finish(m)
 	case Extend:
 		g.hold(m, true, later(at, it.Ms))
-	case Release, Return:
+	case Release, Return, Recall:
 		if !m.locked {
 			return Done // the same was said before
 		}
-		if it.Verb == Return && m.count > 0 {
+		if it.Verb != Release && m.count > 0 {
 			m.count--
+		}
+		if it.Verb == Recall {
+			m.first = 0
 		}
 		g.hold(m, false, later(at, it.Ms))
 	}
@@ -244,7 +251,7 @@ func (g *group) purge(upTo record.Offset) {
 			g.remove(m)
 		}
 	}
-	g.next, g.seen, g.lanes, g.pages = max(g.next, upTo), seenIDs{}, nil, nil
+	g.next, g.seen, g.lanes, g.pages, g.backlogs = max(g.next, upTo), seenIDs{}, nil, nil, nil
 }
 
 // oldest is the first message that is not settled.

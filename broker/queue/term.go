@@ -30,13 +30,14 @@ type term struct {
 	*service.Term
 	s *Service
 
-	mu       sync.Mutex // before the machine's
-	over     bool       // nothing may start any more
-	commands *service.Queue[Result]
-	settles  *service.Queue[Result] // of Settle, so that workers do not wait for one another's settlements
-	desks    map[string]*desk       // by group
-	tending  bool                   // the goroutine of tend runs
-	news     chan struct{}          // wakes it
+	mu        sync.Mutex // after a desk's, and before the machine's
+	over      bool       // nothing may start any more
+	commands  *service.Queue[Result]
+	settles   *service.Queue[Result] // of Settle, so that workers do not wait for one another's settlements
+	desks     map[string]*desk       // by group
+	expecting []*desk                // those whose workers wait: see stock.go
+	tending   bool                   // the goroutine of tend runs
+	news      chan struct{}          // wakes it
 
 	burying chan struct{}        // a lock, before mu: whoever has it writes dead letters, and may use the maps
 	refused map[string]time.Time // by group: when the dead-letter topic refused messages
@@ -50,13 +51,13 @@ type term struct {
 
 func (s *Service) begin(st *service.Term) (_ *term, end func()) {
 	t := &term{Term: st, s: s, news: make(chan struct{}, 1), burying: make(chan struct{}, 1)}
-	s.cfg.Machine.observe(t.changed)
+	s.cfg.Machine.leader.Store(t)
 	t.tend()
 	return t, t.end
 }
 
 func (t *term) end() {
-	t.s.cfg.Machine.observe(nil)
+	t.s.cfg.Machine.leader.Store(nil)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.over = true

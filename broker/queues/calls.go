@@ -36,6 +36,7 @@ func receiveFields(f *calls.Fields, r *api.ReceiveRequest) {
 	calls.String(f, &r.Worker)
 	calls.Bool(f, &r.OneOfKey)
 	calls.Bool(f, &r.Sweep)
+	calls.Int(f, &r.Wait)
 }
 
 func deliveryFields(f *calls.Fields, d *api.Delivery) {

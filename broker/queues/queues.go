@@ -91,6 +91,10 @@ func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 		Bury: func(ctx context.Context, topic string, dead []queue.Dead) []error {
 			return q.bury(ctx, h.TP, topic, dead)
 		},
+		GiveBack: func(group string, messages []queue.Message) {
+			list := toDeliveries(partition{number: h.TP.Partition, id: api.PartitionID(h.Group)}, messages)
+			q.route.Go(func() { q.giveBack(api.QueueRef{Queue: h.TP.Topic, Subscription: group}, list) })
+		},
 	})
 }
 
@@ -157,6 +161,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 		}
 	}
 	out.NoRules = s.Level < feature.KeyRules
+	out.NoStock, out.NoKeyPages = s.Level < feature.Piggyback, s.Level < feature.KeyPages
 	out.FIFO = group == "" && t.Settings[api.SQSFIFO] == "true"
 	out.Filter, _ = filter.Parse(c.Filter) // it was checked
 	return out

@@ -135,6 +135,11 @@ func (q *Queues) takeHere(ctx context.Context, req api.ReceiveRequest) (out []ap
 	if len(out) > 0 {
 		return out, nil
 	}
+	if req.Wait > 0 && !q.route.Stopping() {
+		for _, p := range list {
+			p.Expect(req.Subscription, req.Max, req.Lock)
+		}
+	}
 	if req.Sweep {
 		sweep(ctx, list, req.Subscription)
 	}

@@ -4,7 +4,7 @@ package feature
 // brokers support.
 const (
 	Oldest = Base
-	Newest = Level(4)
+	Newest = Level(5)
 )
 
 // The table: each feature is the first level that allows it.
@@ -50,8 +50,13 @@ const (
 	// QueueBound: the settings max.unsettled.bytes and subscriptions.only, which older releases would ignore.
 	QueueBound Level = 4
 
-	// Levels 2 to 4 are open until 0.1.0 is released: whatever is new until then belongs to 4, so that clusters of
-	// earlier builds can be upgraded broker by broker.
+	// Piggyback: a command of queues travels in the entry of a batch. Older releases would not apply it.
+	Piggyback Level = 5
+
+	// KeyPages: messages of queues that wait for others with their key wait in the log.
+	KeyPages Level = 5
+
+	// No release has levels 2 to 5 yet. They differ so that clusters of earlier builds can be upgraded broker by broker.
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
