@@ -48,8 +48,12 @@ func (k *kafkaClient) serving(ctx context.Context) error {
 }
 
 func (k *kafkaClient) create(ctx context.Context, topic string, shards int) error {
+	return k.createWith(ctx, topic, shards, servers)
+}
+
+func (k *kafkaClient) createWith(ctx context.Context, topic string, shards, replicas int) error {
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, int32(shards), servers
+	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, int32(shards), int16(replicas)
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics, req.TimeoutMillis = append(req.Topics, t), 60_000
 	resp, err := req.RequestWith(ctx, k.one)

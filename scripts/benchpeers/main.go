@@ -19,27 +19,28 @@ import (
 )
 
 type config struct {
-	binary, nats string
-	kafka        string
-	rabbitMQ     string
-	queues       bool
-	waiting      int
-	rows         string
-	only         string
-	without      string
-	reps         int
-	load         time.Duration
-	table        time.Duration
-	idleShards   int
-	idleOwn      int
-	settle       time.Duration
-	idleFor      time.Duration
-	quick        bool
-	stored       int           // bytes that are stored before all servers are killed
-	gapWatch     time.Duration // how long writes go on after a leader was killed
-	out          string
-	brokerFlags  string
-	profiles     string
+	binary, nats  string
+	kafka         string
+	rabbitMQ      string
+	queues        bool
+	waiting       int
+	rows          string
+	only          string
+	without       string
+	reps          int
+	load          time.Duration
+	table         time.Duration
+	tableReplicas int
+	idleShards    int
+	idleOwn       int
+	settle        time.Duration
+	idleFor       time.Duration
+	quick         bool
+	stored        int           // bytes that are stored before all servers are killed
+	gapWatch      time.Duration // how long writes go on after a leader was killed
+	out           string
+	brokerFlags   string
+	profiles      string
 }
 
 const (
@@ -62,6 +63,8 @@ func main() {
 	flag.StringVar(&c.without, "without", "", "not the systems whose names contain this")
 	flag.IntVar(&c.reps, "reps", 3, "repetitions, in each of which every system has its turn")
 	flag.DurationVar(&c.load, "load", 5*time.Second, "how long each load lasts")
+	flag.IntVar(&c.tableReplicas, "table-replicas", servers,
+		"replicas of the compacted topic; with 1, this machine has the load of one broker of three on their own machines")
 	flag.DurationVar(&c.table, "table", time.Minute,
 		"how long keys are overwritten in the row about compaction; each second takes 200 MB of disk at the most")
 	flag.IntVar(&c.idleShards, "idle", 500, "partitions or streams of the idle row")

@@ -16,7 +16,7 @@ import (
 // byKafka is what the rows about Kafka's own features need of a system.
 type byKafka interface {
 	client(opts ...kgo.Opt) (*kgo.Client, error)
-	create(ctx context.Context, topic string, shards int) error
+	createWith(ctx context.Context, topic string, shards, replicas int) error
 	set(ctx context.Context, topic string, settings map[string]string) error
 }
 
@@ -51,7 +51,7 @@ func (r *run) transactions(ctx context.Context) error {
 func (r *run) transactionsOf(ctx context.Context, records int) error {
 	sys := r.sys.(byKafka)
 	topic := fmt.Sprint("transactions-", records)
-	if err := sys.create(ctx, topic, many); err != nil {
+	if err := sys.createWith(ctx, topic, many, servers); err != nil {
 		return err
 	}
 	// Kafka refuses records for a moment after a commit. By its defaults franz-go would then pause for seconds.
@@ -119,7 +119,7 @@ func (r *run) compaction(ctx context.Context) error {
 	sys := r.sys.(byKafka)
 	for _, policy := range []string{"delete", "compact"} {
 		topic := "table-" + policy
-		if err := sys.create(ctx, topic, many); err != nil {
+		if err := sys.createWith(ctx, topic, many, r.cfg.tableReplicas); err != nil {
 			return err
 		}
 		settings := map[string]string{"cleanup.policy": policy, "segment.bytes": tableSegment}
