@@ -183,7 +183,7 @@ type CompactionConfig struct {
 	// BytesPerSecond bounds the rate of reading and writing. Default 192 MiB; negative: no limit. A pass reads new records
 	// twice, so this has to be well over twice the rate at which producers write to compacted replicas of the broker.
 	BytesPerSecond int64
-	// MemoryBytes holds the keys of a pass, 32 bytes for each. With more keys it takes several passes. Default 64 MiB.
+	// MemoryBytes holds the keys of a pass, 33 bytes for each. With more keys it takes several passes. Default 64 MiB.
 	MemoryBytes int64
 	// Every is the pause when there was nothing to compact. Default 15 s.
 	Every time.Duration

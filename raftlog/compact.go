@@ -16,9 +16,9 @@ import (
 
 const (
 	// rewriteChunk is how many bytes of frames are written at once.
-	rewriteChunk = 1 << 20
+	rewriteChunk = 512 << 10
 	// rewriteSync is after how many bytes they are synced. One sync of a whole segment would hold up those of appends.
-	rewriteSync = 2 << 20
+	rewriteSync = 1 << 20
 )
 
 // Rewrite replaces the batches of a sealed segment by what edit makes of them, and returns by how many bytes the
@@ -258,7 +258,9 @@ func (r *rewriter) flush() error {
 // replaceAndReclaim is replaceSegment, after which the old file is freed in the background. That may last until the
 // next segment is written. The caller holds rewriting.
 func (l *Log) replaceAndReclaim(old, seg *segment, file vfs.File) error {
+	l.hurry.Store(true)
 	l.reclaiming.Wait()
+	l.hurry.Store(false)
 	oldFile, err := l.fs.OpenFile(old.path)
 	if err != nil {
 		return l.replaceSegment(old, seg, file) // which frees it at once, or says that retention has

@@ -50,6 +50,7 @@ type Log struct {
 	rewriting  sync.Mutex     // held by Rewrite, and by Close to wait for it; before adm
 	closing    atomic.Bool    // Rewrite and reclaim are to end
 	reclaiming sync.WaitGroup // with rewriting
+	hurry      atomic.Bool    // Rewrite waits for reclaim
 
 	adm gate
 	smu gate

@@ -6,8 +6,12 @@ import (
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
 
-// reclaimStep is how many bytes of a replaced segment are freed at a time.
-const reclaimStep = 2 << 20
+const (
+	// reclaimStep is how many bytes of a replaced segment are freed at a time.
+	reclaimStep = 2 << 20
+	// reclaimPause is between two steps, unless the next segment waits.
+	reclaimPause = 20 * time.Millisecond
+)
 
 // reclaim frees the blocks of a segment's old file step by step, and closes it. The file has lost its name durably.
 //
@@ -21,10 +25,11 @@ func (l *Log) reclaim(old vfs.File) {
 		return
 	}
 	for size -= reclaimStep; size > 0 && !l.closing.Load(); size -= reclaimStep {
-		began := time.Now()
 		if old.Truncate(size) != nil {
 			return // Close frees the rest
 		}
-		time.Sleep(time.Since(began)) // the disk is the appends' for half of the time
+		if !l.hurry.Load() {
+			time.Sleep(reclaimPause)
+		}
 	}
 }

@@ -71,7 +71,7 @@ func brokerSettings() []BrokerSettingDef {
 				"traffic is not counted. At least 1 MiB; -1: no limit.",
 			api.ConfigLong, "", wholeNumber(minCatchUpRate, 1<<62, -1)},
 		{CompactionRate,
-			"The rate at which compaction reads and writes, over all partitions, in bytes per second. -1: no limit.",
+			"The most that compaction reads and writes, over all partitions, in bytes per second. -1: no limit.",
 			api.ConfigLong, "", wholeNumber(1, 1<<62, -1)},
 		{DefaultPartitions, "The partitions of topics that are created without saying.", api.ConfigInt,
 			"", wholeNumber(1, maxPartitionsPerTopic)},

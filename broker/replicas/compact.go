@@ -38,13 +38,14 @@ func (m *Manager) compactAll() (worked bool) {
 	for m.ctx.Err() == nil {
 		var next *partition.Replica
 		var dirtiest *Replica
-		ratio := -1.0
+		ratio, dirtyBytes := -1.0, int64(0)
 		for _, h := range m.All() {
 			r := h.Open()
-			if r == nil || tried[h] {
+			if r == nil {
 				continue
 			}
-			if backlog := r.Backlog(); backlog.Due && backlog.Ratio() > ratio {
+			backlog := r.Backlog()
+			if dirtyBytes += backlog.DirtyBytes; !tried[h] && backlog.Due && backlog.Ratio() > ratio {
 				next, dirtiest, ratio = r, h, backlog.Ratio()
 			}
 		}
@@ -52,14 +53,17 @@ func (m *Manager) compactAll() (worked bool) {
 			return worked
 		}
 		tried[dirtiest] = true
-		worked = m.compactReplica(dirtiest, next) || worked
+		worked = m.compactReplica(dirtiest, next, dirtyBytes) || worked
 	}
 	return worked
 }
 
-func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
+// compactReplica makes one pass. dirtyBytes are those of all replicas.
+func (m *Manager) compactReplica(h *Replica, r *partition.Replica, dirtyBytes int64) bool {
 	began := time.Now()
-	done, err := r.Compact(m.ctx, m.cfg.Compaction.MemoryBytes, m.compactPace)
+	done, err := r.Compact(m.ctx, m.cfg.Compaction.MemoryBytes, func(_ context.Context, bytes int) error {
+		return m.compactPace(bytes, compactRate(m.cfg.Compaction.Rate(), dirtyBytes))
+	})
 	m.cfg.Metrics.CompactedRecords.Add(float64(done.Records))
 	m.cfg.Metrics.CompactedBytes.Add(float64(done.Bytes))
 	switch {
@@ -75,10 +79,16 @@ func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 	return err == nil
 }
 
+// compactRate is in bytes per second; negative: no limit. It grows with the backlog, up to the limit, as in ScyllaDB's
+// compaction controller. Producers notice slow and steady work less than bursts at the limit with pauses in between.
+func compactRate(limit, dirtyBytes int64) int64 {
+	const least, seconds = 32 << 20, 8
+	return min(limit, max(least, dirtyBytes/seconds))
+}
+
 // compactPace waits for as long as reading or writing so many bytes may take.
-func (m *Manager) compactPace(_ context.Context, bytes int) error {
+func (m *Manager) compactPace(bytes int, rate int64) error {
 	m.cfg.Metrics.CompactionBytes.Add(float64(bytes))
-	rate := m.cfg.Compaction.Rate()
 	if rate < 0 {
 		return m.ctx.Err()
 	}

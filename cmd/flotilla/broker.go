@@ -232,9 +232,9 @@ func (o *brokerOptions) registerLimits(fs *pflag.FlagSet) {
 	fs.Var(&o.scrub, "scrub-bytes-per-second", "rate at which stored segments are checked for damage in the background")
 	fs.DurationVar(&o.cfg.Scrub.Every, "scrub-every", o.cfg.Scrub.Every, "pause between two such checks of everything")
 	fs.Var(&o.compact, "compact-bytes-per-second",
-		"rate at which compacted topics are read and written in the background; 0: no limit")
+		"highest rate at which compacted topics are read and written in the background; 0: no limit")
 	fs.Var(&o.compactMemory, "compact-memory",
-		"memory for the keys of one pass over a compacted partition, 32 bytes for each")
+		"memory for the keys of one pass over a compacted partition, 33 bytes for each")
 	fs.DurationVar(&o.cfg.CompareEvery, "compare-every", o.cfg.CompareEvery,
 		"how often leaders compare their state with that of the other replicas; negative: never")
 	fs.DurationVar(&t.Heartbeat, "heartbeat", t.Heartbeat,
