@@ -101,7 +101,7 @@ func TestLocksOutliveLeaders(t *testing.T) {
 func TestLockedAhead(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range []int32{1, 3} {
-		c := brokertest.Start(t, brokertest.Options{})
+		c := brokertest.Start(t, brokertest.Options{Brokers: int(replicas)})
 		c.CreateTopic("jobs", 1, replicas, "queue", "true")
 		ctx, cancel := c.Context()
 		defer cancel()

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/flotilla-log/flotilla/scripts/chaos/working"
 )
 
 // Plan is what happens in a run: what the cluster is like, and the schedule of its faults. A seed decides all of it.
@@ -31,7 +33,8 @@ type Plan struct {
 	// checker has to notice.
 	Copies, Careless bool
 	// Jobs: workers receive the messages of a queue.
-	Jobs bool
+	Jobs  bool
+	Queue working.Kind
 	// RoughStart: the founders are killed while they start for the first time.
 	RoughStart bool
 	// Flush is the topics' setting of that name; empty: its default. With "os" acknowledged records may be lost, and

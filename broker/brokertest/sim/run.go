@@ -87,7 +87,7 @@ func Run(p Plan, log hclog.Logger) Result {
 	defer r.heal()
 	r.work = newWorkload(r.c, r.rec, p.Pace)
 	r.work.flush, r.work.absent, r.work.operated = p.Flush, p.Absent, p.Operated
-	r.work.copies, r.work.careless, r.work.jobs = p.Copies, p.Careless, p.Jobs
+	r.work.copies, r.work.careless, r.work.jobs, r.work.queue = p.Copies, p.Careless, p.Jobs, p.Queue
 	for _, step := range []struct {
 		name string
 		do   func() error

@@ -1,6 +1,10 @@
 package sim
 
-import "time"
+import (
+	"time"
+
+	"github.com/flotilla-log/flotilla/scripts/chaos/working"
+)
 
 // scenarios are schedules with a name. Most of them would show a bug again that was found once, by the simulation, by
 // scripts/chaos or by a test. The others have faults that a change of the write path must survive. The README says
@@ -206,13 +210,11 @@ var scenarios = []Plan{
 		Step{At: 1900 * milli, Fault: "isolate", Victim: "coordinator", For: 900 * milli},
 		Step{At: 3200 * milli, Fault: "power-all", For: 100 * milli},
 		Step{At: 4000 * milli, Fault: "rolling", For: 150 * milli})),
-	// Leaders of a queue that hand over, are killed, and cannot be reached.
-	withQueue(scenario("queue", fast,
-		Step{At: 300 * milli, Fault: "restart", Victim: "leader:0", For: 200 * milli},
-		Step{At: 1100 * milli, Fault: "kill", Victim: "leader:1", For: 300 * milli},
-		Step{At: 1900 * milli, Fault: "isolate", Victim: "leader:0", For: 900 * milli},
-		Step{At: 3200 * milli, Fault: "power-all", For: 100 * milli},
-		Step{At: 4000 * milli, Fault: "rolling", For: 150 * milli})),
+	onQueue("queue", working.Priorities, 10*milli),
+	// The backlogs of keys wait in the log.
+	onQueue("queue-order", working.Ordered, 10*milli),
+	// Workers wait for messages, so these are locked by the entries that bring them.
+	onQueue("queue-waiting", working.Plain, 30*milli),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.
@@ -236,8 +238,15 @@ func withCopies(p Plan) Plan {
 	return p
 }
 
-func withQueue(p Plan) Plan {
-	p.Jobs = true
+// onQueue has the leaders of a queue hand over, be killed, and be out of reach.
+func onQueue(name string, kind working.Kind, pace time.Duration) Plan {
+	p := scenario(name, fast,
+		Step{At: 300 * milli, Fault: "restart", Victim: "leader:0", For: 200 * milli},
+		Step{At: 1100 * milli, Fault: "kill", Victim: "leader:1", For: 300 * milli},
+		Step{At: 1900 * milli, Fault: "isolate", Victim: "leader:0", For: 900 * milli},
+		Step{At: 3200 * milli, Fault: "power-all", For: 100 * milli},
+		Step{At: 4000 * milli, Fault: "rolling", For: 150 * milli})
+	p.Jobs, p.Queue, p.Pace = true, kind, pace
 	return p
 }
 

@@ -43,6 +43,7 @@ type workload struct {
 	copies, careless bool
 	copying          *copying.Work
 	jobs             bool          // as in the plan
+	queue            working.Kind  // likewise
 	working          *working.Work // nil: there is no queue
 	pad              [padBytes]byte
 

@@ -4,6 +4,7 @@
 package working
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +38,18 @@ const (
 	last = 12
 )
 
-// Work is the work on one cluster. All fields are needed.
+// Kind is how a queue chooses among its messages.
+type Kind int
+
+// The kinds. With AnyKind, Work.Rand decides.
+const (
+	AnyKind Kind = iota
+	Priorities
+	Ordered
+	Plain
+)
+
+// Work is the work on one cluster. All fields are needed, but for Kind.
 type Work struct {
 	Rec       *history.Recorder
 	Client    *client.Client
@@ -51,6 +63,7 @@ type Work struct {
 	Calm     func() bool
 	Settings map[string]string // of the topics
 	Rand     *rand.Rand
+	Kind     Kind
 
 	ctx   context.Context
 	ended atomic.Int32
@@ -82,10 +95,10 @@ func (w *Work) Start(ctx context.Context, wg *sync.WaitGroup) error {
 	w.ctx = ctx
 	queue := map[string]string{"queue": "true", "queue.dead.letter.topic": deadTopic,
 		"queue.max.deliveries": strconv.Itoa(deliveries)}
-	switch w.Rand.IntN(3) {
-	case 0:
+	switch cmp.Or(w.Kind, Priorities+Kind(w.Rand.IntN(3))) {
+	case Priorities:
 		queue["queue.priorities"] = "true"
-	case 1:
+	case Ordered:
 		queue["queue.order"], w.order = "key", true
 	}
 	maps.Copy(queue, w.Settings)
