@@ -129,6 +129,7 @@ func (n jetStreamQueues) work(
 ) error {
 	var running []jetstream.ConsumeContext
 	var js jetstream.JetStream
+	var c jetstream.Consumer
 	for i := range shards * workers {
 		if i%workersPerConnection == 0 {
 			nc, err := nats.Connect(strings.Join(n.clients, ","), nats.MaxReconnects(-1),
@@ -141,9 +142,11 @@ func (n jetStreamQueues) work(
 				return err
 			}
 		}
-		c, err := js.Consumer(ctx, shardName(queue, i%shards), natsWorkers)
-		if err != nil {
-			return err
+		if i%workersPerConnection == 0 || shards > 1 { // to look it up for each of many workers outlasts the load
+			var err error
+			if c, err = js.Consumer(ctx, shardName(queue, i%shards), natsWorkers); err != nil {
+				return err
+			}
 		}
 		run, err := c.Consume(func(m jetstream.Msg) {
 			handle(m.Data())
