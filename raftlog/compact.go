@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -246,6 +247,7 @@ func (r *rewriter) flush() error {
 		r.seg.note(f)
 	}
 	r.logs, r.buf = r.logs[:0], r.buf[:0]
+	r.log.rewritten.Store(r.seg.end)
 	if r.seg.end-r.synced >= rewriteSync {
 		if err := r.out.Datasync(); err != nil {
 			return err
@@ -258,9 +260,9 @@ func (r *rewriter) flush() error {
 // replaceAndReclaim is replaceSegment, after which the old file is freed in the background. That may last until the
 // next segment is written. The caller holds rewriting.
 func (l *Log) replaceAndReclaim(old, seg *segment, file vfs.File) error {
-	l.hurry.Store(true)
+	l.rewritten.Store(math.MaxInt64)
 	l.reclaiming.Wait()
-	l.hurry.Store(false)
+	l.rewritten.Store(0)
 	oldFile, err := l.fs.OpenFile(old.path)
 	if err != nil {
 		return l.replaceSegment(old, seg, file) // which frees it at once, or says that retention has

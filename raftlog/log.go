@@ -47,10 +47,10 @@ type Log struct {
 	lastSealed atomic.Uint64 // last index of the newest sealed segment, 0 if none
 	background sync.WaitGroup
 
-	rewriting  sync.Mutex     // held by Rewrite, and by Close to wait for it; before adm
+	rewriting  gate           // held by Rewrite, and by Close to wait for it; before adm
 	closing    atomic.Bool    // Rewrite and reclaim are to end
 	reclaiming sync.WaitGroup // with rewriting
-	hurry      atomic.Bool    // Rewrite waits for reclaim
+	rewritten  atomic.Int64   // bytes of the next new file; reclaim frees as many without a pause
 
 	adm gate
 	smu gate

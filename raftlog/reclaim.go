@@ -9,7 +9,7 @@ import (
 const (
 	// reclaimStep is how many bytes of a replaced segment are freed at a time.
 	reclaimStep = 2 << 20
-	// reclaimPause is between two steps, unless the next segment waits.
+	// reclaimPause is between two steps, unless the next segment needs the space.
 	reclaimPause = 20 * time.Millisecond
 )
 
@@ -24,11 +24,11 @@ func (l *Log) reclaim(old vfs.File) {
 	if err != nil || !old.Orphaned() {
 		return
 	}
-	for size -= reclaimStep; size > 0 && !l.closing.Load(); size -= reclaimStep {
-		if old.Truncate(size) != nil {
+	for freed := int64(reclaimStep); freed < size && !l.closing.Load(); freed += reclaimStep {
+		if old.Truncate(size-freed) != nil {
 			return // Close frees the rest
 		}
-		if !l.hurry.Load() {
+		if freed > l.rewritten.Load() {
 			time.Sleep(reclaimPause)
 		}
 	}

@@ -38,14 +38,13 @@ func (m *Manager) compactAll() (worked bool) {
 	for m.ctx.Err() == nil {
 		var next *partition.Replica
 		var dirtiest *Replica
-		ratio, dirtyBytes := -1.0, int64(0)
+		ratio := -1.0
 		for _, h := range m.All() {
 			r := h.Open()
-			if r == nil {
+			if r == nil || tried[h] {
 				continue
 			}
-			backlog := r.Backlog()
-			if dirtyBytes += backlog.DirtyBytes; !tried[h] && backlog.Due && backlog.Ratio() > ratio {
+			if backlog := r.Backlog(); backlog.Due && backlog.Ratio() > ratio {
 				next, dirtiest, ratio = r, h, backlog.Ratio()
 			}
 		}
@@ -53,17 +52,14 @@ func (m *Manager) compactAll() (worked bool) {
 			return worked
 		}
 		tried[dirtiest] = true
-		worked = m.compactReplica(dirtiest, next, dirtyBytes) || worked
+		worked = m.compactReplica(dirtiest, next) || worked
 	}
 	return worked
 }
 
-// compactReplica makes one pass. dirtyBytes are those of all replicas.
-func (m *Manager) compactReplica(h *Replica, r *partition.Replica, dirtyBytes int64) bool {
+func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 	began := time.Now()
-	done, err := r.Compact(m.ctx, m.cfg.Compaction.MemoryBytes, func(_ context.Context, bytes int) error {
-		return m.compactPace(bytes, compactRate(m.cfg.Compaction.Rate(), dirtyBytes))
-	})
+	done, err := r.Compact(m.ctx, m.cfg.Compaction.MemoryBytes, m.compactPace())
 	m.cfg.Metrics.CompactedRecords.Add(float64(done.Records))
 	m.cfg.Metrics.CompactedBytes.Add(float64(done.Bytes))
 	switch {
@@ -79,20 +75,46 @@ func (m *Manager) compactReplica(h *Replica, r *partition.Replica, dirtyBytes in
 	return err == nil
 }
 
-// compactRate is in bytes per second; negative: no limit. It grows with the backlog, up to the limit, as in ScyllaDB's
-// compaction controller. Producers notice slow and steady work less than bursts at the limit with pauses in between.
-func compactRate(limit, dirtyBytes int64) int64 {
-	const least, seconds = 32 << 20, 8
-	return min(limit, max(least, dirtyBytes/seconds))
+// compactPace returns what waits, during one pass, for as long as reading or writing so many bytes may take.
+func (m *Manager) compactPace() func(context.Context, int) error {
+	var backlog int64
+	var measured time.Time
+	return func(_ context.Context, bytes int) error {
+		m.cfg.Metrics.CompactionBytes.Add(float64(bytes))
+		now := time.Now()
+		if now.Sub(measured) > time.Second { // a pass may take an hour
+			backlog, measured = m.compactBacklog(), now
+		}
+		rate := compactRate(m.cfg.Compaction.Rate(), backlog)
+		if rate < 0 {
+			return m.ctx.Err()
+		}
+		return m.sleep(m.compacting.wait(now, time.Duration(float64(bytes)/float64(rate)*float64(time.Second))))
+	}
 }
 
-// compactPace waits for as long as reading or writing so many bytes may take.
-func (m *Manager) compactPace(bytes int, rate int64) error {
-	m.cfg.Metrics.CompactionBytes.Add(float64(bytes))
-	if rate < 0 {
-		return m.ctx.Err()
+// compactBacklog is how many bytes wait for compaction, over all replicas. A pass that is due by time may have little
+// that is dirty, and goes over all that is clean.
+func (m *Manager) compactBacklog() (bytes int64) {
+	for _, h := range m.All() {
+		r := h.Open()
+		if r == nil {
+			continue
+		}
+		if b := r.Backlog(); b.Due {
+			bytes += max(b.DirtyBytes, b.CleanBytes)
+		} else {
+			bytes += b.DirtyBytes
+		}
 	}
-	return m.sleep(m.compacting.wait(time.Now(), time.Duration(float64(bytes)/float64(rate)*float64(time.Second))))
+	return bytes
+}
+
+// compactRate is in bytes per second; negative: no limit. It grows with the backlog, up to the limit, as in ScyllaDB's
+// compaction controller. Producers notice slow and steady work less than bursts at the limit with pauses in between.
+func compactRate(limit, backlog int64) int64 {
+	const least, seconds = 32 << 20, 8
+	return min(limit, max(least, backlog/seconds))
 }
 
 // pacer spreads work over time. On a busy machine each wait lasts too long, and work of many short steps would fall far
