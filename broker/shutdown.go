@@ -29,7 +29,7 @@ const (
 //
 // The order:
 //
-//  1. Health says NOT_SERVING, so that load balancers turn away.
+//  1. Health says NOT_SERVING, so that load balancers turn away. Queues give back their stock.
 //  2. Leaderships are handed over while this broker still answers: appends in flight finish, later ones hear who leads
 //     now.
 //  3. Gossip is left, so that nobody takes the silence to come for a failure.
@@ -75,12 +75,14 @@ func (b *Broker) shutdown(ctx context.Context) error {
 func (b *Broker) expectNoWorkers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
+	var g errgroup.Group
 	for _, h := range b.replicas.All() {
 		if q, ok := h.Service().(*queue.Service); ok {
-			if err := q.ExpectNobody(ctx); err != nil {
-				b.log.Debug("messages that nobody got wait for the end of their locks", "partition", h.Name(), "error", err)
-			}
+			g.Go(func() error { return q.ExpectNobody(ctx) })
 		}
+	}
+	if err := g.Wait(); err != nil {
+		b.log.Debug("messages that nobody got wait for the end of their locks", "error", err)
 	}
 }
 

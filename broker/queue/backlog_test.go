@@ -76,7 +76,7 @@ func TestBacklogEnds(t *testing.T) {
 		do          func(*fakePartition)
 		taken, dead int
 	}{
-		"expired":  {do: func(*fakePartition) { time.Sleep(2 * time.Hour) }, dead: sent},
+		"expired":  {do: func(*fakePartition) { time.Sleep(time.Hour - time.Minute) }, dead: sent},
 		"purged":   {do: func(p *fakePartition) { _ = p.service.Purge(p.t.Context(), "") }},
 		"trimmed":  {do: (*fakePartition).trim},
 		"no order": {do: func(p *fakePartition) { p.service.LeaderStop(); p.settings.Order = false; p.fail() }, taken: sent},
@@ -99,7 +99,7 @@ func TestBacklogEnds(t *testing.T) {
 				}
 			})
 			c.do(p)
-			time.Sleep(2 * time.Minute)
+			time.Sleep(time.Minute + 3*tendEvery)
 			taken := p.takeAll("")
 			counts, err := p.service.Count(t.Context(), "")
 			if len(taken) != c.taken || len(p.dead()) != c.dead || err != nil || counts != (Counts{Oldest: sent}) {

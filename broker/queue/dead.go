@@ -100,14 +100,25 @@ func (t *term) tendAll() (end record.Offset, quiet bool) {
 			}
 			continue
 		}
-		next := t.passExpired(name, log.Offsets())
-		t.whileBurying(t.Context(), func() {
-			for t.buryDead(name) == buryAtOnce {
-			}
-		})
+		next := t.tendGroup(name, log)
 		t.s.cfg.Machine.view(name, func(g *group, _ int64) { quiet = quiet && len(g.open)+len(g.pages) == 0 && next == 0 })
 	}
 	return end, quiet
+}
+
+// tendGroup ends what has expired or was given out too often. That may bring more of it back from the pages of a key,
+// so it goes on until the other groups have their turn. It returns what passExpired does.
+func (t *term) tendGroup(name string, log Records) (next int64) {
+	for began, more := time.Now(), true; more && time.Since(began) < tendEvery; {
+		next, more = t.passExpired(name, log.Offsets()), false
+		t.whileBurying(t.Context(), func() {
+			for n := buryAtOnce; n == buryAtOnce; more = more || n > 0 {
+				n = t.buryDead(name)
+			}
+		})
+		t.s.cfg.Machine.view(name, func(g *group, _ int64) { more = more && len(g.backlogs) > 0 })
+	}
+	return next
 }
 
 // head is what was in front when somebody looked for messages that nobody has had.

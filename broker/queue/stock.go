@@ -16,8 +16,8 @@ import (
 // worker. The next customer gets them without a write.
 //
 // To the state machine this is a Take like any other. It does nothing unless the group has come exactly as far as the
-// batch. What no customer fetches is given back, and that is not counted as a delivery. A leader that crashes leaves
-// its stock locked, like messages that were on their way to a worker.
+// batch. What no customer fetches is given back, and that is not counted as a delivery. A leader that crashes or is
+// cut off leaves its stock locked, like messages that were on their way to a worker.
 
 const (
 	// stockMax bounds the messages of a group that are in stock or on their way there.
@@ -92,8 +92,8 @@ func (d *desk) expectNobody(ctx context.Context) error {
 	d.mu.Lock()
 	d.stock.pause()
 	d.mu.Unlock()
-	have, _, err := d.stocked(ctx, maxOffset)
-	if len(have) > 0 {
+	_, lock, err := d.stocked(ctx, maxOffset)
+	if lock > 0 { // else nobody ever was expected
 		_, err = d.t.take(ctx, TakeRequest{Group: d.name}) // who only looks finds the stock given back
 	}
 	return err

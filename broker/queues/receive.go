@@ -100,14 +100,18 @@ func (q *Queues) takeAnywhere(ctx context.Context, req api.ReceiveRequest) (out 
 	return nil, err
 }
 
+// nextPartitionWithin bounds when a call still turns to another partition. Each may search its log for seconds, while
+// the call's time and the locks of what it has run out.
+const nextPartitionWithin = time.Second
+
 // takeHere takes messages from the partitions that this broker leads.
 func (q *Queues) takeHere(ctx context.Context, req api.ReceiveRequest) (out []api.Delivery, err error) {
 	list, err := q.ledHere(req.Queue)
 	if err != nil {
 		return nil, err
 	}
-	first := q.spread.among(len(list))
-	for i := range list {
+	first, began := q.spread.among(len(list)), time.Now()
+	for i := 0; i < len(list) && (i == 0 || time.Since(began) < nextPartitionWithin); i++ {
 		p := list[(first+i)%len(list)]
 		if req.Subscribed {
 			if err = q.begin(ctx, p, req.QueueRef); err != nil {
