@@ -210,7 +210,7 @@ func (c *compactor) settings(ctx context.Context) (*Compaction, error) {
 }
 
 // readChunk is how many bytes of batches are read at once.
-const readChunk = 1 << 20
+const readChunk = 3 << 20
 
 // readKeys notes the keys of the dirty part, until there is no room for more.
 func (c *compactor) readKeys(ctx context.Context, d dirty) error {

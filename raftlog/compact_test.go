@@ -370,3 +370,23 @@ func TestCompactionRecord(t *testing.T) {
 	reopen(Compaction{})
 	l.Close()
 }
+
+// TestRewriteHearsOfEverySync: a sync of the new file fails in the background, and the last one would succeed.
+func TestRewriteHearsOfEverySync(t *testing.T) {
+	mem := newMem(t)
+	opts := testOptions(mem)
+	opts.SegmentBytes = rewriteSyncSoon * 15 / 8 // so that there is one such sync
+	l := mustOpen(t, opts)
+	defer l.Close()
+	all := fill(t, l, 40, rewriteSyncSoon/16)
+	seg := l.Segments()[0]
+	mustCheckpoint(t, l, seg.LastIndex)
+	waitIndexes(l)
+	broken := errors.New("broken")
+	mem.FailSync("*"+tmpExt, broken)
+	most := keeping(func(o record.Offset) bool { return o > 0 })
+	if _, err := l.Rewrite(t.Context(), seg.FirstIndex, most, noPace); !errors.Is(err, broken) {
+		t.Errorf("got %v", err)
+	}
+	mustContain(t, l, all)
+}

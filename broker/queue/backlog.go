@@ -1,8 +1,6 @@
 package queue
 
-import (
-	"math"
-)
+import "math"
 
 // In a queue with an order, all messages of a key wait behind one that is slow. They must not take up all the room for
 // open messages, or the other keys would wait, too. So a long backlog goes to pages (pages.go) that belong to its key.
