@@ -25,8 +25,8 @@ import (
 // changed with wmu and mu held, so either is enough to read them; checkpoints likewise with adm and mu. How far a
 // segment is synced changes without wmu.
 //
-// The only goroutines are those that write the index of a segment just sealed (background), and the one that frees a
-// replaced segment (reclaiming). Close waits for them.
+// Goroutines write the index of a segment just sealed (background), and free a replaced segment (reclaiming). Close
+// waits for them. Rewrite waits for the one that syncs its new file.
 type Log struct {
 	fs       vfs.FS
 	dir      string

@@ -106,8 +106,8 @@ func (t *term) tendAll() (end record.Offset, quiet bool) {
 	return end, quiet
 }
 
-// tendGroup ends what has expired or was given out too often. That may bring more of it back from the pages of a key,
-// so it goes on until the other groups have their turn. It returns what passExpired does.
+// tendGroup ends messages that have expired or were given out too often. More of them may then come back from the pages
+// of a key, so tendGroup repeats that for up to tendEvery. It returns when to look again, as passExpired does.
 func (t *term) tendGroup(name string, log Records) (next int64) {
 	for began, more := time.Now(), true; more && time.Since(began) < tendEvery; {
 		next, more = t.passExpired(name, log.Offsets()), false

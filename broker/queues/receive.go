@@ -100,8 +100,8 @@ func (q *Queues) takeAnywhere(ctx context.Context, req api.ReceiveRequest) (out 
 	return nil, err
 }
 
-// nextPartitionWithin bounds when a call still turns to another partition. Each may search its log for seconds, while
-// the call's time and the locks of what it has run out.
+// nextPartitionWithin is how long a call goes on to further partitions. A partition may search its log for seconds.
+// Meanwhile the call's timeout runs, and so do the locks of the messages that the call has taken.
 const nextPartitionWithin = time.Second
 
 // takeHere takes messages from the partitions that this broker leads.
