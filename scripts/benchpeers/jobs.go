@@ -108,9 +108,9 @@ func (r *run) jobs(ctx context.Context, bytes, queues int) error {
 	return r.through(ctx, label, queue, bytes, queues, 1, jobsUnderWay/queues)
 }
 
-func (r *run) competing(ctx context.Context) error {
-	return r.through(ctx, fmt.Sprintf("jobs of 100 B, %d workers compete for one queue", manyWorkers), "competing", 100, 1,
-		manyWorkers, 1)
+func (r *run) competing(ctx context.Context, bytes int) error {
+	label := fmt.Sprintf("jobs of %s, %d workers compete for one queue", size(bytes), manyWorkers)
+	return r.through(ctx, label, fmt.Sprintf("competing%d-", bytes), bytes, 1, manyWorkers, 1)
 }
 
 func (r *run) through(ctx context.Context, label, queue string, bytes, queues, workers, atOnce int) error {
@@ -178,27 +178,30 @@ func sleep(ctx context.Context, d time.Duration) error {
 }
 
 // jobLatency sends messages by a schedule, and takes the time from when each was due until a worker has it.
-func (r *run) jobLatency(ctx context.Context) error {
+func (r *run) jobLatency(ctx context.Context, bytes int) error {
+	queue := fmt.Sprintf("latency%d-", bytes)
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.load+time.Minute)
 	defer cancel()
-	if err := r.sys.create(ctx, "latency", 1); err != nil {
+	if err := r.sys.create(ctx, queue, 1); err != nil {
 		return err
 	}
-	f, err := r.newFlow(ctx, "latency", 1)
+	f, err := r.newFlow(ctx, queue, 1)
 	if err != nil {
 		return err
 	}
-	took, err := r.timely(ctx, "latency", f, 0)
+	took, err := r.timely(ctx, queue, f, bytes, 0)
 	if err != nil {
 		return err
 	}
-	r.percentiles(fmt.Sprintf("from send to receive at %d jobs/s, 100 B", e2eRate), took)
+	r.percentiles(fmt.Sprintf("from send to receive at %d jobs/s, %s", e2eRate, size(bytes)), took)
 	return nil
 }
 
 // timely sends messages by a schedule, and returns how long after the end of its delay a worker had each of them. The
 // first tenth does not count.
-func (r *run) timely(ctx context.Context, queue string, f *flow, delay time.Duration) ([]time.Duration, error) {
+func (r *run) timely(
+	ctx context.Context, queue string, f *flow, bytes int, delay time.Duration,
+) ([]time.Duration, error) {
 	total := int(r.cfg.load.Seconds() * e2eRate)
 	var mu sync.Mutex
 	var took []time.Duration
@@ -212,7 +215,7 @@ func (r *run) timely(ctx context.Context, queue string, f *flow, delay time.Dura
 		}
 	})
 	err := schedule(e2eRate, total, func(_ int, due time.Time) error {
-		value := make([]byte, 100)
+		value := make([]byte, bytes)
 		binary.BigEndian.PutUint64(value, uint64(due.UnixNano()))
 		return f.send(ctx, value)
 	})
@@ -285,7 +288,7 @@ func (r *run) scheduled(ctx context.Context) error {
 	if s, err = r.queues.later(ctx, "scheduled", soon); err != nil {
 		return err
 	}
-	late, err := r.timely(ctx, "scheduled", flowOf(s, 1), soon)
+	late, err := r.timely(ctx, "scheduled", flowOf(s, 1), 100, soon)
 	if err == nil {
 		r.percentiles(fmt.Sprintf("%s, and %d/s are due: how late a worker has them", label, e2eRate), late)
 	}

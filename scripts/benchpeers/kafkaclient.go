@@ -21,7 +21,8 @@ type kafkaClient struct {
 
 func (k *kafkaClient) connect(seeds []string) (err error) {
 	k.seeds = seeds
-	k.one, err = k.client()
+	// By default franz-go looks for a new leader only every 5 s, which would hide how long a failover takes.
+	k.one, err = k.client(kgo.MetadataMinAge(100 * time.Millisecond))
 	return err
 }
 

@@ -29,6 +29,7 @@ type config struct {
 	without       string
 	reps          int
 	load          time.Duration
+	warm          time.Duration
 	table         time.Duration
 	tableReplicas int
 	idleShards    int
@@ -63,6 +64,7 @@ func main() {
 	flag.StringVar(&c.without, "without", "", "not the systems whose names contain this")
 	flag.IntVar(&c.reps, "reps", 3, "repetitions, in each of which every system has its turn")
 	flag.DurationVar(&c.load, "load", 5*time.Second, "how long each load lasts")
+	flag.DurationVar(&c.warm, "warm", time.Minute, "how long Kafka's clients send small requests before the first row")
 	flag.IntVar(&c.tableReplicas, "table-replicas", servers,
 		"replicas of the compacted topic; with 1, this machine has the load of one broker of three on their own machines")
 	flag.DurationVar(&c.table, "table", time.Minute,
@@ -88,7 +90,7 @@ func main() {
 	if c.quick {
 		c.reps, c.load, c.stored, c.gapWatch = 1, 1500*time.Millisecond, storedForRestart/4, gapWatch/2
 		c.idleShards, c.idleOwn, c.settle, c.idleFor = 100, 0, 5*time.Second, 5*time.Second
-		c.waiting = min(c.waiting, quickWaiting)
+		c.waiting, c.warm = min(c.waiting, quickWaiting), 0
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, quickLimit)
 		defer cancel()

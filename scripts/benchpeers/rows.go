@@ -81,8 +81,14 @@ func rows() []row {
 			measure: func(ctx context.Context, r *run) error { return r.jobs(ctx, 100, manyQueues) }},
 		{name: "jobs-1k-many", jobs: true,
 			measure: func(ctx context.Context, r *run) error { return r.jobs(ctx, kib, manyQueues) }},
-		{name: "jobs-latency", jobs: true, measure: func(ctx context.Context, r *run) error { return r.jobLatency(ctx) }},
-		{name: "competing", jobs: true, measure: func(ctx context.Context, r *run) error { return r.competing(ctx) }},
+		{name: "jobs-latency", jobs: true,
+			measure: func(ctx context.Context, r *run) error { return r.jobLatency(ctx, 100) }},
+		{name: "jobs-latency-1k", jobs: true,
+			measure: func(ctx context.Context, r *run) error { return r.jobLatency(ctx, kib) }},
+		{name: "competing", jobs: true,
+			measure: func(ctx context.Context, r *run) error { return r.competing(ctx, 100) }},
+		{name: "competing-1k", jobs: true,
+			measure: func(ctx context.Context, r *run) error { return r.competing(ctx, kib) }},
 		{name: "waiting", jobs: true, measure: func(ctx context.Context, r *run) error { return r.waiting(ctx) }},
 		{name: "scheduled", jobs: true, measure: func(ctx context.Context, r *run) error { return r.scheduled(ctx) }},
 		{name: "standstill", jobs: true, measure: func(ctx context.Context, r *run) error { return r.standstill(ctx) }},
@@ -164,9 +170,13 @@ func shardsText(n int) string {
 	return fmt.Sprintf("%d partitions or streams", n)
 }
 
-// warmUp stores records for twice as long as a load lasts, so that a JVM has compiled what it runs.
+// warmUp lets a JVM compile what it runs. Many small requests warm up the code for each request, and then full batches
+// that for each record.
 func (r *run) warmUp(ctx context.Context) error {
 	if err := r.sys.create(ctx, "warm", many); err != nil {
+		return err
+	}
+	if err := r.smallRequests(ctx, "warm"); err != nil {
 		return err
 	}
 	p, err := r.log.producer(ctx, "warm", many)
@@ -178,6 +188,20 @@ func (r *run) warmUp(ctx context.Context) error {
 		err = p.send(ctx, vs[n%len(vs)])
 	}
 	return errors.Join(err, p.finish(ctx))
+}
+
+// smallRequests stores one record after the other while a consumer reads them, for the time of -warm.
+func (r *run) smallRequests(ctx context.Context, topic string) (err error) {
+	reading, stop := context.WithCancel(ctx)
+	var consumer sync.WaitGroup
+	defer consumer.Wait()
+	defer stop()
+	consumer.Go(func() { _ = r.log.consume(reading, topic, many, func() {}, func([]byte) bool { return true }) })
+	value := values(100)[0]
+	for start := time.Now(); err == nil && time.Since(start) < r.cfg.warm; {
+		err = r.sys.publish(ctx, topic, value)
+	}
+	return err
 }
 
 var errNothingMade = errors.New("nothing was stored: the row that produces it has to run first")
@@ -243,10 +267,13 @@ func (r *run) percentiles(label string, took []time.Duration) {
 	if len(took) == 0 {
 		return
 	}
-	slices.Sort(took)
-	at := func(q float64) float64 { return took[int(q*float64(len(took)-1))].Seconds() * 1000 }
-	r.report.add(r.name, label+", p50", "ms", fewer, at(0.5))
-	r.report.add(r.name, label+", p99", "ms", fewer, at(0.99))
+	r.report.add(r.name, label+", p50", "ms", fewer, quantile(took, 0.5).Seconds()*1000)
+	r.report.add(r.name, label+", p99", "ms", fewer, quantile(took, 0.99).Seconds()*1000)
+}
+
+// quantile leaves took in its order.
+func quantile(took []time.Duration, q float64) time.Duration {
+	return slices.Sorted(slices.Values(took))[int(q*float64(len(took)-1))]
 }
 
 // endToEnd sends records of 100 bytes by a schedule and takes the time from when each was due until a consumer has it.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -171,6 +172,12 @@ func (r *run) overwrite(ctx context.Context, sys byKafka, topic, policy string) 
 	label := "overwriting 1 million keys at 50 MB/s, cleanup.policy=" + policy
 	r.throughput(label, total, tableBytes, time.Since(start))
 	r.percentiles(label, took[total/10:])
+	// One pause of the disk can decide p99, with compaction or without. The median over steps of time is not moved by it.
+	var steps []time.Duration
+	for step := range slices.Chunk(took[total/3:], 5*tableRate) {
+		steps = append(steps, quantile(step, 0.99))
+	}
+	r.report.add(r.name, label+", p99 of the median 5 s", "ms", fewer, quantile(steps, 0.5).Seconds()*1000)
 	for i, bytes := range stored {
 		after := every * float64(i+1)
 		r.report.add(r.name, fmt.Sprintf("%s: on each server after %.0f s", label, after), "MB", fewer, bytes/1e6)
