@@ -209,8 +209,8 @@ func (c *compactor) settings(ctx context.Context) (*Compaction, error) {
 	return &s.Compaction, nil
 }
 
-// readChunk is how many bytes of batches are read at once.
-const readChunk = 3 << 20
+// readChunk is how many bytes of batches are read at once. The log uses the memory of such reads again.
+const readChunk = 1 << 20
 
 // readKeys notes the keys of the dirty part, until there is no room for more.
 func (c *compactor) readKeys(ctx context.Context, d dirty) error {
@@ -251,18 +251,42 @@ func (c *compactor) noteKeys(batch []byte, aborted func(record.Header) bool) (fu
 	if err != nil || h.Attributes.IsControl() || aborted(h) {
 		return false, err
 	}
-	from := c.end
-	err = record.Walk(batch, c.r.cfg.Limits.StateBytes, func(r *record.Record) error {
-		if r.Offset >= from && r.Key != nil && !c.keys.put(r.Key, r.Offset) {
-			c.end = r.Offset
-			return errMapFull
+	from, keys := c.end, make([]hashedKey, 0, keysAtOnce)
+	err = record.Walk(batch, c.r.cfg.Limits.StateBytes, func(r *record.Record) (err error) {
+		if r.Offset >= from && r.Key != nil {
+			keys = append(keys, hashedKey{hashKey(r.Key), r.Offset})
 		}
-		return nil
+		if len(keys) == keysAtOnce {
+			err, keys = c.putKeys(keys), keys[:0]
+		}
+		return err
 	})
+	if err == nil {
+		err = c.putKeys(keys)
+	}
 	if errors.Is(err, errMapFull) {
 		return true, nil
 	}
 	return false, err
+}
+
+// keysAtOnce is how many keys are hashed before they are put into the table. Nearly each put misses the processor's
+// cache, and in a loop of their own these misses overlap.
+const keysAtOnce = 64
+
+type hashedKey struct {
+	hash   keyHash
+	offset record.Offset
+}
+
+func (c *compactor) putKeys(keys []hashedKey) error {
+	for _, k := range keys {
+		if !c.keys.put(k.hash, k.offset) {
+			c.end = k.offset
+			return errMapFull
+		}
+	}
+	return nil
 }
 
 // rewrite removes from a segment what is superseded.

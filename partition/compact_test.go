@@ -23,7 +23,7 @@ func TestOffsetMap(t *testing.T) {
 	newest := map[string]record.Offset{}
 	keyAt := func(o record.Offset) string { return fmt.Sprint(o * o % 401 % (1 + o/30)) } // ever more of them
 	end := record.Offset(first)
-	for ; m.put([]byte(keyAt(end)), end); end++ {
+	for ; m.put(hashKey([]byte(keyAt(end))), end); end++ {
 		newest[keyAt(end)] = end
 	}
 	if _, known := newest[keyAt(end)]; known || len(newest) != 75 {

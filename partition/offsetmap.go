@@ -68,8 +68,7 @@ func (m *offsetMap) find(key keyHash) *offsetSlot {
 
 // put notes a record, of which the offset is larger than those before. It returns false if there is no room for another
 // key.
-func (m *offsetMap) put(key []byte, offset record.Offset) bool {
-	h := hashKey(key)
+func (m *offsetMap) put(h keyHash, offset record.Offset) bool {
 	slot := m.find(h)
 	if slot.next == 0 {
 		if m.free == 0 {
