@@ -21,7 +21,13 @@ type lookouts struct {
 // lookout is for one queue. It exists while calls wait, and has one goroutine, which asks the leaders.
 type lookout struct {
 	waiting []chan struct{}
+	untaken int           // messages that the calls which were woken last have yet to take
+	taken   chan struct{} // gets a value when that has become 0
 }
+
+// takeWithin is how long a lookout waits at most for woken calls to take their messages, before it asks again. The
+// leader would name the same messages, and more calls would be woken for nothing.
+const takeWithin = time.Millisecond
 
 // readyWait is how long a leader waits for messages before it answers that there are none.
 const readyWait = 30 * time.Second
@@ -35,7 +41,7 @@ func (l *lookouts) wait(ctx context.Context, q *Queues, ref api.QueueRef, atMost
 		if l.by == nil {
 			l.by = map[api.QueueRef]*lookout{}
 		}
-		o = &lookout{}
+		o = &lookout{taken: make(chan struct{}, 1)}
 		l.by[ref] = o
 		q.route.Go(func() { l.run(q, ref, o) })
 	}
@@ -66,7 +72,7 @@ func (l *lookouts) run(q *Queues, ref api.QueueRef, o *lookout) {
 		for _, turn := range o.waiting[:n] {
 			close(turn)
 		}
-		o.waiting = slices.Delete(o.waiting, 0, n)
+		o.waiting, o.untaken = slices.Delete(o.waiting, 0, n), n
 		if len(o.waiting) == 0 || q.route.Context.Err() != nil {
 			delete(l.by, ref)
 			l.mu.Unlock()
@@ -74,7 +80,21 @@ func (l *lookouts) run(q *Queues, ref api.QueueRef, o *lookout) {
 		}
 		l.mu.Unlock()
 		if n > 0 {
-			wake.Pause(q.route.Context, time.Millisecond) // those who were woken take the messages meanwhile
+			select {
+			case <-o.taken:
+			case <-time.After(takeWithin):
+			}
+		}
+	}
+}
+
+// took tells the lookout of a queue that a call has got so many messages.
+func (l *lookouts) took(ref api.QueueRef, n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if o := l.by[ref]; o != nil && o.untaken > 0 {
+		if o.untaken -= n; o.untaken <= 0 {
+			wake.Up(o.taken)
 		}
 	}
 }

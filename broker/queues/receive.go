@@ -37,6 +37,7 @@ func (q *Queues) ReceiveMessages(ctx context.Context, req api.ReceiveRequest) ([
 	out, err := poll(ctx, req.Wait, q.route.Stopping,
 		func() ([]api.Delivery, error) { return q.takeAnywhere(ctx, req) },
 		func(left time.Duration) { q.lookouts.wait(ctx, q, req.QueueRef, left) })
+	q.lookouts.took(req.QueueRef, len(out))
 	if ctx.Err() != nil && len(out) > 0 {
 		q.route.Go(func() { q.giveBack(req.QueueRef, out) })
 		return nil, q.route.Error(ctx.Err(), nil)
