@@ -255,8 +255,8 @@ func cut(err error) error {
 	return err
 }
 
-// readChunk is the most that is read of a request under one deadline, in bytes. It is also what is allocated for a
-// large request at first.
+// readChunk is the most that is read of a request under one deadline, in bytes. It is also the most that is
+// allocated for a request at first.
 const readChunk = 1 << 20
 
 // readBody reads n bytes. It allocates as the bytes arrive, so that announcing a large request takes no memory from
@@ -268,7 +268,7 @@ func (c *conn) readBody(n int) ([]byte, error) {
 	}
 	var body []byte
 	for len(body) < n {
-		grown := min(n, max(readChunk, 2*len(body)))
+		grown := nextSize(len(body), n)
 		if err := c.charge(int64(grown - len(body))); err != nil {
 			c.s.memory.Release(charged)
 			return nil, err
@@ -282,6 +282,16 @@ func (c *conn) readBody(n int) ([]byte, error) {
 		body = next
 	}
 	return body, nil
+}
+
+// nextSize is how large the memory for a request of n bytes becomes when have bytes are there: at most eight times as
+// large. The last step is a whole one, so less than a sixth of a request is copied.
+func nextSize(have, n int) int {
+	const growth = 8
+	for n > max(readChunk, growth*have) {
+		n = (n + growth - 1) / growth
+	}
+	return n
 }
 
 // fill reads len(b) bytes. Each chunk has a deadline of its own: a large request over a slow line may take long.
