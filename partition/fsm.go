@@ -30,6 +30,7 @@ type fsm struct {
 // applySummary tells what a group of entries changed.
 type applySummary struct {
 	batches, trimmed, config bool
+	bytes                    int64 // of their data
 }
 
 var errSnapshot = errors.New("raft's snapshots are not in use: checkpoints are")
@@ -69,6 +70,7 @@ func (f *fsm) applyAll(logs []*raft.Log, out []any, sum *applySummary) error {
 		}
 		out[i] = res
 		f.sinceCheckpoint += int64(len(l.Data))
+		sum.bytes += int64(len(l.Data))
 		sum.batches = sum.batches || res.accepted
 		sum.trimmed = sum.trimmed || res.trimmed
 		sum.config = sum.config || res.config

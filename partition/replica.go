@@ -46,6 +46,7 @@ type Replica struct {
 	seq      *sequencer
 	space    *spaceGuard
 	keeper   *keeper
+	uncacher uncacher
 	watchers watchers
 
 	// serving is the term in which this replica's barrier went through, 0 if it does not lead.
@@ -90,6 +91,7 @@ func Open(cfg Config) (*Replica, error) {
 	if err := r.openRaft(); err != nil {
 		r.stop()
 		r.keeper.work.close()
+		r.uncacher.work.close()
 		if r.group != nil {
 			r.group.Close()
 		}
@@ -109,6 +111,7 @@ func newReplica(cfg Config) *Replica {
 	r.reconsidering.fn = r.reconsider
 	r.upkeep.fn = r.runUpkeep
 	r.resend.fn = r.sendAgain
+	r.uncacher.work.fn = r.uncache
 	r.confirms = rounds.New(confirmWithin, r.askQuorum)
 	return r
 }
@@ -230,6 +233,7 @@ func (r *Replica) applied(sum applySummary) {
 	if sum.batches {
 		r.watchers.advance(r.Offsets())
 	}
+	r.uncacher.applied(sum.bytes)
 	if sum.trimmed {
 		r.keeper.work.wakeUp()
 	}
@@ -323,6 +327,7 @@ func (r *Replica) close(ctx context.Context) error {
 	r.seq.abandon(closed)
 	r.reconsidering.close()
 	r.resend.close()
+	r.uncacher.work.close()
 	r.watchers.wakeAll(true)
 	r.keeper.work.close()
 	if !stopped { // the group is being closed, and may hang in the same system call

@@ -194,3 +194,6 @@ func (f *memFile) Close() error {
 	f.node.handles--
 	return nil
 }
+
+// Uncache does nothing: there is no cache.
+func (f *memFile) Uncache(int64) {}

@@ -63,6 +63,13 @@ func (o *osFile) Orphaned() bool {
 	return err == nil
 }
 
+func (o *osFile) Uncache(n int64) {
+	defer runtime.KeepAlive(o.f)
+	if n > 0 { // 0 would mean all
+		_ = unix.Fadvise(o.fd, 0, n, unix.FADV_DONTNEED)
+	}
+}
+
 func (o *osFile) WriteVecAt(bufs [][]byte, off int64) (int64, error) {
 	if len(bufs) == 1 {
 		n, err := o.WriteAt(bufs[0], off)

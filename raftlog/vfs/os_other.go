@@ -46,6 +46,9 @@ func (o *osFile) Preallocate(off, n int64) error { return nil }
 // Orphaned cannot tell who has the file open.
 func (o *osFile) Orphaned() bool { return false }
 
+// Uncache leaves the cache to the operating system.
+func (o *osFile) Uncache(int64) {}
+
 func (o *osFile) WriteVecAt(bufs [][]byte, off int64) (int64, error) { return writeEach(o, bufs, off) }
 
 // writeEach is WriteVecAt by one WriteAt per buffer.

@@ -77,6 +77,9 @@ type File interface {
 	// Orphaned says that the file has no name, and is open only by this handle, in any process. So nobody else will
 	// see its content again, unless a crash brings back a name. It is false where that cannot be told.
 	Orphaned() bool
+	// Uncache is a hint that the first n bytes will not be read soon: the memory that caches them is better used for
+	// others. It changes neither the content nor what is durable.
+	Uncache(n int64)
 }
 
 // Tree is a directory with all that is below it.

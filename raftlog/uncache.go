@@ -1,0 +1,25 @@
+package raftlog
+
+// Uncache lets the operating system drop from its page cache what is durable of the entries before an index, in the
+// segments that have entries from another index on. It is for entries that nobody is likely to read. They can still be
+// read, from the disk.
+func (l *Log) Uncache(from, before Index) {
+	ends := map[*segment]int64{}
+	l.mu.RLock()
+	for _, s := range l.segs {
+		switch {
+		case s.last < from || s.header.first >= before:
+		case s.last < before:
+			ends[s] = s.synced
+		case s.points != nil:
+			ends[s] = min(s.synced, int64(s.points.byIndex(before).pos))
+		}
+	}
+	l.mu.RUnlock()
+	for s, end := range ends {
+		if h := l.files.get(s); h != nil {
+			h.file.Uncache(end)
+			l.files.release(h)
+		}
+	}
+}
