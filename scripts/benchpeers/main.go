@@ -20,6 +20,7 @@ import (
 
 type config struct {
 	binary, nats  string
+	before        string
 	kafka         string
 	rabbitMQ      string
 	queues        bool
@@ -54,6 +55,7 @@ const (
 func main() {
 	c := config{stored: storedForRestart, gapWatch: gapWatch}
 	flag.StringVar(&c.binary, "flotilla", "../../bin/flotilla", "the flotilla binary")
+	flag.StringVar(&c.before, "before", "", "an earlier flotilla binary: compare with that, and not with other systems")
 	flag.StringVar(&c.nats, "nats", "../../bin/nats-server", "the nats-server binary")
 	flag.StringVar(&c.kafka, "kafka", "../../bin/kafka", "directory for Apache Kafka's jars, which Maven puts there")
 	flag.BoolVar(&c.queues, "queues", false, "measure queues: Flotilla, RabbitMQ, JetStream")
@@ -132,10 +134,11 @@ func (c *config) comparisons() []*comparison {
 	const onQuorum = "fsync on a quorum before the acknowledgement (default)"
 	const twoMinutes = "not synced before the acknowledgement (default: every 2 minutes)"
 	flags := strings.Fields(c.brokerFlags)
+	ours := func(binary string) func(string, io.Writer) (system, error) {
+		return func(string, io.Writer) (system, error) { return newFlotilla(binary, flags, c.profiles != "") }
+	}
 	all := []*comparison{{title: "Each with its own client", candidates: []candidate{
-		{name: "Flotilla", durability: onQuorum, own: true, make: func(string, io.Writer) (system, error) {
-			return newFlotilla(c.binary, flags, c.profiles != "")
-		}},
+		{name: "Flotilla", durability: onQuorum, own: true, make: ours(c.binary)},
 		{name: "JetStream", durability: twoMinutes, make: jet("", false)},
 		{name: "JetStream, fast ingest", durability: twoMinutes, fast: true, make: jet("", true)},
 		{name: "JetStream, sync always", durability: "synced before the acknowledgement (sync_interval: always)",
@@ -148,6 +151,10 @@ func (c *config) comparisons() []*comparison {
 		{name: "Kafka, synced", durability: "fsync on all replicas that are in sync before the acknowledgement " +
 			"(log.flush.interval.messages=1)", kafka: true, make: kafka(true)},
 	}}}
+	if c.before != "" {
+		all = []*comparison{{title: "Beside an earlier build", candidates: []candidate{all[0].candidates[0],
+			{name: "earlier build", durability: onQuorum, own: true, make: ours(c.before)}}}}
+	}
 	if c.queues {
 		all = []*comparison{{title: "Queues", candidates: []candidate{
 			{name: "Flotilla", durability: onQuorum, jobs: true, make: func(string, io.Writer) (system, error) {

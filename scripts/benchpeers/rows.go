@@ -170,13 +170,10 @@ func shardsText(n int) string {
 	return fmt.Sprintf("%d partitions or streams", n)
 }
 
-// warmUp lets a JVM compile what it runs. Many small requests warm up the code for each request, and then full batches
-// that for each record.
+// warmUp lets a JVM compile what it runs. Full batches warm up the code for each record, and then many small requests
+// that for each request. Meanwhile the disk gets over the batches.
 func (r *run) warmUp(ctx context.Context) error {
 	if err := r.sys.create(ctx, "warm", many); err != nil {
-		return err
-	}
-	if err := r.smallRequests(ctx, "warm"); err != nil {
 		return err
 	}
 	p, err := r.log.producer(ctx, "warm", many)
@@ -187,7 +184,10 @@ func (r *run) warmUp(ctx context.Context) error {
 	for n := 0; err == nil && time.Since(start) < 2*r.cfg.load; n++ {
 		err = p.send(ctx, vs[n%len(vs)])
 	}
-	return errors.Join(err, p.finish(ctx))
+	if err = errors.Join(err, p.finish(ctx)); err != nil {
+		return err
+	}
+	return r.smallRequests(ctx, "warm")
 }
 
 // smallRequests stores one record after the other while a consumer reads them, for the time of -warm.
