@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -39,69 +38,91 @@ func (l *Log) Rewrite(
 	ctx context.Context, first Index, edit func(batch []byte) ([]byte, error),
 	pace func(ctx context.Context, bytes int) error,
 ) (saved int64, err error) {
+	return l.rewrite(first, first, &rewriter{log: l, edit: edit, pace: func(n int) error { return pace(ctx, n) }})
+}
+
+// Condense is Rewrite for the segments that begin at the entries from first to last, of which it makes one. Batches
+// without records go, and so do markers of transactions: a gap stands for each run of them. The segments must have less
+// than 2^32 entries together.
+//
+// Nobody can get the entries of a gap from this log any more, and no reader learns which transactions were aborted in
+// it. So the caller has to know that all replicas have these entries, and that the aborted records have gone. The last
+// segment, or a later sealed one, needs a checkpoint at its end: SealedFiles lists no others.
+func (l *Log) Condense(
+	ctx context.Context, first, last Index, edit func(batch []byte) ([]byte, error),
+	pace func(ctx context.Context, bytes int) error,
+) (saved int64, err error) {
+	return l.rewrite(first, last,
+		&rewriter{log: l, edit: edit, pace: func(n int) error { return pace(ctx, n) }, condenses: true})
+}
+
+func (l *Log) rewrite(first, last Index, r *rewriter) (saved int64, err error) {
 	l.rewriting.Lock()
 	defer l.rewriting.Unlock()
-	seg, err := l.rewritable(first)
-	if err != nil {
+	if r.old, err = l.rewritable(first, last); err != nil {
 		return 0, err
 	}
-	r := &rewriter{log: l, old: seg, edit: edit, pace: func(n int) error { return pace(ctx, n) }}
 	if changed, err := r.run(); err != nil || !changed {
 		return 0, l.readFailed(err)
 	}
-	if err := l.replaceAndReclaim(seg, r.seg, r.out); err != nil {
-		return 0, fmt.Errorf("rewrite %s: %w", seg.path, err)
+	if err := l.replaceAndReclaim(r.old, r.seg, r.out); err != nil {
+		return 0, fmt.Errorf("rewrite %s: %w", r.seg.path, err)
 	}
-	return seg.end - r.seg.end, nil
+	for _, old := range r.old {
+		saved += old.end
+	}
+	return saved - r.seg.end, nil
 }
 
-// rewritable finds the segment.
-func (l *Log) rewritable(first Index) (*segment, error) {
+// rewritable finds the segments that begin at the entries from first to last.
+func (l *Log) rewritable(first, last Index) ([]*segment, error) {
 	if err := l.usable(); err != nil {
 		return nil, err
 	}
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	i := slices.IndexFunc(l.segs, func(s *segment) bool { return s.header.first == first })
-	if i < 0 || !l.segs[i].sealed {
-		return nil, fmt.Errorf("%s: %w: no sealed segment begins at entry %d", l.dir, ErrInvalid, first)
+	k := slices.IndexFunc(l.segs, func(s *segment) bool { return s.header.first == last })
+	if i < 0 || k < i || !l.segs[k].sealed {
+		return nil, fmt.Errorf("%s: %w: no sealed segments begin at the entries %d and %d", l.dir, ErrInvalid, first, last)
 	}
-	if n := len(l.checkpoints); n == 0 || l.checkpoints[n-1].index < l.segs[i].last {
-		return nil, fmt.Errorf("%s: %w: no checkpoint covers the segment from entry %d on", l.dir, ErrInvalid, first)
+	if n := len(l.checkpoints); n == 0 || l.checkpoints[n-1].index < l.segs[k].last {
+		return nil, fmt.Errorf("%s: %w: no checkpoint covers the segment from entry %d on", l.dir, ErrInvalid, last)
 	}
-	return l.segs[i], nil
+	if l.segs[k].last-first >= math.MaxUint32 {
+		return nil, fmt.Errorf("%s: %w: entries %d to %d are too many for a segment", l.dir, ErrInvalid, first,
+			l.segs[k].last)
+	}
+	return slices.Clone(l.segs[i : k+1]), nil
 }
 
-// rewriter copies a segment to a temporary file.
+// rewriter copies segments to a temporary file.
 type rewriter struct {
-	log  *Log
-	old  *segment
-	file io.ReaderAt
-	edit func([]byte) ([]byte, error)
-	pace func(int) error
+	log       *Log
+	old       []*segment // one after the other
+	edit      func([]byte) ([]byte, error)
+	pace      func(int) error
+	condenses bool
 
-	from    Index // of the first batch that changes
+	from    Index // edit leaves the batches before it as they are
 	seg     *segment
 	out     vfs.File
 	logs    []*raft.Log // to be written behind seg's end
 	buf     []byte      // their data, as far as it is not edit's
+	gap     gap         // to be written behind logs
 	synced  int64       // up to where syncs have begun
 	syncing chan error  // gets the outcome of the sync in the background; nil: there is none
 }
 
-// run writes the new file, if edit changes any batch.
+// run writes the new file, if it would differ from what is there.
 func (r *rewriter) run() (changed bool, err error) {
-	h, err := r.log.acquire(r.old)
-	if err != nil {
-		return false, err
-	}
-	defer r.log.files.release(h)
-	r.file = h.file
-	if changed, err := r.findChange(); err != nil || !changed {
-		return false, err
+	if len(r.old) == 1 && (r.old[0].header.condensed() || !r.condenses) {
+		if changed, err := r.findChange(); err != nil || !changed {
+			return false, err
+		}
 	}
 	if err := r.write(); err != nil {
-		return false, fmt.Errorf("rewrite %s: %w", r.old.path, err)
+		return false, fmt.Errorf("rewrite %s: %w", r.old[0].path, err)
 	}
 	return true, nil
 }
@@ -119,19 +140,33 @@ func (r *rewriter) findChange() (bool, error) {
 	return r.from > 0, ioOK(err)
 }
 
-// scan calls visit for each frame of the old segment.
+// scan calls visit for each frame of the old segments.
 func (r *rewriter) scan(visit func(frame) error) error {
-	sc := r.old.scanAll(r.file, r.old.end)
+	for _, old := range r.old {
+		if err := r.scanSegment(old, visit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *rewriter) scanSegment(old *segment, visit func(frame) error) error {
+	h, err := r.log.acquireStored(old)
+	if err != nil {
+		return err
+	}
+	defer r.log.files.release(h)
+	sc := old.scanAll(h.file, old.end)
 	defer sc.close()
-	for paced := sc.pos; sc.pos < r.old.end; {
+	for paced := sc.pos; sc.pos < old.end; {
 		f, err := sc.read()
 		if err != nil {
-			return r.old.readError(sc.pos, err)
+			return old.readError(sc.pos, err)
 		}
 		if err := visit(f); err != nil {
 			return err
 		}
-		if sc.pos-paced < scrubStep && sc.pos < r.old.end {
+		if sc.pos-paced < scrubStep && sc.pos < old.end {
 			continue
 		}
 		if r.log.closing.Load() {
@@ -144,6 +179,17 @@ func (r *rewriter) scan(visit func(frame) error) error {
 	}
 	return nil
 }
+
+// acquireStored is acquire for a segment that retention may have removed since it was found, which is no damage.
+func (l *Log) acquireStored(seg *segment) (*handle, error) {
+	h, err := l.acquire(seg)
+	if _, _, there := l.storedEnd(seg); err != nil && !there {
+		return nil, errRemoved
+	}
+	return h, err
+}
+
+var errRemoved = fmt.Errorf("%w: the segment has been removed", ErrInvalid)
 
 // editEntry returns the entry as it is to be from now on, or nil if it stays as it is. A batch whose bytes do not have
 // its own CRC was damaged before it was stored. It has to stay, as its bytes are what tells this replica from the
@@ -173,10 +219,13 @@ func (r *rewriter) editEntry(f frame, e *raft.Log) (*raft.Log, error) {
 
 // write makes the new file, durably, under its temporary name. After an error nothing is left of it.
 func (r *rewriter) write() (err error) {
-	header := r.old.header
+	header, last := r.old[0].header, r.old[len(r.old)-1]
 	header.salt = rand.Uint64()
+	if r.condenses {
+		header.entries = uint32(last.last + 1 - header.first)
+	}
 	r.seg = newSegment(r.log.dir, header)
-	r.seg.gen, r.seg.sealed = r.old.gen, true
+	r.seg.gen, r.seg.sealed = last.gen, true
 	tmp := r.seg.path + tmpExt
 	if r.out, err = r.log.fs.Create(tmp); err != nil {
 		return err
@@ -194,12 +243,15 @@ func (r *rewriter) write() (err error) {
 	if err = r.scan(r.copy); err != nil {
 		return err
 	}
+	if err = r.endGap(); err != nil {
+		return err
+	}
 	if err = r.flush(); err != nil {
 		return err
 	}
-	if r.seg.last != r.old.last || r.seg.next != r.old.next {
+	if r.seg.last != last.last || r.seg.next != last.next {
 		return fmt.Errorf("%w: it would end with entry %d and offset %d instead of %d and %d",
-			ErrInvalid, r.seg.last, r.seg.next, r.old.last, r.old.next)
+			ErrInvalid, r.seg.last, r.seg.next, last.last, last.next)
 	}
 	if err = r.awaitSync(); err != nil {
 		return err
@@ -208,7 +260,7 @@ func (r *rewriter) write() (err error) {
 	return r.out.Sync()
 }
 
-// copy queues a frame's entry, edited or as it is.
+// copy queues a frame's entry, edited or as it is, or adds it to a gap.
 func (r *rewriter) copy(f frame) error {
 	e := f.header.entry(f.raw)
 	if f.header.index >= r.from {
@@ -220,6 +272,30 @@ func (r *rewriter) copy(f frame) error {
 			e = *edited
 		}
 	}
+	goes := r.condenses && f.accepted() && (f.batch.Attributes.IsControl() || record.CountOf(e.Data) == 0)
+	if !goes || !r.gap.takes(f) {
+		if err := r.endGap(); err != nil {
+			return err
+		}
+	}
+	if goes {
+		r.gap = r.gap.with(f)
+		return nil
+	}
+	return r.queue(e)
+}
+
+// endGap queues the gap, if there is one.
+func (r *rewriter) endGap() error {
+	g := r.gap
+	if r.gap = (gap{}); g.empty() {
+		return nil
+	}
+	return r.queue(g.entry())
+}
+
+// queue adds an entry to those that are written next.
+func (r *rewriter) queue(e raft.Log) error {
 	if len(r.buf)+len(e.Data)+len(e.Extensions) > cap(r.buf) {
 		if err := r.flush(); err != nil {
 			return err
@@ -283,32 +359,33 @@ func (r *rewriter) awaitSync() (err error) {
 	return err
 }
 
-// replaceAndReclaim is replaceSegment, after which the old file is freed in the background. That may last until the
-// next segment is written. The caller holds rewriting.
-func (l *Log) replaceAndReclaim(old, seg *segment, file vfs.File) error {
+// replaceAndReclaim is replaceSegments, after which the first old file is freed in the background. That may last until
+// the next segment is written. The caller holds rewriting.
+func (l *Log) replaceAndReclaim(old []*segment, seg *segment, file vfs.File) error {
 	l.rewritten.Store(math.MaxInt64)
 	l.reclaiming.Wait()
 	l.rewritten.Store(0)
-	oldFile, err := l.fs.OpenFile(old.path)
+	oldFile, err := l.fs.OpenFile(seg.path)
 	if err != nil {
-		return l.replaceSegment(old, seg, file) // which frees it at once, or says that retention has
+		return l.replaceSegments(old, seg, file) // which frees it at once, or says that retention has
 	}
-	if err := l.replaceSegment(old, seg, file); err != nil {
+	if err := l.replaceSegments(old, seg, file); err != nil {
 		return errors.Join(err, oldFile.Close())
 	}
 	l.reclaiming.Go(func() { l.reclaim(oldFile) })
 	return nil
 }
 
-// replaceSegment puts a rewritten segment in the place of the old one. The new file has its temporary name until then.
+// replaceSegments puts a rewritten segment in the place of the old ones. Its file has a temporary name until then.
 //
-// Memory goes first. From then on readers get the open file of the new segment. A reader may have found the old segment
+// Memory goes first. From then on readers get the open file of the new segment. A reader may have found an old segment
 // before that, and open its file only after the renaming. It then finds a file that is not valid for the old segment,
-// notices that the log has changed, and starts anew.
+// or none, notices that the log has changed, and starts anew.
 //
-// On disk the old index goes first, durably, since recovery would believe it. Then the new file takes the old one's
-// name. Its index comes last. So a crash leaves the old segment or the new one, perhaps without an index.
-func (l *Log) replaceSegment(old, seg *segment, file vfs.File) error {
+// On disk the index of the first old segment goes first, durably, since recovery would believe it. Then the new file
+// takes that segment's name, durably. Its index follows, and then the other old segments go. So a crash leaves the old
+// segments or the new one, perhaps without an index. Recovery removes the old ones that the new one's header covers.
+func (l *Log) replaceSegments(old []*segment, seg *segment, file vfs.File) error {
 	l.adm.Lock()
 	defer l.adm.Unlock()
 	h, err := l.files.put(seg, file, nil, nil, true)
@@ -316,45 +393,67 @@ func (l *Log) replaceSegment(old, seg *segment, file vfs.File) error {
 		return err
 	}
 	defer l.files.release(h)
-	if err := l.swapSegment(old, seg); err != nil {
+	if err := l.swapSegments(old, seg); err != nil {
 		l.files.drop(seg)
 		return errors.Join(err, removeIfThere(l.fs, seg.path+tmpExt))
 	}
-	err = removeIfThere(l.fs, old.idxPath)
+	err = removeIfThere(l.fs, seg.idxPath)
 	if err == nil {
 		if err := syncDir(l.fs, l.dir); err != nil {
 			return l.poison(err)
 		}
 		err = l.fs.Rename(seg.path+tmpExt, seg.path)
 	}
-	if err != nil { // the old file is still there
-		return errors.Join(err, l.swapSegment(seg, old), removeIfThere(l.fs, seg.path+tmpExt))
+	if err != nil {
+		return l.notReplaced(old[0], seg, err)
 	}
 	if err := syncDir(l.fs, l.dir); err != nil {
 		return l.poison(err)
 	}
 	l.seal(seg)
+	l.removeObsolete(old, seg)
 	return nil
 }
 
-// swapSegment replaces a segment in memory. The caller holds adm, so that no segment goes meanwhile.
-func (l *Log) swapSegment(old, seg *segment) error {
+// notReplaced brings the old segment back into memory, as its file is still there. From a condensed segment there is no
+// way back: a reader may have got batches without a marker, and would then be told of the transaction that it aborts.
+func (l *Log) notReplaced(old, seg *segment, cause error) error {
+	if seg.header.condensed() {
+		return l.poison(cause)
+	}
+	return errors.Join(cause, l.swapSegments([]*segment{seg}, old), removeIfThere(l.fs, seg.path+tmpExt))
+}
+
+// removeObsolete removes the files of old segments that a rewritten one has no use for. The caller holds adm.
+func (l *Log) removeObsolete(old []*segment, seg *segment) {
+	if old[0].abortedSum.count > 0 && seg.abortedSum.count == 0 {
+		_ = removeIfThere(l.fs, seg.abtPath) // nobody reads a list that the index does not name
+	}
+	if len(old) > 1 {
+		l.removeOld(old[1:], nil)
+		l.pruneCheckpoints()
+	}
+}
+
+// swapSegments replaces segments in memory. The caller holds adm, so that no segment goes meanwhile.
+func (l *Log) swapSegments(old []*segment, seg *segment) error {
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	if err := l.usable(); err != nil {
 		return err
 	}
-	l.background.Wait() // the old one's index may be being written for the first time
+	l.background.Wait() // an old one's index may be being written for the first time
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	i := slices.Index(l.segs, old)
+	i := slices.Index(l.segs, old[0]) // the others are there then: what a checkpoint covers goes from the beginning
 	if i < 0 {
-		return fmt.Errorf("%w: the segment has been removed", ErrInvalid)
+		return errRemoved
 	}
-	l.segs = slices.Clone(l.segs)
-	l.segs[i] = seg
-	l.files.drop(old)
-	l.tail.dropUpTo(old.last) // its entries are as they were
+	l.segs = slices.Concat(l.segs[:i], []*segment{seg}, l.segs[i+len(old):])
+	for _, s := range old {
+		l.files.drop(s)
+	}
+	l.tail.dropUpTo(seg.last) // its entries are as they were
 	l.version++
 	return nil
 }

@@ -287,6 +287,9 @@ func TestReadersDuringRewrites(t *testing.T) {
 			}
 		}
 	}
+	for _, seg := range sealed {
+		mustCondense(t, l, sealed[0], seg, keeping(stays))
+	}
 	close(stop)
 	readers.Wait()
 	if err := l.Err(); err != nil {

@@ -18,6 +18,8 @@ import (
 
 const (
 	formatVersion = 1
+	// condensedVersion is that of a segment which may have gaps. All other segments have formatVersion.
+	condensedVersion = 2
 
 	segmentMagic = "FLOTLOG\n"
 	indexMagic   = "FLOTIDX\n"
@@ -48,7 +50,7 @@ func crcOf(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
 // checkPreamble checks the magic and version that every file begins with; size is that of the header, which ends in a
 // CRC. A version that is newer only because of a flipped bit is damage and not a later release's: the CRC is right with
-// the version of this one.
+// a version of this one.
 func checkPreamble(b []byte, magic string, size int) error {
 	switch {
 	case len(b) < size:
@@ -56,15 +58,20 @@ func checkPreamble(b []byte, magic string, size int) error {
 	case string(b[:8]) != magic:
 		return errBadMagic
 	}
-	if v := le.Uint16(b[8:]); v > formatVersion {
-		own := append([]byte(nil), b[:size]...)
-		le.PutUint16(own[8:], formatVersion)
-		if checkCRC(own) == nil {
-			return fmt.Errorf("%w: format version %d, which should be %d", errBadCRC, v, formatVersion)
-		}
-		return fmt.Errorf("%w: format version %d, this release reads up to %d", ErrNewerFormat, v, formatVersion)
+	v, newest := le.Uint16(b[8:]), uint16(formatVersion)
+	if magic == segmentMagic {
+		newest = condensedVersion
 	}
-	return nil
+	if v <= newest {
+		return nil
+	}
+	own := append([]byte(nil), b[:size]...)
+	for known := uint16(formatVersion); known <= newest; known++ {
+		if le.PutUint16(own[8:], known); checkCRC(own) == nil {
+			return fmt.Errorf("%w: format version %d, which should be %d", errBadCRC, v, known)
+		}
+	}
+	return fmt.Errorf("%w: format version %d, this release reads up to %d", ErrNewerFormat, v, newest)
 }
 
 // putPreamble writes magic and version.
@@ -86,7 +93,7 @@ func checkCRC(b []byte) error {
 //
 //	 0       8    10    12      16      24           32         40           48          56        60    64
 //	+-------+----+-----+-------+-------+------------+----------+------------+-----------+---------+-----+
-//	| magic | v  | 64  | epoch | salt  | firstIndex | prevTerm | nextOffset | createdAt | 0       | CRC |
+//	| magic | v  | 64  | epoch | salt  | firstIndex | prevTerm | nextOffset | createdAt | entries | CRC |
 //	+-------+----+-----+-------+-------+------------+----------+------------+-----------+---------+-----+
 type segmentHeader struct {
 	epoch uint32 // of the log, see startRecord
@@ -96,7 +103,14 @@ type segmentHeader struct {
 	prevTerm   uint64        // of the entry before
 	nextOffset record.Offset // before the first frame
 	createdAt  int64         // ns since 1970
+	entries    uint32        // how many a condensed segment stands for; 0 in all others
 }
+
+// condensed says that Condense has made the segment. Nothing is appended to it.
+func (h segmentHeader) condensed() bool { return h.entries > 0 }
+
+// last is the last entry of a condensed segment.
+func (h segmentHeader) last() Index { return h.first + Index(h.entries) - 1 }
 
 func (h segmentHeader) encode() []byte {
 	b := make([]byte, segmentHeaderSize)
@@ -108,6 +122,10 @@ func (h segmentHeader) encode() []byte {
 	le.PutUint64(b[32:], h.prevTerm)
 	le.PutUint64(b[40:], uint64(h.nextOffset))
 	le.PutUint64(b[48:], uint64(h.createdAt))
+	if h.condensed() {
+		le.PutUint16(b[8:], condensedVersion)
+		le.PutUint32(b[56:], h.entries)
+	}
 	le.PutUint32(b[60:], crcOf(b[:60]))
 	return b
 }
@@ -126,6 +144,7 @@ func decodeSegmentHeader(b []byte) (segmentHeader, error) {
 		prevTerm:   le.Uint64(b[32:]),
 		nextOffset: record.Offset(le.Uint64(b[40:])),
 		createdAt:  int64(le.Uint64(b[48:])),
+		entries:    le.Uint32(b[56:]),
 	}
 	if h.first == 0 || h.nextOffset < 0 {
 		return h, fmt.Errorf("impossible header: first index %d, next offset %d", h.first, h.nextOffset)
@@ -228,15 +247,28 @@ func checkFrame(saltCRC uint32, b []byte) bool {
 // entry is the raft.Log of a verified frame at the beginning of b; it shares b.
 func (h frameHeader) entry(b []byte) raft.Log {
 	data := b[frameHeaderSize : frameHeaderSize+int(h.length) : frameHeaderSize+int(h.length)]
-	e := raft.Log{Index: uint64(h.index), Term: h.term, Type: h.kind, Data: data}
+	e := raft.Log{Index: uint64(h.index), Term: h.term, Type: h.kind, Data: data, AppendedAt: h.time()}
 	if h.extLen > 0 {
 		at := frameHeaderSize + int(h.length)
 		e.Extensions = b[at : at+int(h.extLen) : at+int(h.extLen)]
 	}
-	if h.appendedAt != 0 {
-		e.AppendedAt = time.Unix(0, h.appendedAt)
-	}
 	return e
+}
+
+// entryAt is entry for raft, which has asked for index i. Of a gap, raft gets a stand-in.
+func (h frameHeader) entryAt(i Index, b []byte) raft.Log {
+	if h.kind == gapType {
+		return standIn(i, h.term)
+	}
+	return h.entry(b)
+}
+
+// time is when the entry was appended; zero if that is not known.
+func (h frameHeader) time() time.Time {
+	if h.appendedAt == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, h.appendedAt)
 }
 
 // startRecord is the file "start": where the log begins. It is replaced in one step by a trim and by an installed

@@ -27,12 +27,7 @@ func (l *Log) headerFromDisk(i Index, out *raft.Log, size *int) error {
 	defer l.files.release(h)
 	sc := p.seg.scan(h.file, p.from, p.end, entryChunk)
 	defer sc.close()
-	for sc.index < i {
-		if _, err := sc.skip(); err != nil {
-			return p.seg.readError(sc.pos, err)
-		}
-	}
-	head, err := sc.readHeader()
+	head, err := sc.seek(i)
 	switch {
 	case err != nil:
 		return p.seg.readError(sc.pos, err)
@@ -41,12 +36,12 @@ func (l *Log) headerFromDisk(i Index, out *raft.Log, size *int) error {
 		if err != nil {
 			return p.seg.readError(sc.pos, err)
 		}
-		*out = head.entry(append([]byte(nil), f.raw...))
+		*out = head.entryAt(i, append([]byte(nil), f.raw...))
 	default:
 		*out = raft.Log{Index: uint64(i), Term: head.term, Type: head.kind}
 		*size = int(head.length) + int(head.extLen)
 		sc.advance(head)
 	}
-	l.cursors.put(p, point{index: i + 1, offset: unknownOffset, pos: uint32(sc.pos)})
+	l.cursors.put(p, point{index: sc.index, offset: unknownOffset, pos: uint32(sc.pos)})
 	return nil
 }

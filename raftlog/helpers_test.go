@@ -286,6 +286,9 @@ func checkAborted(l *Log, entries []*raft.Log) error {
 	next := l.FirstOffset()
 	for _, e := range entries {
 		after, ok := Accept(e, next)
+		if isStandIn(e) {
+			_, after, _ = l.stateAt(Index(e.Index))
+		}
 		if m, err := record.ParseMarker(e.Data); ok && err == nil && !m.Commit {
 			tx, _, err := TransactionOf(e.Extensions)
 			if err != nil {

@@ -10,7 +10,8 @@ const (
 	indexHeaderSize = 128
 	indexPointSize  = 32
 
-	indexFlagSealed = 1 // a later segment exists
+	indexFlagSealed    = 1 // a later segment exists
+	indexFlagCondensed = 2
 )
 
 // indexRecord is an index file: what a segment's scan would tell. It can always be rebuilt, so a bad one is only a
@@ -54,7 +55,10 @@ func (r indexRecord) encode(points sparse) []byte {
 	le.PutUint16(b[10:], indexHeaderSize)
 	le.PutUint16(b[12:], indexPointSize)
 	if r.sealed {
-		le.PutUint16(b[14:], indexFlagSealed)
+		b[14] |= indexFlagSealed
+	}
+	if r.header.condensed() {
+		b[14] |= indexFlagCondensed
 	}
 	le.PutUint64(b[16:], r.header.salt)
 	le.PutUint64(b[24:], uint64(r.header.first))
@@ -104,6 +108,9 @@ func decodeIndexHeader(b []byte) (indexRecord, error) {
 		count:      int(le.Uint32(b[76:])),
 		pointsCRC:  le.Uint32(b[80:]),
 		aborted:    abortedSum{count: le.Uint32(b[108:]), crc: le.Uint32(b[112:]), first: record.Offset(le.Uint64(b[116:]))},
+	}
+	if le.Uint16(b[14:])&indexFlagCondensed != 0 {
+		r.header.entries = uint32(r.last + 1 - r.header.first)
 	}
 	return r, r.check(int(le.Uint16(b[12:])))
 }

@@ -219,7 +219,7 @@ func (in *inspection) entry(seg *segment, f frame) error {
 		File: seg.path, Position: f.pos, Index: f.header.index, Term: f.header.term, Kind: kindOf(&e), Bytes: len(e.Data),
 		AppendedAt: e.AppendedAt, Data: e.Data,
 	}
-	if info.Kind == KindBatch {
+	if holdsBatch(e.Type, e.Data) {
 		info.Batch = batchInfo(e.Data, f.accepted())
 		in.count(f)
 		if in.opts.Verify && f.accepted() {
@@ -256,6 +256,8 @@ func kindOf(e *raft.Log) EntryKind {
 		return KindBarrier
 	case raft.LogConfiguration:
 		return KindConfiguration
+	case gapType:
+		return KindGap
 	}
 	return KindOther
 }

@@ -158,6 +158,7 @@ func (l *Log) Segments() []SegmentInfo {
 	infos := make([]SegmentInfo, len(l.segs))
 	for i, s := range l.segs {
 		infos[i] = s.info()
+		infos[i].Checkpointed = l.hasCheckpoint(s.last)
 	}
 	return infos
 }

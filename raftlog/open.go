@@ -282,6 +282,8 @@ func (s *survey) loadSegments(firsts []Index) error {
 		case seg.header.epoch > s.start.epoch:
 			return seg.damage(12, "its epoch is %d, and the log is in epoch %d: the file %q is an old one", seg.header.epoch,
 				s.start.epoch, startName)
+		case s.merged(seg):
+			s.drop(seg)
 		default:
 			s.segs = append(s.segs, seg)
 		}
@@ -293,6 +295,12 @@ func (s *survey) loadSegments(firsts []Index) error {
 		s.segs = s.segs[1:]
 	}
 	return s.applyCut()
+}
+
+// merged says that Condense has put the entries of a segment into the one before it, and has not removed it yet.
+func (s *survey) merged(seg *segment) bool {
+	before := s.newest()
+	return before != nil && before.header.condensed() && seg.header.first <= before.header.last()
 }
 
 func (s *survey) drop(seg *segment) {

@@ -20,7 +20,8 @@ const readRetriesMax = 8
 var errMoved = errors.New("the log changed during the read")
 
 // GetLog reads an entry. For FirstIndex-1 it answers a no-op with that entry's term, which raft needs to know at the
-// log's beginning. For others that are not there it returns raft.ErrLogNotFound, exactly.
+// log's beginning. For an entry in a gap it answers a stand-in, which has its term and which no log stores. For others
+// that are not there it returns raft.ErrLogNotFound, exactly.
 func (l *Log) GetLog(index uint64, out *raft.Log) error {
 	return l.getVia(index, out, l.getFromDisk)
 }
@@ -270,10 +271,8 @@ func (l *Log) getFromDisk(i Index, out *raft.Log) error {
 	}
 	sc := p.seg.scan(h.file, p.from, p.end, chunk)
 	defer sc.close()
-	for sc.index < i {
-		if _, err := sc.skip(); err != nil {
-			return p.seg.readError(sc.pos, err)
-		}
+	if _, err := sc.seek(i); err != nil {
+		return p.seg.readError(sc.pos, err)
 	}
 	f, err := sc.read()
 	if err != nil {
@@ -283,8 +282,8 @@ func (l *Log) getFromDisk(i Index, out *raft.Log) error {
 	if !sc.w.handOver() {
 		raw = append([]byte(nil), raw...)
 	}
-	*out = f.header.entry(raw)
-	l.cursors.put(p, point{index: i + 1, offset: unknownOffset, pos: uint32(sc.pos)})
+	*out = f.header.entryAt(i, raw)
+	l.cursors.put(p, point{index: sc.index, offset: unknownOffset, pos: uint32(sc.pos)})
 	return nil
 }
 

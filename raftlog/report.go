@@ -25,6 +25,7 @@ const (
 	KindNoop          EntryKind = "noop"
 	KindBarrier       EntryKind = "barrier"
 	KindConfiguration EntryKind = "configuration"
+	KindGap           EntryKind = "gap" // in the place of entries that compaction has removed; Index is the last of them
 	KindOther         EntryKind = "other"
 )
 
@@ -37,7 +38,7 @@ type EntryInfo struct {
 	Kind       EntryKind  `json:"kind"`
 	Bytes      int        `json:"bytes"` // of the payload
 	AppendedAt time.Time  `json:"appendedAt"`
-	Batch      *BatchInfo `json:"batch,omitempty"` // for KindBatch
+	Batch      *BatchInfo `json:"batch,omitempty"` // for KindBatch and KindGap
 	Data       []byte     `json:"-"`               // the payload; valid during the callback only
 }
 

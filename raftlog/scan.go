@@ -143,14 +143,16 @@ func (s *segment) scanAll(file io.ReaderAt, limit int64) *scanner {
 
 func (s *scanner) close() { s.w.close() }
 
-// skip passes over the frame at pos by its header alone, without its CRC and without knowing offsets.
-func (s *scanner) skip() (frameHeader, error) {
-	h, err := s.readHeader()
-	if err != nil {
-		return h, err
+// seek goes to the frame that has entry i, and returns its header. It passes over frames by their headers alone,
+// without their CRCs and without knowing offsets.
+func (s *scanner) seek(i Index) (frameHeader, error) {
+	for {
+		h, err := s.readHeader()
+		if err != nil || h.index >= i {
+			return h, err
+		}
+		s.advance(h)
 	}
-	s.advance(h)
-	return h, nil
 }
 
 // read verifies and returns the frame at pos. At the limit the error is io.EOF; for bytes that are no such frame a
@@ -168,7 +170,7 @@ func (s *scanner) read() (frame, error) {
 		return frame{}, &badFrame{s.pos, "the CRC does not match"}
 	}
 	f := frame{pos: s.pos, header: h, before: s.next, after: s.next, raw: raw}
-	if payload := raw[frameHeaderSize : frameHeaderSize+int(h.length)]; IsBatch(h.kind, payload) {
+	if payload := raw[frameHeaderSize : frameHeaderSize+int(h.length)]; holdsBatch(h.kind, payload) {
 		if b, ok := acceptHeader(payload, h.term, s.next); ok {
 			f.batch, f.after = b, b.Next()
 			f.abortedBy(payload, raw[frameHeaderSize+int(h.length):frameHeaderSize+int(h.body())])
@@ -192,7 +194,7 @@ func (s *scanner) readHeader() (frameHeader, error) {
 	switch {
 	case h == frameHeader{}:
 		return h, &badFrame{s.pos, "there are only zeros"}
-	case h.index != s.index:
+	case h.index < s.index, h.index > s.index && h.kind != gapType:
 		return h, &badFrame{s.pos, fmt.Sprintf("it says index %d where %d belongs", h.index, s.index)}
 	case h.term < s.term:
 		return h, &badFrame{s.pos, fmt.Sprintf("its term %d is below the term %d before it", h.term, s.term)}
@@ -214,7 +216,7 @@ func (s *scanner) bad(err error, reason string) error {
 
 func (s *scanner) advance(h frameHeader) {
 	s.pos += h.size()
-	s.index++
+	s.index = h.index + 1
 	s.term, s.gen = h.term, h.generation
 }
 

@@ -93,8 +93,9 @@ func (l *Log) ReadSealed(f SealedFile, offset int64, n int) ([]byte, error) {
 // CopySealed makes a log in an empty directory out of the files of another one. read returns bytes of a segment from an
 // offset on, at least one, and the header of 64 bytes in one piece.
 //
-// A crash leaves a log that begins as the other one does and ends sooner. After an error it is the same, but for a
-// *DamageError: then the directory has to be emptied, as what was read is not what a log consists of.
+// After a crash or an error, the directory holds a log that begins as the other one does and ends sooner. The caller
+// has to empty it in two cases. One is a *DamageError: what was read is not what a log consists of. The other is a log
+// with condensed segments, which is of no use without the checkpoint at its end.
 func CopySealed(opts Options, from SealedFiles, read func(f SealedFile, offset int64) ([]byte, error)) error {
 	end, _, err := decodeCheckpoint(from.End)
 	if err != nil {
@@ -109,13 +110,20 @@ func CopySealed(opts Options, from SealedFiles, read func(f SealedFile, offset i
 			return fmt.Errorf("%s: copying the segment from entry %d on: %w", l.dir, f.First, err)
 		}
 	}
+	b, err := encodeCheckpoint(end, false, l.now())
+	if err == nil {
+		err = writeFile(l.fs, l.path(numbered(end.Index, ckptExt)), b)
+	}
+	if err != nil {
+		return err
+	}
 	if l, err = Open(opts); err != nil { // it reads and verifies all of them, as they have no index
 		return err
 	}
 	// The other log may be compacted beyond these files. What follows may come from a leader whose log is not.
 	done := Compaction{Clean: min(from.Compaction.Clean, end.NextOffset)}
 	done.Tombstones = min(from.Compaction.Tombstones, done.Clean)
-	if err = l.WriteCheckpoint(end); err == nil && done != (Compaction{}) {
+	if done != (Compaction{}) {
 		err = l.SetCompaction(done)
 	}
 	return errors.Join(err, l.Close())
@@ -164,7 +172,7 @@ func (l *Log) fillSegment(out vfs.File, f SealedFile, read func(SealedFile, int6
 			err = fmt.Errorf("%w: %d bytes were read at %d of %d", ErrInvalid, len(b), at, f.Bytes)
 		}
 		if err == nil && at == 0 {
-			err = l.adoptHeader(b)
+			err = l.adoptHeader(f, b)
 		}
 		if err != nil {
 			return err
@@ -183,10 +191,13 @@ func (l *Log) fillSegment(out vfs.File, f SealedFile, read func(SealedFile, int6
 }
 
 // adoptHeader gives a segment of another log the epoch of this one. Frames do not depend on it.
-func (l *Log) adoptHeader(b []byte) error {
+func (l *Log) adoptHeader(f SealedFile, b []byte) error {
 	h, err := decodeSegmentHeader(b)
-	if err != nil {
+	if errors.Is(err, ErrNewerFormat) {
 		return err
+	}
+	if err != nil {
+		return &DamageError{File: l.path(numbered(f.First, segmentExt)), Reason: err.Error()}
 	}
 	h.epoch = l.start.epoch
 	copy(b, h.encode())

@@ -91,7 +91,7 @@ func (s *segment) empty() bool { return s.last < s.header.first }
 
 // note takes a frame into account that is stored at f.pos, the segment's end.
 func (s *segment) note(f frame) {
-	s.points = s.points.add(f.pos, f.header.index, f.before, f.ts())
+	s.points = s.points.add(f.pos, s.last+1, f.before, f.ts())
 	s.last, s.lastTerm, s.next = f.header.index, f.header.term, f.after
 	s.maxTS = max(s.maxTS, f.ts())
 	s.end = f.pos + f.header.size()
@@ -119,6 +119,7 @@ func (s *segment) info() SegmentInfo {
 	return SegmentInfo{
 		FirstIndex: s.header.first, LastIndex: s.last, BaseOffset: s.header.nextOffset, NextOffset: s.next,
 		Bytes: s.end, MaxTimestamp: s.maxTS, Sealed: s.sealed, CreatedAt: time.Unix(0, s.header.createdAt),
+		Condensed: s.header.condensed(),
 	}
 }
 

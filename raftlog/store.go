@@ -41,6 +41,7 @@ func (l *Log) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log
 //
 // If it fails, none of the entries are there. With ErrNoSpace the log is healthy; after a failed fsync it is poisoned.
 // If the entries were to replace some that DeleteRange has just removed, any failure poisons it with ErrOutOfStep.
+// The stand-in for an entry in a gap poisons it with a *DamageError: the replica has to be rebuilt from files.
 func (l *Log) StoreLogs(logs []*raft.Log) error {
 	return l.append(logs, l.settings.Load().durability == DurabilityQuorum)
 }
@@ -76,6 +77,10 @@ func (l *Log) store(logs []*raft.Log, durable bool) error {
 	if err := l.checkEntries(logs); err != nil {
 		return fmt.Errorf("%s: %w", l.dir, err)
 	}
+	if i := slices.IndexFunc(logs, isStandIn); i >= 0 {
+		return l.poison(&DamageError{File: l.dir,
+			Reason: fmt.Sprintf("it lacks entry %d, which compaction has removed from the leader's log", logs[i].Index)})
+	}
 	before := l.last // wmu is enough to read it
 	for rest := logs; len(rest) > 0; {
 		n, err := l.storeRun(rest, durable)
@@ -97,6 +102,8 @@ func (l *Log) checkEntries(logs []*raft.Log) error {
 			return fmt.Errorf("%w: entry %d where %d belongs", ErrInvalid, e.Index, want)
 		case e.Term < term:
 			return fmt.Errorf("%w: entry %d has term %d, and the one before it %d", ErrInvalid, e.Index, e.Term, term)
+		case e.Type == gapType:
+			return fmt.Errorf("%w: entry %d has type %d", ErrInvalid, e.Index, e.Type)
 		case len(e.Data)+len(e.Extensions) > l.maxEntry || len(e.Extensions) > maxExtensions:
 			return fmt.Errorf("%w: entry %d has %d bytes and %d of extensions", ErrTooLarge, e.Index, len(e.Data),
 				len(e.Extensions))
@@ -230,13 +237,14 @@ func (l *Log) setGeneration(seg *segment, gen uint8) {
 	seg.gen = gen
 }
 
-// wantsRoll says whether the next entry begins a new segment: the active one is full, old, or out of generations.
+// wantsRoll says whether the next entry begins a new segment: the active one is full, old, out of generations, or has
+// come condensed from another log.
 func (l *Log) wantsRoll(seg *segment, size int64, set *settings) bool {
 	if seg.empty() {
 		return false
 	}
 	old := set.segmentAge > 0 && l.now().Sub(time.Unix(0, seg.header.createdAt)) > set.segmentAge
-	return old || seg.end+size > set.segmentBytes || (l.failedGen && seg.gen == math.MaxUint8)
+	return old || seg.header.condensed() || seg.end+size > set.segmentBytes || (l.failedGen && seg.gen == math.MaxUint8)
 }
 
 // Roll seals the active segment if it has entries, as size or age would: for retention on a partition that nobody
@@ -429,7 +437,7 @@ func newFrame(seg *segment, e *raft.Log, pos, synced int64, next record.Offset) 
 	if !e.AppendedAt.IsZero() {
 		f.header.appendedAt = e.AppendedAt.UnixNano()
 	}
-	if IsBatch(e.Type, e.Data) {
+	if holdsBatch(e.Type, e.Data) {
 		if h, ok := acceptHeader(e.Data, e.Term, next); ok {
 			f.batch, f.after = h, h.Next()
 			f.abortedBy(e.Data, e.Extensions)

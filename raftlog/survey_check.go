@@ -32,7 +32,7 @@ func (s *survey) checkSegment(i int, deep bool) error {
 
 // checkWhole checks, when all segments are known, whether anything is missing.
 func (s *survey) checkWhole() error {
-	for _, check := range []func() error{s.checkOrder, s.checkCheckpoints} {
+	for _, check := range []func() error{s.checkOrder, s.checkCheckpoints, s.checkCondensed} {
 		if err := check(); err != nil {
 			return err
 		}
@@ -238,6 +238,24 @@ func (s *survey) checkCheckpoints() error {
 		return &DamageError{File: s.path(c.file()), Offset: 16,
 			Reason: fmt.Sprintf("it says term %d and next offset %d, and the log begins after term %d and next offset %d",
 				c.term, c.nextOffset, s.start.term, s.start.nextOffset)}
+	}
+	return nil
+}
+
+// checkCondensed makes sure that condensed segments are whole, and that no state machine has to replay one.
+func (s *survey) checkCondensed() error {
+	var covered Index
+	if n := len(s.checkpoints); n > 0 {
+		covered = s.checkpoints[n-1].index
+	}
+	for _, seg := range s.segs {
+		switch {
+		case !seg.header.condensed():
+		case seg.last != seg.header.last():
+			return seg.damage(seg.end, "its entries end at index %d here, and its header says %d", seg.last, seg.header.last())
+		case seg.last > covered:
+			return seg.damage(0, "compaction has removed entries from it, and the checkpoint that covers them is missing")
+		}
 	}
 	return nil
 }

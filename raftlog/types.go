@@ -97,6 +97,8 @@ type SegmentInfo struct {
 	MaxTimestamp int64
 	Sealed       bool
 	CreatedAt    time.Time
+	Condensed    bool // it was made by Condense
+	Checkpointed bool // there is a checkpoint at its end
 }
 
 // Checkpoint is the state of the state machine after the entry at Index.

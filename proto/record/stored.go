@@ -87,6 +87,19 @@ func (h Header) rebuild(records [][]byte, count int32, latest int64) ([]byte, er
 	return out, nil
 }
 
+// BuildEmpty makes a batch without records, of no producer, that has the offsets from base up to next. There must be at
+// least one of these, and at most 2^31. A consumer that gets the batch reads on at next.
+func BuildEmpty(base, next Offset, leaderEpoch int32) []byte {
+	b := make([]byte, HeaderSize)
+	putHeader(b, Header{
+		BaseOffset: base, Length: HeaderSize - lengthOverhead, LeaderEpoch: leaderEpoch,
+		LastOffsetDelta: int32(next - base - 1), BaseTimestamp: NoTimestamp, MaxTimestamp: NoTimestamp,
+		ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1,
+	})
+	seal(b)
+	return b
+}
+
 // Intact says whether a whole batch has the CRC that its header says.
 func Intact(b []byte) bool {
 	return len(b) >= HeaderSize && binary.BigEndian.Uint32(b[posCRC:]) == checksum(b)
