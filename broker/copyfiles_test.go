@@ -2,11 +2,17 @@ package broker_test
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 )
@@ -37,6 +43,46 @@ func TestNewReplicaGetsFiles(t *testing.T) {
 	if got := firstSalt(t, c, 3); !bytes.Equal(got, firstSalt(t, c, 1)) && !bytes.Equal(got, firstSalt(t, c, 2)) {
 		t.Errorf("the first segment was not copied: its salt is %x", got)
 	}
+}
+
+// TestCopyOfADamagedLogWithGaps: no follower asks for the entries of such a log, and no scrub comes by. The leader
+// still learns of its damage from the new replica, and that one is built from the next leader.
+func TestCopyOfADamagedLogWithGaps(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
+		cfg.Compaction.Every, cfg.Scrub.Every = 20*time.Millisecond, time.Hour
+	}})
+	c.CreateTopic("t", 1, 3, "cleanup.policy", "compact", "segment.bytes", "65536", "delete.retention.ms", "0",
+		"min.cleanable.dirty.ratio", "0")
+	producer := kafkaClient(t, c, kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for i := range 40 {
+		r := &kgo.Record{Key: fmt.Append(nil, i%3), Value: make([]byte, 10<<10)}
+		if err := producer.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Add(4)
+	c.AwaitPreferred("t")
+	leader := c.Leader("t", 0)
+	was, _ := c.Broker(leader).LocalReplica(api.TopicPartition{Topic: "t"})
+	flip := harm{"CRC of the first frame", ".log", 0, func(b []byte) []byte { b[68] ^= 1; return b }}
+	c.Eventually("the leader has one condensed segment, and the newest", func() error {
+		if _, err := replicaFile(c, leader, 0, harm{ext: ".log", nth: 2}); err == nil {
+			return errors.New("there are more")
+		}
+		return nil
+	})
+	path, err := replicaFile(c, leader, 0, flip)
+	if err != nil {
+		t.Fatal(err)
+	}
+	flip.apply(t, path)
+	if codes := reassign(c, 1, "t", map[int32][]int32{0: {1, 2, 3, 4}}); codes[0] != 0 {
+		t.Fatalf("error %d", codes[0])
+	}
+	awaitRebuilt(c, leader, 0, string(was.LocalID), "the leader's damaged replica")
+	c.WaitReplicated("t", 0, 1, 2, 3, 4)
+	c.EnsureSame("t", 0)
 }
 
 // firstSalt reads the salt of the first segment of the only topic's replica on a broker.

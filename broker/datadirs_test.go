@@ -113,10 +113,11 @@ func writeDataDir(t *testing.T, file string) {
 	}
 }
 
-// fillCompacted writes the keys 0 to 9 of the topic "c" again and again, and waits until some of it is compacted.
+// fillCompacted writes the keys 0 to 9 of the topic "c" again and again, and waits until some of it is condensed.
 func fillCompacted(t *testing.T, c *brokertest.Cluster) {
 	t.Helper()
-	c.CreateTopic("c", 1, 1, "cleanup.policy", "compact", "segment.bytes", "65536", "min.cleanable.dirty.ratio", "0.01")
+	c.CreateTopic("c", 1, 1, "cleanup.policy", "compact", "segment.bytes", "65536", "min.cleanable.dirty.ratio", "0.01",
+		"delete.retention.ms", "0")
 	ctx, cancel := c.Context()
 	defer cancel()
 	for range 20 {
@@ -130,8 +131,9 @@ func fillCompacted(t *testing.T, c *brokertest.Cluster) {
 		}
 	}
 	c.Eventually("the topic is compacted", func() error {
-		if st, _ := c.Broker(1).LocalReplica(api.TopicPartition{Topic: "c"}); st.Clean == 0 {
-			return errors.New("it is not")
+		segments, _ := filepath.Glob(filepath.Join(c.Node(1).Dir, "partitions", "c-0.*", "*.log"))
+		if len(segments) != 2 {
+			return fmt.Errorf("the sealed segments are not merged: %v", segments)
 		}
 		return nil
 	})

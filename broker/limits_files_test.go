@@ -131,7 +131,7 @@ func testNewerReplicaFiles(t *testing.T, globs []string) {
 	}
 	c.Launch(1)
 	c.Eventually("the status tells of the newer file",
-		func() error { return problemSays(c, "newer release", "version 99", "up to 1") })
+		func() error { return problemSays(c, "newer release", "version 99", "reads up to") })
 	c.Produce("other", 0, "still fine")
 	ctx, cancel := c.Context()
 	defer cancel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -63,18 +64,14 @@ func (r *Replica) Backlog() Backlog {
 	}
 	now := r.believedNow()
 	d := r.dirty(&s.Compaction, now)
-	d.Compacts, d.Due = true, d.Due || r.tombstonesDue(&s.Compaction, now)
+	horizon := r.horizon(&s.Compaction, now)
+	d.Compacts = true
+	d.Due = d.Due || r.log.Compaction().Tombstones < horizon || slices.ContainsFunc(r.spans(horizon), span.due)
 	return d.Backlog
 }
 
 func (r *Replica) dirty(s *Compaction, now time.Time) dirty {
 	return findDirty(r.log.Segments(), r.log.Compaction().Clean, r.Offsets().Stable, r.keeper.durableIndex(), s, now)
-}
-
-// tombstonesDue says whether tombstones may go that are still there.
-func (r *Replica) tombstonesDue(s *Compaction, now time.Time) bool {
-	c := r.log.Compaction()
-	return c.Tombstones < min(r.cleaned().tombstonesUpTo(now, s.TombstoneAge), c.Clean)
 }
 
 // findDirty looks for what may be compacted: sealed segments below the stable offset that a checkpoint covers, up to
@@ -152,27 +149,24 @@ func (c *compactor) pass(ctx context.Context, memory int64) error {
 	}
 	log, was := c.r.log, c.r.log.Compaction()
 	d := c.r.dirty(s, c.now)
-	c.removable = min(c.r.cleaned().tombstonesUpTo(c.now, s.TombstoneAge), was.Clean)
+	c.removable = c.r.horizon(s, c.now)
 	c.keys, c.end = newOffsetMap(d.from, d.to, memory), max(d.from, was.Clean)
 	begin := c.end
 	if err := c.readKeys(ctx, d); err != nil {
 		return err
 	}
-	// Without new keys, only tombstones go: what is before the first one, and behind the last, stays as it is.
+	// Without new keys, no records go but tombstones. So segments before the first one and behind the last need no look.
 	from, to := record.Offset(0), c.end
 	if c.end == begin {
 		from, to = was.Tombstones, c.removable
 	}
-	c.tombstones = to
+	c.tombstones = max(from, to)
 	var full error
-	for _, seg := range log.Segments() {
-		if seg.BaseOffset >= to || !seg.Sealed {
-			break
-		}
-		if seg.NextOffset <= from {
+	for _, sp := range c.r.spans(c.removable) {
+		if !sp.due() && (sp.first.BaseOffset >= to || sp.last.NextOffset <= from) {
 			continue
 		}
-		if err := c.rewrite(ctx, seg); errors.Is(err, ErrStorageFull) {
+		if err := c.rewrite(ctx, sp); errors.Is(err, ErrStorageFull) {
 			full = err // less may be left of later segments, which makes room for the next pass
 		} else if err != nil {
 			return err
@@ -289,20 +283,24 @@ func (c *compactor) putKeys(keys []hashedKey) error {
 	return nil
 }
 
-// rewrite removes from a segment what is superseded.
-func (c *compactor) rewrite(ctx context.Context, seg raftlog.SegmentInfo) error {
+// rewrite removes from a span what is superseded.
+func (c *compactor) rewrite(ctx context.Context, sp span) error {
 	if _, err := c.settings(ctx); err != nil {
 		return err
 	}
-	aborted, err := c.r.log.AbortedBatches(seg.BaseOffset, seg.NextOffset)
+	aborted, err := c.r.log.AbortedBatches(sp.first.BaseOffset, sp.last.NextOffset)
 	if err == nil {
 		var saved int64
 		edit := func(batch []byte) ([]byte, error) { return c.edit(batch, aborted) }
-		saved, err = c.r.log.Rewrite(ctx, seg.FirstIndex, edit, c.step)
+		if sp.condense {
+			saved, err = c.r.log.Condense(ctx, sp.first.FirstIndex, sp.last.FirstIndex, edit, c.step)
+		} else {
+			saved, err = c.r.log.Rewrite(ctx, sp.first.FirstIndex, edit, c.step)
+		}
 		c.done.Bytes += saved
 	}
-	if err != nil && c.r.log.FirstOffset() > seg.BaseOffset {
-		return nil // retention was faster
+	if err != nil && c.r.log.FirstOffset() > sp.last.BaseOffset {
+		return nil // retention has removed all of the span
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -82,12 +83,41 @@ func TestFindDirty(t *testing.T) {
 	}
 }
 
+func TestFindSpans(t *testing.T) {
+	segments := make([]raftlog.SegmentInfo, 6) // of 10 records, 10 entries and 100 bytes each
+	for i := range segments {
+		segments[i] = raftlog.SegmentInfo{FirstIndex: raftlog.Index(10*i + 1), LastIndex: raftlog.Index(10*i + 10),
+			NextOffset: record.Offset(10*i + 10), Bytes: 100, Sealed: i < 5, Condensed: i < 2, Checkpointed: i != 3}
+	}
+	for _, c := range []struct {
+		name       string
+		horizon    record.Offset
+		mergeBytes int64
+		want       string // by entries; c: condensed, !: and that is due
+	}{
+		{"nothing is below the horizon", 9, 1000, "1-10 11-20 21-30 31-40 41-50 "},
+		{"no merging", 35, 0, "1-10c 11-20c 21-30c! 31-40 41-50 "},
+		{"small ones are merged", 60, 250, "1-20c! 21-40c! 41-50c! "},
+		{"a checkpoint must follow", 40, 1000, "1-30c! 31-40 41-50 "},
+	} {
+		got := ""
+		for _, s := range findSpans(segments, c.horizon, c.mergeBytes) {
+			got += fmt.Sprintf("%d-%d%s%s ", s.first.FirstIndex, s.last.LastIndex, map[bool]string{true: "c"}[s.condense],
+				map[bool]string{true: "!"}[s.due()])
+		}
+		if got != c.want {
+			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
 // compacted has replicas compacted whenever there is anything to do, and lets a test set the clock.
 func compacted(clock *atomic.Int64) func(*Config) {
 	return func(c *Config) {
 		c.Settings.SegmentBytes = 4 << 10
 		c.Settings.Compaction = Compaction{Enabled: true, TombstoneAge: 10 * time.Minute}
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(clock.Load())) }
+		c.MayCondense = func() bool { return true }
 	}
 }
 
@@ -205,10 +235,19 @@ func (m *keyedModel) agree() {
 	}
 }
 
-// rebuild gives a broker a new disk, and has its replica come back from the others.
+// rebuild gives a broker a new disk, and has its replica come back from the others: the leader's files, then entries.
 func (m *keyedModel) rebuild(n *node, incarnation int) {
 	n.stop()
 	n.wipe(incarnation)
+	from := m.c.leader().rep
+	files, err := from.SealedFiles()
+	if err == nil && len(files.Segments) > 0 {
+		err = raftlog.CopySealed(raftlog.Options{FS: n.disk, Dir: n.config().Dir}, files,
+			func(f raftlog.SealedFile, offset int64) ([]byte, error) { return from.ReadSealed(f, offset, 1<<20) })
+	}
+	if err != nil {
+		m.c.t.Fatal(err)
+	}
 	n.start()
 	var desired []raft.Server
 	for _, n := range m.c.nodes {
@@ -271,7 +310,7 @@ func (m *keyedModel) compactAll(n *node) {
 func (m *keyedModel) finish(clock *atomic.Int64) {
 	c := m.c
 	c.waitReplicated()
-	for range 4 { // agreements: on the last one, on this one, and the time of both
+	for range 5 { // agreements: on the last one, on this one, and the time of both; and a pass that merges
 		for _, n := range c.nodes {
 			m.compactAll(n)
 		}
@@ -289,6 +328,131 @@ func (m *keyedModel) finish(clock *atomic.Int64) {
 	for _, n := range c.nodes {
 		if got := len(records(c.t, n.rep)); got != want {
 			c.t.Errorf("%s holds %d records, and %d keys have a value", n.server.ID, got, want)
+		}
+		if size, segments := n.rep.log.Size(), n.rep.log.Segments(); size > 16<<10 || len(segments) > 8 {
+			c.t.Errorf("%s has %d bytes in %d segments for %d records", n.server.ID, size, len(segments), want)
+		}
+		if n.rep.Backlog().Due {
+			c.t.Errorf("%s has still something to compact", n.server.ID)
+		}
+	}
+}
+
+// TestNoGapBeforeAllHaveTheEntries: a replica that was away gets what it lacks by replication, however long the others
+// have compacted meanwhile. One that begins without files meets a gap, and stops before it applies anything wrong.
+func TestNoGapBeforeAllHaveTheEntries(t *testing.T) {
+	var clock atomic.Int64
+	c := newCluster(t, 3, compacted(&clock))
+	m, away := newKeyedModel(c, 1), c.nodes[2]
+	for round := range 4 {
+		for range 100 {
+			m.append()
+		}
+		c.waitReplicated()
+		for _, n := range c.running() {
+			m.compactAll(n)
+		}
+		if round == 0 {
+			m.agree()
+			away.stop()
+		}
+		clock.Add(int64(11 * time.Minute))
+	}
+	if segments := c.leader().rep.log.Segments(); !segments[0].Condensed {
+		t.Fatalf("nothing was condensed: %+v", segments)
+	}
+	away.start()
+	m.checkAll()
+
+	away.stop()
+	away.wipe(2)
+	away.start()
+	desired := []raft.Server{c.nodes[0].server, c.nodes[1].server, away.server}
+	c.eventually("the new replica fails", func() bool {
+		_, _ = c.leader().rep.Reconcile(testContext(t), desired, func(raft.Server) bool { return false })
+		return away.rep.Status().Err != nil
+	})
+	var damage *raftlog.DamageError
+	if st := away.rep.Status(); !errors.As(st.Err, &damage) {
+		t.Errorf("%v", st.Err)
+	}
+}
+
+// TestTrimDuringAMerge: retention removes the first of the segments that a pass is merging. The others still have
+// records that are superseded, so the pass must not call them clean.
+func TestTrimDuringAMerge(t *testing.T) {
+	var clock atomic.Int64
+	c := newCluster(t, 1, compacted(&clock))
+	m, n := newKeyedModel(c, 1), c.leader()
+	for range 2 { // the horizon passes small segments, which have records still
+		for range 3 {
+			m.append()
+			n.rep.roll()
+		}
+		m.compactAll(n)
+	}
+	m.agree()
+	clock.Add(int64(11 * time.Minute))
+	for range 30 {
+		m.append()
+	}
+	n.rep.roll()
+	n.rep.keeper.work.wakeUp()
+	c.eventually("all may be compacted", func() bool {
+		return n.rep.dirty(&n.rep.settings.Load().Compaction, time.Now()).to == record.Offset(len(m.records))
+	})
+	trim := sync.OnceFunc(func() {
+		start := n.rep.log.Segments()[0].NextOffset
+		if _, err := n.rep.DeleteRecords(testContext(t), start); err != nil {
+			t.Fatal(err)
+		}
+		c.eventually("the first segment is gone", func() bool { return n.rep.log.FirstOffset() == start })
+		maps.DeleteFunc(m.newest, func(_ string, at record.Offset) bool { return at < start })
+	})
+	_, _ = n.rep.Compact(testContext(t), 1<<20, func(context.Context, int) error {
+		if _, err := n.mem.Stat("/log/00000000000000000001.log.tmp"); err == nil {
+			trim()
+		}
+		return nil
+	})
+	if n.rep.log.FirstOffset() == 0 {
+		t.Fatal("nothing was trimmed")
+	}
+	m.compactAll(n)
+	m.check(n)
+}
+
+// TestReadOvertakenByCompaction: aborted records were read, and their marker has gone before the reader asks for it.
+func TestReadOvertakenByCompaction(t *testing.T) {
+	var clock atomic.Int64
+	c := newCluster(t, 1, compacted(&clock))
+	m, n, ctx := newKeyedModel(c, 1), c.leader(), testContext(t)
+	ticket, _, err := n.rep.Ticket(7, 0)
+	if err == nil {
+		_, err = n.rep.Append(ctx, AppendRequest{Ticket: &ticket, Batch: recordtest.Batch(1, 10,
+			recordtest.Keys(func(int) []byte { return []byte("k") }), recordtest.Producer(7, 0, 0), recordtest.Transactional())})
+	}
+	if err == nil {
+		_, err = n.rep.EndTransaction(ctx, Marker{ProducerID: 7})
+	}
+	req, res := ReadRequest{MaxBytes: 1 << 20, Isolation: record.ReadCommitted}, ReadResult{}
+	if err == nil {
+		res, err = n.rep.Read(ctx, req)
+	}
+	if err != nil || len(res.Aborted) != 1 {
+		t.Fatalf("%v, %v", res.Aborted, err)
+	}
+	m.records = make([]record.Record, 2)
+	m.compactAll(n)
+	m.agree()
+	clock.Add(int64(11 * time.Minute))
+	m.compactAll(n)
+	if res, err = n.rep.withAborted(ctx, req, res, 0); err != nil || len(res.Aborted) > 0 {
+		t.Fatalf("%v, %v", res.Aborted, err)
+	}
+	for _, b := range res.Batches {
+		if record.CountOf(b) > 0 {
+			t.Error("an aborted record counts as committed")
 		}
 	}
 }

@@ -33,7 +33,10 @@ type Config struct {
 	// cannot be told. A leader asks before it drops records because of retention settings. nil: those of UpdateSettings
 	// are current.
 	CurrentSettings func(context.Context) (s Settings, ok bool)
-	Machine         Machine // nil: none
+	// MayCondense says whether compaction may leave gaps in the log, which older releases cannot read. nil: it may not.
+	// A new replica of such a log has to begin with files (raftlog.CopySealed).
+	MayCondense func() bool
+	Machine     Machine // nil: none
 	// OnlyMachine: there are no records, and what a checkpoint covers of the log may go.
 	OnlyMachine bool
 	Budget      *Budget          // of the whole broker; nil: only the partition's own limit

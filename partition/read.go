@@ -39,19 +39,37 @@ func (r *Replica) ReadLocal(ctx context.Context, req ReadRequest) (ReadResult, e
 	if err := ctx.Err(); err != nil {
 		return res, fmt.Errorf("%s: read at offset %d: %w", r.cfg.Name, req.Offset, err)
 	}
+	clean := record.Offset(0)
+	if req.Isolation == record.ReadCommitted {
+		clean = r.log.Compaction().Clean
+	}
 	var err error
 	if res.Read, err = r.log.ReadBatches(req.Offset, end, max(req.MaxBytes, 1)); err != nil {
 		return res, r.readError(req.Offset, err)
 	}
 	if req.Isolation == record.ReadCommitted && len(res.Batches) > 0 {
-		if res.Aborted, err = r.log.Aborted(req.Offset, res.Next); err != nil {
-			if res.Release != nil {
-				res.Release()
-			}
-			return ReadResult{Offsets: res.Offsets}, r.readError(req.Offset, err)
-		}
+		return r.withAborted(ctx, req, res, clean)
 	}
 	return res, nil
+}
+
+// withAborted adds the aborted transactions to what was read while the log was compacted up to clean. Where compaction
+// has come by since, it may have removed aborted records that were read, and then their marker. So that is read again.
+func (r *Replica) withAborted(
+	ctx context.Context, req ReadRequest, res ReadResult, clean record.Offset,
+) (_ ReadResult, err error) {
+	res.Aborted, err = r.log.Aborted(req.Offset, res.Next)
+	now := r.log.Compaction().Clean
+	if err == nil && (now == clean || req.Offset >= now) {
+		return res, nil
+	}
+	if res.Release != nil {
+		res.Release()
+	}
+	if err != nil {
+		return ReadResult{Offsets: res.Offsets}, r.readError(req.Offset, err)
+	}
+	return r.ReadLocal(ctx, req)
 }
 
 // Command returns a command of the Machine, by the index that Apply got. There is none (nil) where the log does not

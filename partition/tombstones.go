@@ -15,7 +15,7 @@ import (
 // (delete.retention.ms).
 //
 // There is one such offset at a time. The next one follows when the time of the last has passed, so a tombstone stays
-// for one to two times TombstoneAge after the compaction.
+// for one to two times TombstoneAge after the compaction. Markers and emptied batches go with it (condense.go).
 
 // cleaned is what the replicas have agreed on. It is part of the replicated state.
 type cleaned struct {
@@ -44,6 +44,11 @@ func (c cleaned) tombstonesUpTo(now time.Time, age time.Duration) record.Offset 
 	return c.removable
 }
 
+// horizon is the offset below which tombstones may go from this replica, and whatever else is left of old records.
+func (r *Replica) horizon(s *Compaction, now time.Time) record.Offset {
+	return min(r.cleaned().tombstonesUpTo(now, s.TombstoneAge), r.log.Compaction().Clean)
+}
+
 func (r *Replica) cleaned() cleaned {
 	r.state.mu.RLock()
 	defer r.state.mu.RUnlock()
@@ -51,10 +56,10 @@ func (r *Replica) cleaned() cleaned {
 }
 
 // CleanUpTo returns the offset up to which this replica was compacted, if it leads and the others should be asked for
-// theirs (Status.Clean): there are tombstones that could go. Then AgreeClean is to be called with the least of all.
+// theirs (Status.Clean). Then AgreeClean is to be called with the least of all.
 func (r *Replica) CleanUpTo() (upTo record.Offset, ask bool) {
 	s, c, agreed := r.settings.Load(), r.log.Compaction(), r.cleaned()
-	if !r.compacts(s) || c.Clean <= agreed.upTo || c.Tombstones >= c.Clean || !r.IsLeader() {
+	if !r.compacts(s) || c.Clean <= agreed.upTo || !r.IsLeader() {
 		return 0, false
 	}
 	return c.Clean, agreed.waited(r.believedNow(), s.Compaction.TombstoneAge)

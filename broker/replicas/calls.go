@@ -28,6 +28,7 @@ var (
 	methodFiles   = calls.Method[Name, raftlog.SealedFiles]{Number: 0x0304, Request: nameFields,
 		Response: sealedFilesFields}
 	methodPiece = calls.Method[pieceRequest, []byte]{Number: 0x0305, Request: pieceFields, Response: calls.Bytes}
+	methodScrub = calls.Method[Name, struct{}]{Number: 0x0306, Request: nameFields, Response: calls.Nothing}
 )
 
 func (m *Manager) handleCalls() {
@@ -37,6 +38,7 @@ func (m *Manager) handleCalls() {
 	methodCondemn.Handle(m.cfg.Transport, m.onCondemn)
 	methodFiles.Handle(m.cfg.Transport, m.onFiles)
 	methodPiece.Handle(m.cfg.Transport, m.onPiece)
+	methodScrub.Handle(m.cfg.Transport, m.onScrub)
 }
 
 // Name identifies a replica on the broker that is asked. An empty ServerID means any replica of the group.

@@ -12,6 +12,7 @@ func TestCallsCarryEverything(t *testing.T) {
 	callstest.Carry(t, methodCondemn)
 	callstest.Carry(t, methodFiles)
 	callstest.Carry(t, methodPiece)
+	callstest.Carry(t, methodScrub)
 }
 
 func FuzzCalls(f *testing.F) {
@@ -22,5 +23,6 @@ func FuzzCalls(f *testing.F) {
 		callstest.Read(t, methodCondemn, b)
 		callstest.Read(t, methodFiles, b)
 		callstest.Read(t, methodPiece, b)
+		callstest.Read(t, methodScrub, b)
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -32,6 +34,9 @@ func (m *Manager) compactLoop() {
 	}
 }
 
+// mayCondense implements partition.Config.MayCondense.
+func (m *Manager) mayCondense() bool { return m.cfg.Metadata.Level() >= feature.Gaps }
+
 // compactAll makes a pass over each replica for which one is due, the dirtiest first. It returns whether it made any.
 func (m *Manager) compactAll() (worked bool) {
 	tried := map[*Replica]bool{}
@@ -41,7 +46,7 @@ func (m *Manager) compactAll() (worked bool) {
 		ratio := -1.0
 		for _, h := range m.All() {
 			r := h.Open()
-			if r == nil || tried[h] {
+			if r == nil || tried[h] || h.beingCopied() {
 				continue
 			}
 			if backlog := r.Backlog(); backlog.Due && backlog.Ratio() > ratio {
@@ -59,14 +64,14 @@ func (m *Manager) compactAll() (worked bool) {
 
 func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 	began := time.Now()
-	done, err := r.Compact(m.ctx, m.cfg.Compaction.MemoryBytes, m.compactPace())
+	done, err := r.Compact(m.ctx, m.cfg.Compaction.MemoryBytes, m.compactPace(h))
 	m.cfg.Metrics.CompactedRecords.Add(float64(done.Records))
 	m.cfg.Metrics.CompactedBytes.Add(float64(done.Bytes))
 	switch {
 	case err == nil:
 		m.log.Debug("compacted", "partition", h.name, "records removed", done.Records, "bytes", done.Bytes,
 			"took", time.Since(began))
-	case errors.Is(err, partition.ErrNotCompacted), errors.Is(err, partition.ErrClosed),
+	case errors.Is(err, partition.ErrNotCompacted), errors.Is(err, errBeingCopied), errors.Is(err, partition.ErrClosed),
 		errors.Is(err, partition.ErrFailed), m.ctx.Err() != nil:
 	default:
 		m.cfg.Metrics.CompactionFailures.Inc()
@@ -76,11 +81,14 @@ func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 }
 
 // compactPace returns what waits, during one pass, for as long as reading or writing so many bytes may take.
-func (m *Manager) compactPace() func(context.Context, int) error {
+func (m *Manager) compactPace(h *Replica) func(context.Context, int) error {
 	var backlog int64
 	var measured time.Time
 	return func(_ context.Context, bytes int) error {
 		m.cfg.Metrics.CompactionBytes.Add(float64(bytes))
+		if h.beingCopied() {
+			return errBeingCopied
+		}
 		now := time.Now()
 		if now.Sub(measured) > time.Second { // a pass may take an hour
 			backlog, measured = m.compactBacklog(), now
@@ -133,10 +141,10 @@ func (p *pacer) wait(now time.Time, piece time.Duration) time.Duration {
 	return p.free.Sub(now)
 }
 
-// agreeOnClean makes the replicas of each partition led here agree on how far all of them are compacted, if there are
-// tombstones that could go then (partition.AgreeClean). It needs the answer of every replica, so tombstones stay while
-// one is away.
+// agreeOnClean makes the replicas of each partition led here agree on how far all of them are compacted
+// (partition.AgreeClean). It needs the answer of every replica, so the horizon stands still while one is away.
 func (m *Manager) agreeOnClean() {
+	silent := map[raft.ServerAddress]error{} // asked once only: no replica is compacted while a call waits
 	for _, h := range m.All() {
 		r := h.Open()
 		if r == nil {
@@ -146,7 +154,7 @@ func (m *Manager) agreeOnClean() {
 		if !ask {
 			continue
 		}
-		upTo, err := m.leastClean(h, r.Status(), upTo)
+		upTo, err := m.leastClean(h, r.Status(), upTo, silent)
 		if err == nil && upTo > 0 {
 			err = r.AgreeClean(m.ctx, upTo)
 		}
@@ -156,16 +164,23 @@ func (m *Manager) agreeOnClean() {
 	}
 }
 
-// leastClean asks all other replicas of a partition how far they are compacted.
-func (m *Manager) leastClean(h *Replica, s partition.Status, upTo record.Offset) (record.Offset, error) {
+// leastClean asks all other replicas of a partition how far they are compacted. It notes in silent which brokers do not
+// answer, and does not ask those.
+func (m *Manager) leastClean(
+	h *Replica, s partition.Status, upTo record.Offset, silent map[raft.ServerAddress]error,
+) (record.Offset, error) {
 	for _, server := range s.Servers {
 		if server.ID == s.LocalID {
 			continue
+		}
+		if err := silent[server.Address]; err != nil {
+			return 0, err
 		}
 		ctx, cancel := context.WithTimeout(m.ctx, m.cfg.Timing.CallTimeout)
 		list, err := StatusMethod.Call(ctx, m.cfg.Transport, server.Address, []Name{{h.Group, string(server.ID)}})
 		cancel()
 		if err != nil {
+			silent[server.Address] = err
 			return 0, err
 		}
 		if len(list) != 1 || !list[0].Open {

@@ -22,6 +22,10 @@ import (
 // A new replica gets the sealed segments of its partition as files, from the leader. Raft has no part in that: the
 // replica opens them as if it had been away since the newest of them was sealed, and gets the rest by replication. If
 // anything fails, it gets more by replication, at worst everything.
+//
+// A log that was compacted may have gaps, which replication cannot bring. So there a copy that fails begins anew, and
+// the leader does not compact the partition while it is copied. A replica that still meets a gap counts as damaged, and
+// another one takes its place.
 
 const (
 	// pieceBytes are read of a segment at a time. Other calls between the two brokers wait for a piece to pass.
@@ -31,6 +35,18 @@ const (
 	// memberPoll is how often a leader looks whether a new replica is a member of the group.
 	memberPoll = 50 * time.Millisecond
 )
+
+var (
+	// errCopyAgain keeps a new replica closed, until the next try.
+	errCopyAgain = errors.New("the segments of a compacted topic have to come as files from the leader")
+	// errBeingCopied ends a pass of compaction, which would replace the files.
+	errBeingCopied = errors.New("a new replica copies the segments")
+	errNoSource    = errors.New("no other broker is known to lead the partition")
+)
+
+// copyingKey is 1 in the vote store while the files of a replica are a part of a copy that is of no use by itself. Raft
+// has never run on such files.
+var copyingKey = []byte("Copying")
 
 // pieceRequest asks for bytes of a segment.
 type pieceRequest struct {
@@ -84,6 +100,9 @@ func isMember(r *partition.Replica, id string) bool {
 }
 
 func (m *Manager) onPiece(ctx context.Context, req pieceRequest) ([]byte, error) {
+	if h := m.ByGroup(req.Group); h != nil {
+		h.lastPiece.Store(new(time.Now()))
+	}
 	r, err := m.openReplica(req.Group)
 	if err == nil {
 		err = m.cfg.Transport.AwaitCatchUp(ctx, pieceBytes)
@@ -92,6 +111,23 @@ func (m *Manager) onPiece(ctx context.Context, req pieceRequest) ([]byte, error)
 		return nil, err
 	}
 	return r.ReadSealed(req.File, req.Offset, pieceBytes)
+}
+
+// onScrub checks the files of a replica at once, as those that came of it are damaged. Damage fails the replica.
+func (m *Manager) onScrub(ctx context.Context, n Name) (struct{}, error) {
+	r, err := m.openReplica(n.Group)
+	if err == nil {
+		err = r.Scrub(ctx, func(ctx context.Context, bytes int) error {
+			return m.cfg.Transport.AwaitCatchUp(ctx, int64(bytes))
+		})
+	}
+	return struct{}{}, err
+}
+
+// beingCopied says that another broker may be about to ask for the next piece of this replica's files.
+func (h *Replica) beingCopied() bool {
+	at := h.lastPiece.Load()
+	return at != nil && time.Since(*at) < copyTimeout
 }
 
 func (m *Manager) openReplica(g transport.GroupID) (*partition.Replica, error) {
@@ -106,51 +142,80 @@ func (m *Manager) openReplica(g transport.GroupID) (*partition.Replica, error) {
 // copyFiles gets sealed segments from the partition's leader, if the replica is new here and the group is not.
 func (h *Replica) copyFiles() error {
 	path := filepath.Join(h.m.dir, h.dirName)
-	_, p := h.Assigned()
+	topic, p := h.Assigned()
 	if p.Bootstraps(h.ServerID) {
 		return nil
 	}
 	if found, err := h.m.fs().ReadDir(path); err != nil || len(found) > 0 {
 		return err
 	}
-	if p.Leader == api.NoBroker || p.Leader == h.m.cfg.ID {
-		return nil
-	}
-	h.setTrouble(nil) // it may take long, and the broker is ready without this replica
-	leader, began := metadata.ServerAddress(p.Leader), time.Now()
-	ctx, cancel := context.WithTimeout(h.ctx, copyTimeout)
-	files, err := methodFiles.Call(ctx, h.m.cfg.Transport, leader, Name{h.Group, h.ServerID})
-	cancel()
-	if err == nil && len(files.Segments) > 0 {
-		err = h.copyFrom(files, path, func(f raftlog.SealedFile, offset int64) ([]byte, error) {
-			ctx, cancel := context.WithTimeout(h.ctx, copyTimeout)
-			defer cancel()
-			return methodPiece.Call(ctx, h.m.cfg.Transport, leader, pieceRequest{h.Group, f, offset})
-		})
-		if err == nil {
-			h.log.Info("segments came as files", "segments", len(files.Segments), "from", p.Leader, "took", time.Since(began))
-		}
-	}
-	var damage *raftlog.DamageError
-	if errors.As(err, &damage) {
-		// The leader finds out by itself if its own files are damaged, when it has to send these entries.
-		h.log.Warn("segments that came as files are damaged: the entries come one by one instead", "from", p.Leader,
-			"error", err)
-		if err := h.m.fs().RemoveAll(path); err != nil {
-			return err
-		}
-		return h.makeDir(path)
+	files, err := h.listFiles(p.Leader)
+	compacts := topic.Kind != metadata.KindCoordinator && h.settingsOf(topic).Compaction.Enabled
+	mayHaveGaps := h.m.mayCondense() && (compacts || files.Compaction.Clean > 0)
+	if !mayHaveGaps {
+		return h.copySome(p.Leader, files, err, path)
 	}
 	if err != nil {
-		h.log.Info("not all segments came as files: the other entries come one by one", "from", p.Leader, "error", err)
+		return fmt.Errorf("%w: %w", errCopyAgain, err)
+	}
+	return h.copyAll(p.Leader, files, path)
+}
+
+func (h *Replica) listFiles(leader api.BrokerID) (raftlog.SealedFiles, error) {
+	if leader == api.NoBroker || leader == h.m.cfg.ID {
+		return raftlog.SealedFiles{}, errNoSource
+	}
+	h.setTrouble(nil) // it may take long, and the broker is ready without this replica
+	ctx, cancel := context.WithTimeout(h.ctx, copyTimeout)
+	defer cancel()
+	return methodFiles.Call(ctx, h.m.cfg.Transport, metadata.ServerAddress(leader), Name{h.Group, h.ServerID})
+}
+
+// copySome leaves to replication what does not come as a file. err is that of listFiles.
+func (h *Replica) copySome(leader api.BrokerID, files raftlog.SealedFiles, err error, path string) error {
+	if err == nil {
+		err = h.copyFrom(leader, files, path)
+	}
+	if _, damaged := errors.AsType[*raftlog.DamageError](err); damaged {
+		// The leader finds out by itself if its own files are damaged, when it has to send these entries.
+		h.log.Warn("segments that came as files are damaged: the entries come one by one instead", "from", leader,
+			"error", err)
+		return h.emptyDir(path)
+	}
+	if err != nil && !errors.Is(err, errNoSource) {
+		h.log.Info("not all segments came as files: the other entries come one by one", "from", leader, "error", err)
 	}
 	return h.ctx.Err()
 }
 
+// copyAll gets all files, or returns errCopyAgain. copyingKey is set before the first file is written, and reset when
+// all are durable. So after an error or a crash, prepareDir removes what has come.
+func (h *Replica) copyAll(leader api.BrokerID, files raftlog.SealedFiles, path string) error {
+	votes := h.m.cfg.Stable.Group(h.Group)
+	if err := votes.SetUint64(copyingKey, 1); err != nil {
+		return err
+	}
+	err := h.copyFrom(leader, files, path)
+	if _, damaged := errors.AsType[*raftlog.DamageError](err); damaged {
+		h.log.Warn("segments that came as files are damaged: the leader checks its own", "from", leader, "error", err)
+		_, _ = methodScrub.Call(h.ctx, h.m.cfg.Transport, metadata.ServerAddress(leader), Name{Group: h.Group})
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %s", errCopyAgain, err) // not wrapped: this replica is not the damaged one
+	}
+	return votes.SetUint64(copyingKey, 0)
+}
+
+func (h *Replica) copyUnfinished() bool {
+	copying, err := h.m.cfg.Stable.Group(h.Group).GetUint64(copyingKey)
+	return err == nil && copying == 1
+}
+
 // copyFrom makes the replica's log of the leader's files.
-func (h *Replica) copyFrom(
-	files raftlog.SealedFiles, path string, read func(raftlog.SealedFile, int64) ([]byte, error),
-) error {
+func (h *Replica) copyFrom(leader api.BrokerID, files raftlog.SealedFiles, path string) error {
+	if len(files.Segments) == 0 {
+		return nil
+	}
 	size := h.m.cfg.DiskReserve
 	for _, f := range files.Segments {
 		size += f.Bytes
@@ -162,15 +227,21 @@ func (h *Replica) copyFrom(
 	if err != nil {
 		return err
 	}
-	stored := false
+	stored, began := false, time.Now()
 	opts := raftlog.Options{FS: h.m.fs(), Dir: path, Logger: h.log, Now: h.m.cfg.Now}
-	return raftlog.CopySealed(opts, files, func(f raftlog.SealedFile, offset int64) ([]byte, error) {
+	err = raftlog.CopySealed(opts, files, func(f raftlog.SealedFile, offset int64) ([]byte, error) {
 		if !stored { // raft's term must not be below that of an entry
 			if err := h.m.cfg.Stable.Group(h.Group).SetUint64(raftTermKey, end.Term); err != nil {
 				return nil, err
 			}
 			stored = true
 		}
-		return read(f, offset)
+		ctx, cancel := context.WithTimeout(h.ctx, copyTimeout)
+		defer cancel()
+		return methodPiece.Call(ctx, h.m.cfg.Transport, metadata.ServerAddress(leader), pieceRequest{h.Group, f, offset})
 	})
+	if err == nil {
+		h.log.Info("segments came as files", "segments", len(files.Segments), "from", leader, "took", time.Since(began))
+	}
+	return err
 }

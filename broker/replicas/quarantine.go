@@ -25,6 +25,9 @@ var raftTermKey = []byte("CurrentTerm")
 func (h *Replica) prepareDir() error {
 	path := filepath.Join(h.m.dir, h.dirName)
 	mine := string(h.m.cfg.Stable.Get(h.Group, markerKey)) == h.ServerID
+	if mine && h.copyUnfinished() {
+		return h.emptyDir(path)
+	}
 	if mine && raftlog.Exists(h.m.fs(), path) {
 		return nil
 	}
@@ -65,6 +68,14 @@ func (h *Replica) makeDir(path string) error {
 		return fmt.Errorf("writing the vote store: %w", err)
 	}
 	return nil
+}
+
+// emptyDir begins anew with a replica whose raft has never run.
+func (h *Replica) emptyDir(path string) error {
+	if err := h.m.fs().RemoveAll(path); err != nil {
+		return err
+	}
+	return h.makeDir(path)
 }
 
 // quarantine sets the damaged files aside and has the cluster know. First the renaming, then the report: a crash in

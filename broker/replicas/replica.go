@@ -70,6 +70,7 @@ type Replica struct {
 	damaged    atomic.Bool            // its files are set aside, and the cluster is asked for another replica
 	foundBy    atomic.Pointer[string] // what found the damage, if not a read or write
 	divergence divergence
+	lastPiece  atomic.Pointer[time.Time] // when another broker last read from its files; see copyfiles.go
 }
 
 func newReplica(m *Manager, w wanted) *Replica {
@@ -233,21 +234,33 @@ func (h *Replica) run() {
 			h.quarantine(err)
 			break
 		}
-		h.m.cfg.Metrics.ReplicaFailures.Inc()
-		if !errors.Is(err, descriptors.ErrShort) { // of which the log tells once for all replicas
-			h.log.Error("the replica failed and will be opened again", "error", err, "pause", h.pause)
-		}
+		h.tellFailure(err)
 		h.setTrouble(err)
 		if time.Since(h.began) > reopenMax {
 			h.pause = reopenMin
 		}
-		h.sleep(h.pause)
+		if errors.Is(err, errCopyAgain) {
+			h.awaitUpdate(h.pause) // another leader may be just what it waits for
+		} else {
+			h.sleep(h.pause)
+		}
 		h.pause = min(2*h.pause, reopenMax)
 	}
 	h.cancel()
 	close(h.done)
 	h.m.Wake()
 	h.m.changed.Notify()
+}
+
+func (h *Replica) tellFailure(err error) {
+	if errors.Is(err, errCopyAgain) {
+		h.log.Info("the new replica waits", "error", err, "pause", h.pause)
+		return
+	}
+	h.m.cfg.Metrics.ReplicaFailures.Inc()
+	if !errors.Is(err, descriptors.ErrShort) { // of which the log tells once for all replicas
+		h.log.Error("the replica failed and will be opened again", "error", err, "pause", h.pause)
+	}
 }
 
 // errParked says that the replica is open and there is nothing to do for it.
@@ -355,7 +368,8 @@ func (h *Replica) config(topic *metadata.Topic, failure chan error) partition.Co
 		Name: h.name, Group: h.Group, Dir: filepath.Join(h.m.dir, h.dirName), FS: h.m.fs(),
 		LocalID: raft.ServerID(h.ServerID), LocalAddr: metadata.ServerAddress(cfg.ID),
 		Transport: cfg.Transport, Settings: h.settingsOf(topic), CurrentSettings: h.currentSettings,
-		Budget: h.m.budget, Elections: h.m.elections, Limits: limits,
+		MayCondense: h.m.mayCondense,
+		Budget:      h.m.budget, Elections: h.m.elections, Limits: limits,
 		Timing: partition.Timing{Heartbeat: cfg.Timing.Heartbeat},
 		Now:    cfg.Now, Logger: cfg.Logger.Named("partition"), Meter: cfg.Metrics.Topic(h.TP.Topic),
 		OnEvent: func(e partition.Event) { h.onEvent(e, failure) },

@@ -4,7 +4,7 @@ package feature
 // brokers support.
 const (
 	Oldest = Base
-	Newest = Level(5)
+	Newest = Level(6)
 )
 
 // The table: each feature is the first level that allows it.
@@ -56,7 +56,10 @@ const (
 	// KeyPages: messages of queues that wait for others with their key wait in the log.
 	KeyPages Level = 5
 
-	// No release has levels 2 to 5 yet. They differ so that clusters of earlier builds can be upgraded broker by broker.
+	// Gaps: segments from which compaction has removed emptied batches and markers, and new replicas that wait for files.
+	Gaps Level = 6
+
+	// No release has levels 2 to 6 yet. They differ so that clusters of earlier builds can be upgraded broker by broker.
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
