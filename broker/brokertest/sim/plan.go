@@ -35,6 +35,8 @@ type Plan struct {
 	// Jobs: workers receive the messages of a queue.
 	Jobs  bool
 	Queue working.Kind
+	// Table: transactions overwrite the keys of a compacted topic.
+	Table bool
 	// RoughStart: the founders are killed while they start for the first time.
 	RoughStart bool
 	// Flush is the topics' setting of that name; empty: its default. With "os" acknowledged records may be lost, and
@@ -120,6 +122,9 @@ func (p Plan) String() string {
 	if p.Jobs {
 		fmt.Fprintln(&b, "with a queue")
 	}
+	if p.Table {
+		fmt.Fprintln(&b, "with a compacted topic")
+	}
 	if p.RoughStart {
 		fmt.Fprintln(&b, "killed during the first start")
 	}
@@ -191,11 +196,11 @@ var kinds = []kind{
 }
 
 // Random makes a plan out of a seed. Every fourth seed is an operator's. Of the others, three in four are small: they
-// have a few faults close together, and only some of the clients. Every third seed has transactions, and the one after
-// it a queue.
+// have a few faults close together, and only some of the clients. Every third seed has transactions, the one after it
+// a queue, and the next one a compacted topic.
 func Random(seed uint64) Plan {
 	p := random(seed)
-	p.Copies, p.Jobs = seed%3 == 0, seed%3 == 1
+	p.Copies, p.Jobs, p.Table = seed%3 == 0, seed%3 == 1, seed%3 == 2
 	return p
 }
 

@@ -88,6 +88,9 @@ func Run(p Plan, log hclog.Logger) Result {
 	r.work = newWorkload(r.c, r.rec, p.Pace)
 	r.work.flush, r.work.absent, r.work.operated = p.Flush, p.Absent, p.Operated
 	r.work.copies, r.work.careless, r.work.jobs, r.work.queue = p.Copies, p.Careless, p.Jobs, p.Queue
+	if p.Table {
+		r.work.table, r.c.Tune = &table{possible: map[string][]string{}}, compactOften
+	}
 	for _, step := range []struct {
 		name string
 		do   func() error
@@ -101,6 +104,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"scrub", r.scrubbed},
 		{"group", r.caughtUp},
 		{"replicas", r.same},
+		{"compaction", r.compacted},
 	} {
 		r.logf("-- %s", step.name)
 		if err := step.do(); err != nil {
@@ -494,6 +498,11 @@ func (r *run) readBack() error {
 			return fmt.Errorf("%s: %w", working.Jobs, err)
 		}
 	}
+	if r.plan.Table {
+		if err := r.readTable(ctx, c); err != nil {
+			return fmt.Errorf("%s: %w", tableTopic, err)
+		}
+	}
 	if r.plan.Copies {
 		return r.readCopies(c)
 	}
@@ -552,6 +561,9 @@ func (r *run) files(n *Node) error {
 	var errs []error
 	for _, d := range dirs {
 		p, ok := r.partitionOfDir(d.Name)
+		if ok && p.Topic == tableTopic {
+			errs = append(errs, tableFiles(n, filepath.Join(root, d.Name)))
+		}
 		final, known := finals[p]
 		if is, err := raftlog.IsLogDir(n.disk.mem, filepath.Join(root, d.Name)); !ok || !known || err != nil || !is {
 			continue

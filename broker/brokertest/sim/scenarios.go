@@ -215,6 +215,24 @@ var scenarios = []Plan{
 	onQueue("queue-order", working.Ordered, 10*milli),
 	// Workers wait for messages, so these are locked by the entries that bring them.
 	onQueue("queue-waiting", working.Plain, 30*milli),
+	// Replicas are away while the others compact, and one is rebuilt from a log with gaps.
+	withTable(scenario("table", fast,
+		Step{At: 1000 * milli, Fault: "isolate", Victim: "1", For: 1500 * milli},
+		Step{At: 3000 * milli, Fault: "power-all", For: 100 * milli},
+		Step{At: 4500 * milli, Fault: "wipe", Victim: "2", For: 100 * milli},
+		Step{At: 6000 * milli, Fault: "rolling", For: 150 * milli})),
+	// A log with gaps moves, and brokers lose their power while its files are copied.
+	withTable(orders("table-moves",
+		Step{Fault: "join"},
+		Step{Fault: "isolate", Victim: "4", For: 2 * second},
+		Step{Fault: "reassign", What: "table/0=1"},
+		Step{Fault: "slow-disk", Victim: "4", For: 2 * second, Amount: 40, Beside: true},
+		Step{Fault: "reassign", What: "table/0=4,2,3", For: 500 * milli},
+		Step{Fault: "power-all", For: 100 * milli},
+		Step{Fault: "judge"},
+		Step{Fault: "reassign", What: "table/0=1,2,4", For: 30 * milli},
+		Step{Fault: "kill", Victim: "4", For: 500 * milli},
+		Step{Fault: "judge"})),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.
@@ -235,6 +253,11 @@ func sparse(window time.Duration, p Plan) Plan {
 
 func withCopies(p Plan) Plan {
 	p.Copies = true
+	return p
+}
+
+func withTable(p Plan) Plan {
+	p.Table, p.Pace, p.Absent = true, 10*milli, keyedWork|appendWork|trimWork|groupWork
 	return p
 }
 

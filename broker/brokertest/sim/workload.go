@@ -45,6 +45,7 @@ type workload struct {
 	jobs             bool          // as in the plan
 	queue            working.Kind  // likewise
 	working          *working.Work // nil: there is no queue
+	table            *table        // nil: there is no compacted topic
 	pad              [padBytes]byte
 
 	operated         bool // there is an operator, with a topic of their own
@@ -181,6 +182,11 @@ func (w *workload) start(rng *rand.Rand) (err error) {
 	}
 	if w.jobs {
 		if err := w.startWorking(fork(rng)); err != nil {
+			return err
+		}
+	}
+	if w.table != nil {
+		if err := w.startTable(fork(rng)); err != nil {
 			return err
 		}
 	}
