@@ -442,7 +442,8 @@ func TestReadOvertakenByCompaction(t *testing.T) {
 	if err != nil || len(res.Aborted) != 1 {
 		t.Fatalf("%v, %v", res.Aborted, err)
 	}
-	m.records = make([]record.Record, 2)
+	c.mustAppend(recordtest.Batch(1, 10, recordtest.Keys(func(int) []byte { return []byte("last") })))
+	m.records = make([]record.Record, 3)
 	m.compactAll(n)
 	m.agree()
 	clock.Add(int64(11 * time.Minute))
@@ -451,7 +452,7 @@ func TestReadOvertakenByCompaction(t *testing.T) {
 		t.Fatalf("%v, %v", res.Aborted, err)
 	}
 	for _, b := range res.Batches {
-		if record.CountOf(b) > 0 {
+		if h, _ := record.ParseHeader(b); h.Count > 0 && h.BaseOffset == 0 {
 			t.Error("an aborted record counts as committed")
 		}
 	}

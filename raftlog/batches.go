@@ -16,7 +16,30 @@ import (
 //
 // The batches of one call are slices of one buffer, or are shared with the tail cache: keep them only as long as they
 // are needed. See record.Read.
-func (l *Log) ReadBatches(from, limit record.Offset, maxBytes int) (res record.Read, err error) {
+//
+// A read that meets nothing but batches without records goes on, also into later segments. Some Kafka clients (kafkajs,
+// kafka-go) cannot get past an answer without any record.
+func (l *Log) ReadBatches(from, limit record.Offset, maxBytes int) (record.Read, error) {
+	res, err := l.readPiece(from, limit, maxBytes)
+	for n := 0; err == nil && onlyEmpty(res) && n < passedPieces; n++ {
+		more, err := l.readPiece(res.Next, limit, maxBytes)
+		if err != nil || len(more.Batches) == 0 {
+			break // the next read begins there, and meets the error
+		}
+		if res.Release != nil {
+			res.Release()
+		}
+		res = more
+	}
+	return res, err
+}
+
+func onlyEmpty(res record.Read) bool {
+	return len(res.Batches) == 1 && record.CountOf(res.Batches[0]) == 0
+}
+
+// readPiece is ReadBatches within one segment, or the tail cache.
+func (l *Log) readPiece(from, limit record.Offset, maxBytes int) (res record.Read, err error) {
 	err = l.retryMoved(func() error {
 		done := false
 		if res, done, err = l.readTail(from, limit, maxBytes); done {
@@ -137,9 +160,9 @@ func (r *batchReader) run() error {
 	return nil
 }
 
-// passedBytes is after how many bytes a read ends that has met nothing but batches without records: the next one goes
-// on from there.
-const passedBytes = 16 << 20
+// A piece of a read ends after passedBytes of nothing but batches without records, and the read after passedPieces of
+// them. The next read goes on from there.
+const passedBytes, passedPieces = 1 << 20, 1024
 
 // maxReadBytes bounds the buffer of one read; a single batch may still be larger.
 const maxReadBytes = 64 << 20

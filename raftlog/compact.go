@@ -42,8 +42,8 @@ func (l *Log) Rewrite(
 }
 
 // Condense is Rewrite for the segments that begin at the entries from first to last, of which it makes one. Batches
-// without records go, and so do markers of transactions: a gap stands for each run of them. The segments must have less
-// than 2^32 entries together.
+// without records go, and so do markers of transactions, unless one is the last batch. A gap stands for each run of
+// them. The segments must have less than 2^32 entries together.
 //
 // Nobody can get the entries of a gap from this log any more, and no reader learns which transactions were aborted in
 // it. So the caller has to know that all replicas have these entries, and that the aborted records have gone. The last
@@ -272,7 +272,9 @@ func (r *rewriter) copy(f frame) error {
 			e = *edited
 		}
 	}
-	goes := r.condenses && f.accepted() && (f.batch.Attributes.IsControl() || record.CountOf(e.Data) == 0)
+	// A marker at the end stays: it may be the end of the log, which some clients cannot reach by an empty batch.
+	marker := f.batch.Attributes.IsControl() && f.after < r.old[len(r.old)-1].next
+	goes := r.condenses && f.accepted() && (marker || record.CountOf(e.Data) == 0)
 	if !goes || !r.gap.takes(f) {
 		if err := r.endGap(); err != nil {
 			return err

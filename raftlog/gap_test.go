@@ -18,7 +18,8 @@ func condensed(t testing.TB, all []*raft.Log, first, last SegmentInfo, edit func
 	out, next := slices.Clone(all), first.BaseOffset
 	for i, e := range edited(t, all[first.FirstIndex-1:last.LastIndex], next, edit) {
 		after, accepted := Accept(e, next)
-		if h, _ := record.ParseHeader(e.Data); accepted && (h.Count == 0 || h.Attributes.IsControl()) {
+		h, _ := record.ParseHeader(e.Data)
+		if accepted && (h.Count == 0 || h.Attributes.IsControl() && after < last.NextOffset) {
 			e = new(standIn(Index(e.Index), e.Term))
 		}
 		out[int(first.FirstIndex)-1+i], next = e, after
@@ -94,7 +95,7 @@ func TestCondensedLogIsSmall(t *testing.T) {
 	mustCondense(t, l, segs[0], segs[len(segs)-1], keeping(func(o record.Offset) bool { return o == kept }))
 	check := func() {
 		t.Helper()
-		if got := l.Segments(); len(got) != 2 || !got[0].Condensed || !got[0].Checkpointed || got[0].Bytes > 500 {
+		if got := l.Segments(); len(got) != 2 || !got[0].Condensed || !got[0].Checkpointed || got[0].Bytes > 600 {
 			t.Errorf("of %d segments there are left %+v", len(segs), got)
 		}
 		end := l.NextOffset()
@@ -105,7 +106,7 @@ func TestCondensedLogIsSmall(t *testing.T) {
 			}
 			first, _ := record.ValidateStored(res.Batches[0])
 			last, err := record.ValidateStored(res.Batches[len(res.Batches)-1])
-			if err != nil || last.Next() != end || (first.Count == 1) != (from <= kept) {
+			if err != nil || last.Next() != end || (first.BaseOffset == kept) != (from <= kept) || last.Count != 1 {
 				t.Errorf("from %d: the first batch is %+v, the last one %+v, %v", from, first, last, err)
 			}
 		}
@@ -127,11 +128,28 @@ func TestCondensedLogIsSmall(t *testing.T) {
 		kinds = append(kinds, e.Kind)
 		return nil
 	})
-	if err != nil || !report.Healthy() || !slices.Equal(kinds, []EntryKind{KindGap, KindBatch, KindGap}) {
+	if err != nil || !report.Healthy() || !slices.Equal(kinds, []EntryKind{KindGap, KindBatch, KindGap, KindBatch}) {
 		t.Errorf("%v, %+v, %v", kinds, report.Damage, err)
 	}
 	if files, err := mem.ReadDir(l.dir); err != nil || len(files) > 7 {
 		t.Errorf("files: %v, %v", files, err)
+	}
+}
+
+// TestReadsPassEmptySegments: an answer has a record, if there is any before the limit.
+func TestReadsPassEmptySegments(t *testing.T) {
+	l, _ := sealedSource(t, false)
+	segs := l.Segments()
+	for _, seg := range segs[:3] {
+		mustCondense(t, l, seg, seg, keeping(func(record.Offset) bool { return false }))
+	}
+	end := segs[2].NextOffset
+	if res, err := l.ReadBatches(0, l.NextOffset(), 1); err != nil || len(res.Batches) != 1 || onlyEmpty(res) ||
+		res.Next <= end {
+		t.Errorf("%d batches up to %d, %v", len(res.Batches), res.Next, err)
+	}
+	if res, err := l.ReadBatches(0, end, 1); err != nil || !onlyEmpty(res) || res.Next != end {
+		t.Errorf("with a limit: %d batches up to %d, %v", len(res.Batches), res.Next, err)
 	}
 }
 

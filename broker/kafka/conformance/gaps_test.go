@@ -16,7 +16,7 @@ func TestGaps(t *testing.T) {
 	c.createTopic(t, topic, 1, "cleanup.policy", "compact", "segment.bytes", "65536", "delete.retention.ms", "0",
 		"min.cleanable.dirty.ratio", "0")
 	offsets := writeSparsely(t, c, topic)
-	for _, most := range []int{int(offsets[keys-1]) * 3 / 4, keys + 1} { // after a pass, and after those that leave gaps
+	for _, most := range []int{int(offsets[keys-1]) * 3 / 4, keys + 3} { // after a pass, and after those that leave gaps
 		eventually(t, fmt.Sprintf("at most %d records and markers are left", most), func() error {
 			if n := countAll(t, c, topic, offsets[keys-1]+1); n > most {
 				return fmt.Errorf("there are %d", n)
