@@ -18,6 +18,9 @@ import (
 func (b *Broker) Metadata(topics []string) api.Metadata {
 	s := b.node.State()
 	m := api.Metadata{ClusterID: s.ClusterID, Controller: b.node.Leader(), Version: s.Version, Level: b.node.Level()}
+	if m.ClusterID == "" { // the broker has just started, and has not applied its metadata yet
+		m.ClusterID = b.identity.ClusterID()
+	}
 	for _, r := range s.SortedBrokers() {
 		if r.AwaySinceMs == 0 && r.GRPCAddr != "" {
 			m.Brokers = append(m.Brokers, r.Endpoint())

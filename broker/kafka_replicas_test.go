@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker"
@@ -624,6 +625,26 @@ func TestKafkaDebuggingConsumer(t *testing.T) {
 				}
 				return nil
 			})
+		}
+	}
+}
+
+// TestStartingBrokerKnowsItsCluster: a broker that was killed has no metadata until it has a quorum. It must not tell
+// clients meanwhile that they mean another cluster (KIP-1242): that can end a Java consumer with an exception.
+func TestStartingBrokerKnowsItsCluster(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 5, "test", "1"
+	req.ClusterID, req.NodeID = new(c.Broker(1).Metadata(nil).ClusterID), 1
+	for _, id := range c.Running() {
+		c.Crash(id)
+	}
+	c.Launch(1)
+	for cluster, want := range map[string]int16{*req.ClusterID: 0, "another": kerr.RebootstrapRequired.Code} {
+		req.ClusterID = &cluster
+		if got := brokertest.AskKafka[*kmsg.ApiVersionsResponse](c, 1, req).ErrorCode; got != want {
+			t.Errorf("a client of cluster %q gets error %d, want %d", cluster, got, want)
 		}
 	}
 }
