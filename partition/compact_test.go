@@ -430,7 +430,8 @@ func TestReadOvertakenByCompaction(t *testing.T) {
 	ticket, _, err := n.rep.Ticket(7, 0)
 	if err == nil {
 		_, err = n.rep.Append(ctx, AppendRequest{Ticket: &ticket, Batch: recordtest.Batch(1, 10,
-			recordtest.Keys(func(int) []byte { return []byte("k") }), recordtest.Producer(7, 0, 0), recordtest.Transactional())})
+			recordtest.Keys(func(int) []byte { return []byte("k") }), recordtest.Producer(7, 0, 0),
+			recordtest.Transactional())})
 	}
 	if err == nil {
 		_, err = n.rep.EndTransaction(ctx, Marker{ProducerID: 7})
