@@ -38,19 +38,36 @@ func TestRequestsTakeMemoryAsTheyArrive(t *testing.T) {
 		w.write(announce)
 		all = append(all, w)
 	}
-	eventually(t, func() bool { return taken(s) >= 8<<20 }) // a MiB each
-	if n := taken(s); n > 9<<20 {
+	eventually(t, func() bool { return taken(s) >= 4<<20 }) // half a MiB each
+	if n := taken(s); n > 5<<20 {
 		t.Errorf("%d bytes are taken by 8 connections that have sent no body", n)
 	}
-	all[0].write(make([]byte, 5<<20))
-	eventually(t, func() bool { return taken(s) > 14<<20 })
-	if n := taken(s); n > 16<<20 {
-		t.Errorf("%d bytes are taken after 5 MiB were sent", n)
+	all[0].write(make([]byte, 3<<20))
+	eventually(t, func() bool { return taken(s) > 7<<20 })
+	if n := taken(s); n > 8<<20 {
+		t.Errorf("%d bytes are taken after 3 MiB were sent", n)
 	}
 	for _, w := range all {
 		_ = w.conn.Close()
 	}
 	eventually(t, func() bool { return taken(s) == 0 })
+}
+
+// Whatever size a request has, its memory is a MiB or at most eight times what has arrived, and little is copied.
+func TestMemoryOfARequestGrows(t *testing.T) {
+	for n := 1; n < 200<<20; n += n/7 + 1 {
+		copied := 0
+		for have := 0; have < n; {
+			next := nextSize(have, n)
+			if next <= have || next > min(n, max(readChunk, 8*have)) {
+				t.Fatalf("with %d of %d bytes, the memory becomes %d", have, n, next)
+			}
+			copied, have = copied+have, next
+		}
+		if copied > n/6 {
+			t.Errorf("%d of %d bytes are copied", copied, n)
+		}
+	}
 }
 
 // Each API has a size limit of its own. A request beyond it ends the connection before its body is read.
