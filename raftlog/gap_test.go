@@ -184,14 +184,7 @@ func TestGapsComeAsFilesOnly(t *testing.T) {
 		t.Errorf("by replication: %v", err)
 	}
 
-	files, err := from.SealedFiles()
-	if err != nil {
-		t.Fatal(err)
-	}
-	opts := testOptions(newMem(t))
-	if err := CopySealed(opts, files, inPieces(from)); err != nil {
-		t.Fatal(err)
-	}
+	opts := mustCopySealed(t, from)
 	for range 2 {
 		l := mustOpen(t, opts)
 		mustContain(t, l, want)

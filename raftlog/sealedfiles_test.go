@@ -83,13 +83,9 @@ func TestCopySealed(t *testing.T) {
 	}
 }
 
-// TestCrashCopySealed: whenever a copy is interrupted, a log is left that has the first entries of the other one.
-// A segment without a checkpoint at its end does not come as a file, though a later checkpoint lets it be compacted.
-func TestCopySealedOfLogCompactedBeyond(t *testing.T) {
-	from, _ := sealedSource(t, false)
-	if err := from.SetCompaction(Compaction{Clean: from.NextOffset(), Tombstones: from.NextOffset()}); err != nil {
-		t.Fatal(err)
-	}
+// mustCopySealed copies the sealed segments of a log to a new disk, and returns the options that open the copy.
+func mustCopySealed(t *testing.T, from *Log) Options {
+	t.Helper()
 	files, err := from.SealedFiles()
 	if err != nil {
 		t.Fatal(err)
@@ -98,6 +94,16 @@ func TestCopySealedOfLogCompactedBeyond(t *testing.T) {
 	if err := CopySealed(opts, files, inPieces(from)); err != nil {
 		t.Fatal(err)
 	}
+	return opts
+}
+
+// A segment without a checkpoint at its end does not come as a file, though a later checkpoint lets it be compacted.
+func TestCopySealedOfLogCompactedBeyond(t *testing.T) {
+	from, _ := sealedSource(t, false)
+	if err := from.SetCompaction(Compaction{Clean: from.NextOffset(), Tombstones: from.NextOffset()}); err != nil {
+		t.Fatal(err)
+	}
+	opts := mustCopySealed(t, from)
 	l := mustOpen(t, opts)
 	defer l.Close()
 	end := l.NextOffset()
@@ -109,6 +115,7 @@ func TestCopySealedOfLogCompactedBeyond(t *testing.T) {
 	}
 }
 
+// TestCrashCopySealed: whenever a copy is interrupted, a log is left that has the first entries of the other one.
 func TestCrashCopySealed(t *testing.T) {
 	for _, trimmed := range []bool{false, true} {
 		from, want := sealedSource(t, trimmed)

@@ -54,16 +54,18 @@ func tellFeatures(resp *kmsg.ApiVersionsResponse, level feature.Level) {
 }
 
 // misrouted tells a client that means another broker or cluster to begin anew from its bootstrap servers. A broker
-// with an empty disk does not know its cluster yet, and contradicts nobody in that.
+// with an empty disk does not know its cluster yet, and checks only the broker's ID.
 func (s *service) misrouted(req *kmsg.ApiVersionsRequest) int16 {
 	const noNode = -1
-	cluster := s.broker.Metadata([]string{}).ClusterID
 	switch {
 	case req.Version < 5 || req.ClusterID == nil && req.NodeID == noNode:
 		return errNone
 	case req.ClusterID == nil || req.NodeID == noNode:
 		return errInvalidRequest // both, or neither
-	case cluster != "" && *req.ClusterID != cluster || req.NodeID != int32(s.opts.Self):
+	}
+	cluster := s.broker.Metadata([]string{}).ClusterID
+	otherCluster := cluster != "" && *req.ClusterID != cluster
+	if otherCluster || req.NodeID != int32(s.opts.Self) {
 		return errRebootstrapRequired
 	}
 	return errNone
