@@ -67,8 +67,11 @@ func (s *service) replaceConfigs(ctx context.Context, in *kmsg.AlterConfigsReque
 			api.AlterBrokerRequest{Broker: id, Set: set, Replace: true, ValidateOnly: validateOnly})
 	case kmsg.ConfigResourceTypeGroupConfig:
 		if _, named := set[api.SubscriptionTopic]; !named {
-			if _, err := s.broker.DescribeSubscription(ctx, in.ResourceName); err == nil {
+			switch _, err := s.broker.DescribeSubscription(ctx, in.ResourceName); {
+			case err == nil:
 				return errLeftOut(api.SubscriptionTopic, "the subscription")
+			case api.CodeOf(err).Retriable(): // it may be one
+				return err
 			}
 		}
 		return s.broker.AlterGroup(ctx,

@@ -88,3 +88,23 @@ func TestUnsetWhatWasJustSet(t *testing.T) {
 		}
 	}
 }
+
+func (l *lagging) DescribeSubscription(ctx context.Context, name string) (api.SubscriptionDescription, error) {
+	if !l.SyncMetadata(ctx) {
+		return api.SubscriptionDescription{}, api.Errorf(api.CodeLeaderNotAvailable, "it cannot tell")
+	}
+	return api.SubscriptionDescription{}, api.Errorf(api.CodeUnknownGroup, "there is no subscription %q", name)
+}
+
+// All settings of a group are not replaced while nobody can tell whether that would end a subscription.
+func TestAlterConfigsOfGroupWaitsForMetadata(t *testing.T) {
+	_, addr := serve(t, &lagging{fakeBroker: newFake()}, Options{})
+	w := dial(t, addr)
+	replace := func() int16 {
+		return ask[*kmsg.AlterConfigsResponse](w, &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{
+			{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "billing"}}}).Resources[0].ErrorCode
+	}
+	if first, second := replace(), replace(); first == errNone || second != errNone {
+		t.Errorf("error %d while the broker lags, and then %d", first, second)
+	}
+}
