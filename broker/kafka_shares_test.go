@@ -354,3 +354,25 @@ func TestShareGroupOfSubscription(t *testing.T) {
 		t.Errorf("the subscription gets %d messages again, %v", len(got), err)
 	}
 }
+
+// TestSubscriptionIsOfOneTopic: a group of its name in another topic gets what the subscription would leave out.
+func TestSubscriptionIsOfOneTopic(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	ctx, cancel := c.Context()
+	defer cancel()
+	topic := api.TopicAndID("orders", [16]byte(c.CreateTopic("orders", 1, 1).GetTopicId()))
+	c.CreateTopic("refunds", 1, 1)
+	if err := c.Broker(1).AlterGroup(ctx, api.AlterGroupRequest{Group: "billing",
+		Set: map[string]string{api.SubscriptionTopic: topic, "queue.filter": `attributes.region = "eu"`}}); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]int{"orders": 0, "refunds": 1} {
+		c.Produce(name, 0, "of no region")
+		got, err := c.Broker(1).ReceiveMessages(ctx,
+			api.ReceiveRequest{QueueRef: api.QueueRef{Queue: name, Subscription: "billing"}, Max: 1})
+		if err != nil || len(got) != want {
+			t.Errorf("%s: %d messages instead of %d, %v", name, len(got), want, err)
+		}
+	}
+}

@@ -49,7 +49,7 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 		}
 		r := deadLetter(from, d, q.cfg.Now())
 		p := partitionFor(t, &r, int32(q.spread.among(len(t.Partitions))))
-		_, own := q.route.Metadata.State().GroupSettings[d.Group][metadata.DeadLetterTopic]
+		_, own := settingsIn(q.route.Metadata.State(), from.Topic, d.Group)[metadata.DeadLetterTopic]
 		if q.isShareGroup(from.Topic, d.Group) && !own {
 			r = q.shareDeadLetter(from, d, r.Headers)
 		}

@@ -130,12 +130,15 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 		return queue.Settings{}
 	}
 	c := s.TopicConfig(t, q.route.ID).Queue
-	queueTopic := c.Enabled
+	queueTopic, own := c.Enabled, settingsIn(s, topic, group)
 	if group != "" && !c.Enabled {
 		c = q.shareConfig(s, group)
+		if own[api.SubscriptionTopic] != "" {
+			c.DeadLetter = own[metadata.ShareDeadLetter] // its clients would not know of the brokers' default
+		}
 	}
 	if group != "" {
-		c = c.For(s.GroupSettings[group])
+		c = c.For(own)
 	}
 	if c.DeadLetter == topic { // else its dead letters would come back to it
 		c.DeadLetter = ""
@@ -148,7 +151,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	if c.DeadLetter == "" && !q.isShareGroup(topic, group) {
 		out.Deliveries = 0
 	}
-	if at := s.GroupSettings[group][api.SubscriptionSaved]; at != "" {
+	if at := own[api.SubscriptionSaved]; at != "" {
 		ends, _ := strconv.ParseInt(at, 10, 64) // else it has never ended
 		out.Saved = time.UnixMilli(ends)
 	}
@@ -170,6 +173,16 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	}
 	out.Filter, _ = filter.Parse(c.Filter) // it was checked
 	return out
+}
+
+// settingsIn are a group's own settings, as far as they hold in a topic. Those of a subscription to another topic do
+// not: its filter and expiry would end messages that a share group of its name is waiting for.
+func settingsIn(s *metadata.State, topic, group string) map[string]string {
+	own := s.GroupSettings[group]
+	if id := own[api.SubscriptionTopic]; id != "" && s.SubscribedTopic(id) != topic {
+		return nil
+	}
+	return own
 }
 
 // findQueue finds the topic of a queue. Errors: CodeUnknownTopicOrPartition, CodeInvalidRequest if the topic is not a

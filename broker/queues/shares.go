@@ -230,7 +230,7 @@ func (q *Queues) isShareGroup(topic, subscription string) bool {
 	s := q.route.Metadata.State()
 	t := s.Topics[topic]
 	return subscription != "" && t != nil && !s.TopicConfig(t, q.route.ID).Queue.Enabled &&
-		s.GroupSettings[subscription][api.SubscriptionTopic] == ""
+		settingsIn(s, topic, subscription)[api.SubscriptionTopic] == ""
 }
 
 // shareDeadLetter is what Kafka makes of a record that a share group could not process (KIP-1191). headers are those
@@ -266,9 +266,6 @@ func (q *Queues) shareConfig(s *metadata.State, group string) (out metadata.Queu
 		case metadata.ShareLock:
 			out.Lock = time.Duration(n) * time.Millisecond
 		}
-	}
-	if own := s.GroupSettings[group]; own[api.SubscriptionTopic] != "" {
-		out.DeadLetter = own[metadata.ShareDeadLetter] // its clients would not know of the brokers' default
 	}
 	return out
 }
