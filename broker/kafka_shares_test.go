@@ -349,6 +349,9 @@ func TestShareGroupOfSubscription(t *testing.T) {
 	if err := b.DeleteGroup(ctx, "billing"); err != nil {
 		t.Fatal(err)
 	}
+	if err := b.DropSubscription(ctx, ref); api.CodeOf(err) != api.CodePolicyViolation {
+		t.Errorf("dropping it: %v", err)
+	}
 	got, err := b.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: ref, Max: 1, Subscribed: true})
 	if err != nil || len(got) > 0 {
 		t.Errorf("the subscription gets %d messages again, %v", len(got), err)

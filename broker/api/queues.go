@@ -43,7 +43,8 @@ type Queues interface {
 	// ListSubscribers names, in order, the subscriptions that have begun in some partition of a topic or are in its
 	// subscriptions.only, as far as the caller may know of them. A queue keeps what any of them has not settled.
 	ListSubscribers(ctx context.Context, topic string) ([]string, error)
-	// DropSubscription removes a subscription. What only it had not settled may go from the log.
+	// DropSubscription removes a subscription. What only it had not settled may go from the log. One with a topic
+	// of its own (SubscriptionTopic) has to be detached first: CodePolicyViolation.
 	DropSubscription(ctx context.Context, queue QueueRef) error
 	ShareGroups
 }

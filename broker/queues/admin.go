@@ -180,6 +180,10 @@ func (q *Queues) DropSubscription(ctx context.Context, ref api.QueueRef) error {
 			"a queue is deleted with its topic; only subscriptions with a name can be dropped. "+
 				"If only those are used, name them in the setting subscriptions.only")
 	}
+	if q.route.Sync(ctx); q.subscribes(ref.Subscription, ref.Queue) {
+		return api.Errorf(api.CodePolicyViolation, "%q is a subscription of Pub/Sub, and would get all messages again: "+
+			"delete or detach it with a client of Pub/Sub", ref.Subscription)
+	}
 	_, err := q.askAll(ctx, adminRequest{Op: opDrop, Browse: api.BrowseRequest{QueueRef: ref}})
 	return err
 }
