@@ -142,3 +142,16 @@ func TestTopicGrowsBesideATarget(t *testing.T) {
 		})
 	}
 }
+
+// TestSyncAfterTheGroupBecameClassic: a classic member between JoinGroup and SyncGroup is told to join again. To Java's
+// consumer INCONSISTENT_GROUP_PROTOCOL is fatal.
+func TestSyncAfterTheGroupBecameClassic(t *testing.T) {
+	withTopic(t, 2, func(t *testing.T, _ *fakeLog, c *fakeBroker) {
+		must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, joining("new", "t")))
+		joined := must[api.JoinResult](t)(c.JoinGroup(ctx, joinRequest("")))
+		must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, beating("new", -1)))
+		_, err := c.SyncGroup(ctx, api.SyncRequest{MemberRef: joinedAs(joined).ref, ProtocolType: joined.ProtocolType,
+			Protocol: joined.Protocol})
+		wantCode(t, err, api.CodeRebalanceInProgress)
+	})
+}

@@ -58,6 +58,9 @@ func (g *group) checkSync(
 	if err := g.checkGeneration(m, generation); err != nil {
 		return nil, err
 	}
+	if g.state == PreparingRebalance && g.protocol == "" { // as after a change from the newer protocol
+		return nil, g.rebalancing()
+	}
 	if (protocolType != "" && protocolType != g.protocolType) || (protocol != "" && protocol != g.protocol) {
 		return nil, api.Errorf(api.CodeInconsistentProtocol,
 			"group %q uses protocol type %q with protocol %q, not %q with %q",
