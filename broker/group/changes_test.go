@@ -155,3 +155,28 @@ func TestSyncAfterTheGroupBecameClassic(t *testing.T) {
 		wantCode(t, err, api.CodeRebalanceInProgress)
 	})
 }
+
+// TestSyncAfterTheGroupBecameNewer: a classic member that waits for its assignment hears of the strategy that JoinGroup
+// has named, also if it prefers another one. Java's consumer fails if the two differ.
+func TestSyncAfterTheGroupBecameNewer(t *testing.T) {
+	withTopic(t, 2, func(t *testing.T, _ *fakeLog, c *fakeBroker) {
+		both := joinRequest("")
+		both.Protocols = slices.Insert(both.Protocols, 0,
+			api.GroupProtocol{Name: assign.RoundRobin, Metadata: both.Protocols[0].Metadata})
+		var leader sync.WaitGroup
+		leader.Go(func() { _, _ = c.JoinGroup(ctx, joinRequest("")) })
+		synctest.Wait()
+		joined := must[api.JoinResult](t)(c.JoinGroup(ctx, both))
+		leader.Wait()
+		var follower sync.WaitGroup
+		defer follower.Wait()
+		follower.Go(func() {
+			res, err := c.SyncGroup(ctx, api.SyncRequest{MemberRef: joinedAs(joined).ref, Protocol: joined.Protocol})
+			if err != nil || res.Protocol != assign.Range {
+				t.Errorf("joined with %s: %+v, %v", joined.Protocol, res, err)
+			}
+		})
+		synctest.Wait()
+		must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, joining("new", "t")))
+	})
+}

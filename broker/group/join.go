@@ -192,7 +192,11 @@ func (c *Coordinator) SyncGroup(ctx context.Context, req api.SyncRequest) (api.S
 			return api.SyncResult{}, err
 		}
 	}
-	return t.awaitSync(ctx, req.MemberRef)
+	res, err := t.awaitSync(ctx, req.MemberRef)
+	if err == nil && req.Protocol != "" { // a group that has become a newer one does not know what JoinGroup has named
+		res.Protocol = req.Protocol
+	}
+	return res, err
 }
 
 // beforeSync validates the call and says whether it is the one that brings the assignment.
