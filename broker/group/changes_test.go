@@ -180,3 +180,27 @@ func TestSyncAfterTheGroupBecameNewer(t *testing.T) {
 		must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, joining("new", "t")))
 	})
 }
+
+// TestStaticMemberComesBackWithOtherWishes: who joins leaves out what it does not want. That does not mean "as before".
+func TestStaticMemberComesBackWithOtherWishes(t *testing.T) {
+	withTopic(t, 1, func(t *testing.T, l *fakeLog, c *fakeBroker) {
+		l.create("u", 0, 1)
+		synctest.Wait()
+		c.cfg.Topics = func() []string { return []string{"t", "u"} }
+		expr, ranged := "t.*", Range
+		byRegex, byName := joining("a"), joining("b", "u")
+		byRegex.Regex, byRegex.Assignor = &expr, &ranged
+		for i, req := range []api.ConsumerHeartbeat{byRegex, byName, byRegex} {
+			req.InstanceID = "i"
+			place := must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, req))
+			d := must[api.GroupDescription](t)(c.Describe(ctx, "g"))
+			want := []string{"[{t 0}] range", "[{u 0}] uniform"}[i%2]
+			if got := fmt.Sprintf("%v %s", place.Assignment, d.Protocol); got != want {
+				t.Errorf("join %d: %s, want %s", i, got, want)
+			}
+			leave := beating(req.MemberID, away)
+			leave.InstanceID = "i"
+			must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, leave))
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"regexp"
 	"slices"
@@ -94,6 +95,9 @@ func (c *Coordinator) heartbeatEvent(req api.ConsumerHeartbeat) (*Heartbeat, err
 	}
 	if ev.MemberID == "" && ev.Epoch == 0 {
 		ev.MemberID = c.cfg.NewID() // in version 0 of ConsumerGroupHeartbeat the broker chooses it
+	}
+	if ev.Epoch == 0 { // who joins tells all that it wants: nothing is left of what a static member wanted before
+		ev.Topics, ev.Regex, ev.Assignor = []string{}, cmp.Or(ev.Regex, new(string)), cmp.Or(ev.Assignor, new(string))
 	}
 	if req.Topics != nil {
 		ev.Topics = slices.Compact(slices.Sorted(slices.Values(req.Topics)))
