@@ -204,3 +204,33 @@ func TestStaticMemberComesBackWithOtherWishes(t *testing.T) {
 		}
 	})
 }
+
+// TestNextCoordinatorLacksATopic: an assignment names topics by their IDs, so a coordinator cannot tell one with a
+// topic that it has not heard of yet. The member would give up what is left out, and would not be told again.
+func TestNextCoordinatorLacksATopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newFakeLog(t, 2, Settings{})
+		l.create("t", 0, 1)
+		var heard atomic.Bool
+		l.brokers[1].cfg.Identify = func(tp api.TopicPartition) (id, next api.PartitionID) {
+			if !heard.Load() {
+				return 0, 1
+			}
+			return l.identify(tp)
+		}
+		defer l.stop()
+		place := must[api.ConsumerPlace](t)(l.start(0).ConsumerHeartbeat(ctx, joining("a", "t")))
+		next := l.start(1)
+		full := joining("a", "t") // after an error a member tells everything
+		full.Generation, full.Owned = place.Epoch, place.Assignment
+		for range 2 { // on the virtual clock, for longer than a session
+			_, err := next.ConsumerHeartbeat(ctx, full)
+			wantCode(t, err, api.CodeCoordinatorNotAvailable)
+			time.Sleep(25 * time.Second)
+		}
+		heard.Store(true)
+		if again := must[api.ConsumerPlace](t)(next.ConsumerHeartbeat(ctx, full)); len(again.Assignment) != 1 {
+			t.Errorf("%+v", again)
+		}
+	})
+}

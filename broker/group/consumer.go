@@ -277,6 +277,11 @@ func (t *term) placeOf(ev *Heartbeat, before []part) (api.ConsumerPlace, error) 
 				func(a, b part) bool { return a.TopicPartition == b.TopicPartition && a.id == b.id }) {
 			place.Assignment = []api.TopicPartition{}
 			for _, p := range m.parts {
+				if t.c.unheardOf(p) { // it cannot be named by its topic's ID, and the member would give it up
+					refused = api.Errorf(api.CodeCoordinatorNotAvailable,
+						"group %q: its coordinator has not heard of %s/%d yet: try again shortly", g.id, p.Topic, p.Partition)
+					break
+				}
 				if p.id == 0 || !t.c.gone(p.TopicPartition, p.id) {
 					place.Assignment = append(place.Assignment, p.TopicPartition)
 				}
@@ -288,6 +293,12 @@ func (t *term) placeOf(ev *Heartbeat, before []part) (api.ConsumerPlace, error) 
 		return place, refused
 	}
 	return place, nil
+}
+
+// unheardOf says that an earlier coordinator has assigned a partition that is not in this broker's metadata yet.
+func (c *Coordinator) unheardOf(p part) bool {
+	_, next := c.cfg.Identify(p.TopicPartition)
+	return p.id != 0 && p.id >= next
 }
 
 func partitionsOf(parts []part) []api.TopicPartition {
