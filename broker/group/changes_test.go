@@ -234,3 +234,23 @@ func TestNextCoordinatorLacksATopic(t *testing.T) {
 		}
 	})
 }
+
+// TestCommitInAYoungerTopic: a classic member may commit offsets of a topic that it does not subscribe to. No rebalance
+// follows when such a topic is made, so to leave them out would lose them for as long as the generation lasts.
+func TestCommitInAYoungerTopic(t *testing.T) {
+	for _, protocolType := range []string{assign.ProtocolType, "other"} {
+		withTopic(t, 1, func(t *testing.T, l *fakeLog, c *fakeBroker) {
+			req := joinRequest("")
+			req.ProtocolType = protocolType
+			ref := joinedAs(must[api.JoinResult](t)(c.JoinGroup(ctx, req))).ref
+			all := map[string][]byte{ref.MemberID: assign.EncodeAssignment([]api.TopicPartition{{Topic: "t"}})}
+			must[api.SyncResult](t)(c.SyncGroup(ctx, api.SyncRequest{MemberRef: ref, Assignments: all}))
+			l.create("u", 0, 1)
+			tp := api.TopicPartition{Topic: "u"}
+			err := c.CommitOffsets(ctx, ref, []api.OffsetCommit{{TopicPartition: tp, Offset: 7}})
+			if got := c.position(t, tp); err != nil || got.Offset != 7 {
+				t.Errorf("%s: %+v, %v", protocolType, got, err)
+			}
+		})
+	}
+}

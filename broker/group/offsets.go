@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/group/assign"
 )
 
 // CommitOffsets is api.Groups' CommitOffsets. It commits all offsets or none. The caller makes sure that the partitions
@@ -49,17 +50,18 @@ func (t *term) outside(ref api.MemberRef) api.MemberRef {
 
 // identify fills in the partition IDs of offsets that the member commits by name only. It leaves out offsets in
 // partitions that are younger than the member's assignment: the member has read an earlier partition of the same name,
-// and will soon be told to join again (see group.remade).
+// and will soon be told to join again (see group.remade). That is not so in topics that it does not read as a member.
 func (t *term) identify(ref api.MemberRef, offsets []api.OffsetCommit) []api.OffsetCommit {
 	var assigned api.PartitionID
 	var at place
+	var reads func(topic string) bool
 	t.machine.view(ref.Group, func(g *group) {
 		if g == nil || ref.MemberID == "" {
 			return
 		}
 		assigned = g.assigned
 		if m := g.members[ref.MemberID]; m != nil {
-			at = m.place
+			at, reads = m.place, g.reads(m)
 		}
 	})
 	out := make([]api.OffsetCommit, 0, len(offsets))
@@ -70,13 +72,38 @@ func (t *term) identify(ref api.MemberRef, offsets []api.OffsetCommit) []api.Off
 			if !has { // members commit what they are about to give up
 				p, has = find(at.revoking, part{TopicPartition: o.TopicPartition})
 			}
-			if assigned > 0 && o.PartitionID >= assigned || has && p.id != 0 && o.PartitionID != p.id {
+			younger := assigned > 0 && o.PartitionID >= assigned && reads != nil && reads(o.Topic)
+			if younger || has && p.id != 0 && o.PartitionID != p.id {
 				continue
 			}
 		}
 		out = append(out, o)
 	}
 	return out
+}
+
+// reads returns a function that says whether a classic member subscribes to a topic, or has partitions of it. The
+// function may be called without the machine's lock. It is nil if the members are no consumers.
+func (g *group) reads(m *member) func(topic string) bool {
+	if g.protocolType != assign.ProtocolType {
+		return nil
+	}
+	protocol, metadata, assignment := g.protocol, m.metadata(g.protocol), m.assignment
+	var topics map[string]bool // few commits need them
+	return func(topic string) bool {
+		if topics == nil {
+			topics = map[string]bool{}
+			sub, _ := assign.DecodeSubscription(protocol, metadata)
+			tps, _ := assign.DecodeAssignment(assignment)
+			for _, t := range sub.Topics {
+				topics[t] = true
+			}
+			for _, tp := range append(tps, sub.Owned...) {
+				topics[tp.Topic] = true
+			}
+		}
+		return topics[topic]
+	}
 }
 
 // alive prolongs the session of a member whose call got through.
