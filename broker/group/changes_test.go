@@ -254,3 +254,32 @@ func TestCommitInAYoungerTopic(t *testing.T) {
 		})
 	}
 }
+
+// TestOffsetsOfARegexOutliveItsJoin: until a member has a target, the state machine does not know the topics of its
+// regular expression. The retention check must not take them for topics that nobody subscribes to.
+func TestOffsetsOfARegexOutliveItsJoin(t *testing.T) {
+	// A proposal takes a millisecond. The check comes while the join is on its way, or the target is worked out.
+	for _, before := range []time.Duration{500 * time.Microsecond, 1500 * time.Microsecond} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newFakeLog(t, 1, Settings{OffsetsRetention: time.Minute, OffsetsRetentionCheck: 80 * time.Second})
+			l.create("t", 0, 1)
+			l.brokers[0].cfg.Topics = func() []string { time.Sleep(time.Millisecond); return []string{"t"} }
+			c, check := l.start(0), time.Now().Add(80*time.Second)
+			defer l.stop()
+			expr, req := "t.*", joining("a")
+			req.Regex = &expr
+			commitFor(t, c, "g")
+			commitFor(t, c, "unused")
+			must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, req))
+			time.Sleep(time.Until(check) - before) // virtual; the session ends meanwhile
+			place := must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, req))
+			for range 3 {
+				time.Sleep(30 * time.Second)
+				must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, beating("a", place.Epoch, place.Assignment...)))
+			}
+			if used, unused := hasOffsets(t, c, "g"), hasOffsets(t, c, "unused"); !used || unused {
+				t.Errorf("a join %v before the check: offsets in use are there: %t, unused ones: %t", before, used, unused)
+			}
+		})
+	}
+}

@@ -116,6 +116,9 @@ func (t *term) notSynced(tm timer) []string {
 // or has stayed there for a day. Or an earlier leader's clock was ahead: then the machine's time, which never goes
 // back, is still ahead, and ages are counted by it. The proposed retention is longer by the difference, so that nothing
 // expires that is not old by this broker's clock.
+//
+// The state machine knows the topics of a regular expression only by the target. While that is missing, their offsets
+// look unused, and the expiry is left to the next check.
 func (t *term) sweep(tm timer) {
 	t.timers.Set(tm.Key, time.Now().Add(t.c.settings.OffsetsRetentionCheck), 0)
 	wall := t.c.now()
@@ -125,12 +128,15 @@ func (t *term) sweep(tm timer) {
 		return
 	}
 	retention := t.c.settings.OffsetsRetention.Milliseconds()
-	now, due := wall.UnixMilli(), false
+	t.assigner.lookAtTopics(lookForNew) // a commit may have come after its deleted topic was forgotten
+	t.mu.Lock()
+	defer t.mu.Unlock() // no regular expression is proposed between the look and the expiry
+	now, due, unsure := wall.UnixMilli(), false, t.regexes > 0
 	t.machine.each(func(g *group) {
 		due = due || g.idle() || len(g.expired(now, retention)) > 0
+		unsure = unsure || g.unresolved() && len(g.expired(now, retention)) > 0
 	})
-	t.assigner.lookAtTopics(lookForNew) // a commit may have come after its deleted topic was forgotten
-	if due {
+	if due && !unsure {
 		ahead := max(t.machine.clock.Load()-now, 0)
 		_ = t.post(&ExpireOffsets{RetentionMs: retention + ahead}, func(Result, *api.Error) {}) // else at the next check
 	}

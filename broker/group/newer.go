@@ -223,6 +223,18 @@ func (m *member) subscribes(to map[string]bool) {
 	}
 }
 
+// unresolved says that a member has a regular expression, and the group waits for its target.
+func (g *group) unresolved() bool {
+	if g.targetEpoch < g.generation {
+		for _, m := range g.members {
+			if m.regex != "" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // subscription reads what a classic member sent.
 func subscription(protocols []api.GroupProtocol) (assign.Member, error) {
 	if len(protocols) == 0 {
