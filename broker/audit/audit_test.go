@@ -190,3 +190,29 @@ func TestNobodyWaitsForTheTopic(t *testing.T) {
 		t.Errorf("%d lines are counted as lost", lost)
 	}
 }
+
+// A name that nobody has checked may be as long as a request. Whoever is refused must not push older lines out of the
+// file with it.
+func TestLongNames(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "audit.log")
+	l := open(t, Options{Path: path, MaxBytes: 1 << 20})
+	_ = l.Watch(api.Open(noop{}))(ada).DeleteTopic(t.Context(), api.DeleteTopicRequest{Name: "orders"})
+	eve, long := ada, strings.Repeat("\x00", 1<<20)
+	eve.ClientID = long
+	for i := range 2 * onMax {
+		l.Refused(eve, api.OpRead, api.ResourceTopic, fmt.Sprint(i, long))
+	}
+	l.Close()
+	b, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range bytes.Lines(b) {
+		if len(line) > lineMax+1 {
+			t.Fatalf("a line has %d bytes", len(line))
+		}
+	}
+	if events := read(t, path); len(events) != 3 || events[0].Action != "DeleteTopic" {
+		t.Errorf("%d lines, and not the change with two about the refusals", len(events))
+	}
+}

@@ -41,7 +41,7 @@ type details map[string]any
 func on(kind string, names ...string) []string {
 	out := make([]string, min(len(names), onMax))
 	for i := range out {
-		out[i] = kind + " " + names[i]
+		out[i] = kind + " " + clip(names[i])
 	}
 	return out
 }

@@ -57,7 +57,20 @@ type Event struct {
 
 // by fills in who calls.
 func by(kind Kind, c api.Caller) Event {
-	return Event{Kind: kind, Principal: c.Principal.String(), Host: c.Host, ClientID: c.ClientID, Listener: c.Listener}
+	return Event{
+		Kind: kind, Principal: c.Principal.String(), Host: c.Host, ClientID: clip(c.ClientID), Listener: c.Listener,
+	}
+}
+
+// nameMax is how many bytes of a name are kept.
+const nameMax = 512
+
+// clip bounds a name that nobody has checked, which may be as long as a request.
+func clip(name string) string {
+	if len(name) <= nameMax {
+		return name
+	}
+	return name[:nameMax] + "..."
 }
 
 func outcome(err error) string {
@@ -67,7 +80,7 @@ func outcome(err error) string {
 	return api.CodeOf(err).String()
 }
 
-// lineMax bounds a line, in bytes. Details that do not fit are left out.
+// lineMax bounds a line, in bytes. Details that do not fit are left out, and then the last names.
 const lineMax = 16 << 10
 
 // line is the event as JSON, with a line end.
@@ -77,6 +90,10 @@ func (e Event) line() []byte {
 		e.Details = map[string]any{"left_out": "too long"}
 		e.On = e.On[:min(len(e.On), onMax)]
 		b, _ = json.Marshal(e) // nothing in it can fail
+	}
+	for len(b) > lineMax && len(e.On) > 1 {
+		e.On = e.On[:len(e.On)-1]
+		b, _ = json.Marshal(e)
 	}
 	return append(b, '\n')
 }
