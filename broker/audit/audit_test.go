@@ -216,3 +216,27 @@ func TestLongNames(t *testing.T) {
 		t.Errorf("%d lines, and not the change with two about the refusals", len(events))
 	}
 }
+
+// changesOf returns the changes that are logged when ada makes some calls.
+func changesOf(t *testing.T, b api.Broker, calls func(api.Broker)) []Event {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "audit.log")
+	l := open(t, Options{Path: path})
+	calls(l.Watch(api.Open(b))(ada))
+	l.Close()
+	return read(t, path)
+}
+
+// A request with an empty list has no error, also for a caller who may do nothing. It must not look like a change.
+func TestEmptyRequestsAreNoChanges(t *testing.T) {
+	events := changesOf(t, noop{}, func(b api.Broker) {
+		b.CreateACLs(t.Context(), nil)
+		b.AlterQuotas(t.Context(), nil, false)
+		b.Reassign(t.Context(), api.ReassignRequest{})
+		b.ElectLeaders(t.Context(), api.ElectRequest{Partitions: []api.TopicPartition{}})
+		b.ElectLeaders(t.Context(), api.ElectRequest{}) // all partitions
+	})
+	if len(events) != 1 || events[0].Action != "ElectLeaders" {
+		t.Errorf("%+v", events)
+	}
+}

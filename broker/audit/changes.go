@@ -9,7 +9,7 @@ import (
 )
 
 // Watch logs the administrative changes that callers make or try to make. Changes for which they lack the permission
-// are logged by Refused.
+// are logged by Refused. A request with an empty list is not logged: it has no errors that would tell of a refusal.
 func (l *Log) Watch(access api.Access) api.Access {
 	if l == nil {
 		return access
@@ -158,6 +158,9 @@ func firstOf(err error, errs []error) error {
 
 func (w *watched) ElectLeaders(ctx context.Context, req api.ElectRequest) []api.ElectResult {
 	results := w.Broker.ElectLeaders(ctx, req)
+	if req.Partitions != nil && len(req.Partitions) == 0 {
+		return results
+	}
 	var err error
 	for i := 0; i < len(results) && err == nil; i++ {
 		err = results[i].Err
@@ -168,6 +171,9 @@ func (w *watched) ElectLeaders(ctx context.Context, req api.ElectRequest) []api.
 
 func (w *watched) Reassign(ctx context.Context, req api.ReassignRequest) []error {
 	errs := w.Broker.Reassign(ctx, req)
+	if len(req.Partitions) == 0 {
+		return errs
+	}
 	tps := make([]api.TopicPartition, len(req.Partitions))
 	for i, p := range req.Partitions {
 		tps[i] = p.TopicPartition
@@ -220,7 +226,9 @@ func (w *watched) AlterUser(ctx context.Context, req api.AlterUserRequest) error
 
 func (w *watched) CreateACLs(ctx context.Context, acls []api.ACL) []error {
 	errs := w.Broker.CreateACLs(ctx, acls)
-	_ = w.did("CreateACLs", nil, details{"acls": readable(acls)}, firstOf(nil, errs))
+	if len(acls) > 0 {
+		_ = w.did("CreateACLs", nil, details{"acls": readable(acls)}, firstOf(nil, errs))
+	}
 	return errs
 }
 
@@ -251,6 +259,8 @@ func readable(acls []api.ACL) []string {
 
 func (w *watched) AlterQuotas(ctx context.Context, changes []api.QuotaChange, validateOnly bool) []error {
 	errs := w.Broker.AlterQuotas(ctx, changes, validateOnly)
-	_ = w.did("AlterQuotas", nil, details{"changes": changes, "validate_only": validateOnly}, firstOf(nil, errs))
+	if len(changes) > 0 {
+		_ = w.did("AlterQuotas", nil, details{"changes": changes, "validate_only": validateOnly}, firstOf(nil, errs))
+	}
 	return errs
 }
