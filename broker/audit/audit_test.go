@@ -3,6 +3,7 @@ package audit
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -237,6 +238,33 @@ func TestEmptyRequestsAreNoChanges(t *testing.T) {
 		b.ElectLeaders(t.Context(), api.ElectRequest{}) // all partitions
 	})
 	if len(events) != 1 || events[0].Action != "ElectLeaders" {
+		t.Errorf("%+v", events)
+	}
+}
+
+// keepsSecret refuses to delete the offsets of the topic "secret".
+type keepsSecret struct{ noop }
+
+func (keepsSecret) DeleteOffsets(_ context.Context, _ string, tps []api.TopicPartition) ([]error, error) {
+	errs := make([]error, len(tps))
+	for i, tp := range tps {
+		if tp.Topic == "secret" {
+			errs[i] = api.Errorf(api.CodeTopicNotAuthorized, "no")
+		}
+	}
+	return errs, nil
+}
+
+// A partition that is refused does not hide that the offsets of others were deleted.
+func TestPartlyRefusedChange(t *testing.T) {
+	events := changesOf(t, keepsSecret{}, func(b api.Broker) {
+		for _, tps := range [][]api.TopicPartition{{{Topic: "secret"}}, {{Topic: "secret"}, {Topic: "orders"}}} {
+			if errs, err := b.DeleteOffsets(t.Context(), "g", tps); err != nil || len(errs) != len(tps) {
+				t.Errorf("%v: %v, and %v for the whole request", tps, errs, err)
+			}
+		}
+	})
+	if len(events) != 1 || events[0].Outcome != succeeded || fmt.Sprint(events[0].On) != "[group g partition orders/0]" {
 		t.Errorf("%+v", events)
 	}
 }

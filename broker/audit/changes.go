@@ -56,11 +56,18 @@ func onPartitions(tps []api.TopicPartition) []string {
 
 func onBroker(id api.BrokerID) []string { return on("broker", fmt.Sprint(id)) }
 
-// did logs a change, and returns its error.
-func (w *watched) did(action string, on []string, d details, err error) error {
+func isRefusal(err error) bool {
 	switch api.CodeOf(err) {
 	case api.CodeTopicNotAuthorized, api.CodeGroupNotAuthorized, api.CodeClusterNotAuthorized,
 		api.CodeTransactionalIDNotAuthorized:
+		return true
+	}
+	return false
+}
+
+// did logs a change, and returns its error.
+func (w *watched) did(action string, on []string, d details, err error) error {
+	if isRefusal(err) {
 		return err
 	}
 	e := by(Change, w.who)
@@ -143,13 +150,27 @@ func (w *watched) ResetOffsets(ctx context.Context, req api.ResetOffsetsRequest)
 	return res, w.did("ResetOffsets", on("group", req.Group), details{"partitions": len(res)}, err)
 }
 
+// DeleteOffsets logs the partitions that were not refused.
 func (w *watched) DeleteOffsets(ctx context.Context, group string, tps []api.TopicPartition) ([]error, error) {
 	errs, err := w.Broker.DeleteOffsets(ctx, group, tps)
-	return errs, w.did("DeleteOffsets", append(on("group", group), onPartitions(tps)...), nil, firstOf(err, errs))
+	var tried []api.TopicPartition
+	first := err
+	for i, tp := range tps {
+		if i < len(errs) && isRefusal(errs[i]) {
+			continue
+		}
+		if tried = append(tried, tp); first == nil && i < len(errs) {
+			first = errs[i]
+		}
+	}
+	if len(tried) > 0 {
+		_ = w.did("DeleteOffsets", append(on("group", group), onPartitions(tried)...), nil, first)
+	}
+	return errs, err
 }
 
-// firstOf is the error of a request as a whole, or that of its first part that has one.
-func firstOf(err error, errs []error) error {
+// firstOf is the error of the first part of a request that has one.
+func firstOf(errs []error) (err error) {
 	for i := 0; i < len(errs) && err == nil; i++ {
 		err = errs[i]
 	}
@@ -178,7 +199,7 @@ func (w *watched) Reassign(ctx context.Context, req api.ReassignRequest) []error
 	for i, p := range req.Partitions {
 		tps[i] = p.TopicPartition
 	}
-	_ = w.did("Reassign", onPartitions(tps), details{"partitions": len(tps)}, firstOf(nil, errs))
+	_ = w.did("Reassign", onPartitions(tps), details{"partitions": len(tps)}, firstOf(errs))
 	return errs
 }
 
@@ -227,7 +248,7 @@ func (w *watched) AlterUser(ctx context.Context, req api.AlterUserRequest) error
 func (w *watched) CreateACLs(ctx context.Context, acls []api.ACL) []error {
 	errs := w.Broker.CreateACLs(ctx, acls)
 	if len(acls) > 0 {
-		_ = w.did("CreateACLs", nil, details{"acls": readable(acls)}, firstOf(nil, errs))
+		_ = w.did("CreateACLs", nil, details{"acls": readable(acls)}, firstOf(errs))
 	}
 	return errs
 }
@@ -260,7 +281,7 @@ func readable(acls []api.ACL) []string {
 func (w *watched) AlterQuotas(ctx context.Context, changes []api.QuotaChange, validateOnly bool) []error {
 	errs := w.Broker.AlterQuotas(ctx, changes, validateOnly)
 	if len(changes) > 0 {
-		_ = w.did("AlterQuotas", nil, details{"changes": changes, "validate_only": validateOnly}, firstOf(nil, errs))
+		_ = w.did("AlterQuotas", nil, details{"changes": changes, "validate_only": validateOnly}, firstOf(errs))
 	}
 	return errs
 }
