@@ -268,3 +268,13 @@ func TestPartlyRefusedChange(t *testing.T) {
 		t.Errorf("%+v", events)
 	}
 }
+
+// A dry run can be told from offsets that were moved.
+func TestDryRunOfReset(t *testing.T) {
+	events := changesOf(t, noop{}, func(b api.Broker) {
+		_, _ = b.ResetOffsets(t.Context(), api.ResetOffsetsRequest{Group: "g", DryRun: true})
+	})
+	if len(events) != 1 || events[0].Details["dry_run"] != true {
+		t.Errorf("%+v", events)
+	}
+}

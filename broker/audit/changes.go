@@ -147,7 +147,8 @@ func (w *watched) AlterGroup(ctx context.Context, req api.AlterGroupRequest) err
 
 func (w *watched) ResetOffsets(ctx context.Context, req api.ResetOffsetsRequest) ([]api.OffsetReset, error) {
 	res, err := w.Broker.ResetOffsets(ctx, req)
-	return res, w.did("ResetOffsets", on("group", req.Group), details{"partitions": len(res)}, err)
+	return res, w.did("ResetOffsets", on("group", req.Group),
+		details{"partitions": len(res), "dry_run": req.DryRun}, err)
 }
 
 // DeleteOffsets logs the partitions that were not refused.
