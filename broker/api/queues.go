@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"strings"
 	"time"
 
@@ -154,6 +155,15 @@ const (
 	// PushEndpoint is the one that has brokers send messages to a URL.
 	PushEndpoint = PubSubPrefix + "push.endpoint"
 )
+
+// EndpointShown is the value of PushEndpoint for logs: without the user and the query, where secrets often are.
+func EndpointShown(endpoint string) string {
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		return "(no URL)"
+	}
+	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+}
 
 // NoteBytesMax bounds the value of a note.
 const NoteBytesMax = 1024

@@ -278,3 +278,18 @@ func TestDryRunOfReset(t *testing.T) {
 		t.Errorf("%+v", events)
 	}
 }
+
+// The URL of a push endpoint often has the password or token that the endpoint asks for.
+func TestPushEndpointKeepsItsSecrets(t *testing.T) {
+	const endpoint = "https://ada:secret@example.com/push?token=secret"
+	set := map[string]string{api.PushEndpoint: endpoint}
+	events := changesOf(t, noop{}, func(b api.Broker) {
+		_ = b.AlterGroup(t.Context(), api.AlterGroupRequest{Group: "g", Set: set})
+	})
+	if got := fmt.Sprint(events); strings.Contains(got, "secret") || !strings.Contains(got, "https://example.com/push") {
+		t.Error(got)
+	}
+	if set[api.PushEndpoint] != endpoint {
+		t.Errorf("the caller's settings became %v", set)
+	}
+}

@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -140,8 +141,13 @@ func (w *watched) DeleteGroup(ctx context.Context, group string) error {
 }
 
 func (w *watched) AlterGroup(ctx context.Context, req api.AlterGroupRequest) error {
+	set := req.Set
+	if endpoint := set[api.PushEndpoint]; endpoint != "" {
+		set = maps.Clone(set)
+		set[api.PushEndpoint] = api.EndpointShown(endpoint)
+	}
 	return w.did("AlterGroup", on("group", req.Group),
-		details{"set": req.Set, "unset": req.Unset, "replace": req.Replace, "validate_only": req.ValidateOnly},
+		details{"set": set, "unset": req.Unset, "replace": req.Replace, "validate_only": req.ValidateOnly},
 		w.Broker.AlterGroup(ctx, req))
 }
 

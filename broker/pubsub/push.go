@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"maps"
 	"net/http"
@@ -223,8 +224,11 @@ func (s *pushed) deliver(ctx context.Context, d *api.Delivery) {
 	s.mu.Lock()
 	if verdict.Verb == api.SettleRelease {
 		s.wait = min(max(2*s.wait, pushPauseMin), pushPauseMax)
-		s.logger.Debug("an endpoint did not take a message", "subscription", s.Subscription, "endpoint", s.set[pushNote],
-			"error", err)
+		if withURL, ok := errors.AsType[*url.Error](err); ok {
+			err = withURL.Err
+		}
+		s.logger.Debug("an endpoint did not take a message", "subscription", s.Subscription,
+			"endpoint", api.EndpointShown(s.set[pushNote]), "error", err)
 	} else if taken {
 		s.wait = 0
 	}
