@@ -632,10 +632,31 @@ func (g *guard) GroupsWithSettings(ctx context.Context) ([]string, error) {
 
 func (g *guard) AlterGroup(ctx context.Context, req api.AlterGroupRequest) error {
 	err := g.sets(g.group(api.OpAlterConfigs, req.Group), req.Set, func() error { return g.readsAsGroup(ctx, req) })
+	if err == nil {
+		err = g.subscribes(ctx, req)
+	}
 	if err != nil {
 		return err
 	}
 	return g.next.AlterGroup(ctx, req)
+}
+
+// subscribes checks that the caller may read a topic that the request gives to a group. The group may have a push
+// endpoint or a dead-letter topic already, and brokers then send the messages of the new topic there.
+func (g *guard) subscribes(ctx context.Context, req api.AlterGroupRequest) error {
+	named := req.Set[api.SubscriptionTopic]
+	topic, _, _ := strings.Cut(named, "/")
+	if named == "" || g.may(api.OpRead, api.ResourceTopic, topic) {
+		return nil
+	}
+	s, err := g.next.DescribeSubscription(ctx, req.Group)
+	if err != nil && api.CodeOf(err) != api.CodeUnknownGroup {
+		return err
+	}
+	if s.Settings[api.SubscriptionTopic] == named {
+		return nil
+	}
+	return g.refuse(api.OpRead, api.ResourceTopic, topic)
 }
 
 // readsAsGroup checks that the caller may read with a group. Of a subscription, the caller must also be allowed to read

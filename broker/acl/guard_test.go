@@ -176,7 +176,8 @@ func (settings) DescribeSubscription(_ context.Context, name string) (d api.Subs
 	if topic == "" {
 		return d, api.Errorf(api.CodeUnknownGroup, "there is none")
 	}
-	return api.SubscriptionDescription{Name: name, Topic: topic}, nil
+	set := map[string]string{api.SubscriptionTopic: topic + "/00"}
+	return api.SubscriptionDescription{Name: name, Topic: topic, Settings: set}, nil
 }
 
 // TestDeadLettersAreRead: who has them sent to a topic of her own reads them, so she needs the right to.
@@ -211,6 +212,29 @@ func TestDeadLettersAreRead(t *testing.T) {
 			if (err == nil) != (given == len(c.needs)) {
 				t.Errorf("%s, with %d of %d rights: %v", name, given, len(c.needs), err)
 			}
+		}
+	}
+}
+
+// A group may have a push endpoint or a dead-letter topic already. Who gives it a topic has that topic's messages sent
+// there, so she needs the right to read it.
+func TestNewTopicOfSubscriptionIsRead(t *testing.T) {
+	rules := NewRules([]api.ACL{
+		{Type: api.ResourceGroup, Name: "*", Principal: ada.String(), Host: "*", Operation: api.OpAll},
+		{Type: api.ResourceTopic, Name: "orders", Principal: ada.String(), Host: "*", Operation: api.OpRead},
+	}, nil)
+	g := Guard(api.Open(settings{}), func() *Rules { return rules }, unheard)(api.Caller{Principal: ada, Host: "h"})
+	for _, c := range []struct {
+		group, topic string
+		allowed      bool
+	}{
+		{"own", "secret/00", false}, {"new", "secret/00", false}, {"new", "orders/00", true},
+		{"billing", "secret/00", true}, // it has this topic already
+		{"billing", "secret/01", false},
+	} {
+		set := map[string]string{api.SubscriptionTopic: c.topic}
+		if err := g.AlterGroup(t.Context(), api.AlterGroupRequest{Group: c.group, Set: set}); (err == nil) != c.allowed {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }
