@@ -112,7 +112,8 @@ func (c *Console) page(p page) http.Handler {
 			}
 			return c.render(q, p, data, err)
 		}
-		get := func() *made { return c.recent.get(q.who.String()+" "+r.URL.RequestURI(), show) }
+		key := q.who.String() + " " + hostOf(r) + " " + r.URL.RequestURI() // permissions depend on the host, too
+		get := func() *made { return c.recent.get(key, show) }
 		one := get()
 		if tag := r.Header.Get("If-None-Match"); r.Header.Get(partHeader) != "" && one.tag == tag {
 			one = c.hold(r.Context(), tag, get)
