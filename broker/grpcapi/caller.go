@@ -16,9 +16,14 @@ func brokerOf(ctx context.Context) api.Broker { return grpcdoor.BrokerOf(ctx) }
 func (s *Server) admitUnary(
 	ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
 ) (any, error) {
-	ctx, _, err := s.door.Admit(ctx, info.FullMethod)
+	ctx, session, err := s.door.Admit(ctx, info.FullMethod)
 	if err != nil {
 		return nil, err
 	}
-	return throttled(ctx, info.FullMethod, func() (any, error) { return handle(ctx, req) })
+	return throttled(ctx, info.FullMethod, func() (any, error) {
+		if usageOf(info.FullMethod) == api.UsesFetch {
+			return s.door.Waiting(ctx, session, req, handle)
+		}
+		return handle(ctx, req)
+	})
 }

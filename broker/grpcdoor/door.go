@@ -142,6 +142,19 @@ func (d *Door) Stream(
 	return err
 }
 
+// Waiting runs a call that may wait for records or messages, and ends its wait when the session does not count any
+// more. Other calls are left to finish: their clients could not tell whether they had taken effect.
+func (d *Door) Waiting(ctx context.Context, s api.Session, req any, handle grpc.UnaryHandler) (any, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer d.Logins.Watch(s, func() { cancel(errSessionEnded) })()
+	resp, err := handle(ctx, req)
+	if err != nil && errors.Is(context.Cause(ctx), errSessionEnded) {
+		return nil, errSessionEnded
+	}
+	return resp, err
+}
+
 // admitted is a stream whose caller is known.
 type admitted struct {
 	grpc.ServerStream

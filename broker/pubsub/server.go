@@ -129,7 +129,7 @@ func (s *Server) unary(
 	ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
 ) (any, error) {
 	began := time.Now()
-	ctx, _, err := s.door.Admit(ctx, info.FullMethod)
+	ctx, session, err := s.door.Admit(ctx, info.FullMethod)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +141,12 @@ func (s *Server) unary(
 	} else if !pause(ctx, d) {
 		return nil, toStatus(ctx.Err())
 	}
-	resp, err := handle(ctx, req)
+	var resp any
+	if usages[info.FullMethod] == api.UsesFetch {
+		resp, err = s.door.Waiting(ctx, session, req, handle)
+	} else {
+		resp, err = handle(ctx, req)
+	}
 	s.opts.OnRequest(strings.TrimPrefix(info.FullMethod, "/google.pubsub.v1."), time.Since(began))
 	return resp, toStatus(err)
 }
