@@ -192,6 +192,36 @@ func TestOperatorsAbort(t *testing.T) {
 	}
 }
 
+// TestConnectionsOfOtherBrokersDoNotCount: each broker numbers its connections by itself. A group's coordinator that
+// has had many must not make all connections of the transaction's coordinator seem old.
+func TestConnectionsOfOtherBrokersDoNotCount(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	c.CreateTopic("t", 1, 1)
+	ctx, cancel := c.Context()
+	defer cancel()
+	b := c.Broker(coordinatorOf(t, c, "x"))
+	tp, ref := api.TopicPartition{Topic: "t"}, api.TransactionRef{TransactionalID: "x"}
+	takeOver := func() (err error) {
+		ref.Producer, err = b.InitTransactions(ctx, api.InitTransactionsRequest{TransactionalID: "x", Timeout: time.Minute})
+		return err
+	}
+	c.Eventually("a new client has the ID", takeOver)
+	ref.Connection = 1 << 60 // as another broker would tell it
+	c.Eventually("it commits offsets", func() error {
+		return b.CommitTransactionOffsets(ctx, api.TransactionOffsetsRequest{TransactionRef: ref, Register: true,
+			Member: api.MemberRef{Group: "g", Generation: -1}, Offsets: []api.OffsetCommit{{TopicPartition: tp}}})
+	})
+	c.Eventually("an old client has the ID", takeOver)
+	ref.Connection = api.NextConnection()
+	if err := b.AddPartitions(ctx, ref, []api.TopicPartition{tp}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.EndTransaction(ctx, api.EndTransactionRequest{TransactionRef: ref, Commit: true}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestHangingTransactionEnds: a leader asks about what is open for long, and ends what no coordinator knows, and
 // nothing else.
 func TestHangingTransactionEnds(t *testing.T) {

@@ -54,6 +54,7 @@ func (t *Transactions) onRegister(ctx context.Context, req registerRequest) (reg
 	if err != nil {
 		return reg, err
 	}
+	req.Ref.Connection = 0 // it may be one of another broker, whose numbers say nothing here
 	reg, err = c.TryRegister(ctx, req.Ref, req.Participants)
 	return reg, t.cfg.Coordinators.Error(err, req.Ref.TransactionalID)
 }
