@@ -72,6 +72,23 @@ func (e *NotLeaderError) Error() string {
 // Unwrap returns ErrNotLeader.
 func (e *NotLeaderError) Unwrap() error { return ErrNotLeader }
 
+// UnknownProducerError refuses a batch that is not the first of its producer, of which the partition knows nothing. It
+// wraps ErrOutOfOrderSequence.
+type UnknownProducerError struct {
+	ProducerID int64
+	Sequence   int32
+	LogStart   record.Offset
+}
+
+// Error says it in plain words.
+func (e *UnknownProducerError) Error() string {
+	return fmt.Sprintf("producer %d is not known here, so its sequence begins at 0: %v: got %d", e.ProducerID,
+		ErrOutOfOrderSequence, e.Sequence)
+}
+
+// Unwrap returns ErrOutOfOrderSequence.
+func (e *UnknownProducerError) Unwrap() error { return ErrOutOfOrderSequence }
+
 // ExpectedOffsetError carries the next offset that an append would get, counting batches in flight. It wraps
 // ErrExpectedOffset.
 type ExpectedOffsetError struct {

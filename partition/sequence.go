@@ -40,11 +40,12 @@ func (v producerView) ended(epoch int16) producerView {
 // Unlike Kafka, a producer that is not known must begin at 0: with several batches in flight, the second could
 // otherwise be accepted where the first was lost, and the first could never follow. A producer that was forgotten (7
 // days of silence) has to take a new ID.
-func checkSequence(v producerView, h record.Header) error {
+func (s *sequencer) checkSequence(v producerView, h record.Header) error {
 	switch {
 	case !v.known && h.BaseSequence != 0:
-		return fmt.Errorf("producer %d is not known here, so its sequence begins at 0: %w: got %d", h.ProducerID,
-			ErrOutOfOrderSequence, h.BaseSequence)
+		s.state.mu.RLock()
+		defer s.state.mu.RUnlock()
+		return &UnknownProducerError{ProducerID: h.ProducerID, Sequence: h.BaseSequence, LogStart: s.state.logStart}
 	case !v.known:
 		return nil
 	case h.ProducerEpoch < v.epoch:

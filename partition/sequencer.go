@@ -234,7 +234,7 @@ func (s *sequencer) enterBatch(sub submission) error {
 			return nil
 		}
 		view = s.viewProducer(sub.header.ProducerID)
-		if err := checkSequence(view, sub.header); err != nil {
+		if err := s.checkSequence(view, sub.header); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 		var err error

@@ -220,6 +220,10 @@ type Error struct {
 	Cause error
 }
 
+// ErrProducerNotKnown is a cause of CodeOutOfOrderSequence: the partition knows no batch of the producer. The Error has
+// the LogStart.
+var ErrProducerNotKnown = errors.New("the partition does not know the producer")
+
 // Errorf makes an Error; a %w argument becomes its cause.
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, args...)

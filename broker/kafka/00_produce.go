@@ -30,13 +30,14 @@ type produced struct {
 	version int16
 	hints   hints
 	names   topicNames
+	firsts  *firstBatches // of the connection
 }
 
 // produce hands the batches to their partitions before it returns, and calls answer once all are stored or refused.
 func (s *service) produce(r *request, req *kmsg.ProduceRequest, answer func(reply, bool)) {
 	ctx, cancel := context.WithTimeout(s.aborting, s.appendTimeout(req.TimeoutMillis))
 	p := &produced{resp: req.ResponseKind().(*kmsg.ProduceResponse), finish: answer, acks: req.Acks, cancel: cancel,
-		version: req.Version, names: topicNames{s: s}}
+		version: req.Version, names: topicNames{s: s}, firsts: &r.conn.firsts}
 	p.hints.listener = r.conn.listener
 	p.resp.Topics = make([]kmsg.ProduceResponseTopic, len(req.Topics))
 	p.left.Store(1) // for produce itself, until all batches are handed over
@@ -64,6 +65,7 @@ func (s *service) produceTopic(ctx context.Context, r *request, req *kmsg.Produc
 		part := &out.Partitions[j]
 		*part = kmsg.NewProduceResponseTopicPartition()
 		part.Partition, part.BaseOffset, part.LogStartOffset = in.Partitions[j].Partition, -1, -1
+		key := p.firsts.note(in, &in.Partitions[j])
 		if unknown != errNone {
 			p.refuse(part, unknown, nil)
 			continue
@@ -83,7 +85,7 @@ func (s *service) produceTopic(ctx context.Context, r *request, req *kmsg.Produc
 		if req.Version >= 13 { // the name may have gone to another topic while an earlier batch waited for room
 			a.TopicID = in.TopicID[:]
 		}
-		s.broker.AppendAsync(ctx, a, func(res api.AppendResult, err error) { p.appended(part, res, err) })
+		s.broker.AppendAsync(ctx, a, func(res api.AppendResult, err error) { p.appended(part, key, res, err) })
 	}
 }
 
@@ -137,12 +139,20 @@ func (p *produced) refuse(part *kmsg.ProduceResponseTopicPartition, code int16, 
 }
 
 // appended is called once per partition, each time on another goroutine.
-func (p *produced) appended(part *kmsg.ProduceResponseTopicPartition, res api.AppendResult, err error) {
+func (p *produced) appended(
+	part *kmsg.ProduceResponseTopicPartition, key sequenceKey, res api.AppendResult, err error,
+) {
 	if err != nil {
 		hint := p.hints.of(err)
 		part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = hint.id, hint.epoch
 		p.refuse(part, orOlder(codeOf(err, data), p.version, 11), err)
+		var e *api.Error
+		if errors.Is(err, api.ErrProducerNotKnown) && !p.firsts.missing(key) && errors.As(err, &e) {
+			// Without the log start, Java's client would repeat the batch as it is.
+			part.ErrorCode, part.LogStartOffset = errUnknownProducerID, int64(e.LogStart)
+		}
 	} else {
+		p.firsts.stored(key)
 		part.BaseOffset, part.LogAppendTime, part.LogStartOffset = int64(res.BaseOffset), res.LogAppendTime,
 			int64(res.LogStart)
 	}

@@ -63,6 +63,7 @@ type conn struct {
 	service atomic.Pointer[service]
 	// shares are the client's share sessions. They belong to process, and after its end to run.
 	shares map[shareMember]*shareSession
+	firsts firstBatches
 
 	mu    sync.Mutex
 	about Client

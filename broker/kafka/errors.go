@@ -60,6 +60,7 @@ const (
 	errKafkaStorage                int16 = 56
 	errLogDirNotFound              int16 = 57
 	errSaslAuthenticationFailed    int16 = 58
+	errUnknownProducerID           int16 = 59
 	errReassignmentInProgress      int16 = 60
 	errNonEmptyGroup               int16 = 68
 	errGroupIDNotFound             int16 = 69

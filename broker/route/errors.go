@@ -66,6 +66,7 @@ func (r *Router) Error(err error, tp *api.TopicPartition) error {
 	var notLeader *partition.NotLeaderError
 	var expected *partition.ExpectedOffsetError
 	var bounds *partition.RangeError
+	var unknown *partition.UnknownProducerError
 	switch {
 	case errors.As(err, &notLeader):
 		out.Leader, out.LeaderEpoch = r.endpointAt(notLeader.Leader), int32(notLeader.Term)
@@ -74,6 +75,8 @@ func (r *Router) Error(err error, tp *api.TopicPartition) error {
 		out.LogStart, out.HighWatermark = expected.LogStart, expected.Next
 	case errors.As(err, &bounds):
 		out.LogStart, out.HighWatermark = bounds.LogStart, bounds.HighWatermark
+	case errors.As(err, &unknown):
+		out.LogStart, out.Cause = unknown.LogStart, errors.Join(err, api.ErrProducerNotKnown)
 	}
 	if out.Code == api.CodeLeaderNotAvailable && r.Stopping() {
 		out.Code = api.CodeShuttingDown
