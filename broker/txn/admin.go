@@ -68,8 +68,13 @@ func (c *Coordinator) Abort(ctx context.Context, id string) error {
 	if number == 0 {
 		return api.Errorf(api.CodeInvalidTransactionState, "transactional ID %q has no open transaction (%s)", id, d.State)
 	}
-	if _, err := t.propose(ctx, &Abort{ID: id, Number: number}); err != nil {
+	res, err := t.propose(ctx, &Abort{ID: id, Number: number})
+	if err != nil {
 		return err
+	}
+	if res.TooLate {
+		return api.Errorf(api.CodeInvalidTransactionState,
+			"transactional ID %q: its transaction has ended meanwhile, and may be committed", id)
 	}
 	t.await(ctx, id, patience, isOver)
 	return nil

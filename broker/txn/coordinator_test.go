@@ -38,6 +38,7 @@ type node struct {
 	*cluster
 	machine *Machine
 	applied int
+	slow    chan struct{} // proposals wait until it is closed; nil: they do not
 	*Coordinator
 }
 
@@ -91,6 +92,9 @@ func (n *node) Term() uint64 {
 }
 
 func (n *node) Propose(_ context.Context, cmd []byte) (any, error) {
+	if n.slow != nil {
+		<-n.slow
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.leader != n {
@@ -326,6 +330,28 @@ func TestTakeOver(t *testing.T) {
 		}
 		_, err := n.End(t.Context(), commit(old))
 		wantCode(t, err, api.CodeProducerFenced)
+	})
+}
+
+// TestAbortBehindCommit: an operator is not told that a transaction is aborted if its commit was quicker.
+func TestAbortBehindCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newCluster(t).lead()
+		defer n.LeaderStop()
+		ref := n.init()
+		n.register(ref, "a")
+		synctest.Wait()
+		n.slow = make(chan struct{})
+		committed, aborted := make(chan error, 1), make(chan error, 1)
+		go func() { _, err := n.End(t.Context(), commit(ref)); committed <- err }()
+		synctest.Wait()
+		go func() { aborted <- n.Abort(t.Context(), "x") }()
+		synctest.Wait()
+		close(n.slow)
+		if err := <-committed; err != nil || n.state() != CompleteCommit {
+			t.Fatalf("%v, and the transaction is %v", err, n.state())
+		}
+		wantCode(t, <-aborted, api.CodeInvalidTransactionState)
 	})
 }
 

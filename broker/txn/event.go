@@ -97,6 +97,8 @@ type Result struct {
 	// NeedsSpare says that nothing happened, because a new producer ID is needed: propose the event again with one in
 	// Spare. (Most need none, and the cluster has only so many.)
 	NeedsSpare bool
+	// TooLate says that an Abort did nothing, because its transaction was decided before.
+	TooLate bool
 	// ProducerID and Epoch are what the client goes on with.
 	ProducerID int64
 	Epoch      int16

@@ -238,9 +238,11 @@ func (s *step) decide(commit, raise bool, spare int64) bool {
 // abort raises the epoch, so that nothing more comes of the transaction. The client may go on: it learns its new epoch
 // when it asks for one or, in the newer protocol, aborts too.
 func (s *step) abort(e *Abort) {
-	if s.p.state == Ongoing && s.p.number == e.Number {
-		s.decide(false, true, e.Spare)
+	if s.p.state != Ongoing || s.p.number != e.Number {
+		s.res.TooLate = true
+		return
 	}
+	s.decide(false, true, e.Spare)
 }
 
 func (s *step) done(e *Done) {
