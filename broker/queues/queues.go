@@ -139,6 +139,8 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	}
 	if group != "" {
 		c = c.For(own)
+	} else {
+		c = c.For(nil) // drops priorities that two alterations at the same time have put beside what excludes them
 	}
 	if c.DeadLetter == topic { // else its dead letters would come back to it
 		c.DeadLetter = ""
