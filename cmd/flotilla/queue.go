@@ -603,6 +603,9 @@ does not set is as its topic says. It has the same settings in all queues.`,
   flotilla queue receive orders --subscription billing`,
 		Args: exactArgs("QUEUE", "SUBSCRIPTION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if args[1] == "" { // as of a shell variable that is not set; the client would alter the queue itself
+				return usageErrorf("SUBSCRIPTION is empty: 'flotilla topic alter' changes the queue itself")
+			}
 			settings, err := parseSettings("--set", set)
 			if err != nil {
 				return err

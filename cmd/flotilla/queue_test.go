@@ -96,3 +96,17 @@ func TestDeadLetterBySetting(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// TestSubscriptionWithoutName: its filter would become that of the queue, which ends the messages that do not match.
+func TestSubscriptionWithoutName(t *testing.T) {
+	d := startDev(t, t.TempDir())
+	defer d.stop(t)
+	in := &inputTest{t, d.grpc}
+	in.topic("jobs", "queue=true")
+	if got := in.cli("", "queue", "subscribe", "jobs", "", "--filter", "attributes:urgent"); got.code != exitUsage {
+		t.Errorf("%+v", got)
+	}
+	if got := in.cli("", "topic", "describe", "jobs"); got.code != exitOK || strings.Contains(got.stdout, "urgent") {
+		t.Errorf("%+v", got)
+	}
+}
