@@ -116,3 +116,11 @@ func TestLogOfRunningBroker(t *testing.T) {
 		}
 	}
 }
+
+// TestPartitionsOnAnotherDisk: the logs of a broker must not be left out because a symbolic link leads to them.
+func TestPartitionsOnAnotherDisk(t *testing.T) {
+	dataDir, logDir := crashedBroker(t)
+	disk := filepath.Join(t.TempDir(), "disk")
+	mustSucceed(t, os.Rename(filepath.Dir(logDir), disk), os.Symlink(disk, filepath.Dir(logDir)))
+	wantLogs(t, dataDir, exitOK, "")
+}

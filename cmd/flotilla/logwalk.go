@@ -113,7 +113,7 @@ func (w *logWalk) walk(fsys vfs.FS, dir string, depth int) error {
 	for _, info := range infos {
 		if sub := filepath.Join(dir, info.Name); isDataDir(sub) { // also by a symbolic link, as to another disk
 			w.note(sub, w.walkBroker(sub, sub, depth+1))
-		} else if info.Dir {
+		} else if info.Dir || info.Name == partitionsDir { // that may be such a link, too
 			w.note(sub, w.walk(fsys, sub, depth+1))
 		}
 	}
