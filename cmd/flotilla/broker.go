@@ -230,7 +230,7 @@ func (o *brokerOptions) registerLimits(fs *pflag.FlagSet) {
 	fs.Var(&o.fetch, "fetch-bytes", "the most that one fetch response carries")
 	fs.Var(&o.catchUp, "catch-up-bytes-per-second",
 		"most bytes a second sent to replicas that are far behind, such as new ones; 0: no limit")
-	fs.Var(&o.diskReserve, "disk-reserve", "free disk space below which produce requests are refused")
+	fs.Var(&o.diskReserve, "disk-reserve", "free disk space below which produce requests are refused; 0: none")
 	fs.Var(&o.scrub, "scrub-bytes-per-second", "rate at which stored segments are checked for damage in the background")
 	fs.DurationVar(&o.cfg.Scrub.Every, "scrub-every", o.cfg.Scrub.Every, "pause between two such checks of everything")
 	fs.Var(&o.compact, "compact-bytes-per-second",
@@ -266,7 +266,9 @@ func (o *brokerOptions) toConfig() (broker.Config, error) {
 	cfg.Memory.TailCacheBytes = int64(o.tailCache)
 	cfg.Memory.MaxMessageBytes = int(o.maxMessage)
 	cfg.Memory.FetchBytes = int(o.fetch)
-	cfg.DiskReserve = int64(o.diskReserve)
+	if cfg.DiskReserve = int64(o.diskReserve); o.diskReserve == 0 {
+		cfg.DiskReserve = -1 // none; in the broker's configuration, 0 stands for the default
+	}
 	cfg.AuditLogBytes = int64(o.auditBytes)
 	for _, s := range o.kafkaListeners {
 		l, err := broker.ParseKafkaListener(s)
