@@ -210,13 +210,16 @@ func (a *app) alterTopic(
 ) error {
 	return a.withAdmin(func(admin *client.Admin) (err error) {
 		var t client.TopicDescription
-		if len(set) > 0 || len(unset) > 0 {
+		alters := len(set) > 0 || len(unset) > 0
+		if alters {
 			if t, err = admin.AlterTopic(ctx, topic, set, unset); err != nil {
 				return err
 			}
 		}
 		if partitions != 0 {
-			if t, err = admin.CreatePartitions(ctx, topic, partitions); err != nil {
+			if t, err = admin.CreatePartitions(ctx, topic, partitions); err != nil && alters {
+				return afterSettings(err)
+			} else if err != nil {
 				return err
 			}
 		}
@@ -226,6 +229,16 @@ func (a *app) alterTopic(
 		}
 		return errLeaderless(&t)
 	})
+}
+
+// afterSettings is for a failure that came when a topic's settings were changed already. Its exit code must not be that
+// of wrong usage, which says that nothing was done.
+func afterSettings(err error) error {
+	err = fmt.Errorf("the settings were changed, but: %w", err)
+	if exitCode(err) == exitUsage {
+		return withCode(exitFailure, err)
+	}
+	return err
 }
 
 func (a *app) topicDeleteCommand() *cobra.Command {

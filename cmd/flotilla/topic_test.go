@@ -20,3 +20,19 @@ func TestLeaderlessPartitionsAreAnError(t *testing.T) {
 		t.Errorf("with leaders: %v", err)
 	}
 }
+
+// TestHalfAnAlteration: the exit code for wrong usage promises that nothing was done.
+func TestHalfAnAlteration(t *testing.T) {
+	d := startDev(t, t.TempDir())
+	defer d.stop(t)
+	in := &inputTest{t, d.grpc}
+	in.topic("orders")
+	got := in.cli("", "topic", "alter", "orders", "--set", "retention.ms=123456", "--partitions", "1")
+	if got.code != exitFailure {
+		t.Errorf("%+v", got)
+	}
+	in.says(got, "the settings were changed", "must be more than that")
+	if got := in.cli("", "topic", "alter", "orders", "--partitions", "1"); got.code != exitUsage {
+		t.Errorf("without settings: %+v", got)
+	}
+}
