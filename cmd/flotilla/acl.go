@@ -121,6 +121,9 @@ func (a *app) aclAddCommand() *cobra.Command {
   flotilla acl add --principal 'User:*' --operation all --topic secrets --host 10.0.0.9 --deny`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := refuseEmpty(cmd, "operation", "topic", "group", "transactional-id", "host"); err != nil {
+				return err
+			}
 			list := o.entries()
 			if o.principal == "" || len(o.operations) == 0 || len(list) == 0 {
 				return usageErrorf(

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// refuseEmpty is for flags that narrow down what a command destroys. An empty value, as of a shell variable that is not
-// set, would stand for everything.
+// refuseEmpty is for flags that narrow down what a command destroys, allows or limits. An empty value, as of a shell
+// variable that is not set, would stand for everything.
 func refuseEmpty(cmd *cobra.Command, names ...string) error {
 	for _, name := range names {
 		f := cmd.Flags().Lookup(name)
@@ -19,7 +19,7 @@ func refuseEmpty(cmd *cobra.Command, names ...string) error {
 			values = list.GetSlice()
 		}
 		if f.Changed && (len(values) == 0 || contains(values, "")) {
-			return usageErrorf("--%s is empty, or has an empty item: leave it out to mean all", name)
+			return usageErrorf("--%s is empty, or has an empty item: give it a value, or leave it out", name)
 		}
 	}
 	return nil

@@ -32,7 +32,13 @@ func (e *quotaEntity) register(fs *pflag.FlagSet) {
 	fs.StringVar(&e.address, "address", "", "for connections from an address; * for each that has no quota of its own")
 }
 
-func (e *quotaEntity) quota() (client.Quota, error) {
+func (e *quotaEntity) quota(cmd *cobra.Command) (client.Quota, error) {
+	if err := refuseEmpty(cmd, "principal", "client-id", "address"); err != nil {
+		return client.Quota{}, err
+	}
+	if e.principal == "User:" {
+		return client.Quota{}, usageErrorf("--principal User: names no user")
+	}
 	if e.principal == "" && e.clientID == "" && e.address == "" {
 		return client.Quota{}, usageErrorf("--principal, --client-id or --address is needed")
 	}
@@ -96,7 +102,7 @@ func (a *app) quotaSetCommand() *cobra.Command {
   flotilla quota set --address '*' --connections 20`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			q, err := e.quota()
+			q, err := e.quota(cmd)
 			if err != nil {
 				return err
 			}
@@ -139,7 +145,7 @@ func (a *app) quotaRemoveCommand() *cobra.Command {
 		Example: "  flotilla quota remove --principal User:alice\n  flotilla quota remove --principal User:alice " +
 			"producer_byte_rate",
 		RunE: func(cmd *cobra.Command, limits []string) error {
-			q, err := e.quota()
+			q, err := e.quota(cmd)
 			if err != nil {
 				return err
 			}
