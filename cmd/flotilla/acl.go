@@ -29,15 +29,15 @@ type aclOptions struct {
 
 func (o *aclOptions) register(fs *pflag.FlagSet) {
 	fs.SortFlags = false
-	fs.StringVar(&o.principal, "principal", "", "who: User:alice, or User:* for everybody")
+	fs.Var(newOnceValue(&o.principal), "principal", "who: User:alice, or User:* for everybody")
 	fs.StringSliceVar(&o.operations, "operation", nil,
 		"what: all, read, write, create, delete, alter, describe, describe-configs, alter-configs, ...")
-	fs.StringVar(&o.topic, "topic", "", "with which topic; * for all")
-	fs.StringVar(&o.group, "group", "", "with which consumer group; * for all")
-	fs.StringVar(&o.txn, "transactional-id", "", "with which transactional ID; * for all")
+	fs.Var(newOnceValue(&o.topic), "topic", "with which topic; * for all")
+	fs.Var(newOnceValue(&o.group), "group", "with which consumer group; * for all")
+	fs.Var(newOnceValue(&o.txn), "transactional-id", "with which transactional ID; * for all")
 	fs.BoolVar(&o.cluster, "cluster", false, "with the cluster itself")
 	fs.BoolVar(&o.prefix, "prefixed", false, "with everything whose name begins so")
-	fs.StringVar(&o.host, "host", "", "from which address")
+	fs.Var(newOnceValue(&o.host), "host", "from which address")
 	fs.BoolVar(&o.deny, "deny", false, "denied, which goes before everything that is allowed")
 }
 

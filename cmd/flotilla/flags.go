@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"math"
 
@@ -22,6 +23,25 @@ func refuseEmpty(cmd *cobra.Command, names ...string) error {
 			return usageErrorf("--%s is empty, or has an empty item: give it a value, or leave it out", name)
 		}
 	}
+	return nil
+}
+
+// onceValue is a string flag that refuses to be repeated. An ordinary flag would silently keep the last value.
+type onceValue struct {
+	value *string
+	set   bool
+}
+
+func newOnceValue(value *string) *onceValue { return &onceValue{value: value} }
+
+func (o *onceValue) String() string { return *o.value }
+func (o *onceValue) Type() string   { return "string" }
+
+func (o *onceValue) Set(s string) error {
+	if o.set {
+		return errors.New("it is given twice: repeat the command for each value")
+	}
+	*o.value, o.set = s, true
 	return nil
 }
 

@@ -1,0 +1,18 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestACLFlagGivenTwice: Kafka's tool takes several topics or principals so. Only the last one would be denied here.
+func TestACLFlagGivenTwice(t *testing.T) {
+	for _, flag := range []string{"--principal", "--topic", "--group", "--transactional-id", "--host"} {
+		for _, command := range []string{"add", "remove"} {
+			got := runCLI(t, "", "acl", command, "--deny", flag, "a", flag, "b", "--brokers", ",")
+			if got.code != exitUsage || !strings.Contains(got.stderr, "given twice") {
+				t.Errorf("%s %s: %+v", command, flag, got)
+			}
+		}
+	}
+}
