@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/flotilla-log/flotilla/client"
 )
@@ -77,6 +78,7 @@ func TestInput(t *testing.T) {
 		"a line that the topic refuses": testRefusedLine, "compressed": testRefusedCompressed,
 		"refused by the broker": testRefusedByTheBroker, "large batches": testLargeBatches,
 		"Windows": testWindowsInput, "from line": testFromLine, "interrupted": testInterrupted,
+		"refused while the input waits": testRefusedWhileWaiting,
 	} {
 		t.Run(name, func(t *testing.T) { test(&inputTest{t, d.grpc}) })
 	}
@@ -119,6 +121,21 @@ func testRefusedByTheBroker(t *inputTest) {
 		"zstd", "--linger", "1s")
 	t.says(got, "line 3: ", "max.message.bytes", "1 line rejected")
 	t.stored("unpacked", "=a =b =d =e ")
+}
+
+// testRefusedWhileWaiting: the command ends, though its input does not. Else it would store the next line that comes.
+func testRefusedWhileWaiting(t *inputTest) {
+	t.topic("keyed", "cleanup.policy=compact")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	silence, input := io.Pipe()
+	defer input.Close()
+	var stdout, stderr bytes.Buffer
+	code := run(ctx, []string{"produce", "keyed", "--brokers", t.brokers},
+		io.MultiReader(strings.NewReader("no key\n"), silence), &stdout, &stderr)
+	if code != exitBadData || !strings.Contains(stdout.String(), "to go on, repeat with --from-line 2\n") {
+		t.Errorf("exit code %d, %s%s", code, stdout.String(), stderr.String())
+	}
 }
 
 // testLargeBatches: the lines fit, and the batches that they come in by default do not.

@@ -25,7 +25,10 @@ type produceRun struct {
 	started time.Time
 	elapsed time.Duration
 
-	stopped atomic.Bool // no more lines are to be read
+	stopped atomic.Bool   // no more lines are to be read
+	wake    chan struct{} // tells run that stopped is set
+	// taking is held while a line is dealt with, so that run does not close the producer under it. It goes before mu.
+	taking sync.Mutex
 
 	mu             sync.Mutex
 	records, bytes int64 // stored
@@ -60,13 +63,17 @@ const (
 func (r *produceRun) run(ctx context.Context, in io.Reader) error {
 	r.started = time.Now()
 	defer func() { r.elapsed = time.Since(r.started) }()
-	// Reading standard input may block for ever, so it has a goroutine of its own. If ctx ends first, that goroutine
-	// ends with the process. The producer is closed by then, and refuses what the goroutine still gives it.
+	// Reading standard input may block for ever, so it has a goroutine of its own. If ctx ends or a line fails first,
+	// that goroutine ends with the process. The producer is closed by then, and refuses what it is still given.
+	r.wake = make(chan struct{}, 1)
 	fed := make(chan error, 1)
 	go func() { fed <- r.feed(ctx, in) }()
 	var err error
 	select {
 	case err = <-fed:
+	case <-r.wake:
+		r.taking.Lock()
+		defer r.taking.Unlock()
 	case <-ctx.Done():
 	}
 	flushCtx := ctx
@@ -111,16 +118,36 @@ func (r *produceRun) feed(ctx context.Context, in io.Reader) error {
 		if err == nil {
 			rec, err = r.toRecord(append([]byte(nil), line...))
 		}
-		if err == nil {
-			n := r.send(lines.number)
-			r.producer.ProduceAsync(ctx, rec, func(rec *client.Record, err error) { r.delivered(n, rec, err) })
-			continue
-		}
-		if err := r.noRecord(lines.number, err); err != nil {
+		if err := r.take(ctx, lines.number, rec, err); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// take produces the record of a line, or rejects the line for the reason given. It does neither if an earlier line has
+// failed while this one was waited for.
+func (r *produceRun) take(ctx context.Context, number int, rec *client.Record, why error) error {
+	r.taking.Lock()
+	defer r.taking.Unlock()
+	if r.stopped.Load() {
+		return nil
+	}
+	if why != nil {
+		return r.noRecord(number, why)
+	}
+	n := r.send(number)
+	r.producer.ProduceAsync(ctx, rec, func(rec *client.Record, err error) { r.delivered(n, rec, err) })
+	return nil
+}
+
+// stop ends the run, also while the input is silent.
+func (r *produceRun) stop() {
+	r.stopped.Store(true)
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
 }
 
 // noRecord deals with a line that cannot be produced. The error that it returns ends the reading before that line.
@@ -184,7 +211,7 @@ func (r *produceRun) delivered(n int, rec *client.Record, err error) {
 		sent.state = lineRejected
 		r.reject(sent.number, err)
 		if !r.skip {
-			r.stopped.Store(true)
+			r.stop()
 		}
 	default:
 		if errors.Is(err, client.ErrOutcomeUnknown) {
@@ -193,7 +220,7 @@ func (r *produceRun) delivered(n int, rec *client.Record, err error) {
 		if r.failure == nil || sent.number < r.failedAt {
 			r.failure, r.failedAt = fmt.Errorf("line %d: %w", sent.number, err), sent.number
 		}
-		r.stopped.Store(true)
+		r.stop()
 	}
 	for len(r.open) > 0 && r.open[0].state >= lineRejected {
 		r.open = r.open[1:]
