@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -160,7 +161,7 @@ func testWindowsInput(t *inputTest) {
 			t.Errorf("line %d of %q does not say %s", i+1, got.stdout, want)
 		}
 	}
-	got = t.produce(exitBadData, produceSummary{Topic: "windows"}, "\xff\xfea\x00\r\x00\n\x00")
+	got = t.produce(exitBadData, produceSummary{Topic: "windows", NextLine: 1}, "\xff\xfea\x00\r\x00\n\x00")
 	t.says(got, "UTF-16", "iconv")
 }
 
@@ -231,5 +232,18 @@ func TestProduceAccount(t *testing.T) {
 	}
 	if err := r.failure; exitCode(err) != exitUnavailable || !strings.HasPrefix(err.Error(), "line 5: ") {
 		t.Errorf("%v", err)
+	}
+}
+
+// TestProduceEndsBeforeItsFirstLine: a summary without a next line would tell a script that nothing is left.
+func TestProduceEndsBeforeItsFirstLine(t *testing.T) {
+	d := startDev(t, t.TempDir())
+	defer d.stop(t)
+	(&inputTest{t, d.grpc}).topic("later")
+	var stdout bytes.Buffer
+	code := run(t.Context(), []string{"produce", "later", "--from-line", "3", "-o", "json", "--brokers", d.grpc},
+		io.MultiReader(strings.NewReader("a\n"), iotest.ErrReader(io.ErrUnexpectedEOF)), &stdout, io.Discard)
+	if code != exitBadData || !strings.Contains(stdout.String(), `"nextLine":3,`) {
+		t.Errorf("exit code %d, %s", code, stdout.String())
 	}
 }

@@ -40,7 +40,7 @@ type produceRun struct {
 	// them.
 	open    []sentLine
 	settled int
-	// next is the line after the last one that was dealt with; 0 at first, and when the whole input was read.
+	// next is the line after the last one that was dealt with; fromLine at first, 0 when the whole input was read.
 	next int
 }
 
@@ -61,7 +61,7 @@ const (
 
 // run produces in to its end, then waits for all acknowledgements.
 func (r *produceRun) run(ctx context.Context, in io.Reader) error {
-	r.started = time.Now()
+	r.started, r.next = time.Now(), r.fromLine
 	defer func() { r.elapsed = time.Since(r.started) }()
 	// Reading standard input may block for ever, so it has a goroutine of its own. If ctx ends or a line fails first,
 	// that goroutine ends with the process. The producer is closed by then, and refuses what it is still given.
@@ -179,12 +179,12 @@ func (r *produceRun) reject(number int, why error) {
 
 // end notes that the whole input has been read. lines is how many lines it has.
 func (r *produceRun) end(lines int) error {
-	if lines < r.fromLine-1 {
-		return usageErrorf("--from-line is %d, and the input has %s", r.fromLine, count(lines, "line"))
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.next = 0
+	if lines < r.fromLine-1 {
+		return usageErrorf("--from-line is %d, and the input has %s", r.fromLine, count(lines, "line"))
+	}
 	return nil
 }
 
