@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -165,5 +166,34 @@ func TestOldTopicTakesNoRecords(t *testing.T) {
 	c.Produce("t", 0, "of the new topic")
 	if got := c.ReadAll("t", 0); len(got) != 1 {
 		t.Errorf("the new topic has %v", got)
+	}
+}
+
+// TestEmptyDiskAsksForNoUpgrade: a broker comes back with an empty disk while nobody can tell it the feature level. Its
+// clients are to try again. They give up if they hear that the cluster is too old.
+func TestEmptyDiskAsksForNoUpgrade(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	for _, id := range c.Running() {
+		c.Crash(id)
+	}
+	if err := os.RemoveAll(c.Node(1).Dir); err != nil {
+		t.Fatal(err)
+	}
+	c.Launch(1)
+	ctx, cancel := c.Context()
+	defer cancel()
+	b := c.Broker(1)
+	_, err := b.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: api.QueueRef{Queue: "q"}, Max: 1})
+	if api.CodeOf(err) != api.CodeLeaderNotAvailable {
+		t.Errorf("a worker: %v", err)
+	}
+	_, err = b.InitTransactions(ctx, api.InitTransactionsRequest{TransactionalID: "t"})
+	if api.CodeOf(err) != api.CodeCoordinatorNotAvailable {
+		t.Errorf("a transactional producer: %v", err)
+	}
+	_, err = b.ConsumerHeartbeat(ctx, api.ConsumerHeartbeat{MemberRef: api.MemberRef{Group: "g"}})
+	if api.CodeOf(err) != api.CodeCoordinatorNotAvailable {
+		t.Errorf("a member of a group: %v", err)
 	}
 }

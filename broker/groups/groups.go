@@ -152,7 +152,11 @@ func (g *Groups) JoinAndSync(ctx context.Context, req api.NativeJoinRequest) (ap
 
 // ConsumerHeartbeat implements api.Groups.
 func (g *Groups) ConsumerHeartbeat(ctx context.Context, req api.ConsumerHeartbeat) (api.ConsumerPlace, error) {
-	if g.route.Metadata.Level() < feature.ConsumerProtocol {
+	level, err := g.route.Level(feature.ConsumerProtocol, api.CodeCoordinatorNotAvailable)
+	if err != nil {
+		return api.ConsumerPlace{}, err
+	}
+	if level < feature.ConsumerProtocol {
 		return api.ConsumerPlace{}, api.Errorf(api.CodeInvalidRequest,
 			"group %q: the newer consumer protocol begins when all brokers are upgraded: use the classic one until then",
 			req.Group)

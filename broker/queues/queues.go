@@ -206,7 +206,11 @@ func (q *Queues) findQueue(ctx context.Context, ref api.QueueRef) (*metadata.Top
 
 // findTopic finds a topic that may have subscriptions. Errors: CodeUnknownTopicOrPartition, CodeInvalidRequest.
 func (q *Queues) findTopic(ctx context.Context, name string) (*metadata.Topic, error) {
-	if level := q.route.Metadata.Level(); level < feature.Queues {
+	level, err := q.route.Level(feature.Queues, api.CodeLeaderNotAvailable)
+	if err != nil {
+		return nil, err
+	}
+	if level < feature.Queues {
 		return nil, api.Errorf(api.CodePolicyViolation,
 			"queues need feature level %d and the cluster has %d: upgrade all brokers first", feature.Queues, level)
 	}

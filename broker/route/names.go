@@ -7,6 +7,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // syncWait bounds how long this broker tries to bring its metadata up to date before it calls a topic unknown.
@@ -36,6 +37,17 @@ func (r *Router) FindTopic(ctx context.Context, name string) (*metadata.Topic, e
 			"broker %d cannot tell at the moment whether there is a topic %q: try again shortly", r.ID, name)
 	}
 	return nil, api.Errorf(api.CodeUnknownTopicOrPartition, "there is no topic %q", name)
+}
+
+// Level returns the cluster's feature level for a request that needs one. A broker with an empty disk, or one that was
+// away, may know too low a level. Then the error has the code again, which is to make the client try again.
+func (r *Router) Level(needed feature.Level, again api.Code) (feature.Level, error) {
+	synced := r.Synced() // first: the level may rise before this does
+	level := r.Metadata.Level()
+	if level < needed && (!synced || r.Metadata.State().Level >= needed) {
+		return level, api.Errorf(again, "broker %d does not know the cluster's feature level yet: try again shortly", r.ID)
+	}
+	return level, nil
 }
 
 // Identify tells a partition from an earlier one of the same name. It returns its ID, 0 if it is not known here, and

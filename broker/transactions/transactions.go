@@ -105,7 +105,11 @@ func (t *Transactions) coordinator(ctx context.Context, transactionalID string) 
 
 // InitTransactions implements api.Transactions.
 func (t *Transactions) InitTransactions(ctx context.Context, req api.InitTransactionsRequest) (api.ProducerID, error) {
-	if level := t.route.Metadata.Level(); level < feature.Transactions { // all else needs a producer that has been here
+	level, err := t.route.Level(feature.Transactions, api.CodeCoordinatorNotAvailable)
+	if err != nil {
+		return api.ProducerID{}, err
+	}
+	if level < feature.Transactions { // all else needs a producer that has been here
 		return api.ProducerID{}, api.Errorf(api.CodePolicyViolation,
 			"transactions need feature level %d and the cluster has %d: upgrade all brokers first", feature.Transactions, level)
 	}
