@@ -281,6 +281,8 @@ type Seams struct {
 	Now func() time.Time
 	// QueueOpenMax is how many messages of a queue may be in memory, in each partition; 0: 100,000.
 	QueueOpenMax int
+	// RetentionEvery is how often the leader of a partition looks for segments to remove; 0: 30 s.
+	RetentionEvery time.Duration
 	// Levels are the feature levels that the broker supports, for one of another release; zero: those of this one.
 	Levels feature.Range
 }

@@ -243,7 +243,7 @@ func (b *Broker) openReplicas(context.Context) error {
 		DiskReserve: b.cfg.DiskReserve,
 		Timing: replicas.Timing{
 			Heartbeat: t.Heartbeat, CallTimeout: t.CallTimeout, ReconcileEvery: t.ReconcileEvery,
-			PreferredAfter: t.PreferredAfter,
+			PreferredAfter: t.PreferredAfter, RetentionEvery: b.cfg.Seams.RetentionEvery,
 		},
 		ScrubEvery: b.cfg.Scrub.Every, ScrubRate: b.scrubRate, CompareEvery: b.cfg.CompareEvery,
 		Compaction: replicas.Compaction{

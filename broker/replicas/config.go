@@ -81,4 +81,5 @@ type Timing struct {
 	CallTimeout    time.Duration // of a call to another broker
 	ReconcileEvery time.Duration // between two looks of a leader that has something to do
 	PreferredAfter time.Duration // a preferred leader has been there for so long when it takes over
+	RetentionEvery time.Duration // between two looks for segments to remove; 0: the default of package partition
 }

@@ -37,6 +37,8 @@ type Plan struct {
 	Queue working.Kind
 	// Table: transactions overwrite the keys of a compacted topic.
 	Table bool
+	// Retention: topics lose their oldest segments by age and by size, and so does the queue, if there is one.
+	Retention bool
 	// RoughStart: the founders are killed while they start for the first time.
 	RoughStart bool
 	// Flush is the topics' setting of that name; empty: its default. With "os" acknowledged records may be lost, and
@@ -125,6 +127,9 @@ func (p Plan) String() string {
 	if p.Table {
 		fmt.Fprintln(&b, "with a compacted topic")
 	}
+	if p.Retention {
+		fmt.Fprintln(&b, "with retention")
+	}
 	if p.RoughStart {
 		fmt.Fprintln(&b, "killed during the first start")
 	}
@@ -197,10 +202,18 @@ var kinds = []kind{
 
 // Random makes a plan out of a seed. Every fourth seed is an operator's. Of the others, three in four are small: they
 // have a few faults close together, and only some of the clients. Every third seed has transactions, the one after it
-// a queue, and the next one a compacted topic.
+// a queue, and the next one a compacted topic. Seeds that end in 75 to 99 have retention, unless a clock jumps: the
+// checks of retention tell a record's age by one clock.
 func Random(seed uint64) Plan {
 	p := random(seed)
 	p.Copies, p.Jobs, p.Table = seed%3 == 0, seed%3 == 1, seed%3 == 2
+	if seed%100 >= 75 && !slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Fault == "clock" }) {
+		p.Retention = true
+		moved := strings.NewReplacer("events/0", "aged/0", "events/1", "sized/0", "trimmed/0", "aged-table/0")
+		for i, s := range p.Steps {
+			p.Steps[i].What = moved.Replace(s.What)
+		}
+	}
 	return p
 }
 

@@ -66,6 +66,7 @@ type run struct {
 	c    *Cluster
 	rec  *history.Recorder
 	work *workload
+	kept []*kept // the topics with retention
 
 	faulting context.Context // ends when the healing begins
 	heal     context.CancelFunc
@@ -91,18 +92,24 @@ func Run(p Plan, log hclog.Logger) Result {
 	if p.Table {
 		r.work.table, r.c.Tune = &table{possible: map[string][]string{}}, compactOften
 	}
+	if p.Retention {
+		r.c.Tune = retainOften
+	}
 	for _, step := range []struct {
 		name string
 		do   func() error
 	}{
 		{"starting", func() error { return r.boot(fork(rng)) }},
 		{"workload", func() error { return r.work.start(fork(rng)) }},
+		{"retention", r.startRetention},
 		{"faults", func() error { return r.strike(fork(rng)) }},
 		{"healing", r.healAll},
 		{"serving", r.served},
 		{"health", r.healthy},
 		{"scrub", r.scrubbed},
+		{"removal", r.retained},
 		{"group", r.caughtUp},
+		{"emptied queue", r.emptied},
 		{"replicas", r.same},
 		{"compaction", r.compacted},
 	} {
@@ -380,6 +387,9 @@ func (r *run) same() error {
 	if r.plan.Jobs {
 		all = append(all, working.Partitions()...)
 	}
+	for _, k := range r.kept {
+		all = append(all, client.TopicPartition{Topic: k.topic})
+	}
 	return r.eventually(healthyWithin, func(context.Context) error {
 		for _, tp := range all {
 			if err := r.sameReplicas(api.TopicPartition{Topic: tp.Topic, Partition: tp.Partition}); err != nil {
@@ -503,6 +513,11 @@ func (r *run) readBack() error {
 			return fmt.Errorf("%s: %w", tableTopic, err)
 		}
 	}
+	for _, k := range r.kept {
+		if err := r.readKept(ctx, c, k); err != nil {
+			return fmt.Errorf("%s: %w", k.topic, err)
+		}
+	}
 	if r.plan.Copies {
 		return r.readCopies(c)
 	}
@@ -549,23 +564,36 @@ func (r *run) readNow(ctx context.Context, c *client.Client, p history.Partition
 
 // files reads the files of all replicas of a broker.
 func (r *run) files(n *Node) error {
-	root := filepath.Join(dataDir, "partitions")
-	dirs, err := n.disk.mem.ReadDir(root)
-	if err != nil {
-		return err
-	}
 	finals := map[history.Partition]history.Final{}
 	for _, f := range r.rec.History().Finals {
 		finals[f.Partition] = f
 	}
-	errs := []error{r.tableFilesOf(n)}
-	for _, d := range dirs {
-		p, ok := r.partitionOfDir(d.Name)
+	return errors.Join(r.tableFilesOf(n), r.keptFilesOf(n), r.eachLog(n, func(p history.Partition, dir string) error {
 		final, known := finals[p]
-		if is, err := raftlog.IsLogDir(n.disk.mem, filepath.Join(root, d.Name)); !ok || !known || err != nil || !is {
+		if !known {
+			return nil
+		}
+		// What lies behind the records that were read back was never committed and may differ.
+		records, err := stored(n, dir, final.LogStart, final.LogStart+int64(len(final.Records)))
+		if err == nil {
+			r.rec.Replica(history.Replica{Broker: int(n.ID), Partition: p, Records: records})
+		}
+		return err
+	}))
+}
+
+// eachLog calls f with the directory of each replica that a machine has.
+func (r *run) eachLog(n *Node, f func(p history.Partition, dir string) error) error {
+	root, disk := filepath.Join(dataDir, "partitions"), n.Disk().mem
+	dirs, err := disk.ReadDir(root)
+	errs := []error{err}
+	for _, d := range dirs {
+		dir := filepath.Join(root, d.Name)
+		p, ok := r.partitionOfDir(d.Name)
+		if is, err := raftlog.IsLogDir(disk, dir); !ok || err != nil || !is {
 			continue
 		}
-		if err := r.replica(n, filepath.Join(root, d.Name), final); err != nil {
+		if err := f(p, dir); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", d.Name, err))
 		}
 	}
@@ -588,31 +616,24 @@ func (r *run) partitionOfDir(name string) (history.Partition, bool) {
 	return p, err == nil
 }
 
-// replica adds what the files hold of the records that were read back; what lies behind was never committed and may
-// differ.
-func (r *run) replica(n *Node, dir string, final history.Final) error {
-	rep := history.Replica{Broker: int(n.ID), Partition: final.Partition}
-	end := final.LogStart + int64(len(final.Records))
+// stored verifies the files of a replica, and returns their records from start to before end.
+func stored(n *Node, dir string, start, end int64) (found []history.Read, err error) {
 	report, err := raftlog.Inspect(n.disk.mem, dir, raftlog.InspectOptions{Verify: true}, func(e raftlog.EntryInfo) error {
-		if e.Batch == nil || !e.Batch.Accepted {
+		if e.Kind != raftlog.KindBatch || e.Batch == nil || !e.Batch.Accepted {
 			return nil
 		}
 		records, err := record.Decode(e.Data, decodeLimit)
 		for _, x := range records {
-			if at := int64(x.Offset); at >= final.LogStart && at < end {
-				rep.Records = append(rep.Records, history.Read{Offset: at, Value: string(x.Value)})
+			if at := int64(x.Offset); at >= start && at < end {
+				found = append(found, history.Read{Offset: at, Value: string(x.Value)})
 			}
 		}
 		return err
 	})
-	if err != nil {
-		return err
+	if err == nil && !report.Healthy() {
+		err = fmt.Errorf("damage: %v", report.Damage)
 	}
-	if !report.Healthy() {
-		return fmt.Errorf("damage: %v", report.Damage)
-	}
-	r.rec.Replica(rep)
-	return nil
+	return found, err
 }
 
 func (r *run) result() Result {

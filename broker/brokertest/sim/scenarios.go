@@ -233,6 +233,19 @@ var scenarios = []Plan{
 		Step{Fault: "reassign", What: "table/0=1,2,4", For: 30 * milli},
 		Step{Fault: "kill", Victim: "4", For: 500 * milli},
 		Step{Fault: "judge"})),
+	// Segments go while a replica is away for longer than they are kept, is rebuilt, or moves, and while the power fails.
+	seeded(43, withRetention(orders("retention",
+		Step{Fault: "join"},
+		Step{Fault: "isolate", Victim: "1", For: 2500 * milli},
+		Step{Fault: "power-all", For: 100 * milli},
+		Step{Fault: "judge"},
+		Step{Fault: "replace", Victim: "2", For: 100 * milli},
+		Step{Fault: "judge"},
+		Step{Fault: "reassign", What: "aged/0=4,2,3", For: 100 * milli},
+		Step{Fault: "reassign", What: "sized/0=1,4,3", For: 100 * milli},
+		Step{Fault: "reassign", What: "aged-table/0=1,2,4", For: 300 * milli},
+		Step{Fault: "kill", Victim: "4", For: 500 * milli},
+		Step{Fault: "judge"}))),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.
@@ -258,6 +271,11 @@ func withCopies(p Plan) Plan {
 
 func withTable(p Plan) Plan {
 	p.Table, p.Pace, p.Absent = true, 10*milli, keyedWork|appendWork|trimWork|groupWork
+	return p
+}
+
+func withRetention(p Plan) Plan {
+	p.Retention, p.Jobs, p.Pace, p.Absent = true, true, 80*milli, allWork
 	return p
 }
 
