@@ -188,6 +188,14 @@ func TestEmptyDiskAsksForNoUpgrade(t *testing.T) {
 	if api.CodeOf(err) != api.CodeLeaderNotAvailable {
 		t.Errorf("a worker: %v", err)
 	}
+	_, err = b.ReceiveShared(ctx, api.SharedRequest{Group: "g", Max: 1})
+	if api.CodeOf(err) != api.CodeLeaderNotAvailable {
+		t.Errorf("a member of a share group: %v", err)
+	}
+	err = b.SeekQueue(ctx, api.QueueRef{Queue: "q"}, api.QueuePosition{Kind: api.PositionLatest})
+	if api.CodeOf(err) != api.CodeLeaderNotAvailable {
+		t.Errorf("a seek: %v", err)
+	}
 	_, err = b.InitTransactions(ctx, api.InitTransactionsRequest{TransactionalID: "t"})
 	if api.CodeOf(err) != api.CodeCoordinatorNotAvailable {
 		t.Errorf("a transactional producer: %v", err)

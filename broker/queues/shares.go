@@ -24,8 +24,10 @@ import (
 func (q *Queues) ReceiveShared(ctx context.Context, req api.SharedRequest) (api.SharedMessages, error) {
 	s := q.route.Metadata.State()
 	out := api.SharedMessages{Lock: q.shareConfig(s, req.Group).For(s.GroupSettings[req.Group]).Lock}
-	switch {
-	case q.route.Metadata.Level() < feature.ShareGroups:
+	switch level, err := q.route.Level(feature.ShareGroups, api.CodeLeaderNotAvailable); {
+	case err != nil:
+		return out, err
+	case level < feature.ShareGroups:
 		return out, api.Errorf(api.CodePolicyViolation, "group %q: share groups begin when all brokers are upgraded",
 			req.Group)
 	case req.Group == "" || len(req.Group) > subscriptionMax:

@@ -79,7 +79,9 @@ func (q *Queues) begin(ctx context.Context, p partition, ref api.QueueRef) error
 
 // SeekQueue implements api.Queues.
 func (q *Queues) SeekQueue(ctx context.Context, ref api.QueueRef, to api.QueuePosition) error {
-	if q.route.Metadata.Level() < feature.Subscriptions {
+	if level, err := q.route.Level(feature.Subscriptions, api.CodeLeaderNotAvailable); err != nil {
+		return err
+	} else if level < feature.Subscriptions {
 		return api.Errorf(api.CodePolicyViolation, "queue %q can go on elsewhere when all brokers are upgraded", ref.Queue)
 	}
 	switch to.Kind {
