@@ -184,18 +184,35 @@ func (f *file) sync(directly func() error) error {
 		j.commitLocked(n, nil, false)
 	}
 	c := n.last // also one that another goroutine waits for
+	from, to := n.writeBack()
 	j.mu.Unlock()
 	if c == nil {
 		return nil
 	}
-	return j.ring.wait(c)
+	err := j.ring.wait(c)
+	if from < to {
+		f.File.WriteBack(from, to-from) // only now, or the commit would be behind it
+	}
+	return err
+}
+
+// writeBack returns the range of the file that is to go to the disk now, if there is enough of it.
+//
+// What is durable in the journal may stay in memory until the file is synced. But that would be megabytes at once for a
+// busy log, and all commits would wait behind them. PostgreSQL's checkpoint_flush_after has the same reason.
+func (n *node) writeBack() (from, to int64) {
+	from, to = max(n.writtenBack, n.from), n.to/writeBackBytes*writeBackBytes
+	if from < to {
+		n.writtenBack = to
+	}
+	return from, to
 }
 
 // commitLocked gives the journal what was written to a file since the last sync, and one more record if there is one.
 func (j *FS) commitLocked(n *node, more *record, applies bool) {
 	path := j.rel(n.path())
 	if !counts(n.last) {
-		n.from, n.to = n.pendingFrom(more), 0
+		n.from, n.to, n.writtenBack = n.pendingFrom(more), 0, 0
 	}
 	records := n.pending
 	for i := range records {

@@ -21,6 +21,8 @@ const (
 	leastBytes   = 64 << 10
 	// copyMax is the largest change of one file that goes into the journal; larger ones are not written twice.
 	copyMax = 32 << 10
+	// writeBackBytes is in which pieces a file is written while its changes are durable in the journal.
+	writeBackBytes = 128 << 10
 )
 
 // Options say what a journal is for.
@@ -87,7 +89,8 @@ type node struct {
 	// shorter, and the range of bytes that records write.
 	last, whole, cut *commit
 	from, to         int64
-	journaled        int // bytes in these records
+	journaled        int   // bytes in these records
+	writtenBack      int64 // up to where that range is on its way to the disk
 
 	syncing sync.Mutex // held by who syncs the file; taken before FS.mu
 	writes  uint64     // counts them: those that come during a sync are for the next one

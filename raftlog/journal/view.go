@@ -168,6 +168,7 @@ func (f viewFile) Close() error {
 
 func (f viewFile) Size() (int64, error)                    { return f.patch.Size, nil }
 func (viewFile) Uncache(int64)                             {}
+func (viewFile) WriteBack(int64, int64)                    {}
 func (viewFile) Orphaned() bool                            { return false }
 func (viewFile) WriteAt([]byte, int64) (int, error)        { return 0, fs.ErrPermission }
 func (viewFile) WriteVecAt([][]byte, int64) (int64, error) { return 0, fs.ErrPermission }

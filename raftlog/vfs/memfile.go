@@ -197,3 +197,6 @@ func (f *memFile) Close() error {
 
 // Uncache does nothing: there is no cache.
 func (f *memFile) Uncache(int64) {}
+
+// WriteBack does nothing: a crash may keep any part of what was not synced anyway.
+func (f *memFile) WriteBack(off, n int64) {}

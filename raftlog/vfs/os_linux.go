@@ -70,6 +70,14 @@ func (o *osFile) Uncache(n int64) {
 	}
 }
 
+// WriteBack does not ask to wait, as that would take the file's error from the next sync (sync_file_range(2)).
+func (o *osFile) WriteBack(off, n int64) {
+	defer runtime.KeepAlive(o.f)
+	if n > 0 { // 0 would mean all
+		_ = unix.SyncFileRange(o.fd, off, n, unix.SYNC_FILE_RANGE_WRITE)
+	}
+}
+
 func (o *osFile) WriteVecAt(bufs [][]byte, off int64) (int64, error) {
 	if len(bufs) == 1 {
 		n, err := o.WriteAt(bufs[0], off)

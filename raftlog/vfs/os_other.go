@@ -49,6 +49,9 @@ func (o *osFile) Orphaned() bool { return false }
 // Uncache leaves the cache to the operating system.
 func (o *osFile) Uncache(int64) {}
 
+// WriteBack leaves the time of writing to the operating system.
+func (o *osFile) WriteBack(off, n int64) {}
+
 func (o *osFile) WriteVecAt(bufs [][]byte, off int64) (int64, error) { return writeEach(o, bufs, off) }
 
 // writeEach is WriteVecAt by one WriteAt per buffer.

@@ -80,6 +80,9 @@ type File interface {
 	// Uncache is a hint that the first n bytes will not be read soon: the memory that caches them is better used for
 	// others. It changes neither the content nor what is durable.
 	Uncache(n int64)
+	// WriteBack is a hint that n bytes from off on will not change again: they may go to the disk now, so that a later
+	// sync has less to write. It does not wait for that, and promises nothing. A failure is for the next sync to report.
+	WriteBack(off, n int64)
 }
 
 // Tree is a directory with all that is below it.
