@@ -314,9 +314,12 @@ func (r *run) endToEnd(ctx context.Context) error {
 
 // schedule calls send for each of total records when it is due, rate times a second.
 func schedule(rate, total int, send func(i int, due time.Time) error) error {
-	start := time.Now()
+	start, together := time.Now(), 1
+	if rate > singlyUpTo {
+		together = rate / 1000
+	}
 	for i := range total {
-		due := start.Add(time.Duration(i) * time.Second / time.Duration(rate))
+		due := start.Add(time.Duration(i-i%together) * time.Second / time.Duration(rate))
 		for wait := time.Until(due); wait > 0; wait = time.Until(due) {
 			sleepPrecisely(wait)
 		}
@@ -326,6 +329,10 @@ func schedule(rate, total int, send func(i int, due time.Time) error) error {
 	}
 	return nil
 }
+
+// singlyUpTo is the rate per second above which the records of a millisecond are due together. To wake up for each of
+// 50,000 would take more of the machine than to send them.
+const singlyUpTo = 10_000
 
 // trickle sends records of 100 bytes by a schedule, to one partition or stream after the other, and takes the time from
 // when each was due to its acknowledgement.
