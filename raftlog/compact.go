@@ -17,9 +17,8 @@ import (
 const (
 	// rewriteChunk is how many bytes of frames are written at once.
 	rewriteChunk = 512 << 10
-	// rewriteSync is after how many bytes they are synced at the latest. One sync of a whole segment would hold up those
-	// of appends. A sync begins after rewriteSyncSoon bytes if the one before is over.
-	rewriteSync, rewriteSyncSoon = 8 << 20, 1 << 20
+	// rewriteSync is after how many bytes they are synced. One sync of a whole segment would hold up those of appends.
+	rewriteSync = 8 << 20
 )
 
 // Rewrite replaces the batches of a sealed segment by what edit makes of them, and returns by how many bytes the
@@ -104,14 +103,13 @@ type rewriter struct {
 	pace      func(int) error
 	condenses bool
 
-	from    Index // edit leaves the batches before it as they are
-	seg     *segment
-	out     vfs.File
-	logs    []*raft.Log // to be written behind seg's end
-	buf     []byte      // their data, as far as it is not edit's
-	gap     gap         // to be written behind logs
-	synced  int64       // up to where syncs have begun
-	syncing chan error  // gets the outcome of the sync in the background; nil: there is none
+	from   Index // edit leaves the batches before it as they are
+	seg    *segment
+	out    vfs.File
+	logs   []*raft.Log // to be written behind seg's end
+	buf    []byte      // their data, as far as it is not edit's
+	gap    gap         // to be written behind logs
+	synced int64       // bytes of the new file
 }
 
 // run writes the new file, if it would differ from what is there.
@@ -232,7 +230,6 @@ func (r *rewriter) write() (err error) {
 	}
 	defer func() {
 		if err != nil {
-			_ = r.awaitSync()
 			_ = r.out.Close()
 			_ = r.log.fs.Remove(tmp) // Open removes it otherwise
 		}
@@ -252,9 +249,6 @@ func (r *rewriter) write() (err error) {
 	if r.seg.last != last.last || r.seg.next != last.next {
 		return fmt.Errorf("%w: it would end with entry %d and offset %d instead of %d and %d",
 			ErrInvalid, r.seg.last, r.seg.next, last.last, last.next)
-	}
-	if err = r.awaitSync(); err != nil {
-		return err
 	}
 	r.seg.synced = r.seg.end
 	return r.out.Sync()
@@ -332,33 +326,14 @@ func (r *rewriter) flush() error {
 	}
 	r.logs, r.buf = r.logs[:0], r.buf[:0]
 	r.log.rewritten.Store(r.seg.end)
-	if err := r.syncBehind(); err != nil {
-		return err
+	// Each piece goes to the disk at once, so that appends never wait behind more, and the sync finds little to do.
+	if r.out.WriteBack(at, r.seg.end-at); r.seg.end-r.synced >= rewriteSync {
+		if err := r.out.Datasync(); err != nil {
+			return err
+		}
+		r.synced = r.seg.end
 	}
 	return r.pace(int(r.seg.end - at))
-}
-
-// syncBehind syncs in the background what is written. On a busy disk, waiting for each sync would take most of a pass.
-func (r *rewriter) syncBehind() error {
-	unsynced, busy := r.seg.end-r.synced, r.syncing != nil && len(r.syncing) == 0
-	if unsynced < rewriteSyncSoon || busy && unsynced < rewriteSync {
-		return nil
-	}
-	if err := r.awaitSync(); err != nil {
-		return err
-	}
-	outcome := make(chan error, 1)
-	r.synced, r.syncing = r.seg.end, outcome
-	go func() { outcome <- r.out.Datasync() }()
-	return nil
-}
-
-// awaitSync returns the outcome of the sync in the background. A later sync would not repeat its error.
-func (r *rewriter) awaitSync() (err error) {
-	if r.syncing != nil {
-		err, r.syncing = <-r.syncing, nil
-	}
-	return err
 }
 
 // replaceAndReclaim is replaceSegments, after which the first old file is freed in the background. That may last until

@@ -396,14 +396,14 @@ func TestCompactionRecord(t *testing.T) {
 	l.Close()
 }
 
-// TestRewriteHearsOfEverySync: a sync of the new file fails in the background, and the last one would succeed.
+// TestRewriteHearsOfEverySync: a sync in the middle of the new file fails, and the last one would succeed.
 func TestRewriteHearsOfEverySync(t *testing.T) {
 	mem := newMem(t)
 	opts := testOptions(mem)
-	opts.SegmentBytes = rewriteSyncSoon * 15 / 8 // so that there is one such sync
+	opts.SegmentBytes = rewriteSync * 15 / 8 // so that there is one such sync
 	l := mustOpen(t, opts)
 	defer l.Close()
-	all := fill(t, l, 40, rewriteSyncSoon/16)
+	all := fill(t, l, 40, rewriteSync/16)
 	seg := l.Segments()[0]
 	mustCheckpoint(t, l, seg.LastIndex)
 	waitIndexes(l)
