@@ -185,7 +185,10 @@ func (b *Broker) replicaProblems(ctx context.Context, v controller.View) []api.P
 
 // Decommission implements api.Cluster. It is refused where the remaining brokers could not hold the replicas.
 func (b *Broker) Decommission(ctx context.Context, id api.BrokerID, dryRun bool) (int, error) {
-	s := b.node.State()
+	s, err := b.route.Current(ctx)
+	if err != nil {
+		return 0, err
+	}
 	if s.Brokers[id] == nil {
 		return 0, api.Errorf(api.CodeUnknownBroker, "there is no broker %d", id)
 	}
@@ -231,6 +234,9 @@ func (b *Broker) Recommission(ctx context.Context, id api.BrokerID) error {
 
 // Rebalance implements api.Cluster.
 func (b *Broker) Rebalance(ctx context.Context, dryRun bool) (api.RebalancePlan, error) {
+	if _, err := b.route.Current(ctx); err != nil {
+		return api.RebalancePlan{}, err
+	}
 	plan := controller.PlanRebalance(b.view())
 	if dryRun || len(plan.Moves) == 0 && plan.LeaderTransfers == 0 {
 		return plan, nil

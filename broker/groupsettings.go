@@ -36,19 +36,25 @@ func (b *Broker) GroupsWithSettings(ctx context.Context) ([]string, error) {
 
 // AlterGroup implements api.Configs.
 func (b *Broker) AlterGroup(ctx context.Context, req api.AlterGroupRequest) error {
-	switch {
-	case req.Group == "" || len(req.Group) > 512:
+	if req.Group == "" || len(req.Group) > 512 {
 		return api.Errorf(api.CodeInvalidRequest, "a group's name must have 1 to 512 bytes")
-	case b.node.Level() < feature.ConsumerProtocol:
+	}
+	s, err := b.route.Current(ctx)
+	if err != nil {
+		return err
+	}
+	level, err := b.route.Level(feature.Subscriptions, api.CodeControllerNotAvailable)
+	if err != nil {
+		return err
+	}
+	if level < feature.ConsumerProtocol {
 		return api.Errorf(api.CodeInvalidRequest, "group %q: groups have settings when all brokers are upgraded", req.Group)
 	}
 	for key := range req.Set {
-		if _, own := metadata.OwnSetting(key); own && b.node.Level() < feature.Subscriptions {
+		if _, own := metadata.OwnSetting(key); own && level < feature.Subscriptions {
 			return api.Errorf(api.CodePolicyViolation, "group %q: %s can be set when all brokers are upgraded", req.Group, key)
 		}
 	}
-	b.route.Sync(ctx)
-	s := b.node.State()
 	for _, key := range []string{metadata.ShareDeadLetter, metadata.DeadLetterTopic} {
 		if dead := req.Set[key]; dead != "" && s.Topics[dead] == nil {
 			return api.Errorf(api.CodeInvalidConfig, "%s=%s: there is no such topic: create it first", key, dead)
@@ -70,6 +76,6 @@ func (b *Broker) AlterGroup(ctx context.Context, req api.AlterGroupRequest) erro
 		_, _, err := metadata.Apply(s, s.Version+1, cmd)
 		return err
 	}
-	_, err := b.node.Propose(ctx, cmd)
+	_, err = b.node.Propose(ctx, cmd)
 	return b.route.Error(err, nil)
 }

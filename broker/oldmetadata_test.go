@@ -6,14 +6,17 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/kafka"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
 )
@@ -203,5 +206,56 @@ func TestEmptyDiskAsksForNoUpgrade(t *testing.T) {
 	_, err = b.ConsumerHeartbeat(ctx, api.ConsumerHeartbeat{MemberRef: api.MemberRef{Group: "g"}})
 	if api.CodeOf(err) != api.CodeCoordinatorNotAvailable {
 		t.Errorf("a member of a group: %v", err)
+	}
+}
+
+// TestChangesWaitForCurrentMetadata: a broker has missed changes, and is asked to take them back while nobody can tell
+// it of them. It must not find that there is nothing to do.
+func TestChangesWaitForCurrentMetadata(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	c.Stop(3)
+	ctx, cancel := c.Context()
+	defer cancel()
+	entry := api.ACL{Type: api.ResourceTopic, Name: "t", Pattern: api.PatternLiteral, Principal: "User:ada", Host: "*",
+		Operation: api.OpRead, Permission: api.Allow}
+	const retention, reset = "log.retention.ms", metadata.ShareReset
+	b := c.Broker(1)
+	err := errors.Join(b.CreateACLs(ctx, []api.ACL{entry})[0],
+		b.AlterBroker(ctx, api.AlterBrokerRequest{Broker: api.NoBroker, Set: map[string]string{retention: "60000"}}),
+		b.AlterGroup(ctx, api.AlterGroupRequest{Group: "g", Set: map[string]string{reset: metadata.ShareEarliest}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Crash(1)
+	c.Crash(2)
+	c.Launch(3)
+	b = c.Broker(3)
+	var changes errgroup.Group
+	changes.Go(func() error {
+		gone, err := b.DeleteACLs(ctx, []api.ACLFilter{
+			{Type: api.ResourceAny, Pattern: api.PatternAny, Operation: api.OpAny, Permission: api.PermissionAny}})
+		if err == nil && len(gone[0]) != 1 {
+			t.Errorf("the permissions that were removed: %v", gone)
+		}
+		return err
+	})
+	changes.Go(func() error {
+		return b.AlterBroker(ctx, api.AlterBrokerRequest{Broker: api.NoBroker, Unset: []string{retention}})
+	})
+	changes.Go(func() error { return b.AlterGroup(ctx, api.AlterGroupRequest{Group: "g", Unset: []string{reset}}) })
+	for range 2 { // for longer than a request that only reads would wait
+		b.SyncMetadata(ctx)
+	}
+	c.Launch(1)
+	if err := changes.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	if groups, err := b.GroupsWithSettings(ctx); err != nil || len(groups) > 0 {
+		t.Errorf("groups with settings: %v, %v", groups, err)
+	}
+	settings, err := b.BrokerSettings(ctx, api.NoBroker)
+	if err != nil || slices.ContainsFunc(settings, func(s api.BrokerSetting) bool { return s.Key == retention }) {
+		t.Errorf("the settings of all brokers: %v, %v", settings, err)
 	}
 }

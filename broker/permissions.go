@@ -66,8 +66,10 @@ func (b *Broker) CreateACLs(ctx context.Context, acls []api.ACL) []error {
 
 // DeleteACLs implements api.Permissions.
 func (b *Broker) DeleteACLs(ctx context.Context, filters []api.ACLFilter) ([][]api.ACL, error) {
-	b.route.Sync(ctx)
-	s := b.node.State()
+	s, err := b.route.Current(ctx)
+	if err != nil {
+		return nil, err
+	}
 	out := make([][]api.ACL, len(filters))
 	var all []api.ACL
 	for i, f := range filters {

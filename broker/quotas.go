@@ -62,16 +62,21 @@ func (b *Broker) AlterQuotas(ctx context.Context, changes []api.QuotaChange, val
 }
 
 func (b *Broker) alterQuotas(ctx context.Context, cmd *metadata.AlterQuotas, validateOnly bool) error {
-	if level := b.node.Level(); level < feature.Quotas {
+	s, err := b.route.Current(ctx)
+	if err != nil {
+		return err
+	}
+	if level, err := b.route.Level(feature.Quotas, api.CodeControllerNotAvailable); err != nil {
+		return err
+	} else if level < feature.Quotas {
 		return api.Errorf(api.CodePolicyViolation,
 			"quotas need feature level %d and the cluster has %d: upgrade all brokers first", feature.Quotas, level)
 	}
 	if validateOnly {
-		s := b.node.State()
 		_, _, err := metadata.Apply(s, s.Version+1, cmd)
 		return err
 	}
-	_, err := b.node.Propose(ctx, cmd)
+	_, err = b.node.Propose(ctx, cmd)
 	return b.route.Error(err, nil)
 }
 

@@ -211,8 +211,10 @@ func (b *Broker) fixedSettings() []api.BrokerSetting {
 
 // AlterBroker implements api.Configs.
 func (b *Broker) AlterBroker(ctx context.Context, req api.AlterBrokerRequest) error {
-	b.route.Sync(ctx)
-	s := b.node.State()
+	s, err := b.route.Current(ctx)
+	if err != nil {
+		return err
+	}
 	if req.Broker != api.NoBroker && s.Brokers[req.Broker] == nil {
 		return api.Errorf(api.CodeUnknownBroker, "there is no broker %d", req.Broker)
 	}
@@ -234,7 +236,7 @@ func (b *Broker) AlterBroker(ctx context.Context, req api.AlterBrokerRequest) er
 		_, _, err := metadata.Apply(s, s.Version+1, cmd)
 		return err
 	}
-	_, err := b.node.Propose(ctx, cmd)
+	_, err = b.node.Propose(ctx, cmd)
 	return b.route.Error(err, nil)
 }
 

@@ -180,10 +180,18 @@ func (q *Queues) DropSubscription(ctx context.Context, ref api.QueueRef) error {
 			"a queue is deleted with its topic; only subscriptions with a name can be dropped. "+
 				"If only those are used, name them in the setting subscriptions.only")
 	}
-	if q.route.Sync(ctx); q.subscribes(ref.Subscription, ref.Queue) {
+	if _, err := q.route.Current(ctx); err != nil {
+		return err
+	}
+	if q.subscribes(ref.Subscription, ref.Queue) {
 		return api.Errorf(api.CodePolicyViolation, "%q is a subscription of Pub/Sub, and would get all messages again: "+
 			"delete or detach it with a client of Pub/Sub", ref.Subscription)
 	}
+	return q.drop(ctx, ref)
+}
+
+// drop has all partitions of a topic forget a subscription.
+func (q *Queues) drop(ctx context.Context, ref api.QueueRef) error {
 	_, err := q.askAll(ctx, adminRequest{Op: opDrop, Browse: api.BrowseRequest{QueueRef: ref}})
 	return err
 }

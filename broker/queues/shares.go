@@ -214,13 +214,15 @@ func (q *Queues) SeekShareGroup(ctx context.Context, group string, to api.ShareP
 // DropShareGroup has all partitions forget a share group. A subscription to one topic is still there afterwards. It
 // keeps its place in that topic, or it would get all messages again.
 func (q *Queues) DropShareGroup(ctx context.Context, group string) error {
-	q.route.Sync(ctx)
+	if _, err := q.route.Current(ctx); err != nil {
+		return err
+	}
 	positions, err := q.SharePositions(ctx, group)
 	dropped := map[string]bool{}
 	for _, p := range positions {
 		if err == nil && !dropped[p.Topic] && !q.subscribes(group, p.Topic) {
 			dropped[p.Topic] = true
-			err = q.DropSubscription(ctx, api.QueueRef{Queue: p.Topic, Subscription: group})
+			err = q.drop(ctx, api.QueueRef{Queue: p.Topic, Subscription: group})
 		}
 	}
 	return err

@@ -15,7 +15,9 @@ const reassignBatch = 500
 // Reassign implements api.Reassignments. What does not depend on the order of commands is checked here, the rest where
 // it is applied.
 func (ts *Topics) Reassign(ctx context.Context, req api.ReassignRequest) []error {
-	ts.route.Sync(ctx)
+	if _, err := ts.route.Current(ctx); err != nil {
+		return slices.Repeat([]error{err}, len(req.Partitions))
+	}
 	errs := make([]error, len(req.Partitions))
 	var changes []metadata.TargetChange
 	var places []int // in req.Partitions

@@ -61,7 +61,7 @@ const maxPartitions = 10000
 // CreateTopic implements api.Topics. It returns when all partitions have leaders, or after Config.CreateWait without.
 func (ts *Topics) CreateTopic(ctx context.Context, req api.CreateTopicRequest) (api.TopicDescription, error) {
 	if ts.route.Metadata.State().Topics[req.Name] != nil { // it may have been deleted
-		if err := ts.awaitCurrent(ctx); err != nil {
+		if _, err := ts.route.Current(ctx); err != nil {
 			return api.TopicDescription{}, err
 		}
 	}
@@ -189,21 +189,10 @@ func (ts *Topics) awaitLeaders(ctx context.Context, name string) {
 	}
 }
 
-// syncWait bounds how long a change waits for current metadata. It outlasts an election of the metadata's leader, as a
-// proposal does: librdkafka does not repeat a deletion that was refused.
-const syncWait = 30 * time.Second
-
-// awaitCurrent brings this broker's metadata up to date.
-func (ts *Topics) awaitCurrent(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, syncWait)
-	defer cancel()
-	return ts.route.Error(ts.route.Metadata.Sync(ctx), nil)
-}
-
 // changeable is FindTopic for changes. They are checked against current metadata: this broker may know only an earlier
 // topic of that name, or its earlier settings.
 func (ts *Topics) changeable(ctx context.Context, name string) (*metadata.Topic, error) {
-	if err := ts.awaitCurrent(ctx); err != nil {
+	if _, err := ts.route.Current(ctx); err != nil {
 		return nil, err
 	}
 	t, err := ts.route.FindTopic(ctx, name)
