@@ -1,12 +1,14 @@
 package broker_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -257,5 +259,37 @@ func TestChangesWaitForCurrentMetadata(t *testing.T) {
 	settings, err := b.BrokerSettings(ctx, api.NoBroker)
 	if err != nil || slices.ContainsFunc(settings, func(s api.BrokerSetting) bool { return s.Key == retention }) {
 		t.Errorf("the settings of all brokers: %v, %v", settings, err)
+	}
+}
+
+// TestOverlappingChangesOfATopic: two settings that cannot be had together are set at two brokers at the same time.
+func TestOverlappingChangesOfATopic(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	c.CreateTopic("t", 1, 3)
+	ctx, cancel := c.Context()
+	defer cancel()
+	alter := func(id api.BrokerID, req api.AlterTopicRequest) error {
+		req.Name = "t"
+		_, err := c.Broker(id).AlterTopic(ctx, req)
+		return err
+	}
+	for range 20 {
+		var queue, compact, tag error
+		var all sync.WaitGroup
+		all.Go(func() { queue = alter(1, api.AlterTopicRequest{Set: map[string]string{"queue": "true"}}) })
+		all.Go(func() { compact = alter(2, api.AlterTopicRequest{Set: map[string]string{"cleanup.policy": "compact"}}) })
+		all.Go(func() { tag = alter(3, api.AlterTopicRequest{Set: map[string]string{"tag.a": "b"}}) })
+		all.Wait()
+		if (queue == nil) == (compact == nil) || api.CodeOf(cmp.Or(queue, compact)) != api.CodeInvalidConfig || tag != nil {
+			t.Fatalf("queue: %v; compaction: %v; a tag, which goes with both: %v", queue, compact, tag)
+		}
+		settings, err := c.Broker(3).TopicSettings(ctx, "t")
+		if err != nil || !slices.ContainsFunc(settings, func(s api.TopicSetting) bool { return s.Key == "tag.a" }) {
+			t.Fatalf("the tag is not among %v: %v", settings, err)
+		}
+		if err := alter(1, api.AlterTopicRequest{Unset: []string{"queue", "cleanup.policy", "tag.a"}}); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

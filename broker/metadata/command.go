@@ -108,6 +108,7 @@ type AlterTopic struct {
 	Name  string            `json:"name"`
 	Set   map[string]string `json:"set,omitempty"`
 	Unset []string          `json:"unset,omitempty"`
+	If    Fingerprint       `json:"if,omitempty"`
 }
 
 // GrowTopic adds partitions. From is the number of partitions that the proposer saw: CodeInvalidPartitions if it
@@ -117,6 +118,7 @@ type GrowTopic struct {
 	From       int32            `json:"from"`
 	Assignment [][]api.BrokerID `json:"assignment"`
 	ByHand     bool             `json:"by_hand,omitempty"`
+	If         Fingerprint      `json:"if,omitempty"`
 }
 
 // DeleteTopic deletes a topic. CodeUnknownTopicOrPartition, also if the topic has another ID by now (the zero ID

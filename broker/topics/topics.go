@@ -16,6 +16,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition/rounds"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // Config is what Topics need beside a Router. All of it is required.
@@ -213,51 +214,71 @@ func (ts *Topics) DeleteTopic(ctx context.Context, req api.DeleteTopicRequest) e
 	return ts.route.Error(err, nil)
 }
 
+// change proposes the command that plan makes for a topic, or only has plan check it. If the topic has changed
+// meanwhile, it begins anew: two changes that are each allowed may not be so together.
+func (ts *Topics) change(
+	ctx context.Context, name string, validateOnly bool, plan func(*metadata.Topic) (metadata.Command, error),
+) error {
+	for {
+		t, err := ts.changeable(ctx, name)
+		if err != nil {
+			return err
+		}
+		cmd, err := plan(t)
+		if err != nil || validateOnly {
+			return ts.route.Error(err, nil)
+		}
+		if res, err := ts.route.Metadata.Propose(ctx, cmd); err != nil || res.Skipped == 0 {
+			return ts.route.Error(err, nil)
+		}
+	}
+}
+
+// asItIs is the condition of a command that was checked against the topic.
+func (ts *Topics) asItIs(t *metadata.Topic) metadata.Fingerprint {
+	if ts.route.Metadata.Level() < feature.AsChecked {
+		return ""
+	}
+	return t.Fingerprint()
+}
+
 // AlterTopic implements api.Topics.
 func (ts *Topics) AlterTopic(ctx context.Context, req api.AlterTopicRequest) (api.TopicDescription, error) {
-	t, err := ts.changeable(ctx, req.Name)
-	if err != nil {
+	plan := func(t *metadata.Topic) (metadata.Command, error) { return ts.planSettings(t, req) }
+	if err := ts.change(ctx, req.Name, req.ValidateOnly, plan); err != nil {
 		return api.TopicDescription{}, err
 	}
+	return ts.DescribeTopic(ctx, req.Name)
+}
+
+// planSettings checks the settings that a topic would have.
+func (ts *Topics) planSettings(t *metadata.Topic, req api.AlterTopicRequest) (*metadata.AlterTopic, error) {
 	if err := ts.checkSettings(req.Set); err != nil {
-		return api.TopicDescription{}, err
+		return nil, err
 	}
 	next := map[string]string{}
 	maps.Copy(next, t.Settings)
 	maps.DeleteFunc(next, func(key, _ string) bool { return slices.Contains(req.Unset, key) })
 	maps.Copy(next, req.Set)
 	if err := metadata.CheckTogether(next, int(t.ReplicationFactor)); err != nil {
-		return api.TopicDescription{}, err
+		return nil, err
 	}
 	if err := checkDeadLetters(ts.route.Metadata.State(), req.Name, next); err != nil {
-		return api.TopicDescription{}, err
+		return nil, err
 	}
-	if !req.ValidateOnly {
-		if _, err := ts.route.Metadata.Propose(ctx,
-			&metadata.AlterTopic{Name: req.Name, Set: req.Set, Unset: req.Unset}); err != nil {
-			return api.TopicDescription{}, ts.route.Error(err, nil)
-		}
-	}
-	return ts.DescribeTopic(ctx, req.Name)
+	return &metadata.AlterTopic{Name: req.Name, Set: req.Set, Unset: req.Unset, If: ts.asItIs(t)}, nil
 }
 
 // CreatePartitions implements api.Topics.
 func (ts *Topics) CreatePartitions(ctx context.Context, req api.CreatePartitionsRequest) (api.TopicDescription, error) {
-	t, err := ts.changeable(ctx, req.Name)
-	if err != nil {
+	plan := func(t *metadata.Topic) (metadata.Command, error) { return ts.planGrowth(t, req) }
+	if err := ts.change(ctx, req.Name, req.ValidateOnly, plan); err != nil {
 		return api.TopicDescription{}, err
 	}
-	cmd, err := ts.planGrowth(t, req)
-	if err != nil {
-		return api.TopicDescription{}, ts.route.Error(err, nil)
+	if req.ValidateOnly {
+		return ts.DescribeTopic(ctx, req.Name)
 	}
-	if !req.ValidateOnly {
-		if _, err := ts.route.Metadata.Propose(ctx, cmd); err != nil {
-			return api.TopicDescription{}, ts.route.Error(err, nil)
-		}
-		return ts.describeNew(ctx, req.Name)
-	}
-	return ts.DescribeTopic(ctx, req.Name)
+	return ts.describeNew(ctx, req.Name)
 }
 
 // planGrowth places the new partitions, unless an operator has.
@@ -271,7 +292,8 @@ func (ts *Topics) planGrowth(t *metadata.Topic, req api.CreatePartitionsRequest)
 		return nil, api.Errorf(api.CodeInvalidPartitions,
 			"topic %q is a FIFO queue of SQS: with more partitions it would lose its order, and miss duplicates", t.Name)
 	}
-	cmd := &metadata.GrowTopic{Name: t.Name, From: have, Assignment: req.Assignment, ByHand: req.Assignment != nil}
+	cmd := &metadata.GrowTopic{Name: t.Name, From: have, Assignment: req.Assignment, ByHand: req.Assignment != nil,
+		If: ts.asItIs(t)}
 	if cmd.ByHand {
 		if more := int(req.Total - have); len(req.Assignment) != more {
 			return nil, api.Errorf(api.CodeInvalidReplicaAssignment,

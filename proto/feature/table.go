@@ -4,7 +4,7 @@ package feature
 // brokers support.
 const (
 	Oldest = Base
-	Newest = Level(7)
+	Newest = Level(8)
 )
 
 // The table: each feature is the first level that allows it.
@@ -62,7 +62,10 @@ const (
 	// Withheld: a consumer group that changes to the newer protocol waits for what classic members have yet to give up.
 	Withheld Level = 7
 
-	// No release has levels 2 to 7 yet. They differ so that clusters of earlier builds can be upgraded broker by broker.
+	// AsChecked: a change of a topic is made only if the topic is still as it was when the change was checked.
+	AsChecked Level = 8
+
+	// No release has levels 2 to 8 yet. They differ so that clusters of earlier builds can be upgraded broker by broker.
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
