@@ -86,5 +86,6 @@ func (t *term) readDead(
 	if s.Reason == ReasonExpired && settings.drops(&found[0], at) {
 		return nil, nil
 	}
-	return &Dead{Record: found[0], Group: name, Reason: s.Reason, Count: m.count, First: time.UnixMilli(m.first)}, nil
+	return &Dead{Record: found[0], Group: name, Reason: s.Reason, Count: m.deliveries(),
+		First: time.UnixMilli(m.first)}, nil
 }

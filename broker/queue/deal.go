@@ -215,7 +215,7 @@ const failingFrom = 3
 func (p *pass) putBehind(free []message) (others, failing []message) {
 	behind := map[key]bool{}
 	for _, m := range free {
-		if m.count < failingFrom && !behind[m.key] {
+		if m.deliveries() < failingFrom && !behind[m.key] {
 			others = append(others, m)
 			continue
 		}

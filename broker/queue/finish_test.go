@@ -112,3 +112,23 @@ func TestFinishBehindDeadLetter(t *testing.T) {
 		}
 	})
 }
+
+// TestFinishAfterReturn: a worker finishes a message that the broker has returned, as it seemed not to have arrived.
+// When that message has to come again, it has not been given out four billion times.
+func TestFinishAfterReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newFake(t, Settings{Lock: time.Minute, Order: true, Deliveries: 5, DeadLetter: "dead"})
+		defer func() { p.service.LeaderStop() }()
+		p.sendKeyed(2, []byte("k"))
+		got := p.take(2)
+		finish := Settlement{Item: Item{Verb: Finish}}
+		p.settle(got[1], Settlement{Item: Item{Verb: Return}})
+		p.settle(got[1], finish)
+		p.settle(got[0], Settlement{Item: Item{Verb: Release}})
+		p.settle(p.expect(2, 0)[0], finish)
+		p.fail()
+		if again := p.expect(2, 1); again[0].Count != 1 {
+			t.Errorf("it is delivery %d", again[0].Count)
+		}
+	})
+}

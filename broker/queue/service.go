@@ -142,7 +142,7 @@ func (s *Settings) drops(r *record.Record, now int64) bool {
 func (s *Settings) dead(m *message, now int64) bool { return s.exhausted(m) || m.expired(now) }
 
 func (s *Settings) exhausted(m *message) bool {
-	return s.Deliveries > 0 && m.count >= uint32(s.Deliveries)
+	return s.Deliveries > 0 && m.deliveries() >= uint32(s.Deliveries)
 }
 
 // Dead is a message that goes to the dead-letter topic, and why.

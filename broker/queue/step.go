@@ -34,13 +34,17 @@ type message struct {
 	// turn is the number of the delivery; 0: there was none. It tells a worker that has lost the message from the one that
 	// has it. After 65535 comes 1. The first one has the number 1, or a later one in a group that was set back.
 	turn  uint16
-	count uint32 // how often it was given out, without those times when it was returned
+	count uint32 // see deliveries
 	first int64  // when that was the first time, Unix ms
 	facts
 	index int // in the heap
 	// worker is who has the message. It is not a part of the state: only the leader that gave the message out knows it.
 	worker string
 }
+
+// deliveries is how often the message was given out, without those times when it was returned or reopened. The count
+// is -1 if both have happened to its only delivery.
+func (m *message) deliveries() uint32 { return uint32(max(int32(m.count), 0)) }
 
 // held says that a worker has the message.
 func (m *message) held(at int64) bool { return m.locked && m.free > at && !m.finished() }
@@ -53,7 +57,7 @@ func (m *message) has(it *Item, at int64) bool {
 }
 
 func (m *message) given() Given {
-	return Given{Turn: m.turn, Count: m.count, First: m.first, Until: m.free}
+	return Given{Turn: m.turn, Count: max(m.deliveries(), 1), First: m.first, Until: m.free}
 }
 
 func newGroup() *group { return &group{open: map[record.Offset]*message{}} }

@@ -167,7 +167,7 @@ func (t *term) proposeSettle(ctx context.Context, name string, list []Settlement
 				s.Verb = Accept
 			}
 			if m := g.open[s.Offset]; s.Backoff && m != nil {
-				s.Ms = settings.backoff(m.count).Milliseconds()
+				s.Ms = settings.backoff(m.deliveries()).Milliseconds()
 			}
 			if !refused(i) {
 				ev.Items = append(ev.Items, s.Item)
