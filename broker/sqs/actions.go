@@ -30,7 +30,7 @@ type call struct {
 	trace  string // of AWS X-Ray, for messages that have none of their own
 	// encrypted is Options.DisksEncrypted.
 	encrypted bool
-	// background runs f after the request has been answered, until the server stops.
+	// background runs f after the request has been answered, until the server stops or the caller's session ends.
 	background func(f func(context.Context))
 }
 

@@ -37,6 +37,37 @@ func (allSign) Signature(_ context.Context, _, name string, _ func(string) bool)
 	return api.Session{Principal: api.Principal{Type: api.UserPrincipal, Name: name}}, nil
 }
 
+// serveStrangers serves callers who have to sign their requests.
+func serveStrangers(t *testing.T, s *Server) *httptest.Server {
+	srv := httptest.NewUnstartedServer(s)
+	srv.Listener, srv.Config.ConnContext = askingListener{srv.Listener}, withConn
+	srv.Start()
+	t.Cleanup(srv.Close)
+	return srv
+}
+
+// signed makes a request that allSign takes, and that has to succeed.
+func signed(t *testing.T, srv *httptest.Server, action, body string) {
+	t.Helper()
+	now := time.Now().UTC()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, srv.URL, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("X-Amz-Target", targetPrefix+action)
+	req.Header.Set("X-Amz-Date", now.Format(timeFormat))
+	req.Header.Set("Authorization", fmt.Sprintf("%s Credential=ada/%s/us-east-1/sqs/%s, "+
+		"SignedHeaders=host;x-amz-date;x-amz-target, Signature=00", algorithm, now.Format("20060102"), terminator))
+	resp, err := srv.Client().Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if answer, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
+		t.Fatalf("%s: %s %s", action, resp.Status, answer)
+	}
+}
+
 // TestSlowStrangers: clients that announce long requests and send them slowly, or never, take no memory from callers
 // who are known, and do not keep others from making themselves known.
 func TestSlowStrangers(t *testing.T) {
@@ -44,10 +75,7 @@ func TestSlowStrangers(t *testing.T) {
 	f.topics["jobs"] = map[string]string{"queue": "true"}
 	s := New(api.Open(f), Options{Logins: allSign{}})
 	s.bodies.most = 1 << 20
-	srv := httptest.NewUnstartedServer(s)
-	srv.Listener, srv.Config.ConnContext = askingListener{srv.Listener}, withConn
-	srv.Start()
-	t.Cleanup(srv.Close)
+	srv := serveStrangers(t, s)
 
 	const each = 256 << 10 // what is counted for someone who has sent 200 KiB
 	var slow []net.Conn
@@ -85,24 +113,9 @@ func TestSlowStrangers(t *testing.T) {
 	}
 	_, _ = io.Copy(io.Discard, slow[0]) // ends, as the server has closed the oldest connection
 
-	now := time.Now().UTC()
-	body := `{"QueueUrl":"jobs","MessageBody":"` + strings.Repeat("a", 500<<10) + `"}`
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, srv.URL, strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	req.Header.Set("X-Amz-Target", targetPrefix+"SendMessage")
-	req.Header.Set("X-Amz-Date", now.Format(timeFormat))
-	req.Header.Set("Authorization", fmt.Sprintf("%s Credential=ada/%s/us-east-1/sqs/%s, "+
-		"SignedHeaders=host;x-amz-date;x-amz-target, Signature=00", algorithm, now.Format("20060102"), terminator))
-	resp, err := srv.Client().Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK || len(f.ready["jobs"]) != 1 {
-		answer, _ := io.ReadAll(resp.Body)
-		t.Errorf("a signed request beside slow strangers: %s %s", resp.Status, answer)
+	signed(t, srv, "SendMessage", `{"QueueUrl":"jobs","MessageBody":"`+strings.Repeat("a", 500<<10)+`"}`)
+	if len(f.ready["jobs"]) != 1 {
+		t.Error("the message was not sent beside slow strangers")
 	}
 }
 

@@ -60,7 +60,8 @@ func (c *call) lastTask(q *api.QueueDescription) *moveTask {
 		return nil
 	}
 	if t.Status == moveRunning && c.now.Sub(time.UnixMilli(t.Told)) > moveSilence {
-		t.Status, t.FailureReason = moveFailed, "The broker that moved messages has stopped: start the task again."
+		t.Status = moveFailed
+		t.FailureReason = "The task's broker has stopped, or its user was changed or deleted: start the task again."
 	}
 	return &t
 }
@@ -229,7 +230,7 @@ func (m *mover) tell(ctx context.Context) error {
 	return err
 }
 
-// run ends with the task, or with ctx when the broker stops. Other brokers notice that by its silence.
+// run ends with the task, or with ctx. Brokers notice the latter by its silence.
 func (m *mover) run(ctx context.Context) {
 	rate := cmp.Or(m.task.MaxNumberOfMessagesPerSecond, moveRateMax)
 	told, moved := time.Now(), time.Now()

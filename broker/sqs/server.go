@@ -170,7 +170,7 @@ func (s *Server) answer(r *http.Request) (p protocol, name string, result any, e
 	defer context.AfterFunc(s.running, cancel)()
 	defer s.opts.Logins.Watch(session, cancel)()
 	began := time.Now()
-	c := s.newCall(r, who, began)
+	c := s.newCall(r, who, session, began)
 	if err = c.throttle(ctx, a.uses); err == nil {
 		result, err = a.run(ctx, c, p.decode)
 	}
@@ -198,7 +198,7 @@ func parseForm(r *http.Request, body []byte) (url.Values, error) {
 }
 
 // newCall gives a caller the broker.
-func (s *Server) newCall(r *http.Request, who api.Caller, now time.Time) *call {
+func (s *Server) newCall(r *http.Request, who api.Caller, session api.Session, now time.Time) *call {
 	scheme := "http"
 	if who.Principal != api.Anonymous { // who is known has come by TLS
 		scheme = "https"
@@ -210,8 +210,19 @@ func (s *Server) newCall(r *http.Request, who api.Caller, now time.Time) *call {
 	return &call{
 		queues: s.access(who), now: now, who: who.Principal, base: scheme + "://" + r.Host + "/" + account + "/",
 		region: region, path: r.URL.Path, trace: r.Header.Get("X-Amzn-Trace-Id"), encrypted: s.opts.DisksEncrypted,
-		background: func(f func(context.Context)) { s.wg.Go(func() { f(s.running) }) },
+		background: func(f func(context.Context)) { s.background(session, f) },
 	}
+}
+
+// background runs f until the server stops, or the session of whoever has asked for it ends.
+func (s *Server) background(session api.Session, f func(context.Context)) {
+	ctx, cancel := context.WithCancel(s.running)
+	release := s.opts.Logins.Watch(session, cancel)
+	s.wg.Go(func() {
+		defer cancel()
+		defer release()
+		f(ctx)
+	})
 }
 
 // defaultRegion is that of ARNs for clients that do not name one.

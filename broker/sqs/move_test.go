@@ -1,0 +1,56 @@
+package sqs
+
+import (
+	"context"
+	"testing"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+)
+
+// revocable has sessions that end with a context.
+type revocable struct {
+	allSign
+	user context.Context
+}
+
+func (r revocable) Watch(_ api.Session, end func()) (release func()) {
+	stop := context.AfterFunc(r.user, end)
+	return func() { stop() }
+}
+
+// stuck has a dead-letter queue from which a task never gets anything.
+type stuck struct {
+	*fake
+	asked chan context.Context
+}
+
+func (stuck) ListQueues(context.Context) ([]api.QueueDescription, error) {
+	return []api.QueueDescription{{Name: "jobs", DeadLetter: "dead"}}, nil
+}
+
+func (stuck) DescribeTopic(context.Context, string) (d api.TopicDescription, err error) {
+	return d, nil
+}
+
+func (s stuck) ReceiveMessages(ctx context.Context, _ api.ReceiveRequest) ([]api.Delivery, error) {
+	s.asked <- ctx
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+// TestMoveEndsWithItsUser: a task outlives its request, but not the user in whose name it sends messages.
+func TestMoveEndsWithItsUser(t *testing.T) {
+	b := stuck{newFake(), make(chan context.Context, 1)}
+	b.topics["dead"] = map[string]string{"queue": "true"}
+	user, remove := context.WithCancel(t.Context())
+	defer remove()
+	s := New(api.Open(b), Options{Logins: revocable{user: user}})
+	srv := serveStrangers(t, s)
+	signed(t, srv, "StartMessageMoveTask", `{"SourceArn":"arn:aws:sqs:us-east-1:000000000000:dead"}`)
+	srv.Close() // waits for the request's end
+	if err := (<-b.asked).Err(); err != nil {
+		t.Fatalf("the task has ended with its request: %v", err)
+	}
+	remove()
+	s.wg.Wait()
+}
