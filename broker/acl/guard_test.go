@@ -238,3 +238,20 @@ func TestNewTopicOfSubscriptionIsRead(t *testing.T) {
 		}
 	}
 }
+
+func (settings) WriteMarker(context.Context, api.TopicPartition, api.TransactionMarker) error {
+	return nil
+}
+
+// TestMarkersOfOperators: kafka-transactions aborts with the right to alter the cluster (KIP-1037).
+func TestMarkersOfOperators(t *testing.T) {
+	for op, allowed := range map[api.Operation]bool{api.OpAlter: true, api.OpClusterAction: true, api.OpDescribe: false} {
+		rules := NewRules([]api.ACL{{Type: api.ResourceCluster, Name: api.ClusterName, Pattern: api.PatternLiteral,
+			Principal: ada.String(), Host: "*", Operation: op, Permission: api.Allow}}, nil)
+		g := Guard(api.Open(settings{}), func() *Rules { return rules }, unheard)(api.Caller{Principal: ada, Host: "h"})
+		err := g.WriteMarker(t.Context(), api.TopicPartition{Topic: "t"}, api.TransactionMarker{})
+		if (err == nil) != allowed {
+			t.Errorf("with the right to %s: %v", op, err)
+		}
+	}
+}

@@ -87,10 +87,12 @@ func (g *guard) AbortTransaction(ctx context.Context, id string) error {
 	return g.next.AbortTransaction(ctx, id)
 }
 
-// WriteMarker is for whoever may act for the cluster.
+// WriteMarker is for whoever may alter the cluster (KIP-1037), or act for it.
 func (g *guard) WriteMarker(ctx context.Context, tp api.TopicPartition, m api.TransactionMarker) error {
-	if err := g.cluster(api.OpClusterAction); err != nil {
-		return err
+	if !g.may(api.OpClusterAction, api.ResourceCluster, api.ClusterName) {
+		if err := g.cluster(api.OpAlter); err != nil {
+			return err
+		}
 	}
 	return g.next.WriteMarker(ctx, tp, m)
 }
