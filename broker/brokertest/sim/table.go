@@ -2,10 +2,8 @@ package sim
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/raftlog"
 	"github.com/flotilla-log/flotilla/scripts/chaos/copying"
+	"github.com/flotilla-log/flotilla/scripts/chaos/history"
 )
 
 const (
@@ -185,14 +184,12 @@ func (r *run) readTable(ctx context.Context, c *client.Client) error {
 
 // tableFilesOf is tableFiles for all that a machine has.
 func (r *run) tableFilesOf(n *Node) error {
-	root := filepath.Join(dataDir, "partitions")
-	dirs, err := n.Disk().mem.ReadDir(root)
-	for _, d := range dirs {
-		if p, ok := r.partitionOfDir(d.Name); ok && p.Topic == tableTopic {
-			err = errors.Join(err, tableFiles(n, filepath.Join(root, d.Name)))
+	return r.eachLog(n, func(p history.Partition, dir string) error {
+		if p.Topic != tableTopic {
+			return nil
 		}
-	}
-	return err
+		return tableFiles(n, dir)
+	})
 }
 
 // tableFiles verifies the files of a replica of the table. One that has been compacted over several segments has gaps.
