@@ -34,48 +34,69 @@ func (b *Broker) GroupsWithSettings(ctx context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(b.node.State().GroupSettings)), nil
 }
 
-// AlterGroup implements api.Configs.
+// AlterGroup implements api.Configs. If the group's settings change meanwhile, it begins anew.
 func (b *Broker) AlterGroup(ctx context.Context, req api.AlterGroupRequest) error {
 	if req.Group == "" || len(req.Group) > 512 {
 		return api.Errorf(api.CodeInvalidRequest, "a group's name must have 1 to 512 bytes")
 	}
-	s, err := b.route.Current(ctx)
-	if err != nil {
-		return err
+	for {
+		s, err := b.route.Current(ctx)
+		if err != nil {
+			return err
+		}
+		cmd, err := b.planGroupSettings(s, req)
+		if err != nil {
+			return err
+		}
+		if req.ValidateOnly {
+			_, _, err := metadata.Apply(s, s.Version+1, cmd)
+			return err
+		}
+		if res, err := b.node.Propose(ctx, cmd); err != nil || res.Skipped == 0 {
+			return b.route.Error(err, nil)
+		}
 	}
+}
+
+// planGroupSettings checks a request against the metadata, and makes its command.
+func (b *Broker) planGroupSettings(s *metadata.State, req api.AlterGroupRequest) (*metadata.AlterGroup, error) {
 	level, err := b.route.Level(feature.Subscriptions, api.CodeControllerNotAvailable)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if level < feature.ConsumerProtocol {
-		return api.Errorf(api.CodeInvalidRequest, "group %q: groups have settings when all brokers are upgraded", req.Group)
+		return nil, api.Errorf(api.CodeInvalidRequest, "group %q: groups have settings when all brokers are upgraded",
+			req.Group)
 	}
 	for key := range req.Set {
 		if _, own := metadata.OwnSetting(key); own && level < feature.Subscriptions {
-			return api.Errorf(api.CodePolicyViolation, "group %q: %s can be set when all brokers are upgraded", req.Group, key)
+			return nil, api.Errorf(api.CodePolicyViolation, "group %q: %s can be set when all brokers are upgraded",
+				req.Group, key)
 		}
+	}
+	old := s.GroupSettings[req.Group]
+	if req.If != nil && !maps.Equal(req.If, old) {
+		return nil, api.Errorf(api.CodeControllerNotAvailable, "%q was changed meanwhile: try again", req.Group)
 	}
 	for _, key := range []string{metadata.ShareDeadLetter, metadata.DeadLetterTopic} {
 		if dead := req.Set[key]; dead != "" && s.Topics[dead] == nil {
-			return api.Errorf(api.CodeInvalidConfig, "%s=%s: there is no such topic: create it first", key, dead)
+			return nil, api.Errorf(api.CodeInvalidConfig, "%s=%s: there is no such topic: create it first", key, dead)
 		}
 	}
-	from := s.SubscribedTopic(cmp.Or(req.Set[api.SubscriptionTopic], s.GroupSettings[req.Group][api.SubscriptionTopic]))
+	from := s.SubscribedTopic(cmp.Or(req.Set[api.SubscriptionTopic], old[api.SubscriptionTopic]))
 	if to := req.Set[metadata.DeadLetterTopic]; from != "" && to != "" && to != from { // its own topic counts as none
 		if err := s.CheckDeadLetterCircle(from, to); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	cmd := &metadata.AlterGroup{Group: req.Group, New: req.New, Set: req.Set}
-	for _, key := range slices.Sorted(maps.Keys(s.GroupSettings[req.Group])) {
+	if level >= feature.AsChecked {
+		cmd.If = s.GroupFingerprint(req.Group)
+	}
+	for _, key := range slices.Sorted(maps.Keys(old)) {
 		if _, kept := req.Set[key]; slices.Contains(req.Unset, key) || req.Replace && !kept {
 			cmd.Unset = append(cmd.Unset, key)
 		}
 	}
-	if req.ValidateOnly {
-		_, _, err := metadata.Apply(s, s.Version+1, cmd)
-		return err
-	}
-	_, err = b.node.Propose(ctx, cmd)
-	return b.route.Error(err, nil)
+	return cmd, nil
 }

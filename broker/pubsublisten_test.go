@@ -653,20 +653,14 @@ func TestPubSubCreateAgain(t *testing.T) {
 			a, sub := newPubSubClient(t, c, 1), &pb.Subscription{Name: billingSub, Topic: ordersTopic}
 			c.CreateTopic("orders", 1, 1)
 			a.publish(ctx, "", "old")
-			slow := pubsub.New(api.Open(slowSeeks{c.Broker(1), func() error {
+			slow := servePubSub(ctx, t, slowSeeks{c.Broker(1), func() error {
 				if _, err := a.CreateSubscription(ctx, sub); err != nil {
 					t.Errorf("the second call: %v", err)
 				}
 				_, err := c.Broker(1).SendMessages(ctx, "orders", []api.Message{{Value: []byte("new")}})
 				return errors.Join(err, fate)
-			}}), pubsub.Options{})
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			go func() { _ = slow.Serve(l) }()
-			defer slow.Stop(ctx)
-			if _, err := dialPubSub(t, l.Addr().String()).CreateSubscription(ctx, sub); err == nil {
+			}})
+			if _, err := slow.CreateSubscription(ctx, sub); err == nil {
 				t.Fatal("the first call succeeds")
 			}
 			a.publish(ctx, "", "newer")
@@ -758,4 +752,84 @@ func TestPubSubWithoutDeadLetters(t *testing.T) {
 	if err != nil || n.Ready+n.Waiting != 1 {
 		t.Errorf("after five deliveries there are %+v, %v", n, err)
 	}
+}
+
+// TestPubSubChangesInTurn: each change goes to another broker, as behind a load balancer, and builds on the one before.
+func TestPubSubChangesInTurn(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Tune: withPubSub})
+	ctx, cancel := c.Context()
+	defer cancel()
+	at := []*pubsubClient{newPubSubClient(t, c, 1), newPubSubClient(t, c, 2), newPubSubClient(t, c, 3)}
+	must := func(_ any, err error) {
+		t.Helper()
+		if at = append(at[1:], at[0]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 3 { // of 7 steps each, so each step comes to each broker
+		must(at[0].CreateTopic(ctx, &pb.Topic{Name: ordersTopic}))
+		must(at[0].CreateSubscription(ctx, &pb.Subscription{Name: billingSub, Topic: ordersTopic}))
+		must(at[0].update(ctx, &pb.Subscription{AckDeadlineSeconds: 77}, "ack_deadline_seconds"))
+		must(at[0].update(ctx, &pb.Subscription{RetainAckedMessages: true}, "retain_acked_messages"))
+		s, err := at[0].update(ctx, &pb.Subscription{}, "labels")
+		if must(s, err); s.GetTopic() != ordersTopic || s.GetAckDeadlineSeconds() != 77 || !s.GetRetainAckedMessages() {
+			t.Fatalf("the subscription is %v", s)
+		}
+		must(at[0].DeleteSubscription(ctx, &pb.DeleteSubscriptionRequest{Subscription: billingSub}))
+		must(at[0].DeleteTopic(ctx, &pb.DeleteTopicRequest{Topic: ordersTopic}))
+	}
+}
+
+// update changes a field of the subscription.
+func (c *pubsubClient) update(ctx context.Context, s *pb.Subscription, path string) (*pb.Subscription, error) {
+	s.Name = billingSub
+	return c.UpdateSubscription(ctx,
+		&pb.UpdateSubscriptionRequest{Subscription: s, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{path}}})
+}
+
+// slowChanges is a broker at which something else happens before each change of a group's settings.
+type slowChanges struct {
+	api.Broker
+	before func()
+}
+
+func (b slowChanges) AlterGroup(ctx context.Context, req api.AlterGroupRequest) error {
+	b.before()
+	return b.Broker.AlterGroup(ctx, req)
+}
+
+// TestPubSubUpdateAfterDeletion: a subscription is deleted while it is updated. It does not come back, with all of its
+// topic's messages.
+func TestPubSubUpdateAfterDeletion(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: withPubSub})
+	ctx, cancel := c.Context()
+	defer cancel()
+	c.CreateTopic("orders", 1, 1)
+	a := newPubSubClient(t, c, 1)
+	a.create(ctx, &pb.Subscription{})
+	slow := servePubSub(ctx, t, slowChanges{c.Broker(1), func() {
+		if _, err := a.DeleteSubscription(ctx, &pb.DeleteSubscriptionRequest{Subscription: billingSub}); err != nil {
+			t.Error(err)
+		}
+	}})
+	for _, want := range []codes.Code{codes.Unavailable, codes.NotFound} { // Google's clients ask again
+		if _, err := slow.update(ctx, &pb.Subscription{}, "labels"); status.Code(err) != want {
+			t.Fatalf("%v; it should be %v", err, want)
+		}
+	}
+}
+
+// servePubSub gives a broker a front end of its own.
+func servePubSub(ctx context.Context, t *testing.T, b api.Broker) *pubsubClient {
+	t.Helper()
+	s := pubsub.New(api.Open(b), pubsub.Options{})
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() { _ = s.Serve(l) }()
+	t.Cleanup(func() { s.Stop(ctx) })
+	return dialPubSub(t, l.Addr().String())
 }

@@ -344,3 +344,22 @@ func TestSQSFIFOHasOnePartition(t *testing.T) {
 		t.Errorf("%d messages with the same ID, %v", len(got), err)
 	}
 }
+
+// TestSQSChangesInTurn: each change goes to another broker, as behind a load balancer, and builds on the one before.
+func TestSQSChangesInTurn(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Tune: withSQS})
+	ctx, cancel := c.Context()
+	defer cancel()
+	at := func(i int) *sqsClient {
+		return &sqsClient{t: t, url: "http://" + c.Broker(api.BrokerID(1+i%3)).SQSAddr(), http: http.DefaultClient}
+	}
+	at(0).must(ctx, "CreateQueue", object{"QueueName": "jobs"})
+	for i := range 6 {
+		at(i).must(ctx, "AddPermission", object{"QueueUrl": "jobs", "Label": fmt.Sprint("l", i),
+			"AWSAccountIds": []string{"111122223333"}, "Actions": []string{"SendMessage"}})
+	}
+	for i := range 6 {
+		at(i).must(ctx, "RemovePermission", object{"QueueUrl": "jobs", "Label": fmt.Sprint("l", 5-i)})
+	}
+}

@@ -38,7 +38,10 @@ type AlterBrokerRequest struct {
 type AlterGroupRequest struct {
 	Group string
 	// New: the group must not have any settings yet (CodeDuplicateResource).
-	New          bool
+	New bool
+	// If, unless it is nil, must be all settings of the group. The error is CodeControllerNotAvailable otherwise, which
+	// has clients make their request again.
+	If           map[string]string
 	Set          map[string]string
 	Unset        []string
 	Replace      bool

@@ -64,23 +64,6 @@ func changeTopics[T any](
 	return out
 }
 
-// syncPause is the pause between two attempts to bring the metadata up to date.
-const syncPause = 50 * time.Millisecond
-
-// awaitCurrent brings this broker's metadata up to date, for a change that depends on what it says. It outlasts an
-// election of the metadata's leader, as the change itself does.
-func (s *service) awaitCurrent(ctx context.Context) error {
-	for !s.broker.SyncMetadata(ctx) {
-		select {
-		case <-time.After(syncPause):
-		case <-ctx.Done():
-			return api.Errorf(api.CodeControllerNotAvailable,
-				"this broker cannot tell at the moment whether its metadata is up to date: try again shortly")
-		}
-	}
-	return nil
-}
-
 const (
 	// tooLate is what clients are told of a change that has not ended in time.
 	tooLate    = "the request's time was up before this was done; what has begun goes on: look again shortly"

@@ -1,8 +1,6 @@
 package metadata
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -79,27 +77,12 @@ func (ch *change) topic(name string) (*Topic, error) {
 	return nil, api.Errorf(api.CodeUnknownTopicOrPartition, "there is no topic %q", name)
 }
 
-// A Fingerprint stands for the ID and the settings of a topic. A command that carries one is skipped (Result.Skipped)
-// if the topic has another by now: what its proposer has checked may not hold any more. It needs feature.AsChecked.
-type Fingerprint string
-
-// Fingerprint returns that of the topic as it is. Replicas compare it, so its computation must never change.
-func (t *Topic) Fingerprint() Fingerprint {
-	b := slices.Clone(t.ID[:])
-	for _, key := range slices.Sorted(maps.Keys(t.Settings)) {
-		b = fmt.Appendf(b, "%d:%s%d:%s", len(key), key, len(t.Settings[key]), t.Settings[key])
-	}
-	return Fingerprint(fmt.Sprintf("%.16x", sha256.Sum256(b)))
-}
-
-func (f Fingerprint) fits(t *Topic) bool { return f == "" || f == t.Fingerprint() }
-
 func (c *AlterTopic) apply(ch *change) (Result, error) {
 	t, err := ch.topic(c.Name)
 	if err != nil {
 		return Result{}, err
 	}
-	if !c.If.fits(t) {
+	if c.If != "" && c.If != t.Fingerprint() {
 		return Result{Skipped: 1}, nil
 	}
 	next := cloneMap(t.Settings)
@@ -118,7 +101,7 @@ func (c *GrowTopic) apply(ch *change) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if !c.If.fits(t) {
+	if c.If != "" && c.If != t.Fingerprint() {
 		return Result{Skipped: 1}, nil
 	}
 	if int(c.From) != len(t.Partitions) {

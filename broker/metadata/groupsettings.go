@@ -133,6 +133,7 @@ type AlterGroup struct {
 	New   bool              `json:"new,omitempty"` // CodeDuplicateResource if the group has settings
 	Set   map[string]string `json:"set,omitempty"`
 	Unset []string          `json:"unset,omitempty"`
+	If    Fingerprint       `json:"if,omitempty"`
 }
 
 func (*AlterGroup) kind() string { return "alter-group" }
@@ -151,6 +152,9 @@ func (c *AlterGroup) check(*State) error {
 }
 
 func (c *AlterGroup) apply(ch *change) (Result, error) {
+	if c.If != "" && c.If != ch.s.GroupFingerprint(c.Group) {
+		return Result{Skipped: 1}, nil
+	}
 	old := ch.s.GroupSettings[c.Group]
 	next := cloneMap(old)
 	for _, key := range c.Unset {

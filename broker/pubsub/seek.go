@@ -151,8 +151,9 @@ func (s *subscriber) UpdateSnapshot(ctx context.Context, req *pb.UpdateSnapshotR
 	for key, value := range labels {
 		set[api.TagPrefix+key] = value
 	}
+	err = b.AlterGroup(ctx, api.AlterGroupRequest{Group: d.Name, If: d.Settings, Set: set, Replace: true})
 	d.Settings = set
-	return toSnapshot(r, &d), b.AlterGroup(ctx, api.AlterGroupRequest{Group: d.Name, Set: set, Replace: true})
+	return toSnapshot(r, &d), err
 }
 
 func (s *subscriber) DeleteSnapshot(ctx context.Context, req *pb.DeleteSnapshotRequest) (*emptypb.Empty, error) {

@@ -124,6 +124,20 @@ var usages = map[string]api.Usage{
 	pb.Publisher_Publish_FullMethodName: api.UsesProduce, pb.Subscriber_Pull_FullMethodName: api.UsesFetch,
 }
 
+// changes are the calls that make a change of what they find. They begin with current metadata.
+var changes = map[string]bool{
+	pb.Publisher_UpdateTopic_FullMethodName:         true,
+	pb.Publisher_DetachSubscription_FullMethodName:  true,
+	pb.Subscriber_CreateSubscription_FullMethodName: true,
+	pb.Subscriber_UpdateSubscription_FullMethodName: true,
+	pb.Subscriber_DeleteSubscription_FullMethodName: true,
+	pb.Subscriber_ModifyPushConfig_FullMethodName:   true,
+	pb.Subscriber_CreateSnapshot_FullMethodName:     true,
+	pb.Subscriber_UpdateSnapshot_FullMethodName:     true,
+	pb.Subscriber_DeleteSnapshot_FullMethodName:     true,
+	pb.Subscriber_Seek_FullMethodName:               true,
+}
+
 // unary is what each call passes that is not a stream.
 func (s *Server) unary(
 	ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
@@ -140,6 +154,11 @@ func (s *Server) unary(
 			d.Round(time.Millisecond))
 	} else if !pause(ctx, d) {
 		return nil, toStatus(ctx.Err())
+	}
+	if changes[info.FullMethod] {
+		if err := api.AwaitCurrent(ctx, broker); err != nil {
+			return nil, toStatus(err)
+		}
 	}
 	var resp any
 	if usages[info.FullMethod] == api.UsesFetch {

@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -342,7 +343,8 @@ func (s *subscriber) alter(
 			set[key] = value
 		}
 	}
-	if err := b.AlterGroup(ctx, api.AlterGroupRequest{Group: r.name, Set: set, Replace: true}); err != nil {
+	err = b.AlterGroup(ctx, api.AlterGroupRequest{Group: r.name, If: d.Settings, Set: set, Replace: true})
+	if err != nil {
 		return nil, err
 	}
 	d.Settings = set
@@ -444,21 +446,21 @@ func (s *subscriber) DeleteSubscription(
 // remove removes a subscription or a snapshot in three steps. It is marked first, or somebody who receives would begin
 // it anew. Then the partitions drop it. Its settings go last, so that it can be found and removed after a failure.
 func remove(ctx context.Context, b api.Broker, d *api.SubscriptionDescription) error {
+	settings := maps.Clone(d.Settings)
 	if d.Topic != "" {
-		mark := map[string]string{
-			api.SubscriptionTopic: d.Settings[api.SubscriptionTopic], detachedNote: api.SubscriptionDeleting,
-		}
+		mark := map[string]string{detachedNote: api.SubscriptionDeleting}
 		if d.Settings[expiryNote] != "" {
 			mark[expiryNote] = "0" // nobody seeks to what is left of a snapshot
 		}
-		if err := b.AlterGroup(ctx, api.AlterGroupRequest{Group: d.Name, Set: mark}); err != nil {
+		if err := b.AlterGroup(ctx, api.AlterGroupRequest{Group: d.Name, If: d.Settings, Set: mark}); err != nil {
 			return err
 		}
+		maps.Copy(settings, mark)
 		if err := b.DropSubscription(ctx, api.QueueRef{Queue: d.Topic, Subscription: d.Name}); err != nil {
 			return err
 		}
 	}
-	return b.AlterGroup(ctx, api.AlterGroupRequest{Group: d.Name, Replace: true})
+	return b.AlterGroup(ctx, api.AlterGroupRequest{Group: d.Name, If: settings, Replace: true})
 }
 
 func (p *publisher) DetachSubscription(
@@ -469,7 +471,8 @@ func (p *publisher) DetachSubscription(
 	if err != nil {
 		return nil, err
 	}
-	err = b.AlterGroup(ctx, api.AlterGroupRequest{Group: d.Name, Set: map[string]string{detachedNote: yes}})
+	mark := map[string]string{detachedNote: yes}
+	err = b.AlterGroup(ctx, api.AlterGroupRequest{Group: d.Name, If: d.Settings, Set: mark})
 	if err == nil && d.Topic != "" {
 		err = b.DropSubscription(ctx, api.QueueRef{Queue: d.Topic, Subscription: d.Name})
 	}

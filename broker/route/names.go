@@ -22,14 +22,10 @@ func (r *Router) Sync(ctx context.Context) bool {
 	return err == nil
 }
 
-// currentWait bounds how long a change waits for current metadata. It outlasts an election of the metadata's leader, as
-// a proposal does: librdkafka does not repeat a deletion that was refused.
-const currentWait = 30 * time.Second
-
 // Current returns the metadata with all that was committed when it was called. A change that is made of what the
 // metadata says begins with it. Sync is not enough there: the change would go on with old metadata, and succeed.
 func (r *Router) Current(ctx context.Context) (*metadata.State, error) {
-	ctx, cancel := context.WithTimeout(ctx, currentWait)
+	ctx, cancel := context.WithTimeout(ctx, api.CurrentWait)
 	defer cancel()
 	if err := r.Metadata.Sync(ctx); err != nil {
 		return nil, r.Error(err, nil)

@@ -15,6 +15,7 @@ type queues interface {
 	AlterTopic(ctx context.Context, req api.AlterTopicRequest) (api.TopicDescription, error)
 	DescribeTopic(ctx context.Context, name string) (api.TopicDescription, error)
 	DeleteTopic(ctx context.Context, req api.DeleteTopicRequest) error
+	SyncMetadata(ctx context.Context) bool
 	Throttled(u api.Usage) time.Duration
 	Busy() (done func())
 }
@@ -51,10 +52,20 @@ func does[Request, Result any](uses api.Usage, f func(*call, context.Context, *R
 	}}
 }
 
+// changes is does for a method that makes a change of what it finds. It begins with current metadata.
+func changes[Request, Result any](f func(*call, context.Context, *Request) (Result, error)) action {
+	return does(api.UsesTime, func(c *call, ctx context.Context, req *Request) (res Result, err error) {
+		if err := api.AwaitCurrent(ctx, c); err != nil {
+			return res, err
+		}
+		return f(c, ctx, req)
+	})
+}
+
 // actions is the table of all that SQS has.
 var actions = map[string]action{
-	"AddPermission":                does(api.UsesTime, (*call).addPermission),
-	"CancelMessageMoveTask":        does(api.UsesTime, (*call).cancelMove),
+	"AddPermission":                changes((*call).addPermission),
+	"CancelMessageMoveTask":        changes((*call).cancelMove),
 	"ChangeMessageVisibility":      does(api.UsesTime, (*call).changeVisibility),
 	"ChangeMessageVisibilityBatch": does(api.UsesTime, (*call).changeVisibilityBatch),
 	"CreateQueue":                  does(api.UsesMutations, (*call).createQueue),
@@ -69,11 +80,11 @@ var actions = map[string]action{
 	"ListQueues":                   does(api.UsesTime, (*call).listQueues),
 	"PurgeQueue":                   does(api.UsesTime, (*call).purgeQueue),
 	"ReceiveMessage":               does(api.UsesFetch, (*call).receiveMessage),
-	"RemovePermission":             does(api.UsesTime, (*call).removePermission),
+	"RemovePermission":             changes((*call).removePermission),
 	"SendMessage":                  does(api.UsesProduce, (*call).sendMessage),
 	"SendMessageBatch":             does(api.UsesProduce, (*call).sendMessageBatch),
-	"SetQueueAttributes":           does(api.UsesTime, (*call).setQueueAttributes),
-	"StartMessageMoveTask":         does(api.UsesTime, (*call).startMove),
+	"SetQueueAttributes":           changes((*call).setQueueAttributes),
+	"StartMessageMoveTask":         changes((*call).startMove),
 	"TagQueue":                     does(api.UsesTime, (*call).tagQueue),
 	"UntagQueue":                   does(api.UsesTime, (*call).untagQueue),
 }

@@ -33,6 +33,7 @@ func newFake() *fake {
 }
 
 func (f *fake) Throttled(api.Usage) time.Duration { return 0 }
+func (f *fake) SyncMetadata(context.Context) bool { return true }
 func (f *fake) Busy() (done func())               { return func() {} }
 
 func (f *fake) DescribeQueue(_ context.Context, name string) (api.QueueDescription, error) {

@@ -62,7 +62,7 @@ const (
 	// Withheld: a consumer group that changes to the newer protocol waits for what classic members have yet to give up.
 	Withheld Level = 7
 
-	// AsChecked: a change of a topic is made only if the topic is still as it was when the change was checked.
+	// AsChecked: a topic's or a group's settings change only if they are still as they were when the change was checked.
 	AsChecked Level = 8
 
 	// No release has levels 2 to 8 yet. They differ so that clusters of earlier builds can be upgraded broker by broker.
