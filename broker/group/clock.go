@@ -1,6 +1,7 @@
 package group
 
 import (
+	"math"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -112,6 +113,29 @@ func (t *term) notSynced(tm timer) []string {
 // sweep proposes the expiry of offsets. It does so only if there is something to expire, so that an idle partition's
 // log does not grow.
 //
+// An expiry that no offset is old enough for goes first. It tells the machine the log's time, which the machine does
+// not know after a checkpoint, or when others have written to the partition.
+func (t *term) sweep(tm timer) {
+	t.timers.Set(tm.Key, time.Now().Add(t.c.settings.OffsetsRetentionCheck), 0)
+	t.assigner.lookAtTopics(lookForNew) // a commit may have come after its deleted topic was forgotten
+	if t.expiry() == nil {
+		return
+	}
+	// What fails here is left to the next check.
+	_ = t.post(&ExpireOffsets{RetentionMs: math.MaxInt64}, func(_ Result, err *api.Error) {
+		if err != nil {
+			return
+		}
+		t.mu.Lock()
+		defer t.mu.Unlock() // no regular expression is proposed between the look and the expiry
+		if ev := t.expiry(); ev != nil && t.regexes == 0 {
+			_ = t.post(ev, func(Result, *api.Error) {})
+		}
+	})
+}
+
+// expiry returns the event that removes what is old now; nil: there is nothing to remove, or that cannot be told.
+//
 // Two clocks may be wrong. This broker's clock may have jumped ahead: then nothing is proposed until it is right again,
 // or has stayed there for a day. Or an earlier leader's clock was ahead: then the machine's time, which never goes
 // back, is still ahead, and ages are counted by it. The proposed retention is longer by the difference, so that nothing
@@ -119,25 +143,22 @@ func (t *term) notSynced(tm timer) []string {
 //
 // The state machine knows the topics of a regular expression only by the target. While that is missing, their offsets
 // look unused, and the expiry is left to the next check.
-func (t *term) sweep(tm timer) {
-	t.timers.Set(tm.Key, time.Now().Add(t.c.settings.OffsetsRetentionCheck), 0)
+func (t *term) expiry() *ExpireOffsets {
 	wall := t.c.now()
 	if _, jumped := t.c.guard.Believe(wall, time.Now()); jumped > 0 {
 		t.c.logger.Warn("the clock has jumped ahead: no offsets expire until it is right, or has been there for a day",
 			"jumped", jumped)
-		return
+		return nil
 	}
 	retention := t.c.settings.OffsetsRetention.Milliseconds()
-	t.assigner.lookAtTopics(lookForNew) // a commit may have come after its deleted topic was forgotten
-	t.mu.Lock()
-	defer t.mu.Unlock() // no regular expression is proposed between the look and the expiry
-	now, due, unsure := wall.UnixMilli(), false, t.regexes > 0
+	now, due, unsure := wall.UnixMilli(), false, false
 	t.machine.each(func(g *group) {
 		due = due || g.idle() || len(g.expired(now, retention)) > 0
 		unsure = unsure || g.unresolved() && len(g.expired(now, retention)) > 0
 	})
-	if due && !unsure {
-		ahead := max(t.machine.clock.Load()-now, 0)
-		_ = t.post(&ExpireOffsets{RetentionMs: retention + ahead}, func(Result, *api.Error) {}) // else at the next check
+	if !due || unsure {
+		return nil
 	}
+	ahead := max(t.machine.clock.Load()-now, 0)
+	return &ExpireOffsets{RetentionMs: retention + ahead}
 }

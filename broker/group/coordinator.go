@@ -23,7 +23,7 @@ type Coordinator struct {
 	limits   Limits
 	logger   hclog.Logger
 
-	guard wallclock.Guard  // used by the clock goroutine of the running term only
+	guard wallclock.Guard
 	now   func() time.Time // the wall clock; a seam
 }
 

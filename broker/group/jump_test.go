@@ -81,3 +81,32 @@ func TestClockJumpIsBelieved(t *testing.T) {
 		}
 	})
 }
+
+// TestClockJumpBeforeARestart: the log's time stays ahead after a clock was put right. A machine that begins with a
+// checkpoint has not been told that time yet.
+func TestClockJumpBeforeARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newFakeLog(t, 2, Settings{})
+		l.topics.Store("t", int32(1))
+		ahead := wallClock(l.brokers[0])
+		b := l.start(0)
+		defer l.stop()
+		commitFor(t, b, "old")
+		time.Sleep(5 * 24 * time.Hour)
+		commitFor(t, b, "young")
+		ahead.Store(int64(tenYears))
+		commitFor(t, b, "jumped")
+		b.LeaderStop()
+
+		restarted := l.brokers[1]
+		restarted.machine.clock.Store(0) // it is in no checkpoint
+		if err := restarted.machine.Restore(must[[]byte](t)(b.machine.Checkpoint())); err != nil {
+			t.Fatal(err)
+		}
+		l.start(1)
+		time.Sleep(3 * 24 * time.Hour)
+		if old, young := hasOffsets(t, restarted, "old"), hasOffsets(t, restarted, "young"); old || !young {
+			t.Errorf("offsets of eight days are there: %t, those of three days: %t", old, young)
+		}
+	})
+}
