@@ -283,3 +283,31 @@ func TestOffsetsOfARegexOutliveItsJoin(t *testing.T) {
 		})
 	}
 }
+
+// TestOffsetsOfARegexOutliveADeparture: a member leaves, and its topic is in nobody's target until there is a new one.
+// The retention check must not come in between.
+func TestOffsetsOfARegexOutliveADeparture(t *testing.T) {
+	// A proposal takes a millisecond. The member leaves just before the check, or during it.
+	for _, before := range []time.Duration{500 * time.Microsecond, -500 * time.Microsecond} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newFakeLog(t, 1, Settings{OffsetsRetention: 10 * time.Second, OffsetsRetentionCheck: 20 * time.Second})
+			l.create("t", 0, 1)
+			l.brokers[0].cfg.Topics = func() []string { return []string{"t"} }
+			c, check := l.start(0), time.Now().Add(20*time.Second)
+			defer l.stop()
+			commitFor(t, c, "g")
+			commitFor(t, c, "unused")
+			for _, id := range []string{"a", "b"} { // the first one keeps the partition
+				req := joining(id)
+				req.Regex = new("t.*")
+				must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, req))
+			}
+			time.Sleep(time.Until(check) - before) // virtual
+			must[api.ConsumerPlace](t)(c.ConsumerHeartbeat(ctx, beating("a", -1)))
+			time.Sleep(21 * time.Second)
+			if used, unused := hasOffsets(t, c, "g"), hasOffsets(t, c, "unused"); !used || unused {
+				t.Errorf("leaving %v before the check: offsets in use are there: %t, unused ones: %t", before, used, unused)
+			}
+		})
+	}
+}

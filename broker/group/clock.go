@@ -114,7 +114,8 @@ func (t *term) notSynced(tm timer) []string {
 // log does not grow.
 //
 // An expiry that no offset is old enough for goes first. It tells the machine the log's time, which the machine does
-// not know after a checkpoint, or when others have written to the partition.
+// not know after a checkpoint, or when others have written to the partition. The real expiry follows before any other
+// event, so it meets the groups as they were looked at.
 func (t *term) sweep(tm timer) {
 	t.timers.Set(tm.Key, time.Now().Add(t.c.settings.OffsetsRetentionCheck), 0)
 	t.assigner.lookAtTopics(lookForNew) // a commit may have come after its deleted topic was forgotten
@@ -126,10 +127,8 @@ func (t *term) sweep(tm timer) {
 		if err != nil {
 			return
 		}
-		t.mu.Lock()
-		defer t.mu.Unlock() // no regular expression is proposed between the look and the expiry
-		if ev := t.expiry(); ev != nil && t.regexes == 0 {
-			_ = t.post(ev, func(Result, *api.Error) {})
+		if ev := t.expiry(); ev != nil {
+			t.queue.AddNext(encodeEvent(ev))
 		}
 	})
 }

@@ -47,7 +47,7 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, req api.ConsumerHea
 		return api.ConsumerPlace{}, err
 	}
 	if changes {
-		res, err := t.proposeHeartbeat(ctx, ev)
+		res, err := t.propose(ctx, ev)
 		switch {
 		case err != nil:
 			return api.ConsumerPlace{}, err
@@ -65,21 +65,6 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, req api.ConsumerHea
 		}
 	}
 	return t.placeOf(ev, before.parts)
-}
-
-// proposeHeartbeat is propose, and has sweep know of a regular expression that is on its way.
-func (t *term) proposeHeartbeat(ctx context.Context, ev *Heartbeat) (Result, error) {
-	if ev.Regex != nil && *ev.Regex != "" {
-		t.countRegexes(1)
-		defer t.countRegexes(-1)
-	}
-	return t.propose(ctx, ev)
-}
-
-func (t *term) countRegexes(n int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.regexes += n
 }
 
 // deletedOf returns the partitions that a member was given and that do not exist any more. It must not get new ones of

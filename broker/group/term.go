@@ -27,8 +27,6 @@ type term struct {
 
 	mu      sync.Mutex
 	watches map[string]*watch
-	// regexes counts the heartbeats with a regular expression that are proposed and not applied yet: see sweep.
-	regexes int
 }
 
 // watch is what the term knows of a group beside its replicated state.

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -88,6 +89,15 @@ func TimedOut(ctx context.Context) *api.Error {
 // Add queues an event. Unless it returns an error, done will be called once, on the proposer's goroutine; it must not
 // block.
 func (q *Queue[R]) Add(event []byte, done func(R, *api.Error)) error { return q.add(event, nil, done) }
+
+// AddNext queues a small event in front of all that wait; nobody hears of its result. Only the done of an event that
+// has succeeded may call it. No command is on its way then, so the event meets the state that done has seen.
+func (q *Queue[R]) AddNext(event []byte) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.events = slices.Insert(q.events, 0, &pending[R]{event: event, done: func(R, *api.Error) {}})
+	q.bytes += len(event)
+}
 
 func (q *Queue[R]) add(event []byte, check func() error, done func(R, *api.Error)) error {
 	q.mu.Lock()
