@@ -28,6 +28,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -57,6 +58,7 @@ import (
 	"github.com/flotilla-log/flotilla/membership"
 	"github.com/flotilla-log/flotilla/partition/stable"
 	"github.com/flotilla-log/flotilla/partition/transport"
+	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/raftlog/journal"
 )
 
@@ -104,6 +106,9 @@ type Broker struct {
 
 	cfg Config
 	log hclog.Logger
+
+	// logGuard watches time.Now, with which raft stamps entries, from the broker's start on.
+	logGuard wallclock.Guard
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -173,6 +178,7 @@ func New(cfg Config) (*Broker, error) {
 		cfg: cfg, log: cfg.Logger, bootstrap: wake.NewNotifier(),
 		ready: make(chan struct{}), failed: make(chan error, 1),
 	}
+	b.logGuard.Believe(time.Now(), time.Now())
 	b.metrics = metrics.New(cfg.Version)
 	b.quotas = quota.New(b.limitsNow, func(limit string) { b.metrics.Exceeded.WithLabelValues(limit).Inc() })
 	b.descriptors = descriptors.New(b.log)

@@ -49,7 +49,7 @@ func (s *Settings) frontMin() int { return max(s.openMax()/200, 1) }
 func (s *Settings) enoughInFront(list []*message, now int64) int {
 	n := s.frontMin()
 	for i := 0; i < min(n, len(list)) && n < 10*s.frontMin(); i++ {
-		if list[i].expired(now) {
+		if s.expired(list[i], now) {
 			n++
 		}
 	}

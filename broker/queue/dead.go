@@ -94,8 +94,8 @@ func (t *term) tendAll() (end record.Offset, quiet bool) {
 	}
 	end, quiet = log.Offsets().Stable, true
 	for _, name := range t.groups() {
-		if saved := t.s.cfg.Settings(name).Saved; !saved.IsZero() {
-			if quiet = false; time.Since(saved) > savedSlack { // else retention would go on keeping messages for it
+		if s := t.s.cfg.Settings(name); !s.Saved.IsZero() {
+			if quiet = false; s.believed.Sub(s.Saved) > savedSlack { // else retention would go on keeping messages for it
 				_, _ = t.propose(t.Context(), &Forget{Group: name}) // or a second later
 			}
 			continue
@@ -163,7 +163,8 @@ func (t *term) passExpired(name string, offsets record.Offsets) (next int64) {
 	settings := t.s.cfg.Settings(name)
 	altered := h.by != settings.expiry()
 	t.s.cfg.Machine.view(name, func(g *group, now int64) {
-		old := !h.known || altered || h.next != g.next || offsets.Stable > h.end || h.expires > 0 && h.expires <= now
+		expired := h.expires > 0 && h.expires <= settings.expiryTime(now)
+		old := !h.known || altered || h.next != g.next || offsets.Stable > h.end || expired
 		_, turning := g.runningOut(now, &settings)
 		look = old && (g.next < offsets.Stable || g.waiting() > 0) || turning > 0 || g.nearing(now+pageAhead.Milliseconds())
 	})

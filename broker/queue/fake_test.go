@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -22,12 +23,14 @@ type fakePartition struct {
 	settings Settings
 	saved    time.Time   // when savedGroup ends, if it is a saved position
 	alone    atomic.Bool // nobody tells whether the settings are up to date
+	guard    wallclock.Guard
 	service  *Service
 	proposed atomic.Int32 // commands, without those that came with batches
 
 	mu       sync.Mutex
 	machine  *Machine
 	term     uint64
+	ahead    time.Time // the log's time is not before that
 	batches  [][]byte
 	commands [][]byte
 	start    record.Offset // of the log
@@ -56,7 +59,7 @@ func (p *fakePartition) lead(m *Machine) {
 	p.term++
 	p.mu.Unlock()
 	p.service = New(Config{
-		Partition: p, Machine: m, Records: func() Records { return p },
+		Partition: p, Machine: m, Records: func() Records { return p }, Guard: &p.guard,
 		Settings: func(group string) Settings {
 			s := p.settings
 			if group == savedGroup {
@@ -157,9 +160,19 @@ func (p *fakePartition) overtakeWith(ev Event) {
 func (p *fakePartition) apply(cmd []byte) any {
 	p.mu.Lock()
 	p.commands = append(p.commands, cmd)
-	index := raftlog.Index(len(p.commands))
+	index, at := raftlog.Index(len(p.commands)), time.Now()
+	if at.Before(p.ahead) {
+		at = p.ahead
+	}
 	p.mu.Unlock()
-	return p.machine.Apply(cmd, time.Now(), index)
+	return p.machine.Apply(cmd, at, index)
+}
+
+// stamp stands for an entry of a leader whose clock was ahead. The log's time never goes back.
+func (p *fakePartition) stamp(at time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ahead = at
 }
 
 // trim removes what is in the log, of records and commands.

@@ -106,7 +106,7 @@ func (g *group) inTurn(now int64, settings *Settings) (free []message, busy map[
 			continue
 		}
 		for _, m := range g.inFront(k) {
-			if m.finished() || m.free <= now && m.expired(now) {
+			if m.finished() || m.free <= now && settings.expired(m, now) {
 				continue
 			}
 			if m.free > now || settings.dead(m, now) {

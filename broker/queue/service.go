@@ -18,6 +18,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/filter"
 	"github.com/flotilla-log/flotilla/raftlog"
@@ -45,7 +46,9 @@ type Config struct {
 	// GiveBack returns messages that no worker got, whichever broker leads by now. It does not wait for that. If it
 	// fails, their locks end by themselves.
 	GiveBack func(group string, messages []Message)
-	Logger   hclog.Logger
+	// Guard watches time.Now, for the whole broker.
+	Guard  *wallclock.Guard
+	Logger hclog.Logger
 }
 
 // Records is what a Service needs of the partition's log. *partition.Replica implements it.
@@ -81,6 +84,20 @@ type Settings struct {
 	Saved      time.Time     // the group is a saved position, and ends then: nobody receives from it; zero: it is none
 	OpenMax    int           // how many messages may be open; 0: openMax, or orderedMax
 	Filter     filter.Filter // only messages that match are given out; the others end when the group passes them
+
+	believed time.Time // when the Service asked for these settings, by a clock that does not jump ahead
+}
+
+// skewMax is how far the log's time may be ahead of the leader's before messages do not expire by it.
+const skewMax = time.Minute
+
+// expiryTime is the time by which messages expire, Unix ms. Usually that is now, as Machine.view tells it. But now is
+// far ahead if this broker's clock has jumped, or an earlier leader's: then even new messages would expire.
+func (s *Settings) expiryTime(now int64) int64 {
+	if believed := s.believed.UnixMilli(); !s.believed.IsZero() && now-believed > skewMax.Milliseconds() {
+		return believed
+	}
+	return now
 }
 
 // backoff is how long a message waits that was given out count times and failed.
@@ -135,11 +152,13 @@ func (s *Settings) facts(r *record.Record) (f facts) {
 
 // drops says that a message that has expired gets no dead letter.
 func (s *Settings) drops(r *record.Record, now int64) bool {
-	return s.DeadLetter == "" || s.Drop && after(r, s.Expire) <= now
+	return s.DeadLetter == "" || s.Drop && after(r, s.Expire) <= s.expiryTime(now)
 }
 
 // dead says that a message is not given out again: it was given out too often, or has expired.
-func (s *Settings) dead(m *message, now int64) bool { return s.exhausted(m) || m.expired(now) }
+func (s *Settings) dead(m *message, now int64) bool { return s.exhausted(m) || s.expired(m, now) }
+
+func (s *Settings) expired(m *message, now int64) bool { return m.expired(s.expiryTime(now)) }
 
 func (s *Settings) exhausted(m *message) bool {
 	return s.Deliveries > 0 && m.deliveries() >= uint32(s.Deliveries)
@@ -168,6 +187,11 @@ func New(cfg Config) *Service {
 		cfg.Logger = hclog.NewNullLogger()
 	}
 	s := &Service{cfg: cfg}
+	s.cfg.Settings = func(group string) Settings {
+		settings := cfg.Settings(group)
+		settings.believed, _ = cfg.Guard.Believe(time.Now(), time.Now())
+		return settings
+	}
 	cfg.Machine.only = func() []string { return cfg.Settings("").Only }
 	s.Leadership = service.NewLeadership(cfg.Partition, s.begin)
 	return s
@@ -309,7 +333,7 @@ func countLater(ctx context.Context, log Records, s *Settings, from, to record.O
 	err = first.load(ctx, log, from, countBytes)
 	for i := range first.records {
 		r := &first.records[i]
-		if m := (message{facts: s.facts(r)}); r.Offset >= from && r.Offset < to && s.due(r) > now && !m.expired(now) {
+		if m := (message{facts: s.facts(r)}); r.Offset >= from && r.Offset < to && s.due(r) > now && !s.expired(&m, now) {
 			n++
 		}
 	}

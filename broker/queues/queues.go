@@ -25,13 +25,15 @@ import (
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record/filter"
 )
 
 // Config is what Queues need beside a Router. All of it is required, but for OpenMax.
 type Config struct {
-	Now func() time.Time // the wall clock
+	Now   func() time.Time // the wall clock
+	Guard *wallclock.Guard // of time.Now
 	// Append appends a batch, whichever broker leads its partition.
 	Append func(context.Context, api.AppendRequest) (api.AppendResult, error)
 	// OpenMax is how many messages a subscription may have in memory, in each partition; 0: as many as package queue
@@ -81,7 +83,7 @@ func (q *Queues) Close() {
 func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 	return queue.New(queue.Config{
 		Partition: h, Machine: queue.NewMachine(q.route.Logger), Settings: q.settingsOf(h.TP.Topic), Sync: q.route.Sync,
-		Logger: q.route.Logger,
+		Guard: q.cfg.Guard, Logger: q.route.Logger,
 		Records: func() queue.Records {
 			if r := h.Open(); r != nil {
 				return r

@@ -25,7 +25,7 @@ const levels = "proto/feature"
 
 // below is what the parts of api.Broker are made of.
 var below = []string{"broker/api/...", "broker/calls", "broker/metadata", "broker/replicas", "broker/wake", "partition",
-	"proto/record/..."}
+	"partition/wallclock", "proto/record/..."}
 
 // rules are tried from the top; the first whose pattern covers a package applies to it. A package that no rule covers
 // fails the test, so that a new folder gets its place by decision.

@@ -1,0 +1,63 @@
+package queue
+
+import (
+	"testing"
+	"time"
+)
+
+const year = 365 * 24 * time.Hour
+
+// expiring are queues whose messages are dropped after an hour.
+var expiring = map[string]Settings{
+	"plain":      {Queue: true, Lock: time.Minute, Expire: time.Hour},
+	"order":      {Queue: true, Lock: time.Minute, Expire: time.Hour, Order: true},
+	"fifo":       {Queue: true, Lock: time.Minute, Expire: time.Hour, Order: true, FIFO: true},
+	"priorities": {Queue: true, Lock: time.Minute, Expire: time.Hour, Priorities: true},
+}
+
+// TestClockJumpExpiresNothing: messages stay for their time, and no longer, while the leader's clock is a year ahead.
+// So they do after it was put right, although the log's time stays where it was.
+func TestClockJumpExpiresNothing(t *testing.T) {
+	for name, s := range expiring {
+		for whose, behind := range map[string]time.Duration{"leader": year, "log": 0} {
+			t.Run(name+"/"+whose, func(t *testing.T) {
+				withQueue(t, s, func(t *testing.T, p *fakePartition) {
+					// The test's clock cannot be set. So the true time is a year before it, or the log's a year after.
+					now := func() time.Time { return time.Now().Add(-behind) }
+					p.guard.Believe(now(), time.Now())
+					p.stamp(now().Add(year))
+					p.sendAt(now().UnixMilli(), 3, []byte("k"))
+					p.settle(p.expect(1, 0)[0], Settlement{Item: Item{Verb: Release}})
+					time.Sleep(59 * time.Minute)
+					for _, m := range p.expect(2, 0, 1) {
+						p.settle(m, Settlement{Item: Item{Verb: Release}})
+					}
+					time.Sleep(2 * time.Minute)
+					p.expect(3)
+					if from := p.machine.Unsettled(); from != 3 {
+						t.Errorf("after their time, messages are kept from %d", from)
+					}
+				})
+			})
+		}
+	}
+}
+
+// TestClockJumpKeepsSavedPositions: a leader whose clock is a year ahead does not take a saved position for ended.
+func TestClockJumpKeepsSavedPositions(t *testing.T) {
+	withQueue(t, Settings{Queue: true, Lock: time.Minute}, func(t *testing.T, p *fakePartition) {
+		now := time.Now().Add(-year)
+		p.guard.Believe(now, time.Now())
+		p.saved = now.Add(time.Hour)
+		p.send(1)
+		p.take(1)
+		if err := p.service.Like(t.Context(), savedGroup, ""); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []bool{true, false} {
+			if time.Sleep(90 * time.Minute); p.machine.has(savedGroup) != want {
+				t.Fatalf("the position is there: %t", !want)
+			}
+		}
+	})
+}
