@@ -107,8 +107,9 @@ type Broker struct {
 	cfg Config
 	log hclog.Logger
 
-	// logGuard watches time.Now, with which raft stamps entries, from the broker's start on.
-	logGuard wallclock.Guard
+	// The guards watch the wall clock from the broker's start on. guard has Seams.Now; logGuard has time.Now, with which
+	// raft stamps entries.
+	guard, logGuard wallclock.Guard
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -178,6 +179,7 @@ func New(cfg Config) (*Broker, error) {
 		cfg: cfg, log: cfg.Logger, bootstrap: wake.NewNotifier(),
 		ready: make(chan struct{}), failed: make(chan error, 1),
 	}
+	b.guard.Believe(cfg.Seams.Now(), time.Now())
 	b.logGuard.Believe(time.Now(), time.Now())
 	b.metrics = metrics.New(cfg.Version)
 	b.quotas = quota.New(b.limitsNow, func(limit string) { b.metrics.Exceeded.WithLabelValues(limit).Inc() })

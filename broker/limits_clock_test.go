@@ -1,12 +1,14 @@
 package broker_test
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/client"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
@@ -106,5 +108,41 @@ func TestTimesOfRecords(t *testing.T) {
 		if err != nil || r.Offsets[0].Offset != x.want || r.Offsets[0].Error != nil {
 			t.Errorf("the first record at %d or later: %v %v, want %d", x.at, r, err, x.want)
 		}
+	}
+}
+
+// TestClockJumpBeforeAReplicaOpens: the broker knows that its clock has jumped, and so does a replica that it opens
+// afterwards. Retention drops the record that is old, and not the one behind it.
+func TestClockJumpBeforeAReplicaOpens(t *testing.T) {
+	t.Parallel()
+	clock := &jumpy{}
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		cfg.Seams.Now, cfg.Seams.RetentionEvery = clock.Now, 10*time.Millisecond
+	}})
+	ctx, cancel := c.Context()
+	defer cancel()
+	clock.set(years)
+	c.CreateTopic("t", 1, 1, "retention.ms", "-1")
+	p := newProducer(t, newClient(t, c))
+	for i, at := range []time.Time{time.Now().Add(-years), time.Now(), time.Now()} {
+		clock.set(time.Duration(1+i) * years) // each record gets a segment
+		if _, err := p.Append(ctx, "t", 0, []*client.Record{{Timestamp: at}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b := c.Broker(1)
+	if _, err := b.AlterTopic(ctx, api.AlterTopicRequest{Name: "t", Unset: []string{"retention.ms"}}); err != nil {
+		t.Fatal(err)
+	}
+	var first api.ListedOffset
+	c.Eventually("the old record goes", func() (err error) {
+		first, err = b.ListOffset(ctx, api.TopicPartition{Topic: "t"}, api.Position{Kind: api.PositionEarliest})
+		if err == nil && first.Offset == 0 {
+			err = errors.New("it is there")
+		}
+		return err
+	})
+	if first.Offset != 1 {
+		t.Errorf("the log begins at %d", first.Offset)
 	}
 }

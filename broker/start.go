@@ -218,6 +218,7 @@ func (b *Broker) openServices(context.Context) error {
 	b.transactions = transactions.New(b.route, transactions.Config{
 		Coordinators: b.coordinators, NewProducerID: b.newProducerID, HangingAfter: b.cfg.Timing.HangingAfter,
 		Settings: txn.Settings{TimeoutMax: b.cfg.TransactionMaxTimeout, Retention: b.cfg.TransactionalIDExpiration},
+		Guard:    &b.logGuard,
 	})
 	b.records = records.New(b.route, records.Config{
 		Append: b.transactions.Append, Fetched: b.countFetched, FetchBytes: b.cfg.Memory.FetchBytes,
@@ -228,6 +229,7 @@ func (b *Broker) openServices(context.Context) error {
 		Coordinators: b.coordinators, ListOffset: b.records.ListOffsetAnywhere, MayDescribe: b.mayDescribe,
 		Rebalanced:     b.metrics.Rebalances.Inc,
 		DropShareGroup: b.queues.DropShareGroup,
+		Guard:          &b.logGuard,
 	})
 	b.served = served{b.records, b.topics, b.groups, b.transactions, b.queues}
 	b.closers = append(b.closers, b.topics.Close, b.transactions.Close, b.queues.Close)
@@ -240,7 +242,7 @@ func (b *Broker) openReplicas(context.Context) error {
 		ID: b.cfg.ID, Incarnation: b.identity.Incarnation(), Dir: filepath.Join(b.cfg.DataDir, partitionsDir), FS: b.files,
 		Stable: b.stable, Transport: b.transport, Metadata: b.node, Metrics: b.metrics, Logger: b.log, Now: b.cfg.Seams.Now,
 		InflightBytes: b.cfg.Memory.InflightBytes, TailCacheBytes: b.cfg.Memory.TailCacheBytes,
-		DiskReserve: b.cfg.DiskReserve,
+		DiskReserve: b.cfg.DiskReserve, Guard: &b.guard,
 		Timing: replicas.Timing{
 			Heartbeat: t.Heartbeat, CallTimeout: t.CallTimeout, ReconcileEvery: t.ReconcileEvery,
 			PreferredAfter: t.PreferredAfter, RetentionEvery: b.cfg.Seams.RetentionEvery,

@@ -52,7 +52,7 @@ type dirty struct {
 func (r *Replica) compacts(s *Settings) bool { return s.Compaction.Enabled && !r.cfg.OnlyMachine }
 
 func (r *Replica) believedNow() time.Time {
-	now, _ := r.clock.Believe(r.cfg.Now(), time.Now())
+	now, _ := r.cfg.Guard.Believe(r.cfg.Now(), time.Now())
 	return now
 }
 

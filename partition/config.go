@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/partition/transport/election"
+	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/raftlog"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
@@ -46,6 +47,7 @@ type Config struct {
 	Limits      Limits
 	Meter       Meter            // counts; nil: nobody does
 	Now         func() time.Time // for timestamps, retention and segment ages; nil: time.Now
+	Guard       *wallclock.Guard // of Now, of the whole broker; nil: the replica has its own
 	Logger      hclog.Logger
 	// OnEvent is told what happens to the replica. Calls come one at a time, from one of several goroutines, and must
 	// not block or call the replica's Close or Destroy.
@@ -222,6 +224,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.Now == nil {
 		c.Now = time.Now
+	}
+	if c.Guard == nil {
+		c.Guard = new(wallclock.Guard)
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()

@@ -16,7 +16,6 @@ import (
 	"github.com/flotilla-log/flotilla/partition/shim"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/partition/transport/election"
-	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -53,8 +52,7 @@ type Replica struct {
 	serving       atomic.Uint64
 	reconsidering lazy // runs reconsider
 	led           leadership
-	upkeep        lazy            // runs runUpkeep
-	clock         wallclock.Guard // of runUpkeep
+	upkeep        lazy // runs runUpkeep
 	unsettled     unsettledGuard
 	timerMu       sync.Mutex
 	timer         *time.Timer

@@ -45,7 +45,7 @@ func (r *Replica) runUpkeep() {
 	if r.broken() != nil {
 		return
 	}
-	_, _ = r.clock.Believe(r.cfg.Now(), time.Now()) // followers too: they may lead when the clock jumps
+	_, _ = r.cfg.Guard.Believe(r.cfg.Now(), time.Now()) // followers too: they may lead when the clock jumps
 	if r.IsLeader() {
 		if err := r.retain(r.stopCtx); err != nil && !errors.Is(err, ErrNotLeader) && !r.closing.Load() {
 			r.logger.Warn("retention could not be applied; it is tried again", "partition", r.cfg.Name, "error", err)
@@ -61,7 +61,7 @@ func (r *Replica) retain(ctx context.Context) error {
 	s := r.settings.Load()
 	r.rollOld(s)
 	start, hw := r.Bounds()
-	now, jumped := r.clock.Believe(r.cfg.Now(), time.Now())
+	now, jumped := r.cfg.Guard.Believe(r.cfg.Now(), time.Now())
 	if jumped > 0 {
 		r.logger.Warn("the clock has jumped ahead: records are not dropped for it until it has stayed there for a day",
 			"partition", r.cfg.Name, "by", jumped)

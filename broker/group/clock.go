@@ -144,7 +144,7 @@ func (t *term) sweep(tm timer) {
 // look unused, and the expiry is left to the next check.
 func (t *term) expiry() *ExpireOffsets {
 	wall := t.c.now()
-	if _, jumped := t.c.guard.Believe(wall, time.Now()); jumped > 0 {
+	if _, jumped := t.c.cfg.Guard.Believe(wall, time.Now()); jumped > 0 {
 		t.c.logger.Warn("the clock has jumped ahead: no offsets expire until it is right, or has been there for a day",
 			"jumped", jumped)
 		return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/service"
+	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -148,6 +149,8 @@ type Config struct {
 	// Level is the cluster's feature level; nil: the oldest. It must be quick.
 	Level    func() feature.Level
 	Settings Settings
+	// Guard watches time.Now, for the whole broker. nil: the coordinator has its own.
+	Guard *wallclock.Guard
 	// NewID returns text that is unique for ever, for member IDs. nil: 128 random bits.
 	NewID  func() string
 	Logger hclog.Logger

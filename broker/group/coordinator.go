@@ -23,8 +23,7 @@ type Coordinator struct {
 	limits   Limits
 	logger   hclog.Logger
 
-	guard wallclock.Guard
-	now   func() time.Time // the wall clock; a seam
+	now func() time.Time // the wall clock; a seam
 }
 
 // NewCoordinator returns a coordinator that does not lead yet: all calls fail with CodeNotCoordinator.
@@ -34,6 +33,9 @@ func NewCoordinator(cfg Config) (*Coordinator, error) {
 	}
 	if err := cfg.Settings.Validate(); err != nil {
 		return nil, err
+	}
+	if cfg.Guard == nil {
+		cfg.Guard = new(wallclock.Guard)
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
@@ -65,7 +67,7 @@ func NewCoordinator(cfg Config) (*Coordinator, error) {
 		logger: cfg.Logger.With("partition", cfg.Partition.Name()),
 	}
 	c.Leadership = service.NewLeadership(cfg.Partition, c.begin)
-	c.guard.Believe(c.now(), time.Now())
+	cfg.Guard.Believe(c.now(), time.Now())
 	return c, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/partition/wallclock"
 )
 
 const tenYears = 10 * 365 * 24 * time.Hour
@@ -107,6 +108,28 @@ func TestClockJumpBeforeARestart(t *testing.T) {
 		time.Sleep(3 * 24 * time.Hour)
 		if old, young := hasOffsets(t, restarted, "old"), hasOffsets(t, restarted, "young"); old || !young {
 			t.Errorf("offsets of eight days are there: %t, those of three days: %t", old, young)
+		}
+	})
+}
+
+// TestClockJumpBeforeACoordinatorIsMade: the broker knows that its clock has jumped, and so does a new coordinator.
+func TestClockJumpBeforeACoordinatorIsMade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newFakeLog(t, 2, Settings{OffsetsRetention: time.Hour})
+		l.topics.Store("t", int32(1))
+		defer l.stop()
+		commitFor(t, l.start(0), "g")
+		l.stop()
+		late := l.brokers[1]
+		cfg := late.cfg
+		cfg.Guard = new(wallclock.Guard)
+		cfg.Guard.Believe(time.Now(), time.Now().Add(2*time.Hour)) // no time passes during the sleep: that is the jump
+		time.Sleep(2 * time.Hour)
+		late.Coordinator = must[*Coordinator](t)(NewCoordinator(cfg))
+		l.start(1)
+		time.Sleep(30 * time.Minute)
+		if !hasOffsets(t, late, "g") {
+			t.Error("offsets expired by a clock that had jumped ahead")
 		}
 	})
 }

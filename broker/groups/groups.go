@@ -23,6 +23,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/service"
+	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -37,6 +38,8 @@ type Config struct {
 	DropShareGroup func(ctx context.Context, group string) error
 	// Rebalanced is called when a group has begun to rebalance.
 	Rebalanced func()
+	// Guard watches time.Now, for the whole broker.
+	Guard *wallclock.Guard
 }
 
 // Groups are all consumer groups of the cluster, as seen from one broker.
@@ -62,8 +65,8 @@ func (g *Groups) NewCoordinator(p service.Partition) (*group.Coordinator, error)
 	return group.NewCoordinator(group.Config{
 		Partition: p, Self: *g.route.Endpoint(g.route.ID), Machine: group.NewMachine(g.log), Rebalanced: g.cfg.Rebalanced,
 		Partitions: g.partitionsOf, Identify: g.route.Identify, Topics: g.dataTopics, MayDescribe: g.cfg.MayDescribe,
-		GroupSettings: g.settingsOf,
-		Level:         g.route.Metadata.Level, Logger: g.log,
+		GroupSettings: g.settingsOf, Guard: g.cfg.Guard,
+		Level: g.route.Metadata.Level, Logger: g.log,
 	})
 }
 

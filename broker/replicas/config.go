@@ -18,6 +18,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/partition/stable"
 	"github.com/flotilla-log/flotilla/partition/transport"
+	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
 
@@ -33,6 +34,7 @@ type Config struct {
 	Metrics     *metrics.Set
 	Logger      hclog.Logger
 	Now         func() time.Time // the wall clock
+	Guard       *wallclock.Guard // of Now
 
 	InflightBytes  int64 // of appends, over all replicas
 	TailCacheBytes int64 // of the newest entries, over all replicas

@@ -367,7 +367,7 @@ func (h *Replica) config(topic *metadata.Topic, failure chan error) partition.Co
 		MayCondense: h.m.mayCondense, Budget: h.m.budget, TailBudget: h.m.tail, Elections: h.m.elections,
 		Limits: partition.Limits{ReserveBytes: cfg.DiskReserve},
 		Timing: partition.Timing{Heartbeat: cfg.Timing.Heartbeat, Retention: cfg.Timing.RetentionEvery},
-		Now:    cfg.Now, Logger: cfg.Logger.Named("partition"), Meter: cfg.Metrics.Topic(h.TP.Topic),
+		Now:    cfg.Now, Guard: cfg.Guard, Logger: cfg.Logger.Named("partition"), Meter: cfg.Metrics.Topic(h.TP.Topic),
 		OnEvent: func(e partition.Event) { h.onEvent(e, failure) },
 	}
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/broker/txn"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -41,6 +42,8 @@ type Config struct {
 	HangingAfter time.Duration
 	// Settings are those of the coordinators on this broker.
 	Settings txn.Settings
+	// Guard watches time.Now, for the whole broker.
+	Guard *wallclock.Guard
 }
 
 // Transactions are all transactions of the cluster, as seen from one broker.
@@ -71,7 +74,7 @@ func New(r *route.Router, cfg Config) *Transactions {
 func (t *Transactions) NewCoordinator(p service.Partition) (*txn.Coordinator, error) {
 	return txn.NewCoordinator(txn.Config{
 		Partition: p, Machine: txn.NewMachine(t.log), NewProducerID: t.cfg.NewProducerID, Mark: t.mark, Logger: t.log,
-		Settings: t.cfg.Settings,
+		Settings: t.cfg.Settings, Guard: t.cfg.Guard,
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/service"
+	"github.com/flotilla-log/flotilla/partition/wallclock"
 )
 
 // Settings are the coordinator's choices, under Kafka's names where Kafka has them. Zero means the default. Only
@@ -67,7 +68,9 @@ type Config struct {
 	// Mark writes markers, all at the same time, and returns when all of them are durable, however long that takes. A
 	// partition that is gone needs none, and one that went on has had its own. The error says that ctx ended before.
 	// Required.
-	Mark     func(ctx context.Context, markers []Marker) error
+	Mark func(ctx context.Context, markers []Marker) error
+	// Guard watches time.Now, for the whole broker. nil: the coordinator has its own.
+	Guard    *wallclock.Guard
 	Settings Settings
 	Logger   hclog.Logger
 }

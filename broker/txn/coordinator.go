@@ -20,8 +20,7 @@ type Coordinator struct {
 	settings Settings
 	logger   hclog.Logger
 
-	guard wallclock.Guard  // of the term that runs
-	now   func() time.Time // the wall clock; a seam
+	now func() time.Time // the wall clock; a seam
 }
 
 // NewCoordinator returns a coordinator that does not lead yet: all calls fail with CodeNotCoordinator.
@@ -29,13 +28,16 @@ func NewCoordinator(cfg Config) (*Coordinator, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
+	if cfg.Guard == nil {
+		cfg.Guard = new(wallclock.Guard)
+	}
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
 	c := &Coordinator{cfg: cfg, settings: cfg.Settings.withDefaults(), now: time.Now,
 		logger: cfg.Logger.With("partition", cfg.Partition.Name())}
 	c.Leadership = service.NewLeadership(cfg.Partition, c.begin)
-	c.guard.Believe(c.now(), time.Now())
+	cfg.Guard.Believe(c.now(), time.Now())
 	return c, nil
 }
 

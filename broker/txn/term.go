@@ -178,7 +178,7 @@ func (t *term) expired(tm service.Timer[string]) {
 func (t *term) forget() {
 	t.timers.Set("", time.Now().Add(forgetEvery), 0)
 	t.forgetConnections()
-	now, _ := t.c.guard.Believe(t.c.now(), time.Now())
+	now, _ := t.c.cfg.Guard.Believe(t.c.now(), time.Now())
 	keep := t.retention(now)
 	if keep < t.c.settings.Retention {
 		t.c.logger.Warn("room for transactional IDs is short: unused ones are forgotten early", "unused_for", keep)
