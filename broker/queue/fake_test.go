@@ -23,7 +23,7 @@ type fakePartition struct {
 	settings Settings
 	saved    time.Time   // when savedGroup ends, if it is a saved position
 	alone    atomic.Bool // nobody tells whether the settings are up to date
-	guard    wallclock.Guard
+	guard    *wallclock.Guard
 	service  *Service
 	proposed atomic.Int32 // commands, without those that came with batches
 
@@ -47,7 +47,7 @@ type fakePartition struct {
 const savedGroup = "saved"
 
 func newFake(t testing.TB, s Settings) *fakePartition {
-	p := &fakePartition{t: t, settings: s, watchers: map[chan<- struct{}]bool{}}
+	p := &fakePartition{t: t, settings: s, guard: new(wallclock.Guard), watchers: map[chan<- struct{}]bool{}}
 	p.lead(NewMachine(nil))
 	return p
 }
@@ -59,7 +59,7 @@ func (p *fakePartition) lead(m *Machine) {
 	p.term++
 	p.mu.Unlock()
 	p.service = New(Config{
-		Partition: p, Machine: m, Records: func() Records { return p }, Guard: &p.guard,
+		Partition: p, Machine: m, Records: func() Records { return p }, Guard: p.guard,
 		Settings: func(group string) Settings {
 			s := p.settings
 			if group == savedGroup {

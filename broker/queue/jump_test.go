@@ -3,9 +3,18 @@ package queue
 import (
 	"testing"
 	"time"
+
+	"github.com/flotilla-log/flotilla/partition/wallclock"
 )
 
 const year = 365 * 24 * time.Hour
+
+// leadSince has a broker lead whose clock has told another time until a moment ago.
+func (p *fakePartition) leadSince(before time.Time) {
+	p.guard = new(wallclock.Guard)
+	p.guard.Believe(before, time.Now())
+	p.fail()
+}
 
 // expiring are queues whose messages are dropped after an hour.
 var expiring = map[string]Settings{
@@ -24,7 +33,7 @@ func TestClockJumpExpiresNothing(t *testing.T) {
 				withQueue(t, s, func(t *testing.T, p *fakePartition) {
 					// The test's clock cannot be set. So the true time is a year before it, or the log's a year after.
 					now := func() time.Time { return time.Now().Add(-behind) }
-					p.guard.Believe(now(), time.Now())
+					p.leadSince(now())
 					p.stamp(now().Add(year))
 					p.sendAt(now().UnixMilli(), 3, []byte("k"))
 					p.settle(p.expect(1, 0)[0], Settlement{Item: Item{Verb: Release}})
@@ -47,7 +56,7 @@ func TestClockJumpExpiresNothing(t *testing.T) {
 func TestClockJumpKeepsSavedPositions(t *testing.T) {
 	withQueue(t, Settings{Queue: true, Lock: time.Minute}, func(t *testing.T, p *fakePartition) {
 		now := time.Now().Add(-year)
-		p.guard.Believe(now, time.Now())
+		p.leadSince(now)
 		p.saved = now.Add(time.Hour)
 		p.send(1)
 		p.take(1)

@@ -15,12 +15,14 @@ const (
 
 // Guard keeps a clock that was set wrong from having everything deleted as old. A jump ahead is not believed for a day,
 // in which somebody may put the clock right; time goes on at its usual pace meanwhile. Going back is harmless, as less
-// is old then. A Guard cannot see that a clock was wrong already at the first call. It may be used by many goroutines.
+// is old then, and to return within a day is no jump. A Guard cannot see that a clock was wrong already at the first
+// call. It may be used by many goroutines.
 type Guard struct {
 	mu     sync.Mutex
-	wall   time.Time // as of passed
-	passed time.Time // with a monotonic reading
-	since  time.Time // when the jump was noticed; zero: there was none
+	wall   time.Time     // as of passed
+	passed time.Time     // with a monotonic reading
+	since  time.Time     // when the jump was noticed; zero: there was none
+	by     time.Duration // how far it went; negative: back
 }
 
 // Believe returns the time to go by, and by how much the clock has jumped ahead of that (0: it is believed). now is
@@ -30,11 +32,14 @@ func (g *Guard) Believe(now, passed time.Time) (t time.Time, jumped time.Duratio
 	defer g.mu.Unlock()
 	if !g.passed.IsZero() {
 		steady := g.wall.Add(passed.Sub(g.passed))
-		if ahead := now.Sub(steady); ahead > jumpMax {
-			if g.since.IsZero() {
-				g.since = passed
+		if ahead := now.Sub(steady); ahead.Abs() > jumpMax {
+			if g.since.IsZero() || (ahead-g.by).Abs() > jumpMax {
+				g.since, g.by = passed, ahead
 			}
 			if passed.Sub(g.since) < jumpBelieved {
+				if ahead < 0 {
+					return now, 0
+				}
 				return steady, ahead
 			}
 		}

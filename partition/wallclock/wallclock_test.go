@@ -20,10 +20,15 @@ func TestGuard(t *testing.T) {
 		{3 * time.Minute, 10 * 365 * 24 * time.Hour, true}, // set wrong
 		{4 * time.Minute, 10 * 365 * 24 * time.Hour, true},
 		{5 * time.Minute, -24 * time.Hour, false}, // and further back
-		{6 * time.Minute, 0, true},                // to where it should be: a day later
-		{24 * time.Hour, 0, true},
-		{24*time.Hour + 7*time.Minute, 0, false}, // it stayed
+		{6 * time.Minute, 0, false},               // to where it was
+		{7 * time.Minute, 2 * time.Hour, true},
+		{24 * time.Hour, 2 * time.Hour, true},
+		{24*time.Hour + 8*time.Minute, 2 * time.Hour, false}, // it stayed
 		{30 * time.Hour, 0, false},
+		{55 * time.Hour, 0, false}, // it stayed back
+		{56 * time.Hour, 2 * time.Hour, true},
+		{79 * time.Hour, 1000 * time.Hour, true},
+		{81 * time.Hour, 1000 * time.Hour, true}, // it has been wrong for a day, but not there
 	} {
 		passed := begin.Add(x.passed)
 		now := wall.Add(x.passed + x.ahead)
