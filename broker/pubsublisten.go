@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/pubsub"
@@ -27,13 +28,19 @@ func (b *Broker) servePubSub() {
 	}
 	b.pubsub = pubsub.New(b.access(metrics.ListenerPubSub), pubsub.Options{
 		Broker: b, Logins: b.loginsOfClients(), OnRequest: b.metrics.Requests(metrics.ListenerPubSub),
-		Logger: b.log.Named("pubsub"),
+		Now: b.believedNow, Logger: b.log.Named("pubsub"),
 	})
 	b.wg.Go(func() {
 		if err := b.pubsub.Serve(b.pubsubLn); err != nil {
 			b.fail(fmt.Errorf("serving Pub/Sub clients: %w", err))
 		}
 	})
+}
+
+// believedNow is the wall clock, unless that has just jumped ahead.
+func (b *Broker) believedNow() time.Time {
+	now, _ := b.guard.Believe(b.cfg.Seams.Now(), time.Now())
+	return now
 }
 
 // PubSubAddr is where Pub/Sub clients connect; empty: they cannot.

@@ -474,6 +474,34 @@ func TestPubSubSnapshotsEnd(t *testing.T) {
 	}
 }
 
+// TestPubSubSnapshotsAndClockJumps: a broker whose clock is a year ahead removes no snapshot for that.
+func TestPubSubSnapshotsAndClockJumps(t *testing.T) {
+	t.Parallel()
+	clock := &jumpy{}
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		withPubSub(cfg)
+		cfg.Seams.Now = clock.Now
+	}})
+	ctx, cancel := c.Context()
+	defer cancel()
+	a := newPubSubClient(t, c, 1)
+	c.CreateTopic("orders", 1, 1)
+	a.create(ctx, &pb.Subscription{})
+	const first = "projects/p/snapshots/first"
+	for _, name := range []string{first, "projects/p/snapshots/second"} {
+		if _, err := a.CreateSnapshot(ctx, &pb.CreateSnapshotRequest{Name: name, Subscription: billingSub}); err != nil {
+			t.Fatal(err)
+		}
+		clock.set(years)
+	}
+	for _, ahead := range []time.Duration{years, 0} {
+		clock.set(ahead)
+		if _, err := a.GetSnapshot(ctx, &pb.GetSnapshotRequest{Snapshot: first}); err != nil {
+			t.Errorf("with the clock %v ahead: %v", ahead, err)
+		}
+	}
+}
+
 // TestPubSubSubscription: a subscription has only what its filter lets through, gives up after five attempts, and says
 // of each acknowledgement whether it counts.
 func TestPubSubSubscription(t *testing.T) {

@@ -32,7 +32,7 @@ func (s *subscriber) Seek(ctx context.Context, req *pb.SeekRequest) (*pb.SeekRes
 		}
 		to.Kind, to.Timestamp = api.PositionTimestamp, target.Time.AsTime().UnixMilli()
 	case *pb.SeekRequest_Snapshot:
-		r, d, err := findSnapshot(ctx, b, target.Snapshot)
+		r, d, err := s.findSnapshot(ctx, b, target.Snapshot)
 		if err != nil {
 			return nil, err
 		}
@@ -47,9 +47,11 @@ func (s *subscriber) Seek(ctx context.Context, req *pb.SeekRequest) (*pb.SeekRes
 }
 
 // findSnapshot finds a snapshot that has not expired. One that has is removed.
-func findSnapshot(ctx context.Context, b api.Broker, name string) (resource, api.SubscriptionDescription, error) {
+func (s *subscriber) findSnapshot(
+	ctx context.Context, b api.Broker, name string,
+) (resource, api.SubscriptionDescription, error) {
 	r, d, err := find(ctx, b, name, kindSnapshot)
-	if err == nil && !expiry(&d).After(time.Now()) {
+	if err == nil && !expiry(&d).After(s.now()) {
 		if err = remove(ctx, b, &d); err == nil {
 			err = notFound(r)
 		}
@@ -85,7 +87,7 @@ func (s *subscriber) CreateSnapshot(ctx context.Context, req *pb.CreateSnapshotR
 	for key, value := range req.GetLabels() {
 		set[api.TagPrefix+key] = value
 	}
-	removeExpired(ctx, b)
+	s.removeExpired(ctx, b)
 	d := api.SubscriptionDescription{Name: groupOf(r), Topic: of.Topic, Settings: set}
 	// The settings go first, so that all positions expire. A snapshot without its position stands at the oldest message.
 	err = define(ctx, b, r, api.AlterGroupRequest{Group: d.Name, Set: set})
@@ -100,17 +102,17 @@ func (s *subscriber) CreateSnapshot(ctx context.Context, req *pb.CreateSnapshotR
 
 // removeExpired removes snapshots that nobody has asked for since they expired, as far as the caller may. Else those
 // that are made every night would add up to the most groups that can have settings.
-func removeExpired(ctx context.Context, b api.Broker) {
+func (s *subscriber) removeExpired(ctx context.Context, b api.Broker) {
 	all, _ := b.ListSubscriptions(ctx)
 	for i := range all {
-		if kind, _ := kindOf(all[i].Name); kind == kindSnapshot && !expiry(&all[i]).After(time.Now()) {
+		if kind, _ := kindOf(all[i].Name); kind == kindSnapshot && !expiry(&all[i]).After(s.now()) {
 			_ = remove(ctx, b, &all[i])
 		}
 	}
 }
 
 func (s *subscriber) GetSnapshot(ctx context.Context, req *pb.GetSnapshotRequest) (*pb.Snapshot, error) {
-	r, d, err := findSnapshot(ctx, grpcdoor.BrokerOf(ctx), req.GetSnapshot())
+	r, d, err := s.findSnapshot(ctx, grpcdoor.BrokerOf(ctx), req.GetSnapshot())
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +125,7 @@ func (s *subscriber) ListSnapshots(
 	out := &pb.ListSnapshotsResponse{}
 	var err error
 	out.NextPageToken, err = list(ctx, kindSnapshot, req, func(r resource, d *api.SubscriptionDescription) {
-		if expiry(d).After(time.Now()) {
+		if expiry(d).After(s.now()) {
 			out.Snapshots = append(out.Snapshots, toSnapshot(r, d))
 		}
 	})
@@ -132,7 +134,7 @@ func (s *subscriber) ListSnapshots(
 
 func (s *subscriber) UpdateSnapshot(ctx context.Context, req *pb.UpdateSnapshotRequest) (*pb.Snapshot, error) {
 	b := grpcdoor.BrokerOf(ctx)
-	r, d, err := findSnapshot(ctx, b, req.GetSnapshot().GetName())
+	r, d, err := s.findSnapshot(ctx, b, req.GetSnapshot().GetName())
 	if err != nil {
 		return nil, err
 	}

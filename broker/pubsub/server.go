@@ -44,7 +44,9 @@ type Options struct {
 	Logins api.Authenticator
 	// OnRequest is told how long each call took, as "Service/Method", but for streams; nil: nobody is.
 	OnRequest func(method string, took time.Duration)
-	Logger    hclog.Logger
+	// Now is the clock by which snapshots expire. It should not follow a jump ahead; nil: time.Now.
+	Now    func() time.Time
+	Logger hclog.Logger
 }
 
 // Server answers the clients. Serve runs it, Stop ends it; each is called once.
@@ -66,6 +68,9 @@ func New(access api.Access, opts Options) *Server {
 	if opts.OnRequest == nil {
 		opts.OnRequest = func(string, time.Duration) {}
 	}
+	if opts.Now == nil {
+		opts.Now = time.Now
+	}
 	if opts.Logger == nil {
 		opts.Logger = hclog.NewNullLogger()
 	}
@@ -83,7 +88,8 @@ func New(access api.Access, opts Options) *Server {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 	)
 	pb.RegisterPublisherServer(s.grpc, &publisher{})
-	pb.RegisterSubscriberServer(s.grpc, &subscriber{running: s.running, held: newHeld(), begun: s.wg.Go, unsent: s.unsent})
+	pb.RegisterSubscriberServer(s.grpc, &subscriber{running: s.running, held: newHeld(), begun: s.wg.Go, unsent: s.unsent,
+		now: opts.Now})
 	return s
 }
 

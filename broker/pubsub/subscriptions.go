@@ -26,7 +26,8 @@ type subscriber struct {
 	running context.Context // ends when the server stops
 	held    *held
 	unsent  *grpcdoor.Unsent
-	begun   func(func()) // runs a function that Stop waits for
+	begun   func(func())     // runs a function that Stop waits for
+	now     func() time.Time // see Options.Now
 }
 
 // The settings of groups that subscriptions have. Those that begin with api.PubSubPrefix mean something only here.
