@@ -124,12 +124,20 @@ func retainedFrom(segments []raftlog.SegmentInfo, s *Settings, now time.Time) re
 
 // newestTime is the time of the newest record in segment i, Unix ms. A time of the future would keep the segment, and
 // all after it, as they are until then. What counts instead is when its successor was begun. The same goes for
-// records without a time, which may have come at any moment before that.
+// records without a time, which may have come at any moment before that. A successor is passed over if the clock was
+// wrong when it was begun.
 func newestTime(segments []raftlog.SegmentInfo, i int, now time.Time) int64 {
-	if t := segments[i].MaxTimestamp; (t > now.UnixMilli() || t < 0) && i+1 < len(segments) {
-		return segments[i+1].CreatedAt.UnixMilli()
+	seg := segments[i]
+	if t := seg.MaxTimestamp; t >= 0 && t <= now.UnixMilli() || i+1 == len(segments) {
+		return t
 	}
-	return segments[i].MaxTimestamp
+	for _, later := range segments[i+1:] {
+		wentBack := !seg.CreatedAt.After(now) && seg.CreatedAt.Sub(later.CreatedAt) > time.Hour
+		if !wentBack && !later.CreatedAt.After(now) {
+			return later.CreatedAt.UnixMilli()
+		}
+	}
+	return now.UnixMilli()
 }
 
 // expired tells whether all records of a segment are older than retention.ms. A segment without any goes with those

@@ -59,6 +59,27 @@ func TestRetentionOfTheFuture(t *testing.T) {
 	}
 }
 
+// TestSegmentOfAWrongClock: the second segment was begun while the clock was wrong. The first one, whose records have
+// no time or one of the future, is as old as the third.
+func TestSegmentOfAWrongClock(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.UnixMilli(1_700_000_000_000)
+	for _, wrong := range []time.Time{time.Unix(60, 0), now.Add(365 * day)} {
+		for _, ms := range []int64{-1, now.Add(time.Second).UnixMilli()} {
+			segments := []raftlog.SegmentInfo{
+				{BaseOffset: 0, NextOffset: 10, MaxTimestamp: ms, Sealed: true, CreatedAt: now.Add(-5 * day)},
+				{BaseOffset: 10, NextOffset: 20, MaxTimestamp: now.UnixMilli(), Sealed: true, CreatedAt: wrong},
+				{BaseOffset: 20, NextOffset: 30, MaxTimestamp: now.UnixMilli(), CreatedAt: now.Add(-2 * day)},
+			}
+			for age, want := range map[time.Duration]record.Offset{3 * day: 0, day: 10} {
+				if got := retainedFrom(segments, &Settings{RetentionAge: age, RetentionBytes: -1}, now); got != want {
+					t.Errorf("clock at %v, records of %d, retention.ms %s: from %d, want %d", wrong, ms, age, got, want)
+				}
+			}
+		}
+	}
+}
+
 // Records may be dated before 1970, as in Kafka. They are as old as their segment.
 func TestRecordsBefore1970(t *testing.T) {
 	now := time.UnixMilli(1_700_000_000_000)
