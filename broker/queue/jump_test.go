@@ -70,3 +70,21 @@ func TestClockJumpKeepsSavedPositions(t *testing.T) {
 		}
 	})
 }
+
+// TestSettingsConfirmedInTheFuture: the clock was ahead when the settings were last confirmed. They are not new for
+// that.
+func TestSettingsConfirmedInTheFuture(t *testing.T) {
+	withQueue(t, Settings{Queue: true, Lock: time.Hour, DeadLetter: "dead", Expire: time.Second},
+		func(t *testing.T, p *fakePartition) {
+			term, err := p.service.lead()
+			if err != nil {
+				t.Fatal(err)
+			}
+			term.synced.Store(time.Now().Add(year).UnixNano())
+			p.alone.Store(true)
+			p.send(2)
+			if time.Sleep(time.Minute); len(p.dead()) > 0 {
+				t.Error("messages have expired by settings that nobody confirms")
+			}
+		})
+}

@@ -114,7 +114,10 @@ func (t *term) propose(ctx context.Context, ev Event) (Result, error) {
 const settingsAge = 10 * time.Second
 
 // confirmed says that the settings are not older than settingsAge.
-func (t *term) confirmed() bool { return time.Now().UnixNano()-t.synced.Load() < int64(settingsAge) }
+func (t *term) confirmed() bool {
+	age := time.Duration(time.Now().UnixNano() - t.synced.Load())
+	return age >= 0 && age < settingsAge // below 0: the clock has gone back
+}
 
 // confirm makes sure that the settings are not older than settingsAge. A broker that has just started, or was cut off,
 // may know others, by which messages would end that are kept now.
