@@ -287,10 +287,8 @@ func (a *app) receive(ctx context.Context, queue string, o receiveOptions) error
 			if err != nil || len(messages) == 0 {
 				return err
 			}
-			for _, m := range messages {
-				if err := out.write([]*client.Record{&m.Record}); err != nil {
-					return err
-				}
+			if err := printLocked(ctx, out, messages, o.lock); err != nil {
+				return err
 			}
 			var g errgroup.Group
 			for _, m := range messages {
@@ -303,6 +301,40 @@ func (a *app) receive(ctx context.Context, queue string, o receiveOptions) error
 		}
 		return nil
 	})
+}
+
+// printLocked prints messages, and extends their locks for as long as that takes: whoever reads the output may be slow.
+func printLocked(ctx context.Context, out *recordWriter, messages []*client.Message, lock time.Duration) error {
+	lasts := lock
+	if lock == 0 { // as the queue says
+		lasts = time.Until(messages[0].LockedUntil)
+	}
+	tick := time.NewTicker(max(lasts, time.Second) / 3)
+	defer tick.Stop()
+	var extending sync.WaitGroup
+	defer extending.Wait()
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx)) // the messages are printed after Ctrl-C, too
+	defer stop()
+	extending.Go(func() {
+		for {
+			select {
+			case <-tick.C:
+			case <-ctx.Done():
+				return
+			}
+			var all sync.WaitGroup
+			for _, m := range messages {
+				all.Go(func() { _ = m.Extend(ctx, lock) }) // Accept reports a lock that was lost
+			}
+			all.Wait()
+		}
+	})
+	for _, m := range messages {
+		if err := out.write([]*client.Record{&m.Record}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // receiveWithin receives at most so many messages. It returns none, and no error, if --wait is over or the command was

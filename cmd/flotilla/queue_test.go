@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -108,5 +109,39 @@ func TestSubscriptionWithoutName(t *testing.T) {
 	}
 	if got := in.cli("", "topic", "describe", "jobs"); got.code != exitOK || strings.Contains(got.stdout, "urgent") {
 		t.Errorf("%+v", got)
+	}
+}
+
+// TestSlowOutputKeepsLocks: others do not get a message while the command waits to print it.
+func TestSlowOutputKeepsLocks(t *testing.T) {
+	d := startDev(t, t.TempDir())
+	defer d.stop(t)
+	in := &inputTest{t, d.grpc}
+	in.topic("jobs", "queue=true")
+	in.produce(exitOK, produceSummary{Topic: "jobs", Records: 1}, "job")
+	c, err := client.New(strings.Split(d.grpc, ","))
+	mustSucceed(t, err)
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	slow, out := io.Pipe()
+	defer slow.Close()
+	code := make(chan int, 1)
+	go func() {
+		defer out.Close()
+		code <- run(ctx, []string{"queue", "receive", "jobs", "--count", "1", "--lock", "1s", "--brokers", d.grpc},
+			strings.NewReader(""), out, io.Discard)
+	}()
+	_, err = slow.Read(make([]byte, 1)) // the rest of the line waits
+	mustSucceed(t, err)
+	for extended := false; !extended; time.Sleep(10 * time.Millisecond) {
+		shown, err := c.Queue("jobs").Browse(ctx, 1)
+		if err != nil || len(shown) != 1 {
+			t.Fatalf("the lock was not extended: %v, %v", shown, err)
+		}
+		extended = shown[0].LockedUntil.Sub(shown[0].FirstDelivery) > time.Second
+	}
+	if rest, _ := io.ReadAll(slow); string(rest) != "ob\n" || <-code != exitOK {
+		t.Errorf("the command failed, or printed %q", rest)
 	}
 }
