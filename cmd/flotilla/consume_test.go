@@ -169,3 +169,29 @@ func TestIdleGroupCommitsItsBeginning(t *testing.T) {
 		t.Errorf("exit code %d", c)
 	}
 }
+
+// TestGroupStopsAtTheEnd: a record that comes after the start is left to the next run.
+func TestGroupStopsAtTheEnd(t *testing.T) {
+	d := startDev(t, t.TempDir())
+	defer d.stop(t)
+	in := &inputTest{t, d.grpc}
+	in.topic("orders")
+	in.produce(exitOK, produceSummary{Topic: "orders", Records: 1}, "early")
+	var out bytes.Buffer
+	a := &app{brokers: strings.Split(d.grpc, ","), stdout: &out, output: outputText}
+	w, err := a.newRecordWriter("")
+	mustSucceed(t, err)
+	mustSucceed(t, a.withClient(func(c *client.Client) error {
+		source, err := openSource(t.Context(), c, "orders", 1,
+			consumeOptions{group: "billing", untilEnd: true, commitInterval: time.Hour})
+		if err != nil {
+			return err
+		}
+		in.produce(exitOK, produceSummary{Topic: "orders", Records: 1}, "late")
+		return errors.Join(pump(t.Context(), source, w, 0), source.close())
+	}))
+	next := in.cli("", "consume", "orders", "--group", "billing", "--until", "end")
+	if out.String() != "early\n" || next.stdout != "late\n" {
+		t.Errorf("the first run printed %q, and the next %+v", out.String(), next)
+	}
+}

@@ -68,13 +68,12 @@ func (s *groupSource) poll(ctx context.Context) (records []*client.Record, err e
 			return nil, err
 		}
 	}
-	if !s.mayCommit() {
-		return pollFor(ctx, s.ends != nil, pollInterval, s.member.Poll)
+	limited, limit := s.ends != nil, pollInterval
+	if wait := time.Until(s.commitAt); s.mayCommit() && (s.ends == nil || wait < pollInterval) {
+		limited, limit = true, max(wait, time.Millisecond)
 	}
-	if wait := time.Until(s.commitAt); s.ends == nil || wait < pollInterval {
-		return pollFor(ctx, true, max(wait, time.Millisecond), s.member.Poll)
-	}
-	return pollFor(ctx, true, pollInterval, s.member.Poll)
+	records, err = pollFor(ctx, limited, limit, s.member.Poll)
+	return beforeEnds(records, s.ends), err
 }
 
 // finished tells whether the group as a whole has read to the end; this member may own no partition at all. What other
