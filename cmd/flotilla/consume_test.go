@@ -195,3 +195,48 @@ func TestGroupStopsAtTheEnd(t *testing.T) {
 		t.Errorf("the first run printed %q, and the next %+v", out.String(), next)
 	}
 }
+
+// TestMembersReachEndsWithoutRecords: each of two members has a partition that ends with an offset without a record,
+// and has to learn that the other one is done.
+func TestMembersReachEndsWithoutRecords(t *testing.T) {
+	d := startDev(t, t.TempDir())
+	defer d.stop(t)
+	in := &inputTest{t, d.grpc}
+	for _, args := range []string{"topic create orders --partitions 2", "produce orders --partition 0",
+		"produce orders --partition 1", "topic delete-records orders --partition 0 --before 1 --yes",
+		"topic delete-records orders --partition 1 --before 1 --yes"} {
+		if got := in.cli("old", strings.Fields(args)...); got.code != exitOK {
+			t.Fatalf("%s: %+v", args, got)
+		}
+	}
+	c, err := client.New(strings.Split(d.grpc, ","))
+	mustSucceed(t, err)
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var members [2]*groupSource
+	for i := range members {
+		source, err := openSource(ctx, c, "orders", 2,
+			consumeOptions{group: "billing", untilEnd: true, commitInterval: time.Millisecond})
+		mustSucceed(t, err)
+		defer func() { mustSucceed(t, source.close()) }()
+		members[i] = source.(*groupSource)
+	}
+	each := func(done func(*groupSource) bool) {
+		t.Helper()
+		for all := false; !all; {
+			all = true
+			for _, s := range members {
+				records, err := s.poll(ctx)
+				mustSucceed(t, errors.Join(err, s.printed(ctx, records)))
+				all = done(s) && all
+			}
+		}
+	}
+	each(func(s *groupSource) bool { return len(s.member.Assigned()) == 1 })
+	each(func(s *groupSource) bool {
+		done, err := s.finished(ctx)
+		mustSucceed(t, err)
+		return done
+	})
+}

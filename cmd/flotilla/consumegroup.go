@@ -98,7 +98,27 @@ func (s *groupSource) finished(ctx context.Context) (bool, error) {
 	case err != nil:
 		return false, err
 	}
+	s.passGaps(committed)
 	return s.remaining(committed) == 0, nil
+}
+
+// passGaps has the next commit go up to the ends that this member has reached. Other members wait for that. The last
+// offsets of a partition may hold no record: a transaction ended there, or the records were deleted.
+func (s *groupSource) passGaps(committed map[client.TopicPartition]client.Commit) {
+	if s.member == nil {
+		return
+	}
+	for tp, end := range s.ends {
+		if at, ok := s.member.Position(tp); !ok || at < end || committed[tp].Offset >= end {
+			continue
+		}
+		last := client.Record{Topic: tp.Topic, Partition: tp.Partition, LeaderEpoch: -1}
+		if printed := s.dirty[tp]; printed != nil {
+			last = *printed
+		}
+		last.Offset = end - 1
+		s.dirty[tp] = &last
+	}
 }
 
 // remaining counts the partitions that neither this member nor, as far as committed tells, the group has read to the
