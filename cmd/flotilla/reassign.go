@@ -38,17 +38,38 @@ itself leave these partitions alone; 'flotilla cluster rebalance' does not.`,
 					return a.emit(moves, func(w io.Writer) { writeMoves(w, moves) })
 				}
 				errs, err := admin.Reassign(cmd.Context(), targets)
-				if err = errors.Join(append(errs, err)...); err != nil {
+				if err != nil {
 					return err
 				}
-				return a.emit(struct {
-					Taken int `json:"taken"`
-				}{len(targets)}, func(w io.Writer) {
-					fmt.Fprintf(w, "%s; 'flotilla topic reassign' lists what is under way\n", count(len(targets), "partition"))
-				})
+				return a.reportReassigned(targets, errs)
 			})
 		},
 	}
+}
+
+// reportReassigned prints the targets that were taken, and returns the errors of the others.
+func (a *app) reportReassigned(targets []client.PartitionTarget, errs []error) error {
+	var taken []partitionName
+	for i, t := range targets {
+		if errs[i] == nil {
+			taken = append(taken, partitionName{t.Topic, t.Partition})
+		}
+	}
+	refused := errors.Join(errs...)
+	if len(taken) == 0 {
+		return refused
+	}
+	return errors.Join(refused, a.emit(struct {
+		Taken      int             `json:"taken"`
+		Partitions []partitionName `json:"partitions"`
+	}{len(taken), taken}, func(w io.Writer) {
+		if refused != nil {
+			for _, p := range taken {
+				fmt.Fprintf(w, "%s/%d\n", p.Topic, p.Partition)
+			}
+		}
+		fmt.Fprintf(w, "%s; 'flotilla topic reassign' lists what is under way\n", count(len(taken), "partition"))
+	}))
 }
 
 // parseTargets reads orders/3=4,5,6 and orders/3=cancel.
