@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -300,7 +301,7 @@ func (o *brokerOptions) toConfig() (broker.Config, error) {
 	// Another broker on this machine may have the default address already. Then this one starts without metrics. An
 	// address that somebody asked for must be free.
 	cfg.MetricsOptional = cfg.MetricsAddr == defaultMetricsAddr
-	if err := cfg.Validate(); err != nil {
+	if err := errors.Join(cfg.Validate(), refuseZeros(&cfg)); err != nil {
 		return cfg, withCode(exitUsage, err)
 	}
 	if open := cfg.Exposed(); cfg.TLSDir == "" && len(open) > 0 && !o.insecure {
@@ -310,6 +311,24 @@ func (o *brokerOptions) toConfig() (broker.Config, error) {
 				"the network can be trusted", strings.Join(open, ", "))
 	}
 	return cfg, nil
+}
+
+// refuseZeros is for the flags whose 0 passes Validate. The broker would silently use the default in its place.
+func refuseZeros(c *broker.Config) error {
+	var errs []error
+	refuse := func(zero bool, flag, instead string) {
+		if zero {
+			errs = append(errs, fmt.Errorf("--%s is 0: it must be more than 0%s", flag, instead))
+		}
+	}
+	refuse(c.ReplaceAfter == 0, "replace-after", ", or negative for never")
+	refuse(c.CompareEvery == 0, "compare-every", ", or negative for never")
+	refuse(c.Scrub.BytesPerSecond == 0, "scrub-bytes-per-second", "")
+	refuse(c.Timing.MetadataHeartbeat == 0, "metadata-heartbeat", "")
+	refuse(c.Timing.AppendTimeout == 0, "append-timeout", "")
+	refuse(c.Timing.PreferredAfter == 0, "preferred-after", "")
+	refuse(c.Timing.HandOver == 0, "hand-over", "")
+	return errors.Join(errs...)
 }
 
 // bootstrapPassword reads the first user's password, or makes one up. It does so at each start, since only the broker

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
@@ -15,5 +16,20 @@ func TestNoDiskReserve(t *testing.T) {
 	cfg, err := o.toConfig()
 	if err != nil || cfg.DiskReserve >= 0 {
 		t.Errorf("the reserve is %d, where a negative one means none; %v", cfg.DiskReserve, err)
+	}
+}
+
+// TestZeroIsNotTheDefault: the broker's configuration takes 0 for the default, which nobody means who writes 0.
+func TestZeroIsNotTheDefault(t *testing.T) {
+	for _, name := range strings.Fields(`replace-after compare-every scrub-bytes-per-second scrub-every metadata-heartbeat
+		heartbeat append-timeout preferred-after hand-over tail-cache-bytes inflight-bytes max-message-bytes fetch-bytes
+		compact-memory audit-log-bytes default-partitions offsets-partitions transaction-max-timeout
+		transactional-id-expiration`) {
+		o, fs := newBrokerOptions(), pflag.NewFlagSet("broker", pflag.ContinueOnError)
+		o.register(fs)
+		mustSucceed(t, fs.Parse([]string{"--id", "1", "--data-dir", "d", "--insecure", "--" + name, "0"}))
+		if _, err := o.toConfig(); exitCode(err) != exitUsage {
+			t.Errorf("--%s 0: %v", name, err)
+		}
 	}
 }
