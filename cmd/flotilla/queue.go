@@ -601,7 +601,7 @@ of 'flotilla queue receive'. When nobody has replied in time, the message expire
 					defer cancel()
 					reply, err := r.Request(ctx, args[0], &client.Record{Value: []byte(args[1] + "\n")})
 					if err == nil {
-						_, err = a.stdout.Write(reply.Value)
+						err = a.emit(fromClient(reply).toJSON(), func(w io.Writer) { _, _ = w.Write(reply.Value) })
 					}
 					return errors.Join(err, r.Close())
 				})

@@ -145,3 +145,24 @@ func TestSlowOutputKeepsLocks(t *testing.T) {
 		t.Errorf("the command failed, or printed %q", rest)
 	}
 }
+
+func TestReplyAsJSON(t *testing.T) {
+	d := startDev(t, t.TempDir())
+	defer d.stop(t)
+	in := &inputTest{t, d.grpc}
+	in.topic("echo", "queue=true")
+	ctx, stop := context.WithCancel(t.Context())
+	code := make(chan int, 1)
+	go func() {
+		code <- run(ctx, []string{"queue", "receive", "echo", "--brokers", d.grpc, "--", "cat"}, strings.NewReader(""),
+			io.Discard, io.Discard)
+	}()
+	if got := in.cli("", "queue", "request", "echo", "hi"); got.code != exitOK || got.stdout != "hi\n" {
+		t.Errorf("as text: %+v", got)
+	}
+	if got := in.cli("", "queue", "request", "echo", "hi", "-o", "json"); !strings.Contains(got.stdout, `"value":"hi\n"`) {
+		t.Errorf("as JSON: %+v", got)
+	}
+	stop()
+	<-code
+}
