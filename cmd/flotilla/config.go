@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/spf13/viper"
+	"go.yaml.in/yaml/v3"
 )
 
 // envPrefix begins every variable that the program reads.
@@ -209,7 +210,48 @@ func readConfigFile(path string, all []option) (*viper.Viper, error) {
 		}
 		return nil, fmt.Errorf("configuration file %s: %w", path, err)
 	}
-	return v, checkKeys(v, path, all)
+	if err := checkKeys(v, path, all); err != nil || ext != "yaml" && ext != "yml" {
+		return v, err
+	}
+	return v, keepTexts(v, path, all)
+}
+
+// keepTexts gives options that are texts their values as a YAML file has them. YAML takes a name such as 007 or 1.10
+// for a number, which would reach the flag as 7 or 1.1.
+func keepTexts(v *viper.Viper, path string, all []option) error {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	var doc yaml.Node
+	if err := yaml.Unmarshal(b, &doc); err != nil {
+		return err
+	}
+	tagAsText(&doc)
+	var values map[string]any
+	if err := doc.Decode(&values); err != nil {
+		return err
+	}
+	texts := viper.New()
+	if err := texts.MergeConfigMap(values); err != nil {
+		return err
+	}
+	for _, opt := range all {
+		if strings.HasPrefix(opt.flag.Value.Type(), "string") && texts.IsSet(opt.key) {
+			v.Set(opt.key, texts.Get(opt.key))
+		}
+	}
+	return nil
+}
+
+// tagAsText makes strings of all single values in a document.
+func tagAsText(n *yaml.Node) {
+	if n.Kind == yaml.ScalarNode && n.Tag != "!!null" && n.Tag != "!!merge" && n.Style&yaml.TaggedStyle == 0 {
+		n.Tag = "!!str"
+	}
+	for _, child := range n.Content {
+		tagAsText(child)
+	}
 }
 
 func checkKeys(v *viper.Viper, path string, all []option) error {

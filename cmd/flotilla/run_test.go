@@ -473,3 +473,21 @@ func TestClientSettings(t *testing.T) {
 		t.Errorf("a timeout that is none: %v", err)
 	}
 }
+
+// TestTextsInYAML: a name may look like a number or a date. Options that are numbers take all of YAML's.
+func TestTextsInYAML(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "flotilla.yaml")
+	t.Setenv(envConfig, file)
+	for _, name := range []string{"007", "1e3", "1.10", "0x1f", "2026-01-31", "True", "no"} {
+		write(t, file, "user: &name "+name+"\nbroker: {<<: {rack: *name}, super-users: ["+name+"], id: 1e3}\n")
+		cmd := settledCommand(t, []string{"broker"})
+		for flag, want := range map[string]string{"user": name, "rack": name, "super-users": "[" + name + "]", "id": "1000"} {
+			if got := cmd.Flags().Lookup(flag).Value.String(); got != want {
+				t.Errorf("--%s is %s, want %s", flag, got, want)
+			}
+		}
+		if got, err := client.ReadSettings(); err != nil || got.User != name {
+			t.Errorf("the Go client's user is %s, want %s; %v", got.User, name, err)
+		}
+	}
+}
