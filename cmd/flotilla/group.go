@@ -107,7 +107,7 @@ elsewhere it needs --yes.`,
 		Example: "  flotilla group delete billing --yes",
 		Args:    exactArgs("GROUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := a.confirm(yes, "delete group "+args[0]+" with its committed offsets"); err != nil {
+			if err := a.confirm(cmd.Context(), yes, "delete group "+args[0]+" with its committed offsets"); err != nil {
 				return err
 			}
 			return a.withAdmin(func(admin *client.Admin) error {

@@ -531,7 +531,7 @@ elsewhere it needs --yes.`,
 		Example: "  flotilla queue purge mails --yes",
 		Args:    exactArgs("QUEUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := a.confirm(yes, "end all messages of queue "+args[0]); err != nil {
+			if err := a.confirm(cmd.Context(), yes, "end all messages of queue "+args[0]); err != nil {
 				return err
 			}
 			return a.withQueue(cmd.Context(), args[0], subscription, func(q *client.Queue) error {
@@ -725,7 +725,7 @@ more must go. On a terminal it asks, elsewhere it needs --yes.`,
 		Example: "  flotilla queue drop orders billing --yes",
 		Args:    exactArgs("QUEUE", "SUBSCRIPTION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := a.confirm(yes, "remove subscription "+args[1]+" of "+args[0]); err != nil {
+			if err := a.confirm(cmd.Context(), yes, "remove subscription "+args[1]+" of "+args[0]); err != nil {
 				return err
 			}
 			return a.withQueue(cmd.Context(), args[0], args[1], func(q *client.Queue) error {

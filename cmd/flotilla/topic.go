@@ -251,7 +251,7 @@ it needs --yes.`,
 		Example: "  flotilla topic delete orders\n  flotilla topic delete orders --yes",
 		Args:    exactArgs("TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := a.confirm(yes, "delete topic "+args[0]+" with all its records"); err != nil {
+			if err := a.confirm(cmd.Context(), yes, "delete topic "+args[0]+" with all its records"); err != nil {
 				return err
 			}
 			return a.withAdmin(func(admin *client.Admin) error {
@@ -284,8 +284,8 @@ given back as whole segments become unneeded. This cannot be undone: on a termin
 			if partition < 0 || before < -1 || !cmd.Flags().Changed("before") {
 				return usageErrorf("--partition and --before are needed, 0 or more (--before -1: everything there is now)")
 			}
-			if err := a.confirm(yes, fmt.Sprintf("delete the records of %s/%d below offset %d", args[0], partition,
-				before)); err != nil {
+			if err := a.confirm(cmd.Context(), yes, fmt.Sprintf("delete the records of %s/%d below offset %d", args[0],
+				partition, before)); err != nil {
 				return err
 			}
 			return a.withAdmin(func(admin *client.Admin) error {
@@ -312,7 +312,7 @@ given back as whole segments become unneeded. This cannot be undone: on a termin
 }
 
 // confirm asks a person at a terminal; a program has to say --yes.
-func (a *app) confirm(yes bool, what string) error {
+func (a *app) confirm(ctx context.Context, yes bool, what string) error {
 	if yes {
 		return nil
 	}
@@ -321,7 +321,7 @@ func (a *app) confirm(yes bool, what string) error {
 		return usageErrorf("to %s, say --yes", what)
 	}
 	fmt.Fprintf(a.stderr, "Really %s? This cannot be undone. [y/N] ", what)
-	answer, err := bufio.NewReader(a.stdin).ReadString('\n')
+	answer, err := readLine(ctx, a.stdin)
 	if err != nil && answer == "" {
 		return withCode(exitInterrupted, errors.New("no answer"))
 	}
@@ -329,4 +329,22 @@ func (a *app) confirm(yes bool, what string) error {
 		return withCode(exitInterrupted, errors.New("not confirmed"))
 	}
 	return nil
+}
+
+// readLine reads a line with its end, unless ctx ends first. Nothing interrupts a read of standard input, so its
+// goroutine is left to the end of the process then.
+func readLine(ctx context.Context, r io.Reader) (string, error) {
+	var line string
+	read := make(chan error, 1)
+	go func() {
+		var err error
+		line, err = bufio.NewReader(r).ReadString('\n')
+		read <- err
+	}()
+	select {
+	case err := <-read:
+		return line, err
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
 }

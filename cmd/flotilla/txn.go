@@ -69,7 +69,7 @@ longer than its timeout is aborted anyway. On a terminal it asks, elsewhere it n
 		Example: "  flotilla txn abort copier-1 --yes",
 		Args:    exactArgs("TRANSACTIONAL-ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := a.confirm(yes, "abort the transaction of "+args[0]); err != nil {
+			if err := a.confirm(cmd.Context(), yes, "abort the transaction of "+args[0]); err != nil {
 				return err
 			}
 			return a.withAdmin(func(admin *client.Admin) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -66,7 +67,10 @@ users of the machine could see that. The brokers get what the password can be ch
 		Example: "  flotilla user set alice < password.txt\n  openssl rand -base64 24 | tee alice.txt | flotilla user set alice",
 		Args:    exactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			password, err := firstLine(a.stdin)
+			password, err := firstLine(cmd.Context(), a.stdin)
+			if errors.Is(err, context.Canceled) {
+				return err
+			}
 			if err != nil {
 				return withCode(exitUsage, fmt.Errorf("the password on standard input: %w", err))
 			}
@@ -106,13 +110,12 @@ func (a *app) userDeleteCommand() *cobra.Command {
 const passwordMax = 4096
 
 // firstLine reads a secret, without its line end.
-func firstLine(r io.Reader) (string, error) {
-	b, err := io.ReadAll(io.LimitReader(r, passwordMax+1))
-	if err != nil {
+func firstLine(ctx context.Context, r io.Reader) (string, error) {
+	line, err := readLine(ctx, io.LimitReader(r, passwordMax+1))
+	if err != nil && !errors.Is(err, io.EOF) {
 		return "", err
 	}
-	line, _, _ := strings.Cut(string(b), "\n")
-	line = strings.TrimSuffix(line, "\r")
+	line = strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r")
 	switch {
 	case line == "":
 		return "", errors.New("it is empty")
