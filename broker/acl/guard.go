@@ -2,6 +2,7 @@ package acl
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -529,12 +530,29 @@ func (g *guard) SeekQueue(ctx context.Context, q api.QueueRef, to api.QueuePosit
 }
 
 func (g *guard) DescribeSubscription(ctx context.Context, name string) (api.SubscriptionDescription, error) {
-	return checked(g.group(api.OpDescribe, name),
+	s, err := checked(g.group(api.OpDescribe, name),
 		func() (api.SubscriptionDescription, error) { return g.next.DescribeSubscription(ctx, name) })
+	g.hideSecrets(&s)
+	return s, err
+}
+
+// hideSecrets leaves the user and the query out of a push endpoint, unless the caller may see the group's settings. Who
+// may alter them sees all in any case, since a change of one field writes the others back.
+func (g *guard) hideSecrets(s *api.SubscriptionDescription) {
+	endpoint := s.Settings[api.PushEndpoint]
+	if endpoint == "" || g.may(api.OpDescribeConfigs, api.ResourceGroup, s.Name) ||
+		g.may(api.OpAlterConfigs, api.ResourceGroup, s.Name) {
+		return
+	}
+	s.Settings = maps.Clone(s.Settings)
+	s.Settings[api.PushEndpoint] = api.EndpointShown(endpoint)
 }
 
 func (g *guard) ListSubscriptions(ctx context.Context) ([]api.SubscriptionDescription, error) {
 	list, err := g.next.ListSubscriptions(ctx)
+	for i := range list {
+		g.hideSecrets(&list[i])
+	}
 	return slices.DeleteFunc(list,
 		func(s api.SubscriptionDescription) bool { return !g.may(api.OpDescribe, api.ResourceGroup, s.Name) }), err
 }

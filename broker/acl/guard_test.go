@@ -255,3 +255,43 @@ func TestMarkersOfOperators(t *testing.T) {
 		}
 	}
 }
+
+// pushed has one subscription, with these settings.
+type pushed struct {
+	api.Broker
+	set map[string]string
+}
+
+func (p pushed) DescribeSubscription(context.Context, string) (api.SubscriptionDescription, error) {
+	return api.SubscriptionDescription{Name: "billing", Settings: p.set}, nil
+}
+
+func (p pushed) ListSubscriptions(context.Context) ([]api.SubscriptionDescription, error) {
+	return []api.SubscriptionDescription{{Name: "billing", Settings: p.set}}, nil
+}
+
+// The URL of a push endpoint often has the password or token that the endpoint asks for.
+func TestPushEndpointIsASetting(t *testing.T) {
+	const whole, shown = "https://ada:secret@example.com/in?token=secret", "https://example.com/in"
+	b := pushed{set: map[string]string{api.PushEndpoint: whole}}
+	for op, want := range map[api.Operation]string{
+		api.OpDescribe: shown, api.OpRead: shown, api.OpDescribeConfigs: whole, api.OpAlterConfigs: whole,
+	} {
+		rules := NewRules([]api.ACL{
+			{Type: api.ResourceGroup, Name: "*", Principal: ada.String(), Host: "*", Operation: api.OpDescribe},
+			{Type: api.ResourceGroup, Name: "billing", Principal: ada.String(), Host: "*", Operation: op},
+		}, nil)
+		g := Guard(api.Open(b), func() *Rules { return rules }, unheard)(api.Caller{Principal: ada, Host: "h"})
+		one, err := g.DescribeSubscription(t.Context(), "billing")
+		if err != nil || one.Settings[api.PushEndpoint] != want {
+			t.Errorf("described with %v: %v, %v", op, one.Settings, err)
+		}
+		all, err := g.ListSubscriptions(t.Context())
+		if err != nil || len(all) != 1 || all[0].Settings[api.PushEndpoint] != want {
+			t.Errorf("listed with %v: %v, %v", op, all, err)
+		}
+	}
+	if b.set[api.PushEndpoint] != whole {
+		t.Errorf("the broker's own settings are %v", b.set)
+	}
+}
