@@ -4,12 +4,16 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/client"
+	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
 // reader is a Consumer or a GroupConsumer.
@@ -188,6 +192,43 @@ func TestConsumerBeginsInARecreatedTopic(t *testing.T) {
 		}
 		wantValues(t, k, values(8, 10)...)
 	}
+}
+
+// The topic is made anew after a consumer has looked up where to begin, and before it fetches.
+func TestTopicIsRecreatedAfterTheLookup(t *testing.T) {
+	t.Parallel()
+	c := oneBroker(t)
+	c.CreateTopic("t", 1, 1)
+	c.Produce("t", 0, values(0, 10)...)
+	ctx, cancel := c.Context()
+	defer cancel()
+	answered, remade := make(chan struct{}), make(chan struct{})
+	var once sync.Once
+	slow := func(call context.Context, method string, req, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker,
+		opts ...grpc.CallOption) error {
+		err := next(call, method, req, reply, cc, opts...)
+		if r, ok := reply.(*pb.ListOffsetsResponse); ok && err == nil && r.GetOffsets()[0].GetError() == nil {
+			once.Do(func() { close(answered) })
+			select {
+			case <-remade:
+			case <-ctx.Done():
+			}
+		}
+		return err
+	}
+	k := newConsumer(t, newClient(t, c, client.WithDialOptions(grpc.WithChainUnaryInterceptor(slow))))
+	if err := k.AssignTopic(ctx, "t", client.Latest()); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-answered:
+	case <-ctx.Done():
+		t.Fatal("the consumer has looked nothing up")
+	}
+	remake(c, newClient(t, c))
+	c.Produce("t", 0, values(10, 35)...)
+	close(remade)
+	wantValues(t, k, values(10, 35)...)
 }
 
 // A topic that goes does not keep a member from committing what it has read of others.

@@ -145,6 +145,8 @@ type ListedOffset struct {
 	Timestamp   time.Time `json:"timestamp"` // of the record found; zero if none was looked for
 	LeaderEpoch int32     `json:"leader_epoch"`
 	Err         error     `json:"-"` // of this partition alone
+
+	partition uint64 // ID of the partition that Offset is in; 0: not known
 }
 
 // BrokerState is what the cluster thinks of a broker.

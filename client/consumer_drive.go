@@ -118,8 +118,9 @@ func (k *Consumer) start(fs *fetchState, now time.Time, wake *alarm) (hunting bo
 // identify finds out which partition has the name now. If it is not the one that the position is in, the topic was
 // deleted and made anew. The consumer has seen nothing of the new one, and begins at its beginning. mu is held.
 //
-// If no broker has confirmed the old ID, it most likely came from old metadata, and the consumer never was in the old
-// topic. Its start was looked up by name, so it keeps that start, unless it was to begin at the beginning anyway.
+// A broker confirms an ID when it answers a lookup or a fetch. If none has confirmed the old ID, it most likely came
+// from old metadata, and the consumer never was in the old topic. It keeps its start then, unless it was to begin at
+// the beginning anyway.
 func (k *Consumer) identify(fs *fetchState) {
 	id := k.client.meta.id(fs.tp)
 	replaced := fs.id != 0 && id > fs.id // a lower one is from metadata that lag
@@ -157,7 +158,7 @@ func (k *Consumer) lookUp(tp TopicPartition, p Position, session uint64) {
 	if k.cfg.readCommitted {
 		p = p.Committed()
 	}
-	offset, err := k.client.position(k.ctx, tp, p)
+	at, err := k.client.position(k.ctx, tp, p)
 	k.lookup.Release(1)
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -167,7 +168,10 @@ func (k *Consumer) lookUp(tp TopicPartition, p Position, session uint64) {
 	}
 	fs.busy = false
 	if err == nil {
-		fs.position, fs.fetch, fs.began, fs.failures = offset, offset, offset, 0
+		fs.position, fs.fetch, fs.began, fs.failures = at.Offset, at.Offset, at.Offset, 0
+		if !fs.sure && at.partition != 0 {
+			fs.id, fs.sure = at.partition, true
+		}
 	} else {
 		k.failed(fs, err)
 	}

@@ -57,19 +57,19 @@ func (c *Client) listFromEnd(ctx context.Context, tp TopicPartition, p Position)
 }
 
 // position resolves a Position to an offset to read from: one that always exists.
-func (c *Client) position(ctx context.Context, tp TopicPartition, p Position) (int64, error) {
+func (c *Client) position(ctx context.Context, tp TopicPartition, p Position) (ListedOffset, error) {
 	var end ListedOffset
 	var err error
 	if p.kind == posTime { // the end comes first: records that are stored between the two questions must not be passed
 		if end, err = c.listOffset(ctx, tp, p.latest()); err != nil {
-			return 0, err
+			return end, err
 		}
 	}
 	o, err := c.listOffset(ctx, tp, p)
 	if o.Offset < 0 && p.kind == posTime {
-		return end.Offset, err
+		return end, err
 	}
-	return o.Offset, err
+	return o, err
 }
 
 // latest is Latest for the same reader.
@@ -93,7 +93,8 @@ func (c *Client) listOne(
 		if o.Error != nil {
 			return fromDetail("ListOffsets", o.Error, o.ErrorMessage, nil)
 		}
-		out = ListedOffset{Offset: o.Offset, Timestamp: timeFrom(o.TimestampMs), LeaderEpoch: o.LeaderEpoch}
+		out = ListedOffset{Offset: o.Offset, Timestamp: timeFrom(o.TimestampMs), LeaderEpoch: o.LeaderEpoch,
+			partition: o.PartitionId}
 		return nil
 	})
 	return out, err

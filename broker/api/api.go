@@ -184,6 +184,7 @@ type ListedOffset struct {
 	Offset      record.Offset
 	Timestamp   int64 // of the record found, else -1
 	LeaderEpoch int32
+	PartitionID PartitionID // which Offset belongs to; 0 from a broker of an earlier release
 }
 
 // Topics manages topics. Every broker answers; changes are passed on to the controller and are visible on this broker

@@ -288,6 +288,7 @@ func (s *logService) listOffset(ctx context.Context, p *pb.ListOffsetsPartition,
 		if l, err = brokerOf(ctx).ListOffset(ctx, api.TopicPartition{Topic: p.GetTopic(), Partition: p.GetPartition()},
 			pos); err == nil {
 			out.Offset, out.TimestampMs, out.LeaderEpoch = int64(l.Offset), l.Timestamp, l.LeaderEpoch
+			out.PartitionId = uint64(l.PartitionID)
 			return out
 		}
 	}

@@ -28,6 +28,7 @@ func listedOffsetFields(f *calls.Fields, o *api.ListedOffset) {
 	calls.Int(f, &o.Offset)
 	calls.Int(f, &o.Timestamp)
 	calls.Int(f, &o.LeaderEpoch)
+	calls.Uint(f, &o.PartitionID)
 }
 
 func appendFields(f *calls.Fields, r *api.AppendRequest) {

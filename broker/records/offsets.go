@@ -11,7 +11,11 @@ import (
 
 // ListOffset implements api.Log.
 func (l *Log) ListOffset(ctx context.Context, tp api.TopicPartition, pos api.Position) (api.ListedOffset, error) {
-	r, err := l.route.Records(ctx, tp)
+	h, err := l.route.LedHere(ctx, tp)
+	if err != nil {
+		return api.ListedOffset{}, err
+	}
+	r, err := l.route.RecordsOf(h)
 	if err != nil {
 		return api.ListedOffset{}, err
 	}
@@ -19,7 +23,7 @@ func (l *Log) ListOffset(ctx context.Context, tp api.TopicPartition, pos api.Pos
 	if err != nil {
 		return api.ListedOffset{}, l.route.Error(err, &tp)
 	}
-	out := api.ListedOffset{Offset: -1, Timestamp: -1, LeaderEpoch: int32(term)}
+	out := api.ListedOffset{Offset: -1, Timestamp: -1, LeaderEpoch: int32(term), PartitionID: api.PartitionID(h.Group)}
 	bounds := r.Offsets()
 	found := true
 	switch pos.Kind {

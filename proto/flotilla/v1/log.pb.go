@@ -1117,10 +1117,12 @@ type ListedOffset struct {
 	// -1: no record is that young.
 	Offset int64 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
 	// Timestamp of the record found; -1 with earliest and latest.
-	TimestampMs   int64        `protobuf:"varint,4,opt,name=timestamp_ms,json=timestampMs,proto3" json:"timestamp_ms,omitempty"`
-	LeaderEpoch   int32        `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	Error         *ErrorDetail `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
-	ErrorMessage  string       `protobuf:"bytes,7,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
+	TimestampMs  int64        `protobuf:"varint,4,opt,name=timestamp_ms,json=timestampMs,proto3" json:"timestamp_ms,omitempty"`
+	LeaderEpoch  int32        `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	Error        *ErrorDetail `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	ErrorMessage string       `protobuf:"bytes,7,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
+	// PartitionMetadata.partition_id, which the offset belongs to. 0: the broker is too old to tell.
+	PartitionId   uint64 `protobuf:"varint,8,opt,name=partition_id,json=partitionId,proto3" json:"partition_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1202,6 +1204,13 @@ func (x *ListedOffset) GetErrorMessage() string {
 		return x.ErrorMessage
 	}
 	return ""
+}
+
+func (x *ListedOffset) GetPartitionId() uint64 {
+	if x != nil {
+		return x.PartitionId
+	}
+	return 0
 }
 
 type InitProducerRequest struct {
@@ -1488,7 +1497,7 @@ const file_flotilla_v1_log_proto_rawDesc = "" +
 	"\n" +
 	"\bposition\"J\n" +
 	"\x13ListOffsetsResponse\x123\n" +
-	"\aoffsets\x18\x01 \x03(\v2\x19.flotilla.v1.ListedOffsetR\aoffsets\"\xf5\x01\n" +
+	"\aoffsets\x18\x01 \x03(\v2\x19.flotilla.v1.ListedOffsetR\aoffsets\"\x98\x02\n" +
 	"\fListedOffset\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -1496,7 +1505,8 @@ const file_flotilla_v1_log_proto_rawDesc = "" +
 	"\ftimestamp_ms\x18\x04 \x01(\x03R\vtimestampMs\x12!\n" +
 	"\fleader_epoch\x18\x05 \x01(\x05R\vleaderEpoch\x12.\n" +
 	"\x05error\x18\x06 \x01(\v2\x18.flotilla.v1.ErrorDetailR\x05error\x12#\n" +
-	"\rerror_message\x18\a \x01(\tR\ferrorMessage\"\x15\n" +
+	"\rerror_message\x18\a \x01(\tR\ferrorMessage\x12!\n" +
+	"\fpartition_id\x18\b \x01(\x04R\vpartitionId\"\x15\n" +
 	"\x13InitProducerRequest\"^\n" +
 	"\x14InitProducerResponse\x12\x1f\n" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
