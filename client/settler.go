@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"runtime"
 	"sync"
 	"time"
@@ -71,18 +72,28 @@ func (s *settler) add(q *Queue, one settling, mayLinger bool) {
 // run ends when nothing waits, at the latest when the client is closed.
 func (s *settler) run(q *Queue, name queueName, all *settlements) {
 	for more := true; more; more = !s.rest(name) {
-		now := s.next(all)
-		list := make([]*pb.Settlement, len(now))
-		for i, one := range now {
-			list[i] = one.what
-		}
-		outcomes, err := q.say(q.client.ctx, list)
-		for i, one := range now {
-			if err == nil {
-				one.done(outcomes[i])
-			} else {
-				one.done(err)
-			}
+		q.settleAll(s.next(all))
+	}
+}
+
+// settleAll makes one call, and hands out the outcomes. A broker refuses the whole call if one settlement is invalid,
+// such as a release for too long. Each half is tried by itself then, so that the others count.
+func (q *Queue) settleAll(now []settling) {
+	list := make([]*pb.Settlement, len(now))
+	for i, one := range now {
+		list[i] = one.what
+	}
+	outcomes, err := q.say(q.client.ctx, list)
+	if half := len(now) / 2; half > 0 && errors.Is(err, CodeInvalidRequest) {
+		q.settleAll(now[:half])
+		q.settleAll(now[half:])
+		return
+	}
+	for i, one := range now {
+		if err == nil {
+			one.done(outcomes[i])
+		} else {
+			one.done(err)
 		}
 	}
 }

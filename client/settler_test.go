@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"testing"
@@ -9,6 +10,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -48,6 +52,48 @@ func TestSettlementsLinger(t *testing.T) {
 		took := []time.Duration{settle(true, true, true), settle(true, false), settle(false)}
 		if !slices.Equal(calls, []int{3, 2, 1}) || !slices.Equal(took, []time.Duration{settleLinger, 0, 0}) {
 			t.Errorf("calls with %v settlements, after %v", calls, took)
+		}
+	})
+}
+
+// strictBroker returns a client whose broker refuses calls as a real one does, and notes the settlements of the others.
+func strictBroker(t *testing.T, settled *[]*pb.Settlement) *Client {
+	broker := func(_ context.Context, _ string, req, _ any, _ *grpc.ClientConn, _ grpc.UnaryInvoker,
+		_ ...grpc.CallOption) error {
+		settle, ok := req.(*pb.SettleMessagesRequest)
+		if !ok {
+			return nil
+		}
+		if _, err := proto.Marshal(settle); err != nil {
+			return status.Error(codes.Internal, err.Error())
+		}
+		for _, s := range settle.Settlements {
+			if s.GetRelease().GetDelayMs() > (12 * time.Hour).Milliseconds() {
+				return status.Error(codes.InvalidArgument, "the delay is too long")
+			}
+		}
+		*settled = append(*settled, settle.Settlements...)
+		return nil
+	}
+	c, err := New([]string{"broker:1"}, WithDialOptions(grpc.WithChainUnaryInterceptor(broker)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func TestRefusedSettlementSparesOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var settled []*pb.Settlement
+		c := strictBroker(t, &settled)
+		other := make(chan error, 1)
+		c.settler.add(c.Queue("q"), settling{accept(), func(err error) { other <- err }}, true)
+		if err := c.settler.do(t.Context(), c.Queue("q"), release(24*time.Hour)); !errors.Is(err, CodeInvalidRequest) {
+			t.Errorf("the release: %v", err)
+		}
+		if err := <-other; err != nil || len(settled) != 1 {
+			t.Errorf("the other one: %v; settled: %v", err, settled)
 		}
 	})
 }

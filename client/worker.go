@@ -50,7 +50,8 @@ type retryAfter struct {
 // Unwrap returns the reason.
 func (r retryAfter) Unwrap() error { return r.error }
 
-// RetryAfter makes an error with which a Handler says when the work can be tried again.
+// RetryAfter makes an error with which a Handler says when the work can be tried again. Brokers refuse a delay of more
+// than 12 hours: the message comes again when its lock ends then.
 func RetryAfter(delay time.Duration, reason error) error { return retryAfter{reason, delay} }
 
 // Work receives messages and calls handle for each, several at the same time, until ctx ends. Then it takes no more,
