@@ -184,6 +184,7 @@ func unseen() *pb.Settlement {
 }
 
 func reject(reason string) *pb.Settlement {
+	reason = strings.ToValidUTF8(reason, "\uFFFD") // else the call cannot be sent
 	return &pb.Settlement{Verb: &pb.Settlement_Reject_{Reject: &pb.Settlement_Reject{Reason: reason}}}
 }
 

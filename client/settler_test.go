@@ -97,3 +97,20 @@ func TestRefusedSettlementSparesOthers(t *testing.T) {
 		}
 	})
 }
+
+// TestAnyReasonRejects: a handler's error may quote bytes of its message.
+func TestAnyReasonRejects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var settled []*pb.Settlement
+		c := strictBroker(t, &settled)
+		for i, reason := range []error{errors.New("not JSON: \xff"), nil} {
+			err := c.settler.do(t.Context(), c.Queue("q"), outcomeOf(Reject(reason)))
+			if err != nil || len(settled) != i+1 || settled[i].GetReject() == nil {
+				t.Errorf("%q: %v; settled: %v", reason, err, settled)
+			}
+		}
+		if RetryAfter(time.Second, nil).Error() == "" { // as tracing and middleware call it
+			t.Error("the error has no text")
+		}
+	})
+}

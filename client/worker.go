@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +41,10 @@ func (r rejection) Unwrap() error { return r.error }
 
 // Reject makes an error with which a Handler says that nobody can do the work: the message goes to the queue's
 // dead-letter topic, with the reason.
-func Reject(reason error) error { return rejection{reason} }
+func Reject(reason error) error { return rejection{cmp.Or(reason, errNoReason)} }
+
+// errNoReason stands for a reason that is nil.
+var errNoReason = errors.New("the handler gave no reason")
 
 type retryAfter struct {
 	error
@@ -52,7 +56,9 @@ func (r retryAfter) Unwrap() error { return r.error }
 
 // RetryAfter makes an error with which a Handler says when the work can be tried again. Brokers refuse a delay of more
 // than 12 hours: the message comes again when its lock ends then.
-func RetryAfter(delay time.Duration, reason error) error { return retryAfter{reason, delay} }
+func RetryAfter(delay time.Duration, reason error) error {
+	return retryAfter{cmp.Or(reason, errNoReason), delay}
+}
 
 // Work receives messages and calls handle for each, several at the same time, until ctx ends. Then it takes no more,
 // waits for the handlers, and returns nil. It follows the cluster through restarts and failures by itself, and fails
