@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,20 +97,25 @@ func (r *Replica) prepare(ctx context.Context, s *Settings, batch []byte) (recor
 }
 
 // convert looks into the records, since a batch that does not parse would stop every consumer for ever, and compresses
-// them as the topic's settings say.
+// them as the topic's settings say. What is compressed in a way that not all clients can read is compressed anew.
 func (r *Replica) convert(ctx context.Context, s *Settings, h record.Header, batch []byte) ([]byte, error) {
+	compressed := h.Attributes.Compression()
 	look := func() error {
 		err := record.ValidateRecords(batch, r.cfg.Limits.StateBytes, s.Compaction.Enabled)
+		if errors.Is(err, record.ErrCorrupt) && compressed != record.None {
+			if batch, err = record.Recompress(batch, record.None, r.cfg.Limits.StateBytes); err == nil {
+				err = record.ValidateRecords(batch, r.cfg.Limits.StateBytes, s.Compaction.Enabled)
+			}
+		}
 		if errors.Is(err, record.ErrCorrupt) { // the CRC was right: sending it again does not help
 			//nolint:errorlint // it is not ErrCorrupt any more
 			return fmt.Errorf("%w: its records cannot be read: %v", record.ErrInvalid, err)
 		}
-		if err == nil && s.Compression != nil {
-			batch, err = record.Recompress(batch, *s.Compression, r.cfg.Limits.StateBytes)
+		if err == nil {
+			batch, err = record.Recompress(batch, *cmp.Or(s.Compression, &compressed), r.cfg.Limits.StateBytes)
 		}
 		return err
 	}
-	compressed := h.Attributes.Compression()
 	if compressed == record.None && (s.Compression == nil || *s.Compression == record.None) {
 		return batch, look() // nothing to decompress
 	}

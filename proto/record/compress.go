@@ -19,12 +19,15 @@ func Compress(c Compression, b []byte) ([]byte, error) { return appendCompressed
 // ErrTooLarge, damaged input with ErrCorrupt. Memory grows with what really comes out, not with what the input claims.
 // With None it returns b itself.
 func Decompress(c Compression, b []byte, limit int) ([]byte, error) {
-	return decompressInto(nil, c, b, limit)
+	return decompressInto(decompress, nil, c, b, limit)
 }
 
+// decoder is decompress or decompressPortable. It may return more than the limit.
+type decoder func(memory []byte, c Compression, b []byte, limit int) ([]byte, error)
+
 // decompressInto may use memory that is there already.
-func decompressInto(memory []byte, c Compression, b []byte, limit int) ([]byte, error) {
-	out, err := decompress(memory, c, b, limit)
+func decompressInto(decode decoder, memory []byte, c Compression, b []byte, limit int) ([]byte, error) {
+	out, err := decode(memory, c, b, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +89,7 @@ func decompress(memory []byte, c Compression, b []byte, limit int) ([]byte, erro
 	case Gzip:
 		return readStream(memory, b, limit, &gzipReaders)
 	case Snappy:
-		return decodeSnappy(b, limit)
+		return decodeSnappy(b, limit, false)
 	case LZ4:
 		return readStream(memory, b, limit, &lz4Readers)
 	case Zstd:

@@ -16,7 +16,7 @@ func (f *Finder) Open(b []byte, limit int) error {
 	if f.all.header.Attributes.Compression() != None {
 		memory = f.all.rest
 	}
-	p, err := newParserIn(memory, b, limit)
+	p, err := newParserIn(decompress, memory, b, limit)
 	*f = Finder{p, p}
 	return err
 }

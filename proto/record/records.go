@@ -68,9 +68,9 @@ func Walk(b []byte, limit int, fn func(*Record) error) error {
 // ValidateRecords looks into one whole batch that has passed Validate: every record must parse, the offset deltas must
 // be 0, 1, 2, ..., and nothing may follow the last record. keyed says that each needs a key, as in a topic that is
 // compacted. limit bounds the decompressed size in bytes (ErrTooLarge). Errors are those of Decode, ErrInvalid for
-// offsets, and *KeylessError.
+// offsets, and *KeylessError. What Decode can read and Kafka's clients cannot is ErrCorrupt, too.
 func ValidateRecords(b []byte, limit int, keyed bool) error {
-	p, err := newParser(b, limit)
+	p, err := newParserIn(decompressPortable, nil, b, limit)
 	if err != nil {
 		return err
 	}
@@ -105,10 +105,10 @@ type parser struct {
 	delta  int64 // offset delta of the last one
 }
 
-func newParser(b []byte, limit int) (parser, error) { return newParserIn(nil, b, limit) }
+func newParser(b []byte, limit int) (parser, error) { return newParserIn(decompress, nil, b, limit) }
 
 // newParserIn may decompress into memory that is there already.
-func newParserIn(memory, b []byte, limit int) (parser, error) {
+func newParserIn(decode decoder, memory, b []byte, limit int) (parser, error) {
 	h, err := ParseHeader(b)
 	if err != nil {
 		return parser{}, err
@@ -118,7 +118,7 @@ func newParserIn(memory, b []byte, limit int) (parser, error) {
 	}
 	records := b[HeaderSize:]
 	if c := h.Attributes.Compression(); c != None {
-		if records, err = decompressInto(memory, c, records, limit); err != nil {
+		if records, err = decompressInto(decode, memory, c, records, limit); err != nil {
 			return parser{}, err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/klauspost/compress/s2"
+	"github.com/klauspost/compress/snappy"
 )
 
 // xerialHeader begins a stream of snappy-java's SnappyOutputStream, which is what Java producers send: magic, version
@@ -35,14 +36,18 @@ func appendXerial(dst, b []byte) []byte {
 	return dst
 }
 
-// decodeSnappy takes xerial streams, concatenated ones included, and raw blocks, which other clients send.
-func decodeSnappy(b []byte, limit int) ([]byte, error) {
+// decodeSnappy takes xerial streams, concatenated ones included, and raw blocks, which other clients send. portable
+// refuses S2's extension of snappy, which Kafka's clients do not know, and a second stream, which librdkafka does not.
+func decodeSnappy(b []byte, limit int, portable bool) ([]byte, error) {
 	if !bytes.HasPrefix(b, xerialMagic) {
-		return appendSnappyBlock(nil, b, limit)
+		return appendSnappyBlock(nil, b, limit, portable)
 	}
 	var out []byte
-	for len(b) > 0 {
+	for first := true; len(b) > 0; first = false {
 		if bytes.HasPrefix(b, xerialMagic) {
+			if portable && !first {
+				return nil, fmt.Errorf("%w: snappy: more than one stream", ErrCorrupt)
+			}
 			if len(b) < len(xerialHeader) {
 				return nil, fmt.Errorf("%w: snappy: header of %d bytes", ErrCorrupt, len(b))
 			}
@@ -57,7 +62,7 @@ func decodeSnappy(b []byte, limit int) ([]byte, error) {
 			return nil, fmt.Errorf("%w: snappy: block of %d bytes with %d left", ErrCorrupt, n, len(b))
 		}
 		var err error
-		if out, err = appendSnappyBlock(out, b[:n], limit); err != nil {
+		if out, err = appendSnappyBlock(out, b[:n], limit, portable); err != nil {
 			return nil, err
 		}
 		b = b[n:]
@@ -65,7 +70,7 @@ func decodeSnappy(b []byte, limit int) ([]byte, error) {
 	return out, nil
 }
 
-func appendSnappyBlock(dst, block []byte, limit int) ([]byte, error) {
+func appendSnappyBlock(dst, block []byte, limit int, portable bool) ([]byte, error) {
 	n, err := s2.DecodedLen(block)
 	if err != nil {
 		return nil, fmt.Errorf("%w: snappy: %w", ErrCorrupt, err)
@@ -78,7 +83,11 @@ func appendSnappyBlock(dst, block []byte, limit int) ([]byte, error) {
 	}
 	pos := len(dst)
 	dst = append(dst, make([]byte, n)...)
-	out, err := s2.Decode(dst[pos:pos+n:pos+n], block)
+	decode := s2.Decode
+	if portable {
+		decode = snappy.DecodeStrict
+	}
+	out, err := decode(dst[pos:pos+n:pos+n], block)
 	if err != nil {
 		return nil, fmt.Errorf("%w: snappy: %w", ErrCorrupt, err)
 	}
