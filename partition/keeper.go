@@ -46,8 +46,8 @@ func (k *keeper) save(cp raftlog.Checkpoint) {
 	k.work.wakeUp()
 }
 
-// run writes what is queued and trims. A checkpoint for which there is no space stays queued for the next run; one that
-// the log refuses is of a log that was replaced meanwhile.
+// run writes what is queued and trims. A checkpoint that could not be written stays queued for the next run, as an idle
+// partition has no later one. One that the log refuses is too large, or of a log that was replaced meanwhile.
 func (k *keeper) run() {
 	if k.log.Err() != nil {
 		return
@@ -74,7 +74,8 @@ func (k *keeper) writeAll() {
 		if errors.Is(err, raftlog.ErrOutOfStep) {
 			k.log.Poison(err) // the state machine and the log disagree on what was accepted: neither may be served
 		}
-		if errors.Is(err, raftlog.ErrNoSpace) || k.log.Err() != nil {
+		refused := errors.Is(err, raftlog.ErrInvalid) || errors.Is(err, raftlog.ErrTooLarge)
+		if err != nil && !refused || k.log.Err() != nil {
 			return
 		}
 		k.done(cp, err == nil)
