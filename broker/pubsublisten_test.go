@@ -729,6 +729,27 @@ func TestPubSubTopicIsNotCompacted(t *testing.T) {
 	a.publish(ctx, "", "without a key")
 }
 
+// TestPubSubTopicIsNotTrimmedBySize: subscriptions are promised a time, whatever the brokers' default is.
+func TestPubSubTopicIsNotTrimmedBySize(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: withPubSub})
+	ctx, cancel := c.Context()
+	defer cancel()
+	alterBrokers(ctx, t, c, "log.retention.bytes", "1000")
+	if _, err := newPubSubClient(t, c, 1).CreateTopic(ctx, &pb.Topic{Name: ordersTopic}); err != nil {
+		t.Fatal(err)
+	}
+	settings, err := c.Broker(1).TopicSettings(ctx, "orders")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range settings {
+		if s.Key == "retention.bytes" && s.Value != "-1" {
+			t.Errorf("the topic has %s=%s", s.Key, s.Value)
+		}
+	}
+}
+
 // TestPubSubNewPartition: a subscription gets all of a partition that was added, also if a member of its share group
 // comes there first.
 func TestPubSubNewPartition(t *testing.T) {

@@ -23,6 +23,7 @@ type publisher struct {
 // The settings of topics that are used here.
 const (
 	retentionSetting = "retention.ms"
+	bytesSetting     = "retention.bytes"
 	sizeSetting      = "max.message.bytes"
 	cleanupSetting   = "cleanup.policy"
 )
@@ -35,8 +36,9 @@ func (p *publisher) CreateTopic(ctx context.Context, req *pb.Topic) (*pb.Topic, 
 	if err != nil {
 		return nil, err
 	}
-	// The brokers' default may be compaction, which would leave only the last message of each ordering key.
-	set := map[string]string{sizeSetting: strconv.Itoa(requestMax), cleanupSetting: "delete"}
+	// The brokers' default may be compaction, which would leave only the last message of each ordering key. Or it may be a
+	// limit in bytes, which would remove messages before the time that subscriptions are promised.
+	set := map[string]string{sizeSetting: strconv.Itoa(requestMax), cleanupSetting: "delete", bytesSetting: "-1"}
 	for key, value := range req.GetLabels() {
 		set[api.TagPrefix+key] = value
 	}
