@@ -38,8 +38,9 @@ func (b *Broker) publishAudit(lines [][]byte) error {
 	defer cancel()
 	name := b.cfg.AuditTopic
 	if b.node.State().Topics[name] == nil {
-		if _, err := b.CreateTopic(ctx, api.CreateTopicRequest{Name: name}); err != nil &&
-			api.CodeOf(err) != api.CodeTopicAlreadyExists {
+		// The brokers' default may be compaction, which would refuse the lines: they have no keys.
+		req := api.CreateTopicRequest{Name: name, Settings: map[string]string{"cleanup.policy": "delete"}}
+		if _, err := b.CreateTopic(ctx, req); err != nil && api.CodeOf(err) != api.CodeTopicAlreadyExists {
 			return err
 		}
 	}

@@ -218,3 +218,26 @@ func fetchOf(topic string) *kmsg.FetchRequest {
 	req.Topics = append(req.Topics, t)
 	return req
 }
+
+// TestAuditTopicIsNotCompacted: its lines have no keys, so a compacted topic would refuse them all.
+func TestAuditTopicIsNotCompacted(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) { cfg.AuditTopic = "audit" }})
+	ctx, cancel := c.Context()
+	defer cancel()
+	alterBrokers(ctx, t, c, "log.cleanup.policy", "compact")
+	// The topic is created for the first line.
+	if _, err := newClient(t, c).Admin().CreateTopic(ctx, client.TopicSpec{Name: "orders"}); err != nil {
+		t.Fatal(err)
+	}
+	var settings []api.TopicSetting
+	c.Eventually("the topic is there", func() (err error) {
+		settings, err = c.Broker(1).TopicSettings(ctx, "audit")
+		return err
+	})
+	for _, s := range settings {
+		if s.Key == "cleanup.policy" && s.Value != "delete" {
+			t.Errorf("the topic has %s=%s", s.Key, s.Value)
+		}
+	}
+}

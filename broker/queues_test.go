@@ -696,3 +696,26 @@ func TestSendKeepsOrder(t *testing.T) {
 		t.Errorf("%d messages are stored", len(got))
 	}
 }
+
+// TestRepliesAreNotCompacted: replies have no keys, so a compacted topic would refuse them all.
+func TestRepliesAreNotCompacted(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	ctx, cancel := c.Context()
+	defer cancel()
+	alterBrokers(ctx, t, c, "log.cleanup.policy", "compact")
+	cl := newClient(t, c)
+	r, err := cl.NewRequester(ctx, "replies")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = r.Close() }()
+	p, err := cl.NewProducer()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = p.Close(ctx) }()
+	if err := p.Produce(ctx, &client.Record{Topic: "replies", Value: []byte("without a key")}); err != nil {
+		t.Error(err)
+	}
+}

@@ -43,7 +43,9 @@ type Requester struct {
 // NewRequester begins to receive replies from a topic. If there is no such topic, it creates one that keeps replies for
 // ten minutes, and does not wait for disks.
 func (c *Client) NewRequester(ctx context.Context, replies string) (*Requester, error) {
-	spec := TopicSpec{Name: replies, Settings: map[string]string{"flush": "os", "retention.ms": "600000"}}
+	// The brokers' default may be compaction, which would refuse replies: they have no keys.
+	spec := TopicSpec{Name: replies,
+		Settings: map[string]string{"flush": "os", "retention.ms": "600000", "cleanup.policy": "delete"}}
 	topic, err := c.Admin().DescribeTopic(ctx, replies)
 	if errors.Is(err, CodeUnknownTopicOrPartition) {
 		if topic, err = c.Admin().CreateTopic(ctx, spec); errors.Is(err, CodeTopicAlreadyExists) {
