@@ -99,3 +99,32 @@ func TestCompressionThatClientsCannotRead(t *testing.T) {
 		}
 	}
 }
+
+// TestVarintsThatJavaCannotRead: its client takes at most five bytes for all numbers of a record but the timestamp.
+func TestVarintsThatJavaCannotRead(t *testing.T) {
+	plain := recordtest.Strings([]string{"v"})
+	const length, timestamp, numbers = 0, 1, 8
+	for long := range numbers {
+		for _, size := range []int{5, 6} {
+			put := func(b []byte, number, v int) []byte {
+				if number != long {
+					return append(b, byte(2*v))
+				}
+				return slices.Concat(b, []byte{byte(2*v) | 0x80}, bytes.Repeat([]byte{0x80}, size-2), []byte{0})
+			}
+			// Attributes, deltas of timestamp and offset, key, value, and one header. All strings are empty.
+			body := []byte{0}
+			for i, v := range []int{0, 0, 0, 0, 1, 0, 0} {
+				body = put(body, timestamp+i, v)
+			}
+			b := withRecords(plain, record.None, put(nil, length, len(body)), body)
+			err := record.ValidateRecords(b, 1<<20, false)
+			if refused := size == 6 && long != timestamp; refused != (err != nil) {
+				t.Errorf("number %d in %d bytes: %v", long, size, err)
+			}
+			if _, err := record.Decode(b, 1<<20); err != nil {
+				t.Errorf("number %d in %d bytes, when it is stored: %v", long, size, err)
+			}
+		}
+	}
+}

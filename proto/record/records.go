@@ -76,12 +76,13 @@ func ValidateRecords(b []byte, limit int, keyed bool) error {
 	}
 	var keyless []int32
 	for i := range p.header.Count {
+		whole := p.rest
 		body, err := p.cut()
 		if err != nil {
 			return err
 		}
 		delta, hasKey, ok := checkRecord(body)
-		if !ok {
+		if !ok || padded(whole, body, p.rest) {
 			return fmt.Errorf("record %d: %w: does not parse", i, ErrCorrupt)
 		}
 		if keyed && !hasKey && len(keyless) <= keylessMax {
@@ -201,34 +202,46 @@ func (p *parser) parse(body []byte, r *Record) (delta int64, ok bool) {
 	return delta, len(b) == 0
 }
 
-// checkRecord is parse that keeps nothing.
+// checkRecord is parse that keeps nothing. It also refuses numbers that are padded beyond maxIntBytes.
 func checkRecord(body []byte) (delta int64, hasKey, ok bool) {
 	_, delta, b, ok := cutHead(body)
 	if !ok {
 		return 0, false, false
 	}
-	key, b, ok := cutBytes(b)
-	if !ok {
+	if deltas := body[1 : len(body)-len(b)]; len(deltas) > maxIntBytes {
+		if _, stamp := readVarint(deltas); len(deltas)-stamp > maxIntBytes {
+			return 0, false, false
+		}
+	}
+	key, rest, ok := cutBytes(b)
+	if !ok || padded(b, key, rest) {
 		return 0, false, false
 	}
-	if _, b, ok = cutBytes(b); !ok {
+	value, b, ok := cutBytes(rest)
+	if !ok || padded(rest, value, b) {
 		return 0, false, false
 	}
-	n, b, ok := cutHeaderCount(b)
-	if !ok {
+	n, rest, ok := cutHeaderCount(b)
+	if !ok || padded(b, nil, rest) {
 		return 0, false, false
 	}
 	for range n {
-		var name []byte
-		if name, b, ok = cutBytes(b); !ok || name == nil {
+		name, b, ok := cutBytes(rest)
+		if !ok || name == nil || padded(rest, name, b) {
 			return 0, false, false
 		}
-		if _, b, ok = cutBytes(b); !ok {
+		if value, rest, ok = cutBytes(b); !ok || padded(b, value, rest) {
 			return 0, false, false
 		}
 	}
-	return delta, key != nil, len(b) == 0
+	return delta, key != nil, len(rest) == 0
 }
+
+// maxIntBytes is the longest varint that Java's client reads, but for a timestamp.
+const maxIntBytes = 5
+
+// padded says that the varint at the beginning of b is longer than maxIntBytes. v and rest are what follows it.
+func padded(b, v, rest []byte) bool { return len(b)-len(v)-len(rest) > maxIntBytes }
 
 // cutHead reads what stands before a record's key: attributes, which mean nothing, and the deltas of timestamp and
 // offset.
