@@ -39,7 +39,7 @@ var errState = errors.New("checkpoint of the state machine is not understood")
 // snapshot is the encodable part of the state machine.
 type snapshot struct {
 	next, logStart record.Offset
-	clock          int64 // ns since 1970: the largest time at which a leader appended an entry
+	clock          int64 // ns since 1970: the largest time at which a leader appended an entry since the last rewind
 	lastBatch      int64 // the clock at the newest accepted batch
 	// writing is the time, in ns, during which batches came: the clock without its jumps. Producers are forgotten by
 	// it, so that a leader whose clock is days ahead does not make the others' retries unknown.

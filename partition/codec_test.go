@@ -98,6 +98,7 @@ func FuzzDecodeSnapshot(f *testing.F) {
 func FuzzDecodeCommand(f *testing.F) {
 	f.Add(trimCommand{logStart: 1, index: 2}.encode())
 	f.Add(cleanCommand{upTo: 300}.encode())
+	f.Add(rewindCommand{}.encode())
 	f.Add([]byte{0xF1, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := decodeCommand(b)

@@ -16,8 +16,9 @@ const (
 	ownCommandMin     = 0xF0
 	commandVersion    = 1
 
-	commandTrim  = 1
-	commandClean = 2
+	commandTrim   = 1
+	commandClean  = 2
+	commandRewind = 3
 )
 
 var errCommand = errors.New("command is not understood")
@@ -54,6 +55,14 @@ func (c cleanCommand) encode() []byte {
 	return binary.AppendUvarint([]byte{ownCommandMin | commandVersion, commandClean}, uint64(c.upTo))
 }
 
+// rewindCommand sets the clock back to the time of its own entry (see rewind.go).
+//
+//	0xF1  version 1 of this package's commands
+//	0x03  rewind
+type rewindCommand struct{}
+
+func (rewindCommand) encode() []byte { return []byte{ownCommandMin | commandVersion, commandRewind} }
+
 // command is one of this package.
 type command interface{ encode() []byte }
 
@@ -72,6 +81,8 @@ func decodeCommand(b []byte) (c command, err error) {
 		c = trimCommand{logStart: r.offset(), index: raftlog.Index(r.uvarint())}
 	case commandClean:
 		c = cleanCommand{upTo: r.offset()}
+	case commandRewind:
+		c = rewindCommand{}
 	default:
 		return nil, unknown()
 	}

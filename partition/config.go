@@ -37,7 +37,9 @@ type Config struct {
 	// MayCondense says whether compaction may leave gaps in the log, which older releases cannot read. nil: it may not.
 	// A new replica of such a log has to begin with files (raftlog.CopySealed).
 	MayCondense func() bool
-	Machine     Machine // nil: none
+	// MayRewind says whether the clock may be set back (see Rewinder), which older releases cannot do. nil: it may not.
+	MayRewind func() bool
+	Machine   Machine // nil: none
 	// OnlyMachine: there are no records, and what a checkpoint covers of the log may go.
 	OnlyMachine bool
 	Budget      *Budget             // of the whole broker; nil: only the partition's own limit

@@ -47,6 +47,7 @@ func (r *Replica) runUpkeep() {
 	}
 	_, _ = r.cfg.Guard.Believe(r.cfg.Now(), time.Now()) // followers too: they may lead when the clock jumps
 	if r.IsLeader() {
+		r.rewindClock()
 		if err := r.retain(r.stopCtx); err != nil && !errors.Is(err, ErrNotLeader) && !r.closing.Load() {
 			r.logger.Warn("retention could not be applied; it is tried again", "partition", r.cfg.Name, "error", err)
 		}

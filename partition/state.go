@@ -14,7 +14,7 @@ import (
 )
 
 // state is the replicated state machine. apply is deterministic: its only inputs are the entries of the log, in order;
-// the clock is the largest time at which a leader appended one of them.
+// the clock is the largest time at which a leader appended one of them, since the last rewind.
 //
 // raft's FSM goroutine writes it; everyone else reads it, under mu.
 type state struct {
@@ -64,7 +64,7 @@ func (s *state) applyEntry(l *raft.Log) (applyResult, error) {
 		value, err := s.applyMachine(l.Data, l.Index)
 		return applyResult{value: value}, err
 	default:
-		return s.applyOwn(l.Data)
+		return s.applyOwn(l)
 	}
 }
 
@@ -187,13 +187,15 @@ func (s *state) applyMachine(cmd []byte, index uint64) (any, error) {
 }
 
 // applyOwn applies a command of this package.
-func (s *state) applyOwn(b []byte) (applyResult, error) {
-	cmd, err := decodeCommand(b)
+func (s *state) applyOwn(l *raft.Log) (applyResult, error) {
+	cmd, err := decodeCommand(l.Data)
 	switch c := cmd.(type) {
 	case trimCommand:
 		return s.applyTrim(c), nil
 	case cleanCommand:
 		s.cleaned.advance(min(c.upTo, s.next), s.clock)
+	case rewindCommand:
+		s.rewind(l.AppendedAt)
 	}
 	return applyResult{}, err
 }

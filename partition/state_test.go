@@ -65,6 +65,11 @@ func (m *wordMachine) Apply(cmd []byte, at time.Time, index raftlog.Index) any {
 	m.words = append(m.words, string(cmd[1:]))
 	return fmt.Sprintf("%s is word %d, at %d", cmd[1:], len(m.words), at.Unix())
 }
+
+// Rewind implements Rewinder.
+func (m *wordMachine) Rewind(from, to time.Time) {
+	m.words = append(m.words, fmt.Sprintf("%d>%d", from.Unix(), to.Unix()))
+}
 func (m *wordMachine) Checkpoint() ([]byte, error) { return []byte(strings.Join(m.words, " ")), nil }
 func (m *wordMachine) Restore(b []byte) error {
 	m.words = strings.Fields(string(b))
@@ -100,6 +105,8 @@ func (st *stateStory) do(c traceCommand) string {
 	case "trim":
 		cmd := trimCommand{logStart: record.Offset(c.num("start", 0)), index: raftlog.Index(c.num("index", 0))}
 		return st.apply(c, raft.LogCommand, cmd.encode())
+	case "rewind":
+		return st.apply(c, raft.LogCommand, rewindCommand{}.encode())
 	case "word":
 		return st.apply(c, raft.LogCommand, append([]byte{0xE1}, c.args["is"]...))
 	case "config":

@@ -168,11 +168,18 @@ func (p *fakePartition) apply(cmd []byte) any {
 	return p.machine.Apply(cmd, at, index)
 }
 
-// stamp stands for an entry of a leader whose clock was ahead. The log's time never goes back.
+// stamp stands for an entry of a leader whose clock was ahead. The log's time stays there until rewind.
 func (p *fakePartition) stamp(at time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ahead = at
+}
+
+// rewind sets the log's time back, as the leader of a partition does.
+func (p *fakePartition) rewind() {
+	synctest.Wait()
+	p.machine.Rewind(p.ahead, time.Now())
+	p.stamp(time.Time{})
 }
 
 // trim removes what is in the log, of records and commands.

@@ -51,13 +51,14 @@ func (a *lookahead) byKey() []message {
 // when there are enough to choose from, with a key for each customer, or when there is no room.
 func (p *pass) lineUp(r *record.Record, due int64, f facts) bool {
 	enough := p.ahead.count >= p.deal.most+aheadMin && len(p.ahead.runs) >= len(p.deal.customers)
-	if enough || !p.postpone(r, max(due, p.clock), f) {
+	since := p.settings.expiryTime(p.clock) // a clock that is ahead may be set back, and the message would wait for it
+	if enough || !p.postpone(r, max(due, since), f) {
 		return false
 	}
 	if due > p.clock || p.busy[f.key] {
 		p.busy[f.key] = f.key != 0
 	} else {
-		p.ahead.add(message{offset: r.Offset, free: p.clock, facts: f})
+		p.ahead.add(message{offset: r.Offset, free: since, facts: f})
 	}
 	return true
 }

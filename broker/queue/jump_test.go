@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/partition/wallclock"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 const year = 365 * 24 * time.Hour
@@ -87,4 +88,35 @@ func TestSettingsConfirmedInTheFuture(t *testing.T) {
 				t.Error("messages have expired by settings that nobody confirms")
 			}
 		})
+}
+
+// TestRewind: a leader's clock was a year ahead, and the log's time is set back. What was begun by that clock ends
+// after its own time, and a scheduled message waits for its date.
+func TestRewind(t *testing.T) {
+	for name, s := range expiring {
+		s.Expire = 0
+		t.Run(name, func(t *testing.T) {
+			withQueue(t, s, func(t *testing.T, p *fakePartition) {
+				p.stamp(time.Now().Add(year))
+				for _, key := range []string{"locked", "paused", "lined up"} {
+					p.sendKeyed(1, []byte(key))
+				}
+				p.settle(p.expect(2, 0, 1)[1], Settlement{Item: Item{Verb: Release, Ms: 10_000}})
+				p.rewind()
+				p.sendWith(1, record.Due(time.Now().Add(time.Hour)))
+				accept := Settlement{Item: Item{Verb: Accept}}
+				for _, next := range []struct {
+					after  time.Duration
+					offset record.Offset
+				}{{0, 2}, {10 * time.Second, 1}, {50 * time.Second, 0}, {59 * time.Minute, 3}} {
+					if next.after > 0 {
+						time.Sleep(next.after - time.Second)
+						p.expect(4)
+						time.Sleep(time.Second)
+					}
+					p.settle(p.expect(4, next.offset)[0], accept)
+				}
+			})
+		})
+	}
 }

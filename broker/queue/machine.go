@@ -68,6 +68,22 @@ func (m *Machine) Apply(cmd []byte, at time.Time, index raftlog.Index) any {
 	return results
 }
 
+// Rewind implements partition.Rewinder.
+func (m *Machine) Rewind(from, to time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.failed != nil {
+		return
+	}
+	m.clock = to.UnixMilli()
+	for _, g := range m.groups {
+		g.rewind(from.UnixMilli(), m.clock)
+	}
+	if t := m.leader.Load(); t != nil {
+		t.changed()
+	}
+}
+
 func (m *Machine) step(ev Event, at place) Result {
 	name := ev.group()
 	switch e := ev.(type) {

@@ -258,6 +258,17 @@ func (g *group) purge(upTo record.Offset) {
 	g.next, g.seen, g.lanes, g.pages, g.backlogs = max(g.next, upTo), seenIDs{}, nil, nil, nil
 }
 
+// rewind is for a clock that is set back, in Unix ms. Locks and pauses keep the time that they have left. A scheduled
+// message keeps its date. But one with a key stays due if it was: its date may be when it was lined up (fifo.go).
+func (g *group) rewind(from, to int64) {
+	for _, m := range g.due {
+		if m.turn > 0 && !m.finished() || m.key != 0 && m.free <= from {
+			m.free = min(m.free, to+max(m.free-from, 0))
+		}
+	}
+	heap.Init(&g.due)
+}
+
 // oldest is the first message that is not settled.
 func (g *group) oldest() record.Offset {
 	oldest := g.next

@@ -20,6 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/partition/transport"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/raftlog"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
@@ -365,9 +366,10 @@ func (h *Replica) config(topic *metadata.Topic, failure chan error) partition.Co
 		LocalID: raft.ServerID(h.ServerID), LocalAddr: metadata.ServerAddress(cfg.ID),
 		Transport: cfg.Transport, Settings: h.settingsOf(topic), CurrentSettings: h.currentSettings,
 		MayCondense: h.m.mayCondense, Budget: h.m.budget, TailBudget: h.m.tail, Elections: h.m.elections,
-		Limits: partition.Limits{ReserveBytes: cfg.DiskReserve},
-		Timing: partition.Timing{Heartbeat: cfg.Timing.Heartbeat, Retention: cfg.Timing.RetentionEvery},
-		Now:    cfg.Now, Guard: cfg.Guard, Logger: cfg.Logger.Named("partition"), Meter: cfg.Metrics.Topic(h.TP.Topic),
+		MayRewind: func() bool { return cfg.Metadata.Level() >= feature.Rewind },
+		Limits:    partition.Limits{ReserveBytes: cfg.DiskReserve},
+		Timing:    partition.Timing{Heartbeat: cfg.Timing.Heartbeat, Retention: cfg.Timing.RetentionEvery},
+		Now:       cfg.Now, Guard: cfg.Guard, Logger: cfg.Logger.Named("partition"), Meter: cfg.Metrics.Topic(h.TP.Topic),
 		OnEvent: func(e partition.Event) { h.onEvent(e, failure) },
 	}
 }

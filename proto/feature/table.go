@@ -65,6 +65,9 @@ const (
 	// AsChecked: a topic's or a group's settings change only if they are still as they were when the change was checked.
 	AsChecked Level = 8
 
+	// Rewind: the command that sets back the clock of a partition, after a leader's clock was ahead.
+	Rewind Level = 8
+
 	// No release has levels 2 to 8 yet. They differ so that clusters of earlier builds can be upgraded broker by broker.
 )
 
