@@ -49,4 +49,7 @@ func (s *state) rewind(to time.Time) {
 		m.Rewind(time.Unix(0, s.clock).UTC(), to.UTC())
 	}
 	s.clock, s.lastBatch = ns, min(s.lastBatch, ns)
+	for p := s.producers.open.oldest; p != nil; p = p.newer {
+		p.open.since = min(p.open.since, ns) // or nobody would ask whether the transaction hangs
+	}
 }

@@ -4,7 +4,19 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/flotilla-log/flotilla/proto/record"
 )
+
+// TestRewindDatesOpenTransactions: a transaction that began by the wrong clock is not young for a year.
+func TestRewindDatesOpenTransactions(t *testing.T) {
+	s, open := &state{}, &openTransaction{since: 9000e9}
+	s.tick(time.Unix(9000, 0))
+	s.producers.record(record.Header{ProducerID: 7, Count: 1}, open, 0)
+	if s.rewind(time.Unix(1000, 0)); s.producers.get(7).open.since != 1000e9 {
+		t.Errorf("it is open since %d", s.producers.get(7).open.since)
+	}
+}
 
 // TestLeaderRewindsTheClock: the leader sets back a clock that is far ahead, on all replicas, where it may.
 func TestLeaderRewindsTheClock(t *testing.T) {
