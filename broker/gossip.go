@@ -106,20 +106,34 @@ func (b *Broker) checkLevel() error {
 	return b.cfg.Seams.Levels.Check(cluster)
 }
 
-// gossipLoop tells the gossip of this broker's cluster, once it has one, and of the cluster's feature level.
+// gossipLoop tells the gossip of this broker's cluster, once it has one, of the cluster's feature level, and of a full
+// disk.
 func (b *Broker) gossipLoop() {
 	b.bootstrapLoop()
-	for told := feature.Level(-1); b.ctx.Err() == nil; {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	told, full := membership.Meta{Level: -1}, false
+	for b.ctx.Err() == nil {
 		changed := b.node.Changed()
-		if l := b.node.Level(); l != told {
-			b.tellGossip(nil)
-			told = l
+		if b.node.Level() != told.Level || full != told.Full {
+			told = b.gossipMeta(nil)
+			told.Full = full
+			b.sayGossip(b.members.Load().UpdateMeta(told))
 		}
 		select {
 		case <-changed:
+		case <-tick.C:
+			full = b.diskFull(full)
 		case <-b.ctx.Done():
 		}
 	}
+}
+
+// diskFull says that less than the reserve is free. A disk that was full needs twice as much, so that the answer does
+// not change with each segment.
+func (b *Broker) diskFull(was bool) bool {
+	free, err := b.cfg.Seams.PartitionFS.FreeBytes(b.cfg.DataDir)
+	return err == nil && (free < b.cfg.DiskReserve || was && free/2 < b.cfg.DiskReserve)
 }
 
 // bootstrapLoop lets the broker take part in making a new cluster until it belongs to one.
@@ -166,10 +180,6 @@ func (b *Broker) tryBootstrap(told []int32) []int32 {
 		b.log.Info("began a new cluster", "brokers", set)
 	}
 	return told
-}
-
-func (b *Broker) tellGossip(set []int32) {
-	b.sayGossip(b.members.Load().UpdateMeta(b.gossipMeta(set)))
 }
 
 func (b *Broker) sayGossip(err error) {

@@ -168,6 +168,31 @@ func TestOneFullDisk(t *testing.T) {
 	}
 }
 
+// A drain goes on although a broker that was to take replicas turns out to be full.
+func TestFullBrokerHoldsUpNoDrain(t *testing.T) {
+	t.Parallel()
+	c, d := startOnDisks(t)
+	c.CreateTopic("t", 3, 3)
+	c.Add(4)
+	c.Add(5)
+	d.fill(4) // it does not know yet
+	load := c.Load("t", 3)
+	ctx, cancel := c.Context()
+	defer cancel()
+	if _, err := c.Broker(2).Decommission(ctx, 1, false); err != nil {
+		t.Fatal(err)
+	}
+	c.Eventually("broker 4 is to build a replica", func() error {
+		if states, err := brokerStates(c); err != nil || states[4].GetReplicas() == 0 {
+			return fmt.Errorf("%v, %w", states, err)
+		}
+		return nil
+	})
+	d.runOut(4)
+	awaitState(c, 1, pb.BrokerState_BROKER_STATE_DRAINED)
+	load.StopAndVerify()
+}
+
 // A leader that refuses records, since little space is left, hands over to a replica that has space, and gets
 // leadership back when it has some, too.
 func TestLeaderWithoutSpaceHandsOver(t *testing.T) {

@@ -23,6 +23,8 @@ type Meta struct {
 	Levels    feature.Range
 	Level     feature.Level
 	Bootstrap Bootstrap
+	// Full says that the broker has no space for more replicas.
+	Full bool
 }
 
 // Bootstrap is a broker's part in forming a new cluster.

@@ -31,6 +31,7 @@ const (
 	tagLeaving
 	tagKafkaListener // NAME=host:port; one field for each
 	tagLevels        // three uvarints: oldest and newest that the broker supports, and the cluster's
+	tagFull
 )
 
 // maxSet bounds the bootstrap set that is accepted from others.
@@ -73,6 +74,9 @@ func (m *wireMeta) encode() ([]byte, error) {
 		set = binary.AppendUvarint(set, uint64(id))
 	}
 	b = appendField(b, tagSet, set)
+	if m.Full {
+		b = appendField(b, tagFull, []byte{1})
+	}
 	if m.leaving {
 		b = appendField(b, tagLeaving, []byte{1})
 	}
@@ -155,6 +159,8 @@ func (m *wireMeta) set(tag byte, value []byte) (err error) {
 			}
 			*l = feature.Level(n)
 		}
+	case tagFull:
+		m.Full = true
 	case tagLeaving:
 		m.leaving = true
 	}

@@ -14,7 +14,7 @@ func fullMeta() wireMeta {
 		KafkaAddrs: map[string]string{"PLAINTEXT": "host.example:9092", "EXTERNAL": "outside.example:9093",
 			"INTERNAL": "10.0.0.1:9094"},
 		Rack: "eu-1a", Version: "0.1.0", Levels: feature.Range{Oldest: 3, Newest: 200}, Level: 150,
-		Bootstrap: Bootstrap{Expect: 3, Set: []int32{0, 1, 70000}}}}
+		Bootstrap: Bootstrap{Expect: 3, Set: []int32{0, 1, 70000}}, Full: true}}
 }
 
 func TestMetaRoundTrip(t *testing.T) {

@@ -19,6 +19,14 @@ func (v View) eligible() []*metadata.Broker {
 	return out
 }
 
+// fullRank puts a full broker behind those that have space.
+func (v View) fullRank(id api.BrokerID) int {
+	if v.Full[id] {
+		return 1
+	}
+	return 0
+}
+
 // load counts what brokers have, by the desired replicas.
 type load struct {
 	replicas, leaders map[api.BrokerID]int
@@ -46,16 +54,17 @@ func loadOf(topics []*metadata.Topic) load {
 }
 
 // Place chooses brokers for count new partitions of a topic that has the partitions of existing already (nil: a new
-// topic): alive, not draining, in distinct racks as far as there are racks, balanced first within the topic and then
-// over all, in replicas and in preferred leaders. CodeInvalidReplicationFactor if there are too few brokers. The result
-// is for CreateTopic.Assignment or GrowTopic.Assignment.
+// topic): alive, not draining, in distinct racks as far as there are racks, not full if there is a choice, balanced
+// first within the topic and then over all, in replicas and in preferred leaders. CodeInvalidReplicationFactor if there
+// are too few brokers. The result is for CreateTopic.Assignment or GrowTopic.Assignment.
 func Place(v View, existing *metadata.Topic, count int32, rf int16) ([][]api.BrokerID, error) {
 	brokers := v.eligible()
 	if rf < 1 || int(rf) > len(brokers) {
 		return nil, api.Errorf(api.CodeInvalidReplicationFactor,
 			"a replication factor of %d is not possible: %d brokers are alive and not draining", rf, len(brokers))
 	}
-	p := placer{brokers: brokers, all: loadOf(v.State.SortedTopics()), topic: newLoad(), pairs: map[[2]api.BrokerID]int{}}
+	p := placer{View: v, brokers: brokers, all: loadOf(v.State.SortedTopics()), topic: newLoad(),
+		pairs: map[[2]api.BrokerID]int{}}
 	if existing != nil {
 		p.topic = loadOf([]*metadata.Topic{existing})
 	}
@@ -69,6 +78,7 @@ func Place(v View, existing *metadata.Topic, count int32, rf int16) ([][]api.Bro
 
 // placer places partition after partition.
 type placer struct {
+	View
 	brokers    []*metadata.Broker
 	all, topic load
 	pairs      map[[2]api.BrokerID]int // how often two brokers got the same partition, so that not always the same two do
@@ -102,17 +112,17 @@ func (p *placer) place(rf int) []api.BrokerID {
 // next is the best broker to add to those chosen.
 func (p *placer) next(chosen []*metadata.Broker) *metadata.Broker {
 	var best *metadata.Broker
-	var bestRank [4]int
+	var bestRank [5]int
 	for _, b := range p.brokers {
 		if slices.Contains(chosen, b) {
 			continue
 		}
-		rank := [4]int{0, p.topic.replicas[b.ID], p.all.replicas[b.ID], 0}
+		rank := [5]int{0, p.fullRank(b.ID), p.topic.replicas[b.ID], p.all.replicas[b.ID], 0}
 		for _, c := range chosen {
 			if c.Rack == b.Rack {
 				rank[0]++
 			}
-			rank[3] += p.pairs[[2]api.BrokerID{b.ID, c.ID}]
+			rank[4] += p.pairs[[2]api.BrokerID{b.ID, c.ID}]
 		}
 		if best == nil || slices.Compare(rank[:], bestRank[:]) < 0 {
 			best, bestRank = b, rank

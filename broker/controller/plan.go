@@ -15,17 +15,18 @@ import (
 type View struct {
 	State *metadata.State
 	Alive map[api.BrokerID]bool // by gossip
+	Full  map[api.BrokerID]bool // by gossip: these have no space
 	Now   time.Time
 }
 
 // NewView puts together what the planner sees. A member of the gossip counts as alive if it is the incarnation that is
 // registered.
 func NewView(s *metadata.State, members []membership.Member, now time.Time) View {
-	v := View{State: s, Alive: map[api.BrokerID]bool{}, Now: now}
+	v := View{State: s, Alive: map[api.BrokerID]bool{}, Full: map[api.BrokerID]bool{}, Now: now}
 	for _, m := range members {
 		b := s.Brokers[api.BrokerID(m.ID)]
 		if m.State == membership.Alive && b != nil && b.Incarnation == m.Incarnation {
-			v.Alive[b.ID] = true
+			v.Alive[b.ID], v.Full[b.ID] = true, m.Full
 		}
 	}
 	return v
@@ -180,11 +181,32 @@ func (p *planner) inspect(part *metadata.Partition) {
 	for _, replica := range part.Replicas {
 		if u, why, bad := p.fault(part, replica); bad {
 			r.urgency, r.why[replica.ServerID] = min(r.urgency, u), why
+		} else if p.stuck(part, replica) {
+			r.urgency, r.why[replica.ServerID] = min(r.urgency, stayedAway), fmt.Sprintf("broker %d is full", replica.Broker)
 		}
 	}
 	if r.urgency < urgencies {
 		p.broken = append(p.broken, r)
 	}
+}
+
+// stuck says that a repair waits for a replica on a full broker, and that another broker could build it. Moves that only
+// balance, and those that an operator has asked for, wait for space.
+func (p *planner) stuck(part *metadata.Partition, r metadata.Replica) bool {
+	if slices.Contains(part.Voters, r) || part.Reassignment != nil || !p.spaceElsewhere(part.Replicas, r.Broker) {
+		return false
+	}
+	return len(part.Voters) < len(part.Replicas) || slices.ContainsFunc(part.Known(), func(o metadata.Replica) bool {
+		_, _, bad := p.fault(part, o)
+		return bad
+	})
+}
+
+// spaceElsewhere says that a broker is full, and that one which has none of the replicas is not.
+func (p *planner) spaceElsewhere(replicas []metadata.Replica, id api.BrokerID) bool {
+	return p.Full[id] && slices.ContainsFunc(p.eligible(), func(b *metadata.Broker) bool {
+		return !p.Full[b.ID] && !slices.Contains(metadata.BrokerIDs(replicas), b.ID)
+	})
 }
 
 func (p *planner) repairAll() {
@@ -235,8 +257,8 @@ func (v View) hasQuorum(part *metadata.Partition) bool {
 }
 
 // substitute returns the desired replicas with the faulty ones replaced. A replica gets a fresh one on the same broker,
-// if that broker is there to stay; else one on another broker, which may still have files of the partition. ok is false
-// if nothing can be replaced, or if the brokers concerned build as many replicas as they may.
+// if that broker is there to stay and is not full; else one on another broker, which may still have files of the
+// partition. ok is false if nothing can be replaced, or if the brokers concerned build as many replicas as they may.
 func (p *planner) substitute(r repair) (next []metadata.Replica, why string, ok bool) {
 	next = slices.Clone(r.p.Replicas)
 	for i, old := range r.p.Replicas {
@@ -244,8 +266,9 @@ func (p *planner) substitute(r repair) (next []metadata.Replica, why string, ok 
 		if !bad {
 			continue
 		}
-		if b := p.State.Brokers[old.Broker]; b != nil && p.Alive[b.ID] && !b.Draining {
-			if p.mayBuild(b.ID) {
+		b := p.State.Brokers[old.Broker]
+		if p.canLead(old.Broker) && !p.spaceElsewhere(next, b.ID) {
+			if p.mayBuild(b.ID) && !p.stuck(r.p, old) { // else another replica of the partition has taken the space
 				p.building[b.ID]++
 				next[i] = metadata.Replica{Broker: b.ID}
 				why, ok = join(why, fmt.Sprintf("%s: fresh replica there", reason)), true
@@ -279,19 +302,19 @@ func join(a, b string) string {
 	return a + "; " + b
 }
 
-// bestFor picks the broker for replica i of a partition: in a rack that the others do not use, with the fewest
-// replicas.
+// bestFor picks the broker for replica i of a partition: one with space, in a rack that the others do not use, with the
+// fewest replicas.
 func (p *planner) bestFor(replicas []metadata.Replica, i int) *metadata.Broker {
 	var best *metadata.Broker
-	var bestRank [2]int
+	var bestRank [3]int
 	for _, b := range p.eligible() {
 		if slices.ContainsFunc(replicas, func(r metadata.Replica) bool { return r.Broker == b.ID }) {
 			continue
 		}
-		rank := [2]int{0, p.load.replicas[b.ID]}
+		rank := [3]int{p.fullRank(b.ID), 0, p.load.replicas[b.ID]}
 		for j, r := range replicas {
 			if o := p.State.Brokers[r.Broker]; j != i && o != nil && o.Rack == b.Rack {
-				rank[0]++
+				rank[1]++
 			}
 		}
 		if best == nil || slices.Compare(rank[:], bestRank[:]) < 0 {
@@ -365,7 +388,10 @@ func (p *planner) rebalance() {
 	m := rebalanced(p.View, false, p.slots+movesAhead)
 	moving := p.slots < p.lim.MaxMoving
 	for _, mp := range m.parts {
-		if moves := mp.moves(); len(moves) > 0 && p.slots > 0 && p.begin(moves) {
+		moves := mp.moves()
+		if slices.ContainsFunc(moves, func(m api.ReplicaMove) bool { return p.Full[m.To] }) {
+			moving = true // the rebalance waits for space
+		} else if len(moves) > 0 && p.slots > 0 && p.begin(moves) {
 			p.slots--
 			p.change(mp.p, mp.change().Replicas, "balance: "+describeMoves(moves))
 		}

@@ -17,6 +17,7 @@ import (
 //	broker ID [RACK]            a broker appears
 //	kill|return|wiped ID        it goes; comes back; comes back with an empty disk
 //	drain|undrain ID            decommission, recommission
+//	fill|free ID                its disk is full; has space again
 //	topic NAME PARTITIONS RF    create a topic
 //	builds N                    no broker builds more than N replicas at once
 //	quarantine TOPIC/P BROKER   a replica's files are damaged
@@ -66,6 +67,8 @@ func (tr *trace) command(f []string) {
 		tr.revive(id(f[1]), f[0] == "wiped")
 	case "drain", "undrain":
 		tr.do(&metadata.SetDraining{ID: id(f[1]), Draining: f[0] == "drain", Rebalance: true})
+	case "fill", "free":
+		tr.full[id(f[1])] = f[0] == "fill"
 	case "topic":
 		if err := tr.create(f[1], int32(id(f[2])), int16(id(f[3]))); err != nil {
 			tr.say("%v", err)

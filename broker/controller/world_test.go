@@ -15,6 +15,7 @@ type world struct {
 	t       testing.TB
 	s       *metadata.State
 	alive   map[api.BrokerID]bool
+	full    map[api.BrokerID]bool
 	born    map[api.BrokerID]int
 	now     time.Time
 	index   uint64
@@ -24,6 +25,7 @@ type world struct {
 
 func newWorld(t testing.TB) *world {
 	w := &world{t: t, s: metadata.NewState(), alive: map[api.BrokerID]bool{}, born: map[api.BrokerID]int{},
+		full:   map[api.BrokerID]bool{},
 		now:    time.Unix(1_000_000, 0),
 		limits: Limits{MaxMoving: 8, ReplaceAfter: 10 * time.Minute}}
 	w.do(&metadata.InitCluster{ClusterID: "test"})
@@ -46,7 +48,7 @@ func (w *world) do(c metadata.Command) metadata.Result {
 	return res
 }
 
-func (w *world) view() View { return View{State: w.s, Alive: w.alive, Now: w.now} }
+func (w *world) view() View { return View{State: w.s, Alive: w.alive, Full: w.full, Now: w.now} }
 
 // broker brings a broker up, as its present incarnation.
 func (w *world) broker(id api.BrokerID, rack string) {
