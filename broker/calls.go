@@ -5,6 +5,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
 )
 
@@ -25,8 +26,6 @@ var (
 	methodDiagnose = calls.Method[api.DiagnoseRequest, []api.DiagnosticFile]{
 		Number: 0x0212, Request: diagnoseFields, Response: calls.ListOf(diagnosticFileFields),
 	}
-	// methodSync asks a broker to bring its metadata up to date. The answer says whether it could.
-	methodSync = calls.Method[struct{}, bool]{Number: 0x0213, Request: calls.Nothing, Response: calls.Bool}
 )
 
 // handleCalls registers all methods. They answer as soon as the transport listens.
@@ -36,7 +35,7 @@ func (b *Broker) handleCalls() {
 	handle(b, methodClients, b.onClients)
 	handle(b, methodHistory, b.onHistory)
 	handle(b, methodDiagnose, b.onDiagnose)
-	handle(b, methodSync, b.onSync)
+	handle(b, route.SyncMethod, b.onSync)
 	methodStopping.Handle(b.transport, func(context.Context, struct{}) (bool, error) { return b.stopping.Load(), nil })
 }
 

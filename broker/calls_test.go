@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/calls/callstest"
+	"github.com/flotilla-log/flotilla/broker/route"
 )
 
 func TestCallsCarryEverything(t *testing.T) {
@@ -11,7 +12,7 @@ func TestCallsCarryEverything(t *testing.T) {
 	callstest.Carry(t, methodElect)
 	callstest.Carry(t, methodClients)
 	callstest.Carry(t, methodStopping)
-	callstest.Carry(t, methodSync)
+	callstest.Carry(t, route.SyncMethod)
 	callstest.Carry(t, methodDiagnose)
 }
 

@@ -52,8 +52,8 @@ func (b *Broker) AlterGroup(ctx context.Context, req api.AlterGroupRequest) erro
 			_, _, err := metadata.Apply(s, s.Version+1, cmd)
 			return err
 		}
-		if res, err := b.node.Propose(ctx, cmd); err != nil || res.Skipped == 0 {
-			return b.route.Error(err, nil)
+		if res, err := b.route.Change(ctx, cmd); err != nil || res.Skipped == 0 {
+			return err
 		}
 	}
 }

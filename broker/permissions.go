@@ -3,8 +3,6 @@ package broker
 import (
 	"context"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/acl"
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -55,7 +53,7 @@ func (b *Broker) CreateACLs(ctx context.Context, acls []api.ACL) []error {
 	if len(good) == 0 {
 		return errs
 	}
-	err := b.alterAccess(ctx, &metadata.AlterACLs{Add: good})
+	_, err := b.route.Change(ctx, &metadata.AlterACLs{Add: good})
 	for i := range errs {
 		if errs[i] == nil {
 			errs[i] = err
@@ -79,35 +77,9 @@ func (b *Broker) DeleteACLs(ctx context.Context, filters []api.ACLFilter) ([][]a
 	if len(all) == 0 {
 		return out, nil
 	}
-	return out, b.alterAccess(ctx, &metadata.AlterACLs{Remove: all})
+	_, err = b.route.Change(ctx, &metadata.AlterACLs{Remove: all})
+	return out, err
 }
-
-// alterAccess changes who may do what, and waits until the other brokers know. So a script may use a new permission at
-// any broker in its next line. A broker that does not answer in time is no error: the change is made, and that broker
-// learns of it from the metadata's log.
-func (b *Broker) alterAccess(ctx context.Context, cmd metadata.Command) error {
-	if _, err := b.node.Propose(ctx, cmd); err != nil {
-		return b.route.Error(err, nil)
-	}
-	ctx, cancel := context.WithTimeout(ctx, accessWait)
-	defer cancel()
-	var others sync.WaitGroup
-	for id, alive := range b.view().Alive {
-		if !alive || id == b.cfg.ID {
-			continue
-		}
-		others.Go(func() {
-			if knows, err := methodSync.Call(ctx, b.transport, metadata.ServerAddress(id), struct{}{}); !knows {
-				b.log.Info("a broker may not know yet of a change of users or permissions", "broker", id, "error", err)
-			}
-		})
-	}
-	others.Wait()
-	return nil
-}
-
-// accessWait bounds how long alterAccess waits for other brokers.
-const accessWait = 2 * time.Second
 
 // AuthorizedOperations implements api.Permissions for callers whom nothing is forbidden.
 func (b *Broker) AuthorizedOperations(t api.ResourceType, _ string) api.Operations {

@@ -236,8 +236,8 @@ func (b *Broker) AlterBroker(ctx context.Context, req api.AlterBrokerRequest) er
 		_, _, err := metadata.Apply(s, s.Version+1, cmd)
 		return err
 	}
-	_, err = b.node.Propose(ctx, cmd)
-	return b.route.Error(err, nil)
+	_, err = b.route.Change(ctx, cmd)
+	return err
 }
 
 // checkBrokerSettings refuses what the table does not know, and messages larger than any broker takes.

@@ -76,5 +76,6 @@ func (b *Broker) AlterUser(ctx context.Context, req api.AlterUserRequest) error 
 		cmd.Set[c.Mechanism] = metadata.Credential{Iterations: c.Iterations, Salt: c.Salt, StoredKey: stored,
 			ServerKey: server}
 	}
-	return b.alterAccess(ctx, cmd)
+	_, err := b.route.Change(ctx, cmd)
+	return err
 }

@@ -187,8 +187,8 @@ type ListedOffset struct {
 	PartitionID PartitionID // which Offset belongs to; 0 from a broker of an earlier release
 }
 
-// Topics manages topics. Every broker answers; changes are passed on to the controller and are visible on this broker
-// when the call returns.
+// Topics manages topics. Every broker answers; changes are passed on to the controller. When the call returns, they are
+// visible on all brokers that can be reached.
 type Topics interface {
 	CreateTopic(ctx context.Context, req CreateTopicRequest) (TopicDescription, error)
 	DeleteTopic(ctx context.Context, req DeleteTopicRequest) error

@@ -3,6 +3,7 @@
 //
 //	route.go   this broker's replica of a partition, or the name of the leader
 //	names.go   topics and partitions in metadata that may lag
+//	change.go  changes of the metadata, of which all brokers are to know
 //	ask.go     questions to the leaders of partitions, wherever they are
 //	errors.go  the one table from errors to the codes that clients see
 package route
@@ -54,17 +55,23 @@ type Config struct {
 type Router struct {
 	*wake.Notifier
 	Config
-	syncs *rounds.Rounds[struct{}] // of Metadata.Sync
+	syncs  *rounds.Rounds[struct{}] // of Metadata.Sync
+	others *rounds.Rounds[struct{}] // of syncOthers
 }
 
 // New returns a Router, which is to be closed.
 func New(cfg Config) *Router {
 	sync := func(ctx context.Context) (struct{}, error) { return struct{}{}, cfg.Metadata.Sync(ctx) }
-	return &Router{Notifier: wake.NewNotifier(), Config: cfg, syncs: rounds.New(syncWait, sync)}
+	r := &Router{Notifier: wake.NewNotifier(), Config: cfg, syncs: rounds.New(syncWait, sync)}
+	r.others = rounds.New(othersWait, r.syncOthers)
+	return r
 }
 
-// Close ends what Sync waits for.
-func (r *Router) Close() { r.syncs.Close() }
+// Close ends what Sync and Change wait for.
+func (r *Router) Close() {
+	r.others.Close()
+	r.syncs.Close()
+}
 
 // LedHere returns this broker's replica of tp if it leads and serves. Otherwise it names the leader (CodeNotLeader),
 // or, in the middle of an election, waits for its end up to Config.LeaderWait and then gives up

@@ -76,8 +76,8 @@ func (ts *Topics) CreateTopic(ctx context.Context, req api.CreateTopicRequest) (
 	if req.ValidateOnly {
 		return ts.describePlan(cmd), nil
 	}
-	if _, err := ts.route.Metadata.Propose(ctx, cmd); err != nil {
-		return api.TopicDescription{}, ts.route.Error(err, nil)
+	if _, err := ts.route.Change(ctx, cmd); err != nil {
+		return api.TopicDescription{}, err
 	}
 	return ts.describeNew(ctx, req.Name)
 }
@@ -210,8 +210,8 @@ func (ts *Topics) DeleteTopic(ctx context.Context, req api.DeleteTopicRequest) e
 	if err != nil {
 		return err
 	}
-	_, err = ts.route.Metadata.Propose(ctx, &metadata.DeleteTopic{Name: req.Name, ID: cmp.Or(req.ID, t.ID)})
-	return ts.route.Error(err, nil)
+	_, err = ts.route.Change(ctx, &metadata.DeleteTopic{Name: req.Name, ID: cmp.Or(req.ID, t.ID)})
+	return err
 }
 
 // change proposes the command that plan makes for a topic, or only has plan check it. If the topic has changed
@@ -228,8 +228,8 @@ func (ts *Topics) change(
 		if err != nil || validateOnly {
 			return ts.route.Error(err, nil)
 		}
-		if res, err := ts.route.Metadata.Propose(ctx, cmd); err != nil || res.Skipped == 0 {
-			return ts.route.Error(err, nil)
+		if res, err := ts.route.Change(ctx, cmd); err != nil || res.Skipped == 0 {
+			return err
 		}
 	}
 }
