@@ -60,7 +60,9 @@ func (b *Broker) onProblems(context.Context, struct{}) ([]api.PartitionProblem, 
 	return b.replicas.Problems(), nil
 }
 
-func (b *Broker) onSync(ctx context.Context, _ struct{}) (bool, error) { return b.route.Sync(ctx), nil }
+func (b *Broker) onSync(ctx context.Context, _ struct{}) (bool, error) {
+	return b.route.Sync(ctx) && b.replicas.AwaitPass(ctx) == nil, nil
+}
 
 // LocalReplica describes this broker's replica of a partition, for tests and tools; false if there is none, or it is
 // not open.

@@ -233,3 +233,23 @@ func TestChangesCountAtAllBrokers(t *testing.T) {
 		})
 	}
 }
+
+// TestSettingsCountAtOnce: replicas go by a topic's new settings when the change returns, at whichever broker they are.
+func TestSettingsCountAtOnce(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	ctx, cancel := c.Context()
+	defer cancel()
+	c.CreateTopic("orders", 1, 1)
+	for i := range 12 {
+		b, policy := c.Broker(api.BrokerID(1+i%3)), []string{"compact", "delete"}[i%2]
+		_, err := b.AlterTopic(ctx, api.AlterTopicRequest{Name: "orders", Set: map[string]string{"cleanup.policy": policy}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		sent, err := b.SendMessages(ctx, "orders", []api.Message{{Value: []byte("without a key")}})
+		if err != nil || (sent[0].Err == nil) != (policy == "delete") {
+			t.Fatalf("with cleanup.policy=%s: %+v, %v", policy, sent, err)
+		}
+	}
+}

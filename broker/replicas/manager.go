@@ -46,6 +46,7 @@ type Manager struct {
 	closed bool
 
 	wake     chan struct{}
+	hurry    chan struct{}  // somebody waits for the next pass
 	changed  *wake.Notifier // a replica opened, failed or went, or a pass ended
 	ctx      context.Context
 	cancel   context.CancelFunc
@@ -87,7 +88,7 @@ func New(cfg Config) (*Manager, error) {
 		budget:    partition.NewBudget(cfg.InflightBytes, 4096),
 		tail:      raftlog.NewTailBudget(cfg.TailCacheBytes),
 		hosted:    map[transport.GroupID]*Replica{}, wake: make(chan struct{}, 1), changed: wake.NewNotifier(),
-		done: make(chan struct{}), foreign: map[string]bool{},
+		hurry: make(chan struct{}, 1), done: make(chan struct{}), foreign: map[string]bool{},
 		pace:      rate.NewLimiter(deleteBytesPerSecond, deleteStep),
 		condemned: rate.NewLimiter(rate.Every(condemnEvery), condemnAtOnce),
 	}
@@ -239,6 +240,8 @@ func (m *Manager) gather(next transport.GroupID, ended time.Time, took time.Dura
 		}
 		select {
 		case <-changed:
+		case <-m.hurry:
+			return
 		case <-all.C:
 			return
 		case <-m.ctx.Done():
@@ -491,15 +494,35 @@ func (m *Manager) clean(
 	}
 }
 
+// AwaitPass waits until a pass has seen the present State, so that the open replicas go by its settings.
+func (m *Manager) AwaitPass(ctx context.Context) error {
+	version := m.cfg.Metadata.State().Version
+	for {
+		changed := m.changed.Wait()
+		if m.hasSeen(version) {
+			return nil
+		}
+		wake.Up(m.hurry)
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (m *Manager) hasSeen(version uint64) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.passed >= version
+}
+
 // AwaitOpen waits until a pass has seen the present State and every replica of it is open, or has failed.
 func (m *Manager) AwaitOpen(ctx context.Context) error {
 	version := m.cfg.Metadata.State().Version
 	for {
 		changed := m.changed.Wait()
-		m.mu.RLock()
-		seen := m.passed >= version
-		m.mu.RUnlock()
-		if seen && !slices.ContainsFunc(m.All(), (*Replica).opening) {
+		if m.hasSeen(version) && !slices.ContainsFunc(m.All(), (*Replica).opening) {
 			return nil
 		}
 		select {

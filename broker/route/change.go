@@ -9,7 +9,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
-// SyncMethod asks a broker to bring its metadata up to date. The answer says whether it could.
+// SyncMethod asks a broker to bring its metadata up to date, and to hand the settings to its replicas. The answer says
+// whether it could.
 var SyncMethod = calls.Method[struct{}, bool]{Number: 0x0213, Request: calls.Nothing, Response: calls.Bool}
 
 // othersWait bounds how long a change waits for other brokers.
@@ -30,15 +31,15 @@ func (r *Router) Change(ctx context.Context, cmd metadata.Command) (metadata.Res
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	_, _ = r.others.Do(ctx)
+	_, _ = r.allSyncs.Do(ctx)
 	return res, nil
 }
 
-// syncOthers has all other brokers that are there bring their metadata up to date.
-func (r *Router) syncOthers(ctx context.Context) (struct{}, error) {
+// syncAll calls SyncMethod at all brokers that are there, this one included.
+func (r *Router) syncAll(ctx context.Context) (struct{}, error) {
 	var wg sync.WaitGroup
 	for id := range r.Metadata.State().Brokers {
-		if id == r.ID || !r.Alive(id) {
+		if !r.Alive(id) {
 			continue
 		}
 		wg.Go(func() {

@@ -55,21 +55,21 @@ type Config struct {
 type Router struct {
 	*wake.Notifier
 	Config
-	syncs  *rounds.Rounds[struct{}] // of Metadata.Sync
-	others *rounds.Rounds[struct{}] // of syncOthers
+	syncs    *rounds.Rounds[struct{}] // of Metadata.Sync
+	allSyncs *rounds.Rounds[struct{}] // of syncAll
 }
 
 // New returns a Router, which is to be closed.
 func New(cfg Config) *Router {
 	sync := func(ctx context.Context) (struct{}, error) { return struct{}{}, cfg.Metadata.Sync(ctx) }
 	r := &Router{Notifier: wake.NewNotifier(), Config: cfg, syncs: rounds.New(syncWait, sync)}
-	r.others = rounds.New(othersWait, r.syncOthers)
+	r.allSyncs = rounds.New(othersWait, r.syncAll)
 	return r
 }
 
 // Close ends what Sync and Change wait for.
 func (r *Router) Close() {
-	r.others.Close()
+	r.allSyncs.Close()
 	r.syncs.Close()
 }
 
