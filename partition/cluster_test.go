@@ -80,6 +80,15 @@ func newCluster(t testing.TB, n int, change ...func(*Config)) *cluster {
 func (c *cluster) addNode(incarnation int) *node {
 	c.t.Helper()
 	addr := raft.ServerAddress(fmt.Sprint(len(c.nodes) + 1))
+	nd := &node{c: c, tr: c.listen(addr), server: raft.Server{Address: addr}}
+	nd.wipe(incarnation)
+	c.nodes = append(c.nodes, nd)
+	return nd
+}
+
+// listen makes a broker's transport, on a new port.
+func (c *cluster) listen(addr raft.ServerAddress) *transport.Transport {
+	c.t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		c.t.Fatal(err)
@@ -94,10 +103,7 @@ func (c *cluster) addNode(incarnation int) *node {
 	c.mu.Lock()
 	c.addrs[addr] = ln.Addr().String()
 	c.mu.Unlock()
-	nd := &node{c: c, tr: tr, server: raft.Server{Address: addr}}
-	nd.wipe(incarnation)
-	c.nodes = append(c.nodes, nd)
-	return nd
+	return tr
 }
 
 // wipe gives the broker a new disk, and its replica a new ID.
@@ -179,6 +185,18 @@ func (n *node) stop() {
 func (n *node) crash(rng *rand.Rand) {
 	n.mem.Crash(rng)
 	n.discard()
+}
+
+// crashAll cuts the power of all brokers, and so ends their connections. After crash alone, an append that is on its
+// way could reach the replica's next life.
+func (c *cluster) crashAll() {
+	for _, n := range c.nodes {
+		n.crash(nil)
+		n.tr.Close()
+	}
+	for _, n := range c.nodes {
+		n.tr = c.listen(n.server.Address)
+	}
 }
 
 // discard closes the replica like a process that dies.

@@ -39,9 +39,7 @@ func lostByPower(t *testing.T) (c *cluster, ahead *node, rest []*node) {
 func TestPowerLossOfANewGroup(t *testing.T) {
 	c := newCluster(t, 3, func(cfg *Config) { cfg.Settings.Flush = raftlog.DurabilityOS })
 	c.fill(3, 50)
-	for _, n := range c.nodes {
-		n.crash(nil)
-	}
+	c.crashAll()
 	for _, n := range c.nodes {
 		n.start()
 	}
