@@ -281,3 +281,34 @@ func TestRemoveAgain(t *testing.T) {
 		t.Errorf("in the end: %v, %v", b.set, err)
 	}
 }
+
+// overtaken is a cluster below feature.AsChecked, where AlterGroupRequest.If is checked before a change is proposed.
+// Another deletion of the subscription ends between the first check and its change.
+type overtaken struct {
+	api.Broker
+	settings map[string]string
+	done     bool
+}
+
+func (o *overtaken) AlterGroup(_ context.Context, req api.AlterGroupRequest) error {
+	if !maps.Equal(req.If, o.settings) {
+		return api.Errorf(api.CodeControllerNotAvailable, "changed meanwhile")
+	}
+	if !o.done || req.Replace {
+		o.settings, o.done = map[string]string{}, true
+	}
+	maps.Copy(o.settings, req.Set)
+	return nil
+}
+
+func (*overtaken) DropSubscription(context.Context, api.QueueRef) error { return nil }
+
+// Settings without a topic are no subscription that could be found and deleted, and yet their name is taken.
+func TestOvertakenDeletionCanBeRepeated(t *testing.T) {
+	set := map[string]string{api.SubscriptionTopic: "t/id", lockSetting: "10000"}
+	b := &overtaken{settings: set}
+	err := remove(t.Context(), b, &api.SubscriptionDescription{Name: "s", Topic: "t", Settings: set})
+	if len(b.settings) > 0 && (err == nil || b.settings[api.SubscriptionTopic] == "") {
+		t.Errorf("what is left: %v, after %v", b.settings, err)
+	}
+}

@@ -449,7 +449,10 @@ func (s *subscriber) DeleteSubscription(
 func remove(ctx context.Context, b api.Broker, d *api.SubscriptionDescription) error {
 	settings := maps.Clone(d.Settings)
 	if d.Topic != "" {
-		mark := map[string]string{detachedNote: api.SubscriptionDeleting}
+		// Below feature.AsChecked the mark may come after another deletion. With its topic it can be found and removed.
+		mark := map[string]string{
+			api.SubscriptionTopic: d.Settings[api.SubscriptionTopic], detachedNote: api.SubscriptionDeleting,
+		}
 		if d.Settings[expiryNote] != "" {
 			mark[expiryNote] = "0" // nobody seeks to what is left of a snapshot
 		}
