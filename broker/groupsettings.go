@@ -39,23 +39,14 @@ func (b *Broker) AlterGroup(ctx context.Context, req api.AlterGroupRequest) erro
 	if req.Group == "" || len(req.Group) > 512 {
 		return api.Errorf(api.CodeInvalidRequest, "a group's name must have 1 to 512 bytes")
 	}
-	for {
-		s, err := b.route.Current(ctx)
-		if err != nil {
-			return err
-		}
+	return b.route.ChangeBy(ctx, func(s *metadata.State) (metadata.Command, error) {
 		cmd, err := b.planGroupSettings(s, req)
-		if err != nil {
-			return err
+		if err != nil || !req.ValidateOnly {
+			return cmd, err
 		}
-		if req.ValidateOnly {
-			_, _, err := metadata.Apply(s, s.Version+1, cmd)
-			return err
-		}
-		if res, err := b.route.Change(ctx, cmd); err != nil || res.Skipped == 0 {
-			return err
-		}
-	}
+		_, _, err = metadata.Apply(s, s.Version+1, cmd)
+		return nil, err
+	})
 }
 
 // planGroupSettings checks a request against the metadata, and makes its command.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 
@@ -291,5 +292,43 @@ func TestOverlappingChangesOfATopic(t *testing.T) {
 		if err := alter(1, api.AlterTopicRequest{Unset: []string{"queue", "cleanup.policy", "tag.a"}}); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// TestManyChangesAtOnce: each change that succeeds has all others begin anew. The metadata's log must not grow by the
+// square of their number for that.
+func TestManyChangesAtOnce(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	c.CreateTopic("t", 1, 3)
+	ctx, cancel := c.Context()
+	defer cancel()
+	committed := func() int {
+		q, err := c.Broker(1).Quorum(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return int(q.Committed)
+	}
+	const changes = 120
+	before := committed()
+	var all errgroup.Group
+	for i := range changes {
+		b, set := c.Broker(api.BrokerID(1+i%3)), map[string]string{"tag.a": strconv.Itoa(i)}
+		all.Go(func() error {
+			if i%2 == 0 {
+				return b.AlterGroup(ctx, api.AlterGroupRequest{Group: "g", Set: set})
+			}
+			_, err := b.AlterTopic(ctx, api.AlterTopicRequest{Name: "t", Set: set})
+			return err
+		})
+	}
+	if err := all.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	// A change makes two attempts and a last one, and spoils at most one of each broker. Each takes two entries. Then
+	// each broker catches up.
+	if entries := committed() - before; entries > changes*((3+3)*2+3) {
+		t.Errorf("%d changes took %d entries", changes, entries)
 	}
 }

@@ -53,7 +53,7 @@ func (b *Broker) CreateACLs(ctx context.Context, acls []api.ACL) []error {
 	if len(good) == 0 {
 		return errs
 	}
-	_, err := b.route.Change(ctx, &metadata.AlterACLs{Add: good})
+	err := b.route.Change(ctx, &metadata.AlterACLs{Add: good})
 	for i := range errs {
 		if errs[i] == nil {
 			errs[i] = err
@@ -77,8 +77,7 @@ func (b *Broker) DeleteACLs(ctx context.Context, filters []api.ACLFilter) ([][]a
 	if len(all) == 0 {
 		return out, nil
 	}
-	_, err = b.route.Change(ctx, &metadata.AlterACLs{Remove: all})
-	return out, err
+	return out, b.route.Change(ctx, &metadata.AlterACLs{Remove: all})
 }
 
 // AuthorizedOperations implements api.Permissions for callers whom nothing is forbidden.

@@ -236,8 +236,7 @@ func (b *Broker) AlterBroker(ctx context.Context, req api.AlterBrokerRequest) er
 		_, _, err := metadata.Apply(s, s.Version+1, cmd)
 		return err
 	}
-	_, err = b.route.Change(ctx, cmd)
-	return err
+	return b.route.Change(ctx, cmd)
 }
 
 // checkBrokerSettings refuses what the table does not know, and messages larger than any broker takes.

@@ -76,6 +76,5 @@ func (b *Broker) AlterUser(ctx context.Context, req api.AlterUserRequest) error 
 		cmd.Set[c.Mechanism] = metadata.Credential{Iterations: c.Iterations, Salt: c.Salt, StoredKey: stored,
 			ServerKey: server}
 	}
-	_, err := b.route.Change(ctx, cmd)
-	return err
+	return b.route.Change(ctx, cmd)
 }

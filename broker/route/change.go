@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -20,11 +21,65 @@ const othersWait = 2 * time.Second
 // may go to any broker, and by the metadata of before that broker could filter out a message, or append it to a topic
 // that was deleted. A broker that does not answer in time is no error: the change is made, and that broker learns of it
 // from the metadata's log.
-func (r *Router) Change(ctx context.Context, cmd metadata.Command) (metadata.Result, error) {
-	res, err := r.Metadata.Propose(ctx, cmd)
-	if err != nil || res.Skipped > 0 {
-		return res, r.Error(err, nil)
+func (r *Router) Change(ctx context.Context, cmd metadata.Command) error {
+	if _, err := r.Metadata.Propose(ctx, cmd); err != nil {
+		return r.Error(err, nil)
 	}
+	r.awaitAll(ctx)
+	return nil
+}
+
+// A Plan checks a request against the metadata, and makes its command. nil: there is nothing to propose.
+type Plan func(*metadata.State) (metadata.Command, error)
+
+// ChangeBy is Change with what plan makes of the current metadata. It begins anew if the command was skipped for its
+// metadata.Fingerprint.
+func (r *Router) ChangeBy(ctx context.Context, plan Plan) error {
+	res, err := r.proposeInTurn(ctx, plan)
+	if err == nil && res.Index > 0 {
+		r.awaitAll(ctx)
+	}
+	return r.Error(err, nil)
+}
+
+// proposeInTurn tries until a command is not skipped. Changes that ask for the same all succeed at their second attempt.
+// Those that fail then, too, go on one after the other. Otherwise only one would succeed in each round, and n of them
+// would write n*n/2 entries to the metadata's log.
+func (r *Router) proposeInTurn(ctx context.Context, plan Plan) (metadata.Result, error) {
+	for attempt := 1; ; attempt++ {
+		if attempt == 3 {
+			if !r.awaitTurn(ctx) {
+				return metadata.Result{}, api.Errorf(api.CodeControllerNotAvailable,
+					"this change was not made, as others came between: try again")
+			}
+			defer func() { <-r.changing }()
+		}
+		s, err := r.Current(ctx)
+		if err != nil {
+			return metadata.Result{}, err
+		}
+		cmd, err := plan(s)
+		if err != nil || cmd == nil {
+			return metadata.Result{}, err
+		}
+		if res, err := r.Metadata.Propose(ctx, cmd); err != nil || res.Skipped == 0 {
+			return res, err
+		}
+	}
+}
+
+func (r *Router) awaitTurn(ctx context.Context) bool {
+	select {
+	case r.changing <- struct{}{}:
+		return true
+	case <-time.After(api.CurrentWait):
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// awaitAll waits until all brokers know of what is committed, but not for long.
+func (r *Router) awaitAll(ctx context.Context) {
 	wait := othersWait
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline)/2) // the client is to hear that its change is made
@@ -32,7 +87,6 @@ func (r *Router) Change(ctx context.Context, cmd metadata.Command) (metadata.Res
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	_, _ = r.allSyncs.Do(ctx)
-	return res, nil
 }
 
 // syncAll calls SyncMethod at all brokers that are there, this one included.

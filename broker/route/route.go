@@ -57,12 +57,14 @@ type Router struct {
 	Config
 	syncs    *rounds.Rounds[struct{}] // of Metadata.Sync
 	allSyncs *rounds.Rounds[struct{}] // of syncAll
+	changing chan struct{}            // is full while a change has its turn: see ChangeBy
 }
 
 // New returns a Router, which is to be closed.
 func New(cfg Config) *Router {
 	sync := func(ctx context.Context) (struct{}, error) { return struct{}{}, cfg.Metadata.Sync(ctx) }
-	r := &Router{Notifier: wake.NewNotifier(), Config: cfg, syncs: rounds.New(syncWait, sync)}
+	r := &Router{Notifier: wake.NewNotifier(), Config: cfg, syncs: rounds.New(syncWait, sync),
+		changing: make(chan struct{}, 1)}
 	r.allSyncs = rounds.New(othersWait, r.syncAll)
 	return r
 }

@@ -76,7 +76,7 @@ func (ts *Topics) CreateTopic(ctx context.Context, req api.CreateTopicRequest) (
 	if req.ValidateOnly {
 		return ts.describePlan(cmd), nil
 	}
-	if _, err := ts.route.Change(ctx, cmd); err != nil {
+	if err := ts.route.Change(ctx, cmd); err != nil {
 		return api.TopicDescription{}, err
 	}
 	return ts.describeNew(ctx, req.Name)
@@ -190,12 +190,9 @@ func (ts *Topics) awaitLeaders(ctx context.Context, name string) {
 	}
 }
 
-// changeable is FindTopic for changes. They are checked against current metadata: this broker may know only an earlier
-// topic of that name, or its earlier settings.
+// changeable is FindTopic for changes. The caller has brought the metadata up to date: this broker may have known only
+// an earlier topic of that name, or its earlier settings.
 func (ts *Topics) changeable(ctx context.Context, name string) (*metadata.Topic, error) {
-	if _, err := ts.route.Current(ctx); err != nil {
-		return nil, err
-	}
 	t, err := ts.route.FindTopic(ctx, name)
 	if err == nil && t.Internal {
 		return nil, api.Errorf(api.CodeInvalidTopic, "topic %q is Flotilla's own and cannot be changed", name)
@@ -206,12 +203,14 @@ func (ts *Topics) changeable(ctx context.Context, name string) (*metadata.Topic,
 // DeleteTopic implements api.Topics. It returns when the deletion is decided; the files go within moments on the
 // brokers that are up, and on the others when they come back.
 func (ts *Topics) DeleteTopic(ctx context.Context, req api.DeleteTopicRequest) error {
+	if _, err := ts.route.Current(ctx); err != nil {
+		return err
+	}
 	t, err := ts.changeable(ctx, req.Name)
 	if err != nil {
 		return err
 	}
-	_, err = ts.route.Change(ctx, &metadata.DeleteTopic{Name: req.Name, ID: cmp.Or(req.ID, t.ID)})
-	return err
+	return ts.route.Change(ctx, &metadata.DeleteTopic{Name: req.Name, ID: cmp.Or(req.ID, t.ID)})
 }
 
 // change proposes the command that plan makes for a topic, or only has plan check it. If the topic has changed
@@ -219,19 +218,17 @@ func (ts *Topics) DeleteTopic(ctx context.Context, req api.DeleteTopicRequest) e
 func (ts *Topics) change(
 	ctx context.Context, name string, validateOnly bool, plan func(*metadata.Topic) (metadata.Command, error),
 ) error {
-	for {
+	return ts.route.ChangeBy(ctx, func(*metadata.State) (metadata.Command, error) {
 		t, err := ts.changeable(ctx, name)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		cmd, err := plan(t)
-		if err != nil || validateOnly {
-			return ts.route.Error(err, nil)
+		if validateOnly {
+			return nil, err
 		}
-		if res, err := ts.route.Change(ctx, cmd); err != nil || res.Skipped == 0 {
-			return err
-		}
-	}
+		return cmd, err
+	})
 }
 
 // asItIs is the condition of a command that was checked against the topic.
