@@ -140,8 +140,8 @@ type Limits struct {
 // time, and must be deterministic: no clock, no randomness, no map order. They must not call the replica.
 type Machine interface {
 	// Apply applies a command that Propose was given on some replica. at is the proposer's clock, made monotone over
-	// the log; index is the command's place. What it returns goes to the caller of Propose, if that was here. A command
-	// that cannot be decoded must not change anything.
+	// the log (but see Rewinder); index is the command's place. What it returns goes to the caller of Propose, if that
+	// was here. A command that cannot be decoded must not change anything.
 	Apply(cmd []byte, at time.Time, index raftlog.Index) any
 	// Checkpoint encodes the whole state. A Machine that nobody has used may have none, and then no bytes.
 	Checkpoint() ([]byte, error)

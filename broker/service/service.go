@@ -41,8 +41,8 @@ type Service interface {
 // Machine is a replicated state machine: a partition.Machine, whose contract it shares. Its methods are called from one
 // goroutine at a time, and must be deterministic.
 type Machine interface {
-	// Apply applies a command. at never goes back. What Apply returns goes to whoever proposed the command, if that was
-	// on this broker.
+	// Apply applies a command. at never goes back, unless the Machine is a partition.Rewinder. What Apply returns goes
+	// to whoever proposed the command, if that was on this broker.
 	Apply(cmd []byte, at time.Time, index raftlog.Index) any
 	// Checkpoint encodes the whole state.
 	Checkpoint() ([]byte, error)
