@@ -183,9 +183,18 @@ func (b *Broker) replicaProblems(ctx context.Context, v controller.View) []api.P
 	return out
 }
 
+// stateToPlan returns the current metadata. A dry run makes do with what this broker knows while there is no quorum.
+func (b *Broker) stateToPlan(ctx context.Context, dryRun bool) (*metadata.State, error) {
+	if !dryRun {
+		return b.route.Current(ctx)
+	}
+	b.route.Sync(ctx)
+	return b.node.State(), nil
+}
+
 // Decommission implements api.Cluster. It is refused where the remaining brokers could not hold the replicas.
 func (b *Broker) Decommission(ctx context.Context, id api.BrokerID, dryRun bool) (int, error) {
-	s, err := b.route.Current(ctx)
+	s, err := b.stateToPlan(ctx, dryRun)
 	if err != nil {
 		return 0, err
 	}
@@ -234,7 +243,7 @@ func (b *Broker) Recommission(ctx context.Context, id api.BrokerID) error {
 
 // Rebalance implements api.Cluster.
 func (b *Broker) Rebalance(ctx context.Context, dryRun bool) (api.RebalancePlan, error) {
-	if _, err := b.route.Current(ctx); err != nil {
+	if _, err := b.stateToPlan(ctx, dryRun); err != nil {
 		return api.RebalancePlan{}, err
 	}
 	plan := controller.PlanRebalance(b.view())

@@ -332,3 +332,19 @@ func TestManyChangesAtOnce(t *testing.T) {
 		t.Errorf("%d changes took %d entries", changes, entries)
 	}
 }
+
+// TestDryRunsNeedNoQuorum: they change nothing, and an operator looks at them when brokers are away.
+func TestDryRunsNeedNoQuorum(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	c.Crash(2)
+	c.Crash(3)
+	ctx, cancel := c.Context()
+	defer cancel()
+	if _, err := c.Broker(1).Rebalance(ctx, true); err != nil {
+		t.Errorf("rebalance: %v", err)
+	}
+	if _, err := c.Broker(1).Decommission(ctx, 1, true); err != nil {
+		t.Errorf("decommission: %v", err)
+	}
+}
