@@ -110,6 +110,8 @@ type Broker struct {
 	// The guards watch the wall clock from the broker's start on. guard has Seams.Now; logGuard has time.Now, with which
 	// raft stamps entries.
 	guard, logGuard wallclock.Guard
+	clock           *wallclock.Clock
+	clockCompared   chan struct{} // closed when clock has asked the other brokers once
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -177,9 +179,14 @@ func New(cfg Config) (*Broker, error) {
 	}
 	b := &Broker{
 		cfg: cfg, log: cfg.Logger, bootstrap: wake.NewNotifier(),
-		ready: make(chan struct{}), failed: make(chan error, 1),
+		ready: make(chan struct{}), failed: make(chan error, 1), clockCompared: make(chan struct{}),
 	}
-	b.guard.Believe(cfg.Seams.Now(), time.Now())
+	b.clock = wallclock.NewClock(cfg.Seams.Clock, b.askClocks)
+	b.logGuard.Clock = b.clock
+	if cfg.Seams.Now == nil {
+		b.cfg.Seams.Now = b.clock.Now
+	}
+	b.guard.Believe(b.cfg.Seams.Now(), time.Now())
 	b.logGuard.Believe(time.Now(), time.Now())
 	b.metrics = metrics.New(cfg.Version)
 	b.quotas = quota.New(b.limitsNow, func(limit string) { b.metrics.Exceeded.WithLabelValues(limit).Inc() })

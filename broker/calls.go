@@ -26,6 +26,8 @@ var (
 	methodDiagnose = calls.Method[api.DiagnoseRequest, []api.DiagnosticFile]{
 		Number: 0x0212, Request: diagnoseFields, Response: calls.ListOf(diagnosticFileFields),
 	}
+	// methodClock asks what a machine's own clock says, in Unix ms.
+	methodClock = calls.Method[struct{}, int64]{Number: 0x0214, Request: calls.Nothing, Response: calls.Int[int64]}
 )
 
 // handleCalls registers all methods. They answer as soon as the transport listens.
@@ -37,6 +39,9 @@ func (b *Broker) handleCalls() {
 	handle(b, methodDiagnose, b.onDiagnose)
 	handle(b, route.SyncMethod, b.onSync)
 	methodStopping.Handle(b.transport, func(context.Context, struct{}) (bool, error) { return b.stopping.Load(), nil })
+	methodClock.Handle(b.transport, func(context.Context, struct{}) (int64, error) {
+		return b.cfg.Seams.Clock().UnixMilli(), nil
+	})
 }
 
 func handle[Req, Resp any](b *Broker, m calls.Method[Req, Resp], serve func(context.Context, Req) (Resp, error)) {

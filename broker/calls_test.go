@@ -13,6 +13,7 @@ func TestCallsCarryEverything(t *testing.T) {
 	callstest.Carry(t, methodClients)
 	callstest.Carry(t, methodStopping)
 	callstest.Carry(t, route.SyncMethod)
+	callstest.Carry(t, methodClock)
 	callstest.Carry(t, methodDiagnose)
 }
 

@@ -277,7 +277,9 @@ type Seams struct {
 	MetadataSnapshotEvery uint64
 	// Gossip replaces the sockets of the membership.
 	Gossip membership.Transport
-	// Now is the clock; nil: time.Now.
+	// Clock is the machine's clock, which the broker compares with those of the others; nil: time.Now.
+	Clock func() time.Time
+	// Now is the time that the broker goes by; nil: that of Clock, or of most brokers if they disagree with it.
 	Now func() time.Time
 	// QueueOpenMax is how many messages of a queue may be in memory, in each partition; 0: 100,000.
 	QueueOpenMax int
@@ -337,8 +339,8 @@ func (c *Config) setDefaults() {
 	if c.Seams.FS == nil {
 		c.Seams.FS = vfs.OS()
 	}
-	if c.Seams.Now == nil {
-		c.Seams.Now = time.Now
+	if c.Seams.Clock == nil {
+		c.Seams.Clock = time.Now
 	}
 	setDefault(&c.Seams.Levels, feature.Supported())
 }

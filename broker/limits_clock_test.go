@@ -146,3 +146,33 @@ func TestClockJumpBeforeAReplicaOpens(t *testing.T) {
 		t.Errorf("the log begins at %d", first.Offset)
 	}
 }
+
+// TestOneClockIsWrong: a queue's leader starts with a clock that is a year ahead, and then it jumps far back. The other
+// brokers outvote that clock. So messages get the true time, by which they expire and their delays end.
+func TestOneClockIsWrong(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	c.CreateTopic("jobs", 1, 3, "queue", "true", "queue.expire.ms", "3600000")
+	c.AwaitPreferred("jobs")
+	clock, id := &jumpy{}, c.Leader("jobs", 0)
+	clock.set(years)
+	c.Stop(id)
+	c.Restart(id, func(cfg *broker.Config) { cfg.Seams.Clock = clock.Now })
+	c.AwaitPreferred("jobs")
+	receive(t, c, id, 1, 0, time.Hour) // this waits for the first comparison of clocks
+	ctx, cancel := c.Context()
+	defer cancel()
+	for _, ahead := range []time.Duration{years, -50 * years, 0} {
+		clock.set(ahead)
+		sent, err := c.Broker(id).SendMessages(ctx, "jobs", []api.Message{{Value: []byte("job")}})
+		if err != nil || sent[0].Err != nil {
+			t.Fatal(sent, err)
+		}
+		if at := time.UnixMilli(c.ReadAll("jobs", 0)[sent[0].Offset].TimestampMs); time.Since(at).Abs() > time.Hour {
+			t.Fatalf("with a clock %s ahead, a message has the time %s", ahead, at)
+		}
+		if got := receive(t, c, id, 1, brokertest.Patience, time.Hour); len(got) != 1 {
+			t.Fatalf("with a clock %s ahead, the message is not given out", ahead)
+		}
+	}
+}

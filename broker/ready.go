@@ -54,6 +54,7 @@ func (b *Broker) awaitSynced(ctx context.Context) error {
 		cancel()
 		if err == nil {
 			b.synced.Store(true)
+			b.wg.Go(b.watchClock)
 			b.replicas.Wake()
 			b.route.Notify()
 		}

@@ -34,6 +34,8 @@ import (
 type Config struct {
 	Now   func() time.Time // the wall clock
 	Guard *wallclock.Guard // of time.Now
+	// Sync is queue.Config.Sync. Messages may expire once it has returned true.
+	Sync func(context.Context) bool
 	// Append appends a batch, whichever broker leads its partition.
 	Append func(context.Context, api.AppendRequest) (api.AppendResult, error)
 	// OpenMax is how many messages a subscription may have in memory, in each partition; 0: as many as package queue
@@ -82,7 +84,7 @@ func (q *Queues) Close() {
 // NewService makes the queue of one partition. Where nobody uses it, it costs next to nothing.
 func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 	return queue.New(queue.Config{
-		Partition: h, Machine: queue.NewMachine(q.route.Logger), Settings: q.settingsOf(h.TP.Topic), Sync: q.route.Sync,
+		Partition: h, Machine: queue.NewMachine(q.route.Logger), Settings: q.settingsOf(h.TP.Topic), Sync: q.cfg.Sync,
 		Guard: q.cfg.Guard, Logger: q.route.Logger,
 		Records: func() queue.Records {
 			if r := h.Open(); r != nil {

@@ -24,6 +24,7 @@ type queues interface {
 type call struct {
 	queues
 	now    time.Time
+	clock  func() time.Time // Options.Now
 	who    api.Principal
 	base   string // of queue URLs: http://HOST/ACCOUNT/
 	region string // of queue ARNs

@@ -222,7 +222,7 @@ func (m *mover) giveBack(ctx context.Context) {
 
 // tell writes down how far the task is.
 func (m *mover) tell(ctx context.Context) error {
-	m.task.Told = time.Now().UnixMilli()
+	m.task.Told = m.clock().UnixMilli()
 	note, err := json.Marshal(m.task)
 	if err == nil {
 		_, err = m.AlterTopic(ctx, api.AlterTopicRequest{Name: m.from, Set: map[string]string{moveNote: string(note)}})

@@ -38,7 +38,9 @@ type Options struct {
 	DisksEncrypted bool
 	// OnRequest is told how long each action took; nil: nobody is.
 	OnRequest func(action string, took time.Duration)
-	Logger    hclog.Logger
+	// Now is the clock from which delays count; nil: time.Now.
+	Now    func() time.Time
+	Logger hclog.Logger
 }
 
 // Server answers the SDKs. Serve runs it, Stop ends it; each is called once.
@@ -59,6 +61,9 @@ func New(access api.Access, opts Options) *Server {
 	}
 	if opts.OnRequest == nil {
 		opts.OnRequest = func(string, time.Duration) {}
+	}
+	if opts.Now == nil {
+		opts.Now = time.Now
 	}
 	if opts.Logger == nil {
 		opts.Logger = hclog.NewNullLogger()
@@ -170,7 +175,7 @@ func (s *Server) answer(r *http.Request) (p protocol, name string, result any, e
 	defer context.AfterFunc(s.running, cancel)()
 	defer s.opts.Logins.Watch(session, cancel)()
 	began := time.Now()
-	c := s.newCall(r, who, session, began)
+	c := s.newCall(r, who, session, s.opts.Now())
 	if err = c.throttle(ctx, a.uses); err == nil {
 		result, err = a.run(ctx, c, p.decode)
 	}
@@ -210,7 +215,7 @@ func (s *Server) newCall(r *http.Request, who api.Caller, session api.Session, n
 	return &call{
 		queues: s.access(who), now: now, who: who.Principal, base: scheme + "://" + r.Host + "/" + account + "/",
 		region: region, path: r.URL.Path, trace: r.Header.Get("X-Amzn-Trace-Id"), encrypted: s.opts.DisksEncrypted,
-		background: func(f func(context.Context)) { s.background(session, f) },
+		background: func(f func(context.Context)) { s.background(session, f) }, clock: s.opts.Now,
 	}
 }
 

@@ -15,9 +15,12 @@ const (
 
 // Guard keeps a clock that was set wrong from having everything deleted as old. A jump ahead is not believed for a day,
 // in which somebody may put the clock right; time goes on at its usual pace meanwhile. Going back is harmless, as less
-// is old then, and to return within a day is no jump. A Guard cannot see that a clock was wrong already at the first
-// call. It may be used by many goroutines.
+// is old then, and to return within a day is no jump. Without a Clock, a Guard cannot see that a clock was wrong
+// already at the first call. It may be used by many goroutines.
 type Guard struct {
+	// Clock takes the place of the wall clock while most brokers disagree with that; nil: nothing does.
+	Clock *Clock
+
 	mu     sync.Mutex
 	wall   time.Time     // as of passed
 	passed time.Time     // with a monotonic reading
@@ -28,6 +31,16 @@ type Guard struct {
 // Believe returns the time to go by, and by how much the clock has jumped ahead of that (0: it is believed). now is
 // what the wall clock says, passed a reading of the monotonic one.
 func (g *Guard) Believe(now, passed time.Time) (t time.Time, jumped time.Duration) {
+	if g.Clock != nil {
+		if agreed, outvoted := g.Clock.read(); outvoted {
+			t, jumped = g.believe(agreed, passed)
+			return t, jumped + max(now.Sub(agreed), 0)
+		}
+	}
+	return g.believe(now, passed)
+}
+
+func (g *Guard) believe(now, passed time.Time) (t time.Time, jumped time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.passed.IsZero() {

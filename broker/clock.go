@@ -1,0 +1,77 @@
+package broker
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+const (
+	// clocksEvery is how often a broker compares its clock with those of up to clocksAsked others.
+	clocksEvery = 10 * time.Second
+	clocksAsked = 4
+	// clocksWait bounds the wait for their answers.
+	clocksWait = time.Second
+)
+
+// askClocks returns how far the clocks of other brokers are ahead. Brokers of earlier releases do not tell.
+func (b *Broker) askClocks() (ahead []time.Duration) {
+	if !b.up.Load() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(b.ctx, clocksWait)
+	defer cancel()
+	ids := slices.Sorted(maps.Keys(b.node.State().Brokers))
+	ids = slices.DeleteFunc(ids, func(id api.BrokerID) bool { return id == b.cfg.ID })
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, id := range ids[:min(len(ids), clocksAsked)] {
+		wg.Go(func() {
+			if ms, err := methodClock.Call(ctx, b.transport, metadata.ServerAddress(id), struct{}{}); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				ahead = append(ahead, time.UnixMilli(ms).Sub(b.cfg.Seams.Clock()))
+			}
+		})
+	}
+	wg.Wait()
+	return ahead
+}
+
+// watchClock compares clocks from the moment at which the broker knows who the others are.
+func (b *Broker) watchClock() {
+	tick := time.NewTicker(clocksEvery)
+	defer tick.Stop()
+	compared := sync.OnceFunc(func() { close(b.clockCompared) })
+	for {
+		if by := b.clock.Compare(); by != 0 {
+			b.log.Warn("this broker's clock differs from those of the others, and it goes by theirs: set it right",
+				"ahead", -by.Round(time.Second))
+		}
+		compared()
+		select {
+		case <-tick.C:
+		case <-b.ctx.Done():
+			return
+		}
+	}
+}
+
+// syncWithClock is route.Sync for those who end messages by the time. It also waits for the first comparison of clocks.
+func (b *Broker) syncWithClock(ctx context.Context) bool {
+	if !b.route.Sync(ctx) {
+		return false
+	}
+	select {
+	case <-b.clockCompared:
+		return true
+	case <-ctx.Done():
+	case <-b.ctx.Done():
+	}
+	return false
+}
