@@ -1,6 +1,10 @@
 package queue
 
-import "math"
+import (
+	"math"
+
+	"github.com/flotilla-log/flotilla/proto/record"
+)
 
 // In a queue with an order, all messages of a key wait behind one that is slow. They must not take up all the room for
 // open messages, or the other keys would wait, too. So a long backlog goes to pages (pages.go) that belong to its key.
@@ -135,8 +139,38 @@ func (d *desk) turnBacklogs(log Records) error {
 		if err != nil {
 			return err
 		}
+		if err := d.redate(log, turns, &settings); err != nil {
+			return err
+		}
 		if _, err := d.t.propose(d.t.Context(), &PageIn{Group: d.name, Turns: turns}); err != nil {
 			return err
 		}
 	}
+}
+
+// redate corrects the dates of messages that come back from a page. In a FIFO queue, the date is when a message was
+// lined up, by a clock that may have been set back since. So a date far ahead counts only if the record has it, too.
+func (d *desk) redate(log Records, turns []Turn, settings *Settings) error {
+	var now int64
+	d.t.s.cfg.Machine.view(d.name, func(_ *group, at int64) { now = settings.expiryTime(at) })
+	for _, t := range turns {
+		for i, w := range t.List {
+			if w.Due-now <= skewMax.Milliseconds() {
+				continue
+			}
+			found, _, err := d.old.collect(d.t.Context(), log, []record.Offset{w.Offset}, 1, 1)
+			if err != nil {
+				return err
+			}
+			due := now
+			if len(found) > 0 {
+				due = max(due, settings.due(&found[0]))
+			}
+			if i > 0 { // the dates of a list ascend
+				due = max(due, t.List[i-1].Due)
+			}
+			t.List[i].Due = min(w.Due, due)
+		}
+	}
+	return nil
 }

@@ -120,3 +120,40 @@ func TestRewind(t *testing.T) {
 		})
 	}
 }
+
+// TestRewindWithBacklog: all brokers' clocks were a year ahead when messages of a FIFO queue were lined up and went to
+// pages. They do not wait for that year. A scheduled one among them waits for its date.
+func TestRewindWithBacklog(t *testing.T) {
+	const sent = 90
+	s := Settings{Queue: true, Lock: time.Minute, Order: true, FIFO: true, OpenMax: 100}
+	withQueue(t, s, func(t *testing.T, p *fakePartition) {
+		clock := wallclock.NewClock(time.Now, func() []time.Duration { return []time.Duration{year, year} })
+		clock.Compare()
+		p.guard = &wallclock.Guard{Clock: clock}
+		p.fail()
+		p.stamp(clock.Now())
+		p.sendKeyed(1, []byte("k"))
+		first := p.expect(1, 0)[0]
+		p.sendKeyed(sent/2-1, []byte("k"))
+		p.sendKeyed(1, []byte("k"), record.Due(time.Now().Add(time.Hour)))
+		p.sendKeyed(sent/2-1, []byte("k"))
+		p.expect(1)
+		p.expect(1)
+		p.machine.view("", func(g *group, _ int64) {
+			if g.paged() < sent*2/3 {
+				t.Errorf("%d messages are on pages", g.paged())
+			}
+		})
+		p.leadSince(time.Now())
+		p.rewind()
+		accept := Settlement{Item: Item{Verb: Accept}}
+		p.settle(first, accept)
+		for offset := record.Offset(1); offset < sent; offset++ {
+			if offset == sent/2 {
+				p.expect(1)
+				time.Sleep(time.Hour)
+			}
+			p.settle(p.expect(1, offset)[0], accept)
+		}
+	})
+}
