@@ -15,6 +15,8 @@ const (
 	// clocksEvery is how often a broker compares its clock with those of up to clocksAsked others.
 	clocksEvery = 10 * time.Second
 	clocksAsked = 4
+	// clocksAgain takes the place of clocksEvery while the broker is outvoted.
+	clocksAgain = 100 * time.Millisecond
 	// clocksWait bounds the wait for their answers.
 	clocksWait = time.Second
 )
@@ -48,14 +50,18 @@ func (b *Broker) watchClock() {
 	tick := time.NewTicker(clocksEvery)
 	defer tick.Stop()
 	compared := sync.OnceFunc(func() { close(b.clockCompared) })
-	for {
-		if by := b.clock.Compare(); by != 0 {
+	for warn := true; ; {
+		if by := b.clock.Compare(); by != 0 && warn {
 			b.log.Warn("this broker's clock differs from those of the others, and it goes by theirs: set it right",
 				"ahead", -by.Round(time.Second))
 		}
 		compared()
 		select {
 		case <-tick.C:
+			warn = true
+		case <-b.clock.Outvoted():
+			warn = false
+			time.Sleep(clocksAgain)
 		case <-b.ctx.Done():
 			return
 		}

@@ -17,6 +17,7 @@ type Clock struct {
 	own    func() time.Time
 	ask    func() []time.Duration
 	asking chan struct{} // a lock
+	again  chan struct{} // see Outvoted
 	last   atomic.Pointer[comparison]
 }
 
@@ -30,7 +31,7 @@ type comparison struct {
 // NewClock returns a Clock that has not asked anybody yet. own is the machine's clock. ask returns how far the clocks
 // of other brokers are ahead of own. It must return soon, and must not call the Clock.
 func NewClock(own func() time.Time, ask func() []time.Duration) *Clock {
-	c := &Clock{own: own, ask: ask, asking: make(chan struct{}, 1)}
+	c := &Clock{own: own, ask: ask, asking: make(chan struct{}, 1), again: make(chan struct{}, 1)}
 	c.last.Store(&comparison{wall: own().Round(0), passed: time.Now()})
 	return c
 }
@@ -65,6 +66,10 @@ func (c *Clock) Compare() time.Duration {
 	return c.last.Load().by
 }
 
+// Outvoted signals after a comparison has ended against the machine's clock. Compare should be called again soon: that
+// clock may be the first of several that are being put right.
+func (c *Clock) Outvoted() <-chan struct{} { return c.again }
+
 // compare is called with the lock. Where too few answer to decide, what was found before holds.
 func (c *Clock) compare() {
 	next := &comparison{wall: c.own().Round(0), passed: time.Now()}
@@ -74,6 +79,12 @@ func (c *Clock) compare() {
 	}
 	next.by = by
 	c.last.Store(next)
+	if by != 0 {
+		select {
+		case c.again <- struct{}{}:
+		default:
+		}
+	}
 }
 
 func (c *comparison) jumped(now time.Time) bool {

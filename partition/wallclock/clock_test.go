@@ -43,6 +43,15 @@ func TestClock(t *testing.T) {
 			if got := time.Until(c.Now()); got != x.want {
 				t.Errorf("%s: the clock is %s ahead, want %s", x.story, got, x.want)
 			}
+			again := false
+			select {
+			case <-c.Outvoted():
+				again = true
+			default:
+			}
+			if again != (own != x.want) {
+				t.Errorf("%s: the clocks are to be compared again soon: %t", x.story, again)
+			}
 			got, jumped := g.Believe(time.Now().Add(own), time.Now())
 			if time.Until(got) > x.want || own > x.want && jumped == 0 {
 				t.Errorf("%s: the guard believes a time %s ahead, jumped by %s", x.story, time.Until(got), jumped)
