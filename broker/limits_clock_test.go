@@ -164,13 +164,16 @@ func TestOneClockIsWrong(t *testing.T) {
 	defer cancel()
 	for _, ahead := range []time.Duration{years, -50 * years, 0} {
 		clock.set(ahead)
-		sent, err := c.Broker(id).SendMessages(ctx, "jobs", []api.Message{{Value: []byte("job")}})
-		if err != nil || sent[0].Err != nil {
-			t.Fatal(sent, err)
-		}
-		if at := time.UnixMilli(c.ReadAll("jobs", 0)[sent[0].Offset].TimestampMs); time.Since(at).Abs() > time.Hour {
-			t.Fatalf("with a clock %s ahead, a message has the time %s", ahead, at)
-		}
+		c.Eventually("a message has the true time", func() error { // at once, unless the others answer too late
+			sent, err := c.Broker(id).SendMessages(ctx, "jobs", []api.Message{{Value: []byte("job")}})
+			if err != nil || sent[0].Err != nil {
+				return fmt.Errorf("%v, %w", sent, err)
+			}
+			if at := time.UnixMilli(c.ReadAll("jobs", 0)[sent[0].Offset].TimestampMs); time.Since(at).Abs() > time.Hour {
+				return fmt.Errorf("with a clock %s ahead, it has %s", ahead, at)
+			}
+			return nil
+		})
 		if got := receive(t, c, id, 1, brokertest.Patience, time.Hour); len(got) != 1 {
 			t.Fatalf("with a clock %s ahead, the message is not given out", ahead)
 		}

@@ -190,8 +190,8 @@ func (p *planner) inspect(part *metadata.Partition) {
 	}
 }
 
-// stuck says that a repair waits for a replica on a full broker, and that another broker could build it. Moves that only
-// balance, and those that an operator has asked for, wait for space.
+// stuck says that a repair waits for a replica on a full broker, and that another broker could build it. Moves that
+// only balance, and those that an operator has asked for, wait for space.
 func (p *planner) stuck(part *metadata.Partition, r metadata.Replica) bool {
 	if slices.Contains(part.Voters, r) || part.Reassignment != nil || !p.spaceElsewhere(part.Replicas, r.Broker) {
 		return false

@@ -42,9 +42,9 @@ func (r *Router) ChangeBy(ctx context.Context, plan Plan) error {
 	return r.Error(err, nil)
 }
 
-// proposeInTurn tries until a command is not skipped. Changes that ask for the same all succeed at their second attempt.
-// Those that fail then, too, go on one after the other. Otherwise only one would succeed in each round, and n of them
-// would write n*n/2 entries to the metadata's log.
+// proposeInTurn tries until a command is not skipped. Changes that ask for the same all succeed at their second
+// attempt. Those that fail then, too, go on one after the other. Otherwise only one would succeed in each round, and n
+// of them would write n*n/2 entries to the metadata's log.
 func (r *Router) proposeInTurn(ctx context.Context, plan Plan) (metadata.Result, error) {
 	for attempt := 1; ; attempt++ {
 		if attempt == 3 {
