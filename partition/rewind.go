@@ -9,8 +9,8 @@ import (
 // stand still for a year, and no lock of a queue would end. So a leader that finds it far ahead sets it back.
 //
 // That leader may be the one whose clock is wrong. The next leader's first entry then moves the clock forward again,
-// which ends locks early. Nothing may be removed for that, so the clock of a compacted topic, by which tombstones go, is
-// not set back. Nor is that of a Machine that is no Rewinder.
+// which ends locks early. Nothing may be removed for that, so the clock of a compacted topic, by which tombstones go,
+// is not set back. Nor is that of a Machine that is no Rewinder.
 
 // aheadMax is how far the state machine's clock may be ahead of the leader's.
 const aheadMax = time.Minute
