@@ -186,7 +186,11 @@ func (n *jetStream) scatterer(_ context.Context, topic string, shards int) (scat
 }
 
 func (p *plainProducer) sendTo(_ context.Context, shard int, value []byte, done func(error)) {
-	f, err := p.js.PublishAsync(shardName(p.topic, shard), value, jetstream.WithStallWait(30*time.Second))
+	p.publish(&nats.Msg{Subject: shardName(p.topic, shard), Data: value}, done)
+}
+
+func (p *plainProducer) publish(m *nats.Msg, done func(error)) {
+	f, err := p.js.PublishMsgAsync(m, jetstream.WithStallWait(30*time.Second))
 	if err != nil {
 		done(err)
 		return

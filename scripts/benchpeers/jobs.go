@@ -275,9 +275,6 @@ func (r *run) scheduled(ctx context.Context) error {
 		return err
 	}
 	s, err := r.queues.later(ctx, "scheduled", far)
-	if errors.Is(err, errNotMeasured) {
-		return nil
-	}
 	if err != nil {
 		return err
 	}

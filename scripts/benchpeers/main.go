@@ -53,7 +53,7 @@ const (
 )
 
 func main() {
-	c := config{stored: storedForRestart, gapWatch: gapWatch}
+	c := config{stored: storedForRestart}
 	flag.StringVar(&c.binary, "flotilla", "../../bin/flotilla", "the flotilla binary")
 	flag.StringVar(&c.before, "before", "", "an earlier flotilla binary: compare with that, and not with other systems")
 	flag.StringVar(&c.nats, "nats", "../../bin/nats-server", "the nats-server binary")
@@ -66,6 +66,7 @@ func main() {
 	flag.StringVar(&c.without, "without", "", "not the systems whose names contain this")
 	flag.IntVar(&c.reps, "reps", 3, "repetitions, in each of which every system has its turn")
 	flag.DurationVar(&c.load, "load", 5*time.Second, "how long each load lasts")
+	flag.DurationVar(&c.gapWatch, "watch", gapWatch, "how long writes go on after a leader was killed")
 	flag.DurationVar(&c.warm, "warm", time.Minute, "how long Kafka's clients send small requests before the first row")
 	flag.IntVar(&c.tableReplicas, "table-replicas", servers,
 		"replicas of the compacted topic; with 1, this machine has the load of one broker of three on their own machines")
@@ -156,11 +157,14 @@ func (c *config) comparisons() []*comparison {
 			{name: "earlier build", durability: onQuorum, own: true, make: ours(c.before)}}}}
 	}
 	if c.queues {
-		all = []*comparison{{title: "Queues", candidates: []candidate{
-			{name: "Flotilla", durability: onQuorum, jobs: true, make: func(string, io.Writer) (system, error) {
-				f, err := newFlotilla(c.binary, flags, c.profiles != "")
+		ours := func(name, binary string) candidate {
+			return candidate{name: name, durability: onQuorum, jobs: true, make: func(string, io.Writer) (system, error) {
+				f, err := newFlotilla(binary, flags, c.profiles != "")
 				return flotillaQueues{f}, err
-			}},
+			}}
+		}
+		all = []*comparison{{title: "Queues", candidates: []candidate{
+			ours("Flotilla", c.binary),
 			{name: "RabbitMQ", durability: "fsync on a quorum before the acknowledgement (quorum queues)", jobs: true,
 				make: func(dir string, log io.Writer) (system, error) { return newRabbitMQ(c.rabbitMQ, dir, log) }},
 			{name: "JetStream", durability: twoMinutes, jobs: true, make: func(dir string, log io.Writer) (system, error) {
@@ -168,6 +172,9 @@ func (c *config) comparisons() []*comparison {
 				return jetStreamQueues{n}, err
 			}},
 		}}}
+		if c.before != "" {
+			all[0].candidates = []candidate{ours("Flotilla", c.binary), ours("earlier build", c.before)}
+		}
 	}
 	var kept []*comparison
 	for _, t := range all {

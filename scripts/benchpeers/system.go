@@ -51,8 +51,7 @@ type queueSystem interface {
 	// work has so many workers take messages of each queue, until ctx ends. Each worker has up to atOnce messages at a
 	// time, and acknowledges each by itself when handle has returned. handle is called from several goroutines.
 	work(ctx context.Context, queue string, shards, workers, atOnce int, handle func(value []byte)) error
-	// later returns one that sends messages to a queue of one shard, which workers get after a delay. errNotMeasured: the
-	// system is left out of rows about that.
+	// later returns one that sends messages to a queue of one shard, which workers get after a delay.
 	later(ctx context.Context, queue string, delay time.Duration) (scatterer, error)
 }
 
@@ -82,9 +81,6 @@ type candidate struct {
 	jobs  bool // it is measured as queues, by rows of their own
 	make  func(dir string, log io.Writer) (system, error)
 }
-
-// errNotMeasured says that a row is not for a system.
-var errNotMeasured = errors.New("this is not measured")
 
 // errNotYet says that something is not there yet, such as a leader. It may be there at the next try.
 var errNotYet = errors.New("not yet")

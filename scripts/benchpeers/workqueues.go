@@ -97,7 +97,9 @@ func (f flotillaQueues) work(
 // each.
 type jetStreamQueues struct{ *jetStream }
 
-const natsWorkers = "workers"
+var natsConsumer = jetstream.ConsumerConfig{
+	Durable: "workers", AckPolicy: jetstream.AckExplicitPolicy, MaxAckPending: jobsUnderWay,
+}
 
 func (n jetStreamQueues) create(ctx context.Context, topic string, shards int) error {
 	for i := range shards {
@@ -108,8 +110,7 @@ func (n jetStreamQueues) create(ctx context.Context, topic string, shards int) e
 			if err != nil {
 				return err
 			}
-			_, err = s.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: natsWorkers,
-				AckPolicy: jetstream.AckExplicitPolicy, MaxAckPending: jobsUnderWay})
+			_, err = s.CreateConsumer(ctx, natsConsumer)
 			return err
 		})
 		if err != nil {
@@ -119,9 +120,42 @@ func (n jetStreamQueues) create(ctx context.Context, topic string, shards int) e
 	return nil
 }
 
-// later is not measured: a schedule takes a subject of its own for each message.
-func (n jetStreamQueues) later(context.Context, string, time.Duration) (scatterer, error) {
-	return nil, errNotMeasured
+// later uses message schedules (ADR-51). Each waits in the queue's stream under a subject of its own, which workers do
+// not read, and is copied to their subject when it is due.
+func (n jetStreamQueues) later(ctx context.Context, queue string, delay time.Duration) (scatterer, error) {
+	name := shardName(queue, 0)
+	s, err := n.js.Stream(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if stream := s.CachedInfo().Config; !stream.AllowMsgSchedules {
+		workers := natsConsumer
+		workers.FilterSubject = name
+		if _, err := s.UpdateConsumer(ctx, workers); err != nil {
+			return nil, err
+		}
+		stream.Subjects, stream.AllowMsgSchedules, stream.AllowRollup = []string{name, name + ".>"}, true, true
+		if _, err := n.js.UpdateStream(ctx, stream); err != nil {
+			return nil, err
+		}
+	}
+	js, err := jetstream.New(n.nc, jetstream.WithPublishAsyncMaxPending(jetStreamWindow))
+	return &scheduleProducer{plainProducer{js: js, topic: name}, delay}, err
+}
+
+// scheduleProducer sends messages that are due after a delay.
+type scheduleProducer struct {
+	plainProducer
+	delay time.Duration
+}
+
+func (p *scheduleProducer) sendTo(_ context.Context, _ int, value []byte, done func(error)) {
+	p.next++
+	p.publish(&nats.Msg{Subject: fmt.Sprintf("%s.%d.%d", p.topic, p.delay/time.Second, p.next), Data: value,
+		Header: nats.Header{ // not WithScheduleAt, which rounds to seconds
+			"Nats-Schedule":        {"@at " + time.Now().Add(p.delay).UTC().Format(time.RFC3339Nano)},
+			"Nats-Schedule-Target": {p.topic},
+		}}, done)
 }
 
 func (n jetStreamQueues) work(
@@ -144,7 +178,7 @@ func (n jetStreamQueues) work(
 		}
 		if i%workersPerConnection == 0 || shards > 1 { // to look it up for each of many workers outlasts the load
 			var err error
-			if c, err = js.Consumer(ctx, shardName(queue, i%shards), natsWorkers); err != nil {
+			if c, err = js.Consumer(ctx, shardName(queue, i%shards), natsConsumer.Durable); err != nil {
 				return err
 			}
 		}
