@@ -2,42 +2,50 @@ package broker
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
 const (
-	// clocksEvery is how often a broker compares its clock with those of up to clocksAsked others.
+	// clocksEvery is how often a broker compares its clock with those of the others.
 	clocksEvery = 10 * time.Second
-	clocksAsked = 4
 	// clocksAgain takes the place of clocksEvery while the broker is outvoted.
 	clocksAgain = 100 * time.Millisecond
-	// clocksWait bounds the wait for their answers.
-	clocksWait = time.Second
+	// clocksSame is how far two clocks may differ and leave no doubt.
+	clocksSame = time.Second
 )
 
-// askClocks returns how far the clocks of other brokers are ahead. Brokers of earlier releases do not tell.
+// askClocks returns how far the clocks of other brokers are ahead. Brokers of earlier releases do not tell. It does not
+// wait for the rest once most brokers have this one's time, so that a dead broker holds up nothing.
 func (b *Broker) askClocks() (ahead []time.Duration) {
 	if !b.up.Load() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(b.ctx, clocksWait)
+	ctx, cancel := context.WithTimeout(b.ctx, b.cfg.Seams.ClocksWait)
 	defer cancel()
-	ids := slices.Sorted(maps.Keys(b.node.State().Brokers))
-	ids = slices.DeleteFunc(ids, func(id api.BrokerID) bool { return id == b.cfg.ID })
+	brokers, same := b.node.State().Brokers, 1
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, id := range ids[:min(len(ids), clocksAsked)] {
+	for id := range brokers {
+		if id == b.cfg.ID {
+			continue
+		}
 		wg.Go(func() {
-			if ms, err := methodClock.Call(ctx, b.transport, metadata.ServerAddress(id), struct{}{}); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				ahead = append(ahead, time.UnixMilli(ms).Sub(b.cfg.Seams.Clock()))
+			ms, err := methodClock.Call(ctx, b.transport, metadata.ServerAddress(id), struct{}{})
+			if err != nil {
+				return
+			}
+			by := time.UnixMilli(ms).Sub(b.cfg.Seams.Clock())
+			mu.Lock()
+			defer mu.Unlock()
+			ahead = append(ahead, by)
+			if by.Abs() <= clocksSame {
+				same++
+			}
+			if 2*same > len(brokers) {
+				cancel()
 			}
 		})
 	}

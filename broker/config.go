@@ -279,6 +279,8 @@ type Seams struct {
 	Gossip membership.Transport
 	// Clock is the machine's clock, which the broker compares with those of the others; nil: time.Now.
 	Clock func() time.Time
+	// ClocksWait bounds the wait for other brokers to tell their clocks; 0: a second.
+	ClocksWait time.Duration
 	// Now is the time that the broker goes by; nil: that of Clock, or of most brokers if they disagree with it.
 	Now func() time.Time
 	// QueueOpenMax is how many messages of a queue may be in memory, in each partition; 0: 100,000.
@@ -342,6 +344,7 @@ func (c *Config) setDefaults() {
 	if c.Seams.Clock == nil {
 		c.Seams.Clock = time.Now
 	}
+	setDefault(&c.Seams.ClocksWait, time.Second)
 	setDefault(&c.Seams.Levels, feature.Supported())
 }
 

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
@@ -58,3 +59,6 @@ func (b *Broker) AppendBy(ctx context.Context, wrap func(calls.Peers) calls.Peer
 	_, err := l.AppendAnywhere(ctx, req)
 	return err
 }
+
+// CompareClocks asks the other brokers, and returns by how much this one corrects its clock.
+func (b *Broker) CompareClocks() time.Duration { return b.clock.Compare() }

@@ -179,3 +179,21 @@ func TestOneClockIsWrong(t *testing.T) {
 		}
 	}
 }
+
+// TestFewWrongClocksOutvoteNobody: three brokers of seven have the same wrong time. They have the lowest IDs.
+func TestFewWrongClocksOutvoteNobody(t *testing.T) {
+	t.Parallel()
+	clock := &jumpy{}
+	clock.set(-years)
+	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
+		if cfg.Seams.ClocksWait = brokertest.Patience; cfg.ID <= 3 {
+			cfg.Seams.Clock = clock.Now
+		}
+	}})
+	for id := api.BrokerID(4); id <= 7; id++ {
+		c.Add(id)
+	}
+	if by := c.Broker(7).CompareClocks(); by != 0 {
+		t.Errorf("a broker whose clock is right corrects it by %s", by)
+	}
+}
