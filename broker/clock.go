@@ -53,30 +53,38 @@ func (b *Broker) askClocks() (ahead []time.Duration) {
 	return ahead
 }
 
-// watchClock compares clocks from the moment at which the broker knows who the others are.
+// watchClock makes the first comparison of clocks, and starts the goroutine that makes the later ones. It is called
+// when the broker knows who the others are.
 func (b *Broker) watchClock() {
+	b.compareClocks()
+	close(b.clockCompared)
+	b.wg.Go(b.clockLoop)
+}
+
+func (b *Broker) compareClocks() {
+	if by := b.clock.Compare(); by != 0 {
+		b.log.Warn("this broker's clock differs from those of the others, and it goes by theirs: set it right",
+			"ahead", -by.Round(time.Second))
+	}
+}
+
+func (b *Broker) clockLoop() {
 	tick := time.NewTicker(clocksEvery)
 	defer tick.Stop()
-	compared := sync.OnceFunc(func() { close(b.clockCompared) })
-	for warn := true; ; {
-		if by := b.clock.Compare(); by != 0 && warn {
-			b.log.Warn("this broker's clock differs from those of the others, and it goes by theirs: set it right",
-				"ahead", -by.Round(time.Second))
-		}
-		compared()
+	for {
 		select {
 		case <-tick.C:
-			warn = true
+			b.compareClocks()
 		case <-b.clock.Outvoted():
-			warn = false
 			time.Sleep(clocksAgain)
+			b.clock.Compare()
 		case <-b.ctx.Done():
 			return
 		}
 	}
 }
 
-// syncWithClock is route.Sync for those who end messages by the time. It also waits for the first comparison of clocks.
+// syncWithClock is route.Sync for those who go by the time. It also waits for the first comparison of clocks.
 func (b *Broker) syncWithClock(ctx context.Context) bool {
 	if !b.route.Sync(ctx) {
 		return false

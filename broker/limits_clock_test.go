@@ -3,6 +3,7 @@ package broker_test
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -157,26 +158,80 @@ func TestOneClockIsWrong(t *testing.T) {
 	clock, id := &jumpy{}, c.Leader("jobs", 0)
 	clock.set(years)
 	c.Stop(id)
-	c.Restart(id, func(cfg *broker.Config) { cfg.Seams.Clock = clock.Now })
+	c.Restart(id, func(cfg *broker.Config) { cfg.Seams.Clock, cfg.Seams.ClocksWait = clock.Now, brokertest.Patience })
 	c.AwaitPreferred("jobs")
-	receive(t, c, id, 1, 0, time.Hour) // this waits for the first comparison of clocks
 	ctx, cancel := c.Context()
 	defer cancel()
 	for _, ahead := range []time.Duration{years, -50 * years, 0} {
 		clock.set(ahead)
-		c.Eventually("a message has the true time", func() error { // at once, unless the others answer too late
+		c.Eventually("a message is sent", func() error {
 			sent, err := c.Broker(id).SendMessages(ctx, "jobs", []api.Message{{Value: []byte("job")}})
 			if err != nil || sent[0].Err != nil {
 				return fmt.Errorf("%v, %w", sent, err)
 			}
 			if at := time.UnixMilli(c.ReadAll("jobs", 0)[sent[0].Offset].TimestampMs); time.Since(at).Abs() > time.Hour {
-				return fmt.Errorf("with a clock %s ahead, it has %s", ahead, at)
+				t.Fatalf("with a clock %s ahead, a message has the time %s", ahead, at)
 			}
 			return nil
 		})
 		if got := receive(t, c, id, 1, brokertest.Patience, time.Hour); len(got) != 1 {
 			t.Fatalf("with a clock %s ahead, the message is not given out", ahead)
 		}
+	}
+}
+
+// TestWrongClockAtTheStart: a broker starts with a clock that is a year ahead, and the others are slow to tell theirs.
+// Meanwhile retention drops nothing, and no message gets the wrong time.
+func TestWrongClockAtTheStart(t *testing.T) {
+	t.Parallel()
+	var slow sync.RWMutex
+	clock := &jumpy{}
+	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
+		s := &cfg.Seams
+		s.Clock, s.ClocksWait, s.RetentionEvery = clock.Now, brokertest.Patience, 10*time.Millisecond
+		if cfg.ID != 1 {
+			s.Now, s.Clock = time.Now, func() time.Time {
+				slow.RLock()
+				defer slow.RUnlock()
+				return time.Now()
+			}
+		}
+	}})
+	ctx, cancel := c.Context()
+	defer cancel()
+	for name, at := range map[string]api.BrokerID{"t": 1, "jobs": 2} {
+		req := api.CreateTopicRequest{Name: name, Assignment: [][]api.BrokerID{{at}}}
+		if _, err := c.Broker(at).CreateTopic(ctx, req); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := newProducer(t, newClient(t, c)).Append(ctx, "t", 0, []*client.Record{{}}); err != nil {
+		t.Fatal(err)
+	}
+	c.Stop(1)
+	clock.set(years)
+	slow.Lock()
+	answer := sync.OnceFunc(slow.Unlock)
+	defer answer()
+	c.Launch(1)
+	if err := api.AwaitCurrent(ctx, c.Broker(1)); err != nil {
+		t.Fatal(err)
+	}
+	defer time.AfterFunc(time.Second, answer).Stop() // a broker that does not wait has the time to do harm
+	c.Eventually("a message is sent", func() error {
+		sent, err := c.Broker(1).SendMessages(ctx, "jobs", []api.Message{{Value: []byte("job")}})
+		if err != nil {
+			return err
+		}
+		return sent[0].Err
+	})
+	slow.RLock() // until the others answer
+	defer slow.RUnlock()
+	if at := time.UnixMilli(c.ReadAll("jobs", 0)[0].TimestampMs); time.Since(at).Abs() > time.Hour {
+		t.Errorf("the message has the time %s", at)
+	}
+	if len(c.ReadAll("t", 0)) != 1 {
+		t.Error("retention has dropped a new record")
 	}
 }
 

@@ -53,8 +53,8 @@ func (b *Broker) awaitSynced(ctx context.Context) error {
 		}
 		cancel()
 		if err == nil {
+			b.watchClock() // first: a broker that is synced gives its time to records
 			b.synced.Store(true)
-			b.wg.Go(b.watchClock)
 			b.replicas.Wake()
 			b.route.Notify()
 		}

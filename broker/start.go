@@ -253,7 +253,7 @@ func (b *Broker) openReplicas(context.Context) error {
 		},
 		NewService: b.newService, MayOpen: b.descriptors.ForReplica, Error: b.route.Error,
 		Moved: b.route.Notify, SettingsAltered: b.applyBrokerSettings,
-		Synced: b.synced.Load, SyncMetadata: b.route.Sync, Alive: b.isAlive, BalancesLeaders: b.balancesLeaders,
+		Synced: b.synced.Load, SyncMetadata: b.syncWithClock, Alive: b.isAlive, BalancesLeaders: b.balancesLeaders,
 		RebuildsDiffering: b.rebuildsDiffering, Stopping: b.stopping.Load, Killed: b.killed.Load,
 	})
 	if err != nil {

@@ -95,7 +95,7 @@ func (r *Replica) retainedFrom(ctx context.Context, s *Settings, start record.Of
 			return 0
 		}
 		current = current.withDefaults()
-		from = retainedFrom(r.log.Segments(), &current, now)
+		from = retainedFrom(r.log.Segments(), &current, r.believedNow()) // the clock may have been outvoted meanwhile
 	}
 	if k, ok := r.cfg.Machine.(Keeper); ok && current.KeepUnsettled {
 		from = min(from, k.Unsettled())

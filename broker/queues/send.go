@@ -16,6 +16,9 @@ func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.M
 	if err != nil {
 		return nil, err
 	}
+	if !q.route.Synced() {
+		q.cfg.Sync(ctx) // the broker's clock may be wrong, and not compared yet. Without a quorum it has to do.
+	}
 	ctx, cancel := q.route.Deadline(ctx)
 	defer cancel()
 	keyless := int32(q.spread.among(len(t.Partitions)))

@@ -63,7 +63,8 @@ type Config struct {
 
 	// Synced says that the metadata here were up to date once since the start.
 	Synced func() bool
-	// SyncMetadata brings the metadata here up to date; false: that was not possible.
+	// SyncMetadata brings the metadata here up to date, and waits until the broker has compared its clock with those of
+	// others; false: that was not possible.
 	SyncMetadata func(context.Context) bool
 	// Alive says whether a broker is there.
 	Alive func(api.BrokerID) bool
