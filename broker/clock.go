@@ -76,8 +76,11 @@ func (b *Broker) clockLoop() {
 		case <-tick.C:
 			b.compareClocks()
 		case <-b.clock.Outvoted():
-			time.Sleep(clocksAgain)
-			b.clock.Compare()
+			select {
+			case <-time.After(clocksAgain):
+				b.clock.Compare()
+			case <-b.ctx.Done():
+			}
 		case <-b.ctx.Done():
 			return
 		}
