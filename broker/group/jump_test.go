@@ -34,21 +34,29 @@ func wallClock(b *fakeBroker) (ahead *atomic.Int64) {
 	return ahead
 }
 
+// commitAroundAJump has broker 0 lead. Group "old" commits, five days later "young", and then "jumped", by a clock that
+// is ten years ahead.
+func commitAroundAJump(t *testing.T, l *fakeLog) *fakeBroker {
+	t.Helper()
+	l.topics.Store("t", int32(1))
+	ahead := wallClock(l.brokers[0])
+	b := l.start(0)
+	commitFor(t, b, "old")
+	time.Sleep(5 * 24 * time.Hour)
+	commitFor(t, b, "young")
+	ahead.Store(int64(tenYears))
+	commitFor(t, b, "jumped")
+	return b
+}
+
 // TestClockJumpExpiresNothing: a coordinator whose clock is suddenly years ahead lets no offsets expire for a day, in
 // which it is put right; and the next one, whose clock is right, counts ages by that, although the machine's time has
 // been ahead since. What is old by then does expire.
 func TestClockJumpExpiresNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, 2, Settings{})
-		l.topics.Store("t", int32(1))
-		ahead := wallClock(l.brokers[0])
-		b := l.start(0)
 		defer l.stop()
-		commitFor(t, b, "old")
-		time.Sleep(5 * 24 * time.Hour)
-		commitFor(t, b, "young")
-		ahead.Store(int64(tenYears))
-		commitFor(t, b, "jumped")
+		b := commitAroundAJump(t, l)
 		time.Sleep(20 * time.Hour)
 		if !hasOffsets(t, b, "old") || !hasOffsets(t, b, "young") {
 			t.Fatal("offsets expired by a clock that had jumped ahead")
@@ -88,15 +96,8 @@ func TestClockJumpIsBelieved(t *testing.T) {
 func TestClockJumpBeforeARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, 2, Settings{})
-		l.topics.Store("t", int32(1))
-		ahead := wallClock(l.brokers[0])
-		b := l.start(0)
 		defer l.stop()
-		commitFor(t, b, "old")
-		time.Sleep(5 * 24 * time.Hour)
-		commitFor(t, b, "young")
-		ahead.Store(int64(tenYears))
-		commitFor(t, b, "jumped")
+		b := commitAroundAJump(t, l)
 		b.LeaderStop()
 
 		restarted := l.brokers[1]
