@@ -131,6 +131,12 @@ func (b *Broker) Status(ctx context.Context) (api.ClusterStatus, error) {
 // SyncMetadata implements api.Cluster.
 func (b *Broker) SyncMetadata(ctx context.Context) bool { return b.route.Sync(ctx) }
 
+// AwaitCurrent implements api.Cluster.
+func (b *Broker) AwaitCurrent(ctx context.Context) error {
+	_, err := b.route.Current(ctx)
+	return err
+}
+
 // Quorum implements api.Cluster.
 func (b *Broker) Quorum(ctx context.Context) (api.Quorum, error) { return b.node.Quorum(ctx), nil }
 

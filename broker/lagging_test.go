@@ -85,7 +85,7 @@ func (x *inTurn) create(at api.BrokerID, settings map[string]string) {
 // begin ends the preparations. From now on the next broker lags.
 func (x *inTurn) begin() {
 	x.Helper()
-	x.must(nil, api.AwaitCurrent(x.ctx, x.next))
+	x.must(nil, x.next.AwaitCurrent(x.ctx))
 	x.lag.set(x.behind)
 }
 

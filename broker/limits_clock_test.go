@@ -214,7 +214,7 @@ func TestWrongClockAtTheStart(t *testing.T) {
 	answer := sync.OnceFunc(slow.Unlock)
 	defer answer()
 	c.Launch(1)
-	if err := api.AwaitCurrent(ctx, c.Broker(1)); err != nil {
+	if err := c.Broker(1).AwaitCurrent(ctx); err != nil {
 		t.Fatal(err)
 	}
 	defer time.AfterFunc(time.Second, answer).Stop() // a broker that does not wait has the time to do harm

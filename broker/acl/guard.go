@@ -738,6 +738,9 @@ func (g *guard) MetadataChanged() <-chan struct{} { return g.next.MetadataChange
 // SyncMetadata tells nothing.
 func (g *guard) SyncMetadata(ctx context.Context) bool { return g.next.SyncMetadata(ctx) }
 
+// AwaitCurrent tells nothing.
+func (g *guard) AwaitCurrent(ctx context.Context) error { return g.next.AwaitCurrent(ctx) }
+
 func (g *guard) TopicName(id [16]byte) (name string, ok bool) {
 	if name, ok = g.next.TopicName(id); !ok || !g.may(api.OpDescribe, api.ResourceTopic, name) {
 		return "", false

@@ -16,6 +16,7 @@ var open = map[string]string{
 	"MetadataChanged":   "tells only that something has changed",
 	"ListSubscriptions": "leaves out some afterwards: TestWhatIsLeftOut",
 	"SyncMetadata":      "tells nothing",
+	"AwaitCurrent":      "tells nothing",
 	"Metadata":          "leaves out topics afterwards: TestWhatIsLeftOut",
 	"TopicName":         "the same",
 	"ListTopics":        "the same",

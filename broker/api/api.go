@@ -292,6 +292,9 @@ type Cluster interface {
 	// SyncMetadata brings what Metadata returns up to date with the cluster as of now, or gives up after a second. It
 	// is false then: a topic that Metadata calls unknown may exist.
 	SyncMetadata(ctx context.Context) bool
+	// AwaitCurrent is SyncMetadata that outlasts an election. A front end calls it before it reads what it makes a change
+	// of. Otherwise the change could undo one that another broker has just confirmed. CodeControllerNotAvailable.
+	AwaitCurrent(ctx context.Context) error
 	// TopicName finds the topic that has the ID now.
 	TopicName(id [16]byte) (name string, ok bool)
 	Status(ctx context.Context) (ClusterStatus, error)

@@ -80,7 +80,7 @@ var ordinary = map[string]string{
 	"Metadata":        "reads",
 	"MetadataChanged": "reads", "SyncMetadata": "reads", "TopicName": "reads", "Status": "reads", "DescribeUsers": "reads",
 	"DescribeACLs": "reads", "AuthorizedOperations": "reads", "DescribeQuotas": "reads", "Throttled": "reads",
-	"Busy": "reads",
+	"Busy": "reads", "AwaitCurrent": "reads",
 }
 
 // Every method of api.Broker is called. Each leaves one line, but for ordinary ones; and none has a secret in it.

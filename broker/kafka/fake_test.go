@@ -305,7 +305,8 @@ func (f *fakeBroker) Metadata(topics []string) api.Metadata {
 	}
 	return m
 }
-func (f *fakeBroker) MetadataChanged() <-chan struct{} { return nil }
+func (f *fakeBroker) MetadataChanged() <-chan struct{}   { return nil }
+func (f *fakeBroker) AwaitCurrent(context.Context) error { return nil }
 func (f *fakeBroker) SyncMetadata(context.Context) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -25,6 +25,11 @@ var remadeID = [16]byte{4, 5, 6}
 func (l *lagging) current() bool                     { return l.attempts.Load() > 1 }
 func (l *lagging) SyncMetadata(context.Context) bool { return l.attempts.Add(1) > 1 }
 
+func (l *lagging) AwaitCurrent(context.Context) error {
+	l.attempts.Add(2)
+	return nil
+}
+
 func (l *lagging) TopicName(id [16]byte) (string, bool) {
 	if l.current() {
 		return "orders", id == remadeID

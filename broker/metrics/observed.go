@@ -518,4 +518,6 @@ func (o *observed) MetadataChanged() <-chan struct{} { return o.next.MetadataCha
 
 func (o *observed) SyncMetadata(ctx context.Context) bool { return o.next.SyncMetadata(ctx) }
 
+func (o *observed) AwaitCurrent(ctx context.Context) error { return o.next.AwaitCurrent(ctx) }
+
 func (o *observed) TopicName(id [16]byte) (name string, ok bool) { return o.next.TopicName(id) }

@@ -162,7 +162,7 @@ func (s *Server) unary(
 		return nil, toStatus(ctx.Err())
 	}
 	if changes[info.FullMethod] {
-		if err := api.AwaitCurrent(ctx, broker); err != nil {
+		if err := broker.AwaitCurrent(ctx); err != nil {
 			return nil, toStatus(err)
 		}
 	}

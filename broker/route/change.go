@@ -72,7 +72,7 @@ func (r *Router) awaitTurn(ctx context.Context) bool {
 	select {
 	case r.changing <- struct{}{}:
 		return true
-	case <-time.After(api.CurrentWait):
+	case <-time.After(currentWait):
 	case <-ctx.Done():
 	}
 	return false

@@ -13,6 +13,10 @@ import (
 // syncWait bounds how long this broker tries to bring its metadata up to date before it calls a topic unknown.
 const syncWait = time.Second
 
+// currentWait bounds how long a change waits for current metadata. It outlasts an election of the metadata's leader, as
+// the change itself does: librdkafka does not repeat a deletion that was refused.
+const currentWait = 30 * time.Second
+
 // Sync brings this broker's metadata up to date with what was committed when it was called. It returns false if that
 // took longer than syncWait. Then nobody knows whether a topic that is missing here exists.
 func (r *Router) Sync(ctx context.Context) bool {
@@ -25,7 +29,7 @@ func (r *Router) Sync(ctx context.Context) bool {
 // Current returns the metadata with all that was committed when it was called. A change that is made of what the
 // metadata says begins with it. Sync is not enough there: the change would go on with old metadata, and succeed.
 func (r *Router) Current(ctx context.Context) (*metadata.State, error) {
-	ctx, cancel := context.WithTimeout(ctx, api.CurrentWait)
+	ctx, cancel := context.WithTimeout(ctx, currentWait)
 	defer cancel()
 	if err := r.Metadata.Sync(ctx); err != nil {
 		return nil, r.Error(err, nil)

@@ -15,7 +15,7 @@ type queues interface {
 	AlterTopic(ctx context.Context, req api.AlterTopicRequest) (api.TopicDescription, error)
 	DescribeTopic(ctx context.Context, name string) (api.TopicDescription, error)
 	DeleteTopic(ctx context.Context, req api.DeleteTopicRequest) error
-	SyncMetadata(ctx context.Context) bool
+	AwaitCurrent(ctx context.Context) error
 	Throttled(u api.Usage) time.Duration
 	Busy() (done func())
 }
@@ -56,7 +56,7 @@ func does[Request, Result any](uses api.Usage, f func(*call, context.Context, *R
 // changes is does for a method that makes a change of what it finds. It begins with current metadata.
 func changes[Request, Result any](f func(*call, context.Context, *Request) (Result, error)) action {
 	return does(api.UsesTime, func(c *call, ctx context.Context, req *Request) (res Result, err error) {
-		if err := api.AwaitCurrent(ctx, c); err != nil {
+		if err := c.AwaitCurrent(ctx); err != nil {
 			return res, err
 		}
 		return f(c, ctx, req)

@@ -32,9 +32,9 @@ func newFake() *fake {
 		held: map[string]api.Delivery{}}
 }
 
-func (f *fake) Throttled(api.Usage) time.Duration { return 0 }
-func (f *fake) SyncMetadata(context.Context) bool { return true }
-func (f *fake) Busy() (done func())               { return func() {} }
+func (f *fake) Throttled(api.Usage) time.Duration  { return 0 }
+func (f *fake) AwaitCurrent(context.Context) error { return nil }
+func (f *fake) Busy() (done func())                { return func() {} }
 
 func (f *fake) DescribeQueue(_ context.Context, name string) (api.QueueDescription, error) {
 	set, ok := f.topics[name]
