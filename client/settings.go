@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"github.com/pelletier/go-toml/v2"
-	"go.yaml.in/yaml/v3"
+
+	"github.com/flotilla-log/flotilla/proto/yamltext"
 )
 
 // Settings say which cluster to reach, and as whom. The command line has the same ones, under the same names.
@@ -98,7 +99,7 @@ func (s *Settings) readFile(path string) error {
 		return err
 	}
 	decode, ok := map[string]func([]byte, any) error{
-		".yaml": unmarshalTexts, ".yml": unmarshalTexts, ".json": json.Unmarshal, ".toml": toml.Unmarshal,
+		".yaml": yamltext.Unmarshal, ".yml": yamltext.Unmarshal, ".json": json.Unmarshal, ".toml": toml.Unmarshal,
 	}[filepath.Ext(path)]
 	if !ok {
 		return errors.New("its name must end in .yaml, .toml or .json")
@@ -124,26 +125,6 @@ func (s *Settings) readFile(path string) error {
 		}
 	}
 	return nil
-}
-
-// unmarshalTexts reads YAML with all values as they are written. Otherwise the user 007 would be the number 7.
-func unmarshalTexts(b []byte, values any) error {
-	var doc yaml.Node
-	if err := yaml.Unmarshal(b, &doc); err != nil {
-		return err
-	}
-	tagAsText(&doc)
-	return doc.Decode(values)
-}
-
-// tagAsText makes strings of all single values in a document.
-func tagAsText(n *yaml.Node) {
-	if n.Kind == yaml.ScalarNode && n.Tag != "!!null" && n.Tag != "!!merge" && n.Style&yaml.TaggedStyle == 0 {
-		n.Tag = "!!str"
-	}
-	for _, child := range n.Content {
-		tagAsText(child)
-	}
 }
 
 // New makes a client with these settings. opts count more.

@@ -14,7 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/spf13/viper"
-	"go.yaml.in/yaml/v3"
+
+	"github.com/flotilla-log/flotilla/proto/yamltext"
 )
 
 // envPrefix begins every variable that the program reads.
@@ -223,13 +224,8 @@ func keepTexts(v *viper.Viper, path string, all []option) error {
 	if err != nil {
 		return err
 	}
-	var doc yaml.Node
-	if err := yaml.Unmarshal(b, &doc); err != nil {
-		return err
-	}
-	tagAsText(&doc)
 	var values map[string]any
-	if err := doc.Decode(&values); err != nil {
+	if err := yamltext.Unmarshal(b, &values); err != nil {
 		return err
 	}
 	texts := viper.New()
@@ -242,16 +238,6 @@ func keepTexts(v *viper.Viper, path string, all []option) error {
 		}
 	}
 	return nil
-}
-
-// tagAsText makes strings of all single values in a document.
-func tagAsText(n *yaml.Node) {
-	if n.Kind == yaml.ScalarNode && n.Tag != "!!null" && n.Tag != "!!merge" && n.Style&yaml.TaggedStyle == 0 {
-		n.Tag = "!!str"
-	}
-	for _, child := range n.Content {
-		tagAsText(child)
-	}
 }
 
 func checkKeys(v *viper.Viper, path string, all []option) error {

@@ -33,6 +33,7 @@ var rules = []rule{
 	{of: levels},
 	{of: "proto/record/...", may: []string{"proto/record/..."}},
 	{of: "proto/tlsio"},
+	{of: "proto/yamltext"},
 	{of: "proto/flotilla/...", may: []string{"proto/flotilla/..."}},
 
 	// raftlog knows no topics: it stores Raft entries and, of their contents, record batches.
