@@ -193,6 +193,34 @@ func TestFullBrokerHoldsUpNoDrain(t *testing.T) {
 	load.StopAndVerify()
 }
 
+// A leader that is to go does not insist on a successor whose disk is full, and which lacks a few entries for that.
+func TestFullSuccessorHoldsUpNoMove(t *testing.T) {
+	t.Parallel()
+	c, d := startOnDisks(t)
+	c.Add(4)
+	ctx, cancel := c.Context()
+	defer cancel()
+	b, tp := c.Broker(1), api.TopicPartition{Topic: "t"}
+	topic := api.CreateTopicRequest{Name: "t", Assignment: [][]api.BrokerID{{1, 2, 3, 4}}}
+	if _, err := b.CreateTopic(ctx, topic); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitPreferred("t")
+	c.WaitReplicated("t", 0, 1, 2, 3, 4)
+	d.fill(2)
+	c.Produce("t", 0, "not on broker 2")
+	move := api.ReassignPartition{TopicPartition: tp, Replicas: []api.BrokerID{2, 3, 4}}
+	if err := b.Reassign(ctx, api.ReassignRequest{Partitions: []api.ReassignPartition{move}})[0]; err != nil {
+		t.Fatal(err)
+	}
+	c.Eventually("the replica on broker 1 goes", func() error {
+		if _, there := b.LocalReplica(tp); there {
+			return errors.New("it is there")
+		}
+		return nil
+	})
+}
+
 // A leader that refuses records, since little space is left, hands over to a replica that has space, and gets
 // leadership back when it has some, too.
 func TestLeaderWithoutSpaceHandsOver(t *testing.T) {

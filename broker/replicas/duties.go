@@ -200,12 +200,12 @@ func (h *Replica) arrived(p *metadata.Partition, r *partition.Replica) bool {
 }
 
 // caughtUp asks the replica's broker how far it is. It may vote when it lacks few entries, or, where many come all the
-// time, only those of the last moment.
+// time, only those of the last moment. On a full disk only the latter counts: the few may never come.
 func (h *Replica) caughtUp(ctx context.Context, r *partition.Replica, s raft.Server) bool {
 	now, last := time.Now(), r.Status().LastIndex
 	h.duties.progress.note(now, last)
 	st := h.statusOf(ctx, s)
-	return st.Open && (st.LastIndex+maxLag >= last || h.duties.progress.within(now, st.LastIndex))
+	return st.Open && (!st.Full && st.LastIndex+maxLag >= last || h.duties.progress.within(now, st.LastIndex))
 }
 
 // follows says that a replica is caught up as far as its leader, this one, has heard.
