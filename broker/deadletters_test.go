@@ -277,3 +277,76 @@ func TestDeadLetterOfShareGroup(t *testing.T) {
 		t.Errorf("workers get %d dead letters, %v", len(got), err)
 	}
 }
+
+// TestRedriveOfForgedLetter: whoever may write to a dead-letter queue can make up where a letter comes from. The
+// operator's rights must not take it to a queue whose dead letters go elsewhere.
+func TestRedriveOfForgedLetter(t *testing.T) {
+	t.Parallel()
+	for name, redrive := range map[string]func(*testing.T, *brokertest.Cluster) (refused bool){
+		"client": func(t *testing.T, c *brokertest.Cluster) bool {
+			_, err := newClient(t, c).Queue("dead").Redrive(t.Context())
+			return err != nil
+		},
+		"console": func(_ *testing.T, c *brokertest.Cluster) bool {
+			code, _ := browse(c, 1, nil).ask(http.MethodPost, "/do", url.Values{"action": {"redrive"}, "queue": {"dead"}})
+			return code != http.StatusOK
+		},
+		"SQS": func(t *testing.T, c *brokertest.Cluster) bool {
+			sqs := &sqsClient{t: t, url: "http://" + c.Broker(1).SQSAddr(), http: http.DefaultClient}
+			source := object{"SourceArn": "arn:aws:sqs:us-east-1:000000000000:dead"}
+			sqs.must(t.Context(), "StartMessageMoveTask", source)
+			var status any
+			c.Eventually("the task ends", func() error {
+				status = sqs.must(t.Context(), "ListMessageMoveTasks", source)["Results"].([]any)[0].(object)["Status"]
+				if status == "RUNNING" {
+					return errors.New("it runs")
+				}
+				return nil
+			})
+			return status == "FAILED"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := withDeadLetters(t)
+			c.CreateTopic("payments", 1, 1, "queue", "true")
+			letter := &client.Record{Headers: []client.Header{{Key: client.DeadLetterQueue, Value: []byte("payments")}}}
+			if err := newClient(t, c).Queue("dead").Send(t.Context(), letter); err != nil {
+				t.Fatal(err)
+			}
+			refused := redrive(t, c)
+			if n := len(c.ReadAll("payments", 0)); n > 0 || !refused {
+				t.Errorf("%d messages were sent; refused: %t", n, refused)
+			}
+		})
+	}
+}
+
+// TestRedriveOfSubscription: the settings of a topic do not tell where the dead letters of its subscriptions go, so
+// the operator has to name the topic.
+func TestRedriveOfSubscription(t *testing.T) {
+	t.Parallel()
+	c := withDeadLetters(t)
+	c.CreateTopic("orders", 1, 1, "queue", "true")
+	c.Produce("orders", 0, "order")
+	ctx, cancel := c.Context()
+	defer cancel()
+	cl := newClient(t, c)
+	billing := cl.Subscription("orders", "billing")
+	if err := billing.Alter(ctx, map[string]string{"queue.dead.letter.topic": "dead"}); err != nil {
+		t.Fatal(err)
+	}
+	got, err := billing.Receive(ctx, 1, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := got[0].Reject(ctx, "no"); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := cl.Queue("dead").Redrive(ctx, "jobs"); n != 0 || err == nil {
+		t.Errorf("another topic is allowed: %d were sent back, %v", n, err)
+	}
+	if n, err := cl.Queue("dead").Redrive(ctx, "orders"); n != 1 || err != nil {
+		t.Errorf("%d were sent back, %v", n, err)
+	}
+}

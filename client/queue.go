@@ -279,7 +279,15 @@ const (
 // Redrive sends the messages that a dead-letter queue has now back to where they come from, and returns how many it
 // has sent. Those that die meanwhile stay. It fails if it has to leave messages that others have, or that are not due.
 // After other failures, a few messages may be in both queues.
-func (q *Queue) Redrive(ctx context.Context) (n int, err error) {
+//
+// Whoever may write to this queue can make up where a message comes from. So Redrive sends only to queues whose setting
+// queue.dead.letter.topic names this one, and to the allowed topics. It fails at a message from elsewhere. The dead
+// letters of a subscription with a dead-letter topic of its own need their topic to be allowed.
+func (q *Queue) Redrive(ctx context.Context, allowed ...string) (n int, err error) {
+	sources := map[string]bool{q.ref.Queue: true}
+	for _, topic := range allowed {
+		sources[topic] = true
+	}
 	ends, err := q.ends(ctx)
 	if err != nil {
 		return 0, err
@@ -301,7 +309,7 @@ func (q *Queue) Redrive(ctx context.Context) (n int, err error) {
 				held = append(held, &Message{token: m.token})
 				continue
 			}
-			if err := m.redrive(ctx); err != nil {
+			if err := m.redrive(ctx, sources); err != nil {
 				held = append(held, messages[i:]...)
 				return n, err
 			}
@@ -334,7 +342,8 @@ func (q *Queue) ends(ctx context.Context) (map[int32]int64, error) {
 	return ends, err
 }
 
-func (m *Message) redrive(ctx context.Context) error {
+// redrive sends a dead letter back. sources are the topics that are known to be right for that; it adds to them.
+func (m *Message) redrive(ctx context.Context, sources map[string]bool) error {
 	to, back := "", &Record{Key: m.Key, Value: m.Value}
 	for _, h := range m.Headers {
 		switch {
@@ -347,6 +356,19 @@ func (m *Message) redrive(ctx context.Context) error {
 	if to == "" {
 		return fmt.Errorf("%s/%d, offset %d: there is no header %s, so it is not known where the message comes from",
 			m.Topic, m.Partition, m.Offset, DeadLetterQueue)
+	}
+	if !sources[to] {
+		t, err := m.queue.client.Admin().DescribeTopic(ctx, to)
+		if err != nil {
+			return err
+		}
+		dead := m.queue.ref.Queue
+		leadsHere := func(s TopicSetting) bool { return s.Key == "queue.dead.letter.topic" && s.Value == dead }
+		if !slices.ContainsFunc(t.Settings, leadsHere) {
+			return fmt.Errorf("%s/%d, offset %d: the message says that it comes from %q, whose settings do not name this "+
+				"dead-letter queue, or may not be seen: allow that topic if you believe it", dead, m.Partition, m.Offset, to)
+		}
+		sources[to] = true
 	}
 	if err := m.queue.client.Queue(to).Send(ctx, back); err != nil {
 		return err

@@ -146,6 +146,18 @@ type QueueDescription struct {
 	Notes map[string]string
 }
 
+// MayGoBack says whether a message of the queue dead may be sent to the topic that its header names. Whoever may write
+// to dead can make up that header. So the topic must be a queue whose dead letters go to dead, or dead itself.
+func MayGoBack(ctx context.Context, b interface {
+	DescribeQueue(context.Context, string) (QueueDescription, error)
+}, dead, to string) (bool, error) {
+	q, err := b.DescribeQueue(ctx, to)
+	if CodeOf(err) == CodeInvalidRequest { // it is no queue
+		return false, nil
+	}
+	return err == nil && (q.DeadLetter == dead || to == dead), err
+}
+
 // The prefixes of settings that mean nothing to the brokers. Users and front ends keep with a topic what they like.
 const (
 	TagPrefix = "tag." // of users

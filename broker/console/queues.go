@@ -285,7 +285,7 @@ func runRedrive(ctx context.Context, b Broker, f form) (_ string, err error) {
 		var failed error
 		for i := range letters {
 			if failed == nil && old(letters[i]) {
-				if failed = sendBack(ctx, b, &letters[i]); failed == nil {
+				if failed = sendBack(ctx, b, dead.Queue, &letters[i]); failed == nil {
 					done = append(done, api.Settlement{Token: letters[i].Token, Verb: api.SettleAccept})
 					continue
 				}
@@ -317,11 +317,18 @@ func thereNow(ctx context.Context, b Broker, queue string) (func(api.Delivery) b
 	return func(m api.Delivery) bool { return m.Offset < ends[m.Partition] }, nil
 }
 
-func sendBack(ctx context.Context, b Broker, m *api.Delivery) error {
+func sendBack(ctx context.Context, b Broker, dead string, m *api.Delivery) error {
 	to := origin(m)
 	if to == "" {
 		return api.Errorf(api.CodeInvalidRequest, "partition %d, offset %d: there is no header %s, so it is not known "+
 			"where the message comes from", m.Partition, m.Offset, deadFrom)
+	}
+	if ok, err := api.MayGoBack(ctx, b, dead, to); err != nil {
+		return err
+	} else if !ok {
+		return api.Errorf(api.CodeInvalidRequest, "partition %d, offset %d: the message says that it comes from %q, whose "+
+			"settings do not name this dead-letter queue. If you believe it: %s", m.Partition, m.Offset, to,
+			command("queue", "redrive", dead, "--allow", to))
 	}
 	back := api.Message{Key: m.Key, Value: m.Value}
 	for _, h := range m.Headers {

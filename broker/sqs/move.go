@@ -288,9 +288,8 @@ func (m *mover) some(ctx context.Context, most int) (moved, got int, err error) 
 				message.Headers = append(message.Headers, h)
 			}
 		}
-		if to == "" {
-			return moved, got, invalidParameter.errorf(
-				"A message does not say which queue it comes from: name a destination.")
+		if err := m.checkDestination(ctx, to); err != nil {
+			return moved, got, err
 		}
 		sent, err := m.SendMessages(ctx, to, []api.Message{message})
 		if err == nil {
@@ -309,4 +308,18 @@ func (m *mover) some(ctx context.Context, most int) (moved, got int, err error) 
 		moved++
 	}
 	return moved, got, err
+}
+
+// checkDestination believes the destination that the task names, but not every one that a message names.
+func (m *mover) checkDestination(ctx context.Context, to string) error {
+	if m.to != "" {
+		return nil
+	}
+	if to == "" {
+		return invalidParameter.errorf("A message does not say which queue it comes from: name a destination.")
+	}
+	if ok, err := api.MayGoBack(ctx, m, m.from, to); ok || err != nil {
+		return err
+	}
+	return invalidParameter.errorf("A message names a queue whose dead letters do not go here: name a destination.")
 }

@@ -557,22 +557,30 @@ elsewhere it needs --yes.`,
 }
 
 func (a *app) queueRedriveCommand() *cobra.Command {
-	return &cobra.Command{
+	var allowed []string
+	cmd := &cobra.Command{
 		Use:   "redrive QUEUE",
 		Short: "Send dead letters back to the queues that they come from",
 		Long: `Send the messages of a dead-letter queue back to the queues that they come from, as new messages. If the
-command is interrupted, a few of them may be in both queues.`,
+command is interrupted, a few of them may be in both queues.
+
+Whoever may write to the dead-letter queue can make up where a message comes from. So messages go only to queues whose
+setting queue.dead.letter.topic names it, and to the topics of --allow. The dead letters of a subscription that has a
+dead-letter topic of its own need --allow.`,
 		Example: "  flotilla queue redrive mails.dead",
 		Args:    exactArgs("QUEUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withQueue(cmd.Context(), args[0], "", func(q *client.Queue) error {
-				n, err := q.Redrive(cmd.Context())
+				n, err := q.Redrive(cmd.Context(), allowed...)
 				return errors.Join(err, a.emit(struct {
 					Sent int `json:"sent"`
 				}{n}, func(w io.Writer) { fmt.Fprintf(w, "sent %s back\n", count(n, "message")) }))
 			})
 		},
 	}
+	cmd.Flags().StringArrayVar(&allowed, "allow", nil, "send back to this topic, too; may be repeated")
+	cliOnly(cmd, "allow")
+	return cmd
 }
 
 func (a *app) queueRequestCommand() *cobra.Command {
