@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/acl"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/client"
@@ -348,5 +350,59 @@ func TestRedriveOfSubscription(t *testing.T) {
 	}
 	if n, err := cl.Queue("dead").Redrive(ctx, "orders"); n != 1 || err != nil {
 		t.Errorf("%d were sent back, %v", n, err)
+	}
+}
+
+// outdated is a broker whose description of a subscription is no longer true when it returns.
+type outdated struct {
+	api.Broker
+	change func()
+}
+
+func (o outdated) DescribeSubscription(ctx context.Context, name string) (api.SubscriptionDescription, error) {
+	defer o.change()
+	return o.Broker.DescribeSubscription(ctx, name)
+}
+
+// TestRightsGoByTheCurrentTopic: a group gets another topic, of which the check of permissions does not know yet. The
+// caller must not get the messages of a topic that she may not read.
+func TestRightsGoByTheCurrentTopic(t *testing.T) {
+	t.Parallel()
+	c := withDeadLetters(t)
+	ctx, cancel := c.Context()
+	defer cancel()
+	mine := api.TopicAndID("mine", [16]byte(c.CreateTopic("mine", 1, 1).GetTopicId()))
+	secret := api.TopicAndID("secret", [16]byte(c.CreateTopic("secret", 1, 1).GetTopicId()))
+	ada := api.Principal{Type: api.UserPrincipal, Name: "ada"}
+	all := func(kind api.ResourceType, name string) api.ACL {
+		return api.ACL{Type: kind, Name: name, Pattern: api.PatternLiteral, Principal: ada.String(), Host: "*",
+			Operation: api.OpAll, Permission: api.Allow}
+	}
+	rules := acl.NewRules(
+		[]api.ACL{all(api.ResourceGroup, "*"), all(api.ResourceTopic, "mine"), all(api.ResourceTopic, "dead")}, nil)
+	for group, change := range map[string]struct{ from, to, key, value string }{
+		"another-topic": {mine, secret, "queue.dead.letter.topic", "dead"},
+		"first-topic":   {"", secret, "queue.dead.letter.topic", "dead"},
+		"former-topic":  {secret, mine, api.SubscriptionTopic, secret},
+	} {
+		bind := func(topic string) {
+			err := c.Broker(1).AlterGroup(ctx,
+				api.AlterGroupRequest{Group: group, Set: map[string]string{api.SubscriptionTopic: topic}})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if change.from != "" {
+			bind(change.from)
+		}
+		guarded := acl.Guard(api.Open(outdated{c.Broker(1), func() { bind(change.to) }}), func() *acl.Rules { return rules },
+			func(api.Caller, api.Operation, api.ResourceType, string) {})(api.Caller{Principal: ada, Host: "h"})
+		req := api.AlterGroupRequest{Group: group, Set: map[string]string{change.key: change.value}}
+		if err := guarded.AlterGroup(ctx, req); err == nil || !api.CodeOf(err).Retriable() {
+			t.Errorf("%s: %v", group, err)
+		}
+		if err := guarded.AlterGroup(ctx, req); api.CodeOf(err) != api.CodeTopicNotAuthorized {
+			t.Errorf("%s, once again: %v", group, err)
+		}
 	}
 }

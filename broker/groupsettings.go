@@ -66,7 +66,7 @@ func (b *Broker) planGroupSettings(s *metadata.State, req api.AlterGroupRequest)
 		}
 	}
 	old := s.GroupSettings[req.Group]
-	if req.If != nil && !maps.Equal(req.If, old) {
+	if req.If != nil && !maps.Equal(req.If, old) || req.IfTopic != nil && *req.IfTopic != old[api.SubscriptionTopic] {
 		return nil, api.Errorf(api.CodeControllerNotAvailable, "%q was changed meanwhile: try again", req.Group)
 	}
 	for _, key := range []string{metadata.ShareDeadLetter, metadata.DeadLetterTopic} {

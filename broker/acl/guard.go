@@ -649,9 +649,9 @@ func (g *guard) GroupsWithSettings(ctx context.Context) ([]string, error) {
 }
 
 func (g *guard) AlterGroup(ctx context.Context, req api.AlterGroupRequest) error {
-	err := g.sets(g.group(api.OpAlterConfigs, req.Group), req.Set, func() error { return g.readsAsGroup(ctx, req) })
+	err := g.sets(g.group(api.OpAlterConfigs, req.Group), req.Set, func() error { return g.readsAsGroup(ctx, &req) })
 	if err == nil {
-		err = g.subscribes(ctx, req)
+		err = g.subscribes(ctx, &req)
 	}
 	if err != nil {
 		return err
@@ -659,16 +659,28 @@ func (g *guard) AlterGroup(ctx context.Context, req api.AlterGroupRequest) error
 	return g.next.AlterGroup(ctx, req)
 }
 
+// subscription describes the group of a request, which may be no subscription. This broker's metadata may lag, and the
+// group may change. So from now on the request holds only while the group has the topic that is described.
+func (g *guard) subscription(ctx context.Context, req *api.AlterGroupRequest) (api.SubscriptionDescription, error) {
+	s, err := g.next.DescribeSubscription(ctx, req.Group)
+	if err != nil && api.CodeOf(err) != api.CodeUnknownGroup {
+		return s, err
+	}
+	topic := s.Settings[api.SubscriptionTopic]
+	req.IfTopic = &topic
+	return s, nil
+}
+
 // subscribes checks that the caller may read a topic that the request gives to a group. The group may have a push
 // endpoint or a dead-letter topic already, and brokers then send the messages of the new topic there.
-func (g *guard) subscribes(ctx context.Context, req api.AlterGroupRequest) error {
+func (g *guard) subscribes(ctx context.Context, req *api.AlterGroupRequest) error {
 	named := req.Set[api.SubscriptionTopic]
 	topic, _, _ := strings.Cut(named, "/")
 	if named == "" || g.may(api.OpRead, api.ResourceTopic, topic) {
 		return nil
 	}
-	s, err := g.next.DescribeSubscription(ctx, req.Group)
-	if err != nil && api.CodeOf(err) != api.CodeUnknownGroup {
+	s, err := g.subscription(ctx, req)
+	if err != nil {
 		return err
 	}
 	if s.Settings[api.SubscriptionTopic] == named {
@@ -679,12 +691,12 @@ func (g *guard) subscribes(ctx context.Context, req api.AlterGroupRequest) error
 
 // readsAsGroup checks that the caller may read with a group. Of a subscription, the caller must also be allowed to read
 // the topic: the one that it has, and the one that the request names.
-func (g *guard) readsAsGroup(ctx context.Context, req api.AlterGroupRequest) error {
+func (g *guard) readsAsGroup(ctx context.Context, req *api.AlterGroupRequest) error {
 	if err := g.group(api.OpRead, req.Group); err != nil {
 		return err
 	}
-	s, err := g.next.DescribeSubscription(ctx, req.Group)
-	if err != nil && api.CodeOf(err) != api.CodeUnknownGroup {
+	s, err := g.subscription(ctx, req)
+	if err != nil {
 		return err
 	}
 	named, _, _ := strings.Cut(req.Set[api.SubscriptionTopic], "/")

@@ -41,7 +41,9 @@ type AlterGroupRequest struct {
 	New bool
 	// If, unless it is nil, must be all settings of the group. The error is CodeControllerNotAvailable otherwise, which
 	// has clients make their request again.
-	If           map[string]string
+	If map[string]string
+	// IfTopic, unless it is nil, must be the group's SubscriptionTopic; empty: it has none. The error is that of If.
+	IfTopic      *string
 	Set          map[string]string
 	Unset        []string
 	Replace      bool
