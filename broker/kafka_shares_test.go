@@ -379,3 +379,44 @@ func TestSubscriptionIsOfOneTopic(t *testing.T) {
 		}
 	}
 }
+
+// TestShareGroupIsDeletedEverywhere: while a partition is away, nobody knows whether a group has a place there. If the
+// group were deleted then, the next one of its name would go on from that place.
+func TestShareGroupIsDeletedEverywhere(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	ctx, cancel := c.Context()
+	defer cancel()
+	b := c.Broker(1)
+	_, err := b.CreateTopic(ctx, api.CreateTopicRequest{Name: "orders", Assignment: [][]api.BrokerID{{3}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, epoch := range []int32{0, -1} {
+		c.Eventually("a member joins, and leaves", func() error {
+			e, err := b.FindCoordinator(ctx, "billing")
+			if err == nil {
+				_, err = c.Broker(e.ID).ConsumerHeartbeat(ctx, api.ConsumerHeartbeat{Share: true, Topics: []string{"orders"},
+					MemberRef: api.MemberRef{Group: "billing", MemberID: "m", Generation: epoch},
+					Owned:     []api.TopicPartition{}})
+			}
+			return err
+		})
+	}
+	c.Eventually("the group has a place", func() error {
+		return b.SeekShareGroup(ctx, "billing", api.SharePosition{TopicPartition: api.TopicPartition{Topic: "orders"}})
+	})
+	c.Stop(3)
+	c.Eventually("the group has a coordinator", func() error {
+		_, err := b.DescribeGroup(ctx, "billing")
+		return err
+	})
+	if err := b.DeleteGroup(ctx, "billing"); err == nil || !api.CodeOf(err).Retriable() {
+		t.Fatalf("deleting it while the partition is away: %v", err)
+	}
+	c.Restart(3)
+	c.Eventually("the group is deleted", func() error { return b.DeleteGroup(ctx, "billing") })
+	if names, err := b.ListSubscribers(ctx, "orders"); err != nil || len(names) > 0 {
+		t.Errorf("the topic has the subscribers %v, %v", names, err)
+	}
+}

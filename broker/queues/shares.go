@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
@@ -214,18 +216,56 @@ func (q *Queues) SeekShareGroup(ctx context.Context, group string, to api.ShareP
 // DropShareGroup has all partitions forget a share group. A subscription to one topic is still there afterwards. It
 // keeps its place in that topic, or it would get all messages again.
 func (q *Queues) DropShareGroup(ctx context.Context, group string) error {
-	if _, err := q.route.Current(ctx); err != nil {
+	s, err := q.route.Current(ctx)
+	if err != nil {
 		return err
 	}
-	positions, err := q.SharePositions(ctx, group)
-	dropped := map[string]bool{}
-	for _, p := range positions {
-		if err == nil && !dropped[p.Topic] && !q.subscribes(group, p.Topic) {
-			dropped[p.Topic] = true
-			err = q.drop(ctx, api.QueueRef{Queue: p.Topic, Subscription: group})
+	topics, err := q.topicsOf(ctx, s, group)
+	for _, topic := range topics {
+		if err == nil && !q.subscribes(group, topic) {
+			err = q.drop(ctx, api.QueueRef{Queue: topic, Subscription: group})
 		}
 	}
 	return err
+}
+
+// topicsAtOnce is how many topics topicsOf asks about side by side.
+const topicsAtOnce = 32
+
+// topicsOf finds the topics in which a group has begun. Only the partitions know that, so topicsOf fails if a partition
+// of any topic does not answer. The error does not name the topic, which the caller may not be allowed to know of.
+func (q *Queues) topicsOf(ctx context.Context, s *metadata.State, group string) ([]string, error) {
+	var mu sync.Mutex
+	var out []string
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(topicsAtOnce)
+	for name, t := range s.Topics {
+		if t.Kind != metadata.KindData {
+			continue
+		}
+		g.Go(func() error {
+			req := adminRequest{Op: opList}
+			req.Browse.Queue = name
+			replies, err := q.askLeaders(ctx, name, req)
+			if err != nil && q.route.Metadata.State().Topics[name] != nil {
+				return fmt.Errorf("topic %s: %w", name, err)
+			}
+			if err == nil && slices.ContainsFunc(replies, func(r adminReply) bool {
+				return slices.Contains(r.Subscribers, group)
+			}) {
+				mu.Lock()
+				defer mu.Unlock()
+				out = append(out, name)
+			}
+			return nil
+		})
+	}
+	if err := g.Wait(); err != nil {
+		q.route.Logger.Info("a share group cannot be deleted at the moment", "group", group, "error", err)
+		return nil, api.Errorf(api.CodeCoordinatorNotAvailable,
+			"group %q may have a place in a partition that has no leader at the moment: try again when it has one", group)
+	}
+	return out, nil
 }
 
 // isShareGroup says whether a subscription to a topic has the habits of Kafka's share groups. It does, unless the topic
