@@ -536,7 +536,7 @@ func (g *guard) DescribeSubscription(ctx context.Context, name string) (api.Subs
 	return s, err
 }
 
-// hideSecrets leaves the user and the query out of a push endpoint, unless the caller may see the group's settings. Who
+// hideSecrets leaves only the scheme and host of a push endpoint, unless the caller may see the group's settings. Who
 // may alter them sees all in any case, since a change of one field writes the others back.
 func (g *guard) hideSecrets(s *api.SubscriptionDescription) {
 	endpoint := s.Settings[api.PushEndpoint]

@@ -273,7 +273,7 @@ func (p pushed) ListSubscriptions(context.Context) ([]api.SubscriptionDescriptio
 
 // The URL of a push endpoint often has the password or token that the endpoint asks for.
 func TestPushEndpointIsASetting(t *testing.T) {
-	const whole, shown = "https://ada:secret@example.com/in?token=secret", "https://example.com/in"
+	const whole, shown = "https://ada:secret@example.com/in/secret?token=secret", "https://example.com"
 	b := pushed{set: map[string]string{api.PushEndpoint: whole}}
 	for op, want := range map[api.Operation]string{
 		api.OpDescribe: shown, api.OpRead: shown, api.OpDescribeConfigs: whole, api.OpAlterConfigs: whole,

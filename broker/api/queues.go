@@ -168,13 +168,14 @@ const (
 	PushEndpoint = PubSubPrefix + "push.endpoint"
 )
 
-// EndpointShown is the value of PushEndpoint for logs: without the user and the query, where secrets often are.
+// EndpointShown is the value of PushEndpoint for logs: its scheme and host. Secrets are often in the user, the path or
+// the query.
 func EndpointShown(endpoint string) string {
 	u, err := url.Parse(endpoint)
 	if err != nil {
 		return "(no URL)"
 	}
-	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+	return (&url.URL{Scheme: u.Scheme, Host: u.Host}).String()
 }
 
 // NoteBytesMax bounds the value of a note.

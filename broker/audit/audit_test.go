@@ -281,12 +281,12 @@ func TestDryRunOfReset(t *testing.T) {
 
 // The URL of a push endpoint often has the password or token that the endpoint asks for.
 func TestPushEndpointKeepsItsSecrets(t *testing.T) {
-	const endpoint = "https://ada:secret@example.com/push?token=secret"
+	const endpoint = "https://ada:secret@example.com/push/secret?token=secret"
 	set := map[string]string{api.PushEndpoint: endpoint}
 	events := changesOf(t, noop{}, func(b api.Broker) {
 		_ = b.AlterGroup(t.Context(), api.AlterGroupRequest{Group: "g", Set: set})
 	})
-	if got := fmt.Sprint(events); strings.Contains(got, "secret") || !strings.Contains(got, "https://example.com/push") {
+	if got := fmt.Sprint(events); strings.Contains(got, "secret") || !strings.Contains(got, "https://example.com") {
 		t.Error(got)
 	}
 	if set[api.PushEndpoint] != endpoint {

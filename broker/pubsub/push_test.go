@@ -24,11 +24,11 @@ func TestFailedPushLogsNoSecret(t *testing.T) {
 	var log bytes.Buffer
 	s := &pushed{
 		pusher: newPusher(settlesAll{}, hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, Output: &log})),
-		set:    map[string]string{pushNote: "http://ada:secret@127.0.0.1:0/push?token=secret"},
+		set:    map[string]string{pushNote: "http://ada:secret@127.0.0.1:0/push/secret?token=secret"},
 	}
 	s.lock = time.Minute
 	s.deliver(t.Context(), &api.Delivery{Token: make(api.MessageToken, api.MessageTokenBytes)})
-	if got := log.String(); strings.Contains(got, "secret") || !strings.Contains(got, "127.0.0.1:0/push") {
+	if got := log.String(); strings.Contains(got, "secret") || !strings.Contains(got, "http://127.0.0.1:0") {
 		t.Error(got)
 	}
 }
