@@ -61,7 +61,7 @@ func (c *call) lastTask(q *api.QueueDescription) *moveTask {
 	}
 	if t.Status == moveRunning && c.now.Sub(time.UnixMilli(t.Told)) > moveSilence {
 		t.Status = moveFailed
-		t.FailureReason = "The task's broker has stopped, or its user was changed or deleted: start the task again."
+		t.FailureReason = "The task's broker has stopped, or its user's login or rights have ended: start the task again."
 	}
 	return &t
 }

@@ -2,7 +2,11 @@ package sqs
 
 import (
 	"context"
+	"net"
+	"net/http/httptest"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 )
@@ -53,4 +57,50 @@ func TestMoveEndsWithItsUser(t *testing.T) {
 	}
 	remove()
 	s.wg.Wait()
+}
+
+// certified is a connection whose client has shown a certificate.
+type certified struct {
+	unknownConn
+	session api.Session
+}
+
+func (c certified) Session() (api.Session, error) { return c.session, nil }
+
+// watching has the sessions that are watched, by what ends them.
+type watching struct {
+	api.NoLogins
+	open *sync.Map
+}
+
+func (w watching) Watch(s api.Session, end func()) (release func()) {
+	w.open.Store(&end, s)
+	return func() { w.open.Delete(&end) }
+}
+
+// TestMoveEndsWithItsCertificate: the connection is closed when a certificate ends, but a task outlives that.
+func TestMoveEndsWithItsCertificate(t *testing.T) {
+	b := stuck{newFake(), make(chan context.Context, 1)}
+	b.topics["dead"] = map[string]string{"queue": "true"}
+	session := api.Session{Principal: api.Principal{Type: api.UserPrincipal, Name: "ada"},
+		Expires: time.Now().Add(time.Hour)}
+	logins := watching{open: &sync.Map{}}
+	s := New(api.Open(b), Options{Logins: logins})
+	defer s.Stop(t.Context())
+	srv := httptest.NewUnstartedServer(s)
+	srv.Config.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
+		return withConn(ctx, certified{unknownConn{nc}, session})
+	}
+	srv.Start()
+	defer srv.Close()
+	signed(t, srv, "StartMessageMoveTask", `{"SourceArn":"arn:aws:sqs:us-east-1:000000000000:dead"}`)
+	task := <-b.asked
+	for end, watched := range logins.open.Range {
+		if watched.(api.Session).Expires.Equal(session.Expires) {
+			(*end.(*func()))()
+		}
+	}
+	if task.Err() == nil {
+		t.Error("the task goes on")
+	}
 }

@@ -59,7 +59,7 @@ func (s *Server) admit(r *http.Request, body []byte) (api.Caller, api.Session, e
 	}
 	if session.Principal != (api.Principal{}) {
 		who.Principal = session.Principal
-		return who, api.Session{}, nil // when a certificate expires, its connection is closed
+		return who, session, nil
 	}
 	a, ok := parseAuthorization(r.Header.Get("Authorization"))
 	if !ok {
