@@ -326,3 +326,35 @@ func TestTransactionMaxTimeout(t *testing.T) {
 		t.Errorf("a timeout above the limit: %v", err)
 	}
 }
+
+// TestListTransactionsWithoutACoordinator: Kafka's clients ask all brokers, and each lists what it coordinates,
+// whatever the others do. Whoever asks one broker for all transactions is told that some are missing.
+func TestListTransactionsWithoutACoordinator(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
+		cfg.OffsetsPartitions, cfg.OffsetsReplicationFactor = 3, 1
+	}})
+	ctx, cancel := c.Context()
+	defer cancel()
+	var id api.BrokerID
+	c.Eventually("a producer begins", func() error {
+		e, err := c.Broker(1).FindTransactionCoordinator(ctx, "copier")
+		if id = e.ID; err == nil {
+			_, err = c.Broker(id).InitTransactions(ctx,
+				api.InitTransactionsRequest{TransactionalID: "copier", Timeout: time.Minute})
+		}
+		return err
+	})
+	c.Eventually("all coordinators serve", func() error {
+		_, err := c.Broker(id).ListTransactions(ctx)
+		return err
+	})
+	c.Stop(id%3 + 1)
+	resp := brokertest.AskKafka[*kmsg.ListTransactionsResponse](c, id, kmsg.NewPtrListTransactionsRequest())
+	if resp.ErrorCode != 0 || len(resp.TransactionStates) != 1 {
+		t.Errorf("error %d, and the transactions %v", resp.ErrorCode, resp.TransactionStates)
+	}
+	if list, err := c.Broker(id).ListTransactions(ctx); err == nil {
+		t.Errorf("%v are said to be all", list)
+	}
+}

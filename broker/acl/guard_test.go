@@ -12,20 +12,21 @@ import (
 
 // open are the methods that reach the broker whoever calls, and why nobody learns from them what he should not.
 var open = map[string]string{
-	"AutoCreateTopics":  "a setting; CreateTopic checks who may",
-	"MetadataChanged":   "tells only that something has changed",
-	"ListSubscriptions": "leaves out some afterwards: TestWhatIsLeftOut",
-	"SyncMetadata":      "tells nothing",
-	"AwaitCurrent":      "tells nothing",
-	"Metadata":          "leaves out topics afterwards: TestWhatIsLeftOut",
-	"TopicName":         "the same",
-	"ListTopics":        "the same",
-	"ListQueues":        "the same",
-	"ListGroups":        "the same",
-	"History":           "the same",
-	"ListTransactions":  "the same",
-	"Throttled":         "tells callers about themselves",
-	"Busy":              "tells nothing",
+	"AutoCreateTopics":     "a setting; CreateTopic checks who may",
+	"MetadataChanged":      "tells only that something has changed",
+	"ListSubscriptions":    "leaves out some afterwards: TestWhatIsLeftOut",
+	"SyncMetadata":         "tells nothing",
+	"AwaitCurrent":         "tells nothing",
+	"Metadata":             "leaves out topics afterwards: TestWhatIsLeftOut",
+	"TopicName":            "the same",
+	"ListTopics":           "the same",
+	"ListQueues":           "the same",
+	"ListGroups":           "the same",
+	"History":              "the same",
+	"ListTransactions":     "the same",
+	"ListTransactionsHere": "the same",
+	"Throttled":            "tells callers about themselves",
+	"Busy":                 "tells nothing",
 }
 
 func unheard(api.Caller, api.Operation, api.ResourceType, string) {}

@@ -56,7 +56,15 @@ func (g *guard) EndTransaction(ctx context.Context, req api.EndTransactionReques
 }
 
 func (g *guard) ListTransactions(ctx context.Context) ([]api.TransactionDescription, error) {
-	list, err := g.next.ListTransactions(ctx)
+	return g.transactionsShown(g.next.ListTransactions(ctx))
+}
+
+func (g *guard) ListTransactionsHere(ctx context.Context) ([]api.TransactionDescription, error) {
+	return g.transactionsShown(g.next.ListTransactionsHere(ctx))
+}
+
+// transactionsShown leaves out of a list what the caller may not see.
+func (g *guard) transactionsShown(list []api.TransactionDescription, err error) ([]api.TransactionDescription, error) {
 	list = slices.DeleteFunc(list, func(d api.TransactionDescription) bool {
 		return !g.may(api.OpDescribe, api.ResourceTransactionalID, d.TransactionalID)
 	})

@@ -76,7 +76,11 @@ type TransactionOffsetsRequest struct {
 
 // TransactionAdmin is what operators do with transactions. Any broker answers, asking the coordinators.
 type TransactionAdmin interface {
+	// ListTransactions fails rather than leave out those of a coordinator that does not answer.
 	ListTransactions(ctx context.Context) ([]TransactionDescription, error)
+	// ListTransactionsHere lists those that this broker coordinates. CodeCoordinatorNotAvailable while one of its
+	// coordinators is starting.
+	ListTransactionsHere(ctx context.Context) ([]TransactionDescription, error)
 	// DescribeTransaction fails with CodeUnknownTransactionalID.
 	DescribeTransaction(ctx context.Context, transactionalID string) (TransactionDescription, error)
 	// AbortTransaction ends the transaction that is open, and fences its producer.

@@ -26,12 +26,14 @@ func (s *service) listTransactions(ctx context.Context, _ *request, req *kmsg.Li
 			resp.UnknownStateFilters = append(resp.UnknownStateFilters, state)
 		}
 	}
-	list, err := s.broker.ListTransactions(ctx)
+	list, err := s.broker.ListTransactionsHere(ctx)
 	resp.ErrorCode = codeOf(err, transaction)
+	if err != nil && api.CodeOf(err).Retriable() {
+		resp.ErrorCode = errCoordinatorLoading // Java's client tries again only after this one
+	}
 	for _, d := range list {
 		switch {
-		case d.Coordinator != s.opts.Self,
-			len(req.StateFilters) > 0 && !slices.Contains(req.StateFilters, d.State),
+		case len(req.StateFilters) > 0 && !slices.Contains(req.StateFilters, d.State),
 			len(req.ProducerIDFilters) > 0 && !slices.Contains(req.ProducerIDFilters, d.Producer.ID),
 			req.DurationFilterMillis >= 0 &&
 				(d.Began.IsZero() || time.Since(d.Began).Milliseconds() <= req.DurationFilterMillis),

@@ -62,6 +62,11 @@ func (f *fakeBroker) ListTransactions(context.Context) ([]api.TransactionDescrip
 	}, f.note(nil)
 }
 
+func (f *fakeBroker) ListTransactionsHere(ctx context.Context) ([]api.TransactionDescription, error) {
+	list, err := f.ListTransactions(ctx)
+	return list[:2], err
+}
+
 func (f *fakeBroker) DescribeTransaction(ctx context.Context, id string) (api.TransactionDescription, error) {
 	list, err := f.ListTransactions(ctx)
 	for _, d := range list {

@@ -426,6 +426,11 @@ func (o *observed) ListTransactions(ctx context.Context) ([]api.TransactionDescr
 	return res, o.saw("ListTransactions", err)
 }
 
+func (o *observed) ListTransactionsHere(ctx context.Context) ([]api.TransactionDescription, error) {
+	res, err := o.next.ListTransactionsHere(ctx)
+	return res, o.saw("ListTransactions", err)
+}
+
 func (o *observed) DescribeTransaction(
 	ctx context.Context, transactionalID string,
 ) (api.TransactionDescription, error) {

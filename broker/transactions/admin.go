@@ -118,6 +118,21 @@ func (t *Transactions) ListTransactions(ctx context.Context) ([]api.TransactionD
 	return out, nil
 }
 
+// ListTransactionsHere implements api.TransactionAdmin.
+func (t *Transactions) ListTransactionsHere(ctx context.Context) ([]api.TransactionDescription, error) {
+	r, err := t.askHere(ctx, adminRequest{Op: opList})
+	if err != nil {
+		return nil, t.route.Error(err, nil)
+	}
+	for _, h := range t.route.Replicas().All() {
+		if h.TP.Topic == coordinators.Topic && h.Leads() && !slices.Contains(r.Partitions, h.TP.Partition) {
+			return nil, api.Errorf(api.CodeCoordinatorNotAvailable,
+				"a coordinator of broker %d is starting: try again shortly", t.route.ID)
+		}
+	}
+	return r.Transactions, nil
+}
+
 // DescribeTransaction implements api.TransactionAdmin.
 func (t *Transactions) DescribeTransaction(
 	ctx context.Context, transactionalID string,
