@@ -45,6 +45,9 @@ func (b *Broker) LeaderByID(tp api.TopicPartition, id api.PartitionID) (api.Brok
 // KnownACLs is how many entries of access control lists the broker knows of, without asking another one.
 func (b *Broker) KnownACLs() int { return len(b.node.State().ACLs) }
 
+// KnownQuotas is how many quotas the broker knows of, without asking another one.
+func (b *Broker) KnownQuotas() int { return len(b.node.State().Quotas) }
+
 // Alive has the brokers that this one counts on when it decides something. Status may call a broker failed sooner.
 func (b *Broker) Alive() map[api.BrokerID]bool { return b.view().Alive }
 

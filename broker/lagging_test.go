@@ -198,6 +198,14 @@ var changesInTurn = map[string]func(*inTurn){
 		x.must(nil, x.next.PurgeQueue(x.ctx, api.QueueRef{Queue: x.queue}))
 		x.receive(x.first, "", 0)
 	},
+	"quota": func(x *inTurn) {
+		x.begin()
+		x.must(nil, x.first.AlterQuotas(x.ctx, []api.QuotaChange{{Entity: api.QuotaEntity{User: api.QuotaName{Name: "ada"}},
+			Set: map[string]float64{api.ProduceRate: 1000}}}, false)[0])
+		if n := x.next.KnownQuotas(); n != 1 {
+			x.Errorf("the next broker goes by %d quotas", n)
+		}
+	},
 	"reset": func(x *inTurn) {
 		x.create(x.behind, nil)
 		req := api.ResetOffsetsRequest{Group: "g", Topics: []string{x.queue}, Kind: api.ResetLatest}

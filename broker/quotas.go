@@ -76,8 +76,7 @@ func (b *Broker) alterQuotas(ctx context.Context, cmd *metadata.AlterQuotas, val
 		_, _, err := metadata.Apply(s, s.Version+1, cmd)
 		return err
 	}
-	_, err = b.node.Propose(ctx, cmd)
-	return b.route.Error(err, nil)
+	return b.route.Change(ctx, cmd)
 }
 
 // Throttled implements api.Quotas for callers without any.
