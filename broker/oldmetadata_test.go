@@ -301,8 +301,7 @@ func TestManyChangesAtOnce(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{})
 	c.CreateTopic("t", 1, 3)
-	ctx, cancel := c.Context()
-	defer cancel()
+	ctx := t.Context() // the changes take turns, for as long as this machine needs
 	committed := func() int {
 		q, err := c.Broker(1).Quorum(ctx)
 		if err != nil {
