@@ -366,14 +366,19 @@ type visibilityRequest struct {
 	VisibilityTimeout *int
 }
 
+// notInFlight is what SQS says of a message that is no longer the client's.
+const notInFlight = "Message does not exist or is not available for visibility timeout change"
+
 func (c *call) changeVisibility(ctx context.Context, req *visibilityRequest) (empty, error) {
 	errs, err := c.changeAll(ctx, req.QueueUrl,
-		[]visibilityEntry{{receiptEntry{ReceiptHandle: req.ReceiptHandle}, req.VisibilityTimeout}})
+		[]visibilityEntry{{receiptEntry{ReceiptHandle: req.ReceiptHandle}, req.VisibilityTimeout}},
+		invalidValue(clip(req.ReceiptHandle), "ReceiptHandle", notInFlight+"."))
 	return empty{}, cmp.Or(err, errs[0])
 }
 
-// changeAll extends locks. With a timeout of 0, others may have the message at once.
-func (c *call) changeAll(ctx context.Context, url string, entries []visibilityEntry) ([]error, error) {
+// changeAll extends locks. With a timeout of 0, others may have the message at once. lost is the error for a message
+// that is no longer the client's: SQS has one code for that in a single call, and another one in a batch.
+func (c *call) changeAll(ctx context.Context, url string, entries []visibilityEntry, lost error) ([]error, error) {
 	return c.settleAll(ctx, url, len(entries), func(i int) (api.Settlement, error) {
 		e := &entries[i]
 		token, err := fromReceipt(e.ReceiptHandle)
@@ -388,10 +393,7 @@ func (c *call) changeAll(ctx context.Context, url string, entries []visibilityEn
 		}
 		lock, err := toLock(*e.VisibilityTimeout)
 		return api.Settlement{Token: token, Verb: api.SettleExtend, Lock: lock}, err
-	}, func(i int, _ bool) error {
-		return invalidValue(clip(entries[i].ReceiptHandle), "ReceiptHandle",
-			"Message does not exist or is not available for visibility timeout change.")
-	})
+	}, func(int, bool) error { return lost })
 }
 
 type visibilityBatchRequest struct {
@@ -408,7 +410,7 @@ func (c *call) changeVisibilityBatch(ctx context.Context, req *visibilityBatchRe
 	if err := checkBatch(req.Entries, "ChangeMessageVisibilityBatchRequestEntry"); err != nil {
 		return nil, err
 	}
-	errs, err := c.changeAll(ctx, req.QueueUrl, req.Entries)
+	errs, err := c.changeAll(ctx, req.QueueUrl, req.Entries, invalidReceipt.errorf(notInFlight))
 	good, bad := outcomes(req.Entries, errs)
 	return &visibilityBatchResult{good, bad}, err
 }

@@ -255,6 +255,21 @@ func TestErrors(t *testing.T) {
 	}
 }
 
+// TestVisibilityOfLostMessages: in a batch, SQS has another code for a message that is gone than in a single call.
+// Clients ignore entries with that code.
+func TestVisibilityOfLostMessages(t *testing.T) {
+	ask := speak(t, newFake())
+	ask("CreateQueue", `{"QueueName":"jobs"}`)
+	got, _ := ask("ChangeMessageVisibilityBatch", `{"QueueUrl":"jobs","Entries":[
+		{"Id":"gone","ReceiptHandle":"AAAAAAAAAAkAAAAAAAAAAA","VisibilityTimeout":9},
+		{"Id":"long","ReceiptHandle":"AAAAAAAAAAkAAAAAAAAAAA","VisibilityTimeout":99999}]}`)
+	for id, code := range map[string]string{"gone": "ReceiptHandleIsInvalid", "long": "InvalidParameterValue"} {
+		if !strings.Contains(got, `{"Id":"`+id+`","SenderFault":true,"Code":"`+code+`"`) {
+			t.Errorf("want %s for %q: %s", code, id, got)
+		}
+	}
+}
+
 // TestManyElements: a request with very many elements is not decoded. What stands in a string does not count.
 func TestManyElements(t *testing.T) {
 	ask := speak(t, newFake())
