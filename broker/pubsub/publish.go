@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"maps"
@@ -39,7 +40,8 @@ func (p *publisher) Publish(ctx context.Context, req *pb.PublishRequest) (*pb.Pu
 	messages := make([]api.Message, len(req.GetMessages()))
 	for i, m := range req.GetMessages() {
 		if messages[i], err = toMessage(m); err != nil {
-			return nil, err
+			_, noTopic := findTopic(ctx, grpcdoor.BrokerOf(ctx), r) // Google looks at the topic first
+			return nil, cmp.Or(noTopic, err)
 		}
 	}
 	sent, err := grpcdoor.BrokerOf(ctx).SendMessages(ctx, r.name, messages)

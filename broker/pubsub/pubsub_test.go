@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/grpcdoor"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -182,6 +183,29 @@ func TestHeldForgets(t *testing.T) {
 	h.close(w)
 	if len(h.by) > 0 {
 		t.Errorf("%d are remembered after the stream", len(h.by))
+	}
+}
+
+// oneTopic has the topic "orders" and nothing else.
+type oneTopic struct{ api.Broker }
+
+func (oneTopic) SyncMetadata(context.Context) bool { return true }
+
+func (oneTopic) Metadata(names []string) api.Metadata {
+	return api.Metadata{Topics: []api.TopicMetadata{{Name: names[0], Unknown: names[0] != "orders"}}}
+}
+
+// TestEmptyMessage: that the topic is missing counts for more than what is wrong with a message.
+func TestEmptyMessage(t *testing.T) {
+	ctx, _, err := (&grpcdoor.Door{Access: api.Open(oneTopic{})}).Admit(t.Context(), "Publish")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for topic, want := range map[string]codes.Code{"orders": codes.InvalidArgument, "none": codes.NotFound} {
+		req := &pb.PublishRequest{Topic: "projects/p/topics/" + topic, Messages: []*pb.PubsubMessage{{}}}
+		if _, err := new(publisher).Publish(ctx, req); status.Code(err) != want {
+			t.Errorf("%s: %v, want %s", topic, err, want)
+		}
 	}
 }
 
