@@ -29,7 +29,7 @@ type Groups interface {
 	// CheckMember says whether the member is one at present, with its epoch or generation. CodeStaleMemberEpoch.
 	CheckMember(ctx context.Context, m MemberRef) error
 	// CommitOffsets commits all or nothing. CodeUnknownTopicOrPartition names a partition that does not exist, or not
-	// any more.
+	// any more. A negative offset removes the committed one.
 	CommitOffsets(ctx context.Context, m MemberRef, offsets []OffsetCommit) error
 	// FetchOffsets returns the committed offsets; tps nil means all. Those asked for that do not exist have Offset -1.
 	// Offsets go with their topic: one that is made anew under the same name has none. Any broker answers, if it

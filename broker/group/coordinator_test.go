@@ -561,6 +561,24 @@ func TestCoverage(t *testing.T) {
 	}
 }
 
+func TestCommitRemovesAnOffset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newFakeLog(t, 1, Settings{})
+		b := l.start(0)
+		defer l.stop()
+		tp := api.TopicPartition{Topic: "t"}
+		for _, o := range []api.OffsetCommit{{TopicPartition: tp, Offset: 5}, {TopicPartition: tp, Offset: -1}} {
+			if err := b.CommitOffsets(ctx, api.MemberRef{Group: "g", Generation: -1}, []api.OffsetCommit{o}); err != nil {
+				t.Fatal(err)
+			}
+			got := must[[]api.OffsetCommit](t)(b.FetchOffsets(ctx, "g", []api.TopicPartition{tp}))
+			if got[0].Offset != o.Offset {
+				t.Errorf("offset %d after a commit of %d", got[0].Offset, o.Offset)
+			}
+		}
+	})
+}
+
 func TestOffsetsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, 1, Settings{})
@@ -691,7 +709,6 @@ func TestRefusedRequests(t *testing.T) {
 			"commit, no topic": {commit(api.OffsetCommit{}), api.CodeInvalidRequest},
 			"commit, partition": {commit(api.OffsetCommit{TopicPartition: api.TopicPartition{Topic: "t", Partition: -1}}),
 				api.CodeInvalidRequest},
-			"commit, offset": {commit(api.OffsetCommit{TopicPartition: tp, Offset: -1}), api.CodeInvalidRequest},
 			"commit, metadata": {commit(api.OffsetCommit{TopicPartition: tp, Metadata: strings.Repeat("x", 5000)}),
 				api.CodeOffsetMetadataTooLarge},
 			"heartbeat, no group": {b.Heartbeat(ctx, api.MemberRef{Group: "none", MemberID: "m"}), api.CodeUnknownMember},

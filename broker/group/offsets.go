@@ -19,7 +19,7 @@ func (c *Coordinator) CommitOffsets(ctx context.Context, ref api.MemberRef, offs
 	if err := checkRef(ref); err != nil {
 		return err
 	}
-	if err := c.checkOffsets(ref.Group, offsets, false); err != nil {
+	if err := c.checkOffsets(ref.Group, offsets, true); err != nil {
 		return err
 	}
 	ref = t.outside(ref)

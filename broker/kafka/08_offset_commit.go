@@ -28,16 +28,19 @@ func (c commitPlaces) fail(tp api.TopicPartition, code int16) {
 func (s *service) offsetCommit(ctx context.Context, _ *request, req *kmsg.OffsetCommitRequest) reply {
 	ref := api.MemberRef{Group: req.Group, MemberID: req.MemberID, InstanceID: orEmpty(req.InstanceID),
 		Generation: req.Generation}
-	return s.commitEach(req, func(offsets []api.OffsetCommit) error { return s.broker.CommitOffsets(ctx, ref, offsets) })
+	// Kafka stores any number, and clients take -1 for no offset: kafkajs resets a group by committing it.
+	return s.commitEach(req, -1, func(offsets []api.OffsetCommit) error {
+		return s.broker.CommitOffsets(ctx, ref, offsets)
+	})
 }
 
-// commitEach commits what it can of the offsets in a request.
+// commitEach commits what it can of the offsets in a request. It refuses offsets below lowest.
 func (s *service) commitEach(
-	req *kmsg.OffsetCommitRequest, commit func([]api.OffsetCommit) error,
+	req *kmsg.OffsetCommitRequest, lowest int64, commit func([]api.OffsetCommit) error,
 ) *kmsg.OffsetCommitResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	places := commitPlaces{}
-	offsets := s.toCommits(req, resp, places)
+	offsets := s.toCommits(req, lowest, resp, places)
 	// The broker commits all offsets or none; Kafka decides for each partition. So a partition that is refused is taken
 	// out, and the others are tried again.
 	for range commitRetries {
@@ -93,7 +96,7 @@ func partitionOf(err error) *api.TopicPartition {
 // toCommits lists what is to be committed, makes the response, and notes the places of each partition in it. Of
 // several offsets for one partition the last counts, as in Kafka.
 func (s *service) toCommits(
-	req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, places commitPlaces,
+	req *kmsg.OffsetCommitRequest, lowest int64, resp *kmsg.OffsetCommitResponse, places commitPlaces,
 ) []api.OffsetCommit {
 	var offsets []api.OffsetCommit
 	at := map[api.TopicPartition]int{} // in offsets
@@ -121,7 +124,7 @@ func (s *service) toCommits(
 			case place.ErrorCode != errNone:
 			case p.Partition < 0 || len(known) > 0 && int(p.Partition) >= len(known):
 				place.ErrorCode = errUnknownTopicOrPartition
-			case p.Offset < 0:
+			case p.Offset < lowest:
 				place.ErrorCode = errInvalidRequest
 			default:
 				if places[tp] == nil {

@@ -72,3 +72,14 @@ func TestCommitBesideALargeTopicThatIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// A commit of -1 takes the group's offset away, as in Kafka. Other negative offsets cannot be stored.
+func TestCommitOfNoOffset(t *testing.T) {
+	errs, stored := commitTo(t, func(api.OffsetCommit) error { return nil }, kmsg.OffsetCommitRequestTopic{
+		Topic:      "orders",
+		Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: -1}, {Partition: 1, Offset: -2}},
+	})
+	if !slices.Equal(errs, []int16{errNone, errInvalidRequest}) || len(stored) != 1 || stored[0].Offset != -1 {
+		t.Errorf("errors %v, stored %+v", errs, stored)
+	}
+}

@@ -18,7 +18,7 @@ func (s *service) txnOffsetCommit(ctx context.Context, r *request, req *kmsg.Txn
 			Generation: req.Generation},
 		Register: req.Version >= 5,
 	}
-	answer := s.commitEach(withoutTransaction(req), func(offsets []api.OffsetCommit) error {
+	answer := s.commitEach(withoutTransaction(req), 0, func(offsets []api.OffsetCommit) error {
 		commit.Offsets = offsets
 		return s.broker.CommitTransactionOffsets(ctx, commit)
 	})
