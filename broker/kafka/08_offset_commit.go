@@ -28,10 +28,34 @@ func (c commitPlaces) fail(tp api.TopicPartition, code int16) {
 func (s *service) offsetCommit(ctx context.Context, _ *request, req *kmsg.OffsetCommitRequest) reply {
 	ref := api.MemberRef{Group: req.Group, MemberID: req.MemberID, InstanceID: orEmpty(req.InstanceID),
 		Generation: req.Generation}
-	// Kafka stores any number, and clients take -1 for no offset: kafkajs resets a group by committing it.
-	return s.commitEach(req, -1, func(offsets []api.OffsetCommit) error {
+	return s.commitEach(req, offsetEarliest, func(offsets []api.OffsetCommit) error {
+		s.resolveEarliest(ctx, offsets)
 		return s.broker.CommitOffsets(ctx, ref, offsets)
 	})
+}
+
+// Kafka stores any number as an offset. kafkajs commits these two to reset a group, and to get on when its offset is
+// out of range.
+const offsetNone, offsetEarliest = -1, -2
+
+// resolveEarliest replaces offsetEarliest, which a group cannot store, by the start of the partition. Where that is not
+// known, the offset is removed: the consumer then goes by its own reset policy, as it does with Kafka.
+func (s *service) resolveEarliest(ctx context.Context, offsets []api.OffsetCommit) {
+	topics := map[string][]api.PartitionDescription{}
+	for i := range offsets {
+		o := &offsets[i]
+		if o.Offset != offsetEarliest {
+			continue
+		}
+		if _, asked := topics[o.Topic]; !asked {
+			d, _ := s.broker.DescribeTopic(ctx, o.Topic) // the commit tells if the topic is missing or denied
+			topics[o.Topic] = d.Partitions
+		}
+		o.Offset, o.LeaderEpoch = offsetNone, -1
+		if partitions := topics[o.Topic]; int(o.Partition) < len(partitions) {
+			o.Offset = partitions[o.Partition].LogStart
+		}
+	}
 }
 
 // commitEach commits what it can of the offsets in a request. It refuses offsets below lowest.

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"slices"
 	"testing"
 
@@ -73,13 +74,36 @@ func TestCommitBesideALargeTopicThatIsRefused(t *testing.T) {
 	}
 }
 
-// A commit of -1 takes the group's offset away, as in Kafka. Other negative offsets cannot be stored.
+// A commit of -1 takes the group's offset away, as in Kafka. Offsets below -2 cannot be stored.
 func TestCommitOfNoOffset(t *testing.T) {
 	errs, stored := commitTo(t, func(api.OffsetCommit) error { return nil }, kmsg.OffsetCommitRequestTopic{
 		Topic:      "orders",
-		Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: -1}, {Partition: 1, Offset: -2}},
+		Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: -1}, {Partition: 1, Offset: -3}},
 	})
 	if !slices.Equal(errs, []int16{errNone, errInvalidRequest}) || len(stored) != 1 || stored[0].Offset != -1 {
 		t.Errorf("errors %v, stored %+v", errs, stored)
+	}
+}
+
+// trimmed has topics whose first partition starts at offset 7. The start of their second one is not known.
+type trimmed struct{ api.Broker }
+
+func (trimmed) DescribeTopic(context.Context, string) (api.TopicDescription, error) {
+	return api.TopicDescription{Partitions: []api.PartitionDescription{{LogStart: 7}, {Partition: 1, LogStart: -1}}}, nil
+}
+
+func TestCommitOfTheEarliestOffset(t *testing.T) {
+	f := newFake()
+	var stored []api.OffsetCommit
+	f.commit = func(offsets []api.OffsetCommit) error {
+		stored = offsets
+		return nil
+	}
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Version, req.Group, req.Topics = 8, "g", []kmsg.OffsetCommitRequestTopic{{Topic: "orders",
+		Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: -2}, {Partition: 1, Offset: -2}}}}
+	(&service{broker: trimmed{f}}).offsetCommit(t.Context(), nil, req)
+	if len(stored) != 2 || stored[0].Offset != 7 || stored[1].Offset != -1 {
+		t.Errorf("stored %+v", stored)
 	}
 }
