@@ -117,14 +117,14 @@ func (q *Queues) awaitReady(ref api.QueueRef) int {
 				n, err = methodReady.Call(ctx, q.route.Peers, metadata.ServerAddress(id), ref)
 			}
 			if err != nil {
-				wake.Pause(ctx, 100*time.Millisecond)
+				wake.Pause(ctx, q.route.Patience())
 			}
 			answers <- n
 		})
 	}
 	var none <-chan time.Time
 	if len(leaders) == 0 {
-		timer := time.NewTimer(100 * time.Millisecond)
+		timer := time.NewTimer(q.route.Patience())
 		defer timer.Stop()
 		none = timer.C
 	}
@@ -145,6 +145,7 @@ func (q *Queues) onReady(ctx context.Context, ref api.QueueRef) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, readyWait)
 	defer cancel()
 	for {
+		routes := q.route.Wait() // this broker may come to lead more of the partitions
 		list, err := q.ledHere(ref.Queue)
 		if err != nil {
 			return 0, err
@@ -163,6 +164,7 @@ func (q *Queues) onReady(ctx context.Context, ref api.QueueRef) (int, error) {
 			timer := time.NewTimer(time.Until(next))
 			select {
 			case <-news:
+			case <-routes:
 			case <-timer.C:
 			case <-ctx.Done():
 			}

@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -50,21 +51,21 @@ type Config struct {
 	LeaderWait    time.Duration // how long a request waits for an election
 }
 
-// Router knows which broker leads which partition, and this broker, as far as those who serve clients have to. Its
-// Notifier wakes those who wait for a leader: another replica may lead a partition, or a broker came or went.
+// Router knows which broker leads which partition, and this broker, as far as those who serve clients have to.
 type Router struct {
-	*wake.Notifier
 	Config
-	syncs    *rounds.Rounds[struct{}] // of Metadata.Sync
-	allSyncs *rounds.Rounds[struct{}] // of syncAll
-	changing chan struct{}            // is full while a change has its turn: see ChangeBy
+	moves    wake.Notifier
+	moved    atomic.Pointer[time.Time] // of the last Notify
+	syncs    *rounds.Rounds[struct{}]  // of Metadata.Sync
+	allSyncs *rounds.Rounds[struct{}]  // of syncAll
+	changing chan struct{}             // is full while a change has its turn: see ChangeBy
 }
 
 // New returns a Router, which is to be closed.
 func New(cfg Config) *Router {
 	sync := func(ctx context.Context) (struct{}, error) { return struct{}{}, cfg.Metadata.Sync(ctx) }
-	r := &Router{Notifier: wake.NewNotifier(), Config: cfg, syncs: rounds.New(syncWait, sync),
-		changing: make(chan struct{}, 1)}
+	r := &Router{Config: cfg, syncs: rounds.New(syncWait, sync), changing: make(chan struct{}, 1)}
+	r.Notify()
 	r.allSyncs = rounds.New(othersWait, r.syncAll)
 	return r
 }
@@ -257,12 +258,27 @@ func (r *Router) Endpoint(id api.BrokerID) *api.Endpoint {
 	return nil
 }
 
-// WatchLeaders is called before leaders are looked for. What it returns waits until others may lead since then, and a
-// moment at most; false: ctx has ended.
+// Notify wakes those who wait for a leader: another replica may lead a partition, or a broker came or went.
+func (r *Router) Notify() {
+	r.moved.Store(new(time.Now()))
+	r.moves.Notify()
+}
+
+// Wait returns a channel that is closed at the next Notify.
+func (r *Router) Wait() <-chan struct{} { return r.moves.Wait() }
+
+// Patience is the pause before a leader that has refused is asked again. It is short after a change, and doubles from
+// there: followers hear of a leader before it serves, and nothing tells them when it begins to.
+func (r *Router) Patience() time.Duration {
+	return min(max(time.Since(*r.moved.Load()), 2*time.Millisecond), 100*time.Millisecond)
+}
+
+// WatchLeaders is called before leaders are looked for. What it returns waits until others may lead since then, and for
+// Patience at most; false: ctx has ended.
 func (r *Router) WatchLeaders() (moved func(ctx context.Context) bool) {
 	changed, routes := r.Metadata.Changed(), r.Wait()
 	return func(ctx context.Context) bool {
-		again := time.NewTimer(100 * time.Millisecond)
+		again := time.NewTimer(r.Patience())
 		defer again.Stop()
 		select {
 		case <-changed:
