@@ -196,6 +196,7 @@ func freeAddresses() ([]devAddrs, error) {
 // serve waits until all brokers are ready, says so, and then waits for the end: ctx, or a broker that failed. The
 // brokers are shut down when it returns.
 func (a *app) serve(ctx context.Context, brokers []*broker.Broker, orderly time.Duration) error {
+	wakeLess()
 	failed := make(chan error, len(brokers))
 	stop := make(chan struct{})
 	var watchers errgroup.Group
