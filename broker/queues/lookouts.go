@@ -103,30 +103,31 @@ func (l *lookouts) took(ref api.QueueRef, n int) {
 // returns how many messages there are, as far as it knows.
 func (q *Queues) awaitReady(ref api.QueueRef) int {
 	changed, routes := q.route.Metadata.Changed(), q.route.Wait()
+	ask := func(ctx context.Context, leader api.BrokerID) (n int) {
+		var err error
+		if leader == q.route.ID {
+			n, err = q.readyHere(ctx, ref, changed, routes)
+		} else {
+			n, err = methodReady.Call(ctx, q.route.Peers, metadata.ServerAddress(leader), ref)
+		}
+		if err != nil {
+			wake.Pause(ctx, q.route.Patience())
+		}
+		return n
+	}
 	leaders := q.route.LeadersOf(ref.Queue)
+	if len(leaders) == 1 && leaders[0] == q.route.ID { // as with most queues: that needs no further goroutine
+		return ask(q.route.Context, q.route.ID)
+	}
 	ctx, cancel := context.WithTimeout(q.route.Context, readyWait+q.route.CallTimeout)
 	defer cancel()
 	answers := make(chan int, len(leaders))
 	for _, id := range leaders {
-		q.route.Go(func() {
-			var n int
-			var err error
-			if id == q.route.ID {
-				n, err = q.onReady(ctx, ref)
-			} else {
-				n, err = methodReady.Call(ctx, q.route.Peers, metadata.ServerAddress(id), ref)
-			}
-			if err != nil {
-				wake.Pause(ctx, q.route.Patience())
-			}
-			answers <- n
-		})
+		q.route.Go(func() { answers <- ask(ctx, id) })
 	}
 	var none <-chan time.Time
 	if len(leaders) == 0 {
-		timer := time.NewTimer(q.route.Patience())
-		defer timer.Stop()
-		none = timer.C
+		none = time.After(q.route.Patience())
 	}
 	select {
 	case n := <-answers:
@@ -139,19 +140,22 @@ func (q *Queues) awaitReady(ref api.QueueRef) int {
 	return 0
 }
 
-// onReady serves awaitReady of other brokers, and of this one: it returns as soon as partitions that are led here have
-// messages.
+// onReady serves awaitReady of other brokers.
 func (q *Queues) onReady(ctx context.Context, ref api.QueueRef) (int, error) {
-	ctx, cancel := context.WithTimeout(ctx, readyWait)
-	defer cancel()
-	for {
-		routes := q.route.Wait() // this broker may come to lead more of the partitions
+	return q.readyHere(ctx, ref, nil, q.route.Wait())
+}
+
+// readyHere returns as soon as partitions that are led here have messages. It returns 0 after readyWait, and when
+// changed or routes is closed: this broker may lead other partitions then.
+func (q *Queues) readyHere(ctx context.Context, ref api.QueueRef, changed, routes <-chan struct{}) (int, error) {
+	until := time.Now().Add(readyWait)
+	for more := true; more && time.Now().Before(until); {
 		list, err := q.ledHere(ref.Queue)
 		if err != nil {
 			return 0, err
 		}
 		news := make(chan struct{}, 1)
-		n, next, unwatch := 0, time.Now().Add(readyWait), []func(){}
+		n, next, unwatch := 0, until, []func(){}
 		for _, p := range list {
 			unwatch = append(unwatch, p.Watch(ref.Subscription, news)) // before the look, so that nothing is missed
 			ready, soonest, err := p.Ready(ref.Subscription)
@@ -164,17 +168,22 @@ func (q *Queues) onReady(ctx context.Context, ref api.QueueRef) (int, error) {
 			timer := time.NewTimer(time.Until(next))
 			select {
 			case <-news:
-			case <-routes:
 			case <-timer.C:
+			case <-changed:
+				more = false
+			case <-routes:
+				more = false
 			case <-ctx.Done():
+				more = false
 			}
 			timer.Stop()
 		}
 		for _, cancel := range unwatch {
 			cancel()
 		}
-		if n > 0 || ctx.Err() != nil {
+		if n > 0 {
 			return n, nil
 		}
 	}
+	return 0, nil
 }
