@@ -25,7 +25,7 @@ import (
 const (
 	collectEvery   = 5 * time.Second
 	collectBusy    = 100       // percent, Go's default
-	collectMost    = 300       // percent, of a small heap
+	collectMost    = 1000      // percent, of a small heap
 	collectSpare   = 128 << 20 // bytes of garbage for which a heap need not be collected
 	collectIdle    = 25        // percent
 	idleHeapBytes  = 16 << 20  // collecting a heap that is smaller costs little
@@ -71,9 +71,9 @@ func collectLess(ctx context.Context) {
 		select {
 		case <-tick.C:
 			t.tick(readHeap())
-		case <-collected: // thousands of replicas open within one tick
+		case <-collected:
 			collected = nextCollection()
-			t.opening(readHeap())
+			t.collected(readHeap())
 		case <-ctx.Done():
 			return
 		}
@@ -111,6 +111,16 @@ func (t *tuner) tick(now heapState) {
 	}
 	t.opening(now)
 	t.last = now
+}
+
+// collected does not wait for the next tick. Until then a small heap under load would be collected dozens of times,
+// and thousands of replicas open.
+func (t *tuner) collected(now heapState) {
+	allocated := now.allocated - t.last.allocated
+	if idleFor(0, allocated, now.live) == 0 && underLoad(allocated, t.last.live, now.live) {
+		t.percent, t.idle = sparePercent(collectSpare, now.live, collectMost), 0
+	}
+	t.opening(now)
 }
 
 // opening lets more garbage gather if a broker with many replicas is opening more.

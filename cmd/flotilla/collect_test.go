@@ -3,7 +3,7 @@ package main
 import "testing"
 
 func TestBusyPercent(t *testing.T) {
-	for live, want := range map[uint64]int{0: collectMost, 10 << 20: collectMost, collectSpare / 3: collectMost,
+	for live, want := range map[uint64]int{0: collectMost, 10 << 20: collectMost, collectSpare / 4: 400,
 		collectSpare / 2: 200, collectSpare: collectBusy, 10 << 30: collectBusy} {
 		if got := busyPercent(10<<30, live, live); got != want {
 			t.Errorf("with %d bytes alive: %d percent, want %d", live, got, want)
@@ -49,12 +49,23 @@ func TestTunerWhileReplicasOpen(t *testing.T) {
 		now  heapState
 		want int
 	}{
-		{tuned.tick, few, collectBusy}, {tuned.opening, many, 400}, {tuned.tick, many, 400},
-		{tuned.tick, many, collectBusy}, {tuned.opening, many, collectBusy}, {tuned.tick, many, collectBusy},
+		{tuned.tick, few, collectBusy}, {tuned.collected, many, 400}, {tuned.tick, many, 400},
+		{tuned.tick, many, collectBusy}, {tuned.collected, many, collectBusy}, {tuned.tick, many, collectBusy},
 		{tuned.tick, many, collectIdle},
 	} {
 		if step.do(step.now); tuned.percent != step.want {
 			t.Errorf("step %d: %d percent, want %d", i, tuned.percent, step.want)
 		}
+	}
+}
+
+// TestTunerWhenALoadBegins: an idle broker does not go on collecting early until the next tick, unless it is still idle.
+func TestTunerWhenALoadBegins(t *testing.T) {
+	tuned := tuner{percent: collectIdle, idle: idleTicks, last: heapState{live: 2 << 20}}
+	if tuned.collected(heapState{allocated: 3 << 20, live: 2 << 20}); tuned.percent != collectIdle {
+		t.Errorf("idle: %d percent", tuned.percent)
+	}
+	if tuned.collected(heapState{allocated: 6 << 20, live: 3 << 20}); tuned.percent != collectMost {
+		t.Errorf("under load: %d percent", tuned.percent)
 	}
 }
