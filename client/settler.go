@@ -15,7 +15,7 @@ const (
 	settleAtOnce = 1000
 	// settleLinger is how long a settlement that nobody waits for waits for others. Each call is a write to the disks of
 	// a quorum, behind which the next messages of the queue have to wait.
-	settleLinger = 10 * time.Millisecond
+	settleLinger = 40 * time.Millisecond
 )
 
 // settler has the settlements of many goroutines travel together, also if each has a Queue of its own. Each queue has
