@@ -2,6 +2,7 @@ package transport
 
 import (
 	"math"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -14,6 +15,12 @@ func (g *Group) Gone(peer raft.ServerAddress) bool { return g.t.Gone(peer) }
 
 // Hears is Transport.Hears.
 func (g *Group) Hears(peer raft.ServerAddress) bool { return g.t.Hears(peer) }
+
+// quietAfter is how long a follower gets no commands before its group is quiet.
+const quietAfter = time.Second
+
+// Quiet tells whether this follower has got no commands lately.
+func (g *Group) Quiet() bool { return int64(g.t.now()) >= g.quietFrom.Load() }
 
 // WatchGone is Transport.WatchGone.
 func (g *Group) WatchGone(fn func(peer raft.ServerAddress, gone bool)) (cancel func()) {

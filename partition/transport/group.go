@@ -87,6 +87,7 @@ type Group struct {
 	claims   groupClaims
 
 	busyUntil atomic.Int64           // pipelineIdle after commands were last sent, in the transport's clock
+	quietFrom atomic.Int64           // quietAfter after commands last came, likewise
 	commit    atomic.Uint64          // the highest commit index that raft has sent
 	farMu     sync.Mutex             // innermost
 	far       map[raft.ServerID]bool // followers that were far behind when last sent something

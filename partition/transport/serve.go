@@ -269,6 +269,9 @@ func (g *Group) check(s *served, r raft.RPCResponse) error {
 		return nil
 	}
 	if resp.Success {
+		if n := len(req.Entries); n > 0 && req.Entries[n-1].Type == raft.LogCommand {
+			g.quietFrom.Store(int64(g.t.now() + quietAfter))
+		}
 		if err := g.flushFor(s.h.flags, lastIndex(req)); err != nil {
 			return err
 		}

@@ -116,6 +116,7 @@ type Raft interface {
 type Group interface {
 	Gone(raft.ServerAddress) bool
 	Hears(raft.ServerAddress) bool
+	Quiet() bool
 	WatchGone(func(raft.ServerAddress, bool)) (cancel func())
 	SetPreVoteHandler(func(*raft.RequestPreVoteRequest) (granted, answered bool))
 	SetVoteHandler(func(*raft.RequestVoteRequest))
@@ -286,10 +287,17 @@ func (h *held) until(leader raft.ServerAddress, term uint64, last position) time
 func (e *Elector) Consider() { e.open(0) }
 
 // peerGone acts if the leader's broker is gone, and if a voter has come back that may complete a quorum.
+//
+// The broker may have led thousands of groups. Those that were being written to have clients waiting, so the quiet ones
+// that share their places let them go first.
 func (e *Elector) peerGone(peer raft.ServerAddress, gone bool) {
 	leader, _ := e.known(e.raft.State())
 	if gone && leader == peer || !gone && leader != e.group.LocalAddr() && e.lost(leader, e.raft.CurrentTerm()) {
-		e.begin(e.look(), 0, Stagger)
+		wait := time.Duration(0)
+		if gone && e.places != nil && e.group.Quiet() {
+			wait = Stagger
+		}
+		e.begin(e.look(), wait, Stagger)
 	}
 }
 

@@ -47,6 +47,7 @@ type replica struct {
 	unknown  raft.ServerID // is in no configuration that this replica has
 	asked    int           // pre-votes that this replica was asked for
 	lose     bool
+	quiet    bool
 	stands   bool     // who loses goes on as a candidate
 	stuck    []uint64 // what Campaign was told
 	yielded  []uint64 // what StepDown was told
@@ -122,6 +123,7 @@ func (r *replica) LeaderWithID() (raft.ServerAddress, raft.ServerID) {
 	return r.leader, raft.ServerID("r" + r.leader)
 }
 
+func (r *replica) Quiet() bool         { defer r.lock()(); return r.quiet }
 func (r *replica) LastIndex() uint64   { defer r.lock()(); return r.last.index }
 func (r *replica) CommitIndex() uint64 { defer r.lock()(); return r.last.index }
 

@@ -202,3 +202,24 @@ func TestClosedPlaces(t *testing.T) {
 		leadersWithin(t, w, time.Second, "0", "2", "2")
 	})
 }
+
+// TestBusyGroupsGoFirst: of the groups that lose their leaders with one broker, the quiet ones wait a moment.
+func TestBusyGroupsGoFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		places, quiet, busy := NewPlaces(2), newWorld(t, 3), newWorld(t, 3)
+		for _, w := range []*world{quiet, busy} {
+			for _, r := range w.replicas {
+				r.elector.places, r.quiet = places, w == quiet
+			}
+			w.kill(0, 1, 2)
+		}
+		time.Sleep(Stagger / 2)
+		if q, b := quiet.leaders()[1], busy.leaders()[1]; q != "0" || b != "1" {
+			t.Errorf("at first %s leads the quiet group, and %s the busy one", q, b)
+		}
+		time.Sleep(Stagger)
+		if q := quiet.leaders()[1]; q != "1" {
+			t.Errorf("later %s leads the quiet group", q)
+		}
+	})
+}
