@@ -290,6 +290,7 @@ func (c *config) isFor(r row, k candidate) bool {
 
 func (c *config) measure(ctx context.Context, row row, r *run, rep int) error {
 	fmt.Fprintf(os.Stderr, "%s: repetition %d of %d: %s\n", r.name, rep+1, c.reps, row.name)
+	syscall.Sync() // a row does not pay for what those before it have left in the page cache
 	before, err := machineUse(r.sys.pids())
 	if err != nil {
 		return err
