@@ -17,6 +17,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/auth"
 	"github.com/flotilla-log/flotilla/broker/console"
+	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/broker/sqs"
@@ -138,6 +139,11 @@ type Config struct {
 	// Default 16, and the smaller of 3 and the number of brokers.
 	OffsetsPartitions        int32
 	OffsetsReplicationFactor int16
+	// OffsetsRetention (offsets.retention.minutes) is how long the offsets of a group without members are kept. Default
+	// 7 days. MinSessionTimeout (group.min.session.timeout.ms) is the shortest session that a member of a classic group
+	// may ask for. Default 6 s. The values of the group's coordinator count, so give all brokers the same.
+	OffsetsRetention  time.Duration
+	MinSessionTimeout time.Duration
 	// TransactionMaxTimeout (transaction.max.timeout.ms) is the longest timeout that a producer may ask for. Default 15
 	// minutes. TransactionalIDExpiration (transactional.id.expiration.ms) is how long an unused transactional ID is
 	// remembered. Default 7 days. The values of the ID's coordinator count, so give all brokers the same.
@@ -317,6 +323,8 @@ func (c *Config) setDefaults() {
 	setDefault(&c.Version, "dev")
 	setDefault(&c.DefaultPartitions, 1)
 	setDefault(&c.OffsetsPartitions, 16)
+	setDefault(&c.OffsetsRetention, group.DefaultOffsetsRetention)
+	setDefault(&c.MinSessionTimeout, group.DefaultSessionTimeoutMin)
 	setDefault(&c.TransactionMaxTimeout, txn.DefaultTimeoutMax)
 	setDefault(&c.TransactionalIDExpiration, txn.DefaultRetention)
 	setDefault(&c.ReplaceAfter, 10*time.Minute)
@@ -441,6 +449,10 @@ func (c *Config) validateLimits(add func(ok bool, format string, args ...any)) {
 		"the longest timeout of transactions is %s: it must be from 1 to %d ms", c.TransactionMaxTimeout, math.MaxInt32)
 	add(c.TransactionalIDExpiration >= time.Millisecond && c.TransactionalIDExpiration.Milliseconds() <= math.MaxInt32,
 		"transactional IDs expire after %s: it must be from 1 to %d ms", c.TransactionalIDExpiration, math.MaxInt32)
+	add(c.OffsetsRetention >= time.Minute, "the offsets of groups are kept for %s: it must be at least a minute",
+		c.OffsetsRetention)
+	add(c.MinSessionTimeout >= time.Millisecond && c.MinSessionTimeout <= 30*time.Minute,
+		"the shortest session of a group's member is %s: it must be from 1 ms to 30 minutes", c.MinSessionTimeout)
 	add(c.OffsetsPartitions > 0, "the number of partitions for consumer groups is %d: it must be at least 1",
 		c.OffsetsPartitions)
 	add(c.OffsetsReplicationFactor >= 0,

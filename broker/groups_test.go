@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
@@ -302,5 +303,30 @@ func TestAnyBrokerTellsOffsets(t *testing.T) {
 				return err
 			})
 		}
+	}
+}
+
+// TestMinSessionTimeout: the broker's setting reaches the coordinators of groups.
+func TestMinSessionTimeout(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t,
+		brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) { cfg.MinSessionTimeout = time.Second }})
+	ctx, cancel := c.Context()
+	defer cancel()
+	for session, want := range map[time.Duration]api.Code{
+		time.Second: api.CodeMemberIDRequired, time.Second / 2: api.CodeInvalidSessionTimeout,
+	} {
+		c.Eventually(fmt.Sprintf("a session of %v gets %v", session, want), func() error {
+			_, err := c.Broker(1).FindCoordinator(ctx, "g")
+			if err == nil {
+				_, err = c.Broker(1).JoinGroup(ctx, api.JoinRequest{MemberRef: api.MemberRef{Group: "g"},
+					SessionTimeout: session, RebalanceTimeout: time.Minute, ProtocolType: "consumer",
+					Protocols: []api.GroupProtocol{{Name: "range"}}, RequireMemberID: true})
+			}
+			if api.CodeOf(err) != want {
+				return fmt.Errorf("it gets %w", err)
+			}
+			return nil
+		})
 	}
 }

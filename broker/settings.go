@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -194,8 +195,12 @@ func (b *Broker) fixedSettings() []api.BrokerSetting {
 	add("broker.id", number(int(b.cfg.ID)), api.ConfigInt, static, "The broker's number.")
 	add("broker.rack", b.cfg.Rack, api.ConfigString, static, "The failure domain that replicas are spread over.")
 	add("delete.topic.enable", "true", api.ConfigBool, api.SourceDefault, "Topics can be deleted.")
+	add("group.min.session.timeout.ms", number(int(b.cfg.MinSessionTimeout.Milliseconds())), api.ConfigInt, static,
+		"The shortest session that a member of a classic group may ask for.")
 	add("log.dirs", b.cfg.DataDir, api.ConfigList, static, "Where the broker keeps its data.")
 	add("node.id", number(int(b.cfg.ID)), api.ConfigInt, static, "The broker's number.")
+	add("offsets.retention.minutes", number(int(b.cfg.OffsetsRetention/time.Minute)), api.ConfigInt, static,
+		"How long the offsets of a group without members are kept.")
 	add("offsets.topic.num.partitions", number(int(b.cfg.OffsetsPartitions)), api.ConfigInt, static,
 		"Of the internal topic of consumer groups, when it is created.")
 	add("offsets.topic.replication.factor", number(int(b.defaultRF(b.cfg.OffsetsReplicationFactor))), api.ConfigInt,

@@ -13,6 +13,12 @@ import (
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
+// Defaults of Settings that operators can change. They are Kafka's.
+const (
+	DefaultSessionTimeoutMin = 6 * time.Second
+	DefaultOffsetsRetention  = 7 * 24 * time.Hour
+)
+
 // Settings are the coordinator's choices, under Kafka's names where Kafka has them. Zero means the default. They are
 // read by proposers only: what the state machine needs of them travels in each command, so brokers with different
 // settings (in the middle of a rolling restart, say) cannot make replicas differ.
@@ -30,7 +36,8 @@ type Settings struct {
 	// OffsetsRetention (offsets.retention.minutes) is how long offsets are kept after the group became empty (KIP-211),
 	// or, for offsets that no member's subscription covers, after their commit. Default 7 days.
 	OffsetsRetention time.Duration
-	// OffsetsRetentionCheck (offsets.retention.check.interval.ms) is how often to look. Default 10 min.
+	// OffsetsRetentionCheck (offsets.retention.check.interval.ms) is how often to look. Default 10 min, or
+	// OffsetsRetention if that is less.
 	OffsetsRetentionCheck time.Duration
 	// OffsetMetadataMax (offset.metadata.max.bytes) bounds the text beside a committed offset, in bytes. Default 4096.
 	OffsetMetadataMax int
@@ -56,11 +63,11 @@ type Settings struct {
 
 func (s Settings) withDefaults() Settings {
 	def(&s.InitialRebalanceDelay, 100*time.Millisecond)
-	def(&s.SessionTimeoutMin, 6*time.Second)
+	def(&s.SessionTimeoutMin, DefaultSessionTimeoutMin)
 	def(&s.SessionTimeoutMax, 30*time.Minute)
 	def(&s.RebalanceTimeoutMax, 24*time.Hour)
-	def(&s.OffsetsRetention, 7*24*time.Hour)
-	def(&s.OffsetsRetentionCheck, 10*time.Minute)
+	def(&s.OffsetsRetention, DefaultOffsetsRetention)
+	def(&s.OffsetsRetentionCheck, min(10*time.Minute, s.OffsetsRetention))
 	def(&s.OffsetMetadataMax, 4096)
 	def(&s.MembersMax, 2000)
 	def(&s.GroupsMax, 20000)

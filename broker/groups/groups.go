@@ -40,6 +40,8 @@ type Config struct {
 	Rebalanced func()
 	// Guard watches time.Now, for the whole broker.
 	Guard *wallclock.Guard
+	// Settings are those of all coordinators.
+	Settings group.Settings
 }
 
 // Groups are all consumer groups of the cluster, as seen from one broker.
@@ -65,7 +67,7 @@ func (g *Groups) NewCoordinator(p service.Partition) (*group.Coordinator, error)
 	return group.NewCoordinator(group.Config{
 		Partition: p, Self: *g.route.Endpoint(g.route.ID), Machine: group.NewMachine(g.log), Rebalanced: g.cfg.Rebalanced,
 		Partitions: g.partitionsOf, Identify: g.route.Identify, Topics: g.dataTopics, MayDescribe: g.cfg.MayDescribe,
-		GroupSettings: g.settingsOf, Guard: g.cfg.Guard,
+		Settings: g.cfg.Settings, GroupSettings: g.settingsOf, Guard: g.cfg.Guard,
 		Level: g.route.Metadata.Level, Logger: g.log,
 	})
 }

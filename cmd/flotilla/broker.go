@@ -210,6 +210,10 @@ func (o *brokerOptions) registerPolicies(fs *pflag.FlagSet) {
 		"partitions of the internal topic of consumer groups, when it is created")
 	fs.Int16Var(&c.OffsetsReplicationFactor, "offsets-replication-factor", c.OffsetsReplicationFactor,
 		"its replicas; 0: 3, or the number of brokers if that is less")
+	fs.DurationVar(&c.OffsetsRetention, "offsets-retention", c.OffsetsRetention,
+		"keep the offsets of a group without members for so long")
+	fs.DurationVar(&c.MinSessionTimeout, "min-session-timeout", c.MinSessionTimeout,
+		"the shortest session timeout that a member of a classic group may ask for")
 	fs.DurationVar(&c.TransactionMaxTimeout, "transaction-max-timeout", c.TransactionMaxTimeout,
 		"the longest timeout of transactions that a producer may ask for")
 	fs.DurationVar(&c.TransactionalIDExpiration, "transactional-id-expiration", c.TransactionalIDExpiration,

@@ -24,7 +24,7 @@ func TestZeroIsNotTheDefault(t *testing.T) {
 	for _, name := range strings.Fields(`replace-after compare-every scrub-bytes-per-second scrub-every metadata-heartbeat
 		heartbeat append-timeout preferred-after hand-over tail-cache-bytes inflight-bytes max-message-bytes fetch-bytes
 		compact-memory audit-log-bytes default-partitions offsets-partitions transaction-max-timeout
-		transactional-id-expiration`) {
+		transactional-id-expiration offsets-retention min-session-timeout`) {
 		o, fs := newBrokerOptions(), pflag.NewFlagSet("broker", pflag.ContinueOnError)
 		o.register(fs)
 		mustSucceed(t, fs.Parse([]string{"--id", "1", "--data-dir", "d", "--insecure", "--" + name, "0"}))

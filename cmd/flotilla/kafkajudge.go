@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/txn"
 )
@@ -181,20 +182,20 @@ func (j *kafkaJudge) brokers(set map[string]string) {
 	}
 	j.durationFlag(set, "transaction.max.timeout.ms", "--transaction-max-timeout", txn.DefaultTimeoutMax)
 	j.durationFlag(set, "transactional.id.expiration.ms", "--transactional-id-expiration", txn.DefaultRetention)
-	if v, ok := set["offsets.retention.minutes"]; ok && v != "10080" {
-		j.add(
-			findingDiffers,
-			"offsets of groups without members are kept for 7 days, not for "+v+" minutes",
-			"have a member in each group at least once a week",
-		)
-	}
+	j.durationFlag(set, "group.min.session.timeout.ms", "--min-session-timeout", group.DefaultSessionTimeoutMin)
+	j.durationFlag(set, "offsets.retention.minutes", "--offsets-retention", group.DefaultOffsetsRetention)
 }
 
-// durationFlag names the flag for a setting of Kafka's brokers, in milliseconds, unless the setting has its default.
+// durationFlag names the flag for a setting of Kafka's brokers, unless the setting has its default.
 func (j *kafkaJudge) durationFlag(set map[string]string, key, flag string, usual time.Duration) {
-	if ms, err := strconv.ParseInt(set[key], 10, 32); err == nil && ms != usual.Milliseconds() {
+	unit := time.Millisecond
+	if strings.HasSuffix(key, ".minutes") {
+		unit = time.Minute
+	}
+	if n, err := strconv.ParseInt(set[key], 10, 32); err == nil && n != int64(usual/unit) {
+		const century = 100 * 365 * 24 * time.Hour // more may not fit a Duration
 		j.add(findingByHand, "brokers: "+key+"="+set[key],
-			fmt.Sprintf("start all brokers with %s %s", flag, time.Duration(ms)*time.Millisecond))
+			fmt.Sprintf("start all brokers with %s %s", flag, time.Duration(min(n, int64(century/unit)))*unit))
 	}
 }
 
