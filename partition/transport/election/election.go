@@ -23,7 +23,7 @@
 // or has evidence of its own against the leader's broker; its log is not ahead of the candidate's; and it is not in a
 // try itself that comes first in the order. A voter that has granted one holds back for a while, or until there is a
 // leader. With a quorum of pre-votes the Elector has raft stand for election (transport.Group.Campaign). Votes, and
-// everything else that is binding, are raft's.
+// everything else that is binding, are raft's. Groups that nobody has written to lately begin one Stagger later.
 //
 // # Why it does no harm
 //
