@@ -395,7 +395,8 @@ func TestRightsGoByTheCurrentTopic(t *testing.T) {
 		if change.from != "" {
 			bind(change.from)
 		}
-		guarded := acl.Guard(api.Open(outdated{c.Broker(1), func() { bind(change.to) }}), func() *acl.Rules { return rules },
+		lagging := outdated{c.Broker(1), func() { bind(change.to) }}
+		guarded := acl.Guard(api.Open(lagging), func() *acl.Rules { return rules },
 			func(api.Caller, api.Operation, api.ResourceType, string) {})(api.Caller{Principal: ada, Host: "h"})
 		req := api.AlterGroupRequest{Group: group, Set: map[string]string{change.key: change.value}}
 		if err := guarded.AlterGroup(ctx, req); err == nil || !api.CodeOf(err).Retriable() {

@@ -113,8 +113,8 @@ func (t *tuner) tick(now heapState) {
 	t.last = now
 }
 
-// collected does not wait for the next tick. Until then a small heap under load would be collected dozens of times,
-// and thousands of replicas open.
+// collected raises the percentage right after a collection, if a load has begun or replicas are opening. By the next
+// tick a small heap would have been collected dozens of times, and thousands of replicas would be open.
 func (t *tuner) collected(now heapState) {
 	allocated := now.allocated - t.last.allocated
 	if idleFor(0, allocated, now.live) == 0 && underLoad(allocated, t.last.live, now.live) {

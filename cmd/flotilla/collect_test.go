@@ -59,7 +59,7 @@ func TestTunerWhileReplicasOpen(t *testing.T) {
 	}
 }
 
-// TestTunerWhenALoadBegins: an idle broker does not go on collecting early until the next tick, unless it is still idle.
+// TestTunerWhenALoadBegins: a broker that was idle collects later at once, and not only from the next tick on.
 func TestTunerWhenALoadBegins(t *testing.T) {
 	tuned := tuner{percent: collectIdle, idle: idleTicks, last: heapState{live: 2 << 20}}
 	if tuned.collected(heapState{allocated: 3 << 20, live: 2 << 20}); tuned.percent != collectIdle {

@@ -21,8 +21,8 @@ const (
 // wakeLess lets the kernel end this process's timed sleeps up to a millisecond late (PR_SET_TIMERSLACK, prctl(2)). What
 // waits for the network or the disk is woken as soon as before.
 //
-// While a goroutine syncs a file, Go's runtime looks after it every 20 µs. So a broker with small writes has some
-// thousand timer interrupts a second, which are dear on a virtual machine: see scripts/bench/README.md.
+// While a goroutine syncs a file, the monitor thread of Go's runtime wakes every 20 µs. So a broker with small writes
+// has thousands of timer interrupts a second, which are expensive on a virtual machine: see scripts/bench/README.md.
 //
 // wakeLess changes nothing if the process was started with another slack, as by systemd's TimerSlackNSec, or if it was
 // built with cgo.
