@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/precise"
 )
 
 // benchHeaderBytes is the beginning of a value: the run's number, and the time the record was meant for in Unix
@@ -150,7 +151,7 @@ func newLoad(ctx context.Context, c *client.Client, topic string, o *benchOption
 func (l *load) send(ctx context.Context) error {
 	start := time.Now()
 	end := start.Add(l.options.duration)
-	err := schedule{start: start, rate: l.options.rate, sleep: sleepPrecisely}.run(ctx,
+	err := schedule{start: start, rate: l.options.rate, sleep: precise.Sleep}.run(ctx,
 		func(i int64, meant time.Time) bool {
 			if l.options.records > 0 && i >= l.options.records || l.options.records == 0 && !meant.Before(end) ||
 				l.failed.Load() > 0 {

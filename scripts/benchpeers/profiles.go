@@ -20,6 +20,9 @@ func (r *run) profile(ctx context.Context, label string) (end func() error, err 
 	if r.cfg.profiles == "" || !ok {
 		return func() error { return nil }, nil
 	}
+	if err := os.MkdirAll(r.cfg.profiles, 0o755); err != nil {
+		return nil, err
+	}
 	file := filepath.Join(r.cfg.profiles, strings.ReplaceAll(label, " ", "-"))
 	own, err := os.Create(file + "-client.pprof")
 	if err != nil {

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/precise"
 )
 
 const (
@@ -321,7 +323,7 @@ func schedule(rate, total int, send func(i int, due time.Time) error) error {
 	for i := range total {
 		due := start.Add(time.Duration(i-i%together) * time.Second / time.Duration(rate))
 		for wait := time.Until(due); wait > 0; wait = time.Until(due) {
-			sleepPrecisely(wait)
+			precise.Sleep(wait)
 		}
 		if err := send(i, due); err != nil {
 			return err
