@@ -113,7 +113,7 @@ func (r *Replica) Compact(ctx context.Context, memory int64, pace func(context.C
 	if !r.Backlog().Due {
 		return Compacted{}, nil
 	}
-	c := &compactor{r: r, pace: pace, now: r.believedNow()}
+	c := &compactor{r: r, pace: pace}
 	err := c.pass(ctx, memory)
 	if broken := r.broken(); broken != nil {
 		return c.done, broken
@@ -128,7 +128,6 @@ func (r *Replica) Compact(ctx context.Context, memory int64, pace func(context.C
 type compactor struct {
 	r    *Replica
 	pace func(context.Context, int) error
-	now  time.Time
 
 	keys       *offsetMap
 	end        record.Offset // keys knows the newest record of each key from the dirty part up to here
@@ -143,13 +142,14 @@ type compactor struct {
 var ErrNotCompacted = errors.New("the topic is not to be compacted any more, or that cannot be told now")
 
 func (c *compactor) pass(ctx context.Context, memory int64) error {
-	s, err := c.settings(ctx)
+	s, err := c.r.currentCompaction(ctx)
 	if err != nil {
 		return err
 	}
+	now := c.r.believedNow() // after the settings: the clock may have been outvoted meanwhile
 	log, was := c.r.log, c.r.log.Compaction()
-	d := c.r.dirty(s, c.now)
-	c.removable = c.r.horizon(s, c.now)
+	d := c.r.dirty(s, now)
+	c.removable = c.r.horizon(s, now)
 	c.keys, c.end = newOffsetMap(d.from, d.to, memory), max(d.from, was.Clean)
 	begin := c.end
 	if err := c.readKeys(ctx, d); err != nil {
@@ -187,17 +187,17 @@ func (c *compactor) step(ctx context.Context, bytes int) error {
 	return c.pace(ctx, bytes)
 }
 
-// settings returns those of the topic as they are now. What this broker last heard of them may be old, and what a pass
-// removes does not come back.
-func (c *compactor) settings(ctx context.Context) (*Compaction, error) {
-	s := *c.r.settings.Load()
-	if c.r.cfg.CurrentSettings != nil {
+// currentCompaction returns the topic's settings as they are now. What this broker last heard of them may be old, and
+// what a pass removes does not come back.
+func (r *Replica) currentCompaction(ctx context.Context) (*Compaction, error) {
+	s := *r.settings.Load()
+	if r.cfg.CurrentSettings != nil {
 		var ok bool
-		if s, ok = c.r.cfg.CurrentSettings(ctx); !ok {
+		if s, ok = r.cfg.CurrentSettings(ctx); !ok {
 			return nil, ErrNotCompacted
 		}
 	}
-	if !c.r.compacts(&s) {
+	if !r.compacts(&s) {
 		return nil, ErrNotCompacted
 	}
 	return &s.Compaction, nil
@@ -285,7 +285,7 @@ func (c *compactor) putKeys(keys []hashedKey) error {
 
 // rewrite removes from a span what is superseded.
 func (c *compactor) rewrite(ctx context.Context, sp span) error {
-	if _, err := c.settings(ctx); err != nil {
+	if _, err := c.r.currentCompaction(ctx); err != nil {
 		return err
 	}
 	aborted, err := c.r.log.AbortedBatches(sp.first.BaseOffset, sp.last.NextOffset)

@@ -31,8 +31,8 @@ type Config struct {
 	Initial  []raft.Server
 	Settings Settings
 	// CurrentSettings tells the settings as they are now, not as this broker last heard of them; ok is false if that
-	// cannot be told. A leader asks before it drops records because of retention settings. nil: those of UpdateSettings
-	// are current.
+	// cannot be told. A replica asks before records go by retention or compaction, and reads the clock afterwards.
+	// nil: those of UpdateSettings are current.
 	CurrentSettings func(context.Context) (s Settings, ok bool)
 	// MayCondense says whether compaction may leave gaps in the log, which older releases cannot read. nil: it may not.
 	// A new replica of such a log has to begin with files (raftlog.CopySealed).

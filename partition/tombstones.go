@@ -65,13 +65,18 @@ func (r *Replica) CleanUpTo() (upTo record.Offset, ask bool) {
 	return c.Clean, agreed.waited(r.believedNow(), s.Compaction.TombstoneAge)
 }
 
-// AgreeClean tells all replicas that each of them was compacted up to an offset.
+// AgreeClean tells all replicas that each of them was compacted up to an offset. That lets the tombstones of the last
+// agreement go at once, so it does nothing unless their time has passed by the current settings.
 func (r *Replica) AgreeClean(ctx context.Context, upTo record.Offset) error {
 	if upTo <= r.cleaned().upTo {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	_, err := r.propose(ctx, submission{data: cleanCommand{upTo: upTo}.encode(), upkeep: true})
+	s, err := r.currentCompaction(ctx)
+	if err != nil || !r.cleaned().waited(r.believedNow(), s.TombstoneAge) {
+		return err
+	}
+	_, err = r.propose(ctx, submission{data: cleanCommand{upTo: upTo}.encode(), upkeep: true})
 	return err
 }
