@@ -103,3 +103,21 @@ func TestKeptForWhoHasNotCome(t *testing.T) {
 		}
 	})
 }
+
+// TestRemovedMessagesDoNotCount: retention or an operator has removed messages that workers have had.
+func TestRemovedMessagesDoNotCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newFake(t, Settings{Lock: time.Minute})
+		defer p.service.LeaderStop()
+		p.send(3)
+		p.settle(p.take(2)[0], Settlement{Item: Item{Verb: Release}})
+		p.trim()
+		p.send(1)
+		for _, after := range []time.Duration{0, time.Hour} {
+			time.Sleep(after)
+			if c, err := p.service.Count(t.Context(), ""); err != nil || c != (Counts{Ready: 1, Oldest: 3}) {
+				t.Errorf("after %s: %+v, %v", after, c, err)
+			}
+		}
+	})
+}

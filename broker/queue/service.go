@@ -294,6 +294,7 @@ func (s *Service) Count(ctx context.Context, name string) (c Counts, err error) 
 		next, clock = max(g.next, offsets.LogStart), now
 		for _, m := range g.due {
 			switch {
+			case m.offset < offsets.LogStart: // it was removed, which the next Take that comes to it finds out
 			case m.free > now && m.locked:
 				c.Locked++
 			case settings.dead(m, now):
