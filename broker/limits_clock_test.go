@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -180,23 +181,50 @@ func TestOneClockIsWrong(t *testing.T) {
 	}
 }
 
-// TestWrongClockAtTheStart: a broker starts with a clock that is a year ahead, and the others are slow to tell theirs.
-// Meanwhile retention drops nothing, and no message gets the wrong time.
-func TestWrongClockAtTheStart(t *testing.T) {
-	t.Parallel()
-	var slow sync.RWMutex
-	clock := &jumpy{}
-	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
+// wrongStart is a cluster in which broker 1 starts again with a clock that is a year ahead.
+type wrongStart struct {
+	*brokertest.Cluster
+	clock  jumpy
+	slow   sync.RWMutex // locked while the other brokers do not tell their clocks
+	answer func()       // lets them tell, after restart
+}
+
+func newWrongStart(t *testing.T, tune func(*broker.Config)) *wrongStart {
+	w := &wrongStart{}
+	w.Cluster = brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
+		tune(cfg)
 		s := &cfg.Seams
-		s.Clock, s.ClocksWait, s.RetentionEvery = clock.Now, brokertest.Patience, 10*time.Millisecond
+		s.Clock, s.ClocksWait = w.clock.Now, brokertest.Patience
 		if cfg.ID != 1 {
 			s.Now, s.Clock = time.Now, func() time.Time {
-				slow.RLock()
-				defer slow.RUnlock()
+				w.slow.RLock()
+				defer w.slow.RUnlock()
 				return time.Now()
 			}
 		}
 	}})
+	return w
+}
+
+// restart returns when broker 1 has the current metadata, and has not compared its clock.
+func (w *wrongStart) restart(ctx context.Context) {
+	w.T.Helper()
+	w.Stop(1)
+	w.clock.set(years)
+	w.slow.Lock()
+	w.answer = sync.OnceFunc(w.slow.Unlock)
+	w.T.Cleanup(w.answer)
+	w.Launch(1)
+	if err := w.Broker(1).AwaitCurrent(ctx); err != nil {
+		w.T.Fatal(err)
+	}
+}
+
+// TestWrongClockAtTheStart: a broker starts with a clock that is a year ahead, and the others are slow to tell theirs.
+// Meanwhile retention drops nothing, and no message gets the wrong time.
+func TestWrongClockAtTheStart(t *testing.T) {
+	t.Parallel()
+	c := newWrongStart(t, func(cfg *broker.Config) { cfg.Seams.RetentionEvery = 10 * time.Millisecond })
 	ctx, cancel := c.Context()
 	defer cancel()
 	for name, at := range map[string]api.BrokerID{"t": 1, "jobs": 2} {
@@ -205,19 +233,11 @@ func TestWrongClockAtTheStart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := newProducer(t, newClient(t, c)).Append(ctx, "t", 0, []*client.Record{{}}); err != nil {
+	if _, err := newProducer(t, newClient(t, c.Cluster)).Append(ctx, "t", 0, []*client.Record{{}}); err != nil {
 		t.Fatal(err)
 	}
-	c.Stop(1)
-	clock.set(years)
-	slow.Lock()
-	answer := sync.OnceFunc(slow.Unlock)
-	defer answer()
-	c.Launch(1)
-	if err := c.Broker(1).AwaitCurrent(ctx); err != nil {
-		t.Fatal(err)
-	}
-	defer time.AfterFunc(time.Second, answer).Stop() // a broker that does not wait has the time to do harm
+	c.restart(ctx)
+	defer time.AfterFunc(time.Second, c.answer).Stop() // a broker that does not wait has the time to do harm
 	c.Eventually("a message is sent", func() error {
 		sent, err := c.Broker(1).SendMessages(ctx, "jobs", []api.Message{{Value: []byte("job")}})
 		if err != nil {
@@ -225,8 +245,8 @@ func TestWrongClockAtTheStart(t *testing.T) {
 		}
 		return sent[0].Err
 	})
-	slow.RLock() // until the others answer
-	defer slow.RUnlock()
+	c.slow.RLock() // until the others answer
+	defer c.slow.RUnlock()
 	if at := time.UnixMilli(c.ReadAll("jobs", 0)[0].TimestampMs); time.Since(at).Abs() > time.Hour {
 		t.Errorf("the message has the time %s", at)
 	}

@@ -363,3 +363,29 @@ func TestSQSChangesInTurn(t *testing.T) {
 		at(i).must(ctx, "RemovePermission", object{"QueueUrl": "jobs", "Label": fmt.Sprint("l", 5-i)})
 	}
 }
+
+// TestSQSDelayAndAWrongClockAtTheStart: a broker whose clock is a year ahead gets a message with a delay before it has
+// compared that clock.
+func TestSQSDelayAndAWrongClockAtTheStart(t *testing.T) {
+	t.Parallel()
+	w := newWrongStart(t, withSQS)
+	ctx, cancel := w.Context()
+	defer cancel()
+	if _, err := w.Broker(2).CreateTopic(ctx, api.CreateTopicRequest{Name: "jobs", Assignment: [][]api.BrokerID{{2}},
+		Settings: map[string]string{"queue": "true"}}); err != nil {
+		t.Fatal(err)
+	}
+	w.restart(ctx)
+	defer time.AfterFunc(time.Second, w.answer).Stop() // a broker that does not wait has the time to do harm
+	a := &sqsClient{t: t, url: "http://" + w.Broker(1).SQSAddr(), http: http.DefaultClient}
+	w.Eventually("a message is sent", func() error {
+		in := object{"QueueUrl": a.url + "/000000000000/jobs", "MessageBody": "job", "DelaySeconds": 1}
+		if status, out := a.ask(ctx, "SendMessage", in); status != http.StatusOK {
+			return fmt.Errorf("status %d, %v", status, out)
+		}
+		return nil
+	})
+	if got := receive(t, w.Cluster, 2, 1, brokertest.Patience/2, time.Hour); len(got) != 1 {
+		t.Error("the message is not given out")
+	}
+}
