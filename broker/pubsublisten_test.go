@@ -502,6 +502,49 @@ func TestPubSubSnapshotsAndClockJumps(t *testing.T) {
 	}
 }
 
+// TestPubSubSnapshotsAndAWrongClockAtTheStart: a broker whose clock is a year ahead is asked for a snapshot before it
+// has compared that clock.
+func TestPubSubSnapshotsAndAWrongClockAtTheStart(t *testing.T) {
+	t.Parallel()
+	w := newWrongStart(t, withPubSub)
+	ctx, cancel := w.Context()
+	defer cancel()
+	w.CreateTopic("orders", 1, 3)
+	a := newPubSubClient(t, w.Cluster, 2)
+	a.create(ctx, &pb.Subscription{})
+	const name = "projects/p/snapshots/first"
+	if _, err := a.CreateSnapshot(ctx, &pb.CreateSnapshotRequest{Name: name, Subscription: billingSub}); err != nil {
+		t.Fatal(err)
+	}
+	w.restart(ctx)
+	if _, err := newPubSubClient(t, w.Cluster, 1).GetSnapshot(ctx, &pb.GetSnapshotRequest{Snapshot: name}); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestPubSubSnapshotsGoByTheBrokersTime: the machine's clock is a year behind the time that the broker goes by.
+func TestPubSubSnapshotsGoByTheBrokersTime(t *testing.T) {
+	t.Parallel()
+	clock := &jumpy{}
+	clock.set(years)
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		withPubSub(cfg)
+		cfg.Seams.Now = clock.Now
+	}})
+	ctx, cancel := c.Context()
+	defer cancel()
+	a := newPubSubClient(t, c, 1)
+	c.CreateTopic("orders", 1, 1)
+	a.create(ctx, &pb.Subscription{})
+	const name = "projects/p/snapshots/first"
+	if _, err := a.CreateSnapshot(ctx, &pb.CreateSnapshotRequest{Name: name, Subscription: billingSub}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := a.GetSnapshot(ctx, &pb.GetSnapshotRequest{Snapshot: name}); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestPubSubSubscription: a subscription has only what its filter lets through, gives up after five attempts, and says
 // of each acknowledgement whether it counts.
 func TestPubSubSubscription(t *testing.T) {

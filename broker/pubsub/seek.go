@@ -51,7 +51,7 @@ func (s *subscriber) findSnapshot(
 	ctx context.Context, b api.Broker, name string,
 ) (resource, api.SubscriptionDescription, error) {
 	r, d, err := find(ctx, b, name, kindSnapshot)
-	if err == nil && !expiry(&d).After(s.now()) {
+	if err == nil && !expiry(&d).After(s.believed()) {
 		if err = remove(ctx, b, &d); err == nil {
 			err = notFound(r)
 		}
@@ -83,7 +83,7 @@ func (s *subscriber) CreateSnapshot(ctx context.Context, req *pb.CreateSnapshotR
 		return nil, err
 	}
 	set := map[string]string{api.SubscriptionTopic: of.Settings[api.SubscriptionTopic],
-		expiryNote: strconv.FormatInt(time.Now().Add(snapshotAge).UnixMilli(), 10)}
+		expiryNote: strconv.FormatInt(s.now().Add(snapshotAge).UnixMilli(), 10)}
 	for key, value := range req.GetLabels() {
 		set[api.TagPrefix+key] = value
 	}
@@ -105,7 +105,7 @@ func (s *subscriber) CreateSnapshot(ctx context.Context, req *pb.CreateSnapshotR
 func (s *subscriber) removeExpired(ctx context.Context, b api.Broker) {
 	all, _ := b.ListSubscriptions(ctx)
 	for i := range all {
-		if kind, _ := kindOf(all[i].Name); kind == kindSnapshot && !expiry(&all[i]).After(s.now()) {
+		if kind, _ := kindOf(all[i].Name); kind == kindSnapshot && !expiry(&all[i]).After(s.believed()) {
 			_ = remove(ctx, b, &all[i])
 		}
 	}
@@ -125,7 +125,7 @@ func (s *subscriber) ListSnapshots(
 	out := &pb.ListSnapshotsResponse{}
 	var err error
 	out.NextPageToken, err = list(ctx, kindSnapshot, req, func(r resource, d *api.SubscriptionDescription) {
-		if expiry(d).After(s.now()) {
+		if expiry(d).After(s.believed()) {
 			out.Snapshots = append(out.Snapshots, toSnapshot(r, d))
 		}
 	})

@@ -44,9 +44,11 @@ type Options struct {
 	Logins api.Authenticator
 	// OnRequest is told how long each call took, as "Service/Method", but for streams; nil: nobody is.
 	OnRequest func(method string, took time.Duration)
-	// Now is the clock by which snapshots expire. It should not follow a jump ahead; nil: time.Now.
-	Now    func() time.Time
-	Logger hclog.Logger
+	// Now is the clock from which the life of a new snapshot counts; nil: time.Now.
+	Now func() time.Time
+	// Believed is the clock by which snapshots expire. It should not follow a jump ahead; nil: Now.
+	Believed func() time.Time
+	Logger   hclog.Logger
 }
 
 // Server answers the clients. Serve runs it, Stop ends it; each is called once.
@@ -71,6 +73,9 @@ func New(access api.Access, opts Options) *Server {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
+	if opts.Believed == nil {
+		opts.Believed = opts.Now
+	}
 	if opts.Logger == nil {
 		opts.Logger = hclog.NewNullLogger()
 	}
@@ -89,7 +94,7 @@ func New(access api.Access, opts Options) *Server {
 	)
 	pb.RegisterPublisherServer(s.grpc, &publisher{})
 	pb.RegisterSubscriberServer(s.grpc, &subscriber{running: s.running, held: newHeld(), begun: s.wg.Go, unsent: s.unsent,
-		now: opts.Now})
+		now: opts.Now, believed: opts.Believed})
 	return s
 }
 

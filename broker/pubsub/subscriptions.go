@@ -23,11 +23,12 @@ import (
 // to are the group's settings.
 type subscriber struct {
 	pb.UnimplementedSubscriberServer
-	running context.Context // ends when the server stops
-	held    *held
-	unsent  *grpcdoor.Unsent
-	begun   func(func())     // runs a function that Stop waits for
-	now     func() time.Time // see Options.Now
+	running  context.Context // ends when the server stops
+	held     *held
+	unsent   *grpcdoor.Unsent
+	begun    func(func())     // runs a function that Stop waits for
+	now      func() time.Time // see Options.Now
+	believed func() time.Time // see Options.Believed
 }
 
 // The settings of groups that subscriptions have. Those that begin with api.PubSubPrefix mean something only here.
