@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/status"
 
+	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
@@ -445,4 +446,32 @@ func valuesOf(t *testing.T, b []byte) []string {
 		b = b[h.Size():]
 	}
 	return out
+}
+
+// TestListGroupsWithoutACoordinator: Kafka's clients ask all brokers, and each lists what it coordinates, whatever the
+// others do. Whoever asks one broker for all groups is told that some are missing.
+func TestListGroupsWithoutACoordinator(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
+		cfg.OffsetsPartitions, cfg.OffsetsReplicationFactor = 3, 1
+	}})
+	ctx, cancel := c.Context()
+	defer cancel()
+	c.CreateTopic("orders", 1, 3)
+	id, _ := coordinator(c, "billing")
+	c.Eventually("the group has offsets, and all coordinators serve", func() error {
+		_, err := c.Broker(id).ResetOffsets(ctx,
+			api.ResetOffsetsRequest{Group: "billing", Topics: []string{"orders"}, Kind: api.ResetLatest})
+		return errors.Join(err, second(c.Broker(id).ListGroups(ctx)))
+	})
+	c.Stop(id%3 + 1)
+	for _, at := range c.Running() {
+		resp := brokertest.AskKafka[*kmsg.ListGroupsResponse](c, at, kmsg.NewPtrListGroupsRequest())
+		if resp.ErrorCode != 0 || (len(resp.Groups) == 1) != (at == id) {
+			t.Errorf("broker %d: error %d, and the groups %v", at, resp.ErrorCode, resp.Groups)
+		}
+	}
+	if list, err := c.Broker(id).ListGroups(ctx); err == nil {
+		t.Errorf("%v are said to be all", list)
+	}
 }

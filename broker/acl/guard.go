@@ -366,9 +366,16 @@ func (g *guard) ListTopics(ctx context.Context, internal bool) ([]api.TopicSumma
 		func(t api.TopicSummary) bool { return !g.may(api.OpDescribe, api.ResourceTopic, t.Name) }), err
 }
 
-// ListGroups lists all groups to those who may describe the cluster.
 func (g *guard) ListGroups(ctx context.Context) ([]api.GroupSummary, error) {
-	list, err := g.next.ListGroups(ctx)
+	return g.groupsShown(g.next.ListGroups(ctx))
+}
+
+func (g *guard) ListGroupsHere(ctx context.Context) ([]api.GroupSummary, error) {
+	return g.groupsShown(g.next.ListGroupsHere(ctx))
+}
+
+// groupsShown shows all groups to those who may describe the cluster.
+func (g *guard) groupsShown(list []api.GroupSummary, err error) ([]api.GroupSummary, error) {
 	if g.may(api.OpDescribe, api.ResourceCluster, api.ClusterName) {
 		return list, err
 	}

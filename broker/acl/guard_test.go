@@ -22,6 +22,7 @@ var open = map[string]string{
 	"ListTopics":           "the same",
 	"ListQueues":           "the same",
 	"ListGroups":           "the same",
+	"ListGroupsHere":       "the same",
 	"History":              "the same",
 	"ListTransactions":     "the same",
 	"ListTransactionsHere": "the same",
@@ -89,6 +90,9 @@ func (lists) ListSubscribers(context.Context, string) ([]string, error) {
 func (lists) ListGroups(context.Context) ([]api.GroupSummary, error) {
 	return []api.GroupSummary{{Group: "billing"}, {Group: "secret"}}, nil
 }
+func (l lists) ListGroupsHere(ctx context.Context) ([]api.GroupSummary, error) {
+	return l.ListGroups(ctx)
+}
 func (lists) History(_ context.Context, req api.HistoryRequest) ([]api.Series, error) {
 	if req.Type == api.ResourceGroup {
 		return []api.Series{{Name: "billing", Topic: "orders"}, {Name: "billing", Topic: "secret"},
@@ -136,6 +140,9 @@ func TestWhatIsLeftOut(t *testing.T) {
 	}
 	if groups, err := b.ListGroups(ctx); err != nil || len(groups) != 1 || groups[0].Group != "billing" {
 		t.Errorf("groups: %+v, %v", groups, err)
+	}
+	if groups, err := b.ListGroupsHere(ctx); err != nil || len(groups) != 1 || groups[0].Group != "billing" {
+		t.Errorf("groups of this broker: %+v, %v", groups, err)
 	}
 	for kind, want := range map[api.ResourceType]string{api.ResourceTopic: "orders", api.ResourceGroup: "billing"} {
 		if series, err := b.History(ctx, api.HistoryRequest{Type: kind}); err != nil || len(series) != 1 ||

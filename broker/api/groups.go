@@ -165,6 +165,9 @@ type OffsetCommit struct {
 // GroupAdmin is what operators do with groups. Any broker answers, asking the coordinators.
 type GroupAdmin interface {
 	ListGroups(ctx context.Context) ([]GroupSummary, error)
+	// ListGroupsHere lists those that this broker coordinates. CodeCoordinatorNotAvailable while one of its coordinators
+	// is starting.
+	ListGroupsHere(ctx context.Context) ([]GroupSummary, error)
 	// DescribeGroup includes offsets and lag.
 	DescribeGroup(ctx context.Context, group string) (GroupDescription, error)
 	DeleteGroup(ctx context.Context, group string) error

@@ -70,7 +70,7 @@ var ordinary = map[string]string{
 	"FindTransactionCoordinator": "reads", "InitTransactions": "producers do it", "AddPartitions": "the same",
 	"AddGroup":                 "the same",
 	"CommitTransactionOffsets": "the same", "EndTransaction": "the same", "ListTransactions": "reads",
-	"DescribeTransaction": "reads", "ListTransactionsHere": "reads",
+	"DescribeTransaction": "reads", "ListTransactionsHere": "reads", "ListGroupsHere": "reads",
 	"FindCoordinator": "reads", "JoinGroup": "members do it", "SyncGroup": "the same", "JoinAndSync": "the same",
 	"Heartbeat":  "the same",
 	"LeaveGroup": "the same", "CommitOffsets": "the same", "FetchOffsets": "reads", "DescribeTopic": "reads",

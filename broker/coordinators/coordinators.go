@@ -186,6 +186,18 @@ func (f *Finder) All() iter.Seq2[*replicas.Replica, *Pair] {
 	}
 }
 
+// CheckAllServe returns CodeCoordinatorNotAvailable if this broker leads a partition of Topic besides those that have
+// answered. A list would lack what that partition has.
+func (f *Finder) CheckAllServe(answered []int32) error {
+	for _, h := range f.route.Replicas().All() {
+		if h.TP.Topic == Topic && h.Leads() && !slices.Contains(answered, h.TP.Partition) {
+			return api.Errorf(api.CodeCoordinatorNotAvailable, "a coordinator of broker %d is starting: try again shortly",
+				f.route.ID)
+		}
+	}
+	return nil
+}
+
 // AskAll asks all brokers that have coordinators, for as long as two calls may take: see route.AskLeaders. Before Topic
 // is made, there are none.
 func AskAll[T any](

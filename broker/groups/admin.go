@@ -110,9 +110,23 @@ func (g *Groups) ListGroups(ctx context.Context) ([]api.GroupSummary, error) {
 			groups[s.Group] = s
 		}
 	}
-	return slices.SortedFunc(maps.Values(groups),
-		func(x, y api.GroupSummary) int { return strings.Compare(x.Group, y.Group) }), nil
+	return slices.SortedFunc(maps.Values(groups), byName), nil
 }
+
+// ListGroupsHere implements api.GroupAdmin.
+func (g *Groups) ListGroupsHere(ctx context.Context) ([]api.GroupSummary, error) {
+	r, err := g.listHere(ctx)
+	if err == nil {
+		err = g.cfg.Coordinators.CheckAllServe(r.Partitions)
+	}
+	if err != nil {
+		return nil, g.route.Error(err, nil)
+	}
+	slices.SortFunc(r.Groups, byName)
+	return r.Groups, nil
+}
+
+func byName(x, y api.GroupSummary) int { return strings.Compare(x.Group, y.Group) }
 
 // askCoordinator sends an operator's request to the group's coordinator, wherever it is; once again if it has just
 // moved.

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flotilla-log/flotilla/broker/api"
 )
 
 // ListGroups, versions 0 to 5. v3: flexible; v4: filter by state (KIP-518); v5: filter by type (KIP-848). Each broker
@@ -13,13 +15,16 @@ import (
 
 func (s *service) listGroups(ctx context.Context, _ *request, req *kmsg.ListGroupsRequest) reply {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
-	groups, err := s.broker.ListGroups(ctx)
+	groups, err := s.broker.ListGroupsHere(ctx)
 	if err != nil {
 		resp.ErrorCode = codeOf(err, group)
+		if api.CodeOf(err).Retriable() {
+			resp.ErrorCode = errCoordinatorLoading // Java's client does not try again after NOT_COORDINATOR
+		}
 		return resp
 	}
 	for _, g := range groups {
-		if g.Coordinator != s.opts.Self || !among(req.StatesFilter, g.State) || !among(req.TypesFilter, g.Type) {
+		if !among(req.StatesFilter, g.State) || !among(req.TypesFilter, g.Type) {
 			continue
 		}
 		out := kmsg.NewListGroupsResponseGroup()

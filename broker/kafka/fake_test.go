@@ -266,9 +266,9 @@ func (f *fakeBroker) DescribeTopic(_ context.Context, name string) (api.TopicDes
 }
 func (f *fakeBroker) ListTopics(context.Context, bool) ([]api.TopicSummary, error) { return nil, nil }
 
-func (f *fakeBroker) ListGroups(context.Context) ([]api.GroupSummary, error) {
-	return []api.GroupSummary{{Group: "g", State: "Stable", ProtocolType: "consumer", Coordinator: 1},
-		{Group: "elsewhere", Coordinator: 2}}, nil
+func (f *fakeBroker) ListGroups(context.Context) ([]api.GroupSummary, error) { return nil, nil }
+func (f *fakeBroker) ListGroupsHere(context.Context) ([]api.GroupSummary, error) {
+	return []api.GroupSummary{{Group: "g", State: "Stable", ProtocolType: "consumer", Coordinator: 1}}, nil
 }
 func (f *fakeBroker) DescribeGroup(_ context.Context, name string) (api.GroupDescription, error) {
 	if name != "g" {

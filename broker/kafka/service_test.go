@@ -39,8 +39,8 @@ func TestCallers(t *testing.T) {
 	}
 }
 
-// blocking is a broker on which ListGroups, which only reads, and DeleteGroup, which changes something, wait until end
-// is closed.
+// blocking is a broker on which ListGroupsHere, which only reads, and DeleteGroup, which changes something, wait until
+// end is closed.
 type blocking struct {
 	api.Broker
 	began chan context.Context
@@ -56,7 +56,7 @@ func (b *blocking) block(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (b *blocking) ListGroups(ctx context.Context) ([]api.GroupSummary, error) {
+func (b *blocking) ListGroupsHere(ctx context.Context) ([]api.GroupSummary, error) {
 	return nil, b.block(ctx)
 }
 

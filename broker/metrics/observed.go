@@ -300,6 +300,11 @@ func (o *observed) ListGroups(ctx context.Context) ([]api.GroupSummary, error) {
 	return res, o.saw("ListGroups", err)
 }
 
+func (o *observed) ListGroupsHere(ctx context.Context) ([]api.GroupSummary, error) {
+	res, err := o.next.ListGroupsHere(ctx)
+	return res, o.saw("ListGroupsHere", err)
+}
+
 func (o *observed) DescribeGroup(ctx context.Context, group string) (api.GroupDescription, error) {
 	res, err := o.next.DescribeGroup(ctx, group)
 	return res, o.saw("DescribeGroup", err)

@@ -124,11 +124,8 @@ func (t *Transactions) ListTransactionsHere(ctx context.Context) ([]api.Transact
 	if err != nil {
 		return nil, t.route.Error(err, nil)
 	}
-	for _, h := range t.route.Replicas().All() {
-		if h.TP.Topic == coordinators.Topic && h.Leads() && !slices.Contains(r.Partitions, h.TP.Partition) {
-			return nil, api.Errorf(api.CodeCoordinatorNotAvailable,
-				"a coordinator of broker %d is starting: try again shortly", t.route.ID)
-		}
+	if err := t.cfg.Coordinators.CheckAllServe(r.Partitions); err != nil {
+		return nil, err
 	}
 	return r.Transactions, nil
 }
