@@ -177,7 +177,12 @@ func (a *app) waitDrained(ctx context.Context, admin *client.Admin, id int32) er
 			return err
 		}
 		if !slices.ContainsFunc(s.Brokers, func(b client.BrokerStatus) bool { return b.ID == id }) {
-			return nil // drained, stopped and forgotten
+			// A broker that has just started may not know all the others. A decommission goes by the current metadata.
+			if _, err := admin.Decommission(ctx, id); errors.Is(err, client.CodeUnknownBroker) {
+				return nil // drained, stopped and forgotten
+			} else if err != nil {
+				return err
+			}
 		}
 		for _, b := range s.Brokers {
 			if b.ID != id {
