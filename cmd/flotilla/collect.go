@@ -114,8 +114,14 @@ func (t *tuner) tick(now heapState) {
 }
 
 // collected raises the percentage right after a collection, if a load has begun or replicas are opening. By the next
-// tick a small heap would have been collected dozens of times, and thousands of replicas would be open.
+// tick a small heap would have been collected dozens of times, and thousands of replicas would be open. It lowers the
+// percentage if the heap has grown, or a large heap could grow tenfold until the next tick.
 func (t *tuner) collected(now heapState) {
+	spare := uint64(collectSpare)
+	if now.goroutines >= openingFrom {
+		spare = openingSpare
+	}
+	t.percent = min(t.percent, sparePercent(spare, now.live, collectMost))
 	allocated := now.allocated - t.last.allocated
 	if idleFor(0, allocated, now.live) == 0 && underLoad(allocated, t.last.live, now.live) {
 		t.percent, t.idle = sparePercent(collectSpare, now.live, collectMost), 0

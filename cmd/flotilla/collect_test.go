@@ -69,3 +69,11 @@ func TestTunerWhenALoadBegins(t *testing.T) {
 		t.Errorf("under load: %d percent", tuned.percent)
 	}
 }
+
+// TestTunerWhenTheHeapGrows: the percentage for a small heap does not hold for a large one until the next tick.
+func TestTunerWhenTheHeapGrows(t *testing.T) {
+	tuned := tuner{percent: collectMost, last: heapState{live: 12 << 20}}
+	if tuned.collected(heapState{allocated: 120 << 20, live: collectSpare}); tuned.percent != collectBusy {
+		t.Errorf("%d percent of %d bytes may be garbage", tuned.percent, collectSpare)
+	}
+}
