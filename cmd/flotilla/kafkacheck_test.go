@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -71,5 +72,14 @@ func TestKafkaCheckLogsIn(t *testing.T) {
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
+	}
+}
+
+// Kafka takes 0 for the shortest session. The flag does not.
+func TestAdviceForNoShortestSession(t *testing.T) {
+	var j kafkaJudge
+	j.brokers(map[string]string{"group.min.session.timeout.ms": "0"})
+	if got := fmt.Sprint(j.findings); !strings.Contains(got, "--min-session-timeout 1ms") {
+		t.Error(got)
 	}
 }

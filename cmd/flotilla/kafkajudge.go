@@ -194,8 +194,9 @@ func (j *kafkaJudge) durationFlag(set map[string]string, key, flag string, usual
 	}
 	if n, err := strconv.ParseInt(set[key], 10, 32); err == nil && n != int64(usual/unit) {
 		const century = 100 * 365 * 24 * time.Hour // more may not fit a Duration
+		n = min(max(n, 1), int64(century/unit))    // the flags refuse 0
 		j.add(findingByHand, "brokers: "+key+"="+set[key],
-			fmt.Sprintf("start all brokers with %s %s", flag, time.Duration(min(n, int64(century/unit)))*unit))
+			fmt.Sprintf("start all brokers with %s %s", flag, time.Duration(n)*unit))
 	}
 }
 
