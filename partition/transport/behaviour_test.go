@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -744,5 +745,35 @@ func TestNoPipelineBeforeCommands(t *testing.T) {
 	leader.carries(&raft.AppendEntriesRequest{Entries: []*raft.Log{{Type: raft.LogNoop}, {Type: raft.LogBarrier}}})
 	if _, err := leader.AppendEntriesPipeline("2", "2"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
 		t.Errorf("a pipeline: %v", err)
+	}
+}
+
+// TestQuiet: only commands that a follower takes end its quiet, and they do so for quietAfter.
+func TestQuiet(t *testing.T) {
+	noop := entry(4, 0)
+	noop.Entries[0].Type = raft.LogNoop
+	for name, c := range map[string]struct {
+		req    *raft.AppendEntriesRequest
+		answer *raft.AppendEntriesResponse
+		quiet  bool
+	}{
+		"a command":         {entry(4, 10), success, false},
+		"a refused command": {entry(4, 10), &raft.AppendEntriesResponse{Term: 2}, true},
+		"a leader's no-op":  {noop, success, true},
+		"no entries":        {&raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 4}, success, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := &Group{t: &Transport{start: time.Now()}}
+			time.Sleep(time.Hour)
+			if err := g.check(&served{rpc: raft.RPC{Command: c.req}}, raft.RPCResponse{Response: c.answer}); err != nil {
+				t.Fatal(err)
+			}
+			if time.Sleep(quietAfter - 1); g.Quiet() != c.quiet {
+				t.Errorf("after %s: quiet is %v", name, g.Quiet())
+			}
+			if time.Sleep(1); !g.Quiet() {
+				t.Errorf("not quiet %v after %s", quietAfter, name)
+			}
+		})
 	}
 }
