@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/queues"
 	"github.com/flotilla-log/flotilla/broker/records"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
@@ -61,6 +62,17 @@ func (b *Broker) AppendBy(ctx context.Context, wrap func(calls.Peers) calls.Peer
 	defer l.Close()
 	_, err := l.AppendAnywhere(ctx, req)
 	return err
+}
+
+// QueuesBy calls f with queues that ask other peers, which wrap makes of the real ones.
+func (b *Broker) QueuesBy(wrap func(calls.Peers) calls.Peers, f func(api.Queues) error) error {
+	cfg := b.route.Config
+	cfg.Peers = wrap(cfg.Peers)
+	r := route.New(cfg)
+	defer r.Close()
+	q := queues.New(r, queues.Config{})
+	defer q.Close()
+	return f(q)
 }
 
 // CompareClocks asks the other brokers, and returns by how much this one corrects its clock.

@@ -29,6 +29,7 @@ type adminRequest struct {
 	Op     operation
 	Browse api.BrowseRequest // all but opBrowse and opSeek use only its QueueRef
 	To     api.QueuePosition
+	ID     callID // of opPurge and opGoTo
 }
 
 type adminReply struct {
@@ -57,7 +58,7 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 			messages, err = p.Browse(ctx, name, req.Browse.From, req.Browse.Max, receiveBytes)
 			out.Messages = append(out.Messages, toDeliveries(p, messages)...)
 		case opPurge:
-			err = p.Purge(ctx, name)
+			err = q.done.once(req.ID, p.id, func() error { return p.Purge(ctx, name) })
 		case opList:
 			out.Subscribers = append(out.Subscribers, p.Subscribers()...)
 		case opDrop:
@@ -68,7 +69,7 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 				err = p.Seek(ctx, name, req.Browse.From, false)
 			}
 		case opGoTo:
-			err = q.goTo(ctx, p, req.Browse.QueueRef, req.To)
+			err = q.done.once(req.ID, p.id, func() error { return q.goTo(ctx, p, req.Browse.QueueRef, req.To) })
 		default:
 			err = api.Errorf(api.CodeInvalidRequest, "broker %d does not know the queue operation %q", q.route.ID, req.Op)
 		}
@@ -153,7 +154,7 @@ func (q *Queues) BrowseMessages(ctx context.Context, req api.BrowseRequest) ([]a
 
 // PurgeQueue implements api.Queues.
 func (q *Queues) PurgeQueue(ctx context.Context, ref api.QueueRef) error {
-	_, err := q.askAll(ctx, adminRequest{Op: opPurge, Browse: api.BrowseRequest{QueueRef: ref}})
+	_, err := q.askAll(ctx, adminRequest{Op: opPurge, Browse: api.BrowseRequest{QueueRef: ref}, ID: newCallID()})
 	return err
 }
 

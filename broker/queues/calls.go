@@ -94,6 +94,7 @@ func adminRequestFields(f *calls.Fields, r *adminRequest) {
 	calls.Int(f, &r.To.Timestamp)
 	calls.String(f, &r.To.Like)
 	calls.Bool(f, &r.To.Begin)
+	calls.Uint(f, &r.ID)
 }
 
 func positionFields(f *calls.Fields, p *api.SharePosition) {

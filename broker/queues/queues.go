@@ -7,6 +7,7 @@
 //	dead.go                         messages that no worker could deal with
 //	subscriptions.go                subscriptions to one topic, and where they go on
 //	admin.go                        counting, browsing and emptying queues
+//	once.go                         purges and seeks that arrive twice
 //	calls.go                        what brokers ask one another for all that
 package queues
 
@@ -51,6 +52,7 @@ type Queues struct {
 	settles  *calls.Batches[settleRequest, []*api.Error]
 	lookouts lookouts
 	spread   spread
+	done     doneCalls
 }
 
 var _ api.Queues = (*Queues)(nil)
