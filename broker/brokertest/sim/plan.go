@@ -35,6 +35,7 @@ type Plan struct {
 	// Jobs: workers receive the messages of a queue.
 	Jobs  bool
 	Queue working.Kind
+	Extra working.Extra
 	// Table: transactions overwrite the keys of a compacted topic.
 	Table bool
 	// Retention: topics lose their oldest segments by age and by size, and so does the queue, if there is one.
@@ -124,6 +125,9 @@ func (p Plan) String() string {
 	if p.Jobs {
 		fmt.Fprintln(&b, "with a queue")
 	}
+	if p.Extra != "" {
+		fmt.Fprintln(&b, "with", p.Extra)
+	}
 	if p.Table {
 		fmt.Fprintln(&b, "with a compacted topic")
 	}
@@ -203,10 +207,12 @@ var kinds = []kind{
 // Random makes a plan out of a seed. Every fourth seed is an operator's. Of the others, three in four are small: they
 // have a few faults close together, and only some of the clients. Every third seed has transactions, the one after it
 // a queue, and the next one a compacted topic. Seeds that end in 75 to 99 have retention, unless a clock jumps: the
-// checks of retention tell a record's age by one clock.
+// checks of retention tell a record's age by one clock. A third of the queues gets duplicates, and another third is
+// purged.
 func Random(seed uint64) Plan {
 	p := random(seed)
 	p.Copies, p.Jobs, p.Table = seed%3 == 0, seed%3 == 1, seed%3 == 2
+	p.Extra = map[uint64]working.Extra{4: working.Duplicates, 7: working.Purges}[seed%9]
 	if seed%100 >= 75 && !slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Fault == "clock" }) {
 		p.Retention = true
 		moved := strings.NewReplacer("events/0", "aged/0", "events/1", "sized/0", "trimmed/0", "aged-table/0")

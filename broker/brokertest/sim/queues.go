@@ -13,7 +13,7 @@ import (
 func (w *workload) startWorking(rng *rand.Rand) error {
 	w.working = &working.Work{
 		Rec: w.rec, Client: w.client, NewClient: func() (*client.Client, error) { return w.newClient() },
-		Produced: w.produced, Kind: w.queue,
+		Produced: w.produced, Kind: w.queue, Extra: w.extra,
 		Note: w.note, Calm: w.calm.Load, Settings: map[string]string{"segment.bytes": "65536"}, Rand: rng,
 		Rest: func() error {
 			if w.calm.Load() { // no more messages once the faults are over

@@ -89,6 +89,7 @@ func Run(p Plan, log hclog.Logger) Result {
 	r.work = newWorkload(r.c, r.rec, p.Pace)
 	r.work.flush, r.work.absent, r.work.operated = p.Flush, p.Absent, p.Operated
 	r.work.copies, r.work.careless, r.work.jobs, r.work.queue = p.Copies, p.Careless, p.Jobs, p.Queue
+	r.work.extra = p.Extra
 	if p.Table {
 		r.work.table, r.c.Tune = &table{possible: map[string][]string{}}, compactOften
 	}

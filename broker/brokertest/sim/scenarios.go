@@ -215,6 +215,8 @@ var scenarios = []Plan{
 	onQueue("queue-order", working.Ordered, 10*milli),
 	// Workers wait for messages, so these are locked by the entries that bring them.
 	onQueue("queue-waiting", working.Plain, 30*milli),
+	withExtra(working.Duplicates, onQueue("queue-duplicates", working.Ordered, 20*milli)),
+	withExtra(working.Purges, onQueue("queue-purges", working.Priorities, 20*milli)),
 	// Replicas are away while the others compact, and one is rebuilt from a log with gaps.
 	withTable(scenario("table", fast,
 		Step{At: 1000 * milli, Fault: "isolate", Victim: "1", For: 1500 * milli},
@@ -288,6 +290,11 @@ func onQueue(name string, kind working.Kind, pace time.Duration) Plan {
 		Step{At: 3200 * milli, Fault: "power-all", For: 100 * milli},
 		Step{At: 4000 * milli, Fault: "rolling", For: 150 * milli})
 	p.Jobs, p.Queue, p.Pace = true, kind, pace
+	return p
+}
+
+func withExtra(extra working.Extra, p Plan) Plan {
+	p.Extra, p.Absent = extra, allWork
 	return p
 }
 

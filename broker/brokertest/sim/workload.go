@@ -44,6 +44,7 @@ type workload struct {
 	copying          *copying.Work
 	jobs             bool          // as in the plan
 	queue            working.Kind  // likewise
+	extra            working.Extra // likewise
 	working          *working.Work // nil: there is no queue
 	table            *table        // nil: there is no compacted topic
 	pad              [padBytes]byte

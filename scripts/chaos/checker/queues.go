@@ -10,7 +10,7 @@ import (
 
 // The anomalies of queues.
 const (
-	// DeliveredAgain: somebody got a message after it was accepted or rejected.
+	// DeliveredAgain: somebody got a message after it was accepted, rejected or purged.
 	DeliveredAgain Kind = "delivery of a settled message"
 	// TwoHolders: somebody got a message while another worker had it.
 	TwoHolders Kind = "two holders of a message"
@@ -26,6 +26,8 @@ const (
 	Overdue Kind = "due message late"
 	// OutOfTurn: somebody got a message while one before it with the same key was not settled.
 	OutOfTurn Kind = "order of a key broken"
+	// SameID: somebody got a record, or it became a dead letter, although one before it in the log has its ID.
+	SameID Kind = "second message with an ID"
 )
 
 // lateMost is no measure of speed: it finds messages that nobody thinks of when they are due, until something else
@@ -36,6 +38,12 @@ const lateMost = 10 * time.Second
 type place struct {
 	partition history.Partition
 	offset    int64
+}
+
+// sent is one record.
+type sent struct {
+	partition history.Partition
+	value     string
 }
 
 // ends says that a settlement may have ended the message.
@@ -51,14 +59,11 @@ func (c *check) queues() {
 		deliveries[at] = append(deliveries[at], d)
 	}
 	ended := map[place]bool{} // messages that may be settled
-	for _, s := range c.h.Settlements {
+	messages := c.messages()
+	for _, s := range slices.Concat(c.h.Settlements, c.purged(messages)) {
 		at := place{s.Partition, s.Offset}
 		settlements[at] = append(settlements[at], s)
 		ended[at] = ended[at] || ends(s)
-	}
-	type sent struct {
-		partition history.Partition
-		value     string
 	}
 	timed := map[sent]history.Produce{}
 	for _, p := range c.h.Produces {
@@ -98,20 +103,72 @@ func (c *check) queues() {
 					max(last.Count, len(list)), q.MostDeliveries)
 			}
 		}
-		c.inTime(q, deliveries)
+		c.inTime(q, messages, deliveries)
 		if q.Order {
-			c.inTurn(q.Partition, deliveries, settlements)
+			c.inTurn(q.Partition, messages, deliveries, settlements)
 		}
 		if !q.Drained {
 			continue
 		}
-		for _, p := range c.h.Produces {
-			if p.Partition == q.Partition && p.Outcome == history.OK && p.Offset != history.Unassigned &&
-				!ended[place{p.Partition, p.Offset}] {
+		for _, p := range messages {
+			if p.Partition == q.Partition && !ended[place{p.Partition, p.Offset}] {
 				c.report(LostMessage, "%s offset %d: %q, acknowledged at %s", p.Partition, p.Offset, p.Value, ms(p.End))
 			}
 		}
 	}
+}
+
+// messages returns the records of queues that are known to be stored, without the duplicates of an ID. It reports the
+// duplicates that came out of their queue.
+func (c *check) messages() (list []history.Produce) {
+	came := map[sent]int64{} // offsets
+	for _, d := range c.h.Deliveries {
+		came[sent{d.Partition, d.Value}] = d.Offset
+	}
+	for _, s := range c.h.Settlements {
+		if s.Value != "" {
+			came[sent{s.Partition, s.Value}] = s.Offset
+		}
+	}
+	for _, p := range c.h.Produces {
+		if offset, ok := came[sent{p.Partition, p.Value}]; ok && p.Outcome == history.Unknown {
+			p.Offset = offset
+		}
+		if p.Offset != history.Unassigned &&
+			slices.ContainsFunc(c.h.Queues, func(q history.Queue) bool { return q.Partition == p.Partition }) {
+			list = append(list, p)
+		}
+	}
+	slices.SortFunc(list, func(a, b history.Produce) int { return cmp.Compare(a.Offset, b.Offset) })
+	first := map[sent]int64{} // offsets, by ID
+	return slices.DeleteFunc(list, func(p history.Produce) bool {
+		offset, duplicate := first[sent{p.Partition, p.ID}]
+		if _, ok := came[sent{p.Partition, p.Value}]; ok && duplicate {
+			c.report(SameID, "%s offset %d: offset %d has the ID %q, too", p.Partition, p.Offset, offset, p.ID)
+		} else if !duplicate && p.ID != "" {
+			first[sent{p.Partition, p.ID}] = p.Offset
+		}
+		return duplicate
+	})
+}
+
+// purged turns purges into settlements. A purge ends the messages that were acknowledged before it began. It may end
+// those that were sent before it returned, and any other if its outcome is unknown.
+func (c *check) purged(messages []history.Produce) (list []history.Settlement) {
+	for _, purge := range c.h.Purges {
+		for _, p := range messages {
+			if p.Partition.Topic != purge.Topic || purge.Outcome == history.OK && p.Start > purge.End {
+				continue
+			}
+			s := history.Settlement{Span: purge.Span, Partition: p.Partition, Offset: p.Offset, Verb: history.Accept,
+				Outcome: history.Unknown}
+			if p.Outcome == history.OK && p.End < purge.Start {
+				s.Outcome = purge.Outcome
+			}
+			list = append(list, s)
+		}
+	}
+	return list
 }
 
 // holders checks two deliveries of a message, one after the other. The first worker's lock began at some moment of its
@@ -138,8 +195,8 @@ func (c *check) holders(at place, first, second history.Delivery, said []history
 }
 
 // inTime checks messages that were due when nothing was broken any more.
-func (c *check) inTime(q history.Queue, deliveries map[place][]history.Delivery) {
-	for _, p := range c.h.Produces {
+func (c *check) inTime(q history.Queue, messages []history.Produce, deliveries map[place][]history.Delivery) {
+	for _, p := range messages {
 		if p.Partition != q.Partition || q.Calm == 0 || p.Due < q.Calm || p.Expires > 0 || p.Outcome != history.OK {
 			continue
 		}
@@ -154,16 +211,16 @@ func (c *check) inTime(q history.Queue, deliveries map[place][]history.Delivery)
 // inTurn checks each delivery of a message with a key: those before it with this key have ended by then, or the worker
 // got them by the same call.
 func (c *check) inTurn(
-	part history.Partition, deliveries map[place][]history.Delivery, settlements map[place][]history.Settlement,
+	part history.Partition, messages []history.Produce,
+	deliveries map[place][]history.Delivery, settlements map[place][]history.Settlement,
 ) {
 	keys := map[string][]history.Produce{}
-	for _, p := range c.h.Produces {
-		if p.Partition == part && p.Key != "" && p.Outcome == history.OK {
+	for _, p := range messages {
+		if p.Partition == part && p.Key != "" {
 			keys[p.Key] = append(keys[p.Key], p)
 		}
 	}
 	for _, list := range keys {
-		slices.SortFunc(list, func(a, b history.Produce) int { return cmp.Compare(a.Offset, b.Offset) })
 		for i, p := range list {
 			for _, d := range deliveries[place{part, p.Offset}] {
 				for _, before := range list[:i] {
@@ -173,7 +230,9 @@ func (c *check) inTurn(
 					together := slices.ContainsFunc(deliveries[at], func(o history.Delivery) bool {
 						return o.Worker == d.Worker && o.Start == d.Start
 					})
-					if !over && !together {
+					// Nobody knows when a message became a dead letter. But it was not over if it came again afterwards.
+					again := slices.ContainsFunc(deliveries[at], func(o history.Delivery) bool { return o.Start > d.End })
+					if (!over || again) && !together {
 						c.report(OutOfTurn, "%s offset %d: worker %s got it at %s, while offset %d with the same key was not settled",
 							part, p.Offset, d.Worker, ms(d.End), before.Offset)
 					}

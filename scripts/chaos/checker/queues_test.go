@@ -52,6 +52,16 @@ func TestQueueAnomalies(t *testing.T) {
 			h.Deliveries = append(h.Deliveries, d)
 		}
 	}
+	// purge has a purge in place of the first message's settlement.
+	purge := func(at history.Span, outcome history.Outcome) func(*history.History) {
+		return func(h *history.History) {
+			h.Produces, h.Finals[0].Records = h.Produces[:1], h.Finals[0].Records[:1]
+			h.Produces[0].Span, h.Deliveries, h.Settlements = span(4, 5), h.Deliveries[:1], nil
+			h.Purges = []history.Purge{{Span: at, Topic: p0.Topic, Outcome: outcome}}
+		}
+	}
+	// repeat has the third message be a repetition of the first one.
+	repeat := func(h *history.History) { h.Produces[0].ID, h.Produces[2].ID = "id", "id" }
 	for name, tc := range map[string]struct {
 		want  []Kind
 		spoil func(h *history.History)
@@ -77,6 +87,27 @@ func TestQueueAnomalies(t *testing.T) {
 		"due, and nobody thinks of it": {[]Kind{Overdue}, func(h *history.History) {
 			h.Produces[0].Key = ""
 			h.Deliveries[0].Span, h.Settlements[0].Span = span(10, 10_012), span(10_013, 10_014)
+		}},
+		"one before it with its key becomes a dead letter only later": {[]Kind{OutOfTurn}, func(h *history.History) {
+			h.Produces[2].Key, h.Produces[0].Key, h.Settlements[1].Span = "k", "", history.Span{}
+		}},
+		"purged":                      {nil, purge(span(13, 14), history.OK)},
+		"purged, and given out":       {[]Kind{DeliveredAgain}, purge(span(6, 7), history.OK)},
+		"lost after a purge":          {[]Kind{LostMessage}, purge(span(2, 3), history.OK)},
+		"a purge that may come later": {nil, purge(span(2, 3), history.Unknown)},
+		"a duplicate is given out":    {[]Kind{SameID}, repeat},
+		"a duplicate of what nobody has acknowledged is given out": {[]Kind{SameID}, func(h *history.History) {
+			repeat(h)
+			h.Produces[0].Outcome, h.Produces[0].Offset = history.Unknown, history.Unassigned
+		}},
+		"a duplicate is left out": {nil, func(h *history.History) {
+			repeat(h)
+			h.Deliveries, h.Settlements = h.Deliveries[:3], h.Settlements[:2]
+		}},
+		"left out for what was never stored": {[]Kind{LostMessage}, func(h *history.History) {
+			h.Produces[2].ID, h.Deliveries, h.Settlements = "id", h.Deliveries[:3], h.Settlements[:2]
+			h.Produces = append(h.Produces, history.Produce{Partition: p0, Value: "w", ID: "id", Outcome: history.Unknown,
+				Offset: history.Unassigned, Expected: history.Unassigned})
 		}},
 		"a message nobody sent": {[]Kind{NeverSent, Inconsistent},
 			func(h *history.History) { h.Deliveries[0].Value = "ghost" }},

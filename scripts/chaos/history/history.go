@@ -69,6 +69,8 @@ type Produce struct {
 	Due, Expires time.Duration
 	// Key is that of a message of a queue with an order; empty: it has none.
 	Key string
+	// ID is for a queue that looks for duplicates. Of the records with one ID, the first is the message.
+	ID string
 }
 
 // Read is one record that a poll returned.
@@ -207,6 +209,7 @@ type History struct {
 
 	Deliveries  []Delivery
 	Settlements []Settlement
+	Purges      []Purge
 	Queues      []Queue
 }
 
@@ -264,6 +267,9 @@ func (r *Recorder) Delivery(op Delivery) { add(r, &r.h.Deliveries, op) }
 
 // Settlement adds op.
 func (r *Recorder) Settlement(op Settlement) { add(r, &r.h.Settlements, op) }
+
+// Purge adds a purge.
+func (r *Recorder) Purge(op Purge) { add(r, &r.h.Purges, op) }
 
 // Queue adds a queue.
 func (r *Recorder) Queue(q Queue) { add(r, &r.h.Queues, q) }

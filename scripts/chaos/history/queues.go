@@ -35,6 +35,14 @@ type Settlement struct {
 	Verb      Verb
 	Lock      time.Duration // of Extend, from some moment in the Span on
 	Outcome   Outcome
+	Value     string // of the message, if this is its dead letter
+}
+
+// Purge is a call that ends all messages of a queue.
+type Purge struct {
+	Span
+	Topic   string
+	Outcome Outcome // OK or Unknown
 }
 
 // Verb is what a worker says about a message.

@@ -1,6 +1,7 @@
 // Package working is what chaos runs and the simulation do with queues: workers receive messages, and accept most of
 // them. Some they release, reject or extend, and some they abandon, as a worker does that dies. Some messages are due
-// later, and some expire. The queue may have priorities, or an order. All goes into a history, for package checker.
+// later, and some expire. The queue may have priorities, or an order. Messages may be sent several times with
+// one ID, or the queue may be purged. All goes into a history, for package checker.
 package working
 
 import (
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/scripts/chaos/history"
 )
 
@@ -26,9 +28,10 @@ const (
 	partitions = 2
 	workers    = 3
 	// lock is short, so that locks end during the faults, too.
-	lock         = 1500 * time.Millisecond
-	deliveries   = 6
-	settleWithin = 10 * time.Second
+	lock          = 1500 * time.Millisecond
+	deliveries    = 6
+	settleWithin  = 10 * time.Second
+	deliverWithin = 45 * time.Second
 	// lateMost is how much later messages are due. It is long enough for them to wait in the log, where brokers keep only
 	// a few in memory.
 	lateMost = 14 * time.Second
@@ -36,6 +39,10 @@ const (
 	keys = 12
 	// last is how many messages are sent to each partition when the faults are over, due one after the other.
 	last = 12
+	// giveUp is how long a sender waits for an outcome before it sends a message again with the same ID.
+	giveUp = 300 * time.Millisecond
+	// purgeMost is the longest pause between two purges.
+	purgeMost = 3 * time.Second
 )
 
 // Kind is how a queue chooses among its messages.
@@ -49,7 +56,16 @@ const (
 	Plain
 )
 
-// Work is the work on one cluster. All fields are needed, but for Kind.
+// Extra is what happens to a queue besides. There is only one at a time, as a purge makes a queue forget its IDs.
+type Extra string
+
+// The extras. A queue with Duplicates has no priorities.
+const (
+	Duplicates Extra = "duplicates"
+	Purges     Extra = "purges"
+)
+
+// Work is the work on one cluster. All fields are needed, but for Kind and Extra.
 type Work struct {
 	Rec       *history.Recorder
 	Client    *client.Client
@@ -64,9 +80,10 @@ type Work struct {
 	Settings map[string]string // of the topics
 	Rand     *rand.Rand
 	Kind     Kind
+	Extra    Extra
 
 	ctx   context.Context
-	ended atomic.Int32
+	busy  atomic.Int32  // how many goroutines still send or purge
 	order bool          // of the queue, by key
 	calm  time.Duration // when the last messages were sent
 }
@@ -101,6 +118,10 @@ func (w *Work) Start(ctx context.Context, wg *sync.WaitGroup) error {
 	case Ordered:
 		queue["queue.order"], w.order = "key", true
 	}
+	if w.Extra == Duplicates {
+		delete(queue, "queue.priorities")
+		queue["queue.dedup.ms"] = strconv.FormatInt(time.Hour.Milliseconds(), 10)
+	}
 	maps.Copy(queue, w.Settings)
 	for _, spec := range []client.TopicSpec{
 		{Name: deadTopic, Partitions: 1, ReplicationFactor: 3, Settings: w.Settings},
@@ -112,7 +133,13 @@ func (w *Work) Start(ctx context.Context, wg *sync.WaitGroup) error {
 	}
 	for part := range int32(partitions) {
 		rng := fork(w.Rand)
+		w.busy.Add(1)
 		wg.Go(func() { w.send(part, rng) })
+	}
+	if w.Extra == Purges {
+		rng := fork(w.Rand)
+		w.busy.Add(1)
+		wg.Go(func() { w.purge(rng) })
 	}
 	for i := range workers {
 		c, err := w.NewClient()
@@ -127,25 +154,61 @@ func (w *Work) Start(ctx context.Context, wg *sync.WaitGroup) error {
 
 // send writes messages to one partition, one after the other.
 func (w *Work) send(part int32, rng *rand.Rand) {
-	defer w.ended.Add(1)
-	p, err := w.producer()
+	defer w.busy.Add(-1)
+	patience := deliverWithin
+	if w.Extra == Duplicates {
+		patience = giveUp
+	}
+	p, err := w.producer(patience)
 	if err != nil {
 		w.Note("jobs", err)
 		return
 	}
+	var failed error // of the message before
+	var id int64
 	for seq := int64(1); w.ctx.Err() == nil && (seq == 1 || w.Rest() == nil); seq++ {
 		m := w.message("job", part, seq)
 		w.timed(m, rng)
-		w.produce(p, m)
+		if w.Extra == Duplicates {
+			switch {
+			case failed != nil: // the same ID again
+			case rng.IntN(4) == 0:
+				id = 1 + rng.Int64N(seq) // most likely that of an earlier message
+			default:
+				id = seq
+			}
+			m.identify(id)
+		}
+		failed = w.produce(p, m)
 	}
 	closing, cancel := context.WithTimeout(context.Background(), settleWithin)
 	defer cancel()
 	_ = p.Close(closing)
 }
 
-func (w *Work) producer() (*client.Producer, error) {
+// purge purges the queue now and then, until the faults are over.
+func (w *Work) purge(rng *rand.Rand) {
+	defer w.busy.Add(-1)
+	for {
+		if pause(w.ctx, time.Duration(rng.Int64N(int64(purgeMost)))); w.ctx.Err() != nil || w.Calm() {
+			return
+		}
+		ctx, cancel := context.WithTimeout(w.ctx, deliverWithin)
+		start := w.Rec.Now()
+		err := w.Client.Queue(Jobs).Purge(ctx)
+		cancel()
+		op := history.Purge{Span: w.Rec.Since(start), Topic: Jobs}
+		if err != nil {
+			op.Outcome = history.Unknown
+			w.Note("purge", err)
+		}
+		w.Rec.Purge(op)
+	}
+}
+
+func (w *Work) producer(patience time.Duration) (*client.Producer, error) {
 	return w.Client.NewProducer(client.WithPartitioner(client.Manual()), client.WithLinger(0),
-		client.WithDeliveryTimeout(45*time.Second))
+		client.WithDeliveryTimeout(patience))
 }
 
 // message is a message to send, and what the history says of it.
@@ -164,11 +227,18 @@ func (w *Work) message(producer string, part int32, seq int64) *message {
 	return m
 }
 
-func (w *Work) produce(p *client.Producer, m *message) {
+func (w *Work) produce(p *client.Producer, m *message) error {
 	done := make(chan error, 1)
 	p.ProduceAsync(context.Background(), &m.Record, func(_ *client.Record, err error) { done <- err })
 	err := <-done
 	w.Produced(m.op, m.now, m.Offset, err)
+	return err
+}
+
+// identify gives a message an ID. Its sender gives up early, so later messages may overtake it.
+func (m *message) identify(id int64) {
+	m.op.ID, m.op.Seq = strconv.FormatInt(id, 10), 0
+	m.Headers = append(m.Headers, client.Header{Key: record.DedupHeader, Value: []byte(m.op.ID)})
 }
 
 // due has a message wait.
@@ -278,8 +348,8 @@ func (w *Work) say(m *client.Message, verb history.Verb) {
 // Done is nil when no message is left. It is called when the faults are over. When the workers have done what waited,
 // it sends some messages that are due soon, which they must get in time.
 func (w *Work) Done(ctx context.Context) error {
-	if w.ended.Load() < partitions {
-		return errors.New("a message is still being sent")
+	if w.busy.Load() > 0 {
+		return errors.New("a message or a purge is still under way")
 	}
 	counts, err := w.Client.Queue(Jobs).Count(ctx)
 	switch {
@@ -298,7 +368,7 @@ func (w *Work) Done(ctx context.Context) error {
 }
 
 func (w *Work) sendLast(ctx context.Context) error {
-	p, err := w.producer()
+	p, err := w.producer(deliverWithin)
 	if err != nil {
 		return err
 	}
@@ -307,7 +377,7 @@ func (w *Work) sendLast(ctx context.Context) error {
 		for seq := int64(1); seq <= last; seq++ {
 			m := w.message("last", part, seq)
 			m.due(time.Duration(seq) * time.Second)
-			w.produce(p, m)
+			_ = w.produce(p, m) // the history has the outcome
 		}
 	}
 	return p.Close(ctx)
@@ -355,7 +425,7 @@ func (w *Work) ReadBack(
 // deadLetter turns a dead letter into the settlement of the message that it was made from. Who settled that message,
 // and when, is not known.
 func deadLetter(r *client.Record) history.Settlement {
-	op := history.Settlement{Verb: history.Reject, Outcome: history.Unknown}
+	op := history.Settlement{Verb: history.Reject, Outcome: history.Unknown, Value: string(r.Value)}
 	for _, h := range r.Headers {
 		n, _ := strconv.ParseInt(string(h.Value), 10, 64)
 		switch h.Key {
