@@ -16,7 +16,8 @@ import (
 //     doubled heap would be wasted memory. One with a trickle of records over many partitions is not idle: it would
 //     collect every second, and each time look at the stacks of thousands of goroutines.
 //   - A broker under load may gather collectSpare first. It allocates what its producers send, and a few kilobytes for
-//     each batch. With a small heap it would collect every second or more often, and appends wait for that.
+//     each batch. With a small heap it would collect every second or more often, and appends wait for that. A load
+//     ends only when the broker is idle: caches that fill make the heap grow, too, and cost nothing to collect.
 //
 // A broker that starts, or creates partitions, counts as busy and not as under load (underLoad). What it allocates
 // then lives long. With much garbage in between, these objects would lie scattered over many pages, and none of the
@@ -101,13 +102,18 @@ type tuner struct {
 	percent int
 	last    heapState // at the last tick
 	idle    int       // ticks in a row
+	loaded  bool      // there was a load since the broker was idle
 }
 
 func (t *tuner) tick(now heapState) {
 	allocated := now.allocated - t.last.allocated
-	t.percent = busyPercent(allocated, t.last.live, now.live)
-	if t.idle = idleFor(t.idle, allocated, now.live); t.idle == idleTicks {
-		t.percent = collectIdle
+	switch t.idle = idleFor(t.idle, allocated, now.live); {
+	case t.idle == idleTicks:
+		t.percent, t.loaded = collectIdle, false
+	case t.loaded || underLoad(allocated, t.last.live, now.live):
+		t.percent, t.loaded = sparePercent(collectSpare, now.live, collectMost), true
+	default:
+		t.percent = collectBusy
 	}
 	t.opening(now)
 	t.last = now
@@ -141,17 +147,9 @@ func sparePercent(spare, live, most uint64) int {
 	return int(min(max(10*spare/max(live, 1)*10, collectBusy), most))
 }
 
-// busyPercent returns by how many percent the heap of a busy broker may grow between two collections, in steps of ten.
-// allocated is what the broker has allocated in the last tick. before and live are what was in use after the last
-// collection, at the tick's beginning and at its end. All are in bytes.
-func busyPercent(allocated, before, live uint64) int {
-	if !underLoad(allocated, before, live) {
-		return collectBusy
-	}
-	return sparePercent(collectSpare, live, collectMost)
-}
-
 // underLoad says that a broker allocates very much, or more than its heap holds while the heap hardly grows.
+// allocated is of one tick. before and live are what was in use after the last collection, at the tick's beginning and
+// at its end. All are in bytes.
 func underLoad(allocated, before, live uint64) bool {
 	return allocated >= loadAllocBytes*uint64(collectEvery/time.Second) ||
 		allocated > live && live < before+allocated/loadGrowth

@@ -3,12 +3,17 @@ package main
 import "testing"
 
 func TestBusyPercent(t *testing.T) {
+	busyPercent := func(allocated, live uint64) int {
+		tuned := tuner{last: heapState{live: live}}
+		tuned.tick(heapState{allocated: allocated, live: live})
+		return tuned.percent
+	}
 	for live, want := range map[uint64]int{0: collectMost, 10 << 20: collectMost, collectSpare / 4: 400,
 		collectSpare / 2: 200, collectSpare: collectBusy, 10 << 30: collectBusy} {
-		if got := busyPercent(10<<30, live, live); got != want {
+		if got := busyPercent(10<<30, live); got != want {
 			t.Errorf("with %d bytes alive: %d percent, want %d", live, got, want)
 		}
-		if got := busyPercent(min(live, 100<<20), live, live); got != collectBusy {
+		if got := busyPercent(min(live, 100<<20), live); got != collectBusy {
 			t.Errorf("with %d bytes alive, and little allocated: %d percent, want %d", live, got, collectBusy)
 		}
 	}
@@ -75,5 +80,22 @@ func TestTunerWhenTheHeapGrows(t *testing.T) {
 	tuned := tuner{percent: collectMost, last: heapState{live: 12 << 20}}
 	if tuned.collected(heapState{allocated: 120 << 20, live: collectSpare}); tuned.percent != collectBusy {
 		t.Errorf("%d percent of %d bytes may be garbage", tuned.percent, collectSpare)
+	}
+}
+
+// TestTunerWhenALoadGoesOn: caches that fill do not end a load, nor does a lighter one. Idleness does.
+func TestTunerWhenALoadGoesOn(t *testing.T) {
+	tuned := tuner{last: heapState{live: 32 << 20}}
+	for i, step := range []struct {
+		allocated, live uint64 // MiB
+		want            int
+	}{
+		{100, 32, 400}, {100, 64, 200}, {60, 64, 200}, {1, 64, 200}, {1, 64, 200}, {1, 64, collectIdle},
+		{60, 64, collectBusy},
+	} {
+		tuned.tick(heapState{allocated: tuned.last.allocated + step.allocated<<20, live: step.live << 20})
+		if tuned.percent != step.want {
+			t.Errorf("tick %d: %d percent, want %d", i, tuned.percent, step.want)
+		}
 	}
 }
