@@ -30,7 +30,8 @@ type fsm struct {
 // applySummary tells what a group of entries changed.
 type applySummary struct {
 	batches, trimmed, config bool
-	bytes                    int64 // of their data
+	bytes                    int64         // of their data
+	last                     raftlog.Index // of the newest
 }
 
 var errSnapshot = errors.New("raft's snapshots are not in use: checkpoints are")
@@ -70,7 +71,7 @@ func (f *fsm) applyAll(logs []*raft.Log, out []any, sum *applySummary) error {
 		}
 		out[i] = res
 		f.sinceCheckpoint += int64(len(l.Data))
-		sum.bytes += int64(len(l.Data))
+		sum.bytes, sum.last = sum.bytes+int64(len(l.Data)), raftlog.Index(l.Index)
 		sum.batches = sum.batches || res.accepted
 		sum.trimmed = sum.trimmed || res.trimmed
 		sum.config = sum.config || res.config

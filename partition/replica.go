@@ -231,6 +231,9 @@ func (r *Replica) applied(sum applySummary) {
 	if sum.batches {
 		r.watchers.advance(r.Offsets())
 	}
+	if r.follows() {
+		r.log.Unneeded(sum.last)
+	}
 	r.uncacher.applied(sum.bytes)
 	if sum.trimmed {
 		r.keeper.work.wakeUp()

@@ -10,6 +10,8 @@ import (
 // page cache from the partitions whose consumers this broker serves. So a follower lets go of what it has applied, and
 // the kernel uses the same few pages again and again. The price is that a new leader reads from the disk for consumers
 // that are behind. Compacted topics stay in the cache, as each replica reads them for its next pass.
+//
+// The same goes for the log's tail cache, whose entries the garbage collector has to look at, too.
 
 // uncacheStep is how many bytes a follower applies before it lets go of those of the step before. So the newest stay,
 // for the moment at which it becomes the leader.
@@ -31,9 +33,11 @@ func (u *uncacher) applied(bytes int64) {
 	}
 }
 
+func (r *Replica) follows() bool { return r.started.Load() && r.raft.State() == raft.Follower }
+
 func (r *Replica) uncache() {
 	u := &r.uncacher
-	if r.started.Load() && r.raft.State() == raft.Follower && !r.compacts(r.settings.Load()) {
+	if r.follows() && !r.compacts(r.settings.Load()) {
 		r.log.Uncache(u.dropped, u.next)
 	}
 	r.state.mu.RLock()

@@ -1,9 +1,12 @@
 package partition
 
 import (
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
@@ -52,6 +55,28 @@ func TestFollowersLeaveThePageCache(t *testing.T) {
 		}
 		if got := most.Load(); n == leader && got > 0 || got >= n.rep.log.Size() {
 			t.Errorf("%s has dropped %d of %d bytes; %s leads", n.server.ID, got, n.rep.log.Size(), leader.server.ID)
+		}
+	}
+}
+
+// TestFollowersLeaveTheTailCache: an entry that is cached has the same memory each time that it is read.
+func TestFollowersLeaveTheTailCache(t *testing.T) {
+	c := newCluster(t, 3, func(cfg *Config) { cfg.Settings.SegmentBytes = 1 << 30 })
+	for range 8 {
+		c.mustAppend(recordtest.Batch(1, 8<<10))
+		c.waitReplicated()
+	}
+	leader := c.leader()
+	for _, n := range c.nodes {
+		last, _ := n.rep.log.End()
+		var once, again raft.Log
+		for i := last - 4; len(once.Data) < 8<<10; i-- {
+			if err := errors.Join(n.rep.log.GetLog(i, &once), n.rep.log.GetLog(i, &again)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if cached := &once.Data[0] == &again.Data[0]; cached != (n == leader) {
+			t.Errorf("%s has entry %d in its cache: %t; %s leads", n.server.ID, once.Index, cached, leader.server.ID)
 		}
 	}
 }

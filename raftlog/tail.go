@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"sort"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -29,6 +30,8 @@ type tailCache struct {
 	bytes   int64
 	entries []tailEntry // oldest first; those before head are gone
 	head    int
+
+	unneeded atomic.Uint64 // see Log.Unneeded; it needs no lock
 }
 
 func (t *tailCache) live() []tailEntry { return t.entries[t.head:] }
@@ -41,7 +44,7 @@ func (t *tailCache) add(e tailEntry) {
 		t.clear()
 		return
 	}
-	for t.bytes+cost > t.limit {
+	for t.bytes+cost > t.limit || t.bytes > tailKept && t.entries[t.head].log.Index <= t.unneeded.Load() {
 		t.dropOldest()
 	}
 	if t.head > 32 && t.head*2 > len(t.entries) {

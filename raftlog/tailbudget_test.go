@@ -71,3 +71,21 @@ func TestTailBudgetIsGivenBack(t *testing.T) {
 		t.Errorf("%d bytes are still counted, of %d logs", used, len(budget.logs))
 	}
 }
+
+func TestUnneededEntriesLeaveTheTail(t *testing.T) {
+	l := budgetedLogs(t, NewTailBudget(1<<30), 1)[0]
+	want := fill(t, l, 100, 1000)
+	l.Unneeded(60)
+	want = append(want, fill(t, l, 1, 1000)...)
+	if l.tail.get(60) != nil || l.tail.get(61) == nil {
+		t.Errorf("the cache begins with entry %d", l.tail.live()[0].log.Index)
+	}
+	l.Unneeded(101)
+	want = append(want, fill(t, l, 1, 1000)...)
+	if got := cachedBytes(l); got > 2*tailKept || l.tail.get(101) == nil {
+		t.Errorf("%d bytes are cached", got)
+	}
+	if got, err := contents(l); err != nil || compareEntries(got, want) != nil {
+		t.Errorf("the entries differ from those that were stored (%v)", err)
+	}
+}

@@ -23,3 +23,7 @@ func (l *Log) Uncache(from, before Index) {
 		}
 	}
 }
+
+// Unneeded says that nobody is likely to read the entries up to an index. They leave the tail cache as newer ones come,
+// but for a few kilobytes. It does not wait.
+func (l *Log) Unneeded(upTo Index) { l.tail.unneeded.Store(uint64(upTo)) }
