@@ -637,6 +637,32 @@ func TestSubscriptionsOnly(t *testing.T) {
 	c.Eventually("the queue takes messages again", send)
 }
 
+// TestLateDropBringsNothingBack: as above, when the subscription has begun anew and has settled all messages.
+func TestLateDropBringsNothingBack(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	c.CreateTopic("jobs", 1, 1, "queue", "true")
+	c.Produce("jobs", 0, "old", "old")
+	ctx, cancel := c.Context()
+	defer cancel()
+	b, audit := c.Broker(1), api.QueueRef{Queue: "jobs", Subscription: "audit"}
+	start := api.SharePosition{TopicPartition: api.TopicPartition{Topic: "jobs"}}
+	for name, reset := range map[string]func(api.Queues) error{
+		"drop": func(q api.Queues) error { return q.DropSubscription(ctx, audit) },
+		"seek": func(q api.Queues) error { return q.(api.ShareGroups).SeekShareGroup(ctx, "audit", start) },
+	} {
+		var peers echoingPeers
+		err := b.QueuesBy(func(real calls.Peers) calls.Peers { peers.Peers = real; return &peers }, reset)
+		err = errors.Join(err, b.PurgeQueue(ctx, audit))
+		for _, echo := range peers.echoes {
+			err = errors.Join(err, echo())
+		}
+		if counts, e := b.CountMessages(ctx, audit); err != nil || e != nil || counts.Ready != 0 {
+			t.Errorf("%d messages are back after a late %s: %v, %v", counts.Ready, name, err, e)
+		}
+	}
+}
+
 // echoingPeers remember their calls, to make them again.
 type echoingPeers struct {
 	calls.Peers

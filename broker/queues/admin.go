@@ -29,7 +29,7 @@ type adminRequest struct {
 	Op     operation
 	Browse api.BrowseRequest // all but opBrowse and opSeek use only its QueueRef
 	To     api.QueuePosition
-	ID     callID // of opPurge and opGoTo
+	ID     callID
 }
 
 type adminReply struct {
@@ -47,6 +47,7 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 	}
 	name := req.Browse.Subscription
 	for _, p := range list {
+		once := func(change func() error) error { return q.done.once(req.ID, p.id, change) }
 		switch req.Op {
 		case opCount:
 			err = countIn(ctx, p, name, &out.Counts)
@@ -58,18 +59,18 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 			messages, err = p.Browse(ctx, name, req.Browse.From, req.Browse.Max, receiveBytes)
 			out.Messages = append(out.Messages, toDeliveries(p, messages)...)
 		case opPurge:
-			err = q.done.once(req.ID, p.id, func() error { return p.Purge(ctx, name) })
+			err = once(func() error { return p.Purge(ctx, name) })
 		case opList:
 			out.Subscribers = append(out.Subscribers, p.Subscribers()...)
 		case opDrop:
 			q.route.Sync(ctx) // a subscription that is gone must not begin anew here (begin)
-			err = p.Forget(ctx, name)
+			err = once(func() error { return p.Forget(ctx, name) })
 		case opSeek:
 			if req.Browse.Partition == p.number {
-				err = p.Seek(ctx, name, req.Browse.From, false)
+				err = once(func() error { return p.Seek(ctx, name, req.Browse.From, false) })
 			}
 		case opGoTo:
-			err = q.done.once(req.ID, p.id, func() error { return q.goTo(ctx, p, req.Browse.QueueRef, req.To) })
+			err = once(func() error { return q.goTo(ctx, p, req.Browse.QueueRef, req.To) })
 		default:
 			err = api.Errorf(api.CodeInvalidRequest, "broker %d does not know the queue operation %q", q.route.ID, req.Op)
 		}
@@ -111,6 +112,7 @@ func (q *Queues) askAll(ctx context.Context, req adminRequest) ([]adminReply, er
 func (q *Queues) askLeaders(ctx context.Context, topic string, req adminRequest) ([]adminReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*q.route.CallTimeout)
 	defer cancel()
+	req.ID = newCallID()
 	ask := func(ctx context.Context, leader raft.ServerAddress) (adminReply, error) {
 		return methodAdmin.Call(ctx, q.route.Peers, leader, req)
 	}
@@ -154,7 +156,7 @@ func (q *Queues) BrowseMessages(ctx context.Context, req api.BrowseRequest) ([]a
 
 // PurgeQueue implements api.Queues.
 func (q *Queues) PurgeQueue(ctx context.Context, ref api.QueueRef) error {
-	_, err := q.askAll(ctx, adminRequest{Op: opPurge, Browse: api.BrowseRequest{QueueRef: ref}, ID: newCallID()})
+	_, err := q.askAll(ctx, adminRequest{Op: opPurge, Browse: api.BrowseRequest{QueueRef: ref}})
 	return err
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 )
 
-// callID is the same in all attempts of one purge or seek. It is 0 in requests of older brokers.
+// callID is the same in all attempts of one call. It is 0 in requests of older brokers.
 type callID uint64
 
 func newCallID() callID { return callID(rand.Uint64() | 1) }
@@ -16,8 +16,9 @@ func newCallID() callID { return callID(rand.Uint64() | 1) }
 // doneMax is how many calls doneCalls remembers. A call counts once for each partition.
 const doneMax = 4096
 
-// doneCalls are the last purges and seeks that this broker has carried out. An attempt that was given up may arrive
-// after a later one has succeeded. Carried out again, it would end messages that were sent since.
+// doneCalls are the last purges, seeks and drops that this broker has carried out. An attempt that was given up may
+// arrive after a later one has succeeded. Carried out again, it would end messages that were sent since, or bring back
+// those that were settled since.
 type doneCalls struct {
 	mu   sync.Mutex
 	list []doneCall // the oldest first

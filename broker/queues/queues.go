@@ -7,7 +7,7 @@
 //	dead.go                         messages that no worker could deal with
 //	subscriptions.go                subscriptions to one topic, and where they go on
 //	admin.go                        counting, browsing and emptying queues
-//	once.go                         purges and seeks that arrive twice
+//	once.go                         purges, seeks and drops that arrive twice
 //	calls.go                        what brokers ask one another for all that
 package queues
 
