@@ -63,6 +63,19 @@ func TestCutOffLeaderDeletesNothing(t *testing.T) {
 	}
 }
 
+// TestCutOffBrokerListsNoMoves: "none" would tell an operator that a broker may be stopped.
+func TestCutOffBrokerListsNoMoves(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	ctx, cancel := c.Context()
+	defer cancel()
+	c.Isolate(3)
+	defer c.Heal(3)
+	if _, err := c.Broker(3).Reassignments(ctx, nil); !api.CodeOf(err).Retriable() {
+		t.Errorf("the broker that was cut off: %v", err)
+	}
+}
+
 // TestCutOffBrokerJudgesNoChange: a broker whose metadata lag neither refuses nor allows a change of a topic by them.
 func TestCutOffBrokerJudgesNoChange(t *testing.T) {
 	t.Parallel()

@@ -9,7 +9,8 @@ type Reassignments interface {
 	// request, nil where the target was taken. CodeUnknownTopicOrPartition, CodeInvalidReplicaAssignment,
 	// CodeInvalidReplicationFactor, CodeNoReassignmentInProgress.
 	Reassign(ctx context.Context, req ReassignRequest) []error
-	// Reassignments lists those under way, in order; tps nil means all.
+	// Reassignments lists those under way, in order; tps nil means all. CodeLeaderNotAvailable if the broker cannot
+	// bring its metadata up to date.
 	Reassignments(ctx context.Context, tps []TopicPartition) ([]Reassignment, error)
 }
 

@@ -82,7 +82,10 @@ func (ts *Topics) proposeTargets(
 
 // Reassignments implements api.Reassignments.
 func (ts *Topics) Reassignments(ctx context.Context, tps []api.TopicPartition) ([]api.Reassignment, error) {
-	ts.route.Sync(ctx)
+	if !ts.route.Sync(ctx) { // operators stop brokers when there are none
+		return nil, api.Errorf(api.CodeLeaderNotAvailable,
+			"broker %d cannot tell at the moment which partitions are being moved: try again shortly", ts.route.ID)
+	}
 	s := ts.route.Metadata.State()
 	var out []api.Reassignment
 	if tps != nil {
