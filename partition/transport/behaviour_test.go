@@ -768,10 +768,10 @@ func TestQuiet(t *testing.T) {
 			if err := g.check(&served{rpc: raft.RPC{Command: c.req}}, raft.RPCResponse{Response: c.answer}); err != nil {
 				t.Fatal(err)
 			}
-			if time.Sleep(quietAfter - 1); g.Quiet() != c.quiet {
+			if time.Sleep(quietAfter - time.Nanosecond); g.Quiet() != c.quiet {
 				t.Errorf("after %s: quiet is %v", name, g.Quiet())
 			}
-			if time.Sleep(1); !g.Quiet() {
+			if time.Sleep(time.Nanosecond); !g.Quiet() {
 				t.Errorf("not quiet %v after %s", quietAfter, name)
 			}
 		})
