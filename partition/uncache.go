@@ -11,7 +11,7 @@ import (
 // the kernel uses the same few pages again and again. The price is that a new leader reads from the disk for consumers
 // that are behind. Compacted topics stay in the cache, as each replica reads them for its next pass.
 //
-// The same goes for the log's tail cache, whose entries the garbage collector has to look at, too.
+// A follower also drops what it has applied from the log's tail cache, in all topics (Replica.applied).
 
 // uncacheStep is how many bytes a follower applies before it lets go of those of the step before. So the newest stay,
 // for the moment at which it becomes the leader.

@@ -82,7 +82,7 @@ func (ts *Topics) proposeTargets(
 
 // Reassignments implements api.Reassignments.
 func (ts *Topics) Reassignments(ctx context.Context, tps []api.TopicPartition) ([]api.Reassignment, error) {
-	if !ts.route.Sync(ctx) { // operators stop brokers when there are none
+	if !ts.route.Sync(ctx) { // an empty list tells an operator that a broker may be stopped
 		return nil, api.Errorf(api.CodeLeaderNotAvailable,
 			"broker %d cannot tell at the moment which partitions are being moved: try again shortly", ts.route.ID)
 	}
