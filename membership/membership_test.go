@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/flotilla-log/flotilla/scripts/leaks"
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -30,7 +29,7 @@ type node struct {
 
 func start(t *testing.T, meta Meta, join ...*node) *node {
 	t.Helper()
-	n, err := tryStart(meta, join...)
+	n, err := tryStart(t, meta, join...)
 	if err != nil {
 		t.Fatalf("start %d: %v", meta.ID, err)
 	}
@@ -38,12 +37,12 @@ func start(t *testing.T, meta Meta, join ...*node) *node {
 	return n
 }
 
-func tryStart(meta Meta, join ...*node) (*node, error) {
+func tryStart(t *testing.T, meta Meta, join ...*node) (*node, error) {
 	n := &node{}
 	if meta.Incarnation == "" {
 		meta.Incarnation = fmt.Sprintf("inc%d", meta.ID)
 	}
-	cfg := Config{Meta: meta, BindAddr: "127.0.0.1:0", Fast: true, RejoinEvery: 300 * time.Millisecond,
+	cfg := Config{Meta: meta, BindAddr: ports.For(t), Fast: true, RejoinEvery: 300 * time.Millisecond,
 		OnEvent:    func(e Event) { n.note(e) },
 		OnConflict: func(err error) { n.mu.Lock(); n.conflicts = append(n.conflicts, err); n.mu.Unlock() },
 	}
@@ -143,13 +142,7 @@ func TestComesBackWithNewAddress(t *testing.T) {
 	b := start(t, Meta{ID: 2}, a)
 	c := start(t, Meta{ID: 3}, a)
 	eventually(t, "three", func() bool { return a.alive() == "1,2,3" && b.alive() == "1,2,3" && c.alive() == "1,2,3" })
-	old := c.LocalAddr()
 	c.Close()
-	taken, err := net.Listen("tcp", old) // so that the port is not given out again
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer taken.Close()
 	// At once, so that the others still take the old life for alive.
 	again := start(t, Meta{ID: 3, Version: "new"}, a)
 	for _, n := range []*node{a, b} {
@@ -167,17 +160,8 @@ func TestReincarnationAtTheSameAddress(t *testing.T) {
 	eventually(t, "two", func() bool { return a.alive() == "1,3" })
 	addr := c.LocalAddr()
 	c.Close()
-	n := &node{}
-	var err error
-	eventually(t, "the port is free again", func() bool {
-		n.Membership, err = New(context.Background(),
-			Config{Meta: Meta{ID: 3, Incarnation: "fresh"}, BindAddr: addr, Join: []string{a.LocalAddr()}, Fast: true})
-		return err == nil || !errors.Is(err, ErrBind)
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { n.Close() })
+	mustNew(t,
+		Config{Meta: Meta{ID: 3, Incarnation: "fresh"}, BindAddr: addr, Join: []string{a.LocalAddr()}, Fast: true})
 	eventually(t, "1 sees the new incarnation",
 		func() bool { m, _ := a.Member(3); return m.State == Alive && m.Incarnation == "fresh" })
 }
@@ -186,7 +170,7 @@ func TestDuplicateIDRefused(t *testing.T) {
 	a := start(t, Meta{ID: 1})
 	b := start(t, Meta{ID: 2}, a)
 	eventually(t, "two", func() bool { return a.alive() == "1,2" && b.alive() == "1,2" })
-	_, err := tryStart(Meta{ID: 2, Incarnation: "other"}, a)
+	_, err := tryStart(t, Meta{ID: 2, Incarnation: "other"}, a)
 	if !errors.Is(err, ErrDuplicateID) || !strings.Contains(err.Error(), b.LocalAddr()) {
 		t.Fatalf("got %v, want ErrDuplicateID naming %s", err, b.LocalAddr())
 	}
@@ -194,7 +178,7 @@ func TestDuplicateIDRefused(t *testing.T) {
 		t.Errorf("the first broker 2 was displaced: %+v", m)
 	}
 	// Also where the other one is asked directly.
-	if _, err := tryStart(Meta{ID: 2, Incarnation: "other"}, b); !errors.Is(err, ErrDuplicateID) {
+	if _, err := tryStart(t, Meta{ID: 2, Incarnation: "other"}, b); !errors.Is(err, ErrDuplicateID) {
 		t.Errorf("got %v, want ErrDuplicateID", err)
 	}
 }
@@ -202,12 +186,12 @@ func TestDuplicateIDRefused(t *testing.T) {
 func TestForeignClusterRefused(t *testing.T) {
 	a := start(t, Meta{ID: 1, ClusterID: "A"})
 	b := start(t, Meta{ID: 2, ClusterID: "B"})
-	_, err := tryStart(Meta{ID: 3, ClusterID: "B"}, a)
+	_, err := tryStart(t, Meta{ID: 3, ClusterID: "B"}, a)
 	if !errors.Is(err, ErrForeignCluster) || !strings.Contains(err.Error(), "cluster A") {
 		t.Fatalf("got %v, want ErrForeignCluster naming cluster A", err)
 	}
 	// One that does not know its cluster must not become a bridge.
-	_, err = tryStart(Meta{ID: 4}, a, b)
+	_, err = tryStart(t, Meta{ID: 4}, a, b)
 	if !errors.Is(err, ErrForeignCluster) {
 		t.Fatalf("got %v, want ErrForeignCluster", err)
 	}
@@ -223,14 +207,7 @@ func TestRejoins(t *testing.T) {
 	// b starts while nobody is there.
 	b := &node{Membership: mustNew(t,
 		Config{Meta: Meta{ID: 2, Incarnation: "x"}, BindAddr: "127.0.0.1:0", Join: []string{addr}, Fast: true})}
-	var err error
-	a2 := &node{}
-	eventually(t, "a is back", func() bool {
-		a2.Membership, err = New(context.Background(),
-			Config{Meta: Meta{ID: 1, Incarnation: "inc1"}, BindAddr: addr, Fast: true})
-		return err == nil
-	})
-	t.Cleanup(func() { a2.Close() })
+	a2 := &node{Membership: mustNew(t, Config{Meta: Meta{ID: 1, Incarnation: "inc1"}, BindAddr: addr, Fast: true})}
 	eventually(t, "they find each other", func() bool { return a2.alive() == "1,2" && b.alive() == "1,2" })
 }
 
@@ -249,12 +226,13 @@ func startStreamsOnly(t *testing.T, meta Meta, join ...string) *Membership {
 
 func streamsOnlyConfig(t *testing.T, meta Meta, join ...string) Config {
 	t.Helper()
-	nt, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{"127.0.0.1"},
+	addr := ports.For(t)
+	host, port, _ := hostPort(addr)
+	nt, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{host}, BindPort: port,
 		Logger: log.New(io.Discard, "", 0)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(nt.GetAutoBindPort()))
 	return Config{Meta: meta, BindAddr: addr, Join: join, Transport: streamsOnly{nt}}
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // Patience is how long the verbs wait for what they are about.
@@ -59,6 +60,7 @@ type Node struct {
 	Dir string
 
 	cfg   broker.Config
+	ran   bool
 	b     *broker.Broker // nil while it is down
 	conn  *grpc.ClientConn
 	conns connSet
@@ -94,8 +96,8 @@ func (c *Cluster) node(id api.BrokerID, expect int) *Node {
 	n := &Node{ID: id, Dir: filepath.Join(c.dir, strconv.Itoa(int(id)))}
 	n.cfg = broker.DefaultConfig()
 	n.cfg.ID, n.cfg.DataDir, n.cfg.BootstrapExpect, n.cfg.Version = id, n.Dir, expect, "test"
-	n.cfg.GRPCAddr, n.cfg.PeerAddr, n.cfg.GossipAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-	n.cfg.KafkaAddr = "127.0.0.1:0"
+	n.cfg.GRPCAddr, n.cfg.PeerAddr = ports.For(c.T), ports.For(c.T)
+	n.cfg.GossipAddr, n.cfg.KafkaAddr = ports.For(c.T), ports.For(c.T)
 	n.cfg.OffsetsPartitions = 3
 	n.cfg.DiskReserve, n.cfg.JournalBytes = -1, 1<<20
 	// Raft's timeouts are so long that nobody loses leadership because the machine is busy. Crashes, stops and silence
@@ -122,15 +124,15 @@ func (c *Cluster) gossipAddrs(but api.BrokerID) []string {
 	defer c.mu.Unlock()
 	var out []string
 	for id, n := range c.nodes {
-		if id != but && n.cfg.GossipAddr != "127.0.0.1:0" {
+		if id != but && n.ran {
 			out = append(out, n.cfg.GossipAddr)
 		}
 	}
 	return out
 }
 
-// launch starts a broker, on the ports that it had before if it had any. A connection of another process may have taken
-// one of them, so launch waits until they are free.
+// launch starts a broker on its ports. A child process that is being started holds all ports of its parent for a
+// moment, so launch waits until they are free.
 func (c *Cluster) launch(n *Node) {
 	c.T.Helper()
 	var err error
@@ -176,9 +178,7 @@ func (c *Cluster) tryLaunch(n *Node) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n.cfg.GRPCAddr, n.cfg.PeerAddr, n.cfg.GossipAddr, n.cfg.KafkaAddr = b.GRPCAddr(), b.PeerAddr(), b.GossipAddr(),
-		b.KafkaAddr()
-	n.b, n.conn = b, conn
+	n.b, n.conn, n.ran = b, conn, true
 	return nil
 }
 

@@ -18,6 +18,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // blackBoxTimeout bounds the whole test of the real binaries, which takes some 20 s where nothing else runs; building
@@ -69,9 +71,8 @@ func newBlackBox(t *testing.T) *blackBox {
 	ctx, cancel := context.WithTimeout(t.Context(), blackBoxTimeout)
 	t.Cleanup(cancel)
 	b.ctx = ctx
-	var err error
-	if b.addrs, err = freeAddresses(); err != nil {
-		t.Fatal(err)
+	for range devBrokers {
+		b.addrs = append(b.addrs, devAddrs{grpc: ports.For(t), peer: ports.For(t), gossip: ports.For(t)})
 	}
 	t.Cleanup(b.killAll)
 	return b

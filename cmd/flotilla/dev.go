@@ -93,6 +93,9 @@ func (a *app) runDev(ctx context.Context, o devOptions) error {
 	}
 	var brokers []*broker.Broker
 	for _, cfg := range configs {
+		for _, earlier := range brokers {
+			cfg.Join = append(cfg.Join, earlier.GossipAddr())
+		}
 		b, err := broker.New(cfg)
 		if err == nil {
 			err = b.Start(ctx)
@@ -101,6 +104,11 @@ func (a *app) runDev(ctx context.Context, o devOptions) error {
 			return errors.Join(err, shutdownAll(brokers, time.Second))
 		}
 		brokers = append(brokers, b)
+	}
+	if o.secure {
+		if err := writeClientSettings(o.dir, brokers); err != nil {
+			return errors.Join(err, shutdownAll(brokers, time.Second))
+		}
 	}
 	return a.serve(ctx, brokers, devStopTimeout)
 }
@@ -117,10 +125,6 @@ func (a *app) devConfigs(o devOptions) ([]broker.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	var join []string
-	for _, ad := range addrs {
-		join = append(join, ad.gossip)
-	}
 	var configs []broker.Config
 	for i, ad := range addrs {
 		cfg := broker.DefaultConfig()
@@ -132,7 +136,7 @@ func (a *app) devConfigs(o devOptions) ([]broker.Config, error) {
 		cfg.MetricsAddr, cfg.Profiles = ad.metrics, o.pprof
 		cfg.AuditLog = defaultAuditLog
 		cfg.Traces, cfg.TracesRatio = o.traces, 1
-		cfg.Join, cfg.BootstrapExpect = join, devBrokers
+		cfg.BootstrapExpect = devBrokers
 		cfg.Version = buildVersion().Version
 		cfg.Timing.FastGossip = true
 		// All three stop together, so there is nobody to hand over to for long.
@@ -146,49 +150,22 @@ func (a *app) devConfigs(o devOptions) ([]broker.Config, error) {
 	return configs, nil
 }
 
+// devAddresses counts ports from base. With 0 all of them are 0: each listener takes a free one as it opens.
 func devAddresses(base int) ([]devAddrs, error) {
-	if base == 0 {
-		return freeAddresses()
-	}
-	if last := base + devPortStep*(devBrokers-1) + 6; base < 1 || last > 65535 {
+	if last := base + devPortStep*(devBrokers-1) + 6; base < 0 || last > 65535 {
 		return nil, usageErrorf("--port-base %d: the ports %d to %d are needed", base, base, last)
 	}
-	at := func(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+	at := func(port int) string {
+		if base == 0 {
+			port = 0
+		}
+		return net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
+	}
 	var addrs []devAddrs
 	for i := range devBrokers {
 		p := base + devPortStep*i
 		addrs = append(addrs, devAddrs{grpc: at(p), peer: at(p + 1), gossip: at(p + 2), kafka: at(p + 3), metrics: at(p + 4),
 			sqs: at(p + 5), pubsub: at(p + 6)})
-	}
-	return addrs, nil
-}
-
-// freeAddresses finds ports that are free for TCP, all of them held until the last one is found. Another process could
-// take one before the broker does; the broker then fails to start and says so.
-func freeAddresses() ([]devAddrs, error) {
-	var held []net.Listener
-	defer func() {
-		for _, l := range held {
-			_ = l.Close()
-		}
-	}()
-	free := func() (string, error) {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return "", err
-		}
-		held = append(held, l)
-		return l.Addr().String(), nil
-	}
-	addrs := make([]devAddrs, devBrokers)
-	for i := range addrs {
-		for _, p := range []*string{&addrs[i].grpc, &addrs[i].peer, &addrs[i].gossip, &addrs[i].kafka, &addrs[i].metrics,
-			&addrs[i].sqs, &addrs[i].pubsub} {
-			var err error
-			if *p, err = free(); err != nil {
-				return nil, err
-			}
-		}
 	}
 	return addrs, nil
 }

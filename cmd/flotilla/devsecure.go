@@ -16,8 +16,7 @@ import (
 // devCertificates is how long certificates are valid: longer than any development cluster is used.
 const devCertificates = 10 * 365 * 24 * time.Hour
 
-// secureDev gives the brokers certificates, and writes settings for clients. Certificates are made once, settings at
-// each start: addresses may change.
+// secureDev gives the brokers and their clients certificates, unless an earlier start has.
 func secureDev(dir string, configs []broker.Config) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -27,7 +26,6 @@ func secureDev(dir string, configs []broker.Config) error {
 	if err != nil {
 		return err
 	}
-	var grpc, kafka []string
 	for i := range configs {
 		cfg := &configs[i]
 		cfg.TLSDir = filepath.Join(dir, "certs", fmt.Sprintf("broker-%d", cfg.ID))
@@ -37,13 +35,9 @@ func secureDev(dir string, configs []broker.Config) error {
 		if err != nil {
 			return err
 		}
-		grpc, kafka = append(grpc, cfg.GRPCAddr), append(kafka, cfg.KafkaAddr)
 	}
 	clients := filepath.Join(dir, "clients")
-	if err := once(clients, func() error { return ca.IssueClient(clients, "admin", devCertificates) }); err != nil {
-		return err
-	}
-	return writeClientSettings(clients, grpc, kafka)
+	return once(clients, func() error { return ca.IssueClient(clients, "admin", devCertificates) })
 }
 
 // once calls issue unless there is a certificate in dir.
@@ -55,8 +49,17 @@ func once(dir string, issue func() error) error {
 	return err
 }
 
-// writeClientSettings writes files that clients take as they are, beside the certificate in dir.
-func writeClientSettings(dir string, grpc, kafka []string) error {
+// writeClientSettings writes files that clients take as they are, beside the certificate in root/clients. It is
+// called at each start, when the brokers listen: their ports may change.
+func writeClientSettings(root string, brokers []*broker.Broker) error {
+	dir, err := filepath.Abs(filepath.Join(root, "clients"))
+	if err != nil {
+		return err
+	}
+	var grpc, kafka []string
+	for _, b := range brokers {
+		grpc, kafka = append(grpc, b.GRPCAddr()), append(kafka, b.KafkaAddr())
+	}
 	ca, cert, key := filepath.Join(dir, secure.CAFile), filepath.Join(dir, secure.CertFile),
 		filepath.Join(dir, secure.KeyFile)
 	both := filepath.Join(dir, "client.pem")

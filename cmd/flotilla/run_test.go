@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // TestMain keeps the FLOTILLA_* variables of whoever runs the tests away from them.
@@ -143,17 +144,14 @@ func TestUsageErrors(t *testing.T) {
 	}
 }
 
-// TestNoBroker: nobody listens on a port that was just given back.
+// TestNoBroker: nobody listens on the port.
 func TestNoBroker(t *testing.T) {
-	addrs, err := freeAddresses()
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := runCLI(t, "", "topic", "list", "--brokers", addrs[0].grpc, "--timeout", "300ms")
+	addr := ports.For(t)
+	got := runCLI(t, "", "topic", "list", "--brokers", addr, "--timeout", "300ms")
 	if got.code != exitUnavailable || !strings.Contains(got.stderr, "refused") {
 		t.Errorf("exit code %d, standard error %q", got.code, got.stderr)
 	}
-	got = runCLI(t, "", "health", "--brokers", addrs[0].grpc, "--timeout", "300ms", "-o", "json")
+	got = runCLI(t, "", "health", "--brokers", addr, "--timeout", "300ms", "-o", "json")
 	var health []brokerHealth
 	if err := json.Unmarshal([]byte(got.stdout), &health); err != nil {
 		t.Fatalf("%v: %q", err, got.stdout)

@@ -2,13 +2,11 @@ package partitiontest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -17,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/partition/stable"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // Broker is one broker of a cluster: a transport, a disk, and a replica of each group. Its disk, its votes and its
@@ -36,7 +35,7 @@ type Broker struct {
 }
 
 func newBroker(c *Cluster, i int) *Broker {
-	b := &Broker{c: c, Addr: raft.ServerAddress(fmt.Sprint(i + 1)), listen: "127.0.0.1:0",
+	b := &Broker{c: c, Addr: raft.ServerAddress(fmt.Sprint(i + 1)), listen: ports.For(c.t),
 		votes: map[transport.GroupID]*raft.InmemStore{}}
 	if c.opts.OnDisk {
 		b.dir = filepath.Join(c.t.TempDir(), string(b.Addr))
@@ -73,16 +72,10 @@ func (b *Broker) Up() bool { return b.Transport != nil }
 func (b *Broker) start() {
 	t := b.c.t
 	t.Helper()
-	var ln net.Listener
-	var err error
-	b.c.Eventually("the broker's port is free", func() bool { // another process may have made a connection from it
-		ln, err = net.Listen("tcp", b.listen)
-		return !errors.Is(err, syscall.EADDRINUSE)
-	})
+	ln, err := net.Listen("tcp", b.listen)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.listen = ln.Addr().String()
 	b.c.Net.Place(b.Addr, b.listen)
 	cfg := transport.Config{Local: b.Addr, Listener: ln, Dial: b.c.Net.Dial(b.Addr), Resolve: b.c.Net.Resolve,
 		ControlTimeout: 400 * time.Millisecond, DialTimeout: 400 * time.Millisecond, Logger: b.c.opts.Logger}

@@ -4,18 +4,18 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // fleet is a set of transports on loopback that resolve one another.
@@ -83,14 +83,9 @@ func (f *fleet) start(id raft.ServerAddress, change ...func(*Config)) *Transport
 	addr := f.addrs[id]
 	f.mu.Unlock()
 	if addr == "" {
-		addr = "127.0.0.1:0"
+		addr = ports.For(f.t)
 	}
-	var ln net.Listener
-	var err error
-	eventually(f.t, "the port is free", func() bool { // another process may have made a connection from it
-		ln, err = net.Listen("tcp", addr)
-		return !errors.Is(err, syscall.EADDRINUSE)
-	})
+	ln, err := net.Listen("tcp", addr)
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func java(jars string, options []string, class string, args ...string) []string 
 // (log.flush.interval.messages=1); all else is the default.
 func newApache(jars, dir string, synced bool, log io.Writer) (*apache, error) {
 	a := &apache{java: jars, dir: dir, processes: processes{log: log}}
-	ports, err := freePorts(2 * servers)
+	ports, err := a.reserve(2 * servers)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -36,7 +35,7 @@ type jetStream struct {
 
 func newJetStream(binary, dir, sync string, fast bool, log io.Writer) (*jetStream, error) {
 	n := &jetStream{binary: binary, dir: dir, sync: sync, fast: fast, processes: processes{log: log}}
-	ports, err := freePorts(2 * servers)
+	ports, err := n.reserve(2 * servers)
 	if err != nil {
 		return nil, err
 	}
@@ -47,20 +46,6 @@ func newJetStream(binary, dir, sync string, fast bool, log io.Writer) (*jetStrea
 		}
 	}
 	return n, nil
-}
-
-// freePorts finds n addresses on loopback, all held until the last one is found.
-func freePorts(n int) ([]string, error) {
-	var addrs []string
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = l.Close() }()
-		addrs = append(addrs, l.Addr().String())
-	}
-	return addrs, nil
 }
 
 // configure writes a server's configuration: what a cluster needs, and sync_interval if it is asked for; all else is

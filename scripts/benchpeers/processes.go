@@ -4,6 +4,8 @@ import (
 	"io"
 	"os/exec"
 	"syscall"
+
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // processes are the servers of a system that procs does not know.
@@ -11,6 +13,13 @@ type processes struct {
 	log   io.Writer
 	cmds  [servers]*exec.Cmd
 	ended [servers]chan struct{}
+	ports ports.Lease
+}
+
+// reserve returns n addresses on loopback for the servers.
+func (p *processes) reserve(n int) (_ []string, err error) {
+	p.ports, err = ports.Reserve(n)
+	return p.ports.Addrs, err
 }
 
 // launch starts server i, unless it runs.

@@ -42,7 +42,7 @@ func newRabbitMQ(scripts, dir string, log io.Writer) (*rabbitMQ, error) {
 	if _, err := os.Stat(filepath.Join(scripts, "rabbitmq-server")); err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoRabbitMQ, err)
 	}
-	ports, err := freePorts(2*servers + 1)
+	ports, err := r.reserve(2*servers + 1)
 	if err != nil {
 		return nil, err
 	}

@@ -36,6 +36,13 @@ var rules = []rule{
 	{of: "proto/yamltext"},
 	{of: "proto/flotilla/...", may: []string{"proto/flotilla/..."}},
 
+	// Harnesses of tests may import what the packages around them may, and ports.
+	{of: "scripts/ports"},
+	{of: "partition/partitiontest", may: []string{"partition/...", "raftlog/...", "proto/record/...", "scripts/ports"}},
+	{of: "broker/brokertest", may: []string{"broker/...", "partition/...", "raftlog/...", "membership/...", "proto/...",
+		"scripts/ports"}},
+	{of: "client/internal/fakebroker", may: []string{"client/...", "proto/...", "scripts/ports"}},
+
 	// raftlog knows no topics: it stores Raft entries and, of their contents, record batches.
 	{of: "raftlog/vfs/...", may: []string{"raftlog/vfs/..."}},
 	{of: "raftlog/...", may: []string{"raftlog/...", "proto/record/..."}},

@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // Cluster is brokers with IDs from 1, in a directory of its own. Ports are chosen once, so that a broker comes back
@@ -27,6 +28,7 @@ type Cluster struct {
 	cfg   Config
 	dir   string
 	addrs []Addresses
+	ports ports.Lease
 	procs []atomic.Pointer[process]
 }
 
@@ -74,61 +76,41 @@ func NewCluster(cfg Config) (*Cluster, error) {
 	if cfg.Expect == 0 {
 		cfg.Expect = cfg.Brokers
 	}
-	addrs, err := addresses(cfg)
-	if err != nil {
+	c := &Cluster{cfg: cfg, procs: make([]atomic.Pointer[process], cfg.Brokers)}
+	if err := c.place(); err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp("", "flotilla-procs-")
-	if err != nil {
+	if c.dir, err = os.MkdirTemp("", "flotilla-procs-"); err != nil {
+		c.ports.Release()
 		return nil, err
 	}
-	return &Cluster{cfg: cfg, dir: dir, addrs: addrs, procs: make([]atomic.Pointer[process], cfg.Brokers)}, nil
+	return c, nil
 }
 
-func addresses(cfg Config) ([]Addresses, error) {
-	addrs := make([]Addresses, cfg.Brokers)
-	if cfg.Hosts != nil {
-		for i := range addrs {
-			addrs[i] = cfg.Hosts(i)
+// place gives the brokers their addresses.
+func (c *Cluster) place() (err error) {
+	if c.cfg.Hosts != nil {
+		for i := range c.cfg.Brokers {
+			c.addrs = append(c.addrs, c.cfg.Hosts(i))
 		}
-		return addrs, nil
+		return nil
 	}
-	ports, err := freePorts(cfg.Brokers)
-	for i, p := range ports {
-		addrs[i] = Addresses{GRPC: loopback(p[0]), Peer: loopback(p[1]), Gossip: loopback(p[2])}
-		if cfg.Kafka {
-			addrs[i].Kafka = loopback(p[3])
-		}
-		if cfg.Metrics {
-			addrs[i].Metrics = loopback(p[4])
-		}
+	const each = 5
+	if c.ports, err = ports.Reserve(each * c.cfg.Brokers); err != nil {
+		return err
 	}
-	return addrs, err
+	for p := range slices.Chunk(c.ports.Addrs, each) {
+		a := Addresses{GRPC: p[0], Peer: p[1], Gossip: p[2]}
+		if c.cfg.Kafka {
+			a.Kafka = p[3]
+		}
+		if c.cfg.Metrics {
+			a.Metrics = p[4]
+		}
+		c.addrs = append(c.addrs, a)
+	}
+	return nil
 }
-
-// freePorts finds five ports for each of n brokers, all held until the last one is found.
-func freePorts(n int) ([][5]int, error) {
-	var held []net.Listener
-	defer func() {
-		for _, l := range held {
-			_ = l.Close()
-		}
-	}()
-	found := make([][5]int, n)
-	for i := range found {
-		for j := range found[i] {
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				return nil, err
-			}
-			held = append(held, l)
-			found[i][j] = l.Addr().(*net.TCPAddr).Port
-		}
-	}
-	return found, nil
-}
-
-func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // Serve makes a cluster, starts all of it, and has a client of it. The caller closes both.
 func Serve(ctx context.Context, cfg Config) (*Cluster, *client.Client, error) {
@@ -349,6 +331,7 @@ func (c *Cluster) Close() error {
 	for i := range c.procs {
 		c.Kill(i)
 	}
+	c.ports.Release()
 	if os.Getenv("KEEP") != "" {
 		fmt.Fprintln(os.Stderr, "files are kept in", c.dir)
 		return nil

@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // properties is a configuration of a Java program.
@@ -57,7 +59,7 @@ type connectWorker struct {
 
 func startWorker(t *testing.T, c *cluster) *connectWorker {
 	t.Helper()
-	addr := freeAddrs(t, 1)[0]
+	addr := ports.For(t)
 	return &connectWorker{addr: addr, running: runConnect(t, "org.apache.kafka.connect.cli.ConnectDistributed", properties{
 		"bootstrap.servers":                strings.Join(c.seeds(), ","),
 		"listeners":                        "http://" + addr,

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,12 +14,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // startKafka starts a real Kafka from its jars, with its default settings.
 func startKafka(t *testing.T, brokers int, options ...string) *cluster {
 	t.Helper()
-	addrs := freeAddrs(t, 2*brokers)
+	var addrs []string
+	for range 2 * brokers {
+		addrs = append(addrs, ports.For(t))
+	}
 	var voters []string
 	for i := range brokers {
 		voters = append(voters, fmt.Sprintf("%d@%s", i+1, addrs[brokers+i]))
@@ -62,20 +66,6 @@ func startKafka(t *testing.T, brokers int, options ...string) *cluster {
 		return err
 	})
 	return c
-}
-
-// freeAddrs are addresses on loopback that nobody uses at the moment.
-func freeAddrs(t *testing.T, n int) (addrs []string) {
-	t.Helper()
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = l.Close() }()
-		addrs = append(addrs, l.Addr().String())
-	}
-	return addrs
 }
 
 // mirror runs MirrorMaker 2 from one cluster to another, as ../MOVING.md has it.

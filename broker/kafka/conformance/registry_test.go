@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // registry is an instance of the schema registry Karapace. The instances elect a primary by Kafka's group protocol, and
@@ -19,7 +21,7 @@ type registry struct {
 
 func startRegistry(t *testing.T, c *cluster) *registry {
 	t.Helper()
-	addr := freeAddrs(t, 1)[0]
+	addr := ports.For(t)
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // Cluster is a number of brokers with shared state.
@@ -86,7 +87,7 @@ func Start(t testing.TB, n int) *Cluster {
 		committed: make(map[string]map[tp]*pb.OffsetCommit),
 	}
 	for i := range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := net.Listen("tcp", ports.For(t))
 		if err != nil {
 			t.Fatal(err)
 		}
