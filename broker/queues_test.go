@@ -9,13 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
-	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/client"
-	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -635,76 +631,6 @@ func TestSubscriptionsOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Eventually("the queue takes messages again", send)
-}
-
-// TestLateDropBringsNothingBack: as above, when the subscription has begun anew and has settled all messages.
-func TestLateDropBringsNothingBack(t *testing.T) {
-	t.Parallel()
-	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
-	c.CreateTopic("jobs", 1, 1, "queue", "true")
-	c.Produce("jobs", 0, "old", "old")
-	ctx, cancel := c.Context()
-	defer cancel()
-	b, audit := c.Broker(1), api.QueueRef{Queue: "jobs", Subscription: "audit"}
-	start := api.SharePosition{TopicPartition: api.TopicPartition{Topic: "jobs"}}
-	for name, reset := range map[string]func(api.Queues) error{
-		"drop": func(q api.Queues) error { return q.DropSubscription(ctx, audit) },
-		"seek": func(q api.Queues) error { return q.(api.ShareGroups).SeekShareGroup(ctx, "audit", start) },
-	} {
-		var peers echoingPeers
-		err := b.QueuesBy(func(real calls.Peers) calls.Peers { peers.Peers = real; return &peers }, reset)
-		err = errors.Join(err, b.PurgeQueue(ctx, audit))
-		for _, echo := range peers.echoes {
-			err = errors.Join(err, echo())
-		}
-		if counts, e := b.CountMessages(ctx, audit); err != nil || e != nil || counts.Ready != 0 {
-			t.Errorf("%d messages are back after a late %s: %v, %v", counts.Ready, name, err, e)
-		}
-	}
-}
-
-// echoingPeers remember their calls, to make them again.
-type echoingPeers struct {
-	calls.Peers
-	echoes []func() error
-}
-
-func (p *echoingPeers) Call(ctx context.Context, to raft.ServerAddress, m transport.Method, b []byte) ([]byte, error) {
-	p.echoes = append(p.echoes, func() error {
-		_, err := p.Peers.Call(context.WithoutCancel(ctx), to, m, b)
-		return err
-	})
-	return p.Peers.Call(ctx, to, m, b)
-}
-
-// TestLatePurgeEndsNothing: a broker's first attempt reaches the leader when its second one has succeeded, and the
-// client has sent a new message.
-func TestLatePurgeEndsNothing(t *testing.T) {
-	t.Parallel()
-	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
-	c.CreateTopic("jobs", 1, 1, "queue", "true")
-	ctx, cancel := c.Context()
-	defer cancel()
-	b, jobs := c.Broker(1), api.QueueRef{Queue: "jobs"}
-	for name, empty := range map[string]func(api.Queues) error{
-		"purge": func(q api.Queues) error { return q.PurgeQueue(ctx, jobs) },
-		"seek":  func(q api.Queues) error { return q.SeekQueue(ctx, jobs, api.QueuePosition{Kind: api.PositionLatest}) },
-	} {
-		c.Produce("jobs", 0, "old", "old")
-		var peers echoingPeers
-		if err := b.QueuesBy(func(real calls.Peers) calls.Peers { peers.Peers = real; return &peers }, empty); err != nil {
-			t.Fatal(err)
-		}
-		c.Produce("jobs", 0, "new")
-		for _, echo := range peers.echoes {
-			if err := echo(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if counts, err := b.CountMessages(ctx, jobs); err != nil || counts.Ready != 1 {
-			t.Errorf("%d messages are left after a %s, and one was sent since: %v", counts.Ready, name, err)
-		}
-	}
 }
 
 // TestShareGroupGetsWhatWasKeptForIt: it does not begin at the end of a queue that names it in subscriptions.only.

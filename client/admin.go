@@ -46,10 +46,19 @@ func (a *Admin) CreateTopic(ctx context.Context, spec TopicSpec) (TopicDescripti
 	return topicFrom(r.GetTopic()), err
 }
 
-// DeleteTopic deletes a topic with all its records.
+// DeleteTopic deletes a topic with all its records. It names the topic by its ID, too: an attempt that arrives late
+// spares a topic that was created under the same name since.
 func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
+	q := &pb.DeleteTopicRequest{Topic: name}
+	m, err := a.client.fetchMetadata(ctx, []string{name})
+	if err != nil {
+		return err
+	}
+	if topics := m.GetTopics(); len(topics) == 1 && !topics[0].Unknown {
+		q.TopicId = topics[0].TopicId
+	}
 	var unsure retryMemory
-	_, err := admin(ctx, a, "DeleteTopic", &pb.DeleteTopicRequest{Topic: name},
+	_, err = admin(ctx, a, "DeleteTopic", q,
 		func(cn *conn, ctx context.Context, q *pb.DeleteTopicRequest) (*pb.DeleteTopicResponse, error) {
 			r, err := cn.admin.DeleteTopic(ctx, q)
 			unsure.note(ctx, err)
@@ -137,6 +146,13 @@ func topicFrom(t *pb.TopicDescription) TopicDescription {
 
 // DeleteRecords deletes all records of a partition below an offset (-1: all there are) and returns the new log start.
 func (a *Admin) DeleteRecords(ctx context.Context, tp TopicPartition, before int64) (int64, error) {
+	if before == -1 { // else an attempt that arrives late would delete records that were produced since
+		end, err := a.client.listOffset(ctx, tp, Latest())
+		if err != nil {
+			return 0, err
+		}
+		before = end.Offset
+	}
 	var start int64
 	err := a.client.callLeader(ctx, "DeleteRecords", tp, func(ctx context.Context, cn *conn) error {
 		r, err := cn.log.DeleteRecords(ctx,

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/grpc"
+
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -94,15 +96,18 @@ func (a *Admin) ResetOffsets(ctx context.Context, req ResetRequest) ([]OffsetRes
 		return nil, err
 	}
 	var r *pb.ResetOffsetsResponse
-	tried := false
-	err := a.client.callAny(ctx, "ResetOffsets", func(ctx context.Context, cn *conn) (err error) {
-		if tried && req.To.isShift && !req.DryRun {
-			return fmt.Errorf("the shift may have been made: %w", ErrOutcomeUnknown)
-		}
-		r, err = cn.admin.ResetOffsets(ctx, q)
-		tried = outcomeUnknown(toError(context.WithoutCancel(ctx), "", err)) && err != nil
-		return err
-	})
+	var err error
+	if req.To.isShift && !req.DryRun {
+		err = a.client.callOnce(ctx, "ResetOffsets", func(ctx context.Context, cn *conn, once grpc.CallOption) (err error) {
+			r, err = cn.admin.ResetOffsets(ctx, q, once)
+			return err
+		})
+	} else {
+		err = a.client.callAny(ctx, "ResetOffsets", func(ctx context.Context, cn *conn) (err error) {
+			r, err = cn.admin.ResetOffsets(ctx, q)
+			return err
+		})
+	}
 	out := make([]OffsetReset, 0, len(r.GetResets()))
 	for _, o := range r.GetResets() {
 		out = append(out, OffsetReset{TopicPartition{o.Topic, o.Partition}, o.FromOffset, o.ToOffset})

@@ -7,6 +7,9 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
 )
 
 // Client is a connection to a cluster, shared by any number of producers, consumers and goroutines. Close those first,
@@ -122,6 +125,21 @@ func (c *Client) callAny(ctx context.Context, op string, fn func(context.Context
 	return c.callOneOf(ctx, op, c.candidates, fn)
 }
 
+// callOnce is callAny for a call that does harm if it is carried out twice, or late. It gives up with ErrOutcomeUnknown
+// when an attempt was sent and may have its effect, now or later. fn passes the option on to its call.
+func (c *Client) callOnce(
+	ctx context.Context, op string, fn func(context.Context, *conn, grpc.CallOption) error,
+) error {
+	return c.callAny(ctx, op, func(ctx context.Context, cn *conn) error {
+		var sentTo peer.Peer
+		err := toError(context.WithoutCancel(ctx), op, fn(ctx, cn, grpc.Peer(&sentTo)))
+		if err != nil && sentTo.Addr != nil && outcomeUnknown(err) {
+			return fmt.Errorf("%w: %w", err, ErrOutcomeUnknown)
+		}
+		return err
+	})
+}
+
 // callOneOf is callAny in an order that candidates decides before each round.
 func (c *Client) callOneOf(
 	ctx context.Context, op string, candidates func() []string, fn func(context.Context, *conn) error,
@@ -165,7 +183,7 @@ func (c *Client) callOne(ctx context.Context, op, addr string, fn func(context.C
 
 // retryElsewhere tells errors that another broker, or the same one a little later, may not have.
 func retryElsewhere(err error) bool {
-	return IsRetriable(err) && !errors.Is(err, CodeUnknownTopicOrPartition)
+	return IsRetriable(err) && !errors.Is(err, CodeUnknownTopicOrPartition) && !errors.Is(err, ErrOutcomeUnknown)
 }
 
 // interrupted tells a call that ctx ended from one that a broker answered.

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
+
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -227,10 +229,11 @@ func (q *Queue) Browse(ctx context.Context, most int) ([]*Message, error) {
 }
 
 // Purge ends all messages that are there, also those that workers have. They stay in the log, where consumers can read
-// them.
+// them. A message that is sent after Purge has succeeded is safe from it. So Purge does not repeat an attempt that got
+// no answer: ErrOutcomeUnknown.
 func (q *Queue) Purge(ctx context.Context) error {
-	return q.client.callAny(ctx, "Purge", func(ctx context.Context, cn *conn) error {
-		_, err := cn.queues.Purge(ctx, &pb.PurgeQueueRequest{Queue: q.ref})
+	return q.client.callOnce(ctx, "Purge", func(ctx context.Context, cn *conn, once grpc.CallOption) error {
+		_, err := cn.queues.Purge(ctx, &pb.PurgeQueueRequest{Queue: q.ref}, once)
 		return err
 	})
 }
@@ -260,10 +263,11 @@ func (q *Queue) Subscriptions(ctx context.Context) ([]string, error) {
 	return r.GetSubscriptions(), err
 }
 
-// Drop removes a subscription, if it is there. The queue itself is deleted with its topic.
+// Drop removes a subscription, if it is there. The queue itself is deleted with its topic. Like Purge, Drop does not
+// repeat an attempt that got no answer: ErrOutcomeUnknown.
 func (q *Queue) Drop(ctx context.Context) error {
-	return q.client.callAny(ctx, "DropSubscription", func(ctx context.Context, cn *conn) error {
-		_, err := cn.queues.DropSubscription(ctx, &pb.DropSubscriptionRequest{Queue: q.ref})
+	return q.client.callOnce(ctx, "DropSubscription", func(ctx context.Context, cn *conn, once grpc.CallOption) error {
+		_, err := cn.queues.DropSubscription(ctx, &pb.DropSubscriptionRequest{Queue: q.ref}, once)
 		return err
 	})
 }

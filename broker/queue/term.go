@@ -46,12 +46,16 @@ type term struct {
 	began   atomic.Int64         // when burying was locked, Unix ns; 0: it is not
 	synced  atomic.Int64         // when the settings were up to date, Unix ns
 
+	changing chan struct{} // a lock, before all others: whoever has it carries out an Attempt, and may use done
+	done     []uint64      // the last calls that have succeeded, the oldest first
+
 	watching sync.Mutex // after the machine's
 	watchers map[chan<- struct{}]int
 }
 
 func (s *Service) begin(st *service.Term) (_ *term, end func()) {
-	t := &term{Term: st, s: s, news: make(chan struct{}, 1), burying: make(chan struct{}, 1)}
+	t := &term{Term: st, s: s, news: make(chan struct{}, 1), burying: make(chan struct{}, 1),
+		changing: make(chan struct{}, 1)}
 	s.cfg.Machine.leader.Store(t)
 	t.tend()
 	return t, t.end

@@ -29,7 +29,8 @@ type adminRequest struct {
 	Op     operation
 	Browse api.BrowseRequest // all but opBrowse and opSeek use only its QueueRef
 	To     api.QueuePosition
-	ID     callID
+	ID     uint64       // of the call, if it changes something (changeAll)
+	Terms  []leaderTerm // in which it may do so
 }
 
 type adminReply struct {
@@ -37,9 +38,10 @@ type adminReply struct {
 	Counts      api.QueueCounts
 	Messages    []api.Delivery
 	Subscribers []string
+	Terms       []leaderTerm // with opList
 }
 
-// onAdmin carries out a request of askAll in the partitions that this broker leads.
+// onAdmin carries out a request of askAll or changeAll in the partitions that this broker leads.
 func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply, err error) {
 	list, err := q.ledHere(req.Browse.Queue)
 	if err != nil {
@@ -47,7 +49,11 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 	}
 	name := req.Browse.Subscription
 	for _, p := range list {
-		once := func(change func() error) error { return q.done.once(req.ID, p.id, change) }
+		attempt, meant := req.attempt(p.id)
+		if !meant {
+			continue
+		}
+		once := func(change func() error) error { return p.Once(ctx, attempt, change) }
 		switch req.Op {
 		case opCount:
 			err = countIn(ctx, p, name, &out.Counts)
@@ -62,6 +68,9 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 			err = once(func() error { return p.Purge(ctx, name) })
 		case opList:
 			out.Subscribers = append(out.Subscribers, p.Subscribers()...)
+			var term uint64
+			term, err = p.Term()
+			out.Terms = append(out.Terms, leaderTerm{p.id, term})
 		case opDrop:
 			q.route.Sync(ctx) // a subscription that is gone must not begin anew here (begin)
 			err = once(func() error { return p.Forget(ctx, name) })
@@ -98,7 +107,7 @@ func countIn(ctx context.Context, p partition, name string, out *api.QueueCounts
 	return err
 }
 
-// askAll has all leaders of a queue do something. It fails rather than leave out a partition, and tries for as long
+// askAll asks all leaders of a queue. It fails rather than leave out a partition, and tries for as long
 // as two calls may take.
 func (q *Queues) askAll(ctx context.Context, req adminRequest) ([]adminReply, error) {
 	t, err := q.findQueue(ctx, req.Browse.QueueRef)
@@ -110,12 +119,17 @@ func (q *Queues) askAll(ctx context.Context, req adminRequest) ([]adminReply, er
 
 // askLeaders is askAll for any topic that may have subscriptions.
 func (q *Queues) askLeaders(ctx context.Context, topic string, req adminRequest) ([]adminReply, error) {
+	return q.askEach(ctx, topic, func(ctx context.Context, leader raft.ServerAddress) (adminReply, error) {
+		return methodAdmin.Call(ctx, q.route.Peers, leader, req)
+	})
+}
+
+// askEach is askLeaders for a caller that makes the calls itself.
+func (q *Queues) askEach(
+	ctx context.Context, topic string, ask func(context.Context, raft.ServerAddress) (adminReply, error),
+) ([]adminReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*q.route.CallTimeout)
 	defer cancel()
-	req.ID = newCallID()
-	ask := func(ctx context.Context, leader raft.ServerAddress) (adminReply, error) {
-		return methodAdmin.Call(ctx, q.route.Peers, leader, req)
-	}
 	return route.AskLeaders(ctx, q.route, topic, ask, func(r adminReply) []int32 { return r.Partitions })
 }
 
@@ -156,8 +170,7 @@ func (q *Queues) BrowseMessages(ctx context.Context, req api.BrowseRequest) ([]a
 
 // PurgeQueue implements api.Queues.
 func (q *Queues) PurgeQueue(ctx context.Context, ref api.QueueRef) error {
-	_, err := q.askAll(ctx, adminRequest{Op: opPurge, Browse: api.BrowseRequest{QueueRef: ref}})
-	return err
+	return q.changeAll(ctx, adminRequest{Op: opPurge, Browse: api.BrowseRequest{QueueRef: ref}})
 }
 
 // ListSubscribers implements api.Queues.
@@ -195,6 +208,5 @@ func (q *Queues) DropSubscription(ctx context.Context, ref api.QueueRef) error {
 
 // drop has all partitions of a topic forget a subscription.
 func (q *Queues) drop(ctx context.Context, ref api.QueueRef) error {
-	_, err := q.askAll(ctx, adminRequest{Op: opDrop, Browse: api.BrowseRequest{QueueRef: ref}})
-	return err
+	return q.changeAll(ctx, adminRequest{Op: opDrop, Browse: api.BrowseRequest{QueueRef: ref}})
 }

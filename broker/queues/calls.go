@@ -95,6 +95,12 @@ func adminRequestFields(f *calls.Fields, r *adminRequest) {
 	calls.String(f, &r.To.Like)
 	calls.Bool(f, &r.To.Begin)
 	calls.Uint(f, &r.ID)
+	calls.List(f, &r.Terms, termFields)
+}
+
+func termFields(f *calls.Fields, t *leaderTerm) {
+	calls.Uint(f, &t.Partition)
+	calls.Uint(f, &t.Term)
 }
 
 func positionFields(f *calls.Fields, p *api.SharePosition) {
@@ -113,4 +119,5 @@ func adminReplyFields(f *calls.Fields, r *adminReply) {
 	calls.List(f, &r.Messages, deliveryFields)
 	calls.Int(f, &r.Counts.Later)
 	calls.List(f, &r.Subscribers, calls.String)
+	calls.List(f, &r.Terms, termFields)
 }

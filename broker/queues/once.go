@@ -1,48 +1,74 @@
 package queues
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/queue"
 )
 
-// callID is the same in all attempts of one call. It is 0 in requests of older brokers.
-type callID uint64
-
-func newCallID() callID { return callID(rand.Uint64() | 1) }
-
-// doneMax is how many calls doneCalls remembers. A call counts once for each partition.
-const doneMax = 4096
-
-// doneCalls are the last purges, seeks and drops that this broker has carried out. An attempt that was given up may
-// arrive after a later one has succeeded. Carried out again, it would end messages that were sent since, or bring back
-// those that were settled since.
-type doneCalls struct {
-	mu   sync.Mutex
-	list []doneCall // the oldest first
+// leaderTerm says in which Raft term a broker leads a partition.
+type leaderTerm struct {
+	Partition api.PartitionID
+	Term      uint64
 }
 
-type doneCall struct {
-	id        callID
-	partition api.PartitionID
-}
-
-// once calls f, unless f has succeeded for the same call and partition before.
-func (d *doneCalls) once(id callID, partition api.PartitionID, f func() error) error {
-	call := doneCall{id, partition}
-	d.mu.Lock()
-	done := slices.Contains(d.list, call)
-	d.mu.Unlock()
-	if done {
-		return nil
+// attempt is the request as a partition sees it; false: the request was not made for that partition. Older brokers name
+// no terms.
+func (r adminRequest) attempt(p api.PartitionID) (queue.Attempt, bool) {
+	i := slices.IndexFunc(r.Terms, func(t leaderTerm) bool { return t.Partition == p })
+	if i < 0 {
+		return queue.Attempt{Call: r.ID}, len(r.Terms) == 0
 	}
-	if err := f(); err != nil || id == 0 {
+	return queue.Attempt{Call: r.ID, Term: r.Terms[i].Term}, true
+}
+
+// changeAll has all leaders of a queue purge, seek or drop. When it has succeeded, none of its attempts can have an
+// effect any more (queue.Attempt). CodeRequestTimedOut: it may have been carried out in some partitions, or may yet be.
+func (q *Queues) changeAll(ctx context.Context, req adminRequest) error {
+	t, err := q.findQueue(ctx, req.Browse.QueueRef)
+	if err != nil {
 		return err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.list = append(d.list[max(len(d.list)+1-doneMax, 0):], call)
-	return nil
+	req.ID = rand.Uint64() | 1
+	var named namedTerms
+	_, err = q.askEach(ctx, t.Name, func(ctx context.Context, leader raft.ServerAddress) (adminReply, error) {
+		leads, err := methodAdmin.Call(ctx, q.route.Peers, leader, adminRequest{Op: opList, Browse: req.Browse})
+		if err != nil {
+			return adminReply{}, err
+		}
+		attempt := req
+		attempt.Terms = named.raise(leads.Terms)
+		return methodAdmin.Call(ctx, q.route.Peers, leader, attempt)
+	})
+	if err != nil && named.newest != nil && api.CodeOf(err).Retriable() {
+		return api.Errorf(api.CodeRequestTimedOut, "queue %q may have been changed, or a part of it: %w", t.Name, err)
+	}
+	return err
+}
+
+// namedTerms are the terms that the attempts of one call were made for. They never go back. Else a deposed leader could
+// report the call as done while an attempt is still on its way to the new one.
+type namedTerms struct {
+	mu     sync.Mutex
+	newest map[api.PartitionID]uint64 // nil: no attempt was made
+}
+
+// raise notes the terms that a leader has reported, and replaces each by the newest one of its partition.
+func (n *namedTerms) raise(terms []leaderTerm) []leaderTerm {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.newest == nil {
+		n.newest = map[api.PartitionID]uint64{}
+	}
+	for i, t := range terms {
+		terms[i].Term = max(t.Term, n.newest[t.Partition])
+		n.newest[t.Partition] = terms[i].Term
+	}
+	return terms
 }

@@ -52,7 +52,6 @@ type Queues struct {
 	settles  *calls.Batches[settleRequest, []*api.Error]
 	lookouts lookouts
 	spread   spread
-	done     doneCalls
 }
 
 var _ api.Queues = (*Queues)(nil)

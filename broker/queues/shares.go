@@ -208,9 +208,8 @@ func (q *Queues) SeekShareGroup(ctx context.Context, group string, to api.ShareP
 		return route.UnknownPartition(to.TopicPartition)
 	}
 	ref := api.QueueRef{Queue: to.Topic, Subscription: group}
-	_, err := q.askAll(ctx, adminRequest{Op: opSeek,
+	return q.changeAll(ctx, adminRequest{Op: opSeek,
 		Browse: api.BrowseRequest{QueueRef: ref, Partition: to.Partition, From: to.Offset}})
-	return err
 }
 
 // DropShareGroup has all partitions forget a share group. A subscription to one topic is still there afterwards. It

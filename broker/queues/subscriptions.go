@@ -92,8 +92,7 @@ func (q *Queues) SeekQueue(ctx context.Context, ref api.QueueRef, to api.QueuePo
 	if len(to.Like) > subscriptionMax || to.Kind == 0 && (to.Like == "" || to.Like == ref.Subscription) {
 		return api.Errorf(api.CodeInvalidRequest, "to go on like another subscription, its name is needed")
 	}
-	_, err := q.askAll(ctx, adminRequest{Op: opGoTo, Browse: api.BrowseRequest{QueueRef: ref}, To: to})
-	return err
+	return q.changeAll(ctx, adminRequest{Op: opGoTo, Browse: api.BrowseRequest{QueueRef: ref}, To: to})
 }
 
 // goTo has a subscription go on at a position in a partition that this broker leads.

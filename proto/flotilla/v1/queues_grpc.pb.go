@@ -53,7 +53,8 @@ type QueuesClient interface {
 	Count(ctx context.Context, in *CountMessagesRequest, opts ...grpc.CallOption) (*CountMessagesResponse, error)
 	// Browse shows messages that are not settled, without taking them.
 	Browse(ctx context.Context, in *BrowseMessagesRequest, opts ...grpc.CallOption) (*ReceiveMessagesResponse, error)
-	// Purge ends all messages that are there. They stay in the log.
+	// Purge ends all messages that are there. They stay in the log. After REQUEST_TIMED_OUT, or without an answer, the purge may yet be
+	// carried out: repeat it only if that may also end the messages that you send next.
 	Purge(ctx context.Context, in *PurgeQueueRequest, opts ...grpc.CallOption) (*PurgeQueueResponse, error)
 	// ListSubscribers names the subscriptions that have begun in a queue. It keeps what any of them has not settled.
 	ListSubscribers(ctx context.Context, in *ListSubscribersRequest, opts ...grpc.CallOption) (*ListSubscribersResponse, error)
@@ -195,7 +196,8 @@ type QueuesServer interface {
 	Count(context.Context, *CountMessagesRequest) (*CountMessagesResponse, error)
 	// Browse shows messages that are not settled, without taking them.
 	Browse(context.Context, *BrowseMessagesRequest) (*ReceiveMessagesResponse, error)
-	// Purge ends all messages that are there. They stay in the log.
+	// Purge ends all messages that are there. They stay in the log. After REQUEST_TIMED_OUT, or without an answer, the purge may yet be
+	// carried out: repeat it only if that may also end the messages that you send next.
 	Purge(context.Context, *PurgeQueueRequest) (*PurgeQueueResponse, error)
 	// ListSubscribers names the subscriptions that have begun in a queue. It keeps what any of them has not settled.
 	ListSubscribers(context.Context, *ListSubscribersRequest) (*ListSubscribersResponse, error)
