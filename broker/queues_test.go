@@ -633,6 +633,32 @@ func TestSubscriptionsOnly(t *testing.T) {
 	c.Eventually("the queue takes messages again", send)
 }
 
+// TestShareGroupBeginsInAllPartitions: also in those that a fetch has no room for. Else a busy group would begin at a
+// later end there, and miss messages.
+func TestShareGroupBeginsInAllPartitions(t *testing.T) {
+	t.Parallel()
+	const partitions = 4
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	c.CreateTopic("jobs", partitions, 1, "queue", "true", "subscriptions.only", "billing")
+	req := api.SharedRequest{Group: "billing", Max: 1, MaxBytes: 1 << 20}
+	for p := range int32(partitions) {
+		c.Produce("jobs", p, "kept")
+		req.Partitions = append(req.Partitions, api.TopicPartition{Topic: "jobs", Partition: p})
+	}
+	ctx, cancel := c.Context()
+	defer cancel()
+	c.Eventually("all partitions serve as queues", func() error {
+		_, err := c.Broker(1).CountMessages(ctx, api.QueueRef{Queue: "jobs", Subscription: "billing"})
+		return err
+	})
+	if _, err := c.Broker(1).ReceiveShared(ctx, req); err != nil {
+		t.Fatal(err)
+	}
+	if begun, err := c.Broker(1).SharePositions(ctx, "billing"); err != nil || len(begun) != partitions {
+		t.Errorf("after a fetch of one message the group has begun in %+v: %v", begun, err)
+	}
+}
+
 // TestShareGroupGetsWhatWasKeptForIt: it does not begin at the end of a queue that names it in subscriptions.only.
 func TestShareGroupGetsWhatWasKeptForIt(t *testing.T) {
 	t.Parallel()

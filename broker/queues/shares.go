@@ -67,12 +67,18 @@ func (q *Queues) ReceiveShared(ctx context.Context, req api.SharedRequest) (api.
 func (q *Queues) takeShared(
 	ctx context.Context, req api.SharedRequest, lock time.Duration, news chan struct{},
 ) (got []api.SharedPartition, next time.Time, unwatch func()) {
+	// The group begins in all partitions now, also in those that the fetch has no room for. If it began at their end
+	// later, it would miss what is sent meanwhile.
+	queues, errs := make([]partition, len(req.Partitions)), make([]error, len(req.Partitions))
+	for i, tp := range req.Partitions {
+		queues[i], errs[i] = q.sharedQueue(ctx, req.Group, tp)
+	}
 	var watches []func()
 	bound := queue.FitAfterFirst
 	first := q.spread.among(len(req.Partitions))
 	for i := 0; i < len(req.Partitions) && req.Max > 0 && req.MaxBytes > 0; i++ {
-		tp := req.Partitions[(first+i)%len(req.Partitions)]
-		p, err := q.sharedQueue(ctx, req.Group, tp)
+		at := (first + i) % len(req.Partitions)
+		tp, p, err := req.Partitions[at], queues[at], errs[at]
 		var messages []queue.Message
 		if err == nil {
 			watches = append(watches, p.Watch(req.Group, news)) // before the look, so that nothing is missed
@@ -118,7 +124,7 @@ func (q *Queues) sharedQueue(ctx context.Context, group string, tp api.TopicPart
 	}
 	_, assigned := h.Assigned()
 	p := partition{s, tp.Partition, api.PartitionID(assigned.Group)}
-	if _, begun := s.Position(group); begun {
+	if s.Begun(group) {
 		return p, nil
 	}
 	offsets := r.Offsets()
