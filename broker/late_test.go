@@ -3,6 +3,7 @@ package broker_test
 import (
 	"context"
 	"errors"
+	"path"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -124,6 +125,8 @@ func TestLatePurgeFindsAnotherLeader(t *testing.T) {
 	}
 }
 
+var errAnswerLost = status.Error(codes.Unavailable, "the connection is lost")
+
 // lossyClient returns a client that does not get the answer to its first call of a method. again makes that call once
 // more, as if it had been held up on its way.
 func lossyClient(t *testing.T, c *brokertest.Cluster, method string) (_ *client.Client, again func()) {
@@ -137,10 +140,10 @@ func lossyClient(t *testing.T, c *brokertest.Cluster, method string) (_ *client.
 			return err
 		}
 		first = func() { _ = invoke(t.Context(), name, req, reply, cc) }
-		return status.Error(codes.Unavailable, "the connection is lost")
+		return errAnswerLost
 	}
 	// The first address refuses connections: an attempt that was never sent is no reason to give up.
-	cl, err := client.New([]string{ports.For(t), c.Broker(1).GRPCAddr()},
+	cl, err := client.New([]string{ports.For(t), c.Broker(1).GRPCAddr()}, client.WithRequestTimeout(brokertest.Patience),
 		client.WithDialOptions(grpc.WithChainUnaryInterceptor(lose)))
 	if err != nil {
 		t.Fatal(err)
@@ -149,22 +152,27 @@ func lossyClient(t *testing.T, c *brokertest.Cluster, method string) (_ *client.
 	return cl, func() { first() }
 }
 
-// TestClientDoesNotRepeatPurges: success would say that messages sent from now on are safe.
-func TestClientDoesNotRepeatPurges(t *testing.T) {
+// TestClientDoesNotRepeatDeletions: success would say that what is sent from now on is safe.
+func TestClientDoesNotRepeatDeletions(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
-	c.CreateTopic("jobs", 1, 1, "queue", "true")
-	for method, call := range map[string]func(*client.Queue, context.Context) error{
-		pb.Queues_Purge_FullMethodName:            (*client.Queue).Purge,
-		pb.Queues_DropSubscription_FullMethodName: (*client.Queue).Drop,
+	ctx, cancel := c.Context()
+	defer cancel()
+	for method, call := range map[string]func(*client.Client, string) error{
+		pb.Queues_Purge_FullMethodName: func(cl *client.Client, topic string) error { return cl.Queue(topic).Purge(ctx) },
+		pb.Queues_DropSubscription_FullMethodName: func(cl *client.Client, topic string) error {
+			return cl.Subscription(topic, "audit").Drop(ctx)
+		},
+		pb.Admin_DeleteTopic_FullMethodName: func(cl *client.Client, topic string) error {
+			return cl.Admin().DeleteTopic(ctx, topic)
+		},
 	} {
+		topic := path.Base(method)
+		c.CreateTopic(topic, 1, 1, "queue", "true")
 		cl, _ := lossyClient(t, c, method)
-		q := cl.Subscription("jobs", "audit")
-		if err := call(q, t.Context()); !errors.Is(err, client.ErrOutcomeUnknown) {
+		if err := call(cl, topic); !errors.Is(err, errAnswerLost) || !errors.Is(err, client.ErrOutcomeUnknown) ||
+			client.IsRetriable(err) {
 			t.Errorf("%s without an answer: %v", method, err)
-		}
-		if err := call(q, t.Context()); err != nil {
-			t.Errorf("%s: %v", method, err)
 		}
 	}
 }
@@ -174,26 +182,14 @@ func TestLateDeletionSparesNewRecords(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
 	c.CreateTopic("events", 1, 1)
-	spared := func(by string, again func()) {
-		t.Helper()
-		c.Produce("events", 0, "new")
-		again()
-		if p := c.Describe("events").Partitions[0]; p.HighWatermark-p.LogStartOffset != 1 {
-			t.Errorf("after a late %s: %v, and one record was produced since", by, p)
-		}
-	}
-
 	c.Produce("events", 0, "old")
 	cl, again := lossyClient(t, c, pb.Log_DeleteRecords_FullMethodName)
 	if _, err := cl.Admin().DeleteRecords(t.Context(), client.TopicPartition{Topic: "events"}, -1); err != nil {
 		t.Fatal(err)
 	}
-	spared("DeleteRecords", again)
-
-	cl, again = lossyClient(t, c, pb.Admin_DeleteTopic_FullMethodName)
-	if err := cl.Admin().DeleteTopic(t.Context(), "events"); err != nil {
-		t.Fatal(err)
+	c.Produce("events", 0, "new")
+	again()
+	if p := c.Describe("events").Partitions[0]; p.LogStartOffset != 1 {
+		t.Errorf("the log starts at %d, and the record at 1 was produced after the deletion", p.LogStartOffset)
 	}
-	c.CreateTopic("events", 1, 1)
-	spared("DeleteTopic", again)
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"google.golang.org/grpc"
+
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -46,28 +48,13 @@ func (a *Admin) CreateTopic(ctx context.Context, spec TopicSpec) (TopicDescripti
 	return topicFrom(r.GetTopic()), err
 }
 
-// DeleteTopic deletes a topic with all its records. It names the topic by its ID, too: an attempt that arrives late
-// spares a topic that was created under the same name since.
+// DeleteTopic deletes a topic with all its records. It does not repeat an attempt that got no answer, which could yet
+// delete a topic that is created under the same name: ErrOutcomeUnknown.
 func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
-	q := &pb.DeleteTopicRequest{Topic: name}
-	m, err := a.client.fetchMetadata(ctx, []string{name})
-	if err != nil {
+	return a.client.callOnce(ctx, "DeleteTopic", func(ctx context.Context, cn *conn, once grpc.CallOption) error {
+		_, err := cn.admin.DeleteTopic(ctx, &pb.DeleteTopicRequest{Topic: name}, once)
 		return err
-	}
-	if topics := m.GetTopics(); len(topics) == 1 && !topics[0].Unknown {
-		q.TopicId = topics[0].TopicId
-	}
-	var unsure retryMemory
-	_, err = admin(ctx, a, "DeleteTopic", q,
-		func(cn *conn, ctx context.Context, q *pb.DeleteTopicRequest) (*pb.DeleteTopicResponse, error) {
-			r, err := cn.admin.DeleteTopic(ctx, q)
-			unsure.note(ctx, err)
-			return r, err
-		})
-	if unsure.before && errors.Is(err, CodeUnknownTopicOrPartition) {
-		return nil
-	}
-	return err
+	})
 }
 
 // retryMemory knows whether a try before the last one may have had its effect without us hearing of it.

@@ -130,14 +130,20 @@ func (c *Client) callAny(ctx context.Context, op string, fn func(context.Context
 func (c *Client) callOnce(
 	ctx context.Context, op string, fn func(context.Context, *conn, grpc.CallOption) error,
 ) error {
-	return c.callAny(ctx, op, func(ctx context.Context, cn *conn) error {
+	unknown := false
+	err := c.callAny(ctx, op, func(attempt context.Context, cn *conn) error {
 		var sentTo peer.Peer
-		err := toError(context.WithoutCancel(ctx), op, fn(ctx, cn, grpc.Peer(&sentTo)))
-		if err != nil && sentTo.Addr != nil && outcomeUnknown(err) {
-			return fmt.Errorf("%w: %w", err, ErrOutcomeUnknown)
+		err := toError(ctx, op, fn(attempt, cn, grpc.Peer(&sentTo)))
+		unknown = err != nil && sentTo.Addr != nil && outcomeUnknown(err)
+		if e := (*Error)(nil); unknown && errors.As(err, &e) {
+			e.Retriable = false
 		}
 		return err
 	})
+	if unknown {
+		return fmt.Errorf("%w: %w", err, ErrOutcomeUnknown)
+	}
+	return err
 }
 
 // callOneOf is callAny in an order that candidates decides before each round.
@@ -183,7 +189,7 @@ func (c *Client) callOne(ctx context.Context, op, addr string, fn func(context.C
 
 // retryElsewhere tells errors that another broker, or the same one a little later, may not have.
 func retryElsewhere(err error) bool {
-	return IsRetriable(err) && !errors.Is(err, CodeUnknownTopicOrPartition) && !errors.Is(err, ErrOutcomeUnknown)
+	return IsRetriable(err) && !errors.Is(err, CodeUnknownTopicOrPartition)
 }
 
 // interrupted tells a call that ctx ended from one that a broker answered.

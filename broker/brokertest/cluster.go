@@ -60,6 +60,7 @@ type Node struct {
 	Dir string
 
 	cfg   broker.Config
+	ports ports.Lease
 	ran   bool
 	b     *broker.Broker // nil while it is down
 	conn  *grpc.ClientConn
@@ -96,8 +97,12 @@ func (c *Cluster) node(id api.BrokerID, expect int) *Node {
 	n := &Node{ID: id, Dir: filepath.Join(c.dir, strconv.Itoa(int(id)))}
 	n.cfg = broker.DefaultConfig()
 	n.cfg.ID, n.cfg.DataDir, n.cfg.BootstrapExpect, n.cfg.Version = id, n.Dir, expect, "test"
-	n.cfg.GRPCAddr, n.cfg.PeerAddr = ports.For(c.T), ports.For(c.T)
-	n.cfg.GossipAddr, n.cfg.KafkaAddr = ports.For(c.T), ports.For(c.T)
+	var err error
+	if n.ports, err = ports.Reserve(4); err != nil {
+		c.T.Fatal(err)
+	}
+	at := n.ports.Addrs
+	n.cfg.GRPCAddr, n.cfg.PeerAddr, n.cfg.GossipAddr, n.cfg.KafkaAddr = at[0], at[1], at[2], at[3]
 	n.cfg.OffsetsPartitions = 3
 	n.cfg.DiskReserve, n.cfg.JournalBytes = -1, 1<<20
 	// Raft's timeouts are so long that nobody loses leadership because the machine is busy. Crashes, stops and silence
@@ -347,6 +352,9 @@ func (c *Cluster) stopAll() {
 		})
 	}
 	wg.Wait()
+	for _, n := range c.nodes {
+		n.ports.Release()
+	}
 }
 
 // Isolate cuts a broker's connections with its peers, in both directions; clients and gossip still reach it.

@@ -29,12 +29,7 @@ func (s *adminService) CreateTopic(ctx context.Context, req *pb.CreateTopicReque
 }
 
 func (s *adminService) DeleteTopic(ctx context.Context, req *pb.DeleteTopicRequest) (*pb.DeleteTopicResponse, error) {
-	del := api.DeleteTopicRequest{Name: req.GetTopic()}
-	if id := req.GetTopicId(); len(id) > 0 && len(id) != len(del.ID) {
-		return nil, toStatus(invalid("the ID of a topic has %d bytes, not %d", len(del.ID), len(id)))
-	}
-	copy(del.ID[:], req.GetTopicId())
-	if err := brokerOf(ctx).DeleteTopic(ctx, del); err != nil {
+	if err := brokerOf(ctx).DeleteTopic(ctx, api.DeleteTopicRequest{Name: req.GetTopic()}); err != nil {
 		return nil, toStatus(err)
 	}
 	return &pb.DeleteTopicResponse{}, nil

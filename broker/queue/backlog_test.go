@@ -77,13 +77,13 @@ func TestBacklogEnds(t *testing.T) {
 		taken, dead int
 	}{
 		"expired":  {do: func(*fakePartition) { time.Sleep(time.Hour - time.Minute) }, dead: sent},
-		"purged":   {do: func(p *fakePartition) { _ = p.service.Purge(p.t.Context(), "") }},
+		"purged":   {do: func(p *fakePartition) { _ = p.service.Purge(p.t.Context(), Attempt{}, "") }},
 		"trimmed":  {do: (*fakePartition).trim},
 		"no order": {do: func(p *fakePartition) { p.service.LeaderStop(); p.settings.Order = false; p.fail() }, taken: sent},
 		"saved and brought back": {do: func(p *fakePartition) {
-			_ = p.service.Like(p.t.Context(), savedGroup, "")
-			_ = p.service.Purge(p.t.Context(), "")
-			_ = p.service.Like(p.t.Context(), "", savedGroup)
+			_ = p.service.Like(p.t.Context(), Attempt{}, savedGroup, "")
+			_ = p.service.Purge(p.t.Context(), Attempt{}, "")
+			_ = p.service.Like(p.t.Context(), Attempt{}, "", savedGroup)
 		}, taken: sent},
 	} {
 		synctest.Test(t, func(t *testing.T) {

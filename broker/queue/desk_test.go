@@ -97,7 +97,7 @@ func TestKeptForWhoHasNotCome(t *testing.T) {
 		p.send(3)
 		for i, want := range []record.Offset{0, 3} {
 			name := p.settings.Only[i]
-			if err := p.service.Purge(t.Context(), name); err != nil || p.machine.Unsettled() != want {
+			if err := p.service.Purge(t.Context(), Attempt{}, name); err != nil || p.machine.Unsettled() != want {
 				t.Errorf("when %s is through, offset %d is needed, want %d: %v", name, p.machine.Unsettled(), want, err)
 			}
 		}

@@ -61,7 +61,7 @@ func TestClockJumpKeepsSavedPositions(t *testing.T) {
 		p.saved = now.Add(time.Hour)
 		p.send(1)
 		p.take(1)
-		if err := p.service.Like(t.Context(), savedGroup, ""); err != nil {
+		if err := p.service.Like(t.Context(), Attempt{}, savedGroup, ""); err != nil {
 			t.Fatal(err)
 		}
 		for _, want := range []bool{true, false} {

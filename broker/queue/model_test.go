@@ -109,7 +109,7 @@ func testModel(t *testing.T, settings Settings) {
 		case op == 98:
 			p.fail()
 		case rng.IntN(20) == 0 && settings.DeadLetter == "":
-			if err := p.service.Purge(t.Context(), ""); err != nil {
+			if err := p.service.Purge(t.Context(), Attempt{}, ""); err != nil {
 				t.Fatal(err)
 			}
 			for i := range m {

@@ -29,9 +29,9 @@ func (s *Service) Term() (uint64, error) {
 	return t.Number(), nil
 }
 
-// Once calls change, unless that has succeeded for the same call before. CodeNotCoordinator: the attempt was made for
-// another term.
-func (s *Service) Once(ctx context.Context, a Attempt, change func() error) error {
+// once calls change with the running term, unless that has succeeded for the same call before. CodeNotCoordinator: the
+// attempt was made for another term.
+func (s *Service) once(ctx context.Context, a Attempt, change func(*term) error) error {
 	t, err := s.lead()
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (s *Service) Once(ctx context.Context, a Attempt, change func() error) erro
 	case slices.Contains(t.done, a.Call):
 		return nil
 	}
-	if err := change(); err != nil || a.Call == 0 {
+	if err := change(t); err != nil || a.Call == 0 {
 		return err
 	}
 	t.done = append(t.done[max(len(t.done)+1-doneMax, 0):], a.Call)

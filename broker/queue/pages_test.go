@@ -130,18 +130,18 @@ func TestSavedPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newFake(t, Settings{Lock: time.Minute, OpenMax: 100})
 		defer func() { p.service.LeaderStop() }()
-		if err := p.service.Seek(t.Context(), "g", 0, true); err != nil {
+		if err := p.service.Seek(t.Context(), Attempt{}, "g", 0, true); err != nil {
 			t.Fatal(err)
 		}
 		var s scheduled
 		s.send(p, rand.New(rand.NewPCG(8, 0)), 1000, time.Hour)
 		p.takeAll("g")
-		if err := p.service.Like(t.Context(), savedGroup, "g"); err != nil {
+		if err := p.service.Like(t.Context(), Attempt{}, savedGroup, "g"); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(30 * time.Minute)
 		first := p.takeAll("g")
-		if err := p.service.Like(t.Context(), "g", savedGroup); err != nil {
+		if err := p.service.Like(t.Context(), Attempt{}, "g", savedGroup); err != nil {
 			t.Fatal(err)
 		}
 		if again := p.takeAll("g"); len(first) < 400 || !slices.Equal(first, again) {

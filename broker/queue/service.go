@@ -485,17 +485,15 @@ func (s *Service) Browse(ctx context.Context, name string, from record.Offset, m
 }
 
 // Purge ends all messages that are there now, also those that workers have.
-func (s *Service) Purge(ctx context.Context, name string) error {
-	t, err := s.lead()
-	if err != nil {
+func (s *Service) Purge(ctx context.Context, a Attempt, name string) error {
+	return s.once(ctx, a, func(t *term) error {
+		log, err := s.records()
+		if err != nil {
+			return err
+		}
+		_, err = t.propose(ctx, &Purge{Group: name, UpTo: log.Offsets().Stable})
 		return err
-	}
-	log, err := s.records()
-	if err != nil {
-		return err
-	}
-	_, err = t.propose(ctx, &Purge{Group: name, UpTo: log.Offsets().Stable})
-	return err
+	})
 }
 
 // Begun says whether somebody has used a group.
@@ -518,38 +516,33 @@ func (s *Service) Position(name string) (record.Offset, bool) {
 
 // Seek has a group go on at an offset, and forget what it knew of messages. If begin is set, it does nothing to a group
 // that somebody has used.
-func (s *Service) Seek(ctx context.Context, name string, to record.Offset, begin bool) error {
-	t, err := s.lead()
-	if err != nil {
+func (s *Service) Seek(ctx context.Context, a Attempt, name string, to record.Offset, begin bool) error {
+	return s.once(ctx, a, func(t *term) error {
+		_, err := t.propose(ctx, &Seek{Group: name, To: to, Begin: begin, Anew: !s.cfg.Settings(name).KeysOnly})
 		return err
-	}
-	_, err = t.propose(ctx, &Seek{Group: name, To: to, Begin: begin, Anew: !s.cfg.Settings(name).KeysOnly})
-	return err
+	})
 }
 
 // Like has a group go on where another one is.
-func (s *Service) Like(ctx context.Context, name, other string) error {
-	t, err := s.lead()
-	if err != nil {
+func (s *Service) Like(ctx context.Context, a Attempt, name, other string) error {
+	return s.once(ctx, a, func(t *term) error {
+		_, err := t.propose(ctx, &Copy{Group: name, From: other})
 		return err
-	}
-	_, err = t.propose(ctx, &Copy{Group: name, From: other})
-	return err
+	})
 }
 
 // Forget removes a group.
-func (s *Service) Forget(ctx context.Context, name string) error {
-	t, err := s.lead()
-	if err != nil {
-		return err
-	}
-	if d := s.knownDesk(name); d != nil { // given back later, its stock could be taken for that of a new group
-		if err := d.expectNobody(ctx); err != nil {
-			return err
+func (s *Service) Forget(ctx context.Context, a Attempt, name string) error {
+	return s.once(ctx, a, func(t *term) error {
+		if d := s.knownDesk(name); d != nil { // given back later, its stock could be taken for that of a new group
+			if err := d.expectNobody(ctx); err != nil {
+				return err
+			}
 		}
-	}
-	if _, err = t.propose(ctx, &Forget{Group: name}); err == nil {
-		t.dropDesk(name)
-	}
-	return err
+		_, err := t.propose(ctx, &Forget{Group: name})
+		if err == nil {
+			t.dropDesk(name)
+		}
+		return err
+	})
 }

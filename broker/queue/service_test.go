@@ -211,7 +211,7 @@ func TestForget(t *testing.T) {
 			t.Fatalf("%+v, %v", got, err)
 		}
 		time.Sleep(time.Minute)
-		if err := p.service.Forget(t.Context(), "g"); err != nil {
+		if err := p.service.Forget(t.Context(), Attempt{}, "g"); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
@@ -258,10 +258,10 @@ func TestWatch(t *testing.T) {
 // about the message does not count for the worker who gets it next.
 func TestWordsOfOthers(t *testing.T) {
 	for name, again := range map[string]func(ctx context.Context, s *Service) error{
-		"seek": func(ctx context.Context, s *Service) error { return s.Seek(ctx, "g", 0, false) },
-		"like": func(ctx context.Context, s *Service) error { return s.Like(ctx, "g", "other") },
+		"seek": func(ctx context.Context, s *Service) error { return s.Seek(ctx, Attempt{}, "g", 0, false) },
+		"like": func(ctx context.Context, s *Service) error { return s.Like(ctx, Attempt{}, "g", "other") },
 		"anew": func(ctx context.Context, s *Service) error {
-			return errors.Join(s.Forget(ctx, "g"), s.Seek(ctx, "g", 0, true))
+			return errors.Join(s.Forget(ctx, Attempt{}, "g"), s.Seek(ctx, Attempt{}, "g", 0, true))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -276,7 +276,7 @@ func TestWordsOfOthers(t *testing.T) {
 					}
 					return Item{Offset: got[0].Offset, Turn: got[0].Turn, Verb: Accept}
 				}
-				if err := p.service.Seek(t.Context(), "other", 0, true); err != nil {
+				if err := p.service.Seek(t.Context(), Attempt{}, "other", 0, true); err != nil {
 					t.Fatal(err)
 				}
 				first := take()
@@ -336,7 +336,7 @@ func TestSavedPositionsAreLeftAlone(t *testing.T) {
 		p.saved = time.Now().Add(24 * time.Hour)
 		p.send(3)
 		p.take(1)
-		if err := p.service.Like(t.Context(), savedGroup, ""); err != nil {
+		if err := p.service.Like(t.Context(), Attempt{}, savedGroup, ""); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Hour)

@@ -62,7 +62,7 @@ func TestStockGoesBack(t *testing.T) {
 		"nobody comes":   func(*fakePartition) { time.Sleep(time.Hour) },
 		"another leader": (*fakePartition).fail,
 		"another lock":   func(p *fakePartition) { p.settings.Lock = time.Hour },
-		"set back":       func(p *fakePartition) { _ = p.service.Seek(p.t.Context(), "", 1, false) },
+		"set back":       func(p *fakePartition) { _ = p.service.Seek(p.t.Context(), Attempt{}, "", 1, false) },
 		"counted": func(p *fakePartition) {
 			if c, err := p.service.Count(p.t.Context(), ""); err != nil || c != (Counts{Ready: 2, Oldest: 1}) {
 				p.t.Errorf("%+v, %v", c, err)
@@ -82,7 +82,7 @@ func TestStockGoesBack(t *testing.T) {
 	}
 	awaited(t, "purged", Settings{}, func(t *testing.T, p *fakePartition) {
 		p.send(2)
-		if err := p.service.Purge(t.Context(), ""); err != nil {
+		if err := p.service.Purge(t.Context(), Attempt{}, ""); err != nil {
 			t.Fatal(err)
 		}
 		p.wantFirst(p.settings.Lock)

@@ -53,7 +53,6 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 		if !meant {
 			continue
 		}
-		once := func(change func() error) error { return p.Once(ctx, attempt, change) }
 		switch req.Op {
 		case opCount:
 			err = countIn(ctx, p, name, &out.Counts)
@@ -65,7 +64,7 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 			messages, err = p.Browse(ctx, name, req.Browse.From, req.Browse.Max, receiveBytes)
 			out.Messages = append(out.Messages, toDeliveries(p, messages)...)
 		case opPurge:
-			err = once(func() error { return p.Purge(ctx, name) })
+			err = p.Purge(ctx, attempt, name)
 		case opList:
 			out.Subscribers = append(out.Subscribers, p.Subscribers()...)
 			var term uint64
@@ -73,13 +72,13 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 			out.Terms = append(out.Terms, leaderTerm{p.id, term})
 		case opDrop:
 			q.route.Sync(ctx) // a subscription that is gone must not begin anew here (begin)
-			err = once(func() error { return p.Forget(ctx, name) })
+			err = p.Forget(ctx, attempt, name)
 		case opSeek:
 			if req.Browse.Partition == p.number {
-				err = once(func() error { return p.Seek(ctx, name, req.Browse.From, false) })
+				err = p.Seek(ctx, attempt, name, req.Browse.From, false)
 			}
 		case opGoTo:
-			err = once(func() error { return q.goTo(ctx, p, req.Browse.QueueRef, req.To) })
+			err = q.goTo(ctx, attempt, p, req.Browse.QueueRef, req.To)
 		default:
 			err = api.Errorf(api.CodeInvalidRequest, "broker %d does not know the queue operation %q", q.route.ID, req.Op)
 		}

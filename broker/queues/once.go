@@ -46,7 +46,10 @@ func (q *Queues) changeAll(ctx context.Context, req adminRequest) error {
 		attempt.Terms = named.raise(leads.Terms)
 		return methodAdmin.Call(ctx, q.route.Peers, leader, attempt)
 	})
-	if err != nil && named.newest != nil && api.CodeOf(err).Retriable() {
+	if err == nil {
+		return nil
+	}
+	if code := api.CodeOf(err); named.newest != nil && code.Retriable() && code != api.CodeUnknownTopicOrPartition {
 		return api.Errorf(api.CodeRequestTimedOut, "queue %q may have been changed, or a part of it: %w", t.Name, err)
 	}
 	return err

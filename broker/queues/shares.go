@@ -70,8 +70,9 @@ func (q *Queues) takeShared(
 	// The group begins in all partitions now, also in those that the fetch has no room for. If it began at their end
 	// later, it would miss what is sent meanwhile.
 	queues, errs := make([]partition, len(req.Partitions)), make([]error, len(req.Partitions))
+	synced := sync.OnceValue(func() bool { return q.route.Sync(ctx) })
 	for i, tp := range req.Partitions {
-		queues[i], errs[i] = q.sharedQueue(ctx, req.Group, tp)
+		queues[i], errs[i] = q.sharedQueue(ctx, req.Group, tp, synced)
 	}
 	var watches []func()
 	bound := queue.FitAfterFirst
@@ -108,8 +109,11 @@ func (q *Queues) takeShared(
 	}
 }
 
-// sharedQueue is a partition that this broker leads, with a share group that has begun in it.
-func (q *Queues) sharedQueue(ctx context.Context, group string, tp api.TopicPartition) (partition, error) {
+// sharedQueue is a partition that this broker leads, with a share group that has begun in it. synced brings the
+// metadata up to date, and says whether it could.
+func (q *Queues) sharedQueue(
+	ctx context.Context, group string, tp api.TopicPartition, synced func() bool,
+) (partition, error) {
 	h, err := q.route.LedHereNow(tp)
 	if err != nil {
 		return partition{}, err
@@ -129,7 +133,7 @@ func (q *Queues) sharedQueue(ctx context.Context, group string, tp api.TopicPart
 	}
 	offsets := r.Offsets()
 	// A group begins only once. By old settings it could begin at the end, and would never get what is there.
-	if !q.route.Sync(ctx) {
+	if !synced() {
 		return partition{}, api.Errorf(api.CodeCoordinatorNotAvailable,
 			"broker %d cannot tell at the moment where group %q begins: try again shortly", q.route.ID, group)
 	}
@@ -139,7 +143,7 @@ func (q *Queues) sharedQueue(ctx context.Context, group string, tp api.TopicPart
 	if q.beginsEarliest(group) || q.subscribes(group, tp.Topic) || slices.Contains(q.named(tp.Topic), group) {
 		at = offsets.LogStart
 	}
-	return p, s.Seek(ctx, group, at, true)
+	return p, s.Seek(ctx, queue.Attempt{}, group, at, true)
 }
 
 // queueIn is the queue of a partition, by what this broker serves of it: nothing (nil) for a moment after an election.

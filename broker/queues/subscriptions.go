@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -74,7 +75,7 @@ func (q *Queues) begin(ctx context.Context, p partition, ref api.QueueRef) error
 	if p.Begun(ref.Subscription) {
 		return nil
 	}
-	return p.Seek(ctx, ref.Subscription, 0, true)
+	return p.Seek(ctx, queue.Attempt{}, ref.Subscription, 0, true)
 }
 
 // SeekQueue implements api.Queues.
@@ -96,9 +97,9 @@ func (q *Queues) SeekQueue(ctx context.Context, ref api.QueueRef, to api.QueuePo
 }
 
 // goTo has a subscription go on at a position in a partition that this broker leads.
-func (q *Queues) goTo(ctx context.Context, p partition, ref api.QueueRef, to api.QueuePosition) error {
+func (q *Queues) goTo(ctx context.Context, a queue.Attempt, p partition, ref api.QueueRef, to api.QueuePosition) error {
 	if to.Kind == 0 {
-		return p.Like(ctx, ref.Subscription, to.Like)
+		return p.Like(ctx, a, ref.Subscription, to.Like)
 	}
 	tp := api.TopicPartition{Topic: ref.Queue, Partition: p.number}
 	h, err := q.route.LedHereNow(tp)
@@ -123,7 +124,7 @@ func (q *Queues) goTo(ctx context.Context, p partition, ref api.QueueRef, to api
 			at = found
 		}
 	}
-	return p.Seek(ctx, ref.Subscription, at, to.Begin)
+	return p.Seek(ctx, a, ref.Subscription, at, to.Begin)
 }
 
 // named are the subscriptions for which a queue keeps all messages, whether they have begun or not.

@@ -51,10 +51,10 @@ func New(t testing.TB, opts Options) *Cluster {
 		opts.Groups = []transport.GroupID{1}
 	}
 	c := &Cluster{t: t, opts: opts, Net: NewNetwork()}
-	t.Cleanup(c.close)
 	for i := range opts.Brokers {
 		c.Brokers = append(c.Brokers, newBroker(c, i))
 	}
+	t.Cleanup(c.close) // before the brokers' ports and directories go
 	for _, b := range c.Brokers {
 		b.start()
 	}

@@ -516,10 +516,8 @@ func (x *Reassignment) GetRemoving() []int32 {
 }
 
 type DeleteTopicRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// 16 bytes, or none. A topic of that name with another ID is spared: UNKNOWN_TOPIC_OR_PARTITION.
-	TopicId       []byte `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -559,13 +557,6 @@ func (x *DeleteTopicRequest) GetTopic() string {
 		return x.Topic
 	}
 	return ""
-}
-
-func (x *DeleteTopicRequest) GetTopicId() []byte {
-	if x != nil {
-		return x.TopicId
-	}
-	return nil
 }
 
 type DeleteTopicResponse struct {
@@ -2311,10 +2302,9 @@ const file_flotilla_v1_admin_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1a\n" +
 	"\breplicas\x18\x03 \x03(\x05R\breplicas\x12\x16\n" +
 	"\x06adding\x18\x04 \x03(\x05R\x06adding\x12\x1a\n" +
-	"\bremoving\x18\x05 \x03(\x05R\bremoving\"E\n" +
+	"\bremoving\x18\x05 \x03(\x05R\bremoving\"*\n" +
 	"\x12DeleteTopicRequest\x12\x14\n" +
-	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
-	"\btopic_id\x18\x02 \x01(\fR\atopicId\"\x15\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\"\x15\n" +
 	"\x13DeleteTopicResponse\"/\n" +
 	"\x11ListTopicsRequest\x12\x1a\n" +
 	"\binternal\x18\x01 \x01(\bR\binternal\"G\n" +
