@@ -178,11 +178,9 @@ func (n *Node) Start() error {
 	defer cancel()
 	done := make(chan error, 1)
 	n.c.endings.Go(func() {
-		began := time.Now()
+		late := n.watch("start", n.c.StartWithin, l)
 		err := b.Start(ctx)
-		if !l.ended.Load() {
-			n.late("start", began, n.c.StartWithin)
-		}
+		late.Stop()
 		l.started = err == nil
 		close(l.begun)
 		done <- err
@@ -270,11 +268,15 @@ func (n *Node) ending(b *broker.Broker) bool {
 	return was
 }
 
-// late reports what took longer than it may. It counts virtual time, so a busy machine does not matter.
-func (n *Node) late(what string, began time.Time, within time.Duration) {
-	if took := time.Since(began); took > within && n.c.Late != nil {
-		n.c.Late("broker %d took %s to %s", n.ID, took.Round(time.Millisecond), what)
-	}
+// watch reports what takes longer than it may, unless the caller stops the timer in time. It reports while the broker
+// is still at it, so the stacks of a failed run show what it waits for. It counts virtual time: a busy machine does not
+// matter. Nothing is reported once the life excused has ended; it may be nil.
+func (n *Node) watch(what string, within time.Duration, excused *life) *time.Timer {
+	return time.AfterFunc(within+time.Nanosecond, func() {
+		if n.c.Late != nil && (excused == nil || !excused.ended.Load()) {
+			n.c.Late("broker %d takes more than %s to %s", n.ID, within, what)
+		}
+	})
 }
 
 // Kill ends the broker, even while it is starting. With power, the machine loses its power: all that was not synced is
@@ -289,9 +291,8 @@ func (n *Node) Kill(power bool) {
 		if !n.ending(b) { // else Stop waits for its end
 			n.c.endings.Go(func() {
 				if <-l.begun; l.started {
-					began := time.Now()
+					defer n.watch("end when it was killed", endWithin, nil).Stop()
 					b.Kill()
-					n.late("end when it was killed", began, endWithin)
 				}
 			})
 		}
@@ -315,9 +316,9 @@ func (n *Node) Stop(within time.Duration) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
-	began := time.Now()
+	late := n.watch("stop", within+endWithin, nil)
 	err := b.Shutdown(ctx)
-	n.late("stop", began, within+endWithin)
+	late.Stop()
 	defer n.take()()
 	if n.unset(b) {
 		n.end(l, false)
