@@ -14,7 +14,8 @@ const answerBytes = 32 << 20
 
 // SetUndo is for methods whose answers may be large, and hand something over. undo is called, on either broker, with
 // answers that their caller will not get: they came too late, or their batch had no room. In the second case the
-// question is asked again. Answers that the network loses are not undone. Call SetUndo before Handle and Call.
+// question is asked again. Answers that the network loses are not undone. undo may outlast the call; Close waits for
+// it. Call SetUndo before Handle and Call.
 func (b *Batches[Req, Resp]) SetUndo(undo func(Req, Resp)) {
 	full := answer[Resp]{err: api.Errorf(api.CodeThrottled, "the answers of a batch are too large: try again")}
 	b.undo, b.noRoom = undo, encode(&full, b.method.answer)
@@ -34,12 +35,15 @@ func (b *Batches[Req, Resp]) serveBounded(
 		a := b.method.serve(ctx, questions[i], serve)
 		if size := int64(len(a)); total.Add(size) <= max(size, answerBytes) {
 			answers[i] = a
-		} else {
-			b.undoEncoded(questions[i], a)
+			return
+		}
+		select {
+		case <-b.aside(func() { b.undoEncoded(questions[i], a) }):
+		case <-ctx.Done():
 		}
 	})
 	if err := ctx.Err(); err != nil { // the other broker waits no more, not for the early answers either
-		each(len(questions), func(i int) { b.undoEncoded(questions[i], answers[i]) })
+		b.aside(func() { each(len(questions), func(i int) { b.undoEncoded(questions[i], answers[i]) }) })
 		return nil, api.Errorf(api.CodeRequestTimedOut, "answering a batch: %w", err)
 	}
 	return answers, nil
@@ -60,16 +64,31 @@ func each(n int, f func(i int)) {
 
 // abandon has the answer to a question undone when it comes. Each question gets an outcome, at the latest in Close.
 func (b *Batches[Req, Resp]) abandon(q question) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.undo == nil || b.closed {
+	if b.undo == nil {
 		return
 	}
-	b.wg.Go(func() {
+	b.aside(func() {
 		if o := <-q.answer; o.err == nil {
 			b.undoEncoded(q.payload, o.payload)
 		}
 	})
+}
+
+// aside runs f on another goroutine, as a handler has to return when its call ends. The channel is closed when f has
+// returned. After Close, f does not run.
+func (b *Batches[Req, Resp]) aside(f func()) <-chan struct{} {
+	done := make(chan struct{})
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.closed {
+		close(done)
+		return done
+	}
+	b.wg.Go(func() {
+		defer close(done)
+		f()
+	})
+	return done
 }
 
 func (b *Batches[Req, Resp]) undoEncoded(asked, answered []byte) {

@@ -2,6 +2,7 @@ package calls
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -71,4 +72,36 @@ func TestLateAnswers(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestSlowUndo: a handler returns when its call ends, although an answer cannot be undone for the time being. A broker
+// that closes its transport waits for the handlers.
+func TestSlowUndo(t *testing.T) {
+	for name, questions := range map[string]int{"late": 1, "without room": 2} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b, lent := newLender(t)
+				possible := make(chan struct{})
+				b.SetUndo(func(time.Duration, []byte) { <-possible; lent.Add(-1) })
+				b.Handle(func(ctx context.Context, _ time.Duration) ([]byte, error) {
+					if lent.Add(1); questions == 1 {
+						<-ctx.Done()
+					}
+					return make([]byte, answerBytes*2/3), nil
+				})
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				defer time.AfterFunc(time.Minute, func() { close(possible) }).Stop()
+				began, wait := time.Now(), time.Duration(0)
+				asked := slices.Repeat([][]byte{encode(&wait, b.method.Request)}, questions)
+				_, err := batch(b.method.Number).Call(ctx, b.peers, "1", asked)
+				if err == nil || time.Since(began) > time.Second {
+					t.Errorf("the call ended after %v: %v", time.Since(began), err)
+				}
+				if b.Close(); lent.Load() != 0 {
+					t.Errorf("%d answers count", lent.Load())
+				}
+			})
+		})
+	}
 }
