@@ -80,8 +80,8 @@ schedule: build ## Measure how late due messages of queues are, beside a million
 	@$(GO) build -o bin/schedule ./scripts/schedule
 	@./bin/schedule -flotilla bin/flotilla $(ARGS)
 
-sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times
-	$(GO) test -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' $(if $(SEED)$(SIM),-sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM)),-sim.time $(SIM_TIME))
+sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times, STALLS=1 with goroutines that stand still
+	$(GO) test $(if $(STALLS),-overlay "$$($(GO) run ./scripts/stalls bin/stalls)") -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' $(if $(SEED)$(SIM),-sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM)),-sim.time $(SIM_TIME))
 
 test: check-go ## Run all tests
 	$(GO) test -timeout $(TEST_TIMEOUT) $(PKGS)

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest/sim/stall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -56,8 +57,9 @@ type Result struct {
 	Faults    int
 	Trouble   map[string]int // how often clients got which error, by client and code
 	Timeline  []string
-	VirtualMs int64 // how long it took by the virtual clock
-	Echoes    int   // connections that came twice
+	Stalls    []string // where goroutines stood still; only in the build that package stall describes
+	VirtualMs int64    // how long it took by the virtual clock
+	Echoes    int      // connections that came twice
 }
 
 // run is one run of a plan.
@@ -80,6 +82,7 @@ type run struct {
 // Run carries out a plan. It must be called in a bubble of synctest, whose goroutines have all ended when it returns,
 // but for those that wait for an answer that hashicorp/raft never gives (partition's README says which).
 func Run(p Plan, log hclog.Logger) Result {
+	stall.Begin(p.Seed)
 	rng := rand.New(rand.NewPCG(p.Seed, 1))
 	r := &run{plan: p, c: NewCluster(fork(rng), p.Founders, p.Founders+1, log), rec: history.NewRecorder(),
 		harmed: map[api.BrokerID]bool{}}
@@ -641,7 +644,7 @@ func (r *run) result() Result {
 	h := r.rec.History()
 	out := Result{
 		Name: r.plan.Name, Seed: r.plan.Seed, Faults: len(h.Faults), Trouble: maps.Clone(r.work.trouble),
-		Timeline:  slices.Clone(r.timeline),
+		Timeline: slices.Clone(r.timeline), Stalls: stall.Report(),
 		VirtualMs: r.rec.Now().Milliseconds(), Problems: slices.Clone(r.problems), Echoes: r.c.Net.echoes,
 	}
 	if len(out.Problems) > 0 {

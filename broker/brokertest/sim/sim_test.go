@@ -250,10 +250,14 @@ func nameOf(r Result) string {
 
 // again is the command that runs the same schedule.
 func again(r Result) string {
-	if r.Name != "" {
-		return "make sim SIM=" + r.Name
+	command := "make sim"
+	if len(r.Stalls) > 0 {
+		command += " STALLS=1"
 	}
-	return fmt.Sprintf("make sim SEED=%d", r.Seed)
+	if r.Name != "" {
+		return command + " SIM=" + r.Name
+	}
+	return fmt.Sprintf("%s SEED=%d", command, r.Seed)
 }
 
 // keep writes timeline and logs of a failed schedule to a file.
@@ -271,7 +275,7 @@ func (s *suite) keep(r Result, log []byte) string {
 	path := filepath.Join(s.out, fmt.Sprintf("%s-%d.txt", strings.ReplaceAll(nameOf(r), " ", "-"), rand.Uint32()))
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "%s %s\n%s\n%s\n\ntimeline\n%s\n\nclients\n%v\n\nlogs\n", nameOf(r), r.Verdict, planText(r),
-		strings.Join(r.Problems, "\n"), strings.Join(r.Timeline, "\n"), r.Trouble)
+		strings.Join(r.Problems, "\n"), strings.Join(slices.Concat(r.Timeline, r.Stalls), "\n"), r.Trouble)
 	if head, tail := log[:min(len(log), 2<<20)], 24<<20; len(log) > len(head)+tail { // stacks are at the end
 		log = slices.Concat(head, []byte("\n...\n"), log[len(log)-tail:])
 	}
