@@ -18,10 +18,10 @@ import (
 const stallPackage = "github.com/flotilla-log/flotilla/broker/brokertest/sim/stall"
 
 var (
-	roots = []string{"broker", "client", "membership", "partition", "raftlog"}
-	// spared are the folders that simulate the world, and those that gRPC and memberlist call while they hold a mutex of
-	// their own: a stall there would stop the clock.
-	spared = []string{"broker/brokertest", "raftlog/vfs", "broker/grpcdoor", "membership"}
+	// A stall stops the clock if a library's mutex is held meanwhile. memberlist holds one when it calls membership,
+	// and gRPC when it calls grpcdoor, so both are left out. brokertest and vfs simulate the world.
+	roots  = []string{"broker", "client", "partition", "raftlog"}
+	spared = []string{"broker/grpcdoor", "broker/brokertest", "raftlog/vfs"}
 
 	mutex  = regexp.MustCompile(`(?m)^([^/\n]*)\bsync\.(Mutex|RWMutex|Once)\b`) // not in a comment
 	clause = regexp.MustCompile(`(?m)^package \w+$`)
