@@ -247,6 +247,39 @@ func TestSQSRedriveFIFO(t *testing.T) {
 	}
 }
 
+// TestSQSOwnDeadLetters: a queue that is its own dead-letter queue keeps a message that fails, and makes no copies.
+func TestSQSOwnDeadLetters(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: withSQS})
+	ctx, cancel := c.Context()
+	defer cancel()
+	sqs := &sqsClient{t: t, url: "http://" + c.Broker(1).SQSAddr(), http: http.DefaultClient}
+	to := func(queue string) string {
+		return `{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:` + queue + `","maxReceiveCount":1}`
+	}
+	sqs.must(ctx, "CreateQueue", object{"QueueName": "dead"})
+	sqs.must(ctx, "CreateQueue", object{"QueueName": "jobs", "Attributes": object{"RedrivePolicy": to("jobs")}})
+	for _, policy := range []string{to("dead"), "", to("jobs"), "", to("dead"), to("jobs")} {
+		sqs.must(ctx, "SetQueueAttributes", object{"QueueUrl": "jobs", "Attributes": object{"RedrivePolicy": policy}})
+		all := sqs.must(ctx, "GetQueueAttributes", object{"QueueUrl": "jobs", "AttributeNames": []string{"All"}})
+		if got, _ := all["Attributes"].(object)["RedrivePolicy"].(string); got != policy {
+			t.Fatalf("the policy is %q, want %q", got, policy)
+		}
+	}
+	sqs.must(ctx, "SendMessage", object{"QueueUrl": "jobs", "MessageBody": "a job"})
+	for range 3 {
+		list, _ := sqs.must(ctx, "ReceiveMessage", object{"QueueUrl": "jobs", "WaitTimeSeconds": 20})["Messages"].([]any)
+		if len(list) != 1 {
+			t.Fatalf("received %v", list)
+		}
+		sqs.must(ctx, "ChangeMessageVisibility", object{"QueueUrl": "jobs", "VisibilityTimeout": 0,
+			"ReceiptHandle": list[0].(object)["ReceiptHandle"]})
+	}
+	if jobs, dead := c.ReadAll("jobs", 0), c.ReadAll("dead", 0); len(jobs) != 1 || len(dead) != 0 {
+		t.Errorf("the queue has %d records, and the former dead-letter queue %d", len(jobs), len(dead))
+	}
+}
+
 // TestSQSDeleteFIFO: a receipt handle does not delete a message that is visible again. A deletion can be repeated.
 func TestSQSDeleteFIFO(t *testing.T) {
 	t.Parallel()

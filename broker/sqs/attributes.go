@@ -95,7 +95,9 @@ type redrive struct {
 }
 
 // toSettings makes the settings of a topic from the attributes of a queue.
-func (c *call) toSettings(given attributes, fifo bool) (set map[string]string, unset []string, err error) {
+func (c *call) toSettings(
+	queue string, given attributes, fifo bool,
+) (set map[string]string, unset []string, err error) {
 	set = map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		text := given[name]
@@ -116,11 +118,17 @@ func (c *call) toSettings(given attributes, fifo bool) (set map[string]string, u
 				set[api.SQSDropAfter] = strconv.Itoa(v / n.unit)
 			}
 		case name == redrivePolicy && text == "":
-			unset = append(unset, deadLetterSetting)
+			unset = append(unset, deadLetterSetting, ownDeadLetters)
 		case name == redrivePolicy:
 			if err := redriveSettings(text, set); err != nil {
 				return nil, nil, err
 			}
+			unwanted := ownDeadLetters
+			if set[deadLetterSetting] == queue {
+				set[ownDeadLetters], unwanted = "true", deadLetterSetting
+			}
+			delete(set, unwanted)
+			unset = append(unset, unwanted)
 		case name == managedSSE:
 			if err := c.encryptionSetting(text, set); err != nil {
 				return nil, nil, err
@@ -162,6 +170,9 @@ func (c *call) encryptionSetting(text string, set map[string]string) error {
 const (
 	deadLetterSetting = "queue.dead.letter.topic"
 	deliveriesSetting = "queue.max.deliveries"
+	// ownDeadLetters notes that a queue's RedrivePolicy names the queue itself. Its messages are where they would be moved
+	// to, so the topic has no dead-letter topic, and none of them is written again.
+	ownDeadLetters = api.SQSPrefix + "RedriveToItself"
 )
 
 func redriveSettings(text string, set map[string]string) error {
@@ -213,8 +224,12 @@ func (c *call) describeAttributes(q *api.QueueDescription) attributes {
 			out[name] = cmp.Or(q.Notes[api.SQSPrefix+name], choices[0])
 		}
 	}
-	if q.DeadLetter != "" {
-		text, _ := json.Marshal(redrive{c.arn(q.DeadLetter), json.Number(strconv.Itoa(q.Deliveries))}) // it never fails
+	target := q.DeadLetter
+	if target == "" && q.Notes[ownDeadLetters] != "" {
+		target = q.Name
+	}
+	if target != "" {
+		text, _ := json.Marshal(redrive{c.arn(target), json.Number(strconv.Itoa(q.Deliveries))}) // it never fails
 		out[redrivePolicy] = string(text)
 	}
 	return out

@@ -95,3 +95,11 @@ func toFault(err error) *fault {
 	}
 	return internalFailure.errorf("%v", err)
 }
+
+// blame says whose fault it is, in the words of the Query protocol.
+func (f *fault) blame() string {
+	if f.bySender() {
+		return "Sender"
+	}
+	return "Receiver"
+}

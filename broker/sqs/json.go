@@ -2,7 +2,10 @@ package sqs
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
+	"net/url"
+	"slices"
 )
 
 // targetPrefix is what comes before the action in the header X-Amz-Target.
@@ -48,13 +51,69 @@ func (jsonProtocol) encode(_, _ string, result any) (contentType string, body []
 
 // fail also writes the header by which SDKs find the code that older releases of them had.
 func (p jsonProtocol) fail(h http.Header, id string, f *fault) (contentType string, body []byte, err error) {
-	blame := "Receiver"
-	if f.bySender() {
-		blame = "Sender"
-	}
-	h.Set("x-amzn-query-error", f.code+";"+blame)
+	h.Set("x-amzn-query-error", f.code+";"+f.blame())
 	return p.encode("", id, struct {
 		Type    string `json:"__type"`
 		Message string `json:"message"`
 	}{"com.amazonaws.sqs#" + f.shape, f.message})
+}
+
+// queryInJSON is the Query protocol for a client that accepts only JSON. SQS does not document that, and no SDK asks for
+// it. Answers have the envelope of those in XML. What is known of the rest is from LocalStack's tests against SQS.
+type queryInJSON struct{ queryProtocol }
+
+// queryAnswering returns the Query protocol, with the kind of answers that a request accepts.
+func queryAnswering(r *http.Request, form url.Values) protocol {
+	if r.Header.Get("Accept") == "application/json" {
+		return queryInJSON{queryProtocol{form}}
+	}
+	return queryProtocol{form}
+}
+
+func (queryInJSON) encode(action, id string, result any) (contentType string, body []byte, err error) {
+	var fields map[string]any
+	if body, err = json.Marshal(result); err == nil {
+		err = json.Unmarshal(body, &fields)
+	}
+	if err == nil {
+		body, err = json.Marshal(map[string]any{action + "Response": map[string]any{
+			action + "Result": asInQuery(fields), "ResponseMetadata": struct{ RequestId string }{id},
+		}})
+	}
+	return "application/json", body, err
+}
+
+// asInQuery changes a result of the JSON protocol: maps become lists of pairs, and two lists have other names.
+func asInQuery(fields map[string]any) map[string]any {
+	for name, key := range map[string]string{"Attributes": "Name", "MessageAttributes": "Name", "Tags": "Key"} {
+		if m, ok := fields[name].(map[string]any); ok {
+			var list []map[string]any
+			for _, k := range slices.Sorted(maps.Keys(m)) {
+				list = append(list, map[string]any{key: k, "Value": m[k]})
+			}
+			fields[name] = list
+		}
+	}
+	for name, instead := range map[string]string{"Messages": "messages", "QueueUrls": "queueUrls"} {
+		if list, ok := fields[name].([]any); ok {
+			for _, element := range list {
+				if m, ok := element.(map[string]any); ok {
+					asInQuery(m)
+				}
+			}
+			delete(fields, name)
+			fields[instead] = list
+		}
+	}
+	return fields
+}
+
+func (p queryInJSON) fail(h http.Header, id string, f *fault) (contentType string, body []byte, err error) {
+	if f.kind == noAction {
+		return p.queryProtocol.fail(h, id, f)
+	}
+	body, err = json.Marshal(map[string]any{
+		"Error": map[string]string{"Type": f.blame(), "Code": f.code, "Message": f.message}, "RequestId": id,
+	})
+	return "application/json", body, err
 }

@@ -39,7 +39,7 @@ func (c *call) createQueue(ctx context.Context, req *createQueueRequest) (*queue
 	if err != nil {
 		return nil, err
 	}
-	set, _, err := c.toSettings(req.Attributes, fifo)
+	set, _, err := c.toSettings(req.QueueName, req.Attributes, fifo)
 	if err != nil {
 		return nil, err
 	}
@@ -257,7 +257,7 @@ func (c *call) setQueueAttributes(ctx context.Context, req *setAttributesRequest
 		return empty{}, err
 	}
 	lowerFlags(req.Attributes)
-	set, unset, err := c.toSettings(req.Attributes, q.Order)
+	set, unset, err := c.toSettings(q.Name, req.Attributes, q.Order)
 	if err != nil {
 		return empty{}, err
 	}

@@ -97,7 +97,7 @@ func (s *Server) Stop(ctx context.Context) {
 	s.wg.Wait()
 }
 
-// protocol is one of the two ways to write requests and answers.
+// protocol is a way to write requests and answers.
 type protocol interface {
 	// decode fills in a request.
 	decode(into any) error
@@ -136,7 +136,7 @@ func (s *Server) answer(r *http.Request) (p protocol, name string, result any, e
 	if isJSON {
 		p = jsonProtocol{}
 	} else {
-		p = queryProtocol{}
+		p = queryAnswering(r, nil)
 	}
 	if r.Header.Get("Sec-Fetch-Site") != "" || r.Header.Get("Origin") != "" {
 		return p, target, nil,
@@ -159,7 +159,7 @@ func (s *Server) answer(r *http.Request) (p protocol, name string, result any, e
 		if err != nil {
 			return p, "", nil, err
 		}
-		p, name = queryProtocol{form}, form.Get("Action")
+		p, name = queryAnswering(r, form), form.Get("Action")
 	}
 	a, ok := actions[name]
 	if name == "" {

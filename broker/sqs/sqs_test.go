@@ -191,6 +191,25 @@ func TestProtocols(t *testing.T) {
 	}
 }
 
+func TestQueryInJSON(t *testing.T) {
+	s := New(api.Open(newFake()), Options{})
+	for _, step := range []struct{ query, want string }{
+		{"Action=CreateQueue&QueueName=q", `{"CreateQueueResponse":{"CreateQueueResult":{"QueueUrl":"http://`},
+		{"Action=ListQueueTags&QueueUrl=q", `{"ListQueueTagsResponse":{"ListQueueTagsResult":{},"ResponseMetadata":{`},
+		{"Action=SendMessage&QueueUrl=q&MessageBody=job", `"MD5OfMessageBody":`},
+		{"Action=ReceiveMessage&QueueUrl=q&AttributeName.1=ApproximateReceiveCount",
+			`{"messages":[{"Attributes":[{"Name":"ApproximateReceiveCount","Value":"1"}],"Body":"job",`},
+		{"Action=GetQueueUrl&QueueName=none", `{"Error":{"Code":"AWS.SimpleQueueService.NonExistentQueue",`},
+		{"", "<UnknownOperationException/>"},
+	} {
+		r, w := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/?"+step.query, nil), httptest.NewRecorder()
+		r.Header.Set("Accept", "application/json")
+		if s.ServeHTTP(w, r); !strings.Contains(w.Body.String(), step.want) {
+			t.Errorf("%s: got %s, want %s in it", step.query, w.Body, step.want)
+		}
+	}
+}
+
 func TestErrors(t *testing.T) {
 	ask := speak(t, newFake())
 	ask("CreateQueue", `{"QueueName":"jobs"}`)

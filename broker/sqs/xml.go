@@ -46,16 +46,12 @@ func (queryProtocol) fail(_ http.Header, id string, f *fault) (contentType strin
 		// old SDKs look for this text
 		f = queueDoesNotExist.errorf("The specified queue does not exist for this wsdl version.")
 	}
-	blame := "Receiver"
-	if f.bySender() {
-		blame = "Sender"
-	}
 	body, err = xml.Marshal(struct {
 		XMLName   xml.Name `xml:"ErrorResponse"`
 		Namespace string   `xml:"xmlns,attr"`
 		Error     xmlError
 		RequestId string
-	}{Namespace: xmlNamespace, Error: xmlError{Type: blame, Code: f.code, Message: f.message}, RequestId: id})
+	}{Namespace: xmlNamespace, Error: xmlError{Type: f.blame(), Code: f.code, Message: f.message}, RequestId: id})
 	return "text/xml", append([]byte(xml.Header), body...), err
 }
 
