@@ -22,6 +22,8 @@ const (
 	manyWorkers = 1000
 	// steadyRate is how many messages a second are sent while a server is killed.
 	steadyRate = 200
+	// residentMax is how many bytes of memory a server may have while a queue is filled. Three share the machine.
+	residentMax = 4e9
 )
 
 // shift is workers that handle the messages of queues until end.
@@ -242,7 +244,7 @@ func (r *run) waiting(ctx context.Context) error {
 		return err
 	}
 	label := thousands(int64(r.cfg.waiting)) + " jobs wait"
-	if err := r.fillQueue(ctx, label, f); err != nil {
+	if full, err := r.fillQueue(ctx, label, f); !full {
 		return err
 	}
 	var done atomic.Int64
@@ -279,7 +281,7 @@ func (r *run) scheduled(ctx context.Context) error {
 		return err
 	}
 	label := thousands(int64(r.cfg.waiting)) + " jobs are scheduled"
-	if err := r.fillQueue(ctx, label, flowOf(s, 1)); err != nil {
+	if full, err := r.fillQueue(ctx, label, flowOf(s, 1)); !full {
 		return err
 	}
 	if s, err = r.queues.later(ctx, "scheduled", soon); err != nil {
@@ -292,23 +294,31 @@ func (r *run) scheduled(ctx context.Context) error {
 	return err
 }
 
-// fillQueue sends as many messages as are to wait.
-func (r *run) fillQueue(ctx context.Context, label string, f *flow) (err error) {
+// fillQueue sends as many messages as are to wait. If servers take too much memory for that, it reports how far it came,
+// and full is false without an error.
+func (r *run) fillQueue(ctx context.Context, label string, f *flow) (full bool, err error) {
 	vs, start := values(100), time.Now()
-	for err == nil && f.sent < r.cfg.waiting {
-		err = f.send(ctx, vs[f.sent%len(vs)])
+	var use usage
+	for err == nil && f.sent < r.cfg.waiting && use.rss < residentMax {
+		if err = f.send(ctx, vs[f.sent%len(vs)]); err == nil && f.sent%100_000 == 0 {
+			use, err = usageOf(r.sys.pids())
+		}
 	}
 	if err = errors.Join(err, f.finish(ctx)); err != nil {
-		return err
+		return false, err
 	}
 	took := time.Since(start)
-	use, err := usageOf(r.sys.pids())
-	if err != nil {
-		return err
+	if f.sent < r.cfg.waiting {
+		r.report.add(r.name, fmt.Sprintf("%s, given up when a server had %.0f GB, after", label, residentMax/1e9), "jobs",
+			more, float64(f.sent))
+		return false, nil
+	}
+	if use, err = usageOf(r.sys.pids()); err != nil {
+		return false, err
 	}
 	r.report.add(r.name, label+", sending them", "jobs/s", more, float64(r.cfg.waiting)/took.Seconds())
 	r.report.add(r.name, label+", largest server", "MB resident", fewer, use.rss/1e6)
-	return nil
+	return true, nil
 }
 
 // standstill kills the leader of a queue with SIGKILL while messages are sent one after the other, each tried until it

@@ -227,6 +227,11 @@ func compare(ctx context.Context, c *config) error {
 			}
 		}
 	}
+	if c.queues { // once, since RabbitMQ takes a quarter of an hour to fill a queue with ten million
+		for _, k := range tables[0].candidates {
+			errs = append(errs, c.rowsAlone(ctx, k, chosen, c.reps-1, dir, tables[0].results))
+		}
+	}
 	return errors.Join(append(errs, c.print(tables, machine))...)
 }
 
@@ -263,15 +268,8 @@ func (c *config) turn(ctx context.Context, k candidate, chosen []row, rep int, d
 	if c.quick && k.kafka || k.jobs {
 		return err
 	}
-	for _, row := range chosen {
-		if err == nil && row.alone && !k.fast {
-			err = c.withSystem(k, dir, results, func(r *run) error {
-				if err := r.sys.boot(ctx); err != nil {
-					return fmt.Errorf("start: %w", err)
-				}
-				return c.measure(ctx, row, r, rep)
-			})
-		}
+	if err == nil && !k.fast {
+		err = c.rowsAlone(ctx, k, chosen, rep, dir, results)
 	}
 	if err != nil || !c.wants("idle") || k.fast || rep > 0 {
 		return err
@@ -281,6 +279,22 @@ func (c *config) turn(ctx context.Context, k candidate, chosen []row, rep int, d
 		err = errors.Join(err, c.withSystem(k, dir, results, func(r *run) error { return r.idle(ctx, shards) }))
 	}
 	return err
+}
+
+// rowsAlone measures the rows that have a cluster of their own.
+func (c *config) rowsAlone(ctx context.Context, k candidate, chosen []row, rep int, dir string, results *report) error {
+	var errs []error
+	for _, row := range chosen {
+		if row.alone && row.jobs == k.jobs && ctx.Err() == nil {
+			errs = append(errs, c.withSystem(k, dir, results, func(r *run) error {
+				if err := r.sys.boot(ctx); err != nil {
+					return fmt.Errorf("start: %w", err)
+				}
+				return c.measure(ctx, row, r, rep)
+			}))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // isFor says whether a row is measured for a candidate.

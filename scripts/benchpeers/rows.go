@@ -91,8 +91,10 @@ func rows() []row {
 			measure: func(ctx context.Context, r *run) error { return r.competing(ctx, 100) }},
 		{name: "competing-1k", jobs: true,
 			measure: func(ctx context.Context, r *run) error { return r.competing(ctx, kib) }},
-		{name: "waiting", jobs: true, measure: func(ctx context.Context, r *run) error { return r.waiting(ctx) }},
-		{name: "scheduled", jobs: true, measure: func(ctx context.Context, r *run) error { return r.scheduled(ctx) }},
+		{name: "waiting", jobs: true, alone: true,
+			measure: func(ctx context.Context, r *run) error { return r.waiting(ctx) }},
+		{name: "scheduled", jobs: true, alone: true,
+			measure: func(ctx context.Context, r *run) error { return r.scheduled(ctx) }},
 		{name: "standstill", jobs: true, measure: func(ctx context.Context, r *run) error { return r.standstill(ctx) }},
 	}
 }
