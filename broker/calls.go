@@ -11,8 +11,10 @@ import (
 
 // What brokers ask one another. 0x0200 to 0x02FF are this package's, and those of packages that were part of it.
 var (
-	methodProblems = calls.Method[struct{}, []api.PartitionProblem]{
-		Number: 0x0202, Request: calls.Nothing, Response: calls.ListOf(problemFields),
+	// methodProblems asks a broker what is wrong with it. The request is its incarnation as the caller has it on record;
+	// empty if there is none.
+	methodProblems = calls.Method[string, []api.PartitionProblem]{
+		Number: 0x0202, Request: calls.String[string], Response: calls.ListOf(problemFields),
 	}
 	// methodElect asks a broker to give partitions that it leads to their preferred leaders.
 	methodElect = calls.Method[[]api.TopicPartition, []*api.Error]{
@@ -61,7 +63,15 @@ func serveStarted[Req, Resp any](
 	}
 }
 
-func (b *Broker) onProblems(context.Context, struct{}) ([]api.PartitionProblem, error) {
+// onProblems tells of a new data directory, which the caller's metadata and gossip may not know of yet. Nor can a broker
+// say that its replicas are well before it knows which ones it should have.
+func (b *Broker) onProblems(_ context.Context, onRecord string) ([]api.PartitionProblem, error) {
+	switch {
+	case onRecord != "" && onRecord != b.identity.Incarnation():
+		return []api.PartitionProblem{api.ClusterProblem("all replicas lost with the disk of broker %d", b.cfg.ID)}, nil
+	case !isClosed(b.ready):
+		return append(b.replicas.Problems(), api.ClusterProblem("broker %d is not ready yet", b.cfg.ID)), nil
+	}
 	return b.replicas.Problems(), nil
 }
 

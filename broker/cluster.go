@@ -103,8 +103,8 @@ func (b *Broker) Status(ctx context.Context) (api.ClusterStatus, error) {
 	if lacking := v.State.Lacking(st.Level + 1); len(lacking) < len(v.State.Brokers) {
 		st.HeldBy = lacking
 	}
-	voters := map[api.BrokerID]bool{}
-	for _, s := range b.node.Servers() {
+	servers, voters := b.node.Servers(), map[api.BrokerID]bool{}
+	for _, s := range servers {
 		voters[s.Broker] = voters[s.Broker] || s.Voter
 	}
 	leaders := leaderCounts(v.State)
@@ -120,11 +120,11 @@ func (b *Broker) Status(ctx context.Context) (api.ClusterStatus, error) {
 			Controller: r.ID == st.Controller, MetadataVoter: voters[r.ID],
 		})
 	}
-	st.Problems = b.problems(ctx, v)
 	if st.Controller == api.NoBroker {
-		st.Problems = append([]api.PartitionProblem{{TopicPartition: api.TopicPartition{Partition: -1},
-			Problem: "the metadata group has no leader: topics and assignments cannot change"}}, st.Problems...)
+		st.Problems = append(st.Problems,
+			api.ClusterProblem("the metadata group has no leader: topics and assignments cannot change"))
 	}
+	st.Problems = slices.Concat(st.Problems, controller.GroupProblems(v, servers), b.problems(ctx, v))
 	return st, nil
 }
 
@@ -158,8 +158,8 @@ func (b *Broker) problems(ctx context.Context, v controller.View) []api.Partitio
 	return append(controller.Problems(v), b.replicaProblems(ctx, v)...)
 }
 
-// replicaProblems asks all brokers that are there for what only they know. One that does not answer is left out: gossip
-// will tell.
+// replicaProblems asks all brokers that are there for what only they know. It is a problem if one does not answer:
+// operators take a status without problems as leave to stop the next broker, or to replace its disk.
 func (b *Broker) replicaProblems(ctx context.Context, v controller.View) []api.PartitionProblem {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Timing.CallTimeout)
 	defer cancel()
@@ -167,17 +167,22 @@ func (b *Broker) replicaProblems(ctx context.Context, v controller.View) []api.P
 	var out []api.PartitionProblem
 	var g errgroup.Group
 	g.SetLimit(16)
-	for id := range v.State.Brokers {
-		if !v.Alive[id] {
+	for id, alive := range v.Alive {
+		if !alive {
 			continue
 		}
+		onRecord := ""
+		if r := v.State.Brokers[id]; r != nil {
+			onRecord = r.Incarnation
+		}
 		g.Go(func() error {
-			list, err := methodProblems.Call(ctx, b.transport, metadata.ServerAddress(id), struct{}{})
-			if err == nil {
-				mu.Lock()
-				out = append(out, list...)
-				mu.Unlock()
+			list, err := methodProblems.Call(ctx, b.transport, metadata.ServerAddress(id), onRecord)
+			if err != nil {
+				list = []api.PartitionProblem{api.ClusterProblem("broker %d does not say how its replicas are: %v", id, err)}
 			}
+			mu.Lock()
+			defer mu.Unlock()
+			out = append(out, list...)
 			return nil
 		})
 	}

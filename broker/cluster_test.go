@@ -540,6 +540,53 @@ func TestLostDiskIsRebuilt(t *testing.T) {
 	}
 }
 
+// Operators replace the next disk when the status has no problem. Whichever broker they ask, and however soon, that is
+// not before all that was lost is there again. A cluster without topics has only its metadata to lose.
+func TestStatusKnowsOfALostDisk(t *testing.T) {
+	t.Parallel()
+	for _, partitions := range []int32{0, 2} {
+		t.Run(fmt.Sprintf("%d partitions", partitions), func(t *testing.T) {
+			t.Parallel()
+			c := brokertest.Start(t, brokertest.Options{})
+			if partitions > 0 {
+				c.CreateTopic("t", partitions, 3)
+			}
+			c.Eventually("all is well", func() error { return allIsWell(c, 1) })
+			c.Crash(3)
+			if err := os.RemoveAll(c.Node(3).Dir); err != nil {
+				t.Fatal(err)
+			}
+			c.Launch(3)
+			c.Eventually("all is well again", func() (errs error) {
+				for _, id := range c.Running() {
+					err := allIsWell(c, id)
+					if err == nil && !c.Broker(id).KnowsAsVoter(c.Broker(3)) {
+						t.Fatalf("broker %d knows of no problem, and broker 3 has not got its votes back", id)
+					}
+					errs = errors.Join(errs, err)
+				}
+				return errs
+			})
+		})
+	}
+}
+
+// allIsWell is what "flotilla cluster status --check" asks of a broker.
+func allIsWell(c *brokertest.Cluster, id api.BrokerID) error {
+	ctx, cancel := c.Context()
+	defer cancel()
+	st, err := c.Broker(id).Status(ctx)
+	for _, b := range st.Brokers {
+		if b.State != api.BrokerAlive {
+			return fmt.Errorf("broker %d is %v", b.ID, b.State)
+		}
+	}
+	if len(st.Problems) > 0 {
+		return fmt.Errorf("problems: %v", st.Problems)
+	}
+	return err
+}
+
 func TestFailedFsyncIsSurvived(t *testing.T) {
 	t.Parallel()
 	disks := map[api.BrokerID]*vfs.Faulty{}

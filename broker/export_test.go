@@ -2,10 +2,12 @@ package broker
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queues"
 	"github.com/flotilla-log/flotilla/broker/records"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -30,6 +32,20 @@ func (b *Broker) AppendUnregistered(ctx context.Context, tp api.TopicPartition, 
 	ticket.Number = 1
 	_, err = r.Append(ctx, partition.AppendRequest{Batch: batch, Ticket: &ticket})
 	return err
+}
+
+// KnowsAsVoter says whether, as far as this broker knows, another one votes on the metadata and in all partitions with
+// the data directory that it has now.
+func (b *Broker) KnowsAsVoter(other *Broker) bool {
+	id, incarnation, s := other.cfg.ID, other.identity.Incarnation(), b.node.State()
+	votes := s.Brokers[id] != nil && s.Brokers[id].Incarnation == incarnation && slices.Contains(b.node.Servers(),
+		metadata.Server{Broker: id, ServerID: metadata.MemberID(id, incarnation), Voter: true})
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			votes = votes && slices.Contains(inSync(s, p), id)
+		}
+	}
+	return votes
 }
 
 // NextPartitionID is the ID that the next new partition gets.

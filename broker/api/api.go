@@ -8,6 +8,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -376,6 +377,11 @@ type BrokerStatus struct {
 type PartitionProblem struct {
 	TopicPartition
 	Problem string
+}
+
+// ClusterProblem is a problem of no partition in particular. Its text is formatted as by fmt.Sprintf.
+func ClusterProblem(format string, args ...any) PartitionProblem {
+	return PartitionProblem{TopicPartition{Partition: -1}, fmt.Sprintf(format, args...)}
 }
 
 // ClusterStatus is the whole at a glance.

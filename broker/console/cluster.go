@@ -208,6 +208,8 @@ var advice = []struct {
 	{words: "metadata group has no leader",
 		next: "Start the brokers that are away: more than half of those that vote on the metadata must be there. Records " +
 			"are still written and read."},
+	{words: "metadata group is not complete", next: "Nothing to do: this ends by itself.", passing: true},
+	{words: "is not ready yet", next: "If this lasts, the log of that broker says what it waits for.", passing: true},
 	{words: "moving: ", next: "Nothing to do: this ends by itself.", passing: true},
 	{words: "to be reassigned", next: "Nothing to do: its turn comes.", passing: true},
 	{words: "quarantined",

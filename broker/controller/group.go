@@ -53,8 +53,11 @@ type groupPlanner struct {
 // loses its vote only after another has got one, where there is another.
 func PlanGroup(v GroupView) (GroupStep, bool) {
 	g := groupPlanner{GroupView: v}
-	for _, find := range []func() (GroupStep, bool){g.stale, g.missing, g.forgotten, g.sortMembers, g.promotion,
-		g.demotion} {
+	return firstStep(g.stale, g.missing, g.forgotten, g.sortMembers, g.promotion, g.demotion)
+}
+
+func firstStep(finders ...func() (GroupStep, bool)) (GroupStep, bool) {
+	for _, find := range finders {
 		if step, ok := find(); ok {
 			return step, true
 		}

@@ -30,6 +30,10 @@ func (g *groupWorld) run() string {
 	var out []string
 	for range 50 {
 		step, ok := PlanGroup(g.view())
+		problems := GroupProblems(g.world.view(), g.servers)
+		if step.Action == AddMember && len(problems) == 0 || !ok && len(g.behind) == 0 && len(problems) > 0 {
+			g.t.Errorf("with servers %s and the next step %q, the problems are %v", g, step.Action, problems)
+		}
 		if !ok {
 			return strings.Join(out, "; ")
 		}
@@ -98,7 +102,10 @@ func TestGroupStories(t *testing.T) {
 	g.behind[5] = true
 	g.broker(5, "c")
 	expect("a fifth that is not caught up; the fourth waits with it", "add 5; promote 4", "1 2 3 4 -5")
-	g.behind[5] = false
+	if got := GroupProblems(g.world.view(), g.servers); len(got) != 1 || !strings.Contains(got[0].Problem, "promote") {
+		t.Errorf("a vote is lacking, and the problems are %v", got)
+	}
+	clear(g.behind)
 	expect("now five vote", "promote 5", "1 2 3 4 5")
 	g.broker(6, "a")
 	expect("the sixth listens", "add 6", "1 2 3 4 5 -6")

@@ -51,6 +51,19 @@ func Problems(v View) []api.PartitionProblem {
 	return append(out, plan.Blocked[:min(len(plan.Blocked), maxProblems-len(out))]...)
 }
 
+// GroupProblems says so while the metadata group, whose members are servers, lacks a member or a vote that it is to get:
+// until then it bears the loss of fewer brokers.
+func GroupProblems(v View, servers []metadata.Server) []api.PartitionProblem {
+	g := groupPlanner{GroupView: GroupView{View: v, Servers: servers, Limits: Limits{ReplaceAfter: -1},
+		CaughtUp: func(*metadata.Broker) bool { return true }}}
+	step, ok := firstStep(g.stale, g.missing, g.sortMembers, g.promotion)
+	if !ok {
+		return nil
+	}
+	return []api.PartitionProblem{api.ClusterProblem("the metadata group is not complete: it has to %s broker %d (%s)",
+		step.Action, step.Server.Broker, step.Why)}
+}
+
 func problems(v View, p *metadata.Partition) []string {
 	var out []string
 	if p.Leader == api.NoBroker || !v.Alive[p.Leader] {

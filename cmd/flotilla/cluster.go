@@ -31,7 +31,8 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 		Long: `Show brokers, their state, and partitions with problems.
 
 With --check it exits with 7 if there is anything for an operator to do: a broker that failed or left, no controller, or
-a partition with a problem.`,
+a partition with a problem. So it does while a broker is not ready or does not answer, and while what was on a lost disk
+is rebuilt: after it has succeeded, the next broker may be stopped, or its disk replaced.`,
 		Example: "  flotilla cluster status\n  flotilla cluster status --check -o json >/dev/null && echo all well",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -78,6 +78,7 @@ var faults = map[string]fault{
 	"remake":        remake,
 	"alter":         alter,
 	"replace":       replace,
+	"check":         check,
 	"judge":         judge,
 }
 

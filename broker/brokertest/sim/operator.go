@@ -245,6 +245,13 @@ func (r *run) spare(n *Node) error {
 	return err
 }
 
+// check waits until the cluster's status has no problem, and no longer than that.
+func check(r *run, _ Step, _ *Node, _ *rand.Rand) {
+	if err := r.eventually(healthyWithin, r.sound); err != nil {
+		r.problem("check: %v", err)
+	}
+}
+
 // restartAll stops brokers in order and starts them again, all at the same time.
 func restartAll(r *run, s Step, _ *Node, _ *rand.Rand) {
 	done := make(chan struct{})

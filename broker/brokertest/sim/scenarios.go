@@ -202,6 +202,16 @@ var scenarios = []Plan{
 		Step{Fault: "replace", Victim: "2", For: 300 * milli},
 		Step{Fault: "reassign", What: "events/0=3,2", For: 600 * milli},
 		Step{Fault: "judge"}),
+	// All disks are replaced, each as soon as the cluster's status has no problem.
+	orders("disks-in-turn",
+		Step{Fault: "replace", Victim: "2"},
+		Step{Fault: "check"},
+		Step{Fault: "replace", Victim: "3"},
+		Step{Fault: "check"},
+		Step{Fault: "replace", Victim: "1"},
+		Step{Fault: "check"},
+		Step{Fault: "replace", Victim: "2"},
+		Step{Fault: "judge"}),
 	// A coordinator that dies between its decision and the markers, leaders that die with open transactions, and all of
 	// them at once.
 	withCopies(scenario("transactions", fast,
