@@ -63,8 +63,8 @@ func serveStarted[Req, Resp any](
 	}
 }
 
-// onProblems tells of a new data directory, which the caller's metadata and gossip may not know of yet. Nor can a broker
-// say that its replicas are well before it knows which ones it should have.
+// onProblems tells of a new data directory, which the caller's metadata and gossip may not know of yet. Nor can a
+// broker say that its replicas are well before it knows which ones it should have.
 func (b *Broker) onProblems(_ context.Context, onRecord string) ([]api.PartitionProblem, error) {
 	switch {
 	case onRecord != "" && onRecord != b.identity.Incarnation():

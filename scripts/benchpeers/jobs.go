@@ -294,8 +294,8 @@ func (r *run) scheduled(ctx context.Context) error {
 	return err
 }
 
-// fillQueue sends as many messages as are to wait. If servers take too much memory for that, it reports how far it came,
-// and full is false without an error.
+// fillQueue sends as many messages as are to wait. If servers take too much memory for that, it reports how far it
+// came, and full is false without an error.
 func (r *run) fillQueue(ctx context.Context, label string, f *flow) (full bool, err error) {
 	vs, start := values(100), time.Now()
 	var use usage
