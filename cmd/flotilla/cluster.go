@@ -32,7 +32,7 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 
 With --check it exits with 7 if there is anything for an operator to do: a broker that failed or left, no controller, or
 a partition with a problem. So it does while a broker is not ready or does not answer, and while what was on a lost disk
-is rebuilt: after it has succeeded, the next broker may be stopped, or its disk replaced.`,
+is rebuilt. Wait for it to succeed before you stop the next broker, or replace its disk.`,
 		Example: "  flotilla cluster status\n  flotilla cluster status --check -o json >/dev/null && echo all well",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
