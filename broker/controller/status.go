@@ -51,8 +51,8 @@ func Problems(v View) []api.PartitionProblem {
 	return append(out, plan.Blocked[:min(len(plan.Blocked), maxProblems-len(out))]...)
 }
 
-// GroupProblems says so while the metadata group, whose members are servers, lacks a member or a vote that it is to
-// get: until then it bears the loss of fewer brokers.
+// GroupProblems returns a problem while the metadata group still has to replace, add or promote a member: until then it
+// may survive the loss of fewer brokers. servers is the group's configuration.
 func GroupProblems(v View, servers []metadata.Server) []api.PartitionProblem {
 	g := groupPlanner{GroupView: GroupView{View: v, Servers: servers, Limits: Limits{ReplaceAfter: -1},
 		CaughtUp: func(*metadata.Broker) bool { return true }}}

@@ -58,8 +58,8 @@ func (p jsonProtocol) fail(h http.Header, id string, f *fault) (contentType stri
 	}{"com.amazonaws.sqs#" + f.shape, f.message})
 }
 
-// queryInJSON is the Query protocol for a client that accepts only JSON. SQS does not document that, and no SDK asks
-// for it. Answers have the envelope of those in XML. What is known of the rest is from LocalStack's tests against SQS.
+// queryInJSON is the Query protocol for a client that accepts only JSON. Answers have the same envelope as in XML.
+// SQS does not document them: their shape is taken from LocalStack's tests, which show only a part of it.
 type queryInJSON struct{ queryProtocol }
 
 // queryAnswering returns the Query protocol, with the kind of answers that a request accepts.
