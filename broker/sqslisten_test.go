@@ -248,15 +248,15 @@ func TestSQSRedriveFIFO(t *testing.T) {
 }
 
 // TestSQSOwnDeadLetters: a queue that is its own dead-letter queue keeps a message that fails, and makes no copies.
+// It is its own source, and a move task can empty it.
 func TestSQSOwnDeadLetters(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: withSQS})
 	ctx, cancel := c.Context()
 	defer cancel()
 	sqs := &sqsClient{t: t, url: "http://" + c.Broker(1).SQSAddr(), http: http.DefaultClient}
-	to := func(queue string) string {
-		return `{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:` + queue + `","maxReceiveCount":1}`
-	}
+	const arn = "arn:aws:sqs:us-east-1:000000000000:"
+	to := func(queue string) string { return `{"deadLetterTargetArn":"` + arn + queue + `","maxReceiveCount":1}` }
 	sqs.must(ctx, "CreateQueue", object{"QueueName": "dead"})
 	sqs.must(ctx, "CreateQueue", object{"QueueName": "jobs", "Attributes": object{"RedrivePolicy": to("jobs")}})
 	for _, policy := range []string{to("dead"), "", to("jobs"), "", to("dead"), to("jobs")} {
@@ -277,6 +277,15 @@ func TestSQSOwnDeadLetters(t *testing.T) {
 	}
 	if jobs, dead := c.ReadAll("jobs", 0), c.ReadAll("dead", 0); len(jobs) != 1 || len(dead) != 0 {
 		t.Errorf("the queue has %d records, and the former dead-letter queue %d", len(jobs), len(dead))
+	}
+	sources := sqs.must(ctx, "ListDeadLetterSourceQueues", object{"QueueUrl": "jobs"})["queueUrls"].([]any)
+	if len(sources) != 1 || sources[0] != sqs.url+"/000000000000/jobs" {
+		t.Errorf("its sources are %v", sources)
+	}
+	sqs.must(ctx, "StartMessageMoveTask", object{"SourceArn": arn + "jobs", "DestinationArn": arn + "dead"})
+	moved, _ := sqs.must(ctx, "ReceiveMessage", object{"QueueUrl": "dead", "WaitTimeSeconds": 20})["Messages"].([]any)
+	if len(moved) != 1 || moved[0].(object)["Body"] != "a job" {
+		t.Errorf("moved %v", moved)
 	}
 }
 

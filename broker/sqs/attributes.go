@@ -175,6 +175,14 @@ const (
 	ownDeadLetters = api.SQSPrefix + "RedriveToItself"
 )
 
+// redriveTarget is the queue that the RedrivePolicy of a queue names, or empty.
+func redriveTarget(q *api.QueueDescription) string {
+	if q.DeadLetter == "" && q.Notes[ownDeadLetters] == "true" {
+		return q.Name
+	}
+	return q.DeadLetter
+}
+
 func redriveSettings(text string, set map[string]string) error {
 	var p redrive
 	err := json.Unmarshal([]byte(text), &p)
@@ -224,11 +232,7 @@ func (c *call) describeAttributes(q *api.QueueDescription) attributes {
 			out[name] = cmp.Or(q.Notes[api.SQSPrefix+name], choices[0])
 		}
 	}
-	target := q.DeadLetter
-	if target == "" && q.Notes[ownDeadLetters] != "" {
-		target = q.Name
-	}
-	if target != "" {
+	if target := redriveTarget(q); target != "" {
 		text, _ := json.Marshal(redrive{c.arn(target), json.Number(strconv.Itoa(q.Deliveries))}) // it never fails
 		out[redrivePolicy] = string(text)
 	}

@@ -98,7 +98,7 @@ func (c *call) startMove(ctx context.Context, req *startMoveRequest) (*startMove
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(all, func(q api.QueueDescription) bool { return q.DeadLetter == from.Name }) {
+	if !slices.ContainsFunc(all, func(q api.QueueDescription) bool { return redriveTarget(&q) == from.Name }) {
 		return nil, invalidParameter.errorf("Source queue must be configured as a Dead Letter Queue.")
 	}
 	to := ""
