@@ -216,7 +216,11 @@ func compare(ctx context.Context, c *config) error {
 		}
 	}
 	for rep := range c.reps {
-		if c.wants("floor") && !c.quick && !c.queues {
+		switch {
+		case !c.wants("floor") || c.quick || ctx.Err() != nil:
+		case c.queues:
+			errs = append(errs, jobFloor(machine, dir, c.load))
+		default:
 			errs = append(errs, floor(machine, dir))
 		}
 		for _, t := range tables {

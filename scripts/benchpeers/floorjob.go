@@ -1,0 +1,173 @@
+package main
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// jobFloor measures the way of a job without a broker. A client sends by the schedule of jobLatency. A leader passes the
+// bytes on to two followers, all three write and sync them, and when the leader and one follower have, the bytes go back
+// to the client. There is no Raft, RPC, lock or acceptance, and all are in this process.
+func jobFloor(results *report, dir string, load time.Duration) error {
+	const bytes = 100
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(8)) // nobody waits for the processor of one that syncs
+	total := int(load.Seconds() * e2eRate)
+	var q bareQuorum
+	client, err := q.start(dir, total*bytes)
+	if err != nil {
+		return errors.Join(err, q.stop())
+	}
+	q.run(func() error {
+		return schedule(e2eRate, total, func(_ int, due time.Time) error {
+			var job [bytes]byte
+			binary.BigEndian.PutUint64(job[:], uint64(due.UnixNano()))
+			_, err := client.Write(job[:])
+			return err
+		})
+	})
+	took, job := make([]time.Duration, total), make([]byte, bytes)
+	for i := 0; i < total && err == nil; i++ {
+		_, err = io.ReadFull(client, job)
+		took[i] = time.Since(time.Unix(0, int64(binary.BigEndian.Uint64(job))))
+	}
+	if err = errors.Join(err, q.stop()); err != nil {
+		return err
+	}
+	r := run{name: floorName, report: results}
+	r.percentiles(fmt.Sprintf("from send to receive at %d jobs/s, %s: loopback and a quorum's syncs", e2eRate, size(bytes)),
+		took[total/10:])
+	return nil
+}
+
+// bareQuorum is a leader and two followers that only copy and sync. If one fails, all end.
+type bareQuorum struct {
+	conns   []net.Conn
+	files   []*os.File
+	running sync.WaitGroup
+	ending  sync.Once
+	err     error // why it has ended
+}
+
+// start returns the client's connection. Each server has room for so many bytes, in blocks that were written before.
+func (q *bareQuorum) start(dir string, room int) (client net.Conn, err error) {
+	for range servers {
+		if err := errors.Join(q.addFile(dir, room), q.addConnection()); err != nil {
+			return nil, err
+		}
+	}
+	// Server i reads from conns[2*i+1]. The other end is the client's for the leader, and the leader's for a follower.
+	followers := []net.Conn{q.conns[2], q.conns[4]}
+	synced := make(chan uint64, 2*room) // how many bytes a follower has on its disk; it never fills up
+	var reading sync.WaitGroup
+	for i, follower := range followers {
+		leader, file := q.conns[2*i+3], q.files[i+1]
+		q.run(func() error {
+			return keep(leader, file, io.Discard, func(_ []byte, end uint64) error {
+				return binary.Write(leader, binary.BigEndian, end)
+			})
+		})
+		reading.Go(func() {
+			for end := uint64(0); binary.Read(follower, binary.BigEndian, &end) == nil; {
+				synced <- end
+			}
+		})
+	}
+	q.running.Go(func() { reading.Wait(); close(synced) })
+	q.run(func() error {
+		return keep(q.conns[1], q.files[0], io.MultiWriter(followers[0], followers[1]), func(b []byte, end uint64) error {
+			for has := range synced {
+				if has >= end {
+					_, err := q.conns[1].Write(b)
+					return err
+				}
+			}
+			return io.ErrUnexpectedEOF
+		})
+	})
+	return q.conns[0], nil
+}
+
+// keep passes on what comes in, and then writes and syncs it. kept is told of it, and of how many bytes there are by now.
+func keep(from io.Reader, f *os.File, passOn io.Writer, kept func(b []byte, end uint64) error) error {
+	to, buf, end := io.MultiWriter(passOn, f), make([]byte, 64<<10), uint64(0)
+	for {
+		n, err := from.Read(buf)
+		if err == nil {
+			_, err = to.Write(buf[:n])
+		}
+		if err == nil {
+			err = syscall.Fdatasync(int(f.Fd()))
+		}
+		if end += uint64(n); err == nil {
+			err = kept(buf[:n], end)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (q *bareQuorum) addFile(dir string, room int) error {
+	f, err := os.CreateTemp(dir, "floor")
+	if err != nil {
+		return err
+	}
+	q.files = append(q.files, f)
+	_, err = f.WriteAt(make([]byte, room), 0)
+	return errors.Join(err, f.Sync())
+}
+
+// addConnection adds both ends of one.
+func (q *bareQuorum) addConnection() error {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = l.Close() }()
+	near, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		return err
+	}
+	far, err := l.Accept()
+	if err != nil {
+		return errors.Join(err, near.Close())
+	}
+	q.conns = append(q.conns, near, far)
+	return nil
+}
+
+func (q *bareQuorum) run(f func() error) {
+	q.running.Go(func() {
+		if err := f(); err != nil {
+			q.end(err)
+		}
+	})
+}
+
+func (q *bareQuorum) end(why error) {
+	q.ending.Do(func() {
+		q.err = why
+		for _, c := range q.conns {
+			_ = c.Close()
+		}
+	})
+}
+
+// stop returns what has failed before.
+func (q *bareQuorum) stop() error {
+	q.end(nil)
+	q.running.Wait()
+	errs := []error{q.err}
+	for _, f := range q.files {
+		errs = append(errs, f.Close(), os.Remove(f.Name()))
+	}
+	return errors.Join(errs...)
+}
