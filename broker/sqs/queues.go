@@ -173,7 +173,8 @@ func (c *call) listDeadLetterSourceQueues(ctx context.Context, req *listSourcesR
 	if err != nil {
 		return nil, err
 	}
-	urls, next, err := c.list(ctx, req.page, func(q *api.QueueDescription) bool { return redriveTarget(q) == target.Name })
+	urls, next, err := c.list(ctx, req.page,
+		func(q *api.QueueDescription) bool { return redriveTarget(q) == target.Name })
 	return &listSourcesResult{append([]string{}, urls...), next}, err
 }
 

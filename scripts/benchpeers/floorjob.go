@@ -13,9 +13,9 @@ import (
 	"time"
 )
 
-// jobFloor measures the way of a job without a broker. A client sends by the schedule of jobLatency. A leader passes the
-// bytes on to two followers, all three write and sync them, and when the leader and one follower have, the bytes go back
-// to the client. There is no Raft, RPC, lock or acceptance, and all are in this process.
+// jobFloor measures the way of a job without a broker. A client sends by the schedule of jobLatency. A leader passes
+// the bytes on to two followers, all three write and sync them, and when the leader and one follower have, the bytes go
+// back to the client. There is no Raft, RPC, lock or acceptance, and all are in this process.
 func jobFloor(results *report, dir string, load time.Duration) error {
 	const bytes = 100
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(8)) // nobody waits for the processor of one that syncs
@@ -42,8 +42,8 @@ func jobFloor(results *report, dir string, load time.Duration) error {
 		return err
 	}
 	r := run{name: floorName, report: results}
-	r.percentiles(fmt.Sprintf("from send to receive at %d jobs/s, %s: loopback and a quorum's syncs", e2eRate, size(bytes)),
-		took[total/10:])
+	label := fmt.Sprintf("from send to receive at %d jobs/s, %s: loopback and a quorum's syncs", e2eRate, size(bytes))
+	r.percentiles(label, took[total/10:])
 	return nil
 }
 
@@ -95,7 +95,7 @@ func (q *bareQuorum) start(dir string, room int) (client net.Conn, err error) {
 	return q.conns[0], nil
 }
 
-// keep passes on what comes in, and then writes and syncs it. kept is told of it, and of how many bytes there are by now.
+// keep passes on what comes in, and then writes and syncs it. kept is told of it, and of all bytes so far.
 func keep(from io.Reader, f *os.File, passOn io.Writer, kept func(b []byte, end uint64) error) error {
 	to, buf, end := io.MultiWriter(passOn, f), make([]byte, 64<<10), uint64(0)
 	for {
