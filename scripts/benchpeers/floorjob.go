@@ -18,7 +18,8 @@ import (
 // back to the client. There is no Raft, RPC, lock or acceptance, and all are in this process.
 func jobFloor(results *report, dir string, load time.Duration) error {
 	const bytes = 100
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(8)) // nobody waits for the processor of one that syncs
+	// A goroutine keeps its processor for a while during a sync. With spare ones, that does not hold up the others.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(8))
 	total := int(load.Seconds() * e2eRate)
 	var q bareQuorum
 	client, err := q.start(dir, total*bytes)
@@ -65,7 +66,8 @@ func (q *bareQuorum) start(dir string, room int) (client net.Conn, err error) {
 	}
 	// Server i reads from conns[2*i+1]. The other end is the client's for the leader, and the leader's for a follower.
 	followers := []net.Conn{q.conns[2], q.conns[4]}
-	synced := make(chan uint64, 2*room) // how many bytes a follower has on its disk; it never fills up
+	// Followers report how many bytes they have synced. Each report is for at least one more, so a send never blocks.
+	synced := make(chan uint64, 2*room)
 	var reading sync.WaitGroup
 	for i, follower := range followers {
 		leader, file := q.conns[2*i+3], q.files[i+1]
@@ -95,7 +97,8 @@ func (q *bareQuorum) start(dir string, room int) (client net.Conn, err error) {
 	return q.conns[0], nil
 }
 
-// keep passes on what comes in, and then writes and syncs it. kept is told of it, and of all bytes so far.
+// keep passes on what it reads, writes and syncs it, and calls kept with it and the number of bytes so far. It passes
+// on first, so that the followers' syncs overlap with the leader's.
 func keep(from io.Reader, f *os.File, passOn io.Writer, kept func(b []byte, end uint64) error) error {
 	to, buf, end := io.MultiWriter(passOn, f), make([]byte, 64<<10), uint64(0)
 	for {
@@ -161,7 +164,7 @@ func (q *bareQuorum) end(why error) {
 	})
 }
 
-// stop returns what has failed before.
+// stop ends the servers, waits for them and removes their files. It returns the first failure before it was called.
 func (q *bareQuorum) stop() error {
 	q.end(nil)
 	q.running.Wait()
