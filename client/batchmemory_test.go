@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/client/internal/fakebroker"
@@ -14,7 +15,9 @@ import (
 
 // TestMemoryOfBatchesIsUsedAgain: batches arrive as they were made, in order and once, although their memory is used
 // again, however often their streams are cut and they are sent again, to whichever broker.
-func TestMemoryOfBatchesIsUsedAgain(t *testing.T) {
+func TestMemoryOfBatchesIsUsedAgain(t *testing.T) { synctest.Test(t, testMemoryOfBatchesIsUsedAgain) }
+
+func testMemoryOfBatchesIsUsedAgain(t *testing.T) {
 	f, c := connect(t, 3, 2)
 	rng := seed.Rand(t)
 	verdicts := []fakebroker.Action{fakebroker.StoreThenCut, fakebroker.Cut}

@@ -5,14 +5,19 @@ import (
 	"errors"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/client/internal/fakebroker"
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
 )
 
-func TestAdminTopics(t *testing.T) {
+func TestAdminTopics(t *testing.T) { synctest.Test(t, testAdminTopics) }
+
+func testAdminTopics(t *testing.T) {
 	f, c := connect(t, 2, 2)
 	a, ctx := c.Admin(), testContext(t)
 	d, err := a.CreateTopic(ctx, client.TopicSpec{Name: "new", Partitions: 3})
@@ -53,7 +58,9 @@ func TestAdminTopics(t *testing.T) {
 	}
 }
 
-func TestAdminGroupOffsets(t *testing.T) {
+func TestAdminGroupOffsets(t *testing.T) { synctest.Test(t, testAdminGroupOffsets) }
+
+func testAdminGroupOffsets(t *testing.T) {
 	f, c := connect(t, 2, 2)
 	f.MoveCoordinator(1)
 	a, tp := c.Admin(), client.TopicPartition{Topic: "t", Partition: 1}
@@ -68,6 +75,10 @@ func TestAdminGroupOffsets(t *testing.T) {
 }
 
 func TestStatusFromWhicheverBrokerIsLeft(t *testing.T) {
+	synctest.Test(t, testStatusFromWhicheverBrokerIsLeft)
+}
+
+func testStatusFromWhicheverBrokerIsLeft(t *testing.T) {
 	f, c := connect(t, 3, 1)
 	for i := range 2 {
 		f.Kill(i)
@@ -88,15 +99,20 @@ func TestStatusFromWhicheverBrokerIsLeft(t *testing.T) {
 }
 
 // TestSilentBroker: an address that accepts connections and says nothing does not keep a call from the others.
-func TestSilentBroker(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
+func TestSilentBroker(t *testing.T) { synctest.Test(t, testSilentBroker) }
+
+func testSilentBroker(t *testing.T) {
+	const silent, dead = "127.0.0.2:1", "127.0.0.3:1"
 	f := fakebroker.Start(t, 1)
-	c, err := client.New(append(f.Addrs(), l.Addr().String(), "127.0.0.1:1"), client.WithRequestTimeout(9*time.Second),
-		client.WithRetryBackoff(time.Millisecond, 10*time.Millisecond))
+	dial := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+		if addr == silent {
+			conn, _ := net.Pipe()
+			return conn, nil
+		}
+		return f.Dial(ctx, addr)
+	})
+	c, err := client.New(append(f.Addrs(), silent, dead), client.WithRequestTimeout(9*time.Second),
+		client.WithRetryBackoff(time.Millisecond, 10*time.Millisecond), client.WithDialOptions(dial))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +124,9 @@ func TestSilentBroker(t *testing.T) {
 	}
 }
 
-func TestWatchMetadata(t *testing.T) {
+func TestWatchMetadata(t *testing.T) { synctest.Test(t, testWatchMetadata) }
+
+func testWatchMetadata(t *testing.T) {
 	f, c := connect(t, 2, 1)
 	leaders := []int32{}
 	for m, err := range c.WatchMetadata(testContext(t), "t") {
@@ -123,7 +141,7 @@ func TestWatchMetadata(t *testing.T) {
 		case 2:
 			f.Kill(0)
 			f.Kill(1)
-			f.Restart(t, 1)
+			f.Restart(1)
 			continue
 		}
 		break
@@ -145,10 +163,12 @@ func TestWatchMetadata(t *testing.T) {
 	}
 }
 
-func TestClientClosed(t *testing.T) {
+func TestClientClosed(t *testing.T) { synctest.Test(t, testClientClosed) }
+
+func testClientClosed(t *testing.T) {
 	f := fakebroker.Start(t, 1)
 	f.CreateTopic("t", 1)
-	c, err := client.New(f.Addrs())
+	c, err := client.New(f.Addrs(), dialing(f))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,10 +228,11 @@ func TestCodes(t *testing.T) {
 
 // TestUnknownTopicIsSaidToBeUnknown: also when the caller's patience is shorter than the client's.
 func TestUnknownTopicIsSaidToBeUnknown(t *testing.T) {
+	synctest.Test(t, testUnknownTopicIsSaidToBeUnknown)
+}
+
+func testUnknownTopicIsSaidToBeUnknown(t *testing.T) {
 	_, c := connect(t, 1, 1)
-	if _, err := c.Partitions(testContext(t), "t"); err != nil { // there is a connection now
-		t.Fatal(err)
-	}
 	p := newProducer(t, c, client.WithMaxBlock(200*time.Millisecond))
 	ctx, cancel := context.WithTimeout(testContext(t), 300*time.Millisecond)
 	defer cancel()
@@ -230,7 +251,9 @@ func TestUnknownTopicIsSaidToBeUnknown(t *testing.T) {
 	}
 }
 
-func TestNegativeOffsetsAreRefused(t *testing.T) {
+func TestNegativeOffsetsAreRefused(t *testing.T) { synctest.Test(t, testNegativeOffsetsAreRefused) }
+
+func testNegativeOffsetsAreRefused(t *testing.T) {
 	_, c := connect(t, 1, 1)
 	k := newConsumer(t, c)
 	bad, tp := client.AtOffset(-5), client.TopicPartition{Topic: "t"}
@@ -250,7 +273,9 @@ func TestNegativeOffsetsAreRefused(t *testing.T) {
 
 // TestStaleLeaderIsLookedUpAgain: the topic is known from a call that was not about it in particular, and its leader is
 // gone.
-func TestStaleLeaderIsLookedUpAgain(t *testing.T) {
+func TestStaleLeaderIsLookedUpAgain(t *testing.T) { synctest.Test(t, testStaleLeaderIsLookedUpAgain) }
+
+func testStaleLeaderIsLookedUpAgain(t *testing.T) {
 	f, c := connect(t, 3, 1)
 	fill(f, 0, 1, 10)
 	if _, err := c.Metadata(testContext(t)); err != nil {

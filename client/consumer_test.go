@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -80,9 +81,6 @@ func at(part int32, p client.Position) client.Assignment {
 }
 
 func TestConsumePositions(t *testing.T) {
-	f, c := connect(t, 2, 1)
-	fill(f, 0, 10, 10, recordtest.Compression(record.Zstd))
-	f.TrimTo("t", 0, 15)
 	for name, x := range map[string]struct {
 		from  client.Position
 		first int
@@ -94,7 +92,10 @@ func TestConsumePositions(t *testing.T) {
 		"last 7":             {client.FromEnd(7), 93},
 		"last more than all": {client.FromEnd(1000), 15},
 	} {
-		t.Run(name, func(t *testing.T) {
+		run(t, name, func(t *testing.T) {
+			f, c := connect(t, 2, 1)
+			fill(f, 0, 10, 10, recordtest.Compression(record.Zstd))
+			f.TrimTo("t", 0, 15)
 			k := newConsumer(t, c)
 			if err := k.Assign(at(0, x.from)); err != nil {
 				t.Fatal(err)
@@ -120,8 +121,8 @@ func TestConsumePositions(t *testing.T) {
 
 func TestConsumeLatestWaits(t *testing.T) {
 	for name, p := range map[string]client.Position{"latest": client.Latest(),
-		"future time": client.AtTime(time.Now().Add(time.Hour))} {
-		t.Run(name, func(t *testing.T) {
+		"future time": client.AtTime(time.UnixMilli(recordtest.Timestamp).Add(time.Hour))} {
+		run(t, name, func(t *testing.T) {
 			f, c := connect(t, 1, 1)
 			fill(f, 0, 1, 10)
 			k := newConsumer(t, c)
@@ -139,7 +140,9 @@ func TestConsumeLatestWaits(t *testing.T) {
 
 // TestConsumeUnderFaults: leaders move, streams break and bytes are damaged on the way; each record comes once and in
 // order.
-func TestConsumeUnderFaults(t *testing.T) {
+func TestConsumeUnderFaults(t *testing.T) { synctest.Test(t, testConsumeUnderFaults) }
+
+func testConsumeUnderFaults(t *testing.T) {
 	f, c := connect(t, 3, 3)
 	for part := range int32(3) {
 		fill(f, part, 100, 20)
@@ -180,7 +183,9 @@ func TestConsumeUnderFaults(t *testing.T) {
 }
 
 // TestFrozenLeaderOfConsumer: a leader that brings nothing while its connection stands is left when another leads.
-func TestFrozenLeaderOfConsumer(t *testing.T) {
+func TestFrozenLeaderOfConsumer(t *testing.T) { synctest.Test(t, testFrozenLeaderOfConsumer) }
+
+func testFrozenLeaderOfConsumer(t *testing.T) {
 	f, c := connect(t, 3, 1)
 	f.MoveLeader("t", 0, 0)
 	fill(f, 0, 1, 10)
@@ -197,7 +202,9 @@ func TestFrozenLeaderOfConsumer(t *testing.T) {
 	}
 }
 
-func TestPrefetchIsBounded(t *testing.T) {
+func TestPrefetchIsBounded(t *testing.T) { synctest.Test(t, testPrefetchIsBounded) }
+
+func testPrefetchIsBounded(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	fill(f, 0, 200, 20)
 	const limit = 5000
@@ -219,7 +226,9 @@ func TestPrefetchIsBounded(t *testing.T) {
 	}
 }
 
-func TestPauseResumeSeekUnassign(t *testing.T) {
+func TestPauseResumeSeekUnassign(t *testing.T) { synctest.Test(t, testPauseResumeSeekUnassign) }
+
+func testPauseResumeSeekUnassign(t *testing.T) {
 	f, c := connect(t, 2, 2)
 	fill(f, 0, 5, 10)
 	fill(f, 1, 5, 10)
@@ -256,7 +265,9 @@ func TestPauseResumeSeekUnassign(t *testing.T) {
 	nothingMore(t, k)
 }
 
-func TestOffsetOutOfRange(t *testing.T) {
+func TestOffsetOutOfRange(t *testing.T) { synctest.Test(t, testOffsetOutOfRange) }
+
+func testOffsetOutOfRange(t *testing.T) {
 	f, c := connect(t, 1, 2)
 	fill(f, 0, 5, 10)
 	fill(f, 1, 5, 10)
@@ -295,7 +306,9 @@ func TestOffsetOutOfRange(t *testing.T) {
 	}
 }
 
-func TestDamagedForGood(t *testing.T) {
+func TestDamagedForGood(t *testing.T) { synctest.Test(t, testDamagedForGood) }
+
+func testDamagedForGood(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	fill(f, 0, 1, 10)
 	f.CorruptNext(1000)
@@ -309,7 +322,9 @@ func TestDamagedForGood(t *testing.T) {
 	nothingMore(t, k)
 }
 
-func TestControlBatchesAreNotShown(t *testing.T) {
+func TestControlBatchesAreNotShown(t *testing.T) { synctest.Test(t, testControlBatchesAreNotShown) }
+
+func testControlBatchesAreNotShown(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	fill(f, 0, 1, 3)
 	f.Append("t", 0, recordtest.Batch(1, 5, recordtest.Attributes(0x30)))
@@ -326,7 +341,9 @@ func TestControlBatchesAreNotShown(t *testing.T) {
 	}
 }
 
-func TestConsumerClosed(t *testing.T) {
+func TestConsumerClosed(t *testing.T) { synctest.Test(t, testConsumerClosed) }
+
+func testConsumerClosed(t *testing.T) {
 	_, c := connect(t, 1, 1)
 	k := newConsumer(t, c)
 	polled := make(chan error)
@@ -345,7 +362,9 @@ func TestConsumerClosed(t *testing.T) {
 	}
 }
 
-func TestNoSuchPartitionIsReported(t *testing.T) {
+func TestNoSuchPartitionIsReported(t *testing.T) { synctest.Test(t, testNoSuchPartitionIsReported) }
+
+func testNoSuchPartitionIsReported(t *testing.T) {
 	_, c := connect(t, 1, 1)
 	k := newConsumer(t, c)
 	if err := k.Assign(at(3, client.AtOffset(0))); err != nil {
@@ -356,7 +375,9 @@ func TestNoSuchPartitionIsReported(t *testing.T) {
 	}
 }
 
-func TestTopicAppearsLater(t *testing.T) {
+func TestTopicAppearsLater(t *testing.T) { synctest.Test(t, testTopicAppearsLater) }
+
+func testTopicAppearsLater(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	k := newConsumer(t, c)
 	if err := k.Assign(client.Assignment{Topic: "later"}); err != nil {
@@ -369,7 +390,9 @@ func TestTopicAppearsLater(t *testing.T) {
 }
 
 // TestSeekLeavesNothingBehind seeks while data is on its way: what comes next is what was asked for.
-func TestSeekLeavesNothingBehind(t *testing.T) {
+func TestSeekLeavesNothingBehind(t *testing.T) { synctest.Test(t, testSeekLeavesNothingBehind) }
+
+func testSeekLeavesNothingBehind(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	fill(f, 0, 500, 10)
 	k := newConsumer(t, c, client.WithPrefetchBytes(3000), client.WithPartitionBytes(400), client.WithMaxPollRecords(10))
@@ -399,7 +422,9 @@ func TestSeekLeavesNothingBehind(t *testing.T) {
 
 // TestPositionPassesOverMarkers: a partition may end with offsets that hold no record. Whoever reads to its end has to
 // get there.
-func TestPositionPassesOverMarkers(t *testing.T) {
+func TestPositionPassesOverMarkers(t *testing.T) { synctest.Test(t, testPositionPassesOverMarkers) }
+
+func testPositionPassesOverMarkers(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	marker := func() { f.Append("t", 0, record.BuildMarker(record.Marker{ProducerID: 1, Commit: true}, 0)) }
 	k := newConsumer(t, c, client.WithReadCommitted())
@@ -425,7 +450,9 @@ func TestPositionPassesOverMarkers(t *testing.T) {
 }
 
 // TestAtTimeOfALivePartition: its first records come while the consumer asks where to begin.
-func TestAtTimeOfALivePartition(t *testing.T) {
+func TestAtTimeOfALivePartition(t *testing.T) { synctest.Test(t, testAtTimeOfALivePartition) }
+
+func testAtTimeOfALivePartition(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	f.AfterListOffsets.Store(new(func() { fill(f, 0, 1, 3) }))
 	k := newConsumer(t, c)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -112,6 +113,10 @@ func fillAll(f *fakebroker.Cluster, partitions, each int) {
 // TestHeartbeatsWhileOffsetsAreUnstable: a member stays in the group while it waits for the end of a transaction that
 // may change where it has to begin.
 func TestHeartbeatsWhileOffsetsAreUnstable(t *testing.T) {
+	synctest.Test(t, testHeartbeatsWhileOffsetsAreUnstable)
+}
+
+func testHeartbeatsWhileOffsetsAreUnstable(t *testing.T) {
 	f, c := connect(t, 1, 3)
 	fillAll(f, 3, 10)
 	f.Unstable(true)
@@ -121,7 +126,9 @@ func TestHeartbeatsWhileOffsetsAreUnstable(t *testing.T) {
 	pollN(t, g, 30)
 }
 
-func TestGroupOfOne(t *testing.T) {
+func TestGroupOfOne(t *testing.T) { synctest.Test(t, testGroupOfOne) }
+
+func testGroupOfOne(t *testing.T) {
 	f, c := connect(t, 2, 3)
 	fillAll(f, 3, 10)
 	var ev events
@@ -152,6 +159,10 @@ func TestGroupOfOne(t *testing.T) {
 }
 
 func TestCommitIsWhereTheNextOneBegins(t *testing.T) {
+	synctest.Test(t, testCommitIsWhereTheNextOneBegins)
+}
+
+func testCommitIsWhereTheNextOneBegins(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	fill(f, 0, 1, 20)
 	g := newMember(t, c, client.WithAutoCommit(0), client.WithMaxPollRecords(5))
@@ -177,7 +188,9 @@ func TestCommitIsWhereTheNextOneBegins(t *testing.T) {
 }
 
 // TestSeekIsNoCommit: where the member reads on by its own choice is not where the group has got to.
-func TestSeekIsNoCommit(t *testing.T) {
+func TestSeekIsNoCommit(t *testing.T) { synctest.Test(t, testSeekIsNoCommit) }
+
+func testSeekIsNoCommit(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	fill(f, 0, 1, 20)
 	tp := client.TopicPartition{Topic: "t"}
@@ -202,7 +215,9 @@ func TestSeekIsNoCommit(t *testing.T) {
 
 // TestCooperativeRebalance: a second member gets its share while the first goes on reading the rest, and nothing is
 // read twice.
-func TestCooperativeRebalance(t *testing.T) {
+func TestCooperativeRebalance(t *testing.T) { synctest.Test(t, testCooperativeRebalance) }
+
+func testCooperativeRebalance(t *testing.T) {
 	f, c := connect(t, 2, 4)
 	var ev events
 	a := startPump(newMember(t, c, ev.add("assigned"), ev.add("revoked"), ev.add("lost")))
@@ -231,7 +246,9 @@ func TestCooperativeRebalance(t *testing.T) {
 	}
 }
 
-func TestEagerRebalance(t *testing.T) {
+func TestEagerRebalance(t *testing.T) { synctest.Test(t, testEagerRebalance) }
+
+func testEagerRebalance(t *testing.T) {
 	f, c := connect(t, 1, 4)
 	var ev events
 	eager := client.WithStrategies(client.RangeStrategy, client.RoundRobinStrategy)
@@ -250,7 +267,9 @@ func TestEagerRebalance(t *testing.T) {
 }
 
 // TestRebalanceWaitsForPoll: no partition moves while its records are being dealt with.
-func TestRebalanceWaitsForPoll(t *testing.T) {
+func TestRebalanceWaitsForPoll(t *testing.T) { synctest.Test(t, testRebalanceWaitsForPoll) }
+
+func testRebalanceWaitsForPoll(t *testing.T) {
 	f, c := connect(t, 1, 2)
 	fillAll(f, 2, 10)
 	var ev events
@@ -271,7 +290,9 @@ func TestRebalanceWaitsForPoll(t *testing.T) {
 	}
 }
 
-func TestLostMembership(t *testing.T) {
+func TestLostMembership(t *testing.T) { synctest.Test(t, testLostMembership) }
+
+func testLostMembership(t *testing.T) {
 	f, c := connect(t, 1, 2)
 	fillAll(f, 2, 10)
 	var ev events
@@ -292,7 +313,9 @@ func TestLostMembership(t *testing.T) {
 
 // TestTransactionOfLostMember: what was made of records does not count if the group has given them to others meanwhile.
 // Else these would make it again.
-func TestTransactionOfLostMember(t *testing.T) {
+func TestTransactionOfLostMember(t *testing.T) { synctest.Test(t, testTransactionOfLostMember) }
+
+func testTransactionOfLostMember(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	fillAll(f, 1, 10)
 	g := newMember(t, c, client.WithAutoCommit(0))
@@ -331,7 +354,9 @@ func TestTransactionOfLostMember(t *testing.T) {
 }
 
 // TestRemovedBeforePoll: a member that the group removes before Poll has taken its partitions over does not read them.
-func TestRemovedBeforePoll(t *testing.T) {
+func TestRemovedBeforePoll(t *testing.T) { synctest.Test(t, testRemovedBeforePoll) }
+
+func testRemovedBeforePoll(t *testing.T) {
 	f, c := connect(t, 1, 2)
 	patient := client.WithRebalanceTimeout(time.Minute)
 	late := newMember(t, c, patient)
@@ -349,7 +374,9 @@ func TestRemovedBeforePoll(t *testing.T) {
 	}
 }
 
-func TestCoordinatorFailover(t *testing.T) {
+func TestCoordinatorFailover(t *testing.T) { synctest.Test(t, testCoordinatorFailover) }
+
+func testCoordinatorFailover(t *testing.T) {
 	f, c := connect(t, 3, 2)
 	fillAll(f, 2, 10)
 	var ev events
@@ -361,7 +388,7 @@ func TestCoordinatorFailover(t *testing.T) {
 		f.MoveCoordinator(i % 3)
 		if i == 3 {
 			f.Kill(1)
-			f.Restart(t, 1)
+			f.Restart(1)
 		}
 		before := f.Heartbeats()
 		eventually(t, "heartbeats arrive at the new coordinator", func() bool { return f.Heartbeats() > before+2 })
@@ -374,7 +401,9 @@ func TestCoordinatorFailover(t *testing.T) {
 	}
 }
 
-func TestStaticMember(t *testing.T) {
+func TestStaticMember(t *testing.T) { synctest.Test(t, testStaticMember) }
+
+func testStaticMember(t *testing.T) {
 	f, c := connect(t, 1, 2)
 	fillAll(f, 2, 10)
 	first := newMember(t, c, client.WithInstanceID("one"))
@@ -395,7 +424,9 @@ func TestStaticMember(t *testing.T) {
 	eventually(t, "the newer has the partitions", func() bool { return len(third.g.Assigned()) == 2 })
 }
 
-func TestSeekInOnAssigned(t *testing.T) {
+func TestSeekInOnAssigned(t *testing.T) { synctest.Test(t, testSeekInOnAssigned) }
+
+func testSeekInOnAssigned(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	fill(f, 0, 1, 10)
 	var g *client.GroupConsumer
@@ -412,7 +443,9 @@ func TestSeekInOnAssigned(t *testing.T) {
 	}
 }
 
-func TestCommitInOnRevoked(t *testing.T) {
+func TestCommitInOnRevoked(t *testing.T) { synctest.Test(t, testCommitInOnRevoked) }
+
+func testCommitInOnRevoked(t *testing.T) {
 	f, c := connect(t, 1, 2)
 	fillAll(f, 2, 10)
 	var a *client.GroupConsumer
@@ -435,7 +468,9 @@ func TestCommitInOnRevoked(t *testing.T) {
 	eventually(t, "the new records are read", func() bool { return pa.count()+b.count() == 22 })
 }
 
-func TestGroupOptionsAreChecked(t *testing.T) {
+func TestGroupOptionsAreChecked(t *testing.T) { synctest.Test(t, testGroupOptionsAreChecked) }
+
+func testGroupOptionsAreChecked(t *testing.T) {
 	_, c := connect(t, 1, 1)
 	for _, o := range []client.GroupOption{
 		client.WithStrategies(), client.WithStrategies(client.CooperativeSticky, client.RangeStrategy),
@@ -452,7 +487,9 @@ func TestGroupOptionsAreChecked(t *testing.T) {
 }
 
 // TestCloseDuringTheFirstJoin: the member has no ID yet, and still leaves none behind.
-func TestCloseDuringTheFirstJoin(t *testing.T) {
+func TestCloseDuringTheFirstJoin(t *testing.T) { synctest.Test(t, testCloseDuringTheFirstJoin) }
+
+func testCloseDuringTheFirstJoin(t *testing.T) {
 	f, c := connect(t, 1, 2)
 	fillAll(f, 2, 10)
 	a := newMember(t, c)
@@ -476,7 +513,9 @@ func TestCloseDuringTheFirstJoin(t *testing.T) {
 }
 
 // TestAutoCommitAfterCommit: an automatic commit knows only of the Poll before the last, and must not go back there.
-func TestAutoCommitAfterCommit(t *testing.T) {
+func TestAutoCommitAfterCommit(t *testing.T) { synctest.Test(t, testAutoCommitAfterCommit) }
+
+func testAutoCommitAfterCommit(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	fillAll(f, 1, 10)
 	g := newMember(t, c, client.WithAutoCommit(time.Millisecond), client.WithMaxPollRecords(5))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -51,8 +52,7 @@ func TestNewLeaderIsFound(t *testing.T) {
 			}
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		run(t, name, func(t *testing.T) {
 			f, c := connect(t, 3, 1, client.WithRetryBackoff(3*time.Minute, 3*time.Minute),
 				client.WithRequestTimeout(5*time.Minute))
 			do := use(t, f, c)
@@ -85,6 +85,10 @@ func TestNewLeaderIsFound(t *testing.T) {
 // TestSilentLeaderIsNotAskedForAnother: who suspects a leader asks the other brokers who leads, since that one may be
 // frozen or cut off from them.
 func TestSilentLeaderIsNotAskedForAnother(t *testing.T) {
+	synctest.Test(t, testSilentLeaderIsNotAskedForAnother)
+}
+
+func testSilentLeaderIsNotAskedForAnother(t *testing.T) {
 	f, c := connect(t, 3, 1)
 	p := newProducer(t, c, client.WithPartitioner(client.Manual()), client.WithLinger(0))
 	if err := p.Produce(testContext(t), manual(0, "0")); err != nil {
@@ -112,7 +116,9 @@ func TestSilentLeaderIsNotAskedForAnother(t *testing.T) {
 
 // TestLeadersThatNameOneAnother: where two brokers each take the other for the leader, they are not asked in a circle
 // without a pause.
-func TestLeadersThatNameOneAnother(t *testing.T) {
+func TestLeadersThatNameOneAnother(t *testing.T) { synctest.Test(t, testLeadersThatNameOneAnother) }
+
+func testLeadersThatNameOneAnother(t *testing.T) {
 	f, c := connect(t, 2, 1, client.WithRetryBackoff(time.Hour, time.Hour))
 	var sent atomic.Int32
 	f.AddFault(func(int32, *pb.ProduceRequest) fakebroker.Verdict {

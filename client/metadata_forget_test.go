@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -10,6 +11,10 @@ import (
 // TestProducerAfterItsTopicWasForgotten: a producer, and a consumer, that were silent for longer than topics are
 // remembered go on as if nothing had been.
 func TestProducerAfterItsTopicWasForgotten(t *testing.T) {
+	synctest.Test(t, testProducerAfterItsTopicWasForgotten)
+}
+
+func testProducerAfterItsTopicWasForgotten(t *testing.T) {
 	_, c := connect(t, 2, 2, client.WithMetadataMaxAge(10*time.Millisecond),
 		client.WithMetadataMaxIdle(30*time.Millisecond))
 	ctx := testContext(t)

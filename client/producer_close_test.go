@@ -7,13 +7,16 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/flotilla-log/flotilla/client"
 )
 
 // TestCloseMeetsProducers: whatever producers are doing when Close comes, to partitions old and new, every record is
 // either stored or refused, once, and nothing that was accepted is left when Close returns.
-func TestCloseMeetsProducers(t *testing.T) {
+func TestCloseMeetsProducers(t *testing.T) { synctest.Test(t, testCloseMeetsProducers) }
+
+func testCloseMeetsProducers(t *testing.T) {
 	f, c := connect(t, 2, 16)
 	there := func() (n int) {
 		for i := range int32(16) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/client/internal/fakebroker"
@@ -26,8 +27,7 @@ func TestLargeBatchesAreSplit(t *testing.T) {
 		"not idempotent": {client.WithIdempotence(false)},
 		"compressed":     {client.WithCompression(record.Zstd)},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		run(t, name, func(t *testing.T) {
 			f, c := connect(t, 1, 1)
 			limit := fakebroker.MaxBatch(300)
 			var refused atomic.Int32
@@ -59,7 +59,9 @@ func TestLargeBatchesAreSplit(t *testing.T) {
 }
 
 // TestOnlyTheLargeRecordIsRefused: in a batch that is too large, one record is so by itself.
-func TestOnlyTheLargeRecordIsRefused(t *testing.T) {
+func TestOnlyTheLargeRecordIsRefused(t *testing.T) { synctest.Test(t, testOnlyTheLargeRecordIsRefused) }
+
+func testOnlyTheLargeRecordIsRefused(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	f.AddFault(fakebroker.MaxBatch(300))
 	p := newProducer(t, c, client.WithPartitioner(client.Manual()), client.WithBatchBytes(4000))
@@ -98,7 +100,9 @@ func TestOnlyTheLargeRecordIsRefused(t *testing.T) {
 
 // TestTooLargeForTheBroker: gRPC ends the whole stream for a message above the broker's limit. What else was on the
 // stream is delivered.
-func TestTooLargeForTheBroker(t *testing.T) {
+func TestTooLargeForTheBroker(t *testing.T) { synctest.Test(t, testTooLargeForTheBroker) }
+
+func testTooLargeForTheBroker(t *testing.T) {
 	f, c := connect(t, 1, 2)
 	f.AddFault(func(_ int32, req *pb.ProduceRequest) fakebroker.Verdict {
 		if len(req.GetBatch()) > 300 {
@@ -129,7 +133,9 @@ func TestTooLargeForTheBroker(t *testing.T) {
 
 // TestSplitAfterALostAnswer: a batch is stored, its answer is lost, and when it is sent again the topic no longer takes
 // it. Its parts are not stored a second time.
-func TestSplitAfterALostAnswer(t *testing.T) {
+func TestSplitAfterALostAnswer(t *testing.T) { synctest.Test(t, testSplitAfterALostAnswer) }
+
+func testSplitAfterALostAnswer(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	f.AddFault(fakebroker.Nth(1, fakebroker.Verdict{Action: fakebroker.StoreThenCut}))
 	limit, first := fakebroker.MaxBatch(300), true

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -85,6 +86,10 @@ func produceNumbers(t *testing.T, p *client.Producer, n int) *outcome {
 }
 
 func TestProduceSetsPartitionAndOffset(t *testing.T) {
+	synctest.Test(t, testProduceSetsPartitionAndOffset)
+}
+
+func testProduceSetsPartitionAndOffset(t *testing.T) {
 	f, c := connect(t, 3, 6)
 	p := newProducer(t, c)
 	for i := range 20 {
@@ -105,6 +110,10 @@ func TestProduceSetsPartitionAndOffset(t *testing.T) {
 }
 
 func TestStickyPartitionsShareTheLoad(t *testing.T) {
+	synctest.Test(t, testStickyPartitionsShareTheLoad)
+}
+
+func testStickyPartitionsShareTheLoad(t *testing.T) {
 	f, c := connect(t, 3, 6)
 	p := newProducer(t, c, client.WithBatchBytes(2000), client.WithLinger(time.Second))
 	var o outcome
@@ -123,7 +132,9 @@ func TestStickyPartitionsShareTheLoad(t *testing.T) {
 	}
 }
 
-func TestCompressionTypes(t *testing.T) {
+func TestCompressionTypes(t *testing.T) { synctest.Test(t, testCompressionTypes) }
+
+func testCompressionTypes(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	for _, k := range []record.Compression{record.None, record.Gzip, record.Snappy, record.LZ4, record.Zstd} {
 		p := newProducer(t, c, client.WithCompression(k), client.WithPartitioner(client.Manual()))
@@ -171,8 +182,7 @@ func TestOrderUnderFaults(t *testing.T) {
 	}
 	for name, fs := range faults {
 		for _, inFlight := range []int{1, 5} {
-			t.Run(fmt.Sprint(name, " in flight ", inFlight), func(t *testing.T) {
-				t.Parallel()
+			run(t, fmt.Sprint(name, " in flight ", inFlight), func(t *testing.T) {
 				f, c := connect(t, 2, 1)
 				for _, x := range fs() {
 					f.AddFault(x)
@@ -191,7 +201,9 @@ func TestOrderUnderFaults(t *testing.T) {
 
 // TestRandomFaults mixes everything, with leaders moving, brokers killed and a topic that begins to refuse large
 // batches meanwhile.
-func TestRandomFaults(t *testing.T) {
+func TestRandomFaults(t *testing.T) { synctest.Test(t, testRandomFaults) }
+
+func testRandomFaults(t *testing.T) {
 	f, c := connect(t, 3, 4)
 	rng := seed.Rand(t)
 	f.AddFault(func(int32, *pb.ProduceRequest) fakebroker.Verdict {
@@ -219,7 +231,7 @@ func TestRandomFaults(t *testing.T) {
 		}
 		if i == n/2 {
 			f.Kill(1)
-			f.Restart(t, 1)
+			f.Restart(1)
 		}
 		p.ProduceAsync(testContext(t), manual(int32(i%4), fmt.Sprint(i)), o.done)
 	}
@@ -241,6 +253,10 @@ func TestRandomFaults(t *testing.T) {
 }
 
 func TestRefusedBatchDoesNotStopTheOthers(t *testing.T) {
+	synctest.Test(t, testRefusedBatchDoesNotStopTheOthers)
+}
+
+func testRefusedBatchDoesNotStopTheOthers(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	f.AddFault(fakebroker.Nth(3,
 		fakebroker.Verdict{Action: fakebroker.Refuse, Code: pb.ErrorCode_ERROR_CODE_INVALID_RECORD}))
@@ -274,7 +290,7 @@ func ordered(t *testing.T, values []string) {
 func TestGivenUpBatch(t *testing.T) {
 	for name, action := range map[string]fakebroker.Action{"stored": fakebroker.StoreThenFail,
 		"not stored": fakebroker.Refuse} {
-		t.Run(name, func(t *testing.T) {
+		run(t, name, func(t *testing.T) {
 			f, c := connect(t, 1, 1)
 			f.AddFault(func(int32, *pb.ProduceRequest) fakebroker.Verdict {
 				return fakebroker.Verdict{Action: action, Code: pb.ErrorCode_ERROR_CODE_REQUEST_TIMED_OUT}
@@ -302,7 +318,9 @@ func TestGivenUpBatch(t *testing.T) {
 	}
 }
 
-func TestNeverSentIsNotUnsure(t *testing.T) {
+func TestNeverSentIsNotUnsure(t *testing.T) { synctest.Test(t, testNeverSentIsNotUnsure) }
+
+func testNeverSentIsNotUnsure(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	f.MoveLeader("t", 0, -1)
 	p := newProducer(t, c, client.WithDeliveryTimeout(time.Second))
@@ -313,7 +331,9 @@ func TestNeverSentIsNotUnsure(t *testing.T) {
 	}
 }
 
-func TestForgottenProducerGoesOn(t *testing.T) {
+func TestForgottenProducerGoesOn(t *testing.T) { synctest.Test(t, testForgottenProducerGoesOn) }
+
+func testForgottenProducerGoesOn(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	p := newProducer(t, c, client.WithPartitioner(client.Manual()))
 	produceNumbers(t, p, 10).check(t, 10)
@@ -324,7 +344,9 @@ func TestForgottenProducerGoesOn(t *testing.T) {
 	}
 }
 
-func TestLeaderMovesAndAppears(t *testing.T) {
+func TestLeaderMovesAndAppears(t *testing.T) { synctest.Test(t, testLeaderMovesAndAppears) }
+
+func testLeaderMovesAndAppears(t *testing.T) {
 	f, c := connect(t, 3, 1)
 	p := newProducer(t, c, client.WithPartitioner(client.Manual()))
 	for i := range 9 {
@@ -348,7 +370,9 @@ func TestLeaderMovesAndAppears(t *testing.T) {
 
 // TestFrozenLeader: a leader that takes batches and answers nothing, while its connection stands, is left when another
 // leads; what it may have stored is stored once.
-func TestFrozenLeader(t *testing.T) {
+func TestFrozenLeader(t *testing.T) { synctest.Test(t, testFrozenLeader) }
+
+func testFrozenLeader(t *testing.T) {
 	f, c := connect(t, 3, 1)
 	f.MoveLeader("t", 0, 0)
 	p := newProducer(t, c, client.WithPartitioner(client.Manual()), client.WithLinger(0))
@@ -385,7 +409,9 @@ func TestFrozenLeader(t *testing.T) {
 
 // TestFrozenLeaderOfOneRecord: the same where nothing else is sent, so that only the suspicion itself can wake the
 // producer.
-func TestFrozenLeaderOfOneRecord(t *testing.T) {
+func TestFrozenLeaderOfOneRecord(t *testing.T) { synctest.Test(t, testFrozenLeaderOfOneRecord) }
+
+func testFrozenLeaderOfOneRecord(t *testing.T) {
 	f, c := connect(t, 3, 1)
 	f.MoveLeader("t", 0, 0)
 	p := newProducer(t, c, client.WithPartitioner(client.Manual()), client.WithLinger(0))
@@ -411,11 +437,10 @@ func TestFrozenLeaderOfOneRecord(t *testing.T) {
 	o.check(t, 1)
 }
 
-func TestBufferIsBounded(t *testing.T) {
+func TestBufferIsBounded(t *testing.T) { synctest.Test(t, testBufferIsBounded) }
+
+func testBufferIsBounded(t *testing.T) {
 	f, c := connect(t, 1, 1)
-	if _, err := c.Partitions(testContext(t), "t"); err != nil { // WithMaxBlock bounds looking the topic up, too
-		t.Fatal(err)
-	}
 	f.AddFault(func(int32, *pb.ProduceRequest) fakebroker.Verdict {
 		return fakebroker.Verdict{Action: fakebroker.Ignore}
 	})
@@ -456,7 +481,9 @@ func TestBufferIsBounded(t *testing.T) {
 	}
 }
 
-func TestProduceErrors(t *testing.T) {
+func TestProduceErrors(t *testing.T) { synctest.Test(t, testProduceErrors) }
+
+func testProduceErrors(t *testing.T) {
 	_, c := connect(t, 1, 2)
 	p := newProducer(t, c, client.WithPartitioner(client.Manual()), client.WithMaxRecordBytes(1000))
 	for name, x := range map[string]struct {
@@ -485,7 +512,9 @@ func TestProduceErrors(t *testing.T) {
 	}
 }
 
-func TestCloseFailsWhatIsLeft(t *testing.T) {
+func TestCloseFailsWhatIsLeft(t *testing.T) { synctest.Test(t, testCloseFailsWhatIsLeft) }
+
+func testCloseFailsWhatIsLeft(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	sent := make(chan struct{}, 1)
 	f.AddFault(func(int32, *pb.ProduceRequest) fakebroker.Verdict {
@@ -509,7 +538,9 @@ func TestCloseFailsWhatIsLeft(t *testing.T) {
 	}
 }
 
-func TestAppend(t *testing.T) {
+func TestAppend(t *testing.T) { synctest.Test(t, testAppend) }
+
+func testAppend(t *testing.T) {
 	f, c := connect(t, 2, 1)
 	p := newProducer(t, c)
 	ctx := testContext(t)
@@ -536,7 +567,9 @@ func TestAppend(t *testing.T) {
 	}
 }
 
-func TestGrowingTopic(t *testing.T) {
+func TestGrowingTopic(t *testing.T) { synctest.Test(t, testGrowingTopic) }
+
+func testGrowingTopic(t *testing.T) {
 	f, c := connect(t, 1, 1, client.WithMetadataMaxAge(20*time.Millisecond))
 	p := newProducer(t, c)
 	if err := p.Produce(testContext(t), &client.Record{Topic: "t", Key: []byte("k")}); err != nil {
@@ -554,21 +587,11 @@ func TestGrowingTopic(t *testing.T) {
 func TestFollowersOfAGivenUpBatch(t *testing.T) {
 	for name, action := range map[string]fakebroker.Action{"stored": fakebroker.StoreThenFail,
 		"not stored": fakebroker.Refuse} {
-		t.Run(name, func(t *testing.T) {
-			// a busy machine may not give the second batch the time that it needs between the end of the first one and its own
-			for range 20 {
-				if followGivenUp(t, action) {
-					return
-				}
-			}
-			t.Error("the second batch was given up as well, time and again")
-		})
+		run(t, name, func(t *testing.T) { followGivenUp(t, action) })
 	}
 }
 
-// followGivenUp returns false if nothing can be said because time was too short.
-func followGivenUp(t *testing.T, action fakebroker.Action) bool {
-	t.Helper()
+func followGivenUp(t *testing.T, action fakebroker.Action) {
 	f, c := connect(t, 1, 1)
 	var tries atomic.Int32
 	f.AddFault(func(int32, *pb.ProduceRequest) fakebroker.Verdict {
@@ -580,7 +603,7 @@ func followGivenUp(t *testing.T, action fakebroker.Action) bool {
 	first, second := make(chan error, 1), make(chan error, 1)
 	p.ProduceAsync(testContext(t), manual(0, "first"), func(_ *client.Record, err error) { first <- err })
 	// With the backoffs between them, that takes 200 ms at least: so much longer lives the second one.
-	eventually(t, "twelve tries", func() bool { return tries.Load() >= 12 || len(first) > 0 })
+	eventually(t, "twelve tries", func() bool { return tries.Load() >= 12 })
 	p.ProduceAsync(testContext(t), manual(0, "second"), func(_ *client.Record, err error) { second <- err })
 	if err := <-first; !errors.Is(err, client.ErrOutcomeUnknown) {
 		t.Fatalf("first: %v", err)
@@ -589,16 +612,10 @@ func followGivenUp(t *testing.T, action fakebroker.Action) bool {
 	if err := p.Flush(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-second; errors.Is(err, client.ErrDeliveryTimeout) {
-		return false
-	} else if err != nil {
+	if err := <-second; err != nil {
 		t.Fatalf("second: %v", err)
 	}
-	o := produceNumbers(t, p, 3)
-	if slices.ContainsFunc(o.errs, func(err error) bool { return errors.Is(err, client.ErrDeliveryTimeout) }) {
-		return false
-	}
-	o.check(t, 3)
+	produceNumbers(t, p, 3).check(t, 3)
 	want := append([]string{"second"}, numbers(3)...)
 	if action == fakebroker.StoreThenFail {
 		want = append([]string{"first"}, want...)
@@ -606,13 +623,12 @@ func followGivenUp(t *testing.T, action fakebroker.Action) bool {
 	if got := f.Values("t", 0); !reflect.DeepEqual(got, want) {
 		t.Errorf("stored %v, want %v", got, want)
 	}
-	return true
 }
 
 func BenchmarkProduceAsync(b *testing.B) {
 	f := fakebroker.Start(b, 3)
 	f.CreateTopic("t", 12)
-	c, err := client.New(f.Addrs())
+	c, err := client.New(f.Addrs(), dialing(f))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -633,7 +649,9 @@ func BenchmarkProduceAsync(b *testing.B) {
 }
 
 // TestCompressionByDefault compresses what is large enough and shrinks, unless the program says otherwise.
-func TestCompressionByDefault(t *testing.T) {
+func TestCompressionByDefault(t *testing.T) { synctest.Test(t, testCompressionByDefault) }
+
+func testCompressionByDefault(t *testing.T) {
 	cluster, c := connect(t, 1, 1)
 	ctx := testContext(t)
 	text := strings.Repeat("the same again and again, ", 400)
@@ -660,7 +678,9 @@ func TestCompressionByDefault(t *testing.T) {
 }
 
 // TestFlushWaitsForCallbacks, also for one that has begun. The caller looks at what they have collected.
-func TestFlushWaitsForCallbacks(t *testing.T) {
+func TestFlushWaitsForCallbacks(t *testing.T) { synctest.Test(t, testFlushWaitsForCallbacks) }
+
+func testFlushWaitsForCallbacks(t *testing.T) {
 	_, c := connect(t, 1, 1)
 	p, began, goOn := newProducer(t, c), make(chan struct{}), make(chan struct{})
 	defer close(goOn)
@@ -672,7 +692,9 @@ func TestFlushWaitsForCallbacks(t *testing.T) {
 }
 
 // TestAppendAfterTheLastEpoch: with the old producer ID, its records would be taken for duplicates.
-func TestAppendAfterTheLastEpoch(t *testing.T) {
+func TestAppendAfterTheLastEpoch(t *testing.T) { synctest.Test(t, testAppendAfterTheLastEpoch) }
+
+func testAppendAfterTheLastEpoch(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	p := newProducer(t, c)
 	try := func(ctx context.Context) error {

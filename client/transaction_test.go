@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -35,7 +36,9 @@ func ended() context.Context {
 }
 
 // TestOffsetsOfAPartitionThatWent: the member has the new generation, so only the member itself can tell.
-func TestOffsetsOfAPartitionThatWent(t *testing.T) {
+func TestOffsetsOfAPartitionThatWent(t *testing.T) { synctest.Test(t, testOffsetsOfAPartitionThatWent) }
+
+func testOffsetsOfAPartitionThatWent(t *testing.T) {
 	f, c := connect(t, 1, 2)
 	fillAll(f, 2, 10)
 	a := newMember(t, c, client.WithAutoCommit(0), client.WithSessionTimeout(time.Second))
@@ -52,7 +55,9 @@ func TestOffsetsOfAPartitionThatWent(t *testing.T) {
 }
 
 // TestFailedRewind: the loop of the README skips no records, although it does not look at the error.
-func TestFailedRewind(t *testing.T) {
+func TestFailedRewind(t *testing.T) { synctest.Test(t, testFailedRewind) }
+
+func testFailedRewind(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	fillAll(f, 1, 10)
 	g, p, ctx := newMember(t, c, client.WithAutoCommit(0)), newCopier(t, c), testContext(t)
@@ -77,7 +82,9 @@ func TestFailedRewind(t *testing.T) {
 }
 
 // TestAbortWithoutTime: the next transaction begins all the same, and has none of the records.
-func TestAbortWithoutTime(t *testing.T) {
+func TestAbortWithoutTime(t *testing.T) { synctest.Test(t, testAbortWithoutTime) }
+
+func testAbortWithoutTime(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	p, ctx := newCopier(t, c), testContext(t)
 	tx, outcome := begin(t, p), make(chan error)
@@ -98,6 +105,10 @@ func TestAbortWithoutTime(t *testing.T) {
 
 // TestTransactionInARecreatedTopic: its first records have gone, so it must not commit the others.
 func TestTransactionInARecreatedTopic(t *testing.T) {
+	synctest.Test(t, testTransactionInARecreatedTopic)
+}
+
+func testTransactionInARecreatedTopic(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	p, ctx := newCopier(t, c), testContext(t)
 	tx := begin(t, p)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -13,6 +14,10 @@ import (
 // TestWorkersDoNotWaitForSettlements: a worker gets its next message while the cluster hears of the one before, but no
 // more than that; and what several workers have done travels together.
 func TestWorkersDoNotWaitForSettlements(t *testing.T) {
+	synctest.Test(t, testWorkersDoNotWaitForSettlements)
+}
+
+func testWorkersDoNotWaitForSettlements(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	ctx, stop := context.WithCancel(testContext(t))
 	defer stop()
@@ -55,7 +60,9 @@ func TestWorkersDoNotWaitForSettlements(t *testing.T) {
 
 // TestLockThatCannotBeExtended: the handler is told. Its extensions count only while the lock lasts, as they may arrive
 // after a release.
-func TestLockThatCannotBeExtended(t *testing.T) {
+func TestLockThatCannotBeExtended(t *testing.T) { synctest.Test(t, testLockThatCannotBeExtended) }
+
+func testLockThatCannotBeExtended(t *testing.T) {
 	f, c := connect(t, 1, 1)
 	ctx, stop := context.WithCancel(testContext(t))
 	defer stop()

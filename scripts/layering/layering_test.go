@@ -41,7 +41,6 @@ var rules = []rule{
 	{of: "partition/partitiontest", may: []string{"partition/...", "raftlog/...", "proto/record/...", "scripts/ports"}},
 	{of: "broker/brokertest", may: []string{"broker/...", "partition/...", "raftlog/...", "membership/...", "proto/...",
 		"scripts/ports"}},
-	{of: "client/internal/fakebroker", may: []string{"client/...", "proto/...", "scripts/ports"}},
 
 	// raftlog knows no topics: it stores Raft entries and, of their contents, record batches.
 	{of: "raftlog/vfs/...", may: []string{"raftlog/vfs/..."}},

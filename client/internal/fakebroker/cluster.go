@@ -1,20 +1,23 @@
-// Package fakebroker is a cluster in memory that speaks the gRPC API, for the client's tests: brokers on loopback that
-// share partitions kept as slices, with faults to order. It keeps no promise beyond what the tests need.
+// Package fakebroker is a cluster in memory that speaks the gRPC API, for the client's tests: brokers that share
+// partitions kept as slices, with faults to order. It keeps no promise beyond what the tests need. Its connections are
+// in memory too, so that it runs on the clock of testing/synctest.
 package fakebroker
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/flotilla-log/flotilla/proto/record"
 
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
-	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // Cluster is a number of brokers with shared state.
@@ -48,7 +51,8 @@ type Broker struct {
 	c      *Cluster
 	id     int32
 	addr   string
-	server *grpc.Server
+	server *grpc.Server // nil while it is killed
+	door   *bufconn.Listener
 
 	lookups atomic.Int32
 }
@@ -87,20 +91,16 @@ func Start(t testing.TB, n int) *Cluster {
 		committed: make(map[string]map[tp]*pb.OffsetCommit),
 	}
 	for i := range n {
-		l, err := net.Listen("tcp", ports.For(t))
-		if err != nil {
-			t.Fatal(err)
-		}
-		b := &Broker{c: c, id: int32(i)}
+		b := &Broker{c: c, id: int32(i), addr: fmt.Sprint("127.0.0.1:", i+1)}
 		c.brokers = append(c.brokers, b)
-		b.serve(l)
+		b.serve()
 	}
 	t.Cleanup(c.Stop)
 	return c
 }
 
-func (b *Broker) serve(l net.Listener) {
-	s := grpc.NewServer(grpc.MaxRecvMsgSize(64 << 20))
+func (b *Broker) serve() {
+	s, l := grpc.NewServer(grpc.MaxRecvMsgSize(64<<20)), bufconn.Listen(64<<10)
 	pb.RegisterLogServer(s, &logServer{b: b})
 	pb.RegisterClusterServer(s, &clusterServer{b: b})
 	pb.RegisterGroupsServer(s, &groupsServer{b: b})
@@ -108,7 +108,7 @@ func (b *Broker) serve(l net.Listener) {
 	pb.RegisterAdminServer(s, &adminServer{b: b})
 	pb.RegisterQueuesServer(s, &b.c.Jobs)
 	b.c.mu.Lock()
-	b.addr, b.server = l.Addr().String(), s
+	b.server, b.door = s, l
 	b.c.mu.Unlock()
 	go func() { _ = s.Serve(l) }()
 }
@@ -132,12 +132,22 @@ func (c *Cluster) Kill(i int) {
 }
 
 // Restart brings a killed broker back at its address.
-func (c *Cluster) Restart(t testing.TB, i int) {
-	l, err := net.Listen("tcp", c.brokers[i].addr)
-	if err != nil {
-		t.Fatal(err)
+func (c *Cluster) Restart(i int) { c.brokers[i].serve() }
+
+// Dial connects to the broker at one of Addrs; it is for grpc.WithContextDialer.
+func (c *Cluster) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	var door *bufconn.Listener
+	c.mu.Lock()
+	for _, b := range c.brokers {
+		if b.addr == addr && b.server != nil {
+			door = b.door
+		}
 	}
-	c.brokers[i].serve(l)
+	c.mu.Unlock()
+	if door == nil {
+		return nil, syscall.ECONNREFUSED
+	}
+	return door.DialContext(ctx)
 }
 
 // Addrs are the brokers' addresses.

@@ -1,6 +1,7 @@
 package fakebroker
 
 import (
+	"testing/synctest"
 	"time"
 
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
@@ -37,8 +38,9 @@ func (c *Cluster) AddFault(f Fault) {
 	c.faults = append(c.faults, f)
 }
 
-// ClearFaults ends all faults.
+// ClearFaults ends all faults, after they have met the requests that are on their way.
 func (c *Cluster) ClearFaults() {
+	synctest.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.faults = nil
