@@ -4,7 +4,7 @@ package feature
 // brokers support.
 const (
 	Oldest = Base
-	Newest = Level(8)
+	Newest = Level(9)
 )
 
 // The table: each feature is the first level that allows it.
@@ -68,7 +68,13 @@ const (
 	// Rewind: the command that sets back the clock of a partition, after a leader's clock was ahead.
 	Rewind Level = 8
 
-	// No release has levels 2 to 8 yet. They differ so that clusters of earlier builds can be upgraded broker by broker.
+	// PurgeID: a purge of a queue carries an ID, so that a retry does not delete later messages.
+	PurgeID Level = 9
+
+	// PushOwner: a push subscription records the principal whose ACLs govern its deliveries.
+	PushOwner Level = 9
+
+	// Level 8 is released. New features take level 9 until that is released too.
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
