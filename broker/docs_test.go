@@ -14,14 +14,19 @@ import (
 func TestDocumentedDefaults(t *testing.T) {
 	cfg := broker.DefaultConfig()
 	for path, phrases := range map[string][]string{
-		"../README.md": {
+		"../docs/operations.md": {
 			fmt.Sprintf("`--replace-after` (%d minutes)", cfg.ReplaceAfter/time.Minute),
 			fmt.Sprintf("`--catch-up-bytes-per-second` (%d MiB)", cfg.CatchUpBytesPerSecond>>20),
-			fmt.Sprintf("%d for clients (gRPC), %d for Kafka clients, %d for other brokers, %d for gossip",
-				broker.DefaultGRPCPort, broker.DefaultKafkaPort, broker.DefaultPeerPort, broker.DefaultGossipPort),
-			fmt.Sprintf(
-				"at most %d MiB/s for it (`--compact-bytes-per-second`), and use up to %d MiB of memory (`--compact-memory`)",
-				cfg.Compaction.BytesPerSecond>>20, cfg.Compaction.MemoryBytes>>20),
+		},
+		"../docs/install.md": {
+			fmt.Sprintf("`--grpc-addr` | %d |", broker.DefaultGRPCPort),
+			fmt.Sprintf("`--kafka-addr` | %d |", broker.DefaultKafkaPort),
+			fmt.Sprintf("`--peer-addr` | %d |", broker.DefaultPeerPort),
+			fmt.Sprintf("`--gossip-addr` | %d |", broker.DefaultGossipPort),
+		},
+		"../docs/compaction.md": {
+			fmt.Sprintf("`--compact-bytes-per-second` (%d MiB)", cfg.Compaction.BytesPerSecond>>20),
+			fmt.Sprintf("`--compact-memory` (%d MiB)", cfg.Compaction.MemoryBytes>>20),
 		},
 		"README.md": {fmt.Sprintf("`--disk-reserve`, %d MiB", cfg.DiskReserve>>20)},
 	} {
