@@ -66,7 +66,7 @@ func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 	began := time.Now()
 	done, err := r.Compact(m.ctx, m.cfg.Compaction.MemoryBytes, m.compactPace(h))
 	m.cfg.Metrics.CompactedRecords.Add(float64(done.Records))
-	m.cfg.Metrics.CompactedBytes.Add(float64(done.Bytes))
+	m.cfg.Metrics.CompactedBytes.Add(float64(max(done.Bytes, 0))) // a pass can make the log larger
 	switch {
 	case err == nil:
 		m.log.Debug("compacted", "partition", h.name, "records removed", done.Records, "bytes", done.Bytes,
