@@ -155,7 +155,7 @@ func lossyClient(t *testing.T, c *brokertest.Cluster, method string) (_ *client.
 // TestClientDoesNotRepeatDeletions: success would say that what is sent from now on is safe.
 func TestClientDoesNotRepeatDeletions(t *testing.T) {
 	t.Parallel()
-	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: beforePurgeIDs})
 	ctx, cancel := c.Context()
 	defer cancel()
 	for method, call := range map[string]func(*client.Client, string) error{

@@ -20,7 +20,7 @@ var (
 	// error of the broker, and ErrOutcomeUnknown if the records may be stored all the same.
 	ErrDeliveryTimeout = errors.New("delivery timeout")
 	// ErrOutcomeUnknown comes when records were sent but it cannot be told whether they are stored. It also comes from
-	// calls that are not repeated by themselves, such as Queue.Purge: they may have had their effect, or may yet have it.
+	// calls such as Queue.Purge and Queue.Drop that got no answer: they may have had their effect, or may yet have it.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
 	// ErrBufferFull comes when a record found no room in the producer's buffer for as long as WithMaxBlock says.
 	ErrBufferFull = errors.New("the producer's buffer is full")

@@ -228,16 +228,6 @@ func (q *Queue) Browse(ctx context.Context, most int) ([]*Message, error) {
 	return q.messagesFrom(resp), err
 }
 
-// Purge ends all messages that are there, also those that workers have. They stay in the log, where consumers can read
-// them. A message that is sent after Purge has succeeded is safe from it. So Purge does not repeat an attempt that got
-// no answer: ErrOutcomeUnknown.
-func (q *Queue) Purge(ctx context.Context) error {
-	return q.client.callOnce(ctx, "Purge", func(ctx context.Context, cn *conn, once grpc.CallOption) error {
-		_, err := cn.queues.Purge(ctx, &pb.PurgeQueueRequest{Queue: q.ref}, once)
-		return err
-	})
-}
-
 // Alter changes the settings that begin with "queue.", such as queue.filter. A subscription goes by its topic's where
 // it has none of its own. Its own are the same in all queues that it is a subscription of.
 func (q *Queue) Alter(ctx context.Context, set map[string]string, unset ...string) error {
@@ -263,7 +253,7 @@ func (q *Queue) Subscriptions(ctx context.Context) ([]string, error) {
 	return r.GetSubscriptions(), err
 }
 
-// Drop removes a subscription, if it is there. The queue itself is deleted with its topic. Like Purge, Drop does not
+// Drop removes a subscription, if it is there. The queue itself is deleted with its topic. Drop does not
 // repeat an attempt that got no answer: ErrOutcomeUnknown.
 func (q *Queue) Drop(ctx context.Context) error {
 	return q.client.callOnce(ctx, "DropSubscription", func(ctx context.Context, cn *conn, once grpc.CallOption) error {

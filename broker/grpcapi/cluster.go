@@ -22,7 +22,8 @@ func (s *clusterService) metadata(ctx context.Context, topics []string) *pb.Meta
 		topics = nil
 	}
 	m := s.current(ctx, topics)
-	out := &pb.Metadata{ClusterId: m.ClusterID, ControllerId: int32(m.Controller), Version: m.Version}
+	out := &pb.Metadata{ClusterId: m.ClusterID, ControllerId: int32(m.Controller), Version: m.Version,
+		FeatureLevel: int32(m.Level)}
 	for _, b := range m.Brokers {
 		out.Brokers = append(out.Brokers, toEndpoint(b))
 	}

@@ -301,6 +301,7 @@ func (s *queuesService) Browse(
 }
 
 func (s *queuesService) Purge(ctx context.Context, req *pb.PurgeQueueRequest) (*pb.PurgeQueueResponse, error) {
+	ctx = api.WithPurgeID(ctx, req.GetPurgeId())
 	if err := brokerOf(ctx).PurgeQueue(ctx, fromQueueRef(req.GetQueue())); err != nil {
 		return nil, toStatus(err)
 	}

@@ -74,7 +74,9 @@ func encodeEvent(ev Event) []byte {
 			return wire.PutBool(wire.PutUint(append(b, byte(it.Verb)), uint64(it.Ms)), it.Strict)
 		})
 	case *Purge:
-		b = wire.PutUint(b, uint64(e.UpTo))
+		if b = wire.PutUint(b, uint64(e.UpTo)); e.Call.ID != 0 {
+			kind, b = kindPurgeCall, putPurgeCall(b, e.Call)
+		}
 	case *Seek:
 		if b = wire.PutBool(wire.PutUint(b, uint64(e.To)), e.Begin); e.Anew {
 			kind = kindSeekAnew
@@ -146,7 +148,7 @@ func (r *reader) event() Event {
 	if r.Err() != nil {
 		return nil
 	}
-	if kind == 0 || kind > kindPageOutKey {
+	if kind == 0 || kind > kindPurgeCall {
 		r.FailWith(fmt.Errorf("%w: event kind %d of queues", wire.ErrNewerFormat, kind))
 		return nil
 	}
@@ -190,6 +192,8 @@ func (r *reader) payload(kind eventKind) Event {
 		return &Settle{Group: name, Items: wire.List(&r.Reader, 5, r.item)}
 	case kindPurge:
 		return &Purge{Group: name, UpTo: r.offset()}
+	case kindPurgeCall:
+		return &Purge{Group: name, UpTo: r.offset(), Call: r.purgeCall()}
 	case kindSeek, kindSeekAnew:
 		return &Seek{Group: name, To: r.offset(), Begin: r.Bool(), Anew: kind == kindSeekAnew}
 	case kindCopy:
@@ -205,6 +209,18 @@ func (r *reader) payload(kind eventKind) Event {
 	default:
 		return &Forget{Group: name}
 	}
+}
+
+func putPurgeCall(b []byte, c PurgeCall) []byte {
+	return wire.PutUint(wire.PutUint(b, c.ID), uint64(c.Partitions))
+}
+
+func (r *reader) purgeCall() PurgeCall {
+	c := PurgeCall{ID: r.Uint(), Partitions: r.int()}
+	if c.ID == 0 {
+		r.Fail("a purge ID of 0")
+	}
+	return c
 }
 
 func putKey(b []byte, f facts) []byte { return wire.PutUint(b, uint64(f.key)) }
@@ -329,7 +345,7 @@ func (r *reader) lastTurn() uint16 {
 // A checkpoint has no bytes at all if nobody has used the partition as a queue. Else:
 //
 //	byte     version (1; 2 if any group has keys or IDs; 3 if any has lanes, priorities or times of expiry; 4 if any has
-//	         pages or was set back; 5 if any page belongs to a key)
+//	         pages or was set back; 5 if any page belongs to a key; 6 if a purge had an ID)
 //	uvarint  number of groups, by name; each:
 //	  string   name; the queue's own group has an empty one
 //	  uvarint  first offset that nobody has had
@@ -340,11 +356,11 @@ func (r *reader) lastTurn() uint16 {
 // Version 2 goes on with the keys of its messages and with the last IDs and their times, for each group. Then version 3
 // goes on with the priorities and times of expiry of its messages, and with its lanes, for each group. And version 4
 // goes on with where its deliveries are numbered from, and with its pages, for each group. In version 5 each page ends
-// with its key.
-const checkpointVersion, orderedVersion, factsVersion, pagesVersion, backlogsVersion = 1, 2, 3, 4, 5
+// with its key. Version 6 ends with the last purges, oldest first: uvarint ID, uvarint number of partitions.
+const checkpointVersion, orderedVersion, factsVersion, pagesVersion, backlogsVersion, purgesVersion = 1, 2, 3, 4, 5, 6
 
-func encodeCheckpoint(groups map[string]*group) []byte {
-	if len(groups) == 0 {
+func encodeCheckpoint(groups map[string]*group, purged purges) []byte {
+	if len(groups) == 0 && len(purged) == 0 {
 		return nil
 	}
 	// Partitions compare such bytes every few thousand entries, while nothing else is applied: so messages are sorted
@@ -352,6 +368,9 @@ func encodeCheckpoint(groups map[string]*group) []byte {
 	names := slices.Sorted(maps.Keys(groups))
 	open := make([][]*message, len(names))
 	size, version := 16, byte(checkpointVersion)
+	if len(purged) > 0 {
+		version = purgesVersion
+	}
 	for i, name := range names {
 		g := groups[name]
 		open[i] = slices.SortedFunc(slices.Values(g.due), inLog)
@@ -397,6 +416,9 @@ func encodeCheckpoint(groups map[string]*group) []byte {
 			return b
 		})
 	}
+	if version >= purgesVersion {
+		b = wire.PutList(b, purged, putPurgeCall)
+	}
 	return b
 }
 
@@ -415,15 +437,15 @@ func (g *group) version() byte {
 	return checkpointVersion
 }
 
-func decodeCheckpoint(b []byte) (map[string]*group, error) {
+func decodeCheckpoint(b []byte) (map[string]*group, purges, error) {
 	groups := map[string]*group{}
 	if len(b) == 0 {
-		return groups, nil
+		return groups, nil, nil
 	}
 	r := &reader{wire.NewReader(b)}
 	version := r.Byte()
-	if version < checkpointVersion || version > backlogsVersion {
-		return nil, fmt.Errorf("%w: checkpoint of queues, version %d", wire.ErrNewerFormat, version)
+	if version < checkpointVersion || version > purgesVersion {
+		return nil, nil, fmt.Errorf("%w: checkpoint of queues, version %d", wire.ErrNewerFormat, version)
 	}
 	for range r.Count(3) {
 		name, g := r.name(), newGroup()
@@ -432,7 +454,7 @@ func decodeCheckpoint(b []byte) (map[string]*group, error) {
 			m := &message{offset: r.offset(), free: r.ms(), locked: r.Bool(), turn: r.lastTurn(), count: r.count32(),
 				first: r.ms()}
 			if r.Err() != nil {
-				return nil, r.Err()
+				return nil, nil, r.Err()
 			}
 			if m.offset >= g.next || g.open[m.offset] != nil {
 				r.Fail("a message twice, or one that nobody has had")
@@ -461,7 +483,11 @@ func decodeCheckpoint(b []byte) (map[string]*group, error) {
 			r.pages(groups[name], version)
 		}
 	}
-	return groups, r.End()
+	var purged purges
+	if version >= purgesVersion {
+		purged = wire.List(&r.Reader, 2, r.purgeCall)
+	}
+	return groups, purged, r.End()
 }
 
 func (r *reader) order(g *group) {

@@ -31,6 +31,7 @@ func oneOfEach() []Event {
 			Left: 1, Oldest: 3, Due: 1 << 40}}},
 		&Take{Group: "g", Give: []Give{{3, 30_000}}, Facts: []facts{{key: 5}}, Rule: OneWorker},
 		&PageOut{Group: "g", List: []Waiting{{Later: Later{7, 10}}}, Key: 1 << 63},
+		&Purge{Group: "g", UpTo: 7, Call: PurgeCall{ID: 1 << 63, Partitions: 3}},
 	}
 }
 
@@ -44,8 +45,8 @@ func encoded(events ...Event) []byte {
 
 func TestCommandRoundTrip(t *testing.T) {
 	want := oneOfEach()
-	if len(want) != int(kindPageOutKey) {
-		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindPageOutKey)
+	if len(want) != int(kindPurgeCall) {
+		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindPurgeCall)
 	}
 	b := encoded(want...)
 	got, err := decodeCommand(b)
@@ -96,6 +97,7 @@ func busy() *Machine {
 		&Take{Group: "l", UpTo: 9, Later: []Later{{6, 500}, {7, 400}, {8, 300}}},
 		&PageOut{Group: "l", List: []Waiting{{Later: Later{8, 300}}, {Later: Later{7, 400}}}},
 		&PageOut{Group: "o", List: []Waiting{{Later: Later{8, 0}}}, Key: 5},
+		&Purge{Group: "e", UpTo: 2, Call: PurgeCall{ID: 9, Partitions: 3}},
 	), time.UnixMilli(100), 1)
 	return m
 }

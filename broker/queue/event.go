@@ -29,6 +29,8 @@ const (
 	kindTakeRule
 	// kindPageOutKey is a PageOut with a Key.
 	kindPageOutKey
+	// kindPurgeCall is a Purge with a Call.
+	kindPurgeCall
 )
 
 // Take gives messages to workers.
@@ -136,6 +138,7 @@ const (
 type Purge struct {
 	Group string
 	UpTo  record.Offset
+	Call  PurgeCall // the event does nothing if a purge with the same ID was applied before
 }
 
 // Forget removes a group. One of its name begins anew.

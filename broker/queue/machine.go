@@ -30,6 +30,7 @@ type Machine struct {
 
 	mu     sync.RWMutex
 	groups map[string]*group
+	purges purges
 	clock  int64 // the time of the last command, Unix ms; not part of the state
 	failed error
 }
@@ -87,6 +88,10 @@ func (m *Machine) Rewind(from, to time.Time) {
 func (m *Machine) step(ev Event, at place) Result {
 	name := ev.group()
 	switch e := ev.(type) {
+	case *Purge:
+		if e.Call.ID != 0 && !m.purges.add(e.Call) {
+			return Result{Stale: true}
+		}
 	case *Forget:
 		delete(m.groups, name)
 		return Result{}
@@ -120,18 +125,18 @@ func (m *Machine) Checkpoint() ([]byte, error) {
 	if m.failed != nil {
 		return nil, m.failed
 	}
-	return encodeCheckpoint(m.groups), nil
+	return encodeCheckpoint(m.groups, m.purges), nil
 }
 
 // Restore replaces the state by a checkpoint's. After an error nothing has changed.
 func (m *Machine) Restore(b []byte) error {
-	groups, err := decodeCheckpoint(b)
+	groups, purged, err := decodeCheckpoint(b)
 	if err != nil {
 		return fmt.Errorf("checkpoint of queues: %w", err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.groups, m.failed = groups, nil
+	m.groups, m.purges, m.failed = groups, purged, nil
 	return nil
 }
 

@@ -484,18 +484,6 @@ func (s *Service) Browse(ctx context.Context, name string, from record.Offset, m
 	return out, nil
 }
 
-// Purge ends all messages that are there now, also those that workers have.
-func (s *Service) Purge(ctx context.Context, a Attempt, name string) error {
-	return s.once(ctx, a, func(t *term) error {
-		log, err := s.records()
-		if err != nil {
-			return err
-		}
-		_, err = t.propose(ctx, &Purge{Group: name, UpTo: log.Offsets().Stable})
-		return err
-	})
-}
-
 // Begun says whether somebody has used a group.
 func (s *Service) Begun(name string) bool { return s.cfg.Machine.has(name) }
 

@@ -31,6 +31,7 @@ type adminRequest struct {
 	To     api.QueuePosition
 	ID     uint64       // of the call, if it changes something (changeAll)
 	Terms  []leaderTerm // in which it may do so
+	Purge  purgeRequest
 }
 
 type adminReply struct {
@@ -39,6 +40,8 @@ type adminReply struct {
 	Messages    []api.Delivery
 	Subscribers []string
 	Terms       []leaderTerm // with opList
+	// PurgePartitions is queue.PurgeCall.Partitions as it was first applied.
+	PurgePartitions int
 }
 
 // onAdmin carries out a request of askAll or changeAll in the partitions that this broker leads.
@@ -64,7 +67,7 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 			messages, err = p.Browse(ctx, name, req.Browse.From, req.Browse.Max, receiveBytes)
 			out.Messages = append(out.Messages, toDeliveries(p, messages)...)
 		case opPurge:
-			err = p.Purge(ctx, attempt, name)
+			err = req.Purge.run(ctx, attempt, p, name, &out)
 		case opList:
 			out.Subscribers = append(out.Subscribers, p.Subscribers()...)
 			var term uint64
@@ -165,11 +168,6 @@ func (q *Queues) BrowseMessages(ctx context.Context, req api.BrowseRequest) ([]a
 	}
 	slices.SortStableFunc(out, func(x, y api.Delivery) int { return int(x.Partition - y.Partition) })
 	return out, nil
-}
-
-// PurgeQueue implements api.Queues.
-func (q *Queues) PurgeQueue(ctx context.Context, ref api.QueueRef) error {
-	return q.changeAll(ctx, adminRequest{Op: opPurge, Browse: api.BrowseRequest{QueueRef: ref}})
 }
 
 // ListSubscribers implements api.Queues.

@@ -96,6 +96,10 @@ func adminRequestFields(f *calls.Fields, r *adminRequest) {
 	calls.Bool(f, &r.To.Begin)
 	calls.Uint(f, &r.ID)
 	calls.List(f, &r.Terms, termFields)
+	calls.Uint(f, &r.Purge.Call.ID)
+	calls.Int(f, &r.Purge.Call.Partitions)
+	calls.Int(f, &r.Purge.From)
+	calls.Int(f, &r.Purge.To)
 }
 
 func termFields(f *calls.Fields, t *leaderTerm) {
@@ -120,4 +124,5 @@ func adminReplyFields(f *calls.Fields, r *adminReply) {
 	calls.Int(f, &r.Counts.Later)
 	calls.List(f, &r.Subscribers, calls.String)
 	calls.List(f, &r.Terms, termFields)
+	calls.Int(f, &r.PurgePartitions)
 }

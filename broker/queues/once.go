@@ -31,13 +31,19 @@ func (r adminRequest) attempt(p api.PartitionID) (queue.Attempt, bool) {
 // changeAll has all leaders of a queue purge, seek or drop. When it has succeeded, none of its attempts can have an
 // effect any more (queue.Attempt). CodeRequestTimedOut: it may have been carried out in some partitions, or may yet be.
 func (q *Queues) changeAll(ctx context.Context, req adminRequest) error {
+	_, err := q.changeEach(ctx, req)
+	return err
+}
+
+// changeEach is like changeAll, and returns the replies of the leaders.
+func (q *Queues) changeEach(ctx context.Context, req adminRequest) ([]adminReply, error) {
 	t, err := q.findQueue(ctx, req.Browse.QueueRef)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	req.ID = rand.Uint64() | 1
 	var named namedTerms
-	_, err = q.askEach(ctx, t.Name, func(ctx context.Context, leader raft.ServerAddress) (adminReply, error) {
+	replies, err := q.askEach(ctx, t.Name, func(ctx context.Context, leader raft.ServerAddress) (adminReply, error) {
 		leads, err := methodAdmin.Call(ctx, q.route.Peers, leader, adminRequest{Op: opList, Browse: req.Browse})
 		if err != nil {
 			return adminReply{}, err
@@ -46,11 +52,19 @@ func (q *Queues) changeAll(ctx context.Context, req adminRequest) error {
 		attempt.Terms = named.raise(leads.Terms)
 		return methodAdmin.Call(ctx, q.route.Peers, leader, attempt)
 	})
+	if named.newest != nil {
+		err = partlyChanged(t.Name, err)
+	}
+	return replies, err
+}
+
+// partlyChanged turns a retriable error into CodeRequestTimedOut, which tells the client that the outcome is unknown.
+func partlyChanged(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if code := api.CodeOf(err); named.newest != nil && code.Retriable() && code != api.CodeUnknownTopicOrPartition {
-		return api.Errorf(api.CodeRequestTimedOut, "queue %q may have been changed, or a part of it: %w", t.Name, err)
+	if code := api.CodeOf(err); code.Retriable() && code != api.CodeUnknownTopicOrPartition {
+		return api.Errorf(api.CodeRequestTimedOut, "queue %q may have been changed, or a part of it: %w", name, err)
 	}
 	return err
 }

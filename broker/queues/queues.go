@@ -6,7 +6,8 @@
 //	shares.go                       share groups, whose members ask the leaders themselves
 //	dead.go                         messages that no worker could deal with
 //	subscriptions.go                subscriptions to one topic, and where they go on
-//	admin.go                        counting, browsing and emptying queues
+//	admin.go                        counting and browsing queues
+//	purge.go                        purges, and their IDs
 //	once.go                         purges, seeks and drops that arrive twice
 //	calls.go                        what brokers ask one another for all that
 package queues

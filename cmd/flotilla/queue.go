@@ -520,7 +520,7 @@ func (a *app) queuePeekCommand() *cobra.Command {
 }
 
 func (a *app) queuePurgeCommand() *cobra.Command {
-	var subscription string
+	var subscription, id string
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "purge QUEUE",
@@ -540,7 +540,11 @@ elsewhere it needs --yes.`,
 						return err
 					}
 				}
-				if err := q.Purge(cmd.Context()); err != nil {
+				purge := q.Purge
+				if cmd.Flags().Changed("id") {
+					purge = func(ctx context.Context) error { return q.PurgeWithID(ctx, id) }
+				}
+				if err := purge(cmd.Context()); err != nil {
 					return err
 				}
 				return a.emit(struct {
@@ -552,6 +556,8 @@ elsewhere it needs --yes.`,
 	fs := cmd.Flags()
 	fs.StringVar(&subscription, "subscription", "", "for this subscription only")
 	fs.BoolVarP(&yes, "yes", "y", false, "do not ask")
+	fs.StringVar(&id, "id", "", "idempotency key (up to 128 bytes): repeating a purge with it keeps later messages")
+	cliOnly(cmd, "id")
 	cliOnly(cmd, "yes")
 	return cmd
 }

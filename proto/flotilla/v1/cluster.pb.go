@@ -248,7 +248,9 @@ type Metadata struct {
 	Brokers      []*BrokerEndpoint `protobuf:"bytes,3,rep,name=brokers,proto3" json:"brokers,omitempty"`
 	Topics       []*TopicMetadata  `protobuf:"bytes,4,rep,name=topics,proto3" json:"topics,omitempty"`
 	// Grows with every change of the cluster's metadata.
-	Version       uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
+	Version uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
+	// The cluster's feature level. 0: the broker is of a release before level 9.
+	FeatureLevel  int32 `protobuf:"varint,6,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -314,6 +316,13 @@ func (x *Metadata) GetTopics() []*TopicMetadata {
 func (x *Metadata) GetVersion() uint64 {
 	if x != nil {
 		return x.Version
+	}
+	return 0
+}
+
+func (x *Metadata) GetFeatureLevel() int32 {
+	if x != nil {
+		return x.FeatureLevel
 	}
 	return 0
 }
@@ -2197,14 +2206,15 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x19flotilla/v1/cluster.proto\x12\vflotilla.v1\x1a\x18flotilla/v1/common.proto\",\n" +
 	"\x12GetMetadataRequest\x12\x16\n" +
-	"\x06topics\x18\x01 \x03(\tR\x06topics\"\xd3\x01\n" +
+	"\x06topics\x18\x01 \x03(\tR\x06topics\"\xf8\x01\n" +
 	"\bMetadata\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12#\n" +
 	"\rcontroller_id\x18\x02 \x01(\x05R\fcontrollerId\x125\n" +
 	"\abrokers\x18\x03 \x03(\v2\x1b.flotilla.v1.BrokerEndpointR\abrokers\x122\n" +
 	"\x06topics\x18\x04 \x03(\v2\x1a.flotilla.v1.TopicMetadataR\x06topics\x12\x18\n" +
-	"\aversion\x18\x05 \x01(\x04R\aversion\"\xb6\x01\n" +
+	"\aversion\x18\x05 \x01(\x04R\aversion\x12#\n" +
+	"\rfeature_level\x18\x06 \x01(\x05R\ffeatureLevel\"\xb6\x01\n" +
 	"\rTopicMetadata\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1a\n" +

@@ -1005,8 +1005,11 @@ func (x *BrowseMessagesRequest) GetMaxMessages() int32 {
 }
 
 type PurgeQueueRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Queue         *QueueRef              `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Queue *QueueRef              `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	// Optional, at most 128 bytes. All requests with the same ID purge each partition at most once. A queue remembers its
+	// last 1,024 purges. Send an ID only if Metadata.feature_level is at least 9: older brokers ignore it.
+	PurgeId       string `protobuf:"bytes,2,opt,name=purge_id,json=purgeId,proto3" json:"purge_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1046,6 +1049,13 @@ func (x *PurgeQueueRequest) GetQueue() *QueueRef {
 		return x.Queue
 	}
 	return nil
+}
+
+func (x *PurgeQueueRequest) GetPurgeId() string {
+	if x != nil {
+		return x.PurgeId
+	}
+	return ""
 }
 
 type PurgeQueueResponse struct {
@@ -1611,9 +1621,10 @@ const file_flotilla_v1_queues_proto_rawDesc = "" +
 	"fromOffset\x12!\n" +
 	"\fmax_messages\x18\x04 \x01(\x05R\vmaxMessagesB\f\n" +
 	"\n" +
-	"_partition\"@\n" +
+	"_partition\"[\n" +
 	"\x11PurgeQueueRequest\x12+\n" +
-	"\x05queue\x18\x01 \x01(\v2\x15.flotilla.v1.QueueRefR\x05queue\"\x14\n" +
+	"\x05queue\x18\x01 \x01(\v2\x15.flotilla.v1.QueueRefR\x05queue\x12\x19\n" +
+	"\bpurge_id\x18\x02 \x01(\tR\apurgeId\"\x14\n" +
 	"\x12PurgeQueueResponse\".\n" +
 	"\x16ListSubscribersRequest\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\"?\n" +

@@ -54,7 +54,7 @@ type QueuesClient interface {
 	// Browse shows messages that are not settled, without taking them.
 	Browse(ctx context.Context, in *BrowseMessagesRequest, opts ...grpc.CallOption) (*ReceiveMessagesResponse, error)
 	// Purge ends all messages that are there. They stay in the log. After REQUEST_TIMED_OUT, or without an answer, the purge may yet be
-	// carried out: repeat it only if that may also end the messages that you send next.
+	// carried out: repeat it with the same purge_id. Without an ID, it may also end the messages that you send next.
 	Purge(ctx context.Context, in *PurgeQueueRequest, opts ...grpc.CallOption) (*PurgeQueueResponse, error)
 	// ListSubscribers names the subscriptions that have begun in a queue. It keeps what any of them has not settled.
 	ListSubscribers(ctx context.Context, in *ListSubscribersRequest, opts ...grpc.CallOption) (*ListSubscribersResponse, error)
@@ -197,7 +197,7 @@ type QueuesServer interface {
 	// Browse shows messages that are not settled, without taking them.
 	Browse(context.Context, *BrowseMessagesRequest) (*ReceiveMessagesResponse, error)
 	// Purge ends all messages that are there. They stay in the log. After REQUEST_TIMED_OUT, or without an answer, the purge may yet be
-	// carried out: repeat it only if that may also end the messages that you send next.
+	// carried out: repeat it with the same purge_id. Without an ID, it may also end the messages that you send next.
 	Purge(context.Context, *PurgeQueueRequest) (*PurgeQueueResponse, error)
 	// ListSubscribers names the subscriptions that have begun in a queue. It keeps what any of them has not settled.
 	ListSubscribers(context.Context, *ListSubscribersRequest) (*ListSubscribersResponse, error)
