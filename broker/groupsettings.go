@@ -39,8 +39,9 @@ func (b *Broker) AlterGroup(ctx context.Context, req api.AlterGroupRequest) erro
 	if req.Group == "" || len(req.Group) > 512 {
 		return api.Errorf(api.CodeInvalidRequest, "a group's name must have 1 to 512 bytes")
 	}
+	caller := b.callerAsPushOwner(ctx)
 	return b.route.ChangeBy(ctx, func(s *metadata.State) (metadata.Command, error) {
-		cmd, err := b.planGroupSettings(s, req)
+		cmd, err := b.planGroupSettings(s, req, caller)
 		if err != nil || !req.ValidateOnly {
 			return cmd, err
 		}
@@ -50,7 +51,9 @@ func (b *Broker) AlterGroup(ctx context.Context, req api.AlterGroupRequest) erro
 }
 
 // planGroupSettings checks a request against the metadata, and makes its command.
-func (b *Broker) planGroupSettings(s *metadata.State, req api.AlterGroupRequest) (*metadata.AlterGroup, error) {
+func (b *Broker) planGroupSettings(
+	s *metadata.State, req api.AlterGroupRequest, caller *metadata.PushOwner,
+) (*metadata.AlterGroup, error) {
 	level, err := b.route.Level(feature.Subscriptions, api.CodeControllerNotAvailable)
 	if err != nil {
 		return nil, err
@@ -81,6 +84,9 @@ func (b *Broker) planGroupSettings(s *metadata.State, req api.AlterGroupRequest)
 		}
 	}
 	cmd := &metadata.AlterGroup{Group: req.Group, New: req.New, Set: req.Set}
+	if level >= feature.PushOwner && setsPushOwner(&req, old) {
+		cmd.PushOwner = caller
+	}
 	if level >= feature.AsChecked {
 		cmd.If = s.GroupFingerprint(req.Group)
 	}

@@ -119,6 +119,9 @@ type SubscriptionDescription struct {
 	Settings map[string]string
 	// Kept is the age at which the topic drops messages, settled or not; 0: it keeps those that are not settled.
 	Kept time.Duration
+	// PushPaused is the reason why messages must not be sent to the PushEndpoint: the principal that set it has lost a
+	// permission, or was deleted. It is empty otherwise.
+	PushPaused string
 }
 
 // QueuePosition is where a subscription is to go on.
@@ -302,6 +305,24 @@ type Settlement struct {
 	Strict bool
 	// Again is for a Strict SettleAccept that may have been said before: it counts if the message is settled already.
 	Again bool
+}
+
+// returnTimeout bounds ReturnMessages.
+const returnTimeout = 10 * time.Second
+
+// ReturnMessages settles messages that no client has seen with SettleReturn, even if ctx is done. If that fails, the
+// messages become available when their locks expire.
+func ReturnMessages(ctx context.Context, b Queues, queue QueueRef, messages []Delivery) {
+	if len(messages) == 0 {
+		return
+	}
+	list := make([]Settlement, len(messages))
+	for i := range messages {
+		list[i] = Settlement{Token: messages[i].Token, Verb: SettleReturn}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), returnTimeout)
+	defer cancel()
+	_, _ = b.SettleMessages(ctx, queue, list)
 }
 
 // QueueCounts say how much there is in a queue.

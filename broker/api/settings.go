@@ -48,6 +48,9 @@ type AlterGroupRequest struct {
 	Unset        []string
 	Replace      bool
 	ValidateOnly bool
+	// OwnPush makes the caller the owner of a push subscription even if Replace is set and PushEndpoint keeps its value.
+	// Any other request that sets PushEndpoint does so anyway.
+	OwnPush bool
 }
 
 // ConfigSource says where the value of a setting comes from. Later ones go before earlier ones.

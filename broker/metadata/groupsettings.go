@@ -134,6 +134,8 @@ type AlterGroup struct {
 	Set   map[string]string `json:"set,omitempty"`
 	Unset []string          `json:"unset,omitempty"`
 	If    Fingerprint       `json:"if,omitempty"`
+	// PushOwner, unless it is nil, becomes the owner if the group has a push endpoint. It needs feature.PushOwner.
+	PushOwner *PushOwner `json:"push_owner,omitempty"`
 }
 
 func (*AlterGroup) kind() string { return "alter-group" }
@@ -164,12 +166,13 @@ func (c *AlterGroup) apply(ch *change) (Result, error) {
 	if c.New && len(old) > 0 {
 		return Result{}, api.Errorf(api.CodeDuplicateResource, "there is a group %q already", c.Group)
 	}
-	if maps.Equal(next, old) {
-		return Result{}, nil
-	}
-	if len(old) == 0 && len(ch.s.GroupSettings) >= groupsSetMax {
+	if len(old) == 0 && len(next) > 0 && len(ch.s.GroupSettings) >= groupsSetMax {
 		return Result{}, api.Errorf(api.CodePolicyViolation,
 			"%d groups have settings of their own, the most allowed: alter the brokers' defaults instead", groupsSetMax)
+	}
+	c.applyPushOwner(ch, old, next)
+	if maps.Equal(next, old) {
+		return Result{}, nil
 	}
 	ch.s.GroupSettings, ch.dirty = cloneMap(ch.s.GroupSettings), true
 	if len(next) == 0 {

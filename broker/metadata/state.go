@@ -38,6 +38,8 @@ type State struct {
 	BrokerSettings map[string]map[string]string `json:"broker_settings,omitempty"`
 	// GroupSettings is what was set for consumer groups, by their names.
 	GroupSettings map[string]map[string]string `json:"group_settings,omitempty"`
+	// PushOwners are the owners of push subscriptions, by group name.
+	PushOwners map[string]PushOwner `json:"push_owners,omitempty"`
 
 	Brokers map[api.BrokerID]*Broker `json:"brokers"`
 	// Retired names the data directories (see MemberID) of brokers that were decommissioned and forgotten, the oldest

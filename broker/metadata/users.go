@@ -87,6 +87,7 @@ func (c *AlterUser) apply(ch *change) (Result, error) {
 	ch.s.Users, ch.dirty = cloneMap(ch.s.Users), true
 	if len(next.Credentials) == 0 {
 		delete(ch.s.Users, c.Name)
+		ch.markPushOwnerDeleted(c.Name)
 	} else {
 		ch.s.Users[c.Name] = next
 	}

@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -95,10 +96,11 @@ func newPusher(b api.Broker, logger hclog.Logger) *pusher {
 	}}
 }
 
-// running is a subscription that is served.
+// running is a subscription that is served, or paused.
 type running struct {
-	set  map[string]string
-	stop context.CancelFunc
+	paused string // see api.SubscriptionDescription.PushPaused
+	set    map[string]string
+	stop   context.CancelFunc
 }
 
 // run serves all push subscriptions that there are, until ctx ends.
@@ -121,14 +123,21 @@ func (p *pusher) run(ctx context.Context) {
 			}
 			there[d.Name] = true
 			old, ok := now[d.Name]
-			if ok && maps.Equal(old.set, d.Settings) {
+			if ok && old.paused == d.PushPaused && maps.Equal(old.set, d.Settings) {
 				continue
 			}
 			if ok {
 				old.stop()
 			}
 			own, stop := context.WithCancel(ctx)
-			now[d.Name] = running{d.Settings, stop}
+			now[d.Name] = running{d.PushPaused, d.Settings, stop}
+			if d.PushPaused != "" {
+				p.logger.Warn("push subscription paused", "subscription", d.Name, "reason", d.PushPaused)
+				continue
+			}
+			if old.paused != "" {
+				p.logger.Info("push subscription resumed", "subscription", d.Name)
+			}
 			s := &pushed{pusher: p, source: sourceOf(&d), set: d.Settings, slots: make(chan struct{}, pushesMax)}
 			all.Go(func() { s.run(own) })
 		}
@@ -174,8 +183,7 @@ func (s *pushed) run(ctx context.Context) {
 		if most == 0 {
 			return
 		}
-		got, err := s.broker.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: s.QueueRef, Max: most, MaxBytes: pullBytes,
-			Wait: streamWait, Lock: s.lock, Subscribed: true})
+		got, err := s.receive(ctx, most)
 		for range most - len(got) {
 			<-s.slots
 		}
@@ -189,6 +197,25 @@ func (s *pushed) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// errPushStopped means that the subscription was paused, or has another endpoint.
+var errPushStopped = errors.New("the subscription is no longer pushed to this endpoint")
+
+// receive waits for messages. pusher.run notices changes up to a second late, so receive checks the subscription again
+// after the wait. Messages that must not be pushed are returned without counting as a delivery.
+func (s *pushed) receive(ctx context.Context, most int) ([]api.Delivery, error) {
+	got, err := s.broker.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: s.QueueRef, Max: most, MaxBytes: pullBytes,
+		Wait: streamWait, Lock: s.lock, Subscribed: true})
+	if len(got) == 0 {
+		return nil, err
+	}
+	d, err := s.broker.DescribeSubscription(ctx, s.Subscription)
+	if err == nil && d.PushPaused == "" && d.Topic == s.Queue && d.Settings[pushNote] == s.set[pushNote] {
+		return got, nil
+	}
+	api.ReturnMessages(ctx, s.broker, s.QueueRef, got)
+	return nil, cmp.Or(err, errPushStopped)
 }
 
 // reserve waits until a message can be pushed, and returns how many can; 0: ctx has ended.

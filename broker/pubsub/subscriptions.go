@@ -255,6 +255,9 @@ func toSubscription(r resource, s *api.SubscriptionDescription) *pb.Subscription
 	if s.Kept > 0 && s.Kept < out.MessageRetentionDuration.AsDuration() { // retention.ms was set in another way
 		out.MessageRetentionDuration = durationpb.New(s.Kept)
 	}
+	if s.PushPaused != "" {
+		out.State = pb.Subscription_RESOURCE_ERROR
+	}
 	if s.Topic != "" {
 		out.Topic = r.other(kindTopic, s.Topic)
 	}
@@ -308,7 +311,8 @@ func (s *subscriber) GetSubscription(ctx context.Context, req *pb.GetSubscriptio
 func (s *subscriber) UpdateSubscription(
 	ctx context.Context, req *pb.UpdateSubscriptionRequest,
 ) (*pb.Subscription, error) {
-	return s.alter(ctx, req.GetSubscription().GetName(), func(sub *pb.Subscription) error {
+	ownPush := slices.Contains(req.GetUpdateMask().GetPaths(), "push_config")
+	return s.alter(ctx, req.GetSubscription().GetName(), ownPush, func(sub *pb.Subscription) error {
 		return update(sub, req.GetSubscription(), req.GetUpdateMask().GetPaths())
 	})
 }
@@ -317,9 +321,10 @@ func (s *subscriber) UpdateSubscription(
 var clientSettings = []string{lockSetting, orderSetting, filterSetting, deadSetting, deliveriesSetting, backoffSetting,
 	backoffMaxSetting, expirySetting}
 
-// alter gives a subscription other settings. Those stay that Google's clients know nothing of.
+// alter gives a subscription other settings. Those stay that Google's clients know nothing of. ownPush is true if the
+// client sets the push configuration, which makes it the owner.
 func (s *subscriber) alter(
-	ctx context.Context, name string, change func(*pb.Subscription) error,
+	ctx context.Context, name string, ownPush bool, change func(*pb.Subscription) error,
 ) (*pb.Subscription, error) {
 	b := grpcdoor.BrokerOf(ctx)
 	r, d, err := find(ctx, b, name, kindSubscription)
@@ -345,11 +350,15 @@ func (s *subscriber) alter(
 			set[key] = value
 		}
 	}
-	err = b.AlterGroup(ctx, api.AlterGroupRequest{Group: r.name, If: d.Settings, Set: set, Replace: true})
+	err = b.AlterGroup(ctx, api.AlterGroupRequest{Group: r.name, If: d.Settings, Set: set, Replace: true,
+		OwnPush: ownPush})
 	if err != nil {
 		return nil, err
 	}
 	d.Settings = set
+	if now, err := b.DescribeSubscription(ctx, d.Name); err == nil {
+		d.PushPaused = now.PushPaused
+	}
 	return toSubscription(r, &d), nil
 }
 
@@ -387,7 +396,7 @@ func update(to, from *pb.Subscription, paths []string) error {
 }
 
 func (s *subscriber) ModifyPushConfig(ctx context.Context, req *pb.ModifyPushConfigRequest) (*emptypb.Empty, error) {
-	_, err := s.alter(ctx, req.GetSubscription(), func(sub *pb.Subscription) error {
+	_, err := s.alter(ctx, req.GetSubscription(), true, func(sub *pb.Subscription) error {
 		sub.PushConfig = req.GetPushConfig()
 		return nil
 	})

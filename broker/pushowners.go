@@ -1,0 +1,74 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+// Brokers push messages on behalf of a subscription's owner: the principal that last set its push configuration.
+// Pushes pause while the owner lacks a permission, and the messages stay in the subscription.
+
+// callerKey is the context key under which named passes the caller to Broker.AlterGroup. Requests have no field for the
+// caller, so a front end cannot name another one.
+type callerKey struct{}
+
+func (n *named) AlterGroup(ctx context.Context, req api.AlterGroupRequest) error {
+	return n.Broker.AlterGroup(context.WithValue(ctx, callerKey{}, n.caller), req)
+}
+
+// callerAsPushOwner returns nil if the caller is not authenticated.
+func (b *Broker) callerAsPushOwner(ctx context.Context) *metadata.PushOwner {
+	c, _ := ctx.Value(callerKey{}).(api.Caller)
+	if c.Principal.Type != api.UserPrincipal || c.Principal == api.Anonymous && !b.guarded() {
+		return nil
+	}
+	name := c.Principal.Name
+	return &metadata.PushOwner{User: name, Host: c.Host, Registered: b.node.State().Users[name] != nil}
+}
+
+// setsPushOwner reports whether a request makes its caller the owner. A request that replaces all settings repeats the
+// endpoint even if it is about something else, such as a label. That must not resume a paused subscription.
+func setsPushOwner(req *api.AlterGroupRequest, old map[string]string) bool {
+	endpoint := req.Set[api.PushEndpoint]
+	return endpoint != "" && (endpoint != old[api.PushEndpoint] || !req.Replace || req.OwnPush)
+}
+
+// DescribeSubscription implements api.Queues.
+func (b *Broker) DescribeSubscription(ctx context.Context, name string) (api.SubscriptionDescription, error) {
+	d, err := b.served.DescribeSubscription(ctx, name)
+	d.PushPaused = b.pushPaused(b.node.State(), d.Name, d.Topic)
+	return d, err
+}
+
+// ListSubscriptions implements api.Queues.
+func (b *Broker) ListSubscriptions(ctx context.Context) ([]api.SubscriptionDescription, error) {
+	list, err := b.served.ListSubscriptions(ctx)
+	s := b.node.State()
+	for i := range list {
+		list[i].PushPaused = b.pushPaused(s, list[i].Name, list[i].Topic)
+	}
+	return list, err
+}
+
+// pushPaused returns the reason why a subscription must not be pushed, or "" if there is none.
+func (b *Broker) pushPaused(s *metadata.State, subscription, topic string) string {
+	owner, ok := s.PushOwners[subscription]
+	if !ok || topic == "" || !b.guarded() {
+		return ""
+	}
+	who, rules := owner.Principal(), b.rulesNow()
+	switch {
+	case owner.Deleted:
+		return fmt.Sprintf("its owner %q was deleted", who)
+	case !rules.Allows(who, owner.Host, api.OpRead, api.ResourceTopic, topic):
+		return fmt.Sprintf("its owner %q may not read topic %q", who, topic)
+	case !rules.Allows(who, owner.Host, api.OpRead, api.ResourceGroup, subscription):
+		return fmt.Sprintf("its owner %q may not read group %q", who, subscription)
+	case !rules.Allows(who, owner.Host, api.OpAlter, api.ResourceCluster, api.ClusterName):
+		return fmt.Sprintf("its owner %q may not alter the cluster", who)
+	}
+	return ""
+}
