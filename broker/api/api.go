@@ -397,6 +397,8 @@ type ClusterStatus struct {
 	Topics     int
 	Partitions int
 	Problems   []PartitionProblem
+	// Warnings need attention, but do not affect the health of the cluster.
+	Warnings []string
 }
 
 // Quorum is the group of replicas that keeps the cluster's metadata. Its leader is the controller.
