@@ -40,6 +40,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/descriptors"
 	"github.com/flotilla-log/flotilla/broker/groups"
 	"github.com/flotilla-log/flotilla/broker/grpcapi"
+	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	"github.com/flotilla-log/flotilla/broker/kafka"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
@@ -159,8 +160,8 @@ type Broker struct {
 	bootstrap   *wake.Notifier // the candidates for a new cluster changed
 	descriptors *descriptors.Descriptors
 
-	up       atomic.Bool // all parts are there
-	synced   atomic.Bool // the metadata were up to date once since the start
+	up       atomic.Bool     // all parts are there
+	gate     *readiness.Gate // opens when the metadata is current and the clocks have been compared
 	stopping atomic.Bool
 	killed   atomic.Bool
 	ready    chan struct{}
@@ -181,6 +182,7 @@ func New(cfg Config) (*Broker, error) {
 		cfg: cfg, log: cfg.Logger, bootstrap: wake.NewNotifier(),
 		ready: make(chan struct{}), failed: make(chan error, 1), clockCompared: make(chan struct{}),
 	}
+	b.gate = readiness.New(readiness.Config{ID: cfg.ID, Reason: b.whyNotCurrent, Operator: b.isOperator})
 	b.clock = wallclock.NewClock(cfg.Seams.Clock, b.askClocks)
 	b.logGuard.Clock = b.clock
 	if cfg.Seams.Now == nil {

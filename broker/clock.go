@@ -100,14 +100,3 @@ func (b *Broker) syncWithClock(ctx context.Context) bool {
 	}
 	return false
 }
-
-// comparedNow is the time for what becomes due or expires later. A broker that has just started first waits for the
-// comparison of clocks, but not for long: without a quorum its own clock has to do.
-func (b *Broker) comparedNow() time.Time {
-	if !b.synced.Load() {
-		ctx, cancel := context.WithTimeout(b.ctx, b.cfg.Timing.CallTimeout+b.cfg.Seams.ClocksWait)
-		defer cancel()
-		b.syncWithClock(ctx)
-	}
-	return b.cfg.Seams.Now()
-}

@@ -101,7 +101,7 @@ func TestAloneAfterARestart(t *testing.T) {
 	ctx, cancel := c.Context()
 	defer cancel()
 	m, err := pb.NewClusterClient(c.Conn(1)).GetMetadata(ctx, &pb.GetMetadataRequest{Topics: []string{"t"}})
-	if err != nil || len(m.Topics) > 0 && m.Topics[0].Unknown {
+	if !brokertest.Detail(err).GetRetriable() {
 		t.Errorf("metadata: %v, %v", m, err)
 	}
 	records := &pb.Records{Records: []*pb.Record{{}}}
@@ -117,8 +117,7 @@ func TestAloneAfterARestart(t *testing.T) {
 	if err := stream.Send(&pb.FetchRequest{Add: []*pb.FetchPartition{{Topic: "t"}}, CreditBytes: 1000}); err != nil {
 		t.Fatal(err)
 	}
-	if m, err := stream.Recv(); err != nil ||
-		m.Partitions[0].GetError().GetCode() != pb.ErrorCode_ERROR_CODE_LEADER_NOT_AVAILABLE {
+	if m, err := stream.Recv(); brokertest.Detail(err).GetCode() != pb.ErrorCode_ERROR_CODE_LEADER_NOT_AVAILABLE {
 		t.Errorf("fetch: %v, %v", m, err)
 	}
 	_, err = pb.NewAdminClient(c.Conn(1)).DescribeTopic(ctx, &pb.DescribeTopicRequest{Topic: "t"})

@@ -40,6 +40,9 @@ func (b *Broker) onDiagnose(ctx context.Context, req api.DiagnoseRequest) ([]api
 	}{
 		{"version.json", b.writeVersion},
 		{"settings.json", func(w io.Writer) error {
+			if err := b.gate.Admit(ctx); err != nil { // dynamic settings are metadata
+				return err
+			}
 			settings, err := b.BrokerSettings(ctx, b.cfg.ID)
 			if err != nil {
 				return err

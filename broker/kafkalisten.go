@@ -130,7 +130,7 @@ func (b *Broker) listenKafka() error {
 		if err != nil {
 			return fmt.Errorf("for Kafka clients, listener %s: %w", l.Name, err)
 		}
-		ln = b.protectLogins(l.Name, ln)
+		ln = b.protectLogins(l.Name, b.gate.Listener(ln))
 		b.closers = append(b.closers, func() { _ = ln.Close() })
 		b.kafkaLns = append(b.kafkaLns, kafkaListener{l.Name, advertised(l.Advertise, b.cfg.AdvertiseHost, ln.Addr()), ln})
 	}

@@ -39,7 +39,7 @@ func (b *Broker) serveMetrics() {
 		opts.Pages = console.New(console.Options{
 			ID: b.cfg.ID, Access: b.access(metrics.ListenerConsole), Logins: b.loginsOfClients(), Mode: b.cfg.Console,
 			Hosts:    []string{b.cfg.AdvertiseHost},
-			Stopping: b.stopping.Load, Logger: b.log.Named("console"),
+			Stopping: b.stopping.Load, Gate: b.gate, Logger: b.log.Named("console"),
 		})
 	}
 	b.metricsSrv = metrics.NewServer(b.metrics, opts)

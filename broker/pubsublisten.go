@@ -28,7 +28,7 @@ func (b *Broker) servePubSub() {
 	}
 	b.pubsub = pubsub.New(b.access(metrics.ListenerPubSub), pubsub.Options{
 		Broker: b, Logins: b.loginsOfClients(), OnRequest: b.metrics.Requests(metrics.ListenerPubSub),
-		Now: b.comparedNow, Believed: b.believedNow, Logger: b.log.Named("pubsub"),
+		Gate: b.gate, Now: b.cfg.Seams.Now, Believed: b.believedNow, Logger: b.log.Named("pubsub"),
 	})
 	b.wg.Go(func() {
 		if err := b.pubsub.Serve(b.pubsubLn); err != nil {
@@ -40,7 +40,7 @@ func (b *Broker) servePubSub() {
 // believedNow is the wall clock, unless that has just jumped ahead. Until the clocks have been compared it is 1970, so
 // that nothing is old.
 func (b *Broker) believedNow() time.Time {
-	if !b.synced.Load() {
+	if !b.gate.IsOpen() {
 		return time.UnixMilli(0)
 	}
 	now, _ := b.guard.Believe(b.cfg.Seams.Now(), time.Now())

@@ -3,7 +3,9 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -54,7 +56,7 @@ func (b *Broker) awaitSynced(ctx context.Context) error {
 		cancel()
 		if err == nil {
 			b.watchClock() // first: a broker that is synced gives its time to records
-			b.synced.Store(true)
+			b.gate.Open()
 			b.replicas.Wake()
 			b.route.Notify()
 		}
@@ -62,6 +64,32 @@ func (b *Broker) awaitSynced(ctx context.Context) error {
 			return errors.Join(err, ctx.Err())
 		}
 	}
+}
+
+// whyNotCurrent says what awaitSynced waits for. It relies on gossip and the Raft configuration, not on the metadata.
+func (b *Broker) whyNotCurrent() string {
+	if !b.node.HasCluster() {
+		return "it has not joined a cluster yet; check --join and --bootstrap-expect, and start the other brokers"
+	}
+	if leader := b.node.Leader(); leader != api.NoBroker {
+		return fmt.Sprintf("it is catching up with the metadata leader, broker %d", leader)
+	}
+	var voters, reachable []api.BrokerID
+	for _, s := range b.node.Servers() {
+		if s.Voter {
+			voters = append(voters, s.Broker)
+			if b.answers(s.Broker) {
+				reachable = append(reachable, s.Broker)
+			}
+		}
+	}
+	return fmt.Sprintf("it is waiting for a metadata quorum, which needs %d of the brokers %v; reachable: %v",
+		len(voters)/2+1, voters, reachable)
+}
+
+// isOperator reports whether the broker's own configuration grants a principal all permissions.
+func (b *Broker) isOperator(p api.Principal) bool {
+	return !b.guarded() || slices.Contains(b.cfg.SuperUsers, p)
 }
 
 // awaitRegistered waits until this broker is on record and, for a moment, until all brokers that gossip shows are: a

@@ -27,7 +27,7 @@ func (b *Broker) serveSQS() {
 	}
 	b.sqs = sqs.New(b.access(metrics.ListenerSQS), sqs.Options{
 		Logins: b.loginsOfClients(), OnRequest: b.metrics.Requests(metrics.ListenerSQS), Logger: b.log.Named("sqs"),
-		DisksEncrypted: b.cfg.SQSDisksEncrypted, Now: b.comparedNow,
+		DisksEncrypted: b.cfg.SQSDisksEncrypted, Now: b.cfg.Seams.Now, Gate: b.gate,
 	})
 	b.wg.Go(func() {
 		if err := b.sqs.Serve(b.sqsLn); err != nil {

@@ -201,7 +201,7 @@ func (b *Broker) openMetadata(context.Context) error {
 	b.route = route.New(route.Config{
 		ID: b.cfg.ID, Metadata: n, Peers: b.transport, Logger: b.log,
 		Replicas: func() *replicas.Manager { return b.replicas },
-		Self:     b.self, Alive: b.isAlive, Synced: b.synced.Load, Stopping: b.stopping.Load, Go: b.wg.Go, Context: b.ctx,
+		Self:     b.self, Alive: b.isAlive, Synced: b.gate.IsOpen, Stopping: b.stopping.Load, Go: b.wg.Go, Context: b.ctx,
 		CallTimeout: t.CallTimeout, AppendTimeout: t.AppendTimeout, LeaderWait: t.LeaderWait,
 	})
 	b.closers = append(b.closers, b.closeMetadata, b.route.Close)
@@ -255,7 +255,7 @@ func (b *Broker) openReplicas(context.Context) error {
 		},
 		NewService: b.newService, MayOpen: b.descriptors.ForReplica, Error: b.route.Error,
 		Moved: b.route.Notify, SettingsAltered: b.applyBrokerSettings,
-		Synced: b.synced.Load, SyncMetadata: b.syncWithClock, Alive: b.isAlive, BalancesLeaders: b.balancesLeaders,
+		Synced: b.gate.IsOpen, SyncMetadata: b.syncWithClock, Alive: b.isAlive, BalancesLeaders: b.balancesLeaders,
 		RebuildsDiffering: b.rebuildsDiffering, Stopping: b.stopping.Load, Killed: b.killed.Load,
 	})
 	if err != nil {
@@ -286,7 +286,7 @@ func (b *Broker) serve(context.Context) error {
 		Logins:          b.loginsOfClients(),
 		MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, MaxFetchBytes: b.cfg.Memory.FetchBytes,
 		AppendTimeout: b.cfg.Timing.AppendTimeout, Logger: b.log.Named("grpc"),
-		OnRequest: b.metrics.Requests(metrics.ListenerGRPC),
+		OnRequest: b.metrics.Requests(metrics.ListenerGRPC), Gate: b.gate,
 	})
 	b.wg.Go(func() {
 		if err := b.server.Serve(b.grpcLn); err != nil {

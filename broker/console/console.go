@@ -23,6 +23,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 )
 
 // Listener is the name of the console's listener.
@@ -86,6 +87,8 @@ type Options struct {
 	// Hosts are names by which browsers may ask for the pages, besides addresses and those of this machine.
 	Hosts  []string
 	Logger hclog.Logger
+	// Gate refuses requests until the broker's metadata is current; nil: all are admitted.
+	Gate *readiness.Gate
 }
 
 // Console serves the pages. It has no goroutines of its own.
@@ -161,6 +164,12 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			"This cluster asks nobody who they are, so its console answers only under an address, such as 127.0.0.1, or a "+
 				"name that the broker knows "+
 				"as its own (--advertise-host).", http.StatusMisdirectedRequest)
+		return
+	}
+	if err := c.opts.Gate.Admit(r.Context()); err != nil {
+		h.Set("Retry-After", "2")
+		h.Set("Refresh", "2")
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
 	c.handler.ServeHTTP(w, r)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -57,6 +58,8 @@ type Options struct {
 	// Nil: nobody is.
 	OnRequest func(method string, took time.Duration)
 	Logger    hclog.Logger
+	// Gate refuses requests until the broker's metadata is current; nil: all are admitted.
+	Gate *readiness.Gate
 }
 
 const (
@@ -117,7 +120,8 @@ type Server struct {
 func New(access api.Access, opts Options) *Server {
 	opts = opts.withDefaults()
 	s := &Server{opts: opts, health: health.NewServer()}
-	s.door = &grpcdoor.Door{Access: access, Logins: opts.Logins, Listener: api.GRPCListener, Status: toStatus}
+	s.door = &grpcdoor.Door{Access: access, Logins: opts.Logins, Listener: api.GRPCListener, Status: toStatus,
+		Gate: opts.Gate, Starting: s.admitStarting}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.aborting, s.abort = context.WithCancel(context.Background())
 	s.unsent = grpcdoor.NewUnsent(opts.MaxUnsentBytes, opts.StallTimeout, opts.Logger)

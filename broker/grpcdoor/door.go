@@ -17,18 +17,24 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 )
 
 // HeaderBytesMax bounds the headers of a call, which anybody may send. gRPC would take 16 MiB.
 const HeaderBytesMax = 64 << 10
 
-// Door is where all calls of a server come in. All of it is required.
+// Door is where all calls of a server come in. Only Gate and Starting are optional.
 type Door struct {
 	Access   api.Access
 	Logins   api.Authenticator
 	Listener string // its name, for permissions and the audit log
 	// Status makes the server's errors.
 	Status func(error) error
+	// Gate refuses calls until the broker's metadata is current.
+	Gate *readiness.Gate
+	// Starting replaces Gate.Admit while the Gate is closed. who is the principal of the connection: passwords and
+	// tokens are not checked before the Gate opens.
+	Starting func(ctx context.Context, method string, who api.Principal) error
 }
 
 // Credentials are for the server's option grpc.Creds.
@@ -78,7 +84,10 @@ const HealthService = "/grpc.health.v1.Health/"
 func (d *Door) Admit(ctx context.Context, method string) (context.Context, api.Session, error) {
 	c := d.callerOf(ctx)
 	var session api.Session // stays empty for a client with a certificate: when that expires, its connection is closed
-	if headers := metadata.ValueFromIncomingContext(ctx, "authorization"); len(headers) > 0 {
+	if err := d.passGate(ctx, method, c.Principal); err != nil {
+		return nil, session, d.Status(err)
+	}
+	if headers := metadata.ValueFromIncomingContext(ctx, "authorization"); len(headers) > 0 && d.Gate.IsOpen() {
 		var err error
 		if session, err = d.logIn(ctx, c.Host, headers[0]); err != nil {
 			return nil, session, d.Status(err)
@@ -91,6 +100,13 @@ func (d *Door) Admit(ctx context.Context, method string) (context.Context, api.S
 			"nobody knows who is calling: use a certificate, a user and a password, or a token"))
 	}
 	return context.WithValue(ctx, brokerKey{}, d.Access(c)), session, nil
+}
+
+func (d *Door) passGate(ctx context.Context, method string, who api.Principal) error {
+	if d.Starting != nil && !d.Gate.IsOpen() {
+		return d.Starting(ctx, method, who)
+	}
+	return d.Gate.Admit(ctx)
 }
 
 // loggedIn tells the connection that its client has proved who it is.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 )
 
 // Listener is the name of the listener, for permissions and the audit log.
@@ -49,6 +50,8 @@ type Options struct {
 	// Believed is the clock by which snapshots expire. It should not follow a jump ahead; nil: Now.
 	Believed func() time.Time
 	Logger   hclog.Logger
+	// Gate refuses requests until the broker's metadata is current; nil: all are admitted.
+	Gate *readiness.Gate
 }
 
 // Server answers the clients. Serve runs it, Stop ends it; each is called once.
@@ -81,7 +84,7 @@ func New(access api.Access, opts Options) *Server {
 	}
 	s := &Server{opts: opts}
 	s.running, s.stop = context.WithCancel(context.Background())
-	s.door = &grpcdoor.Door{Access: access, Logins: opts.Logins, Listener: Listener, Status: toStatus}
+	s.door = &grpcdoor.Door{Access: access, Logins: opts.Logins, Listener: Listener, Status: toStatus, Gate: opts.Gate}
 	s.unsent = grpcdoor.NewUnsent(unsentMax, stallMax, opts.Logger)
 	s.grpc = grpc.NewServer(
 		grpc.Creds(grpcdoor.Credentials()), grpc.ForceServerCodecV2(grpcdoor.Codec(s.unsent)),
@@ -101,7 +104,11 @@ func New(access api.Access, opts Options) *Server {
 // Serve answers until Stop. It returns nil after Stop.
 func (s *Server) Serve(l net.Listener) error {
 	if s.opts.Broker != nil {
-		s.wg.Go(func() { newPusher(s.opts.Broker, s.opts.Logger).run(s.running) })
+		s.wg.Go(func() {
+			if s.opts.Gate.Wait(s.running) { // old metadata may name an endpoint that has since been replaced
+				newPusher(s.opts.Broker, s.opts.Logger).run(s.running)
+			}
+		})
 	}
 	err := s.grpc.Serve(s.unsent.Listen(l, connectionsMax))
 	if s.running.Err() != nil {

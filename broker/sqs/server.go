@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 )
 
 // Listener is the name of the listener, for permissions and the audit log.
@@ -41,6 +42,8 @@ type Options struct {
 	// Now is the clock from which delays count; nil: time.Now.
 	Now    func() time.Time
 	Logger hclog.Logger
+	// Gate refuses requests until the broker's metadata is current; nil: all are admitted.
+	Gate *readiness.Gate
 }
 
 // Server answers the SDKs. Serve runs it, Stop ends it; each is called once.
@@ -141,6 +144,9 @@ func (s *Server) answer(r *http.Request) (p protocol, name string, result any, e
 	if r.Header.Get("Sec-Fetch-Site") != "" || r.Header.Get("Origin") != "" {
 		return p, target, nil,
 			accessDenied.errorf("Browsers are not served: any page that somebody looks at could use queues in his name.")
+	}
+	if err := s.opts.Gate.Admit(r.Context()); err != nil {
+		return p, target, nil, err
 	}
 	var who api.Caller
 	var session api.Session

@@ -37,7 +37,7 @@ is rebuilt. Wait for it to succeed before you stop the next broker, or replace i
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withAdmin(func(admin *client.Admin) error {
-				s, err := admin.Status(cmd.Context())
+				s, err := a.clusterStatus(cmd.Context(), admin)
 				if err != nil {
 					return err
 				}

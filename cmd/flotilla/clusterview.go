@@ -73,6 +73,11 @@ func (c *clusterJSON) healthy() bool {
 }
 
 func writeCluster(w io.Writer, c *clusterJSON) {
+	if len(c.Brokers) > 0 && c.Brokers[0].State == brokerStarting {
+		fmt.Fprintln(w, "no reachable broker has current metadata")
+		writeClusterProblems(w, c)
+		return
+	}
 	fmt.Fprintf(w, "cluster %s, %s, %s, %s, controller %s\n", dash(c.ClusterID), count(len(c.Brokers), "broker"),
 		count(int(c.Topics), "topic"), count(int(c.Partitions), "partition"), brokerName(c.Controller))
 	fmt.Fprintf(w, "feature level %d%s\n", c.FeatureLevel, heldBy(c.FeatureLevelHeldBy))
@@ -83,6 +88,10 @@ func writeCluster(w io.Writer, c *clusterJSON) {
 			b.PeerAddress, b.GossipAddress, dash(b.Version))
 	}
 	t.write(w)
+	writeClusterProblems(w, c)
+}
+
+func writeClusterProblems(w io.Writer, c *clusterJSON) {
 	if len(c.Problems) == 0 {
 		fmt.Fprintln(w, "no problems")
 		return

@@ -89,7 +89,7 @@ type diagnosisJSON struct {
 }
 
 func (a *app) diagnose(ctx context.Context, admin *client.Admin, file string, profile time.Duration) (err error) {
-	status, err := admin.Status(ctx)
+	status, err := a.clusterStatus(ctx, admin)
 	if err != nil {
 		return err
 	}

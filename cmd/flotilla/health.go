@@ -4,13 +4,16 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strconv"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 
+	"github.com/flotilla-log/flotilla/broker/grpcapi"
 	"github.com/flotilla-log/flotilla/client"
 )
 
@@ -18,6 +21,9 @@ type brokerHealth struct {
 	Broker string `json:"broker"`
 	Status string `json:"status"`
 	Error  string `json:"error,omitempty"`
+	// Reason and id are set only for a broker whose metadata is not current yet.
+	Reason string `json:"reason,omitempty"`
+	id     int32
 }
 
 func (a *app) healthCommand() *cobra.Command {
@@ -47,8 +53,8 @@ func (a *app) runHealth(ctx context.Context) error {
 	err := a.emit(all, func(w io.Writer) {
 		for _, h := range all {
 			fmt.Fprintf(w, "%s %s", h.Broker, h.Status)
-			if h.Error != "" {
-				fmt.Fprintf(w, " (%s)", h.Error)
+			if why := h.Error + h.Reason; why != "" {
+				fmt.Fprintf(w, " (%s)", why)
 			}
 			fmt.Fprintln(w)
 		}
@@ -78,11 +84,18 @@ func (a *app) askHealth(ctx context.Context, addr string) brokerHealth {
 		return h
 	}
 	defer func() { _ = conn.Close() }()
-	resp, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{})
+	var trailer metadata.MD
+	resp, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{}, grpc.Trailer(&trailer))
 	if err != nil {
 		h.Error = err.Error()
 		return h
 	}
 	h.Status = resp.GetStatus().String()
+	ids, reasons := trailer.Get(grpcapi.BrokerIDTrailer), trailer.Get(grpcapi.NotReadyTrailer)
+	if len(ids) > 0 && len(reasons) > 0 {
+		if id, err := strconv.ParseInt(ids[0], 10, 32); err == nil {
+			h.id, h.Reason = int32(id), reasons[0]
+		}
+	}
 	return h
 }

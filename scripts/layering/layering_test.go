@@ -23,6 +23,9 @@ type rule struct {
 // levels is the table of feature levels. Everybody may ask it, and it imports nothing.
 const levels = "proto/feature"
 
+// gate is what every front end passes before it serves a client.
+const gate = "broker/internal/readiness"
+
 // below is what the parts of api.Broker are made of.
 var below = []string{"broker/api/...", "broker/calls", "broker/metadata", "broker/replicas", "broker/wake", "partition",
 	"partition/wallclock", "proto/record/..."}
@@ -58,11 +61,15 @@ var rules = []rule{
 
 	// The broker's interface is plain Go types, and its front ends are adapters on that which never import one another.
 	{of: "broker/api/...", may: []string{"broker/api/...", "proto/record/..."}},
-	{of: "broker/grpcdoor", may: []string{"broker/api/..."}},
-	{of: "broker/grpcapi/...", may: []string{"broker/grpcapi/...", "broker/grpcdoor", "broker/api/...", "proto/..."}},
-	{of: "broker/pubsub/...", may: []string{"broker/pubsub/...", "broker/grpcdoor", "broker/api/...", "proto/record/..."}},
+	{of: gate, may: []string{"broker/api/..."}},
+	{of: "broker/grpcdoor", may: []string{gate, "broker/api/..."}},
+	{of: "broker/grpcapi/...", may: []string{"broker/grpcapi/...", gate,
+		"broker/grpcdoor", "broker/api/...", "proto/..."}},
+	{of: "broker/pubsub/...", may: []string{"broker/pubsub/...", gate,
+		"broker/grpcdoor", "broker/api/...", "proto/record/..."}},
 	{of: "broker/kafka/...", may: []string{"broker/kafka/...", "broker/api/...", "proto/record/..."}},
-	{of: "broker/sqs/...", may: []string{"broker/sqs/...", "broker/api/...", "proto/record/..."}},
+	{of: "broker/sqs/...", may: []string{"broker/sqs/...", gate,
+		"broker/api/...", "proto/record/..."}},
 	{of: "broker/metrics/...", may: []string{"broker/metrics/...", "broker/api/...", "proto/record/..."}},
 	{of: "broker/tracing/...", may: []string{"broker/tracing/...", "broker/api/...", "proto/record/..."}},
 	// partition runs services without knowing them. They do not know it either, but for queue, which reads records.

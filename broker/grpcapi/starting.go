@@ -1,0 +1,42 @@
+package grpcapi
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"google.golang.org/grpc"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/grpcdoor"
+	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
+)
+
+// Trailers of a health check that a broker answers before its metadata is current.
+const (
+	// BrokerIDTrailer holds the broker's ID in decimal.
+	BrokerIDTrailer = "flotilla-broker-id"
+	// NotReadyTrailer says what the broker waits for.
+	NotReadyTrailer = "flotilla-not-ready"
+)
+
+// admitStarting implements grpcdoor.Door.Starting. Health checks and diagnostics pass a closed gate, so that operators
+// can find out why it is closed.
+func (s *Server) admitStarting(ctx context.Context, method string, who api.Principal) error {
+	gate := s.opts.Gate
+	if method == healthpb.Health_Check_FullMethodName {
+		_ = grpc.SetTrailer(ctx, metadata.Pairs(BrokerIDTrailer, strconv.Itoa(int(gate.ID)), NotReadyTrailer, gate.Reason()))
+	}
+	if strings.HasPrefix(method, grpcdoor.HealthService) ||
+		method == pb.Cluster_Diagnose_FullMethodName && gate.Operator(who) {
+		return nil
+	}
+	err := gate.Admit(ctx)
+	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
+	if err != nil && (service == pb.Groups_ServiceDesc.ServiceName || service == pb.Transactions_ServiceDesc.ServiceName) {
+		return api.Errorf(api.CodeCoordinatorNotAvailable, "%v", err) // makes clients look up the coordinator again
+	}
+	return err
+}
