@@ -143,6 +143,9 @@ func (t *term) sweep(tm timer) {
 // The state machine knows the topics of a regular expression only by the target. While that is missing, their offsets
 // look unused, and the expiry is left to the next check.
 func (t *term) expiry() *ExpireOffsets {
+	if checked := t.c.cfg.ClockChecked; checked != nil && !checked() {
+		return nil
+	}
 	wall := t.c.now()
 	if _, jumped := t.c.cfg.Guard.Believe(wall, time.Now()); jumped > 0 {
 		t.c.logger.Warn("the clock has jumped ahead: no offsets expire until it is right, or has been there for a day",

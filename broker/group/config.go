@@ -156,6 +156,9 @@ type Config struct {
 	// Level is the cluster's feature level; nil: the oldest. It must be quick.
 	Level    func() feature.Level
 	Settings Settings
+	// ClockChecked reports whether the broker has compared its clock with those of the other brokers. Nothing expires
+	// by age before that. nil: it has.
+	ClockChecked func() bool
 	// Guard watches time.Now, for the whole broker. nil: the coordinator has its own.
 	Guard *wallclock.Guard
 	// NewID returns text that is unique for ever, for member IDs. nil: 128 random bits.

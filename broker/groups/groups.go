@@ -67,7 +67,7 @@ func (g *Groups) NewCoordinator(p service.Partition) (*group.Coordinator, error)
 	return group.NewCoordinator(group.Config{
 		Partition: p, Self: *g.route.Endpoint(g.route.ID), Machine: group.NewMachine(g.log), Rebalanced: g.cfg.Rebalanced,
 		Partitions: g.partitionsOf, Identify: g.route.Identify, Topics: g.dataTopics, MayDescribe: g.cfg.MayDescribe,
-		Settings: g.cfg.Settings, GroupSettings: g.settingsOf, Guard: g.cfg.Guard,
+		Settings: g.cfg.Settings, GroupSettings: g.settingsOf, Guard: g.cfg.Guard, ClockChecked: g.route.Synced,
 		Level: g.route.Metadata.Level, Logger: g.log,
 	})
 }

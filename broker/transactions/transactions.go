@@ -74,7 +74,7 @@ func New(r *route.Router, cfg Config) *Transactions {
 func (t *Transactions) NewCoordinator(p service.Partition) (*txn.Coordinator, error) {
 	return txn.NewCoordinator(txn.Config{
 		Partition: p, Machine: txn.NewMachine(t.log), NewProducerID: t.cfg.NewProducerID, Mark: t.mark, Logger: t.log,
-		Settings: t.cfg.Settings, Guard: t.cfg.Guard,
+		Settings: t.cfg.Settings, Guard: t.cfg.Guard, ClockChecked: t.route.Synced,
 	})
 }
 

@@ -69,6 +69,9 @@ type Config struct {
 	// partition that is gone needs none, and one that went on has had its own. The error says that ctx ended before.
 	// Required.
 	Mark func(ctx context.Context, markers []Marker) error
+	// ClockChecked reports whether the broker has compared its clock with those of the other brokers. Nothing expires
+	// by age before that. nil: it has.
+	ClockChecked func() bool
 	// Guard watches time.Now, for the whole broker. nil: the coordinator has its own.
 	Guard    *wallclock.Guard
 	Settings Settings

@@ -178,6 +178,9 @@ func (t *term) expired(tm service.Timer[string]) {
 func (t *term) forget() {
 	t.timers.Set("", time.Now().Add(forgetEvery), 0)
 	t.forgetConnections()
+	if checked := t.c.cfg.ClockChecked; checked != nil && !checked() {
+		return
+	}
 	now, _ := t.c.cfg.Guard.Believe(t.c.now(), time.Now())
 	keep := t.retention(now)
 	if keep < t.c.settings.Retention {
