@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -14,15 +15,14 @@ import (
 const (
 	lonelyRejoinEvery = time.Second            // as long as nobody was found,
 	firstRejoin       = 100 * time.Millisecond // at first sooner: brokers of a new cluster start at about the same time
-	resolveTimeout    = 5 * time.Second
 )
 
-func (m *Membership) memberlistConfig() (*memberlist.Config, error) {
+func (m *Membership) memberlistConfig(ctx context.Context) (*memberlist.Config, error) {
 	host, port, err := hostPort(m.cfg.BindAddr)
 	if err != nil {
 		return nil, fmt.Errorf("%w: gossip address %q: %w", ErrBind, m.cfg.BindAddr, err)
 	}
-	if host, err = resolveOne(host); err != nil {
+	if host, err = m.bindIP(ctx, host); err != nil {
 		return nil, fmt.Errorf("%w: gossip address %q: %w", ErrBind, m.cfg.BindAddr, err)
 	}
 	c := memberlist.DefaultLANConfig()
@@ -47,7 +47,7 @@ func (m *Membership) memberlistConfig() (*memberlist.Config, error) {
 		c.GossipInterval, c.PushPullInterval = 50*time.Millisecond, 5*time.Second
 		c.AwarenessMaxMultiplier = 2
 	}
-	return c, m.advertise(c)
+	return c, m.advertise(ctx, c)
 }
 
 // listenAttempts is how often a free port is looked for that is free for both TCP and UDP.
@@ -74,7 +74,7 @@ func (m *Membership) listen(c *memberlist.Config) (memberlist.Transport, error) 
 	return nil, err
 }
 
-func (m *Membership) advertise(c *memberlist.Config) error {
+func (m *Membership) advertise(ctx context.Context, c *memberlist.Config) error {
 	if m.cfg.AdvertiseAddr == "" {
 		c.AdvertisePort = c.BindPort
 		return nil
@@ -83,28 +83,19 @@ func (m *Membership) advertise(c *memberlist.Config) error {
 	if err != nil {
 		host, port = m.cfg.AdvertiseAddr, c.BindPort
 	}
-	if host, err = resolveOne(host); err != nil {
+	c.AdvertiseAddr, c.AdvertisePort = cmp.Or(host, "0.0.0.0"), port
+	if !IsName(host) {
+		return nil
+	}
+	m.name = &ownName{host: host}
+	err = m.cfg.Resolver.Await(ctx, m.log, host, func(ips []net.IPAddr) error {
+		c.AdvertiseAddr = preferLocal(ips)
+		return nil
+	})
+	if err != nil {
 		return fmt.Errorf("membership: advertised address %q: %w", m.cfg.AdvertiseAddr, err)
 	}
-	c.AdvertiseAddr, c.AdvertisePort = host, port
 	return nil
-}
-
-// resolveOne makes an IP address of a host name. Empty means all addresses.
-func resolveOne(host string) (string, error) {
-	if host == "" {
-		return "0.0.0.0", nil
-	}
-	if net.ParseIP(host) != nil {
-		return host, nil
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
-	defer cancel()
-	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
-	if err != nil {
-		return "", err
-	}
-	return ips[0].IP.String(), nil
 }
 
 // joinAtOnce bounds the brokers that are asked at the same time.
@@ -135,7 +126,7 @@ func (m *Membership) joinOne(addr string) error {
 		return nil
 	default:
 	}
-	_, err := m.ml.Join([]string{addr})
+	_, err := m.ml.Load().Join([]string{addr})
 	if err != nil {
 		m.log.Debug("broker did not answer", "address", addr, "error", err)
 	}
@@ -171,9 +162,7 @@ func (m *Membership) resolve(ctx context.Context, addr string) []string {
 	if net.ParseIP(host) != nil {
 		return []string{addr}
 	}
-	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
-	defer cancel()
-	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	ips, err := m.cfg.Resolver.lookup(ctx, host)
 	if err != nil {
 		m.log.Debug("address to join does not resolve", "address", addr, "error", err)
 		return nil

@@ -13,6 +13,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -64,17 +65,20 @@ type Config struct {
 	// Transport is used instead of sockets, for simulated networks; BindAddr then only says where this broker is
 	// reached. nil: the operating system's network.
 	Transport Transport
+	// Resolver looks up the host names in BindAddr, AdvertiseAddr and Join.
+	Resolver Resolver
 }
 
 // Transport carries memberlist's packets and streams.
 type Transport = memberlist.Transport
 
-// Membership is this broker's part in the gossip. Two goroutines belong to it, the dispatcher of events and the
-// rejoiner; Close stops both through done and waits. No lock of it is held while memberlist is called.
+// Membership is this broker's part in the gossip. Its goroutines dispatch events, rejoin, and follow the advertised
+// host name; Close stops them through done and waits. No lock of it is held while memberlist is called.
 type Membership struct {
 	cfg      Config
 	log      hclog.Logger
-	ml       *memberlist.Memberlist
+	ml       atomic.Pointer[memberlist.Memberlist] // replaced under updates; see ownname.go
+	name     *ownName                              // nil: an IP address is advertised
 	delegate *delegate
 	table    *table
 	keys     *memberlist.Keyring // nil: the gossip is open
@@ -95,8 +99,9 @@ func (g gate) Unlock() { <-g }
 
 // New listens, tells the brokers of cfg.Join, and returns. That none of them answers is no error: they are asked again
 // for as long as it lives. ErrDuplicateID, ErrForeignCluster, ErrMetaTooLarge, ErrBind.
+// New waits for the host names in BindAddr and AdvertiseAddr as Resolver.Await does.
 func New(ctx context.Context, cfg Config) (*Membership, error) {
-	m, err := listen(cfg)
+	m, err := listen(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -107,10 +112,13 @@ func New(ctx context.Context, cfg Config) (*Membership, error) {
 	m.wg.Add(2)
 	go m.dispatch()
 	go m.rejoin()
+	if m.name != nil {
+		m.wg.Go(m.followName)
+	}
 	return m, nil
 }
 
-func listen(cfg Config) (*Membership, error) {
+func listen(ctx context.Context, cfg Config) (*Membership, error) {
 	if err := cfg.Meta.validate(); err != nil {
 		return nil, err
 	}
@@ -126,7 +134,7 @@ func listen(cfg Config) (*Membership, error) {
 	if m.delegate, err = newDelegate(cfg.Meta, m.table, cfg.Logger); err != nil {
 		return nil, err
 	}
-	mc, err := m.memberlistConfig()
+	mc, err := m.memberlistConfig(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -135,10 +143,12 @@ func listen(cfg Config) (*Membership, error) {
 			return nil, fmt.Errorf("%w: gossip on %s (TCP and UDP): %w", ErrBind, cfg.BindAddr, err)
 		}
 	}
-	if m.ml, err = memberlist.Create(mc); err != nil {
+	ml, err := m.create(mc)
+	if err != nil {
 		_ = mc.Transport.Shutdown()
 		return nil, fmt.Errorf("%w: gossip on %s (TCP and UDP): %w", ErrBind, cfg.BindAddr, err)
 	}
+	m.ml.Store(ml)
 	return m, nil
 }
 
@@ -158,7 +168,7 @@ func (m *Membership) answers(addr string) bool {
 	if err != nil {
 		return false
 	}
-	_, err = m.ml.Ping(m.delegate.name, udp)
+	_, err = m.ml.Load().Ping(m.delegate.name, udp)
 	return err == nil
 }
 
@@ -225,7 +235,7 @@ func (m *Membership) update(patience time.Duration, change func(*wireMeta)) erro
 		return err
 	}
 	// Its only error is that nobody took the message within the time; anti-entropy delivers it later.
-	if err := m.ml.UpdateNode(patience); err != nil {
+	if err := m.ml.Load().UpdateNode(patience); err != nil {
 		m.log.Debug("metadata update not yet delivered", "error", err)
 	}
 	return nil
@@ -248,7 +258,7 @@ func (m *Membership) Leave(ctx context.Context) error {
 	if m.closed {
 		return ErrClosed
 	}
-	if err := m.ml.Leave(timeout); err != nil && !m.lonely() { // else all others have left at the same time
+	if err := m.ml.Load().Leave(timeout); err != nil && !m.lonely() { // else all others have left at the same time
 		return fmt.Errorf("membership: leave: %w", err)
 	}
 	return nil
@@ -268,7 +278,11 @@ func (m *Membership) shutdown() {
 	m.updates.Lock()
 	m.closed = true
 	m.updates.Unlock()
-	if err := m.ml.Shutdown(); err != nil {
+	var err error
+	if m.name != nil {
+		err = m.name.transport.Shutdown()
+	}
+	if err := errors.Join(err, m.ml.Load().Shutdown()); err != nil {
 		m.log.Warn("gossip shutdown", "error", err)
 	}
 }
