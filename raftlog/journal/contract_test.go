@@ -186,7 +186,7 @@ func TestContract(t *testing.T) {
 		c := &contract{t: t, rng: rand.New(rand.NewPCG(seed, 1)), disk: vfs.NewMem(), dirs: map[string]*contractDir{},
 			moved: map[string]bool{}}
 		check(t, c.disk.MkdirAll("/data"))
-		c.j = mount(t, c.disk)
+		c.j = mountAs(t, c.disk, seed%3 == 2)
 		for range 16 {
 			c.step()
 			c.crash("power failure", c.disk.CrashClone(nil), false)

@@ -7,6 +7,9 @@
 // The files are synced later, all of them at once, before the journal's space is used again. A large write is not
 // copied: its own file is synced at once, as without a journal.
 //
+// Where the system cannot sync all files with one reliable call (vfs.PerFileTree), FS syncs each file and directory
+// that the journal has records of.
+//
 // # After a crash
 //
 // Open repeats the changes that are in the journal. Then everything that was durable by the contract of vfs.FS is in

@@ -131,7 +131,7 @@ func (f *file) itself(sync func() error) error {
 		err = f.writeAgain(from, to)
 	}
 	if err == nil {
-		err = j.ring.timed(sync)
+		err = j.ring.syncDirectly(sync)
 	}
 	j.mu.Lock()
 	n.failed = err != nil

@@ -287,7 +287,7 @@ func TestEveryCrash(t *testing.T) {
 				after: map[string]content{}, killed: map[string]content{},
 			}
 			check(t, r.disk.MkdirAll("/data"))
-			r.j = mount(t, r.disk)
+			r.j = mountAs(t, r.disk, seed%3 == 2)
 			r.disk.OnMutation(r.crash)
 			for step := range 40 {
 				dir := fmt.Sprintf("%s/%d", root, r.rng.IntN(3))

@@ -49,6 +49,9 @@ func (r *ring) settleFound(opts Options) (err error) {
 	if r.tree, err = opts.FS.OpenTree(opts.Root); err != nil {
 		return err
 	}
+	if t, ok := r.tree.(vfs.PerFileTree); ok {
+		r.perFile = &perFile{fs: opts.FS, root: opts.Root, reason: t.Reason()}
+	}
 	if err = r.tree.Sync(); err == nil {
 		err = r.putEmpty()
 	}

@@ -17,6 +17,8 @@ type commit struct {
 	vec  [][]byte
 	size int      // bytes in vec
 	gone []string // paths that a replay removes
+	// paths are those of all records, if files are synced one by one.
+	paths []string
 
 	lead chan struct{} // who takes what is in it writes the commit, for all who wait
 	done chan struct{} // closed when the commit is durable or has failed
@@ -40,6 +42,8 @@ type ring struct {
 	onSync func(time.Duration)
 	slots  chan struct{} // holds one value while the files are being synced
 	bg     sync.WaitGroup
+	// perFile replaces the sync of the tree once the journal is open; nil: the tree is synced with one call.
+	perFile *perFile
 
 	mu      sync.Mutex
 	queue   []*commit // not written yet; the first one has a leader
@@ -77,6 +81,9 @@ func (r *ring) add(records []record, applies bool) *commit {
 		head := rec.head()
 		c.vec = append(c.vec, head, rec.data)
 		c.size += len(head) + len(rec.data)
+		if r.perFile != nil {
+			c.paths = append(c.paths, rec.path)
+		}
 		if rec.kind == kindGone {
 			c.gone = append(c.gone, rec.path)
 			r.gone.add(rec.path)
@@ -290,7 +297,7 @@ func (r *ring) settle() error {
 	for _, c := range live {
 		c.applying.Wait()
 	}
-	if err := r.timed(r.tree.Sync); err != nil {
+	if err := r.timed(func() error { return r.syncFiles(live) }); err != nil {
 		return r.failed(fmt.Errorf("syncing all files: %w", err))
 	}
 	r.mu.Lock()

@@ -9,29 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// osTree stays open, as the kernel reports to each open file the errors of background writes since it was opened
-// (syncfs(2), Linux 5.8).
-type osTree struct{ f *os.File }
-
-func (osFS) OpenTree(dir string) (Tree, error) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, mapError(err)
+// blockBytes is the unit of the block counts. Bsize is only the preferred size of a transfer, and can be much larger on
+// FUSE and network file systems.
+func blockBytes(st *unix.Statfs_t) uint64 {
+	if st.Frsize > 0 {
+		return uint64(st.Frsize)
 	}
-	return osTree{f}, nil
+	return uint64(st.Bsize)
 }
-
-// Sync syncs the whole file system that holds the directory: with hundreds of files that is one wait instead of
-// hundreds.
-func (t osTree) Sync() error {
-	err := retry(func() error { return unix.Syncfs(int(t.f.Fd())) })
-	if err != nil {
-		return mapError(&os.PathError{Op: "syncfs", Path: t.f.Name(), Err: err})
-	}
-	return nil
-}
-
-func (t osTree) Close() error { return t.f.Close() }
 
 // maxIovecs is IOV_MAX: how many buffers one pwritev takes.
 const maxIovecs = 1024

@@ -3,38 +3,18 @@
 package vfs
 
 import (
-	"errors"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
+	"runtime"
+
+	"golang.org/x/sys/unix"
 )
 
-type osTree string
-
-func (osFS) OpenTree(dir string) (Tree, error) { return osTree(dir), nil }
-
-// Sync syncs one file after the other.
-func (t osTree) Sync() error {
-	return filepath.WalkDir(string(t), func(path string, e fs.DirEntry, err error) error {
-		if err == nil && !e.IsDir() && !e.Type().IsRegular() {
-			return nil
-		}
-		var f *os.File
-		if err == nil {
-			f, err = os.Open(path)
-		}
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // removed since the listing
-		}
-		if err != nil {
-			return mapError(err)
-		}
-		return mapError(errors.Join(f.Sync(), f.Close()))
-	})
+func (osFS) OpenTree(dir string) (Tree, error) {
+	return newWalkedTree(dir, runtime.GOOS+" has no syncfs")
 }
 
-func (osTree) Close() error { return nil }
+// blockBytes is the unit of the block counts.
+func blockBytes(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }
 
 // Datasync is a full sync where fdatasync is missing or does not reach the platters (package os uses F_FULLFSYNC on
 // darwin).

@@ -62,12 +62,12 @@ func lockFile(name string) (io.Closer, error) {
 
 func freeBytes(name string) (int64, error) {
 	st, err := statfs(name)
-	return inBytes(uint64(st.Bavail), uint64(st.Bsize)), err
+	return inBytes(uint64(st.Bavail), blockBytes(&st)), err
 }
 
 func totalBytes(name string) (int64, error) {
 	st, err := statfs(name)
-	return inBytes(uint64(st.Blocks), uint64(st.Bsize)), err
+	return inBytes(uint64(st.Blocks), blockBytes(&st)), err
 }
 
 func statfs(name string) (unix.Statfs_t, error) {
