@@ -19,6 +19,8 @@ const (
 	batchBytes = 1 << 20
 	// waitingBytes bounds the questions that wait for their turn, for each broker.
 	waitingBytes = 64 << 20
+	// pendingBytes bounds the questions that wait or are in flight, for each broker.
+	pendingBytes = 256 << 20
 	// serveAtOnce bounds the questions of a batch that are answered at the same time.
 	serveAtOnce = 64
 	// patience is for how long questions wait behind a call that is on its way. A partition whose quorum is away holds
@@ -38,9 +40,10 @@ type Batches[Req, Resp any] struct {
 	undo    func(Req, Resp) // may be nil: see SetUndo
 	noRoom  []byte          // with undo: the answer that has the caller ask again
 
-	mu     sync.Mutex
-	lines  map[raft.ServerAddress]*line // of brokers that are being asked
-	closed bool
+	mu      sync.Mutex
+	lines   map[raft.ServerAddress]*line // of brokers that are being asked
+	pending map[raft.ServerAddress]int   // bytes; see pendingBytes
+	closed  bool
 }
 
 // line is what waits for one broker.
@@ -63,7 +66,8 @@ type outcome struct {
 // NewBatches returns the batches of a method whose calls take no longer than timeout. Each broker has to answer them
 // with Handle.
 func NewBatches[Req, Resp any](m Method[Req, Resp], p Peers, timeout time.Duration) *Batches[Req, Resp] {
-	b := &Batches[Req, Resp]{method: m, peers: p, timeout: timeout, lines: map[raft.ServerAddress]*line{}}
+	b := &Batches[Req, Resp]{method: m, peers: p, timeout: timeout, lines: map[raft.ServerAddress]*line{},
+		pending: map[raft.ServerAddress]int{}}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b
 }
@@ -113,6 +117,9 @@ func (b *Batches[Req, Resp]) add(to raft.ServerAddress, q question) error {
 	if b.closed {
 		return fmt.Errorf("calling broker %s: %w", to, transport.ErrClosed)
 	}
+	if n := b.pending[to]; n > 0 && n+len(q.payload) > pendingBytes {
+		return api.Errorf(api.CodeThrottled, "%d bytes of requests to broker %s are unanswered: retry later", n, to)
+	}
 	l := b.lines[to]
 	if l == nil {
 		l = &line{}
@@ -123,6 +130,7 @@ func (b *Batches[Req, Resp]) add(to raft.ServerAddress, q question) error {
 		return api.Errorf(api.CodeThrottled, "%d bytes wait for broker %s: try again in a moment", l.bytes, to)
 	}
 	l.questions, l.bytes = append(l.questions, q), l.bytes+len(q.payload)
+	b.pending[to] += len(q.payload)
 	return nil
 }
 
@@ -169,6 +177,7 @@ func (b *Batches[Req, Resp]) send(to raft.ServerAddress, questions []question) {
 		payloads[i] = q.payload
 	}
 	answers, err := batch(b.method.Number).Call(ctx, b.peers, to, payloads)
+	b.release(to, payloads)
 	if err == nil && len(answers) != len(questions) {
 		err = fmt.Errorf("broker %s has %d answers to %d questions", to, len(answers), len(questions))
 	}
@@ -178,6 +187,18 @@ func (b *Batches[Req, Resp]) send(to raft.ServerAddress, questions []question) {
 		} else {
 			q.answer <- outcome{payload: answers[i]}
 		}
+	}
+}
+
+// release takes questions whose call has ended out of pending.
+func (b *Batches[Req, Resp]) release(to raft.ServerAddress, payloads [][]byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, p := range payloads {
+		b.pending[to] -= len(p)
+	}
+	if b.pending[to] == 0 {
+		delete(b.pending, to)
 	}
 }
 

@@ -125,3 +125,35 @@ func TestBatchesEnd(t *testing.T) {
 		}
 	})
 }
+
+// silentPeers answer no call.
+type silentPeers struct{ Peers }
+
+func (silentPeers) Call(ctx context.Context, _ raft.ServerAddress, _ transport.Method, _ []byte) ([]byte, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+// Questions stay in flight when their callers give up. They count until their call ends.
+func TestBytesInFlightAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBatches(lengths, silentPeers{}, time.Minute)
+		defer b.Close()
+		large := strings.Repeat("x", pendingBytes/8-100)
+		throttled := func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			_, err := b.Call(ctx, "1", large)
+			return api.CodeOf(err) == api.CodeThrottled
+		}
+		for i := range 9 {
+			if got := throttled(); got != (i == 8) {
+				t.Errorf("question %d: throttled: %t", i, got)
+			}
+		}
+		time.Sleep(time.Minute) // virtual time
+		if throttled() {
+			t.Error("throttled after all calls have ended")
+		}
+	})
+}

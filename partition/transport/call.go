@@ -122,28 +122,36 @@ func budget(ctx context.Context) uint32 {
 	return uint32(min(max(left, 1), math.MaxUint32))
 }
 
-// serveCall starts a call's handler, or refuses it when too many are running.
+// serveCall starts a call's handler, or refuses it when the running ones are too many or hold too many bytes.
 func (c *conn) serveCall(h header, payload []byte) {
 	handler := c.t.handler(Method(h.code))
 	if handler == nil {
 		c.refuseCall(h, codeNoHandler, ErrNoHandler)
 		return
 	}
+	size := len(payload)
+	if !c.served.admit(size, c.callBytesMax()) {
+		c.refuseCall(h, codeBusy, ErrBusy)
+		return
+	}
 	select {
 	case c.t.calls <- struct{}{}:
 	default:
+		c.served.requests.release(size)
 		c.refuseCall(h, codeBusy, ErrBusy)
 		return
 	}
 	ctx, cancel := c.callContext(h)
 	started := c.t.spawn(func() {
 		defer func() { <-c.t.calls }()
+		defer c.served.requests.release(size)
 		defer c.cancelServing(h.id)
 		defer cancel()
 		c.reply(ctx, h, func() ([]byte, error) { return handler(ctx, c.peer, payload) })
 	})
 	if !started {
 		<-c.t.calls
+		c.served.requests.release(size)
 		c.cancelServing(h.id)
 	}
 }
@@ -193,7 +201,10 @@ func (c *conn) reply(ctx context.Context, h header, run func() ([]byte, error)) 
 		f = errorFrame(h, codeHandler, re.Code, re.Text)
 	case len(result) > c.t.cfg.MaxFrameBytes:
 		f = errorFrame(h, codeTooLarge, 0, "")
+	case !c.served.replies.reserve(len(result), c.callBytesMax()):
+		f = errorFrame(h, codeReplyDropped, 0, errReplyDropped.Error())
 	default:
+		defer c.served.replies.release(len(result))
 		f = bytesFrame(header{kind: kindCallReply, id: h.id}, result)
 	}
 	_ = c.send(f, ctx.Done()) // a lost connection or a caller that gave up has nobody to tell

@@ -45,8 +45,9 @@ type conn struct {
 	// the cluster ID agreed on, "" while neither side knew one and they were not pledged to begin the same one
 	cluster string
 
-	out       window // what is in queue
-	loads     window // data of deferred entries that is not yet in queue
+	out       window    // what is in queue
+	loads     window    // data of deferred entries that is not yet in queue
+	served    callBytes // of the calls being handled
 	wake      chan struct{}
 	lazy      *time.Timer   // wakes the writer for lazy frames
 	done      chan struct{} // closed by fail

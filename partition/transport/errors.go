@@ -67,11 +67,13 @@ const (
 	codeHandler      uint16 = 6 // application code and text are the handler's
 	codeTooLarge     uint16 = 7
 	codeWrongServer  uint16 = 8
+	codeReplyDropped uint16 = 9 // the call was executed; older releases report the text
 )
 
 var codeErrors = map[uint16]error{
 	codeUnknownGroup: ErrUnknownGroup, codeBusy: ErrBusy, codeGroupClosed: ErrGroupClosed,
 	codeNoHandler: ErrNoHandler, codeTooLarge: ErrTooLarge, codeWrongServer: ErrWrongServer,
+	codeReplyDropped: errReplyDropped,
 }
 
 // remoteFailure turns an error frame into an error.
