@@ -20,7 +20,7 @@ SIM_TIME  ?= 1m
 RUNS      ?= 1
 # Packages that a run is about; for instance: make test PKGS=./raftlog/...
 PKGS      ?= ./...
-# For bench, for instance ARGS='-flags "--record-bytes 100"'; for bench-peers ARGS=-quick (see scripts/benchpeers/README.md).
+# For bench, for instance ARGS='-flags "--record-bytes 100"'; for bench-peers ARGS=-quick (see docs/performance.md).
 ARGS      ?=
 
 .DEFAULT_GOAL := help

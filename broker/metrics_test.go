@@ -237,7 +237,7 @@ func TestMetricsPortTaken(t *testing.T) {
 	b.Kill()
 }
 
-// TestMetricsDocumented: what is served is in the README, and what is in the README is served.
+// TestMetricsDocumented: the manual lists exactly the metrics that are served.
 func TestMetricsDocumented(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{Tune: withMetrics})
@@ -254,7 +254,7 @@ func TestMetricsDocumented(t *testing.T) {
 		Payload: &pb.ProduceRequest_Batch{Batch: batchOf(t, 0, "x")}}); err == nil {
 		t.Fatal("an append to a topic that does not exist was stored")
 	}
-	readme, err := os.ReadFile("metrics/README.md")
+	page, err := os.ReadFile("../docs/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -268,10 +268,9 @@ func TestMetricsDocumented(t *testing.T) {
 			served[name] = strings.HasPrefix(name, "flotilla_")
 		}
 	}
-	text := strings.ReplaceAll(string(readme), "`..._records_total`", "")
+	text := string(page)
 	for name, ours := range served {
-		short := strings.TrimSuffix(name, "records_total") + "bytes_total"
-		if ours && !strings.Contains(text, "`"+name+"`") && !strings.Contains(text, "`"+short+"`") {
+		if ours && !strings.Contains(text, "`"+name+"`") {
 			t.Errorf("%s is served and not documented", name)
 		}
 	}

@@ -2,8 +2,8 @@ package client
 
 import "github.com/flotilla-log/flotilla/proto/record"
 
-// Sizes and shares by which a producer decides about compression by itself. Measured with JSON in three replicas
-// (scripts/bench/README.md): batches that LZ4 makes three times smaller cost all processes together as much CPU as
+// Sizes and shares by which a producer decides about compression by itself. Measured with JSON in three
+// replicas: batches that LZ4 makes three times smaller cost all processes together as much CPU as
 // uncompressed ones, and a quarter of the bytes on disks and networks.
 const (
 	// autoCompressMin is the size from which on batches are compressed, in bytes. Disks write blocks of that size.

@@ -54,7 +54,7 @@ func testOffsetsOfAPartitionThatWent(t *testing.T) {
 	}
 }
 
-// TestFailedRewind: the loop of the README skips no records, although it does not look at the error.
+// TestFailedRewind: a transaction loop skips no records, even if it ignores the error of Rewind.
 func TestFailedRewind(t *testing.T) { synctest.Test(t, testFailedRewind) }
 
 func testFailedRewind(t *testing.T) {

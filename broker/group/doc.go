@@ -10,5 +10,5 @@
 //   - Coordinator serves members' calls on the partition's leader. It proposes events, waits for their outcome, and
 //     keeps the deadlines of sessions and phases. Deadlines are not replicated: a new leader starts them afresh.
 //
-// README.md has the states, the argument why a failover loses no commit and forces no rebalance, and the limits.
+// docs/architecture.md has the states and explains failover; docs/limits.md has the limits.
 package group

@@ -9,5 +9,5 @@
 //	push.go                 messages to endpoints by HTTP
 //	seek.go                 going back to a time or a snapshot
 //
-// The README says what is like Google's service, and what is not.
+// docs/protocols/pubsub.md says what is like Google's service, and what is not.
 package pubsub

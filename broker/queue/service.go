@@ -1,8 +1,8 @@
 // Package queue gives out the messages of a partition one by one, each to one worker at a time.
 //
 // Its state is part of the state machine of the partition that holds the messages (Machine), so it is on a quorum's
-// disks, and there is nothing to hand over when another broker leads. A Service is what runs on the leader. The README
-// says how a message passes through.
+// disks, and there is nothing to hand over when another broker leads. A Service is what runs on the leader.
+// docs/architecture.md says how a message passes through.
 package queue
 
 import (

@@ -2,8 +2,8 @@
 // closes them, and deletes their files. Where one of them leads its partition, it does what a leader owes the cluster.
 // It finds replicas that are damaged, or differ from the others, and has them rebuilt.
 //
-// A Manager compares the metadata with what is here, and has a Replica for each partition. The README says which file
-// does what.
+// A Manager compares the metadata with what is here, and has a Replica for each partition. A replica that fails is
+// reopened after 1 s to 1 min. A corrupt one is quarantined, and rebuilt under another server ID.
 package replicas
 
 import (

@@ -9,5 +9,5 @@
 //	queues.go, attributes.go   actions on queues, and what their attributes are here
 //	messages.go, message.go    actions on messages, and what a message is in the log
 //
-// The README says what is like SQS, and what is not.
+// docs/protocols/sqs.md says what is like SQS, and what is not.
 package sqs

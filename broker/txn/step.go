@@ -152,7 +152,7 @@ func (s *step) fits(add []Participant) bool {
 	return true
 }
 
-// end answers by the table of KIP-890 (see README.md), in which a client is right with its current identity, or with
+// end answers by the KIP-890 table in docs/architecture.md: a client is right with its current identity, or with
 // its previous one if it repeats a request.
 func (s *step) end(e *End) {
 	p, who := s.p, identity{e.ProducerID, e.Epoch}

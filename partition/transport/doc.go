@@ -15,7 +15,7 @@
 //   - catch-up: AppendEntries to followers that are far behind, at a bounded rate (see catchup.go).
 //
 // A large append therefore never delays a heartbeat or a vote, nor a replica that is being built a live append.
-// README.md beside this file has the wire format.
+// partition/README.md has the wire format.
 //
 // # Bounds
 //

@@ -116,7 +116,7 @@ func (r *report) write(w io.Writer, candidates []string) {
 	}
 }
 
-// short prints what the project's README shows: medians, and without what is derived from other rows, but for one row
+// short prints a summary: medians, and without what is derived from other rows, but for one row
 // about CPU.
 func (r *report) short(w io.Writer, candidates []string) {
 	fmt.Fprintf(w, "| | unit | %s |\n|%s\n", strings.Join(candidates, " | "), strings.Repeat("---|", 2+len(candidates)))

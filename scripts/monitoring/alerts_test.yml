@@ -46,7 +46,7 @@ tests:
           - exp_labels: {severity: warning, job: f, consumergroup: billing, topic: orders}
             exp_annotations:
               summary: "group billing is 15m 0s behind in topic orders"
-              runbook_url: https://github.com/flotilla-log/flotilla/blob/main/scripts/monitoring/README.md#flotillagroupbehind
+              runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillagroupbehind
   - interval: 1h
     name: the background check does not get through
     input_series:

@@ -7,9 +7,9 @@ import (
 )
 
 // scenarios are schedules with a name. Most of them would show a bug again that was found once, by the simulation, by
-// scripts/chaos or by a test. The others have faults that a change of the write path must survive. The README says
-// which is which. The seed of a schedule without one is its place in this list (TestScenarios), so new schedules come
-// last.
+// scripts/chaos or by a test. The others have faults that a change of the write path must survive.
+//
+// The seed of a schedule without one is its place in this list (TestScenarios), so new schedules come last.
 var scenarios = []Plan{
 	scenario("wipe-leader", fast, Step{At: 500 * milli, Fault: "wipe", Victim: "leader:2", For: 100 * milli}),
 	// A producer in backoff with a batch that has lingered long enough: time stands still if it spins.

@@ -1,4 +1,4 @@
-"""confluent-kafka (librdkafka): the verbs of ../README.md."""
+"""confluent-kafka (librdkafka): the verbs of docs/testing.md."""
 import time
 import confluent_kafka as ck
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions as GroupOffsets, Producer, TopicCollection, TopicPartition
