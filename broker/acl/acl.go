@@ -2,7 +2,9 @@
 //
 //	acl.go     entries and filters
 //	rules.go   the decision
-//	guard.go   a decorator around api.Broker that asks for it, for all front ends alike; guardtxn.go: transactions
+//	host.go    how hosts are compared
+//	guard.go   a decorator around api.Broker that asks for it, for all front ends alike; guardtxn.go: transactions;
+//	           guardwait.go: calls that wait
 package acl
 
 import (
@@ -42,7 +44,7 @@ func Check(a api.ACL) error {
 // Matches says whether a filter selects an entry.
 func Matches(f api.ACLFilter, a api.ACL) bool {
 	return (f.Type == api.ResourceAny || f.Type == a.Type) && matchesName(f, a) &&
-		(f.Principal == nil || *f.Principal == a.Principal) && (f.Host == nil || *f.Host == a.Host) &&
+		(f.Principal == nil || *f.Principal == a.Principal) && (f.Host == nil || sameHost(*f.Host, a.Host)) &&
 		(f.Operation == api.OpAny || f.Operation == a.Operation) &&
 		(f.Permission == api.PermissionAny || f.Permission == a.Permission)
 }

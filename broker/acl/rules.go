@@ -23,7 +23,7 @@ type patterns struct {
 // entry is what an ACL says about the resources that its name covers.
 type entry struct {
 	who  api.Principal
-	host string
+	host hostPattern
 	op   api.Operation
 	deny bool
 }
@@ -47,7 +47,7 @@ func NewRules(acls []api.ACL, supers []api.Principal) *Rules {
 			to = r.types[a.Type].prefixed
 		}
 		to[a.Name] = append(to[a.Name],
-			entry{api.Principal{Type: kind, Name: name}, a.Host, a.Operation, a.Permission == api.Deny})
+			entry{api.Principal{Type: kind, Name: name}, parseHost(a.Host), a.Operation, a.Permission == api.Deny})
 	}
 	for i := range r.types {
 		seen := map[int]bool{}
@@ -62,7 +62,7 @@ func NewRules(acls []api.ACL, supers []api.Principal) *Rules {
 var everybody = api.Principal{Type: api.UserPrincipal, Name: all}
 
 func (e *entry) concerns(who api.Principal, host string) bool {
-	return (e.who == who || e.who == everybody) && (e.host == all || e.host == host)
+	return (e.who == who || e.who == everybody) && e.host.covers(host)
 }
 
 // implies says whether whoever may do e.op may do op, too. What is denied implies nothing.

@@ -75,6 +75,9 @@ func Check(c *api.QuotaChange) error {
 
 // Matches says whether a filter selects an entity.
 func Matches(f api.QuotaFilter, e api.QuotaEntity) bool {
+	if addr, err := netip.ParseAddr(f.IP.Name); err == nil {
+		f.IP.Name = addressName(addr)
+	}
 	none := api.QuotaName{}
 	for _, part := range []struct {
 		want api.QuotaMatch
