@@ -117,38 +117,6 @@ func (g *guard) AppendAsync(ctx context.Context, req api.AppendRequest, done fun
 	g.next.AppendAsync(ctx, req, done)
 }
 
-// Fetch leaves out partitions that the caller may not read, and answers at once if there are any.
-func (g *guard) Fetch(ctx context.Context, req api.FetchRequest) ([]api.FetchResult, error) {
-	refused := func(p api.FetchPartition) bool { return !g.may(api.OpRead, api.ResourceTopic, p.Topic) }
-	if !slices.ContainsFunc(req.Partitions, refused) {
-		return g.next.Fetch(ctx, req)
-	}
-	// The rules may change meanwhile, so they are asked once for each partition.
-	all, errs := req.Partitions, make([]error, len(req.Partitions))
-	req.Partitions, req.MaxWait = nil, 0
-	for i, p := range all {
-		if errs[i] = g.topic(api.OpRead, p.Topic); errs[i] == nil {
-			req.Partitions = append(req.Partitions, p)
-		}
-	}
-	var results []api.FetchResult
-	if len(req.Partitions) > 0 {
-		var err error
-		if results, err = g.next.Fetch(ctx, req); err != nil {
-			return nil, err
-		}
-	}
-	out := make([]api.FetchResult, len(all))
-	for i, p := range all {
-		if errs[i] != nil {
-			out[i] = api.FetchResult{TopicPartition: p.TopicPartition, Err: errs[i]}
-		} else if len(results) > 0 {
-			out[i], results = results[0], results[1:]
-		}
-	}
-	return out, nil
-}
-
 func (g *guard) ListOffset(ctx context.Context, tp api.TopicPartition, pos api.Position) (api.ListedOffset, error) {
 	return checked(g.topic(api.OpDescribe, tp.Topic),
 		func() (api.ListedOffset, error) { return g.next.ListOffset(ctx, tp, pos) })
@@ -156,11 +124,6 @@ func (g *guard) ListOffset(ctx context.Context, tp api.TopicPartition, pos api.P
 
 func (g *guard) AppendAnywhere(ctx context.Context, req api.AppendRequest) (api.AppendResult, error) {
 	return checked(g.appends(&req), func() (api.AppendResult, error) { return g.next.AppendAnywhere(ctx, req) })
-}
-
-func (g *guard) FetchAnywhere(ctx context.Context, req api.FetchAnywhereRequest) (api.FetchResult, error) {
-	return checked(g.topic(api.OpRead, req.Topic),
-		func() (api.FetchResult, error) { return g.next.FetchAnywhere(ctx, req) })
 }
 
 func (g *guard) ListOffsetAnywhere(
@@ -206,39 +169,11 @@ func (g *guard) FindCoordinator(ctx context.Context, group string) (api.Endpoint
 		func() (api.Endpoint, error) { return g.next.FindCoordinator(ctx, group) })
 }
 
-func (g *guard) JoinGroup(ctx context.Context, req api.JoinRequest) (api.JoinResult, error) {
-	return checked(g.group(api.OpRead, req.Group), func() (api.JoinResult, error) { return g.next.JoinGroup(ctx, req) })
-}
-
-func (g *guard) SyncGroup(ctx context.Context, req api.SyncRequest) (api.SyncResult, error) {
-	return checked(g.group(api.OpRead, req.Group), func() (api.SyncResult, error) { return g.next.SyncGroup(ctx, req) })
-}
-
-// JoinAndSync tells of the partitions of the topics, so the caller must be able to see these, as with KIP-848.
-func (g *guard) JoinAndSync(ctx context.Context, req api.NativeJoinRequest) (api.NativeJoinResult, error) {
-	err := g.group(api.OpRead, req.Group)
-	for i := 0; i < len(req.Topics) && err == nil; i++ {
-		err = g.topic(api.OpDescribe, req.Topics[i])
-	}
-	return checked(err, func() (api.NativeJoinResult, error) { return g.next.JoinAndSync(ctx, req) })
-}
-
 func (g *guard) Heartbeat(ctx context.Context, m api.MemberRef) error {
 	if err := g.group(api.OpRead, m.Group); err != nil {
 		return err
 	}
 	return g.next.Heartbeat(ctx, m)
-}
-
-// ConsumerHeartbeat wants the right to see each topic that is named. A regular expression matches only topics that the
-// caller may see.
-func (g *guard) ConsumerHeartbeat(ctx context.Context, req api.ConsumerHeartbeat) (api.ConsumerPlace, error) {
-	err := g.group(api.OpRead, req.Group)
-	for i := 0; i < len(req.Topics) && err == nil; i++ {
-		err = g.topic(api.OpDescribe, req.Topics[i])
-	}
-	req.Principal = g.who.Principal
-	return checked(err, func() (api.ConsumerPlace, error) { return g.next.ConsumerHeartbeat(ctx, req) })
 }
 
 // CheckMember is a part of reading offsets.
@@ -480,11 +415,6 @@ func (g *guard) subscriber(op api.Operation, q api.QueueRef) error {
 	return err
 }
 
-func (g *guard) ReceiveMessages(ctx context.Context, req api.ReceiveRequest) ([]api.Delivery, error) {
-	return checked(g.subscriber(api.OpRead, req.QueueRef),
-		func() ([]api.Delivery, error) { return g.next.ReceiveMessages(ctx, req) })
-}
-
 func (g *guard) SettleMessages(ctx context.Context, q api.QueueRef, list []api.Settlement) ([]error, error) {
 	return checked(g.subscriber(api.OpRead, q), func() ([]error, error) { return g.next.SettleMessages(ctx, q, list) })
 }
@@ -492,11 +422,6 @@ func (g *guard) SettleMessages(ctx context.Context, q api.QueueRef, list []api.S
 func (g *guard) CountMessages(ctx context.Context, q api.QueueRef) (api.QueueCounts, error) {
 	return checked(g.topic(api.OpDescribe, q.Queue),
 		func() (api.QueueCounts, error) { return g.next.CountMessages(ctx, q) })
-}
-
-func (g *guard) BrowseMessages(ctx context.Context, req api.BrowseRequest) ([]api.Delivery, error) {
-	return checked(g.subscriber(api.OpRead, req.QueueRef),
-		func() ([]api.Delivery, error) { return g.next.BrowseMessages(ctx, req) })
 }
 
 // PurgeQueue asks for the same as DeleteRecords, and for the subscription if it has a name.
@@ -562,31 +487,6 @@ func (g *guard) ListSubscriptions(ctx context.Context) ([]api.SubscriptionDescri
 	}
 	return slices.DeleteFunc(list,
 		func(s api.SubscriptionDescription) bool { return !g.may(api.OpDescribe, api.ResourceGroup, s.Name) }), err
-}
-
-func (g *guard) ReceiveShared(ctx context.Context, req api.SharedRequest) (api.SharedMessages, error) {
-	if err := g.group(api.OpRead, req.Group); err != nil {
-		return api.SharedMessages{}, err
-	}
-	var refused []api.SharedPartition
-	var allowed []api.TopicPartition
-	for _, tp := range req.Partitions {
-		if err := g.topic(api.OpRead, tp.Topic); err != nil {
-			refused = append(refused, api.SharedPartition{TopicPartition: tp, Err: err})
-		} else {
-			allowed = append(allowed, tp)
-		}
-	}
-	if len(refused) > 0 {
-		req.Wait = 0
-	}
-	if len(allowed) == 0 && len(refused) > 0 {
-		return api.SharedMessages{Partitions: refused}, nil
-	}
-	req.Partitions = allowed
-	out, err := g.next.ReceiveShared(ctx, req)
-	out.Partitions = append(out.Partitions, refused...)
-	return out, err
 }
 
 func (g *guard) SharePositions(ctx context.Context, group string) ([]api.SharePosition, error) {
