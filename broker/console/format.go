@@ -119,15 +119,3 @@ func joinIDs(ids []api.BrokerID) string {
 	}
 	return strings.Join(s, ", ")
 }
-
-// command is a line for a shell that calls flotilla.
-func command(words ...string) string {
-	out := []string{"flotilla"}
-	for _, w := range words {
-		if w == "" || strings.Trim(w, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.,:/=@%+") != "" {
-			w = "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
-		}
-		out = append(out, w)
-	}
-	return strings.Join(out, " ")
-}

@@ -77,7 +77,7 @@ func (a *app) reportError(cmd *cobra.Command, err error, code int) {
 		fmt.Fprintln(a.stderr, "flotilla: interrupted")
 		return
 	}
-	fmt.Fprintf(a.stderr, "flotilla: %s\n", strings.TrimSpace(err.Error()))
+	fmt.Fprintf(a.stderr, "flotilla: %s\n", printableLines(strings.TrimSpace(err.Error())))
 	if code == exitUsage {
 		fmt.Fprintf(a.stderr, "Run '%s --help' for usage.\n", cmd.CommandPath())
 	}

@@ -23,6 +23,8 @@ type (
 		// FeatureLevelHeldBy are the brokers that have to be upgraded before the level rises.
 		FeatureLevel       int32   `json:"featureLevel"`
 		FeatureLevelHeldBy []int32 `json:"featureLevelHeldBy,omitempty"`
+		// Warnings do not affect healthy.
+		Warnings []string `json:"warnings,omitempty"`
 	}
 	brokerJSON struct {
 		ID            int32  `json:"id"`
@@ -78,9 +80,9 @@ func writeCluster(w io.Writer, c *clusterJSON) {
 		writeClusterProblems(w, c)
 		return
 	}
-	fmt.Fprintf(w, "cluster %s, %s, %s, %s, controller %s\n", dash(c.ClusterID), count(len(c.Brokers), "broker"),
+	printf(w, "cluster %s, %s, %s, %s, controller %s\n", dash(c.ClusterID), count(len(c.Brokers), "broker"),
 		count(int(c.Topics), "topic"), count(int(c.Partitions), "partition"), brokerName(c.Controller))
-	fmt.Fprintf(w, "feature level %d%s\n", c.FeatureLevel, heldBy(c.FeatureLevelHeldBy))
+	printf(w, "feature level %d%s\n", c.FeatureLevel, heldBy(c.FeatureLevelHeldBy))
 	t := newTable("BROKER", "STATE", "REPLICAS", "LEADERS", "ROLES", "RACK", "CLIENTS", "KAFKA", "PEERS",
 		"GOSSIP", "VERSION")
 	for _, b := range c.Brokers {
@@ -88,6 +90,9 @@ func writeCluster(w io.Writer, c *clusterJSON) {
 			b.PeerAddress, b.GossipAddress, dash(b.Version))
 	}
 	t.write(w)
+	for _, warning := range c.Warnings {
+		printf(w, "warning: %s\n", warning)
+	}
 	writeClusterProblems(w, c)
 }
 
@@ -98,7 +103,7 @@ func writeClusterProblems(w io.Writer, c *clusterJSON) {
 	}
 	fmt.Fprintln(w, count(len(c.Problems), "problem")+":")
 	for _, p := range c.Problems {
-		fmt.Fprintf(w, "  %s\n",
+		printf(w, "  %s\n",
 			client.PartitionProblem{TopicPartition: client.TopicPartition{Topic: p.Topic, Partition: p.Partition},
 				Problem: p.Problem})
 	}
@@ -148,7 +153,7 @@ func writeRebalance(w io.Writer, r *rebalanceJSON) {
 		}
 		t.write(w)
 	}
-	fmt.Fprintf(w, "%s and %s", count(len(r.Moves), "replica move"), count(int(r.LeaderTransfers), "leader transfer"))
+	printf(w, "%s and %s", count(len(r.Moves), "replica move"), count(int(r.LeaderTransfers), "leader transfer"))
 	if r.DryRun {
 		fmt.Fprint(w, "; nothing was changed (dry run)")
 	}

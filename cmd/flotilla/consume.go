@@ -385,7 +385,7 @@ func (a *app) newRecordWriter(format string) (*recordWriter, error) {
 	case format == "":
 		format = `%s\n`
 	}
-	f, err := compileFormat(format)
+	f, err := compileFormatFor(format, a.output == outputText && isTerminal(a.stdout))
 	if err != nil {
 		return nil, usageErrorf("--format: %w", err)
 	}

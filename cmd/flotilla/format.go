@@ -33,8 +33,8 @@ const formatHelp = `  %s  value            %S  length of the value (-1: null)   
 // recordFormat is a compiled format string: appenders called in order.
 type recordFormat []func(dst []byte, r *consumed) []byte
 
-// compileFormat understands kcat's format strings.
-func compileFormat(format string) (recordFormat, error) {
+// compileFormatFor understands kcat's format strings. For a terminal, keys, values and headers are escaped.
+func compileFormatFor(format string, terminal bool) (recordFormat, error) {
 	var f recordFormat
 	for format != "" {
 		i := strings.IndexByte(format, '%')
@@ -57,6 +57,9 @@ func compileFormat(format string) (recordFormat, error) {
 		if !ok {
 			r, _ := utf8.DecodeRuneInString(format[1:])
 			return nil, fmt.Errorf("unknown %%%c; known are:\n%s", r, formatHelp)
+		}
+		if terminal && strings.IndexByte("ksh", format[1]) >= 0 {
+			verb = printableVerb(verb)
 		}
 		f = append(f, verb)
 		format = format[2:]

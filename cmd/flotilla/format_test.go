@@ -30,7 +30,7 @@ func TestFormat(t *testing.T) {
 		{``, sampleRecord(), ""},
 		{`plain`, sampleRecord(), "plain"},
 	} {
-		f, err := compileFormat(c.format)
+		f, err := compileFormatFor(c.format, false)
 		if err != nil {
 			t.Errorf("%s: %v", c.format, err)
 			continue
@@ -46,7 +46,7 @@ func TestFormatErrors(t *testing.T) {
 		`%`: "single %", `%q`: "unknown %q", `%é`: "unknown %é", `a\`: "single backslash", `\q`: `unknown escape \q`,
 		`\x1`: "two hexadecimal digits", `\xzz`: "two hexadecimal digits",
 	} {
-		if _, err := compileFormat(format); err == nil || !strings.Contains(err.Error(), says) {
+		if _, err := compileFormatFor(format, false); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v, want %q", format, err, says)
 		}
 	}
@@ -58,7 +58,7 @@ func FuzzFormat(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, format string) {
-		compiled, err := compileFormat(format)
+		compiled, err := compileFormatFor(format, false)
 		if err != nil {
 			return
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -116,7 +115,7 @@ elsewhere it needs --yes.`,
 				}
 				return a.emit(struct {
 					Deleted string `json:"deleted"`
-				}{args[0]}, func(w io.Writer) { fmt.Fprintf(w, "deleted group %s\n", args[0]) })
+				}{args[0]}, func(w io.Writer) { printf(w, "deleted group %s\n", args[0]) })
 			})
 		},
 	}

@@ -70,7 +70,7 @@ func writeGroupList(w io.Writer, groups []groupSummaryJSON) {
 }
 
 func writeGroup(w io.Writer, g *groupJSON) {
-	fmt.Fprintf(w, "group %s, %s, generation %d, strategy %s, coordinator %s\n", g.Group, g.State, g.Generation,
+	printf(w, "group %s, %s, generation %d, strategy %s, coordinator %s\n", g.Group, g.State, g.Generation,
 		dash(g.Strategy), dash(g.Coordinator))
 	if len(g.Members) > 0 {
 		members := newTable("MEMBER", "INSTANCE", "CLIENT", "HOST", "PARTITIONS")

@@ -52,9 +52,9 @@ func (a *app) runHealth(ctx context.Context) error {
 	}
 	err := a.emit(all, func(w io.Writer) {
 		for _, h := range all {
-			fmt.Fprintf(w, "%s %s", h.Broker, h.Status)
+			printf(w, "%s %s", h.Broker, h.Status)
 			if why := h.Error + h.Reason; why != "" {
-				fmt.Fprintf(w, " (%s)", why)
+				printf(w, " (%s)", why)
 			}
 			fmt.Fprintln(w)
 		}

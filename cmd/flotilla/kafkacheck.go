@@ -64,7 +64,7 @@ func writeKafkaReport(w io.Writer, addr string, r *kafkaReport) {
 	for _, t := range r.Topics {
 		partitions += t.partitions
 	}
-	fmt.Fprintf(
+	printf(
 		w,
 		"Kafka at %s: brokers: %d, topics: %d with %d partitions, groups: %d\n",
 		addr,
@@ -74,7 +74,7 @@ func writeKafkaReport(w io.Writer, addr string, r *kafkaReport) {
 		len(r.Groups),
 	)
 	for _, name := range slices.Sorted(maps.Keys(r.Features)) {
-		fmt.Fprintf(w, "  %s %d\n", name, r.Features[name])
+		printf(w, "  %s %d\n", name, r.Features[name])
 	}
 	titles := map[string]string{
 		findingMissing: "Flotilla does not have",
@@ -85,26 +85,26 @@ func writeKafkaReport(w io.Writer, addr string, r *kafkaReport) {
 	for _, f := range r.Findings {
 		if f.Kind != kind {
 			kind = f.Kind
-			fmt.Fprintf(w, "\n%s:\n", titles[kind])
+			printf(w, "\n%s:\n", titles[kind])
 		}
 		about := ""
 		if len(f.Topics) > 0 {
 			about = "topic " + some(f.Topics) + ": "
 		}
-		fmt.Fprintf(w, "- %s%s\n    -> %s\n", about, f.What, f.Do)
+		printf(w, "- %s%s\n    -> %s\n", about, f.What, f.Do)
 	}
 	if len(r.Findings) == 0 {
 		fmt.Fprintln(w, "\nNothing will be different.")
 	}
 	if len(r.LeaveOut) > 0 {
-		fmt.Fprintf(
+		printf(
 			w,
 			"\nFor MirrorMaker, which would copy settings that are refused:\n  config.properties.exclude=%s\n",
 			strings.Join(mirrorExcludes(r.LeaveOut), ","),
 		)
 	}
 	for _, u := range r.Unread {
-		fmt.Fprintf(w, "\nnot read: %s\n", u)
+		printf(w, "\nnot read: %s\n", u)
 	}
 }
 

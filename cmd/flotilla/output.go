@@ -60,11 +60,11 @@ func (a *app) emit(v any, text func(w io.Writer)) error {
 	}
 	var buf bytes.Buffer
 	text(&buf)
-	_, err := a.stdout.Write(buf.Bytes())
+	_, err := io.WriteString(a.stdout, printableLines(buf.String()))
 	return err
 }
 
-// table is text in columns.
+// table is text in columns. Cells are escaped, so each row is one line.
 type table struct {
 	rows [][]string
 }
@@ -74,7 +74,7 @@ func newTable(header ...string) *table { return &table{rows: [][]string{header}}
 func (t *table) row(cells ...any) {
 	row := make([]string, len(cells))
 	for i, c := range cells {
-		row[i] = fmt.Sprint(c)
+		row[i] = printable(fmt.Sprint(c))
 	}
 	t.rows = append(t.rows, row)
 }

@@ -171,7 +171,7 @@ func (r *produceRun) reject(number int, why error) {
 	if r.skip && r.rejected > rejectionsShown {
 		return
 	}
-	fmt.Fprintf(r.stderr, "line %d: %v\n", number, why)
+	printf(r.stderr, "line %d: %v\n", number, why)
 	if r.skip && r.rejected == rejectionsShown {
 		fmt.Fprintln(r.stderr, "further rejected lines are only counted")
 	}

@@ -114,10 +114,10 @@ func (a *app) createQueue(ctx context.Context, spec client.TopicSpec, dead strin
 			return err
 		}
 		err = a.emit(topicToJSON(&t), func(w io.Writer) {
-			fmt.Fprintf(w, "created queue %s: %s, replication factor %d", t.Topic, count(len(t.Partitions), "partition"),
+			printf(w, "created queue %s: %s, replication factor %d", t.Topic, count(len(t.Partitions), "partition"),
 				t.ReplicationFactor)
 			if dead != "none" {
-				fmt.Fprintf(w, "; dead letters go to %s", dead)
+				printf(w, "; dead letters go to %s", dead)
 			}
 			fmt.Fprintln(w)
 		})
@@ -197,7 +197,7 @@ func (a *app) send(ctx context.Context, queue string, values []string, key strin
 			Queue string `json:"queue"`
 			Sent  int    `json:"sent"`
 		}{queue, len(messages)},
-			func(w io.Writer) { fmt.Fprintf(w, "sent %s to %s\n", count(len(messages), "message"), queue) })
+			func(w io.Writer) { printf(w, "sent %s to %s\n", count(len(messages), "message"), queue) })
 	})
 }
 
@@ -396,7 +396,7 @@ func (a *app) work(ctx context.Context, queue string, program []string, o receiv
 			return client.Reject(fmt.Errorf("%s has rejected it", program[0]))
 		}
 		if err != nil {
-			fmt.Fprintf(a.stderr, "flotilla: partition %d, offset %d, delivery %d: %v\n", m.Partition, m.Offset,
+			printf(a.stderr, "flotilla: partition %d, offset %d, delivery %d: %v\n", m.Partition, m.Offset,
 				m.Deliveries, err)
 		}
 		return errors.Join(err, writeErr)
@@ -549,7 +549,7 @@ elsewhere it needs --yes.`,
 				}
 				return a.emit(struct {
 					Purged string `json:"purged"`
-				}{args[0]}, func(w io.Writer) { fmt.Fprintf(w, "purged %s\n", args[0]) })
+				}{args[0]}, func(w io.Writer) { printf(w, "purged %s\n", args[0]) })
 			})
 		},
 	}
@@ -580,7 +580,7 @@ dead-letter topic of its own need --allow.`,
 				n, err := q.Redrive(cmd.Context(), allowed...)
 				return errors.Join(err, a.emit(struct {
 					Sent int `json:"sent"`
-				}{n}, func(w io.Writer) { fmt.Fprintf(w, "sent %s back\n", count(n, "message")) }))
+				}{n}, func(w io.Writer) { printf(w, "sent %s back\n", count(n, "message")) }))
 			})
 		},
 	}
@@ -668,7 +668,7 @@ does not set is as its topic says. It has the same settings in all queues.`,
 				}
 				return a.emit(struct {
 					Subscription string `json:"subscription"`
-				}{args[1]}, func(w io.Writer) { fmt.Fprintf(w, "subscription %s of %s is set up\n", args[1], args[0]) })
+				}{args[1]}, func(w io.Writer) { printf(w, "subscription %s of %s is set up\n", args[1], args[0]) })
 			})
 		},
 	}
@@ -751,7 +751,7 @@ more must go. On a terminal it asks, elsewhere it needs --yes.`,
 				}
 				return a.emit(struct {
 					Dropped string `json:"dropped"`
-				}{args[1]}, func(w io.Writer) { fmt.Fprintf(w, "removed subscription %s of %s\n", args[1], args[0]) })
+				}{args[1]}, func(w io.Writer) { printf(w, "removed subscription %s of %s\n", args[1], args[0]) })
 			})
 		},
 	}

@@ -54,7 +54,7 @@ are furthest behind. Rates are means of 5 seconds. Where the output is no termin
 					if t.fit(height); err == nil {
 						t.write(&page)
 					} else {
-						fmt.Fprintf(&page, "%v\n", err)
+						printf(&page, "%v\n", err)
 					}
 					if _, err := a.stdout.Write(screenful(page.Bytes(), height)); err != nil {
 						return err
@@ -226,11 +226,11 @@ func (t *topJSON) write(w io.Writer) {
 	if !t.Cluster.healthy() {
 		state = "NOT HEALTHY, see 'flotilla cluster status'"
 	}
-	fmt.Fprintf(w, "%s, %s, %s: %s\n", count(len(t.Cluster.Brokers), "broker"),
+	printf(w, "%s, %s, %s: %s\n", count(len(t.Cluster.Brokers), "broker"),
 		count(int(t.Cluster.Topics), "topic"), count(int(t.Cluster.Partitions), "partition"), state)
-	fmt.Fprintf(w, "produced %s (%s records/s), consumed %s (%s records/s)\n", rate(t.ProducedBytes),
+	printf(w, "produced %s (%s records/s), consumed %s (%s records/s)\n", rate(t.ProducedBytes),
 		humanize.Comma(t.ProducedRecords), rate(t.ConsumedBytes), humanize.Comma(t.ConsumedRecords))
-	fmt.Fprintf(w, "stored on a quorum within %v (99 %%), refused %d/s\n\n",
+	printf(w, "stored on a quorum within %v (99 %%), refused %d/s\n\n",
 		time.Duration(t.AppendTimeUs)*time.Microsecond, t.Refusals)
 	brokers := newTable("BROKER", "STATE", "LEADERS", "REPLICAS", "IN", "OUT", "DISK FREE")
 	for i, b := range t.Cluster.Brokers {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"io"
 	"time"
 
@@ -78,7 +77,7 @@ longer than its timeout is aborted anyway. On a terminal it asks, elsewhere it n
 				}
 				return a.emit(struct {
 					Aborted string `json:"aborted"`
-				}{args[0]}, func(w io.Writer) { fmt.Fprintf(w, "aborted the transaction of %s\n", args[0]) })
+				}{args[0]}, func(w io.Writer) { printf(w, "aborted the transaction of %s\n", args[0]) })
 			})
 		},
 	}
@@ -128,9 +127,9 @@ func writeTransactions(w io.Writer, list []transactionJSON) {
 }
 
 func writeTransaction(w io.Writer, d *transactionJSON) {
-	fmt.Fprintf(w, "transactional ID %s, %s, producer %d with epoch %d, coordinator %s\n", d.TransactionalID, d.State,
+	printf(w, "transactional ID %s, %s, producer %d with epoch %d, coordinator %s\n", d.TransactionalID, d.State,
 		d.ProducerID, d.ProducerEpoch, brokerName(d.Coordinator))
-	fmt.Fprintf(w, "transactions may take %s; the present one began: %s\n", time.Duration(d.TimeoutMs)*time.Millisecond,
+	printf(w, "transactions may take %s; the present one began: %s\n", time.Duration(d.TimeoutMs)*time.Millisecond,
 		since(d.BeganMs))
-	fmt.Fprintf(w, "partitions: %s\n", compactPartitions(d.Partitions))
+	printf(w, "partitions: %s\n", compactPartitions(d.Partitions))
 }
