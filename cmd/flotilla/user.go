@@ -83,7 +83,7 @@ users of the machine could see that. The brokers get what the password can be ch
 					ID     string `json:"access_key_id"`
 					Secret string `json:"secret_access_key"`
 				}{args[0], secret}, func(w io.Writer) {
-					fmt.Fprintf(w, "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", args[0], secret)
+					printf(w, "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", args[0], secret)
 				})
 			})
 		},
@@ -91,19 +91,6 @@ users of the machine could see that. The brokers get what the password can be ch
 	cmd.Flags().BoolVar(&key, "secret-key", false, "print the user's keys for SDKs of AWS")
 	cliOnly(cmd, "secret-key")
 	return cmd
-}
-
-func (a *app) userDeleteCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:     "delete NAME",
-		Short:   "Delete a user",
-		Long:    "Delete a user, who cannot log in any more. What it has open ends within a second or two.",
-		Example: "  flotilla user delete alice",
-		Args:    exactArgs("NAME"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withAdmin(func(admin *client.Admin) error { return admin.DeleteUser(cmd.Context(), args[0]) })
-		},
-	}
 }
 
 // passwordMax is the longest password, in bytes.
