@@ -125,6 +125,7 @@ func (b *Broker) Status(ctx context.Context) (api.ClusterStatus, error) {
 			api.ClusterProblem("the metadata group has no leader: topics and assignments cannot change"))
 	}
 	st.Problems = slices.Concat(st.Problems, controller.GroupProblems(v, servers), b.problems(ctx, v))
+	st.Warnings = b.pushWarnings(v.State)
 	return st, nil
 }
 

@@ -3,6 +3,8 @@ package broker
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -26,7 +28,8 @@ func (b *Broker) callerAsPushOwner(ctx context.Context) *metadata.PushOwner {
 		return nil
 	}
 	name := c.Principal.Name
-	return &metadata.PushOwner{User: name, Host: c.Host, Registered: b.node.State().Users[name] != nil}
+	registered := b.node.State().Users[name] != nil || api.CheckSession(ctx) != nil // it may just have been deleted
+	return &metadata.PushOwner{User: name, Host: c.Host, Registered: registered}
 }
 
 // setsPushOwner reports whether a request makes its caller the owner. A request that replaces all settings repeats the
@@ -71,4 +74,34 @@ func (b *Broker) pushPaused(s *metadata.State, subscription, topic string) strin
 		return fmt.Sprintf("its owner %q may not alter the cluster", who)
 	}
 	return ""
+}
+
+// pushWarningsMax bounds the subscriptions that the cluster's status lists.
+const pushWarningsMax = 1000
+
+// pushWarnings lists the push subscriptions that are paused, and then those without an owner. They are not problems of
+// the cluster: a revoked permission must not hold up a rolling restart.
+func (b *Broker) pushWarnings(s *metadata.State) []string {
+	if !b.guarded() {
+		return nil
+	}
+	var paused, unowned []string
+	for _, name := range slices.Sorted(maps.Keys(s.GroupSettings)) {
+		set := s.GroupSettings[name]
+		topic := s.SubscribedTopic(set[api.SubscriptionTopic])
+		if set[api.PushEndpoint] == "" || set[api.SubscriptionDetached] != "" || topic == "" {
+			continue
+		}
+		if _, owned := s.PushOwners[name]; !owned {
+			unowned = append(unowned, fmt.Sprintf("push subscription %q has no recorded owner, so ACLs do not apply to it; "+
+				"set its push configuration again as the intended owner", name))
+		} else if reason := b.pushPaused(s, name, topic); reason != "" {
+			paused = append(paused, fmt.Sprintf("push subscription %q is paused: %s", name, reason))
+		}
+	}
+	all := slices.Concat(paused, unowned)
+	if more := len(all) - pushWarningsMax; more > 0 {
+		return append(all[:pushWarningsMax], fmt.Sprintf("%d more push subscriptions are paused or have no owner", more))
+	}
+	return all
 }

@@ -78,6 +78,18 @@ func (p *adasPush) wantPaused(reason string) {
 	if pushed || d.PushPaused != `its owner "User:ada" `+reason || sub.GetState() != pb.Subscription_RESOURCE_ERROR {
 		p.t.Fatalf("pushed: %t, reason: %q, state: %s", pushed, d.PushPaused, sub.GetState())
 	}
+	p.wantWarning(`push subscription "billing" is paused: ` + d.PushPaused)
+}
+
+func (p *adasPush) wantWarning(prefix string) {
+	p.t.Helper()
+	p.Eventually("the status has the warning and no problem", func() error {
+		st, err := p.admin.Status(p.t.Context())
+		if err == nil && (len(st.Warnings) != 1 || !strings.HasPrefix(st.Warnings[0], prefix) || len(st.Problems) > 0) {
+			return fmt.Errorf("warnings %q, problems %v", st.Warnings, st.Problems)
+		}
+		return err
+	})
 }
 
 func TestPushPausesWithoutACL(t *testing.T) {
@@ -138,4 +150,5 @@ func TestPushWithoutOwnerContinues(t *testing.T) {
 	p.revoke(api.ResourceTopic)
 	p.Produce("orders", 0, "later")
 	p.awaitPush("later")
+	p.wantWarning(`push subscription "billing" has no recorded owner`)
 }

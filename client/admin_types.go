@@ -255,6 +255,8 @@ type ClusterStatus struct {
 	// FeatureLevelHeldBy are the brokers that do not support the next level yet, while others do: the upgrade is not
 	// over.
 	FeatureLevelHeldBy []int32 `json:"feature_level_held_by,omitempty"`
+	// Warnings need attention but do not affect health, such as a paused push subscription.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // ReplicaMove is one replica on its way from one broker to another.

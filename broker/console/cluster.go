@@ -161,6 +161,9 @@ func explain(st *api.ClusterStatus) (troubles, notes []trouble) {
 				trouble{What: fmt.Sprintf("Broker %d is empty.", b.ID), Next: "It can be stopped; the cluster forgets it then."})
 		}
 	}
+	for _, warning := range st.Warnings {
+		notes = append(notes, trouble{What: "Warning: " + warning + "."})
+	}
 	if len(st.HeldBy) > 0 {
 		notes = append(notes, trouble{What: "An upgrade is not over: brokers " + joinIDs(st.HeldBy) +
 			" run an older release.", Next: "Upgrade them; what is new works from then on."})

@@ -61,7 +61,7 @@ func clusterToJSON(s *client.ClusterStatus) *clusterJSON {
 		ClusterID: s.ClusterID, Controller: s.Controller, AnsweredBy: s.BrokerID, Version: s.Version, Topics: s.Topics,
 		Partitions: s.Partitions,
 		Brokers:    []brokerJSON{}, Problems: []partitionIssue{}, FeatureLevel: s.FeatureLevel,
-		FeatureLevelHeldBy: s.FeatureLevelHeldBy,
+		FeatureLevelHeldBy: s.FeatureLevelHeldBy, Warnings: s.Warnings,
 	}
 	for _, b := range s.Brokers {
 		view.Brokers = append(view.Brokers, brokerJSON{

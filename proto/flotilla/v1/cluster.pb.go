@@ -783,8 +783,10 @@ type StatusResponse struct {
 	FeatureLevel int32 `protobuf:"varint,9,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	// Brokers that do not support the next feature level, where others do.
 	FeatureLevelHeldBy []int32 `protobuf:"varint,10,rep,packed,name=feature_level_held_by,json=featureLevelHeldBy,proto3" json:"feature_level_held_by,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Conditions that need attention but do not affect health, such as a paused push subscription.
+	Warnings      []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -883,6 +885,13 @@ func (x *StatusResponse) GetFeatureLevel() int32 {
 func (x *StatusResponse) GetFeatureLevelHeldBy() []int32 {
 	if x != nil {
 		return x.FeatureLevelHeldBy
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -2252,7 +2261,7 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\x10PartitionProblem\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\x8b\x03\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xa7\x03\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12#\n" +
@@ -2267,7 +2276,8 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\bproblems\x18\b \x03(\v2\x1d.flotilla.v1.PartitionProblemR\bproblems\x12#\n" +
 	"\rfeature_level\x18\t \x01(\x05R\ffeatureLevel\x121\n" +
 	"\x15feature_level_held_by\x18\n" +
-	" \x03(\x05R\x12featureLevelHeldBy\"K\n" +
+	" \x03(\x05R\x12featureLevelHeldBy\x12\x1a\n" +
+	"\bwarnings\x18\v \x03(\tR\bwarnings\"K\n" +
 	"\x13DecommissionRequest\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"@\n" +
