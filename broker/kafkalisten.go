@@ -155,7 +155,7 @@ func (b *Broker) serveKafka() error {
 		return nil
 	}
 	b.kafka = kafka.New(b.access(metrics.ListenerKafka), kafka.Options{
-		Logins: b.loginsOfClients(), SessionLifetime: b.cfg.SessionLifetime,
+		Logins: b.loginsOfClients(), SessionLifetime: b.cfg.SessionLifetime, TopicName: b.TopicName,
 		Self: b.cfg.ID, LogDir: b.cfg.DataDir, MaxMessageBytes: b.cfg.Memory.MaxMessageBytes,
 		MaxFetchBytes: b.cfg.Memory.FetchBytes,
 		AppendTimeout: b.cfg.Timing.AppendTimeout,

@@ -132,13 +132,13 @@ func TestRefusalsAreFolded(t *testing.T) {
 	}
 	l.Close()
 	events := read(t, path)
-	if len(events) > foldMax+5 {
+	if len(events) > foldMax+onMax+5 {
 		t.Fatalf("%d lines", len(events))
 	}
 	total := 0
 	for i, e := range events {
 		total += max(1, e.Repeated)
-		if e.Action == "read" && e.Host == ada.Host && i > 0 && (e.Repeated != 999 || len(e.On) != onMax) {
+		if e.Action == "read" && e.Host == ada.Host && i >= onMax && (e.Repeated != 1000-onMax || len(e.On) != onMax) {
 			t.Errorf("%+v", e)
 		}
 	}
@@ -213,8 +213,8 @@ func TestLongNames(t *testing.T) {
 			t.Fatalf("a line has %d bytes", len(line))
 		}
 	}
-	if events := read(t, path); len(events) != 3 || events[0].Action != "DeleteTopic" {
-		t.Errorf("%d lines, and not the change with two about the refusals", len(events))
+	if events := read(t, path); len(events) != onMax+2 || events[0].Action != "DeleteTopic" {
+		t.Errorf("%d lines, want the change, onMax refusals and their summary", len(events))
 	}
 }
 

@@ -56,7 +56,7 @@ type Log struct {
 type foldKey struct {
 	kind                                Kind
 	action, outcome, principal, claimed string
-	host                                string
+	host, listener                      string
 }
 
 // Open opens the file.
@@ -99,15 +99,16 @@ func (l *Log) add(e Event) {
 	}
 }
 
-// fold says whether the event was counted, and needs no line of its own.
+// fold says whether the event was counted, and needs no line of its own. The first event on each resource gets a line,
+// for up to onMax resources.
 func (l *Log) fold(e Event) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	key := foldKey{e.Kind, e.Action, e.Outcome, e.Principal, e.Claimed, e.Host}
+	key := foldKey{e.Kind, e.Action, e.Outcome, e.Principal, e.Claimed, e.Host, e.Listener}
 	same := l.folded[key]
 	if same == nil && len(l.folded) >= foldMax {
 		// Whoever comes from many addresses does not get a line for each.
-		key = foldKey{kind: e.Kind, outcome: e.Outcome}
+		key = foldKey{kind: e.Kind, outcome: e.Outcome, listener: e.Listener}
 		e.Action, e.Principal, e.Claimed, e.Host, e.ClientID = "", "", "", "", ""
 		same = l.folded[key]
 	}
@@ -117,12 +118,16 @@ func (l *Log) fold(e Event) bool {
 		l.folded[key] = &first
 		return false
 	}
-	same.Repeated++
+	known := len(same.On)
 	for _, name := range e.On {
 		if len(same.On) < onMax && !slices.Contains(same.On, name) {
 			same.On = append(same.On, name)
 		}
 	}
+	if len(same.On) > known {
+		return false
+	}
+	same.Repeated++
 	return true
 }
 

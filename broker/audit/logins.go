@@ -25,8 +25,8 @@ type logins struct {
 	exists func(string) bool
 }
 
-func (a *logins) tell(mechanism, host, claimed string, who api.Principal, err error) {
-	e := Event{Kind: Login, Action: mechanism, Outcome: outcome(err), Host: host}
+func (a *logins) tell(ctx context.Context, mechanism, host, claimed string, who api.Principal, err error) {
+	e := Event{Kind: Login, Action: mechanism, Outcome: outcome(err), Host: host, Listener: api.ListenerFrom(ctx)}
 	switch {
 	case err == nil:
 		e.Principal = who.String()
@@ -40,19 +40,19 @@ func (a *logins) tell(mechanism, host, claimed string, who api.Principal, err er
 
 func (a *logins) Password(ctx context.Context, host, name, password string) (api.Session, error) {
 	s, err := a.Authenticator.Password(ctx, host, name, password)
-	a.tell("password", host, name, s.Principal, err)
+	a.tell(ctx, "password", host, name, s.Principal, err)
 	return s, err
 }
 
 func (a *logins) Token(ctx context.Context, host, token string) (api.Session, error) {
 	s, err := a.Authenticator.Token(ctx, host, token)
-	a.tell("token", host, "", s.Principal, err)
+	a.tell(ctx, "token", host, "", s.Principal, err)
 	return s, err
 }
 
 func (a *logins) Signature(ctx context.Context, host, name string, fits func(string) bool) (api.Session, error) {
 	s, err := a.Authenticator.Signature(ctx, host, name, fits)
-	a.tell("signature", host, name, s.Principal, err)
+	a.tell(ctx, "signature", host, name, s.Principal, err)
 	return s, err
 }
 
@@ -81,7 +81,7 @@ func (l *login) Step(ctx context.Context, message []byte) ([]byte, bool, error) 
 		if c, ok := l.Login.(Claimant); ok {
 			claimed = c.Claimed()
 		}
-		l.a.tell(l.mechanism, l.host, claimed, l.Session().Principal, err)
+		l.a.tell(ctx, l.mechanism, l.host, claimed, l.Session().Principal, err)
 	}
 	return answer, done, err
 }

@@ -100,13 +100,22 @@ func recordsPage(q *request) (any, string, error) {
 		return v, "", nil
 	}
 	if v.Partitions == 0 {
-		return nil, "", api.Errorf(api.CodeUnknownTopicOrPartition, "there is no topic %q", v.Topic)
+		return nil, "", q.unlistedTopic(v.Topic)
 	}
 	if v.Live {
 		v.From, v.At = "newest", ""
 	}
 	v.Command = consumeCommand(v)
 	return v, v.Topic, v.browse(q)
+}
+
+// unlistedTopic returns the error for a topic that ListTopics left out. It asks for the topic by name, so that a
+// missing permission is reported, and written to the audit log.
+func (q *request) unlistedTopic(name string) error {
+	if _, err := q.broker.DescribeTopic(q.Context(), name); api.CodeOf(err) == api.CodeTopicNotAuthorized {
+		return err
+	}
+	return api.Errorf(api.CodeUnknownTopicOrPartition, "there is no topic %q", name)
 }
 
 func consumeCommand(v *recordsView) string {
@@ -521,7 +530,7 @@ func produce(q *request) (string, error) {
 	}
 	i := slices.IndexFunc(topics, func(t api.TopicSummary) bool { return t.Name == topic })
 	if i < 0 {
-		return "", api.Errorf(api.CodeUnknownTopicOrPartition, "there is no topic %q", topic)
+		return "", q.unlistedTopic(topic)
 	}
 	r := record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(q.PostFormValue("value"))}
 	if key := q.PostFormValue("key"); key != "" {

@@ -113,7 +113,8 @@ func ownPage(next string) string {
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
 	form := loginForm{Next: ownPage(r.PostFormValue("next")), Name: r.PostFormValue("name")}
-	who, err := c.opts.Logins.Password(r.Context(), hostOf(r), form.Name, r.PostFormValue("password"))
+	who, err := c.opts.Logins.Password(api.WithListener(r.Context(), Listener), hostOf(r), form.Name,
+		r.PostFormValue("password"))
 	if err != nil {
 		form.Error = err.Error()
 		c.showLogin(w, r, http.StatusUnauthorized, form)

@@ -89,11 +89,12 @@ func (d *Door) Admit(ctx context.Context, method string) (context.Context, api.S
 	}
 	if headers := metadata.ValueFromIncomingContext(ctx, "authorization"); len(headers) > 0 && d.Gate.IsOpen() {
 		var err error
-		if session, err = d.logIn(ctx, c.Host, headers[0]); err != nil {
+		if session, err = d.logIn(api.WithListener(ctx, d.Listener), c.Host, headers[0]); err != nil {
 			return nil, session, d.Status(err)
 		}
 		c.Principal = session.Principal
 		loggedIn(ctx)
+		ctx = api.WithSession(ctx, session)
 	}
 	if c.Principal == (api.Principal{}) && !strings.HasPrefix(method, HealthService) {
 		return nil, session, d.Status(api.Errorf(api.CodeAuthenticationFailed,
@@ -152,7 +153,7 @@ func (d *Door) Stream(
 	defer cancel(nil)
 	defer d.Logins.Watch(session, func() { cancel(errSessionEnded) })()
 	err = handle(srv, &admitted{stream, ctx})
-	if errors.Is(context.Cause(ctx), errSessionEnded) {
+	if errors.Is(context.Cause(ctx), errSessionEnded) || err != nil && session.Over() {
 		return errSessionEnded
 	}
 	return err
@@ -165,7 +166,7 @@ func (d *Door) Waiting(ctx context.Context, s api.Session, req any, handle grpc.
 	defer cancel(nil)
 	defer d.Logins.Watch(s, func() { cancel(errSessionEnded) })()
 	resp, err := handle(ctx, req)
-	if err != nil && errors.Is(context.Cause(ctx), errSessionEnded) {
+	if err != nil && (errors.Is(context.Cause(ctx), errSessionEnded) || s.Over()) {
 		return nil, errSessionEnded
 	}
 	return resp, err

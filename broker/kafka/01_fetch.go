@@ -191,7 +191,7 @@ func (s *service) nameTargets(targets []fetchTarget) {
 			case ok:
 				f = found{name, errNone}
 			case t.name == "":
-				f = found{"", errUnknownTopicID}
+				f = found{"", s.unresolvedTopic(t.id)}
 			default:
 				f = found{t.name, s.goneTopic(t.name)}
 			}
@@ -218,10 +218,13 @@ func (s *service) noteDeleted(targets []fetchTarget, places []int) {
 
 // goneTopic says what became of a topic whose ID is no longer known.
 func (s *service) goneTopic(name string) int16 {
-	if m := s.broker.Metadata([]string{name}); len(m.Topics) == 1 && !m.Topics[0].Unknown {
-		return errInconsistentTopicID
+	switch m := s.broker.Metadata([]string{name}); {
+	case len(m.Topics) != 1 || m.Topics[0].Unknown:
+		return errUnknownTopicOrPartition
+	case m.Topics[0].Denied:
+		return errTopicAuthorizationFailed
 	}
-	return errUnknownTopicOrPartition
+	return errInconsistentTopicID
 }
 
 // clampFetch keeps a size within the limits. Clients ask for 0 bytes only to learn where a partition stands; they get a

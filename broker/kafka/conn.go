@@ -413,7 +413,7 @@ func (c *conn) handle(r *request) bool {
 func (c *conn) call(s *service, r *request) reply {
 	e := apis[r.key]
 	if e.life == waits {
-		return e.handle(s, c.ctx, r)
+		return e.handle(s, api.WithSession(c.ctx, s.session), r)
 	}
 	ctx := c.present
 	if e.life == writes {

@@ -74,7 +74,7 @@ func (c *conn) authenticate(ctx context.Context, message []byte) (answer []byte,
 	if l.under == nil {
 		return nil, 0, api.Errorf(api.CodeInvalidLogin, "SaslHandshake comes first")
 	}
-	answer, done, err := l.under.Step(ctx, message)
+	answer, done, err := l.under.Step(api.WithListener(ctx, c.listener), message)
 	if err != nil || !done {
 		return answer, 0, err
 	}

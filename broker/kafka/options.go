@@ -14,6 +14,9 @@ type Options struct {
 	Self api.BrokerID
 	// LogDir is the directory that the broker's replicas are in, as api.LogDir has it.
 	LogDir string
+	// TopicName resolves a topic ID regardless of ACLs. It only selects the error code for an ID that the caller cannot
+	// resolve: the name is never sent. If it is nil, such IDs are reported as unknown.
+	TopicName func(id [16]byte) (name string, ok bool)
 	// Logins finds out who clients are that have no certificate.
 	Logins api.Authenticator
 	// SessionLifetime is how long a login counts. Then the client has to log in again, as with

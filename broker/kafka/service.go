@@ -10,8 +10,9 @@ import (
 // reach: what the caller may not do, no handler can do for it.
 type service struct {
 	*Server
-	caller api.Caller
-	broker api.Broker
+	caller  api.Caller
+	session api.Session
+	broker  api.Broker
 }
 
 // serve returns the service for the next request. It is the one of the request before, unless the client has logged in
@@ -20,7 +21,7 @@ func (c *conn) serve(clientID string) *service {
 	s := c.service.Load()
 	if s == nil || s.caller.ClientID != clientID {
 		caller := api.Caller{Principal: c.session.Principal, ClientID: clientID, Host: c.host(), Listener: c.listener}
-		s = &service{Server: c.s, caller: caller, broker: c.s.access(caller)}
+		s = &service{Server: c.s, caller: caller, session: c.session, broker: c.s.access(caller)}
 		c.service.Store(s)
 	}
 	return s

@@ -25,7 +25,19 @@ func (n *topicNames) of(name string, id [16]byte, byID bool) (string, int16) {
 	if name, ok := n.find(id); ok {
 		return name, errNone
 	}
-	return "", errUnknownTopicID
+	return "", n.s.unresolvedTopic(id)
+}
+
+// unresolvedTopic returns the error code for a topic ID that the caller cannot resolve. Clients retry on an unknown ID,
+// so a missing permission has to be reported as such.
+func (s *service) unresolvedTopic(id [16]byte) int16 {
+	if s.opts.TopicName == nil {
+		return errUnknownTopicID
+	}
+	if name, ok := s.opts.TopicName(id); ok && s.broker.Metadata([]string{name}).Topics[0].Denied {
+		return errTopicAuthorizationFailed
+	}
+	return errUnknownTopicID
 }
 
 // find looks for the topic that has an ID. The client may have the ID from a broker that knows more than this one, so

@@ -176,7 +176,7 @@ func (s *Server) answer(r *http.Request) (p protocol, name string, result any, e
 	if !ok || onQueue && (name == "CreateQueue" || name == "ListQueues") {
 		return p, name, nil, unknownAction.errorf("The action %s is not valid for this endpoint.", clip(name))
 	}
-	ctx, cancel := context.WithCancel(r.Context())
+	ctx, cancel := context.WithCancel(api.WithSession(r.Context(), session))
 	defer cancel()
 	defer context.AfterFunc(s.running, cancel)()
 	defer s.opts.Logins.Watch(session, cancel)()
@@ -227,7 +227,7 @@ func (s *Server) newCall(r *http.Request, who api.Caller, session api.Session, n
 
 // background runs f until the server stops, or the session of whoever has asked for it ends.
 func (s *Server) background(session api.Session, f func(context.Context)) {
-	ctx, cancel := context.WithCancel(s.running)
+	ctx, cancel := context.WithCancel(api.WithSession(s.running, session))
 	release := s.opts.Logins.Watch(session, cancel)
 	s.wg.Go(func() {
 		defer cancel()

@@ -70,7 +70,8 @@ func (s *Server) admit(r *http.Request, body []byte) (api.Caller, api.Session, e
 	if err != nil {
 		return who, session, err
 	}
-	session, err = s.opts.Logins.Signature(r.Context(), host, a.user, func(secretKey string) bool {
+	ctx := api.WithListener(r.Context(), Listener)
+	session, err = s.opts.Logins.Signature(ctx, host, a.user, func(secretKey string) bool {
 		return hmac.Equal([]byte(a.signature), []byte(a.sign(secretKey, text)))
 	})
 	if err == nil {
