@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"io"
+	"net"
+	"sync"
+)
+
+// balancer is a TCP load balancer without health checks. It forwards each connection to the next backend that accepts
+// it, so clients also reach brokers that are starting or stopping.
+type balancer struct {
+	listener net.Listener
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
+}
+
+func newBalancer(backends []string) (*balancer, error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	b := &balancer{listener: listener, cancel: cancel}
+	b.wg.Go(func() {
+		for turn := 0; ; turn++ {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			b.wg.Go(func() { b.forward(ctx, conn, backends, turn) })
+		}
+	})
+	return b, nil
+}
+
+func (b *balancer) addr() string { return b.listener.Addr().String() }
+
+func (b *balancer) forward(ctx context.Context, front net.Conn, backends []string, turn int) {
+	defer func() { _ = front.Close() }()
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	for i := range backends {
+		back, err := new(net.Dialer).DialContext(ctx, "tcp", backends[(turn+i)%len(backends)])
+		if err != nil {
+			continue
+		}
+		b.wg.Go(func() { _, _ = io.Copy(back, front); hangUp() })
+		b.wg.Go(func() { _, _ = io.Copy(front, back); hangUp() })
+		<-ctx.Done()
+		_ = back.Close()
+		return
+	}
+}
+
+func (b *balancer) close() {
+	_ = b.listener.Close()
+	b.cancel()
+	b.wg.Wait()
+}

@@ -1,0 +1,195 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/scripts/ports"
+	"github.com/flotilla-log/flotilla/scripts/procs"
+)
+
+const (
+	replicas   = 3
+	brokersMax = replicas + 1
+)
+
+// cluster is three or four broker processes. Brokers are named by index; the ID of broker i is i+1.
+// Only the operator starts and stops brokers and reads members.
+type cluster struct {
+	credentials
+	procs       *procs.Cluster
+	client      *client.Client // of the super user
+	admin       *client.Admin
+	sqs, pubsub *balancer
+	fail        func(error) // ends the run
+	members     []int
+
+	ports    ports.Lease
+	stops    [brokersMax]atomic.Int64 // how often the operator has ended each broker
+	watchers sync.WaitGroup
+}
+
+func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
+	c := &cluster{fail: fail, members: []int{0, 1, 2}}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, c.close())
+		}
+	}()
+	if err := c.issueCertificates(binary); err != nil {
+		return nil, err
+	}
+	if c.ports, err = ports.Reserve(2 * brokersMax); err != nil {
+		return nil, err
+	}
+	sqs, pubsub := c.ports.Addrs[:brokersMax], c.ports.Addrs[brokersMax:]
+	if c.sqs, err = newBalancer(sqs); err != nil {
+		return nil, err
+	}
+	if c.pubsub, err = newBalancer(pubsub); err != nil {
+		return nil, err
+	}
+	c.procs, err = procs.NewCluster(procs.Config{
+		Binary: binary, Brokers: brokersMax, Expect: replicas, Kafka: true,
+		Extra: []string{"--offsets-partitions=3", "--compare-every=10s", "--scrub-every=20s", "--preferred-after=5s",
+			"--auto-create-topics=false", "--shutdown-timeout=2m"},
+		Wrap: func(i int, argv []string) []string {
+			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--sqs-addr", sqs[i], "--pubsub-addr", pubsub[i])
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	if c.client, err = client.New(c.procs.Addrs(), client.WithTLSDir(c.tlsDir("client", "admin"))); err != nil {
+		return nil, err
+	}
+	c.admin = c.client.Admin()
+	return c, nil
+}
+
+func (c *cluster) close() (err error) {
+	if c.client != nil {
+		err = c.client.Close()
+	}
+	if c.procs != nil {
+		for i := range brokersMax {
+			c.kill(i)
+		}
+		c.watchers.Wait()
+		err = errors.Join(err, c.procs.Close())
+	}
+	for _, b := range []*balancer{c.sqs, c.pubsub} {
+		if b != nil {
+			b.close()
+		}
+	}
+	c.ports.Release()
+	return errors.Join(err, os.RemoveAll(c.certDir))
+}
+
+// bootstrap starts the cluster. It shortens sessions and locks so that clients recover from a step within seconds.
+func (c *cluster) bootstrap(ctx context.Context) error {
+	if err := c.start(ctx, c.members...); err != nil {
+		return err
+	}
+	err := eventually(ctx, func(ctx context.Context) error {
+		return c.admin.AlterBrokerSettings(ctx, -1, map[string]string{
+			"log.segment.bytes":                    "262144",
+			"group.consumer.session.timeout.ms":    "6000",
+			"group.consumer.heartbeat.interval.ms": "1000",
+			"group.share.record.lock.duration.ms":  "5000",
+			"group.share.auto.offset.reset":        "earliest",
+			"group.share.delivery.count.limit":     "100",
+		}, nil)
+	})
+	if err != nil {
+		return err
+	}
+	return c.createAppUser(ctx)
+}
+
+// start starts brokers and waits until they are ready. A later exit that the operator did not cause fails the run.
+func (c *cluster) start(ctx context.Context, brokers ...int) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if err := c.procs.StartSome(ctx, brokers); err != nil {
+		return err
+	}
+	for _, i := range brokers {
+		ended, stops := c.procs.Ended(i), c.stops[i].Load()
+		c.watchers.Go(func() {
+			if <-ended; c.stops[i].Load() == stops {
+				c.fail(fmt.Errorf("broker %d exited unexpectedly; its log ends with:\n%s", i+1, c.procs.LogTail(i)))
+			}
+		})
+	}
+	return nil
+}
+
+func (c *cluster) kill(brokers ...int) {
+	for _, i := range brokers {
+		c.stops[i].Add(1)
+		c.procs.Kill(i)
+	}
+}
+
+func (c *cluster) stop(brokers ...int) error {
+	for _, i := range brokers {
+		c.stops[i].Add(1)
+	}
+	return c.procs.StopSome(brokers, patience)
+}
+
+func (c *cluster) restart(ctx context.Context, brokers ...int) error {
+	if err := c.stop(brokers...); err != nil {
+		return err
+	}
+	return c.start(ctx, brokers...)
+}
+
+// healthy returns nil if the cluster has no problem and can lose any one disk.
+func (c *cluster) healthy(ctx context.Context) error {
+	status, err := c.admin.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if len(status.Problems) > 0 {
+		return fmt.Errorf("the cluster reports %d problems, such as %s", len(status.Problems), status.Problems[0])
+	}
+	var alive, voters int
+	for _, b := range status.Brokers {
+		if b.State == client.BrokerAlive && slices.Contains(c.members, int(b.ID-1)) {
+			alive++
+			if b.MetadataVoter {
+				voters++
+			}
+		}
+	}
+	if alive < len(c.members) || len(status.Brokers) > alive || voters < replicas {
+		return fmt.Errorf("want %d live brokers and %d metadata voters: %+v", len(c.members), replicas, status.Brokers)
+	}
+	return nil
+}
+
+func (c *cluster) createTopic(ctx context.Context, name string, partitions int32, settings map[string]string) error {
+	return eventually(ctx, func(ctx context.Context) error {
+		_, err := c.admin.CreateTopic(ctx,
+			client.TopicSpec{Name: name, Partitions: partitions, ReplicationFactor: replicas, Settings: settings})
+		if errors.Is(err, client.CodeTopicAlreadyExists) { // an earlier attempt succeeded
+			return nil
+		}
+		return err
+	})
+}
+
+func (c *cluster) offset(ctx context.Context, topic string, partition int32, at client.Position) (int64, error) {
+	tp := client.TopicPartition{Topic: topic, Partition: partition}
+	result := c.admin.ListOffsets(ctx, map[client.TopicPartition]client.Position{tp: at})[tp]
+	return result.Offset, result.Err
+}

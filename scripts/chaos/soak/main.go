@@ -1,0 +1,58 @@
+// Soak runs a secured cluster of broker processes with clients of every protocol, while an operator reconfigures the
+// cluster and brokers are killed. It fails if a message is lost, duplicated or reordered against a guarantee, if a
+// workload stops making progress, or if a broker exits or logs a panic.
+//
+// Each work_*.go file registers one workload; see the workload type for how to write one. The operator's steps are in
+// steps.go. Soak is a module of its own so that the main module does not depend on the cloud SDKs.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/flotilla-log/flotilla/scripts/procs"
+)
+
+type options struct {
+	binary    string
+	time      time.Duration
+	seed      uint64
+	logs      string
+	workloads []string
+	steps     []string
+}
+
+func main() {
+	var o options
+	flag.StringVar(&o.binary, "flotilla", "bin/flotilla", "the broker binary")
+	flag.DurationVar(&o.time, "time", 20*time.Minute, "start no further step after this time")
+	flag.Uint64Var(&o.seed, "seed", 0, "seed for the order and the targets of the steps; 0: random")
+	flag.StringVar(&o.logs, "logs", "bin/soak-logs", "directory that receives the broker logs of a failed run")
+	selection(&o.workloads, "workloads", slices.Sorted(maps.Keys(workloads)))
+	selection(&o.steps, "steps", slices.Sorted(maps.Keys(steps)))
+	flag.Parse()
+	if o.seed == 0 {
+		o.seed = uint64(rand.Uint32()) + 1
+	}
+	procs.Main("soak", func(ctx context.Context) error { return run(ctx, o) })
+}
+
+// selection defines a flag that selects some of the known names. The default is all of them.
+func selection(selected *[]string, name string, known []string) {
+	*selected = known
+	flag.Func(name, "comma-separated subset of "+strings.Join(known, ","), func(list string) error {
+		*selected = slices.Compact(slices.Sorted(strings.SplitSeq(list, ",")))
+		for _, s := range *selected {
+			if !slices.Contains(known, s) {
+				return fmt.Errorf("unknown name %q", s)
+			}
+		}
+		return nil
+	})
+}

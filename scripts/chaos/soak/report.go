@@ -1,0 +1,72 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// alarming matches log lines that no step justifies, including those of recovered panics.
+var alarming = regexp.MustCompile(`(?i)panic|fatal error:|DATA RACE|replica is (damaged|corrupt)|partition differ`)
+
+func (s *soak) logf(format string, args ...any) {
+	fmt.Printf("%s %5.0f s  %s\n", time.Now().Format(time.TimeOnly), time.Since(s.began).Seconds(),
+		fmt.Sprintf(format, args...))
+}
+
+// report prints what each workload did.
+func (s *soak) report() {
+	fmt.Printf("\n%-40s %8s  %s\n", "workload", "count", "longest wait after a step")
+	for _, w := range s.workloads {
+		for _, c := range w.counters {
+			fmt.Printf("%-40s %8d  %.1f s\n", w.name+": "+c.name, c.Load(), c.longestWait.Seconds())
+		}
+	}
+	fmt.Println("\nClient errors, which are expected while brokers are down:")
+	for _, w := range s.workloads {
+		if last := w.lastError.Load(); last != nil {
+			fmt.Printf("%s: %d, the last at %.300s\n", w.name, w.errorCount.Load(), *last)
+		}
+	}
+	fmt.Println()
+}
+
+// checkLogs reports the first alarming line of each broker, with the lines that follow it.
+func (c *cluster) checkLogs() error {
+	const shown = 12
+	return c.eachLog(func(name string, log []byte) error {
+		lines := strings.Split(string(log), "\n")
+		for i, line := range lines {
+			if alarming.MatchString(line) {
+				return fmt.Errorf("%s:%d: %s", name, i+1, strings.Join(lines[i:min(i+shown, len(lines))], "\n  "))
+			}
+		}
+		return nil
+	})
+}
+
+func (c *cluster) saveLogs(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return c.eachLog(func(name string, log []byte) error { return os.WriteFile(filepath.Join(dir, name), log, 0o600) })
+}
+
+// eachLog calls f with the log of each broker that was ever started.
+func (c *cluster) eachLog(f func(name string, log []byte) error) error {
+	var errs []error
+	for i := range brokersMax {
+		log, err := os.ReadFile(c.procs.LogFile(i))
+		if err == nil {
+			errs = append(errs, f(filepath.Base(c.procs.LogFile(i)), log))
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}

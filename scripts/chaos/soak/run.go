@@ -1,0 +1,140 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/scripts/measure"
+)
+
+const (
+	// patience bounds every wait. It detects hangs and does not measure speed: the machine may be busy, and a message
+	// whose leader dies while dead-lettering it stays locked for a minute.
+	patience = 3 * time.Minute
+	// attemptTimeout bounds one attempt of an operation that is retried.
+	attemptTimeout = 20 * time.Second
+	retryPause     = 250 * time.Millisecond
+)
+
+// soak is one run. Its methods are for the goroutine that plays the operator.
+type soak struct {
+	*cluster
+	rng       *rand.Rand
+	workloads []*workload
+	began     time.Time
+}
+
+func run(ctx context.Context, o options) (err error) {
+	ctx, fail := context.WithCancelCause(ctx) // the first violation ends the run
+	defer fail(nil)
+	s := &soak{rng: rand.New(rand.NewPCG(o.seed, 0)), began: time.Now()}
+	s.logf("seed %d, %s of steps", o.seed, o.time)
+	if s.cluster, err = newCluster(o.binary, fail); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.close()) }()
+	if err = s.play(ctx, o); ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	fail(err)
+	s.report()
+	if err = errors.Join(err, s.checkLogs()); err != nil {
+		dir := filepath.Join(o.logs, fmt.Sprint(o.seed))
+		return errors.Join(fmt.Errorf("FAILED with seed %d (broker logs: %s):\n%w", o.seed, dir, err), s.saveLogs(dir))
+	}
+	s.logf("passed")
+	return nil
+}
+
+func (s *soak) play(ctx context.Context, o options) error {
+	if err := s.bootstrap(ctx); err != nil {
+		return fmt.Errorf("bootstrap: %w", err)
+	}
+	for _, name := range o.workloads {
+		s.workloads = append(s.workloads, newWorkload(ctx, name, s.cluster, o.seed))
+	}
+	if err := s.each(func(w *workload) error { return workloads[w.name](w.ctx, w) }); err != nil {
+		return fmt.Errorf("setup: %w", err)
+	}
+	if err := s.recovered(ctx); err != nil {
+		return fmt.Errorf("before the first step: %w", err)
+	}
+	if err := s.operate(ctx, o.steps, time.Now().Add(o.time)); err != nil {
+		return err
+	}
+	s.logf("final checks")
+	if err := s.each(func(w *workload) error { return w.finish(ctx) }); err != nil {
+		return err
+	}
+	return s.stop(s.members...)
+}
+
+// operate runs the steps in rounds, each in a new random order. The first round starts with a cold start and ends with
+// the idle step, which makes the most of a short run.
+func (s *soak) operate(ctx context.Context, names []string, end time.Time) error {
+	for rank := map[string]int{"cold-start": -1, "idle": 1}; ; rank = nil {
+		s.rng.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+		slices.SortStableFunc(names, func(a, b string) int { return rank[a] - rank[b] })
+		for _, name := range names {
+			if time.Now().After(end) {
+				return nil
+			}
+			s.logf("%s", name)
+			if err := steps[name](s, ctx); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			if err := s.recovered(ctx); err != nil {
+				return fmt.Errorf("after %s: %w", name, err)
+			}
+		}
+	}
+}
+
+// recovered waits until every workload has made new progress and the cluster is healthy.
+func (s *soak) recovered(ctx context.Context) error {
+	err := s.each(func(w *workload) error { return w.awaitProgress(ctx) })
+	return errors.Join(err, eventually(ctx, s.healthy))
+}
+
+// each calls f for all workloads concurrently.
+func (s *soak) each(f func(*workload) error) error {
+	errs := make([]error, len(s.workloads))
+	var wg sync.WaitGroup
+	for i, w := range s.workloads {
+		wg.Go(func() {
+			if err := f(w); err != nil {
+				errs[i] = fmt.Errorf("%s: %w", w.name, err)
+			}
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+// eventually retries f until it succeeds. It returns the last error when patience runs out.
+func eventually(ctx context.Context, f func(context.Context) error) error {
+	for deadline := time.Now().Add(patience); ; {
+		err := attempt(ctx, f)
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("after %s: %w", patience, err)
+		}
+		if err := measure.Pause(ctx, retryPause); err != nil {
+			return err
+		}
+	}
+}
+
+func attempt(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	return f(ctx)
+}

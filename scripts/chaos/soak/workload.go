@@ -1,0 +1,173 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/scripts/measure"
+)
+
+// workloads holds the setup function of each workload by name.
+var workloads = map[string]func(context.Context, *workload) error{}
+
+// register adds a workload. Call it from the init function of the workload's file.
+func register(name string, setup func(context.Context, *workload) error) { workloads[name] = setup }
+
+// workload is the clients of one feature. Its setup function creates topics, starts clients with send and loop, and
+// declares the checks:
+//
+//   - ledger checks messages for loss, duplicates and order.
+//   - counter declares something that must happen again after every step.
+//   - atEnd declares a condition that must come true after the last step.
+//   - violation fails the run at once.
+//
+// Errors that clients get are counted and are no violations. Checks must hold however slow the machine is.
+type workload struct {
+	*cluster
+	name      string
+	seed      uint64
+	coldStart coldStartHooks
+	verify    func(context.Context) error // runs once, after all goroutines have ended
+
+	ctx      context.Context // ends when the atEnd conditions hold, or when the run fails
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
+	draining atomic.Bool  // the last step is over
+	senders  atomic.Int32 // running goroutines of send
+
+	counters   []*counter
+	conditions []func(context.Context) error
+	errorCount atomic.Int64
+	lastError  atomic.Pointer[string]
+}
+
+// coldStartHooks are called one after the other by the cold-start step.
+type coldStartHooks struct {
+	beforeSnapshot, afterSnapshot func(context.Context) error // retried until they succeed
+	whileAlone                    func(broker int)            // must not block
+}
+
+type counter struct {
+	atomic.Int64
+	name        string
+	longestWait time.Duration
+}
+
+func newWorkload(ctx context.Context, name string, c *cluster, seed uint64) *workload {
+	nothing := func(context.Context) error { return nil }
+	w := &workload{cluster: c, name: name, seed: seed, verify: nothing,
+		coldStart: coldStartHooks{nothing, nothing, func(int) {}}}
+	w.ctx, w.cancel = context.WithCancel(ctx)
+	return w
+}
+
+func (w *workload) counter(name string) *counter {
+	c := &counter{name: name}
+	w.counters = append(w.counters, c)
+	return c
+}
+
+func (w *workload) atEnd(condition func(context.Context) error) {
+	w.conditions = append(w.conditions, condition)
+}
+
+func (w *workload) violation(format string, args ...any) {
+	w.fail(fmt.Errorf("%s: %s", w.name, fmt.Sprintf(format, args...)))
+}
+
+// note counts a client's error, if there is one.
+func (w *workload) note(err error) {
+	if err != nil && w.ctx.Err() == nil {
+		w.errorCount.Add(1)
+		w.lastError.Store(new(time.Now().Format(time.TimeOnly) + ": " + err.Error()))
+	}
+}
+
+// send calls f with n = 0, 1, 2, ... in a new goroutine until the last step is over. The pause limits the rate.
+func (w *workload) send(pause time.Duration, f func(n int) error) {
+	w.senders.Add(1)
+	w.wg.Go(func() {
+		defer w.senders.Add(-1)
+		for n := 0; measure.Pause(w.ctx, pause) == nil && !w.draining.Load(); n++ {
+			w.note(f(n))
+		}
+	})
+}
+
+// loop is like send, but goes on until the workload ends.
+func (w *workload) loop(pause time.Duration, f func(n int) error) {
+	w.wg.Go(func() {
+		for n := 0; measure.Pause(w.ctx, pause) == nil; n++ {
+			w.note(f(n))
+		}
+	})
+}
+
+// retry calls f until it succeeds. It returns an error only if the workload has ended.
+func (w *workload) retry(f func(context.Context) error) error {
+	for {
+		err := attempt(w.ctx, f)
+		if w.note(err); err == nil || measure.Pause(w.ctx, retryPause) != nil {
+			return err
+		}
+	}
+}
+
+// cleanup calls f when the workload ends.
+func (w *workload) cleanup(f func()) {
+	w.wg.Go(func() {
+		<-w.ctx.Done()
+		f()
+	})
+}
+
+// awaitProgress waits until every counter has advanced.
+func (w *workload) awaitProgress(ctx context.Context) error {
+	began, before := time.Now(), map[*counter]int64{}
+	for _, c := range w.counters {
+		before[c] = c.Load()
+	}
+	return eventually(ctx, func(context.Context) (err error) {
+		for _, c := range w.counters {
+			if c.Load() == before[c] {
+				c.longestWait = max(c.longestWait, time.Since(began))
+				err = errors.Join(err, fmt.Errorf("no progress of %q", c.name))
+			}
+		}
+		return err
+	})
+}
+
+// finish stops the senders, waits for the atEnd conditions, and stops the other clients.
+func (w *workload) finish(ctx context.Context) error {
+	w.draining.Store(true)
+	sent := func(context.Context) error {
+		if w.senders.Load() > 0 {
+			return errors.New("a sender still waits for an acknowledgement")
+		}
+		return nil
+	}
+	for _, condition := range append([]func(context.Context) error{sent}, w.conditions...) {
+		if err := eventually(ctx, condition); err != nil {
+			return err
+		}
+	}
+	w.cancel()
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	stopped := make(chan struct{})
+	go func() {
+		w.wg.Wait()
+		close(stopped)
+	}()
+	select {
+	case <-stopped:
+		return w.verify(ctx)
+	case <-ctx.Done():
+		return errors.New("the clients did not stop")
+	}
+}
