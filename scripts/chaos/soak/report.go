@@ -29,9 +29,7 @@ func (s *soak) report() {
 	}
 	fmt.Println("\nClient errors, which are expected while brokers are down:")
 	for _, w := range s.workloads {
-		if last := w.lastError.Load(); last != nil {
-			fmt.Printf("%s: %d, the last at %.300s\n", w.name, w.errorCount.Load(), *last)
-		}
+		w.clientErrors.print(w.name)
 	}
 	fmt.Println()
 }

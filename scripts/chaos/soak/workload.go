@@ -25,7 +25,7 @@ func register(name string, setup func(context.Context, *workload) error) { workl
 //   - atEnd declares a condition that must come true after the last step.
 //   - violation fails the run at once.
 //
-// Errors that clients get are counted and are no violations. Checks must hold however slow the machine is.
+// Pass the errors of clients to note. Checks must hold however slow the machine is.
 type workload struct {
 	*cluster
 	name      string
@@ -39,10 +39,9 @@ type workload struct {
 	draining atomic.Bool  // the last step is over
 	senders  atomic.Int32 // running goroutines of send
 
-	counters   []*counter
-	conditions []func(context.Context) error
-	errorCount atomic.Int64
-	lastError  atomic.Pointer[string]
+	counters     []*counter
+	conditions   []func(context.Context) error
+	clientErrors errorTally
 }
 
 // coldStartHooks are called one after the other by the cold-start step.
@@ -77,14 +76,6 @@ func (w *workload) atEnd(condition func(context.Context) error) {
 
 func (w *workload) violation(format string, args ...any) {
 	w.fail(fmt.Errorf("%s: %s", w.name, fmt.Sprintf(format, args...)))
-}
-
-// note counts a client's error, if there is one.
-func (w *workload) note(err error) {
-	if err != nil && w.ctx.Err() == nil {
-		w.errorCount.Add(1)
-		w.lastError.Store(new(time.Now().Format(time.TimeOnly) + ": " + err.Error()))
-	}
 }
 
 // send calls f with n = 0, 1, 2, ... in a new goroutine until the last step is over. The pause limits the rate.
