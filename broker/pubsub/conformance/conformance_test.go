@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -20,6 +19,7 @@ import (
 	"cloud.google.com/go/pubsub/v2"
 	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
 
+	"github.com/flotilla-log/flotilla/scripts/ports"
 	"github.com/flotilla-log/flotilla/scripts/procs"
 )
 
@@ -37,12 +37,7 @@ func start(t *testing.T) *cluster {
 	if _, err := os.Stat(binary); err != nil {
 		t.Fatalf("%v: 'make build' makes the binary", err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	_ = l.Close()
+	addr := ports.For(t)
 	c, err := procs.NewCluster(procs.Config{Binary: binary, Brokers: 3, Wrap: func(i int, argv []string) []string {
 		if i == 0 {
 			return append(argv, "--pubsub-addr", addr)

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,11 +51,44 @@ func start(t *testing.T) {
 	if m == nil {
 		t.Fatalf("flotilla dev printed %q, %v", line, err)
 	}
+	isolate(t)
 	t.Setenv("AWS_ENDPOINT_URL_SQS", "http://"+m[1])
 	t.Setenv("AWS_ACCESS_KEY_ID", "any")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "any")
 	t.Setenv("AWS_DEFAULT_REGION", "eu-central-1")
 	t.Setenv("AWS_REGION", "eu-central-1")
+}
+
+// isolate hides the user's AWS settings from the SDKs: variables, configuration files, and the instance metadata
+// service. Otherwise a test could use real credentials, or reach a real endpoint.
+func isolate(t *testing.T) {
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "") // restores the value after the test
+			if err := os.Unsetenv(name); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for _, name := range []string{"AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE", "BOTO_CONFIG"} {
+		t.Setenv(name, filepath.Join(t.TempDir(), "none"))
+	}
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+}
+
+// TestIsolation only loads the configuration; it sends no request.
+func TestIsolation(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	if err := os.WriteFile(file, []byte("[default]\nregion = from-file\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	defer func(files []string) { config.DefaultSharedConfigFiles = files }(config.DefaultSharedConfigFiles)
+	config.DefaultSharedConfigFiles = []string{file} // in place of ~/.aws/config
+	t.Setenv("AWS_REGION", "from-variable")
+	isolate(t)
+	if cfg, err := config.LoadDefaultConfig(t.Context()); err != nil || cfg.Region != "" {
+		t.Errorf("the SDK found the region %q, %v", cfg.Region, err)
+	}
 }
 
 func TestSDKs(t *testing.T) {
