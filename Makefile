@@ -13,6 +13,8 @@ RACE_TIMEOUT ?= 25m
 # What chaos runs, and for how long each scenario breaks things.
 SCENARIO  ?= all
 TIME      ?= 20s
+# How long soak runs operator steps and kills.
+SOAK_TIME ?= 20m
 # How long fuzz-kafka attacks.
 FUZZ_TIME ?= 10m
 # How long sim runs random schedules, and how often it repeats one.
@@ -25,6 +27,7 @@ ARGS      ?=
 
 .DEFAULT_GOAL := help
 .PHONY: bench bench-peers bench-queues memory recovery schedule help check-go build install demo streams chaos sim test race conformance conformance-kafka conformance-sqs conformance-pubsub conformance-kgo test-console test-monitoring fuzz-kafka fmt vet lint vulns proto proto-check ci clean
+.PHONY: soak race-sample conformance-short lint-nested
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -55,6 +58,10 @@ bin/streams/lib: scripts/streams/pom.xml
 chaos: build ## Attack real brokers and judge the result; SCENARIO=kill-leader (or all, list), TIME=20s of faults each, SEED=, REPEAT=, FROM=older binary
 	@$(GO) build -o bin/chaos ./scripts/chaos
 	@./bin/chaos -flotilla bin/flotilla -scenario $(SCENARIO) -time $(TIME) $(if $(SEED),-seed $(SEED)) $(if $(REPEAT),-repeat $(REPEAT)) $(if $(FROM),-from $(FROM))
+
+soak: build ## Run clients of every protocol under operator steps and kills; SOAK_TIME=20m, SEED=, ARGS=-h for more
+	@cd scripts/chaos/soak && CGO_ENABLED=0 $(GO) build -trimpath -o ../../../bin/soak .
+	@./bin/soak -flotilla bin/flotilla -time $(SOAK_TIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
 
 bench: build ## Measure three brokers, with CPU profiles of all in bin/profiles
 	@$(GO) build -o bin/bench ./scripts/bench
@@ -88,6 +95,15 @@ test: check-go ## Run all tests
 
 race: check-go ## Run all tests, with fewer repetitions, under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -short -parallel 1 -timeout $(RACE_TIMEOUT) $(PKGS)
+
+race-sample: check-go ## Run a quarter of the core packages' tests under the race detector; QUARTER=0 to 3
+	@GO='$(GO)' ./scripts/race-sample $(QUARTER)
+
+conformance-short: export FLOTILLA_BINARY = $(CURDIR)/bin/flotilla
+conformance-short: build ## Run a short case of each conformance suite, with Go clients only
+	$(GO) -C broker/sqs/conformance test -count=1 -v -run '^(TestIsolation|TestSDKs)$$/^go$$' .
+	$(GO) -C broker/pubsub/conformance test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
+	$(GO) -C broker/kafka/conformance test -count=1 -v -run '^Test(Franz|Sarama)$$/^(compression|resume|seek)$$' .
 
 conformance: conformance-sqs conformance-pubsub conformance-kafka ## Drive clusters with the clients of SQS, Pub/Sub and Kafka
 
@@ -129,6 +145,12 @@ vet: check-go ## Run go vet
 lint: check-go ## Run staticcheck
 	$(GO) run $(STATICCHECK) $(PKGS)
 
+lint-nested: check-go ## Check the nested modules with go mod tidy, go vet and staticcheck
+	@for m in $$(git ls-files -co --exclude-standard '*/go.mod' ':!*/testdata/*'); do \
+		echo "$${m%/*}"; \
+		(cd "$${m%/*}" && $(GO) mod tidy -diff && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...) || exit 1; \
+	done
+
 vulns: check-go ## Look for known vulnerabilities in what the code calls
 	@GO='$(GO)' GOVULNCHECK='$(GOVULNCHECK)' VULNDB='$(VULNDB)' ./scripts/vulncheck
 
@@ -138,7 +160,7 @@ proto: check-go ## Generate the gRPC code from proto/
 proto-check: check-go ## Check that the generated gRPC code is up to date
 	@GO='$(GO)' BUF='$(BUF)' ./scripts/proto-check
 
-ci: ## What CI runs: tests, format, vet, lint, race detector, generated code, demo
+ci: ## What CI runs: tests, format, vet, lint, race detector, generated code, conformance, soak, demo
 	./.ci/run
 
 clean: ## Remove what was built
