@@ -641,6 +641,11 @@ func TestStartingBrokerKnowsItsCluster(t *testing.T) {
 		c.Crash(id)
 	}
 	c.Launch(1)
+	if resp, err := brokertest.TryKafkaAt(c.Broker(1).KafkaAddr(), req); err == nil {
+		t.Errorf("an answer without a quorum: %+v", resp)
+	}
+	c.Launch(2)
+	c.AwaitReady(1)
 	for cluster, want := range map[string]int16{*req.ClusterID: 0, "another": kerr.RebootstrapRequired.Code} {
 		req.ClusterID = &cluster
 		if got := brokertest.AskKafka[*kmsg.ApiVersionsResponse](c, 1, req).ErrorCode; got != want {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -83,7 +85,13 @@ func TestPubSubSnapshotsAndAWrongClockAtTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.restart(ctx)
-	if _, err := newPubSubClient(t, w.Cluster, 1).GetSnapshot(ctx, &pb.GetSnapshotRequest{Snapshot: name}); err != nil {
+	a = newPubSubClient(t, w.Cluster, 1)
+	if _, err := a.GetSnapshot(ctx, &pb.GetSnapshotRequest{Snapshot: name}); status.Code(err) != codes.Unavailable {
+		t.Errorf("before the clocks are compared: %v", err)
+	}
+	w.answer()
+	w.AwaitReady(1)
+	if _, err := a.GetSnapshot(ctx, &pb.GetSnapshotRequest{Snapshot: name}); err != nil {
 		t.Error(err)
 	}
 }

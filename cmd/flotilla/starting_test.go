@@ -1,0 +1,33 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+)
+
+func TestLoneBrokerSaysWhyItIsNotReady(t *testing.T) {
+	c := brokertest.Start(t, brokertest.Options{})
+	for _, id := range c.Running() {
+		c.Crash(id)
+	}
+	c.Launch(1)
+	const why = "waiting for a metadata quorum, which needs 2 of the brokers"
+	file := filepath.Join(t.TempDir(), "diagnostics.zip")
+	for _, tt := range []struct {
+		args []string
+		code int
+		want string
+	}{
+		{[]string{"health"}, exitUnhealthy, why},
+		{[]string{"cluster", "status", "--check"}, exitUnhealthy, why},
+		{[]string{"cluster", "diagnose", file, "--profile", "0"}, 0, file + "\n"},
+	} {
+		r := runCLI(t, "", append(tt.args, "--brokers", c.Broker(1).GRPCAddr())...)
+		if r.code != tt.code || !strings.Contains(r.stdout, tt.want) {
+			t.Errorf("%v: %+v", tt.args, r)
+		}
+	}
+}
