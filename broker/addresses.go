@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -10,8 +11,11 @@ import (
 )
 
 // listen takes the ports; nobody is accepted yet.
-func (b *Broker) listen(context.Context) error {
-	var err error
+func (b *Broker) listen(ctx context.Context) error {
+	err := b.resolveListenHosts(ctx)
+	if err != nil {
+		return err
+	}
 	if b.grpcLn, err = b.listenOn(b.cfg.Seams.GRPCListener, b.cfg.GRPCAddr); err != nil {
 		return fmt.Errorf("listening for clients: %w", err)
 	}
@@ -43,7 +47,7 @@ func (b *Broker) listenOn(given net.Listener, addr string) (net.Listener, error)
 	if given != nil {
 		return given, nil
 	}
-	l, err := net.Listen("tcp", addr)
+	l, err := net.Listen("tcp", cmp.Or(b.resolved[addr], addr))
 	if err != nil {
 		return nil, err
 	}

@@ -126,6 +126,9 @@ type Broker struct {
 	audit     *audit.Log      // nil: there is none
 	tracer    *tracing.Tracer // nil: none
 	limits    atomic.Pointer[limitsAt]
+	// resolved has an IP address and port for each listen address with a host name.
+	resolved map[string]string
+
 	grpcLn    net.Listener
 	peerLn    net.Listener
 	kafkaLns  []kafkaListener // by name

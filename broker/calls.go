@@ -72,7 +72,7 @@ func (b *Broker) onProblems(_ context.Context, onRecord string) ([]api.Partition
 	case !isClosed(b.ready):
 		return append(b.replicas.Problems(), api.ClusterProblem("broker %d is not ready yet", b.cfg.ID)), nil
 	}
-	return b.replicas.Problems(), nil
+	return append(b.replicas.Problems(), b.addressProblems()...), nil
 }
 
 func (b *Broker) onSync(ctx context.Context, _ struct{}) (bool, error) {

@@ -283,6 +283,8 @@ type Seams struct {
 	MetadataSnapshotEvery uint64
 	// Gossip replaces the sockets of the membership.
 	Gossip membership.Transport
+	// Resolver looks up the broker's own host names and those in Join; nil: the operating system's.
+	Resolver membership.Resolver
 	// Clock is the machine's clock, which the broker compares with those of the others; nil: time.Now.
 	Clock func() time.Time
 	// ClocksWait bounds the wait for other brokers to tell their clocks; 0: a second.
