@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -11,15 +12,15 @@ import (
 var errStop = errors.New("stop")
 
 // OffsetForTimestamp finds the first record that the isolation lets a reader see with a timestamp (Unix ms) at or after
-// ms. Leader only.
+// ms. The isolation is one optional value, ReadUncommitted by default. Leader only.
 func (r *Replica) OffsetForTimestamp(
-	ms int64, i record.Isolation,
+	ms int64, i ...record.Isolation,
 ) (offset record.Offset, ts int64, found bool, err error) {
 	if err := r.serves(); err != nil {
 		return -1, -1, false, err
 	}
 	seen := r.Offsets()
-	from, limit := seen.LogStart, seen.End(i)
+	from, limit := seen.LogStart, seen.End(cmp.Or(i...))
 	for from < limit {
 		batch, ok, err := r.log.BatchForTimestamp(ms, from, limit)
 		if err != nil {
@@ -38,12 +39,12 @@ func (r *Replica) OffsetForTimestamp(
 }
 
 // MaxTimestamp finds the first record with the largest timestamp, as OffsetForTimestamp. Leader only.
-func (r *Replica) MaxTimestamp(i record.Isolation) (offset record.Offset, ts int64, found bool, err error) {
+func (r *Replica) MaxTimestamp(i ...record.Isolation) (offset record.Offset, ts int64, found bool, err error) {
 	if err := r.serves(); err != nil {
 		return -1, -1, false, err
 	}
 	seen := r.Offsets()
-	from, limit := seen.LogStart, seen.End(i)
+	from, limit := seen.LogStart, seen.End(cmp.Or(i...))
 	if from >= limit {
 		return -1, -1, false, nil
 	}

@@ -88,7 +88,9 @@ func (g *groupPlanner) missing() (GroupStep, bool) {
 
 // Forget lists the brokers whose record can go: drained and away. There is nothing to wait for: one that comes back all
 // the same is drained still (metadata.State.Retired).
-func Forget(v View) []api.BrokerID {
+//
+// No limit applies. The optional argument is for callers of the first release.
+func Forget(v View, _ ...Limits) []api.BrokerID {
 	var out []api.BrokerID
 	for _, b := range v.State.SortedBrokers() {
 		if b.AwaySinceMs != 0 && !v.Alive[b.ID] && v.State.Drained(b.ID) {

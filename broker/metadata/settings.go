@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -32,6 +33,11 @@ type TopicConfig struct {
 	FlushQuorum     bool   // flush=quorum; otherwise flush=os
 	LogAppendTime   bool   // message.timestamp.type=LogAppendTime
 	Queue           QueueConfig
+
+	// CleanupPolicy is cleanup.policy as text.
+	//
+	// Deprecated: Use Deletes and Compacts.
+	CleanupPolicy string
 }
 
 // QueueConfig is the settings of a topic as a queue.
@@ -260,6 +266,7 @@ func parseCleanup(c *TopicConfig, value string) error {
 			return fmt.Errorf("it must be delete, compact or both, separated by a comma")
 		}
 	}
+	c.CleanupPolicy = strings.Join(policies, ",")
 	c.Deletes, c.Compacts = slices.Contains(policies, "delete"), slices.Contains(policies, "compact")
 	return nil
 }
@@ -325,12 +332,13 @@ var defaultConfig = sync.OnceValue(func() (c TopicConfig) {
 
 // DescribeSettings lists the settings in effect on a topic with that many replicas, by key, with their documentation.
 // Those of granted, and notes, are listed where they are set.
-func DescribeSettings(set map[string]string, replicas int) []api.TopicSetting {
+// replicas is one optional value; without it, min.insync.replicas is that of a single replica.
+func DescribeSettings(set map[string]string, replicas ...int) []api.TopicSetting {
 	var out []api.TopicSetting
 	for _, s := range settings {
 		value, ok := set[s.key]
 		if !ok {
-			value = defaultOf(s, replicas)
+			value = defaultOf(s, cmp.Or(replicas...))
 		}
 		out = append(out, api.TopicSetting{Key: s.key, Value: value, IsDefault: !ok, Documentation: s.doc})
 	}

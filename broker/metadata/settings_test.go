@@ -14,7 +14,8 @@ import (
 
 func TestDefaultSettings(t *testing.T) {
 	got := (&Topic{}).Config()
-	want := TopicConfig{Deletes: true, RetentionAge: 7 * 24 * time.Hour, RetentionBytes: -1, SegmentBytes: 128 << 20,
+	want := TopicConfig{Deletes: true, CleanupPolicy: "delete",
+		RetentionAge: 7 * 24 * time.Hour, RetentionBytes: -1, SegmentBytes: 128 << 20,
 		SegmentAge:      7 * 24 * time.Hour,
 		MaxMessageBytes: 1048588, Compression: "producer", FlushQuorum: true, TombstoneAge: 24 * time.Hour,
 		CompactionLate: milliseconds(maxMs), DirtyRatio: 0.5,
@@ -43,7 +44,8 @@ func TestSettingsInEffect(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := (&Topic{Settings: set}).Config()
-	want := TopicConfig{Deletes: true, RetentionAge: -1, RetentionBytes: 1000, SegmentBytes: 65536,
+	want := TopicConfig{Deletes: true, CleanupPolicy: "compact,delete",
+		RetentionAge: -1, RetentionBytes: 1000, SegmentBytes: 65536,
 		SegmentAge:      time.Second,
 		MaxMessageBytes: 2048, Compression: "none", LogAppendTime: true,
 		Compacts: true, CompactionLag: 5 * time.Millisecond, CompactionLate: 7 * time.Second, DirtyRatio: 0.25,

@@ -69,7 +69,10 @@ func Walk(b []byte, limit int, fn func(*Record) error) error {
 // be 0, 1, 2, ..., and nothing may follow the last record. keyed says that each needs a key, as in a topic that is
 // compacted. limit bounds the decompressed size in bytes (ErrTooLarge). Errors are those of Decode, ErrInvalid for
 // offsets, and *KeylessError. What Decode can read and Kafka's clients cannot is ErrCorrupt, too.
-func ValidateRecords(b []byte, limit int, keyed bool) error {
+//
+// keyed is one optional value, false by default.
+func ValidateRecords(b []byte, limit int, keyed ...bool) error {
+	needsKey := len(keyed) > 0 && keyed[0]
 	p, err := newParserIn(decompressPortable, nil, b, limit)
 	if err != nil {
 		return err
@@ -85,7 +88,7 @@ func ValidateRecords(b []byte, limit int, keyed bool) error {
 		if !ok || padded(whole, body, p.rest) {
 			return fmt.Errorf("record %d: %w: does not parse", i, ErrCorrupt)
 		}
-		if keyed && !hasKey && len(keyless) <= keylessMax {
+		if needsKey && !hasKey && len(keyless) <= keylessMax {
 			keyless = append(keyless, i)
 		}
 		if delta != int64(i) {

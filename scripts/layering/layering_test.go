@@ -51,6 +51,7 @@ var rules = []rule{
 
 	// partition knows no brokers, only Raft server addresses; its transport and stable store know no partitions.
 	{of: "partition/transport/...", may: []string{"partition/transport/...", "proto/record/crc"}},
+	{of: "partition/stable/boltfile", may: []string{"broker/metadata/boltfile"}}, // only forwards to its new place
 	{of: "partition/stable/...", may: []string{"partition/stable/...", "partition/transport/...", "raftlog/vfs/..."}},
 	// shim makes up for what hashicorp/raft lacks, for partitions and the metadata group alike.
 	{of: "partition/shim/..."},
