@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"github.com/flotilla-log/flotilla/broker/internal/migrate"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
 
@@ -29,6 +30,7 @@ var (
 //	journal.log  small writes to the replicas' files, until those are synced
 //	partitions/  one directory per replica; see package replicas
 //	audit.log    who did what, unless --audit-log puts it elsewhere; see package audit
+//	stable.db    terms and votes of the first release, unused after the migration; see package migrate
 const (
 	lockFile      = "LOCK"
 	identityFile  = "broker.json"
@@ -67,7 +69,7 @@ func checkDataDir(fsys vfs.FS, dir string) error {
 		return err
 	}
 	switch {
-	case !have(identityFile) && (have(stableFile) || len(replicas) > 0):
+	case !have(identityFile) && (have(stableFile) || have(migrate.StableFile) || len(replicas) > 0):
 		return fmt.Errorf("%w: %s is missing in %s while there is other data: restore it, or empty the whole directory so "+
 			"that the broker starts anew",
 			ErrDataDirIncomplete, identityFile, dir)

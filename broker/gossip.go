@@ -100,6 +100,9 @@ func (b *Broker) checkLevel() error {
 	var cluster feature.Level
 	for _, m := range members.Members() {
 		if m.State == membership.Alive && m.ClusterID != "" {
+			if runsFirstRelease(m) {
+				return rollingUpgradeError(m.ID, m.PeerAddr)
+			}
 			cluster = max(cluster, m.Level) // some may not have heard yet that it was raised
 		}
 	}

@@ -72,8 +72,8 @@ func TestIdentityFileIsChecked(t *testing.T) {
 		words []string
 	}{
 		{"newer", func(b []byte) []byte {
-			return []byte(strings.Replace(string(b), `"format_version": 1`, `"format_version": 2`, 1))
-		}, metadata.ErrNewerFormat, []string{"broker.json", "version 2", "knows 1", "pgrade"}},
+			return []byte(strings.Replace(string(b), `"format_version": 1`, `"format_version": 3`, 1))
+		}, metadata.ErrNewerFormat, []string{"broker.json", "version 3", "knows 2", "pgrade"}},
 		{"no JSON", func([]byte) []byte { return []byte("{") }, metadata.ErrMalformed, []string{"broker.json"}},
 		{"empty", func([]byte) []byte { return nil }, metadata.ErrMalformed, []string{"broker.json"}},
 		{"without incarnation", func([]byte) []byte { return []byte(`{"format_version":1,"broker_id":1}`) },

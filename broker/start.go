@@ -94,13 +94,16 @@ func (b *Broker) unwind(err error) error {
 	return fmt.Errorf("broker %d: %w", b.cfg.ID, err)
 }
 
-func (b *Broker) openDataDir(context.Context) error {
+func (b *Broker) openDataDir(ctx context.Context) error {
 	b.descriptors.Greet()
 	lock, err := lockDataDir(b.cfg.Seams.FS, b.cfg.DataDir)
 	if err != nil {
 		return err
 	}
 	b.closers = append(b.closers, func() { _ = lock.Close() })
+	if err := b.migrateDataDir(ctx); err != nil {
+		return err
+	}
 	if err := checkDataDir(b.cfg.Seams.FS, b.cfg.DataDir); err != nil {
 		return err
 	}
@@ -161,7 +164,7 @@ func (b *Broker) openStable(context.Context) error {
 func (b *Broker) openTransport(context.Context) error {
 	cfg := transport.Config{
 		Local: metadata.ServerAddress(b.cfg.ID), ClusterID: b.identity.ClusterID, Learned: b.identity.Learn,
-		Pledged:  b.identity.Pledged,
+		Pledged: b.identity.Pledged, Migrated: b.inMigratedCluster,
 		Listener: b.peerLn, Dial: b.cfg.Seams.DialPeer, Resolve: b.resolve, Alive: b.peerAlive,
 		Logger:                b.log.Named("transport"),
 		CatchUpBytesPerSecond: b.cfg.CatchUpBytesPerSecond,
@@ -270,7 +273,7 @@ func (b *Broker) openReplicas(context.Context) error {
 func (b *Broker) startController(context.Context) error {
 	cfg := controller.Config{
 		Node: b.node, Members: b.membersNow, ReplaceAfter: b.cfg.ReplaceAfter,
-		Now: b.cfg.Seams.Now, Logger: b.log.Named("controller"),
+		Now: b.cfg.Seams.Now, Logger: b.log.Named("controller"), Migrated: b.identity.Migrated(),
 	}
 	if b.cfg.Timing.FastGossip {
 		cfg.Grace, cfg.Tick = 2*time.Second, 200*time.Millisecond

@@ -103,7 +103,8 @@ func (p *producer) encode(b []byte) []byte {
 
 func decodeSnapshot(b []byte) (*snapshot, error) {
 	r := reader{b: b}
-	if v := r.byte(); v != stateVersion {
+	v := r.byte()
+	if v != stateVersion && v != legacyStateVersion {
 		return nil, fmt.Errorf("%w: version %d, and this release knows %d", errState, v, stateVersion)
 	}
 	s := &snapshot{next: r.offset(), logStart: r.offset(), clock: r.int63(), lastBatch: r.int63(), writing: r.int63(),
@@ -113,10 +114,12 @@ func decodeSnapshot(b []byte) (*snapshot, error) {
 			s.producers.idle.push(p)
 		}
 	}
-	for n := r.count(maxOpenTransactions + raftQueueMax); n > 0 && r.err == nil; n-- {
-		r.open(s)
+	if v != legacyStateVersion {
+		for n := r.count(maxOpenTransactions + raftQueueMax); n > 0 && r.err == nil; n-- {
+			r.open(s)
+		}
+		s.cleaned = cleaned{upTo: r.offset(), at: r.int63(), removable: r.offset()}
 	}
-	s.cleaned = cleaned{upTo: r.offset(), at: r.int63(), removable: r.offset()}
 	s.machine = r.optionalBytes()
 	if err := r.end(); err != nil {
 		return nil, fmt.Errorf("%w: %w", errState, err)

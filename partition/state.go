@@ -248,7 +248,7 @@ func (s *state) restore(cp raftlog.Checkpoint) error {
 		return fmt.Errorf("%w: it is of another kind of group", errState)
 	}
 	if s.host != nil {
-		if err := s.host.Restore(snap.machine); err != nil {
+		if err := restoreMachine(s.host, cp.State[0], snap.machine); err != nil {
 			return fmt.Errorf("machine's checkpoint at entry %d: %w", cp.Index, err)
 		}
 	}

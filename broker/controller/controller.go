@@ -59,6 +59,8 @@ type Config struct {
 	// Now is the wall clock, which may jump. Monotonic is a clock that does not, for Grace. Both default to time.Now.
 	Now, Monotonic func() time.Time
 	Logger         hclog.Logger
+	// Migrated says that this broker's data directory was migrated from the first release.
+	Migrated bool
 }
 
 func setDefault[T comparable](v *T, def T) {
@@ -194,6 +196,11 @@ func (c *Controller) act() error {
 	}
 	if c.cfg.Node.State().ClusterID == "" {
 		return nil
+	}
+	if c.cfg.Migrated && c.cfg.Node.State().Legacy() {
+		if err := c.propose(&metadata.AdoptCluster{}); err != nil {
+			return err
+		}
 	}
 	members := c.cfg.Members()
 	steps := []func([]membership.Member) error{c.register, c.raiseLevel, c.markAway, c.keepGroup, c.move, c.forget}

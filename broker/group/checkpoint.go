@@ -78,8 +78,9 @@ func putOffset(b []byte, o offset) []byte {
 }
 
 // decodeCheckpoint checks the invariants that the steps rely on.
-func decodeCheckpoint(b []byte) (map[string]*group, error) {
-	r := newReader(b)
+func decodeCheckpoint(b []byte) (map[string]*group, error) { return newReader(b).checkpoint() }
+
+func (r *reader) checkpoint() (map[string]*group, error) {
 	if v := r.Byte(); v > checkpointVersion {
 		return nil, fmt.Errorf("%w: checkpoint version %d", wire.ErrNewerFormat, v)
 	} else if v == 0 {
@@ -88,6 +89,7 @@ func decodeCheckpoint(b []byte) (map[string]*group, error) {
 	groups := map[string]*group{}
 	for range r.Count(2) {
 		in := newReader(r.Raw())
+		in.legacy = r.legacy
 		g := in.group()
 		if err := in.End(); err != nil {
 			return nil, err
@@ -109,7 +111,7 @@ func (r *reader) group() *group {
 	g.round = r.Uint()
 	g.initial, g.newcomer = r.Bool(), r.Bool()
 	g.phaseSince, g.emptySince = r.Int(), r.Int()
-	g.nextSeq, g.since, g.assigned = r.Uint(), api.PartitionID(r.Uint()), api.PartitionID(r.Uint())
+	g.nextSeq, g.since, g.assigned = r.Uint(), r.partitionID(), r.partitionID()
 	for _, m := range wire.List(&r.Reader, 11, r.member) {
 		r.admit(g, m)
 	}
@@ -117,8 +119,10 @@ func (r *reader) group() *group {
 		g.pending[r.Str()] = r.Int32()
 	}
 	r.groupOffsets(g)
-	r.txns(g)
-	r.newer(g)
+	if !r.legacy {
+		r.txns(g)
+		r.newer(g)
+	}
 	g.recount()
 	r.checkGroup(g)
 	return g
@@ -145,7 +149,7 @@ func (r *reader) admit(g *group, m *member) {
 
 func (r *reader) groupOffsets(g *group) {
 	last := ""
-	for range r.Count(7) {
+	for range r.Count(6) {
 		if topic := r.Str(); topic != "" {
 			last = topic
 		}
@@ -159,7 +163,7 @@ func (r *reader) groupOffsets(g *group) {
 }
 
 func (r *reader) offset() offset {
-	return offset{partition: api.PartitionID(r.Uint()), offset: record.Offset(r.Int()), leaderEpoch: r.Int32(),
+	return offset{partition: r.partitionID(), offset: record.Offset(r.Int()), leaderEpoch: r.Int32(),
 		commitTime: r.Int(), metadata: r.Str()}
 }
 

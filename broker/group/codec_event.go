@@ -61,8 +61,19 @@ func EncodeCommand(l Limits, events ...Event) []byte {
 	return encodeCommand(l, encoded)
 }
 
-// DecodeCommand is EncodeCommand's inverse. Errors: wire.ErrMalformed, wire.ErrNewerFormat.
+// DecodeCommand is EncodeCommand's inverse, and also reads commands of the first release. Errors: wire.ErrMalformed,
+// wire.ErrNewerFormat.
 func DecodeCommand(b []byte) (Limits, []Event, error) {
+	l, events, err := decodeCommand(b)
+	if err != nil {
+		if l, events, ok := decodeLegacyCommand(b); ok {
+			return l, events, nil
+		}
+	}
+	return l, events, err
+}
+
+func decodeCommand(b []byte) (Limits, []Event, error) {
 	r := newReader(b)
 	first := r.Byte()
 	switch {
@@ -271,12 +282,12 @@ func (r *reader) sync() *Sync {
 
 func (r *reader) offsets() []api.OffsetCommit {
 	last := ""
-	return wire.List(&r.Reader, 6, func() api.OffsetCommit {
+	return wire.List(&r.Reader, 5, func() api.OffsetCommit {
 		if topic := r.Str(); topic != "" {
 			last = topic
 		}
 		return api.OffsetCommit{
-			TopicPartition: api.TopicPartition{Topic: last, Partition: r.Int32()}, PartitionID: api.PartitionID(r.Uint()),
+			TopicPartition: api.TopicPartition{Topic: last, Partition: r.Int32()}, PartitionID: r.partitionID(),
 			Offset: record.Offset(r.Int()), LeaderEpoch: r.Int32(), Metadata: r.Str(),
 		}
 	})

@@ -146,6 +146,9 @@ type Config struct {
 	// both as of one moment. What this broker knows may be old: a partition with an ID from next on may exist all the
 	// same. Required. It must not block.
 	Identify func(tp api.TopicPartition) (id, next api.PartitionID)
+	// Migrated says whether a partition may date from the first release. That release stored offsets without partition
+	// IDs; they are valid in such partitions only. nil: none does. It must not block.
+	Migrated func(tp api.TopicPartition) bool
 	// Topics lists the topics that members may subscribe to by a regular expression. nil: none. It must not block.
 	Topics func() []string
 	// MayDescribe says whether a client may know of a topic; nil: all may. A regular expression matches only such

@@ -398,7 +398,9 @@ func (a *assigner) forgetDeleted() {
 	a.t.machine.each(func(g *group) {
 		for topic, offsets := range g.offsets {
 			for p, o := range offsets {
-				if a.t.c.gone(api.TopicPartition{Topic: topic, Partition: p}, o.partition) {
+				// Migrated offsets share the ID 0, so they can only be removed together, when their topic is gone.
+				if a.t.c.gone(api.TopicPartition{Topic: topic, Partition: p}, o.partition) &&
+					!a.t.c.migrated(api.TopicPartition{Topic: topic}, o.partition) {
 					last[topic] = max(last[topic], o.partition)
 				}
 			}

@@ -220,7 +220,7 @@ func (c *Coordinator) position(g *group, tp api.TopicPartition) api.OffsetCommit
 // as good as none, and soon forgotten (see assigner.forgetDeleted).
 func (c *Coordinator) gone(tp api.TopicPartition, id api.PartitionID) bool {
 	now, next := c.cfg.Identify(tp)
-	return id != now && id < next
+	return id != now && id < next && !c.migrated(tp, id)
 }
 
 var noOffset = offset{offset: -1, leaderEpoch: -1, commitTime: -1}

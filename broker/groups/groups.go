@@ -66,6 +66,7 @@ func (g *Groups) Serve() { methodAdmin.Handle(g.route.Peers, route.Coded(g.route
 func (g *Groups) NewCoordinator(p service.Partition) (*group.Coordinator, error) {
 	return group.NewCoordinator(group.Config{
 		Partition: p, Self: *g.route.Endpoint(g.route.ID), Machine: group.NewMachine(g.log), Rebalanced: g.cfg.Rebalanced,
+		Migrated:   func(tp api.TopicPartition) bool { return g.route.Metadata.State().Migrated(tp) },
 		Partitions: g.partitionsOf, Identify: g.route.Identify, Topics: g.dataTopics, MayDescribe: g.cfg.MayDescribe,
 		Settings: g.cfg.Settings, GroupSettings: g.settingsOf, Guard: g.cfg.Guard, ClockChecked: g.route.Synced,
 		Level: g.route.Metadata.Level, Logger: g.log,

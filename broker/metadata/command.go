@@ -194,6 +194,7 @@ type envelope struct {
 // kinds makes an empty command of each kind to decode into.
 var kinds = map[string]func() Command{
 	"init-cluster":       func() Command { return &InitCluster{} },
+	"adopt-cluster":      func() Command { return &AdoptCluster{} },
 	"raise-level":        func() Command { return &RaiseLevel{} },
 	"register-broker":    func() Command { return &RegisterBroker{} },
 	"mark-away":          func() Command { return &MarkAway{} },

@@ -123,6 +123,9 @@ func (f *fsm) halt(err error) outcome {
 
 func (f *fsm) run(cmd Command, index uint64) outcome {
 	old := f.state.Load()
+	if old.Legacy() {
+		cmd = withLegacyRules(cmd)
+	}
 	ch := newChange(old)
 	res, err := cmd.apply(ch)
 	if err != nil {

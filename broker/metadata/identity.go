@@ -51,6 +51,8 @@ type identityRecord struct {
 	Founders []Founder `json:"founders,omitempty"`
 	// Member: the metadata group's files were begun in this directory, so their absence means that they were lost.
 	Member bool `json:"member,omitempty"`
+	// Migration is the progress of the migration from the first release; empty if the directory needed none.
+	Migration string `json:"migration,omitempty"`
 }
 
 // Pledge is a broker's promise to begin a cluster's life together with a set of brokers.
@@ -95,8 +97,9 @@ func (i *Identity) parse(data []byte, broker api.BrokerID) error {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	switch {
-	case i.rec.FormatVersion > identityVersion:
-		return fmt.Errorf("%w: version %d, this release knows %d", ErrNewerFormat, i.rec.FormatVersion, identityVersion)
+	case i.rec.FormatVersion > migratedIdentityVersion:
+		return fmt.Errorf("%w: version %d, this release knows %d", ErrNewerFormat, i.rec.FormatVersion,
+			migratedIdentityVersion)
 	case i.rec.FormatVersion < 1 || i.rec.Incarnation == "" || strings.Contains(i.rec.Incarnation, "-"):
 		return fmt.Errorf("%w: no format version or incarnation", ErrMalformed)
 	case i.rec.BrokerID != broker:

@@ -60,7 +60,7 @@ func TestIdentityRefuses(t *testing.T) {
 		want error
 	}{
 		"other broker":   {`{"format_version":1,"broker_id":4,"incarnation":"x"}`, ErrBrokerMismatch},
-		"newer":          {`{"format_version":2,"broker_id":3,"incarnation":"x","colour":1}`, ErrNewerFormat},
+		"newer":          {`{"format_version":3,"broker_id":3,"incarnation":"x","colour":1}`, ErrNewerFormat},
 		"garbage":        {`{{`, ErrMalformed},
 		"empty":          {``, ErrMalformed},
 		"no incarnation": {`{"format_version":1,"broker_id":3}`, ErrMalformed},

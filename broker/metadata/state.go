@@ -31,6 +31,8 @@ type State struct {
 	NextProducerID int64 `json:"next_producer_id"`
 	// Level is the cluster's feature level. It never falls, and every registered broker supports it.
 	Level feature.Level `json:"level"`
+	// MigratedBelow is NextGroup as it was when the cluster was migrated from the first release; 0 in other clusters.
+	MigratedBelow transport.GroupID `json:"migrated_below,omitempty"`
 	// Rebalance asks the controller to spread replicas and leaders evenly; it clears the flag when nothing is left to
 	// do.
 	Rebalance bool `json:"rebalance,omitempty"`

@@ -138,6 +138,13 @@ func (w *logWalk) walkBroker(dataDir, dir string, depth int) error {
 	return w.walk(fsys, dir, depth)
 }
 
+// ofFirstRelease says whether a data directory has yet to be migrated from the first release, which had no journal.
+func ofFirstRelease(dataDir string) bool {
+	_, oldVotes := os.Stat(filepath.Join(dataDir, "stable.db"))
+	_, newVotes := os.Stat(filepath.Join(dataDir, "votes.log"))
+	return oldVotes == nil && errors.Is(newVotes, fs.ErrNotExist)
+}
+
 // view returns a broker's files as its next start will find them. If the journal is damaged or missing, view notes
 // that and returns the files alone: somebody may have to rescue records from them.
 func (w *logWalk) view(dataDir string) (vfs.FS, error) {
@@ -152,7 +159,8 @@ func (w *logWalk) view(dataDir string) (vfs.FS, error) {
 	case errors.Is(err, journal.ErrDamaged):
 		w.damage(fmt.Errorf("%s: %w\n%s", path, err, advice))
 	case errors.Is(err, fs.ErrNotExist):
-		if replicas, _ := os.ReadDir(root); len(replicas) > 0 { // a broker without replicas makes a new journal
+		// A broker without replicas makes a new journal, and so does the migration.
+		if replicas, _ := os.ReadDir(root); len(replicas) > 0 && !ofFirstRelease(dataDir) {
 			w.damage(fmt.Errorf("%s is missing\n%s", path, advice))
 		}
 	default:

@@ -19,7 +19,7 @@ import (
 const (
 	magic         = "FLOTILLA"
 	minVersion    = 1
-	maxVersion    = 1
+	maxVersion    = migratedVersion
 	maxGreeting   = 8 << 10
 	statusOK      = 0
 	statusRefused = 1
@@ -157,6 +157,9 @@ func (t *Transport) answerHello(h hello, impostor error) welcome {
 	case h.min > maxVersion || h.max < minVersion:
 		w.text = fmt.Sprintf("broker %s speaks transport versions %d to %d, broker %s speaks %d to %d",
 			t.cfg.Local, minVersion, maxVersion, h.from, h.min, h.max)
+	case h.max < t.oldestVersion():
+		w.text = fmt.Sprintf("broker %s was upgraded and cannot work with the release of broker %s: upgrade broker %s too",
+			t.cfg.Local, h.from, h.from)
 	case h.purpose < purposeControl || h.purpose > purposeCatchUp:
 		w.text = fmt.Sprintf("broker %s does not know connections for %s", t.cfg.Local, h.purpose)
 	case h.from == "" || h.from == t.cfg.Local:
@@ -220,7 +223,7 @@ func (t *Transport) agreedOn(w welcome) string {
 
 // greet runs the dialler's side of the handshake.
 func (t *Transport) greet(rw io.ReadWriter, to raft.ServerAddress, p purpose) (welcome, error) {
-	h := hello{min: minVersion, max: maxVersion, purpose: p, cluster: t.clusterID(), from: t.cfg.Local, to: to,
+	h := hello{min: t.oldestVersion(), max: maxVersion, purpose: p, cluster: t.clusterID(), from: t.cfg.Local, to: to,
 		pledged: t.pledged()}
 	if _, err := rw.Write(h.encode()); err != nil {
 		return welcome{}, err
@@ -235,7 +238,7 @@ func (t *Transport) greet(rw io.ReadWriter, to raft.ServerAddress, p purpose) (w
 		return w, err
 	case w.refused:
 		return w, fmt.Errorf("%w: %s", ErrRefused, w.text)
-	case w.version < minVersion || w.version > maxVersion:
+	case w.version < h.min || w.version > maxVersion:
 		return w, fmt.Errorf("%w: it chose transport version %d", ErrRefused, w.version)
 	}
 	if err := t.agree(w.cluster); err != nil {

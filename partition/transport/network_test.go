@@ -115,7 +115,7 @@ func TestHandshakeRefusals(t *testing.T) {
 			if err != nil || w.refused != (c.text != "") || !strings.Contains(w.text, c.text) {
 				t.Errorf("%+v, %v", w, err)
 			}
-			if !w.refused && w.version != maxVersion {
+			if !w.refused && w.version != min(c.h.max, maxVersion) {
 				t.Errorf("version %d chosen", w.version)
 			}
 		})

@@ -39,6 +39,9 @@ type Config struct {
 	// Pledged returns the ID of the cluster that this broker has promised to begin with others, "" if there is none.
 	// Connections between brokers with the same pledge stay when they learn that it has begun. Nil means never.
 	Pledged func() string
+	// Migrated says whether the cluster was migrated from the first release. Peers of releases that cannot take part in
+	// such a cluster are refused then. Nil means false.
+	Migrated func() bool
 
 	// Listener accepts peers; the transport closes it.
 	Listener net.Listener

@@ -74,6 +74,10 @@ const (
 	// PushOwner: a push subscription records the principal whose ACLs govern its deliveries.
 	PushOwner Level = 9
 
+	// Migration: logs and checkpoints of the first release, which had no feature levels. A cluster that is migrated
+	// from that release begins at this level.
+	Migration Level = 9
+
 	// Level 8 is released. New features take level 9 until that is released too.
 )
 

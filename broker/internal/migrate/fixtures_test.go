@@ -1,0 +1,117 @@
+package migrate_test
+
+import (
+	"archive/zip"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+// A fixture is an archive of two copies of one broker's data directory, written by a real binary. The generator writes
+// every kind of state under names that end in "-1", stops the broker, and takes the copy "stopped". It then restarts
+// the broker, writes the same under names that end in "-2", kills the broker, and takes the copy "killed". So the first
+// round is in checkpoints and snapshots, and the second in logs and the journal.
+var copies = []string{"stopped", "killed"}
+
+const firstRelease = "testdata/b7d6d8e.zip"
+
+const century = 100 * 365 * 24 * time.Hour
+
+// manifest is the comment of the archive.
+type manifest struct {
+	Level   feature.Level `json:"level"` // 0: the first release
+	Cluster string        `json:"cluster"`
+	Written time.Time     `json:"written"`
+}
+
+// A kind is one kind of stored state. Released fixtures are never written again, so a check must keep accepting what
+// its write function stored then. New state needs a new kind. A check must pass at any age of the fixture: queues follow
+// the machine's clock, so their locks are short and their messages never expire.
+type kind struct {
+	name         string
+	since        feature.Level
+	write, check func(s *session, name string)
+}
+
+var kinds = []kind{
+	{"records", 0, writeRecords, checkRecords},
+	{"trimmed", 0, writeTrimmed, checkTrimmed},
+	{"settings", 0, writeSettings, checkSettings},
+	{"producer", 0, writeProducer, checkProducer},
+	{"offsets", 0, writeOffsets, checkOffsets},
+	{"classic", 0, writeClassicGroup, checkClassicGroup},
+	{"compacted", 8, writeCompacted, checkCompacted},
+	{"transactions", 8, writeTransactions, checkTransactions},
+	{"access", 8, writeAccess, checkAccess},
+	{"queue", 8, writeQueue, checkQueue},
+	{"share", 8, writeShareGroup, checkShareGroup},
+	{"sqs", 8, writeSQS, checkSQS},
+	{"pubsub", 8, writePubSub, checkPubSub},
+	{"consumer", 8, writeConsumerGroup, checkConsumerGroup},
+}
+
+func (k kind) nameIn(round int) string { return fmt.Sprintf("%s-%d", k.name, round+1) }
+
+func TestFixtures(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("testdata/*.zip")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no fixtures: %v", err)
+	}
+	for _, file := range files {
+		for last, name := range copies {
+			t.Run(filepath.Base(file)+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				c, m := startFixture(t, file, name)
+				checkAll(t, c, m, last)
+			})
+		}
+	}
+}
+
+// checkAll checks the state of all rounds up to the last one. It may change that state.
+func checkAll(t *testing.T, c *brokertest.Cluster, m manifest, last int) {
+	s := connectTo(t, c)
+	s.eventually("the cluster is healthy", func() bool {
+		return len(try(s.admin.Status(s.ctx)).must(t).Problems) == 0
+	})
+	equal(t, "cluster ID", try(s.admin.Status(s.ctx)).must(t).ClusterID, m.Cluster)
+	for _, k := range kinds {
+		for round := 0; round <= last && k.since <= m.Level; round++ {
+			t.Run(k.nameIn(round), func(t *testing.T) { k.check(connectTo(t, c), k.nameIn(round)) })
+		}
+	}
+}
+
+func openFixture(t testing.TB, file, name string) (fs.FS, manifest) {
+	t.Helper()
+	z := try(zip.OpenReader(file)).must(t)
+	t.Cleanup(func() { _ = z.Close() })
+	var m manifest
+	ok(t, json.Unmarshal([]byte(z.Comment), &m))
+	return try(fs.Sub(z, name)).must(t), m
+}
+
+// startFixture starts a broker on a copy. Its clock resumes when the fixture was written, so snapshots have not expired.
+func startFixture(t *testing.T, file, name string) (*brokertest.Cluster, manifest) {
+	t.Helper()
+	files, m := openFixture(t, file, name)
+	age := time.Since(m.Written)
+	return brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		cfg.SQSAddr, cfg.PubSubAddr = "127.0.0.1:0", "127.0.0.1:0"
+		cfg.OffsetsRetention = century
+		cfg.Compaction.Every = time.Hour // the test must see what the release has compacted
+		cfg.Seams.Clock = func() time.Time { return time.Now().Add(-age) }
+		if cfg.ID == 1 {
+			ok(t, os.CopyFS(cfg.DataDir, files))
+		}
+	}}), m
+}

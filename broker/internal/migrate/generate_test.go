@@ -1,0 +1,66 @@
+package migrate_test
+
+import (
+	"archive/zip"
+	"bytes"
+	"encoding/json"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/flotilla-log/flotilla/proto/feature"
+	"github.com/flotilla-log/flotilla/scripts/ports"
+	"github.com/flotilla-log/flotilla/scripts/procs"
+)
+
+var (
+	binary  = flag.String("binary", "", "absolute path of the flotilla binary that TestGenerate and TestUpgrade run")
+	fixture = flag.String("fixture", "", "name of the fixture that TestGenerate writes")
+)
+
+// TestGenerate writes a fixture; testdata/generate.sh runs it.
+func TestGenerate(t *testing.T) {
+	if *binary == "" || *fixture == "" {
+		t.Skip("needs -binary and -fixture")
+	}
+	lease := try(ports.Reserve(2)).must(t)
+	defer lease.Release()
+	flags := []string{"--offsets-partitions=1"}
+	if bytes.Contains(try(exec.Command(*binary, "broker", "--help").Output()).must(t), []byte("--sqs-addr")) {
+		flags = append(flags, "--sqs-addr", lease.Addrs[0], "--pubsub-addr", lease.Addrs[1])
+	}
+	c := try(procs.NewCluster(procs.Config{Binary: *binary, Brokers: 1, Kafka: true, Extra: flags})).must(t)
+	defer c.Close()
+	dir := t.TempDir()
+	var m manifest
+	for round, name := range copies {
+		ok(t, c.StartAll(t.Context()))
+		s := connect(t, addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1]})
+		status := try(s.admin.Status(s.ctx)).must(t)
+		m.Level, m.Cluster = feature.Level(status.FeatureLevel), status.ClusterID
+		for _, k := range kinds {
+			if k.since <= m.Level {
+				t.Run(k.nameIn(round), func(t *testing.T) { k.write(connect(t, s.at), k.nameIn(round)) })
+			}
+		}
+		if t.Failed() {
+			t.Fatal(c.LogTail(0))
+		}
+		if name == "stopped" {
+			ok(t, c.StopAll(time.Minute))
+		} else {
+			c.Kill(0)
+		}
+		ok(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(c.Dir(0))))
+	}
+	m.Written = time.Now().UTC()
+	var packed bytes.Buffer
+	z := zip.NewWriter(&packed)
+	ok(t, z.SetComment(string(try(json.Marshal(m)).must(t))))
+	ok(t, z.AddFS(os.DirFS(dir)))
+	ok(t, z.Close())
+	ok(t, os.WriteFile(filepath.Join("testdata", *fixture+".zip"), packed.Bytes(), 0o644))
+}
