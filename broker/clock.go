@@ -63,7 +63,7 @@ func (b *Broker) watchClock() {
 
 func (b *Broker) compareClocks() {
 	if by := b.clock.Compare(); by != 0 {
-		b.log.Warn("this broker's clock differs from those of the others, and it goes by theirs: set it right",
+		b.log.Warn("clock skew detected; using the time of the other brokers: correct this broker's clock",
 			"ahead", -by.Round(time.Second))
 	}
 }

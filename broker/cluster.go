@@ -179,7 +179,7 @@ func (b *Broker) replicaProblems(ctx context.Context, v controller.View) []api.P
 		g.Go(func() error {
 			list, err := methodProblems.Call(ctx, b.transport, metadata.ServerAddress(id), onRecord)
 			if err != nil {
-				list = []api.PartitionProblem{api.ClusterProblem("broker %d does not say how its replicas are: %v", id, err)}
+				list = []api.PartitionProblem{api.ClusterProblem("broker %d did not report its replica status: %v", id, err)}
 			}
 			mu.Lock()
 			defer mu.Unlock()

@@ -120,7 +120,7 @@ func TestConsole(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{Tune: withMetrics})
 	b := browse(c, 1, nil)
-	b.shows("/", "All 3 brokers serve", "Broker 2", "flotilla cluster status")
+	b.shows("/", "All 3 brokers are healthy", "Broker 2", "flotilla cluster status")
 	b.shows("/topics", "There are no topics yet")
 	b.shows("/groups", "There are no consumer groups yet")
 
@@ -135,7 +135,7 @@ func TestConsole(t *testing.T) {
 	}
 	b.shows("/do?action=decommission&plan=1&broker=2", "This cannot be done.", "add a broker first")
 	b.shows("/do?action=elect", "flotilla cluster elect-leaders")
-	b.shows("/clients", "Nobody is connected", "flotilla cluster clients")
+	b.shows("/clients", "No Kafka clients are connected", "flotilla cluster clients")
 	testRecordsInConsole(t, c, b)
 	testGroupsInConsole(t, c, b)
 	testQueuesInConsole(t, c, b)
@@ -150,7 +150,7 @@ func TestConsole(t *testing.T) {
 	testStrangers(t, c, b)
 	c.Crash(3)
 	c.Eventually("the console tells of the broker that died", func() error {
-		if _, page := b.ask(http.MethodGet, "/", nil); !strings.Contains(page, "Broker 3 does not answer.") {
+		if _, page := b.ask(http.MethodGet, "/", nil); !strings.Contains(page, "Broker 3 is unreachable.") {
 			return errors.New(page)
 		}
 		return nil
@@ -168,7 +168,7 @@ func testRecordsInConsole(t *testing.T, c *brokertest.Cluster, b *browser) {
 		b.shows(fmt.Sprintf("/records?topic=orders&partition=%d", p), fmt.Sprintf(`"name": "ada %d"`, p), `"n": 119,`,
 			`"n": 70,`, "<script>alert(1)</script>")
 	}
-	b.shows("/records?topic=orders&partition=1&from=oldest", `"n": 0,`, `"n": 49,`, "from offset 50 on")
+	b.shows("/records?topic=orders&partition=1&from=oldest", `"n": 0,`, `"n": 49,`, "from offset 50")
 	b.shows("/records?topic=orders&partition=1&from=offset&at=100", `"n": 100,`, `"n": 119,`)
 	// The newest ones that match are far from the end.
 	b.shows("/records?topic=orders&find=.n%3D3", `"n": 3,`, "ada 2")
@@ -183,7 +183,7 @@ func testRecordsInConsole(t *testing.T, c *brokertest.Cluster, b *browser) {
 	}
 	b.shows("/records?topic=orders&find=header%3Atrace%3D7", "by hand")
 	if code, page := b.ask(http.MethodGet, "/records?topic=orders&from=time&at=soon",
-		nil); code != http.StatusBadRequest || !strings.Contains(page, "is no time") {
+		nil); code != http.StatusBadRequest || !strings.Contains(page, "is not a time") {
 		t.Errorf("a time that is none: %d %s", code, page)
 	}
 }
@@ -208,13 +208,13 @@ func testQueuesInConsole(t *testing.T, c *brokertest.Cluster, b *browser) {
 	}
 	b.shows("/queues", "mails", "mails.dead")
 	// The page that came after the creation is shown for a moment more, so this asks for another one.
-	b.shows("/queue?name=mails&page=1", "127.0.0.1 has it for", "ready", "<b>evil</b>")
+	b.shows("/queue?name=mails&page=1", "127.0.0.1 holds the lock for", "ready", "<b>evil</b>")
 	if code, _ := b.ask(http.MethodGet, "/queue?name=orders", nil); code != http.StatusBadRequest {
 		t.Errorf("a topic that is no queue: status %d", code)
 	}
-	b.shows("/do?action=purge-queue&plan=1&queue=mails", "Ends 2 messages of queue mails. 1 of them are with workers.")
+	b.shows("/do?action=purge-queue&plan=1&queue=mails", "Purges 2 messages of queue mails, including 1 in flight.")
 	b.does("/do", "action", "purge-queue", "queue", "mails")
-	b.shows("/queue?name=mails", "All work is done.")
+	b.shows("/queue?name=mails", "The queue is empty.")
 }
 
 func testGroupsInConsole(t *testing.T, c *brokertest.Cluster, b *browser) {

@@ -148,7 +148,7 @@ func TestRedriveEnds(t *testing.T) {
 	c, dead, _ := withBoomerangs(t)
 	ctx, cancel := c.Context()
 	defer cancel()
-	if n, err := dead.Redrive(ctx); n != 2 || err == nil || !strings.Contains(err.Error(), "messages are left") {
+	if n, err := dead.Redrive(ctx); n != 2 || err == nil || !strings.Contains(err.Error(), "some messages remain") {
 		t.Errorf("%d were sent back, %v", n, err)
 	}
 	if counts, err := dead.Count(ctx); err != nil || counts.Ready != 2 {
@@ -161,7 +161,7 @@ func TestConsoleRedriveEnds(t *testing.T) {
 	t.Parallel()
 	c, dead, _ := withBoomerangs(t)
 	code, page := browse(c, 1, nil).ask(http.MethodPost, "/do", url.Values{"action": {"redrive"}, "queue": {"dead"}})
-	if code == http.StatusOK || !strings.Contains(page, "messages are left") {
+	if code == http.StatusOK || !strings.Contains(page, "some messages remain") {
 		t.Errorf("status %d, and no word of the letter that is left", code)
 	}
 	if n := len(c.ReadAll("dead", 0)) - 3; n != 2 {

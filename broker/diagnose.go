@@ -17,7 +17,7 @@ import (
 // Diagnose implements api.Diagnosis.
 func (b *Broker) Diagnose(ctx context.Context, req api.DiagnoseRequest) ([]api.DiagnosticFile, error) {
 	if req.Profile < 0 || req.Profile > api.MaxProfile {
-		return nil, api.Errorf(api.CodeInvalidRequest, "a profile of %v: it can be up to %v long", req.Profile,
+		return nil, api.Errorf(api.CodeInvalidRequest, "the profile duration is %v: the maximum is %v", req.Profile,
 			api.MaxProfile)
 	}
 	if req.Broker == b.cfg.ID {

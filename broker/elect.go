@@ -76,10 +76,10 @@ func (b *Broker) electionAt(tp api.TopicPartition, unclean bool) (api.BrokerID, 
 	switch {
 	case leader == api.NoBroker && unclean:
 		return leader, api.Errorf(api.CodeEligibleLeadersNotAvailable,
-			"%s has no leader, and only a quorum of its replicas can elect one: anyone else might lack acknowledged records", p)
+			"%s has no leader, and only a quorum of its replicas can elect one: unclean leader election is not supported", p)
 	case leader == api.NoBroker:
 		return leader, api.Errorf(api.CodePreferredLeaderNotAvailable,
-			"%s has no leader that could hand over at the moment: try again shortly", p)
+			"%s has no leader to transfer leadership from: try again shortly", p)
 	case unclean:
 		return leader, api.Errorf(api.CodeElectionNotNeeded, "broker %d leads %s", leader, p)
 	case leader == p.Replicas[0].Broker:
@@ -158,7 +158,7 @@ func (b *Broker) handToPreferred(ctx context.Context, tp api.TopicPartition) err
 	case preferred.Broker == b.cfg.ID:
 		return api.Errorf(api.CodeElectionNotNeeded, "its preferred leader, broker %d, leads %s", b.cfg.ID, p)
 	case !b.isAlive(preferred.Broker):
-		return api.Errorf(api.CodePreferredLeaderNotAvailable, "the preferred leader of %s, broker %d, is away", p,
+		return api.Errorf(api.CodePreferredLeaderNotAvailable, "the preferred leader of %s, broker %d, is offline", p,
 			preferred.Broker)
 	case !slices.Contains(r.Status().Servers, server) || !h.MayLead(r, server):
 		return api.Errorf(api.CodePreferredLeaderNotAvailable, "the preferred leader of %s, broker %d, is not caught up", p,

@@ -59,7 +59,8 @@ func (b *Broker) planGroupSettings(
 		return nil, err
 	}
 	if level < feature.ConsumerProtocol {
-		return nil, api.Errorf(api.CodeInvalidRequest, "group %q: groups have settings when all brokers are upgraded",
+		return nil, api.Errorf(api.CodeInvalidRequest,
+			"group %q: group settings are available once all brokers are upgraded",
 			req.Group)
 	}
 	for key := range req.Set {
@@ -70,7 +71,7 @@ func (b *Broker) planGroupSettings(
 	}
 	old := s.GroupSettings[req.Group]
 	if req.If != nil && !maps.Equal(req.If, old) || req.IfTopic != nil && *req.IfTopic != old[api.SubscriptionTopic] {
-		return nil, api.Errorf(api.CodeControllerNotAvailable, "%q was changed meanwhile: try again", req.Group)
+		return nil, api.Errorf(api.CodeControllerNotAvailable, "%q was changed concurrently: try again", req.Group)
 	}
 	for _, key := range []string{metadata.ShareDeadLetter, metadata.DeadLetterTopic} {
 		if dead := req.Set[key]; dead != "" && s.Topics[dead] == nil {

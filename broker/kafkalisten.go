@@ -34,7 +34,7 @@ const (
 func ParseKafkaListener(s string) (KafkaListener, error) {
 	wrong := func(what string) (KafkaListener, error) {
 		return KafkaListener{}, fmt.Errorf(
-			"%w: Kafka listener %q: %s; it is NAME=host:port, and may go on with ,advertised=host:port", ErrConfig, s, what)
+			"%w: Kafka listener %q: %s; the format is NAME=host:port[,advertised=host:port]", ErrConfig, s, what)
 	}
 	name, rest, ok := strings.Cut(s, "=")
 	if !ok {
@@ -61,7 +61,8 @@ func (l *KafkaListener) check() error {
 	switch {
 	case l.Name == "" || len(l.Name) > maxKafkaListenerLen ||
 		strings.ContainsFunc(l.Name, func(r rune) bool { return !valid(r) }):
-		return fmt.Errorf("%w: %q is no name for a Kafka listener: use up to %d capital letters, digits, '_', '-' and '.'",
+		return fmt.Errorf(
+			"%w: %q is not a valid name for a Kafka listener: use up to %d capital letters, digits, '_', '-' and '.'",
 			ErrConfig, l.Name, maxKafkaListenerLen)
 	case !validHostPort(l.Addr):
 		return fmt.Errorf("%w: the address %q of Kafka listener %s is not host:port", ErrConfig, l.Addr, l.Name)
@@ -76,7 +77,7 @@ func (l *KafkaListener) check() error {
 // checkKafkaListeners finds what is wrong with all of them together.
 func (c *Config) checkKafkaListeners() (errs []error) {
 	if n := len(c.KafkaListeners); n > maxKafkaListeners {
-		errs = append(errs, fmt.Errorf("%w: %d Kafka listeners have names; at most %d may", ErrConfig, n, maxKafkaListeners))
+		errs = append(errs, fmt.Errorf("%w: %d named Kafka listeners; the limit is %d", ErrConfig, n, maxKafkaListeners))
 	}
 	names := map[string]bool{}
 	addrs := map[string]string{}

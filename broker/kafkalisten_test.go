@@ -58,7 +58,7 @@ func TestKafkaListenersMustDiffer(t *testing.T) {
 		{with(":9092", in("PLAINTEXT", ":9093")), "two Kafka listeners PLAINTEXT"},
 		{with("", in("PLAINTEXT", ":9093")), "set that instead"},
 		{with(":9092", in("INTERNAL", ":9092")), "the same address :9092"},
-		{with(":9092", in("internal", ":9093")), "no name for a Kafka listener"},
+		{with(":9092", in("internal", ":9093")), "not a valid name"},
 		{with(":9092", many...), "at most 8"},
 	} {
 		if !strings.Contains(c.got, c.want) || c.want == "" && c.got != "" {

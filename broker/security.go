@@ -78,7 +78,8 @@ func (b *Broker) watchSecurity() {
 	for {
 		if now := time.Now(); now.Sub(warned) > 24*time.Hour && b.security.Expires().Sub(now) < expirySoon {
 			warned = now
-			b.log.Warn("this broker's certificate ends soon: replace the files; a restart is not needed", "dir", b.cfg.TLSDir,
+			b.log.Warn("this broker's certificate expires soon: replace the files; a restart is not needed",
+				"dir", b.cfg.TLSDir,
 				"ends", b.security.Expires())
 		}
 		select {
@@ -99,7 +100,7 @@ func (b *Broker) reloadSecurity() {
 		b.log.Info("certificates and keys have changed", "dir", b.cfg.TLSDir, "valid until", b.security.Expires())
 	}
 	if err != nil {
-		b.log.Warn("the files for TLS cannot be used: what was read before stays in use", "error", err)
+		b.log.Warn("cannot reload TLS files; keeping the previous certificates", "error", err)
 	}
 }
 

@@ -512,7 +512,7 @@ func TestAllBrokersKnowOfAPermission(t *testing.T) {
 		cfg.Timing.FastGossip = false // it takes brokers for failed when the machine is busy, and nobody waits for those
 	}})
 	awaitGossip(c)
-	slow := func() int { return strings.Count(log.String(), "may not know yet of a change") }
+	slow := func() int { return strings.Count(log.String(), "may not have applied a metadata change") }
 	allow := func(n int) {
 		entry := api.ACL{Type: api.ResourceTopic, Name: fmt.Sprint("topic-", n), Pattern: api.PatternLiteral,
 			Principal: "User:alice", Host: "*", Operation: api.OpRead, Permission: api.Allow}

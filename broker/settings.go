@@ -191,26 +191,26 @@ func (b *Broker) fixedSettings() []api.BrokerSetting {
 			Synonyms: []api.ConfigValue{v}})
 	}
 	static, number := api.SourceStaticBroker, strconv.Itoa
-	add("advertised.listeners", b.kafkaListeners(), api.ConfigList, static, "Where Kafka clients are told to connect.")
-	add("broker.id", number(int(b.cfg.ID)), api.ConfigInt, static, "The broker's number.")
+	add("advertised.listeners", b.kafkaListeners(), api.ConfigList, static, "Addresses advertised to Kafka clients.")
+	add("broker.id", number(int(b.cfg.ID)), api.ConfigInt, static, "The broker ID.")
 	add("broker.rack", b.cfg.Rack, api.ConfigString, static, "The failure domain that replicas are spread over.")
 	add("delete.topic.enable", "true", api.ConfigBool, api.SourceDefault, "Topics can be deleted.")
 	add("group.min.session.timeout.ms", number(int(b.cfg.MinSessionTimeout.Milliseconds())), api.ConfigInt, static,
-		"The shortest session that a member of a classic group may ask for.")
-	add("log.dirs", b.cfg.DataDir, api.ConfigList, static, "Where the broker keeps its data.")
-	add("node.id", number(int(b.cfg.ID)), api.ConfigInt, static, "The broker's number.")
+		"Minimum session timeout for members of classic consumer groups.")
+	add("log.dirs", b.cfg.DataDir, api.ConfigList, static, "The data directory.")
+	add("node.id", number(int(b.cfg.ID)), api.ConfigInt, static, "The broker ID.")
 	add("offsets.retention.minutes", number(int(b.cfg.OffsetsRetention/time.Minute)), api.ConfigInt, static,
 		"How long the offsets of a group without members are kept.")
 	add("offsets.topic.num.partitions", number(int(b.cfg.OffsetsPartitions)), api.ConfigInt, static,
-		"Of the internal topic of consumer groups, when it is created.")
+		"Applies to the internal offsets topic when it is created.")
 	add("offsets.topic.replication.factor", number(int(b.defaultRF(b.cfg.OffsetsReplicationFactor))), api.ConfigInt,
-		static, "Of the internal topic of consumer groups, when it is created.")
+		static, "Applies to the internal offsets topic when it is created.")
 	add("socket.request.max.bytes", number(b.cfg.Memory.MaxMessageBytes+1<<20), api.ConfigInt, static,
-		"The largest request. max.message.bytes of a topic may be up to 1 MiB less.")
+		"Maximum request size. A topic's max.message.bytes must be at least 1 MiB smaller.")
 	add("transaction.max.timeout.ms", number(int(b.cfg.TransactionMaxTimeout.Milliseconds())), api.ConfigInt, static,
-		"The longest timeout of transactions that a producer may ask for.")
+		"Maximum transaction timeout that a producer can request.")
 	add("transactional.id.expiration.ms", number(int(b.cfg.TransactionalIDExpiration.Milliseconds())), api.ConfigInt,
-		static, "How long an unused transactional ID is remembered.")
+		static, "Time after which an unused transactional ID expires.")
 	return out
 }
 

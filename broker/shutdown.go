@@ -56,7 +56,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.handOver(ctx)
 	if m := b.members.Load(); m != nil {
 		if err := m.Leave(ctx); err != nil {
-			b.log.Info("the other brokers could not be told that this one stops: they will notice", "error", err)
+			b.log.Info("could not announce the shutdown; other brokers will detect it", "error", err)
 		}
 	}
 	// What was on its way here when the hand-over ended has come by now; nothing more comes from those who know that
@@ -82,7 +82,7 @@ func (b *Broker) expectNoWorkers(ctx context.Context) {
 		}
 	}
 	if err := g.Wait(); err != nil {
-		b.log.Debug("messages that nobody got wait for the end of their locks", "error", err)
+		b.log.Debug("undelivered messages stay locked until their locks expire", "error", err)
 	}
 }
 
@@ -125,7 +125,7 @@ func (b *Broker) handOver(ctx context.Context) {
 		again.Stop()
 	}
 	if err := b.node.TransferLeadership(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
-		b.log.Debug("handing the metadata's leadership over", "error", err)
+		b.log.Debug("transferring metadata leadership", "error", err)
 	}
 }
 
@@ -151,7 +151,7 @@ func (b *Broker) handOverOnce(ctx context.Context) int {
 		g.Go(func() error {
 			if r := h.Open(); r != nil && ctx.Err() == nil {
 				if err := r.TransferLeadership(ctx, &to); err != nil && ctx.Err() == nil {
-					b.log.Debug("handing leadership over", "partition", h.Name(), "error", err)
+					b.log.Debug("transferring leadership", "partition", h.Name(), "error", err)
 				}
 			}
 			return nil

@@ -125,7 +125,7 @@ func (k *Consumer) identify(fs *fetchState) {
 	id := k.client.meta.id(fs.tp)
 	replaced := fs.id != 0 && id > fs.id // a lower one is from metadata that lag
 	if replaced && (fs.sure || fs.start.kind <= posEarliest) {
-		k.client.cfg.logger.Warn("the topic was deleted and made anew, starting over", "partition", fs.tp,
+		k.client.cfg.logger.Warn("the topic was deleted and recreated, starting over", "partition", fs.tp,
 			"offset", fs.position)
 		k.moveTo(fs, Earliest())
 	}

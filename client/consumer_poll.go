@@ -157,7 +157,7 @@ func (k *Consumer) damaged(fs *fetchState, err error) {
 		k.fail(&Error{Op: "Fetch", Code: CodeCorruptBatch, Message: err.Error(), Topic: fs.tp.Topic,
 			Partition: fs.tp.Partition, cause: err})
 	}
-	k.client.cfg.logger.Warn("damaged batch", "partition", fs.tp, "offset", fs.position, "error", err)
+	k.client.cfg.logger.Warn("corrupt batch", "partition", fs.tp, "offset", fs.position, "error", err)
 	wakeUp(k.wake)
 }
 

@@ -36,7 +36,8 @@ func (co *coordinator) find(ctx context.Context, c *Client, group string) (*conn
 			return nil, err
 		}
 		if addr == "" {
-			return nil, &Error{Op: "FindCoordinator", Code: CodeCoordinatorNotAvailable, Message: "the broker named none",
+			return nil, &Error{Op: "FindCoordinator", Code: CodeCoordinatorNotAvailable, Message: "the broker returned " +
+				"no coordinator",
 				Retriable: true, Partition: -1}
 		}
 		co.set(addr)

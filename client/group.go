@@ -266,7 +266,7 @@ func (g *GroupConsumer) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, min(g.client.cfg.requestTimeout, 5*time.Second))
 	defer cancel()
 	if err := g.sendLeave(ctx, id); err != nil {
-		g.client.cfg.logger.Warn("cannot leave the group; its session will have to run out", "group", g.group, "error", err)
+		g.client.cfg.logger.Warn("cannot leave the group; the session will expire instead", "group", g.group, "error", err)
 	}
 }
 

@@ -156,7 +156,7 @@ func (g *GroupConsumer) takeOver(r *pb.JoinResponse) (again bool, err error) {
 	if len(revoked)+len(added) > 0 {
 		err = g.inPoll(func(ctx context.Context) {
 			if err := g.giveUp(ctx, revoked); err != nil {
-				g.client.cfg.logger.Warn("cannot commit before giving partitions up", "group", g.group, "error", err)
+				g.client.cfg.logger.Warn("cannot commit before revoking partitions", "group", g.group, "error", err)
 			}
 			g.obtain(ctx, r, starts)
 		})
@@ -293,7 +293,7 @@ func (g *GroupConsumer) revokeAll() {
 	}
 	err := g.inPoll(func(ctx context.Context) {
 		if err := g.giveUp(ctx, tps); err != nil {
-			g.client.cfg.logger.Warn("cannot commit before giving partitions up", "group", g.group, "error", err)
+			g.client.cfg.logger.Warn("cannot commit before revoking partitions", "group", g.group, "error", err)
 		}
 	})
 	_ = g.removed(err)

@@ -86,7 +86,7 @@ func (c *groupConfig) validate() error {
 	}
 	for _, s := range c.strategies {
 		if (s == CooperativeSticky) != (c.strategies[0] == CooperativeSticky) {
-			return errors.New("client: cooperative and eager strategies do not go together in one member")
+			return errors.New("client: cooperative and eager strategies cannot be combined")
 		}
 	}
 	if c.consumer.reset.kind == posUnset {

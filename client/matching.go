@@ -22,7 +22,7 @@ func (c *Client) WorkMatching(
 ) error {
 	matches, err := regexp.Compile("^(?:" + pattern + ")$")
 	if err != nil {
-		return fmt.Errorf("client: the names of queues: %w", err)
+		return fmt.Errorf("client: queue name pattern: %w", err)
 	}
 	if _, err := c.Queue("").newWorker(handle, opts); err != nil {
 		return err
@@ -53,7 +53,7 @@ func (c *Client) WorkMatching(
 			}
 			workers.Go(func() {
 				if err := c.Subscription(t.Topic, subscription).Work(ctx, handle, opts...); err != nil {
-					c.cfg.logger.Warn("nobody works on a queue; it is tried again", "queue", t.Topic, "error", err)
+					c.cfg.logger.Warn("a queue worker stopped; will retry", "queue", t.Topic, "error", err)
 				}
 				mu.Lock()
 				defer mu.Unlock()

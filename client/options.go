@@ -52,12 +52,12 @@ func (c *config) validate() error {
 	}
 	switch {
 	case c.login != nil && c.token != nil:
-		return errors.New("client: a password and a token: use one of them")
+		return errors.New("client: use either a password or a token, not both")
 	case (c.login != nil || c.token != nil) && c.tls == nil:
 		return errors.New(
-			"client: a password or token needs WithTLS or WithTLSDir: it would go over the network for all to read")
+			"client: a password or token needs WithTLS or WithTLSDir: it would be sent in plain text")
 	case c.login != nil && (c.login.name == "" || strings.Contains(c.login.name, ":")):
-		return fmt.Errorf("client: nobody can log in as %q", c.login.name)
+		return fmt.Errorf("client: invalid user name %q", c.login.name)
 	case c.requestTimeout <= 0 || c.metadataMaxAge <= 0 || c.metadataMaxIdle <= 0:
 		return fmt.Errorf("client: request timeout %v, metadata age %v and idle time %v must be above 0", c.requestTimeout,
 			c.metadataMaxAge, c.metadataMaxIdle)

@@ -429,4 +429,4 @@ func (s *producerIDs) get(ctx context.Context, c *Client, renew int64) (int64, e
 	return id, err
 }
 
-var errBadProducerID = errors.New("the broker handed out a producer ID that is not above 0")
+var errBadProducerID = errors.New("the broker returned a producer ID that is not positive")

@@ -35,7 +35,7 @@ type AppendResult struct {
 func (p *Producer) Append(ctx context.Context, topic string, partition int32, records []*Record,
 	opts ...AppendOption) (r AppendResult, err error) {
 	if p.cfg.transactionalID != "" {
-		return AppendResult{}, errors.New("client: Append takes no part in transactions: use another producer for it")
+		return AppendResult{}, errors.New("client: Append is not supported in transactions: use a separate producer")
 	}
 	var cfg appendConfig
 	for _, o := range opts {

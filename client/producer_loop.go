@@ -120,7 +120,7 @@ func (pp *partitionProducer) suspect(now time.Time, wake *alarm) <-chan struct{}
 	changed := meta.changedChan()
 	if leader, ok := meta.leader(pp.tp); ok && leader.ID != pp.sent[i].sentTo {
 		err := &Error{
-			Op: "Produce", Code: CodeRequestTimedOut, Message: "no answer, and another broker leads by now", Retriable: true,
+			Op: "Produce", Code: CodeRequestTimedOut, Message: "no response, and the leader has changed", Retriable: true,
 			Topic: pp.tp.Topic, Partition: pp.tp.Partition,
 		}
 		for _, b := range slices.Clone(pp.sent) {

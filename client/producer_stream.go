@@ -214,7 +214,7 @@ func (st *produceStream) fail(err error) {
 	}
 	others := err
 	if CodeOf(err) == CodeMessageTooLarge {
-		others = &Error{Op: "Produce", Code: CodeUnavailable, Message: "the stream ended for a message that is too large",
+		others = &Error{Op: "Produce", Code: CodeUnavailable, Message: "the stream closed because a message is too large",
 			Retriable: true, Partition: -1}
 	}
 	largest := largestOf(pending)

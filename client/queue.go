@@ -316,7 +316,7 @@ func (q *Queue) Redrive(ctx context.Context, allowed ...string) (n int, err erro
 			return n, err
 		}
 		if len(messages) == 0 {
-			return n, fmt.Errorf("queue %s: messages are left that others have, or that are not due: try again later",
+			return n, fmt.Errorf("queue %s: some messages remain because they are in flight or delayed: try again later",
 				q.ref.Queue)
 		}
 	}
@@ -348,7 +348,7 @@ func (m *Message) redrive(ctx context.Context, sources map[string]bool) error {
 		}
 	}
 	if to == "" {
-		return fmt.Errorf("%s/%d, offset %d: there is no header %s, so it is not known where the message comes from",
+		return fmt.Errorf("%s/%d, offset %d: there is no header %s, so the source queue is unknown",
 			m.Topic, m.Partition, m.Offset, DeadLetterQueue)
 	}
 	if !sources[to] {
@@ -359,8 +359,8 @@ func (m *Message) redrive(ctx context.Context, sources map[string]bool) error {
 		dead := m.queue.ref.Queue
 		leadsHere := func(s TopicSetting) bool { return s.Key == "queue.dead.letter.topic" && s.Value == dead }
 		if !slices.ContainsFunc(t.Settings, leadsHere) {
-			return fmt.Errorf("%s/%d, offset %d: the message says that it comes from %q, whose settings do not name this "+
-				"dead-letter queue, or may not be seen: allow that topic if you believe it", dead, m.Partition, m.Offset, to)
+			return fmt.Errorf("%s/%d, offset %d: the message claims to come from %q, whose settings do not name this "+
+				"dead-letter queue or cannot be read: allow that topic to redrive it", dead, m.Partition, m.Offset, to)
 		}
 		sources[to] = true
 	}

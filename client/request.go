@@ -133,7 +133,7 @@ func (r *Requester) receive(ctx context.Context) {
 		}
 		r.mu.Unlock()
 		if err != nil { // such as a topic that was deleted; requests end with their contexts
-			r.client.cfg.logger.Warn("replies cannot be received; it is tried again", "partition", r.to, "error", err)
+			r.client.cfg.logger.Warn("replies cannot be received; will retry", "partition", r.to, "error", err)
 			select {
 			case <-time.After(r.client.cfg.backoffMax):
 			case <-ctx.Done():
@@ -156,13 +156,13 @@ func (m *Message) Reply(ctx context.Context, value []byte, headers ...Header) er
 	to, ok := headerOf(&m.Record, ReplyTo)
 	id, _ := headerOf(&m.Record, CorrelationID)
 	if !ok || m.queue == nil {
-		return fmt.Errorf("%s/%d, offset %d: nobody waits for a reply: there is no header %s", m.Topic, m.Partition,
+		return fmt.Errorf("%s/%d, offset %d: no reply is expected: there is no header %s", m.Topic, m.Partition,
 			m.Offset, ReplyTo)
 	}
 	number, _ := headerOf(&m.Record, ReplyPartition)
 	partition, err := strconv.ParseInt(number, 10, 32)
 	if err != nil {
-		return fmt.Errorf("%s/%d, offset %d: the header %s is no partition: %w", m.Topic, m.Partition, m.Offset,
+		return fmt.Errorf("%s/%d, offset %d: the header %s is not a partition: %w", m.Topic, m.Partition, m.Offset,
 			ReplyPartition, err)
 	}
 	c := m.queue.client

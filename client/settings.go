@@ -159,7 +159,7 @@ const passwordMax = 4096
 // Password reads the password of User, for clients of Kafka's protocol.
 func (s Settings) Password() (string, error) {
 	if s.PasswordFile == "" {
-		return "", errors.New("no file is named that has it")
+		return "", errors.New("no password file is set")
 	}
 	f, err := os.Open(s.PasswordFile)
 	if err != nil {

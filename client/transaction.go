@@ -63,7 +63,7 @@ func (p *Producer) BeginTransaction(ctx context.Context) (*Transaction, error) {
 	defer x.turn.Unlock()
 	switch {
 	case p.cfg.transactionalID == "":
-		return nil, errors.New("client: the producer has no transactional ID: make it WithTransactionalID")
+		return nil, errors.New("client: the producer has no transactional ID: use WithTransactionalID")
 	case p.ctx.Err() != nil || p.closed.Load():
 		return nil, ErrClosed
 	case x.open.Load() != nil:
@@ -109,8 +109,7 @@ func (p *Producer) initTransactions(ctx context.Context) error {
 // errPartitionsLost: without their offsets, what was made of their records would count, and be made again by others.
 var errPartitionsLost = &Error{
 	Op: "CommitOffsets", Code: CodeIllegalGeneration, Partition: -1,
-	Message: "the group has taken partitions away from the member before it committed what it had read of them, " +
-		"or Rewind has failed",
+	Message: "partitions were revoked before their consumed offsets were committed, or Rewind failed",
 }
 
 // CommitOffsets adds offsets of a consumer group to the transaction: offsets, or, if that is nil, those after all
@@ -122,7 +121,7 @@ var errPartitionsLost = &Error{
 func (t *Transaction) CommitOffsets(ctx context.Context, g *GroupConsumer, offsets map[TopicPartition]Commit) error {
 	if g.cfg.autoCommit > 0 {
 		return errors.New(
-			"client: the consumer commits by itself, which undoes what transactions are for: make it WithAutoCommit(0)")
+			"client: auto-commit cannot be combined with transactions: use WithAutoCommit(0)")
 	}
 	if t.p.txns.open.Load() != t {
 		return ErrNoTransaction

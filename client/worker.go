@@ -97,7 +97,8 @@ func (q *Queue) newWorker(handle Handler, opts []WorkOption) (*worker, error) {
 	}
 	if w.concurrency < 1 || w.lock < time.Second || w.stopTimeout < 0 {
 		return nil, fmt.Errorf(
-			"client: %d handlers at the same time, a lock of %v, %v to stop: there must be at least one, and a second",
+			"client: concurrency %d, lock duration %v, shutdown timeout %v: at least one handler and a lock of one "+
+				"second are required",
 			w.concurrency, w.lock, w.stopTimeout)
 	}
 	w.owed, w.settling = w.concurrency, make(chan struct{}, w.concurrency)
@@ -146,7 +147,7 @@ func (w *worker) finish() {
 	}
 	w.mu.Lock()
 	for _, j := range w.held {
-		j.cancel(errors.New("the worker stops"))
+		j.cancel(errors.New("the worker is stopping"))
 	}
 	w.mu.Unlock()
 	<-done
@@ -305,7 +306,7 @@ func (w *worker) settle(m *Message, err error) {
 	what.Token = m.token
 	mayLinger := err == nil && m.Key == nil && 2*len(w.settling) < cap(w.settling)
 	if err != nil {
-		w.queue.client.cfg.logger.Info("a message could not be dealt with", "queue", m.Topic, "partition", m.Partition,
+		w.queue.client.cfg.logger.Info("message handler failed", "queue", m.Topic, "partition", m.Partition,
 			"offset", m.Offset, "deliveries", m.Deliveries, "error", err)
 	}
 	w.queue.client.settler.add(w.queue, settling{what, func(err error) { w.settled(m, err) }}, mayLinger)
@@ -315,7 +316,7 @@ func (w *worker) settle(m *Message, err error) {
 func (w *worker) settled(m *Message, err error) {
 	defer w.jobs.Done()
 	if err != nil {
-		w.queue.client.cfg.logger.Warn("a message may be given out again, as its outcome could not be told",
+		w.queue.client.cfg.logger.Warn("could not acknowledge a message; it may be redelivered",
 			"queue", m.Topic, "partition", m.Partition, "offset", m.Offset, "error", err)
 	}
 	<-w.settling
@@ -341,7 +342,8 @@ func outcomeOf(err error) *pb.Settlement {
 }
 
 // errLockLost ends the context of a handler.
-var errLockLost = &Error{Op: "Work", Code: CodeLockLost, Message: "the lock has ended: others may have the message",
+var errLockLost = &Error{Op: "Work", Code: CodeLockLost, Message: "the lock has expired: the message may have been " +
+	"redelivered",
 	Partition: -1}
 
 // extendAll extends the locks of all messages that are being worked on, three times in the time of a lock.

@@ -122,7 +122,7 @@ func (d *delegate) tellUnreadable(n *memberlist.Node, err error) {
 	d.unreadable = n.Address()
 	d.mu.Unlock()
 	if !told {
-		d.log.Warn("a member is left out, as what it tells about itself cannot be read", "member", n.Name,
+		d.log.Warn("ignoring a member with unreadable metadata", "member", n.Name,
 			"address", n.Address(), "error", err)
 	}
 }

@@ -49,7 +49,7 @@ const (
 	msgError    = 13
 )
 
-var errHostile = errors.New("gossip that memberlist would not survive, or that no broker sends")
+var errHostile = errors.New("malformed or unsupported gossip message")
 
 // guard is a transport whose traffic is checked. Its goroutines, one for packets and one for connections, end with
 // Shutdown. They take from the transport below until that has been shut down, which waits for them to take what it has;
@@ -188,20 +188,20 @@ func (c *guardedConn) Close() error {
 // checkPacket looks at a UDP packet and at the messages within it.
 func checkPacket(b []byte, nesting int) error {
 	if nesting == 0 || len(b) == 0 {
-		return fmt.Errorf("%w: empty, or messages within messages within messages", errHostile)
+		return fmt.Errorf("%w: empty or too deeply nested", errHostile)
 	}
 	if b[0] == hasLabel {
 		if len(b) < 2 || len(b) < 2+int(b[1]) {
-			return fmt.Errorf("%w: a label cut short", errHostile)
+			return fmt.Errorf("%w: truncated label", errHostile)
 		}
 		return checkPacket(b[2+int(b[1]):], nesting-1)
 	}
 	switch b[0] {
 	case msgCompress, msgEncrypt:
-		return fmt.Errorf("%w: compressed or encrypted, which no broker's is", errHostile)
+		return fmt.Errorf("%w: unexpected compression or encryption", errHostile)
 	case msgCRC:
 		if len(b) < 5 {
-			return fmt.Errorf("%w: a checksum cut short", errHostile)
+			return fmt.Errorf("%w: truncated checksum", errHostile)
 		}
 		return checkPacket(b[5:], nesting-1)
 	case msgCompound:
@@ -214,7 +214,7 @@ func checkPacket(b []byte, nesting int) error {
 
 func checkCompound(b []byte, nesting int) error {
 	if len(b) < 1 || len(b) < 1+2*int(b[0]) {
-		return fmt.Errorf("%w: several messages cut short", errHostile)
+		return fmt.Errorf("%w: truncated compound message", errHostile)
 	}
 	lengths, rest := b[1:1+2*int(b[0])], b[1+2*int(b[0]):]
 	for i := 0; i < len(lengths); i += 2 {
@@ -380,7 +380,7 @@ func (s *skim) length(n int) (int, error) {
 	return int(v), err
 }
 
-var errShape = fmt.Errorf("%w: not the shape of a message", errHostile)
+var errShape = fmt.Errorf("%w: invalid message structure", errHostile)
 
 // uint reads an integer that is not negative.
 func (s *skim) uint() (uint64, error) {

@@ -12,7 +12,7 @@ import (
 // one, and then lose the old one.
 func (m *Membership) SetKeys(keys [][]byte) error {
 	if m.keys == nil || len(keys) == 0 {
-		return errors.New("membership: an open gossip cannot be closed, nor a closed one opened, without a restart")
+		return errors.New("membership: enabling or disabling gossip encryption requires a restart")
 	}
 	for _, k := range keys {
 		if err := m.keys.AddKey(k); err != nil {

@@ -38,7 +38,7 @@ func (w *libraryLog) Write(line []byte) (int, error) {
 	text := string(bytes.TrimSpace(line))
 	w.log.Debug(text)
 	if strings.Contains(text, blockedUDP) && w.lasts(time.Now()) {
-		w.log.Warn("other brokers answer to gossip by TCP only: let UDP through on the gossip port, too", "memberlist", text)
+		w.log.Warn("other brokers answer gossip over TCP only: allow UDP on the gossip port", "memberlist", text)
 	}
 	return len(line), nil
 }

@@ -35,7 +35,7 @@ func TestBlockedUDPIsTold(t *testing.T) {
 	cfg.Fast, cfg.Logger = true, hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: &log})
 	mustNew(t, cfg)
 	eventually(t, "it is told", func() bool { return log.String() != "" })
-	if s := log.String(); strings.Count(s, "\n") != 1 || !strings.Contains(s, "let UDP through") {
+	if s := log.String(); strings.Count(s, "\n") != 1 || !strings.Contains(s, "allow UDP") {
 		t.Errorf("logged: %s", s)
 	}
 }

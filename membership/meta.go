@@ -109,7 +109,7 @@ func decodeMeta(b []byte) (*wireMeta, error) {
 		tag := b[0]
 		size, n := binary.Uvarint(b[1:])
 		if n <= 0 || size > uint64(len(b)-1-n) {
-			return nil, fmt.Errorf("%w: field %d is cut", errMeta, tag)
+			return nil, fmt.Errorf("%w: field %d is truncated", errMeta, tag)
 		}
 		value := b[1+n : 1+n+int(size)]
 		if err := m.set(tag, value); err != nil {

@@ -172,7 +172,7 @@ func (r *Replica) checkCommand(cmd []byte) error {
 		return fmt.Errorf("%s: %w", r.cfg.Name, errCommand)
 	}
 	if r.cfg.Machine == nil {
-		return fmt.Errorf("%s: %w: this group has no machine", r.cfg.Name, errCommand)
+		return fmt.Errorf("%s: %w: this group has no state machine", r.cfg.Name, errCommand)
 	}
 	return nil
 }

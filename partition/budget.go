@@ -39,7 +39,7 @@ func (b *Budget) decode(ctx context.Context, f func() error) error {
 	select {
 	case b.decoders <- struct{}{}:
 	case <-ctx.Done():
-		return fmt.Errorf("waiting to look into the batch: %w", ctx.Err())
+		return fmt.Errorf("waiting to validate the batch: %w", ctx.Err())
 	}
 	defer func() { <-b.decoders }()
 	return f()

@@ -139,7 +139,7 @@ type compactor struct {
 
 // ErrNotCompacted ends a pass when the topic is not to be compacted any more, or nobody can tell now. What was removed
 // before is right in any case.
-var ErrNotCompacted = errors.New("the topic is not to be compacted any more, or that cannot be told now")
+var ErrNotCompacted = errors.New("compaction is disabled for the topic, or its settings cannot be confirmed")
 
 func (c *compactor) pass(ctx context.Context, memory int64) error {
 	s, err := c.r.currentCompaction(ctx)

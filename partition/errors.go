@@ -39,11 +39,11 @@ var (
 	// ErrTooLarge: the batch is larger than max.message.bytes. Definite.
 	ErrTooLarge = errors.New("batch too large")
 	// ErrQueueFull: the log has reached Settings.UnsettledBytes. Definite; try again later.
-	ErrQueueFull = errors.New("the queue is full: it takes messages again when its oldest ones are settled")
+	ErrQueueFull = errors.New("the queue is full: it accepts messages again once the oldest are acknowledged")
 	// ErrStorageFull: the disk is full, or nearly so. Definite; try again later.
-	ErrStorageFull = errors.New("the disk is full: reads go on, writes will again once there is space")
+	ErrStorageFull = errors.New("the disk is full: reads continue, and writes resume once there is space")
 	// ErrThrottled: too many callers wait for the budget of bytes in flight. Definite; try again later.
-	ErrThrottled = errors.New("too many appends wait for the disk: try again in a moment")
+	ErrThrottled = errors.New("too many appends are waiting for the disk: try again shortly")
 	// ErrClosed: the replica is closed or closing. Definite.
 	ErrClosed = errors.New("replica is closed")
 	// ErrFailed: the replica's log has failed (a failed fsync, damage); it refuses everything. errors.Is finds the

@@ -57,7 +57,7 @@ func (k *keeper) run() {
 	k.writeAll()
 	start, upTo := k.bounds()
 	if err := k.log.Trim(start, upTo); err != nil {
-		k.logger.Warn("could not remove old segments; it is tried again", "partition", k.name, "error", err)
+		k.logger.Warn("could not remove old segments; will retry", "partition", k.name, "error", err)
 	}
 }
 

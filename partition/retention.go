@@ -49,7 +49,7 @@ func (r *Replica) runUpkeep() {
 	if r.IsLeader() {
 		r.rewindClock()
 		if err := r.retain(r.stopCtx); err != nil && !errors.Is(err, ErrNotLeader) && !r.closing.Load() {
-			r.logger.Warn("retention could not be applied; it is tried again", "partition", r.cfg.Name, "error", err)
+			r.logger.Warn("retention could not be applied; will retry", "partition", r.cfg.Name, "error", err)
 		}
 	} else if s := r.settings.Load(); r.compacts(s) {
 		r.rollOld(s) // only sealed segments can be compacted, and each replica compacts its own
@@ -64,7 +64,7 @@ func (r *Replica) retain(ctx context.Context) error {
 	start, hw := r.Bounds()
 	now, jumped := r.cfg.Guard.Believe(r.cfg.Now(), time.Now())
 	if jumped > 0 {
-		r.logger.Warn("the clock has jumped ahead: records are not dropped for it until it has stayed there for a day",
+		r.logger.Warn("the clock has jumped ahead: retention ignores the jump until it has lasted a day",
 			"partition", r.cfg.Name, "by", jumped)
 	}
 	cmd := trimCommand{logStart: min(r.retainedFrom(ctx, s, start, now), hw)}
@@ -175,7 +175,7 @@ func (r *Replica) rollOld(s *Settings) {
 
 func (r *Replica) roll() {
 	if err := r.log.Roll(); err != nil {
-		r.logger.Warn("could not seal a segment; it is tried again", "partition", r.cfg.Name, "error", err)
+		r.logger.Warn("could not seal a segment; will retry", "partition", r.cfg.Name, "error", err)
 	}
 }
 

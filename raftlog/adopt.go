@@ -38,7 +38,7 @@ func (l *Log) adopt(s *survey) error {
 		}
 	}
 	for _, name := range s.leftovers {
-		l.logger.Info("removing what an interrupted operation left", "file", l.path(name))
+		l.logger.Info("removing leftovers of an interrupted operation", "file", l.path(name))
 		if err := removeIfThere(l.fs, l.path(name)); err != nil {
 			return err
 		}
@@ -187,7 +187,7 @@ func (l *Log) settle(s *survey) error {
 	}
 	if s.scanned {
 		if t := s.torn; t != nil {
-			l.logger.Warn("cutting off what an interrupted write left", "file", seg.path, "position", t.pos,
+			l.logger.Warn("truncating a torn write", "file", seg.path, "position", t.pos,
 				"bytes", t.end-t.pos, "reason", t.reason)
 		}
 		if s.torn != nil || s.cut != nil {

@@ -92,7 +92,7 @@ func decodeCheckpointHeader(b []byte) (ckptHeader, error) {
 		stateBytes:  int64(le.Uint64(b[60:])),
 	}
 	if h.info.index == 0 || h.info.nextOffset < 0 || h.stateBytes < 0 || h.stateBytes > MaxCheckpointBytes {
-		return h, fmt.Errorf("impossible header: index %d, next offset %d, %d bytes of state", h.info.index,
+		return h, fmt.Errorf("invalid header: index %d, next offset %d, %d bytes of state", h.info.index,
 			h.info.nextOffset, h.stateBytes)
 	}
 	return h, nil

@@ -197,7 +197,7 @@ func (r *rewriter) editEntry(f frame, e *raft.Log) (*raft.Log, error) {
 		return nil, nil
 	}
 	if !record.Intact(e.Data) {
-		return nil, fmt.Errorf("entry %d: %w: it was damaged before it was stored", f.header.index, record.ErrCorrupt)
+		return nil, fmt.Errorf("entry %d: %w: it was corrupt before it was stored", f.header.index, record.ErrCorrupt)
 	}
 	data, err := r.edit(e.Data)
 	if err != nil || len(data) == len(e.Data) && &data[0] == &e.Data[0] {

@@ -51,7 +51,7 @@ func decodeCompaction(b []byte) (c Compaction, epoch uint32, err error) {
 	}
 	c = Compaction{Clean: record.Offset(le.Uint64(b[16:])), Tombstones: record.Offset(le.Uint64(b[24:]))}
 	if c.Tombstones < 0 || c.Clean < c.Tombstones {
-		return Compaction{}, 0, fmt.Errorf("impossible offsets %d and %d", c.Clean, c.Tombstones)
+		return Compaction{}, 0, fmt.Errorf("invalid offsets %d and %d", c.Clean, c.Tombstones)
 	}
 	return c, le.Uint32(b[12:]), nil
 }
@@ -93,7 +93,7 @@ func (s *survey) loadCompaction() error {
 	case errors.Is(err, ErrNewerFormat):
 		return s.damaged(compactedName, 0, err)
 	case err != nil:
-		s.warnings = append(s.warnings, fmt.Sprintf("%s: %v: compaction begins anew", s.path(compactedName), err))
+		s.warnings = append(s.warnings, fmt.Sprintf("%s: %v: compaction restarts", s.path(compactedName), err))
 	case epoch == s.start.epoch && s.finishInstall == nil:
 		s.compaction = c
 	}

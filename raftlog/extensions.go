@@ -48,7 +48,7 @@ func FindExtension(ext []byte, tag byte) (value []byte, ok bool, err error) {
 	for rest := ext[1:]; len(rest) > 0; {
 		n, w := binary.Uvarint(rest[1:])
 		if w <= 0 || n > uint64(len(rest)-1-w) {
-			return nil, false, fmt.Errorf("%w: the value of tag %d is cut short", ErrExtensions, rest[0])
+			return nil, false, fmt.Errorf("%w: the value of tag %d is truncated", ErrExtensions, rest[0])
 		}
 		end := 1 + w + int(n)
 		if rest[0] == tag {

@@ -39,7 +39,7 @@ const (
 var le = binary.LittleEndian
 
 var (
-	errBadMagic = errors.New("the first bytes are not those of such a file")
+	errBadMagic = errors.New("invalid magic number")
 	errBadCRC   = errors.New("the CRC does not match")
 	errTooShort = errors.New("the file is too short")
 )
@@ -143,7 +143,7 @@ func decodeSegmentHeader(b []byte) (segmentHeader, error) {
 		entries:    le.Uint32(b[56:]),
 	}
 	if h.first == 0 || h.nextOffset < 0 {
-		return h, fmt.Errorf("impossible header: first index %d, next offset %d", h.first, h.nextOffset)
+		return h, fmt.Errorf("invalid header: first index %d, next offset %d", h.first, h.nextOffset)
 	}
 	return h, nil
 }
@@ -307,7 +307,7 @@ func decodeStart(b []byte) (startRecord, error) {
 		nextOffset: record.Offset(le.Uint64(b[32:])),
 	}
 	if s.nextOffset < 0 {
-		return s, fmt.Errorf("impossible next offset %d", s.nextOffset)
+		return s, fmt.Errorf("invalid next offset %d", s.nextOffset)
 	}
 	return s, nil
 }
@@ -348,7 +348,7 @@ func decodeCut(b []byte) (cutRecord, error) {
 	c := cutRecord{epoch: le.Uint32(b[12:]), segment: Index(le.Uint64(b[16:])), last: Index(le.Uint64(b[24:])),
 		end: le.Uint32(b[32:])}
 	if c.segment == 0 || c.last+1 < c.segment || c.last+1 == 0 || c.end < segmentHeaderSize {
-		return c, fmt.Errorf("impossible cut after index %d, byte %d of segment %d", c.last, c.end, c.segment)
+		return c, fmt.Errorf("invalid cut after index %d, byte %d of segment %d", c.last, c.end, c.segment)
 	}
 	return c, nil
 }

@@ -122,9 +122,9 @@ func (r indexRecord) check(pointSize int) error {
 	case pointSize != indexPointSize:
 		return fmt.Errorf("points of %d bytes", pointSize)
 	case r.header.first == 0 || r.last+1 < r.header.first || r.last+1 == 0:
-		return fmt.Errorf("impossible indexes %d to %d", r.header.first, r.last)
+		return fmt.Errorf("invalid indexes %d to %d", r.header.first, r.last)
 	case r.header.nextOffset < 0 || r.nextOffset < r.header.nextOffset:
-		return fmt.Errorf("impossible offsets %d to %d", r.header.nextOffset, r.nextOffset)
+		return fmt.Errorf("invalid offsets %d to %d", r.header.nextOffset, r.nextOffset)
 	case r.end < segmentHeaderSize || int64(r.count) > r.end/indexInterval+1:
 		return fmt.Errorf("%d points for %d bytes", r.count, r.end)
 	case (r.count == 0) != (r.last+1 == r.header.first):
@@ -171,7 +171,7 @@ func (r indexRecord) checkPoints(points sparse) error {
 			ok = ok && p.index > q.index && p.offset >= q.offset && p.pos > q.pos
 		}
 		if !ok {
-			return fmt.Errorf("impossible point %d", i)
+			return fmt.Errorf("invalid point %d", i)
 		}
 	}
 	return nil

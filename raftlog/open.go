@@ -231,10 +231,10 @@ func (s *survey) applyCut() error {
 	seg := s.newest()
 	if seg == nil || seg.header.first != s.cut.segment {
 		return &DamageError{File: s.path(numbered(s.cut.segment, segmentExt)),
-			Reason: "the file is missing: the log was being cut within it"}
+			Reason: "the file is missing: the log was being truncated within it"}
 	}
 	if size := s.sizes[filepath.Base(seg.path)]; size < int64(s.cut.end) {
-		return seg.damage(size, "the file ends here, and the log was being cut at byte %d", s.cut.end)
+		return seg.damage(size, "the file ends here, and the log was being truncated at byte %d", s.cut.end)
 	}
 	s.sizes[filepath.Base(seg.path)] = int64(s.cut.end) // as if the rest had gone
 	seg.restore(newSegment(s.dir, seg.header).record(false))

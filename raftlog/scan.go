@@ -164,7 +164,7 @@ func (s *scanner) read() (frame, error) {
 	}
 	raw, err := s.w.at(s.pos, int(h.size()))
 	if err != nil {
-		return frame{}, s.bad(err, "it goes on behind the end of the file")
+		return frame{}, s.bad(err, "it extends past the end of the file")
 	}
 	if !checkFrame(s.saltCRC, raw) {
 		return frame{}, &badFrame{s.pos, "the CRC does not match"}
@@ -201,7 +201,7 @@ func (s *scanner) readHeader() (frameHeader, error) {
 	case h.generation < s.gen:
 		return h, &badFrame{s.pos, fmt.Sprintf("it is a leftover of generation %d, and %d has begun", h.generation, s.gen)}
 	case h.size() > s.w.limit-s.pos:
-		return h, &badFrame{s.pos, fmt.Sprintf("its length of %d goes behind the end of the file", h.length)}
+		return h, &badFrame{s.pos, fmt.Sprintf("its length of %d extends past the end of the file", h.length)}
 	}
 	return h, nil
 }

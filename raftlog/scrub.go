@@ -74,7 +74,7 @@ func (l *Log) scrubStart() error {
 	if err == nil {
 		var got startRecord
 		if got, err = decodeStart(b); err == nil && got != l.start {
-			err = errors.New("it is not the record that was there before")
+			err = errors.New("its contents have changed")
 		}
 		if err == nil {
 			return nil
@@ -122,7 +122,7 @@ func (l *Log) scrubSegment(ctx context.Context, seg *segment, pace func(context.
 		return seg.readError(0, err)
 	}
 	if h, err := decodeSegmentHeader(head); err != nil || h != seg.header {
-		return seg.damage(0, "its header is not what it was: %v", err)
+		return seg.damage(0, "its header has changed: %v", err)
 	}
 	sc := seg.scanAll(file, end)
 	defer sc.close()
@@ -213,7 +213,7 @@ func (l *Log) scrubIndex(seg *segment) error {
 // replaceIndex writes an index anew. That this fails is not the replica's end: it is tried again, here or at the next
 // start.
 func (l *Log) replaceIndex(seg *segment, rec indexRecord, cause error) error {
-	l.logger.Error("an index file is damaged; it is written anew from its segment", "file", seg.idxPath, "error", cause)
+	l.logger.Error("an index file is corrupt; rebuilding it from its segment", "file", seg.idxPath, "error", cause)
 	file, err := l.fs.Open(seg.path)
 	if err != nil {
 		return err

@@ -335,7 +335,7 @@ func (l *Log) seal(seg *segment) {
 	rec, points, list := seg.record(true), seg.points, seg.aborted
 	l.mu.RUnlock()
 	if err := h.file.Truncate(rec.end); err != nil {
-		l.logger.Warn("cannot give back preallocated space", "file", seg.path, "error", err)
+		l.logger.Warn("cannot release preallocated space", "file", seg.path, "error", err)
 	}
 	if err := l.writeIndex(seg, rec, points, list); err != nil {
 		l.logger.Warn("cannot write an index; the next start will rebuild it", "file", seg.idxPath, "error", err)

@@ -134,7 +134,8 @@ func (s *survey) checkNewest(seg *segment, deep bool) error {
 	}
 	if s.cut != nil {
 		if seg.last != s.cut.last || seg.end != size {
-			return seg.damage(bad.pos, "%s; the log was being cut after index %d at byte %d", bad.reason, s.cut.last, s.cut.end)
+			return seg.damage(bad.pos, "%s; the log was being truncated after index %d at byte %d",
+				bad.reason, s.cut.last, s.cut.end)
 		}
 		return nil
 	}
@@ -161,7 +162,7 @@ func (s *survey) checkClosed(seg *segment) error {
 	if seg.end < c.end || seg.end == c.end &&
 		(seg.last != c.last || seg.lastTerm != c.lastTerm || seg.next != c.nextOffset) {
 		return seg.damage(seg.end,
-			"the log was closed in order with last index %d at byte %d, and now the valid entries end here with %d", c.last,
+			"the log was closed cleanly with last index %d at byte %d, and now the valid entries end here with %d", c.last,
 			c.end, seg.last)
 	}
 	return nil

@@ -40,7 +40,7 @@ func (l *Log) DeleteRange(from, to uint64) error {
 	}
 	lo = max(lo, first)
 	if n := len(l.checkpoints); n > 0 && lo <= l.checkpoints[n-1].index {
-		return fmt.Errorf("%w: entries from %d on cannot go: %w", ErrInvalid, lo, &DamageError{
+		return fmt.Errorf("%w: entries from %d on cannot be removed: %w", ErrInvalid, lo, &DamageError{
 			File: l.path(l.checkpoints[n-1].file()), Offset: 16,
 			Reason: "it covers entries that were committed, and that the others have lost",
 		})

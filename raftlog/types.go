@@ -26,7 +26,7 @@ var (
 	// ErrOutOfStep says that what raft or the state machine has in memory no longer fits the log, such as raft's memory
 	// of the last entry, which hashicorp/raft v1.7.3 cannot repair while it runs (see README.md): close raft and the
 	// log, and open both again. Nothing is damaged.
-	ErrOutOfStep = errors.New("memory is out of step with the log")
+	ErrOutOfStep = errors.New("in-memory state is inconsistent with the log")
 	// ErrClosed comes after Close.
 	ErrClosed = errors.New("log is closed")
 	// ErrNewerFormat comes from Open for a file that a later release wrote. Upgrade; the files are untouched.
@@ -55,7 +55,7 @@ type DamageError struct {
 
 // Error says it in plain words.
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("%s is damaged at byte %d: %s", e.File, e.Offset, e.Reason)
+	return fmt.Sprintf("%s is corrupt at byte %d: %s", e.File, e.Offset, e.Reason)
 }
 
 // Durability says when StoreLogs returns.

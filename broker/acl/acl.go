@@ -30,11 +30,11 @@ func Check(a api.ACL) error {
 	case a.Pattern != api.PatternLiteral && a.Pattern != api.PatternPrefixed:
 		return wrong("pattern type %d is for filters: use literal or prefixed", a.Pattern)
 	case !colon || kind == "" || user == "":
-		return wrong("%q is no principal: write User:name, or User:* for all", a.Principal)
+		return wrong("%q is not a principal: write User:name, or User:* for all", a.Principal)
 	case a.Host == "":
 		return wrong("the host is missing: use * for all")
 	case a.Operation < api.OpAll || a.Operation > api.OpDescribeTokens:
-		return wrong("there is no operation %d that could be allowed", a.Operation)
+		return wrong("unknown ACL operation %d", a.Operation)
 	case a.Permission != api.Allow && a.Permission != api.Deny:
 		return wrong("permission %d is neither allow nor deny", a.Permission)
 	}

@@ -222,7 +222,7 @@ type Error struct {
 
 // ErrProducerNotKnown is a cause of CodeOutOfOrderSequence: the partition knows no batch of the producer. The Error has
 // the LogStart.
-var ErrProducerNotKnown = errors.New("the partition does not know the producer")
+var ErrProducerNotKnown = errors.New("unknown producer ID for this partition")
 
 // Errorf makes an Error; a %w argument becomes its cause.
 func Errorf(code Code, format string, args ...any) *Error {

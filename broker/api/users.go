@@ -90,22 +90,22 @@ func (NoLogins) Mechanisms() []Mechanism { return nil }
 
 // Begin implements Authenticator.
 func (NoLogins) Begin(Mechanism, string) (Login, error) {
-	return nil, Errorf(CodeUnsupportedMechanism, "nobody can log in here")
+	return nil, Errorf(CodeUnsupportedMechanism, "authentication is not enabled")
 }
 
 // Password implements Authenticator.
 func (NoLogins) Password(context.Context, string, string, string) (Session, error) {
-	return Session{}, Errorf(CodeAuthenticationFailed, "nobody can log in here")
+	return Session{}, Errorf(CodeAuthenticationFailed, "authentication is not enabled")
 }
 
 // Token implements Authenticator.
 func (NoLogins) Token(context.Context, string, string) (Session, error) {
-	return Session{}, Errorf(CodeAuthenticationFailed, "nobody can log in here")
+	return Session{}, Errorf(CodeAuthenticationFailed, "authentication is not enabled")
 }
 
 // Signature implements Authenticator.
 func (NoLogins) Signature(context.Context, string, string, func(string) bool) (Session, error) {
-	return Session{}, Errorf(CodeAuthenticationFailed, "nobody can log in here")
+	return Session{}, Errorf(CodeAuthenticationFailed, "authentication is not enabled")
 }
 
 // Watch implements Authenticator.

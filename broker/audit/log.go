@@ -244,7 +244,7 @@ func (l *Log) publishAll() {
 		}
 		if err := l.opts.Publish(batch); err != nil {
 			l.lose(len(batch))
-			l.opts.Logger.Warn("lines of the audit log are not in its topic", "lines", len(batch), "error", err)
+			l.opts.Logger.Warn("could not write audit events to the audit topic", "lines", len(batch), "error", err)
 		}
 	}
 }

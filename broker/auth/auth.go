@@ -264,5 +264,6 @@ func (p *plain) Step(ctx context.Context, message []byte) ([]byte, bool, error) 
 }
 
 func errOther() error {
-	return api.Errorf(api.CodeAuthenticationFailed, "authentication failed: nobody can log in as somebody else")
+	return api.Errorf(api.CodeAuthenticationFailed,
+		"authentication failed: the authorization identity must match the user")
 }

@@ -84,7 +84,7 @@ func checkURL(u *url.URL) error {
 		u.Scheme == "http" && (u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()):
 		return nil
 	}
-	return fmt.Errorf("%w: keys cannot be had from %s: use a file or https", ErrTokenConfig, u.Redacted())
+	return fmt.Errorf("%w: cannot load keys from %s: use a file or https", ErrTokenConfig, u.Redacted())
 }
 
 // openKeys reads the keys if they are in a file, which has to be there.
@@ -116,7 +116,7 @@ func (k *keys) find(ctx context.Context, id string) []jose.JSONWebKey {
 	defer k.mu.Unlock()
 	if have = k.now.Load(); k.due(have, len(have.named(id)) > 0) {
 		if err := k.read(ctx); err != nil {
-			k.log.Warn("the keys of tokens cannot be read: those that were read before stay in use", "error", err)
+			k.log.Warn("cannot reload token keys; keeping the previous keys", "error", err)
 		}
 	}
 	return k.now.Load().named(id)
@@ -182,7 +182,7 @@ func (k *keys) load(ctx context.Context) ([]byte, error) {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the answer is %q", resp.Status)
+		return nil, fmt.Errorf("unexpected response %q", resp.Status)
 	}
 	return readSmall(resp.Body)
 }
@@ -200,7 +200,7 @@ func readSmall(r io.Reader) ([]byte, error) {
 func parseKeySet(b []byte) (out []jose.JSONWebKey, err error) {
 	var set struct{ Keys []json.RawMessage }
 	if err := json.Unmarshal(b, &set); err != nil {
-		return nil, fmt.Errorf("no JSON web key set: %w", err)
+		return nil, fmt.Errorf("invalid JSON web key set: %w", err)
 	}
 	for _, raw := range set.Keys {
 		var k jose.JSONWebKey
@@ -213,7 +213,7 @@ func parseKeySet(b []byte) (out []jose.JSONWebKey, err error) {
 		out = append(out, k)
 	}
 	if len(out) == 0 {
-		return nil, errors.New("there is no public key for signatures in it")
+		return nil, errors.New("the key set has no public signing key")
 	}
 	return out, nil
 }

@@ -58,7 +58,7 @@ func (c *challenge) Step(ctx context.Context, message []byte) ([]byte, bool, err
 	if c.first == "" {
 		answer, err := c.conv.Step(string(message))
 		if err != nil {
-			return nil, false, api.Errorf(api.CodeAuthenticationFailed, "authentication failed: not a message of SCRAM")
+			return nil, false, api.Errorf(api.CodeAuthenticationFailed, "authentication failed: malformed SCRAM message")
 		}
 		c.first, c.answer = string(message), answer
 		return []byte(answer), false, nil

@@ -46,13 +46,12 @@ var ErrTokenConfig = errors.New("tokens")
 func (c *TokenConfig) Validate() error {
 	if c.Keys == "" {
 		if c.Issuer != "" || c.Audience != "" || c.UserClaim != "" {
-			return fmt.Errorf("%w: an issuer, audience or claim is of no use without the keys", ErrTokenConfig)
+			return fmt.Errorf("%w: an issuer, audience or claim requires token keys", ErrTokenConfig)
 		}
 		return nil
 	}
 	if c.Issuer == "" || c.Audience == "" {
-		return fmt.Errorf("%w: the keys alone do not say which tokens are meant for this cluster: set the issuer and the "+
-			"audience, too", ErrTokenConfig)
+		return fmt.Errorf("%w: token keys require an issuer and an audience", ErrTokenConfig)
 	}
 	_, err := parseLocation(c.Keys)
 	return err
@@ -72,7 +71,8 @@ func refusedToken(format string, args ...any) error {
 // signature.
 func (a *Authenticator) Token(ctx context.Context, _, token string) (api.Session, error) {
 	if a.tokens == nil {
-		return api.Session{}, api.Errorf(api.CodeAuthenticationFailed, "authentication failed: no tokens are taken here")
+		return api.Session{}, api.Errorf(api.CodeAuthenticationFailed,
+			"authentication failed: token authentication is not enabled")
 	}
 	return a.tokens.check(ctx, token)
 }
@@ -83,7 +83,7 @@ func (t *tokens) check(ctx context.Context, token string) (api.Session, error) {
 	}
 	parsed, err := jwt.ParseSigned(token, algorithms)
 	if err != nil || len(parsed.Headers) != 1 {
-		return api.Session{}, refusedToken("is no signed JSON web token, or its algorithm is not allowed")
+		return api.Session{}, refusedToken("is not a signed JSON web token, or its algorithm is not allowed")
 	}
 	header := parsed.Headers[0]
 	for _, k := range t.keys.find(ctx, header.KeyID) {
@@ -96,17 +96,17 @@ func (t *tokens) check(ctx context.Context, token string) (api.Session, error) {
 			return t.session(known, all)
 		}
 	}
-	return api.Session{}, refusedToken("is not signed with a key that is known here")
+	return api.Session{}, refusedToken("is not signed with a known key")
 }
 
 // session is that of a token whose signature is good.
 func (t *tokens) session(c jwt.Claims, all map[string]any) (api.Session, error) {
 	if c.Expiry == nil {
-		return api.Session{}, refusedToken("never ends")
+		return api.Session{}, refusedToken("has no expiry")
 	}
 	err := c.ValidateWithLeeway(jwt.Expected{Issuer: t.cfg.Issuer, AnyAudience: jwt.Audience{t.cfg.Audience}}, clockSkew)
 	if err != nil {
-		return api.Session{}, refusedToken("is for another cluster or time: %s",
+		return api.Session{}, refusedToken("has invalid claims: %s",
 			strings.TrimPrefix(err.Error(), "go-jose/go-jose/jwt: "))
 	}
 	claim := t.cfg.UserClaim
@@ -115,7 +115,7 @@ func (t *tokens) session(c jwt.Claims, all map[string]any) (api.Session, error) 
 	}
 	name, _ := all[claim].(string)
 	if name == "" {
-		return api.Session{}, refusedToken("names nobody: its claim %q is no text, or empty", claim)
+		return api.Session{}, refusedToken("has no user name: claim %q is empty or not a string", claim)
 	}
 	return api.Session{Principal: api.Principal{Type: api.UserPrincipal, Name: name},
 		Expires: c.Expiry.Time().Add(clockSkew)}, nil
@@ -157,7 +157,7 @@ func (b *bearer) Step(ctx context.Context, message []byte) ([]byte, bool, error)
 // parseBearer reads a client's first message: "n,a=AS,^Aauth=Bearer TOKEN^A^A", with other pairs after the token that
 // nobody needs (KIP-342).
 func parseBearer(message []byte) (as, token string, err error) {
-	wrong := api.Errorf(api.CodeAuthenticationFailed, "authentication failed: not a message of OAUTHBEARER")
+	wrong := api.Errorf(api.CodeAuthenticationFailed, "authentication failed: malformed OAUTHBEARER message")
 	parts := bytes.Split(message, []byte{1})
 	if len(parts) < 4 || len(parts[len(parts)-1])+len(parts[len(parts)-2]) > 0 {
 		return "", "", wrong

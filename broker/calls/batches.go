@@ -127,7 +127,7 @@ func (b *Batches[Req, Resp]) add(to raft.ServerAddress, q question) error {
 		b.wg.Go(func() { b.run(to, l) })
 	}
 	if l.bytes > 0 && l.bytes+len(q.payload) > waitingBytes {
-		return api.Errorf(api.CodeThrottled, "%d bytes wait for broker %s: try again in a moment", l.bytes, to)
+		return api.Errorf(api.CodeThrottled, "%d bytes are queued for broker %s: try again shortly", l.bytes, to)
 	}
 	l.questions, l.bytes = append(l.questions, q), l.bytes+len(q.payload)
 	b.pending[to] += len(q.payload)
@@ -179,7 +179,7 @@ func (b *Batches[Req, Resp]) send(to raft.ServerAddress, questions []question) {
 	answers, err := batch(b.method.Number).Call(ctx, b.peers, to, payloads)
 	b.release(to, payloads)
 	if err == nil && len(answers) != len(questions) {
-		err = fmt.Errorf("broker %s has %d answers to %d questions", to, len(answers), len(questions))
+		err = fmt.Errorf("broker %s returned %d responses to %d requests", to, len(answers), len(questions))
 	}
 	for i, q := range questions {
 		if err != nil {

@@ -17,7 +17,7 @@ const answerBytes = 32 << 20
 // question is asked again. Answers that the network loses are not undone. undo may outlast the call; Close waits for
 // it. Call SetUndo before Handle and Call.
 func (b *Batches[Req, Resp]) SetUndo(undo func(Req, Resp)) {
-	full := answer[Resp]{err: api.Errorf(api.CodeThrottled, "the answers of a batch are too large: try again")}
+	full := answer[Resp]{err: api.Errorf(api.CodeThrottled, "the batched responses are too large: try again")}
 	b.undo, b.noRoom = undo, encode(&full, b.method.answer)
 }
 

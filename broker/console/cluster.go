@@ -46,9 +46,9 @@ type brokerCard struct {
 }
 
 var brokerStates = map[api.BrokerState]string{
-	api.BrokerAlive: "serves", api.BrokerFailed: "does not answer", api.BrokerLeft: "was stopped",
-	api.BrokerDraining: "hands its replicas over",
-	api.BrokerDrained:  "is empty and can be stopped",
+	api.BrokerAlive: "online", api.BrokerFailed: "unreachable", api.BrokerLeft: "stopped",
+	api.BrokerDraining: "decommissioning",
+	api.BrokerDrained:  "drained, safe to stop",
 }
 
 func clusterPage(q *request) (any, string, error) {
@@ -72,7 +72,7 @@ func clusterPage(q *request) (any, string, error) {
 	v.Charts = []chart{
 		newChart("Produced", h.sum(api.ProducedBytes, nil), perSecond(bytesOf)),
 		newChart("Consumed", h.sum(api.ConsumedBytes, nil), perSecond(bytesOf)),
-		newChart("Time to store, 99 %", h.most(api.AppendTime, nil), microseconds),
+		newChart("Produce latency, p99", h.most(api.AppendTime, nil), microseconds),
 		newChart("Refused requests", h.sum(api.Refusals, nil), perSecond(countOf[int64])),
 	}
 	v.Charts[3].Alarming = last(h.sum(api.Refusals, nil)) > 0
@@ -86,13 +86,13 @@ func clusterPage(q *request) (any, string, error) {
 func summary(st *api.ClusterStatus, troubles int) string {
 	switch {
 	case troubles == 1:
-		return "One thing needs attention"
+		return "1 problem needs attention"
 	case troubles > 1:
-		return fmt.Sprintf("%d things need attention", troubles)
+		return fmt.Sprintf("%d problems need attention", troubles)
 	case len(st.Brokers) == 1:
-		return "The broker serves, and nothing is wrong"
+		return "The broker is healthy"
 	}
-	return fmt.Sprintf("All %d brokers serve, and nothing is wrong", len(st.Brokers))
+	return fmt.Sprintf("All %d brokers are healthy", len(st.Brokers))
 }
 
 func racksOf(st *api.ClusterStatus, h history) []rack {
@@ -125,9 +125,8 @@ func fullDisks(racks []rack) (out []trouble) {
 			if b.DiskTotal > 0 && b.DiskFree < b.DiskTotal/20 {
 				out = append(out, trouble{
 					What: fmt.Sprintf("The disk of broker %d is almost full: %s are free.", b.ID, bytesOf(b.DiskFree)),
-					Next: "Shorten the retention of large topics (retention.ms, retention.bytes), delete what is not needed, or add " +
-						"a broker and rebalance. " +
-						"Producers are refused before the disk is full, and reads go on.",
+					Next: "Shorten the retention of large topics (retention.ms, retention.bytes), delete what is not needed, " +
+						"or add a broker and rebalance. Producers are refused before the disk is full, and reads continue.",
 				})
 			}
 		}
@@ -144,29 +143,30 @@ func explain(st *api.ClusterStatus) (troubles, notes []trouble) {
 		case api.BrokerFailed, api.BrokerLeft:
 			away = append(away, id)
 			troubles = append(troubles, trouble{
-				What: fmt.Sprintf("Broker %d %s.", b.ID, brokerStates[b.State]),
-				Next: fmt.Sprintf("Start it again on its data directory: it catches up by itself. If the machine is lost, do "+
-					"nothing: the others rebuild its %s after a while "+
-					"(--replace-after), where there are enough brokers.", plural(b.Replicas, "replica")),
+				What: fmt.Sprintf("Broker %d is %s.", b.ID, brokerStates[b.State]),
+				Next: fmt.Sprintf("Restart it with its data directory and it catches up automatically. If the machine is "+
+					"lost, its %s will be rebuilt after --replace-after, provided that enough brokers remain.",
+					plural(b.Replicas, "replica")),
 			})
 		case api.BrokerDraining:
 			left := plural(b.Replicas, "replica")
 			if b.Replicas == 0 {
-				left = "its vote on the metadata"
+				left = "its metadata vote"
 			}
 			notes = append(notes,
-				trouble{What: fmt.Sprintf("Broker %d is being emptied: %s to go.", b.ID, left), Next: "Do not stop it yet."})
+				trouble{What: fmt.Sprintf("Broker %d is being decommissioned: %s to move.",
+					b.ID, left), Next: "Do not stop it yet."})
 		case api.BrokerDrained:
 			notes = append(notes,
-				trouble{What: fmt.Sprintf("Broker %d is empty.", b.ID), Next: "It can be stopped; the cluster forgets it then."})
+				trouble{What: fmt.Sprintf("Broker %d is drained.", b.ID), Next: "Stop it to remove it from the cluster."})
 		}
 	}
 	for _, warning := range st.Warnings {
 		notes = append(notes, trouble{What: "Warning: " + warning + "."})
 	}
 	if len(st.HeldBy) > 0 {
-		notes = append(notes, trouble{What: "An upgrade is not over: brokers " + joinIDs(st.HeldBy) +
-			" run an older release.", Next: "Upgrade them; what is new works from then on."})
+		notes = append(notes, trouble{What: "Upgrade in progress: brokers " + joinIDs(st.HeldBy) +
+			" run an older release.", Next: "Upgrade them to enable new features."})
 	}
 	var found []*trouble
 	byText := map[string]*trouble{}
@@ -209,16 +209,15 @@ var advice = []struct {
 	passing           bool
 }{
 	{words: "metadata group has no leader",
-		next: "Start the brokers that are away: more than half of those that vote on the metadata must be there. Records " +
-			"are still written and read."},
-	{words: "metadata group is not complete", next: "Nothing to do: this ends by itself.", passing: true},
-	{words: "is not ready yet", next: "If this lasts, the log of that broker says what it waits for.", passing: true},
-	{words: "moving: ", next: "Nothing to do: this ends by itself.", passing: true},
-	{words: "to be reassigned", next: "Nothing to do: its turn comes.", passing: true},
+		next: "Start the offline brokers: a majority of the metadata voters is required. Producing and consuming " +
+			"continue."},
+	{words: "metadata group is not complete", next: "No action needed: this resolves automatically.", passing: true},
+	{words: "is not ready yet", next: "If this persists, check that broker's log.", passing: true},
+	{words: "moving: ", next: "No action needed: this resolves automatically.", passing: true},
+	{words: "to be reassigned", next: "No action needed: the reassignment is queued.", passing: true},
 	{words: "quarantined",
-		next: "The replica is rebuilt from the others by itself. Check that broker's disk: it returned other bytes than " +
-			"were written."},
-	{words: "lost with the disk", next: "Nothing to do: the replica is rebuilt from the others.", passing: true},
+		next: "The replica is rebuilt automatically. Check that broker's disk: it returned corrupt data."},
+	{words: "lost with the disk", next: "No action needed: the replica is rebuilt automatically.", passing: true},
 	{words: "disk is full",
 		next: "Free space on that broker: shorten the retention of large topics, or delete what is not needed."},
 	{words: "no quorum", next: "Bring back a broker that has one of the other replicas."},
@@ -228,9 +227,9 @@ var advice = []struct {
 
 func translate(problem string, away []string) (what, next string, passing bool) {
 	if problem == "no leader" {
-		next = "If this lasts longer than a few seconds, more than half of the replicas are away."
+		next = "If this persists for more than a few seconds, a majority of the replicas is offline."
 		if len(away) > 0 {
-			next = "More than half of their replicas are needed: start broker " + strings.Join(away, " or ") + "."
+			next = "A majority of their replicas is required: start broker " + strings.Join(away, " or ") + "."
 		}
 		return "Partitions without a leader: they can be neither written nor read.", next, false
 	}
@@ -239,7 +238,7 @@ func translate(problem string, away []string) (what, next string, passing bool) 
 			return sentence(problem), a.next, a.passing
 		}
 	}
-	return sentence(problem), "The log of that broker says more.", false
+	return sentence(problem), "Check that broker's log for details.", false
 }
 
 func sentence(s string) string {

@@ -153,7 +153,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	who, err := api.PrincipalFrom(r.Context())
 	if err != nil {
-		http.Error(w, "who are you? "+err.Error(), http.StatusForbidden)
+		http.Error(w, "authentication required: "+err.Error(), http.StatusForbidden)
 		return
 	}
 	// DNS rebinding: a foreign site could let its own name point to this address, and its scripts could then read these
@@ -161,9 +161,8 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// cookie protects the pages: the browser does not send it to the foreign name.
 	if who == api.Anonymous && !c.called(r.Host) {
 		http.Error(w,
-			"This cluster asks nobody who they are, so its console answers only under an address, such as 127.0.0.1, or a "+
-				"name that the broker knows "+
-				"as its own (--advertise-host).", http.StatusMisdirectedRequest)
+			"Authentication is disabled, so the console accepts only an IP address, such as 127.0.0.1, or the broker's "+
+				"own host name (--advertise-host).", http.StatusMisdirectedRequest)
 		return
 	}
 	if err := c.opts.Gate.Admit(r.Context()); err != nil {
@@ -236,11 +235,11 @@ func (c *Console) changing(f func(*request) (next string, err error)) http.Handl
 		if err != nil {
 			c.opts.Logger.Debug("a form was refused", "who", q.who, "path", r.URL.Path, "error", err)
 			// An action may fail after its first step, and a write that has timed out may still take effect.
-			status, body := c.render(q, page{path: r.URL.Path, title: "This did not succeed"}, nil, err)
+			status, body := c.render(q, page{path: r.URL.Path, title: "Request failed"}, nil, err)
 			send(w, r, status, body, "")
 			return
 		}
-		c.opts.Logger.Info("changed by way of the console", "who", q.who, "host", hostOf(r), "path", r.URL.Path,
+		c.opts.Logger.Info("changed through the console", "who", q.who, "host", hostOf(r), "path", r.URL.Path,
 			"action", r.PostFormValue("action"))
 		c.recent.forget()
 		http.Redirect(w, r, next, http.StatusSeeOther)

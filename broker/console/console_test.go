@@ -57,7 +57,7 @@ func TestContent(t *testing.T) {
 
 func TestTrends(t *testing.T) {
 	for want, lag := range map[string][]int64{
-		"": {5, 4, 3, 0}, "grows by 1,200 a minute": {0, 100, 200, 300, 400}, "done in 11 s": {500, 400, 300, 200},
+		"": {5, 4, 3, 0}, "grows by 1,200 a minute": {0, 100, 200, 300, 400}, "catches up in 11 s": {500, 400, 300, 200},
 		"stays": {500, 500, 500, 500},
 	} {
 		if got := trendOf(lag, time.Minute).Text; got != want {
@@ -68,7 +68,7 @@ func TestTrends(t *testing.T) {
 
 // Some lag is always there between two commits.
 func TestGroupsThatKeepUp(t *testing.T) {
-	if got := trendOf([]int64{0, 100, 200, 300}, 3*time.Second); got.Grows || got.Text != "keeps up" {
+	if got := trendOf([]int64{0, 100, 200, 300}, 3*time.Second); got.Grows || got.Text != "keeping up" {
 		t.Errorf("%+v", got)
 	}
 }
@@ -112,7 +112,7 @@ func TestTroublesAreExplained(t *testing.T) {
 	if len(troubles) != 3 || len(notes) != 1 {
 		t.Fatalf("troubles %+v, notes %+v", troubles, notes)
 	}
-	if one := troubles[0]; one.What != "Broker 2 does not answer." || !strings.Contains(one.Next, "2 replicas") {
+	if one := troubles[0]; one.What != "Broker 2 is unreachable." || !strings.Contains(one.Next, "2 replicas") {
 		t.Errorf("the broker: %+v", one)
 	}
 	if one := troubles[1]; strings.Join(one.Where, " ") != "a/0 b/0" || !strings.Contains(one.Next, "start broker 2") {

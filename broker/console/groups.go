@@ -40,7 +40,7 @@ func trendOf(lag []int64, behind time.Duration) trend {
 		return trend{}
 	}
 	if behind < keepsUp {
-		return trend{"keeps up", false}
+		return trend{"keeping up", false}
 	}
 	recent := lag[max(0, len(lag)-trendPoints):]
 	now, minutes := last(lag), (time.Duration(len(recent)-1) * api.HistoryStep).Minutes()
@@ -49,8 +49,8 @@ func trendOf(lag []int64, behind time.Duration) trend {
 	case perMinute > max(1, float64(now)/100):
 		return trend{fmt.Sprintf("grows by %s a minute", countOf(int64(perMinute))), true}
 	case perMinute < 0 && -perMinute*60*24*7 > float64(now):
-		return trend{"done in " + durationOf((time.Duration(float64(now)/-perMinute*60)*time.Second).Truncate(time.Second)+
-			time.Second), false}
+		left := (time.Duration(float64(now)/-perMinute*60) * time.Second).Truncate(time.Second) + time.Second
+		return trend{"catches up in " + durationOf(left), false}
 	}
 	return trend{"stays", false}
 }
@@ -157,9 +157,9 @@ func groupPage(q *request) (any, string, error) {
 		if t == nil {
 			who := cmp.Or(m.InstanceID, m.ClientID, m.MemberID)
 			t = &trouble{
-				What: fmt.Sprintf("%s at %s has committed nothing for %s, while records wait for it.", who, m.ClientHost,
+				What: fmt.Sprintf("%s at %s has committed nothing for %s despite lag.", who, m.ClientHost,
 					durationOf(quiet.Truncate(time.Minute))),
-				Next: "See what that process does: it may hang in one record, or fail on it again and again.",
+				Next: "Check that consumer: it may be stuck on a record or failing repeatedly.",
 			}
 			stuck[m.MemberID] = t
 		}

@@ -55,7 +55,7 @@ func (f form) number(name string) (int32, error) {
 	}
 	n, err := strconv.ParseInt(f[name], 10, 32)
 	if err != nil {
-		return 0, api.Errorf(api.CodeInvalidRequest, "%s: %q is no number", name, f[name])
+		return 0, api.Errorf(api.CodeInvalidRequest, "%s: %q is not a number", name, f[name])
 	}
 	return int32(n), nil
 }
@@ -63,7 +63,7 @@ func (f form) number(name string) (int32, error) {
 func (f form) broker() (api.BrokerID, error) {
 	n, err := f.number("broker")
 	if err == nil && f["broker"] == "" {
-		err = api.Errorf(api.CodeInvalidRequest, "which broker? Its number is on the page of the cluster")
+		err = api.Errorf(api.CodeInvalidRequest, "a broker ID is required: see the Cluster page")
 	}
 	return api.BrokerID(n), err
 }
@@ -80,7 +80,7 @@ func (f form) settings() (set map[string]string, unset []string, flags []string,
 		switch {
 		case !ok:
 			return nil, nil, nil, api.Errorf(api.CodeInvalidRequest,
-				"%q: write KEY=VALUE, one on each line; KEY= goes back to the default", line)
+				"%q: write KEY=VALUE, one per line; KEY= restores the default", line)
 		case value == "":
 			unset, flags = append(unset, key), append(flags, "--unset", key)
 		default:
@@ -121,120 +121,121 @@ var (
 	brokerField   = field{Name: "broker", Label: "Broker", Kind: "number"}
 	settingsField = field{
 		Name: "settings", Label: "Settings", Kind: "area", Optional: true,
-		Hint: "KEY=VALUE, one on each line, such as retention.ms=86400000. KEY= goes back to the default.",
+		Hint: "KEY=VALUE, one per line, such as retention.ms=86400000. KEY= restores the default.",
 	}
 )
 
 var actions = []action{
 	{
-		Name: "create-topic", Group: "Topics", Title: "Create a topic", Button: "Create it",
+		Name: "create-topic", Group: "Topics", Title: "Create a topic", Button: "Create",
 		Does: "topic create", plan: planCreate, run: runCreate,
 		About: "A topic with its partitions, spread over the brokers and racks.",
 		Fields: []field{topicField, {Name: "partitions", Label: "Partitions", Kind: "number", Optional: true,
-			Hint: "Empty: the cluster's default."}, {Name: "replicas", Label: "Replicas of each", Kind: "number", Optional: true,
-			Hint: "Empty: 3, or as many as there are brokers."}, settingsField},
+			Hint: "Empty: the cluster's default."}, {Name: "replicas", Label: "Replication factor",
+			Kind: "number", Optional: true,
+			Hint: "Empty: 3, or the number of brokers if fewer."}, settingsField},
 	},
 	{
-		Name: "alter-topic", Group: "Topics", Title: "Change a topic's settings", Button: "Change them",
+		Name: "alter-topic", Group: "Topics", Title: "Change a topic's settings", Button: "Apply changes",
 		Does: "topic alter", plan: planAlter, run: runAlter,
-		About:  "Retention, compaction, sizes and times. They take effect at once.",
+		About:  "Retention, compaction and size limits. Changes take effect immediately.",
 		Fields: []field{topicField, settingsField},
 	},
 	{
-		Name: "grow-topic", Group: "Topics", Title: "Add partitions", Button: "Add them",
+		Name: "grow-topic", Group: "Topics", Title: "Add partitions", Button: "Add partitions",
 		Does: "topic alter", plan: planGrow, run: runGrow,
-		About: "Keys are spread anew: later records of a key may go to another partition than earlier ones. A topic " +
-			"cannot shrink.",
-		Fields: []field{topicField, {Name: "partitions", Label: "Partitions in all", Kind: "number"}},
+		About: "Changes the key mapping: new records may go to a different partition than earlier records with the " +
+			"same key. This cannot be undone.",
+		Fields: []field{topicField, {Name: "partitions", Label: "Total partitions", Kind: "number"}},
 	},
 	{
-		Name: "delete-topic", Group: "Topics", Title: "Delete a topic", Button: "Delete it with all records", Danger: true,
+		Name: "delete-topic", Group: "Topics", Title: "Delete a topic", Button: "Delete topic", Danger: true,
 		Does: "topic delete", plan: planDelete, run: runDelete,
-		About: "Its records and the offsets that groups committed for it go for ever.", Fields: []field{topicField},
+		About: "Permanently deletes the topic's records and committed offsets.", Fields: []field{topicField},
 	},
 	{
-		Name: "reset-offsets", Group: "Groups", Title: "Move a group's offsets", Button: "Move them",
+		Name: "reset-offsets", Group: "Groups", Title: "Reset a group's offsets", Button: "Reset offsets",
 		Does: "group reset-offsets", plan: planReset, run: runReset,
-		About: "So that it skips records, or reads some again. The group's members must be stopped first.",
+		About: "Skips or replays records. Stop the group's members first.",
 		Fields: []field{
 			groupField,
-			{Name: "topic", Label: "Topic", Kind: "text", Optional: true, Hint: "Empty: all that the group has offsets for."},
-			{Name: "to", Label: "Where to", Kind: "choice",
+			{Name: "topic", Label: "Topic", Kind: "text", Optional: true, Hint: "Empty: all topics with committed offsets."},
+			{Name: "to", Label: "Reset to", Kind: "choice",
 				Options: []option{{"earliest", "the oldest record"}, {"latest", "the end"}, {"time", "a time"},
-					{"offset", "an offset"}, {"shift", "by a number of records, back with a minus"}}},
+					{"offset", "an offset"}, {"shift", "shift by a number of records (negative: backwards)"}}},
 			{Name: "at", Label: "Time, offset or number", Kind: "text", Optional: true,
 				Hint: "A time such as 2026-01-31T15:04:05Z."},
 		},
 	},
 	{
-		Name: "delete-group", Group: "Groups", Title: "Delete a group", Button: "Delete it with its offsets", Danger: true,
+		Name: "delete-group", Group: "Groups", Title: "Delete a group", Button: "Delete group", Danger: true,
 		Does: "group delete", plan: planDeleteGroup, run: runDeleteGroup,
-		About:  "A group that has no members. If it comes back, it begins where new groups begin.",
+		About:  "Deletes a group that has no members, and its committed offsets.",
 		Fields: []field{groupField},
 	},
 	{
-		Name: "create-queue", Group: "Queues", Title: "Create a queue", Button: "Create it",
+		Name: "create-queue", Group: "Queues", Title: "Create a queue", Button: "Create",
 		Does: "queue create", plan: planQueue, run: runQueue,
-		About: "Work that is given to workers, each message to one of them, until it is done. What nobody can do goes to a " +
-			"second queue, QUEUE" + deadSuffix + ".",
+		About: "Delivers each message to one worker at a time until it is acknowledged. Failed messages go to the " +
+			"dead-letter queue, QUEUE" + deadSuffix + ".",
 		Fields: []field{
 			queueField, {Name: "partitions", Label: "Partitions", Kind: "number", Optional: true,
 				Hint: "Empty: the cluster's default."},
-			{Name: "lock", Label: "Lock, in seconds", Kind: "number", Optional: true,
-				Hint: "A worker that says nothing for so long has lost its message. Empty: 30."},
+			{Name: "lock", Label: "Lock duration in seconds", Kind: "number", Optional: true,
+				Hint: "Unacknowledged messages are redelivered after this time. Empty: 30."},
 			{Name: "deliveries", Label: "Deliveries", Kind: "number", Optional: true,
-				Hint: "After so many, a message is a dead letter. Empty: 5."},
+				Hint: "Delivery attempts before a message is dead-lettered. Empty: 5."},
 		},
 	},
 	{
-		Name: "purge-queue", Group: "Queues", Title: "Empty a queue", Button: "End all its messages", Danger: true,
+		Name: "purge-queue", Group: "Queues", Title: "Purge a queue", Button: "Purge queue", Danger: true,
 		Does: "queue purge", plan: planPurge, run: runPurge,
-		About:  "Nobody gets the messages that are there now. They stay in the log, where consumers can read them.",
+		About:  "Stops delivery of all current messages. They stay in the log, where consumers can read them.",
 		Fields: []field{queueField},
 	},
 	{
-		Name: "redrive", Group: "Queues", Title: "Try dead letters again", Button: "Send them back",
+		Name: "redrive", Group: "Queues", Title: "Redrive dead letters", Button: "Redrive",
 		Does: "queue redrive", plan: planRedrive, run: runRedrive,
-		About:  "The messages of a queue for dead letters go back to the queues that they come from.",
+		About:  "Moves messages from a dead-letter queue back to their source queues.",
 		Fields: []field{queueField},
 	},
 	{
-		Name: "rebalance", Group: "Brokers", Title: "Rebalance", Button: "Move them",
+		Name: "rebalance", Group: "Brokers", Title: "Rebalance", Button: "Rebalance",
 		Does: "cluster rebalance", plan: planRebalance, run: runRebalance,
-		About: "Spreads replicas and leaders evenly, moving as little as possible. After new brokers have come.",
+		About: "Balances replicas and leaders with as few moves as possible. Use it after adding brokers.",
 	},
 	{
-		Name: "decommission", Group: "Brokers", Title: "Empty a broker", Button: "Empty it",
+		Name: "decommission", Group: "Brokers", Title: "Decommission a broker", Button: "Decommission",
 		Does: "cluster decommission", plan: planDecommission, run: runDecommission,
-		About:  "Before it is taken away for good: its replicas move to the others while everything is served.",
+		About:  "Moves a broker's replicas to other brokers without downtime, so that it can be removed.",
 		Fields: []field{brokerField},
 	},
 	{
-		Name: "recommission", Group: "Brokers", Title: "Keep a broker after all", Button: "Keep it",
+		Name: "recommission", Group: "Brokers", Title: "Recommission a broker", Button: "Recommission",
 		Does: "cluster recommission", plan: planRecommission, run: runRecommission,
-		About: "Ends the emptying of a broker, and gives it a share again.", Fields: []field{brokerField},
+		About: "Cancels a decommission, so that the broker holds replicas again.", Fields: []field{brokerField},
 	},
 	{
-		Name: "elect", Group: "Brokers", Title: "Give leadership back", Button: "Give it back",
+		Name: "elect", Group: "Brokers", Title: "Elect preferred leaders", Button: "Elect leaders",
 		Does: "cluster elect-leaders", plan: planElect, run: runElect,
-		About: "Partitions go back to their preferred leaders. The cluster does so by itself after some time.",
+		About: "Transfers leadership to the preferred leaders now, without waiting for automatic balancing.",
 	},
 	{
-		Name: "reassign", Group: "Brokers", Title: "Move a partition", Button: "Move it",
+		Name: "reassign", Group: "Brokers", Title: "Reassign a partition", Button: "Reassign",
 		Does: "topic reassign", plan: planReassign, run: runReassign,
-		About: "To brokers that you name.",
+		About: "Moves a partition's replicas to the brokers that you choose.",
 		Fields: []field{topicField, {Name: "partition", Label: "Partition", Kind: "number"},
-			{Name: "replicas", Label: "Brokers", Kind: "text", Hint: "Numbers with commas; the first is to lead."}},
+			{Name: "replicas", Label: "Brokers", Kind: "text", Hint: "Comma-separated broker IDs, preferred leader first."}},
 	},
 	{
-		Name: "alter-brokers", Group: "Brokers", Title: "Change the brokers' settings", Button: "Change them",
+		Name: "alter-brokers", Group: "Brokers", Title: "Change broker settings", Button: "Apply changes",
 		Does: "cluster settings", now: brokerSettings, plan: planAlterBrokers, run: runAlterBrokers,
-		About: "Defaults of topics and groups, and how much brokers do in the background. They take effect at once.",
+		About: "Topic and group defaults, and background throttles. Changes take effect immediately.",
 		Fields: []field{
 			{Name: "broker", Label: "Broker", Kind: "number", Optional: true,
-				Hint: "Empty: all that have no value of their own."},
+				Hint: "Empty: all brokers without an override."},
 			{Name: "settings", Label: "Settings", Kind: "area",
-				Hint: "KEY=VALUE, one on each line, such as num.partitions=6. KEY= goes back to what it is without this."},
+				Hint: "KEY=VALUE, one per line, such as num.partitions=6. KEY= restores the default."},
 		},
 	},
 }
@@ -336,7 +337,7 @@ func (f form) newTopic() (req api.CreateTopicRequest, words []string, err error)
 	}
 	if replicas < 0 || replicas > 1000 {
 		return req, nil, api.Errorf(api.CodeInvalidReplicationFactor,
-			"%d replicas: there can be no more than there are brokers", replicas)
+			"replication factor %d exceeds the number of brokers", replicas)
 	}
 	req.ReplicationFactor = int16(replicas)
 	if req.Partitions != 0 {
@@ -423,7 +424,7 @@ func planGrow(ctx context.Context, b Broker, f form) (plan, error) {
 		return plan{}, err
 	}
 	return plan{
-		Text: fmt.Sprintf("Topic %s has %d partitions and gets %d more. Keys are spread anew over all of them.",
+		Text: fmt.Sprintf("Topic %s has %d partitions and gets %d more. This changes the key mapping.",
 			f["topic"], len(before.Partitions), int(total)-len(before.Partitions)),
 		Command: command("topic", "alter", f["topic"], "--partitions", f["partitions"]),
 	}, nil
@@ -444,12 +445,12 @@ func planDelete(ctx context.Context, b Broker, f form) (plan, error) {
 		return plan{}, err
 	}
 	records, size, _ := addUp(d.Partitions)
-	p := plan{Text: fmt.Sprintf("Deletes topic %s for ever: %s records, %s.", d.Name, countOf(records), bytesOf(size)),
+	p := plan{Text: fmt.Sprintf("Deletes topic %s permanently: %s records, %s.", d.Name, countOf(records), bytesOf(size)),
 		Command: command("topic", "delete", d.Name)}
 	series, err := b.History(ctx, api.HistoryRequest{Type: api.ResourceGroup, Points: 1})
 	for _, s := range series {
 		if s.Topic == d.Name && s.Measure == api.Lag {
-			p.Heads = []string{"Groups that read it"}
+			p.Heads = []string{"Consumer groups"}
 			p.row(s.Name)
 		}
 	}
@@ -483,11 +484,11 @@ func (f form) reset(dry bool) (req api.ResetOffsetsRequest, words []string, err 
 			req.Kind = api.ResetShift
 		}
 		if req.Value, err = strconv.ParseInt(f["at"], 10, 64); err != nil {
-			err = api.Errorf(api.CodeInvalidRequest, "%q is no number", f["at"])
+			err = api.Errorf(api.CodeInvalidRequest, "%q is not a number", f["at"])
 		}
 		to += ":" + f["at"]
 	default:
-		err = api.Errorf(api.CodeInvalidRequest, "where are the offsets to go?")
+		err = api.Errorf(api.CodeInvalidRequest, "a reset target is required")
 	}
 	return req, append(words, "--to", to, "--execute"), err
 }
@@ -501,10 +502,10 @@ func planReset(ctx context.Context, b Broker, f form) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	p := plan{table: table{Heads: []string{"Partition", "Now", "Then", "So the group"}}, Command: command(words...)}
+	p := plan{table: table{Heads: []string{"Partition", "Now", "Then", "Effect"}}, Command: command(words...)}
 	var skipped, repeated int64
 	for _, r := range resets {
-		from, effect := strconv.FormatInt(int64(r.From), 10), "begins there"
+		from, effect := strconv.FormatInt(int64(r.From), 10), "starts here"
 		switch moved := int64(r.To - r.From); {
 		case r.From < 0:
 			from = "–"
@@ -599,8 +600,8 @@ func planDecommission(ctx context.Context, b Broker, f form) (plan, error) {
 		}
 		replicas, size = replicas+n, size+bytes
 	}
-	p.Text = fmt.Sprintf("Moves %s with %s from broker %d to the others. Everything is served meanwhile. The first page "+
-		"says when the broker can be stopped.", plural(replicas, "replica"), bytesOf(size), card.ID)
+	p.Text = fmt.Sprintf("Moves %s with %s from broker %d to the others. There is no downtime. The Cluster page "+
+		"shows when the broker can be stopped.", plural(replicas, "replica"), bytesOf(size), card.ID)
 	return p, nil
 }
 
@@ -667,7 +668,7 @@ func planElect(ctx context.Context, b Broker, _ form) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	p := plan{table: table{Heads: []string{"Partition", "Led by broker", "Then by"}},
+	p := plan{table: table{Heads: []string{"Partition", "Current leader", "New leader"}},
 		Command: command("cluster", "elect-leaders")}
 	astray := 0
 	for _, t := range topics {
@@ -680,7 +681,7 @@ func planElect(ctx context.Context, b Broker, _ form) (plan, error) {
 		}
 	}
 	p.Nothing = astray == 0
-	p.Text = fmt.Sprintf("Gives %s back to the preferred leader.", plural(astray, "partition"))
+	p.Text = fmt.Sprintf("Transfers %s to the preferred leader.", plural(astray, "partition"))
 	return p, nil
 }
 
@@ -701,7 +702,7 @@ func (f form) move() (api.ReassignPartition, error) {
 		id, idErr := strconv.ParseInt(strings.TrimSpace(s), 10, 32)
 		if idErr != nil {
 			return r, api.Errorf(api.CodeInvalidReplicaAssignment,
-				"%q: write the numbers of brokers with commas between them, such as 1,2,3", f["replicas"])
+				"%q: use comma-separated broker IDs, such as 1,2,3", f["replicas"])
 		}
 		r.Replicas = append(r.Replicas, api.BrokerID(id))
 	}
@@ -723,8 +724,8 @@ func planReassign(ctx context.Context, b Broker, f form) (plan, error) {
 	now := d.Partitions[r.Partition]
 	name := fmt.Sprintf("%s/%d", r.Topic, r.Partition)
 	p := plan{
-		Text:    fmt.Sprintf("Moves the replicas of %s, which has %s, at the cluster's pace.", name, bytesOf(now.SizeBytes)),
-		table:   table{Heads: []string{"Partition", "Brokers now", "Then"}},
+		Text:    fmt.Sprintf("Moves the replicas of %s (%s) in the background.", name, bytesOf(now.SizeBytes)),
+		table:   table{Heads: []string{"Partition", "Current brokers", "Then"}},
 		Command: command("topic", "reassign", name+"="+strings.ReplaceAll(joinIDs(r.Replicas), " ", "")),
 		Nothing: slices.Equal(now.Replicas, r.Replicas),
 	}

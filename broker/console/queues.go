@@ -130,15 +130,15 @@ func queuePage(q *request) (any, string, error) {
 	switch {
 	case v.Letters:
 		v.Troubles = append(v.Troubles, trouble{
-			What: "These messages could not be done elsewhere.",
-			Next: "Their headers say why. When the reason is gone, send them back to their queues: " +
+			What: "This queue holds dead letters.",
+			Next: "Their headers give the reason. After fixing the cause, redrive them: " +
 				command("queue", "redrive", name),
 		})
 	case v.Ready > 0 && v.Locked == 0 && v.Age > idleAfter:
 		v.Troubles = append(v.Troubles, trouble{
-			What: "Messages wait, and no worker has any.",
-			Next: "Start workers, or look why they do not receive. For a try: " +
-				command("queue", "receive", name, "--count", "1") + " takes one.",
+			What: "Messages are ready, but none are in flight.",
+			Next: "Start workers, or check why they are not receiving. To test: " +
+				command("queue", "receive", name, "--count", "1") + " receives one message.",
 		})
 	}
 	return v, name, nil
@@ -147,7 +147,7 @@ func queuePage(q *request) (any, string, error) {
 func stateOf(m *api.Delivery) string {
 	switch left := time.Until(m.Until); {
 	case m.Locked:
-		return cmp.Or(m.Worker, "a worker") + " has it for another " + durationOf(max(left, 0))
+		return cmp.Or(m.Worker, "a worker") + " holds the lock for another " + durationOf(max(left, 0))
 	case left > 0:
 		return "waits " + durationOf(left)
 	}
@@ -200,7 +200,7 @@ func planQueue(ctx context.Context, b Broker, f form) (plan, error) {
 		return plan{}, err
 	}
 	return plan{
-		Text: fmt.Sprintf("Creates queue %s with %s, and %s for what nobody could do.", d.Name,
+		Text: fmt.Sprintf("Creates queue %s with %s, and the dead-letter queue %s.", d.Name,
 			plural(len(d.Partitions), "partition"), topics[0].Name),
 		Command: command(words...),
 	}, nil
@@ -226,7 +226,7 @@ func planPurge(ctx context.Context, b Broker, f form) (plan, error) {
 	}
 	all := c.Ready + c.Locked + c.Waiting + c.Later
 	return plan{
-		Text: fmt.Sprintf("Ends %s messages of queue %s. %s of them are with workers.", countOf(all), f["queue"],
+		Text: fmt.Sprintf("Purges %s messages of queue %s, including %s in flight.", countOf(all), f["queue"],
 			countOf(c.Locked)),
 		Command: command("queue", "purge", f["queue"]), Nothing: all == 0,
 	}, nil
@@ -245,7 +245,7 @@ func planRedrive(ctx context.Context, b Broker, f form) (plan, error) {
 		return plan{}, err
 	}
 	return plan{
-		Text: fmt.Sprintf("Sends %s of queue %s back to the queues that they come from, as new messages.",
+		Text: fmt.Sprintf("Redrives %s of queue %s to the source queues, as new messages.",
 			plural(int(c.Ready), "message"), f["queue"]),
 		Command: command("queue", "redrive", f["queue"]), Nothing: c.Ready == 0,
 	}, nil
@@ -273,8 +273,8 @@ func runRedrive(ctx context.Context, b Broker, f form) (_ string, err error) {
 			return link("/queue", "name", dead.Queue), err
 		}
 		if !more || time.Now().After(end) {
-			return "", api.Errorf(api.CodeRequestTimedOut, "queue %s: messages are left that others have, that are not "+
-				"due, or for which there was no time: try again", dead.Queue)
+			return "", api.Errorf(api.CodeRequestTimedOut, "queue %s: some messages remain because they are in flight or "+
+				"delayed, or the request timed out: try again", dead.Queue)
 		}
 		letters, err := b.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: dead, Max: 100, Lock: time.Minute})
 		if err != nil {
@@ -320,14 +320,14 @@ func thereNow(ctx context.Context, b Broker, queue string) (func(api.Delivery) b
 func sendBack(ctx context.Context, b Broker, dead string, m *api.Delivery) error {
 	to := origin(m)
 	if to == "" {
-		return api.Errorf(api.CodeInvalidRequest, "partition %d, offset %d: there is no header %s, so it is not known "+
-			"where the message comes from", m.Partition, m.Offset, deadFrom)
+		return api.Errorf(api.CodeInvalidRequest,
+			"partition %d, offset %d: there is no header %s, so the source queue is unknown", m.Partition, m.Offset, deadFrom)
 	}
 	if ok, err := api.MayGoBack(ctx, b, dead, to); err != nil {
 		return err
 	} else if !ok {
-		return api.Errorf(api.CodeInvalidRequest, "partition %d, offset %d: the message says that it comes from %q, whose "+
-			"settings do not name this dead-letter queue. If you believe it: %s", m.Partition, m.Offset, to,
+		return api.Errorf(api.CodeInvalidRequest, "partition %d, offset %d: the message claims to come from %q, whose "+
+			"settings do not name this dead-letter queue. To allow it: %s", m.Partition, m.Offset, to,
 			command("queue", "redrive", dead, "--allow", to))
 	}
 	back := api.Message{Key: m.Key, Value: m.Value}

@@ -147,7 +147,7 @@ func (v *recordsView) browse(q *request) error {
 			partitions = append(partitions, int32(p))
 		}
 		if v.Partitions > partitionsShown {
-			v.Note = fmt.Sprintf("These are of the first %d partitions: choose one to see others.", partitionsShown)
+			v.Note = fmt.Sprintf("Showing the first %d partitions. Select a partition to see others.", partitionsShown)
 		}
 	}
 	scans := make([]*scan, len(partitions))
@@ -191,8 +191,8 @@ func (v *recordsView) browse(q *request) error {
 	case v.Find == "" && newest:
 		v.Note = "The records are large, so the newest ones may be missing here. Choose a partition, or an offset to begin at."
 	case v.Find != "":
-		v.Note = fmt.Sprintf("The search ended after %s records, as it would have taken long. Choose a partition and an "+
-			"offset or a time to begin at.", countOf(v.Scanned))
+		v.Note = fmt.Sprintf("The search reached its limit after %s records. Select a partition and a start offset "+
+			"or time.", countOf(v.Scanned))
 	}
 	return nil
 }
@@ -228,7 +228,7 @@ func (s *scan) run(ctx context.Context, from, at string) error {
 	case "offset":
 		n, err := strconv.ParseInt(at, 10, 64)
 		if err != nil {
-			return api.Errorf(api.CodeInvalidRequest, "%q is no offset: they are numbers from 0 on", at)
+			return api.Errorf(api.CodeInvalidRequest, "%q is not an offset: use a number, 0 or greater", at)
 		}
 		return s.forwards(ctx, min(max(record.Offset(n), start.Offset), end.Offset), end.Offset)
 	case "time":
@@ -258,7 +258,7 @@ func parseTime(s string) (int64, error) {
 		}
 	}
 	return 0, api.Errorf(api.CodeInvalidRequest,
-		"%q is no time: write it as 2026-01-31T15:04:05Z, or in Unix milliseconds", s)
+		"%q is not a time: write it as 2026-01-31T15:04:05Z, or in Unix milliseconds", s)
 }
 
 // backwards reads ever larger pieces from the end until there are enough matches.
@@ -331,11 +331,11 @@ func (s *scan) fates(
 		case !h.Attributes.IsTransactional():
 			return ""
 		case h.BaseOffset >= read.Stable:
-			return "not visible yet to readers of committed records"
+			return "not yet visible to read_committed consumers"
 		case slices.ContainsFunc(aborted, func(a record.AbortedTransaction) bool {
 			return a.ProducerID == h.ProducerID && a.FirstOffset <= h.BaseOffset
 		}):
-			return "aborted: readers of committed records do not see it"
+			return "aborted: not visible to read_committed consumers"
 		}
 		return "committed"
 	}

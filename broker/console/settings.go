@@ -11,7 +11,7 @@ import (
 
 // brokerSettings lists what can be set at run time, as it is at the broker that serves the page.
 func brokerSettings(ctx context.Context, b Broker) (table, error) {
-	t := table{Heads: []string{"Setting", "Here", "From", "What it does"}}
+	t := table{Heads: []string{"Setting", "Here", "From", "Description"}}
 	st, err := b.Status(ctx)
 	if err != nil {
 		return t, err
@@ -47,7 +47,7 @@ func planAlterBrokers(ctx context.Context, b Broker, f form) (plan, error) {
 	if err := b.AlterBroker(ctx, req); err != nil {
 		return plan{}, err
 	}
-	whose := "all brokers that have no value of their own"
+	whose := "all brokers without an override"
 	if req.Broker != api.NoBroker {
 		whose = fmt.Sprintf("broker %d", req.Broker)
 	}
@@ -59,7 +59,7 @@ func planAlterBrokers(ctx context.Context, b Broker, f form) (plan, error) {
 		p.row(key, req.Set[key])
 	}
 	for _, key := range req.Unset {
-		p.row(key, "what it is without this")
+		p.row(key, "the default")
 	}
 	return p, nil
 }

@@ -150,7 +150,7 @@ func keeps(settings []api.TopicSetting) string {
 			parts = append(parts, bytesOf(n)+" a partition")
 		}
 		if len(parts) == 0 {
-			return "for ever"
+			return "forever"
 		}
 	}
 	return strings.Join(parts, ", ")

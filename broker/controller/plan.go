@@ -147,13 +147,13 @@ func (p *planner) fault(part *metadata.Partition, r metadata.Replica) (urgency, 
 	case b == nil:
 		return stayedAway, fmt.Sprintf("broker %d is not known", r.Broker), true
 	case p.gone(b):
-		return stayedAway, fmt.Sprintf("broker %d stayed away", b.ID), true
+		return stayedAway, fmt.Sprintf("broker %d stayed offline", b.ID), true
 	case !p.Alive[b.ID] && b.Draining && b.AwaySinceMs != 0: // it is not to come back, so there is nothing to wait for
-		return stayedAway, fmt.Sprintf("broker %d is decommissioned, and away", b.ID), true
+		return stayedAway, fmt.Sprintf("broker %d is decommissioned and offline", b.ID), true
 	case !p.Alive[b.ID]:
 		return 0, "", false // wait
 	case part.IsQuarantined(r.ServerID):
-		return lostFiles, fmt.Sprintf("replica %s is damaged", r.ServerID), true
+		return lostFiles, fmt.Sprintf("replica %s is corrupt", r.ServerID), true
 	case incarnation(r) != b.Incarnation:
 		return lostFiles, fmt.Sprintf("broker %d lost its disk", b.ID), true
 	case b.Draining:
@@ -222,7 +222,7 @@ func (p *planner) repairAll() {
 // repair replaces the faulty replicas of one partition, if that is possible now.
 func (p *planner) repair(r repair) {
 	if !p.hasQuorum(r.p) {
-		p.block(r.p, "no quorum of its replicas is alive and undamaged, so none can be replaced")
+		p.block(r.p, "no quorum of its replicas is alive and intact, so none can be replaced")
 		return
 	}
 	if r.p.Reassignment != nil && !r.p.Begun() && p.reassign(r.p) {

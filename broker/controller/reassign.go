@@ -26,19 +26,20 @@ func (p *planner) reassignAll() {
 // the partition then.
 func (p *planner) reassign(part *metadata.Partition) bool {
 	if id, lost := p.lostTarget(part); lost {
-		p.change(part, part.Replicas, fmt.Sprintf("the reassignment to brokers %v ends: broker %d is not to have replicas",
+		p.change(part, part.Replicas, fmt.Sprintf(
+			"the reassignment to brokers %v is cancelled: broker %d cannot hold replicas",
 			part.Reassignment.Target, id))
 		p.plan.Changes[len(p.plan.Changes)-1].EndReassignment = true
 		return true
 	}
 	if !p.hasQuorum(part) {
-		p.block(part, "no quorum of its replicas is alive and undamaged, so it cannot be reassigned")
+		p.block(part, "no quorum of its replicas is alive and intact, so it cannot be reassigned")
 		return false
 	}
 	next, fresh := p.targetReplicas(part)
 	for _, id := range fresh {
 		if !p.Alive[id] {
-			p.block(part, fmt.Sprintf("its reassignment waits for broker %d, which is away", id))
+			p.block(part, fmt.Sprintf("its reassignment waits for broker %d, which is offline", id))
 			return false
 		}
 		if !p.mayBuild(id) {

@@ -206,7 +206,7 @@ func AskAll[T any](
 	if f.route.Metadata.State().Topics[Topic] == nil {
 		if !f.route.Sync(ctx) {
 			return nil, api.Errorf(api.CodeCoordinatorNotAvailable,
-				"broker %d cannot tell at the moment whether there are coordinators: try again shortly", f.route.ID)
+				"broker %d cannot look up coordinators right now: try again shortly", f.route.ID)
 		}
 		if f.route.Metadata.State().Topics[Topic] == nil {
 			return nil, nil
@@ -278,5 +278,5 @@ func (f *Finder) CheckOffsets(ctx context.Context, offsets []api.OffsetCommit) e
 // CannotTell is the error for a partition that is not in this broker's metadata, when those may lag.
 func (f *Finder) CannotTell(tp api.TopicPartition) error {
 	return &api.Error{Code: api.CodeCoordinatorNotAvailable, TP: &tp, Cause: f.route.CannotTell(tp),
-		Message: "the group's coordinator cannot tell at the moment which partitions there are: try again shortly"}
+		Message: "the group coordinator cannot look up partitions right now: try again shortly"}
 }

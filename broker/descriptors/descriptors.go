@@ -52,7 +52,7 @@ func openFilesLimit() uint64 {
 // Greet warns of a limit that few replicas reach.
 func (d *Descriptors) Greet() {
 	if n := d.limit(); n > 0 && n < fewDescriptors {
-		d.log.Warn("this process may open few files, and every replica needs some: "+raiseDescriptors+
+		d.log.Warn("the open file limit is low, and every replica needs file descriptors: "+raiseDescriptors+
 			" and start it again", "limit", n)
 	}
 }

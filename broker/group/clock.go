@@ -148,7 +148,7 @@ func (t *term) expiry() *ExpireOffsets {
 	}
 	wall := t.c.now()
 	if _, jumped := t.c.cfg.Guard.Believe(wall, time.Now()); jumped > 0 {
-		t.c.logger.Warn("the clock has jumped ahead: no offsets expire until it is right, or has been there for a day",
+		t.c.logger.Warn("the clock has jumped ahead: offset expiry is paused until the clock is corrected, or for a day",
 			"jumped", jumped)
 		return nil
 	}

@@ -209,6 +209,6 @@ func (r *reader) newer(g *group) {
 		}
 	}
 	if g.state != Empty && g.state != Stable || g.targetEpoch > g.generation {
-		r.Fail("a group in a state that the newer protocol does not have")
+		r.Fail("invalid group state for the consumer protocol (KIP-848)")
 	}
 }

@@ -127,9 +127,9 @@ func (c *Coordinator) checkConsumer(req api.ConsumerHeartbeat) error {
 	bad := func(topic string) bool { return topic == "" || len(topic) > nameBytesMax || !utf8.ValidString(topic) }
 	switch {
 	case req.Generation < away:
-		return invalid("group %q: there is no member epoch %d", req.Group, req.Generation)
+		return invalid("group %q: invalid member epoch %d", req.Group, req.Generation)
 	case req.Generation == away && req.InstanceID == "":
-		return invalid("group %q: only a static member leaves for a while (epoch %d): it needs an instance ID",
+		return invalid("group %q: leaving temporarily (epoch %d) requires an instance ID",
 			req.Group, away)
 	case req.Generation != 0 && req.MemberID == "":
 		return invalid("group %q: the member has no ID", req.Group)
@@ -139,13 +139,13 @@ func (c *Coordinator) checkConsumer(req api.ConsumerHeartbeat) error {
 			"group %q: the member has not joined: join with a rebalance timeout and an empty list of partitions", req.Group)
 	case req.Generation == 0 &&
 		(req.RebalanceTimeout < 0 || req.Owned == nil || len(req.Owned) > 0 || req.Topics == nil && req.Regex == nil):
-		return invalid("group %q: who joins tells its rebalance timeout and its subscription, and has no partitions",
+		return invalid("group %q: a joining member must send a rebalance timeout, a subscription and no owned partitions",
 			req.Group)
 	case len(req.Topics) > subscribedMax || slices.ContainsFunc(req.Topics, bad):
-		return invalid("group %q: more than %d topics, or one with a name that no topic can have", req.Group, subscribedMax)
+		return invalid("group %q: more than %d topics, or an invalid topic name", req.Group, subscribedMax)
 	case !utf8.ValidString(principalOf(req)) ||
 		slices.ContainsFunc(req.Owned, func(tp api.TopicPartition) bool { return bad(tp.Topic) || tp.Partition < 0 }):
-		return invalid("group %q: an owned partition cannot exist", req.Group)
+		return invalid("group %q: invalid owned partition", req.Group)
 	case req.Assignor != nil && *req.Assignor != Uniform && *req.Assignor != Range:
 		return api.Errorf(api.CodeUnsupportedAssignor, "group %q: there is no assignor %q: use %s or %s", req.Group,
 			clip(*req.Assignor), Uniform, Range)
@@ -241,7 +241,8 @@ func (t *term) settle(ctx context.Context, id string, res Result, owned []api.To
 	case err != nil && limited.Err() != nil && ctx.Err() == nil && assigned:
 		return nil
 	case err != nil && limited.Err() != nil && ctx.Err() == nil:
-		return api.Errorf(api.CodeCoordinatorNotAvailable, "group %q: its assignment takes long: try again shortly", id)
+		return api.Errorf(api.CodeCoordinatorNotAvailable,
+			"group %q: the assignment is still being computed: try again shortly", id)
 	case err != nil || !moves:
 		return err
 	}
@@ -279,7 +280,7 @@ func (t *term) placeOf(ev *Heartbeat, before []part) (api.ConsumerPlace, error) 
 			for _, p := range m.parts {
 				if t.c.unheardOf(p) { // it cannot be named by its topic's ID, and the member would give it up
 					refused = api.Errorf(api.CodeCoordinatorNotAvailable,
-						"group %q: its coordinator has not heard of %s/%d yet: try again shortly", g.id, p.Topic, p.Partition)
+						"group %q: its coordinator has no metadata for %s/%d yet: try again shortly", g.id, p.Topic, p.Partition)
 					break
 				}
 				if p.id == 0 || !t.c.gone(p.TopicPartition, p.id) {

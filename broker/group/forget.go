@@ -24,7 +24,7 @@ func (s *step) forget(e *Forget) {
 	}
 	inUse, ok := s.g.inUse()
 	if !ok {
-		s.fail(api.CodeGroupNotEmpty, "has members that are no consumers, so what they use is not known: stop them first")
+		s.fail(api.CodeGroupNotEmpty, "has non-consumer members, whose subscriptions are unknown: stop them first")
 		return
 	}
 	told := map[string]bool{}

@@ -66,7 +66,7 @@ func (m *Machine) refuse(err error) error {
 	defer m.mu.Unlock()
 	if m.failed == nil && errors.Is(err, wire.ErrNewerFormat) {
 		m.failed = fmt.Errorf("stopped before a command it cannot read: %w", err)
-		m.logger.Error("group coordinator: a command of a later release; upgrade this broker", "error", err)
+		m.logger.Error("group coordinator: command from a newer release; upgrade this broker", "error", err)
 	}
 	return err
 }

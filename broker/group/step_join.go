@@ -106,7 +106,7 @@ func (s *step) handOutID(e *Join) {
 		return
 	}
 	if limit := s.limits.MembersMax; limit > 0 && len(s.g.pending) >= limit {
-		s.fail(api.CodeGroupFull, "has given out %d member IDs that were not used yet, the most allowed", len(s.g.pending))
+		s.fail(api.CodeGroupFull, "has reached the limit of %d pending member IDs", len(s.g.pending))
 		return
 	}
 	s.g.pending[e.NewID] = e.SessionMs

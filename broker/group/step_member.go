@@ -83,7 +83,7 @@ func (g *group) checkGeneration(m *member, generation int32) *api.Error {
 }
 
 func (g *group) rebalancing() *api.Error {
-	return api.Errorf(api.CodeRebalanceInProgress, "group %q rebalances: join again", g.id)
+	return api.Errorf(api.CodeRebalanceInProgress, "group %q is rebalancing: join again", g.id)
 }
 
 // checkHeartbeat is Heartbeat. It changes nothing that is replicated, so there is no event for it.
@@ -134,10 +134,10 @@ func (s *step) dropPending(id, reason string) {
 // here.
 func (s *step) expireMember(e *ExpireMember) {
 	if _, ok := s.g.pending[e.MemberID]; ok {
-		s.dropPending(e.MemberID, "was not heard of again")
+		s.dropPending(e.MemberID, "session expired before it rejoined")
 		return
 	}
 	if m := s.g.members[e.MemberID]; m != nil && !m.joined {
-		s.remove(m, "was not heard of for its session timeout")
+		s.remove(m, "session timed out")
 	}
 }

@@ -282,8 +282,8 @@ func (s *step) upgrade(share bool) bool {
 		sub, err := subscription(m.protocols)
 		if g.protocolType != assign.ProtocolType || err != nil {
 			s.fail(api.CodeUnknownGroup,
-				"it has members of the classic protocol that are no consumers, or cannot be understood: it is no group of the "+
-					"newer protocol")
+				"it has classic members that are not consumers or cannot be decoded, so it cannot use the consumer "+
+					"protocol (KIP-848)")
 			return false
 		}
 		subscriptions[m.id] = sub
@@ -309,7 +309,7 @@ func (s *step) upgrade(share bool) bool {
 	}
 	if len(g.members) > 0 {
 		g.state = Stable
-		s.act(Upgraded, "", "a member that wants it has come")
+		s.act(Upgraded, "", "a member using it joined")
 	}
 	return true
 }
@@ -341,7 +341,7 @@ func (s *step) downgrade() {
 		m.assignment = assign.EncodeAssignment(tps)
 	}
 	g.unmakeNewer()
-	s.prepare("the last member of the newer protocol is gone")
+	s.prepare("the last member using the consumer protocol (KIP-848) left")
 }
 
 // unmakeNewer forgets what only a newer group has.

@@ -174,7 +174,7 @@ func (t *term) react(id string, g *group, a Action) {
 func (t *term) log(id string, g *group, a Action) {
 	switch a.Kind {
 	case JoinPhase, EpochRaised:
-		t.c.logger.Debug("group rebalances", "group", id, "reason", a.Reason)
+		t.c.logger.Debug("group is rebalancing", "group", id, "reason", a.Reason)
 	case NewGeneration:
 		if g != nil {
 			t.c.logger.Debug("group has a new generation", "group", id, "generation", g.generation, "members", len(g.members),
@@ -183,7 +183,7 @@ func (t *term) log(id string, g *group, a Action) {
 	case MemberRemoved:
 		t.c.logger.Debug("member removed", "group", id, "member", a.Member, "reason", a.Reason)
 	case Upgraded:
-		t.c.logger.Info("group changes to the newer protocol", "group", id, "reason", a.Reason)
+		t.c.logger.Info("group is switching to the consumer protocol (KIP-848)", "group", id, "reason", a.Reason)
 	case Removed:
 		t.c.logger.Debug("group removed", "group", id, "reason", a.Reason)
 	}

@@ -271,7 +271,7 @@ func (r *reader) txns(g *group) {
 			return
 		}
 		if len(t.offsets) == 0 || g.txns[id] != nil {
-			r.Fail("offsets of a transaction that cannot be")
+			r.Fail("invalid transactional offsets")
 			return
 		}
 		g.txns[id] = t

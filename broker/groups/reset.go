@@ -107,7 +107,7 @@ func (g *Groups) planReset(ctx context.Context, req api.ResetOffsetsRequest, tps
 		s := bounds[tp]
 		if !s.Leads {
 			return nil, &api.Error{Code: api.CodeLeaderNotAvailable, TP: &tp,
-				Message: fmt.Sprintf("the leader of %s/%d cannot be asked at the moment", tp.Topic, tp.Partition)}
+				Message: fmt.Sprintf("the leader of %s/%d is unavailable", tp.Topic, tp.Partition)}
 		}
 		r := api.OffsetReset{TopicPartition: tp, From: -1}
 		if o, ok := committed[tp]; ok {

@@ -178,7 +178,7 @@ func (s *adminService) ResetOffsets(
 		reset.Kind, reset.Value = api.ResetShift, to.Shift
 	default:
 		return nil,
-			toStatus(invalid("where to reset the offsets to is missing: earliest, latest, offset, timestamp_ms or shift"))
+			toStatus(invalid("a reset target is required: earliest, latest, offset, timestamp_ms or shift"))
 	}
 	resets, err := brokerOf(ctx).ResetOffsets(ctx, reset)
 	if err != nil {

@@ -188,7 +188,7 @@ var historySubjects = map[pb.HistorySubject]api.ResourceType{
 func (s *clusterService) GetHistory(ctx context.Context, req *pb.GetHistoryRequest) (*pb.GetHistoryResponse, error) {
 	subject, ok := historySubjects[req.GetSubject()]
 	if !ok || req.GetPoints() < 1 || req.GetPoints() > api.HistoryPoints {
-		return nil, toStatus(api.Errorf(api.CodeInvalidRequest, "say whose history is wanted, and 1 to %d points",
+		return nil, toStatus(api.Errorf(api.CodeInvalidRequest, "a history request needs a subject and 1 to %d points",
 			api.HistoryPoints))
 	}
 	list, err := brokerOf(ctx).History(ctx,

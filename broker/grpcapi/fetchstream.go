@@ -138,7 +138,7 @@ func (s *fetchSession) update(m *pb.FetchRequest, svc *logService) error {
 		s.decode, s.isolation = m.GetDecode(), isolation(m.GetReadCommitted())
 	}
 	if m.GetCreditBytes() < 0 {
-		return invalid("credit of %d bytes: it cannot be taken back", m.GetCreditBytes())
+		return invalid("credit of %d bytes: it must not be negative", m.GetCreditBytes())
 	}
 	s.credit = min(s.credit+min(m.GetCreditBytes(), maxCredit), maxCredit)
 	for _, p := range m.GetRemove() {

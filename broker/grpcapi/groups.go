@@ -132,7 +132,7 @@ func (s *groupsService) FetchOffsets(
 	seen := make(map[api.TopicPartition]bool, len(tps))
 	for _, tp := range tps {
 		if seen[tp] { // its metadata may be large
-			return nil, toStatus(invalid("%s/%d is in the request more than once", tp.Topic, tp.Partition))
+			return nil, toStatus(invalid("%s/%d appears more than once in the request", tp.Topic, tp.Partition))
 		}
 		seen[tp] = true
 	}

@@ -132,7 +132,7 @@ func (s *logService) toAppend(req *pb.ProduceRequest) (api.AppendRequest, error)
 		return a, invalid("the produce request has neither batch nor records")
 	}
 	if len(a.Batch) > s.opts.MaxMessageBytes {
-		return a, api.Errorf(api.CodeMessageTooLarge, "the batch has %d bytes; this broker takes %d at most", len(a.Batch),
+		return a, api.Errorf(api.CodeMessageTooLarge, "the batch has %d bytes; the broker's limit is %d", len(a.Batch),
 			s.opts.MaxMessageBytes)
 	}
 	if req.ExpectedOffset != nil {

@@ -133,7 +133,7 @@ func (s *queuesService) Receive(stream receiveServer) error {
 		return err
 	}
 	if first.GetQueue().GetQueue() == "" {
-		return toStatus(invalid("the first request names the queue"))
+		return toStatus(invalid("the first request must name the queue"))
 	}
 	ctx, cancel := joinStop(stream.Context(), s.stopping)
 	defer cancel()
@@ -331,7 +331,7 @@ func (s *queuesService) AlterSubscription(
 	ctx context.Context, req *pb.AlterSubscriptionRequest,
 ) (*pb.AlterSubscriptionResponse, error) {
 	if req.GetSubscription() == "" {
-		return nil, toStatus(invalid("a subscription has a name; a queue's own settings are those of its topic"))
+		return nil, toStatus(invalid("a subscription name is required; to configure the queue itself, alter its topic"))
 	}
 	err := brokerOf(ctx).AlterGroup(ctx, api.AlterGroupRequest{Group: req.GetSubscription(), Set: req.GetSet(),
 		Unset: req.GetUnset()})

@@ -53,7 +53,7 @@ func throttled(ctx context.Context, method string, call func() (any, error)) (an
 	broker.Busy()()
 	if d := broker.Throttled(usage); d > holdMax {
 		tell(ctx, d)
-		return nil, toStatus(api.Errorf(api.CodeThrottled, "more was used than the caller's quota allows: try again in %s",
+		return nil, toStatus(api.Errorf(api.CodeThrottled, "quota exceeded: try again in %s",
 			d.Round(time.Millisecond)))
 	} else if d > 0 && !pause(ctx, d) {
 		return nil, toStatus(ctx.Err())

@@ -98,7 +98,7 @@ func (d *Door) Admit(ctx context.Context, method string) (context.Context, api.S
 	}
 	if c.Principal == (api.Principal{}) && !strings.HasPrefix(method, HealthService) {
 		return nil, session, d.Status(api.Errorf(api.CodeAuthenticationFailed,
-			"nobody knows who is calling: use a certificate, a user and a password, or a token"))
+			"authentication required: use a certificate, a user and password, or a token"))
 	}
 	return context.WithValue(ctx, brokerKey{}, d.Access(c)), session, nil
 }
@@ -138,7 +138,7 @@ func (d *Door) logIn(ctx context.Context, host, header string) (api.Session, err
 
 // errSessionEnded ends a stream as if its connection had broken: clients begin another one then, and log in for that.
 var errSessionEnded = status.Error(codes.Unavailable,
-	"what the client has logged in with does not count any more: log in again")
+	"the credentials have expired or were revoked: log in again")
 
 // Stream is a grpc.StreamServerInterceptor. A stream ends when what its client has logged in with does not count any
 // more.

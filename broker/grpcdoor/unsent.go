@@ -210,7 +210,7 @@ func (u *Unsent) hangUpStalled() {
 	}
 	u.mu.Unlock()
 	for remote := range stalled {
-		u.logger.Warn("a client does not take what it asked for while others wait for memory; its connection is closed",
+		u.logger.Warn("closing the connection of a client that is not reading responses while memory is short",
 			"client", remote)
 		if l := u.listener.Load(); l != nil {
 			l.hangUp(remote)

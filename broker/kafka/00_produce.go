@@ -98,13 +98,14 @@ func (s *service) checkBatch(req *kmsg.ProduceRequest, records []byte) ([]byte, 
 	switch {
 	case req.Version < 3:
 		return refuse(errUnsupportedVersion,
-			"the message formats of Produce version %d are not served: version 3 is the first", req.Version)
+			"Produce version %d is not supported: the minimum is version 3", req.Version)
 	case req.Acks < -1 || req.Acks > 1:
 		return refuse(errInvalidRequiredAcks, "acks=%d: it must be 0, 1 or all (-1)", req.Acks)
 	case len(records) == 0:
 		return refuse(errInvalidRecord, "there are no records")
 	case len(records) > s.opts.MaxMessageBytes:
-		return refuse(errMessageTooLarge, "a batch of %d bytes; at most %d are taken", len(records), s.opts.MaxMessageBytes)
+		return refuse(errMessageTooLarge, "a batch of %d bytes; at most %d are allowed",
+			len(records), s.opts.MaxMessageBytes)
 	case len(records) > magicAt && records[magicAt] < 2:
 		return refuse(errInvalidRecord, "message format %d is not supported: 2 is the only one", records[magicAt])
 	}

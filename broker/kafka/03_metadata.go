@@ -30,7 +30,7 @@ func (s *service) metadata(ctx context.Context, r *request, req *kmsg.MetadataRe
 	if len(m.Brokers) == 0 {
 		// This broker has just started. The client would take an answer for a cluster without brokers and topics. Without
 		// its connection, it asks another broker.
-		r.conn.log.Debug("no metadata to tell yet: the connection is closed")
+		r.conn.log.Debug("closing the connection: metadata is not available yet")
 		return nil
 	}
 	s.fillCluster(resp, m, r.conn.listener)
@@ -130,7 +130,7 @@ func (s *service) autoCreate(ctx context.Context, names []string) (refused map[s
 		created++
 		g.Go(func() error {
 			if _, errs[i] = s.broker.CreateTopic(ctx, api.CreateTopicRequest{Name: t.Name}); errs[i] != nil {
-				s.log.Debug("creating a topic that a client asked for", "topic", t.Name, "error", errs[i])
+				s.log.Debug("auto-creating a topic", "topic", t.Name, "error", errs[i])
 			}
 			return nil
 		})

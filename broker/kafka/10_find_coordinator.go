@@ -46,8 +46,7 @@ func (s *service) coordinator(
 		find = s.broker.FindTransactionCoordinator
 	case kind != coordinatesGroups:
 		return refuse(errInvalidRequest,
-			"only groups and transactions have coordinators: that of a share group is found as a group's, and its partitions "+
-				"keep its state")
+			"only group and transaction coordinators exist: look up a share group as a group")
 	case key == "":
 		return refuse(errInvalidGroupID, "the group has no name")
 	}

@@ -29,7 +29,7 @@ func (s *service) apiVersions(_ context.Context, r *request, req *kmsg.ApiVersio
 		tellFeatures(resp, level)
 	}
 	if resp.ErrorCode = s.misrouted(req); resp.ErrorCode != errNone {
-		r.conn.log.Debug("a client means another broker", "broker", req.NodeID, "cluster", orEmpty(req.ClusterID),
+		r.conn.log.Debug("a client expected a different broker", "broker", req.NodeID, "cluster", orEmpty(req.ClusterID),
 			"error", resp.ErrorCode)
 		return resp
 	}

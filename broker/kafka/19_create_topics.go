@@ -39,7 +39,7 @@ func (s *service) createTopic(
 	if err != nil {
 		// That a topic exists comes before what is wrong with the request, as in Kafka.
 		if m := s.broker.Metadata([]string{in.Topic}); !m.Topics[0].Unknown && !m.Topics[0].Denied {
-			err = api.Errorf(api.CodeTopicAlreadyExists, "topic %q exists already", in.Topic)
+			err = api.Errorf(api.CodeTopicAlreadyExists, "topic %q already exists", in.Topic)
 		}
 		return api.TopicDescription{}, err
 	}
@@ -58,9 +58,9 @@ func creation(in *kmsg.CreateTopicsRequestTopic) (api.CreateTopicRequest, error)
 	switch {
 	case byHand && (in.NumPartitions != -1 || in.ReplicationFactor != -1):
 		return create, api.Errorf(api.CodeInvalidRequest,
-			"brokers are named for each partition: the numbers of partitions and replicas must be -1 then")
+			"with a manual replica assignment, the partition count and replication factor must be -1")
 	case !byHand && (in.NumPartitions == 0 || in.NumPartitions < -1):
-		return create, api.Errorf(api.CodeInvalidPartitions, "a topic has at least one partition")
+		return create, api.Errorf(api.CodeInvalidPartitions, "a topic must have at least one partition")
 	case !byHand && (in.ReplicationFactor == 0 || in.ReplicationFactor < -1):
 		return create, api.Errorf(api.CodeInvalidReplicationFactor, "the replication factor must be at least 1")
 	}
@@ -75,7 +75,7 @@ func creation(in *kmsg.CreateTopicsRequestTopic) (api.CreateTopicRequest, error)
 		var ok bool
 		if create.Assignment, ok = assignmentOf(in.ReplicaAssignment); !ok {
 			return create, api.Errorf(api.CodeInvalidReplicaAssignment,
-				"brokers must be named once for each partition, from 0 on without a gap")
+				"the replica assignment must list each partition once, consecutively from 0")
 		}
 	}
 	return create, nil

@@ -35,7 +35,7 @@ func (s *service) deleteTopics(_ context.Context, r *request, req *kmsg.DeleteTo
 			byID := t.Topic == nil
 			switch {
 			case byID == (t.TopicID == [16]byte{}):
-				return answer(i, errInvalidRequest, text("a topic has to be named, or to be given by its ID, and not both"))
+				return answer(i, errInvalidRequest, text("specify either a topic name or a topic ID"))
 			case byID && ids[t.TopicID] > 1, !byID && names[*t.Topic] > 1:
 				return answer(i, errInvalidRequest, text(topicTwice))
 			}

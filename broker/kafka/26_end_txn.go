@@ -22,7 +22,7 @@ func (s *service) endTxn(ctx context.Context, r *request, req *kmsg.EndTxnReques
 		Prompt: req.Version >= 5,
 	})
 	if errors.Is(err, api.ErrOldConnection) {
-		r.conn.log.Info("a request to end a transaction comes too late and is dropped with its connection", "error", err)
+		r.conn.log.Info("dropping a stale EndTxn request and its connection", "error", err)
 		return nil
 	}
 	if err != nil {

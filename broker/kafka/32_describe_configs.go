@@ -88,7 +88,7 @@ func brokerNamed(name string) (api.BrokerID, error) {
 	}
 	id, err := strconv.ParseInt(name, 10, 32)
 	if err != nil || id < 0 {
-		return api.NoBroker, api.Errorf(api.CodeInvalidRequest, "a broker is named by its number, not %q", name)
+		return api.NoBroker, api.Errorf(api.CodeInvalidRequest, "a broker resource name must be a broker ID, not %q", name)
 	}
 	return api.BrokerID(id), nil
 }

@@ -41,7 +41,7 @@ type resource struct {
 // errTwice refuses what is in a request more than once.
 func errTwice(count int) error {
 	if count > 1 {
-		return api.Errorf(api.CodeInvalidRequest, "it is in the request more than once")
+		return api.Errorf(api.CodeInvalidRequest, "it appears more than once in the request")
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func (s *service) replaceConfigs(ctx context.Context, in *kmsg.AlterConfigsReque
 	set := map[string]string{}
 	for _, c := range in.Configs {
 		if _, twice := set[c.Name]; twice {
-			return api.Errorf(api.CodeInvalidRequest, "%s is in the request more than once", c.Name)
+			return api.Errorf(api.CodeInvalidRequest, "%s appears more than once in the request", c.Name)
 		}
 		if c.Value == nil {
 			return errNull(c.Name)
@@ -98,8 +98,8 @@ func (s *service) replaceConfigs(ctx context.Context, in *kmsg.AlterConfigsReque
 
 // errLeftOut is for a tool that knows only Kafka's settings, and would end something by leaving one out.
 func errLeftOut(key, what string) error {
-	return api.Errorf(api.CodeInvalidConfig, "AlterConfigs unsets what it does not name, and without %s that is the end "+
-		"of %s: name all settings, or use IncrementalAlterConfigs", key, what)
+	return api.Errorf(api.CodeInvalidConfig, "AlterConfigs resets omitted settings, and resetting %s would remove "+
+		"%s: include all settings, or use IncrementalAlterConfigs", key, what)
 }
 
 // currentSettings returns the settings of a topic that a change begins with. By old ones, what was set a moment ago by

@@ -14,7 +14,7 @@ func (s *service) saslAuthenticate(ctx context.Context, r *request, req *kmsg.SA
 	resp.SASLAuthBytes = append([]byte{}, answer...)
 	resp.SessionLifetimeMillis = lifetime.Milliseconds()
 	if err != nil {
-		r.conn.log.Info("a client could not log in", "listener", r.conn.listener, "error", err)
+		r.conn.log.Info("client authentication failed", "listener", r.conn.listener, "error", err)
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err, admin), messageOf(err)
 		return last{resp}
 	}

@@ -110,7 +110,7 @@ func changes(
 	seen := map[string]bool{}
 	for _, c := range configs {
 		if seen[c.Name] {
-			return nil, nil, api.Errorf(api.CodeInvalidRequest, "%s is in the request more than once", c.Name)
+			return nil, nil, api.Errorf(api.CodeInvalidRequest, "%s appears more than once in the request", c.Name)
 		}
 		seen[c.Name] = true
 		switch {
@@ -144,7 +144,7 @@ func changed(
 	}
 	had, kind := now(c.Name)
 	if kind != api.ConfigList {
-		return "", api.Errorf(api.CodeInvalidConfig, "%s is no list that could be added to or taken from", c.Name)
+		return "", api.Errorf(api.CodeInvalidConfig, "%s is not a list, so APPEND and SUBTRACT do not apply", c.Name)
 	}
 	if strings.Count(value, ",") >= listMax {
 		return "", api.Errorf(api.CodeInvalidConfig, "%s: more than %d items", c.Name, listMax)

@@ -64,7 +64,7 @@ func quotaFilter(req *kmsg.DescribeClientQuotasRequest) (api.QuotaFilter, error)
 		case *part != api.QuotaMatch{}:
 			return wrong("the filter has %s more than once", c.EntityType)
 		case (c.MatchType == kmsg.QuotasMatchTypeExact) != (orEmpty(c.Match) != ""):
-			return wrong("the filter for %s needs a name if, and only if, it is for one", c.EntityType)
+			return wrong("the filter for %s must have a name if and only if it is an exact match", c.EntityType)
 		}
 		switch c.MatchType {
 		case kmsg.QuotasMatchTypeExact:
@@ -78,7 +78,7 @@ func quotaFilter(req *kmsg.DescribeClientQuotasRequest) (api.QuotaFilter, error)
 		}
 	}
 	if none := (api.QuotaMatch{}); f.IP != none && (f.User != none || f.ClientID != none) {
-		return wrong("quotas for addresses are not for users or client IDs, too")
+		return wrong("an IP address quota cannot be combined with a user or client ID")
 	}
 	return f, nil
 }

@@ -20,7 +20,7 @@ func (s *service) alterQuotas(ctx context.Context, _ *request, req *kmsg.AlterCl
 	for i := range req.Entries {
 		c, err := quotaChange(&req.Entries[i])
 		if count[c.Entity]++; err == nil && count[c.Entity] > 1 {
-			err = api.Errorf(api.CodeInvalidRequest, "the entity is in the request more than once")
+			err = api.Errorf(api.CodeInvalidRequest, "the entity appears more than once in the request")
 		}
 		if errs[i] = err; err == nil {
 			changes, places = append(changes, c), append(places, i)
@@ -64,7 +64,7 @@ func quotaChange(in *kmsg.AlterClientQuotasRequestEntry) (api.QuotaChange, error
 	seen := map[string]bool{}
 	for _, op := range in.Ops {
 		if seen[op.Key] {
-			return wrong("%s is in the request more than once", op.Key)
+			return wrong("%s appears more than once in the request", op.Key)
 		}
 		seen[op.Key] = true
 		if op.Remove {

@@ -39,7 +39,7 @@ func (s *service) describeUsers(ctx context.Context, _ *request, req *kmsg.Descr
 		i := slices.IndexFunc(users, func(u api.User) bool { return u.Name == name })
 		switch {
 		case count[name] > 1:
-			out.ErrorCode, out.ErrorMessage = errDuplicateResource, text("the user is in the request more than once")
+			out.ErrorCode, out.ErrorMessage = errDuplicateResource, text("the user appears more than once in the request")
 		case i < 0:
 			out.ErrorCode, out.ErrorMessage = errResourceNotFound, text("there is no such user")
 		default:

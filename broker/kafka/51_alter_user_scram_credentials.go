@@ -22,7 +22,7 @@ func (s *service) alterUsers(ctx context.Context, _ *request, req *kmsg.AlterUse
 			users = append(users, u)
 		}
 		if u.seen[mechanism] {
-			u.err = api.Errorf(api.CodeDuplicateResource, "a credential of the user is in the request more than once")
+			u.err = api.Errorf(api.CodeDuplicateResource, "a credential of the user appears more than once in the request")
 		}
 		u.seen[mechanism] = true
 		m, ok := scramTypes[mechanism]

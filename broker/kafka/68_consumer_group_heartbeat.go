@@ -37,7 +37,7 @@ func (s *service) heartbeatOf(
 ) (api.ConsumerPlace, error) {
 	if req.Version >= 1 && req.MemberID == "" {
 		return api.ConsumerPlace{}, api.Errorf(api.CodeInvalidRequest,
-			"the member has no ID: since version 1 it chooses one itself")
+			"the member has no ID: since version 1 the client must generate it")
 	}
 	beat := api.ConsumerHeartbeat{
 		MemberRef: api.MemberRef{Group: req.Group, MemberID: req.MemberID, InstanceID: orEmpty(req.InstanceID),

@@ -30,7 +30,7 @@ func (s *service) describeConsumerGroup(ctx context.Context, name string) kmsg.C
 	d, err := s.broker.DescribeGroup(ctx, name)
 	if err == nil && d.Type != typeConsumer {
 		// On this error clients ask DescribeGroups.
-		err = api.Errorf(api.CodeUnknownGroup, "group %q is of the classic protocol", name)
+		err = api.Errorf(api.CodeUnknownGroup, "group %q uses the classic protocol", name)
 	}
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = codeOf(err, group), messageOf(err)

@@ -21,7 +21,7 @@ func (s *service) shareGroupHeartbeat(ctx context.Context, r *request, req *kmsg
 		beat.RebalanceTimeout, beat.Owned = 0, []api.TopicPartition{}
 	}
 	var place api.ConsumerPlace
-	err := error(api.Errorf(api.CodeInvalidRequest, "the member has no ID: it chooses one itself"))
+	err := error(api.Errorf(api.CodeInvalidRequest, "the member has no ID: the client must generate it"))
 	if req.MemberID != "" {
 		place, err = s.broker.ConsumerHeartbeat(ctx, beat)
 	}

@@ -54,7 +54,7 @@ func (s *service) describeShareGroup(ctx context.Context, name string) kmsg.Shar
 func (s *service) shareGroup(ctx context.Context, name string) (api.GroupDescription, error) {
 	d, err := s.broker.DescribeGroup(ctx, name)
 	if err == nil && d.Type != typeShare {
-		err = api.Errorf(api.CodeUnknownGroup, "group %q is no share group", name)
+		err = api.Errorf(api.CodeUnknownGroup, "group %q is not a share group", name)
 	}
 	return d, err
 }

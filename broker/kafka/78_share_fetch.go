@@ -57,12 +57,12 @@ func (s *service) shareFetch(ctx context.Context, r *request, req *kmsg.ShareFet
 	if len(session.parts) > sharePartsMax {
 		session.parts = map[sharePart]struct{}{}
 		out.ErrorCode, out.ErrorMessage = errShareSessionLimit,
-			text(fmt.Sprintf("a share session may have %d partitions", sharePartsMax))
+			text(fmt.Sprintf("a share session is limited to %d partitions", sharePartsMax))
 		return out
 	}
 	if len(a.acks) > 0 && req.ShareSessionEpoch == shareEpochNew {
 		out.ErrorCode, out.ErrorMessage = errInvalidRequest,
-			text("a request that begins a share session has no acknowledgements")
+			text("the first request of a share session must not contain acknowledgements")
 		return out
 	}
 	a.acknowledge()

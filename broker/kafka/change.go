@@ -66,8 +66,8 @@ func changeTopics[T any](
 
 const (
 	// tooLate is what clients are told of a change that has not ended in time.
-	tooLate    = "the request's time was up before this was done; what has begun goes on: look again shortly"
-	topicTwice = "the topic is in the request more than once"
+	tooLate    = "the request timed out, but the operation may still complete: check again shortly"
+	topicTwice = "the topic appears more than once in the request"
 )
 
 // errLeaderless is nil if all partitions of a topic that was created, or has grown, have leaders or are about to elect
@@ -85,6 +85,6 @@ func errLeaderless(d *api.TopicDescription) error {
 	if n == 0 {
 		return nil
 	}
-	return api.Errorf(api.CodeRequestTimedOut, "topic %q is there, but %d of its %d partitions have no leader (%s)",
+	return api.Errorf(api.CodeRequestTimedOut, "topic %q exists, but %d of its %d partitions have no leader (%s)",
 		d.Name, n, len(d.Partitions), first)
 }

@@ -85,7 +85,7 @@ type answer struct {
 // holder is a reply that holds memory. write calls release when the reply was sent, or will never be.
 type holder interface{ release() }
 
-var errStopped = errors.New("the server stops")
+var errStopped = errors.New("the server is shutting down")
 
 func newConn(s *Server, listener string, nc net.Conn) *conn {
 	c := &conn{
@@ -187,7 +187,7 @@ func (c *conn) next() (*request, error) {
 		limit = min(limit, strangerRequestMax)
 	}
 	if size > limit {
-		return nil, fmt.Errorf("%w: a %s request of %d bytes; at most %d are taken", errMalformed, kmsg.NameForKey(h.key),
+		return nil, fmt.Errorf("%w: a %s request of %d bytes; at most %d are allowed", errMalformed, kmsg.NameForKey(h.key),
 			size, limit)
 	}
 	if err := c.mute(h.key); err != nil {
@@ -334,13 +334,14 @@ func (c *conn) release(r *request) {
 func (c *conn) parse(r *request, body []byte) error {
 	e, ok := apis[r.key]
 	if !ok {
-		return fmt.Errorf("%w: API key %d (%s) is not served", errMalformed, r.key, kmsg.NameForKey(r.key))
+		return fmt.Errorf("%w: API key %d (%s) is not supported", errMalformed, r.key, kmsg.NameForKey(r.key))
 	}
 	if r.version < e.min || r.version > e.max {
 		if r.key == keyAPIs && r.version > e.max {
 			return nil
 		}
-		return fmt.Errorf("%w: %s version %d is not served, %d to %d are", errMalformed, kmsg.NameForKey(r.key), r.version,
+		return fmt.Errorf("%w: %s version %d is not supported, %d to %d are",
+			errMalformed, kmsg.NameForKey(r.key), r.version,
 			e.min, e.max)
 	}
 	msg := kmsg.RequestForKey(r.key)

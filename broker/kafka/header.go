@@ -24,7 +24,7 @@ const clientIDMax = 256
 // parseFixed reads the part of the header that is the same in all versions.
 func parseFixed(b []byte) (h header, rest []byte, err error) {
 	if len(b) < fixedHeader {
-		return h, nil, fmt.Errorf("%w: %d bytes are no header", errMalformed, len(b))
+		return h, nil, fmt.Errorf("%w: %d bytes are too short for a header", errMalformed, len(b))
 	}
 	h.key = int16(binary.BigEndian.Uint16(b))
 	h.version = int16(binary.BigEndian.Uint16(b[2:]))
@@ -36,7 +36,7 @@ func parseFixed(b []byte) (h header, rest []byte, err error) {
 // which are skipped.
 func (h *header) parseClient(b []byte, flexible bool) (body []byte, err error) {
 	if len(b) < 2 {
-		return nil, fmt.Errorf("%w: the header is cut", errMalformed)
+		return nil, fmt.Errorf("%w: the header is truncated", errMalformed)
 	}
 	n := int(int16(binary.BigEndian.Uint16(b)))
 	b = b[2:]

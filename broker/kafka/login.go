@@ -35,10 +35,11 @@ func (c *conn) admits(key int16) error {
 		return nil
 	}
 	if c.session.Principal == (api.Principal{}) {
-		return fmt.Errorf("%w: %s from a client that has not logged in", errMalformed, kmsg.NameForKey(key))
+		return fmt.Errorf("%w: %s from an unauthenticated client", errMalformed, kmsg.NameForKey(key))
 	}
 	if c.session.Over() {
-		return fmt.Errorf("%w: %s from %s, who has to log in again", errMalformed, kmsg.NameForKey(key), c.session.Principal)
+		return fmt.Errorf("%w: %s from %s, whose session has expired",
+			errMalformed, kmsg.NameForKey(key), c.session.Principal)
 	}
 	return nil
 }
@@ -72,7 +73,7 @@ func (c *conn) identify(s api.Session) {
 func (c *conn) authenticate(ctx context.Context, message []byte) (answer []byte, lifetime time.Duration, err error) {
 	l := &c.login
 	if l.under == nil {
-		return nil, 0, api.Errorf(api.CodeInvalidLogin, "SaslHandshake comes first")
+		return nil, 0, api.Errorf(api.CodeInvalidLogin, "SaslHandshake must be sent first")
 	}
 	answer, done, err := l.under.Step(api.WithListener(ctx, c.listener), message)
 	if err != nil || !done {
@@ -81,7 +82,8 @@ func (c *conn) authenticate(ctx context.Context, message []byte) (answer []byte,
 	s := l.under.Session()
 	l.under = nil
 	if l.done && s.Principal != c.session.Principal {
-		return nil, 0, api.Errorf(api.CodeAuthenticationFailed, "authentication failed: a connection stays that of %s",
+		return nil, 0, api.Errorf(api.CodeAuthenticationFailed,
+			"authentication failed: re-authentication must keep the principal %s",
 			c.session.Principal)
 	}
 	if !s.Expires.IsZero() {

@@ -12,7 +12,7 @@ func (c *CreateTopic) apply(ch *change) (Result, error) {
 		if t.ID == c.ID {
 			return Result{}, nil
 		}
-		return Result{}, api.Errorf(api.CodeTopicAlreadyExists, "topic %q exists already", c.Name)
+		return Result{}, api.Errorf(api.CodeTopicAlreadyExists, "topic %q already exists", c.Name)
 	}
 	if err := ch.checkAssignment(c.Name, 0, c.ReplicationFactor, c.Assignment); err != nil {
 		return Result{}, err
@@ -121,7 +121,7 @@ func (c *DeleteTopic) apply(ch *change) (Result, error) {
 		return Result{}, err
 	}
 	if c.ID != [16]byte{} && c.ID != t.ID {
-		return Result{}, api.Errorf(api.CodeUnknownTopicOrPartition, "topic %q was created anew", c.Name)
+		return Result{}, api.Errorf(api.CodeUnknownTopicOrPartition, "topic %q was recreated", c.Name)
 	}
 	ch.ownTopics()
 	delete(ch.s.Topics, c.Name)

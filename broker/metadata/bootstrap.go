@@ -173,7 +173,7 @@ func (n *Node) begin(ctx context.Context, founders []Founder) error {
 	for _, f := range founders[1:] {
 		telling.Go(func() error {
 			if _, err := n.ask(ctx, f.Broker, methodBootstrap, pledgeMessage{Pledge: *p, Founders: founders}); err != nil {
-				n.log.Warn("a broker that the cluster begins with did not take part at once", "broker", f.Broker, "error", err)
+				n.log.Warn("a bootstrap broker has not joined yet", "broker", f.Broker, "error", err)
 			}
 			return nil
 		})
@@ -215,7 +215,8 @@ func (n *Node) bootstrapRaft(ctx context.Context, founders []Founder) error {
 	case err != nil:
 		return err
 	}
-	n.log.Info("a new cluster begins", "cluster", n.cfg.Identity.record().Pledge.ClusterID, "brokers", len(founders))
+	n.log.Info("bootstrapping a new cluster",
+		"cluster", n.cfg.Identity.record().Pledge.ClusterID, "brokers", len(founders))
 	n.fsm.changed.Notify()
 	n.elector.Consider()
 	return nil
@@ -241,7 +242,7 @@ func (n *Node) serveBootstrap(ctx context.Context, from raft.ServerAddress, msg 
 	return n.pledged(from, msg, func() error {
 		self := Founder{n.cfg.Identity.Broker(), n.cfg.Identity.Incarnation()}
 		if !slices.Contains(msg.Founders, self) {
-			return fmt.Errorf("%w: broker %d, incarnation %s, is not among the founders", ErrPledged, self.Broker,
+			return fmt.Errorf("%w: broker %d, incarnation %s, is not a bootstrap broker", ErrPledged, self.Broker,
 				self.Incarnation)
 		}
 		return n.bootstrapRaft(ctx, msg.Founders)
@@ -270,9 +271,9 @@ func (n *Node) checkPledge(from raft.ServerAddress, msg pledgeMessage) error {
 	case n.ctx.Err() != nil:
 		return ErrClosed
 	case msg.Pledge.ClusterID == "" || !slices.IsSorted(set) || !slices.Contains(set, n.cfg.Identity.Broker()):
-		return fmt.Errorf("%w: pledge for cluster %q with brokers %v", ErrMalformed, msg.Pledge.ClusterID, set)
+		return fmt.Errorf("%w: bootstrap record for cluster %q with brokers %v", ErrMalformed, msg.Pledge.ClusterID, set)
 	case ServerAddress(set[0]) != from:
-		return fmt.Errorf("%w: broker %s may not begin for brokers %v", ErrPledged, from, set)
+		return fmt.Errorf("%w: broker %s may not bootstrap with brokers %v", ErrPledged, from, set)
 	case n.HasCluster() && n.cfg.Identity.record().Pledge == nil:
 		return fmt.Errorf("%w: broker %d belongs to a cluster", ErrPledged, n.cfg.Identity.Broker())
 	}

@@ -73,35 +73,37 @@ var BrokerSettings = brokerSettings()
 
 func brokerSettings() []BrokerSettingDef {
 	out := []BrokerSettingDef{
-		{AutoCreateTopics, "Whether a Kafka client's asking for a topic creates it.", api.ConfigBool, "", parseBool},
+		{AutoCreateTopics, "Whether unknown topics are created when a Kafka client requests them.",
+			api.ConfigBool, "", parseBool},
 		{AutoLeaderRebalance,
-			"Whether leadership goes back to the preferred leaders (the first of each partition's replicas).", api.ConfigBool,
+			"Whether leadership automatically returns to the preferred leader (the first replica) of each partition.",
+			api.ConfigBool,
 			"", parseBool},
 		{CatchUpRate,
-			"The most that the broker sends to replicas that are far behind, over all partitions, in bytes per second; live " +
-				"traffic is not counted. At least 1 MiB; -1: no limit.",
+			"Replication throttle for new and lagging replicas, in bytes per second per broker. Live replication is not " +
+				"counted. At least 1 MiB; -1: no limit.",
 			api.ConfigLong, "", wholeNumber(minCatchUpRate, 1<<62, -1)},
 		{CompactionRate,
-			"The most that compaction reads and writes, over all partitions, in bytes per second. -1: no limit.",
+			"Maximum read and write rate of compaction, in bytes per second per broker. -1: no limit.",
 			api.ConfigLong, "", wholeNumber(1, 1<<62, -1)},
-		{DefaultPartitions, "The partitions of topics that are created without saying.", api.ConfigInt,
+		{DefaultPartitions, "Default number of partitions for new topics.", api.ConfigInt,
 			"", wholeNumber(1, maxPartitionsPerTopic)},
-		{DefaultReplicationFactor, "The replication factor of topics that are created without saying.", api.ConfigInt,
+		{DefaultReplicationFactor, "Default replication factor for new topics.", api.ConfigInt,
 			"", wholeNumber(1, maxReplicas)},
 		{FollowerRate,
-			"Without effect: only the sender throttles, by " + CatchUpRate + ". Kafka's tools set both.",
+			"Ignored: only the leader throttles, using " + CatchUpRate + ". Kafka's tools set both.",
 			api.ConfigLong, "", wholeNumber(0, math.MaxInt64, -1)},
 		{MinInsyncReplicas,
-			"How many replicas have a record before it is acknowledged, at least, in topics with the default replication " +
-				"factor. It is always a majority of them.",
+			"Minimum number of replicas that store a record before it is acknowledged, for topics with the default " +
+				"replication factor. Always a majority.",
 			api.ConfigInt, "", wholeNumber(1, maxReplicas)},
 		{RebuildDiffering,
-			"Whether a replica whose state differs from that of a quorum of the others is rebuilt from them. If not, there is " +
-				"only the alarm. (Flotilla's own.)",
+			"Whether a replica that has diverged from the quorum is rebuilt. If false, it is only reported. " +
+				"Flotilla-specific.",
 			api.ConfigBool, "", parseBool},
 		{ScrubRate,
-			"The rate at which stored segments are checked in the background, in bytes per second. -1: not at all. " +
-				"(Flotilla's own.)",
+			"Read rate of the scrub, the background check for corruption, in bytes per second. -1: disabled. " +
+				"Flotilla-specific.",
 			api.ConfigLong, "", wholeNumber(1, 1<<62, -1)},
 	}
 	for _, s := range GroupSettings {

@@ -18,7 +18,7 @@ func (s *State) CheckDeadLetterCircle(from, to string) error {
 	seen := map[string]bool{}
 	for next := []string{to}; len(next) > 0; next = next[1:] {
 		if next[0] == from {
-			return api.Errorf(api.CodeInvalidConfig, "%s=%s: dead letters would come back from there to %s",
+			return api.Errorf(api.CodeInvalidConfig, "%s=%s: dead letters would loop back to %s",
 				DeadLetterTopic, to, from)
 		}
 		if t := s.Topics[next[0]]; t != nil && !seen[t.Name] {

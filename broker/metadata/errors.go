@@ -30,19 +30,19 @@ var (
 	// ErrDamaged: the group's log, snapshots, term or vote do not have the bits that were stored. A member that may
 	// have forgotten what it acknowledged, or whom it voted for, must not come back: empty the whole data directory,
 	// and the broker joins as a new incarnation, whose replicas are rebuilt from the others.
-	ErrDamaged = errors.New("metadata: damaged")
+	ErrDamaged = errors.New("metadata: corrupt")
 	// ErrConfigurationNotStored: this broker led the group, and could not write down a change of its members; raft has
 	// it in memory all the same. Start the broker again.
 	ErrConfigurationNotStored = errors.New(
-		"metadata: a change of the group's members could not be stored, so this broker has to be started again")
+		"metadata: could not store a membership change: restart this broker")
 	// ErrReplacementNotStored: this broker removed entries that its leader does not have, and could not store the
 	// leader's in their place; raft has the removed ones in memory all the same. Start the broker again.
 	ErrReplacementNotStored = errors.New(
-		"metadata: entries could not be stored in the place of removed ones, so this broker has to be started again")
+		"metadata: could not store entries after truncating the log: restart this broker")
 	// ErrLongerLogReplaced: the leader's snapshot has replaced a log of another history that reached as far as the
 	// snapshot, or further; raft has the removed entries in memory all the same. Start the broker again.
 	ErrLongerLogReplaced = errors.New(
-		"metadata: a snapshot has replaced a longer log, so this broker has to be started again")
+		"metadata: a snapshot replaced a longer log: restart this broker")
 	// ErrPledged: the broker has promised its first vote to another attempt at bootstrapping.
-	ErrPledged = errors.New("metadata: pledged to another bootstrap")
+	ErrPledged = errors.New("metadata: already committed to another bootstrap")
 )

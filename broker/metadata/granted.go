@@ -23,35 +23,47 @@ var granted = []setting{
 	{"compression.gzip.level", "-1", usualLevel, number(-1, 9, ignored)},
 	{"compression.lz4.level", "9", usualLevel, number(1, 17, ignored)},
 	{"compression.zstd.level", "3", usualLevel, number(-131072, 22, ignored)},
-	{"file.delete.delay.ms", "60000", "Without effect: files that are being read stay until then.", atLeast(0)},
+	{"file.delete.delay.ms", "60000", "Ignored: files are kept until reads in progress finish.", atLeast(0)},
 	{flushMessages, "1",
-		"Every append is on disks before it is acknowledged (flush=quorum), which is as often as can be asked for.",
+		"Always satisfied: with flush=quorum, every append is on disk before it is acknowledged.",
 		atLeast(1)},
 	{flushMs, "0",
-		"Every append is on disks before it is acknowledged (flush=quorum), which is as soon as can be asked for.",
+		"Always satisfied: with flush=quorum, every append is on disk before it is acknowledged.",
 		atLeast(0)},
 	{"follower.replication.throttled.replicas", "*", allThrottled, parseReplicaList},
-	{"index.interval.bytes", "4096", "Without effect: indexes are as dense as they need to be.", atLeast(0)},
+	{"index.interval.bytes", "4096", "Ignored: index density is automatic.", atLeast(0)},
 	{"leader.replication.throttled.replicas", "*", allThrottled, parseReplicaList},
-	{"message.timestamp.after.max.ms", noLimit, "Records may have any time.", only("records may have any time", noLimit)},
-	{"message.timestamp.before.max.ms", noLimit, "Records may have any time.", only("records may have any time", noLimit)},
-	{"message.timestamp.difference.max.ms", noLimit, "Records may have any time.",
-		only("records may have any time", noLimit)},
-	{"preallocate", "true", "Without effect: segments get their space in steps.",
+	{"message.timestamp.after.max.ms", noLimit, anyTimestampDoc, only(anyTimestamp, noLimit)},
+	{"message.timestamp.before.max.ms", noLimit, anyTimestampDoc, only(anyTimestamp, noLimit)},
+	{"message.timestamp.difference.max.ms", noLimit, anyTimestampDoc, only(anyTimestamp, noLimit)},
+	{"preallocate", "true", "Ignored: segments are preallocated incrementally.",
 		func(_ *TopicConfig, value string) error { return parseBool(value) }},
 	{"remote.storage.enable", "false", "There is no tiered storage.", only("there is no tiered storage", "false")},
-	{"segment.index.bytes", "10485760", "Without effect: indexes have the size that they need.", atLeast(4)},
-	{"segment.jitter.ms", "0", "Without effect: segments do not all end at the same time.", atLeast(0)},
+	{"segment.index.bytes", "10485760", "Ignored: indexes are sized automatically.", atLeast(4)},
+	{"segment.jitter.ms", "0", "Ignored: segments do not all roll at the same time.", atLeast(0)},
 }
 
 const (
-	usualLevel   = "Without effect: what brokers compress, they compress at the usual level."
-	allThrottled = "Without effect: " + CatchUpRate + " holds for all replicas that are far behind."
+	usualLevel   = "Ignored: brokers use the default compression level."
+	allThrottled = "Ignored: " + CatchUpRate + " applies to all lagging replicas."
+
+	anyTimestampDoc = "Record timestamps are not restricted."
+	anyTimestamp    = "record timestamps are not restricted"
 
 	flushMessages, flushMs = "flush.messages", "flush.ms"
 	// noLimit is Kafka's way to say so.
 	noLimit = "9223372036854775807"
 )
+
+// CompatibilitySettings lists the topic settings that are accepted only for compatibility with Kafka, with their
+// defaults. DescribeSettings omits them unless they are set.
+func CompatibilitySettings() []api.TopicSetting {
+	var out []api.TopicSetting
+	for _, s := range granted {
+		out = append(out, api.TopicSetting{Key: s.key, Value: s.def, IsDefault: true, Documentation: s.doc})
+	}
+	return out
+}
 
 func ignored(*TopicConfig, int64) {}
 
@@ -84,19 +96,19 @@ func only(reason string, values ...string) func(*TopicConfig, string) error {
 func CheckTogether(set map[string]string, replicas int) error {
 	if n, err := strconv.Atoi(set[MinInsyncReplicas]); err == nil && n > Majority(replicas) {
 		return api.Errorf(api.CodeInvalidConfig,
-			"%s=%d: records are acknowledged when a majority of the replicas has them, which is %d of %d: "+
-				"ask for that at the most, or for more replicas", MinInsyncReplicas, n, Majority(replicas), replicas)
+			"%s=%d: records are acknowledged when a majority of the replicas has them, which is %d of %d: lower the "+
+				"setting or add replicas", MinInsyncReplicas, n, Majority(replicas), replicas)
 	}
 	if c := (&Topic{Settings: set}).Config(); c.Queue.Enabled && c.Compacts {
 		return api.Errorf(api.CodeInvalidConfig,
-			"queue=true cannot be had with cleanup.policy=compact, which removes messages before they are settled")
+			"queue=true cannot be combined with cleanup.policy=compact, which removes messages before they are settled")
 	}
 	if c := (&Topic{Settings: set}).Config().Queue; c.Priorities && !c.plain() {
 		return api.Errorf(api.CodeInvalidConfig,
-			"queue.priorities=true cannot be had with queue.order=key, queue.dedup.ms or queue.delay.ms")
+			"queue.priorities=true cannot be combined with queue.order=key, queue.dedup.ms or queue.delay.ms")
 	}
 	if n := len(Notes(set)); n > notesMax {
-		return api.Errorf(api.CodeInvalidConfig, "%d settings begin with %s: a topic can have %d of them", n,
+		return api.Errorf(api.CodeInvalidConfig, "%d settings begin with %s: the limit per topic is %d", n,
 			strings.Join(notePrefixes, " or "), notesMax)
 	}
 	if least, most := compactionLags(set); least > most {
@@ -106,7 +118,8 @@ func CheckTogether(set map[string]string, replicas int) error {
 	for _, key := range []string{flushMessages, flushMs} {
 		if _, ok := set[key]; ok && set["flush"] == "os" {
 			return api.Errorf(api.CodeInvalidConfig,
-				"%s cannot be had with flush=os, which leaves it to the operating system when records are written to disks", key)
+				"%s cannot be combined with flush=os, which leaves it to the operating system when records are written "+
+					"to disks", key)
 		}
 	}
 	return nil

@@ -40,27 +40,29 @@ type GroupSettingDef struct {
 
 // GroupSettings is the table of the settings of groups, by key.
 var GroupSettings = []GroupSettingDef{
-	{ConsumerHeartbeat, "group." + ConsumerHeartbeat, "How often members of the newer protocol send a heartbeat.", "5000",
+	{ConsumerHeartbeat, "group." + ConsumerHeartbeat,
+		"Heartbeat interval for the consumer protocol (KIP-848), in milliseconds.", "5000",
 		api.ConfigInt, wholeNumber(1000, 15_000)},
 	{ConsumerSession, "group." + ConsumerSession,
-		"How long a member of the newer protocol may be silent before its partitions go to others.", "45000", api.ConfigInt,
+		"Session timeout for the consumer protocol (KIP-848), in milliseconds.", "45000", api.ConfigInt,
 		wholeNumber(6000, 30*60_000)},
 	{ShareDeadCopy, "group." + ShareDeadCopy,
-		"Whether a dead letter of a share group has the record's key, value and headers, or only headers that say where " +
-			"the record is.",
+		"Whether a share group's dead letters include the record's key, value and headers. If false, they only have " +
+			"headers that locate the record.",
 		"false", api.ConfigBool, parseBool},
 	{ShareDeadLetter, "group." + ShareDeadLetter,
-		"The topic for dead letters of a share group: records that were rejected, or given out too often. Empty: there " +
-			"are none.",
+		"Dead-letter topic for records that a share group rejects or that reach the delivery limit. Empty: disabled.",
 		"", api.ConfigString, func(value string) error { return parseDeadLetter(&TopicConfig{}, value) }},
-	{ShareReset, "group." + ShareReset, "Where a share group begins in a partition: latest, or earliest.", "latest",
+	{ShareReset, "group." + ShareReset, "Initial position of a share group in a partition: latest or earliest.", "latest",
 		api.ConfigString, among("latest", ShareEarliest)},
-	{ShareDeliveries, "group." + ShareDeliveries, "How often a share group gives out a record that is not accepted.", "5",
+	{ShareDeliveries, "group." + ShareDeliveries, "Maximum number of delivery attempts for a record in a share group.",
+		"5",
 		api.ConfigInt, wholeNumber(1, 1000)},
 	{ShareIsolation, "group." + ShareIsolation,
-		"Members of share groups get the records of transactions when these are committed.", "read_committed",
+		"Isolation level of share groups. Only read_committed is supported.", "read_committed",
 		api.ConfigString, among("read_committed")},
-	{ShareLock, "group." + ShareLock, "How long a member of a share group has a record before others get it.", "30000",
+	{ShareLock, "group." + ShareLock,
+		"How long a record stays locked to a share group member before it is redelivered, in milliseconds.", "30000",
 		api.ConfigInt, wholeNumber(1000, api.MaxLock.Milliseconds())},
 }
 

@@ -97,7 +97,7 @@ func withoutCheck(index uint64, l *raft.Log) (prev, own uint32, err error) {
 		prev, own = binary.LittleEndian.Uint32(l.Extensions[n:]), binary.LittleEndian.Uint32(l.Extensions[n+4:])
 	}
 	if n < 0 || l.Index != index || own != entryCheck(l, l.Extensions[:n], prev) {
-		return 0, 0, fmt.Errorf("%w: entry %d of the log has not the bits that were stored", ErrDamaged, index)
+		return 0, 0, fmt.Errorf("%w: entry %d of the log fails its checksum", ErrDamaged, index)
 	}
 	l.Extensions = l.Extensions[:n:n]
 	if n == 0 {
@@ -150,7 +150,7 @@ func (l *logStore) verifyEntry(index uint64, chained bool, before uint32) (uint3
 	}
 	if index < l.seal.from {
 		if _, _, err := withoutCheck(index, &e); err == nil {
-			return 0, fmt.Errorf("%w: entry %d of the log has a check, and the seal says that it has none", ErrDamaged, index)
+			return 0, fmt.Errorf("%w: entry %d of the log has an unexpected checksum", ErrDamaged, index)
 		}
 		return 0, nil
 	}

@@ -249,7 +249,7 @@ func (n *Node) checkTogether(last uint64, list []*raft.SnapshotMeta) error {
 		covered = list[0].Index
 	}
 	if last > covered && first > covered+1 {
-		return fmt.Errorf("%w: the log begins with entry %d, and the newest sound snapshot ends with %d: %s", ErrDamaged,
+		return fmt.Errorf("%w: the log begins with entry %d, and the newest valid snapshot ends with %d: %s", ErrDamaged,
 			first, covered, remedy)
 	}
 	if term, err := n.cfg.Stable.GetUint64([]byte("CurrentTerm")); err != nil || term == 0 {

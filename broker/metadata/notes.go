@@ -13,7 +13,7 @@ import (
 // The controller keeps them with the topic, as it keeps all settings.
 
 const (
-	noteDoc = "Without effect on the brokers: it is kept for whoever has set it."
+	noteDoc = "Annotation for clients and tools. Brokers store it without interpreting it."
 	// noteKeyBytes and noteBytes bound the name and the value of a note, and notesMax the notes of a topic.
 	noteKeyBytes = 256
 	noteBytes    = api.NoteBytesMax

@@ -52,7 +52,7 @@ func (n *Node) Propose(ctx context.Context, c Command) (Result, error) {
 		return Result{}, fmt.Errorf("%s: %w", c.kind(), err)
 	}
 	if err := n.waitApplied(ctx, o.Result.Index); err != nil {
-		return o.Result, fmt.Errorf("%s: applied, but not yet here: %w", c.kind(), err)
+		return o.Result, fmt.Errorf("%s: committed, but not yet applied on this broker: %w", c.kind(), err)
 	}
 	return o.Result, o.err()
 }

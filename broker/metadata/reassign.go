@@ -133,7 +133,7 @@ func (ch *change) cancelReassignment(p *Partition) *api.Error {
 	}
 	if len(back) == 0 {
 		return api.Errorf(api.CodeInvalidReplicaAssignment,
-			"%s cannot go back: none of the brokers that it was on is left", p)
+			"%s cannot be reverted: none of its previous brokers remain", p)
 	}
 	p = ch.ownPartition(p)
 	p.Reassignment = nil

@@ -47,7 +47,7 @@ func newCheckedSnapshots(store raft.SnapshotStore, log hclog.Logger) (*checkedSn
 			_ = r.Close()
 			continue
 		}
-		log.Error("a snapshot of the metadata is damaged", "snapshot", m.ID, "error", err)
+		log.Error("a snapshot of the metadata is corrupt", "snapshot", m.ID, "error", err)
 		s.damaged = append(s.damaged, m.ID)
 		if len(s.damaged) == len(list) {
 			return nil, fmt.Errorf("%w: snapshot %s: %w: %s", ErrDamaged, m.ID, err, remedy)
@@ -144,15 +144,15 @@ func unwrapSnapshot(m *raft.SnapshotMeta, data []byte) ([]byte, error) {
 		return data, nil
 	}
 	if int64(len(data)) < snapOverhead || string(data[:len(snapMagic)]) != snapMagic {
-		return nil, fmt.Errorf("%w: it does not begin as a snapshot", ErrDamaged)
+		return nil, fmt.Errorf("%w: invalid snapshot header", ErrDamaged)
 	}
 	state := data[snapHead : len(data)-4]
 	switch {
 	case binary.LittleEndian.Uint32(data[len(snapMagic):]) != descriptionCheck(m.Index, m.Term, m.Configuration,
 		m.ConfigurationIndex):
-		return nil, fmt.Errorf("%w: its description has not the bits that were stored", ErrDamaged)
+		return nil, fmt.Errorf("%w: its description fails its checksum", ErrDamaged)
 	case binary.LittleEndian.Uint32(data[len(data)-4:]) != crc32.Checksum(state, castagnoli):
-		return nil, fmt.Errorf("%w: the state has not the bits that were stored", ErrDamaged)
+		return nil, fmt.Errorf("%w: the state fails its checksum", ErrDamaged)
 	}
 	return state, nil
 }

@@ -45,12 +45,13 @@ func (*AlterUser) kind() string { return "alter-user" }
 func (c *AlterUser) check(s *State) error {
 	switch {
 	case c.Name == "" || len(c.Name) > maxUserName || strings.ContainsAny(c.Name, "\x00\n"):
-		return api.Errorf(api.CodeUnacceptableCredential, "a user name has 1 to %d bytes, and neither zeros nor line ends",
+		return api.Errorf(api.CodeUnacceptableCredential,
+			"a user name must have 1 to %d bytes, without NUL or newline characters",
 			maxUserName)
 	case len(c.Set)+len(c.Remove) == 0:
-		return api.Errorf(api.CodeInvalidRequest, "nothing is to be changed of user %q", c.Name)
+		return api.Errorf(api.CodeInvalidRequest, "no changes requested for user %q", c.Name)
 	case len(c.Set) > 0 && s.Users[c.Name] == nil && len(s.Users) >= maxUsers:
-		return api.Errorf(api.CodePolicyViolation, "there are %d users, and there cannot be more", len(s.Users))
+		return api.Errorf(api.CodePolicyViolation, "the limit of %d users is reached", len(s.Users))
 	}
 	for m, cred := range c.Set {
 		if m != api.ScramSHA256 && m != api.ScramSHA512 {
@@ -58,7 +59,7 @@ func (c *AlterUser) check(s *State) error {
 				api.ScramSHA512)
 		}
 		if slices.Contains(c.Remove, m) {
-			return api.Errorf(api.CodeInvalidRequest, "the credential of user %q for %s is set and removed at once", c.Name, m)
+			return api.Errorf(api.CodeInvalidRequest, "the credential of user %q for %s is both set and removed", c.Name, m)
 		}
 		if cred.Iterations < minIterations || cred.Iterations > maxIterations {
 			return api.Errorf(api.CodeUnacceptableCredential, "%d iterations for user %q: use %d to %d", cred.Iterations, c.Name,

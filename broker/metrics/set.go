@@ -100,7 +100,7 @@ func New(version string) *Set {
 	s.makeTraffic()
 	s.makeHealth()
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
-		Namespace: namespace, Name: "build_info", Help: "1; the label has the version.",
+		Namespace: namespace, Name: "build_info", Help: "Always 1, labelled with the version.",
 		ConstLabels: prometheus.Labels{"version": version},
 	})
 	info.Set(1)
@@ -111,65 +111,67 @@ func New(version string) *Set {
 
 func (s *Set) makeTraffic() {
 	s.requests = s.histogramVec("request_duration_seconds",
-		"Requests that were answered, by listener and API, and the time from a request's arrival to its response; of those "+
-			"that wait for records (Fetch) or for members (JoinGroup) that is waiting too.",
+		"Request latency by listener and API, including time spent waiting for records (Fetch) or members (JoinGroup).",
 		requestBuckets, "listener", "api")
 	s.operations = s.counterVec("operations_total",
-		"What requests asked of the broker; a produce request is one operation per partition.", "listener", "operation")
+		"Broker operations. A produce request counts once per partition.", "listener", "operation")
 	s.errors = s.counterVec("operation_errors_total", "Operations that failed, by error code.", "listener",
 		"operation", "code")
 	s.Exceeded = s.counterVec("quota_exceeded_total",
-		"Requests and connections that were more than a client quota allows, by the quota's name.", "quota")
+		"Requests and connections throttled, by quota.", "quota")
 	for _, limit := range []string{api.ProduceRate, api.FetchRate, api.RequestTime, api.MutationRate, api.ConnectionRate} {
 		s.Exceeded.WithLabelValues(limit) // it is 0 and not missing before it happens
 	}
 	s.AuditLost = s.counter("audit_lost_total",
-		"Events that are not in the audit log, or not in its topic, as there was no time or space.")
+		"Audit events that could not be written to the audit log or audit topic.")
 	s.appendTime = s.histogram("append_duration_seconds",
-		"Batches stored by leaders here, and the time from their acceptance to their commit: fsync and quorum.", waitBuckets)
+		"Commit latency of batches on this broker's leaders, including fsync and quorum replication.", waitBuckets)
 	s.syncTime = s.histogram("log_sync_duration_seconds",
-		"How often partitions' logs, leaders' and followers', waited for the disk, and how long.", syncBuckets)
+		"Time that leader and follower logs waited for disk syncs.", syncBuckets)
 	s.diskSync = s.histogram("disk_sync_duration_seconds",
-		"Syncs of the files of all partitions and of the journal that they share, and how long they took.", syncBuckets)
+		"Duration of syncs of partition files and the shared journal.", syncBuckets)
 	s.recordBytes = counters{
-		appendedBytes:   s.counterVec("topic_appended_bytes_total", "Bytes of batches that leaders here took in.", "topic"),
-		appendedRecords: s.counterVec("topic_appended_records_total", "Records that leaders here took in.", "topic"),
+		appendedBytes: s.counterVec("topic_appended_bytes_total", "Batch bytes accepted by leaders on this broker.",
+			"topic"),
+		appendedRecords: s.counterVec("topic_appended_records_total", "Records accepted by leaders on this broker.",
+			"topic"),
 		ackedBytes: s.counterVec("topic_acknowledged_bytes_total",
-			"Bytes of batches that leaders here stored on a quorum.", "topic"),
+			"Batch bytes committed by leaders on this broker.", "topic"),
 		ackedRecords: s.counterVec("topic_acknowledged_records_total",
-			"Records that leaders here stored on a quorum.", "topic"),
+			"Records committed by leaders on this broker.", "topic"),
 		fetchedBytes: s.counterVec("topic_fetched_bytes_total",
-			"Bytes of batches that consumers fetched from leaders here.", "topic"),
-		fetchedRecords: s.counterVec("topic_fetched_records_total", "Records in those batches.", "topic"),
+			"Batch bytes fetched from leaders on this broker.", "topic"),
+		fetchedRecords: s.counterVec("topic_fetched_records_total", "Records fetched from leaders on this broker.",
+			"topic"),
 	}
 	s.topics = topicMeters{set: s}
 }
 
 func (s *Set) makeHealth() {
-	s.Elections = s.counter("leader_elections_total", "Leaderships of partitions that began on this broker.")
-	s.Rebalances = s.counter("group_rebalances_total", "New generations of consumer groups that are coordinated here.")
+	s.Elections = s.counter("leader_elections_total", "Times that this broker became a partition leader.")
+	s.Rebalances = s.counter("group_rebalances_total", "Rebalances of consumer groups coordinated by this broker.")
 	s.Damage = s.counterVec("damage_detected_total",
-		"Damaged files found, by what found them: open (recovery), use (a read or write), scrub, digest (a replica differs "+
-			"from the others).", "found_by")
+		"Corrupt files detected, by source: open (recovery), use (read or write), scrub, digest (replica divergence).",
+		"found_by")
 	for _, by := range []string{FoundAtOpen, FoundInUse, FoundByScrub, FoundByPeers} {
 		s.Damage.WithLabelValues(by) // so that a rate can be taken from the start
 	}
-	s.Quarantines = s.counter("replica_quarantines_total", "Replicas whose files were set aside for damage.")
+	s.Quarantines = s.counter("replica_quarantines_total", "Replicas quarantined because of corruption.")
 	s.Rebuilds = s.counter("replica_rebuilds_total",
 		"Quarantined replicas that were rebuilt from the others and vote again.")
-	s.Repairs = s.counter("index_repairs_total", "Index files that were damaged and written anew from their segments.")
-	s.ReplicaFailures = s.counter("replica_failures_total", "Replicas that failed without damage and were opened again.")
+	s.Repairs = s.counter("index_repairs_total", "Corrupt index files rebuilt from their segments.")
+	s.ReplicaFailures = s.counter("replica_failures_total", "Replicas reopened after a failure other than corruption.")
 	s.Divergences = s.counter("divergence_alarms_total",
-		"Replicas found to differ although they applied the same entries. Anything above 0 needs a look at the log.")
+		"Replicas that diverged after applying the same entries. Check the broker log if this is above 0.")
 	s.DigestChecks = s.counter("digest_checks_total", "Comparisons of a leader's digest with another replica's.")
-	s.ScrubBytes = s.counter("scrub_bytes_total", "Bytes read and checked in the background.")
+	s.ScrubBytes = s.counter("scrub_bytes_total", "Bytes verified by the scrub.")
 	s.CompactionBytes = s.counter("compaction_io_bytes_total", "Bytes that compaction read and wrote.")
 	s.CompactedRecords = s.counter("compaction_removed_records_total",
 		"Records that compaction removed from replicas on this broker.")
-	s.CompactedBytes = s.counter("compaction_removed_bytes_total", "Bytes by which that made them smaller.")
+	s.CompactedBytes = s.counter("compaction_removed_bytes_total", "Bytes freed by compaction.")
 	s.CompactionFailures = s.counter("compaction_failures_total",
-		"Compactions of a replica that ended with an error. They are tried again.")
-	s.ScrubPasses = s.counter("scrub_passes_total", "Times that the background check went over all replicas.")
+		"Failed compaction passes. They are retried.")
+	s.ScrubPasses = s.counter("scrub_passes_total", "Completed scrub passes over all replicas.")
 }
 
 func (s *Set) counter(name, help string) prometheus.Counter {

@@ -95,33 +95,33 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	descReady    = desc("ready", "1 once the broker serves.")
+	descReady    = desc("ready", "1 if the broker is ready.")
 	descReplicas = desc("replicas", "Replicas that are open on this broker.")
 	descLeaders  = desc("leader_partitions", "Partitions that this broker leads.")
 	descUnder    = desc("under_replicated_partitions",
-		"Partitions led here of which a replica is missing, away, or has not been caught up for 10 s.")
+		"Partitions led by this broker with a replica that is missing, offline, or has lagged for 10 s.")
 	descLeaderless = desc("leaderless_replicas", "Replicas on this broker that know of no leader.")
 	descDamaged    = desc("damaged_replicas",
-		"Replicas on this broker whose files are damaged and that are not yet replaced.")
+		"Corrupt replicas on this broker that are not yet replaced.")
 	descFailed   = desc("failed_replicas", "Replicas on this broker that should be open and are not.")
 	descDiverged = desc("diverged_partitions",
-		"Partitions led here of which a replica is known to differ from the others.")
+		"Partitions led by this broker with a diverged replica.")
 	descLag = desc("follower_lag_entries_max",
-		"Most log entries that a replica on the labelled broker lacks, over the partitions led here.", "broker")
+		"Maximum replication lag of the labelled broker in log entries, over the partitions led by this broker.", "broker")
 	descLagging = desc("follower_lagging_partitions",
-		"Partitions led here whose replica on the labelled broker lacks more than 128 entries.", "broker")
+		"Partitions led by this broker whose replica on the labelled broker lags by more than 128 entries.", "broker")
 	descTopicBytes = desc("topic_log_bytes", "Bytes stored on this broker.", "topic")
 	descDirty      = desc("topic_dirty_bytes", "Bytes stored on this broker that wait for compaction.", "topic")
 	descDirtyPart  = desc("topic_dirty_ratio_max",
-		"The largest share of such bytes in a replica on this broker (min.cleanable.dirty.ratio).", "topic")
+		"Highest dirty ratio of a replica on this broker (see min.cleanable.dirty.ratio).", "topic")
 	descTopicLeads  = desc("topic_leader_partitions", "Partitions of the topic that this broker leads.", "topic")
 	descLogBytes    = desc("log_bytes", "Bytes stored on this broker in partitions.")
 	descClusterPart = desc("cluster_partitions", "Partitions of the cluster.")
 	descOffline     = desc("cluster_offline_partitions",
 		"Partitions of the cluster without a leader, as this broker sees it.")
 	descMoving = desc("cluster_moving_partitions",
-		"Partitions of the cluster whose replicas are not yet those desired.")
-	descBrokers    = desc("cluster_brokers", "Registered brokers, by whether this one sees them.", "state")
+		"Partitions in the cluster with replica moves in progress.")
+	descBrokers    = desc("cluster_brokers", "Registered brokers, by state as seen from this broker.", "state")
 	descTopics     = desc("cluster_topics", "Topics of the cluster.")
 	descController = desc("controller", "1 on the broker that is the controller.")
 	descHasControl = desc("controller_known",
@@ -130,18 +130,20 @@ var (
 	descReserve     = desc("disk_reserve_bytes", "Free space below which producers are refused (--disk-reserve).")
 	descFull        = desc("disk_full", "1 while producers are refused for lack of space.")
 	descInflight    = desc("inflight_bytes", "Bytes of batches that were received and are not yet acknowledged.")
-	descInflightMax = desc("inflight_limit_bytes", "The most of those (--inflight-bytes); producers wait beyond it.")
-	descScrubDone   = desc("scrub_pass_bytes",
-		"Bytes that the background check under way has been through; 0 between two of them.")
-	descScrubTotal = desc("scrub_pass_total_bytes", "Bytes that it has to go through.")
+	descInflightMax = desc("inflight_limit_bytes",
+		"Limit on unacknowledged bytes (--inflight-bytes), above which producers get backpressure.")
+	descScrubDone = desc("scrub_pass_bytes",
+		"Bytes verified by the current scrub pass; 0 between passes.")
+	descScrubTotal = desc("scrub_pass_total_bytes", "Total bytes to verify in the current scrub pass.")
 	descScrubbed   = desc("scrub_last_completed_timestamp_seconds",
-		"When the last background check of everything ended; 0: not since the start.")
+		"Completion time of the last scrub pass; 0 if none has completed since startup.")
 	descConns    = desc("connections", "Open connections by listener.", "listener")
 	descGroups   = desc("groups", "Consumer groups coordinated here, by state.", "state")
-	descMembers  = desc("group_members", "Members of those groups.")
-	descGroupLag = desc("consumergroup_lag", "Records of a topic that a group has not consumed.",
+	descMembers  = desc("group_members", "Members of consumer groups coordinated by this broker.")
+	descGroupLag = desc("consumergroup_lag", "Consumer group lag in records, by topic.",
 		"consumergroup", "topic")
-	descGroupTime = desc("consumergroup_lag_seconds", "How long the oldest of them has been in the log.",
+	descGroupTime = desc("consumergroup_lag_seconds",
+		"Consumer group lag in seconds: the age of the oldest unconsumed record.",
 		"consumergroup", "topic")
 	descCoordinates = desc("coordinator_partitions", "Coordinator partitions that this broker leads.")
 )

@@ -71,7 +71,7 @@ func alreadyExists(r resource) error {
 
 // notServed is for what Google's service has and this one has not.
 func notServed(what string) error {
-	return status.Errorf(codes.Unimplemented, "%s: this server does not have that", what)
+	return status.Errorf(codes.Unimplemented, "%s: not supported by this server", what)
 }
 
 // What became of single acknowledgements, where delivery is exactly once. Clients look for these words.

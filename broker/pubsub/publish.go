@@ -75,9 +75,9 @@ func toMessage(m *pb.PubsubMessage) (out api.Message, err error) {
 		return out, invalid("One or more messages in the publish request is empty. Each message must contain either " +
 			"non-empty data, or at least one attribute.")
 	case len(m.GetAttributes()) > attributesMax:
-		return out, invalid("A message has %d attributes: it can have %d.", len(m.GetAttributes()), attributesMax)
+		return out, invalid("A message has %d attributes: the limit is %d.", len(m.GetAttributes()), attributesMax)
 	case len(m.GetOrderingKey()) > orderingKeyMax:
-		return out, invalid("An ordering key has %d bytes: it can have %d.", len(m.GetOrderingKey()), orderingKeyMax)
+		return out, invalid("An ordering key has %d bytes: the limit is %d.", len(m.GetOrderingKey()), orderingKeyMax)
 	}
 	out.Value = m.GetData()
 	if m.GetOrderingKey() != "" {

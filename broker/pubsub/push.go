@@ -254,7 +254,7 @@ func (s *pushed) deliver(ctx context.Context, d *api.Delivery) {
 		if withURL, ok := errors.AsType[*url.Error](err); ok {
 			err = withURL.Err
 		}
-		s.logger.Debug("an endpoint did not take a message", "subscription", s.Subscription,
+		s.logger.Debug("push delivery failed", "subscription", s.Subscription,
 			"endpoint", api.EndpointShown(s.set[pushNote]), "error", err)
 	} else if taken {
 		s.wait = 0

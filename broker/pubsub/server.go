@@ -168,7 +168,7 @@ func (s *Server) unary(
 	broker := grpcdoor.BrokerOf(ctx)
 	broker.Busy()()
 	if d := broker.Throttled(usages[info.FullMethod]); d > holdMax {
-		return nil, status.Errorf(codes.ResourceExhausted, "more was used than the caller's quota allows: try again in %s",
+		return nil, status.Errorf(codes.ResourceExhausted, "quota exceeded: try again in %s",
 			d.Round(time.Millisecond))
 	} else if !pause(ctx, d) {
 		return nil, toStatus(ctx.Err())

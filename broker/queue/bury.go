@@ -11,7 +11,7 @@ import (
 
 // ErrUnfit is wrapped by Config.Bury for a message that cannot go to the dead-letter topic, although others can. The
 // message stays in its queue until somebody alters the settings.
-var ErrUnfit = errors.New("the dead-letter topic cannot take this message")
+var ErrUnfit = errors.New("the dead-letter topic cannot accept this message")
 
 // buryBytes bounds the dead letters that are in memory at a time. The last one may go beyond it.
 const buryBytes = 4 << 20

@@ -174,7 +174,7 @@ func (r *reader) payload(kind eventKind) Event {
 		if r.More() {
 			e.Facts, e.Seen, e.Forget = wire.List(&r.Reader, 1, r.key), wire.List(&r.Reader, 18, r.seen), r.ms()
 			if kind == kindTake && len(e.Facts)+len(e.Seen) == 0 {
-				r.Fail("an order of nothing")
+				r.Fail("empty ordering event")
 			}
 		}
 		if kind != kindTake {
@@ -184,7 +184,7 @@ func (r *reader) payload(kind eventKind) Event {
 				e.Rule = r.rule()
 			}
 			if e.Dead = r.More() && r.Bool(); r.Err() == nil && !e.more() {
-				r.Fail("no facts")
+				r.Fail("missing message metadata")
 			}
 		}
 		return e
@@ -234,7 +234,7 @@ func (r *reader) key() facts { return facts{key: key(r.Uint())} }
 // moreFacts reads what putFacts has written of n messages.
 func (r *reader) moreFacts(n int, of func(int) *facts) {
 	if count := r.Count(2); r.Err() == nil && count != n {
-		r.Fail("facts of other messages")
+		r.Fail("message metadata does not match the messages")
 	}
 	for i := 0; i < n && r.Err() == nil; i++ {
 		f := of(i)
@@ -258,7 +258,7 @@ func (r *reader) seen() (s Seen) {
 	if id := r.Raw(); len(id) == len(s.ID) {
 		copy(s.ID[:], id)
 	} else {
-		r.Fail("an ID of another length")
+		r.Fail("invalid ID length")
 	}
 	s.At = r.ms()
 	return s
@@ -457,13 +457,13 @@ func decodeCheckpoint(b []byte) (map[string]*group, purges, error) {
 				return nil, nil, r.Err()
 			}
 			if m.offset >= g.next || g.open[m.offset] != nil {
-				r.Fail("a message twice, or one that nobody has had")
+				r.Fail("duplicate or undelivered message")
 			}
 			g.open[m.offset] = m
 			heap.Push(&g.due, m)
 		}
 		if groups[name] != nil {
-			r.Fail("a group twice")
+			r.Fail("duplicate group")
 		}
 		groups[name] = g
 	}
@@ -493,7 +493,7 @@ func decodeCheckpoint(b []byte) (map[string]*group, purges, error) {
 func (r *reader) order(g *group) {
 	keys := wire.List(&r.Reader, 1, r.key)
 	if r.Err() == nil && len(keys) != len(g.open) {
-		r.Fail("other keys than messages")
+		r.Fail("keys do not match messages")
 		return
 	}
 	for i, offset := range slices.Sorted(maps.Keys(g.open)) {
@@ -510,7 +510,7 @@ func (r *reader) facts(g *group) {
 	r.moreFacts(len(offsets), func(i int) *facts { return &g.open[offsets[i]].facts })
 	for _, l := range wire.List(&r.Reader, 4, r.lane) {
 		if l.From >= g.next || l.Left == 0 || l.Was != 0 || g.lanes[l.Priority].left > 0 {
-			r.Fail("a lane without messages, or twice")
+			r.Fail("empty or duplicate lane")
 		}
 		g.move([]Lane{l})
 	}
@@ -526,7 +526,7 @@ func (r *reader) pages(g *group, version byte) {
 		return p
 	}) {
 		if n := len(g.pages); p.left == 0 || n > 0 && g.pages[n-1].compare(p.place) >= 0 {
-			r.Fail("a page without messages, or twice")
+			r.Fail("empty or duplicate page")
 		}
 		g.pages = append(g.pages, p)
 	}

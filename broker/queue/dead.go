@@ -271,7 +271,7 @@ func (t *term) buryDead(name string) int {
 		}
 	}
 	if failed != nil {
-		t.s.cfg.Logger.Warn("dead messages could not be written to the dead-letter topic; it is tried again",
+		t.s.cfg.Logger.Warn("could not write to the dead-letter topic; will retry",
 			"partition", t.s.cfg.Partition.Name(), "topic", settings.DeadLetter, "error", failed)
 	}
 	if _, err := t.propose(t.Context(), settle); err != nil { // the locks end, and it is done again

@@ -293,5 +293,5 @@ func readPage(log Records, p page) ([]listed, error) {
 			return list, nil
 		}
 	}
-	return nil, fmt.Errorf("entry %d is no page of a queue", p.entry)
+	return nil, fmt.Errorf("entry %d is not a page of a queue", p.entry)
 }

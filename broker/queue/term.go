@@ -132,7 +132,7 @@ func (t *term) confirm(ctx context.Context) error {
 	now := time.Now()
 	if !t.s.cfg.Sync(ctx) {
 		return api.Errorf(api.CodeCoordinatorNotAvailable,
-			"%s: nobody tells at the moment whether the settings of the queue are up to date: try again shortly",
+			"%s: cannot confirm that the queue settings are current: try again shortly",
 			t.s.cfg.Partition.Name())
 	}
 	t.synced.Store(now.UnixNano())

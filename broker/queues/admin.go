@@ -197,8 +197,8 @@ func (q *Queues) DropSubscription(ctx context.Context, ref api.QueueRef) error {
 		return err
 	}
 	if q.subscribes(ref.Subscription, ref.Queue) {
-		return api.Errorf(api.CodePolicyViolation, "%q is a subscription of Pub/Sub, and would get all messages again: "+
-			"delete or detach it with a client of Pub/Sub", ref.Subscription)
+		return api.Errorf(api.CodePolicyViolation, "%q is a Pub/Sub subscription and would receive all messages again: "+
+			"delete or detach it with a Pub/Sub client", ref.Subscription)
 	}
 	return q.drop(ctx, ref)
 }

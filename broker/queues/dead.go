@@ -44,7 +44,7 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 	for i, d := range dead {
 		before := diedIn(&d.Record)
 		if slices.Contains(before, topic) {
-			errs[i] = fmt.Errorf("%w: it has died in %q before, and would go round in circles", queue.ErrUnfit, topic)
+			errs[i] = fmt.Errorf("%w: it was already dead-lettered from %q and would loop", queue.ErrUnfit, topic)
 			continue
 		}
 		r := deadLetter(from, d, q.cfg.Now())

@@ -64,7 +64,7 @@ func partlyChanged(name string, err error) error {
 		return nil
 	}
 	if code := api.CodeOf(err); code.Retriable() && code != api.CodeUnknownTopicOrPartition {
-		return api.Errorf(api.CodeRequestTimedOut, "queue %q may have been changed, or a part of it: %w", name, err)
+		return api.Errorf(api.CodeRequestTimedOut, "queue %q may have been changed, fully or in part: %w", name, err)
 	}
 	return err
 }

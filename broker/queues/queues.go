@@ -205,7 +205,7 @@ func (q *Queues) findQueue(ctx context.Context, ref api.QueueRef) (*metadata.Top
 	}
 	if ref.Subscription == "" && !q.route.Metadata.State().TopicConfig(t, q.route.ID).Queue.Enabled {
 		return nil, api.Errorf(api.CodeInvalidRequest,
-			"topic %q is not a queue: set queue=true, and its records are messages", ref.Queue)
+			"topic %q is not a queue: set queue=true", ref.Queue)
 	}
 	return t, nil
 }

@@ -70,7 +70,8 @@ func poll(
 }
 
 func lockTooLong(d time.Duration) error {
-	return api.Errorf(api.CodeInvalidRequest, "a lock of %v: it can last up to %v, and be extended", d, api.MaxLock)
+	return api.Errorf(api.CodeInvalidRequest, "invalid lock duration %v: the maximum is %v, and locks can be extended",
+		d, api.MaxLock)
 }
 
 // takeAnywhere asks one leader after the other, without waiting, until one has messages. Any of them may be the
@@ -169,6 +170,6 @@ func (q *Queues) giveBack(ref api.QueueRef, messages []api.Delivery) {
 		list[i] = api.Settlement{Token: messages[i].Token, Verb: api.SettleReturn}
 	}
 	if _, err := q.SettleMessages(q.route.Context, ref, list); err != nil {
-		q.route.Logger.Debug("messages that nobody got wait for the end of their locks", "queue", ref.Queue, "error", err)
+		q.route.Logger.Debug("undelivered messages stay locked until their locks expire", "queue", ref.Queue, "error", err)
 	}
 }

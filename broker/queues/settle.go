@@ -60,7 +60,7 @@ func (q *Queues) SettleMessages(ctx context.Context, ref api.QueueRef, list []ap
 		}
 		if s.Verb < api.SettleAccept || s.Verb > api.SettleReturn {
 			return nil, api.Errorf(api.CodeInvalidRequest,
-				"a settlement says what became of the message: accept, release, reject or extend")
+				"an acknowledgement needs an outcome: accept, release, reject or extend")
 		}
 		if len(s.Token) != api.MessageTokenBytes {
 			return nil, api.Errorf(api.CodeInvalidRequest, "a message's token has %d bytes, not %d", api.MessageTokenBytes,
@@ -158,9 +158,9 @@ func (q *Queues) onSettle(ctx context.Context, req settleRequest) ([]*api.Error,
 				"key is not settled yet: accept that one first, and this one again", req.Partition, settlements[i].Offset)
 		}
 		if outcome == queue.Unfit {
-			out[known[i]] = api.Errorf(api.CodePolicyViolation, "partition %d, offset %d: the message stays in its queue: "+
-				"it is too large for the dead-letter topic, has died there before, or has no key and that "+
-				"topic is compacted", req.Partition, settlements[i].Offset)
+			out[known[i]] = api.Errorf(api.CodePolicyViolation, "partition %d, offset %d: the message stays in its "+
+				"queue: it is too large for the dead-letter topic, was already dead-lettered from there, or has no key and "+
+				"that topic is compacted", req.Partition, settlements[i].Offset)
 		}
 	}
 	return out, nil
@@ -168,7 +168,7 @@ func (q *Queues) onSettle(ctx context.Context, req settleRequest) ([]*api.Error,
 
 func lockLost(s *api.Settlement) *api.Error {
 	return api.Errorf(api.CodeLockLost,
-		"partition %d, offset %d: this worker's lock has ended, and the message is settled or somebody else's",
+		"partition %d, offset %d: the lock has expired, and the message was acknowledged or redelivered",
 		partitionOfToken(s.Token), binary.BigEndian.Uint64(s.Token))
 }
 

@@ -30,7 +30,8 @@ func (q *Queues) ReceiveShared(ctx context.Context, req api.SharedRequest) (api.
 	case err != nil:
 		return out, err
 	case level < feature.ShareGroups:
-		return out, api.Errorf(api.CodePolicyViolation, "group %q: share groups begin when all brokers are upgraded",
+		return out, api.Errorf(api.CodePolicyViolation,
+			"group %q: share groups are available once all brokers are upgraded",
 			req.Group)
 	case req.Group == "" || len(req.Group) > subscriptionMax:
 		return out, api.Errorf(api.CodeInvalidRequest, "the name of a share group has 1 to %d bytes", subscriptionMax)
@@ -135,7 +136,7 @@ func (q *Queues) sharedQueue(
 	// A group begins only once. By old settings it could begin at the end, and would never get what is there.
 	if !synced() {
 		return partition{}, api.Errorf(api.CodeCoordinatorNotAvailable,
-			"broker %d cannot tell at the moment where group %q begins: try again shortly", q.route.ID, group)
+			"broker %d cannot determine the start offset of group %q right now: try again shortly", q.route.ID, group)
 	}
 	at := offsets.End(record.ReadCommitted)
 	// A subscription of Pub/Sub that has not begun here is in a partition that was added later, and gets all of it. One
@@ -155,7 +156,7 @@ func queueIn(s service.Service, tp api.TopicPartition) (*queue.Service, error) {
 	case *queue.Service:
 		return s, nil
 	}
-	return nil, api.Errorf(api.CodeInvalidRequest, "%s/%d is internal: share groups have no part in it", tp.Topic,
+	return nil, api.Errorf(api.CodeInvalidRequest, "%s/%d is internal: share groups cannot consume it", tp.Topic,
 		tp.Partition)
 }
 
@@ -176,7 +177,7 @@ func (q *Queues) SharePositions(ctx context.Context, group string) ([]api.ShareP
 		wg.Go(func() {
 			list, err := methodPositions.Call(ctx, q.route.Peers, metadata.ServerAddress(id), group)
 			if err != nil {
-				q.route.Logger.Debug("asking a broker where a share group stands", "group", group, "broker", id, "error", err)
+				q.route.Logger.Debug("requesting share group offsets from a broker", "group", group, "broker", id, "error", err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -212,7 +213,7 @@ func (q *Queues) onPositions(ctx context.Context, group string) (out []api.Share
 // SeekShareGroup implements api.ShareGroups.
 func (q *Queues) SeekShareGroup(ctx context.Context, group string, to api.SharePosition) error {
 	if group == "" || to.Offset < 0 {
-		return api.Errorf(api.CodeInvalidRequest, "a share group with a name, and an offset of 0 or more, are needed")
+		return api.Errorf(api.CodeInvalidRequest, "a share group name and a non-negative offset are required")
 	}
 	if q.route.Metadata.State().Find(to.TopicPartition) == nil {
 		return route.UnknownPartition(to.TopicPartition)
@@ -272,7 +273,7 @@ func (q *Queues) topicsOf(ctx context.Context, s *metadata.State, group string) 
 	if err := g.Wait(); err != nil {
 		q.route.Logger.Info("a share group cannot be deleted at the moment", "group", group, "error", err)
 		return nil, api.Errorf(api.CodeCoordinatorNotAvailable,
-			"group %q may have a place in a partition that has no leader at the moment: try again when it has one", group)
+			"group %q may have state in a partition that has no leader at the moment: try again when it has one", group)
 	}
 	return out, nil
 }

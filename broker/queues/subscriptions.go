@@ -27,7 +27,7 @@ func (q *Queues) DescribeSubscription(ctx context.Context, name string) (api.Sub
 	}
 	if !synced {
 		return api.SubscriptionDescription{}, api.Errorf(api.CodeLeaderNotAvailable,
-			"broker %d cannot tell at the moment whether there is a subscription %q: try again shortly", q.route.ID, name)
+			"broker %d cannot currently determine whether there is a subscription %q: try again shortly", q.route.ID, name)
 	}
 	return api.SubscriptionDescription{}, api.Errorf(api.CodeUnknownGroup, "there is no subscription %q", name)
 }
@@ -83,15 +83,15 @@ func (q *Queues) SeekQueue(ctx context.Context, ref api.QueueRef, to api.QueuePo
 	if level, err := q.route.Level(feature.Subscriptions, api.CodeLeaderNotAvailable); err != nil {
 		return err
 	} else if level < feature.Subscriptions {
-		return api.Errorf(api.CodePolicyViolation, "queue %q can go on elsewhere when all brokers are upgraded", ref.Queue)
+		return api.Errorf(api.CodePolicyViolation, "queue %q can seek once all brokers are upgraded", ref.Queue)
 	}
 	switch to.Kind {
 	case 0, api.PositionEarliest, api.PositionLatest, api.PositionTimestamp:
 	default:
-		return api.Errorf(api.CodeInvalidRequest, "a queue cannot go on at a position of kind %d", to.Kind)
+		return api.Errorf(api.CodeInvalidRequest, "a queue cannot seek to a position of kind %d", to.Kind)
 	}
 	if len(to.Like) > subscriptionMax || to.Kind == 0 && (to.Like == "" || to.Like == ref.Subscription) {
-		return api.Errorf(api.CodeInvalidRequest, "to go on like another subscription, its name is needed")
+		return api.Errorf(api.CodeInvalidRequest, "seeking to another subscription's position requires its name")
 	}
 	return q.changeAll(ctx, adminRequest{Op: opGoTo, Browse: api.BrowseRequest{QueueRef: ref}, To: to})
 }

@@ -117,7 +117,7 @@ func (l *limited) AppendAsync(ctx context.Context, req api.AppendRequest, done f
 // now refuses a call that comes too early. It is for calls that front ends do not delay.
 func (l *limited) now(u api.Usage) error {
 	if d := l.Throttled(u); d > 0 {
-		return api.Errorf(api.CodeThrottled, "more was used than the caller's quota allows: try again in %s",
+		return api.Errorf(api.CodeThrottled, "quota exceeded: try again in %s",
 			d.Round(time.Millisecond))
 	}
 	return nil
@@ -231,7 +231,7 @@ func (l *limited) mutate(n int, f func() error) error {
 	if now := l.q.buckets.now(); !b.spend(now, cost, true) {
 		l.q.exceeded(s.limit)
 		return api.Errorf(api.CodeThrottled,
-			"more partitions were created and deleted than %s allows, which is %v a second: try again in %s",
+			"partition mutations exceed the quota %s of %v per second: try again in %s",
 			s.limit, s.rate, b.debt(now).Round(time.Millisecond))
 	}
 	err := f()

@@ -41,9 +41,9 @@ func Check(c *api.QuotaChange) error {
 	limits := clientLimits
 	switch {
 	case *e == api.QuotaEntity{}:
-		return wrong("a quota is for a user, a client ID, both, or an address: none is named")
+		return wrong("a quota requires a user, a client ID, both, or an address")
 	case e.IP != none && (e.User != none || e.ClientID != none):
-		return wrong("a quota for an address cannot be for a user or client ID, too")
+		return wrong("an IP address quota cannot be combined with a user or client ID")
 	case len(e.User.Name) > nameMax || len(e.ClientID.Name) > nameMax:
 		return wrong("names of users and client IDs have at most %d bytes", nameMax)
 	case e.IP != none:
@@ -51,7 +51,7 @@ func Check(c *api.QuotaChange) error {
 		if !e.IP.Default {
 			addr, err := netip.ParseAddr(e.IP.Name)
 			if err != nil {
-				return wrong("%q is no address", e.IP.Name)
+				return wrong("%q is not an IP address", e.IP.Name)
 			}
 			e.IP.Name = addressName(addr)
 		}
@@ -67,7 +67,7 @@ func Check(c *api.QuotaChange) error {
 		case isWhole && v != math.Trunc(v):
 			return wrong("%s=%v: it must be a whole number", key, v)
 		case slices.Contains(c.Unset, key):
-			return wrong("%s is set and unset at once", key)
+			return wrong("%s is both set and unset", key)
 		}
 	}
 	return nil

@@ -96,9 +96,9 @@ func TestCheck(t *testing.T) {
 		{entity: "ip=*", set: map[string]float64{api.ConnectionRate: 1}},
 		{entity: "ip=::ffff:10.0.0.1", set: map[string]float64{api.ConnectionRate: 1}},
 		{entity: "user=ada", unset: []string{"what an earlier release had"}},
-		{entity: "", set: map[string]float64{api.ProduceRate: 1}, wrong: "none is named"},
-		{entity: "ip=10.0.0.1 user=ada", wrong: "too"},
-		{entity: "ip=example.com", wrong: "no address"},
+		{entity: "", set: map[string]float64{api.ProduceRate: 1}, wrong: "requires a user"},
+		{entity: "ip=10.0.0.1 user=ada", wrong: "cannot be combined"},
+		{entity: "ip=example.com", wrong: "not an IP address"},
 		{entity: "user=" + strings.Repeat("a", 257), wrong: "at most 256"},
 		{entity: "ip=10.0.0.1", set: map[string]float64{api.ProduceRate: 1}, wrong: "there is no limit"},
 		{entity: "user=ada", set: map[string]float64{api.ConnectionRate: 1}, wrong: "there is no limit"},
@@ -106,7 +106,7 @@ func TestCheck(t *testing.T) {
 		{entity: "user=ada", set: map[string]float64{api.RequestTime: math.NaN()}, wrong: "more than 0"},
 		{entity: "user=ada", set: map[string]float64{api.RequestTime: math.Inf(1)}, wrong: "more than 0"},
 		{entity: "user=ada", set: map[string]float64{api.FetchRate: 1.5}, wrong: "whole number"},
-		{entity: "user=ada", set: map[string]float64{api.FetchRate: 1}, unset: []string{api.FetchRate}, wrong: "at once"},
+		{entity: "user=ada", set: map[string]float64{api.FetchRate: 1}, unset: []string{api.FetchRate}, wrong: "both set"},
 	} {
 		change := api.QuotaChange{Entity: entity(c.entity), Set: c.set, Unset: c.unset}
 		err := Check(&change)

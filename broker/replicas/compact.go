@@ -75,7 +75,7 @@ func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 		errors.Is(err, partition.ErrFailed), m.ctx.Err() != nil:
 	default:
 		m.cfg.Metrics.CompactionFailures.Inc()
-		m.log.Warn("compaction was interrupted; it is tried again", "partition", h.name, "error", err)
+		m.log.Warn("compaction was interrupted; will retry", "partition", h.name, "error", err)
 	}
 	return err == nil
 }

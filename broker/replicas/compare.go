@@ -271,7 +271,7 @@ func (m *Manager) mayCondemn(h *Replica, v verdict, w witness) bool {
 	for i, x := range append(v.agree, w) {
 		r := state.Brokers[x.broker]
 		if r == nil || i > 0 && r.Version != version {
-			m.log.Warn("a replica differs, but the brokers are of different versions: it is not set aside", "partition", h.name,
+			m.log.Warn("a replica has diverged, but is not quarantined because broker versions differ", "partition", h.name,
 				"broker", w.broker)
 			return false
 		}
@@ -279,7 +279,7 @@ func (m *Manager) mayCondemn(h *Replica, v verdict, w witness) bool {
 	}
 	if !m.condemned.Allow() {
 		m.log.Warn(
-			"a replica differs, but several have been set aside for that already: look into it before more are rebuilt",
+			"a replica has diverged, but several are already quarantined for divergence: investigate before more are rebuilt",
 			"partition", h.name, "broker", w.broker)
 		return false
 	}
@@ -291,6 +291,6 @@ func (m *Manager) condemn(h *Replica, w witness, reason string) {
 	defer cancel()
 	req := condemnRequest{Name{h.Group, w.serverID}, reason}
 	if _, err := methodCondemn.Call(ctx, m.cfg.Transport, metadata.ServerAddress(w.broker), req); err != nil {
-		m.log.Warn("having a replica that differs set aside", "partition", h.name, "broker", w.broker, "error", err)
+		m.log.Warn("quarantining a diverged replica", "partition", h.name, "broker", w.broker, "error", err)
 	}
 }

@@ -38,9 +38,9 @@ const (
 
 var (
 	// errCopyAgain keeps a new replica closed, until the next try.
-	errCopyAgain = errors.New("the segments of a compacted topic have to come as files from the leader")
+	errCopyAgain = errors.New("the segment files of a compacted topic must be copied from the leader")
 	// errBeingCopied ends a pass of compaction, which would replace the files.
-	errBeingCopied = errors.New("a new replica copies the segments")
+	errBeingCopied = errors.New("a new replica is copying segment files")
 	errNoSource    = errors.New("no other broker is known to lead the partition")
 )
 
@@ -179,12 +179,12 @@ func (h *Replica) copySome(leader api.BrokerID, files raftlog.SealedFiles, err e
 	}
 	if _, damaged := errors.AsType[*raftlog.DamageError](err); damaged {
 		// The leader finds out by itself if its own files are damaged, when it has to send these entries.
-		h.log.Warn("segments that came as files are damaged: the entries come one by one instead", "from", leader,
+		h.log.Warn("copied segment files are corrupt: falling back to log replication", "from", leader,
 			"error", err)
 		return h.emptyDir(path)
 	}
 	if err != nil && !errors.Is(err, errNoSource) {
-		h.log.Info("not all segments came as files: the other entries come one by one", "from", leader, "error", err)
+		h.log.Info("not all segment files were copied: replicating the remaining entries", "from", leader, "error", err)
 	}
 	return h.ctx.Err()
 }
@@ -198,7 +198,7 @@ func (h *Replica) copyAll(leader api.BrokerID, files raftlog.SealedFiles, path s
 	}
 	err := h.copyFrom(leader, files, path)
 	if _, damaged := errors.AsType[*raftlog.DamageError](err); damaged {
-		h.log.Warn("segments that came as files are damaged: the leader checks its own", "from", leader, "error", err)
+		h.log.Warn("copied segment files are corrupt: the leader will verify its own", "from", leader, "error", err)
 		_, _ = methodScrub.Call(h.ctx, h.m.cfg.Transport, metadata.ServerAddress(leader), Name{Group: h.Group})
 	}
 	if err != nil {
@@ -242,7 +242,7 @@ func (h *Replica) copyFrom(leader api.BrokerID, files raftlog.SealedFiles, path 
 		return methodPiece.Call(ctx, h.m.cfg.Transport, metadata.ServerAddress(leader), pieceRequest{h.Group, f, offset})
 	})
 	if err == nil {
-		h.log.Info("segments came as files", "segments", len(files.Segments), "from", leader, "took", time.Since(began))
+		h.log.Info("copied segment files", "segments", len(files.Segments), "from", leader, "took", time.Since(began))
 	}
 	return err
 }

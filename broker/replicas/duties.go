@@ -272,7 +272,7 @@ func (h *Replica) preferLeader(r *partition.Replica) time.Duration {
 	ctx, cancel := context.WithTimeout(h.ctx, m.cfg.Timing.CallTimeout)
 	defer cancel()
 	if err := r.TransferLeadership(ctx, &server); err != nil {
-		h.log.Debug("giving leadership to the preferred leader", "broker", preferred.Broker, "error", err)
+		h.log.Debug("transferring leadership to the preferred leader", "broker", preferred.Broker, "error", err)
 		h.duties.preferredSince = time.Time{}
 	}
 	return every

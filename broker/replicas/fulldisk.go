@@ -56,11 +56,11 @@ func (h *Replica) handToSpace() {
 		if s.Suffrage != raft.Voter || string(s.ID) == h.ServerID || !h.MayLead(r, s) {
 			continue
 		}
-		h.log.Info("the disk is full: handing leadership over", "to", s.Address)
+		h.log.Info("the disk is full: transferring leadership", "to", s.Address)
 		ctx, cancel := context.WithTimeout(h.ctx, h.m.cfg.Timing.CallTimeout)
 		defer cancel()
 		if err := r.TransferLeadership(ctx, &s); err != nil {
-			h.log.Debug("handing leadership over from a full disk", "error", err)
+			h.log.Debug("transferring leadership from a full disk", "error", err)
 		}
 		return
 	}

@@ -364,7 +364,7 @@ func (m *Manager) tellForeign(names []string) {
 	for _, n := range names {
 		if !m.foreign[n] {
 			m.foreign[n] = true
-			m.log.Warn("something in the partitions' directory is not a replica; it is left alone",
+			m.log.Warn("ignoring an unknown entry in the partitions directory",
 				"name", filepath.Join(m.dir, n))
 		}
 	}

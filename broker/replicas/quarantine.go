@@ -45,7 +45,7 @@ func (h *Replica) prepareDir() error {
 	case mine:
 		return nil
 	case len(files) > 0:
-		return &raftlog.DamageError{File: path, Reason: "the vote store knows nothing of the replica: its votes are lost"}
+		return &raftlog.DamageError{File: path, Reason: "the vote store has no record of the replica: its votes are lost"}
 	}
 	return h.makeDir(path)
 }
@@ -59,11 +59,11 @@ func (h *Replica) hasTerm() bool {
 // meaning for the new name.
 func (h *Replica) makeDir(path string) error {
 	if err := h.m.fs().MkdirAll(path); err != nil {
-		return fmt.Errorf("making the replica's directory: %w", err)
+		return fmt.Errorf("creating the replica's directory: %w", err)
 	}
 	h.m.madeDir(h.dirName)
 	if err := h.m.fs().SyncDir(h.m.dir); err != nil {
-		return fmt.Errorf("making the replica's directory: %w", err)
+		return fmt.Errorf("creating the replica's directory: %w", err)
 	}
 	if err := h.m.cfg.Stable.Replace(h.Group, markerKey, []byte(h.ServerID)); err != nil {
 		return fmt.Errorf("writing the vote store: %w", err)
@@ -83,13 +83,13 @@ func (h *Replica) emptyDir(path string) error {
 // between leaves a marker without a directory, which is reported at the next start. The controller answers with a fresh
 // replica, which the manager opens; the files stay until the partition is whole again (Manager.clean).
 func (h *Replica) quarantine(cause error) {
-	h.log.Error("the replica is damaged; its files are set aside and it is rebuilt from its peers", "error", cause)
+	h.log.Error("the replica is corrupt; quarantining its files and rebuilding it from its peers", "error", cause)
 	h.damaged.Store(true)
 	h.m.rebuilds.begin(h.Group, h.ServerID)
 	h.m.cfg.Metrics.Quarantines.Inc()
-	h.setTrouble(fmt.Errorf("damaged, being rebuilt: %w", cause))
+	h.setTrouble(fmt.Errorf("corrupt, being rebuilt: %w", cause))
 	if err := h.setAside(); err != nil {
-		h.log.Error("setting the damaged files aside", "error", err)
+		h.log.Error("quarantining corrupt files", "error", err)
 	}
 	for h.ctx.Err() == nil {
 		_, p := h.Assigned()
@@ -99,7 +99,7 @@ func (h *Replica) quarantine(cause error) {
 		_, err := h.m.cfg.Metadata.Propose(h.ctx, &metadata.QuarantineReplica{TP: h.TP, Group: h.Group, ServerID: h.ServerID,
 			Reason: cause.Error()})
 		if err != nil && h.ctx.Err() == nil {
-			h.log.Warn("reporting the damaged replica", "error", err)
+			h.log.Warn("reporting the corrupt replica", "error", err)
 		}
 		h.awaitUpdate(time.Second)
 	}

@@ -80,10 +80,10 @@ func (r *removals) begin(d replicaDir, vote bool) {
 		}
 		switch {
 		case err == nil:
-			r.m.log.Info("deleted a replica that is not needed any more", "directory", path)
+			r.m.log.Info("deleted a replica that is no longer needed", "directory", path)
 		case r.m.ctx.Err() != nil: // the next start goes on with it
 		default:
-			r.m.log.Error("deleting a replica that is not needed any more; it is tried again", "directory", path, "error", err)
+			r.m.log.Error("deleting a replica that is no longer needed; will retry", "directory", path, "error", err)
 		}
 		r.end(name, err)
 	})

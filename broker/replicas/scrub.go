@@ -90,7 +90,7 @@ func (m *Manager) scrubReplica(h *Replica) {
 		return
 	}
 	if m.ctx.Err() == nil {
-		m.log.Error("scrubbing found damage", "partition", h.name, "error", err)
+		m.log.Error("scrubbing found corruption", "partition", h.name, "error", err)
 	}
 }
 

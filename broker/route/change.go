@@ -50,7 +50,7 @@ func (r *Router) proposeInTurn(ctx context.Context, plan Plan) (metadata.Result,
 		if attempt == 3 {
 			if !r.awaitTurn(ctx) {
 				return metadata.Result{}, api.Errorf(api.CodeControllerNotAvailable,
-					"this change was not made, as others came between: try again")
+					"the change conflicted with concurrent changes: try again")
 			}
 			defer func() { <-r.changing }()
 		}
@@ -98,7 +98,7 @@ func (r *Router) syncAll(ctx context.Context) (struct{}, error) {
 		}
 		wg.Go(func() {
 			if knows, err := SyncMethod.Call(ctx, r.Peers, metadata.ServerAddress(id), struct{}{}); !knows {
-				r.Logger.Info("a broker may not know yet of a change of the metadata", "broker", id, "error", err)
+				r.Logger.Info("a broker may not have applied a metadata change yet", "broker", id, "error", err)
 			}
 		})
 	}

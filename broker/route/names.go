@@ -49,7 +49,7 @@ func (r *Router) FindTopic(ctx context.Context, name string) (*metadata.Topic, e
 	}
 	if !synced {
 		return nil, api.Errorf(api.CodeLeaderNotAvailable,
-			"broker %d cannot tell at the moment whether there is a topic %q: try again shortly", r.ID, name)
+			"broker %d cannot currently determine whether there is a topic %q: try again shortly", r.ID, name)
 	}
 	return nil, api.Errorf(api.CodeUnknownTopicOrPartition, "there is no topic %q", name)
 }

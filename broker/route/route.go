@@ -140,7 +140,7 @@ func (r *Router) LedHereNow(tp api.TopicPartition) (*replicas.Replica, error) {
 	if leader == api.NoBroker {
 		if err := h.StorageFull(); err != nil {
 			return nil, &api.Error{Code: api.CodeStorageFull, TP: &tp, Cause: err, Message: fmt.Sprintf(
-				"%s/%d has no leader, as the disk is full where its replicas are: it gets one by itself once there is space",
+				"%s/%d has no leader because the disk is full on its replicas: a leader is elected once there is space",
 				tp.Topic, tp.Partition)}
 		}
 	}
@@ -169,8 +169,8 @@ func (r *Router) confirmTopic(tp api.TopicPartition, synced bool) error {
 		return nil
 	}
 	return &api.Error{Code: api.CodeLeaderNotAvailable, TP: &tp,
-		Message: fmt.Sprintf("broker %d has just started, and nobody tells it at the moment whether %s/%d is still the "+
-			"same: try again shortly", r.ID, tp.Topic, tp.Partition)}
+		Message: fmt.Sprintf("broker %d has just started and cannot confirm that its metadata for %s/%d is current: "+
+			"try again shortly", r.ID, tp.Topic, tp.Partition)}
 }
 
 // Leader is the broker to ask about a partition: this one if it leads, and NoBroker during an election.
@@ -241,8 +241,8 @@ func UnknownPartition(tp api.TopicPartition) error {
 // without a quorum of the metadata group.
 func (r *Router) CannotTell(tp api.TopicPartition) error {
 	return &api.Error{Code: api.CodeLeaderNotAvailable, TP: &tp,
-		Message: fmt.Sprintf("broker %d does not know %s/%d, and nobody tells it at the moment whether its metadata is up "+
-			"to date: try again shortly", r.ID, tp.Topic, tp.Partition)}
+		Message: fmt.Sprintf("broker %d does not know %s/%d and cannot confirm that its metadata is current: try "+
+			"again shortly", r.ID, tp.Topic, tp.Partition)}
 }
 
 // Endpoint is where clients reach a broker; nil if it is not known.

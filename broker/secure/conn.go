@@ -65,8 +65,7 @@ func (l *listener) serverConfig() *tls.Config {
 	}
 }
 
-var errNameless = errors.New("the client's certificate names nobody: its subject is empty, or no rule for names " +
-	"matches it")
+var errNameless = errors.New("the client certificate maps to no user: its subject is empty, or no mapping rule matches")
 
 func (l *listener) checkName(s tls.ConnectionState) error {
 	if l.logins && len(s.PeerCertificates) > 0 && l.names.of(s.PeerCertificates[0]) == "" {

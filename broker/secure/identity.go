@@ -109,7 +109,7 @@ func read(dir string) (*material, error) {
 	for _, name := range []string{CAFile, CertFile, KeyFile, GossipFile} {
 		b, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w: 'flotilla certs broker' makes all that a broker needs", ErrFiles, err)
+			return nil, fmt.Errorf("%w: %w: 'flotilla certs broker' generates the required files", ErrFiles, err)
 		}
 		m.raw = append(m.raw, b)
 	}
@@ -141,7 +141,7 @@ func parseKeys(s string) (keys [][]byte, err error) {
 		key, err := base64.StdEncoding.DecodeString(line)
 		if err != nil || len(key) != gossipKeyLen {
 			// the line itself is a secret
-			return nil, fmt.Errorf("line %d is no key of %d bytes in base64", len(keys)+1, gossipKeyLen)
+			return nil, fmt.Errorf("line %d is not a key of %d bytes in base64", len(keys)+1, gossipKeyLen)
 		}
 		keys = append(keys, key)
 	}

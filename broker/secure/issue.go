@@ -51,7 +51,8 @@ func OpenAuthority(dir string) (a *Authority, made bool, err error) {
 	}
 	key, ok := pair.PrivateKey.(crypto.Signer)
 	if !ok || !pair.Leaf.IsCA {
-		return nil, false, fmt.Errorf("%w: what is in %s cannot sign", ErrFiles, filepath.Join(dir, CAFile))
+		return nil, false, fmt.Errorf("%w: the certificate authority in %s cannot sign",
+			ErrFiles, filepath.Join(dir, CAFile))
 	}
 	gossip, err := os.ReadFile(filepath.Join(dir, GossipFile))
 	if err != nil {
@@ -166,7 +167,7 @@ func writeNew(dir string, files map[string][]byte) error {
 	for name := range files {
 		path := filepath.Join(dir, name)
 		if _, err := os.Stat(path); err == nil {
-			return fmt.Errorf("%w: %s is there already: choose another directory, or move it away", ErrFiles, path)
+			return fmt.Errorf("%w: %s already exists: choose another directory, or move it away", ErrFiles, path)
 		}
 	}
 	for name, b := range files {

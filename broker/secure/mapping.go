@@ -32,7 +32,7 @@ func ParseNames(list []string) (Names, error) {
 			listener, rules = "", s
 		}
 		if _, twice := n[listener]; twice {
-			return nil, fmt.Errorf("%w: there are two for listener %q", ErrMapping, listener)
+			return nil, fmt.Errorf("%w: duplicate rules for listener %q", ErrMapping, listener)
 		}
 		m, err := ParseMapping(rules)
 		if err != nil {
@@ -52,7 +52,7 @@ func (n Names) Of(listener string) Mapping {
 }
 
 // ErrMapping is wrapped by the errors of ParseMapping.
-var ErrMapping = errors.New("rules for the names in certificates")
+var ErrMapping = errors.New("certificate name mapping rules")
 
 // ParseMapping reads rules, separated by commas: DEFAULT, or RULE:pattern/replacement/ with L or U behind it for lower
 // or upper case. Within a pattern or replacement, \/ stands for a slash.

@@ -14,7 +14,7 @@ import (
 func BrokerName(id string) string { return "broker-" + id + ".flotilla.internal" }
 
 // ErrImpostor comes when a broker's certificate does not name the broker that it says it is.
-var ErrImpostor = errors.New("certificate of somebody else")
+var ErrImpostor = errors.New("certificate identity mismatch")
 
 // Client protects a connection that was made to reach the broker with that ID. The handshake fails if another one is
 // there.
@@ -33,7 +33,7 @@ func (i *Identity) Client(nc net.Conn, broker string) net.Conn {
 func (i *Identity) Verify(nc net.Conn, broker string) error {
 	c, ok := nc.(*Conn)
 	if !ok {
-		return fmt.Errorf("%w: broker %s came by a listener without TLS", ErrImpostor, broker)
+		return fmt.Errorf("%w: broker %s connected without TLS", ErrImpostor, broker)
 	}
 	cert, open, err := c.certificate()
 	switch {
@@ -42,10 +42,10 @@ func (i *Identity) Verify(nc net.Conn, broker string) error {
 	case open:
 		return nil
 	case cert == nil:
-		return fmt.Errorf("%w: it calls itself broker %s and has none", ErrImpostor, broker)
+		return fmt.Errorf("%w: the peer claims to be broker %s but has no certificate", ErrImpostor, broker)
 	}
 	if err := cert.VerifyHostname(BrokerName(broker)); err != nil {
-		return fmt.Errorf("%w: it calls itself broker %s: %w", ErrImpostor, broker, err)
+		return fmt.Errorf("%w: the peer claims to be broker %s: %w", ErrImpostor, broker, err)
 	}
 	return nil
 }

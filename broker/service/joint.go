@@ -136,7 +136,7 @@ func (j *Joint) split(b []byte) (map[byte][]byte, error) {
 			return nil, err
 		}
 		if _, twice := states[commands]; twice || commands&0x0F != 0 {
-			r.Fail("a service twice")
+			r.Fail("duplicate service")
 		}
 		states[commands] = state
 	}

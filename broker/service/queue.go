@@ -83,7 +83,7 @@ func (q *Queue[R]) ProposeIf(ctx context.Context, event []byte, check func() err
 
 // TimedOut is the error for a caller whose context has ended.
 func TimedOut(ctx context.Context) *api.Error {
-	return api.Errorf(api.CodeRequestTimedOut, "the caller's time is up: %w", ctx.Err())
+	return api.Errorf(api.CodeRequestTimedOut, "the request timed out: %w", ctx.Err())
 }
 
 // Add queues an event. Unless it returns an error, done will be called once, on the proposer's goroutine; it must not
@@ -189,7 +189,7 @@ func (q *Queue[R]) propose(events [][]byte) ([]R, *api.Error) {
 	case error:
 		return nil, api.Errorf(api.CodeCoordinatorNotAvailable, "%s: %w", q.t.partition.Name(), v)
 	}
-	return nil, api.Errorf(api.CodeInternal, "%s: a command came to a result of type %T", q.t.partition.Name(), v)
+	return nil, api.Errorf(api.CodeInternal, "%s: a command returned a result of type %T", q.t.partition.Name(), v)
 }
 
 // proposeError maps a failed proposal to what a caller can act on. All outcomes are retriable, as a service's events do
@@ -197,7 +197,7 @@ func (q *Queue[R]) propose(events [][]byte) ([]R, *api.Error) {
 func (t *Term) proposeError(err error) *api.Error {
 	name := t.partition.Name()
 	if t.ctx.Err() != nil {
-		return api.Errorf(api.CodeNotCoordinator, "%s: this broker has ceased to be the coordinator: %w", name, err)
+		return api.Errorf(api.CodeNotCoordinator, "%s: this broker is no longer the coordinator: %w", name, err)
 	}
 	var e *api.Error
 	if !errors.As(err, &e) {

@@ -85,7 +85,7 @@ const queueARN = "QueueArn"
 var unused = map[string]string{
 	"KmsMasterKeyId":               "brokers do not encrypt what they store: encrypt their disks",
 	"KmsDataKeyReusePeriodSeconds": "brokers do not encrypt what they store: encrypt their disks",
-	"RedriveAllowPolicy":           "every queue may have any other one for its dead letters",
+	"RedriveAllowPolicy":           "any queue can be the dead-letter queue of any other",
 }
 
 // redrive is the attribute RedrivePolicy. SDKs write the number as a number or as text.

@@ -51,14 +51,14 @@ func newBodies() *bodies { return &bodies{known: semaphore.NewWeighted(bodiesMax
 func (b *bodies) read(r *http.Request, check func(body []byte) error) (body []byte, release func(), err error) {
 	n := r.ContentLength
 	if n < 0 || n > bodyMax {
-		return nil, nil, malformed.errorf("The request must say how long it is, and have up to %d bytes.", bodyMax)
+		return nil, nil, malformed.errorf("The request must have a Content-Length of at most %d bytes.", bodyMax)
 	}
 	held := int64(0)
 	release = func() { b.known.Release(held) }
 	hold := func(more int) error {
 		// A request waits only while it holds nothing. Else requests could wait for one another.
 		if held == 0 && b.known.Acquire(r.Context(), int64(more)) != nil || held > 0 && !b.known.TryAcquire(int64(more)) {
-			return unavailable.errorf("The broker has no room for the request at the moment: try again.")
+			return unavailable.errorf("The broker is temporarily short of request memory: try again.")
 		}
 		held += int64(more)
 		return nil
@@ -77,7 +77,7 @@ func (b *bodies) read(r *http.Request, check func(body []byte) error) (body []by
 	return body, release, nil
 }
 
-func endedEarly(err error) error { return malformed.errorf("The request has ended early: %v", err) }
+func endedEarly(err error) error { return malformed.errorf("The request body is incomplete: %v", err) }
 
 // readInSteps reads n bytes and checks them. It calls hold before it takes more memory.
 func readInSteps(

@@ -97,7 +97,8 @@ func checkAttribute(name string, v *value) error {
 		return wrong("has an invalid name: it can have letters, digits, '_', '-' and '.', but not at its ends, up to 256 " +
 			"bytes, and not begin with AWS. or Amazon")
 	case len(v.DataType) > attributeBytes || !validType.MatchString(v.DataType):
-		return wrong("has an invalid type: it must be String, Number or Binary, and may go on behind a dot")
+		return wrong(
+			"has an invalid type: it must be String, Number or Binary, optionally followed by a dot and a custom label")
 	case v.StringValue != nil && !isText(*v.StringValue):
 		return wrong("contains characters that are not allowed")
 	case strings.HasPrefix(v.DataType, typeBinary) != (v.StringValue == nil), len(v.bytes()) == 0:

@@ -191,7 +191,7 @@ func (c *call) list(
 	}
 	after, err := base64.RawURLEncoding.DecodeString(p.NextToken)
 	if err != nil {
-		return nil, "", invalidValue(p.NextToken, "NextToken", "It is not one that was returned.")
+		return nil, "", invalidValue(p.NextToken, "NextToken", "It was not returned by a previous request.")
 	}
 	all, err := c.ListQueues(ctx)
 	last := ""

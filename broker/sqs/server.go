@@ -143,7 +143,7 @@ func (s *Server) answer(r *http.Request) (p protocol, name string, result any, e
 	}
 	if r.Header.Get("Sec-Fetch-Site") != "" || r.Header.Get("Origin") != "" {
 		return p, target, nil,
-			accessDenied.errorf("Browsers are not served: any page that somebody looks at could use queues in his name.")
+			accessDenied.errorf("Requests from browsers are refused to prevent cross-site request forgery.")
 	}
 	if err := s.opts.Gate.Admit(r.Context()); err != nil {
 		return p, target, nil, err
@@ -244,7 +244,7 @@ func (c *call) throttle(ctx context.Context, u api.Usage) error {
 	c.Busy()()
 	d := c.Throttled(u)
 	if d > holdMax {
-		return requestThrottled.errorf("More was used than the caller's quota allows: try again in %s.",
+		return requestThrottled.errorf("Quota exceeded: try again in %s.",
 			d.Round(time.Millisecond))
 	}
 	pause(ctx, d)

@@ -64,7 +64,7 @@ func (s *Server) admit(r *http.Request, body []byte) (api.Caller, api.Session, e
 	a, ok := parseAuthorization(r.Header.Get("Authorization"))
 	if !ok {
 		return who, session,
-			badSignature.errorf("This cluster asks who its clients are: sign requests (AWS Signature Version 4).")
+			badSignature.errorf("Authentication is required: sign requests (AWS Signature Version 4).")
 	}
 	text, err := a.stringToSign(r, body, time.Now())
 	if err != nil {
@@ -129,7 +129,7 @@ func (a *authorization) stringToSign(r *http.Request, body []byte, now time.Time
 	date := r.Header.Get("X-Amz-Date")
 	at, err := time.Parse(timeFormat, date)
 	if err != nil || !strings.HasPrefix(date, a.date) || at.Sub(now).Abs() > clockSkew {
-		return "", badSignature.errorf("Signature expired: it is of %q, and the time is %s.", clip(date),
+		return "", badSignature.errorf("Signature expired: it is dated %q, and the current time is %s.", clip(date),
 			now.UTC().Format(timeFormat))
 	}
 	for _, name := range []string{"host", "x-amz-date", "x-amz-target"} {

@@ -19,14 +19,14 @@ func (ts *Topics) checkNewTopic(req *api.CreateTopicRequest) error {
 	s := ts.route.Metadata.State()
 	// before all that may be wrong with the rest, as in Kafka: tools create topics to be sure that they are there
 	if s.Topics[req.Name] != nil {
-		return api.Errorf(api.CodeTopicAlreadyExists, "topic %q exists already", req.Name)
+		return api.Errorf(api.CodeTopicAlreadyExists, "topic %q already exists", req.Name)
 	}
 	if req.Name == coordinators.Topic {
-		return api.Errorf(api.CodeInvalidTopic, "topic %q is Flotilla's own: choose another name", req.Name)
+		return api.Errorf(api.CodeInvalidTopic, "topic %q is internal: choose another name", req.Name)
 	}
 	if other := s.Colliding(req.Name); other != "" {
 		return api.Errorf(api.CodeInvalidTopic,
-			"topic %q collides with topic %q: Kafka's metrics take '.' and '_' for the same", req.Name, other)
+			"topic %q collides with topic %q: Kafka's metrics do not distinguish '.' and '_'", req.Name, other)
 	}
 	if err := ts.checkSettings(req.Settings); err != nil {
 		return err
@@ -60,7 +60,7 @@ func (ts *Topics) checkNewTopic(req *api.CreateTopicRequest) error {
 func (ts *Topics) checkByHand(req *api.CreateTopicRequest) error {
 	if req.Partitions != 0 || req.ReplicationFactor != 0 {
 		return api.Errorf(api.CodeInvalidRequest,
-			"topic %q: either the brokers of each partition or numbers of partitions and replicas can be given, not both",
+			"topic %q: specify either a replica assignment or a partition count and replication factor, not both",
 			req.Name)
 	}
 	if n := len(req.Assignment); n == 0 || n > maxPartitions {
@@ -116,11 +116,11 @@ func checkDeadLetters(s *metadata.State, topic string, set map[string]string) er
 	case t == nil:
 		return refuse("there is no such topic: create it first")
 	case t.Settings[metadata.DeadLetterTopic] != "":
-		return refuse("it has a dead-letter topic itself, and dead letters stay where they are")
+		return refuse("it has a dead-letter topic itself, and dead-letter topics cannot be chained")
 	}
 	for name, other := range s.Topics {
 		if other.Settings[metadata.DeadLetterTopic] == topic {
-			return refuse("%s sends its dead letters to %s, where they stay", name, topic)
+			return refuse("%s sends its dead letters to %s, and dead-letter topics cannot be chained", name, topic)
 		}
 	}
 	return s.CheckDeadLetterCircle(topic, target)
@@ -139,7 +139,7 @@ func (ts *Topics) checkBrokers(partition string, brokers []api.BrokerID) error {
 		case r.Draining:
 			return api.Errorf(api.CodeInvalidReplicaAssignment, "%s: broker %d is being decommissioned", partition, id)
 		case !ts.route.Alive(id):
-			return api.Errorf(api.CodeInvalidReplicaAssignment, "%s: broker %d is away", partition, id)
+			return api.Errorf(api.CodeInvalidReplicaAssignment, "%s: broker %d is offline", partition, id)
 		}
 	}
 	return nil

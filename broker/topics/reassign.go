@@ -24,7 +24,7 @@ func (ts *Topics) Reassign(ctx context.Context, req api.ReassignRequest) []error
 	seen := map[api.TopicPartition]bool{}
 	for i, p := range req.Partitions {
 		if seen[p.TopicPartition] {
-			errs[i] = api.Errorf(api.CodeInvalidRequest, "%s/%d is in the request more than once", p.Topic, p.Partition)
+			errs[i] = api.Errorf(api.CodeInvalidRequest, "%s/%d appears more than once in the request", p.Topic, p.Partition)
 			continue
 		}
 		seen[p.TopicPartition] = true
@@ -84,7 +84,7 @@ func (ts *Topics) proposeTargets(
 func (ts *Topics) Reassignments(ctx context.Context, tps []api.TopicPartition) ([]api.Reassignment, error) {
 	if !ts.route.Sync(ctx) { // an empty list tells an operator that a broker may be stopped
 		return nil, api.Errorf(api.CodeLeaderNotAvailable,
-			"broker %d cannot tell at the moment which partitions are being moved: try again shortly", ts.route.ID)
+			"broker %d cannot currently determine which partitions are being moved: try again shortly", ts.route.ID)
 	}
 	s := ts.route.Metadata.State()
 	var out []api.Reassignment

@@ -195,7 +195,7 @@ func (ts *Topics) awaitLeaders(ctx context.Context, name string) {
 func (ts *Topics) changeable(ctx context.Context, name string) (*metadata.Topic, error) {
 	t, err := ts.route.FindTopic(ctx, name)
 	if err == nil && t.Internal {
-		return nil, api.Errorf(api.CodeInvalidTopic, "topic %q is Flotilla's own and cannot be changed", name)
+		return nil, api.Errorf(api.CodeInvalidTopic, "topic %q is internal and cannot be changed", name)
 	}
 	return t, err
 }
@@ -287,14 +287,14 @@ func (ts *Topics) planGrowth(t *metadata.Topic, req api.CreatePartitionsRequest)
 	}
 	if t.Settings[api.SQSFIFO] == "true" {
 		return nil, api.Errorf(api.CodeInvalidPartitions,
-			"topic %q is a FIFO queue of SQS: with more partitions it would lose its order, and miss duplicates", t.Name)
+			"topic %q is an SQS FIFO queue: adding partitions would break ordering and deduplication", t.Name)
 	}
 	cmd := &metadata.GrowTopic{Name: t.Name, From: have, Assignment: req.Assignment, ByHand: req.Assignment != nil,
 		If: ts.asItIs(t)}
 	if cmd.ByHand {
 		if more := int(req.Total - have); len(req.Assignment) != more {
 			return nil, api.Errorf(api.CodeInvalidReplicaAssignment,
-				"topic %q gets %d more partitions, and brokers are named for %d", t.Name, more, len(req.Assignment))
+				"topic %q gets %d more partitions, but the assignment lists %d", t.Name, more, len(req.Assignment))
 		}
 		return cmd, ts.checkAssignment(t.Name, int(have), t.ReplicationFactor, req.Assignment)
 	}

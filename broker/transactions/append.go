@@ -73,7 +73,7 @@ func (t *Transactions) Append(ctx context.Context, h *replicas.Replica, r *parti
 	transactional := err == nil && header.Attributes.IsTransactional()
 	if err == nil && transactional != (a.req.TransactionalID != "") {
 		go a.done(partition.AppendResult{},
-			fmt.Errorf("%s: %w: a transactional ID comes with transactional batches, and only with them",
+			fmt.Errorf("%s: %w: a transactional ID is required for transactional batches and not allowed for others",
 				h.Name(), record.ErrInvalid))
 		return
 	}

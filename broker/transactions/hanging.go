@@ -29,7 +29,8 @@ func (t *Transactions) endHanging() {
 		}
 		for i, m := range open {
 			if !slices.ContainsFunc(replies, func(r adminReply) bool { return len(r.Running) == len(open) && r.Running[i] }) {
-				t.log.Warn("a transaction that no coordinator knows is aborted", "topic", m.Topic, "partition", m.Partition,
+				t.log.Warn("aborting a hanging transaction that no coordinator knows",
+					"topic", m.Topic, "partition", m.Partition,
 					"producer", m.ProducerID, "number", m.Number)
 				if err := t.markAnywhere(t.route.Context, m); err != nil {
 					t.log.Warn("a hanging transaction could not be ended yet", "topic", m.Topic, "partition", m.Partition, "error",

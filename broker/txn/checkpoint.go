@@ -61,7 +61,7 @@ func decodeCheckpoint(b []byte) (map[string]*producer, error) {
 			break
 		}
 		if producers[p.id] != nil {
-			r.Fail("a transactional ID twice")
+			r.Fail("duplicate transactional ID")
 		}
 		producers[p.id] = p
 	}
@@ -79,7 +79,7 @@ func (r *reader) producer() *producer {
 	case p.id == "" || p.producerID < 0 || p.epoch < 0:
 		r.Fail("a transactional ID without a producer")
 	case p.state >= states:
-		r.Fail("a transaction in a state that does not exist")
+		r.Fail("unknown transaction state")
 	case !p.open() && (len(p.participants) > 0 || p.next >= 0):
 		r.Fail("partitions without a transaction")
 	case !slices.IsSortedFunc(p.participants, compareParticipants):

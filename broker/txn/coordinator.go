@@ -81,7 +81,7 @@ func (c *Coordinator) Init(ctx context.Context, req api.InitTransactionsRequest)
 		return api.ProducerID{}, err
 	}
 	if req.Timeout < time.Millisecond || req.Timeout > c.settings.TimeoutMax {
-		c.logger.Warn("a producer asks for a transaction timeout that is not allowed",
+		c.logger.Warn("a producer requested an invalid transaction timeout",
 			"transactional_id", req.TransactionalID, "timeout", req.Timeout,
 			"transaction.max.timeout.ms", c.settings.TimeoutMax.Milliseconds())
 		return api.ProducerID{}, api.Errorf(api.CodeInvalidTransactionTimeout,

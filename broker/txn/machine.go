@@ -49,7 +49,7 @@ func (m *Machine) Apply(cmd []byte, at time.Time, _ raftlog.Index) any {
 	if err != nil {
 		if errors.Is(err, wire.ErrNewerFormat) {
 			m.failed = fmt.Errorf("stopped before a command it cannot read: %w", err)
-			m.logger.Error("transaction coordinator: a command of a later release; upgrade this broker", "error", err)
+			m.logger.Error("transaction coordinator: command from a newer release; upgrade this broker", "error", err)
 		}
 		return err
 	}

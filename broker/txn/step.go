@@ -44,7 +44,7 @@ func (s *step) fail(code api.Code, format string, args ...any) {
 }
 
 func (s *step) fenced(who identity) {
-	s.fail(api.CodeProducerFenced, "producer %d with epoch %d is not, or no longer, the one that has it",
+	s.fail(api.CodeProducerFenced, "producer %d with epoch %d is not its current producer",
 		who.producerID, who.epoch)
 }
 
@@ -190,7 +190,7 @@ func (s *step) nothingToEnd() {
 func (s *step) repeated(commit bool) {
 	switch {
 	case commit != s.p.state.committed():
-		s.fail(api.CodeInvalidTransactionState, "its last transaction was decided otherwise (%v)", s.p.state)
+		s.fail(api.CodeInvalidTransactionState, "its last transaction had a different outcome (%v)", s.p.state)
 	case s.p.state.preparing():
 		s.concurrent()
 	}

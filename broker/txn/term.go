@@ -166,7 +166,7 @@ func (t *term) expired(tm service.Timer[string]) {
 		return
 	}
 	t.Go(func() {
-		t.c.logger.Info("a transaction was not ended in time and is aborted", "transactional_id", tm.Key)
+		t.c.logger.Info("aborting a transaction that timed out", "transactional_id", tm.Key)
 		if _, err := t.propose(t.Context(), &Abort{ID: tm.Key, Number: tm.Mark}); err != nil {
 			t.timers.Again(tm)
 		}
@@ -184,7 +184,7 @@ func (t *term) forget() {
 	now, _ := t.c.cfg.Guard.Believe(t.c.now(), time.Now())
 	keep := t.retention(now)
 	if keep < t.c.settings.Retention {
-		t.c.logger.Warn("room for transactional IDs is short: unused ones are forgotten early", "unused_for", keep)
+		t.c.logger.Warn("the transactional ID limit is near: unused IDs expire early", "unused_for", keep)
 	}
 	before, due := now.Add(-keep).UnixMilli(), false
 	t.machine.each(func(p *producer) { due = due || p.unused(before) })

@@ -85,7 +85,7 @@ func (r *Reader) Err() error { return r.err }
 // End is the first failure; bytes that are left over are one.
 func (r *Reader) End() error {
 	if r.err == nil && len(r.b) > 0 {
-		r.Fail("bytes after the end")
+		r.Fail("trailing bytes")
 	}
 	return r.err
 }
@@ -96,7 +96,7 @@ func (r *Reader) More() bool { return len(r.b) > 0 }
 // Byte reads one byte.
 func (r *Reader) Byte() byte {
 	if len(r.b) == 0 {
-		r.Fail("cut short")
+		r.Fail("truncated")
 		return 0
 	}
 	v := r.b[0]

@@ -29,16 +29,16 @@ type aclOptions struct {
 
 func (o *aclOptions) register(fs *pflag.FlagSet) {
 	fs.SortFlags = false
-	fs.Var(newOnceValue(&o.principal), "principal", "who: User:alice, or User:* for everybody")
+	fs.Var(newOnceValue(&o.principal), "principal", "principal, such as User:alice; User:* for all users")
 	fs.StringSliceVar(&o.operations, "operation", nil,
-		"what: all, read, write, create, delete, alter, describe, describe-configs, alter-configs, ...")
-	fs.Var(newOnceValue(&o.topic), "topic", "with which topic; * for all")
-	fs.Var(newOnceValue(&o.group), "group", "with which consumer group; * for all")
-	fs.Var(newOnceValue(&o.txn), "transactional-id", "with which transactional ID; * for all")
-	fs.BoolVar(&o.cluster, "cluster", false, "with the cluster itself")
-	fs.BoolVar(&o.prefix, "prefixed", false, "with everything whose name begins so")
-	fs.Var(newOnceValue(&o.host), "host", "from which address")
-	fs.BoolVar(&o.deny, "deny", false, "denied, which goes before everything that is allowed")
+		"operations: all, read, write, create, delete, alter, describe, describe-configs, alter-configs, ...")
+	fs.Var(newOnceValue(&o.topic), "topic", "topic name; * for all")
+	fs.Var(newOnceValue(&o.group), "group", "consumer group name; * for all")
+	fs.Var(newOnceValue(&o.txn), "transactional-id", "transactional ID; * for all")
+	fs.BoolVar(&o.cluster, "cluster", false, "use the cluster as the resource")
+	fs.BoolVar(&o.prefix, "prefixed", false, "treat the resource name as a prefix")
+	fs.Var(newOnceValue(&o.host), "host", "client IP address")
+	fs.BoolVar(&o.deny, "deny", false, "deny instead of allow; deny takes precedence")
 }
 
 // clusterName is Kafka's name for the cluster as a resource.
@@ -86,10 +86,10 @@ func (o *aclOptions) filters() []client.ACL {
 func (a *app) aclCommand() *cobra.Command {
 	return groupOf(&cobra.Command{
 		Use:   "acl",
-		Short: "Manage who may do what",
-		Long: `Manage who may do what, by Kafka's access control lists. Nobody but --super-users of the brokers may do what no
-entry allows. Who may read, write, delete or alter something may describe it, too. What is denied goes before all that
-is allowed.`,
+		Short: "Manage access control lists (ACLs)",
+		Long: `Manage Kafka-style access control lists (ACLs). An operation is denied unless an ACL allows it or
+the user is in the brokers' --super-users. Read, write, delete and alter each imply describe. Deny
+takes precedence over allow.`,
 		Example: `  flotilla acl add --principal User:alice --operation write --topic orders
   flotilla acl add --principal User:billing --operation read --topic orders --group billing
   flotilla acl list --topic orders`,
@@ -100,7 +100,7 @@ func (a *app) aclListCommand() *cobra.Command {
 	var o aclOptions
 	cmd := &cobra.Command{
 		Use:     "list",
-		Short:   "List entries",
+		Short:   "List ACLs",
 		Example: "  flotilla acl list\n  flotilla acl list --principal User:alice -o json",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -116,7 +116,7 @@ func (a *app) aclAddCommand() *cobra.Command {
 	var o aclOptions
 	cmd := &cobra.Command{
 		Use:   "add",
-		Short: "Allow or deny something",
+		Short: "Add ACLs",
 		Example: `  flotilla acl add --principal User:alice --operation read,write --topic orders- --prefixed
   flotilla acl add --principal 'User:*' --operation all --topic secrets --host 10.0.0.9 --deny`,
 		Args: noArgs,
@@ -145,8 +145,8 @@ func (a *app) aclRemoveCommand() *cobra.Command {
 	var o aclOptions
 	cmd := &cobra.Command{
 		Use:     "remove",
-		Short:   "Remove the entries that match, and list them",
-		Long:    "Remove the entries that match, and list them: those that allow or, with --deny, those that deny.",
+		Short:   "Remove matching ACLs",
+		Long:    "Remove matching allow ACLs, or deny ACLs with --deny, and list the removed entries.",
 		Example: "  flotilla acl remove --principal User:alice --topic orders",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -154,7 +154,7 @@ func (a *app) aclRemoveCommand() *cobra.Command {
 				return err
 			}
 			if o.principal == "" && len(o.entries()) == 0 {
-				return usageErrorf("--principal or a resource is needed: without them, all entries would go")
+				return usageErrorf("--principal or a resource is required: an empty filter would remove all ACLs")
 			}
 			return a.eachACL(&o, func(admin *client.Admin, f client.ACL) ([]client.ACL, error) {
 				return admin.DeleteACLs(cmd.Context(), f)

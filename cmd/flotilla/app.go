@@ -30,11 +30,11 @@ type app struct {
 	newPassword string
 }
 
-const rootLong = `Flotilla is a durable, ordered, replayable log: every partition is a Raft group, and an
-acknowledged record is on the disks of a quorum.
+const rootLong = `Flotilla is a durable, ordered, replayable log: every partition is a Raft group, and an acknowledged
+record is on the disks of a quorum.
 
-Options come from the command line, else from the environment, else from a configuration file,
-else from the defaults shown. Every option of every command has a variable and a key:
+Flags take precedence over environment variables, which take precedence over the configuration file.
+An option can be written in three forms:
 
   command line    flotilla topic create orders --partitions 12
   environment     FLOTILLA_TOPIC_CREATE_PARTITIONS=12
@@ -42,9 +42,9 @@ else from the defaults shown. Every option of every command has a variable and a
                     create:
                       partitions: 12
 
-The file is YAML, TOML or JSON by its extension and is named by --config or FLOTILLA_CONFIG. Keys in it and
-FLOTILLA_* variables that no command knows are refused. Options that destroy something, such as --yes and --execute,
-are for the command line only.
+Select the file with --config or FLOTILLA_CONFIG. Its extension determines the format: YAML, TOML or
+JSON. Unknown keys and unknown FLOTILLA_* variables are errors. Destructive options, such as --yes
+and --execute, are accepted only on the command line.
 
 ` + exitCodesHelp
 
@@ -105,14 +105,14 @@ func (a *app) rootCommand() *cobra.Command {
 	}
 	pf := root.PersistentFlags()
 	pf.StringSliceVar(&a.brokers, "brokers", []string{"127.0.0.1:7070"},
-		"gRPC addresses of brokers (host:port, one that answers is enough)")
+		"gRPC addresses of bootstrap brokers (host:port); one reachable broker is enough")
 	pf.StringVar(&a.tlsDir, "tls-dir", "",
-		"directory with ca.crt, tls.crt and tls.key, for a cluster that uses TLS ('flotilla certs client' makes it)")
-	pf.StringVar(&a.user, "user", "", "log in with a password, instead of a certificate")
+		"directory with ca.crt, tls.crt and tls.key for TLS (see 'flotilla certs client')")
+	pf.StringVar(&a.user, "user", "", "user name for password authentication")
 	pf.StringVar(&a.passwordFile, "password-file", "", "file whose first line is the password of --user")
 	pf.StringVar(&a.tokenFile, "token-file", "",
-		"log in with the JSON web token in this file, instead of a certificate or password")
-	pf.DurationVar(&a.timeout, "timeout", 30*time.Second, "give up on a request after this long")
+		"file with a JSON Web Token (JWT) to authenticate with")
+	pf.DurationVar(&a.timeout, "timeout", 30*time.Second, "request timeout")
 	pf.StringVarP(&a.output, "output", "o", outputText, "output format: text or json")
 	pf.StringVar(&a.config, "config", "", "configuration file (.yaml, .toml or .json)")
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return withCode(exitUsage, err) })
@@ -218,6 +218,8 @@ func atLeastArgs(names ...string) cobra.PositionalArgs {
 	}
 }
 
+const exitCodesHint = "\n\nExit codes are listed by 'flotilla --help'."
+
 // finish completes the help of every command: a long text where there was only a short one, and where to read about
 // exit codes.
 func finish(cmd *cobra.Command) {
@@ -231,6 +233,6 @@ func finish(cmd *cobra.Command) {
 		cmd.Long = cmd.Short + "."
 	}
 	if !cmd.HasSubCommands() {
-		cmd.Long += "\n\nExit codes are listed by 'flotilla --help'."
+		cmd.Long += exitCodesHint
 	}
 }

@@ -22,12 +22,11 @@ import (
 func (a *app) benchCommand() *cobra.Command {
 	return groupOf(&cobra.Command{
 		Use:   "bench",
-		Short: "Measure a cluster",
-		Long: `Measure a cluster: throughput, latency percentiles, bytes written to disk per byte produced, and CPU seconds
-per GB.
+		Short: "Benchmark a cluster",
+		Long: `Measure throughput, latency percentiles, write amplification and CPU seconds per GB.
 
-What brokers write and compute is read from /proc, so it is for brokers on this machine: --broker-pids lists their
-process IDs, or says auto for every 'flotilla broker' and 'flotilla dev' that runs here.`,
+Disk and CPU usage are read from /proc, so they cover local brokers only. Pass their process IDs in
+--broker-pids, or auto for every local 'flotilla broker' and 'flotilla dev' process.`,
 		Example: "  flotilla bench produce --partitions 12 --duration 10s --broker-pids auto\n  flotilla bench latency " +
 			"--rate 2000 --duration 10s\n  flotilla bench produce --protocol kafka --partitions 6",
 	}, a.benchProduceCommand(), a.benchConsumeCommand(), a.benchLatencyCommand())
@@ -57,30 +56,31 @@ type benchOptions struct {
 }
 
 func (o *benchOptions) registerCommon(fs *pflag.FlagSet) {
-	fs.StringVar(&o.protocol, "protocol", protocolGRPC, "what to drive: grpc, or kafka (the listener of --kafka-addr)")
+	fs.StringVar(&o.protocol, "protocol", protocolGRPC, "client protocol: grpc or kafka")
 	fs.StringSliceVar(&o.brokerPIDs, "broker-pids", nil, "process IDs of the brokers on this machine, or auto")
 	fs.StringVar(&o.cpuProfile, "cpuprofile", "", "write a CPU profile of this command to a file, for go tool pprof")
 }
 
 func (o *benchOptions) registerTopic(fs *pflag.FlagSet) {
-	fs.Int32Var(&o.partitions, "partitions", 12, "partitions of the topic, if it has to be created")
-	fs.Int32Var(&o.replication, "replication-factor", 0, "its replicas; 0: the cluster's default")
-	fs.StringArrayVar(&o.settings, "set", nil, "a setting KEY=VALUE of it, such as flush=os; may be repeated")
-	fs.BoolVar(&o.keep, "keep", false, "keep the topic, if it was created here")
+	fs.Int32Var(&o.partitions, "partitions", 12, "number of partitions, if the topic is created")
+	fs.Int32Var(&o.replication, "replication-factor", 0,
+		"replication factor, if the topic is created; 0: the cluster default")
+	fs.StringArrayVar(&o.settings, "set", nil, "topic setting KEY=VALUE, such as flush=os; may be repeated")
+	fs.BoolVar(&o.keep, "keep", false, "do not delete the topic that the benchmark created")
 }
 
 func (o *benchOptions) registerLoad(fs *pflag.FlagSet) {
 	o.recordBytes, o.batchBytes, o.buffer = 1<<10, 256<<10, 64<<20
-	fs.Int64Var(&o.records, "records", 0, "stop after so many records; 0: after --duration")
+	fs.Int64Var(&o.records, "records", 0, "stop after this many records; 0: after --duration")
 	fs.DurationVar(&o.duration, "duration", 10*time.Second, "stop after this long")
 	fs.Var(&o.recordBytes, "record-bytes", "size of a record's value")
 	fs.Int64Var(&o.keys, "keys", 0,
-		"give each record one of so many keys at random, as a compacted topic needs it; 0: none")
+		"number of distinct random keys (compacted topics require keys); 0: no keys")
 	fs.Var(&o.batchBytes, "batch-bytes", "size at which a batch is sent")
 	fs.DurationVar(&o.linger, "linger", client.DefaultLinger, lingerHelp)
 	fs.StringVar(&o.compression, "compression", "none",
-		"none, gzip, snappy, lz4 or zstd; the values are random text, of which it saves about a quarter")
-	fs.Var(&o.buffer, "buffer-bytes", "most bytes that wait for their acknowledgement")
+		"none, gzip, snappy, lz4 or zstd; values are random text that compresses by about 25 percent")
+	fs.Var(&o.buffer, "buffer-bytes", "maximum bytes awaiting acknowledgement")
 }
 
 // validateCommon checks what registerCommon registers.
@@ -104,7 +104,7 @@ func (o *benchOptions) validateLoad() error {
 	case o.recordBytes < benchHeaderBytes:
 		return usageErrorf("--record-bytes is %d: at least %d are needed", o.recordBytes, benchHeaderBytes)
 	case o.recordBytes > 1<<30:
-		return usageErrorf("--record-bytes is %d: use 1 GiB at the most", o.recordBytes)
+		return usageErrorf("--record-bytes is %d: the maximum is 1 GiB", o.recordBytes)
 	case o.keys < 0:
 		return usageErrorf("--keys is %d: it must not be negative", o.keys)
 	case o.rate < 0:
@@ -219,7 +219,7 @@ func parsePIDs(list []string) ([]int, error) {
 	for _, s := range list {
 		pid, err := strconv.Atoi(s)
 		if err != nil || pid <= 0 {
-			return nil, usageErrorf("--broker-pids: %q is no process ID; list numbers, or say auto", s)
+			return nil, usageErrorf("--broker-pids: %q is not a process ID; use numbers or auto", s)
 		}
 		pids = append(pids, pid)
 	}
@@ -285,7 +285,7 @@ func writeBenchReport(w io.Writer, r *benchReport) {
 		humanize.Bytes(uint64(r.Bytes)), r.Seconds, humanize.Comma(int64(r.RecordsPerSecond)),
 		humanize.Bytes(uint64(r.BytesPerSecond)))
 	if r.TargetRate > 0 {
-		fmt.Fprintf(w, "meant: %s records/s\n", humanize.Comma(int64(r.TargetRate)))
+		fmt.Fprintf(w, "target: %s records/s\n", humanize.Comma(int64(r.TargetRate)))
 	}
 	if r.Failed > 0 {
 		fmt.Fprintf(w, "FAILED: %s\n", count64(r.Failed, "record"))

@@ -64,7 +64,7 @@ func (o *benchOptions) newKafkaProducer(ctx context.Context, c *client.Client) (
 	}
 	codec, ok := codecs[o.compression]
 	if !ok {
-		return nil, usageErrorf("--compression: %q is none of none, gzip, snappy, lz4, zstd", o.compression)
+		return nil, usageErrorf("--compression: %q is not one of none, gzip, snappy, lz4, zstd", o.compression)
 	}
 	k, err := o.app.kafkaClient(ctx, c, kgo.ProducerBatchCompression(codec),
 		kgo.ProducerBatchMaxBytes(int32(o.batchBytes)),

@@ -31,15 +31,15 @@ func (a *app) benchProduceCommand() *cobra.Command {
 	o := benchOptions{app: a}
 	cmd := &cobra.Command{
 		Use:   "produce [TOPIC]",
-		Short: "Measure producing",
-		Long: `Produce records and measure throughput and the latency of acknowledgements.
+		Short: "Measure produce throughput and latency",
+		Long: `Produce records and measure throughput and acknowledgement latency.
 
-With --rate, records are sent by a schedule that does not wait for the cluster, and latencies are measured from the time
-a record was meant to be sent: a stall shows in every record that should have been sent during it (no coordinated
-omission). Without --rate it sends as fast as the cluster accepts; latencies then tell how long the queue was, not how
-fast the cluster is.
+With --rate, records are sent on a fixed schedule and latency is measured from the scheduled send
+time, which avoids coordinated omission. Without --rate, records are sent as fast as the cluster
+accepts them, and latency mostly reflects queueing.
 
-TOPIC, by default flotilla-bench, is created if it does not exist, and then deleted at the end unless --keep is given.`,
+TOPIC defaults to flotilla-bench. If it does not exist, it is created, and deleted afterwards unless
+--keep is set.`,
 		Example: `  flotilla bench produce --duration 10s --broker-pids auto
   flotilla bench produce --rate 20000 --record-bytes 200 --batch-bytes 64KiB -o json
   flotilla bench produce orders --records 1000000 --compression lz4 --cpuprofile produce.prof`,
@@ -60,12 +60,13 @@ func (a *app) benchLatencyCommand() *cobra.Command {
 	o := benchOptions{app: a}
 	cmd := &cobra.Command{
 		Use:   "latency [TOPIC]",
-		Short: "Measure latencies from the producer to the acknowledgement and to a consumer",
-		Long: `Produce at a steady --rate, consume at the same time, and measure two latencies of every record: until it is
-acknowledged, and until the consumer has it. Both are measured from the time the record was meant to be sent, so that a
-stall shows in every record that should have been sent during it (no coordinated omission).
+		Short: "Measure acknowledgement and end-to-end latency",
+		Long: `Produce at a steady --rate while consuming, and measure the acknowledgement latency and end-to-end
+latency of every record. Both are measured from the scheduled send time, which avoids coordinated
+omission.
 
-TOPIC, by default flotilla-bench, is created if it does not exist, and then deleted at the end unless --keep is given.`,
+TOPIC defaults to flotilla-bench. If it does not exist, it is created, and deleted afterwards unless
+--keep is set.`,
 		Example: "  flotilla bench latency --rate 2000 --duration 10s\n  flotilla bench latency --linger 0 --record-bytes " +
 			"100 -o json",
 		Args: optionalTopic,
@@ -88,8 +89,8 @@ func (a *app) benchConsumeCommand() *cobra.Command {
 	o := benchOptions{app: a}
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC",
-		Short: "Measure consuming",
-		Long:  "Consume a topic from its beginning to its end as it is at the start, and measure throughput.",
+		Short: "Measure consume throughput",
+		Long:  "Consume a topic from the earliest offset to its current end, and measure throughput.",
 		Example: `  flotilla bench produce orders --duration 10s --keep
   flotilla bench consume orders --broker-pids auto`,
 		Args: exactArgs("TOPIC"),
@@ -97,7 +98,7 @@ func (a *app) benchConsumeCommand() *cobra.Command {
 			return a.runBenchConsume(cmd.Context(), args[0], &o)
 		},
 	}
-	cmd.Flags().Int64Var(&o.records, "records", 0, "stop after so many records; 0: at the end")
+	cmd.Flags().Int64Var(&o.records, "records", 0, "stop after this many records; 0: at the end")
 	o.registerCommon(cmd.Flags())
 	return cmd
 }

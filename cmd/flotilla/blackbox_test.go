@@ -556,7 +556,7 @@ func (b *blackBox) checkFiles() {
 		b.t.Fatal(err)
 	}
 	out, _ := b.cli(exitBadData, "log", "verify", b.dataDir(0))
-	if !strings.Contains(out, filepath.Base(segments[0])) || !strings.Contains(out, "damage") {
+	if !strings.Contains(out, filepath.Base(segments[0])) || !strings.Contains(out, "corruption") {
 		b.t.Errorf("verify of a damaged file said: %s", out)
 	}
 }

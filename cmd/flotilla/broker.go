@@ -75,23 +75,24 @@ type brokerOptions struct {
 
 const brokerLong = `Run one broker.
 
-A new cluster begins when as many brokers as --bootstrap-expect says have found one another through --join;
-once a data directory belongs to a cluster, --bootstrap-expect has no effect and may stay. Later brokers only --join.
+A new cluster is bootstrapped when --bootstrap-expect brokers have discovered each other through
+--join. The flag is ignored once the data directory belongs to a cluster. Brokers added later need
+only --join.
 
-When the broker belongs to its cluster and serves, it prints one line on standard output:
+When the broker is ready, it prints one line to standard output:
 
   ready grpc=HOST:PORT kafka=HOST:PORT sqs=HOST:PORT pubsub=HOST:PORT console=HOST:PORT
 
-A broker that other machines can reach needs certificates (--tls-dir), or does not start: a warning in a log is read
-after the data were. --insecure says that the network can be trusted.
+A broker that listens on a non-loopback address requires certificates (--tls-dir). Use --insecure to
+run without them on a trusted network.
 
-A cluster can begin without a certificate for its administrator: with --bootstrap-admin - the broker that leads the
-cluster first prints another line, once in the life of the cluster:
+With '--bootstrap-admin -', the first leader of a new cluster generates an administrator password
+and prints it once:
 
   password user=admin password=PASSWORD
 
-The log goes to standard error. SIGTERM and SIGINT stop it in order: leaderships are handed over first. A second signal
-ends it at once, which loses nothing that was acknowledged.`
+Logs go to standard error. SIGTERM or SIGINT starts a graceful shutdown, which transfers leadership
+first. A second signal stops the broker immediately; acknowledged records are not lost.`
 
 const brokerExample = `  # the first of three machines (the others: --id 2, --id 3 and their own --advertise-host)
   flotilla broker --id 1 --data-dir /var/lib/flotilla --advertise-host 10.0.0.1 --tls-dir /etc/flotilla/tls \
@@ -133,126 +134,131 @@ func (o *brokerOptions) register(fs *pflag.FlagSet) {
 	fs.SortFlags = false
 	c := &o.cfg
 	fs.Int32Var(&o.id, "id", o.id,
-		"the broker's number, 0 or more, unique in the cluster and the same for the life of its data")
-	fs.StringVar(&c.DataDir, "data-dir", c.DataDir, "directory for everything the broker keeps; one process at a time")
-	fs.StringSliceVar(&c.Join, "join", nil, "gossip addresses of brokers of the cluster, one that answers is enough")
+		"broker ID, 0 or greater; unique in the cluster and fixed for the life of the data directory")
+	fs.StringVar(&c.DataDir, "data-dir", c.DataDir, "data directory; only one process can use it at a time")
+	fs.StringSliceVar(&c.Join, "join", nil, "gossip addresses of brokers in the cluster; one reachable broker is enough")
 	fs.IntVar(&c.BootstrapExpect, "bootstrap-expect", 0,
-		"make a new cluster once this many new brokers have met; 0: only join an existing one")
-	fs.StringVar(&c.Rack, "rack", "", "failure domain that the replicas of a partition are spread over")
-	fs.StringVar(&c.GRPCAddr, "grpc-addr", c.GRPCAddr, "address to listen on for clients")
-	fs.StringVar(&c.KafkaAddr, "kafka-addr", c.KafkaAddr, "address to listen on for Kafka clients; empty: none")
+		"number of brokers to wait for before bootstrapping a new cluster; 0: join an existing cluster")
+	fs.StringVar(&c.Rack, "rack", "", "rack or zone of this broker; replicas of a partition are spread across racks")
+	fs.StringVar(&c.GRPCAddr, "grpc-addr", c.GRPCAddr, "listen address for gRPC clients")
+	fs.StringVar(&c.KafkaAddr, "kafka-addr", c.KafkaAddr, "listen address for Kafka clients; empty: disabled")
 	fs.StringArrayVar(&o.kafkaListeners, "kafka-listener", nil,
-		"a further listener for Kafka clients, NAME=host:port[,advertised=host:port]; may be repeated")
-	fs.StringVar(&c.SQSAddr, "sqs-addr", "", "address to listen on for clients of Amazon SQS; empty: none")
+		"additional Kafka listener, NAME=host:port[,advertised=host:port]; may be repeated")
+	fs.StringVar(&c.SQSAddr, "sqs-addr", "", "listen address for Amazon SQS clients; empty: disabled")
 	fs.BoolVar(&c.SQSDisksEncrypted, "sqs-disks-encrypted", false,
-		"tell clients of SQS that you have encrypted the disks of all brokers; it encrypts nothing")
-	fs.StringVar(&c.PubSubAddr, "pubsub-addr", "", "address to listen on for clients of Google Pub/Sub; empty: none")
+		"report to SQS clients that all brokers use encrypted disks; does not encrypt anything")
+	fs.StringVar(&c.PubSubAddr, "pubsub-addr", "", "listen address for Google Pub/Sub clients; empty: disabled")
 	fs.StringVar(&c.MetricsAddr, "metrics-addr", defaultMetricsAddr,
-		"address to serve the web console and Prometheus metrics (/metrics) on; empty: none")
-	fs.Var(&c.Console, "console", "the web console at the same address: full, read-only or off")
-	fs.BoolVar(&c.Profiles, "pprof", false, "serve /debug/pprof there, too")
-	fs.StringVar(&c.PeerAddr, "peer-addr", c.PeerAddr, "address to listen on for other brokers")
-	fs.StringVar(&c.GossipAddr, "gossip-addr", c.GossipAddr, "address for membership gossip, TCP and UDP")
+		"listen address for the web console and Prometheus metrics (/metrics); empty: disabled")
+	fs.Var(&c.Console, "console", "web console mode: full, read-only or off")
+	fs.BoolVar(&c.Profiles, "pprof", false, "serve /debug/pprof on the metrics listener")
+	fs.StringVar(&c.PeerAddr, "peer-addr", c.PeerAddr, "listen address for inter-broker traffic")
+	fs.StringVar(&c.GossipAddr, "gossip-addr", c.GossipAddr, "listen address for membership gossip (TCP and UDP)")
 	fs.StringVar(&c.AdvertiseHost, "advertise-host", "",
-		"host that others reach this broker at; needed unless the addresses above name one")
+		"host advertised to clients and brokers; required unless the listen addresses specify one")
 	fs.StringVar(&c.AdvertiseGRPCAddr, "advertise-grpc-addr", "",
-		"what clients are told, where it differs from --advertise-host and the port")
-	fs.StringVar(&c.AdvertiseKafkaAddr, "advertise-kafka-addr", "", "the same for Kafka clients")
-	fs.StringVar(&c.AdvertisePeerAddr, "advertise-peer-addr", "", "the same for other brokers")
-	fs.StringVar(&c.AdvertiseGossipAddr, "advertise-gossip-addr", "", "the same for gossip")
+		"advertised gRPC address; empty: --advertise-host with the listen port")
+	fs.StringVar(&c.AdvertiseKafkaAddr, "advertise-kafka-addr", "",
+		"advertised Kafka address; empty: --advertise-host with the listen port")
+	fs.StringVar(&c.AdvertisePeerAddr, "advertise-peer-addr", "",
+		"advertised inter-broker address; empty: --advertise-host with the listen port")
+	fs.StringVar(&c.AdvertiseGossipAddr, "advertise-gossip-addr", "",
+		"advertised gossip address; empty: --advertise-host with the listen port")
 	fs.StringVar(&c.TLSDir, "tls-dir", "",
-		"directory with ca.crt, tls.crt, tls.key and gossip.key ('flotilla certs broker' makes it); without it, nothing is "+
-			"protected")
+		"directory with ca.crt, tls.crt, tls.key and gossip.key (see 'flotilla certs broker'); empty: no encryption or "+
+			"authentication")
 	fs.Var(&c.TLSMode, "tls-mode",
-		"require TLS of everybody; allow and prefer are for closing an open cluster while it runs")
+		"TLS mode: require, or allow and prefer for enabling TLS on a running cluster")
 	fs.StringSliceVar(&o.superUsers, "super-users", []string{"admin"},
-		"users who may do everything; others may do what 'flotilla acl' allows them")
+		"users who bypass ACL checks (see 'flotilla acl')")
 	fs.StringVar(&o.bootstrapAdmin, "bootstrap-admin", "",
-		"file with the password of the first of --super-users in a new cluster; -: make one up and print it, once")
+		"file with the initial password of the first super user in a new cluster; -: generate one and print it once")
 	fs.DurationVar(&c.SessionLifetime, "session-lifetime", 0,
-		"after this time Kafka clients have to log in again; 0: only with a new token when theirs ends")
+		"interval after which Kafka clients must re-authenticate; 0: only when their token expires")
 	fs.StringVar(&c.Tokens.Keys, "token-keys", "",
-		"take JSON web tokens that are signed with the keys in this file or at this https URL (a JWKS)")
-	fs.StringVar(&c.Tokens.Issuer, "token-issuer", "", "the issuer (iss) that tokens must have")
-	fs.StringVar(&c.Tokens.Audience, "token-audience", "", "the audience (aud) that tokens must have")
-	fs.StringVar(&c.Tokens.UserClaim, "token-user", "", "the claim of a token that holds the user's name; empty: sub")
+		"file or https URL of the key set (JWKS) used to verify JSON Web Tokens")
+	fs.StringVar(&c.Tokens.Issuer, "token-issuer", "", "required token issuer (iss)")
+	fs.StringVar(&c.Tokens.Audience, "token-audience", "", "required token audience (aud)")
+	fs.StringVar(&c.Tokens.UserClaim, "token-user", "", "token claim that holds the user name; empty: sub")
 	fs.StringArrayVar(&o.names, "tls-names", nil,
-		"rules that make user names from certificates, as ssl.principal.mapping.rules does, or LISTENER=RULES; may be "+
-			"repeated; "+
-			"without them it is the common name")
+		"rules that map certificates to user names, as RULES or LISTENER=RULES in the syntax of "+
+			"ssl.principal.mapping.rules; may be repeated; empty: the common name")
 	fs.StringVar(&c.AuditLog, "audit-log", defaultAuditLog,
-		"file for logins, refusals and administrative changes, as JSON lines, in --data-dir unless its path is absolute; "+
-			"empty: none")
+		"audit log file (JSON lines) for logins, denials and administrative changes, relative to --data-dir; empty: "+
+			"disabled")
 	fs.Var(&o.auditBytes, "audit-log-bytes",
-		"when the file has this size it is renamed to *.1, in the place of the one before")
+		"size at which the audit log is rotated to *.1, replacing the previous file")
 	fs.StringVar(&c.AuditTopic, "audit-topic", "",
-		"topic for the same lines, which is created when it is needed; empty: none")
+		"topic for audit events, created on demand; empty: disabled")
 	fs.StringVar(&c.Traces, "traces", "",
-		"send OpenTelemetry traces to the collector (OTLP over gRPC) at this URL; empty: none")
+		"URL of an OpenTelemetry collector (OTLP over gRPC) for traces; empty: disabled")
 	fs.Float64Var(&c.TracesRatio, "traces-ratio", 0.01,
-		"share of the requests for records that begin a trace, of those that belong to none")
-	fs.BoolVar(&o.insecure, "insecure", false, "serve everybody who can reach this broker, though it has no --tls-dir")
+		"sampling ratio for record requests that have no parent trace")
+	fs.BoolVar(&o.insecure, "insecure", false, "allow non-loopback listeners without TLS or authentication")
 	o.registerPolicies(fs)
 	o.registerLimits(fs)
 	o.log.register(fs)
-	fs.DurationVar(&o.shutdownTimeout, "shutdown-timeout", 20*time.Second, "bound of the orderly part of stopping")
+	fs.DurationVar(&o.shutdownTimeout, "shutdown-timeout", 20*time.Second, "timeout for graceful shutdown")
 }
 
 func (o *brokerOptions) registerPolicies(fs *pflag.FlagSet) {
 	c := &o.cfg
 	fs.Int32Var(&c.DefaultPartitions, "default-partitions", c.DefaultPartitions,
-		"partitions of topics created without saying")
+		"default number of partitions for new topics")
 	fs.Int16Var(&c.DefaultReplicationFactor, "default-replication-factor", c.DefaultReplicationFactor,
-		"replicas of topics created without saying; 0: 3, or the number of brokers if that is less")
+		"default replication factor for new topics; 0: 3, or the number of brokers if fewer")
 	fs.BoolVar(&c.AutoCreateTopics, "auto-create-topics", c.AutoCreateTopics,
-		"let Kafka clients create a topic by asking for it")
+		"create unknown topics when Kafka clients request them")
 	fs.Int32Var(&c.OffsetsPartitions, "offsets-partitions", c.OffsetsPartitions,
-		"partitions of the internal topic of consumer groups, when it is created")
+		"number of partitions of the internal offsets topic, at creation")
 	fs.Int16Var(&c.OffsetsReplicationFactor, "offsets-replication-factor", c.OffsetsReplicationFactor,
-		"its replicas; 0: 3, or the number of brokers if that is less")
+		"replication factor of the internal offsets topic; 0: 3, or the number of brokers if fewer")
 	fs.DurationVar(&c.OffsetsRetention, "offsets-retention", c.OffsetsRetention,
-		"keep the offsets of a group without members for so long")
+		"how long the committed offsets of an empty group are retained")
 	fs.DurationVar(&c.MinSessionTimeout, "min-session-timeout", c.MinSessionTimeout,
-		"the shortest session timeout that a member of a classic group may ask for")
+		"minimum session timeout for members of classic consumer groups")
 	fs.DurationVar(&c.TransactionMaxTimeout, "transaction-max-timeout", c.TransactionMaxTimeout,
-		"the longest timeout of transactions that a producer may ask for")
+		"maximum transaction timeout that a producer can request")
 	fs.DurationVar(&c.TransactionalIDExpiration, "transactional-id-expiration", c.TransactionalIDExpiration,
-		"forget a transactional ID that is not used for so long")
+		"time after which an unused transactional ID expires")
 	fs.DurationVar(&c.ReplaceAfter, "replace-after", c.ReplaceAfter,
-		"rebuild the replicas of a broker that stays away for so long; negative: never")
+		"how long a broker can be offline before its replicas are rebuilt elsewhere; negative: never")
 	fs.BoolVar(&c.AutoBalanceLeaders, "auto-balance-leaders", c.AutoBalanceLeaders,
-		"give leadership back to preferred leaders")
+		"automatically transfer leadership to preferred leaders")
 	fs.BoolVar(&c.RebuildDiffering, "rebuild-differing-replicas", c.RebuildDiffering,
-		"rebuild a replica whose state differs from that of a quorum of the others; false: only raise the alarm")
+		"rebuild a replica that has diverged from the quorum; false: only report it")
 }
 
 func (o *brokerOptions) registerLimits(fs *pflag.FlagSet) {
 	t := &o.cfg.Timing
 	fs.Var(&o.inflight, "inflight-bytes",
-		"most bytes of batches received and not yet acknowledged; producers wait beyond it")
-	fs.Var(&o.tailCache, "tail-cache-bytes", "most bytes of newest entries kept in memory, over all partitions")
-	fs.Var(&o.maxMessage, "max-message-bytes", "the most that a topic's max.message.bytes may be")
-	fs.Var(&o.fetch, "fetch-bytes", "the most that one fetch response carries")
+		"maximum bytes of unacknowledged batches before producers get backpressure")
+	fs.Var(&o.tailCache, "tail-cache-bytes",
+		"size of the in-memory cache of recent log entries, shared by all partitions")
+	fs.Var(&o.maxMessage, "max-message-bytes", "upper limit for a topic's max.message.bytes")
+	fs.Var(&o.fetch, "fetch-bytes", "maximum size of a fetch response")
 	fs.Var(&o.catchUp, "catch-up-bytes-per-second",
-		"most bytes a second sent to replicas that are far behind, such as new ones; 0: no limit")
+		"replication throttle for new and lagging replicas; 0: no limit")
 	fs.Var(&o.diskReserve, "disk-reserve", "free disk space below which produce requests are refused; 0: none")
-	fs.Var(&o.scrub, "scrub-bytes-per-second", "rate at which stored segments are checked for damage in the background")
-	fs.DurationVar(&o.cfg.Scrub.Every, "scrub-every", o.cfg.Scrub.Every, "pause between two such checks of everything")
+	fs.Var(&o.scrub, "scrub-bytes-per-second", "read rate of the scrub, the background check for corruption")
+	fs.DurationVar(&o.cfg.Scrub.Every, "scrub-every", o.cfg.Scrub.Every, "pause between scrub passes")
 	fs.Var(&o.compact, "compact-bytes-per-second",
-		"highest rate at which compacted topics are read and written in the background; 0: no limit")
+		"maximum read and write rate of log compaction; 0: no limit")
 	fs.Var(&o.compactMemory, "compact-memory",
-		"memory for the keys of one pass over a compacted partition, 33 bytes for each")
+		"memory for the key map of one compaction pass (33 bytes per key)")
 	fs.DurationVar(&o.cfg.CompareEvery, "compare-every", o.cfg.CompareEvery,
-		"how often leaders compare their state with that of the other replicas; negative: never")
+		"interval between replica divergence checks; negative: never")
 	fs.DurationVar(&t.Heartbeat, "heartbeat", t.Heartbeat,
-		"raft's own timeout for partitions, the last resort: brokers that died or stand still are noticed within a second")
-	fs.DurationVar(&t.MetadataHeartbeat, "metadata-heartbeat", t.MetadataHeartbeat, "the same for the metadata group")
-	fs.DurationVar(&t.AppendTimeout, "append-timeout", t.AppendTimeout, "bound of an append whose client set none")
+		"Raft heartbeat timeout for partitions; a fallback, since crashed or stalled brokers are detected within a second")
+	fs.DurationVar(&t.MetadataHeartbeat, "metadata-heartbeat", t.MetadataHeartbeat,
+		"Raft heartbeat timeout for the metadata group")
+	fs.DurationVar(&t.AppendTimeout, "append-timeout", t.AppendTimeout,
+		"timeout for appends whose client sets no deadline")
 	fs.DurationVar(&t.PreferredAfter, "preferred-after", t.PreferredAfter,
-		"how long a preferred leader must have been back before it leads again")
-	fs.DurationVar(&t.HandOver, "hand-over", t.HandOver, "bound of handing leaderships over when stopping")
+		"how long a preferred leader must be online before it regains leadership")
+	fs.DurationVar(&t.HandOver, "hand-over", t.HandOver, "timeout for leadership transfer during shutdown")
 	fs.BoolVar(&t.FastGossip, "fast-gossip", false,
-		"notice failures sooner at the price of traffic; for brokers on one machine")
+		"detect failures faster at the cost of more traffic; for brokers on one machine")
 }
 
 // defaultAuditLog is in the data directory.
@@ -310,9 +316,8 @@ func (o *brokerOptions) toConfig() (broker.Config, error) {
 	}
 	if open := cfg.Exposed(); cfg.TLSDir == "" && len(open) > 0 && !o.insecure {
 		return cfg, usageErrorf(
-			"other machines can reach this broker (%s), and nothing keeps anybody there from reading and deleting everything: "+
-				"give it certificates with --tls-dir ('flotilla certs' makes them), listen on 127.0.0.1, or say --insecure if "+
-				"the network can be trusted", strings.Join(open, ", "))
+			"other machines can reach this broker (%s) without authentication: set --tls-dir (see 'flotilla certs'), "+
+				"listen on 127.0.0.1, or pass --insecure if the network is trusted", strings.Join(open, ", "))
 	}
 	return cfg, nil
 }
@@ -362,7 +367,7 @@ func (a *app) runBroker(ctx context.Context, o *brokerOptions) error {
 	cfg.Logger, cfg.RecentLog = logger.Named(fmt.Sprintf("broker-%d", o.id)), tail.Recent
 	cfg.Logger.Info("starting", "version", cfg.Version, "id", o.id, "data_dir", cfg.DataDir, "pid", os.Getpid())
 	if open := cfg.Exposed(); len(open) > 0 && (cfg.TLSDir == "" || cfg.TLSMode != secure.Require) {
-		cfg.Logger.Warn("everybody who can reach this broker may read, write and delete everything",
+		cfg.Logger.Warn("unauthenticated clients can read, write and delete all data on this broker",
 			"addresses", strings.Join(open, ", "))
 	}
 	b, err := broker.New(cfg)

@@ -15,13 +15,14 @@ func (a *app) clusterSettingsCommand() *cobra.Command {
 	var broker int32
 	cmd := &cobra.Command{
 		Use:   "settings",
-		Short: "Show the brokers' settings, or change them while they run",
-		Long: `Show the settings in effect at a broker, and where they come from. With --set and --unset, change them first:
-for all brokers that have no value of their own, or for the one that --broker names. They take effect at once, and stay
-when brokers start again.
+		Short: "Show or change dynamic broker settings",
+		Long: `Show a broker's effective settings and their sources. --set and --unset change the cluster-wide
+default, or the override of one broker with --broker. Changes take effect immediately and persist
+across restarts.
 
-Settings have Kafka's names. They are defaults of topics and groups, and how much brokers do in the background; '-o
-json' explains each. Those that are fixed are a broker's flags: it reads them when it starts.`,
+Settings use Kafka's names. They cover topic and group defaults and background throttles; '-o json'
+includes a description of each. Settings marked as fixed come from broker flags and require a
+restart.`,
 		Example: `  flotilla cluster settings
   flotilla cluster settings --set num.partitions=6 --unset log.retention.ms
   flotilla cluster settings --broker 2 --set log.cleaner.io.max.bytes.per.second=10000000`,
@@ -32,15 +33,15 @@ json' explains each. Those that are fixed are a broker's flags: it reads them wh
 				return err
 			}
 			if cmd.Flags().Changed("broker") && broker < 0 {
-				return usageErrorf("--broker is %d: it is a number, 0 or more", broker)
+				return usageErrorf("--broker is %d: it must be 0 or greater", broker)
 			}
 			return a.brokerSettings(cmd.Context(), broker, settings, unset)
 		},
 	}
 	fs := cmd.Flags()
-	fs.Int32Var(&broker, "broker", -1, "the broker; without it, --set and --unset are for all")
-	fs.StringArrayVar(&set, "set", nil, "a setting KEY=VALUE; may be repeated")
-	fs.StringArrayVar(&unset, "unset", nil, "a setting KEY that goes back to what it is without this; may be repeated")
+	fs.Int32Var(&broker, "broker", -1, "broker ID; if omitted, --set and --unset apply cluster-wide")
+	fs.StringArrayVar(&set, "set", nil, "setting KEY=VALUE; may be repeated")
+	fs.StringArrayVar(&unset, "unset", nil, "setting KEY to reset to its default; may be repeated")
 	cliOnly(cmd, "broker", "set", "unset")
 	return cmd
 }
@@ -81,7 +82,7 @@ func (a *app) brokerSettings(ctx context.Context, broker int32, set map[string]s
 
 func writeBrokerSettings(w io.Writer, b *brokerSettingsJSON) {
 	from := map[string]string{
-		string(client.SourceConfigured): "its flags and file", string(client.SourceAllBrokers): "set for all brokers",
+		string(client.SourceConfigured): "static configuration", string(client.SourceAllBrokers): "set for all brokers",
 		string(client.SourceOneBroker): "set for this broker",
 	}
 	fmt.Fprintf(w, "broker %d\n", b.Broker)

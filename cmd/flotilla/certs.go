@@ -30,33 +30,34 @@ func (a *app) certsCommand() *cobra.Command {
 	var o certsOptions
 	cmd := groupOf(&cobra.Command{
 		Use:   "certs",
-		Short: "Make the certificates and keys of a secured cluster",
-		Long: `Make the certificates and keys of a secured cluster.
+		Short: "Generate TLS certificates and keys",
+		Long: `Generate TLS certificates and keys for brokers and clients.
 
-The first call makes a certificate authority in --dir. Keep that directory, and above all ca.key, away from the brokers:
-whoever has it can make a certificate for anybody. Each broker gets the directory that was made for it, and so does each
-client.
+The first run creates a certificate authority (CA) in --dir. Do not copy that directory to the
+brokers: anyone with ca.key can issue a certificate for any user. Give each broker and client only
+its own subdirectory.
 
-Certificates from elsewhere work as well. The files have the names that Kubernetes and cert-manager use: ca.crt,
-tls.crt, tls.key. A broker's certificate has the DNS name broker-ID.flotilla.internal besides those that clients use,
-and every broker needs the same gossip.key.`,
-		Example: ` flotilla certs cluster 10.0.0.1 10.0.0.2 10.0.0.3 # all that three brokers and their administrator need
-  flotilla certs broker 1 10.0.0.1 kafka-1.example.com    # flotilla-certs/broker-1, for --tls-dir of broker 1
-  flotilla certs client alice                             # flotilla-certs/client-alice, for --tls-dir of all other commands`,
+Certificates from another CA also work. File names follow Kubernetes and cert-manager: ca.crt,
+tls.crt, tls.key. A broker certificate must include the DNS name broker-ID.flotilla.internal in
+addition to the names that clients use. All brokers need the same gossip.key.`,
+		Example: " flotilla certs cluster 10.0.0.1 10.0.0.2 10.0.0.3 # three brokers and an administrator\n  flotilla " +
+			"certs broker 1 10.0.0.1 kafka-1.example.com    # flotilla-certs/broker-1, for --tls-dir of broker 1\n  " +
+			"flotilla certs client alice                             # flotilla-certs/client-alice, for --tls-dir of all " +
+			"other commands",
 	}, a.certsClusterCommand(&o), a.certsBrokerCommand(&o), a.certsClientCommand(&o))
 	cmd.PersistentFlags().StringVar(&o.dir, "dir", "flotilla-certs",
-		"directory of the certificate authority, and for what it makes")
-	cmd.PersistentFlags().IntVar(&o.days, "days", 365, "for how long the certificate is valid")
+		"directory for the certificate authority and generated certificates")
+	cmd.PersistentFlags().IntVar(&o.days, "days", 365, "certificate validity in days")
 	return cmd
 }
 
 func (a *app) certsClusterCommand(o *certsOptions) *cobra.Command {
 	return &cobra.Command{
 		Use:   "cluster HOST...",
-		Short: "Make all that the brokers of a cluster and its administrator need",
-		Long: `Make all that the brokers of a cluster and its administrator need: a directory for each broker, with the IDs 1,
-2, 3 and so on in the order of their hosts, and one for the client admin. A broker that clients reach at several names
-or addresses has them all, separated by commas. What is there already stays as it is.`,
+		Short: "Generate certificates for all brokers and an administrator",
+		Long: `Generate a certificate directory for each broker, and one for the client admin. Brokers get the IDs
+1, 2, 3 and so on in argument order. Separate multiple names or addresses of one broker with commas.
+Existing directories are left unchanged.`,
 		Example: "  flotilla certs cluster 10.0.0.1 10.0.0.2 10.0.0.3\n  flotilla certs cluster " +
 			"10.0.0.1,kafka-1.example.com 10.0.0.2,kafka-2.example.com",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -85,9 +86,9 @@ or addresses has them all, separated by commas. What is there already stays as i
 func (a *app) certsBrokerCommand(o *certsOptions) *cobra.Command {
 	return &cobra.Command{
 		Use:   "broker ID HOST...",
-		Short: "Make all that a broker needs",
-		Long: `Make all that a broker needs. HOST is each name or IP address at which clients reach the broker. localhost and
-the loopback addresses are always among them.`,
+		Short: "Generate a broker certificate and keys",
+		Long: `Generate a broker certificate and keys. List every host name and IP address that clients connect to.
+localhost and the loopback addresses are always included.`,
 		Example: "  flotilla certs broker 1 10.0.0.1 kafka-1.example.com",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
@@ -98,7 +99,7 @@ the loopback addresses are always among them.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			id, err := strconv.ParseInt(args[0], 10, 32)
 			if err != nil || id < 0 {
-				return usageErrorf("%q is no broker ID: use a number, 0 or more", args[0])
+				return usageErrorf("%q is not a broker ID: use a number, 0 or greater", args[0])
 			}
 			return a.issue(o, fmt.Sprintf("broker-%d", id), false, func(ca *secure.Authority, dir string) error {
 				return ca.IssueBroker(dir, strconv.FormatInt(id, 10), args[1:], o.lifetime())
@@ -110,13 +111,13 @@ the loopback addresses are always among them.`,
 func (a *app) certsClientCommand(o *certsOptions) *cobra.Command {
 	return &cobra.Command{
 		Use:     "client NAME",
-		Short:   "Make all that a client needs",
-		Long:    "Make all that a client needs. Brokers know it as User:NAME.",
+		Short:   "Generate a client certificate and key",
+		Long:    "Generate a client certificate and key for the principal User:NAME.",
 		Example: "  flotilla certs client alice\n  flotilla --tls-dir flotilla-certs/client-alice topic list",
 		Args:    exactArgs("NAME"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if args[0] == "" || filepath.Base(args[0]) != args[0] {
-				return usageErrorf("%q cannot be the name of a client: it names a directory, too", args[0])
+				return usageErrorf("invalid client name %q: it must be usable as a directory name", args[0])
 			}
 			return a.issue(o, "client-"+args[0], false, func(ca *secure.Authority, dir string) error {
 				return ca.IssueClient(dir, args[0], o.lifetime())
@@ -146,7 +147,7 @@ func (a *app) issue(o *certsOptions, name string, keep bool, f func(ca *secure.A
 	}
 	return a.emit(report, func(w io.Writer) {
 		if made {
-			fmt.Fprintf(w, "made a certificate authority in %s: keep its ca.key secret, and a copy of it\n", o.dir)
+			fmt.Fprintf(w, "created a certificate authority in %s: keep ca.key secret and back it up\n", o.dir)
 		}
 		fmt.Fprintf(w, "wrote %s\n", report.Dir)
 	})

@@ -31,9 +31,9 @@ type clientJSON struct {
 func (a *app) clusterClientsCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "clients",
-		Short: "Show who is connected to the Kafka listeners, and with what software",
-		Long: `Show who is connected to the Kafka listeners of all brokers, and with what software. Connections of one host
-that have the same client.id and software are one line. Clients older than Kafka 2.4 do not say what they are.`,
+		Short: "List connected Kafka clients",
+		Long: `List the Kafka clients connected to all brokers. Connections with the same host, client.id and
+software share a row. Clients older than Kafka 2.4 do not report their software.`,
 		Example: "  flotilla cluster clients\n  flotilla cluster clients -o json | jq '.clients[].software'",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -17,7 +17,7 @@ import (
 func (a *app) clusterCommand() *cobra.Command {
 	return groupOf(&cobra.Command{
 		Use:     "cluster",
-		Short:   "Look at the cluster, drain brokers, balance it, change settings",
+		Short:   "Inspect and manage the cluster",
 		Example: "  flotilla cluster status\n  flotilla cluster decommission 4 --wait",
 	}, a.clusterStatusCommand(), a.clusterClientsCommand(), a.clusterDiagnoseCommand(), a.decommissionCommand(),
 		a.recommissionCommand(), a.rebalanceCommand(), a.electCommand(), a.clusterSettingsCommand())
@@ -30,9 +30,9 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 		Short: "Show brokers, their state, and partitions with problems",
 		Long: `Show brokers, their state, and partitions with problems.
 
-With --check it exits with 7 if there is anything for an operator to do: a broker that failed or left, no controller, or
-a partition with a problem. So it does while a broker is not ready or does not answer, and while what was on a lost disk
-is rebuilt. Wait for it to succeed before you stop the next broker, or replace its disk.`,
+With --check, the exit code is 7 if a broker has failed, left, is not ready or does not respond, if
+there is no controller, if a partition has a problem, or while a lost disk is being rebuilt. Wait
+for the check to pass before you stop the next broker or replace its disk.`,
 		Example: "  flotilla cluster status\n  flotilla cluster status --check -o json >/dev/null && echo all well",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -52,7 +52,7 @@ is rebuilt. Wait for it to succeed before you stop the next broker, or replace i
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit with 7 unless all is well")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with code 7 if the cluster is unhealthy")
 	return cmd
 }
 
@@ -89,7 +89,7 @@ func kafkaListeners(list []client.KafkaListener) []listenerJSON {
 func brokerArg(s string) (int32, error) {
 	id, err := strconv.ParseInt(s, 10, 32)
 	if err != nil || id < 0 {
-		return 0, usageErrorf("%q is no broker ID: it is a number, 0 or more", s)
+		return 0, usageErrorf("%q is not a broker ID: use a number, 0 or greater", s)
 	}
 	return int32(id), nil
 }
@@ -98,15 +98,17 @@ func (a *app) decommissionCommand() *cobra.Command {
 	var wait, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "decommission BROKER",
-		Short: "Move everything away from a broker, so that it can be stopped for good",
-		Long: `Move all replicas and leaderships away from a broker. The broker keeps running and serving while that goes on;
-when its state is drained, it may be stopped for good. The replicas of a broker that is down already are rebuilt from
-the others, at once. A drained broker that has stopped is forgotten, with its settings: a new machine may have its
-number.
+		Short: "Drain a broker so that it can be removed",
+		Long: `Move all replicas and leadership off a broker. The broker keeps serving meanwhile and can be removed
+once its state is drained. If it is already down, its replicas are rebuilt from the other brokers
+immediately. When a drained broker stops, it is unregistered with its settings, and its ID can be
+reused.
 
-'recommission' takes a decommission back, also that of a forgotten broker, once it is started again on its data.
+'recommission' cancels a decommission. It also works for an unregistered broker that is restarted
+with its data directory.
 
-The command returns when the wish is recorded; with --wait, when the broker is drained (--timeout does not bound that).`,
+The command returns once the request is recorded. With --wait, it returns when the broker is
+drained, regardless of --timeout.`,
 		Example: "  flotilla cluster decommission 4 --dry-run\n  flotilla cluster decommission 4 --wait",
 		Args:    exactArgs("BROKER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -122,8 +124,8 @@ The command returns when the wish is recorded; with --wait, when the broker is d
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&wait, "wait", false, "return when the broker is drained")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would be moved, or why it cannot be")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the broker is drained")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without changing anything")
 	return cmd
 }
 
@@ -162,7 +164,7 @@ func (a *app) decommission(ctx context.Context, admin *client.Admin, id int32, w
 	}
 	return a.emit(decommissionJSON{id, state, left}, func(w io.Writer) {
 		if state == "drained" {
-			fmt.Fprintf(w, "broker %d is drained: it may be stopped for good\n", id)
+			fmt.Fprintf(w, "broker %d is drained: it can be removed\n", id)
 			return
 		}
 		fmt.Fprintf(w, "broker %d is draining: %s to move; see 'flotilla cluster status'\n", id, count(left, "replica"))
@@ -196,7 +198,7 @@ func (a *app) waitDrained(ctx context.Context, admin *client.Admin, id int32) er
 				shown = b.Replicas
 				fmt.Fprintf(a.stderr, "%s left on broker %d\n", count(int(shown), "replica"), id)
 				if shown == 0 {
-					fmt.Fprintln(a.stderr, "it still votes on the metadata, until the others are a quorum without it")
+					fmt.Fprintln(a.stderr, "it remains a metadata voter until the other brokers form a quorum without it")
 				}
 			}
 		}
@@ -211,9 +213,9 @@ func (a *app) waitDrained(ctx context.Context, admin *client.Admin, id int32) er
 func (a *app) recommissionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "recommission BROKER",
-		Short: "Take a decommission back",
-		Long: "Take a decommission back: the broker may get replicas again. What was moved away comes back with " +
-			"'flotilla cluster rebalance'.",
+		Short: "Cancel a decommission",
+		Long: `Cancel a decommission, so that the broker can hold replicas again. Run 'flotilla cluster rebalance'
+to move replicas back to it.`,
 		Example: "  flotilla cluster recommission 4",
 		Args:    exactArgs("BROKER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -238,11 +240,11 @@ func (a *app) rebalanceCommand() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "rebalance",
-		Short: "Spread replicas and leaders evenly over the brokers, moving as little as possible",
-		Long: `Spread replicas and leaders evenly over the brokers, moving as little as possible.
+		Short: "Balance replicas and leaders across brokers",
+		Long: `Balance replicas and leaders across brokers with as few moves as possible.
 
-The command returns when the plan is recorded; the moves follow a few at a time, and 'flotilla cluster status' shows
-them.`,
+The command returns once the plan is recorded. Replicas move a few at a time; 'flotilla cluster
+status' shows the progress.`,
 		Example: "  flotilla cluster rebalance --dry-run\n  flotilla cluster rebalance",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -259,6 +261,6 @@ them.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be moved")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without changing anything")
 	return cmd
 }

@@ -30,19 +30,19 @@ type consumeOptions struct {
 	untilEnd bool
 }
 
-const consumeLong = `Consume a topic: all of its partitions, those given by --partitions, or as a member of a --group
-that shares them with others.
+const consumeLong = `Consume all partitions of a topic, the partitions in --partitions, or those assigned to this member
+of --group.
 
---from is where to begin. In a group it only matters for partitions for which the group has committed nothing, and is
-earliest or latest. Partitions that are added to the topic later are read from their beginning, whatever --from says.
---until is when to stop: at the end as it is when the command starts, after a number of records, or never (then Ctrl-C
-is a normal end).
+--from sets the start position. With --group it must be earliest or latest, and applies only to
+partitions without a committed offset. Partitions added later are always read from the beginning.
+--until sets when to stop: at the end offsets as of the start of the command, after a number of
+records, or never (Ctrl-C then exits normally).
 
-A group's offsets are committed after the records were printed, every --commit-interval and at the end, and never beyond
-what was printed, so every record is printed at least once; after a crash some are printed again.
+Group offsets are committed only for printed records, every --commit-interval and on exit. Delivery
+is at least once: records may be printed again after a crash.
 
-Output: -o text prints values, one per line; -o raw the values' bytes and nothing else; -o json one object per record,
-where keys and values that are not UTF-8 stand in keyBase64 and valueBase64. --format prints what you like:
+-o text prints one value per line, -o raw prints only the value bytes, and -o json prints one object
+per record, with non-UTF-8 data in keyBase64 and valueBase64. --format accepts these placeholders:
 
 ` + formatHelp
 
@@ -73,16 +73,17 @@ func (a *app) consumeCommand() *cobra.Command {
 	fs := cmd.Flags()
 	fs.StringVarP(&o.group, "group", "g", "", "consume as a member of this group")
 	fs.StringVar(&o.instanceID, "instance-id", "",
-		"with --group: a name that keeps the partitions through a restart (static membership)")
+		"with --group: instance ID for static membership, which keeps partitions across restarts")
 	fs.StringVar(&o.strategy, "strategy", "",
 		"with --group: range, roundrobin, sticky or cooperative-sticky (the default)")
 	fs.Int32SliceVarP(&o.partitions, "partitions", "p", nil, "only these partitions; not with --group")
 	fs.StringVar(&o.from, "from", "earliest", fromHelp)
 	fs.StringVar(&o.until, "until", "forever", "when to stop: end, count:N or forever")
-	fs.Int64VarP(&o.count, "count", "n", 0, "stop after so many records; the same as --until count:N")
+	fs.Int64VarP(&o.count, "count", "n", 0, "stop after this many records; the same as --until count:N")
 	fs.StringVarP(&o.format, "format", "f", "", "format string for each record; see above")
-	fs.BoolVar(&o.committed, "read-committed", false, "wait for the end of open transactions, and leave out aborted ones")
-	fs.DurationVar(&o.commitInterval, "commit-interval", 5*time.Second, "with --group: commit this often")
+	fs.BoolVar(&o.committed, "read-committed", false,
+		"read only committed records: wait for open transactions and skip aborted ones")
+	fs.DurationVar(&o.commitInterval, "commit-interval", 5*time.Second, "with --group: interval between offset commits")
 	return cmd
 }
 
@@ -99,11 +100,12 @@ func (o *consumeOptions) parse() (err error) {
 	case o.count < 0:
 		return usageErrorf("--count is %d: it must not be negative", o.count)
 	case o.count > 0 && count > 0:
-		return usageErrorf("--count and --until count:N exclude one another")
+		return usageErrorf("--count and --until count:N are mutually exclusive")
 	case o.group != "" && len(o.partitions) > 0:
-		return usageErrorf("--group and --partitions exclude one another: a group divides the partitions itself")
+		return usageErrorf("--group and --partitions are mutually exclusive: a group divides the partitions itself")
 	case o.group != "" && o.start.kind != startEarliest && o.start.kind != startLatest:
-		return usageErrorf("--from %s does not go with --group: use earliest or latest, or 'flotilla group reset-offsets'",
+		return usageErrorf(
+			"--from %s cannot be used with --group: use earliest or latest, or 'flotilla group reset-offsets'",
 			o.from)
 	case o.group == "" && (o.instanceID != "" || o.strategy != ""):
 		return usageErrorf("--instance-id and --strategy need --group")
@@ -376,7 +378,7 @@ func (a *app) newRecordWriter(format string) (*recordWriter, error) {
 	out := &recordWriter{w: bufio.NewWriterSize(a.stdout, 64<<10)}
 	switch {
 	case format != "" && a.output != outputText:
-		return nil, usageErrorf("--format and -o %s exclude one another", a.output)
+		return nil, usageErrorf("--format and -o %s are mutually exclusive", a.output)
 	case a.output == outputJSON:
 		out.append = appendJSON
 		return out, nil

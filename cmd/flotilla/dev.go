@@ -39,23 +39,25 @@ type devOptions struct {
 	disksEncrypted bool
 }
 
-const devLong = `Run three brokers in this process, as a cluster to develop against.
+const devLong = `Run a three-broker development cluster in one process.
 
-The brokers talk over real sockets on the loopback interface and keep their data in --dir: stop it, start it again on
-the same directory, and everything is still there. Broker n (from 0) uses seven ports from --port-base + 10n: clients,
-replication, gossip, Kafka clients, console and metrics, SQS clients, Pub/Sub clients. With the default of 7070,
-'flotilla' commands find it without further options.
+The brokers listen on the loopback interface and store their data in --dir, where it persists across
+restarts. Broker n (from 0) uses seven consecutive ports from --port-base + 10n: gRPC, replication,
+gossip, Kafka, console and metrics, SQS, Pub/Sub. Other 'flotilla' commands connect to port 7070 by
+default.
 
-When all three serve it prints one line on standard output, to which later versions may add further names:
+When all brokers are ready, the command prints one line to standard output. Each ADDRS is a
+comma-separated list of host:port, and later versions may add fields:
 
-  ready grpc=127.0.0.1:7070,127.0.0.1:7080,127.0.0.1:7090 kafka=127.0.0.1:7073,127.0.0.1:7083,127.0.0.1:7093 sqs=127.0.0.1:7075,127.0.0.1:7085,127.0.0.1:7095 pubsub=127.0.0.1:7076,127.0.0.1:7086,127.0.0.1:7096 console=127.0.0.1:7074,127.0.0.1:7084,127.0.0.1:7094
+  ready grpc=ADDRS kafka=ADDRS sqs=ADDRS pubsub=ADDRS console=ADDRS
 
-Any of the console's addresses opens in a browser and shows the whole cluster.
+Open the console on any broker.
 
-With --secure all connections are encrypted, and only clients with a certificate are served. DIR/clients holds one, and
-settings that clients take as they are: flotilla.yaml, java.properties for Kafka's tools, kcat.conf for kcat.
+With --secure, all connections use TLS and clients must authenticate. DIR/clients contains a client
+certificate and ready-made configuration: flotilla.yaml, java.properties for the Kafka tools, and
+kcat.conf.
 
-The log goes to standard error.`
+Logs go to standard error.`
 
 func (a *app) devCommand() *cobra.Command {
 	var o devOptions
@@ -72,11 +74,11 @@ func (a *app) devCommand() *cobra.Command {
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&o.dir, "dir", "flotilla-dev", "directory for the data of all three brokers")
-	fs.IntVar(&o.portBase, "port-base", broker.DefaultGRPCPort, "first port; 0: free ports, other ones at each start")
-	fs.BoolVar(&o.secure, "secure", false, "encrypt all connections, and write settings for clients to DIR/clients")
+	fs.IntVar(&o.portBase, "port-base", broker.DefaultGRPCPort, "first port; 0: choose free ports at each start")
+	fs.BoolVar(&o.secure, "secure", false, "enable TLS and write client configuration to DIR/clients")
 	fs.BoolVar(&o.disksEncrypted, "sqs-disks-encrypted", false,
-		"tell clients of SQS that DIR is on an encrypted disk; it encrypts nothing")
-	fs.BoolVar(&o.pprof, "pprof", false, "serve /debug/pprof beside the metrics")
+		"report to SQS clients that DIR is on an encrypted disk; does not encrypt anything")
+	fs.BoolVar(&o.pprof, "pprof", false, "serve /debug/pprof on the metrics listener")
 	fs.StringVar(&o.traces, "traces", "",
 		"send OpenTelemetry traces of all requests to the collector (OTLP over gRPC) at this URL")
 	o.log.register(fs)
@@ -242,7 +244,7 @@ func (a *app) announce(ctx context.Context, brokers []*broker.Broker, failed <-c
 	}
 	_, err := fmt.Fprintln(a.stdout, line)
 	if f, ok := a.stdout.(*os.File); ok && len(console) > 0 && term.IsTerminal(int(f.Fd())) {
-		fmt.Fprintf(a.stdout, "\nLook at the cluster: %s\n\n", brokers[0].ConsoleURL())
+		fmt.Fprintf(a.stdout, "\nConsole: %s\n\n", brokers[0].ConsoleURL())
 	}
 	return err
 }

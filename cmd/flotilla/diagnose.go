@@ -44,18 +44,17 @@ func (t *logTail) Recent() []byte {
 	return append([]byte(nil), t.recent...)
 }
 
-const diagnoseLong = `Collect what somebody who looks for the cause of a fault will ask for, in one ZIP file: the
-cluster's status, and of each broker its version, settings, metrics, newest log lines, goroutines, and profiles of
-memory and processor.
+const diagnoseLong = `Write a diagnostics bundle as a ZIP file: the cluster status, and each broker's version, settings,
+metrics, recent log lines, goroutines, and heap and CPU profiles.
 
-There are no records and no passwords in it. The log names topics, groups, and the addresses of clients: look at it
-before you give it away.`
+The bundle contains no records or passwords. Logs include topic names, group names and client
+addresses, so review it before sharing.`
 
 func (a *app) clusterDiagnoseCommand() *cobra.Command {
 	var profile time.Duration
 	cmd := &cobra.Command{
 		Use:     "diagnose [FILE]",
-		Short:   "Collect what helps to find the cause of a fault, in one file",
+		Short:   "Collect a diagnostics bundle",
 		Long:    diagnoseLong,
 		Example: "  flotilla cluster diagnose\n  flotilla cluster diagnose slow.zip --profile 30s",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -78,7 +77,7 @@ func (a *app) clusterDiagnoseCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().DurationVar(&profile, "profile", 3*time.Second,
-		"for how long to record what the brokers' processors do; 0: not at all")
+		"duration of the CPU profile; 0: no CPU profile")
 	return cmd
 }
 
@@ -143,7 +142,7 @@ func (a *app) diagnose(ctx context.Context, admin *client.Admin, file string, pr
 	return a.emit(report, func(w io.Writer) {
 		fmt.Fprintf(w, "wrote %s", file)
 		if len(report.Missing) > 0 {
-			fmt.Fprintf(w, "; nothing came from %s: %s", count(len(report.Missing), "broker"), joinInts(report.Missing))
+			fmt.Fprintf(w, "; no response from %s: %s", count(len(report.Missing), "broker"), joinInts(report.Missing))
 		}
 		fmt.Fprintln(w)
 	})

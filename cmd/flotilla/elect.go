@@ -13,10 +13,10 @@ import (
 func (a *app) electCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "elect-leaders [TOPIC/PARTITION]...",
-		Short: "Give partitions back to their preferred leaders",
-		Long: `Give partitions back to their preferred leaders, which are the first of their replicas; without arguments, all
-that are led by others. After a broker was away, the cluster does so by itself, a few at a time
-(--auto-balance-leaders). This does not wait for that.`,
+		Short: "Transfer leadership to preferred leaders",
+		Long: `Transfer leadership of the given partitions, or of all partitions, to the preferred leader (the
+first replica) now. With --auto-balance-leaders, the cluster also does this gradually after a broker
+returns.`,
 		Example: "  flotilla cluster elect-leaders\n  flotilla cluster elect-leaders orders/0 orders/3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var partitions []client.TopicPartition
@@ -55,7 +55,7 @@ type partitionName struct {
 
 func writeElected(w io.Writer, given []partitionName, tried int) {
 	if tried == 0 {
-		fmt.Fprintln(w, "The preferred leaders lead: nothing to do.")
+		fmt.Fprintln(w, "All partitions are led by their preferred leader: nothing to do.")
 		return
 	}
 	for _, p := range given {

@@ -25,14 +25,14 @@ const (
 )
 
 const exitCodesHelp = `Exit codes:
-  0    done
-  1    failed
-  2    wrong usage: a flag, argument, variable or configuration key; nothing was done
+  0    success
+  1    failure
+  2    usage error: invalid flag, argument, variable or configuration key; nothing was changed
   3    not found: topic, partition, group, broker
-  4    unavailable: no broker reached, or no answer in time; trying again may help
-  5    refused in the present state: exists already, group has members, ...
-  6    bad data: damage in a log, or rejected input lines
-  7    not healthy (health, cluster status --check)
+  4    unavailable: no broker reachable, or timeout; retriable
+  5    conflict with the current state: already exists, group has members, ...
+  6    bad data: corrupt log, or rejected input lines
+  7    unhealthy (health, cluster status --check)
   130  interrupted`
 
 // codedError is an error that knows the exit code it asks for.

@@ -14,7 +14,7 @@ import (
 func (a *app) groupCommand() *cobra.Command {
 	return groupOf(&cobra.Command{
 		Use:   "group",
-		Short: "Look at consumer groups, move their offsets, delete them",
+		Short: "Manage consumer groups",
 		Example: "  flotilla group describe billing\n  flotilla group reset-offsets billing --topics orders --to " +
 			"time:2026-01-31T00:00:00Z --execute",
 	}, a.groupListCommand(), a.groupDescribeCommand(), a.groupDeleteCommand(), a.groupResetCommand())
@@ -46,7 +46,7 @@ func (a *app) groupListCommand() *cobra.Command {
 func (a *app) groupDescribeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "describe GROUP",
-		Short:   "Show a group's members, what they are assigned, committed offsets and lag",
+		Short:   "Show a group's members, assignments, committed offsets and lag",
 		Example: "  flotilla group describe billing\n  flotilla group describe billing -o json | jq '[.offsets[].lag] | add'",
 		Args:    exactArgs("GROUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -100,9 +100,9 @@ func (a *app) groupDeleteCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "delete GROUP",
-		Short: "Delete a group that has no members, with its committed offsets",
-		Long: `Delete a group that has no members, with its committed offsets. This cannot be undone: on a terminal it asks,
-elsewhere it needs --yes.`,
+		Short: "Delete an empty group and its committed offsets",
+		Long: `Delete a group that has no members, and its committed offsets. This cannot be undone. Confirm at the
+prompt, or pass --yes.`,
 		Example: "  flotilla group delete billing --yes",
 		Args:    exactArgs("GROUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -119,7 +119,7 @@ elsewhere it needs --yes.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	cliOnly(cmd, "yes")
 	return cmd
 }
@@ -135,11 +135,11 @@ func (a *app) groupResetCommand() *cobra.Command {
 	var o resetOptions
 	cmd := &cobra.Command{
 		Use:   "reset-offsets GROUP",
-		Short: "Move the committed offsets of a group that has no members",
-		Long: `Move the committed offsets of a group that has no members, or show what that would do.
+		Short: "Reset the committed offsets of an empty group",
+		Long: `Reset the committed offsets of a group that has no members.
 
-As with Kafka's tool, nothing is changed without --execute. Without --topics it is about all topics for which the group
-has offsets. Offsets are kept within the bounds of the log.`,
+Without --execute, this is a dry run. Without --topics, it applies to all topics for which the group
+has offsets. New offsets are clamped to the range of the log.`,
 		Example: `  flotilla group reset-offsets billing --to earliest
   flotilla group reset-offsets billing --topics orders --to time:2026-01-31T00:00:00Z --execute
   flotilla group reset-offsets billing --topics orders --partitions 3 --to offset:1200 --execute
@@ -166,8 +166,8 @@ has offsets. Offsets are kept within the bounds of the log.`,
 	fs.StringSliceVar(&o.topics, "topics", nil, "only these topics")
 	fs.Int32SliceVarP(&o.partitions, "partitions", "p", nil, "only these partitions, of the one topic given")
 	fs.StringVar(&o.to, "to", "",
-		"where to: earliest, latest, offset:N, time:T (RFC 3339 or Unix ms), or shift:N (may be negative)")
-	fs.BoolVar(&o.execute, "execute", false, "do it, rather than show what would be done")
+		"target: earliest, latest, offset:N, time:T (RFC 3339 or Unix ms), or shift:N (may be negative)")
+	fs.BoolVar(&o.execute, "execute", false, "apply the reset; the default is a dry run")
 	cliOnly(cmd, "execute", "to")
 	return cmd
 }

@@ -29,9 +29,9 @@ type brokerHealth struct {
 func (a *app) healthCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "health",
-		Short: "Ask each of --brokers whether it serves",
-		Long: `Ask each of --brokers, by the standard gRPC health service, whether it belongs to a cluster and serves.
-It exits with 0 if all do and with 7 if not, which makes it a health check for containers whose image has no shell.`,
+		Short: "Check the health of each broker in --brokers",
+		Long: `Check each broker in --brokers with the standard gRPC health service. The exit code is 0 if all are
+serving and 7 otherwise. Use it as a container health check; it needs no shell.`,
 		Example: "  flotilla health\n  flotilla health --brokers 10.0.0.1:7070,10.0.0.2:7070 --timeout 2s -o json",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -16,10 +16,10 @@ func (a *app) kafkaCheckCommand() *cobra.Command {
 	var config string
 	cmd := &cobra.Command{
 		Use:   "kafka-check ADDRESS",
-		Short: "Say what would be different if a running Kafka were a Flotilla",
-		Long: `Read topics, settings, groups, users and features of a running Kafka, and say what Flotilla does not have, what
-works in another way, and what has to be carried over by hand. It changes nothing. What it does not mention works as it
-is. Let an administrator call it: nobody hears of topics that he may not see.`,
+		Short: "Check a Kafka cluster for compatibility before migrating",
+		Long: `Read the topics, settings, groups, users and features of a running Kafka cluster. Report what
+Flotilla does not support, what behaves differently, and what must be migrated manually. The command
+is read-only. Run it as an administrator, because Kafka hides topics that the user cannot describe.`,
 		Example: `  flotilla kafka-check kafka-1:9092
   flotilla kafka-check kafka-1:9093 --command-config client.properties
   flotilla kafka-check kafka-1:9092 -o json | jq '.findings[] | select(.kind == "missing")'`,
@@ -48,7 +48,7 @@ is. Let an administrator call it: nobody hears of topics that he may not see.`,
 		},
 	}
 	cmd.Flags().
-		StringVar(&config, "command-config", "", "how to log in: a file of properties, as Kafka's own tools take it")
+		StringVar(&config, "command-config", "", "client properties file, as used by the Kafka tools")
 	return cmd
 }
 
@@ -77,9 +77,9 @@ func writeKafkaReport(w io.Writer, addr string, r *kafkaReport) {
 		printf(w, "  %s %d\n", name, r.Features[name])
 	}
 	titles := map[string]string{
-		findingMissing: "Flotilla does not have",
-		findingDiffers: "Works in another way",
-		findingByHand:  "To be carried over by hand",
+		findingMissing: "Not supported by Flotilla",
+		findingDiffers: "Behaves differently",
+		findingByHand:  "Requires manual migration",
 	}
 	kind := ""
 	for _, f := range r.Findings {
@@ -94,7 +94,7 @@ func writeKafkaReport(w io.Writer, addr string, r *kafkaReport) {
 		printf(w, "- %s%s\n    -> %s\n", about, f.What, f.Do)
 	}
 	if len(r.Findings) == 0 {
-		fmt.Fprintln(w, "\nNothing will be different.")
+		fmt.Fprintln(w, "\nNo differences found.")
 	}
 	if len(r.LeaveOut) > 0 {
 		printf(

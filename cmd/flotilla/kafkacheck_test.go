@@ -59,10 +59,10 @@ func TestKafkaCheckLogsIn(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "", "# nothing\nsecurity.protocol=PLAINTEXT": "",
 		"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\n" + jaas: "",
-		"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\n" + jaas:        "none of PLAIN",
+		"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\n" + jaas:        "not one of PLAIN",
 		"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN":                  "no username",
 		"security.protocol=SSL\nssl.truststore.location=a.jks":                    "only PEM",
-		"security.protocol=TLS": "none of PLAINTEXT",
+		"security.protocol=TLS": "not one of PLAINTEXT",
 		"security.protocol":     "not KEY=VALUE",
 	} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {

@@ -33,9 +33,9 @@ type kafkaFinding struct {
 // otherSettings are topic settings of Kafka that mean nothing here, and why nobody misses them. Any other one that
 // Flotilla does not know is missing.
 var otherSettings = map[string]string{
-	"errors.deadletterqueue.group.enable":     "any topic may have dead letters",
-	"follower.replication.throttled.replicas": "moves of replicas are throttled anyway",
-	"leader.replication.throttled.replicas":   "moves of replicas are throttled anyway",
+	"errors.deadletterqueue.group.enable":     "any topic can be a dead-letter topic",
+	"follower.replication.throttled.replicas": "replica moves are always throttled",
+	"leader.replication.throttled.replicas":   "replica moves are always throttled",
 	"local.retention.bytes":                   "there is no tiered storage",
 	"local.retention.ms":                      "there is no tiered storage",
 	"message.downconversion.enable":           "all records are in the newest format (v2)",
@@ -60,7 +60,7 @@ func judgeKafka(c *kafkaCluster) (findings []kafkaFinding, leaveOut []string) {
 		j.add(
 			findingDiffers,
 			fmt.Sprintf("%d replicas, with three for each partition: a partition costs more than in Kafka", replicas),
-			fmt.Sprintf("have a broker for every %d of them, or fewer partitions", replicasMax),
+			fmt.Sprintf("use one broker per %d replicas, or fewer partitions", replicasMax),
 		)
 	}
 	j.brokers(c.Settings)
@@ -96,8 +96,8 @@ func (j *kafkaJudge) topic(t kafkaTopic) {
 	if t.replicas == 2 {
 		j.add(
 			findingDiffers,
-			"two replicas: records are acknowledged by a majority, which is both, so one broker that is away stops producers",
-			"have three replicas",
+			"two replicas: the quorum is both, so one offline broker blocks producers",
+			"use three replicas",
 			t.name,
 		)
 	}
@@ -106,17 +106,17 @@ func (j *kafkaJudge) topic(t kafkaTopic) {
 		value := t.settings[key]
 		if why, ok := otherSettings[key]; ok {
 			j.leaveOut[key] = true
-			j.add(findingDiffers, fmt.Sprintf("%s=%s: %s", key, value, why), "leave the setting out", t.name)
+			j.add(findingDiffers, fmt.Sprintf("%s=%s: %s", key, value, why), "remove the setting", t.name)
 			continue
 		}
 		if metadata.TopicSettingDefault(key) == "" {
 			j.leaveOut[key] = true
-			j.add(findingMissing, fmt.Sprintf("%s=%s: there is no such setting", key, value), "leave the setting out", t.name)
+			j.add(findingMissing, fmt.Sprintf("%s=%s: there is no such setting", key, value), "remove the setting", t.name)
 			continue
 		}
 		if err := metadata.ValidateSettings(map[string]string{key: value}); err != nil {
 			j.leaveOut[key] = true
-			j.add(findingMissing, reasonOf(err), "give the topic another value, or none", t.name)
+			j.add(findingMissing, reasonOf(err), "change or remove the topic setting", t.name)
 			continue
 		}
 		taken[key] = value
@@ -208,12 +208,12 @@ func (j *kafkaJudge) groups(groups []kafkaGroup) {
 	if names := named["streams"]; len(names) > 0 {
 		j.add(
 			findingMissing,
-			"groups of Kafka Streams in its own protocol (KIP-1071): "+some(names),
+			"groups that use the streams protocol (KIP-1071): "+some(names),
 			"set group.protocol=classic in the applications",
 		)
 	}
 	if names := named["share"]; len(names) > 0 {
-		j.add(findingByHand, "positions of share groups, which no mirror copies: "+some(names),
+		j.add(findingByHand, "share group offsets, which are not mirrored: "+some(names),
 			"kafka-share-groups.sh --reset-offsets, or share.auto.offset.reset of the group")
 	}
 }
@@ -225,11 +225,12 @@ func (j *kafkaJudge) byHand(c *kafkaCluster) {
 		kind, what, do string
 	}{
 		{c.Tokens, findingMissing, "delegation tokens", "use tokens of an identity provider (OAUTHBEARER), or passwords"},
-		{c.Users, findingByHand, "users with passwords (SCRAM), which Kafka tells nobody",
+		{c.Users, findingByHand, "users with passwords (SCRAM), which cannot be exported",
 			"flotilla user set NAME < password.txt"},
-		{c.ACLs, findingByHand, "permissions (ACLs)", "kafka-acls.sh --list there, --add here; or flotilla acl add"},
-		{c.Quotas, findingByHand, "quotas", "kafka-configs.sh, as there; or flotilla quota set"},
-		{c.Transactions, findingByHand, "open transactions", "let their producers end before they change over"},
+		{c.ACLs, findingByHand, "permissions (ACLs)",
+			"kafka-acls.sh --list on Kafka, then --add on Flotilla; or flotilla acl add"},
+		{c.Quotas, findingByHand, "quotas", "kafka-configs.sh, or flotilla quota set"},
+		{c.Transactions, findingByHand, "open transactions", "let producers finish their transactions before switching"},
 	} {
 		if f.n > 0 {
 			j.add(f.kind, fmt.Sprintf("%s: %d", f.what, f.n), f.do)

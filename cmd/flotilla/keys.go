@@ -31,7 +31,7 @@ func newSplitFunc(o keyOptions) (splitFunc, error) {
 		}
 	}
 	if len(names) > 1 {
-		return nil, usageErrorf("%s exclude one another: choose one", strings.Join(names, " and "))
+		return nil, usageErrorf("%s are mutually exclusive: choose one", strings.Join(names, " and "))
 	}
 	switch {
 	case o.jsonField != "":

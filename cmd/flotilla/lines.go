@@ -14,8 +14,8 @@ import (
 var (
 	// errLineTooLong is what lineReader returns for a line that is too long. It has skipped the whole line.
 	errLineTooLong = errors.New("line is too long")
-	errUTF16       = errors.New("the input is UTF-16, and lines must be UTF-8 or bytes of your own: convert it first, " +
-		"for instance with 'iconv -f UTF-16 -t UTF-8'")
+	errUTF16       = errors.New("the input is UTF-16, and lines must be UTF-8 or raw bytes: convert it first, for " +
+		"instance with 'iconv -f UTF-16 -t UTF-8'")
 )
 
 // The marks that input may begin with. None holds a newline, so looking for them never waits for more than the first

@@ -15,20 +15,22 @@ import (
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
 
-const journalHelp = `What a crash has left only in the broker's journal.log counts as part of the log. If the journal
-is damaged or missing, the command shows what the log's own files hold, says what to do, and exits with 6.`
+const journalHelp = `Entries that are only in the broker's journal.log after a crash count as part of the log. If the
+journal is corrupt or missing, the command shows the contents of the segment files, prints recovery
+steps, and exits with code 6.`
 
 func (a *app) logCommand() *cobra.Command {
 	return groupOf(&cobra.Command{
 		Use:   "log",
-		Short: "Look into the files of a stopped broker",
-		Long: `Look into the files of a stopped broker, without changing anything.
+		Short: "Inspect the log files of a stopped broker",
+		Long: `Inspect the log files of a stopped broker without modifying them.
 
-DIR is the directory of one partition, or any directory above: then every partition's log below it is looked at. The
+DIR is a partition directory, or a parent directory to inspect every partition below it. The
 directory of a running broker is refused.
 
-Logs are shown as the broker's next start will find them, with what a crash has left only in its journal.log. A
-partition's directory that was copied elsewhere has no journal: after a power failure it may lack its newest records.`,
+Logs are shown as the broker will recover them, including entries that are only in journal.log. A
+partition directory copied elsewhere has no journal, so it may lack its newest records after a power
+failure.`,
 		Example: "  flotilla log verify /var/lib/flotilla\n  flotilla log dump /var/lib/flotilla/partitions/orders-0.* " +
 			"--records",
 	}, a.logDumpCommand(), a.logVerifyCommand())
@@ -43,11 +45,11 @@ func (a *app) logDumpCommand() *cobra.Command {
 	var o dumpOptions
 	cmd := &cobra.Command{
 		Use:   "dump DIR",
-		Short: "Say what is in a log: segments, checkpoints, entries",
-		Long: `Say what is in a log: its segments, checkpoints and entries; with --records, the records too.
+		Short: "Print the segments, checkpoints and entries of a log",
+		Long: `Print a log's segments, checkpoints and entries; with --records, the records too.
 
-With -o json there is one object per line: {"entry": ...} for each entry and {"log": ...} at the end of each log.
-It exits with 6 if it meets damage, naming the file and the position.
+With -o json there is one object per line: {"entry": ...} for each entry and {"log": ...} at the end
+of each log. On corruption, the command reports the file and position and exits with code 6.
 
 ` + journalHelp,
 		Example: `  flotilla log dump /var/lib/flotilla/partitions/orders-0.17
@@ -72,11 +74,13 @@ It exits with 6 if it meets damage, naming the file and the position.
 func (a *app) logVerifyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify DIR",
-		Short: "Read every byte of a log and check it",
-		Long: `Read every frame and record batch of a log, check all checksums and the order of indexes and offsets, and say
-whether a broker would open it. It exits with 6 if there is damage, naming the file and the position.
+		Short: "Check a log for corruption",
+		Long: `Read every frame and record batch, verify checksums and the order of indexes and offsets, and report
+whether a broker can open the log. On corruption, the command reports the file and position and
+exits with code 6.
 
-What an interrupted write left at the very end is no damage: it was never acknowledged, and the next start cuts it off.
+A torn write at the end of the log is not corruption: it was never acknowledged, and the next start
+truncates it.
 
 ` + journalHelp,
 		Example: "  flotilla log verify /var/lib/flotilla\n  flotilla log verify /var/lib/flotilla/partitions/orders-0.17 -o json",
@@ -111,10 +115,10 @@ func writeVerdict(w io.Writer, r *raftlog.Report) {
 
 func writeFindings(w io.Writer, r *raftlog.Report) {
 	for _, d := range r.Damage {
-		fmt.Fprintf(w, "  damage: %s, byte %d: %s\n", d.File, d.Position, d.Reason)
+		fmt.Fprintf(w, "  corruption: %s, byte %d: %s\n", d.File, d.Position, d.Reason)
 	}
 	if t := r.TornTail; t != nil {
-		fmt.Fprintf(w, "  interrupted write: %s, byte %d, %d bytes: %s; the next start cuts it off\n", t.File, t.Position,
+		fmt.Fprintf(w, "  interrupted write: %s, byte %d, %d bytes: %s; the next start truncates it\n", t.File, t.Position,
 			t.Bytes, t.Reason)
 	}
 	for _, f := range r.Leftovers {
@@ -210,9 +214,9 @@ func quoteOrBase64(text *string, bytes []byte) string {
 
 func writeLogReport(w io.Writer, r *raftlog.Report) {
 	fmt.Fprintf(w, "log %s\n", r.Dir)
-	closed := "not closed in order: the next start checks the newest segment"
+	closed := "unclean shutdown: the next start checks the newest segment"
 	if r.CleanClose {
-		closed = "closed in order"
+		closed = "clean shutdown"
 	}
 	fmt.Fprintf(w, "indexes %d to %d, offsets %d to %d, %s\n", r.FirstIndex, r.LastIndex, r.FirstOffset,
 		r.NextOffset-1, closed)

@@ -88,7 +88,7 @@ func TestLogWithBadJournal(t *testing.T) {
 	dataDir, logDir := crashedBroker(t)
 	path := filepath.Join(dataDir, brokerJournal)
 	mustSucceed(t, os.Truncate(path, 0))
-	wantLogs(t, dataDir, exitBadData, "journal.log: the journal is damaged")
+	wantLogs(t, dataDir, exitBadData, "journal.log: the journal is corrupt")
 	wantLogs(t, logDir, exitBadData, "empty the whole data directory")
 	mustSucceed(t, os.Remove(path))
 	wantLogs(t, dataDir, exitBadData, "journal.log is missing")

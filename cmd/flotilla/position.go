@@ -23,7 +23,7 @@ type startAt struct {
 	value int64
 }
 
-const fromHelp = "where to begin: earliest, latest, offset:N, time:T (RFC 3339 or Unix ms), or last:N (the last N " +
+const fromHelp = "start position: earliest, latest, offset:N, time:T (RFC 3339 or Unix ms), or last:N (the last N " +
 	"records of each partition)"
 
 // parseFrom reads the value of --from.

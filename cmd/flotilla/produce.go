@@ -51,23 +51,20 @@ const bufferBytes = 64 << 20
 // flushTimeout bounds how long an interrupted produce waits for what it has already sent.
 const flushTimeout = 5 * time.Second
 
-const produceLong = `Produce the lines of standard input, or of a file, as records: one line is one record. Input that
-is compressed with gzip is recognised and decompressed.
+const produceLong = `Produce one record per line of standard input or a file. gzip input is decompressed automatically.
 
-A record's key is taken from its line by one of --key-json, --key-separator and --key-regex; without any of them,
-records have no key. The value is the line without its end (a newline, or a carriage return and a newline); with
---key-separator it is what stands behind the separator. A byte-order mark before the first line is left out, and UTF-16
-is refused.
+Records have no key unless --key-json, --key-separator or --key-regex extracts one. The value is the
+line without its line ending (LF or CRLF); with --key-separator, it is the text after the separator.
+A leading byte-order mark is skipped, and UTF-16 is refused.
 
-It is acknowledged when it is on the disks of a quorum (topic setting flush=quorum); there is no option to ask for less.
-A line that is no record, or one larger than the topic takes, is rejected with its number. By default that stops the
-command, and nothing behind that line is produced; --on-error skip goes on with the next line. In both cases it exits
-with 6. Should only the broker find a record too large (the topic's settings have just changed, or it stores records
-with another compression), lines behind it may be on their way: they are stored, and the line after them is where to go
-on.
+A record is acknowledged once a quorum has it on disk (topic setting flush=quorum). An invalid or
+oversized line is rejected and its number reported. By default the command stops at that line;
+--on-error skip continues. Both exit with code 6. If only the broker finds a record too large (the
+topic's settings just changed, or it recompresses batches), later lines that are already in flight
+are stored.
 
-However it ends, it says how many records are stored and, if there is more input, from which line to go on: repeat the
-command with --from-line.`
+On exit, the command reports how many records were stored and, if input remains, the --from-line
+value to resume with.`
 
 const produceExample = `  echo 'hello' | flotilla produce greetings
   flotilla produce flights --file flights.ndjson.gz --key-json origin --compression zstd
@@ -76,7 +73,7 @@ const produceExample = `  echo 'hello' | flotilla produce greetings
   flotilla produce access --file access.log --from-line 120001
   tail -F app.log | flotilla produce logs --linger 100ms`
 
-const lingerHelp = "wait this long for more records to fill a batch; with the default, not while nothing is in flight"
+const lingerHelp = "time to wait for a batch to fill; by default there is no wait while nothing is in flight"
 
 func (a *app) produceCommand() *cobra.Command {
 	var o produceOptions
@@ -94,23 +91,25 @@ func (a *app) produceCommand() *cobra.Command {
 	fs := cmd.Flags()
 	fs.StringVarP(&o.file, "file", "f", "", "read this file; empty or -: standard input")
 	fs.StringVar(&o.key.jsonField, "key-json", "", "the key is this field of the line's JSON object; nested fields as a.b")
-	fs.StringVar(&o.key.separator, "key-separator", "", `the key is what stands before the first of these (\t and \xHH
-understood)`)
+	fs.StringVar(&o.key.separator, "key-separator", "",
+		"use the text before this separator as the key; \\t and \\xHH escapes are supported")
 	fs.StringVar(&o.key.regex, "key-regex", "",
-		"the key is the first group, or else the whole, of what this regular expression matches")
-	fs.BoolVar(&o.emptyAsNull, "empty-as-null", false, "an empty value becomes null, which is a tombstone")
+		"use the first capture group of this regular expression as the key, or the whole match if it has none")
+	fs.BoolVar(&o.emptyAsNull, "empty-as-null", false, "produce empty values as null (tombstones)")
 	fs.StringArrayVarP(&o.headers, "header", "H", nil, "add a header NAME=VALUE to every record; may be repeated")
 	fs.Int32VarP(&o.partition, "partition", "p", -1,
-		"produce to this partition; -1: by key as Kafka does, or spread if there is none")
+		"target partition; -1: hash the key as Kafka does, and spread records without a key")
 	fs.StringVarP(&o.compression, "compression", "z", compressionAuto,
 		"none, gzip, snappy, lz4 or zstd; auto: lz4 for batches that it makes smaller by a third")
 	fs.DurationVar(&o.linger, "linger", client.DefaultLinger, lingerHelp)
 	fs.Var(&o.batch, "batch-bytes", "size at which a batch is sent")
 	fs.Var(&o.maxLine, "max-line-bytes", "reject longer lines")
-	fs.IntVar(&o.fromLine, "from-line", 1, "begin with this line, to go on where an earlier run ended")
-	fs.StringVar(&o.onError, "on-error", onErrorStop, "what to do about a rejected line: stop or skip")
-	fs.BoolVar(&o.idempotence, "idempotence", true, "make retries store no record twice")
-	fs.DurationVar(&o.deliveryTimeout, "delivery-timeout", 2*time.Minute, "give a record up after this long")
+	fs.IntVar(&o.fromLine, "from-line", 1, "line number to start at, to resume an earlier run")
+	fs.StringVar(&o.onError, "on-error", onErrorStop, "action on a rejected line: stop or skip")
+	fs.BoolVar(&o.idempotence, "idempotence", true,
+		"use an idempotent producer, so that retries do not create duplicates")
+	fs.DurationVar(&o.deliveryTimeout, "delivery-timeout", 2*time.Minute,
+		"delivery timeout for a record, including retries")
 	fs.BoolVar(&o.noProgress, "no-progress", false, "no progress bar, even on a terminal")
 	return cmd
 }
@@ -139,10 +138,10 @@ func (s *produceSummary) writeRest(w io.Writer) {
 		fmt.Fprintf(w, "%s not stored\n", count64(s.Failed, "record"))
 	}
 	if s.Unknown > 0 {
-		fmt.Fprintf(w, "%s may be stored or not\n", count64(s.Unknown, "record"))
+		fmt.Fprintf(w, "%s with unknown outcome\n", count64(s.Unknown, "record"))
 	}
 	if s.NextLine > 0 {
-		fmt.Fprintf(w, "to go on, repeat with --from-line %d\n", s.NextLine)
+		fmt.Fprintf(w, "to resume, repeat with --from-line %d\n", s.NextLine)
 	}
 	if s.StoredBeyond > 0 {
 		fmt.Fprintf(w, "that stores %s a second time\n", count64(s.StoredBeyond, "record"))
@@ -308,7 +307,7 @@ func limitRecords(toRecord makeRecord, maxBytes int, c record.Compression) makeR
 		}
 		batch, err := b.Build()
 		if err == nil && len(batch) > maxBytes {
-			err = fmt.Errorf("the record needs %d bytes, and the topic takes %d (max.message.bytes)", len(batch), maxBytes)
+			err = fmt.Errorf("the record needs %d bytes, and the topic allows %d (max.message.bytes)", len(batch), maxBytes)
 		}
 		return r, err
 	}

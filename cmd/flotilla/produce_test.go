@@ -89,10 +89,10 @@ func testRefusedLine(t *inputTest) {
 	t.topic("refused", "max.message.bytes=2000")
 	input := "a\nb\n" + lineOf("x", 2000) + "\nd\ne\n"
 	got := t.produce(exitBadData, produceSummary{Topic: "refused", Records: 2, Rejected: 1, NextLine: 3}, input)
-	t.says(got, "line 3: the record needs 207", "takes 2000 (max.message.bytes)", "nothing from it on was produced")
+	t.says(got, "line 3: the record needs 207", "allows 2000 (max.message.bytes)", "nothing from it on was produced")
 	t.stored("refused", "=a =b ")
 	if got := t.cli(input, "produce", "refused", "--from-line", "4"); got.code != exitOK ||
-		strings.Contains(got.stdout, "to go on") {
+		strings.Contains(got.stdout, "to resume") {
 		t.Errorf("%+v", got)
 	}
 	t.stored("refused", "=a =b =d =e ")
@@ -100,7 +100,7 @@ func testRefusedLine(t *inputTest) {
 	t.says(got, "line 3: the record needs")
 	got = t.cli(input, "produce", "refused")
 	if !strings.Contains(got.stdout, "produced 2 records") ||
-		!strings.Contains(got.stdout, "to go on, repeat with --from-line 3\n") {
+		!strings.Contains(got.stdout, "to resume, repeat with --from-line 3\n") {
 		t.Errorf("%+v", got)
 	}
 	// The largest record that fits, and one byte more: 61 bytes of header and 9 around the value.
@@ -134,7 +134,7 @@ func testRefusedWhileWaiting(t *inputTest) {
 	var stdout, stderr bytes.Buffer
 	code := run(ctx, []string{"produce", "keyed", "--brokers", t.brokers},
 		io.MultiReader(strings.NewReader("no key\n"), silence), &stdout, &stderr)
-	if code != exitBadData || !strings.Contains(stdout.String(), "to go on, repeat with --from-line 2\n") {
+	if code != exitBadData || !strings.Contains(stdout.String(), "to resume, repeat with --from-line 2\n") {
 		t.Errorf("exit code %d, %s%s", code, stdout.String(), stderr.String())
 	}
 }
@@ -194,7 +194,7 @@ func testInterrupted(t *inputTest) {
 	}
 	interrupt()
 	if got := <-code; got != exitInterrupted || !strings.Contains(stdout.String(), "produced 2 records") ||
-		!strings.Contains(stdout.String(), "to go on, repeat with --from-line 3\n") {
+		!strings.Contains(stdout.String(), "to resume, repeat with --from-line 3\n") {
 		t.Errorf("exit code %d, %s%s", got, stdout.String(), stderr.String())
 	}
 }

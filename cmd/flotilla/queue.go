@@ -25,12 +25,12 @@ import (
 func (a *app) queueCommand() *cobra.Command {
 	return groupOf(&cobra.Command{
 		Use:   "queue",
-		Short: "Give work to workers: send messages, receive each of them once, look at what waits",
-		Long: `Give work to workers. A queue is a topic whose records are handed out one by one, each to one worker at a time,
-until the worker says that the work is done. What is not done in time is handed out again.
+		Short: "Manage queues, and send and receive messages",
+		Long: `A queue is a topic whose records are delivered as messages, each to one worker at a time. A message
+that is not acknowledged in time is redelivered.
 
-All commands for topics work with queues, too: 'flotilla topic alter' changes their settings, 'flotilla topic delete'
-deletes them, and 'flotilla consume' reads all messages, also those that are done.`,
+Topic commands also work on queues: 'flotilla topic alter' changes settings, 'flotilla topic delete'
+deletes a queue, and 'flotilla consume' reads all retained messages, including acknowledged ones.`,
 		Example: `  flotilla queue create mails
   echo '{"to":"ada"}' | flotilla queue send mails
   flotilla queue receive mails -- ./send-mail`,
@@ -50,12 +50,12 @@ func (a *app) queueCreateCommand() *cobra.Command {
 	var dead string
 	cmd := &cobra.Command{
 		Use:   "create QUEUE",
-		Short: "Create a queue, and one for its dead letters",
-		Long: `Create a queue, and one for its dead letters: messages that a worker rejects, that expire, or that were handed
-out --max-deliveries times without being accepted. It is called QUEUE.dead unless --dead-letter names another one; with
---dead-letter none there is none, and messages are handed out until they are accepted.
+		Short: "Create a queue and its dead-letter queue",
+		Long: `Create a queue and its dead-letter queue, which receives messages that are rejected, expire, or
+reach --max-deliveries. The dead-letter queue is QUEUE.dead unless --dead-letter is set. With
+'--dead-letter none', messages are redelivered until they are accepted.
 
-A topic that is there already becomes a queue with 'flotilla topic alter TOPIC --set queue=true'.`,
+To turn an existing topic into a queue, run 'flotilla topic alter TOPIC --set queue=true'.`,
 		Example: `  flotilla queue create mails
   flotilla queue create videos --lock 10m --max-deliveries 3 --partitions 6
   flotilla queue create payments --dead-letter failures
@@ -81,12 +81,14 @@ A topic that is there already becomes a queue with 'flotilla topic alter TOPIC -
 	}
 	fs := cmd.Flags()
 	fs.Int32Var(&spec.Partitions, "partitions", 0,
-		"number of partitions, over which the work of the brokers is spread; 0: the cluster's default")
-	fs.Int32Var(&spec.ReplicationFactor, "replication-factor", 0, "replicas of each partition; 0: the cluster's default")
-	fs.DurationVar(&lock, "lock", 30*time.Second, "for how long a worker has a message for itself, unless it extends that")
-	fs.IntVar(&deliveries, "max-deliveries", 5, "after so many a message is a dead letter")
-	fs.StringVar(&dead, "dead-letter", "", "queue for dead letters; empty: QUEUE"+deadSuffix+", none: none")
-	fs.StringArrayVar(&settings, "set", nil, "a topic setting KEY=VALUE; may be repeated")
+		"number of partitions; 0: the cluster default")
+	fs.Int32Var(&spec.ReplicationFactor, "replication-factor", 0,
+		"number of replicas per partition; 0: the cluster default")
+	fs.DurationVar(&lock, "lock", 30*time.Second,
+		"lock duration (visibility timeout) of a delivered message; workers can extend it")
+	fs.IntVar(&deliveries, "max-deliveries", 5, "delivery attempts before a message is dead-lettered")
+	fs.StringVar(&dead, "dead-letter", "", "dead-letter queue; empty: QUEUE"+deadSuffix+"; none: disabled")
+	fs.StringArrayVar(&settings, "set", nil, "topic setting KEY=VALUE; may be repeated")
 	return cmd
 }
 
@@ -132,9 +134,10 @@ func (a *app) queueSendCommand() *cobra.Command {
 	var priority int
 	cmd := &cobra.Command{
 		Use:   "send QUEUE [MESSAGE...]",
-		Short: "Send messages: the arguments, or the lines of standard input",
-		Long: `Send messages: the arguments, or, without any, the lines of standard input. When the command ends well, they
-are on the disks of a quorum. 'flotilla produce' does the same, and has more options for large inputs.`,
+		Short: "Send messages from arguments or standard input",
+		Long: `Send each argument as a message, or each line of standard input if there are no messages in the
+arguments. On success, a quorum has the messages on disk. 'flotilla produce' has more options for
+large inputs.`,
 		Example: `  echo '{"to":"ada"}' | flotilla queue send mails
   flotilla queue send mails '{"to":"ada"}' '{"to":"bob"}' --header source=signup
   flotilla queue send mails '{"to":"ada"}' --delay 24h
@@ -155,7 +158,7 @@ are on the disks of a quorum. 'flotilla produce' does the same, and has more opt
 				set(client.Priority(priority))
 			}
 			if len(args) == 1 && key != "" {
-				return usageErrorf("--key goes with messages as arguments; for lines, 'flotilla produce' takes keys out of them")
+				return usageErrorf("--key requires messages as arguments; use 'flotilla produce' to extract keys from lines")
 			}
 			if len(args) == 1 {
 				return a.runProduce(cmd.Context(), args[0], produceOptions{
@@ -170,10 +173,11 @@ are on the disks of a quorum. 'flotilla produce' does the same, and has more opt
 	fs := cmd.Flags()
 	fs.StringVarP(&key, "key", "k", "", "the key of all messages; those with the same key are in one partition")
 	fs.StringArrayVarP(&headers, "header", "H", nil, "add a header NAME=VALUE to every message; may be repeated")
-	fs.DurationVar(&delay, "delay", 0, "workers get the messages so long after the start of this command")
+	fs.DurationVar(&delay, "delay", 0, "delivery delay, measured from the start of this command")
 	fs.DurationVar(&expire, "expire", 0,
-		"nobody needs the messages so long after the start of this command; 0: as the queue says")
-	fs.IntVar(&priority, "priority", record.PriorityDefault, "0 to 31; higher ones go first, in a queue with priorities")
+		"time to live, measured from the start of this command; 0: the queue's setting")
+	fs.IntVar(&priority, "priority", record.PriorityDefault,
+		"priority from 0 to 31, highest first; requires queue.priorities=true")
 	return cmd
 }
 
@@ -221,16 +225,18 @@ type receiveOptions struct {
 	matching     bool
 }
 
-const receiveLong = `Receive messages, until Ctrl-C. Each is printed and then accepted: nobody gets it again.
+const receiveLong = `Receive messages until Ctrl-C. Each message is printed and then accepted (acknowledged).
 
-With a PROGRAM, that is run for each message, several at a time, with the value on its standard input, and in its
-environment MESSAGE_KEY, MESSAGE_PARTITION, MESSAGE_OFFSET and MESSAGE_DELIVERIES. (A key with a zero byte is left out:
-no environment can have it.) If the program exits with 0 the message is accepted, with 100 it is rejected and becomes a
-dead letter, and otherwise it is tried again after a pause. However long it runs, nobody else gets the message
-meanwhile. What the program prints is the reply, if the message came from 'flotilla queue request' or client.Requester.
-After SIGTERM the command waits for the programs that run; Ctrl-C at a terminal reaches them, too.
+If PROGRAM is given, it runs once per message, several at a time. It gets the value on standard
+input, and MESSAGE_KEY, MESSAGE_PARTITION, MESSAGE_OFFSET and MESSAGE_DELIVERIES in its environment.
+A key that contains a NUL byte is omitted. Exit code 0 accepts the message, 100 rejects it to the
+dead-letter queue, and any other code retries it after a backoff. The lock is extended while the
+program runs.
 
---format understands the same as 'flotilla consume --format'.`
+If the message came from 'flotilla queue request' or client.Requester, the program's output is the
+reply. On SIGTERM the command waits for running programs; Ctrl-C in a terminal also interrupts them.
+
+--format accepts the placeholders of 'flotilla consume --format'.`
 
 func (a *app) queueReceiveCommand() *cobra.Command {
 	var o receiveOptions
@@ -255,20 +261,22 @@ func (a *app) queueReceiveCommand() *cobra.Command {
 				return a.receive(cmd.Context(), args[0], o)
 			}
 			if o.count > 0 || o.wait > 0 || o.format != "" {
-				return usageErrorf("--count, --wait and --format do not go with a program")
+				return usageErrorf("--count, --wait and --format cannot be used with a program")
 			}
 			return a.work(cmd.Context(), args[0], args[1:], o)
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&o.subscription, "subscription", "", "receive as this subscription, which gets all messages for itself")
-	fs.DurationVar(&o.lock, "lock", 30*time.Second, "how long after this command has died others get its messages")
-	fs.IntVarP(&o.count, "count", "n", 0, "stop after so many messages; 0: never")
-	fs.DurationVar(&o.wait, "wait", 0, "stop when no message has come for so long; 0: never")
+	fs.StringVar(&o.subscription, "subscription", "",
+		"subscription to receive from; each subscription gets every message")
+	fs.DurationVar(&o.lock, "lock", 30*time.Second,
+		"lock duration: messages are redelivered this long after the command dies")
+	fs.IntVarP(&o.count, "count", "n", 0, "stop after this many messages; 0: never")
+	fs.DurationVar(&o.wait, "wait", 0, "stop after this long without a message; 0: never")
 	fs.StringVarP(&o.format, "format", "f", "", "format string for each message")
-	fs.IntVar(&o.concurrency, "concurrency", 1, "with a program: how many run at the same time")
+	fs.IntVar(&o.concurrency, "concurrency", 1, "with a program: number of concurrent runs")
 	fs.BoolVar(&o.matching, "matching", false,
-		"with a program: QUEUE is a regular expression for the whole names of queues, also of those that are created later")
+		"with a program: treat QUEUE as a regular expression that matches whole queue names, including future queues")
 	return cmd
 }
 
@@ -416,7 +424,7 @@ func (a *app) work(ctx context.Context, queue string, program []string, o receiv
 func (a *app) queueListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
-		Short:   "List queues, and count their messages",
+		Short:   "List queues with message counts",
 		Example: "  flotilla queue list\n  flotilla queue list -o json | jq '.[] | select(.ready > 1000)'",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -460,7 +468,7 @@ func (a *app) queueStatsCommand() *cobra.Command {
 	var subscription string
 	cmd := &cobra.Command{
 		Use:     "stats QUEUE",
-		Short:   "Count the messages of a queue",
+		Short:   "Show the message counts of a queue",
 		Example: "  flotilla queue stats mails\n  flotilla queue stats mails -o json | jq .ready",
 		Args:    exactArgs("QUEUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -477,7 +485,7 @@ func (a *app) queueStatsCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&subscription, "subscription", "", "of this subscription")
+	cmd.Flags().StringVar(&subscription, "subscription", "", "subscription name")
 	return cmd
 }
 
@@ -486,7 +494,7 @@ func (a *app) queuePeekCommand() *cobra.Command {
 	var n int
 	cmd := &cobra.Command{
 		Use:         "peek QUEUE",
-		Short:       "Print messages that are not settled, without receiving them",
+		Short:       "Print unacknowledged messages without receiving them",
 		Example:     "  flotilla queue peek mails\n  flotilla queue peek mails.dead --format '%h %s\\n'",
 		Args:        exactArgs("QUEUE"),
 		Annotations: map[string]string{annotationFormats: outputRaw},
@@ -513,9 +521,9 @@ func (a *app) queuePeekCommand() *cobra.Command {
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&subscription, "subscription", "", "of this subscription")
-	fs.StringVarP(&format, "format", "f", "", "format string for each message, as of 'flotilla consume'")
-	fs.IntVarP(&n, "count", "n", 10, "how many, from 1 to 1000")
+	fs.StringVar(&subscription, "subscription", "", "subscription name")
+	fs.StringVarP(&format, "format", "f", "", "format string for each message, as in 'flotilla consume'")
+	fs.IntVarP(&n, "count", "n", 10, "number of messages, from 1 to 1000")
 	return cmd
 }
 
@@ -524,14 +532,14 @@ func (a *app) queuePurgeCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "purge QUEUE",
-		Short: "End all messages that are in a queue",
-		Long: `End all messages that are in a queue now, also those that workers have: nobody gets them again. They stay in
-the log for as long as the topic's retention says, and 'flotilla consume' can read them. On a terminal it asks,
-elsewhere it needs --yes.`,
+		Short: "Purge all messages from a queue",
+		Long: `Purge all current messages from a queue, including those in flight. They are not delivered again,
+but 'flotilla consume' can read them until retention deletes them. Confirm at the prompt, or pass
+--yes.`,
 		Example: "  flotilla queue purge mails --yes",
 		Args:    exactArgs("QUEUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := a.confirm(cmd.Context(), yes, "end all messages of queue "+args[0]); err != nil {
+			if err := a.confirm(cmd.Context(), yes, "purge all messages of queue "+args[0]); err != nil {
 				return err
 			}
 			return a.withQueue(cmd.Context(), args[0], subscription, func(q *client.Queue) error {
@@ -555,7 +563,7 @@ elsewhere it needs --yes.`,
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&subscription, "subscription", "", "for this subscription only")
-	fs.BoolVarP(&yes, "yes", "y", false, "do not ask")
+	fs.BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	fs.StringVar(&id, "id", "", "idempotency key (up to 128 bytes): repeating a purge with it keeps later messages")
 	cliOnly(cmd, "id")
 	cliOnly(cmd, "yes")
@@ -566,13 +574,13 @@ func (a *app) queueRedriveCommand() *cobra.Command {
 	var allowed []string
 	cmd := &cobra.Command{
 		Use:   "redrive QUEUE",
-		Short: "Send dead letters back to the queues that they come from",
-		Long: `Send the messages of a dead-letter queue back to the queues that they come from, as new messages. If the
-command is interrupted, a few of them may be in both queues.
+		Short: "Move dead letters back to their source queues",
+		Long: `Move the messages of a dead-letter queue back to their source queues, as new messages. If the
+command is interrupted, a few messages may be in both queues.
 
-Whoever may write to the dead-letter queue can make up where a message comes from. So messages go only to queues whose
-setting queue.dead.letter.topic names it, and to the topics of --allow. The dead letters of a subscription that has a
-dead-letter topic of its own need --allow.`,
+Anyone who can write to the dead-letter queue can forge a message's source. Messages therefore go
+only to queues whose queue.dead.letter.topic names this queue, and to topics in --allow. A
+subscription with its own dead-letter topic requires --allow.`,
 		Example: "  flotilla queue redrive mails.dead",
 		Args:    exactArgs("QUEUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -584,7 +592,8 @@ dead-letter topic of its own need --allow.`,
 			})
 		},
 	}
-	cmd.Flags().StringArrayVar(&allowed, "allow", nil, "send back to this topic, too; may be repeated")
+	cmd.Flags().StringArrayVar(&allowed, "allow", nil,
+		"additional topic that messages can be redriven to; may be repeated")
 	cliOnly(cmd, "allow")
 	return cmd
 }
@@ -595,8 +604,9 @@ func (a *app) queueRequestCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "request QUEUE MESSAGE",
 		Short: "Send a message, wait for a worker's reply, and print it",
-		Long: `Send a message, wait for a worker's reply, and print it. Workers reply by client.Message.Reply, or are programs
-of 'flotilla queue receive'. When nobody has replied in time, the message expires.`,
+		Long: `Send a message, wait for a worker's reply, and print it. Workers reply with client.Message.Reply, or
+with the output of a program run by 'flotilla queue receive'. The message expires if no reply
+arrives in time.`,
 		Example: `  flotilla queue receive sums -- bc &
   flotilla queue request sums '6*7'`,
 		Args:        exactArgs("QUEUE", "MESSAGE"),
@@ -624,8 +634,8 @@ of 'flotilla queue receive'. When nobody has replied in time, the message expire
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&replies, "replies", "replies",
-		"topic for replies, which all that ask may share; it is created if there is none")
-	fs.DurationVar(&wait, "wait", time.Minute, "for the reply")
+		"reply topic, created on demand; requesters can share it")
+	fs.DurationVar(&wait, "wait", time.Minute, "time to wait for the reply")
 	return cmd
 }
 
@@ -634,16 +644,17 @@ func (a *app) queueSubscribeCommand() *cobra.Command {
 	var set, unset []string
 	cmd := &cobra.Command{
 		Use:   "subscribe QUEUE SUBSCRIPTION",
-		Short: "Say what a subscription gets, and how",
-		Long: `Say what a subscription gets, and how. Each subscription gets all messages for itself, or those that match its
-filter, from the oldest that is kept. 'flotilla queue receive --subscription' receives them.
+		Short: "Create or configure a subscription",
+		Long: `Create or configure a subscription. Each subscription independently receives every message that
+matches its filter, starting at the oldest retained message. Receive with 'flotilla queue receive
+--subscription'.
 
-A filter is about the headers of messages, in the language of Google Pub/Sub: attributes:NAME, attributes.NAME =
-"VALUE", !=, hasPrefix(attributes.NAME, "VALUE"), AND, OR, NOT and parentheses. What does not match is settled for the
-subscription.
+Filters match message headers and use the Google Pub/Sub syntax: attributes:NAME, attributes.NAME =
+"VALUE", !=, hasPrefix(attributes.NAME, "VALUE"), AND, OR, NOT and parentheses. Messages that do not
+match are acknowledged automatically for that subscription.
 
-Settings are those of topics that begin with queue. ('flotilla topic describe QUEUE' lists them). What a subscription
-does not set is as its topic says. It has the same settings in all queues.`,
+A subscription can override the topic's queue.* settings (see 'flotilla topic describe QUEUE').
+Overrides belong to the subscription name and apply in all queues.`,
 		Example: `  flotilla queue subscribe orders billing --filter 'attributes.country = "de" AND NOT attributes:test'
   flotilla queue subscribe orders billing --set queue.lock.ms=600000
   flotilla queue receive orders --subscription billing`,
@@ -673,18 +684,19 @@ does not set is as its topic says. It has the same settings in all queues.`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&filter, "filter", "", "which messages the subscription gets, by their headers; empty: all")
-	fs.StringArrayVar(&set, "set", nil, "a setting KEY=VALUE; may be repeated")
-	fs.StringArrayVar(&unset, "unset", nil, "a setting that is to be the topic's again; may be repeated")
+	fs.StringVar(&filter, "filter", "", "filter expression on message headers; empty: all messages")
+	fs.StringArrayVar(&set, "set", nil, "setting KEY=VALUE; may be repeated")
+	fs.StringArrayVar(&unset, "unset", nil, "setting KEY to reset to the topic's value; may be repeated")
 	return cmd
 }
 
 func (a *app) queueSubscriptionsCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "subscriptions QUEUE",
-		Short: "List the subscriptions of a queue, and count their messages",
-		Long: `List the subscriptions that have begun or are in subscriptions.only, and count their messages. A queue keeps
-what any of them has not settled: if it grows, look here for one that nobody uses any more.`,
+		Short: "List the subscriptions of a queue with message counts",
+		Long: `List the subscriptions that have started or are named in subscriptions.only, with message counts. A
+queue retains a message until every subscription has acknowledged it. If a queue keeps growing, look
+for an unused subscription.`,
 		Example: "  flotilla queue subscriptions orders",
 		Args:    exactArgs("QUEUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -726,7 +738,7 @@ func requireSubscription(ctx context.Context, q *client.Queue, queue, name strin
 		return err
 	}
 	return withCode(exitNotFound, fmt.Errorf(
-		"nobody has received from %s as subscription %q: see 'flotilla queue subscriptions %[1]s'", queue, name))
+		"queue %s has no active subscription %q: see 'flotilla queue subscriptions %[1]s'", queue, name))
 }
 
 func (a *app) queueDropCommand() *cobra.Command {
@@ -734,8 +746,8 @@ func (a *app) queueDropCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drop QUEUE SUBSCRIPTION",
 		Short: "Remove a subscription",
-		Long: `Remove a subscription. Messages are kept until all subscriptions have settled them, so one that nobody uses any
-more must go. On a terminal it asks, elsewhere it needs --yes.`,
+		Long: `Remove a subscription. An unused subscription prevents retention from deleting its unacknowledged
+messages. Confirm at the prompt, or pass --yes.`,
 		Example: "  flotilla queue drop orders billing --yes",
 		Args:    exactArgs("QUEUE", "SUBSCRIPTION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -755,7 +767,7 @@ more must go. On a terminal it asks, elsewhere it needs --yes.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	cliOnly(cmd, "yes")
 	return cmd
 }

@@ -26,10 +26,10 @@ type quotaEntity struct{ principal, clientID, address string }
 func (e *quotaEntity) register(fs *pflag.FlagSet) {
 	fs.SortFlags = false
 	fs.StringVar(&e.principal, "principal", "",
-		"for all clients of a user: User:alice; User:* for each user who has no quota of his own")
+		"user, such as User:alice; User:* for the per-user default")
 	fs.StringVar(&e.clientID, "client-id", "",
-		"for clients that call themselves so; * for each that has no quota of its own")
-	fs.StringVar(&e.address, "address", "", "for connections from an address; * for each that has no quota of its own")
+		"client ID; * for the per-client default")
+	fs.StringVar(&e.address, "address", "", "client IP address; * for the per-address default")
 }
 
 func (e *quotaEntity) quota(cmd *cobra.Command) (client.Quota, error) {
@@ -48,12 +48,13 @@ func (e *quotaEntity) quota(cmd *cobra.Command) (client.Quota, error) {
 func (a *app) quotaCommand() *cobra.Command {
 	return groupOf(&cobra.Command{
 		Use:   "quota",
-		Short: "Manage how much clients may use",
-		Long: `Manage how much clients may use of each broker, by Kafka's quotas. Whoever uses more is told to wait, and
-nothing is taken from him until then.
+		Short: "Manage client quotas",
+		Long: `Manage Kafka-style client quotas, which apply per broker. A client that exceeds its quota is
+throttled.
 
-Of several quotas that match a client, the first one of these counts: user and client ID, user and each client ID, user,
-each user and client ID, each user and each client ID, each user, client ID, each client ID.`,
+The first matching quota applies, in this order: user and client ID; user and default client ID;
+user; default user and client ID; default user and default client ID; default user; client ID;
+default client ID.`,
 		Example: `  flotilla quota set --principal User:alice --produce-bytes 10MiB --fetch-bytes 50MiB
   flotilla quota set --principal 'User:*' --mutations 5
   flotilla quota list`,
@@ -96,8 +97,8 @@ func (a *app) quotaSetCommand() *cobra.Command {
 	var requests, mutations, connections float64
 	cmd := &cobra.Command{
 		Use:   "set",
-		Short: "Set limits",
-		Long:  "Set limits, which count for each broker by itself. Other limits of the same clients stay as they are.",
+		Short: "Set quota limits",
+		Long:  "Set per-broker quota limits. Limits that are not specified keep their values.",
 		Example: `  flotilla quota set --principal User:alice --client-id import --produce-bytes 1MiB
   flotilla quota set --address '*' --connections 20`,
 		Args: noArgs,
@@ -130,7 +131,7 @@ func (a *app) quotaSetCommand() *cobra.Command {
 	fs.Var(&produce, "produce-bytes", "bytes written per second (producer_byte_rate)")
 	fs.Var(&fetch, "fetch-bytes", "bytes read per second (consumer_byte_rate)")
 	fs.Float64Var(&requests, "request-percentage", 0,
-		"time for requests, in percent of one processor (request_percentage)")
+		"request time as a percentage of one CPU (request_percentage)")
 	fs.Float64Var(&mutations, "mutations", 0, "partitions created and deleted per second (controller_mutation_rate)")
 	fs.Float64Var(&connections, "connections", 0,
 		"new connections per second, only with --address (connection_creation_rate)")
@@ -141,7 +142,7 @@ func (a *app) quotaRemoveCommand() *cobra.Command {
 	var e quotaEntity
 	cmd := &cobra.Command{
 		Use:   "remove [LIMIT...]",
-		Short: "Remove limits, or all of them",
+		Short: "Remove some or all limits of a quota",
 		Example: "  flotilla quota remove --principal User:alice\n  flotilla quota remove --principal User:alice " +
 			"producer_byte_rate",
 		RunE: func(cmd *cobra.Command, limits []string) error {
@@ -169,7 +170,7 @@ func (a *app) quotaRemoveCommand() *cobra.Command {
 					return admin.AlterQuota(cmd.Context(), q, limits...)
 				}
 				return withCode(exitNotFound,
-					fmt.Errorf("there is no such quota: 'flotilla quota list' shows those that there are"))
+					fmt.Errorf("there is no such quota: see 'flotilla quota list'"))
 			})
 		},
 	}

@@ -15,11 +15,11 @@ import (
 func (a *app) topicReassignCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "reassign [TOPIC/PARTITION=BROKER,... | TOPIC/PARTITION=cancel]...",
-		Short: "Move replicas to the brokers named, or list such moves",
-		Long: `Move the replicas of partitions to the brokers named, of which the first is to be the preferred leader; there
-may be more or fewer than before. The cluster takes note and moves them at its own pace; without arguments, the moves
-that have not ended are listed. 'cancel' goes back to where the replicas were. Rebalances that the cluster begins by
-itself leave these partitions alone; 'flotilla cluster rebalance' does not.`,
+		Short: "Reassign partition replicas, or list reassignments",
+		Long: `Reassign partitions to the given brokers. The first broker becomes the preferred leader, and the
+number of replicas can change. Replicas move in the background. Without arguments, the command lists
+reassignments in progress. 'cancel' restores the previous assignment. Automatic rebalancing skips
+reassigned partitions; 'flotilla cluster rebalance' does not.`,
 		Example: `  flotilla topic reassign orders/0=4,5,6 orders/1=5,6,4
   flotilla topic reassign
   flotilla topic reassign orders/0=cancel`,
@@ -68,7 +68,7 @@ func (a *app) reportReassigned(targets []client.PartitionTarget, errs []error) e
 				fmt.Fprintf(w, "%s/%d\n", p.Topic, p.Partition)
 			}
 		}
-		fmt.Fprintf(w, "%s; 'flotilla topic reassign' lists what is under way\n", count(len(taken), "partition"))
+		fmt.Fprintf(w, "%s; 'flotilla topic reassign' shows the progress\n", count(len(taken), "partition"))
 	}))
 }
 
@@ -108,7 +108,7 @@ func parseBrokers(list string) ([]int32, error) {
 	for _, s := range strings.Split(list, ",") {
 		id, err := strconv.ParseInt(strings.TrimSpace(s), 10, 32)
 		if err != nil || id < 0 {
-			return nil, fmt.Errorf("%q is not a broker's number", s)
+			return nil, fmt.Errorf("%q is not a broker ID", s)
 		}
 		out = append(out, int32(id))
 	}
@@ -145,7 +145,7 @@ func writeMoves(w io.Writer, moves []reassignmentJSON) {
 		return
 	}
 	for _, m := range moves {
-		fmt.Fprintf(w, "%s/%d: replicas on %v, to come on %v, to go from %v\n", m.Topic, m.Partition, m.Replicas,
+		fmt.Fprintf(w, "%s/%d: replicas on %v, adding %v, removing %v\n", m.Topic, m.Partition, m.Replicas,
 			m.Adding, m.Removing)
 	}
 }

@@ -29,7 +29,8 @@ func TestWriteMoves(t *testing.T) {
 	writeMoves(&b,
 		[]reassignmentJSON{{Topic: "orders", Partition: 3, Replicas: []int32{4, 1}, Adding: []int32{4},
 			Removing: []int32{1}}})
-	if want := "no partition is being reassigned\norders/3: replicas on [4 1], to come on [4], to go from [1]\n"; b.String() != want {
+	want := "no partition is being reassigned\norders/3: replicas on [4 1], adding [4], removing [1]\n"
+	if b.String() != want {
 		t.Errorf("%q", b.String())
 	}
 }

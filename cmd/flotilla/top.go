@@ -23,9 +23,9 @@ func (a *app) topCommand() *cobra.Command {
 	var rows int
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Show what the cluster does, live",
-		Long: `Show what the cluster does, live, until Ctrl-C: what comes and goes, the busiest topics, and the groups that
-are furthest behind. Rates are means of 5 seconds. Where the output is no terminal, it is shown once.`,
+		Short: "Show live cluster activity",
+		Long: `Show throughput, the busiest topics and the groups with the highest lag, until Ctrl-C. Rates are
+5-second averages. If the output is not a terminal, one snapshot is printed.`,
 		Example: "  flotilla top\n  flotilla top --rows 30\n  flotilla top -o json | jq .groups",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -68,7 +68,7 @@ are furthest behind. Rates are means of 5 seconds. Where the output is no termin
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "how often to look")
+	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "refresh interval")
 	cmd.Flags().IntVar(&rows, "rows", 10, "how many topics and groups to show")
 	return cmd
 }
@@ -222,7 +222,7 @@ func first[T any](all map[string]*T, n int, order func(x, y *T) int) []T {
 func rate(n int64) string { return humanize.Bytes(uint64(max(0, n))) + "/s" }
 
 func (t *topJSON) write(w io.Writer) {
-	state := "all is well"
+	state := "healthy"
 	if !t.Cluster.healthy() {
 		state = "NOT HEALTHY, see 'flotilla cluster status'"
 	}
@@ -230,7 +230,7 @@ func (t *topJSON) write(w io.Writer) {
 		count(int(t.Cluster.Topics), "topic"), count(int(t.Cluster.Partitions), "partition"), state)
 	printf(w, "produced %s (%s records/s), consumed %s (%s records/s)\n", rate(t.ProducedBytes),
 		humanize.Comma(t.ProducedRecords), rate(t.ConsumedBytes), humanize.Comma(t.ConsumedRecords))
-	printf(w, "stored on a quorum within %v (99 %%), refused %d/s\n\n",
+	printf(w, "produce latency %v (99 %%), refused %d/s\n\n",
 		time.Duration(t.AppendTimeUs)*time.Microsecond, t.Refusals)
 	brokers := newTable("BROKER", "STATE", "LEADERS", "REPLICAS", "IN", "OUT", "DISK FREE")
 	for i, b := range t.Cluster.Brokers {

@@ -19,7 +19,7 @@ import (
 func (a *app) topicCommand() *cobra.Command {
 	return groupOf(&cobra.Command{
 		Use:     "topic",
-		Short:   "Create, look at, change and delete topics",
+		Short:   "Manage topics",
 		Example: "  flotilla topic create orders --partitions 12 --set retention.ms=604800000\n  flotilla topic describe orders",
 	}, a.topicCreateCommand(), a.topicListCommand(), a.topicDescribeCommand(), a.topicAlterCommand(),
 		a.topicDeleteCommand(), a.deleteRecordsCommand(),
@@ -33,12 +33,12 @@ func (a *app) topicCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create TOPIC",
 		Short: "Create a topic",
-		Long: `Create a topic and wait until its partitions have leaders. The command fails, with exit code 4, if some have
-none after some seconds: the topic is there then, and the message says why it cannot be used yet.
+		Long: `Create a topic and wait until its partitions have leaders. If some have no leader after a few
+seconds, the command reports why and exits with code 4; the topic still exists.
 
-Settings have Kafka's names: retention.ms, retention.bytes, segment.bytes, segment.ms, max.message.bytes,
-compression.type, message.timestamp.type, cleanup.policy; and flush, which is quorum or os. 'flotilla topic describe -o
-json' explains them.`,
+Settings use Kafka's names: retention.ms, retention.bytes, segment.bytes, segment.ms,
+max.message.bytes, compression.type, message.timestamp.type, cleanup.policy; and flush, which is
+quorum or os. 'flotilla topic describe -o json' explains them.`,
 		Example: `  flotilla topic create orders --partitions 12
   flotilla topic create customers --set cleanup.policy=compact
   flotilla topic create clicks --partitions 6 --replication-factor 3 --set retention.ms=86400000 --set flush=os`,
@@ -52,11 +52,12 @@ json' explains them.`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.Int32Var(&spec.Partitions, "partitions", 0, "number of partitions; 0: the cluster's default")
-	fs.Int32Var(&spec.ReplicationFactor, "replication-factor", 0, "replicas of each partition; 0: the cluster's default")
-	fs.StringArrayVar(&settings, "set", nil, "a setting KEY=VALUE; may be repeated")
-	fs.BoolVar(&spec.ValidateOnly, "validate-only", false, "check and place it, but create nothing")
-	fs.BoolVar(&ifNotExists, "if-not-exists", false, "do not fail if there is a topic of that name")
+	fs.Int32Var(&spec.Partitions, "partitions", 0, "number of partitions; 0: the cluster default")
+	fs.Int32Var(&spec.ReplicationFactor, "replication-factor", 0,
+		"number of replicas per partition; 0: the cluster default")
+	fs.StringArrayVar(&settings, "set", nil, "setting KEY=VALUE; may be repeated")
+	fs.BoolVar(&spec.ValidateOnly, "validate-only", false, "validate the request without creating the topic")
+	fs.BoolVar(&ifNotExists, "if-not-exists", false, "do not fail if the topic already exists")
 	return cmd
 }
 
@@ -96,7 +97,7 @@ func errLeaderless(t *client.TopicDescription) error {
 		if n++; n == 1 {
 			why := p.Problem
 			if why == "" {
-				why = "its replicas are electing one"
+				why = "leader election in progress"
 			}
 			first = fmt.Sprintf("%s/%d: %s", t.Topic, p.Partition, why)
 		}
@@ -131,7 +132,7 @@ func (a *app) topicListCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&internal, "internal", false, "also those that Flotilla keeps for itself")
+	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics")
 	return cmd
 }
 
@@ -178,11 +179,11 @@ func (a *app) topicAlterCommand() *cobra.Command {
 	var partitions int32
 	cmd := &cobra.Command{
 		Use:   "alter TOPIC",
-		Short: "Change a topic's settings, or give it more partitions",
-		Long: `Change a topic's settings, or give it more partitions.
+		Short: "Change a topic's settings or add partitions",
+		Long: `Change a topic's settings or add partitions.
 
-More partitions spread keys anew: records of a key that come afterwards may go to another partition than those before. A
-topic cannot get fewer partitions.`,
+Adding partitions changes the key mapping: new records may go to a different partition than earlier
+records with the same key. The number of partitions cannot be reduced.`,
 		Example: `  flotilla topic alter orders --set retention.ms=86400000 --unset retention.bytes
   flotilla topic alter orders --partitions 24`,
 		Args: exactArgs("TOPIC"),
@@ -198,9 +199,9 @@ topic cannot get fewer partitions.`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringArrayVar(&set, "set", nil, "a setting KEY=VALUE; may be repeated")
-	fs.StringArrayVar(&unset, "unset", nil, "a setting KEY that goes back to its default; may be repeated")
-	fs.Int32Var(&partitions, "partitions", 0, "new number of partitions, more than now")
+	fs.StringArrayVar(&set, "set", nil, "setting KEY=VALUE; may be repeated")
+	fs.StringArrayVar(&unset, "unset", nil, "setting KEY to reset to its default; may be repeated")
+	fs.Int32Var(&partitions, "partitions", 0, "new total number of partitions; can only increase")
 	cliOnly(cmd, "partitions")
 	return cmd
 }
@@ -246,8 +247,8 @@ func (a *app) topicDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete TOPIC",
 		Short: "Delete a topic with all its records",
-		Long: `Delete a topic with all its records, on all replicas. This cannot be undone: on a terminal it asks, elsewhere
-it needs --yes.`,
+		Long: `Delete a topic and all its records on all replicas. This cannot be undone. Confirm at the prompt, or
+pass --yes.`,
 		Example: "  flotilla topic delete orders\n  flotilla topic delete orders --yes",
 		Args:    exactArgs("TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -264,7 +265,7 @@ it needs --yes.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	cliOnly(cmd, "yes")
 	return cmd
 }
@@ -276,8 +277,8 @@ func (a *app) deleteRecordsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete-records TOPIC",
 		Short: "Delete the records of a partition below an offset",
-		Long: `Move the start of a partition's log up to an offset: what is below can no longer be read, and its space is
-given back as whole segments become unneeded. This cannot be undone: on a terminal it asks, elsewhere it needs --yes.`,
+		Long: `Advance the log start offset of a partition. Earlier records become unreadable, and disk space is
+freed in whole segments. This cannot be undone. Confirm at the prompt, or pass --yes.`,
 		Example: "  flotilla topic delete-records orders --partition 3 --before 120000 --yes",
 		Args:    exactArgs("TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -305,8 +306,8 @@ given back as whole segments become unneeded. This cannot be undone: on a termin
 	}
 	fs := cmd.Flags()
 	fs.Int32VarP(&partition, "partition", "p", -1, "the partition")
-	fs.Int64Var(&before, "before", 0, "records below this offset go; -1: all that are there now")
-	fs.BoolVarP(&yes, "yes", "y", false, "do not ask")
+	fs.Int64Var(&before, "before", 0, "delete records below this offset; -1: all current records")
+	fs.BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	cliOnly(cmd, "yes", "partition", "before")
 	return cmd
 }
@@ -318,7 +319,7 @@ func (a *app) confirm(ctx context.Context, yes bool, what string) error {
 	}
 	f, ok := a.stdin.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
-		return usageErrorf("to %s, say --yes", what)
+		return usageErrorf("to %s, pass --yes", what)
 	}
 	fmt.Fprintf(a.stderr, "Really %s? This cannot be undone. [y/N] ", what)
 	answer, err := readLine(ctx, a.stdin)

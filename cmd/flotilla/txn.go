@@ -12,7 +12,7 @@ import (
 func (a *app) txnCommand() *cobra.Command {
 	return groupOf(&cobra.Command{
 		Use:     "txn",
-		Short:   "Look at transactions, end one that holds up its readers",
+		Short:   "Inspect and abort transactions",
 		Example: "  flotilla txn list\n  flotilla txn abort copier-1",
 	}, a.txnListCommand(), a.txnDescribeCommand(), a.txnAbortCommand())
 }
@@ -42,7 +42,7 @@ func (a *app) txnListCommand() *cobra.Command {
 func (a *app) txnDescribeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "describe TRANSACTIONAL-ID",
-		Short:   "Show a transactional ID, its transaction, and where that writes to",
+		Short:   "Show the state and partitions of a transaction",
 		Example: "  flotilla txn describe copier-1",
 		Args:    exactArgs("TRANSACTIONAL-ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -63,8 +63,8 @@ func (a *app) txnAbortCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "abort TRANSACTIONAL-ID",
 		Short: "Abort a running transaction and fence its producer",
-		Long: `Abort a running transaction and fence its producer. There is seldom a need for it: a transaction that takes
-longer than its timeout is aborted anyway. On a terminal it asks, elsewhere it needs --yes.`,
+		Long: `Abort an open transaction and fence its producer. This is rarely needed, because transactions are
+aborted when they time out. Confirm at the prompt, or pass --yes.`,
 		Example: "  flotilla txn abort copier-1 --yes",
 		Args:    exactArgs("TRANSACTIONAL-ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -81,7 +81,7 @@ longer than its timeout is aborted anyway. On a terminal it asks, elsewhere it n
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	cliOnly(cmd, "yes")
 	return cmd
 }
@@ -129,7 +129,7 @@ func writeTransactions(w io.Writer, list []transactionJSON) {
 func writeTransaction(w io.Writer, d *transactionJSON) {
 	printf(w, "transactional ID %s, %s, producer %d with epoch %d, coordinator %s\n", d.TransactionalID, d.State,
 		d.ProducerID, d.ProducerEpoch, brokerName(d.Coordinator))
-	printf(w, "transactions may take %s; the present one began: %s\n", time.Duration(d.TimeoutMs)*time.Millisecond,
+	printf(w, "transaction timeout %s; current transaction started: %s\n", time.Duration(d.TimeoutMs)*time.Millisecond,
 		since(d.BeganMs))
 	printf(w, "partitions: %s\n", compactPartitions(d.Partitions))
 }

@@ -20,9 +20,9 @@ type userJSON struct {
 func (a *app) userCommand() *cobra.Command {
 	return groupOf(&cobra.Command{
 		Use:   "user",
-		Short: "Manage who may log in with a password",
-		Long: `Manage who may log in with a password, by SASL on the Kafka listeners (PLAIN, SCRAM-SHA-256, SCRAM-SHA-512) and
-with --user on the command line.`,
+		Short: "Manage users and passwords",
+		Long: `Manage users who authenticate with a password: through SASL on Kafka listeners (PLAIN,
+SCRAM-SHA-256, SCRAM-SHA-512), or with --user on the command line.`,
 		Example: "  flotilla user set alice < password.txt\n  flotilla user list\n  flotilla user delete alice",
 	}, a.userListCommand(), a.userSetCommand(), a.userDeleteCommand())
 }
@@ -30,7 +30,7 @@ with --user on the command line.`,
 func (a *app) userListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
-		Short:   "List users and how they may log in",
+		Short:   "List users and their authentication mechanisms",
 		Example: "  flotilla user list -o json",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -60,10 +60,11 @@ func (a *app) userSetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set NAME",
 		Short: "Create a user, or set its password",
-		Long: `Create a user, or set its password, which is the first line of standard input. There is no option for it: other
-users of the machine could see that. The brokers get what the password can be checked with, and not the password.
+		Long: `Create a user or change a password. The password is read from the first line of standard input, so
+that it does not appear in the process list. Brokers receive only derived credentials.
 
---secret-key prints what SDKs of AWS need for the SQS listener. It is made of the password and cannot be printed later.`,
+--secret-key prints AWS credentials for the SQS listener. They are derived from the password and
+cannot be retrieved later.`,
 		Example: "  flotilla user set alice < password.txt\n  openssl rand -base64 24 | tee alice.txt | flotilla user set alice",
 		Args:    exactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -88,7 +89,7 @@ users of the machine could see that. The brokers get what the password can be ch
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&key, "secret-key", false, "print the user's keys for SDKs of AWS")
+	cmd.Flags().BoolVar(&key, "secret-key", false, "print the user's AWS credentials for the SQS listener")
 	cliOnly(cmd, "secret-key")
 	return cmd
 }

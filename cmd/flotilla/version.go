@@ -60,7 +60,7 @@ func firstNonEmpty(values ...string) string {
 func (a *app) versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
-		Short:   "Say which version this is",
+		Short:   "Print the version",
 		Example: "  flotilla version\n  flotilla version -o json",
 		Args:    noArgs,
 		RunE: func(*cobra.Command, []string) error {

@@ -76,7 +76,7 @@ func (g *Group) Set(key, val []byte) error {
 		return nil
 	}
 	if w.patient && !errors.Is(err, ErrClosed) { // else that is how a group which is closed ends
-		g.s.log.Error("the term cannot be stored, the raft group stands still", "group", g.id, "error", err)
+		g.s.log.Error("cannot store the term; the raft group is stalled", "group", g.id, "error", err)
 	}
 	return fmt.Errorf("raft group %d: %s: %w", g.id, key, err)
 }

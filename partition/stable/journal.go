@@ -205,11 +205,11 @@ func decode(b []byte) ([]change, error) {
 	var out []change
 	for len(b) > 0 {
 		if len(b) < fixed {
-			return nil, fmt.Errorf("%w: a change is cut short", ErrDamaged)
+			return nil, fmt.Errorf("%w: a change is truncated", ErrDamaged)
 		}
 		key, value := int64(binary.LittleEndian.Uint16(b[8:])), int64(binary.LittleEndian.Uint32(b[10:]))
 		if fixed+key+value > int64(len(b)) {
-			return nil, fmt.Errorf("%w: a change is cut short", ErrDamaged)
+			return nil, fmt.Errorf("%w: a change is truncated", ErrDamaged)
 		}
 		c := change{group: transport.GroupID(binary.LittleEndian.Uint64(b)), key: string(b[fixed : fixed+key])}
 		c.value = append([]byte{}, b[fixed+key:fixed+key+value]...)

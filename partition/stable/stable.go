@@ -26,7 +26,7 @@ var (
 	ErrNoSpace = errors.New("no space left for the stable store")
 	// ErrDamaged: the file is not what was written. Terms and votes are lost: replicas that have data here must
 	// not return under their old server IDs.
-	ErrDamaged = errors.New("stable store is damaged")
+	ErrDamaged = errors.New("stable store is corrupt")
 	// ErrNewerFormat: a newer release wrote the file.
 	ErrNewerFormat = errors.New("stable store has a newer format")
 )

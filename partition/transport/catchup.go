@@ -60,7 +60,7 @@ func behind(args *raft.AppendEntriesRequest, slack uint64) bool {
 }
 
 // errFar ends a pipeline; raft goes on request by request.
-var errFar = errors.New("the follower has fallen far behind and catches up apart from live appends")
+var errFar = errors.New("the follower is far behind and is switching to catch-up replication")
 
 // note remembers whether a server is far behind, as of a request to it.
 func (g *Group) note(server raft.ServerID, far bool) {

@@ -31,7 +31,7 @@ type decoder struct {
 
 func (d *decoder) take(n int) []byte {
 	if d.err != nil || n < 0 || n > len(d.b) {
-		d.fail("cut short: %d bytes wanted, %d left", n, len(d.b))
+		d.fail("truncated: %d bytes wanted, %d left", n, len(d.b))
 		return nil
 	}
 	out := d.b[:n:n]

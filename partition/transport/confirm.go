@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-var errDisagrees = errors.New("the peer does not follow")
+var errDisagrees = errors.New("the peer is not a follower")
 
 // Confirm asks a server, by a heartbeat that leaves now and is answered at once, whether this replica leads in a term:
 // nil says that it had not heard of a later term when it got the question, which was after the call. The error wraps
@@ -30,7 +30,7 @@ func (g *Group) Confirm(ctx context.Context, server raft.ServerID, target raft.S
 		err = errDisagrees
 	}
 	if err != nil {
-		return g.failure("question for leadership", target, err)
+		return g.failure("leadership confirmation", target, err)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ var (
 	ErrUnknownGroup = errors.New("peer has no such raft group")
 	// ErrWrongServer: the request was meant for another server ID: a replica that this broker had before it lost
 	// its disk or its data. The present one must not answer in its name; the configuration is out of date.
-	ErrWrongServer = errors.New("the broker's replica is another server than the one addressed")
+	ErrWrongServer = errors.New("the broker's replica has a different server ID")
 	// ErrOvertaken: the peer is in a later term than the leader that asked.
 	ErrOvertaken = errors.New("the peer is in a later term")
 	// ErrBusy: a bounded queue on the peer is full; the request was not executed. Retry after a moment.

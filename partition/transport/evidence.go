@@ -77,7 +77,7 @@ func (t *Transport) back(peer raft.ServerAddress) <-chan struct{} {
 	return e.back
 }
 
-var errBack = errors.New("the broker is away")
+var errBack = errors.New("the broker is offline")
 
 // awaitBack waits for a broker for which there is evidence that it is gone, so that raft's heartbeat reaches it as soon
 // as it is back; hashicorp/raft would wait ever longer between attempts that fail. It gives up after AwayMax.
@@ -187,7 +187,7 @@ func (t *Transport) hasControl(peer raft.ServerAddress) bool {
 	return slices.ContainsFunc(t.conns(peer), func(c *conn) bool { return c.purpose == purposeControl })
 }
 
-var errUnanswered = errors.New("nothing comes on it")
+var errUnanswered = errors.New("no data received")
 
 // distrust drops this side's connections if nothing comes on them, so that a probe makes another one. It is for a peer
 // that fell silent, as its connection for data tells, or closed its last one, before it had made one for control. It is

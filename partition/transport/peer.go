@@ -100,7 +100,7 @@ func (t *Transport) peer(addr raft.ServerAddress) *peer {
 // is under way wait for it, until stop closes (errStopped).
 func (t *Transport) connTo(addr raft.ServerAddress, purpose purpose, stop <-chan struct{}) (*conn, error) {
 	if addr == t.cfg.Local || addr == "" {
-		return nil, fmt.Errorf("broker %q: %w: it is not another broker", addr, ErrUnreachable)
+		return nil, fmt.Errorf("broker %q: %w: it is not a peer", addr, ErrUnreachable)
 	}
 	p := t.peer(addr)
 	for {

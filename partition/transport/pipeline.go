@@ -15,7 +15,7 @@ import (
 const pipelineIdle = 10 * time.Second
 
 // errLeft tells a sender that waits for room in a pipeline that raft reads no more answers from it.
-var errLeft = errors.New("the pipeline has ended with a refusal")
+var errLeft = errors.New("the pipeline closed after a rejected append")
 
 // AppendEntriesPipeline implements raft.Transport. The pipeline lives on one connection and ends with it.
 func (g *Group) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {

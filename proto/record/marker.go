@@ -54,7 +54,7 @@ func ParseMarker(batch []byte) (Marker, error) {
 	h := p.header
 	if !h.Attributes.IsControl() || !h.Attributes.IsTransactional() || h.Count != 1 || h.ProducerID < 0 ||
 		h.ProducerEpoch < 0 {
-		return Marker{}, fmt.Errorf("%w: it is no marker of a transaction", ErrInvalid)
+		return Marker{}, fmt.Errorf("%w: not a transaction marker", ErrInvalid)
 	}
 	var r Record
 	if err := p.next(&r); err != nil {

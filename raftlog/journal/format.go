@@ -47,7 +47,7 @@ const (
 var (
 	// ErrDamaged: what the journal holds cannot be read, so nobody knows which acknowledged writes are missing in the
 	// files.
-	ErrDamaged = errors.New("the journal is damaged")
+	ErrDamaged = errors.New("the journal is corrupt")
 	// ErrNewerFormat: a later release wrote the journal.
 	ErrNewerFormat = errors.New("written by a newer release")
 	// ErrFailed: the disk has failed under the journal. It stays so until the journal is opened again.
@@ -97,7 +97,7 @@ func decodeRecords(b []byte) ([]record, error) {
 	var out []record
 	for len(b) > 0 {
 		if len(b) < recordHead {
-			return nil, fmt.Errorf("%w: a record is cut short", ErrDamaged)
+			return nil, fmt.Errorf("%w: a record is truncated", ErrDamaged)
 		}
 		r := record{kind: kind(b[0]), pos: int64(binary.LittleEndian.Uint64(b[3:]))}
 		path, data := int64(binary.LittleEndian.Uint16(b[1:])), int64(binary.LittleEndian.Uint32(b[11:]))
@@ -105,7 +105,7 @@ func decodeRecords(b []byte) ([]record, error) {
 			return nil, fmt.Errorf("%w: a record of kind %d", ErrNewerFormat, r.kind)
 		}
 		if recordHead+path+data > int64(len(b)) || r.pos < 0 || r.pos+data < 0 {
-			return nil, fmt.Errorf("%w: a record is cut short", ErrDamaged)
+			return nil, fmt.Errorf("%w: a record is truncated", ErrDamaged)
 		}
 		r.path = string(b[recordHead : recordHead+path])
 		if !filepath.IsLocal(r.path) {
@@ -173,7 +173,7 @@ func fileHeadOf(version byte, salt []byte) []byte {
 func parseFileHead(b []byte) (salt uint64, err error) {
 	if len(b) < 2*block || string(b[:len(magic)]) != magic ||
 		binary.LittleEndian.Uint32(b[16:]) != crc32.Checksum(b[:16], castagnoli) {
-		return 0, fmt.Errorf("%w: it does not begin as a journal does", ErrDamaged)
+		return 0, fmt.Errorf("%w: invalid journal header", ErrDamaged)
 	}
 	if v := b[len(magic)]; v != version {
 		return 0, fmt.Errorf("%w: version %d, and this release knows %d", ErrNewerFormat, v, version)

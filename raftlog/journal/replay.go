@@ -137,7 +137,7 @@ func replay(fsys vfs.FS, root string, frames []frame) error {
 			continue
 		}
 		if err := apply(fsys, filepath.Join(root, rec.path), rec); err != nil {
-			return fmt.Errorf("repeating a change of %s: %w", rec.path, err)
+			return fmt.Errorf("replaying a change to %s: %w", rec.path, err)
 		}
 	}
 	return nil

@@ -251,7 +251,8 @@ func (e *env) quarantined() error {
 			return err
 		}
 		for line := range strings.Lines(string(data)) {
-			if strings.Contains(line, "the replica is damaged") {
+			// Brokers of earlier releases log "damaged".
+			if strings.Contains(line, "the replica is corrupt") || strings.Contains(line, "the replica is damaged") {
 				return fmt.Errorf("broker %d said: %s", i+1, strings.TrimSpace(line))
 			}
 		}

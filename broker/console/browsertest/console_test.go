@@ -91,7 +91,7 @@ func TestActions(t *testing.T) {
 	browser := chromium(t)
 	c := start(t)
 	p := open(t, browser, c.MetricsAddr(0))
-	p.sees("All 4 brokers serve, and nothing is wrong")
+	p.sees("All 4 brokers are healthy")
 	if foreign := ask[int](p,
 		`performance.getEntriesByType("resource").filter((r) => !r.name.startsWith(location.origin)).length`); foreign != 0 {
 		t.Errorf("the page has asked for %d things from elsewhere", foreign)
@@ -126,20 +126,20 @@ func (p *tab) topics(c *cluster) {
 	p.click("Create a topic")
 	p.fill("Topic", "orders")
 	p.fill("Partitions", "3")
-	p.click("Show what it would do")
+	p.click("Preview")
 	p.sees("Creates topic orders with 3 partitions", "flotilla topic create orders --partitions 3")
 	if list, err := c.admin.ListTopics(c.t.Context()); err != nil || len(list.Names()) != 0 {
 		c.t.Errorf("what was only shown is there: %v, %v", list.Names(), err)
 	}
-	p.click("Create it")
+	p.click("Create")
 	c.topic("orders", "is there", func(d kadm.TopicDetail) bool { return len(d.Partitions) == 3 })
 
 	p.sees("keeps 7 d")
 	p.click("Change settings")
 	p.fill("Settings", "retention.ms=3600000")
-	p.click("Show what it would do")
+	p.click("Preview")
 	p.sees("604800000", "3600000")
-	p.click("Change them")
+	p.click("Apply changes")
 	p.sees("keeps 1 h")
 	configs, err := c.admin.DescribeTopicConfigs(c.t.Context(), "orders")
 	if err != nil || !slices.ContainsFunc(configs[0].Configs, func(k kadm.Config) bool {
@@ -149,10 +149,10 @@ func (p *tab) topics(c *cluster) {
 	}
 
 	p.click("Add partitions")
-	p.fill("Partitions in all", "5")
-	p.click("Show what it would do")
+	p.fill("Total partitions", "5")
+	p.click("Preview")
 	p.sees("has 3 partitions and gets 2 more")
-	p.click("Add them")
+	p.click("Add partitions")
 	c.topic("orders", "has grown", func(d kadm.TopicDetail) bool { return len(d.Partitions) == 5 })
 }
 
@@ -167,12 +167,12 @@ func (p *tab) records(c *cluster) {
 	p.do("opening the record", chromedp.Click(chromedp.CSS(`.records summary`)))
 	p.sees(markup("key"), markup("name"), markup("header"), "Partition 0, offset 0")
 
-	p.click("Write a record")
+	p.click("Produce a record")
 	p.fill("Key", "k")
 	p.fill("Value", `{"by":"hand"}`)
 	p.fill("Headers", "trace: 7")
 	p.do("choosing a partition", chromedp.SendKeys(chromedp.CSS(`#produce [name=partition]`), "4"))
-	p.click("Write it")
+	p.click("Produce")
 	p.sees(`{"by":"hand"}`, "4 : 0")
 	c.kafka.AddConsumePartitions(map[string]map[int32]kgo.Offset{"orders": {4: kgo.NewOffset().AtStart()}})
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
@@ -191,9 +191,9 @@ func (p *tab) records(c *cluster) {
 	p.sees("just now") // by itself
 
 	p.visit("/topic?name=orders")
-	p.sees(markup("client")+" at 127.0.0.1", "console at 127.0.0.1", "the oldest record goes in 59 min")
+	p.sees(markup("client")+" at 127.0.0.1", "console at 127.0.0.1", "the oldest record expires in 59 min")
 	p.click("Cluster")
-	p.click("who is connected")
+	p.click("connected clients")
 	p.sees(markup("client"), "kgo")
 	if title := ask[string](p, `document.title`); title != "Kafka clients · Flotilla" {
 		c.t.Errorf("markup was run: the title is %q", title)
@@ -214,19 +214,19 @@ func (p *tab) groups(c *cluster) {
 	p.sees(group)
 	p.click(group)
 	p.sees("7 records", "orders/1")
-	p.click("Move its offsets")
-	p.choose("Where to", "an offset")
+	p.click("Reset offsets")
+	p.choose("Reset to", "an offset")
 	p.fill("Time, offset or number", "5")
-	p.click("Show what it would do")
+	p.click("Preview")
 	p.sees("skips 3")
-	p.click("Move them")
+	p.click("Reset offsets")
 	p.sees("4 records")
 	if got, err := c.admin.FetchOffsets(c.t.Context(), group); err != nil || got["orders"][1].At != 5 {
 		c.t.Errorf("offsets: %+v, %v", got, err)
 	}
 	p.click("Delete")
 	p.sees("and its offsets in 1 partition")
-	p.click("Delete it with its offsets")
+	p.click("Delete group")
 	p.sees("There are no consumer groups yet")
 	if list, err := c.admin.ListGroups(c.t.Context()); err != nil || len(list) != 0 {
 		c.t.Errorf("groups: %+v, %v", list, err)
@@ -239,9 +239,9 @@ func (p *tab) queues(c *cluster) {
 	p.click("Queues")
 	p.click("Create a queue")
 	p.fill("Queue", "mails")
-	p.click("Show what it would do")
-	p.click("Create it")
-	p.sees("All work is done")
+	p.click("Preview")
+	p.click("Create")
+	p.sees("The queue is empty")
 	c.topic("mails.dead", "is there", func(d kadm.TopicDetail) bool { return d.Err == nil })
 	c.produce("mails", &kgo.Record{Value: []byte(markup("message"))})
 	p.sees("1 ready", markup("message"))
@@ -255,15 +255,15 @@ func (p *tab) queues(c *cluster) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	p.sees(markup("worker") + " at 127.0.0.1 has it for")
+	p.sees(markup("worker") + " at 127.0.0.1 holds the lock for")
 	if err := taken[0].Reject(ctx, "no such address"); err != nil {
 		c.t.Fatal(err)
 	}
 	p.sees("1 dead letters in mails.dead")
 	p.click("mails.dead")
-	p.click("Send them back")
-	p.sees("Sends 1 message of queue mails.dead back")
-	p.click("Send them back")
+	p.click("Redrive")
+	p.sees("Redrives 1 message of queue mails.dead")
+	p.click("Redrive")
 	p.sees("0 ready")
 	ends, err := c.admin.ListEndOffsets(ctx, "mails")
 	if end, _ := ends.Lookup("mails", 0); err != nil || end.Offset != 2 {
@@ -272,10 +272,10 @@ func (p *tab) queues(c *cluster) {
 
 	p.visit("/queue?name=mails")
 	p.sees("1 ready")
-	p.click("Empty it")
-	p.sees("Ends 1 messages of queue mails")
-	p.click("End all its messages")
-	p.sees("All work is done")
+	p.click("Purge")
+	p.sees("Purges 1 messages of queue mails")
+	p.click("Purge queue")
+	p.sees("The queue is empty")
 	if n, err := c.client.Queue("mails").Count(ctx); err != nil || n.Ready != 0 {
 		c.t.Errorf("after it was emptied: %+v, %v", n, err)
 	}
@@ -310,12 +310,12 @@ func (p *tab) strangers(c *cluster) {
 }
 
 func (p *tab) brokers(c *cluster) {
-	p.operate("Change the brokers' settings")
+	p.operate("Change broker settings")
 	p.sees("num.partitions")
 	p.fill("Settings", "num.partitions=7")
-	p.click("Show what it would do")
+	p.click("Preview")
 	p.sees("flotilla cluster settings --set num.partitions=7")
-	p.click("Change them")
+	p.click("Apply changes")
 	eventually(p.t, "broker 2 has the setting", func() error {
 		configs, err := c.admin.DescribeBrokerConfigs(c.t.Context(), 2)
 		if err != nil {
@@ -329,20 +329,20 @@ func (p *tab) brokers(c *cluster) {
 		return nil
 	})
 
-	p.operate("Move a partition")
+	p.operate("Reassign a partition")
 	p.fill("Topic", "orders")
 	p.fill("Partition", "0")
 	p.fill("Brokers", "4,2,3")
-	p.click("Show what it would do")
+	p.click("Preview")
 	p.sees("Moves the replicas of orders/0")
-	p.click("Move it")
+	p.click("Reassign")
 	replicas := func(d kadm.TopicDetail, partition int32) []int32 { return d.Partitions[partition].Replicas }
 	c.topic("orders", "was moved", func(d kadm.TopicDetail) bool { return slices.Equal(replicas(d, 0), []int32{4, 2, 3}) })
 
 	p.click("Cluster")
 	p.do("asking what would become of broker 4", chromedp.Click(chromedp.CSS(`#broker-4 h3 a`)))
 	p.sees("from broker 4 to the others", "Replicas that move", "flotilla cluster decommission 4")
-	p.click("Empty it")
+	p.click("Decommission")
 	c.topic("orders", "has left broker 4", func(d kadm.TopicDetail) bool {
 		for i := range int32(5) {
 			if slices.Contains(replicas(d, i), 4) {
@@ -351,16 +351,16 @@ func (p *tab) brokers(c *cluster) {
 		}
 		return true
 	})
-	p.sees("Broker 4 is empty")
-	p.broker("Keep a broker after all", "4", "Keep it")
+	p.sees("Broker 4 is drained")
+	p.broker("Recommission a broker", "4", "Recommission")
 	p.operate("Rebalance")
 	p.sees("From broker")
-	p.click("Move them")
+	p.click("Rebalance")
 	c.topic("orders", "is on broker 4 again", func(d kadm.TopicDetail) bool {
 		return slices.ContainsFunc([]int32{0, 1, 2, 3, 4}, func(i int32) bool { return slices.Contains(replicas(d, i), 4) })
 	})
 	p.click("Cluster")
-	p.sees("All 4 brokers serve, and nothing is wrong")
+	p.sees("All 4 brokers are healthy")
 	p.death(c)
 }
 
@@ -374,7 +374,7 @@ func (p *tab) broker(action, id, button string) {
 	p.t.Helper()
 	p.operate(action)
 	p.fill("Broker", id)
-	p.click("Show what it would do")
+	p.click("Preview")
 	p.click(button)
 }
 
@@ -393,13 +393,13 @@ func (p *tab) death(c *cluster) {
 	ask[bool](p, `(() => {
 		const main = document.getElementById("main");
 		new MutationObserver(() => {
-			if (!window.seen && main.innerText.includes("Broker 3 does not answer")) window.seen = Date.now();
+			if (!window.seen && main.innerText.includes("Broker 3 is unreachable")) window.seen = Date.now();
 		}).observe(main, {subtree: true, childList: true, characterData: true});
 		return true;
 	})()`)
 	killed := time.Now()
 	c.Kill(2)
-	p.sees("Broker 3 does not answer.", "Start it again on its data directory")
+	p.sees("Broker 3 is unreachable.", "Restart it with its data directory")
 	took := time.UnixMilli(int64(ask[float64](p, `window.seen`))).Sub(killed)
 	if p.t.Logf("the page told of the broker's death after %v", took.Round(time.Millisecond)); *within > 0 &&
 		took > *within {
@@ -413,10 +413,10 @@ func (p *tab) death(c *cluster) {
 	if err := c.Start(ctx, 2); err != nil {
 		p.t.Fatal(err)
 	}
-	p.sees("All 4 brokers serve, and nothing is wrong")
-	p.operate("Give leadership back")
-	p.sees("back to the preferred leader")
-	p.click("Give it back")
+	p.sees("All 4 brokers are healthy")
+	p.operate("Elect preferred leaders")
+	p.sees("to the preferred leader")
+	p.click("Elect leaders")
 	c.topic("orders", "is led as it should be", func(d kadm.TopicDetail) bool {
 		for _, one := range d.Partitions {
 			if one.Leader != one.Replicas[0] {
@@ -431,8 +431,8 @@ func (p *tab) deletion(c *cluster) {
 	p.click("Topics")
 	p.click("orders")
 	p.click("Delete")
-	p.click("Show what it would do")
-	p.sees("Deletes topic orders for ever: 12 records")
-	p.click("Delete it with all records")
+	p.click("Preview")
+	p.sees("Deletes topic orders permanently: 12 records")
+	p.click("Delete topic")
 	c.topic("orders", "is gone", func(d kadm.TopicDetail) bool { return d.Err != nil })
 }

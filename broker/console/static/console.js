@@ -76,7 +76,7 @@ async function refresh() {
     localTimes(page);
     become(main, page.getElementById("main"));
   } catch {
-    gone.textContent = `This broker does not answer. What you see is from ${since.toLocaleTimeString()}; the page goes on by itself. The consoles of the other brokers show the same cluster.`;
+    gone.textContent = `This broker is unreachable. Showing data from ${since.toLocaleTimeString()}; retrying automatically. You can also open the console on another broker.`;
     gone.hidden = false;
   }
 }

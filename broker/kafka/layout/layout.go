@@ -14,7 +14,7 @@ import (
 )
 
 // ErrMalformed is wrapped by the errors of Check.
-var ErrMalformed = errors.New("arrays or fields that cannot be")
+var ErrMalformed = errors.New("invalid array or field length")
 
 // field is one field of a layout.
 type field struct {

@@ -27,7 +27,7 @@ import (
 )
 
 // ErrDamaged: the file is not as bbolt writes it.
-var ErrDamaged = errors.New("not a sound bbolt file")
+var ErrDamaged = errors.New("not a valid bbolt file")
 
 // bytesMax bounds the file that is read into memory. The files that this is for have a few megabytes.
 const bytesMax = 1 << 30
@@ -206,7 +206,7 @@ func (r *reader) bucket(v []byte) ([]Pair, error) {
 		return w.out, err
 	}
 	if len(p) < headerSize || order.Uint16(p[8:]) != flagLeaf || order.Uint32(p[12:]) != 0 {
-		return nil, errors.New("the page in its value is none")
+		return nil, errors.New("its inline page is invalid")
 	}
 	body := p[headerSize:]
 	err := w.leaf(body, order.Uint16(p[10:]), nil, nil)

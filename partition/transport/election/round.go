@@ -46,7 +46,7 @@ func (e *Elector) Round() transport.Claim {
 	}
 	servers := e.raft.GetConfiguration().Configuration().Servers
 	if now := e.now(); !e.confirmed(term, servers) && now.Sub(e.yielded) > Lease {
-		e.log.Debug("stepping down: no quorum was heard", "term", term)
+		e.log.Debug("stepping down: lost contact with the quorum", "term", term)
 		e.yielded = now
 		e.group.StepDown(term)
 	}

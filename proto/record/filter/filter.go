@@ -133,7 +133,7 @@ func (p *parser) unquote(token string) {
 		r, multibyte, tail, err := strconv.UnquoteChar(rest, quote)
 		if err != nil {
 			p.token = token
-			p.fail("a text in quotes with the escapes of Go")
+			p.fail("a quoted string with Go escapes")
 			return
 		}
 		if rest = tail; r < utf8.RuneSelf || !multibyte {
@@ -237,7 +237,7 @@ func (p *parser) name() string {
 func (p *parser) value() []byte {
 	value := []byte(p.quoted)
 	if !p.isQuoted() {
-		p.fail("a text in quotes")
+		p.fail("a quoted string")
 		return nil
 	}
 	p.next()

@@ -58,7 +58,7 @@ func TestBadFilters(t *testing.T) {
 		`domain = "com"`:                                    "byte 1",
 		`attributes`:                                        "the end",
 		`attributes.domain`:                                 "= or !=",
-		`attributes.domain = com`:                           `"com", and a text in quotes`,
+		`attributes.domain = com`:                           `"com", and a quoted string`,
 		`attributes.domain == "com"`:                        "byte 20",
 		`attributes.domain = "com`:                          "a closing quote",
 		`attributes.domain = "\q"`:                          "escapes",
