@@ -26,7 +26,7 @@ PKGS      ?= ./...
 ARGS      ?=
 
 .DEFAULT_GOAL := help
-.PHONY: bench bench-peers bench-queues memory recovery schedule help check-go build install demo streams chaos sim test race conformance conformance-kafka conformance-sqs conformance-pubsub conformance-kgo test-console test-monitoring fuzz-kafka fmt vet lint vulns proto proto-check ci clean
+.PHONY: bench bench-peers bench-queues memory recovery schedule help check-go build install demo streams chaos sim test race conformance conformance-kafka conformance-sqs conformance-pubsub conformance-kgo test-console test-monitoring fuzz-kafka fmt vet lint vulns docs proto proto-checkci clean
 .PHONY: soak race-sample conformance-short lint-nested
 
 help: ## Show this list
@@ -41,7 +41,7 @@ build: check-go ## Build bin/flotilla, statically
 install: check-go ## Install flotilla into GOBIN
 	CGO_ENABLED=0 $(GO) install -trimpath -ldflags '$(LDFLAGS)' ./cmd/flotilla
 
-demo: build ## Three brokers, 20,000 events, a leader killed, everything checked; under a minute
+demo: build ## Produce 20,000 events to three brokers, kill a leader and verify every record
 	@$(GO) build -o bin/demo ./scripts/demo
 	@./bin/demo -flotilla bin/flotilla
 
@@ -55,7 +55,7 @@ bin/streams/lib: scripts/streams/pom.xml
 	mvn --batch-mode --quiet --file scripts/streams/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/$@'
 	@touch $@
 
-chaos: build ## Attack real brokers and judge the result; SCENARIO=kill-leader (or all, list), TIME=20s of faults each, SEED=, REPEAT=, FROM=older binary
+chaos: build ## Inject faults into real brokers and check the result; SCENARIO=kill-leader (or all, list), TIME=20s of faults each, SEED=, REPEAT=, FROM=older binary
 	@$(GO) build -o bin/chaos ./scripts/chaos
 	@./bin/chaos -flotilla bin/flotilla -scenario $(SCENARIO) -time $(TIME) $(if $(SEED),-seed $(SEED)) $(if $(REPEAT),-repeat $(REPEAT)) $(if $(FROM),-from $(FROM))
 
@@ -63,31 +63,31 @@ soak: build ## Run clients of every protocol under operator steps and kills; SOA
 	@cd scripts/chaos/soak && CGO_ENABLED=0 $(GO) build -trimpath -o ../../../bin/soak .
 	@./bin/soak -flotilla bin/flotilla -time $(SOAK_TIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
 
-bench: build ## Measure three brokers, with CPU profiles of all in bin/profiles
+bench: build ## Benchmark three brokers and write CPU profiles to bin/profiles
 	@$(GO) build -o bin/bench ./scripts/bench
 	@./bin/bench -flotilla bin/flotilla -profiles bin/profiles $(ARGS)
 
-bench-peers: build ## Measure Flotilla beside NATS JetStream and Apache Kafka; ARGS=-quick for a short run
+bench-peers: build ## Benchmark against NATS JetStream and Apache Kafka; ARGS=-quick for a short run
 	cd scripts/benchpeers && $(GO) build -o ../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../bin/benchpeers .
 	@./bin/benchpeers -flotilla bin/flotilla -nats bin/nats-server -kafka bin/kafka $(ARGS)
 
-bench-queues: build ## Measure queues beside RabbitMQ's (Debian: apt install rabbitmq-server) and JetStream's; ARGS=-quick for a short run
+bench-queues: build ## Benchmark queues against RabbitMQ (Debian: apt install rabbitmq-server) and JetStream; ARGS=-quick for a short run
 	cd scripts/benchpeers && $(GO) build -o ../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../bin/benchpeers .
 	@./bin/benchpeers -queues -flotilla bin/flotilla -nats bin/nats-server $(ARGS)
 
-memory: build ## Show that brokers' memory stays flat under load, 2,000 connections and lagging consumers
+memory: build ## Check that broker memory stays flat under load, 2,000 connections and lagging consumers
 	@$(GO) build -o bin/memory ./scripts/memory
 	@./bin/memory -flotilla bin/flotilla $(ARGS)
 
-recovery: build ## Measure how 5,000 partitions are created, and come back after a stop and after SIGKILL of all brokers
+recovery: build ## Measure creation of 5,000 partitions, and recovery after a clean stop and after SIGKILL
 	@$(GO) build -o bin/recovery ./scripts/recovery
 	@./bin/recovery -flotilla bin/flotilla $(ARGS)
 
-schedule: build ## Measure how late due messages of queues are, beside a million others that are due much later
+schedule: build ## Measure the lateness of delayed messages while a million others are scheduled
 	@$(GO) build -o bin/schedule ./scripts/schedule
 	@./bin/schedule -flotilla bin/flotilla $(ARGS)
 
-sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times, STALLS=1 with goroutines that stand still
+sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times, STALLS=1 injects goroutine stalls
 	$(GO) test $(if $(STALLS),-overlay "$$($(GO) run ./scripts/stalls bin/stalls)") -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' $(if $(SEED)$(SIM),-sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM)),-sim.time $(SIM_TIME))
 
 test: check-go ## Run all tests
@@ -105,20 +105,20 @@ conformance-short: build ## Run a short case of each conformance suite, with Go 
 	$(GO) -C broker/pubsub/conformance test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
 	$(GO) -C broker/kafka/conformance test -count=1 -v -run '^Test(Franz|Sarama)$$/^(compression|resume|seek)$$' .
 
-conformance: conformance-sqs conformance-pubsub conformance-kafka ## Drive clusters with the clients of SQS, Pub/Sub and Kafka
+conformance: conformance-sqs conformance-pubsub conformance-kafka ## Run the SQS, Pub/Sub and Kafka conformance suites
 
-conformance-kafka: build ## Drive a cluster with Kafka clients of five languages, which it sets up (CONFORMANCE_CACHE), and print what works
+conformance-kafka: build ## Test with Kafka clients in five languages (installed into CONFORMANCE_CACHE)
 	./broker/kafka/conformance/setup
 	cd broker/kafka/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 25m -v .
 
-conformance-sqs: build ## Drive a cluster with SDKs of AWS: for Go, and, where they are installed, Python (boto3, Celery), Java and JavaScript
+conformance-sqs: build ## Test with the AWS SDKs for Go and, if installed, Python (boto3, Celery), Java and JavaScript
 	@test -x bin/sqs-python/bin/python || ! command -v python3 >/dev/null || python3 -m venv bin/sqs-python
 	@test ! -x bin/sqs-python/bin/pip || bin/sqs-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/sqs/conformance/requirements.txt
 	@test -d bin/sqs-java || ! command -v mvn >/dev/null || mvn -q -B -f broker/sqs/conformance/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/sqs-java'
 	@test -d bin/sqs-js/node_modules || ! command -v npm >/dev/null || { mkdir -p bin/sqs-js && cp broker/sqs/conformance/package*.json bin/sqs-js && cd bin/sqs-js && npm ci --no-audit --no-fund --ignore-scripts; }
 	cd broker/sqs/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_SQS_PYTHON='$(CURDIR)/bin/sqs-python' CONFORMANCE_SQS_JAVA='$(CURDIR)/bin/sqs-java' CONFORMANCE_SQS_JS='$(CURDIR)/bin/sqs-js/node_modules' $(GO) test -count=1 -timeout 10m -v .
 
-conformance-pubsub: build ## Drive a cluster that loses brokers with Google's Pub/Sub clients: for Go, and, where they are installed, Python and Java
+conformance-pubsub: build ## Test under broker failures with the Pub/Sub clients for Go and, if installed, Python and Java
 	@test -x bin/pubsub-python/bin/python || ! command -v python3 >/dev/null || python3 -m venv bin/pubsub-python
 	@test ! -x bin/pubsub-python/bin/pip || bin/pubsub-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/pubsub/conformance/requirements.txt
 	@test -d bin/pubsub-java || ! command -v mvn >/dev/null || mvn -q -B -f broker/pubsub/conformance/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/pubsub-java'
@@ -127,13 +127,13 @@ conformance-pubsub: build ## Drive a cluster that loses brokers with Google's Pu
 conformance-kgo: build ## Run franz-go's own tests against a cluster (RECORDS= for its larger ones); ARGS=-kafka-go: those of kafka-go; ARGS='-librdkafka DIR': of librdkafka
 	cd broker/kafka/conformance && $(GO) run ./suites -flotilla '$(CURDIR)/bin/flotilla' $(if $(RECORDS),-records $(RECORDS)) $(ARGS)
 
-test-console: build ## Use the web console in Chromium, if there is one: all by clicking, checked by a Kafka client
+test-console: build ## Test the web console in Chromium, if installed
 	cd broker/console/browsertest && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v . $(ARGS)
 
 test-monitoring: build ## Test the alerts and the dashboard with a real Prometheus that watches a cluster (needs prometheus and promtool)
 	FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v ./scripts/monitoring
 
-fuzz-kafka: check-go ## Attack a broker's Kafka listener for FUZZ_TIME under the race detector; it must serve, and its memory stay flat
+fuzz-kafka: check-go ## Fuzz the Kafka listener for FUZZ_TIME under the race detector, checking availability and memory
 	CGO_ENABLED=1 $(GO) test -race -count=1 -timeout 0 -v ./broker/kafka/kafkafuzz -soak $(FUZZ_TIME) -soak-seed $(or $(SEED),0)
 
 fmt: check-go ## Format all Go files
@@ -151,8 +151,11 @@ lint-nested: check-go ## Check the nested modules with go mod tidy, go vet and s
 		(cd "$${m%/*}" && $(GO) mod tidy -diff && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...) || exit 1; \
 	done
 
-vulns: check-go ## Look for known vulnerabilities in what the code calls
+vulns: check-go ## Scan for known vulnerabilities
 	@GO='$(GO)' GOVULNCHECK='$(GOVULNCHECK)' VULNDB='$(VULNDB)' ./scripts/vulncheck
+
+docs: check-go ## Generate docs/cli.md and docs/configuration.md
+	$(GO) test -count=1 ./cmd/flotilla -run '^TestReferencePages$$' -update
 
 proto: check-go ## Generate the gRPC code from proto/
 	cd proto && $(GO) run $(BUF) lint && $(GO) run $(BUF) generate
@@ -163,5 +166,5 @@ proto-check: check-go ## Check that the generated gRPC code is up to date
 ci: ## What CI runs: tests, format, vet, lint, race detector, generated code, conformance, soak, demo
 	./.ci/run
 
-clean: ## Remove what was built
+clean: ## Remove build output
 	rm -rf bin dist
