@@ -157,6 +157,16 @@ vulns: check-go ## Scan for known vulnerabilities
 docs: check-go ## Generate docs/cli.md and docs/configuration.md
 	$(GO) test -count=1 ./cmd/flotilla -run '^TestReferencePages$$' -update
 
+.PHONY: compat compat-record
+compat: check-go ## Compare the Go API, flags, settings, routes and gRPC schema with the last release
+	$(GO) -C scripts/compat test .
+	$(GO) -C scripts/compat run .
+	$(GO) test ./cmd/flotilla -run '^TestReleased'
+
+compat-record: check-go ## At a release: make this tree the one that 'make compat' compares with
+	$(GO) -C scripts/compat run . -record
+	$(GO) test ./cmd/flotilla -run '^TestReleased' -record-release
+
 proto: check-go ## Generate the gRPC code from proto/
 	cd proto && $(GO) run $(BUF) lint && $(GO) run $(BUF) generate
 
