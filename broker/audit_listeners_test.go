@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -34,6 +35,10 @@ func TestAuditNamesListenerAndResource(t *testing.T) {
 	}
 	fetch := fetchOf("")
 	fetch.Topics[0].TopicID = s.Broker(1).Metadata([]string{"orders"}).Topics[0].ID
+	share := kmsg.NewPtrShareFetchRequest()
+	share.GroupID, share.MemberID = new("workers"), new("member")
+	_, err := share.RequestWith(ctx, s.kafka(adaPassword).SeedBrokers()[0])
+	s.must(err)
 	for _, as := range []struct{ password, key string }{{adaPassword, s.secretKey}, {"wrong", "wrong"}} {
 		_, _ = fetch.RequestWith(ctx, s.kafka(as.password).SeedBrokers()[0])
 		_, _ = s.pubsub(as.password).GetTopic(ctx, &pb.GetTopicRequest{Topic: ordersTopic})
@@ -45,7 +50,7 @@ func TestAuditNamesListenerAndResource(t *testing.T) {
 	visit(browser.Get(site + "/records?topic=orders"))
 	visit(browser.Get(site + "/topic?name=invoices"))
 
-	want := []string{console.Listener + " REFUSED [topic invoices]"}
+	want := []string{console.Listener + " REFUSED [topic invoices]", api.DefaultKafkaListener + " REFUSED [group workers]"}
 	for _, l := range []string{api.DefaultKafkaListener, api.GRPCListener, pubsub.Listener, sqs.Listener,
 		console.Listener} {
 		want = append(want, l+" OK []", l+" "+api.CodeAuthenticationFailed.String()+" []", l+" REFUSED [topic orders]")

@@ -48,6 +48,8 @@ func (s *service) shareSession(r *request, group, member *string, epoch int32) (
 	case key.group == "" || key.member == "":
 		return nil, errInvalidRequest
 	case s.broker.AuthorizedOperations(api.ResourceGroup, key.group)&(1<<api.OpRead) == 0:
+		// The audit log records refused calls only. This one names no partition, so it cannot take messages.
+		_, _ = s.broker.ReceiveShared(s.aborting, api.SharedRequest{Group: key.group, Max: 1})
 		return nil, errGroupAuthorizationFailed
 	case epoch == shareEpochNew && r.key != keyShareFetch:
 		return nil, errInvalidShareSessionEpoch
