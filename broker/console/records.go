@@ -110,11 +110,9 @@ func recordsPage(q *request) (any, string, error) {
 }
 
 // unlistedTopic returns the error for a topic that ListTopics left out. It asks for the topic by name, so that a
-// missing permission is reported, and written to the audit log.
+// missing permission is written to the audit log. The page treats a hidden topic like one that does not exist.
 func (q *request) unlistedTopic(name string) error {
-	if _, err := q.broker.DescribeTopic(q.Context(), name); api.CodeOf(err) == api.CodeTopicNotAuthorized {
-		return err
-	}
+	_, _ = q.broker.DescribeTopic(q.Context(), name)
 	return api.Errorf(api.CodeUnknownTopicOrPartition, "there is no topic %q", name)
 }
 
