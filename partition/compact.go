@@ -39,7 +39,7 @@ func (b Backlog) Ratio() float64 {
 // Compacted is what Compact has done.
 type Compacted struct {
 	Records int64 // that were removed
-	Bytes   int64 // by which the log became smaller
+	Bytes   int64 // by which the log became smaller; negative if it grew
 }
 
 // dirty is the part of a log that may be compacted and has not been.
@@ -318,7 +318,10 @@ func (c *compactor) edit(batch []byte, aborted func(record.Header) bool) ([]byte
 		c.done.Records += int64(h.Count) - int64(left)
 		c.counted = h.Next()
 	}
-	return out, err
+	if err != nil {
+		return nil, err
+	}
+	return fitBatch(out, max(len(batch), c.r.settings.Load().MaxMessageBytes), maxEntryBytes, c.r.cfg.Limits.StateBytes)
 }
 
 // stays decides about a record. One without a key goes, as in Kafka: it is from before the topic was compacted.

@@ -22,8 +22,9 @@ const (
 )
 
 // Rewrite replaces the batches of a sealed segment by what edit makes of them, and returns by how many bytes the
-// segment has become smaller. The segment is the one that begins at entry first. If edit returns each batch as it was,
-// nothing is written.
+// segment has become smaller. That number is negative if the segment has grown: an edited entry gains an extension, and
+// edit may return a larger batch. The segment is the one that begins at entry first. If edit returns each batch as it
+// was, nothing is written.
 //
 // Every entry keeps its frame, index, term and time. edit must keep the offsets of the batch, and may remove records
 // (record.Filter). It is asked for accepted batches only, never for control batches, and perhaps twice for the same
@@ -32,7 +33,7 @@ const (
 // Readers that have the old file open go on with it. pace is called with the number of bytes read or written since the
 // last call, and may wait. After an error of edit or pace, or ErrNoSpace, the segment is as it was. The error wraps
 // ErrInvalid if there is no such segment, perhaps because retention has removed it, and record.ErrCorrupt if a batch
-// does not have its own CRC.
+// does not have its own CRC. It wraps ErrTooLarge if an entry would exceed MaxEntryBytes, or the segment 4 GiB.
 func (l *Log) Rewrite(
 	ctx context.Context, first Index, edit func(batch []byte) ([]byte, error),
 	pace func(ctx context.Context, bytes int) error,
@@ -212,10 +213,13 @@ func (r *rewriter) editEntry(f frame, e *raft.Log) (*raft.Log, error) {
 	out := *e
 	out.Data = data
 	out.Extensions, err = appendOriginal(e.Extensions, f.batch)
+	if size := len(out.Data) + len(out.Extensions); size > r.log.maxEntry { // no follower could store it
+		return nil, fmt.Errorf("%w: entry %d would grow to %d bytes", ErrTooLarge, f.header.index, size)
+	}
 	return &out, err
 }
 
-// write makes the new file, durably, under its temporary name. After an error nothing is left of it.
+// write makes the new file, durably, under its temporary name. After an error or a panic nothing is left of it.
 func (r *rewriter) write() (err error) {
 	header, last := r.old[0].header, r.old[len(r.old)-1]
 	header.salt = rand.Uint64()
@@ -228,8 +232,9 @@ func (r *rewriter) write() (err error) {
 	if r.out, err = r.log.fs.Create(tmp); err != nil {
 		return err
 	}
+	written := false
 	defer func() {
-		if err != nil {
+		if err != nil || !written {
 			_ = r.out.Close()
 			_ = r.log.fs.Remove(tmp) // Open removes it otherwise
 		}
@@ -250,7 +255,7 @@ func (r *rewriter) write() (err error) {
 		return fmt.Errorf("%w: it would end with entry %d and offset %d instead of %d and %d",
 			ErrInvalid, r.seg.last, r.seg.next, last.last, last.next)
 	}
-	r.seg.synced = r.seg.end
+	r.seg.synced, written = r.seg.end, true
 	return r.out.Sync()
 }
 
@@ -323,6 +328,9 @@ func (r *rewriter) flush() error {
 	}
 	for _, f := range run.frames {
 		r.seg.note(f)
+	}
+	if r.seg.end > math.MaxUint32 { // the index has positions of 32 bits
+		return fmt.Errorf("%w: the segment would pass 4 GiB", ErrTooLarge)
 	}
 	r.logs, r.buf = r.logs[:0], r.buf[:0]
 	r.log.rewritten.Store(r.seg.end)
