@@ -101,7 +101,7 @@ func New(version string) *Set {
 	s.makeHealth()
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "build_info", Help: "Always 1, labelled with the version.",
-		ConstLabels: prometheus.Labels{"version": version},
+		ConstLabels: prometheus.Labels{"version": labelValue(version)},
 	})
 	info.Set(1)
 	s.registry.MustRegister(info, collectors.NewGoCollector(),
@@ -177,11 +177,11 @@ func (s *Set) makeHealth() {
 func (s *Set) counter(name, help string) prometheus.Counter {
 	c := prometheus.NewCounter(prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help})
 	s.registry.MustRegister(c)
-	return c
+	return safeCounter{c}
 }
 
 func (s *Set) counterVec(name, help string, labels ...string) *prometheus.CounterVec {
-	c := prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help}, labels)
+	c := newSafeCounterVec(prometheus.BuildFQName(namespace, "", name), help, labels)
 	s.registry.MustRegister(c)
 	return c
 }
@@ -193,8 +193,10 @@ func (s *Set) histogram(name, help string, buckets []float64) prometheus.Histogr
 }
 
 func (s *Set) histogramVec(name, help string, buckets []float64, labels ...string) *prometheus.HistogramVec {
-	h := prometheus.NewHistogramVec(prometheus.HistogramOpts{Namespace: namespace, Name: name, Help: help,
-		Buckets: buckets}, labels)
+	h := prometheus.V2.NewHistogramVec(prometheus.HistogramVecOpts{
+		HistogramOpts:  prometheus.HistogramOpts{Namespace: namespace, Name: name, Help: help, Buckets: buckets},
+		VariableLabels: safeLabels(labels),
+	})
 	s.registry.MustRegister(h)
 	return h
 }

@@ -164,7 +164,14 @@ func (c *stateCollector) Collect(ch chan<- prometheus.Metric) {
 type emitter struct{ ch chan<- prometheus.Metric }
 
 func (e emitter) gauge(d *prometheus.Desc, v float64, labels ...string) {
-	e.ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+	for i := range labels {
+		labels[i] = labelValue(labels[i])
+	}
+	m, err := prometheus.NewConstMetric(d, prometheus.GaugeValue, v, labels...)
+	if err != nil {
+		m = prometheus.NewInvalidMetric(d, err)
+	}
+	e.ch <- m
 }
 
 func (e emitter) flag(d *prometheus.Desc, on bool) {
