@@ -133,10 +133,10 @@ func (b *Broker) gossipLoop() {
 }
 
 // diskFull says that less than the reserve is free. A disk that was full needs twice as much, so that the answer does
-// not change with each segment.
+// not change with each segment. A disk that is too small for a replica assigned to it counts as full, too.
 func (b *Broker) diskFull(was bool) bool {
 	free, err := b.cfg.Seams.PartitionFS.FreeBytes(b.cfg.DataDir)
-	return err == nil && (free < b.cfg.DiskReserve || was && free/2 < b.cfg.DiskReserve)
+	return err == nil && (free < max(b.cfg.DiskReserve, b.replicas.SpaceNeeded()) || was && free/2 < b.cfg.DiskReserve)
 }
 
 // bootstrapLoop lets the broker take part in making a new cluster until it belongs to one.

@@ -197,6 +197,9 @@ func (h *Replica) copyAll(leader api.BrokerID, files raftlog.SealedFiles, path s
 		return err
 	}
 	err := h.copyFrom(leader, files, path)
+	if errors.Is(err, raftlog.ErrNoSpace) {
+		h.m.shortages.note(h.Group, h.m.spaceToCopy(files))
+	}
 	if _, damaged := errors.AsType[*raftlog.DamageError](err); damaged {
 		h.log.Warn("copied segment files are corrupt: the leader will verify its own", "from", leader, "error", err)
 		_, _ = methodScrub.Call(h.ctx, h.m.cfg.Transport, metadata.ServerAddress(leader), Name{Group: h.Group})
@@ -212,18 +215,25 @@ func (h *Replica) copyUnfinished() bool {
 	return err == nil && copying == 1
 }
 
+// spaceToCopy returns the free bytes that a copy of the files needs.
+func (m *Manager) spaceToCopy(files raftlog.SealedFiles) int64 {
+	size := m.cfg.DiskReserve
+	for _, f := range files.Segments {
+		size += f.Bytes
+	}
+	return size
+}
+
 // copyFrom makes the replica's log of the leader's files.
 func (h *Replica) copyFrom(leader api.BrokerID, files raftlog.SealedFiles, path string) error {
 	if len(files.Segments) == 0 {
 		return nil
 	}
-	size := h.m.cfg.DiskReserve
-	for _, f := range files.Segments {
-		size += f.Bytes
-	}
+	size := h.m.spaceToCopy(files)
 	if free, err := h.m.fs().FreeBytes(path); err == nil && free < size {
 		return fmt.Errorf("%w: %d bytes are free, and %d are needed", raftlog.ErrNoSpace, free, size)
 	}
+	h.m.shortages.forget(h.Group)
 	end, err := raftlog.ReadCheckpoint(bytes.NewReader(files.End))
 	if err != nil {
 		return err

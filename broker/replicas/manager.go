@@ -56,6 +56,8 @@ type Manager struct {
 	rebuilds rebuilds
 	reporter *reporter
 
+	shortages shortages
+
 	loops      sync.WaitGroup
 	scrubbing  scrubbing
 	compacting pacer         // only compactLoop's
