@@ -40,6 +40,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/descriptors"
 	"github.com/flotilla-log/flotilla/broker/groups"
 	"github.com/flotilla-log/flotilla/broker/grpcapi"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	"github.com/flotilla-log/flotilla/broker/kafka"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -162,6 +163,7 @@ type Broker struct {
 	route       *route.Router  // who leads what
 	bootstrap   *wake.Notifier // the candidates for a new cluster changed
 	descriptors *descriptors.Descriptors
+	panics      *panics.Reporter
 
 	up       atomic.Bool     // all parts are there
 	gate     *readiness.Gate // opens when the metadata is current and the clocks have been compared
@@ -194,6 +196,7 @@ func New(cfg Config) (*Broker, error) {
 	b.guard.Believe(b.cfg.Seams.Now(), time.Now())
 	b.logGuard.Believe(time.Now(), time.Now())
 	b.metrics = metrics.New(cfg.Version)
+	b.panics = panics.NewReporter(b.log, b.metrics.Recovered, cfg.Seams.BeforeTask)
 	b.quotas = quota.New(b.limitsNow, func(limit string) { b.metrics.Exceeded.WithLabelValues(limit).Inc() })
 	b.descriptors = descriptors.New(b.log)
 	b.ctx, b.cancel = context.WithCancel(context.Background())

@@ -47,7 +47,7 @@ func (b *Broker) handleCalls() {
 }
 
 func handle[Req, Resp any](b *Broker, m calls.Method[Req, Resp], serve func(context.Context, Req) (Resp, error)) {
-	m.Handle(b.transport, serveStarted(b, serve))
+	m.Handle(calls.Contained(b.transport, b.panics), serveStarted(b, serve))
 }
 
 // serveStarted refuses calls while the broker is starting, and gives errors their codes.
@@ -70,9 +70,18 @@ func (b *Broker) onProblems(_ context.Context, onRecord string) ([]api.Partition
 	case onRecord != "" && onRecord != b.identity.Incarnation():
 		return []api.PartitionProblem{api.ClusterProblem("all replicas lost with the disk of broker %d", b.cfg.ID)}, nil
 	case !isClosed(b.ready):
-		return append(b.replicas.Problems(), api.ClusterProblem("broker %d is not ready yet", b.cfg.ID)), nil
+		return append(b.problemsAndPanics(), api.ClusterProblem("broker %d is not ready yet", b.cfg.ID)), nil
 	}
-	return append(b.replicas.Problems(), b.addressProblems()...), nil
+	return append(b.problemsAndPanics(), b.addressProblems()...), nil
+}
+
+// problemsAndPanics lists the problems of this broker's replicas, and its recent panics.
+func (b *Broker) problemsAndPanics() []api.PartitionProblem {
+	out := b.replicas.Problems()
+	for _, line := range b.panics.Recent() {
+		out = append(out, api.ClusterProblem("broker %d: %s; its log has the stack", b.cfg.ID, line))
+	}
+	return out
 }
 
 func (b *Broker) onSync(ctx context.Context, _ struct{}) (bool, error) {

@@ -7,9 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/kafka"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -24,7 +23,7 @@ func (b *Broker) ListClients(ctx context.Context) (api.ClientList, error) {
 	v := b.view()
 	var mu sync.Mutex
 	var out api.ClientList
-	var g errgroup.Group
+	var g panics.Group
 	g.SetLimit(16)
 	for id := range v.State.Brokers {
 		if !v.Alive[id] {

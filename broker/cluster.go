@@ -7,10 +7,9 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -166,7 +165,7 @@ func (b *Broker) replicaProblems(ctx context.Context, v controller.View) []api.P
 	defer cancel()
 	var mu sync.Mutex
 	var out []api.PartitionProblem
-	var g errgroup.Group
+	var g panics.Group
 	g.SetLimit(16)
 	for id, alive := range v.Alive {
 		if !alive {

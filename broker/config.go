@@ -293,6 +293,9 @@ type Seams struct {
 	Now func() time.Time
 	// QueueOpenMax is how many messages of a queue may be in memory, in each partition; 0: 100,000.
 	QueueOpenMax int
+	// BeforeTask is called before each piece of work whose panic the broker would recover, so that it can inject one.
+	// task is a label of flotilla_recovered_panics_total, and subject names the partition or the kind of request.
+	BeforeTask func(task, subject string)
 	// RetentionEvery is how often the leader of a partition looks for segments to remove; 0: 30 s.
 	RetentionEvery time.Duration
 	// Levels are the feature levels that the broker supports, for one of another release; zero: those of this one.

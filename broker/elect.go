@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
@@ -29,7 +29,7 @@ func (b *Broker) ElectLeaders(ctx context.Context, req api.ElectRequest) []api.E
 			byLeader[leader] = append(byLeader[leader], i)
 		}
 	}
-	var g errgroup.Group
+	var g panics.Group
 	for leader, indexes := range byLeader {
 		g.Go(func() error {
 			b.electOn(ctx, leader, out, indexes)
@@ -130,7 +130,7 @@ func (b *Broker) awaitPreferred(ctx context.Context, tp api.TopicPartition) erro
 
 func (b *Broker) onElect(ctx context.Context, partitions []api.TopicPartition) ([]*api.Error, error) {
 	out := make([]*api.Error, len(partitions))
-	var g errgroup.Group
+	var g panics.Group
 	g.SetLimit(electionsAtOnce)
 	for i, tp := range partitions {
 		g.Go(func() error {

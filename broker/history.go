@@ -5,9 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
@@ -21,7 +20,8 @@ func (b *Broker) remember() {
 	for {
 		began := time.Now()
 		if !began.Before(nextLags) {
-			lags := b.groups.Lags(b.ctx)
+			var lags []metrics.Lag
+			_ = b.panics.Run(panics.Metrics, "lag", func() { lags = b.groups.Lags(b.ctx) })
 			b.lags.Store(&lags)
 			// However many groups there are, this takes a hundredth of the time at most.
 			nextLags = began.Add(100 * time.Since(began))
@@ -33,7 +33,7 @@ func (b *Broker) remember() {
 		if n, err := vfs.TotalBytes(b.cfg.DataDir); err == nil {
 			disk.Total = n
 		}
-		b.metrics.Remember(began, disk, *b.lags.Load())
+		_ = b.panics.Run(panics.Metrics, "history", func() { b.metrics.Remember(began, disk, *b.lags.Load()) })
 		select {
 		case <-tick.C:
 		case <-b.ctx.Done():
@@ -48,7 +48,7 @@ func (b *Broker) History(ctx context.Context, req api.HistoryRequest) ([]api.Ser
 	defer cancel()
 	var mu sync.Mutex
 	var out []api.Series
-	var g errgroup.Group
+	var g panics.Group
 	g.SetLimit(16)
 	for id := range b.node.State().Brokers {
 		if !b.answers(id) {

@@ -162,6 +162,7 @@ func (b *Broker) serveKafka() error {
 		AppendTimeout: b.cfg.Timing.AppendTimeout,
 		OnRequest:     b.metrics.Requests(metrics.ListenerKafka),
 		Logger:        b.log.Named("kafka"),
+		Panics:        b.panics,
 	})
 	b.wg.Go(func() {
 		var g errgroup.Group

@@ -5,6 +5,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/console"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -34,7 +35,7 @@ func (b *Broker) serveMetrics() {
 		return
 	}
 	b.metrics.Look(b)
-	opts := metrics.Options{Profiles: b.cfg.Profiles, Logger: b.log.Named("metrics")}
+	opts := metrics.Options{Profiles: b.cfg.Profiles, Logger: b.log.Named("metrics"), Panics: b.panics}
 	if b.cfg.Console != console.Off {
 		opts.Pages = console.New(console.Options{
 			ID: b.cfg.ID, Access: b.access(metrics.ListenerConsole), Logins: b.loginsOfClients(), Mode: b.cfg.Console,
@@ -67,6 +68,12 @@ func (b *Broker) countFetched(results []api.FetchResult) {
 
 // Observe implements metrics.Source. It asks nobody outside of this process.
 func (b *Broker) Observe() metrics.State {
+	s := metrics.State{DiskFree: -1}
+	_ = b.panics.Run(panics.Metrics, "state", func() { s = b.observe() })
+	return s
+}
+
+func (b *Broker) observe() metrics.State {
 	s := metrics.State{DiskFree: -1, DiskReserve: max(b.cfg.DiskReserve, 0), Groups: map[string]int{},
 		Connections: map[string]int{}}
 	s.Ready = isClosed(b.ready)

@@ -28,7 +28,7 @@ func (b *Broker) servePubSub() {
 	}
 	b.pubsub = pubsub.New(b.access(metrics.ListenerPubSub), pubsub.Options{
 		Broker: b, Logins: b.loginsOfClients(), OnRequest: b.metrics.Requests(metrics.ListenerPubSub),
-		Gate: b.gate, Now: b.cfg.Seams.Now, Believed: b.believedNow, Logger: b.log.Named("pubsub"),
+		Gate: b.gate, Now: b.cfg.Seams.Now, Believed: b.believedNow, Logger: b.log.Named("pubsub"), Panics: b.panics,
 	})
 	b.wg.Go(func() {
 		if err := b.pubsub.Serve(b.pubsubLn); err != nil {

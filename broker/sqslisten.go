@@ -27,6 +27,7 @@ func (b *Broker) serveSQS() {
 	}
 	b.sqs = sqs.New(b.access(metrics.ListenerSQS), sqs.Options{
 		Logins: b.loginsOfClients(), OnRequest: b.metrics.Requests(metrics.ListenerSQS), Logger: b.log.Named("sqs"),
+		Panics:         b.panics,
 		DisksEncrypted: b.cfg.SQSDisksEncrypted, Now: b.cfg.Seams.Now, Gate: b.gate,
 	})
 	b.wg.Go(func() {

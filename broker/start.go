@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/controller"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
@@ -202,7 +203,7 @@ func (b *Broker) openMetadata(context.Context) error {
 	b.nodeRef.Store(n)
 	t := b.cfg.Timing
 	b.route = route.New(route.Config{
-		ID: b.cfg.ID, Metadata: n, Peers: b.transport, Logger: b.log,
+		ID: b.cfg.ID, Metadata: n, Peers: calls.Contained(b.transport, b.panics), Logger: b.log, Panics: b.panics,
 		Replicas: func() *replicas.Manager { return b.replicas },
 		Self:     b.self, Alive: b.isAlive, Synced: b.gate.IsOpen, Stopping: b.stopping.Load, Go: b.wg.Go, Context: b.ctx,
 		CallTimeout: t.CallTimeout, AppendTimeout: t.AppendTimeout, LeaderWait: t.LeaderWait,
@@ -247,7 +248,7 @@ func (b *Broker) openReplicas(context.Context) error {
 		ID: b.cfg.ID, Incarnation: b.identity.Incarnation(), Dir: filepath.Join(b.cfg.DataDir, partitionsDir), FS: b.files,
 		Stable: b.stable, Transport: b.transport, Metadata: b.node, Metrics: b.metrics, Logger: b.log, Now: b.cfg.Seams.Now,
 		InflightBytes: b.cfg.Memory.InflightBytes, TailCacheBytes: b.cfg.Memory.TailCacheBytes,
-		DiskReserve: b.cfg.DiskReserve, Guard: &b.guard,
+		DiskReserve: b.cfg.DiskReserve, Guard: &b.guard, Panics: b.panics,
 		Timing: replicas.Timing{
 			Heartbeat: t.Heartbeat, CallTimeout: t.CallTimeout, ReconcileEvery: t.ReconcileEvery,
 			PreferredAfter: t.PreferredAfter, RetentionEvery: b.cfg.Seams.RetentionEvery,
@@ -288,7 +289,7 @@ func (b *Broker) serve(context.Context) error {
 	b.server = grpcapi.New(b.access(metrics.ListenerGRPC), grpcapi.Options{
 		Logins:          b.loginsOfClients(),
 		MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, MaxFetchBytes: b.cfg.Memory.FetchBytes,
-		AppendTimeout: b.cfg.Timing.AppendTimeout, Logger: b.log.Named("grpc"),
+		AppendTimeout: b.cfg.Timing.AppendTimeout, Logger: b.log.Named("grpc"), Panics: b.panics,
 		OnRequest: b.metrics.Requests(metrics.ListenerGRPC), Gate: b.gate,
 	})
 	b.wg.Go(func() {

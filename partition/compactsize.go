@@ -18,7 +18,7 @@ func fitBatch(batch []byte, target, limit, decompressedBytes int) ([]byte, error
 	}
 	batch, err := record.Shrink(batch, decompressedBytes)
 	if err == nil && len(batch) > limit {
-		return nil, fmt.Errorf("%w: a batch would grow to %d bytes, and the limit is %d", ErrTooLarge, len(batch), limit)
+		return nil, fmt.Errorf("%w: a batch would grow to %d bytes; the limit is %d", ErrTooLarge, len(batch), limit)
 	}
 	return batch, err
 }

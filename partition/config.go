@@ -54,6 +54,9 @@ type Config struct {
 	// OnEvent is told what happens to the replica. Calls come one at a time, from one of several goroutines, and must
 	// not block or call the replica's Close or Destroy.
 	OnEvent func(Event)
+	// Contain runs a piece of background work. It may recover a panic of f and return it as an error, which fails the
+	// replica. nil: a panic ends the process.
+	Contain func(task Task, f func()) error
 }
 
 // Settings are the topic's settings that matter to a replica. They may change while it runs (UpdateSettings).
@@ -235,6 +238,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.Meter == nil {
 		c.Meter = noMeter{}
+	}
+	if c.Contain == nil {
+		c.Contain = func(_ Task, f func()) error { f(); return nil }
 	}
 	if c.OnEvent == nil {
 		c.OnEvent = func(Event) {}

@@ -110,6 +110,9 @@ func (m *marks) due(at raftlog.Index, r ring) bool { return at > 0 && at >= m.si
 
 // sum is the digest of the present state. A Machine that cannot tell its state will say so when a checkpoint is due.
 func (s *state) sum() (uint64, bool) {
+	if s.torn {
+		return 0, false
+	}
 	if s.host != nil {
 		b, err := s.host.Checkpoint()
 		if err != nil {

@@ -24,6 +24,7 @@ type fsm struct {
 	applied         func(applySummary)       // must not block
 	restored        func(raftlog.Index)      // must not block
 	failed          func(error)              // must not block
+	contain         func(Task, func()) error // Config.Contain; may be nil
 	halted          error                    // why no entry is applied any more
 }
 
@@ -57,9 +58,20 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	return out
 }
 
-func (f *fsm) applyAll(logs []*raft.Log, out []any, sum *applySummary) error {
+func (f *fsm) applyAll(logs []*raft.Log, out []any, sum *applySummary) (err error) {
 	f.state.mu.Lock()
 	defer f.state.mu.Unlock()
+	if f.contain == nil {
+		return f.applyLocked(logs, out, sum)
+	}
+	if caught := f.contain(TaskState, func() { err = f.applyLocked(logs, out, sum) }); caught != nil {
+		f.state.torn = true
+		return caught
+	}
+	return err
+}
+
+func (f *fsm) applyLocked(logs []*raft.Log, out []any, sum *applySummary) error {
 	for i, l := range logs {
 		if err := f.saveBoundaries(raftlog.Index(l.Index)); err != nil {
 			return err
@@ -110,6 +122,9 @@ func (f *fsm) saveAt(index raftlog.Index, term uint64) error {
 func (f *fsm) saveIdleBoundaries(passed raftlog.Index) error {
 	f.state.mu.Lock()
 	defer f.state.mu.Unlock()
+	if f.state.torn {
+		return nil
+	}
 	return f.saveBoundaries(max(f.state.applied, passed) + 1)
 }
 

@@ -107,7 +107,7 @@ func newReplica(cfg Config) *Replica {
 	r.state = &state{host: cfg.Machine}
 	r.watchers.limit = cfg.Limits.Watchers
 	r.reconsidering.fn = r.reconsider
-	r.upkeep.fn = r.runUpkeep
+	r.upkeep.fn = r.contained(TaskState, r.runUpkeep)
 	r.resend.fn = r.sendAgain
 	r.uncacher.work.fn = r.uncache
 	r.confirms = rounds.New(confirmWithin, r.askQuorum)
@@ -127,11 +127,11 @@ func (r *Replica) openLog() (err error) {
 
 func (r *Replica) openRaft() (err error) {
 	r.keeper = &keeper{name: r.cfg.Name, log: r.log, logger: r.logger, bounds: r.removable, idle: r.sealHistory}
-	r.keeper.work.fn = r.keeper.run
+	r.keeper.work.fn = r.contained(TaskState, r.keeper.run)
 	r.state.sums = r.log.PayloadSum
 	r.fsm = &fsm{
 		state: r.state, log: r.log, checkpointBytes: r.cfg.Limits.CheckpointBytes,
-		save: r.keeper.save, applied: r.applied, restored: r.keeper.restored, failed: r.fail,
+		save: r.keeper.save, applied: r.applied, restored: r.keeper.restored, failed: r.fail, contain: r.cfg.Contain,
 	}
 	if err := r.bootstrap(); err != nil {
 		return err

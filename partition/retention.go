@@ -48,13 +48,19 @@ func (r *Replica) runUpkeep() {
 	_, _ = r.cfg.Guard.Believe(r.cfg.Now(), time.Now()) // followers too: they may lead when the clock jumps
 	if r.IsLeader() {
 		r.rewindClock()
+	}
+	r.contained(TaskRetention, r.applyRetention)()
+	r.keeper.work.wakeUp()
+}
+
+func (r *Replica) applyRetention() {
+	if r.IsLeader() {
 		if err := r.retain(r.stopCtx); err != nil && !errors.Is(err, ErrNotLeader) && !r.closing.Load() {
 			r.logger.Warn("retention could not be applied; will retry", "partition", r.cfg.Name, "error", err)
 		}
 	} else if s := r.settings.Load(); r.compacts(s) {
 		r.rollOld(s) // only sealed segments can be compacted, and each replica compacts its own
 	}
-	r.keeper.work.wakeUp()
 }
 
 // retain computes what may go and proposes that, so that all replicas have the same log start.

@@ -26,6 +26,7 @@ type state struct {
 	configIndex raftlog.Index
 	host        Machine // nil: none
 	marks       marks   // digests, see digest.go
+	torn        bool    // a panic has interrupted an entry: the state must not be checkpointed or compared
 	// sums knows the CRC-32C of the payloads of entries that were written a moment ago; nil: none.
 	sums func(index uint64, payload []byte) (uint32, bool)
 }

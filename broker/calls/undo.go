@@ -4,9 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // answerBytes bounds the answers that travel together, well below a frame of the transport. One answer may be larger.
@@ -51,7 +50,7 @@ func (b *Batches[Req, Resp]) serveBounded(
 
 // each calls f with 0 to n-1, several at a time, and waits for all.
 func each(n int, f func(i int)) {
-	var g errgroup.Group
+	var g panics.Group
 	g.SetLimit(serveAtOnce)
 	for i := range n {
 		g.Go(func() error {

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // clusterView is the first page: what there is, how it does, and what to do about it.
@@ -55,7 +54,7 @@ func clusterPage(q *request) (any, string, error) {
 	// Both ask all brokers.
 	var st api.ClusterStatus
 	var series []api.Series
-	g, ctx := errgroup.WithContext(q.Context())
+	g, ctx := panics.WithContext(q.Context())
 	g.Go(func() (err error) {
 		st, err = q.broker.Status(ctx)
 		return err

@@ -10,9 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -100,7 +99,7 @@ func topicsPage(q *request) (any, string, error) {
 
 // eachOf calls f for the numbers below n, a few at a time.
 func eachOf(ctx context.Context, n int, f func(ctx context.Context, i int)) {
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := panics.WithContext(ctx)
 	g.SetLimit(8)
 	for i := range n {
 		g.Go(func() error {

@@ -73,20 +73,25 @@ func (m *Machine) refuse(err error) error {
 
 // apply steps one event and tells the observer, after the lock is released, what happened.
 func (m *Machine) apply(ev Event, at int64, index raftlog.Index, limits Limits) (Result, error) {
-	m.mu.Lock()
-	if m.failed != nil {
-		defer m.mu.Unlock()
-		return Result{}, m.failed
-	}
-	res, happened := m.step(ev, at, index, limits)
-	observer := m.observer
-	m.mu.Unlock()
+	res, happened, observer, err := m.stepWithLock(ev, at, index, limits)
 	if observer != nil {
 		for _, h := range happened {
 			observer(h.group, h.actions)
 		}
 	}
-	return res, nil
+	return res, err
+}
+
+func (m *Machine) stepWithLock(
+	ev Event, at int64, index raftlog.Index, limits Limits,
+) (res Result, happened []happening, observer func(string, []Action), err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.failed != nil {
+		return Result{}, nil, nil, m.failed
+	}
+	res, happened = m.step(ev, at, index, limits)
+	return res, happened, m.observer, nil
 }
 
 // happening is what one group went through in an event.

@@ -290,13 +290,17 @@ func (t *term) wake(group string) {
 	}
 }
 
+func (t *term) copyWatch(id string) watch {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return *t.watch(id)
+}
+
 // await calls look until it says that it is done: at once, and after each change of the group. look runs under the
 // machine's read lock.
 func (t *term) await(ctx context.Context, id string, look func(g *group, w watch) (done bool, err *api.Error)) error {
 	for {
-		t.mu.Lock()
-		w := *t.watch(id)
-		t.mu.Unlock()
+		w := t.copyWatch(id)
 		var done bool
 		var err *api.Error
 		t.machine.view(id, func(g *group) {

@@ -5,9 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/replicas"
@@ -104,7 +103,7 @@ func (g *Groups) fillLagTime(ctx context.Context, offsets []api.GroupOffset) {
 	delete(byLeader, api.NoBroker)
 	ctx, cancel := context.WithTimeout(ctx, g.route.CallTimeout)
 	defer cancel()
-	var all errgroup.Group
+	var all panics.Group
 	for leader, q := range byLeader {
 		all.Go(func() error {
 			ages, err := replicas.AgesMethod.Call(ctx, g.route.Peers, metadata.ServerAddress(leader), q.ask)

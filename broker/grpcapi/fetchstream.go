@@ -73,7 +73,11 @@ func (s *logService) Fetch(stream fetchServer) error {
 func (f *fetchStream) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	go f.readAll(ctx, cancel)
+	go func() {
+		if err := f.svc.recovery.Run(ctx, "Fetch requests", func() { f.readAll(ctx, cancel) }); err != nil {
+			cancel(err)
+		}
+	}()
 	for {
 		req, cursors, wait := f.session.next(f.svc.opts)
 		var err error

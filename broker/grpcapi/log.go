@@ -7,11 +7,11 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -23,6 +23,7 @@ type logService struct {
 	aborting context.Context
 	fetches  *semaphore.Weighted // bytes of fetched data in memory
 	unsent   *grpcdoor.Unsent
+	recovery grpcdoor.Recovery
 }
 
 // idleFetchBytes is the most data that a fetch returns after it has waited, unless its MinBytes is more. This data does
@@ -35,14 +36,14 @@ const idleFetchBytes = 64 << 10
 func (s *logService) fetch(
 	ctx context.Context, req api.FetchRequest,
 ) (results []api.FetchResult, release func(), err error) {
-	defer func() { leaveOut(results) }()
+	defer func() { panics.Cleanup(func() { leaveOut(results) }, release) }()
 	if err := s.fetches.Acquire(ctx, int64(req.MaxBytes)); err != nil {
 		return nil, func() {}, err
 	}
 	release = func() { s.fetches.Release(int64(req.MaxBytes)) }
 	now := req
 	now.MaxWait = 0
-	results, err = brokerOf(ctx).Fetch(ctx, now)
+	panics.Cleanup(func() { results, err = brokerOf(ctx).Fetch(ctx, now) }, release)
 	if err == nil && (req.MaxWait == 0 || enough(results, req.MinBytes)) {
 		return results, release, nil
 	}
@@ -263,7 +264,7 @@ func (s *logService) ListOffsets(ctx context.Context, req *pb.ListOffsetsRequest
 		return nil, toStatus(invalid("%d partitions are asked for; at most %d in one request", n, s.opts.MaxFetchPartitions))
 	}
 	resp := &pb.ListOffsetsResponse{Offsets: make([]*pb.ListedOffset, len(req.GetPartitions()))}
-	var g errgroup.Group
+	var g panics.Group
 	g.SetLimit(listConcurrency)
 	for i, p := range req.GetPartitions() {
 		g.Go(func() error {

@@ -24,6 +24,9 @@ type produceStream struct {
 	slots     *semaphore.Weighted // requests in flight
 	bytes     *semaphore.Weighted
 	responses chan sentResponse
+	// aborting ends the wait for responses: when the server aborts, or after a panic, which may have lost one.
+	aborting context.Context
+	abort    context.CancelFunc
 }
 
 type sentResponse struct {
@@ -38,6 +41,8 @@ func (s *logService) ProduceStream(stream produceServer) error {
 		bytes:     semaphore.NewWeighted(int64(s.opts.StreamInflightBytes)),
 		responses: make(chan sentResponse, s.opts.StreamInflight),
 	}
+	p.aborting, p.abort = context.WithCancel(s.aborting)
+	defer p.abort()
 	return p.run()
 }
 
@@ -54,7 +59,7 @@ func (p *produceStream) run() error {
 	// Every request holds a slot until it is answered: having them all means that nothing is in flight. A server that
 	// ends does not wait for that: an append may be without an outcome for as long as its partition is without a
 	// quorum.
-	if p.slots.Acquire(p.svc.aborting, int64(p.svc.opts.StreamInflight)) == nil {
+	if p.slots.Acquire(p.aborting, int64(p.svc.opts.StreamInflight)) == nil {
 		close(p.responses)
 	}
 	sendErr := <-sent
@@ -79,8 +84,8 @@ func (p *produceStream) sendAll() error {
 			}
 			p.bytes.Release(r.bytes)
 			p.slots.Release(1)
-		case <-p.svc.aborting.Done():
-			return p.svc.aborting.Err()
+		case <-p.aborting.Done():
+			return p.aborting.Err()
 		}
 	}
 }
@@ -135,11 +140,16 @@ func (p *produceStream) accept(ctx context.Context, req *pb.ProduceRequest) erro
 	actx, cancel := context.WithTimeout(p.svc.aborting, p.svc.appendTimeout(req.GetTimeoutMs()))
 	p.broker.AppendAsync(actx, a, func(res api.AppendResult, err error) {
 		cancel()
-		if err != nil {
-			respond(toProduceError(id, err))
-			return
+		caught := p.svc.recovery.Run(ctx, "Produce result", func() {
+			if err != nil {
+				respond(toProduceError(id, err))
+				return
+			}
+			respond(toProduced(id, res))
+		})
+		if caught != nil {
+			p.abort()
 		}
-		respond(toProduced(id, res))
 	})
 	return nil
 }

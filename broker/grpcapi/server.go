@@ -20,6 +20,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -60,6 +61,8 @@ type Options struct {
 	Logger    hclog.Logger
 	// Gate refuses requests until the broker's metadata is current; nil: all are admitted.
 	Gate *readiness.Gate
+	// Panics recovers and reports panics. It may be nil.
+	Panics *panics.Reporter
 }
 
 const (
@@ -128,7 +131,7 @@ func New(access api.Access, opts Options) *Server {
 	s.grpc = grpc.NewServer(s.serverOptions()...)
 	pb.RegisterLogServer(s.grpc, &logService{
 		opts: opts, stopping: s.stopping, aborting: s.aborting, fetches: semaphore.NewWeighted(opts.FetchInflightBytes),
-		unsent: s.unsent,
+		unsent: s.unsent, recovery: s.recovery(),
 	})
 	pb.RegisterGroupsServer(s.grpc, &groupsService{})
 	pb.RegisterTransactionsServer(s.grpc, &transactionsService{})
@@ -142,17 +145,21 @@ func New(access api.Access, opts Options) *Server {
 	return s
 }
 
+func (s *Server) recovery() grpcdoor.Recovery {
+	return grpcdoor.Recovery{Panics: s.opts.Panics, Task: panics.GRPC, Unsent: s.unsent}
+}
+
 func (s *Server) serverOptions() []grpc.ServerOption {
-	o := s.opts
+	o, recovery := s.opts, s.recovery()
 	return []grpc.ServerOption{
 		grpc.Creds(grpcdoor.Credentials()),
-		grpc.ForceServerCodecV2(newCodec(s.unsent)),
+		grpc.ForceServerCodecV2(recovery.Codec(newCodec(s.unsent))),
 		grpc.MaxRecvMsgSize(o.MaxMessageBytes + messageOverhead),
 		// What is sent is bounded by MaxFetchBytes and by single batches; decoded records may be larger than either.
 		grpc.MaxSendMsgSize(math.MaxInt32),
 		grpc.MaxConcurrentStreams(o.MaxStreams), grpc.MaxHeaderListSize(grpcdoor.HeaderBytesMax),
-		grpc.ChainUnaryInterceptor(o.observe, s.admitUnary),
-		grpc.StreamInterceptor(s.door.Stream),
+		grpc.ChainUnaryInterceptor(recovery.Unary, o.observe, s.admitUnary),
+		grpc.ChainStreamInterceptor(recovery.Stream, s.door.Stream),
 		grpc.WaitForHandlers(true),
 		grpc.InitialWindowSize(1 << 20),
 		grpc.InitialConnWindowSize(4 << 20),

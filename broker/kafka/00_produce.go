@@ -85,7 +85,11 @@ func (s *service) produceTopic(ctx context.Context, r *request, req *kmsg.Produc
 		if req.Version >= 13 { // the name may have gone to another topic while an earlier batch waited for room
 			a.TopicID = in.TopicID[:]
 		}
-		s.broker.AppendAsync(ctx, a, func(res api.AppendResult, err error) { p.appended(part, key, res, err) })
+		s.broker.AppendAsync(ctx, a, func(res api.AppendResult, err error) {
+			if !r.conn.contain("Produce result", func() { p.appended(part, key, res, err) }) {
+				p.finish(nil, true)
+			}
+		})
 	}
 }
 

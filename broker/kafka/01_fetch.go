@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -34,8 +35,13 @@ type fetchTarget struct {
 	told bool
 }
 
-func (s *service) fetch(ctx context.Context, r *request, req *kmsg.FetchRequest) reply {
+func (s *service) fetch(ctx context.Context, r *request, req *kmsg.FetchRequest) (rep reply) {
 	out := &fetchReply{version: req.Version}
+	panics.Cleanup(func() { rep = s.fetchInto(ctx, r, req, out) }, out.release)
+	return rep
+}
+
+func (s *service) fetchInto(ctx context.Context, r *request, req *kmsg.FetchRequest, out *fetchReply) reply {
 	out.hints.listener = r.conn.listener
 	in := s.sessions.begin(req)
 	if out.errorCode = in.code; in.code != errNone {
@@ -97,7 +103,7 @@ func (s *service) fetchHeld(ctx context.Context, asked api.FetchRequest) ([]api.
 	}
 	h.bytes = n
 	asked.MaxBytes, asked.MaxWait = int(n), 0
-	results, err = s.broker.Fetch(ctx, asked)
+	panics.Cleanup(func() { results, err = s.broker.Fetch(ctx, asked) }, func() { s.responses.Release(n) })
 	if recordBytes(results) > n { // the log has changed, and the first batch is another and larger one
 		dropRecords(results)
 	}

@@ -5,11 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // Metadata, versions 0 to 13. v1: null topics mean all; v4: auto-creation can be refused; v5: offline replicas; v7:
@@ -115,7 +114,7 @@ func (s *service) autoCreate(ctx context.Context, names []string) (refused map[s
 	}
 	ctx, cancel := context.WithTimeout(ctx, createWait)
 	defer cancel()
-	var g errgroup.Group
+	var g panics.Group
 	g.SetLimit(4)
 	created := 0
 	m, synced := s.current(ctx, names)

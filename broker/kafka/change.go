@@ -44,7 +44,12 @@ func changeTopics[T any](
 			var g errgroup.Group
 			g.SetLimit(changesAtOnce)
 			for i := range n {
-				g.Go(func() error { answers[i] <- change(ctx, i); return nil })
+				g.Go(func() error {
+					if !r.conn.contain("topic change", func() { answers[i] <- change(ctx, i) }) {
+						close(answers[i]) // the response is never sent
+					}
+					return nil
+				})
 			}
 			_ = g.Wait()
 		})

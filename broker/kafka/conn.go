@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // conn is one connection. Three goroutines serve it. read takes requests off the wire, one ahead of the one that is
@@ -71,8 +72,9 @@ type conn struct {
 
 // answer is one place in the order in which responses are sent. ready is closed when reply is set.
 type answer struct {
-	ready chan struct{}
-	reply reply // nil: nothing is sent
+	ready  chan struct{}
+	filled atomic.Bool // see place
+	reply  reply       // nil: nothing is sent
 	// closing: the connection ends after this answer.
 	closing     bool
 	key         int16
@@ -108,7 +110,8 @@ func (c *conn) run() {
 	var wg sync.WaitGroup
 	wg.Go(c.write)
 	wg.Go(c.process)
-	err := c.read()
+	var err error
+	c.contain("read", func() { err = c.read() })
 	close(c.requests)
 	c.cancel()
 	if !errors.Is(err, errStopped) {
@@ -119,7 +122,7 @@ func (c *conn) run() {
 		c.log.Warn("closing a Kafka connection", "error", err)
 	}
 	wg.Wait()
-	c.endShares()
+	c.contain("close", c.endShares)
 	c.unwatch()
 }
 
@@ -128,6 +131,16 @@ func (c *conn) close() {
 	c.cancel()
 	c.leave()
 	_ = c.nc.Close()
+}
+
+// contain calls f and reports whether it returned. If f panics, contain closes the connection. The caller must then
+// release what the request holds.
+func (c *conn) contain(subject string, f func()) bool {
+	err := c.s.opts.Panics.Run(panics.Kafka, subject, f)
+	if err != nil {
+		c.close()
+	}
+	return err == nil
 }
 
 // stopReading makes read end; what was received is still answered.
@@ -202,7 +215,7 @@ func (c *conn) next() (*request, error) {
 		return nil, err
 	}
 	r := &request{header: h, conn: c, size: size, came: time.Now()}
-	if err := c.parse(r, body); err != nil {
+	if err := c.s.opts.Panics.Call(panics.Kafka, "decode", func() error { return c.parse(r, body) }); err != nil {
 		c.release(r)
 		return nil, err
 	}
@@ -380,17 +393,27 @@ func (c *conn) process() {
 
 // handle answers one request; false ends the connection.
 func (c *conn) handle(r *request) bool {
-	if err := c.admits(r.key); err != nil {
+	var s *service
+	err := c.s.opts.Panics.Call(panics.Kafka, "admit", func() (err error) {
+		if err = c.admits(r.key); err == nil {
+			s = c.serve(r.clientID)
+		}
+		return err
+	})
+	if err != nil {
 		c.log.Warn("closing a Kafka connection", "error", err)
 		c.release(r)
 		c.close()
 		return false
 	}
-	s := c.serve(r.clientID)
 	if p, ok := r.msg.(*kmsg.ProduceRequest); ok {
 		_ = c.inflight.Acquire(context.Background(), 1) // write frees places, whatever becomes of the client
-		s.produce(r, p, c.place(r))
-		return true
+		fill := c.place(r)
+		returned := c.contain("Produce", func() { s.produce(r, p, fill) })
+		if !returned {
+			fill(nil, true)
+		}
+		return returned
 	}
 	all := int64(c.s.opts.MaxInflight)
 	_ = c.inflight.Acquire(context.Background(), all)
@@ -399,7 +422,7 @@ func (c *conn) handle(r *request) bool {
 	if r.msg == nil {
 		a.reply = unknownAPIVersions()
 	} else {
-		a.reply = c.call(s, r)
+		c.contain(kmsg.NameForKey(r.key), func() { a.reply = c.call(s, r) })
 	}
 	if l, ok := a.reply.(last); ok {
 		a.reply, a.closing = l.reply, true
@@ -433,11 +456,14 @@ func (c *conn) newAnswer(r *request) *answer {
 }
 
 // place takes the next place in the order of answers. It returns the function that fills the place, which must be
-// called once.
+// called. Only its first call counts: a panic fills the place while batches may still be in flight.
 func (c *conn) place(r *request) func(rep reply, closing bool) {
 	a := c.newAnswer(r)
 	c.answers <- a // there is room: inflight has as many places as answers
 	return func(rep reply, closing bool) {
+		if a.filled.Swap(true) {
+			return
+		}
 		a.reply, a.closing = rep, closing
 		c.release(r)
 		close(a.ready)

@@ -1,10 +1,12 @@
 package kafka
 
-import "golang.org/x/sync/errgroup"
+import (
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
+)
 
 // crew does the parts of one request, at most workers of them at the same time. Each part puts its own result or error
 // into the response.
-type crew struct{ g errgroup.Group }
+type crew struct{ g panics.Group }
 
 func newCrew() *crew {
 	c := &crew{}

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // Options bound what clients may ask for. Zero values get the defaults. Sizes are bytes.
@@ -50,6 +51,8 @@ type Options struct {
 	// OnRequest is told of each request that was answered, by Kafka's name of its API. Nil: nobody is.
 	OnRequest func(api string, took time.Duration)
 	Logger    hclog.Logger
+	// Panics recovers and reports panics. It may be nil.
+	Panics *panics.Reporter
 }
 
 const (

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // writeChunk is the most that is given to the connection at a time, in bytes. Each chunk has its own deadline: a large
@@ -20,7 +22,7 @@ func (c *conn) write() {
 	for a := range c.answers {
 		<-a.ready
 		if !failed && a.reply != nil {
-			failed = c.send(a) != nil
+			failed = c.s.opts.Panics.Call(panics.Kafka, "encode", func() error { return c.send(a) }) != nil
 		}
 		if failed || a.closing {
 			failed = true

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // Options of the listener.
@@ -25,6 +26,8 @@ type Options struct {
 	Logger   hclog.Logger
 	// Pages serves everything else, to callers whom it asks who they are; nil: nothing.
 	Pages http.Handler
+	// Panics recovers and reports panics. It may be nil.
+	Panics *panics.Reporter
 }
 
 const (
@@ -49,12 +52,13 @@ func NewServer(s *Set, opts Options) *Server {
 	}
 	errorLog := opts.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug})
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", known(promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{
+	scrape := promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{
 		ErrorLog: errorLog, ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: scrapesAtOnce,
 		Timeout: scrapeTimeout,
-	})))
+	})
+	mux.Handle("GET /metrics", opts.Panics.Handler(panics.Metrics, known(scrape)))
 	if opts.Pages != nil {
-		mux.Handle("/", opts.Pages)
+		mux.Handle("/", opts.Panics.Handler(panics.Console, opts.Pages))
 	} else {
 		mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = fmt.Fprintln(w, "Flotilla: metrics are at /metrics")
@@ -63,7 +67,7 @@ func NewServer(s *Set, opts Options) *Server {
 	if opts.Profiles {
 		profiles := http.NewServeMux()
 		addProfiles(profiles)
-		mux.Handle("/debug/pprof/", known(profiles))
+		mux.Handle("/debug/pprof/", opts.Panics.Handler(panics.Metrics, known(profiles)))
 	}
 	return &Server{http: newHTTPServer(mux, errorLog, opts.Profiles)}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // namespace begins every name but those of the Go runtime and the process.
@@ -41,6 +42,7 @@ type Set struct {
 	requests    *prometheus.HistogramVec // listener, api
 	operations  *prometheus.CounterVec   // listener, operation
 	errors      *prometheus.CounterVec   // listener, operation, code
+	recovered   *prometheus.CounterVec   // task
 	appendTime  prometheus.Histogram
 	syncTime    prometheus.Histogram
 	diskSync    prometheus.Histogram
@@ -148,6 +150,11 @@ func (s *Set) makeTraffic() {
 }
 
 func (s *Set) makeHealth() {
+	s.recovered = s.counterVec("recovered_panics_total",
+		"Panics that the broker recovered from, by listener or background task. Each one is a bug.", "task")
+	for _, task := range panics.Tasks {
+		s.recovered.WithLabelValues(task) // so that the first panic is an increase
+	}
 	s.Elections = s.counter("leader_elections_total", "Times that this broker became a partition leader.")
 	s.Rebalances = s.counter("group_rebalances_total", "Rebalances of consumer groups coordinated by this broker.")
 	s.Damage = s.counterVec("damage_detected_total",
@@ -208,6 +215,9 @@ func (s *Set) Requests(listener string) func(api string, took time.Duration) {
 		s.requests.WithLabelValues(listener, api).Observe(took.Seconds())
 	}
 }
+
+// Recovered counts a recovered panic.
+func (s *Set) Recovered(task string) { s.recovered.WithLabelValues(task).Inc() }
 
 // DiskSynced is called after each sync of a partition's file or of the journal.
 func (s *Set) DiskSynced(took time.Duration) { s.diskSync.Observe(took.Seconds()) }

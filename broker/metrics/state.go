@@ -18,6 +18,7 @@ type State struct {
 	Damaged    int         // replicas on this broker that are damaged and not yet replaced
 	Failed     int         // replicas on this broker that are not open, for whatever reason
 	Diverged   int         // partitions led here of which a replica is known to differ
+	Suspended  int         // background tasks of replicas on this broker that are suspended
 
 	// Of the whole cluster, as the metadata here says.
 	ClusterPartitions int
@@ -106,6 +107,8 @@ var (
 	descFailed   = desc("failed_replicas", "Replicas on this broker that should be open and are not.")
 	descDiverged = desc("diverged_partitions",
 		"Partitions led by this broker with a diverged replica.")
+	descSuspended = desc("suspended_tasks",
+		"Compaction, retention and scrub tasks of replicas on this broker that are suspended after a failure.")
 	descLag = desc("follower_lag_entries_max",
 		"Maximum replication lag of the labelled broker in log entries, over the partitions led by this broker.", "broker")
 	descLagging = desc("follower_lagging_partitions",
@@ -238,6 +241,7 @@ func (c *stateCollector) partitions(e emitter, s State) {
 	e.gauge(descDamaged, float64(s.Damaged))
 	e.gauge(descFailed, float64(s.Failed))
 	e.gauge(descDiverged, float64(s.Diverged))
+	e.gauge(descSuspended, float64(s.Suspended))
 	e.gauge(descLogBytes, float64(t.bytes))
 	for topic, n := range t.topicBytes {
 		e.gauge(descTopicBytes, float64(n), topic)

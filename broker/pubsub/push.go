@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // The notes of push subscriptions. Whoever sets the first one has brokers open connections, so package acl asks for
@@ -85,6 +86,7 @@ type pusher struct {
 	broker api.Broker
 	client http.Client
 	logger hclog.Logger
+	panics *panics.Reporter
 }
 
 func newPusher(b api.Broker, logger hclog.Logger) *pusher {
@@ -183,14 +185,19 @@ func (s *pushed) run(ctx context.Context) {
 		if most == 0 {
 			return
 		}
-		got, err := s.receive(ctx, most)
+		var got []api.Delivery
+		err := s.panics.Call(panics.PubSub, "push", func() (err error) {
+			got, err = s.receive(ctx, most)
+			return err
+		})
 		for range most - len(got) {
 			<-s.slots
 		}
 		for _, d := range got {
 			all.Go(func() {
 				defer func() { <-s.slots }()
-				s.deliver(ctx, &d)
+				// After a panic the lock expires, and the message is delivered again.
+				_ = s.panics.Run(panics.PubSub, "push", func() { s.deliver(ctx, &d) })
 			})
 		}
 		if err != nil && !pause(ctx, time.Second) {
@@ -251,15 +258,17 @@ func (s *pushed) deliver(ctx context.Context, d *api.Delivery) {
 	s.mu.Lock()
 	if verdict.Verb == api.SettleRelease {
 		s.wait = min(max(2*s.wait, pushPauseMin), pushPauseMax)
+	} else if taken {
+		s.wait = 0
+	}
+	s.mu.Unlock()
+	if verdict.Verb == api.SettleRelease {
 		if withURL, ok := errors.AsType[*url.Error](err); ok {
 			err = withURL.Err
 		}
 		s.logger.Debug("push delivery failed", "subscription", s.Subscription,
 			"endpoint", api.EndpointShown(s.set[pushNote]), "error", err)
-	} else if taken {
-		s.wait = 0
 	}
-	s.mu.Unlock()
 	verdict.Token, verdict.Strict, verdict.InTurn = d.Token, s.exactlyOnce, s.ordered
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deadlineMin*time.Second)
 	defer cancel()

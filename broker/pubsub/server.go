@@ -16,6 +16,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 )
 
@@ -52,6 +53,8 @@ type Options struct {
 	Logger   hclog.Logger
 	// Gate refuses requests until the broker's metadata is current; nil: all are admitted.
 	Gate *readiness.Gate
+	// Panics recovers and reports panics. It may be nil.
+	Panics *panics.Reporter
 }
 
 // Server answers the clients. Serve runs it, Stop ends it; each is called once.
@@ -86,18 +89,21 @@ func New(access api.Access, opts Options) *Server {
 	s.running, s.stop = context.WithCancel(context.Background())
 	s.door = &grpcdoor.Door{Access: access, Logins: opts.Logins, Listener: Listener, Status: toStatus, Gate: opts.Gate}
 	s.unsent = grpcdoor.NewUnsent(unsentMax, stallMax, opts.Logger)
+	recovery := grpcdoor.Recovery{Panics: opts.Panics, Task: panics.PubSub, Unsent: s.unsent}
 	s.grpc = grpc.NewServer(
-		grpc.Creds(grpcdoor.Credentials()), grpc.ForceServerCodecV2(grpcdoor.Codec(s.unsent)),
+		grpc.Creds(grpcdoor.Credentials()), grpc.ForceServerCodecV2(recovery.Codec(grpcdoor.Codec(s.unsent))),
 		grpc.MaxRecvMsgSize(requestMax), grpc.MaxConcurrentStreams(streamsMax),
 		grpc.MaxHeaderListSize(grpcdoor.HeaderBytesMax),
-		grpc.UnaryInterceptor(s.unary), grpc.StreamInterceptor(s.door.Stream), grpc.WaitForHandlers(true),
+		grpc.ChainUnaryInterceptor(recovery.Unary, s.unary),
+		grpc.ChainStreamInterceptor(recovery.Stream, s.door.Stream),
+		grpc.WaitForHandlers(true),
 		grpc.ConnectionTimeout(20*time.Second),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 40 * time.Second, Timeout: 20 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 	)
 	pb.RegisterPublisherServer(s.grpc, &publisher{})
 	pb.RegisterSubscriberServer(s.grpc, &subscriber{running: s.running, held: newHeld(), begun: s.wg.Go, unsent: s.unsent,
-		now: opts.Now, believed: opts.Believed})
+		now: opts.Now, believed: opts.Believed, recovery: recovery})
 	return s
 }
 
@@ -106,7 +112,9 @@ func (s *Server) Serve(l net.Listener) error {
 	if s.opts.Broker != nil {
 		s.wg.Go(func() {
 			if s.opts.Gate.Wait(s.running) { // old metadata may name an endpoint that has since been replaced
-				newPusher(s.opts.Broker, s.opts.Logger).run(s.running)
+				p := newPusher(s.opts.Broker, s.opts.Logger)
+				p.panics = s.opts.Panics
+				p.run(s.running)
 			}
 		})
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // streamWait is how long a stream waits for messages before it looks again whether its subscription is as it was.
@@ -48,10 +49,14 @@ func (s *subscriber) StreamingPull(stream pb.Subscriber_StreamingPullServer) err
 	defer cancel(nil)
 	defer context.AfterFunc(s.running, func() { cancel(errStopping) })()
 	// Reading ends when this function has returned, as the stream ends then.
-	s.begun(func() { cancel(p.read(ctx, first)) })
-	err = p.send(ctx)
+	s.begun(func() {
+		if err := s.recovery.Run(ctx, "StreamingPull requests", func() { cancel(p.read(ctx, first)) }); err != nil {
+			cancel(err)
+		}
+	})
+	panics.Cleanup(func() { err = p.send(ctx) }, func() { s.held.close(p.window) })
 	if unheard := s.held.close(p.window); len(unheard) > 0 {
-		s.begun(func() { p.giveBack(unheard) })
+		s.begun(func() { _ = s.recovery.Run(ctx, "StreamingPull end", func() { p.giveBack(unheard) }) })
 	}
 	if cause := context.Cause(ctx); cause != nil {
 		err = cause

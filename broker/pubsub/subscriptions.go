@@ -26,6 +26,7 @@ type subscriber struct {
 	running  context.Context // ends when the server stops
 	held     *held
 	unsent   *grpcdoor.Unsent
+	recovery grpcdoor.Recovery
 	begun    func(func())     // runs a function that Stop waits for
 	now      func() time.Time // see Options.Now
 	believed func() time.Time // see Options.Believed

@@ -183,9 +183,11 @@ func (t *term) whileBurying(ctx context.Context, f func()) {
 	select {
 	case t.burying <- struct{}{}:
 		t.began.Store(time.Now().UnixNano())
+		defer func() {
+			t.began.Store(0)
+			<-t.burying
+		}()
 		f()
-		t.began.Store(0)
-		<-t.burying
 	case <-ctx.Done():
 	}
 }

@@ -86,13 +86,19 @@ func (t *term) take(ctx context.Context, req TakeRequest) ([]Message, error) {
 	select {
 	case s := <-c.answer:
 		return s.messages, s.err
+	case <-t.Panicked():
+		return nil, t.Ended()
 	case <-ctx.Done():
 	}
 	if c.state.CompareAndSwap(customerWaits, customerLeft) {
 		return nil, ctx.Err()
 	}
-	s := <-c.answer
-	return s.messages, s.err
+	select {
+	case s := <-c.answer:
+		return s.messages, s.err
+	case <-t.Panicked():
+		return nil, t.Ended()
+	}
 }
 
 // desk returns the desk of a group.

@@ -96,10 +96,19 @@ func (t *term) subscribe(ch chan<- struct{}) (cancel func()) {
 
 // propose replicates an event and waits for its result.
 func (t *term) propose(ctx context.Context, ev Event) (Result, error) {
-	t.mu.Lock()
-	if t.over {
-		t.mu.Unlock()
+	q := t.queueFor(ev)
+	if q == nil {
 		return Result{}, t.Ended()
+	}
+	return q.Propose(ctx, encodeEvent(ev))
+}
+
+// queueFor returns the queue that proposes an event, or nil if the term is over.
+func (t *term) queueFor(ev Event) *service.Queue[Result] {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.over {
+		return nil
 	}
 	if t.commands == nil {
 		limits := service.QueueLimits{EventBytes: eventBytes, QueueBytes: queueBytes, ProposeTimeout: proposeTimeout}
@@ -110,8 +119,7 @@ func (t *term) propose(ctx context.Context, ev Event) (Result, error) {
 	if _, ok := ev.(*Settle); ok {
 		q = t.settles
 	}
-	t.mu.Unlock()
-	return q.Propose(ctx, encodeEvent(ev))
+	return q
 }
 
 // settingsAge is how old the settings may be by which messages end.

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -62,7 +62,7 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 		}
 		by[p], places[p] = append(by[p], r), append(places[p], i)
 	}
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for p, records := range by {
 		wg.Go(func() {
 			for i, sent := range q.appendRecords(ctx, t, p, records, false) {

@@ -66,7 +66,10 @@ func (l *lookouts) wait(ctx context.Context, q *Queues, ref api.QueueRef, atMost
 // run asks until nobody waits.
 func (l *lookouts) run(q *Queues, ref api.QueueRef, o *lookout) {
 	for {
-		n := q.awaitReady(ref)
+		n := 0
+		if q.route.Contain("queue wait", func() { n = q.awaitReady(ref) }) != nil {
+			wake.Pause(q.route.Context, q.route.Patience())
+		}
 		l.mu.Lock()
 		n = min(n, len(o.waiting))
 		for _, turn := range o.waiting[:n] {
@@ -123,7 +126,7 @@ func (q *Queues) awaitReady(ref api.QueueRef) int {
 	defer cancel()
 	answers := make(chan int, len(leaders))
 	for _, id := range leaders {
-		q.route.Go(func() { answers <- ask(ctx, id) })
+		q.route.Go(func() { _ = q.route.Contain("queue wait", func() { answers <- ask(ctx, id) }) })
 	}
 	var none <-chan time.Time
 	if len(leaders) == 0 {

@@ -99,7 +99,7 @@ func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 		},
 		GiveBack: func(group string, messages []queue.Message) {
 			list := toDeliveries(partition{number: h.TP.Partition, id: api.PartitionID(h.Group)}, messages)
-			q.route.Go(func() { q.giveBack(api.QueueRef{Queue: h.TP.Topic, Subscription: group}, list) })
+			q.giveBackLater(api.QueueRef{Queue: h.TP.Topic, Subscription: group}, list)
 		},
 	})
 }

@@ -39,7 +39,7 @@ func (q *Queues) ReceiveMessages(ctx context.Context, req api.ReceiveRequest) ([
 		func(left time.Duration) { q.lookouts.wait(ctx, q, req.QueueRef, left) })
 	q.lookouts.took(req.QueueRef, len(out))
 	if ctx.Err() != nil && len(out) > 0 {
-		q.route.Go(func() { q.giveBack(req.QueueRef, out) })
+		q.giveBackLater(req.QueueRef, out)
 		return nil, q.route.Error(ctx.Err(), nil)
 	}
 	return out, err
@@ -172,4 +172,9 @@ func (q *Queues) giveBack(ref api.QueueRef, messages []api.Delivery) {
 	if _, err := q.SettleMessages(q.route.Context, ref, list); err != nil {
 		q.route.Logger.Debug("undelivered messages stay locked until their locks expire", "queue", ref.Queue, "error", err)
 	}
+}
+
+// giveBackLater calls giveBack on another goroutine. If that panics, the messages return when their locks expire.
+func (q *Queues) giveBackLater(ref api.QueueRef, list []api.Delivery) {
+	q.route.Go(func() { _ = q.route.Contain("message return", func() { q.giveBack(ref, list) }) })
 }

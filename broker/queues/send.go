@@ -2,9 +2,9 @@ package queues
 
 import (
 	"context"
-	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -28,7 +28,7 @@ func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.M
 		by[p] = append(by[p], i)
 	}
 	out := make([]api.SentMessage, len(messages))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for p, list := range by {
 		wg.Go(func() {
 			records := make([]record.Record, len(list))

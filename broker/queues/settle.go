@@ -6,11 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -75,7 +74,7 @@ func (q *Queues) SettleMessages(ctx context.Context, ref api.QueueRef, list []ap
 		by[p] = append(by[p], i)
 	}
 	out := make([]error, len(list))
-	var g errgroup.Group
+	var g panics.Group
 	for p, at := range by {
 		g.Go(func() error {
 			req := settleRequest{QueueRef: ref, Partition: p, Settlements: make([]api.Settlement, len(at))}

@@ -8,9 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -166,7 +165,7 @@ func (q *Queues) SharePositions(ctx context.Context, group string) ([]api.ShareP
 	defer cancel()
 	var mu sync.Mutex
 	var out []api.SharePosition
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	leaders := map[api.BrokerID]bool{}
 	for name := range q.route.Metadata.State().Topics {
 		for _, id := range q.route.LeadersOf(name) {
@@ -247,7 +246,7 @@ const topicsAtOnce = 32
 func (q *Queues) topicsOf(ctx context.Context, s *metadata.State, group string) ([]string, error) {
 	var mu sync.Mutex
 	var out []string
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := panics.WithContext(ctx)
 	g.SetLimit(topicsAtOnce)
 	for name, t := range s.Topics {
 		if t.Kind != metadata.KindData {

@@ -222,7 +222,8 @@ func (l *Log) look(
 			}
 		}
 		reads = append(reads, &partitionRead{replica: r, local: req.Local, out: out, ended: make(chan struct{}),
-			req: partition.ReadRequest{Offset: p.Offset, MaxBytes: p.MaxBytes, Isolation: req.Isolation}})
+			panics: l.route.Panics,
+			req:    partition.ReadRequest{Offset: p.Offset, MaxBytes: p.MaxBytes, Isolation: req.Isolation}})
 	}
 	return reads
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -26,6 +27,7 @@ const (
 // partitionRead is a read of one partition for a fetch.
 type partitionRead struct {
 	replica   *partition.Replica
+	panics    *panics.Reporter
 	local     bool // see api.FetchRequest.Local
 	req       partition.ReadRequest
 	out       *api.FetchResult // belongs to the fetch that began the read
@@ -42,7 +44,9 @@ func (p *partitionRead) run(ctx context.Context) {
 	if p.local {
 		read = p.replica.ReadLocal
 	}
-	p.res, p.err = read(ctx, p.req)
+	if err := p.panics.Run(panics.Background, "read", func() { p.res, p.err = read(ctx, p.req) }); err != nil {
+		p.err = err
+	}
 	close(p.ended)
 }
 

@@ -32,13 +32,14 @@ var (
 )
 
 func (m *Manager) handleCalls() {
-	StatusMethod.Handle(m.cfg.Transport, m.onStatus)
-	AgesMethod.Handle(m.cfg.Transport, m.onAges)
-	methodDigests.Handle(m.cfg.Transport, m.onDigests)
-	methodCondemn.Handle(m.cfg.Transport, m.onCondemn)
-	methodFiles.Handle(m.cfg.Transport, m.onFiles)
-	methodPiece.Handle(m.cfg.Transport, m.onPiece)
-	methodScrub.Handle(m.cfg.Transport, m.onScrub)
+	peers := calls.Contained(m.cfg.Transport, m.cfg.Panics)
+	StatusMethod.Handle(peers, m.onStatus)
+	AgesMethod.Handle(peers, m.onAges)
+	methodDigests.Handle(peers, m.onDigests)
+	methodCondemn.Handle(peers, m.onCondemn)
+	methodFiles.Handle(peers, m.onFiles)
+	methodPiece.Handle(peers, m.onPiece)
+	methodScrub.Handle(peers, m.onScrub)
 }
 
 // Name identifies a replica on the broker that is asked. An empty ServerID means any replica of the group.

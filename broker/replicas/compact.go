@@ -8,9 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/raftlog"
 )
 
 // Compaction says how replicas of compacted topics are compacted, one at a time.
@@ -26,7 +28,7 @@ func (m *Manager) compactLoop() {
 		worked := false
 		if m.cfg.Metadata.Level() >= feature.Compaction { // an older broker could not replay what is left
 			worked = m.compactAll()
-			m.agreeOnClean()
+			_ = m.cfg.Panics.Run(panics.Background, "compaction horizon", m.agreeOnClean)
 		}
 		if !worked && m.sleep(m.cfg.Compaction.Every) != nil {
 			return
@@ -49,7 +51,7 @@ func (m *Manager) compactAll() (worked bool) {
 			if r == nil || tried[h] || h.beingCopied() {
 				continue
 			}
-			if backlog := r.Backlog(); backlog.Due && backlog.Ratio() > ratio {
+			if backlog := h.backlog(r); backlog.Due && backlog.Ratio() > ratio {
 				next, dirtiest, ratio = r, h, backlog.Ratio()
 			}
 		}
@@ -57,9 +59,24 @@ func (m *Manager) compactAll() (worked bool) {
 			return worked
 		}
 		tried[dirtiest] = true
-		worked = m.compactReplica(dirtiest, next) || worked
+		err := dirtiest.unlessSuspended(panics.Compaction, func() {
+			worked = m.compactReplica(dirtiest, next) || worked
+		})
+		if err != nil {
+			next.Fail(err)
+		}
 	}
 	return worked
+}
+
+// backlog is the replica's Backlog. No pass is due while compaction is suspended.
+func (h *Replica) backlog(r *partition.Replica) (b partition.Backlog) {
+	if caught := panics.Catch(func() { b = r.Backlog() }); caught != nil {
+		_ = h.unlessSuspended(panics.Compaction, caught.Raise)
+	}
+	_, suspended := h.suspended.Load(panics.Compaction)
+	b.Due = b.Due && !suspended
+	return b
 }
 
 func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
@@ -73,6 +90,10 @@ func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 			"took", time.Since(began))
 	case errors.Is(err, partition.ErrNotCompacted), errors.Is(err, errBeingCopied), errors.Is(err, partition.ErrClosed),
 		errors.Is(err, partition.ErrFailed), m.ctx.Err() != nil:
+	case errors.Is(err, partition.ErrTooLarge), errors.Is(err, raftlog.ErrTooLarge): // the next pass would fail, too
+		m.cfg.Metrics.CompactionFailures.Inc()
+		m.log.Error("compaction is suspended", "partition", h.name, "error", err)
+		h.suspended.Store(panics.Compaction, err)
 	default:
 		m.cfg.Metrics.CompactionFailures.Inc()
 		m.log.Warn("compaction was interrupted; will retry", "partition", h.name, "error", err)
@@ -109,7 +130,7 @@ func (m *Manager) compactBacklog() (bytes int64) {
 		if r == nil {
 			continue
 		}
-		if b := r.Backlog(); b.Due {
+		if b := h.backlog(r); b.Due {
 			bytes += max(b.DirtyBytes, b.CleanBytes)
 		} else {
 			bytes += b.DirtyBytes

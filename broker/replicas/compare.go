@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/raftlog"
@@ -100,7 +100,7 @@ func (m *Manager) compareLoop() {
 		return
 	}
 	for m.sleep(m.cfg.CompareEvery) == nil {
-		m.compareAll()
+		_ = m.cfg.Panics.Run(panics.Background, "replica comparison", m.compareAll)
 	}
 }
 
@@ -157,7 +157,7 @@ func (m *Manager) ask(list []*compared) {
 			}
 		}
 	}
-	var g errgroup.Group
+	var g panics.Group
 	g.SetLimit(8)
 	for addr, qs := range questions {
 		g.Go(func() error {

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/service"
@@ -76,6 +77,8 @@ type Config struct {
 	Stopping func() bool
 	// Killed says that the broker ends as in a crash: nothing is written any more.
 	Killed func() bool
+	// Panics recovers and reports panics. It may be nil.
+	Panics *panics.Reporter
 }
 
 // Timing is how long things take.

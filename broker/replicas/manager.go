@@ -553,6 +553,7 @@ func (m *Manager) Problems() []api.PartitionProblem {
 			out = append(out,
 				api.PartitionProblem{TopicPartition: h.TP, Problem: fmt.Sprintf("replica on broker %d: %v", m.cfg.ID, err)})
 		}
+		out = append(out, h.suspensions()...)
 		if text := h.divergence.text.Load(); text != nil {
 			out = append(out, api.PartitionProblem{TopicPartition: h.TP, Problem: *text})
 		}

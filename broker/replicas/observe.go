@@ -23,6 +23,7 @@ func (m *Manager) Observe(s *metrics.State) {
 	s.ScrubDone, s.ScrubTotal, s.ScrubbedAt = m.scrubbing.progress()
 	now, short := time.Now(), m.diskShort()
 	for _, h := range m.All() {
+		s.Suspended += len(h.suspensions())
 		if h.damaged.Load() {
 			s.Damaged++
 		}
@@ -40,7 +41,7 @@ func (m *Manager) Observe(s *metrics.State) {
 			s.DiskFull = true
 		}
 		p := h.observe(r.Status(), now)
-		backlog := r.Backlog()
+		backlog := h.backlog(r)
 		p.Compacted, p.Dirty, p.DirtyPart = backlog.Compacts, backlog.DirtyBytes, backlog.Ratio()
 		s.Partitions = append(s.Partitions, p)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/descriptors"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/service"
@@ -70,6 +71,7 @@ type Replica struct {
 	damaged    atomic.Bool            // its files are set aside, and the cluster is asked for another replica
 	foundBy    atomic.Pointer[string] // what found the damage, if not a read or write
 	divergence divergence
+	suspended  sync.Map                  // task name to the error that suspended it; see contain.go
 	lastPiece  atomic.Pointer[time.Time] // when another broker last read from its files; see copyfiles.go
 }
 
@@ -113,6 +115,7 @@ func (h *Replica) update(t *metadata.Topic, p *metadata.Partition) {
 	h.topic, h.partition = t, p
 	h.mu.Unlock()
 	if altered {
+		h.suspended.Clear()
 		h.applySettings()
 		if svc := h.Service(); svc != nil {
 			svc.TopicsChanged()
@@ -370,7 +373,7 @@ func (h *Replica) config(topic *metadata.Topic, failure chan error) partition.Co
 		Limits:    partition.Limits{ReserveBytes: cfg.DiskReserve},
 		Timing:    partition.Timing{Heartbeat: cfg.Timing.Heartbeat, Retention: cfg.Timing.RetentionEvery},
 		Now:       cfg.Now, Guard: cfg.Guard, Logger: cfg.Logger.Named("partition"), Meter: cfg.Metrics.Topic(h.TP.Topic),
-		OnEvent: func(e partition.Event) { h.onEvent(e, failure) },
+		OnEvent: func(e partition.Event) { h.onEvent(e, failure) }, Contain: h.containTask,
 	}
 }
 
@@ -417,7 +420,9 @@ func (h *Replica) serve() error {
 			return err
 		default:
 		}
-		if again := h.doDuties(); again > 0 {
+		var again time.Duration
+		_ = h.failOnPanic(panics.Replica, func() { again = h.doDuties() }) // the failure arrives as an event
+		if again > 0 {
 			h.again.Stop()
 			h.again = time.AfterFunc(again, h.wakeUp) // Reset would have the runtime look through all timers
 		}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -83,7 +84,8 @@ func (m *Manager) scrubReplica(h *Replica) {
 		return
 	}
 	h.foundBy.CompareAndSwap(nil, &foundByScrub) // before it fails the replica
-	err := r.Scrub(m.ctx, m.scrubPace)
+	var err error
+	_ = h.unlessSuspended(panics.Scrub, func() { err = r.Scrub(m.ctx, m.scrubPace) })
 	var damage *raftlog.DamageError
 	if !errors.As(err, &damage) {
 		h.foundBy.CompareAndSwap(&foundByScrub, nil)

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -49,7 +49,7 @@ func AskLeaders[T any](ctx context.Context, r *Router, topic string,
 		}
 		leaders := r.LeadersOf(topic)
 		out := make([]T, len(leaders))
-		var g errgroup.Group
+		var g panics.Group
 		for i, id := range leaders {
 			g.Go(func() (err error) {
 				out[i], err = ask(ctx, metadata.ServerAddress(id))
@@ -118,7 +118,7 @@ func (r *Router) askLeaders(
 			byLeader[leader] = append(byLeader[leader], i)
 		}
 	}
-	var g errgroup.Group
+	var g panics.Group
 	for leader, indexes := range byLeader {
 		if leader == api.NoBroker {
 			continue

@@ -19,6 +19,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -49,6 +50,8 @@ type Config struct {
 	CallTimeout   time.Duration // of a call to another broker
 	AppendTimeout time.Duration // of requests that write, if they have no end of their own
 	LeaderWait    time.Duration // how long a request waits for an election
+	// Panics recovers and reports panics. It may be nil.
+	Panics *panics.Reporter
 }
 
 // Router knows which broker leads which partition, and this broker, as far as those who serve clients have to.
@@ -68,6 +71,11 @@ func New(cfg Config) *Router {
 	r.Notify()
 	r.allSyncs = rounds.New(othersWait, r.syncAll)
 	return r
+}
+
+// Contain calls f and returns its panic, if any. It is for goroutines that outlive a request, or serve several.
+func (r *Router) Contain(subject string, f func()) error {
+	return r.Panics.Run(panics.Background, subject, f)
 }
 
 // Close ends what Sync and Change wait for.

@@ -25,6 +25,8 @@ type Queue[R any] struct {
 	// encode makes a command of events. The proposer calls it, just before it proposes.
 	encode func(events [][]byte) []byte
 	wake   chan struct{}
+	// sending are the events that the proposer has taken and not answered. After a panic, close fails them.
+	sending []*pending[R]
 
 	mu     sync.Mutex
 	events []*pending[R]
@@ -76,6 +78,8 @@ func (q *Queue[R]) ProposeIf(ctx context.Context, event []byte, check func() err
 			return none, o.err
 		}
 		return o.res, nil
+	case <-q.t.Panicked():
+		return none, q.t.Ended()
 	case <-ctx.Done():
 		return none, TimedOut(ctx)
 	}
@@ -160,8 +164,10 @@ func (q *Queue[R]) send(batch []*pending[R]) {
 	for i, p := range batch {
 		events[i] = p.event
 	}
+	q.sending = batch
 	results, err := q.propose(events)
 	for i, p := range batch {
+		q.sending = batch[i+1:]
 		if err != nil {
 			var none R
 			p.done(none, err)
@@ -169,6 +175,7 @@ func (q *Queue[R]) send(batch []*pending[R]) {
 			p.done(results[i], nil)
 		}
 	}
+	q.sending = nil
 }
 
 func (q *Queue[R]) propose(events [][]byte) ([]R, *api.Error) {
@@ -222,7 +229,7 @@ func (q *Queue[R]) close() {
 	rest := q.events
 	q.events, q.closed = nil, true
 	q.mu.Unlock()
-	for _, p := range rest {
+	for _, p := range slices.Concat(q.sending, rest) {
 		var none R
 		p.done(none, q.t.Ended())
 	}

@@ -62,3 +62,9 @@ type Partition interface {
 	// or lost and won again, before LeaderStop tells.
 	Term() uint64
 }
+
+// Container is a Partition that survives a panic in a goroutine of its service.
+type Container interface {
+	// Contain calls f. If f panics, Contain returns an error, and the partition's owner replaces the service.
+	Contain(f func()) error
+}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // Term is one period in which this broker leads a partition. What a service keeps for a term is not replicated and may
@@ -16,6 +17,8 @@ type Term struct {
 	ctx       context.Context
 	cancel    context.CancelFunc
 	wg        sync.WaitGroup
+	panicked  chan struct{}
+	panicOnce sync.Once
 }
 
 // Number is the Raft term. Each leadership of the partition, on whichever broker, has a higher one.
@@ -24,8 +27,21 @@ func (t *Term) Number() uint64 { return t.number }
 // Context ends with the term.
 func (t *Term) Context() context.Context { return t.ctx }
 
-// Go runs f in a goroutine. LeaderStop waits for it: f returns when the term's context ends.
-func (t *Term) Go(f func()) { t.wg.Go(f) }
+// Go runs f in a goroutine. LeaderStop waits for it: f returns when the term's context ends. If the partition is
+// a Container, a panic of f ends the term.
+func (t *Term) Go(f func()) {
+	t.wg.Go(func() {
+		if c, ok := t.partition.(Container); !ok {
+			f()
+		} else if c.Contain(f) != nil {
+			t.cancel()
+			t.panicOnce.Do(func() { close(t.panicked) })
+		}
+	})
+}
+
+// Panicked is closed when a goroutine of the term has panicked. Callers that wait for that goroutine get no answer.
+func (t *Term) Panicked() <-chan struct{} { return t.panicked }
 
 // Over says that the term has ended, also where LeaderStop has not been called yet: what the service knows of deadlines
 // may be out of date then, even if this broker leads again.
@@ -65,13 +81,14 @@ func (l *Leadership[T]) LeaderStart() error {
 	l.lifecycle.Lock()
 	defer l.lifecycle.Unlock()
 	l.stopCurrent()
-	t := &Term{partition: l.partition, number: l.partition.Term()}
+	t := &Term{partition: l.partition, number: l.partition.Term(), panicked: make(chan struct{})}
 	if t.number == 0 {
 		return notCoordinator(l.partition)
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	state, end := l.begin(t)
-	l.current.Store(&running[T]{Term: t, state: state, end: end})
+	r := &running[T]{Term: t}
+	panics.Cleanup(func() { r.state, r.end = l.begin(t) }, t.cancel)
+	l.current.Store(r)
 	return nil
 }
 

@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 const (
@@ -68,7 +70,7 @@ func (b *bodies) read(r *http.Request, check func(body []byte) error) (body []by
 			err = hold(len(body))
 		}
 	} else {
-		body, err = readInSteps(r.Body, int(n), hold, check)
+		panics.Cleanup(func() { body, err = readInSteps(r.Body, int(n), hold, check) }, release)
 	}
 	if err != nil {
 		release()

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 )
 
@@ -44,6 +45,8 @@ type Options struct {
 	Logger hclog.Logger
 	// Gate refuses requests until the broker's metadata is current; nil: all are admitted.
 	Gate *readiness.Gate
+	// Panics recovers and reports panics. It may be nil.
+	Panics *panics.Reporter
 }
 
 // Server answers the SDKs. Serve runs it, Stop ends it; each is called once.
@@ -74,7 +77,8 @@ func New(access api.Access, opts Options) *Server {
 	s := &Server{access: access, opts: opts, bodies: newBodies()}
 	s.running, s.stop = context.WithCancel(context.Background())
 	s.http = &http.Server{
-		Handler: s, ErrorLog: opts.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+		Handler:        opts.Panics.Handler(panics.SQS, s),
+		ErrorLog:       opts.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 		MaxHeaderBytes: headersMax,
 		ReadTimeout:    readTimeout, ReadHeaderTimeout: headerTimeout, WriteTimeout: writeTimeout,
 		IdleTimeout: 2 * time.Minute,
@@ -232,7 +236,7 @@ func (s *Server) background(session api.Session, f func(context.Context)) {
 	s.wg.Go(func() {
 		defer cancel()
 		defer release()
-		f(ctx)
+		_ = s.opts.Panics.Run(panics.SQS, "move task", func() { f(ctx) })
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/txn"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -146,7 +147,11 @@ const (
 func (t *Transactions) registerFirst(who registrant) {
 	pause := registerAgainMin
 	for list := t.first.take(who); list != nil; list = t.first.take(who) {
-		reg, err := t.registerPartitions(who, list)
+		var reg txn.Registration
+		err := t.route.Panics.Call(panics.Background, "transaction registration", func() (err error) {
+			reg, err = t.registerPartitions(who, list)
+			return err
+		})
 		var again []*first
 		for _, w := range list {
 			switch {
@@ -157,7 +162,7 @@ func (t *Transactions) registerFirst(who registrant) {
 				w.err = err
 			}
 			w.ticket.Number, w.ticket.CoordinatorEpoch = reg.Number, reg.CoordinatorEpoch
-			t.first.release(w)
+			t.first.release(w, t.route.Panics)
 		}
 		if again == nil {
 			pause = registerAgainMin
@@ -203,7 +208,7 @@ func worthAsking(err error) bool {
 
 // release hands over what waits for a partition, in order, and what comes meanwhile. If the registration has failed, it
 // refuses them instead.
-func (f *firstBatches) release(w *first) {
+func (f *firstBatches) release(w *first, r *panics.Reporter) {
 	for {
 		f.mu.Lock()
 		if len(w.batches) == 0 {
@@ -216,8 +221,8 @@ func (f *firstBatches) release(w *first) {
 		f.mu.Unlock()
 		if w.err != nil {
 			a.done(partition.AppendResult{}, w.err)
-		} else {
-			a.submit(w.replica, &w.ticket)
+		} else if err := r.Run(panics.Background, "append", func() { a.submit(w.replica, &w.ticket) }); err != nil {
+			a.done(partition.AppendResult{}, fmt.Errorf("%w: %w", partition.ErrOutcomeUnknown, err))
 		}
 	}
 }

@@ -5,11 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/txn"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -28,7 +27,7 @@ const (
 // mark has the leaders of partitions write markers: see txn.Config. Those of different transactions travel together. A
 // partition that cannot write holds up its own marker.
 func (t *Transactions) mark(ctx context.Context, markers []txn.Marker) error {
-	var g errgroup.Group
+	var g panics.Group
 	for _, m := range markers {
 		g.Go(func() error {
 			for pause := markAgainMin; ; pause = min(2*pause, markAgainMax) {

@@ -83,7 +83,11 @@ func (t *Transactions) Serve() {
 	t.registers.Handle(route.Coded(t.route, t.onRegister))
 	t.marks.Handle(route.Coded(t.route, t.onMark))
 	methodAdmin.Handle(t.route.Peers, route.Coded(t.route, t.onAdmin))
-	t.route.Go(t.endHanging)
+	t.route.Go(func() {
+		for t.route.Context.Err() == nil { // endHanging begins with a pause
+			_ = t.route.Contain("hanging transactions", t.endHanging)
+		}
+	})
 }
 
 // Close ends calls to other brokers.

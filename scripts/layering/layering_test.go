@@ -26,6 +26,9 @@ const levels = "proto/feature"
 // gate is what every front end passes before it serves a client.
 const gate = "broker/internal/readiness"
 
+// recovery contains panics. All packages of the broker may import it, and it imports nothing.
+const recovery = "broker/internal/panics"
+
 // below is what the parts of api.Broker are made of.
 var below = []string{"broker/api/...", "broker/calls", "broker/metadata", "broker/replicas", "broker/wake", "partition",
 	"partition/wallclock", "proto/record/..."}
@@ -34,6 +37,7 @@ var below = []string{"broker/api/...", "broker/calls", "broker/metadata", "broke
 // fails the test, so that a new folder gets its place by decision.
 var rules = []rule{
 	{of: levels},
+	{of: recovery},
 	{of: "proto/record/...", may: []string{"proto/record/..."}},
 	{of: "proto/tlsio"},
 	{of: "proto/yamltext"},
@@ -177,7 +181,7 @@ func check(p goPackage) []string {
 	var problems []string
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
-		if ours && to != levels &&
+		if ours && to != levels && to != recovery &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
 		}

@@ -49,6 +49,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} detected replica divergence"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillareplicasdiffer
+      - alert: FlotillaPanicRecovered
+        expr: increase(flotilla_recovered_panics_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} recovered from a panic in task {{ $labels.task }}"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillapanicrecovered
+      - alert: FlotillaTaskSuspended
+        expr: flotilla_suspended_tasks > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has suspended {{ $value }} compaction, retention or scrub tasks"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillatasksuspended
       - alert: FlotillaDiskSlow
         expr: histogram_quantile(0.99, rate(flotilla_log_sync_duration_seconds_bucket[5m])) > 0.5
         for: 10m

@@ -16,6 +16,8 @@ tests:
       - {series: 'flotilla_damaged_replicas{job="f", instance="a"}', values: '0x30'}
       - {series: 'flotilla_damage_detected_total{job="f", instance="a", found_by="scrub"}', values: '2x30'}
       - {series: 'flotilla_divergence_alarms_total{job="f", instance="a"}', values: '0x30'}
+      - {series: 'flotilla_recovered_panics_total{job="f", instance="a", task="kafka"}', values: '0x30'}
+      - {series: 'flotilla_suspended_tasks{job="f", instance="a"}', values: '0x30'}
       - {series: 'flotilla_consumergroup_lag_seconds{job="f", instance="a", consumergroup="billing", topic="orders"}', values: '20x30'}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: []}
@@ -31,6 +33,8 @@ tests:
       - {series: 'flotilla_disk_reserve_bytes{job="f", instance="a"}', values: '134217728x30'}
       - {series: 'flotilla_damage_detected_total{job="f", instance="a", found_by="scrub"}', values: '0x10 1x20'}
       - {series: 'flotilla_divergence_alarms_total{job="f", instance="a"}', values: '0x10 1x20'}
+      - {series: 'flotilla_recovered_panics_total{job="f", instance="a", task="kafka"}', values: '0x10 1x20'}
+      - {series: 'flotilla_suspended_tasks{job="f", instance="a"}', values: '0x10 1x20'}
       - {series: 'flotilla_log_sync_duration_seconds_bucket{job="f", instance="a", le="0.5"}', values: '0+90x30'}
       - {series: 'flotilla_log_sync_duration_seconds_bucket{job="f", instance="a", le="1"}', values: '0+100x30'}
       - {series: 'flotilla_log_sync_duration_seconds_bucket{job="f", instance="a", le="+Inf"}', values: '0+100x30'}
@@ -38,7 +42,7 @@ tests:
     promql_expr_test:
       - expr: 'count(count by (alertname) (ALERTS{alertstate="firing"}))'
         eval_time: 25m
-        exp_samples: [{labels: '{}', value: 9}]
+        exp_samples: [{labels: '{}', value: 11}]
     alert_rule_test:
       - eval_time: 25m
         alertname: FlotillaGroupBehind
