@@ -34,6 +34,7 @@ func (b *Broker) startGossip(ctx context.Context) error {
 			b.log.Error("a broker that must not be here takes part in the gossip", "error", err)
 		},
 		Fast: b.cfg.Timing.FastGossip, Logger: b.log.Named("gossip"), Transport: b.cfg.Seams.Gossip,
+		Resolver: b.cfg.Seams.Resolver,
 	}
 	if b.security != nil {
 		cfg.Keys, cfg.Encrypt, cfg.Strict = b.security.GossipKeys(), b.cfg.TLSMode != secure.Allow,
