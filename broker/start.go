@@ -129,6 +129,9 @@ func (b *Broker) openJournal(context.Context) error {
 	if err != nil {
 		return err
 	}
+	if reason := j.PerFileReason(); reason != "" {
+		b.log.Info("the journal syncs files one by one", "reason", reason)
+	}
 	b.files = j
 	b.closers = append(b.closers, b.closeJournal)
 	return nil
