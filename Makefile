@@ -103,7 +103,7 @@ conformance-short: export FLOTILLA_BINARY = $(CURDIR)/bin/flotilla
 conformance-short: build ## Run a short case of each conformance suite, with Go clients only
 	$(GO) -C broker/sqs/conformance test -count=1 -v -run '^(TestIsolation|TestSDKs)$$/^go$$' .
 	$(GO) -C broker/pubsub/conformance test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
-	$(GO) -C broker/kafka/conformance test -count=1 -v -run '^Test(Franz|Sarama)$$/^(compression|resume|seek)$$' .
+	$(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
 
 conformance: conformance-sqs conformance-pubsub conformance-kafka ## Run the SQS, Pub/Sub and Kafka conformance suites
 
