@@ -20,7 +20,7 @@
 //	cluster.go, settings.go and their like: the rest of api.Broker
 //	calls.go                what brokers ask one another
 //
-// README.md says where each part is, and where a new one goes.
+// docs/architecture.md says where each part is.
 package broker
 
 import (
