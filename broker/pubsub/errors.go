@@ -43,7 +43,9 @@ func toStatus(err error) error {
 	}
 	switch {
 	case errors.Is(err, context.Canceled):
-		return status.Error(codes.Canceled, err.Error())
+		// A client that cancels its call reads no response. If one reads this, the broker canceled the work, as in a
+		// change of leader. SDKs do not retry a pull or an acknowledgement after Canceled.
+		return status.Error(codes.Unavailable, err.Error())
 	case errors.Is(err, context.DeadlineExceeded):
 		return status.Error(codes.DeadlineExceeded, err.Error())
 	}
