@@ -7,7 +7,7 @@ import (
 	"net"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/console"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 )
 
 // listen takes the ports; nobody is accepted yet.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/console"
-	"github.com/flotilla-log/flotilla/broker/pubsub"
-	"github.com/flotilla-log/flotilla/broker/sqs"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/sqs"
 	flotillapb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 

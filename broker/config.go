@@ -16,11 +16,11 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/auth"
-	"github.com/flotilla-log/flotilla/broker/console"
 	"github.com/flotilla-log/flotilla/broker/group"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/sqs"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/secure"
-	"github.com/flotilla-log/flotilla/broker/sqs"
 	"github.com/flotilla-log/flotilla/broker/txn"
 	"github.com/flotilla-log/flotilla/membership"
 	"github.com/flotilla-log/flotilla/proto/feature"

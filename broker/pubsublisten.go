@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
 	"github.com/flotilla-log/flotilla/broker/metrics"
-	"github.com/flotilla-log/flotilla/broker/pubsub"
 )
 
 // listenPubSub takes the port for clients of Google Pub/Sub.

@@ -34,7 +34,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/audit"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
-	"github.com/flotilla-log/flotilla/broker/pubsub"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
 	"github.com/flotilla-log/flotilla/client"
 )
 

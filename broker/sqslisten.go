@@ -3,8 +3,8 @@ package broker
 import (
 	"fmt"
 
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/sqs"
 	"github.com/flotilla-log/flotilla/broker/metrics"
-	"github.com/flotilla-log/flotilla/broker/sqs"
 )
 
 // listenSQS takes the port for clients of Amazon SQS.

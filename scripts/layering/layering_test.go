@@ -29,6 +29,19 @@ const gate = "broker/internal/readiness"
 // recovery contains panics. All packages of the broker may import it, and it imports nothing.
 const recovery = "broker/internal/panics"
 
+// frontend is the folder of the front ends.
+const frontend = "broker/internal/frontend"
+
+// platform is all that a front end may import. It has neither another front end nor a storage package.
+var platform = []string{
+	frontend,
+	frontend + "/delivery",
+	frontend + "/grpcdoor",
+	gate,
+	"broker/api/...",
+	"proto/record/...",
+}
+
 // below is what the parts of api.Broker are made of.
 var below = []string{"broker/api/...", "broker/calls", "broker/metadata", "broker/replicas", "broker/wake", "partition",
 	"partition/wallclock", "proto/record/..."}
@@ -67,14 +80,17 @@ var rules = []rule{
 	// The broker's interface is plain Go types, and its front ends are adapters on that which never import one another.
 	{of: "broker/api/...", may: []string{"broker/api/...", "proto/record/..."}},
 	{of: gate, may: []string{"broker/api/..."}},
-	{of: "broker/grpcdoor", may: []string{gate, "broker/api/..."}},
-	{of: "broker/grpcapi/...", may: []string{"broker/grpcapi/...", gate,
-		"broker/grpcdoor", "broker/api/...", "proto/..."}},
-	{of: "broker/pubsub/...", may: []string{"broker/pubsub/...", gate,
-		"broker/grpcdoor", "broker/api/...", "proto/record/..."}},
+	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},
+	{of: frontend + "/kafka/...", may: slices.Concat(platform, []string{"broker/kafka/layout"})},
+	{of: frontend + "/...", may: platform},
+	// Released names forward to the front ends.
+	{of: "broker/console", may: []string{frontend + "/console", "broker/api"}},
+	{of: "broker/grpcapi", may: []string{frontend + "/grpcapi", "broker/api"}},
+	{of: "broker/grpcdoor", may: []string{frontend + "/grpcdoor", "broker/api"}},
+	{of: "broker/kafka", may: []string{frontend + "/kafka", "broker/api"}},
+	{of: "broker/pubsub", may: []string{frontend + "/pubsub", "broker/api"}},
+	{of: "broker/sqs", may: []string{frontend + "/sqs", "broker/api"}},
 	{of: "broker/kafka/...", may: []string{"broker/kafka/...", "broker/api/...", "proto/record/..."}},
-	{of: "broker/sqs/...", may: []string{"broker/sqs/...", gate,
-		"broker/api/...", "proto/record/..."}},
 	{of: "broker/metrics/...", may: []string{"broker/metrics/...", "broker/api/...", "proto/record/..."}},
 	{of: "broker/tracing/...", may: []string{"broker/tracing/...", "broker/api/...", "proto/record/..."}},
 	// partition runs services without knowing them. They do not know it either, but for queue, which reads records.
@@ -153,6 +169,14 @@ func TestRulesCanFail(t *testing.T) {
 		{"client", "proto/flotilla/v1", false},
 		{"broker/grpcapi", "broker", true},
 		{"broker/kafka", "broker/grpcapi", true},
+		{frontend + "/kafka", frontend + "/grpcapi", true},
+		{frontend + "/new", frontend, false},
+		{frontend + "/new", frontend + "/sqs", true},
+		{frontend + "/new", "broker/sqs", true},
+		{frontend + "/new", "broker/metadata", true},
+		{frontend + "/new", "partition", true},
+		{frontend + "/console", "raftlog", true},
+		{frontend, frontend + "/kafka", true},
 		{"broker/metrics", "broker/kafka", true},
 		{"broker/group", "partition", true},
 		{"broker/queues", "broker/group", true},

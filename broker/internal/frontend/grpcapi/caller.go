@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 )
 
 // brokerOf returns the broker with the permissions of whoever makes this call. Handlers have no other way to the
