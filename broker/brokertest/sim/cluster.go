@@ -101,6 +101,18 @@ func (n *Node) Up() *broker.Broker {
 	return nil
 }
 
+// serving returns the broker on this machine if it is ready, or nil.
+func (n *Node) serving() *broker.Broker {
+	if b := n.Up(); b != nil {
+		select {
+		case <-b.Ready():
+			return b
+		default:
+		}
+	}
+	return nil
+}
+
 // Broker returns the broker that runs on this machine or is starting; nil if there is none.
 func (n *Node) Broker() *broker.Broker {
 	n.mu.Lock()

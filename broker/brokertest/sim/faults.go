@@ -63,6 +63,8 @@ var faults = map[string]fault{
 	"rot-votes":     rotVotes,
 	"rot-metadata":  rotMetadata,
 	"kill-start":    killStart,
+	"lone-start":    loneStart,
+	"grow-keys":     growKeys,
 	"clock":         clock,
 	"create-topic":  createTopic,
 	"grow-topic":    growTopic,

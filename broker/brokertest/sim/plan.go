@@ -40,6 +40,14 @@ type Plan struct {
 	Table bool
 	// Retention: topics lose their oldest segments by age and by size, and so does the queue, if there is one.
 	Retention bool
+	// Shapes adds topics with unusual records and settings.
+	Shapes Shapes
+	// Subscriptions adds a queue whose subscriptions are purged, moved and dropped.
+	Subscriptions bool
+	// Newcomers connects a new client to each broker while it starts.
+	Newcomers bool
+	// MustCheck are the keys of Result.Checked without which the run is invalid.
+	MustCheck []string
 	// RoughStart: the founders are killed while they start for the first time.
 	RoughStart bool
 	// Flush is the topics' setting of that name; empty: its default. With "os" acknowledged records may be lost, and
@@ -134,6 +142,15 @@ func (p Plan) String() string {
 	if p.Retention {
 		fmt.Fprintln(&b, "with retention")
 	}
+	if p.Shapes != "" {
+		fmt.Fprintln(&b, "with", p.Shapes, "record shapes")
+	}
+	if p.Subscriptions {
+		fmt.Fprintln(&b, "with subscriptions")
+	}
+	if p.Newcomers {
+		fmt.Fprintln(&b, "with new clients")
+	}
 	if p.RoughStart {
 		fmt.Fprintln(&b, "killed during the first start")
 	}
@@ -208,7 +225,7 @@ var kinds = []kind{
 // have a few faults close together, and only some of the clients. Every third seed has transactions, the one after it
 // a queue, and the next one a compacted topic. Seeds that end in 75 to 99 have retention, unless a clock jumps: the
 // checks of retention tell a record's age by one clock. A third of the queues gets duplicates, and another third is
-// purged.
+// purged. One seed in five has drawn record shapes, one has subscriptions, and one has new clients.
 func Random(seed uint64) Plan {
 	p := random(seed)
 	p.Copies, p.Jobs, p.Table = seed%3 == 0, seed%3 == 1, seed%3 == 2
@@ -220,7 +237,30 @@ func Random(seed uint64) Plan {
 			p.Steps[i].What = moved.Replace(s.What)
 		}
 	}
+	switch seed % 5 {
+	case 1:
+		p.Shapes = DrawnShapes
+	case 2:
+		p.Subscriptions = true
+	case 3:
+		p.addNewcomers(rand.New(rand.NewPCG(seed, 5)))
+	}
 	return p
+}
+
+// addNewcomers adds new clients, a change of the metadata, and a later start of one broker without the others.
+func (p *Plan) addNewcomers(rng *rand.Rand) {
+	p.Newcomers = true
+	grow := Step{Fault: "grow-keys", Amount: 1 + rng.IntN(3)}
+	lone := Step{Fault: "lone-start", Victim: fmt.Sprint(1 + rng.IntN(p.Founders)), For: 300 * milli}
+	if p.Operated {
+		p.Steps = append([]Step{grow, lone, {Fault: "check"}}, p.Steps...)
+		return
+	}
+	grow.At = time.Duration(rng.Int64N(int64(p.Window / 2)))
+	lone.At = grow.At + time.Duration(rng.Int64N(int64(p.Window/2)))
+	p.Steps = append(p.Steps, grow, lone)
+	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 }
 
 func random(seed uint64) Plan {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest/sim/stall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -60,6 +62,8 @@ type Result struct {
 	Stalls    []string // where goroutines stood still; only in the build that package stall describes
 	VirtualMs int64    // how long it took by the virtual clock
 	Echoes    int      // connections that came twice
+	// Checked counts what the workloads with a model of their own have verified, by kind.
+	Checked map[string]int
 }
 
 // run is one run of a plan.
@@ -70,12 +74,17 @@ type run struct {
 	work *workload
 	kept []*kept // the topics with retention
 
+	shaped    []*shaped
+	feed      *feed // nil: the plan has no subscriptions
+	newcomers newcomers
+
 	faulting context.Context // ends when the healing begins
 	heal     context.CancelFunc
 
 	mu       sync.Mutex
 	timeline []string
 	problems []string
+	checks   map[string]int        // Result.Checked
 	harmed   map[api.BrokerID]bool // brokers whose stored data a fault may have damaged
 }
 
@@ -85,7 +94,7 @@ func Run(p Plan, log hclog.Logger) Result {
 	stall.Begin(p.Seed)
 	rng := rand.New(rand.NewPCG(p.Seed, 1))
 	r := &run{plan: p, c: NewCluster(fork(rng), p.Founders, p.Founders+1, log), rec: history.NewRecorder(),
-		harmed: map[api.BrokerID]bool{}}
+		harmed: map[api.BrokerID]bool{}, checks: map[string]int{}}
 	r.c.Late, r.c.StartWithin = r.problem, p.startWithin()
 	r.faulting, r.heal = context.WithCancel(context.Background())
 	defer r.heal()
@@ -94,11 +103,9 @@ func Run(p Plan, log hclog.Logger) Result {
 	r.work.copies, r.work.careless, r.work.jobs, r.work.queue = p.Copies, p.Careless, p.Jobs, p.Queue
 	r.work.extra = p.Extra
 	if p.Table {
-		r.work.table, r.c.Tune = &table{possible: map[string][]string{}}, compactOften
+		r.work.table = &table{possible: map[string][]string{}}
 	}
-	if p.Retention {
-		r.c.Tune = retainOften
-	}
+	r.c.Tune = r.tune
 	for _, step := range []struct {
 		name string
 		do   func() error
@@ -106,6 +113,9 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"starting", func() error { return r.boot(fork(rng)) }},
 		{"workload", func() error { return r.work.start(fork(rng)) }},
 		{"retention", r.startRetention},
+		{"shapes", r.startShapes},
+		{"subscriptions", r.startFeed},
+		{"new clients", r.startNewcomers},
 		{"faults", func() error { return r.strike(fork(rng)) }},
 		{"healing", r.healAll},
 		{"serving", r.served},
@@ -114,6 +124,9 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"removal", r.retained},
 		{"group", r.caughtUp},
 		{"emptied queue", r.emptied},
+		{"end of shapes", r.endShapes},
+		{"drained subscriptions", r.endFeed},
+		{"end of new clients", r.awaitNewcomers},
 		{"replicas", r.same},
 		{"compaction", r.compacted},
 	} {
@@ -125,6 +138,26 @@ func Run(p Plan, log hclog.Logger) Result {
 	}
 	r.finish()
 	return r.result()
+}
+
+// tune adapts a broker's configuration to the plan.
+func (r *run) tune(cfg *broker.Config) {
+	if r.plan.Table {
+		compactOften(cfg)
+	}
+	if r.plan.Retention || r.plan.Shapes != "" {
+		retainOften(cfg)
+	}
+	if r.plan.Newcomers { // as in production, the last snapshot is much older than the log
+		cfg.Seams.MetadataSnapshotEvery = 0
+	}
+}
+
+// checked adds to Result.Checked.
+func (r *run) checked(what string, n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.checks[what] += n
 }
 
 func (r *run) logf(format string, args ...any) {
@@ -394,6 +427,14 @@ func (r *run) same() error {
 	for _, k := range r.kept {
 		all = append(all, client.TopicPartition{Topic: k.topic})
 	}
+	for _, s := range r.shaped {
+		all = append(all, client.TopicPartition{Topic: s.topic})
+	}
+	if r.feed != nil {
+		for p := range int32(feedPartitions) {
+			all = append(all, client.TopicPartition{Topic: feedTopic, Partition: p})
+		}
+	}
 	return r.eventually(healthyWithin, func(context.Context) error {
 		for _, tp := range all {
 			if err := r.sameReplicas(api.TopicPartition{Topic: tp.Topic, Partition: tp.Partition}); err != nil {
@@ -522,6 +563,11 @@ func (r *run) readBack() error {
 			return fmt.Errorf("%s: %w", k.topic, err)
 		}
 	}
+	for _, s := range r.shaped {
+		if err := r.readShaped(ctx, c, s); err != nil {
+			return fmt.Errorf("%s: %w", s.topic, err)
+		}
+	}
 	if r.plan.Copies {
 		return r.readCopies(c)
 	}
@@ -572,7 +618,8 @@ func (r *run) files(n *Node) error {
 	for _, f := range r.rec.History().Finals {
 		finals[f.Partition] = f
 	}
-	return errors.Join(r.tableFilesOf(n), r.keptFilesOf(n), r.eachLog(n, func(p history.Partition, dir string) error {
+	modelled := errors.Join(r.tableFilesOf(n), r.keptFilesOf(n), r.shapedFilesOf(n))
+	return errors.Join(modelled, r.eachLog(n, func(p history.Partition, dir string) error {
 		final, known := finals[p]
 		if !known {
 			return nil
@@ -622,14 +669,23 @@ func (r *run) partitionOfDir(name string) (history.Partition, bool) {
 
 // stored verifies the files of a replica, and returns their records from start to before end.
 func stored(n *Node, dir string, start, end int64) (found []history.Read, err error) {
+	records, err := storedRecords(n, dir, record.Offset(start), record.Offset(end))
+	for _, x := range records {
+		found = append(found, history.Read{Offset: int64(x.Offset), Value: string(x.Value)})
+	}
+	return found, err
+}
+
+// storedRecords is like stored, and returns whole records.
+func storedRecords(n *Node, dir string, start, end record.Offset) (found []record.Record, err error) {
 	report, err := raftlog.Inspect(n.disk.mem, dir, raftlog.InspectOptions{Verify: true}, func(e raftlog.EntryInfo) error {
 		if e.Kind != raftlog.KindBatch || e.Batch == nil || !e.Batch.Accepted {
 			return nil
 		}
-		records, err := record.Decode(e.Data, decodeLimit)
+		records, err := record.Decode(bytes.Clone(e.Data), decodeLimit)
 		for _, x := range records {
-			if at := int64(x.Offset); at >= start && at < end {
-				found = append(found, history.Read{Offset: at, Value: string(x.Value)})
+			if x.Offset >= start && x.Offset < end {
+				found = append(found, x)
 			}
 		}
 		return err
@@ -644,7 +700,7 @@ func (r *run) result() Result {
 	h := r.rec.History()
 	out := Result{
 		Name: r.plan.Name, Seed: r.plan.Seed, Faults: len(h.Faults), Trouble: maps.Clone(r.work.trouble),
-		Timeline: slices.Clone(r.timeline), Stalls: stall.Report(),
+		Timeline: slices.Clone(r.timeline), Stalls: stall.Report(), Checked: maps.Clone(r.checks),
 		VirtualMs: r.rec.Now().Milliseconds(), Problems: slices.Clone(r.problems), Echoes: r.c.Net.echoes,
 	}
 	if len(out.Problems) > 0 {
@@ -667,6 +723,11 @@ func (r *run) result() Result {
 	}
 	if judged.Invalid != "" {
 		out.Problems = append(out.Problems, judged.Invalid)
+	}
+	for _, what := range r.plan.MustCheck {
+		if out.Verdict == "ok" && out.Checked[what] == 0 {
+			out.Verdict, out.Problems = "INVALID", append(out.Problems, "the run has checked no "+what)
+		}
 	}
 	return out
 }

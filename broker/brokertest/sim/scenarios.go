@@ -258,6 +258,19 @@ var scenarios = []Plan{
 		Step{Fault: "reassign", What: "aged-table/0=1,2,4", For: 300 * milli},
 		Step{Fault: "kill", Victim: "4", For: 500 * milli},
 		Step{Fault: "judge"}))),
+	// A compaction pass makes segments larger, before and after a restart.
+	seeded(1, withShapes(TinyShapes, scenario("compaction-grows", fast,
+		Step{At: 1500 * milli, Fault: "restart", Victim: "1", For: 500 * milli}))),
+	// A broker starts alone, with a metadata snapshot from before a topic grew. New clients must not see the old topic.
+	seeded(1, withNewcomers(orders("old-metadata",
+		Step{Fault: "restart-all"},
+		Step{Fault: "judge"},
+		Step{Fault: "grow-keys", Amount: 5},
+		Step{Fault: "lone-start", Victim: "1", For: 1500 * milli},
+		Step{Fault: "judge"}))),
+	seeded(1, withShapes(DrawnShapes, replicaFaults("shapes"))),
+	// Purges are repeated to leaders that know them only from the log or from a checkpoint.
+	seeded(1, withSubscriptions(replicaFaults("subscriptions"))),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.
@@ -289,6 +302,31 @@ func withTable(p Plan) Plan {
 func withRetention(p Plan) Plan {
 	p.Retention, p.Jobs, p.Pace, p.Absent = true, true, 80*milli, allWork
 	return p
+}
+
+func withShapes(shapes Shapes, p Plan) Plan {
+	p.Shapes, p.Pace, p.Absent, p.MustCheck = shapes, 20*milli, allWork, []string{"shaped records removed"}
+	return p
+}
+
+func withNewcomers(p Plan) Plan {
+	p.Newcomers, p.Pace, p.Absent, p.MustCheck = true, 15*milli, allWork, []string{"keys of new clients"}
+	return p
+}
+
+func withSubscriptions(p Plan) Plan {
+	p.Subscriptions, p.Pace, p.Absent = true, 30*milli, allWork
+	p.MustCheck = []string{"repeated purges", "seeks", "dropped subscriptions", "deliveries to subscriptions"}
+	return p
+}
+
+// replicaFaults has replicas fall behind, replay their logs, be rebuilt, and start from checkpoints.
+func replicaFaults(name string) Plan {
+	return scenario(name, fast,
+		Step{At: 1000 * milli, Fault: "isolate", Victim: "1", For: 900 * milli},
+		Step{At: 2500 * milli, Fault: "power-all", For: 100 * milli},
+		Step{At: 4000 * milli, Fault: "wipe", Victim: "2", For: 100 * milli},
+		Step{At: 5500 * milli, Fault: "rolling", For: 150 * milli})
 }
 
 // onQueue has the leaders of a queue hand over, be killed, and be out of reach.

@@ -290,7 +290,11 @@ func (s *suite) keep(r Result, log []byte) string {
 func (s *suite) report() {
 	var valid, invalid, failed, acked, during, reads, commits, faults, echoes, committed, aborted, settled int
 	var virtual time.Duration
+	checked := map[string]int{}
 	for _, r := range s.results {
+		for what, n := range r.Checked {
+			checked[what] += n
+		}
 		switch r.Verdict {
 		case "ok":
 			valid++
@@ -314,6 +318,9 @@ func (s *suite) report() {
 	s.t.Logf("%d faults; %d writes acknowledged, %d tried during faults, %d records read, %d commits, %d connections "+
 		"that came twice", faults, acked, during, reads, commits, echoes)
 	s.t.Logf("%d transactions committed, %d aborted; %d messages of queues accepted", committed, aborted, settled)
+	for _, what := range slices.Sorted(maps.Keys(checked)) {
+		s.t.Logf("checked %d %s", checked[what], what)
+	}
 	var told []string
 	for _, k := range slices.Sorted(maps.Keys(s.trouble)) {
 		told = append(told, fmt.Sprintf("%s: %d", k, s.trouble[k]))

@@ -87,6 +87,10 @@ func (w *workload) idle(d time.Duration) error {
 	return sleep(w.ctx, d)
 }
 
+// taper is like idle for a client whose rounds cost more as its log grows. The pause doubles every 80 rounds, up to
+// 16 times its length, so that a long run stays cheap.
+func (w *workload) taper(d time.Duration, round int) error { return w.idle(d << min(round/80, 4)) }
+
 func (w *workload) note(who string, err error) {
 	text := client.CodeOf(err).String()
 	switch {
