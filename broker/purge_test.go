@@ -2,9 +2,12 @@ package broker_test
 
 import (
 	"errors"
+	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/client"
@@ -79,4 +82,33 @@ func TestPurgeIDNeedsItsLevel(t *testing.T) {
 	}
 	leftAfterPurge(c, q, 1, nil)
 	leftAfterPurge(c, q, 0, q.Purge(ctx))
+}
+
+// sdkRetry marks all requests as attempts of one call, as AWS's SDKs do.
+type sdkRetry struct{}
+
+func (sdkRetry) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set("Amz-Sdk-Invocation-Id", "7c1f6f0e-5d2b-4c53-9a55-0d6f3c1b8e21")
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+func TestSQSRepeatedPurge(t *testing.T) {
+	t.Parallel()
+	for level, left := range map[feature.Level]int64{feature.PurgeID - 1: 0, feature.PurgeID: 1} {
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+				withSQS(cfg)
+				cfg.Seams.Levels = feature.Range{Oldest: feature.Oldest, Newest: level}
+			}})
+			cl, _ := lossyClient(t, c, "")
+			sqs := &sqsClient{t: t, url: "http://" + c.Broker(1).SQSAddr(), http: &http.Client{Transport: sdkRetry{}}}
+			url := sqs.must(t.Context(), "CreateQueue", object{"QueueName": "jobs"})["QueueUrl"]
+			for _, want := range []int64{0, left} {
+				c.Produce("jobs", 0, "message")
+				sqs.must(t.Context(), "PurgeQueue", object{"QueueUrl": url})
+				leftAfterPurge(c, cl.Queue("jobs"), want, nil)
+			}
+		})
+	}
 }

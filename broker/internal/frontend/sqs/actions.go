@@ -15,6 +15,7 @@ type queues interface {
 	AlterTopic(ctx context.Context, req api.AlterTopicRequest) (api.TopicDescription, error)
 	DescribeTopic(ctx context.Context, name string) (api.TopicDescription, error)
 	DeleteTopic(ctx context.Context, req api.DeleteTopicRequest) error
+	Metadata(topics []string) api.Metadata
 	AwaitCurrent(ctx context.Context) error
 	Throttled(u api.Usage) time.Duration
 	Busy() (done func())
@@ -30,6 +31,8 @@ type call struct {
 	region string // of queue ARNs
 	path   string // the queue that the request was sent to, if it was sent to one
 	trace  string // of AWS X-Ray, for messages that have none of their own
+	// invocation is the ID that AWS's SDKs send with all attempts of one call. It may be empty.
+	invocation string
 	// encrypted is Options.DisksEncrypted.
 	encrypted bool
 	// background runs f after the request has been answered, until the server stops or the caller's session ends.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // listMax is the most queues that are listed at once.
@@ -285,6 +286,9 @@ func (c *call) purgeQueue(ctx context.Context, req *queueRequest) (empty, error)
 	q, err := c.queue(ctx, req.QueueUrl)
 	if err != nil {
 		return empty{}, err
+	}
+	if c.Metadata([]string{}).Level >= feature.PurgeID {
+		ctx = api.WithPurgeID(ctx, c.invocation)
 	}
 	return empty{}, c.PurgeQueue(ctx, api.QueueRef{Queue: q.Name})
 }

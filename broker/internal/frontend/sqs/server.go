@@ -226,6 +226,7 @@ func (s *Server) newCall(r *http.Request, who api.Caller, session api.Session, n
 		queues: s.access(who), now: now, who: who.Principal, base: scheme + "://" + r.Host + "/" + account + "/",
 		region: region, path: r.URL.Path, trace: r.Header.Get("X-Amzn-Trace-Id"), encrypted: s.opts.DisksEncrypted,
 		background: func(f func(context.Context)) { s.background(session, f) }, clock: s.opts.Now,
+		invocation: r.Header.Get("Amz-Sdk-Invocation-Id"),
 	}
 }
 
