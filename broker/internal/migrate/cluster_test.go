@@ -2,10 +2,14 @@ package migrate_test
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker"
@@ -67,4 +71,33 @@ func TestNewBrokerTakesOver(t *testing.T) {
 	checkClassicGroup(s, "classic-2")
 	checkTrimmed(s, "trimmed-1")
 	checkProducer(s, "producer-1")
+}
+
+// A broker that finds a peer on the first release does not migrate, so the old binary can still start.
+func TestRollingUpgradeIsRefused(t *testing.T) {
+	t.Parallel()
+	c, m := startFixture(t, firstRelease, "stopped")
+	var peerAddr string
+	c.Add(2, func(cfg *broker.Config) { peerAddr = cfg.PeerAddr })
+	c.StopAll()
+	// Broker 1 gets back its old identity, and keeps the metadata that names broker 2.
+	identity, old := filepath.Join(c.Node(1).Dir, "broker.json"), readOldDir(t).identity
+	ok(t, os.WriteFile(identity, old, 0o600))
+
+	peer := try(net.Listen("tcp", peerAddr)).must(t)
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer peer.Close()
+	serving.Go(func() {
+		if conn, err := peer.Accept(); err == nil {
+			defer conn.Close()
+			refusal := fmt.Sprintf("\x01\x00\x01\x00%c\x00%s\x00\x00", len(m.Cluster), m.Cluster) // by transport version 1
+			fmt.Fprintf(conn, "FLOTILLA%c\x00%s", len(refusal), refusal)
+			_, _ = io.Copy(io.Discard, conn)
+		}
+	})
+	if err := c.TryRestart(1); !errors.Is(err, broker.ErrRollingUpgrade) {
+		t.Fatalf("got %v", err)
+	}
+	equal(t, "broker.json", string(try(os.ReadFile(identity)).must(t)), string(old))
 }

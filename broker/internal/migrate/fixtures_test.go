@@ -33,8 +33,8 @@ type manifest struct {
 }
 
 // A kind is one kind of stored state. Released fixtures are never written again, so a check must keep accepting what
-// its write function stored then. New state needs a new kind. A check must pass at any age of the fixture: queues follow
-// the machine's clock, so their locks are short and their messages never expire.
+// its write function stored then. New state needs a new kind. A check must pass at any age of the fixture:
+// queues follow the machine's clock, so their locks are short and their messages never expire.
 type kind struct {
 	name         string
 	since        feature.Level
@@ -56,6 +56,8 @@ var kinds = []kind{
 	{"sqs", 8, writeSQS, checkSQS},
 	{"pubsub", 8, writePubSub, checkPubSub},
 	{"consumer", 8, writeConsumerGroup, checkConsumerGroup},
+	{"purge", feature.PurgeID, writePurge, checkPurge},
+	{"owner", feature.PushOwner, writePushOwners, checkPushOwners},
 }
 
 func (k kind) nameIn(round int) string { return fmt.Sprintf("%s-%d", k.name, round+1) }
@@ -75,6 +77,15 @@ func TestFixtures(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestNewestLevelHasFixture(t *testing.T) {
+	for _, file := range try(filepath.Glob("testdata/*.zip")).must(t) {
+		if _, m := openFixture(t, file, "stopped"); m.Level == feature.Newest {
+			return
+		}
+	}
+	t.Errorf("add the new kinds of state, and run testdata/generate.sh HEAD level-%d", feature.Newest)
 }
 
 // checkAll checks the state of all rounds up to the last one. It may change that state.
@@ -100,7 +111,7 @@ func openFixture(t testing.TB, file, name string) (fs.FS, manifest) {
 	return try(fs.Sub(z, name)).must(t), m
 }
 
-// startFixture starts a broker on a copy. Its clock resumes when the fixture was written, so snapshots have not expired.
+// startFixture starts a broker on a copy. Its clock for retention resumes when the fixture was written.
 func startFixture(t *testing.T, file, name string) (*brokertest.Cluster, manifest) {
 	t.Helper()
 	files, m := openFixture(t, file, name)

@@ -28,9 +28,11 @@ func TestGenerate(t *testing.T) {
 	}
 	lease := try(ports.Reserve(2)).must(t)
 	defer lease.Release()
+	tlsDir, tlsConfig := certificates(t)
 	flags := []string{"--offsets-partitions=1"}
 	if bytes.Contains(try(exec.Command(*binary, "broker", "--help").Output()).must(t), []byte("--sqs-addr")) {
-		flags = append(flags, "--sqs-addr", lease.Addrs[0], "--pubsub-addr", lease.Addrs[1])
+		flags = append(flags, "--sqs-addr", lease.Addrs[0], "--pubsub-addr", lease.Addrs[1],
+			"--tls-dir", tlsDir, "--tls-mode=allow")
 	}
 	c := try(procs.NewCluster(procs.Config{Binary: *binary, Brokers: 1, Kafka: true, Extra: flags})).must(t)
 	defer c.Close()
@@ -38,7 +40,7 @@ func TestGenerate(t *testing.T) {
 	var m manifest
 	for round, name := range copies {
 		ok(t, c.StartAll(t.Context()))
-		s := connect(t, addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1]})
+		s := connect(t, addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1], tlsConfig})
 		status := try(s.admin.Status(s.ctx)).must(t)
 		m.Level, m.Cluster = feature.Level(status.FeatureLevel), status.ClusterID
 		for _, k := range kinds {

@@ -133,10 +133,12 @@ func checkConsumerGroup(s *session, name string) {
 // pollShare receives records as a new member of a share group.
 func (s *session) pollShare(name string, count int) (member *kgo.Client, records []*kgo.Record) {
 	member = s.kafkaClient(kgo.ShareGroup(name), kgo.ConsumeTopics(name))
-	fetches := member.PollFetches(s.ctx)
-	ok(s, fetches.Err())
-	equal(s, "records", fetches.NumRecords(), count)
-	return member, fetches.Records()
+	for len(records) < count {
+		fetches := member.PollFetches(s.ctx)
+		ok(s, fetches.Err())
+		records = append(records, fetches.Records()...)
+	}
+	return member, records
 }
 
 func writeShareGroup(s *session, name string) {

@@ -3,6 +3,7 @@ package migrate_test
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -11,15 +12,16 @@ import (
 	"cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/client"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
 const hourMs = 3_600_000
 
-// take receives up to max messages, and locks them for an hour.
-func (s *session) take(queue *pb.QueueRef, max int32) []*pb.Message {
-	req := &pb.TakeMessagesRequest{Queue: queue, LockMs: hourMs, MaxMessages: max, WaitMs: 10_000}
+// take receives up to count messages, and locks them for an hour.
+func (s *session) take(queue *pb.QueueRef, count int32) []*pb.Message {
+	req := &pb.TakeMessagesRequest{Queue: queue, LockMs: hourMs, MaxMessages: count, WaitMs: 10_000}
 	return try(pb.NewQueuesClient(s.dial(s.at.grpc)).Take(s.ctx, req)).must(s).GetMessages()
 }
 
@@ -63,6 +65,21 @@ func checkQueue(s *session, name string) {
 	counts := try(s.client.Queue(name).Count(s.ctx)).must(s)
 	equal(s, "counts", counts, client.QueueCounts{Locked: 4, Waiting: 1, Oldest: counts.Oldest})
 	equal(s, "dead letters", valuesOf(s.read(name+"-dead", 0, false)), []string{"rejected"})
+}
+
+func writePurge(s *session, name string) {
+	s.createTopic(name, settings{"queue": "true"})
+	s.produceValues(name, "purged")
+	ok(s, s.client.Queue(name).PurgeWithID(s.ctx, "first"))
+	s.produceValues(name, "kept")
+}
+
+func checkPurge(s *session, name string) {
+	q := s.client.Queue(name)
+	ok(s, q.PurgeWithID(s.ctx, "first"))
+	equal(s, "messages after a repeated purge", try(q.Count(s.ctx)).must(s).Ready, 1)
+	ok(s, q.PurgeWithID(s.ctx, "second"))
+	equal(s, "messages after a new purge", try(q.Count(s.ctx)).must(s).Ready, 0)
 }
 
 type object = map[string]any
@@ -180,6 +197,8 @@ func writePubSub(s *session, name string) {
 	publish("b")
 	try(sub.CreateSnapshot(s.ctx,
 		&pubsubpb.CreateSnapshotRequest{Name: snapshotPath + name, Subscription: subscription, Labels: labels})).must(s)
+	s.setConfig(kmsg.ConfigResourceTypeGroupConfig, "snapshots/"+name, api.SubscriptionSaved,
+		fmt.Sprint(time.Now().Add(century).UnixMilli())) // the snapshot must not expire
 	s.pull(subscription, "b")
 	s.pull(subscription+"-rewound", "a", "b")
 	s.seek(subscription+"-rewound", snapshotPath+name)

@@ -2,6 +2,7 @@ package migrate_test
 
 import (
 	"context"
+	"crypto/tls"
 	"reflect"
 	"testing"
 	"time"
@@ -17,7 +18,10 @@ import (
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
-type addresses struct{ grpc, kafka, sqs, pubsub string }
+type addresses struct {
+	grpc, kafka, sqs, pubsub string
+	tls                      *tls.Config // for logins; nil if the broker accepts none
+}
 
 // session holds the clients of a broker that leads all partitions.
 type session struct {
@@ -42,7 +46,7 @@ func connect(t *testing.T, at addresses) *session {
 // connectTo connects to the running broker with the lowest ID.
 func connectTo(t *testing.T, c *brokertest.Cluster) *session {
 	b := c.Broker(c.Running()[0])
-	return connect(t, addresses{b.GRPCAddr(), b.KafkaAddr(), b.SQSAddr(), b.PubSubAddr()})
+	return connect(t, addresses{b.GRPCAddr(), b.KafkaAddr(), b.SQSAddr(), b.PubSubAddr(), nil})
 }
 
 func (s *session) dial(addr string) *grpc.ClientConn {

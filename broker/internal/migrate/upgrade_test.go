@@ -31,7 +31,7 @@ func TestUpgrade(t *testing.T) {
 
 func testUpgrade(t *testing.T, kill bool) {
 	c := try(procs.NewCluster(procs.Config{Binary: *firstBinary, Brokers: 4, Expect: 3, Kafka: true,
-		Extra: []string{"--offsets-partitions=3"}})).must(t)
+		Extra: []string{"--offsets-partitions=3", "--compare-every=500ms"}})).must(t)
 	defer c.Close()
 	open := func() *session { return connect(t, addresses{grpc: c.Addrs()[0], kafka: c.KafkaAddrs()[0]}) }
 	s := open()
