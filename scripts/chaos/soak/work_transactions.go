@@ -35,8 +35,9 @@ func transactions(ctx context.Context, w *workload) error {
 				w.violation("%q was read again at %s", rec.Value, recordID(rec))
 			}
 			seen[string(rec.Value)] = true
-			r.rec.View(history.View{Span: r.rec.Since(start), Partition: history.Partition{Topic: rec.Topic, ID: rec.Partition},
-				Records: []history.Read{{Offset: rec.Offset, Value: string(rec.Value)}}})
+			r.rec.View(history.View{Span: r.rec.Since(start),
+				Partition: history.Partition{Topic: rec.Topic, ID: rec.Partition},
+				Records:   []history.Read{{Offset: rec.Offset, Value: string(rec.Value)}}})
 			read.Add(1)
 		}
 		return nil
@@ -48,7 +49,8 @@ func transactions(ctx context.Context, w *workload) error {
 			if err != nil {
 				return err
 			}
-			r.rec.View(history.View{Span: r.rec.Since(start), Partition: final.Partition, Records: final.Records, Final: true})
+			r.rec.View(history.View{Span: r.rec.Since(start), Partition: final.Partition,
+				Records: final.Records, Final: true})
 		}
 		return r.check(checker.Options{MinCommitted: 1})
 	}
@@ -78,7 +80,8 @@ func transact(ctx context.Context, r recorded, k *kgo.Client, name string, commi
 	op := history.Transaction{Name: name}
 	var records []*kgo.Record
 	for id := range int32(transfersPartitions) {
-		write := history.Write{Partition: history.Partition{Topic: transfersTopic, ID: id}, Value: fmt.Sprint(name, "/", id)}
+		write := history.Write{Partition: history.Partition{Topic: transfersTopic, ID: id},
+			Value: fmt.Sprint(name, "/", id)}
 		op.Writes = append(op.Writes, write)
 		records = append(records, &kgo.Record{Topic: transfersTopic, Partition: id, Value: []byte(write.Value)})
 	}
