@@ -30,10 +30,14 @@ func incompatibleChanges(dir, snapshot string) ([]string, error) {
 	for _, p := range pkgs {
 		if strings.HasPrefix(p.PkgPath+"/", r.module+"/") {
 			after.Packages = append(after.Packages, p.Types)
+			if to := r.movedTo(p.Types); to != nil {
+				r.moves[p.PkgPath] = move{p.Types, to}
+			}
 		} else {
 			r.checked[p.PkgPath] = p.Types
 		}
 	}
+	var out []string
 	for name := range r.files {
 		p, err := r.Import(name)
 		if err != nil {
@@ -41,13 +45,18 @@ func incompatibleChanges(dir, snapshot string) ([]string, error) {
 		}
 		if !slices.Contains(strings.Split(name, "/"), "internal") && slices.ContainsFunc(p.Scope().Names(), ast.IsExported) {
 			before.Packages = append(before.Packages, p)
+			if m, ok := r.moves[name]; ok {
+				out = append(out, m.check(p)...)
+			}
 		}
 	}
-	var out []string
 	for _, c := range apidiff.ModuleChanges(before, after).Changes {
 		if !c.Compatible {
-			out = append(out, strings.TrimPrefix(strings.ReplaceAll(c.Message, r.module+"/", ""), "./"))
+			out = append(out, c.Message)
 		}
+	}
+	for i, change := range out {
+		out[i] = strings.TrimPrefix(strings.ReplaceAll(change, r.module+"/", ""), "./")
 	}
 	slices.Sort(out)
 	return slices.Compact(out), nil
@@ -71,6 +80,7 @@ type release struct {
 	fset    *token.FileSet
 	files   map[string][]*ast.File    // by import path
 	checked map[string]*types.Package // by import path
+	moves   map[string]move           // by released import path
 }
 
 func parseRelease(snapshot string) (*release, error) {
@@ -79,7 +89,7 @@ func parseRelease(snapshot string) (*release, error) {
 		return nil, err
 	}
 	r := &release{module: strings.TrimSpace(string(archive.Comment)), fset: token.NewFileSet(),
-		files: map[string][]*ast.File{}, checked: map[string]*types.Package{}}
+		files: map[string][]*ast.File{}, checked: map[string]*types.Package{}, moves: map[string]move{}}
 	for _, f := range archive.Files {
 		parsed, err := parser.ParseFile(r.fset, f.Name, f.Data, parser.SkipObjectResolution)
 		if err != nil {
@@ -111,7 +121,11 @@ func (r *release) Import(name string) (*types.Package, error) {
 	if p := r.checked[name]; p != nil {
 		return p, nil
 	}
-	p, err := (&types.Config{Importer: r, IgnoreFuncBodies: true}).Check(name, r.fset, r.files[name], nil)
+	as := name
+	if m, ok := r.moves[name]; ok {
+		as = m.to.Path()
+	}
+	p, err := (&types.Config{Importer: r, IgnoreFuncBodies: true}).Check(as, r.fset, r.files[name], nil)
 	if err == nil {
 		r.checked[name] = p
 	}

@@ -39,6 +39,15 @@ func TestCheckCanFail(t *testing.T) {
 	if err := record(dir, snapshot); err != nil {
 		t.Fatal(err)
 	}
+	expect := func(changes ...string) {
+		t.Helper()
+		err := check(dir, snapshot, accepted)
+		for _, want := range changes {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%q is not reported: %v", want, err)
+			}
+		}
+	}
 
 	write("log/more.go", "package log\nfunc Added() {}")
 	write("internal/x/x.go", "package x")
@@ -46,18 +55,27 @@ func TestCheckCanFail(t *testing.T) {
 		t.Fatalf("compatible changes: %v", err)
 	}
 
+	const forwarders = `package log
+import "example.test/m/internal/log"
+type (Options = log.Options; Store = log.Store; Log = log.Log)
+func Open(name string) { log.Open(name) }
+func Remove() { log.Remove() }`
+	write("log/log.go", forwarders)
+	write("internal/log/log.go", released)
+	if err := check(dir, snapshot, accepted); err != nil {
+		t.Fatalf("a package that moved: %v", err)
+	}
+	write("log/log.go", strings.NewReplacer("func Remove", "func Delete", "string", "string, _ int").Replace(forwarders))
+	write("internal/log/log.go", strings.Replace(released, "Size", "Bytes", 1))
+	expect("log.Options.Size: removed", "log.Remove: removed", "log.Open: differs")
+
 	write("log/log.go", strings.NewReplacer("Size int", "Size int; Tags []string", "io.Closer", "io.Closer; Flush()",
 		"Sync", "sync", "name string", "name string, create bool", "Remove", "Delete").Replace(released))
 	if err := os.Remove(gone); err != nil {
 		t.Fatal(err)
 	}
-	err := check(dir, snapshot, accepted)
-	for _, want := range []string{"log.Options: old is comparable", "log.Store.Flush: added", "Sync",
-		"log.Open: changed", "log.Remove: removed", "package gone: removed"} {
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q is not reported: %v", want, err)
-		}
-	}
+	expect("log.Options: old is comparable", "log.Store.Flush: added", "Sync", "log.Open: changed", "log.Remove: removed",
+		"package gone: removed")
 
 	write("accepted", "# A reason.\nlog.Remove: removed\n")
 	if err := check(dir, snapshot, accepted); err == nil || strings.Contains(err.Error(), "log.Remove") {
