@@ -162,6 +162,27 @@ func (t *Transaction) CommitOffsets(ctx context.Context, g *GroupConsumer, offse
 	return nil
 }
 
+// abortOnlyError is the error of Commit after a failure. It is never retriable, even if its cause was.
+type abortOnlyError struct{ cause error }
+
+func (e *abortOnlyError) Error() string {
+	return "the transaction can only be aborted: " + e.cause.Error()
+}
+
+func (e *abortOnlyError) Unwrap() error { return e.cause }
+
+// As gives errors.As a copy of the cause's *Error with Retriable cleared.
+func (e *abortOnlyError) As(target any) bool {
+	found, ok := target.(**Error)
+	if !ok || !errors.As(e.cause, found) {
+		return false
+	}
+	final := **found
+	final.Retriable = false
+	*found = &final
+	return true
+}
+
 // Commit waits for the transaction's records and commits it. After an error that IsRetriable the call may be repeated;
 // after any other, abort the transaction.
 func (t *Transaction) Commit(ctx context.Context) error {
@@ -169,7 +190,7 @@ func (t *Transaction) Commit(ctx context.Context) error {
 		return err
 	}
 	if failure := t.failure.Load(); failure != nil {
-		return fmt.Errorf("the transaction can only be aborted: %w", *failure)
+		return &abortOnlyError{*failure}
 	}
 	if err := t.end(ctx, true); err != nil {
 		return err

@@ -130,3 +130,25 @@ func testTransactionInARecreatedTopic(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestFailedTransactionIsNotRetriable: a caller that repeats Commit while the error is retriable must get to Abort.
+func TestFailedTransactionIsNotRetriable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, c := connect(t, 1, 1)
+		p := newProducer(t, c, client.WithTransactionalID("id"), client.WithDeliveryTimeout(time.Second))
+		tx, ctx := begin(t, p), testContext(t)
+		f.MoveLeader("t", 0, -1)
+		cause := p.Produce(ctx, &client.Record{Topic: "t"})
+		if !client.IsRetriable(cause) {
+			t.Fatalf("Produce without a leader: %v", cause)
+		}
+		err := tx.Commit(ctx)
+		if client.IsRetriable(err) || !errors.Is(err, client.ErrDeliveryTimeout) ||
+			client.CodeOf(err) != client.CodeOf(cause) {
+			t.Errorf("Commit: %v, retriable: %t", err, client.IsRetriable(err))
+		}
+		if err := tx.Abort(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+}
