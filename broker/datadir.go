@@ -44,7 +44,7 @@ const (
 // ends.
 func lockDataDir(fsys vfs.FS, dir string) (io.Closer, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
-		return nil, fmt.Errorf("making the data directory: %w", err)
+		return nil, fmt.Errorf("creating the data directory: %w", err)
 	}
 	_ = fsys.SyncDir(filepath.Dir(filepath.Clean(dir))) // its name may be new; a broker need not have access there
 	l, err := fsys.Lock(filepath.Join(dir, lockFile))
@@ -70,16 +70,16 @@ func checkDataDir(fsys vfs.FS, dir string) error {
 	}
 	switch {
 	case !have(identityFile) && (have(stableFile) || have(migrate.StableFile) || len(replicas) > 0):
-		return fmt.Errorf("%w: %s is missing in %s while there is other data: restore it, or empty the whole directory so "+
-			"that the broker starts anew",
+		return fmt.Errorf("%w: %s is missing in %s while there is other data: restore it, or empty the whole directory "+
+			"so that the broker joins as a new one",
 			ErrDataDirIncomplete, identityFile, dir)
 	case !have(journalFile) && len(replicas) > 0:
-		return fmt.Errorf("%w: %s is missing in %s while there are replicas, whose newest records it held: restore it, or "+
-			"empty the whole directory so that the broker starts anew",
+		return fmt.Errorf("%w: %s is missing in %s while there are replicas, whose newest records it held: restore it, "+
+			"or empty the whole directory so that the broker joins as a new one",
 			ErrDataDirIncomplete, journalFile, dir)
 	case !have(stableFile) && len(replicas) > 0:
-		return fmt.Errorf("%w: %s is missing in %s while there are replicas, whose votes it held: restore it, or empty the "+
-			"whole directory so that the broker starts anew",
+		return fmt.Errorf("%w: %s is missing in %s while there are replicas, whose votes it held: restore it, or empty "+
+			"the whole directory so that the broker joins as a new one",
 			ErrDataDirIncomplete, stableFile, dir)
 	}
 	return nil

@@ -31,7 +31,7 @@ func (b *Broker) startGossip(ctx context.Context) error {
 		Meta: b.gossipMeta(nil), BindAddr: b.cfg.GossipAddr, AdvertiseAddr: b.gossipAdvertise(), Join: b.cfg.Join,
 		OnEvent: b.onMember,
 		OnConflict: func(err error) {
-			b.log.Error("a broker that must not be here takes part in the gossip", "error", err)
+			b.log.Error("a rejected broker is taking part in gossip", "error", err)
 		},
 		Fast: b.cfg.Timing.FastGossip, Logger: b.log.Named("gossip"), Transport: b.cfg.Seams.Gossip,
 		Resolver: b.cfg.Seams.Resolver,
@@ -178,17 +178,17 @@ func (b *Broker) tryBootstrap(told []int32) []int32 {
 	}
 	began, err := b.node.TryBootstrap(b.ctx, b.cfg.BootstrapExpect, candidates)
 	if err != nil && b.ctx.Err() == nil {
-		b.log.Warn("the new cluster could not begin yet", "error", err)
+		b.log.Warn("cannot bootstrap the cluster yet", "error", err)
 	}
 	if began {
-		b.log.Info("began a new cluster", "brokers", set)
+		b.log.Info("bootstrapped a new cluster", "brokers", set)
 	}
 	return told
 }
 
 func (b *Broker) sayGossip(err error) {
 	if err != nil {
-		b.log.Warn("telling the gossip about this broker", "error", err)
+		b.log.Warn("updating this broker's gossip metadata", "error", err)
 	}
 }
 
@@ -305,7 +305,7 @@ func (b *Broker) resolve(addr raft.ServerAddress) (string, error) {
 	}
 	for _, m := range members {
 		if api.BrokerID(m.ID) != id && m.State == membership.Alive && m.PeerAddr == at {
-			return "", fmt.Errorf("broker %d is away, and broker %d has its address %s now", id, m.ID, at)
+			return "", fmt.Errorf("broker %d is offline, and broker %d has its address %s now", id, m.ID, at)
 		}
 	}
 	return at, nil

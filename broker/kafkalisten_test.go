@@ -59,7 +59,7 @@ func TestKafkaListenersMustDiffer(t *testing.T) {
 		{with("", in("PLAINTEXT", ":9093")), "set that instead"},
 		{with(":9092", in("INTERNAL", ":9092")), "the same address :9092"},
 		{with(":9092", in("internal", ":9093")), "not a valid name"},
-		{with(":9092", many...), "at most 8"},
+		{with(":9092", many...), "the limit is 8"},
 	} {
 		if !strings.Contains(c.got, c.want) || c.want == "" && c.got != "" {
 			t.Errorf("got %q, want %q", c.got, c.want)

@@ -141,7 +141,7 @@ type reader struct {
 }
 
 var (
-	errShort = errors.New("cut short")
+	errShort = errors.New("truncated")
 	errRange = errors.New("a value is out of range")
 )
 

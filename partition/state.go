@@ -158,7 +158,7 @@ func (s *state) transactionIn(h record.Header, l *raft.Log) (begins *openTransac
 }
 
 // errDiverged says that an entry was made for another state than this replica has.
-var errDiverged = errors.New("the state here differs from the one that the leader had")
+var errDiverged = errors.New("the replica's state differs from the leader's")
 
 // offsets are where readers begin and end.
 func (s *state) offsets() record.Offsets {
@@ -182,7 +182,7 @@ func (s *state) remembers(h record.Header) (remembered, bool) {
 
 func (s *state) applyMachine(cmd []byte, index uint64) (any, error) {
 	if s.host == nil {
-		return nil, fmt.Errorf("%w: this group has no machine", errCommand)
+		return nil, fmt.Errorf("%w: this group has no state machine", errCommand)
 	}
 	return s.host.Apply(cmd, time.Unix(0, s.clock).UTC(), raftlog.Index(index)), nil
 }

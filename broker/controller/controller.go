@@ -179,7 +179,7 @@ func (c *Controller) look() (looked bool) {
 		return false
 	}
 	if err := c.act(); err != nil && c.ctx.Err() == nil && c.cfg.Node.IsLeader() {
-		c.log.Warn("a step did not succeed and will be tried again", "error", err)
+		c.log.Warn("controller step failed; will retry", "error", err)
 		return true
 	}
 	return c.cfg.Node.State().ClusterID != ""
@@ -248,7 +248,7 @@ func (c *Controller) register(members []membership.Member) error {
 		}
 		if old := s.Brokers[b.ID]; old != nil {
 			if old.Incarnation != b.Incarnation && s.IsRetired(b.ID, b.Incarnation) {
-				c.leaveOut(b, "it was decommissioned, and another one has its number now: stop it")
+				c.leaveOut(b, "it was decommissioned and its ID has been reused: stop it")
 				continue
 			}
 			b.Draining = old.Draining
@@ -278,7 +278,7 @@ func (c *Controller) leaveOut(b metadata.Broker, why string) {
 		return
 	}
 	c.leftOut = b.Incarnation
-	c.log.Warn("a broker is left out", "broker", b.ID, "address", b.GossipAddr, "why", why)
+	c.log.Warn("ignoring a broker", "broker", b.ID, "address", b.GossipAddr, "why", why)
 }
 
 // raiseLevel raises the cluster's feature level by one if every registered broker supports the next. It waits for the
@@ -319,7 +319,7 @@ func (c *Controller) markAway(members []membership.Member) error {
 		if v.Alive[b.ID] || b.AwaySinceMs != 0 {
 			continue
 		}
-		c.log.Info("broker is away", "broker", b.ID, "left", left[b.ID])
+		c.log.Info("broker is offline", "broker", b.ID, "left", left[b.ID])
 		if err := c.propose(&metadata.MarkAway{ID: b.ID, SinceMs: v.Now.UnixMilli(), Left: left[b.ID]}); err != nil {
 			return err
 		}
@@ -368,7 +368,7 @@ func (c *Controller) changeGroup(ctx context.Context, step GroupStep) error {
 	case AddMember, PromoteMember:
 		b := n.State().Brokers[s.Broker]
 		if b == nil || metadata.MemberID(b.ID, b.Incarnation) != s.ServerID {
-			return errors.New("the broker was registered anew meanwhile")
+			return errors.New("the broker has re-registered")
 		}
 		return n.AddServer(ctx, b.ID, b.Incarnation, step.Action == PromoteMember)
 	case DemoteMember:
@@ -429,7 +429,7 @@ func (c *Controller) forget(members []membership.Member) error {
 		if servers[id] {
 			continue
 		}
-		c.log.Info("forgetting decommissioned broker", "broker", id)
+		c.log.Info("unregistering decommissioned broker", "broker", id)
 		if err := c.propose(&metadata.RemoveBroker{ID: id}); err != nil {
 			return err
 		}

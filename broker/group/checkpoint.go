@@ -95,7 +95,7 @@ func (r *reader) checkpoint() (map[string]*group, error) {
 			return nil, err
 		}
 		if r.Err() != nil || groups[g.id] != nil {
-			r.Fail("a group twice")
+			r.Fail("duplicate group")
 			return nil, r.Err()
 		}
 		groups[g.id] = g
@@ -138,7 +138,7 @@ func (r *reader) member() *member {
 
 func (r *reader) admit(g *group, m *member) {
 	if g.members[m.id] != nil || m.seq >= g.nextSeq || (m.instanceID != "" && g.static[m.instanceID] != "") {
-		r.Fail("members that cannot be together")
+		r.Fail("incompatible members")
 		return
 	}
 	g.members[m.id] = m
@@ -171,11 +171,11 @@ func (r *reader) checkGroup(g *group) {
 	switch {
 	case r.Err() != nil:
 	case g.state >= Dead:
-		r.Fail("a group in a state that does not exist")
+		r.Fail("unknown group state")
 	case g.state == Empty && len(g.members) > 0:
 		r.Fail("an empty group with members")
 	case len(g.members) > 0 && g.members[g.leader] == nil:
-		r.Fail("a leader who is no member")
+		r.Fail("the leader is not a member")
 	case (g.state == CompletingRebalance || g.state == Stable) && len(g.members) == 0:
 		r.Fail("a generation without members")
 	}

@@ -138,7 +138,7 @@ func checkSubscription(req api.NativeJoinRequest) error {
 		return api.Errorf(api.CodeInvalidRequest, "group %q: a topic's name is empty or too long", clip(req.Group))
 	}
 	if slices.ContainsFunc(req.Owned, func(tp api.TopicPartition) bool { return bad(tp.Topic) || tp.Partition < 0 }) {
-		return api.Errorf(api.CodeInvalidRequest, "group %q: an owned partition cannot exist", clip(req.Group))
+		return api.Errorf(api.CodeInvalidRequest, "group %q: invalid owned partition", clip(req.Group))
 	}
 	if len(req.Strategies) > protocolsMax {
 		return api.Errorf(api.CodeInvalidRequest, "group %q: more than %d strategies", clip(req.Group), protocolsMax)

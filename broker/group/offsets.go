@@ -127,7 +127,7 @@ func (c *Coordinator) checkOffsets(group string, offsets []api.OffsetCommit, neg
 	for _, o := range offsets {
 		switch {
 		case o.Topic == "" || len(o.Topic) > nameBytesMax || o.Partition < 0:
-			return api.Errorf(api.CodeInvalidRequest, "group %q: %q/%d is no partition", group, clip(o.Topic), o.Partition)
+			return api.Errorf(api.CodeInvalidRequest, "group %q: %q/%d is not a partition", group, clip(o.Topic), o.Partition)
 		case o.Offset < 0 && !negative:
 			return api.Errorf(api.CodeInvalidRequest, "group %q: offset %d of %s/%d is negative", group, o.Offset, o.Topic,
 				o.Partition)

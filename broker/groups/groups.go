@@ -164,7 +164,8 @@ func (g *Groups) ConsumerHeartbeat(ctx context.Context, req api.ConsumerHeartbea
 	}
 	if level < feature.ConsumerProtocol {
 		return api.ConsumerPlace{}, api.Errorf(api.CodeInvalidRequest,
-			"group %q: the newer consumer protocol begins when all brokers are upgraded: use the classic one until then",
+			"group %q: the consumer protocol (KIP-848) is available once all brokers are upgraded: use the classic "+
+				"protocol until then",
 			req.Group)
 	}
 	return ask(ctx, g, req.Group, req, (*group.Coordinator).ConsumerHeartbeat)

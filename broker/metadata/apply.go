@@ -124,7 +124,7 @@ func (c *RegisterBroker) apply(ch *change) (Result, error) {
 	if old != nil && old.Incarnation != b.Incarnation {
 		if ch.s.IsRetired(b.ID, b.Incarnation) {
 			return Result{}, api.Errorf(api.CodePolicyViolation,
-				"the data directory is that of a broker %d that was decommissioned, and there is another broker %d now", b.ID, b.ID)
+				"the data directory belongs to decommissioned broker %d, and another broker now has ID %d", b.ID, b.ID)
 		}
 		if ch.s.Drained(b.ID) { // the old machine went, and this is another one
 			ch.forget(old)

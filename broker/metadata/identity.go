@@ -155,7 +155,7 @@ func (i *Identity) Learn(clusterID string) error {
 			own = r.Pledge.ClusterID
 		}
 		if own != "" && own != clusterID {
-			return fmt.Errorf("%w: this broker is of cluster %s, not %s", ErrClusterMismatch, own, clusterID)
+			return fmt.Errorf("%w: this broker belongs to cluster %s, not %s", ErrClusterMismatch, own, clusterID)
 		}
 		r.ClusterID = clusterID
 		return nil
@@ -171,11 +171,11 @@ func (i *Identity) Learn(clusterID string) error {
 func (i *Identity) pledge(p Pledge) error {
 	return i.update(func(r *identityRecord) error {
 		if r.ClusterID != "" && r.ClusterID != p.ClusterID {
-			return fmt.Errorf("%w: broker %d is of cluster %s", ErrClusterMismatch, r.BrokerID, r.ClusterID)
+			return fmt.Errorf("%w: broker %d belongs to cluster %s", ErrClusterMismatch, r.BrokerID, r.ClusterID)
 		}
 		if r.Pledge != nil && (r.Pledge.ClusterID != p.ClusterID || !slices.Equal(r.Pledge.Set, p.Set)) {
 			return fmt.Errorf(
-				"%w: broker %d has promised to begin cluster %s with brokers %v, and refuses cluster %s with brokers %v",
+				"%w: broker %d has a bootstrap record for cluster %s with brokers %v, and refuses cluster %s with brokers %v",
 				ErrPledged, r.BrokerID, r.Pledge.ClusterID, r.Pledge.Set, p.ClusterID, p.Set)
 		}
 		r.Pledge = &p
@@ -202,7 +202,7 @@ func (i *Identity) setLevel(l feature.Level) error {
 func (i *Identity) setFounders(f []Founder) error {
 	return i.update(func(r *identityRecord) error {
 		if r.Pledge == nil {
-			return fmt.Errorf("%w: broker %d is of cluster %s", ErrClusterMismatch, r.BrokerID, r.ClusterID)
+			return fmt.Errorf("%w: broker %d belongs to cluster %s", ErrClusterMismatch, r.BrokerID, r.ClusterID)
 		}
 		r.Founders = f
 		return nil

@@ -84,111 +84,107 @@ type setting struct {
 // settings is the table, by key. Keys, meanings and, where not said otherwise, defaults are Kafka's.
 var settings = []setting{
 	{"cleanup.policy", "delete",
-		"What happens to old records. delete: whole segments go when retention.ms or retention.bytes says so. compact: the " +
-			"newest record of each key stays, and older ones go; " +
-			"every record needs a key. compact,delete: both.",
+		"Cleanup policy. delete: remove whole segments according to retention.ms and retention.bytes. compact: keep " +
+			"the latest record of each key; records must have a key. compact,delete: both.",
 		parseCleanup},
 	{"compression.type", "producer",
-		"How batches are stored: producer keeps what the producer chose; none, gzip, snappy, lz4 or zstd recompresses on " +
-			"the leader.",
+		"Compression of stored batches. producer keeps the producer's codec; none, gzip, snappy, lz4 or zstd " +
+			"recompresses on the leader.",
 		parseCompression},
 	{"delete.retention.ms", "86400000",
-		"For how long a compacted topic keeps tombstones (records without a value, which delete their key), in " +
-			"milliseconds (default 1 day). It counts from when all replicas have " +
-			"compacted what was before them, and a tombstone may stay for twice as long.",
+		"How long a compacted topic retains tombstones, in milliseconds (default 1 day). The period starts when all " +
+			"replicas have compacted the preceding records. A tombstone may remain up to twice as long.",
 		number(0, maxMs, func(c *TopicConfig, n int64) { c.TombstoneAge = milliseconds(n) })},
 	{"flush", flushQuorum,
-		"When an append is acknowledged: quorum, when a quorum of replicas has it on disk; os, when a quorum has it in the " +
-			"page cache: a power failure may then lose records. (Flotilla's own.)",
+		"When an append is acknowledged: quorum, when a quorum of replicas has it on disk; os, when a quorum has it in " +
+			"the page cache: a power failure may then lose records. Flotilla-specific.",
 		choice(func(c *TopicConfig) *bool { return &c.FlushQuorum }, flushQuorum, "os")},
 	{"max.compaction.lag.ms", noLimit,
-		"After how long a record of a compacted topic can be compacted at the latest, in milliseconds, whatever " +
-			"min.cleanable.dirty.ratio says. A new segment begins at least so often.",
+		"Maximum time before a record becomes eligible for compaction, in milliseconds, regardless of " +
+			"min.cleanable.dirty.ratio. Segments roll at least this often.",
 		number(1, math.MaxInt64, func(c *TopicConfig, n int64) { c.CompactionLate = milliseconds(min(n, maxMs)) })},
 	{"max.message.bytes", "1048588",
-		"The largest record batch, in bytes as stored. From 1 KiB to 32 MiB.",
+		"Maximum size of a record batch as stored, in bytes. From 1 KiB to 32 MiB.",
 		parseMaxMessage},
 	{MaxUnsettledBytes, "0",
-		"A partition of a queue refuses new messages while so many bytes follow the segment with its oldest message that " +
-			"is not settled. 0: no limit. (Flotilla's own.)",
+		"Backlog limit of a queue partition: new messages are refused while this many bytes follow the segment with " +
+			"the oldest unacknowledged message. 0: no limit. Flotilla-specific.",
 		number(0, math.MaxInt64, func(c *TopicConfig, n int64) { c.UnsettledBytes = n })},
 	{"message.timestamp.type", "CreateTime",
 		"CreateTime keeps the producer's timestamps; LogAppendTime replaces them with the leader's clock.",
 		choice(func(c *TopicConfig) *bool { return &c.LogAppendTime }, "LogAppendTime", "CreateTime")},
 	{"min.cleanable.dirty.ratio", "0.5",
-		"A replica of a compacted topic is compacted when more than this share of its bytes came since the last time, from " +
-			"0 to 1. The lower, the less space is taken, and the more is read and written.",
+		"Fraction of uncompacted bytes above which a replica is compacted, from 0 to 1. Lower values save disk space " +
+			"and cost more I/O.",
 		parseRatio},
 	{"min.compaction.lag.ms", "0",
-		"For how long records of a compacted topic stay at least, in milliseconds, by their timestamps.",
+		"Minimum age of a record, by its timestamp, before compaction can remove it, in milliseconds.",
 		number(0, math.MaxInt64, func(c *TopicConfig, n int64) { c.CompactionLag = milliseconds(min(n, maxMs)) })},
 	{MinInsyncReplicas, "1", // of a topic: its quorum, see defaultOf
-		"How many replicas have a record before it is acknowledged, at least. It is always a majority of them, so nothing " +
-			"above that can be asked for.",
+		"Minimum number of replicas that store a record before it is acknowledged. Always a majority; higher values " +
+			"are refused.",
 		number(1, maxReplicas, ignored)},
 	{"queue", "false",
-		"Whether workers can receive the topic's records one by one, as messages of a queue. Retention then leaves records " +
-			"that are not settled. (Flotilla's own, as are all queue settings.)",
+		"Whether the topic is a queue, whose records are delivered and acknowledged individually. Retention keeps " +
+			"unacknowledged messages. Flotilla-specific, like all queue settings.",
 		choice(func(c *TopicConfig) *bool { return &c.Queue.Enabled }, "true", "false")},
 	{"queue.backoff.max.ms", "300000",
-		"The longest pause before a message that failed is given out again, in milliseconds (default 5 minutes).",
+		"Maximum backoff before a failed message is redelivered, in milliseconds (default 5 minutes).",
 		number(0, maxLockMs, func(c *TopicConfig, n int64) { c.Queue.BackoffMax = milliseconds(n) })},
 	{"queue.backoff.ms", "1000",
-		"The pause before a message that failed for the first time is given out again, in milliseconds. It doubles with " +
-			"each further failure.",
+		"Initial backoff before a failed message is redelivered, in milliseconds. It doubles with each failure.",
 		number(0, maxLockMs, func(c *TopicConfig, n int64) { c.Queue.Backoff = milliseconds(n) })},
 	{DeadLetterTopic, "",
-		"The topic to which messages go that were rejected, or given out queue.max.deliveries times. Without one, messages " +
-			"are given out until they are accepted, and rejected ones are dropped.",
+		"Dead-letter topic for messages that are rejected or reach queue.max.deliveries. If empty, messages are " +
+			"redelivered until accepted, and rejected messages are dropped.",
 		parseDeadLetter},
 	{"queue.dedup.ms", "0",
-		"Within how long only one of several messages with the same ID (header flotilla-dedup) is given out, in " +
-			"milliseconds, by their timestamps and in each partition. 0: all are.",
+		"Deduplication window, in milliseconds of message timestamps. Within it, each partition delivers one message " +
+			"per ID (header flotilla-dedup). 0: disabled.",
 		number(0, maxLockMs, func(c *TopicConfig, n int64) { c.Queue.Dedup = milliseconds(n) })},
 	{"queue.delay.ms", "0",
-		"How long after its timestamp a message is given out for the first time, in milliseconds, unless it says itself " +
-			"when it is due (header flotilla-due). Up to 12 hours.",
+		"Delay from a message's timestamp to its first delivery, in milliseconds. The header flotilla-due overrides " +
+			"it. Up to 12 hours.",
 		number(0, maxLockMs, func(c *TopicConfig, n int64) { c.Queue.Delay = milliseconds(n) })},
 	{"queue.expire.ms", "0",
-		"How long after its timestamp nobody needs a message any more, in milliseconds, unless it says less itself (header " +
-			"flotilla-expires). It goes to queue.dead.letter.topic then, " +
-			"also if no worker comes. 0: never.",
+		"Time to live from a message's timestamp, in milliseconds. The header flotilla-expires can shorten it. Expired " +
+			"messages go to queue.dead.letter.topic, even without active workers. 0: no expiry.",
 		number(0, maxMs, func(c *TopicConfig, n int64) { c.Queue.Expire = milliseconds(n) })},
 	{"queue.filter", "",
-		"Which messages are given out, by their headers: attributes:NAME, attributes.NAME = \"VALUE\", !=, " +
-			"hasPrefix(attributes.NAME, \"VALUE\"), AND, OR, NOT and parentheses, " +
-			"as in Google Pub/Sub. The others end when the queue passes them. Empty: all.",
+		"Filter on message headers: attributes:NAME, attributes.NAME = \"VALUE\", !=, hasPrefix(attributes.NAME, " +
+			"\"VALUE\"), AND, OR, NOT and parentheses, as in Google Pub/Sub. Other messages are acknowledged " +
+			"automatically. Empty: no filter.",
 		parseFilter},
 	{"queue.lock.ms", "30000",
-		"For how long a worker has a message for itself, if it does not say, in milliseconds. Up to 12 hours.",
+		"Default lock duration (visibility timeout) of a delivered message, in milliseconds. Up to 12 hours.",
 		number(1, maxLockMs, func(c *TopicConfig, n int64) { c.Queue.Lock = milliseconds(n) })},
 	{"queue.max.deliveries", "5",
-		"After how many deliveries a message that nobody has accepted goes to queue.dead.letter.topic.",
+		"Number of delivery attempts before a message goes to queue.dead.letter.topic.",
 		number(1, math.MaxInt32, func(c *TopicConfig, n int64) { c.Queue.Deliveries = int(n) })},
 	{"queue.order", "none",
-		"key: messages with the same key are given out in order, and to one worker at a time. none: all are given out as " +
-			"workers come.",
+		"Delivery order. key: messages with the same key are delivered in order, to one worker at a time. none: no " +
+			"ordering.",
 		choice(func(c *TopicConfig) *bool { return &c.Queue.Order }, "key", "none")},
 	{"queue.priorities", "false",
-		"Whether messages with a higher priority (header flotilla-priority, 0 to 31; 4 if there is none) are given out " +
-			"first. Not with queue.order, queue.dedup.ms or queue.delay.ms.",
+		"Whether messages with a higher priority (header flotilla-priority, 0 to 31; default 4) are delivered first. " +
+			"Incompatible with queue.order, queue.dedup.ms or queue.delay.ms.",
 		choice(func(c *TopicConfig) *bool { return &c.Queue.Priorities }, "true", "false")},
 	{"retention.bytes", "-1",
 		"The size of a partition above which its oldest segments are deleted, in bytes. -1: no limit.",
 		number(-1, math.MaxInt64, func(c *TopicConfig, n int64) { c.RetentionBytes = n })},
 	{"retention.ms", "604800000",
-		"The age of a segment's newest record above which it is deleted, in milliseconds (default 7 days). -1: no limit.",
+		"How long a segment is retained after its newest record, in milliseconds (default 7 days). -1: no limit.",
 		number(-1, maxMs, func(c *TopicConfig, n int64) { c.RetentionAge = milliseconds(n) })},
 	{"segment.bytes", "134217728",
-		"The size at which a new segment begins, in bytes (default 128 MiB; Kafka's is 1 GiB). Retention works on whole " +
-			"segments. From 64 KiB to 2 GiB.",
+		"The size at which the log rolls a new segment, in bytes (default 128 MiB; Kafka's is 1 GiB). Retention works " +
+			"on whole segments. From 64 KiB to 2 GiB.",
 		number(64<<10, 2<<30, func(c *TopicConfig, n int64) { c.SegmentBytes = n })},
 	{"segment.ms", "604800000",
-		"The age at which a new segment begins even if the last is not full, in milliseconds (default 7 days).",
+		"The age at which the log rolls a new segment even if the last is not full, in milliseconds (default 7 days).",
 		number(1, maxMs, func(c *TopicConfig, n int64) { c.SegmentAge = milliseconds(n) })},
 	{SubscriptionsOnly, "",
-		"The subscriptions, separated by commas, for which retention keeps messages in place of the queue itself. " +
-			"Nobody can receive from the queue itself then. (Flotilla's own.)",
+		"Comma-separated subscriptions for which messages are retained. If set, workers must receive from a " +
+			"subscription instead of the queue itself. Flotilla-specific.",
 		func(c *TopicConfig, names string) error {
 			c.Queue.Only = names
 			return nil
@@ -368,7 +364,7 @@ func Majority(replicas int) int { return replicas/2 + 1 }
 // CheckMessageBytes refuses to allow larger messages than brokers take: CodeInvalidConfig.
 func CheckMessageBytes(key string, set map[string]string, most int) error {
 	if n, err := strconv.Atoi(set[key]); err == nil && n > most {
-		return api.Errorf(api.CodeInvalidConfig, "%s=%d: this cluster takes messages of at most %d bytes", key, n, most)
+		return api.Errorf(api.CodeInvalidConfig, "%s=%d: this cluster accepts messages of at most %d bytes", key, n, most)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func inspectAll(root string, inspect inspectFunc) error {
 		w.note(root, w.walk(vfs.OS(), root, 0))
 	}
 	if w.damaged > 0 {
-		w.damage(fmt.Errorf("%d of %d log(s) damaged", w.damaged, w.logs))
+		w.damage(fmt.Errorf("%d of %d log(s) corrupt", w.damaged, w.logs))
 	}
 	if w.logs == 0 && len(w.errs) == 0 {
 		return withCode(exitNotFound, fmt.Errorf("%s: no log here or below", root))
@@ -148,9 +148,8 @@ func ofFirstRelease(dataDir string) bool {
 // view returns a broker's files as its next start will find them. If the journal is damaged or missing, view notes
 // that and returns the files alone: somebody may have to rescue records from them.
 func (w *logWalk) view(dataDir string) (vfs.FS, error) {
-	const advice = "The broker will not start. Its logs are shown without the journal, and may lack their newest " +
-		"records.\nRestore the journal, or empty the whole data directory: the broker then comes back as a new one, " +
-		"and its replicas are rebuilt from the others"
+	const advice = `The broker will not start. Its logs are shown without the journal, and may lack their newest records.
+Restore the journal, or empty the whole data directory: the broker then rejoins as a new one, and its replicas are rebuilt from the others`
 	root, path := filepath.Join(dataDir, partitionsDir), filepath.Join(dataDir, brokerJournal)
 	fsys, err := journal.View(vfs.OS(), root, path)
 	switch {

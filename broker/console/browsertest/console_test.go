@@ -134,13 +134,13 @@ func (p *tab) topics(c *cluster) {
 	p.click("Create")
 	c.topic("orders", "is there", func(d kadm.TopicDetail) bool { return len(d.Partitions) == 3 })
 
-	p.sees("keeps 7 d")
+	p.sees("retention 7 d")
 	p.click("Change settings")
 	p.fill("Settings", "retention.ms=3600000")
 	p.click("Preview")
 	p.sees("604800000", "3600000")
 	p.click("Apply changes")
-	p.sees("keeps 1 h")
+	p.sees("retention 1 h")
 	configs, err := c.admin.DescribeTopicConfigs(c.t.Context(), "orders")
 	if err != nil || !slices.ContainsFunc(configs[0].Configs, func(k kadm.Config) bool {
 		return k.Key == "retention.ms" && k.MaybeValue() == "3600000"

@@ -148,7 +148,7 @@ func (s *shareSession) prepare(w *shareAcks) error {
 			}
 			record, ok := held[a.first+i]
 			if !ok || len(w.list) == len(held) {
-				return api.Errorf(api.CodeLockLost, "%s/%d: the member does not have the record at offset %d", tp.Topic,
+				return api.Errorf(api.CodeLockLost, "%s/%d: the member has not acquired the record at offset %d", tp.Topic,
 					tp.Partition, a.first+i)
 			}
 			w.list = append(w.list, api.Settlement{Token: record.token, Verb: shareVerbs[verb], Lock: s.lock, Reason: "rejected",

@@ -81,7 +81,7 @@ func TestLeaderlessTopicsAreTold(t *testing.T) {
 	}}
 	err := errLeaderless(&d)
 	if codeOf(err, admin) != errRequestTimedOut ||
-		err.Error() != `topic "t" is there, but 1 of its 3 partitions have no leader (partition 1: no room)` {
+		err.Error() != `topic "t" exists, but 1 of its 3 partitions have no leader (partition 1: no room)` {
 		t.Errorf("%v", err)
 	}
 	d.Partitions[1].Problem = ""
