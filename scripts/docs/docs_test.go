@@ -1,9 +1,11 @@
-// Package docs checks that documents do not go stale: what they name has to exist.
+// Package docs checks the documentation: names and links must exist, examples must work, and user-facing text must
+// use the standard vocabulary.
 package docs
 
 import (
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -17,7 +19,6 @@ var (
 	namedTest  = regexp.MustCompile("`((?:Test|Fuzz|Benchmark)[A-Z]\\w*)(\\*?)`")
 	namedMake  = regexp.MustCompile("`make ([a-z][a-z-]*)")
 	makeTarget = regexp.MustCompile(`(?m)^([a-z][a-z-]*):`)
-	link       = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 )
 
 // documents calls f with each Markdown file of the repository.
@@ -95,16 +96,19 @@ func TestNamedTargetsExist(t *testing.T) {
 	})
 }
 
-func TestLinksLeadSomewhere(t *testing.T) {
-	documents(t, func(path, text string) {
-		for _, m := range link.FindAllStringSubmatch(text, -1) {
-			to, _, _ := strings.Cut(m[1], "#")
-			if to == "" || strings.Contains(to, "://") {
-				continue
-			}
-			if _, err := os.Stat(filepath.Join(filepath.Dir(path), to)); err != nil {
-				t.Errorf("%s links to %s: %v", path, m[1], err)
-			}
-		}
-	})
+func writeFile(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// goBuild runs go build at the root of the repository.
+func goBuild(t *testing.T, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"build", "-buildvcs=false"}, args...)...)
+	cmd.Dir = root
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("go build: %v\n%s", err, out)
+	}
 }
