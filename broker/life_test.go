@@ -49,7 +49,7 @@ func listenLoopback(t *testing.T) net.Listener {
 // TestStopWhileStarting stops a broker at one moment of its start after the other, until the start is through before
 // that. Nothing is left behind: no goroutine, no lock on the data directory, which all of them share.
 func TestStopWhileStarting(t *testing.T) {
-	known := append(left(), goleak.IgnoreCurrent())
+	known := append(leaks.OfBrokers(), goleak.IgnoreCurrent())
 	defer func() {
 		if err := leaks.Check(known...); err != nil {
 			t.Error(err)

@@ -106,4 +106,6 @@ func (b *Broker) inMigratedCluster() bool {
 
 // runsFirstRelease recognizes the gossip of the first release. It has no feature levels, and uses their field for the
 // text of its named Kafka listeners, which reads as a level of 32 or more.
-func runsFirstRelease(m membership.Member) bool { return m.Levels.Oldest == 0 || m.Levels.Oldest >= ' ' }
+func runsFirstRelease(m membership.Member) bool {
+	return m.Levels.Oldest == 0 || m.Levels.Oldest >= ' '
+}

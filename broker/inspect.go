@@ -1,0 +1,13 @@
+package broker
+
+import (
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/inspect"
+)
+
+func init() {
+	inspect.Of = func(of api.Broker) inspect.Parts {
+		b := of.(*Broker)
+		return inspect.Parts{Route: b.route, Clock: b.clock, View: b.view, Incarnation: b.identity.Incarnation()}
+	}
+}

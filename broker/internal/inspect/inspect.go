@@ -1,0 +1,20 @@
+// Package inspect gives the end-to-end tests the parts of a broker without adding them to its public API.
+package inspect
+
+import (
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/partition/wallclock"
+)
+
+// Parts are those of one started broker.
+type Parts struct {
+	Route       *route.Router
+	Clock       *wallclock.Clock
+	View        func() controller.View
+	Incarnation string
+}
+
+// Of returns the parts of a *broker.Broker. Package broker sets it.
+var Of func(api.Broker) Parts
