@@ -118,7 +118,7 @@ func (r *run) newcomer(n *Node, floor known) error {
 		return err
 	}
 	defer c.Close()
-	m, err := c.Metadata(ctx, keysTopic)
+	m, err := c.Metadata(ctx) // asked for a topic that it does not know, a broker would catch up first
 	if err != nil {
 		return err
 	}
