@@ -88,8 +88,9 @@ func fakeProc(t *testing.T, pid, stat, io, cmdline string) string {
 }
 
 const (
-	sampleStat = "42 (a) b (c) S 1 42 42 0 -1 4194560 1 2 3 4 150 50 0 0 20 0 9 0 100 200 300\n"
-	sampleIO   = "rchar: 1\nwchar: 2\nread_bytes: 3\nwrite_bytes: 81920\ncancelled_write_bytes: 5\n"
+	sampleStat = "42 (a) b (c) S 1 42 42 0 -1 4194560 1 2 3 4 150 50 0 0 20 0 9 0 100 200 300" +
+		" 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n"
+	sampleIO = "rchar: 1\nwchar: 2\nsyscr: 0\nsyscw: 0\nread_bytes: 3\nwrite_bytes: 81920\ncancelled_write_bytes: 5\n"
 )
 
 func TestProcUsage(t *testing.T) {
