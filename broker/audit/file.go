@@ -7,6 +7,8 @@ import (
 )
 
 // file appends lines to a file of bounded size. It belongs to one goroutine.
+//
+// Rotation libraries put a timestamp into the old file's name. Log shippers rely on the documented name, path + ".1".
 type file struct {
 	path   string
 	max    int64

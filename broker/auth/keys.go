@@ -40,6 +40,8 @@ const (
 
 // keys has the keys of a JSON web key set. They are read again when a token needs one and they are old, or lack the key
 // that the token names. If that fails, the keys that were read last stay in use.
+//
+// A JWKS client library would replace only find and due. It would not read files, or bound the set and its keys.
 type keys struct {
 	from *url.URL
 	// trusted are the authorities for the URL; nil: those of this machine.

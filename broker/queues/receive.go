@@ -54,7 +54,7 @@ func poll(
 	ctx context.Context, wait time.Duration, stopping func() bool,
 	take func() ([]api.Delivery, error), await func(left time.Duration),
 ) ([]api.Delivery, error) {
-	until, pause := time.Now().Add(wait), time.Millisecond
+	until, pauses := time.Now().Add(wait), wake.NewBackoff(time.Millisecond, takePauseMax)
 	for {
 		out, err := take()
 		left := time.Until(until)
@@ -62,8 +62,7 @@ func poll(
 			return out, err
 		}
 		if err != nil {
-			wake.Pause(ctx, min(pause, left))
-			pause = min(2*pause, takePauseMax)
+			wake.Pause(ctx, min(pauses.NextBackOff(), left))
 		}
 		await(time.Until(until))
 	}

@@ -65,7 +65,7 @@ type Replica struct {
 	running bool          // the replica is open
 	opened  bool          // it was open when it failed
 	began   time.Time     // when it was last opened
-	pause   time.Duration // before it is opened again after a failure
+	pauses  *wake.Backoff // before it is opened again after a failure
 	again   *time.Timer   // runs wakeUp
 
 	damaged    atomic.Bool            // its files are set aside, and the cluster is asked for another replica
@@ -84,7 +84,7 @@ func newReplica(m *Manager, w wanted) *Replica {
 	}
 	h.log = m.log.With("partition", h.name)
 	h.ctx, h.cancel = context.WithCancel(context.Background())
-	h.pause = reopenMin
+	h.pauses = wake.NewBackoff(reopenMin, reopenMax)
 	h.again = time.AfterFunc(time.Hour, h.wakeUp)
 	h.again.Stop()
 	return h
@@ -237,17 +237,17 @@ func (h *Replica) run() {
 			h.quarantine(err)
 			break
 		}
-		h.tellFailure(err)
-		h.setTrouble(err)
 		if time.Since(h.began) > reopenMax {
-			h.pause = reopenMin
+			h.pauses.Reset()
 		}
+		pause := h.pauses.NextBackOff()
+		h.tellFailure(err, pause)
+		h.setTrouble(err)
 		if errors.Is(err, errCopyAgain) {
-			h.awaitUpdate(h.pause) // another leader may be just what it waits for
+			h.awaitUpdate(pause) // another leader may be just what it waits for
 		} else {
-			h.sleep(h.pause)
+			h.sleep(pause)
 		}
-		h.pause = min(2*h.pause, reopenMax)
 	}
 	h.cancel()
 	close(h.done)
@@ -255,14 +255,14 @@ func (h *Replica) run() {
 	h.m.changed.Notify()
 }
 
-func (h *Replica) tellFailure(err error) {
+func (h *Replica) tellFailure(err error, pause time.Duration) {
 	if errors.Is(err, errCopyAgain) {
-		h.log.Info("the new replica waits", "error", err, "pause", h.pause)
+		h.log.Info("the new replica waits", "error", err, "pause", pause)
 		return
 	}
 	h.m.cfg.Metrics.ReplicaFailures.Inc()
 	if !errors.Is(err, descriptors.ErrShort) { // of which the log tells once for all replicas
-		h.log.Error("the replica failed and will be opened again", "error", err, "pause", h.pause)
+		h.log.Error("the replica failed and will be opened again", "error", err, "pause", pause)
 	}
 }
 

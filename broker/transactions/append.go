@@ -145,7 +145,7 @@ const (
 // registerFirst asks the coordinator of a transaction until nothing waits any more. The client's own time decides how
 // long that takes.
 func (t *Transactions) registerFirst(who registrant) {
-	pause := registerAgainMin
+	pauses := wake.NewBackoff(registerAgainMin, registerAgainMax)
 	for list := t.first.take(who); list != nil; list = t.first.take(who) {
 		var reg txn.Registration
 		err := t.route.Panics.Call(panics.Background, "transaction registration", func() (err error) {
@@ -165,14 +165,13 @@ func (t *Transactions) registerFirst(who registrant) {
 			t.first.release(w, t.route.Panics)
 		}
 		if again == nil {
-			pause = registerAgainMin
+			pauses.Reset()
 			continue
 		}
 		t.first.mu.Lock()
 		t.first.next[who] = append(again, t.first.next[who]...)
 		t.first.mu.Unlock()
-		wake.Pause(t.route.Context, pause)
-		pause = min(2*pause, registerAgainMax)
+		wake.Pause(t.route.Context, pauses.NextBackOff())
 	}
 }
 

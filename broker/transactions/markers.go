@@ -30,13 +30,14 @@ func (t *Transactions) mark(ctx context.Context, markers []txn.Marker) error {
 	var g panics.Group
 	for _, m := range markers {
 		g.Go(func() error {
-			for pause := markAgainMin; ; pause = min(2*pause, markAgainMax) {
+			pauses := wake.NewBackoff(markAgainMin, markAgainMax)
+			for {
 				err := t.markAnywhere(ctx, m)
 				if err == nil {
 					return nil
 				}
 				t.log.Debug("a marker could not be written yet", "topic", m.Topic, "partition", m.Partition, "error", err)
-				if !wake.Pause(ctx, pause) {
+				if !wake.Pause(ctx, pauses.NextBackOff()) {
 					return ctx.Err()
 				}
 			}

@@ -217,9 +217,10 @@ func (t *Transactions) CommitTransactionOffsets(ctx context.Context, req api.Tra
 	}
 	ctx, cancel := t.route.Deadline(ctx)
 	defer cancel()
-	for pause := registerAgainMin; ; pause = min(2*pause, registerAgainMax) {
+	pauses := wake.NewBackoff(registerAgainMin, registerAgainMax)
+	for {
 		again, err := t.commitInTransaction(ctx, c.Groups, participant, &req)
-		if !again || !wake.Pause(ctx, pause) {
+		if !again || !wake.Pause(ctx, pauses.NextBackOff()) {
 			return t.cfg.Coordinators.Error(err, req.Member.Group)
 		}
 	}
