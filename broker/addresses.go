@@ -16,29 +16,23 @@ func (b *Broker) listen(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if b.grpcLn, err = b.listenOn(b.cfg.Seams.GRPCListener, b.cfg.GRPCAddr); err != nil {
-		return fmt.Errorf("listening for clients: %w", err)
+	for _, l := range b.cfg.listeners() {
+		if l.socket, err = b.listenOn(l.socket, l.addr); err != nil && l.optional {
+			b.log.Warn(l.protocol.Title+" are not served: choose another --"+l.protocol.AddrOption(), "error", err)
+			continue
+		} else if err != nil {
+			return fmt.Errorf("listening for %s clients, listener %s: %w", l.protocol.Title, l.name, err)
+		}
+		l.advertised = advertised(l.advertised, b.cfg.AdvertiseHost, l.socket.Addr())
+		b.listeners = append(b.listeners, l)
+		b.closers = append(b.closers, func() { _ = l.socket.Close() })
 	}
-	b.grpcLn = b.ending(b.protectLogins(api.GRPCListener, b.grpcLn, "h2"))
-	b.closers = append(b.closers, func() { _ = b.grpcLn.Close() })
 	if b.peerLn, err = b.listenOn(b.cfg.Seams.PeerListener, b.cfg.PeerAddr); err != nil {
 		return fmt.Errorf("listening for brokers: %w", err)
 	}
 	b.peerLn = b.protect(b.peerLn)
 	b.closers = append(b.closers, func() { _ = b.peerLn.Close() })
-	if err := b.listenKafka(); err != nil {
-		return err
-	}
-	if err := b.listenSQS(); err != nil {
-		return err
-	}
-	if err := b.listenPubSub(); err != nil {
-		return err
-	}
-	if err := b.listenMetrics(); err != nil {
-		return err
-	}
-	b.grpcAddr = advertised(b.cfg.AdvertiseGRPCAddr, b.cfg.AdvertiseHost, b.grpcLn.Addr())
+	b.grpcAddr = b.Addr("grpc")
 	b.peerAddr = advertised(b.cfg.AdvertisePeerAddr, b.cfg.AdvertiseHost, b.peerLn.Addr())
 	return nil
 }
@@ -115,23 +109,44 @@ func (b *Broker) self() api.Endpoint {
 	return api.Endpoint{ID: b.cfg.ID, Host: b.grpcAddr, Kafka: b.kafkaAddrs(), Rack: b.cfg.Rack}
 }
 
-// MetricsAddr is where metrics are served; empty if they are not.
-func (b *Broker) MetricsAddr() string {
-	if b.metricsLn == nil {
-		return ""
+func (b *Broker) listenersOf(protocol string) (of []listener) {
+	for _, l := range b.listeners {
+		if l.protocol.Name == protocol {
+			of = append(of, l)
+		}
 	}
-	return b.metricsLn.Addr().String()
+	return of
 }
 
+// Addr is the advertised address of a protocol, by its name in ReadyLine; empty if the protocol is disabled.
+func (b *Broker) Addr(protocol string) string {
+	for _, l := range b.listenersOf(protocol) {
+		if l.name != l.protocol.Listener || l.certificateOnly {
+			continue
+		}
+		if a, ok := l.socket.Addr().(*net.TCPAddr); ok && a.IP.IsLoopback() && l.protocol == console.Protocol {
+			return a.String() // the console stays on loopback by default, even with an advertised host
+		}
+		return l.advertised
+	}
+	return ""
+}
+
+// SQSAddr is where SQS clients connect; empty: they cannot.
+func (b *Broker) SQSAddr() string { return b.Addr("sqs") }
+
+// PubSubAddr is where Pub/Sub clients connect; empty: they cannot.
+func (b *Broker) PubSubAddr() string { return b.Addr("pubsub") }
+
 // ConsoleAddr is where browsers find the console; empty if it is not served.
-func (b *Broker) ConsoleAddr() string {
-	if b.metricsLn == nil || b.cfg.Console == console.Off {
-		return ""
+func (b *Broker) ConsoleAddr() string { return b.Addr("console") }
+
+// MetricsAddr is where metrics are served; empty if they are not.
+func (b *Broker) MetricsAddr() string {
+	if l := b.listenersOf("console"); len(l) > 0 {
+		return l[0].socket.Addr().String()
 	}
-	if a, ok := b.metricsLn.Addr().(*net.TCPAddr); ok && a.IP.IsLoopback() {
-		return a.String()
-	}
-	return advertised("", b.cfg.AdvertiseHost, b.metricsLn.Addr())
+	return ""
 }
 
 // ConsoleURL is a link to the console; empty if it is not served.

@@ -39,10 +39,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/descriptors"
 	"github.com/flotilla-log/flotilla/broker/groups"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/sqs"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -130,13 +127,9 @@ type Broker struct {
 	// resolved has an IP address and port for each listen address with a host name.
 	resolved map[string]string
 
-	grpcLn    net.Listener
+	listeners []listener // open ports for clients
 	peerLn    net.Listener
-	kafkaLns  []kafkaListener // by name
-	sqsLn     net.Listener    // nil: no SQS listener
-	pubsubLn  net.Listener    // nil: no Pub/Sub listener
-	metricsLn net.Listener    // nil: metrics are not served
-	grpcAddr  string          // as advertised
+	grpcAddr  string // as advertised
 	peerAddr  string
 	identity  *metadata.Identity
 	stable    *stable.Store
@@ -147,12 +140,8 @@ type Broker struct {
 	nodeRef    atomic.Pointer[metadata.Node] // node, for those who run before Start is through
 	members    atomic.Pointer[membership.Membership]
 	controller atomic.Pointer[controller.Controller]
-	server     *grpcapi.Server
-	kafka      *kafka.Server  // nil: no Kafka listener
-	sqs        *sqs.Server    // nil: no SQS listener
-	pubsub     *pubsub.Server // nil: no Pub/Sub listener
+	fronts     map[*frontend.Protocol]*frontend.Server
 	metrics    *metrics.Set
-	metricsSrv *metrics.Server // nil: metrics are not served
 	lags       atomic.Pointer[[]metrics.Lag]
 
 	files *journal.FS // with the replicas' directories

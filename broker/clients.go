@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -53,14 +53,15 @@ func (b *Broker) ListClients(ctx context.Context) (api.ClientList, error) {
 
 // onClients lists the clients of this broker.
 func (b *Broker) onClients(context.Context, struct{}) (api.ClientList, error) {
-	if b.kafka == nil {
-		return api.ClientList{}, nil
+	var conns []frontend.ClientInfo
+	for _, s := range b.fronts {
+		conns = append(conns, s.Clients()...)
 	}
-	return groupClients(b.cfg.ID, b.kafka.Clients()), nil
+	return groupClients(b.cfg.ID, conns), nil
 }
 
 // groupClients puts together the connections that differ only in their ports.
-func groupClients(id api.BrokerID, conns []kafka.Client) api.ClientList {
+func groupClients(id api.BrokerID, conns []frontend.ClientInfo) api.ClientList {
 	var out api.ClientList
 	at := map[api.ClientGroup]int{}
 	for _, c := range conns {

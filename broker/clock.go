@@ -100,3 +100,13 @@ func (b *Broker) syncWithClock(ctx context.Context) bool {
 	}
 	return false
 }
+
+// believedNow is the wall clock, unless that has just jumped ahead. Until the clocks have been compared it is 1970, so
+// that nothing is old.
+func (b *Broker) believedNow() time.Time {
+	if !b.gate.IsOpen() {
+		return time.UnixMilli(0)
+	}
+	now, _ := b.guard.Believe(b.cfg.Seams.Now(), time.Now())
+	return now
+}

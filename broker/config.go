@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,8 +18,11 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/auth"
 	"github.com/flotilla-log/flotilla/broker/group"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/sqs"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
+	"github.com/flotilla-log/flotilla/broker/internal/protocols"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/broker/txn"
@@ -30,12 +34,12 @@ import (
 
 // The default ports of the three listeners.
 const (
-	DefaultGRPCPort   = 7070
+	DefaultGRPCPort   = grpcapi.DefaultPort
 	DefaultPeerPort   = 7071
 	DefaultGossipPort = 7072
-	DefaultKafkaPort  = 9092 // of the Kafka listener, where there is one
+	DefaultKafkaPort  = kafka.DefaultPort // of the Kafka listener, where there is one
 	// DefaultMetricsPort is where the command line serves metrics, on loopback, unless it is told otherwise.
-	DefaultMetricsPort = 7074
+	DefaultMetricsPort = console.DefaultPort
 )
 
 // Config is everything a broker can be told. Start from DefaultConfig; fields that are zero get the default where zero
@@ -61,6 +65,9 @@ type Config struct {
 	SQSDisksEncrypted bool
 	// PubSubAddr is where clients of Google Pub/Sub connect. Empty: they cannot.
 	PubSubAddr string
+	// TrustedProxies are load balancers. Their connections to client listeners must begin with a PROXY protocol header,
+	// whose client address then applies to ACLs, quotas and the audit log.
+	TrustedProxies []netip.Prefix
 	// PeerAddr is where other brokers connect: replication, votes, calls.
 	PeerAddr string
 	// GossipAddr is used over both TCP and UDP for membership.
@@ -182,6 +189,8 @@ type Config struct {
 	Logger hclog.Logger
 	// Seams are for tests.
 	Seams Seams
+
+	options map[string]string // see SetOption
 }
 
 // maxMessageBytes is the longest entry of a partition.
@@ -218,6 +227,8 @@ type MemoryLimits struct {
 	MaxMessageBytes int
 	// FetchBytes is the most that one fetch response carries. Default 32 MiB.
 	FetchBytes int
+	// RequestBytes bounds the requests in memory, over all protocols. Default 512 MiB; at least 64 MiB.
+	RequestBytes int64
 }
 
 // Timing is how patient a broker is. The defaults are for real networks; tests shorten them.
@@ -341,6 +352,7 @@ func (c *Config) setDefaults() {
 	setDefault(&c.Memory.TailCacheBytes, 128<<20)
 	setDefault(&c.Memory.MaxMessageBytes, maxMessageBytes)
 	setDefault(&c.Memory.FetchBytes, 32<<20)
+	setDefault(&c.Memory.RequestBytes, frontend.DefaultRequestBytes)
 	c.Timing.setDefaults()
 	c.Scrub.setDefaults()
 	c.Compaction.setDefaults()
@@ -387,20 +399,22 @@ func (c *Config) Validate() error {
 	}
 	add(c.ID >= 0, "the broker ID is %d: give every broker its own number, 0 or more", c.ID)
 	add(c.DataDir != "", "no data directory is set")
-	for _, a := range []struct{ name, addr string }{
-		{"gRPC", c.GRPCAddr}, {"peer", c.PeerAddr}, {"gossip", c.GossipAddr},
-	} {
-		add(validHostPort(a.addr), "the %s address %q is not host:port", a.name, a.addr)
+	const badAddr = "the %s address %q is not host:port"
+	add(c.GRPCAddr != "", badAddr, "gRPC", "")
+	add(validHostPort(c.PeerAddr), badAddr, "peer", c.PeerAddr)
+	add(validHostPort(c.GossipAddr), badAddr, "gossip", c.GossipAddr)
+	for _, p := range protocols.All {
+		addr, _ := c.option(p.AddrOption())
+		add(addr == "" || validHostPort(addr), badAddr, p.Title, addr)
 	}
-	add(c.KafkaAddr == "" || validHostPort(c.KafkaAddr), "the Kafka address %q is not host:port", c.KafkaAddr)
+	for _, p := range c.TrustedProxies {
+		add(p.IsValid() && !p.Addr().Is4In6(), "the trusted proxy %s is not a plain IPv4 or IPv6 network", p)
+	}
 	errs = append(errs, c.checkKafkaListeners()...)
 	for name := range c.TLSNames {
 		add(c.hasListener(name), "there are rules for the names in certificates at listener %s, and no such listener", name)
 	}
-	add(c.SQSAddr == "" || validHostPort(c.SQSAddr), "the SQS address %q is not host:port", c.SQSAddr)
-	add(c.PubSubAddr == "" || validHostPort(c.PubSubAddr), "the Pub/Sub address %q is not host:port", c.PubSubAddr)
 	add(slices.Contains(console.Modes, c.Console), "the console is %q: it can be %v", c.Console, console.Modes)
-	add(c.MetricsAddr == "" || validHostPort(c.MetricsAddr), "the metrics address %q is not host:port", c.MetricsAddr)
 	for _, a := range c.Join {
 		add(validHostPort(a), "the address to join %q is not host:port (the gossip port, by default %d)", a,
 			DefaultGossipPort)
@@ -430,21 +444,6 @@ func (c *Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// hasListener says whether clients can log in at a listener of that name.
-func (c *Config) hasListener(name string) bool {
-	switch name {
-	case "", api.GRPCListener:
-		return true
-	case api.DefaultKafkaListener:
-		return c.KafkaAddr != ""
-	case sqs.Listener:
-		return c.SQSAddr != ""
-	case console.Listener:
-		return c.MetricsAddr != "" && c.Console != console.Off
-	}
-	return slices.ContainsFunc(c.KafkaListeners, func(l KafkaListener) bool { return l.Name == name })
-}
-
 func (c *Config) validateLimits(add func(ok bool, format string, args ...any)) {
 	add(c.DefaultPartitions > 0, "the default number of partitions is %d: it must be at least 1", c.DefaultPartitions)
 	add(c.DefaultReplicationFactor >= 0,
@@ -465,6 +464,8 @@ func (c *Config) validateLimits(add func(ok bool, format string, args ...any)) {
 		c.OffsetsReplicationFactor)
 	add(c.Memory.MaxMessageBytes >= 1024 && c.Memory.MaxMessageBytes <= maxMessageBytes,
 		"the largest message is limited to %d bytes: it must be from 1 KiB to 32 MiB", c.Memory.MaxMessageBytes)
+	add(c.Memory.RequestBytes == 0 || c.Memory.RequestBytes >= 64<<20,
+		"requests may use %d bytes of memory: it must be at least 64 MiB", c.Memory.RequestBytes)
 	add(c.Memory.FetchBytes > 0, "fetch responses are limited to %d bytes: it must be more than 0", c.Memory.FetchBytes)
 	add(c.Memory.InflightBytes >= int64(c.Memory.MaxMessageBytes),
 		"%d bytes in flight are less than the largest message (%d): raise the one or lower the other",

@@ -7,11 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
-	"github.com/flotilla-log/flotilla/broker/metrics"
 )
 
 // KafkaListener is one more listener for Kafka clients, under a name of its own. A client is told the addresses of that
@@ -113,36 +110,10 @@ func (c *Config) checkKafkaListeners() (errs []error) {
 	return errs
 }
 
-// kafkaListener is a listener that is open.
-type kafkaListener struct {
-	name, advertised string
-	ln               net.Listener
-}
-
-// listenKafka takes the ports for Kafka clients.
-func (b *Broker) listenKafka() error {
-	all := slices.Clone(b.cfg.KafkaListeners)
-	if b.cfg.KafkaAddr != "" {
-		all = append(all,
-			KafkaListener{Name: api.DefaultKafkaListener, Addr: b.cfg.KafkaAddr, Advertise: b.cfg.AdvertiseKafkaAddr})
-	}
-	for _, l := range all {
-		ln, err := b.listenOn(nil, l.Addr)
-		if err != nil {
-			return fmt.Errorf("for Kafka clients, listener %s: %w", l.Name, err)
-		}
-		ln = b.protectLogins(l.Name, b.gate.Listener(ln))
-		b.closers = append(b.closers, func() { _ = ln.Close() })
-		b.kafkaLns = append(b.kafkaLns, kafkaListener{l.Name, advertised(l.Advertise, b.cfg.AdvertiseHost, ln.Addr()), ln})
-	}
-	slices.SortFunc(b.kafkaLns, func(x, y kafkaListener) int { return strings.Compare(x.name, y.name) })
-	return nil
-}
-
 // kafkaAddrs are the addresses that clients are told, by the listeners' names.
 func (b *Broker) kafkaAddrs() map[string]string {
 	out := map[string]string{}
-	for _, l := range b.kafkaLns {
+	for _, l := range b.listenersOf(kafka.Protocol.Name) {
 		out[l.name] = l.advertised
 	}
 	return out
@@ -151,40 +122,12 @@ func (b *Broker) kafkaAddrs() map[string]string {
 // KafkaAddr is the address that Kafka clients are told by the listener PLAINTEXT; empty without it.
 func (b *Broker) KafkaAddr() string { return b.kafkaAddrs()[api.DefaultKafkaListener] }
 
-func (b *Broker) serveKafka() error {
-	if len(b.kafkaLns) == 0 {
-		return nil
-	}
-	b.kafka = kafka.New(b.access(metrics.ListenerKafka), kafka.Options{
-		Logins: b.loginsOfClients(), SessionLifetime: b.cfg.SessionLifetime, TopicName: b.TopicName,
-		Self: b.cfg.ID, LogDir: b.cfg.DataDir, MaxMessageBytes: b.cfg.Memory.MaxMessageBytes,
-		MaxFetchBytes: b.cfg.Memory.FetchBytes,
-		AppendTimeout: b.cfg.Timing.AppendTimeout,
-		OnRequest:     b.metrics.Requests(metrics.ListenerKafka),
-		Logger:        b.log.Named("kafka"),
-		Panics:        b.panics,
-	})
-	b.wg.Go(func() {
-		var g errgroup.Group
-		for _, l := range b.kafkaLns {
-			g.Go(func() error {
-				err := b.kafka.Serve(l.name, l.ln)
-				if err != nil {
-					b.fail(fmt.Errorf("serving Kafka clients: %w", err))
-				}
-				return err
-			})
-		}
-		_ = g.Wait()
-	})
-	return nil
-}
-
 // kafkaListeners is advertised.listeners.
 func (b *Broker) kafkaListeners() string {
 	var list []string
-	for _, l := range b.kafkaLns {
-		list = append(list, l.name+"://"+l.advertised)
+	addrs := b.kafkaAddrs()
+	for _, name := range slices.Sorted(maps.Keys(addrs)) {
+		list = append(list, name+"://"+addrs[name])
 	}
 	return strings.Join(list, ",")
 }
@@ -192,8 +135,8 @@ func (b *Broker) kafkaListeners() string {
 // KafkaListening says where each Kafka listener listens.
 func (b *Broker) KafkaListening() map[string]net.Addr {
 	out := map[string]net.Addr{}
-	for _, l := range b.kafkaLns {
-		out[l.name] = l.ln.Addr()
+	for _, l := range b.listenersOf(kafka.Protocol.Name) {
+		out[l.name] = l.socket.Addr()
 	}
 	return out
 }

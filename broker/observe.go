@@ -1,55 +1,11 @@
 package broker
 
 import (
-	"fmt"
-
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
-
-func (b *Broker) listenMetrics() error {
-	if b.cfg.MetricsAddr == "" {
-		return nil
-	}
-	ln, err := b.listenOn(nil, b.cfg.MetricsAddr)
-	switch {
-	case err != nil && b.cfg.MetricsOptional:
-		b.log.Warn("metrics are not served: choose another --metrics-addr", "error", err)
-		return nil
-	case err != nil:
-		return fmt.Errorf("listening for metrics: %w", err)
-	}
-	if b.metricsLn = b.protect(ln, "http/1.1"); b.cfg.Console != console.Off {
-		b.metricsLn = b.protectLogins(console.Listener, ln, "http/1.1") // the metrics still ask for a certificate
-	}
-	b.metricsLn = b.ending(b.metricsLn)
-	b.closers = append(b.closers, func() { _ = ln.Close() })
-	return nil
-}
-
-func (b *Broker) serveMetrics() {
-	if b.metricsLn == nil {
-		return
-	}
-	b.metrics.Look(b)
-	opts := metrics.Options{Profiles: b.cfg.Profiles, Logger: b.log.Named("metrics"), Panics: b.panics}
-	if b.cfg.Console != console.Off {
-		opts.Pages = console.New(console.Options{
-			ID: b.cfg.ID, Access: b.access(metrics.ListenerConsole), Logins: b.loginsOfClients(), Mode: b.cfg.Console,
-			Hosts:    []string{b.cfg.AdvertiseHost},
-			Stopping: b.stopping.Load, Gate: b.gate, Logger: b.log.Named("console"),
-		})
-	}
-	b.metricsSrv = metrics.NewServer(b.metrics, opts)
-	b.wg.Go(func() {
-		if err := b.metricsSrv.Serve(b.metricsLn); err != nil && !b.stopping.Load() {
-			b.log.Error("metrics are no longer served", "error", err) // no reason to stop serving records
-		}
-	})
-}
 
 // countFetched counts what a consumer gets.
 func (b *Broker) countFetched(results []api.FetchResult) {
@@ -80,10 +36,9 @@ func (b *Broker) observe() metrics.State {
 	b.replicas.Observe(&s)
 	b.observeGroups(&s)
 	b.observeCluster(&s)
-	s.Connections[metrics.ListenerGRPC] = b.server.Connections()
 	s.Connections[metrics.ListenerPeer] = b.transport.Connections()
-	if b.kafka != nil {
-		s.Connections[metrics.ListenerKafka] = b.kafka.Connections()
+	for p, server := range b.fronts {
+		s.Connections[p.Name] = server.Conns.Len()
 	}
 	return s
 }

@@ -14,15 +14,14 @@ import (
 // the answers for listenOn, because the next lookup may reach a DNS server that still has the old record.
 func (b *Broker) resolveListenHosts(ctx context.Context) error {
 	c := &b.cfg
-	addrs := []string{c.KafkaAddr, c.SQSAddr, c.PubSubAddr, c.MetricsAddr}
-	if c.Seams.GRPCListener == nil {
-		addrs = append(addrs, c.GRPCAddr)
-	}
+	var addrs []string
 	if c.Seams.PeerListener == nil {
 		addrs = append(addrs, c.PeerAddr)
 	}
-	for _, l := range c.KafkaListeners {
-		addrs = append(addrs, l.Addr)
+	for _, l := range c.listeners() {
+		if l.socket == nil {
+			addrs = append(addrs, l.addr)
+		}
 	}
 	b.resolved = map[string]string{}
 	for _, addr := range addrs {

@@ -35,7 +35,7 @@ func (b *Broker) becomeReady() {
 		}
 	}
 	b.warnOfListenerGaps()
-	b.server.SetServing(true)
+	b.setServing(true)
 	b.log.Info("ready", "cluster", b.identity.ClusterID(), "grpc", b.grpcAddr, "kafka", b.kafkaListeners(), "console",
 		b.ConsoleURL())
 	close(b.ready)

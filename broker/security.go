@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/auth"
@@ -47,22 +48,19 @@ func (b *Broker) protect(l net.Listener, protocols ...string) net.Listener {
 	return b.security.Listener(l, protocols...)
 }
 
-// protectLogins is protect for the listeners for clients, who can also log in there. name is the
-// listener's.
-func (b *Broker) protectLogins(name string, l net.Listener, protocols ...string) net.Listener {
-	l = b.quotas.Listener(l)
-	if b.security == nil {
+// protection returns frontend.Config.Protect for the protocol of a listener.
+func (b *Broker) protection(of listener) func(string, net.Listener, ...string) net.Listener {
+	return func(name string, l net.Listener, alpn ...string) net.Listener {
+		if of.certificateOnly {
+			l = b.protect(l, alpn...)
+		} else if l = b.quotas.Listener(l); b.security != nil {
+			l = b.audit.Listener(b.security.LoginListener(l, b.cfg.TLSNames.Of(name), alpn...), name)
+		}
+		if b.security != nil && !of.protocol.Reauthenticates {
+			l = secure.Ending(l)
+		}
 		return l
 	}
-	return b.audit.Listener(b.security.LoginListener(l, b.cfg.TLSNames.Of(name), protocols...), name)
-}
-
-// ending has connections end with the certificates of their clients. Kafka's protocol has ways of its own for that.
-func (b *Broker) ending(l net.Listener) net.Listener {
-	if b.security == nil {
-		return l
-	}
-	return secure.Ending(l)
 }
 
 // watchSecurity takes new certificates and keys into use, and ends the sessions that are over.
@@ -106,10 +104,11 @@ func (b *Broker) reloadSecurity() {
 
 // Exposed lists the addresses at which this broker can be reached from other machines.
 func (c *Config) Exposed() []string {
-	addrs := []string{c.GRPCAddr, c.PeerAddr, c.GossipAddr, c.KafkaAddr, c.SQSAddr, c.PubSubAddr, c.MetricsAddr}
-	for _, l := range c.KafkaListeners {
-		addrs = append(addrs, l.Addr)
+	var addrs []string
+	for _, l := range c.listeners() {
+		addrs = append(addrs, l.addr)
 	}
+	addrs = slices.Insert(addrs, min(1, len(addrs)), c.PeerAddr, c.GossipAddr) // after gRPC, as their ports are
 	var out []string
 	for _, a := range addrs {
 		host, _, err := net.SplitHostPort(a)

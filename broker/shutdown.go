@@ -49,7 +49,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 		return nil
 	}
 	b.log.Info("stopping")
-	b.server.SetServing(false)
+	b.setServing(false)
 	b.stopping.Store(true)
 	b.replicas.StandNoMore()
 	b.expectNoWorkers(ctx)
@@ -63,9 +63,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	// this broker left.
 	b.handOver(ctx)
 	b.route.Notify()
-	grace, cancel := context.WithTimeout(ctx, 2*time.Second)
-	b.stopFronts(grace)
-	cancel()
+	b.stopFronts(ctx, 2*time.Second)
 	b.stopAll()
 	b.log.Info("stopped")
 	return nil
@@ -84,25 +82,6 @@ func (b *Broker) expectNoWorkers(ctx context.Context) {
 	if err := g.Wait(); err != nil {
 		b.log.Debug("undelivered messages stay locked until their locks expire", "error", err)
 	}
-}
-
-// stopFronts ends all front ends at the same time.
-func (b *Broker) stopFronts(ctx context.Context) {
-	var g errgroup.Group
-	if b.kafka != nil {
-		g.Go(func() error { b.kafka.Stop(ctx); return nil })
-	}
-	if b.sqs != nil {
-		g.Go(func() error { b.sqs.Stop(ctx); return nil })
-	}
-	if b.pubsub != nil {
-		g.Go(func() error { b.pubsub.Stop(ctx); return nil })
-	}
-	if b.metricsSrv != nil {
-		g.Go(func() error { b.metricsSrv.Stop(ctx); return nil })
-	}
-	b.server.Stop(ctx)
-	_ = g.Wait()
 }
 
 // handOver gives all leaderships away, several at a time, and again those that come back meanwhile: another broker may
@@ -222,11 +201,7 @@ func (b *Broker) Kill() {
 		if b.transport != nil {
 			_ = b.transport.Close()
 		}
-		if b.server != nil {
-			now, cancel := context.WithCancel(context.Background())
-			cancel()
-			b.stopFronts(now)
-		}
+		b.stopFronts(context.Background(), 0)
 		b.stopAll()
 	})
 }

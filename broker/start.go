@@ -13,9 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/groups"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/metadata"
-	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/queues"
 	"github.com/flotilla-log/flotilla/broker/records"
 	"github.com/flotilla-log/flotilla/broker/replicas"
@@ -83,11 +81,7 @@ func (b *Broker) Start(ctx context.Context) error {
 
 // unwind closes what a start that ends early has opened.
 func (b *Broker) unwind(err error) error {
-	if b.server != nil {
-		now, cancel := context.WithCancel(context.Background())
-		cancel()
-		b.stopFronts(now)
-	}
+	b.stopFronts(context.Background(), 0)
 	b.stopAll()
 	if stopped := b.life.goOn(); stopped != nil && !errors.Is(err, ErrStopped) {
 		err = errors.Join(stopped, err)
@@ -285,26 +279,5 @@ func (b *Broker) startController(context.Context) error {
 	c := controller.New(cfg)
 	b.controller.Store(c)
 	b.closers = append(b.closers, c.Close)
-	return nil
-}
-
-func (b *Broker) serve(context.Context) error {
-	b.server = grpcapi.New(b.access(metrics.ListenerGRPC), grpcapi.Options{
-		Logins:          b.loginsOfClients(),
-		MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, MaxFetchBytes: b.cfg.Memory.FetchBytes,
-		AppendTimeout: b.cfg.Timing.AppendTimeout, Logger: b.log.Named("grpc"), Panics: b.panics,
-		OnRequest: b.metrics.Requests(metrics.ListenerGRPC), Gate: b.gate,
-	})
-	b.wg.Go(func() {
-		if err := b.server.Serve(b.grpcLn); err != nil {
-			b.fail(fmt.Errorf("serving clients: %w", err))
-		}
-	})
-	if err := b.serveKafka(); err != nil {
-		return err
-	}
-	b.serveSQS()
-	b.servePubSub()
-	b.serveMetrics()
 	return nil
 }

@@ -45,20 +45,28 @@ type Server struct {
 	http *http.Server
 }
 
-// NewServer makes the server.
+// NewServer makes a server for metrics alone. A broker serves Handler on its console listener.
 func NewServer(s *Set, opts Options) *Server {
-	if opts.Logger == nil {
-		opts.Logger = hclog.NewNullLogger()
+	return &Server{http: newHTTPServer(Handler(s, opts), opts.errorLog(), opts.Profiles)}
+}
+
+func (o Options) errorLog() *log.Logger {
+	if o.Logger == nil {
+		o.Logger = hclog.NewNullLogger()
 	}
-	errorLog := opts.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug})
+	return o.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug})
+}
+
+// Handler serves /metrics and what opts adds. Its server must have api.WithConn as its ConnContext.
+func Handler(s *Set, opts Options) http.Handler {
 	mux := http.NewServeMux()
 	scrape := promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{
-		ErrorLog: errorLog, ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: scrapesAtOnce,
+		ErrorLog: opts.errorLog(), ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: scrapesAtOnce,
 		Timeout: scrapeTimeout,
 	})
 	mux.Handle("GET /metrics", opts.Panics.Handler(panics.Metrics, known(scrape)))
 	if opts.Pages != nil {
-		mux.Handle("/", opts.Panics.Handler(panics.Console, opts.Pages))
+		mux.Handle("/", opts.Pages)
 	} else {
 		mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = fmt.Fprintln(w, "Flotilla: metrics are at /metrics")
@@ -69,7 +77,7 @@ func NewServer(s *Set, opts Options) *Server {
 		addProfiles(profiles)
 		mux.Handle("/debug/pprof/", opts.Panics.Handler(panics.Metrics, known(profiles)))
 	}
-	return &Server{http: newHTTPServer(mux, errorLog, opts.Profiles)}
+	return mux
 }
 
 // known serves those who have shown a certificate, where connections have one to show.

@@ -216,6 +216,9 @@ func (s *Set) Requests(listener string) func(api string, took time.Duration) {
 	}
 }
 
+// AddTask exports a task's count of recovered panics as 0, so that an alert sees the first increase.
+func (s *Set) AddTask(task string) { s.recovered.WithLabelValues(task) }
+
 // Recovered counts a recovered panic.
 func (s *Set) Recovered(task string) { s.recovered.WithLabelValues(task).Inc() }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/preauth"
 	"github.com/flotilla-log/flotilla/proto/tlsio"
 )
 
@@ -22,14 +23,16 @@ const handshakeTimeout = 10 * time.Second
 // handshake happens at the first read or write, on the goroutine that serves the connection. So a slow client keeps
 // nobody else from being accepted. protocols are those spoken there, for clients that ask (ALPN).
 func (i *Identity) Listener(l net.Listener, protocols ...string) net.Listener {
-	return &listener{Listener: l, identity: i, protocols: protocols, strangers: newStrangers()}
+	return &listener{Listener: l, identity: i, protocols: protocols, pending: newLimiter()}
 }
 
 // LoginListener is a Listener that also takes clients without a certificate. Until they have logged in, their Principal
 // is the zero value. names makes user names from certificates; one that names nobody is refused.
 func (i *Identity) LoginListener(l net.Listener, names Mapping, protocols ...string) net.Listener {
-	return &listener{Listener: l, identity: i, names: names, protocols: protocols, logins: true, strangers: newStrangers()}
+	return &listener{Listener: l, identity: i, names: names, protocols: protocols, logins: true, pending: newLimiter()}
 }
+
+func newLimiter() *preauth.Limiter { return &preauth.Limiter{MaxConns: preauth.ConnsPerPort} }
 
 type listener struct {
 	net.Listener
@@ -37,7 +40,7 @@ type listener struct {
 	names     Mapping
 	protocols []string
 	logins    bool
-	strangers *strangers
+	pending   *preauth.Limiter
 }
 
 func (l *listener) Accept() (net.Conn, error) {
@@ -45,9 +48,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{Conn: nc, l: l}
-	l.strangers.enter(c)
-	return c, nil
+	return &Conn{Conn: nc, l: l, pending: l.pending.Enter(nc)}, nil
 }
 
 // serverConfig is that of the next connection.
@@ -78,14 +79,14 @@ func (l *listener) checkName(s tls.ConnectionState) error {
 type Conn struct {
 	net.Conn // without protection
 	l        *listener
+	pending  *preauth.Entry
 
 	once sync.Once
 	err  error
 	// tls is set by begin, if the client speaks it. Close may come meanwhile.
 	tls   atomic.Pointer[tls.Conn]
-	raw   *tlsio.Raw  // below tls; set before it
-	known atomic.Bool // it has left the strangers
-	first []byte      // the first byte of a client that does not speak TLS, until Read has returned it
+	raw   *tlsio.Raw // below tls; set before it
+	first []byte     // the first byte of a client that does not speak TLS, until Read has returned it
 }
 
 var _ api.Conn = (*Conn)(nil)
@@ -106,11 +107,7 @@ func (c *Conn) begin() error {
 }
 
 // Known implements api.Conn.
-func (c *Conn) Known() {
-	if c.known.CompareAndSwap(false, true) {
-		c.l.strangers.leave(c)
-	}
-}
+func (c *Conn) Known() { c.pending.Leave() }
 
 func (c *Conn) shake() error {
 	nc := c.Conn
@@ -180,7 +177,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 
 // Close implements net.Conn.
 func (c *Conn) Close() error {
-	c.Known() // a closed connection is no stranger any more
+	c.pending.Leave()
 	if t := c.tls.Load(); t != nil {
 		return t.Close()
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/preauth"
 	"github.com/flotilla-log/flotilla/client"
 )
 
@@ -199,7 +200,7 @@ func TestSilentHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
 		defer theirs.Close()
-		c := &Conn{Conn: ours, l: &listener{identity: i, strangers: newStrangers()}}
+		c := &Conn{Conn: ours, l: &listener{identity: i}}
 		began := time.Now()
 		if _, err := c.Session(); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != handshakeTimeout {
 			t.Errorf("after %s: %v", time.Since(began), err)
@@ -243,13 +244,13 @@ func TestManyStrangers(t *testing.T) {
 		}
 		known := accept()
 		known.Known()
-		for range crowd + 10 {
+		for range preauth.ConnsPerPort + 10 {
 			accept()
 		}
 		if n := count(); n > 0 {
 			t.Errorf("%d are closed at once", n)
 		}
-		time.Sleep(hurry)
+		time.Sleep(preauth.Grace)
 		accept()
 		if n := count(); n != 11 || closed(known) || !closed(conns[1]) || closed(conns[len(conns)-1]) {
 			t.Errorf("later, %d are closed; the first one: %t", n, closed(conns[1]))
@@ -258,8 +259,8 @@ func TestManyStrangers(t *testing.T) {
 			_ = c.Conn.Close()
 			c.Known()
 		}
-		if s := l.(*listener).strangers; s.list.Len()+len(s.at) > 0 {
-			t.Errorf("%d are remembered", s.list.Len())
+		if n, _ := l.(*listener).pending.Usage(); n > 0 {
+			t.Errorf("%d are remembered", n)
 		}
 	})
 }

@@ -32,7 +32,7 @@ type blackBox struct {
 	ctx    context.Context
 	binary string
 	dir    string
-	addrs  []devAddrs
+	addrs  []brokerAddrs
 	procs  []*brokerProcess
 }
 
@@ -72,7 +72,7 @@ func newBlackBox(t *testing.T) *blackBox {
 	t.Cleanup(cancel)
 	b.ctx = ctx
 	for range devBrokers {
-		b.addrs = append(b.addrs, devAddrs{grpc: ports.For(t), peer: ports.For(t), gossip: ports.For(t)})
+		b.addrs = append(b.addrs, brokerAddrs{grpc: ports.For(t), peer: ports.For(t), gossip: ports.For(t)})
 	}
 	t.Cleanup(b.killAll)
 	return b
@@ -560,3 +560,6 @@ func (b *blackBox) checkFiles() {
 		b.t.Errorf("verify of a damaged file said: %s", out)
 	}
 }
+
+// brokerAddrs are the listen addresses of one broker.
+type brokerAddrs struct{ grpc, peer, gossip string }

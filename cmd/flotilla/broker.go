@@ -5,9 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
+	"net/netip"
 	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -52,10 +51,13 @@ func (a *app) newLogger(o logOptions) (hclog.Logger, *logTail, error) {
 
 // brokerOptions are the flags of the broker command; toConfig turns them into the broker's configuration.
 type brokerOptions struct {
+	protocols       *pflag.FlagSet
+	proxies         []string
 	kafkaListeners  []string
 	cfg             broker.Config
 	id              int32
 	inflight        byteSize
+	requests        byteSize
 	tailCache       byteSize
 	maxMessage      byteSize
 	fetch           byteSize
@@ -120,7 +122,7 @@ func (a *app) brokerCommand() *cobra.Command {
 func newBrokerOptions() *brokerOptions {
 	cfg := broker.DefaultConfig()
 	return &brokerOptions{
-		cfg: cfg, id: int32(cfg.ID),
+		cfg: cfg, id: int32(cfg.ID), protocols: broker.ProtocolFlags(), requests: byteSize(cfg.Memory.RequestBytes),
 		inflight: byteSize(cfg.Memory.InflightBytes), tailCache: byteSize(cfg.Memory.TailCacheBytes),
 		maxMessage: byteSize(cfg.Memory.MaxMessageBytes), fetch: byteSize(cfg.Memory.FetchBytes),
 		diskReserve: byteSize(cfg.DiskReserve),
@@ -140,26 +142,15 @@ func (o *brokerOptions) register(fs *pflag.FlagSet) {
 	fs.IntVar(&c.BootstrapExpect, "bootstrap-expect", 0,
 		"number of brokers to wait for before bootstrapping a new cluster; 0: join an existing cluster")
 	fs.StringVar(&c.Rack, "rack", "", "rack or zone of this broker; replicas of a partition are spread across racks")
-	fs.StringVar(&c.GRPCAddr, "grpc-addr", c.GRPCAddr, "listen address for gRPC clients")
-	fs.StringVar(&c.KafkaAddr, "kafka-addr", c.KafkaAddr, "listen address for Kafka clients; empty: disabled")
+	fs.AddFlagSet(o.protocols)
 	fs.StringArrayVar(&o.kafkaListeners, "kafka-listener", nil,
 		"additional Kafka listener, NAME=host:port[,advertised=host:port]; may be repeated")
-	fs.StringVar(&c.SQSAddr, "sqs-addr", "", "listen address for Amazon SQS clients; empty: disabled")
-	fs.BoolVar(&c.SQSDisksEncrypted, "sqs-disks-encrypted", false,
-		"report to SQS clients that all brokers use encrypted disks; does not encrypt anything")
-	fs.StringVar(&c.PubSubAddr, "pubsub-addr", "", "listen address for Google Pub/Sub clients; empty: disabled")
-	fs.StringVar(&c.MetricsAddr, "metrics-addr", defaultMetricsAddr,
-		"listen address for the web console and Prometheus metrics (/metrics); empty: disabled")
-	fs.Var(&c.Console, "console", "web console mode: full, read-only or off")
-	fs.BoolVar(&c.Profiles, "pprof", false, "serve /debug/pprof on the metrics listener")
+	fs.StringSliceVar(&o.proxies, "trusted-proxies", nil,
+		"IP addresses or CIDR networks of load balancers, which must send a PROXY protocol header to client listeners")
 	fs.StringVar(&c.PeerAddr, "peer-addr", c.PeerAddr, "listen address for inter-broker traffic")
 	fs.StringVar(&c.GossipAddr, "gossip-addr", c.GossipAddr, "listen address for membership gossip (TCP and UDP)")
 	fs.StringVar(&c.AdvertiseHost, "advertise-host", "",
 		"host advertised to clients and brokers; required unless the listen addresses specify one")
-	fs.StringVar(&c.AdvertiseGRPCAddr, "advertise-grpc-addr", "",
-		"advertised gRPC address; empty: --advertise-host with the listen port")
-	fs.StringVar(&c.AdvertiseKafkaAddr, "advertise-kafka-addr", "",
-		"advertised Kafka address; empty: --advertise-host with the listen port")
 	fs.StringVar(&c.AdvertisePeerAddr, "advertise-peer-addr", "",
 		"advertised inter-broker address; empty: --advertise-host with the listen port")
 	fs.StringVar(&c.AdvertiseGossipAddr, "advertise-gossip-addr", "",
@@ -233,6 +224,7 @@ func (o *brokerOptions) registerLimits(fs *pflag.FlagSet) {
 	t := &o.cfg.Timing
 	fs.Var(&o.inflight, "inflight-bytes",
 		"maximum bytes of unacknowledged batches before producers get backpressure")
+	fs.Var(&o.requests, "request-bytes", "memory for client requests, shared by all protocols")
 	fs.Var(&o.tailCache, "tail-cache-bytes",
 		"size of the in-memory cache of recent log entries, shared by all partitions")
 	fs.Var(&o.maxMessage, "max-message-bytes", "upper limit for a topic's max.message.bytes")
@@ -264,9 +256,28 @@ func (o *brokerOptions) registerLimits(fs *pflag.FlagSet) {
 // defaultAuditLog is in the data directory.
 const defaultAuditLog = "audit.log"
 
-// defaultMetricsAddr is on loopback, since metrics name topics. Whoever wants them from other machines has to set
-// --metrics-addr.
-var defaultMetricsAddr = net.JoinHostPort("127.0.0.1", strconv.Itoa(broker.DefaultMetricsPort))
+// setListeners applies the flags of the client listeners.
+func (o *brokerOptions) setListeners(cfg *broker.Config) (err error) {
+	for _, s := range o.kafkaListeners {
+		l, err := broker.ParseKafkaListener(s)
+		if err != nil {
+			return err
+		}
+		cfg.KafkaListeners = append(cfg.KafkaListeners, l)
+	}
+	for _, s := range o.proxies {
+		network, err := netip.ParsePrefix(s)
+		if addr, notAddr := netip.ParseAddr(s); notAddr == nil {
+			network, err = addr.Prefix(addr.BitLen())
+		}
+		if err != nil {
+			return fmt.Errorf("--trusted-proxies: %q is neither an IP address nor a CIDR network", s)
+		}
+		cfg.TrustedProxies = append(cfg.TrustedProxies, network)
+	}
+	o.protocols.VisitAll(func(f *pflag.Flag) { err = errors.Join(err, cfg.SetOption(f.Name, f.Value.String())) })
+	return err
+}
 
 // toConfig completes the configuration and checks it; errors are about usage.
 func (o *brokerOptions) toConfig() (broker.Config, error) {
@@ -274,6 +285,7 @@ func (o *brokerOptions) toConfig() (broker.Config, error) {
 	cfg.ID = api.BrokerID(o.id)
 	cfg.Version = buildVersion().Version
 	cfg.Memory.InflightBytes = int64(o.inflight)
+	cfg.Memory.RequestBytes = int64(o.requests)
 	cfg.Memory.TailCacheBytes = int64(o.tailCache)
 	cfg.Memory.MaxMessageBytes = int(o.maxMessage)
 	cfg.Memory.FetchBytes = int(o.fetch)
@@ -281,12 +293,8 @@ func (o *brokerOptions) toConfig() (broker.Config, error) {
 		cfg.DiskReserve = -1 // none; in the broker's configuration, 0 stands for the default
 	}
 	cfg.AuditLogBytes = int64(o.auditBytes)
-	for _, s := range o.kafkaListeners {
-		l, err := broker.ParseKafkaListener(s)
-		if err != nil {
-			return cfg, withCode(exitUsage, err)
-		}
-		cfg.KafkaListeners = append(cfg.KafkaListeners, l)
+	if err := o.setListeners(&cfg); err != nil {
+		return cfg, withCode(exitUsage, err)
 	}
 	if cfg.CatchUpBytesPerSecond = int64(o.catchUp); o.catchUp == 0 {
 		cfg.CatchUpBytesPerSecond = -1 // no limit; in the broker's configuration, 0 stands for the default
@@ -310,7 +318,7 @@ func (o *brokerOptions) toConfig() (broker.Config, error) {
 	cfg.Compaction.MemoryBytes = int64(o.compactMemory)
 	// Another broker on this machine may have the default address already. Then this one starts without metrics. An
 	// address that somebody asked for must be free.
-	cfg.MetricsOptional = cfg.MetricsAddr == defaultMetricsAddr
+	cfg.MetricsOptional = cfg.MetricsAddr == o.protocols.Lookup("metrics-addr").DefValue
 	if err := errors.Join(cfg.Validate(), refuseZeros(&cfg)); err != nil {
 		return cfg, withCode(exitUsage, err)
 	}
@@ -332,6 +340,7 @@ func refuseZeros(c *broker.Config) error {
 	}
 	refuse(c.ReplaceAfter == 0, "replace-after", ", or negative for never")
 	refuse(c.CompareEvery == 0, "compare-every", ", or negative for never")
+	refuse(c.Memory.RequestBytes == 0, "request-bytes", "")
 	refuse(c.Scrub.BytesPerSecond == 0, "scrub-bytes-per-second", "")
 	refuse(c.Timing.MetadataHeartbeat == 0, "metadata-heartbeat", "")
 	refuse(c.Timing.AppendTimeout == 0, "append-timeout", "")

@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,9 +17,6 @@ import (
 )
 
 const devBrokers = 3
-
-// devPortStep is the distance between the ports of neighbouring brokers.
-const devPortStep = 10
 
 // devStopTimeout bounds the orderly part of stopping. It is short: all brokers stop at the same time, so there is
 // nobody to hand leaderships to.
@@ -85,9 +79,6 @@ func (a *app) devCommand() *cobra.Command {
 	return cmd
 }
 
-// devAddrs are the listening addresses of one broker.
-type devAddrs struct{ grpc, peer, gossip, kafka, metrics, sqs, pubsub string }
-
 func (a *app) runDev(ctx context.Context, o devOptions) error {
 	configs, err := a.devConfigs(o)
 	if err != nil {
@@ -119,23 +110,19 @@ func (a *app) devConfigs(o devOptions) ([]broker.Config, error) {
 	if o.dir == "" {
 		return nil, usageErrorf("--dir is empty")
 	}
-	addrs, err := devAddresses(o.portBase)
-	if err != nil {
-		return nil, err
-	}
 	logger, tail, err := a.newLogger(o.log)
 	if err != nil {
 		return nil, err
 	}
-	var configs []broker.Config
-	for i, ad := range addrs {
+	configs := make([]broker.Config, devBrokers)
+	for i := devBrokers - 1; i >= 0; i-- { // the last broker first, so that an error names the highest port
 		cfg := broker.DefaultConfig()
 		cfg.ID = api.BrokerID(i + 1)
 		cfg.DataDir = filepath.Join(o.dir, fmt.Sprintf("broker-%d", cfg.ID))
-		cfg.GRPCAddr, cfg.PeerAddr, cfg.GossipAddr, cfg.KafkaAddr = ad.grpc, ad.peer, ad.gossip, ad.kafka
-		cfg.SQSAddr, cfg.PubSubAddr = ad.sqs, ad.pubsub
-		cfg.SQSDisksEncrypted = o.disksEncrypted
-		cfg.MetricsAddr, cfg.Profiles = ad.metrics, o.pprof
+		if err := cfg.UseDevPorts(o.portBase, i); err != nil {
+			return nil, usageErrorf("--port-base %d: %v", o.portBase, err)
+		}
+		cfg.SQSDisksEncrypted, cfg.Profiles = o.disksEncrypted, o.pprof
 		cfg.AuditLog = defaultAuditLog
 		cfg.Traces, cfg.TracesRatio = o.traces, 1
 		cfg.BootstrapExpect = devBrokers
@@ -144,32 +131,12 @@ func (a *app) devConfigs(o devOptions) ([]broker.Config, error) {
 		// All three stop together, so there is nobody to hand over to for long.
 		cfg.Timing.HandOver = 500 * time.Millisecond
 		cfg.Logger, cfg.RecentLog = logger.Named(fmt.Sprintf("broker-%d", cfg.ID)), tail.Recent
-		configs = append(configs, cfg)
+		configs[i] = cfg
 	}
 	if o.secure {
 		return configs, secureDev(o.dir, configs)
 	}
 	return configs, nil
-}
-
-// devAddresses counts ports from base. With 0 all of them are 0: each listener takes a free one as it opens.
-func devAddresses(base int) ([]devAddrs, error) {
-	if last := base + devPortStep*(devBrokers-1) + 6; base < 0 || last > 65535 {
-		return nil, usageErrorf("--port-base %d: the ports %d to %d are needed", base, base, last)
-	}
-	at := func(port int) string {
-		if base == 0 {
-			port = 0
-		}
-		return net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-	}
-	var addrs []devAddrs
-	for i := range devBrokers {
-		p := base + devPortStep*i
-		addrs = append(addrs, devAddrs{grpc: at(p), peer: at(p + 1), gossip: at(p + 2), kafka: at(p + 3), metrics: at(p + 4),
-			sqs: at(p + 5), pubsub: at(p + 6)})
-	}
-	return addrs, nil
 }
 
 // serve waits until all brokers are ready, says so, and then waits for the end: ctx, or a broker that failed. The
@@ -203,47 +170,21 @@ func (a *app) serve(ctx context.Context, brokers []*broker.Broker, orderly time.
 
 // announce prints the ready line once all brokers serve. Being told to stop before is not an error.
 func (a *app) announce(ctx context.Context, brokers []*broker.Broker, failed <-chan error) error {
-	var addrs, kafka, sqs, pubsub, console []string
 	for _, b := range brokers {
 		select {
 		case <-b.Ready():
-			addrs = append(addrs, b.GRPCAddr())
-			if a := b.KafkaAddr(); a != "" {
-				kafka = append(kafka, a)
-			}
-			if a := b.SQSAddr(); a != "" {
-				sqs = append(sqs, a)
-			}
-			if a := b.PubSubAddr(); a != "" {
-				pubsub = append(pubsub, a)
-			}
-			if a := b.ConsoleAddr(); a != "" {
-				console = append(console, a)
-			}
 		case err := <-failed:
 			return err
 		case <-ctx.Done():
 			return nil
 		}
 	}
-	line := "ready grpc=" + strings.Join(addrs, ",")
-	if len(kafka) > 0 {
-		line += " kafka=" + strings.Join(kafka, ",")
-	}
-	if len(sqs) > 0 {
-		line += " sqs=" + strings.Join(sqs, ",")
-	}
-	if len(pubsub) > 0 {
-		line += " pubsub=" + strings.Join(pubsub, ",")
-	}
-	if len(console) > 0 {
-		line += " console=" + strings.Join(console, ",")
-	}
+	line := broker.ReadyLine(brokers...)
 	if name, ok := brokers[0].FirstUser(); ok && a.newPassword != "" {
 		line += fmt.Sprintf("\npassword user=%s password=%s", name, a.newPassword)
 	}
 	_, err := fmt.Fprintln(a.stdout, line)
-	if f, ok := a.stdout.(*os.File); ok && len(console) > 0 && term.IsTerminal(int(f.Fd())) {
+	if f, ok := a.stdout.(*os.File); ok && brokers[0].ConsoleAddr() != "" && term.IsTerminal(int(f.Fd())) {
 		fmt.Fprintf(a.stdout, "\nConsole: %s\n\n", brokers[0].ConsoleURL())
 	}
 	return err

@@ -38,6 +38,7 @@ var platform = []string{
 	frontend + "/delivery",
 	frontend + "/grpcdoor",
 	gate,
+	"broker/internal/preauth",
 	"broker/api/...",
 	"proto/record/...",
 }
@@ -83,6 +84,8 @@ var rules = []rule{
 	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},
 	{of: frontend + "/kafka/...", may: slices.Concat(platform, []string{"broker/kafka/layout"})},
 	{of: frontend + "/...", may: platform},
+	{of: "broker/internal/preauth"},
+	{of: "broker/internal/protocols", may: []string{frontend + "/..."}},
 	// Released names forward to the front ends.
 	{of: "broker/console", may: []string{frontend + "/console", "broker/api"}},
 	{of: "broker/grpcapi", may: []string{frontend + "/grpcapi", "broker/api"}},

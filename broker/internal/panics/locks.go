@@ -9,8 +9,6 @@ var manualUnlocks = []string{
 	"broker/group.Coordinator.CommitTxnOffsets",
 	"broker/group.Coordinator.EndTxn",
 	"broker/internal/frontend/grpcdoor.Unsent.hangUpStalled",
-	"broker/internal/frontend/kafka.Server.Serve",
-	"broker/internal/frontend/kafka.Server.Stop",
 	"broker/queue.desk.stocked",
 	"broker/queues.lookouts.run",
 	"broker/queues.lookouts.wait",

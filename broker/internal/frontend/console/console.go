@@ -23,7 +23,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/readiness"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 )
 
 // Listener is the name of the console's listener.
@@ -87,8 +87,6 @@ type Options struct {
 	// Hosts are names by which browsers may ask for the pages, besides addresses and those of this machine.
 	Hosts  []string
 	Logger hclog.Logger
-	// Gate refuses requests until the broker's metadata is current; nil: all are admitted.
-	Gate *readiness.Gate
 }
 
 // Console serves the pages. It has no goroutines of its own.
@@ -143,7 +141,10 @@ func serveStatic(w http.ResponseWriter, r *http.Request) {
 }
 
 // ServeHTTP implements http.Handler.
-func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) { c.respond(w, r, nil) }
+
+// respond serves a page, or says why the broker is not ready.
+func (c *Console) respond(w http.ResponseWriter, r *http.Request, notReady error) {
 	h := w.Header()
 	h.Set("Content-Security-Policy",
 		"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; "+
@@ -165,10 +166,10 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 				"own host name (--advertise-host).", http.StatusMisdirectedRequest)
 		return
 	}
-	if err := c.opts.Gate.Admit(r.Context()); err != nil {
+	if notReady != nil {
 		h.Set("Retry-After", "2")
 		h.Set("Refresh", "2")
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		http.Error(w, notReady.Error(), http.StatusServiceUnavailable)
 		return
 	}
 	c.handler.ServeHTTP(w, r)
@@ -202,19 +203,16 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) *request {
 			c.askToLogIn(w, r)
 			return nil
 		}
+		if conn := frontend.ConnOf(r); conn != nil {
+			conn.Known()
+		}
 	}
 	return &request{Request: r, who: who, mode: c.opts.Mode, oldest: &c.oldest, broker: c.opts.Access(api.Caller{
 		Principal: who, ClientID: "console", Host: hostOf(r), Listener: Listener,
 	})}
 }
 
-func hostOf(r *http.Request) string {
-	host, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		return r.RemoteAddr
-	}
-	return host
-}
+func hostOf(r *http.Request) string { return frontend.HostOf(r.RemoteAddr) }
 
 // formBytes bounds what a form brings: a record, at the most.
 const formBytes = 4 << 20

@@ -4,7 +4,6 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -12,7 +11,7 @@ import (
 // servers (grpcdoor.Codec).
 type codec struct{ encoding.CodecV2 }
 
-func newCodec(u *grpcdoor.Unsent) codec { return codec{grpcdoor.Codec(u)} }
+func newCodec(next encoding.CodecV2) encoding.CodecV2 { return codec{next} }
 
 // Marshal implements encoding.CodecV2.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -84,7 +85,7 @@ func (f *fetchStream) run(ctx context.Context) error {
 		switch {
 		case len(cursors) > 0:
 			if d := brokerOf(ctx).Throttled(api.UsesFetch); d > 0 {
-				pause(ctx, d)
+				frontend.Pause(ctx, d)
 				break // the client may want something else by now
 			}
 			err = f.fetchOnce(ctx, req, cursors)
@@ -254,7 +255,7 @@ func (f *fetchStream) fetchOnce(ctx context.Context, req api.FetchRequest, curso
 	}
 	m := f.session.take(results, cursors, f.svc.opts)
 	m.held = held
-	m.resp.ThrottleMs = throttleMs(brokerOf(ctx).Throttled(api.UsesFetch))
+	m.resp.ThrottleMs = frontend.ThrottleMillis(brokerOf(ctx).Throttled(api.UsesFetch))
 	if len(m.resp.Partitions) == 0 {
 		held.Release()
 		return nil

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
-
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
@@ -24,6 +24,7 @@ type logService struct {
 	fetches  *semaphore.Weighted // bytes of fetched data in memory
 	unsent   *grpcdoor.Unsent
 	recovery grpcdoor.Recovery
+	memory   *frontend.Budget
 }
 
 // idleFetchBytes is the most data that a fetch returns after it has waited, unless its MinBytes is more. This data does

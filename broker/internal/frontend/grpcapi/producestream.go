@@ -1,6 +1,7 @@
 package grpcapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -23,6 +25,7 @@ type produceStream struct {
 	stream    produceServer
 	slots     *semaphore.Weighted // requests in flight
 	bytes     *semaphore.Weighted
+	memory    frontend.Account // requests without an outcome; unread responses hold none of it
 	responses chan sentResponse
 	// aborting ends the wait for responses: when the server aborts, or after a panic, which may have lost one.
 	aborting context.Context
@@ -39,10 +42,12 @@ func (s *logService) ProduceStream(stream produceServer) error {
 		svc: s, broker: brokerOf(stream.Context()), stream: stream,
 		slots:     semaphore.NewWeighted(int64(s.opts.StreamInflight)),
 		bytes:     semaphore.NewWeighted(int64(s.opts.StreamInflightBytes)),
+		memory:    frontend.Account{Budget: s.memory},
 		responses: make(chan sentResponse, s.opts.StreamInflight),
 	}
 	p.aborting, p.abort = context.WithCancel(s.aborting)
 	defer p.abort()
+	defer p.memory.Close()
 	return p.run()
 }
 
@@ -114,7 +119,7 @@ func (p *produceStream) readAll(ctx context.Context) error {
 
 // accept takes one request in. An error is the stream's end, not the request's failure.
 func (p *produceStream) accept(ctx context.Context, req *pb.ProduceRequest) error {
-	if d := p.broker.Throttled(api.UsesProduce); d > 0 && !pause(ctx, d) {
+	if !frontend.Pause(ctx, p.broker.Throttled(api.UsesProduce)) {
 		return ctx.Err()
 	}
 	id, size := req.GetCorrelationId(), min(int64(requestBytes(req)), int64(p.svc.opts.StreamInflightBytes))
@@ -125,8 +130,13 @@ func (p *produceStream) accept(ctx context.Context, req *pb.ProduceRequest) erro
 		p.slots.Release(1)
 		return err
 	}
+	if err := p.memory.Reserve(ctx, size, maxAppendWait); err != nil {
+		p.slots.Release(1)
+		return cmp.Or(ctx.Err(), err)
+	}
 	respond := func(m *pb.ProduceResponse) {
-		m.ThrottleMs = throttleMs(p.broker.Throttled(api.UsesProduce))
+		p.memory.Release(size)
+		m.ThrottleMs = frontend.ThrottleMillis(p.broker.Throttled(api.UsesProduce))
 		p.responses <- sentResponse{m, size}
 	}
 	done := p.broker.Busy()

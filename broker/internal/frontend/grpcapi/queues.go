@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -175,7 +176,7 @@ func (s *queuesService) receive(
 				return ctx.Err()
 			}
 		}
-		if d := b.Throttled(api.UsesFetch); d > 0 && !pause(ctx, d) {
+		if !frontend.Pause(ctx, b.Throttled(api.UsesFetch)) {
 			return nil // the client is gone or wants no more, or the broker stops
 		}
 		req.Max = min(left, most)

@@ -6,7 +6,6 @@ package grpcapi
 
 import (
 	"context"
-	"math"
 	"net"
 	"time"
 
@@ -15,13 +14,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/reflection"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -59,8 +57,6 @@ type Options struct {
 	// Nil: nobody is.
 	OnRequest func(method string, took time.Duration)
 	Logger    hclog.Logger
-	// Gate refuses requests until the broker's metadata is current; nil: all are admitted.
-	Gate *readiness.Gate
 	// Panics recovers and reports panics. It may be nil.
 	Panics *panics.Reporter
 }
@@ -85,89 +81,57 @@ func (o Options) withDefaults() Options {
 	o.MaxFetchBytes = orDefault(o.MaxFetchBytes, 32<<20)
 	o.FetchInflightBytes = max(orDefault(o.FetchInflightBytes, 256<<20), int64(o.MaxFetchBytes))
 	o.MaxUnsentBytes = max(orDefault(o.MaxUnsentBytes, 512<<20), int64(o.MaxFetchBytes))
-	o.StallTimeout = orDefault(o.StallTimeout, 30*time.Second)
-	o.MaxConnections = orDefault(o.MaxConnections, 10000)
-	o.MaxStreams = orDefault(o.MaxStreams, 1000)
 	o.StreamInflight = orDefault(o.StreamInflight, 1024)
 	o.StreamInflightBytes = max(orDefault(o.StreamInflightBytes, 64<<20), o.MaxMessageBytes+messageOverhead)
 	o.MaxFetchPartitions = orDefault(o.MaxFetchPartitions, 10000)
 	o.AppendTimeout = orDefault(o.AppendTimeout, 30*time.Second)
-	if o.Logins == nil {
-		o.Logins = api.NoLogins{}
-	}
-	if o.OnRequest == nil {
-		o.OnRequest = func(string, time.Duration) {}
-	}
-	if o.Logger == nil {
-		o.Logger = hclog.NewNullLogger()
-	}
 	return o
 }
 
 // Server is the gRPC front end of one broker. Serve runs it, Stop ends it; each is called once.
 type Server struct {
-	opts   Options
-	door   *grpcdoor.Door
-	grpc   *grpc.Server
+	front  *frontend.Server
 	health *health.Server
 	unsent *grpcdoor.Unsent
-	// stopping ends long-lived streams (fetches, watches, produce streams) so that a graceful stop can finish.
-	stopping context.Context
-	stop     context.CancelFunc
-	// aborting ends appends in flight once a graceful stop has run out of time.
-	aborting context.Context
-	abort    context.CancelFunc
 }
 
-// New makes the server. It answers health checks with NOT_SERVING until SetServing(true).
+// New makes a server that runs on its own, outside a broker.
 func New(access api.Access, opts Options) *Server {
+	return newServer(frontend.NewServer(frontend.Config{
+		Name: Protocol.Name, Access: access, Logins: opts.Logins, OnRequest: opts.OnRequest, Logger: opts.Logger,
+		Panics: opts.Panics, MaxConnections: opts.MaxConnections,
+	}), opts)
+}
+
+// newServer registers the services. Health checks get NOT_SERVING until SetServing(true), and again after Stop.
+func newServer(front *frontend.Server, opts Options) *Server {
 	opts = opts.withDefaults()
-	s := &Server{opts: opts, health: health.NewServer()}
-	s.door = &grpcdoor.Door{Access: access, Logins: opts.Logins, Listener: api.GRPCListener, Status: toStatus,
-		Gate: opts.Gate, Starting: s.admitStarting}
-	s.stopping, s.stop = context.WithCancel(context.Background())
-	s.aborting, s.abort = context.WithCancel(context.Background())
-	s.unsent = grpcdoor.NewUnsent(opts.MaxUnsentBytes, opts.StallTimeout, opts.Logger)
-	s.grpc = grpc.NewServer(s.serverOptions()...)
-	pb.RegisterLogServer(s.grpc, &logService{
-		opts: opts, stopping: s.stopping, aborting: s.aborting, fetches: semaphore.NewWeighted(opts.FetchInflightBytes),
-		unsent: s.unsent, recovery: s.recovery(),
+	s := &Server{front: front, health: health.NewServer()}
+	g := grpcdoor.Handle(front, grpcdoor.Config{
+		Listener: api.GRPCListener, Status: toStatus, Starting: s.admitStarting, Usages: usages, OnThrottled: tell,
+		MaxRequestBytes: opts.MaxMessageBytes + messageOverhead, MaxStreams: opts.MaxStreams,
+		MaxUnsentBytes: opts.MaxUnsentBytes, StallTimeout: opts.StallTimeout, Codec: newCodec,
+	}, grpc.ChainUnaryInterceptor(tellThrottle), grpc.InitialWindowSize(1<<20), grpc.InitialConnWindowSize(4<<20))
+	s.unsent, front.SetServing = g.Unsent, s.SetServing
+	front.Transport.Drain = func() {
+		s.health.Shutdown()
+		g.GracefulStop()
+	}
+	pb.RegisterLogServer(g, &logService{
+		opts: opts, stopping: front.Stopping, aborting: front.Aborting, memory: front.Memory,
+		fetches: semaphore.NewWeighted(opts.FetchInflightBytes),
+		unsent:  s.unsent, recovery: g.Recovery,
 	})
-	pb.RegisterGroupsServer(s.grpc, &groupsService{})
-	pb.RegisterTransactionsServer(s.grpc, &transactionsService{})
-	pb.RegisterQueuesServer(s.grpc, &queuesService{stopping: s.stopping, unsent: s.unsent})
-	pb.RegisterAdminServer(s.grpc, &adminService{})
-	pb.RegisterClusterServer(s.grpc, &clusterService{stopping: s.stopping})
-	pb.RegisterSecurityServer(s.grpc, &securityService{})
-	healthpb.RegisterHealthServer(s.grpc, s.health)
-	reflection.Register(s.grpc)
+	pb.RegisterGroupsServer(g, &groupsService{})
+	pb.RegisterTransactionsServer(g, &transactionsService{})
+	pb.RegisterQueuesServer(g, &queuesService{stopping: front.Stopping, unsent: s.unsent})
+	pb.RegisterAdminServer(g, &adminService{})
+	pb.RegisterClusterServer(g, &clusterService{stopping: front.Stopping})
+	pb.RegisterSecurityServer(g, &securityService{})
+	healthpb.RegisterHealthServer(g, s.health)
+	reflection.Register(g)
 	s.SetServing(false)
 	return s
-}
-
-func (s *Server) recovery() grpcdoor.Recovery {
-	return grpcdoor.Recovery{Panics: s.opts.Panics, Task: panics.GRPC, Unsent: s.unsent}
-}
-
-func (s *Server) serverOptions() []grpc.ServerOption {
-	o, recovery := s.opts, s.recovery()
-	return []grpc.ServerOption{
-		grpc.Creds(grpcdoor.Credentials()),
-		grpc.ForceServerCodecV2(recovery.Codec(newCodec(s.unsent))),
-		grpc.MaxRecvMsgSize(o.MaxMessageBytes + messageOverhead),
-		// What is sent is bounded by MaxFetchBytes and by single batches; decoded records may be larger than either.
-		grpc.MaxSendMsgSize(math.MaxInt32),
-		grpc.MaxConcurrentStreams(o.MaxStreams), grpc.MaxHeaderListSize(grpcdoor.HeaderBytesMax),
-		grpc.ChainUnaryInterceptor(recovery.Unary, o.observe, s.admitUnary),
-		grpc.ChainStreamInterceptor(recovery.Stream, s.door.Stream),
-		grpc.WaitForHandlers(true),
-		grpc.InitialWindowSize(1 << 20),
-		grpc.InitialConnWindowSize(4 << 20),
-		grpc.ConnectionTimeout(20 * time.Second),
-		// A dead peer is noticed within a minute even on an idle watch; clients may ping every 5 s, also without calls.
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 40 * time.Second, Timeout: 20 * time.Second}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
-	}
 }
 
 // SetServing sets what the health service answers, for the server as a whole and for each service.
@@ -186,36 +150,13 @@ func (s *Server) SetServing(serving bool) {
 	}
 }
 
-// Serve accepts connections until Stop. It returns nil after Stop.
-func (s *Server) Serve(l net.Listener) error {
-	err := s.grpc.Serve(s.unsent.Listen(l, s.opts.MaxConnections))
-	if s.stopping.Err() != nil {
-		return nil
-	}
-	return err
-}
+// Serve accepts connections until Stop, and then returns nil.
+func (s *Server) Serve(l net.Listener) error { return s.front.Serve(api.GRPCListener, l) }
 
 // Connections is how many connections are open.
-func (s *Server) Connections() int { return s.unsent.Connections() }
+func (s *Server) Connections() int { return s.front.Conns.Len() }
 
-// Stop answers health checks with NOT_SERVING, ends the streams with SHUTTING_DOWN, lets calls in flight finish
-// until ctx is done, and closes all connections. All handlers have returned when it does.
-func (s *Server) Stop(ctx context.Context) {
-	s.health.Shutdown()
-	s.stop()
-	defer s.abort()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		s.grpc.GracefulStop()
-	}()
-	select {
-	case <-done:
-	case <-ctx.Done():
-		s.abort()
-		s.grpc.Stop()
-		<-done
-	}
-}
+// Stop ends the requests that wait for an event, lets others finish until ctx is done, and closes all connections.
+func (s *Server) Stop(ctx context.Context) { s.front.Stop(ctx) }
 
 var errShuttingDown = api.Errorf(api.CodeShuttingDown, "the broker is shutting down")

@@ -25,7 +25,7 @@ const (
 // admitStarting implements grpcdoor.Door.Starting. Health checks and diagnostics pass a closed gate, so that operators
 // can find out why it is closed.
 func (s *Server) admitStarting(ctx context.Context, method string, who api.Principal) error {
-	gate := s.opts.Gate
+	gate := s.front.Gate
 	if method == healthpb.Health_Check_FullMethodName {
 		_ = grpc.SetTrailer(ctx, metadata.Pairs(BrokerIDTrailer, strconv.Itoa(int(gate.ID)), NotReadyTrailer, gate.Reason()))
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/preauth"
 )
 
 // endless is a connection whose client always has more to send.
@@ -34,11 +35,11 @@ type arriving struct {
 
 func (a *arriving) Accept() (net.Conn, error) { return a.next, nil }
 
-// TestStrangersAreBounded: the stranger who has sent the most goes, and nobody who is known.
+// TestStrangersAreBounded: a large unauthenticated sender is closed, and never an authenticated one.
 func TestStrangersAreBounded(t *testing.T) {
-	const share = strangersMax / 8
+	const share = preauth.BytesPerBroker / 8
 	inner, piece := &arriving{}, make([]byte, share)
-	l := limitListener(inner, 10, func(string) {})
+	l := NewUnsent(0, 0, nil).Listen(inner, 10)
 	var all []*endless
 	connect := func(who api.Principal) api.Conn {
 		all = append(all, &endless{who: who, port: len(all)})

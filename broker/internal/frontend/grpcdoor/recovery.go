@@ -27,9 +27,7 @@ func (r Recovery) Run(ctx context.Context, subject string, f func()) error {
 	if r.Panics.Run(r.Task, subject, f) == nil {
 		return nil
 	}
-	if l := r.Unsent.listener.Load(); l != nil {
-		l.hangUp(remoteOf(ctx))
-	}
+	r.Unsent.hangUp(remoteOf(ctx))
 	return errPanicked
 }
 

@@ -11,6 +11,9 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/preauth"
 )
 
 // Unsent bounds the data that waits in gRPC to be written, over all connections of a server. A response is counted from
@@ -22,7 +25,7 @@ type Unsent struct {
 	limit      int64
 	stallAfter time.Duration
 	logger     hclog.Logger
-	listener   atomic.Pointer[limitedListener]
+	conns      atomic.Pointer[frontend.Conns]
 	counted    sync.Map // proto.Message that is not encoded yet -> *Holding
 
 	mu   sync.Mutex
@@ -35,7 +38,7 @@ type Unsent struct {
 type Holding struct {
 	u      *Unsent
 	bytes  int64
-	remote string // who is to take it
+	remote net.Addr // who is to take it
 	since  time.Time
 }
 
@@ -46,15 +49,34 @@ func NewUnsent(limit int64, stallAfter time.Duration, logger hclog.Logger) *Unse
 
 // Listen returns the listener to serve, which has at most so many connections at a time. It is called once.
 func (u *Unsent) Listen(l net.Listener, connections int) net.Listener {
-	limited := limitListener(l, connections, u.drop)
-	u.listener.Store(limited)
-	return limited
+	conns := frontend.NewConns(connections, &preauth.Limiter{MaxBytes: preauth.BytesPerBroker})
+	u.watch(conns)
+	return conns.Listener(l)
+}
+
+func (u *Unsent) watch(conns *frontend.Conns) {
+	conns.OnClose = u.drop
+	u.conns.Store(conns)
+}
+
+// conn returns the open connection of a client, or nil.
+func (u *Unsent) conn(remote net.Addr) *frontend.Conn {
+	if conns := u.conns.Load(); conns != nil {
+		return conns.Find(remote)
+	}
+	return nil
+}
+
+func (u *Unsent) hangUp(remote net.Addr) {
+	if c := u.conn(remote); c != nil {
+		_ = c.Close()
+	}
 }
 
 // Connections is how many connections are open.
 func (u *Unsent) Connections() int {
-	if l := u.listener.Load(); l != nil {
-		return max(len(l.slots)-1, 0) // one slot is held for the next connection
+	if conns := u.conns.Load(); conns != nil {
+		return conns.Len()
 	}
 	return 0
 }
@@ -67,11 +89,11 @@ func (u *Unsent) Used() int64 {
 }
 
 // remoteOf is the address of a call's client.
-func remoteOf(ctx context.Context) string {
+func remoteOf(ctx context.Context) net.Addr {
 	if p, ok := peer.FromContext(ctx); ok {
-		return p.Addr.String()
+		return p.Addr
 	}
-	return ""
+	return nil
 }
 
 // Send counts a message that was not encoded yet until gRPC lets go of it. The message has to be sent, or returned by a
@@ -108,16 +130,16 @@ func (u *Unsent) Take(ctx context.Context, bytes int64) *Holding {
 		return nil
 	}
 	h := &Holding{u: u, bytes: bytes, remote: remote, since: time.Now()}
-	if l := u.listener.Load(); l != nil && l.connected(remote) {
+	if u.conn(remote) != nil {
 		u.used += bytes
 		u.held[h] = struct{}{}
 	}
 	return h
 }
 
-// drop releases what is held for a connection that has ended. The caller makes sure that connected is false for it by
+// drop releases what is held for a connection that has ended. The caller makes sure that conn returns nil for it by
 // now, so that take adds nothing.
-func (u *Unsent) drop(remote string) {
+func (u *Unsent) drop(remote net.Addr) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for h := range u.held {
@@ -201,7 +223,7 @@ func (u *Unsent) wait(bytes int64) <-chan struct{} {
 
 // hangUpStalled closes the connections of clients that have not taken their data for stallAfter.
 func (u *Unsent) hangUpStalled() {
-	stalled := map[string]bool{}
+	stalled := map[net.Addr]bool{}
 	u.mu.Lock()
 	for h := range u.held {
 		if time.Since(h.since) > u.stallAfter {
@@ -211,9 +233,7 @@ func (u *Unsent) hangUpStalled() {
 	u.mu.Unlock()
 	for remote := range stalled {
 		u.logger.Warn("closing the connection of a client that is not reading responses while memory is short",
-			"client", remote)
-		if l := u.listener.Load(); l != nil {
-			l.hangUp(remote)
-		}
+			"client", remote.String())
+		u.hangUp(remote)
 	}
 }

@@ -18,10 +18,10 @@ func (s *service) saslHandshake(_ context.Context, r *request, req *kmsg.SASLHan
 		resp.ErrorCode = errUnsupportedVersion
 		return last{resp}
 	}
-	for _, m := range s.opts.Logins.Mechanisms() {
+	for _, m := range s.front.Logins.Mechanisms() {
 		resp.SupportedMechanisms = append(resp.SupportedMechanisms, string(m))
 	}
-	l, err := s.opts.Logins.Begin(api.Mechanism(req.Mechanism), s.caller.Host)
+	l, err := s.front.Logins.Begin(api.Mechanism(req.Mechanism), s.caller.Host)
 	r.conn.login.under = l
 	resp.ErrorCode = codeOf(err, admin)
 	return resp

@@ -36,9 +36,9 @@ func changeTopics[T any](
 		answers[i] = make(chan T, 1)
 	}
 	size := int64(max(r.size, changeMemory))
-	if s.memory.TryAcquire(size) || s.memory.Acquire(inTime, size) == nil {
-		s.wg.Go(func() {
-			defer s.memory.Release(size)
+	if s.front.Memory.TryAcquire(size) || s.front.Memory.Acquire(inTime, size) == nil {
+		s.front.Go(func() {
+			defer s.front.Memory.Release(size)
 			ctx, cancel := context.WithTimeout(s.aborting, changeWait)
 			defer cancel()
 			var g errgroup.Group

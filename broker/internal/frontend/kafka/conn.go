@@ -136,15 +136,12 @@ func (c *conn) close() {
 // contain calls f and reports whether it returned. If f panics, contain closes the connection. The caller must then
 // release what the request holds.
 func (c *conn) contain(subject string, f func()) bool {
-	err := c.s.opts.Panics.Run(panics.Kafka, subject, f)
+	err := c.s.front.Panics.Run(panics.Kafka, subject, f)
 	if err != nil {
 		c.close()
 	}
 	return err == nil
 }
-
-// stopReading makes read end; what was received is still answered.
-func (c *conn) stopReading() { _ = c.nc.SetReadDeadline(time.Unix(1, 0)) }
 
 func isReset(err error) bool {
 	var op *net.OpError
@@ -215,7 +212,7 @@ func (c *conn) next() (*request, error) {
 		return nil, err
 	}
 	r := &request{header: h, conn: c, size: size, came: time.Now()}
-	if err := c.s.opts.Panics.Call(panics.Kafka, "decode", func() error { return c.parse(r, body) }); err != nil {
+	if err := c.s.front.Panics.Call(panics.Kafka, "decode", func() error { return c.parse(r, body) }); err != nil {
 		c.release(r)
 		return nil, err
 	}
@@ -254,13 +251,8 @@ func (c *conn) awaitSize() (int, error) {
 	return int(size), nil
 }
 
-// deadline bounds the next read. It must not undo the deadline that stopReading has set when the server stops.
-func (c *conn) deadline(d time.Duration) {
-	_ = c.nc.SetReadDeadline(time.Now().Add(d))
-	if c.s.stopping.Err() != nil {
-		c.stopReading()
-	}
-}
+// deadline bounds the next read.
+func (c *conn) deadline(d time.Duration) { c.s.front.ReadWithin(c.nc, d) }
 
 func cut(err error) error {
 	if errors.Is(err, io.EOF) {
@@ -276,6 +268,13 @@ const readChunk = 1 << 20
 // readBody reads n bytes. It allocates as the bytes arrive, so that announcing a large request takes no memory from
 // others. The bytes are charged to the server's memory; release gives them back.
 func (c *conn) readBody(n int) ([]byte, error) {
+	if !c.known.Load() { // the request is small, and must not hold the memory of other clients while it arrives
+		body := make([]byte, n)
+		if err := c.fill(body); err != nil {
+			return nil, err
+		}
+		return body, c.charge(int64(fixedHeader + n))
+	}
 	charged := int64(fixedHeader)
 	if err := c.charge(charged); err != nil {
 		return nil, err
@@ -284,13 +283,13 @@ func (c *conn) readBody(n int) ([]byte, error) {
 	for len(body) < n {
 		grown := nextSize(len(body), n)
 		if err := c.charge(int64(grown - len(body))); err != nil {
-			c.s.memory.Release(charged)
+			c.s.front.Memory.Release(charged)
 			return nil, err
 		}
 		charged += int64(grown - len(body))
 		next := make([]byte, grown)
 		if err := c.fill(next[copy(next, body):]); err != nil {
-			c.s.memory.Release(charged)
+			c.s.front.Memory.Release(charged)
 			return nil, err
 		}
 		body = next
@@ -321,24 +320,15 @@ func (c *conn) fill(b []byte) error {
 	return nil
 }
 
-// charge waits for memory, but not for long: others may wait for what this connection holds.
 func (c *conn) charge(n int64) error {
-	if c.s.memory.TryAcquire(n) {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.s.opts.StallTimeout)
-	defer cancel()
-	if err := c.s.memory.Acquire(ctx, n); err != nil {
-		return fmt.Errorf("no memory for a request: %w", err)
-	}
-	return nil
+	return c.s.front.Memory.Reserve(c.ctx, n, c.s.opts.StallTimeout)
 }
 
 // release gives back the memory that a request has taken. It is called as soon as the request is answered, not when the
 // answer was sent: a client that does not take its answers holds no memory of requests.
 func (c *conn) release(r *request) {
 	r.msg = nil
-	c.s.memory.Release(int64(r.size))
+	c.s.front.Memory.Release(int64(r.size))
 	c.bytes.Release(int64(r.size))
 }
 
@@ -394,7 +384,7 @@ func (c *conn) process() {
 // handle answers one request; false ends the connection.
 func (c *conn) handle(r *request) bool {
 	var s *service
-	err := c.s.opts.Panics.Call(panics.Kafka, "admit", func() (err error) {
+	err := c.s.front.Panics.Call(panics.Kafka, "admit", func() (err error) {
 		if err = c.admits(r.key); err == nil {
 			s = c.serve(r.clientID)
 		}

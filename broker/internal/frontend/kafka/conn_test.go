@@ -18,8 +18,8 @@ import (
 func taken(s *Server) int64 {
 	const step = 1 << 18
 	for n := int64(0); n < s.opts.MaxRequestBytes; n += step {
-		if free := s.opts.MaxRequestBytes - n; s.memory.TryAcquire(free) {
-			s.memory.Release(free)
+		if free := s.opts.MaxRequestBytes - n; s.front.Memory.TryAcquire(free) {
+			s.front.Memory.Release(free)
 			return n
 		}
 	}

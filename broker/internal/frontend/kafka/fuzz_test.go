@@ -63,7 +63,7 @@ func FuzzRequest(f *testing.F) {
 	})
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
 		client, server := net.Pipe()
-		s.admit(api.DefaultKafkaListener, server)
+		s.front.Go(newConn(s, api.DefaultKafkaListener, server).run)
 		frame := binary.BigEndian.AppendUint32(nil, uint32(fixedHeader+len(body)))
 		frame = binary.BigEndian.AppendUint16(frame, uint16(key))
 		frame = binary.BigEndian.AppendUint16(frame, uint16(version))

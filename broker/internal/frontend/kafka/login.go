@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 )
 
 // Until a client has proved who it is, its connection takes ApiVersions, SaslHandshake and SaslAuthenticate, all of
@@ -18,7 +19,7 @@ const (
 	// strangerRequestMax bounds requests of clients that have not logged in, in bytes.
 	strangerRequestMax = 64 << 10
 	// strangerTimeout is how long such a client may take for each request.
-	strangerTimeout = 30 * time.Second
+	strangerTimeout = frontend.LoginTimeout
 )
 
 // login is what process knows of a client's attempts to log in.
@@ -65,7 +66,7 @@ func (c *conn) identify(s api.Session) {
 		}
 	}
 	c.unwatch()
-	c.unwatch = c.s.opts.Logins.Watch(api.Session{Principal: s.Principal, Revoked: s.Revoked}, c.close)
+	c.unwatch = c.s.front.Logins.Watch(api.Session{Principal: s.Principal, Revoked: s.Revoked}, c.close)
 }
 
 // authenticate takes the client's next message of a login. lifetime is how long the login counts; 0: for ever. After an

@@ -82,7 +82,6 @@ func orDefault[T comparable](v, def T) T {
 func (o Options) withDefaults() Options {
 	o.MaxMessageBytes = orDefault(o.MaxMessageBytes, 64<<20)
 	o.MaxFetchBytes = orDefault(o.MaxFetchBytes, 32<<20)
-	o.MaxConnections = orDefault(o.MaxConnections, 10000)
 	o.MaxInflight = orDefault(o.MaxInflight, 128)
 	o.MaxRequestBytes = max(orDefault(o.MaxRequestBytes, 512<<20),
 		int64(max(o.MaxMessageBytes+requestOverhead, groupRequestMax)))
@@ -92,15 +91,6 @@ func (o Options) withDefaults() Options {
 	o.IdleTimeout = orDefault(o.IdleTimeout, 10*time.Minute)
 	o.StallTimeout = orDefault(o.StallTimeout, 30*time.Second)
 	o.AppendTimeout = orDefault(o.AppendTimeout, 30*time.Second)
-	if o.Logins == nil {
-		o.Logins = api.NoLogins{}
-	}
-	if o.OnRequest == nil {
-		o.OnRequest = func(string, time.Duration) {}
-	}
-	if o.Logger == nil {
-		o.Logger = hclog.NewNullLogger()
-	}
 	return o
 }
 

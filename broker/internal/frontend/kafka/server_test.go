@@ -332,7 +332,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 	req.MaxBytes, req.Topics[0].Partitions[0].PartitionMaxBytes = 32<<20, 32<<20
 	w.send(req, 1)
 	eventually(t, func() bool { return len(s.Clients()) == 0 && f.lent.Load() == 0 })
-	if !s.memory.TryAcquire(s.opts.MaxRequestBytes) {
+	if !s.front.Memory.TryAcquire(s.opts.MaxRequestBytes) {
 		t.Error("memory was not given back")
 	}
 }

@@ -1,9 +1,8 @@
 package kafka
 
 import (
-	"net"
-
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 )
 
 // service answers the requests of one caller. The handlers of the APIs are its methods, and broker is all that they can
@@ -20,18 +19,10 @@ type service struct {
 func (c *conn) serve(clientID string) *service {
 	s := c.service.Load()
 	if s == nil || s.caller.ClientID != clientID {
-		caller := api.Caller{Principal: c.session.Principal, ClientID: clientID, Host: c.host(), Listener: c.listener}
-		s = &service{Server: c.s, caller: caller, session: c.session, broker: c.s.access(caller)}
+		caller := api.Caller{Principal: c.session.Principal, ClientID: clientID, Listener: c.listener,
+			Host: frontend.HostOf(c.nc.RemoteAddr().String())}
+		s = &service{Server: c.s, caller: caller, session: c.session, broker: c.s.front.Access(caller)}
 		c.service.Store(s)
 	}
 	return s
-}
-
-// host is the client's address without the port.
-func (c *conn) host() string {
-	host, _, err := net.SplitHostPort(c.nc.RemoteAddr().String())
-	if err != nil {
-		return c.nc.RemoteAddr().String()
-	}
-	return host
 }

@@ -1,13 +1,13 @@
 package kafka
 
 import (
-	"context"
 	"io"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 )
 
 // A client that has used more than its quota still gets its answer at once, and the answer says how long to wait
@@ -36,25 +36,13 @@ func (c *conn) mute(key int16) error {
 	if d == 0 {
 		return nil
 	}
-	if !pause(c.ctx, min(d, c.s.opts.IdleTimeout)) {
+	if !frontend.Pause(c.ctx, min(d, c.s.opts.IdleTimeout)) {
 		return errStopped
 	}
 	if d > c.s.opts.IdleTimeout {
 		return io.EOF
 	}
 	return nil
-}
-
-// pause returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // tell puts into an answer how long the client has to wait because of its quota.
@@ -73,7 +61,7 @@ func (a *answer) tell() {
 		}
 	}
 	if d := a.service.broker.Throttled(usage); d > 0 {
-		r.SetThrottle(throttleMillis(d))
+		r.SetThrottle(frontend.ThrottleMillis(d))
 	}
 }
 
@@ -107,11 +95,6 @@ func (s *service) beforeChange(r *request, ms int32) {
 		return
 	}
 	if d := s.broker.Throttled(api.UsesMutations); d > 0 {
-		pause(s.stopping, min(d, time.Duration(max(ms, 0))*time.Millisecond, changeWait))
+		frontend.Pause(s.stopping, min(d, time.Duration(max(ms, 0))*time.Millisecond, changeWait))
 	}
-}
-
-// throttleMillis rounds up, so that a client that comes back after that time is not held up again.
-func throttleMillis(d time.Duration) int32 {
-	return int32(min((d+time.Millisecond-1)/time.Millisecond, 1<<31-1))
 }

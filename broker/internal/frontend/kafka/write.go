@@ -1,13 +1,13 @@
 package kafka
 
 import (
-	"bytes"
 	"encoding/binary"
 	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
@@ -22,7 +22,7 @@ func (c *conn) write() {
 	for a := range c.answers {
 		<-a.ready
 		if !failed && a.reply != nil {
-			failed = c.s.opts.Panics.Call(panics.Kafka, "encode", func() error { return c.send(a) }) != nil
+			failed = c.s.front.Panics.Call(panics.Kafka, "encode", func() error { return c.send(a) }) != nil
 		}
 		if failed || a.closing {
 			failed = true
@@ -31,7 +31,7 @@ func (c *conn) write() {
 		if h, ok := a.reply.(holder); ok {
 			h.release()
 		}
-		c.s.opts.OnRequest(kmsg.NameForKey(a.key), time.Since(a.came))
+		c.s.front.OnRequest(kmsg.NameForKey(a.key), time.Since(a.came))
 		a.reply = nil
 		c.inflight.Release(1)
 	}
@@ -84,20 +84,9 @@ func (c *conn) sendPieces(pieces [][]byte) error {
 		if err := c.nc.SetWriteDeadline(time.Now().Add(c.s.opts.StallTimeout)); err != nil {
 			return err
 		}
-		if err := c.writeChunk(chunk); err != nil {
+		if err := frontend.WriteBuffers(c.nc, chunk); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// writeChunk writes the pieces with one system call. A TLS connection would make a TLS record of each piece, so it gets
-// all of them in one.
-func (c *conn) writeChunk(chunk net.Buffers) error {
-	if _, ok := c.nc.(*net.TCPConn); ok || len(chunk) == 1 {
-		_, err := chunk.WriteTo(c.nc)
-		return err
-	}
-	_, err := c.nc.Write(bytes.Join(chunk, nil))
-	return err
 }

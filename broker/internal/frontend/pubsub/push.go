@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
@@ -115,7 +116,7 @@ func (p *pusher) run(ctx context.Context) {
 		changed := p.broker.MetadataChanged()
 		list, err := p.broker.ListSubscriptions(ctx)
 		if err != nil {
-			pause(ctx, time.Second)
+			frontend.Pause(ctx, time.Second)
 			continue
 		}
 		there := map[string]bool{}
@@ -153,7 +154,7 @@ func (p *pusher) run(ctx context.Context) {
 		case <-changed:
 		case <-ctx.Done():
 		}
-		pause(ctx, time.Second) // however quickly topics come and go
+		frontend.Pause(ctx, time.Second) // however quickly topics come and go
 	}
 	for _, r := range now {
 		r.stop()
@@ -180,7 +181,7 @@ func (s *pushed) run(ctx context.Context) {
 		s.mu.Lock()
 		wait := s.wait
 		s.mu.Unlock()
-		pause(ctx, wait)
+		frontend.Pause(ctx, wait)
 		most := s.reserve(ctx)
 		if most == 0 {
 			return
@@ -200,7 +201,7 @@ func (s *pushed) run(ctx context.Context) {
 				_ = s.panics.Run(panics.PubSub, "push", func() { s.deliver(ctx, &d) })
 			})
 		}
-		if err != nil && !pause(ctx, time.Second) {
+		if err != nil && !frontend.Pause(ctx, time.Second) {
 			return
 		}
 	}

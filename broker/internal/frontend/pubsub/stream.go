@@ -10,6 +10,7 @@ import (
 	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
@@ -209,7 +210,7 @@ func (p *pullStream) send(ctx context.Context) error {
 			p.awaitRoom(ctx, next)
 			continue
 		}
-		if !pause(ctx, p.b.Throttled(api.UsesFetch)) {
+		if !frontend.Pause(ctx, p.b.Throttled(api.UsesFetch)) {
 			break
 		}
 		p.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 )
 
 // askingListener has connections of which nobody knows who is at the other end.
@@ -40,7 +41,7 @@ func (allSign) Signature(_ context.Context, _, name string, _ func(string) bool)
 // serveStrangers serves callers who have to sign their requests.
 func serveStrangers(t *testing.T, s *Server) *httptest.Server {
 	srv := httptest.NewUnstartedServer(s)
-	srv.Listener, srv.Config.ConnContext = askingListener{srv.Listener}, withConn
+	srv.Listener, srv.Config.ConnContext = s.front.Conns.Listener(askingListener{srv.Listener}), frontend.WithConn
 	srv.Start()
 	t.Cleanup(srv.Close)
 	return srv
@@ -74,10 +75,10 @@ func TestSlowStrangers(t *testing.T) {
 	f := newFake()
 	f.topics["jobs"] = map[string]string{"queue": "true"}
 	s := New(api.Open(f), Options{Logins: allSign{}})
-	s.bodies.most = 1 << 20
+	limiter := s.front.Unauthenticated
+	limiter.MaxBytes = 1 << 20
 	srv := serveStrangers(t, s)
 
-	const each = 256 << 10 // what is counted for someone who has sent 200 KiB
 	var slow []net.Conn
 	for i := range 12 {
 		c, err := net.Dial("tcp", srv.Listener.Addr().String())
@@ -86,32 +87,31 @@ func TestSlowStrangers(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = c.Close() })
 		slow = append(slow, c)
-		_, err = fmt.Fprintf(c, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", bodyMax,
+		sent, err := fmt.Fprintf(c, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", bodyMax,
 			strings.Repeat("a", 200<<10))
 		if err != nil {
 			t.Fatalf("connection %d: %v", i, err)
 		}
+		fit := limiter.MaxBytes / sent
+		if i >= fit {
+			_, _ = io.Copy(io.Discard, slow[i-fit]) // ends, as the server closes the oldest connection
+		}
 		for {
-			s.bodies.mu.Lock()
-			n := len(s.bodies.strangers)
-			counted := n > 0 && s.bodies.strangers[n-1].held == each &&
-				s.bodies.strangers[n-1].conn.RemoteAddr().String() == c.LocalAddr().String()
-			if s.bodies.held > s.bodies.most {
-				t.Errorf("strangers have %d bytes", s.bodies.held)
+			_, held := limiter.Usage()
+			if held > limiter.MaxBytes {
+				t.Fatalf("strangers have %d bytes", held)
 			}
-			s.bodies.mu.Unlock()
-			if counted {
+			if held == min(i+1, fit)*sent {
 				break
 			}
 			time.Sleep(time.Millisecond)
 		}
 	}
-	if !s.bodies.known.TryAcquire(bodiesMax) {
+	if !s.front.Memory.TryAcquire(frontend.DefaultRequestBytes) {
 		t.Error("strangers use the memory of known callers")
 	} else {
-		s.bodies.known.Release(bodiesMax)
+		s.front.Memory.Release(frontend.DefaultRequestBytes)
 	}
-	_, _ = io.Copy(io.Discard, slow[0]) // ends, as the server has closed the oldest connection
 
 	signed(t, srv, "SendMessage", `{"QueueUrl":"jobs","MessageBody":"`+strings.Repeat("a", 500<<10)+`"}`)
 	if len(f.ready["jobs"]) != 1 {
@@ -122,22 +122,23 @@ func TestSlowStrangers(t *testing.T) {
 // TestSlowCallers: a known caller holds memory for what it has sent, not for what it has announced. If there is no room
 // for the rest, it is told to try again, and holds nothing.
 func TestSlowCallers(t *testing.T) {
-	b := newBodies()
+	s := New(api.Open(newFake()), Options{})
+	b := s.front.Memory
 	from, to := io.Pipe()
 	defer to.Close()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", from)
 	r.ContentLength = bodyMax
 	done := make(chan error, 1)
 	go func() {
-		_, _, err := b.read(r, func([]byte) error { return nil })
+		_, _, _, err := s.answer(r, nil)
 		done <- err
 	}()
 	_, _ = to.Write([]byte("a")) // returns when the byte has been read
-	if !b.known.TryAcquire(bodiesMax - bodyStep) {
+	if !b.TryAcquire(frontend.DefaultRequestBytes - frontend.BodyStep) {
 		t.Fatal("one byte holds more than the first step")
 	}
-	_, _ = to.Write(make([]byte, bodyStep-1))
-	if err := <-done; !unavailable.is(err) || !b.known.TryAcquire(bodyStep) {
+	_, _ = to.Write(make([]byte, frontend.BodyStep-1))
+	if err := <-done; !unavailable.is(err) || !b.TryAcquire(frontend.BodyStep) {
 		t.Errorf("without room for the rest: %v", err)
 	}
 }

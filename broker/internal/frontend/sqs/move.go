@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -263,7 +264,7 @@ func (m *mover) run(ctx context.Context) {
 			told = time.Now()
 		}
 		if m.task.Status == moveRunning {
-			pause(ctx, time.Until(next))
+			frontend.Pause(ctx, time.Until(next))
 		}
 	}
 }

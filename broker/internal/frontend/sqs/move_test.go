@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 )
 
 // revocable has sessions that end with a context.
@@ -56,7 +57,7 @@ func TestMoveEndsWithItsUser(t *testing.T) {
 		t.Fatalf("the task has ended with its request: %v", err)
 	}
 	remove()
-	s.wg.Wait()
+	s.front.Wait()
 }
 
 // certified is a connection whose client has shown a certificate.
@@ -89,7 +90,7 @@ func TestMoveEndsWithItsCertificate(t *testing.T) {
 	defer s.Stop(t.Context())
 	srv := httptest.NewUnstartedServer(s)
 	srv.Config.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
-		return withConn(ctx, certified{unknownConn{nc}, session})
+		return frontend.WithConn(ctx, certified{unknownConn{nc}, session})
 	}
 	srv.Start()
 	defer srv.Close()

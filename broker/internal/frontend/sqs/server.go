@@ -2,34 +2,27 @@ package sqs
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 )
 
 // Listener is the name of the listener, for permissions and the audit log.
 const Listener = "SQS"
 
 const (
-	headersMax    = 64 << 10
-	headerTimeout = 10 * time.Second
-	readTimeout   = 60 * time.Second
+	readTimeout = 60 * time.Second
 	// writeTimeout counts from the end of a request's headers, so it leaves room for the longest wait for messages.
 	writeTimeout = 90 * time.Second
-	// holdMax is how long a request may wait whose client has used more than its quota.
-	holdMax = time.Second
 )
 
 // Options of a Server.
@@ -43,66 +36,35 @@ type Options struct {
 	// Now is the clock from which delays count; nil: time.Now.
 	Now    func() time.Time
 	Logger hclog.Logger
-	// Gate refuses requests until the broker's metadata is current; nil: all are admitted.
-	Gate *readiness.Gate
-	// Panics recovers and reports panics. It may be nil.
-	Panics *panics.Reporter
 }
 
 // Server answers the SDKs. Serve runs it, Stop ends it; each is called once.
 type Server struct {
-	access  api.Access
-	opts    Options
-	http    *http.Server
-	bodies  *bodies
-	running context.Context // ends with Stop
-	stop    context.CancelFunc
-	wg      sync.WaitGroup // move tasks
+	opts  Options
+	front *frontend.Server
 }
 
-// New makes a Server. access gives callers the broker.
+// New makes a server that runs on its own, outside a broker.
 func New(access api.Access, opts Options) *Server {
-	if opts.Logins == nil {
-		opts.Logins = api.NoLogins{}
-	}
-	if opts.OnRequest == nil {
-		opts.OnRequest = func(string, time.Duration) {}
-	}
+	return newServer(frontend.NewServer(frontend.Config{
+		Name: Protocol.Name, Access: access, Logins: opts.Logins, OnRequest: opts.OnRequest, Logger: opts.Logger,
+	}), opts)
+}
+
+func newServer(front *frontend.Server, opts Options) *Server {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
-	if opts.Logger == nil {
-		opts.Logger = hclog.NewNullLogger()
-	}
-	s := &Server{access: access, opts: opts, bodies: newBodies()}
-	s.running, s.stop = context.WithCancel(context.Background())
-	s.http = &http.Server{
-		Handler:        opts.Panics.Handler(panics.SQS, s),
-		ErrorLog:       opts.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
-		MaxHeaderBytes: headersMax,
-		ReadTimeout:    readTimeout, ReadHeaderTimeout: headerTimeout, WriteTimeout: writeTimeout,
-		IdleTimeout: 2 * time.Minute,
-		ConnContext: withConn,
-	}
+	s := &Server{opts: opts, front: front}
+	front.HandleHTTP(frontend.HTTP{Handler: s, NotReady: s.respond, ReadTimeout: readTimeout, WriteTimeout: writeTimeout})
 	return s
 }
 
-// Serve answers until Stop. It returns nil after Stop.
-func (s *Server) Serve(l net.Listener) error {
-	if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("sqs: %w", err)
-	}
-	return nil
-}
+// Serve accepts connections until Stop, and then returns nil.
+func (s *Server) Serve(l net.Listener) error { return s.front.Serve(Listener, l) }
 
-// Stop ends all waits for messages, lets requests finish until ctx is done, and closes all connections.
-func (s *Server) Stop(ctx context.Context) {
-	s.stop()
-	if s.http.Shutdown(ctx) != nil {
-		_ = s.http.Close()
-	}
-	s.wg.Wait()
-}
+// Stop ends the requests that wait for an event, lets others finish until ctx is done, and closes all connections.
+func (s *Server) Stop(ctx context.Context) { s.front.Stop(ctx) }
 
 // protocol is a way to write requests and answers.
 type protocol interface {
@@ -114,9 +76,12 @@ type protocol interface {
 }
 
 // ServeHTTP implements http.Handler.
-func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.respond(w, r, nil) }
+
+// respond answers a request. If refusal is not nil, that is the answer.
+func (s *Server) respond(w http.ResponseWriter, r *http.Request, refusal error) {
 	id := newID().String()
-	p, action, result, err := s.answer(r)
+	p, action, result, err := s.answer(r, refusal)
 	status := http.StatusOK
 	var contentType string
 	var body []byte
@@ -126,7 +91,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		f := toFault(err)
 		if status = f.status; f.kind == internalFailure {
-			s.opts.Logger.Warn("a request failed", "action", action, "error", err)
+			s.front.Logger.Warn("a request failed", "action", action, "error", err)
 		}
 		contentType, body, _ = p.fail(w.Header(), id, f) // texts can always be encoded
 	}
@@ -138,7 +103,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // answer reads a request and carries it out. The protocol is known also after an error.
-func (s *Server) answer(r *http.Request) (p protocol, name string, result any, err error) {
+func (s *Server) answer(r *http.Request, refusal error) (p protocol, name string, result any, err error) {
 	target, isJSON := strings.CutPrefix(r.Header.Get("X-Amz-Target"), targetPrefix)
 	if isJSON {
 		p = jsonProtocol{}
@@ -149,19 +114,20 @@ func (s *Server) answer(r *http.Request) (p protocol, name string, result any, e
 		return p, target, nil,
 			accessDenied.errorf("Requests from browsers are refused to prevent cross-site request forgery.")
 	}
-	if err := s.opts.Gate.Admit(r.Context()); err != nil {
-		return p, target, nil, err
+	if refusal != nil {
+		return p, target, nil, refusal
 	}
 	var who api.Caller
 	var session api.Session
-	body, release, err := s.bodies.read(r, func(body []byte) (err error) {
+	memory := frontend.Account{Budget: s.front.Memory}
+	defer memory.Close()
+	body, err := readBody(r, &memory, func(body []byte) (err error) {
 		who, session, err = s.admit(r, body)
 		return err
 	})
 	if err != nil {
 		return p, target, nil, err
 	}
-	defer release()
 	if name = target; isJSON {
 		p = jsonProtocol{body}
 	} else {
@@ -180,16 +146,14 @@ func (s *Server) answer(r *http.Request) (p protocol, name string, result any, e
 	if !ok || onQueue && (name == "CreateQueue" || name == "ListQueues") {
 		return p, name, nil, unknownAction.errorf("The action %s is not valid for this endpoint.", clip(name))
 	}
-	ctx, cancel := context.WithCancel(api.WithSession(r.Context(), session))
+	ctx, cancel := s.front.WhileValid(r.Context(), session)
 	defer cancel()
-	defer context.AfterFunc(s.running, cancel)()
-	defer s.opts.Logins.Watch(session, cancel)()
 	began := time.Now()
 	c := s.newCall(r, who, session, s.opts.Now())
-	if err = c.throttle(ctx, a.uses); err == nil {
+	if err = frontend.Throttle(ctx, c, a.uses); err == nil {
 		result, err = a.run(ctx, c, p.decode)
 	}
-	s.opts.OnRequest(name, time.Since(began))
+	s.front.OnRequest(name, time.Since(began))
 	if err != nil && ctx.Err() != nil {
 		err = unavailable.errorf("The request was interrupted: try again.")
 	}
@@ -223,7 +187,7 @@ func (s *Server) newCall(r *http.Request, who api.Caller, session api.Session, n
 		region = a.region
 	}
 	return &call{
-		queues: s.access(who), now: now, who: who.Principal, base: scheme + "://" + r.Host + "/" + account + "/",
+		queues: s.front.Access(who), now: now, who: who.Principal, base: scheme + "://" + r.Host + "/" + account + "/",
 		region: region, path: r.URL.Path, trace: r.Header.Get("X-Amzn-Trace-Id"), encrypted: s.opts.DisksEncrypted,
 		background: func(f func(context.Context)) { s.background(session, f) }, clock: s.opts.Now,
 		invocation: r.Header.Get("Amz-Sdk-Invocation-Id"),
@@ -232,35 +196,12 @@ func (s *Server) newCall(r *http.Request, who api.Caller, session api.Session, n
 
 // background runs f until the server stops, or the session of whoever has asked for it ends.
 func (s *Server) background(session api.Session, f func(context.Context)) {
-	ctx, cancel := context.WithCancel(api.WithSession(s.running, session))
-	release := s.opts.Logins.Watch(session, cancel)
-	s.wg.Go(func() {
+	ctx, cancel := s.front.WhileValid(s.front.Stopping, session)
+	s.front.Go(func() {
 		defer cancel()
-		defer release()
-		_ = s.opts.Panics.Run(panics.SQS, "move task", func() { f(ctx) })
+		_ = s.front.Panics.Run(panics.SQS, "move task", func() { f(ctx) })
 	})
 }
 
 // defaultRegion is that of ARNs for clients that do not name one.
 const defaultRegion = "us-east-1"
-
-// throttle lets a client wait that has used more than its quota, or refuses its request.
-func (c *call) throttle(ctx context.Context, u api.Usage) error {
-	c.Busy()()
-	d := c.Throttled(u)
-	if d > holdMax {
-		return requestThrottled.errorf("Quota exceeded: try again in %s.",
-			d.Round(time.Millisecond))
-	}
-	pause(ctx, d)
-	return nil
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}

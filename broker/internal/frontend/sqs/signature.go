@@ -1,59 +1,33 @@
 package sqs
 
 import (
-	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 )
 
 // clockSkew is how far the time of a signature may be from this broker's.
 const clockSkew = 15 * time.Minute
 
-// conn is a connection, and who is at its other end, which is asked for once.
-type conn struct {
-	net.Conn
-	session func() (api.Session, error)
-	signed  atomic.Bool // a request was, by a user that there is
-}
-
-// isStranger says that it is not known yet who is at the other end.
-func (c *conn) isStranger() bool {
-	s, err := c.session()
-	return err != nil || s.Principal == api.Principal{} && !c.signed.Load()
-}
-
-type connKey struct{}
-
-func withConn(ctx context.Context, nc net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{},
-		&conn{Conn: nc, session: sync.OnceValues(func() (api.Session, error) { return api.SessionOf(nc) })})
-}
-
 // admit finds out who is calling: whoever has shown a certificate, or else has signed the request. Where the broker
 // does not ask who clients are, it does not look at signatures.
 func (s *Server) admit(r *http.Request, body []byte) (api.Caller, api.Session, error) {
-	host, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		host = r.RemoteAddr
-	}
+	host := frontend.HostOf(r.RemoteAddr)
 	who := api.Caller{Principal: api.Anonymous, Host: host, Listener: Listener, ClientID: clip(r.UserAgent())}
-	c, ok := r.Context().Value(connKey{}).(*conn)
-	if !ok {
+	c := frontend.ConnOf(r)
+	if c == nil {
 		return who, api.Session{}, nil
 	}
-	session, err := c.session()
+	session, err := c.Session()
 	if err != nil {
 		return who, session, err
 	}
@@ -71,15 +45,12 @@ func (s *Server) admit(r *http.Request, body []byte) (api.Caller, api.Session, e
 		return who, session, err
 	}
 	ctx := api.WithListener(r.Context(), Listener)
-	session, err = s.opts.Logins.Signature(ctx, host, a.user, func(secretKey string) bool {
+	session, err = s.front.Logins.Signature(ctx, host, a.user, func(secretKey string) bool {
 		return hmac.Equal([]byte(a.signature), []byte(a.sign(secretKey, text)))
 	})
 	if err == nil {
 		who.Principal = session.Principal
-		c.signed.Store(true)
-		if known, ok := c.Conn.(api.Conn); ok {
-			known.Known()
-		}
+		c.Known()
 	}
 	return who, session, err
 }

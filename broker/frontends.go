@@ -1,0 +1,85 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
+	"github.com/flotilla-log/flotilla/broker/internal/preauth"
+	"github.com/flotilla-log/flotilla/broker/metrics"
+)
+
+// serve starts a server for each protocol that has a listener.
+func (b *Broker) serve(context.Context) error {
+	memory := frontend.NewBudget(b.cfg.Memory.RequestBytes)
+	unauthenticated := &preauth.Limiter{MaxBytes: preauth.BytesPerBroker}
+	b.fronts = map[*frontend.Protocol]*frontend.Server{}
+	for _, l := range b.listeners {
+		p := l.protocol
+		if b.fronts[p] != nil {
+			continue
+		}
+		b.metrics.AddTask(p.Name)
+		b.fronts[p] = frontend.NewServer(frontend.Config{
+			Name: p.Name, Access: b.access(p.Name), Logins: b.loginsOfClients(), Gate: b.gate, Panics: b.panics,
+			Logger: b.log.Named(p.Name), OnRequest: b.metrics.Requests(p.Name),
+			Memory: memory, Unauthenticated: unauthenticated, Proxies: b.cfg.TrustedProxies, Protect: b.protection(l),
+		})
+		flags, err := b.cfg.flagsOf(p)
+		if err == nil {
+			err = p.Start(b.fronts[p], b.host(flags))
+		}
+		if err != nil {
+			return fmt.Errorf("starting the %s listener: %w", p.Title, err)
+		}
+	}
+	for _, l := range b.listeners {
+		b.wg.Go(func() {
+			if err := b.fronts[l.protocol].Serve(l.name, l.socket); err != nil && l.protocol == console.Protocol {
+				b.log.Error("metrics are no longer served", "error", err) // no reason to stop serving records
+			} else if err != nil {
+				b.fail(err)
+			}
+		})
+	}
+	return nil
+}
+
+func (b *Broker) host(flags *pflag.FlagSet) frontend.Host {
+	c := &b.cfg
+	return frontend.Host{
+		Flags: flags, ID: c.ID, DataDir: c.DataDir, AdvertiseHost: c.AdvertiseHost,
+		MaxMessageBytes: c.Memory.MaxMessageBytes, FetchBytes: c.Memory.FetchBytes,
+		AppendTimeout: c.Timing.AppendTimeout, SessionLifetime: c.SessionLifetime,
+		Now: c.Seams.Now, Believed: b.believedNow, ShuttingDown: b.stopping.Load, Unchecked: b, TopicName: b.TopicName,
+		Metrics: func(rest http.Handler) http.Handler {
+			b.metrics.Look(b)
+			return metrics.Handler(b.metrics,
+				metrics.Options{Pages: rest, Profiles: c.Profiles, Logger: b.log.Named("metrics"), Panics: b.panics})
+		},
+	}
+}
+
+// setServing sets what health checks answer.
+func (b *Broker) setServing(serving bool) {
+	for _, s := range b.fronts {
+		s.SetServing(serving)
+	}
+}
+
+// stopFronts stops all servers at the same time. Requests in progress have the grace period to finish.
+func (b *Broker) stopFronts(ctx context.Context, grace time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, grace)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, s := range b.fronts {
+		wg.Go(func() { s.Stop(ctx) })
+	}
+	wg.Wait()
+}

@@ -1,0 +1,63 @@
+package frontend
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+)
+
+// DefaultRequestBytes is the default size of a broker's Budget.
+const DefaultRequestBytes = 512 << 20
+
+// ErrNoMemory says that the Budget had no room in time. The request was not carried out, and the client may retry.
+var ErrNoMemory error = api.Errorf(api.CodeThrottled, "the broker is temporarily short of request memory: try again")
+
+// Budget bounds the bytes of requests that are in memory, over all protocols. Waiters are served in order.
+type Budget struct{ *semaphore.Weighted }
+
+// NewBudget returns a Budget of the given size.
+func NewBudget(bytes int64) *Budget { return &Budget{semaphore.NewWeighted(bytes)} }
+
+// Reserve takes n bytes, or returns ErrNoMemory after the timeout or the end of ctx. The wait is bounded because
+// others may be waiting for what the caller already holds.
+func (b *Budget) Reserve(ctx context.Context, n int64, timeout time.Duration) error {
+	if n == 0 || b.TryAcquire(n) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if b.Acquire(ctx, n) != nil {
+		return ErrNoMemory
+	}
+	return nil
+}
+
+// Account is what one request or stream holds of a Budget. Its owner defers Close, so that no error or panic leaks
+// memory. It is safe for concurrent use.
+type Account struct {
+	Budget *Budget
+	held   atomic.Int64
+}
+
+// Reserve is Budget.Reserve. It must not be called after Close.
+func (a *Account) Reserve(ctx context.Context, n int64, timeout time.Duration) error {
+	err := a.Budget.Reserve(ctx, n, timeout)
+	if err == nil {
+		a.held.Add(n)
+	}
+	return err
+}
+
+// Release returns n bytes. It does nothing after Close.
+func (a *Account) Release(n int64) {
+	if a.held.Add(-n) >= 0 {
+		a.Budget.Release(n)
+	}
+}
+
+// Close returns all bytes.
+func (a *Account) Close() { a.Budget.Release(max(a.held.Swap(0), 0)) }

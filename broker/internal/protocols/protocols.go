@@ -1,0 +1,21 @@
+// Package protocols is the registry of front ends.
+package protocols
+
+import (
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/sqs"
+)
+
+// All lists the protocols that a broker can serve. Add new ones at the end: the order determines the ports of a
+// development cluster and the fields of the ready line.
+var All = []*frontend.Protocol{
+	grpcapi.Protocol,
+	kafka.Protocol,
+	sqs.Protocol,
+	pubsub.Protocol,
+	console.Protocol,
+}
