@@ -204,7 +204,7 @@ func (b *Broker) Failed() <-chan error { return b.failed }
 func (b *Broker) fail(err error) {
 	select {
 	case b.failed <- err:
-		b.log.Error("the broker cannot go on", "error", err)
+		b.log.Error("fatal broker error", "error", err)
 	default:
 	}
 }

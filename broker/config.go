@@ -412,7 +412,7 @@ func (c *Config) Validate() error {
 	}
 	errs = append(errs, c.checkKafkaListeners()...)
 	for name := range c.TLSNames {
-		add(c.hasListener(name), "there are rules for the names in certificates at listener %s, and no such listener", name)
+		add(c.hasListener(name), "certificate name mapping rules refer to unknown listener %s", name)
 	}
 	add(slices.Contains(console.Modes, c.Console), "the console is %q: it can be %v", c.Console, console.Modes)
 	for _, a := range c.Join {
@@ -420,19 +420,19 @@ func (c *Config) Validate() error {
 			DefaultGossipPort)
 	}
 	add(c.SessionLifetime == 0 || c.SessionLifetime >= time.Second,
-		"sessions last %s: it must be a second or more, or 0 for no end", c.SessionLifetime)
+		"the session lifetime is %s: it must be at least a second, or 0 for no limit", c.SessionLifetime)
 	if err := c.Tokens.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("%w: %w", ErrConfig, err))
 	}
 	add(c.BootstrapPassword == "" || len(c.SuperUsers) > 0 && c.TLSDir != "",
-		"the first administrator needs a name among the super users, and TLS to log in over")
+		"the bootstrap administrator requires a super user name and TLS")
 	add(c.Tokens.Keys == "" ||
-		c.TLSDir != "", "tokens are taken over TLS only: set the directory with the certificates, too")
-	add(c.TracesRatio >= 0 && c.TracesRatio <= 1, "the share of requests that begin a trace is %g: it must be from 0 to 1",
+		c.TLSDir != "", "token authentication requires TLS: set the certificate directory")
+	add(c.TracesRatio >= 0 && c.TracesRatio <= 1, "the trace sampling ratio is %g: it must be from 0 to 1",
 		c.TracesRatio)
 	add(c.Traces == "" || strings.HasPrefix(c.Traces, "http://") || strings.HasPrefix(c.Traces, "https://"),
-		"traces go to %q: write the URL of a collector, such as http://127.0.0.1:4317", c.Traces)
-	add(c.AuditLogBytes >= 1<<20, "the audit log may have %d bytes: it must be at least 1 MiB", c.AuditLogBytes)
+		"invalid trace endpoint %q: use the URL of a collector, such as http://127.0.0.1:4317", c.Traces)
+	add(c.AuditLogBytes >= 1<<20, "the audit log size limit is %d bytes: it must be at least 1 MiB", c.AuditLogBytes)
 	if c.AuditTopic != "" {
 		err := metadata.ValidateTopicName(c.AuditTopic)
 		add(err == nil, "the topic of the audit log: %v", err)
@@ -450,13 +450,13 @@ func (c *Config) validateLimits(add func(ok bool, format string, args ...any)) {
 		"the default replication factor is %d: it must be at least 1, or 0 to let the broker choose",
 		c.DefaultReplicationFactor)
 	add(c.TransactionMaxTimeout >= time.Millisecond && c.TransactionMaxTimeout.Milliseconds() <= math.MaxInt32,
-		"the longest timeout of transactions is %s: it must be from 1 to %d ms", c.TransactionMaxTimeout, math.MaxInt32)
+		"the maximum transaction timeout is %s: it must be from 1 to %d ms", c.TransactionMaxTimeout, math.MaxInt32)
 	add(c.TransactionalIDExpiration >= time.Millisecond && c.TransactionalIDExpiration.Milliseconds() <= math.MaxInt32,
 		"transactional IDs expire after %s: it must be from 1 to %d ms", c.TransactionalIDExpiration, math.MaxInt32)
 	add(c.OffsetsRetention >= time.Minute, "the offsets of groups are kept for %s: it must be at least a minute",
 		c.OffsetsRetention)
 	add(c.MinSessionTimeout >= time.Millisecond && c.MinSessionTimeout <= 30*time.Minute,
-		"the shortest session of a group's member is %s: it must be from 1 ms to 30 minutes", c.MinSessionTimeout)
+		"the minimum session timeout is %s: it must be from 1 ms to 30 minutes", c.MinSessionTimeout)
 	add(c.OffsetsPartitions > 0, "the number of partitions for consumer groups is %d: it must be at least 1",
 		c.OffsetsPartitions)
 	add(c.OffsetsReplicationFactor >= 0,
@@ -468,15 +468,15 @@ func (c *Config) validateLimits(add func(ok bool, format string, args ...any)) {
 		"requests may use %d bytes of memory: it must be at least 64 MiB", c.Memory.RequestBytes)
 	add(c.Memory.FetchBytes > 0, "fetch responses are limited to %d bytes: it must be more than 0", c.Memory.FetchBytes)
 	add(c.Memory.InflightBytes >= int64(c.Memory.MaxMessageBytes),
-		"%d bytes in flight are less than the largest message (%d): raise the one or lower the other",
+		"the limit of %d bytes in flight is below the maximum message size (%d)",
 		c.Memory.InflightBytes, c.Memory.MaxMessageBytes)
 	add(c.CatchUpBytesPerSecond < 0 || c.CatchUpBytesPerSecond >= 1<<20,
-		"replicas that are far behind are sent at most %d bytes a second: it must be at least 1 MiB, or without a limit",
+		"the catch-up rate is %d bytes per second: it must be at least 1 MiB, or unlimited",
 		c.CatchUpBytesPerSecond)
 	add(utf8.ValidString(c.Rack), "the rack is %q: it must be UTF-8", c.Rack)
 	add(c.Memory.TailCacheBytes > 0, "the tail cache is %d bytes: it must be more than 0", c.Memory.TailCacheBytes)
 	add(c.Scrub.Every > 0, "the pause between two scrubs is %s: it must be more than 0", c.Scrub.Every)
-	add(c.Compaction.Every > 0, "the pause between two looks for what to compact is %s: it must be more than 0",
+	add(c.Compaction.Every > 0, "the compaction check interval is %s: it must be more than 0",
 		c.Compaction.Every)
 	add(c.Compaction.MemoryBytes >= 1<<20, "compaction may use %d bytes of memory: it must be at least 1 MiB",
 		c.Compaction.MemoryBytes)

@@ -115,9 +115,8 @@ func (b *Broker) openJournal(context.Context) error {
 		OnFailure: func(err error) { b.fail(fmt.Errorf("storing records: %w", err)) }, OnSync: b.metrics.DiskSynced,
 	})
 	if errors.Is(err, journal.ErrDamaged) {
-		return fmt.Errorf("%w: which of the newest records this broker's replicas lack is not known, so they must not come "+
-			"back under their names: "+
-			"empty the whole data directory; the broker comes back as a new one, and its replicas are rebuilt from the others",
+		return fmt.Errorf("%w: this broker's replicas may have lost recent records and cannot rejoin safely: empty the "+
+			"whole data directory; the broker rejoins as a new one, and its replicas are rebuilt from the others",
 			err)
 	}
 	if err != nil {
@@ -135,7 +134,7 @@ func (b *Broker) closeJournal() {
 	if b.killed.Load() {
 		b.files.Abandon()
 	} else if err := b.files.Close(); err != nil {
-		b.log.Warn("closing the journal; the next start repeats what is in it", "error", err)
+		b.log.Warn("closing the journal; the next start replays it", "error", err)
 	}
 }
 
@@ -147,8 +146,8 @@ func (b *Broker) openStable(context.Context) error {
 	})
 	if errors.Is(err, stable.ErrDamaged) {
 		return fmt.Errorf(
-			"%w: whom this broker's replicas voted for is not known any more, so they must not come back under their names: "+
-				"empty the whole data directory; the broker comes back as a new one, and its replicas are rebuilt from the others",
+			"%w: this broker's replicas have lost their votes and cannot rejoin safely: empty the whole data directory; "+
+				"the broker rejoins as a new one, and its replicas are rebuilt from the others",
 			err)
 	}
 	if err != nil {

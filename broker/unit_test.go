@@ -28,10 +28,10 @@ func TestConfigErrorsSayWhatToDo(t *testing.T) {
 		{"the gossip port", func(c *Config) { c.Join = []string{"hostonly"} }},
 		{"bootstrap-expect", func(c *Config) { c.BootstrapExpect = -1 }},
 		{"from 1 KiB to 32 MiB", func(c *Config) { c.Memory.MaxMessageBytes = 33 << 20 }},
-		{"at listener OUTSIDE", func(c *Config) { c.TLSNames = secure.Names{"OUTSIDE": {}} }},
+		{"unknown listener OUTSIDE", func(c *Config) { c.TLSNames = secure.Names{"OUTSIDE": {}} }},
 		{"must be UTF-8", func(c *Config) { c.Rack = "z\xfcrich" }},
 		{"fetch responses", func(c *Config) { c.Memory.FetchBytes = -1 }},
-		{"raise the one or lower the other", func(c *Config) { c.Memory.InflightBytes = 1 << 20 }},
+		{"below the maximum message size", func(c *Config) { c.Memory.InflightBytes = 1 << 20 }},
 		{"use 100 ms or more", func(c *Config) { c.Timing.Heartbeat = time.Millisecond }},
 	} {
 		c := good()
