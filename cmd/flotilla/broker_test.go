@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -24,12 +25,27 @@ func TestZeroIsNotTheDefault(t *testing.T) {
 	for _, name := range strings.Fields(`replace-after compare-every scrub-bytes-per-second scrub-every metadata-heartbeat
 		heartbeat append-timeout preferred-after hand-over tail-cache-bytes inflight-bytes max-message-bytes fetch-bytes
 		compact-memory audit-log-bytes default-partitions offsets-partitions transaction-max-timeout
-		transactional-id-expiration offsets-retention min-session-timeout`) {
+		transactional-id-expiration offsets-retention min-session-timeout request-bytes`) {
 		o, fs := newBrokerOptions(), pflag.NewFlagSet("broker", pflag.ContinueOnError)
 		o.register(fs)
 		mustSucceed(t, fs.Parse([]string{"--id", "1", "--data-dir", "d", "--insecure", "--" + name, "0"}))
 		if _, err := o.toConfig(); exitCode(err) != exitUsage {
 			t.Errorf("--%s 0: %v", name, err)
+		}
+	}
+}
+
+func TestTrustedProxies(t *testing.T) {
+	for value, want := range map[string]string{
+		"192.0.2.1,2001:db8::/32": "[192.0.2.1/32 2001:db8::/32]",
+		"balancer":                "", "192.0.2.0/33": "", "::ffff:192.0.2.1": "",
+	} {
+		o, fs := newBrokerOptions(), pflag.NewFlagSet("broker", pflag.ContinueOnError)
+		o.register(fs)
+		mustSucceed(t, fs.Parse([]string{"--id", "1", "--data-dir", "d", "--insecure", "--trusted-proxies", value}))
+		cfg, err := o.toConfig()
+		if (err != nil) != (want == "") || err == nil && fmt.Sprint(cfg.TrustedProxies) != want {
+			t.Errorf("%s: got %v, %v", value, cfg.TrustedProxies, err)
 		}
 	}
 }
