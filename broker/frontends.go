@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/broker/internal/preauth"
@@ -58,12 +59,22 @@ func (b *Broker) host(flags *pflag.FlagSet) frontend.Host {
 		MaxMessageBytes: c.Memory.MaxMessageBytes, FetchBytes: c.Memory.FetchBytes,
 		AppendTimeout: c.Timing.AppendTimeout, SessionLifetime: c.SessionLifetime,
 		Now: c.Seams.Now, Believed: b.believedNow, ShuttingDown: b.stopping.Load, Unchecked: b, TopicName: b.TopicName,
+		Catalog: b.currentCatalog,
 		Metrics: func(rest http.Handler) http.Handler {
 			b.metrics.Look(b)
 			return metrics.Handler(b.metrics,
 				metrics.Options{Pages: rest, Profiles: c.Profiles, Logger: b.log.Named("metrics"), Panics: b.panics})
 		},
 	}
+}
+
+// currentCatalog is a catalog.Source.
+func (b *Broker) currentCatalog(ctx context.Context) (catalog.Catalog, error) {
+	s, err := b.route.Current(ctx)
+	if err != nil {
+		return catalog.Catalog{}, err
+	}
+	return s.Catalog, nil
 }
 
 // setServing sets what health checks answer.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -84,7 +85,7 @@ func (b *Broker) planGroupSettings(
 			return nil, err
 		}
 	}
-	cmd := &metadata.AlterGroup{Group: req.Group, New: req.New, Set: req.Set}
+	cmd := &metadata.AlterGroup{Group: req.Group, New: req.New, Set: req.Set, Objects: catalog.Writes(req.Objects)}
 	if level >= feature.PushOwner && setsPushOwner(&req, old) {
 		cmd.PushOwner = caller
 	}

@@ -8,6 +8,7 @@ import (
 func init() {
 	inspect.Of = func(of api.Broker) inspect.Parts {
 		b := of.(*Broker)
-		return inspect.Parts{Route: b.route, Clock: b.clock, View: b.view, Incarnation: b.identity.Incarnation()}
+		return inspect.Parts{Route: b.route, Clock: b.clock, View: b.view, Incarnation: b.identity.Incarnation(),
+			Access: b.access, Catalog: b.currentCatalog}
 	}
 }

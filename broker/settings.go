@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -228,7 +229,7 @@ func (b *Broker) AlterBroker(ctx context.Context, req api.AlterBrokerRequest) er
 			return api.Errorf(api.CodeInvalidRequest, "%s is fixed when a broker starts: it cannot be altered", key)
 		}
 	}
-	cmd := &metadata.AlterBroker{Broker: req.Broker, Set: req.Set}
+	cmd := &metadata.AlterBroker{Broker: req.Broker, Set: req.Set, Objects: catalog.Writes(req.Objects)}
 	for _, key := range slices.Sorted(maps.Keys(s.SetAt(req.Broker))) {
 		if _, kept := req.Set[key]; slices.Contains(req.Unset, key) || req.Replace && !kept {
 			cmd.Unset = append(cmd.Unset, key)

@@ -211,6 +211,8 @@ type CreateTopicRequest struct {
 	// CodeInvalidReplicaAssignment.
 	Assignment   [][]BrokerID
 	ValidateOnly bool
+	// Objects are created atomically with the topic.
+	Objects []ObjectWrite
 }
 
 // DeleteTopicRequest names a topic to delete.
@@ -226,6 +228,8 @@ type AlterTopicRequest struct {
 	Set          map[string]string
 	Unset        []string
 	ValidateOnly bool
+	// Objects are writes to the topic's catalog objects.
+	Objects []ObjectWrite
 }
 
 // CreatePartitionsRequest lets a topic grow to a number of partitions.

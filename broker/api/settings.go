@@ -32,6 +32,8 @@ type AlterBrokerRequest struct {
 	// Replace unsets everything that Set does not name.
 	Replace      bool
 	ValidateOnly bool
+	// Objects are writes to the cluster's catalog objects.
+	Objects []ObjectWrite
 }
 
 // AlterGroupRequest sets and unsets settings of a consumer group. Its fields are as in AlterBrokerRequest.
@@ -51,6 +53,8 @@ type AlterGroupRequest struct {
 	// OwnPush makes the caller the owner of a push subscription even if Replace is set and PushEndpoint keeps its value.
 	// Any other request that sets PushEndpoint does so anyway.
 	OwnPush bool
+	// Objects are writes to the group's catalog objects, which exist only while the group has settings.
+	Objects []ObjectWrite
 }
 
 // ConfigSource says where the value of a setting comes from. Later ones go before earlier ones.

@@ -9,27 +9,28 @@ import (
 )
 
 // change is one command at work on a State: it copies what it changes, once, and leaves the rest shared with the old
-// State. A command checks everything before it changes anything, so that an error leaves no trace.
+// State. The change is discarded if the command fails, so that an error leaves no trace.
 type change struct {
 	old     *State
 	s       *State // a shallow copy of old
+	index   uint64 // of the command
 	dirty   bool
 	brokers bool // s.Brokers is a copy
 	topics  bool // s.Topics is a copy
 	fresh   map[*Topic]bool
 }
 
-func newChange(old *State) *change {
+func newChange(old *State, index uint64) *change {
 	s := *old
-	return &change{old: old, s: &s}
+	return &change{old: old, s: &s, index: index}
 }
 
 // done returns the State after the command, stamped with the command's index if anything changed.
-func (c *change) done(index uint64) *State {
+func (c *change) done() *State {
 	if !c.dirty {
 		return c.old
 	}
-	c.s.Version = index
+	c.s.Version = c.index
 	return c.s
 }
 
@@ -276,10 +277,10 @@ func Apply(s *State, index uint64, c Command) (*State, Result, error) {
 	if err := c.check(s); err != nil {
 		return s, Result{}, err
 	}
-	ch := newChange(s)
+	ch := newChange(s, index)
 	res, err := c.apply(ch)
 	if err != nil {
 		return s, Result{}, err
 	}
-	return ch.done(index), res, nil
+	return ch.done(), res, nil
 }

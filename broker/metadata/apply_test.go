@@ -378,7 +378,7 @@ func TestUnsupportedLevelHalts(t *testing.T) {
 
 func BenchmarkReport(b *testing.B) {
 	f := newFSM()
-	ch := newChange(f.state.Load())
+	ch := newChange(f.state.Load(), 1)
 	_, _ = (&RegisterBroker{Broker: Broker{ID: 0, Incarnation: "i"}}).apply(ch)
 	for i := range 200 {
 		a := make([][]api.BrokerID, 50)
@@ -389,12 +389,12 @@ func BenchmarkReport(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	s := ch.done(1)
+	s := ch.done()
 	b.ResetTimer()
 	for i := range b.N {
-		ch := newChange(s)
+		ch := newChange(s, uint64(i+2))
 		p := s.Topics["t7"].Partitions[3]
 		_, _ = (&Report{[]PartitionReport{{TP: p.TP(), Group: p.Group, Leader: 0, Epoch: int32(i + 1)}}}).apply(ch)
-		s = ch.done(uint64(i + 2))
+		s = ch.done()
 	}
 }

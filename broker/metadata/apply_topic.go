@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 )
 
 func (c *CreateTopic) apply(ch *change) (Result, error) {
@@ -26,7 +27,7 @@ func (c *CreateTopic) apply(ch *change) (Result, error) {
 	ch.s.names = cloneMap(ch.s.names)
 	ch.s.names[t.ID] = t.Name
 	ch.addPartitions(t, c.Assignment, c.ByHand)
-	return Result{}, nil
+	return Result{}, ch.writeObjects(catalog.Topic(c.Name), t.Settings, c.Objects)
 }
 
 // checkAssignment checks the brokers of partitions to be added to the have that are there.
@@ -93,7 +94,7 @@ func (c *AlterTopic) apply(ch *change) (Result, error) {
 	if !maps.Equal(next, t.Settings) {
 		ch.ownTopic(c.Name).Settings = next
 	}
-	return Result{}, nil
+	return Result{}, ch.writeObjects(catalog.Topic(c.Name), next, c.Objects)
 }
 
 func (c *GrowTopic) apply(ch *change) (Result, error) {
@@ -127,6 +128,7 @@ func (c *DeleteTopic) apply(ch *change) (Result, error) {
 	delete(ch.s.Topics, c.Name)
 	ch.s.names = cloneMap(ch.s.names)
 	delete(ch.s.names, t.ID)
+	ch.s.Catalog = ch.s.Catalog.Without(catalog.Topic(c.Name))
 	return Result{}, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 )
 
 // Settings of brokers that can be changed at run time. Most are defaults of topic settings: what a topic does not set
@@ -287,11 +288,16 @@ type AlterBroker struct {
 	Broker api.BrokerID      `json:"broker"`
 	Set    map[string]string `json:"set,omitempty"`
 	Unset  []string          `json:"unset,omitempty"`
+	// Objects needs feature.Catalog.
+	Objects []catalog.Write `json:"objects,omitempty"`
 }
 
 func (*AlterBroker) kind() string { return "alter-broker" }
 
 func (c *AlterBroker) check(s *State) error {
+	if err := catalog.Check(s.Level, catalog.ClusterScope, c.Objects); err != nil {
+		return err
+	}
 	if err := ValidateBrokerSettings(c.Set); err != nil {
 		return err
 	}
@@ -317,7 +323,7 @@ func (c *AlterBroker) apply(ch *change) (Result, error) {
 	if !maps.Equal(next, old) {
 		ch.setBrokerSettings(c.Broker, next)
 	}
-	return Result{}, nil
+	return Result{}, ch.writeObjects(catalog.Cluster(), nil, c.Objects)
 }
 
 func (ch *change) setBrokerSettings(id api.BrokerID, set map[string]string) {

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 )
 
 // Limits of what this release proposes.
@@ -49,6 +50,9 @@ func (c *AllocateProducerIDs) check(*State) error {
 }
 
 func (c *CreateTopic) check(s *State) error {
+	if err := catalog.Check(s.Level, catalog.TopicScope, c.Objects); err != nil {
+		return err
+	}
 	if err := ValidateTopicName(c.Name); err != nil {
 		return err
 	}
@@ -81,6 +85,9 @@ func checkCount(s *State, topic string, have, more int) error {
 }
 
 func (c *AlterTopic) check(s *State) error {
+	if err := catalog.Check(s.Level, catalog.TopicScope, c.Objects); err != nil {
+		return err
+	}
 	if err := ValidateSettings(c.Set); err != nil {
 		return err
 	}

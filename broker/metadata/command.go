@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -101,6 +102,8 @@ type CreateTopic struct {
 	Assignment [][]api.BrokerID `json:"assignment"`
 	// ByHand: an operator chose the brokers.
 	ByHand bool `json:"by_hand,omitempty"`
+	// Objects needs feature.Catalog.
+	Objects []catalog.Write `json:"objects,omitempty"`
 }
 
 // AlterTopic sets and unsets settings. CodeUnknownTopicOrPartition, CodeInvalidConfig.
@@ -109,6 +112,8 @@ type AlterTopic struct {
 	Set   map[string]string `json:"set,omitempty"`
 	Unset []string          `json:"unset,omitempty"`
 	If    Fingerprint       `json:"if,omitempty"`
+	// Objects needs feature.Catalog.
+	Objects []catalog.Write `json:"objects,omitempty"`
 }
 
 // GrowTopic adds partitions. From is the number of partitions that the proposer saw: CodeInvalidPartitions if it

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -126,12 +127,12 @@ func (f *fsm) run(cmd Command, index uint64) outcome {
 	if old.Legacy() {
 		cmd = withLegacyRules(cmd)
 	}
-	ch := newChange(old)
+	ch := newChange(old, index)
 	res, err := cmd.apply(ch)
 	if err != nil {
 		return failure(err)
 	}
-	next := ch.done(index)
+	next := ch.done()
 	if err := f.levels.Check(next.Level); err != nil {
 		return f.halt(err)
 	}
@@ -163,6 +164,8 @@ type snapshot struct {
 	Index         uint64    `json:"index"`
 	State         *State    `json:"state"`
 	Requests      []applied `json:"requests"` // oldest first
+	// Catalog is set only in the stored form; see withCatalog.
+	Catalog []catalog.Object `json:"catalog,omitempty"`
 }
 
 // Snapshot implements raft.FSM. It only takes pointers; Persist does the work while commands go on.
@@ -179,7 +182,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Persist implements raft.FSMSnapshot.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	if err := json.NewEncoder(sink).Encode(s); err != nil {
+	if err := json.NewEncoder(sink).Encode(s.withCatalog()); err != nil {
 		return errors.Join(fmt.Errorf("metadata: write snapshot: %w", err), sink.Cancel())
 	}
 	return sink.Close()
@@ -205,6 +208,9 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return fmt.Errorf("%w: snapshot version %d, this release knows %d", ErrNewerFormat, s.FormatVersion, snapshotVersion)
 	}
 	if err := s.check(); err != nil {
+		return err
+	}
+	if err := s.restoreCatalog(); err != nil {
 		return err
 	}
 	f.requests, f.ring = map[string]outcome{}, nil

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 )
 
 // Settings of consumer groups in Kafka's newer protocol, and of share groups. What a group does not set, it inherits
@@ -138,11 +139,16 @@ type AlterGroup struct {
 	If    Fingerprint       `json:"if,omitempty"`
 	// PushOwner, unless it is nil, becomes the owner if the group has a push endpoint. It needs feature.PushOwner.
 	PushOwner *PushOwner `json:"push_owner,omitempty"`
+	// Objects needs feature.Catalog.
+	Objects []catalog.Write `json:"objects,omitempty"`
 }
 
 func (*AlterGroup) kind() string { return "alter-group" }
 
-func (c *AlterGroup) check(*State) error {
+func (c *AlterGroup) check(s *State) error {
+	if err := catalog.Check(s.Level, catalog.GroupScope, c.Objects); err != nil {
+		return err
+	}
 	for _, key := range slices.Sorted(maps.Keys(c.Set)) {
 		def, err := findGroupSetting(key)
 		if err != nil {
@@ -171,6 +177,9 @@ func (c *AlterGroup) apply(ch *change) (Result, error) {
 	if len(old) == 0 && len(next) > 0 && len(ch.s.GroupSettings) >= groupsSetMax {
 		return Result{}, api.Errorf(api.CodePolicyViolation,
 			"%d groups have settings of their own, the most allowed: alter the brokers' defaults instead", groupsSetMax)
+	}
+	if err := ch.writeGroupObjects(c.Group, next, c.Objects); err != nil {
+		return Result{}, err
 	}
 	c.applyPushOwner(ch, old, next)
 	if maps.Equal(next, old) {

@@ -1,16 +1,18 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 )
 
-// Notes are settings whose names begin with one of notePrefixes. Most mean nothing to the brokers.
-// The controller keeps them with the topic, as it keeps all settings.
+// Notes are settings whose names begin with one of notePrefixes: tags, and the settings that present catalog
+// objects.
 
 const (
 	noteDoc = "Annotation for clients and tools. Brokers store it without interpreting it."
@@ -22,16 +24,11 @@ const (
 
 // notePrefixes are what the keys of notes begin with. groupNotePrefixes are for those of groups.
 var (
-	notePrefixes      = []string{api.TagPrefix, api.SQSPrefix}
-	groupNotePrefixes = []string{api.TagPrefix, api.PubSubPrefix}
+	notePrefixes      = append(catalog.SettingPrefixes(catalog.TopicScope), api.TagPrefix)
+	groupNotePrefixes = append(catalog.SettingPrefixes(catalog.GroupScope), api.TagPrefix)
 )
 
-func docOfNote(key string) string {
-	if key == api.SQSDropAfter {
-		return "MessageRetentionPeriod of SQS: the queue drops older messages, unless queue.expire.ms is set."
-	}
-	return noteDoc
-}
+func docOfNote(key string) string { return cmp.Or(catalog.SettingDoc(key), noteDoc) }
 
 func isNote(key string) bool { return begins(key, notePrefixes) }
 

@@ -1,6 +1,9 @@
 package metadata
 
-import "github.com/flotilla-log/flotilla/broker/api"
+import (
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+)
 
 // PushOwner is the principal that set the endpoint of a push subscription (feature.PushOwner). Owners are stored apart
 // from group settings, so that no settings API can write one.
@@ -24,7 +27,7 @@ func (o PushOwner) Principal() api.Principal {
 // a command that changes the endpoint without naming an owner leaves the subscription without one.
 func (c *AlterGroup) applyPushOwner(ch *change, old, next map[string]string) {
 	before, owned := ch.s.PushOwners[c.Group]
-	switch endpoint := next[api.PushEndpoint]; {
+	switch endpoint := catalog.Endpoint(next); {
 	case endpoint != "" && c.PushOwner != nil:
 		owner := *c.PushOwner
 		owner.Deleted = owner.Registered && ch.s.Users[owner.User] == nil // the deletion overtook this command
@@ -32,7 +35,7 @@ func (c *AlterGroup) applyPushOwner(ch *change, old, next map[string]string) {
 			ch.s.PushOwners, ch.dirty = cloneMap(ch.s.PushOwners), true
 			ch.s.PushOwners[c.Group] = owner
 		}
-	case owned && endpoint != old[api.PushEndpoint]:
+	case owned && endpoint != catalog.Endpoint(old):
 		ch.s.PushOwners, ch.dirty = cloneMap(ch.s.PushOwners), true
 		delete(ch.s.PushOwners, c.Group)
 	}

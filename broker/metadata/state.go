@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -42,6 +43,8 @@ type State struct {
 	GroupSettings map[string]map[string]string `json:"group_settings,omitempty"`
 	// PushOwners are the owners of push subscriptions, by group name.
 	PushOwners map[string]PushOwner `json:"push_owners,omitempty"`
+	// Catalog holds the objects of front ends. Snapshots store it beside the State.
+	Catalog catalog.Catalog `json:"-"`
 
 	Brokers map[api.BrokerID]*Broker `json:"brokers"`
 	// Retired names the data directories (see MemberID) of brokers that were decommissioned and forgotten, the oldest

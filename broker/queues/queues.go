@@ -15,7 +15,6 @@ package queues
 import (
 	"context"
 	"math/rand/v2"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/replicas"
@@ -159,9 +159,8 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	if c.DeadLetter == "" && !q.isShareGroup(topic, group) {
 		out.Deliveries = 0
 	}
-	if at := own[api.SubscriptionSaved]; at != "" {
-		ends, _ := strconv.ParseInt(at, 10, 64) // else it has never ended
-		out.Saved = time.UnixMilli(ends)
+	if own != nil {
+		out.Saved = s.Catalog.Traits(catalog.Group(group)).SavedUntil
 	}
 	if s.Level < feature.QueueFacts {
 		out.KeysOnly, out.Priorities = true, false
@@ -173,10 +172,11 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	}
 	out.NoRules = s.Level < feature.KeyRules
 	out.NoStock, out.NoKeyPages = s.Level < feature.Piggyback, s.Level < feature.KeyPages
-	out.FIFO = group == "" && t.Settings[api.SQSFIFO] == "true"
-	if text := t.Settings[api.SQSDropAfter]; text != "" && group == "" && out.Expire == 0 {
-		if seconds, err := strconv.ParseUint(text, 10, 32); err == nil && seconds > 0 {
-			out.Expire, out.Drop = time.Duration(seconds)*time.Second, true
+	if group == "" {
+		traits := s.Catalog.Traits(catalog.Topic(topic))
+		out.FIFO = traits.FIFO
+		if traits.DropAfter > 0 && out.Expire == 0 {
+			out.Expire, out.Drop = traits.DropAfter, true
 		}
 	}
 	out.Filter, _ = filter.Parse(c.Filter) // it was checked

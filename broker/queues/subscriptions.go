@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -62,14 +63,18 @@ func (q *Queues) subscription(state *metadata.State, name string) (api.Subscript
 // begin has a subscription begin in a partition that was added to its topic later. CodeUnknownGroup: there is no such
 // subscription, or not any more. CodePolicyViolation: it is detached.
 func (q *Queues) begin(ctx context.Context, p partition, ref api.QueueRef) error {
-	s, err := q.DescribeSubscription(ctx, ref.Subscription) // this broker may not have heard of a new one yet
-	if err != nil {
-		return err
+	state := q.route.Metadata.State()
+	if state.GroupSettings[ref.Subscription][api.SubscriptionTopic] == "" { // this broker may not know a new one yet
+		if _, err := q.DescribeSubscription(ctx, ref.Subscription); err != nil {
+			return err
+		}
+		state = q.route.Metadata.State()
 	}
-	if s.Topic != ref.Queue || s.Settings[api.SubscriptionDetached] == api.SubscriptionDeleting {
+	traits := state.Catalog.Traits(catalog.Group(ref.Subscription))
+	if s, _ := q.subscription(state, ref.Subscription); s.Topic != ref.Queue || traits.Deleting {
 		return api.Errorf(api.CodeUnknownGroup, "there is no subscription %q to topic %q", ref.Subscription, ref.Queue)
 	}
-	if s.Settings[api.SubscriptionDetached] != "" {
+	if traits.Detached {
 		return api.Errorf(api.CodePolicyViolation, "subscription %q is detached from its topic", ref.Subscription)
 	}
 	if p.Begun(ref.Subscription) {
@@ -137,6 +142,7 @@ func (q *Queues) named(topic string) []string {
 
 // subscribes says whether a group is a subscription to this one topic.
 func (q *Queues) subscribes(group, topic string) bool {
-	s, ok := q.subscription(q.route.Metadata.State(), group)
-	return ok && s.Topic == topic && s.Settings[api.SubscriptionDetached] == ""
+	state := q.route.Metadata.State()
+	s, ok := q.subscription(state, group)
+	return ok && s.Topic == topic && !state.Catalog.Traits(catalog.Group(group)).Detached
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition/rounds"
@@ -74,7 +75,7 @@ func (ts *Topics) CreateTopic(ctx context.Context, req api.CreateTopicRequest) (
 		return api.TopicDescription{}, ts.route.Error(err, nil)
 	}
 	if req.ValidateOnly {
-		return ts.describePlan(cmd), nil
+		return ts.describePlan(cmd), ts.validateObjects(req.Name, cmd.Objects)
 	}
 	if err := ts.route.Change(ctx, cmd); err != nil {
 		return api.TopicDescription{}, err
@@ -149,6 +150,7 @@ func (ts *Topics) planTopic(
 		Name: req.Name, Internal: internal, Kind: kind, ReplicationFactor: req.ReplicationFactor, Settings: req.Settings,
 		Assignment: assignment,
 		ByHand:     req.Assignment != nil,
+		Objects:    catalog.Writes(req.Objects),
 	}
 	_, _ = rand.Read(cmd.ID[:]) // never fails
 	return cmd, nil
@@ -263,7 +265,22 @@ func (ts *Topics) planSettings(t *metadata.Topic, req api.AlterTopicRequest) (*m
 	if err := checkDeadLetters(ts.route.Metadata.State(), req.Name, next); err != nil {
 		return nil, err
 	}
-	return &metadata.AlterTopic{Name: req.Name, Set: req.Set, Unset: req.Unset, If: ts.asItIs(t)}, nil
+	cmd := &metadata.AlterTopic{Name: req.Name, Set: req.Set, Unset: req.Unset, If: ts.asItIs(t),
+		Objects: catalog.Writes(req.Objects)}
+	if req.ValidateOnly {
+		return cmd, ts.validateObjects(req.Name, cmd.Objects)
+	}
+	return cmd, nil
+}
+
+// validateObjects returns the error that proposing the writes would give.
+func (ts *Topics) validateObjects(topic string, writes []catalog.Write) error {
+	s := ts.route.Metadata.State()
+	if err := catalog.Check(s.Level, catalog.TopicScope, writes); err != nil || len(writes) == 0 {
+		return err
+	}
+	_, err := s.Catalog.Apply(catalog.Topic(topic), s.Version+1, writes)
+	return err
 }
 
 // CreatePartitions implements api.Topics.
@@ -285,7 +302,7 @@ func (ts *Topics) planGrowth(t *metadata.Topic, req api.CreatePartitionsRequest)
 		return nil, api.Errorf(api.CodeInvalidPartitions,
 			"topic %q has %d partitions: the new total must be more than that and at most %d", t.Name, have, maxPartitions)
 	}
-	if t.Settings[api.SQSFIFO] == "true" {
+	if ts.route.Metadata.State().Catalog.Traits(catalog.Topic(t.Name)).FIFO {
 		return nil, api.Errorf(api.CodeInvalidPartitions,
 			"topic %q is an SQS FIFO queue: adding partitions would break ordering and deduplication", t.Name)
 	}

@@ -78,6 +78,9 @@ const (
 	// from that release begins at this level.
 	Migration Level = 9
 
+	// Catalog: commands of the metadata write catalog objects, and snapshots store SQS and Pub/Sub state as such objects.
+	Catalog Level = 9
+
 	// Level 8 is released. New features take level 9 until that is released too.
 )
 

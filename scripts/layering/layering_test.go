@@ -29,6 +29,9 @@ const gate = "broker/internal/readiness"
 // recovery contains panics. All packages of the broker may import it, and it imports nothing.
 const recovery = "broker/internal/panics"
 
+// catalog has the kinds of metadata objects. All packages of the broker may import it, and it imports only the API.
+const catalog = "broker/internal/catalog"
+
 // frontend is the folder of the front ends.
 const frontend = "broker/internal/frontend"
 
@@ -52,6 +55,7 @@ var below = []string{"broker/api/...", "broker/calls", "broker/metadata", "broke
 var rules = []rule{
 	{of: levels},
 	{of: recovery},
+	{of: catalog, may: []string{"broker/api"}},
 	{of: "proto/record/...", may: []string{"proto/record/..."}},
 	{of: "proto/tlsio"},
 	{of: "proto/yamltext"},
@@ -209,7 +213,7 @@ func check(p goPackage) []string {
 	var problems []string
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
-		if ours && to != levels && to != recovery &&
+		if ours && to != levels && to != recovery && to != catalog &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
 		}

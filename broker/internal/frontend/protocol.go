@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 )
 
 // Protocol describes a front end to the broker.
@@ -69,6 +70,8 @@ type Host struct {
 	ShuttingDown func() bool
 	// Unchecked bypasses ACLs and quotas. It is for background work, never for a client's request.
 	Unchecked api.Broker
+	// Catalog reads the objects that protocols keep in the metadata.
+	Catalog catalog.Source
 	// TopicName resolves a topic ID regardless of ACLs.
 	TopicName func(id [16]byte) (name string, ok bool)
 	// Metrics returns a handler for /metrics and /debug/pprof that passes other requests to rest, which may be nil.

@@ -4,6 +4,7 @@ package inspect
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition/wallclock"
 )
@@ -14,6 +15,8 @@ type Parts struct {
 	Clock       *wallclock.Clock
 	View        func() controller.View
 	Incarnation string
+	Access      func(frontEnd string) api.Access
+	Catalog     catalog.Source
 }
 
 // Of returns the parts of a *broker.Broker. Package broker sets it.
