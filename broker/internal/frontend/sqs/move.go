@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -40,19 +41,8 @@ const (
 	moveFailed    = "FAILED"
 )
 
-// moveTask is how clients see a task. Its last field is for the note alone.
-type moveTask struct {
-	TaskHandle                        string `json:",omitempty" xml:",omitempty"`
-	Status                            string
-	SourceArn                         string
-	DestinationArn                    string `json:",omitempty" xml:",omitempty"`
-	MaxNumberOfMessagesPerSecond      int    `json:",omitempty" xml:",omitempty"`
-	ApproximateNumberOfMessagesMoved  int64
-	ApproximateNumberOfMessagesToMove int64
-	FailureReason                     string `json:",omitempty" xml:",omitempty"`
-	StartedTimestamp                  int64  // Unix ms
-	Told                              int64  `json:",omitempty" xml:"-"` // when the task was last heard of, Unix ms
-}
+// moveTask is a task as it is stored, and as clients see it.
+type moveTask = catalog.SQSMoveTask
 
 // lastTask is the latest task of a queue; nil: there was none.
 func (c *call) lastTask(q *api.QueueDescription) *moveTask {
