@@ -153,6 +153,7 @@ func (c *Client) callOneOf(
 	ctx, cancel := c.bounded(ctx)
 	defer cancel()
 	var last error
+	var lastAddr string
 	for attempt := 0; ; attempt++ {
 		for _, addr := range candidates() {
 			err := c.callOne(ctx, op, addr, fn)
@@ -162,7 +163,11 @@ func (c *Client) callOneOf(
 			if err == nil || !retryElsewhere(err) {
 				return err
 			}
-			if last = err; ctx.Err() != nil {
+			// A broker's reason for refusing says more than a failure to reach another broker.
+			if last == nil || addr == lastAddr || CodeOf(last) == CodeUnavailable || CodeOf(err) != CodeUnavailable {
+				last, lastAddr = err, addr
+			}
+			if ctx.Err() != nil {
 				return giveUp(op, ctx, last)
 			}
 		}
