@@ -2,14 +2,13 @@ package grpcapi
 
 import (
 	"context"
-	"sync"
+	"errors"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -26,8 +25,6 @@ const (
 	receiveWait = 30 * time.Second
 	// firstReceive bounds the first messages of a stream, so that its worker begins while the others are being taken.
 	firstReceive = 16
-	// queueCreditMax keeps sums of credit far from overflowing.
-	queueCreditMax = 1 << 20
 )
 
 func fromQueueRef(q *pb.QueueRef) api.QueueRef {
@@ -63,32 +60,20 @@ func (s *queuesService) Send(ctx context.Context, req *pb.SendMessagesRequest) (
 func (s *queuesService) Take(ctx context.Context, req *pb.TakeMessagesRequest) (*pb.ReceiveMessagesResponse, error) {
 	ctx, cancel := joinStop(ctx, s.stopping)
 	defer cancel()
-	resp, err := s.take(ctx, api.ReceiveRequest{
+	resp, err := s.consumer(ctx, &api.ReceiveRequest{
 		QueueRef: fromQueueRef(req.GetQueue()), Max: int(req.GetMaxMessages()), Lock: fromMs(req.GetLockMs()),
 		Wait: min(fromMs(req.GetWaitMs()), maxFetchWait),
-	})
+	}).Pull(ctx)
 	return resp, toStatus(s.orStopping(err))
 }
 
-// take receives messages and counts them in unsent until they are sent. If there is no room, it gives them back to
-// their queue, waits for room, and tries again. The response has to be sent.
-func (s *queuesService) take(ctx context.Context, req api.ReceiveRequest) (*pb.ReceiveMessagesResponse, error) {
-	b := brokerOf(ctx)
-	for {
-		messages, err := b.ReceiveMessages(ctx, req)
-		resp := toMessages(messages)
-		if err != nil || len(messages) == 0 {
-			return resp, err
-		}
-		bytes := int64(proto.Size(resp))
-		if held := s.unsent.Take(ctx, bytes); held != nil {
-			s.unsent.Send(resp, held)
-			return resp, nil
-		}
-		s.giveBack(ctx, b, req.QueueRef, resp)
-		if err := s.unsent.Await(ctx, bytes); err != nil {
-			return nil, err
-		}
+// consumer receives for the caller, with the current value of req.
+func (s *queuesService) consumer(
+	ctx context.Context, req *api.ReceiveRequest,
+) delivery.Consumer[*pb.ReceiveMessagesResponse] {
+	return delivery.Consumer[*pb.ReceiveMessagesResponse]{
+		Broker: brokerOf(ctx), Memory: grpcdoor.Responses[*pb.ReceiveMessagesResponse]{Unsent: s.unsent},
+		Request: func() (api.ReceiveRequest, error) { return *req, nil }, Encode: toMessages,
 	}
 }
 
@@ -102,29 +87,7 @@ func (s *queuesService) orStopping(err error) error {
 
 type receiveServer = grpc.BidiStreamingServer[pb.ReceiveMessagesRequest, pb.ReceiveMessagesResponse]
 
-// credit is how many messages the client of a stream still takes.
-type credit struct {
-	mu    sync.Mutex
-	left  int
-	ended bool
-	more  chan struct{}
-}
-
-func (c *credit) add(n int, ended bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.left, c.ended = min(c.left+n, queueCreditMax), c.ended || ended
-	select {
-	case c.more <- struct{}{}:
-	default:
-	}
-}
-
-func (c *credit) get() (left int, ended bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.left, c.ended
-}
+var errReceiverClosed = errors.New("the client has closed its side of the stream")
 
 // Receive takes messages on the handler's goroutine. Another one reads the client's requests, and interrupts the wait
 // for messages when the client wants no more.
@@ -138,79 +101,30 @@ func (s *queuesService) Receive(stream receiveServer) error {
 	}
 	ctx, cancel := joinStop(stream.Context(), s.stopping)
 	defer cancel()
-	c := &credit{more: make(chan struct{}, 1)}
-	c.add(int(max(first.GetCredit(), 0)), false)
+	ctx, drain := context.WithCancelCause(ctx)
+	defer drain(nil)
+	credit := delivery.NewGrants()
+	credit.Grant(int(first.GetCredit()))
 	go func() {
 		for {
 			req, err := stream.Recv()
 			if err != nil {
-				c.add(0, true)
-				cancel()
+				drain(errReceiverClosed)
 				return
 			}
-			c.add(int(max(req.GetCredit(), 0)), false)
+			credit.Grant(int(req.GetCredit()))
 		}
 	}()
-	return toStatus(s.orStopping(s.receive(ctx, stream, first, c)))
-}
-
-func (s *queuesService) receive(
-	ctx context.Context, stream receiveServer, first *pb.ReceiveMessagesRequest, c *credit,
-) error {
-	b := brokerOf(stream.Context())
 	req := api.ReceiveRequest{QueueRef: fromQueueRef(first.GetQueue()), Lock: fromMs(first.GetLockMs()), Wait: receiveWait,
-		OneOfKey: true}
-	for most := firstReceive; ; {
-		left, ended := c.get()
-		if ended {
-			return nil
-		}
-		if left == 0 {
-			select {
-			case <-c.more:
-				continue
-			case <-ctx.Done():
-				if _, ended := c.get(); ended {
-					return nil
-				}
-				return ctx.Err()
-			}
-		}
-		if !frontend.Pause(ctx, b.Throttled(api.UsesFetch)) {
-			return nil // the client is gone or wants no more, or the broker stops
-		}
-		req.Max = min(left, most)
-		resp, err := s.take(ctx, req)
-		n := len(resp.GetMessages())
-		if _, ended := c.get(); ended && n == 0 {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if n == 0 {
-			continue
-		}
-		most = api.MaxReceive
-		c.add(-n, false)
-		if err := stream.Send(resp); err != nil {
-			s.giveBack(ctx, b, req.QueueRef, resp)
-			return err
-		}
+		Max: firstReceive, OneOfKey: true}
+	err = s.consumer(ctx, &req).Push(ctx, credit, func(resp *pb.ReceiveMessagesResponse) error {
+		req.Max = api.MaxReceive
+		return stream.Send(resp)
+	})
+	if errors.Is(context.Cause(ctx), errReceiverClosed) {
+		return nil
 	}
-}
-
-// giveBack returns messages that could not be sent to their queue, so that other workers get them.
-func (s *queuesService) giveBack(
-	ctx context.Context, b api.Broker, q api.QueueRef, resp *pb.ReceiveMessagesResponse,
-) {
-	list := make([]api.Settlement, len(resp.GetMessages()))
-	for i, m := range resp.GetMessages() {
-		list[i] = api.Settlement{Token: m.GetToken(), Verb: api.SettleReturn}
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
-	defer cancel()
-	_, _ = b.SettleMessages(ctx, q, list) // if this fails, other workers get them when their locks end
+	return toStatus(s.orStopping(err))
 }
 
 func toMessages(list []api.Delivery) *pb.ReceiveMessagesResponse {

@@ -1,11 +1,12 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
-	"maps"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
 )
 
 // Share sessions (KIP-932): what a member of a share group reads from this broker, and which records it has from there.
@@ -36,8 +37,8 @@ type shareSession struct {
 	group string
 	epoch int32 // of the next request
 	lock  time.Duration
-	parts map[sharePart]struct{}                      // to read from
-	held  map[api.TopicPartition]map[int64]heldRecord // by offset: what the member has
+	parts map[sharePart]struct{}                         // to read from
+	held  map[api.TopicPartition]*delivery.Window[int64] // by offset: what the member has
 }
 
 // shareSession finds the session that a request is about, and says which error the request gets if there is none. Only
@@ -64,7 +65,7 @@ func (c *conn) shareSession(key shareMember, epoch int32) (*shareSession, int16)
 		return nil, errShareSessionLimit
 	case epoch == shareEpochNew && s == nil:
 		s = &shareSession{group: key.group, parts: map[sharePart]struct{}{},
-			held: map[api.TopicPartition]map[int64]heldRecord{}}
+			held: map[api.TopicPartition]*delivery.Window[int64]{}}
 		if c.shares == nil {
 			c.shares = map[shareMember]*shareSession{}
 		}
@@ -83,27 +84,20 @@ func (c *conn) shareSession(key shareMember, epoch int32) (*shareSession, int16)
 	return s, errNone
 }
 
-// heldRecord is a record that a member has until its lock ends.
-type heldRecord struct {
-	token api.MessageToken
-	until time.Time
-}
-
 // heldMany is how many records of a partition a member may have before those are forgotten whose locks have ended.
 const heldMany = 10 * api.MaxReceive
 
 func (s *shareSession) hold(p api.SharedPartition) {
-	held := s.held[p.TopicPartition]
-	if held == nil {
-		held = make(map[int64]heldRecord, len(p.Messages))
-		s.held[p.TopicPartition] = held
+	if s.held[p.TopicPartition] == nil {
+		s.held[p.TopicPartition] = delivery.NewWindow(delivery.WindowOptions[int64]{
+			Key: func(d *api.Delivery) int64 { return int64(d.Offset) }, KeepExpired: heldMany,
+		})
 	}
-	if len(held) > heldMany {
-		maps.DeleteFunc(held, func(_ int64, r heldRecord) bool { return time.Since(r.until) > 0 })
-	}
-	for i := range p.Messages {
-		held[int64(p.Messages[i].Offset)] = heldRecord{p.Messages[i].Token, p.Messages[i].Until}
-	}
+	s.held[p.TopicPartition].Spend(p.Messages)
+}
+
+func (s *shareSession) queue(tp api.TopicPartition) api.QueueRef {
+	return api.QueueRef{Queue: tp.Topic, Subscription: s.group}
 }
 
 // shareAck is what a member says about the records from first to last: one verb for all, or one for each.
@@ -119,7 +113,6 @@ type shareAcks struct {
 	said    []shareAck
 	list    []api.Settlement
 	offsets []int64 // of list
-	errs    []error // the same
 	err     error
 }
 
@@ -131,6 +124,10 @@ var shareVerbs = []api.SettleVerb{api.SettleAccept, api.SettleAccept, api.Settle
 // does not have one of the records.
 func (s *shareSession) prepare(w *shareAcks) error {
 	held, tp := s.held[w.tp], w.tp
+	acquired := 0
+	if held != nil {
+		acquired = held.Len()
+	}
 	for _, a := range w.said {
 		n := a.last - a.first + 1
 		if a.first < 0 || n < 1 || len(a.verbs) != 1 && int64(len(a.verbs)) != n {
@@ -146,12 +143,15 @@ func (s *shareSession) prepare(w *shareAcks) error {
 				return api.Errorf(api.CodeInvalidRequest, "%s/%d: there is no acknowledgement of type %d", tp.Topic, tp.Partition,
 					verb)
 			}
-			record, ok := held[a.first+i]
-			if !ok || len(w.list) == len(held) {
+			var token api.MessageToken
+			if len(w.list) < acquired {
+				token = held.Token(a.first + i)
+			}
+			if token == nil {
 				return api.Errorf(api.CodeLockLost, "%s/%d: the member has not acquired the record at offset %d", tp.Topic,
 					tp.Partition, a.first+i)
 			}
-			w.list = append(w.list, api.Settlement{Token: record.token, Verb: shareVerbs[verb], Lock: s.lock, Reason: "rejected",
+			w.list = append(w.list, api.Settlement{Token: token, Verb: shareVerbs[verb], Lock: s.lock, Reason: "rejected",
 				Strict: true})
 			w.offsets = append(w.offsets, a.first+i)
 		}
@@ -167,38 +167,16 @@ func (s *shareSession) settle(ctx context.Context, b api.Broker, work []*shareAc
 	}
 	each(len(work), func(i int) {
 		if w := work[i]; w.err == nil && len(w.list) > 0 {
-			w.errs, w.err = b.SettleMessages(ctx, api.QueueRef{Queue: w.tp.Topic, Subscription: s.group}, w.list)
+			outcomes, err := s.held[w.tp].Settle(ctx, b, s.queue(w.tp), w.offsets, w.list)
+			w.err = cmp.Or(err, cmp.Or(outcomes...))
 		}
 	})
-	for _, w := range work {
-		if w.err != nil {
-			continue
-		}
-		for i, offset := range w.offsets {
-			switch err := w.errs[i]; {
-			case err == nil && w.list[i].Verb == api.SettleExtend:
-				s.held[w.tp][offset] = heldRecord{w.list[i].Token, time.Now().Add(s.lock)}
-			case err == nil || !api.CodeOf(err).Retriable():
-				delete(s.held[w.tp], offset)
-			}
-			if w.err == nil {
-				w.err = w.errs[i]
-			}
-		}
-	}
 }
 
 // release lets others have what the member has.
 func (s *shareSession) release(ctx context.Context, b api.Broker) {
 	for tp, held := range s.held {
-		list := make([]api.Settlement, 0, len(held))
-		for _, record := range held {
-			list = append(list, api.Settlement{Token: record.token, Verb: api.SettleRelease, Strict: true})
-		}
-		if len(list) > 0 {
-			// else the locks end by themselves
-			_, _ = b.SettleMessages(ctx, api.QueueRef{Queue: tp.Topic, Subscription: s.group}, list)
-		}
+		delivery.Requeue(ctx, b, s.queue(tp), held.Close())
 	}
 	clear(s.held)
 }

@@ -5,7 +5,7 @@
 //	topics.go, publish.go   the Publisher service, and what a message is in the log
 //	subscriptions.go        what a subscription is here
 //	pull.go                 messages by single calls, and what clients say of them
-//	stream.go, held.go      messages by a stream, with flow control
+//	stream.go               messages by a stream, with flow control
 //	push.go                 messages to endpoints by HTTP
 //	seek.go                 going back to a time or a snapshot
 //

@@ -2,14 +2,12 @@ package pubsub
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
@@ -19,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -167,25 +166,6 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// TestHeldForgets: a client that wants any number of messages, and acknowledges them elsewhere or never, costs no more
-// memory the longer its stream lasts.
-func TestHeldForgets(t *testing.T) {
-	h, w := newHeld(), newWindow(0, 0)
-	most := 0
-	for i := range 20_000 {
-		token := binary.BigEndian.AppendUint64(make(api.MessageToken, 8), uint64(i))
-		h.add(w, "s", []api.Delivery{{Token: token, Until: time.Unix(0, 0)}})
-		most = max(most, len(h.by), len(w.messages))
-	}
-	if most > 2*api.MaxReceive {
-		t.Errorf("%d messages are remembered whose locks have ended", most)
-	}
-	h.close(w)
-	if len(h.by) > 0 {
-		t.Errorf("%d are remembered after the stream", len(h.by))
-	}
-}
-
 // oneTopic has the topic "orders" and nothing else.
 type oneTopic struct{ api.Broker }
 
@@ -270,7 +250,7 @@ func TestGiveBack(t *testing.T) {
 		b := &settling{set: c.set}
 		p := &pullStream{s: &subscriber{running: t.Context()}, b: b, stream: endedStream{},
 			name: "projects/p/subscriptions/billing"}
-		if p.giveBack(make([]api.MessageToken, 1)); !slices.Equal(b.verbs, c.want) {
+		if p.giveBack(make([]delivery.Unsettled, 1)); !slices.Equal(b.verbs, c.want) {
 			t.Errorf("with %v: %v, not %v", c.set, b.verbs, c.want)
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 )
 
@@ -94,38 +94,20 @@ func (s *subscriber) Pull(ctx context.Context, req *pb.PullRequest) (*pb.PullRes
 	if req.GetReturnImmediately() {
 		wait = 0
 	}
-	for {
-		got, err := b.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: src.QueueRef, MaxBytes: pullBytes, Wait: wait,
-			Max: min(int(req.GetMaxMessages()), api.MaxReceive), Lock: src.lock, Subscribed: true})
-		if s.running.Err() != nil && len(got) == 0 {
-			return nil, errStopping
-		}
-		resp := &pb.PullResponse{ReceivedMessages: src.toReceived(got)}
-		if err != nil || len(got) == 0 {
-			return resp, err
-		}
-		if ok, err := s.count(ctx, b, &src, resp, got); ok || err != nil {
-			return resp, err
-		}
+	resp, err := delivery.Consumer[*pb.PullResponse]{
+		Broker: b, Memory: grpcdoor.Responses[*pb.PullResponse]{Unsent: s.unsent},
+		Request: func() (api.ReceiveRequest, error) {
+			return api.ReceiveRequest{QueueRef: src.QueueRef, MaxBytes: pullBytes, Wait: wait,
+				Max: min(int(req.GetMaxMessages()), api.MaxReceive), Lock: src.lock, Subscribed: true}, nil
+		},
+		Encode: func(got []api.Delivery) *pb.PullResponse {
+			return &pb.PullResponse{ReceivedMessages: src.toReceived(got)}
+		},
+	}.Pull(ctx)
+	if s.running.Err() != nil && len(resp.GetReceivedMessages()) == 0 {
+		return nil, errStopping
 	}
-}
-
-// count counts a response in unsent until it is sent, which has to be next. If there is no room, it gives the messages
-// back to their subscription, waits for room, and returns false.
-func (s *subscriber) count(
-	ctx context.Context, b api.Broker, src *source, resp proto.Message, got []api.Delivery,
-) (bool, error) {
-	n := int64(proto.Size(resp))
-	if h := s.unsent.Take(ctx, n); h != nil {
-		s.unsent.Send(resp, h)
-		return true, nil
-	}
-	list := make([]api.Settlement, len(got))
-	for i := range got {
-		list[i] = api.Settlement{Token: got[i].Token, Verb: api.SettleReturn}
-	}
-	_, _ = b.SettleMessages(ctx, src.QueueRef, list) // else their locks end by themselves
-	return false, s.unsent.Await(ctx, n)
+	return resp, err
 }
 
 func (s *subscriber) Acknowledge(ctx context.Context, req *pb.AcknowledgeRequest) (*emptypb.Empty, error) {
@@ -193,13 +175,13 @@ func (s *subscriber) settle(ctx context.Context, b api.Broker, src *source, ids 
 			switch {
 			case api.CodeOf(err) == api.CodeLockLost && err != nil:
 				failed[part[i]] = ackLost
-				s.held.settled(src.Subscription, part[i], accept)
+				s.held.Settled(ackKey{src.Subscription, part[i]}, delivery.Lost)
 				continue
 			case err != nil:
 				failed[part[i]], worst = ackAgain, err
 				continue
 			}
-			s.held.settled(src.Subscription, part[i], v)
+			s.held.Settled(ackKey{src.Subscription, part[i]}, v)
 		}
 	}
 	if src.exactlyOnce && len(failed) > 0 {

@@ -4,19 +4,27 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
 	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
-	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // streamWait is how long a stream waits for messages before it looks again whether its subscription is as it was.
 const streamWait = 10 * time.Second
+
+// ackKey names a message that was sent on a stream.
+type ackKey struct{ subscription, ackID string }
+
+// held finds the stream of a message, because most clients acknowledge by separate calls.
+type held = delivery.Index[ackKey]
+
+func newHeld() *held { return delivery.NewIndex[ackKey]() }
 
 // pullStream is one StreamingPull. One goroutine sends messages, and another one reads what the client says.
 type pullStream struct {
@@ -24,8 +32,8 @@ type pullStream struct {
 	b      api.Broker
 	stream pb.Subscriber_StreamingPullServer
 	name   string // the subscription, as the client has it
-	window *window
-	pings  bool // the client wants answers to empty requests
+	src    source // as of the last receive; only the sending goroutine uses it
+	pings  bool   // the client wants answers to empty requests
 
 	sending sync.Mutex // for stream.Send
 
@@ -40,8 +48,7 @@ func (s *subscriber) StreamingPull(stream pb.Subscriber_StreamingPullServer) err
 	}
 	p := &pullStream{
 		s: s, b: grpcdoor.BrokerOf(stream.Context()), stream: stream, name: first.GetSubscription(),
-		window: newWindow(first.GetMaxOutstandingMessages(), first.GetMaxOutstandingBytes()),
-		pings:  first.GetProtocolVersion() >= 1,
+		pings: first.GetProtocolVersion() >= 1,
 	}
 	if err := p.setLock(first.GetStreamAckDeadlineSeconds()); err != nil {
 		return err
@@ -55,8 +62,18 @@ func (s *subscriber) StreamingPull(stream pb.Subscriber_StreamingPullServer) err
 			cancel(err)
 		}
 	})
-	panics.Cleanup(func() { err = p.send(ctx) }, func() { s.held.close(p.window) })
-	if unheard := s.held.close(p.window); len(unheard) > 0 {
+	window := delivery.NewWindow(delivery.WindowOptions[ackKey]{
+		Key: func(d *api.Delivery) ackKey { return ackKey{p.src.Subscription, toAckID(d.Token)} }, Index: s.held,
+		MaxMessages: int(first.GetMaxOutstandingMessages()), MaxBytes: int(first.GetMaxOutstandingBytes()),
+	})
+	defer window.Close() // after a panic
+	err = delivery.Consumer[*pb.StreamingPullResponse]{
+		Broker: p.b, Memory: grpcdoor.Responses[*pb.StreamingPullResponse]{Unsent: s.unsent},
+		Request: func() (api.ReceiveRequest, error) { return p.request(ctx) }, Encode: p.encode,
+	}.Push(ctx, window, p.answer)
+	// A message whose deadline was extended has arrived, and the client can still acknowledge it.
+	unheard := slices.DeleteFunc(window.Close(), func(m delivery.Unsettled) bool { return m.Renewed })
+	if len(unheard) > 0 {
 		s.begun(func() { _ = s.recovery.Run(ctx, "StreamingPull end", func() { p.giveBack(unheard) }) })
 	}
 	if cause := context.Cause(ctx); cause != nil {
@@ -195,66 +212,28 @@ func (p *pullStream) answer(resp *pb.StreamingPullResponse) error {
 	return p.stream.Send(resp)
 }
 
-// send sends messages for as long as the client has room for them.
-func (p *pullStream) send(ctx context.Context) error {
-	for ctx.Err() == nil {
-		src, err := findSource(ctx, p.b, p.name)
-		if err != nil {
-			return err
-		}
-		if src.pushed {
-			return errPushed
-		}
-		most, bytes, next := p.s.held.room(p.window, time.Now())
-		if most == 0 {
-			p.awaitRoom(ctx, next)
-			continue
-		}
-		if !frontend.Pause(ctx, p.b.Throttled(api.UsesFetch)) {
-			break
-		}
-		p.mu.Lock()
-		lock := p.lock
-		p.mu.Unlock()
-		got, err := p.b.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: src.QueueRef, Max: most, MaxBytes: bytes,
-			Wait: streamWait, Lock: lock, Subscribed: true})
-		if err != nil {
-			return err
-		}
-		if len(got) == 0 {
-			continue
-		}
-		resp := &pb.StreamingPullResponse{
-			ReceivedMessages:       src.toReceived(got),
-			SubscriptionProperties: src.properties(),
-		}
-		if ok, err := p.s.count(ctx, p.b, &src, resp, got); err != nil {
-			return err
-		} else if !ok {
-			continue
-		}
-		p.s.held.add(p.window, src.Subscription, got)
-		if err := p.answer(resp); err != nil {
-			return err
-		}
+// request looks the subscription up again, and returns the next receive.
+func (p *pullStream) request(ctx context.Context) (req api.ReceiveRequest, err error) {
+	if p.src, err = findSource(ctx, p.b, p.name); err != nil {
+		return req, err
 	}
-	return ctx.Err()
+	if p.src.pushed {
+		return req, errPushed
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return api.ReceiveRequest{QueueRef: p.src.QueueRef, Max: api.MaxReceive, MaxBytes: pullBytes, Wait: streamWait,
+		Lock: p.lock, Subscribed: true}, nil
 }
 
-func (p *pullStream) awaitRoom(ctx context.Context, next time.Time) {
-	timer := time.NewTimer(time.Until(next))
-	defer timer.Stop()
-	select {
-	case <-p.window.freed:
-	case <-timer.C:
-	case <-ctx.Done():
-	}
+func (p *pullStream) encode(got []api.Delivery) *pb.StreamingPullResponse {
+	return &pb.StreamingPullResponse{ReceivedMessages: p.src.toReceived(got), SubscriptionProperties: p.src.properties()}
 }
 
 // giveBack lets others have messages that may not have arrived. But the client may also be at work on them, and have
 // extended their deadlines at another broker. So the delivery counts. And the messages wait for their deadlines where a
 // second delivery does harm: it would break exactly-once delivery or the order, or bring a dead letter nearer.
-func (p *pullStream) giveBack(tokens []api.MessageToken) {
+func (p *pullStream) giveBack(messages []delivery.Unsettled) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(p.stream.Context()), deadlineMin*time.Second)
 	defer cancel()
 	defer context.AfterFunc(p.s.running, cancel)()
@@ -262,9 +241,5 @@ func (p *pullStream) giveBack(tokens []api.MessageToken) {
 	if err != nil || src.exactlyOnce || src.ordered || src.attempts {
 		return
 	}
-	list := make([]api.Settlement, len(tokens))
-	for i, t := range tokens {
-		list[i] = api.Settlement{Token: t, Verb: api.SettleRelease, Strict: true}
-	}
-	_, _ = p.b.SettleMessages(ctx, src.QueueRef, list) // else their locks end by themselves
+	delivery.Requeue(ctx, p.b, src.QueueRef, messages)
 }

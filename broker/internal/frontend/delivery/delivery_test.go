@@ -1,0 +1,207 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const lock = time.Minute
+
+// endless is a queue that always has messages of 10 bytes, and their client. Its response is a number of messages.
+type endless struct {
+	api.Broker
+	throttle  time.Duration
+	noMemory  int // how many reservations fail
+	sendErr   error
+	onReceive func()
+	outcomes  map[byte]error // by offset
+
+	mu         sync.Mutex
+	next, sent int
+	settled    [api.SettleReturn + 1]int
+}
+
+func message(offset, bytes int) api.Delivery {
+	return api.Delivery{Token: api.MessageToken{byte(offset)}, Until: time.Now().Add(lock),
+		Record: record.Record{Offset: record.Offset(offset), Value: make([]byte, bytes)}}
+}
+
+func offsetOf(d *api.Delivery) int { return int(d.Offset) }
+
+func (q *endless) Throttled(api.Usage) time.Duration { return q.throttle }
+func (q *endless) Await(context.Context, int) error  { return nil }
+
+func (q *endless) Reserve(context.Context, int) bool {
+	q.noMemory--
+	return q.noMemory < 0
+}
+
+func (q *endless) ReceiveMessages(_ context.Context, req api.ReceiveRequest) (list []api.Delivery, _ error) {
+	for ; len(list) < req.Max && (req.MaxBytes == 0 || 10*len(list) < req.MaxBytes); q.next++ {
+		list = append(list, message(q.next, 10))
+	}
+	if q.onReceive != nil {
+		q.onReceive()
+	}
+	return list, nil
+}
+
+func (q *endless) SettleMessages(_ context.Context, _ api.QueueRef, list []api.Settlement) (out []error, _ error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, s := range list {
+		q.settled[s.Verb]++
+		out = append(out, q.outcomes[s.Token[0]])
+	}
+	return out, nil
+}
+
+func (q *endless) consumer() Consumer[int] {
+	return Consumer[int]{Broker: q, Memory: q, Encode: func(list []api.Delivery) int { return len(list) },
+		Request: func() (api.ReceiveRequest, error) { return api.ReceiveRequest{Max: 5}, nil }}
+}
+
+func (q *endless) push(ctx context.Context, credit Credit) error {
+	return q.consumer().Push(ctx, credit, func(n int) error {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.sent += n
+		return q.sendErr
+	})
+}
+
+// expect advances the virtual clock, and checks the total of sent messages.
+func (q *endless) expect(t *testing.T, after time.Duration, sent int) {
+	t.Helper()
+	<-time.After(after)
+	synctest.Wait()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.sent != sent {
+		t.Fatalf("%d messages were sent, want %d", q.sent, sent)
+	}
+}
+
+func TestGrantsAndQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, credit := &endless{throttle: time.Second}, NewGrants()
+		go func() { _ = q.push(t.Context(), credit) }()
+		credit.Grant(-3)
+		q.expect(t, time.Hour, 0)
+		credit.Grant(7)
+		q.expect(t, time.Second, 5)
+		q.expect(t, time.Hour, 7)
+		credit.Grant(math.MaxInt)
+		credit.Grant(math.MaxInt)
+		q.expect(t, time.Second, 12)
+	})
+}
+
+func TestWindowCredit(t *testing.T) {
+	for _, opts := range []WindowOptions[int]{{MaxMessages: 3}, {MaxBytes: 25}} {
+		synctest.Test(t, func(t *testing.T) {
+			opts.Key, opts.Index = offsetOf, NewIndex[int]()
+			q := &endless{}
+			go func() { _ = q.push(t.Context(), NewWindow(opts)) }()
+			q.expect(t, 0, 3)
+			opts.Index.Settled(0, api.Settlement{Verb: api.SettleAccept})
+			opts.Index.Settled(0, api.Settlement{Verb: api.SettleAccept})
+			opts.Index.Settled(1, api.Settlement{Verb: api.SettleExtend, Lock: time.Hour})
+			q.expect(t, 0, 4)
+			q.expect(t, lock, 6) // two locks expire
+		})
+	}
+}
+
+func TestKeepLocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := &endless{outcomes: map[byte]error{
+			0: api.Errorf(api.CodeLockLost, "lost"), 1: api.Errorf(api.CodeRequestTimedOut, "retriable")}}
+		w := NewWindow(WindowOptions[int]{Key: offsetOf, MaxMessages: 3})
+		go func() { _ = q.push(t.Context(), w) }()
+		go w.KeepLocked(t.Context(), q, api.QueueRef{}, lock)
+		q.expect(t, lock/2, 4) // message 0 is lost
+		q.expect(t, lock, 5)   // message 1 has expired
+		q.expect(t, time.Hour, 5)
+	})
+}
+
+func TestDrainAndRequeue(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	q, w := &endless{onReceive: cancel}, NewWindow(WindowOptions[int]{Key: offsetOf})
+	if err := q.push(ctx, w); !errors.Is(err, context.Canceled) || q.sent != 5 {
+		t.Fatalf("%d of 5 received messages were sent: %v", q.sent, err)
+	}
+	w.Settled(2, api.Settlement{Verb: api.SettleAccept})
+	Requeue(t.Context(), q, api.QueueRef{}, w.Close())
+	if n := q.settled[api.SettleRelease]; n != 4 {
+		t.Errorf("%d messages were requeued, want 4", n)
+	}
+}
+
+func TestUnsentMessagesAreReturned(t *testing.T) {
+	q, w := &endless{noMemory: 1, sendErr: io.EOF}, NewWindow(WindowOptions[int]{Key: offsetOf})
+	if err := q.push(t.Context(), w); !errors.Is(err, io.EOF) || q.settled[api.SettleReturn] != 10 || w.Len() != 0 {
+		t.Errorf("Push: %v, settled %v, %d in the window", err, q.settled, w.Len())
+	}
+	q = &endless{noMemory: 2}
+	if n, err := q.consumer().Pull(t.Context()); n != 5 || err != nil || q.settled[api.SettleReturn] != 10 {
+		t.Errorf("Pull: %d messages, %v, settled %v", n, err, q.settled)
+	}
+}
+
+// TestAccounting checks that random use of windows without limits keeps them bounded and in agreement with their index.
+func TestAccounting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rng := rand.New(rand.NewPCG(1, 1))
+		opts := WindowOptions[int]{Key: offsetOf, Index: NewIndex[int](), KeepExpired: 10}
+		windows := []*Window[int]{NewWindow(opts), NewWindow(opts)}
+		for step := range 2000 {
+			<-time.After(lock / 10)
+			windows[rng.IntN(2)].Spend([]api.Delivery{message(step+rng.IntN(5), rng.IntN(100))})
+			windows[rng.IntN(2)].Settled(step-rng.IntN(5), api.Settlement{Verb: api.SettleVerb(1 + rng.IntN(5)), Lock: lock})
+			for _, w := range windows {
+				bytes := 0
+				for _, m := range w.messages {
+					bytes += m.bytes
+				}
+				if bytes != w.bytes || w.Len() > 50 {
+					t.Fatalf("step %d: %d messages of %d bytes count as %d bytes", step, w.Len(), bytes, w.bytes)
+				}
+			}
+			if n := windows[0].Len() + windows[1].Len(); n != len(opts.Index.windows) {
+				t.Fatalf("step %d: %d messages, but %d in the index", step, n, len(opts.Index.windows))
+			}
+		}
+	})
+}
+
+// TestIndexForgets: a client that wants any number of messages, and acknowledges them elsewhere or never, costs no more
+// memory the longer its stream lasts.
+func TestIndexForgets(t *testing.T) {
+	h := NewIndex[int]()
+	w := NewWindow(WindowOptions[int]{Key: offsetOf, Index: h})
+	most := 0
+	for i := range 20_000 {
+		w.Spend([]api.Delivery{{Record: record.Record{Offset: record.Offset(i)}, Until: time.Unix(0, 0)}})
+		most = max(most, len(h.windows), len(w.messages))
+	}
+	if most > 2*api.MaxReceive {
+		t.Errorf("%d messages are remembered whose locks have ended", most)
+	}
+	w.Close()
+	if len(h.windows) > 0 {
+		t.Errorf("%d are remembered after the stream", len(h.windows))
+	}
+}
