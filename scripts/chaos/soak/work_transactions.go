@@ -22,7 +22,10 @@ func transactions(ctx context.Context, w *workload) error {
 	if err := w.createTopic(ctx, transfersTopic, transfersPartitions, nil); err != nil {
 		return err
 	}
-	consumer, err := w.kafka(kgo.ConsumeTopics(transfersTopic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	// franz-go takes its leader epoch from the last record that it returns. If it skipped a marker that a later leader
+	// wrote, it would take that marker for a truncation. So the consumer keeps markers.
+	consumer, err := w.kafka(kgo.ConsumeTopics(transfersTopic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.KeepControlRecords())
 	if err != nil {
 		return err
 	}
@@ -31,6 +34,9 @@ func transactions(ctx context.Context, w *workload) error {
 	w.loop(100*time.Millisecond, func(int) error {
 		start := r.rec.Now()
 		for _, rec := range w.poll(ctx, consumer) {
+			if rec.Attrs.IsControl() {
+				continue
+			}
 			if seen[string(rec.Value)] {
 				w.violation("%q was read again at %s", rec.Value, recordID(rec))
 			}
