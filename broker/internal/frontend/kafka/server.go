@@ -49,7 +49,12 @@ func newServer(front *frontend.Server, opts Options) *Server {
 		responses: semaphore.NewWeighted(opts.MaxResponseBytes), conns: map[*conn]struct{}{},
 		sessions: newSessionCache(opts.MaxFetchSessions, opts.MaxFetchSessionBytes),
 	}
-	front.Clients = s.Clients
+	front.Clients = func() (all []frontend.ClientInfo) {
+		for _, c := range s.Clients() {
+			all = append(all, frontend.ClientInfo(c))
+		}
+		return all
+	}
 	front.HandleTCP(s.serveConn)
 	return s
 }
@@ -78,7 +83,7 @@ func (s *Server) Stop(ctx context.Context) { s.front.Stop(ctx) }
 func (s *Server) Connections() int { return s.front.Conns.Len() }
 
 // Client is a connection as operators see it.
-type Client = frontend.ClientInfo
+type Client frontend.ClientInfo
 
 // Clients lists the connections, by address.
 func (s *Server) Clients() []Client {
