@@ -65,6 +65,15 @@ func (a appending) submit(r *partition.Replica, t *partition.Ticket) {
 	r.AppendAsync(a.ctx, partition.AppendRequest{Batch: a.req.Batch, Expected: a.req.Expected, Ticket: t}, a.done)
 }
 
+// once returns an append that reports only its first outcome. The caller of AppendAsync reuses its callback, so a
+// second outcome would complete another append.
+func (a appending) once() appending {
+	var first sync.Once
+	done := a.done
+	a.done = func(res partition.AppendResult, err error) { first.Do(func() { done(res, err) }) }
+	return a
+}
+
 // Append hands a batch to a replica, which h has open; if need be, after its transaction is registered for the
 // partition. done is called once, on another goroutine.
 func (t *Transactions) Append(ctx context.Context, h *replicas.Replica, r *partition.Replica, req api.AppendRequest,
@@ -215,7 +224,7 @@ func (f *firstBatches) release(w *first, r *panics.Reporter) {
 			f.mu.Unlock()
 			return
 		}
-		a := w.batches[0]
+		a := w.batches[0].once() // submit may panic after the replica has taken the batch
 		w.batches = w.batches[1:]
 		f.mu.Unlock()
 		if w.err != nil {
