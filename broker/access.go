@@ -5,37 +5,44 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/acl"
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/secure"
 )
 
-// access is how the callers of a front end reach this broker. Whatever has to know who is calling stands here, once for
-// all front ends.
+// access is how the callers of a front end reach this broker. Every call passes these interceptors, from the top.
 //
-// Without certificates, and while a cluster is being closed, nobody has to say who he is, and so there is nobody to
-// forbid anything.
+// ACLs apply only once TLS is required. Until then, clients need not authenticate.
 func (b *Broker) access(frontEnd string) api.Access {
-	access := func(c api.Caller) api.Broker { return &named{b, c} }
+	var authorizer ops.Interceptor
 	if b.guarded() {
-		access = acl.Guard(access, b.rulesNow, b.audit.Refused)
+		authorizer = acl.Interceptor(b.rulesNow, b.audit.Refused)
 	}
-	return b.tracer.Watch(b.metrics.Observe(b.audit.Watch(b.quotas.Limit(access)), frontEnd))
+	return ops.Chain(api.Open(b),
+		b.tracer.Interceptor(),
+		b.metrics.Interceptor(frontEnd),
+		b.audit.Interceptor(),
+		b.quotas.Interceptor(),
+		authorizer,
+		named{},
+	)
 }
 
-// named tells queues who their workers are.
-type named struct {
-	api.Broker
-	caller api.Caller
+// named passes the caller to the operations that record it: as a queue's worker, or as a push subscription's owner.
+type named struct{}
+
+func (named) Before(c *ops.Call) error {
+	switch c.Op {
+	case ops.ReceiveMessages:
+		c.Arg.(*api.ReceiveRequest).Worker = c.Caller().String()
+	case ops.ReceiveShared:
+		c.Arg.(*api.SharedRequest).Worker = c.Caller().String()
+	case ops.AlterGroup:
+		c.Context = context.WithValue(c.Context, callerKey{}, *c.Caller())
+	}
+	return nil
 }
 
-func (n *named) ReceiveMessages(ctx context.Context, req api.ReceiveRequest) ([]api.Delivery, error) {
-	req.Worker = n.caller.String()
-	return n.Broker.ReceiveMessages(ctx, req)
-}
-
-func (n *named) ReceiveShared(ctx context.Context, req api.SharedRequest) (api.SharedMessages, error) {
-	req.Worker = n.caller.String()
-	return n.Broker.ReceiveShared(ctx, req)
-}
+func (named) After(*ops.Call) {}
 
 // guarded says that callers are kept to what they may do.
 func (b *Broker) guarded() bool { return b.security != nil && b.cfg.TLSMode == secure.Require }

@@ -17,10 +17,6 @@ import (
 // caller, so a front end cannot name another one.
 type callerKey struct{}
 
-func (n *named) AlterGroup(ctx context.Context, req api.AlterGroupRequest) error {
-	return n.Broker.AlterGroup(context.WithValue(ctx, callerKey{}, n.caller), req)
-}
-
 // callerAsPushOwner returns nil if the caller is not authenticated.
 func (b *Broker) callerAsPushOwner(ctx context.Context) *metadata.PushOwner {
 	c, _ := ctx.Value(callerKey{}).(api.Caller)

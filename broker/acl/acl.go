@@ -1,10 +1,12 @@
 // Package acl decides what callers may do, as Kafka's authorizer does (KIP-11, KIP-290, KIP-679), and keeps them to it.
 //
-//	acl.go     entries and filters
-//	rules.go   the decision
-//	host.go    how hosts are compared
-//	guard.go   a decorator around api.Broker that asks for it, for all front ends alike; guardtxn.go: transactions;
-//	           guardwait.go: calls that wait
+//	acl.go        entries and filters
+//	rules.go      the decision
+//	host.go       how hosts are compared
+//	guard.go      the interceptor that asks for the decision, for all front ends alike
+//	authorize.go  the permissions that a call needs
+//	partial.go    calls that are refused in part, or after a wait
+//	filter.go     what is removed from results
 package acl
 
 import (

@@ -304,3 +304,17 @@ func TestPushEndpointIsASetting(t *testing.T) {
 		t.Errorf("the broker's own settings are %v", b.set)
 	}
 }
+
+func (settings) PurgeQueue(context.Context, api.QueueRef) error { return nil }
+
+// Purging a subscription needs no permission to delete from the topic, so the audit log must not show a refusal.
+func TestAllowedPurgeReportsNoRefusal(t *testing.T) {
+	rules := rulesOf(t, "allow User:ada * read topic orders", "allow User:ada * delete group billing")
+	refused := func(_ api.Caller, op api.Operation, _ api.ResourceType, name string) {
+		t.Errorf("refused: %s %s", op, name)
+	}
+	g := Guard(api.Open(settings{}), func() *Rules { return rules }, refused)(api.Caller{Principal: ada, Host: "h"})
+	if err := g.PurgeQueue(t.Context(), api.QueueRef{Queue: "orders", Subscription: "billing"}); err != nil {
+		t.Error(err)
+	}
+}

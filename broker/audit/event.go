@@ -4,7 +4,7 @@
 //	event.go    a line
 //	log.go      from events to lines: what is folded, what is lost when there is too much
 //	file.go     the file
-//	changes.go  a decorator around api.Broker that tells of administrative changes
+//	changes.go  the interceptor that logs administrative changes
 //	logins.go   decorators that tell of logins, by password and by certificate
 //
 // Nothing secret is in it, and no request waits for it for longer than changeWait.

@@ -149,7 +149,8 @@ func BenchmarkAppend(b *testing.B) {
 // TestObservedNamesAllMethods: with an embedded interface, a method that is new in api.Broker would not be counted, and
 // nobody would notice.
 func TestObservedNamesAllMethods(t *testing.T) {
-	for f := range reflect.TypeFor[observed]().Fields() {
+	b := New("test").Observe(api.Open(nil), ListenerKafka)(api.Caller{})
+	for f := range reflect.TypeOf(b).Elem().Fields() {
 		if f.Anonymous {
 			t.Errorf("observed embeds %v", f.Type)
 		}

@@ -1,10 +1,10 @@
 package quota
 
 import (
-	"context"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -31,26 +31,85 @@ func New(rules func() *Rules, exceeded func(limit string)) *Quotas {
 }
 
 // Limit counts what callers use of a broker.
-func (q *Quotas) Limit(access api.Access) api.Access {
-	return func(c api.Caller) api.Broker {
-		if c.Principal == (api.Principal{}) { // not logged in yet: it could use up what others may use, by their client ID
-			return access(c)
-		}
-		return &limited{Broker: access(c), q: q, user: c.Principal.Name, client: c.ClientID}
-	}
-}
+func (q *Quotas) Limit(access api.Access) api.Access { return ops.Chain(access, q.Interceptor()) }
 
-// limited is a broker that counts the bytes and the changes of one caller. Its other methods use nothing but time,
-// which front ends count with Busy. Without a quota for the caller, counting costs a look into a map, and neither a
-// lock nor an allocation.
+// Interceptor is Limit as one link of the broker's chain.
+func (q *Quotas) Interceptor() ops.Interceptor { return limiter{q} }
+
+type limiter struct{ q *Quotas }
+
+// limited counts for one caller. Without a quota for the caller, counting costs a map lookup, and neither a lock nor an
+// allocation.
 type limited struct {
-	api.Broker
 	q            *Quotas
 	user, client string
 }
 
+// of returns false for a caller that has not logged in. It could use up the quota of others, by their client ID.
+func (i limiter) of(c *ops.Call) (limited, bool) {
+	who := c.Caller()
+	return limited{i.q, who.Principal.Name, who.ClientID}, who.Principal != api.Principal{}
+}
+
+func (i limiter) Before(c *ops.Call) (err error) {
+	l, ok := i.of(c)
+	if !ok {
+		return nil
+	}
+	switch c.Op {
+	case ops.Throttled:
+		*c.Result.(*time.Duration) = l.throttled(*c.Arg.(*api.Usage))
+		c.Answer()
+	case ops.Busy:
+		if done := l.busy(); done != nil {
+			*c.Result.(*func()) = done
+			c.Answer()
+		}
+	case ops.Fetch:
+		l.beforeFetch(c.Arg.(*api.FetchRequest), c.State())
+	case ops.AppendAnywhere:
+		err = l.now(api.UsesProduce)
+	case ops.FetchAnywhere:
+		err = l.now(api.UsesFetch)
+	}
+	if err != nil {
+		return err
+	}
+	switch c.Op.Quota {
+	case ops.ProduceBytes:
+		l.use(api.ProduceRate, float64(bytesIn(c.Arg)+bytesIn(c.Arg2)))
+	case ops.Mutations:
+		return l.beforeMutation(c)
+	case ops.RequestTime:
+		c.State().Value = l.busy()
+	}
+	return nil
+}
+
+func (i limiter) After(c *ops.Call) {
+	l, ok := i.of(c)
+	if !ok {
+		return
+	}
+	if done, _ := c.State().Value.(func()); done != nil {
+		done()
+	}
+	if c.Op.Quota != ops.FetchBytes {
+		return
+	}
+	if c.Op == ops.Fetch {
+		l.afterFetch(c)
+	} else if shared, ok := c.Result.(*api.SharedMessages); ok {
+		for i := range shared.Partitions {
+			l.use(api.FetchRate, float64(bytesIn(&shared.Partitions[i].Messages)))
+		}
+	} else {
+		l.use(api.FetchRate, float64(bytesIn(c.Result)))
+	}
+}
+
 // use counts n as used.
-func (l *limited) use(limit string, n float64) {
+func (l limited) use(limit string, n float64) {
 	if s, ok := l.q.rules().of(limit, l.user, l.client); ok {
 		l.q.spend(s, n)
 	}
@@ -64,7 +123,7 @@ func (q *Quotas) spend(s share, n float64) {
 	}
 }
 
-func (l *limited) debt(limit string) time.Duration {
+func (l limited) debt(limit string) time.Duration {
 	s, ok := l.q.rules().of(limit, l.user, l.client)
 	if !ok {
 		return 0
@@ -72,8 +131,7 @@ func (l *limited) debt(limit string) time.Duration {
 	return l.q.buckets.of(s).debt(l.q.buckets.now())
 }
 
-// Throttled implements api.Quotas.
-func (l *limited) Throttled(u api.Usage) time.Duration {
+func (l limited) throttled(u api.Usage) time.Duration {
 	d := min(l.debt(api.RequestTime), busyWaitMax)
 	switch u {
 	case api.UsesProduce:
@@ -86,120 +144,78 @@ func (l *limited) Throttled(u api.Usage) time.Duration {
 	return d
 }
 
-// Busy implements api.Quotas.
-func (l *limited) Busy() (done func()) {
-	s, ok := l.q.rules().of(api.RequestTime, l.user, l.client)
-	if !ok {
-		return l.Broker.Busy()
-	}
-	began := time.Now()
-	return func() { l.q.worked(s, time.Since(began)) }
-}
-
-func (q *Quotas) worked(s share, took time.Duration) { q.spend(s, 100*(took+unseen).Seconds()) }
-
-// Metadata of a cluster with many topics are the most work among the answers from memory.
-func (l *limited) Metadata(topics []string) api.Metadata {
-	defer l.Busy()()
-	return l.Broker.Metadata(topics)
-}
-
-func (l *limited) Append(ctx context.Context, req api.AppendRequest) (api.AppendResult, error) {
-	l.use(api.ProduceRate, float64(len(req.Batch)))
-	return l.Broker.Append(ctx, req)
-}
-
-func (l *limited) AppendAsync(ctx context.Context, req api.AppendRequest, done func(api.AppendResult, error)) {
-	l.use(api.ProduceRate, float64(len(req.Batch)))
-	l.Broker.AppendAsync(ctx, req, done)
-}
-
 // now refuses a call that comes too early. It is for calls that front ends do not delay.
-func (l *limited) now(u api.Usage) error {
-	if d := l.Throttled(u); d > 0 {
+func (l limited) now(u api.Usage) error {
+	if d := l.throttled(u); d > 0 {
 		return api.Errorf(api.CodeThrottled, "quota exceeded: try again in %s",
 			d.Round(time.Millisecond))
 	}
 	return nil
 }
 
-func (l *limited) AppendAnywhere(ctx context.Context, req api.AppendRequest) (api.AppendResult, error) {
-	if err := l.now(api.UsesProduce); err != nil {
-		return api.AppendResult{}, err
+func (q *Quotas) worked(s share, took time.Duration) { q.spend(s, 100*(took+unseen).Seconds()) }
+
+// busy counts the time until done is called. It returns nil if the caller has no quota for request time.
+func (l limited) busy() (done func()) {
+	s, ok := l.q.rules().of(api.RequestTime, l.user, l.client)
+	if !ok {
+		return nil
 	}
-	l.use(api.ProduceRate, float64(len(req.Batch)))
-	return l.Broker.AppendAnywhere(ctx, req)
+	began := time.Now()
+	return func() { l.q.worked(s, time.Since(began)) }
 }
 
-func (l *limited) FetchAnywhere(ctx context.Context, req api.FetchAnywhereRequest) (api.FetchResult, error) {
-	if err := l.now(api.UsesFetch); err != nil {
-		return api.FetchResult{}, err
-	}
-	r, err := l.Broker.FetchAnywhere(ctx, req)
-	l.use(api.FetchRate, float64(sizeOf(r.Batches)))
-	return r, err
-}
-
-func sizeOf(batches [][]byte) (n int) {
-	for _, b := range batches {
-		n += len(b)
-	}
-	return n
-}
-
-func (l *limited) Fetch(ctx context.Context, req api.FetchRequest) ([]api.FetchResult, error) {
+func (l limited) beforeFetch(req *api.FetchRequest, state *ops.State) {
 	rules := l.q.rules()
-	bytes, hasBytes := rules.of(api.FetchRate, l.user, l.client)
-	busy, hasTime := rules.of(api.RequestTime, l.user, l.client)
-	if hasBytes {
+	state.Value = rules
+	if s, ok := rules.of(api.FetchRate, l.user, l.client); ok {
 		// No more at once than may be used after a pause: nobody has to wait for too long afterwards.
-		req.MaxBytes = int(min(float64(req.MaxBytes), max(bytes.rate*saved.Seconds(), 1)))
+		req.MaxBytes = int(min(float64(req.MaxBytes), max(s.rate*saved.Seconds(), 1)))
 		req.MinBytes = min(req.MinBytes, req.MaxBytes)
 	}
-	if hasTime && req.Waited == nil {
-		req.Waited = new(time.Duration)
+	if _, ok := rules.of(api.RequestTime, l.user, l.client); ok {
+		state.StartFetch(req)
 	}
-	var began time.Time
-	if hasTime { // earlier by what Waited has already
-		began = time.Now().Add(-*req.Waited)
+}
+
+// afterFetch charges the quotas that were in force when the fetch began.
+func (l limited) afterFetch(c *ops.Call) {
+	rules := c.State().Value.(*Rules)
+	if s, ok := rules.of(api.RequestTime, l.user, l.client); ok {
+		l.q.worked(s, time.Since(c.State().FetchBegan(c.Arg.(*api.FetchRequest))))
 	}
-	results, err := l.Broker.Fetch(ctx, req)
-	if hasTime {
-		l.q.worked(busy, time.Since(began)-*req.Waited)
+	if s, ok := rules.of(api.FetchRate, l.user, l.client); ok {
+		l.q.spend(s, float64(bytesIn(c.Result)))
 	}
-	if hasBytes {
-		n := 0
-		for i := range results {
-			n += sizeOf(results[i].Batches)
+}
+
+// bytesIn returns the size of the records or messages in an argument or result. A type outside package api supplies it
+// with a method QuotaBytes.
+func bytesIn(v any) (n int) {
+	switch v := v.(type) {
+	case *api.AppendRequest:
+		return len(v.Batch)
+	case *api.FetchResult:
+		for _, b := range v.Batches {
+			n += len(b)
 		}
-		l.q.spend(bytes, float64(n))
+	case *[]api.FetchResult:
+		for i := range *v {
+			n += bytesIn(&(*v)[i])
+		}
+	case *[]api.Message:
+		for _, m := range *v {
+			n += bytesOf(m.Key, m.Value, m.Headers)
+		}
+	case *[]api.Delivery:
+		for i := range *v {
+			m := &(*v)[i]
+			n += bytesOf(m.Key, m.Value, m.Headers)
+		}
+	case interface{ QuotaBytes() int }:
+		return v.QuotaBytes()
 	}
-	return results, err
-}
-
-func (l *limited) SendMessages(ctx context.Context, queue string, messages []api.Message) ([]api.SentMessage, error) {
-	n := 0
-	for i := range messages {
-		n += bytesOf(messages[i].Key, messages[i].Value, messages[i].Headers)
-	}
-	l.use(api.ProduceRate, float64(n))
-	return l.Broker.SendMessages(ctx, queue, messages)
-}
-
-func (l *limited) ReceiveMessages(ctx context.Context, req api.ReceiveRequest) ([]api.Delivery, error) {
-	return l.given(l.Broker.ReceiveMessages(ctx, req))
-}
-
-func (l *limited) ReceiveShared(ctx context.Context, req api.SharedRequest) (api.SharedMessages, error) {
-	out, err := l.Broker.ReceiveShared(ctx, req)
-	for i := range out.Partitions {
-		_, _ = l.given(out.Partitions[i].Messages, nil)
-	}
-	return out, err
-}
-
-func (l *limited) BrowseMessages(ctx context.Context, req api.BrowseRequest) ([]api.Delivery, error) {
-	return l.given(l.Broker.BrowseMessages(ctx, req))
+	return n
 }
 
 func bytesOf(key, value []byte, headers []record.HeaderField) int {
@@ -210,22 +226,13 @@ func bytesOf(key, value []byte, headers []record.HeaderField) int {
 	return n
 }
 
-// given counts messages that the caller gets.
-func (l *limited) given(list []api.Delivery, err error) ([]api.Delivery, error) {
-	n := 0
-	for i := range list {
-		n += bytesOf(list[i].Key, list[i].Value, list[i].Headers)
-	}
-	l.use(api.FetchRate, float64(n))
-	return list, err
-}
-
-// mutate lets a caller create or delete n partitions, unless he has done too much of that already (KIP-599). What was
-// not done does not count. What may have been done does: a caller could choose not to wait for the outcome.
-func (l *limited) mutate(n int, f func() error) error {
+// beforeMutation lets a caller create or delete partitions, unless it has exceeded its quota (KIP-599). A call that
+// fails is refunded. A call that times out is not: a caller could choose not to wait for the outcome.
+func (l limited) beforeMutation(c *ops.Call) error {
+	n := mutations(c)
 	s, ok := l.q.rules().of(api.MutationRate, l.user, l.client)
-	if !ok {
-		return f()
+	if n == 0 || !ok {
+		return nil
 	}
 	b, cost := l.q.buckets.of(s), s.cost(float64(n))
 	if now := l.q.buckets.now(); !b.spend(now, cost, true) {
@@ -234,48 +241,39 @@ func (l *limited) mutate(n int, f func() error) error {
 			"partition mutations exceed the quota %s of %v per second: try again in %s",
 			s.limit, s.rate, b.debt(now).Round(time.Millisecond))
 	}
-	err := f()
-	if err != nil && api.CodeOf(err) != api.CodeRequestTimedOut {
-		b.spend(l.q.buckets.now(), -cost, false)
+	c.State().Value = func() {
+		if c.Err != nil && api.CodeOf(c.Err) != api.CodeRequestTimedOut {
+			b.spend(l.q.buckets.now(), -cost, false)
+		} else if c.Err == nil && c.Op == ops.CreateTopic {
+			if more := len(c.Result.(*api.TopicDescription).Partitions) - n; more > 0 { // the cluster's default
+				l.use(api.MutationRate, float64(more))
+			}
+		}
 	}
-	return err
+	return nil
 }
 
-func (l *limited) CreateTopic(ctx context.Context, req api.CreateTopicRequest) (d api.TopicDescription, err error) {
-	if req.ValidateOnly {
-		return l.Broker.CreateTopic(ctx, req)
+// mutations returns how many partitions a call creates or deletes: at least 1, or 0 for a dry run.
+func mutations(c *ops.Call) int {
+	partitions := func(topic string) (n int) {
+		for _, t := range c.Rest().Metadata([]string{topic}).Topics {
+			n += len(t.Partitions)
+		}
+		return n
 	}
-	n := max(1, int(req.Partitions), len(req.Assignment))
-	err = l.mutate(n, func() (err error) {
-		d, err = l.Broker.CreateTopic(ctx, req)
-		return err
-	})
-	if more := len(d.Partitions) - n; err == nil && more > 0 { // as many as the cluster's default
-		l.use(api.MutationRate, float64(more))
+	switch req := c.Arg.(type) {
+	case *api.CreateTopicRequest:
+		if req.ValidateOnly {
+			return 0
+		}
+		return max(1, int(req.Partitions), len(req.Assignment))
+	case *api.CreatePartitionsRequest:
+		if req.ValidateOnly {
+			return 0
+		}
+		return max(1, int(req.Total)-partitions(req.Name))
+	case *api.DeleteTopicRequest:
+		return max(1, partitions(req.Name))
 	}
-	return d, err
-}
-
-func (l *limited) CreatePartitions(
-	ctx context.Context, req api.CreatePartitionsRequest,
-) (d api.TopicDescription, err error) {
-	if req.ValidateOnly {
-		return l.Broker.CreatePartitions(ctx, req)
-	}
-	err = l.mutate(max(1, int(req.Total)-l.partitions(req.Name)), func() (err error) {
-		d, err = l.Broker.CreatePartitions(ctx, req)
-		return err
-	})
-	return d, err
-}
-
-func (l *limited) DeleteTopic(ctx context.Context, req api.DeleteTopicRequest) error {
-	return l.mutate(max(1, l.partitions(req.Name)), func() error { return l.Broker.DeleteTopic(ctx, req) })
-}
-
-func (l *limited) partitions(topic string) (n int) {
-	for _, t := range l.Broker.Metadata([]string{topic}).Topics {
-		n += len(t.Partitions)
-	}
-	return n
+	return 1
 }

@@ -4,7 +4,7 @@
 //	quota.go    which quotas there can be, and which match a filter
 //	rules.go    which quota counts for a caller
 //	bucket.go   what was used
-//	limited.go  a decorator around api.Broker that counts, for all front ends alike
+//	limited.go  the interceptor that counts, for all front ends alike
 //	listener.go connection rates
 //
 // Quotas count on each broker by itself. A caller who uses more than his quota is served all the same. He is told how

@@ -158,7 +158,9 @@ type sink struct {
 func (s *sink) Append(context.Context, api.AppendRequest) (api.AppendResult, error) {
 	return api.AppendResult{}, nil
 }
-func (s *sink) AppendAsync(context.Context, api.AppendRequest, func(api.AppendResult, error)) {}
+func (s *sink) AppendAsync(_ context.Context, _ api.AppendRequest, done func(api.AppendResult, error)) {
+	done(api.AppendResult{}, nil)
+}
 func (s *sink) Fetch(_ context.Context, req api.FetchRequest) ([]api.FetchResult, error) {
 	r := api.FetchResult{}
 	r.Batches = [][]byte{make([]byte, req.MaxBytes)}
@@ -317,17 +319,20 @@ func TestMutationsOfUnknownOutcomeCount(t *testing.T) {
 // Without a quota for the caller nothing is allocated, and no lock is taken: there are no buckets.
 func TestNoQuotaCostsNothing(t *testing.T) {
 	r := rules(api.ProduceRate, map[string]float64{"user=eve": 1})
-	b := limit(r, &sink{}, "ada", "app")
+	q := New(func() *Rules { return r }, func(string) {})
+	b := q.Limit(api.Open(&sink{}))(api.Caller{Principal: api.Principal{Type: "User", Name: "ada"}, ClientID: "app"})
 	req := api.AppendRequest{Batch: make([]byte, 1000)}
 	ctx := context.Background()
-	if n := testing.AllocsPerRun(100, func() {
-		b.AppendAsync(ctx, req, nil)
-		b.Throttled(api.UsesProduce)
-		b.Busy()()
-	}); n > 0 {
-		t.Errorf("%v allocations", n)
+	for i, call := range []func(){
+		func() { b.AppendAsync(ctx, req, func(api.AppendResult, error) {}) },
+		func() { b.Throttled(api.UsesProduce) },
+		func() { b.Busy()() },
+	} {
+		if n := testing.AllocsPerRun(1000, call); n > 0 {
+			t.Errorf("call %d: %v allocations", i, n)
+		}
 	}
-	if n := len(b.(*limited).q.buckets.byShare); n > 0 {
+	if n := len(q.buckets.byShare); n > 0 {
 		t.Errorf("%d buckets", n)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"go.opentelemetry.io/otel"
@@ -84,32 +83,6 @@ func (t *Tracer) Close(ctx context.Context) error {
 	return t.spans.Shutdown(ctx)
 }
 
-// Watch makes spans of what the callers of one front end ask for.
-func (t *Tracer) Watch(access api.Access) api.Access {
-	if t == nil {
-		return access
-	}
-	return func(c api.Caller) api.Broker { return &traced{Broker: access(c), tracer: t, who: c} }
-}
-
-// traced is a broker whose calls are spans: those for records are here, those that change something in changes.go.
-type traced struct {
-	api.Broker
-	tracer *Tracer
-	who    api.Caller
-}
-
-// begin starts a span. ctx names its parent, and is returned with the span in it.
-func (d *traced) begin(ctx context.Context, t trace.Tracer, name string, attributes []attribute.KeyValue,
-	opts ...trace.SpanStartOption) (context.Context, trace.Span) {
-	ctx, span := t.Start(ctx, clip(name), append(opts, trace.WithSpanKind(trace.SpanKindServer))...)
-	if span.IsRecording() {
-		span.SetAttributes(append(attributes, attribute.String("messaging.system", "flotilla"),
-			attribute.String("messaging.client.id", d.who.ClientID), attribute.String("client.address", d.who.Host))...)
-	}
-	return ctx, span
-}
-
 // clip bounds what a span keeps of a request. Nobody has checked names yet, which may be as long as requests, and
 // thousands of spans wait for the collector.
 func clip(s string) string {
@@ -120,14 +93,13 @@ func clip(s string) string {
 	return strings.Clone(strings.ToValidUTF8(s[:most], ""))
 }
 
-// end ends a span, and returns the error of what it is about.
-func end(span trace.Span, err error) error {
+// end ends a span with the outcome of its call.
+func end(span trace.Span, err error) {
 	if err != nil {
 		span.SetStatus(codes.Error, clip(err.Error()))
 		span.SetAttributes(attribute.String("error.type", api.CodeOf(err).String()))
 	}
 	span.End()
-	return err
 }
 
 // getter reads a trace's headers from wherever they are.
@@ -161,70 +133,28 @@ var errSeen = errors.New("the first record is enough")
 func ofBatch(ctx context.Context, batch []byte) context.Context {
 	within := ctx
 	_ = record.Walk(batch, looksAt, func(r *record.Record) error { // a batch that cannot be read is refused by others
-		within = propagation.TraceContext{}.Extract(ctx, getter(func(name string) string {
-			for _, h := range r.Headers {
-				if h.Key == name {
-					return string(h.Value)
-				}
-			}
-			return ""
-		}))
+		within = ofHeaders(ctx, r.Headers)
 		return errSeen
 	})
-	if trace.SpanContextFromContext(within).IsValid() {
-		return within
+	return orCall(within)
+}
+
+// ofHeaders returns ctx with the trace that the headers of a record name, if any.
+func ofHeaders(ctx context.Context, headers []record.HeaderField) context.Context {
+	return propagation.TraceContext{}.Extract(ctx, getter(func(name string) string {
+		for _, h := range headers {
+			if h.Key == name {
+				return string(h.Value)
+			}
+		}
+		return ""
+	}))
+}
+
+// orCall falls back to the trace of the call if ctx has none.
+func orCall(ctx context.Context) context.Context {
+	if trace.SpanContextFromContext(ctx).IsValid() {
+		return ctx
 	}
 	return ofCall(ctx)
-}
-
-func aboutBatches(tp api.TopicPartition, batches ...[]byte) []attribute.KeyValue {
-	records := 0
-	for _, b := range batches {
-		records += record.CountOf(b)
-	}
-	return []attribute.KeyValue{
-		attribute.String("messaging.destination.name", clip(tp.Topic)),
-		attribute.Int("messaging.batch.message_count", records),
-		attribute.String("messaging.destination.partition.id", fmt.Sprint(tp.Partition)),
-	}
-}
-
-func (d *traced) Append(ctx context.Context, req api.AppendRequest) (api.AppendResult, error) {
-	ctx, span := d.begin(ofBatch(ctx, req.Batch), d.tracer.records, "append "+req.Topic,
-		aboutBatches(req.TopicPartition, req.Batch))
-	res, err := d.Broker.Append(ctx, req)
-	return res, end(span, err)
-}
-
-func (d *traced) AppendAsync(ctx context.Context, req api.AppendRequest, done func(api.AppendResult, error)) {
-	ctx, span := d.begin(ofBatch(ctx, req.Batch), d.tracer.records, "append "+req.Topic,
-		aboutBatches(req.TopicPartition, req.Batch))
-	d.Broker.AppendAsync(ctx, req, func(res api.AppendResult, err error) { done(res, end(span, err)) })
-}
-
-// Fetch makes a span for each partition that records come from, as a part of their trace. Its time is that of reading,
-// without that of waiting for records.
-func (d *traced) Fetch(ctx context.Context, req api.FetchRequest) ([]api.FetchResult, error) {
-	if req.Waited == nil {
-		req.Waited = new(time.Duration)
-	}
-	began, waited := time.Now(), *req.Waited
-	results, err := d.Broker.Fetch(ctx, req)
-	from := trace.WithTimestamp(began.Add(*req.Waited - waited))
-	for i := range results {
-		r := &results[i]
-		if len(r.Batches) == 0 {
-			continue
-		}
-		_, span := d.begin(ofBatch(ctx, r.Batches[0]), d.tracer.records, "fetch "+r.Topic,
-			aboutBatches(r.TopicPartition, r.Batches...), from)
-		_ = end(span, r.Err)
-	}
-	return results, err
-}
-
-func (d *traced) CommitOffsets(ctx context.Context, m api.MemberRef, offsets []api.OffsetCommit) error {
-	ctx, span := d.begin(ofCall(ctx), d.tracer.records, "commit "+m.Group,
-		[]attribute.KeyValue{attribute.String("messaging.consumer.group.name", clip(m.Group))})
-	return end(span, d.Broker.CommitOffsets(ctx, m, offsets))
 }

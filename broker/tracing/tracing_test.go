@@ -136,14 +136,13 @@ type nothing struct{ api.Broker }
 // TestChanges walks all methods of api.Broker that the audit log calls changes.
 func TestChanges(t *testing.T) {
 	methods := reflect.TypeFor[api.Broker]()
-	own := reflect.TypeFor[*traced]()
 	for i := range methods.NumMethod() {
 		name := methods.Method(i).Name
 		if !changes(name) {
 			continue
 		}
 		b, spans := recorded(t, 0, nothing{})
-		m, _ := own.MethodByName(name)
+		m, _ := reflect.TypeOf(b).MethodByName(name)
 		args := []reflect.Value{reflect.ValueOf(b)}
 		for j := 1; j < m.Type.NumIn(); j++ {
 			args = append(args, apitest.Filled(m.Type.In(j), 3))
@@ -183,3 +182,55 @@ func TestOff(t *testing.T) {
 }
 
 var _ sdktrace.SpanProcessor = (*tracetest.SpanRecorder)(nil)
+
+// queue delivers the messages that were sent to it.
+type queue struct {
+	api.Broker
+	messages []api.Delivery
+}
+
+func (q *queue) SendMessages(_ context.Context, _ string, list []api.Message) ([]api.SentMessage, error) {
+	q.messages = []api.Delivery{{Record: record.Record{Headers: list[0].Headers}}}
+	return nil, nil
+}
+
+func (q *queue) ReceiveMessages(context.Context, api.ReceiveRequest) ([]api.Delivery, error) {
+	return q.messages, nil
+}
+
+func (q *queue) BrowseMessages(context.Context, api.BrowseRequest) ([]api.Delivery, error) {
+	return q.messages, nil
+}
+
+func (q *queue) ReceiveShared(_ context.Context, req api.SharedRequest) (api.SharedMessages, error) {
+	p := api.SharedPartition{TopicPartition: req.Partitions[0], Messages: q.messages}
+	return api.SharedMessages{Partitions: []api.SharedPartition{p}}, nil
+}
+
+func (*queue) SettleMessages(context.Context, api.QueueRef, []api.Settlement) ([]error, error) {
+	return []error{nil, errors.New("lock lost")}, nil
+}
+
+func TestQueues(t *testing.T) {
+	ctx, jobs := t.Context(), api.QueueRef{Queue: "jobs"}
+	b, spans := recorded(t, 1, &queue{})
+	_, _ = b.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: jobs}) // an empty poll
+	headers := []record.HeaderField{{Key: "traceparent", Value: []byte(parent)}}
+	_, _ = b.SendMessages(ctx, "jobs", []api.Message{{Headers: headers}})
+	_, _ = b.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: jobs})
+	_, _ = b.ReceiveShared(ctx, api.SharedRequest{Group: "g", Partitions: []api.TopicPartition{{Topic: "jobs"}}})
+	_, _ = b.SettleMessages(ctx, jobs, make([]api.Settlement, 2))
+	_, _ = b.BrowseMessages(ctx, api.BrowseRequest{QueueRef: jobs})
+	ended := spans.Ended()
+	if got := names(spans); got != "send jobs, receive jobs, receive jobs, settle jobs, browse jobs" {
+		t.Fatalf("spans: %s", got)
+	}
+	for _, s := range ended[:3] {
+		if got := fmt.Sprintf("00-%s-%s-01", s.SpanContext().TraceID(), s.Parent().SpanID()); got != parent {
+			t.Errorf("%s belongs to %s", s.Name(), got)
+		}
+	}
+	if got := ended[3].Status().Description; got != "lock lost" {
+		t.Errorf("status of the settlement: %q", got)
+	}
+}

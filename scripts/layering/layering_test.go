@@ -26,6 +26,9 @@ const levels = "proto/feature"
 // gate is what every front end passes before it serves a client.
 const gate = "broker/internal/readiness"
 
+// operations has the table of operations and the chain of interceptors.
+const operations = "broker/internal/ops"
+
 // recovery contains panics. All packages of the broker may import it, and it imports nothing.
 const recovery = "broker/internal/panics"
 
@@ -41,6 +44,7 @@ var platform = []string{
 	frontend + "/delivery",
 	frontend + "/grpcdoor",
 	gate,
+	operations,
 	"broker/internal/preauth",
 	"broker/api/...",
 	"proto/record/...",
@@ -85,6 +89,7 @@ var rules = []rule{
 	// The broker's interface is plain Go types, and its front ends are adapters on that which never import one another.
 	{of: "broker/api/...", may: []string{"broker/api/...", "proto/record/..."}},
 	{of: gate, may: []string{"broker/api/..."}},
+	{of: operations, may: []string{"broker/api/...", "proto/record/..."}},
 	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},
 	{of: frontend + "/kafka/...", may: slices.Concat(platform, []string{"broker/kafka/layout"})},
 	{of: frontend + "/...", may: platform},
@@ -98,8 +103,8 @@ var rules = []rule{
 	{of: "broker/pubsub", may: []string{frontend + "/pubsub", "broker/api"}},
 	{of: "broker/sqs", may: []string{frontend + "/sqs", "broker/api"}},
 	{of: "broker/kafka/...", may: []string{"broker/kafka/...", "broker/api/...", "proto/record/..."}},
-	{of: "broker/metrics/...", may: []string{"broker/metrics/...", "broker/api/...", "proto/record/..."}},
-	{of: "broker/tracing/...", may: []string{"broker/tracing/...", "broker/api/...", "proto/record/..."}},
+	{of: "broker/metrics/...", may: []string{"broker/metrics/...", "broker/api/...", "proto/record/...", operations}},
+	{of: "broker/tracing/...", may: []string{"broker/tracing/...", "broker/api/...", "proto/record/...", operations}},
 	// partition runs services without knowing them. They do not know it either, but for queue, which reads records.
 	// What they share is raftlog's index type.
 	{of: "broker/wire/...", may: nil},
