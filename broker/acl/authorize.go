@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
@@ -188,7 +189,7 @@ func (g guard) sets(settings map[string]string, readsSource func() error) (err e
 			}
 		}
 	}
-	if err == nil && settings[api.PushEndpoint] != "" {
+	if err == nil && catalog.Endpoint(settings) != "" {
 		err = g.cluster(api.OpAlter)
 	}
 	return err

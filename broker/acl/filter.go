@@ -1,10 +1,10 @@
 package acl
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
@@ -117,13 +117,11 @@ func (g guard) filterOffsets(commits *[]api.OffsetCommit, allTopics bool) {
 // hideSecrets leaves only the scheme and host of a push endpoint, unless the caller may see the group's settings. Who
 // may alter them sees all in any case, since a change of one field writes the others back.
 func (g guard) hideSecrets(s *api.SubscriptionDescription) {
-	endpoint := s.Settings[api.PushEndpoint]
-	if endpoint == "" || g.may(api.OpDescribeConfigs, api.ResourceGroup, s.Name) ||
+	if catalog.Endpoint(s.Settings) == "" || g.may(api.OpDescribeConfigs, api.ResourceGroup, s.Name) ||
 		g.may(api.OpAlterConfigs, api.ResourceGroup, s.Name) {
 		return
 	}
-	s.Settings = maps.Clone(s.Settings)
-	s.Settings[api.PushEndpoint] = api.EndpointShown(endpoint)
+	s.Settings = catalog.Redacted(s.Settings)
 }
 
 // hidePartitions leaves out those of topics that the caller may not see.

@@ -293,3 +293,13 @@ func TestPushEndpointKeepsItsSecrets(t *testing.T) {
 		t.Errorf("the caller's settings became %v", set)
 	}
 }
+
+func TestCatalogObjectsAreNamedWithoutValues(t *testing.T) {
+	writes := []api.ObjectWrite{{Kind: "k", Name: "a", Value: []byte(`{"secret":1}`)}, {Kind: "k", Name: "b"}}
+	got := fmt.Sprint(changesOf(t, noop{}, func(b api.Broker) {
+		_ = b.AlterGroup(t.Context(), api.AlterGroupRequest{Group: "g", Objects: writes})
+	}))
+	if strings.Contains(got, "secret") || !strings.Contains(got, "objects_deleted:[k b] objects_set:[k a]") {
+		t.Error(got)
+	}
+}

@@ -2,10 +2,10 @@ package audit
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -147,24 +147,22 @@ func detailsOfRequest(c *ops.Call) details {
 	case *api.CreateTopicRequest:
 		d := c.Result.(*api.TopicDescription)
 		return details{"partitions": len(d.Partitions), "replication_factor": d.ReplicationFactor, "set": req.Settings,
-			"validate_only": req.ValidateOnly}
+			"validate_only": req.ValidateOnly}.withObjects(req.Objects)
 	case *api.AlterTopicRequest:
-		return details{"set": req.Set, "unset": req.Unset, "validate_only": req.ValidateOnly}
+		return details{"set": req.Set, "unset": req.Unset,
+			"validate_only": req.ValidateOnly}.withObjects(req.Objects)
 	case *api.CreatePartitionsRequest:
 		return details{"total": req.Total, "validate_only": req.ValidateOnly}
 	case *api.AlterGroupRequest:
-		set := req.Set
-		if endpoint := set[api.PushEndpoint]; endpoint != "" {
-			set = maps.Clone(set)
-			set[api.PushEndpoint] = api.EndpointShown(endpoint)
-		}
-		return details{"set": set, "unset": req.Unset, "replace": req.Replace, "validate_only": req.ValidateOnly}
+		return details{"set": catalog.Redacted(req.Set), "unset": req.Unset, "replace": req.Replace,
+			"validate_only": req.ValidateOnly}.withObjects(req.Objects)
 	case *api.ResetOffsetsRequest:
 		return details{"partitions": len(*c.Result.(*[]api.OffsetReset)), "dry_run": req.DryRun}
 	case *api.ReassignRequest:
 		return details{"partitions": len(req.Partitions)}
 	case *api.AlterBrokerRequest:
-		return details{"set": req.Set, "unset": req.Unset, "replace": req.Replace, "validate_only": req.ValidateOnly}
+		return details{"set": req.Set, "unset": req.Unset, "replace": req.Replace,
+			"validate_only": req.ValidateOnly}.withObjects(req.Objects)
 	case *api.AlterUserRequest:
 		set := make([]api.Mechanism, len(req.Set))
 		for i := range req.Set {
@@ -227,4 +225,17 @@ func readable(acls []api.ACL) []string {
 		out[i] = fmt.Sprintf("%s %s %s %s %s from %s", may, a.Principal, a.Operation, a.Type, name, a.Host)
 	}
 	return out
+}
+
+// withObjects adds the catalog objects that a request writes. It omits their values, which may hold secrets.
+func (d details) withObjects(writes []api.ObjectWrite) details {
+	for _, w := range writes[:min(len(writes), onMax)] {
+		key := "objects_set"
+		if len(w.Value) == 0 {
+			key = "objects_deleted"
+		}
+		names, _ := d[key].([]string)
+		d[key] = append(names, clip(w.Kind+" "+w.Name))
+	}
+	return d
 }
