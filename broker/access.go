@@ -1,10 +1,9 @@
 package broker
 
 import (
-	"context"
-
 	"github.com/flotilla-log/flotilla/broker/acl"
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/secure"
 )
@@ -15,7 +14,7 @@ import (
 func (b *Broker) access(frontEnd string) api.Access {
 	var authorizer ops.Interceptor
 	if b.guarded() {
-		authorizer = acl.Interceptor(b.rulesNow, b.audit.Refused)
+		authorizer = acl.Interceptor(b.admin.RulesNow, b.audit.Refused)
 	}
 	return ops.Chain(api.Open(b),
 		b.tracer.Interceptor(),
@@ -37,7 +36,7 @@ func (named) Before(c *ops.Call) error {
 	case ops.ReceiveShared:
 		c.Arg.(*api.SharedRequest).Worker = c.Caller().String()
 	case ops.AlterGroup:
-		c.Context = context.WithValue(c.Context, callerKey{}, *c.Caller())
+		c.Context = admin.WithCaller(c.Context, *c.Caller())
 	}
 	return nil
 }

@@ -9,15 +9,14 @@
 //     cluster. partition is one replica.
 //   - group, txn and queue are services: they coordinate consumer groups and transactions, and give out the messages of
 //     queues, on the partitions that this broker leads.
-//   - records, topics, groups, transactions and queues are parts of api.Broker. They are built on route, which finds who
-//     leads a partition.
+//   - records, topics, groups, transactions, queues and internal/admin are parts of api.Broker. They are built on
+//     route, which finds who leads a partition.
 //   - acl, quota, audit and metrics stand between the front ends and the broker (access.go).
 //
 // What is left for this package:
 //
 //	start.go, shutdown.go   the order in which the parts come up and go down, and why
 //	addresses.go, ready.go  where it is reached, and when it serves
-//	cluster.go, settings.go and their like: the rest of api.Broker
 //	calls.go                what brokers ask one another
 //
 // docs/architecture.md says where each part is.
@@ -39,6 +38,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/descriptors"
 	"github.com/flotilla-log/flotilla/broker/groups"
+	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
@@ -68,6 +68,7 @@ type served struct {
 	groupsAPI
 	transactionsAPI
 	queuesAPI
+	adminAPI
 }
 
 type (
@@ -88,6 +89,7 @@ type (
 		api.TransactionAdmin
 	}
 	queuesAPI interface{ api.Queues }
+	adminAPI  interface{ admin.API }
 )
 
 // Broker is one broker. Make it with New, run it with Start, end it with Shutdown. It implements api.Broker.
@@ -102,6 +104,7 @@ type Broker struct {
 	groups       *groups.Groups
 	transactions *transactions.Transactions
 	queues       *queues.Queues
+	admin        admin.Admin
 
 	cfg Config
 	log hclog.Logger
@@ -119,11 +122,9 @@ type Broker struct {
 	security  *secure.Identity // nil: connections are open
 	logins    *auth.Authenticator
 	firstUser *metadata.AlterUser // see Config.BootstrapPassword; nil: none
-	rules     atomic.Pointer[rulesAt]
 	quotas    *quota.Quotas
 	audit     *audit.Log      // nil: there is none
 	tracer    *tracing.Tracer // nil: none
-	limits    atomic.Pointer[limitsAt]
 	// resolved has an IP address and port for each listen address with a host name.
 	resolved map[string]string
 
@@ -186,7 +187,7 @@ func New(cfg Config) (*Broker, error) {
 	b.logGuard.Believe(time.Now(), time.Now())
 	b.metrics = metrics.New(cfg.Version)
 	b.panics = panics.NewReporter(b.log, b.metrics.Recovered, cfg.Seams.BeforeTask)
-	b.quotas = quota.New(b.limitsNow, func(limit string) { b.metrics.Exceeded.WithLabelValues(limit).Inc() })
+	b.quotas = quota.New(b.admin.LimitsNow, func(limit string) { b.metrics.Exceeded.WithLabelValues(limit).Inc() })
 	b.descriptors = descriptors.New(b.log)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b, nil

@@ -11,34 +11,13 @@ import (
 
 // What brokers ask one another. 0x0200 to 0x02FF are this package's, and those of packages that were part of it.
 var (
-	// methodProblems asks a broker what is wrong with it. The request is its incarnation as the caller has it on record;
-	// empty if there is none.
-	methodProblems = calls.Method[string, []api.PartitionProblem]{
-		Number: 0x0202, Request: calls.String[string], Response: calls.ListOf(problemFields),
-	}
-	// methodElect asks a broker to give partitions that it leads to their preferred leaders.
-	methodElect = calls.Method[[]api.TopicPartition, []*api.Error]{
-		Number: 0x0203, Request: calls.ListOf(calls.TopicPartition), Response: calls.Errors,
-	}
-	methodClients = calls.Method[struct{}, api.ClientList]{Number: 0x0204, Request: calls.Nothing,
-		Response: clientListFields}
 	methodStopping = calls.Method[struct{}, bool]{Number: 0x0205, Request: calls.Nothing, Response: calls.Bool}
-	methodHistory  = calls.Method[api.HistoryRequest, []api.Series]{Number: 0x0211, Request: historyFields,
-		Response: calls.ListOf(seriesFields)}
-	methodDiagnose = calls.Method[api.DiagnoseRequest, []api.DiagnosticFile]{
-		Number: 0x0212, Request: diagnoseFields, Response: calls.ListOf(diagnosticFileFields),
-	}
 	// methodClock asks what a machine's own clock says, in Unix ms.
 	methodClock = calls.Method[struct{}, int64]{Number: 0x0214, Request: calls.Nothing, Response: calls.Int[int64]}
 )
 
 // handleCalls registers all methods. They answer as soon as the transport listens.
 func (b *Broker) handleCalls() {
-	handle(b, methodProblems, b.onProblems)
-	handle(b, methodElect, b.onElect)
-	handle(b, methodClients, b.onClients)
-	handle(b, methodHistory, b.onHistory)
-	handle(b, methodDiagnose, b.onDiagnose)
 	handle(b, route.SyncMethod, b.onSync)
 	methodStopping.Handle(b.transport, func(context.Context, struct{}) (bool, error) { return b.stopping.Load(), nil })
 	methodClock.Handle(b.transport, func(context.Context, struct{}) (int64, error) {
@@ -91,56 +70,8 @@ func (b *Broker) onSync(ctx context.Context, _ struct{}) (bool, error) {
 // LocalReplica describes this broker's replica of a partition, for tests and tools; false if there is none, or it is
 // not open.
 func (b *Broker) LocalReplica(tp api.TopicPartition) (partition.Status, bool) {
-	if r := b.replicaHere(tp); r != nil {
+	if r := b.admin.ReplicaHere(tp); r != nil {
 		return r.Status(), true
 	}
 	return partition.Status{}, false
-}
-
-// What the messages consist of. See calls.Fields before changing any of it.
-
-func problemFields(f *calls.Fields, p *api.PartitionProblem) {
-	calls.TopicPartition(f, &p.TopicPartition)
-	calls.String(f, &p.Problem)
-}
-
-func clientListFields(f *calls.Fields, l *api.ClientList) {
-	calls.List(f, &l.Clients, clientGroupFields)
-	calls.List(f, &l.Missing, calls.Int)
-	calls.Int(f, &l.Omitted)
-}
-
-func clientGroupFields(f *calls.Fields, g *api.ClientGroup) {
-	calls.Int(f, &g.Broker)
-	calls.String(f, &g.Listener)
-	calls.String(f, &g.Host)
-	calls.String(f, &g.ClientID)
-	calls.String(f, &g.Software)
-	calls.String(f, &g.SoftwareVersion)
-	calls.Int(f, &g.Connections)
-	calls.Int(f, &g.SinceMs)
-}
-
-func historyFields(f *calls.Fields, r *api.HistoryRequest) {
-	calls.Int(f, &r.Type)
-	calls.String(f, &r.Name)
-	calls.Int(f, &r.Points)
-}
-
-func seriesFields(f *calls.Fields, s *api.Series) {
-	calls.Int(f, &s.Broker)
-	calls.String(f, &s.Name)
-	calls.String(f, &s.Topic)
-	calls.String(f, &s.Measure)
-	calls.List(f, &s.Points, calls.Int)
-}
-
-func diagnoseFields(f *calls.Fields, r *api.DiagnoseRequest) {
-	calls.Int(f, &r.Broker)
-	calls.Int(f, &r.Profile)
-}
-
-func diagnosticFileFields(f *calls.Fields, r *api.DiagnosticFile) {
-	calls.String(f, &r.Name)
-	calls.Bytes(f, &r.Content)
 }

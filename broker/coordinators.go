@@ -14,7 +14,7 @@ import (
 func (b *Broker) createCoordinators(ctx context.Context) error {
 	return b.topics.CreateInternal(ctx, api.CreateTopicRequest{
 		Name: coordinators.Topic, Partitions: b.cfg.OffsetsPartitions,
-		ReplicationFactor: b.defaultRF(b.cfg.OffsetsReplicationFactor),
+		ReplicationFactor: b.admin.DefaultRF(b.cfg.OffsetsReplicationFactor),
 	}, metadata.KindCoordinator)
 }
 

@@ -94,3 +94,11 @@ func (b *Broker) stopFronts(ctx context.Context, grace time.Duration) {
 	}
 	wg.Wait()
 }
+
+// clients lists the connections of all protocols.
+func (b *Broker) clients() (conns []frontend.ClientInfo) {
+	for _, s := range b.fronts {
+		conns = append(conns, s.Clients()...)
+	}
+	return conns
+}

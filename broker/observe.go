@@ -1,10 +1,13 @@
 package broker
 
 import (
+	"time"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
 
 // countFetched counts what a consumer gets.
@@ -89,4 +92,34 @@ func (b *Broker) observeCluster(s *metrics.State) {
 	}
 	controller := b.node.Leader()
 	s.Controller, s.MetadataLeader = controller == b.cfg.ID, controller != api.NoBroker
+}
+
+// remember keeps the history of this broker, and looks after the lag of the groups that it coordinates.
+func (b *Broker) remember() {
+	tick := time.NewTicker(api.HistoryStep)
+	defer tick.Stop()
+	var nextLags time.Time
+	for {
+		began := time.Now()
+		if !began.Before(nextLags) {
+			var lags []metrics.Lag
+			_ = b.panics.Run(panics.Metrics, "lag", func() { lags = b.groups.Lags(b.ctx) })
+			b.lags.Store(&lags)
+			// However many groups there are, this takes a hundredth of the time at most.
+			nextLags = began.Add(100 * time.Since(began))
+		}
+		disk := metrics.Disk{Free: -1, Total: -1}
+		if n, err := b.cfg.Seams.PartitionFS.FreeBytes(b.cfg.DataDir); err == nil {
+			disk.Free = n
+		}
+		if n, err := vfs.TotalBytes(b.cfg.DataDir); err == nil {
+			disk.Total = n
+		}
+		_ = b.panics.Run(panics.Metrics, "history", func() { b.metrics.Remember(began, disk, *b.lags.Load()) })
+		select {
+		case <-tick.C:
+		case <-b.ctx.Done():
+			return
+		}
+	}
 }

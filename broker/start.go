@@ -52,6 +52,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openStable,
 		b.openTransport,
 		b.openMetadata,
+		b.openAdmin,
 		b.openServices,
 		// The replicas on this disk open at once; they need nobody's word for it.
 		b.openReplicas,
@@ -68,6 +69,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		}
 	}
 	b.up.Store(true)
+	b.admin.Serve()
 	b.wg.Go(b.becomeReady)
 	b.wg.Go(b.watchSecurity)
 	b.wg.Go(b.remember)
@@ -211,8 +213,9 @@ func (b *Broker) openMetadata(context.Context) error {
 // openServices makes what runs on partitions, before there are any.
 func (b *Broker) openServices(context.Context) error {
 	b.topics = topics.New(b.route, topics.Config{
-		View: b.view, Problems: func(ctx context.Context) []api.PartitionProblem { return b.problems(ctx, b.view()) },
-		Partitions: b.defaultPartitions, ReplicationFactor: b.defaultReplicationFactor, Describe: b.describeSettings,
+		View: b.view, Problems: func(ctx context.Context) []api.PartitionProblem { return b.admin.Problems(ctx, b.view()) },
+		Partitions: b.admin.DefaultPartitions, ReplicationFactor: b.admin.DefaultReplicationFactor,
+		Describe:        b.admin.DescribeSettings,
 		MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, CreateWait: b.cfg.Timing.CreateWait,
 	})
 	b.coordinators = coordinators.New(b.route, b.createCoordinators)
@@ -228,12 +231,12 @@ func (b *Broker) openServices(context.Context) error {
 		Guard: &b.logGuard, Sync: b.syncWithClock, OpenMax: b.cfg.Seams.QueueOpenMax})
 	b.groups = groups.New(b.route, groups.Config{
 		Settings:     group.Settings{OffsetsRetention: b.cfg.OffsetsRetention, SessionTimeoutMin: b.cfg.MinSessionTimeout},
-		Coordinators: b.coordinators, ListOffset: b.records.ListOffsetAnywhere, MayDescribe: b.mayDescribe,
+		Coordinators: b.coordinators, ListOffset: b.records.ListOffsetAnywhere, MayDescribe: b.admin.MayDescribe,
 		Rebalanced:     b.metrics.Rebalances.Inc,
 		DropShareGroup: b.queues.DropShareGroup,
 		Guard:          &b.logGuard,
 	})
-	b.served = served{b.records, b.topics, b.groups, b.transactions, b.queues}
+	b.served = served{b.records, b.topics, b.groups, b.transactions, b.queues, &b.admin}
 	b.closers = append(b.closers, b.topics.Close, b.transactions.Close, b.queues.Close)
 	return nil
 }
@@ -249,14 +252,14 @@ func (b *Broker) openReplicas(context.Context) error {
 			Heartbeat: t.Heartbeat, CallTimeout: t.CallTimeout, ReconcileEvery: t.ReconcileEvery,
 			PreferredAfter: t.PreferredAfter, RetentionEvery: b.cfg.Seams.RetentionEvery,
 		},
-		ScrubEvery: b.cfg.Scrub.Every, ScrubRate: b.scrubRate, CompareEvery: b.cfg.CompareEvery,
+		ScrubEvery: b.cfg.Scrub.Every, ScrubRate: b.admin.ScrubRate, CompareEvery: b.cfg.CompareEvery,
 		Compaction: replicas.Compaction{
-			Every: b.cfg.Compaction.Every, MemoryBytes: b.cfg.Compaction.MemoryBytes, Rate: b.compactRate,
+			Every: b.cfg.Compaction.Every, MemoryBytes: b.cfg.Compaction.MemoryBytes, Rate: b.admin.CompactRate,
 		},
 		NewService: b.newService, MayOpen: b.descriptors.ForReplica, Error: b.route.Error,
 		Moved: b.route.Notify, SettingsAltered: b.applyBrokerSettings,
-		Synced: b.gate.IsOpen, SyncMetadata: b.syncWithClock, Alive: b.isAlive, BalancesLeaders: b.balancesLeaders,
-		RebuildsDiffering: b.rebuildsDiffering, Stopping: b.stopping.Load, Killed: b.killed.Load,
+		Synced: b.gate.IsOpen, SyncMetadata: b.syncWithClock, Alive: b.isAlive, BalancesLeaders: b.admin.BalancesLeaders,
+		RebuildsDiffering: b.admin.RebuildsDiffering, Stopping: b.stopping.Load, Killed: b.killed.Load,
 	})
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"cmp"
@@ -13,15 +13,15 @@ import (
 )
 
 // GroupSettings implements api.Configs.
-func (b *Broker) GroupSettings(ctx context.Context, name string) ([]api.BrokerSetting, error) {
+func (ad *Admin) GroupSettings(ctx context.Context, name string) ([]api.BrokerSetting, error) {
 	if name == "" {
 		return nil, api.Errorf(api.CodeInvalidRequest, "the group has no name")
 	}
-	b.route.Sync(ctx)
+	ad.route.Sync(ctx)
 	var out []api.BrokerSetting
-	state := b.node.State()
+	state := ad.node.State()
 	for _, def := range state.SettingsOf(name) {
-		values := state.GroupValues(name, b.cfg.ID, def)
+		values := state.GroupValues(name, ad.route.ID, def)
 		s := api.BrokerSetting{ConfigValue: values[0], Type: def.Type, Documentation: def.Doc, Synonyms: values}
 		s.Key = def.Key
 		out = append(out, s)
@@ -30,19 +30,19 @@ func (b *Broker) GroupSettings(ctx context.Context, name string) ([]api.BrokerSe
 }
 
 // GroupsWithSettings implements api.Configs.
-func (b *Broker) GroupsWithSettings(ctx context.Context) ([]string, error) {
-	b.route.Sync(ctx)
-	return slices.Sorted(maps.Keys(b.node.State().GroupSettings)), nil
+func (ad *Admin) GroupsWithSettings(ctx context.Context) ([]string, error) {
+	ad.route.Sync(ctx)
+	return slices.Sorted(maps.Keys(ad.node.State().GroupSettings)), nil
 }
 
 // AlterGroup implements api.Configs. If the group's settings change meanwhile, it begins anew.
-func (b *Broker) AlterGroup(ctx context.Context, req api.AlterGroupRequest) error {
+func (ad *Admin) AlterGroup(ctx context.Context, req api.AlterGroupRequest) error {
 	if req.Group == "" || len(req.Group) > 512 {
 		return api.Errorf(api.CodeInvalidRequest, "a group's name must have 1 to 512 bytes")
 	}
-	caller := b.callerAsPushOwner(ctx)
-	return b.route.ChangeBy(ctx, func(s *metadata.State) (metadata.Command, error) {
-		cmd, err := b.planGroupSettings(s, req, caller)
+	caller := ad.callerAsPushOwner(ctx)
+	return ad.route.ChangeBy(ctx, func(s *metadata.State) (metadata.Command, error) {
+		cmd, err := ad.planGroupSettings(s, req, caller)
 		if err != nil || !req.ValidateOnly {
 			return cmd, err
 		}
@@ -52,10 +52,10 @@ func (b *Broker) AlterGroup(ctx context.Context, req api.AlterGroupRequest) erro
 }
 
 // planGroupSettings checks a request against the metadata, and makes its command.
-func (b *Broker) planGroupSettings(
+func (ad *Admin) planGroupSettings(
 	s *metadata.State, req api.AlterGroupRequest, caller *metadata.PushOwner,
 ) (*metadata.AlterGroup, error) {
-	level, err := b.route.Level(feature.Subscriptions, api.CodeControllerNotAvailable)
+	level, err := ad.route.Level(feature.Subscriptions, api.CodeControllerNotAvailable)
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"bytes"
@@ -15,46 +15,46 @@ import (
 )
 
 // Diagnose implements api.Diagnosis.
-func (b *Broker) Diagnose(ctx context.Context, req api.DiagnoseRequest) ([]api.DiagnosticFile, error) {
+func (ad *Admin) Diagnose(ctx context.Context, req api.DiagnoseRequest) ([]api.DiagnosticFile, error) {
 	if req.Profile < 0 || req.Profile > api.MaxProfile {
 		return nil, api.Errorf(api.CodeInvalidRequest, "the profile duration is %v: the maximum is %v", req.Profile,
 			api.MaxProfile)
 	}
-	if req.Broker == b.cfg.ID {
-		return b.onDiagnose(ctx, req)
+	if req.Broker == ad.route.ID {
+		return ad.onDiagnose(ctx, req)
 	}
-	if b.node.State().Brokers[req.Broker] == nil {
+	if ad.node.State().Brokers[req.Broker] == nil {
 		return nil, api.Errorf(api.CodeUnknownBroker, "there is no broker %d", req.Broker)
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.cfg.Timing.CallTimeout+req.Profile)
+	ctx, cancel := context.WithTimeout(ctx, ad.route.CallTimeout+req.Profile)
 	defer cancel()
-	return methodDiagnose.Call(ctx, b.transport, metadata.ServerAddress(req.Broker), req)
+	return methodDiagnose.Call(ctx, ad.route.Peers, metadata.ServerAddress(req.Broker), req)
 }
 
 // onDiagnose leaves out what cannot be had, and says why.
-func (b *Broker) onDiagnose(ctx context.Context, req api.DiagnoseRequest) ([]api.DiagnosticFile, error) {
+func (ad *Admin) onDiagnose(ctx context.Context, req api.DiagnoseRequest) ([]api.DiagnosticFile, error) {
 	var files []api.DiagnosticFile
 	for _, f := range []struct {
 		name  string
 		write func(io.Writer) error
 	}{
-		{"version.json", b.writeVersion},
+		{"version.json", ad.writeVersion},
 		{"settings.json", func(w io.Writer) error {
-			if err := b.gate.Admit(ctx); err != nil { // dynamic settings are metadata
+			if err := ad.cfg.Gate.Admit(ctx); err != nil { // dynamic settings are metadata
 				return err
 			}
-			settings, err := b.BrokerSettings(ctx, b.cfg.ID)
+			settings, err := ad.BrokerSettings(ctx, ad.route.ID)
 			if err != nil {
 				return err
 			}
 			return writeIndented(w, settings)
 		}},
-		{"metrics.txt", b.metrics.WriteText},
+		{"metrics.txt", ad.cfg.Metrics.WriteText},
 		{"log.txt", func(w io.Writer) error {
-			if b.cfg.RecentLog == nil {
+			if ad.cfg.RecentLog == nil {
 				return nil
 			}
-			_, err := w.Write(b.cfg.RecentLog())
+			_, err := w.Write(ad.cfg.RecentLog())
 			return err
 		}},
 		{"goroutines.txt", func(w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 1) }},
@@ -74,13 +74,13 @@ func (b *Broker) onDiagnose(ctx context.Context, req api.DiagnoseRequest) ([]api
 	return files, ctx.Err()
 }
 
-func (b *Broker) writeVersion(w io.Writer) error {
+func (ad *Admin) writeVersion(w io.Writer) error {
 	build, _ := debug.ReadBuildInfo()
 	return writeIndented(w, struct {
 		Version, Go, System string
 		Processors          int
 		Build               *debug.BuildInfo
-	}{b.cfg.Version, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH, runtime.GOMAXPROCS(0), build})
+	}{ad.cfg.Version, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH, runtime.GOMAXPROCS(0), build})
 }
 
 func writeIndented(w io.Writer, v any) error {

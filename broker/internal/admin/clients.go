@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"cmp"
@@ -17,10 +17,10 @@ import (
 const clientGroupsMax = 1000
 
 // ListClients implements api.Clients.
-func (b *Broker) ListClients(ctx context.Context) (api.ClientList, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.cfg.Timing.CallTimeout)
+func (ad *Admin) ListClients(ctx context.Context) (api.ClientList, error) {
+	ctx, cancel := context.WithTimeout(ctx, ad.route.CallTimeout)
 	defer cancel()
-	v := b.view()
+	v := ad.cfg.View()
 	var mu sync.Mutex
 	var out api.ClientList
 	var g panics.Group
@@ -30,7 +30,7 @@ func (b *Broker) ListClients(ctx context.Context) (api.ClientList, error) {
 			continue
 		}
 		g.Go(func() error {
-			list, err := methodClients.Call(ctx, b.transport, metadata.ServerAddress(id), struct{}{})
+			list, err := methodClients.Call(ctx, ad.route.Peers, metadata.ServerAddress(id), struct{}{})
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -52,12 +52,8 @@ func (b *Broker) ListClients(ctx context.Context) (api.ClientList, error) {
 }
 
 // onClients lists the clients of this broker.
-func (b *Broker) onClients(context.Context, struct{}) (api.ClientList, error) {
-	var conns []frontend.ClientInfo
-	for _, s := range b.fronts {
-		conns = append(conns, s.Clients()...)
-	}
-	return groupClients(b.cfg.ID, conns), nil
+func (ad *Admin) onClients(context.Context, struct{}) (api.ClientList, error) {
+	return groupClients(ad.route.ID, ad.cfg.Clients()), nil
 }
 
 // groupClients puts together the connections that differ only in their ports.

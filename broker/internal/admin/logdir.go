@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"context"
@@ -13,16 +13,16 @@ import (
 )
 
 // LogDir implements api.Replicas.
-func (b *Broker) LogDir(ctx context.Context) (api.LogDir, error) {
-	out := api.LogDir{Path: b.cfg.DataDir, TotalBytes: -1, UsableBytes: -1}
-	if n, err := b.cfg.Seams.PartitionFS.FreeBytes(b.cfg.DataDir); err == nil {
+func (ad *Admin) LogDir(ctx context.Context) (api.LogDir, error) {
+	out := api.LogDir{Path: ad.cfg.DataDir, TotalBytes: -1, UsableBytes: -1}
+	if n, err := ad.cfg.FS.FreeBytes(ad.cfg.DataDir); err == nil {
 		out.UsableBytes = n
 	}
-	if n, err := vfs.TotalBytes(b.cfg.DataDir); err == nil {
+	if n, err := vfs.TotalBytes(ad.cfg.DataDir); err == nil {
 		out.TotalBytes = n
 	}
-	here, partitions := b.openReplicasHere()
-	leaders := b.route.Statuses(ctx, partitions)
+	here, partitions := ad.openReplicasHere()
+	leaders := ad.route.Statuses(ctx, partitions)
 	for i, st := range here {
 		r := api.LocalReplica{TopicPartition: partitions[i].TP(), SizeBytes: st.Bytes, Lag: -1}
 		if leaders[i].Leads {
@@ -43,8 +43,8 @@ func lagOf(replica, leader replicas.Status) int64 {
 }
 
 // openReplicasHere lists this broker's open replicas with their partitions, by name.
-func (b *Broker) openReplicasHere() ([]replicas.Status, []*metadata.Partition) {
-	list := b.replicas.All()
+func (ad *Admin) openReplicasHere() ([]replicas.Status, []*metadata.Partition) {
+	list := ad.route.Replicas().All()
 	slices.SortFunc(list, func(x, y *replicas.Replica) int {
 		if c := strings.Compare(x.TP.Topic, y.TP.Topic); c != 0 {
 			return c
@@ -63,11 +63,11 @@ func (b *Broker) openReplicasHere() ([]replicas.Status, []*metadata.Partition) {
 }
 
 // Producers implements api.Replicas.
-func (b *Broker) Producers(ctx context.Context, tp api.TopicPartition) ([]api.ProducerState, error) {
-	r := b.replicaHere(tp)
+func (ad *Admin) Producers(ctx context.Context, tp api.TopicPartition) ([]api.ProducerState, error) {
+	r := ad.ReplicaHere(tp)
 	if r == nil {
 		var err error
-		if r, err = b.route.Records(ctx, tp); err != nil {
+		if r, err = ad.route.Records(ctx, tp); err != nil {
 			return nil, err
 		}
 	}
@@ -82,11 +82,11 @@ func (b *Broker) Producers(ctx context.Context, tp api.TopicPartition) ([]api.Pr
 	return out, nil
 }
 
-// replicaHere is this broker's replica of a partition, whether it leads or not; nil if there is none, or it is not
+// ReplicaHere is this broker's replica of a partition, whether it leads or not; nil if there is none, or it is not
 // open.
-func (b *Broker) replicaHere(tp api.TopicPartition) *partition.Replica {
-	if p := b.node.State().Find(tp); p != nil {
-		if h := b.replicas.Get(p); h != nil {
+func (ad *Admin) ReplicaHere(tp api.TopicPartition) *partition.Replica {
+	if p := ad.node.State().Find(tp); p != nil {
+		if h := ad.route.Replicas().Get(p); h != nil {
 			return h.Open()
 		}
 	}

@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"context"
@@ -16,22 +16,22 @@ type limitsAt struct {
 	revision uint64
 }
 
-// limitsNow are the quotas in force. They are arranged anew when they have changed.
-func (b *Broker) limitsNow() *quota.Rules {
-	s := b.node.State()
-	l := b.limits.Load()
+// LimitsNow are the quotas in force. They are arranged anew when they have changed.
+func (ad *Admin) LimitsNow() *quota.Rules {
+	s := ad.node.State()
+	l := ad.limits.Load()
 	if l == nil || l.revision != s.QuotaRevision {
 		l = &limitsAt{quota.NewRules(s.Quotas), s.QuotaRevision}
-		b.limits.Store(l)
+		ad.limits.Store(l)
 	}
 	return l.Rules
 }
 
 // DescribeQuotas implements api.Quotas.
-func (b *Broker) DescribeQuotas(ctx context.Context, f api.QuotaFilter) ([]api.Quota, error) {
-	b.route.Sync(ctx)
+func (ad *Admin) DescribeQuotas(ctx context.Context, f api.QuotaFilter) ([]api.Quota, error) {
+	ad.route.Sync(ctx)
 	var out []api.Quota
-	for _, q := range b.node.State().Quotas {
+	for _, q := range ad.node.State().Quotas {
 		if quota.Matches(f, q.Entity) {
 			out = append(out, q)
 		}
@@ -41,7 +41,7 @@ func (b *Broker) DescribeQuotas(ctx context.Context, f api.QuotaFilter) ([]api.Q
 
 // AlterQuotas implements api.Quotas. Quotas are kept apart from users, as in Kafka: a user who is deleted keeps his,
 // and has them again when he comes back.
-func (b *Broker) AlterQuotas(ctx context.Context, changes []api.QuotaChange, validateOnly bool) []error {
+func (ad *Admin) AlterQuotas(ctx context.Context, changes []api.QuotaChange, validateOnly bool) []error {
 	errs := make([]error, len(changes))
 	cmd := &metadata.AlterQuotas{}
 	for i := range changes {
@@ -52,7 +52,7 @@ func (b *Broker) AlterQuotas(ctx context.Context, changes []api.QuotaChange, val
 	if len(cmd.Changes) == 0 {
 		return errs
 	}
-	err := b.alterQuotas(ctx, cmd, validateOnly)
+	err := ad.alterQuotas(ctx, cmd, validateOnly)
 	for i := range errs {
 		if errs[i] == nil {
 			errs[i] = err
@@ -61,12 +61,12 @@ func (b *Broker) AlterQuotas(ctx context.Context, changes []api.QuotaChange, val
 	return errs
 }
 
-func (b *Broker) alterQuotas(ctx context.Context, cmd *metadata.AlterQuotas, validateOnly bool) error {
-	s, err := b.route.Current(ctx)
+func (ad *Admin) alterQuotas(ctx context.Context, cmd *metadata.AlterQuotas, validateOnly bool) error {
+	s, err := ad.route.Current(ctx)
 	if err != nil {
 		return err
 	}
-	if level, err := b.route.Level(feature.Quotas, api.CodeControllerNotAvailable); err != nil {
+	if level, err := ad.route.Level(feature.Quotas, api.CodeControllerNotAvailable); err != nil {
 		return err
 	} else if level < feature.Quotas {
 		return api.Errorf(api.CodePolicyViolation,
@@ -76,13 +76,13 @@ func (b *Broker) alterQuotas(ctx context.Context, cmd *metadata.AlterQuotas, val
 		_, _, err := metadata.Apply(s, s.Version+1, cmd)
 		return err
 	}
-	return b.route.Change(ctx, cmd)
+	return ad.route.Change(ctx, cmd)
 }
 
 // Throttled implements api.Quotas for callers without any.
-func (b *Broker) Throttled(api.Usage) time.Duration { return 0 }
+func (ad *Admin) Throttled(api.Usage) time.Duration { return 0 }
 
 // Busy implements api.Quotas for callers without any.
-func (b *Broker) Busy() func() { return idle }
+func (ad *Admin) Busy() func() { return idle }
 
 func idle() {}

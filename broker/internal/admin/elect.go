@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"context"
@@ -19,27 +19,27 @@ import (
 const electionsAtOnce = 8
 
 // ElectLeaders implements api.Replicas.
-func (b *Broker) ElectLeaders(ctx context.Context, req api.ElectRequest) []api.ElectResult {
-	b.route.Sync(ctx)
-	out := b.electable(req)
+func (ad *Admin) ElectLeaders(ctx context.Context, req api.ElectRequest) []api.ElectResult {
+	ad.route.Sync(ctx)
+	out := ad.electable(req)
 	byLeader := map[api.BrokerID][]int{}
 	for i := range out {
 		var leader api.BrokerID
-		if leader, out[i].Err = b.electionAt(out[i].TopicPartition, req.Unclean); out[i].Err == nil {
+		if leader, out[i].Err = ad.electionAt(out[i].TopicPartition, req.Unclean); out[i].Err == nil {
 			byLeader[leader] = append(byLeader[leader], i)
 		}
 	}
 	var g panics.Group
 	for leader, indexes := range byLeader {
 		g.Go(func() error {
-			b.electOn(ctx, leader, out, indexes)
+			ad.electOn(ctx, leader, out, indexes)
 			return nil
 		})
 	}
 	_ = g.Wait()
 	for i := range out {
 		if out[i].Err == nil {
-			out[i].Err = b.awaitPreferred(ctx, out[i].TopicPartition)
+			out[i].Err = ad.awaitPreferred(ctx, out[i].TopicPartition)
 		}
 	}
 	if req.Partitions == nil {
@@ -50,7 +50,7 @@ func (b *Broker) ElectLeaders(ctx context.Context, req api.ElectRequest) []api.E
 }
 
 // electable lists the partitions of the request.
-func (b *Broker) electable(req api.ElectRequest) []api.ElectResult {
+func (ad *Admin) electable(req api.ElectRequest) []api.ElectResult {
 	var out []api.ElectResult
 	for _, tp := range req.Partitions {
 		out = append(out, api.ElectResult{TopicPartition: tp})
@@ -58,7 +58,7 @@ func (b *Broker) electable(req api.ElectRequest) []api.ElectResult {
 	if req.Partitions != nil {
 		return out
 	}
-	for _, t := range b.node.State().SortedTopics() {
+	for _, t := range ad.node.State().SortedTopics() {
 		for _, p := range t.Partitions {
 			out = append(out, api.ElectResult{TopicPartition: p.TP()})
 		}
@@ -67,12 +67,12 @@ func (b *Broker) electable(req api.ElectRequest) []api.ElectResult {
 }
 
 // electionAt returns the broker to ask for an election, or the reason why there is to be none.
-func (b *Broker) electionAt(tp api.TopicPartition, unclean bool) (api.BrokerID, error) {
-	p := b.node.State().Find(tp)
+func (ad *Admin) electionAt(tp api.TopicPartition, unclean bool) (api.BrokerID, error) {
+	p := ad.node.State().Find(tp)
 	if p == nil {
 		return api.NoBroker, route.UnknownPartition(tp)
 	}
-	leader := b.route.Leader(p)
+	leader := ad.route.Leader(p)
 	switch {
 	case leader == api.NoBroker && unclean:
 		return leader, api.Errorf(api.CodeEligibleLeadersNotAvailable,
@@ -89,19 +89,19 @@ func (b *Broker) electionAt(tp api.TopicPartition, unclean bool) (api.BrokerID, 
 }
 
 // electOn asks one leader for all that it is to hand over.
-func (b *Broker) electOn(ctx context.Context, leader api.BrokerID, out []api.ElectResult, indexes []int) {
+func (ad *Admin) electOn(ctx context.Context, leader api.BrokerID, out []api.ElectResult, indexes []int) {
 	partitions := make([]api.TopicPartition, len(indexes))
 	for j, i := range indexes {
 		partitions[j] = out[i].TopicPartition
 	}
-	list, err := methodElect.Call(ctx, b.transport, metadata.ServerAddress(leader), partitions)
+	list, err := methodElect.Call(ctx, ad.route.Peers, metadata.ServerAddress(leader), partitions)
 	if err == nil && len(list) != len(indexes) {
 		err = fmt.Errorf("broker %d answered for %d partitions of %d", leader, len(list), len(indexes))
 	}
 	for j, i := range indexes {
 		switch {
 		case err != nil:
-			out[i].Err = b.route.Error(err, &out[i].TopicPartition)
+			out[i].Err = ad.route.Error(err, &out[i].TopicPartition)
 		case list[j] != nil:
 			out[i].Err = list[j]
 		}
@@ -110,10 +110,10 @@ func (b *Broker) electOn(ctx context.Context, leader api.BrokerID, out []api.Ele
 
 // awaitPreferred waits until this broker's metadata says that a partition's preferred leader leads it: then clients are
 // told so as well.
-func (b *Broker) awaitPreferred(ctx context.Context, tp api.TopicPartition) error {
+func (ad *Admin) awaitPreferred(ctx context.Context, tp api.TopicPartition) error {
 	for {
-		changed := b.node.Changed()
-		p := b.node.State().Find(tp)
+		changed := ad.node.Changed()
+		p := ad.node.State().Find(tp)
 		if p == nil {
 			return route.UnknownPartition(tp)
 		}
@@ -128,13 +128,13 @@ func (b *Broker) awaitPreferred(ctx context.Context, tp api.TopicPartition) erro
 	}
 }
 
-func (b *Broker) onElect(ctx context.Context, partitions []api.TopicPartition) ([]*api.Error, error) {
+func (ad *Admin) onElect(ctx context.Context, partitions []api.TopicPartition) ([]*api.Error, error) {
 	out := make([]*api.Error, len(partitions))
 	var g panics.Group
 	g.SetLimit(electionsAtOnce)
 	for i, tp := range partitions {
 		g.Go(func() error {
-			errors.As(b.route.Error(b.handToPreferred(ctx, tp), &tp), &out[i])
+			errors.As(ad.route.Error(ad.handToPreferred(ctx, tp), &tp), &out[i])
 			return nil
 		})
 	}
@@ -142,8 +142,8 @@ func (b *Broker) onElect(ctx context.Context, partitions []api.TopicPartition) (
 }
 
 // handToPreferred gives leadership of a partition that this broker leads to its preferred leader, if that can take it.
-func (b *Broker) handToPreferred(ctx context.Context, tp api.TopicPartition) error {
-	h, err := b.route.LedHere(ctx, tp)
+func (ad *Admin) handToPreferred(ctx context.Context, tp api.TopicPartition) error {
+	h, err := ad.route.LedHere(ctx, tp)
 	if err != nil {
 		return err
 	}
@@ -155,20 +155,20 @@ func (b *Broker) handToPreferred(ctx context.Context, tp api.TopicPartition) err
 	preferred := p.Replicas[0]
 	server := preferred.Server()
 	switch {
-	case preferred.Broker == b.cfg.ID:
-		return api.Errorf(api.CodeElectionNotNeeded, "its preferred leader, broker %d, leads %s", b.cfg.ID, p)
-	case !b.isAlive(preferred.Broker):
+	case preferred.Broker == ad.route.ID:
+		return api.Errorf(api.CodeElectionNotNeeded, "its preferred leader, broker %d, leads %s", ad.route.ID, p)
+	case !ad.route.Alive(preferred.Broker):
 		return api.Errorf(api.CodePreferredLeaderNotAvailable, "the preferred leader of %s, broker %d, is offline", p,
 			preferred.Broker)
 	case !slices.Contains(r.Status().Servers, server) || !h.MayLead(r, server):
 		return api.Errorf(api.CodePreferredLeaderNotAvailable, "the preferred leader of %s, broker %d, is not caught up", p,
 			preferred.Broker)
 	}
-	return transferTo(ctx, b, r, p, server)
+	return transferTo(ctx, ad, r, p, server)
 }
 
-func transferTo(ctx context.Context, b *Broker, r *partition.Replica, p *metadata.Partition, server raft.Server) error {
-	ctx, cancel := context.WithTimeout(ctx, b.cfg.Timing.CallTimeout)
+func transferTo(ctx context.Context, ad *Admin, r *partition.Replica, p *metadata.Partition, server raft.Server) error {
+	ctx, cancel := context.WithTimeout(ctx, ad.route.CallTimeout)
 	defer cancel()
 	if err := r.TransferLeadership(ctx, &server); err != nil {
 		return api.Errorf(api.CodePreferredLeaderNotAvailable, "%s: broker %s did not take over: %w", p, server.Address, err)

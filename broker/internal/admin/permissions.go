@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"context"
@@ -15,21 +15,21 @@ type rulesAt struct {
 	revision uint64
 }
 
-// rulesNow are the rules in force. They are made anew when entries have changed.
-func (b *Broker) rulesNow() *acl.Rules {
-	s := b.node.State()
-	r := b.rules.Load()
+// RulesNow are the rules in force. They are made anew when entries have changed.
+func (ad *Admin) RulesNow() *acl.Rules {
+	s := ad.node.State()
+	r := ad.rules.Load()
 	if r == nil || r.revision != s.ACLRevision {
-		r = &rulesAt{acl.NewRules(s.ACLs, b.cfg.SuperUsers), s.ACLRevision}
-		b.rules.Store(r)
+		r = &rulesAt{acl.NewRules(s.ACLs, ad.cfg.SuperUsers), s.ACLRevision}
+		ad.rules.Store(r)
 	}
 	return r.Rules
 }
 
 // DescribeACLs implements api.Permissions.
-func (b *Broker) DescribeACLs(ctx context.Context, f api.ACLFilter) ([]api.ACL, error) {
-	b.route.Sync(ctx)
-	return matching(b.node.State(), f), nil
+func (ad *Admin) DescribeACLs(ctx context.Context, f api.ACLFilter) ([]api.ACL, error) {
+	ad.route.Sync(ctx)
+	return matching(ad.node.State(), f), nil
 }
 
 func matching(s *metadata.State, f api.ACLFilter) (out []api.ACL) {
@@ -42,7 +42,7 @@ func matching(s *metadata.State, f api.ACLFilter) (out []api.ACL) {
 }
 
 // CreateACLs implements api.Permissions.
-func (b *Broker) CreateACLs(ctx context.Context, acls []api.ACL) []error {
+func (ad *Admin) CreateACLs(ctx context.Context, acls []api.ACL) []error {
 	errs := make([]error, len(acls))
 	var good []api.ACL
 	for i, a := range acls {
@@ -53,7 +53,7 @@ func (b *Broker) CreateACLs(ctx context.Context, acls []api.ACL) []error {
 	if len(good) == 0 {
 		return errs
 	}
-	err := b.route.Change(ctx, &metadata.AlterACLs{Add: good})
+	err := ad.route.Change(ctx, &metadata.AlterACLs{Add: good})
 	for i := range errs {
 		if errs[i] == nil {
 			errs[i] = err
@@ -63,8 +63,8 @@ func (b *Broker) CreateACLs(ctx context.Context, acls []api.ACL) []error {
 }
 
 // DeleteACLs implements api.Permissions.
-func (b *Broker) DeleteACLs(ctx context.Context, filters []api.ACLFilter) ([][]api.ACL, error) {
-	s, err := b.route.Current(ctx)
+func (ad *Admin) DeleteACLs(ctx context.Context, filters []api.ACLFilter) ([][]api.ACL, error) {
+	s, err := ad.route.Current(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -77,20 +77,20 @@ func (b *Broker) DeleteACLs(ctx context.Context, filters []api.ACLFilter) ([][]a
 	if len(all) == 0 {
 		return out, nil
 	}
-	return out, b.route.Change(ctx, &metadata.AlterACLs{Remove: all})
+	return out, ad.route.Change(ctx, &metadata.AlterACLs{Remove: all})
 }
 
 // AuthorizedOperations implements api.Permissions for callers whom nothing is forbidden.
-func (b *Broker) AuthorizedOperations(t api.ResourceType, _ string) api.Operations {
+func (ad *Admin) AuthorizedOperations(t api.ResourceType, _ string) api.Operations {
 	return acl.Operations(t, func(api.Operation) bool { return true })
 }
 
-// mayDescribe says whether a member of a group may know of a topic.
-func (b *Broker) mayDescribe(principal, host, topic string) bool {
-	if !b.guarded() {
+// MayDescribe says whether a member of a group may know of a topic.
+func (ad *Admin) MayDescribe(principal, host, topic string) bool {
+	if !ad.cfg.Guarded {
 		return true
 	}
 	kind, name, _ := strings.Cut(principal, ":")
-	return b.rulesNow().Allows(api.Principal{Type: kind, Name: name}, strings.TrimPrefix(host, "/"), api.OpDescribe,
+	return ad.RulesNow().Allows(api.Principal{Type: kind, Name: name}, strings.TrimPrefix(host, "/"), api.OpDescribe,
 		api.ResourceTopic, topic)
 }

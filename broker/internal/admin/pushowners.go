@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"context"
@@ -13,18 +13,23 @@ import (
 // Brokers push messages on behalf of a subscription's owner: the principal that last set its push configuration.
 // Pushes pause while the owner lacks a permission, and the messages stay in the subscription.
 
-// callerKey is the context key under which named passes the caller to Broker.AlterGroup. Requests have no field for the
+// callerKey is the context key under which WithCaller passes the caller to AlterGroup. Requests have no field for the
 // caller, so a front end cannot name another one.
 type callerKey struct{}
 
+// WithCaller tells AlterGroup who calls it.
+func WithCaller(ctx context.Context, c api.Caller) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
+}
+
 // callerAsPushOwner returns nil if the caller is not authenticated.
-func (b *Broker) callerAsPushOwner(ctx context.Context) *metadata.PushOwner {
+func (ad *Admin) callerAsPushOwner(ctx context.Context) *metadata.PushOwner {
 	c, _ := ctx.Value(callerKey{}).(api.Caller)
-	if c.Principal.Type != api.UserPrincipal || c.Principal == api.Anonymous && !b.guarded() {
+	if c.Principal.Type != api.UserPrincipal || c.Principal == api.Anonymous && !ad.cfg.Guarded {
 		return nil
 	}
 	name := c.Principal.Name
-	registered := b.node.State().Users[name] != nil || api.CheckSession(ctx) != nil // it may just have been deleted
+	registered := ad.node.State().Users[name] != nil || api.CheckSession(ctx) != nil // it may just have been deleted
 	return &metadata.PushOwner{User: name, Host: c.Host, Registered: registered}
 }
 
@@ -35,30 +40,13 @@ func setsPushOwner(req *api.AlterGroupRequest, old map[string]string) bool {
 	return endpoint != "" && (endpoint != old[api.PushEndpoint] || !req.Replace || req.OwnPush)
 }
 
-// DescribeSubscription implements api.Queues.
-func (b *Broker) DescribeSubscription(ctx context.Context, name string) (api.SubscriptionDescription, error) {
-	d, err := b.served.DescribeSubscription(ctx, name)
-	d.PushPaused = b.pushPaused(b.node.State(), d.Name, d.Topic)
-	return d, err
-}
-
-// ListSubscriptions implements api.Queues.
-func (b *Broker) ListSubscriptions(ctx context.Context) ([]api.SubscriptionDescription, error) {
-	list, err := b.served.ListSubscriptions(ctx)
-	s := b.node.State()
-	for i := range list {
-		list[i].PushPaused = b.pushPaused(s, list[i].Name, list[i].Topic)
-	}
-	return list, err
-}
-
-// pushPaused returns the reason why a subscription must not be pushed, or "" if there is none.
-func (b *Broker) pushPaused(s *metadata.State, subscription, topic string) string {
+// PushPaused returns the reason why a subscription must not be pushed, or "" if there is none.
+func (ad *Admin) PushPaused(s *metadata.State, subscription, topic string) string {
 	owner, ok := s.PushOwners[subscription]
-	if !ok || topic == "" || !b.guarded() {
+	if !ok || topic == "" || !ad.cfg.Guarded {
 		return ""
 	}
-	who, rules := owner.Principal(), b.rulesNow()
+	who, rules := owner.Principal(), ad.RulesNow()
 	switch {
 	case owner.Deleted:
 		return fmt.Sprintf("its owner %q was deleted", who)
@@ -77,8 +65,8 @@ const pushWarningsMax = 1000
 
 // pushWarnings lists the push subscriptions that are paused, and then those without an owner. They are not problems of
 // the cluster: a revoked permission must not hold up a rolling restart.
-func (b *Broker) pushWarnings(s *metadata.State) []string {
-	if !b.guarded() {
+func (ad *Admin) pushWarnings(s *metadata.State) []string {
+	if !ad.cfg.Guarded {
 		return nil
 	}
 	var paused, unowned []string
@@ -91,7 +79,7 @@ func (b *Broker) pushWarnings(s *metadata.State) []string {
 		if _, owned := s.PushOwners[name]; !owned {
 			unowned = append(unowned, fmt.Sprintf("push subscription %q has no recorded owner, so ACLs do not apply to it; "+
 				"set its push configuration again as the intended owner", name))
-		} else if reason := b.pushPaused(s, name, topic); reason != "" {
+		} else if reason := ad.PushPaused(s, name, topic); reason != "" {
 			paused = append(paused, fmt.Sprintf("push subscription %q is paused: %s", name, reason))
 		}
 	}

@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"context"
@@ -14,11 +14,11 @@ import (
 )
 
 // Metadata implements api.Cluster.
-func (b *Broker) Metadata(topics []string) api.Metadata {
-	s := b.node.State()
-	m := api.Metadata{ClusterID: s.ClusterID, Controller: b.node.Leader(), Version: s.Version, Level: b.node.Level()}
+func (ad *Admin) Metadata(topics []string) api.Metadata {
+	s := ad.node.State()
+	m := api.Metadata{ClusterID: s.ClusterID, Controller: ad.node.Leader(), Version: s.Version, Level: ad.node.Level()}
 	if m.ClusterID == "" { // the broker has just started, and has not applied its metadata yet
-		m.ClusterID = b.identity.ClusterID()
+		m.ClusterID = ad.cfg.Identity.ClusterID()
 	}
 	for _, r := range s.SortedBrokers() {
 		if r.AwaySinceMs == 0 && r.GRPCAddr != "" {
@@ -84,25 +84,25 @@ func inSync(s *metadata.State, p *metadata.Partition) []api.BrokerID {
 }
 
 // TopicName implements api.Cluster.
-func (b *Broker) TopicName(id [16]byte) (string, bool) { return b.node.State().TopicName(id) }
+func (ad *Admin) TopicName(id [16]byte) (string, bool) { return ad.node.State().TopicName(id) }
 
 // MetadataChanged implements api.Cluster.
-func (b *Broker) MetadataChanged() <-chan struct{} { return b.node.Changed() }
+func (ad *Admin) MetadataChanged() <-chan struct{} { return ad.node.Changed() }
 
 // Status implements api.Cluster.
-func (b *Broker) Status(ctx context.Context) (api.ClusterStatus, error) {
-	v := b.view()
+func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
+	v := ad.cfg.View()
 	for id := range v.Alive {
-		v.Alive[id] = b.answers(id)
+		v.Alive[id] = ad.cfg.Answers(id)
 	}
 	st := api.ClusterStatus{
-		ClusterID: v.State.ClusterID, Controller: b.node.Leader(), Self: b.cfg.ID, Version: b.cfg.Version,
+		ClusterID: v.State.ClusterID, Controller: ad.node.Leader(), Self: ad.route.ID, Version: ad.cfg.Version,
 		Topics: len(v.State.Topics), Partitions: v.State.PartitionCount(), Level: v.State.Level,
 	}
 	if lacking := v.State.Lacking(st.Level + 1); len(lacking) < len(v.State.Brokers) {
 		st.HeldBy = lacking
 	}
-	servers, voters := b.node.Servers(), map[api.BrokerID]bool{}
+	servers, voters := ad.node.Servers(), map[api.BrokerID]bool{}
 	for _, s := range servers {
 		voters[s.Broker] = voters[s.Broker] || s.Voter
 	}
@@ -123,25 +123,25 @@ func (b *Broker) Status(ctx context.Context) (api.ClusterStatus, error) {
 		st.Problems = append(st.Problems,
 			api.ClusterProblem("the metadata group has no leader: topics and assignments cannot change"))
 	}
-	st.Problems = slices.Concat(st.Problems, controller.GroupProblems(v, servers), b.problems(ctx, v))
-	st.Warnings = b.pushWarnings(v.State)
+	st.Problems = slices.Concat(st.Problems, controller.GroupProblems(v, servers), ad.Problems(ctx, v))
+	st.Warnings = ad.pushWarnings(v.State)
 	return st, nil
 }
 
 // SyncMetadata implements api.Cluster.
-func (b *Broker) SyncMetadata(ctx context.Context) bool { return b.route.Sync(ctx) }
+func (ad *Admin) SyncMetadata(ctx context.Context) bool { return ad.route.Sync(ctx) }
 
 // AwaitCurrent implements api.Cluster.
-func (b *Broker) AwaitCurrent(ctx context.Context) error {
-	_, err := b.route.Current(ctx)
+func (ad *Admin) AwaitCurrent(ctx context.Context) error {
+	_, err := ad.route.Current(ctx)
 	return err
 }
 
 // Quorum implements api.Cluster.
-func (b *Broker) Quorum(ctx context.Context) (api.Quorum, error) { return b.node.Quorum(ctx), nil }
+func (ad *Admin) Quorum(ctx context.Context) (api.Quorum, error) { return ad.node.Quorum(ctx), nil }
 
 // MayAlterCluster implements api.Cluster: whoever reaches the broker may, unless something before it objects.
-func (b *Broker) MayAlterCluster(context.Context) error { return nil }
+func (ad *Admin) MayAlterCluster(context.Context) error { return nil }
 
 func leaderCounts(s *metadata.State) map[api.BrokerID]int {
 	out := map[api.BrokerID]int{}
@@ -153,15 +153,15 @@ func leaderCounts(s *metadata.State) map[api.BrokerID]int {
 	return out
 }
 
-// problems is what is wrong with partitions, as far as the metadata and the brokers that are there can tell.
-func (b *Broker) problems(ctx context.Context, v controller.View) []api.PartitionProblem {
-	return append(controller.Problems(v), b.replicaProblems(ctx, v)...)
+// Problems is what is wrong with partitions, as far as the metadata and the brokers that are there can tell.
+func (ad *Admin) Problems(ctx context.Context, v controller.View) []api.PartitionProblem {
+	return append(controller.Problems(v), ad.replicaProblems(ctx, v)...)
 }
 
 // replicaProblems asks all brokers that are there for what only they know. It is a problem if one does not answer:
 // operators take a status without problems as leave to stop the next broker, or to replace its disk.
-func (b *Broker) replicaProblems(ctx context.Context, v controller.View) []api.PartitionProblem {
-	ctx, cancel := context.WithTimeout(ctx, b.cfg.Timing.CallTimeout)
+func (ad *Admin) replicaProblems(ctx context.Context, v controller.View) []api.PartitionProblem {
+	ctx, cancel := context.WithTimeout(ctx, ad.route.CallTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var out []api.PartitionProblem
@@ -176,7 +176,7 @@ func (b *Broker) replicaProblems(ctx context.Context, v controller.View) []api.P
 			onRecord = r.Incarnation
 		}
 		g.Go(func() error {
-			list, err := methodProblems.Call(ctx, b.transport, metadata.ServerAddress(id), onRecord)
+			list, err := methodProblems.Call(ctx, ad.route.Peers, metadata.ServerAddress(id), onRecord)
 			if err != nil {
 				list = []api.PartitionProblem{api.ClusterProblem("broker %d did not report its replica status: %v", id, err)}
 			}
@@ -195,17 +195,17 @@ func (b *Broker) replicaProblems(ctx context.Context, v controller.View) []api.P
 }
 
 // stateToPlan returns the current metadata. A dry run makes do with what this broker knows while there is no quorum.
-func (b *Broker) stateToPlan(ctx context.Context, dryRun bool) (*metadata.State, error) {
+func (ad *Admin) stateToPlan(ctx context.Context, dryRun bool) (*metadata.State, error) {
 	if !dryRun {
-		return b.route.Current(ctx)
+		return ad.route.Current(ctx)
 	}
-	b.route.Sync(ctx)
-	return b.node.State(), nil
+	ad.route.Sync(ctx)
+	return ad.node.State(), nil
 }
 
 // Decommission implements api.Cluster. It is refused where the remaining brokers could not hold the replicas.
-func (b *Broker) Decommission(ctx context.Context, id api.BrokerID, dryRun bool) (int, error) {
-	s, err := b.stateToPlan(ctx, dryRun)
+func (ad *Admin) Decommission(ctx context.Context, id api.BrokerID, dryRun bool) (int, error) {
+	s, err := ad.stateToPlan(ctx, dryRun)
 	if err != nil {
 		return 0, err
 	}
@@ -228,10 +228,10 @@ func (b *Broker) Decommission(ctx context.Context, id api.BrokerID, dryRun bool)
 	if dryRun {
 		return s.ReplicasOn(id), nil
 	}
-	if _, err := b.node.Propose(ctx, &metadata.SetDraining{ID: id, Draining: true}); err != nil {
-		return 0, b.route.Error(err, nil)
+	if _, err := ad.node.Propose(ctx, &metadata.SetDraining{ID: id, Draining: true}); err != nil {
+		return 0, ad.route.Error(err, nil)
 	}
-	return b.node.State().ReplicasOn(id), nil
+	return ad.node.State().ReplicasOn(id), nil
 }
 
 // replicasBeside is the most replicas of a topic's partitions that the broker has one of; 0 if it has none. Partitions
@@ -247,20 +247,20 @@ func replicasBeside(t *metadata.Topic, id api.BrokerID) int {
 }
 
 // Recommission implements api.Cluster.
-func (b *Broker) Recommission(ctx context.Context, id api.BrokerID) error {
-	_, err := b.node.Propose(ctx, &metadata.SetDraining{ID: id, Draining: false, Rebalance: true})
-	return b.route.Error(err, nil)
+func (ad *Admin) Recommission(ctx context.Context, id api.BrokerID) error {
+	_, err := ad.node.Propose(ctx, &metadata.SetDraining{ID: id, Draining: false, Rebalance: true})
+	return ad.route.Error(err, nil)
 }
 
 // Rebalance implements api.Cluster.
-func (b *Broker) Rebalance(ctx context.Context, dryRun bool) (api.RebalancePlan, error) {
-	if _, err := b.stateToPlan(ctx, dryRun); err != nil {
+func (ad *Admin) Rebalance(ctx context.Context, dryRun bool) (api.RebalancePlan, error) {
+	if _, err := ad.stateToPlan(ctx, dryRun); err != nil {
 		return api.RebalancePlan{}, err
 	}
-	plan := controller.PlanRebalance(b.view())
+	plan := controller.PlanRebalance(ad.cfg.View())
 	if dryRun || len(plan.Moves) == 0 && plan.LeaderTransfers == 0 {
 		return plan, nil
 	}
-	_, err := b.node.Propose(ctx, &metadata.SetRebalance{On: true, Everything: true})
-	return plan, b.route.Error(err, nil)
+	_, err := ad.node.Propose(ctx, &metadata.SetRebalance{On: true, Everything: true})
+	return plan, ad.route.Error(err, nil)
 }

@@ -1,0 +1,38 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/admin"
+)
+
+// openAdmin connects the administrative API to the other parts.
+func (b *Broker) openAdmin(context.Context) error {
+	c := &b.cfg
+	b.admin.Init(b.route, admin.Config{
+		Settings: c.settings(), Defaults: new(DefaultConfig()).settings(), FixedSettings: b.fixedSettings,
+		Version: c.Version, DataDir: c.DataDir, FS: c.Seams.PartitionFS, BootstrapExpect: c.BootstrapExpect,
+		MaxMessageBytes: c.Memory.MaxMessageBytes, SuperUsers: c.SuperUsers, Guarded: b.guarded(),
+		Identity: b.identity, Gate: b.gate, Metrics: b.metrics, RecentLog: c.RecentLog,
+		View: b.view, Answers: b.answers, Clients: b.clients, LocalProblems: b.onProblems,
+	})
+	return nil
+}
+
+// DescribeSubscription implements api.Queues.
+func (b *Broker) DescribeSubscription(ctx context.Context, name string) (api.SubscriptionDescription, error) {
+	d, err := b.served.DescribeSubscription(ctx, name)
+	d.PushPaused = b.admin.PushPaused(b.node.State(), d.Name, d.Topic)
+	return d, err
+}
+
+// ListSubscriptions implements api.Queues.
+func (b *Broker) ListSubscriptions(ctx context.Context) ([]api.SubscriptionDescription, error) {
+	list, err := b.served.ListSubscriptions(ctx)
+	s := b.node.State()
+	for i := range list {
+		list[i].PushPaused = b.admin.PushPaused(s, list[i].Name, list[i].Topic)
+	}
+	return list, err
+}

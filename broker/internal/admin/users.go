@@ -1,0 +1,54 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/auth"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+// Credential is how package auth finds what passwords are checked with.
+func (ad *Admin) Credential(user string, m api.Mechanism) (auth.Credential, bool) {
+	u := ad.node.State().Users[user]
+	if u == nil {
+		return auth.Credential{}, false
+	}
+	c, ok := u.Credentials[m]
+	return auth.Credential(c), ok
+}
+
+// DescribeUsers implements api.Users.
+func (ad *Admin) DescribeUsers(ctx context.Context, names []string) ([]api.User, error) {
+	ad.route.Sync(ctx)
+	var out []api.User
+	for name, u := range ad.node.State().Users {
+		if names != nil && !slices.Contains(names, name) {
+			continue
+		}
+		d := api.User{Name: name, Iterations: map[api.Mechanism]int{}}
+		for m, c := range u.Credentials {
+			d.Iterations[m] = c.Iterations
+		}
+		out = append(out, d)
+	}
+	slices.SortFunc(out, func(x, y api.User) int { return strings.Compare(x.Name, y.Name) })
+	return out, nil
+}
+
+// AlterUser implements api.Users.
+func (ad *Admin) AlterUser(ctx context.Context, req api.AlterUserRequest) error {
+	cmd := &metadata.AlterUser{Name: req.Name, Set: map[api.Mechanism]metadata.Credential{}, Remove: req.Remove}
+	for _, c := range req.Set {
+		stored, server, ok := auth.KeysOf(c.Mechanism, c.SaltedPassword)
+		if !ok || len(c.SaltedPassword) == 0 {
+			return api.Errorf(api.CodeUnacceptableCredential,
+				"the credential of user %q for %q lacks a password, or there is no such mechanism", req.Name, c.Mechanism)
+		}
+		cmd.Set[c.Mechanism] = metadata.Credential{Iterations: c.Iterations, Salt: c.Salt, StoredKey: stored,
+			ServerKey: server}
+	}
+	return ad.route.Change(ctx, cmd)
+}
