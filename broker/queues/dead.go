@@ -79,16 +79,8 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 
 // buryLarge appends a dead letter by itself, and compressed: its message may have fitted into the queue only so.
 func (q *Queues) buryLarge(ctx context.Context, to api.TopicPartition, r record.Record) error {
-	builder := record.NewBuilder(record.BuilderOptions{MaxBytes: queue.FramedSize(&r), Compression: record.Gzip})
-	var batch []byte
-	err := builder.Append(r)
-	if err == nil {
-		batch, err = builder.Take()
-	}
-	if err == nil {
-		_, err = q.cfg.Append(ctx, api.AppendRequest{TopicPartition: to, Batch: batch})
-	}
-	if err = q.route.Error(err, &to); api.CodeOf(err) == api.CodeMessageTooLarge {
+	err := q.appendCompressed(ctx, to, r).Err
+	if api.CodeOf(err) == api.CodeMessageTooLarge {
 		return fmt.Errorf("%w: raise its max.message.bytes: %w", queue.ErrUnfit, err)
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -37,6 +38,10 @@ func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.M
 				records[i] = record.Record{Timestamp: q.cfg.Now().UnixMilli(), Key: m.Key, Value: m.Value, Headers: m.Headers}
 			}
 			for i, sent := range q.appendRecords(ctx, t, p, records, true) {
+				if sent.Err != nil && len(messages) == 1 && api.CodeOf(sent.Err) == api.CodeMessageTooLarge &&
+					api.CompressToFit(ctx) {
+					sent = q.appendCompressed(ctx, api.TopicPartition{Topic: t.Name, Partition: p}, records[i])
+				}
 				out[list[i]] = sent
 			}
 		})
@@ -94,4 +99,19 @@ func (q *Queues) appendRecords(
 		}
 	}
 	return out
+}
+
+// appendCompressed appends a record as a compressed batch of its own.
+func (q *Queues) appendCompressed(ctx context.Context, to api.TopicPartition, r record.Record) api.SentMessage {
+	builder := record.NewBuilder(record.BuilderOptions{MaxBytes: queue.FramedSize(&r), Compression: record.Gzip})
+	var batch []byte
+	var res api.AppendResult
+	err := builder.Append(r)
+	if err == nil {
+		batch, err = builder.Take()
+	}
+	if err == nil {
+		res, err = q.cfg.Append(ctx, api.AppendRequest{TopicPartition: to, Batch: batch})
+	}
+	return api.SentMessage{Partition: to.Partition, Offset: res.BaseOffset, Err: q.route.Error(err, &to)}
 }

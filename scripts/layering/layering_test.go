@@ -43,6 +43,7 @@ var platform = []string{
 	frontend,
 	frontend + "/delivery",
 	frontend + "/grpcdoor",
+	"broker/internal/queueadmin",
 	gate,
 	operations,
 	"broker/internal/preauth",
@@ -88,6 +89,7 @@ var rules = []rule{
 
 	// The broker's interface is plain Go types, and its front ends are adapters on that which never import one another.
 	{of: "broker/api/...", may: []string{"broker/api/...", "proto/record/..."}},
+	{of: "broker/internal/queueadmin", may: []string{"broker/api/...", "proto/record/..."}},
 	{of: gate, may: []string{"broker/api/..."}},
 	{of: operations, may: []string{"broker/api/...", "proto/record/..."}},
 	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},

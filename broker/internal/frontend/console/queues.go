@@ -5,13 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/broker/internal/queueadmin"
 )
 
 type queuesView struct {
@@ -81,20 +80,7 @@ const (
 	messagesShown = 10
 	// idleAfter is how long messages may wait while no worker has any.
 	idleAfter = 30 * time.Second
-	// deadHeaders begins the names of the headers that dead letters have, and deadFrom says which queue one comes from.
-	deadHeaders = "flotilla-dead-"
-	deadFrom    = deadHeaders + "queue"
 )
-
-// origin is the queue that a dead letter comes from; empty: it is none.
-func origin(m *api.Delivery) string {
-	for _, h := range m.Headers {
-		if h.Key == deadFrom {
-			return string(h.Value)
-		}
-	}
-	return ""
-}
 
 func queuePage(q *request) (any, string, error) {
 	name := q.FormValue("name")
@@ -125,7 +111,7 @@ func queuePage(q *request) (any, string, error) {
 			Value: contentOf(m.Value),
 			State: stateOf(&m), Deliveries: m.Count,
 		})
-		v.Letters = v.Letters || origin(&m) != ""
+		v.Letters = v.Letters || queueadmin.Source(&m) != ""
 	}
 	switch {
 	case v.Letters:
@@ -251,94 +237,22 @@ func planRedrive(ctx context.Context, b Broker, f form) (plan, error) {
 	}, nil
 }
 
-// runRedrive does what Queue.Redrive of the Go client does: each message is sent before it is settled, so that none is
-// lost, and a few may be in both queues if that fails between. Messages that die meanwhile stay. It fails if it has to
-// leave older ones.
-func runRedrive(ctx context.Context, b Broker, f form) (_ string, err error) {
-	dead := api.QueueRef{Queue: f["queue"]}
-	old, err := thereNow(ctx, b, dead.Queue)
+func runRedrive(ctx context.Context, b Broker, f form) (string, error) {
+	queue := f["queue"]
+	redrive, err := queueadmin.NewRedrive(ctx, b, queueadmin.RedriveRequest{From: api.QueueRef{Queue: queue}})
 	if err != nil {
 		return "", err
 	}
-	var held []api.Settlement // newer ones stay locked until the end, or they would come before the rest again
-	defer func() {
-		for part := range slices.Chunk(held, api.MaxReceive) {
-			_, returnErr := b.SettleMessages(context.WithoutCancel(ctx), dead, part)
-			err = errors.Join(err, returnErr)
+	end := time.Now().Add(redriveTime)
+	err = redrive.Run(ctx, func(int) error {
+		if time.Now().After(end) {
+			return api.Errorf(api.CodeRequestTimedOut, "queue %s: the request timed out, and some messages may remain: "+
+				"try again", queue)
 		}
-	}()
-	for end, more := time.Now().Add(redriveTime), true; ; {
-		first, err := b.BrowseMessages(ctx, api.BrowseRequest{QueueRef: dead, Partition: -1, Max: 1})
-		if err != nil || !slices.ContainsFunc(first, old) {
-			return link("/queue", "name", dead.Queue), err
-		}
-		if !more || time.Now().After(end) {
-			return "", api.Errorf(api.CodeRequestTimedOut, "queue %s: some messages remain because they are in flight or "+
-				"delayed, or the request timed out: try again", dead.Queue)
-		}
-		letters, err := b.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: dead, Max: 100, Lock: time.Minute})
-		if err != nil {
-			return "", err
-		}
-		more = len(letters) > 0
-		var done []api.Settlement
-		var failed error
-		for i := range letters {
-			if failed == nil && old(letters[i]) {
-				if failed = sendBack(ctx, b, dead.Queue, &letters[i]); failed == nil {
-					done = append(done, api.Settlement{Token: letters[i].Token, Verb: api.SettleAccept})
-					continue
-				}
-			}
-			held = append(held, api.Settlement{Token: letters[i].Token, Verb: api.SettleReturn})
-		}
-		outcomes, err := b.SettleMessages(ctx, dead, done)
-		if err := errors.Join(append(outcomes, failed, err)...); err != nil {
-			return "", err
-		}
+		return nil
+	})
+	if source, ok := errors.AsType[*queueadmin.SourceError](err); ok {
+		err = fmt.Errorf("%w: %s", err, command("queue", "redrive", queue, "--allow", source.Topic))
 	}
-}
-
-// thereNow returns a function that tells whether a message was in the queue when thereNow was called.
-func thereNow(ctx context.Context, b Broker, queue string) (func(api.Delivery) bool, error) {
-	d, err := b.DescribeTopic(ctx, queue)
-	if err != nil {
-		return nil, err
-	}
-	ends := map[int32]record.Offset{}
-	for _, p := range d.Partitions {
-		end, err := b.ListOffsetAnywhere(ctx, api.TopicPartition{Topic: queue, Partition: p.Partition},
-			api.Position{Kind: api.PositionLatest})
-		if err != nil {
-			return nil, err
-		}
-		ends[p.Partition] = end.Offset
-	}
-	return func(m api.Delivery) bool { return m.Offset < ends[m.Partition] }, nil
-}
-
-func sendBack(ctx context.Context, b Broker, dead string, m *api.Delivery) error {
-	to := origin(m)
-	if to == "" {
-		return api.Errorf(api.CodeInvalidRequest,
-			"partition %d, offset %d: there is no header %s, so the source queue is unknown", m.Partition, m.Offset, deadFrom)
-	}
-	if ok, err := api.MayGoBack(ctx, b, dead, to); err != nil {
-		return err
-	} else if !ok {
-		return api.Errorf(api.CodeInvalidRequest, "partition %d, offset %d: the message claims to come from %q, whose "+
-			"settings do not name this dead-letter queue. To allow it: %s", m.Partition, m.Offset, to,
-			command("queue", "redrive", dead, "--allow", to))
-	}
-	back := api.Message{Key: m.Key, Value: m.Value}
-	for _, h := range m.Headers {
-		if !strings.HasPrefix(h.Key, deadHeaders) {
-			back.Headers = append(back.Headers, h)
-		}
-	}
-	sent, err := b.SendMessages(ctx, to, []api.Message{back})
-	if err != nil {
-		return err
-	}
-	return sent[0].Err
+	return link("/queue", "name", queue), err
 }

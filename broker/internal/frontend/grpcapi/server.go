@@ -124,7 +124,9 @@ func newServer(front *frontend.Server, opts Options) *Server {
 	})
 	pb.RegisterGroupsServer(g, &groupsService{})
 	pb.RegisterTransactionsServer(g, &transactionsService{})
-	pb.RegisterQueuesServer(g, &queuesService{stopping: front.Stopping, unsent: s.unsent})
+	queues := &queuesService{stopping: front.Stopping, unsent: s.unsent}
+	pb.RegisterQueuesServer(g, queues)
+	pb.RegisterQueueAdminServer(g, &queueAdminService{queues: queues})
 	pb.RegisterAdminServer(g, &adminService{})
 	pb.RegisterClusterServer(g, &clusterService{stopping: front.Stopping})
 	pb.RegisterSecurityServer(g, &securityService{})
@@ -143,7 +145,7 @@ func (s *Server) SetServing(serving bool) {
 	s.health.SetServingStatus("", status)
 	for _, name := range []string{
 		pb.Log_ServiceDesc.ServiceName, pb.Groups_ServiceDesc.ServiceName, pb.Transactions_ServiceDesc.ServiceName,
-		pb.Queues_ServiceDesc.ServiceName,
+		pb.Queues_ServiceDesc.ServiceName, pb.QueueAdmin_ServiceDesc.ServiceName,
 		pb.Admin_ServiceDesc.ServiceName, pb.Cluster_ServiceDesc.ServiceName, pb.Security_ServiceDesc.ServiceName,
 	} {
 		s.health.SetServingStatus(name, status)

@@ -10,6 +10,7 @@ import (
 
 // queues is what this front end needs of the broker.
 type queues interface {
+	api.Anywhere
 	api.Queues
 	CreateTopic(ctx context.Context, req api.CreateTopicRequest) (api.TopicDescription, error)
 	AlterTopic(ctx context.Context, req api.AlterTopicRequest) (api.TopicDescription, error)

@@ -12,7 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/broker/internal/queueadmin"
 )
 
 // A move task sends dead letters back. The broker that was asked to start one carries it out. All brokers know of the
@@ -27,10 +27,9 @@ const (
 	moveReport = 5 * time.Second
 	// moveSilence is how long a task may tell nothing before its broker counts as gone.
 	moveSilence = 30 * time.Second
-	moveLock    = time.Minute
 	moveRateMax = 500 // messages per second
 	// movePatience is how long a task waits for messages that it cannot get.
-	movePatience = 2 * moveLock
+	movePatience = 2 * queueadmin.Lock
 )
 
 // The states of a task.
@@ -110,11 +109,12 @@ func (c *call) startMove(ctx context.Context, req *startMoveRequest) (*startMove
 	if err != nil {
 		return nil, err
 	}
-	ends, err := c.ends(ctx, from.Name)
+	redrive, err := queueadmin.NewRedrive(ctx, c.queues,
+		queueadmin.RedriveRequest{From: api.QueueRef{Queue: from.Name}, To: to})
 	if err != nil {
 		return nil, err
 	}
-	m := &mover{call: c, from: from.Name, to: to, ends: ends, task: moveTask{
+	m := &mover{call: c, from: from.Name, redrive: redrive, task: moveTask{
 		TaskHandle: base64.RawURLEncoding.EncodeToString([]byte(from.Name + "/" + newID().String())), Status: moveRunning,
 		SourceArn: req.SourceArn, DestinationArn: req.DestinationArn,
 		MaxNumberOfMessagesPerSecond:      req.MaxNumberOfMessagesPerSecond,
@@ -125,19 +125,6 @@ func (c *call) startMove(ctx context.Context, req *startMoveRequest) (*startMove
 	}
 	c.background(m.run)
 	return &startMoveResult{m.task.TaskHandle}, nil
-}
-
-// ends are the offsets that the next messages of a queue will have, by partition.
-func (c *call) ends(ctx context.Context, queue string) (map[int32]record.Offset, error) {
-	t, err := c.DescribeTopic(ctx, queue)
-	ends := map[int32]record.Offset{}
-	for _, p := range t.Partitions {
-		if p.HighWatermark < 0 {
-			return nil, api.Errorf(api.CodeLeaderNotAvailable, "%s/%d has no leader at the moment", queue, p.Partition)
-		}
-		ends[p.Partition] = p.HighWatermark
-	}
-	return ends, err
 }
 
 type listMovesRequest struct{ SourceArn string }
@@ -188,27 +175,9 @@ func (c *call) cancelMove(ctx context.Context, req *cancelMoveRequest) (*cancelM
 // mover carries out a task, with the permissions of whoever has started it.
 type mover struct {
 	*call
-	from, to string // to is empty: to where each message comes from
-	task     moveTask
-	// ends are those of the queue when the task began. Newer messages stay, or the task would never end while workers
-	// reject what it sends. They are held until the task ends or waits, so that they do not come before the rest again.
-	ends map[int32]record.Offset
-	held []api.Settlement
-}
-
-func (m *mover) old(d api.Delivery) bool { return d.Offset < m.ends[d.Partition] }
-
-// done says that the queue is known to have none of the task's messages any more.
-func (m *mover) done(ctx context.Context) bool {
-	first, err := m.BrowseMessages(ctx, api.BrowseRequest{QueueRef: api.QueueRef{Queue: m.from}, Partition: -1, Max: 1})
-	return err == nil && !slices.ContainsFunc(first, m.old)
-}
-
-func (m *mover) giveBack(ctx context.Context) {
-	for part := range slices.Chunk(m.held, api.MaxReceive) {
-		_, _ = m.SettleMessages(ctx, api.QueueRef{Queue: m.from}, part) // else their locks end by themselves
-	}
-	m.held = nil
+	from    string
+	task    moveTask
+	redrive *queueadmin.Redrive
 }
 
 // tell writes down how far the task is.
@@ -227,16 +196,17 @@ func (m *mover) run(ctx context.Context) {
 	told, moved := time.Now(), time.Now()
 	for m.task.Status == moveRunning && ctx.Err() == nil {
 		next := time.Now().Add(time.Second)
-		n, got, err := m.some(ctx, max(min(rate/10, batchMax), 1))
+		step, err := m.redrive.Step(ctx, max(min(rate/10, batchMax), 1))
+		n, got := step.Moved, step.Received
 		if n > 0 {
 			moved = time.Now()
 		}
 		m.task.ApproximateNumberOfMessagesMoved += int64(n)
 		q, _ := m.DescribeQueue(ctx, m.from)
 		switch {
-		case err != nil && !api.CodeOf(err).Retriable() || queueDoesNotExist.is(err):
+		case err != nil && (!api.CodeOf(err).Retriable() || queueDoesNotExist.is(err) || time.Since(moved) > movePatience):
 			m.task.Status, m.task.FailureReason = moveFailed, toFault(err).code
-		case err == nil && n == 0 && m.done(ctx):
+		case step.Done:
 			m.task.Status = moveCompleted
 		case q.Notes[cancelNote] == m.task.TaskHandle:
 			m.task.Status = moveCancelled
@@ -247,7 +217,7 @@ func (m *mover) run(ctx context.Context) {
 			next = next.Add(time.Duration(n)*time.Second/time.Duration(rate) - time.Second)
 		}
 		if got == 0 || m.task.Status != moveRunning {
-			m.giveBack(ctx)
+			_ = m.redrive.Unlock(ctx) // if it fails, the locks expire
 		}
 		if time.Since(told) >= moveReport || m.task.Status != moveRunning {
 			_ = m.tell(ctx) // if it fails, the next report or the silence says it
@@ -257,60 +227,4 @@ func (m *mover) run(ctx context.Context) {
 			frontend.Pause(ctx, time.Until(next))
 		}
 	}
-}
-
-// some moves a few messages. They are sent first, so that one that is sent and not deleted is there twice, and none is
-// lost. got is how many it has received.
-func (m *mover) some(ctx context.Context, most int) (moved, got int, err error) {
-	source := api.QueueRef{Queue: m.from}
-	list, err := m.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: source, Max: most, Lock: moveLock})
-	got = len(list)
-	for _, d := range list {
-		if !m.old(d) {
-			m.held = append(m.held, api.Settlement{Token: d.Token, Verb: api.SettleReturn})
-			continue
-		}
-		to, message := m.to, api.Message{Key: d.Key, Value: d.Value}
-		for _, h := range d.Headers {
-			if h.Key == headerDeadQueue && m.to == "" {
-				to = string(h.Value)
-			}
-			if !strings.HasPrefix(h.Key, deadHeaders) && h.Key != record.DueHeader {
-				message.Headers = append(message.Headers, h)
-			}
-		}
-		if err := m.checkDestination(ctx, to); err != nil {
-			return moved, got, err
-		}
-		sent, err := m.SendMessages(ctx, to, []api.Message{message})
-		if err == nil {
-			err = sent[0].Err
-		}
-		if err != nil {
-			return moved, got, err
-		}
-		done, err := m.SettleMessages(ctx, source, []api.Settlement{{Token: d.Token, Verb: api.SettleAccept}})
-		if err == nil {
-			err = done[0]
-		}
-		if err != nil {
-			return moved, got, err
-		}
-		moved++
-	}
-	return moved, got, err
-}
-
-// checkDestination believes the destination that the task names, but not every one that a message names.
-func (m *mover) checkDestination(ctx context.Context, to string) error {
-	if m.to != "" {
-		return nil
-	}
-	if to == "" {
-		return invalidParameter.errorf("A message does not say which queue it comes from: name a destination.")
-	}
-	if ok, err := api.MayGoBack(ctx, m, m.from, to); ok || err != nil {
-		return err
-	}
-	return invalidParameter.errorf("A message names a queue whose dead letters do not go here: name a destination.")
 }

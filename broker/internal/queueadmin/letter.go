@@ -1,0 +1,74 @@
+package queueadmin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const sourceHeader = api.DeadHeaders + "queue"
+
+// Source returns the queue that a dead letter claims to come from, or "" if the message is no dead letter.
+func Source(d *api.Delivery) string {
+	name, _ := d.Header(sourceHeader)
+	return string(name)
+}
+
+// SourceError means that a dead letter may be forged. The caller can add Topic to RedriveRequest.Allowed.
+type SourceError struct{ Topic string }
+
+func (e *SourceError) Error() string {
+	return fmt.Sprintf("the message claims to come from %.255q, whose settings do not name this dead-letter queue or "+
+		"cannot be read: allow that topic to redrive it", e.Topic)
+}
+
+// send sends a dead letter as a new message, without the dead-letter headers and without its old due time.
+func (r *Redrive) send(ctx context.Context, d *api.Delivery) error {
+	to, err := r.destination(ctx, d)
+	if err != nil {
+		return err
+	}
+	headers := slices.DeleteFunc(slices.Clone(d.Headers), func(h record.HeaderField) bool {
+		return strings.HasPrefix(h.Key, api.DeadHeaders) || h.Key == record.DueHeader
+	})
+	// The original message may have fitted only because its producer compressed it.
+	sent, err := r.b.SendMessages(api.WithCompressToFit(ctx), to,
+		[]api.Message{{Key: d.Key, Value: d.Value, Headers: headers}})
+	if err != nil {
+		return err
+	}
+	return sent[0].Err
+}
+
+// destination trusts the request, but not the message: anyone who can write to the queue can forge its source.
+func (r *Redrive) destination(ctx context.Context, d *api.Delivery) (string, error) {
+	if r.req.To != "" {
+		return r.req.To, nil
+	}
+	refuse := func(reason error) (string, error) {
+		return "", api.Errorf(api.CodePolicyViolation, "%s/%d, offset %d: %w", r.req.From.Queue, d.Partition, d.Offset,
+			reason)
+	}
+	to := Source(d)
+	if to == "" {
+		return refuse(fmt.Errorf("there is no header %s, so the source queue is unknown", sourceHeader))
+	}
+	if to == r.req.From.Queue || slices.Contains(r.req.Allowed, to) {
+		return to, nil
+	}
+	if ok, err := api.MayGoBack(ctx, r.b, r.req.From.Queue, to); ok || err != nil {
+		return to, err
+	}
+	// A topic that is no queue can name a dead-letter queue for its subscriptions.
+	t, err := r.b.DescribeTopic(ctx, to)
+	if err != nil || slices.ContainsFunc(t.Settings, func(s api.TopicSetting) bool {
+		return s.Key == "queue.dead.letter.topic" && s.Value == r.req.From.Queue
+	}) {
+		return to, err
+	}
+	return refuse(&SourceError{to})
+}
