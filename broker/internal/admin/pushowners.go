@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -36,8 +37,8 @@ func (ad *Admin) callerAsPushOwner(ctx context.Context) *metadata.PushOwner {
 // setsPushOwner reports whether a request makes its caller the owner. A request that replaces all settings repeats the
 // endpoint even if it is about something else, such as a label. That must not resume a paused subscription.
 func setsPushOwner(req *api.AlterGroupRequest, old map[string]string) bool {
-	endpoint := req.Set[api.PushEndpoint]
-	return endpoint != "" && (endpoint != old[api.PushEndpoint] || !req.Replace || req.OwnPush)
+	endpoint := catalog.Endpoint(req.Set)
+	return endpoint != "" && (endpoint != catalog.Endpoint(old) || !req.Replace || req.OwnPush)
 }
 
 // PushPaused returns the reason why a subscription must not be pushed, or "" if there is none.
@@ -73,7 +74,7 @@ func (ad *Admin) pushWarnings(s *metadata.State) []string {
 	for _, name := range slices.Sorted(maps.Keys(s.GroupSettings)) {
 		set := s.GroupSettings[name]
 		topic := s.SubscribedTopic(set[api.SubscriptionTopic])
-		if set[api.PushEndpoint] == "" || set[api.SubscriptionDetached] != "" || topic == "" {
+		if catalog.Endpoint(set) == "" || s.Catalog.Traits(catalog.Group(name)).Detached || topic == "" {
 			continue
 		}
 		if _, owned := s.PushOwners[name]; !owned {

@@ -52,6 +52,12 @@ func TestSettingsMoveIntoTheCatalog(t *testing.T) {
 	checkAll(t, c, m, 1)
 }
 
+// TestFixtures covers stored objects only if a fixture has some.
+func TestFixtureHasCatalog(t *testing.T) {
+	files, _ := openFixture(t, "testdata/level-9.zip", "stopped")
+	wantCatalog(t, files)
+}
+
 // TestRollingUpgrade upgrades three broker processes one by one, and rolls the first one back once. After each restart,
 // the restarted broker and its neighbour read the SQS and Pub/Sub state that the other one wrote.
 func TestRollingUpgrade(t *testing.T) {
