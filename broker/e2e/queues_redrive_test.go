@@ -176,3 +176,43 @@ func TestRedriveChecksACLs(t *testing.T) {
 	wantDenied("payments")
 	s.wantFirstDelivery(api.QueueRef{Queue: "orders"})
 }
+
+// TestRedriveSurvivesShutdown stops the leader of the dead-letter queue during a redrive.
+func TestRedriveSurvivesShutdown(t *testing.T) {
+	t.Parallel()
+	const total = 400
+	c := brokertest.Start(t, brokertest.Options{Brokers: 3})
+	c.CreateTopic("dead", 1, 3, "queue", "true")
+	c.CreateTopic("jobs", 1, 3, "queue", "true", "queue.dead.letter.topic", "dead")
+	dead := newClient(t, c).Queue("dead")
+	var letters []*client.Record
+	for i := range total {
+		letters = append(letters, &client.Record{Value: fmt.Append(nil, i),
+			Headers: []client.Header{{Key: client.DeadLetterQueue, Value: []byte("jobs")}}})
+	}
+	if err := dead.Send(t.Context(), letters...); err != nil {
+		t.Fatal(err)
+	}
+	done := make(chan error, 1)
+	go func() {
+		_, err := dead.Redrive(t.Context())
+		done <- err
+	}()
+	receive(t, c, 1, 1, brokertest.Patience, time.Hour) // the redrive has begun
+	c.Stop(c.Leader("dead", 0))
+	// A receive that the shutdown interrupts can leave messages locked.
+	if err := <-done; err != nil && !strings.Contains(err.Error(), "some messages remain") {
+		t.Fatal(err)
+	}
+	left, err := dead.Browse(t.Context(), total)
+	moved, found := c.ReadAll("jobs", 0), map[string]bool{}
+	for _, r := range moved {
+		found[string(r.Value)] = true
+	}
+	for _, m := range left {
+		found[string(m.Value)] = true
+	}
+	if err != nil || len(found) != total || len(left) > 32 || len(moved) > total+32 {
+		t.Errorf("%d moved, %d left, %d of %d distinct: %v", len(moved), len(left), len(found), total, err)
+	}
+}
