@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -232,21 +233,10 @@ func (t *term) buryDead(name string) int {
 	}
 	settings := t.s.cfg.Settings(name)
 	ev := &Take{Group: name, Dead: settings.Order && !settings.KeysOnly}
-	var reasons []string
-	maps.DeleteFunc(t.unfit, func(_ letter, at time.Time) bool { return time.Since(at) >= unfitAgain })
-	t.s.cfg.Machine.view(name, func(g *group, now int64) {
-		g.free(now, func(m *message) bool {
-			if settings.dead(m, now) && t.unfit[letter{name, m.offset}].IsZero() {
-				ev.Give = append(ev.Give, Give{Offset: m.offset, LockMs: buryLock.Milliseconds()})
-				reason := ReasonDeliveries
-				if !settings.exhausted(m) {
-					reason = ReasonExpired
-				}
-				reasons = append(reasons, reason)
-			}
-			return len(ev.Give) < buryAtOnce
-		})
-	})
+	found := t.findDead(name, &settings)
+	for _, d := range found {
+		ev.Give = append(ev.Give, Give{Offset: d.offset, LockMs: buryLock.Milliseconds()})
+	}
 	if len(ev.Give) == 0 {
 		return 0
 	}
@@ -262,7 +252,7 @@ func (t *term) buryDead(name string) int {
 		if given.Turn > 0 {
 			item := Item{Offset: ev.Give[i].Offset, Turn: given.Turn, Verb: Accept, Strict: true}
 			settle.Items = append(settle.Items, item)
-			dead = append(dead, Settlement{Item: item, Reject: true, Reason: reasons[i]})
+			dead = append(dead, Settlement{Item: item, Reject: true, Reason: found[i].reason})
 		}
 	}
 	var failed error
@@ -280,6 +270,32 @@ func (t *term) buryDead(name string) int {
 		return 0
 	}
 	return len(dead)
+}
+
+// deadMessage is a message that is due for the dead-letter topic.
+type deadMessage struct {
+	offset record.Offset
+	reason string
+}
+
+// findDead returns up to buryAtOnce dead messages, sorted by offset. In an ordered queue they are the oldest ones, so
+// that the messages of a key also keep their order from one call to the next. The caller holds t.burying.
+func (t *term) findDead(name string, settings *Settings) (found []deadMessage) {
+	maps.DeleteFunc(t.unfit, func(_ letter, at time.Time) bool { return time.Since(at) >= unfitAgain })
+	t.s.cfg.Machine.view(name, func(g *group, now int64) {
+		g.free(now, func(m *message) bool {
+			if settings.dead(m, now) && t.unfit[letter{name, m.offset}].IsZero() {
+				reason := ReasonDeliveries
+				if !settings.exhausted(m) {
+					reason = ReasonExpired
+				}
+				found = append(found, deadMessage{m.offset, reason})
+			}
+			return settings.Order || len(found) < buryAtOnce
+		})
+	})
+	slices.SortFunc(found, func(a, b deadMessage) int { return cmp.Compare(a.offset, b.offset) })
+	return found[:min(len(found), buryAtOnce)]
 }
 
 // putOff has a message wait that could not be written. Its whole group waits, unless the fault is the message's own.

@@ -80,3 +80,29 @@ func TestDrop(t *testing.T) {
 		}
 	})
 }
+
+// TestDeadLettersKeepOrder: messages of one key that die together are written in order, also over several rounds.
+func TestDeadLettersKeepOrder(t *testing.T) {
+	for _, n := range []int{10, buryAtOnce + 200} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newFake(t, Settings{Queue: true, Order: true, Lock: time.Second, Deliveries: 1, DeadLetter: "dead"})
+			defer func() { p.service.LeaderStop() }()
+			for key := range n / 10 {
+				p.sendKeyed(10, []byte{byte(key)})
+			}
+			if got := len(p.take(buryAtOnce)) + len(p.take(buryAtOnce)); got != n {
+				t.Fatalf("received %d of %d messages", got, n)
+			}
+			time.Sleep(time.Minute)
+			dead := p.dead()
+			if len(dead) != n {
+				t.Fatalf("%d dead letters, want %d", len(dead), n)
+			}
+			for i, d := range dead {
+				if int(d.Record.Offset) != i {
+					t.Fatalf("dead letter %d of %d has offset %d", i, n, d.Record.Offset)
+				}
+			}
+		})
+	}
+}
