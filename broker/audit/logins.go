@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"syscall"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 )
@@ -127,8 +128,9 @@ func (c *conn) Session() (api.Session, error) {
 	e := Event{Kind: Login, Action: "certificate", Outcome: succeeded, Principal: s.Principal.String(), Listener: c.l.name}
 	e.Host, _, _ = net.SplitHostPort(c.RemoteAddr().String())
 	switch {
-	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, os.ErrDeadlineExceeded):
-		return s, err // the client has gone
+	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, os.ErrDeadlineExceeded),
+		errors.Is(err, syscall.ECONNRESET):
+		return s, err // the client has gone, as after a health check
 	case err != nil:
 		e.Outcome, e.Principal = api.CodeAuthenticationFailed.String(), ""
 		e.Details = map[string]any{"error": err.Error()}
