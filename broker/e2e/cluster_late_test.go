@@ -49,7 +49,8 @@ func TestLatePurgeEndsNothing(t *testing.T) {
 	} {
 		c.Produce("jobs", 0, "old", "old")
 		var peers echoingPeers
-		if err := inside(b).QueuesBy(func(real calls.Peers) calls.Peers { peers.Peers = real; return &peers }, empty); err != nil {
+		wrap := func(real calls.Peers) calls.Peers { peers.Peers = real; return &peers }
+		if err := inside(b).QueuesBy(wrap, empty); err != nil {
 			t.Fatal(err)
 		}
 		c.Produce("jobs", 0, "new")

@@ -49,8 +49,9 @@ func (b internals) AppendUnregistered(ctx context.Context, tp api.TopicPartition
 // the data directory that it has now.
 func (b internals) KnowsAsVoter(other *broker.Broker) bool {
 	id, incarnation, s := other.ID(), inside(other).Incarnation, b.Route.Metadata.State()
-	votes := s.Brokers[id] != nil && s.Brokers[id].Incarnation == incarnation && slices.Contains(b.Route.Metadata.Servers(),
-		metadata.Server{Broker: id, ServerID: metadata.MemberID(id, incarnation), Voter: true})
+	votes := s.Brokers[id] != nil && s.Brokers[id].Incarnation == incarnation &&
+		slices.Contains(b.Route.Metadata.Servers(),
+			metadata.Server{Broker: id, ServerID: metadata.MemberID(id, incarnation), Voter: true})
 	for _, t := range b.broker.Metadata(slices.Collect(maps.Keys(s.Topics))).Topics {
 		for _, p := range t.Partitions {
 			votes = votes && slices.Contains(p.InSync, id)

@@ -525,7 +525,8 @@ func TestAllBrokersKnowOfAPermission(t *testing.T) {
 	for n := range entries {
 		before := slow()
 		allow(n)
-		behind := slices.DeleteFunc(c.Running(), func(id api.BrokerID) bool { return inside(c.Broker(id)).KnownACLs() == n+1 })
+		behind := slices.DeleteFunc(c.Running(),
+			func(id api.BrokerID) bool { return inside(c.Broker(id)).KnownACLs() == n+1 })
 		if len(behind) > slow()-before {
 			t.Fatalf("brokers %v do not know of all %d entries", behind, n+1)
 		}

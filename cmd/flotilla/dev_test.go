@@ -30,10 +30,12 @@ var readyLine = regexp.MustCompile(
 func startDev(t *testing.T, dir string, args ...string) *devRun {
 	t.Helper()
 	ctx, end := context.WithTimeout(t.Context(), 2*time.Minute)
-	t.Cleanup(end)
+	done := make(chan struct{})
+	t.Cleanup(func() { end(); <-done }) // before dir is removed
 	out, in := io.Pipe()
 	d := &devRun{end: end, code: make(chan int, 1), stder: &syncBuffer{}}
 	go func() {
+		defer close(done)
 		code := run(ctx, append([]string{"dev", "--dir", dir, "--port-base", "0"}, args...), strings.NewReader(""),
 			in, d.stder)
 		_ = in.Close()
