@@ -63,7 +63,8 @@ AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit DescribeACLs DescribeC
 DescribeLogDirs SASLAuthenticate ListPartitionReassignments DescribeClientQuotas DescribeUserSCRAMCredentials
 DescribeCluster DescribeProducers DescribeTransactions ListTransactions DescribeTopicPartitions DescribeQuorum
 UpdateFeatures ConsumerGroupHeartbeat ConsumerGroupDescribe ListConfigResources ShareGroupHeartbeat ShareGroupDescribe
-ShareFetch ShareAcknowledge DescribeShareGroupOffsets Queues/Send Queues/Receive Queues/Take Queues/Settle
+ShareFetch ShareAcknowledge DescribeShareGroupOffsets QueueAdmin/Redrive
+	Queues/Send Queues/Receive Queues/Take Queues/Settle
 Queues/Count Queues/Browse Queues/ListSubscribers
 `
 
