@@ -96,8 +96,8 @@ test: check-go ## Run all tests
 race: check-go ## Run all tests, with fewer repetitions, under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -short -parallel 1 -timeout $(RACE_TIMEOUT) $(PKGS)
 
-race-sample: check-go ## Run a quarter of the core packages' tests under the race detector; QUARTER=0 to 3
-	@GO='$(GO)' ./scripts/race-sample $(QUARTER)
+race-sample: check-go ## Run an eighth of the core packages' tests under the race detector; PART=0 to 7
+	@GO='$(GO)' ./scripts/race-sample $(PART)
 
 conformance-short: export FLOTILLA_BINARY = $(CURDIR)/bin/flotilla
 conformance-short: build ## Run a short case of each conformance suite, with Go clients only
