@@ -91,6 +91,15 @@ const (
 	// Catalog: commands of the metadata write catalog objects, and snapshots store SQS and Pub/Sub state as such objects.
 	Catalog Level = 9
 
+	// Routing: the registry of exchanges, bindings and queues, and the queue commands that connections use.
+	Routing Level = 9
+
+	// Tiering: the archive of a partition in the object store, its commands, and the settings that enable it.
+	Tiering Level = 9
+
+	// Backup: manifests and objects of backups, and the state of a restored cluster or topic.
+	Backup Level = 9
+
 	// Level 8 is released. New features take level 9 until that is released too.
 )
 

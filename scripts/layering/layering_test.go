@@ -38,6 +38,12 @@ const recovery = "broker/internal/panics"
 // catalog has the kinds of metadata objects. All packages of the broker may import it, and it imports only the API.
 const catalog = "broker/internal/catalog"
 
+// mq is the model of exchanges, queues and consumers. The packages below it implement it.
+const mq = "broker/internal/mq"
+
+// objectstore is the interface to the bucket, with its implementations.
+const objectstore = "broker/internal/objectstore"
+
 // frontend is the folder of the front ends.
 const frontend = "broker/internal/frontend"
 
@@ -47,6 +53,7 @@ var platform = []string{
 	frontend + "/delivery",
 	frontend + "/grpcdoor",
 	"broker/internal/queueadmin",
+	mq,
 	gate,
 	operations,
 	"broker/internal/preauth",
@@ -95,6 +102,10 @@ var rules = []rule{
 	// The broker's interface is plain Go types, and its front ends are adapters on that which never import one another.
 	{of: "broker/api/...", may: []string{"broker/api/...", "proto/record/..."}},
 	{of: "broker/internal/queueadmin", may: []string{"broker/api/...", "proto/record/..."}},
+	{of: mq, may: []string{"broker/api/...", "proto/record/..."}},
+	{of: mq + "/...", may: slices.Concat(below, []string{mq + "/...", "broker/queue", "broker/queues", "broker/route",
+		"broker/service", "broker/wire", "partition/transport", "raftlog"})},
+	{of: objectstore + "/...", may: []string{objectstore + "/..."}},
 	{of: gate, may: []string{"broker/api/..."}},
 	{of: operations, may: []string{"broker/api/...", "proto/record/..."}},
 	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},

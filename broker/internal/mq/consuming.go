@@ -1,0 +1,120 @@
+package mq
+
+import "context"
+
+// Consuming delivers messages from queues of any broker. A delivered message belongs to the connection until it is
+// settled, or until the connection or its broker is lost. Consumers and their messages survive a leader change.
+type Consuming interface {
+	// Consume registers a consumer. Deliveries may begin before it returns.
+	Consume(context.Context, Consume) (Consumer, error)
+	// GetMessage takes one message without waiting.
+	GetMessage(context.Context, GetMessage) (Got, error)
+	// PurgeReady removes the messages that no consumer holds, and returns their number.
+	PurgeReady(context.Context, PurgeReady) (int64, error)
+}
+
+// Consume describes a consumer.
+type Consume struct {
+	Queue Name
+	ConsumerInfo
+	Receiver Receiver
+}
+
+// ConsumerInfo describes a consumer to its queue and to operators.
+type ConsumerInfo struct {
+	Owner    Owner
+	Channel  uint16
+	Tag      string
+	Priority int32
+	// Prefetch limits the unsettled messages. 0 selects the broker's limit.
+	Prefetch int
+	// NoAck is informational: the front end settles such a consumer's messages when it has written them.
+	NoAck     bool
+	Exclusive bool
+	Active    bool // in a QueueStatus: it is not waiting behind a single active consumer
+}
+
+// Receiver is the front end's side of a consumer. Its methods must not block.
+type Receiver interface {
+	// Deliver passes messages in order. The receiver settles each through from, and calls from.Written for them.
+	Deliver(from Consumer, deliveries []Delivery)
+	// Cancelled reports that the queue was deleted or lost.
+	Cancelled(reason string)
+}
+
+// Settler settles messages of one queue.
+type Settler interface {
+	// Settle does not block. Later requests of the same connection to this queue see the outcome.
+	Settle(verb Verb, tokens ...Token)
+	// Flush waits until all earlier settlements are stored.
+	Flush(context.Context) error
+}
+
+// Consumer is a registered consumer. It can settle its messages after it is cancelled.
+type Consumer interface {
+	Settler
+	// Written reports that deliveries with this total Size have left the front end's memory. The bytes that are
+	// delivered and not yet written are limited.
+	Written(bytes int)
+	// Cancel returns when no more deliveries follow, and an auto-delete queue that it leaves unused is deleted.
+	Cancel(context.Context) error
+}
+
+// Token identifies one delivery within its queue.
+type Token struct {
+	Offset    int64
+	Partition int32
+	Turn      uint16
+}
+
+// Delivery is a locked message.
+type Delivery struct {
+	Token   Token
+	Message *Message
+	Count   int // deliveries so far, including this one
+	Size    int // bytes of body and properties
+}
+
+// Verb is the outcome of a delivery.
+type Verb uint8
+
+// The verbs.
+const (
+	Ack     Verb = iota + 1
+	Requeue      // the message keeps its place, and is redelivered
+	Return       // as Requeue, but the client never saw it
+	Reject       // the message is dead-lettered or dropped
+)
+
+// GetMessage asks for one message.
+type GetMessage struct {
+	Queue Name
+	Owner Owner
+}
+
+// Got is the result of GetMessage. Message is nil if the queue is empty.
+type Got struct {
+	Delivery
+	Settler Settler
+	Ready   int64 // messages that remain
+}
+
+// PurgeReady names a queue to purge.
+type PurgeReady struct {
+	Queue Name
+	Owner Owner
+}
+
+// Homes runs the queues whose home is this broker, and reaches those of other brokers. It checks no ACLs.
+type Homes interface {
+	// QueueChanged reports a queue that was created or has new settings. It does not block.
+	QueueChanged(*Queue)
+	// QueueRemoved cancels a queue's consumers and frees a volatile queue. It does not block.
+	QueueRemoved(*Queue)
+	// Statuses asks the homes of queues. With use, the request restarts their idle time.
+	Statuses(ctx context.Context, queues []*Queue, asker Owner, use bool) []QueueStatus
+	// Enqueue adds messages to a volatile queue of this broker, and returns an outcome for each. It does not block.
+	Enqueue(Name, []Arrival) []error
+	// Release cancels a local connection's consumers and requeues its messages.
+	Release(Owner)
+}

@@ -1,0 +1,61 @@
+// Package mq is the model that connection-oriented queue protocols share: virtual hosts, exchanges, bindings, queues
+// and registered consumers. It holds types and interfaces. The packages below it implement them.
+//
+// Front ends call Topology, Publishing and Consuming through ops.Invoke.
+package mq
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+)
+
+// DefaultVHost is the virtual host that always exists.
+const DefaultVHost = "/"
+
+// Name identifies a queue, an exchange or a policy. Both parts are any UTF-8 text of up to MaxName bytes.
+type Name struct{ VHost, Name string }
+
+// MaxName is the limit on names and routing keys, in bytes.
+const MaxName = 255
+
+// Owner identifies a client connection in the cluster. The zero value is no connection.
+type Owner struct {
+	Broker api.BrokerID
+	Epoch  uint64 // differs for each start of the broker, and after each expiry of its lease
+	Serial uint64
+}
+
+// Refusal classifies a request that is invalid in the current state. Other failures are an *api.Error.
+type Refusal uint8
+
+// The refusals.
+const (
+	NotFound           Refusal = iota + 1
+	Locked                     // the queue is exclusive to another connection
+	PreconditionFailed         // an invalid or different argument, or an object that is in use or not empty
+	AccessRefused              // a reserved name, or a queue with an exclusive consumer
+	Full                       // the queue rejects messages at its length limit
+)
+
+// Error is a refusal with a text for the client.
+type Error struct {
+	Refusal Refusal
+	Text    string
+}
+
+func (e *Error) Error() string { return e.Text }
+
+// Refuse returns an *Error.
+func Refuse(r Refusal, format string, args ...any) error {
+	return &Error{Refusal: r, Text: fmt.Sprintf(format, args...)}
+}
+
+// RefusalOf returns the refusal in err, or 0.
+func RefusalOf(err error) Refusal {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Refusal
+	}
+	return 0
+}

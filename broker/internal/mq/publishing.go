@@ -1,0 +1,73 @@
+package mq
+
+import (
+	"context"
+	"time"
+)
+
+// Publishing routes messages and stores them.
+type Publishing interface {
+	// Publish routes a message, starts to store it, and returns the number of queues that get it. Each queue stores
+	// messages in the order of the calls, also across a leader change. Publish blocks only for backpressure.
+	Publish(context.Context, Publish) (queues int, err error)
+}
+
+// Publish is one message to publish.
+type Publish struct {
+	VHost   string
+	Message *Message
+	// Publisher gets the outcome with Sequence, unless Publish returns an error or no queues.
+	Publisher Publisher
+	Sequence  uint64
+}
+
+// Publisher is the front end's side of Publish. Its methods must not block, and may be called before Publish returns.
+type Publisher interface {
+	// Stored reports that all queues have a message, the durable ones on the disks of a quorum, or why not.
+	Stored(sequence uint64, err error)
+	// Blocked reports that Publish is waiting for a resource. An empty reason reports that it has resumed.
+	Blocked(reason string)
+}
+
+// DeathReason says why a message leaves its queue without an acknowledgement.
+type DeathReason string
+
+// The reasons, as they appear in the header x-death.
+const (
+	Rejected      DeathReason = "rejected"
+	Expired       DeathReason = "expired"
+	MaxLength     DeathReason = "maxlen"
+	DeliveryLimit DeathReason = "delivery_limit"
+)
+
+// DeadLetters routes dead letters.
+type DeadLetters interface {
+	// DeadLetter publishes messages to the dead-letter exchange of their queue, in order. It returns when they are
+	// stored, or dropped for want of a route.
+	DeadLetter(ctx context.Context, from *Queue, reason DeathReason, messages []*Message) error
+}
+
+// Arrival is a message for a volatile queue.
+type Arrival struct {
+	Message *Message
+	Delay   time.Duration
+}
+
+// Store holds the messages of one queue at its home: the partition's leader, or the broker of a volatile queue. It
+// applies expiry, priorities, length and delivery limits, and dead-lettering. It knows no consumers.
+type Store interface {
+	// Take locks up to limit messages until they are settled. With wait, it blocks for the first one. A call that
+	// returns an error leaves no message locked.
+	Take(ctx context.Context, limit, maxBytes int, wait bool) ([]Delivery, error)
+	// Settle returns when the outcome is stored. It ignores stale tokens.
+	Settle(ctx context.Context, verb Verb, tokens []Token) error
+	// Inherited lists the locks that Take set under an earlier leader.
+	Inherited() []Token
+	// Purge removes the ready messages, and returns their number.
+	Purge(context.Context) (int64, error)
+	Counts(context.Context) (ready, locked int64, err error)
+	// Update applies new settings.
+	Update(*Queue)
+	// Done is closed when this broker is no longer the queue's home.
+	Done() <-chan struct{}
+}

@@ -1,0 +1,226 @@
+package mq
+
+import (
+	"context"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+)
+
+// Topology manages connections and the objects that route messages. When a change returns, all live brokers have it.
+type Topology interface {
+	// OpenConnection registers a client connection at this broker. It writes nothing.
+	OpenConnection(context.Context, ConnectionRequest) (Connection, error)
+	// ListConnections lists the connections of all brokers.
+	ListConnections(context.Context, Scope) ([]ConnectionInfo, error)
+	CloseConnection(context.Context, CloseConnection) (struct{}, error)
+
+	DeclareQueue(context.Context, DeclareQueue) (QueueStatus, error)
+	// DeleteQueue returns the number of messages that were ready. Deleting a missing queue succeeds.
+	DeleteQueue(context.Context, DeleteQueue) (int64, error)
+	DeclareExchange(context.Context, DeclareExchange) (struct{}, error)
+	DeleteExchange(context.Context, DeleteExchange) (struct{}, error)
+	AlterBinding(context.Context, AlterBinding) (struct{}, error)
+	AlterVHost(context.Context, AlterVHost) (struct{}, error)
+	AlterPolicy(context.Context, AlterPolicy) (struct{}, error)
+
+	// DescribeTopology lists the objects that the caller may describe, in order of their names.
+	DescribeTopology(context.Context, Scope) (Definitions, error)
+	// QueueStatuses lists queues with their counts and consumers.
+	QueueStatuses(context.Context, Scope) ([]QueueStatus, error)
+}
+
+// Scope selects a virtual host, and for QueueStatuses a queue. An empty field selects all.
+type Scope struct{ VHost, Queue string }
+
+// ConnectionRequest describes a new connection.
+type ConnectionRequest struct {
+	VHost string
+	// Describe returns the connection's current state. The broker fills in Owner and VHost.
+	Describe func() ConnectionInfo
+	// Disconnect tells the front end to close the connection. It must not block.
+	Disconnect func(reason string)
+}
+
+// Connection is a registered connection.
+type Connection interface {
+	Owner() Owner
+	// Close cancels its consumers, requeues its unacknowledged messages and deletes its exclusive queues.
+	Close()
+}
+
+// ConnectionInfo describes a connection to operators.
+type ConnectionInfo struct {
+	Owner                            Owner
+	VHost, User, Protocol, Mechanism string
+	Peer, Local                      string // host:port
+	TLS, Blocked                     bool
+	Channels                         int
+	Heartbeat                        time.Duration
+	Since                            time.Time
+	ClientProperties                 Table
+}
+
+// CloseConnection disconnects a client of any broker.
+type CloseConnection struct {
+	Owner  Owner
+	Reason string
+}
+
+// QueueDefinition is a queue as it was declared.
+type QueueDefinition struct {
+	Name                           Name
+	Durable, Exclusive, AutoDelete bool
+	Arguments                      Table
+}
+
+// Queue is a queue that exists. A *Queue is immutable; a change of policy replaces it with one of the same ID.
+type Queue struct {
+	QueueDefinition
+	ID       QueueID
+	Topic    string       // the topic that stores the messages; empty for a volatile queue
+	Home     api.BrokerID // the broker that holds a volatile queue
+	Owner    Owner        // of an exclusive queue
+	Policy   string
+	Settings QueueSettings
+}
+
+// QueueID distinguishes a queue from earlier and later ones with its name. For a durable queue it is the topic's ID.
+type QueueID [16]byte
+
+// Unlimited is the value of a limit in QueueSettings that is not set. Zero is a valid limit.
+const Unlimited = -1
+
+// QueueSettings are a queue's arguments combined with its policy.
+type QueueSettings struct {
+	MessageTTL, Expires, ConsumerTimeout time.Duration
+	MaxLength, MaxBytes, DeliveryLimit   int64
+	Overflow                             Overflow
+	MaxPriority                          uint8
+	SingleActive                         bool
+	// DeadLetterExchange and DeadLetterKey are nil if they are not set.
+	DeadLetterExchange, DeadLetterKey *string
+}
+
+// Overflow is what a queue does at its length limit.
+type Overflow uint8
+
+// The overflow behaviours.
+const (
+	DropHead Overflow = iota
+	RejectPublish
+	RejectPublishDeadLetter
+)
+
+// QueueStatus is a queue with its current counts.
+type QueueStatus struct {
+	Queue
+	Leader                api.BrokerID
+	Down                  bool // its broker did not answer, so the counts are unknown
+	Ready, Unacknowledged int64
+	Consumers             []ConsumerInfo
+}
+
+// DeclareQueue creates a queue, or checks that it exists as defined. An empty name asks for a generated one.
+type DeclareQueue struct {
+	QueueDefinition
+	Passive bool // only check that it exists
+	Owner   Owner
+}
+
+// DeleteQueue deletes a queue and its bindings, and cancels its consumers.
+type DeleteQueue struct {
+	Name              Name
+	IfUnused, IfEmpty bool
+	Owner             Owner
+}
+
+// Exchange routes messages to queues and other exchanges.
+type Exchange struct {
+	Name                          Name
+	Type                          string // direct, fanout, topic, headers, x-delayed-message or x-consistent-hash
+	Durable, AutoDelete, Internal bool
+	Arguments                     Table
+}
+
+// DeclareExchange creates an exchange, or checks that it exists as defined.
+type DeclareExchange struct {
+	Exchange
+	Passive bool
+}
+
+// DeleteExchange deletes an exchange and its bindings. Deleting a missing exchange succeeds.
+type DeleteExchange struct {
+	Name     Name
+	IfUnused bool
+}
+
+// Binding connects an exchange to a queue or to another exchange.
+type Binding struct {
+	VHost, Source, Destination string
+	ToExchange                 bool
+	Key                        string
+	Arguments                  Table
+}
+
+// AlterBinding adds or removes a binding.
+type AlterBinding struct {
+	Binding
+	Delete bool
+	Owner  Owner
+}
+
+// VHost is a namespace for exchanges, queues and policies.
+type VHost struct {
+	Name, Description, DefaultQueueType string
+	Tags                                []string
+}
+
+// AlterVHost creates or updates a virtual host, or deletes it with all that it holds.
+type AlterVHost struct {
+	VHost
+	Delete bool
+}
+
+// Policy sets arguments on the queues or exchanges whose names match a regular expression.
+type Policy struct {
+	Name             Name
+	Pattern, ApplyTo string
+	Priority         int64
+	Definition       Table
+}
+
+// AlterPolicy creates, replaces or deletes a policy.
+type AlterPolicy struct {
+	Policy
+	Delete bool
+}
+
+// Definitions lists objects. It includes the predeclared exchanges, but not the default exchange's bindings.
+type Definitions struct {
+	VHosts    []VHost
+	Exchanges []Exchange
+	Queues    []Queue
+	Bindings  []Binding
+	Policies  []Policy
+}
+
+// Directory is a broker's copy of the topology, for the packages that move messages. It checks no ACLs.
+type Directory interface {
+	// Queue finds a queue. It waits only if the copy is not current.
+	Queue(context.Context, Name) (*Queue, error)
+	// QueueOfTopic finds the queue that is stored in a topic.
+	QueueOfTopic(ctx context.Context, topic string) (*Queue, error)
+	// Route appends the queues that get a message, each once. internal allows an internal exchange.
+	Route(ctx context.Context, vhost string, m *Message, internal bool, to []Destination) ([]Destination, error)
+	// Remove deletes an auto-delete queue that lost its last consumer, or a queue that has expired.
+	Remove(context.Context, *Queue) error
+	// Alive reports whether the lease of an owner's broker still holds.
+	Alive(Owner) bool
+}
+
+// Destination is a queue that gets a message.
+type Destination struct {
+	Queue *Queue
+	Delay time.Duration // set by a delayed-message exchange
+}
