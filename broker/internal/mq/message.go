@@ -33,3 +33,32 @@ type Properties struct {
 	Timestamp                          Timestamp
 	Type, UserID, AppID, ClusterID     string
 }
+
+// Size estimates the memory that the body, the routing information and the properties refer to, in bytes.
+func (m *Message) Size() int {
+	return len(m.Body) + len(m.Exchange) + len(m.RoutingKey) + m.Headers.Size() + len(m.ContentType) +
+		len(m.ContentEncoding) + len(m.CorrelationID) + len(m.ReplyTo) + len(m.Expiration) + len(m.MessageID) +
+		len(m.Type) + len(m.UserID) + len(m.AppID) + len(m.ClusterID)
+}
+
+// AppendMessage appends a message in the form that brokers send each other.
+func AppendMessage(dst []byte, m *Message) []byte { return AppendLong(m.appendEnvelope(dst), m.Body) }
+
+// ParseMessage decodes the message at the start of b. Only its body shares memory with b.
+func ParseMessage(b []byte) (m *Message, rest []byte, err error) {
+	r := Reader{Rest: b}
+	m = r.envelope("")
+	if m.Body = r.Long(); r.Err != nil {
+		return nil, nil, r.Err
+	}
+	return m, r.Rest, nil
+}
+
+// appendEnvelope appends all but the body.
+func (m *Message) appendEnvelope(dst []byte) []byte {
+	return AppendProperties(AppendShort(AppendShort(dst, m.Exchange), m.RoutingKey), &m.Properties)
+}
+
+func (r *Reader) envelope(likelyKey string) *Message {
+	return &Message{Exchange: r.Short(), RoutingKey: r.ShortLike(likelyKey), Properties: r.Properties()}
+}
