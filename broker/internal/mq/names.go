@@ -1,0 +1,68 @@
+package mq
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+)
+
+const (
+	// RegistryTopic is the internal topic that replicates the topology.
+	RegistryTopic = "__flotilla_routing"
+	// GeneratedPrefix begins the queue names that the broker generates.
+	GeneratedPrefix = "amq.gen-"
+	// ReplyTo, declared as an exclusive queue, creates a direct reply-to queue. Its name is ReplyTo, a dot and a
+	// generated suffix.
+	ReplyTo = "amq.rabbitmq.reply-to"
+)
+
+const (
+	vhostPrefix  = "vhost."
+	escapeMark   = "_-"
+	maxTopicName = 249
+)
+
+// Topic returns the topic that stores a durable queue. Different names have different topics. The mapping is a stored
+// format.
+//
+// The topic is NAME in the default virtual host, and vhost.VHOST.NAME in others. A byte that is invalid or ambiguous
+// there becomes "_-" and two hexadecimal digits. A result that is too long ends in "_-h" and a hash.
+func (n Name) Topic() string {
+	out := make([]byte, 0, 64)
+	reserved := -1 // the byte to escape in a name that has another meaning
+	switch {
+	case n.VHost != DefaultVHost:
+		out = append(out, vhostPrefix...)
+		for i := range len(n.VHost) {
+			out = appendEscaped(out, n.VHost, i, n.VHost[i] == '.')
+		}
+		out = append(out, '.')
+	case strings.HasPrefix(n.Name, vhostPrefix):
+		reserved = len(vhostPrefix) - 1
+	case strings.HasPrefix(n.Name, "__"), n.Name == ".", n.Name == "..":
+		reserved = 0
+	}
+	for i := range len(n.Name) {
+		out = appendEscaped(out, n.Name, i, i == reserved)
+	}
+	if len(out) > maxTopicName {
+		sum := sha256.Sum256(out)
+		suffix := escapeMark + "h" + hex.EncodeToString(sum[:20])
+		return string(out[:maxTopicName-len(suffix)]) + suffix
+	}
+	if string(out) == n.Name {
+		return n.Name // saves an allocation
+	}
+	return string(out)
+}
+
+// appendEscaped appends s[i].
+func appendEscaped(out []byte, s string, i int, force bool) []byte {
+	const digits = "0123456789abcdef"
+	c := s[i]
+	valid := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' || c == '-'
+	if valid && !force && !strings.HasSuffix(s[:i+1], escapeMark) {
+		return append(out, c)
+	}
+	return append(append(out, escapeMark...), digits[c>>4], digits[c&15])
+}
