@@ -41,6 +41,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/groups"
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -145,6 +146,10 @@ type Broker struct {
 	fronts     map[*frontend.Protocol]*frontend.Server
 	metrics    *metrics.Set
 	lags       atomic.Pointer[[]metrics.Lag]
+
+	bucket  objectstore.Store // nil: none is configured
+	objects objectstore.Store // bucket, guarded by fence
+	fence   objectstore.Fence
 
 	files *journal.FS // with the replicas' directories
 

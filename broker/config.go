@@ -23,6 +23,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
 	"github.com/flotilla-log/flotilla/broker/internal/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/protocols"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/secure"
@@ -177,6 +178,9 @@ type Config struct {
 	// where a replica would never arrive otherwise, or a quorum waits for it. Default 32 MiB/s; negative: no limit.
 	CatchUpBytesPerSecond int64
 
+	// ObjectStore holds tiered segments and backups.
+	ObjectStore ObjectStoreConfig
+
 	Memory MemoryLimits
 	// DiskReserve is the free space below which produce requests are refused with a retriable error. Default 128 MiB;
 	// negative: none.
@@ -317,6 +321,10 @@ type Seams struct {
 	BeforeTask func(task, subject string)
 	// RetentionEvery is how often the leader of a partition looks for segments to remove; 0: 30 s.
 	RetentionEvery time.Duration
+	// ObjectStore replaces the store that Config.ObjectStore names.
+	ObjectStore objectstore.Store
+	// OwnerEvery is how often the controller renews its ownership of the object store; 0: 10 s, or 1 s with FastGossip.
+	OwnerEvery time.Duration
 	// Levels are the feature levels that the broker supports, for one of another release; zero: those of this one.
 	Levels feature.Range
 }

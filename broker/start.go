@@ -46,6 +46,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openLogins,
 		b.openAudit,
 		b.openTracing,
+		b.openBucket,
 		b.listen,
 		// What a crash left in the journal goes into the replicas' files before anybody reads them.
 		b.openJournal,
@@ -53,6 +54,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openStable,
 		b.openTransport,
 		b.openMetadata,
+		b.openFence,
 		b.openAdmin,
 		b.openServices,
 		// The replicas on this disk open at once; they need nobody's word for it.

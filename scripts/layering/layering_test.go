@@ -105,7 +105,7 @@ var rules = []rule{
 	{of: mq, may: []string{"broker/api/...", "proto/record/..."}},
 	{of: mq + "/...", may: slices.Concat(below, []string{mq + "/...", "broker/queue", "broker/queues", "broker/route",
 		"broker/service", "broker/wire", "partition/transport", "raftlog"})},
-	{of: objectstore + "/...", may: []string{objectstore + "/..."}},
+	{of: objectstore + "/...", may: []string{objectstore + "/...", "raftlog/vfs", "scripts/ports"}},
 	{of: gate, may: []string{"broker/api/..."}},
 	{of: operations, may: []string{"broker/api/...", "proto/record/..."}},
 	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},

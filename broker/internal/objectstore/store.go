@@ -41,3 +41,9 @@ type Store interface {
 	// Delete removes an object. Deleting a missing object succeeds.
 	Delete(ctx context.Context, name string) error
 }
+
+// Aborter is a Store in which a crashed writer can leave an unfinished upload, which takes space but is not listed.
+type Aborter interface {
+	// AbortUploads discards the unfinished uploads under a prefix that began before a time.
+	AbortUploads(ctx context.Context, prefix string, before time.Time) error
+}

@@ -1,0 +1,56 @@
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"io"
+)
+
+// ErrFenced means that a copy of this cluster owns the prefix. It lasts until an operator takes ownership back.
+var ErrFenced = errors.New("another cluster with the same ID owns the object store prefix")
+
+// Fence decides whether this cluster may change its objects. After any error, try again later.
+type Fence interface {
+	// CheckWrite precedes an upload. A cluster's first call claims the prefix.
+	CheckWrite(ctx context.Context) error
+	// CheckDelete precedes a deletion.
+	CheckDelete(ctx context.Context) error
+	// CheckEvict precedes the removal of local data. It fails unless all brokers use the same store, and never blocks.
+	CheckEvict() error
+}
+
+// Unfenced is a Fence that allows everything.
+type Unfenced struct{}
+
+func (Unfenced) CheckWrite(context.Context) error  { return nil }
+func (Unfenced) CheckDelete(context.Context) error { return nil }
+func (Unfenced) CheckEvict() error                 { return nil }
+
+// Guard returns a Store that asks the fence before each change.
+func Guard(s Store, f Fence) Store { return guarded{s, f} }
+
+type guarded struct {
+	Store
+	fence Fence
+}
+
+func (g guarded) Create(ctx context.Context, name string, body io.Reader, size int64) error {
+	if err := g.fence.CheckWrite(ctx); err != nil {
+		return err
+	}
+	return g.Store.Create(ctx, name, body, size)
+}
+
+func (g guarded) Replace(ctx context.Context, name string, data []byte, ifVersion Version) error {
+	if err := g.fence.CheckWrite(ctx); err != nil {
+		return err
+	}
+	return g.Store.Replace(ctx, name, data, ifVersion)
+}
+
+func (g guarded) Delete(ctx context.Context, name string) error {
+	if err := g.fence.CheckDelete(ctx); err != nil {
+		return err
+	}
+	return g.Store.Delete(ctx, name)
+}
