@@ -9,3 +9,8 @@ func (r *Replica) SealedFiles() (raftlog.SealedFiles, error) { return r.log.Seal
 func (r *Replica) ReadSealed(f raftlog.SealedFile, offset int64, n int) ([]byte, error) {
 	return r.log.ReadSealed(f, offset, n)
 }
+
+// Export streams committed entries as an object; see raftlog.Log.Export.
+func (r *Replica) Export(first, last raftlog.Index) (*raftlog.Export, error) {
+	return r.log.Export(first, last)
+}

@@ -82,11 +82,20 @@ func (l *Log) readDisk(from, limit record.Offset, maxBytes int) (record.Read, er
 	defer l.files.release(h)
 	r := batchReader{p: p, file: h.file, at: p.from, from: from,
 		collector: collector{limit: limit, maxBytes: maxBytes, res: record.Read{Next: from}}}
-	if err := r.run(); err != nil {
-		r.buf.release()
-		return record.Read{}, p.seg.readError(int64(r.at.pos), err)
+	res, err := r.collect()
+	if err != nil {
+		return res, p.seg.readError(int64(r.at.pos), err)
 	}
 	l.cursors.put(p, r.at)
+	return res, nil
+}
+
+// collect runs the reader, and hands its buffer over to the result.
+func (r *batchReader) collect() (record.Read, error) {
+	if err := r.run(); err != nil {
+		r.buf.release()
+		return record.Read{}, err
+	}
 	if buf := r.buf; len(r.res.Batches) == 0 {
 		buf.release()
 	} else if buf.pooled != nil {
@@ -184,6 +193,9 @@ func (r *batchReader) chunk(want int64) (need int64, err error) {
 	sc := scanner{w: &window{limit: r.p.upper, buf: buf[:0], start: pos}, saltCRC: r.p.seg.saltCRC, pos: pos,
 		index: r.at.index, next: r.at.offset}
 	for sc.pos < r.p.upper {
+		if r.p.upper-sc.pos < frameHeaderSize {
+			return 0, &badFrame{sc.pos, "the file ends inside of its header"}
+		}
 		have := pos + int64(len(buf)) - sc.pos
 		if have < frameHeaderSize {
 			return frameHeaderSize, nil

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"io"
 	"math"
 	"sort"
 	"time"
@@ -14,7 +15,7 @@ func (l *Log) BatchForTimestamp(ms int64, from, limit record.Offset) (batch []by
 	err = l.retryMoved(func() error {
 		batch, ok = nil, false
 		for _, seg := range l.overlapping(from, limit, ms) {
-			b, _, err := l.firstInSegment(seg, ms, from, limit)
+			b, err := l.search(seg, from, limit).first(ms)
 			if err != nil {
 				return err
 			}
@@ -41,7 +42,7 @@ func (l *Log) MaxTimestampBatch(from, limit record.Offset) (batch []byte, ok boo
 			if seg.MaxTimestamp < best {
 				break
 			}
-			b, ts, err := l.maxInSegment(seg, from, limit)
+			b, ts, err := l.search(seg, from, limit).newest()
 			if err != nil {
 				return err
 			}
@@ -60,14 +61,8 @@ func (l *Log) AppendedAt(offset, limit record.Offset) (at time.Time, err error) 
 	err = l.retryMoved(func() error {
 		at = time.Time{}
 		for _, s := range l.overlapping(offset, limit, math.MinInt64) {
-			found := false
-			err := l.searchIntervals(s, offset, limit, inOrder, func(point) bool { return !found }, func(f frame) bool {
-				found = true
-				if ns := f.header.appendedAt; ns != 0 {
-					at = time.Unix(0, ns)
-				}
-				return true
-			})
+			var found bool
+			at, found, err = l.search(s, offset, limit).appendedAt()
 			if found || err != nil {
 				return err
 			}
@@ -97,31 +92,47 @@ func (l *Log) overlapping(from, limit record.Offset, ms int64) []timeSegment {
 	return out
 }
 
-// firstInSegment searches one segment for BatchForTimestamp.
-func (l *Log) firstInSegment(s timeSegment, ms int64, from, limit record.Offset) (batch []byte, ts int64, err error) {
-	err = l.searchIntervals(s, from, limit, inOrder, func(p point) bool { return p.maxTS >= ms }, func(f frame) bool {
-		if f.ts() < ms {
-			return false
+// search is searchIntervals for a range of offsets in one segment or object.
+type search func(order func([]interval), wanted func(point) bool, visit func(frame) bool) error
+
+func (l *Log) search(s timeSegment, from, limit record.Offset) search {
+	return func(order func([]interval), wanted func(point) bool, visit func(frame) bool) error {
+		return l.searchIntervals(s, from, limit, order, wanted, visit)
+	}
+}
+
+// first finds the first batch with a timestamp from ms on.
+func (s search) first(ms int64) (batch []byte, err error) {
+	err = s(inOrder, func(p point) bool { return p.maxTS >= ms }, func(f frame) bool {
+		if f.ts() >= ms {
+			batch = copyPayload(f)
 		}
-		batch, ts = copyPayload(f), f.ts()
-		return true
+		return batch != nil
+	})
+	return batch, err
+}
+
+// newest finds the first batch with the largest timestamp. It reads the intervals with the largest timestamps first,
+// until no other can have a larger one.
+func (s search) newest() (batch []byte, ts int64, err error) {
+	ts = noTimestamp
+	var at record.Offset
+	err = s(byMaxTimestamp, func(p point) bool { return p.maxTS >= ts }, func(f frame) bool {
+		if f.ts() > ts || (f.ts() == ts && batch != nil && f.before < at) {
+			batch, ts, at = copyPayload(f), f.ts(), f.before
+		}
+		return false
 	})
 	return batch, ts, err
 }
 
-// maxInSegment searches one segment for MaxTimestampBatch: the intervals with the largest timestamps first, until no
-// other can have a larger one.
-func (l *Log) maxInSegment(s timeSegment, from, limit record.Offset) (batch []byte, ts int64, err error) {
-	ts = noTimestamp
-	var at record.Offset
-	err = l.searchIntervals(s, from, limit, byMaxTimestamp, func(p point) bool { return p.maxTS >= ts },
-		func(f frame) bool {
-			if f.ts() > ts || (f.ts() == ts && batch != nil && f.before < at) {
-				batch, ts, at = copyPayload(f), f.ts(), f.before
-			}
-			return false
-		})
-	return batch, ts, err
+// appendedAt finds when the first batch was appended.
+func (s search) appendedAt() (at time.Time, found bool, err error) {
+	err = s(inOrder, func(point) bool { return true }, func(f frame) bool {
+		at, found = f.header.time(), true
+		return true
+	})
+	return at, found, err
 }
 
 func copyPayload(f frame) []byte {
@@ -160,9 +171,12 @@ func (l *Log) searchIntervals(
 		if !wanted(iv.point) {
 			continue
 		}
-		done, err := searchInterval(s.seg, h, iv, from, limit, visit)
-		if done || err != nil {
-			return err
+		done, err := searchInterval(s.seg, h.file, iv, from, limit, visit)
+		if err != nil {
+			return s.seg.readError(int64(iv.pos), err)
+		}
+		if done {
+			return nil
 		}
 	}
 	return nil
@@ -184,14 +198,14 @@ func intervals(points sparse, end int64, next, from, limit record.Offset) []inte
 }
 
 func searchInterval(
-	seg *segment, h *handle, iv interval, from, limit record.Offset, visit func(frame) bool,
+	seg *segment, file io.ReaderAt, iv interval, from, limit record.Offset, visit func(frame) bool,
 ) (bool, error) {
-	sc := seg.scan(h.file, iv.point, iv.end, scanChunk)
+	sc := seg.scan(file, iv.point, iv.end, scanChunk)
 	defer sc.close()
 	for sc.pos < iv.end {
 		f, err := sc.read()
 		if err != nil {
-			return false, seg.readError(sc.pos, err)
+			return false, err
 		}
 		if f.accepted() && f.after > from && f.after <= limit && visit(f) {
 			return true, nil

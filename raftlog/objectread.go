@@ -1,0 +1,105 @@
+package raftlog
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// Object is the index of an object. It is immutable, and takes no more memory than the object has bytes after its
+// segment. Its methods take a reader of the object, and verify the frames that they read. Their errors wrap
+// ErrCorruptObject, or are the reader's.
+type Object struct {
+	seg    *segment
+	footer objectFooter
+}
+
+// OpenObject reads the index of an object, and checks that the object is the expected one.
+func OpenObject(r io.ReaderAt, want ObjectInfo) (*Object, error) {
+	if err := want.check(); err != nil {
+		return nil, err
+	}
+	b, err := readRange(r, want.Size-objectFooterSize, objectFooterSize)
+	if err != nil {
+		return nil, err
+	}
+	f, err := decodeObjectFooter(b, want)
+	if err != nil {
+		return nil, corruptObject(err)
+	}
+	at := f.segment + f.checkpoint
+	if b, err = readRange(r, at, want.Size-objectFooterSize-at); err != nil {
+		return nil, err
+	}
+	seg, err := decodeObjectIndex(b, f, want)
+	if err != nil {
+		return nil, corruptObject(err)
+	}
+	return &Object{seg: seg, footer: f}, nil
+}
+
+// Checkpoint returns the encoded checkpoint at the object's last entry, or nil if the log had none there.
+func (o *Object) Checkpoint(r io.ReaderAt) ([]byte, error) {
+	if o.footer.checkpoint == 0 {
+		return nil, nil
+	}
+	b, err := readRange(r, o.footer.segment, o.footer.checkpoint)
+	if err != nil {
+		return nil, err
+	}
+	if _, _, err := decodeCheckpoint(b); err != nil {
+		return nil, corruptObject(err)
+	}
+	return b, nil
+}
+
+// ReadBatches is Log.ReadBatches within the object.
+func (o *Object) ReadBatches(r io.ReaderAt, from, limit record.Offset, maxBytes int) (record.Read, error) {
+	s := o.seg
+	if from < s.header.nextOffset || from >= s.next {
+		return record.Read{Next: from}, fmt.Errorf("%w: %d is not in the object", ErrOutOfRange, from)
+	}
+	br := batchReader{p: place{seg: s, upper: s.points.upper(limit, s.end)}, file: r, at: s.points.byOffset(from),
+		from: from, collector: collector{limit: limit, maxBytes: maxBytes, res: record.Read{Next: from}}}
+	res, err := br.collect()
+	return res, objectReadError(err)
+}
+
+// Aborted lists the transactions that the object aborts and that have records in [from, to).
+func (o *Object) Aborted(from, to record.Offset) []record.AbortedTransaction {
+	return o.seg.aborted.in(from, to, nil).transactions()
+}
+
+// BatchForTimestamp is Log.BatchForTimestamp within the object. The batch is nil if there is none.
+func (o *Object) BatchForTimestamp(r io.ReaderAt, ms int64, from, limit record.Offset) ([]byte, error) {
+	return o.search(r, from, limit).first(ms)
+}
+
+// MaxTimestampBatch is Log.MaxTimestampBatch within the object. The batch is nil if there is none.
+func (o *Object) MaxTimestampBatch(r io.ReaderAt, from, limit record.Offset) (batch []byte, ms int64, err error) {
+	return o.search(r, from, limit).newest()
+}
+
+// AppendedAt is Log.AppendedAt within the object.
+func (o *Object) AppendedAt(r io.ReaderAt, offset record.Offset) (time.Time, error) {
+	at, _, err := o.search(r, offset, o.seg.next).appendedAt()
+	return at, err
+}
+
+func (o *Object) search(r io.ReaderAt, from, limit record.Offset) search {
+	return func(order func([]interval), wanted func(point) bool, visit func(frame) bool) error {
+		list := intervals(o.seg.points, o.seg.end, o.seg.next, from, limit)
+		order(list)
+		for _, iv := range list {
+			if !wanted(iv.point) {
+				continue
+			}
+			if done, err := searchInterval(o.seg, r, iv, from, limit, visit); done || err != nil {
+				return objectReadError(err)
+			}
+		}
+		return nil
+	}
+}
