@@ -102,9 +102,9 @@ func (b *Broker) syncWithClock(ctx context.Context) bool {
 }
 
 // believedNow is the wall clock, unless that has just jumped ahead. Until the clocks have been compared it is 1970, so
-// that nothing is old.
+// that nothing is old. The same holds while expiry is paused after a restore.
 func (b *Broker) believedNow() time.Time {
-	if !b.gate.IsOpen() {
+	if !b.gate.IsOpen() || b.node.State().ExpiryPaused("") {
 		return time.UnixMilli(0)
 	}
 	now, _ := b.guard.Believe(b.cfg.Seams.Now(), time.Now())

@@ -180,6 +180,9 @@ type Config struct {
 
 	// ObjectStore holds tiered segments and backups.
 	ObjectStore ObjectStoreConfig
+	// RestoreFrom is the ID of the backup that a new cluster begins from, or "latest". All bootstrap brokers need it.
+	// It has no effect once the cluster is restored.
+	RestoreFrom string
 
 	Memory MemoryLimits
 	// DiskReserve is the free space below which produce requests are refused with a retriable error. Default 128 MiB;

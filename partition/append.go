@@ -168,6 +168,9 @@ func (r *Replica) Propose(ctx context.Context, cmd []byte) (any, error) {
 	if err := r.checkCommand(cmd); err != nil {
 		return nil, err
 	}
+	if err := r.awaitHold(ctx); err != nil {
+		return nil, err
+	}
 	return r.propose(ctx, submission{data: cmd})
 }
 

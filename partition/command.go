@@ -79,6 +79,8 @@ func decodeCommand(b []byte) (c command, err error) {
 	switch b[1] {
 	case commandTrim:
 		c = trimCommand{logStart: r.offset(), index: raftlog.Index(r.uvarint())}
+	case commandForgetProducers:
+		c = forgetProducersCommand{}
 	case commandClean:
 		c = cleanCommand{upTo: r.offset()}
 	case commandRewind:

@@ -50,6 +50,7 @@ type Replica struct {
 	lease    readLease
 
 	transferStarted atomic.Pointer[time.Time]
+	hold            atomic.Pointer[<-chan struct{}] // see HoldCommands
 
 	// serving is the term in which this replica's barrier went through, 0 if it does not lead.
 	serving       atomic.Uint64

@@ -193,6 +193,8 @@ func (s *state) applyOwn(l *raft.Log) (applyResult, error) {
 	switch c := cmd.(type) {
 	case trimCommand:
 		return s.applyTrim(c), nil
+	case forgetProducersCommand:
+		s.producers = producerTable{}
 	case cleanCommand:
 		s.cleaned.advance(min(c.upTo, s.next), s.clock)
 	case rewindCommand:

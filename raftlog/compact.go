@@ -430,6 +430,9 @@ func (l *Log) swapSegments(old []*segment, seg *segment) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
+	if l.Pinned() {
+		return ErrPinned
+	}
 	l.background.Wait() // an old one's index may be being written for the first time
 	l.mu.Lock()
 	defer l.mu.Unlock()

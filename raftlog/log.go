@@ -52,6 +52,8 @@ type Log struct {
 	reclaiming sync.WaitGroup // with rewriting
 	rewritten  atomic.Int64   // bytes of the next new file; reclaim frees as many without a pause
 
+	pins atomic.Int32 // rises only under adm
+
 	adm gate
 	smu gate
 

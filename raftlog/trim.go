@@ -20,7 +20,7 @@ func (l *Log) Trim(logStart record.Offset, upTo Index) error {
 		return err
 	}
 	n, start := l.trimmable(logStart, upTo)
-	if n == 0 {
+	if n == 0 || l.Pinned() {
 		return nil
 	}
 	err := l.writeDurable(startName, start.encode())

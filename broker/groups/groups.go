@@ -68,9 +68,13 @@ func (g *Groups) NewCoordinator(p service.Partition) (*group.Coordinator, error)
 		Partition: p, Self: *g.route.Endpoint(g.route.ID), Machine: group.NewMachine(g.log), Rebalanced: g.cfg.Rebalanced,
 		Migrated:   func(tp api.TopicPartition) bool { return g.route.Metadata.State().Migrated(tp) },
 		Partitions: g.partitionsOf, Identify: g.route.Identify, Topics: g.dataTopics, MayDescribe: g.cfg.MayDescribe,
-		Settings: g.cfg.Settings, GroupSettings: g.settingsOf, Guard: g.cfg.Guard, ClockChecked: g.route.Synced,
+		Settings: g.cfg.Settings, GroupSettings: g.settingsOf, Guard: g.cfg.Guard, ClockChecked: g.mayExpire,
 		Level: g.route.Metadata.Level, Logger: g.log,
 	})
+}
+
+func (g *Groups) mayExpire() bool {
+	return g.route.Synced() && !g.route.Metadata.State().ExpiryPaused("")
 }
 
 // partitionsOf is what group coordinators assign by.

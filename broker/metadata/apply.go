@@ -99,6 +99,9 @@ func (c *InitCluster) apply(ch *change) (Result, error) {
 		return Result{}, api.Errorf(api.CodePolicyViolation, "the cluster is %s already, not %s", ch.s.ClusterID, c.ClusterID)
 	}
 	ch.s.ClusterID, ch.s.Level, ch.dirty = c.ClusterID, c.Level, true
+	if c.Restore {
+		ch.s.Restored = &Restored{}
+	}
 	if c.FirstUser != nil {
 		return c.FirstUser.apply(ch)
 	}

@@ -42,6 +42,8 @@ type InitCluster struct {
 	Level feature.Level `json:"level"`
 	// FirstUser can log in from the beginning. Nil: nobody can with a password.
 	FirstUser *AlterUser `json:"first_user,omitempty"`
+	// Restore makes the cluster wait for RestoreCluster.
+	Restore bool `json:"restore,omitempty"`
 }
 
 // RaiseLevel raises the cluster's feature level. It does nothing if the level is that high already. CodePolicyViolation
@@ -202,6 +204,10 @@ type envelope struct {
 var kinds = map[string]func() Command{
 	"init-cluster":       func() Command { return &InitCluster{} },
 	"adopt-cluster":      func() Command { return &AdoptCluster{} },
+	"restore-cluster":    func() Command { return &RestoreCluster{} },
+	"restore-topic":      func() Command { return &RestoreTopic{} },
+	"finish-restore":     func() Command { return &FinishRestore{} },
+	"resume-retention":   func() Command { return &ResumeRetention{} },
 	"raise-level":        func() Command { return &RaiseLevel{} },
 	"register-broker":    func() Command { return &RegisterBroker{} },
 	"mark-away":          func() Command { return &MarkAway{} },

@@ -37,6 +37,8 @@ type Config struct {
 	Levels feature.Range
 	// FirstUser becomes part of a cluster whose first leader is this node.
 	FirstUser *AlterUser
+	// Restore makes such a cluster begin from a backup.
+	Restore bool
 	// Stores replace raft.db and the snapshots in Dir, for simulated disks; nil: the files.
 	Stores *Stores
 	// OnFailure is called at most once, when the node finds that the broker must not go on: it belongs to another
@@ -418,8 +420,9 @@ func (n *Node) settle() {
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, 5*time.Second)
 	defer cancel()
-	if _, err := n.Propose(ctx,
-		&InitCluster{ClusterID: rec.Pledge.ClusterID, Level: rec.Pledge.Level, FirstUser: n.cfg.FirstUser}); err != nil {
+	first := &InitCluster{ClusterID: rec.Pledge.ClusterID, Level: rec.Pledge.Level, FirstUser: n.cfg.FirstUser,
+		Restore: n.cfg.Restore && rec.Pledge.Level >= feature.Backup}
+	if _, err := n.Propose(ctx, first); err != nil {
 		n.log.Warn("the new cluster's ID is not yet recorded", "error", err)
 	}
 }

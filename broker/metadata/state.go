@@ -35,6 +35,8 @@ type State struct {
 	Level feature.Level `json:"level"`
 	// MigratedBelow is NextGroup as it was when the cluster was migrated from the first release; 0 in other clusters.
 	MigratedBelow transport.GroupID `json:"migrated_below,omitempty"`
+	// Restored is set in a cluster that began from a backup.
+	Restored *Restored `json:"restored,omitempty"`
 	// Rebalance asks the controller to spread replicas and leaders evenly; it clears the flag when nothing is left to
 	// do.
 	Rebalance bool `json:"rebalance,omitempty"`
@@ -117,6 +119,8 @@ type Topic struct {
 	ReplicationFactor int16             `json:"replication_factor"`
 	Settings          map[string]string `json:"settings,omitempty"` // only those set
 	Partitions        []*Partition      `json:"partitions"`
+	// Origin is set in a topic that was restored from a backup.
+	Origin *Origin `json:"origin,omitempty"`
 }
 
 // Partition is one partition's assignment and what its leader last reported.

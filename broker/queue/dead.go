@@ -96,7 +96,8 @@ func (t *term) tendAll() (end record.Offset, quiet bool) {
 	end, quiet = log.Offsets().Stable, true
 	for _, name := range t.groups() {
 		if s := t.s.cfg.Settings(name); !s.Saved.IsZero() {
-			if quiet = false; s.believed.Sub(s.Saved) > savedSlack { // else retention would go on keeping messages for it
+			quiet = false
+			if s.ExpiryStopsAt == 0 && s.believed.Sub(s.Saved) > savedSlack { // else retention would keep messages for it
 				_, _ = t.propose(t.Context(), &Forget{Group: name}) // or a second later
 			}
 			continue

@@ -51,7 +51,7 @@ func (a *lookahead) byKey() []message {
 // when there are enough to choose from, with a key for each customer, or when there is no room.
 func (p *pass) lineUp(r *record.Record, due int64, f facts) bool {
 	enough := p.ahead.count >= p.deal.most+aheadMin && len(p.ahead.runs) >= len(p.deal.customers)
-	since := p.settings.expiryTime(p.clock) // a clock that is ahead may be set back, and the message would wait for it
+	since := p.settings.believedTime(p.clock) // a clock that is ahead may be set back, and the message would wait
 	if enough || !p.postpone(r, max(due, since), f) {
 		return false
 	}

@@ -93,7 +93,10 @@ type Settings struct {
 	LapseBackoff  bool // Backoff also follows an expired lock
 	SentDelay     bool // a message's api.DelayHeader overrides Delay
 
-	received int64     // see Service.received
+	received int64 // see Service.received
+	// ExpiryStopsAt is the time of the backup, Unix ms, while expiry is paused after a restore. Otherwise it is 0.
+	ExpiryStopsAt int64
+
 	believed time.Time // when the Service asked for these settings, by a clock that does not jump ahead
 }
 
@@ -103,6 +106,13 @@ const skewMax = time.Minute
 // expiryTime is the time by which messages expire, Unix ms. Usually that is now, as Machine.view tells it. But now is
 // far ahead if this broker's clock has jumped, or an earlier leader's: then even new messages would expire.
 func (s *Settings) expiryTime(now int64) int64 {
+	if s.ExpiryStopsAt > 0 {
+		now = min(now, s.ExpiryStopsAt)
+	}
+	return s.believedTime(now)
+}
+
+func (s *Settings) believedTime(now int64) int64 {
 	if believed := s.believed.UnixMilli(); !s.believed.IsZero() && now-believed > skewMax.Milliseconds() {
 		return believed
 	}

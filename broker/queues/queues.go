@@ -178,6 +178,9 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	if own != nil {
 		out.Saved = s.Catalog.Traits(catalog.Group(group)).SavedUntil
 	}
+	if t.RetentionPaused() {
+		out.ExpiryStopsAt = t.Origin.TimeMs
+	}
 	if s.Level < feature.QueueFacts {
 		out.KeysOnly, out.Priorities = true, false
 	}

@@ -48,7 +48,7 @@ func (m *Manager) compactAll() (worked bool) {
 		ratio := -1.0
 		for _, h := range m.All() {
 			r := h.Open()
-			if r == nil || tried[h] || h.beingCopied() {
+			if r == nil || tried[h] || h.beingCopied() || r.Pinned() {
 				continue
 			}
 			if backlog := h.backlog(r); backlog.Due && backlog.Ratio() > ratio {
@@ -89,7 +89,7 @@ func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 		m.log.Debug("compacted", "partition", h.name, "records removed", done.Records, "bytes", done.Bytes,
 			"took", time.Since(began))
 	case errors.Is(err, partition.ErrNotCompacted), errors.Is(err, errBeingCopied), errors.Is(err, partition.ErrClosed),
-		errors.Is(err, partition.ErrFailed), m.ctx.Err() != nil:
+		errors.Is(err, partition.ErrFailed), errors.Is(err, raftlog.ErrPinned), m.ctx.Err() != nil:
 	case errors.Is(err, partition.ErrTooLarge), errors.Is(err, raftlog.ErrTooLarge): // the next pass would fail, too
 		m.cfg.Metrics.CompactionFailures.Inc()
 		m.log.Error("compaction is suspended", "partition", h.name, "error", err)

@@ -17,6 +17,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/service"
+	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/partition/stable"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/partition/wallclock"
@@ -51,6 +52,8 @@ type Config struct {
 
 	// NewService makes the service that a partition of such a topic has.
 	NewService func(*Replica, metadata.Kind) (service.Service, error)
+	// OpenBackup finds a partition of a restored topic in its backup.
+	OpenBackup func(context.Context, *metadata.Origin, int32) (partition.Backup, error)
 	// MayOpen says whether there are file descriptors for another replica. It logs by itself if there are not.
 	MayOpen func() error
 	// Error gives an error its code for clients. The partition may be nil.

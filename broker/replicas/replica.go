@@ -112,6 +112,7 @@ func (h *Replica) wakeUp() {
 func (h *Replica) update(t *metadata.Topic, p *metadata.Partition) {
 	h.mu.Lock()
 	altered, changed := h.topic != t && !maps.Equal(h.topic.Settings, t.Settings), h.partition != p
+	altered = altered || h.topic.Origin != t.Origin
 	h.topic, h.partition = t, p
 	h.mu.Unlock()
 	if altered {
@@ -351,6 +352,9 @@ func (h *Replica) openReplica() error {
 		return err
 	}
 	cfg.Machine, cfg.OnlyMachine = svc.Machine(), topic.Kind == metadata.KindCoordinator
+	if err := h.restore(cfg); err != nil {
+		return err
+	}
 	r, err := partition.Open(cfg)
 	if err != nil {
 		return err
@@ -465,6 +469,9 @@ func (h *Replica) settingsOf(t *metadata.Topic) partition.Settings {
 		t = state.Topics[h.TP.Topic]
 	}
 	s := toSettings(state.LogConfig(t, h.m.cfg.ID))
+	if t.RetentionPaused() {
+		pauseRetention(&s)
+	}
 	if !synced {
 		s.Flush = raftlog.DurabilityQuorum
 	}

@@ -1,0 +1,85 @@
+package metadata
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+)
+
+const (
+	// maxExportBytes bounds compressed metadata, so that RestoreCluster fits into a command with its assignments.
+	maxExportBytes = 8 << 20
+	// maxImportBytes bounds the same metadata after decompression.
+	maxImportBytes = 256 << 20
+)
+
+// takeContents copies what a backup preserves from another State. The other fields describe the cluster's brokers and
+// identity.
+func (s *State) takeContents(from *State) {
+	s.NextGroup, s.NextProducerID, s.MigratedBelow = from.NextGroup, from.NextProducerID, from.MigratedBelow
+	s.Topics, s.names, s.Catalog = from.Topics, from.names, from.Catalog
+	s.GroupSettings, s.PushOwners, s.Extensions = from.GroupSettings, from.PushOwners, from.Extensions
+	s.Users, s.ACLs, s.Quotas = from.Users, from.ACLs, from.Quotas
+	s.BrokerSettings = nil
+	if all := from.BrokerSettings[""]; all != nil {
+		s.BrokerSettings = map[string]map[string]string{"": all}
+	}
+}
+
+// Export encodes the metadata for a backup, as a compressed snapshot without brokers and assignments.
+func (s *State) Export() ([]byte, error) {
+	out := &State{Level: s.Level}
+	out.takeContents(s)
+	out.Topics = make(map[string]*Topic, len(s.Topics))
+	for name, t := range s.Topics {
+		bare := *t
+		bare.Origin, bare.Partitions = nil, nil
+		for _, p := range t.Partitions { // a snapshot needs a replica for each partition
+			bare.Partitions = append(bare.Partitions, &Partition{Topic: name, Partition: p.Partition, Group: p.Group,
+				Generation: p.Generation, Replicas: []Replica{{}}})
+		}
+		out.Topics[name] = &bare
+	}
+	text, err := json.Marshal(snapshot{FormatVersion: snapshotVersion, State: out}.withCatalog())
+	if err != nil {
+		return nil, err
+	}
+	var buf bytes.Buffer
+	w := gzip.NewWriter(&buf)
+	_, _ = w.Write(text) // a Buffer does not fail
+	_ = w.Close()
+	if buf.Len() > maxExportBytes || len(text) > maxImportBytes {
+		return nil, api.Errorf(api.CodePolicyViolation,
+			"the metadata has %d bytes (%d compressed), and a backup holds at most %d (%d)",
+			len(text), buf.Len(), maxImportBytes, maxExportBytes)
+	}
+	return buf.Bytes(), nil
+}
+
+// Import is the inverse of Export. All catalog objects get the given version, because their own are indexes in the log
+// of another cluster.
+func Import(data []byte, version uint64) (*State, error) {
+	var s snapshot
+	r, err := gzip.NewReader(bytes.NewReader(data))
+	if err == nil {
+		err = json.NewDecoder(io.LimitReader(r, maxImportBytes)).Decode(&s)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
+	}
+	if s.FormatVersion > snapshotVersion {
+		return nil, fmt.Errorf("%w: snapshot version %d", ErrNewerFormat, s.FormatVersion)
+	}
+	if err := s.check(); err != nil {
+		return nil, err
+	}
+	for i := range s.Catalog {
+		s.Catalog[i].Version = max(version, catalog.Migrated)
+	}
+	return s.State, s.restoreCatalog()
+}
