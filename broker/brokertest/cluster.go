@@ -37,6 +37,8 @@ type Options struct {
 	Brokers int // that begin the cluster; default 3
 	// Tune changes a broker's configuration before it is made.
 	Tune func(*broker.Config)
+	// AMQP gives each broker an AMQP listener, whose port stays the same over restarts.
+	AMQP bool
 }
 
 // Cluster is a number of brokers, with IDs from 1. Its methods belong to the test's goroutine, except those that say
@@ -98,11 +100,16 @@ func (c *Cluster) node(id api.BrokerID, expect int) *Node {
 	n.cfg = broker.DefaultConfig()
 	n.cfg.ID, n.cfg.DataDir, n.cfg.BootstrapExpect, n.cfg.Version = id, n.Dir, expect, "test"
 	var err error
-	if n.ports, err = ports.Reserve(4); err != nil {
+	if n.ports, err = ports.Reserve(5); err != nil {
 		c.T.Fatal(err)
 	}
 	at := n.ports.Addrs
 	n.cfg.GRPCAddr, n.cfg.PeerAddr, n.cfg.GossipAddr, n.cfg.KafkaAddr = at[0], at[1], at[2], at[3]
+	if c.opts.AMQP {
+		if err := n.cfg.SetOption("amqp-addr", at[4]); err != nil {
+			c.T.Fatal(err)
+		}
+	}
 	n.cfg.OffsetsPartitions = 3
 	n.cfg.DiskReserve, n.cfg.JournalBytes = -1, 1<<20
 	// Raft's timeouts are so long that nobody loses leadership because the machine is busy. Crashes, stops and silence
@@ -121,6 +128,11 @@ func (c *Cluster) node(id api.BrokerID, expect int) *Node {
 	defer c.mu.Unlock()
 	c.nodes[id] = n
 	return n
+}
+
+// AMQPURL is where AMQP clients connect to a broker. See Options.AMQP.
+func (c *Cluster) AMQPURL(id api.BrokerID) string {
+	return "amqp://guest:guest@" + c.Node(id).ports.Addrs[4] + "/"
 }
 
 // gossipAddrs returns the gossip addresses of all brokers that ever ran, except one.

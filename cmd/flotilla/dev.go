@@ -39,13 +39,13 @@ const devLong = `Run a three-broker development cluster in one process.
 
 The brokers listen on the loopback interface and store their data in --dir, where it persists across
 restarts. Broker n (from 0) uses seven consecutive ports from --port-base + 10n: gRPC, replication,
-gossip, Kafka, console and metrics, SQS, Pub/Sub. Other 'flotilla' commands connect to port 7070 by
-default.
+gossip, Kafka, console and metrics, SQS, Pub/Sub. Its AMQP port is --port-base + 30 + 20n, and accepts
+guest/guest. Other 'flotilla' commands connect to port 7070 by default.
 
 When all brokers are ready, the command prints one line to standard output. Each ADDRS is a
 comma-separated list of host:port, and later versions may add fields:
 
-  ready grpc=ADDRS kafka=ADDRS sqs=ADDRS pubsub=ADDRS console=ADDRS
+  ready grpc=ADDRS kafka=ADDRS sqs=ADDRS pubsub=ADDRS console=ADDRS amqp=ADDRS
 
 Open the console on any broker. For clients on other hosts, set --listen-host and --advertise-host.
 

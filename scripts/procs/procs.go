@@ -50,10 +50,12 @@ type Config struct {
 	// Wrap changes broker i's command line, for instance so that it runs in a network namespace. The broker must end up
 	// as the same process. nil: the command line stays as it is.
 	Wrap func(i int, argv []string) []string
+	// AMQP gives each broker an AMQP listener on a free port; where Hosts is set, Hosts decides.
+	AMQP bool
 }
 
-// Addresses are where a broker listens, as host:port. Without Kafka or Metrics it has no such listener.
-type Addresses struct{ GRPC, Peer, Gossip, Kafka, Metrics string }
+// Addresses are where a broker listens, as host:port. Without Kafka, Metrics or AMQP it has no such listener.
+type Addresses struct{ GRPC, Peer, Gossip, Kafka, Metrics, AMQP string }
 
 type process struct {
 	cmd   *exec.Cmd
@@ -95,7 +97,7 @@ func (c *Cluster) place() (err error) {
 		}
 		return nil
 	}
-	const each = 5
+	const each = 6
 	if c.ports, err = ports.Reserve(each * c.cfg.Brokers); err != nil {
 		return err
 	}
@@ -106,6 +108,9 @@ func (c *Cluster) place() (err error) {
 		}
 		if c.cfg.Metrics {
 			a.Metrics = p[4]
+		}
+		if c.cfg.AMQP {
+			a.AMQP = p[5]
 		}
 		c.addrs = append(c.addrs, a)
 	}
@@ -147,6 +152,17 @@ func (c *Cluster) KafkaAddrs() []string {
 	for _, a := range c.addrs {
 		if a.Kafka != "" {
 			addrs = append(addrs, a.Kafka)
+		}
+	}
+	return addrs
+}
+
+// AMQPAddrs are where AMQP clients connect, of the brokers that have such a listener.
+func (c *Cluster) AMQPAddrs() []string {
+	var addrs []string
+	for _, a := range c.addrs {
+		if a.AMQP != "" {
+			addrs = append(addrs, a.AMQP)
 		}
 	}
 	return addrs
@@ -207,6 +223,9 @@ func (c *Cluster) command(i int) []string {
 		"--grpc-addr", a.GRPC, "--peer-addr", a.Peer, "--gossip-addr", a.Gossip, "--kafka-addr", a.Kafka,
 		"--metrics-addr", a.Metrics, "--pprof=" + strconv.FormatBool(a.Metrics != ""),
 		"--join", strings.Join(join, ","), "--bootstrap-expect", strconv.Itoa(c.cfg.Expect)}, c.cfg.Extra...)
+	if a.AMQP != "" { // older releases lack the flag
+		argv = append(argv, "--amqp-addr", a.AMQP)
+	}
 	if c.cfg.Wrap != nil {
 		return c.cfg.Wrap(i, argv)
 	}

@@ -3,6 +3,7 @@ package protocols
 
 import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
@@ -18,4 +19,5 @@ var All = []*frontend.Protocol{
 	sqs.Protocol,
 	pubsub.Protocol,
 	console.Protocol,
+	amqp.Protocol,
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -119,7 +120,7 @@ func fromDelivery(d *api.Delivery) *pb.ReceivedMessage {
 		if api.IsControlHeader(name) {
 			name = deadAttributes[name]
 		}
-		if name != "" && utf8.ValidString(name) {
+		if name != "" && name != mq.EnvelopeHeader && utf8.ValidString(name) {
 			setIn(&m.Attributes, name, text(h.Value))
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -241,7 +242,7 @@ func (c *call) fromDelivery(d *api.Delivery, system, own []string) message {
 		case h.Key == headerDeadCount:
 			before, _ := strconv.Atoi(string(h.Value))
 			out.Attributes[receiveCount] = strconv.Itoa(d.Count + max(before, 0))
-		case strings.HasPrefix(h.Key, headerType), api.IsControlHeader(h.Key), !isText(h.Key):
+		case strings.HasPrefix(h.Key, headerType), api.IsControlHeader(h.Key), h.Key == mq.EnvelopeHeader, !isText(h.Key):
 		default:
 			out.MessageAttributes[h.Key] = toValue(types[h.Key], h.Value)
 		}

@@ -1,0 +1,132 @@
+package amqp
+
+import (
+	"cmp"
+	"crypto/rand"
+	"math"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// consumersMax is the limit on the consumers of a connection.
+const consumersMax = 10_000
+
+func (ch *channel) qos(r *mq.Reader) error {
+	size, count, global := r.Uint32(), int(r.Uint16()), bits(r.Uint8()).has(0)
+	if r.Err != nil {
+		return r.Err
+	}
+	if size != 0 {
+		return notImplemented.errorf("prefetch_size!=0 (%d)", size)
+	}
+	ch.conn.send(ch.method(basicQosOK))
+	// Celery sets global only for a server named RabbitMQ. From others it expects what the specification says: a limit
+	// for the channel, which it can raise while it consumes.
+	if !global && ch.conn.info.Software != "py-amqp" {
+		ch.consumerPrefetch = count
+		return nil
+	}
+	ch.conn.locked(func() {
+		ch.prefetch = count
+		ch.resume()
+	})
+	for _, k := range ch.consumers {
+		if s, ok := k.source.(interface{ SetPrefetch(int) }); ok {
+			s.SetPrefetch(k.limit())
+		}
+	}
+	return nil
+}
+
+func (ch *channel) consume(r *mq.Reader) error {
+	c := ch.conn
+	_, queue, tag, flags, arguments := r.Uint16(), r.Short(), r.Short(), bits(r.Uint8()), r.Table()
+	noAck, exclusive, noWait := flags.has(1), flags.has(2), flags.has(3)
+	priority, err := consumerPriority(arguments)
+	switch {
+	case r.Err != nil || err != nil:
+		return cmp.Or(r.Err, err)
+	case ch.consumers[tag] != nil:
+		return notAllowed.errorf("attempt to reuse consumer tag '%s'", tag)
+	case c.consumers >= consumersMax:
+		return notAllowed.errorf("reached maximum (%d) of consumers per connection", consumersMax)
+	case tag == "":
+		tag = "amq.ctag-" + rand.Text()
+	}
+	var name mq.Name
+	if queue == mq.ReplyTo {
+		name, err = ch.declareReplyQueue(noAck)
+	} else {
+		name, err = ch.currentQueue(r, queue)
+	}
+	if err != nil {
+		return err
+	}
+	k := &consumer{channel: ch, tag: tag, queue: name.Name, noAck: noAck, prefetch: ch.consumerPrefetch}
+	source, err := invoke(c, ops.Consume, mq.Consuming.Consume, mq.Consume{Queue: name, Receiver: k,
+		ConsumerInfo: mq.ConsumerInfo{
+			Owner: c.owner, Channel: ch.id, Tag: tag, Priority: priority, Prefetch: k.limit(), NoAck: noAck,
+			Exclusive: exclusive,
+		}})
+	if ch.reply(err, noWait, ch.method(basicConsumeOK).short(tag)) != nil {
+		return err
+	}
+	ch.consumers[tag] = k
+	if c.consumers++; queue == mq.ReplyTo {
+		ch.replies = k
+	}
+	c.locked(func() {
+		k.source = source
+		k.resume()
+	})
+	return nil
+}
+
+// consumerPriority checks the arguments of basic.consume.
+func consumerPriority(arguments mq.Table) (int32, error) {
+	if _, set := arguments["x-stream-offset"]; set {
+		return 0, preconditionFailed.errorf("invalid arg 'x-stream-offset': read the queue's topic with a Kafka client")
+	}
+	value, set := arguments["x-priority"]
+	priority, ok := mq.Integer(value)
+	if set && !ok {
+		return 0, preconditionFailed.errorf("invalid arg 'x-priority': it must be an integer")
+	}
+	return int32(min(max(priority, math.MinInt32), math.MaxInt32)), nil
+}
+
+func (ch *channel) cancel(r *mq.Reader) error {
+	tag, noWait := r.Short(), bits(r.Uint8()).has(0)
+	err := r.Err
+	if k := ch.consumers[tag]; k != nil && err == nil {
+		err = k.cancel()
+	}
+	return ch.reply(err, noWait, ch.method(basicCancelOK).short(tag))
+}
+
+func (ch *channel) get(r *mq.Reader) error {
+	c := ch.conn
+	_, queue, noAck := r.Uint16(), r.Short(), bits(r.Uint8()).has(0)
+	name, err := ch.currentQueue(r, queue)
+	if err := cmp.Or(err, c.throttle(api.UsesFetch)); err != nil {
+		return err
+	}
+	got, err := invoke(c, ops.GetMessage, mq.Consuming.GetMessage, mq.GetMessage{Queue: name, Owner: c.owner})
+	if err != nil || got.Message == nil {
+		return ch.reply(err, false, ch.method(basicGetEmpty).short(""))
+	}
+	if noAck {
+		ch.settle([]unacked{{token: got.Token, settler: got.Settler, verb: mq.Ack}})
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ch.lastTag++; !noAck {
+		ch.unacked.add(unacked{tag: ch.lastTag, token: got.Token, settler: got.Settler})
+	}
+	answer := ch.method(basicGetOK).uint64(ch.lastTag).bit(got.Count > 1).
+		short(got.Message.Exchange).short(got.Message.RoutingKey).count(got.Ready)
+	c.push(output{frames: answer.end(), channel: ch.id, Delivery: got.Delivery})
+	return nil
+}

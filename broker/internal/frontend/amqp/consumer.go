@@ -1,0 +1,134 @@
+package amqp
+
+import (
+	"strings"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// consumer is the mq.Receiver of one basic.consume.
+type consumer struct {
+	channel    *channel
+	tag, queue string
+	noAck      bool
+	prefetch   int
+
+	// These are guarded by conn.mu.
+	source  mq.Consumer   // set once, when the client has been sent consume-ok
+	waiting []mq.Delivery // for consume-ok, or for the channel's prefetch limit
+	stopped bool
+}
+
+// Deliver implements mq.Receiver.
+func (k *consumer) Deliver(from mq.Consumer, deliveries []mq.Delivery) {
+	k.channel.conn.locked(func() {
+		if k.stopped {
+			return
+		}
+		if len(k.waiting) == 0 {
+			deliveries = k.push(deliveries)
+		}
+		k.waiting, deliveries = append(k.waiting, deliveries...), nil
+	})
+	giveBack(from, deliveries)
+}
+
+// push moves deliveries to the outbox, and returns those that must wait. The caller holds conn.mu.
+func (k *consumer) push(deliveries []mq.Delivery) []mq.Delivery {
+	ch := k.channel
+	if k.source == nil || ch.closed.Load() || ch.conn.sealed {
+		return deliveries
+	}
+	for i, d := range deliveries {
+		if !k.noAck && ch.prefetch > 0 && ch.unacked.pushed >= ch.prefetch {
+			return deliveries[i:]
+		}
+		if ch.lastTag++; !k.noAck {
+			ch.unacked.add(unacked{tag: ch.lastTag, token: d.Token, settler: k.source, pushed: true})
+		}
+		ch.conn.push(output{consumer: k, channel: ch.id, tag: ch.lastTag, Delivery: d})
+	}
+	return nil
+}
+
+// resume sends the deliveries that need not wait any longer. The caller holds conn.mu.
+func (k *consumer) resume() {
+	rest := k.push(k.waiting)
+	clear(k.waiting[:len(k.waiting)-len(rest)])
+	k.waiting = rest
+}
+
+// resume resumes all consumers, in random order so that none starves. The reader calls it, and holds conn.mu.
+func (ch *channel) resume() {
+	for _, k := range ch.consumers {
+		k.resume()
+	}
+}
+
+func (k *consumer) written(size int, delay time.Duration) {
+	if delay > 0 {
+		time.AfterFunc(delay, func() { k.source.Written(size) })
+	} else {
+		k.source.Written(size)
+	}
+}
+
+// giveBack returns deliveries that the client never saw.
+func giveBack(to mq.Consumer, deliveries []mq.Delivery) {
+	if len(deliveries) == 0 {
+		return
+	}
+	tokens, size := make([]mq.Token, len(deliveries)), 0
+	for i, d := range deliveries {
+		tokens[i], size = d.Token, size+d.Size
+	}
+	to.Settle(mq.Return, tokens...)
+	to.Written(size)
+}
+
+// Cancelled implements mq.Receiver.
+func (k *consumer) Cancelled(reason string) {
+	ch, c := k.channel, k.channel.conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.later(func() error {
+		if strings.HasPrefix(reason, "delivery acknowledgement") && !ch.closed.Load() {
+			return ch.fail(preconditionFailed.errorf("%s", reason))
+		}
+		if ch.consumers[k.tag] != k {
+			return nil
+		}
+		k.stop()
+		return ch.reply(nil, !c.wantsCancel, ch.method(basicCancel).short(k.tag).bit(true))
+	})
+}
+
+func (k *consumer) cancel() error {
+	defer k.stop()
+	return k.channel.conn.complete(k.source.Cancel)
+}
+
+// stop removes the consumer from its channel. The client can still settle what it has received.
+func (k *consumer) stop() {
+	ch := k.channel
+	var waiting []mq.Delivery
+	ch.conn.locked(func() { waiting, k.waiting, k.stopped = k.waiting, nil, true })
+	giveBack(k.source, waiting)
+	delete(ch.consumers, k.tag)
+	if ch.conn.consumers--; ch.replies == k {
+		ch.replies = nil
+	}
+}
+
+// limit is the number of unsettled messages that the broker may deliver, or 0.
+func (k *consumer) limit() int {
+	switch shared := k.channel.prefetch; {
+	case k.noAck:
+		return 0
+	case shared > 0 && k.prefetch > 0:
+		return min(shared, k.prefetch)
+	default:
+		return max(shared, k.prefetch)
+	}
+}

@@ -1,0 +1,105 @@
+package amqp
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// operationTimeout is how long a method waits for the cluster. AMQP has no retriable errors, so the connection is
+// closed after that.
+const operationTimeout = time.Minute
+
+// invoke calls the broker with the client's permissions, and retries for up to operationTimeout.
+func invoke[T, A, R any](c *conn, op *ops.Op, f func(T, context.Context, A) (R, error), arg A) (result R, err error) {
+	ctx, cancel := context.WithTimeout(c.ctx, operationTimeout)
+	defer cancel()
+	err = retry(ctx, func() error {
+		result, err = ops.Invoke(ctx, c.broker, op, f, arg)
+		return err
+	})
+	return result, err
+}
+
+// complete is invoke for the methods of consumers and settlers. It succeeds if their queue has been deleted.
+func (c *conn) complete(f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(c.ctx, operationTimeout)
+	defer cancel()
+	if err := retry(ctx, func() error { return f(ctx) }); mq.RefusalOf(err) != mq.NotFound {
+		return err
+	}
+	return nil
+}
+
+func retry(ctx context.Context, f func() error) error {
+	var deadline time.Time
+	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
+		err := f()
+		if err == nil || !api.CodeOf(err).Retriable() {
+			return err
+		}
+		if deadline.IsZero() {
+			deadline = time.Now().Add(operationTimeout)
+		}
+		if time.Now().After(deadline) || !frontend.Pause(ctx, pause) {
+			return err
+		}
+	}
+}
+
+// throttle stops reading until the client is within its quota.
+func (c *conn) throttle(u api.Usage) error {
+	if !frontend.Pause(c.ctx, c.broker.Throttled(u)) {
+		return context.Cause(c.ctx)
+	}
+	return nil
+}
+
+// await blocks the reader until a counter is at most limit. Whoever lowers the counter signals c.progress.
+func (c *conn) await(ctx context.Context, counter *atomic.Int64, limit int64, what string) error {
+	if counter.Load() <= limit {
+		return nil
+	}
+	timeout := time.After(operationTimeout)
+	for counter.Load() > limit {
+		select {
+		case <-c.progress:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-timeout:
+			return internalError.errorf("timed out after %s waiting for %s", operationTimeout, what)
+		}
+	}
+	return nil
+}
+
+func (c *conn) awaitPublishes(ctx context.Context) error {
+	return c.await(ctx, &c.unstored, 0, "published messages to be stored")
+}
+
+// barrier waits until the connection's publishes and settlements are stored, so that the next method sees them.
+func (c *conn) barrier() error {
+	if err := c.awaitPublishes(c.ctx); err != nil {
+		return err
+	}
+	var unflushed map[mq.Settler]struct{}
+	c.locked(func() { unflushed, c.unflushed = c.unflushed, nil })
+	for s := range unflushed {
+		if err := c.complete(s.Flush); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

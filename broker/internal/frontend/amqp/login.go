@@ -1,0 +1,100 @@
+package amqp
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+var errSessionOver = connectionForced.errorf("the credentials have expired or were revoked")
+
+// mechanisms lists the SASL mechanisms for a connection, given what its transport has proved.
+func mechanisms(transport api.Session) []string {
+	switch transport.Principal {
+	case api.Principal{}:
+		return []string{"PLAIN", "AMQPLAIN"}
+	case api.Anonymous:
+		return []string{"PLAIN", "AMQPLAIN", "ANONYMOUS"}
+	}
+	return []string{"PLAIN", "AMQPLAIN", "EXTERNAL"}
+}
+
+func credentials(mechanism string, response []byte) (user, password string, ok bool) {
+	if mechanism == "AMQPLAIN" { // a table without its length
+		t, _, _ := mq.ParseTable(mq.AppendLong(nil, response))
+		user, _ = t["LOGIN"].(string)
+		password, ok = t["PASSWORD"].(string)
+		return user, password, ok
+	}
+	parts := strings.SplitN(string(response), "\x00", 3) // RFC 4616
+	if len(parts) != 3 || parts[0] != "" && parts[0] != parts[1] {
+		return "", "", false
+	}
+	return strings.Clone(parts[1]), parts[2], true
+}
+
+// logIn authenticates the client. AMQP clients always send credentials, so a listener without authentication accepts
+// any. The user name then serves only to validate the user-id property.
+func (c *conn) logIn(session api.Session, response []byte) (err error) {
+	refused := accessRefused.errorf("Login was refused using authentication mechanism %s", c.mechanism)
+	if !slices.Contains(mechanisms(session), c.mechanism) {
+		return refused
+	}
+	c.user, c.encrypted = session.Principal.Name, session.Principal != api.Anonymous
+	if c.mechanism == "PLAIN" || c.mechanism == "AMQPLAIN" {
+		user, password, ok := credentials(c.mechanism, response)
+		if !ok {
+			return refused
+		}
+		if c.user = user; session.Principal != api.Anonymous {
+			if session, err = c.authenticate(password); api.CodeOf(err).Retriable() {
+				return toException(err, connectionStartOK) // clients give up after ACCESS_REFUSED
+			} else if err != nil {
+				return refused
+			}
+			c.user = session.Principal.Name
+		}
+	}
+	c.nc.Known()
+	c.setSession(session)
+	return nil
+}
+
+// authenticate checks the user's password, or a JSON web token in its place.
+func (c *conn) authenticate(secret string) (api.Session, error) {
+	logins := c.server.Logins
+	if strings.HasPrefix(secret, "eyJ") && strings.Count(secret, ".") == 2 &&
+		slices.Contains(logins.Mechanisms(), api.OAuthBearer) {
+		return logins.Token(c.ctx, c.host(), secret)
+	}
+	return logins.Password(c.ctx, c.host(), c.user, secret)
+}
+
+func (c *conn) host() string { return frontend.HostOf(c.nc.RemoteAddr().String()) }
+
+func (c *conn) setSession(s api.Session) {
+	c.unwatch()
+	c.session.Store(&s)
+	c.unwatch = c.server.Logins.Watch(s, func() { c.abort(errSessionOver) })
+}
+
+func (c *conn) sessionOver() bool { return c.session.Load().Over() }
+
+func (c *conn) updateSecret(r *mq.Reader) error {
+	secret := string(r.Long())
+	if r.Err != nil {
+		return r.Err
+	}
+	if principal := c.session.Load().Principal; principal != api.Anonymous {
+		session, err := c.authenticate(secret)
+		if err != nil || session.Principal != principal {
+			return notAllowed.errorf("New secret was refused")
+		}
+		c.setSession(session)
+	}
+	c.send(newMethod(0, connectionUpdateSecretOK))
+	return nil
+}

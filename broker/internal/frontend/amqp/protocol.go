@@ -1,0 +1,58 @@
+// Package amqp serves AMQP 0-9-1, as RabbitMQ 4 implements it, on the interfaces of package mq.
+//
+// Each connection has two goroutines. The reader carries out the methods of all channels in the order of their arrival.
+// The writer sends what has collected in the outbox. Deliveries and confirms arrive on the broker's goroutines, which
+// only add to the outbox and never wait for a client.
+package amqp
+
+import (
+	"io"
+	"sync"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+)
+
+// Protocol is the entry for the registry.
+var Protocol = &frontend.Protocol{
+	Name: "amqp", Title: "RabbitMQ (AMQP 0-9-1)", Listener: "AMQP",
+	Start: func(front *frontend.Server, h frontend.Host) error {
+		s := &server{Server: front, maxBody: min(h.MaxMessageBytes, bodyMax)}
+		front.HandleTCP(s.serve)
+		front.Clients = s.clients
+		return nil
+	},
+}
+
+// header091 is the protocol header of AMQP 0-9-1.
+const header091 = "AMQP\x00\x00\x09\x01"
+
+// bodyMax is RabbitMQ's default limit on a message body.
+const bodyMax = 16 << 20
+
+type server struct {
+	*frontend.Server
+	maxBody int
+	open    sync.Map // *conn -> frontend.ClientInfo
+}
+
+// serve selects the protocol version by the first eight bytes.
+func (s *server) serve(nc *frontend.Client) {
+	var header [len(header091)]byte
+	s.ReadWithin(nc, frontend.LoginTimeout)
+	if _, err := io.ReadFull(nc.Conn, header[:]); err != nil {
+		return
+	}
+	switch string(header[:]) {
+	case header091, "AMQP\x01\x01\x00\x09": // some 0-9-1 clients send the header of 0-9
+		newConn(s, nc).serve()
+	default:
+		_, _ = io.WriteString(nc, header091) // tells the client which version is supported
+	}
+}
+
+func (s *server) clients() (all []frontend.ClientInfo) {
+	for _, info := range s.open.Range {
+		all = append(all, info.(frontend.ClientInfo))
+	}
+	return all
+}

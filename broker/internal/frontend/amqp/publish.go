@@ -1,0 +1,150 @@
+package amqp
+
+import (
+	"cmp"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// incoming is a message from its basic.publish until it is passed to the broker.
+type incoming struct {
+	message   *mq.Message
+	mandatory bool
+	bodySize  int
+	held      int64 // see conn.hold; 0 until the content header has arrived
+}
+
+// expects returns the type of the channel's next frame.
+func (in *incoming) expects() byte {
+	switch {
+	case in.message == nil:
+		return frameMethod
+	case in.held == 0:
+		return frameHeader
+	}
+	return frameBody
+}
+
+func (ch *channel) beginPublish(r *mq.Reader) error {
+	_, ch.exchange, ch.key = r.Uint16(), r.ShortLike(ch.exchange), r.ShortLike(ch.key)
+	flags := bits(r.Uint8())
+	if flags.has(1) {
+		return notImplemented.errorf("immediate=true")
+	}
+	ch.incoming = incoming{message: &mq.Message{Exchange: ch.exchange, RoutingKey: ch.key}, mandatory: flags.has(0)}
+	return ch.conn.throttle(api.UsesProduce)
+}
+
+func (ch *channel) receiveHeader(r *mq.Reader) error {
+	c, m := ch.conn, ch.incoming.message
+	class, _, size := r.Uint16(), r.Uint16(), r.Uint64()
+	switch m.Properties = r.Properties(); {
+	case r.Err != nil:
+		return r.Err
+	case class != basicPublish.class():
+		return unexpectedFrame.errorf("expected content header for class 60, got one for class %d instead", class)
+	case size > uint64(c.server.maxBody):
+		return preconditionFailed.errorf("message size %d is larger than configured max size %d", size, c.server.maxBody)
+	}
+	if err := cmp.Or(checkProperties(&m.Properties, c.user), ch.resolveReplyTo(m)); err != nil {
+		return err
+	}
+	held := int64(size) + int64(m.Size()) + messageOverhead
+	if err := c.hold(held); err != nil {
+		return err
+	}
+	ch.incoming.bodySize, ch.incoming.held, m.Body = int(size), held, []byte{} // a nil body would be a tombstone
+	return ch.receiveBody(nil)
+}
+
+func checkProperties(p *mq.Properties, user string) error {
+	if p.Present&mq.HasUserID != 0 && p.UserID != user {
+		return preconditionFailed.errorf("user_id property set to '%s' but authenticated user was '%s'", p.UserID, user)
+	}
+	if p.Present&mq.HasExpiration != 0 && !mq.ValidExpiration(p.Expiration) {
+		return preconditionFailed.errorf("invalid expiration '%s': it must be milliseconds, from 0 to 10 years", p.Expiration)
+	}
+	for _, name := range [...]string{"CC", "BCC"} {
+		value, set := p.Headers[name]
+		if _, isArray := value.([]any); set && !isArray {
+			return preconditionFailed.errorf("invalid message: the header %s must be an array", name)
+		}
+	}
+	return nil
+}
+
+func (ch *channel) receiveBody(part []byte) error {
+	in := ch.incoming
+	m := in.message
+	size := len(m.Body) + len(part)
+	if size > in.bodySize {
+		return frameError.errorf("the body is longer than the %d bytes that its header declares", in.bodySize)
+	}
+	if len(m.Body) > 0 && size > cap(m.Body) { // memory follows what has arrived, not what was declared
+		m.Body = append(make([]byte, 0, min(4*size, in.bodySize)), m.Body...)
+	}
+	if m.Body = append(m.Body, part...); size < in.bodySize {
+		return nil
+	}
+	if ch.incoming = (incoming{}); ch.tx != nil {
+		ch.tx.publishes = append(ch.tx.publishes, in)
+		return nil
+	}
+	defer ch.conn.release(in.held)
+	return ch.publish(in)
+}
+
+func (ch *channel) publish(in incoming) error {
+	c, m := ch.conn, in.message
+	ch.published++
+	c.unstored.Add(1)
+	var queues int
+	err := retry(c.ctx, func() (err error) {
+		queues, err = ops.Invoke(c.ctx, c.broker, ops.Publish, mq.Publishing.Publish,
+			mq.Publish{VHost: c.vhost, Message: m, Publisher: ch, Sequence: ch.published})
+		return err
+	})
+	switch {
+	case err == nil && queues > 0:
+		return nil
+	case err == nil && in.mandatory:
+		returned := ch.method(basicReturn).uint16(noRoute.number).short(noRoute.name).short(m.Exchange).short(m.RoutingKey)
+		c.sendContent(returned, ch.id, mq.Delivery{Message: m, Size: int(in.held)})
+	case err != nil && mq.RefusalOf(err) != mq.Full && !api.CodeOf(err).Retriable():
+		c.unstored.Add(-1)
+		return err
+	}
+	ch.Stored(ch.published, err)
+	return nil
+}
+
+// Stored implements mq.Publisher. Without confirms or a transaction, only closing the channel can tell the client that
+// a message is lost. A queue that is full or was deleted drops such a message silently.
+func (ch *channel) Stored(sequence uint64, err error) {
+	c := ch.conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case ch.confirms != nil:
+		ch.confirm(outcome{sequence, err == nil})
+	case err == nil || ch.unstored != nil:
+	case ch.tx != nil:
+		ch.unstored = err
+	case mq.RefusalOf(err) != mq.Full && mq.RefusalOf(err) != mq.NotFound:
+		ch.unstored = err
+		c.later(func() error {
+			if ch.closed.Load() {
+				return nil
+			}
+			return ch.fail(toException(err, basicPublish))
+		})
+	}
+	if c.unstored.Add(-1) == 0 {
+		signal(c.progress)
+	}
+}
+
+// Blocked implements mq.Publisher.
+func (ch *channel) Blocked(reason string) { ch.conn.setBlocked(reason) }
