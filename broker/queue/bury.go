@@ -23,9 +23,12 @@ const buryBytes = 4 << 20
 // the messages would then be in neither place.
 func (t *term) bury(ctx context.Context, name string, settings Settings, list []Settlement, uncounted uint32) []error {
 	errs := make([]error, len(list))
-	topic := settings.DeadLetter
+	write := func(ctx context.Context, dead []Dead) []error { return t.s.cfg.Bury(ctx, settings.DeadLetter, dead) }
+	if settings.policy.deadLetters() {
+		write = settings.policy.DeadLetter
+	}
 	var old finder
-	for next := 0; topic != "" && next < len(list); {
+	for next := 0; settings.buries() && next < len(list); {
 		var dead []Dead
 		var places []int
 		for bytes := 0; next < len(list) && bytes < buryBytes; next++ {
@@ -38,7 +41,7 @@ func (t *term) bury(ctx context.Context, name string, settings Settings, list []
 		if len(dead) == 0 {
 			break
 		}
-		for i, err := range t.s.cfg.Bury(ctx, topic, dead) {
+		for i, err := range write(ctx, dead) {
 			errs[places[i]] = err
 		}
 		if err := failure(errs); err != nil { // the rest is not read in vain
@@ -85,6 +88,9 @@ func (t *term) readDead(
 	}
 	if s.Reason == ReasonExpired && settings.drops(&found[0], at) {
 		return nil, nil
+	}
+	if m.discarded() && m.free != pinRejected {
+		m.count-- // the leader took it itself
 	}
 	return &Dead{Record: found[0], Group: name, Reason: s.Reason, Count: m.deliveries(),
 		First: time.UnixMilli(m.first)}, nil

@@ -39,6 +39,10 @@ type letter struct {
 func (t *term) tend() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if !t.enforcing && !t.over && t.s.cfg.Settings("").policy != nil {
+		t.enforcing = true
+		t.Go(t.enforce)
+	}
 	if t.tending || t.over || len(t.groups()) == 0 {
 		return
 	}
@@ -95,6 +99,10 @@ func (t *term) tendAll() (end record.Offset, quiet bool) {
 	}
 	end, quiet = log.Offsets().Stable, true
 	for _, name := range t.groups() {
+		if t.s.cfg.Settings(name).policy != nil {
+			t.tend() // enforce looks after this group
+			continue
+		}
 		if s := t.s.cfg.Settings(name); !s.Saved.IsZero() {
 			quiet = false
 			if s.ExpiryStopsAt == 0 && s.believed.Sub(s.Saved) > savedSlack { // else retention would keep messages for it
@@ -140,9 +148,10 @@ type head struct {
 type expiry struct {
 	after                time.Duration
 	keysOnly, priorities bool
+	policy               *Policy
 }
 
-func (s *Settings) expiry() expiry { return expiry{s.Expire, s.KeysOnly, s.Priorities} }
+func (s *Settings) expiry() expiry { return expiry{s.Expire, s.KeysOnly, s.Priorities, s.policy} }
 
 // saw notes what a pass has come to. Those that give out messages do not get to all that may expire.
 func (d *desk) saw(p *pass, err error) {

@@ -332,7 +332,7 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 	deal := newDealing(d.name, customers, settings.Lock)
 	ev, p := deal.ev, &pass{settings: settings, confirmed: confirmed, deal: deal, busy: map[key]bool{}}
 	ev.Rule = settings.rule()
-	if deal.most > 0 {
+	if deal.most > 0 && !slices.ContainsFunc(customers, func(c *customer) bool { return c.Lock >= UntilSettled }) {
 		p.failingLast, d.crowded = d.crowded, false
 	}
 	var free, failing []message

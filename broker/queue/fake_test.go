@@ -25,6 +25,7 @@ type fakePartition struct {
 	alone    atomic.Bool // nobody tells whether the settings are up to date
 	guard    *wallclock.Guard
 	service  *Service
+	policy   atomic.Pointer[Policy]
 	proposed atomic.Int32 // commands, without those that came with batches
 
 	mu       sync.Mutex
@@ -65,7 +66,7 @@ func (p *fakePartition) lead(m *Machine) {
 			if group == savedGroup {
 				s.Saved = p.saved
 			}
-			return s
+			return s.With(p.policy.Load())
 		},
 		Sync:     func(context.Context) bool { return !p.alone.Load() },
 		Bury:     p.bury,

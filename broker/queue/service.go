@@ -32,6 +32,7 @@ type Service struct {
 	cfg Config
 
 	received atomic.Int64 // when a receive last released dead letters, Unix ms; see received.go
+	demand   demand
 }
 
 // Config is what a Service is made with. All of it is required.
@@ -93,10 +94,13 @@ type Settings struct {
 	LapseBackoff  bool // Backoff also follows an expired lock
 	SentDelay     bool // a message's api.DelayHeader overrides Delay
 
-	received int64 // see Service.received
 	// ExpiryStopsAt is the time of the backup, Unix ms, while expiry is paused after a restore. Otherwise it is 0.
 	ExpiryStopsAt int64
 
+	policy      *Policy // see With
+	demandSince int64   // demand.since, if there is a policy
+
+	received int64     // see Service.received
 	believed time.Time // when the Service asked for these settings, by a clock that does not jump ahead
 }
 
@@ -150,7 +154,9 @@ func (s *Settings) openMax() int {
 }
 
 // ends says that messages may end by settings that were altered since.
-func (s *Settings) ends() bool { return !s.Filter.All() || s.Dedup > 0 || s.Expire > 0 }
+func (s *Settings) ends() bool {
+	return !s.Filter.All() || s.Dedup > 0 || s.Expire > 0 || s.policy.expires()
+}
 
 // facts are what to remember of a message.
 func (s *Settings) facts(r *record.Record) (f facts) {
@@ -167,18 +173,25 @@ func (s *Settings) facts(r *record.Record) (f facts) {
 	if at := after(r, s.Expire); s.Expire > 0 && (f.expires == 0 || at < f.expires) {
 		f.expires = at
 	}
+	if s.policy.expires() {
+		at := later(max(r.Timestamp, s.due(r), 1), s.policy.TTL.Milliseconds())
+		f.expires = min(cmp.Or(f.expires, at), at)
+	}
 	return f
 }
 
 // drops says that a message that has expired gets no dead letter.
 func (s *Settings) drops(r *record.Record, now int64) bool {
-	return s.DeadLetter == "" || s.Drop && after(r, s.Expire) <= s.expiryTime(now)
+	return !s.buries() || s.Drop && after(r, s.Expire) <= s.expiryTime(now)
 }
 
 // dead says that a message is not given out again: it was given out too often, or has expired.
 func (s *Settings) dead(m *message, now int64) bool { return s.exhausted(m) || s.expired(m, now) }
 
-func (s *Settings) expired(m *message, now int64) bool { return m.expired(s.expiryTime(now)) }
+func (s *Settings) expired(m *message, now int64) bool {
+	awaited := s.demandSince > 0 && m.turn == 0 && m.expires > s.demandSince
+	return !awaited && m.expired(s.expiryTime(now))
+}
 
 func (s *Settings) exhausted(m *message) bool {
 	return s.Deliveries > 0 && m.deliveries() >= uint32(s.Deliveries)
@@ -211,6 +224,9 @@ func New(cfg Config) *Service {
 		settings := cfg.Settings(group)
 		settings.believed, _ = cfg.Guard.Believe(time.Now(), time.Now())
 		settings.received = s.received.Load()
+		if settings.policy != nil {
+			settings.demandSince, _ = s.demand.current()
+		}
 		return settings
 	}
 	cfg.Machine.only = func() []string { return cfg.Settings("").Only }
@@ -229,6 +245,7 @@ func (s *Service) TopicsChanged() {
 	if t, err := s.lead(); err == nil {
 		t.tend()
 		wake.Up(t.news)
+		wake.Up(t.policyNews)
 	}
 }
 
@@ -284,7 +301,14 @@ func (s *Service) Take(ctx context.Context, req TakeRequest) ([]Message, error) 
 	if req.Max > 0 {
 		s.deadOnReceive(ctx, req.Group)
 	}
-	return t.take(ctx, req)
+	if req.Group != "" {
+		return t.take(ctx, req)
+	}
+	var got []Message
+	if failed := t.trimmed(ctx, func() { got, err = t.take(ctx, req) }); failed != nil {
+		return nil, failed
+	}
+	return got, err
 }
 
 // Counts say how much there is in a partition.
@@ -322,6 +346,8 @@ func (s *Service) count(name string, offsets record.Offsets, t *tally) (c Counts
 		for _, m := range g.due {
 			switch {
 			case m.offset < offsets.LogStart: // it was removed, which the next Take that comes to it finds out
+			case m.discarded():
+				c.Dead++
 			case m.free > now && m.locked:
 				c.Locked++
 			case settings.dead(m, now) && !settings.awaitsReceive(m, now):

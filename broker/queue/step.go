@@ -133,7 +133,7 @@ func (g *group) take(e *Take, at int64) Result {
 		case m == nil:
 			m = &message{offset: give.Offset, facts: e.facts(i)}
 			if m.key == 0 { // it is given out for certain, so it need not go to the top of the heap and down again
-				m.free = later(at, give.LockMs)
+				m.free = lockEnd(at, give.LockMs)
 			}
 			g.add(m)
 		}
@@ -148,7 +148,7 @@ func (g *group) take(e *Take, at int64) Result {
 		m.turn, m.first = nextTurn(m.turn), cmp.Or(m.first, at)
 		m.count++
 		m.worker = ""
-		g.hold(m, true, later(at, give.LockMs))
+		g.hold(m, true, lockEnd(at, give.LockMs))
 		res.Given[i] = m.given()
 	}
 	keys.end()
@@ -209,6 +209,9 @@ func (g *group) settle(it *Item, at int64) Outcome {
 	case m == nil || !m.has(it, at):
 		return Lost
 	}
+	if m.discarded() && (it.Verb != Accept || it.Strict) {
+		return Over // only the leader ends it, when the dead letter is stored
+	}
 	if m.finished() {
 		return Done // the same was said before
 	}
@@ -218,7 +221,7 @@ func (g *group) settle(it *Item, at int64) Outcome {
 	case Finish:
 		g.finish(m)
 	case Extend:
-		g.hold(m, true, later(at, it.Ms))
+		g.hold(m, true, lockEnd(at, it.Ms))
 	case Lapse:
 		if m.locked && m.free <= at {
 			g.hold(m, false, later(m.free, it.Ms))
@@ -232,6 +235,9 @@ func (g *group) settle(it *Item, at int64) Outcome {
 		}
 		if it.Verb == Recall {
 			m.first = 0
+		}
+		if m.pinned() {
+			at = 0 // such messages are free in the order of the log
 		}
 		g.hold(m, false, later(at, it.Ms))
 	}
@@ -267,7 +273,7 @@ func (g *group) purge(upTo record.Offset) {
 // message keeps its date. But one with a key stays due if it was: its date may be when it was lined up (fifo.go).
 func (g *group) rewind(from, to int64) {
 	for _, m := range g.due {
-		if m.turn > 0 && !m.finished() || m.key != 0 && m.free <= from {
+		if m.turn > 0 && !m.finished() && !m.pinned() || m.key != 0 && m.free <= from {
 			m.free = min(m.free, to+max(m.free-from, 0))
 		}
 	}

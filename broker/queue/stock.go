@@ -66,7 +66,7 @@ func (s *stock) before(next record.Offset) int {
 func (s *Service) Expect(name string, most int, lock time.Duration) {
 	d, settings := s.knownDesk(name), s.cfg.Settings(name)
 	lock = cmp.Or(lock, settings.Lock)
-	if d == nil || !settings.stocks() || lock < stockLockMin || lock > stockLockMax {
+	if d == nil || !settings.stocks() || lock < stockLockMin || lock > stockLockMax && lock != UntilSettled {
 		return
 	}
 	d.mu.Lock()
@@ -197,7 +197,8 @@ func timeless(batch []byte) bool {
 // stocks says that all messages are given out as they come, whatever others there are. A crash counts as a delivery of
 // what is in stock, so that must not be the last one.
 func (s *Settings) stocks() bool {
-	return !s.NoStock && !s.Order && !s.Priorities && s.Delay == 0 && !s.ends() && s.Deliveries != 1
+	return !s.NoStock && !s.Order && !s.Priorities && s.Delay == 0 && !s.ends() && s.Deliveries != 1 &&
+		!s.policy.limited()
 }
 
 // order makes the Take for a batch. It returns nil if workers do not want that many messages, or older ones go first.
@@ -215,7 +216,7 @@ func (d *desk) order(h record.Header) *shipment {
 	}
 	take := &Take{Group: d.name, Next: h.BaseOffset, UpTo: h.Next()}
 	for offset := take.Next; offset < take.UpTo; offset++ {
-		take.Give = append(take.Give, Give{Offset: offset, LockMs: (d.stock.lock + stockLife).Milliseconds()})
+		take.Give = append(take.Give, Give{Offset: offset, LockMs: min(d.stock.lock+stockLife, UntilSettled).Milliseconds()})
 	}
 	sh := &shipment{desk: d, take: take, done: make(chan struct{})}
 	d.stock.coming = append(d.stock.coming, sh)
@@ -298,7 +299,10 @@ func (d *desk) stillLocked(have []Message, lock time.Duration) (list []message) 
 	d.t.s.cfg.Machine.view(d.name, func(g *group, now int64) {
 		for i := range have {
 			m := g.open[have[i].Offset]
-			if m == nil || m.given() != have[i].Given || !m.locked || m.free < now+lock.Milliseconds() {
+			if m == nil || m.given() != have[i].Given || !m.locked || m.free < lockEnd(now, lock.Milliseconds()) {
+				return
+			}
+			if m.pinned() && g.due[0].free <= now { // a requeued message goes first
 				return
 			}
 			list = append(list, *m)

@@ -49,15 +49,28 @@ type term struct {
 	changing chan struct{} // a lock, before all others: whoever has it carries out an Attempt, and may use done
 	done     []uint64      // the last calls that have succeeded, the oldest first
 
+	enforcing  bool          // the goroutine of enforce runs; mu guards it
+	policyNews chan struct{} // wakes it
+	measuring  chan struct{} // a lock, before a desk's: whoever has it may use gauge
+	gauge      gauge
+	forwarding sync.Once     // starts the goroutine of forward
+	discards   chan struct{} // wakes it
+	uncertain  atomic.Bool   // a command that discards messages had an unknown outcome
+	adopted    atomic.Bool   // see Adopt
+
 	watching sync.Mutex // after the machine's
 	watchers map[chan<- struct{}]int
 }
 
 func (s *Service) begin(st *service.Term) (_ *term, end func()) {
 	t := &term{Term: st, s: s, news: make(chan struct{}, 1), burying: make(chan struct{}, 1),
-		changing: make(chan struct{}, 1)}
+		changing: make(chan struct{}, 1), policyNews: make(chan struct{}, 1), measuring: make(chan struct{}, 1),
+		discards: make(chan struct{}, 1)}
 	s.cfg.Machine.leader.Store(t)
 	t.tend()
+	if len(t.pinnedMessages(true, 1)) > 0 {
+		t.forwardSoon()
+	}
 	return t, t.end
 }
 

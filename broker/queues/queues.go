@@ -7,6 +7,7 @@
 //	shares.go                       share groups, whose members ask the leaders themselves
 //	dead.go                         messages that no worker could deal with
 //	retries.go                      the retry rules of SQS and Pub/Sub
+//	policies.go                     the rules of queues that are declared through AMQP
 //	subscriptions.go                subscriptions to one topic, and where they go on
 //	idle.go, retained.go            subscriptions that expire, or outlive their topic
 //	admin.go                        counting and browsing queues
@@ -59,6 +60,7 @@ type Queues struct {
 	lookouts lookouts
 	spread   spread
 	activity activity
+	policies Policies // may be nil
 }
 
 var _ api.Queues = (*Queues)(nil)
@@ -99,7 +101,7 @@ func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 	// If the topic is deleted and retained, the replica runs under the old name until it is reopened.
 	t, _ := h.Assigned()
 	id := t.ID
-	return queue.New(queue.Config{
+	return queue.New(q.withPolicy(t.Name, id, queue.Config{
 		Partition: h, Machine: queue.NewMachine(q.route.Logger), Settings: q.settingsOf(t.Name, id), Sync: q.cfg.Sync,
 		Guard: q.cfg.Guard, Logger: q.route.Logger,
 		Records: func() queue.Records {
@@ -117,7 +119,7 @@ func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 			list := appendDeliveries(nil, partition{number: h.TP.Partition, id: api.PartitionID(h.Group)}, messages)
 			q.giveBackLater(api.QueueRef{Queue: h.TP.Topic, Subscription: group}, list)
 		},
-	})
+	}))
 }
 
 // settingsOf returns what tells the settings of a queue and its subscriptions. They are parsed again when the metadata

@@ -104,6 +104,7 @@ var rules = []rule{
 	{of: "broker/internal/queueadmin", may: []string{"broker/api/...", "proto/record/..."}},
 	{of: mq, may: []string{"broker/api/...", "proto/record/..."}},
 	{of: mq + "/...", may: slices.Concat(below, []string{mq + "/...", "broker/queue", "broker/queues", "broker/route",
+		"broker/internal/memlimit",
 		"broker/service", "broker/wire", "partition/transport", "raftlog"})},
 	{of: objectstore + "/...", may: []string{objectstore + "/...", "raftlog/vfs", "scripts/ports"}},
 	{of: gate, may: []string{"broker/api/..."}},

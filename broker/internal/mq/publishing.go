@@ -1,6 +1,7 @@
 package mq
 
 import (
+	"cmp"
 	"context"
 	"time"
 )
@@ -43,9 +44,14 @@ const (
 // DeadLetters routes dead letters.
 type DeadLetters interface {
 	// DeadLetter publishes messages to the dead-letter exchange of their queue, in order. It returns when they are
-	// stored, or dropped for want of a route.
+	// stored, or dropped for want of a route. If only some fail, the error is Outcomes.
 	DeadLetter(ctx context.Context, from *Queue, reason DeathReason, messages []*Message) error
 }
+
+// Outcomes holds an error or nil for each of several messages. At least one is an error.
+type Outcomes []error
+
+func (o Outcomes) Error() string { return cmp.Or(o...).Error() }
 
 // Arrival is a message for a volatile queue.
 type Arrival struct {

@@ -1,0 +1,62 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/queue"
+)
+
+func (s *Stores) policyOf(q *mq.Queue) *queue.Policy {
+	set := &q.Settings
+	p := &queue.Policy{
+		TTL: set.MessageTTL, MaxLength: set.MaxLength, MaxBytes: set.MaxBytes, Refuse: set.Overflow != mq.DropHead,
+		Redeliveries: set.DeliveryLimit, Priorities: set.MaxPriority > 0,
+	}
+	if set.DeadLetterExchange != nil {
+		p.DeadLetter = func(ctx context.Context, dead []queue.Dead) []error { return s.deadLetter(ctx, q, dead) }
+	}
+	return p
+}
+
+// deadLetter publishes each run of messages with the same reason. It returns an error or nil for each message.
+func (s *Stores) deadLetter(ctx context.Context, q *mq.Queue, dead []queue.Dead) (errs []error) {
+	for len(errs) < len(dead) {
+		rest := dead[len(errs):]
+		var run []*mq.Message
+		for i := 0; i < len(rest) && rest[i].Reason == rest[0].Reason; i++ {
+			run = append(run, mq.FromRecord(q.Name, &rest[i].Record))
+		}
+		err := s.cfg.DeadLetters.DeadLetter(ctx, q, deathReason(rest[0].Reason), run)
+		each, partial := errors.AsType[mq.Outcomes](err)
+		switch {
+		case err == nil:
+			each = make([]error, len(run))
+		case !partial:
+			each = slices.Repeat([]error{err}, len(rest))
+		}
+		for _, err := range each {
+			if err != nil && api.CodeOf(err) == api.CodeMessageTooLarge {
+				err = fmt.Errorf("%w: %w", queue.ErrUnfit, err)
+			}
+			errs = append(errs, err)
+		}
+	}
+	return errs
+}
+
+func deathReason(reason string) mq.DeathReason {
+	switch reason {
+	case queue.ReasonExpired:
+		return mq.Expired
+	case queue.ReasonLength:
+		return mq.MaxLength
+	case queue.ReasonDeliveries:
+		return mq.DeliveryLimit
+	}
+	return mq.Rejected
+}

@@ -1,0 +1,131 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/queue"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// commandMessages bounds the messages of one replicated command.
+const commandMessages = 10_000
+
+// store is a queue during one term of its leader.
+type store struct {
+	route     *route.Router
+	queue     *mq.Queue
+	service   *queue.Service
+	inherited []mq.Token
+
+	term context.Context
+	// abandon ends term early. It follows errors that may have left messages locked, which the next store inherits.
+	abandon context.CancelFunc
+}
+
+func (s *store) Inherited() []mq.Token { return s.inherited }
+func (s *store) Done() <-chan struct{} { return s.term.Done() }
+
+// Update only wakes the queue: the settings come through Stores.QueueChanged, which also reaches queues without a store.
+func (s *store) Update(*mq.Queue) { s.service.TopicsChanged() }
+
+func (s *store) checkPartitions() error {
+	if t := s.route.Metadata.State().Topics[s.queue.Topic]; t != nil && len(t.Partitions) > 1 {
+		return mq.Refuse(mq.PreconditionFailed,
+			"queue '%s' in vhost '%s' has %d partitions; this protocol consumes only from queues with one",
+			s.queue.Name.Name, s.queue.Name.VHost, len(t.Partitions))
+	}
+	return nil
+}
+
+func (s *store) Take(ctx context.Context, limit, maxBytes int, wait bool) ([]mq.Delivery, error) {
+	got, err := s.take(ctx, limit, maxBytes, wait)
+	if len(got) == 0 {
+		return nil, err
+	}
+	out := make([]mq.Delivery, len(got))
+	for i := range got {
+		m := mq.FromRecord(s.queue.Name, &got[i].Record)
+		out[i] = mq.Delivery{Token: tokenOf(&got[i]), Message: m, Count: int(got[i].Count), Size: m.Size()}
+	}
+	return out, nil
+}
+
+func tokenOf(m *queue.Message) mq.Token { return mq.Token{Offset: int64(m.Offset), Turn: m.Turn} }
+
+func (s *store) take(ctx context.Context, limit, maxBytes int, wait bool) (got []queue.Message, err error) {
+	if err := errors.Join(s.term.Err(), ctx.Err()); err != nil {
+		return nil, s.route.Error(err, nil)
+	}
+	req := queue.TakeRequest{Max: limit, MaxBytes: maxBytes, Lock: queue.UntilSettled}
+	if wait {
+		got, err = s.service.Await(ctx, req)
+	} else {
+		got, err = s.service.Take(s.term, req)
+	}
+	if err != nil && !errors.Is(err, ctx.Err()) {
+		s.abandon()
+	}
+	return got, s.route.Error(err, nil)
+}
+
+var verbs = map[mq.Verb]queue.Verb{mq.Ack: queue.Accept, mq.Requeue: queue.Release, mq.Return: queue.Return}
+
+func (s *store) Settle(ctx context.Context, verb mq.Verb, tokens []mq.Token) error {
+	for part := range slices.Chunk(tokens, commandMessages) {
+		if err := s.settle(ctx, verb, part); err != nil {
+			return s.route.Error(err, nil)
+		}
+	}
+	return nil
+}
+
+func (s *store) settle(ctx context.Context, verb mq.Verb, tokens []mq.Token) error {
+	if verb == mq.Reject {
+		items := make([]queue.Item, len(tokens))
+		for i, t := range tokens {
+			items[i] = queue.Item{Offset: record.Offset(t.Offset), Turn: t.Turn}
+		}
+		return s.service.Discard(ctx, items)
+	}
+	list, stored := make([]queue.Settlement, len(tokens)), verbs[verb]
+	for i, t := range tokens {
+		list[i].Item = queue.Item{Offset: record.Offset(t.Offset), Turn: t.Turn, Verb: stored, Strict: true}
+	}
+	_, err := s.service.Settle(ctx, "", list)
+	return err
+}
+
+// Purge consumes as many messages as are ready when it begins. Unlike a purge of the whole log, that keeps the locked
+// and the delayed ones.
+func (s *store) Purge(ctx context.Context) (purged int64, err error) {
+	ready, _, err := s.Counts(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for purged < ready {
+		got, err := s.take(ctx, int(min(ready-purged, commandMessages)), math.MaxInt, false)
+		if len(got) == 0 {
+			return purged, err
+		}
+		tokens := make([]mq.Token, len(got))
+		for i := range got {
+			tokens[i] = tokenOf(&got[i])
+		}
+		if err := s.Settle(s.term, mq.Ack, tokens); err != nil {
+			s.abandon()
+			return purged, err
+		}
+		purged += int64(len(got))
+	}
+	return purged, nil
+}
+
+func (s *store) Counts(ctx context.Context) (ready, locked int64, err error) {
+	c, err := s.service.Count(ctx, "")
+	return int64(c.Ready), int64(c.Locked), s.route.Error(err, nil)
+}

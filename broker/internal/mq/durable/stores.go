@@ -1,0 +1,122 @@
+// Package durable implements mq.Store for queues that are topics. Package queue keeps the state and applies the rules;
+// this package gives it each queue's settings as a policy, and translates messages.
+package durable
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/queue"
+	"github.com/flotilla-log/flotilla/broker/route"
+)
+
+const (
+	// batchBytes holds the largest body with its properties.
+	batchBytes = 17 << 20
+	// syncTimeout bounds the wait for a current copy of the topology.
+	syncTimeout = 2 * time.Second
+)
+
+// TopicSettings returns the settings for the topic of a new queue. limit is the broker's bound on max.message.bytes.
+func TopicSettings(limit int) map[string]string {
+	return map[string]string{
+		"queue": "true", "queue.backoff.ms": "0", "max.message.bytes": strconv.Itoa(min(batchBytes, limit)),
+	}
+}
+
+// Config is what Stores need. All of it is required.
+type Config struct {
+	Route       *route.Router
+	Directory   mq.Directory
+	DeadLetters mq.DeadLetters
+}
+
+// Stores opens the durable queues that this broker leads. It implements queues.Policies.
+type Stores struct {
+	cfg      Config
+	policies sync.Map // *queue.Policy by mq.QueueID
+}
+
+// New returns Stores. They have no goroutines.
+func New(cfg Config) *Stores { return &Stores{cfg: cfg} }
+
+// QueueChanged reports a queue that was created or has new settings. It does not block.
+func (s *Stores) QueueChanged(q *mq.Queue) {
+	if q.Topic == "" {
+		return
+	}
+	s.policies.Store(q.ID, s.policyOf(q))
+	if service, err := s.service(q.Topic, q.ID); err == nil {
+		service.TopicsChanged()
+	}
+}
+
+// QueueRemoved reports a queue that was deleted.
+func (s *Stores) QueueRemoved(q *mq.Queue) { s.policies.Delete(q.ID) }
+
+// Policy implements queues.Policies.
+func (s *Stores) Policy(topicID [16]byte) *queue.Policy {
+	if p, ok := s.policies.Load(mq.QueueID(topicID)); ok {
+		return p.(*queue.Policy)
+	}
+	return nil
+}
+
+// Sync implements queues.Policies. The directory calls QueueChanged before it returns a queue.
+func (s *Stores) Sync(ctx context.Context, topic string) bool {
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	_, err := s.cfg.Directory.QueueOfTopic(ctx, topic)
+	return err == nil || mq.RefusalOf(err) == mq.NotFound
+}
+
+// Open returns the store of a queue that this broker leads, for one term.
+func (s *Stores) Open(ctx context.Context, q *mq.Queue) (mq.Store, error) {
+	service, err := s.service(q.Topic, q.ID)
+	if err != nil {
+		return nil, err
+	}
+	term, held, err := service.Adopt(ctx)
+	if err != nil {
+		return nil, err
+	}
+	st := &store{route: s.cfg.Route, queue: q, service: service}
+	st.term, st.abandon = context.WithCancel(term)
+	for _, item := range held {
+		st.inherited = append(st.inherited, mq.Token{Offset: int64(item.Offset), Turn: item.Turn})
+	}
+	// The locks of a queue that has grown since they were set must still be released.
+	if err := st.checkPartitions(); err != nil && len(held) == 0 {
+		st.abandon()
+		return nil, err
+	}
+	return st, nil
+}
+
+// Admit is queue.Service.Admit for a queue that this broker leads.
+func (s *Stores) Admit(
+	ctx context.Context, topic string, id mq.QueueID, sizes []int, store func() error,
+) (refused []int, err error) {
+	service, err := s.service(topic, id)
+	if err != nil {
+		return nil, err
+	}
+	return service.Admit(ctx, sizes, store)
+}
+
+func (s *Stores) service(topic string, id mq.QueueID) (*queue.Service, error) {
+	tp := api.TopicPartition{Topic: topic}
+	h, err := s.cfg.Route.LedHereNow(tp)
+	if err != nil {
+		return nil, err
+	}
+	service, ok := h.Service().(*queue.Service)
+	if t, _ := h.Assigned(); !ok || mq.QueueID(t.ID) != id {
+		return nil, route.UnknownPartition(tp)
+	}
+	return service, nil
+}

@@ -1,0 +1,156 @@
+package publish
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// appendRequest is a batch for the first partition of a queue.
+type appendRequest struct {
+	topic string
+	id    mq.QueueID
+	batch []byte
+	sizes []int // for Config.Admit; nil: the length limit does not apply
+}
+
+// methodAppend returns the indexes of the messages that are beyond the length limit. If any is, nothing is stored.
+var methodAppend = calls.Method[appendRequest, []int]{
+	Number: 0x0440, Response: calls.ListOf(calls.Int[int]),
+	Request: func(f *calls.Fields, r *appendRequest) {
+		calls.String(f, &r.topic)
+		idFields(f, &r.id)
+		calls.Bytes(f, &r.batch)
+		calls.List(f, &r.sizes, calls.Int)
+	},
+}
+
+func idFields(f *calls.Fields, id *mq.QueueID) {
+	b := id[:]
+	calls.Bytes(f, &b)
+	copy(id[:], b)
+}
+
+// attempt is one try to store a batch.
+type attempt struct {
+	leader api.BrokerID
+	sent   bool
+	cancel context.CancelFunc
+
+	done    chan struct{} // the fields below are set when it is closed
+	refused []int
+	err     error
+}
+
+func (a *attempt) stored() bool {
+	return a.err == nil && len(a.refused) == 0 || a.err != nil && api.CodeOf(a.err) == api.CodeDuplicateSequence
+}
+
+// start sends a batch to its leader. Batches may overtake each other on the way to another broker, which costs a retry.
+func (p *producer) start(b *batch, sequence int32) *attempt {
+	s, router := p.s, p.s.cfg.Route
+	ctx, cancel := context.WithTimeout(s.ctx, attemptTimeout)
+	a := &attempt{cancel: cancel, done: make(chan struct{})}
+	end := func(refused []int, err error) {
+		a.refused, a.err = refused, router.CallError(err, nil)
+		cancel()
+		close(a.done)
+	}
+	var req appendRequest
+	var err error
+	if a.leader, err = p.leader(); err == nil {
+		req, err = p.request(ctx, b, sequence)
+	}
+	switch a.sent = err == nil; {
+	case err != nil:
+		end(nil, err)
+	case a.leader == router.ID && req.sizes == nil:
+		wait := s.appendHere(ctx, req)
+		s.wg.Go(func() { end(nil, wait()) })
+	default:
+		running := make(chan struct{})
+		s.wg.Go(func() {
+			close(running)
+			end(methodAppend.Call(ctx, router.Peers, metadata.ServerAddress(a.leader), req))
+		})
+		<-running
+	}
+	return a
+}
+
+func (p *producer) leader() (api.BrokerID, error) {
+	t, tp := p.s.topicOf(p.o.address), api.TopicPartition{Topic: p.o.topic}
+	if t == nil {
+		return api.NoBroker, route.UnknownPartition(tp)
+	}
+	leader := p.s.cfg.Route.Leader(t.Partitions[0])
+	if leader == api.NoBroker {
+		return leader, p.s.cfg.Route.LeaderElsewhere(tp, leader)
+	}
+	return leader, nil
+}
+
+// checkLeader cancels an attempt whose leader was replaced, since a broker that is cut off never answers.
+func (p *producer) checkLeader(a *attempt) {
+	if leader, err := p.leader(); err == nil && leader != a.leader {
+		a.cancel()
+	}
+}
+
+// request encodes a batch. Each attempt needs its own bytes, because the log keeps and changes them.
+func (p *producer) request(ctx context.Context, b *batch, sequence int32) (req appendRequest, err error) {
+	if err := ctx.Err(); err != nil {
+		return req, err
+	}
+	if p.id == 0 {
+		id, err := p.s.cfg.Log.InitProducer(ctx)
+		if err != nil {
+			return req, err
+		}
+		p.id = id.ID
+	}
+	req = appendRequest{topic: p.o.topic, id: p.o.id}
+	// A batch that may be stored already must not be refused, so a failover can take a queue beyond its limit.
+	if b.limited() && !b.doubtful {
+		req.sizes = make([]int, len(b.entries))
+		for i, e := range b.entries {
+			if req.sizes[i] = len(e.message.Body); e.Delay > 0 {
+				req.sizes[i] = -1
+			}
+		}
+	}
+	req.batch, err = encode(b.entries, p.s.cfg.Now().UnixMilli(),
+		record.BuilderOptions{ProducerID: p.id, ProducerEpoch: p.epoch, BaseSequence: sequence})
+	return req, err
+}
+
+func (s *Service) onAppend(ctx context.Context, req appendRequest) ([]int, error) {
+	req.batch = bytes.Clone(req.batch)
+	store := func() error { return s.appendHere(ctx, req)() }
+	if req.sizes == nil {
+		return nil, store()
+	}
+	return s.cfg.Admit(ctx, req.topic, req.id, req.sizes, store)
+}
+
+// appendHere gives a batch its place in the log, and returns a function that waits for the outcome.
+func (s *Service) appendHere(ctx context.Context, req appendRequest) (wait func() error) {
+	outcome := make(chan error, 1)
+	s.cfg.Log.AppendAsync(ctx,
+		api.AppendRequest{TopicPartition: api.TopicPartition{Topic: req.topic}, TopicID: req.id[:], Batch: req.batch},
+		func(_ api.AppendResult, err error) { outcome <- err })
+	return func() error {
+		select {
+		case err := <-outcome:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

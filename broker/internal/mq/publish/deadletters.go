@@ -1,0 +1,133 @@
+package publish
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+// fullPause is how long dead letters wait before they try a queue again that has not taken them.
+const fullPause = 250 * time.Millisecond
+
+// letter is the copy of a dead letter for one queue.
+type letter struct {
+	mq.Destination
+	message *mq.Message
+	index   int // among the caller's messages
+}
+
+// DeadLetter implements mq.DeadLetters. It is exempt from backpressure, because publishers may be waiting for the queue
+// that calls it. Each queue bounds its own dead letters in flight.
+//
+// Between durable queues it waits for a target that is full or unavailable. It repeats only the copies that have
+// failed, so that the other targets get no duplicates.
+func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.DeathReason, messages []*mq.Message) error {
+	insist := from.Topic != ""
+	letters, err := s.routeDead(ctx, from, reason, messages)
+	if err != nil {
+		return err
+	}
+	outcomes := make(mq.Outcomes, len(messages))
+	for len(letters) > 0 {
+		c := s.sendLetters(letters)
+		select {
+		case <-c.done:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		var again []letter
+		for i, l := range letters {
+			switch full := mq.RefusalOf(c.errs[i]) == mq.Full; {
+			case c.errs[i] == nil, l.Queue.Topic == "":
+			case full && (!insist || l.Queue.Settings.Overflow == mq.RejectPublishDeadLetter):
+			case insist && (full || api.CodeOf(c.errs[i]).Retriable()) && s.ctx.Err() == nil:
+				again = append(again, l)
+			default:
+				outcomes[l.index] = c.errs[i]
+			}
+		}
+		if letters = again; len(again) > 0 && !wake.Pause(ctx, fullPause) {
+			return ctx.Err()
+		}
+	}
+	if cmp.Or(outcomes...) != nil {
+		return outcomes
+	}
+	return nil
+}
+
+func (s *Service) routeDead(
+	ctx context.Context, from *mq.Queue, reason mq.DeathReason, messages []*mq.Message,
+) (letters []letter, err error) {
+	if from.Settings.DeadLetterExchange == nil {
+		return nil, nil
+	}
+	var to []mq.Destination
+	for i, m := range messages {
+		m = deadLetterOf(m, from, reason, s.cfg.Now())
+		routed := m
+		if m.Headers["CC"] != nil && (from.Settings.DeadLetterKey != nil || len(routingKeys(m)) == 1) {
+			routed = withHeaders(m)
+			delete(routed.Headers, "CC")
+		}
+		if to, err = s.cfg.Directory.Route(ctx, from.Name.VHost, routed, true, to[:0]); mq.RefusalOf(err) != 0 {
+			continue // the exchange is missing
+		} else if err != nil {
+			return nil, err
+		}
+		for _, d := range to {
+			if !cycles(m, d.Queue.Name.Name) {
+				letters = append(letters, letter{d, m, i})
+			}
+		}
+	}
+	return letters, nil
+}
+
+// sendLetters starts to store at least one letter.
+func (s *Service) sendLetters(letters []letter) *collector {
+	c := &collector{errs: make([]error, len(letters)), done: make(chan struct{})}
+	for i, l := range letters {
+		s.send(l.message, []mq.Destination{l.Destination}, &receipt{publisher: c, sequence: uint64(i)})
+	}
+	return c
+}
+
+// collector is the publisher of dead letters.
+type collector struct {
+	errs  []error
+	count atomic.Int64
+	done  chan struct{}
+}
+
+func (c *collector) Blocked(string) {}
+
+func (c *collector) Stored(sequence uint64, err error) {
+	if c.errs[sequence] = err; c.count.Add(1) == int64(len(c.errs)) {
+		close(c.done)
+	}
+}
+
+// overflow dead-letters entries that a full queue has refused, and then fails them. The outbox goes on meanwhile, as
+// the dead letters may come back to it. The entries count against its bound until then.
+func (s *Service) overflow(o *outbox, q *mq.Queue, entries []entry, refusal error) {
+	messages := make([]*mq.Message, len(entries))
+	for i, e := range entries {
+		messages[i] = e.message
+	}
+	letters, err := s.routeDead(s.ctx, q, mq.MaxLength, messages)
+	if len(letters) == 0 {
+		s.finish(o, entries, cmp.Or(err, refusal))
+		return
+	}
+	c := s.sendLetters(letters)
+	s.wg.Go(func() {
+		<-c.done
+		s.finish(o, entries, cmp.Or(cmp.Or(c.errs...), refusal))
+	})
+}

@@ -1,0 +1,121 @@
+package publish
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+const (
+	// deathHeader lists a table for each queue and reason of a message's deaths, the most recent first.
+	deathHeader = "x-death"
+	// republished marks the first table of a history that came from a client. The next death starts a new history, so
+	// that a message which a client sends through the same queues again does not look like a cycle.
+	republished = "republished"
+	// deathsMax bounds a history.
+	deathsMax = 100
+)
+
+// fromClient returns a published message as queues store it.
+func fromClient(m *mq.Message) *mq.Message {
+	_, hidden := m.Headers["BCC"]
+	history := deaths(m)
+	if !hidden && history == nil {
+		return m
+	}
+	out := withHeaders(m)
+	delete(out.Headers, "BCC")
+	if history != nil {
+		first := mq.Table{}
+		maps.Copy(first, history[0].(mq.Table))
+		first[republished] = true
+		out.Headers[deathHeader] = append([]any{first}, history[1:]...)
+	}
+	return out
+}
+
+// withHeaders returns a copy whose headers can be changed.
+func withHeaders(m *mq.Message) *mq.Message {
+	out := *m
+	out.Headers = make(mq.Table, len(m.Headers))
+	maps.Copy(out.Headers, m.Headers)
+	return &out
+}
+
+// deaths returns the history that brokers have written, or nil. Each element is an mq.Table.
+func deaths(m *mq.Message) []any {
+	history, _ := m.Headers[deathHeader].([]any)
+	foreign := func(v any) bool {
+		death, ok := v.(mq.Table)
+		return !ok || death[republished] != nil
+	}
+	if len(history) == 0 || slices.ContainsFunc(history, foreign) {
+		return nil
+	}
+	return history
+}
+
+// deadLetterOf returns the message that a queue with a dead-letter exchange publishes in place of m.
+func deadLetterOf(m *mq.Message, from *mq.Queue, reason mq.DeathReason, now time.Time) *mq.Message {
+	death := mq.Table{
+		"count": int64(1), "reason": string(reason), "queue": from.Name.Name, "time": mq.Timestamp(now.Unix()),
+		"exchange": m.Exchange, "routing-keys": routingKeys(m),
+	}
+	if m.Expiration != "" {
+		death["original-expiration"] = m.Expiration
+	}
+	out, before, history := withHeaders(m), deaths(m), []any{death}
+	for _, key := range []string{"reason", "queue", "exchange"} {
+		if out.Headers["x-last-death-"+key] = death[key]; before == nil {
+			out.Headers["x-first-death-"+key] = death[key]
+		}
+	}
+	for _, v := range before {
+		if earlier := v.(mq.Table); earlier["queue"] == from.Name.Name && earlier["reason"] == string(reason) {
+			count, _ := mq.Integer(earlier["count"])
+			maps.Copy(death, earlier)
+			death["count"] = count + 1
+		} else if len(history) < deathsMax {
+			history = append(history, earlier)
+		}
+	}
+	out.Headers[deathHeader] = history
+	out.Exchange, out.Expiration, out.Present = *from.Settings.DeadLetterExchange, "", m.Present&^mq.HasExpiration
+	if key := from.Settings.DeadLetterKey; key != nil {
+		out.RoutingKey = *key
+	}
+	return out
+}
+
+// cycles says that a dead letter has died in a queue before, and that no consumer has rejected it there or since.
+func cycles(m *mq.Message, queue string) bool {
+	for _, v := range deaths(m) {
+		switch death := v.(mq.Table); {
+		case death["reason"] == string(mq.Rejected):
+			return false
+		case death["queue"] == queue:
+			return true
+		}
+	}
+	return false
+}
+
+// routingKeys lists the keys by which a message reached its queue. A dead-letter key, which shows in the history as a
+// change of key, has replaced those in the header CC.
+func routingKeys(m *mq.Message) []any {
+	keys := []any{m.RoutingKey}
+	for _, v := range deaths(m) {
+		if used, _ := v.(mq.Table)["routing-keys"].([]any); len(used) > 0 && used[0] != m.RoutingKey {
+			return keys
+		}
+	}
+	cc, _ := m.Headers["CC"].([]any)
+	for _, key := range cc {
+		if _, ok := key.(string); ok {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}

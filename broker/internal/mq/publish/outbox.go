@@ -1,0 +1,176 @@
+package publish
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+const (
+	// batchBytes bounds a batch of several messages.
+	batchBytes = 512 << 10
+	// attemptTimeout bounds one attempt to store a batch, and patience all of them.
+	attemptTimeout, patience = 10 * time.Second, time.Minute
+	// idleTime is how long the goroutine of an empty outbox stays.
+	idleTime = time.Second
+)
+
+// receipt combines the outcomes of a message's copies.
+type receipt struct {
+	publisher mq.Publisher // may be nil
+	sequence  uint64
+	left      atomic.Int32
+	failure   atomic.Pointer[error]
+	first     [1]mq.Destination // saves an allocation in routing
+}
+
+func (r *receipt) done(err error) {
+	if err != nil {
+		r.failure.CompareAndSwap(nil, new(err))
+	}
+	if r.left.Add(-1) > 0 || r.publisher == nil {
+		return
+	}
+	if failure := r.failure.Load(); failure != nil {
+		err = *failure
+	}
+	r.publisher.Stored(r.sequence, err)
+}
+
+// entry is the copy of a message for one queue.
+type entry struct {
+	mq.Destination
+	message *mq.Message
+	receipt *receipt
+	size    int
+}
+
+// address names a durable queue, or the home of volatile queues.
+type address struct {
+	topic string
+	id    mq.QueueID
+	home  api.BrokerID
+}
+
+func addressOf(q *mq.Queue) address {
+	if q.Topic == "" {
+		return address{home: q.Home}
+	}
+	return address{topic: q.Topic, id: q.ID}
+}
+
+// outbox holds the entries for one address, in order.
+type outbox struct {
+	address
+	news chan struct{}
+	// drain returns when the outbox is empty and its entries have outcomes. Only the outbox's goroutine calls it.
+	drain func()
+
+	// Service.mu guards the rest.
+	waiting      []entry
+	waitingBytes int
+	bytes        int // also of the entries in flight
+	running      bool
+	alarm        string // why the queue takes no messages, if it does not
+}
+
+func (s *Service) add(e entry) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return errClosed
+	}
+	o := s.outboxes[addressOf(e.Queue)]
+	if o == nil {
+		o = s.newOutbox(addressOf(e.Queue))
+	}
+	o.waiting = append(o.waiting, e)
+	o.waitingBytes, o.bytes, s.bytes = o.waitingBytes+e.size, o.bytes+e.size, s.bytes+e.size
+	if !o.running {
+		o.running = true
+		s.wg.Go(func() { s.run(o) })
+	} else if len(o.waiting) == 1 || o.waitingBytes >= pipelineBytes && o.waitingBytes-e.size < pipelineBytes {
+		wake.Up(o.news)
+	}
+	return nil
+}
+
+// newOutbox adds an outbox. It stays as long as its queue, so that it needs one producer ID. The caller holds s.mu.
+func (s *Service) newOutbox(a address) *outbox {
+	if len(s.outboxes) >= s.sweepAt {
+		for a, o := range s.outboxes {
+			if !o.running && a.topic != "" && s.topicOf(a) == nil {
+				delete(s.outboxes, a)
+			}
+		}
+		s.sweepAt = 2*len(s.outboxes) + 64
+	}
+	o := &outbox{address: a, news: make(chan struct{}, 1)}
+	if a.topic == "" {
+		o.drain = newRelay(s, o).drain
+	} else {
+		o.drain = (&producer{s: s, o: o}).drain
+	}
+	s.outboxes[a] = o
+	return o
+}
+
+func (s *Service) run(o *outbox) {
+	idle := time.NewTimer(idleTime)
+	defer idle.Stop()
+	for {
+		o.drain()
+		idle.Reset(idleTime)
+		select {
+		case <-o.news:
+			continue
+		case <-idle.C:
+		case <-s.ctx.Done():
+		}
+		if s.retire(o) {
+			return
+		}
+	}
+}
+
+func (s *Service) retire(o *outbox) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if o.running = len(o.waiting) > 0; !o.running {
+		o.waiting = nil
+	}
+	return !o.running
+}
+
+// take removes the first entries, up to most bytes but at least one. It returns nil unless least bytes are waiting.
+func (s *Service) take(o *outbox, least, most int) []entry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(o.waiting) == 0 || o.waitingBytes < least {
+		return nil
+	}
+	n, bytes := 1, o.waiting[0].size
+	for ; n < len(o.waiting) && bytes+o.waiting[n].size <= most; n++ {
+		bytes += o.waiting[n].size
+	}
+	taken := o.waiting[:n:n]
+	o.waiting, o.waitingBytes = o.waiting[n:], o.waitingBytes-bytes
+	return taken
+}
+
+// finish reports the outcome of entries, and clears them.
+func (s *Service) finish(o *outbox, entries []entry, err error) {
+	bytes := 0
+	for i := range entries {
+		bytes += entries[i].size
+		entries[i].receipt.done(err)
+	}
+	clear(entries)
+	defer s.freed.Notify()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	o.bytes, s.bytes = o.bytes-bytes, s.bytes-bytes
+}

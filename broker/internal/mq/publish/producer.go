@@ -1,0 +1,238 @@
+package publish
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/partition/transport"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const (
+	// window bounds the batches in flight to one queue.
+	window = 4
+	// pipelineBytes is the size from which a batch does not wait for those in flight.
+	pipelineBytes = 128 << 10
+	// leaderCheck is how often an unanswered attempt checks whether its leader was replaced.
+	leaderCheck = 200 * time.Millisecond
+)
+
+// producer appends the entries of an outbox to their queue, as an idempotent producer. A partition stores a batch only
+// once, and only directly after its predecessor. So a retry neither duplicates nor reorders.
+type producer struct {
+	s *Service
+	o *outbox
+
+	id       int64 // 0: none yet
+	epoch    int16
+	sequence int32    // of batches[0], or of the next batch
+	batches  []*batch // without an outcome, in order
+}
+
+// batch is a run of entries that is stored as a whole.
+type batch struct {
+	entries []entry
+	// doubtful says that an attempt may have stored the batch, or may still do so.
+	doubtful bool
+	attempt  *attempt // nil: none is in flight
+}
+
+// limited says that the batch's queue rejects messages at its length limit.
+func (b *batch) limited() bool {
+	set := &b.entries[len(b.entries)-1].Queue.Settings
+	return set.Overflow != mq.DropHead && (set.MaxLength >= 0 || set.MaxBytes >= 0)
+}
+
+func (p *producer) drain() {
+	tick := time.NewTicker(leaderCheck)
+	defer tick.Stop()
+	for p.fill(); len(p.batches) > 0; p.fill() {
+		head := p.batches[0].attempt
+		select {
+		case <-p.o.news:
+		case <-tick.C:
+			p.checkLeader(head)
+		case <-head.done:
+			if head.stored() {
+				p.advance()
+			} else {
+				p.repair()
+			}
+		}
+	}
+}
+
+// fill starts new batches. One that the leader may refuse travels alone.
+func (p *producer) fill() {
+	for len(p.batches) < window && !slices.ContainsFunc(p.batches, (*batch).limited) {
+		entries := p.s.take(p.o, min(len(p.batches), 1)*pipelineBytes, batchBytes)
+		if entries == nil {
+			return
+		}
+		sequence := p.sequence
+		for _, b := range p.batches {
+			sequence = record.AddSequence(sequence, int32(len(b.entries)))
+		}
+		b := &batch{entries: entries}
+		p.batches, b.attempt = append(p.batches, b), p.start(b, sequence)
+	}
+}
+
+// advance confirms the first batch.
+func (p *producer) advance() {
+	p.sequence = record.AddSequence(p.sequence, int32(len(p.batches[0].entries)))
+	p.pop(nil)
+}
+
+func (p *producer) pop(err error) {
+	p.s.finish(p.o, p.batches[0].entries, err)
+	p.batches = slices.Delete(p.batches, 0, 1)
+}
+
+// repair follows a failure. It waits for the attempts in flight, and then brings one batch after the other to an end.
+func (p *producer) repair() {
+	defer p.s.setAlarm(p.o, "")
+	for _, b := range p.batches {
+		p.await(b)
+	}
+	for since := time.Now(); len(p.batches) > 0; {
+		b, moved := p.batches[0], p.s.cfg.Route.WatchLeaders()
+		b.attempt = p.start(b, p.sequence)
+		a := p.await(b)
+		switch code := api.CodeOf(a.err); {
+		case a.stored():
+			p.advance()
+			since = time.Now()
+		case a.err == nil:
+			p.refuse(b, a.refused)
+		case p.s.ctx.Err() != nil:
+			p.abort(errClosed)
+		case code == api.CodeUnknownTopicOrPartition && p.deleted():
+			p.abort(nil) // as if the messages had arrived just before the deletion
+		case code == api.CodeStorageFull:
+			p.s.setAlarm(p.o, lowOnDisk)
+			moved(p.s.ctx)
+			since = time.Now()
+		case time.Since(since) > patience:
+			p.s.cfg.Route.Logger.Warn("could not store published messages", "topic", p.o.topic, "error", a.err)
+			p.abort(a.err)
+		case code == api.CodeOutOfOrderSequence: // the partition has forgotten this producer
+			p.restart()
+			moved(p.s.ctx)
+		case code == api.CodeProducerFenced: // a client has used this ID
+			p.id = 0
+			p.abort(a.err)
+		case code.Retriable() || code == api.CodeInternal:
+			moved(p.s.ctx)
+		default:
+			p.isolate(b, a.err)
+		}
+	}
+}
+
+// await ends the attempt of a batch.
+func (p *producer) await(b *batch) *attempt {
+	for a := b.attempt; ; {
+		select {
+		case <-a.done:
+			b.attempt, b.doubtful = nil, b.doubtful || a.stored() || a.sent && a.err != nil && !notStored(a.err)
+			return a
+		case <-time.After(leaderCheck):
+			p.checkLeader(a)
+		}
+	}
+}
+
+// notStored says that an attempt has certainly failed.
+func notStored(err error) bool {
+	switch api.CodeOf(err) {
+	case api.CodeRequestTimedOut, api.CodeInternal, api.CodeStorageError:
+		return false
+	}
+	return !errors.Is(err, transport.ErrConnLost) && !errors.Is(err, transport.ErrClosed)
+}
+
+// restart begins a new sequence. Once its first batch is stored, the partition refuses late attempts of the old one.
+func (p *producer) restart() {
+	if p.sequence, p.epoch = 0, p.epoch+1; p.epoch == math.MaxInt16 {
+		p.id, p.epoch = 0, 0
+	}
+}
+
+// abort gives all entries of the outbox the same outcome.
+func (p *producer) abort(err error) {
+	waiting := p.s.take(p.o, 0, math.MaxInt)
+	for len(p.batches) > 0 {
+		p.pop(err)
+	}
+	p.s.finish(p.o, waiting, err)
+	p.restart()
+}
+
+// isolate splits a first batch that the topic does not accept, until the message at fault fails alone.
+func (p *producer) isolate(b *batch, err error) {
+	if b.doubtful { // its parts could be stored twice
+		p.abort(err)
+		return
+	}
+	if half := len(b.entries) / 2; half == 0 {
+		p.pop(err)
+	} else {
+		p.batches = slices.Replace(p.batches, 0, 1, &batch{entries: b.entries[:half]}, &batch{entries: b.entries[half:]})
+	}
+	p.renumber()
+}
+
+// renumber follows a change of the first batch, which was not stored. Neither were those behind it, but a late attempt
+// of one must not fit into the new numbering.
+func (p *producer) renumber() {
+	if slices.ContainsFunc(p.batches, func(b *batch) bool { return b.doubtful }) {
+		p.restart()
+	}
+}
+
+// refuse fails the entries of the first batch that are beyond the queue's length limit. The indexes ascend.
+func (p *producer) refuse(b *batch, indexes []int) {
+	var kept, refused []entry
+	for i, e := range b.entries {
+		if _, found := slices.BinarySearch(indexes, i); found {
+			refused = append(refused, e)
+		} else {
+			kept = append(kept, e)
+		}
+	}
+	q := b.entries[len(b.entries)-1].Queue
+	clear(b.entries)
+	if b.entries = kept; len(kept) == 0 {
+		p.pop(nil)
+	}
+	p.renumber()
+	full := mq.Refuse(mq.Full, "queue '%s' in vhost '%s' is at its length limit", q.Name.Name, q.Name.VHost)
+	if q.Settings.Overflow == mq.RejectPublishDeadLetter {
+		p.s.overflow(p.o, q, refused, full)
+	} else {
+		p.s.finish(p.o, refused, full)
+	}
+}
+
+// deleted says that the queue is certainly gone.
+func (p *producer) deleted() bool {
+	ctx, cancel := context.WithTimeout(p.s.ctx, attemptTimeout)
+	defer cancel()
+	_, err := p.s.cfg.Route.Current(ctx)
+	return err == nil && p.s.topicOf(p.o.address) == nil
+}
+
+// topicOf returns nil if this broker's metadata lacks the queue.
+func (s *Service) topicOf(a address) *metadata.Topic {
+	if t := s.cfg.Route.Metadata.State().Topics[a.topic]; t != nil && mq.QueueID(t.ID) == a.id {
+		return t
+	}
+	return nil
+}

@@ -1,0 +1,128 @@
+// Package publish implements mq.Publishing and mq.DeadLetters. It routes each message and copies it to its queues.
+//
+// Copies wait in an outbox: one for each durable queue, and one for each other broker with volatile queues. A goroutine
+// sends what has collected there, so batches grow with the load and nothing lingers.
+package publish
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+// MaxBody is the limit on the body of a message, in bytes.
+const MaxBody = 16 << 20
+
+// Log appends to the partitions that this broker leads.
+type Log interface {
+	InitProducer(context.Context) (api.ProducerID, error)
+	AppendAsync(context.Context, api.AppendRequest, func(api.AppendResult, error))
+}
+
+// Config is what a Service needs. All of it is required, but for MemoryLimit.
+type Config struct {
+	Route     *route.Router
+	Directory mq.Directory
+	Homes     mq.Homes
+	Log       Log
+	// Admit calls store if bodies of these sizes fit in a queue that this broker leads. Otherwise it returns the
+	// indexes of those that do not fit.
+	Admit       func(ctx context.Context, topic string, id mq.QueueID, sizes []int, store func() error) ([]int, error)
+	Now         func() time.Time
+	MemoryLimit int64 // of the broker; 0: none
+}
+
+// Service publishes messages. Close stops its goroutines and waits for them.
+type Service struct {
+	cfg     Config
+	ctx     context.Context
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
+	limit   int           // of bytes
+	freed   wake.Notifier // bytes has fallen, or an outbox's alarm has changed
+	inboxes sync.Map      // *inbox by api.BrokerID
+
+	mu       sync.Mutex // is never held during a call to a Publisher
+	outboxes map[address]*outbox
+	sweepAt  int // the number of outboxes at which those of deleted queues are removed
+	bytes    int // of all copies without an outcome
+	closed   bool
+}
+
+// New returns a Service. Other brokers get answers from Serve on.
+func New(cfg Config) *Service {
+	s := &Service{
+		cfg: cfg, outboxes: map[address]*outbox{}, limit: int(cmp.Or(memlimit.For(cfg.MemoryLimit).Inflight, brokerBytes)),
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// Serve answers other brokers from now on.
+func (s *Service) Serve() {
+	methodAppend.Handle(s.cfg.Route.Peers, route.Coded(s.cfg.Route, s.onAppend))
+	methodEnqueue.Handle(s.cfg.Route.Peers, route.Coded(s.cfg.Route, s.onEnqueue))
+}
+
+// Flush waits until all messages have an outcome, or until ctx ends.
+func (s *Service) Flush(ctx context.Context) {
+	for freed := s.freed.Wait(); s.pendingBytes() > 0; freed = s.freed.Wait() {
+		select {
+		case <-freed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Close fails the messages that have no outcome yet.
+func (s *Service) Close() {
+	defer s.wg.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	s.cancel()
+}
+
+var errClosed = api.Errorf(api.CodeShuttingDown, "the broker is shutting down")
+
+// Publish implements mq.Publishing.
+func (s *Service) Publish(ctx context.Context, p mq.Publish) (int, error) {
+	switch m := p.Message; {
+	case len(m.Body) > MaxBody:
+		return 0, mq.Refuse(mq.PreconditionFailed,
+			"message size %d is larger than configured max size %d", len(m.Body), MaxBody)
+	case m.Expiration != "" && !mq.ValidExpiration(m.Expiration):
+		return 0, mq.Refuse(mq.PreconditionFailed, "invalid expiration '%s'", m.Expiration)
+	}
+	r := &receipt{publisher: p.Publisher, sequence: p.Sequence}
+	to, err := s.cfg.Directory.Route(ctx, p.VHost, p.Message, false, r.first[:0])
+	if err != nil || len(to) == 0 {
+		return 0, err
+	}
+	if err := s.awaitRoom(ctx, to, p.Publisher); err != nil {
+		return 0, err
+	}
+	s.send(fromClient(p.Message), to, r)
+	return len(to), nil
+}
+
+// send starts to store a message in queues. It applies no backpressure.
+func (s *Service) send(m *mq.Message, to []mq.Destination, r *receipt) {
+	r.left.Store(int32(len(to)))
+	size := m.Size() + entryBytes
+	for _, d := range to {
+		if d.Queue.Topic == "" && d.Queue.Home == s.cfg.Route.ID {
+			r.done(s.enqueue(d.Queue.Name, d.Queue.ID, mq.Arrival{Message: m, Delay: d.Delay}))
+		} else if err := s.add(entry{Destination: d, message: m, receipt: r, size: size}); err != nil {
+			r.done(err)
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package publish
+
+import (
+	"strconv"
+
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// encode returns the record batch that stores entries. now is in Unix ms.
+func encode(entries []entry, now int64, options record.BuilderOptions) ([]byte, error) {
+	records, size := make([]record.Record, len(entries)), record.HeaderSize
+	for i := range entries {
+		records[i] = entries[i].record(now)
+		size += record.RecordSizeMax(records[i])
+	}
+	builder := record.NewBuilder(options)
+	builder.Use(make([]byte, 0, size))
+	for i := range records {
+		if err := builder.Append(records[i]); err != nil {
+			return nil, err
+		}
+	}
+	return builder.Take()
+}
+
+func (e *entry) record(now int64) record.Record {
+	m := e.message
+	r := record.Record{Timestamp: now, Value: m.Body, Headers: m.RecordHeaders()}
+	if r.Value == nil {
+		r.Value = []byte{} // Kafka clients take null for a tombstone
+	}
+	add := func(key string, n int64) {
+		r.Headers = append(r.Headers, record.HeaderField{Key: key, Value: strconv.AppendInt(nil, n, 10)})
+	}
+	due := now + max(e.Delay.Milliseconds(), 0)
+	if due > now {
+		add(record.DueHeader, due)
+	}
+	if m.Expiration != "" {
+		ttl, _ := strconv.ParseInt(m.Expiration, 10, 64) // Publish has checked it
+		add(record.ExpiresHeader, due+ttl)
+	}
+	if most := e.Queue.Settings.MaxPriority; most > 0 {
+		add(record.PriorityHeader, storedPriority(int64(m.Priority), int64(most)))
+	}
+	return r
+}
+
+// storedPriority maps a priority to the levels of a topic. In a queue with more priorities than levels, the low ones,
+// which most applications use, stay distinct, and the others share the upper half.
+func storedPriority(priority, most int64) int64 {
+	const exact = (record.PriorityMax + 1) / 2
+	if priority = min(priority, most); most <= record.PriorityMax || priority < exact {
+		return priority
+	}
+	return exact + (priority-exact)*(record.PriorityMax-exact)/(most-exact)
+}

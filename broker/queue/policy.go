@@ -1,0 +1,116 @@
+package queue
+
+import (
+	"context"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// Policy holds rules for the queue's own group that do not come from its topic's settings. It is immutable. A negative
+// limit is not set; zero is a valid limit.
+type Policy struct {
+	TTL time.Duration // counts from when a message is due
+	// MaxLength and MaxBytes limit the ready messages and the sum of their values.
+	MaxLength, MaxBytes int64
+	// Refuse leaves those limits to Admit. Otherwise the first messages are discarded.
+	Refuse       bool
+	Redeliveries int64
+	Priorities   bool
+	// DeadLetter, unless it is nil, takes the place of the dead-letter topic. It returns an error or nil for each
+	// message. It may block for long, which delays only other dead letters.
+	DeadLetter func(context.Context, []Dead) []error
+}
+
+// With returns the settings under a policy, which may be nil.
+func (s Settings) With(p *Policy) Settings {
+	if s.policy = p; p == nil {
+		return s
+	}
+	s.Priorities = s.Priorities || p.Priorities && !s.Order && s.Dedup == 0 && s.Delay == 0
+	if p.Redeliveries >= 0 {
+		s.Deliveries = int(min(p.Redeliveries, 1<<30)) + 1
+	}
+	return s
+}
+
+func (p *Policy) expires() bool     { return p != nil && p.TTL >= 0 }
+func (p *Policy) limited() bool     { return p != nil && (p.MaxLength >= 0 || p.MaxBytes >= 0) }
+func (p *Policy) dropsHead() bool   { return p.limited() && !p.Refuse }
+func (p *Policy) deadLetters() bool { return p != nil && p.DeadLetter != nil }
+
+// buries says whether dead messages go anywhere.
+func (s *Settings) buries() bool { return s.DeadLetter != "" || s.policy.deadLetters() }
+
+// enforceEvery is the shortest pause between two rounds of enforce in a queue whose policy routes dead letters.
+const enforceEvery = 20 * time.Millisecond
+
+// enforce applies the policy until the term ends, whether or not clients use the queue.
+func (t *term) enforce() {
+	for {
+		began, pause := time.Now(), tendEvery
+		if t.s.cfg.Settings("").policy.deadLetters() {
+			pause = enforceEvery
+		}
+		t.enforceAndWait()
+		if !wake.Pause(t.Context(), pause-time.Since(began)) {
+			return
+		}
+	}
+}
+
+// enforceAndWait discards what the policy says, and returns when there may be more.
+func (t *term) enforceAndWait() {
+	log, err := t.s.records()
+	if err != nil || t.confirm(t.Context()) != nil {
+		wake.Pause(t.Context(), tendEvery/4)
+		return
+	}
+	defer t.subscribe(t.policyNews)()
+	defer log.Watch(log.Offsets().Stable, record.ReadCommitted, t.policyNews)()
+	var timeout <-chan time.Time
+	if next := t.enforceOnce(log); next > 0 {
+		timeout = time.After(time.Duration(min(next-time.Now().UnixMilli(), tendEvery.Milliseconds())) * time.Millisecond)
+	}
+	select {
+	case <-timeout:
+	case <-t.policyNews:
+	case <-t.Context().Done():
+	}
+}
+
+// enforceOnce returns when to look again, in Unix ms; 0: after the next command or record.
+func (t *term) enforceOnce(log Records) (next int64) {
+	settings, head := t.s.cfg.Settings(""), int64(0)
+	if settings.policy == nil {
+		return 0
+	}
+	if settings.demandSince == 0 { // else the consumer is about to take what is new
+		head = t.passExpired("", log.Offsets())
+	}
+	if t.discardDead(&settings) != nil || t.trimmed(t.Context(), func() {}) != nil {
+		return never
+	}
+	end := log.Offsets().Stable
+	t.s.cfg.Machine.view("", func(g *group, now int64) {
+		consider := func(at int64) {
+			if at > 0 && !pinned(at) && (next == 0 || at < next) {
+				next = at
+			}
+		}
+		if unread := g.next < end || g.waiting() > 0; unread && settings.demandSince > 0 {
+			consider(now)
+		} else if unread {
+			consider(head)
+		}
+		if len(g.pages) > 0 {
+			consider(never)
+		}
+		consider(g.free(now, func(m *message) bool {
+			consider(m.expires)
+			return true
+		}))
+	})
+	return next
+}

@@ -1,0 +1,40 @@
+package queues
+
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/queue"
+)
+
+// Policies supplies the rules of queues that are kept outside the cluster's metadata.
+type Policies interface {
+	// Policy returns the policy of a topic, or nil. It must not block.
+	Policy(topicID [16]byte) *queue.Policy
+	// Sync brings a topic's policy up to date, and reports whether it could.
+	Sync(ctx context.Context, topic string) bool
+}
+
+// SetPolicies must be called before the first NewService.
+func (q *Queues) SetPolicies(p Policies) { q.policies = p }
+
+// withPolicy makes a partition's service follow the policy of its topic.
+func (q *Queues) withPolicy(topic string, id [16]byte, cfg queue.Config) queue.Config {
+	if q.policies == nil {
+		return cfg
+	}
+	settings, sync := cfg.Settings, cfg.Sync
+	cfg.Settings = func(group string) queue.Settings {
+		s := settings(group)
+		if group != "" || !takesPolicy(&s) {
+			return s
+		}
+		return s.With(q.policies.Policy(id))
+	}
+	cfg.Sync = func(ctx context.Context) bool {
+		return sync(ctx) && (!takesPolicy(new(settings(""))) || q.policies.Sync(ctx, topic))
+	}
+	return cfg
+}
+
+// takesPolicy is false for ordered queues and those of SQS and Pub/Sub, which keep their own rules.
+func takesPolicy(s *queue.Settings) bool { return s.Queue && !s.Order && !s.Fair && len(s.Only) == 0 }
