@@ -83,6 +83,7 @@ type Queue struct {
 	Owner    Owner        // of an exclusive queue
 	Policy   string
 	Settings QueueSettings
+	Consumed bool // a durable auto-delete queue has had a consumer
 }
 
 // QueueID distinguishes a queue from earlier and later ones with its name. For a durable queue it is the topic's ID.
@@ -217,6 +218,10 @@ type Directory interface {
 	Remove(context.Context, *Queue) error
 	// Alive reports whether the lease of an owner's broker still holds.
 	Alive(Owner) bool
+	// Leased returns false if a broker is known to have no lease.
+	Leased(api.BrokerID) bool
+	// MarkConsumed sets Consumed on a durable queue.
+	MarkConsumed(context.Context, *Queue) error
 }
 
 // Destination is a queue that gets a message.

@@ -1,0 +1,241 @@
+package registry
+
+import (
+	"context"
+	"crypto/rand"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+// Config is what a Follower needs. Apply and Lost are called from one goroutine.
+type Config struct {
+	// Create creates mq.RegistryTopic.
+	Create func(context.Context) error
+	// Apply updates the broker's copy. The entries are consistent only after the last change.
+	Apply func([]Change)
+	// Lost reports that this broker's lease has ended.
+	Lost func()
+}
+
+// Follower keeps this broker's lease and its copy of the registry. It is idle until the registry exists.
+type Follower struct {
+	route  *route.Router
+	cfg    Config
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	view     atomic.Pointer[view]
+	updated  wake.Notifier // of view
+	applying atomic.Uint64 // the newest version that readers of the copy may have seen
+	settled  atomic.Uint64 // a version that all current copies have
+	sequence atomic.Uint64
+	slots    chan uint8
+	creating chan struct{} // full while a caller creates the registry
+
+	// Only run uses these.
+	entries map[Key]*Entry
+	nonce   mq.QueueID // marks the lease that this broker has asked for
+}
+
+// view describes the copy. It is immutable.
+type view struct {
+	version uint64
+	epochs  map[api.BrokerID]uint64
+	epoch   uint64 // of this broker's lease, or 0
+	staleAt time.Time
+
+	count, bytes int // of the entries
+}
+
+// NewFollower returns a Follower, which must be closed.
+func NewFollower(r *route.Router, cfg Config) *Follower {
+	f := &Follower{route: r, cfg: cfg, slots: make(chan uint8, slots), creating: make(chan struct{}, 1),
+		entries: map[Key]*Entry{}}
+	f.ctx, f.cancel = context.WithCancel(r.Context)
+	f.view.Store(&view{epochs: map[api.BrokerID]uint64{}})
+	for i := range uint8(slots) {
+		f.slots <- i
+	}
+	return f
+}
+
+// Start begins to answer peer calls and to follow.
+func (f *Follower) Start() {
+	handle(f, methodPoll, (*leader).poll)
+	handle(f, methodSnapshot, (*leader).snapshot)
+	handle(f, methodSubmit, (*leader).submit)
+	handle(f, methodBarrier, (*leader).barrier)
+	f.wg.Go(f.run)
+}
+
+// Close stops following, and tries to end the lease so that other brokers need not wait for it to expire.
+func (f *Follower) Close() {
+	f.cancel()
+	f.wg.Wait()
+	if epoch := f.dropLease(); epoch != 0 {
+		owner := mq.Owner{Broker: f.route.ID, Epoch: epoch}
+		_, _ = call(context.Background(), f, methodSubmit, leaseCommand(endLease, owner, f.nonce), pollWait)
+	}
+}
+
+func (f *Follower) run() {
+	for changed := f.route.Metadata.Changed(); f.partition() == nil; changed = f.route.Metadata.Changed() {
+		select {
+		case <-changed:
+		case <-f.ctx.Done():
+			return
+		}
+	}
+	_, _ = rand.Read(f.nonce[:]) // never fails
+	var silence time.Duration
+	for f.ctx.Err() == nil {
+		moved, began := f.route.WatchLeaders(), time.Now()
+		err := f.follow(min(pollTimeout+silence, callTimeout))
+		if err == nil {
+			silence = 0
+			continue
+		}
+		moved(f.ctx)
+		// A pause of this process counts as one failed call.
+		if silence += min(time.Since(began), callTimeout); silence >= leaseTimeout {
+			f.loseLease(err.Error())
+		}
+	}
+}
+
+// follow polls once, and asks for a lease if this broker has none.
+func (f *Follower) follow(timeout time.Duration) error {
+	v, sent := f.view.Load(), time.Now()
+	p := poll{epoch: v.epoch, version: v.version, wait: v.staleAt.Sub(sent) > 2*pollWait}
+	u, err := call(f.ctx, f, methodPoll, p, timeout)
+	behind := u.behind
+	if behind {
+		u, err = call(f.ctx, f, methodSnapshot, struct{}{}, leaseTimeout)
+	}
+	if err != nil {
+		return err
+	}
+	changes, err := parseChanges(u.changes)
+	if err != nil {
+		return err
+	}
+	if behind {
+		changes = difference(f.entries, changes)
+	}
+	v = f.apply(u, changes, sent)
+	switch {
+	case v.epoch == 0:
+		previous := mq.Owner{Broker: f.route.ID, Epoch: v.epochs[f.route.ID]}
+		_, err = call(f.ctx, f, methodSubmit, leaseCommand(beginLease, previous, f.nonce), timeout)
+	case !u.renewed && !behind && p.epoch != 0:
+		err = api.Errorf(api.CodeCoordinatorNotAvailable, "the lease is expiring")
+	}
+	return err
+}
+
+// apply updates the copy, and then the view.
+func (f *Follower) apply(u update, changes []Change, sent time.Time) *view {
+	next := *f.view.Load()
+	next.version, next.epochs = u.version, maps.Clone(next.epochs)
+	for _, c := range changes {
+		if old := f.entries[c.Key]; old != nil {
+			delete(f.entries, c.Key)
+			next.bytes -= old.size()
+		}
+		if !c.Removed {
+			f.entries[c.Key] = &c.Entry
+			next.bytes += c.size()
+		}
+		if c.Kind == Lease && c.Removed {
+			delete(next.epochs, c.Owner.Broker)
+		} else if c.Kind == Lease {
+			next.epochs[c.Owner.Broker] = c.Owner.Epoch
+		}
+	}
+	next.count = len(f.entries)
+	own := f.entries[leaseKey(f.route.ID)]
+	switch {
+	case next.epoch != 0 && next.epoch != next.epochs[f.route.ID]:
+		f.loseLease("it expired")
+		next.epoch, next.staleAt = 0, time.Time{}
+	case u.renewed:
+		next.staleAt = sent.Add(currentFor)
+	case own != nil && own.ID == f.nonce:
+		next.epoch = own.Owner.Epoch
+	}
+	if f.applying.Store(u.version); len(changes) > 0 {
+		f.cfg.Apply(changes)
+	}
+	f.view.Store(&next)
+	f.updated.Notify()
+	return &next
+}
+
+// difference returns the changes that turn entries into a snapshot.
+func difference(entries map[Key]*Entry, snapshot []Change) []Change {
+	gone := maps.Clone(entries)
+	var removed, stored []Change
+	for _, c := range snapshot {
+		if old := gone[c.Key]; old == nil || *old != c.Entry {
+			stored = append(stored, c)
+		}
+		delete(gone, c.Key)
+	}
+	for _, e := range slices.SortedFunc(maps.Values(gone), byKey) {
+		removed = append(removed, Change{Entry: *e, Removed: true})
+	}
+	return append(removed, stored...)
+}
+
+func (f *Follower) loseLease(reason string) {
+	if f.dropLease() != 0 {
+		f.route.Logger.Warn("lost the routing lease; disconnecting AMQP clients", "reason", reason)
+		_, _ = rand.Read(f.nonce[:]) // never fails
+		f.cfg.Lost()
+	}
+}
+
+// dropLease makes the copy stale, and returns the epoch that this broker had.
+func (f *Follower) dropLease() uint64 {
+	v := f.view.Load()
+	f.view.Store(&view{version: v.version, epochs: v.epochs, count: v.count, bytes: v.bytes})
+	return v.epoch
+}
+
+// Epoch returns the epoch of this broker's lease, or 0. It changes before Config.Lost is called.
+func (f *Follower) Epoch() uint64 { return f.view.Load().epoch }
+
+// Alive returns false if an owner's lease is known to have ended. It takes no lock.
+func (f *Follower) Alive(o mq.Owner) bool {
+	v := f.view.Load()
+	if o.Broker == f.route.ID {
+		return o.Epoch != 0 && o.Epoch == v.epoch
+	}
+	return o.Epoch > v.version || o.Epoch != 0 && o.Epoch == v.epochs[o.Broker]
+}
+
+// Leased returns false if a broker is known to have no lease. It takes no lock.
+func (f *Follower) Leased(id api.BrokerID) bool {
+	v := f.view.Load()
+	return v.epochs[id] != 0 || !v.current()
+}
+
+// Holds reports whether the copy has an owner's lease.
+func (f *Follower) Holds(o mq.Owner) bool {
+	return o.Epoch != 0 && o.Epoch == f.view.Load().epochs[o.Broker]
+}
+
+// HasRoom reports whether the registry had room for an entry at the last poll.
+func (f *Follower) HasRoom(e Entry) bool {
+	v := f.view.Load()
+	return v.count < MaxEntries && v.bytes+e.size() <= MaxBytes
+}

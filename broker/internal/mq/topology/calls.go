@@ -1,0 +1,166 @@
+package topology
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/wire"
+)
+
+const (
+	callTimeout = 2 * time.Second
+	// maxListBytes limits the client properties in one broker's list of connections.
+	maxListBytes = 32 << 20
+)
+
+var (
+	// methodQueues describes one queue at its home. Without a name, it lists the home's local queues.
+	methodQueues = calls.Method[mq.Name, []registry.Entry]{Number: 0x0410, Request: nameFields,
+		Response: calls.ListOf(queueFields)}
+	// methodRegister asks a home to register a local queue. It answers false if the registry is full.
+	methodRegister    = calls.Method[mq.Name, bool]{Number: 0x0411, Request: nameFields, Response: calls.Bool}
+	methodConnections = calls.Method[string, []mq.ConnectionInfo]{Number: 0x0412, Request: calls.String[string],
+		Response: calls.ListOf(connectionFields)}
+	// methodDisconnect answers whether the connection was open.
+	methodDisconnect = calls.Method[mq.CloseConnection, bool]{Number: 0x0413, Response: calls.Bool,
+		Request: func(f *calls.Fields, c *mq.CloseConnection) {
+			ownerFields(f, &c.Owner)
+			calls.String(f, &c.Reason)
+		}}
+)
+
+func (t *Topology) handleCalls() {
+	peers := t.route.Peers
+	methodQueues.Handle(peers, t.onQueues)
+	methodRegister.Handle(peers, func(ctx context.Context, name mq.Name) (bool, error) {
+		if err := t.register(ctx, name); err != errFull {
+			return true, err
+		}
+		return false, nil
+	})
+	methodConnections.Handle(peers, func(_ context.Context, vhost string) ([]mq.ConnectionInfo, error) {
+		return t.describeConnections(vhost), nil
+	})
+	methodDisconnect.Handle(peers, func(_ context.Context, req mq.CloseConnection) (bool, error) {
+		c := get(t, t.connections, req.Owner)
+		if c != nil {
+			c.Disconnect(req.Reason)
+		}
+		return c != nil, nil
+	})
+}
+
+// onQueues does not wait for a current copy: waiting calls could use up the capacity that polls need.
+func (t *Topology) onQueues(_ context.Context, name mq.Name) (out []registry.Entry, _ error) {
+	if !t.registry.IsCurrent() {
+		return nil, down(name)
+	}
+	if name.Name != "" {
+		// In this order, a queue that is deleted in between is not reported as staying.
+		err := t.checkStays(name)
+		if q := get(t, t.queues, name); q.Queue != nil {
+			out = append(out, queueEntry(q.QueueDefinition, q.ID, q.holder, declared))
+		}
+		return out, err
+	}
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for n, q := range t.queues {
+		if q.local && inScope(name.VHost, n.VHost) && !isReplyTo(n.Name) {
+			out = append(out, queueEntry(q.QueueDefinition, q.ID, q.holder, declared))
+		}
+	}
+	return out, nil
+}
+
+// fromPeer returns a local queue of another broker.
+func (t *Topology) fromPeer(e registry.Entry) queue {
+	q := t.withSettings(e)
+	q.local = true
+	return q
+}
+
+func (t *Topology) askToRegister(ctx context.Context, q queue) error {
+	if q.Home == t.route.ID {
+		return t.register(ctx, q.Name)
+	}
+	ok, err := ask(ctx, t, methodRegister, q.Home, q.Name)
+	if err == nil && !ok {
+		return errFull
+	}
+	return err
+}
+
+func ask[Req, Resp any](
+	ctx context.Context, t *Topology, m calls.Method[Req, Resp], id api.BrokerID, req Req,
+) (Resp, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	resp, err := m.Call(ctx, t.route.Peers, metadata.ServerAddress(id), req)
+	return resp, t.route.CallError(err, nil)
+}
+
+// askOthers joins the lists of the other brokers that have a lease and answer.
+func askOthers[Req, T any](ctx context.Context, t *Topology, m calls.Method[Req, []T], req Req) []T {
+	brokers := slices.Sorted(maps.Keys(t.route.Metadata.State().Brokers))
+	lists := make([][]T, len(brokers))
+	var g panics.Group
+	for i, id := range brokers {
+		if id != t.route.ID && t.registry.Exists() && t.Leased(id) {
+			g.Go(func() (err error) {
+				lists[i], err = ask(ctx, t, m, id, req)
+				return err
+			})
+		}
+	}
+	if err := g.Wait(); err != nil {
+		t.route.Logger.Debug("a broker is missing from a list of queues or connections", "error", err)
+	}
+	return slices.Concat(lists...)
+}
+
+func nameFields(f *calls.Fields, n *mq.Name) {
+	calls.String(f, &n.VHost)
+	calls.String(f, &n.Name)
+}
+
+func ownerFields(f *calls.Fields, o *mq.Owner) {
+	calls.Int(f, &o.Broker)
+	calls.Uint(f, &o.Epoch)
+	calls.Uint(f, &o.Serial)
+}
+
+func queueFields(f *calls.Fields, e *registry.Entry) {
+	id := string(e.ID[:])
+	for _, s := range []*string{&e.VHost, &e.Name, &e.Value, &id} {
+		calls.String(f, s)
+	}
+	copy(e.ID[:], id)
+	ownerFields(f, &e.Owner)
+	calls.Bool(f, &e.AutoDelete)
+	e.Revision = declared
+}
+
+func connectionFields(f *calls.Fields, c *mq.ConnectionInfo) {
+	ownerFields(f, &c.Owner)
+	for _, s := range []*string{&c.VHost, &c.User, &c.Protocol, &c.Mechanism, &c.Peer, &c.Local} {
+		calls.String(f, s)
+	}
+	calls.Bool(f, &c.TLS)
+	calls.Bool(f, &c.Blocked)
+	calls.Int(f, &c.Channels)
+	calls.Int(f, &c.Heartbeat)
+	calls.Time(f, &c.Since)
+	properties := putTable(nil, c.ClientProperties)
+	if calls.Bytes(f, &properties); c.ClientProperties == nil {
+		c.ClientProperties = readTable(new(wire.NewReader(properties)))
+	}
+}

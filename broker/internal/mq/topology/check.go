@@ -1,0 +1,268 @@
+package topology
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+const (
+	maxArgumentBytes = 64 << 10                       // of one object, as mq.Table.Size counts them
+	maxMilliseconds  = 10 * 365 * 24 * 60 * 60 * 1000 // of a TTL or timeout
+)
+
+// The queue types.
+const (
+	classic = "classic"
+	quorum  = "quorum"
+)
+
+// rule returns what is wrong with a value, or "".
+type rule func(value any) string
+
+func between(least, most int64) rule {
+	return func(value any) string {
+		if n, ok := mq.Integer(value); !ok || n < least || n > most {
+			return fmt.Sprintf("expected an integer from %d to %d", least, most)
+		}
+		return ""
+	}
+}
+
+func oneOf(choices ...string) rule {
+	return func(value any) string {
+		if s, ok := value.(string); !ok || !slices.Contains(choices, s) {
+			return fmt.Sprintf("expected one of %q", choices)
+		}
+		return ""
+	}
+}
+
+func shortText(value any) string {
+	if s, ok := value.(string); !ok || len(s) > mq.MaxName {
+		return fmt.Sprintf("expected a string of at most %d bytes", mq.MaxName)
+	}
+	return ""
+}
+
+func boolean(value any) string {
+	if _, ok := value.(bool); !ok {
+		return "expected a boolean"
+	}
+	return ""
+}
+
+func supportedType(value any) string {
+	if value == "stream" {
+		return "streams are not supported: use a quorum queue, or read a topic with a Kafka client"
+	}
+	return oneOf(classic, quorum)(value)
+}
+
+// queueRules has the known queue arguments. Others are stored and ignored.
+var queueRules = map[string]rule{
+	"x-message-ttl":             between(0, maxMilliseconds),
+	"x-expires":                 between(1, maxMilliseconds),
+	"x-consumer-timeout":        between(1, maxMilliseconds),
+	"x-max-length":              between(0, math.MaxInt64),
+	"x-max-length-bytes":        between(0, math.MaxInt64),
+	"x-delivery-limit":          between(-1, math.MaxInt64),
+	"x-max-priority":            between(0, math.MaxUint8),
+	"x-overflow":                oneOf(overflows...),
+	"x-dead-letter-exchange":    shortText,
+	"x-dead-letter-routing-key": shortText,
+	"x-dead-letter-strategy":    oneOf("at-most-once", "at-least-once"),
+	"x-single-active-consumer":  boolean,
+	"x-queue-type":              supportedType,
+	"x-queue-mode":              oneOf("default", "lazy"),
+}
+
+// overflows is indexed by mq.Overflow.
+var overflows = []string{"drop-head", "reject-publish", "reject-publish-dlx"}
+
+// comparedArguments must be equal when a queue is declared again.
+var comparedArguments = []string{
+	"x-expires", "x-message-ttl", "x-dead-letter-exchange", "x-dead-letter-routing-key", "x-max-length",
+	"x-max-length-bytes", "x-max-priority", "x-overflow", "x-single-active-consumer", "x-delivery-limit",
+}
+
+var (
+	routingTypes  = oneOf(direct, fanout, topic, headers, consistentHash)
+	exchangeRules = map[string]rule{
+		"alternate-exchange": shortText,
+		"hash-header":        shortText,
+		"hash-property":      oneOf("message_id", "correlation_id", "timestamp"),
+	}
+	headersRules = map[string]rule{"x-match": oneOf("all", "any", "all-with-x", "any-with-x")}
+)
+
+func checkNames(names ...string) error {
+	for _, name := range names {
+		if len(name) > mq.MaxName || !utf8.ValidString(name) {
+			return mq.Refuse(mq.PreconditionFailed, "the name %.40q is not UTF-8 text of at most %d bytes", name, mq.MaxName)
+		}
+	}
+	return nil
+}
+
+// checkObject checks the name and arguments of any object.
+func checkObject(s subject, arguments mq.Table, rules map[string]rule) error {
+	if err := checkNames(s.name.VHost, s.name.Name); err != nil || len(arguments) == 0 {
+		return err
+	}
+	if err := arguments.Check(); err != nil {
+		return mq.Refuse(mq.PreconditionFailed, "invalid arguments for %s: %v", s, err)
+	}
+	if arguments.Size() > maxArgumentBytes {
+		return mq.Refuse(mq.PreconditionFailed, "the arguments for %s exceed %d bytes", s, maxArgumentBytes)
+	}
+	for _, key := range slices.Sorted(maps.Keys(arguments)) {
+		if check := rules[key]; check != nil && check(arguments[key]) != "" {
+			return invalidArgument(s, key, check(arguments[key]))
+		}
+	}
+	return nil
+}
+
+func invalidArgument(s subject, key, problem string) error {
+	return mq.Refuse(mq.PreconditionFailed, "invalid arg '%s' for %s: %s", key, s, problem)
+}
+
+func reservedName(s subject) error {
+	return mq.Refuse(mq.AccessRefused, "%s name '%s' contains reserved prefix 'amq.*'", s.kind, s.name.Name)
+}
+
+var errDefaultExchange = mq.Refuse(mq.AccessRefused, "operation not permitted on the default exchange")
+
+// CheckQueue returns the refusal that declaring a queue gets in any state.
+func CheckQueue(d mq.QueueDefinition) error {
+	s := subject{"queue", d.Name}
+	if reserved(d.Name.Name) && (d.Name.Name != mq.ReplyTo || !d.Exclusive) {
+		return reservedName(s)
+	}
+	if err := checkObject(s, d.Arguments, queueRules); err != nil {
+		return err
+	}
+	if d.Arguments["x-dead-letter-routing-key"] != nil && d.Arguments["x-dead-letter-exchange"] == nil {
+		return invalidArgument(s, "x-dead-letter-routing-key", "it needs x-dead-letter-exchange")
+	}
+	if property := unfitForQuorum(d); property != "" && typeOf(d) == quorum {
+		return mq.Refuse(mq.PreconditionFailed, "invalid property '%s' for %s", property, s)
+	}
+	return nil
+}
+
+func unfitForQuorum(d mq.QueueDefinition) (property string) {
+	switch {
+	case d.AutoDelete:
+		return "auto-delete"
+	case d.Exclusive:
+		return "exclusive-owner"
+	case !d.Durable:
+		return "non-durable"
+	}
+	return ""
+}
+
+func typeOf(d mq.QueueDefinition) string {
+	kind, _ := d.Arguments["x-queue-type"].(string)
+	return cmp.Or(kind, classic)
+}
+
+// CheckExchange returns the refusal that declaring an exchange gets in any state.
+func CheckExchange(x mq.Exchange) error {
+	s := subject{"exchange", x.Name}
+	switch problem := routingTypes(routingType(x)); {
+	case problem != "" && x.Type == delayed:
+		return invalidArgument(s, "x-delayed-type", problem)
+	case problem != "":
+		return mq.Refuse(mq.PreconditionFailed, "unknown exchange type '%s'", x.Type)
+	case x.Name.Name == "":
+		return errDefaultExchange
+	case reserved(x.Name.Name) && predeclared[x.Name.Name] == "":
+		return reservedName(s)
+	case x.Arguments["hash-header"] != nil && x.Arguments["hash-property"] != nil:
+		return invalidArgument(s, "hash-header", "it cannot be combined with hash-property")
+	}
+	return checkObject(s, x.Arguments, exchangeRules)
+}
+
+// CheckBinding returns the refusal that adding a binding gets in any state.
+func CheckBinding(b mq.Binding) error {
+	if b.Source == "" || b.ToExchange && b.Destination == "" {
+		return errDefaultExchange
+	}
+	if len(b.Key) > mq.MaxName {
+		return mq.Refuse(mq.PreconditionFailed, "the binding key exceeds %d bytes", mq.MaxName)
+	}
+	return cmp.Or(checkNames(b.Destination),
+		checkObject(subject{"a binding of exchange", mq.Name{VHost: b.VHost, Name: b.Source}}, b.Arguments, nil))
+}
+
+// checkBindingTo checks what depends on the source's type.
+func checkBindingTo(x mq.Exchange, b mq.Binding) error {
+	s := subject{"a binding of exchange", x.Name}
+	switch kind := routingType(x); {
+	case kind == headers:
+		return checkObject(s, b.Arguments, headersRules)
+	case kind == consistentHash && weightOf(b.Key) == 0:
+		return mq.Refuse(mq.PreconditionFailed, "the key of %s must be a positive integer, not '%s'", s, b.Key)
+	}
+	return nil
+}
+
+// CheckVHost returns the refusal that storing a virtual host gets in any state.
+func CheckVHost(v mq.VHost) error {
+	switch problem := supportedType(cmp.Or(v.DefaultQueueType, classic)); {
+	case v.Name == "":
+		return mq.Refuse(mq.PreconditionFailed, "the vhost has no name")
+	case problem != "" && v.DefaultQueueType != "undefined": // RabbitMQ exports that for none
+		return mq.Refuse(mq.PreconditionFailed, "invalid default queue type for vhost '%s': %s", v.Name, problem)
+	case len(vhostEntry(v).Value) > maxArgumentBytes:
+		return mq.Refuse(mq.PreconditionFailed, "the description and tags exceed %d bytes", maxArgumentBytes)
+	}
+	return checkNames(v.Name)
+}
+
+// sameValue refuses a declaration that differs from the existing object in one property.
+func sameValue(s subject, property string, received, current any) error {
+	if equal(received, current) {
+		return nil
+	}
+	show := func(v any) string {
+		if v == nil {
+			return "none"
+		}
+		return fmt.Sprintf("'%v'", v)
+	}
+	return mq.Refuse(mq.PreconditionFailed, "inequivalent arg '%s' for %s: received %s but current is %s", property, s,
+		show(received), show(current))
+}
+
+func sameQueue(received, current mq.QueueDefinition) error {
+	s := subject{"queue", current.Name}
+	err := cmp.Or(sameValue(s, "durable", received.Durable, current.Durable),
+		sameValue(s, "auto_delete", received.AutoDelete, current.AutoDelete))
+	for _, key := range comparedArguments {
+		err = cmp.Or(err, sameValue(s, key, received.Arguments[key], current.Arguments[key]))
+	}
+	if kind := received.Arguments["x-queue-type"]; kind != nil {
+		err = cmp.Or(err, sameValue(s, "x-queue-type", kind, typeOf(current)))
+	}
+	return err
+}
+
+func sameExchange(received, current mq.Exchange) error {
+	const alternate = "alternate-exchange"
+	s := subject{"exchange", current.Name}
+	return cmp.Or(sameValue(s, "type", received.Type, current.Type),
+		sameValue(s, "durable", received.Durable, current.Durable),
+		sameValue(s, "auto_delete", received.AutoDelete, current.AutoDelete),
+		sameValue(s, "internal", received.Internal, current.Internal),
+		sameValue(s, alternate, received.Arguments[alternate], current.Arguments[alternate]))
+}

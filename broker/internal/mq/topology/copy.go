@@ -1,0 +1,215 @@
+package topology
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+// This file maintains the broker's copy. The methods that put and drop objects need the write lock.
+
+// vhost is immutable.
+type vhost struct {
+	mq.VHost
+	policies []*policy // by falling priority
+}
+
+// exchange has an immutable definition.
+type exchange struct {
+	mq.Exchange
+	alternate *string
+	matcher   matcher
+}
+
+// queue is a queue in the copy. The zero value is no queue.
+type queue struct {
+	*mq.Queue
+	holder  mq.Owner // the lease of a volatile queue
+	adopted bool
+	local   bool // it has a generated name, and only its home knows it
+	offered bool // it is local, but a command to register it may take effect
+}
+
+func newQueue(name mq.Name, id mq.QueueID, holder mq.Owner) queue {
+	q := &mq.Queue{ID: id, Home: holder.Broker, Settings: noSettings}
+	q.Name = name
+	switch {
+	case holder.Epoch == 0:
+		q.Durable, q.Topic, q.Home = true, name.Topic(), api.NoBroker
+	case holder.Serial != 0:
+		q.Exclusive, q.Owner = true, holder
+	}
+	return queue{Queue: q, holder: holder}
+}
+
+var predeclared = map[string]string{
+	"": direct, "amq.direct": direct, "amq.fanout": fanout, "amq.topic": topic, "amq.headers": headers,
+	"amq.match": headers, traceExchange: topic,
+}
+
+const traceExchange = "amq.rabbitmq.trace"
+
+func (t *Topology) apply(changes []registry.Change) {
+	for _, c := range t.applyLocked(changes) {
+		c.Disconnect("vhost '" + c.VHost + "' was deleted")
+	}
+}
+
+// applyLocked returns the connections whose virtual host was deleted.
+func (t *Topology) applyLocked(changes []registry.Change) (evicted []*connection) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	policiesChanged := false
+	for _, c := range changes {
+		policiesChanged = policiesChanged || c.Kind == registry.Policy
+		if c.Removed && c.Kind == registry.VHost {
+			evicted = append(evicted, t.dropVHost(c.VHost)...)
+		} else if c.Removed {
+			t.drop(c.Key)
+		} else if err := t.put(c.Entry); err != nil {
+			t.route.Logger.Error("cannot read an entry of the routing registry", "vhost", c.VHost, "name", c.Name,
+				"error", err)
+		}
+	}
+	if policiesChanged {
+		t.applyPolicies()
+	}
+	return evicted
+}
+
+func (t *Topology) put(e registry.Entry) error {
+	r := contents(e)
+	switch e.Kind {
+	case registry.VHost:
+		t.putVHost(readVHost(e, r))
+	case registry.Policy:
+		if err := t.putPolicy(readPolicy(e, r)); err != nil {
+			return err
+		}
+	case registry.Exchange:
+		t.putExchange(readExchange(e, r))
+	case registry.Queue:
+		t.putQueue(readQueue(e, r))
+	case registry.QueueBinding, registry.ExchangeBinding:
+		t.putBinding(e.Key, readBinding(e.Key, r))
+	}
+	return r.Err()
+}
+
+func (t *Topology) drop(k registry.Key) {
+	switch k.Kind {
+	case registry.Policy:
+		t.dropPolicy(nameOf(k))
+	case registry.Exchange:
+		delete(t.exchanges, nameOf(k))
+	case registry.Queue:
+		t.dropQueue(nameOf(k))
+	case registry.QueueBinding, registry.ExchangeBinding:
+		t.dropBinding(k)
+	}
+}
+
+func (t *Topology) putVHost(v mq.VHost) {
+	if old := t.vhosts[v.Name]; old != nil {
+		t.vhosts[v.Name] = &vhost{v, old.policies}
+		return
+	}
+	t.vhosts[v.Name] = &vhost{VHost: v}
+	for name, kind := range predeclared {
+		t.putExchange(mq.Exchange{Name: mq.Name{VHost: v.Name, Name: name}, Type: kind, Durable: true,
+			Internal: name == traceExchange})
+	}
+}
+
+func (t *Topology) dropVHost(name string) (evicted []*connection) {
+	if name == mq.DefaultVHost {
+		t.putVHost(mq.VHost{Name: name})
+		return nil
+	}
+	delete(t.vhosts, name)
+	for x := range predeclared {
+		delete(t.exchanges, mq.Name{VHost: name, Name: x})
+	}
+	for n := range t.queues {
+		if n.VHost == name {
+			t.dropQueue(n)
+		}
+	}
+	for _, c := range t.connections {
+		if c.VHost == name {
+			evicted = append(evicted, c)
+		}
+	}
+	return evicted
+}
+
+func (t *Topology) putExchange(definition mq.Exchange) {
+	x := &exchange{definition, t.alternateOf(definition), newMatcher(definition)}
+	t.exchanges[x.Name] = x
+	bindings := t.bindings[x.Name] // a snapshot can replace an exchange and keep its bindings
+	for _, k := range slices.SortedFunc(maps.Keys(bindings), registry.Key.Compare) {
+		x.matcher.add(bindings[k])
+	}
+}
+
+func (t *Topology) putBinding(k registry.Key, definition mq.Binding) {
+	t.dropBinding(k)
+	source, b := nameOf(k), &binding{Binding: definition}
+	if t.bindings[source] == nil {
+		t.bindings[source] = map[registry.Key]*binding{}
+	}
+	t.bindings[source][k] = b
+	if x := t.exchanges[source]; x != nil {
+		x.matcher.add(b)
+	}
+}
+
+func (t *Topology) dropBinding(k registry.Key) {
+	source := nameOf(k)
+	if x, b := t.exchanges[source], t.bindings[source][k]; x != nil && b != nil {
+		x.matcher.remove(b)
+	}
+	if delete(t.bindings[source], k); len(t.bindings[source]) == 0 {
+		delete(t.bindings, source)
+	}
+}
+
+// putQueue fills in the settings of q.Queue, which must not be shared yet.
+func (t *Topology) putQueue(q queue) {
+	if old := t.queues[q.Name]; old.Queue != nil && old.ID != q.ID {
+		t.dropQueue(q.Name)
+	}
+	q.Policy, q.Settings = t.settingsOf(q.QueueDefinition)
+	t.localBytes += q.localBytes() - t.queues[q.Name].localBytes()
+	t.queues[q.Name] = q
+	switch c := t.connections[q.Owner]; {
+	case q.Durable:
+		t.byTopic[q.Topic] = q.Queue
+		wake.Up(t.sweeps)
+	case c != nil:
+		c.queues[q.Name] = q.Queue
+	case q.Exclusive && q.Home == t.route.ID:
+		t.orphans[q.Name] = q.Queue
+		wake.Up(t.sweeps)
+	}
+	t.cfg.Homes.QueueChanged(q.Queue)
+}
+
+func (t *Topology) dropQueue(name mq.Name) {
+	q := t.queues[name]
+	if q.Queue == nil {
+		return
+	}
+	t.localBytes -= q.localBytes()
+	delete(t.queues, name)
+	delete(t.byTopic, q.Topic)
+	delete(t.orphans, name)
+	if c := t.connections[q.Owner]; c != nil {
+		delete(c.queues, name)
+	}
+	t.cfg.Homes.QueueRemoved(q.Queue)
+}

@@ -1,0 +1,101 @@
+package topology
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+)
+
+func byName(a, b mq.Name) int {
+	return cmp.Or(strings.Compare(a.VHost, b.VHost), strings.Compare(a.Name, b.Name))
+}
+
+func inScope(scope, name string) bool { return scope == "" || scope == name }
+
+func (t *Topology) checkScope(ctx context.Context, scope mq.Scope) error {
+	err := t.registry.Current(ctx)
+	if err == nil && scope.VHost != "" && get(t, t.vhosts, scope.VHost) == nil {
+		return noVHost(scope.VHost)
+	}
+	return err
+}
+
+// DescribeTopology implements mq.Topology. It reads only the registry, so it leaves out local queues.
+func (t *Topology) DescribeTopology(ctx context.Context, scope mq.Scope) (mq.Definitions, error) {
+	if err := t.checkScope(ctx, scope); err != nil {
+		return mq.Definitions{}, err
+	}
+	d, bindings := t.definitions(scope.VHost)
+	slices.SortFunc(d.VHosts, func(a, b mq.VHost) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(d.Policies, func(a, b mq.Policy) int { return byName(a.Name, b.Name) })
+	slices.SortFunc(d.Exchanges, func(a, b mq.Exchange) int { return byName(a.Name, b.Name) })
+	slices.SortFunc(d.Queues, func(a, b mq.Queue) int { return byName(a.Name, b.Name) })
+	bySource := func(a, b registry.Key) int { return cmp.Or(byName(nameOf(a), nameOf(b)), a.Compare(b)) }
+	for _, k := range slices.SortedFunc(maps.Keys(bindings), bySource) {
+		d.Bindings = append(d.Bindings, bindings[k].Binding)
+	}
+	return d, nil
+}
+
+func (t *Topology) definitions(vhost string) (d mq.Definitions, bindings map[registry.Key]*binding) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for name, v := range t.vhosts {
+		if inScope(vhost, name) {
+			d.VHosts = append(d.VHosts, v.VHost)
+			for _, p := range v.policies {
+				d.Policies = append(d.Policies, p.Policy)
+			}
+		}
+	}
+	bindings = map[registry.Key]*binding{}
+	for name, x := range t.exchanges {
+		if inScope(vhost, name.VHost) {
+			d.Exchanges = append(d.Exchanges, x.Exchange)
+			maps.Copy(bindings, t.bindings[name])
+		}
+	}
+	for name, q := range t.queues {
+		if inScope(vhost, name.VHost) && !q.local {
+			d.Queues = append(d.Queues, *q.Queue)
+		}
+	}
+	return d, bindings
+}
+
+// QueueStatuses implements mq.Topology. It leaves out direct reply-to queues.
+func (t *Topology) QueueStatuses(ctx context.Context, scope mq.Scope) ([]mq.QueueStatus, error) {
+	if err := t.checkScope(ctx, scope); err != nil {
+		return nil, err
+	}
+	wanted := func(q queue) bool {
+		return inScope(scope.VHost, q.Name.VHost) && inScope(scope.Queue, q.Name.Name) && !isReplyTo(q.Name.Name)
+	}
+	queues := t.selectQueues(wanted)
+	if scope.Queue == "" || strings.HasPrefix(scope.Queue, mq.GeneratedPrefix) {
+		for _, e := range askOthers(ctx, t, methodQueues, mq.Name{VHost: scope.VHost}) {
+			if q := t.fromPeer(e); wanted(q) {
+				queues = append(queues, q.Queue)
+			}
+		}
+	}
+	slices.SortFunc(queues, func(a, b *mq.Queue) int { return byName(a.Name, b.Name) })
+	queues = slices.CompactFunc(queues, func(a, b *mq.Queue) bool { return a.Name == b.Name })
+	return t.cfg.Homes.Statuses(ctx, queues, mq.Owner{}, false), nil
+}
+
+func (t *Topology) selectQueues(wanted func(queue) bool) (out []*mq.Queue) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for _, q := range t.queues {
+		if wanted(q) {
+			out = append(out, q.Queue)
+		}
+	}
+	return out
+}

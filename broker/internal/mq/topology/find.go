@@ -1,0 +1,184 @@
+package topology
+
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+// Queue implements mq.Directory.
+func (t *Topology) Queue(ctx context.Context, name mq.Name) (*mq.Queue, error) {
+	q, err := t.find(ctx, name)
+	if err == nil && q.Queue == nil {
+		err = notFound("queue", name)
+	}
+	return q.Queue, err
+}
+
+// QueueOfTopic implements mq.Directory.
+func (t *Topology) QueueOfTopic(ctx context.Context, topic string) (*mq.Queue, error) {
+	if t.registry.Exists() {
+		if err := t.registry.Current(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if q := get(t, t.byTopic, topic); q != nil {
+		if deleted, err := t.topicDeleted(ctx, q); err != nil {
+			return nil, err
+		} else if !deleted {
+			return q, nil
+		}
+	}
+	return nil, mq.Refuse(mq.NotFound, "topic %q stores no AMQP queue", topic)
+}
+
+// find is lookup, and adopts a queue that was created through another protocol.
+func (t *Topology) find(ctx context.Context, name mq.Name) (queue, error) {
+	q, err := t.lookup(ctx, name)
+	if err != nil || q.Queue != nil || !adoptable(name) {
+		return q, err
+	}
+	if err := t.syncMetadata(ctx, name.Name); err != nil {
+		return queue{}, err
+	}
+	stored := t.route.Metadata.State().Topics[name.Name]
+	if !t.isQueue(stored) {
+		return queue{}, nil
+	}
+	if err := t.checkTopic(name, stored); err != nil {
+		return queue{}, err
+	}
+	err = t.submit(ctx, registry.Create, queueEntry(mq.QueueDefinition{Name: name}, stored.ID, mq.Owner{}, adopted))
+	if err != nil && err != errConflict {
+		return queue{}, err
+	}
+	return t.lookup(ctx, name)
+}
+
+func adoptable(n mq.Name) bool {
+	return n.VHost == mq.DefaultVHost && n.Name != "" && !reserved(n.Name) && n.Topic() == n.Name
+}
+
+// lookup returns a queue, or the zero value if there is certainly none. It does not ask a volatile queue's home.
+func (t *Topology) lookup(ctx context.Context, name mq.Name) (queue, error) {
+	for {
+		if err := t.registry.Current(ctx); err != nil {
+			return queue{}, err
+		}
+		q := get(t, t.queues, name)
+		if q.Queue == nil {
+			if q = parseName(name); q.Queue == nil || q.Home == t.route.ID || !t.registry.Holds(q.holder) {
+				return queue{}, nil
+			}
+		}
+		deleted, err := t.topicDeleted(ctx, q.Queue)
+		if err == nil && !deleted {
+			return q, nil
+		}
+		if err == nil {
+			err = t.unregister(ctx, q.Queue)
+		}
+		if err != nil {
+			return queue{}, err
+		}
+	}
+}
+
+// findFor finds a queue that a connection may change, and verifies it.
+func (t *Topology) findFor(ctx context.Context, name mq.Name, asker mq.Owner) (queue, error) {
+	q, err := t.find(ctx, name)
+	if err == nil {
+		q, err = t.verify(ctx, q)
+	}
+	switch {
+	case err != nil:
+		return q, err
+	case q.Queue == nil:
+		return q, notFound("queue", name)
+	case q.Exclusive && q.Owner != asker:
+		return q, locked(name)
+	}
+	return q, nil
+}
+
+func locked(name mq.Name) error {
+	return mq.Refuse(mq.Locked, "cannot obtain exclusive access to locked %s: another connection declared it, or the "+
+		"exclusive flag differs", subject{"queue", name})
+}
+
+// verify asks the home of a volatile queue whether the queue still exists. The error is retriable while the home is
+// silent or about to delete the queue, so a client that reconnects waits until the name is free.
+func (t *Topology) verify(ctx context.Context, q queue) (queue, error) {
+	if q.Queue == nil || q.Durable {
+		return q, nil
+	}
+	if q.Home == t.route.ID {
+		err := t.checkStays(q.Name)
+		if err == nil && get(t, t.queues, q.Name).Queue != q.Queue {
+			err = errConflict
+		}
+		return q, err
+	}
+	found, err := ask(ctx, t, methodQueues, q.Home, q.Name)
+	switch {
+	case err != nil:
+		return queue{}, err
+	case !q.local && (len(found) == 0 || found[0].ID != q.ID):
+		return queue{}, errConflict
+	case len(found) == 0:
+		return queue{}, nil
+	case q.local:
+		return t.fromPeer(found[0]), nil
+	}
+	return q, nil
+}
+
+func (t *Topology) checkStays(name mq.Name) error {
+	if t.route.Stopping() || get(t, t.orphans, name) != nil {
+		return api.Errorf(api.CodeLeaderNotAvailable, "%s is being deleted", subject{"queue", name})
+	}
+	return nil
+}
+
+// topicDeleted reports whether a durable queue has lost its topic. A topic is created before its entry, so current
+// metadata can tell.
+func (t *Topology) topicDeleted(ctx context.Context, q *mq.Queue) (bool, error) {
+	if !t.topicMissing(q) {
+		return false, nil
+	}
+	err := t.syncMetadata(ctx, q.Topic)
+	return err == nil && t.topicMissing(q), err
+}
+
+func (t *Topology) topicMissing(q *mq.Queue) bool {
+	if q.Topic == "" {
+		return false
+	}
+	stored := t.route.Metadata.State().Topics[q.Topic]
+	return stored == nil || stored.ID != q.ID
+}
+
+func (t *Topology) syncMetadata(ctx context.Context, topic string) error {
+	if !t.route.Sync(ctx) {
+		return t.route.CannotTell(api.TopicPartition{Topic: topic})
+	}
+	return nil
+}
+
+func (t *Topology) isQueue(stored *metadata.Topic) bool {
+	return stored != nil && !stored.Internal && t.route.Metadata.State().TopicConfig(stored, t.route.ID).Queue.Enabled
+}
+
+// checkTopic refuses an existing topic that cannot store a queue.
+func (t *Topology) checkTopic(name mq.Name, stored *metadata.Topic) error {
+	switch s := (subject{"queue", name}); {
+	case !t.isQueue(stored):
+		return mq.Refuse(mq.PreconditionFailed, "%s needs the topic '%s', which exists and is not a queue", s, stored.Name)
+	case len(stored.Partitions) != 1:
+		return mq.Refuse(mq.PreconditionFailed, "%s has %d partitions, and AMQP needs one", s, len(stored.Partitions))
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package topology
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// The exchange types.
+const (
+	direct         = "direct"
+	fanout         = "fanout"
+	topic          = "topic"
+	headers        = "headers"
+	consistentHash = "x-consistent-hash"
+	delayed        = "x-delayed-message"
+)
+
+// matcher indexes the bindings of one exchange.
+type matcher interface {
+	add(*binding)
+	remove(*binding)
+	// match calls w.follow for the bindings that match w's message, possibly more than once.
+	match(w *walk)
+}
+
+// routingType is the type that decides which bindings match.
+func routingType(x mq.Exchange) string {
+	if x.Type == delayed {
+		kind, _ := x.Arguments["x-delayed-type"].(string)
+		return kind
+	}
+	return x.Type
+}
+
+func newMatcher(x mq.Exchange) matcher {
+	switch routingType(x) {
+	case fanout:
+		return &bindingList{}
+	case topic:
+		return &trie{}
+	case headers:
+		return &headersMatcher{}
+	case consistentHash:
+		return &hashMatcher{arguments: x.Arguments}
+	}
+	return directMatcher{}
+}
+
+type binding struct {
+	mq.Binding
+	index int // in its bindingList
+}
+
+// bindingList is a set of bindings, and the matcher of a fanout exchange.
+type bindingList []*binding
+
+func (l *bindingList) add(b *binding) { b.index, *l = len(*l), append(*l, b) }
+
+func (l *bindingList) remove(b *binding) {
+	list, last := *l, len(*l)-1
+	list[last].index, list[b.index] = b.index, list[last]
+	list[last], *l = nil, list[:last]
+}
+
+func (l *bindingList) match(w *walk) {
+	for _, b := range *l {
+		w.follow(b)
+	}
+}
+
+type directMatcher map[string]*bindingList
+
+func (m directMatcher) add(b *binding) {
+	if m[b.Key] == nil {
+		m[b.Key] = &bindingList{}
+	}
+	m[b.Key].add(b)
+}
+
+func (m directMatcher) remove(b *binding) {
+	if m[b.Key].remove(b); len(*m[b.Key]) == 0 {
+		delete(m, b.Key)
+	}
+}
+
+func (m directMatcher) match(w *walk) {
+	for _, key := range w.keys {
+		if list := m[key]; list != nil {
+			list.match(w)
+		}
+	}
+}
+
+type headersMatcher struct{ bindingList }
+
+func (m *headersMatcher) match(w *walk) {
+	for _, b := range m.bindingList {
+		if headersMatch(b.Arguments, w.message.Headers) {
+			w.follow(b)
+		}
+	}
+}
+
+// headersMatch compares a binding's arguments with a message's headers. A nil argument matches any value.
+func headersMatch(arguments, have mq.Table) bool {
+	mode, _ := arguments["x-match"].(string)
+	mode, withX := strings.CutSuffix(mode, "-with-x")
+	anyOf := mode == "any"
+	for key, want := range arguments {
+		if key == "x-match" || !withX && strings.HasPrefix(key, "x-") {
+			continue
+		}
+		value, present := have[key]
+		if matched := present && (want == nil || equal(want, value)); matched == anyOf {
+			return anyOf
+		}
+	}
+	return !anyOf
+}
+
+// equal compares table values. Clients differ in the types that they choose for numbers and text.
+func equal(a, b any) bool {
+	if x, ok := mq.Integer(a); ok {
+		y, ok := mq.Integer(b)
+		return ok && x == y
+	}
+	switch a := a.(type) {
+	case []any:
+		b, ok := b.([]any)
+		return ok && slices.EqualFunc(a, b, equal)
+	case mq.Table:
+		b, ok := b.(mq.Table)
+		return ok && maps.EqualFunc(a, b, equal)
+	}
+	return widen(a) == widen(b)
+}
+
+func widen(v any) any {
+	switch v := v.(type) {
+	case []byte:
+		return string(v)
+	case float32:
+		return float64(v)
+	}
+	return v
+}

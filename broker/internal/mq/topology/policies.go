@@ -1,0 +1,184 @@
+package topology
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+)
+
+// quorumDeliveryLimit is RabbitMQ's default for quorum queues. Here it applies only with a dead-letter exchange, so
+// that no default drops a message.
+const quorumDeliveryLimit = 20
+
+type policy struct {
+	mq.Policy
+	pattern pattern
+}
+
+// policyRules has the keys of a policy. Those without a rule tune RabbitMQ's storage and placement, and are ignored.
+var policyRules = func() map[string]rule {
+	rules := map[string]rule{"alternate-exchange": shortText}
+	for _, key := range strings.Fields(`message-ttl expires consumer-timeout max-length max-length-bytes delivery-limit
+		overflow dead-letter-exchange dead-letter-routing-key dead-letter-strategy queue-mode`) {
+		rules[key] = queueRules["x-"+key]
+	}
+	for _, key := range strings.Fields(`queue-version queue-leader-locator queue-master-locator target-group-size
+		max-in-memory-length max-in-memory-bytes ha-mode ha-params ha-sync-mode ha-sync-batch-size
+		ha-promote-on-shutdown ha-promote-on-failure`) {
+		rules[key] = nil
+	}
+	return rules
+}()
+
+// CheckPolicy returns the refusal that storing a policy gets in any state.
+func CheckPolicy(p mq.Policy) error {
+	s := subject{"policy", p.Name}
+	if p.Name.Name == "" {
+		return mq.Refuse(mq.PreconditionFailed, "the policy has no name")
+	}
+	if _, err := compilePattern(p.Pattern); err != nil {
+		return invalidArgument(s, "pattern", err.Error())
+	}
+	targets := oneOf("all", "queues", "exchanges", "classic_queues", "quorum_queues", "streams")
+	if problem := targets(cmp.Or(p.ApplyTo, "all")); problem != "" {
+		return invalidArgument(s, "apply-to", problem)
+	}
+	for _, key := range slices.Sorted(maps.Keys(p.Definition)) {
+		if _, known := policyRules[key]; !known {
+			return invalidArgument(s, key, "this policy setting is not supported")
+		}
+	}
+	return checkObject(s, p.Definition, policyRules)
+}
+
+// AlterPolicy implements mq.Topology. Deleting a missing policy succeeds.
+func (t *Topology) AlterPolicy(ctx context.Context, req mq.AlterPolicy) (none struct{}, _ error) {
+	verb, e := registry.Delete, registry.Entry{Key: keyOf(registry.Policy, req.Name)}
+	if !req.Delete {
+		if err := CheckPolicy(req.Policy); err != nil {
+			return none, err
+		}
+		req.ApplyTo = cmp.Or(req.ApplyTo, "all")
+		verb, e = registry.Put, policyEntry(req.Policy)
+	}
+	return none, t.attempt(ctx, func(ctx context.Context) error {
+		v := get(t, t.vhosts, req.Name.VHost)
+		if v == nil {
+			return noVHost(req.Name.VHost)
+		}
+		i := slices.IndexFunc(v.policies, func(p *policy) bool { return p.Name == req.Name })
+		if i < 0 && req.Delete || i >= 0 && policyEntry(v.policies[i].Policy) == e {
+			return t.registry.Barrier(ctx)
+		}
+		return t.submit(ctx, verb, e)
+	})
+}
+
+func (t *Topology) putPolicy(p mq.Policy) error {
+	t.dropPolicy(p.Name)
+	compiled, err := compilePattern(p.Pattern)
+	if v := t.vhosts[p.Name.VHost]; v != nil && err == nil { // dropPolicy has made v, so it is not shared yet
+		v.policies = append(v.policies, &policy{p, compiled})
+		slices.SortFunc(v.policies, func(a, b *policy) int {
+			return cmp.Or(cmp.Compare(b.Priority, a.Priority), byName(a.Name, b.Name))
+		})
+	}
+	return err
+}
+
+func (t *Topology) dropPolicy(name mq.Name) {
+	if v := t.vhosts[name.VHost]; v != nil {
+		others := slices.DeleteFunc(slices.Clone(v.policies), func(p *policy) bool { return p.Name == name })
+		t.vhosts[name.VHost] = &vhost{v.VHost, others}
+	}
+}
+
+// applyPolicies updates all exchanges and queues.
+func (t *Topology) applyPolicies() {
+	for _, x := range t.exchanges {
+		x.alternate = t.alternateOf(x.Exchange)
+	}
+	for _, q := range t.queues {
+		if name, settings := t.settingsOf(q.QueueDefinition); name != q.Policy || !reflect.DeepEqual(settings, q.Settings) {
+			q.Queue = new(*q.Queue)
+			t.putQueue(q)
+		}
+	}
+}
+
+// policyOf returns the matching policy with the highest priority, or the zero value.
+func (t *Topology) policyOf(name mq.Name, targets ...string) mq.Policy {
+	if v := t.vhosts[name.VHost]; v != nil {
+		for _, p := range v.policies {
+			if slices.Contains(targets, p.ApplyTo) && p.pattern.matches(name.Name) {
+				return p.Policy
+			}
+		}
+	}
+	return mq.Policy{}
+}
+
+func (t *Topology) alternateOf(x mq.Exchange) *string {
+	const key = "alternate-exchange"
+	return firstText(x.Arguments[key], t.policyOf(x.Name, "all", "exchanges").Definition[key])
+}
+
+func (t *Topology) settingsOf(d mq.QueueDefinition) (policyName string, _ mq.QueueSettings) {
+	if isReplyTo(d.Name.Name) {
+		return "", combine(d, nil)
+	}
+	p := t.policyOf(d.Name, "all", "queues", typeOf(d)+"_queues")
+	return p.Name.Name, combine(d, p.Definition)
+}
+
+var noSettings = combine(mq.QueueDefinition{}, nil)
+
+// combine merges arguments with a policy. The lower of two limits applies. Otherwise the argument wins.
+func combine(d mq.QueueDefinition, policy mq.Table) mq.QueueSettings {
+	text := func(key string) *string { return firstText(d.Arguments["x-"+key], policy[key]) }
+	limit := func(key string) int64 { return lowest(d.Arguments["x-"+key], policy[key]) }
+	duration := func(key string) time.Duration { return max(time.Duration(limit(key))*time.Millisecond, mq.Unlimited) }
+	s := mq.QueueSettings{
+		MessageTTL: duration("message-ttl"), Expires: duration("expires"), ConsumerTimeout: duration("consumer-timeout"),
+		MaxLength: limit("max-length"), MaxBytes: limit("max-length-bytes"), DeliveryLimit: limit("delivery-limit"),
+		MaxPriority: uint8(max(limit("max-priority"), 0)), SingleActive: d.Arguments["x-single-active-consumer"] == true,
+		DeadLetterExchange: text("dead-letter-exchange"), DeadLetterKey: text("dead-letter-routing-key"),
+	}
+	if overflow := text("overflow"); overflow != nil {
+		s.Overflow = mq.Overflow(max(slices.Index(overflows, *overflow), 0))
+	}
+	if d.Arguments["x-delivery-limit"] == nil {
+		if typeOf(d) != quorum {
+			s.DeliveryLimit = mq.Unlimited // RabbitMQ's classic queues ignore the policy's limit
+		} else if policy["delivery-limit"] == nil && s.DeadLetterExchange != nil {
+			s.DeliveryLimit = quorumDeliveryLimit
+		}
+	}
+	return s
+}
+
+func firstText(values ...any) *string {
+	for _, v := range values {
+		if s, ok := v.(string); ok {
+			return new(s)
+		}
+	}
+	return nil
+}
+
+func lowest(values ...any) int64 {
+	limit := int64(mq.Unlimited)
+	for _, v := range values {
+		if n, ok := mq.Integer(v); ok && n >= 0 && (limit < 0 || n < limit) {
+			limit = n
+		}
+	}
+	return limit
+}

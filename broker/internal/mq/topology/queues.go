@@ -1,0 +1,237 @@
+package topology
+
+import (
+	"cmp"
+	"context"
+	"maps"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+)
+
+// DeclareQueue implements mq.Topology.
+func (t *Topology) DeclareQueue(ctx context.Context, req mq.DeclareQueue) (status mq.QueueStatus, err error) {
+	try := t.declare
+	if req.Passive || isReplyTo(req.Name.Name) {
+		try = t.inspect
+	} else if err := CheckQueue(req.QueueDefinition); err != nil {
+		return status, err
+	} else if req.Durable = req.Durable && !req.Exclusive; req.Durable && req.Name.Name == "" {
+		req.Name.Name = generateName(mq.GeneratedPrefix, newID(), mq.Owner{})
+	}
+	err = t.attempt(ctx, func(ctx context.Context) (err error) {
+		status, err = try(ctx, req)
+		return err
+	})
+	return status, err
+}
+
+// inspect is a passive declaration.
+func (t *Topology) inspect(ctx context.Context, req mq.DeclareQueue) (mq.QueueStatus, error) {
+	q, err := t.findFor(ctx, req.Name, req.Owner)
+	if err != nil && (mq.RefusalOf(err) != mq.Locked || !isReplyTo(req.Name.Name)) {
+		return mq.QueueStatus{}, err
+	}
+	return t.use(ctx, q, req.Owner)
+}
+
+func (t *Topology) declare(ctx context.Context, req mq.DeclareQueue) (none mq.QueueStatus, _ error) {
+	q, err := t.lookup(ctx, req.Name)
+	if err == nil {
+		q, err = t.verify(ctx, q)
+	}
+	switch {
+	case err != nil:
+		return none, err
+	case q.Queue == nil || q.adopted && req.Durable:
+		return t.create(ctx, req)
+	case q.Exclusive != req.Exclusive || q.Exclusive && q.Owner != req.Owner:
+		return none, locked(req.Name)
+	}
+	if err := sameQueue(req.QueueDefinition, q.QueueDefinition); err != nil {
+		return none, err
+	}
+	return t.use(ctx, q, req.Owner)
+}
+
+// use returns the status of an existing queue, and restarts its idle time.
+func (t *Topology) use(ctx context.Context, q queue, asker mq.Owner) (mq.QueueStatus, error) {
+	if !q.local {
+		if err := t.registry.Barrier(ctx); err != nil {
+			return mq.QueueStatus{}, err
+		}
+	}
+	status := t.cfg.Homes.Statuses(ctx, []*mq.Queue{q.Queue}, asker, true)[0]
+	if status.Down {
+		return status, down(q.Name)
+	}
+	if now, err := t.lookup(ctx, q.Name); now.Queue == nil || now.ID != q.ID { // it was being deleted
+		return status, cmp.Or[error](err, errConflict)
+	}
+	return status, nil
+}
+
+func down(name mq.Name) error {
+	return api.Errorf(api.CodeLeaderNotAvailable, "%s is unavailable: try again shortly", subject{"queue", name})
+}
+
+func (t *Topology) create(ctx context.Context, req mq.DeclareQueue) (none mq.QueueStatus, _ error) {
+	v := get(t, t.vhosts, req.Name.VHost)
+	switch {
+	case v == nil:
+		return none, noVHost(req.Name.VHost)
+	case req.Exclusive && get(t, t.connections, req.Owner) == nil:
+		return none, mq.Refuse(mq.PreconditionFailed, "an exclusive queue needs an open connection")
+	case v.DefaultQueueType == quorum && unfitForQuorum(req.QueueDefinition) == "":
+		arguments := mq.Table{"x-queue-type": quorum}
+		maps.Copy(arguments, req.Arguments)
+		req.Arguments = arguments
+	}
+	if err := t.registry.Join(ctx); err != nil {
+		return none, err
+	}
+	if req.Durable {
+		return t.createDurable(ctx, req)
+	}
+	q, err := t.createVolatile(ctx, req)
+	if err != nil {
+		return none, err
+	}
+	return mq.QueueStatus{Queue: *q, Leader: q.Home}, nil
+}
+
+func (t *Topology) holderFor(req mq.DeclareQueue) mq.Owner {
+	if req.Exclusive {
+		return req.Owner
+	}
+	return mq.Owner{Broker: t.route.ID, Epoch: t.registry.Epoch()}
+}
+
+func (t *Topology) createVolatile(ctx context.Context, req mq.DeclareQueue) (*mq.Queue, error) {
+	if req.Name.Name == "" || req.Name.Name == mq.ReplyTo {
+		return t.createLocal(req)
+	}
+	if adoptable(req.Name) && t.isQueue(t.route.Metadata.State().Topics[req.Name.Name]) {
+		if q, err := t.find(ctx, req.Name); err != nil || q.Queue != nil {
+			return nil, cmp.Or[error](err, errConflict)
+		}
+	}
+	holder := t.holderFor(req)
+	if !t.Alive(holder) {
+		return nil, errConflict
+	}
+	return t.store(ctx, queueEntry(req.QueueDefinition, newID(), holder, declared))
+}
+
+// createDurable creates the topic, and then the entry. A crash in between leaves an empty topic, which the next
+// declaration takes over.
+func (t *Topology) createDurable(ctx context.Context, req mq.DeclareQueue) (none mq.QueueStatus, _ error) {
+	name, e := req.Name.Topic(), queueEntry(req.QueueDefinition, mq.QueueID{}, mq.Owner{}, declared)
+	if !t.registry.HasRoom(e) {
+		return none, errFull
+	}
+	_, err := t.cfg.Topics.CreateTopic(ctx, api.CreateTopicRequest{Name: name, Partitions: 1, AllowCollision: true,
+		Settings: maps.Clone(t.cfg.TopicSettings)})
+	existed := err != nil && api.CodeOf(err) == api.CodeTopicAlreadyExists
+	if err != nil && !existed {
+		return none, err
+	}
+	stored, err := t.route.FindTopic(ctx, name)
+	if err == nil {
+		err = t.checkTopic(req.Name, stored)
+	}
+	if err != nil {
+		return none, err
+	}
+	e.ID = stored.ID
+	q, err := t.store(ctx, e)
+	switch {
+	case err != nil:
+		return none, err
+	case existed:
+		return t.use(ctx, queue{Queue: q}, req.Owner)
+	}
+	return mq.QueueStatus{Queue: *q, Leader: t.route.Leader(stored.Partitions[0])}, nil
+}
+
+// store registers a queue and returns it, even if it has expired already.
+func (t *Topology) store(ctx context.Context, e registry.Entry) (*mq.Queue, error) {
+	if err := t.submit(ctx, registry.Create, e); err != nil {
+		return nil, err
+	}
+	return t.withSettings(e).Queue, nil
+}
+
+func (t *Topology) withSettings(e registry.Entry) queue {
+	q := readQueue(e, contents(e))
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	q.Policy, q.Settings = t.settingsOf(q.QueueDefinition)
+	return q
+}
+
+// MarkConsumed implements mq.Directory.
+func (t *Topology) MarkConsumed(ctx context.Context, q *mq.Queue) error {
+	return t.attempt(ctx, func(ctx context.Context) error {
+		now := get(t, t.byTopic, q.Topic)
+		if now == nil || now.ID != q.ID || now.Consumed {
+			return nil
+		}
+		return t.submit(ctx, registry.Create, queueEntry(now.QueueDefinition, q.ID, mq.Owner{}, consumed))
+	})
+}
+
+// DeleteQueue implements mq.Topology.
+func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready int64, err error) {
+	err = t.attempt(ctx, func(ctx context.Context) error {
+		q, err := t.findFor(ctx, req.Name, req.Owner)
+		if mq.RefusalOf(err) == mq.NotFound {
+			return t.registry.Barrier(ctx)
+		} else if err != nil {
+			return err
+		}
+		status := t.cfg.Homes.Statuses(ctx, []*mq.Queue{q.Queue}, req.Owner, false)[0]
+		switch s := (subject{"queue", req.Name}); {
+		case status.Down && (req.IfUnused || req.IfEmpty):
+			return down(req.Name)
+		case req.IfEmpty && status.Ready > 0:
+			return mq.Refuse(mq.PreconditionFailed, "%s not empty", s)
+		case req.IfUnused && len(status.Consumers) > 0:
+			return mq.Refuse(mq.PreconditionFailed, "%s in use", s)
+		case q.local && q.Home != t.route.ID:
+			if err := t.askToRegister(ctx, q); err != nil {
+				return err
+			}
+		}
+		ready = status.Ready
+		return t.Remove(ctx, q.Queue)
+	})
+	return ready, err
+}
+
+// Remove implements mq.Directory. It deletes the topic, and then the entry. After a crash in between, the sweeper
+// deletes the entry.
+func (t *Topology) Remove(ctx context.Context, q *mq.Queue) error {
+	if t.dropLocal(q.Name, false) {
+		return nil
+	}
+	if q.Topic != "" {
+		if err := t.cfg.Topics.DeleteTopic(ctx, api.DeleteTopicRequest{Name: q.Topic, ID: q.ID}); err != nil {
+			if deleted, _ := t.topicDeleted(ctx, q); !deleted {
+				return err
+			}
+		}
+	} else if q.Home == t.route.ID && get(t, t.queues, q.Name).Queue == nil {
+		return nil
+	}
+	return t.unregister(ctx, q)
+}
+
+func (t *Topology) unregister(ctx context.Context, q *mq.Queue) error {
+	err := t.submit(ctx, registry.Delete, registry.Entry{Key: keyOf(registry.Queue, q.Name), ID: q.ID})
+	if err == nil {
+		t.dropLocal(q.Name, true)
+	}
+	return err
+}

@@ -1,0 +1,149 @@
+// Package topology implements mq.Topology and mq.Directory on a broker's copy of the registry.
+//
+// A change checks its request against the current copy and submits one command. If the registry has changed in between,
+// the command is a conflict and the change starts again.
+package topology
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+// Config is what a Topology needs. All fields are required.
+type Config struct {
+	// CreateRegistry creates mq.RegistryTopic.
+	CreateRegistry func(context.Context) error
+	Topics         api.Topics
+	// TopicSettings are the settings of a new durable queue's topic.
+	TopicSettings map[string]string
+	// Homes hears of changed queues while the copy is locked. It is not called before Start.
+	Homes mq.Homes
+}
+
+// Topology is one broker's view of virtual hosts, exchanges, queues, bindings and connections.
+type Topology struct {
+	route    *route.Router
+	cfg      Config
+	registry *registry.Follower
+	ctx      context.Context
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
+	sweeps   chan struct{} // wakes the sweeper
+
+	mu          sync.RWMutex
+	vhosts      map[string]*vhost
+	exchanges   map[mq.Name]*exchange
+	bindings    map[mq.Name]map[registry.Key]*binding // by source
+	queues      map[mq.Name]queue
+	byTopic     map[string]*mq.Queue
+	localBytes  int // of the queues that are not in the registry
+	connections map[mq.Owner]*connection
+	serial      uint64
+	orphans     map[mq.Name]*mq.Queue // exclusive queues of this broker whose connection has closed
+}
+
+var (
+	_ mq.Topology  = (*Topology)(nil)
+	_ mq.Directory = (*Topology)(nil)
+)
+
+// New returns a Topology, which must be closed.
+func New(r *route.Router, cfg Config) *Topology {
+	t := &Topology{
+		route: r, cfg: cfg, sweeps: make(chan struct{}, 1), vhosts: map[string]*vhost{},
+		exchanges: map[mq.Name]*exchange{}, bindings: map[mq.Name]map[registry.Key]*binding{},
+		queues: map[mq.Name]queue{}, byTopic: map[string]*mq.Queue{}, connections: map[mq.Owner]*connection{},
+		orphans: map[mq.Name]*mq.Queue{},
+	}
+	t.ctx, t.cancel = context.WithCancel(r.Context)
+	t.registry = registry.NewFollower(r, registry.Config{Create: cfg.CreateRegistry, Apply: t.apply, Lost: t.leaseLost})
+	t.putVHost(mq.VHost{Name: mq.DefaultVHost})
+	return t
+}
+
+// Start begins to answer peer calls and to follow the registry.
+func (t *Topology) Start() {
+	t.handleCalls()
+	t.registry.Start()
+	t.wg.Go(t.sweep)
+}
+
+// Close ends this broker's lease.
+func (t *Topology) Close() {
+	t.cancel()
+	t.registry.Close()
+	t.wg.Wait()
+}
+
+// Alive implements mq.Directory.
+func (t *Topology) Alive(o mq.Owner) bool { return t.registry.Alive(o) }
+
+// Leased implements mq.Directory.
+func (t *Topology) Leased(id api.BrokerID) bool { return t.registry.Leased(id) }
+
+var errConflict = api.Errorf(api.CodeCoordinatorNotAvailable, "the request conflicts with concurrent changes")
+
+// attempt calls try with a current copy, and again after a retriable error.
+func (t *Topology) attempt(ctx context.Context, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, registry.RequestTimeout)
+	defer cancel()
+	for pauses := wake.NewBackoff(time.Millisecond, 100*time.Millisecond); ; {
+		err := t.registry.Current(ctx)
+		if err == nil {
+			err = try(ctx)
+		}
+		e, ok := errors.AsType[*api.Error](err)
+		if !ok || !e.Code.Retriable() || t.route.Stopping() || !wake.Pause(ctx, pauses.NextBackOff()) {
+			return err
+		}
+	}
+}
+
+func (t *Topology) submit(ctx context.Context, verb registry.Verb, e registry.Entry) error {
+	outcome, err := t.registry.Submit(ctx, verb, e)
+	switch {
+	case err != nil:
+		return err
+	case outcome == registry.Conflict:
+		return errConflict
+	case outcome == registry.InUse:
+		return mq.Refuse(mq.PreconditionFailed, "%s in use", subject{"exchange", nameOf(e.Key)})
+	case outcome == registry.Full:
+		return errFull
+	}
+	return nil
+}
+
+var errFull = mq.Refuse(mq.PreconditionFailed,
+	"the cluster has reached a limit: %d exchanges, queues and bindings, %d MiB of definitions, %d vhosts or %d policies",
+	registry.MaxEntries, registry.MaxBytes>>20, registry.MaxVHosts, registry.MaxPolicies)
+
+// subject names an object in an error.
+type subject struct {
+	kind string
+	name mq.Name
+}
+
+func (s subject) String() string {
+	return fmt.Sprintf("%s '%s' in vhost '%s'", s.kind, s.name.Name, s.name.VHost)
+}
+
+func notFound(kind string, n mq.Name) error { return mq.Refuse(mq.NotFound, "no %s", subject{kind, n}) }
+
+func noVHost(name string) error { return mq.Refuse(mq.NotFound, "vhost %s not found", name) }
+
+// get reads one of t's maps.
+func get[K comparable, V any](t *Topology, m map[K]V, key K) V {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return m[key]
+}

@@ -1,0 +1,44 @@
+package topology
+
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
+)
+
+// AlterVHost implements mq.Topology. Deleting a missing virtual host succeeds.
+func (t *Topology) AlterVHost(ctx context.Context, req mq.AlterVHost) (none struct{}, _ error) {
+	if err := CheckVHost(req.VHost); err != nil {
+		return none, err
+	}
+	if req.Delete && req.Name == mq.DefaultVHost {
+		return none, mq.Refuse(mq.AccessRefused, "the default vhost cannot be deleted")
+	}
+	e := vhostEntry(req.VHost)
+	return none, t.attempt(ctx, func(ctx context.Context) error {
+		switch v := get(t, t.vhosts, req.Name); {
+		case v == nil && req.Delete, v != nil && !req.Delete && vhostEntry(v.VHost) == e:
+			return t.registry.Barrier(ctx)
+		case !req.Delete:
+			return t.submit(ctx, registry.Put, e)
+		}
+		// The topics go first, so that a crash leaves a virtual host that can be deleted again.
+		durable := t.selectQueues(func(q queue) bool { return q.Durable && q.Name.VHost == req.Name })
+		if err := t.removeAll(ctx, durable); err != nil {
+			return err
+		}
+		return t.submit(ctx, registry.Delete, e)
+	})
+}
+
+func (t *Topology) removeAll(ctx context.Context, queues []*mq.Queue) error {
+	const concurrency = 16
+	var g panics.Group
+	g.SetLimit(concurrency)
+	for _, q := range queues {
+		g.Go(func() error { return t.Remove(ctx, q) })
+	}
+	return g.Wait()
+}
