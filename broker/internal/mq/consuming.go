@@ -42,6 +42,10 @@ type Receiver interface {
 	Cancelled(reason string)
 }
 
+// TimedOut begins the reason of Cancelled if the consumer has held a message for longer than its queue allows. Its
+// messages are requeued.
+const TimedOut = "delivery acknowledgement"
+
 // Settler settles messages of one queue.
 type Settler interface {
 	// Settle does not block. Later requests of the same connection to this queue see the outcome.
@@ -56,6 +60,8 @@ type Consumer interface {
 	// Written reports that deliveries with this total Size have left the front end's memory. The bytes that are
 	// delivered and not yet written are limited.
 	Written(bytes int)
+	// SetPrefetch changes ConsumerInfo.Prefetch. It does not block.
+	SetPrefetch(n int)
 	// Cancel returns when no more deliveries follow, and an auto-delete queue that it leaves unused is deleted.
 	Cancel(context.Context) error
 }

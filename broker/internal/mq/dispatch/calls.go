@@ -1,0 +1,67 @@
+package dispatch
+
+import (
+	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+var (
+	methodStatus = calls.Method[statusRequest, []statusReply]{
+		Number: 0x0421, Request: statusRequestFields, Response: calls.ListOf(statusReplyFields),
+	}
+	methodPurge = calls.Method[purgeRequest, int64]{Number: 0x0422, Request: purgeFields, Response: calls.Int[int64]}
+)
+
+type statusRequest struct {
+	queues []mq.QueueID
+	use    bool
+}
+
+type statusReply struct {
+	found         bool
+	ready, locked int64
+	consumers     []mq.ConsumerInfo
+	purgeTicket   uint64
+}
+
+type purgeRequest struct {
+	queue  mq.QueueID
+	ticket uint64
+}
+
+func queueIDFields(f *calls.Fields, id *mq.QueueID) {
+	b := id[:]
+	calls.Bytes(f, &b)
+	copy(id[:], b)
+}
+
+func statusRequestFields(f *calls.Fields, r *statusRequest) {
+	calls.List(f, &r.queues, queueIDFields)
+	calls.Bool(f, &r.use)
+}
+
+func statusReplyFields(f *calls.Fields, r *statusReply) {
+	calls.Bool(f, &r.found)
+	calls.Int(f, &r.ready)
+	calls.Int(f, &r.locked)
+	calls.List(f, &r.consumers, consumerFields)
+	calls.Uint(f, &r.purgeTicket)
+}
+
+func consumerFields(f *calls.Fields, c *mq.ConsumerInfo) {
+	calls.Int(f, &c.Owner.Broker)
+	calls.Uint(f, &c.Owner.Epoch)
+	calls.Uint(f, &c.Owner.Serial)
+	calls.Uint(f, &c.Channel)
+	calls.String(f, &c.Tag)
+	calls.Int(f, &c.Priority)
+	calls.Int(f, &c.Prefetch)
+	calls.Bool(f, &c.NoAck)
+	calls.Bool(f, &c.Exclusive)
+	calls.Bool(f, &c.Active)
+}
+
+func purgeFields(f *calls.Fields, r *purgeRequest) {
+	queueIDFields(f, &r.queue)
+	calls.Uint(f, &r.ticket)
+}

@@ -1,0 +1,217 @@
+package dispatch
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// consumer is a consumer, or one get, at the broker of its connection. The proxy's mutex guards it.
+type consumer struct {
+	p        *proxy
+	id       uint64
+	info     mq.ConsumerInfo
+	receiver mq.Receiver // nil for a get
+	phase    phase
+	rank     uint64
+	muted    bool // the receiver gets no more calls
+
+	answered chan struct{} // closed when refusal and got are set
+	refusal  *mq.Error
+	got      mq.Got
+	done     chan struct{} // closed in phase ended
+
+	held    map[mq.Token]time.Time // with the time of delivery
+	oldest  time.Time              // no held message is older
+	settled uint64                 // the number of its last settlement
+	revoked bool                   // it has lost locks since the last Flush
+
+	window     int    // 0 while it is paused for lack of memory
+	unwritten  int    // bytes that the receiver holds
+	unreported int    // bytes that are written, which the home does not know yet
+	returned   uint64 // the number of the last settlement that returned messages for lack of memory
+}
+
+func (c *consumer) registration() registration {
+	c.unreported = 0
+	return registration{
+		id: c.id, phase: c.phase, info: c.info, rank: c.rank, unwritten: c.unwritten, window: c.window,
+		tokens: slices.Collect(maps.Keys(c.held)),
+	}
+}
+
+func (c *consumer) receive(f *frame) {
+	switch f.kind {
+	case kindRegistered:
+		if c.rank, c.info.Active = f.number, f.active; c.phase == joining {
+			c.phase = consuming
+			c.answer(nil)
+		}
+	case kindDeliver:
+		c.deliver(f)
+	case kindRevoked:
+		c.revoked = true
+	case kindEnded:
+		c.end(f.refusal)
+	}
+}
+
+func (c *consumer) answer(refusal *mq.Error) {
+	if !isClosed(c.answered) {
+		c.refusal = refusal
+		close(c.answered)
+	}
+}
+
+func (c *consumer) deliver(f *frame) {
+	deliveries := f.deliveries
+	if c.muted {
+		c.sendSettlement(mq.Return, tokensOf(deliveries))
+		return
+	}
+	if c.receiver != nil {
+		deliveries = c.charge(deliveries)
+	}
+	if len(deliveries) == 0 {
+		return
+	}
+	if c.held == nil {
+		c.held = map[mq.Token]time.Time{}
+	}
+	now := time.Now()
+	for i := range deliveries {
+		c.held[deliveries[i].Token] = now
+	}
+	if c.receiver == nil {
+		c.got = mq.Got{Delivery: deliveries[0], Ready: int64(f.number)}
+		c.end(nil)
+		return
+	}
+	c.p.calls = append(c.p.calls, func() { c.receiver.Deliver(c, deliveries) })
+}
+
+func (c *consumer) end(why *mq.Error) {
+	if c.phase == consuming && why != nil {
+		c.notifyCancelled(why.Text)
+	}
+	if c.answer(why); c.phase != ended {
+		c.phase = ended
+		close(c.done)
+	}
+	c.p.retire(c)
+}
+
+func (c *consumer) notifyCancelled(reason string) {
+	if c.receiver != nil && !c.muted {
+		c.p.calls = append(c.p.calls, func() { c.receiver.Cancelled(reason) })
+	}
+}
+
+// Settle implements mq.Settler. It ignores tokens that the consumer does not hold.
+func (c *consumer) Settle(verb mq.Verb, tokens ...mq.Token) {
+	c.p.mu.Lock()
+	defer c.p.mu.Unlock()
+	held := make([]mq.Token, 0, len(tokens))
+	for _, t := range tokens {
+		if _, ok := c.held[t]; ok {
+			delete(c.held, t)
+			held = append(held, t)
+		}
+	}
+	c.sendSettlement(verb, held)
+}
+
+func (c *consumer) sendSettlement(verb mq.Verb, tokens []mq.Token) {
+	if len(tokens) == 0 {
+		return
+	}
+	p := c.p
+	p.settled++
+	c.settled = p.settled
+	s := settlement{number: p.settled, consumer: c.id, verb: verb, tokens: tokens}
+	p.unstored = append(p.unstored, s)
+	p.send(frame{kind: kindSettle, settlements: []settlement{s}})
+}
+
+// Flush implements mq.Settler. It fails if the consumer has lost locks, because its settlements may have had no effect.
+func (c *consumer) Flush(ctx context.Context) error {
+	c.p.mu.Lock()
+	number := c.settled
+	c.p.mu.Unlock()
+	if err := c.p.flush(ctx, number); err != nil {
+		return err
+	}
+	c.p.mu.Lock()
+	defer c.p.mu.Unlock()
+	if !c.revoked {
+		return nil
+	}
+	c.revoked = len(c.held) > 0
+	return mq.Refuse(mq.PreconditionFailed, "messages of queue '%s' were requeued before they were acknowledged",
+		c.p.queue.Name.Name)
+}
+
+// SetPrefetch implements mq.Consumer.
+func (c *consumer) SetPrefetch(n int) {
+	c.p.mu.Lock()
+	defer c.p.mu.Unlock()
+	c.info.Prefetch = min(max(n, 0), prefetchMax)
+	c.p.send(frame{kind: kindPrefetch, consumer: c.id, number: uint64(c.info.Prefetch)})
+}
+
+// Cancel implements mq.Consumer. Even if it fails, no more deliveries follow, and the home learns of it later.
+func (c *consumer) Cancel(ctx context.Context) error {
+	ctx, cancel := c.p.d.route.Deadline(ctx)
+	defer cancel()
+	c.cancel()
+	err := c.p.d.await(ctx, c.done)
+	c.p.notifying(func() { c.muted = c.muted || err != nil }) // also waits for a delivery in progress
+	return err
+}
+
+func (c *consumer) cancel() {
+	c.p.mu.Lock()
+	defer c.p.mu.Unlock()
+	c.sendCancel()
+}
+
+func (c *consumer) sendCancel() {
+	if c.phase != ended && c.phase != cancelling {
+		c.phase = cancelling
+		c.p.send(frame{kind: kindCancel, consumer: c.id})
+	}
+}
+
+// release cancels the consumer and gives up its messages.
+func (c *consumer) release(verb mq.Verb) {
+	c.muted = true
+	c.sendCancel()
+	c.sendSettlement(verb, slices.Collect(maps.Keys(c.held)))
+	c.held = nil
+}
+
+// checkTimeout releases a consumer that has held a message for too long.
+func (c *consumer) checkTimeout(timeout time.Duration) {
+	if len(c.held) == 0 || c.info.NoAck || time.Since(c.oldest) < timeout {
+		return
+	}
+	c.oldest = slices.MinFunc(slices.Collect(maps.Values(c.held)), time.Time.Compare)
+	if time.Since(c.oldest) >= timeout {
+		c.notifyCancelled(fmt.Sprintf("%s on channel %d timed out. Timeout value used: %d ms",
+			mq.TimedOut, c.info.Channel, timeout.Milliseconds()))
+		c.revoked = true
+		c.release(mq.Requeue)
+	}
+}
+
+func tokensOf(deliveries []mq.Delivery) []mq.Token {
+	tokens := make([]mq.Token, len(deliveries))
+	for i := range deliveries {
+		tokens[i] = deliveries[i].Token
+	}
+	return tokens
+}

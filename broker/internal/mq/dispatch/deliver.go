@@ -1,0 +1,202 @@
+package dispatch
+
+import (
+	"container/heap"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// taker is the state of the goroutine that takes messages from a durable store.
+type taker struct {
+	taking  *take // nil while no goroutine runs
+	backlog bool  // the next Take will probably find many bytes
+	rewind  bool  // messages were requeued that must go before those of the Take in progress
+}
+
+// take is one call of Store.Take.
+type take struct {
+	limit, bytes int
+	getters      []*member // whom it is for; none if it is for the consumers
+	wait         bool
+	ctx          context.Context
+	cancel       context.CancelFunc
+	done         chan struct{}
+}
+
+// demand returns what the getters, or else the consumers, can take now. The limit is 0 if that is nothing.
+func (h *home) demand() (t take) {
+	if h.requeuing > 0 || h.unstored > unstoredMax || h.awaitsClaims() || h.removing {
+		return t
+	}
+	h.getters = slices.DeleteFunc(h.getters, func(m *member) bool { return m.phase != getting })
+	if n := min(len(h.getters), takeMax); n > 0 {
+		return take{limit: n, bytes: takeBytes, getters: slices.Clone(h.getters[:n])}
+	}
+	for _, m := range h.ready[:min(len(h.ready), 256)] {
+		t.limit, t.bytes = min(t.limit+m.credit(), takeMax), min(t.bytes+m.window-m.unwritten, takeBytes)
+	}
+	return t
+}
+
+// deliver serves the current demand.
+func (h *home) deliver() {
+	switch {
+	case h.volatile != nil:
+		h.deliverVolatile()
+	case h.taking == nil:
+		if t := h.nextTake(); t != nil {
+			h.d.spawn(func() { h.runTakes(t) })
+		}
+	case h.taking.wait && (len(h.ready) == 0 || len(h.getters) > 0):
+		h.taking.cancel()
+	}
+}
+
+func (h *home) deliverVolatile() {
+	for t := h.demand(); t.limit > 0; t = h.demand() {
+		taken, ready, err := h.fetch(h.ctx, &t)
+		if err != nil || len(taken) == 0 && t.getters == nil {
+			return
+		}
+		h.distribute(&t, taken, ready)
+	}
+}
+
+// enqueue passes each message straight to a consumer if it can, so that neither a TTL nor a length limit drops it.
+func (h *home) enqueue(arrivals []mq.Arrival) []error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	outcomes := make([]error, len(arrivals))
+	for i, a := range arrivals {
+		var d mq.Delivery
+		if d, outcomes[i] = h.volatile.Add(a, len(h.ready) > 0); d.Message != nil {
+			h.deal([]mq.Delivery{d})
+		}
+	}
+	return outcomes
+}
+
+func (h *home) nextTake() *take {
+	h.taking, h.rewind = nil, false
+	if demand := h.demand(); demand.limit > 0 {
+		t := demand
+		t.wait, t.done = t.getters == nil && !h.backlog, make(chan struct{})
+		t.ctx, t.cancel = context.WithCancel(h.ctx)
+		h.taking = &t
+	}
+	return h.taking
+}
+
+func (h *home) runTakes(next *take) {
+	for next != nil {
+		t := next
+		next = nil
+		var taken []mq.Delivery
+		var ready int64
+		err := h.d.contain(func() (err error) {
+			if !t.wait {
+				if err := h.d.reading.Acquire(t.ctx, int64(t.bytes)); err != nil {
+					return err
+				}
+				defer h.d.reading.Release(int64(t.bytes))
+			}
+			taken, ready, err = h.fetch(t.ctx, t)
+			return err
+		})
+		if err != nil && t.ctx.Err() == nil {
+			h.pauseAfter(err)
+		}
+		t.cancel()
+		h.do(func() {
+			if h.rewind && t.getters == nil {
+				h.giveBack(mq.Return, tokensOf(taken))
+			} else if err == nil {
+				h.distribute(t, taken, ready)
+			}
+			next = h.nextTake()
+		})
+		close(t.done)
+	}
+}
+
+// fetch takes messages, and for getters counts those that remain.
+func (h *home) fetch(ctx context.Context, t *take) (taken []mq.Delivery, ready int64, err error) {
+	taken, err = h.store.Take(ctx, t.limit, t.bytes, t.wait)
+	if len(taken) > 0 && t.getters != nil {
+		ready, _, _ = h.store.Counts(ctx) // the count is only a hint
+	}
+	return taken, ready, err
+}
+
+// pauseAfter waits before a call of the store is retried. It returns false if the home has closed.
+func (h *home) pauseAfter(err error) bool {
+	h.d.route.Logger.Debug("a queue's store failed", "error", err)
+	select {
+	case <-h.store.Done():
+		h.close(nil)
+	case <-h.ctx.Done():
+	case <-time.After(100 * time.Millisecond):
+	}
+	return h.ctx.Err() == nil
+}
+
+// distribute sends the result of a Take, and returns to the store what nobody can take any more.
+func (h *home) distribute(t *take, taken []mq.Delivery, ready int64) {
+	if t.getters == nil {
+		bytes := 0
+		for i := range taken {
+			bytes += taken[i].Size
+		}
+		h.backlog = bytes >= t.bytes/2
+		taken = h.deal(taken)
+	}
+	empty := len(taken) == 0
+	for _, m := range t.getters {
+		switch {
+		case m.phase != getting:
+		case empty:
+			m.send(frame{kind: kindEnded})
+			h.end(m)
+		case len(taken) > 0:
+			m.held[taken[0].Token] = struct{}{}
+			m.send(frame{kind: kindDeliver, deliveries: taken[:1:1], number: uint64(ready) + uint64(len(taken)-1)})
+			m.send(frame{kind: kindEnded}) // for a get that is being cancelled
+			h.end(m)
+			taken = taken[1:]
+		}
+	}
+	h.giveBack(mq.Return, tokensOf(taken))
+}
+
+// deal sends messages to the consumers in turn, and returns those for which there is no credit. A window may be
+// exceeded by up to one Take, which is cheaper than returning messages.
+func (h *home) deal(taken []mq.Delivery) []mq.Delivery {
+	served := make([]*member, 0, 8)
+	for ; len(taken) > 0 && len(h.ready) > 0; taken = taken[1:] {
+		m := h.ready[0]
+		if m.dealt == nil {
+			served = append(served, m)
+			m.dealt = make([]mq.Delivery, 0, min(m.credit(), 1+len(taken)/len(h.ready)))
+		}
+		m.dealt, m.held[taken[0].Token] = append(m.dealt, taken[0]), struct{}{}
+		m.unwritten += taken[0].Size
+		h.turns++
+		if m.turn = h.turns; m.credit() > 0 {
+			heap.Fix(&h.ready, 0)
+		} else {
+			heap.Pop(&h.ready)
+		}
+	}
+	for _, m := range served {
+		m.send(frame{kind: kindDeliver, deliveries: m.dealt})
+		m.dealt = nil
+		h.refresh(m)
+		if a := m.from; !a.blocked && a.link.congested(a.unblock) {
+			a.setBlocked(true)
+		}
+	}
+	return taken
+}

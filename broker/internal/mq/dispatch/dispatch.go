@@ -1,0 +1,171 @@
+// Package dispatch delivers the messages of queues to registered consumers. It implements mq.Consuming and mq.Homes.
+//
+// A queue's home is the broker that has its mq.Store. The home chooses the consumer for each message. Each broker whose
+// connections use the queue has a proxy, which knows their consumers, the tokens that they hold, and the settlements
+// that are not stored yet. Proxies and homes exchange frames over one ordered link between each pair of brokers.
+//
+// None of this state is replicated. After a leader change or a gap in a link, a proxy attaches again with all that it
+// knows, and ignores frames for its earlier attachments. The home requeues the locks that no proxy claims.
+//
+// Lock order: link.receiving, proxy.delivering, proxy.mu or home.mu, Dispatcher.mu, link.mu, Dispatcher.life.
+package dispatch
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/volatile"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/route"
+)
+
+// Config is what a Dispatcher needs. All but MemoryLimit is required.
+type Config struct {
+	Route       *route.Router
+	Directory   mq.Directory
+	DeadLetters mq.DeadLetters
+	// Open returns the store of a durable queue. It fails unless this broker leads the queue's partition.
+	Open func(context.Context, *mq.Queue) (mq.Store, error)
+	// MemoryLimit is the memory of the whole broker in bytes, or 0.
+	MemoryLimit int64
+}
+
+// Dispatcher holds the homes and proxies of one broker. It starts no goroutine until there is a queue.
+type Dispatcher struct {
+	cfg     Config
+	route   *route.Router
+	limits  limits
+	process uint64        // differs for each start of the broker
+	serial  atomic.Uint64 // numbers consumers, attachments and homes; it begins at random
+
+	budget    *volatile.Budget
+	reading   *semaphore.Weighted // bytes that homes are reading from backlogs
+	unwritten atomic.Int64        // bytes that receivers hold
+
+	ctx      context.Context
+	cancel   context.CancelFunc
+	life     sync.RWMutex // orders spawn and Close
+	wg       sync.WaitGroup
+	watching sync.Once
+
+	mu       sync.RWMutex
+	queues   map[mq.QueueID]*mq.Queue
+	durable  map[mq.QueueID]*mq.Queue
+	homes    map[mq.QueueID]*home
+	volatile map[mq.Name]*home
+	proxies  map[mq.QueueID]*proxy
+	owned    map[mq.Owner]map[uint64]*consumer
+	links    map[api.BrokerID]*link
+}
+
+var (
+	_ mq.Consuming = (*Dispatcher)(nil)
+	_ mq.Homes     = (*Dispatcher)(nil)
+)
+
+// New returns a Dispatcher, which is to be closed.
+func New(cfg Config) *Dispatcher {
+	d := &Dispatcher{
+		cfg: cfg, route: cfg.Route, limits: limitsFor(cfg.MemoryLimit), process: rand.Uint64() | 1,
+		queues: map[mq.QueueID]*mq.Queue{}, durable: map[mq.QueueID]*mq.Queue{}, homes: map[mq.QueueID]*home{},
+		volatile: map[mq.Name]*home{}, proxies: map[mq.QueueID]*proxy{}, owned: map[mq.Owner]map[uint64]*consumer{},
+		links: map[api.BrokerID]*link{},
+	}
+	d.serial.Store(rand.Uint64() >> 8)
+	d.budget, d.reading = volatile.NewBudget(d.limits.volatile), semaphore.NewWeighted(d.limits.reading)
+	d.ctx, d.cancel = context.WithCancel(cfg.Route.Context)
+	return d
+}
+
+// Serve answers other brokers from now on.
+func (d *Dispatcher) Serve() {
+	d.route.Peers.Handle(methodExchange, d.onExchange)
+	methodStatus.Handle(d.route.Peers, route.Coded(d.route, d.onStatus))
+	methodPurge.Handle(d.route.Peers, route.Coded(d.route, d.onPurge))
+}
+
+// Close drops the volatile queues, and waits for all goroutines.
+func (d *Dispatcher) Close() {
+	d.stop()
+	for _, h := range snapshot(d, d.homes) {
+		h.close(nil)
+	}
+	d.wg.Wait()
+}
+
+func (d *Dispatcher) stop() {
+	d.life.Lock()
+	defer d.life.Unlock()
+	d.cancel()
+}
+
+// spawn runs f on a new goroutine, unless the Dispatcher is closed.
+func (d *Dispatcher) spawn(f func()) {
+	d.life.RLock()
+	defer d.life.RUnlock()
+	if d.ctx.Err() == nil {
+		d.wg.Go(f)
+	}
+}
+
+// contain turns a panic of a store into an error.
+func (d *Dispatcher) contain(f func() error) error {
+	return d.route.Panics.Call(panics.Background, "queue consumers", f)
+}
+
+// await waits until done is closed.
+func (d *Dispatcher) await(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return d.route.Error(ctx.Err(), nil)
+	case <-d.ctx.Done():
+		return api.Errorf(api.CodeLeaderNotAvailable, "broker %d is stopping", d.route.ID)
+	}
+}
+
+// snapshot returns the values of one of the Dispatcher's maps.
+func snapshot[K comparable, V any](d *Dispatcher, m map[K]V) []V {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return slices.AppendSeq(make([]V, 0, len(m)), maps.Values(m))
+}
+
+// lookup reads one of the Dispatcher's maps.
+func lookup[K comparable, V any](d *Dispatcher, m map[K]V, key K) V {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return m[key]
+}
+
+// forget removes a value from one of the Dispatcher's maps, unless another has replaced it.
+func forget[K, V comparable](d *Dispatcher, m map[K]V, key K, value V) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if m[key] == value {
+		delete(m, key)
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+func errNoQueue(n mq.Name) *mq.Error {
+	return &mq.Error{Refusal: mq.NotFound, Text: fmt.Sprintf("no queue '%s' in vhost '%s'", n.Name, n.VHost)}
+}

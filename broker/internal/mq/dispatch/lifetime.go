@@ -1,0 +1,97 @@
+package dispatch
+
+import (
+	"context"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// lifetime decides when an auto-delete or idle queue is deleted. A new home restarts the idle time, so a queue may
+// expire late, but never early.
+type lifetime struct {
+	used      time.Time
+	timer     *time.Timer
+	consumed  bool      // the queue has had a consumer
+	marking   bool      // Directory.MarkConsumed has been called
+	marked    bool      // and has succeeded
+	removing  bool      // final: consumers and gets wait until the home closes
+	cancelled []*member // wait for kindEnded
+}
+
+func (l *lifetime) stopTimer() {
+	if l.timer != nil {
+		l.timer.Stop()
+		l.timer = nil
+	}
+}
+
+// markConsumed reports whether a consumer may be admitted. A durable auto-delete queue first records that it has one,
+// because its leader and the consumer's broker may fail together.
+func (h *home) markConsumed() bool {
+	q := h.queue
+	if !q.AutoDelete || q.Consumed || h.marked || h.volatile != nil {
+		return true
+	}
+	if !h.marking {
+		h.marking = true
+		h.d.spawn(func() {
+			if h.persist(func(ctx context.Context) error { return h.d.cfg.Directory.MarkConsumed(ctx, q) }) {
+				h.do(func() { h.marked = true })
+			}
+		})
+	}
+	return false
+}
+
+func (h *home) checkLifetime() {
+	q := h.queue
+	unused := h.consumers == 0 && len(h.joiners) == 0 && len(h.getters) == 0
+	abandoned := unused && q.AutoDelete && (h.consumed || q.Consumed)
+	if unused && !h.removing && !h.recovering() && (abandoned || q.Settings.Expires > 0) {
+		if h.volatile == nil && !h.consumed && h.d.route.Metadata.State().ExpiryPaused(q.Topic) {
+			h.used, abandoned = time.Now(), false
+		} else if h.unstored == 0 && (abandoned || h.hasExpired()) { // rejected messages are dead-lettered first
+			h.removing = true
+			h.d.spawn(func() { h.remove(q) })
+		}
+	}
+	if !abandoned {
+		for _, m := range h.cancelled {
+			m.send(frame{kind: kindEnded})
+		}
+		h.cancelled = nil
+	}
+}
+
+// hasExpired sets the timer if the queue has time left.
+func (h *home) hasExpired() bool {
+	left := h.queue.Settings.Expires - time.Since(h.used)
+	if left > 0 && h.timer == nil {
+		h.timer = time.AfterFunc(left, func() { h.do(h.stopTimer) })
+	}
+	return left <= 0
+}
+
+func (h *home) remove(q *mq.Queue) {
+	h.persist(func(ctx context.Context) error {
+		if h.replica != nil { // the consumers may have moved to a later leader
+			if err := h.d.route.Confirm(ctx, h.replica, h.term); err != nil {
+				return err
+			}
+		}
+		return h.d.cfg.Directory.Remove(ctx, q)
+	})
+}
+
+// persist retries a change until it succeeds or the home closes. A removal closes the home before it is complete, so
+// an attempt does not end with the home.
+func (h *home) persist(change func(context.Context) error) bool {
+	for {
+		ctx, cancel := context.WithTimeout(h.d.ctx, h.d.route.CallTimeout)
+		err := h.d.contain(func() error { return change(ctx) })
+		if cancel(); err == nil || !h.pauseAfter(err) {
+			return err == nil
+		}
+	}
+}

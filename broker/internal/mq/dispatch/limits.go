@@ -1,0 +1,46 @@
+package dispatch
+
+import "time"
+
+const (
+	// prefetchMax limits the unsettled messages of a consumer.
+	prefetchMax = 65535
+	// unstoredMax is the number of settlements that may wait for the store before a queue stops delivering.
+	unstoredMax = 65536
+	// A Take asks for at most takeMax messages and takeBytes bytes.
+	takeMax   = 1024
+	takeBytes = 1 << 20
+
+	// A consumer's window limits the bytes that are delivered and not yet written. It doubles while the client reads,
+	// and falls to windowMin when the broker's consumers hold half of limits.unwritten.
+	windowMin   = 32 << 10
+	windowFirst = 256 << 10
+	windowMax   = 4 << 20
+
+	// batchBytes is the size at which a link ends a batch. With linkBytes waiting, its consumers get no more messages.
+	batchBytes = 2 << 20
+	linkBytes  = 8 << 20
+
+	// sweepEvery is the interval of pings, and of the checks of leases and consumer timeouts.
+	sweepEvery = time.Second
+	// peerTimeout is how long a broker may be unreachable, although its lease holds, before it loses its locks.
+	peerTimeout = 30 * time.Second
+	// handoverWait is how long the next single active consumer waits for a cancelled one to settle its messages.
+	handoverWait = time.Second
+	// releaseWait is how long a closing connection waits for its queues.
+	releaseWait = time.Second
+)
+
+// limits are sizes in bytes, for the whole broker.
+type limits struct{ volatile, unwritten, reading int64 }
+
+func limitsFor(memory int64) limits {
+	if memory <= 0 {
+		memory = 4 << 30
+	}
+	return limits{
+		volatile:  max(memory/8, 32<<20),
+		unwritten: min(max(memory/32, 8<<20), 128<<20),
+		reading:   min(max(memory/64, 4*takeBytes), 64<<20),
+	}
+}

@@ -1,0 +1,130 @@
+package dispatch
+
+import (
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+// QueueChanged implements mq.Homes.
+func (d *Dispatcher) QueueChanged(q *mq.Queue) {
+	if h := d.record(q); h != nil {
+		h.update(q)
+	}
+	d.startWatching()
+}
+
+func (d *Dispatcher) record(q *mq.Queue) *home {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.queues[q.ID] = q
+	if q.Topic != "" {
+		d.durable[q.ID] = q
+	} else if q.Home == d.route.ID && d.homes[q.ID] == nil {
+		h := newVolatileHome(d, q)
+		d.homes[q.ID], d.volatile[q.Name] = h, h
+	}
+	return d.homes[q.ID]
+}
+
+// QueueRemoved implements mq.Homes.
+func (d *Dispatcher) QueueRemoved(q *mq.Queue) {
+	d.mu.Lock()
+	delete(d.queues, q.ID)
+	delete(d.durable, q.ID)
+	h, p := d.homes[q.ID], d.proxies[q.ID]
+	d.mu.Unlock()
+	if h != nil {
+		h.close(errNoQueue(q.Name))
+	}
+	if p != nil {
+		d.spawn(func() { p.close(errNoQueue(q.Name)) })
+	}
+}
+
+// Enqueue implements mq.Homes.
+func (d *Dispatcher) Enqueue(name mq.Name, arrivals []mq.Arrival) []error {
+	if h := lookup(d, d.volatile, name); h != nil {
+		return h.enqueue(arrivals)
+	}
+	return slices.Repeat([]error{errNoQueue(name)}, len(arrivals))
+}
+
+// locate returns the broker that is a queue's home, or api.NoBroker during an election.
+func (d *Dispatcher) locate(q *mq.Queue) api.BrokerID {
+	if q.Topic == "" {
+		return q.Home
+	}
+	if p := d.route.Metadata.State().Find(api.TopicPartition{Topic: q.Topic}); p != nil {
+		return d.route.Leader(p)
+	}
+	return api.NoBroker
+}
+
+// homeOf returns a queue's home, which may still be opening, or nil if it is not on this broker.
+func (d *Dispatcher) homeOf(id mq.QueueID) *home {
+	if h := lookup(d, d.homes, id); h != nil && !h.closeIfDeposed() {
+		return h
+	}
+	if q := lookup(d, d.durable, id); q == nil || d.locate(q) != d.route.ID {
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if q := d.durable[id]; q != nil && d.homes[id] == nil {
+		h := newHome(d, q)
+		d.homes[id] = h
+		d.spawn(func() { h.open(q) })
+	}
+	return d.homes[id]
+}
+
+func (d *Dispatcher) startWatching() { d.watching.Do(func() { d.spawn(d.watch) }) }
+
+// watch follows leader changes and runs the periodic checks.
+func (d *Dispatcher) watch() {
+	tick := time.NewTicker(sweepEvery)
+	defer tick.Stop()
+	for wake.Pause(d.ctx, 10*time.Millisecond) { // changes come in bursts
+		routes, changed := d.route.Wait(), d.route.Metadata.Changed()
+		for _, q := range snapshot(d, d.durable) {
+			d.homeOf(q.ID) // also unused queues expire and have locks to requeue
+			if p := lookup(d, d.proxies, q.ID); p != nil {
+				p.follow()
+			}
+		}
+		select {
+		case <-routes:
+		case <-changed:
+		case <-tick.C:
+			d.sweep()
+		case <-d.ctx.Done():
+		}
+	}
+}
+
+func (d *Dispatcher) sweep() {
+	leases := map[mq.Owner]bool{}
+	alive := func(o mq.Owner) bool {
+		o.Serial = 0
+		if _, known := leases[o]; !known {
+			leases[o] = d.alive(o)
+		}
+		return leases[o]
+	}
+	inUse := map[*link]bool{}
+	for _, h := range snapshot(d, d.homes) {
+		h.sweep(alive, inUse)
+	}
+	for _, p := range snapshot(d, d.proxies) {
+		p.sweep(inUse)
+	}
+	for l := range inUse {
+		l.ping()
+	}
+}
+
+func (d *Dispatcher) alive(o mq.Owner) bool { return o == mq.Owner{} || d.cfg.Directory.Alive(o) }

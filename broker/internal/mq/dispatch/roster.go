@@ -1,0 +1,163 @@
+package dispatch
+
+import (
+	"cmp"
+	"container/heap"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// member is a consumer, or one get, as its home knows it.
+type member struct {
+	registration
+	from  *attachment
+	held  tokenSet
+	turn  uint64        // when it last got a message
+	index int           // in roster.ready, or -1
+	dealt []mq.Delivery // not sent yet
+}
+
+func (m *member) send(f frame) {
+	f.consumer = m.id
+	m.from.send(f)
+}
+
+func (m *member) announce() {
+	m.send(frame{kind: kindRegistered, number: m.rank, active: m.info.Active})
+}
+
+// credit is the number of messages that the member may still get.
+func (m *member) credit() int { return cmp.Or(m.info.Prefetch, prefetchMax) - len(m.held) }
+
+// roster holds the consumers of a home.
+type roster struct {
+	consumers int  // members in phase consuming
+	exclusive bool // the only consumer is exclusive
+	joiners   []*member
+	getters   []*member
+	ready     rotation // consumers that can take a message
+	turns     uint64
+	lastRank  uint64
+
+	active    *member   // the single active consumer; it may have ended
+	resigned  time.Time // when active ended
+	outranked bool      // active gives way to a higher priority when it has settled its messages
+}
+
+// admit registers new consumers. A new home first has to know that no broker has an exclusive consumer.
+func (h *home) admit() {
+	if len(h.joiners) == 0 || h.recovering() && h.consumers == 0 || h.removing || !h.markConsumed() {
+		return
+	}
+	for _, m := range h.joiners {
+		if m.phase == joining {
+			h.enrol(m)
+		}
+	}
+	h.joiners = nil
+}
+
+func (h *home) enrol(m *member) {
+	single := h.queue.Settings.SingleActive
+	if h.exclusive || m.info.Exclusive && (h.consumers > 0 || single) {
+		h.end(m)
+		m.send(frame{kind: kindEnded, refusal: &mq.Error{Refusal: mq.AccessRefused, Text: fmt.Sprintf(
+			"queue '%s' in vhost '%s' in exclusive use", h.queue.Name.Name, h.queue.Name.VHost)}})
+		return
+	}
+	h.consumers++
+	h.turns++
+	m.phase, m.turn, m.rank = consuming, h.turns, cmp.Or(m.rank, h.lastRank+1)
+	h.exclusive, h.consumed, h.lastRank = m.info.Exclusive, true, max(h.lastRank, m.rank)
+	if !single {
+		m.info.Active = true
+	} else if h.active != nil && h.active.phase == consuming {
+		m.info.Active = false
+		h.checkOutranked(m)
+	}
+	m.announce()
+	h.refresh(m)
+}
+
+// end stops the deliveries to a member. It keeps its messages.
+func (h *home) end(m *member) {
+	if m.phase == consuming {
+		h.consumers--
+		h.exclusive, h.used = false, time.Now()
+		if m == h.active {
+			h.resigned = h.used
+		}
+	}
+	m.phase = ended
+	h.refresh(m)
+}
+
+// evict ends a member whose broker has lost its lease, and requeues its messages.
+func (h *home) evict(m *member) {
+	h.giveBack(mq.Requeue, m.held.list())
+	m.held = nil
+	h.end(m)
+	m.send(frame{kind: kindRevoked})
+	m.send(frame{kind: kindEnded, refusal: &mq.Error{
+		Refusal: mq.PreconditionFailed, Text: "the connection's broker lost contact with the cluster",
+	}})
+}
+
+// refresh puts a member into the rotation or takes it out, and forgets a member that is finished.
+func (h *home) refresh(m *member) {
+	ready := m.phase == consuming && m.credit() > 0 && m.unwritten < m.window && !m.from.blocked &&
+		(!h.queue.Settings.SingleActive || m == h.active && !h.outranked)
+	if ready && m.index < 0 {
+		heap.Push(&h.ready, m)
+	} else if !ready && m.index >= 0 {
+		heap.Remove(&h.ready, m.index)
+	}
+	if m.phase == ended && len(m.held) == 0 {
+		delete(m.from.members, m.id)
+	}
+}
+
+// consuming lists the consumers in the order of their admission.
+func (h *home) consuming() []*member {
+	list := make([]*member, 0, h.consumers)
+	for _, a := range h.attachments {
+		for _, m := range a.members {
+			if m.phase == consuming {
+				list = append(list, m)
+			}
+		}
+	}
+	slices.SortFunc(list, func(a, b *member) int { return cmp.Compare(a.rank, b.rank) })
+	return list
+}
+
+// rotation is a heap. Its first member has the highest priority, and within that has waited longest.
+type rotation []*member
+
+func (r rotation) Len() int { return len(r) }
+
+func (r rotation) Less(i, j int) bool {
+	a, b := r[i], r[j]
+	return a.info.Priority > b.info.Priority || a.info.Priority == b.info.Priority && a.turn < b.turn
+}
+
+func (r rotation) Swap(i, j int) {
+	r[i], r[j] = r[j], r[i]
+	r[i].index, r[j].index = i, j
+}
+
+func (r *rotation) Push(v any) {
+	m := v.(*member)
+	m.index, *r = len(*r), append(*r, m)
+}
+
+func (r *rotation) Pop() any {
+	last := len(*r) - 1
+	m := (*r)[last]
+	(*r)[last], m.index = nil, -1
+	*r = (*r)[:last]
+	return m
+}

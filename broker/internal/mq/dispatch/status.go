@@ -1,0 +1,162 @@
+package dispatch
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/wire"
+)
+
+// statusBatch is the number of queues in one call of methodStatus.
+const statusBatch = 512
+
+// Statuses implements mq.Homes. It waits for elections, but not for the broker of a volatile queue.
+func (d *Dispatcher) Statuses(ctx context.Context, queues []*mq.Queue, asker mq.Owner, use bool) []mq.QueueStatus {
+	ctx, cancel := context.WithTimeout(ctx, d.route.LeaderWait+d.route.CallTimeout)
+	defer cancel()
+	out := make([]mq.QueueStatus, len(queues))
+	open := make([]*mq.QueueStatus, len(queues))
+	for i, q := range queues {
+		out[i], open[i] = mq.QueueStatus{Queue: *q, Down: true}, &out[i]
+		if asker != (mq.Owner{}) {
+			_ = d.flush(ctx, q) // if it fails, the queue is reported as down
+		}
+	}
+	for {
+		moved := d.route.WatchLeaders()
+		d.askHomes(ctx, open, use)
+		open = slices.DeleteFunc(open, func(s *mq.QueueStatus) bool {
+			return !s.Down || s.Topic == "" || d.isGone(&s.Queue)
+		})
+		if len(open) == 0 || !moved(ctx) {
+			return out
+		}
+	}
+}
+
+// flush waits until this broker's settlements for a queue are stored.
+func (d *Dispatcher) flush(ctx context.Context, q *mq.Queue) error {
+	p := lookup(d, d.proxies, q.ID)
+	if p == nil {
+		return nil
+	}
+	p.mu.Lock()
+	number := p.settled
+	p.mu.Unlock()
+	return p.flush(ctx, number)
+}
+
+func (d *Dispatcher) askHomes(ctx context.Context, statuses []*mq.QueueStatus, use bool) {
+	byHome := map[api.BrokerID][]*mq.QueueStatus{}
+	for _, s := range statuses {
+		if s.Leader = d.locate(&s.Queue); s.Leader != api.NoBroker {
+			byHome[s.Leader] = append(byHome[s.Leader], s)
+		}
+	}
+	var wg panics.WaitGroup
+	for id, all := range byHome {
+		wg.Go(func() {
+			for part := range slices.Chunk(all, statusBatch) {
+				req := statusRequest{use: use}
+				for _, s := range part {
+					req.queues = append(req.queues, s.ID)
+				}
+				replies, _ := d.askStatus(ctx, id, req) // without a reply, a queue stays down
+				for i, r := range replies {
+					s := part[i]
+					s.Down, s.Ready, s.Unacknowledged, s.Consumers = !r.found, r.ready, r.locked, r.consumers
+				}
+			}
+		})
+	}
+	wg.Wait()
+}
+
+func (d *Dispatcher) askStatus(ctx context.Context, id api.BrokerID, req statusRequest) ([]statusReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, d.route.CallTimeout)
+	defer cancel()
+	replies, err := methodStatus.Call(ctx, d.route.Peers, metadata.ServerAddress(id), req)
+	if err != nil || len(replies) != len(req.queues) {
+		return nil, d.route.CallError(cmp.Or(err, wire.ErrMalformed), nil)
+	}
+	return replies, nil
+}
+
+func (d *Dispatcher) onStatus(ctx context.Context, req statusRequest) ([]statusReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, d.route.CallTimeout*3/4) // one slow queue must not hide the others
+	defer cancel()
+	replies := make([]statusReply, len(req.queues))
+	var wg panics.WaitGroup
+	for i, id := range req.queues {
+		if h := d.homeOf(id); h != nil && h.volatile != nil && len(req.queues) == 1 {
+			replies[i] = h.status(ctx, req.use)
+		} else if h != nil {
+			wg.Go(func() { replies[i] = h.status(ctx, req.use) })
+		}
+	}
+	wg.Wait()
+	return replies, nil
+}
+
+func (h *home) status(ctx context.Context, use bool) (r statusReply) {
+	h.do(func() {
+		if use {
+			h.used = time.Now()
+		}
+	})
+	if !h.catchUp(ctx) {
+		return r
+	}
+	var err error
+	if r.ready, r.locked, err = h.store.Counts(ctx); err != nil {
+		return statusReply{}
+	}
+	r.found = h.do(func() {
+		r.purgeTicket = h.purgeTicket
+		for _, m := range h.consuming() {
+			r.consumers = append(r.consumers, m.info)
+		}
+	})
+	return r
+}
+
+// catchUp waits until the store reflects what has happened to the consumers. It returns false if the home closes.
+func (h *home) catchUp(ctx context.Context) bool {
+	return h.await(ctx, func() <-chan struct{} { return h.opened }) &&
+		h.await(ctx, func() <-chan struct{} { return h.recovered }) &&
+		h.await(ctx, func() <-chan struct{} {
+			if t := h.taking; t != nil && (!t.wait || t.ctx.Err() != nil) {
+				return t.done
+			}
+			return nil
+		}) &&
+		h.await(ctx, func() <-chan struct{} {
+			if h.removing {
+				return h.ctx.Done()
+			}
+			if h.requeuing > 0 && h.next.done == nil {
+				h.next.done = make(chan struct{})
+			}
+			return h.next.done
+		})
+}
+
+// await calls event with mu held, and waits for the channel that it returns, unless that is nil.
+func (h *home) await(ctx context.Context, event func() <-chan struct{}) bool {
+	var done <-chan struct{}
+	if h.do(func() { done = event() }); done != nil {
+		select {
+		case <-done:
+		case <-h.ctx.Done():
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return h.ctx.Err() == nil
+}

@@ -1,0 +1,70 @@
+package dispatch
+
+import (
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// Windows keep the usual case within the broker's memory, but their sum has no limit. So a proxy also checks each
+// delivery on arrival. When the budget is used up, a consumer may hold only twice windowMin. Stalled clients then
+// cannot block the small messages of others.
+
+// window returns the window to grant in place of the wanted one.
+func (d *Dispatcher) window(wanted int) int {
+	if d.unwritten.Load() > d.limits.unwritten/2 {
+		return windowMin
+	}
+	return min(wanted, windowMax)
+}
+
+func (d *Dispatcher) hasRoom() bool { return d.unwritten.Load() < d.limits.unwritten }
+
+// charge returns the deliveries for which there is memory. If there are others, it pauses the consumer and returns them
+// to the queue, as well as all that follow, which keeps their order.
+func (c *consumer) charge(deliveries []mq.Delivery) []mq.Delivery {
+	d, n := c.p.d, 0
+	for ; n < len(deliveries) && c.window > 0; n++ {
+		size := deliveries[n].Size
+		if !d.hasRoom() && c.unwritten+size > 2*windowMin {
+			c.grant(0)
+			break
+		}
+		c.unwritten += size
+		d.unwritten.Add(int64(size))
+	}
+	if rest := deliveries[n:]; len(rest) > 0 {
+		for i := range rest {
+			c.unreported += rest[i].Size
+		}
+		c.sendSettlement(mq.Return, tokensOf(rest))
+		c.returned = c.settled
+	}
+	return deliveries[:n]
+}
+
+func (c *consumer) discharge(bytes int) {
+	bytes = min(bytes, c.unwritten)
+	c.unwritten -= bytes
+	c.unreported += bytes
+	c.p.d.unwritten.Add(-int64(bytes))
+}
+
+// Written implements mq.Consumer.
+func (c *consumer) Written(bytes int) {
+	c.p.mu.Lock()
+	defer c.p.mu.Unlock()
+	if c.discharge(bytes); c.window > 0 && c.unreported >= c.window/4 {
+		c.grant(c.p.d.window(2 * c.window))
+	}
+}
+
+// resume lets a paused consumer try again, once it has written all its messages and the others are back in the queue.
+func (c *consumer) resume() {
+	if c.window == 0 && c.unwritten == 0 && c.returned <= c.p.stored {
+		c.grant(c.p.d.window(windowFirst))
+	}
+}
+
+func (c *consumer) grant(window int) {
+	c.p.send(frame{kind: kindWindow, consumer: c.id, number: uint64(c.unreported), window: window})
+	c.window, c.unreported = window, 0
+}
