@@ -44,6 +44,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
+	"github.com/flotilla-log/flotilla/broker/internal/tiering"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/queues"
@@ -150,6 +151,8 @@ type Broker struct {
 	bucket  objectstore.Store // nil: none is configured
 	objects objectstore.Store // bucket, guarded by fence
 	fence   objectstore.Fence
+
+	tiering *tiering.Service // nil without an object store
 
 	files *journal.FS // with the replicas' directories
 

@@ -57,8 +57,10 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openFence,
 		b.openAdmin,
 		b.openServices,
+		b.openTiering,
 		// The replicas on this disk open at once; they need nobody's word for it.
 		b.openReplicas,
+		b.startTiering,
 		// Gossip brings events, which the parts before it must be there for.
 		b.startGossip,
 		b.startController,
@@ -222,7 +224,7 @@ func (b *Broker) openServices(context.Context) error {
 		View: b.view, Problems: func(ctx context.Context) []api.PartitionProblem { return b.admin.Problems(ctx, b.view()) },
 		Partitions: b.admin.DefaultPartitions, ReplicationFactor: b.admin.DefaultReplicationFactor,
 		Describe:        b.admin.DescribeSettings,
-		MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, CreateWait: b.cfg.Timing.CreateWait,
+		MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, CreateWait: b.cfg.Timing.CreateWait, HasObjectStore: b.objects != nil,
 	})
 	b.coordinators = coordinators.New(b.route, b.createCoordinators)
 	b.transactions = transactions.New(b.route, transactions.Config{
@@ -255,7 +257,7 @@ func (b *Broker) openReplicas(context.Context) error {
 		ID: b.cfg.ID, Incarnation: b.identity.Incarnation(), Dir: filepath.Join(b.cfg.DataDir, partitionsDir), FS: b.files,
 		Stable: b.stable, Transport: b.transport, Metadata: b.node, Metrics: b.metrics, Logger: b.log, Now: b.cfg.Seams.Now,
 		InflightBytes: b.cfg.Memory.InflightBytes, TailCacheBytes: b.cfg.Memory.TailCacheBytes, Decoders: b.plan().Decoders,
-		DiskReserve: b.cfg.DiskReserve, Guard: &b.guard, Panics: b.panics,
+		DiskReserve: b.cfg.DiskReserve, Guard: &b.guard, Panics: b.panics, Remote: b.tiering.Remote,
 		Timing: replicas.Timing{
 			Heartbeat: t.Heartbeat, CallTimeout: t.CallTimeout, ReconcileEvery: t.ReconcileEvery,
 			PreferredAfter: t.PreferredAfter, RetentionEvery: b.cfg.Seams.RetentionEvery,

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/flotilla-log/flotilla/partition/internal/archive"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -34,6 +35,9 @@ import (
 // Index, term, configuration and a CRC are in the checkpoint around it (package raftlog).
 const stateVersion = 2
 
+// tieredStateVersion is stateVersion followed by the catalog. Only a partition that has archived something uses it.
+const tieredStateVersion = 3
+
 var errState = errors.New("checkpoint of the state machine is not understood")
 
 // snapshot is the encodable part of the state machine.
@@ -48,10 +52,20 @@ type snapshot struct {
 	trimIndex raftlog.Index
 	producers producerTable
 	cleaned   cleaned
+	remote    archive.Catalog
 	machine   []byte // nil: none, or nobody has used it
 }
 
 func (s *snapshot) encode() []byte {
+	b := s.encodeUntiered()
+	if !s.remote.Used() {
+		return b
+	}
+	b[0] = tieredStateVersion
+	return s.remote.Append(b)
+}
+
+func (s *snapshot) encodeUntiered() []byte {
 	b := make([]byte, 0, 64+s.producers.len()*maxProducerBytes/4+len(s.machine))
 	b = append(b, stateVersion)
 	b = binary.AppendUvarint(b, uint64(s.next))
@@ -104,8 +118,8 @@ func (p *producer) encode(b []byte) []byte {
 func decodeSnapshot(b []byte) (*snapshot, error) {
 	r := reader{b: b}
 	v := r.byte()
-	if v != stateVersion && v != legacyStateVersion {
-		return nil, fmt.Errorf("%w: version %d, and this release knows %d", errState, v, stateVersion)
+	if v < legacyStateVersion || v > tieredStateVersion {
+		return nil, fmt.Errorf("%w: version %d, and this release knows %d", errState, v, tieredStateVersion)
 	}
 	s := &snapshot{next: r.offset(), logStart: r.offset(), clock: r.int63(), lastBatch: r.int63(), writing: r.int63(),
 		digest: r.uint64(), trimIndex: raftlog.Index(r.uvarint())}
@@ -121,6 +135,9 @@ func decodeSnapshot(b []byte) (*snapshot, error) {
 		s.cleaned = cleaned{upTo: r.offset(), at: r.int63(), removable: r.offset()}
 	}
 	s.machine = r.optionalBytes()
+	if v == tieredStateVersion {
+		r.rest(s.remote.Decode)
+	}
 	if err := r.end(); err != nil {
 		return nil, fmt.Errorf("%w: %w", errState, err)
 	}

@@ -83,6 +83,8 @@ func decodeCommand(b []byte) (c command, err error) {
 		c = forgetProducersCommand{}
 	case commandClean:
 		c = cleanCommand{upTo: r.offset()}
+	case commandArchive, commandEvict, commandForget:
+		c = r.remoteCommand(b[1])
 	case commandRewind:
 		c = rewindCommand{}
 	default:

@@ -59,7 +59,8 @@ func (r *Replica) believedNow() time.Time {
 // Backlog tells what there is to compact. It only looks at memory.
 func (r *Replica) Backlog() Backlog {
 	s := r.settings.Load()
-	if !r.compacts(s) || r.broken() != nil {
+	// Objects cannot be compacted, so removing a local tombstone would bring an archived value back.
+	if !r.compacts(s) || r.hasArchived() || r.broken() != nil {
 		return Backlog{}
 	}
 	now := r.believedNow()
@@ -197,7 +198,7 @@ func (r *Replica) currentCompaction(ctx context.Context) (*Compaction, error) {
 			return nil, ErrNotCompacted
 		}
 	}
-	if !r.compacts(&s) {
+	if !r.compacts(&s) || r.hasArchived() {
 		return nil, ErrNotCompacted
 	}
 	return &s.Compaction, nil

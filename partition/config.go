@@ -57,6 +57,8 @@ type Config struct {
 	// Contain runs a piece of background work. It may recover a panic of f and return it as an error, which fails the
 	// replica. nil: a panic ends the process.
 	Contain func(task Task, f func()) error
+	// Remote holds archived segments; nil: there is no object store.
+	Remote RemoteStore
 }
 
 // Settings are the topic's settings that matter to a replica. They may change while it runs (UpdateSettings).
@@ -81,6 +83,8 @@ type Settings struct {
 	// TimestampAfterMax and TimestampBeforeMax limit how far a producer's timestamps may be ahead of and behind the
 	// leader's clock, in whole milliseconds. 0: no limit.
 	TimestampAfterMax, TimestampBeforeMax time.Duration
+	// Tiering takes effect through Replica.Offload.
+	Tiering Tiering
 }
 
 // Compaction is the settings of a topic that is compacted. Unlike the others they have no defaults here: 0 is 0.

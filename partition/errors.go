@@ -36,6 +36,9 @@ var (
 	ErrExpectedOffset = errors.New("expected offset does not match")
 	// ErrOffsetOutOfRange: before the log start or after the high watermark. errors.As finds a *RangeError.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
+	// ErrRemoteUnavailable: the records exist, but are not on this replica's disk and cannot be read from the object
+	// store now. Try again.
+	ErrRemoteUnavailable = errors.New("the records are not on the local disk and cannot be read now")
 	// ErrTooLarge: the batch is larger than max.message.bytes. Definite.
 	ErrTooLarge = errors.New("batch too large")
 	// ErrQueueFull: the log has reached Settings.UnsettledBytes. Definite; try again later.

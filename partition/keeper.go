@@ -25,6 +25,8 @@ type keeper struct {
 	logger hclog.Logger
 	// bounds says what the log may remove: records below the offset, in entries up to the index.
 	bounds func() (record.Offset, raftlog.Index)
+	// evictable is a second pair of bounds, for archived records. It may be nil.
+	evictable func() (record.Offset, raftlog.Index)
 	// idle is called before trimming: it rolls a segment that is all history, and asks the state machine for the
 	// checkpoint of its end.
 	idle func()
@@ -55,7 +57,13 @@ func (k *keeper) run() {
 	k.writeAll()
 	k.idle()
 	k.writeAll()
-	start, upTo := k.bounds()
+	k.trim(k.bounds())
+	if k.evictable != nil {
+		k.trim(k.evictable())
+	}
+}
+
+func (k *keeper) trim(start record.Offset, upTo raftlog.Index) {
 	if err := k.log.Trim(start, upTo); err != nil {
 		k.logger.Warn("could not remove old segments; will retry", "partition", k.name, "error", err)
 	}

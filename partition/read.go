@@ -44,7 +44,11 @@ func (r *Replica) ReadLocal(ctx context.Context, req ReadRequest) (ReadResult, e
 		clean = r.log.Compaction().Clean
 	}
 	var err error
-	if res.Read, err = r.log.ReadBatches(req.Offset, end, max(req.MaxBytes, 1)); err != nil {
+	res.Read, err = r.log.ReadBatches(req.Offset, end, max(req.MaxBytes, 1))
+	if errors.Is(err, raftlog.ErrOutOfRange) {
+		return r.readRemote(ctx, req, res)
+	}
+	if err != nil {
 		return res, r.readError(req.Offset, err)
 	}
 	if req.Isolation == record.ReadCommitted && len(res.Batches) > 0 {
@@ -66,6 +70,9 @@ func (r *Replica) withAborted(
 	if res.Release != nil {
 		res.Release()
 	}
+	if errors.Is(err, raftlog.ErrOutOfRange) {
+		return r.readRemote(ctx, req, res)
+	}
 	if err != nil {
 		return ReadResult{Offsets: res.Offsets}, r.readError(req.Offset, err)
 	}
@@ -73,7 +80,8 @@ func (r *Replica) withAborted(
 }
 
 // Command returns a command of the Machine, by the index that Apply got. There is none (nil) where the log does not
-// reach back so far any more: its beginning goes with the records that were there.
+// reach back so far any more: its beginning goes with the records that were there. A Machine that uses it
+// with tiered storage needs a method OldestCommand() (raftlog.Index, bool), at which eviction stops.
 func (r *Replica) Command(index raftlog.Index) ([]byte, error) {
 	if err := r.broken(); err != nil {
 		return nil, err
@@ -94,10 +102,10 @@ func (r *Replica) rangeError(offset record.Offset) error {
 	return &RangeError{Name: r.cfg.Name, Offset: offset, LogStart: start, HighWatermark: end}
 }
 
-// readError translates the log's errors. A range that has just been trimmed is the usual reason for ErrOutOfRange.
+// readError translates the log's errors.
 func (r *Replica) readError(offset record.Offset, err error) error {
-	if errors.Is(err, raftlog.ErrOutOfRange) {
-		return r.rangeError(offset)
+	if errors.Is(err, ErrRemoteUnavailable) {
+		return err
 	}
 	if broken := r.broken(); broken != nil {
 		return broken

@@ -130,7 +130,8 @@ func (r *Replica) openLog() (err error) {
 }
 
 func (r *Replica) openRaft() (err error) {
-	r.keeper = &keeper{name: r.cfg.Name, log: r.log, logger: r.logger, bounds: r.removable, idle: r.sealHistory}
+	r.keeper = &keeper{name: r.cfg.Name, log: r.log, logger: r.logger, bounds: r.removable, idle: r.sealHistory,
+		evictable: r.evictable}
 	r.keeper.work.fn = r.contained(TaskState, r.keeper.run)
 	r.state.sums = r.log.PayloadSum
 	r.fsm = &fsm{

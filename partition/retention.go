@@ -90,7 +90,7 @@ func (r *Replica) retain(ctx context.Context) error {
 // retainedFrom is where the retained log begins by the settings as they are now: s may be from before an operator had
 // records kept for longer. It is 0 if nothing is to go, or the settings cannot be told.
 func (r *Replica) retainedFrom(ctx context.Context, s *Settings, start record.Offset, now time.Time) record.Offset {
-	from := retainedFrom(r.log.Segments(), s, now)
+	from := r.retainedInTiers(ctx, s, now)
 	if from <= start {
 		return from
 	}
@@ -101,7 +101,7 @@ func (r *Replica) retainedFrom(ctx context.Context, s *Settings, start record.Of
 			return 0
 		}
 		current = current.withDefaults()
-		from = retainedFrom(r.log.Segments(), &current, r.believedNow()) // the clock may have been outvoted meanwhile
+		from = r.retainedInTiers(ctx, &current, r.believedNow()) // the clock may have been outvoted meanwhile
 	}
 	if k, ok := r.cfg.Machine.(Keeper); ok && current.KeepUnsettled {
 		from = min(from, k.Unsettled())
@@ -175,7 +175,8 @@ func (r *Replica) rollOld(s *Settings) {
 		active.MaxTimestamp = record.NoTimestamp
 	}
 	hasRecords := active.NextOffset > active.BaseOffset
-	aged := s.SegmentAge > 0 && now.Sub(active.CreatedAt) > s.SegmentAge
+	aged := s.SegmentAge > 0 && now.Sub(active.CreatedAt) > s.SegmentAge ||
+		s.Tiering.Enabled && expired(active, s.local(), now)
 	large := r.cfg.OnlyMachine && s.MachineTrimBytes >= 0 && active.Bytes > s.MachineTrimBytes
 	if (hasRecords && (aged || expired(active, s, now))) || large {
 		r.roll()
@@ -227,10 +228,11 @@ func (r *Replica) removable() (record.Offset, raftlog.Index) {
 	return r.state.logStart, upTo
 }
 
-// sealHistory seals the active segment if the log start has passed all its records, so that it can go on every replica,
-// and has the state machine checkpointed at its end.
+// sealHistory seals the active segment if the log start or the local start has passed all its records, so that it can
+// go on every replica, and has the state machine checkpointed at its end.
 func (r *Replica) sealHistory() {
-	start, _ := r.Bounds()
+	c, start := r.catalog()
+	start = max(start, c.LocalStart)
 	segments := r.log.Segments()
 	if n := len(segments); n > 0 {
 		active := segments[n-1]

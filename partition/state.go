@@ -35,7 +35,7 @@ type state struct {
 type applyResult struct {
 	accepted bool // for a batch: its stamp matched
 	value    any  // of Machine.Apply
-	trimmed  bool // the log start or the trim index moved
+	trimmed  bool // the log start, the trim index or the catalog changed
 	config   bool // the configuration changed
 }
 
@@ -195,6 +195,9 @@ func (s *state) applyOwn(l *raft.Log) (applyResult, error) {
 		return s.applyTrim(c), nil
 	case forgetProducersCommand:
 		s.producers = producerTable{}
+	case remoteCommand:
+		changed := c.apply(&s.snapshot, l.Term)
+		return applyResult{value: changed, trimmed: changed}, nil
 	case cleanCommand:
 		s.cleaned.advance(min(c.upTo, s.next), s.clock)
 	case rewindCommand:

@@ -22,7 +22,7 @@ func (r *Replica) OffsetForTimestamp(
 	seen := r.Offsets()
 	from, limit := seen.LogStart, seen.End(cmp.Or(i...))
 	for from < limit {
-		batch, ok, err := r.log.BatchForTimestamp(ms, from, limit)
+		batch, ok, err := r.batchForTimestamp(ms, from, limit)
 		if err != nil {
 			return -1, -1, false, r.readError(from, err)
 		}
@@ -47,7 +47,7 @@ func (r *Replica) MaxTimestamp(i ...record.Isolation) (offset record.Offset, ts 
 	from, limit := seen.LogStart, seen.End(cmp.Or(i...))
 	offset, ts = -1, -1
 	for from < limit {
-		batch, ok, err := r.log.MaxTimestampBatch(from, limit)
+		batch, ok, err := r.maxTimestampBatch(from, limit)
 		if err != nil || !ok {
 			return offset, ts, found, r.readErrorOrNil(from, err)
 		}
@@ -113,7 +113,7 @@ func (r *Replica) Age(offset record.Offset) (time.Duration, error) {
 	if offset = max(offset, start); offset >= end {
 		return 0, nil
 	}
-	at, err := r.log.AppendedAt(offset, end)
+	at, err := r.appendedAt(offset, end)
 	if err != nil || at.IsZero() {
 		return -1, r.readErrorOrNil(offset, err)
 	}

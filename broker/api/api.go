@@ -198,6 +198,9 @@ type ListedOffset struct {
 	Timestamp   int64 // of the record found, else -1
 	LeaderEpoch int32
 	PartitionID PartitionID // which Offset belongs to; 0 from a broker of an earlier release
+	// LocalStart is the first offset on the leader's disk, and ArchivedEnd follows the last one that was uploaded to the
+	// object store. Both are 0 if nothing was ever uploaded.
+	LocalStart, ArchivedEnd record.Offset
 }
 
 // Topics manages topics. Every broker answers; changes are passed on to the controller. When the call returns, they are

@@ -36,7 +36,6 @@ var granted = append([]setting{
 	{"message.timestamp.difference.max.ms", noLimit, "Replaced by " + timestampLimits + ".",
 		only("it was replaced by "+timestampLimits, noLimit)},
 	{"preallocate", "true", "Ignored: segments are preallocated incrementally.", anyBool},
-	{"remote.storage.enable", "false", "There is no tiered storage.", only("there is no tiered storage", "false")},
 	{"segment.index.bytes", "10485760", "Ignored: indexes are sized automatically.", atLeast(4)},
 	{"segment.jitter.ms", "0", "Ignored: segments do not all roll at the same time.", atLeast(0)},
 }, grantedLater...)
@@ -44,22 +43,19 @@ var granted = append([]setting{
 // grantedLater is the part of granted that needs feature.KafkaSettings.
 var grantedLater = []setting{
 	{"errors.deadletterqueue.group.enable", "false", "Ignored: any topic can be a dead-letter topic.", anyBool},
-	{"local.retention.bytes", "-2", notTiered, atLeast(-2)},
-	{"local.retention.ms", "-2", notTiered, atLeast(-2)},
 	{"max.decompressed.message.bytes", "2147483639",
 		"Always satisfied: a batch may decompress to at most 64 MiB. Lower values are refused.",
 		number(64<<20, 2147483639, ignored)},
-	{"remote.copy.lag.bytes", "-1", notTiered, atLeast(-1)},
-	{"remote.copy.lag.ms", "0", notTiered, atLeast(-1)},
-	{"remote.log.copy.disable", "false", notTiered, anyBool},
-	{"remote.log.delete.on.disable", "false", notTiered, anyBool},
+	{"remote.copy.lag.bytes", "-1", copiedAtOnce, atLeast(-1)},
+	{"remote.copy.lag.ms", "0", copiedAtOnce, atLeast(-1)},
+	{"remote.log.delete.on.disable", "false", "Ignored: turning tiered storage off deletes nothing.", anyBool},
 }
 
 const (
 	usualLevel   = "Ignored: brokers use the default compression level."
 	allThrottled = "Ignored: " + CatchUpRate + " applies to all lagging replicas."
 
-	notTiered       = "Ignored, as in Kafka without tiered storage."
+	copiedAtOnce    = "Ignored: segments are uploaded as soon as they are sealed."
 	timestampLimits = timestampAfterMax + " and " + timestampBeforeMax
 
 	flushMessages, flushMs = "flush.messages", "flush.ms"
@@ -137,7 +133,7 @@ func CheckTogether(set map[string]string, replicas int) error {
 					"to disks", key)
 		}
 	}
-	return nil
+	return checkTiering(set)
 }
 
 func compactionLags(set map[string]string) (least, most time.Duration) {

@@ -38,6 +38,8 @@ type TopicConfig struct {
 	// and a limit of 0 ms is 1 ns.
 	TimestampAfterMax, TimestampBeforeMax time.Duration
 
+	Tiering TieringConfig // zero without remote.storage.enable
+
 	// CleanupPolicy is cleanup.policy as text.
 	//
 	// Deprecated: Use Deletes and Compacts.
@@ -103,6 +105,14 @@ var settings = []setting{
 		"When an append is acknowledged: quorum, when a quorum of replicas has it on disk; os, when a quorum has it in " +
 			"the page cache: a power failure may then lose records. Flotilla-specific.",
 		choice(func(c *TopicConfig) *bool { return &c.FlushQuorum }, flushQuorum, "os")},
+	{localRetentionBytes, "-2",
+		"With tiered storage, the size of a replica above which its oldest uploaded segments are removed from the disk, " +
+			"in bytes. -2: the same as retention.bytes. -1: no limit.",
+		number(-2, math.MaxInt64, func(c *TopicConfig, n int64) { c.Tiering.LocalBytes = n })},
+	{localRetentionMs, "-2",
+		"With tiered storage, how long an uploaded segment stays on the disk after its newest record, in milliseconds. " +
+			"-2: the same as retention.ms. -1: no limit.",
+		number(-2, math.MaxInt64, func(c *TopicConfig, n int64) { c.Tiering.LocalAge = milliseconds(n) })},
 	{"max.compaction.lag.ms", noLimit,
 		"Maximum time before a record becomes eligible for compaction, in milliseconds, regardless of " +
 			"min.cleanable.dirty.ratio. Segments roll at least this often.",
@@ -181,6 +191,13 @@ var settings = []setting{
 		"Whether messages with a higher priority (header flotilla-priority, 0 to 31; default 4) are delivered first. " +
 			"Incompatible with queue.order, queue.dedup.ms or queue.delay.ms.",
 		choice(func(c *TopicConfig) *bool { return &c.Queue.Priorities }, "true", "false")},
+	{remoteCopyDisable, "false",
+		"Whether uploads and local retention are paused, with the same effect as remote.storage.enable=false.",
+		choice(func(c *TopicConfig) *bool { return &c.Tiering.CopyDisabled }, "true", "false")},
+	{RemoteStorageEnable, "false",
+		"Whether sealed segments are uploaded to the object store (tiered storage). Incompatible with compaction. " +
+			"Turning it off deletes nothing, and uploaded records stay readable.",
+		choice(func(c *TopicConfig) *bool { return &c.Tiering.Enabled }, "true", "false")},
 	{"retention.bytes", "-1",
 		"The size of a partition above which its oldest segments are deleted, in bytes. -1: no limit.",
 		number(-1, math.MaxInt64, func(c *TopicConfig, n int64) { c.RetentionBytes = n })},
@@ -335,6 +352,9 @@ func (t *Topic) Config() TopicConfig {
 		if value, ok := t.Settings[s.key]; ok && s.parse(&c, value) != nil {
 			_ = s.parse(&c, s.def)
 		}
+	}
+	if !c.Tiering.Enabled {
+		c.Tiering = TieringConfig{}
 	}
 	if c.Queue.Enabled && t.Settings["max.message.bytes"] == "" {
 		c.MaxMessageBytes = queueMessageBytes

@@ -119,7 +119,7 @@ func TestSettingsThatAreGranted(t *testing.T) {
 	}{
 		{"min.insync.replicas", "0", "1 to"},
 		{"unclean.leader.election.enable", "true", "may lack acknowledged records"},
-		{"remote.storage.enable", "true", "no tiered storage"},
+		{"remote.storage.enable", "yes", "true or false"},
 		{"min.cleanable.dirty.ratio", "2", "0 to 1"},
 	} {
 		if err := ValidateSettings(map[string]string{q.key: q.value}); err == nil || !strings.Contains(err.Error(), q.words) {

@@ -75,6 +75,8 @@ func beforeKafkaSettings(key, value string) (string, bool) {
 		}
 	case "cleanup.policy":
 		return value, value != ""
+	case localRetentionMs, localRetentionBytes, remoteCopyDisable:
+		return value, false
 	case timestampAfterMax, timestampBeforeMax:
 		return value, own == key && value == noLimit
 	}

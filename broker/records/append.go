@@ -58,6 +58,8 @@ type Log struct {
 	late      lateReads
 	lessor    lessor
 	reading   *semaphore.Weighted // of Config.ReadBytes
+	// readingRemote is as large, so that reads that wait for the object store take no room from the others.
+	readingRemote *semaphore.Weighted
 }
 
 var (
@@ -71,7 +73,8 @@ func New(r *route.Router, cfg Config) *Log {
 		route: r, cfg: cfg, appends: calls.NewBatches(methodAppend, r.Peers, r.AppendTimeout),
 		producers: producerIDs{turn: make(chan struct{}, 1)},
 		lessor:    lessor{route: r, lessees: map[api.BrokerID]*lessee{}},
-		late:      lateReads{ahead: readAhead{limit: cfg.ReadAheadBytes}}, reading: semaphore.NewWeighted(cfg.ReadBytes),
+		late:      lateReads{ahead: readAhead{limit: cfg.ReadAheadBytes}},
+		reading:   semaphore.NewWeighted(cfg.ReadBytes), readingRemote: semaphore.NewWeighted(cfg.ReadBytes),
 	}
 }
 

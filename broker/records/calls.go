@@ -43,6 +43,8 @@ func listedOffsetFields(f *calls.Fields, o *api.ListedOffset) {
 	calls.Int(f, &o.Timestamp)
 	calls.Int(f, &o.LeaderEpoch)
 	calls.Uint(f, &o.PartitionID)
+	calls.Int(f, &o.LocalStart)
+	calls.Int(f, &o.ArchivedEnd)
 }
 
 func appendFields(f *calls.Fields, r *api.AppendRequest) {

@@ -26,6 +26,9 @@ func (l *Log) Fetch(ctx context.Context, req api.FetchRequest) ([]api.FetchResul
 		l.prepareRack(ctx, req)
 	}
 	results, enough := l.fetchNow(ctx, req, nil)
+	if !enough && req.MaxWait < slowRead && l.awaitsRemote(req, results) {
+		req.MaxWait = slowRead // as long as it would wait for a disk
+	}
 	if !enough && req.MaxWait > 0 {
 		results = l.fetchWaiting(ctx, req, results)
 	}
@@ -173,12 +176,19 @@ func (l *Log) fetchNow(
 	if req.MaxBytes <= 0 {
 		room.left = l.cfg.FetchBytes
 	}
+	most, reading := room.left, l.reading
 	reads := l.look(req, results, &room, news)
+	enough = room.taken > 0 // waiting for more would discard the results of late reads
+	if len(req.Partitions) > 1 {
+		reads = l.late.detachRemote(ctx, reads, most, news)
+	} else if len(reads) == 1 && reads[0].remote() {
+		reading = l.readingRemote
+	}
 	if n := min(int64(room.left), l.cfg.ReadBytes); n > 0 && len(reads) > 0 {
-		if l.reading.Acquire(ctx, n) != nil {
+		if reading.Acquire(ctx, n) != nil {
 			return results, true
 		}
-		defer l.reading.Release(n)
+		defer reading.Release(n)
 	}
 	for len(reads) > 0 && room.left > 0 {
 		n := together(reads, room.left)

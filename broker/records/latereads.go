@@ -39,6 +39,7 @@ type partitionRead struct {
 	ended     chan struct{}   // closed when res and err are there
 	news      chan<- struct{} // of the fetch that waits for a late read; guarded by lateReads.mu
 	forgotten *time.Timer     // of a late read that has ended; the same
+	kept      time.Time       // when forgotten was set
 }
 
 // run reads. It is called once.
@@ -120,6 +121,7 @@ func (l *lateReads) keep(p *partitionRead) {
 		l.removeLocked(p)
 		return
 	}
+	p.kept = time.Now()
 	p.forgotten = time.AfterFunc(lateFor, func() {
 		if l.remove(p) {
 			p.drop()

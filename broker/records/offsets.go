@@ -25,6 +25,9 @@ func (l *Log) ListOffset(ctx context.Context, tp api.TopicPartition, pos api.Pos
 	}
 	out := api.ListedOffset{Offset: -1, Timestamp: -1, LeaderEpoch: int32(term), PartitionID: api.PartitionID(h.Group)}
 	bounds := r.Offsets()
+	if end := r.RemoteStatus().ArchivedEnd; end > 0 {
+		out.LocalStart, out.ArchivedEnd = max(r.LocalStart(), bounds.LogStart), end
+	}
 	found := true
 	switch pos.Kind {
 	case api.PositionEarliest:

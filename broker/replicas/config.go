@@ -84,6 +84,8 @@ type Config struct {
 	Panics *panics.Reporter
 	// Decoders lowers the number of produced batches that are decompressed at a time, unless it is 0.
 	Decoders int
+	// Remote returns a partition's part of the object store. It may be nil, or return nil.
+	Remote func(topicID [16]byte, number int32) partition.RemoteStore
 }
 
 // Timing is how long things take.

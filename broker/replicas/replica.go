@@ -368,6 +368,10 @@ func (h *Replica) openReplica() error {
 
 func (h *Replica) config(topic *metadata.Topic, failure chan error) partition.Config {
 	cfg := h.m.cfg
+	var remote partition.RemoteStore
+	if cfg.Remote != nil {
+		remote = cfg.Remote(topic.ID, h.TP.Partition)
+	}
 	return partition.Config{
 		Name: h.name, Group: h.Group, Dir: filepath.Join(h.m.dir, h.dirName), FS: h.m.fs(),
 		LocalID: raft.ServerID(h.ServerID), LocalAddr: metadata.ServerAddress(cfg.ID),
@@ -377,7 +381,7 @@ func (h *Replica) config(topic *metadata.Topic, failure chan error) partition.Co
 		Limits:    partition.Limits{ReserveBytes: cfg.DiskReserve},
 		Timing:    partition.Timing{Heartbeat: cfg.Timing.Heartbeat, Retention: cfg.Timing.RetentionEvery},
 		Now:       cfg.Now, Guard: cfg.Guard, Logger: cfg.Logger.Named("partition"), Meter: cfg.Metrics.Topic(h.TP.Topic),
-		OnEvent: func(e partition.Event) { h.onEvent(e, failure) }, Contain: h.containTask,
+		OnEvent: func(e partition.Event) { h.onEvent(e, failure) }, Contain: h.containTask, Remote: remote,
 	}
 }
 
@@ -499,6 +503,9 @@ func toSettings(c metadata.TopicConfig) partition.Settings {
 	}
 	s.KeepUnsettled, s.UnsettledBytes = c.Queue.Enabled, c.UnsettledBytes
 	s.TimestampAfterMax, s.TimestampBeforeMax = c.TimestampAfterMax, c.TimestampBeforeMax
+	if t := c.Tiering; t.Enabled && !t.CopyDisabled {
+		s.Tiering = partition.Tiering{Enabled: true, LocalAge: t.LocalAge, LocalBytes: t.LocalBytes}
+	}
 	if !c.FlushQuorum {
 		s.Flush = raftlog.DurabilityOS
 	}

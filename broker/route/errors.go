@@ -30,6 +30,7 @@ var errorCodes = []struct {
 	{partition.ErrMarkerFenced, api.CodeTransactionCoordinatorFenced},
 	{partition.ErrExpectedOffset, api.CodeExpectedOffsetMismatch},
 	{partition.ErrOffsetOutOfRange, api.CodeOffsetOutOfRange},
+	{partition.ErrRemoteUnavailable, api.CodeStorageError},
 	{partition.ErrInvalidTimestamp, api.CodeInvalidTimestamp},
 	{partition.ErrTooLarge, api.CodeMessageTooLarge},
 	{partition.ErrStorageFull, api.CodeStorageFull},

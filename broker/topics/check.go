@@ -100,6 +100,15 @@ func (ts *Topics) checkSettings(set map[string]string) error {
 				"%s needs feature level %d and the cluster has %d: upgrade all brokers first", key, feature.QueueBound, level)
 		}
 	}
+	if key := metadata.RemoteStorageEnable; set[key] == "true" {
+		if level := ts.route.Metadata.Level(); level < feature.Tiering {
+			return api.Errorf(api.CodeInvalidConfig,
+				"%s needs feature level %d and the cluster has %d: upgrade all brokers first", key, feature.Tiering, level)
+		}
+		if !ts.cfg.HasObjectStore {
+			return api.Errorf(api.CodeInvalidConfig, "%s=true needs an object store: start all brokers with --object-store", key)
+		}
+	}
 	return metadata.CheckMessageBytes("max.message.bytes", set, ts.cfg.MaxMessageBytes)
 }
 

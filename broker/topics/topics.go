@@ -33,6 +33,7 @@ type Config struct {
 	Describe        func(set map[string]string, replicas int16) []api.TopicSetting
 	MaxMessageBytes int           // the most that a topic may allow
 	CreateWait      time.Duration // for the leaders of new partitions
+	HasObjectStore  bool          // topics may be tiered
 }
 
 // Topics are all topics of the cluster, as seen from one broker.

@@ -36,12 +36,9 @@ var otherSettings = map[string]string{
 	"errors.deadletterqueue.group.enable":     "any topic can be a dead-letter topic",
 	"follower.replication.throttled.replicas": "replica moves are always throttled",
 	"leader.replication.throttled.replicas":   "replica moves are always throttled",
-	"local.retention.bytes":                   "there is no tiered storage",
-	"local.retention.ms":                      "there is no tiered storage",
 	"message.downconversion.enable":           "all records are in the newest format (v2)",
 	"message.format.version":                  "all records are in the newest format (v2)",
-	"remote.log.copy.disable":                 "there is no tiered storage",
-	"remote.log.delete.on.disable":            "there is no tiered storage",
+	"remote.log.delete.on.disable":            "turning tiered storage off deletes nothing",
 }
 
 // replicasMax is how many replicas three brokers were tested with, each.
@@ -118,6 +115,10 @@ func (j *kafkaJudge) topic(t kafkaTopic) {
 			j.leaveOut[key] = true
 			j.add(findingMissing, reasonOf(err), "change or remove the topic setting", t.name)
 			continue
+		}
+		if key == metadata.RemoteStorageEnable && value == "true" {
+			j.add(findingDiffers, key+"=true: Kafka's remote segments are not reused",
+				"start the brokers with --object-store before you mirror the topic", t.name)
 		}
 		taken[key] = value
 	}

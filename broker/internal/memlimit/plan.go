@@ -20,6 +20,8 @@ type Plan struct {
 	Requests, Unauthenticated, Inflight, TailCache, Compaction int64
 	// Fetch is for one response, Reads for all reads in progress, and ReadAhead for those that outlive their fetch.
 	Fetch, Reads, ReadAhead int64
+	// RemoteCache is for reads from the object store.
+	RemoteCache int64
 	// Responses, Deliveries, StreamMessages and FetchSessions are for each protocol.
 	Responses, Deliveries, StreamMessages, FetchSessions int64
 	// ReplicationIn is for all peers, ReplicationOut and PeerCalls for each.
@@ -47,6 +49,7 @@ func For(limit int64) Plan {
 		Fetch:           share(256, mib, 32*mib),
 		Reads:           share(32, mib, limit),
 		ReadAhead:       share(128, mib, 32*mib),
+		RemoteCache:     share(32, 8*mib, 128*mib),
 		Responses:       share(32, 4*mib, 512*mib),
 		Deliveries:      share(64, 4*mib, limit),
 		StreamMessages:  share(64, mib, limit),

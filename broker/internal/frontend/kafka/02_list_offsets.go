@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -10,8 +11,7 @@ import (
 )
 
 // ListOffsets, versions 1 to 11. v2: isolation level; v4: leader epoch; v6: flexible; v7: max timestamp (KIP-734); v8:
-// earliest local (KIP-405); v9: latest tiered; v10: a timeout; v11: earliest pending upload. Nothing is tiered: what is
-// local is everything.
+// earliest local (KIP-405); v9: latest tiered; v10: a timeout; v11: earliest pending upload.
 
 // Negative timestamps ask for a position in the log.
 const (
@@ -64,16 +64,17 @@ func (s *service) listOffset(
 		out.ErrorCode = errUnsupportedVersion
 		return out
 	}
-	pos, there := toPosition(in.Timestamp)
+	pos := toPosition(in.Timestamp)
 	pos.Isolation = isolation(req.IsolationLevel)
 	l, err := s.broker.ListOffset(ctx, tp, pos)
 	if err != nil {
 		out.ErrorCode = codeOf(err, data)
 		return out
 	}
-	if out.ErrorCode = checkEpoch(in.CurrentLeaderEpoch, l.LeaderEpoch); out.ErrorCode != errNone || !there {
+	if out.ErrorCode = checkEpoch(in.CurrentLeaderEpoch, l.LeaderEpoch); out.ErrorCode != errNone {
 		return out
 	}
+	l.Offset = tierOffset(in.Timestamp, l)
 	out.Offset, out.Timestamp = int64(l.Offset), l.Timestamp
 	if l.Offset >= 0 {
 		out.LeaderEpoch = s.epochAt(ctx, tp, pos, l)
@@ -87,11 +88,21 @@ func (s *service) epochAt(ctx context.Context, tp api.TopicPartition, pos api.Po
 	if pos.Kind == api.PositionLatest {
 		return l.LeaderEpoch
 	}
+	fallback := l.LeaderEpoch
+	if l.Offset < l.LocalStart {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, remoteEpochWait)
+		defer cancel()
+		fallback = -1
+	}
 	if h, err := s.batchAt(ctx, tp, l.Offset); err == nil && h != nil {
 		return h.LeaderEpoch
 	}
-	return l.LeaderEpoch
+	return fallback
 }
+
+// remoteEpochWait is how long an offset waits for its epoch from the object store. Clients do without the epoch.
+const remoteEpochWait = 500 * time.Millisecond
 
 // timestampSince has the first version that knows each of the negative timestamps.
 var timestampSince = map[int64]int16{
@@ -99,18 +110,27 @@ var timestampSince = map[int64]int16{
 	timestampPendingUpload: 11,
 }
 
-// toPosition returns false for the positions that no partition here has, since nothing is tiered. The position that
-// comes with it is one that every partition has: asking for it still finds out whether the partition is there.
-func toPosition(ts int64) (api.Position, bool) {
+// toPosition returns the earliest position for the bounds of the tiers, which tierOffset then finds in the answer.
+func toPosition(ts int64) api.Position {
 	switch {
 	case ts >= 0:
-		return api.Position{Kind: api.PositionTimestamp, Timestamp: ts}, true
+		return api.Position{Kind: api.PositionTimestamp, Timestamp: ts}
 	case ts == timestampLatest:
-		return api.Position{Kind: api.PositionLatest}, true
-	case ts == timestampEarliest, ts == timestampEarliestLocal:
-		return api.Position{Kind: api.PositionEarliest}, true
+		return api.Position{Kind: api.PositionLatest}
 	case ts == timestampMax:
-		return api.Position{Kind: api.PositionMaxTimestamp}, true
+		return api.Position{Kind: api.PositionMaxTimestamp}
 	}
-	return api.Position{Kind: api.PositionLatest}, false
+	return api.Position{Kind: api.PositionEarliest}
+}
+
+func tierOffset(ts int64, l api.ListedOffset) record.Offset {
+	switch {
+	case ts == timestampEarliestLocal:
+		return max(l.Offset, l.LocalStart)
+	case ts == timestampTiered, ts == timestampPendingUpload && l.ArchivedEnd == 0:
+		return l.ArchivedEnd - 1
+	case ts == timestampPendingUpload:
+		return max(l.Offset, l.ArchivedEnd)
+	}
+	return l.Offset
 }

@@ -57,7 +57,13 @@ func (s *service) epochEnd(
 		out.LeaderEpoch, out.EndOffset = in.LeaderEpoch, int64(last.Offset)
 		return out
 	}
-	epoch, end, err := s.searchEpoch(ctx, tp, in.LeaderEpoch, first.Offset, last.Offset)
+	from := first.Offset
+	if last.LocalStart > from { // a consumer of recent records must not depend on the object store
+		if h, err := s.batchAt(ctx, tp, last.LocalStart); err == nil && h != nil && h.LeaderEpoch <= in.LeaderEpoch {
+			from = last.LocalStart
+		}
+	}
+	epoch, end, err := s.searchEpoch(ctx, tp, in.LeaderEpoch, from, last.Offset)
 	if err != nil {
 		out.ErrorCode = codeOf(err, data)
 		return out

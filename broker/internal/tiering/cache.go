@@ -1,0 +1,201 @@
+package tiering
+
+import (
+	"container/list"
+	"context"
+	"sync"
+
+	"github.com/flotilla-log/flotilla/raftlog"
+)
+
+const (
+	chunkBytes = 1 << 20
+	// itemOverhead is charged for each item, so that tiny objects cannot fill the memory.
+	itemOverhead = 1 << 10
+	// wholeItem is the chunk number of an object's index, and of a page.
+	wholeItem = -1
+)
+
+var chunkBuffers = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
+
+type key struct {
+	name  string
+	chunk int64
+}
+
+// item is a chunk, an index or a page. Its loader sets the results before loaded is closed.
+type item struct {
+	key
+	size   int64
+	loaded chan struct{}
+	data   []byte
+	index  *raftlog.Object
+	err    error
+
+	// The cache's mu guards the rest.
+	users  int           // the loader and the readers
+	unread bool          // it was read ahead, and no reader has come
+	idle   *list.Element // set while it has no users
+}
+
+// cache holds items up to a limit, which includes those that are being loaded. It drops the least recently used first.
+// A reader holds one item at a time, so waiting for room cannot deadlock.
+type cache struct {
+	limit int64
+
+	mu           sync.Mutex
+	items        map[key]*item
+	idle         list.List // oldest first
+	used, unread int64
+	released     chan struct{} // closed by the next release; nil: nobody waits
+}
+
+// get returns a loaded item, which the caller releases. If the item is new, get calls load, which must not block.
+func (c *cache) get(ctx context.Context, k key, size int64, load func(*item)) (*item, error) {
+	it, fresh, released := c.hold(k, size)
+	for ; it == nil; it, fresh, released = c.hold(k, size) {
+		select {
+		case <-released:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	if fresh {
+		load(it)
+	}
+	var err error
+	select {
+	case <-it.loaded:
+		err = it.err
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		c.release(it)
+		return nil, err
+	}
+	return it, nil
+}
+
+// hold finds or adds an item. If there is no room, it returns a channel to wait for instead.
+func (c *cache) hold(k key, size int64) (it *item, fresh bool, released <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if it = c.items[k]; it == nil {
+		it, fresh = c.add(k, size), true
+	}
+	if it == nil {
+		if c.released == nil {
+			c.released = make(chan struct{})
+		}
+		return nil, false, c.released
+	}
+	c.use(it)
+	return it, fresh, nil
+}
+
+func (c *cache) use(it *item) {
+	it.users++
+	if it.idle != nil {
+		c.idle.Remove(it.idle)
+		it.idle = nil
+	}
+	c.markRead(it)
+}
+
+func (c *cache) markRead(it *item) {
+	if it.unread {
+		it.unread, c.unread = false, c.unread-it.size
+	}
+}
+
+// add returns a new item that its loader holds, or nil if there is no room. An empty cache takes an item of any size.
+func (c *cache) add(k key, size int64) *item {
+	for c.used > 0 && c.used+size+itemOverhead > c.limit {
+		oldest := c.idle.Front()
+		if oldest == nil {
+			return nil
+		}
+		c.drop(oldest.Value.(*item))
+	}
+	it := &item{key: k, size: size, loaded: make(chan struct{}), users: 1}
+	c.items[k] = it
+	c.used += size + itemOverhead
+	return it
+}
+
+// reserve adds the first run of missing chunks in [from, to) of a segment, for the caller to load. Chunks that are
+// read ahead take at most half of the cache.
+func (c *cache) reserve(name string, from, to, segmentBytes int64) (run []*item) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for from < to && c.items[key{name, from}] != nil {
+		from++
+	}
+	if c.unread+(to-from)*chunkBytes > c.limit/2 {
+		return nil
+	}
+	for n := from; n < to && n*chunkBytes < segmentBytes && c.items[key{name, n}] == nil; n++ {
+		it := c.add(key{name, n}, chunkSize(n, segmentBytes))
+		if it == nil {
+			break
+		}
+		it.unread, c.unread = true, c.unread+it.size
+		run = append(run, it)
+	}
+	return run
+}
+
+func chunkSize(n, segmentBytes int64) int64 { return min(chunkBytes, segmentBytes-n*chunkBytes) }
+
+// finish ends the loading of an item. A failure is not cached.
+func (c *cache) finish(it *item, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if it.err = err; err != nil {
+		c.drop(it)
+	}
+	close(it.loaded)
+	c.releaseLocked(it)
+}
+
+func (c *cache) release(it *item) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.releaseLocked(it)
+}
+
+func (c *cache) releaseLocked(it *item) {
+	if it.users--; it.users > 0 {
+		return
+	}
+	if c.items[it.key] == it {
+		it.idle = c.idle.PushBack(it)
+	} else if c.used -= it.size + itemOverhead; len(it.data) == chunkBytes {
+		chunkBuffers.Put((*[chunkBytes]byte)(it.data))
+	}
+	if c.released != nil {
+		close(c.released)
+		c.released = nil
+	}
+}
+
+// drop removes an item. Its memory is free when its last user has released it.
+func (c *cache) drop(it *item) {
+	if c.items[it.key] == it {
+		c.use(it)
+		delete(c.items, it.key)
+		c.releaseLocked(it)
+	}
+}
+
+// forget removes all items of an object.
+func (c *cache) forget(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, it := range c.items {
+		if it.name == name {
+			c.drop(it)
+		}
+	}
+}

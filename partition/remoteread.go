@@ -1,0 +1,105 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/flotilla-log/flotilla/partition/internal/archive"
+	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/raftlog"
+)
+
+// remoteTimeout bounds how long a read waits for the object store.
+const remoteTimeout = 10 * time.Second
+
+// errBehind is the state of a follower that has installed a checkpoint, and has not yet applied the later commands
+// that archived or trimmed the records before it.
+var errBehind = errors.New("this replica is catching up")
+
+// remoteError hides the cause from errors.Is: nothing that the store returns may be taken for a state of the replica.
+func (r *Replica) remoteError(offset record.Offset, cause error) error {
+	if broken := r.broken(); broken != nil {
+		return broken
+	}
+	return fmt.Errorf("%s: read at offset %d: %w: %s", r.cfg.Name, offset, ErrRemoteUnavailable, cause.Error())
+}
+
+// readRemote completes a read at an offset that the local log does not have.
+func (r *Replica) readRemote(ctx context.Context, req ReadRequest, res ReadResult) (_ ReadResult, err error) {
+	ctx, cancel := context.WithTimeout(ctx, remoteTimeout)
+	defer cancel()
+	res.Read = record.Read{Next: req.Offset}
+	err = r.readObjectAt(ctx, req.Offset, func(o *raftlog.Object, content io.ReaderAt) (err error) {
+		res.Read, err = o.ReadBatches(content, req.Offset, res.End(req.Isolation), max(req.MaxBytes, 1))
+		return err
+	})
+	if err == nil && req.Isolation == record.ReadCommitted {
+		res.Aborted, err = r.abortedInTiers(ctx, req.Offset, res.Next)
+	}
+	logStart, _ := r.Bounds()
+	if err == nil && req.Offset >= logStart {
+		return res, nil
+	}
+	if res.Release != nil {
+		res.Release()
+	}
+	if res.Read = (record.Read{Next: req.Offset}); req.Offset < logStart {
+		return res, r.rangeError(req.Offset)
+	}
+	return res, r.remoteError(req.Offset, err)
+}
+
+// readObjectAt reads the object that has an offset.
+func (r *Replica) readObjectAt(ctx context.Context, at record.Offset, f func(*raftlog.Object, io.ReaderAt) error) error {
+	c, logStart := r.catalog()
+	holds := func(e archive.Entry) bool { return max(e.BaseOffset, logStart) <= at && at < e.NextOffset }
+	for e, err := range r.withPages(ctx, c).Objects(nil, holds) {
+		if err != nil {
+			return err
+		}
+		return r.readObject(ctx, e, f)
+	}
+	return errBehind
+}
+
+// abortedInTiers lists the aborted transactions with records in [from, to), which is archived. Their markers may be in
+// any later object, or in the local log.
+func (r *Replica) abortedInTiers(ctx context.Context, from, to record.Offset) ([]record.AbortedTransaction, error) {
+	c, _ := r.catalog()
+	local, err := r.log.Aborted(c.End.Offset, to)
+	if errors.Is(err, raftlog.ErrOutOfRange) {
+		if now, _ := r.catalog(); now.End.Offset > c.End.Offset { // archived and evicted meanwhile
+			return r.abortedInTiers(ctx, from, to)
+		}
+		err = errBehind
+	}
+	if err != nil {
+		return nil, err
+	}
+	var list []record.AbortedTransaction
+	aborts := func(e archive.Entry) bool { return e.NextOffset > from && e.FirstAborted >= 0 && e.FirstAborted < to }
+	err = r.readObjects(ctx, c, nil, aborts, func(o *raftlog.Object, _ io.ReaderAt) error {
+		list = append(list, o.Aborted(from, to)...)
+		return nil
+	})
+	return append(list, local...), err
+}
+
+// readObjects reads each wanted object; see archive.Reader.Objects.
+func (r *Replica) readObjects(
+	ctx context.Context, c archive.Catalog, order func(a, b archive.Entry) int, wanted func(archive.Entry) bool,
+	read func(*raftlog.Object, io.ReaderAt) error,
+) error {
+	for e, err := range r.withPages(ctx, c).Objects(order, wanted) {
+		if err == nil {
+			err = r.readObject(ctx, e, read)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
