@@ -44,8 +44,11 @@ func (f *Follower) Current(ctx context.Context) error {
 		return nil
 	}
 	if f.partition() == nil {
-		if _, err := f.route.Current(ctx); err != nil || f.partition() == nil {
-			return err
+		if !f.route.Sync(ctx) {
+			return f.unavailable()
+		}
+		if f.partition() == nil {
+			return nil
 		}
 	}
 	return f.await(ctx, (*view).current)
