@@ -16,7 +16,7 @@ func (b *Broker) access(frontEnd string) api.Access {
 	if b.guarded() {
 		authorizer = acl.Interceptor(b.admin.RulesNow, b.audit.Refused)
 	}
-	return ops.Chain(api.Open(b),
+	return ops.Chain(api.Open(b.withMessaging()),
 		b.tracer.Interceptor(),
 		b.metrics.Interceptor(frontEnd),
 		b.audit.Interceptor(),

@@ -107,6 +107,7 @@ type Broker struct {
 	groups       *groups.Groups
 	transactions *transactions.Transactions
 	queues       *queues.Queues
+	messaging    messaging
 	admin        admin.Admin
 
 	cfg Config

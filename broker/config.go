@@ -23,6 +23,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
 	"github.com/flotilla-log/flotilla/broker/internal/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/protocols"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -328,6 +329,8 @@ type Seams struct {
 	ObjectStore objectstore.Store
 	// OwnerEvery is how often the controller renews its ownership of the object store; 0: 10 s, or 1 s with FastGossip.
 	OwnerEvery time.Duration
+	// Topology is given the exchanges, queues and bindings of a broker that is starting.
+	Topology func(mq.Topology, mq.Directory)
 	// Levels are the feature levels that the broker supports, for one of another release; zero: those of this one.
 	Levels feature.Range
 }

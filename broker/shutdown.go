@@ -64,6 +64,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.handOver(ctx)
 	b.route.Notify()
 	b.stopFronts(ctx, 2*time.Second)
+	b.flushMessaging(ctx)
 	b.stopAll()
 	b.log.Info("stopped")
 	return nil

@@ -57,6 +57,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openFence,
 		b.openAdmin,
 		b.openServices,
+		b.openMessaging,
 		b.openTiering,
 		// The replicas on this disk open at once; they need nobody's word for it.
 		b.openReplicas,
@@ -64,6 +65,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		// Gossip brings events, which the parts before it must be there for.
 		b.startGossip,
 		b.startController,
+		b.startMessaging,
 		b.serve,
 	} {
 		if err := step(ctx); err != nil { // it says which part it comes from

@@ -44,7 +44,7 @@ func (r *Router) LocalRecords(tp api.TopicPartition) (*partition.Replica, error)
 func (r *Router) RecordsOf(h *replicas.Replica) (*partition.Replica, error) {
 	if t, _ := h.Assigned(); t.Kind == metadata.KindCoordinator {
 		return nil, &api.Error{Code: api.CodeInvalidTopic, TP: &h.TP,
-			Message: h.TP.Topic + " holds consumer groups, not records"}
+			Message: h.TP.Topic + " holds coordinator state, not records"}
 	}
 	if open := h.Open(); open != nil {
 		return open, nil

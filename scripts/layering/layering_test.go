@@ -145,7 +145,7 @@ var rules = []rule{
 		[]string{"broker/route", "broker/service", "broker/group", "broker/txn"})},
 	{of: "broker/records/...", may: slices.Concat(below, []string{"broker/route", "partition/transport"})},
 	{of: "broker/topics/...", may: slices.Concat(below,
-		[]string{"broker/route", "broker/coordinators", "broker/controller", "partition/rounds"})},
+		[]string{"broker/route", "broker/coordinators", "broker/controller", "partition/rounds", mq})},
 	{of: "broker/groups/...", may: slices.Concat(below,
 		[]string{"broker/route", "broker/coordinators", "broker/service", "broker/group", "broker/metrics"})},
 	{of: "broker/transactions/...", may: slices.Concat(below,

@@ -1,0 +1,109 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/dispatch"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/durable"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/publish"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/topology"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/replicas"
+)
+
+// messaging holds the parts that implement package mq.
+type messaging struct {
+	topology   *topology.Topology
+	publisher  *publish.Service
+	dispatcher *dispatch.Dispatcher
+}
+
+// withMessaging gives front ends the operations of package mq, without adding them to Broker's exported methods.
+type withMessaging struct {
+	*Broker
+	mq.Topology
+	mq.Publishing
+	mq.Consuming
+}
+
+var _ interface {
+	api.Broker
+	mq.Topology
+	mq.Publishing
+	mq.Consuming
+} = (*withMessaging)(nil)
+
+func (b *Broker) withMessaging() api.Broker {
+	return &withMessaging{b, b.messaging.topology, b.messaging.publisher, b.messaging.dispatcher}
+}
+
+// homes reports changes of queues to the durable stores, and then to the dispatcher.
+type homes struct {
+	mq.Homes
+	stores *durable.Stores
+}
+
+func (h *homes) QueueChanged(q *mq.Queue) {
+	h.stores.QueueChanged(q)
+	h.Homes.QueueChanged(q)
+}
+
+func (h *homes) QueueRemoved(q *mq.Queue) {
+	h.stores.QueueRemoved(q)
+	h.Homes.QueueRemoved(q)
+}
+
+// openMessaging connects the parts before the replicas open. They call one another, so two links are set last.
+func (b *Broker) openMessaging(context.Context) error {
+	m, homes, deadLetters := &b.messaging, &homes{}, &struct{ mq.DeadLetters }{}
+	m.topology = topology.New(b.route, topology.Config{CreateRegistry: b.createRegistry, Topics: b.topics, Homes: homes,
+		TopicSettings: durable.TopicSettings(b.cfg.Memory.MaxMessageBytes)})
+	stores := durable.New(durable.Config{Route: b.route, Directory: m.topology, DeadLetters: deadLetters})
+	m.dispatcher = dispatch.New(dispatch.Config{Route: b.route, Directory: m.topology, DeadLetters: deadLetters,
+		Open: stores.Open, MemoryLimit: b.plan().Limit})
+	m.publisher = publish.New(publish.Config{Route: b.route, Directory: m.topology, Homes: m.dispatcher, Log: b.records,
+		Admit: stores.Admit, Now: b.cfg.Seams.Now, MemoryLimit: b.plan().Limit})
+	homes.Homes, homes.stores, deadLetters.DeadLetters = m.dispatcher, stores, m.publisher
+	b.queues.SetPolicies(stores)
+	return nil
+}
+
+// startMessaging starts the parts after the replicas, so that they close first. The lease ends last.
+func (b *Broker) startMessaging(context.Context) error {
+	m := &b.messaging
+	m.publisher.Serve()
+	m.dispatcher.Serve()
+	m.topology.Start()
+	b.closers = append(b.closers, m.topology.Close, m.dispatcher.Close, m.publisher.Close)
+	if started := b.cfg.Seams.Topology; started != nil {
+		started(m.topology, m.topology)
+	}
+	return nil
+}
+
+// flushMessaging stores the messages that clients have published without waiting for a confirm.
+func (b *Broker) flushMessaging(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	b.messaging.publisher.Flush(ctx)
+}
+
+func (b *Broker) createRegistry(ctx context.Context) error {
+	return b.topics.CreateInternal(ctx, api.CreateTopicRequest{
+		Name: mq.RegistryTopic, Partitions: 1, ReplicationFactor: b.admin.DefaultRF(b.cfg.OffsetsReplicationFactor),
+	}, metadata.KindCoordinator)
+}
+
+func (b *Broker) newRegistry(h *replicas.Replica) *registry.Service {
+	return registry.NewService(h, registry.Host{Reachable: b.answers,
+		Confirm: func(ctx context.Context, term uint64) error {
+			if r := h.Open(); r != nil {
+				return b.route.Confirm(ctx, r, term)
+			}
+			return b.route.LeaderElsewhere(h.TP, api.NoBroker)
+		}})
+}
