@@ -40,6 +40,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/descriptors"
 	"github.com/flotilla-log/flotilla/broker/groups"
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
+	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
@@ -109,6 +110,7 @@ type Broker struct {
 	queues       *queues.Queues
 	messaging    messaging
 	admin        admin.Admin
+	backups      *backup.Engine
 
 	cfg Config
 	log hclog.Logger

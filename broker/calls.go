@@ -57,6 +57,7 @@ func (b *Broker) onProblems(_ context.Context, onRecord string) ([]api.Partition
 // problemsAndPanics lists the problems of this broker's replicas, and its recent panics.
 func (b *Broker) problemsAndPanics() []api.PartitionProblem {
 	out := b.replicas.Problems()
+	out = append(out, b.backups.Problems()...)
 	for _, line := range b.panics.Recent() {
 		out = append(out, api.ClusterProblem("broker %d: %s; its log has the stack", b.cfg.ID, line))
 	}

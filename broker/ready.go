@@ -55,6 +55,9 @@ func (b *Broker) awaitSynced(ctx context.Context) error {
 		}
 		cancel()
 		if err == nil {
+			if err := b.awaitRestored(ctx); err != nil {
+				return err
+			}
 			b.watchClock() // first: a broker that is synced gives its time to records
 			b.gate.Open()
 			b.replicas.Wake()
@@ -70,6 +73,9 @@ func (b *Broker) awaitSynced(ctx context.Context) error {
 func (b *Broker) whyNotCurrent() string {
 	if !b.node.HasCluster() {
 		return "it has not joined a cluster yet; check --join and --bootstrap-expect, and start the other brokers"
+	}
+	if b.node.State().AwaitsRestore() {
+		return "the cluster is being restored from a backup"
 	}
 	if leader := b.node.Leader(); leader != api.NoBroker {
 		return fmt.Sprintf("it is catching up with the metadata leader, broker %d", leader)

@@ -57,6 +57,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openFence,
 		b.openAdmin,
 		b.openServices,
+		b.openBackups,
 		b.openMessaging,
 		b.openTiering,
 		// The replicas on this disk open at once; they need nobody's word for it.
@@ -86,6 +87,7 @@ func (b *Broker) Start(ctx context.Context) error {
 	b.groups.Serve()
 	b.transactions.Serve()
 	b.queues.Serve()
+	b.backups.Serve()
 	return nil
 }
 
@@ -198,6 +200,7 @@ func (b *Broker) openMetadata(context.Context) error {
 		Stores:    b.cfg.Seams.MetadataStores,
 		Levels:    b.cfg.Seams.Levels,
 		FirstUser: b.firstUser,
+		Restore:   b.cfg.RestoreFrom != "",
 		Timing: metadata.Timing{
 			Heartbeat: b.cfg.Timing.MetadataHeartbeat, SnapshotEvery: b.cfg.Seams.MetadataSnapshotEvery,
 		},
@@ -269,7 +272,8 @@ func (b *Broker) openReplicas(context.Context) error {
 			Every: b.cfg.Compaction.Every, MemoryBytes: b.cfg.Compaction.MemoryBytes, Rate: b.admin.CompactRate,
 		},
 		NewService: b.newService, MayOpen: b.descriptors.ForReplica, Error: b.route.Error,
-		Moved: b.route.Notify, SettingsAltered: b.applyBrokerSettings,
+		OpenBackup: b.backups.OpenPartition,
+		Moved:      b.route.Notify, SettingsAltered: b.applyBrokerSettings,
 		Synced: b.gate.IsOpen, SyncMetadata: b.syncWithClock, Alive: b.isAlive, BalancesLeaders: b.admin.BalancesLeaders,
 		RebuildsDiffering: b.admin.RebuildsDiffering, Stopping: b.stopping.Load, Killed: b.killed.Load,
 	})

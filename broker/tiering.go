@@ -14,8 +14,9 @@ func (b *Broker) openTiering(context.Context) error {
 	}
 	every := b.cfg.Seams.RetentionEvery
 	b.tiering = tiering.New(tiering.Config{
-		Store: b.objects, CheckEvict: b.fence.CheckEvict, ClusterID: b.identity.ClusterID, Led: b.ledPartitions,
-		Referenced: func(context.Context) (func(string) bool, error) { return func(string) bool { return false }, nil },
+		Store: b.backups.Borrowing(b.objects), CheckEvict: b.fence.CheckEvict,
+		ClusterID: b.identity.ClusterID, Led: b.ledPartitions,
+		Referenced: b.backups.Referenced,
 		CacheBytes: b.plan().RemoteCache, Every: min(every, time.Second), Grace: 10 * every,
 		Logger: b.log.Named("tiering"), Panics: b.panics,
 	})

@@ -4,6 +4,7 @@ package inspect
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition/wallclock"
@@ -17,6 +18,7 @@ type Parts struct {
 	Incarnation string
 	Access      func(frontEnd string) api.Access
 	Catalog     catalog.Source
+	Backups     *backup.Engine
 }
 
 // Of returns the parts of a *broker.Broker. Package broker sets it.

@@ -1,0 +1,86 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/partition/transport"
+)
+
+var (
+	// methodStep carries a request and a reply as JSON, since both hold parts of a manifest.
+	methodStep      = calls.Method[[]byte, []byte]{Number: 0x0520, Request: calls.Bytes, Response: calls.Bytes}
+	methodHoldsLock = calls.Method[string, bool]{Number: 0x0521, Request: calls.String[string], Response: calls.Bool}
+)
+
+// step is a part of an attempt at a backup. See cut.go.
+type step string
+
+const (
+	stepPin         step = "pin"
+	stepHold        step = "hold"
+	stepCutData     step = "cut data"
+	stepCutServices step = "cut services"
+	stepConfirm     step = "confirm"
+	stepUpload      step = "upload"
+	stepPoll        step = "poll"
+	stepEnd         step = "end"
+)
+
+type request struct {
+	Attempt string
+	Step    step
+	Groups  []transport.GroupID // stepPin: the partitions that the broker leads
+	Known   logs                // stepUpload: what the store has of them
+}
+
+type reply struct {
+	Committing map[int64]uint64 // stepCutServices
+	Upload     *uploadResult    // stepPoll, once the upload has ended
+}
+
+// uploadResult has the partitions that are complete, also if others have failed.
+type uploadResult struct {
+	Logs  logs
+	Bytes int64
+	Error string
+}
+
+func (e *Engine) call(ctx context.Context, to api.BrokerID, req request) (rep reply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, pollWait+e.route.CallTimeout)
+	defer cancel()
+	data, err := json.Marshal(req)
+	if err == nil {
+		data, err = methodStep.Call(ctx, e.route.Peers, metadata.ServerAddress(to), data)
+	}
+	if err == nil {
+		err = json.Unmarshal(data, &rep)
+	}
+	if err != nil {
+		err = fmt.Errorf("broker %d: %s: %w", to, req.Step, err)
+	}
+	return rep, err
+}
+
+func (e *Engine) onStep(ctx context.Context, data []byte) ([]byte, error) {
+	var req request
+	if err := json.Unmarshal(data, &req); err != nil {
+		return nil, err
+	}
+	if err := e.checkStore(); err != nil {
+		return nil, err
+	}
+	s, err := e.sessionFor(req)
+	if err != nil {
+		return nil, err
+	}
+	rep, err := s.ask(ctx, req)
+	if err != nil {
+		return nil, api.Errorf(api.CodeLeaderNotAvailable, "%v", err)
+	}
+	return json.Marshal(rep)
+}

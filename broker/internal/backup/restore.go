@@ -1,0 +1,231 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/raftlog"
+)
+
+// A restore verifies the backup, and then commits one command of the metadata. All else follows from that command,
+// and so resumes after a crash: each first replica builds its log before it opens (package replicas), and the
+// controller copies the tiered objects (borrow.go).
+
+const (
+	// verifiedTieredBytes of tiered objects are read before a restore. The rest is verified while it is copied.
+	verifiedTieredBytes = 1 << 30
+	// producerIDJump skips the IDs that the old cluster allocated after its backup.
+	producerIDJump = 1 << 32
+)
+
+func (m *manifest) origin() metadata.Origin {
+	return metadata.Origin{Backup: m.info.ID, ClusterID: m.info.ClusterID, TimeMs: m.info.Time.UnixMilli()}
+}
+
+// CheckManifest reads only the manifest of a backup.
+func (e *Engine) CheckManifest(ctx context.Context, id string) error {
+	_, err := loadManifest(ctx, e.cfg.Store, "", id)
+	return coded(err)
+}
+
+// RestoreCluster gives the metadata of a backup to a cluster that awaits it, and places the partitions on the brokers
+// that are registered.
+func (e *Engine) RestoreCluster(ctx context.Context, id string) error {
+	m, err := loadManifest(ctx, e.cfg.Store, "", id)
+	if err != nil {
+		return coded(err)
+	}
+	e.log.Info("verifying the backup to restore", "id", m.info.ID, "time", m.info.Time, "bytes", m.info.Bytes)
+	topics := m.state.SortedTopics()
+	if err := m.verify(ctx, e.cfg.Store, topics, verifiedTieredBytes); err != nil {
+		return coded(err)
+	}
+	cmd := &metadata.RestoreCluster{Origin: m.origin(), Metadata: m.Metadata}
+	// The time sets two restores of one backup apart.
+	cmd.NextProducerID = max(m.state.NextProducerID+producerIDJump, e.cfg.Now().UnixMilli()<<8)
+	if cmd.Assignments, err = e.place(topics); err != nil {
+		return err
+	}
+	_, err = e.route.Metadata.Propose(ctx, cmd)
+	return e.route.Error(err, nil)
+}
+
+// place assigns the partitions of topics. It lowers a replication factor only if the cluster has fewer brokers, not
+// because some are away.
+func (e *Engine) place(topics []*metadata.Topic) (map[string][][]api.BrokerID, error) {
+	view, out := e.cfg.View(), map[string][][]api.BrokerID{}
+	view.State = new(*view.State)
+	view.State.Topics = maps.Clone(view.State.Topics)
+	placed := &metadata.Topic{} // counts towards the load of the brokers
+	view.State.Topics[placed.Name] = placed
+	brokers := slices.DeleteFunc(view.State.SortedBrokers(), func(b *metadata.Broker) bool { return b.Draining })
+	for _, t := range topics {
+		rf := min(t.ReplicationFactor, int16(len(brokers)))
+		assignment, err := controller.Place(view, nil, int32(len(t.Partitions)), rf)
+		if err != nil {
+			return nil, err
+		}
+		if out[t.Name] = assignment; rf < t.ReplicationFactor {
+			e.log.Warn("restoring a topic with fewer replicas", "topic", t.Name, "had", t.ReplicationFactor, "has", rf)
+		}
+		for _, ids := range assignment {
+			p := &metadata.Partition{}
+			for _, id := range ids {
+				p.Replicas = append(p.Replicas, metadata.Replica{Broker: id})
+			}
+			placed.Partitions = append(placed.Partitions, p)
+		}
+	}
+	return out, nil
+}
+
+// RestoreTopic creates a topic from one in a backup, and returns when its partitions serve. Once the topic exists, the
+// restore goes on without the caller.
+func (e *Engine) RestoreTopic(ctx context.Context, id, topic, newName string) error {
+	err := e.exclusively(ctx, func(ctx context.Context, lockID string) error {
+		cmd, err := e.planTopic(ctx, id, topic, newName)
+		if err == nil {
+			err = e.checkLock(ctx, lockID)
+		}
+		if err != nil {
+			return err
+		}
+		return e.route.Change(ctx, cmd)
+	})
+	for err == nil {
+		changed := e.route.Metadata.Changed()
+		t := e.route.Metadata.State().Topics[newName]
+		if t == nil {
+			return api.Errorf(api.CodeUnknownTopicOrPartition, "topic %q was deleted during its restore", newName)
+		}
+		if hasBeenLed(t) {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-e.route.Context.Done():
+			err = api.Errorf(api.CodeShuttingDown, "the broker is stopping; the restore of topic %q goes on", newName)
+		case <-ctx.Done():
+			err = api.Errorf(api.CodeRequestTimedOut, "the restore of topic %q goes on in the background", newName)
+		}
+	}
+	return err
+}
+
+// hasBeenLed reports whether a quorum of each partition has its log.
+func hasBeenLed(t *metadata.Topic) bool {
+	return !slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.LeaderEpoch == 0 })
+}
+
+func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*metadata.RestoreTopic, error) {
+	m, err := loadManifest(ctx, e.cfg.Store, "", id)
+	if err != nil {
+		return nil, err
+	}
+	t := m.state.Topics[topic]
+	if t == nil || t.Internal {
+		return nil, api.Errorf(api.CodeInvalidRequest, "backup %s has no topic %.300q", m.info.ID, topic)
+	}
+	if err := e.checkNewTopic(ctx, m, t, newName); err != nil {
+		return nil, err
+	}
+	topics := []*metadata.Topic{t}
+	if err := m.verify(ctx, e.cfg.Store, topics, verifiedTieredBytes); err != nil {
+		return nil, err
+	}
+	assignments, err := e.place(topics)
+	if err != nil {
+		return nil, err
+	}
+	cmd := &metadata.RestoreTopic{Origin: m.origin(), Topic: metadata.CreateTopic{
+		Name: newName, Settings: t.Settings, Objects: m.state.Catalog.Of(catalog.Topic(topic)).Copy(),
+		Assignment: assignments[topic], ReplicationFactor: int16(len(assignments[topic][0])),
+	}}
+	rand.Read(cmd.Topic.ID[:])
+	cmd.Origin.TopicID = t.ID
+	for _, p := range t.Partitions {
+		cmd.Generation = max(cmd.Generation, p.Generation)
+	}
+	return cmd, nil
+}
+
+func (e *Engine) checkNewTopic(ctx context.Context, m *manifest, t *metadata.Topic, name string) error {
+	s := e.route.Metadata.State()
+	if m.state.Level > s.Level {
+		return api.Errorf(api.CodePolicyViolation, "backup %s has feature level %d and the cluster has %d", m.info.ID,
+			m.state.Level, s.Level)
+	}
+	_, err := e.cfg.CreateTopic(ctx,
+		api.CreateTopicRequest{Name: name, Partitions: int32(len(t.Partitions)), ReplicationFactor: 1, ValidateOnly: true})
+	if err != nil {
+		return err
+	}
+	return s.CheckDeadLetterCircle(name, t.Settings[metadata.DeadLetterTopic])
+}
+
+// ResumeRetention ends the pause of retention and expiry after a restore, for a topic or, without a name, for
+// everything.
+func (e *Engine) ResumeRetention(ctx context.Context, topic string) error {
+	if err := e.checkLevel(); err != nil {
+		return err
+	}
+	return e.route.Change(ctx, &metadata.ResumeRetention{Topic: topic})
+}
+
+// sourceOf finds a partition of a restored topic in its backup.
+func (e *Engine) sourceOf(ctx context.Context, o *metadata.Origin, number int32) (*manifest, *partitionLog, error) {
+	if err := e.checkStore(); err != nil {
+		return nil, nil, err
+	}
+	m, err := e.restoring.get(ctx, o.Backup, func() (*manifest, error) {
+		return loadManifest(ctx, e.cfg.Store, o.ClusterID, o.Backup)
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, t := range m.state.Topics {
+		if t.ID == o.TopicID && int(number) < len(t.Partitions) {
+			return m, m.Logs[t.Partitions[number].Group], nil
+		}
+	}
+	return nil, nil, fmt.Errorf("the manifest lacks partition %d of topic %x", number, o.TopicID)
+}
+
+// OpenPartition implements replicas.Config.OpenBackup.
+func (e *Engine) OpenPartition(ctx context.Context, o *metadata.Origin, number int32) (b partition.Backup, err error) {
+	m, l, err := e.sourceOf(ctx, o, number)
+	if err != nil {
+		return b, err
+	}
+	cut, err := l.Cut.load(ctx, e.cfg.Store)
+	if err == nil {
+		b.Cut, err = raftlog.ReadCheckpoint(bytes.NewReader(cut))
+	}
+	if err == nil && l.Begin.Object != "" {
+		b.Begin, err = l.Begin.load(ctx, e.cfg.Store)
+	}
+	b.Compaction, b.Time = l.Compaction, m.info.Time
+	b.Committed = func(producerID int64, number uint64) bool {
+		committing, ok := m.Committing[producerID]
+		return ok && committing == number
+	}
+	b.Fill = func(im *raftlog.Import) error {
+		for _, x := range l.Ranges {
+			if err := x.stream(ctx, e.cfg.Store, func(r io.Reader) error { return im.Add(r, x.Info) }); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return b, err
+}
