@@ -12,7 +12,9 @@ import (
 //
 //	log entry    format, count, commands
 //	checkpoint   format, version, count, entries in key order; the slots of a lease follow its entry
-const format = 1
+//
+// The lower half of the format byte is its version. A partition accepts commands that begin with 0x80 to 0xEF.
+const format = 0xB1
 
 func putEntry(b []byte, e Entry) []byte {
 	b = wire.PutStrings(append(b, byte(e.Kind)), e.VHost, e.Name, e.Destination, e.RoutingKey, e.Arguments, e.Value)
@@ -38,7 +40,7 @@ func readEntry(r *wire.Reader) (e Entry) {
 func readEnum[T ~uint8](r *wire.Reader, first, end T) T {
 	v := T(r.Byte())
 	if v < first {
-		r.Fail("a value of zero")
+		r.Fail("a value below its range")
 	} else if v >= end {
 		r.FailWith(fmt.Errorf("%w: %T %d", wire.ErrNewerFormat, v, v))
 	}

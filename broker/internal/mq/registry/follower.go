@@ -104,6 +104,9 @@ func (f *Follower) run() {
 			silence = 0
 			continue
 		}
+		if silence == 0 {
+			f.route.Logger.Debug("following the routing registry", "error", err)
+		}
 		moved(f.ctx)
 		// A pause of this process counts as one failed call.
 		if silence += min(time.Since(began), callTimeout); silence >= leaseTimeout {

@@ -165,10 +165,10 @@ func TestStoredFormats(t *testing.T) {
 	e.Value, e.ID[0], e.Owner, e.AutoDelete, e.Revision = "v", 7, mq.Owner{Broker: 1, Epoch: 1, Serial: 9}, true, 2
 	command := f.command(Create, e)
 	f.expect(Done, command)
-	if got := hex.EncodeToString(joinCommands([][]byte{command})); got != "010101010101"+queue {
+	if got := hex.EncodeToString(joinCommands([][]byte{command})); got != "b10101010101"+queue {
 		t.Errorf("command %s", got)
 	}
-	if got := hex.EncodeToString(f.state.encode()); got != "010202"+lease+"00000100"+zeros(60)+queue {
+	if got := hex.EncodeToString(f.state.encode()); got != "b10202"+lease+"00000100"+zeros(60)+queue {
 		t.Errorf("checkpoint %s", got)
 	}
 	f.Apply([]byte{format + 1}, time.Time{}, 0)
