@@ -48,6 +48,8 @@ type Plan struct {
 	Backlogs bool
 	// Retries adds a queue with the retry rules of SQS and Pub/Sub.
 	Retries bool
+	// Backups takes backups during the faults, and restores them afterwards. It needs Copies.
+	Backups bool
 	// Newcomers connects a new client to each broker while it starts.
 	Newcomers bool
 	// MustCheck are the keys of Result.Checked without which the run is invalid.

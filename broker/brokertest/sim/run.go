@@ -74,7 +74,8 @@ type run struct {
 	work *workload
 	kept []*kept // the topics with retention
 
-	backlogs *feed // nil without Plan.Backlogs
+	backups  *backups // nil without Plan.Backups
+	backlogs *feed    // nil without Plan.Backlogs
 
 	shaped    []*shaped
 	feed      *feed // nil: the plan has no subscriptions
@@ -106,7 +107,7 @@ func Run(p Plan, log hclog.Logger) Result {
 	r.work = newWorkload(r.c, r.rec, p.Pace)
 	r.work.flush, r.work.absent, r.work.operated = p.Flush, p.Absent, p.Operated
 	r.work.copies, r.work.careless, r.work.jobs, r.work.queue = p.Copies, p.Careless, p.Jobs, p.Queue
-	r.work.extra = p.Extra
+	r.work.extra, r.backups = p.Extra, newBackups(p)
 	if p.Table {
 		r.work.table = &table{possible: map[string][]string{}}
 	}
@@ -118,6 +119,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"starting", func() error { return r.boot(fork(rng)) }},
 		{"workload", func() error { return r.work.start(fork(rng)) }},
 		{"retention", r.startRetention},
+		{"backups", r.startBackups},
 		{"shapes", r.startShapes},
 		{"subscriptions", r.startFeed},
 		{"backlogs", r.startBacklogs},
@@ -128,6 +130,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"healing", r.healAll},
 		{"serving", r.served},
 		{"health", r.healthy},
+		{"end of backups", r.awaitBackups},
 		{"scrub", r.scrubbed},
 		{"removal", r.retained},
 		{"group", r.caughtUp},
@@ -139,6 +142,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of the reader in a rack", r.rackReaderCaughtUp},
 		{"replicas", r.same},
 		{"compaction", r.compacted},
+		{"restores", r.checkBackups},
 	} {
 		r.logf("-- %s", step.name)
 		if err := step.do(); err != nil {
@@ -152,6 +156,9 @@ func Run(p Plan, log hclog.Logger) Result {
 
 // tune adapts a broker's configuration to the plan.
 func (r *run) tune(cfg *broker.Config) {
+	if r.backups != nil {
+		cfg.Seams.ObjectStore = r.backups.store
+	}
 	if r.plan.Table {
 		compactOften(cfg)
 	}

@@ -275,6 +275,12 @@ var scenarios = []Plan{
 	seeded(1, withRetries(onQueue("queue-retries", working.Plain, 30*milli))),
 	// Keys share the workers, so messages are opened ahead and delivered out of order.
 	onQueue("queue-fair", working.Fair, 10*milli),
+	// A slow disk leaves transactions with only some of their markers in a cut.
+	seeded(1, withBackups(scenario("backups", slow,
+		Step{At: 100 * milli, Fault: "slow-disk", Victim: "2", For: 9 * second, Amount: 40},
+		Step{At: 3000 * milli, Fault: "kill", Victim: "coordinator", For: 300 * milli},
+		Step{At: 5000 * milli, Fault: "isolate", Victim: "controller", For: 2 * second},
+		Step{At: 9500 * milli, Fault: "power-all", For: 100 * milli}))),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.

@@ -23,6 +23,8 @@ const (
 	copiesParts = 2
 	group       = "copiers"
 	copiers     = 2
+	// Group is the consumer group of the copiers.
+	Group = group
 	// Timeout is that of the transactions. It is long enough for one that meets a fault, and short enough to see what
 	// becomes of one that is left open.
 	Timeout    = 5 * time.Second
