@@ -40,6 +40,8 @@ type Plan struct {
 	Table bool
 	// Retention: topics lose their oldest segments by age and by size, and so does the queue, if there is one.
 	Retention bool
+	// Tiering: all topics are tiered, and the object store fails. It needs topics without compaction.
+	Tiering bool
 	// Shapes adds topics with unusual records and settings.
 	Shapes Shapes
 	// Subscriptions adds a queue whose subscriptions are purged, moved and dropped.
@@ -153,6 +155,9 @@ func (p Plan) String() string {
 	}
 	if p.Retries {
 		fmt.Fprintln(&b, "with retry rules")
+	}
+	if p.Tiering {
+		fmt.Fprintln(&b, "with tiered topics")
 	}
 	if p.Subscriptions {
 		fmt.Fprintln(&b, "with subscriptions")

@@ -21,6 +21,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest/sim/stall"
+	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -81,6 +82,7 @@ type run struct {
 	feed      *feed // nil: the plan has no subscriptions
 	retries   retries
 	newcomers newcomers
+	tiers     tiers
 
 	rackReader *client.Consumer
 
@@ -111,6 +113,9 @@ func Run(p Plan, log hclog.Logger) Result {
 	if p.Table {
 		r.work.table = &table{possible: map[string][]string{}}
 	}
+	if p.Tiering {
+		r.tiers.store = objectstore.NewMemory(p.Seed)
+	}
 	r.c.Tune = r.tune
 	for _, step := range []struct {
 		name string
@@ -126,6 +131,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"retries", r.startRetries},
 		{"new clients", r.startNewcomers},
 		{"reader in a rack", r.startRackReader},
+		{"tiering", r.startTiering},
 		{"faults", func() error { return r.strike(fork(rng)) }},
 		{"healing", r.healAll},
 		{"serving", r.served},
@@ -143,6 +149,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"replicas", r.same},
 		{"compaction", r.compacted},
 		{"restores", r.checkBackups},
+		{"unused objects", r.swept},
 	} {
 		r.logf("-- %s", step.name)
 		if err := step.do(); err != nil {
@@ -164,6 +171,9 @@ func (r *run) tune(cfg *broker.Config) {
 	}
 	if r.plan.Retention || r.plan.Shapes != "" {
 		retainOften(cfg)
+	}
+	if r.plan.Tiering {
+		cfg.Seams.ObjectStore, cfg.Seams.RetentionEvery = r.tiers.store, 200*time.Millisecond
 	}
 	if r.plan.Newcomers { // as in production, the last snapshot is much older than the log
 		cfg.Seams.MetadataSnapshotEvery = 0
@@ -523,7 +533,7 @@ func (r *run) finish() {
 	if len(r.problems) > 0 {
 		return
 	}
-	if err := r.explained(); err != nil {
+	if err := errors.Join(r.explained(), r.checkObjects()); err != nil {
 		r.problem("%v", err)
 	}
 	for _, n := range r.c.Members() {
@@ -652,7 +662,7 @@ func (r *run) files(n *Node) error {
 			return nil
 		}
 		// What lies behind the records that were read back was never committed and may differ.
-		records, err := stored(n, dir, final.LogStart, final.LogStart+int64(len(final.Records)))
+		records, err := r.storedInTiers(n, dir, final.LogStart, final.LogStart+int64(len(final.Records)))
 		if err == nil {
 			r.rec.Replica(history.Replica{Broker: int(n.ID), Partition: p, Records: records})
 		}

@@ -281,6 +281,17 @@ var scenarios = []Plan{
 		Step{At: 3000 * milli, Fault: "kill", Victim: "coordinator", For: 300 * milli},
 		Step{At: 5000 * milli, Fault: "isolate", Victim: "controller", For: 2 * second},
 		Step{At: 9500 * milli, Fault: "power-all", For: 100 * milli}))),
+	// Leaders change between upload and commit, and replicas fall behind the local start, are rebuilt, or move.
+	seeded(1, withTiering(orders("tiering",
+		Step{Fault: "join"},
+		Step{Fault: "isolate", Victim: "1", For: 2500 * milli},
+		Step{Fault: "power-all", For: 100 * milli},
+		Step{Fault: "check"},
+		Step{Fault: "replace", Victim: "2", For: 100 * milli},
+		Step{Fault: "check"},
+		Step{Fault: "reassign", What: "events/0=4,2,3", For: 300 * milli},
+		Step{Fault: "kill", Victim: "leader:0", For: 500 * milli},
+		Step{Fault: "judge"}))),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.
