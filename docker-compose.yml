@@ -12,8 +12,8 @@
 #   docker compose up -d                   # brings back a broker that was stopped, and leaves the others alone
 #   docker compose down                    # add --volumes to remove the data and the certificates as well
 #
-# Broker 1 publishes gRPC on 7070, Kafka on 9092, the console on 7074, SQS on 7075 and Pub/Sub on 7076, all with TLS.
-# Each further broker adds 10.
+# Broker 1 publishes gRPC on 7070, Kafka on 9092, the console on 7074, SQS on 7075, Pub/Sub on 7076, AMQP on 5671 and
+# the RabbitMQ management API on 15671, all with TLS. Each further broker adds 10.
 #
 # A fourth broker: scripts/compose/broker-4.yml.
 #
@@ -73,6 +73,8 @@ services:
       FLOTILLA_BROKER_METRICS_ADDR: ":7074"
       FLOTILLA_BROKER_SQS_ADDR: ":7075"
       FLOTILLA_BROKER_PUBSUB_ADDR: ":7076"
+      FLOTILLA_BROKER_AMQP_ADDR: ":5671"
+      FLOTILLA_BROKER_RABBITMQ_HTTP_ADDR: ":15671"
       FLOTILLA_BROKERS: 127.0.0.1:7070
     ports:
       - "127.0.0.1:7070:7070"
@@ -80,6 +82,8 @@ services:
       - "127.0.0.1:7074:7074"
       - "127.0.0.1:7075:7075"
       - "127.0.0.1:7076:7076"
+      - "127.0.0.1:5671:5671"
+      - "127.0.0.1:15671:15671"
     volumes: ["data-1:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
   broker-2:
@@ -97,6 +101,8 @@ services:
       FLOTILLA_BROKER_METRICS_ADDR: ":7084"
       FLOTILLA_BROKER_SQS_ADDR: ":7085"
       FLOTILLA_BROKER_PUBSUB_ADDR: ":7086"
+      FLOTILLA_BROKER_AMQP_ADDR: ":5681"
+      FLOTILLA_BROKER_RABBITMQ_HTTP_ADDR: ":15681"
       FLOTILLA_BROKERS: 127.0.0.1:7080
     ports:
       - "127.0.0.1:7080:7080"
@@ -104,6 +110,8 @@ services:
       - "127.0.0.1:7084:7084"
       - "127.0.0.1:7085:7085"
       - "127.0.0.1:7086:7086"
+      - "127.0.0.1:5681:5681"
+      - "127.0.0.1:15681:15681"
     volumes: ["data-2:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
   broker-3:
@@ -121,6 +129,8 @@ services:
       FLOTILLA_BROKER_METRICS_ADDR: ":7094"
       FLOTILLA_BROKER_SQS_ADDR: ":7095"
       FLOTILLA_BROKER_PUBSUB_ADDR: ":7096"
+      FLOTILLA_BROKER_AMQP_ADDR: ":5691"
+      FLOTILLA_BROKER_RABBITMQ_HTTP_ADDR: ":15691"
       FLOTILLA_BROKERS: 127.0.0.1:7090
     ports:
       - "127.0.0.1:7090:7090"
@@ -128,6 +138,8 @@ services:
       - "127.0.0.1:7094:7094"
       - "127.0.0.1:7095:7095"
       - "127.0.0.1:7096:7096"
+      - "127.0.0.1:5691:5691"
+      - "127.0.0.1:15691:15691"
     volumes: ["data-3:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
 networks:

@@ -60,7 +60,7 @@ func (b *Broker) host(flags *pflag.FlagSet) frontend.Host {
 		MaxMessageBytes: c.Memory.MaxMessageBytes, FetchBytes: c.Memory.FetchBytes,
 		AppendTimeout: c.Timing.AppendTimeout, SessionLifetime: c.SessionLifetime,
 		Now: c.Seams.Now, Believed: b.believedNow, ShuttingDown: b.stopping.Load, Unchecked: b, TopicName: b.TopicName,
-		Catalog: b.currentCatalog, CaughtUp: b.CaughtUp,
+		Catalog: b.currentCatalog, CaughtUp: b.CaughtUp, Version: c.Version, Addr: b.Addr, FullDisks: b.fullDisks,
 		Metrics: func(rest http.Handler) http.Handler {
 			b.metrics.Look(b)
 			return b.withProbes(metrics.Handler(b.metrics,

@@ -5,6 +5,7 @@
 //	host.go       how hosts are compared
 //	guard.go      the interceptor that asks for the decision, for all front ends alike
 //	authorize.go  the permissions that a call needs
+//	messaging.go  the same for exchanges and their queues; consumer.go checks each delivery
 //	partial.go    calls that are refused in part, or after a wait
 //	filter.go     what is removed from results
 package acl

@@ -16,6 +16,9 @@ func (g guard) authorize() error {
 	if g.Op.Check == ops.Public || g.Op.Check == ops.Filter {
 		return nil
 	}
+	if handled, err := g.messaging(); handled {
+		return err
+	}
 	mayOnCluster := func(op api.Operation) bool { return g.may(op, api.ResourceCluster, api.ClusterName) }
 	var err error
 	waived := false

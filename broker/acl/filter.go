@@ -5,6 +5,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
@@ -36,6 +37,12 @@ func (g guard) filter() {
 		for i := range *r {
 			g.hideSecrets(&(*r)[i])
 		}
+	case *mq.Definitions:
+		g.filterTopology(r)
+	case *[]mq.QueueStatus:
+		hide(g, r, api.ResourceTopic, func(q mq.QueueStatus) string { return q.Name.Topic() })
+	case *[]mq.ConnectionInfo:
+		g.filterConnections(r)
 	case *api.TransactionDescription:
 		g.hidePartitions(r)
 	case *[]api.TransactionDescription:

@@ -96,8 +96,32 @@ func (v *verdict) hear(entries []entry, who api.Principal, host string, op api.O
 
 // Allows says whether somebody may do something with a resource. It allocates nothing.
 func (r *Rules) Allows(who api.Principal, host string, op api.Operation, t api.ResourceType, name string) bool {
+	v := r.decide(who, host, op, t, name)
+	return v.allowed && !v.denied
+}
+
+// permits is Allows for a topic. With implied, it is enough that no entry denies.
+func (r *Rules) permits(c *api.Caller, op api.Operation, topic string, implied bool) bool {
+	v := r.decide(c.Principal, c.Host, op, api.ResourceTopic, topic)
+	return (v.allowed || implied) && !v.denied
+}
+
+// permitsAll reports whether a caller may do something with every topic that has a prefix.
+func (r *Rules) permitsAll(c *api.Caller, op api.Operation, prefix string) bool {
+	p := &r.types[api.ResourceTopic]
+	for _, named := range []map[string][]entry{p.literal, p.prefixed} {
+		for name := range named {
+			if strings.HasPrefix(name, prefix) && !r.permits(c, op, name, true) {
+				return false
+			}
+		}
+	}
+	return r.permits(c, op, prefix+"\x00", false) // only a prefix or the wildcard covers this name
+}
+
+func (r *Rules) decide(who api.Principal, host string, op api.Operation, t api.ResourceType, name string) verdict {
 	if r.supers[who] {
-		return true
+		return verdict{allowed: true}
 	}
 	if t == api.ResourceTopic {
 		name = api.OriginalTopic(name) // the backlog of a deleted topic keeps the ACLs of its name
@@ -114,7 +138,7 @@ func (r *Rules) Allows(who api.Principal, host string, op api.Operation, t api.R
 		}
 		v.hear(p.prefixed[name[:n]], who, host, op)
 	}
-	return v.allowed && !v.denied
+	return v
 }
 
 // AllowsSome says whether there can be a resource of the type with which somebody may do something (KIP-679).

@@ -34,10 +34,15 @@ func (l *Log) Refused(who api.Caller, op api.Operation, t api.ResourceType, name
 
 type watcher struct{ log *Log }
 
-func (watcher) Before(*ops.Call) error { return nil }
+func (watcher) Before(c *ops.Call) error {
+	if c.Op.Audited {
+		watchRoutine(c)
+	}
+	return nil
+}
 
 func (w watcher) After(c *ops.Call) {
-	if !c.Op.Audited || isEmpty(c) {
+	if !c.Op.Audited || isEmpty(c) || isRoutine(c) {
 		return
 	}
 	resources, err := resourcesOf(c), c.FirstError()
@@ -51,6 +56,9 @@ func (w watcher) After(c *ops.Call) {
 	if !isRefusal(err) {
 		e := by(Change, *c.Caller())
 		e.Action, e.Outcome, e.On, e.Details = c.Op.Name, outcome(err), resources, detailsOf(c)
+		if on, details := messagingChange(c); on != nil {
+			e.On, e.Details = on, details
+		}
 		w.log.add(e)
 	}
 }

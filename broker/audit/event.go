@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
 // Kind is what an event is about.
@@ -76,6 +77,9 @@ func clip(name string) string {
 func outcome(err error) string {
 	if err == nil {
 		return succeeded
+	}
+	if refusal := mq.RefusalOf(err); refusal != 0 {
+		return refusal.String()
 	}
 	return api.CodeOf(err).String()
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/xdg-go/scram"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/importedhash"
 )
 
 // Credential is what a password is checked with. The zero value stands for none.
@@ -197,7 +198,7 @@ func (a *Authenticator) check(ctx context.Context, name, password string) (api.M
 	if !exists {
 		c = a.fake(name)
 	}
-	salted, err := pbkdf2.Key(h.new, password, c.Salt, c.Iterations, h.new().Size())
+	salted, err := pbkdf2.Key(h.new, importedhash.Secret(c.Salt, password), c.Salt, c.Iterations, h.new().Size())
 	if err != nil {
 		return "", Credential{}, err
 	}

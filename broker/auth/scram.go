@@ -10,6 +10,7 @@ import (
 	"github.com/xdg-go/scram"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/importedhash"
 )
 
 // challenge is a login by SCRAM.
@@ -35,7 +36,7 @@ func (a *Authenticator) beginScram(
 	c := &challenge{a: a, mechanism: m, newHash: newHash, host: host}
 	server, err := generator.NewServer(func(name string) (scram.StoredCredentials, error) {
 		cred, ok := a.lookup(name, m)
-		if c.real = ok; !ok {
+		if c.real = ok && !importedhash.Is(cred.Salt); !c.real {
 			cred = a.fake(name)
 		}
 		c.cred = cred

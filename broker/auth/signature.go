@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/importedhash"
 )
 
 // secretKeyText keeps secret keys apart from whatever else is made of a ServerKey.
@@ -27,7 +28,7 @@ func (a *Authenticator) Signature(
 ) (s api.Session, err error) {
 	err = a.slow.attempt(ctx, host, name, func() error {
 		for _, h := range hashes {
-			if c, ok := a.lookup(name, h.mechanism); ok && fits(SecretKey(c)) {
+			if c, ok := a.lookup(name, h.mechanism); ok && !importedhash.Is(c.Salt) && fits(SecretKey(c)) {
 				s = a.session(name, h.mechanism, c)
 				return nil
 			}

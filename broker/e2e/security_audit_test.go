@@ -49,7 +49,7 @@ var administration = map[string]string{
 	"AlterShareGroupOffsets": "SeekShareGroup", "DeleteShareGroupOffsets": "DropSubscription",
 }
 
-// changesNothing are all others.
+// changesNothing are all others. An import is audited as the changes that it makes: see TestSecuredManagement.
 const changesNothing = `
 Admin/ListTopics Admin/DescribeTopic Admin/ListReassignments Admin/ListGroups Admin/DescribeGroup Cluster/GetMetadata
 Cluster/WatchMetadata Cluster/Status Cluster/ListClients Cluster/GetHistory Cluster/Diagnose Cluster/DescribeSettings
@@ -63,6 +63,8 @@ AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit DescribeACLs DescribeC
 DescribeLogDirs SASLAuthenticate ListPartitionReassignments DescribeClientQuotas DescribeUserSCRAMCredentials
 DescribeCluster DescribeProducers DescribeTransactions ListTransactions DescribeTopicPartitions DescribeQuorum
 UpdateFeatures ConsumerGroupHeartbeat ConsumerGroupDescribe ListConfigResources ShareGroupHeartbeat ShareGroupDescribe
+Routing/ListExchanges Routing/ListBindings Routing/ListRoutedQueues Routing/ListConnections Routing/ListConsumers
+Routing/ExportDefinitions Routing/ImportDefinitions
 ShareFetch ShareAcknowledge DescribeShareGroupOffsets QueueAdmin/Redrive
 	Queues/Send Queues/Receive Queues/Take Queues/Settle
 Queues/Count Queues/Browse Queues/ListSubscribers

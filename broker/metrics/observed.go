@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
@@ -18,16 +19,17 @@ func (s *Set) Observe(access api.Access, listener string) api.Access {
 
 // Interceptor is Observe as one link of the broker's chain.
 func (s *Set) Interceptor(listener string) ops.Interceptor {
-	return &observed{set: s, listener: listener}
+	return &observed{set: s, listener: listener,
+		published: s.messages.meter(listener, "published"), delivered: s.messages.meter(listener, "delivered")}
 }
 
 type observed struct {
 	set      *Set
 	listener string
 	counters sync.Map // *ops.Op to prometheus.Counter; a lookup by labels would allocate
-}
 
-func (*observed) Before(*ops.Call) error { return nil }
+	published, delivered func(messages, bytes int)
+}
 
 // After counts one operation, its error, and the errors of all its items.
 func (o *observed) After(c *ops.Call) {
@@ -43,7 +45,13 @@ func (o *observed) After(c *ops.Call) {
 	counter.(prometheus.Counter).Inc()
 	o.failed(name, c.Err)
 	c.ItemErrors(func(err error) { o.failed(name, err) })
-	if c.Op.Quota == ops.ProduceBytes && c.Err == nil {
+	switch {
+	case c.Err != nil:
+	case c.Op == ops.Publish:
+		o.published(1, c.Arg.(*mq.Publish).QuotaBytes())
+	case c.Op == ops.GetMessage && c.Result.(*mq.Got).Message != nil:
+		o.delivered(1, c.Result.(*mq.Got).Size)
+	case c.Op.Quota == ops.ProduceBytes:
 		who := *c.Caller()
 		who.Listener, who.ClientID = "", who.ClientID[:min(len(who.ClientID), clientIDMax)]
 		topic, _ := c.Target()
@@ -68,6 +76,10 @@ func bytesStored(c *ops.Call) (n int) {
 
 func (o *observed) failed(operation string, err error) {
 	if err == nil {
+		return
+	}
+	if refusal := mq.RefusalOf(err); refusal != 0 {
+		o.set.errors.WithLabelValues(o.listener, operation, refusal.String()).Inc()
 		return
 	}
 	code := api.CodeOf(err)

@@ -51,6 +51,7 @@ type Set struct {
 	diskSync    prometheus.Histogram
 	recordBytes counters
 	zones       zoneBytes
+	messages    messageCounters
 	refusals    atomic.Int64 // operations that failed, but for what is ordinary
 	history     history
 	writers     writers
@@ -105,6 +106,7 @@ func New(version string) *Set {
 	s := &Set{registry: prometheus.NewRegistry()}
 	s.makeTraffic()
 	s.makeZones()
+	s.makeMessages()
 	s.makeHealth()
 	s.makeMemory()
 	info := prometheus.NewGauge(prometheus.GaugeOpts{

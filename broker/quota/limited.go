@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -67,6 +68,8 @@ func (i limiter) Before(c *ops.Call) (err error) {
 		}
 	case ops.Fetch:
 		l.beforeFetch(c.Arg.(*api.FetchRequest), c.State())
+	case ops.Consume:
+		c.Arg.(*mq.Consume).Observe(func(_, bytes int) { l.use(api.FetchRate, float64(bytes)) })
 	case ops.AppendAnywhere:
 		err = l.now(api.UsesProduce)
 	case ops.FetchAnywhere:
@@ -229,9 +232,12 @@ func bytesOf(key, value []byte, headers []record.HeaderField) int {
 // beforeMutation lets a caller create or delete partitions, unless it has exceeded its quota (KIP-599). A call that
 // fails is refunded. A call that times out is not: a caller could choose not to wait for the outcome.
 func (l limited) beforeMutation(c *ops.Call) error {
-	n := mutations(c)
 	s, ok := l.q.rules().of(api.MutationRate, l.user, l.client)
-	if n == 0 || !ok {
+	if !ok {
+		return nil
+	}
+	n := mutations(c)
+	if n == 0 {
 		return nil
 	}
 	b, cost := l.q.buckets.of(s), s.cost(float64(n))
@@ -253,7 +259,7 @@ func (l limited) beforeMutation(c *ops.Call) error {
 	return nil
 }
 
-// mutations returns how many partitions a call creates or deletes: at least 1, or 0 for a dry run.
+// mutations returns how many partitions a call creates or deletes: at least 1, or 0 if it affects no topic.
 func mutations(c *ops.Call) int {
 	partitions := func(topic string) (n int) {
 		for _, t := range c.Rest().Metadata([]string{topic}).Topics {
@@ -272,6 +278,12 @@ func mutations(c *ops.Call) int {
 			return 0
 		}
 		return max(1, int(req.Total)-partitions(req.Name))
+	case *mq.DeclareQueue:
+		if req.Passive || !req.Durable || req.Exclusive || partitions(req.Name.Topic()) > 0 {
+			return 0
+		}
+	case *mq.DeleteQueue:
+		return partitions(req.Name.Topic())
 	case *api.DeleteTopicRequest:
 		return max(1, partitions(req.Name))
 	}

@@ -126,6 +126,7 @@ func (a *app) rootCommand() *cobra.Command {
 		a.brokerCommand(), a.devCommand(), a.containerCommand(), a.healthCommand(), a.certsCommand(),
 		a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.queueCommand(), a.groupCommand(), a.txnCommand(),
 		a.clusterCommand(), a.topCommand(), a.kafkaCheckCommand(), a.kubernetesCommand(),
+		a.routingCommand(), a.definitionsCommand(),
 		a.userCommand(), a.aclCommand(), a.quotaCommand(), a.logCommand(), a.benchCommand(), a.versionCommand(),
 	)
 	root.SetOut(a.stdout) // the completion commands keep the writer that they find when they are made

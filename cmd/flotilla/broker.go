@@ -85,7 +85,7 @@ only --join.
 
 When the broker is ready, it prints one line to standard output:
 
-  ready grpc=HOST:PORT kafka=HOST:PORT sqs=HOST:PORT pubsub=HOST:PORT console=HOST:PORT amqp=HOST:PORT
+  ready grpc=HOST:PORT kafka=HOST:PORT sqs=HOST:PORT pubsub=HOST:PORT console=HOST:PORT amqp=HOST:PORT ...
 
 A broker that listens on a non-loopback address requires certificates (--tls-dir). Use --insecure to
 run without them on a trusted network.

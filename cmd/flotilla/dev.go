@@ -45,7 +45,7 @@ guest/guest. Other 'flotilla' commands connect to port 7070 by default.
 When all brokers are ready, the command prints one line to standard output. Each ADDRS is a
 comma-separated list of host:port, and later versions may add fields:
 
-  ready grpc=ADDRS kafka=ADDRS sqs=ADDRS pubsub=ADDRS console=ADDRS amqp=ADDRS
+  ready grpc=ADDRS kafka=ADDRS sqs=ADDRS pubsub=ADDRS console=ADDRS amqp=ADDRS rabbitmq-http=ADDRS
 
 Open the console on any broker. For clients on other hosts, set --listen-host and --advertise-host.
 

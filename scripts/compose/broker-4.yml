@@ -46,6 +46,8 @@ services:
       FLOTILLA_BROKER_METRICS_ADDR: ":7104"
       FLOTILLA_BROKER_SQS_ADDR: ":7105"
       FLOTILLA_BROKER_PUBSUB_ADDR: ":7106"
+      FLOTILLA_BROKER_AMQP_ADDR: ":5701"
+      FLOTILLA_BROKER_RABBITMQ_HTTP_ADDR: ":15701"
       FLOTILLA_BROKERS: 127.0.0.1:7100
     ports:
       - "127.0.0.1:7100:7100"
@@ -53,6 +55,8 @@ services:
       - "127.0.0.1:7104:7104"
       - "127.0.0.1:7105:7105"
       - "127.0.0.1:7106:7106"
+      - "127.0.0.1:5701:5701"
+      - "127.0.0.1:15701:15701"
     volumes: ["data-4:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
 volumes:

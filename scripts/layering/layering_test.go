@@ -53,6 +53,7 @@ var platform = []string{
 	frontend + "/delivery",
 	frontend + "/grpcdoor",
 	"broker/internal/queueadmin",
+	"broker/internal/mqadmin",
 	mq,
 	gate,
 	operations,
@@ -107,6 +108,8 @@ var rules = []rule{
 		"broker/internal/memlimit",
 		"broker/service", "broker/wire", "partition/transport", "raftlog"})},
 	{of: objectstore + "/...", may: []string{objectstore + "/...", "raftlog/vfs", "scripts/ports"}},
+	{of: "broker/internal/mqadmin", may: []string{"broker/api", mq, operations, "broker/internal/importedhash"}},
+	{of: "broker/internal/importedhash"},
 	{of: gate, may: []string{"broker/api/..."}},
 	{of: operations, may: []string{"broker/api/...", "proto/record/..."}},
 	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},
@@ -124,7 +127,7 @@ var rules = []rule{
 	{of: "broker/pubsub", may: []string{frontend + "/pubsub", "broker/api"}},
 	{of: "broker/sqs", may: []string{frontend + "/sqs", "broker/api"}},
 	{of: "broker/kafka/...", may: []string{"broker/kafka/...", "broker/api/...", "proto/record/..."}},
-	{of: "broker/metrics/...", may: []string{"broker/metrics/...", "broker/api/...", "proto/record/...", operations}},
+	{of: "broker/metrics/...", may: []string{"broker/metrics/...", "broker/api/...", "proto/record/...", operations, mq}},
 	{of: "broker/tracing/...", may: []string{"broker/tracing/...", "broker/api/...", "proto/record/...", operations}},
 	// partition runs services without knowing them. They do not know it either, but for queue, which reads records.
 	// What they share is raftlog's index type.

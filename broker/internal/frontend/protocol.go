@@ -70,6 +70,12 @@ type Host struct {
 	ShuttingDown func() bool
 	// CaughtUp returns nil while /readyz passes, and otherwise the reason.
 	CaughtUp func() error
+	// Version is the broker's release.
+	Version string
+	// Addr returns the address of a protocol's listener, or nothing if it has none.
+	Addr func(protocol string) string
+	// FullDisks lists the brokers that report a full disk.
+	FullDisks func() []api.BrokerID
 	// Unchecked bypasses ACLs and quotas. It is for background work, never for a client's request.
 	Unchecked api.Broker
 	// Catalog reads the objects that protocols keep in the metadata.

@@ -7,8 +7,8 @@ var (
 	ListConnections = &Op{Name: "ListConnections", Resource: cluster, Permission: describe, Check: Filter}
 	CloseConnection = &Op{Name: "CloseConnection", Resource: cluster, Permission: alter, Audited: true}
 
-	DeclareQueue    = &Op{Name: "DeclareQueue", Resource: topic, Permission: create, Audited: true}
-	DeleteQueue     = &Op{Name: "DeleteQueue", Resource: topic, Permission: remove, Audited: true}
+	DeclareQueue    = &Op{Name: "DeclareQueue", Resource: topic, Permission: create, Quota: Mutations, Audited: true}
+	DeleteQueue     = &Op{Name: "DeleteQueue", Resource: topic, Permission: remove, Quota: Mutations, Audited: true}
 	DeclareExchange = &Op{Name: "DeclareExchange", Resource: topic, Permission: create, Audited: true}
 	DeleteExchange  = &Op{Name: "DeleteExchange", Resource: topic, Permission: remove, Audited: true}
 	AlterBinding    = &Op{Name: "AlterBinding", Resource: topic, Permission: write, Audited: true}
@@ -22,4 +22,11 @@ var (
 	Consume    = &Op{Name: "Consume", Resource: topic, Permission: read}
 	GetMessage = &Op{Name: "GetMessage", Resource: topic, Permission: read, Quota: FetchBytes}
 	PurgeReady = &Op{Name: "PurgeReady", Resource: topic, Permission: read, Audited: true}
+)
+
+// What interceptors and imports look up.
+var (
+	FindQueue       = &Op{Name: "FindQueue", Resource: cluster, Permission: describe, Uncounted: true}
+	CheckDefinition = &Op{Name: "CheckDefinition", Check: Public, Uncounted: true}
+	IsSuperUser     = &Op{Name: "IsSuperUser", Resource: cluster, Permission: alter, Uncounted: true}
 )

@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/rabbithttp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/sqs"
 )
 
@@ -20,4 +21,5 @@ var All = []*frontend.Protocol{
 	pubsub.Protocol,
 	console.Protocol,
 	amqp.Protocol,
+	rabbithttp.Protocol,
 }

@@ -69,6 +69,10 @@ listeners:
   sqs: false
   # Port 8085.
   pubsub: false
+  # Port 5672, for RabbitMQ clients.
+  amqp: false
+  # Port 15672, for RabbitMQ's management API.
+  rabbitmqHttp: false
 
 # The client service, which balances across the ready brokers.
 service:

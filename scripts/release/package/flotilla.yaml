@@ -34,6 +34,8 @@ broker:
   # The SQS and Pub/Sub listeners are disabled by default.
   #sqs-addr: 127.0.0.1:7075
   #pubsub-addr: 127.0.0.1:7076
+  #amqp-addr: 127.0.0.1:5672
+  #rabbitmq-http-addr: 127.0.0.1:15672
 
   # The web console and Prometheus metrics.
   #metrics-addr: 127.0.0.1:7074

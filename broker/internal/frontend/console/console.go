@@ -15,7 +15,6 @@ import (
 	"embed"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"slices"
@@ -162,7 +161,7 @@ func (c *Console) respond(w http.ResponseWriter, r *http.Request, notReady error
 	// DNS rebinding: a foreign site could let its own name point to this address, and its scripts could then read these
 	// pages. The browser still asks for the foreign name, so only known names are answered. Where people log in, the
 	// cookie protects the pages: the browser does not send it to the foreign name.
-	if who == api.Anonymous && !c.called(r.Host) {
+	if who == api.Anonymous && !frontend.OwnHost(r.Host, c.opts.Hosts) {
 		http.Error(w,
 			"Authentication is disabled, so the console accepts only an IP address, such as 127.0.0.1, or the broker's "+
 				"own host name (--advertise-host).", http.StatusMisdirectedRequest)
@@ -175,16 +174,6 @@ func (c *Console) respond(w http.ResponseWriter, r *http.Request, notReady error
 		return
 	}
 	c.handler.ServeHTTP(w, r)
-}
-
-// called says whether host is an address, or a name of this broker.
-func (c *Console) called(host string) bool {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	host = strings.Trim(host, "[]")
-	return net.ParseIP(host) != nil || strings.EqualFold(host, "localhost") ||
-		slices.ContainsFunc(c.opts.Hosts, func(known string) bool { return strings.EqualFold(known, host) })
 }
 
 // request is a request of somebody who is known.

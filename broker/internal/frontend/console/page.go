@@ -43,6 +43,7 @@ var pages = []page{
 	{path: "/group", title: "Group", tab: "/groups", template: "group", every: 2 * time.Second, look: groupPage},
 	{path: "/queues", title: "Queues", tab: "/queues", template: "queues", every: 2 * time.Second, look: queuesPage},
 	{path: "/queue", title: "Queue", tab: "/queues", template: "queue", every: 2 * time.Second, look: queuePage},
+	{path: "/routing", title: "AMQP", tab: "/queues", template: "routing", every: 5 * time.Second, look: routingPage},
 	{path: "/operate", title: "Operate", tab: "/operate", template: "operate", look: operatePage},
 	{path: "/do", title: "Operate", tab: "/operate", template: "do", look: doPage},
 }

@@ -128,6 +128,7 @@ func newServer(front *frontend.Server, opts Options) *Server {
 	pb.RegisterTransactionsServer(g, &transactionsService{})
 	queues := &queuesService{stopping: front.Stopping, unsent: s.unsent}
 	pb.RegisterQueuesServer(g, queues)
+	pb.RegisterRoutingServer(g, routingService{})
 	pb.RegisterQueueAdminServer(g, &queueAdminService{queues: queues})
 	pb.RegisterAdminServer(g, &adminService{})
 	pb.RegisterClusterServer(g, &clusterService{stopping: front.Stopping})
@@ -147,6 +148,7 @@ func (s *Server) SetServing(serving bool) {
 	s.health.SetServingStatus("", status)
 	for _, name := range []string{
 		pb.Log_ServiceDesc.ServiceName, pb.Groups_ServiceDesc.ServiceName, pb.Transactions_ServiceDesc.ServiceName,
+		pb.Routing_ServiceDesc.ServiceName,
 		pb.Queues_ServiceDesc.ServiceName, pb.QueueAdmin_ServiceDesc.ServiceName,
 		pb.Admin_ServiceDesc.ServiceName, pb.Cluster_ServiceDesc.ServiceName, pb.Security_ServiceDesc.ServiceName,
 	} {

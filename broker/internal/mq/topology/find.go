@@ -18,6 +18,15 @@ func (t *Topology) Queue(ctx context.Context, name mq.Name) (*mq.Queue, error) {
 	return q.Queue, err
 }
 
+// FindQueue implements mq.Finder.
+func (t *Topology) FindQueue(ctx context.Context, name mq.Name) (*mq.Queue, error) {
+	q, err := t.lookup(ctx, name)
+	if err == nil && (q.Queue == nil || q.adopted) {
+		return nil, notFound("queue", name)
+	}
+	return q.Queue, err
+}
+
 // QueueOfTopic implements mq.Directory.
 func (t *Topology) QueueOfTopic(ctx context.Context, topic string) (*mq.Queue, error) {
 	if t.registry.Exists() {

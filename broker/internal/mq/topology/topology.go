@@ -109,6 +109,7 @@ func (t *Topology) attempt(ctx context.Context, try func(context.Context) error)
 }
 
 func (t *Topology) submit(ctx context.Context, verb registry.Verb, e registry.Entry) error {
+	mq.ReportChange(ctx)
 	outcome, err := t.registry.Submit(ctx, verb, e)
 	switch {
 	case err != nil:

@@ -66,4 +66,10 @@ sqs: 9324
 {{- if .Values.listeners.pubsub }}
 pubsub: 8085
 {{- end }}
+{{- if .Values.listeners.amqp }}
+amqp: 5672
+{{- end }}
+{{- if .Values.listeners.rabbitmqHttp }}
+rabbitmq-http: 15672
+{{- end }}
 {{- end -}}

@@ -101,6 +101,10 @@ spec:
             - --bootstrap-admin=/etc/flotilla/admin/password
             {{- else }}
             - --insecure
+            {{- if .Values.listeners.rabbitmqHttp }}
+            {{- $short := printf "%s.%s" $name .Release.Namespace }}
+            - --rabbitmq-http-hosts={{ $name }},{{ $short }},{{ $short }}.svc,{{ include "flotilla.clientHost" . }}
+            {{- end }}
             {{- end }}
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

@@ -1,0 +1,58 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
+)
+
+// routingView is one of the lists about AMQP clients and their topology.
+type routingView struct {
+	Pager
+	Show, Command string
+	Lists         []string
+	Rows          any
+}
+
+// Arguments, Connection and Client format cells.
+func (routingView) Arguments(t mq.Table) string           { return fmt.Sprintf("%.300s", mqadmin.Table(t)) }
+func (routingView) Connection(c mq.ConnectionInfo) string { return mqadmin.ConnectionName(c) }
+func (routingView) Client(c mq.ConnectionInfo) string {
+	return fmt.Sprintf("%.200s", mqadmin.ClientName(c))
+}
+
+func routingPage(q *request) (any, string, error) {
+	v := &routingView{Show: cmp.Or(q.FormValue("show"), "queues"),
+		Lists: []string{"queues", "exchanges", "bindings", "connections", "consumers"}}
+	v.Command = command("routing", v.Show)
+	ctx, admin := q.Context(), mqadmin.Admin{Broker: q.broker.(api.Broker)}
+	named := func(n mq.Name) string { return n.VHost + " " + n.Name }
+	switch v.Show {
+	case "queues":
+		list, err := admin.Queues(ctx, mq.Scope{})
+		v.Rows, v.Pager = choose(q, list, func(s mq.QueueStatus) string { return named(s.Name) })
+		return v, "", err
+	case "exchanges":
+		d, err := admin.Topology(ctx, "")
+		v.Rows, v.Pager = choose(q, d.Exchanges, func(e mq.Exchange) string { return named(e.Name) })
+		return v, "", err
+	case "bindings":
+		d, err := admin.Topology(ctx, "")
+		v.Rows, v.Pager = choose(q, d.Bindings,
+			func(b mq.Binding) string { return b.VHost + " " + b.Source + " " + b.Destination + " " + b.Key })
+		return v, "", err
+	case "connections":
+		list, err := admin.Connections(ctx, "")
+		v.Rows, v.Pager = choose(q, list,
+			func(c mq.ConnectionInfo) string { return c.VHost + " " + c.Peer + " " + c.User + " " + v.Client(c) })
+		return v, "", err
+	case "consumers":
+		list, err := admin.Consumers(ctx, "")
+		v.Rows, v.Pager = choose(q, list, func(c mqadmin.Consumer) string { return named(c.Queue) + " " + c.Tag })
+		return v, "", err
+	}
+	return nil, "", api.Errorf(api.CodeInvalidRequest, "there is no list of %q", v.Show)
+}

@@ -1,0 +1,88 @@
+package rabbithttp
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
+)
+
+func nodeName(id api.BrokerID) string { return fmt.Sprintf("flotilla@broker-%d", id) }
+
+// user is the caller's name. Without authentication, it is the one that the caller gives.
+func (q *request) user() string {
+	if name, _, _ := q.BasicAuth(); q.who == api.Anonymous {
+		return cmp.Or(name, "guest")
+	}
+	return q.who.Name
+}
+
+func whoami(q *request) (any, error) {
+	tag := "management"
+	if may := q.Broker.AuthorizedOperations(api.ResourceCluster, api.ClusterName); may&(1<<api.OpAlter) != 0 {
+		tag = "administrator"
+	} else if may != 0 {
+		tag = "monitoring"
+	}
+	return object{"name": q.user(), "tags": []string{tag}}, nil
+}
+
+func (q *request) clusterID() string { return q.Broker.Metadata([]string{}).ClusterID }
+
+func clusterName(q *request) (any, error) { return object{"name": q.clusterID()}, nil }
+
+// listeners lists those of this broker that RabbitMQ has too.
+func (s *server) listeners() (out []object) {
+	for _, name := range []string{"amqp", protocolName} {
+		if host, port := splitAddr(s.host.Addr(name)); port != 0 {
+			out = append(out, object{"node": nodeName(s.host.ID), "protocol": strings.TrimPrefix(name, "rabbitmq-"),
+				"ip_address": host, "port": port})
+		}
+	}
+	return out
+}
+
+func overview(q *request) (any, error) {
+	d, err1 := q.Topology(q.ctx, "")
+	queues, err2 := q.Queues(q.ctx, mq.Scope{})
+	connections, err3 := q.Connections(q.ctx, "")
+	var ready, held int64
+	var consumers, channels int
+	for _, s := range queues {
+		ready, held, consumers = ready+s.Ready, held+s.Unacknowledged, consumers+len(s.Consumers)
+	}
+	for _, c := range connections {
+		channels += c.Channels
+	}
+	types := strings.Fields("direct fanout headers topic x-consistent-hash x-delayed-message")
+	return object{
+		"product_name": "Flotilla", "product_version": q.server.host.Version,
+		"rabbitmq_version": mqadmin.RabbitVersion, "management_version": mqadmin.RabbitVersion,
+		"erlang_version": "", "erlang_full_version": "", "rates_mode": "none", "message_stats": object{},
+		"cluster_name": q.clusterID(), "node": nodeName(q.server.host.ID), "listeners": q.server.listeners(),
+		"contexts": []object{}, "default_queue_type": "classic", "disable_stats": false,
+		"exchange_types": mqadmin.Map(types, func(t string) object {
+			return object{"name": t, "description": t + " exchange", "enabled": true}
+		}),
+		"queue_totals": object{"messages": ready + held, "messages_ready": ready, "messages_unacknowledged": held},
+		"object_totals": object{"connections": len(connections), "channels": channels, "consumers": consumers,
+			"exchanges": len(d.Exchanges), "queues": len(queues)},
+	}, cmp.Or(err1, err2, err3)
+}
+
+func running(b api.BrokerStatus) bool {
+	return b.State != api.BrokerFailed && b.State != api.BrokerLeft
+}
+
+func nodes(q *request) ([]object, error) {
+	status, err := q.Broker.Status(q.ctx)
+	full := q.server.host.FullDisks()
+	return mqadmin.Map(status.Brokers, func(b api.BrokerStatus) object {
+		return object{"name": nodeName(b.ID), "type": "disc", "running": running(b),
+			"being_drained": b.State == api.BrokerDraining, "disk_free_alarm": slices.Contains(full, b.ID)}
+	}), err
+}

@@ -1,0 +1,93 @@
+package rabbithttp
+
+import (
+	"cmp"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+func queueJSON(s mq.QueueStatus, policies []mq.Policy) object {
+	kind, _ := s.Arguments["x-queue-type"].(string)
+	o := object{"vhost": s.Name.VHost, "name": s.Name.Name, "type": cmp.Or(kind, "classic"), "durable": s.Durable,
+		"exclusive": s.Exclusive, "auto_delete": s.AutoDelete, "arguments": mqadmin.Table(s.Arguments),
+		"node": nodeName(s.Leader), "state": "down", "effective_policy_definition": object{}}
+	if s.Topic != "" {
+		o["leader"], o["flotilla_topic"] = o["node"], s.Topic
+	}
+	if s.Policy != "" {
+		o["policy"] = s.Policy
+	}
+	for _, p := range policies {
+		if p.Name == (mq.Name{VHost: s.Name.VHost, Name: s.Policy}) {
+			o["effective_policy_definition"] = mqadmin.Table(p.Definition)
+		}
+	}
+	if s.Settings.DeliveryLimit != mq.Unlimited {
+		o["delivery_limit"] = s.Settings.DeliveryLimit
+	} else if kind == "quorum" {
+		o["delivery_limit"] = "unlimited"
+	}
+	if !s.Down { // unknown counts must not look like an empty queue
+		o["state"], o["consumers"] = "running", len(s.Consumers)
+		o["messages"], o["messages_ready"] = s.Ready+s.Unacknowledged, s.Ready
+		o["messages_unacknowledged"] = s.Unacknowledged
+	}
+	return o
+}
+
+func queues(q *request) ([]object, error) {
+	d, err := q.Topology(q.ctx, q.vhost)
+	if err != nil {
+		return nil, err
+	}
+	list, err := q.Queues(q.ctx, mq.Scope{VHost: q.vhost})
+	return mqadmin.Map(list, func(s mq.QueueStatus) object { return queueJSON(s, d.Policies) }), err
+}
+
+func (q *request) queue() (mq.QueueStatus, error) {
+	list, err := q.Queues(q.ctx, mq.Scope{VHost: q.vhost, Queue: q.PathValue("name")})
+	if err != nil && mq.RefusalOf(err) != mq.NotFound {
+		return mq.QueueStatus{}, err
+	}
+	if len(list) == 0 {
+		return mq.QueueStatus{}, errNotFound
+	}
+	return list[0], nil
+}
+
+func findQueue(q *request) (any, error) { return q.queue() }
+
+func getQueue(q *request) (any, error) {
+	s, err := q.queue()
+	var d mq.Definitions
+	if s.Policy != "" {
+		d, err = q.Topology(q.ctx, q.vhost)
+	}
+	if err != nil {
+		return nil, err
+	}
+	consumers, err := q.ConsumersOf(q.ctx, q.vhost, s)
+	o := queueJSON(s, d.Policies)
+	o["consumer_details"] = mqadmin.Map(consumers, consumerJSON)
+	return o, err
+}
+
+func putQueue(q *request) (any, error) {
+	body := mqadmin.Queue{Durable: new(mqadmin.Bool)} // here RabbitMQ's default is false
+	if err := q.decode(&body, 0); err != nil {
+		return nil, err
+	}
+	body.VHost, body.Name = q.vhost, q.PathValue("name")
+	return q.put(findQueue, body.Model())
+}
+
+func deleteQueue(q *request) (any, error) {
+	return done(ops.Invoke(q.ctx, q.Broker, ops.DeleteQueue, mq.Topology.DeleteQueue,
+		mq.DeleteQueue{Name: q.name(), IfEmpty: q.flag("if-empty"), IfUnused: q.flag("if-unused")}))
+}
+
+func purgeQueue(q *request) (any, error) {
+	return done(ops.Invoke(q.ctx, q.Broker, ops.PurgeReady, mq.Consuming.PurgeReady, mq.PurgeReady{Queue: q.name()}))
+}

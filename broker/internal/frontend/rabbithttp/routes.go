@@ -1,0 +1,184 @@
+package rabbithttp
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+)
+
+type handler func(*request) (any, error)
+
+// route is a method and a path below /api/. A segment that begins with a colon is a variable.
+type route struct {
+	method, path string
+	handle       handler
+}
+
+// routes are tried in order. http.ServeMux does not fit: its variables cannot be "%2F", ".." or empty.
+var routes = []route{
+	{"GET", "overview", overview},
+	{"GET", "whoami", whoami},
+	{"GET", "cluster-name", clusterName},
+	{"GET", "nodes", list(nodes)},
+	{"GET", "nodes/:name", one(nodes)},
+
+	{"GET", "vhosts", list(vhosts)},
+	{"GET", "vhosts/:vhost", getVHost},
+	{"PUT", "vhosts/:vhost", putVHost},
+	{"DELETE", "vhosts/:vhost", existing(getVHost, deleteVHost)},
+	{"GET", "policies", list(policies)},
+	{"GET", "policies/:vhost", list(policies)},
+	{"GET", "policies/:vhost/:name", one(policies)},
+	{"PUT", "policies/:vhost/:name", putPolicy},
+	{"DELETE", "policies/:vhost/:name", existing(one(policies), deletePolicy)},
+
+	{"GET", "queues", list(queues)},
+	{"GET", "queues/detailed", list(queues)},
+	{"GET", "queues/:vhost", list(queues)},
+	{"GET", "queues/:vhost/:name", getQueue},
+	{"PUT", "queues/:vhost/:name", putQueue},
+	{"DELETE", "queues/:vhost/:name", existing(findQueue, deleteQueue)},
+	{"DELETE", "queues/:vhost/:name/contents", purgeQueue},
+	{"POST", "queues/:vhost/:name/get", getMessages},
+	{"GET", "queues/:vhost/:name/bindings", existing(findQueue, bindingsToQueue)},
+
+	{"GET", "exchanges", list(exchanges)},
+	{"GET", "exchanges/:vhost", list(exchanges)},
+	{"GET", "exchanges/:vhost/:exchange", getExchange},
+	{"PUT", "exchanges/:vhost/:exchange", putExchange},
+	{"DELETE", "exchanges/:vhost/:exchange", existing(getExchange, deleteExchange)},
+	{"POST", "exchanges/:vhost/:exchange/publish", publishMessage},
+	{"GET", "exchanges/:vhost/:exchange/bindings/source", existing(getExchange, bindingsFromExchange)},
+	{"GET", "exchanges/:vhost/:exchange/bindings/destination", existing(getExchange, bindingsToExchange)},
+
+	{"GET", "bindings", allBindings},
+	{"GET", "bindings/:vhost", allBindings},
+	{"GET", "bindings/:vhost/e/:exchange/:kind/:name", bindingsBetween},
+	{"POST", "bindings/:vhost/e/:exchange/:kind/:name", postBinding},
+	{"GET", "bindings/:vhost/e/:exchange/:kind/:name/:key", getBinding},
+	{"DELETE", "bindings/:vhost/e/:exchange/:kind/:name/:key", deleteBinding},
+
+	{"GET", "connections", list(connections)},
+	{"GET", "vhosts/:vhost/connections", existing(getVHost, list(connections))},
+	{"GET", "connections/:name", one(connections)},
+	{"DELETE", "connections/:name", existing(one(connections), closeConnections)},
+	{"GET", "connections/username/:user", list(connections)},
+	{"DELETE", "connections/username/:user", closeConnections},
+	{"GET", "consumers", consumers},
+	{"GET", "consumers/:vhost", existing(getVHost, consumers)},
+
+	{"GET", "definitions", exportDefinitions},
+	{"GET", "definitions/:vhost", exportDefinitions},
+	{"POST", "definitions", importDefinitions},
+	{"POST", "definitions/:vhost", importDefinitions},
+
+	{"GET", "aliveness-test/:vhost", aliveness},
+	{"GET", "healthchecks/node", inService},
+	{"GET", "health/checks/is-in-service", inService},
+	{"GET", "health/checks/ready-to-serve-clients", inService},
+	{"GET", "health/checks/virtual-hosts", virtualHostsUp},
+	{"GET", "health/checks/alarms", alarms},
+	{"GET", "health/checks/local-alarms", localAlarms},
+	{"GET", "health/checks/node-is-quorum-critical", quorumCritical},
+	{"GET", "health/checks/port-listener/:port", portListener},
+	{"GET", "health/checks/protocol-listener/:protocols", protocolListener},
+}
+
+// name is the route's label in metrics.
+func (r *route) name() string {
+	first, _, _ := strings.Cut(r.path, "/")
+	return r.method + " " + first
+}
+
+func (r *route) timeout() time.Duration {
+	if r.name() == "POST definitions" {
+		return importTimeout
+	}
+	return requestTimeout
+}
+
+func (r *route) usage() api.Usage {
+	return map[string]api.Usage{"POST exchanges": api.UsesProduce, "POST queues": api.UsesFetch}[r.name()]
+}
+
+// match finds the route of a request, and sets its path values.
+func match(r *http.Request) (*route, error) {
+	// EscapedPath would decode %2F if the client has left any other character unescaped.
+	path := r.URL.RawPath
+	if path == "" {
+		path = r.URL.EscapedPath()
+	}
+	if r.Method != http.MethodDelete { // there, a slash at the end is more likely a name that a script left empty
+		path = strings.TrimSuffix(path, "/")
+	}
+	segments := strings.Split(path, "/")
+	var allowed []string
+	for i, route := range routes {
+		pattern := strings.Split("/api/"+route.path, "/")
+		if !slices.EqualFunc(pattern, segments, fits) {
+			continue
+		}
+		if route.method != r.Method && (route.method != http.MethodGet || r.Method != http.MethodHead) {
+			allowed = append(allowed, route.method)
+			continue
+		}
+		for j, part := range pattern {
+			if name, ok := strings.CutPrefix(part, ":"); ok {
+				value, _ := url.PathUnescape(segments[j]) // the server has checked the escapes
+				r.SetPathValue(name, value)
+			}
+		}
+		return &routes[i], nil
+	}
+	if allowed == nil {
+		return nil, problem(http.StatusNotFound, "Object Not Found",
+			"Flotilla does not serve this path. The default virtual host is written %2F.")
+	}
+	refusal := problem(http.StatusMethodNotAllowed, "method_not_allowed", "use "+strings.Join(allowed, " or "))
+	refusal.header = map[string]string{"Allow": strings.Join(allowed, ", ")}
+	return nil, refusal
+}
+
+func fits(pattern, segment string) bool {
+	switch pattern {
+	case ":exchange":
+		return true
+	case ":kind":
+		return segment == "q" || segment == "e"
+	}
+	return pattern == segment || strings.HasPrefix(pattern, ":") && segment != ""
+}
+
+func list(all func(*request) ([]object, error)) handler {
+	return func(q *request) (any, error) { return all(q) }
+}
+
+// one serves the item of a list that the path names.
+func one(all func(*request) ([]object, error)) handler {
+	return func(q *request) (any, error) { return find(q, all, q.PathValue("name")) }
+}
+
+func find(q *request, all func(*request) ([]object, error), name string) (any, error) {
+	items, err := all(q)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(items, func(o object) bool { return o["name"] == name }); i >= 0 {
+		return items[i], nil
+	}
+	return nil, errNotFound
+}
+
+// existing runs then if get finds the object.
+func existing(get, then handler) handler {
+	return func(q *request) (any, error) {
+		if _, err := get(q); err != nil {
+			return nil, err
+		}
+		return then(q)
+	}
+}

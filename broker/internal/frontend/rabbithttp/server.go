@@ -1,0 +1,114 @@
+// Package rabbithttp serves the part of RabbitMQ's management HTTP API that tools depend on.
+// docs/protocols/rabbitmq-management.md describes it.
+package rabbithttp
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
+)
+
+const (
+	protocolName, listener = "rabbitmq-http", "RABBITMQ_HTTP"
+	hostsFlag              = "rabbitmq-http-hosts"
+
+	requestTimeout, importTimeout = 30 * time.Second, 10 * time.Minute
+	// requestsMax bounds the requests in progress, and so the lists and messages in memory. Others wait.
+	requestsMax = 16
+)
+
+// Protocol is the entry for the registry.
+var Protocol = &frontend.Protocol{
+	Name: protocolName, Title: "RabbitMQ management API", Listener: listener,
+	Flags: func(fs *pflag.FlagSet) {
+		fs.String(hostsFlag, "",
+			"further host names, separated by commas, at which the RabbitMQ management API answers without authentication")
+	},
+	Start: start,
+}
+
+type server struct {
+	front   *frontend.Server
+	host    frontend.Host
+	names   []string // of this broker
+	origins http.CrossOriginProtection
+	running *frontend.Budget // counts requests
+}
+
+func start(front *frontend.Server, h frontend.Host) error {
+	more, err := h.Flags.GetString(hostsFlag)
+	machine, _ := os.Hostname()
+	front.HandleHTTP(frontend.HTTP{
+		Handler: &server{front: front, host: h, running: frontend.NewBudget(requestsMax),
+			names: append(strings.Fields(strings.ReplaceAll(more, ",", " ")), h.AdvertiseHost, machine)},
+		NotReady: func(w http.ResponseWriter, _ *http.Request, err error) { failed(err.Error()).write(w) },
+	})
+	return err
+}
+
+func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	session, err := s.admit(r)
+	if err != nil {
+		replyTo(nil, err).write(w)
+		return
+	}
+	route, err := match(r)
+	if err != nil {
+		replyTo(nil, err).write(w)
+		return
+	}
+	defer func(began time.Time) { s.front.OnRequest(route.name(), time.Since(began)) }(time.Now())
+	ctx, release := s.front.WhileValid(r.Context(), session)
+	defer release()
+	ctx, cancel := context.WithTimeout(ctx, route.timeout())
+	defer cancel()
+	q := &request{Request: r, server: s, ctx: ctx, who: session.Principal, vhost: r.PathValue("vhost"),
+		memory: frontend.Account{Budget: s.front.Memory}, slot: frontend.Account{Budget: s.running}}
+	defer q.memory.Close()
+	defer q.slot.Close()
+	q.Admin = mqadmin.Admin{Broker: s.front.Access(api.Caller{
+		Principal: q.who, ClientID: protocolName, Host: frontend.HostOf(r.RemoteAddr), Listener: listener,
+	})}
+	reply := replyTo(q.run(route))
+	defer q.evictIfSlow(getBytesMax)()
+	reply.write(w)
+}
+
+// admit authenticates a request, and refuses those that a foreign site makes a browser send.
+func (s *server) admit(r *http.Request) (api.Session, error) {
+	if err := s.origins.Check(r); err != nil {
+		return api.Session{}, problem(http.StatusForbidden, "forbidden", err.Error())
+	}
+	conn := frontend.ConnOf(r)
+	session, err := api.SessionOf(conn)
+	if err != nil {
+		return session, unauthorized(err.Error())
+	}
+	if session.Principal == api.Anonymous {
+		if !frontend.OwnHost(r.Host, s.names) {
+			err = problem(http.StatusMisdirectedRequest, "misdirected_request",
+				"authentication is disabled, so use an IP address, the broker's host name, or a name in --"+hostsFlag)
+		}
+		return session, err
+	}
+	ctx, from := api.WithListener(r.Context(), listener), frontend.HostOf(r.RemoteAddr)
+	if name, password, ok := r.BasicAuth(); ok {
+		session, err = s.front.Logins.Password(ctx, from, name, password)
+	} else if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
+		session, err = s.front.Logins.Token(ctx, from, token)
+	} else if session.Principal == (api.Principal{}) {
+		err = unauthorized("authentication required")
+	}
+	if err == nil {
+		conn.Known()
+	}
+	return session, err
+}

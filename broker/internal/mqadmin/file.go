@@ -1,0 +1,179 @@
+package mqadmin
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// RabbitVersion is the release of RabbitMQ whose formats are followed. Tools choose features by it.
+const RabbitVersion = "4.2.0"
+
+// MaxFileBytes limits a definitions file.
+const MaxFileBytes = 16 << 20
+
+// File is a definitions file. In the file of one virtual host, objects do not name theirs.
+type File struct {
+	Version       string       `json:"rabbit_version"`
+	Product       string       `json:"product_name"`
+	OriginalVHost string       `json:"original_vhost_name,omitempty"`
+	Metadata      *Metadata    `json:"metadata,omitempty"`
+	Users         []user       `json:"users"`
+	Permissions   []permission `json:"permissions"`
+	Topics        []permission `json:"topic_permissions"`
+	Parameters    []parameter  `json:"parameters"`
+	Globals       []parameter  `json:"global_parameters"`
+	VHosts        []VHost      `json:"vhosts"`
+	Policies      []Policy     `json:"policies"`
+	Exchanges     []Exchange   `json:"exchanges"`
+	Queues        []Queue      `json:"queues"`
+	Bindings      []Binding    `json:"bindings"`
+}
+
+// parameter omits the value, in which shovels and upstreams have passwords.
+type parameter struct{ Component, VHost, Name string }
+
+// Metadata describes a virtual host.
+type Metadata struct {
+	Description      string `json:"description"`
+	Tags             Tags   `json:"tags"`
+	DefaultQueueType string `json:"default_queue_type,omitempty"`
+	Protected        Bool   `json:"protected_from_deletion,omitempty"`
+}
+
+// VHost is the JSON of a virtual host. Releases of RabbitMQ differ in where they put the metadata.
+type VHost struct {
+	Name string `json:"name"`
+	Metadata
+	Nested Metadata `json:"metadata"`
+}
+
+// Model converts the virtual host.
+func (v VHost) Model() mq.VHost {
+	m := mq.VHost{Name: v.Name, Description: cmp.Or(v.Description, v.Nested.Description), Tags: v.Tags,
+		DefaultQueueType: cmp.Or(v.DefaultQueueType, v.Nested.DefaultQueueType)}
+	if len(m.Tags) == 0 {
+		m.Tags = v.Nested.Tags
+	}
+	if m.DefaultQueueType == "undefined" { // RabbitMQ 3.13 exports this
+		m.DefaultQueueType = ""
+	}
+	return m
+}
+
+// Policy is the JSON of a policy.
+type Policy struct {
+	VHost      string  `json:"vhost,omitempty"`
+	Name       string  `json:"name"`
+	Pattern    *string `json:"pattern"` // required, because the empty pattern matches everything
+	ApplyTo    string  `json:"apply-to"`
+	Priority   Int     `json:"priority"`
+	Definition Table   `json:"definition"`
+}
+
+// Model converts a policy that has a pattern.
+func (p Policy) Model() mq.Policy {
+	return mq.Policy{Name: mq.Name{VHost: p.VHost, Name: p.Name}, Pattern: *p.Pattern, ApplyTo: cmp.Or(p.ApplyTo, "all"),
+		Priority: int64(p.Priority), Definition: mq.Table(p.Definition)}
+}
+
+// Queue is the JSON of a queue.
+type Queue struct {
+	VHost      string `json:"vhost,omitempty"`
+	Name       string `json:"name"`
+	Durable    *Bool  `json:"durable"` // default: true
+	AutoDelete Bool   `json:"auto_delete"`
+	Arguments  Table  `json:"arguments"`
+}
+
+// Model converts the queue.
+func (q Queue) Model() mq.QueueDefinition {
+	return mq.QueueDefinition{Name: mq.Name{VHost: q.VHost, Name: q.Name}, Durable: q.Durable == nil || bool(*q.Durable),
+		AutoDelete: bool(q.AutoDelete), Arguments: mq.Table(q.Arguments)}
+}
+
+// Exchange is the JSON of an exchange, which has all the fields of a queue.
+type Exchange struct {
+	Queue
+	Type     string `json:"type"`
+	Internal Bool   `json:"internal"`
+}
+
+// Model converts the exchange.
+func (e Exchange) Model() mq.Exchange {
+	q := e.Queue.Model()
+	return mq.Exchange{Name: q.Name, Type: cmp.Or(e.Type, "direct"), Durable: q.Durable, AutoDelete: q.AutoDelete,
+		Internal: bool(e.Internal), Arguments: q.Arguments}
+}
+
+// Binding is the JSON of a binding.
+type Binding struct {
+	VHost           string `json:"vhost,omitempty"`
+	Source          string `json:"source"`
+	Destination     string `json:"destination"`
+	DestinationType string `json:"destination_type"`
+	Key             string `json:"routing_key"`
+	Arguments       Table  `json:"arguments"`
+}
+
+// Model converts the binding.
+func (b Binding) Model() mq.Binding {
+	return mq.Binding{VHost: b.VHost, Source: b.Source, Destination: b.Destination,
+		ToExchange: b.DestinationType == kindExchange, Key: b.Key, Arguments: mq.Table(b.Arguments)}
+}
+
+// DestinationType returns "queue" or "exchange".
+func DestinationType(b mq.Binding) string {
+	if b.ToExchange {
+		return kindExchange
+	}
+	return kindQueue
+}
+
+// predeclared are the exchanges that every virtual host has, besides the default one.
+var predeclared = []string{"amq.direct", "amq.fanout", "amq.headers", "amq.match", "amq.rabbitmq.trace", "amq.topic"}
+
+func reserved(name string) bool { return name == "" || strings.HasPrefix(name, "amq.") }
+
+// Export returns the definitions of a virtual host, or of all if vhost is empty. It omits users, and queues that are
+// exclusive or have generated names.
+func (a Admin) Export(ctx context.Context, vhost string) (*File, error) {
+	d, err := a.Topology(ctx, vhost)
+	f := &File{Version: RabbitVersion, Product: "Flotilla", OriginalVHost: vhost,
+		Users: []user{}, Permissions: []permission{}, Topics: []permission{}, Parameters: []parameter{},
+		Globals: []parameter{}, VHosts: []VHost{}, Exchanges: []Exchange{}, Queues: []Queue{}, Bindings: []Binding{}}
+	in := func(name string) string { return strings.TrimPrefix(name, vhost) } // empty in the file of one virtual host
+	for _, v := range d.VHosts {
+		m := Metadata{Description: v.Description, Tags: append(Tags{}, v.Tags...), DefaultQueueType: v.DefaultQueueType}
+		if vhost == "" {
+			f.VHosts = append(f.VHosts, VHost{v.Name, m, m})
+		} else {
+			f.Metadata = &m
+		}
+	}
+	f.Policies = Map(d.Policies, func(p mq.Policy) Policy {
+		return Policy{in(p.Name.VHost), p.Name.Name, &p.Pattern, p.ApplyTo, Int(p.Priority), Table(p.Definition)}
+	})
+	for _, e := range d.Exchanges {
+		if !reserved(e.Name.Name) {
+			common := Queue{in(e.Name.VHost), e.Name.Name, new(Bool(e.Durable)), Bool(e.AutoDelete), Table(e.Arguments)}
+			f.Exchanges = append(f.Exchanges, Exchange{common, e.Type, Bool(e.Internal)})
+		}
+	}
+	exported := map[mq.Name]bool{}
+	for _, q := range d.Queues {
+		if exported[q.Name] = !q.Exclusive && !reserved(q.Name.Name); exported[q.Name] {
+			f.Queues = append(f.Queues,
+				Queue{in(q.Name.VHost), q.Name.Name, new(Bool(q.Durable)), Bool(q.AutoDelete), Table(q.Arguments)})
+		}
+	}
+	for _, b := range d.Bindings {
+		if b.ToExchange || exported[mq.Name{VHost: b.VHost, Name: b.Destination}] {
+			f.Bindings = append(f.Bindings,
+				Binding{in(b.VHost), b.Source, b.Destination, DestinationType(b), b.Key, Table(b.Arguments)})
+		}
+	}
+	return f, err
+}

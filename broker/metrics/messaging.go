@@ -1,0 +1,43 @@
+package metrics
+
+import (
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// messageCounters count what passes through exchanges and their queues, by listener and direction.
+type messageCounters struct{ count, bytes *prometheus.CounterVec }
+
+func (s *Set) makeMessages() {
+	s.messages = messageCounters{
+		s.counterVec("routed_messages_total", "Messages that clients published to exchanges, or got from their queues.",
+			"listener", "direction"),
+		s.counterVec("routed_bytes_total", "Approximate size of those messages, including their properties.",
+			"listener", "direction"),
+	}
+	s.messages.meter("amqp", "published")(0, 0) // so that a rate can be taken from the start
+	s.messages.meter("amqp", "delivered")(0, 0)
+}
+
+// meter creates its series on first use.
+func (m messageCounters) meter(labels ...string) func(messages, bytes int) {
+	series := sync.OnceValues(func() (count, size prometheus.Counter) {
+		return m.count.WithLabelValues(labels...), m.bytes.WithLabelValues(labels...)
+	})
+	return func(messages, bytes int) {
+		count, size := series()
+		count.Add(float64(messages))
+		size.Add(float64(bytes))
+	}
+}
+
+func (o *observed) Before(c *ops.Call) error {
+	if c.Op == ops.Consume {
+		c.Arg.(*mq.Consume).Observe(o.delivered)
+	}
+	return nil
+}
