@@ -170,6 +170,30 @@ func (r *run) through(ctx context.Context, label, queue string, bytes, queues, w
 	return nil
 }
 
+// confirms measures confirmed sends of 1 KiB to queues that have no workers.
+func (r *run) confirms(ctx context.Context, queues int) error {
+	queue, label := r.newName()+"-", fmt.Sprintf("confirmed sends of %s, queues: %d", size(kib), queues)
+	if err := r.sys.create(ctx, queue, queues); err != nil {
+		return err
+	}
+	f, err := r.newFlow(ctx, queue, queues)
+	if err != nil {
+		return err
+	}
+	profiled, err := r.profile(ctx, label)
+	if err != nil {
+		return errors.Join(err, f.finish(ctx))
+	}
+	vs, start := values(kib), time.Now()
+	for err == nil && time.Since(start) < r.cfg.load {
+		err = f.send(ctx, vs[f.sent%len(vs)])
+	}
+	if err = errors.Join(err, f.finish(ctx)); err == nil {
+		r.report.add(r.name, label, "jobs/s", more, float64(f.sent)/time.Since(start).Seconds())
+	}
+	return errors.Join(err, profiled())
+}
+
 func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

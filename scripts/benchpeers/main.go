@@ -202,8 +202,10 @@ func (c *config) comparisons() []*comparison {
 		}
 		all = []*comparison{{title: "Queues", candidates: []candidate{
 			ours("Flotilla", c.binary),
+			{name: "Flotilla AMQP", durability: onQuorum, jobs: true, amqp: true,
+				make: func(string, io.Writer) (system, error) { return newFlotillaByAMQP(c.binary, flags, c.profiles != "") }},
 			{name: "RabbitMQ", durability: "fsync on a quorum before the acknowledgement (quorum queues)", jobs: true,
-				make: func(dir string, log io.Writer) (system, error) { return newRabbitMQ(c.rabbitMQ, dir, log) }},
+				amqp: true, make: func(dir string, log io.Writer) (system, error) { return newRabbitMQ(c.rabbitMQ, dir, log) }},
 			{name: "JetStream", durability: twoMinutes, jobs: true, make: func(dir string, log io.Writer) (system, error) {
 				n, err := newJetStream(c.nats, dir, "", false, log)
 				return jetStreamQueues{n}, err
@@ -320,7 +322,7 @@ func (c *config) turn(ctx context.Context, k candidate, chosen []row, rep int, d
 func (c *config) rowsAlone(ctx context.Context, k candidate, chosen []row, rep int, dir string, results *report) error {
 	var errs []error
 	for _, row := range chosen {
-		if row.alone && row.jobs == k.jobs && ctx.Err() == nil {
+		if row.alone && row.jobs == k.jobs && (k.amqp || !row.amqp) && ctx.Err() == nil {
 			errs = append(errs, c.withSystem(k, dir, results, func(r *run) error {
 				if err := r.sys.boot(ctx); err != nil {
 					return fmt.Errorf("start: %w", err)
@@ -334,7 +336,8 @@ func (c *config) rowsAlone(ctx context.Context, k candidate, chosen []row, rep i
 
 // isFor says whether a row is measured for a candidate.
 func (c *config) isFor(r row, k candidate) bool {
-	return r.jobs == k.jobs && (r.throughput || !k.fast) && (k.kafka || !r.tool) && !(r.long && c.quick && k.kafka)
+	return r.jobs == k.jobs && (r.throughput || !k.fast) && (k.kafka || !r.tool) && (k.amqp || !r.amqp) &&
+		!(r.long && c.quick && k.kafka)
 }
 
 func (c *config) measure(ctx context.Context, row row, r *run, rep int) error {

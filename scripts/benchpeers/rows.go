@@ -59,6 +59,7 @@ type row struct {
 	// alone says that the row has a cluster of its own, in which nothing was stored before.
 	alone bool
 	jobs  bool // about queues
+	amqp  bool // only for systems that an AMQP client drives
 }
 
 // rows lists the rows in the order in which they are measured. "first" is not among them: it is measured while the
@@ -103,6 +104,13 @@ func rows() []row {
 			measure: func(ctx context.Context, r *run) error { return r.waiting(ctx) }},
 		{name: "scheduled", jobs: true, alone: true,
 			measure: func(ctx context.Context, r *run) error { return r.scheduled(ctx) }},
+		{name: "confirms", jobs: true, measure: func(ctx context.Context, r *run) error { return r.confirms(ctx, 1) }},
+		{name: "confirms-many", jobs: true,
+			measure: func(ctx context.Context, r *run) error { return r.confirms(ctx, manyQueues) }},
+		{name: "exclusive", jobs: true, amqp: true,
+			measure: func(ctx context.Context, r *run) error { return r.exclusive(ctx) }},
+		{name: "connections", jobs: true, amqp: true, alone: true,
+			measure: func(ctx context.Context, r *run) error { return r.idleConnections(ctx) }},
 		{name: "standstill", jobs: true, measure: func(ctx context.Context, r *run) error { return r.standstill(ctx) }},
 	}
 }

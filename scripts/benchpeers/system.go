@@ -81,6 +81,7 @@ type candidate struct {
 	fast  bool
 	own   bool // it is Flotilla
 	kafka bool // it is driven by Kafka's clients
+	amqp  bool // it is driven by an AMQP client
 	jobs  bool // it is measured as queues, by rows of their own
 	make  func(dir string, log io.Writer) (system, error)
 }
