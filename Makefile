@@ -126,7 +126,17 @@ conformance-short: build ## Run a short case of each conformance suite, with Go 
 	$(GO) -C broker/pubsub/conformance test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
 	$(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
 
-conformance: conformance-sqs conformance-pubsub conformance-kafka ## Run the SQS, Pub/Sub and Kafka conformance suites
+conformance: conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
+
+.PHONY: conformance-amqp
+conformance-amqp: build ## Run Celery, Spring AMQP and PerfTest while brokers are killed (needs Python, Java and Maven)
+	@test -x bin/amqp-python/bin/python || python3 -m venv bin/amqp-python
+	@bin/amqp-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/amqp/conformance/requirements.txt
+	@for c in spring perftest; do \
+		test -d bin/amqp-$$c || mvn -q -B -f broker/amqp/conformance/$$c.xml dependency:copy-dependencies \
+			-DoutputDirectory='$(CURDIR)'/bin/amqp-$$c || exit 1; \
+	done
+	$(GO) -C broker/amqp/conformance test -count=1 -v . $(ARGS)
 
 conformance-kafka: build ## Test with Kafka clients in five languages (installed into CONFORMANCE_CACHE)
 	./broker/kafka/conformance/setup
