@@ -63,9 +63,8 @@ func (t *Topology) apply(changes []registry.Change) {
 func (t *Topology) applyLocked(changes []registry.Change) (evicted []*connection) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	policiesChanged := false
+	defer t.announce()
 	for _, c := range changes {
-		policiesChanged = policiesChanged || c.Kind == registry.Policy
 		if c.Removed && c.Kind == registry.VHost {
 			evicted = append(evicted, t.dropVHost(c.VHost)...)
 		} else if c.Removed {
@@ -74,9 +73,6 @@ func (t *Topology) applyLocked(changes []registry.Change) (evicted []*connection
 			t.route.Logger.Error("cannot read an entry of the routing registry", "vhost", c.VHost, "name", c.Name,
 				"error", err)
 		}
-	}
-	if policiesChanged {
-		t.applyPolicies()
 	}
 	return evicted
 }
@@ -103,7 +99,7 @@ func (t *Topology) put(e registry.Entry) error {
 func (t *Topology) drop(k registry.Key) {
 	switch k.Kind {
 	case registry.Policy:
-		t.dropPolicy(nameOf(k))
+		t.replacePolicy(nameOf(k), nil)
 	case registry.Exchange:
 		delete(t.exchanges, nameOf(k))
 	case registry.Queue:
@@ -178,7 +174,7 @@ func (t *Topology) dropBinding(k registry.Key) {
 	}
 }
 
-// putQueue fills in the settings of q.Queue, which must not be shared yet.
+// putQueue fills in the settings of q.Queue, which must not be shared yet. Call announce before unlocking.
 func (t *Topology) putQueue(q queue) {
 	if old := t.queues[q.Name]; old.Queue != nil && old.ID != q.ID {
 		t.dropQueue(q.Name)
@@ -196,7 +192,18 @@ func (t *Topology) putQueue(q queue) {
 		t.orphans[q.Name] = q.Queue
 		wake.Up(t.sweeps)
 	}
-	t.cfg.Homes.QueueChanged(q.Queue)
+	t.unannounced = append(t.unannounced, q.Queue)
+}
+
+// announce reports the final state of changed queues. A broker that catches up passes through old settings, and its
+// queues must not drop messages by those.
+func (t *Topology) announce() {
+	for _, q := range t.unannounced {
+		if t.queues[q.Name].Queue == q {
+			t.cfg.Homes.QueueChanged(q)
+		}
+	}
+	t.unannounced = nil
 }
 
 func (t *Topology) dropQueue(name mq.Name) {

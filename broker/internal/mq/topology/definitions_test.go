@@ -112,3 +112,21 @@ func FuzzNamesAndPatterns(f *testing.F) {
 		}
 	})
 }
+
+type recordingHomes struct {
+	noHomes
+	limits []int64
+}
+
+func (h *recordingHomes) QueueChanged(q *mq.Queue) { h.limits = append(h.limits, q.Settings.MaxLength) }
+
+func TestCatchingUpAppliesNoOldPolicy(t *testing.T) {
+	f, homes := newFixture(t), &recordingHomes{}
+	f.cfg.Homes = homes
+	p := policyEntry(mq.Policy{Name: named("p"), ApplyTo: "all", Definition: mq.Table{"max-length": 0}})
+	q := queueEntry(mq.QueueDefinition{Name: named("q")}, mq.QueueID{}, mq.Owner{}, declared)
+	f.apply([]registry.Change{{Entry: p}, {Entry: q}, {Entry: p, Removed: true}})
+	if !reflect.DeepEqual(homes.limits, []int64{mq.Unlimited}) {
+		t.Errorf("the queue had the limits %v", homes.limits)
+	}
+}

@@ -81,6 +81,7 @@ func (t *Topology) createLocal(req mq.DeclareQueue) (*mq.Queue, error) {
 			t.route.ID, maxLocalBytes>>20)
 	}
 	t.putQueue(q)
+	t.announce()
 	return q.Queue, nil
 }
 

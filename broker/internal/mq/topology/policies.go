@@ -82,30 +82,51 @@ func (t *Topology) AlterPolicy(ctx context.Context, req mq.AlterPolicy) (none st
 }
 
 func (t *Topology) putPolicy(p mq.Policy) error {
-	t.dropPolicy(p.Name)
 	compiled, err := compilePattern(p.Pattern)
-	if v := t.vhosts[p.Name.VHost]; v != nil && err == nil { // dropPolicy has made v, so it is not shared yet
-		v.policies = append(v.policies, &policy{p, compiled})
-		slices.SortFunc(v.policies, func(a, b *policy) int {
-			return cmp.Or(cmp.Compare(b.Priority, a.Priority), byName(a.Name, b.Name))
-		})
+	if err == nil {
+		t.replacePolicy(p.Name, &policy{p, compiled})
 	}
 	return err
 }
 
-func (t *Topology) dropPolicy(name mq.Name) {
-	if v := t.vhosts[name.VHost]; v != nil {
-		others := slices.DeleteFunc(slices.Clone(v.policies), func(p *policy) bool { return p.Name == name })
-		t.vhosts[name.VHost] = &vhost{v.VHost, others}
+// replacePolicy stores a policy, or deletes it if next is nil.
+func (t *Topology) replacePolicy(name mq.Name, next *policy) {
+	v := t.vhosts[name.VHost]
+	if v == nil {
+		return
 	}
+	var kept, changed []*policy
+	if next != nil {
+		kept, changed = append(kept, next), append(changed, next)
+	}
+	for _, p := range v.policies {
+		if p.Name == name {
+			changed = append(changed, p)
+		} else {
+			kept = append(kept, p)
+		}
+	}
+	slices.SortFunc(kept, func(a, b *policy) int {
+		return cmp.Or(cmp.Compare(b.Priority, a.Priority), byName(a.Name, b.Name))
+	})
+	t.vhosts[name.VHost] = &vhost{v.VHost, kept}
+	t.applyPolicies(func(n mq.Name) bool {
+		return n.VHost == name.VHost &&
+			slices.ContainsFunc(changed, func(p *policy) bool { return p.pattern.matches(n.Name) })
+	})
 }
 
-// applyPolicies updates all exchanges and queues.
-func (t *Topology) applyPolicies() {
+// applyPolicies updates the affected exchanges and queues.
+func (t *Topology) applyPolicies(affected func(mq.Name) bool) {
 	for _, x := range t.exchanges {
-		x.alternate = t.alternateOf(x.Exchange)
+		if affected(x.Name) {
+			x.alternate = t.alternateOf(x.Exchange)
+		}
 	}
 	for _, q := range t.queues {
+		if !affected(q.Name) {
+			continue
+		}
 		if name, settings := t.settingsOf(q.QueueDefinition); name != q.Policy || !reflect.DeepEqual(settings, q.Settings) {
 			q.Queue = new(*q.Queue)
 			t.putQueue(q)

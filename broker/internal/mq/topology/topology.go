@@ -45,6 +45,7 @@ type Topology struct {
 	bindings    map[mq.Name]map[registry.Key]*binding // by source
 	queues      map[mq.Name]queue
 	byTopic     map[string]*mq.Queue
+	unannounced []*mq.Queue
 	localBytes  int // of the queues that are not in the registry
 	connections map[mq.Owner]*connection
 	serial      uint64
