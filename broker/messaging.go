@@ -60,8 +60,8 @@ func (h *homes) QueueRemoved(q *mq.Queue) {
 // openMessaging connects the parts before the replicas open. They call one another, so two links are set last.
 func (b *Broker) openMessaging(context.Context) error {
 	m, homes, deadLetters := &b.messaging, &homes{}, &struct{ mq.DeadLetters }{}
-	m.topology = topology.New(b.route, topology.Config{CreateRegistry: b.createRegistry, Topics: b.topics, Homes: homes,
-		TopicSettings: durable.TopicSettings(b.cfg.Memory.MaxMessageBytes)})
+	m.topology = topology.New(b.route, topology.Config{CreateRegistry: b.createRegistry, Homes: homes,
+		Topics: b.topics.AllowOffline(), TopicSettings: durable.TopicSettings(b.cfg.Memory.MaxMessageBytes)})
 	stores := durable.New(durable.Config{Route: b.route, Directory: m.topology, DeadLetters: deadLetters})
 	m.dispatcher = dispatch.New(dispatch.Config{Route: b.route, Directory: m.topology, DeadLetters: deadLetters,
 		Open: stores.Open, MemoryLimit: b.plan().Limit})
@@ -93,7 +93,7 @@ func (b *Broker) flushMessaging(ctx context.Context) {
 }
 
 func (b *Broker) createRegistry(ctx context.Context) error {
-	return b.topics.CreateInternal(ctx, api.CreateTopicRequest{
+	return b.topics.AllowOffline().CreateInternal(ctx, api.CreateTopicRequest{
 		Name: mq.RegistryTopic, Partitions: 1, ReplicationFactor: b.admin.DefaultRF(b.cfg.OffsetsReplicationFactor),
 	}, metadata.KindCoordinator)
 }

@@ -41,6 +41,8 @@ type Topics struct {
 	route    *route.Router
 	cfg      Config
 	troubles *rounds.Rounds[map[api.TopicPartition]string] // what keeps partitions from having a leader
+
+	allowOffline bool
 }
 
 var (
@@ -143,7 +145,7 @@ func (ts *Topics) planTopic(
 	assignment := req.Assignment
 	if assignment == nil {
 		var err error
-		if assignment, err = controller.Place(ts.cfg.View(), nil, req.Partitions, req.ReplicationFactor); err != nil {
+		if assignment, err = ts.place(req.Partitions, req.ReplicationFactor); err != nil {
 			return nil, err
 		}
 	}
