@@ -306,3 +306,15 @@ func TestEvictionKeepsWhatTheMachineNeeds(t *testing.T) {
 		t.Fatalf("the log begins at offset %d", r.LocalStart())
 	}
 }
+
+// With flush=os, a power failure may lose recent entries. It must not lose those that let older segments go.
+func TestEvictionSurvivesPowerFailureWithoutFlush(t *testing.T) {
+	c, _ := tieredCluster(t, 1, func(cfg *Config) { cfg.Settings.Flush = raftlog.DurabilityOS })
+	c.fill(10, 1000)
+	c.offload()
+	c.crashAll()
+	c.nodes[0].start()
+	if got := len(records(t, c.leader().rep)); got < 9 {
+		t.Fatalf("%d records", got)
+	}
+}
