@@ -12,6 +12,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 	"github.com/flotilla-log/flotilla/scripts/chaos/history"
@@ -108,6 +109,8 @@ func (r *run) victim(s Step) *Node {
 		if b := r.running(); b != nil {
 			id = b.Metadata([]string{}).Controller
 		}
+	case "registry":
+		id = r.leader(mq.RegistryTopic, 0)
 	case "coordinator":
 		id = r.coordinator()
 	default:

@@ -50,6 +50,8 @@ type Plan struct {
 	Backlogs bool
 	// Retries adds a queue with the retry rules of SQS and Pub/Sub.
 	Retries bool
+	// Routing adds bindings and exclusive queues.
+	Routing bool
 	// Backups takes backups during the faults, and restores them afterwards. It needs Copies.
 	Backups bool
 	// Newcomers connects a new client to each broker while it starts.
@@ -159,6 +161,9 @@ func (p Plan) String() string {
 	if p.Tiering {
 		fmt.Fprintln(&b, "with tiered topics")
 	}
+	if p.Routing {
+		fmt.Fprintln(&b, "with routing")
+	}
 	if p.Subscriptions {
 		fmt.Fprintln(&b, "with subscriptions")
 	}
@@ -240,6 +245,7 @@ var kinds = []kind{
 // a queue, and the next one a compacted topic. Seeds that end in 75 to 99 have retention, unless a clock jumps: the
 // checks of retention tell a record's age by one clock. A third of the queues gets duplicates, and another third is
 // purged. One seed in five has drawn record shapes, one has subscriptions, and one has new clients.
+// One in ten has routing.
 func Random(seed uint64) Plan {
 	p := random(seed)
 	p.Copies, p.Jobs, p.Table = seed%3 == 0, seed%3 == 1, seed%3 == 2
@@ -251,6 +257,7 @@ func Random(seed uint64) Plan {
 			p.Steps[i].What = moved.Replace(s.What)
 		}
 	}
+	p.Routing = seed%10 == 4
 	switch seed % 5 {
 	case 1:
 		p.Shapes = DrawnShapes

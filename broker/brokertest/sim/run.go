@@ -81,6 +81,7 @@ type run struct {
 	shaped    []*shaped
 	feed      *feed // nil: the plan has no subscriptions
 	retries   retries
+	routing   routing
 	newcomers newcomers
 	tiers     tiers
 
@@ -129,6 +130,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"subscriptions", r.startFeed},
 		{"backlogs", r.startBacklogs},
 		{"retries", r.startRetries},
+		{"routing", r.startRouting},
 		{"new clients", r.startNewcomers},
 		{"reader in a rack", r.startRackReader},
 		{"tiering", r.startTiering},
@@ -144,6 +146,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of shapes", r.endShapes},
 		{"drained subscriptions", r.endFeed},
 		{"end of retries", r.endRetries},
+		{"end of routing", r.endRouting},
 		{"end of new clients", r.awaitNewcomers},
 		{"end of the reader in a rack", r.rackReaderCaughtUp},
 		{"replicas", r.same},
@@ -174,6 +177,9 @@ func (r *run) tune(cfg *broker.Config) {
 	}
 	if r.plan.Tiering {
 		cfg.Seams.ObjectStore, cfg.Seams.RetentionEvery = r.tiers.store, 200*time.Millisecond
+	}
+	if r.plan.Routing {
+		r.watchTopology(cfg)
 	}
 	if r.plan.Newcomers { // as in production, the last snapshot is much older than the log
 		cfg.Seams.MetadataSnapshotEvery = 0

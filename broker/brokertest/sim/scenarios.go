@@ -273,6 +273,13 @@ var scenarios = []Plan{
 	seeded(1, withSubscriptions(replicaFaults("subscriptions"))),
 	seeded(1, withBacklogs(replicaFaults("deleted-topics"))),
 	seeded(1, withRetries(onQueue("queue-retries", working.Plain, 30*milli))),
+	// The registry's leader is cut off until its lease expires. Then copies become stale, and are rebuilt.
+	seeded(1, withRouting(scenario("routing", fast,
+		Step{At: 300 * milli, Fault: "isolate", Victim: "registry", For: 5500 * milli},
+		Step{At: 7500 * milli, Fault: "deafen", Victim: "2", For: 1800 * milli},
+		Step{At: 10500 * milli, Fault: "kill", Victim: "registry", For: 300 * milli},
+		Step{At: 12000 * milli, Fault: "power-all", For: 100 * milli},
+		Step{At: 14500 * milli, Fault: "rolling", For: 150 * milli}))),
 	// Keys share the workers, so messages are opened ahead and delivered out of order.
 	onQueue("queue-fair", working.Fair, 10*milli),
 	// A slow disk leaves transactions with only some of their markers in a cut.
