@@ -331,6 +331,8 @@ type Seams struct {
 	OwnerEvery time.Duration
 	// Topology is given the exchanges, queues and bindings of a broker that is starting.
 	Topology func(mq.Topology, mq.Directory)
+	// Messaging is given the operations of package mq, without access checks, of a broker that is starting.
+	Messaging func(*Broker, mq.Operations)
 	// Levels are the feature levels that the broker supports, for one of another release; zero: those of this one.
 	Levels feature.Range
 }

@@ -82,6 +82,9 @@ func (b *Broker) startMessaging(context.Context) error {
 	if started := b.cfg.Seams.Topology; started != nil {
 		started(m.topology, m.topology)
 	}
+	if started := b.cfg.Seams.Messaging; started != nil {
+		started(b, b.withMessaging().(mq.Operations))
+	}
 	return nil
 }
 

@@ -105,6 +105,8 @@ func (r *run) victim(s Step) *Node {
 	case "leader":
 		p, _ := strconv.Atoi(arg)
 		id = r.leader(eventsTopic, int32(p))
+	case "queue":
+		id = r.leader(arg, 0)
 	case "controller":
 		if b := r.running(); b != nil {
 			id = b.Metadata([]string{}).Controller

@@ -48,6 +48,8 @@ type Plan struct {
 	Subscriptions bool
 	// Backlogs adds topics that are deleted and then drained.
 	Backlogs bool
+	// Consumers adds connections that publish with confirms, and registered consumers.
+	Consumers bool
 	// Retries adds a queue with the retry rules of SQS and Pub/Sub.
 	Retries bool
 	// Routing adds bindings and exclusive queues.
@@ -155,6 +157,9 @@ func (p Plan) String() string {
 	if p.Shapes != "" {
 		fmt.Fprintln(&b, "with", p.Shapes, "record shapes")
 	}
+	if p.Consumers {
+		fmt.Fprintln(&b, "with registered consumers")
+	}
 	if p.Retries {
 		fmt.Fprintln(&b, "with retry rules")
 	}
@@ -258,6 +263,7 @@ func Random(seed uint64) Plan {
 		}
 	}
 	p.Routing = seed%10 == 4
+	p.Consumers = seed%20 == 9 || seed%40 == 20
 	switch seed % 5 {
 	case 1:
 		p.Shapes = DrawnShapes

@@ -87,6 +87,8 @@ type run struct {
 
 	rackReader *client.Consumer
 
+	consumers consumerWork
+
 	faulting context.Context // ends when the healing begins
 	heal     context.CancelFunc
 
@@ -131,6 +133,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"backlogs", r.startBacklogs},
 		{"retries", r.startRetries},
 		{"routing", r.startRouting},
+		{"registered consumers", r.startConsumers},
 		{"new clients", r.startNewcomers},
 		{"reader in a rack", r.startRackReader},
 		{"tiering", r.startTiering},
@@ -147,6 +150,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"drained subscriptions", r.endFeed},
 		{"end of retries", r.endRetries},
 		{"end of routing", r.endRouting},
+		{"end of registered consumers", r.endConsumers},
 		{"end of new clients", r.awaitNewcomers},
 		{"end of the reader in a rack", r.rackReaderCaughtUp},
 		{"replicas", r.same},
@@ -180,6 +184,9 @@ func (r *run) tune(cfg *broker.Config) {
 	}
 	if r.plan.Routing {
 		r.watchTopology(cfg)
+	}
+	if r.plan.Consumers {
+		cfg.Seams.Messaging = r.consumers.started
 	}
 	if r.plan.Newcomers { // as in production, the last snapshot is much older than the log
 		cfg.Seams.MetadataSnapshotEvery = 0

@@ -299,6 +299,7 @@ var scenarios = []Plan{
 		Step{Fault: "reassign", What: "events/0=4,2,3", For: 300 * milli},
 		Step{Fault: "kill", Victim: "leader:0", For: 500 * milli},
 		Step{Fault: "judge"}))),
+	seeded(1, consumerFaults()),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.

@@ -11,6 +11,13 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 )
 
+// Operations is all that front ends call.
+type Operations interface {
+	Topology
+	Publishing
+	Consuming
+}
+
 // DefaultVHost is the virtual host that always exists.
 const DefaultVHost = "/"
 

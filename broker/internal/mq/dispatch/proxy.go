@@ -214,6 +214,9 @@ func (p *proxy) advance(stored uint64) {
 	p.stored = max(p.stored, stored)
 	for len(p.unstored) > 0 && p.unstored[0].number <= stored {
 		if c := p.consumers[p.unstored[0].consumer]; c != nil {
+			if c.window == 0 && p.d.hasRoom() {
+				c.resume()
+			}
 			p.retire(c)
 		}
 		p.unstored[0] = settlement{}

@@ -54,6 +54,8 @@ func (c *consumer) Written(bytes int) {
 	defer c.p.mu.Unlock()
 	if c.discharge(bytes); c.window > 0 && c.unreported >= c.window/4 {
 		c.grant(c.p.d.window(2 * c.window))
+	} else if c.window == 0 && c.p.d.hasRoom() {
+		c.resume()
 	}
 }
 
