@@ -72,6 +72,8 @@ type Store interface {
 	// Purge removes the ready messages, and returns their number.
 	Purge(context.Context) (int64, error)
 	Counts(context.Context) (ready, locked int64, err error)
+	// Empty reports that no message is ready. It does not block, and returns false if in doubt.
+	Empty() bool
 	// Update applies new settings.
 	Update(*Queue)
 	// Done is closed when this broker is no longer the queue's home.

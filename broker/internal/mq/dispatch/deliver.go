@@ -83,7 +83,8 @@ func (h *home) nextTake() *take {
 	h.taking, h.rewind = nil, false
 	if demand := h.demand(); demand.limit > 0 {
 		t := demand
-		t.wait, t.done = t.getters == nil && !h.backlog, make(chan struct{})
+		// A read of a backlog reserves memory, so it must not wait. Only a Take that waits gets messages with a TTL of 0.
+		t.wait, t.done = t.getters == nil && (!h.backlog || h.store.Empty()), make(chan struct{})
 		t.ctx, t.cancel = context.WithCancel(h.ctx)
 		h.taking = &t
 	}

@@ -125,6 +125,11 @@ func (s *store) Purge(ctx context.Context) (purged int64, err error) {
 	return purged, nil
 }
 
+func (s *store) Empty() bool {
+	n, _, err := s.service.Ready("")
+	return n == 0 && err == nil
+}
+
 func (s *store) Counts(ctx context.Context) (ready, locked int64, err error) {
 	c, err := s.service.Count(ctx, "")
 	return int64(c.Ready), int64(c.Locked), s.route.Error(err, nil)

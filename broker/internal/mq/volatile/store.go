@@ -247,6 +247,12 @@ func (s *Store) Counts(context.Context) (ready, locked int64, err error) {
 	return int64(s.ready.Len()), int64(len(s.locked)), nil
 }
 
+// Empty implements mq.Store.
+func (s *Store) Empty() bool {
+	ready, _, _ := s.Counts(s.cfg.Context)
+	return ready == 0
+}
+
 // Update implements mq.Store. Messages keep the expiry that they got on arrival.
 func (s *Store) Update(q *mq.Queue) {
 	s.mu.Lock()
