@@ -23,7 +23,7 @@ type channel struct {
 	consumerPrefetch int       // for new consumers
 	replies          *consumer // of direct reply-to
 
-	// These are guarded by conn.mu. Only the reader changes prefetch, tx and confirms, and it reads them without the lock.
+	// These are guarded by conn.mu. Only the reader changes prefetch, tx and confirms, so it reads them freely.
 	prefetch int // for all consumers together
 	tx       *transaction
 	confirms *confirms
@@ -130,6 +130,16 @@ func (ch *channel) fail(e exception) error {
 	}
 	ch.conn.send(e.encode(ch.id, channelClose))
 	return nil
+}
+
+// failLater is fail for other goroutines than the reader. The caller holds conn.mu.
+func (ch *channel) failLater(e exception) {
+	ch.conn.later(func() error {
+		if ch.closed.Load() {
+			return nil
+		}
+		return ch.fail(e)
+	})
 }
 
 // release sends the channel's last confirms, cancels its consumers and requeues its messages.

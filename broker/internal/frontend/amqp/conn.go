@@ -91,7 +91,6 @@ func (c *conn) serve() {
 		return
 	}
 	c.deadline = time.Time{}
-	c.writer.Go(c.write)
 	for err == nil {
 		err = c.step()
 	}
@@ -102,7 +101,7 @@ func (c *conn) step() error {
 	if err := c.runTasks(); err != nil {
 		return err
 	}
-	if err := c.await(c.ctx, &c.backlog, backlogMax, "the client to read"); err != nil {
+	if err := c.awaitWriter(backlogMax); err != nil {
 		return err
 	}
 	switch f, err := c.in.next(c.frameMax); {

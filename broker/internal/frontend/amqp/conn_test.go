@@ -13,6 +13,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
@@ -201,6 +202,21 @@ func TestClientThatDoesNotRead(t *testing.T) {
 		flood := slices.Concat(greeting("", 0), bytes.Repeat(publishFrames("", 1000), 5000))
 		if n, _ := nc.Write(flood); n > backlogMax+frameMax {
 			t.Errorf("the server has taken %d bytes that it must return", n)
+		}
+	})
+}
+
+func TestGetWaitsForDeliveryMemory(t *testing.T) {
+	simulate(t, func(f *fixture) {
+		f.front.Deliveries = frontend.NewServer(frontend.Config{Plan: memlimit.For(256 << 20)}).Deliveries
+		_, all := f.front.Deliveries.Begin(f.t.Context(), math.MaxInt32)
+		all.Enter(f.t.Context(), 0)
+		c := f.connect("", 0)
+		c.send(newMethod(1, basicGet).uint16(0).short("q").bit(true).end())
+		c.expectNoMethod()
+		all.Close()
+		if c.expect(basicGetOK); !all.Enter(f.t.Context(), 0) {
+			t.Error("the memory was not returned")
 		}
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"math"
 
-	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
@@ -33,9 +32,7 @@ func (ch *channel) qos(r *mq.Reader) error {
 		ch.resume()
 	})
 	for _, k := range ch.consumers {
-		if s, ok := k.source.(interface{ SetPrefetch(int) }); ok {
-			s.SetPrefetch(k.limit())
-		}
+		k.source.SetPrefetch(k.limit())
 	}
 	return nil
 }
@@ -104,29 +101,4 @@ func (ch *channel) cancel(r *mq.Reader) error {
 		err = k.cancel()
 	}
 	return ch.reply(err, noWait, ch.method(basicCancelOK).short(tag))
-}
-
-func (ch *channel) get(r *mq.Reader) error {
-	c := ch.conn
-	_, queue, noAck := r.Uint16(), r.Short(), bits(r.Uint8()).has(0)
-	name, err := ch.currentQueue(r, queue)
-	if err := cmp.Or(err, c.throttle(api.UsesFetch)); err != nil {
-		return err
-	}
-	got, err := invoke(c, ops.GetMessage, mq.Consuming.GetMessage, mq.GetMessage{Queue: name, Owner: c.owner})
-	if err != nil || got.Message == nil {
-		return ch.reply(err, false, ch.method(basicGetEmpty).short(""))
-	}
-	if noAck {
-		ch.settle([]unacked{{token: got.Token, settler: got.Settler, verb: mq.Ack}})
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if ch.lastTag++; !noAck {
-		ch.unacked.add(unacked{tag: ch.lastTag, token: got.Token, settler: got.Settler})
-	}
-	answer := ch.method(basicGetOK).uint64(ch.lastTag).bit(got.Count > 1).
-		short(got.Message.Exchange).short(got.Message.RoutingKey).count(got.Ready)
-	c.push(output{frames: answer.end(), channel: ch.id, Delivery: got.Delivery})
-	return nil
 }

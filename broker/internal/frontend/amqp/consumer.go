@@ -92,10 +92,11 @@ func (k *consumer) Cancelled(reason string) {
 	ch, c := k.channel, k.channel.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if strings.HasPrefix(reason, mq.TimedOut) {
+		ch.failLater(preconditionFailed.errorf("%s", reason))
+		return
+	}
 	c.later(func() error {
-		if strings.HasPrefix(reason, "delivery acknowledgement") && !ch.closed.Load() {
-			return ch.fail(preconditionFailed.errorf("%s", reason))
-		}
 		if ch.consumers[k.tag] != k {
 			return nil
 		}

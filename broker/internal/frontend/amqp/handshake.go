@@ -139,6 +139,7 @@ func (c *conn) tune() error {
 		return notAllowed.errorf("negotiated frame_max = %d is not between %d and %d", size, frameMin, frameMax)
 	}
 	c.channelMax, c.frameMax, c.heartbeat = channels, int(size), time.Duration(seconds)*time.Second
+	c.writer.Go(c.write) // heartbeats begin now, because open may have to wait for the cluster
 	return nil
 }
 
@@ -160,7 +161,8 @@ func (c *conn) open() error {
 	}
 	c.registered, c.owner = registered, registered.Owner()
 	c.server.open.Store(c, c.info)
-	return c.writeNow(newMethod(0, connectionOpenOK).short(""))
+	c.send(newMethod(0, connectionOpenOK).short(""))
+	return nil
 }
 
 func (c *conn) describe() mq.ConnectionInfo {

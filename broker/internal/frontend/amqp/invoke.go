@@ -82,6 +82,15 @@ func (c *conn) awaitPublishes(ctx context.Context) error {
 	return c.await(ctx, &c.unstored, 0, "published messages to be stored")
 }
 
+// awaitWriter waits until the client has read all but limit bytes of the backlog.
+func (c *conn) awaitWriter(limit int64) error {
+	if c.backlog.Load() <= limit {
+		return nil
+	}
+	defer c.evictIfSlow()()
+	return c.await(c.ctx, &c.backlog, limit, "the client to read")
+}
+
 // barrier waits until the connection's publishes and settlements are stored, so that the next method sees them.
 func (c *conn) barrier() error {
 	if err := c.awaitPublishes(c.ctx); err != nil {

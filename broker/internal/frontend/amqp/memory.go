@@ -58,8 +58,8 @@ func (c *conn) release(n int64) {
 	}
 }
 
-// evictIfSlow disconnects a client that is slow to use its reservation while others wait. It covers one read, so that
-// the broker's own backpressure does not count.
+// evictIfSlow disconnects a client that is slow to use its reservation while others wait. It covers one wait for the
+// client, so that the broker's own backpressure does not count.
 func (c *conn) evictIfSlow() (done func()) {
 	m := &c.memory
 	if m.reserved == 0 {

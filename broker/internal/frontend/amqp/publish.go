@@ -64,7 +64,8 @@ func checkProperties(p *mq.Properties, user string) error {
 		return preconditionFailed.errorf("user_id property set to '%s' but authenticated user was '%s'", p.UserID, user)
 	}
 	if p.Present&mq.HasExpiration != 0 && !mq.ValidExpiration(p.Expiration) {
-		return preconditionFailed.errorf("invalid expiration '%s': it must be milliseconds, from 0 to 10 years", p.Expiration)
+		return preconditionFailed.errorf("invalid expiration '%s': it must be milliseconds, from 0 to 10 years",
+			p.Expiration)
 	}
 	for _, name := range [...]string{"CC", "BCC"} {
 		value, set := p.Headers[name]
@@ -117,7 +118,7 @@ func (ch *channel) publish(in incoming) error {
 		return err
 	}
 	ch.Stored(ch.published, err)
-	return nil
+	return c.awaitWriter(backlogMax) // a large returned message keeps its reservation until it is written
 }
 
 // Stored implements mq.Publisher. Without confirms or a transaction, only closing the channel can tell the client that
@@ -134,12 +135,7 @@ func (ch *channel) Stored(sequence uint64, err error) {
 		ch.unstored = err
 	case mq.RefusalOf(err) != mq.Full && mq.RefusalOf(err) != mq.NotFound:
 		ch.unstored = err
-		c.later(func() error {
-			if ch.closed.Load() {
-				return nil
-			}
-			return ch.fail(toException(err, basicPublish))
-		})
+		ch.failLater(toException(err, basicPublish))
 	}
 	if c.unstored.Add(-1) == 0 {
 		signal(c.progress)

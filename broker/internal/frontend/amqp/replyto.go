@@ -7,8 +7,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
-// With direct reply-to, a client consumes from the pseudo-queue mq.ReplyTo and names it in its requests. Behind it is an
-// exclusive queue with a generated name, which is deleted with its consumer.
+// With direct reply-to, a client consumes from the pseudo-queue mq.ReplyTo and names it in its requests. Behind it is
+// an exclusive queue with a generated name, which is deleted with its consumer.
 
 func (ch *channel) declareReplyQueue(noAck bool) (mq.Name, error) {
 	switch {
@@ -46,9 +46,6 @@ func (ch *channel) checkReplyQueue(name mq.Name, noWait bool) (err error) {
 	if name.Name != mq.ReplyTo {
 		_, err = invoke(ch.conn, ops.DeclareQueue, mq.Topology.DeclareQueue,
 			mq.DeclareQueue{QueueDefinition: mq.QueueDefinition{Name: name}, Passive: true, Owner: ch.conn.owner})
-	}
-	if mq.RefusalOf(err) == mq.Locked {
-		err = nil
 	}
 	return ch.reply(err, noWait, ch.method(queueDeclareOK).short(name.Name).count(0).count(1))
 }

@@ -1,0 +1,49 @@
+package amqp
+
+import (
+	"cmp"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+func (ch *channel) get(r *mq.Reader) error {
+	c := ch.conn
+	_, queue, noAck := r.Uint16(), r.Short(), bits(r.Uint8()).has(0)
+	name, err := ch.currentQueue(r, queue)
+	if err := cmp.Or(err, c.throttle(api.UsesFetch)); err != nil {
+		return err
+	}
+	_, memory := c.server.Deliveries.Begin(c.ctx, 0) // nil without a memory limit
+	defer memory.Close()
+	if memory != nil && !memory.Enter(c.ctx, operationTimeout) {
+		return frontend.ErrNoMemory
+	}
+	got, err := invoke(c, ops.GetMessage, mq.Consuming.GetMessage, mq.GetMessage{Queue: name, Owner: c.owner})
+	if err != nil || got.Message == nil {
+		return ch.reply(err, false, ch.method(basicGetEmpty).short(""))
+	}
+	if ch.sendGot(got, noAck); memory == nil {
+		return nil
+	}
+	memory.Leave(int64(got.Size))
+	defer memory.Sending(c.nc)()
+	return c.awaitWriter(frontend.SmallRequest)
+}
+
+func (ch *channel) sendGot(got mq.Got, noAck bool) {
+	c := ch.conn
+	if noAck {
+		ch.settle([]unacked{{token: got.Token, settler: got.Settler, verb: mq.Ack}})
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ch.lastTag++; !noAck {
+		ch.unacked.add(unacked{tag: ch.lastTag, token: got.Token, settler: got.Settler})
+	}
+	answer := ch.method(basicGetOK).uint64(ch.lastTag).bit(got.Count > 1).
+		short(got.Message.Exchange).short(got.Message.RoutingKey).count(got.Ready)
+	c.push(output{frames: answer.end(), channel: ch.id, Delivery: got.Delivery})
+}
