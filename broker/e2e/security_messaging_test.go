@@ -219,6 +219,10 @@ func TestSecuredManagement(t *testing.T) {
 		awaitValue(s, "the disconnection", closed)
 		return nil
 	}))
+	s.grant(api.ResourceCluster)
+	const readOrders = `{"permissions":[{"user":"bo","vhost":"/","read":"^ord"}]}` // orders is not a queue of this file
+	ada.want("POST definitions", readOrders, 200, `"imported":{}`, "describe on all topics")
+	admin.want("POST definitions", readOrders, 200, `"imported":{}`, "would allow more")
 	s.Eventually("one audit event for each change", func() error {
 		events, err := auditLog(log)
 		n := map[string]int{}

@@ -58,8 +58,8 @@ func ReportChange(ctx context.Context) {
 	}
 }
 
-// Temporary reports whether a queue ends with its connection or its consumers.
-func (d QueueDefinition) Temporary() bool { return d.Exclusive || d.AutoDelete }
+// Temporary reports whether a queue has no topic, and ends with its connection or its consumers.
+func (d QueueDefinition) Temporary() bool { return d.Exclusive || d.AutoDelete && !d.Durable }
 
 // String is the refusal's name in metrics and the audit log.
 func (r Refusal) String() string {

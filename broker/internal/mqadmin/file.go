@@ -3,6 +3,7 @@ package mqadmin
 import (
 	"cmp"
 	"context"
+	"maps"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -86,10 +87,16 @@ type Queue struct {
 	Durable    *Bool  `json:"durable"` // default: true
 	AutoDelete Bool   `json:"auto_delete"`
 	Arguments  Table  `json:"arguments"`
+	Type       string `json:"type,omitempty"`
 }
 
 // Model converts the queue.
 func (q Queue) Model() mq.QueueDefinition {
+	if q.Type == "quorum" || q.Type == "stream" { // a file may have the type without the argument
+		arguments := Table{"x-queue-type": q.Type}
+		maps.Copy(arguments, q.Arguments)
+		q.Arguments = arguments
+	}
 	return mq.QueueDefinition{Name: mq.Name{VHost: q.VHost, Name: q.Name}, Durable: q.Durable == nil || bool(*q.Durable),
 		AutoDelete: bool(q.AutoDelete), Arguments: mq.Table(q.Arguments)}
 }
@@ -97,8 +104,7 @@ func (q Queue) Model() mq.QueueDefinition {
 // Exchange is the JSON of an exchange, which has all the fields of a queue.
 type Exchange struct {
 	Queue
-	Type     string `json:"type"`
-	Internal Bool   `json:"internal"`
+	Internal Bool `json:"internal"`
 }
 
 // Model converts the exchange.
@@ -158,15 +164,16 @@ func (a Admin) Export(ctx context.Context, vhost string) (*File, error) {
 	})
 	for _, e := range d.Exchanges {
 		if !reserved(e.Name.Name) {
-			common := Queue{in(e.Name.VHost), e.Name.Name, new(Bool(e.Durable)), Bool(e.AutoDelete), Table(e.Arguments)}
-			f.Exchanges = append(f.Exchanges, Exchange{common, e.Type, Bool(e.Internal)})
+			common := Queue{in(e.Name.VHost), e.Name.Name, new(Bool(e.Durable)), Bool(e.AutoDelete), Table(e.Arguments),
+				e.Type}
+			f.Exchanges = append(f.Exchanges, Exchange{common, Bool(e.Internal)})
 		}
 	}
 	exported := map[mq.Name]bool{}
 	for _, q := range d.Queues {
 		if exported[q.Name] = !q.Exclusive && !reserved(q.Name.Name); exported[q.Name] {
 			f.Queues = append(f.Queues,
-				Queue{in(q.Name.VHost), q.Name.Name, new(Bool(q.Durable)), Bool(q.AutoDelete), Table(q.Arguments)})
+				Queue{in(q.Name.VHost), q.Name.Name, new(Bool(q.Durable)), Bool(q.AutoDelete), Table(q.Arguments), ""})
 		}
 	}
 	for _, b := range d.Bindings {

@@ -46,6 +46,10 @@ func (im *importer) importPermissions(f *File, existing []api.ACL) error {
 		have[a] = true
 	}
 	for _, p := range f.Permissions {
+		if p.VHost == mq.DefaultVHost && im.Broker.AuthorizedOperations(api.ResourceTopic, "*")&(1<<api.OpDescribe) == 0 {
+			im.omit(id{kindPermission, p.VHost, p.User}, "checking which topics it would open needs describe on all topics")
+			continue
+		}
 		acls := t.translate(p)
 		count, err := int64(len(acls)), im.ctx.Err()
 		if acls = slices.DeleteFunc(acls, func(a api.ACL) bool { return have[a] }); !im.dryRun && err == nil {

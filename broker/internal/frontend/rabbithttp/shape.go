@@ -68,7 +68,7 @@ func paginate(items []object, query url.Values, selected func(object) object) (a
 	})
 	pages := (len(items) + size - 1) / size
 	if page > max(pages, 1) {
-		return nil, problem(http.StatusBadRequest, "page_out_of_range", fmt.Sprintf("there are %d pages", pages))
+		return nil, problem(http.StatusBadRequest, "page_out_of_range", fmt.Sprintf("the last page is %d", max(pages, 1)))
 	}
 	shown := items[(page-1)*size : min(page*size, len(items))]
 	return object{"items": mqadmin.Map(shown, selected), "item_count": len(shown), "filtered_count": len(items),
