@@ -17,7 +17,7 @@ import (
 // operations maps each *broker.Broker to its mq.Operations.
 var operations sync.Map
 
-func start(t *testing.T, brokers int) *brokertest.Cluster {
+func start(t testing.TB, brokers int) *brokertest.Cluster {
 	return brokertest.Start(t, brokertest.Options{Brokers: brokers, Tune: func(cfg *broker.Config) {
 		cfg.Memory.LimitBytes = 256 << 20
 		cfg.Seams.Messaging = func(b *broker.Broker, ops mq.Operations) { operations.Store(b, ops) }
@@ -27,21 +27,21 @@ func start(t *testing.T, brokers int) *brokertest.Cluster {
 // conn is a client connection to one broker of a real cluster.
 type conn struct {
 	mq.Connection
-	t *testing.T
+	t testing.TB
 	c *brokertest.Cluster
 	b mq.Operations
 }
 
 func named(queue string) mq.Name { return mq.Name{VHost: mq.DefaultVHost, Name: queue} }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-func next[T any](t *testing.T, c <-chan T) (v T) {
+func next[T any](t testing.TB, c <-chan T) (v T) {
 	t.Helper()
 	select {
 	case v = <-c:
@@ -51,7 +51,7 @@ func next[T any](t *testing.T, c <-chan T) (v T) {
 	return v
 }
 
-func connect(t *testing.T, c *brokertest.Cluster, id api.BrokerID) *conn {
+func connect(t testing.TB, c *brokertest.Cluster, id api.BrokerID) *conn {
 	t.Helper()
 	found, _ := operations.Load(c.Broker(id))
 	b := found.(mq.Operations)
@@ -117,7 +117,7 @@ func (c *conn) publish(queue mq.Name, first, last int, body ...byte) {
 // reader is a consumer. It reports a message as written only when the test takes it.
 type reader struct {
 	mq.Consumer
-	t         *testing.T
+	t         testing.TB
 	inbox     chan mq.Delivery
 	cancelled chan string
 }
