@@ -49,7 +49,9 @@ func (m *memoryRemote) ReadPage(_ context.Context, o RemoteObject) ([]byte, erro
 	return b.([]byte), nil
 }
 
-func (m *memoryRemote) ReadObject(ctx context.Context, o RemoteObject, f func(*raftlog.Object, io.ReaderAt) error) error {
+func (m *memoryRemote) ReadObject(
+	ctx context.Context, o RemoteObject, f func(*raftlog.Object, io.ReaderAt) error,
+) error {
 	b, err := m.ReadPage(ctx, o)
 	if err != nil {
 		return err
