@@ -43,6 +43,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/ownership"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/tiering"
@@ -153,7 +154,7 @@ type Broker struct {
 
 	bucket  objectstore.Store // nil: none is configured
 	objects objectstore.Store // bucket, guarded by fence
-	fence   objectstore.Fence
+	fence   *ownership.Fence
 
 	tiering *tiering.Service // nil without an object store
 

@@ -466,6 +466,7 @@ func (c *Config) Validate() error {
 		"bootstrap-expect is %d: it is the number of brokers that make the new cluster, or 0 to only join one",
 		c.BootstrapExpect)
 	c.validateLimits(add)
+	errs = append(errs, c.ObjectStore.Validate())
 	return errors.Join(errs...)
 }
 

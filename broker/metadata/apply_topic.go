@@ -128,6 +128,7 @@ func (c *DeleteTopic) apply(ch *change) (Result, error) {
 	if c.KeepBacklog && ch.s.hasSubscribers(t) {
 		return Result{}, ch.retain(t)
 	}
+	ch.recordDeleted(t)
 	return Result{}, nil
 }
 

@@ -71,6 +71,7 @@ func (ch *change) retain(deleted *Topic) error {
 func (ch *change) updateRetained(old, next map[string]string) {
 	if t := ch.s.Topics[ch.s.retainedTopic(old[api.SubscriptionTopic])]; t != nil && !ch.s.hasSubscribers(t) {
 		ch.removeTopic(t)
+		ch.recordDeleted(t)
 	}
 	if old[catalog.RetentionExtension] != "" || next[catalog.RetentionExtension] != "" {
 		ch.s.indexExtensions()

@@ -65,6 +65,8 @@ type State struct {
 	// Quotas say how much clients may use. QuotaRevision grows with each change of them.
 	Quotas        []api.Quota `json:"quotas,omitempty"`
 	QuotaRevision uint64      `json:"quota_revision,omitempty"`
+	// ObjectStore belongs to this cluster alone. A restore does not carry it over.
+	ObjectStore ObjectStore `json:"object_store,omitzero"`
 }
 
 // Broker is what the cluster has on record about a broker.

@@ -191,6 +191,7 @@ func (o *brokerOptions) register(fs *pflag.FlagSet) {
 	fs.Float64Var(&c.TracesRatio, "traces-ratio", 0.01,
 		"sampling ratio for record requests that have no parent trace")
 	fs.BoolVar(&o.insecure, "insecure", false, "allow non-loopback listeners without TLS or authentication")
+	registerObjectStore(fs, &c.ObjectStore, "none")
 	o.registerPolicies(fs)
 	o.registerLimits(fs)
 	o.log.register(fs)

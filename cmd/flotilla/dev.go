@@ -31,6 +31,7 @@ type devOptions struct {
 	log      logOptions
 	network  devNetwork
 	memory   memoryLimit
+	store    broker.ObjectStoreConfig
 
 	disksEncrypted bool
 }
@@ -77,6 +78,7 @@ func (a *app) devCommand() *cobra.Command {
 	fs.BoolVar(&o.pprof, "pprof", false, "serve /debug/pprof on the metrics listener")
 	fs.StringVar(&o.traces, "traces", "",
 		"send OpenTelemetry traces of all requests to the collector (OTLP over gRPC) at this URL")
+	registerObjectStore(fs, &o.store, "DIR/objects")
 	o.network.register(fs)
 	o.memory.register(fs)
 	o.log.register(fs)
@@ -144,6 +146,9 @@ func (a *app) devConfigs(o devOptions) ([]broker.Config, error) {
 			return nil, usageErrorf("--port-base %d: %v", o.portBase, err)
 		}
 		if err := o.network.apply(&cfg); err != nil {
+			return nil, err
+		}
+		if cfg.ObjectStore, err = devObjectStore(o.store, o.dir); err != nil {
 			return nil, err
 		}
 		cfg.SQSDisksEncrypted, cfg.Profiles = o.disksEncrypted, o.pprof

@@ -24,6 +24,8 @@ func (e *exactReader) Read(p []byte) (n int, _ error) {
 		return 0, fmt.Errorf("invalid object size %d", e.left)
 	case e.left == 0:
 		return 0, io.EOF
+	case len(p) == 0:
+		return 0, nil
 	}
 	n, e.err = e.r.Read(p[:min(int64(len(p)), e.left)])
 	if e.left -= int64(n); e.err == io.EOF && e.left > 0 {

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrFenced means that a copy of this cluster owns the prefix. It lasts until an operator takes ownership back.
-var ErrFenced = errors.New("another cluster with the same ID owns the object store prefix")
+var ErrFenced = errors.New("fenced: a copy of this cluster owns the object store, or the brokers use different stores")
 
 // Fence decides whether this cluster may change its objects. After any error, try again later.
 type Fence interface {

@@ -1,0 +1,133 @@
+// Package s3test runs a real S3 server (SeaweedFS) on loopback, and a proxy that injects faults.
+package s3test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/flotilla-log/flotilla/scripts/ports"
+)
+
+const (
+	// BinaryVariable is the environment variable with the path of the weed program.
+	BinaryVariable = "FLOTILLA_SEAWEEDFS"
+	// Bucket exists in every Server.
+	Bucket = "flotilla"
+
+	accessKey, secretKey = "test", "testtest"
+)
+
+// Server is a running SeaweedFS.
+type Server struct {
+	Endpoint        string
+	CredentialsFile string
+	// Client reaches the server without faults.
+	Client *minio.Core
+
+	cmd   *exec.Cmd
+	ports ports.Lease
+}
+
+// For starts a server for a test, or skips the test if BinaryVariable is not set.
+func For(t testing.TB) *Server {
+	t.Helper()
+	binary := os.Getenv(BinaryVariable)
+	if binary == "" {
+		t.Skipf("%s is not set: run make test-object-store", BinaryVariable)
+	}
+	s, err := Start(t.Context(), binary, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	return s
+}
+
+// Start runs a server in an empty directory, and waits until it stores objects.
+func Start(ctx context.Context, binary, dir string) (*Server, error) {
+	s := &Server{CredentialsFile: filepath.Join(dir, "credentials")}
+	keys := []string{"AWS_ACCESS_KEY_ID=" + accessKey, "AWS_SECRET_ACCESS_KEY=" + secretKey}
+	if err := os.WriteFile(s.CredentialsFile, []byte(strings.Join(keys, "\n")), 0o600); err != nil {
+		return nil, err
+	}
+	log, err := os.Create(filepath.Join(dir, "log"))
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	if s.ports, err = ports.Reserve(8); err != nil {
+		return nil, err
+	}
+	args := []string{"server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false",
+		"-master.volumeSizeLimitMB=256", "-volume.max=100", "-s3", "-s3.port.iceberg=0"}
+	for i, part := range []string{"s3", "master", "volume", "filer"} {
+		args = append(args, "-"+part+".port="+s.port(2*i), "-"+part+".port.grpc="+s.port(2*i+1))
+	}
+	s.cmd = exec.Command(binary, args...)
+	s.cmd.Dir, s.cmd.Env, s.cmd.Stdout, s.cmd.Stderr = dir, append(keys, "HOME="+dir), log, log
+	if err := s.cmd.Start(); err != nil {
+		s.ports.Release()
+		return nil, err
+	}
+	if err := s.connect(ctx); err != nil {
+		s.Close()
+		text, _ := os.ReadFile(log.Name())
+		return nil, fmt.Errorf("starting SeaweedFS: %w\n%s", err, text[max(0, len(text)-2000):])
+	}
+	return s, nil
+}
+
+func (s *Server) port(i int) string {
+	_, port, _ := net.SplitHostPort(s.ports.Addrs[i])
+	return port
+}
+
+func (s *Server) connect(ctx context.Context) (err error) {
+	s.Endpoint = "http://" + s.ports.Addrs[0]
+	s.Client, err = minio.NewCore(s.ports.Addrs[0],
+		&minio.Options{Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Region: "us-east-1", MaxRetries: 1})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	for {
+		made := s.Client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{})
+		_, err := s.Client.Client.PutObject(ctx, Bucket, "ready", strings.NewReader("x"), 1, minio.PutObjectOptions{})
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-ctx.Done():
+			return errors.Join(made, err)
+		}
+	}
+}
+
+// BrokerFlags configure a broker with a prefix in the bucket. endpoint is that of the server, or of a Proxy.
+func (s *Server) BrokerFlags(endpoint, prefix string) []string {
+	return []string{"--object-store", "s3://" + Bucket + "/" + prefix, "--object-store-endpoint", endpoint,
+		"--object-store-credentials", s.CredentialsFile}
+}
+
+// PID identifies the server's process.
+func (s *Server) PID() int { return s.cmd.Process.Pid }
+
+// Close kills the server.
+func (s *Server) Close() {
+	_ = s.cmd.Process.Kill()
+	_ = s.cmd.Wait()
+	s.ports.Release()
+}
