@@ -46,6 +46,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ownership"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
+	"github.com/flotilla-log/flotilla/broker/internal/storageadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/tiering"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
@@ -103,6 +104,7 @@ type (
 // loops (wg); the parts stop their own. Locks: none is held while a part is called.
 type Broker struct {
 	served
+	storageAPI
 	records      *records.Log
 	topics       *topics.Topics
 	coordinators *coordinators.Finder
@@ -155,6 +157,7 @@ type Broker struct {
 	bucket  objectstore.Store // nil: none is configured
 	objects objectstore.Store // bucket, guarded by fence
 	fence   *ownership.Fence
+	storage *storageadmin.Admin
 
 	tiering *tiering.Service // nil without an object store
 

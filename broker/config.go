@@ -180,7 +180,8 @@ type Config struct {
 	CatchUpBytesPerSecond int64
 
 	// ObjectStore holds tiered segments and backups.
-	ObjectStore ObjectStoreConfig
+	ObjectStore    ObjectStoreConfig
+	BackupSchedule BackupSchedule
 	// RestoreFrom is the ID of the backup that a new cluster begins from, or "latest". All bootstrap brokers need it.
 	// It has no effect once the cluster is restored.
 	RestoreFrom string
@@ -466,6 +467,7 @@ func (c *Config) Validate() error {
 		"bootstrap-expect is %d: it is the number of brokers that make the new cluster, or 0 to only join one",
 		c.BootstrapExpect)
 	c.validateLimits(add)
+	c.validateSchedule(add)
 	errs = append(errs, c.ObjectStore.Validate())
 	return errors.Join(errs...)
 }

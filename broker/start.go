@@ -67,6 +67,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.startGossip,
 		b.startController,
 		b.startMessaging,
+		b.openStorageAdmin,
 		b.serve,
 	} {
 		if err := step(ctx); err != nil { // it says which part it comes from

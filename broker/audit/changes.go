@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -106,6 +107,18 @@ func resourcesOf(c *ops.Call) (resources []string) {
 		return onPartitions(tps)
 	case *api.QueueRef:
 		return onQueue(*a)
+	case *storageapi.CreateRequest:
+		if c.Err == nil {
+			return on("backup", c.Result.(*storageapi.Backup).ID)
+		}
+	case *storageapi.BackupID:
+		return on("backup", string(*a))
+	case *storageapi.RestoreRequest:
+		return append(on("backup", a.Backup), on("topic", a.Topic, a.NewTopic)...)
+	case *storageapi.ResumeRequest:
+		if a.Topic != "" {
+			return on("topic", a.Topic)
+		}
 	case *api.BrokerID:
 		return onBroker(*a)
 	case *api.AlterBrokerRequest:

@@ -35,6 +35,8 @@ var administration = map[string]string{
 	"Admin/ResetOffsets": "ResetOffsets", "Log/DeleteRecords": "DeleteRecords", "Transactions/Abort": "AbortTransaction",
 	"Cluster/Decommission": "Decommission", "Cluster/Recommission": "Recommission", "Cluster/Rebalance": "Rebalance",
 	"Cluster/ElectLeaders": "ElectLeaders", "Cluster/AlterSettings": "AlterBroker",
+	"Storage/CreateBackup": "CreateBackup", "Storage/DeleteBackup": "DeleteBackup", "Storage/RestoreTopic": "RestoreTopic",
+	"Storage/ResumeRetention": "ResumeRetention", "Storage/TakeOwnership": "TakeOwnership",
 	"Security/AlterUser": "AlterUser", "Security/CreateAcls": "CreateACLs", "Security/DeleteAcls": "DeleteACLs",
 	"Security/AlterQuotas": "AlterQuotas", "Queues/Purge": "PurgeQueue", "Queues/DropSubscription": "DropSubscription",
 	"Queues/AlterSubscription": "AlterGroup",
@@ -57,7 +59,7 @@ Groups/FindCoordinator Groups/Join Groups/Heartbeat Groups/Leave Groups/CommitOf
 Log/ProduceStream Log/Fetch Log/Read Log/ListOffsets Log/InitProducer Security/ListUsers Security/ListAcls
 Security/ListQuotas Transactions/FindCoordinator Transactions/Init Transactions/CommitOffsets Transactions/End
 Transactions/List Transactions/Describe Produce Fetch ListOffsets Metadata OffsetCommit OffsetFetch FindCoordinator
-JoinGroup Heartbeat
+JoinGroup Heartbeat Storage/ListBackups Storage/VerifyBackup Storage/DescribeStorage Storage/DescribeTopicStorage
 LeaveGroup SyncGroup DescribeGroups ListGroups SASLHandshake ApiVersions InitProducerID OffsetForLeaderEpoch
 AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit DescribeACLs DescribeConfigs AlterReplicaLogDirs
 DescribeLogDirs SASLAuthenticate ListPartitionReassignments DescribeClientQuotas DescribeUserSCRAMCredentials

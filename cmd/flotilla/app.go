@@ -125,7 +125,7 @@ func (a *app) rootCommand() *cobra.Command {
 	root.AddCommand(
 		a.brokerCommand(), a.devCommand(), a.containerCommand(), a.healthCommand(), a.certsCommand(),
 		a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.queueCommand(), a.groupCommand(), a.txnCommand(),
-		a.clusterCommand(), a.topCommand(), a.kafkaCheckCommand(), a.kubernetesCommand(),
+		a.clusterCommand(), a.backupCommand(), a.topCommand(), a.kafkaCheckCommand(), a.kubernetesCommand(),
 		a.routingCommand(), a.definitionsCommand(),
 		a.userCommand(), a.aclCommand(), a.quotaCommand(), a.logCommand(), a.benchCommand(), a.versionCommand(),
 	)

@@ -192,6 +192,7 @@ func (o *brokerOptions) register(fs *pflag.FlagSet) {
 		"sampling ratio for record requests that have no parent trace")
 	fs.BoolVar(&o.insecure, "insecure", false, "allow non-loopback listeners without TLS or authentication")
 	registerObjectStore(fs, &c.ObjectStore, "none")
+	registerBackups(fs, &c.BackupSchedule, &c.RestoreFrom)
 	o.registerPolicies(fs)
 	o.registerLimits(fs)
 	o.log.register(fs)

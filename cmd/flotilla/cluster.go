@@ -20,7 +20,8 @@ func (a *app) clusterCommand() *cobra.Command {
 		Short:   "Inspect and manage the cluster",
 		Example: "  flotilla cluster status\n  flotilla cluster decommission 4 --wait",
 	}, a.clusterStatusCommand(), a.clusterClientsCommand(), a.clusterDiagnoseCommand(), a.decommissionCommand(),
-		a.recommissionCommand(), a.rebalanceCommand(), a.electCommand(), a.clusterSettingsCommand())
+		a.recommissionCommand(), a.rebalanceCommand(), a.electCommand(), a.clusterSettingsCommand(),
+		a.takeOwnershipCommand())
 }
 
 func (a *app) clusterStatusCommand() *cobra.Command {
@@ -42,6 +43,7 @@ for the check to pass before you stop the next broker or replace its disk.`,
 					return err
 				}
 				view := clusterToJSON(&s)
+				view.addStorage(cmd.Context(), admin)
 				if err := a.emit(view, func(w io.Writer) { writeCluster(w, view) }); err != nil {
 					return err
 				}

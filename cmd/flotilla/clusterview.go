@@ -24,7 +24,8 @@ type (
 		FeatureLevel       int32   `json:"featureLevel"`
 		FeatureLevelHeldBy []int32 `json:"featureLevelHeldBy,omitempty"`
 		// Warnings do not affect healthy.
-		Warnings []string `json:"warnings,omitempty"`
+		Warnings    []string     `json:"warnings,omitempty"`
+		ObjectStore *storageJSON `json:"objectStore,omitempty"`
 	}
 	brokerJSON struct {
 		ID            int32  `json:"id"`
@@ -90,6 +91,7 @@ func writeCluster(w io.Writer, c *clusterJSON) {
 			b.PeerAddress, b.GossipAddress, dash(b.Version))
 	}
 	t.write(w)
+	writeStorage(w, c.ObjectStore)
 	for _, warning := range c.Warnings {
 		printf(w, "warning: %s\n", warning)
 	}

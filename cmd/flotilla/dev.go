@@ -32,6 +32,8 @@ type devOptions struct {
 	network  devNetwork
 	memory   memoryLimit
 	store    broker.ObjectStoreConfig
+	backups  broker.BackupSchedule
+	restore  string
 
 	disksEncrypted bool
 }
@@ -79,6 +81,7 @@ func (a *app) devCommand() *cobra.Command {
 	fs.StringVar(&o.traces, "traces", "",
 		"send OpenTelemetry traces of all requests to the collector (OTLP over gRPC) at this URL")
 	registerObjectStore(fs, &o.store, "DIR/objects")
+	registerBackups(fs, &o.backups, &o.restore)
 	o.network.register(fs)
 	o.memory.register(fs)
 	o.log.register(fs)
@@ -151,6 +154,7 @@ func (a *app) devConfigs(o devOptions) ([]broker.Config, error) {
 		if cfg.ObjectStore, err = devObjectStore(o.store, o.dir); err != nil {
 			return nil, err
 		}
+		cfg.BackupSchedule, cfg.RestoreFrom = o.backups, o.restore
 		cfg.SQSDisksEncrypted, cfg.Profiles = o.disksEncrypted, o.pprof
 		cfg.AuditLog = defaultAuditLog
 		cfg.Traces, cfg.TracesRatio = o.traces, 1

@@ -1,12 +1,17 @@
 package main
 
 import (
+	"context"
+	"io"
 	"net/url"
 	"path/filepath"
+	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/client"
 )
 
 // registerObjectStore adds the flags that name an object store. ifEmpty describes the default.
@@ -33,4 +38,31 @@ func devObjectStore(c broker.ObjectStoreConfig, dir string) (broker.ObjectStoreC
 		return c, withCode(exitUsage, err)
 	}
 	return c, nil
+}
+
+func registerBackups(fs *pflag.FlagSet, s *broker.BackupSchedule, restoreFrom *string) {
+	fs.DurationVar(&s.Every, "backup-every", 0, "interval between scheduled backups; 0: no schedule")
+	fs.DurationVar(&s.Retention, "backup-retention", 7*24*time.Hour,
+		"age at which scheduled backups are deleted, once a newer one is verified; 0: never")
+	fs.StringVar(restoreFrom, "restore-from", "",
+		"backup ID, or latest, to restore when bootstrapping a new cluster; ignored in an existing cluster")
+}
+
+func (a *app) takeOwnershipCommand() *cobra.Command {
+	action := func([]string) string { return "take ownership of the object store and fence its present owner" }
+	return a.confirming(&cobra.Command{
+		Use:   "take-ownership",
+		Short: "Let a fenced cluster write to its object store again",
+		Long: `Make this cluster the owner of its prefix in the object store. A cluster is fenced when a copy of it
+has taken the prefix, or when the owner object is missing. Stop the copy first: this cluster will
+delete the objects that the copy has uploaded.`,
+		Example: "  flotilla cluster take-ownership --yes",
+		Args:    noArgs,
+	}, action, func(ctx context.Context, admin *client.Admin, _ []string) error {
+		if err := admin.TakeOwnership(ctx); err != nil {
+			return err
+		}
+		return a.emit(map[string]bool{"owner": true},
+			func(w io.Writer) { printf(w, "this cluster owns its prefix in the object store\n") })
+	})
 }

@@ -149,6 +149,9 @@ func (a *app) topicDescribeCommand() *cobra.Command {
 					return err
 				}
 				view := topicToJSON(&t)
+				if err := view.addStorage(cmd.Context(), admin); err != nil {
+					return err
+				}
 				return a.emit(view, func(w io.Writer) { writeTopic(w, view) })
 			})
 		},

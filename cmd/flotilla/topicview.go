@@ -22,6 +22,7 @@ type (
 		ReplicationFactor int32           `json:"replicationFactor"`
 		Settings          []settingJSON   `json:"settings"`
 		Partitions        []partitionJSON `json:"partitions"`
+		topicStorageJSON
 	}
 	settingJSON struct {
 		Key           string `json:"key"`
@@ -62,6 +63,7 @@ func writeTopic(w io.Writer, t *topicJSON) {
 	}
 	settings.write(w)
 	writePartitions(w, t.Partitions)
+	writeTopicStorage(w, t.topicStorageJSON)
 }
 
 func writePartitions(w io.Writer, partitions []partitionJSON) {

@@ -53,6 +53,7 @@ var platform = []string{
 	frontend + "/delivery",
 	frontend + "/grpcdoor",
 	"broker/internal/queueadmin",
+	"broker/internal/storageapi",
 	"broker/internal/mqadmin",
 	mq,
 	gate,
@@ -119,6 +120,7 @@ var rules = []rule{
 	{of: frontend, may: slices.Concat(platform, []string{"proto/tlsio"})},
 	{of: frontend + "/...", may: platform},
 	{of: "broker/internal/preauth"},
+	{of: "broker/internal/storageapi"},
 	{of: "broker/internal/memlimit"},
 	{of: "broker/internal/protocols", may: []string{frontend + "/..."}},
 	// Released names forward to the front ends.
@@ -173,6 +175,7 @@ var rules = []rule{
 	{of: "cmd/...", may: []string{"cmd/...", "broker/...", "client/...", "raftlog/...", "proto/..."}},
 	// Chaos runs read and damage the files of stopped brokers.
 	{of: "scripts/chaos/...", may: []string{"scripts/...", "client/...", "raftlog/...", "proto/..."}},
+	{of: "scripts/benchtiering", may: []string{"scripts/...", "client", "broker/brokertest/s3test"}},
 	{of: "scripts/...", may: []string{"scripts/...", "client/...", "proto/..."}},
 }
 

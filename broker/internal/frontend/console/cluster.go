@@ -18,6 +18,7 @@ type clusterView struct {
 	Notes    []trouble // what goes on by itself
 	Charts   []chart
 	Racks    []rack
+	Storage  storageView
 	Command  string
 }
 
@@ -51,7 +52,8 @@ var brokerStates = map[api.BrokerState]string{
 }
 
 func clusterPage(q *request) (any, string, error) {
-	// Both ask all brokers.
+	// These ask all brokers.
+	var storage storageView
 	var st api.ClusterStatus
 	var series []api.Series
 	g, ctx := panics.WithContext(q.Context())
@@ -63,11 +65,15 @@ func clusterPage(q *request) (any, string, error) {
 		series, err = q.broker.History(ctx, api.HistoryRequest{Type: api.ResourceCluster, Points: api.HistoryPoints})
 		return err
 	})
+	g.Go(func() error {
+		storage = q.storage(ctx)
+		return nil
+	})
 	if err := g.Wait(); err != nil {
 		return nil, "", err
 	}
 	h := history(series)
-	v := &clusterView{ClusterStatus: st, Command: command("cluster", "status")}
+	v := &clusterView{ClusterStatus: st, Storage: storage, Command: command("cluster", "status")}
 	v.Charts = []chart{
 		newChart("Produced", h.sum(api.ProducedBytes, nil), perSecond(bytesOf)),
 		newChart("Consumed", h.sum(api.ConsumedBytes, nil), perSecond(bytesOf)),

@@ -12,6 +12,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -60,6 +61,7 @@ type topicRow struct {
 	Keeps      string
 	Left       string // until the oldest record may go
 	Leaderless int
+	Tiers      *storageapi.Sizes
 }
 
 func topicsPage(q *request) (any, string, error) {
@@ -92,6 +94,7 @@ func topicsPage(q *request) (any, string, error) {
 		if d, err := q.broker.DescribeTopic(ctx, row.Name); err == nil { // else it was just deleted
 			row.Records, row.Size, row.Leaderless = addUp(d.Partitions)
 			row.Keeps, row.Left = keeps(d.Settings), q.left(ctx, &d)
+			row.Tiers = q.tiers(ctx, row.Name)
 		}
 	})
 	return v, "", nil
@@ -227,6 +230,7 @@ func (q *request) left(ctx context.Context, d *api.TopicDescription) string {
 type topicView struct {
 	api.TopicDescription
 	Records, Size int64
+	Tiers         *storageapi.Sizes
 	Keeps, Left   string
 	Charts        []chart
 	Readers       []reader
@@ -289,7 +293,7 @@ func topicPage(q *request) (any, string, error) {
 		return nil, name, err
 	}
 	v := &topicView{TopicDescription: d, Keeps: keeps(d.Settings), Left: q.left(q.Context(), &d),
-		Command: command("topic", "describe", name)}
+		Tiers: q.tiers(q.Context(), name), Command: command("topic", "describe", name)}
 	v.Writers, err = writersOf(q, name)
 	if v.MaySeeWriters = api.CodeOf(err) != api.CodeClusterNotAuthorized; err != nil && v.MaySeeWriters {
 		return nil, name, err

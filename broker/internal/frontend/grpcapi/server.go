@@ -127,6 +127,7 @@ func newServer(front *frontend.Server, opts Options) *Server {
 	pb.RegisterGroupsServer(g, &groupsService{})
 	pb.RegisterTransactionsServer(g, &transactionsService{})
 	queues := &queuesService{stopping: front.Stopping, unsent: s.unsent}
+	pb.RegisterStorageServer(g, &storageService{queues: queues})
 	pb.RegisterQueuesServer(g, queues)
 	pb.RegisterRoutingServer(g, routingService{})
 	pb.RegisterQueueAdminServer(g, &queueAdminService{queues: queues})
@@ -149,6 +150,7 @@ func (s *Server) SetServing(serving bool) {
 	for _, name := range []string{
 		pb.Log_ServiceDesc.ServiceName, pb.Groups_ServiceDesc.ServiceName, pb.Transactions_ServiceDesc.ServiceName,
 		pb.Routing_ServiceDesc.ServiceName,
+		pb.Storage_ServiceDesc.ServiceName,
 		pb.Queues_ServiceDesc.ServiceName, pb.QueueAdmin_ServiceDesc.ServiceName,
 		pb.Admin_ServiceDesc.ServiceName, pb.Cluster_ServiceDesc.ServiceName, pb.Security_ServiceDesc.ServiceName,
 	} {
