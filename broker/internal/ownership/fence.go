@@ -162,6 +162,11 @@ func (f *Fence) compare(ctx context.Context, ageMax time.Duration) error {
 		}
 		f.markSynced()
 	}
+	if unused := (metadata.StoreOwner{}); f.owner() == unused { // first, so that the status shows an unreachable store
+		if err := f.announce(ctx, unused, ""); err != nil {
+			return err
+		}
+	}
 	began := time.Now()
 	seen, err := f.observe(ctx)
 	if err == nil && seen.expected.Token == "" {
