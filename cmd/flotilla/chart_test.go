@@ -37,6 +37,7 @@ func TestChartCommands(t *testing.T) {
 		t.Fatalf("%+v", got)
 	}
 	certs = filepath.Join(certs, "broker-0")
+	write(t, filepath.Join(certs, "credentials"), "aws_access_key_id=a\naws_secret_access_key=b")
 	for _, c := range []struct {
 		name, replicas, pod string
 		values              []string
@@ -54,6 +55,9 @@ func TestChartCommands(t *testing.T) {
 				"amqp-addr": ":5672", "rabbitmq-http-addr": ":15672",
 				"kafka-listener":      `["EXTERNAL=:9094,advertised=b4.example.com:9094"]`,
 				"advertise-grpc-addr": "b4.example.com:7070", "auto-create-topics": "false", "disk-reserve": "10GiB"}},
+		{"restore", "3", "flotilla-0", []string{"objectStore.url=s3://bucket/a,objectStore.endpoint=https://127.0.0.1:1",
+			"objectStore.existingSecret=keys,objectStore.caSecret=ca,backup.every=6h,backup.restoreFrom=latest"},
+			map[string]string{"object-store": "s3://bucket/a", "backup-every": "6h0m0s", "restore-from": "latest"}},
 		{"node ports", "3", "flotilla-1", []string{chartExternal, "external.type=NodePort,rack.source=pod",
 			"tls.existingSecret=own,gossip.existingSecret=own,spread.nodes=preferred"},
 			map[string]string{"rack": "pod-zone", "advertise-grpc-addr": "b1.example.com:31101",

@@ -45,7 +45,7 @@ func registerBackups(fs *pflag.FlagSet, s *broker.BackupSchedule, restoreFrom *s
 	fs.DurationVar(&s.Retention, "backup-retention", 7*24*time.Hour,
 		"age at which scheduled backups are deleted, once a newer one is verified; 0: never")
 	fs.StringVar(restoreFrom, "restore-from", "",
-		"backup ID, or latest, to restore when bootstrapping a new cluster; ignored in an existing cluster")
+		"backup ID, or latest, to restore when bootstrapping a new cluster; ignored once the cluster is restored")
 }
 
 func (a *app) takeOwnershipCommand() *cobra.Command {

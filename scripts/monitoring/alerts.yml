@@ -82,3 +82,31 @@ groups:
         annotations:
           summary: "group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in topic {{ $labels.topic }}"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillagroupbehind
+      - alert: FlotillaUploadBacklog
+        expr: flotilla_tiered_backlog_bytes > 4 * 2^30 or (flotilla_tiered_backlog_bytes > 0 and flotilla_object_store_failing == 1)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B waiting for upload"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillauploadbacklog
+      - alert: FlotillaObjectStoreFailing
+        expr: flotilla_object_store_failing == 1 unless flotilla_object_store_fenced == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the object store"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillaobjectstorefailing
+      - alert: FlotillaObjectStoreFenced
+        expr: flotilla_object_store_fenced == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not own its object store"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillaobjectstorefenced
+      - alert: FlotillaBackupTooOld
+        expr: time() - max by (job) (flotilla_backup_last_timestamp_seconds) > 2 * max by (job) (flotilla_backup_interval_seconds > 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the last backup of {{ $labels.job }} is older than two backup intervals"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillabackuptooold

@@ -80,3 +80,26 @@ tests:
         exp_samples:
           - labels: 'job_consumergroup_topic:flotilla_consumergroup_lag_seconds:max{job="f", consumergroup="billing", topic="orders"}'
             value: 7
+  - interval: 1m
+    name: the object store
+    input_series:
+      - {series: 'flotilla_tiered_backlog_bytes{job="ok", instance="a"}', values: '1000x60'}
+      - {series: 'flotilla_object_store_failing{job="ok", instance="a"}', values: '0x60'}
+      - {series: 'flotilla_backup_last_timestamp_seconds{job="ok", instance="a"}', values: '0+60x60'}
+      - {series: 'flotilla_backup_interval_seconds{job="ok", instance="a"}', values: '600x60'}
+      - {series: 'flotilla_tiered_backlog_bytes{job="down", instance="a"}', values: '1000x60'}
+      - {series: 'flotilla_object_store_failing{job="down", instance="a"}', values: '1x60'}
+      - {series: 'flotilla_backup_last_timestamp_seconds{job="down", instance="a"}', values: '60x60'}
+      - {series: 'flotilla_backup_interval_seconds{job="down", instance="a"}', values: '600x60'}
+      - {series: 'flotilla_object_store_fenced{job="copy", instance="a"}', values: '1x60'}
+      - {series: 'flotilla_object_store_failing{job="copy", instance="a"}', values: '1x60'}
+      - {series: 'flotilla_backup_last_timestamp_seconds{job="copy", instance="a"}', values: '0x60'}
+      - {series: 'flotilla_backup_interval_seconds{job="copy", instance="a"}', values: '0x60'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{alertname="FlotillaUploadBacklog", job="down"}', value: 1}
+          - {labels: '{alertname="FlotillaObjectStoreFailing", job="down"}', value: 1}
+          - {labels: '{alertname="FlotillaObjectStoreFenced", job="copy"}', value: 1}
+          - {labels: '{alertname="FlotillaBackupTooOld", job="down"}', value: 1}

@@ -20,6 +20,26 @@ storage:
   # Empty: the default storage class.
   className: ""
 
+# For tiered topics and backups. See docs/object-store.md.
+objectStore:
+  # s3://bucket/prefix. Empty: none.
+  url: ""
+  # Empty: Amazon S3.
+  endpoint: ""
+  region: ""
+  # A secret whose key "credentials" holds an AWS credentials file. Required for S3.
+  existingSecret: ""
+  # A secret with the endpoint's ca.crt. Empty: the image's certificate authorities.
+  caSecret: ""
+
+backup:
+  # The interval between backups, such as 6h. Empty: no schedule.
+  every: ""
+  # Empty: 7 days.
+  retention: ""
+  # A backup ID or "latest", for an installation with empty volumes.
+  restoreFrom: ""
+
 # The broker derives its memory budgets from the memory limit.
 resources:
   requests:

@@ -106,6 +106,9 @@ spec:
             - --rabbitmq-http-hosts={{ $name }},{{ $short }},{{ $short }}.svc,{{ include "flotilla.clientHost" . }}
             {{- end }}
             {{- end }}
+            {{- with include "flotilla.objectStoreArgs" . | trim }}
+            {{- . | nindent 12 }}
+            {{- end }}
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             {{- if eq .Values.rack.source "pod" }}
@@ -154,6 +157,9 @@ spec:
             - {name: tls, mountPath: /etc/flotilla/tls, readOnly: true}
             - {name: admin, mountPath: /etc/flotilla/admin, readOnly: true}
             {{- end }}
+            {{- if (.Values.objectStore).existingSecret }}
+            - {name: object-store, mountPath: /etc/flotilla/object-store, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -185,6 +191,20 @@ spec:
                   name: {{ .Values.gossip.existingSecret | default (printf "%s-gossip" $name) | quote }}
                   items: [{key: gossip.key, path: gossip.key}]
         {{- include "flotilla.adminVolume" (list . false) | nindent 8 }}
+        {{- end }}
+        {{- with (.Values.objectStore).existingSecret }}
+        - name: object-store
+          projected:
+            defaultMode: 288 # 0440
+            sources:
+              - secret:
+                  name: {{ quote . }}
+                  items: [{key: credentials, path: credentials}]
+              {{- with $.Values.objectStore.caSecret }}
+              - secret:
+                  name: {{ quote . }}
+                  items: [{key: ca.crt, path: ca.crt}]
+              {{- end }}
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
