@@ -20,6 +20,7 @@ import (
 //   - After a bind or unbind has returned, every broker routes accordingly or fails.
 //   - No copy has a binding without its queue.
 //   - An exclusive queue exists until its connection is closed or disconnected. Then its name is free.
+//   - A broker that has lost its lease disconnects its clients.
 //   - In the end all copies are equal, and nothing is left of closed connections and lost brokers.
 type routing struct {
 	brokers sync.Map // *router by api.BrokerID
@@ -32,6 +33,12 @@ type router struct {
 	mq.Topology
 	mq.Directory
 	node *Node
+	idle atomic.Pointer[idleClient]
+}
+
+type idleClient struct {
+	mq.Connection
+	disconnected atomic.Bool
 }
 
 const (
@@ -42,7 +49,7 @@ const (
 
 func withRouting(p Plan) Plan {
 	p.Routing, p.Pace, p.Absent = true, 100*milli, allWork
-	p.MustCheck = []string{"routes", "exclusive queues", "equal topologies"}
+	p.MustCheck = []string{"routes", "exclusive queues", "equal topologies", "lost leases"}
 	return p
 }
 
@@ -50,7 +57,9 @@ func inRoot(name string) mq.Name { return mq.Name{VHost: mq.DefaultVHost, Name: 
 
 func (r *run) watchTopology(cfg *broker.Config) {
 	id := cfg.ID
-	cfg.Seams.Topology = func(t mq.Topology, d mq.Directory) { r.routing.brokers.Store(id, &router{t, d, r.node(id)}) }
+	cfg.Seams.Topology = func(t mq.Topology, d mq.Directory) {
+		r.routing.brokers.Store(id, &router{Topology: t, Directory: d, node: r.node(id)})
+	}
 }
 
 func (r *run) routers() (out []*router) {
@@ -72,7 +81,7 @@ func (r *run) startRouting() error {
 	}
 	for i := range 6 {
 		w := &routingClient{r: r, name: fmt.Sprint("client-", i), rng: rand.New(rand.NewPCG(r.plan.Seed, uint64(40+i)))}
-		round := []func(context.Context, []*router){w.toggle, w.connect, w.connect}[i%3]
+		round := []func(context.Context, []*router){w.toggle, w.toggle, w.stayConnected, w.connect}[min(i, 3)]
 		r.routing.running.Add(1)
 		r.work.wg.Go(func() {
 			defer r.routing.running.Add(-1)
@@ -139,6 +148,24 @@ func (r *run) checkRoutes(key string, bound bool) {
 	}
 }
 
+// stayConnected keeps an idle connection to each broker.
+func (w *routingClient) stayConnected(ctx context.Context, brokers []*router) {
+	for _, b := range brokers {
+		if c := b.idle.Load(); c != nil && !c.disconnected.Load() {
+			continue
+		}
+		c := &idleClient{}
+		conn, err := b.OpenConnection(ctx, mq.ConnectionRequest{VHost: mq.DefaultVHost, Disconnect: func(reason string) {
+			c.disconnected.Store(true)
+			w.r.logf("broker %d disconnects its clients: %s", b.node.ID, reason)
+			w.r.checked("lost leases", 1)
+		}})
+		if c.Connection = conn; w.succeeded(err) {
+			b.idle.Store(c)
+		}
+	}
+}
+
 // connect holds an exclusive queue for a while, or until its broker is lost.
 func (w *routingClient) connect(ctx context.Context, brokers []*router) {
 	b := oneOf(w.rng, brokers...)
@@ -159,9 +186,7 @@ func (w *routingClient) connect(ctx context.Context, brokers []*router) {
 	for n := w.rng.IntN(20); err == nil && n > 0 && open() && sleep(ctx, 50*milli) == nil; n-- {
 		_, err = b.Queue(ctx, q.Name)
 	}
-	if disconnected.Load() {
-		w.r.checked("lost leases", 1)
-	} else if open() && w.succeeded(err) {
+	if open() && w.succeeded(err) {
 		w.r.checked("exclusive queues", 1)
 		_, _ = w.r.topologyOf(ctx, b)
 	}
@@ -190,9 +215,11 @@ func (r *run) endRouting() error {
 		for _, b := range r.routers() {
 			d, err := r.topologyOf(ctx, b)
 			copies = append(copies, d)
-			switch {
+			switch c := b.idle.Load(); {
 			case err != nil:
 				return err
+			case c != nil && !c.disconnected.Load() && !b.Alive(c.Owner()):
+				return fmt.Errorf("broker %d has kept a connection of a lease that has ended", b.node.ID)
 			case slices.ContainsFunc(d.Queues, func(q mq.Queue) bool { return q.Exclusive }):
 				return fmt.Errorf("broker %d has exclusive queues without connections: %+v", b.node.ID, d.Queues)
 			case !reflect.DeepEqual(d, copies[0]):
