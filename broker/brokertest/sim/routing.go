@@ -32,8 +32,9 @@ type routing struct {
 type router struct {
 	mq.Topology
 	mq.Directory
-	node *Node
-	idle atomic.Pointer[idleClient]
+	node    *Node
+	started atomic.Bool
+	idle    atomic.Pointer[idleClient]
 }
 
 type idleClient struct {
@@ -55,16 +56,19 @@ func withRouting(p Plan) Plan {
 
 func inRoot(name string) mq.Name { return mq.Name{VHost: mq.DefaultVHost, Name: name} }
 
+// watchTopology registers a broker before it starts: a killed broker can finish starting after its successor.
 func (r *run) watchTopology(cfg *broker.Config) {
-	id := cfg.ID
+	b := &router{node: r.node(cfg.ID)}
+	r.routing.brokers.Store(cfg.ID, b)
 	cfg.Seams.Topology = func(t mq.Topology, d mq.Directory) {
-		r.routing.brokers.Store(id, &router{Topology: t, Directory: d, node: r.node(id)})
+		b.Topology, b.Directory = t, d
+		b.started.Store(true)
 	}
 }
 
 func (r *run) routers() (out []*router) {
 	for _, n := range r.c.Members() {
-		if b, ok := r.routing.brokers.Load(n.ID); ok && n.serving() != nil {
+		if b, ok := r.routing.brokers.Load(n.ID); ok && b.(*router).started.Load() && n.serving() != nil {
 			out = append(out, b.(*router))
 		}
 	}
