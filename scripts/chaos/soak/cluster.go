@@ -32,6 +32,7 @@ type cluster struct {
 	fail        func(error) // ends the run
 	members     []int
 	healthAddrs []string
+	objectDir   string
 
 	ports    ports.Lease
 	stops    [brokersMax]atomic.Int64 // how often the operator has ended each broker
@@ -48,6 +49,9 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	if err := c.issueCertificates(binary); err != nil {
 		return nil, err
 	}
+	if c.objectDir, err = os.MkdirTemp("", "flotilla-soak-objects-"); err != nil {
+		return nil, err
+	}
 	if c.ports, err = ports.Reserve(3 * brokersMax); err != nil {
 		return nil, err
 	}
@@ -62,7 +66,7 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	c.procs, err = procs.NewCluster(procs.Config{
 		Binary: binary, Brokers: brokersMax, Expect: replicas, Kafka: true,
 		Extra: []string{"--offsets-partitions=3", "--compare-every=10s", "--scrub-every=20s", "--preferred-after=5s",
-			"--auto-create-topics=false", "--shutdown-timeout=2m"},
+			"--auto-create-topics=false", "--shutdown-timeout=2m", "--object-store=file://" + c.objectDir},
 		Wrap: func(i int, argv []string) []string {
 			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--sqs-addr", sqs[i], "--pubsub-addr", pubsub[i],
 				"--rack", rackOf(i),
@@ -96,7 +100,7 @@ func (c *cluster) close() (err error) {
 		}
 	}
 	c.ports.Release()
-	return errors.Join(err, os.RemoveAll(c.certDir))
+	return errors.Join(err, os.RemoveAll(c.certDir), os.RemoveAll(c.objectDir))
 }
 
 // bootstrap starts the cluster. It shortens sessions and locks so that clients recover from a step within seconds.
