@@ -117,7 +117,7 @@ type Homes interface {
 	QueueChanged(*Queue)
 	// QueueRemoved cancels a queue's consumers and frees a volatile queue. It does not block.
 	QueueRemoved(*Queue)
-	// Statuses asks the homes of queues. With use, the request restarts their idle time.
+	// Statuses asks the homes of queues. With use, the request restarts their idle time, and only counts consumers.
 	Statuses(ctx context.Context, queues []*Queue, asker Owner, use bool) []QueueStatus
 	// Enqueue adds messages to a volatile queue of this broker, and returns an outcome for each. It does not block.
 	Enqueue(Name, []Arrival) []error

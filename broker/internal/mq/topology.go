@@ -119,7 +119,8 @@ type QueueStatus struct {
 	Leader                api.BrokerID
 	Down                  bool // its broker did not answer, so the counts are unknown
 	Ready, Unacknowledged int64
-	Consumers             []ConsumerInfo
+	ConsumerCount         int
+	Consumers             []ConsumerInfo // DeclareQueue leaves them out
 }
 
 // DeclareQueue creates a queue, or checks that it exists as defined. An empty name asks for a generated one.

@@ -51,7 +51,7 @@ func (ch *channel) declareQueue(r *mq.Reader) (err error) {
 		}})
 	ch.lastQueue = status.Name.Name
 	return ch.reply(err, noWait,
-		ch.method(queueDeclareOK).short(ch.lastQueue).count(status.Ready).count(int64(len(status.Consumers))))
+		ch.method(queueDeclareOK).short(ch.lastQueue).count(status.Ready).count(int64(status.ConsumerCount)))
 }
 
 func (ch *channel) purgeQueue(r *mq.Reader) error {

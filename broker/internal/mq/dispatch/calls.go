@@ -22,6 +22,7 @@ type statusReply struct {
 	ready, locked int64
 	consumers     []mq.ConsumerInfo
 	purgeTicket   uint64
+	consumerCount int
 }
 
 type purgeRequest struct {
@@ -46,6 +47,7 @@ func statusReplyFields(f *calls.Fields, r *statusReply) {
 	calls.Int(f, &r.locked)
 	calls.List(f, &r.consumers, consumerFields)
 	calls.Uint(f, &r.purgeTicket)
+	calls.Int(f, &r.consumerCount)
 }
 
 func consumerFields(f *calls.Fields, c *mq.ConsumerInfo) {

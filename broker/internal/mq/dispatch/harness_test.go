@@ -78,7 +78,7 @@ func (c *conn) status(queue mq.Name) (mq.QueueStatus, error) {
 func (c *conn) wantCounts(queue mq.Name, ready, locked int64, consumers int) {
 	c.t.Helper()
 	s, err := c.status(queue)
-	if err != nil || s.Down || s.Ready != ready || s.Unacknowledged != locked || len(s.Consumers) != consumers {
+	if err != nil || s.Down || s.Ready != ready || s.Unacknowledged != locked || s.ConsumerCount != consumers {
 		c.t.Fatalf("status %+v, %v; want %d ready, %d locked, %d consumers", s, err, ready, locked, consumers)
 	}
 }

@@ -70,7 +70,8 @@ func (d *Dispatcher) askHomes(ctx context.Context, statuses []*mq.QueueStatus, u
 				replies, _ := d.askStatus(ctx, id, req) // without a reply, a queue stays down
 				for i, r := range replies {
 					s := part[i]
-					s.Down, s.Ready, s.Unacknowledged, s.Consumers = !r.found, r.ready, r.locked, r.consumers
+					s.Down, s.Ready, s.Unacknowledged = !r.found, r.ready, r.locked
+					s.ConsumerCount, s.Consumers = r.consumerCount, r.consumers
 				}
 			}
 		})
@@ -118,7 +119,9 @@ func (h *home) status(ctx context.Context, use bool) (r statusReply) {
 		return statusReply{}
 	}
 	r.found = h.do(func() {
-		r.purgeTicket = h.purgeTicket
+		if r.purgeTicket, r.consumerCount = h.purgeTicket, h.consumers; use {
+			return
+		}
 		for _, m := range h.consuming() {
 			r.consumers = append(r.consumers, m.info)
 		}
