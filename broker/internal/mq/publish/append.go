@@ -125,8 +125,13 @@ func (p *producer) request(ctx context.Context, b *batch, sequence int32) (req a
 			}
 		}
 	}
-	req.batch, err = encode(b.entries, p.s.cfg.Now().UnixMilli(),
-		record.BuilderOptions{ProducerID: p.id, ProducerEpoch: p.epoch, BaseSequence: sequence})
+	panicked := p.s.cfg.Route.Contain(p.o.topic, func() {
+		req.batch, err = encode(b.entries, p.s.cfg.Now().UnixMilli(),
+			record.BuilderOptions{ProducerID: p.id, ProducerEpoch: p.epoch, BaseSequence: sequence})
+	})
+	if panicked != nil {
+		return req, api.Errorf(api.CodeInvalidRecord, "encoding a message: %w", panicked)
+	}
 	return req, err
 }
 

@@ -75,7 +75,7 @@ func (s *Service) routeDead(
 			routed = withHeaders(m)
 			delete(routed.Headers, "CC")
 		}
-		if to, err = s.cfg.Directory.Route(ctx, from.Name.VHost, routed, true, to[:0]); mq.RefusalOf(err) != 0 {
+		if to, err = s.cfg.Directory.Route(ctx, from.Name.VHost, routed, true, to[:0]); mq.RefusalOf(err) == mq.NotFound {
 			continue // the exchange is missing
 		} else if err != nil {
 			return nil, err

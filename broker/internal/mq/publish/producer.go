@@ -33,6 +33,7 @@ type producer struct {
 	epoch    int16
 	sequence int32    // of batches[0], or of the next batch
 	batches  []*batch // without an outcome, in order
+	slot     bool     // it holds one of Service.slots
 }
 
 // batch is a run of entries that is stored as a whole.
@@ -57,8 +58,10 @@ func (p *producer) drain() {
 		select {
 		case <-p.o.news:
 		case <-tick.C:
+			p.releaseSlot() // a stalled queue must not delay others
 			p.checkLeader(head)
 		case <-head.done:
+			p.releaseSlot()
 			if head.stored() {
 				p.advance()
 			} else {
@@ -71,7 +74,7 @@ func (p *producer) drain() {
 // fill starts new batches. One that the leader may refuse travels alone.
 func (p *producer) fill() {
 	for len(p.batches) < window && !slices.ContainsFunc(p.batches, (*batch).limited) {
-		entries := p.s.take(p.o, min(len(p.batches), 1)*pipelineBytes, batchBytes)
+		entries := p.next()
 		if entries == nil {
 			return
 		}
@@ -122,8 +125,12 @@ func (p *producer) repair() {
 		case time.Since(since) > patience:
 			p.s.cfg.Route.Logger.Warn("could not store published messages", "topic", p.o.topic, "error", a.err)
 			p.abort(a.err)
-		case code == api.CodeOutOfOrderSequence: // the partition has forgotten this producer
-			p.restart()
+		case code == api.CodeOutOfOrderSequence:
+			// The partition has forgotten this producer, or a deposed leader has answered. In the second case a new
+			// sequence would duplicate a doubtful batch.
+			if !p.doubtful() {
+				p.restart()
+			}
 			moved(p.s.ctx)
 		case code == api.CodeProducerFenced: // a client has used this ID
 			p.id = 0
@@ -147,6 +154,10 @@ func (p *producer) await(b *batch) *attempt {
 			p.checkLeader(a)
 		}
 	}
+}
+
+func (p *producer) doubtful() bool {
+	return slices.ContainsFunc(p.batches, func(b *batch) bool { return b.doubtful })
 }
 
 // notStored says that an attempt has certainly failed.
@@ -192,7 +203,7 @@ func (p *producer) isolate(b *batch, err error) {
 // renumber follows a change of the first batch, which was not stored. Neither were those behind it, but a late attempt
 // of one must not fit into the new numbering.
 func (p *producer) renumber() {
-	if slices.ContainsFunc(p.batches, func(b *batch) bool { return b.doubtful }) {
+	if p.doubtful() {
 		p.restart()
 	}
 }

@@ -7,6 +7,7 @@ package publish
 import (
 	"cmp"
 	"context"
+	"runtime"
 	"sync"
 	"time"
 
@@ -47,6 +48,7 @@ type Service struct {
 	wg      sync.WaitGroup
 	limit   int           // of bytes
 	freed   wake.Notifier // bytes has fallen, or an outbox's alarm has changed
+	slots   chan struct{} // a semaphore; see slots.go
 	inboxes sync.Map      // *inbox by api.BrokerID
 
 	mu       sync.Mutex // is never held during a call to a Publisher
@@ -60,6 +62,7 @@ type Service struct {
 func New(cfg Config) *Service {
 	s := &Service{
 		cfg: cfg, outboxes: map[address]*outbox{}, limit: int(cmp.Or(memlimit.For(cfg.MemoryLimit).Inflight, brokerBytes)),
+		slots: make(chan struct{}, max(slotsPerCPU*runtime.GOMAXPROCS(0), slotsMin)),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
