@@ -6,13 +6,15 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 )
 
 // BenchmarkAMQPConfirms publishes 1 KiB messages with 1,000 unconfirmed. It is for profiling: all brokers and the
 // client share one process.
 func BenchmarkAMQPConfirms(b *testing.B) {
-	p := dialConfirming(b, brokertest.Start(b, brokertest.Options{AMQP: true}), 1)
+	c := brokertest.Start(b, brokertest.Options{AMQP: true})
+	p := dialConfirming(b, c, 1)
 	var names []string
 	for _, queues := range []int{1, 100} {
 		for len(names) < queues {
@@ -32,6 +34,12 @@ func BenchmarkAMQPConfirms(b *testing.B) {
 					b.Fatal(err)
 				}
 			}
+			last, err := c.Broker(1).FetchAnywhere(b.Context(),
+				api.FetchAnywhereRequest{TopicPartition: api.TopicPartition{Topic: names[queues-1]}, MaxBytes: 8 << 20})
+			if err != nil {
+				b.Fatal(err)
+			}
+			b.ReportMetric(float64(last.Next)/float64(max(len(last.Batches), 1)), "messages/batch")
 		})
 	}
 }

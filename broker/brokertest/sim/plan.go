@@ -54,6 +54,8 @@ type Plan struct {
 	Retries bool
 	// Routing adds bindings and exclusive queues.
 	Routing bool
+	// Publishing adds ordered publishes through an exchange, length limits and dead-letter cycles.
+	Publishing bool
 	// Backups takes backups during the faults, and restores them afterwards. It needs Copies.
 	Backups bool
 	// Newcomers connects a new client to each broker while it starts.
@@ -160,6 +162,9 @@ func (p Plan) String() string {
 	if p.Consumers {
 		fmt.Fprintln(&b, "with registered consumers")
 	}
+	if p.Publishing {
+		fmt.Fprintln(&b, "with publishing")
+	}
 	if p.Retries {
 		fmt.Fprintln(&b, "with retry rules")
 	}
@@ -250,7 +255,7 @@ var kinds = []kind{
 // a queue, and the next one a compacted topic. Seeds that end in 75 to 99 have retention, unless a clock jumps: the
 // checks of retention tell a record's age by one clock. A third of the queues gets duplicates, and another third is
 // purged. One seed in five has drawn record shapes, one has subscriptions, and one has new clients.
-// One in ten has routing.
+// One in ten has routing, and one in seven has publishing.
 func Random(seed uint64) Plan {
 	p := random(seed)
 	p.Copies, p.Jobs, p.Table = seed%3 == 0, seed%3 == 1, seed%3 == 2
@@ -264,6 +269,7 @@ func Random(seed uint64) Plan {
 	}
 	p.Routing = seed%10 == 4
 	p.Consumers = seed%20 == 9 || seed%40 == 20
+	p.Publishing = seed%7 == 5
 	switch seed % 5 {
 	case 1:
 		p.Shapes = DrawnShapes

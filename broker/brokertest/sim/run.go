@@ -75,8 +75,10 @@ type run struct {
 	work *workload
 	kept []*kept // the topics with retention
 
-	backups  *backups // nil without Plan.Backups
-	backlogs *feed    // nil without Plan.Backlogs
+	backups    *backups // nil without Plan.Backups
+	publishing publishing
+
+	backlogs *feed // nil without Plan.Backlogs
 
 	shaped    []*shaped
 	feed      *feed // nil: the plan has no subscriptions
@@ -133,6 +135,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"backlogs", r.startBacklogs},
 		{"retries", r.startRetries},
 		{"routing", r.startRouting},
+		{"publishing", r.startPublishing},
 		{"registered consumers", r.startConsumers},
 		{"new clients", r.startNewcomers},
 		{"reader in a rack", r.startRackReader},
@@ -150,6 +153,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"drained subscriptions", r.endFeed},
 		{"end of retries", r.endRetries},
 		{"end of routing", r.endRouting},
+		{"end of publishing", r.endPublishing},
 		{"end of registered consumers", r.endConsumers},
 		{"end of new clients", r.awaitNewcomers},
 		{"end of the reader in a rack", r.rackReaderCaughtUp},
@@ -185,7 +189,7 @@ func (r *run) tune(cfg *broker.Config) {
 	if r.plan.Routing {
 		r.watchTopology(cfg)
 	}
-	if r.plan.Consumers {
+	if r.plan.Consumers || r.plan.Publishing {
 		cfg.Seams.Messaging = r.consumers.started
 	}
 	if r.plan.Newcomers { // as in production, the last snapshot is much older than the log
@@ -477,6 +481,7 @@ func (r *run) same() error {
 	for _, s := range r.shaped {
 		all = append(all, client.TopicPartition{Topic: s.topic})
 	}
+	all = append(all, r.publishedPartitions()...)
 	if r.plan.Retries {
 		all = append(all, client.TopicPartition{Topic: retriedTopic})
 	}

@@ -280,6 +280,7 @@ var scenarios = []Plan{
 		Step{At: 10500 * milli, Fault: "kill", Victim: "registry", For: 300 * milli},
 		Step{At: 12000 * milli, Fault: "power-all", For: 100 * milli},
 		Step{At: 14500 * milli, Fault: "rolling", For: 150 * milli}))),
+	seeded(1, withPublishing(onQueue("publishing", working.Plain, 30*milli))),
 	// Keys share the workers, so messages are opened ahead and delivered out of order.
 	onQueue("queue-fair", working.Fair, 10*milli),
 	// A slow disk leaves transactions with only some of their markers in a cut.

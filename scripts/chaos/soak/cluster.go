@@ -29,6 +29,7 @@ type cluster struct {
 	client      *client.Client // of the super user
 	admin       *client.Admin
 	sqs, pubsub *procs.Balancer
+	amqp        *procs.Balancer
 	fail        func(error) // ends the run
 	members     []int
 	healthAddrs []string
@@ -52,11 +53,15 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	if c.objectDir, err = os.MkdirTemp("", "flotilla-soak-objects-"); err != nil {
 		return nil, err
 	}
-	if c.ports, err = ports.Reserve(3 * brokersMax); err != nil {
+	if c.ports, err = ports.Reserve(4 * brokersMax); err != nil {
 		return nil, err
 	}
 	sqs, pubsub := c.ports.Addrs[:brokersMax], c.ports.Addrs[brokersMax:2*brokersMax]
-	c.healthAddrs = c.ports.Addrs[2*brokersMax:]
+	c.healthAddrs = c.ports.Addrs[2*brokersMax : 3*brokersMax]
+	amqp := c.ports.Addrs[3*brokersMax:]
+	if c.amqp, err = procs.NewBalancer(amqp); err != nil {
+		return nil, err
+	}
 	if c.sqs, err = procs.NewBalancer(sqs); err != nil {
 		return nil, err
 	}
@@ -69,7 +74,7 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 			"--auto-create-topics=false", "--shutdown-timeout=2m", "--object-store=file://" + c.objectDir},
 		Wrap: func(i int, argv []string) []string {
 			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--sqs-addr", sqs[i], "--pubsub-addr", pubsub[i],
-				"--rack", rackOf(i),
+				"--rack", rackOf(i), "--amqp-addr", amqp[i],
 				"--health-addr", c.healthAddrs[i])
 		},
 	})
@@ -94,7 +99,7 @@ func (c *cluster) close() (err error) {
 		c.watchers.Wait()
 		err = errors.Join(err, c.procs.Close())
 	}
-	for _, b := range []*procs.Balancer{c.sqs, c.pubsub} {
+	for _, b := range []*procs.Balancer{c.sqs, c.pubsub, c.amqp} {
 		if b != nil {
 			b.Close()
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -31,6 +32,9 @@ func (w *workload) note(err error) {
 func accessDenied(err error) bool {
 	if resp, ok := errors.AsType[*awshttp.ResponseError](err); ok {
 		return resp.HTTPStatusCode() == http.StatusForbidden
+	}
+	if e, ok := errors.AsType[*amqp.Error](err); ok {
+		return e.Code == amqp.AccessRefused
 	}
 	return status.Code(err) == codes.Unauthenticated || status.Code(err) == codes.PermissionDenied ||
 		errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) ||

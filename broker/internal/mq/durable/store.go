@@ -30,7 +30,7 @@ type store struct {
 func (s *store) Inherited() []mq.Token { return s.inherited }
 func (s *store) Done() <-chan struct{} { return s.term.Done() }
 
-// Update only wakes the queue: the settings come through Stores.QueueChanged, which also reaches queues without a store.
+// Update only wakes the queue. Settings come through Stores.QueueChanged, which also reaches queues without a store.
 func (s *store) Update(*mq.Queue) { s.service.TopicsChanged() }
 
 func (s *store) checkPartitions() error {
