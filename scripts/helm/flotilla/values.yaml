@@ -29,7 +29,7 @@ objectStore:
   region: ""
   # A secret whose key "credentials" holds an AWS credentials file. Required for S3.
   existingSecret: ""
-  # A secret with the endpoint's ca.crt. Empty: the image's certificate authorities.
+  # A secret with the endpoint's ca.crt. Empty: public certificate authorities.
   caSecret: ""
 
 backup:
