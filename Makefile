@@ -164,6 +164,17 @@ test-console: build ## Test the web console in Chromium, if installed
 test-monitoring: build ## Test the alerts and the dashboard with a real Prometheus that watches a cluster (needs prometheus and promtool)
 	FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v ./scripts/monitoring
 
+.PHONY: test-object-store bench-tiering
+test-object-store: build ## Test against SeaweedFS behind a fault-injecting proxy (installs it, and the Kafka clients, if missing)
+	./broker/kafka/conformance/setup
+	FLOTILLA_SEAWEEDFS=$$(./scripts/seaweedfs) && export FLOTILLA_SEAWEEDFS && \
+		$(GO) test -count=1 ./broker/internal/objectstore/... && \
+		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestTieredReplay$$' .
+
+bench-tiering: build ## Benchmark tiered storage and backups on SeaweedFS; ARGS='-mib 512 -rounds 3'
+	@$(GO) build -o bin/benchtiering ./scripts/benchtiering
+	@weed=$$(./scripts/seaweedfs) && ./bin/benchtiering -flotilla bin/flotilla -weed "$$weed" $(ARGS)
+
 .PHONY: test-chart
 test-chart: check-go ## Lint the Helm chart and check its rendered manifests (installs helm if it is missing)
 	@GO='$(GO)' ./scripts/helm/check

@@ -80,13 +80,14 @@ func longStorageCall[Q, R any](
 
 // longStorageChange is longStorageCall for a call that may have had an effect although it failed.
 func longStorageChange[Q, R any](ctx context.Context, a *Admin, op string, method storageMethod[Q, R], q Q) (R, error) {
-	return longStorageCall(ctx, a, op, func(c pb.StorageClient, ctx context.Context, q Q, _ ...grpc.CallOption) (R, error) {
+	call := func(c pb.StorageClient, ctx context.Context, q Q, _ ...grpc.CallOption) (R, error) {
 		r, err := method(c, ctx, q)
 		if err = toError(ctx, op, err); err != nil && outcomeUnknown(err) {
 			err = fmt.Errorf("%w: %w", err, ErrOutcomeUnknown)
 		}
 		return r, err
-	}, q)
+	}
+	return longStorageCall(ctx, a, op, call, q)
 }
 
 func backupFrom(b *pb.Backup) Backup {

@@ -67,7 +67,9 @@ func (r storeReader) VerifyBackup(ctx context.Context, id string) (client.Backup
 }
 
 // readingBackups completes a command that reads from --object-store, or else through the cluster.
-func (a *app) readingBackups(cmd *cobra.Command, run func(context.Context, backupReader, []string) error) *cobra.Command {
+func (a *app) readingBackups(
+	cmd *cobra.Command, run func(context.Context, backupReader, []string) error,
+) *cobra.Command {
 	var store broker.ObjectStoreConfig
 	registerObjectStore(cmd.Flags(), &store, "ask the cluster")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -210,7 +210,8 @@ func listing(t *testing.T, s objectstore.Store) {
 
 // underFaults checks that a fault is never taken for a result: a short body, a short listing or a missing object.
 func underFaults(t *testing.T, s objectstore.Store, in *objectstore.Injector) {
-	in.SetFaults(objectstore.Faults{Unavailable: .15, Truncate: .2, LoseResponse: .2, Delay: .2, DelayMax: time.Second / 50})
+	in.SetFaults(objectstore.Faults{Unavailable: .15, Truncate: .2, LoseResponse: .2, Delay: .2,
+		DelayMax: time.Second / 50})
 	failures := 0
 	retry := func(try func(first bool) error) {
 		for err := try(true); err != nil; err = try(false) {

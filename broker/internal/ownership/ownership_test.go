@@ -239,7 +239,8 @@ func TestDeletedTopicIsEmptied(t *testing.T) {
 		c := start(t, nil, store, store)
 		want(t, c.fences[0].CheckWrite(ctx), nil)
 		prefix := objectstore.TopicPrefix("c", [16]byte{1})
-		names := []string{prefix + "0/a", prefix + "7/orphan", prefix + "0/b", objectstore.TopicPrefix("c", [16]byte{2}) + "a"}
+		names := []string{prefix + "0/a", prefix + "7/orphan", prefix + "0/b",
+			objectstore.TopicPrefix("c", [16]byte{2}) + "a"}
 		for _, name := range names {
 			want(t, store.Replace(ctx, name, nil, ""), nil)
 		}
