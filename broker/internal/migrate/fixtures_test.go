@@ -21,6 +21,9 @@ import (
 // round is in checkpoints and snapshots, and the second in logs and the journal.
 var copies = []string{"stopped", "killed"}
 
+// objectsSuffix follows the name of a copy in the name of its object store.
+const objectsSuffix = "-objects"
+
 const firstRelease = "testdata/b7d6d8e.zip"
 
 const century = 100 * 365 * 24 * time.Hour
@@ -42,6 +45,8 @@ type kind struct {
 }
 
 var kinds = []kind{
+	{"discarded", feature.Routing, writeDiscarded, checkDiscarded}, // first, while the retry backoff is short
+	{"tiered", feature.Tiering, writeTiered, checkTiered},
 	{"records", 0, writeRecords, checkRecords},
 	{"trimmed", 0, writeTrimmed, checkTrimmed},
 	{"settings", 0, writeSettings, checkSettings},
@@ -61,6 +66,10 @@ var kinds = []kind{
 	{"lifetime", feature.SubscriptionLifetime, writeLifetime, checkLifetime},
 	{"kafka-settings", feature.KafkaSettings, writeKafkaSettings, checkKafkaSettings},
 	{"backoff", feature.RetryRules, writeBackoff, checkBackoff},
+	{"routing", feature.Routing, writeRouting, checkRouting},
+	{"amqp", feature.Routing, writeAMQP, checkAMQP},
+	{"imported", feature.Routing, writeImportedUsers, checkImportedUsers},
+	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
 func (k kind) nameIn(round int) string { return fmt.Sprintf("%s-%d", k.name, round+1) }
@@ -118,14 +127,28 @@ func openFixture(t testing.TB, file, name string) (fs.FS, manifest) {
 func startFixture(t *testing.T, file, name string) (*brokertest.Cluster, manifest) {
 	t.Helper()
 	files, m := openFixture(t, file, name)
+	return startWithStore(t, file, name, func(cfg *broker.Config) { ok(t, os.CopyFS(cfg.DataDir, files)) }), m
+}
+
+// startWithStore starts a broker on the object store of a copy. prepare is called for broker 1 only.
+func startWithStore(t *testing.T, file, name string, prepare func(*broker.Config)) *brokertest.Cluster {
+	t.Helper()
+	objects, m := openFixture(t, file, name+objectsSuffix)
+	var store broker.ObjectStoreConfig
+	if m.Level >= feature.Tiering {
+		dir := t.TempDir()
+		ok(t, os.CopyFS(dir, objects))
+		store.URL = "file://" + dir
+	}
 	age := time.Since(m.Written)
-	return brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+	return brokertest.Start(t, brokertest.Options{Brokers: 1, AMQP: true, Tune: func(cfg *broker.Config) {
+		cfg.ObjectStore, cfg.Seams.OwnerEvery = store, 200*time.Millisecond
 		cfg.SQSAddr, cfg.PubSubAddr = "127.0.0.1:0", "127.0.0.1:0"
 		cfg.OffsetsRetention = century
 		cfg.Compaction.Every = time.Hour // the test must see what the release has compacted
 		cfg.Seams.Clock = func() time.Time { return time.Now().Add(-age) }
 		if cfg.ID == 1 {
-			ok(t, os.CopyFS(cfg.DataDir, files))
+			prepare(cfg)
 		}
-	}}), m
+	}})
 }

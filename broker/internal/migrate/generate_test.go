@@ -26,11 +26,15 @@ func TestGenerate(t *testing.T) {
 	if *binary == "" || *fixture == "" {
 		t.Skip("needs -binary and -fixture")
 	}
-	lease := try(ports.Reserve(2)).must(t)
+	lease := try(ports.Reserve(3)).must(t)
 	defer lease.Release()
 	tlsDir, tlsConfig := certificates(t)
 	flags := []string{"--offsets-partitions=1"}
-	if bytes.Contains(try(exec.Command(*binary, "broker", "--help").Output()).must(t), []byte("--sqs-addr")) {
+	help, objects := try(exec.Command(*binary, "broker", "--help").Output()).must(t), t.TempDir()
+	if bytes.Contains(help, []byte("--object-store")) {
+		flags = append(flags, "--amqp-addr", lease.Addrs[2], "--object-store", "file://"+objects)
+	}
+	if bytes.Contains(help, []byte("--sqs-addr")) {
 		flags = append(flags, "--sqs-addr", lease.Addrs[0], "--pubsub-addr", lease.Addrs[1],
 			"--tls-dir", tlsDir, "--tls-mode=allow")
 	}
@@ -40,7 +44,8 @@ func TestGenerate(t *testing.T) {
 	var m manifest
 	for round, name := range copies {
 		ok(t, c.StartAll(t.Context()))
-		s := connect(t, addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1], tlsConfig})
+		s := connect(t,
+			addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1], lease.Addrs[2], tlsConfig})
 		status := try(s.admin.Status(s.ctx)).must(t)
 		m.Level, m.Cluster = feature.Level(status.FeatureLevel), status.ClusterID
 		for _, k := range kinds {
@@ -57,6 +62,7 @@ func TestGenerate(t *testing.T) {
 			c.Kill(0)
 		}
 		ok(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(c.Dir(0))))
+		ok(t, os.CopyFS(filepath.Join(dir, name+objectsSuffix), os.DirFS(objects)))
 	}
 	m.Written = time.Now().UTC()
 	var packed bytes.Buffer

@@ -83,6 +83,9 @@ func testWithSecurity(t *testing.T, file string) {
 		if _, err := listAs("access" + round + "-deleted"); err == nil {
 			t.Error("a deleted user logs in")
 		}
+		if m.Level >= feature.Routing {
+			checkImportedPasswords(t, c.Broker(1).Addr("amqp"), config, "imported"+round)
+		}
 		equal(t, "pause without an owner", paused("pubsub"+round+"-push"), "")
 		if name := "owner" + round; m.Level >= feature.PushOwner {
 			equal(t, "pause", paused(name), fmt.Sprintf(`its owner "User:%s" may not read topic %q`, name, name))

@@ -19,8 +19,8 @@ import (
 )
 
 type addresses struct {
-	grpc, kafka, sqs, pubsub string
-	tls                      *tls.Config // for logins; nil if the broker accepts none
+	grpc, kafka, sqs, pubsub, amqp string
+	tls                            *tls.Config // for logins; nil if the broker accepts none
 }
 
 // session holds the clients of a broker that leads all partitions.
@@ -46,7 +46,7 @@ func connect(t *testing.T, at addresses) *session {
 // connectTo connects to the running broker with the lowest ID.
 func connectTo(t *testing.T, c *brokertest.Cluster) *session {
 	b := c.Broker(c.Running()[0])
-	return connect(t, addresses{b.GRPCAddr(), b.KafkaAddr(), b.SQSAddr(), b.PubSubAddr(), nil})
+	return connect(t, addresses{b.GRPCAddr(), b.KafkaAddr(), b.SQSAddr(), b.PubSubAddr(), b.Addr("amqp"), nil})
 }
 
 func (s *session) dial(addr string) *grpc.ClientConn {
