@@ -92,16 +92,16 @@ func (r *rabbitMQ) control(ctx context.Context, node int, args ...string) error 
 	return nil
 }
 
-// boot starts one node after the other, so that each finds those before it. It waits until they are a cluster: a queue
+// boot starts all nodes together, because RabbitMQ 4 waits for its peers. It returns when they are a cluster: a queue
 // has replicas only on nodes that are in it when it is declared.
 func (r *rabbitMQ) boot(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
-	for i := range servers {
-		err := r.startNode(i)
-		if err == nil { // it fails until the node can be reached
-			err = until(ctx, time.Minute, func(context.Context) error { return r.control(ctx, i, "await_startup") })
-		}
+	if err := r.start(ctx); err != nil {
+		return err
+	}
+	for i := range servers { // the command fails until the node can be reached
+		err := until(ctx, time.Minute, func(context.Context) error { return r.control(ctx, i, "await_startup") })
 		if err != nil {
 			return err
 		}
