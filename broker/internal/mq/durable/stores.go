@@ -17,6 +17,8 @@ import (
 const (
 	// batchBytes holds the largest body with its properties.
 	batchBytes = 17 << 20
+	// retainedBytes bounds the acknowledged messages that a queue keeps for readers of its topic.
+	retainedBytes = 1 << 30
 	// syncTimeout bounds the wait for a current copy of the topology.
 	syncTimeout = 2 * time.Second
 )
@@ -25,6 +27,7 @@ const (
 func TopicSettings(limit int) map[string]string {
 	return map[string]string{
 		"queue": "true", "queue.backoff.ms": "0", "max.message.bytes": strconv.Itoa(min(batchBytes, limit)),
+		"retention.bytes": strconv.Itoa(retainedBytes),
 	}
 }
 
