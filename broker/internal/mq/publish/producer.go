@@ -33,7 +33,6 @@ type producer struct {
 	epoch    int16
 	sequence int32    // of batches[0], or of the next batch
 	batches  []*batch // without an outcome, in order
-	slot     bool     // it holds one of Service.slots
 }
 
 // batch is a run of entries that is stored as a whole.
@@ -58,10 +57,8 @@ func (p *producer) drain() {
 		select {
 		case <-p.o.news:
 		case <-tick.C:
-			p.releaseSlot() // a stalled queue must not delay others
 			p.checkLeader(head)
 		case <-head.done:
-			p.releaseSlot()
 			if head.stored() {
 				p.advance()
 			} else {
@@ -74,7 +71,7 @@ func (p *producer) drain() {
 // fill starts new batches. One that the leader may refuse travels alone.
 func (p *producer) fill() {
 	for len(p.batches) < window && !slices.ContainsFunc(p.batches, (*batch).limited) {
-		entries := p.next()
+		entries := p.s.take(p.o, min(len(p.batches), 1)*pipelineBytes, batchBytes)
 		if entries == nil {
 			return
 		}

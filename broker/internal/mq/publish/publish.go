@@ -7,7 +7,6 @@ package publish
 import (
 	"cmp"
 	"context"
-	"runtime"
 	"sync"
 	"time"
 
@@ -48,7 +47,6 @@ type Service struct {
 	wg      sync.WaitGroup
 	limit   int           // of bytes
 	freed   wake.Notifier // bytes has fallen, or an outbox's alarm has changed
-	slots   chan struct{} // a semaphore; see slots.go
 	inboxes sync.Map      // *inbox by api.BrokerID
 
 	mu       sync.Mutex // is never held during a call to a Publisher
@@ -62,7 +60,6 @@ type Service struct {
 func New(cfg Config) *Service {
 	s := &Service{
 		cfg: cfg, outboxes: map[address]*outbox{}, limit: int(cmp.Or(memlimit.For(cfg.MemoryLimit).Inflight, brokerBytes)),
-		slots: make(chan struct{}, max(slotsPerCPU*runtime.GOMAXPROCS(0), slotsMin)),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
