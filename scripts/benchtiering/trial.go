@@ -54,7 +54,7 @@ func (t *trial) run(ctx context.Context, cfg procs.Config, first bool) (err erro
 		{"creating the topic", true, t.create},
 		{"producing", true, t.produce},
 		{"downloading", t.column == tiered, t.download},
-		{"reading", t.column == tiered, t.read},
+		{"reading", true, t.read},
 		{"replacing a replica", first, t.replace},
 		{"taking backups", first && t.column == tiered, t.backUp},
 	} {
@@ -186,13 +186,14 @@ func (t *trial) download(ctx context.Context) error {
 	return nil
 }
 
-// read consumes the first four fifths, which are only in the store.
+// read consumes the first four fifths, which a tiered topic has only in the store.
 func (t *trial) read(ctx context.Context) error {
 	c, err := t.client.NewConsumer()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	before, storeBefore := t.usage()
 	began, total := time.Now(), int64(0)
 	if err := c.AssignTopic(ctx, topic, client.AtOffset(0)); err != nil {
 		return err
@@ -208,7 +209,14 @@ func (t *trial) read(ctx context.Context) error {
 		u, _ := t.usage()
 		t.add(fmt.Sprintf("Memory after reading %d %%, MB", percent), float64(u.RSS)/1e6)
 	}
-	t.add(readRow, rate(total, time.Since(began)))
+	speed := rate(total, time.Since(began))
+	if t.column == tiered {
+		t.add(readRow, speed)
+	}
+	after, storeAfter := t.usage()
+	t.add("Read, MB/s (baseline: from the broker's disk)", speed)
+	t.add("Broker CPU for reading, s/GB", 1000/rate(total, after.CPU-before.CPU))
+	t.add("Store CPU for reading, s/GB", 1000/rate(total, storeAfter-storeBefore))
 	return nil
 }
 
