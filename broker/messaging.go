@@ -95,6 +95,24 @@ func (b *Broker) flushMessaging(ctx context.Context) {
 	b.messaging.publisher.Flush(ctx)
 }
 
+// checkQueueGrowth refuses partitions for a declared AMQP queue, whose consumers could never read it again.
+func (b *Broker) checkQueueGrowth(ctx context.Context, t *metadata.Topic) error {
+	if !b.node.State().TopicConfig(t, b.cfg.ID).Queue.Enabled {
+		return nil
+	}
+	q, err := b.messaging.topology.QueueOfTopic(ctx, t.Name)
+	if err == nil {
+		_, err = b.messaging.topology.FindQueue(ctx, q.Name)
+	}
+	switch {
+	case err == nil:
+		return api.Errorf(api.CodeInvalidPartitions, "topic %q is an AMQP queue, which must have one partition", t.Name)
+	case mq.RefusalOf(err) == mq.NotFound:
+		return nil
+	}
+	return err
+}
+
 func (b *Broker) createRegistry(ctx context.Context) error {
 	return b.topics.AllowOffline().CreateInternal(ctx, api.CreateTopicRequest{
 		Name: mq.RegistryTopic, Partitions: 1, ReplicationFactor: b.admin.DefaultRF(b.cfg.OffsetsReplicationFactor),

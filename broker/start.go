@@ -229,7 +229,7 @@ func (b *Broker) openServices(context.Context) error {
 	b.topics = topics.New(b.route, topics.Config{
 		View: b.view, Problems: func(ctx context.Context) []api.PartitionProblem { return b.admin.Problems(ctx, b.view()) },
 		Partitions: b.admin.DefaultPartitions, ReplicationFactor: b.admin.DefaultReplicationFactor,
-		Describe:        b.admin.DescribeSettings,
+		Describe: b.admin.DescribeSettings, CheckGrowth: b.checkQueueGrowth,
 		MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, CreateWait: b.cfg.Timing.CreateWait, HasObjectStore: b.objects != nil,
 	})
 	b.coordinators = coordinators.New(b.route, b.createCoordinators)

@@ -20,7 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
-// Config is what Topics need beside a Router. All of it is required.
+// Config is what Topics need beside a Router. All but CheckGrowth is required.
 type Config struct {
 	// View is what partitions are placed by.
 	View func() controller.View
@@ -34,6 +34,8 @@ type Config struct {
 	MaxMessageBytes int           // the most that a topic may allow
 	CreateWait      time.Duration // for the leaders of new partitions
 	HasObjectStore  bool          // topics may be tiered
+	// CheckGrowth returns why a topic must not get more partitions, or nil.
+	CheckGrowth func(context.Context, *metadata.Topic) error
 }
 
 // Topics are all topics of the cluster, as seen from one broker.
@@ -295,7 +297,14 @@ func (ts *Topics) validateObjects(topic string, writes []catalog.Write) error {
 
 // CreatePartitions implements api.Topics.
 func (ts *Topics) CreatePartitions(ctx context.Context, req api.CreatePartitionsRequest) (api.TopicDescription, error) {
-	plan := func(t *metadata.Topic) (metadata.Command, error) { return ts.planGrowth(t, req) }
+	plan := func(t *metadata.Topic) (metadata.Command, error) {
+		if ts.cfg.CheckGrowth != nil {
+			if err := ts.cfg.CheckGrowth(ctx, t); err != nil {
+				return nil, err
+			}
+		}
+		return ts.planGrowth(t, req)
+	}
 	if err := ts.change(ctx, req.Name, req.ValidateOnly, plan); err != nil {
 		return api.TopicDescription{}, err
 	}

@@ -22,6 +22,7 @@ type channel struct {
 	consumers        map[string]*consumer
 	consumerPrefetch int       // for new consumers
 	replies          *consumer // of direct reply-to
+	unsettled        error     // why a settlement had no effect
 
 	// These are guarded by conn.mu. Only the reader changes prefetch, tx and confirms, so it reads them freely.
 	prefetch int // for all consumers together

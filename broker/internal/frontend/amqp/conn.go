@@ -59,7 +59,7 @@ type conn struct {
 	mu         sync.Mutex
 	outbox     *outbox
 	confirming []*channel // those with outcomes to report
-	unflushed  map[mq.Settler]struct{}
+	unflushed  map[mq.Settler]*channel
 	tasks      []func() error
 	sealed     bool // nothing more enters the outbox
 }
@@ -70,7 +70,7 @@ func newConn(s *server, nc *frontend.Client) *conn {
 		progress: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 	}
 	c.frameMax, c.deadline = loginFrameMax, time.Now().Add(frontend.LoginTimeout)
-	c.in.read, c.settling.conn = c.read, c
+	c.in.read = c.read
 	c.session.Store(&api.Session{})
 	ctx := api.WithSession(api.WithListener(s.Aborting, nc.Listener), api.Session{Revoked: c.sessionOver})
 	c.ctx, c.cancel = context.WithCancelCause(ctx)

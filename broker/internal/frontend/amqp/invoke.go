@@ -92,14 +92,18 @@ func (c *conn) awaitWriter(limit int64) error {
 }
 
 // barrier waits until the connection's publishes and settlements are stored, so that the next method sees them.
+// A settlement that came too late closes only its own channel.
 func (c *conn) barrier() error {
 	if err := c.awaitPublishes(c.ctx); err != nil {
 		return err
 	}
-	var unflushed map[mq.Settler]struct{}
+	var unflushed map[mq.Settler]*channel
 	c.locked(func() { unflushed, c.unflushed = c.unflushed, nil })
-	for s := range unflushed {
-		if err := c.complete(s.Flush); err != nil {
+	for s, ch := range unflushed {
+		if err := c.complete(s.Flush); mq.RefusalOf(err) != 0 {
+			ch.unsettled = err
+			c.locked(func() { ch.failLater(toException(err, basicAck)) })
+		} else if err != nil {
 			return err
 		}
 	}

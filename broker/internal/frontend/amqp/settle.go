@@ -6,17 +6,17 @@ import (
 
 // settlements joins consecutive settlements with the same settler and verb into one call.
 type settlements struct {
-	conn    *conn
+	channel *channel
 	settler mq.Settler
 	verb    mq.Verb
 	tokens  []mq.Token
 }
 
-func (s *settlements) add(settler mq.Settler, verb mq.Verb, token mq.Token) {
+func (s *settlements) add(ch *channel, settler mq.Settler, verb mq.Verb, token mq.Token) {
 	if settler != s.settler || verb != s.verb {
 		s.flush()
 	}
-	s.settler, s.verb, s.tokens = settler, verb, append(s.tokens, token)
+	s.channel, s.settler, s.verb, s.tokens = ch, settler, verb, append(s.tokens, token)
 }
 
 func (s *settlements) flush() {
@@ -24,13 +24,13 @@ func (s *settlements) flush() {
 		return
 	}
 	s.settler.Settle(s.verb, s.tokens...)
-	c := s.conn
+	c := s.channel.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.unflushed == nil {
-		c.unflushed = map[mq.Settler]struct{}{}
+		c.unflushed = map[mq.Settler]*channel{}
 	}
-	c.unflushed[s.settler] = struct{}{}
+	c.unflushed[s.settler] = s.channel
 	s.settler, s.tokens = nil, reuse(s.tokens)
 }
 
@@ -63,7 +63,7 @@ func (ch *channel) acknowledge(m method, r *mq.Reader) error {
 func (ch *channel) settle(taken []unacked) {
 	c, pushed := ch.conn, 0
 	for _, u := range taken {
-		if c.settling.add(u.settler, u.verb, u.token); u.pushed {
+		if c.settling.add(ch, u.settler, u.verb, u.token); u.pushed {
 			pushed++
 		}
 	}

@@ -1,6 +1,8 @@
 package amqp
 
 import (
+	"cmp"
+
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
@@ -46,7 +48,8 @@ func (ch *channel) commit(*mq.Reader) error {
 	ch.settle(ch.tx.settled)
 	ch.tx.settled = nil
 	ch.discardTx()
-	return ch.reply(c.barrier(), false, ch.method(txCommitOK))
+	err = c.barrier()
+	return ch.reply(cmp.Or(err, ch.unsettled), false, ch.method(txCommitOK))
 }
 
 func (ch *channel) rollback(*mq.Reader) error {

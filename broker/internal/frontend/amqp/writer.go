@@ -23,7 +23,7 @@ type writer struct {
 
 // write runs until the outbox is sealed. It outlasts a broken socket, because it must report all deliveries as written.
 func (c *conn) write() {
-	w := writer{conn: c, settling: settlements{conn: c}}
+	w := writer{conn: c}
 	var beat <-chan time.Time
 	if c.heartbeat > 0 {
 		beat = time.Tick(c.heartbeat / 2)
@@ -82,12 +82,12 @@ func (w *writer) deliver(o *output) {
 	k, m := o.consumer, o.Message
 	if k.channel.closed.Load() || w.conn.ctx.Err() != nil { // the client would discard it
 		if k.noAck {
-			w.settling.add(k.source, mq.Return, o.Token)
+			w.settling.add(k.channel, k.source, mq.Return, o.Token)
 		}
 		return
 	}
 	if k.noAck {
-		w.settling.add(k.source, mq.Ack, o.Token)
+		w.settling.add(k.channel, k.source, mq.Ack, o.Token)
 	}
 	w.buf = beginMethod(w.buf, o.channel, basicDeliver).short(k.tag).uint64(o.tag).bit(o.Count > 1).
 		short(m.Exchange).short(m.RoutingKey).end()

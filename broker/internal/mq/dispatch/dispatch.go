@@ -18,8 +18,10 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -47,9 +49,10 @@ type Dispatcher struct {
 	process uint64        // differs for each start of the broker
 	serial  atomic.Uint64 // numbers consumers, attachments and homes; it begins at random
 
-	budget    *volatile.Budget
-	reading   *semaphore.Weighted // bytes that homes are reading from backlogs
-	unwritten atomic.Int64        // bytes that receivers hold
+	budget     *volatile.Budget
+	overBudget rate.Sometimes      // limits warnings
+	reading    *semaphore.Weighted // bytes that homes are reading from backlogs
+	unwritten  atomic.Int64        // bytes that receivers hold
 
 	ctx      context.Context
 	cancel   context.CancelFunc
@@ -78,7 +81,7 @@ func New(cfg Config) *Dispatcher {
 		cfg: cfg, route: cfg.Route, limits: limitsFor(cfg.MemoryLimit), process: rand.Uint64() | 1,
 		queues: map[mq.QueueID]*mq.Queue{}, durable: map[mq.QueueID]*mq.Queue{}, homes: map[mq.QueueID]*home{},
 		volatile: map[mq.Name]*home{}, proxies: map[mq.QueueID]*proxy{}, owned: map[mq.Owner]map[uint64]*consumer{},
-		links: map[api.BrokerID]*link{},
+		links: map[api.BrokerID]*link{}, overBudget: rate.Sometimes{Interval: time.Minute},
 	}
 	d.serial.Store(rand.Uint64() >> 8)
 	d.budget, d.reading = volatile.NewBudget(d.limits.volatile), semaphore.NewWeighted(d.limits.reading)

@@ -57,10 +57,19 @@ func newVolatileHome(d *Dispatcher, q *mq.Queue) *home {
 	h := newHome(d, q)
 	h.volatile = volatile.New(q, volatile.Config{
 		Budget: d.budget, DeadLetters: d.cfg.DeadLetters, Go: d.spawn, Context: d.ctx, Due: h.poke,
+		OverBudget: func() { d.warnOverBudget(q.Name) },
 	})
 	h.store = h.volatile
 	close(h.opened)
 	return h
+}
+
+// warnOverBudget logs what publishers without confirms cannot be told.
+func (d *Dispatcher) warnOverBudget(queue mq.Name) {
+	d.overBudget.Do(func() {
+		d.route.Logger.Warn("a volatile queue is out of memory and drops new messages; consume it or make it durable",
+			"vhost", queue.VHost, "queue", queue.Name)
+	})
 }
 
 // do runs f with mu held, and then whatever f has made possible. It returns false if the home is closed.

@@ -80,7 +80,7 @@ func (r *relay) drain() {
 	}
 }
 
-// call retries for as long as the broker seems alive, up to patience.
+// call retries up to patience, or until the queues have ended with their broker's lease.
 func (r *relay) call(entries []entry) ([]failure, error) {
 	router := r.s.cfg.Route
 	r.serial++
@@ -93,7 +93,10 @@ func (r *relay) call(entries []entry) ([]failure, error) {
 		ctx, cancel := context.WithTimeout(r.s.ctx, router.CallTimeout)
 		failures, err := methodEnqueue.Call(ctx, router.Peers, metadata.ServerAddress(r.o.home), req)
 		cancel()
-		if err == nil || !router.Alive(r.o.home) || time.Since(since) > patience || !pause(r.s.ctx) {
+		if err != nil && !r.s.cfg.Directory.Leased(r.o.home) {
+			return nil, mq.Refuse(mq.NotFound, "the queue was lost with broker %d", r.o.home)
+		}
+		if err == nil || time.Since(since) > patience || !pause(r.s.ctx) {
 			return failures, router.CallError(err, nil)
 		}
 	}

@@ -18,6 +18,8 @@ type Config struct {
 	Context context.Context
 	// Due is called, without a lock held, after delayed messages have become ready.
 	Due func()
+	// OverBudget is called, with the lock held, for each message that the Budget has no room for.
+	OverBudget func()
 }
 
 // Store is an mq.Store. Only a Take that waits can block.
@@ -60,6 +62,7 @@ func (s *Store) Add(a mq.Arrival, wanted bool) (mq.Delivery, error) {
 	now := s.advance()
 	e := &entry{message: a.Message, size: a.Message.Size()}
 	if !s.cfg.Budget.reserve(s.held, e.cost()) {
+		s.cfg.OverBudget()
 		return mq.Delivery{}, mq.Refuse(mq.Full, "queue '%s' has reached its memory limit", s.queue.Name.Name)
 	}
 	s.held += e.cost()

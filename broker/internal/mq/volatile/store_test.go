@@ -52,6 +52,7 @@ func open(t *testing.T, settings mq.QueueSettings, b *Budget) (*Store, *graveyar
 	g := &graveyard{}
 	s := New(&mq.Queue{Settings: settings}, Config{
 		Budget: b, DeadLetters: g, Go: func(f func()) { go f() }, Context: t.Context(), Due: func() {},
+		OverBudget: func() {},
 	})
 	t.Cleanup(s.Close)
 	return s, g
@@ -244,9 +245,14 @@ func TestForgottenQueuesLeaveRoom(t *testing.T) {
 	budget, a := NewBudget(limit), mq.Arrival{Message: &mq.Message{Body: make([]byte, 16<<10)}}
 	for i := range 50 {
 		s, _ := open(t, unlimited, budget)
+		reports := 0
+		s.cfg.OverBudget = func() { reports++ }
 		var err error
 		for err == nil {
 			_, err = s.Add(a, false)
+		}
+		if reports != 1 {
+			t.Fatalf("one refused message was reported %d times", reports)
 		}
 		if mq.RefusalOf(err) != mq.Full || s.held < smallQueue/2 || s.held > limit/2 || budget.Used() > limit {
 			t.Fatalf("queue %d holds %d of %d bytes: %v", i, s.held, budget.Used(), err)
