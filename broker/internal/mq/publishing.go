@@ -71,7 +71,8 @@ type Store interface {
 	Inherited() []Token
 	// Purge removes the ready messages, and returns their number.
 	Purge(context.Context) (int64, error)
-	Counts(context.Context) (ready, locked int64, err error)
+	// Counts includes the dead letters that are not stored yet, and would be lost with the queue.
+	Counts(context.Context) (ready, locked, dead int64, err error)
 	// Empty reports that no message is ready. It does not block, and returns false if in doubt.
 	Empty() bool
 	// Update applies new settings.

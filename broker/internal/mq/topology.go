@@ -119,6 +119,7 @@ type QueueStatus struct {
 	Leader                api.BrokerID
 	Down                  bool // its broker did not answer, so the counts are unknown
 	Ready, Unacknowledged int64
+	Dead                  int64 // see Store.Counts
 	ConsumerCount         int
 	Consumers             []ConsumerInfo // DeclareQueue leaves them out
 }

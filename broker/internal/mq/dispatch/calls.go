@@ -23,6 +23,7 @@ type statusReply struct {
 	consumers     []mq.ConsumerInfo
 	purgeTicket   uint64
 	consumerCount int
+	dead          int64
 }
 
 type purgeRequest struct {
@@ -48,6 +49,7 @@ func statusReplyFields(f *calls.Fields, r *statusReply) {
 	calls.List(f, &r.consumers, consumerFields)
 	calls.Uint(f, &r.purgeTicket)
 	calls.Int(f, &r.consumerCount)
+	calls.Int(f, &r.dead)
 }
 
 func consumerFields(f *calls.Fields, c *mq.ConsumerInfo) {

@@ -50,7 +50,7 @@ func (h *home) deliver() {
 		if t := h.nextTake(); t != nil {
 			h.d.spawn(func() { h.runTakes(t) })
 		}
-	case h.taking.wait && (len(h.ready) == 0 || len(h.getters) > 0):
+	case h.taking.wait && (len(h.ready) == 0 || len(h.getters) > 0 || h.rewind):
 		h.taking.cancel()
 	}
 }
@@ -127,7 +127,7 @@ func (h *home) runTakes(next *take) {
 func (h *home) fetch(ctx context.Context, t *take) (taken []mq.Delivery, ready int64, err error) {
 	taken, err = h.store.Take(ctx, t.limit, t.bytes, t.wait)
 	if len(taken) > 0 && t.getters != nil {
-		ready, _, _ = h.store.Counts(ctx) // the count is only a hint
+		ready, _, _, _ = h.store.Counts(ctx) // the count is only a hint
 	}
 	return taken, ready, err
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
 // lifetime decides when an auto-delete or idle queue is deleted. A new home restarts the idle time, so a queue may
@@ -17,6 +18,9 @@ type lifetime struct {
 	marked    bool      // and has succeeded
 	removing  bool      // final: consumers and gets wait until the home closes
 	cancelled []*member // wait for kindEnded
+
+	draining time.Time // since when the deletion waits for dead letters, or zero
+	drained  bool      // they have just been stored
 }
 
 func (l *lifetime) stopTimer() {
@@ -51,16 +55,46 @@ func (h *home) checkLifetime() {
 	if unused && !h.removing && !h.recovering() && (abandoned || q.Settings.Expires > 0) {
 		if h.volatile == nil && !h.consumed && h.d.route.Metadata.State().ExpiryPaused(q.Topic) {
 			h.used, abandoned = time.Now(), false
-		} else if h.unstored == 0 && (abandoned || h.hasExpired()) { // rejected messages are dead-lettered first
+		} else if h.unstored == 0 && (abandoned || h.hasExpired()) && h.drain() {
 			h.removing = true
 			h.d.spawn(func() { h.remove(q) })
 		}
 	}
-	if !abandoned {
+	h.drained = false
+	if !abandoned || !h.draining.IsZero() && time.Since(h.draining) > drainWait {
 		for _, m := range h.cancelled {
 			m.send(frame{kind: kindEnded})
 		}
 		h.cancelled = nil
+	}
+}
+
+// drain reports whether the queue has no dead letters left to store. Otherwise it starts to wait for that. Their target
+// may be full for long, so the queue stays usable meanwhile.
+func (h *home) drain() bool {
+	if h.drained || h.volatile != nil || h.queue.Settings.DeadLetterExchange == nil {
+		return true
+	}
+	if h.draining.IsZero() {
+		h.draining = time.Now()
+		h.d.spawn(h.awaitDeadLetters)
+	}
+	return false
+}
+
+func (h *home) awaitDeadLetters() {
+	for pauses := wake.NewBackoff(time.Millisecond, sweepEvery); wake.Pause(h.ctx, pauses.NextBackOff()); {
+		var rounds uint64
+		h.do(func() { rounds = h.rounds })
+		var dead int64
+		err := h.d.contain(func() (err error) {
+			_, _, dead, err = h.store.Counts(h.ctx)
+			return err
+		})
+		if err == nil && dead == 0 {
+			h.do(func() { h.draining, h.drained = time.Time{}, h.rounds == rounds }) // a later round may have rejected more
+			return
+		}
 	}
 }
 

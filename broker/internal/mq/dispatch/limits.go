@@ -27,6 +27,8 @@ const (
 	peerTimeout = 30 * time.Second
 	// handoverWait is how long the next single active consumer waits for a cancelled one to settle its messages.
 	handoverWait = time.Second
+	// drainWait is how long the last consumer of an auto-delete queue waits for the queue's dead letters.
+	drainWait = time.Second
 	// releaseWait is how long a closing connection waits for its queues.
 	releaseWait = time.Second
 )

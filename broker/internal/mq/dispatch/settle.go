@@ -10,9 +10,10 @@ import (
 // settler collects settlements while the store is busy with earlier ones. Consumers get their credit back at once.
 type settler struct {
 	next      round
-	settling  bool // a goroutine runs
-	unstored  int  // tokens
-	requeuing int  // those of them that become ready again; no Take begins before they have
+	rounds    uint64 // finished
+	settling  bool   // a goroutine runs
+	unstored  int    // tokens
+	requeuing int    // those of them that become ready again; no Take begins before they have
 }
 
 // round is the settlements that are stored together.
@@ -108,6 +109,7 @@ func (h *home) storeRound(r *round) error {
 
 func (h *home) finishRound(r *round) {
 	h.settling = false
+	h.rounds++
 	for verb, tokens := range r.tokens {
 		h.count(mq.Verb(verb), -len(tokens))
 	}

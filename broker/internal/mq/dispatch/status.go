@@ -70,7 +70,7 @@ func (d *Dispatcher) askHomes(ctx context.Context, statuses []*mq.QueueStatus, u
 				replies, _ := d.askStatus(ctx, id, req) // without a reply, a queue stays down
 				for i, r := range replies {
 					s := part[i]
-					s.Down, s.Ready, s.Unacknowledged = !r.found, r.ready, r.locked
+					s.Down, s.Ready, s.Unacknowledged, s.Dead = !r.found, r.ready, r.locked, r.dead
 					s.ConsumerCount, s.Consumers = r.consumerCount, r.consumers
 				}
 			}
@@ -115,7 +115,7 @@ func (h *home) status(ctx context.Context, use bool) (r statusReply) {
 		return r
 	}
 	var err error
-	if r.ready, r.locked, err = h.store.Counts(ctx); err != nil {
+	if r.ready, r.locked, r.dead, err = h.store.Counts(ctx); err != nil {
 		return statusReply{}
 	}
 	r.found = h.do(func() {

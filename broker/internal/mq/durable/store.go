@@ -103,7 +103,7 @@ func (s *store) settle(ctx context.Context, verb mq.Verb, tokens []mq.Token) err
 // Purge consumes as many messages as are ready when it begins. Unlike a purge of the whole log, that keeps the locked
 // and the delayed ones.
 func (s *store) Purge(ctx context.Context) (purged int64, err error) {
-	ready, _, err := s.Counts(ctx)
+	ready, _, _, err := s.Counts(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -130,7 +130,7 @@ func (s *store) Empty() bool {
 	return n == 0 && err == nil
 }
 
-func (s *store) Counts(ctx context.Context) (ready, locked int64, err error) {
+func (s *store) Counts(ctx context.Context) (ready, locked, dead int64, err error) {
 	c, err := s.service.Count(ctx, "")
-	return int64(c.Ready), int64(c.Locked), s.route.Error(err, nil)
+	return int64(c.Ready), int64(c.Locked), int64(c.Dead), s.route.Error(err, nil)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -182,8 +183,12 @@ func (t *Topology) MarkConsumed(ctx context.Context, q *mq.Queue) error {
 	})
 }
 
+// deadLetterWait limits how long DeleteQueue waits for the queue's dead letters to be stored.
+const deadLetterWait = 15 * time.Second
+
 // DeleteQueue implements mq.Topology.
 func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready int64, err error) {
+	began := time.Now()
 	err = t.attempt(ctx, func(ctx context.Context) error {
 		q, err := t.findFor(ctx, req.Name, req.Owner)
 		if mq.RefusalOf(err) == mq.NotFound {
@@ -199,6 +204,8 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 			return mq.Refuse(mq.PreconditionFailed, "%s not empty", s)
 		case req.IfUnused && len(status.Consumers) > 0:
 			return mq.Refuse(mq.PreconditionFailed, "%s in use", s)
+		case status.Dead > 0 && q.Settings.DeadLetterExchange != nil && time.Since(began) < deadLetterWait:
+			return api.Errorf(api.CodeRequestTimedOut, "%s is still storing dead letters", s)
 		case q.local && q.Home != t.route.ID:
 			if err := t.askToRegister(ctx, q); err != nil {
 				return err

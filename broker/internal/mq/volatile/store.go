@@ -242,17 +242,17 @@ func (s *Store) purge() (count int64) {
 	return count
 }
 
-// Counts implements mq.Store. Delayed messages do not count.
-func (s *Store) Counts(context.Context) (ready, locked int64, err error) {
+// Counts implements mq.Store. Delayed messages do not count, and dead letters outlive the queue.
+func (s *Store) Counts(context.Context) (ready, locked, dead int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.advance()
-	return int64(s.ready.Len()), int64(len(s.locked)), nil
+	return int64(s.ready.Len()), int64(len(s.locked)), 0, nil
 }
 
 // Empty implements mq.Store.
 func (s *Store) Empty() bool {
-	ready, _, _ := s.Counts(s.cfg.Context)
+	ready, _, _, _ := s.Counts(s.cfg.Context)
 	return ready == 0
 }
 

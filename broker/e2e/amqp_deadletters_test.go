@@ -1,0 +1,70 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// The target takes one message at a time, so most dead letters are still in their queue when it is to be deleted.
+func TestAMQPDeadLettersOutliveTheirQueue(t *testing.T) {
+	t.Parallel()
+	c := startTopology(t)
+	for _, q := range []string{"auto-delete", "expires", "delete"} {
+		p, other := dialConfirming(t, c.Cluster, 1), dialConfirming(t, c.Cluster, 2)
+		c.ok(p.QueueDeclare(q+"-dead", true, false, false, false,
+			amqp.Table{"x-max-length": 1, "x-overflow": "reject-publish"}))
+		arguments := amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": q + "-dead"}
+		c.ok(p.QueueDeclare(q, true, q == "auto-delete", false, false, arguments))
+		deliveries, err := p.Consume(q, q, false, false, false, false, nil)
+		c.ok(err)
+		if q == "expires" {
+			c.ok(c.at(1).AlterPolicy(t.Context(), mq.AlterPolicy{Policy: mq.Policy{
+				Name: mq.Name{VHost: "/", Name: q}, Pattern: "^expires$", Definition: mq.Table{"expires": int64(1)},
+			}}))
+		}
+		bodies := strings.Fields("a b c d")
+		p.send(q, "++++", bodies...)
+		for range bodies {
+			<-deliveries
+		}
+		c.ok(p.Nack(0, true, false))
+		if q == "delete" {
+			c.ok(p.QueueDelete(q, false, false, true))
+		} else {
+			c.ok(p.Cancel(q, true))
+		}
+		other.expect(q+"-dead", bodies...)
+		c.Eventually("the queue is deleted", func() error {
+			if c.hasTopic(q) {
+				return fmt.Errorf("%s exists", q)
+			}
+			return nil
+		})
+	}
+}
+
+func TestAMQPRequeueDoesNotExpireTheNextMessage(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{AMQP: true})
+	leaving, p := dialConfirming(t, c, 1), dialConfirming(t, c, 1)
+	p.declare("q", amqp.Table{"x-delivery-limit": 0})
+	p.send("q", "+", "a")
+	leaving.expect("q", "a")
+	deliveries, err := p.Consume("q", "", true, false, false, false, nil)
+	p.ok(err)
+	p.ok(leaving.Close())
+	p.expectDead("q", "delivery_limit", "a")
+	p.start("q", amqp.Publishing{Expiration: "0"})
+	select {
+	case <-deliveries:
+	case <-time.After(time.Minute):
+		t.Fatal("the message expired although a consumer was waiting")
+	}
+}
