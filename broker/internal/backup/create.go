@@ -84,7 +84,7 @@ func (e *Engine) reusable(ctx context.Context) (logs, error) {
 	if err != nil {
 		return nil, err
 	}
-	gone, err := e.missingData(ctx)
+	gone, err := e.missingUnder(ctx, dataPrefix(e.clusterID()))
 	if err != nil {
 		return nil, err
 	}
@@ -94,9 +94,9 @@ func (e *Engine) reusable(ctx context.Context) (logs, error) {
 	return m.Logs, nil
 }
 
-// missingData tells which extents are not among this cluster's backup objects.
-func (e *Engine) missingData(ctx context.Context) (func(extent) bool, error) {
-	objects, err := listObjects(ctx, e.cfg.Store, dataPrefix(e.clusterID()))
+// missingUnder tells which extents are not among the objects with a prefix.
+func (e *Engine) missingUnder(ctx context.Context, prefix string) (func(extent) bool, error) {
+	objects, err := listObjects(ctx, e.cfg.Store, prefix)
 	sizes := make(map[string]int64, len(objects))
 	for _, o := range objects {
 		sizes[o.Name] = o.Size
@@ -147,9 +147,10 @@ func (m *manifest) count() {
 	}
 }
 
-// checkStored finds a leader that has uploaded to another store, such as a directory that is not shared.
+// checkStored finds a leader that has uploaded to another store, such as a directory that is not shared, and tiered
+// objects that are lost. A restore would refuse either backup.
 func (e *Engine) checkStored(ctx context.Context, m *manifest) error {
-	missing, err := e.missingData(ctx)
+	missing, err := e.missingUnder(ctx, objectstore.ClusterPrefix(e.clusterID()))
 	if err != nil {
 		return err
 	}
@@ -159,7 +160,25 @@ func (e *Engine) checkStored(ctx context.Context, m *manifest) error {
 				e.route.ID, l.Cut.Object)
 		}
 	}
-	return m.check()
+	if err := m.check(); err != nil {
+		return err
+	}
+	return m.checkTiered(missing)
+}
+
+func (m *manifest) checkTiered(missing func(extent) bool) error {
+	for _, t := range m.state.SortedTopics() {
+		for _, p := range t.Partitions {
+			for _, x := range slices.Backward(m.Logs[p.Group].Tiered) {
+				if x.isRange() && missing(x) { // the leader has just read the pages
+					return api.Errorf(api.CodePolicyViolation,
+						"%s: tiered object %s is missing or truncated: put it back, or delete the records before offset %d",
+						p, x.Object, x.Info.NextOffset)
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // commit stores the manifest.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
@@ -50,10 +51,14 @@ func (e *Engine) RestoreCluster(ctx context.Context, id string) error {
 	if err := m.verify(ctx, e.cfg.Store, topics, verifiedTieredBytes); err != nil {
 		return coded(err)
 	}
-	cmd := &metadata.RestoreCluster{Origin: m.origin(), Metadata: m.Metadata}
+	cmd := &metadata.RestoreCluster{Origin: m.origin()}
 	// The time sets two restores of one backup apart.
 	cmd.NextProducerID = max(m.state.NextProducerID+producerIDJump, e.cfg.Now().UnixMilli()<<8)
 	if cmd.Assignments, err = e.place(topics); err != nil {
+		return err
+	}
+	e.dropUnmet("the cluster", m.state.BrokerSettings[""], len(e.route.Metadata.State().Brokers))
+	if cmd.Metadata, err = m.state.Export(); err != nil {
 		return err
 	}
 	_, err = e.route.Metadata.Propose(ctx, cmd)
@@ -61,7 +66,7 @@ func (e *Engine) RestoreCluster(ctx context.Context, id string) error {
 }
 
 // place assigns the partitions of topics. It lowers a replication factor only if the cluster has fewer brokers, not
-// because some are away.
+// because some are away, and then adapts the topic's settings.
 func (e *Engine) place(topics []*metadata.Topic) (map[string][][]api.BrokerID, error) {
 	view, out := e.cfg.View(), map[string][][]api.BrokerID{}
 	view.State = new(*view.State)
@@ -77,6 +82,7 @@ func (e *Engine) place(topics []*metadata.Topic) (map[string][][]api.BrokerID, e
 		}
 		if out[t.Name] = assignment; rf < t.ReplicationFactor {
 			e.log.Warn("restoring a topic with fewer replicas", "topic", t.Name, "had", t.ReplicationFactor, "has", rf)
+			e.dropUnmet(t.Name, t.Settings, int(rf))
 		}
 		for _, ids := range assignment {
 			p := &metadata.Partition{}
@@ -87,6 +93,19 @@ func (e *Engine) place(topics []*metadata.Topic) (map[string][][]api.BrokerID, e
 		}
 	}
 	return out, nil
+}
+
+// dropUnmet removes the settings that need more replicas than there can be. Topics could not be created or altered with
+// them.
+func (e *Engine) dropUnmet(of string, settings map[string]string, replicas int) {
+	for key, most := range map[string]int{
+		metadata.DefaultReplicationFactor: replicas, metadata.MinInsyncReplicas: metadata.Majority(replicas),
+	} {
+		if n, _ := strconv.Atoi(settings[key]); n > most {
+			e.log.Warn("not restoring a setting that needs more brokers", "of", of, key, n)
+			delete(settings, key)
+		}
+	}
 }
 
 // RestoreTopic creates a topic from one in a backup, and returns when its partitions serve. Once the topic exists, the

@@ -82,9 +82,31 @@ func (u *uploader) uploadLog(p *source, known *partitionLog) (l *partitionLog, e
 	if l.Tiered, err = u.listTiered(p); err != nil {
 		return nil, err
 	}
-	l.Ranges, err = cover(p.pin.Start+1, p.cut.Index, candidates(l, known, p.replica.SaltAt),
+	stored := candidates(l, known, p.replica.SaltAt)
+	if !p.continues(stored) {
+		stored = candidates(l, nil, nil)
+	}
+	l.Ranges, err = cover(p.pin.Start+1, p.cut.Index, stored,
 		func(first, last raftlog.Index) (extent, error) { return u.addRange(p.replica, first, last) })
 	return l, err
+}
+
+// continues reports whether the log has the same history as the ranges of an earlier backup. It does not if committed
+// entries were lost, as with flush=os, or if a clone took that backup. As in Raft, the last entry speaks for all.
+func (p *source) continues(stored []extent) bool {
+	for _, x := range slices.Backward(stored) {
+		if x.Salt == 0 || x.Info.LastIndex <= p.pin.Start || x.Info.LastIndex > p.cut.Index {
+			continue
+		}
+		export, err := p.replica.Export(x.Info.LastIndex, x.Info.LastIndex)
+		if err != nil {
+			return false
+		}
+		own := export.Info()
+		export.Close()
+		return own.LastTerm == x.Info.LastTerm && own.NextOffset == x.Info.NextOffset
+	}
+	return true
 }
 
 func (u *uploader) listTiered(p *source) (all []extent, err error) {

@@ -117,6 +117,13 @@ func (f *Fence) CheckDelete(ctx context.Context) error {
 	return ErrUnconfirmed
 }
 
+// AwaitConfirmed waits while CheckDelete returns ErrUnconfirmed, for at most twice the time that this usually takes.
+func (f *Fence) AwaitConfirmed(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*watchIntervals*f.cfg.Every)
+	defer cancel()
+	f.await(ctx, func() bool { return f.confirmed() || f.Fenced() || !f.cfg.Metadata.State().ObjectStore.InUse() })
+}
+
 // CheckEvict implements objectstore.Fence.
 func (f *Fence) CheckEvict() error {
 	if last := f.last.Load(); last.err != nil {

@@ -157,6 +157,23 @@ func TestClusterNeverFencesItself(t *testing.T) {
 	}
 }
 
+func TestAwaitConfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, ctx := objectstore.NewMemory(1), t.Context()
+		c := start(t, nil, store)
+		want(t, c.fences[0].CheckWrite(ctx), nil)
+		c.stop()
+		synctest.Wait()
+		for _, result := range []error{nil, objectstore.ErrFenced} { // a restart, then a clone
+			f, began := start(t, c.State(), store).fences[0], time.Now()
+			f.AwaitConfirmed(ctx)
+			if want(t, f.CheckDelete(ctx), result); time.Since(began) > watchIntervals*every {
+				t.Errorf("waited for %v", time.Since(began))
+			}
+		}
+	})
+}
+
 func TestTakeOwnership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, ctx := objectstore.NewMemory(1), t.Context()

@@ -111,13 +111,18 @@ func (a *Admin) DeleteBackup(ctx context.Context, id storageapi.BackupID) (none 
 	if id == backup.Latest { // a repeated request would delete another backup
 		return none, api.Errorf(api.CodeInvalidRequest, "to delete a backup, give its ID instead of %q", id)
 	}
-	if err := a.cfg.Backups.Delete(ctx, string(id)); err != nil {
+	if err := a.delete(ctx, string(id)); err != nil {
 		return none, err
 	}
 	if _, err := a.ownBackups(ctx); err != nil {
 		a.route.Logger.Warn("cannot update the time of the last backup", "error", err)
 	}
 	return none, nil
+}
+
+func (a *Admin) delete(ctx context.Context, id string) error {
+	a.cfg.Fence.AwaitConfirmed(ctx)
+	return a.cfg.Backups.Delete(ctx, id)
 }
 
 // RestoreTopic implements storageapi.Admin.

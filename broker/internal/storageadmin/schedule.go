@@ -39,7 +39,7 @@ func (a *Admin) RunSchedule(ctx context.Context) {
 	if a.cfg.BackupEvery == 0 {
 		return
 	}
-	s := schedule{engine: engine{a.ownBackups, a.create, a.cfg.Backups.Verify, a.cfg.Backups.Delete},
+	s := schedule{engine: engine{a.ownBackups, a.create, a.cfg.Backups.Verify, a.delete},
 		every: a.cfg.BackupEvery, retention: a.cfg.BackupRetention, now: a.cfg.Now}
 	var next time.Time
 	for backoff := a.cfg.Tick; ; {
