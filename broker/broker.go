@@ -136,6 +136,9 @@ type Broker struct {
 	tracer    *tracing.Tracer // nil: none
 	// resolved has an IP address and port for each listen address with a host name.
 	resolved map[string]string
+	// sameAddr says that the metadata on disk had this broker's present peer address. It is set before nodeRef.
+	sameAddr bool
+	met      sync.Map // the keys are the IDs of the brokers that gossip has shown
 
 	listeners []listener // open ports for clients
 	peerLn    net.Listener

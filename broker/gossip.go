@@ -56,6 +56,7 @@ func (b *Broker) startGossip(ctx context.Context) error {
 // onMember is called by the gossip, one event at a time. It only wakes those who look, and ends a broker that finds
 // after its start that it may not join.
 func (b *Broker) onMember(e membership.Event) {
+	b.met.Store(api.BrokerID(e.Member.ID), nil)
 	level := hclog.Info
 	switch {
 	case e.Type == membership.EventUpdated:
@@ -278,6 +279,21 @@ func (b *Broker) view() controller.View {
 	return v
 }
 
+// recordedAddr returns a broker's peer address from the metadata, or "". Unless this broker has kept its address, it
+// may run on a copy of another cluster's disks, and would corrupt the logs of the brokers at the recorded addresses. It
+// then uses only those of brokers that it has met through gossip.
+func (b *Broker) recordedAddr(id api.BrokerID) string {
+	n := b.nodeRef.Load()
+	if n == nil {
+		return ""
+	}
+	brokers := n.State().Brokers
+	if _, met := b.met.Load(id); brokers[id] == nil || !b.sameAddr && !met {
+		return ""
+	}
+	return brokers[id].PeerAddr
+}
+
 // resolve finds a peer. Gossip knows first where a broker is; the metadata remembers it when gossip is silent. The
 // address of a broker that is away may have gone to another, and that of one that the cluster has forgotten to anybody.
 func (b *Broker) resolve(addr raft.ServerAddress) (string, error) {
@@ -285,12 +301,7 @@ func (b *Broker) resolve(addr raft.ServerAddress) (string, error) {
 	if !ok {
 		return "", fmt.Errorf("%q is not a broker's address", addr)
 	}
-	at := ""
-	if n := b.nodeRef.Load(); n != nil {
-		if r := n.State().Brokers[id]; r != nil {
-			at = r.PeerAddr
-		}
-	}
+	at := b.recordedAddr(id)
 	var members []membership.Member
 	if m := b.members.Load(); m != nil {
 		members = m.Members()

@@ -211,7 +211,8 @@ func (b *Broker) openMetadata(context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.node = n
+	self := n.State().Brokers[b.cfg.ID]
+	b.node, b.sameAddr = n, self != nil && self.PeerAddr == b.peerAddr
 	b.nodeRef.Store(n)
 	t := b.cfg.Timing
 	b.route = route.New(route.Config{
