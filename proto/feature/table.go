@@ -100,6 +100,12 @@ const (
 	// Backup: manifests and objects of backups, and the state of a restored cluster or topic.
 	Backup Level = 9
 
+	// Mirroring: links to other clusters, and read-only partitions that keep the offsets of their source.
+	Mirroring Level = 9
+
+	// Tenants: tenants in the metadata, and names that belong to one.
+	Tenants Level = 9
+
 	// Level 8 is released. New features take level 9 until that is released too.
 )
 
