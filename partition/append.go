@@ -54,7 +54,7 @@ func (r *Replica) append(ctx context.Context, req AppendRequest, done func(Appen
 	records, bytes, began := int(header.Count), len(batch), time.Now()
 	err = r.seq.submit(ctx, submission{
 		data: batch, batch: true, header: header, expected: req.Expected, ticket: req.Ticket,
-		full: r.checkUnsettled(settings, len(batch)),
+		full: r.checkUnsettled(settings, len(batch)), wanted: settings.Role,
 		reply: func(res proposalResult) {
 			release()
 			if res.err == nil && !res.duplicate {

@@ -38,6 +38,10 @@ const stateVersion = 2
 // tieredStateVersion is stateVersion followed by the catalog. Only a partition that has archived something uses it.
 const tieredStateVersion = 3
 
+// mirrorStateVersion is stateVersion followed by the role, and by the catalog if that is used. Only a partition that
+// has had a role uses it.
+const mirrorStateVersion = 4
+
 var errState = errors.New("checkpoint of the state machine is not understood")
 
 // snapshot is the encodable part of the state machine.
@@ -53,15 +57,20 @@ type snapshot struct {
 	producers producerTable
 	cleaned   cleaned
 	remote    archive.Catalog
+	mirror    mirrorState
 	machine   []byte // nil: none, or nobody has used it
 }
 
 func (s *snapshot) encode() []byte {
 	b := s.encodeUntiered()
+	if s.mirror.role.Epoch > 0 {
+		b[0] = mirrorStateVersion
+		b = s.mirror.append(b)
+	}
 	if !s.remote.Used() {
 		return b
 	}
-	b[0] = tieredStateVersion
+	b[0] = max(b[0], tieredStateVersion)
 	return s.remote.Append(b)
 }
 
@@ -118,8 +127,8 @@ func (p *producer) encode(b []byte) []byte {
 func decodeSnapshot(b []byte) (*snapshot, error) {
 	r := reader{b: b}
 	v := r.byte()
-	if v < legacyStateVersion || v > tieredStateVersion {
-		return nil, fmt.Errorf("%w: version %d, and this release knows %d", errState, v, tieredStateVersion)
+	if v < legacyStateVersion || v > mirrorStateVersion {
+		return nil, fmt.Errorf("%w: version %d, and this release knows %d", errState, v, mirrorStateVersion)
 	}
 	s := &snapshot{next: r.offset(), logStart: r.offset(), clock: r.int63(), lastBatch: r.int63(), writing: r.int63(),
 		digest: r.uint64(), trimIndex: raftlog.Index(r.uvarint())}
@@ -135,7 +144,10 @@ func decodeSnapshot(b []byte) (*snapshot, error) {
 		s.cleaned = cleaned{upTo: r.offset(), at: r.int63(), removable: r.offset()}
 	}
 	s.machine = r.optionalBytes()
-	if v == tieredStateVersion {
+	if v == mirrorStateVersion {
+		s.mirror = r.mirrorState()
+	}
+	if v == tieredStateVersion || v == mirrorStateVersion && len(r.b) > 0 {
 		r.rest(s.remote.Decode)
 	}
 	if err := r.end(); err != nil {

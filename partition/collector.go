@@ -98,6 +98,7 @@ func (s *sequencer) removeLocked(p *proposal) []func(proposalResult) {
 // setPhase changes the phase and wakes who waits for that.
 func (s *sequencer) setPhase(p phase) {
 	s.phase = p
+	s.writer++
 	s.changedLocked()
 }
 
@@ -133,7 +134,7 @@ func (s *sequencer) barrierDone(term uint64, err error) (opened uint64) {
 	}
 	if err == nil && s.raft.leads(s.term) {
 		s.state.mu.RLock()
-		s.next = s.state.next
+		s.next, s.role = s.state.next, s.state.mirror.role
 		s.state.mu.RUnlock()
 		s.setPhase(phaseReady)
 		return s.term

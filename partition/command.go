@@ -85,6 +85,10 @@ func decodeCommand(b []byte) (c command, err error) {
 		c = cleanCommand{upTo: r.offset()}
 	case commandArchive, commandEvict, commandForget:
 		c = r.remoteCommand(b[1])
+	case commandRole:
+		c = roleCommand{role: r.role(), term: r.uvarint()}
+	case commandMirrorStatus:
+		c = mirrorStatusCommand{epoch: r.uvarint(), stopped: string(r.optionalBytes())}
 	case commandRewind:
 		c = rewindCommand{}
 	default:

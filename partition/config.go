@@ -85,6 +85,8 @@ type Settings struct {
 	TimestampAfterMax, TimestampBeforeMax time.Duration
 	// Tiering takes effect through Replica.Offload.
 	Tiering Tiering
+	// Role is replicated by the leader if it is newer than the partition's; see SetRole.
+	Role Role
 }
 
 // Compaction is the settings of a topic that is compacted. Unlike the others they have no defaults here: 0 is 0.

@@ -30,6 +30,7 @@ func (r *Replica) observe(o *raft.Observation) bool {
 // opened is called by the sequencer when it is ready in a term.
 func (r *Replica) opened(term uint64) {
 	r.serving.Store(term)
+	r.considerRole()
 	r.reconsidering.wakeUp()
 }
 

@@ -56,7 +56,9 @@ type Replica struct {
 	serving       atomic.Uint64
 	reconsidering lazy // runs reconsider
 	led           leadership
-	upkeep        lazy // runs runUpkeep
+	upkeep        lazy          // runs runUpkeep
+	takingRole    lazy          // runs takeRole
+	roleChange    chan struct{} // holds a token during SetRole
 	unsettled     unsettledGuard
 	timerMu       sync.Mutex
 	timer         *time.Timer
@@ -112,6 +114,7 @@ func newReplica(cfg Config) *Replica {
 	r.watchers.limit = cfg.Limits.Watchers
 	r.reconsidering.fn = r.reconsider
 	r.upkeep.fn = r.contained(TaskState, r.runUpkeep)
+	r.takingRole.fn, r.roleChange = r.contained(TaskState, r.takeRole), make(chan struct{}, 1)
 	r.resend.fn = r.sendAgain
 	r.uncacher.work.fn = r.uncache
 	r.confirms = rounds.New(confirmWithin, r.askQuorum)
@@ -229,6 +232,7 @@ func (r *Replica) UpdateSettings(s Settings) {
 	r.settings.Store(&s)
 	r.log.Reconfigure(s.SegmentBytes, s.SegmentAge, s.Flush)
 	r.upkeep.wakeUp()
+	r.considerRole()
 }
 
 // applied is called by the state machine after each group of entries.
@@ -328,6 +332,7 @@ func (r *Replica) close(ctx context.Context) error {
 	r.stop()
 	r.stopUpkeep()
 	r.upkeep.close()
+	r.takingRole.close()
 	r.confirms.Close()
 	r.halt()
 	stopped := within(context.Background(), raftTimeout, r.halted)

@@ -90,6 +90,10 @@ func (b *Backup) beginAtCut(s *state) (err error) {
 
 // finalEntries end all transactions and replace the servers.
 func (b *Backup) finalEntries(s *state, term uint64, servers []raft.Server) (entries []*raft.Log) {
+	config := &raft.Log{Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{Servers: servers})}
+	if s.mirror.role.Mode.mirrored() { // the source or a promotion ends a mirror's transactions
+		return []*raft.Log{config}
+	}
 	for p := s.producers.open.oldest; p != nil; p = p.newer {
 		m := Marker{ProducerID: p.id, Epoch: p.epoch, Commit: b.Committed(p.id, p.open.Number),
 			CoordinatorEpoch: p.open.CoordinatorEpoch}
@@ -97,8 +101,7 @@ func (b *Backup) finalEntries(s *state, term uint64, servers []raft.Server) (ent
 		record.Stamp(batch, s.next+record.Offset(len(entries)), int32(term))
 		entries = append(entries, &raft.Log{Data: batch, Extensions: p.open.Extensions()})
 	}
-	return append(entries, &raft.Log{Data: forgetProducersCommand{}.encode()},
-		&raft.Log{Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{Servers: servers})})
+	return append(entries, &raft.Log{Data: forgetProducersCommand{}.encode()}, config)
 }
 
 // appendOffline applies and stores entries without raft. The checkpoint behind them makes them count as committed.

@@ -77,6 +77,8 @@ type sequencer struct {
 	inflight   fifo                // in raft's order
 	producers  map[int64]*pipeline // with batches in flight
 	tickets    tickets
+	role       Role   // as applied; phaseReady only
+	writer     uint64 // the serial number of the valid MirrorWriter
 	collecting bool
 	changed    chan struct{} // closed at the next change of phase; nil: nobody waits
 	retry      *time.Timer
@@ -147,6 +149,9 @@ type submission struct {
 	full     error                // the batch is refused with this, unless the log has it already
 	marker   *Marker              // the batch is this one
 	reply    func(proposalResult) // called once, from another goroutine, if submit returned nil
+	wanted   Role                 // Settings.Role, for a producer's batch
+	// enter replaces sequencer.enter, for mirrored batches and changes of role.
+	enter func(*sequencer, submission) error
 }
 
 // submit enters a proposal, waiting while the leader is not ready. The error is definite, and then reply is not called.
@@ -214,6 +219,8 @@ func (s *sequencer) notLeader() error {
 // enter validates and enqueues, under mu and in phaseReady.
 func (s *sequencer) enter(sub submission) error {
 	switch {
+	case sub.enter != nil:
+		return sub.enter(s, sub)
 	case sub.marker != nil:
 		return s.enterMarker(sub)
 	case sub.batch:
@@ -232,10 +239,13 @@ func (s *sequencer) enterBatch(sub submission) error {
 	var view producerView
 	var begins *raftlog.Transaction
 	var extensions []byte
+	if sub.header.Idempotent() && s.answerDuplicate(sub) {
+		return nil
+	}
+	if err := checkWritable(s.name, s.role, sub.wanted); err != nil {
+		return err
+	}
 	if sub.header.Idempotent() {
-		if s.answerDuplicate(sub) {
-			return nil
-		}
 		view = s.viewProducer(sub.header.ProducerID)
 		if err := s.checkSequence(view, sub.header); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)

@@ -116,6 +116,8 @@ func (s *state) applyBatch(l *raft.Log) (applyResult, error) {
 	s.digest = mixDigest(s.digest, h.BaseOffset, s.checksum(l, h, compacted))
 	s.tickWriting()
 	switch {
+	case s.mirror.role.Mode.mirrored():
+		return applyResult{accepted: true}, s.applyMirrored(h, l)
 	case ends != nil:
 		s.producers.end(*ends, s.writing)
 	case h.Idempotent():
@@ -129,7 +131,7 @@ func (s *state) applyBatch(l *raft.Log) (applyResult, error) {
 // transaction came with the entry. The state here has to say the same: else this replica would show its readers other
 // records than the others do, and it stops.
 func (s *state) transactionIn(h record.Header, l *raft.Log) (begins *openTransaction, ends *record.Marker, err error) {
-	if !h.Idempotent() {
+	if !h.Idempotent() || s.mirror.role.Mode.mirrored() {
 		return nil, nil, nil
 	}
 	t, told, err := raftlog.TransactionOf(l.Extensions)
@@ -200,6 +202,10 @@ func (s *state) applyOwn(l *raft.Log) (applyResult, error) {
 		return applyResult{value: changed, trimmed: changed}, nil
 	case cleanCommand:
 		s.cleaned.advance(min(c.upTo, s.next), s.clock)
+	case roleCommand:
+		c.apply(&s.snapshot, l.Term)
+	case mirrorStatusCommand:
+		c.apply(&s.mirror)
 	case rewindCommand:
 		s.rewind(l.AppendedAt)
 	}

@@ -59,7 +59,7 @@ func (r *Replica) cleaned() cleaned {
 // theirs (Status.Clean). Then AgreeClean is to be called with the least of all.
 func (r *Replica) CleanUpTo() (upTo record.Offset, ask bool) {
 	s, c, agreed := r.settings.Load(), r.log.Compaction(), r.cleaned()
-	if !r.compacts(s) || c.Clean <= agreed.upTo || !r.IsLeader() {
+	if !r.compacts(s) || c.Clean <= agreed.upTo || !r.IsLeader() || r.catchingUp() {
 		return 0, false
 	}
 	return c.Clean, agreed.waited(r.believedNow(), s.Compaction.TombstoneAge)
@@ -68,7 +68,7 @@ func (r *Replica) CleanUpTo() (upTo record.Offset, ask bool) {
 // AgreeClean tells all replicas that each of them was compacted up to an offset. That lets the tombstones of the last
 // agreement go at once, so it does nothing unless their time has passed by the current settings.
 func (r *Replica) AgreeClean(ctx context.Context, upTo record.Offset) error {
-	if upTo <= r.cleaned().upTo {
+	if upTo <= r.cleaned().upTo || r.catchingUp() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
@@ -79,4 +79,11 @@ func (r *Replica) AgreeClean(ctx context.Context, upTo record.Offset) error {
 	}
 	_, err = r.propose(ctx, submission{data: cleanCommand{upTo: upTo}.encode(), upkeep: true})
 	return err
+}
+
+// catchingUp reports whether the partition is a mirror that has not yet reached its source's end. Its tombstones stay,
+// because consumers cannot have moved here to see them.
+func (r *Replica) catchingUp() bool {
+	s := r.MirrorState()
+	return s.Mode == ModeMirror && !s.CaughtUp
 }

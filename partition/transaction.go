@@ -37,6 +37,9 @@ type Ticket struct {
 // Ticket returns a ticket, or open if the producer has a transaction with that epoch here already: then its batches
 // need none. The error wraps ErrProducerFenced, ErrNotLeader, ErrFailed or ErrClosed.
 func (r *Replica) Ticket(producerID int64, epoch int16) (t Ticket, open bool, err error) {
+	if role := r.role(); role.Mode.mirrored() {
+		return Ticket{}, false, checkWritable(r.cfg.Name, role, r.settings.Load().Role)
+	}
 	return r.seq.ticket(producerID, epoch)
 }
 
@@ -184,6 +187,9 @@ func (s *sequencer) checkTransaction(view producerView, sub submission) (begins 
 
 // enterMarker is enterBatch for markers.
 func (s *sequencer) enterMarker(sub submission) error {
+	if s.role.Mode.mirrored() { // the open transactions are another cluster's, whatever their producer IDs
+		return errNoTransaction
+	}
 	m := sub.marker
 	delete(s.tickets.serials, m.ProducerID)
 	view := s.viewProducer(m.ProducerID)

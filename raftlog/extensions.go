@@ -21,6 +21,8 @@ const (
 	ExtCompacted = 2
 	// ExtCommand is a command of the state machine that is applied together with the batch.
 	ExtCommand = 3
+	// ExtCommitted lists, as uvarints, producers whose mirrored transactions are committed without a marker.
+	ExtCommitted = 4
 )
 
 // ErrExtensions comes for extensions that cannot be read. A later release may have written them.

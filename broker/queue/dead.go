@@ -94,7 +94,7 @@ func (t *term) sleep(end record.Offset) bool {
 // from end on.
 func (t *term) tendAll() (end record.Offset, quiet bool) {
 	log, err := t.s.records()
-	if err != nil || t.confirm(t.Context()) != nil {
+	if err != nil || withheld(log) || t.confirm(t.Context()) != nil {
 		return 0, false
 	}
 	end, quiet = log.Offsets().Stable, true

@@ -63,7 +63,7 @@ func (t *term) enforce() {
 // enforceAndWait discards what the policy says, and returns when there may be more.
 func (t *term) enforceAndWait() {
 	log, err := t.s.records()
-	if err != nil || t.confirm(t.Context()) != nil {
+	if err != nil || withheld(log) || t.confirm(t.Context()) != nil {
 		wake.Pause(t.Context(), tendEvery/4)
 		return
 	}

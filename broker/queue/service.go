@@ -295,7 +295,7 @@ func FramedSize(r *record.Record) int {
 // ends before that, the messages that were locked for the caller are given back to the queue.
 func (s *Service) Take(ctx context.Context, req TakeRequest) ([]Message, error) {
 	t, err := s.lead()
-	if err != nil {
+	if err != nil || withheld(s.cfg.Records()) {
 		return nil, err
 	}
 	if req.Max > 0 {
@@ -380,7 +380,7 @@ const readyMax = 1000
 // none wait), or when Watch says so.
 func (s *Service) Ready(name string) (n int, next time.Time, err error) {
 	log, err := s.records()
-	if err != nil {
+	if err != nil || withheld(log) {
 		return 0, next, err
 	}
 	offsets, settings := log.Offsets(), s.cfg.Settings(name)
@@ -432,6 +432,10 @@ func (s *Service) Watch(name string, ch chan<- struct{}) (cancel func()) {
 	if err != nil || log == nil {
 		wake.Up(ch) // the next look says so
 		return func() {}
+	}
+	if withheld(log) {
+		timer := time.AfterFunc(withheldPoll, func() { wake.Up(ch) })
+		return func() { timer.Stop() }
 	}
 	commands, next, full, settings := t.subscribe(ch), log.Offsets().LogStart, false, s.cfg.Settings(name)
 	s.cfg.Machine.view(name, func(g *group, _ int64) {

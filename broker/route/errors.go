@@ -35,6 +35,7 @@ var errorCodes = []struct {
 	{partition.ErrTooLarge, api.CodeMessageTooLarge},
 	{partition.ErrStorageFull, api.CodeStorageFull},
 	{partition.ErrQueueFull, api.CodeStorageFull},
+	{partition.ErrReadOnly, api.CodePolicyViolation},
 	{partition.ErrThrottled, api.CodeThrottled},
 	{partition.ErrClosed, api.CodeLeaderNotAvailable}, // closing: it moves elsewhere, or this broker stops
 	{partition.ErrFailed, api.CodeStorageError},

@@ -46,7 +46,7 @@ func (t *Transactions) oldTransactions() (open []txn.Marker) {
 	before := time.Now().Add(-t.cfg.HangingAfter)
 	for _, h := range t.route.Replicas().All() {
 		r := h.Open()
-		if r == nil || !r.IsLeader() {
+		if r == nil || !r.IsLeader() || r.Mirrored() { // a mirror's transactions have their coordinators at the source
 			continue
 		}
 		x := participantOf(h)

@@ -1,0 +1,13 @@
+package queue
+
+import "time"
+
+// withheldPoll is how often a waiting receiver checks whether a mirror has been promoted.
+const withheldPoll = 250 * time.Millisecond
+
+// withheld reports whether the log is a mirror. Its messages belong to the source's consumers, so none is delivered,
+// expired or dead-lettered here. They can be counted and browsed.
+func withheld(log Records) bool {
+	m, ok := log.(interface{ Mirrored() bool })
+	return ok && m.Mirrored()
+}
