@@ -10,6 +10,9 @@ import (
 // openAdmin connects the administrative API to the other parts.
 func (b *Broker) openAdmin(context.Context) error {
 	c := &b.cfg
+	if b.security != nil {
+		b.security.TakeTenants(b.loginTenant)
+	}
 	b.admin.Init(b.route, admin.Config{
 		Settings: c.settings(), Defaults: new(DefaultConfig()).settings(), FixedSettings: b.fixedSettings,
 		Version: c.Version, DataDir: c.DataDir, FS: c.Seams.PartitionFS, BootstrapExpect: c.BootstrapExpect,

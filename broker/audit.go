@@ -65,5 +65,8 @@ func (b *Broker) publishAudit(lines [][]byte) error {
 
 // loginsOfClients is how clients log in.
 func (b *Broker) loginsOfClients() api.Authenticator {
-	return b.audit.Logins(b.logins, func(name string) bool { return b.node.State().Users[name] != nil })
+	return b.audit.Logins(b.logins, func(name string) bool {
+		s := b.node.State()
+		return s.Users[s.UserOfLogin(name)] != nil
+	})
 }

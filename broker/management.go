@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/topology"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/membership"
 )
 
@@ -34,6 +35,9 @@ func (*withMessaging) CheckDefinition(_ context.Context, object any) (none struc
 
 // IsSuperUser implements mqadmin.Checker.
 func (b *withMessaging) IsSuperUser(_ context.Context, name string) (bool, error) {
+	if t := b.node.State().Tenant(tenancy.Of(name)); t != nil {
+		return slices.Contains(t.Admins, tenancy.Local(name)), nil
+	}
 	return slices.Contains(b.cfg.SuperUsers, api.Principal{Type: api.UserPrincipal, Name: name}), nil
 }
 

@@ -29,6 +29,7 @@ func (b *Broker) openSecurity(context.Context) (err error) {
 
 func (b *Broker) openLogins(context.Context) error {
 	b.logins = auth.New(b.admin.Credential)
+	b.logins.TakeTenants(b.loginTenant)
 	if b.cfg.BootstrapPassword != "" {
 		if err := b.makeFirstUser(); err != nil {
 			return err

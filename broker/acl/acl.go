@@ -8,12 +8,14 @@
 //	messaging.go  the same for exchanges and their queues; consumer.go checks each delivery
 //	partial.go    calls that are refused in part, or after a wait
 //	filter.go     what is removed from results
+//	tenants.go    what keeps callers in their tenant; tenantrules.go has the decision across tenants
 package acl
 
 import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // all is the name, host or user that stands for every one.
@@ -22,6 +24,8 @@ const all = "*"
 // Check returns what is wrong with an entry that somebody wants to create, as CodeInvalidRequest.
 func Check(a api.ACL) error {
 	wrong := func(format string, args ...any) error { return api.Errorf(api.CodeInvalidRequest, format, args...) }
+	_, stored, _ := strings.Cut(a.Principal, ":")
+	tenant, a := tenancy.SplitACL(a)
 	kind, user, colon := strings.Cut(a.Principal, ":")
 	switch {
 	case a.Type < api.ResourceTopic || a.Type > api.ResourceUser:
@@ -34,6 +38,8 @@ func Check(a api.ACL) error {
 		return wrong("pattern type %d is for filters: use literal or prefixed", a.Pattern)
 	case !colon || kind == "" || user == "":
 		return wrong("%q is not a principal: write User:name, or User:* for all", a.Principal)
+	case tenancy.Of(stored) != tenant:
+		return wrong("the principal and the resource must belong to the same tenant")
 	case a.Host == "":
 		return wrong("the host is missing: use * for all")
 	case a.Operation < api.OpAll || a.Operation > api.OpDescribeTokens:

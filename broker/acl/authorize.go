@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // authorize checks the permission in the table of operations, and then those on the other resources of the call. The
@@ -198,6 +199,9 @@ func (g guard) sets(settings map[string]string, readsSource func() error) (err e
 		}
 	}
 	if err == nil && catalog.Endpoint(settings) != "" {
+		if g.tenant() != tenancy.Default {
+			return g.refuse(api.OpAlter, api.ResourceCluster, api.ClusterName)
+		}
 		err = g.cluster(api.OpAlter)
 	}
 	return err

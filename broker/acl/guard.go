@@ -32,6 +32,9 @@ func (a *authorizer) Before(c *ops.Call) error {
 		g.narrowFetch()
 		return nil
 	}
+	if err := g.confine(); err != nil {
+		return err
+	}
 	if err := g.authorize(); err != nil {
 		return err
 	}
@@ -67,6 +70,7 @@ func (a *authorizer) After(c *ops.Call) {
 	case ops.DeleteOffsets:
 		g.completeDeleteOffsets()
 	default:
+		g.hideTenants()
 		g.filter()
 	}
 }

@@ -193,7 +193,7 @@ func (g guard) filterConnections(list *[]mq.ConnectionInfo) {
 
 // filterTopology shows a virtual host to those who see something in it, and a binding to those who see both its ends.
 func (g guard) filterTopology(d *mq.Definitions) {
-	used := map[string]bool{mq.DefaultVHost: true}
+	used := map[string]bool{g.tenant().Qualify(mq.DefaultVHost): true}
 	hidden := func(vhost, name string) bool {
 		visible := g.may(api.OpDescribe, api.ResourceTopic, mq.Name{VHost: vhost, Name: name}.Topic())
 		used[vhost] = used[vhost] || visible

@@ -6,12 +6,14 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Rules are all entries, arranged for decisions. They do not change.
 type Rules struct {
-	supers map[api.Principal]bool
-	types  [api.ResourceUser + 1]patterns
+	supers  map[api.Principal]bool
+	types   [api.ResourceUser + 1]patterns
+	tenants map[tenancy.Key]*Rules
 }
 
 // patterns are the entries for one type of resource, by their names.
@@ -108,10 +110,14 @@ func (r *Rules) permits(c *api.Caller, op api.Operation, topic string, implied b
 
 // permitsAll reports whether a caller may do something with every topic that has a prefix.
 func (r *Rules) permitsAll(c *api.Caller, op api.Operation, prefix string) bool {
-	p := &r.types[api.ResourceTopic]
+	k, rules, _ := r.of(c.Principal)
+	if rules == nil {
+		return false
+	}
+	p := &rules.types[api.ResourceTopic]
 	for _, named := range []map[string][]entry{p.literal, p.prefixed} {
 		for name := range named {
-			if strings.HasPrefix(name, prefix) && !r.permits(c, op, name, true) {
+			if name = k.Qualify(name); strings.HasPrefix(name, prefix) && !r.permits(c, op, name, true) {
 				return false
 			}
 		}
@@ -119,7 +125,8 @@ func (r *Rules) permitsAll(c *api.Caller, op api.Operation, prefix string) bool 
 	return r.permits(c, op, prefix+"\x00", false) // only a prefix or the wildcard covers this name
 }
 
-func (r *Rules) decide(who api.Principal, host string, op api.Operation, t api.ResourceType, name string) verdict {
+// decideLocal decides within one tenant, by unprefixed names.
+func (r *Rules) decideLocal(who api.Principal, host string, op api.Operation, t api.ResourceType, name string) verdict {
 	if r.supers[who] {
 		return verdict{allowed: true}
 	}
@@ -143,6 +150,9 @@ func (r *Rules) decide(who api.Principal, host string, op api.Operation, t api.R
 
 // AllowsSome says whether there can be a resource of the type with which somebody may do something (KIP-679).
 func (r *Rules) AllowsSome(who api.Principal, host string, op api.Operation, t api.ResourceType) bool {
+	if _, r, who = r.of(who); r == nil {
+		return false
+	}
 	if r.supers[who] {
 		return true
 	}

@@ -5,6 +5,7 @@
 //	scram.go                     logins that do not send the password
 //	token.go, keys.go            tokens, and the keys that they are signed with
 //	signature.go                 the signatures of AWS
+//	tenants.go                   the tenant of a login
 //	watch.go                     the end of sessions
 //
 // Names are compared byte by byte, without any normalisation.
@@ -27,6 +28,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/importedhash"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Credential is what a password is checked with. The zero value stands for none.
@@ -95,6 +97,7 @@ type Authenticator struct {
 	hashing chan struct{}
 	tokens  *tokens // nil: none are taken
 	watched watched
+	tenant  func(name string) *tenancy.Tenant
 }
 
 var _ api.Authenticator = (*Authenticator)(nil)
@@ -107,6 +110,7 @@ func New(lookup func(user string, m api.Mechanism) (Credential, bool)) *Authenti
 		lookup: lookup, secret: secret, slow: newSlow(), known: newKnown(),
 		hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 		watched: watched{open: map[*watch]struct{}{}},
+		tenant:  func(string) *tenancy.Tenant { return nil },
 	}
 }
 
@@ -145,10 +149,11 @@ func (a *Authenticator) session(name string, m api.Mechanism, c Credential) api.
 }
 
 // Password implements api.Authenticator.
-func (a *Authenticator) Password(ctx context.Context, host, name, password string) (api.Session, error) {
+func (a *Authenticator) Password(ctx context.Context, host, login, password string) (api.Session, error) {
+	name := a.user(login)
 	var c Credential
 	var m api.Mechanism
-	err := a.slow.attempt(ctx, host, name, func() (err error) {
+	err := a.slow.attempt(ctx, host, login, func() (err error) {
 		// A password that is known waits like any other. Otherwise a guesser would tell it by the quick answer.
 		for _, h := range hashes {
 			if known, ok := a.lookup(name, h.mechanism); ok && a.known.has(a.remembered(name, password, known)) {

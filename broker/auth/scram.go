@@ -19,6 +19,7 @@ type challenge struct {
 	mechanism api.Mechanism
 	newHash   func() hash.Hash
 	host      string
+	user      string                    // the stored name
 	conv      *scram.ServerConversation // reads the first message and answers it
 	session   api.Session
 	// first is the client's first message, and answer the one to it.
@@ -35,7 +36,8 @@ func (a *Authenticator) beginScram(
 ) (api.Login, error) {
 	c := &challenge{a: a, mechanism: m, newHash: newHash, host: host}
 	server, err := generator.NewServer(func(name string) (scram.StoredCredentials, error) {
-		cred, ok := a.lookup(name, m)
+		c.user = a.user(name)
+		cred, ok := a.lookup(c.user, m)
 		if c.real = ok && !importedhash.Is(cred.Salt); !c.real {
 			cred = a.fake(name)
 		}
@@ -83,7 +85,7 @@ func (c *challenge) Step(ctx context.Context, message []byte) ([]byte, bool, err
 	case id != "" && id != name:
 		return nil, false, errOther()
 	}
-	c.session = c.a.session(name, c.mechanism, c.cred)
+	c.session = c.a.session(c.user, c.mechanism, c.cred)
 	return []byte(answer), true, nil
 }
 

@@ -24,9 +24,10 @@ func SecretKey(c Credential) string {
 
 // Signature implements api.Authenticator.
 func (a *Authenticator) Signature(
-	ctx context.Context, host, name string, fits func(secretKey string) bool,
+	ctx context.Context, host, login string, fits func(secretKey string) bool,
 ) (s api.Session, err error) {
-	err = a.slow.attempt(ctx, host, name, func() error {
+	name := a.user(login)
+	err = a.slow.attempt(ctx, host, login, func() error {
 		for _, h := range hashes {
 			if c, ok := a.lookup(name, h.mechanism); ok && !importedhash.Is(c.Salt) && fits(SecretKey(c)) {
 				s = a.session(name, h.mechanism, c)

@@ -12,6 +12,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 const (
@@ -74,10 +75,10 @@ func (a *Authenticator) Token(ctx context.Context, _, token string) (api.Session
 		return api.Session{}, api.Errorf(api.CodeAuthenticationFailed,
 			"authentication failed: token authentication is not enabled")
 	}
-	return a.tokens.check(ctx, token)
+	return a.checkToken(ctx, token)
 }
 
-func (t *tokens) check(ctx context.Context, token string) (api.Session, error) {
+func (a *Authenticator) checkToken(ctx context.Context, token string) (api.Session, error) {
 	if len(token) > tokenMax {
 		return api.Session{}, refusedToken("has more than %d bytes", tokenMax)
 	}
@@ -86,14 +87,18 @@ func (t *tokens) check(ctx context.Context, token string) (api.Session, error) {
 		return api.Session{}, refusedToken("is not a signed JSON web token, or its algorithm is not allowed")
 	}
 	header := parsed.Headers[0]
-	for _, k := range t.keys.find(ctx, header.KeyID) {
+	for _, k := range a.tokens.keys.find(ctx, header.KeyID) {
 		if k.Algorithm != "" && k.Algorithm != header.Algorithm {
 			continue
 		}
 		var known jwt.Claims
 		all := map[string]any{}
 		if parsed.Claims(k.Key, &known, &all) == nil {
-			return t.session(known, all)
+			s, err := a.tokens.session(known, all)
+			if err != nil {
+				return s, err
+			}
+			return a.inTenant(s, known, all)
 		}
 	}
 	return api.Session{}, refusedToken("is not signed with a known key")
@@ -143,7 +148,7 @@ func (b *bearer) Step(ctx context.Context, message []byte) ([]byte, bool, error)
 		return nil, false, err
 	}
 	s, err := b.a.Token(ctx, "", token)
-	if err == nil && as != "" && as != s.Principal.Name {
+	if err == nil && as != "" && as != tenancy.Local(s.Principal.Name) {
 		err = errOther()
 	}
 	if err != nil {

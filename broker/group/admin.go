@@ -95,7 +95,7 @@ func (g *group) describeMember(m *member) api.GroupMember {
 		Metadata: slices.Clone(m.metadata(g.protocol)),
 	}
 	if g.newer {
-		m.describeNewer(&gm)
+		m.describeNewer(codecOf(g.id), &gm)
 		return gm
 	}
 	if g.state == Stable {
@@ -106,19 +106,19 @@ func (g *group) describeMember(m *member) api.GroupMember {
 		if metadata == nil && len(m.protocols) > 0 {
 			metadata = m.protocols[0].Metadata // no protocol is chosen yet
 		}
-		gm.Topics, _ = assign.Topics(metadata)
-		gm.Assigned, _ = assign.DecodeAssignment(gm.Assignment)
+		gm.Topics, _ = codecOf(g.id).topics(metadata)
+		gm.Assigned, _ = codecOf(g.id).decodeAssignment(gm.Assignment)
 	}
 	return gm
 }
 
 // describeNewer describes a member of a newer group. Metadata and Assignment are in the format of the classic protocol,
 // for tools that know only that.
-func (m *member) describeNewer(gm *api.GroupMember) {
+func (m *member) describeNewer(codec classicCodec, gm *api.GroupMember) {
 	gm.Topics, gm.Assigned = slices.Clone(m.topics), partitionsOf(m.parts)
 	gm.Epoch, gm.Rack, gm.Regex, gm.Classic, gm.Target = m.epoch, m.rack, m.regex, m.classic(), partitionsOf(m.target)
-	gm.Metadata = assign.EncodeSubscription(assign.Range, assign.Member{Topics: m.topics, Generation: m.epoch})
-	gm.Assignment = assign.EncodeAssignment(gm.Assigned)
+	gm.Metadata = codec.encodeSubscription(assign.Range, assign.Member{Topics: m.topics, Generation: m.epoch})
+	gm.Assignment = codec.encodeAssignment(gm.Assigned)
 }
 
 // Delete removes a group without members, and its offsets. Errors: CodeGroupNotEmpty, CodeUnknownGroup.

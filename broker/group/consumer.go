@@ -312,7 +312,7 @@ func partitionsOf(parts []part) []api.TopicPartition {
 
 // joinedNewer is the end of JoinGroup in a group that follows the newer protocol. Nobody is told that it leads.
 func (t *term) joinedNewer(ctx context.Context, ev *Join, res Result) (api.JoinResult, error) {
-	sub, err := subscription(ev.Protocols)
+	sub, err := subscription(ev.Group, ev.Protocols)
 	if err != nil {
 		return api.JoinResult{}, api.Errorf(api.CodeInconsistentProtocol, "group %q: %w", ev.Group, err)
 	}

@@ -53,7 +53,7 @@ func (g *group) inUse() (func(topic string) bool, bool) {
 			continue
 		}
 		for _, p := range m.protocols {
-			list, err := assign.Topics(p.Metadata)
+			list, err := codecOf(g.id).topics(p.Metadata)
 			if err != nil {
 				return func(string) bool { return true }, true
 			}

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/group/assign"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 const (
@@ -105,7 +105,7 @@ func checkRef(ref api.MemberRef) error {
 }
 
 func checkGroupName(group string) error {
-	if group == "" || len(group) > nameBytesMax {
+	if group == "" || len(tenancy.Local(group)) > nameBytesMax {
 		return api.Errorf(api.CodeInvalidRequest, "a group's name must have 1 to %d bytes", nameBytesMax)
 	}
 	if !utf8.ValidString(group) {
@@ -247,7 +247,7 @@ func (t *term) awaitSync(ctx context.Context, ref api.MemberRef) (api.SyncResult
 				return false, err
 			}
 			res = api.SyncResult{ProtocolType: g.protocolType, Protocol: m.protocols[0].Name,
-				Assignment: assign.EncodeAssignment(partitionsOf(m.parts))}
+				Assignment: codecOf(g.id).encodeAssignment(partitionsOf(m.parts))}
 			return true, nil
 		case g.generation != ref.Generation || g.state == PreparingRebalance:
 			return false, g.rebalancing()

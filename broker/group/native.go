@@ -62,7 +62,7 @@ func (e *Join) as(memberID string) *Join {
 }
 
 func (t *term) nativeResult(ref api.MemberRef, res api.SyncResult) (api.NativeJoinResult, error) {
-	tps, err := assign.DecodeAssignment(res.Assignment)
+	tps, err := codecOf(ref.Group).decodeAssignment(res.Assignment)
 	if err != nil {
 		return api.NativeJoinResult{}, api.Errorf(api.CodeInternal, "group %q: the leader's assignment for member %q: %w",
 			ref.Group, ref.MemberID, err)
@@ -127,7 +127,7 @@ func (c *Coordinator) nativeProtocols(req api.NativeJoinRequest) ([]api.GroupPro
 		if !assign.Known(s) {
 			return nil, api.Errorf(api.CodeInconsistentProtocol, "group %q: unknown assignment strategy %q", req.Group, s)
 		}
-		protocols = append(protocols, api.GroupProtocol{Name: s, Metadata: assign.EncodeSubscription(s, m)})
+		protocols = append(protocols, api.GroupProtocol{Name: s, Metadata: codecOf(req.Group).encodeSubscription(s, m)})
 	}
 	return protocols, nil
 }
@@ -218,6 +218,7 @@ func (a *assigner) take() ([]string, lookFor) {
 // snapshot is what an assignment depends on. The bytes are shared with the group, which replaces but never changes
 // them.
 type snapshot struct {
+	codec            classicCodec
 	leader, protocol string
 	generation       int32
 	members          []api.JoinedMember
@@ -235,7 +236,7 @@ func (a *assigner) snapshot(id string) (snapshot, bool) {
 }
 
 func (g *group) snapshot() snapshot {
-	return snapshot{leader: g.leader, protocol: g.protocol, generation: g.generation,
+	return snapshot{codec: codecOf(g.id), leader: g.leader, protocol: g.protocol, generation: g.generation,
 		members: g.joinResult(g.members[g.leader]).Members}
 }
 
@@ -318,7 +319,7 @@ func (s snapshot) assign(
 	members := make([]assign.Member, 0, len(s.members))
 	partitions := topicCounts{}
 	for _, jm := range s.members {
-		m, err := assign.DecodeSubscription(s.protocol, jm.Metadata)
+		m, err := s.codec.decodeSubscription(s.protocol, jm.Metadata)
 		if err != nil {
 			unreadable = append(unreadable, jm.MemberID)
 			m = assign.Member{Generation: -1}
@@ -337,7 +338,7 @@ func (s snapshot) assign(
 	}
 	encoded := map[string][]byte{}
 	for member, tps := range assignment {
-		encoded[member] = assign.EncodeAssignment(tps)
+		encoded[member] = s.codec.encodeAssignment(tps)
 	}
 	return sortedAssignments(encoded), partitions, unreadable, nil
 }
@@ -355,7 +356,7 @@ func sortedAssignments(m map[string][]byte) []MemberAssignment {
 // ask where to begin in the new partitions.
 func (g *group) remade(identify func(api.TopicPartition) (id, next api.PartitionID)) bool {
 	for _, m := range g.members {
-		tps, _ := assign.DecodeAssignment(m.assignment)
+		tps, _ := codecOf(g.id).decodeAssignment(m.assignment)
 		for _, tp := range tps {
 			if id, _ := identify(tp); g.assigned > 0 && id >= g.assigned {
 				return true
@@ -431,14 +432,14 @@ func (g *group) coverage() coverage {
 	c := coverage{}
 	var withheld, assigned []api.TopicPartition
 	for _, m := range g.members {
-		sub, _ := assign.DecodeSubscription(g.protocol, m.metadata(g.protocol))
+		sub, _ := codecOf(g.id).decodeSubscription(g.protocol, m.metadata(g.protocol))
 		for _, t := range sub.Topics {
 			c[t] = map[int32]bool{}
 		}
 		if g.protocol == assign.CooperativeSticky {
 			withheld = append(withheld, sub.Owned...)
 		}
-		tps, _ := assign.DecodeAssignment(m.assignment)
+		tps, _ := codecOf(g.id).decodeAssignment(m.assignment)
 		assigned = append(assigned, tps...)
 	}
 	c.mark(withheld, false)

@@ -236,9 +236,9 @@ func (g *group) unresolved() bool {
 }
 
 // subscription reads what a classic member sent.
-func subscription(protocols []api.GroupProtocol) (assign.Member, error) {
+func subscription(group string, protocols []api.GroupProtocol) (assign.Member, error) {
 	if len(protocols) == 0 {
 		return assign.Member{}, assign.ErrMalformed
 	}
-	return assign.DecodeSubscription(protocols[0].Name, protocols[0].Metadata)
+	return codecOf(group).decodeSubscription(protocols[0].Name, protocols[0].Metadata)
 }

@@ -93,8 +93,8 @@ func (g *group) reads(m *member) func(topic string) bool {
 	return func(topic string) bool {
 		if topics == nil {
 			topics = map[string]bool{}
-			sub, _ := assign.DecodeSubscription(protocol, metadata)
-			tps, _ := assign.DecodeAssignment(assignment)
+			sub, _ := codecOf(g.id).decodeSubscription(protocol, metadata)
+			tps, _ := codecOf(g.id).decodeAssignment(assignment)
 			for _, t := range sub.Topics {
 				topics[t] = true
 			}

@@ -279,7 +279,7 @@ func (s *step) upgrade(share bool) bool {
 	}
 	subscriptions := map[string]assign.Member{}
 	for _, m := range g.members {
-		sub, err := subscription(m.protocols)
+		sub, err := subscription(g.id, m.protocols)
 		if g.protocolType != assign.ProtocolType || err != nil {
 			s.fail(api.CodeUnknownGroup,
 				"it has classic members that are not consumers or cannot be decoded, so it cannot use the consumer "+
@@ -292,7 +292,7 @@ func (s *step) upgrade(share bool) bool {
 	g.initial, g.newcomer, g.assigned = false, false, 0
 	for _, m := range g.sorted() {
 		m.topics, m.joined = subscriptions[m.id].Topics, false
-		tps, _ := assign.DecodeAssignment(m.assignment)
+		tps, _ := codecOf(g.id).decodeAssignment(m.assignment)
 		m.assignment = nil
 		at := place{epoch: cmp.Or(m.epoch, g.generation)}
 		for _, tp := range tps {
@@ -338,7 +338,7 @@ func (s *step) downgrade() {
 		for _, p := range slices.Concat(m.parts, m.revoking) {
 			tps = append(tps, p.TopicPartition)
 		}
-		m.assignment = assign.EncodeAssignment(tps)
+		m.assignment = codecOf(g.id).encodeAssignment(tps)
 	}
 	g.unmakeNewer()
 	s.prepare("the last member using the consumer protocol (KIP-848) left")
@@ -389,7 +389,7 @@ func (s *step) welcome(e *Join, pending bool) bool {
 // it asks with SyncGroup.
 func (s *step) joinNewer(e *Join, pending bool) {
 	g := s.g
-	sub, err := subscription(e.Protocols)
+	sub, err := subscription(e.Group, e.Protocols)
 	if err != nil {
 		s.fail(api.CodeInconsistentProtocol, "%v", err)
 		return

@@ -140,7 +140,7 @@ func (g *group) subscribed() (map[string]bool, bool) {
 			m.subscribes(union)
 			continue
 		}
-		topics, err := assign.Topics(m.metadata(g.protocol))
+		topics, err := codecOf(g.id).topics(m.metadata(g.protocol))
 		if err != nil {
 			return nil, false
 		}

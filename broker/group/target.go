@@ -7,10 +7,12 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/group/assign"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // subscriber is one member of a newer group, as far as the group's assignment depends on it.
 type subscriber struct {
+	tenant                   tenancy.Key
 	id, instanceID, assignor string
 	regex, principal, host   string
 	topics                   []string
@@ -35,7 +37,7 @@ func (g *group) snapshotNewer() newerGroup {
 		s.target = append(s.target, m.target...)
 		s.members = append(s.members, subscriber{
 			id: m.id, instanceID: m.instanceID, assignor: m.assignor, regex: m.regex, principal: m.principal, host: m.clientHost,
-			topics: m.topics, parts: m.parts, epoch: m.epoch,
+			topics: m.topics, parts: m.parts, epoch: m.epoch, tenant: tenancy.Of(g.id),
 		})
 	}
 	return s
@@ -45,11 +47,17 @@ func (g *group) snapshotNewer() newerGroup {
 type matcher struct {
 	c       *Coordinator
 	topics  []string
-	matched map[string][]string // by expression
+	matched map[expression][]string
+}
+
+// expression matches the unprefixed names of one tenant.
+type expression struct {
+	tenant tenancy.Key
+	regex  string
 }
 
 func (c *Coordinator) matcher() *matcher {
-	return &matcher{c: c, topics: c.cfg.Topics(), matched: map[string][]string{}}
+	return &matcher{c: c, topics: c.cfg.Topics(), matched: map[expression][]string{}}
 }
 
 // subscribed lists a member's topics: those that it names, and those that its expression matches and that it may know
@@ -58,12 +66,12 @@ func (m *matcher) subscribed(s subscriber) []string {
 	if s.regex == "" {
 		return s.topics
 	}
-	matched, ok := m.matched[s.regex]
+	matched, ok := m.matched[expression{s.tenant, s.regex}]
 	if !ok {
 		if re, err := compile(s.regex); err == nil {
-			matched = m.match(re)
+			matched = m.match(s.tenant, re)
 		}
-		m.matched[s.regex] = matched
+		m.matched[expression{s.tenant, s.regex}] = matched
 	}
 	topics := slices.Clone(s.topics)
 	for _, t := range matched {
@@ -75,9 +83,9 @@ func (m *matcher) subscribed(s subscriber) []string {
 	return slices.Compact(topics)
 }
 
-func (m *matcher) match(re *regexp.Regexp) (matched []string) {
+func (m *matcher) match(tenant tenancy.Key, re *regexp.Regexp) (matched []string) {
 	for _, t := range m.topics {
-		if re.MatchString(t) {
+		if k, local := tenancy.Split(t); k == tenant && re.MatchString(local) {
 			matched = append(matched, t)
 		}
 	}

@@ -41,6 +41,9 @@ func (c *AlterACLs) apply(ch *change) (Result, error) {
 			next = append(next, a)
 		}
 	}
+	if err := ch.s.admitACLs(c.Add, next); err != nil {
+		return Result{}, err
+	}
 	if !slices.Equal(next, ch.s.ACLs) {
 		ch.s.ACLs, ch.dirty = next, true
 		ch.s.ACLRevision++

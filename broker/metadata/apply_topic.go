@@ -15,6 +15,9 @@ func (c *CreateTopic) apply(ch *change) (Result, error) {
 		}
 		return Result{}, api.Errorf(api.CodeTopicAlreadyExists, "topic %q already exists", c.Name)
 	}
+	if err := ch.s.AdmitPartitions(c.Name, len(c.Assignment)); err != nil {
+		return Result{}, err
+	}
 	if err := ch.checkAssignment(c.Name, 0, c.ReplicationFactor, c.Assignment); err != nil {
 		return Result{}, err
 	}
@@ -110,6 +113,9 @@ func (c *GrowTopic) apply(ch *change) (Result, error) {
 			len(t.Partitions), c.From)
 	}
 	if err := ch.checkAssignment(c.Name, len(t.Partitions), t.ReplicationFactor, c.Assignment); err != nil {
+		return Result{}, err
+	}
+	if err := ch.s.AdmitPartitions(c.Name, len(c.Assignment)); err != nil {
 		return Result{}, err
 	}
 	ch.addPartitions(ch.ownTopic(c.Name), c.Assignment, c.ByHand)

@@ -5,6 +5,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // Limits of what this release proposes.
@@ -56,6 +58,12 @@ func (c *CreateTopic) check(s *State) error {
 	if err := ValidateTopicName(c.Name); err != nil {
 		return err
 	}
+	if k := tenancy.Of(c.Name); k != tenancy.Default && s.Level < feature.Tenants {
+		return noTenant(k)
+	}
+	if err := checkSameTenant(c.Name, c.Settings); err != nil {
+		return err
+	}
 	if err := ValidateSettings(c.Settings); err != nil {
 		return err
 	}
@@ -86,6 +94,9 @@ func checkCount(s *State, topic string, have, more int) error {
 
 func (c *AlterTopic) check(s *State) error {
 	if err := catalog.Check(s.Level, catalog.TopicScope, c.Objects); err != nil {
+		return err
+	}
+	if err := checkSameTenant(c.Name, c.Set); err != nil {
 		return err
 	}
 	if err := ValidateSettings(c.Set); err != nil {

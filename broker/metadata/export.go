@@ -22,6 +22,7 @@ const (
 // identity.
 func (s *State) takeContents(from *State) {
 	s.NextGroup, s.NextProducerID, s.MigratedBelow = from.NextGroup, from.NextProducerID, from.MigratedBelow
+	s.Tenants, s.TenantRevision = from.Tenants, from.TenantRevision
 	s.Topics, s.names, s.Catalog = from.Topics, from.names, from.Catalog
 	s.GroupSettings, s.PushOwners, s.Extensions = from.GroupSettings, from.PushOwners, from.Extensions
 	s.Users, s.ACLs, s.Quotas = from.Users, from.ACLs, from.Quotas

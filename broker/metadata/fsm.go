@@ -231,6 +231,11 @@ func (s *snapshot) check() error {
 	}
 	s.State.Brokers, s.State.Topics = cloneMap(s.State.Brokers), cloneMap(s.State.Topics)
 	s.State.names = make(map[[16]byte]string, len(s.State.Topics))
+	for name, t := range s.State.Tenants {
+		if t == nil || t.Name != name || t.Key.Name() != name || !t.Key.Valid() {
+			return fmt.Errorf("%w: snapshot: tenant %q", ErrMalformed, name)
+		}
+	}
 	for id, b := range s.State.Brokers {
 		if b == nil || b.ID != id {
 			return fmt.Errorf("%w: snapshot: broker %d", ErrMalformed, id)

@@ -158,7 +158,7 @@ func (c *AlterGroup) check(s *State) error {
 			return api.Errorf(api.CodeInvalidConfig, "%s=%q: %v", key, c.Set[key], err)
 		}
 	}
-	return nil
+	return checkSameTenant(c.Group, c.Set)
 }
 
 func (c *AlterGroup) apply(ch *change) (Result, error) {
@@ -177,6 +177,11 @@ func (c *AlterGroup) apply(ch *change) (Result, error) {
 	if len(old) == 0 && len(next) > 0 && len(ch.s.GroupSettings) >= groupsSetMax {
 		return Result{}, api.Errorf(api.CodePolicyViolation,
 			"%d groups have settings of their own, the most allowed: alter the brokers' defaults instead", groupsSetMax)
+	}
+	if len(next) > 0 {
+		if err := admitName(ch.s, ch.s.GroupSettings, c.Group, maxTenantGroupsSet, "groups with settings"); err != nil {
+			return Result{}, err
+		}
 	}
 	if err := ch.writeGroupObjects(c.Group, next, c.Objects); err != nil {
 		return Result{}, err

@@ -4,13 +4,15 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // maxTopicName is Kafka's limit: a directory name has room for it with a partition number.
 const maxTopicName = 249
 
-// ValidateTopicName checks a name as Kafka does. CodeInvalidTopic.
+// ValidateTopicName checks a name as Kafka does. A tenant's prefix does not count. CodeInvalidTopic.
 func ValidateTopicName(name string) error {
+	name = tenancy.Local(name)
 	switch {
 	case name == "":
 		return api.Errorf(api.CodeInvalidTopic, "the topic name is empty")

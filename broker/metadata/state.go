@@ -59,6 +59,9 @@ type State struct {
 	names   map[[16]byte]string // of Topics, by their IDs
 	// Users are those who may log in with a password, by name.
 	Users map[string]*User `json:"users,omitempty"`
+	// Tenants are by name. TenantRevision grows with each change of them.
+	Tenants        map[string]*Tenant `json:"tenants,omitempty"`
+	TenantRevision uint64             `json:"tenant_revision,omitempty"`
 	// ACLs say who may do what. ACLRevision grows with each change of them.
 	ACLs        []api.ACL `json:"acls,omitempty"`
 	ACLRevision uint64    `json:"acl_revision,omitempty"`

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 const (
@@ -42,12 +43,20 @@ type AlterUser struct {
 
 func (*AlterUser) kind() string { return "alter-user" }
 
-func (c *AlterUser) check(s *State) error {
-	switch {
-	case c.Name == "" || len(c.Name) > maxUserName || strings.ContainsAny(c.Name, "\x00\n"):
+func checkUserName(name string) error {
+	if name == "" || len(name) > maxUserName || strings.ContainsAny(name, "\x00\n") {
 		return api.Errorf(api.CodeUnacceptableCredential,
 			"a user name must have 1 to %d bytes, without NUL or newline characters",
 			maxUserName)
+	}
+	return nil
+}
+
+func (c *AlterUser) check(s *State) error {
+	if err := checkUserName(tenancy.Local(c.Name)); err != nil {
+		return err
+	}
+	switch {
 	case len(c.Set)+len(c.Remove) == 0:
 		return api.Errorf(api.CodeInvalidRequest, "no changes requested for user %q", c.Name)
 	case len(c.Set) > 0 && s.Users[c.Name] == nil && len(s.Users) >= maxUsers:
@@ -74,6 +83,9 @@ func (c *AlterUser) check(s *State) error {
 }
 
 func (c *AlterUser) apply(ch *change) (Result, error) {
+	if err := ch.s.admitUser(c.Name); err != nil {
+		return Result{}, err
+	}
 	next := &User{Name: c.Name, Credentials: map[api.Mechanism]Credential{}}
 	if old := ch.s.Users[c.Name]; old != nil {
 		maps.Copy(next.Credentials, old.Credentials)

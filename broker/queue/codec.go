@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/wire"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/raftlog"
@@ -282,7 +283,7 @@ func (r *reader) rule() KeyRule {
 
 func (r *reader) name() string {
 	s := r.Str()
-	if len(s) > nameMax {
+	if len(tenancy.Local(s)) > nameMax {
 		r.Fail("the name of a group is too long")
 		return ""
 	}

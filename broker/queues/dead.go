@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -35,6 +36,7 @@ const (
 
 // bury appends messages to a dead-letter topic. It returns an error or nil for each.
 func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string, dead []queue.Dead) []error {
+	topic = tenancy.Of(from.Topic).Qualify(tenancy.Local(topic)) // a broker's default names a topic in each tenant
 	t, err := q.route.FindTopic(ctx, topic)
 	if err != nil {
 		err = fmt.Errorf("%s of queue %q: %w", metadata.DeadLetterTopic, from.Topic, err)
@@ -45,7 +47,7 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 	by, places := map[int32][]record.Record{}, map[int32][]int{}
 	for i, d := range dead {
 		before := diedIn(&d.Record)
-		if slices.Contains(before, topic) {
+		if slices.Contains(before, tenancy.Local(topic)) {
 			errs[i] = fmt.Errorf("%w: it was already dead-lettered from %q and would loop", queue.ErrUnfit, topic)
 			continue
 		}
@@ -108,6 +110,7 @@ func (q *Queues) buryLarge(ctx context.Context, to api.TopicPartition, r record.
 // deadLetter makes the record for the dead-letter topic. The record has the time of the death: with the time of the
 // message, retention or expiry there could end it at once.
 func deadLetter(from api.TopicPartition, d queue.Dead, now time.Time) record.Record {
+	from.Topic, d.Group = tenancy.Local(from.Topic), tenancy.Local(d.Group)
 	r := record.Record{Timestamp: now.UnixMilli(), Key: d.Record.Key, Value: d.Record.Value}
 	r.Headers = slices.DeleteFunc(slices.Clone(d.Record.Headers), func(h record.HeaderField) bool {
 		return h.Key == record.ExpiresHeader || h.Key == record.DedupHeader || h.Key == api.DelayHeader || ofDeath(h)

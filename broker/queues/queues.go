@@ -27,6 +27,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/replicas"
@@ -219,7 +220,7 @@ func settingsIn(s *metadata.State, topic, group string) map[string]string {
 // findQueue finds the topic of a queue. Errors: CodeUnknownTopicOrPartition, CodeInvalidRequest if the topic is not a
 // queue and no subscription is named.
 func (q *Queues) findQueue(ctx context.Context, ref api.QueueRef) (*metadata.Topic, error) {
-	if len(ref.Subscription) > subscriptionMax {
+	if len(tenancy.Local(ref.Subscription)) > subscriptionMax {
 		return nil, api.Errorf(api.CodeInvalidRequest, "the name of a subscription has at most %d bytes", subscriptionMax)
 	}
 	t, err := q.findTopic(ctx, ref.Queue)

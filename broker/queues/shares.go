@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -33,7 +34,7 @@ func (q *Queues) ReceiveShared(ctx context.Context, req api.SharedRequest) (api.
 		return out, api.Errorf(api.CodePolicyViolation,
 			"group %q: share groups are available once all brokers are upgraded",
 			req.Group)
-	case req.Group == "" || len(req.Group) > subscriptionMax:
+	case req.Group == "" || len(tenancy.Local(req.Group)) > subscriptionMax:
 		return out, api.Errorf(api.CodeInvalidRequest, "the name of a share group has 1 to %d bytes", subscriptionMax)
 	case req.Max < 1 || req.Max > api.MaxReceive:
 		return out, api.Errorf(api.CodeInvalidRequest, "from 1 to %d messages can be received at a time, not %d",
@@ -307,8 +308,8 @@ func (q *Queues) shareDeadLetter(from api.TopicPartition, d queue.Dead, headers 
 		}
 	}
 	for _, h := range [][2]string{
-		{"topic", from.Topic}, {"partition", fmt.Sprint(from.Partition)}, {"offset", fmt.Sprint(d.Record.Offset)},
-		{"group", d.Group},
+		{"topic", tenancy.Local(from.Topic)}, {"partition", fmt.Sprint(from.Partition)},
+		{"offset", fmt.Sprint(d.Record.Offset)}, {"group", tenancy.Local(d.Group)},
 		{"delivery.count", fmt.Sprint(d.Count)}, {"message", d.Reason},
 	} {
 		r.Headers = append(r.Headers, record.HeaderField{Key: api.ShareDeadHeaders + h[0], Value: []byte(h[1])})

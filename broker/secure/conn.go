@@ -70,10 +70,11 @@ func (l *listener) serverConfig() *tls.Config {
 var errNameless = errors.New("the client certificate maps to no user: its subject is empty, or no mapping rule matches")
 
 func (l *listener) checkName(s tls.ConnectionState) error {
-	if l.logins && len(s.PeerCertificates) > 0 && l.names.of(s.PeerCertificates[0]) == "" {
-		return errNameless
+	if len(s.PeerCertificates) == 0 {
+		return nil
 	}
-	return nil
+	_, err := l.session(s.PeerCertificates[0])
+	return err
 }
 
 // Conn is an accepted connection. It implements api.Conn.
@@ -230,8 +231,13 @@ func (c *Conn) Session() (api.Session, error) {
 	case cert == nil:
 		return api.Session{}, nil
 	}
-	return api.Session{Principal: api.Principal{Type: api.UserPrincipal, Name: c.l.names.of(cert)},
-		Expires: cert.NotAfter}, nil
+	// This is not part of the handshake: a broker that catches up may not know the tenant yet, and clients do not retry
+	// after a TLS error.
+	s, err := c.l.session(cert)
+	if s.Revoked != nil && s.Revoked() {
+		return api.Session{}, errTenantGone
+	}
+	return s, err
 }
 
 // certificate returns the client's certificate, which was verified; nil: the client has none. open says that the client

@@ -23,6 +23,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // The files of a directory.
@@ -43,6 +45,7 @@ type Identity struct {
 	dir     string
 	mode    Mode
 	current atomic.Pointer[material]
+	tenant  atomic.Pointer[func(name string) *tenancy.Tenant]
 }
 
 // material is what was in the files when they were last read. It does not change.

@@ -80,6 +80,9 @@ func (ts *Topics) CreateTopic(ctx context.Context, req api.CreateTopicRequest) (
 		return api.TopicDescription{}, ts.route.Error(err, nil)
 	}
 	if req.ValidateOnly {
+		if err := ts.route.Metadata.State().AdmitPartitions(req.Name, len(cmd.Assignment)); err != nil {
+			return api.TopicDescription{}, err
+		}
 		return ts.describePlan(cmd), ts.validateObjects(req.Name, cmd.Objects)
 	}
 	if err := ts.route.Change(ctx, cmd); err != nil {
@@ -324,6 +327,9 @@ func (ts *Topics) planGrowth(t *metadata.Topic, req api.CreatePartitionsRequest)
 	if ts.route.Metadata.State().Catalog.Traits(catalog.Topic(t.Name)).FIFO {
 		return nil, api.Errorf(api.CodeInvalidPartitions,
 			"topic %q is an SQS FIFO queue: adding partitions would break ordering and deduplication", t.Name)
+	}
+	if err := ts.route.Metadata.State().AdmitPartitions(t.Name, int(req.Total-have)); err != nil {
+		return nil, err
 	}
 	cmd := &metadata.GrowTopic{Name: t.Name, From: have, Assignment: req.Assignment, ByHand: req.Assignment != nil,
 		If: ts.asItIs(t)}

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/partition/wallclock"
 )
@@ -64,7 +65,7 @@ func (c *Coordinator) lead() (*term, error) {
 const idBytesMax = 512
 
 func checkID(id string) error {
-	if id == "" || len(id) > idBytesMax || !utf8.ValidString(id) {
+	if id == "" || len(tenancy.Local(id)) > idBytesMax || !utf8.ValidString(id) {
 		return api.Errorf(api.CodeInvalidRequest, "a transactional ID has 1 to %d bytes of UTF-8", idBytesMax)
 	}
 	return nil

@@ -38,6 +38,9 @@ const recovery = "broker/internal/panics"
 // catalog has the kinds of metadata objects. All packages of the broker may import it, and it imports only the API.
 const catalog = "broker/internal/catalog"
 
+// tenancy has the stored names of tenants. All packages of the broker may import it, and it imports only the API.
+const tenancy = "broker/internal/tenancy"
+
 // mq is the model of exchanges, queues and consumers. The packages below it implement it.
 const mq = "broker/internal/mq"
 
@@ -75,6 +78,8 @@ var rules = []rule{
 	{of: units},
 	{of: recovery},
 	{of: catalog, may: []string{"broker/api"}},
+	{of: tenancy, may: []string{"broker/api"}},
+	{of: "broker/internal/tenantstore", may: slices.Concat(below, []string{"broker/route", "broker/internal/admin", mq})},
 	{of: "proto/record/...", may: []string{"proto/record/..."}},
 	{of: "proto/tlsio"},
 	{of: "proto/yamltext"},
@@ -247,7 +252,7 @@ func check(p goPackage) []string {
 	var problems []string
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
-		if ours && to != levels && to != units && to != recovery && to != catalog &&
+		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
 		}

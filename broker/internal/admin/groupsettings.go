@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -37,7 +38,7 @@ func (ad *Admin) GroupsWithSettings(ctx context.Context) ([]string, error) {
 
 // AlterGroup implements api.Configs. If the group's settings change meanwhile, it begins anew.
 func (ad *Admin) AlterGroup(ctx context.Context, req api.AlterGroupRequest) error {
-	if req.Group == "" || len(req.Group) > 512 {
+	if req.Group == "" || len(tenancy.Local(req.Group)) > 512 {
 		return api.Errorf(api.CodeInvalidRequest, "a group's name must have 1 to 512 bytes")
 	}
 	caller := ad.callerAsPushOwner(ctx)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/acl"
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -20,7 +21,7 @@ func (ad *Admin) RulesNow() *acl.Rules {
 	s := ad.node.State()
 	r := ad.rules.Load()
 	if r == nil || r.revision != s.ACLRevision {
-		r = &rulesAt{acl.NewRules(s.ACLs, ad.cfg.SuperUsers), s.ACLRevision}
+		r = &rulesAt{acl.NewTenantRules(s.ACLs, ad.cfg.SuperUsers, s.Tenants), s.ACLRevision}
 		ad.rules.Store(r)
 	}
 	return r.Rules
@@ -29,12 +30,13 @@ func (ad *Admin) RulesNow() *acl.Rules {
 // DescribeACLs implements api.Permissions.
 func (ad *Admin) DescribeACLs(ctx context.Context, f api.ACLFilter) ([]api.ACL, error) {
 	ad.route.Sync(ctx)
-	return matching(ad.node.State(), f), nil
+	return matching(ad.node.State(), tenancy.FromContext(ctx), f), nil
 }
 
-func matching(s *metadata.State, f api.ACLFilter) (out []api.ACL) {
+// matching returns the stored entries of a tenant that a filter with unprefixed names selects.
+func matching(s *metadata.State, tenant tenancy.Key, f api.ACLFilter) (out []api.ACL) {
 	for _, a := range s.ACLs {
-		if acl.Matches(f, a) {
+		if k, local := tenancy.SplitACL(a); k == tenant && acl.Matches(f, local) {
 			out = append(out, a)
 		}
 	}
@@ -71,7 +73,7 @@ func (ad *Admin) DeleteACLs(ctx context.Context, filters []api.ACLFilter) ([][]a
 	out := make([][]api.ACL, len(filters))
 	var all []api.ACL
 	for i, f := range filters {
-		out[i] = matching(s, f)
+		out[i] = matching(s, tenancy.FromContext(ctx), f)
 		all = append(all, out[i]...)
 	}
 	if len(all) == 0 {

@@ -40,15 +40,23 @@ func (ad *Admin) DescribeUsers(ctx context.Context, names []string) ([]api.User,
 
 // AlterUser implements api.Users.
 func (ad *Admin) AlterUser(ctx context.Context, req api.AlterUserRequest) error {
-	cmd := &metadata.AlterUser{Name: req.Name, Set: map[api.Mechanism]metadata.Credential{}, Remove: req.Remove}
-	for _, c := range req.Set {
+	set, err := StoredCredentials(req.Name, req.Set)
+	if err != nil {
+		return err
+	}
+	return ad.route.Change(ctx, &metadata.AlterUser{Name: req.Name, Set: set, Remove: req.Remove})
+}
+
+// StoredCredentials derives what the metadata keeps of a user's new credentials.
+func StoredCredentials(user string, list []api.NewCredential) (map[api.Mechanism]metadata.Credential, error) {
+	set := map[api.Mechanism]metadata.Credential{}
+	for _, c := range list {
 		stored, server, ok := auth.KeysOf(c.Mechanism, c.SaltedPassword)
 		if !ok || len(c.SaltedPassword) == 0 {
-			return api.Errorf(api.CodeUnacceptableCredential,
-				"the credential of user %q for %q lacks a password, or there is no such mechanism", req.Name, c.Mechanism)
+			return nil, api.Errorf(api.CodeUnacceptableCredential,
+				"the credential of user %q for %q lacks a password, or there is no such mechanism", user, c.Mechanism)
 		}
-		cmd.Set[c.Mechanism] = metadata.Credential{Iterations: c.Iterations, Salt: c.Salt, StoredKey: stored,
-			ServerKey: server}
+		set[c.Mechanism] = metadata.Credential{Iterations: c.Iterations, Salt: c.Salt, StoredKey: stored, ServerKey: server}
 	}
-	return ad.route.Change(ctx, cmd)
+	return set, nil
 }

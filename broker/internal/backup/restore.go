@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/raftlog"
@@ -154,6 +155,11 @@ func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*met
 	t := m.state.Topics[topic]
 	if t == nil || t.Internal {
 		return nil, api.Errorf(api.CodeInvalidRequest, "backup %s has no topic %.300q", m.info.ID, topic)
+	}
+	if dead := t.Settings[metadata.DeadLetterTopic]; dead != "" { // the new name may be in another tenant
+		t = new(*t)
+		t.Settings = maps.Clone(t.Settings)
+		t.Settings[metadata.DeadLetterTopic] = tenancy.Of(newName).Qualify(tenancy.Local(dead))
 	}
 	if err := e.checkNewTopic(ctx, m, t, newName); err != nil {
 		return nil, err

@@ -125,6 +125,17 @@ func (c Catalog) Without(owner Owner) Catalog {
 	return c.with(owner, nil)
 }
 
+// WithoutFunc returns the catalog without the objects of the owners for which gone returns true.
+func (c Catalog) WithoutFunc(gone func(Owner) bool) Catalog {
+	c.owners = maps.Clone(c.owners)
+	for owner := range c.owners {
+		if gone(owner) {
+			c.set(owner, nil)
+		}
+	}
+	return c
+}
+
 func (c Catalog) with(owner Owner, list Objects) Catalog {
 	c.owners = maps.Clone(c.owners)
 	c.set(owner, list)

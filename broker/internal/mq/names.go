@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 const (
@@ -26,8 +28,14 @@ const (
 // format.
 //
 // The topic is NAME in the default virtual host, and vhost.VHOST.NAME in others. A byte that is invalid or ambiguous
-// there becomes "_-" and two hexadecimal digits. A result that is too long ends in "_-h" and a hash.
+// there becomes "_-" and two hexadecimal digits. A result that is too long ends in "_-h" and a hash. A tenant's prefix
+// moves from the virtual host to the front of the result.
 func (n Name) Topic() string {
+	k, vhost := tenancy.Split(n.VHost)
+	return k.Prefix() + Name{vhost, n.Name}.localTopic()
+}
+
+func (n Name) localTopic() string {
 	out := make([]byte, 0, 64)
 	reserved := -1 // the byte to escape in a name that has another meaning
 	switch {

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 const (
@@ -112,7 +113,7 @@ func checkNames(names ...string) error {
 
 // checkObject checks the name and arguments of any object.
 func checkObject(s subject, arguments mq.Table, rules map[string]rule) error {
-	if err := checkNames(s.name.VHost, s.name.Name); err != nil || len(arguments) == 0 {
+	if err := checkNames(tenancy.Local(s.name.VHost), s.name.Name); err != nil || len(arguments) == 0 {
 		return err
 	}
 	if err := arguments.Check(); err != nil {
@@ -226,7 +227,7 @@ func CheckVHost(v mq.VHost) error {
 	case len(vhostEntry(v).Value) > maxArgumentBytes:
 		return mq.Refuse(mq.PreconditionFailed, "the description and tags exceed %d bytes", maxArgumentBytes)
 	}
-	return checkNames(v.Name)
+	return checkNames(tenancy.Local(v.Name))
 }
 
 // sameValue refuses a declaration that differs from the existing object in one property.

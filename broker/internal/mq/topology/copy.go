@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
@@ -110,6 +111,10 @@ func (t *Topology) drop(k registry.Key) {
 }
 
 func (t *Topology) putVHost(v mq.VHost) {
+	if tenancy.Of(v.Name) != tenancy.Default {
+		delete(t.implicit, v.Name)
+		wake.Up(t.sweeps) // it watches for the deletion of the tenant
+	}
 	if old := t.vhosts[v.Name]; old != nil {
 		t.vhosts[v.Name] = &vhost{v, old.policies}
 		return
@@ -127,6 +132,7 @@ func (t *Topology) dropVHost(name string) (evicted []*connection) {
 		return nil
 	}
 	delete(t.vhosts, name)
+	delete(t.implicit, name)
 	for x := range predeclared {
 		delete(t.exchanges, mq.Name{VHost: name, Name: x})
 	}

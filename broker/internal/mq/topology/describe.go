@@ -18,7 +18,7 @@ func byName(a, b mq.Name) int {
 func inScope(scope, name string) bool { return scope == "" || scope == name }
 
 func (t *Topology) checkScope(ctx context.Context, scope mq.Scope) error {
-	err := t.registry.Current(ctx)
+	err := t.current(ctx)
 	if err == nil && scope.VHost != "" && get(t, t.vhosts, scope.VHost) == nil {
 		return noVHost(scope.VHost)
 	}

@@ -6,12 +6,16 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
 // Queue implements mq.Directory.
 func (t *Topology) Queue(ctx context.Context, name mq.Name) (*mq.Queue, error) {
 	q, err := t.find(ctx, name)
+	if err == nil && q.local && !q.Exclusive && q.Home != t.route.ID {
+		q, err = t.verify(ctx, q) // a generated name does not say in which virtual host or tenant the queue is
+	}
 	if err == nil && q.Queue == nil {
 		err = notFound("queue", name)
 	}
@@ -50,10 +54,10 @@ func (t *Topology) find(ctx context.Context, name mq.Name) (queue, error) {
 	if err != nil || q.Queue != nil || !adoptable(name) {
 		return q, err
 	}
-	if err := t.syncMetadata(ctx, name.Name); err != nil {
+	if err := t.syncMetadata(ctx, name.Topic()); err != nil {
 		return queue{}, err
 	}
-	stored := t.route.Metadata.State().Topics[name.Name]
+	stored := t.route.Metadata.State().Topics[name.Topic()]
 	if !t.isQueue(stored) {
 		return queue{}, nil
 	}
@@ -68,13 +72,14 @@ func (t *Topology) find(ctx context.Context, name mq.Name) (queue, error) {
 }
 
 func adoptable(n mq.Name) bool {
-	return n.VHost == mq.DefaultVHost && n.Name != "" && !reserved(n.Name) && n.Topic() == n.Name
+	k, vhost := tenancy.Split(n.VHost)
+	return vhost == mq.DefaultVHost && n.Name != "" && !reserved(n.Name) && n.Topic() == k.Qualify(n.Name)
 }
 
 // lookup returns a queue, or the zero value if there is certainly none. It does not ask a volatile queue's home.
 func (t *Topology) lookup(ctx context.Context, name mq.Name) (queue, error) {
 	for {
-		if err := t.registry.Current(ctx); err != nil {
+		if err := t.current(ctx); err != nil {
 			return queue{}, err
 		}
 		q := get(t, t.queues, name)

@@ -55,7 +55,7 @@ func (t *Topology) Route(
 	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination,
 ) ([]mq.Destination, error) {
 	if m.Exchange != "" {
-		if err := t.registry.Current(ctx); err != nil {
+		if err := t.current(ctx); err != nil {
 			return to, err
 		}
 	}

@@ -32,6 +32,7 @@ func (t *Topology) sweep() {
 }
 
 func (t *Topology) sweepOnce() {
+	t.sweepTenants()
 	orphans, lost := t.leftovers()
 	if len(orphans)+len(lost) == 0 {
 		return

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -39,8 +40,11 @@ type Topology struct {
 	wg       sync.WaitGroup
 	sweeps   chan struct{} // wakes the sweeper
 
+	tenantRevision atomic.Uint64 // of the tenants whose default virtual hosts are in the copy
+
 	mu          sync.RWMutex
 	vhosts      map[string]*vhost
+	implicit    map[string]bool // tenants' default virtual hosts that are not in the registry
 	exchanges   map[mq.Name]*exchange
 	bindings    map[mq.Name]map[registry.Key]*binding // by source
 	queues      map[mq.Name]queue
@@ -63,7 +67,7 @@ func New(r *route.Router, cfg Config) *Topology {
 		route: r, cfg: cfg, sweeps: make(chan struct{}, 1), vhosts: map[string]*vhost{},
 		exchanges: map[mq.Name]*exchange{}, bindings: map[mq.Name]map[registry.Key]*binding{},
 		queues: map[mq.Name]queue{}, byTopic: map[string]*mq.Queue{}, connections: map[mq.Owner]*connection{},
-		orphans: map[mq.Name]*mq.Queue{},
+		orphans: map[mq.Name]*mq.Queue{}, implicit: map[string]bool{},
 	}
 	t.ctx, t.cancel = context.WithCancel(r.Context)
 	t.registry = registry.NewFollower(r, registry.Config{Create: cfg.CreateRegistry, Apply: t.apply, Lost: t.leaseLost})
@@ -98,7 +102,7 @@ func (t *Topology) attempt(ctx context.Context, try func(context.Context) error)
 	ctx, cancel := context.WithTimeout(ctx, registry.RequestTimeout)
 	defer cancel()
 	for pauses := wake.NewBackoff(time.Millisecond, 100*time.Millisecond); ; {
-		err := t.registry.Current(ctx)
+		err := t.current(ctx)
 		if err == nil {
 			err = try(ctx)
 		}
@@ -110,6 +114,11 @@ func (t *Topology) attempt(ctx context.Context, try func(context.Context) error)
 }
 
 func (t *Topology) submit(ctx context.Context, verb registry.Verb, e registry.Entry) error {
+	if verb == registry.Create || verb == registry.Put {
+		if err := t.admit(ctx, e); err != nil {
+			return err
+		}
+	}
 	mq.ReportChange(ctx)
 	outcome, err := t.registry.Submit(ctx, verb, e)
 	switch {

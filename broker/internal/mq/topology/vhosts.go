@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // AlterVHost implements mq.Topology. Deleting a missing virtual host succeeds.
@@ -13,7 +14,7 @@ func (t *Topology) AlterVHost(ctx context.Context, req mq.AlterVHost) (none stru
 	if err := CheckVHost(req.VHost); err != nil {
 		return none, err
 	}
-	if req.Delete && req.Name == mq.DefaultVHost {
+	if req.Delete && tenancy.Local(req.Name) == mq.DefaultVHost {
 		return none, mq.Refuse(mq.AccessRefused, "the default vhost cannot be deleted")
 	}
 	e := vhostEntry(req.VHost)
@@ -24,13 +25,17 @@ func (t *Topology) AlterVHost(ctx context.Context, req mq.AlterVHost) (none stru
 		case !req.Delete:
 			return t.submit(ctx, registry.Put, e)
 		}
-		// The topics go first, so that a crash leaves a virtual host that can be deleted again.
-		durable := t.selectQueues(func(q queue) bool { return q.Durable && q.Name.VHost == req.Name })
-		if err := t.removeAll(ctx, durable); err != nil {
-			return err
-		}
-		return t.submit(ctx, registry.Delete, e)
+		return t.deleteVHost(ctx, req.Name)
 	})
+}
+
+// deleteVHost deletes the topics first, so that a crash leaves a virtual host that can be deleted again.
+func (t *Topology) deleteVHost(ctx context.Context, name string) error {
+	durable := t.selectQueues(func(q queue) bool { return q.Durable && q.Name.VHost == name })
+	if err := t.removeAll(ctx, durable); err != nil {
+		return err
+	}
+	return t.submit(ctx, registry.Delete, vhostEntry(mq.VHost{Name: name}))
 }
 
 func (t *Topology) removeAll(ctx context.Context, queues []*mq.Queue) error {

@@ -1,0 +1,122 @@
+// Package tenantstore creates, alters, deletes and lists tenants. Each change is one metadata command.
+package tenantstore
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/admin"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/route"
+)
+
+// Engine has no state of its own. All fields are required.
+type Engine struct {
+	Route *route.Router
+	// Secured is true if all clients authenticate and ACLs are enforced.
+	Secured bool
+	Now     func() time.Time
+	// Queues lists the AMQP queues, some of which have no topic.
+	Queues func(context.Context, mq.Scope) ([]mq.QueueStatus, error)
+}
+
+// Create creates a tenant, together with its first administrator.
+func (e *Engine) Create(ctx context.Context, req tenancy.CreateRequest) (none tenancy.Tenant, _ error) {
+	if !e.Secured {
+		return none, api.Errorf(api.CodePolicyViolation,
+			"tenants need a secured cluster: start all brokers with --tls-dir and --tls-mode require")
+	}
+	if err := tenancy.CheckName(req.Name); err != nil {
+		return none, err
+	}
+	credentials, err := admin.StoredCredentials(req.Admin, req.Credentials)
+	if err != nil {
+		return none, err
+	}
+	if _, err := e.Route.Current(ctx); err != nil { // the command checks the feature level
+		return none, err
+	}
+	first := metadata.AlterTenant{Key: tenancy.NewKey(req.Name), Admin: req.Admin, Credentials: credentials}
+	return e.change(ctx, first.Key,
+		&metadata.CreateTenant{AlterTenant: first, Initial: req.Limits, CreatedMs: e.Now().UnixMilli()})
+}
+
+// Alter changes a tenant. A limit below the present usage removes nothing.
+func (e *Engine) Alter(ctx context.Context, req tenancy.AlterRequest) (none tenancy.Tenant, _ error) {
+	k, err := e.find(ctx, req.Name)
+	if err != nil {
+		return none, err
+	}
+	credentials, err := admin.StoredCredentials(req.Admin, req.Credentials)
+	if err != nil {
+		return none, err
+	}
+	return e.change(ctx, k, &metadata.AlterTenant{Key: k, Limits: req.Limits, Admin: req.Admin,
+		Credentials: credentials, RemoveAdmin: req.RemoveAdmin})
+}
+
+// Delete deletes a tenant. Its virtual hosts follow in the background, and its groups and transactions expire.
+func (e *Engine) Delete(ctx context.Context, req tenancy.DeleteRequest) error {
+	k, err := e.find(ctx, req.Name)
+	if err == nil && !req.Force {
+		err = e.checkNoVolatileQueues(ctx, k)
+	}
+	if err != nil {
+		return err
+	}
+	return e.Route.Change(ctx, &metadata.DeleteTenant{Key: k, Force: req.Force})
+}
+
+func (e *Engine) checkNoVolatileQueues(ctx context.Context, k tenancy.Key) error {
+	queues, err := e.Queues(ctx, mq.Scope{})
+	for _, q := range queues {
+		if !q.Durable && tenancy.Of(q.Name.VHost) == k {
+			return api.Errorf(api.CodePolicyViolation,
+				"tenant %q still has the queue %q: delete it first, or force the deletion", k.Name(), q.Name.Name)
+		}
+	}
+	return err
+}
+
+// List returns all tenants by name.
+func (e *Engine) List(ctx context.Context) ([]tenancy.Tenant, error) {
+	e.Route.Sync(ctx)
+	var out []tenancy.Tenant
+	tenants := e.Route.Metadata.State().Tenants
+	for _, name := range slices.Sorted(maps.Keys(tenants)) {
+		out = append(out, clone(tenants[name]))
+	}
+	return out, nil
+}
+
+func (e *Engine) find(ctx context.Context, name string) (tenancy.Key, error) {
+	s, err := e.Route.Current(ctx)
+	if err != nil {
+		return "", err
+	}
+	if t := s.Tenants[name]; t != nil {
+		return t.Key, nil
+	}
+	return "", api.Errorf(api.CodeInvalidRequest, "there is no tenant %.64q", name)
+}
+
+func (e *Engine) change(ctx context.Context, k tenancy.Key, cmd metadata.Command) (none tenancy.Tenant, _ error) {
+	if err := e.Route.Change(ctx, cmd); err != nil {
+		return none, err
+	}
+	if t := e.Route.Metadata.State().Tenant(k); t != nil {
+		return clone(t), nil
+	}
+	return none, api.Errorf(api.CodeInvalidRequest, "tenant %q was deleted concurrently", k.Name())
+}
+
+func clone(t *tenancy.Tenant) tenancy.Tenant {
+	c := *t
+	c.Admins = slices.Clone(t.Admins)
+	return c
+}
