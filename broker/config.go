@@ -299,6 +299,8 @@ func (c *ScrubConfig) setDefaults() {
 type Seams struct {
 	// GRPCListener and PeerListener are used instead of listening on the addresses.
 	GRPCListener, PeerListener net.Listener
+	// KafkaListener is used instead of listening on KafkaAddr.
+	KafkaListener net.Listener
 	// DialPeer connects to other brokers; nil: net.Dialer.
 	DialPeer func(ctx context.Context, network, addr string) (net.Conn, error)
 	// PartitionFS holds the partitions' directories; nil: the operating system's files.

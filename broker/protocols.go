@@ -102,7 +102,7 @@ func (c *Config) listeners() (all []listener) {
 		case grpcapi.Protocol:
 			l.socket = c.Seams.GRPCListener
 		case kafka.Protocol:
-			named = c.KafkaListeners
+			l.socket, named = c.Seams.KafkaListener, c.KafkaListeners
 		case console.Protocol:
 			l.optional, l.certificateOnly = c.MetricsOptional, c.Console == console.Off
 		}
