@@ -58,6 +58,8 @@ type Plan struct {
 	Publishing bool
 	// Backups takes backups during the faults, and restores them afterwards. It needs Copies.
 	Backups bool
+	// Mirrors has a second cluster mirror some topics. It needs Copies and Table.
+	Mirrors bool
 	// Newcomers connects a new client to each broker while it starts.
 	Newcomers bool
 	// MustCheck are the keys of Result.Checked without which the run is invalid.

@@ -76,6 +76,7 @@ type run struct {
 	kept []*kept // the topics with retention
 
 	backups    *backups // nil without Plan.Backups
+	mirrors    *mirrors // nil without Plan.Mirrors
 	publishing publishing
 
 	backlogs *feed // nil without Plan.Backlogs
@@ -130,6 +131,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"workload", func() error { return r.work.start(fork(rng)) }},
 		{"retention", r.startRetention},
 		{"backups", r.startBackups},
+		{"mirrors", r.startMirrors},
 		{"shapes", r.startShapes},
 		{"subscriptions", r.startFeed},
 		{"backlogs", r.startBacklogs},
@@ -159,6 +161,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of the reader in a rack", r.rackReaderCaughtUp},
 		{"replicas", r.same},
 		{"compaction", r.compacted},
+		{"end of mirrors", r.checkMirrors},
 		{"restores", r.checkBackups},
 		{"unused objects", r.swept},
 	} {
@@ -176,6 +179,9 @@ func Run(p Plan, log hclog.Logger) Result {
 func (r *run) tune(cfg *broker.Config) {
 	if r.backups != nil {
 		cfg.Seams.ObjectStore = r.backups.store
+	}
+	if r.plan.Mirrors {
+		r.listenForMirrors(cfg)
 	}
 	if r.plan.Table {
 		compactOften(cfg)
@@ -532,6 +538,7 @@ func (r *run) sameReplicas(tp api.TopicPartition) error {
 func (r *run) finish() {
 	r.logf("-- reading back")
 	_ = r.work.stop()
+	r.mirrors.stop()
 	if len(r.problems) == 0 {
 		if err := r.readBack(); err != nil {
 			r.problem("reading back: %v", err)

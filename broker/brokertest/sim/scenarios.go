@@ -289,6 +289,11 @@ var scenarios = []Plan{
 		Step{At: 3000 * milli, Fault: "kill", Victim: "coordinator", For: 300 * milli},
 		Step{At: 5000 * milli, Fault: "isolate", Victim: "controller", For: 2 * second},
 		Step{At: 9500 * milli, Fault: "power-all", For: 100 * milli}))),
+	// The source's leaders change while the mirror's brokers and the link fail too.
+	seeded(1, withMirrors(scenario("mirrors", fast,
+		Step{At: 1000 * milli, Fault: "kill", Victim: "leader:0", For: 500 * milli},
+		Step{At: 3500 * milli, Fault: "isolate", Victim: "leader:1", For: 2500 * milli},
+		Step{At: 8000 * milli, Fault: "power-all", For: 100 * milli}))),
 	// Leaders change between upload and commit, and replicas fall behind the local start, are rebuilt, or move.
 	seeded(1, withTiering(orders("tiering",
 		Step{Fault: "join"},
