@@ -46,9 +46,31 @@ func (c *ending) Session() (api.Session, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !s.Expires.IsZero() && c.end == nil && !c.closed {
-		c.end = time.AfterFunc(time.Until(s.Expires), func() { _ = c.Close() })
+		c.schedule(s)
 	}
 	return s, err
+}
+
+// revokedEvery is how often a connection with a tenant's certificate checks that the tenant still exists.
+const revokedEvery = time.Second
+
+// schedule sets the timer for the next check of the session. The caller holds mu.
+func (c *ending) schedule(s api.Session) {
+	wait := time.Until(s.Expires)
+	if s.Revoked != nil {
+		wait = min(wait, revokedEvery)
+	}
+	c.end = time.AfterFunc(wait, func() {
+		if s.Revoked == nil || s.Revoked() || time.Until(s.Expires) <= 0 {
+			_ = c.Close()
+			return
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if !c.closed {
+			c.schedule(s)
+		}
+	})
 }
 
 // Close implements net.Conn.
