@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
@@ -63,10 +64,18 @@ func (b *Broker) host(flags *pflag.FlagSet) frontend.Host {
 		Catalog: b.currentCatalog, CaughtUp: b.CaughtUp, Version: c.Version, Addr: b.Addr, FullDisks: b.fullDisks,
 		Metrics: func(rest http.Handler) http.Handler {
 			b.metrics.Look(b)
-			return b.withProbes(metrics.Handler(b.metrics,
+			return b.withProbes(metrics.FilteredHandler(b.metrics, b.seesTenantMetrics,
 				metrics.Options{Pages: rest, Profiles: c.Profiles, Logger: b.log.Named("metrics"), Panics: b.panics}))
 		},
 	}
+}
+
+// seesTenantMetrics reports whether a scrape includes tenants, which needs DESCRIBE on the cluster.
+func (b *Broker) seesTenantMetrics(r *http.Request) bool {
+	who, _ := api.PrincipalFrom(r.Context())
+	caller := api.Caller{Principal: who, Host: frontend.HostOf(r.RemoteAddr), Listener: console.Listener}
+	allowed := b.fronts[console.Protocol].Access(caller).AuthorizedOperations(api.ResourceCluster, api.ClusterName)
+	return allowed&(1<<api.OpDescribe) != 0
 }
 
 // currentCatalog is a catalog.Source.

@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Options of the listener.
@@ -59,10 +61,24 @@ func (o Options) errorLog() *log.Logger {
 
 // Handler serves /metrics and what opts adds. Its server must have api.WithConn as its ConnContext.
 func Handler(s *Set, opts Options) http.Handler {
+	return FilteredHandler(s, func(*http.Request) bool { return true }, opts)
+}
+
+// FilteredHandler is Handler, but serves the series of tenants only to requests for which seesTenants returns true.
+func FilteredHandler(s *Set, seesTenants func(*http.Request) bool, opts Options) http.Handler {
 	mux := http.NewServeMux()
-	scrape := promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{
+	limits := promhttp.HandlerOpts{
 		ErrorLog: opts.errorLog(), ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: scrapesAtOnce,
 		Timeout: scrapeTimeout,
+	}
+	all := promhttp.HandlerFor(s.registry, limits)
+	filtered := promhttp.HandlerFor(prometheus.GathererFunc(s.gatherWithoutTenants), limits)
+	scrape := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if seesTenants(r) {
+			all.ServeHTTP(w, r)
+		} else {
+			filtered.ServeHTTP(w, r)
+		}
 	})
 	mux.Handle("GET /metrics", opts.Panics.Handler(panics.Metrics, known(scrape)))
 	if opts.Pages != nil {
@@ -85,6 +101,9 @@ func known(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if who, err := api.PrincipalFrom(r.Context()); err != nil || who == (api.Principal{}) {
 			http.Error(w, "this needs a client certificate", http.StatusForbidden)
+			return
+		} else if tenancy.Of(who.Name) != tenancy.Default {
+			http.Error(w, "this is not available to the users of a tenant", http.StatusForbidden)
 			return
 		}
 		h.ServeHTTP(w, r)

@@ -118,6 +118,7 @@ var rules = []rule{
 	{of: objectstore + "/...", may: []string{objectstore + "/...", "raftlog/vfs"}},
 	{of: "broker/brokertest/s3test", may: []string{objectstore, "scripts/ports"}},
 	{of: "broker/internal/ownership", may: []string{objectstore, "broker/api", "broker/metadata"}},
+	{of: "broker/internal/tenant", may: slices.Concat(platform, []string{"broker/metadata"})},
 	{of: gate, may: []string{"broker/api/..."}},
 	{of: operations, may: []string{"broker/api/...", "proto/record/..."}},
 	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},

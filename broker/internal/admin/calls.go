@@ -3,6 +3,7 @@ package admin
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/route"
 )
 
@@ -17,6 +18,8 @@ var (
 	methodElect = calls.Method[[]api.TopicPartition, []*api.Error]{
 		Number: 0x0203, Request: calls.ListOf(calls.TopicPartition), Response: calls.Errors,
 	}
+	methodTenantClients = calls.Method[tenancy.Key, api.ClientList]{Number: 0x0658,
+		Request: calls.String[tenancy.Key], Response: clientListFields}
 	methodClients = calls.Method[struct{}, api.ClientList]{Number: 0x0204, Request: calls.Nothing,
 		Response: clientListFields}
 	methodHistory = calls.Method[api.HistoryRequest, []api.Series]{Number: 0x0211, Request: historyFields,
@@ -30,6 +33,7 @@ var (
 func (ad *Admin) Serve() {
 	methodProblems.Handle(ad.route.Peers, route.Coded(ad.route, ad.cfg.LocalProblems))
 	methodElect.Handle(ad.route.Peers, route.Coded(ad.route, ad.onElect))
+	methodTenantClients.Handle(ad.route.Peers, route.Coded(ad.route, ad.onTenantClients))
 	methodClients.Handle(ad.route.Peers, route.Coded(ad.route, ad.onClients))
 	methodHistory.Handle(ad.route.Peers, route.Coded(ad.route, ad.onHistory))
 	methodDiagnose.Handle(ad.route.Peers, route.Coded(ad.route, ad.onDiagnose))

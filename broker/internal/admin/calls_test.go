@@ -10,6 +10,7 @@ func TestCallsCarryEverything(t *testing.T) {
 	callstest.Carry(t, methodProblems)
 	callstest.Carry(t, methodElect)
 	callstest.Carry(t, methodClients)
+	callstest.Carry(t, methodTenantClients)
 	callstest.Carry(t, methodDiagnose)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -30,7 +31,7 @@ func (ad *Admin) ListClients(ctx context.Context) (api.ClientList, error) {
 			continue
 		}
 		g.Go(func() error {
-			list, err := methodClients.Call(ctx, ad.route.Peers, metadata.ServerAddress(id), struct{}{})
+			list, err := ad.clientsAt(ctx, id, len(v.State.Tenants) > 0)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -49,6 +50,19 @@ func (ad *Admin) ListClients(ctx context.Context) (api.ClientList, error) {
 			cmp.Compare(x.Software, y.Software), cmp.Compare(x.SoftwareVersion, y.SoftwareVersion))
 	})
 	return out, nil
+}
+
+// clientsAt asks one broker. A cluster without tenants may have brokers that do not know methodTenantClients.
+func (ad *Admin) clientsAt(ctx context.Context, id api.BrokerID, hasTenants bool) (api.ClientList, error) {
+	if key, confined := frontend.ClientsOf(ctx); confined && (hasTenants || key != tenancy.Default) {
+		return methodTenantClients.Call(ctx, ad.route.Peers, metadata.ServerAddress(id), key)
+	}
+	return methodClients.Call(ctx, ad.route.Peers, metadata.ServerAddress(id), struct{}{})
+}
+
+func (ad *Admin) onTenantClients(_ context.Context, key tenancy.Key) (api.ClientList, error) {
+	own := slices.DeleteFunc(ad.cfg.Clients(), func(c frontend.ClientInfo) bool { return c.Tenant != key })
+	return groupClients(ad.route.ID, own), nil
 }
 
 // onClients lists the clients of this broker.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Source returns a catalog that contains all writes committed before the call. It bypasses ACLs, so call it directly
@@ -11,7 +12,7 @@ import (
 type Source func(context.Context) (Catalog, error)
 
 // Read returns the objects of an owner if the caller may read the owner's settings. caller is the broker as that
-// client reaches it.
+// client reaches it, and owner has the name that the client uses.
 func (current Source) Read(ctx context.Context, caller api.Configs, owner Owner) (Objects, error) {
 	c, err := current(ctx) // first, because a permission may be revoked while this waits
 	if err != nil {
@@ -27,6 +28,9 @@ func (current Source) Read(ctx context.Context, caller api.Configs, owner Owner)
 	}
 	if err != nil {
 		return nil, err
+	}
+	if b, ok := caller.(interface{ Caller() *api.Caller }); ok {
+		owner.Name = tenancy.OfCaller(b.Caller()).Qualify(owner.Name)
 	}
 	return c.Of(owner), nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/preauth"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Config connects a Server to a broker. Only Name and Access are required.
@@ -87,6 +88,7 @@ type ClientInfo struct {
 	// Software and Version are what the client said about itself, if anything.
 	Software, Version string
 	Since             time.Time
+	Tenant            tenancy.Key
 }
 
 // NewServer returns a Server that has no handler yet.

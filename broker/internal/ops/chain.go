@@ -38,6 +38,9 @@ type chained struct {
 	interceptors []Interceptor
 }
 
+// Caller returns whose broker this is. The value must not be changed.
+func (b *chained) Caller() *api.Caller { return &b.caller }
+
 // Invoke calls a method of a capability T, which is an interface outside api.Broker. b comes from an api.Access. The
 // call passes b's interceptors as op, and ends at the broker behind them, which must implement T.
 //

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 const (
@@ -118,6 +119,7 @@ func (c *conn) introduce(properties mq.Table) {
 	c.info = frontend.ClientInfo{
 		Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener, Since: time.Now(),
 		ID: text("connection_name"), Software: text("product"), Version: text("version"),
+		Tenant: tenancy.Of(c.session.Load().Principal.Name),
 	}
 	c.broker = c.server.Access(api.Caller{
 		Principal: c.session.Load().Principal, ClientID: c.info.ID, Host: c.host(), Listener: c.nc.Listener,

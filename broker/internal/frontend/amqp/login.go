@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 var errSessionOver = connectionForced.errorf("the credentials have expired or were revoked")
@@ -43,7 +44,7 @@ func (c *conn) logIn(session api.Session, response []byte) (err error) {
 	if !slices.Contains(mechanisms(session), c.mechanism) {
 		return refused
 	}
-	c.user, c.encrypted = session.Principal.Name, session.Principal != api.Anonymous
+	c.user, c.encrypted = tenancy.LoginName(session.Principal.Name), session.Principal != api.Anonymous
 	if c.mechanism == "PLAIN" || c.mechanism == "AMQPLAIN" {
 		user, password, ok := credentials(c.mechanism, response)
 		if !ok {
@@ -55,7 +56,7 @@ func (c *conn) logIn(session api.Session, response []byte) (err error) {
 			} else if err != nil {
 				return refused
 			}
-			c.user = session.Principal.Name
+			c.user = tenancy.LoginName(session.Principal.Name)
 		}
 	}
 	c.nc.Known()

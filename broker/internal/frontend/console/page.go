@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // page is one kind of page.
@@ -143,7 +144,7 @@ func (c *Console) render(q *request, p page, data any, err error) (status int, b
 		l.EveryMs = live.Every().Milliseconds()
 	}
 	if q.who != api.Anonymous {
-		l.User = q.who.Name
+		l.User = tenancy.LoginName(q.who.Name)
 	}
 	status = http.StatusOK
 	name := p.template

@@ -19,6 +19,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // HeaderBytesMax bounds the headers of a call, which anybody may send. gRPC would take 16 MiB.
@@ -78,6 +79,14 @@ type brokerKey struct{}
 // broker.
 func BrokerOf(ctx context.Context) api.Broker { return ctx.Value(brokerKey{}).(api.Broker) }
 
+type tenantKey struct{}
+
+// TenantOf returns the tenant of whoever makes this call. State that callers share by name needs it in its key.
+func TenantOf(ctx context.Context) tenancy.Key {
+	key, _ := ctx.Value(tenantKey{}).(tenancy.Key)
+	return key
+}
+
 // HealthService answers everybody: balancers have neither certificate nor password.
 const HealthService = "/grpc.health.v1.Health/"
 
@@ -100,6 +109,9 @@ func (d *Door) Admit(ctx context.Context, method string) (context.Context, api.S
 	if c.Principal == (api.Principal{}) && !strings.HasPrefix(method, HealthService) {
 		return nil, session, d.Status(api.Errorf(api.CodeAuthenticationFailed,
 			"authentication required: use a certificate, a user and password, or a token"))
+	}
+	if key := tenancy.OfCaller(&c); key != tenancy.Default {
+		ctx = context.WithValue(ctx, tenantKey{}, key)
 	}
 	return context.WithValue(ctx, brokerKey{}, d.Access(c)), session, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -43,7 +44,7 @@ func (s *service) fetch(ctx context.Context, r *request, req *kmsg.FetchRequest)
 
 func (s *service) fetchInto(ctx context.Context, r *request, req *kmsg.FetchRequest, out *fetchReply) reply {
 	out.hints.listener = r.conn.listener
-	in := s.sessions.begin(req)
+	in := s.sessions.begin(tenancy.OfCaller(&s.caller), req)
 	if out.errorCode = in.code; in.code != errNone {
 		return out
 	}

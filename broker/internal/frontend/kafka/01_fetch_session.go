@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -48,8 +49,9 @@ type sessionPartition struct {
 // fetchSession is one client's session. mu guards epoch, parts, order and bytes; sessionCache.mu guards the fields
 // below them. sessionCache.mu may be taken while mu is held, but not the other way round.
 type fetchSession struct {
-	id   int32
-	byID bool
+	id     int32
+	byID   bool
+	tenant tenancy.Key // for other tenants, the session does not exist
 
 	mu    sync.Mutex
 	epoch int32 // of the next request
@@ -83,6 +85,7 @@ func newSessionCache(slots int, maxBytes int64) *sessionCache {
 // sessionFetch is one fetch in, or without, a session.
 type sessionFetch struct {
 	cache   *sessionCache
+	tenant  tenancy.Key
 	targets []fetchTarget
 	// code refuses the whole request.
 	code int16
@@ -94,23 +97,32 @@ type sessionFetch struct {
 }
 
 // begin finds out what a request is to fetch. The caller fetches the targets and then calls end.
-func (c *sessionCache) begin(req *kmsg.FetchRequest) *sessionFetch {
-	f := &sessionFetch{cache: c, byID: req.Version >= 13}
+func (c *sessionCache) begin(tenant tenancy.Key, req *kmsg.FetchRequest) *sessionFetch {
+	f := &sessionFetch{cache: c, tenant: tenant, byID: req.Version >= 13}
+	session := c.find(tenant, req.SessionID)
 	if req.SessionEpoch == epochNew || req.SessionEpoch == epochNone {
-		c.remove(req.SessionID)
+		if session != nil {
+			c.remove(req.SessionID)
+		}
 		f.targets = targetsOf(req)
 		f.create = req.SessionEpoch == epochNew && req.Version >= 7
 		return f
 	}
-	c.mu.Lock()
-	session := c.sessions[req.SessionID]
-	c.mu.Unlock()
 	if session == nil {
 		f.code = errFetchSessionIDNotFound
 		return f
 	}
 	f.resume(session, req)
 	return f
+}
+
+func (c *sessionCache) find(tenant tenancy.Key, id int32) *fetchSession {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.sessions[id]; s != nil && s.tenant == tenant {
+		return s
+	}
+	return nil
 }
 
 // resume continues a session.
@@ -260,7 +272,7 @@ func (p *sessionPartition) news(t *fetchTarget, got *fetchedPartition) bool {
 // create makes a session from a fetch that named all partitions, and returns its ID. It returns 0 if there is no room.
 func (c *sessionCache) create(f *sessionFetch, got []fetchedPartition) int32 {
 	s := &fetchSession{byID: f.byID, epoch: epochNew + 1, parts: make(map[sessionKey]*list.Element, len(got)),
-		order: list.New()}
+		order: list.New(), tenant: f.tenant}
 	for i := range got {
 		t := f.targets[i]
 		t.told = t.unknown != errNone

@@ -274,14 +274,14 @@ func TestFetchSessionIsFair(t *testing.T) {
 // answer to the earlier one void.
 func TestFetchSessionOvertaken(t *testing.T) {
 	c := newSessionCache(10, 1<<20)
-	first := c.begin(sessionRequest(12, 0, 0, "0@0"))
+	first := c.begin("", sessionRequest(12, 0, 0, "0@0"))
 	var out fetchReply
 	id, _ := first.end([]fetchedPartition{{}}, &out)
-	second := c.begin(sessionRequest(12, id, 1))
-	if again := c.begin(sessionRequest(12, id, 1)); again.code != errInvalidFetchSessionEpoch {
+	second := c.begin("", sessionRequest(12, id, 1))
+	if again := c.begin("", sessionRequest(12, id, 1)); again.code != errInvalidFetchSessionEpoch {
 		t.Errorf("the same epoch twice: error %d", again.code)
 	}
-	third := c.begin(sessionRequest(12, id, 2, "-0")) // which ends the session
+	third := c.begin("", sessionRequest(12, id, 2, "-0")) // which ends the session
 	if _, code := second.end([]fetchedPartition{{}}, &out); code != errInvalidFetchSessionEpoch {
 		t.Errorf("the overtaken one: error %d", code)
 	}
@@ -306,12 +306,12 @@ func TestFetchSessionEviction(t *testing.T) {
 	c := newSessionCache(2, 1<<20)
 	c.now = func() time.Time { return now }
 	create := func(partitions int) int32 {
-		f := c.begin(sessionRequest(12, 0, 0, manyPartitions(partitions)...))
+		f := c.begin("", sessionRequest(12, 0, 0, manyPartitions(partitions)...))
 		id, _ := f.end(make([]fetchedPartition, partitions), &fetchReply{})
 		return id
 	}
 	use := func(id, epoch int32) int16 {
-		f := c.begin(sessionRequest(12, id, epoch))
+		f := c.begin("", sessionRequest(12, id, epoch))
 		if f.code == errNone {
 			_, f.code = f.end(make([]fetchedPartition, len(f.targets)), &fetchReply{})
 		}
@@ -348,7 +348,7 @@ func TestFetchSessionEviction(t *testing.T) {
 func TestFetchSessionBytes(t *testing.T) {
 	c := newSessionCache(10, 10*(sessionPartitionBytes+6))
 	create := func(partitions int) int32 {
-		f := c.begin(sessionRequest(12, 0, 0, manyPartitions(partitions)...))
+		f := c.begin("", sessionRequest(12, 0, 0, manyPartitions(partitions)...))
 		id, _ := f.end(make([]fetchedPartition, partitions), &fetchReply{})
 		return id
 	}
@@ -359,7 +359,7 @@ func TestFetchSessionBytes(t *testing.T) {
 	if id == 0 || create(5) != 0 {
 		t.Error("the cache took more than its size")
 	}
-	if f := c.begin(sessionRequest(12, id, 1, manyPartitions(11)...)); f.code != errFetchSessionIDNotFound {
+	if f := c.begin("", sessionRequest(12, id, 1, manyPartitions(11)...)); f.code != errFetchSessionIDNotFound {
 		t.Errorf("a session that outgrew the cache: error %d", f.code)
 	}
 	if n, bytes := c.size(); n != 0 || bytes != 0 {

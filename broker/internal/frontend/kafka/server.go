@@ -5,11 +5,13 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Server is the Kafka front end of one broker. Serve runs it, once for each listener; Stop, called once, ends it.
@@ -49,8 +51,16 @@ func newServer(front *frontend.Server, opts Options) *Server {
 		sessions: newSessionCache(opts.MaxFetchSessions, opts.MaxFetchSessionBytes),
 	}
 	front.Clients = func() (all []frontend.ClientInfo) {
-		for _, c := range s.Clients() {
-			all = append(all, frontend.ClientInfo(c))
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for c := range s.conns {
+			about := c.client()
+			info := frontend.ClientInfo{Addr: about.Addr, Listener: about.Listener, ID: about.ID,
+				Software: about.Software, Version: about.Version, Since: about.Since}
+			if service := c.service.Load(); service != nil {
+				info.Tenant = tenancy.OfCaller(&service.caller)
+			}
+			all = append(all, info)
 		}
 		return all
 	}
@@ -82,7 +92,16 @@ func (s *Server) Stop(ctx context.Context) { s.front.Stop(ctx) }
 func (s *Server) Connections() int { return s.front.Conns.Len() }
 
 // Client is a connection as operators see it.
-type Client frontend.ClientInfo
+type Client struct {
+	Addr string
+	// Listener is the name of the listener that the client connected to.
+	Listener string
+	// ID is the client ID of its last request.
+	ID string
+	// Software and Version are what the client said about itself, if anything.
+	Software, Version string
+	Since             time.Time
+}
 
 // Clients lists the connections, by address.
 func (s *Server) Clients() []Client {

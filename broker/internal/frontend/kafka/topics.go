@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -29,12 +30,14 @@ func (n *topicNames) of(name string, id [16]byte, byID bool) (string, int16) {
 }
 
 // unresolvedTopic returns the error code for a topic ID that the caller cannot resolve. Clients retry on an unknown ID,
-// so a missing permission has to be reported as such.
+// so a missing permission has to be reported as such. Another tenant's topic is unknown.
 func (s *service) unresolvedTopic(id [16]byte) int16 {
 	if s.opts.TopicName == nil {
 		return errUnknownTopicID
 	}
-	if name, ok := s.opts.TopicName(id); ok && s.broker.Metadata([]string{name}).Topics[0].Denied {
+	stored, ok := s.opts.TopicName(id)
+	tenant, name := tenancy.Split(stored)
+	if ok && tenant == tenancy.OfCaller(&s.caller) && s.broker.Metadata([]string{name}).Topics[0].Denied {
 		return errTopicAuthorizationFailed
 	}
 	return errUnknownTopicID

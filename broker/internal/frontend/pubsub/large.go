@@ -28,7 +28,7 @@ func (p *pullStream) awaitLarge(ctx context.Context, window *delivery.Window[ack
 	if p.sentLarge || len(sent.GetReceivedMessages()) != 1 {
 		return
 	}
-	m := window.Get(ackKey{p.src.Subscription, sent.GetReceivedMessages()[0].GetAckId()})
+	m := window.Get(ackKey{p.tenant, p.src.Subscription, sent.GetReceivedMessages()[0].GetAckId()})
 	if p.sentLarge = isLarge(m); !p.sentLarge {
 		return
 	}

@@ -182,17 +182,18 @@ func (s *subscriber) settle(ctx context.Context, b api.Broker, src *source, ids 
 		if err != nil {
 			return err
 		}
+		tenant := grpcdoor.TenantOf(ctx)
 		for i, err := range outcomes {
 			switch {
 			case api.CodeOf(err) == api.CodeLockLost && err != nil:
 				failed[part[i]] = ackLost
-				s.held.Settled(ackKey{src.Subscription, part[i]}, delivery.Lost)
+				s.held.Settled(ackKey{tenant, src.Subscription, part[i]}, delivery.Lost)
 				continue
 			case err != nil:
 				failed[part[i]], worst = ackAgain, err
 				continue
 			}
-			s.held.Settled(ackKey{src.Subscription, part[i]}, v)
+			s.held.Settled(ackKey{tenant, src.Subscription, part[i]}, v)
 		}
 	}
 	if src.exactlyOnce && len(failed) > 0 {

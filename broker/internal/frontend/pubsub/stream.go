@@ -13,13 +13,17 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // streamWait is how long a stream waits for messages before it looks again whether its subscription is as it was.
 const streamWait = 10 * time.Second
 
 // ackKey names a message that was sent on a stream.
-type ackKey struct{ subscription, ackID string }
+type ackKey struct {
+	tenant              tenancy.Key
+	subscription, ackID string
+}
 
 // held finds the stream of a message, because most clients acknowledge by separate calls.
 type held = delivery.Index[ackKey]
@@ -30,6 +34,7 @@ func newHeld() *held { return delivery.NewIndex[ackKey]() }
 type pullStream struct {
 	s      *subscriber
 	b      api.Broker
+	tenant tenancy.Key
 	stream pb.Subscriber_StreamingPullServer
 	name   string // the subscription, as the client has it
 	src    source // as of the last receive; only the sending goroutine uses it
@@ -50,7 +55,7 @@ func (s *subscriber) StreamingPull(stream pb.Subscriber_StreamingPullServer) err
 	}
 	p := &pullStream{
 		s: s, b: grpcdoor.BrokerOf(stream.Context()), stream: stream, name: first.GetSubscription(),
-		pings: first.GetProtocolVersion() >= 1,
+		pings: first.GetProtocolVersion() >= 1, tenant: grpcdoor.TenantOf(stream.Context()),
 	}
 	if err := p.setLock(first.GetStreamAckDeadlineSeconds()); err != nil {
 		return err
@@ -65,7 +70,7 @@ func (s *subscriber) StreamingPull(stream pb.Subscriber_StreamingPullServer) err
 		}
 	})
 	window := delivery.NewWindow(delivery.WindowOptions[ackKey]{
-		Key: func(d *api.Delivery) ackKey { return ackKey{p.src.Subscription, toAckID(d.Token)} }, Index: s.held,
+		Key: func(d *api.Delivery) ackKey { return ackKey{p.tenant, p.src.Subscription, toAckID(d.Token)} }, Index: s.held,
 		MaxMessages: int(first.GetMaxOutstandingMessages()), MaxBytes: int(first.GetMaxOutstandingBytes()), Leaders: p.b,
 	})
 	defer window.Close() // after a panic

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 func nodeName(id api.BrokerID) string { return fmt.Sprintf("flotilla@broker-%d", id) }
@@ -18,7 +19,7 @@ func (q *request) user() string {
 	if name, _, _ := q.BasicAuth(); q.who == api.Anonymous {
 		return cmp.Or(name, "guest")
 	}
-	return q.who.Name
+	return tenancy.LoginName(q.who.Name)
 }
 
 func whoami(q *request) (any, error) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -141,7 +142,7 @@ func (c *call) toMessage(q *api.QueueDescription, m *newMessage) (out api.Messag
 	}
 	add(headerID, id[:])
 	if c.who != api.Anonymous {
-		add(headerSender, []byte(c.who.Name))
+		add(headerSender, []byte(tenancy.LoginName(c.who.Name)))
 	}
 	if q.Order {
 		if err := m.toFIFO(q, &out); err != nil {
