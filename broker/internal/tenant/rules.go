@@ -157,4 +157,12 @@ var rules = map[*ops.Op]rule{
 	ops.ResumeRetention: refuse,
 	ops.TakeOwnership:   refuse,
 	ops.DescribeStorage: refuse,
+
+	// Mirrors.
+	ops.CreateMirror:  refuse,
+	ops.MirrorStatus:  refuse,
+	ops.PauseMirror:   refuse,
+	ops.ResumeMirror:  refuse,
+	ops.PromoteMirror: refuse,
+	ops.DeleteMirror:  refuse,
 }
