@@ -46,6 +46,8 @@ type Plan struct {
 	Shapes Shapes
 	// Subscriptions adds a queue whose subscriptions are purged, moved and dropped.
 	Subscriptions bool
+	// Tenants creates, fills and deletes a tenant again and again.
+	Tenants bool
 	// Backlogs adds topics that are deleted and then drained.
 	Backlogs bool
 	// Consumers adds connections that publish with confirms, and registered consumers.
@@ -175,6 +177,9 @@ func (p Plan) String() string {
 	}
 	if p.Routing {
 		fmt.Fprintln(&b, "with routing")
+	}
+	if p.Tenants {
+		fmt.Fprintln(&b, "with tenants")
 	}
 	if p.Subscriptions {
 		fmt.Fprintln(&b, "with subscriptions")

@@ -83,6 +83,7 @@ type run struct {
 
 	shaped    []*shaped
 	feed      *feed // nil: the plan has no subscriptions
+	tenants   *tenantWork
 	retries   retries
 	routing   routing
 	newcomers newcomers
@@ -134,6 +135,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"mirrors", r.startMirrors},
 		{"shapes", r.startShapes},
 		{"subscriptions", r.startFeed},
+		{"tenants", r.startTenants},
 		{"backlogs", r.startBacklogs},
 		{"retries", r.startRetries},
 		{"routing", r.startRouting},
@@ -153,6 +155,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"emptied queue", r.emptied},
 		{"end of shapes", r.endShapes},
 		{"drained subscriptions", r.endFeed},
+		{"deleted tenants", r.endTenants},
 		{"end of retries", r.endRetries},
 		{"end of routing", r.endRouting},
 		{"end of publishing", r.endPublishing},
