@@ -177,9 +177,12 @@ func TestMirrorAgainstModel(t *testing.T) {
 			if s := c.setRole(Role{ModeWritable, 2}); s.Offset != m.next || s.OpenTransactions != 0 {
 				t.Errorf("promoted as %+v, and the source ends at %d", s, m.next)
 			}
-			c.ensureSame()
+			c.waitReplicated() // reads skip different empty batches on each replica, so compare states
 			slices.Sort(m.committed)
 			for _, n := range c.nodes {
+				if n.rep.Digest().Now != c.leader().rep.Digest().Now {
+					t.Errorf("%s has another state than the leader", n.server.ID)
+				}
 				if got := committedOffsets(t, n.rep); !slices.Equal(got, m.committed) {
 					t.Errorf("%s shows %v, want %v", n.server.ID, got, m.committed)
 				}
@@ -315,4 +318,24 @@ func FuzzMirroredBatches(f *testing.F) {
 		}
 		committedOffsets(t, c.leader().rep)
 	})
+}
+
+func TestTieredMirrorKeepsItsTransactions(t *testing.T) {
+	c, _ := tieredCluster(t, 1, asMirror)
+	w := c.mirrorWriter(always(OutcomePending))
+	for i := range record.Offset(100) {
+		wantError(t, w.Append(t.Context(), transactionalAt(1<<32+3*i, 7)), nil)
+	}
+	wantError(t, w.Flush(t.Context()), nil)
+	cut, err := c.offload().Cut(t.Context())
+	var restored state
+	wantError(t, errors.Join(err, restored.restore(cut)), nil)
+	if entries := new(Backup).finalEntries(&restored, 1, c.first); len(entries) != 1 || !restored.remote.Used() {
+		t.Errorf("a restore appends %d entries, and has a catalog: %v", len(entries), restored.remote.Used())
+	}
+	c.restartAll()
+	r := c.leader().rep
+	if s := r.MirrorState(); s.Mode != ModeMirror || s.OpenTransactions != 1 || len(records(t, r)) != 200 {
+		t.Errorf("the state is %+v, or the records differ", s)
+	}
 }
