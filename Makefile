@@ -175,6 +175,18 @@ bench-tiering: build ## Benchmark tiered storage and backups on SeaweedFS; ARGS=
 	@$(GO) build -o bin/benchtiering ./scripts/benchtiering
 	@weed=$$(./scripts/seaweedfs) && ./bin/benchtiering -flotilla bin/flotilla -weed "$$weed" $(ARGS)
 
+MIRROR_JARS = $${CONFORMANCE_CACHE:-$${XDG_CACHE_HOME:-$$HOME/.cache}/flotilla/conformance}
+MIRROR_TEST = $(GO) test -count=1 ./scripts/mirroring -flotilla "$(CURDIR)/bin/flotilla" -jars "$(MIRROR_JARS)"
+
+.PHONY: test-mirror bench-mirror
+test-mirror: build ## Test mirrors from a real Kafka and between two clusters (needs Java)
+	@./broker/kafka/conformance/setup
+	$(MIRROR_TEST) -v $(ARGS)
+
+bench-mirror: build ## Compare a mirror's throughput and lag with MirrorMaker 2 (needs Java)
+	@./broker/kafka/conformance/setup
+	@$(MIRROR_TEST) -run '^$$' -bench . -benchtime 1x $(ARGS)
+
 .PHONY: test-chart
 test-chart: check-go ## Lint the Helm chart and check its rendered manifests (installs helm if it is missing)
 	@GO='$(GO)' ./scripts/helm/check

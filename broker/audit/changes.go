@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -107,6 +108,12 @@ func resourcesOf(c *ops.Call) (resources []string) {
 		return onPartitions(tps)
 	case *api.QueueRef:
 		return onQueue(*a)
+	case *mirrorapi.CreateRequest:
+		return on("mirror", a.Name)
+	case *mirrorapi.PromoteRequest:
+		return on("mirror", a.Name)
+	case *mirrorapi.Ref:
+		return on("mirror", a.Name)
 	case *storageapi.CreateRequest:
 		if c.Err == nil {
 			return on("backup", c.Result.(*storageapi.Backup).ID)

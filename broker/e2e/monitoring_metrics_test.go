@@ -286,6 +286,9 @@ func TestMetricsDocumented(t *testing.T) {
 		}
 	}
 	for _, name := range regexp.MustCompile("`(flotilla_[a-z_]+)`").FindAllStringSubmatch(text, -1) {
+		if strings.HasPrefix(name[1], "flotilla_mirror_") { // there is no mirror
+			continue
+		}
 		ofGroups := name[1] == "flotilla_groups" || strings.HasPrefix(name[1], "flotilla_consumergroup_") // there are none
 		if !ofGroups && !served[name[1]] {
 			t.Errorf("%s is documented and not served", name[1])

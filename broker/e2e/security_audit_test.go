@@ -35,6 +35,9 @@ var administration = map[string]string{
 	"Admin/ResetOffsets": "ResetOffsets", "Log/DeleteRecords": "DeleteRecords", "Transactions/Abort": "AbortTransaction",
 	"Cluster/Decommission": "Decommission", "Cluster/Recommission": "Recommission", "Cluster/Rebalance": "Rebalance",
 	"Cluster/ElectLeaders": "ElectLeaders", "Cluster/AlterSettings": "AlterBroker",
+	"Mirrors/CreateMirror": "CreateMirror", "Mirrors/PauseMirror": "PauseMirror",
+	"Mirrors/ResumeMirror": "ResumeMirror", "Mirrors/PromoteMirror": "PromoteMirror",
+	"Mirrors/DeleteMirror": "DeleteMirror",
 	"Storage/CreateBackup": "CreateBackup", "Storage/DeleteBackup": "DeleteBackup", "Storage/RestoreTopic": "RestoreTopic",
 	"Storage/ResumeRetention": "ResumeRetention", "Storage/TakeOwnership": "TakeOwnership",
 	"Security/AlterUser": "AlterUser", "Security/CreateAcls": "CreateACLs", "Security/DeleteAcls": "DeleteACLs",
@@ -60,6 +63,7 @@ Log/ProduceStream Log/Fetch Log/Read Log/ListOffsets Log/InitProducer Security/L
 Security/ListQuotas Transactions/FindCoordinator Transactions/Init Transactions/CommitOffsets Transactions/End
 Transactions/List Transactions/Describe Produce Fetch ListOffsets Metadata OffsetCommit OffsetFetch FindCoordinator
 JoinGroup Heartbeat Storage/ListBackups Storage/VerifyBackup Storage/DescribeStorage Storage/DescribeTopicStorage
+Mirrors/MirrorStatus
 LeaveGroup SyncGroup DescribeGroups ListGroups SASLHandshake ApiVersions InitProducerID OffsetForLeaderEpoch
 AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit DescribeACLs DescribeConfigs AlterReplicaLogDirs
 DescribeLogDirs SASLAuthenticate ListPartitionReassignments DescribeClientQuotas DescribeUserSCRAMCredentials

@@ -57,6 +57,7 @@ var platform = []string{
 	frontend + "/grpcdoor",
 	"broker/internal/queueadmin",
 	"broker/internal/storageapi",
+	"broker/internal/mirror/mirrorapi",
 	"broker/internal/mqadmin",
 	mq,
 	gate,

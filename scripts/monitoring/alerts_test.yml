@@ -103,3 +103,15 @@ tests:
           - {labels: '{alertname="FlotillaObjectStoreFailing", job="down"}', value: 1}
           - {labels: '{alertname="FlotillaObjectStoreFenced", job="copy"}', value: 1}
           - {labels: '{alertname="FlotillaBackupTooOld", job="down"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'flotilla_mirror_lag_seconds{job="j", mirror="ok"}', values: '1x20'}
+      - {series: 'flotilla_mirror_stopped_partitions{job="j", mirror="ok"}', values: '0x20'}
+      - {series: 'flotilla_mirror_lag_seconds{job="j", mirror="slow"}', values: '0+60x20'}
+      - {series: 'flotilla_mirror_stopped_partitions{job="j", mirror="cut", reason="truncated"}', values: '1x20'}
+    promql_expr_test:
+      - expr: count by (alertname, mirror, reason) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="FlotillaMirrorLagging", mirror="slow"}', value: 1}
+          - {labels: '{alertname="FlotillaMirrorStopped", mirror="cut", reason="truncated"}', value: 1}

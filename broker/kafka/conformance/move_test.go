@@ -68,7 +68,7 @@ func startKafka(t *testing.T, brokers int, options ...string) *cluster {
 	return c
 }
 
-// mirror runs MirrorMaker 2 from one cluster to another, as docs/protocols/kafka.md has it.
+// mirror runs MirrorMaker 2 from one cluster to another.
 func mirror(t *testing.T, from, to *cluster, topics string, more properties) *running {
 	t.Helper()
 	config := properties{

@@ -19,6 +19,7 @@ type clusterView struct {
 	Charts   []chart
 	Racks    []rack
 	Storage  storageView
+	Mirrors  []mirrorView
 	Command  string
 }
 
@@ -54,6 +55,7 @@ var brokerStates = map[api.BrokerState]string{
 func clusterPage(q *request) (any, string, error) {
 	// These ask all brokers.
 	var storage storageView
+	var mirrors []mirrorView
 	var st api.ClusterStatus
 	var series []api.Series
 	g, ctx := panics.WithContext(q.Context())
@@ -69,11 +71,15 @@ func clusterPage(q *request) (any, string, error) {
 		storage = q.storage(ctx)
 		return nil
 	})
+	g.Go(func() error {
+		mirrors = q.mirrors(ctx)
+		return nil
+	})
 	if err := g.Wait(); err != nil {
 		return nil, "", err
 	}
 	h := history(series)
-	v := &clusterView{ClusterStatus: st, Storage: storage, Command: command("cluster", "status")}
+	v := &clusterView{ClusterStatus: st, Storage: storage, Mirrors: mirrors, Command: command("cluster", "status")}
 	v.Charts = []chart{
 		newChart("Produced", h.sum(api.ProducedBytes, nil), perSecond(bytesOf)),
 		newChart("Consumed", h.sum(api.ConsumedBytes, nil), perSecond(bytesOf)),

@@ -127,6 +127,7 @@ func newServer(front *frontend.Server, opts Options) *Server {
 	pb.RegisterGroupsServer(g, &groupsService{})
 	pb.RegisterTransactionsServer(g, &transactionsService{})
 	queues := &queuesService{stopping: front.Stopping, unsent: s.unsent}
+	pb.RegisterMirrorsServer(g, &mirrorsService{queues: queues})
 	pb.RegisterStorageServer(g, &storageService{queues: queues})
 	pb.RegisterQueuesServer(g, queues)
 	pb.RegisterRoutingServer(g, routingService{})

@@ -110,3 +110,17 @@ groups:
         annotations:
           summary: "the last backup of {{ $labels.job }} is older than two backup intervals"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillabackuptooold
+      - alert: FlotillaMirrorLagging
+        expr: max by (job, mirror) (flotilla_mirror_lag_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillamirrorlagging
+      - alert: FlotillaMirrorStopped
+        expr: sum by (job, mirror, reason) (flotilla_mirror_stopped_partitions) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "mirror {{ $labels.mirror }} has stopped at {{ $labels.reason }}"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillamirrorstopped

@@ -1,0 +1,29 @@
+package console
+
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// mirrorView is a mirror's card on the cluster page.
+type mirrorView struct {
+	mirrorapi.Status
+	Summary mirrorapi.Summary
+}
+
+// mirrors is empty if the broker cannot tell or the user may not know, so that the rest of the page still shows.
+func (q *request) mirrors(ctx context.Context) (views []mirrorView) {
+	b, _ := q.broker.(api.Broker)
+	list, _ := ops.Invoke(ctx, b, ops.MirrorStatus, mirrorapi.Admin.MirrorStatus, mirrorapi.Ref{})
+	for _, m := range list {
+		v := mirrorView{Status: m}
+		for _, p := range m.Partitions {
+			v.Summary.Add(p)
+		}
+		views = append(views, v)
+	}
+	return views
+}

@@ -1,0 +1,91 @@
+package grpcapi
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
+)
+
+type mirrorsService struct {
+	pb.UnimplementedMirrorsServer
+	queues *queuesService // knows when the server stops
+}
+
+// changeMirror ends a long operation when the server stops.
+func changeMirror[A any](
+	ctx context.Context, s *mirrorsService, op *ops.Op,
+	method func(mirrorapi.Admin, context.Context, A) (mirrorapi.Status, error), arg A,
+) (*pb.Mirror, error) {
+	ctx, cancel := joinStop(ctx, s.queues.stopping)
+	defer cancel()
+	result, err := ops.Invoke(ctx, brokerOf(ctx), op, method, arg)
+	return toMirror(result), toStatus(s.queues.orStopping(err))
+}
+
+func fromMirrorSource(s *pb.MirrorSource) mirrorapi.Source {
+	return mirrorapi.Source{
+		Brokers: s.GetBrokers(), TLS: s.GetTls(), CA: s.GetCaPem(), Cert: s.GetCertPem(), Key: s.GetKeyPem(),
+		ServerName: s.GetServerName(), Mechanism: s.GetMechanism(), User: s.GetUser(), Password: s.GetPassword(),
+	}
+}
+
+func toMirror(s mirrorapi.Status) *pb.Mirror {
+	text := func(fromSource string) string { return strings.ToValidUTF8(fromSource, "\uFFFD") }
+	m := &pb.Mirror{
+		Name: s.Name, State: s.State, SourceBrokers: s.Source.Brokers, SourceClusterId: text(s.SourceClusterID),
+		Topics: s.Topics, Groups: s.Groups, Acls: s.ACLs, BytesPerSecond: s.BytesPerSecond, Error: text(s.Error),
+		LagRecords: s.LagRecords, LagMs: s.Lag.Milliseconds(), LastSyncMs: max(s.LastSync.UnixMilli(), 0),
+	}
+	for _, w := range s.Warnings {
+		m.Warnings = append(m.Warnings, text(w))
+	}
+	for _, p := range s.Partitions {
+		m.Partitions = append(m.Partitions, &pb.MirrorPartition{
+			Topic: p.Topic, Partition: p.Partition, End: p.End, SourceEnd: p.SourceEnd, LagRecords: p.LagRecords,
+			LagMs: p.Lag.Milliseconds(), Stopped: text(p.Stopped), Error: text(p.Error),
+		})
+	}
+	return m
+}
+
+func (s *mirrorsService) CreateMirror(ctx context.Context, req *pb.CreateMirrorRequest) (*pb.Mirror, error) {
+	return changeMirror(ctx, s, ops.CreateMirror, mirrorapi.Admin.CreateMirror, mirrorapi.CreateRequest{
+		Name: req.GetName(), Source: fromMirrorSource(req.GetSource()), Topics: req.GetTopics(),
+		Groups: req.GetGroups(), ACLs: req.GetAcls(), BytesPerSecond: req.GetBytesPerSecond(),
+	})
+}
+
+func (s *mirrorsService) MirrorStatus(
+	ctx context.Context, req *pb.MirrorStatusRequest,
+) (*pb.MirrorStatusResponse, error) {
+	list, err := ops.Invoke(ctx, brokerOf(ctx), ops.MirrorStatus, mirrorapi.Admin.MirrorStatus,
+		mirrorapi.Ref{Name: req.GetName()})
+	resp := &pb.MirrorStatusResponse{}
+	for _, m := range list {
+		resp.Mirrors = append(resp.Mirrors, toMirror(m))
+	}
+	return resp, toStatus(err)
+}
+
+func (s *mirrorsService) PromoteMirror(ctx context.Context, req *pb.PromoteMirrorRequest) (*pb.Mirror, error) {
+	return changeMirror(ctx, s, ops.PromoteMirror, mirrorapi.Admin.PromoteMirror, mirrorapi.PromoteRequest{
+		Name: req.GetName(), Force: req.GetForce(), Switchover: req.GetSwitchover(), Cancel: req.GetCancel(),
+		Reverse: fromMirrorSource(req.GetReverse()), Timeout: time.Duration(req.GetTimeoutMs()) * time.Millisecond,
+	})
+}
+
+func (s *mirrorsService) PauseMirror(ctx context.Context, req *pb.PauseMirrorRequest) (*pb.Mirror, error) {
+	return changeMirror(ctx, s, ops.PauseMirror, mirrorapi.Admin.PauseMirror, mirrorapi.Ref{Name: req.GetName()})
+}
+
+func (s *mirrorsService) ResumeMirror(ctx context.Context, req *pb.ResumeMirrorRequest) (*pb.Mirror, error) {
+	return changeMirror(ctx, s, ops.ResumeMirror, mirrorapi.Admin.ResumeMirror, mirrorapi.Ref{Name: req.GetName()})
+}
+
+func (s *mirrorsService) DeleteMirror(ctx context.Context, req *pb.DeleteMirrorRequest) (*pb.Mirror, error) {
+	return changeMirror(ctx, s, ops.DeleteMirror, mirrorapi.Admin.DeleteMirror, mirrorapi.Ref{Name: req.GetName()})
+}

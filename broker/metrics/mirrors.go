@@ -1,0 +1,53 @@
+package metrics
+
+import (
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+)
+
+var (
+	mirrorLag      = mirrorDesc("lag_seconds", "Largest lag of the mirrored partitions led by this broker.")
+	mirrorRecords  = mirrorDesc("lag_records", "Offsets that the partitions led by this broker have yet to copy.")
+	mirrorRetrying = mirrorDesc("retrying_partitions", "Partitions whose last attempt to copy failed.")
+	mirrorStopped  = mirrorDesc("stopped_partitions", "Partitions that need an operator, with one's reason.", "reason")
+)
+
+func mirrorDesc(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc(prometheus.BuildFQName(namespace, "mirror", name), help, append(labels, "mirror"), nil)
+}
+
+// LookAtMirrors registers the metrics of mirrors. For each scrape, look returns the partitions that this broker leads.
+func (s *Set) LookAtMirrors(look func() []mirrorapi.PartitionStatus) {
+	s.registry.MustRegister(mirrorCollector(look))
+}
+
+type mirrorCollector func() []mirrorapi.PartitionStatus
+
+// Describe implements prometheus.Collector.
+func (mirrorCollector) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{mirrorLag, mirrorRecords, mirrorRetrying, mirrorStopped} {
+		ch <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (look mirrorCollector) Collect(ch chan<- prometheus.Metric) {
+	links := map[string]mirrorapi.Summary{}
+	for _, p := range look() {
+		s := links[p.Link]
+		s.Add(p)
+		links[p.Link] = s
+	}
+	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
+		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
+	}
+	for name, s := range links {
+		gauge(mirrorLag, s.Lag.Seconds(), name)
+		gauge(mirrorRecords, float64(s.LagRecords), name)
+		gauge(mirrorRetrying, float64(s.Retrying.Count), name)
+		gauge(mirrorStopped, float64(s.Stopped.Count), strings.ToValidUTF8(s.Stopped.Reason, "?"), name)
+	}
+}

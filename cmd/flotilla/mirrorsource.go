@@ -1,0 +1,75 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"os"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/pflag"
+
+	"github.com/flotilla-log/flotilla/client"
+)
+
+// mirrorSourceFlags say how brokers reach another cluster. The command reads the files and sends their contents.
+type mirrorSourceFlags struct {
+	client.MirrorSource
+	prefix, caFile, certFile, keyFile, passwordFile string
+}
+
+func (s *mirrorSourceFlags) register(f *pflag.FlagSet, prefix, usage string) {
+	s.prefix = prefix
+	f.StringSliceVar(&s.Brokers, prefix, nil, usage)
+	f.BoolVar(&s.TLS, prefix+"-tls", false, "use TLS; implied by a CA, certificate or server name")
+	f.StringVar(&s.caFile, prefix+"-ca", "", "PEM file of trusted CAs; empty: the brokers' system roots")
+	f.StringVar(&s.certFile, prefix+"-cert", "", "PEM file of the client certificate")
+	f.StringVar(&s.keyFile, prefix+"-key", "", "PEM file of the client certificate's key")
+	f.StringVar(&s.ServerName, prefix+"-server-name", "", "name expected in server certificates; empty: the host")
+	f.StringVar(&s.User, prefix+"-user", "", "SASL user name")
+	f.StringVar(&s.passwordFile, prefix+"-password-file", "", "file whose first line is the SASL password")
+	f.StringVar(&s.Mechanism, prefix+"-mechanism", "", "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512; empty: SCRAM-SHA-512")
+}
+
+func (s *mirrorSourceFlags) load() (out client.MirrorSource, err error) {
+	out = s.MirrorSource
+	if (s.User == "") != (s.passwordFile == "") {
+		return out, usageErrorf("give --%[1]s-user and --%[1]s-password-file together", s.prefix)
+	}
+	for _, f := range []struct {
+		flag, path string
+		into       *string
+	}{
+		{"ca", s.caFile, &out.CA}, {"cert", s.certFile, &out.Cert}, {"key", s.keyFile, &out.Key},
+		{"password-file", s.passwordFile, &out.Password},
+	} {
+		if f.path == "" {
+			continue
+		}
+		if *f.into, err = readMirrorFile(f.path); err != nil {
+			return out, usageErrorf("--%s-%s: %v", s.prefix, f.flag, err)
+		}
+	}
+	line, _, _ := strings.Cut(out.Password, "\n")
+	out.Password = strings.TrimSuffix(line, "\r")
+	out.TLS = s.TLS || cmp.Or(s.caFile, s.certFile, s.keyFile, s.ServerName) != ""
+	if s.User != "" {
+		out.Mechanism = strings.ToUpper(cmp.Or(s.Mechanism, "SCRAM-SHA-512"))
+	}
+	return out, nil
+}
+
+func readMirrorFile(path string) (string, error) {
+	const maxBytes = 64 << 10
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
+	if err == nil && (len(b) == 0 || len(b) > maxBytes || !utf8.Valid(b)) {
+		err = errors.New("the file must contain text of 1 byte to 64 KiB")
+	}
+	return string(b), err
+}
