@@ -39,7 +39,7 @@ type sumTopics struct{}
 func sumByBroker(series *[]api.Series) {
 	var sums []api.Series
 	for _, s := range *series {
-		at := slices.IndexFunc(sums, func(sum api.Series) bool { return sum.Broker == s.Broker && sum.Measure == s.Measure })
+		at := slices.IndexFunc(sums, func(x api.Series) bool { return x.Broker == s.Broker && x.Measure == s.Measure })
 		if at < 0 {
 			at, sums = len(sums), append(sums, api.Series{Broker: s.Broker, Measure: s.Measure})
 		}

@@ -31,6 +31,7 @@ type user struct {
 	mark, login          string
 	certified, anonymous *tls.Config
 	native               *client.Client
+	admin                *client.Admin // of the tenant, or a super user
 	all                  []*user
 }
 
@@ -47,6 +48,7 @@ func TestTenantsUseTheSameNames(t *testing.T) {
 		{"sqs", (*user).sqsWrite, (*user).sqsRead},
 		{"pubsub", (*user).pubsubWrite, (*user).pubsubRead},
 		{"amqp", (*user).amqpWrite, (*user).amqpRead},
+		{"administration", (*user).importDefinitions, (*user).administer},
 		{"console", (*user).console, (*user).metrics},
 	} {
 		t.Run(p.name, func(t *testing.T) {
@@ -97,7 +99,8 @@ func start(t *testing.T) []*user {
 			u.login, subject, admin = "ada@"+u.mark, "ada@"+string(u.key), u.mark+"-root"
 			u.must(ca.IssueClient(filepath.Join(dir, admin), "root@"+string(u.key), time.Hour))
 		}
-		u.enrol(connect(admin).Admin())
+		u.admin = connect(admin).Admin()
+		u.enrol(u.admin)
 		u.must(ca.IssueClient(filepath.Join(dir, u.mark), subject, time.Hour))
 		u.certified, err = client.LoadTLS(filepath.Join(dir, u.mark))
 		u.must(err)
@@ -149,7 +152,8 @@ func (u *user) has(text, want string) {
 }
 
 func (u *user) request(protocol, method, path, body string, header http.Header) (string, error) {
-	req, err := http.NewRequestWithContext(u.ctx, method, "https://"+u.broker.Addr(protocol)+path, strings.NewReader(body))
+	url := "https://" + u.broker.Addr(protocol) + path
+	req, err := http.NewRequestWithContext(u.ctx, method, url, strings.NewReader(body))
 	u.must(err)
 	req.Header = header
 	resp, err := (&http.Transport{TLSClientConfig: u.certified, DisableKeepAlives: true}).RoundTrip(req)

@@ -1,6 +1,7 @@
 package tenant_test
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -208,4 +209,24 @@ func (u *user) metrics() {
 	u.ok(u.broker.DeleteACLs(u.ctx, []api.ACLFilter{
 		{Type: api.ResourceCluster, Pattern: api.PatternAny, Operation: api.OpAny, Permission: api.PermissionAny}}))
 	u.has(u.ok(u.get("console", "/metrics")), "orders")
+}
+
+func (u *user) importDefinitions() {
+	file := `{"vhosts":[{"name":"shop"}],"queues":[{"vhost":"shop","name":"cart-MARK","durable":true}],
+		"policies":[{"vhost":"shop","name":"MARK","pattern":".*","apply-to":"queues","definition":{"max-length":5}}]}`
+	u.ok(u.admin.ImportDefinitions(u.ctx, []byte(strings.ReplaceAll(file, "MARK", u.mark)), client.ImportOptions{}))
+}
+
+func (u *user) administer() {
+	u.has(u.ok(u.get("rabbitmq-http", "/api/queues/shop")), `"policy":"`+u.mark)
+	u.has(u.ok(u.get("rabbitmq-http", "/api/policies")), u.mark)
+	_, err := u.admin.Rebalance(u.ctx, true)
+	if u.key != tenancy.Default {
+		u.has(fmt.Sprint(err), "not available to the users of a tenant")
+		return
+	}
+	u.must(err)
+	errs, err := u.admin.Reassign(u.ctx, []client.PartitionTarget{
+		{TopicPartition: client.TopicPartition{Topic: u.all[1].key.Qualify("orders")}, Replicas: []int32{1}}})
+	u.must(errors.Join(append(errs, err)...))
 }

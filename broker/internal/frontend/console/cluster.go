@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // clusterView is the first page: what there is, how it does, and what to do about it.
@@ -87,6 +88,9 @@ func clusterPage(q *request) (any, string, error) {
 		newChart("Refused requests", h.sum(api.Refusals, nil), perSecond(countOf[int64])),
 	}
 	v.Charts[3].Alarming = last(h.sum(api.Refusals, nil)) > 0
+	if tenancy.Of(q.who.Name) != tenancy.Default {
+		v.Charts = v.Charts[:2] // the others are not recorded by tenant
+	}
 	v.Racks = racksOf(&st, h)
 	v.Troubles, v.Notes = explain(&st)
 	v.Troubles = append(v.Troubles, fullDisks(v.Racks)...)

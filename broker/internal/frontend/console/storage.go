@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // storageView is the object store's line on the cluster page.
@@ -17,6 +18,9 @@ type storageView struct {
 
 // storage is empty if the broker cannot tell, so that the rest of the page still shows.
 func (q *request) storage(ctx context.Context) (v storageView) {
+	if tenancy.Of(q.who.Name) != tenancy.Default {
+		return v // each update of the page would add a refusal to the audit log
+	}
 	b, _ := q.broker.(api.Broker)
 	v.Status, _ = ops.Invoke(ctx, b, ops.DescribeStorage, storageapi.Admin.DescribeStorage, struct{}{})
 	if v.LastBackupMs != 0 {
