@@ -138,7 +138,7 @@ var rules = map[*ops.Op]rule{
 	ops.AwaitCurrent:     pass,
 	ops.Quorum:           refuse,
 	ops.Diagnose:         refuse,
-	ops.MayAlterCluster:  refuse,
+	ops.MayAlterCluster:  pass, // changes nothing; imports of definitions ask it
 	ops.BrokerSettings:   refuse,
 	ops.AlterBroker:      refuse,
 	ops.ElectLeaders:     refuse,
