@@ -42,6 +42,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/ownership"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
@@ -105,6 +106,7 @@ type (
 type Broker struct {
 	served
 	storageAPI
+	mirrorsAPI
 	records      *records.Log
 	topics       *topics.Topics
 	coordinators *coordinators.Finder
@@ -114,6 +116,7 @@ type Broker struct {
 	messaging    messaging
 	admin        admin.Admin
 	backups      *backup.Engine
+	mirrors      *links.Engine
 
 	cfg Config
 	log hclog.Logger

@@ -301,6 +301,8 @@ type Seams struct {
 	GRPCListener, PeerListener net.Listener
 	// KafkaListener is used instead of listening on KafkaAddr.
 	KafkaListener net.Listener
+	// MirrorDial connects to the sources of mirrors instead of TCP.
+	MirrorDial func(ctx context.Context, network, address string) (net.Conn, error)
 	// DialPeer connects to other brokers; nil: net.Dialer.
 	DialPeer func(ctx context.Context, network, addr string) (net.Conn, error)
 	// PartitionFS holds the partitions' directories; nil: the operating system's files.

@@ -68,6 +68,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.startController,
 		b.startMessaging,
 		b.openStorageAdmin,
+		b.openMirrors,
 		b.serve,
 	} {
 		if err := step(ctx); err != nil { // it says which part it comes from

@@ -101,6 +101,14 @@ func (c *AlterTopic) apply(ch *change) (Result, error) {
 }
 
 func (c *GrowTopic) apply(ch *change) (Result, error) {
+	if t := ch.s.Topics[c.Name]; t != nil && t.ReadOnly() {
+		return Result{}, api.Errorf(api.CodePolicyViolation,
+			"topic %q belongs to mirror %q: add partitions where it is writable", c.Name, t.Mirror.Link)
+	}
+	return c.grow(ch)
+}
+
+func (c *GrowTopic) grow(ch *change) (Result, error) {
 	t, err := ch.topic(c.Name)
 	if err != nil {
 		return Result{}, err

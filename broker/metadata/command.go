@@ -220,6 +220,8 @@ var kinds = map[string]func() Command{
 	"delete-topic":       func() Command { return &DeleteTopic{} },
 	"set-replicas":       func() Command { return &SetReplicas{} },
 	"reassign":           func() Command { return &Reassign{} },
+	"set-mirror":         func() Command { return &SetMirror{} },
+	"mirror-topic":       func() Command { return &MirrorTopic{} },
 	"create-tenant":      func() Command { return &CreateTenant{} },
 	"alter-tenant":       func() Command { return &AlterTenant{} },
 	"delete-tenant":      func() Command { return &DeleteTenant{} },

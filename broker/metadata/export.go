@@ -26,6 +26,7 @@ func (s *State) takeContents(from *State) {
 	s.Topics, s.names, s.Catalog = from.Topics, from.names, from.Catalog
 	s.GroupSettings, s.PushOwners, s.Extensions = from.GroupSettings, from.PushOwners, from.Extensions
 	s.Users, s.ACLs, s.Quotas = from.Users, from.ACLs, from.Quotas
+	s.Mirrors = from.Mirrors
 	s.BrokerSettings = nil
 	if all := from.BrokerSettings[""]; all != nil {
 		s.BrokerSettings = map[string]map[string]string{"": all}

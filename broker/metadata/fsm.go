@@ -231,6 +231,11 @@ func (s *snapshot) check() error {
 	}
 	s.State.Brokers, s.State.Topics = cloneMap(s.State.Brokers), cloneMap(s.State.Topics)
 	s.State.names = make(map[[16]byte]string, len(s.State.Topics))
+	for name, m := range s.State.Mirrors {
+		if m == nil || m.Name != name {
+			return fmt.Errorf("%w: snapshot: mirror %q", ErrMalformed, name)
+		}
+	}
 	for name, t := range s.State.Tenants {
 		if t == nil || t.Name != name || t.Key.Name() != name || !t.Key.Valid() {
 			return fmt.Errorf("%w: snapshot: tenant %q", ErrMalformed, name)

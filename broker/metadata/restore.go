@@ -62,6 +62,8 @@ type RestoreTopic struct {
 	Origin Origin      `json:"origin"`
 	// Generation is the highest in the backup. New replicas must not take the names in its old Raft configurations.
 	Generation int32 `json:"generation"`
+	// Mirror overrides the role that the partitions have in the backup. See TopicMirror.Detached.
+	Mirror *TopicMirror `json:"mirror,omitempty"`
 }
 
 // FinishRestore records that topics no longer depend on their backups.
@@ -107,6 +109,7 @@ func (c *RestoreCluster) apply(ch *change) (Result, error) {
 	}
 	users := cloneMap(ch.s.Users) // the first user stays, unless the backup has one of that name
 	maps.Copy(users, from.Users)
+	from.pauseMirrors(ch.index)
 	ch.s.takeContents(from)
 	ch.s.Users, ch.s.NextProducerID = users, max(from.NextProducerID, c.NextProducerID)
 	ch.s.ACLRevision++
@@ -133,6 +136,7 @@ func (c *RestoreTopic) apply(ch *change) (Result, error) {
 		return res, err
 	}
 	t := ch.s.Topics[c.Topic.Name]
+	t.Mirror = c.Mirror
 	for _, p := range t.Partitions {
 		p.Generation = c.Generation
 	}

@@ -57,6 +57,7 @@ func (s *State) hasSubscribers(t *Topic) bool {
 // that address topics by ID see the deletion.
 func (ch *change) retain(deleted *Topic) error {
 	t := *deleted
+	t.Mirror = t.Mirror.Detached()
 	t.Name, t.Internal, t.Partitions = api.RetainedTopic(t.Name, t.ID), true, nil
 	for _, p := range deleted.Partitions {
 		moved := *p

@@ -62,6 +62,8 @@ type State struct {
 	// Tenants are by name. TenantRevision grows with each change of them.
 	Tenants        map[string]*Tenant `json:"tenants,omitempty"`
 	TenantRevision uint64             `json:"tenant_revision,omitempty"`
+	// Mirrors are the links to other clusters, by name.
+	Mirrors map[string]*Mirror `json:"mirrors,omitempty"`
 	// ACLs say who may do what. ACLRevision grows with each change of them.
 	ACLs        []api.ACL `json:"acls,omitempty"`
 	ACLRevision uint64    `json:"acl_revision,omitempty"`
@@ -126,6 +128,8 @@ type Topic struct {
 	Partitions        []*Partition      `json:"partitions"`
 	// Origin is set in a topic that was restored from a backup.
 	Origin *Origin `json:"origin,omitempty"`
+	// Mirror is set in a topic that belongs, or once belonged, to a link.
+	Mirror *TopicMirror `json:"mirror,omitempty"`
 }
 
 // Partition is one partition's assignment and what its leader last reported.

@@ -112,7 +112,7 @@ func (h *Replica) wakeUp() {
 func (h *Replica) update(t *metadata.Topic, p *metadata.Partition) {
 	h.mu.Lock()
 	altered, changed := h.topic != t && !maps.Equal(h.topic.Settings, t.Settings), h.partition != p
-	altered = altered || h.topic.Origin != t.Origin
+	altered = altered || h.topic.Origin != t.Origin || h.topic.Mirror != t.Mirror
 	h.topic, h.partition = t, p
 	h.mu.Unlock()
 	if altered {
@@ -473,6 +473,7 @@ func (h *Replica) settingsOf(t *metadata.Topic) partition.Settings {
 		t = state.Topics[h.TP.Topic]
 	}
 	s := toSettings(state.LogConfig(t, h.m.cfg.ID))
+	s.Role = roleOf(t)
 	if t.RetentionPaused() {
 		pauseRetention(&s)
 	}

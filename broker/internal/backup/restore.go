@@ -177,7 +177,7 @@ func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*met
 		Assignment: assignments[topic], ReplicationFactor: int16(len(assignments[topic][0])),
 	}}
 	rand.Read(cmd.Topic.ID[:])
-	cmd.Origin.TopicID = t.ID
+	cmd.Origin.TopicID, cmd.Mirror = t.ID, t.Mirror.Detached()
 	for _, p := range t.Partitions {
 		cmd.Generation = max(cmd.Generation, p.Generation)
 	}

@@ -165,4 +165,7 @@ var rules = map[*ops.Op]rule{
 	ops.ResumeMirror:  refuse,
 	ops.PromoteMirror: refuse,
 	ops.DeleteMirror:  refuse,
+
+	ops.InspectMirrorSource: refuse,
+	ops.SwitchMirrorSource:  refuse,
 }

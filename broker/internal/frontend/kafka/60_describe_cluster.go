@@ -13,7 +13,10 @@ import (
 
 const brokerEndpoints = 1
 
-func (s *service) describeCluster(_ context.Context, r *request, req *kmsg.DescribeClusterRequest) reply {
+func (s *service) describeCluster(ctx context.Context, r *request, req *kmsg.DescribeClusterRequest) reply {
+	if resp := s.mirrorPeer(ctx, req); resp != nil {
+		return resp
+	}
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
 	if req.Version >= 1 && req.EndpointType != brokerEndpoints {
 		resp.ErrorCode, resp.ErrorMessage = errUnsupportedEndpointType, text("only brokers have endpoints")

@@ -1,0 +1,36 @@
+package kafka
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// mirrorPeer answers a DescribeCluster request that carries mirrorapi.PeerTag. It returns nil for any other.
+func (s *service) mirrorPeer(ctx context.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+	var data []byte
+	req.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == mirrorapi.PeerTag {
+			data = value
+		}
+	})
+	if data == nil {
+		return nil
+	}
+	var out mirrorapi.PeerReply
+	in, err := mirrorapi.DecodePeerRequest(data)
+	if err == nil && in.Switch != nil {
+		out, err = ops.Invoke(ctx, s.broker, ops.SwitchMirrorSource, mirrorapi.Peer.SwitchMirrorSource, *in.Switch)
+	} else if err == nil {
+		out, err = ops.Invoke(ctx, s.broker, ops.InspectMirrorSource, mirrorapi.Peer.InspectMirrorSource, in.Inspect)
+	}
+	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
+	resp.ErrorCode, resp.ErrorMessage = codeOf(err, admin), messageOf(err)
+	data, _ = json.Marshal(out) // strings and numbers always encode
+	resp.UnknownTags.Set(mirrorapi.PeerTag, data)
+	return resp
+}

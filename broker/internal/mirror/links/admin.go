@@ -1,0 +1,186 @@
+package links
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/source"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+const (
+	maxPatternBytes = 1024
+	maxIDBytes      = 256
+	maxSourceBytes  = 64 << 10
+	// contactTimeout bounds the first contact with a source.
+	contactTimeout = 10 * time.Second
+)
+
+var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+
+// newLink validates a request.
+func newLink(req mirrorapi.CreateRequest) (*metadata.Mirror, error) {
+	s := req.Source
+	switch {
+	case !validName.MatchString(req.Name):
+		return nil, invalid("a mirror's name has 1 to 64 letters, digits, '.', '_' or '-', and begins with a letter or digit")
+	case req.Topics == "":
+		return nil, invalid("a mirror needs a topic pattern")
+	case req.BytesPerSecond < 0:
+		return nil, invalid("the bandwidth limit must not be negative")
+	case len(s.String()+s.CA+s.Cert+s.Key+s.ServerName+s.Mechanism+s.User+s.Password) > maxSourceBytes:
+		return nil, invalid("the options of a source have at most %d bytes", maxSourceBytes)
+	}
+	if err := source.Config(s).Validate(); err != nil {
+		return nil, invalid("%v", err)
+	}
+	_, topicsErr := matcher(req.Topics)
+	_, groupsErr := matcher(req.Groups)
+	return &metadata.Mirror{Name: req.Name, Source: metadata.MirrorSource(s), Topics: req.Topics, Groups: req.Groups,
+		ACLs: req.ACLs, BytesPerSecond: req.BytesPerSecond}, cmp.Or(topicsErr, groupsErr)
+}
+
+// CreateMirror implements mirrorapi.Admin.
+func (e *Engine) CreateMirror(ctx context.Context, req mirrorapi.CreateRequest) (none mirrorapi.Status, _ error) {
+	m, err := newLink(req)
+	if err != nil {
+		return none, err
+	}
+	s, err := e.route.Current(ctx)
+	if err != nil {
+		return none, err
+	}
+	if s.Mirrors[m.Name] != nil {
+		return none, invalid("mirror %q already exists", m.Name)
+	}
+	if m.SourceClusterID, err = e.probe(ctx, m, true); err != nil {
+		return none, err
+	}
+	if m, err = e.store(ctx, mirrorapi.Active, metadata.SetMirror{Link: *m}); err != nil {
+		return none, err
+	}
+	// The link exists even if its first round fails or takes long. The status says so.
+	first, cancel := context.WithTimeout(ctx, e.route.CallTimeout)
+	defer cancel()
+	_ = retry(first, func() error {
+		_, err := e.askController(first, m, syncNow)
+		return err
+	})
+	return e.status(ctx, m), nil
+}
+
+// probe contacts a link's source and returns its cluster ID.
+func (e *Engine) probe(ctx context.Context, m *metadata.Mirror, refuseLoops bool) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
+	defer cancel()
+	r, err := e.connect(m)
+	if err != nil {
+		return "", err
+	}
+	defer r.Close()
+	var reply mirrorapi.PeerReply
+	id, topics, err := r.topics(ctx)
+	if err == nil && refuseLoops {
+		reply, _, err = r.inspect(ctx, topics)
+	}
+	if err != nil {
+		return "", refused("%v", err)
+	}
+	self := e.state().ClusterID
+	if id == self {
+		return "", refused("the mirror would form a loop: %s belongs to this cluster", m.Source)
+	}
+	for _, name := range sortedKeys(reply.Upstream) {
+		if slices.Contains(reply.Upstream[name], self) {
+			return "", refused("the mirror would form a loop: the source's topic %q is a mirror of this cluster's", name)
+		}
+	}
+	return id, nil
+}
+
+func (e *Engine) find(ctx context.Context, name string) (*metadata.Mirror, error) {
+	s, err := e.route.Current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if s.Mirrors[name] == nil {
+		return nil, invalid("there is no mirror %.64q", name)
+	}
+	return s.Mirrors[name], nil
+}
+
+// store gives a link a state, unless another request has changed the link, and returns its new revision.
+func (e *Engine) store(ctx context.Context, state string, cmd metadata.SetMirror) (*metadata.Mirror, error) {
+	cmd.Link.State = state
+	if err := e.route.Change(ctx, &cmd); err != nil {
+		return nil, err
+	}
+	e.route.Logger.Info("mirror changed", "mirror", cmd.Link.Name, "state", state)
+	m, err := e.find(ctx, cmd.Link.Name)
+	if err == nil && (m.State != state || m.Attempt != cmd.Link.Attempt || m.PeerAttempt != cmd.Link.PeerAttempt) {
+		return nil, wrongState(m)
+	}
+	return m, err
+}
+
+var nextSteps = map[string]string{
+	mirrorapi.Active:    "no switchover is in progress",
+	mirrorapi.Paused:    "resume it first, or force the promotion",
+	mirrorapi.Draining:  "repeat or cancel the switchover",
+	mirrorapi.Canceling: "repeat the cancellation",
+	mirrorapi.Reversing: "its topics are writable; repeat the switchover, or force the promotion if the source is gone",
+	mirrorapi.Demoted:   "repeat or cancel the switchover on the other cluster, or force the promotion if that is gone",
+	mirrorapi.Promoted:  "it can only be deleted",
+}
+
+func wrongState(m *metadata.Mirror) error {
+	return refused("mirror %q is %s: %s", m.Name, m.State, nextSteps[m.State])
+}
+
+func inState(m *metadata.Mirror, states ...string) error {
+	if !slices.Contains(states, m.State) {
+		return wrongState(m)
+	}
+	return nil
+}
+
+// PauseMirror implements mirrorapi.Admin.
+func (e *Engine) PauseMirror(ctx context.Context, ref mirrorapi.Ref) (mirrorapi.Status, error) {
+	return e.pauseOrResume(ctx, ref.Name, mirrorapi.Paused)
+}
+
+// ResumeMirror implements mirrorapi.Admin.
+func (e *Engine) ResumeMirror(ctx context.Context, ref mirrorapi.Ref) (mirrorapi.Status, error) {
+	return e.pauseOrResume(ctx, ref.Name, mirrorapi.Active)
+}
+
+func (e *Engine) pauseOrResume(ctx context.Context, name, state string) (none mirrorapi.Status, _ error) {
+	m, err := e.find(ctx, name)
+	if err != nil {
+		return none, err
+	}
+	if err := inState(m, mirrorapi.Active, mirrorapi.Paused); err != nil {
+		return none, err
+	}
+	if m, err = e.store(ctx, state, metadata.SetMirror{Link: *m, Retry: state == mirrorapi.Active}); err != nil {
+		return none, err
+	}
+	return e.status(ctx, m), nil
+}
+
+// DeleteMirror implements mirrorapi.Admin.
+func (e *Engine) DeleteMirror(ctx context.Context, ref mirrorapi.Ref) (none mirrorapi.Status, _ error) {
+	m, err := e.find(ctx, ref.Name)
+	if err != nil {
+		return none, err
+	}
+	if err := inState(m, mirrorapi.Active, mirrorapi.Paused, mirrorapi.Promoted); err != nil {
+		return none, err
+	}
+	cmd := &metadata.SetMirror{Link: metadata.Mirror{Name: m.Name, Revision: m.Revision}, Delete: true}
+	return describe(m), e.route.Change(ctx, cmd)
+}

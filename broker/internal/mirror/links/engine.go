@@ -1,0 +1,155 @@
+// Package links manages mirror links. Every broker runs the fetchers of the partitions that it leads. The controller
+// copies topics, settings, offsets and ACLs. A promotion runs on the broker that was asked and stores each step in the
+// metadata, so any broker can repeat it.
+package links
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/fetcher"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/source"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// pollEvery is the interval at which fetchers are assigned and promotions check their progress.
+const pollEvery = 100 * time.Millisecond
+
+// Config has the parts of the broker that an Engine uses.
+type Config struct {
+	Topics interface {
+		PlanMirror(*metadata.Topic, api.CreateTopicRequest) (metadata.MirrorTopic, error)
+		AcceptSettings(map[string]string) (map[string]string, error)
+		AlterTopic(context.Context, api.AlterTopicRequest) (api.TopicDescription, error)
+	}
+	Groups interface {
+		FetchOffsets(context.Context, string, []api.TopicPartition) ([]api.OffsetCommit, error)
+		ImportOffsets(context.Context, string, []api.OffsetCommit) error
+	}
+	Queues interface {
+		PositionsHere(topic string) map[int32]map[string]record.Offset
+		ImportPosition(context.Context, string, api.SharePosition) error
+	}
+	CreateACLs       func(context.Context, []api.ACL) []error
+	DescribeSettings func(set map[string]string, replicas int16) []api.TopicSetting
+	Dial             source.Dialer
+	SyncEvery        time.Duration
+}
+
+// Engine implements mirrorapi.Admin and mirrorapi.Peer. Run waits for the goroutines that it starts.
+type Engine struct {
+	route    *route.Router
+	cfg      Config
+	fetchers *fetcher.Fetchers
+
+	mu        sync.Mutex
+	followers map[string]*follower // by link; only on the controller
+}
+
+// New returns an Engine that answers other brokers. It must be closed before the replicas.
+func New(r *route.Router, cfg Config) *Engine {
+	e := &Engine{route: r, cfg: cfg, followers: map[string]*follower{},
+		fetchers: fetcher.New(fetcher.Config{Dial: cfg.Dial, Logger: r.Logger.Named("mirror")})}
+	methodSurvey.Handle(r.Peers, route.Coded(r, serveJSON(e.onSurvey)))
+	methodSync.Handle(r.Peers, route.Coded(r, serveJSON(e.onSync)))
+	return e
+}
+
+// Close stops the fetchers.
+func (e *Engine) Close() { e.fetchers.Close() }
+
+// Run keeps the fetchers and followers in line with the metadata until ctx ends.
+func (e *Engine) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer e.assignFollowers(ctx, &wg, nil)
+	for ctx.Err() == nil {
+		changed, s := e.route.Metadata.Changed(), e.state()
+		e.assignFetchers(s)
+		if e.route.Metadata.IsLeader() {
+			e.assignFollowers(ctx, &wg, s.Mirrors)
+		} else {
+			e.assignFollowers(ctx, &wg, nil)
+		}
+		var tick <-chan time.Time
+		if len(s.Mirrors) > 0 {
+			tick = time.After(pollEvery)
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-tick:
+		}
+	}
+}
+
+func (e *Engine) state() *metadata.State { return e.route.Metadata.State() }
+
+func (e *Engine) assignFetchers(s *metadata.State) {
+	var all []fetcher.Link
+	for _, m := range s.Mirrors {
+		if m.Mode() != metadata.MirrorFollowing {
+			continue
+		}
+		l := fetcher.Link{Name: m.Name, Source: source.Config(m.Source), Paused: m.State == mirrorapi.Paused}
+		total := 0
+		for _, t := range s.MirrorTopics(m.Name) {
+			total += len(t.Partitions)
+			for _, p := range t.Partitions {
+				if r := e.ledHere(p); r != nil {
+					l.Partitions = append(l.Partitions, fetcher.Partition{Topic: t.Name, SourceTopic: t.Name,
+						Partition: p.Partition, SourceID: t.Mirror.SourceID, Replica: r})
+				}
+			}
+		}
+		if m.BytesPerSecond > 0 && total > 0 {
+			l.BytesPerSecond = max(m.BytesPerSecond/int64(total)*int64(len(l.Partitions)), 1)
+		}
+		all = append(all, l)
+	}
+	e.fetchers.Update(all)
+}
+
+func (e *Engine) ledHere(p *metadata.Partition) *partition.Replica {
+	if h := e.route.Replicas().Get(p); h != nil && h.Leads() {
+		return h.Open()
+	}
+	return nil
+}
+
+func invalid(format string, args ...any) error {
+	return api.Errorf(api.CodeInvalidRequest, format, args...)
+}
+func refused(format string, args ...any) error {
+	return api.Errorf(api.CodePolicyViolation, format, args...)
+}
+
+// isRefusal reports whether trying again cannot help.
+func isRefusal(err error) bool {
+	return err != nil && (api.CodeOf(err) == api.CodePolicyViolation || api.CodeOf(err) == api.CodeInvalidRequest)
+}
+
+// retry calls try until it succeeds, is refused, or ctx ends.
+func retry(ctx context.Context, try func() error) error {
+	var last error
+	for {
+		err := try()
+		if err == nil || isRefusal(err) {
+			return err
+		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
+		select {
+		case <-ctx.Done():
+			return refused("timed out: %v", last)
+		case <-time.After(pollEvery):
+		}
+	}
+}

@@ -1,0 +1,181 @@
+package links
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+// roundTimeout bounds a round. The next one continues its work.
+const roundTimeout = 2 * time.Minute
+
+type syncMode string
+
+const (
+	syncReport syncMode = "report" // returns the last outcome
+	syncNow    syncMode = "now"    // runs a round
+	syncFinal  syncMode = "final"  // runs a round that fails unless every partition and offset could be read
+)
+
+type syncRequest struct {
+	Link     string
+	Revision uint64
+	Mode     syncMode
+}
+
+// outcome is the result of the latest round, with the time of the latest successful one.
+type outcome struct {
+	Synced   time.Time
+	Error    string
+	Refused  bool // trying again cannot help
+	Warnings []string
+}
+
+// follower runs the rounds of one revision of a link, one at a time, so older offsets never replace newer ones.
+type follower struct {
+	link     *metadata.Mirror
+	stop     context.CancelFunc
+	done     chan struct{}
+	requests chan roundRequest
+	last     atomic.Pointer[outcome]
+}
+
+type roundRequest struct {
+	final bool
+	reply chan outcome
+}
+
+func (e *Engine) assignFollowers(ctx context.Context, wg *sync.WaitGroup, wanted map[string]*metadata.Mirror) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for name, f := range e.followers {
+		if wanted[name] == nil {
+			f.stop()
+			delete(e.followers, name)
+		}
+	}
+	for name, m := range wanted {
+		old := e.followers[name]
+		if old != nil && old.link.Revision == m.Revision {
+			continue
+		}
+		ctx, stop := context.WithCancel(ctx)
+		f := &follower{link: m, stop: stop, done: make(chan struct{}), requests: make(chan roundRequest)}
+		f.last.Store(&outcome{})
+		if old != nil {
+			f.last.Store(old.last.Load())
+		}
+		e.followers[name] = f
+		wg.Go(func() {
+			defer close(f.done)
+			if old != nil {
+				old.stop()
+				<-old.done
+			}
+			if m.Mode() == metadata.MirrorFollowing && m.State != mirrorapi.Paused {
+				e.follow(ctx, f)
+			}
+		})
+	}
+}
+
+func (e *Engine) follow(ctx context.Context, f *follower) {
+	src, err := e.connect(f.link)
+	if err != nil {
+		f.last.Store(&outcome{Error: err.Error()})
+		return
+	}
+	defer src.Close()
+	for req := (roundRequest{}); ; {
+		r := &round{Engine: e, src: src, link: f.link, final: req.final}
+		panicked := e.route.Contain("mirror "+f.link.Name, func() { err = r.run(ctx) })
+		if ctx.Err() != nil {
+			return
+		}
+		slices.Sort(r.warnings)
+		last, next := f.last.Load(), outcome{Synced: time.Now(), Warnings: r.warnings}
+		if err = cmp.Or(panicked, err); err != nil {
+			next.Synced, next.Error, next.Refused = last.Synced, err.Error(), isRefusal(err)
+			if last.Error == "" {
+				e.route.Logger.Warn("a mirror cannot follow its source; will retry", "mirror", f.link.Name, "error", err)
+			}
+		}
+		f.last.Store(&next)
+		if req.reply != nil {
+			req.reply <- next
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case req = <-f.requests:
+		case <-time.After(e.cfg.SyncEvery):
+			req = roundRequest{}
+		}
+	}
+}
+
+func (e *Engine) follower(link string) *follower {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.followers[link]
+}
+
+var errNoFollower = api.Errorf(api.CodeControllerNotAvailable, "no controller follows the mirror at the moment")
+
+func (e *Engine) onSync(ctx context.Context, req syncRequest) (outcome, error) {
+	f := e.follower(req.Link)
+	if f != nil && req.Mode == syncReport {
+		return *f.last.Load(), nil
+	}
+	if f == nil || f.link.Revision != req.Revision {
+		return outcome{}, errNoFollower
+	}
+	requests, reply := f.requests, make(chan outcome, 1)
+	for {
+		select {
+		case requests <- roundRequest{req.Mode == syncFinal, reply}:
+			requests = nil
+		case out := <-reply:
+			return out, nil
+		case <-f.done:
+			return outcome{}, errNoFollower
+		case <-ctx.Done():
+			return outcome{}, ctx.Err()
+		}
+	}
+}
+
+func (e *Engine) askController(ctx context.Context, m *metadata.Mirror, mode syncMode) (outcome, error) {
+	to := e.route.Metadata.Leader()
+	if to == api.NoBroker {
+		return outcome{}, errNoFollower
+	}
+	return callJSON[outcome](ctx, e, methodSync, to, syncRequest{m.Name, m.Revision, mode})
+}
+
+// sync has the controller run a round that begins after this call.
+func (e *Engine) sync(ctx context.Context, m *metadata.Mirror, mode syncMode) error {
+	if err := e.unchanged(m); err != nil {
+		return err
+	}
+	out, err := e.askController(ctx, m, mode)
+	switch {
+	case out.Refused:
+		return refused("%s", out.Error)
+	case out.Error != "":
+		return errors.New(out.Error)
+	}
+	return err
+}
+
+func (e *Engine) unchanged(m *metadata.Mirror) error {
+	return e.state().CheckMirror(m.Name, m.Revision)
+}

@@ -1,0 +1,156 @@
+package links
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+// InspectMirrorSource implements mirrorapi.Peer.
+func (e *Engine) InspectMirrorSource(ctx context.Context, req mirrorapi.InspectRequest) (mirrorapi.PeerReply, error) {
+	e.route.Sync(ctx)
+	out := mirrorapi.PeerReply{Upstream: map[string][]string{}}
+	var topics []*metadata.Topic
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(req.Topics))) {
+		if t := e.state().Topics[name]; t != nil && !t.Internal && mirrorable(name) {
+			topics = append(topics, t)
+			if t.Mirror != nil && t.Mirror.Mode == metadata.MirrorFollowing {
+				out.Upstream[name] = t.Mirror.Upstream
+			}
+		}
+	}
+	views := e.survey(ctx, topics)
+	if err := views.complete(topics); err != nil {
+		out.Pending = err.Error()
+	}
+	for tp, v := range views {
+		for name, offset := range v.Queues {
+			out.Positions = append(out.Positions,
+				mirrorapi.QueuePosition{TopicPartition: tp, Subscription: name, Offset: int64(offset)})
+		}
+	}
+	return out, nil
+}
+
+// SwitchMirrorSource implements mirrorapi.Peer.
+func (e *Engine) SwitchMirrorSource(
+	ctx context.Context, req mirrorapi.SwitchRequest,
+) (none mirrorapi.PeerReply, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
+	defer cancel()
+	s, err := e.route.Current(ctx)
+	switch {
+	case err != nil:
+		return none, err
+	case !validName.MatchString(req.Reverse.Name) || req.TargetClusterID == "" || len(req.TargetClusterID) > maxIDBytes:
+		return none, invalid("a switchover needs the name of a mirror and the ID of its cluster")
+	case req.SourceClusterID != s.ClusterID:
+		return none, refused("this is cluster %q, not %.64q", s.ClusterID, req.SourceClusterID)
+	}
+	// A missing link is like a promoted one: it may be replaced.
+	m := cmp.Or(s.Mirrors[req.Reverse.Name], &metadata.Mirror{Name: req.Reverse.Name, State: mirrorapi.Promoted})
+	switch req.Step {
+	case mirrorapi.StepCheck:
+		_, err := e.planDemotion(ctx, m, req)
+		return none, err
+	case mirrorapi.StepDemote:
+		return e.demote(ctx, m, req)
+	case mirrorapi.StepReverse:
+		return none, e.reverse(ctx, m, req)
+	case mirrorapi.StepCancel:
+		return none, e.undoDemotion(ctx, m, req)
+	}
+	return none, invalid("unknown switchover step %.64q", req.Step)
+}
+
+func ofAttempt(m *metadata.Mirror, req mirrorapi.SwitchRequest) bool {
+	return m.SourceClusterID == req.TargetClusterID && m.PeerAttempt == req.Attempt
+}
+
+// seenAttempt reports whether the link has recorded this attempt or a later one.
+func seenAttempt(m *metadata.Mirror, req mirrorapi.SwitchRequest) bool {
+	return m.SourceClusterID == req.TargetClusterID && m.PeerAttempt >= req.Attempt
+}
+
+// replaceable reports whether a demotion may take the link's name. A link that is reversing has finished if its old
+// source asks for a switchover.
+func replaceable(m *metadata.Mirror, req mirrorapi.SwitchRequest) bool {
+	return m.State == mirrorapi.Promoted || m.State == mirrorapi.Reversing && m.SourceClusterID == req.TargetClusterID
+}
+
+func (e *Engine) planDemotion(
+	ctx context.Context, old *metadata.Mirror, req mirrorapi.SwitchRequest,
+) (none metadata.SetMirror, _ error) {
+	if !replaceable(old, req) {
+		return none, refused("the reverse link needs the name %q, and a mirror of that name is %s", old.Name, old.State)
+	}
+	for _, p := range req.Topics {
+		if t := e.state().Topics[p.Name]; t == nil || t.ReadOnly() || !mirrorable(p.Name) {
+			return none, refused("topic %.256q is missing, or is a mirror itself", p.Name)
+		}
+	}
+	m, err := newLink(req.Reverse)
+	if err == nil {
+		m.Revision, m.SourceClusterID, m.PeerAttempt = old.Revision, req.TargetClusterID, req.Attempt
+		_, err = e.probe(ctx, m, false)
+	}
+	if err != nil {
+		return none, refused("the reverse link: %v", err)
+	}
+	return metadata.SetMirror{Link: *m, Adopt: append([]mirrorapi.TopicPair{}, req.Topics...)}, nil
+}
+
+func (e *Engine) demote(
+	ctx context.Context, m *metadata.Mirror, req mirrorapi.SwitchRequest,
+) (out mirrorapi.PeerReply, _ error) {
+	if m.State != mirrorapi.Demoted || !ofAttempt(m, req) {
+		if seenAttempt(m, req) {
+			return out, refused("this switchover was canceled or overridden")
+		}
+		cmd, err := e.planDemotion(ctx, m, req)
+		if err == nil {
+			m, err = e.store(ctx, mirrorapi.Demoted, cmd)
+		}
+		if err != nil {
+			return out, err
+		}
+	}
+	// A read-only partition without open transactions cannot grow, so even a deposed leader reports the final end.
+	topics := e.state().MirrorTopics(m.Name)
+	views := e.survey(ctx, topics)
+	if err := cmp.Or(views.settled(topics), e.unchanged(m)); err != nil {
+		return mirrorapi.PeerReply{Pending: err.Error()}, nil
+	}
+	out.Ends = map[string][]int64{}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			out.Ends[t.Name] = append(out.Ends[t.Name], views[at(t.Name, p.Partition)].Status.End)
+		}
+	}
+	return out, nil
+}
+
+func (e *Engine) reverse(ctx context.Context, m *metadata.Mirror, req mirrorapi.SwitchRequest) (err error) {
+	if !ofAttempt(m, req) || m.Mode() == metadata.MirrorWritable {
+		return refused("the topics were made writable again, so the clusters may have diverged")
+	}
+	if m.State == mirrorapi.Demoted {
+		_, err = e.store(ctx, mirrorapi.Active, metadata.SetMirror{Link: *m})
+	}
+	return err
+}
+
+// undoDemotion leaves a promoted link that records the attempt, because the demotion may still be on its way.
+func (e *Engine) undoDemotion(ctx context.Context, m *metadata.Mirror, req mirrorapi.SwitchRequest) error {
+	if m.State == mirrorapi.Demoted && ofAttempt(m, req) || replaceable(m, req) && !seenAttempt(m, req) {
+		next := *m
+		next.SourceClusterID, next.PeerAttempt = req.TargetClusterID, req.Attempt
+		if _, err := e.store(ctx, mirrorapi.Promoted, metadata.SetMirror{Link: next}); err != nil {
+			return err
+		}
+	}
+	return e.awaitRoles(ctx, m.Name)
+}

@@ -1,0 +1,103 @@
+package links
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+const maxWarnings = 100
+
+// round copies everything but records from a source, once.
+type round struct {
+	*Engine
+	src   remote
+	link  *metadata.Mirror
+	final bool // see syncFinal
+
+	warningsMu sync.Mutex
+	warnings   []string
+}
+
+func (r *round) warn(format string, args ...any) {
+	r.warningsMu.Lock()
+	defer r.warningsMu.Unlock()
+	if len(r.warnings) < maxWarnings {
+		r.warnings = append(r.warnings, fmt.Sprintf("%.512s", fmt.Sprintf(format, args...)))
+	}
+}
+
+// tolerate turns a lasting failure of one item into a warning, and returns a transient one.
+func (r *round) tolerate(err error, kind, name string) error {
+	var local *api.Error
+	var foreign *kerr.Error
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &local) && !local.Code.Retriable() && local.Code != api.CodeInternal,
+		errors.As(err, &foreign) && !foreign.Retriable:
+		r.warn("%s %q is not copied: %v", kind, name, err)
+		return nil
+	}
+	return fmt.Errorf("%s %q: %w", kind, name, err)
+}
+
+func (r *round) run(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	_, theirs, err := r.src.topics(ctx)
+	if err != nil {
+		return err
+	}
+	peer, denied, err := r.src.inspect(ctx, theirs)
+	if err != nil {
+		return err
+	}
+	if denied {
+		r.warn("%v", errDenied)
+	}
+	topicsErr := r.copyTopics(ctx, theirs, peer.Upstream)
+	var topics []*metadata.Topic
+	for _, t := range r.state().MirrorTopics(r.link.Name) {
+		switch {
+		case !sameTopic(t, theirs):
+			r.warn("topic %q was deleted or recreated at the source; its mirror is kept", t.Name)
+		case r.final && len(t.Partitions) != len(theirs[t.Name].Partitions):
+			return fmt.Errorf("topic %q has another number of partitions at the source", t.Name)
+		default:
+			topics = append(topics, t)
+		}
+	}
+	if len(topics) == 0 {
+		return topicsErr
+	}
+	views := r.survey(ctx, topics)
+	if err := views.complete(topics); r.final && err != nil {
+		return err
+	}
+	if r.final && peer.Pending != "" {
+		return fmt.Errorf("at the source: %s", peer.Pending)
+	}
+	maps.DeleteFunc(views, func(_ api.TopicPartition, v leaderView) bool { return v.Status.Stopped != "" })
+	matches, err := matcher(r.link.Groups)
+	if err != nil {
+		return err
+	}
+	groups, groupsErr := r.copyGroups(ctx, views, matches)
+	return cmp.Or(topicsErr, groupsErr, r.copyPositions(ctx, views, peer.Positions, matches),
+		r.copyACLs(ctx, namesOf(topics), groups))
+}
+
+// sameTopic reports whether the source still has the topic that t mirrors.
+func sameTopic(t *metadata.Topic, theirs sourceTopics) bool {
+	other, ok := theirs[t.Name]
+	return ok && (t.Mirror.SourceID == other.TopicID || t.Mirror.SourceID == [16]byte{})
+}

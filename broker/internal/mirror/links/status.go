@@ -1,0 +1,64 @@
+package links
+
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+// MirrorStatus implements mirrorapi.Admin. It answers without a metadata quorum too.
+func (e *Engine) MirrorStatus(ctx context.Context, ref mirrorapi.Ref) ([]mirrorapi.Status, error) {
+	e.route.Sync(ctx)
+	all := e.state().Mirrors
+	names := sortedKeys(all)
+	if ref.Name != "" {
+		if all[ref.Name] == nil {
+			return nil, invalid("there is no mirror %.64q", ref.Name)
+		}
+		names = []string{ref.Name}
+	}
+	out := make([]mirrorapi.Status, len(names))
+	var wg panics.WaitGroup
+	for i, name := range names {
+		wg.Go(func() { out[i] = e.status(ctx, all[name]) })
+	}
+	wg.Wait()
+	return out, nil
+}
+
+func describe(m *metadata.Mirror) mirrorapi.Status {
+	return mirrorapi.Status{Name: m.Name, State: m.State, Source: mirrorapi.Source(m.Source.WithoutSecrets()),
+		SourceClusterID: m.SourceClusterID, Topics: m.Topics, Groups: m.Groups, ACLs: m.ACLs,
+		BytesPerSecond: m.BytesPerSecond}
+}
+
+func (e *Engine) status(ctx context.Context, m *metadata.Mirror) mirrorapi.Status {
+	out := describe(m)
+	if m.Mode() != metadata.MirrorFollowing {
+		return out
+	}
+	topics := e.state().MirrorTopics(m.Name)
+	views := e.survey(ctx, topics)
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			v, ok := views[at(t.Name, p.Partition)]
+			if !ok {
+				v.Status = mirrorapi.PartitionStatus{Topic: t.Name, Partition: p.Partition, End: -1, SourceEnd: -1,
+					Error: "the partition has no leader that answers"}
+			}
+			v.Status.Link = m.Name
+			out.Partitions = append(out.Partitions, v.Status)
+			out.LagRecords, out.Lag = out.LagRecords+v.Status.LagRecords, max(out.Lag, v.Status.Lag)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, e.route.CallTimeout)
+	defer cancel()
+	last, err := e.askController(ctx, m, syncReport)
+	out.LastSync, out.Error, out.Warnings = last.Synced, last.Error, last.Warnings
+	if err != nil {
+		out.Error = "asking the controller: " + err.Error()
+	}
+	return out
+}

@@ -1,0 +1,134 @@
+package links
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+// switchOver continues from the stored state. At most one cluster is writable after any step:
+//
+//	target     source
+//	draining   writable, then demoted   may be repeated or canceled
+//	reversing  demoted, then active     may only be repeated
+//	promoted   active
+func (p *promotion) switchOver(ctx context.Context) error {
+	if err := inState(p.link, mirrorapi.Active, mirrorapi.Draining, mirrorapi.Reversing); err != nil {
+		return err
+	}
+	// Only a Flotilla source is sent credentials.
+	if err := p.ask(ctx, mirrorapi.PeerRequest{}); err != nil {
+		return err
+	}
+	if p.link.State == mirrorapi.Active {
+		if err := p.begin(ctx); err != nil {
+			return err
+		}
+	}
+	if p.link.State == mirrorapi.Draining {
+		if err := p.drain(ctx, p.demoter()); err != nil {
+			return err
+		}
+		if err := p.moveTo(ctx, mirrorapi.Reversing, p.link.Attempt); err != nil {
+			return err
+		}
+	}
+	if err := p.awaitRoles(ctx, p.link.Name); err != nil {
+		return err
+	}
+	if err := p.ask(ctx, p.step(mirrorapi.StepReverse)); err != nil {
+		return err
+	}
+	return p.moveTo(ctx, mirrorapi.Promoted, p.link.Attempt)
+}
+
+// begin checks what it can while the source is still writable.
+func (p *promotion) begin(ctx context.Context) error {
+	if err := p.prepare(ctx); err != nil {
+		return err
+	}
+	if err := p.ask(ctx, p.step(mirrorapi.StepCheck)); err != nil {
+		return err
+	}
+	return p.moveTo(ctx, mirrorapi.Draining, p.link.Revision)
+}
+
+// demoter returns an endReader that makes the source read-only. It stops asking once the ends are final.
+func (p *promotion) demoter() endReader {
+	var ends map[string][]int64
+	return func(ctx context.Context, topics []*metadata.Topic) (map[string][]int64, error) {
+		if ends == nil {
+			reply, err := p.src.peer(ctx, p.step(mirrorapi.StepDemote))
+			if err != nil {
+				return nil, err
+			}
+			if reply.Pending != "" {
+				return nil, fmt.Errorf("at the source: %s", reply.Pending)
+			}
+			ends = reply.Ends
+		}
+		if len(ends) != len(topics) {
+			return nil, refused("a topic was deleted during the switchover: cancel it")
+		}
+		return ends, nil
+	}
+}
+
+// cancel stores its intent first, so that no request promotes this cluster once the source is writable again.
+func (p *promotion) cancel(ctx context.Context) error {
+	if p.link.State == mirrorapi.Active {
+		return nil
+	}
+	if err := inState(p.link, mirrorapi.Draining, mirrorapi.Canceling); err != nil {
+		return err
+	}
+	if err := p.moveTo(ctx, mirrorapi.Canceling, p.link.Attempt); err != nil {
+		return err
+	}
+	if err := p.ask(ctx, p.step(mirrorapi.StepCancel)); err != nil {
+		return err
+	}
+	return p.moveTo(ctx, mirrorapi.Active, 0)
+}
+
+func (p *promotion) ask(ctx context.Context, req mirrorapi.PeerRequest) error {
+	return retry(ctx, func() error {
+		_, err := p.src.peer(ctx, req)
+		return err
+	})
+}
+
+func (p *promotion) step(step string) mirrorapi.PeerRequest {
+	m := p.link
+	req := &mirrorapi.SwitchRequest{Step: step, Attempt: m.Attempt, SourceClusterID: m.SourceClusterID,
+		TargetClusterID: p.state().ClusterID, Reverse: mirrorapi.CreateRequest{Name: m.Name, Topics: m.Topics,
+			Groups: m.Groups, ACLs: m.ACLs, BytesPerSecond: m.BytesPerSecond}}
+	if step == mirrorapi.StepCheck || step == mirrorapi.StepDemote {
+		req.Reverse.Source = p.reverseSource()
+		for _, t := range p.topics() {
+			req.Topics = append(req.Topics, mirrorapi.TopicPair{Name: t.Name, SourceID: t.Mirror.SourceID, TargetID: t.ID})
+		}
+	}
+	return mirrorapi.PeerRequest{Switch: req}
+}
+
+// reverseSource applies the defaults of PromoteRequest.Reverse.
+func (p *promotion) reverseSource() mirrorapi.Source {
+	s := p.req.Reverse
+	if !s.TLS && s.User == "" {
+		s = mirrorapi.Source(p.link.Source)
+		s.Brokers, s.ServerName = p.req.Reverse.Brokers, p.req.Reverse.ServerName
+	}
+	if len(s.Brokers) == 0 {
+		for _, b := range p.state().SortedBrokers() {
+			if names := sortedKeys(b.KafkaAddrs); len(names) > 0 {
+				s.Brokers = append(s.Brokers, cmp.Or(b.KafkaAddrs[api.DefaultKafkaListener], b.KafkaAddrs[names[0]]))
+			}
+		}
+	}
+	return s
+}

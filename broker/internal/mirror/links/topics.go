@@ -1,0 +1,136 @@
+package links
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+// inherited settings decide which records are kept or accepted, so they are copied even from the source's defaults.
+var inherited = []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",
+	"min.compaction.lag.ms", "max.message.bytes", "message.timestamp.type"}
+
+// isLocal reports whether a setting concerns a cluster's own replicas and storage, and is never copied.
+func isLocal(key string) bool {
+	return slices.ContainsFunc([]string{"remote.", "local.retention.", "min.insync.", "unclean.", "flush",
+		"leader.replication.", "follower.replication."}, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, upstream map[string][]string) (failed error) {
+	s, req := r.state(), kmsg.NewPtrDescribeConfigsRequest()
+	asked := map[string]bool{}
+	for _, name := range sortedKeys(theirs) {
+		switch t := s.Topics[name]; {
+		case slices.Contains(upstream[name], s.ClusterID):
+			r.warn("topic %q is not copied: it comes from this cluster, which would form a loop", name)
+		case t != nil && (t.Mirror == nil || t.Mirror.Link != r.link.Name):
+			r.warn("topic %q is not copied: it already exists in this cluster", name)
+		case t == nil && r.link.State == mirrorapi.Draining:
+			r.warn("topic %q is not copied: it had no mirror when the switchover began", name)
+		case len(theirs[name].Partitions) == 0:
+			failed = fmt.Errorf("topic %q has no partitions at the source yet", name)
+		case t == nil || sameTopic(t, theirs):
+			asked[name] = true
+			req.Resources = append(req.Resources,
+				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+		}
+	}
+	if len(asked) == 0 {
+		return failed
+	}
+	resp, err := req.RequestWith(ctx, r.src)
+	if err != nil {
+		return fmt.Errorf("reading the source's topic settings: %w", err)
+	}
+	// A dead-letter topic must exist before the queues that name it.
+	slices.SortStableFunc(resp.Resources, func(a, b kmsg.DescribeConfigsResponseResource) int {
+		return strings.Compare(deadLetterTopic(a), deadLetterTopic(b))
+	})
+	for _, res := range resp.Resources {
+		name, err := res.ResourceName, kerr.ErrorForCode(res.ErrorCode)
+		if err == nil && asked[name] {
+			want := api.CreateTopicRequest{Name: name, Partitions: int32(len(theirs[name].Partitions)),
+				Settings: r.settingsOf(res), AllowCollision: true}
+			err = r.copyTopic(ctx, s.Topics[name], want, metadata.TopicMirror{Link: r.link.Name,
+				SourceID: theirs[name].TopicID, Upstream: append(upstream[name], r.link.SourceClusterID)})
+		}
+		failed = cmp.Or(failed, r.tolerate(err, "topic", name))
+	}
+	return failed
+}
+
+func deadLetterTopic(res kmsg.DescribeConfigsResponseResource) string {
+	for _, c := range res.Configs {
+		if c.Name == metadata.DeadLetterTopic {
+			return orEmpty(c.Value)
+		}
+	}
+	return ""
+}
+
+// settingsOf returns the settings that a mirror takes from its source.
+func (r *round) settingsOf(res kmsg.DescribeConfigsResponseResource) map[string]string {
+	out, defaults := map[string]string{}, map[string]string{}
+	take := func(key, value string) {
+		set, err := r.cfg.Topics.AcceptSettings(map[string]string{key: value})
+		if err != nil {
+			r.warn("setting %s of topic %q is not copied: %.120s", key, res.ResourceName, err)
+			return
+		}
+		maps.Copy(out, set)
+	}
+	for _, c := range res.Configs {
+		switch {
+		case c.Value == nil || isLocal(c.Name):
+		case c.Source == kmsg.ConfigSourceDynamicTopicConfig:
+			take(c.Name, *c.Value)
+		case slices.Contains(inherited, c.Name):
+			defaults[c.Name] = *c.Value
+		}
+	}
+	for _, own := range r.cfg.DescribeSettings(out, 1) {
+		if value, ok := defaults[own.Key]; ok && value != own.Value {
+			take(own.Key, value)
+		}
+	}
+	return out
+}
+
+// copyTopic creates a mirror topic if t is nil, and otherwise updates it.
+func (r *round) copyTopic(
+	ctx context.Context, t *metadata.Topic, want api.CreateTopicRequest, mirror metadata.TopicMirror,
+) error {
+	if t == nil || len(t.Partitions) < int(want.Partitions) {
+		cmd, err := r.cfg.Topics.PlanMirror(t, want)
+		if err != nil {
+			return err
+		}
+		cmd.Revision, cmd.Mirror = r.link.Revision, mirror
+		if err := r.route.Change(ctx, &cmd); err != nil || t == nil {
+			return err
+		}
+	}
+	alter := api.AlterTopicRequest{Name: t.Name, Set: maps.Clone(want.Settings)}
+	for key, have := range t.Settings {
+		if value, ok := want.Settings[key]; !ok && !isLocal(key) {
+			alter.Unset = append(alter.Unset, key)
+		} else if value == have {
+			delete(alter.Set, key)
+		}
+	}
+	if err := r.unchanged(r.link); err != nil || len(alter.Set)+len(alter.Unset) == 0 {
+		return err
+	}
+	_, err := r.cfg.Topics.AlterTopic(ctx, alter)
+	return r.tolerate(err, "the configuration of topic", t.Name)
+}

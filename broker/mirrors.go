@@ -1,0 +1,28 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+)
+
+type mirrorsAPI interface {
+	mirrorapi.Admin
+	mirrorapi.Peer
+}
+
+func (b *Broker) openMirrors(context.Context) error {
+	cfg := links.Config{Topics: b.topics, Groups: b.groups, Queues: b.queues, CreateACLs: b.admin.CreateACLs,
+		DescribeSettings: b.admin.DescribeSettings, Dial: b.cfg.Seams.MirrorDial, SyncEvery: 5 * time.Second}
+	if b.cfg.Timing.FastGossip {
+		cfg.SyncEvery = 300 * time.Millisecond
+	}
+	b.mirrors = links.New(b.route, cfg)
+	b.mirrorsAPI = b.mirrors
+	b.metrics.LookAtMirrors(b.mirrors.Local)
+	b.closers = append(b.closers, b.mirrors.Close)
+	b.runWhenReady("mirrors", b.mirrors.Run)
+	return nil
+}
