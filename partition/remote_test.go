@@ -247,6 +247,8 @@ func TestRetentionCountsBothTiersOnce(t *testing.T) {
 	r.UpdateSettings(s)
 	for i := range 150 {
 		c.mustAppend(recordtest.Batch(1, 1000, recordtest.Time(int64(i)*1000)))
+		// A keeper that falls behind drops checkpoints, and a segment without one is evicted later.
+		c.eventually("the checkpoints are written", func() bool { _, pending := r.keeper.next(); return !pending })
 	}
 	segments, now := r.log.Segments(), time.Unix(150, 0)
 	for range 45 { // some segments are only remote, some in both tiers, some only local
