@@ -1,0 +1,167 @@
+package links_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+var (
+	switchover = mirrorapi.PromoteRequest{Switchover: true}
+	cancel     = mirrorapi.PromoteRequest{Cancel: true}
+	force      = mirrorapi.PromoteRequest{Force: true}
+)
+
+// interrupt ends a promotion when a condition holds, and requires that it had not succeeded.
+func (s *site) interrupt(req mirrorapi.PromoteRequest, when func() bool) {
+	s.t.Helper()
+	ctx, stop := context.WithCancel(s.ctx)
+	defer stop()
+	req.Name = link.Name
+	b, done := s.b(), make(chan result[mirrorapi.Status], 1)
+	go func() { done <- try(b.PromoteMirror(ctx, req)) }()
+	s.until("the point of the interruption", when)
+	stop()
+	(<-done).fails(s.t, "")
+}
+
+func (s *site) failAt(req mirrorapi.PromoteRequest, step string, reply bool) {
+	s.t.Helper()
+	f := &fault{text: `"Step":"` + step, reply: reply}
+	s.fault.Store(f)
+	s.interrupt(req, func() bool { return f.hits.Load() > 0 })
+	s.fault.Store(nil)
+}
+
+func TestPromotionCatchesUp(t *testing.T) {
+	from, to := pair(t)
+	try(to.b().PauseMirror(to.ctx, link)).must(t)
+	try(to.promote(mirrorapi.PromoteRequest{})).fails(t, "paused")
+	from.Produce("orders", 0, "d", "e")
+	from.commit("app", 4)
+	try(to.b().ResumeMirror(to.ctx, link)).must(t)
+	for range 2 {
+		equal(t, try(to.promote(mirrorapi.PromoteRequest{})).must(t).State, mirrorapi.Promoted)
+	}
+	equal(t, to.committed("app").Offset, 4)
+	try(to.b().DeleteMirror(to.ctx, link)).must(t)
+	to.Stop(1)
+	to.Restart(1)
+	equal(t, to.Produce("orders", 0, "f"), 5)
+}
+
+func TestForcedPromotionReportsLag(t *testing.T) {
+	from, to := pair(t)
+	from.Crash(1)
+	to.until("the lag shows", func() bool { return to.status().Lag > 0 })
+	try(to.promote(mirrorapi.PromoteRequest{Timeout: time.Second})).fails(t, "force")
+	to.checkReadOnly()
+	got := try(to.promote(force)).must(t)
+	equal(t, got.Lag > 0 && got.Partitions[0].End == 3, true)
+	equal(t, to.Produce("orders", 0, "d"), 3)
+}
+
+func TestSwitchoverUnderLoadLosesNothing(t *testing.T) {
+	t.Parallel()
+	from, to := start(t, 3), start(t, 3)
+	from.topic("orders", nil)
+	try(to.mirror(from, "orders")).must(t)
+	var want string
+	var end record.Offset
+	for range 2 {
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			for ; ; end++ {
+				value := fmt.Sprint(end, ",")
+				if _, err := from.TryProduce(t.Context(), "orders", 0, value); err != nil {
+					return
+				}
+				want += value
+			}
+		})
+		controller := to.b().Metadata(nil).Controller
+		to.Crash(controller)
+		try(to.promote(switchover)).must(t)
+		wg.Wait()
+		to.Restart(controller)
+		from.checkReadOnly()
+		equal(t, to.Produce("orders", 0, "|"), int64(end))
+		want, end = want+"|", end+1
+		from.awaitEnd("orders", end)
+		equal(t, from.values("orders"), want)
+		equal(t, to.values("orders"), want)
+		from, to = to, from
+	}
+}
+
+func TestSwitchoverWaitsForTransactions(t *testing.T) {
+	from, to := pair(t)
+	producer := from.kafka(kgo.TransactionalID("tx"))
+	equal(t, producer.BeginTransaction(), nil)
+	equal(t, producer.ProduceSync(to.ctx, kgo.StringRecord("d")).FirstErr(), nil)
+	to.failAt(switchover, mirrorapi.StepDemote, true)
+	try(to.promote(mirrorapi.PromoteRequest{Switchover: true, Timeout: 2 * time.Second})).fails(t, "open transaction")
+	equal(t, producer.EndTransaction(to.ctx, kgo.TryCommit), nil)
+	try(to.promote(switchover)).must(t)
+	to.Produce("orders", 0, "e")
+	consumer, got := to.kafka(kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted())), ""
+	for !strings.HasSuffix(got, "e") {
+		consumer.PollFetches(to.ctx).EachRecord(func(r *kgo.Record) { got += string(r.Value) })
+	}
+	equal(t, got, "abcde")
+}
+
+func TestSwitchoverIsRepeated(t *testing.T) {
+	from, to := pair(t)
+	for step, state := range map[string]string{mirrorapi.StepCheck: mirrorapi.Active,
+		mirrorapi.StepDemote: mirrorapi.Draining, mirrorapi.StepReverse: mirrorapi.Reversing} {
+		for _, reply := range []bool{false, true} {
+			to.failAt(switchover, step, reply)
+			for _, s := range []*site{from, to} {
+				s.Crash(1)
+				s.Restart(1)
+			}
+			equal(t, to.status().State, state)
+			if state == mirrorapi.Reversing {
+				try(to.promote(cancel)).fails(t, "repeat")
+				from.checkReadOnly()
+			} else {
+				to.checkReadOnly()
+			}
+			try(to.promote(switchover)).must(t)
+			from.awaitEnd("orders", record.Offset(to.Produce("orders", 0, "x")+1))
+			from, to = to, from
+		}
+	}
+	equal(t, to.values("orders"), "abcxxxxxx")
+}
+
+func TestSwitchoverIsCanceled(t *testing.T) {
+	from, to := pair(t)
+	for _, reply := range []bool{false, true} {
+		to.failAt(switchover, mirrorapi.StepDemote, reply)
+		to.failAt(cancel, mirrorapi.StepCancel, reply)
+		try(to.promote(switchover)).fails(t, "repeat the cancellation")
+		equal(t, try(to.promote(cancel)).must(t).State, mirrorapi.Active)
+		late := mirrorapi.SwitchRequest{Step: mirrorapi.StepDemote, Attempt: 1, SourceClusterID: to.status().SourceClusterID,
+			TargetClusterID: to.b().Metadata(nil).ClusterID, Reverse: mirrorapi.CreateRequest{Name: link.Name}}
+		try(from.b().SwitchMirrorSource(to.ctx, late)).fails(t, "canceled")
+		to.awaitEnd("orders", record.Offset(from.Produce("orders", 0, "x")+1))
+	}
+
+	to.failAt(switchover, mirrorapi.StepDemote, true)
+	try(from.promote(force)).must(t)
+	from.Produce("orders", 0, "y")
+	try(to.promote(switchover)).fails(t, "overridden")
+	try(to.promote(cancel)).must(t)
+	try(to.promote(switchover)).must(t)
+	equal(t, to.values("orders"), "abcxxy")
+}

@@ -1,0 +1,80 @@
+package links_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/secure"
+	"github.com/flotilla-log/flotilla/client"
+)
+
+func TestSecuredClusters(t *testing.T) {
+	t.Parallel()
+	const password = "a long password"
+	dir, ctx := t.TempDir(), t.Context()
+	read := func(name string) string { return string(try(os.ReadFile(filepath.Join(dir, name))).must(t)) }
+	ca, _, err := secure.OpenAuthority(dir)
+	equal(t, err, nil)
+	equal(t, errors.Join(ca.IssueBroker(dir+"/1", "1", nil, time.Hour), ca.IssueClient(dir+"/bob", "bob", time.Hour)), nil)
+	log := try(os.Create(dir + "/log")).must(t)
+	t.Cleanup(func() { _ = log.Close() })
+	secured := func(audit string) *site {
+		return start(t, 1, func(cfg *broker.Config) {
+			cfg.TLSDir, cfg.BootstrapPassword, cfg.AuditLog = dir+"/1", password, filepath.Join(dir, audit)
+			cfg.Logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Trace, Output: log})
+		})
+	}
+	from, to := secured("from"), secured("to")
+	from.topic("orders", nil)
+	grant := func(s *site, kind api.ResourceType, name string, op api.Operation) api.ACL {
+		a := api.ACL{Type: kind, Name: name, Pattern: api.PatternLiteral, Principal: "User:bob", Host: "*", Operation: op,
+			Permission: api.Allow}
+		equal(t, s.b().CreateACLs(ctx, []api.ACL{a})[0], nil)
+		return a
+	}
+	narrowed := grant(from, api.ResourceTopic, "*", api.OpAll)
+	narrowed.Name = "orders"
+	grant(from, api.ResourceCluster, api.ClusterName, api.OpDescribe)
+	grant(to, api.ResourceCluster, api.ClusterName, api.OpDescribe)
+
+	bob := try(client.New([]string{to.b().GRPCAddr()}, client.WithTLSDir(dir+"/bob"))).must(t)
+	defer bob.Close()
+	spec := client.MirrorSpec{Name: link.Name, Topics: "orders", ACLs: true, Source: client.MirrorSource{TLS: true,
+		Brokers: from.source().Brokers, CA: read("bob/ca.crt"), Cert: read("bob/tls.crt"), Key: read("bob/tls.key")}}
+	try(bob.Admin().CreateMirror(ctx, spec)).fails(t, "bob")
+	grant(to, api.ResourceCluster, api.ClusterName, api.OpAlter)
+	try(bob.Admin().CreateMirror(ctx, spec)).must(t)
+	to.until("the ACL is copied for the mirrored topic alone", func() bool {
+		filter := api.ACLFilter{Type: api.ResourceTopic, Pattern: api.PatternAny, Operation: api.OpAny,
+			Permission: api.PermissionAny}
+		return slices.Equal(try(to.b().DescribeACLs(ctx, filter)).must(t), []api.ACL{narrowed})
+	})
+	shown := fmt.Sprintf("%#v", to.status())
+
+	req := mirrorapi.PromoteRequest{Switchover: true, Reverse: mirrorapi.Source{TLS: true, CA: spec.Source.CA,
+		Mechanism: "SCRAM-SHA-256", User: "admin", Password: password}}
+	try(to.promote(req)).fails(t, "lacks a permission")
+	grant(from, api.ResourceCluster, api.ClusterName, api.OpAlter)
+	try(to.promote(req)).must(t)
+	from.until("the reverse link works", func() bool { return !from.status().LastSync.IsZero() })
+	shown += fmt.Sprintf("%#v", from.status())
+	from.Stop(1)
+	to.Stop(1)
+	shown += read("from") + read("to") + read("log")
+	for text, want := range map[string]bool{password: false, "PRIVATE KEY": false, "SwitchMirrorSource": true} {
+		if strings.Contains(shown, text) != want {
+			t.Errorf("%q appears in the status, logs or audit logs: %t", text, !want)
+		}
+	}
+}
