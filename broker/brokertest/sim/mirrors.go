@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net"
+	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/inspect"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
@@ -29,10 +32,8 @@ const (
 //   - A mirror is always a prefix of its source: every batch that any replica ever shows is in the source's final log.
 //   - In the end, every replica has the source's offsets and digest, or the same committed table if it is compacted.
 type mirrors struct {
-	c      *Cluster
-	ctx    context.Context
-	cancel context.CancelFunc
-	seen   map[mirroredBatch]bool // the watching goroutine owns it until the workload has stopped
+	c    *Cluster
+	seen map[mirroredBatch]bool // the watching goroutine owns it until the workload has stopped
 }
 
 type mirroredBatch struct {
@@ -75,8 +76,13 @@ func (r *run) startMirrors() error {
 	rng := rand.New(rand.NewPCG(r.plan.Seed, 42))
 	c := NewCluster(fork(rng), 3, 3, r.c.Log.Named("mirror"))
 	c.Net, r.mirrors = r.c.Net, &mirrors{c: c, seen: map[mirroredBatch]bool{}}
-	c.Tune = compactOften
-	r.mirrors.ctx, r.mirrors.cancel = context.WithCancel(context.Background())
+	c.Tune = func(cfg *broker.Config) {
+		compactOften(cfg)
+		ip := c.Nodes[cfg.ID-1].IP
+		cfg.Seams.MirrorDial = func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return c.Net.Dial(ctx, ip, addr)
+		}
+	}
 	for _, n := range c.Nodes {
 		n.IP = fmt.Sprint("10.0.200.", n.ID)
 		r.slow(n, 0)
@@ -94,6 +100,22 @@ func (r *run) startMirrors() error {
 	r.work.wg.Go(func() { r.failMirrors(rng) })
 	r.work.wg.Go(r.watchMirrors)
 	return nil
+}
+
+func (r *run) createMirrorLink() error {
+	req := mirrorapi.CreateRequest{Name: mirrorLink}
+	var topics []string
+	for _, tp := range mirroredPartitions() {
+		topics = append(topics, tp.Topic)
+	}
+	req.Topics = strings.Join(topics, "|")
+	for _, n := range r.c.Members() {
+		req.Source.Brokers = append(req.Source.Brokers, n.addr(kafkaPort))
+	}
+	return r.eventually(readyWithin, func(ctx context.Context) error {
+		_, err := r.mirrors.c.Nodes[0].Up().CreateMirror(ctx, req)
+		return err
+	})
 }
 
 func (r *run) setMirrorLink(cut bool) {
@@ -261,6 +283,5 @@ func (m *mirrors) stop() {
 	for _, n := range m.c.Nodes {
 		n.Kill(false)
 	}
-	m.cancel()
 	m.c.endings.Wait()
 }
