@@ -112,7 +112,8 @@ func (c *cluster) permissions(t *testing.T) {
 	equal(t, len(try(admin.DescribeUsers(ctx, nil)).must(t)), 1)
 	refused(t, try(admin.CreateTopic(ctx, api.CreateTopicRequest{Name: "new"})).err, api.CodeTopicNotAuthorized)
 	for _, err := range []error{
-		admin.Recommission(ctx, 1), admin.Recommission(ctx, 1), admin.CreateACLs(ctx, []api.ACL{open})[0],
+		admin.AlterBroker(ctx, api.AlterBrokerRequest{Broker: 1}),
+		admin.Recommission(ctx, 1), admin.CreateACLs(ctx, []api.ACL{open})[0],
 		admin.AlterUser(ctx, api.AlterUserRequest{Name: "admin", Set: credentials}),
 		admin.AlterGroup(ctx, api.AlterGroupRequest{Group: a.Qualify("g"),
 			Set: map[string]string{api.PushEndpoint: "https://" + c.Broker(1).GRPCAddr()}}),

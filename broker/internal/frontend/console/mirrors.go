@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // mirrorView is a mirror's card on the cluster page.
@@ -16,6 +17,9 @@ type mirrorView struct {
 
 // mirrors is empty if the broker cannot tell or the user may not know, so that the rest of the page still shows.
 func (q *request) mirrors(ctx context.Context) (views []mirrorView) {
+	if tenancy.Of(q.who.Name) != tenancy.Default {
+		return nil // see storage
+	}
 	b, _ := q.broker.(api.Broker)
 	list, _ := ops.Invoke(ctx, b, ops.MirrorStatus, mirrorapi.Admin.MirrorStatus, mirrorapi.Ref{})
 	for _, m := range list {
