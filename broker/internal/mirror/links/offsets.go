@@ -44,8 +44,11 @@ func (r *round) copyGroups(ctx context.Context, views survey, matches func(strin
 	names := make([]string, len(resp.Groups))
 	err := r.inParallel(len(names), func(i int) error {
 		g := resp.Groups[i]
-		if !matches(g.Group) || g.ProtocolType == "share" {
+		switch share := g.ProtocolType == "share"; {
+		case !matches(g.Group), share && r.hasPositions:
 			return nil
+		case share:
+			return r.tolerate(r.copyShareGroup(ctx, g.Group, views), "share group", g.Group)
 		}
 		offsets, err := r.sourceOffsets(ctx, g.Group, views)
 		if len(offsets) > 0 {

@@ -22,6 +22,8 @@ type round struct {
 	src   remote
 	link  *metadata.Mirror
 	final bool // see syncFinal
+	// hasPositions is set if the source has reported queue positions, which include those of share groups.
+	hasPositions bool
 
 	warningsMu sync.Mutex
 	warnings   []string
@@ -64,6 +66,7 @@ func (r *round) run(ctx context.Context) error {
 	if denied {
 		r.warn("%v", errDenied)
 	}
+	r.hasPositions = len(peer.Positions) > 0
 	topicsErr := r.copyTopics(ctx, theirs, peer.Upstream)
 	var topics []*metadata.Topic
 	for _, t := range r.state().MirrorTopics(r.link.Name) {
