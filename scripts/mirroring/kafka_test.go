@@ -15,7 +15,8 @@ var jars = flag.String("jars", "", "directory that broker/kafka/conformance/setu
 
 func java(t testing.TB, set string, args ...string) *exec.Cmd {
 	return exec.CommandContext(t.Context(), "java",
-		append([]string{"-Xmx1g", "-cp", filepath.Join(*jars, set, "lib", "*")}, args...)...)
+		append([]string{"-Xmx1g", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+			"-cp", filepath.Join(*jars, set, "lib", "*")}, args...)...)
 }
 
 func properties(t testing.TB, lines ...string) string {
@@ -50,6 +51,6 @@ func TestMoveFromKafka(t *testing.T) {
 	foreground(t, java(t, "tools", quickStart, "kafka.tools.StorageTool", "format", "-t", "4L6g3nShT-eMCtK--X86sw",
 		"-c", config))
 	background(t, java(t, "tools", quickStart, "kafka.Kafka", config))
-	foreground(t, java(t, "tools", quickStart, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "testdata/Move.java",
+	foreground(t, java(t, "tools", quickStart, "testdata/Move.java",
 		addr, target.KafkaAddrs()[0], *binary, target.Addrs()[0]))
 }
