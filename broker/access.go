@@ -13,8 +13,9 @@ import (
 //
 // ACLs apply only once TLS is required. Until then, clients need not authenticate.
 func (b *Broker) access(frontEnd string) api.Access {
-	var authorizer ops.Interceptor
+	var tenantLimits, authorizer ops.Interceptor
 	if b.guarded() {
+		tenantLimits = b.tenantLimits
 		authorizer = acl.Interceptor(b.admin.RulesNow, b.audit.Refused)
 	}
 	return ops.Chain(api.Open(b.withMessaging()),
@@ -22,6 +23,7 @@ func (b *Broker) access(frontEnd string) api.Access {
 		b.tracer.Interceptor(),
 		b.metrics.Interceptor(frontEnd),
 		b.audit.Interceptor(),
+		tenantLimits,
 		b.quotas.Interceptor(),
 		authorizer,
 		named{},

@@ -48,6 +48,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/storageadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/tenantlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/tiering"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
@@ -105,6 +106,7 @@ type (
 // loops (wg); the parts stop their own. Locks: none is held while a part is called.
 type Broker struct {
 	served
+	tenantAPI
 	storageAPI
 	mirrorsAPI
 	records      *records.Log
@@ -113,6 +115,7 @@ type Broker struct {
 	groups       *groups.Groups
 	transactions *transactions.Transactions
 	queues       *queues.Queues
+	tenantLimits *tenantlimit.Limiter
 	messaging    messaging
 	admin        admin.Admin
 	backups      *backup.Engine

@@ -67,6 +67,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.startGossip,
 		b.startController,
 		b.startMessaging,
+		b.openTenantLimits,
 		b.openStorageAdmin,
 		b.openMirrors,
 		b.serve,

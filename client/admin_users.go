@@ -62,7 +62,18 @@ func (a *Admin) SetPasswordAndKey(ctx context.Context, name, password string) (s
 	if password == "" {
 		return "", errors.New("client: an empty password")
 	}
-	q := &pb.AlterUserRequest{Name: name}
+	set, secretKey, err := deriveCredentials(password)
+	if err != nil {
+		return "", err
+	}
+	return secretKey, a.alterUser(ctx, &pb.AlterUserRequest{Name: name, Set: set})
+}
+
+// deriveCredentials returns nothing for an empty password.
+func deriveCredentials(password string) (set []*pb.Credential, secretKey string, err error) {
+	if password == "" {
+		return nil, "", nil
+	}
 	for _, m := range []string{scramSHA256, scramSHA512} {
 		c := &pb.Credential{Mechanism: m, Iterations: scramIterations, Salt: make([]byte, 16)}
 		_, _ = rand.Read(c.Salt) // it never fails
@@ -74,11 +85,11 @@ func (a *Admin) SetPasswordAndKey(ctx context.Context, name, password string) (s
 			secretKey = base64.RawURLEncoding.EncodeToString(mac(sha256.New, serverKey, "flotilla secret access key"))
 		}
 		if err != nil {
-			return "", err
+			return nil, "", err
 		}
-		q.Set = append(q.Set, c)
+		set = append(set, c)
 	}
-	return secretKey, a.alterUser(ctx, q)
+	return set, secretKey, nil
 }
 
 func mac(newHash func() hash.Hash, key []byte, text string) []byte {

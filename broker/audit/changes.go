@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -135,6 +136,9 @@ func resourcesOf(c *ops.Call) (resources []string) {
 		return onBroker(a.Broker)
 	case *api.AlterUserRequest:
 		return on("user", a.Name)
+	case *tenancy.CreateRequest, *tenancy.AlterRequest, *tenancy.DeleteRequest:
+		name, _ := c.Target()
+		return on("tenant", name)
 	}
 	if name, ok := c.Target(); ok {
 		resources = on(c.Op.Resource.String(), name)
@@ -197,6 +201,13 @@ func detailsOfRequest(c *ops.Call) details {
 			set[i] = req.Set[i].Mechanism
 		}
 		return details{"set": set, "removed": req.Remove}
+	case *tenancy.CreateRequest:
+		return details{"limits": req.Limits, "admin": clip(req.Admin), "credentials": len(req.Credentials)}
+	case *tenancy.AlterRequest:
+		return details{"limits": req.Limits, "admin": clip(req.Admin), "credentials": len(req.Credentials),
+			"remove_admin": clip(req.RemoveAdmin)}
+	case *tenancy.DeleteRequest:
+		return details{"force": req.Force}
 	case *[]api.ACL:
 		return details{"acls": readable(*req)}
 	case *[]api.QuotaChange:

@@ -43,6 +43,7 @@ var administration = map[string]string{
 	"Security/AlterUser": "AlterUser", "Security/CreateAcls": "CreateACLs", "Security/DeleteAcls": "DeleteACLs",
 	"Security/AlterQuotas": "AlterQuotas", "Queues/Purge": "PurgeQueue", "Queues/DropSubscription": "DropSubscription",
 	"Queues/AlterSubscription": "AlterGroup",
+	"Tenants/CreateTenant":     "CreateTenant", "Tenants/AlterTenant": "AlterTenant", "Tenants/DeleteTenant": "DeleteTenant",
 
 	"CreateTopics": "CreateTopic", "DeleteTopics": "DeleteTopic", "DeleteRecords": "DeleteRecords",
 	"WriteTxnMarkers": "WriteMarker",
@@ -56,6 +57,7 @@ var administration = map[string]string{
 
 // changesNothing are all others. An import is audited as the changes that it makes: see TestSecuredManagement.
 const changesNothing = `
+Tenants/ListTenants
 Admin/ListTopics Admin/DescribeTopic Admin/ListReassignments Admin/ListGroups Admin/DescribeGroup Cluster/GetMetadata
 Cluster/WatchMetadata Cluster/Status Cluster/ListClients Cluster/GetHistory Cluster/Diagnose Cluster/DescribeSettings
 Groups/FindCoordinator Groups/Join Groups/Heartbeat Groups/Leave Groups/CommitOffsets Groups/FetchOffsets Log/Produce

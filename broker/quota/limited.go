@@ -6,7 +6,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
-	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 const (
@@ -80,7 +79,7 @@ func (i limiter) Before(c *ops.Call) (err error) {
 	}
 	switch c.Op.Quota {
 	case ops.ProduceBytes:
-		l.use(api.ProduceRate, float64(bytesIn(c.Arg)+bytesIn(c.Arg2)))
+		l.use(api.ProduceRate, float64(c.RequestBytes()))
 	case ops.Mutations:
 		return l.beforeMutation(c)
 	case ops.RequestTime:
@@ -102,12 +101,8 @@ func (i limiter) After(c *ops.Call) {
 	}
 	if c.Op == ops.Fetch {
 		l.afterFetch(c)
-	} else if shared, ok := c.Result.(*api.SharedMessages); ok {
-		for i := range shared.Partitions {
-			l.use(api.FetchRate, float64(bytesIn(&shared.Partitions[i].Messages)))
-		}
 	} else {
-		l.use(api.FetchRate, float64(bytesIn(c.Result)))
+		l.use(api.FetchRate, float64(c.ResultBytes()))
 	}
 }
 
@@ -188,45 +183,8 @@ func (l limited) afterFetch(c *ops.Call) {
 		l.q.worked(s, time.Since(c.State().FetchBegan(c.Arg.(*api.FetchRequest))))
 	}
 	if s, ok := rules.of(api.FetchRate, l.user, l.client); ok {
-		l.q.spend(s, float64(bytesIn(c.Result)))
+		l.q.spend(s, float64(c.ResultBytes()))
 	}
-}
-
-// bytesIn returns the size of the records or messages in an argument or result. A type outside package api supplies it
-// with a method QuotaBytes.
-func bytesIn(v any) (n int) {
-	switch v := v.(type) {
-	case *api.AppendRequest:
-		return len(v.Batch)
-	case *api.FetchResult:
-		for _, b := range v.Batches {
-			n += len(b)
-		}
-	case *[]api.FetchResult:
-		for i := range *v {
-			n += bytesIn(&(*v)[i])
-		}
-	case *[]api.Message:
-		for _, m := range *v {
-			n += bytesOf(m.Key, m.Value, m.Headers)
-		}
-	case *[]api.Delivery:
-		for i := range *v {
-			m := &(*v)[i]
-			n += bytesOf(m.Key, m.Value, m.Headers)
-		}
-	case interface{ QuotaBytes() int }:
-		return v.QuotaBytes()
-	}
-	return n
-}
-
-func bytesOf(key, value []byte, headers []record.HeaderField) int {
-	n := len(key) + len(value)
-	for _, h := range headers {
-		n += len(h.Key) + len(h.Value)
-	}
-	return n
 }
 
 // beforeMutation lets a caller create or delete partitions, unless it has exceeded its quota (KIP-599). A call that

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Rules are all quotas, arranged for decisions. They do not change.
@@ -31,13 +32,14 @@ type share struct {
 	limit        string
 	rate         float64
 	user, client string
+	tenant       tenancy.Key
 }
 
 // of is the caller's share of a limit: of all quotas that match, the first one in Kafka's order. ok is false if there
 // is none.
 //
-// A quota for a user is shared by all of his clients, and one for a client ID by all users. A default quota is not
-// shared: each name has as much.
+// A quota for a user is shared by all of his clients, and one for a client ID by all users of one tenant. A default
+// quota is not shared: each name has as much.
 func (r *Rules) of(limit string, user, client string) (s share, ok bool) {
 	quotas := r.limits[limit]
 	if len(quotas) == 0 {
@@ -57,7 +59,7 @@ func (r *Rules) of(limit string, user, client string) (s share, ok bool) {
 		if !found {
 			continue
 		}
-		s = share{limit: limit, rate: rate}
+		s = share{limit: limit, rate: rate, tenant: tenancy.Of(user)}
 		if e.User != none {
 			s.user = user
 		}

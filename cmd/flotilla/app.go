@@ -128,7 +128,8 @@ func (a *app) rootCommand() *cobra.Command {
 		a.clusterCommand(), a.backupCommand(), a.topCommand(), a.kafkaCheckCommand(), a.kubernetesCommand(),
 		a.mirrorCommand(),
 		a.routingCommand(), a.definitionsCommand(),
-		a.userCommand(), a.aclCommand(), a.quotaCommand(), a.logCommand(), a.benchCommand(), a.versionCommand(),
+		a.userCommand(), a.aclCommand(), a.quotaCommand(), a.tenantCommand(),
+		a.logCommand(), a.benchCommand(), a.versionCommand(),
 	)
 	root.SetOut(a.stdout) // the completion commands keep the writer that they find when they are made
 	root.InitDefaultCompletionCmd("completion")

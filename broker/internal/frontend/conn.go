@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/preauth"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/tlsio"
 )
 
@@ -21,6 +22,7 @@ type Conns struct {
 	slots           chan struct{}
 	unauthenticated *preauth.Limiter
 	byAddr          sync.Map // net.Addr -> *Conn
+	connectTenant   func(tenancy.Key) (release func(), err error)
 }
 
 // NewConns returns an empty set with room for limit connections.
@@ -88,6 +90,7 @@ type Conn struct {
 	session       func() (api.Session, error)
 	pending       *preauth.Entry
 	known, closed atomic.Bool
+	tenants       tenantSlots
 }
 
 // RemoteAddr is the client's address, also behind a trusted proxy.
@@ -132,6 +135,7 @@ func (c *Conn) Close() error {
 	c.pending.Leave()
 	err := c.Conn.Close()
 	if !c.closed.Swap(true) {
+		c.tenants.release()
 		c.conns.byAddr.CompareAndDelete(c.remote, c)
 		if c.conns.OnClose != nil {
 			c.conns.OnClose(c.remote)

@@ -39,6 +39,8 @@ type Config struct {
 	Plan memlimit.Plan
 	// MaxConnections bounds the open connections. More wait in the listen queue. Default 10,000.
 	MaxConnections int
+	// ConnectTenant counts a connection against a tenant's limit. See AdmitTenant.
+	ConnectTenant func(tenancy.Key) (release func(), err error)
 	// Proxies are the addresses whose connections begin with a PROXY protocol header.
 	Proxies []netip.Prefix
 	// Protect adds connection quotas, TLS and certificate expiry to a listener.
@@ -109,6 +111,7 @@ func NewServer(cfg Config) *Server {
 		Transport:  Transport{Drain: func() {}, Close: func() {}},
 		SetServing: func(bool) {}, Clients: func() []ClientInfo { return nil },
 	}
+	s.Conns.connectTenant = cfg.ConnectTenant
 	if s.Limited() {
 		s.Conns.limited, s.Deliveries = true, &Deliveries{budget: NewBudget(cfg.Plan.Deliveries)}
 	}

@@ -116,6 +116,9 @@ func (c *Client) Do(name string, u api.Usage, size int, f func(context.Context, 
 	if c.broker == nil || c.login.Over() {
 		return api.Errorf(api.CodeAuthenticationFailed, "authentication required")
 	}
+	if err := AdmitTenant(c.Conn, c.login.Principal); err != nil {
+		return err
+	}
 	defer func(began time.Time) { c.server.OnRequest(name, time.Since(began)) }(time.Now())
 	if err := Throttle(c.ctx, c.broker, u); err != nil {
 		return err

@@ -148,6 +148,12 @@ var rules = map[*ops.Op]rule{
 	ops.Recommission:     refuse,
 	ops.AlterQuotas:      refuse,
 
+	// Tenants.
+	ops.CreateTenant: refuse,
+	ops.ListTenants:  refuse,
+	ops.AlterTenant:  refuse,
+	ops.DeleteTenant: refuse,
+
 	// Backups and the object store.
 	ops.CreateBackup:    refuse,
 	ops.ListBackups:     refuse,

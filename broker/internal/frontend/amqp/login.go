@@ -59,6 +59,9 @@ func (c *conn) logIn(session api.Session, response []byte) (err error) {
 			c.user = tenancy.LoginName(session.Principal.Name)
 		}
 	}
+	if err := frontend.AdmitTenant(c.nc.Conn, session.Principal); err != nil {
+		return toException(err, connectionStartOK)
+	}
 	c.nc.Known()
 	c.setSession(session)
 	return nil

@@ -13,6 +13,8 @@ import (
 
 // clusterView is the first page: what there is, how it does, and what to do about it.
 type clusterView struct {
+	LinkTenants bool
+
 	api.ClusterStatus
 	Summary  string
 	Troubles []trouble
@@ -81,6 +83,7 @@ func clusterPage(q *request) (any, string, error) {
 	}
 	h := history(series)
 	v := &clusterView{ClusterStatus: st, Storage: storage, Mirrors: mirrors, Command: command("cluster", "status")}
+	v.LinkTenants = q.who != api.Anonymous && tenancy.Of(q.who.Name) == tenancy.Default
 	v.Charts = []chart{
 		newChart("Produced", h.sum(api.ProducedBytes, nil), perSecond(bytesOf)),
 		newChart("Consumed", h.sum(api.ConsumedBytes, nil), perSecond(bytesOf)),

@@ -45,6 +45,7 @@ var pages = []page{
 	{path: "/queues", title: "Queues", tab: "/queues", template: "queues", every: 2 * time.Second, look: queuesPage},
 	{path: "/queue", title: "Queue", tab: "/queues", template: "queue", every: 2 * time.Second, look: queuePage},
 	{path: "/routing", title: "AMQP", tab: "/queues", template: "routing", every: 5 * time.Second, look: routingPage},
+	{path: "/tenants", title: "Tenants", tab: "/", template: "tenants", every: 2 * time.Second, look: tenantsPage},
 	{path: "/operate", title: "Operate", tab: "/operate", template: "operate", look: operatePage},
 	{path: "/do", title: "Operate", tab: "/operate", template: "do", look: doPage},
 }

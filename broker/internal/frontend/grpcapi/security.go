@@ -29,20 +29,24 @@ func (s *securityService) ListUsers(ctx context.Context, _ *pb.ListUsersRequest)
 }
 
 func (s *securityService) AlterUser(ctx context.Context, req *pb.AlterUserRequest) (*pb.AlterUserResponse, error) {
-	r := api.AlterUserRequest{Name: req.GetName()}
+	r := api.AlterUserRequest{Name: req.GetName(), Set: fromCredentials(req.GetSet())}
 	for _, m := range req.GetRemove() {
 		r.Remove = append(r.Remove, api.Mechanism(m))
-	}
-	for _, c := range req.GetSet() {
-		r.Set = append(r.Set, api.NewCredential{
-			Mechanism: api.Mechanism(c.GetMechanism()), Iterations: int(c.GetIterations()), Salt: c.GetSalt(),
-			SaltedPassword: c.GetSaltedPassword(),
-		})
 	}
 	if err := brokerOf(ctx).AlterUser(ctx, r); err != nil {
 		return nil, toStatus(err)
 	}
 	return &pb.AlterUserResponse{}, nil
+}
+
+func fromCredentials(list []*pb.Credential) (out []api.NewCredential) {
+	for _, c := range list {
+		out = append(out, api.NewCredential{
+			Mechanism: api.Mechanism(c.GetMechanism()), Iterations: int(c.GetIterations()), Salt: c.GetSalt(),
+			SaltedPassword: c.GetSaltedPassword(),
+		})
+	}
+	return out
 }
 
 func (s *securityService) ListAcls(ctx context.Context, req *pb.ListAclsRequest) (*pb.ListAclsResponse, error) {

@@ -134,6 +134,7 @@ func newServer(front *frontend.Server, opts Options) *Server {
 	pb.RegisterQueueAdminServer(g, &queueAdminService{queues: queues})
 	pb.RegisterAdminServer(g, &adminService{})
 	pb.RegisterClusterServer(g, &clusterService{stopping: front.Stopping})
+	pb.RegisterTenantsServer(g, tenantsService{})
 	pb.RegisterSecurityServer(g, &securityService{})
 	healthpb.RegisterHealthServer(g, healthService{s.health, s})
 	reflection.Register(g)

@@ -162,6 +162,9 @@ func (c *conn) read() error {
 	if err != nil {
 		return err
 	}
+	if err := frontend.AdmitTenant(c.nc, session.Principal); err != nil {
+		return err
+	}
 	c.identify(session)
 	for {
 		r, err := c.next()

@@ -93,6 +93,9 @@ func (c *conn) authenticate(ctx context.Context, message []byte) (answer []byte,
 	if most := c.s.opts.SessionLifetime; most > 0 && (lifetime == 0 || most < lifetime) {
 		lifetime, s.Expires = most, time.Now().Add(most)
 	}
+	if err := frontend.AdmitTenant(c.nc, s.Principal); err != nil {
+		return nil, 0, err
+	}
 	l.done = true
 	c.identify(s)
 	return answer, lifetime, nil

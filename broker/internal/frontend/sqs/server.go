@@ -132,8 +132,10 @@ func (s *Server) answer(r *http.Request, refusal error) (p protocol, name string
 	memory := frontend.Account{Budget: s.front.Memory}
 	defer memory.Close()
 	body, err := readBody(r, &memory, func(body []byte) (err error) {
-		who, session, err = s.admit(r, body)
-		return err
+		if who, session, err = s.admit(r, body); err != nil {
+			return err
+		}
+		return frontend.AdmitTenant(frontend.ConnOf(r), who.Principal)
 	})
 	if err != nil {
 		return p, target, nil, err

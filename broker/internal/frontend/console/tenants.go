@@ -1,0 +1,25 @@
+package console
+
+import (
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenantapi"
+)
+
+type tenantsView struct {
+	Pager
+	Rows    []tenantapi.Status
+	Command string
+}
+
+// tenantsPage shows each tenant's usage and limits.
+func tenantsPage(q *request) (any, string, error) {
+	b, _ := q.broker.(api.Broker)
+	list, err := ops.Invoke(q.Context(), b, ops.ListTenants, tenantapi.Admin.ListTenants, struct{}{})
+	if err != nil {
+		return nil, "", err
+	}
+	v := &tenantsView{Command: command("tenant", "list")}
+	v.Rows, v.Pager = choose(q, list, func(t tenantapi.Status) string { return t.Name })
+	return v, "", nil
+}

@@ -1,0 +1,20 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/internal/tenantapi"
+	"github.com/flotilla-log/flotilla/broker/internal/tenantlimit"
+)
+
+type tenantAPI interface{ tenantapi.Admin }
+
+func (b *Broker) openTenantLimits(context.Context) error {
+	b.tenantLimits = tenantlimit.New(b.route)
+	b.tenantAPI = b.tenantLimits.Admin(b.tenantEngine())
+	b.metrics.LookAtTenants(b.tenantLimits.Metrics)
+	if b.guarded() {
+		b.runWhenReady("tenant usage", b.tenantLimits.Run)
+	}
+	return nil
+}
