@@ -286,7 +286,7 @@ func TestMetricsDocumented(t *testing.T) {
 		}
 	}
 	for _, name := range regexp.MustCompile("`(flotilla_[a-z_]+)`").FindAllStringSubmatch(text, -1) {
-		if strings.HasPrefix(name[1], "flotilla_mirror_") { // there is no mirror
+		if strings.HasPrefix(name[1], "flotilla_mirror_") || strings.HasPrefix(name[1], "flotilla_tenant_") { // none exist
 			continue
 		}
 		ofGroups := name[1] == "flotilla_groups" || strings.HasPrefix(name[1], "flotilla_consumergroup_") // there are none

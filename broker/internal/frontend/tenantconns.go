@@ -22,15 +22,19 @@ type tenantSlots struct {
 // AdmitTenant counts a connection against the limit of an authenticated user's tenant, until it is closed. It may be
 // called for each request. A refused connection is closed shortly, unless it serves another tenant. CodeThrottled.
 func AdmitTenant(nc net.Conn, who api.Principal) error {
-	k := tenancy.Of(who.Name)
-	c, ok := nc.(*Conn)
-	if k == tenancy.Default || !ok || c.conns.connectTenant == nil {
-		return nil
+	if k := tenancy.Of(who.Name); k != tenancy.Default {
+		if c, ok := nc.(interface{ admitTenant(tenancy.Key) error }); ok { // a Conn, or a type that embeds one
+			return c.admitTenant(k)
+		}
 	}
+	return nil
+}
+
+func (c *Conn) admitTenant(k tenancy.Key) error {
 	s := &c.tenants
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.releases[k] != nil || c.closed.Load() {
+	if s.releases[k] != nil || c.closed.Load() || c.conns.connectTenant == nil {
 		return nil
 	}
 	release, err := c.conns.connectTenant(k)

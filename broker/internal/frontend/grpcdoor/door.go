@@ -113,7 +113,7 @@ func (d *Door) Admit(ctx context.Context, method string) (context.Context, api.S
 	if key := tenancy.OfCaller(&c); key != tenancy.Default {
 		ctx = context.WithValue(ctx, tenantKey{}, key)
 	}
-	if err := frontend.AdmitTenant(greetedConn(ctx), c.Principal); err != nil {
+	if err := frontend.AdmitTenant(connOf(ctx), c.Principal); err != nil {
 		return nil, session, d.Status(err)
 	}
 	return context.WithValue(ctx, brokerKey{}, d.Access(c)), session, nil
@@ -128,13 +128,13 @@ func (d *Door) passGate(ctx context.Context, method string, who api.Principal) e
 
 // loggedIn tells the connection that its client has proved who it is.
 func loggedIn(ctx context.Context) {
-	if c, ok := greetedConn(ctx).(api.Conn); ok {
+	if c, ok := connOf(ctx).(api.Conn); ok {
 		c.Known()
 	}
 }
 
-// greetedConn returns the connection of a call, or nil.
-func greetedConn(ctx context.Context) net.Conn {
+// connOf returns the connection of a call, or nil.
+func connOf(ctx context.Context) net.Conn {
 	if p, ok := peer.FromContext(ctx); ok {
 		if g, ok := p.AuthInfo.(greeted); ok {
 			return g.conn

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"net"
 	"slices"
 	"sync/atomic"
 
@@ -13,7 +12,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
@@ -120,11 +118,6 @@ func (s *intakeStream) RecvMsg(m any) error {
 	detach := context.AfterFunc(ctx, release)
 	s.release = func() { detach(); release() }
 	return nil
-}
-
-func connOf(ctx context.Context) net.Conn {
-	p, _ := peer.FromContext(ctx)
-	return p.AuthInfo.(greeted).conn
 }
 
 // read decodes the next message into m. It returns io.EOF after the last one, and otherwise status errors.
