@@ -142,7 +142,8 @@ var rules = []rule{
 	{of: "broker/pubsub", may: []string{frontend + "/pubsub", "broker/api"}},
 	{of: "broker/sqs", may: []string{frontend + "/sqs", "broker/api"}},
 	{of: "broker/kafka/...", may: []string{"broker/kafka/...", "broker/api/...", "proto/record/..."}},
-	{of: "broker/metrics/...", may: []string{"broker/metrics/...", "broker/api/...", "proto/record/...", operations, mq}},
+	{of: "broker/metrics/...", may: []string{"broker/metrics/...", "broker/api/...", "proto/record/...", operations, mq,
+		"broker/internal/mirror/mirrorapi"}},
 	{of: "broker/tracing/...", may: []string{"broker/tracing/...", "broker/api/...", "proto/record/...", operations}},
 	// partition runs services without knowing them. They do not know it either, but for queue, which reads records.
 	// What they share is raftlog's index type.
@@ -173,7 +174,8 @@ var rules = []rule{
 	{of: "broker/group/...", may: []string{"broker/group/...", "broker/service", "broker/api/...", "broker/wake",
 		"broker/wire", "partition/wallclock", "raftlog", "proto/record/..."}},
 	{of: "broker/metadata/...", may: []string{"broker/metadata/...", "broker/api/...", "broker/calls/...", "broker/wake",
-		"partition/transport/...", "partition/shim/...", "raftlog/vfs/...", "proto/record/...", "membership/..."}},
+		"partition/transport/...", "partition/shim/...", "raftlog/vfs/...", "proto/record/...", "membership/...",
+		"broker/internal/mirror/mirrorapi"}},
 	// The simulation is client, brokers and checker in one process.
 	{of: "broker/brokertest/sim/...", may: []string{"broker/...", "partition/...", "raftlog/...", "membership/...",
 		"proto/...", "client/...", "scripts/chaos/history", "scripts/chaos/checker", "scripts/chaos/copying",
