@@ -54,8 +54,8 @@ func (e *Engine) CreateMirror(ctx context.Context, req mirrorapi.CreateRequest) 
 	if err != nil {
 		return none, err
 	}
-	if s.Mirrors[m.Name] != nil {
-		return none, invalid("mirror %q already exists", m.Name)
+	if old := s.Mirrors[m.Name]; old != nil {
+		return e.replace(ctx, old, m)
 	}
 	if m.SourceClusterID, err = e.probe(ctx, m, true); err != nil {
 		return none, err
@@ -70,6 +70,21 @@ func (e *Engine) CreateMirror(ctx context.Context, req mirrorapi.CreateRequest) 
 		_, err := e.askController(first, m, syncNow)
 		return err
 	})
+	return e.status(ctx, m), nil
+}
+
+// replace changes the options of a paused link, which keeps its source cluster and topics.
+func (e *Engine) replace(ctx context.Context, old, m *metadata.Mirror) (none mirrorapi.Status, err error) {
+	if old.State != mirrorapi.Paused || old.Topics != m.Topics {
+		return none, invalid("mirror %q already exists: to change its options, pause it and keep its topic pattern", m.Name)
+	}
+	m.Revision, m.SourceClusterID, m.PeerAttempt = old.Revision, old.SourceClusterID, old.PeerAttempt
+	if _, err = e.probe(ctx, m, false); err != nil {
+		return none, err
+	}
+	if m, err = e.store(ctx, mirrorapi.Paused, metadata.SetMirror{Link: *m}); err != nil {
+		return none, err
+	}
 	return e.status(ctx, m), nil
 }
 

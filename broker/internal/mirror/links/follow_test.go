@@ -67,6 +67,8 @@ func TestOffsetsFollow(t *testing.T) {
 	from.commit("busy", 2)
 	to.awaitWarning(`group "busy"`)
 	equal(t, to.committed("busy").Offset, -1)
+	try(to.promote(switchover)).fails(t, `group "busy" cannot be copied`)
+	equal(t, to.status().State, mirrorapi.Active)
 	member.LeaveGroup()
 	to.until("the empty group follows", func() bool { return to.committed("busy").Offset == 2 })
 }

@@ -37,6 +37,7 @@ type outcome struct {
 	Error    string
 	Refused  bool // trying again cannot help
 	Warnings []string
+	Skipped  string // a warning that prevents a promotion
 }
 
 // follower runs the rounds of one revision of a link, one at a time, so older offsets never replace newer ones.
@@ -101,7 +102,7 @@ func (e *Engine) follow(ctx context.Context, f *follower) {
 			return
 		}
 		slices.Sort(r.warnings)
-		last, next := f.last.Load(), outcome{Synced: time.Now(), Warnings: r.warnings}
+		last, next := f.last.Load(), outcome{Synced: time.Now(), Warnings: r.warnings, Skipped: orEmpty(r.skipped.Load())}
 		if err = cmp.Or(panicked, err); err != nil {
 			next.Synced, next.Error, next.Refused = last.Synced, err.Error(), isRefusal(err)
 			if last.Error == "" {
@@ -170,6 +171,8 @@ func (e *Engine) sync(ctx context.Context, m *metadata.Mirror, mode syncMode) er
 	switch {
 	case out.Refused:
 		return refused("%s", out.Error)
+	case out.Skipped != "":
+		return refused("%s; correct that, or force the promotion", out.Skipped)
 	case out.Error != "":
 		return errors.New(out.Error)
 	}

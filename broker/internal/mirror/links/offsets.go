@@ -48,13 +48,13 @@ func (r *round) copyGroups(ctx context.Context, views survey, matches func(strin
 		case !matches(g.Group), share && r.hasPositions:
 			return nil
 		case share:
-			return r.tolerate(r.copyShareGroup(ctx, g.Group, views), "share group", g.Group)
+			return r.require(r.copyShareGroup(ctx, g.Group, views), "share group", g.Group)
 		}
 		offsets, err := r.sourceOffsets(ctx, g.Group, views)
 		if len(offsets) > 0 {
 			names[i], err = g.Group, r.storeOffsets(ctx, g.Group, offsets)
 		}
-		return r.tolerate(err, "group", g.Group)
+		return r.require(err, "group", g.Group)
 	})
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" }), cmp.Or(listErr, err)
 }
@@ -99,7 +99,12 @@ func (r *round) storeOffsets(ctx context.Context, group string, offsets []api.Of
 	if err := r.unchanged(r.link); err != nil || len(offsets) == 0 {
 		return err
 	}
-	return r.cfg.Groups.ImportOffsets(ctx, group, offsets)
+	err := r.cfg.Groups.ImportOffsets(ctx, group, offsets)
+	missing := func(o api.OffsetCommit) bool { return have[o.TopicPartition].Topic == "" && o.Offset > 0 }
+	if err != nil && api.CodeOf(err) == api.CodeGroupNotEmpty && !slices.ContainsFunc(offsets, missing) {
+		return r.tolerate(err, "group", group) // its consumers have moved here already
+	}
+	return err
 }
 
 func (r *round) copyPositions(

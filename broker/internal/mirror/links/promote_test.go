@@ -47,6 +47,9 @@ func TestPromotionCatchesUp(t *testing.T) {
 	try(to.promote(mirrorapi.PromoteRequest{})).fails(t, "paused")
 	from.Produce("orders", 0, "d", "e")
 	from.commit("app", 4)
+	try(to.mirror(to, "orders.*")).fails(t, "belongs to cluster")
+	changed := mirrorapi.CreateRequest{Name: link.Name, Source: from.source(), Topics: "orders.*", Groups: "app"}
+	equal(t, try(to.b().CreateMirror(to.ctx, changed)).must(t).Groups, "app")
 	try(to.b().ResumeMirror(to.ctx, link)).must(t)
 	for range 2 {
 		equal(t, try(to.promote(mirrorapi.PromoteRequest{})).must(t).State, mirrorapi.Promoted)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -27,6 +28,7 @@ type round struct {
 
 	warningsMu sync.Mutex
 	warnings   []string
+	skipped    atomic.Pointer[string] // see outcome.Skipped
 }
 
 func (r *round) warn(format string, args ...any) {
@@ -50,6 +52,15 @@ func (r *round) tolerate(err error, kind, name string) error {
 		return nil
 	}
 	return fmt.Errorf("%s %q: %w", kind, name, err)
+}
+
+// require is tolerate for an item without which a promotion would lose or skip records.
+func (r *round) require(err error, kind, name string) error {
+	transient := r.tolerate(err, kind, name)
+	if err != nil && transient == nil {
+		r.skipped.Store(new(fmt.Sprintf("%s %q cannot be copied: %v", kind, name, err)))
+	}
+	return transient
 }
 
 func (r *round) run(ctx context.Context) error {

@@ -62,7 +62,7 @@ func TestSecuredClusters(t *testing.T) {
 	})
 	shown := fmt.Sprintf("%#v", to.status())
 
-	req := mirrorapi.PromoteRequest{Switchover: true, Reverse: mirrorapi.Source{TLS: true, CA: spec.Source.CA,
+	req := mirrorapi.PromoteRequest{Switchover: true, Reverse: mirrorapi.Source{
 		Mechanism: "SCRAM-SHA-256", User: "admin", Password: password}}
 	try(to.promote(req)).fails(t, "lacks a permission")
 	grant(from, api.ResourceCluster, api.ClusterName, api.OpAlter)

@@ -30,7 +30,7 @@ func (p *promotion) switchOver(ctx context.Context) error {
 		}
 	}
 	if p.link.State == mirrorapi.Draining {
-		if err := p.drain(ctx, p.demoter()); err != nil {
+		if err := p.drain(ctx, p.demoteSource); err != nil {
 			return err
 		}
 		if err := p.moveTo(ctx, mirrorapi.Reversing, p.link.Attempt); err != nil {
@@ -57,25 +57,18 @@ func (p *promotion) begin(ctx context.Context) error {
 	return p.moveTo(ctx, mirrorapi.Draining, p.link.Revision)
 }
 
-// demoter returns an endReader that makes the source read-only. It stops asking once the ends are final.
-func (p *promotion) demoter() endReader {
-	var ends map[string][]int64
-	return func(ctx context.Context, topics []*metadata.Topic) (map[string][]int64, error) {
-		if ends == nil {
-			reply, err := p.src.peer(ctx, p.step(mirrorapi.StepDemote))
-			if err != nil {
-				return nil, err
-			}
-			if reply.Pending != "" {
-				return nil, fmt.Errorf("at the source: %s", reply.Pending)
-			}
-			ends = reply.Ends
-		}
-		if len(ends) != len(topics) {
-			return nil, refused("a topic was deleted during the switchover: cancel it")
-		}
-		return ends, nil
+// demoteSource is the endReader that makes the source read-only. It is refused if the source was forced writable.
+func (p *promotion) demoteSource(ctx context.Context, topics []*metadata.Topic) (map[string][]int64, error) {
+	reply, err := p.src.peer(ctx, p.step(mirrorapi.StepDemote))
+	switch {
+	case err != nil:
+		return nil, err
+	case reply.Pending != "":
+		return nil, fmt.Errorf("at the source: %s", reply.Pending)
+	case len(reply.Ends) != len(topics):
+		return nil, refused("a topic was deleted during the switchover: cancel it")
 	}
+	return reply.Ends, nil
 }
 
 // cancel stores its intent first, so that no request promotes this cluster once the source is writable again.
@@ -118,10 +111,15 @@ func (p *promotion) step(step string) mirrorapi.PeerRequest {
 
 // reverseSource applies the defaults of PromoteRequest.Reverse.
 func (p *promotion) reverseSource() mirrorapi.Source {
-	s := p.req.Reverse
-	if !s.TLS && s.User == "" {
-		s = mirrorapi.Source(p.link.Source)
-		s.Brokers, s.ServerName = p.req.Reverse.Brokers, p.req.Reverse.ServerName
+	s, own := p.req.Reverse, p.link.Source
+	if s.User == "" && s.Cert == "" {
+		s.Cert, s.Key = own.Cert, own.Key
+		if own.TLS { // otherwise the password would travel in clear text
+			s.Mechanism, s.User, s.Password = own.Mechanism, own.User, own.Password
+		}
+	}
+	if !s.TLS && own.TLS {
+		s.TLS, s.CA, s.InsecureSkipVerify = true, own.CA, own.InsecureSkipVerify
 	}
 	if len(s.Brokers) == 0 {
 		for _, b := range p.state().SortedBrokers() {

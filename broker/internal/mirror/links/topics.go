@@ -64,7 +64,7 @@ func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, upstream ma
 			err = r.copyTopic(ctx, s.Topics[name], want, metadata.TopicMirror{Link: r.link.Name,
 				SourceID: theirs[name].TopicID, Upstream: append(upstream[name], r.link.SourceClusterID)})
 		}
-		failed = cmp.Or(failed, r.tolerate(err, "topic", name))
+		failed = cmp.Or(failed, r.require(err, "topic", name))
 	}
 	return failed
 }

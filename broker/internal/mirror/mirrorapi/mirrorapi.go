@@ -59,7 +59,7 @@ type PromoteRequest struct {
 	// Cancel makes the source writable again after a switchover that failed before the promotion.
 	Cancel bool
 	// Reverse says how the source reaches this cluster after a switchover. Without Brokers, it gets this cluster's
-	// advertised addresses. Without TLS and a user, it gets the link's TLS and SASL options.
+	// advertised addresses. Its TLS options and its login default to those of a link that uses TLS.
 	Reverse Source
 	Timeout time.Duration // 0: a minute; at most an hour
 }
