@@ -40,12 +40,17 @@ func TestGenerate(t *testing.T) {
 	}
 	c := try(procs.NewCluster(procs.Config{Binary: *binary, Brokers: 1, Kafka: true, Extra: flags})).must(t)
 	defer c.Close()
+	at := addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1], lease.Addrs[2], tlsConfig}
+	generate(t, c, at, kinds, objects, "testdata")
+}
+
+// generate writes both rounds of some kinds, and packs the copies into a fixture in the directory out.
+func generate(t *testing.T, c *procs.Cluster, at addresses, kinds []kind, objects, out string) {
 	dir := t.TempDir()
 	var m manifest
 	for round, name := range copies {
 		ok(t, c.StartAll(t.Context()))
-		s := connect(t,
-			addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1], lease.Addrs[2], tlsConfig})
+		s := connect(t, at)
 		status := try(s.admin.Status(s.ctx)).must(t)
 		m.Level, m.Cluster = feature.Level(status.FeatureLevel), status.ClusterID
 		for _, k := range kinds {
@@ -70,5 +75,5 @@ func TestGenerate(t *testing.T) {
 	ok(t, z.SetComment(string(try(json.Marshal(m)).must(t))))
 	ok(t, z.AddFS(os.DirFS(dir)))
 	ok(t, z.Close())
-	ok(t, os.WriteFile(filepath.Join("testdata", *fixture+".zip"), packed.Bytes(), 0o644))
+	ok(t, os.WriteFile(filepath.Join(out, *fixture+".zip"), packed.Bytes(), 0o644))
 }

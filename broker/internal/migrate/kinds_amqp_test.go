@@ -24,7 +24,12 @@ type channel struct {
 
 func (s *session) channel(vhost string) channel {
 	s.Helper()
-	conn := try(amqp.DialConfig("amqp://"+s.at.amqp, amqp.Config{Vhost: vhost})).must(s)
+	scheme, config := "amqp://", amqp.Config{Vhost: vhost}
+	if s.at.certified() {
+		scheme, config.TLSClientConfig = "amqps://", s.at.tls.Clone()
+		config.SASL = []amqp.Authentication{&amqp.ExternalAuth{}}
+	}
+	conn := try(amqp.DialConfig(scheme+s.at.amqp, config)).must(s)
 	ch := channel{try(conn.Channel()).must(s), s}
 	ok(s, ch.Confirm(false))
 	return ch

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
@@ -22,6 +23,9 @@ type addresses struct {
 	grpc, kafka, sqs, pubsub, amqp string
 	tls                            *tls.Config // for logins; nil if the broker accepts none
 }
+
+// certified reports whether all clients connect with TLS, and log in with a certificate.
+func (at addresses) certified() bool { return at.tls != nil && len(at.tls.Certificates) > 0 }
 
 // session holds the clients of a broker that leads all partitions.
 type session struct {
@@ -37,7 +41,11 @@ type session struct {
 func connect(t *testing.T, at addresses) *session {
 	ctx, cancel := context.WithTimeout(t.Context(), brokertest.Patience)
 	t.Cleanup(cancel)
-	s := &session{T: t, ctx: ctx, at: at, client: try(client.New([]string{at.grpc})).must(t)}
+	var opts []client.Option
+	if at.certified() {
+		opts = append(opts, client.WithTLS(at.tls))
+	}
+	s := &session{T: t, ctx: ctx, at: at, client: try(client.New([]string{at.grpc}, opts...)).must(t)}
 	t.Cleanup(func() { _ = s.client.Close() })
 	s.admin, s.log, s.kafka = s.client.Admin(), pb.NewLogClient(s.dial(at.grpc)), s.kafkaClient()
 	return s
@@ -50,12 +58,19 @@ func connectTo(t *testing.T, c *brokertest.Cluster) *session {
 }
 
 func (s *session) dial(addr string) *grpc.ClientConn {
-	conn := try(grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))).must(s)
+	transport := insecure.NewCredentials()
+	if s.at.certified() {
+		transport = credentials.NewTLS(s.at.tls)
+	}
+	conn := try(grpc.NewClient(addr, grpc.WithTransportCredentials(transport))).must(s)
 	s.Cleanup(func() { _ = conn.Close() })
 	return conn
 }
 
 func (s *session) kafkaClient(opts ...kgo.Opt) *kgo.Client {
+	if s.at.certified() {
+		opts = append(opts, kgo.DialTLSConfig(s.at.tls))
+	}
 	c := try(kgo.NewClient(append(opts, kgo.SeedBrokers(s.at.kafka))...)).must(s)
 	s.Cleanup(c.Close)
 	return c

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the broker of a commit and writes its fixture, NAME.zip. Do not replace the fixture of a release.
+# Builds the broker of a commit and writes its fixtures, NAME.zip and tenants/NAME.zip. Do not replace those of a release.
 set -eu
 commit=${1:?usage: generate.sh COMMIT [NAME]}
 name=${2:-$commit}
@@ -8,4 +8,4 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 git archive "$commit" | tar -x -C "$work"
 go build -C "$work" -o flotilla ./cmd/flotilla
-go test ./broker/internal/migrate -count=1 -run '^TestGenerate$' -binary "$work/flotilla" -fixture "$name"
+go test ./broker/internal/migrate -count=1 -run '^TestGenerate' -binary "$work/flotilla" -fixture "$name"
