@@ -220,7 +220,7 @@ func settingsIn(s *metadata.State, topic, group string) map[string]string {
 // findQueue finds the topic of a queue. Errors: CodeUnknownTopicOrPartition, CodeInvalidRequest if the topic is not a
 // queue and no subscription is named.
 func (q *Queues) findQueue(ctx context.Context, ref api.QueueRef) (*metadata.Topic, error) {
-	if len(tenancy.Local(ref.Subscription)) > subscriptionMax {
+	if q.nameTooLong(ref.Subscription) {
 		return nil, api.Errorf(api.CodeInvalidRequest, "the name of a subscription has at most %d bytes", subscriptionMax)
 	}
 	t, err := q.findTopic(ctx, ref.Queue)
@@ -253,6 +253,16 @@ func (q *Queues) findTopic(ctx context.Context, name string) (*metadata.Topic, e
 
 // subscriptionMax bounds the name of a subscription.
 const subscriptionMax = 249
+
+// nameTooLong checks the name of a subscription. A prefix counts unless its tenant exists, because a cluster without
+// tenants may have brokers that cannot decode a longer name.
+func (q *Queues) nameTooLong(name string) bool {
+	if len(name) <= subscriptionMax {
+		return false
+	}
+	k, local := tenancy.Split(name)
+	return len(local) > subscriptionMax || q.route.Metadata.State().Tenant(k) == nil
+}
 
 // partition is the queue of a partition that this broker leads.
 type partition struct {

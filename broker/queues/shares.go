@@ -34,7 +34,7 @@ func (q *Queues) ReceiveShared(ctx context.Context, req api.SharedRequest) (api.
 		return out, api.Errorf(api.CodePolicyViolation,
 			"group %q: share groups are available once all brokers are upgraded",
 			req.Group)
-	case req.Group == "" || len(tenancy.Local(req.Group)) > subscriptionMax:
+	case req.Group == "" || q.nameTooLong(req.Group):
 		return out, api.Errorf(api.CodeInvalidRequest, "the name of a share group has 1 to %d bytes", subscriptionMax)
 	case req.Max < 1 || req.Max > api.MaxReceive:
 		return out, api.Errorf(api.CodeInvalidRequest, "from 1 to %d messages can be received at a time, not %d",

@@ -8,7 +8,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -97,7 +96,7 @@ func (q *Queues) SeekQueue(ctx context.Context, ref api.QueueRef, to api.QueuePo
 	default:
 		return api.Errorf(api.CodeInvalidRequest, "a queue cannot seek to a position of kind %d", to.Kind)
 	}
-	if len(tenancy.Local(to.Like)) > subscriptionMax || to.Kind == 0 && (to.Like == "" || to.Like == ref.Subscription) {
+	if q.nameTooLong(to.Like) || to.Kind == 0 && (to.Like == "" || to.Like == ref.Subscription) {
 		return api.Errorf(api.CodeInvalidRequest, "seeking to another subscription's position requires its name")
 	}
 	q.touch(ref.Subscription)

@@ -40,6 +40,7 @@ type Follower struct {
 	sequence atomic.Uint64
 	slots    chan uint8
 	creating chan struct{} // full while a caller creates the registry
+	shares   shares
 
 	// Only run uses these.
 	entries map[Key]*Entry
@@ -150,6 +151,7 @@ func (f *Follower) apply(u update, changes []Change, sent time.Time) *view {
 	next := *f.view.Load()
 	next.version, next.epochs = u.version, maps.Clone(next.epochs)
 	for _, c := range changes {
+		f.shares.apply(c)
 		if old := f.entries[c.Key]; old != nil {
 			delete(f.entries, c.Key)
 			next.bytes -= old.size()

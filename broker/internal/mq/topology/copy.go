@@ -186,7 +186,7 @@ func (t *Topology) putQueue(q queue) {
 		t.dropQueue(q.Name)
 	}
 	q.Policy, q.Settings = t.settingsOf(q.QueueDefinition)
-	t.localBytes += q.localBytes() - t.queues[q.Name].localBytes()
+	t.countLocal(q.Name.VHost, q.localBytes()-t.queues[q.Name].localBytes())
 	t.queues[q.Name] = q
 	switch c := t.connections[q.Owner]; {
 	case q.Durable:
@@ -217,7 +217,7 @@ func (t *Topology) dropQueue(name mq.Name) {
 	if q.Queue == nil {
 		return
 	}
-	t.localBytes -= q.localBytes()
+	t.countLocal(name.VHost, -q.localBytes())
 	delete(t.queues, name)
 	delete(t.byTopic, q.Topic)
 	delete(t.orphans, name)

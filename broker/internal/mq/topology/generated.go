@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/wire"
 )
 
@@ -76,6 +77,10 @@ func (t *Topology) createLocal(req mq.DeclareQueue) (*mq.Queue, error) {
 	switch {
 	case !t.Alive(holder) || t.vhosts[req.Name.VHost] == nil:
 		return nil, errConflict
+	case t.tenantLocal[tenancy.Of(req.Name.VHost)]+q.localBytes() > maxTenantLocalBytes:
+		return nil, mq.Refuse(mq.PreconditionFailed,
+			"the tenant has reached a limit: %d MiB of definitions of server-named queues on broker %d",
+			maxTenantLocalBytes>>20, t.route.ID)
 	case t.localBytes+q.localBytes() > maxLocalBytes:
 		return nil, mq.Refuse(mq.PreconditionFailed, "the definitions of server-named queues on broker %d exceed %d MiB",
 			t.route.ID, maxLocalBytes>>20)

@@ -132,6 +132,9 @@ func (t *Topology) createDurable(ctx context.Context, req mq.DeclareQueue) (none
 	if !t.registry.HasRoom(e) {
 		return none, errFull
 	}
+	if !t.registry.TenantHasRoom(e) {
+		return none, errTenantFull
+	}
 	_, err := t.cfg.Topics.CreateTopic(ctx, api.CreateTopicRequest{Name: name, Partitions: 1, AllowCollision: true,
 		Settings: maps.Clone(t.cfg.TopicSettings)})
 	existed := err != nil && api.CodeOf(err) == api.CodeTopicAlreadyExists

@@ -18,6 +18,23 @@ const (
 	maxTenantPolicies = 100
 )
 
+// maxTenantLocalBytes is a tenant's share of one broker's local queues.
+const maxTenantLocalBytes = maxLocalBytes / 4
+
+var errTenantFull = mq.Refuse(mq.PreconditionFailed,
+	"the tenant has reached a limit: %d exchanges, queues and bindings, or %d MiB of definitions",
+	registry.MaxTenantEntries, registry.MaxTenantBytes>>20)
+
+// countLocal adds to the size of the local queues. The caller holds mu.
+func (t *Topology) countLocal(vhost string, bytes int) {
+	t.localBytes += bytes
+	if k := tenancy.Of(vhost); k != tenancy.Default {
+		if t.tenantLocal[k] += bytes; t.tenantLocal[k] == 0 {
+			delete(t.tenantLocal, k)
+		}
+	}
+}
+
 // current makes the copy current with both the registry and the tenants.
 func (t *Topology) current(ctx context.Context) error {
 	err := t.registry.Current(ctx)
@@ -51,6 +68,8 @@ func (t *Topology) admit(ctx context.Context, e registry.Entry) error {
 	case (e.Kind == registry.VHost || e.Kind == registry.Policy) && t.tenantFull(k, e.Key):
 		return mq.Refuse(mq.PreconditionFailed, "a tenant has at most %d vhosts and %d policies", maxTenantVHosts,
 			maxTenantPolicies)
+	case !t.registry.TenantHasRoom(e):
+		return errTenantFull
 	case e.Kind != registry.VHost && get(t, t.implicit, e.VHost):
 		return t.submit(ctx, registry.Create, vhostEntry(mq.VHost{Name: e.VHost}))
 	}

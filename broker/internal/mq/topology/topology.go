@@ -15,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
@@ -50,7 +51,8 @@ type Topology struct {
 	queues      map[mq.Name]queue
 	byTopic     map[string]*mq.Queue
 	unannounced []*mq.Queue
-	localBytes  int // of the queues that are not in the registry
+	localBytes  int                 // of the queues that are not in the registry
+	tenantLocal map[tenancy.Key]int // the part of localBytes that each tenant uses
 	connections map[mq.Owner]*connection
 	serial      uint64
 	orphans     map[mq.Name]*mq.Queue // exclusive queues of this broker whose connection has closed
@@ -67,7 +69,7 @@ func New(r *route.Router, cfg Config) *Topology {
 		route: r, cfg: cfg, sweeps: make(chan struct{}, 1), vhosts: map[string]*vhost{},
 		exchanges: map[mq.Name]*exchange{}, bindings: map[mq.Name]map[registry.Key]*binding{},
 		queues: map[mq.Name]queue{}, byTopic: map[string]*mq.Queue{}, connections: map[mq.Owner]*connection{},
-		orphans: map[mq.Name]*mq.Queue{}, implicit: map[string]bool{},
+		orphans: map[mq.Name]*mq.Queue{}, implicit: map[string]bool{}, tenantLocal: map[tenancy.Key]int{},
 	}
 	t.ctx, t.cancel = context.WithCancel(r.Context)
 	t.registry = registry.NewFollower(r, registry.Config{Create: cfg.CreateRegistry, Apply: t.apply, Lost: t.leaseLost})
