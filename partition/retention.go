@@ -90,6 +90,9 @@ func (r *Replica) retain(ctx context.Context) error {
 // retainedFrom is where the retained log begins by the settings as they are now: s may be from before an operator had
 // records kept for longer. It is 0 if nothing is to go, or the settings cannot be told.
 func (r *Replica) retainedFrom(ctx context.Context, s *Settings, start record.Offset, now time.Time) record.Offset {
+	if r.Mirrored() { // only the source knows its current settings and what its queues still need
+		return 0
+	}
 	from := r.retainedInTiers(ctx, s, now)
 	if from <= start {
 		return from
@@ -264,9 +267,13 @@ func (r *Replica) passed() raftlog.Index {
 }
 
 // DeleteRecords moves the log start up to before (-1: the high watermark) and returns the new one. What is before it
-// can no longer be read, on any replica; its segments are removed in the background.
+// can no longer be read, on any replica; its segments are removed in the background. The error wraps ErrReadOnly if
+// the partition's role refuses producers.
 func (r *Replica) DeleteRecords(ctx context.Context, before record.Offset) (record.Offset, error) {
 	term, err := r.Serving()
+	if err == nil {
+		err = checkWritable(r.cfg.Name, r.role(), r.settings.Load().Role)
+	}
 	if err != nil {
 		return -1, err
 	}
