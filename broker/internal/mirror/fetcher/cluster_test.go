@@ -121,6 +121,19 @@ func TestFollowsLogStart(t *testing.T) {
 	}
 }
 
+func TestNewLeaderKnowsTheLagOfAPausedMirror(t *testing.T) {
+	r := newRig(t)
+	p := r.mirror("behind", "source")
+	w, err := p.Replica.OpenMirror(t.Context(), nil)
+	r.must(nil, err)
+	written := recordtest.Time(time.Now().Add(-time.Hour).UnixMilli())
+	r.must(nil, w.Append(t.Context(), recordtest.Batch(1, 8, recordtest.At(0, 0), written)))
+	r.must(nil, w.Flush(t.Context()))
+	f := r.start()
+	f.Update([]fetcher.Link{{Name: "link", Paused: true, Partitions: []fetcher.Partition{p}}})
+	r.await(f, func(s fetcher.Status) bool { return s.Lag >= time.Hour })
+}
+
 func TestStopsWithReason(t *testing.T) {
 	r := newRig(t)
 	r.topic("source")

@@ -72,9 +72,6 @@ func (s *session) run(ctx context.Context) (err error) {
 	if s.last, err = lastBatch(ctx, replica); err != nil {
 		return err
 	}
-	if h, err := record.ParseHeader(s.last); err == nil {
-		s.progress.copied(0, h.MaxTimestamp)
-	}
 	if s.at, err = s.link.locate(ctx, s.target); err != nil {
 		return err
 	}

@@ -97,7 +97,9 @@ func (f *Fetchers) Update(links []Link) {
 		for _, p := range spec.Partitions {
 			key := assignment{spec.Name, p}
 			if own[p] = f.progress[key]; own[p] == nil {
-				own[p] = newProgress(p.Replica.MirrorState().LastAppend)
+				fresh := newProgress(p.Replica.MirrorState().LastAppend)
+				f.wg.Go(func() { fresh.estimate(f.ctx, p.Replica) })
+				own[p] = fresh
 			}
 			all[key] = own[p]
 		}

@@ -1,9 +1,12 @@
 package fetcher
 
 import (
+	"context"
 	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -38,6 +41,18 @@ func newProgress(lastAppend time.Time) *progress {
 		p.synced = lastAppend
 	}
 	return p
+}
+
+// estimate takes the lag from the mirror's last batch. A paused or stopped mirror has no other measure, and may have
+// been far behind at its last append.
+func (p *progress) estimate(ctx context.Context, r *partition.Replica) {
+	last, err := lastBatch(ctx, r)
+	for err != nil && wake.Pause(ctx, retryMax) && r.IsLeader() {
+		last, err = lastBatch(ctx, r)
+	}
+	if h, err := record.ParseHeader(last); err == nil {
+		p.copied(0, h.MaxTimestamp)
+	}
 }
 
 // copied counts bytes, and notes the timestamp of the mirror's newest batch.

@@ -62,6 +62,7 @@ func (l *link) fetch(ctx context.Context, to kmsg.Requestor, req *kmsg.FetchRequ
 		part.PartitionMaxBytes = min(partitionBytes, req.MaxBytes)
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
 	}
+	sent := time.Now() // the response's arrival would leave its transfer out of the lag
 	resp, err := req.RequestWith(ctx, to)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -82,6 +83,7 @@ func (l *link) fetch(ctx context.Context, to kmsg.Requestor, req *kmsg.FetchRequ
 		}
 		if answer := answers[key]; answer != nil {
 			chunks[i] = parseChunk(answer)
+			chunks[i].at = sent
 		} else {
 			chunks[i].err = errUnanswered
 		}
@@ -104,7 +106,7 @@ func indexAnswers(resp *kmsg.FetchResponse) (answers map[location]*kmsg.FetchRes
 // parseChunk copies the batches, because a cached log entry would otherwise keep the whole response in memory. It
 // reports a bad batch only when that is the first, so that the batches before it are mirrored.
 func parseChunk(p *kmsg.FetchResponseTopicPartition) chunk {
-	c := chunk{sample: sample{time.Now(), record.Offset(p.HighWatermark)}, start: record.Offset(p.LogStartOffset),
+	c := chunk{sample: sample{end: record.Offset(p.HighWatermark)}, start: record.Offset(p.LogStartOffset),
 		err: kerr.ErrorForCode(p.ErrorCode)}
 	if c.err != nil {
 		return c

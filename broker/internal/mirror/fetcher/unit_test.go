@@ -2,6 +2,7 @@ package fetcher
 
 import (
 	"bytes"
+	"context"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -28,6 +29,26 @@ func TestLag(t *testing.T) {
 	check(12, time.Second, time.Second, 8)
 	check(20, time.Second, 0, 0)
 	check(20, 61*time.Second, time.Minute, 0) // the link is down
+}
+
+// slowSource takes ten seconds to deliver a response for one empty partition.
+type slowSource struct{}
+
+func (slowSource) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
+	<-time.After(10 * time.Second)
+	topic := kmsg.FetchResponseTopic{Partitions: []kmsg.FetchResponseTopicPartition{{}}}
+	return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{topic}}, nil
+}
+
+func TestLagIncludesTheTransfer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newProgress(time.Time{})
+		c := new(link).fetch(t.Context(), slowSource{}, kmsg.NewPtrFetchRequest(), []position{{}})[0]
+		p.fetched(c.sample, 0)
+		if lag := p.status(0, time.Now()).Lag; c.err != nil || lag != 10*time.Second {
+			t.Errorf("the lag is %v, want 10s: %v", lag, c.err)
+		}
+	})
 }
 
 func TestThrottle(t *testing.T) {
