@@ -43,7 +43,8 @@ var administration = map[string]string{
 	"Security/AlterUser": "AlterUser", "Security/CreateAcls": "CreateACLs", "Security/DeleteAcls": "DeleteACLs",
 	"Security/AlterQuotas": "AlterQuotas", "Queues/Purge": "PurgeQueue", "Queues/DropSubscription": "DropSubscription",
 	"Queues/AlterSubscription": "AlterGroup",
-	"Tenants/CreateTenant":     "CreateTenant", "Tenants/AlterTenant": "AlterTenant", "Tenants/DeleteTenant": "DeleteTenant",
+
+	"Tenants/CreateTenant": "CreateTenant", "Tenants/AlterTenant": "AlterTenant", "Tenants/DeleteTenant": "DeleteTenant",
 
 	"CreateTopics": "CreateTopic", "DeleteTopics": "DeleteTopic", "DeleteRecords": "DeleteRecords",
 	"WriteTxnMarkers": "WriteMarker",
