@@ -21,7 +21,7 @@ func (b *Broker) openMirrors(context.Context) error {
 	}
 	b.mirrors = links.New(b.route, cfg)
 	b.mirrorsAPI = b.mirrors
-	b.metrics.LookAtMirrors(b.mirrors.Local)
+	b.metrics.LookAtMirrors(b.mirrors.Local, b.mirrors.SyncFailing)
 	b.closers = append(b.closers, b.mirrors.Close)
 	b.runWhenReady("mirrors", b.mirrors.Run)
 	return nil

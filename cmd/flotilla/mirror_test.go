@@ -72,6 +72,17 @@ func TestMirrorCommands(t *testing.T) {
 		}
 	}
 
+	source.stop(t)
+	run(true, "resumed", "mirror resume dr"+atTarget) // starts a sync at once
+	const failing = `flotilla_mirror_sync_failing{mirror="dr"} 1`
+	for deadline := time.Now().Add(40 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+		if strings.Contains(pageOfAll(t, target, "/metrics"), failing) {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the metrics lack %s", failing)
+		}
+	}
 	run(false, "--yes", "mirror promote dr --force"+atTarget)
 	run(true, "promoted", "mirror promote dr --force --yes"+atTarget)
 	run(true, "", "produce orders"+atTarget)

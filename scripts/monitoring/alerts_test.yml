@@ -108,6 +108,7 @@ tests:
       - {series: 'flotilla_mirror_lag_seconds{job="j", mirror="ok"}', values: '1x20'}
       - {series: 'flotilla_mirror_stopped_partitions{job="j", mirror="ok"}', values: '0x20'}
       - {series: 'flotilla_mirror_lag_seconds{job="j", mirror="slow"}', values: '0+60x20'}
+      - {series: 'flotilla_mirror_sync_failing{job="j", mirror="stale"}', values: '1x20'}
       - {series: 'flotilla_mirror_stopped_partitions{job="j", mirror="cut", reason="truncated"}', values: '1x20'}
     promql_expr_test:
       - expr: count by (alertname, mirror, reason) (ALERTS{alertstate="firing"})
@@ -115,3 +116,4 @@ tests:
         exp_samples:
           - {labels: '{alertname="FlotillaMirrorLagging", mirror="slow"}', value: 1}
           - {labels: '{alertname="FlotillaMirrorStopped", mirror="cut", reason="truncated"}', value: 1}
+          - {labels: '{alertname="FlotillaMirrorSyncFailing", mirror="stale"}', value: 1}

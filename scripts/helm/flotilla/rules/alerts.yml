@@ -124,3 +124,10 @@ groups:
         annotations:
           summary: "mirror {{ $labels.mirror }} has stopped at {{ $labels.reason }}"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillamirrorstopped
+      - alert: FlotillaMirrorSyncFailing
+        expr: max by (job, mirror) (flotilla_mirror_sync_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "mirror {{ $labels.mirror }} cannot copy new topics, settings or group offsets"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillamirrorsyncfailing
