@@ -1,6 +1,11 @@
 package topics
 
 import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -22,4 +27,31 @@ func (ts *Topics) AcceptSettings(set map[string]string) (map[string]string, erro
 		return nil, err
 	}
 	return set, ts.checkSettings(set)
+}
+
+// AlterMirror gives a mirror topic the settings of its source, which AlterTopic refuses to change.
+func (ts *Topics) AlterMirror(ctx context.Context, req api.AlterTopicRequest) error {
+	plan := func(t *metadata.Topic) (metadata.Command, error) { return ts.planSettings(t, req) }
+	return ts.change(ctx, req.Name, false, plan)
+}
+
+// IsLocalSetting reports whether a setting concerns a cluster's own replicas and storage, and is never mirrored.
+func IsLocalSetting(key string) bool {
+	return slices.ContainsFunc([]string{"remote.", "local.retention.", "min.insync.", "unclean.", "flush",
+		"leader.replication.", "follower.replication."}, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// checkMirrorSettings refuses a change that the source would undo. Compaction could delete records in the meantime.
+func checkMirrorSettings(t *metadata.Topic, req api.AlterTopicRequest) error {
+	if !t.ReadOnly() {
+		return nil
+	}
+	for _, key := range slices.Concat(slices.Sorted(maps.Keys(req.Set)), req.Unset) {
+		before, was := t.Settings[key]
+		if after, is := req.Set[key]; (is != was || after != before) && !IsLocalSetting(key) {
+			return api.Errorf(api.CodePolicyViolation,
+				"topic %q belongs to mirror %q: change %q where it is writable", t.Name, t.Mirror.Link, key)
+		}
+	}
+	return nil
 }

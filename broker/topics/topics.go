@@ -252,7 +252,12 @@ func (ts *Topics) asItIs(t *metadata.Topic) metadata.Fingerprint {
 
 // AlterTopic implements api.Topics.
 func (ts *Topics) AlterTopic(ctx context.Context, req api.AlterTopicRequest) (api.TopicDescription, error) {
-	plan := func(t *metadata.Topic) (metadata.Command, error) { return ts.planSettings(t, req) }
+	plan := func(t *metadata.Topic) (metadata.Command, error) {
+		if err := checkMirrorSettings(t, req); err != nil {
+			return nil, err
+		}
+		return ts.planSettings(t, req)
+	}
 	if err := ts.change(ctx, req.Name, req.ValidateOnly, plan); err != nil {
 		return api.TopicDescription{}, err
 	}

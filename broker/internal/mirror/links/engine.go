@@ -26,7 +26,7 @@ type Config struct {
 	Topics interface {
 		PlanMirror(*metadata.Topic, api.CreateTopicRequest) (metadata.MirrorTopic, error)
 		AcceptSettings(map[string]string) (map[string]string, error)
-		AlterTopic(context.Context, api.AlterTopicRequest) (api.TopicDescription, error)
+		AlterMirror(context.Context, api.AlterTopicRequest) error
 	}
 	Groups interface {
 		FetchOffsets(context.Context, string, []api.TopicPartition) ([]api.OffsetCommit, error)

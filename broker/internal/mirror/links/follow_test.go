@@ -37,6 +37,12 @@ func TestTopicsFollow(t *testing.T) {
 	equal(t, to.Produce("orders-own", 0, "ours"), 0)
 	equal(t, to.b().Metadata([]string{"old-orders"}).Topics[0].Unknown, true)
 
+	for _, policy := range []string{"compact", ""} {
+		alter := api.AlterTopicRequest{Name: "orders", Set: map[string]string{"cleanup.policy": policy}}
+		try(to.b().AlterTopic(ctx, alter)).fails(t, "belongs to mirror")
+	}
+	try(to.b().AlterTopic(ctx, api.AlterTopicRequest{Name: "orders", Set: map[string]string{"flush": "os"}})).must(t)
+
 	grow := api.CreatePartitionsRequest{Name: "orders", Total: 2}
 	try(to.b().CreatePartitions(ctx, grow)).fails(t, "belongs to mirror")
 	try(from.b().CreatePartitions(ctx, grow)).must(t)

@@ -14,17 +14,12 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/topics"
 )
 
 // inherited settings decide which records are kept or accepted, so they are copied even from the source's defaults.
 var inherited = []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",
 	"min.compaction.lag.ms", "max.message.bytes", "message.timestamp.type"}
-
-// isLocal reports whether a setting concerns a cluster's own replicas and storage, and is never copied.
-func isLocal(key string) bool {
-	return slices.ContainsFunc([]string{"remote.", "local.retention.", "min.insync.", "unclean.", "flush",
-		"leader.replication.", "follower.replication."}, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
-}
 
 func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, upstream map[string][]string) (failed error) {
 	s, req := r.state(), kmsg.NewPtrDescribeConfigsRequest()
@@ -91,7 +86,7 @@ func (r *round) settingsOf(res kmsg.DescribeConfigsResponseResource) map[string]
 	}
 	for _, c := range res.Configs {
 		switch {
-		case c.Value == nil || isLocal(c.Name):
+		case c.Value == nil || topics.IsLocalSetting(c.Name):
 		case c.Source == kmsg.ConfigSourceDynamicTopicConfig:
 			take(c.Name, *c.Value)
 		case slices.Contains(inherited, c.Name):
@@ -122,7 +117,7 @@ func (r *round) copyTopic(
 	}
 	alter := api.AlterTopicRequest{Name: t.Name, Set: maps.Clone(want.Settings)}
 	for key, have := range t.Settings {
-		if value, ok := want.Settings[key]; !ok && !isLocal(key) {
+		if value, ok := want.Settings[key]; !ok && !topics.IsLocalSetting(key) {
 			alter.Unset = append(alter.Unset, key)
 		} else if value == have {
 			delete(alter.Set, key)
@@ -131,6 +126,5 @@ func (r *round) copyTopic(
 	if err := r.unchanged(r.link); err != nil || len(alter.Set)+len(alter.Unset) == 0 {
 		return err
 	}
-	_, err := r.cfg.Topics.AlterTopic(ctx, alter)
-	return r.tolerate(err, "the configuration of topic", t.Name)
+	return r.tolerate(r.cfg.Topics.AlterMirror(ctx, alter), "the configuration of topic", t.Name)
 }
