@@ -18,10 +18,12 @@ import (
 	"github.com/flotilla-log/flotilla/partition"
 )
 
-// Config is what Fetchers need. Both fields are optional.
+// Config is what Fetchers need. All fields are optional.
 type Config struct {
 	Dial   source.Dialer
 	Logger hclog.Logger
+	// Contain calls f, and returns its panic as an error.
+	Contain func(subject string, f func()) error
 }
 
 // Link is this broker's part of a mirror link.
@@ -78,6 +80,9 @@ type assignment struct {
 func New(cfg Config) *Fetchers {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
+	}
+	if cfg.Contain == nil {
+		cfg.Contain = func(_ string, f func()) error { f(); return nil }
 	}
 	f := &Fetchers{cfg: cfg, links: map[string]*link{}}
 	f.ctx, f.cancel = context.WithCancel(context.Background())

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/source"
+	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
 // metadataAge is how long copiers share the outcome of one metadata request.
@@ -24,6 +25,7 @@ type link struct {
 	polls, lookups *source.Client
 	logger         hclog.Logger
 	throttle       throttle
+	contain        func(subject string, f func()) error
 	ctx            context.Context
 	cancel         context.CancelFunc
 	wg             sync.WaitGroup
@@ -51,7 +53,7 @@ type location struct {
 
 func newLink(ctx context.Context, cfg Config, spec Link) (_ *link, err error) {
 	l := &link{source: spec.Source, logger: cfg.Logger.With("link", spec.Name), metadata: make(chan metadata, 1),
-		copiers: map[Partition]context.CancelFunc{}, pollers: map[int32]*poller{}}
+		copiers: map[Partition]context.CancelFunc{}, pollers: map[int32]*poller{}, contain: cfg.Contain}
 	l.metadata <- metadata{}
 	if l.polls, err = source.New(spec.Source, cfg.Dial); err != nil {
 		return nil, err
@@ -85,7 +87,7 @@ func (l *link) assign(partitions map[Partition]*progress) {
 		if l.copiers[p] == nil {
 			ctx, cancel := context.WithCancel(l.ctx)
 			l.copiers[p] = cancel
-			l.wg.Go(func() { (&copier{link: l, target: p, progress: progress}).run(ctx) })
+			l.start(ctx, func() { (&copier{link: l, target: p, progress: progress}).run(ctx) })
 		}
 	}
 }
@@ -97,7 +99,7 @@ func (l *link) pollerOf(broker int32) *poller {
 	if p == nil {
 		p = &poller{link: l, broker: broker, news: make(chan struct{}, 1)}
 		l.pollers[broker] = p
-		l.wg.Go(p.run)
+		l.start(l.ctx, p.run)
 	}
 	return p
 }
@@ -164,4 +166,15 @@ func (l *link) locate(ctx context.Context, p Partition) (location, error) {
 		}
 	}
 	return location{}, fmt.Errorf("partition %d has no leader at the source", p.Partition)
+}
+
+// start runs a copier or a poller, and restarts it after a panic: no response of a source may end the broker.
+func (l *link) start(ctx context.Context, run func()) {
+	l.wg.Go(func() {
+		for l.contain("mirror fetcher", run) != nil {
+			if !wake.Pause(ctx, retryMax) {
+				return
+			}
+		}
+	})
 }

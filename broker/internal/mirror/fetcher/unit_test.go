@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
 )
@@ -88,6 +89,25 @@ func FuzzParseChunk(f *testing.F) {
 		}
 		if bytes.HasPrefix(two, data) && end >= 0 && c.err != nil {
 			t.Error(c.err)
+		}
+	})
+}
+
+func TestRestartAfterPanic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, runs := &link{contain: func(_ string, f func()) error {
+			if err := panics.Catch(f); err != nil {
+				return err
+			}
+			return nil
+		}}, 0
+		l.start(t.Context(), func() {
+			if runs++; runs < 3 {
+				panic(panics.ErrInjected)
+			}
+		})
+		if l.wg.Wait(); runs != 3 {
+			t.Errorf("ran %d times, want 3", runs)
 		}
 	})
 }

@@ -55,7 +55,7 @@ type Engine struct {
 // New returns an Engine that answers other brokers. It must be closed before the replicas.
 func New(r *route.Router, cfg Config) *Engine {
 	e := &Engine{route: r, cfg: cfg, followers: map[string]*follower{},
-		fetchers: fetcher.New(fetcher.Config{Dial: cfg.Dial, Logger: r.Logger.Named("mirror")})}
+		fetchers: fetcher.New(fetcher.Config{Dial: cfg.Dial, Logger: r.Logger.Named("mirror"), Contain: r.Contain})}
 	methodSurvey.Handle(r.Peers, route.Coded(r, serveJSON(e.onSurvey)))
 	methodSync.Handle(r.Peers, route.Coded(r, serveJSON(e.onSync)))
 	return e
