@@ -69,6 +69,7 @@ var kinds = []kind{
 	{"routing", feature.Routing, writeRouting, checkRouting},
 	{"amqp", feature.Routing, writeAMQP, checkAMQP},
 	{"imported", feature.Routing, writeImportedUsers, checkImportedUsers},
+	{"mirrors", feature.Mirroring, writeMirrors, checkMirrors},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
