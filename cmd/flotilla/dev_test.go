@@ -25,7 +25,8 @@ type devRun struct {
 }
 
 var readyLine = regexp.MustCompile(
-	`^ready grpc=(127\.0\.0\.1:[0-9]+(?:,127\.0\.0\.1:[0-9]+){2}) kafka=(127\.0\.0\.1:[0-9]+(?:,127\.0\.0\.1:[0-9]+){2}) sqs=(127\.0\.0\.1:[0-9]+(?:,127\.0\.0\.1:[0-9]+){2}) pubsub=(127\.0\.0\.1:[0-9]+(?:,127\.0\.0\.1:[0-9]+){2}) console=(127\.0\.0\.1:[0-9]+(?:,127\.0\.0\.1:[0-9]+){2}) amqp=(127\.0\.0\.1:[0-9]+(?:,127\.0\.0\.1:[0-9]+){2}) rabbitmq-http=(127\.0\.0\.1:[0-9]+(?:,127\.0\.0\.1:[0-9]+){2})\n$`)
+	strings.ReplaceAll(`^ready grpc=@ kafka=@ sqs=@ pubsub=@ console=@ amqp=@ rabbitmq-http=@\n$`, "@",
+		`(127\.0\.0\.1:[0-9]+(?:,127\.0\.0\.1:[0-9]+){2})`))
 
 func startDev(t *testing.T, dir string, args ...string) *devRun {
 	t.Helper()
