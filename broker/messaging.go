@@ -69,6 +69,7 @@ func (b *Broker) openMessaging(context.Context) error {
 		Admit: stores.Admit, Now: b.cfg.Seams.Now, MemoryLimit: b.plan().Limit})
 	homes.Homes, homes.stores, deadLetters.DeadLetters = m.dispatcher, stores, m.publisher
 	b.queues.SetPolicies(stores)
+	b.closers = append(b.closers, m.dispatcher.Wait)
 	return nil
 }
 

@@ -96,14 +96,17 @@ func (d *Dispatcher) Serve() {
 	methodPurge.Handle(d.route.Peers, route.Coded(d.route, d.onPurge))
 }
 
-// Close drops the volatile queues, and waits for all goroutines.
+// Close drops the volatile queues, and tells all goroutines to end.
 func (d *Dispatcher) Close() {
 	d.stop()
 	for _, h := range snapshot(d, d.homes) {
 		h.close(nil)
 	}
-	d.wg.Wait()
 }
+
+// Wait waits for all goroutines after Close. Close the replicas first: a call to a queue that has lost its quorum
+// returns only when the queue's term ends.
+func (d *Dispatcher) Wait() { d.wg.Wait() }
 
 func (d *Dispatcher) stop() {
 	d.life.Lock()
