@@ -92,7 +92,7 @@ func (h *home) nextTake() *take {
 }
 
 func (h *home) runTakes(next *take) {
-	for next != nil {
+	for next != nil && h.d.ctx.Err() == nil {
 		t := next
 		next = nil
 		var taken []mq.Delivery
