@@ -23,7 +23,7 @@ const (
 	summary    = "A Raft-replicated distributed log"
 	license    = "Apache-2.0"
 	imageUser  = 65532
-	imagePorts = "7070 7071 7072 7072/udp 9092 7073 7074 7075 7076 7080 7083 7090 7093"
+	imagePorts = "7070 7071 7072 7072/udp 9092 7073 7074 7075 7076 7080 7083 7090 7093 7100 7101"
 )
 
 // imageCommand wraps an existing binary in an image.
