@@ -59,7 +59,7 @@ func (b *Broker) publishAudit(lines [][]byte) error {
 	if t := b.node.State().Topics[name]; t != nil {
 		tp.Partition = int32(b.cfg.ID) % int32(len(t.Partitions))
 	}
-	_, err = b.AppendAnywhere(ctx, api.AppendRequest{TopicPartition: tp, Batch: built})
+	_, err = b.AppendAnywhere(ctx, api.AppendRequest{TopicPartition: tp, Batch: built, SkipValidation: true})
 	return err
 }
 

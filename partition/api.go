@@ -17,6 +17,8 @@ type AppendRequest struct {
 	Expected *record.Offset
 	// Ticket is needed for the first batch of a transaction (ErrNotRegistered). It is ignored otherwise.
 	Ticket *Ticket
+	// Check, if not nil, validates the records.
+	Check Check
 }
 
 // AppendResult says where a batch went.

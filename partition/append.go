@@ -43,10 +43,11 @@ func (r *Replica) AppendAsync(ctx context.Context, req AppendRequest, done func(
 // calls done if and only if it returns nil.
 func (r *Replica) append(ctx context.Context, req AppendRequest, done func(AppendResult, error)) error {
 	settings := r.settings.Load()
-	header, batch, err := r.prepare(ctx, settings, req.Batch)
+	header, batch, err := r.prepare(ctx, settings, req.Batch, req.Check)
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.cfg.Name, err)
 	}
+	rejected := r.finishCheck(ctx, req.Check, batch)
 	release, err := r.seq.charge(ctx, len(batch))
 	if err != nil {
 		return err
@@ -54,7 +55,7 @@ func (r *Replica) append(ctx context.Context, req AppendRequest, done func(Appen
 	records, bytes, began := int(header.Count), len(batch), time.Now()
 	err = r.seq.submit(ctx, submission{
 		data: batch, batch: true, header: header, expected: req.Expected, ticket: req.Ticket,
-		full: r.checkUnsettled(settings, len(batch)), wanted: settings.Role,
+		full: cmp.Or(rejected, r.checkUnsettled(settings, len(batch))), wanted: settings.Role,
 		reply: func(res proposalResult) {
 			release()
 			if res.err == nil && !res.duplicate {
@@ -72,7 +73,7 @@ func (r *Replica) append(ctx context.Context, req AppendRequest, done func(Appen
 }
 
 // prepare checks a batch and brings it into the form in which it will be stored.
-func (r *Replica) prepare(ctx context.Context, s *Settings, batch []byte) (record.Header, []byte, error) {
+func (r *Replica) prepare(ctx context.Context, s *Settings, batch []byte, check Check) (record.Header, []byte, error) {
 	if len(batch) > s.MaxMessageBytes {
 		return record.Header{}, nil, tooLarge(len(batch), s)
 	}
@@ -83,7 +84,7 @@ func (r *Replica) prepare(ctx context.Context, s *Settings, batch []byte) (recor
 	if err := checkHeader(h); err != nil {
 		return h, nil, err
 	}
-	if batch, err = r.convert(ctx, s, h, batch); err != nil {
+	if batch, err = r.convert(ctx, s, h, batch, check); err != nil {
 		return h, nil, err
 	}
 	if len(batch) > s.MaxMessageBytes {
@@ -98,13 +99,13 @@ func (r *Replica) prepare(ctx context.Context, s *Settings, batch []byte) (recor
 
 // convert looks into the records, since a batch that does not parse would stop every consumer for ever, and compresses
 // them as the topic's settings say. What is compressed in a way that not all clients can read is compressed anew.
-func (r *Replica) convert(ctx context.Context, s *Settings, h record.Header, batch []byte) ([]byte, error) {
+func (r *Replica) convert(ctx context.Context, s *Settings, h record.Header, batch []byte, check Check) ([]byte, error) {
 	compressed := h.Attributes.Compression()
 	look := func() error {
-		times, err := record.InspectRecords(batch, r.cfg.Limits.StateBytes, s.Compaction.Enabled)
+		times, err := record.InspectEach(batch, r.cfg.Limits.StateBytes, s.Compaction.Enabled, check)
 		if errors.Is(err, record.ErrCorrupt) && compressed != record.None {
 			if batch, err = record.Recompress(batch, record.None, r.cfg.Limits.StateBytes); err == nil {
-				times, err = record.InspectRecords(batch, r.cfg.Limits.StateBytes, s.Compaction.Enabled)
+				times, err = record.InspectEach(batch, r.cfg.Limits.StateBytes, s.Compaction.Enabled, check)
 			}
 		}
 		if errors.Is(err, record.ErrCorrupt) { // the CRC was right: sending it again does not help

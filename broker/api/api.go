@@ -118,6 +118,9 @@ type AppendRequest struct {
 	TransactionalID string
 	// Registered says that the producer has called AddPartitions for this partition. Otherwise the append does that.
 	Registered bool
+	// SkipValidation exempts the batch from schema validation. The broker sets it for dead letters, and for messages
+	// that it has validated before it joined them. A front end must never take it from a client.
+	SkipValidation bool
 }
 
 // AppendResult says where a batch went.

@@ -1,10 +1,12 @@
 package calls
 
 import (
+	"errors"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/wire"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // Fields encodes or decodes a message. A message type is described by one function, which passes its fields one after
@@ -166,7 +168,7 @@ func Errors(f *Fields, v *[]*api.Error) {
 	List(f, v, func(f *Fields, e **api.Error) { Optional(f, e, Error) })
 }
 
-// Error describes its type, without the cause.
+// Error describes its type, without the cause, unless that is a list of rejected records.
 func Error(f *Fields, e *api.Error) {
 	Int(f, &e.Code)
 	String(f, &e.Message)
@@ -176,4 +178,14 @@ func Error(f *Fields, e *api.Error) {
 	Int(f, &e.LogStart)
 	Int(f, &e.HighWatermark)
 	String(f, &e.MemberID)
+	rejected := &record.RejectedError{}
+	if f.decoding || errors.As(e.Cause, &rejected) {
+		List(f, &rejected.Records, func(f *Fields, r *record.Rejection) {
+			Int(f, &r.Index)
+			String(f, &r.Reason)
+		})
+	}
+	if f.decoding && len(rejected.Records) > 0 {
+		e.Cause = rejected
+	}
 }

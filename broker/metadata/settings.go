@@ -97,6 +97,14 @@ var settings = []setting{
 		"Compression of stored batches. producer keeps the producer's codec; none, gzip, snappy, lz4 or zstd " +
 			"recompresses on the leader.",
 		parseCompression},
+	{KeyValidation, "false",
+		"Whether each key must carry the ID of a schema that is registered under the topic's subject.",
+		anyBool},
+	{KeyStrategy, TopicNameStrategy, "How the subject of keys is named: " + strategyDoc, parseStrategy},
+	{ValueValidation, "false",
+		"Whether each value must carry the ID of a schema that is registered under the topic's subject.",
+		anyBool},
+	{ValueStrategy, TopicNameStrategy, "How the subject of values is named: " + strategyDoc, parseStrategy},
 	{"delete.retention.ms", "86400000",
 		"How long a compacted topic retains tombstones, in milliseconds (default 1 day). The period starts when all " +
 			"replicas have compacted the preceding records. A tombstone may remain up to twice as long.",
@@ -105,6 +113,9 @@ var settings = []setting{
 		"When an append is acknowledged: quorum, when a quorum of replicas has it on disk; os, when a quorum has it in " +
 			"the page cache: a power failure may then lose records. Flotilla-specific.",
 		choice(func(c *TopicConfig) *bool { return &c.FlushQuorum }, flushQuorum, "os")},
+	{KeyValidationLevel, "id",
+		"What " + KeyValidation + " checks. id: the schema ID. payload: the key must also decode. Flotilla-specific.",
+		parseValidationLevel},
 	{localRetentionBytes, "-2",
 		"With tiered storage, the size of a replica above which its oldest uploaded segments are removed from the disk, " +
 			"in bytes. -2: the same as retention.bytes. -1: no limit.",
@@ -146,6 +157,14 @@ var settings = []setting{
 		"Minimum number of replicas that store a record before it is acknowledged. Always a majority; higher values " +
 			"are refused.",
 		number(1, maxReplicas, ignored)},
+	{api.PubSubSchema, "",
+		"The Pub/Sub schema that values must match, as projects/PROJECT/schemas/NAME. Such values carry no schema ID. " +
+			"Flotilla-specific, like all pubsub settings.",
+		matching("|projects/[^/]{1,255}/schemas/[^/]{1,255}", "projects/PROJECT/schemas/NAME")},
+	{api.PubSubEncoding, "JSON", "The encoding of values with pubsub.schema: JSON or BINARY.",
+		matching("JSON|BINARY", "JSON or BINARY")},
+	{api.PubSubFirstRevision, "", "The oldest accepted revision of pubsub.schema. Empty: no limit.", parseRevision},
+	{api.PubSubLastRevision, "", "The newest accepted revision of pubsub.schema. Empty: no limit.", parseRevision},
 	{"queue", "false",
 		"Whether the topic is a queue, whose records are delivered and acknowledged individually. Retention keeps " +
 			"unacknowledged messages. Flotilla-specific, like all queue settings.",
@@ -221,6 +240,9 @@ var settings = []setting{
 	{"unclean.leader.election.enable", "false",
 		"Whether a replica that may lack acknowledged records can lead. It never can, so only false is accepted.",
 		only("a replica that may lack acknowledged records never leads", "false")},
+	{ValueValidationLevel, "id",
+		"What " + ValueValidation + " checks. id: the schema ID. payload: the value must also decode. Flotilla-specific.",
+		parseValidationLevel},
 }
 
 // The bounds of max.message.bytes.

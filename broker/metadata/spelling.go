@@ -75,7 +75,9 @@ func beforeKafkaSettings(key, value string) (string, bool) {
 		}
 	case "cleanup.policy":
 		return value, value != ""
-	case localRetentionMs, localRetentionBytes, remoteCopyDisable:
+	case localRetentionMs, localRetentionBytes, remoteCopyDisable,
+		KeyValidation, KeyStrategy, KeyValidationLevel, ValueValidation, ValueStrategy, ValueValidationLevel,
+		api.PubSubSchema, api.PubSubEncoding, api.PubSubFirstRevision, api.PubSubLastRevision:
 		return value, false
 	case timestampAfterMax, timestampBeforeMax:
 		return value, own == key && value == noLimit

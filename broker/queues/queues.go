@@ -45,6 +45,8 @@ type Config struct {
 	Sync func(context.Context) bool
 	// Append appends a batch, whichever broker leads its partition.
 	Append func(context.Context, api.AppendRequest) (api.AppendResult, error)
+	// Validate returns nil, or the outcome of schema validation for each message. It may add headers. It is optional.
+	Validate func(context.Context, *metadata.Topic, []api.Message) []error
 	// OpenMax is how many messages a subscription may have in memory, in each partition; 0: as many as package queue
 	// says.
 	OpenMax int

@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -22,13 +23,21 @@ func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.M
 	}
 	ctx, cancel := q.route.Deadline(ctx)
 	defer cancel()
+	invalid := q.validate(ctx, t, messages)
+	if err := cmp.Or(invalid...); err != nil && api.AllValid(ctx) {
+		return nil, err
+	}
+	out := make([]api.SentMessage, len(messages))
 	keyless := int32(q.spread.among(len(t.Partitions)))
 	by := map[int32][]int{}
 	for i := range messages {
 		p := partitionFor(t, &record.Record{Key: messages[i].Key, Headers: messages[i].Headers}, keyless)
+		if invalid != nil && invalid[i] != nil {
+			out[i] = api.SentMessage{Partition: p, Err: invalid[i]}
+			continue
+		}
 		by[p] = append(by[p], i)
 	}
-	out := make([]api.SentMessage, len(messages))
 	var wg panics.WaitGroup
 	for p, list := range by {
 		wg.Go(func() {
@@ -48,6 +57,27 @@ func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.M
 	}
 	wg.Wait()
 	return out, nil
+}
+
+// validate returns nil, or an error or nil for each message. It runs before messages are joined into batches, so a bad
+// message fails only the later ones with its key. Dead letters are never validated.
+func (q *Queues) validate(ctx context.Context, t *metadata.Topic, messages []api.Message) []error {
+	if q.cfg.Validate == nil {
+		return nil
+	}
+	errs, failed := q.cfg.Validate(ctx, t, messages), map[string]error{}
+	for i, err := range errs {
+		if key := string(messages[i].Key); err == nil {
+			errs[i] = failed[key]
+		} else if key != "" {
+			failed[key] = earlierFailed(err)
+		}
+	}
+	return errs
+}
+
+func earlierFailed(err error) error {
+	return api.Errorf(api.CodeOf(err), "an earlier message with the same key has failed: %w", err)
 }
 
 // partitionFor chooses by a message's key, or else by its ID: a duplicate is found only within a partition.
@@ -86,14 +116,14 @@ func (q *Queues) appendRecords(
 			var batch []byte
 			var res api.AppendResult
 			if batch, err = builder.Take(); err == nil {
-				res, err = q.cfg.Append(ctx, api.AppendRequest{TopicPartition: tp, Batch: batch})
+				res, err = q.cfg.Append(ctx, api.AppendRequest{TopicPartition: tp, Batch: batch, SkipValidation: true})
 			}
 			base = res.BaseOffset
 		}
 		err = q.route.Error(err, &tp)
 		for i, r := range records[len(out):][:n] {
 			if err != nil && len(r.Key) > 0 && failed[string(r.Key)] == nil {
-				failed[string(r.Key)] = api.Errorf(api.CodeOf(err), "an earlier message with the same key has failed: %w", err)
+				failed[string(r.Key)] = earlierFailed(err)
 			}
 			out = append(out, api.SentMessage{Partition: p, Offset: base + record.Offset(i), Err: err})
 		}
@@ -111,7 +141,7 @@ func (q *Queues) appendCompressed(ctx context.Context, to api.TopicPartition, r 
 		batch, err = builder.Take()
 	}
 	if err == nil {
-		res, err = q.cfg.Append(ctx, api.AppendRequest{TopicPartition: to, Batch: batch})
+		res, err = q.cfg.Append(ctx, api.AppendRequest{TopicPartition: to, Batch: batch, SkipValidation: true})
 	}
 	return api.SentMessage{Partition: to.Partition, Offset: res.BaseOffset, Err: q.route.Error(err, &to)}
 }

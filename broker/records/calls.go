@@ -54,6 +54,7 @@ func appendFields(f *calls.Fields, r *api.AppendRequest) {
 	calls.String(f, &r.TransactionalID)
 	calls.Bool(f, &r.Registered)
 	calls.Bytes(f, &r.TopicID)
+	calls.Bool(f, &r.SkipValidation)
 }
 
 func appendedFields(f *calls.Fields, r *api.AppendResult) {

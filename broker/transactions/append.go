@@ -56,13 +56,15 @@ type first struct {
 
 // appending is an append on its way to the replica.
 type appending struct {
-	ctx  context.Context
-	req  api.AppendRequest
-	done func(partition.AppendResult, error)
+	ctx   context.Context
+	req   api.AppendRequest
+	done  func(partition.AppendResult, error)
+	check partition.Check
 }
 
 func (a appending) submit(r *partition.Replica, t *partition.Ticket) {
-	r.AppendAsync(a.ctx, partition.AppendRequest{Batch: a.req.Batch, Expected: a.req.Expected, Ticket: t}, a.done)
+	r.AppendAsync(a.ctx,
+		partition.AppendRequest{Batch: a.req.Batch, Expected: a.req.Expected, Ticket: t, Check: a.check}, a.done)
 }
 
 // once returns an append that reports only its first outcome. The caller of AppendAsync reuses its callback, so a
@@ -78,7 +80,10 @@ func (a appending) once() appending {
 // partition. done is called once, on another goroutine.
 func (t *Transactions) Append(ctx context.Context, h *replicas.Replica, r *partition.Replica, req api.AppendRequest,
 	done func(partition.AppendResult, error)) {
-	a := appending{ctx, req, done}
+	a := appending{ctx: ctx, req: req, done: done}
+	if t.cfg.Check != nil && !req.SkipValidation {
+		a.check = t.cfg.Check(req.Topic)
+	}
 	header, err := record.ParseHeader(a.req.Batch)
 	transactional := err == nil && header.Attributes.IsTransactional()
 	if err == nil && transactional != (a.req.TransactionalID != "") {

@@ -29,6 +29,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/broker/txn"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -44,6 +45,8 @@ type Config struct {
 	Settings txn.Settings
 	// Guard watches time.Now, for the whole broker.
 	Guard *wallclock.Guard
+	// Check returns the schema validation of one batch for a topic, or nil. It is optional.
+	Check func(topic string) partition.Check
 }
 
 // Transactions are all transactions of the cluster, as seen from one broker.

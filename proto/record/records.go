@@ -78,6 +78,11 @@ func ValidateRecords(b []byte, limit int, keyed ...bool) error {
 
 // InspectRecords is ValidateRecords that also returns the range of the records' timestamps.
 func InspectRecords(b []byte, limit int, needsKey bool) (TimeRange, error) {
+	return InspectEach(b, limit, needsKey, nil)
+}
+
+// InspectEach is InspectRecords that also shows each record to v, unless v is nil.
+func InspectEach(b []byte, limit int, needsKey bool, v Visitor) (TimeRange, error) {
 	times := emptyTimeRange()
 	p, err := newParserIn(decompressPortable, nil, b, limit)
 	if err != nil {
@@ -100,6 +105,9 @@ func InspectRecords(b []byte, limit int, needsKey bool) (TimeRange, error) {
 		}
 		if delta != int64(i) {
 			return times, fmt.Errorf("%w: record %d has offset delta %d", ErrInvalid, i, delta)
+		}
+		if v != nil {
+			visit(v, i, body)
 		}
 	}
 	if p.header.Attributes.TimestampType() == LogAppendTime {

@@ -149,7 +149,8 @@ var rules = []rule{
 	// What they share is raftlog's index type.
 	{of: "broker/wire/...", may: nil},
 	{of: "broker/wake/...", may: nil},
-	{of: "broker/calls/...", may: []string{"broker/calls/...", "broker/api/...", "broker/wire", "partition/transport"}},
+	{of: "broker/calls/...", may: []string{"broker/calls/...", "broker/api/...", "broker/wire", "partition/transport",
+		"proto/record"}},
 	{of: "broker/service/...", may: []string{"broker/service/...", "broker/api/...", "broker/wake", "broker/wire",
 		"raftlog"}},
 	// Replicas know the metadata, and of the broker only what their Config says.

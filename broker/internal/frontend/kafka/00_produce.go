@@ -140,6 +140,13 @@ func (p *produced) refuse(part *kmsg.ProduceResponseTopicPartition, code int16, 
 			part.ErrorRecords = append(part.ErrorRecords, r)
 		}
 	}
+	if rejected, ok := errors.AsType[*record.RejectedError](err); ok {
+		for _, bad := range rejected.Records {
+			r := kmsg.NewProduceResponseTopicPartitionErrorRecord()
+			r.RelativeOffset, r.ErrorMessage = bad.Index, &bad.Reason
+			part.ErrorRecords = append(part.ErrorRecords, r)
+		}
+	}
 	p.failed.Store(true)
 }
 

@@ -148,7 +148,8 @@ func (s *Service) onAppend(ctx context.Context, req appendRequest) ([]int, error
 func (s *Service) appendHere(ctx context.Context, req appendRequest) (wait func() error) {
 	outcome := make(chan error, 1)
 	s.cfg.Log.AppendAsync(ctx,
-		api.AppendRequest{TopicPartition: api.TopicPartition{Topic: req.topic}, TopicID: req.id[:], Batch: req.batch},
+		api.AppendRequest{TopicPartition: api.TopicPartition{Topic: req.topic}, TopicID: req.id[:], Batch: req.batch,
+			SkipValidation: true},
 		func(_ api.AppendResult, err error) { outcome <- err })
 	return func() error {
 		select {

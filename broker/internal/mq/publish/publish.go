@@ -7,6 +7,7 @@ package publish
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,7 +27,7 @@ type Log interface {
 	AppendAsync(context.Context, api.AppendRequest, func(api.AppendResult, error))
 }
 
-// Config is what a Service needs. All of it is required, but for MemoryLimit.
+// Config is what a Service needs. All of it is required, but for MemoryLimit and Validate.
 type Config struct {
 	Route     *route.Router
 	Directory mq.Directory
@@ -37,6 +38,8 @@ type Config struct {
 	Admit       func(ctx context.Context, topic string, id mq.QueueID, sizes []int, store func() error) ([]int, error)
 	Now         func() time.Time
 	MemoryLimit int64 // of the broker; 0: none
+	// Validate checks a message against the schema settings of a durable queue's topic.
+	Validate func(ctx context.Context, topic string, m *mq.Message) error
 }
 
 // Service publishes messages. Close stops its goroutines and waits for them.
@@ -110,8 +113,32 @@ func (s *Service) Publish(ctx context.Context, p mq.Publish) (int, error) {
 	if err := s.awaitRoom(ctx, to, p.Publisher); err != nil {
 		return 0, err
 	}
-	s.send(fromClient(p.Message), to, r)
+	m := fromClient(p.Message)
+	if valid := s.validate(ctx, m, to, r); len(valid) > 0 {
+		s.send(m, valid, r)
+	} else {
+		r.done(nil)
+	}
 	return len(to), nil
+}
+
+// validate returns the queues whose schemas accept a message, and notes a refusal in r. It runs on the publisher's
+// goroutine, so a bad message never enters or delays a batch of other publishers. Dead letters are not validated.
+func (s *Service) validate(ctx context.Context, m *mq.Message, to []mq.Destination, r *receipt) []mq.Destination {
+	return slices.DeleteFunc(to, func(d mq.Destination) bool {
+		if s.cfg.Validate == nil || d.Queue.Topic == "" {
+			return false
+		}
+		err := s.cfg.Validate(ctx, d.Queue.Topic, m)
+		if err == nil {
+			return false
+		}
+		if api.CodeOf(err) == api.CodeInvalidRecord {
+			err = mq.Refuse(mq.PreconditionFailed, "queue '%s': %v", d.Queue.Name.Name, err)
+		}
+		r.failure.CompareAndSwap(nil, new(err))
+		return true
+	})
 }
 
 // send starts to store a message in queues. It applies no backpressure.
