@@ -6,6 +6,7 @@
 //	guard.go      the interceptor that asks for the decision, for all front ends alike
 //	authorize.go  the permissions that a call needs
 //	messaging.go  the same for exchanges and their queues; consumer.go checks each delivery
+//	schemas.go    the same for the schema registry
 //	partial.go    calls that are refused in part, or after a wait
 //	filter.go     what is removed from results
 //	tenants.go    what keeps callers in their tenant; tenantrules.go has the decision across tenants
@@ -28,7 +29,7 @@ func Check(a api.ACL) error {
 	tenant, a := tenancy.SplitACL(a)
 	kind, user, colon := strings.Cut(a.Principal, ":")
 	switch {
-	case a.Type < api.ResourceTopic || a.Type > api.ResourceUser:
+	case a.Type < api.ResourceTopic || a.Type > api.ResourceUser && a.Type != api.ResourceSubject:
 		return wrong("there is no resource type %d", a.Type)
 	case a.Name == "":
 		return wrong("the resource has no name: use * for all")

@@ -14,6 +14,9 @@ import (
 // authorize checks the permission in the table of operations, and then those on the other resources of the call. The
 // cases here check another resource first, or accept another permission instead. The rules are those of Kafka.
 func (g guard) authorize() error {
+	if g.Op.Resource == api.ResourceSubject {
+		return g.authorizeSchemas()
+	}
 	if g.Op.Check == ops.Public || g.Op.Check == ops.Filter {
 		return nil
 	}

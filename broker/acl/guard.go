@@ -69,6 +69,8 @@ func (a *authorizer) After(c *ops.Call) {
 		g.completeShared()
 	case ops.DeleteOffsets:
 		g.completeDeleteOffsets()
+	case ops.GetSchema, ops.ListSubjects, ops.ListSchemas, ops.SchemaReferrers, ops.ExportSchemas:
+		g.filterSchemas()
 	default:
 		g.hideTenants()
 		g.filter()
@@ -102,6 +104,7 @@ var refusals = map[api.ResourceType]struct {
 	api.ResourceGroup:           {api.CodeGroupNotAuthorized, "group"},
 	api.ResourceCluster:         {api.CodeClusterNotAuthorized, "the cluster"},
 	api.ResourceTransactionalID: {api.CodeTransactionalIDNotAuthorized, "transactional ID"},
+	api.ResourceSubject:         {api.CodeClusterNotAuthorized, "subject"},
 }
 
 // check is an error unless the caller may do it.

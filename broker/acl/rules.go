@@ -12,7 +12,7 @@ import (
 // Rules are all entries, arranged for decisions. They do not change.
 type Rules struct {
 	supers  map[api.Principal]bool
-	types   [api.ResourceUser + 1]patterns
+	types   [api.ResourceSubject + 1]patterns
 	tenants map[tenancy.Key]*Rules
 }
 
@@ -36,12 +36,12 @@ func NewRules(acls []api.ACL, supers []api.Principal) *Rules {
 	for _, s := range supers {
 		r.supers[s] = true
 	}
-	for i := range r.types {
-		r.types[i] = patterns{literal: map[string][]entry{}, prefixed: map[string][]entry{}}
-	}
 	for _, a := range acls {
 		if a.Type < 0 || int(a.Type) >= len(r.types) {
 			continue // of a newer release: nobody asks for it here
+		}
+		if r.types[a.Type].literal == nil {
+			r.types[a.Type] = patterns{literal: map[string][]entry{}, prefixed: map[string][]entry{}}
 		}
 		kind, name, _ := strings.Cut(a.Principal, ":")
 		to := r.types[a.Type].literal
@@ -191,6 +191,8 @@ var operations = map[api.ResourceType][]api.Operation{
 	api.ResourceCluster: {api.OpCreate, api.OpAlter, api.OpDescribe, api.OpClusterAction, api.OpDescribeConfigs,
 		api.OpAlterConfigs, api.OpIdempotentWrite},
 	api.ResourceTransactionalID: {api.OpWrite, api.OpDescribe},
+	api.ResourceSubject: {api.OpRead, api.OpWrite, api.OpDelete, api.OpDescribe, api.OpDescribeConfigs,
+		api.OpAlterConfigs},
 }
 
 // Operations returns the operations on a type of resource for which may returns true.

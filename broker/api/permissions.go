@@ -27,6 +27,9 @@ const (
 	ResourceTransactionalID ResourceType = 5
 	ResourceDelegationToken ResourceType = 6
 	ResourceUser            ResourceType = 7
+
+	// ResourceSubject is a subject of the schema registry. Kafka has no such type, so its number leaves room for theirs.
+	ResourceSubject ResourceType = 32
 )
 
 // ClusterName is the name of the cluster as a resource.
@@ -105,7 +108,7 @@ var (
 	resourceNames = map[ResourceType]string{
 		ResourceTopic: "topic", ResourceGroup: "group", ResourceCluster: "cluster",
 		ResourceTransactionalID: "transactional-id",
-		ResourceDelegationToken: "delegation-token", ResourceUser: "user",
+		ResourceDelegationToken: "delegation-token", ResourceUser: "user", ResourceSubject: "subject",
 	}
 	operationNames = map[Operation]string{
 		OpAll: "all", OpRead: "read", OpWrite: "write", OpCreate: "create", OpDelete: "delete", OpAlter: "alter",

@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -127,6 +128,10 @@ func resourcesOf(c *ops.Call) (resources []string) {
 		if a.Topic != "" {
 			return on("topic", a.Topic)
 		}
+	case *schemas.AlterConfigRequest:
+		if a.Subject == "" {
+			return []string{"all subjects"}
+		}
 	case *api.BrokerID:
 		return onBroker(*a)
 	case *api.AlterBrokerRequest:
@@ -206,6 +211,14 @@ func detailsOfRequest(c *ops.Call) details {
 	case *tenancy.AlterRequest:
 		return details{"limits": req.Limits, "admin": clip(req.Admin), "credentials": len(req.Credentials),
 			"remove_admin": clip(req.RemoveAdmin)}
+	case *schemas.RegisterRequest:
+		v := c.Result.(*schemas.Version)
+		return details{"id": v.ID, "version": v.Version}
+	case *schemas.DeleteRequest:
+		return details{"version": req.Version, "permanent": req.Permanent}
+	case *schemas.AlterConfigRequest:
+		return details{"compatibility": clip(string(req.Set.Level)), "normalize": req.Set.Normalize,
+			"mode": clip(string(req.Set.Mode)), "unset_config": req.UnsetConfig, "unset_mode": req.UnsetMode}
 	case *tenancy.DeleteRequest:
 		return details{"force": req.Force}
 	case *[]api.ACL:

@@ -24,6 +24,7 @@ type aclOptions struct {
 	principal, host       string
 	operations            []string
 	topic, group, txn     string
+	subject               string
 	cluster, prefix, deny bool
 }
 
@@ -35,6 +36,7 @@ func (o *aclOptions) register(fs *pflag.FlagSet) {
 	fs.Var(newOnceValue(&o.topic), "topic", "topic name; * for all")
 	fs.Var(newOnceValue(&o.group), "group", "consumer group name; * for all")
 	fs.Var(newOnceValue(&o.txn), "transactional-id", "transactional ID; * for all")
+	fs.Var(newOnceValue(&o.subject), "subject", "schema registry subject; * for all")
 	fs.BoolVar(&o.cluster, "cluster", false, "use the cluster as the resource")
 	fs.BoolVar(&o.prefix, "prefixed", false, "treat the resource name as a prefix")
 	fs.Var(newOnceValue(&o.host), "host", "client IP address")
@@ -58,7 +60,7 @@ func (o *aclOptions) entries() []client.ACL {
 		}
 	}
 	for _, r := range []struct{ resource, name string }{{"topic", o.topic}, {"group", o.group},
-		{"transactional-id", o.txn}} {
+		{"transactional-id", o.txn}, {"subject", o.subject}} {
 		if r.name != "" {
 			add(r.resource, r.name)
 		}
@@ -121,13 +123,13 @@ func (a *app) aclAddCommand() *cobra.Command {
   flotilla acl add --principal 'User:*' --operation all --topic secrets --host 10.0.0.9 --deny`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := refuseEmpty(cmd, "operation", "topic", "group", "transactional-id", "host"); err != nil {
+			if err := refuseEmpty(cmd, "operation", "topic", "group", "transactional-id", "subject", "host"); err != nil {
 				return err
 			}
 			list := o.entries()
 			if o.principal == "" || len(o.operations) == 0 || len(list) == 0 {
 				return usageErrorf(
-					"--principal, --operation, and a resource (--topic, --group, --transactional-id, --cluster) are needed")
+					"--principal, --operation, and a resource (--topic, --group, --transactional-id, --subject, --cluster) are needed")
 			}
 			for i := range list {
 				if list[i].Host == "" {
@@ -150,7 +152,8 @@ func (a *app) aclRemoveCommand() *cobra.Command {
 		Example: "  flotilla acl remove --principal User:alice --topic orders",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := refuseEmpty(cmd, "principal", "operation", "topic", "group", "transactional-id", "host"); err != nil {
+			if err := refuseEmpty(cmd, "principal", "operation", "topic", "group", "transactional-id", "subject",
+				"host"); err != nil {
 				return err
 			}
 			if o.principal == "" && len(o.entries()) == 0 {

@@ -106,6 +106,9 @@ const (
 	// Tenants: tenants in the metadata, and names that belong to one.
 	Tenants Level = 9
 
+	// Schemas: the schema registry, ACLs on subjects, and the topic settings that validate records.
+	Schemas Level = 9
+
 	// Level 8 is released. New features take level 9 until that is released too.
 )
 

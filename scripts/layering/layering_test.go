@@ -41,6 +41,9 @@ const catalog = "broker/internal/catalog"
 // tenancy has the stored names of tenants. All packages of the broker may import it, and it imports only the API.
 const tenancy = "broker/internal/tenancy"
 
+// registry is the contract of the schema registry. All packages of the broker may import it.
+const registry = "broker/internal/schemas"
+
 // mq is the model of exchanges, queues and consumers. The packages below it implement it.
 const mq = "broker/internal/mq"
 
@@ -82,6 +85,9 @@ var rules = []rule{
 	{of: catalog, may: []string{"broker/api"}},
 	{of: tenancy, may: []string{"broker/api"}},
 	{of: "broker/internal/tenantstore", may: slices.Concat(below, []string{"broker/route", "broker/internal/admin", mq})},
+	{of: registry, may: []string{"broker/api", operations}},
+	{of: registry + "/store", may: slices.Concat(below, []string{"broker/route", "broker/service", "broker/wire",
+		"partition/transport", "raftlog"})},
 	{of: "broker/internal/tenantapi"},
 	{of: "broker/internal/tenantlimit", may: slices.Concat(below, []string{"broker/route", "broker/metrics", operations,
 		mq, "broker/internal/tenantapi", "broker/internal/tenantstore"})},
@@ -261,7 +267,7 @@ func check(p goPackage) []string {
 	var problems []string
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
-		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy &&
+		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy && to != registry &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
 		}

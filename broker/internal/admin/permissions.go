@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // rulesAt are the rules of one revision of the entries.
@@ -48,7 +49,9 @@ func (ad *Admin) CreateACLs(ctx context.Context, acls []api.ACL) []error {
 	errs := make([]error, len(acls))
 	var good []api.ACL
 	for i, a := range acls {
-		if errs[i] = acl.Check(a); errs[i] == nil {
+		if a.Type == api.ResourceSubject && ad.node.Level() < feature.Schemas {
+			errs[i] = api.Errorf(api.CodeInvalidRequest, "ACLs on subjects need feature level %d", feature.Schemas)
+		} else if errs[i] = acl.Check(a); errs[i] == nil {
 			good = append(good, a)
 		}
 	}

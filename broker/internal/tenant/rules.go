@@ -14,6 +14,7 @@ const (
 	result                  // translate the result, and remove what belongs to other tenants
 	pass                    // the call names nothing that is stored
 	answer                  // the interceptor supplies the result
+	scope                   // the context carries the tenant, and names stay as they are
 )
 
 var rules = map[*ops.Op]rule{
@@ -148,6 +149,19 @@ var rules = map[*ops.Op]rule{
 	ops.Recommission:     refuse,
 	ops.AlterQuotas:      refuse,
 
+	// Schemas.
+	ops.RegisterSchema:    scope,
+	ops.LookupSchema:      scope,
+	ops.CheckSchema:       scope,
+	ops.GetSchema:         scope,
+	ops.GetSchemaVersion:  scope,
+	ops.SchemaReferrers:   scope,
+	ops.ListSubjects:      scope,
+	ops.ListSchemas:       scope,
+	ops.DeleteSchemas:     scope,
+	ops.SchemaConfig:      scope,
+	ops.AlterSchemaConfig: scope,
+
 	// Tenants.
 	ops.CreateTenant: refuse,
 	ops.ListTenants:  refuse,
@@ -172,6 +186,7 @@ var rules = map[*ops.Op]rule{
 	ops.PromoteMirror: refuse,
 	ops.DeleteMirror:  refuse,
 
+	ops.ExportSchemas:       refuse,
 	ops.InspectMirrorSource: refuse,
 	ops.SwitchMirrorSource:  refuse,
 }

@@ -177,7 +177,7 @@ func TestEveryNameIsTranslated(t *testing.T) {
 	stored := acme.Qualify("n")
 	before, after := []string{"n", "n", stored}, []string{stored, stored, "n"}
 	for op, r := range rules {
-		if r == refuse || r == answer {
+		if r == refuse || r == answer || r == scope {
 			continue
 		}
 		var values, originals [3]reflect.Value

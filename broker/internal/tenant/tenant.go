@@ -31,6 +31,8 @@ func (i *Interceptor) Before(c *ops.Call) error {
 	case refuse:
 		i.Refused(*c.Caller(), c.Op.Permission, api.ResourceCluster, api.ClusterName)
 		return api.Errorf(api.CodeClusterNotAuthorized, "%s is not available to the users of a tenant", c.Op.Name)
+	case scope:
+		c.Context = tenancy.WithKey(c.Context, key)
 	case answer:
 		c.Answer()
 		if status, ok := c.Result.(*api.ClusterStatus); ok {

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -12,19 +13,21 @@ import (
 
 func (s *service) deleteACLs(ctx context.Context, _ *request, req *kmsg.DeleteACLsRequest) reply {
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
-	filters := make([]api.ACLFilter, len(req.Filters))
-	for i, f := range req.Filters {
-		filters[i] = api.ACLFilter{
+	var filters []api.ACLFilter
+	starts := []int{0} // where the filters for each one of the request begin
+	for _, f := range req.Filters {
+		filters = appendKafkaTypes(filters, api.ACLFilter{
 			Type: api.ResourceType(f.ResourceType), Name: f.ResourceName, Pattern: api.PatternType(f.ResourcePatternType),
 			Principal: f.Principal, Host: f.Host, Operation: api.Operation(f.Operation),
 			Permission: api.Permission(f.PermissionType),
-		}
+		})
+		starts = append(starts, len(filters))
 	}
 	deleted, err := s.broker.DeleteACLs(ctx, filters)
-	for i := range filters {
+	for i := range req.Filters {
 		out := kmsg.NewDeleteACLsResponseResult()
 		if out.ErrorCode, out.ErrorMessage = codeOf(err, admin), messageOf(err); err == nil {
-			for _, a := range deleted[i] {
+			for _, a := range slices.Concat(deleted[starts[i]:starts[i+1]]...) {
 				out.MatchingACLs = append(out.MatchingACLs, toMatch(a))
 			}
 		}
@@ -40,4 +43,15 @@ func toMatch(a api.ACL) kmsg.DeleteACLsResponseResultMatchingACL {
 	m.Principal, m.Host, m.Operation, m.PermissionType = a.Principal, a.Host, kmsg.ACLOperation(a.Operation),
 		kmsg.ACLPermissionType(a.Permission)
 	return m
+}
+
+// appendKafkaTypes spells out "any type", so that clients do not delete the ACLs on subjects, which they cannot list.
+func appendKafkaTypes(filters []api.ACLFilter, f api.ACLFilter) []api.ACLFilter {
+	if f.Type != api.ResourceAny {
+		return append(filters, f)
+	}
+	for f.Type = api.ResourceTopic; f.Type <= api.ResourceUser; f.Type++ {
+		filters = append(filters, f)
+	}
+	return filters
 }

@@ -6,8 +6,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
 // mirrorPeer answers a DescribeCluster request that carries mirrorapi.PeerTag. It returns nil for any other.
@@ -25,6 +27,8 @@ func (s *service) mirrorPeer(ctx context.Context, req *kmsg.DescribeClusterReque
 	in, err := mirrorapi.DecodePeerRequest(data)
 	if err == nil && in.Switch != nil {
 		out, err = ops.Invoke(ctx, s.broker, ops.SwitchMirrorSource, mirrorapi.Peer.SwitchMirrorSource, *in.Switch)
+	} else if err == nil && in.Schemas != nil {
+		out.Schemas, err = s.exportSchemas(ctx, in.Schemas)
 	} else if err == nil {
 		out, err = ops.Invoke(ctx, s.broker, ops.InspectMirrorSource, mirrorapi.Peer.InspectMirrorSource, in.Inspect)
 	}
@@ -33,4 +37,16 @@ func (s *service) mirrorPeer(ctx context.Context, req *kmsg.DescribeClusterReque
 	data, _ = json.Marshal(out) // strings and numbers always encode
 	resp.UnknownTags.Set(mirrorapi.PeerTag, data)
 	return resp
+}
+
+func (s *service) exportSchemas(ctx context.Context, data []byte) ([]byte, error) {
+	var req schemas.ExportRequest
+	if err := json.Unmarshal(data, &req); err != nil {
+		return nil, api.Errorf(api.CodeInvalidRequest, "invalid request for schemas: %v", err)
+	}
+	export, err := ops.Invoke(ctx, s.broker, ops.ExportSchemas, schemas.Exporter.ExportSchemas, req)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(export)
 }

@@ -24,6 +24,8 @@ type Peer interface {
 type PeerRequest struct {
 	Inspect InspectRequest
 	Switch  *SwitchRequest
+	// Schemas, if set, is a schemas.ExportRequest, and replaces Inspect.
+	Schemas json.RawMessage `json:",omitempty"`
 	// Secrets are those of Switch.Reverse.Source, whose own JSON has none.
 	Secrets struct{ CA, Cert, Key, Password string }
 }
@@ -91,6 +93,8 @@ type PeerReply struct {
 	Ends map[string][]int64
 	// Pending says why Positions is incomplete or, after StepDemote, why the logs may still grow.
 	Pending string
+	// Schemas is a schemas.Export.
+	Schemas json.RawMessage `json:",omitempty"`
 }
 
 // QueuePosition is a subscription's first unsettled message in a partition.

@@ -1,0 +1,146 @@
+package schemas
+
+import "context"
+
+// Registry has the operations of the schema registry.
+type Registry interface {
+	// RegisterSchema adds a version, or returns the one that has this schema.
+	RegisterSchema(context.Context, RegisterRequest) (Version, error)
+	// LookupSchema finds the version of a subject that has a schema.
+	LookupSchema(context.Context, LookupRequest) (Version, error)
+	// CheckSchema returns the reasons why a schema is incompatible, or none.
+	CheckSchema(context.Context, CheckRequest) ([]string, error)
+	// GetSchema returns the schema of an ID or GUID. The caller must be allowed to read one of its subjects.
+	GetSchema(context.Context, IDRequest) (Found, error)
+	// GetSchemaVersion returns one version.
+	GetSchemaVersion(context.Context, VersionRequest) (Version, error)
+	// SchemaReferrers lists the live versions that refer to a version, without their text.
+	SchemaReferrers(context.Context, VersionRequest) ([]Version, error)
+	// ListSubjects lists the subjects that have a matching version, in order.
+	ListSubjects(context.Context, ListRequest) ([]string, error)
+	// ListSchemas lists versions by subject and number.
+	ListSchemas(context.Context, ListRequest) ([]Version, error)
+	// DeleteSchemas deletes a version or a subject, and returns the version numbers.
+	DeleteSchemas(context.Context, DeleteRequest) ([]int32, error)
+	// SchemaConfig returns a configuration. The subject need not exist.
+	SchemaConfig(context.Context, ConfigRequest) (Configs, error)
+	// AlterSchemaConfig changes a configuration, and returns the previous one.
+	AlterSchemaConfig(context.Context, AlterConfigRequest) (Configs, error)
+}
+
+// RegisterRequest registers a schema under a subject.
+type RegisterRequest struct {
+	Subject string
+	Schema
+	Normalize bool
+	// ID and GUID need the mode Import, which needs an ID. In other modes, Version is 0 or the next version.
+	ID, Version int32
+	GUID        GUID
+	// Properties are stored with a new version. They are not part of the identity.
+	Properties map[string]string
+
+	// The other fields are for protocols with their own rules.
+
+	// Level applies if the subject has no level of its own.
+	Level Level
+	// Repeat adds a version even if the subject has the schema already.
+	Repeat bool
+	// MustCreate fails with SubjectExists if the subject has a live version, and MustExist fails if it has none.
+	MustCreate, MustExist bool
+	// MaxVersions, unless it is 0, limits the subject's live versions. NotPermitted.
+	MaxVersions int
+	// AllowOpaque admits the type Opaque.
+	AllowOpaque bool
+}
+
+// LookupRequest names a version by its schema. Deleted includes soft-deleted versions.
+type LookupRequest struct {
+	Subject string
+	Schema
+	Normalize, Deleted bool
+}
+
+// CheckRequest compares a schema with one version or Latest. Version 0 checks as a registration does.
+type CheckRequest struct {
+	Subject string
+	Schema
+	Version   int32
+	Normalize bool
+}
+
+// IDRequest names a schema by its GUID, or by its ID if the GUID is zero.
+type IDRequest struct {
+	ID   int32
+	GUID GUID
+	// Subject, unless it is empty, must have the schema.
+	Subject          string
+	WithDependencies bool
+}
+
+// VersionRequest names a version or Latest. Deleted includes soft-deleted versions.
+type VersionRequest struct {
+	Subject string
+	Version int32
+	Deleted bool
+}
+
+// ListRequest selects versions.
+type ListRequest struct {
+	// Subject selects one subject, which must have a matching version. Otherwise Prefix selects the subjects.
+	Subject, Prefix string
+	// Deleted includes soft-deleted versions.
+	Deleted, DeletedOnly, LatestOnly bool
+	// WithText fills in each Schema, and needs the permission to read. Otherwise only the Type is set.
+	WithText bool
+}
+
+// DeleteRequest deletes a version or Latest. Version 0 deletes the subject.
+type DeleteRequest struct {
+	Subject string
+	Version int32
+	// Permanent removes what is soft-deleted. With Force, it also removes live versions.
+	Permanent, Force bool
+	// KeepOne refuses to delete the only live version. NotPermitted.
+	KeepOne bool
+}
+
+// ConfigRequest names a subject, or the global configuration if Subject is empty.
+type ConfigRequest struct{ Subject string }
+
+// AlterConfigRequest changes the configuration of a subject, or the global one if Subject is empty.
+type AlterConfigRequest struct {
+	Subject string
+	// Set has the fields to change.
+	Set Config
+	// UnsetConfig removes Level and Normalize, and UnsetMode removes Mode. SubjectNotFound if a subject has none.
+	UnsetConfig, UnsetMode bool
+	// Force allows the mode Import although there are live versions.
+	Force bool
+}
+
+// Target returns the subject.
+func (r *RegisterRequest) Target() string { return r.Subject }
+
+// Target returns the subject.
+func (r *LookupRequest) Target() string { return r.Subject }
+
+// Target returns the subject.
+func (r *CheckRequest) Target() string { return r.Subject }
+
+// Target returns the subject.
+func (r *IDRequest) Target() string { return r.Subject }
+
+// Target returns the subject.
+func (r *VersionRequest) Target() string { return r.Subject }
+
+// Target returns the subject.
+func (r *ListRequest) Target() string { return r.Subject }
+
+// Target returns the subject.
+func (r *DeleteRequest) Target() string { return r.Subject }
+
+// Target returns the subject.
+func (r *ConfigRequest) Target() string { return r.Subject }
+
+// Target returns the subject.
+func (r *AlterConfigRequest) Target() string { return r.Subject }
