@@ -59,7 +59,7 @@ func (b *Broker) host(flags *pflag.FlagSet) frontend.Host {
 	c := &b.cfg
 	return frontend.Host{
 		Flags: flags, ID: c.ID, DataDir: c.DataDir, AdvertiseHost: c.AdvertiseHost,
-		MaxMessageBytes: c.Memory.MaxMessageBytes, FetchBytes: c.Memory.FetchBytes,
+		MaxMessageBytes: c.Memory.MaxMessageBytes, FetchBytes: c.Memory.FetchBytes, MaxBatchBytes: b.maxBatchBytes,
 		AppendTimeout: c.Timing.AppendTimeout, SessionLifetime: c.SessionLifetime,
 		Now: c.Seams.Now, Believed: b.believedNow, ShuttingDown: b.stopping.Load, Unchecked: b, TopicName: b.TopicName,
 		Catalog: b.currentCatalog, CaughtUp: b.CaughtUp, Version: c.Version, Addr: b.Addr, FullDisks: b.fullDisks,
@@ -112,4 +112,12 @@ func (b *Broker) clients() (conns []frontend.ClientInfo) {
 		conns = append(conns, s.Clients()...)
 	}
 	return conns
+}
+
+func (b *Broker) maxBatchBytes(topicID [16]byte) int {
+	name, _ := b.TopicName(topicID)
+	if s := b.route.Metadata.State(); s.Topics[name] != nil {
+		return s.TopicConfig(s.Topics[name], b.route.ID).MaxMessageBytes
+	}
+	return b.cfg.Memory.MaxMessageBytes
 }

@@ -56,6 +56,8 @@ func (g *Groups) onAdmin(ctx context.Context, req adminRequest) (adminReply, err
 	switch req.Op {
 	case opList:
 		return g.listHere(ctx)
+	case opCommit:
+		return adminReply{}, g.commitHere(ctx, api.MemberRef{Group: req.Group, Generation: -1}, req.Offsets)
 	case opOffsets:
 		return g.onOffsets(ctx, req.Group, req.partitions())
 	case opAllOffsets:

@@ -20,6 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
+	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/service"
@@ -192,6 +193,13 @@ func (g *Groups) LeaveGroup(ctx context.Context, m api.MemberRef) error {
 
 // CommitOffsets implements api.Groups. Offsets of partitions that do not exist, or not any more, are refused.
 func (g *Groups) CommitOffsets(ctx context.Context, m api.MemberRef, offsets []api.OffsetCommit) error {
+	if anywhere.Requested(ctx) {
+		return g.forwardCommit(ctx, m.Group, offsets)
+	}
+	return g.commitHere(ctx, m, offsets)
+}
+
+func (g *Groups) commitHere(ctx context.Context, m api.MemberRef, offsets []api.OffsetCommit) error {
 	return g.tell(ctx, m, func(c *group.Coordinator, ctx context.Context, m api.MemberRef) error {
 		if err := g.cfg.Coordinators.CheckOffsets(ctx, offsets); err != nil {
 			return err

@@ -8,6 +8,8 @@
 //	latereads.go  reads that take too long for the fetch that began them
 //	racks.go      which replica serves a consumer that names its rack
 //	leases.go     the leases under which followers serve consumers
+//	outbox.go     anywhere.Append: queueing and merging; relay.go sends and retries
+//	gather.go     anywhere.Fetch: reading from several leaders; watch.go waits for them
 //	calls.go      what brokers ask one another for all that
 package records
 
@@ -16,11 +18,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -60,6 +64,12 @@ type Log struct {
 	reading   *semaphore.Weighted // of Config.ReadBytes
 	// readingRemote is as large, so that reads that wait for the object store take no room from the others.
 	readingRemote *semaphore.Weighted
+
+	outboxes outboxes
+	watchers sync.Map        // *watcher by leader
+	watches  sync.Map        // by calling broker: the channel that ends its watch here
+	ctx      context.Context // ends at Close
+	cancel   context.CancelFunc
 }
 
 var (
@@ -69,7 +79,9 @@ var (
 
 // New returns a Log, which is to be closed. Other brokers get answers from Serve on.
 func New(r *route.Router, cfg Config) *Log {
+	ctx, cancel := context.WithCancel(r.Context)
 	return &Log{
+		ctx: ctx, cancel: cancel, outboxes: outboxes{relays: map[api.PartitionID]*relay{}},
 		route: r, cfg: cfg, appends: calls.NewBatches(methodAppend, r.Peers, r.AppendTimeout),
 		producers: producerIDs{turn: make(chan struct{}, 1)},
 		lessor:    lessor{route: r, lessees: map[api.BrokerID]*lessee{}},
@@ -83,11 +95,16 @@ func (l *Log) Serve() {
 	l.appends.Handle(route.Coded(l.route, l.onAppend))
 	methodListOffset.Handle(l.route.Peers, route.Coded(l.route, l.onListOffset))
 	methodFetch.Handle(l.route.Peers, route.Coded(l.route, l.onFetch))
+	methodRound.Handle(l.route.Peers, l.onRound)
+	methodGather.Handle(l.route.Peers, route.Coded(l.route, l.onGather))
+	methodWatch.Handle(l.route.Peers, l.onWatch)
 	methodLease.Handle(l.route.Peers, l.onLease)
 }
 
 // Close ends calls to other brokers, and waits for reads that are under way.
 func (l *Log) Close() {
+	l.cancel()
+	l.outboxes.close()
 	l.appends.Close()
 	l.late.close()
 }
@@ -177,6 +194,12 @@ func (l *Log) onAppend(ctx context.Context, req api.AppendRequest) (api.AppendRe
 // AppendAsync implements api.Log. It does not wait for elections: a stream of appends to many partitions must not stand
 // still for one. Only during a leadership transfer does a refusal wait, briefly, to name the new leader.
 func (l *Log) AppendAsync(ctx context.Context, req api.AppendRequest, done func(api.AppendResult, error)) {
+	if anywhere.Requested(ctx) {
+		if err := l.submit(ctx, req, done); err != nil {
+			go done(api.AppendResult{}, err)
+		}
+		return
+	}
 	h, err := l.route.LedHereNow(req.TopicPartition)
 	if err != nil {
 		go l.refuse(ctx, req.TopicPartition, err, done)

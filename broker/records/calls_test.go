@@ -10,6 +10,7 @@ func TestCallsCarryEverything(t *testing.T) {
 	callstest.Carry(t, methodListOffset)
 	callstest.Carry(t, methodAppend)
 	callstest.Carry(t, methodLease)
+	callstest.Carry(t, methodWatch)
 }
 
 func FuzzCalls(f *testing.F) {
@@ -19,5 +20,8 @@ func FuzzCalls(f *testing.F) {
 		callstest.Read(t, methodAppend, b)
 		callstest.Read(t, methodFetch, b)
 		callstest.Read(t, methodLease, b)
+		callstest.Read(t, methodRound, b)
+		callstest.Read(t, methodGather, b)
+		callstest.Read(t, methodWatch, b)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
@@ -18,10 +19,18 @@ import (
 // readsAtOnce bounds how many partitions of one fetch are read side by side.
 const readsAtOnce = 8
 
-// Fetch implements api.Log: one pass over the partitions; if that gives too little and nothing failed, it watches all
+// Fetch implements api.Log.
+func (l *Log) Fetch(ctx context.Context, req api.FetchRequest) ([]api.FetchResult, error) {
+	if anywhere.Requested(ctx) {
+		return l.gather(ctx, req)
+	}
+	return l.fetchHere(ctx, req)
+}
+
+// fetchHere makes one pass over the partitions; if that gives too little and nothing failed, it watches all
 // of them on one channel and reads again when one wakes it. The watches are set before the read that decides to wait,
 // so no commit is missed.
-func (l *Log) Fetch(ctx context.Context, req api.FetchRequest) ([]api.FetchResult, error) {
+func (l *Log) fetchHere(ctx context.Context, req api.FetchRequest) ([]api.FetchResult, error) {
 	if req.Rack != "" {
 		l.prepareRack(ctx, req)
 	}

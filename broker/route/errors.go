@@ -126,3 +126,12 @@ func Coded[Req, Resp any](
 		return resp, r.Error(err, nil)
 	}
 }
+
+// NotStored reports whether an attempt to append has certainly failed.
+func NotStored(err error) bool {
+	switch api.CodeOf(err) {
+	case api.CodeRequestTimedOut, api.CodeInternal, api.CodeStorageError:
+		return false
+	}
+	return !errors.Is(err, transport.ErrConnLost) && !errors.Is(err, transport.ErrClosed)
+}

@@ -82,6 +82,8 @@ type Host struct {
 	Catalog catalog.Source
 	// TopicName resolves a topic ID regardless of ACLs.
 	TopicName func(id [16]byte) (name string, ok bool)
+	// MaxBatchBytes returns a topic's max.message.bytes regardless of ACLs.
+	MaxBatchBytes func(topicID [16]byte) int
 	// Metrics returns a handler for metrics, profiles and probes that passes other requests to rest, which may be nil.
 	Metrics func(rest http.Handler) http.Handler
 }

@@ -2,7 +2,6 @@ package publish
 
 import (
 	"context"
-	"errors"
 	"math"
 	"slices"
 	"time"
@@ -10,7 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/metadata"
-	"github.com/flotilla-log/flotilla/partition/transport"
+	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -145,7 +144,7 @@ func (p *producer) await(b *batch) *attempt {
 	for a := b.attempt; ; {
 		select {
 		case <-a.done:
-			b.attempt, b.doubtful = nil, b.doubtful || a.stored() || a.sent && a.err != nil && !notStored(a.err)
+			b.attempt, b.doubtful = nil, b.doubtful || a.stored() || a.sent && a.err != nil && !route.NotStored(a.err)
 			return a
 		case <-time.After(leaderCheck):
 			p.checkLeader(a)
@@ -155,15 +154,6 @@ func (p *producer) await(b *batch) *attempt {
 
 func (p *producer) doubtful() bool {
 	return slices.ContainsFunc(p.batches, func(b *batch) bool { return b.doubtful })
-}
-
-// notStored says that an attempt has certainly failed.
-func notStored(err error) bool {
-	switch api.CodeOf(err) {
-	case api.CodeRequestTimedOut, api.CodeInternal, api.CodeStorageError:
-		return false
-	}
-	return !errors.Is(err, transport.ErrConnLost) && !errors.Is(err, transport.ErrClosed)
 }
 
 // restart begins a new sequence. Once its first batch is stored, the partition refuses late attempts of the old one.

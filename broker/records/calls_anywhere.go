@@ -1,0 +1,70 @@
+package records
+
+import (
+	"errors"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// The calls behind package anywhere.
+var (
+	methodRound = calls.Method[[]api.AppendRequest, roundReply]{Number: 0x0740, Request: calls.ListOf(appendFields),
+		Response: roundReplyFields}
+	methodGather = calls.Method[gatherRequest, []api.FetchResult]{Number: 0x0741, Request: gatherFields,
+		Response: calls.ListOf(gatheredFields)}
+	methodWatch = calls.Method[watchRequest, []watchKey]{Number: 0x0742, Request: watchFields,
+		Response: calls.ListOf(watchKeyFields)}
+)
+
+type roundReply struct {
+	Stored []api.AppendResult
+	Err    *api.Error // of the batch after those
+}
+
+func roundReplyFields(f *calls.Fields, r *roundReply) {
+	calls.List(f, &r.Stored, appendedFields)
+	calls.Optional(f, &r.Err, calls.Error)
+}
+
+type gatherRequest struct {
+	Partitions []api.FetchPartition
+	MaxBytes   int
+	Isolation  record.Isolation
+}
+
+func gatherFields(f *calls.Fields, r *gatherRequest) {
+	calls.List(f, &r.Partitions, func(f *calls.Fields, p *api.FetchPartition) {
+		calls.TopicPartition(f, &p.TopicPartition)
+		calls.Uint(f, &p.ID)
+		calls.Int(f, &p.Offset)
+		calls.Int(f, &p.MaxBytes)
+	})
+	calls.Int(f, &r.MaxBytes)
+	calls.Int(f, &r.Isolation)
+}
+
+func gatheredFields(f *calls.Fields, r *api.FetchResult) {
+	calls.Part(f, r, fetchedFields)
+	failure, _ := errors.AsType[*api.Error](r.Err)
+	if calls.Optional(f, &failure, calls.Error); failure != nil {
+		r.Err = failure
+	}
+}
+
+type watchRequest struct {
+	From api.BrokerID
+	Keys []watchKey
+}
+
+func watchFields(f *calls.Fields, r *watchRequest) {
+	calls.Int(f, &r.From)
+	calls.List(f, &r.Keys, watchKeyFields)
+}
+
+func watchKeyFields(f *calls.Fields, k *watchKey) {
+	calls.TopicPartition(f, &k.TopicPartition)
+	calls.Int(f, &k.Offset)
+	calls.Int(f, &k.Isolation)
+}

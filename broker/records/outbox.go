@@ -1,0 +1,139 @@
+package records
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// mergedBytes bounds a batch that is merged from several.
+const mergedBytes = 128 << 10
+
+// submission is one call of anywhere.Append.
+type submission struct {
+	api.AppendRequest
+	ctx      context.Context
+	deadline time.Time
+	done     func(api.AppendResult, error)
+	alone    bool // it must not be merged
+}
+
+// outboxes holds the submissions that wait for their partition's relay.
+type outboxes struct {
+	mu      sync.Mutex
+	relays  map[api.PartitionID]*relay // a relay stays as long as its partition, so that it needs one producer ID
+	sweepAt int                        // the number of relays at which those of deleted partitions are removed
+	closed  bool
+	wg      sync.WaitGroup
+}
+
+var errClosed = api.Errorf(api.CodeShuttingDown, "the broker is shutting down")
+
+// submit serves anywhere.Append. It does not call done if it returns an error.
+func (l *Log) submit(ctx context.Context, req api.AppendRequest, done func(api.AppendResult, error)) error {
+	tp, state := req.TopicPartition, l.route.Metadata.State()
+	t, p := state.Topics[tp.Topic], state.Find(tp)
+	if p == nil || len(req.TopicID) > 0 && !bytes.Equal(req.TopicID, t.ID[:]) {
+		return route.UnknownPartition(tp)
+	}
+	h, err := record.Validate(req.Batch)
+	if err == nil && h.Attributes == 0 && len(req.Batch) < mergedBytes {
+		err = record.ValidateRecords(req.Batch, mergedBytes) // so that merging cannot fail
+	}
+	if err != nil {
+		return l.route.Error(err, &tp)
+	}
+	if h.Idempotent() {
+		return api.Errorf(api.CodeInvalidRequest, "a forwarded batch cannot have a producer ID")
+	}
+	o, id := &l.outboxes, api.PartitionID(p.Group)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.closed {
+		return errClosed
+	}
+	r := o.relays[id]
+	if r == nil {
+		if len(o.relays) >= o.sweepAt {
+			maps.DeleteFunc(o.relays, func(_ api.PartitionID, r *relay) bool { return r.topic() == nil })
+			o.sweepAt = 2*len(o.relays) + 64
+		}
+		r = &relay{log: l, tp: tp, topicID: t.ID}
+		o.relays[id] = r
+	}
+	r.waiting = append(r.waiting, &submission{AppendRequest: req, ctx: ctx, done: done,
+		deadline: time.Now().Add(l.route.AppendTimeout), alone: req.Expected != nil || h.Attributes != 0})
+	if !r.running {
+		r.running = true
+		o.wg.Go(r.run)
+	}
+	return nil
+}
+
+// take moves waiting submissions to the relay's queue. If it returns false, the relay's goroutine must end.
+func (o *outboxes) take(r *relay) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	r.queue, r.waiting = append(r.queue, r.waiting...), nil
+	if r.running = len(r.queue) > 0; !r.running {
+		r.queue = nil
+	}
+	return r.running
+}
+
+func (o *outboxes) close() {
+	defer o.wg.Wait()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.closed = true
+}
+
+// relayBatch is a run of submissions that is stored as one batch.
+type relayBatch struct {
+	parts       []*submission
+	size, count int
+	// doubtful says that an attempt may have stored the batch, or may still do so.
+	doubtful bool
+}
+
+// encode returns new bytes for each attempt, because the log keeps and changes them.
+func (b *relayBatch) encode() ([]byte, error) {
+	if len(b.parts) == 1 {
+		return bytes.Clone(b.parts[0].Batch), nil
+	}
+	merged := record.NewBuilder(record.BuilderOptions{})
+	merged.Use(make([]byte, 0, b.size+2*b.count))
+	for _, s := range b.parts {
+		if err := record.Walk(s.Batch, mergedBytes, func(r *record.Record) error { return merged.Append(*r) }); err != nil {
+			return nil, err
+		}
+	}
+	return merged.Take()
+}
+
+func (b *relayBatch) succeed(res api.AppendResult) {
+	for _, s := range b.parts {
+		count := record.CountOf(s.Batch)
+		s.done(res, nil)
+		res.BaseOffset += record.Offset(count)
+	}
+}
+
+// fail reports an error for which anywhere.OutcomeUnknown is true only if the batch is doubtful.
+func (b *relayBatch) fail(err error) {
+	if b.doubtful {
+		err = api.Errorf(api.CodeRequestTimedOut, "the records may or may not be stored: %w", err)
+	} else if anywhere.OutcomeUnknown(err) {
+		err = api.Errorf(api.CodeLeaderNotAvailable, "the records were not stored: %w", err)
+	}
+	for _, s := range b.parts {
+		s.done(api.AppendResult{}, err)
+	}
+}
