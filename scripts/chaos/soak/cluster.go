@@ -25,7 +25,9 @@ const (
 // Only the operator starts and stops brokers and reads members.
 type cluster struct {
 	credentials
+	binary      string
 	procs       *procs.Cluster
+	remote      *procs.Cluster // the other end of the mirrors; nil without that workload
 	client      *client.Client // of the super user
 	admin       *client.Admin
 	sqs, pubsub *procs.Balancer
@@ -41,7 +43,7 @@ type cluster struct {
 }
 
 func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
-	c := &cluster{fail: fail, members: []int{0, 1, 2}}
+	c := &cluster{binary: binary, fail: fail, members: []int{0, 1, 2}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, c.close())
@@ -91,6 +93,9 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 func (c *cluster) close() (err error) {
 	if c.client != nil {
 		err = c.client.Close()
+	}
+	if c.remote != nil {
+		err = errors.Join(err, c.remote.Close())
 	}
 	if c.procs != nil {
 		for i := range brokersMax {

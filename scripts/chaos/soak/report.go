@@ -66,5 +66,9 @@ func (c *cluster) eachLog(f func(name string, log []byte) error) error {
 			errs = append(errs, err)
 		}
 	}
+	if c.remote != nil {
+		log, err := os.ReadFile(c.remote.LogFile(0))
+		errs = append(errs, err, f("remote.log", log))
+	}
 	return errors.Join(errs...)
 }

@@ -209,6 +209,7 @@ func (s *soak) changeSettings(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	topics = slices.DeleteFunc(topics, func(t string) bool { return t == importedTopic }) // it has its source's settings
 	oneOf := func(values ...string) string { return values[s.rng.IntN(len(values))] }
 	ofTopics := map[string]string{
 		"segment.bytes":    oneOf("65536", "131072", "1048576"),
