@@ -34,6 +34,8 @@ const (
 type mirrors struct {
 	c    *Cluster
 	seen map[mirroredBatch]bool // the watching goroutine owns it until the workload has stopped
+
+	promoted []*promoted
 }
 
 type mirroredBatch struct {
@@ -59,9 +61,12 @@ func mirroredPartitions() []api.TopicPartition {
 	return all
 }
 
-// listenForMirrors gives a broker of the source a Kafka listener.
-func (r *run) listenForMirrors(cfg *broker.Config) {
-	addr := r.node(cfg.ID).addr(kafkaPort)
+// connectMirrors lets a broker be both the source and the target of mirrors.
+func (r *run) connectMirrors(n *Node, cfg *broker.Config) {
+	cfg.Seams.MirrorDial = func(ctx context.Context, _, addr string) (net.Conn, error) {
+		return r.c.Net.Dial(ctx, n.IP, addr)
+	}
+	addr := n.addr(kafkaPort)
 	if ln, err := r.c.Net.Listen(addr); err != nil {
 		r.problem("%v", err)
 	} else {
@@ -70,7 +75,7 @@ func (r *run) listenForMirrors(cfg *broker.Config) {
 }
 
 func (r *run) startMirrors() error {
-	if !r.plan.Mirrors {
+	if !r.plan.Mirrors && !r.plan.Promotions {
 		return nil
 	}
 	rng := rand.New(rand.NewPCG(r.plan.Seed, 42))
@@ -78,10 +83,7 @@ func (r *run) startMirrors() error {
 	c.Net, r.mirrors = r.c.Net, &mirrors{c: c, seen: map[mirroredBatch]bool{}}
 	c.Tune = func(cfg *broker.Config) {
 		compactOften(cfg)
-		ip := c.Nodes[cfg.ID-1].IP
-		cfg.Seams.MirrorDial = func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return c.Net.Dial(ctx, ip, addr)
-		}
+		r.connectMirrors(c.Nodes[cfg.ID-1], cfg)
 	}
 	for _, n := range c.Nodes {
 		n.IP = fmt.Sprint("10.0.200.", n.ID)
@@ -94,18 +96,25 @@ func (r *run) startMirrors() error {
 			return err
 		}
 	}
-	if err := r.createMirrorLink(); err != nil {
-		return err
+	if r.plan.Mirrors {
+		if err := r.createMirrorLink(mirrorLink, mirroredPartitions()...); err != nil {
+			return err
+		}
+		r.work.wg.Go(r.watchMirrors)
+	}
+	if r.plan.Promotions {
+		if err := r.startPromotions(rng); err != nil {
+			return err
+		}
 	}
 	r.work.wg.Go(func() { r.failMirrors(rng) })
-	r.work.wg.Go(r.watchMirrors)
 	return nil
 }
 
-func (r *run) createMirrorLink() error {
-	req := mirrorapi.CreateRequest{Name: mirrorLink}
+func (r *run) createMirrorLink(name string, partitions ...api.TopicPartition) error {
+	req := mirrorapi.CreateRequest{Name: name}
 	var topics []string
-	for _, tp := range mirroredPartitions() {
+	for _, tp := range partitions {
 		topics = append(topics, tp.Topic)
 	}
 	req.Topics = strings.Join(topics, "|")
@@ -129,8 +138,11 @@ func (r *run) setMirrorLink(cut bool) {
 }
 
 func (r *run) failMirrors(rng *rand.Rand) {
-	nodes := r.mirrors.c.Nodes
-	for round := 0; r.work.idle(time.Duration(1000+rng.IntN(1000))*milli) == nil && r.faulting.Err() == nil; round++ {
+	nodes, gapMs := r.mirrors.c.Nodes, 1000
+	if r.plan.Promotions {
+		gapMs = 6000 // a switchover takes seconds, and some must get through
+	}
+	for round := 0; r.work.idle(time.Duration(1000+rng.IntN(gapMs))*milli) == nil && r.faulting.Err() == nil; round++ {
 		if n := nodes[rng.IntN(len(nodes))]; round%3 == 1 {
 			r.logf("the mirror's link is cut")
 			r.setMirrorLink(true)
@@ -222,7 +234,7 @@ func committedTable(replica *partition.Replica) (map[string]string, error) {
 }
 
 func (r *run) checkMirrors() error {
-	if r.mirrors == nil {
+	if !r.plan.Mirrors {
 		return nil
 	}
 	final := map[mirroredBatch]bool{}

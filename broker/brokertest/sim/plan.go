@@ -62,6 +62,8 @@ type Plan struct {
 	Backups bool
 	// Mirrors has a second cluster mirror some topics. It needs Copies and Table.
 	Mirrors bool
+	// Promotions has an operator promote the mirrors of a second cluster, and switch over to it and back.
+	Promotions bool
 	// Newcomers connects a new client to each broker while it starts.
 	Newcomers bool
 	// MustCheck are the keys of Result.Checked without which the run is invalid.

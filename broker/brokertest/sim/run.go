@@ -9,10 +9,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -76,7 +76,7 @@ type run struct {
 	kept []*kept // the topics with retention
 
 	backups    *backups // nil without Plan.Backups
-	mirrors    *mirrors // nil without Plan.Mirrors
+	mirrors    *mirrors // nil without Plan.Mirrors or Plan.Promotions
 	publishing publishing
 
 	backlogs *feed // nil without Plan.Backlogs
@@ -149,6 +149,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"serving", r.served},
 		{"health", r.healthy},
 		{"end of backups", r.awaitBackups},
+		{"end of promotions", r.awaitPromotions},
 		{"scrub", r.scrubbed},
 		{"removal", r.retained},
 		{"group", r.caughtUp},
@@ -165,6 +166,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"replicas", r.same},
 		{"compaction", r.compacted},
 		{"end of mirrors", r.checkMirrors},
+		{"promoted logs", r.checkPromotions},
 		{"restores", r.checkBackups},
 		{"unused objects", r.swept},
 	} {
@@ -183,8 +185,8 @@ func (r *run) tune(cfg *broker.Config) {
 	if r.backups != nil {
 		cfg.Seams.ObjectStore = r.backups.store
 	}
-	if r.plan.Mirrors {
-		r.listenForMirrors(cfg)
+	if r.plan.Mirrors || r.plan.Promotions {
+		r.connectMirrors(r.node(cfg.ID), cfg)
 	}
 	if r.plan.Table {
 		compactOften(cfg)
@@ -687,7 +689,7 @@ func (r *run) files(n *Node) error {
 	return errors.Join(modelled, r.eachLog(n, func(p history.Partition, dir string) error {
 		final, known := finals[p]
 		if !known {
-			return nil
+			return r.intact(n, dir)
 		}
 		// What lies behind the records that were read back was never committed and may differ.
 		records, err := r.storedInTiers(n, dir, final.LogStart, final.LogStart+int64(len(final.Records)))
@@ -696,6 +698,21 @@ func (r *run) files(n *Node) error {
 		}
 		return err
 	}))
+}
+
+// intact verifies the files of a replica whose records were not read back, unless a fault may have damaged them.
+func (r *run) intact(n *Node, dir string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.harmed[n.ID] {
+		return nil
+	}
+	report, err := raftlog.Inspect(n.disk.mem, dir, raftlog.InspectOptions{Verify: true},
+		func(raftlog.EntryInfo) error { return nil })
+	if err == nil && !report.Healthy() {
+		err = fmt.Errorf("damage: %v", report.Damage)
+	}
+	return err
 }
 
 // eachLog calls f with the directory of each replica that a machine has.
@@ -716,16 +733,17 @@ func (r *run) eachLog(n *Node, f func(p history.Partition, dir string) error) er
 	return errors.Join(errs...)
 }
 
+var replicaDirName = regexp.MustCompile(`^(.+)-(\d+)\.\d+-\d+$`)
+
 // partitionOfDir reads the partition off the name of a replica's directory, "<topic>-<partition>.<group>-<generation>".
 // It returns false for replicas that were set aside or are being deleted.
 func (r *run) partitionOfDir(name string) (history.Partition, bool) {
-	partition, replica, _ := strings.Cut(name, ".")
-	at := strings.LastIndexByte(partition, '-')
-	if at < 0 || strings.Contains(replica, ".") { // damaged or deleted
+	parts := replicaDirName.FindStringSubmatch(name)
+	if parts == nil {
 		return history.Partition{}, false
 	}
-	id, err := strconv.ParseInt(partition[at+1:], 10, 32)
-	p := history.Partition{Topic: partition[:at], ID: int32(id)}
+	id, err := strconv.ParseInt(parts[2], 10, 32)
+	p := history.Partition{Topic: parts[1], ID: int32(id)}
 	if p.Topic == remadeTopic {
 		p.Life = r.work.lives.Since(r.work.lives.Mark())[0]
 	}

@@ -295,6 +295,12 @@ var scenarios = []Plan{
 		Step{At: 1000 * milli, Fault: "kill", Victim: "leader:0", For: 500 * milli},
 		Step{At: 3500 * milli, Fault: "isolate", Victim: "leader:1", For: 2500 * milli},
 		Step{At: 8000 * milli, Fault: "power-all", For: 100 * milli}))),
+	// Promotions are interrupted, repeated and canceled while both clusters and the link fail.
+	seeded(1, withPromotions(scenario("mirror-promotions", slow,
+		Step{At: 2000 * milli, Fault: "kill", Victim: "controller", For: 500 * milli},
+		Step{At: 8000 * milli, Fault: "isolate", Victim: "1", For: 2500 * milli},
+		Step{At: 16000 * milli, Fault: "power-all", For: 100 * milli},
+		Step{At: 24000 * milli, Fault: "isolate", Victim: "controller", For: 2 * second}))),
 	// Leaders change between upload and commit, and replicas fall behind the local start, are rebuilt, or move.
 	seeded(1, withTiering(orders("tiering",
 		Step{Fault: "join"},
