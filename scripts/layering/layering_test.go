@@ -26,6 +26,9 @@ const levels = "proto/feature"
 // units parses times, durations and sizes. All packages may import it, and it imports nothing.
 const units = "proto/units"
 
+// formats has the schema formats. All packages may import it, and it imports only its own parts.
+const formats = "proto/schema/..."
+
 // gate is what every front end passes before it serves a client.
 const gate = "broker/internal/readiness"
 
@@ -82,6 +85,7 @@ var below = []string{"broker/api/...", "broker/calls", "broker/metadata", "broke
 var rules = []rule{
 	{of: levels},
 	{of: units},
+	{of: formats},
 	{of: recovery},
 	{of: catalog, may: []string{"broker/api"}},
 	{of: tenancy, may: []string{"broker/api"}},
@@ -271,6 +275,7 @@ func check(p goPackage) []string {
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
 		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy && to != registry &&
+			!covers(formats, to) &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
 		}

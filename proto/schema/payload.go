@@ -1,0 +1,38 @@
+package schema
+
+import "github.com/flotilla-log/flotilla/proto/schema/internal/protobuf"
+
+// Validate checks a payload, which has no schema ID prefix. indexes selects a Protobuf message, by default the first.
+func (s *Schema) Validate(payload []byte, indexes []int) (err error) {
+	defer classify(ErrPayload, &err)
+	return s.parsed.Validate(payload, indexes)
+}
+
+// ToJSON validates a payload and returns it as one line in the JSON encoding that its format specifies.
+func (s *Schema) ToJSON(payload []byte, indexes []int) (text []byte, err error) {
+	defer classify(ErrPayload, &err)
+	return s.parsed.ToJSON(payload, indexes)
+}
+
+// FromJSON encodes JSON as a valid payload. The value of an Avro union may be given with or without its type name.
+func (s *Schema) FromJSON(text []byte, indexes []int) (payload []byte, err error) {
+	defer classify(ErrPayload, &err)
+	return s.parsed.FromJSON(text, indexes)
+}
+
+// MessageIndexes returns the indexes of a Protobuf message, named with or without its package. The empty name selects
+// the first message. Other formats have no indexes.
+func (s *Schema) MessageIndexes(name string) ([]int, error) {
+	if p, ok := s.parsed.(*protobuf.Schema); ok {
+		return p.MessageIndexes(name)
+	}
+	return nil, nil
+}
+
+// Messages returns the full names of the top-level messages of a Protobuf schema.
+func (s *Schema) Messages() []string {
+	if p, ok := s.parsed.(*protobuf.Schema); ok {
+		return p.Messages()
+	}
+	return nil
+}
