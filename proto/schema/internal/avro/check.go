@@ -1,0 +1,105 @@
+package avro
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/proto/schema/internal/format"
+)
+
+// Check applies the rules in the section "Schema Resolution" of the Avro specification.
+func Check(c *format.Checker, reader, writer *Schema) {
+	checker{c}.compare(reader.Name(), reader.root, writer.root)
+}
+
+type checker struct{ *format.Checker }
+
+// promotions lists the other types as which a written type can be read.
+var promotions = map[string][]string{
+	"int":    {"long", "float", "double"},
+	"long":   {"float", "double"},
+	"float":  {"double"},
+	"string": {"bytes"},
+	"bytes":  {"string"},
+}
+
+func kindsMatch(r, w *node) bool {
+	return r.kind == w.kind || slices.Contains(promotions[w.kind], r.kind)
+}
+
+func namesMatch(r, w *node) bool {
+	namespace, name := splitName(r.name)
+	_, written := splitName(w.name)
+	return !isNamed(r.kind) || name == written ||
+		slices.ContainsFunc(r.def.Aliases, func(alias string) bool { return fullName(namespace, alias) == w.name })
+}
+
+func (c checker) compare(path string, r, w *node) {
+	switch {
+	case !c.Spend(1):
+	case w.kind == "union":
+		for _, branch := range w.children {
+			c.compare(path, r, branch)
+		}
+	case r.kind == "union":
+		c.union(path, r, w)
+	case !kindsMatch(r, w):
+		c.Report(path, "TYPE_MISMATCH", "the writer's %s cannot be read as %s", w.name, r.name)
+	case !namesMatch(r, w):
+		c.Report(path, "NAME_MISMATCH", "the reader's %s has no alias for the writer's %s", r.name, w.name)
+	case r.kind == "record":
+		c.Pair(r, w, func() { c.record(r, w) })
+	case r.kind == "enum":
+		c.Pair(r, w, func() { c.enum(path, r, w) })
+	case r.kind == "array" || r.kind == "map":
+		c.compare(path, r.children[0], w.children[0])
+	case r.kind == "fixed" && r.def.Size != w.def.Size:
+		c.Report(path, "FIXED_SIZE_MISMATCH", "the reader has %d bytes and the writer has %d", r.def.Size, w.def.Size)
+	case r.def.LogicalType == "decimal" && w.def.LogicalType == "decimal" &&
+		(r.def.Scale != w.def.Scale || r.def.Precision < w.def.Precision):
+		c.Report(path, "DECIMAL_MISMATCH", "the writer's decimal(%d,%d) cannot be read as decimal(%d,%d)",
+			w.def.Precision, w.def.Scale, r.def.Precision, r.def.Scale)
+	}
+}
+
+func (c checker) union(path string, r, w *node) {
+	var closest []format.Issue
+	for _, branch := range r.children {
+		if kindsMatch(branch, w) && namesMatch(branch, w) {
+			if closest = c.Try(func() { c.compare(path, branch, w) }); closest == nil {
+				return
+			}
+		}
+	}
+	c.Report(path, "MISSING_UNION_BRANCH", "no branch of the reader's union can read the writer's %s", w.name)
+	c.Add(closest)
+}
+
+func (c checker) record(r, w *node) {
+	written := map[string]*node{}
+	for i, child := range w.children {
+		written[w.def.Fields[i].Name] = child
+	}
+	for i, child := range r.children {
+		f := &r.def.Fields[i]
+		source := written[f.Name]
+		for _, alias := range f.Aliases {
+			source = cmp.Or(source, written[alias])
+		}
+		if path := r.name + "." + f.Name; source != nil {
+			c.compare(path, child, source)
+		} else if !f.HasDefault {
+			c.Report(path, "READER_FIELD_MISSING_DEFAULT_VALUE",
+				"the writer lacks this field and the reader has no default for it")
+		}
+	}
+}
+
+func (c checker) enum(path string, r, w *node) {
+	known := slices.Sorted(slices.Values(r.def.Symbols))
+	for _, symbol := range w.def.Symbols {
+		if _, ok := slices.BinarySearch(known, symbol); !ok && !r.def.HasEnumDefault {
+			c.Report(path, "MISSING_ENUM_SYMBOLS", "the reader's %s lacks %s and has no default", r.name, symbol)
+		}
+	}
+}
