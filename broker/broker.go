@@ -47,6 +47,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ownership"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas/store"
 	"github.com/flotilla-log/flotilla/broker/internal/storageadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/tenantlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/tiering"
@@ -109,6 +110,7 @@ type Broker struct {
 	tenantAPI
 	storageAPI
 	mirrorsAPI
+	schemasAPI
 	records      *records.Log
 	topics       *topics.Topics
 	coordinators *coordinators.Finder
@@ -120,6 +122,7 @@ type Broker struct {
 	admin        admin.Admin
 	backups      *backup.Engine
 	mirrors      *links.Engine
+	schemas      *store.Registry
 
 	cfg Config
 	log hclog.Logger

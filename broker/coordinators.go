@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/service"
@@ -19,13 +20,16 @@ func (b *Broker) createCoordinators(ctx context.Context) error {
 	}, metadata.KindCoordinator)
 }
 
-// newService makes what runs on a partition: a queue, the routing registry, or the coordinators.
+// newService makes what runs on a partition: a queue, a registry, or the coordinators.
 func (b *Broker) newService(h *replicas.Replica, kind metadata.Kind) (service.Service, error) {
 	if kind != metadata.KindCoordinator {
 		return b.queues.NewService(h), nil
 	}
 	if h.TP.Topic == mq.RegistryTopic {
 		return b.newRegistry(h), nil
+	}
+	if h.TP.Topic == schemas.Topic {
+		return b.schemas.NewService(h), nil
 	}
 	groups, err := b.groups.NewCoordinator(h)
 	if err != nil {

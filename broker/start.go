@@ -57,6 +57,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openFence,
 		b.openAdmin,
 		b.openServices,
+		b.openSchemas,
 		b.openBackups,
 		b.openMessaging,
 		b.openTiering,

@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/controller"
 	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas/store"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition/wallclock"
 )
@@ -19,6 +20,7 @@ type Parts struct {
 	Access      func(frontEnd string) api.Access
 	Catalog     catalog.Source
 	Backups     *backup.Engine
+	Schemas     *store.Registry
 }
 
 // Of returns the parts of a *broker.Broker. Package broker sets it.

@@ -1,0 +1,190 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/proto/schema"
+)
+
+const (
+	// checkTimeout limits the comparisons of one request with earlier versions.
+	checkTimeout = 3 * time.Second
+	maxReasons   = 20
+)
+
+// candidate is the schema of a request, with a copy of its subject.
+type candidate struct {
+	def       *definition    // what a registration would store; it has no ID yet
+	asWritten fingerprint    // without normalisation
+	parsed    *schema.Schema // nil for an opaque schema
+	configs   schemas.Configs
+	subject   subject
+}
+
+// resolve finds the references of a schema, and replaces Latest with a number.
+func (s *space) resolve(in schemas.Schema, deleted bool) (*definition, error) {
+	d := &definition{Schema: in}
+	d.Type, d.References = cmp.Or(d.Type, schemas.Avro), slices.Clone(d.References)
+	for i, ref := range d.References {
+		v, err := s.version(ref.Subject, ref.Version, deleted && ref.Version != schemas.Latest)
+		if err != nil {
+			return nil, schemas.InvalidSchema.Errorf("reference %.200q: %v", ref.Name, err)
+		}
+		if v.def.Type != d.Type {
+			return nil, schemas.InvalidSchema.Errorf("reference %.200q has the type %s, not %s", ref.Name, v.def.Type, d.Type)
+		}
+		d.References[i].Version, d.imports = v.number, append(d.imports, v.def)
+	}
+	if len(d.dependencies()) > schemas.MaxReferences {
+		return nil, errTooManyReferences
+	}
+	d.identify()
+	return d, nil
+}
+
+// prepare parses a schema. With deleted, its references may be soft-deleted.
+func (r *request) prepare(name string, in schemas.Schema, normalize, deleted bool) (c candidate, err error) {
+	if err := cmp.Or(canonicalObject("metadata", &in.Metadata), canonicalObject("ruleSet", &in.RuleSet)); err != nil {
+		return c, err
+	}
+	err = r.read(func(s *space) error {
+		c.configs, c.subject.versions = s.configs(name), s.subjects[name].visible(true)
+		c.def, err = s.resolve(in, deleted || c.configs.Effective.Mode == schemas.Import)
+		return err
+	})
+	if err != nil || c.def.Type == schemas.Opaque {
+		return c, err
+	}
+	if c.parsed, err = r.parse(c.def); err != nil {
+		return c, err
+	}
+	c.def.Text = c.parsed.Text()
+	c.def.identify()
+	config := c.configs.Effective
+	if c.asWritten = c.def.fingerprint; normalize || *config.Normalize && config.Mode != schemas.Import {
+		err = r.parser.run(r.ctx, c.normalize)
+	}
+	return c, cmp.Or(err, checkSchema(c.def.Schema, false))
+}
+
+func (r *request) parse(d *definition) (*schema.Schema, error) {
+	return r.parser.parse(r.ctx, d.fingerprint, d.Schema, d.dependencies())
+}
+
+func (c *candidate) normalize() (err error) {
+	if c.parsed, err = c.parsed.Normalize(); err != nil {
+		return schemas.InvalidSchema.Errorf("%v", err)
+	}
+	d, imports := c.def, map[schemas.Reference]*definition{}
+	for i, ref := range d.References {
+		imports[ref] = d.imports[i]
+	}
+	d.Text, d.imports = c.parsed.Text(), nil
+	d.References = slices.SortedFunc(maps.Keys(imports), func(a, b schemas.Reference) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
+	})
+	for _, ref := range d.References {
+		d.imports = append(d.imports, imports[ref])
+	}
+	d.identify()
+	return nil
+}
+
+// matches reports whether a version has the schema. Serializers send no metadata or rules, which matches any.
+func (c *candidate) matches(v *version) bool {
+	a, b := c.def, v.def
+	return b.fingerprint == a.fingerprint || b.fingerprint == c.asWritten || a.Metadata == "" && a.RuleSet == "" &&
+		a.Type == b.Type && a.Text == b.Text && slices.Equal(a.References, b.References)
+}
+
+func (r *request) lookup(req schemas.LookupRequest) (none schemas.Version, _ error) {
+	c, err := r.prepare(req.Subject, req.Schema, req.Normalize, true)
+	if err != nil && c.configs == (schemas.Configs{}) {
+		return none, err
+	}
+	versions := c.subject.visible(req.Deleted)
+	if len(versions) == 0 {
+		return none, noSubject(req.Subject)
+	}
+	if err != nil {
+		return none, err
+	}
+	for _, v := range slices.Backward(versions) {
+		if c.matches(v) {
+			return v.describe(req.Subject, true), nil
+		}
+	}
+	return none, schemas.SchemaNotFound.Errorf("schema not found in subject %q", req.Subject)
+}
+
+func (r *request) check(req schemas.CheckRequest) ([]string, error) {
+	c, err := r.prepare(req.Subject, req.Schema, req.Normalize, false)
+	if err != nil {
+		return nil, err
+	}
+	live := subject{versions: c.subject.visible(false)}
+	switch at, found := live.find(req.Version); {
+	case req.Version < schemas.Latest:
+		return nil, schemas.InvalidVersion.Errorf("invalid version %d", req.Version)
+	case req.Version == schemas.Latest:
+		live.versions = live.versions[max(0, len(live.versions)-1):]
+	case found:
+		live.versions = live.versions[at : at+1]
+	case req.Version != 0:
+		return nil, noVersion(req.Subject, req.Version)
+	}
+	return r.incompatibilities(c, live.versions, levels[c.configs.Effective.Level])
+}
+
+// incompatibilities returns the reasons for the latest version that is incompatible.
+func (r *request) incompatibilities(c candidate, versions []*version, level rule) (reasons []string, err error) {
+	if level == (rule{}) {
+		return nil, nil
+	}
+	began := time.Now()
+	for _, v := range slices.Backward(versions) {
+		if time.Since(began) > checkTimeout {
+			return nil, api.Errorf(api.CodeRequestTimedOut, "the compatibility check took more than %s", checkTimeout)
+		}
+		if reasons, err = r.compare(c, v, level); err != nil || len(reasons) > 0 || !level.transitive {
+			break
+		}
+	}
+	return reasons[:min(len(reasons), maxReasons)], err
+}
+
+func (r *request) compare(c candidate, v *version, level rule) (reasons []string, _ error) {
+	switch {
+	case c.matches(v):
+		return nil, nil
+	case c.def.Type != v.def.Type:
+		return []string{fmt.Sprintf("version %d has the type %s, not %s", v.number, v.def.Type, c.def.Type)}, nil
+	case c.def.Type == schemas.Opaque:
+		return []string{fmt.Sprintf("version %d is a different opaque schema", v.number)}, nil
+	}
+	old, err := r.parse(v.def)
+	if err != nil {
+		return nil, fmt.Errorf("version %d: %w", v.number, err)
+	}
+	check := func(reader, writer *schema.Schema, direction string) {
+		for _, problem := range schema.Check(reader, writer) {
+			reasons = append(reasons, fmt.Sprintf("%.1000s (%s, version %d)", problem.String(), direction, v.number))
+		}
+	}
+	err = r.parser.run(r.ctx, func() error {
+		if level.backward {
+			check(c.parsed, old, "backward")
+		}
+		if level.forward {
+			check(old, c.parsed, "forward")
+		}
+		return nil
+	})
+	return reasons, err
+}

@@ -1,0 +1,146 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/wire"
+	"github.com/flotilla-log/flotilla/raftlog"
+)
+
+// Limits of the state. Apply enforces them, so changing one needs a feature level.
+const (
+	maxDefaultBytes = 32 << 20 // of the default tenant
+	maxTenantBytes  = 8 << 20  // of each other tenant
+	maxTenantsBytes = 96 << 20 // of all other tenants
+	maxIDs          = 100_000  // of each tenant, including those of removed schemas
+	maxReceiptBytes = 512 << 10
+)
+
+var errStale = api.Errorf(api.CodeCoordinatorNotAvailable, "the schema registry changed during the request: try again")
+
+type state struct {
+	revision     uint64 // counts the commands that took effect
+	spaces       map[tenancy.Key]*space
+	receipts     []receipt // the oldest first
+	receiptBytes int
+}
+
+func newState() state { return state{spaces: map[tenancy.Key]*space{}} }
+
+func (s *state) space(tenant tenancy.Key) *space {
+	if sp := s.spaces[tenant]; sp != nil {
+		return sp
+	}
+	return newSpace()
+}
+
+func (s *state) remember(r receipt) {
+	s.receipts, s.receiptBytes = append(s.receipts, r), s.receiptBytes+r.bytes()
+	for s.receiptBytes > maxReceiptBytes {
+		s.receipts, s.receiptBytes = s.receipts[1:], s.receiptBytes-s.receipts[0].bytes()
+	}
+}
+
+func (s *state) checkRoom(tenant tenancy.Key, c *change) error {
+	sp := s.space(tenant)
+	bytes, ids := c.growth(sp)
+	limit, shared := maxDefaultBytes, 0
+	if tenant != tenancy.Default {
+		limit, shared = maxTenantBytes, bytes
+		for k, other := range s.spaces {
+			if k != tenancy.Default {
+				shared += other.bytes
+			}
+		}
+	}
+	switch {
+	case len(sp.ids)+ids > maxIDs:
+		return schemas.NotPermitted.Errorf("the schema registry has reached its limit of %d IDs", maxIDs)
+	case sp.bytes+bytes > limit:
+		return schemas.NotPermitted.Errorf("the schema registry is full (%d MiB): delete versions permanently", limit>>20)
+	case shared > maxTenantsBytes:
+		return schemas.NotPermitted.Errorf("the schema registry is full (%d MiB for all tenants)", maxTenantsBytes>>20)
+	}
+	return nil
+}
+
+func (s *state) step(c command) error {
+	sp := s.space(c.tenant)
+	switch {
+	case c.drop:
+		s.revision++
+		delete(s.spaces, c.tenant)
+		return nil
+	case c.base != sp.revision:
+		return errStale
+	case !sp.admits(c.change):
+		return api.Errorf(api.CodeInternal, "the schema registry refused an inconsistent command")
+	}
+	if err := s.checkRoom(c.tenant, c.change); err != nil {
+		return err
+	}
+	s.revision++
+	sp.apply(c.change)
+	sp.revision, s.spaces[c.tenant] = s.revision, sp
+	s.remember(c.receipt)
+	return nil
+}
+
+// machine implements service.Machine. It never parses a schema, so replicas with different libraries agree.
+type machine struct {
+	mu     sync.RWMutex
+	state  state
+	failed error // set by a command of a later release
+}
+
+func newMachine() *machine { return &machine{state: newState()} }
+
+// Apply returns an error or nil.
+func (m *machine) Apply(cmd []byte, _ time.Time, _ raftlog.Index) any {
+	c, err := parseCommand(cmd)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if errors.Is(err, wire.ErrNewerFormat) {
+		m.failed = fmt.Errorf("the schema registry stopped at a command that it cannot read: %w", err)
+	}
+	if err = cmp.Or(m.failed, err); err != nil {
+		return err
+	}
+	return m.state.step(c)
+}
+
+func (m *machine) Checkpoint() (b []byte, err error) {
+	err = m.read(func(s *state) error {
+		b = s.encode()
+		return nil
+	})
+	return b, err
+}
+
+func (m *machine) Restore(checkpoint []byte) error {
+	s, err := parseState(checkpoint)
+	if err != nil {
+		return fmt.Errorf("checkpoint of the schema registry: %w", err)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.state, m.failed = s, nil
+	return nil
+}
+
+// read calls f, which must not block or parse.
+func (m *machine) read(f func(*state) error) error {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if m.failed != nil {
+		return m.failed
+	}
+	return f(&m.state)
+}

@@ -1,0 +1,168 @@
+package store
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+// maxVersions limits the versions of a subject, including soft-deleted ones.
+const maxVersions = 10_000
+
+// idEpoch stands in for space.sinceMs if a backup has no schemas of a tenant.
+var idEpoch = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+
+// registered is the receipt of a registration.
+type registered struct {
+	ID, Version int32
+	CreatedMs   int64
+}
+
+func (r *request) register(req schemas.RegisterRequest) (out schemas.Version, _ error) {
+	var done registered
+	err := r.write(&done, func(c *change) error {
+		v, err := r.planVersion(req, c)
+		if err == nil {
+			out, done = v.describe(req.Subject, true), registered{v.def.id, v.number, v.createdMs}
+		}
+		return err
+	}, r.unlessMirrored(req.Subject))
+	if err != nil || out.ID != 0 {
+		return out, err
+	}
+	err = r.read(func(s *space) error { // an earlier attempt has succeeded
+		if s.ids[done.ID] == nil {
+			return noSubject(req.Subject)
+		}
+		v := version{done.Version, s.ids[done.ID].def, false, done.CreatedMs, req.Properties}
+		out = v.describe(req.Subject, true)
+		return nil
+	})
+	return out, err
+}
+
+func (r *request) planVersion(req schemas.RegisterRequest, out *change) (*version, error) {
+	c, err := r.prepare(req.Subject, req.Schema, req.Normalize, false)
+	live := c.subject.visible(false)
+	switch {
+	case err != nil:
+		return nil, err
+	case req.MustCreate && len(live) > 0:
+		return nil, schemas.SubjectExists.Errorf("subject %q already exists", req.Subject)
+	case req.MustExist && len(live) == 0:
+		return nil, noSubject(req.Subject)
+	}
+	for _, v := range slices.Backward(live) {
+		if !req.Repeat && c.matches(v) && cmp.Or(req.ID, v.def.id) == v.def.id && cmp.Or(req.Version, v.number) == v.number {
+			return v, nil
+		}
+	}
+	number, err := c.newNumber(req)
+	if err != nil {
+		return nil, err
+	}
+	if level := cmp.Or(c.configs.Own.Level, req.Level, c.configs.Effective.Level); req.ID == 0 {
+		reasons, err := r.incompatibilities(c, live, levels[level])
+		if err != nil {
+			return nil, err
+		}
+		if len(reasons) > 0 {
+			return nil, schemas.Incompatible.Errorf("the schema is incompatible with subject %q at level %s: %s",
+				req.Subject, level, strings.Join(reasons, "; "))
+		}
+	}
+	v := &version{number: number, def: c.def, createdMs: r.now().UnixMilli(), properties: req.Properties}
+	return v, r.read(func(s *space) error { return r.addVersion(s, req, v, out) })
+}
+
+// newNumber returns the number of a new version, if the subject's mode and limits allow one.
+func (c *candidate) newNumber(req schemas.RegisterRequest) (int32, error) {
+	mode, versions, next := c.configs.Effective.Mode, c.subject.versions, int32(1)
+	if err := checkWritable(req.Subject, mode); err != nil {
+		return 0, err
+	}
+	if len(versions) > 0 {
+		next = versions[len(versions)-1].number + 1
+	}
+	number := cmp.Or(req.Version, next)
+	switch at, taken := c.subject.find(number); {
+	case mode == schemas.Import && req.ID == 0:
+		return 0, schemas.NotPermitted.Errorf("subject %q is in import mode, so a schema needs an ID", req.Subject)
+	case mode != schemas.Import && (req.ID != 0 || req.GUID != schemas.GUID{}):
+		return 0, schemas.NotPermitted.Errorf("subject %q is not in import mode, so a schema cannot have an ID", req.Subject)
+	case mode != schemas.Import && number != next:
+		return 0, schemas.InvalidSchema.Errorf("the next version of subject %q is %d, not %d", req.Subject, next, number)
+	case taken && versions[at].def.id != req.ID:
+		return 0, schemas.NotPermitted.Errorf("version %d of subject %q has another schema", number, req.Subject)
+	case number < 0:
+		return 0, schemas.NotPermitted.Errorf("subject %q has the highest version number", req.Subject)
+	case len(versions) >= maxVersions || req.MaxVersions > 0 && len(c.subject.visible(false)) >= req.MaxVersions:
+		return 0, schemas.NotPermitted.Errorf("subject %q has reached its limit of %d versions", req.Subject,
+			cmp.Or(req.MaxVersions, maxVersions))
+	}
+	return number, nil
+}
+
+func (r *request) addVersion(s *space, req schemas.RegisterRequest, v *version, c *change) (err error) {
+	d, sub := v.def, s.subjects[req.Subject]
+	if d.id, d.guid = cmp.Or(req.ID, s.byFingerprint[d.fingerprint]), req.GUID; d.id == 0 {
+		if d.id, err = s.newID(r.metadata(), v.createdMs, c); err != nil {
+			return err
+		}
+	}
+	if err := s.define(d, c); err != nil {
+		return err
+	}
+	for _, old := range sub.versions { // the new version replaces soft-deleted ones of the same schema
+		if req.ID == 0 && old.deleted && old.def.id == d.id && len(s.referrers(req.Subject, old)) == 0 {
+			c.removeVersion(req.Subject, old.number)
+		}
+	}
+	c.putVersion(req.Subject, *v)
+	c.putSubject(req.Subject, sub.config, "")
+	return nil
+}
+
+// newID returns an ID that has never been used.
+//
+// If the last ID came from a backup or a mirror, the cluster that issued it may have issued more. So the sequence skips
+// as many IDs as a tenant can have. It also skips one for each second, which sets two restores of one backup apart.
+func (s *space) newID(cluster *metadata.State, nowMs int64, c *change) (int32, error) {
+	id := int64(s.lastID) + 1
+	if s.issuer != cluster.ClusterID {
+		if s.issuer != "" || cluster.Restored != nil {
+			id += maxIDs + max(0, nowMs-cmp.Or(s.sinceMs, idEpoch.UnixMilli()))/1000
+		}
+		c.issuer, c.sinceMs = cluster.ClusterID, nowMs
+	}
+	if id > math.MaxInt32 {
+		return 0, schemas.NotPermitted.Errorf("no schema ID is left above %d", s.lastID)
+	}
+	return int32(id), nil
+}
+
+// define stores a schema under its ID, unless the ID or GUID has ever meant another schema. It fills in a zero GUID.
+func (s *space) define(d *definition, c *change) error {
+	if old := s.ids[d.id]; old != nil {
+		if d.guid = cmp.Or(d.guid, old.def.guid); old.def.fingerprint != d.fingerprint || old.def.guid != d.guid {
+			return errIDTaken(d.id)
+		}
+	}
+	d.guid = cmp.Or(d.guid, schemas.GUID(d.fingerprint[:]))
+	if same := s.byGUID[d.guid]; len(same) > 0 && s.ids[same[0]].def.fingerprint != d.fingerprint {
+		return schemas.NotPermitted.Errorf("GUID %s belongs to another schema", d.guid)
+	}
+	if !s.holds(d.id) {
+		c.putSchema(d)
+	}
+	return nil
+}
+
+func errIDTaken(id int32) error {
+	return schemas.NotPermitted.Errorf("ID %d belongs to another schema", id)
+}
