@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/acl"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 )
@@ -14,7 +15,8 @@ type mirrorsAPI interface {
 }
 
 func (b *Broker) openMirrors(context.Context) error {
-	cfg := links.Config{Topics: b.topics, Groups: b.groups, Queues: b.queues, CreateACLs: b.admin.CreateACLs,
+	cfg := links.Config{Topics: b.topics, Groups: b.groups, Queues: b.queues, CheckACL: acl.Check,
+		AlterGroup:       b.admin.AlterGroup,
 		DescribeSettings: b.admin.DescribeSettings, Dial: b.cfg.Seams.MirrorDial, SyncEvery: 5 * time.Second}
 	if b.cfg.Timing.FastGossip {
 		cfg.SyncEvery = 300 * time.Millisecond

@@ -69,6 +69,9 @@ func (r *Replica) MirrorState() MirrorState {
 // Mirrored reports whether the partition is a mirror that has not been fully promoted.
 func (r *Replica) Mirrored() bool { return r.role().Mode.mirrored() }
 
+// ReadOnly reports whether the partition is a mirror, or the source of a switchover.
+func (r *Replica) ReadOnly() bool { return r.role().Mode != ModeWritable }
+
 func (r *Replica) role() Role {
 	r.state.mu.RLock()
 	defer r.state.mu.RUnlock()

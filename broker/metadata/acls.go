@@ -26,6 +26,11 @@ func (c *AlterACLs) check(s *State) error {
 }
 
 func (c *AlterACLs) apply(ch *change) (Result, error) {
+	ch.releaseACLs(slices.Concat(c.Add, c.Remove))
+	return c.alter(ch)
+}
+
+func (c *AlterACLs) alter(ch *change) (Result, error) {
 	had := map[api.ACL]bool{}
 	for _, a := range c.Remove {
 		had[a] = true

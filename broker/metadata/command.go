@@ -221,6 +221,7 @@ var kinds = map[string]func() Command{
 	"set-replicas":       func() Command { return &SetReplicas{} },
 	"reassign":           func() Command { return &Reassign{} },
 	"set-mirror":         func() Command { return &SetMirror{} },
+	"mirror-copy":        func() Command { return &MirrorCopy{} },
 	"mirror-topic":       func() Command { return &MirrorTopic{} },
 	"create-tenant":      func() Command { return &CreateTenant{} },
 	"alter-tenant":       func() Command { return &AlterTenant{} },

@@ -30,6 +30,8 @@ type Mirror struct {
 	// Attempt numbers the last switchover that this cluster began, and PeerAttempt the last that the other one began.
 	Attempt     uint64 `json:"attempt,omitempty"`
 	PeerAttempt uint64 `json:"peer_attempt,omitempty"`
+	// Copied is ignored in SetMirror. It outlives a switchover, so that it still holds after the switch back.
+	Copied MirrorCopies `json:"copied,omitzero"`
 }
 
 // MirrorSource says how to reach a link's source. Its JSON contains secrets.
@@ -165,6 +167,10 @@ func (c *SetMirror) apply(ch *change) (Result, error) {
 	}
 	if m.State == mirrorapi.Promoted {
 		m.Source = m.Source.WithoutSecrets()
+	}
+	m.Copied = MirrorCopies{}
+	if old := ch.s.Mirrors[m.Name]; old != nil && old.SourceClusterID == m.SourceClusterID {
+		m.Copied = old.Copied
 	}
 	m.Revision, ch.s.Mirrors[m.Name] = ch.index, &m
 	for _, t := range ch.s.MirrorTopics(m.Name) {

@@ -121,6 +121,12 @@ func (q *Queues) expireIdle(ctx context.Context, availableFor time.Duration) tim
 			q.touch(name)
 			continue
 		}
+		if topic := s.Topics[s.SubscribedTopic(s.GroupSettings[name][api.SubscriptionTopic])]; topic != nil &&
+			topic.ReadOnly() { // nobody can use the subscription before the mirror is promoted
+			q.touch(name)
+			next = min(next, activityStep(t.IdleTTL))
+			continue
+		}
 		left := untilExpiry(t, q.cfg.Believed(), availableFor)
 		if _, used := q.activity.pending.Load(name); left <= 0 && !used {
 			q.expire(ctx, s, name, t)

@@ -130,7 +130,7 @@ func (e *Engine) find(ctx context.Context, name string) (*metadata.Mirror, error
 
 // store gives a link a state, unless another request has changed the link, and returns its new revision.
 func (e *Engine) store(ctx context.Context, state string, cmd metadata.SetMirror) (*metadata.Mirror, error) {
-	cmd.Link.State = state
+	cmd.Link.State, cmd.Link.Copied = state, metadata.MirrorCopies{}
 	if err := e.route.Change(ctx, &cmd); err != nil {
 		return nil, err
 	}

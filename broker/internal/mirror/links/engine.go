@@ -35,8 +35,10 @@ type Config struct {
 	Queues interface {
 		PositionsHere(topic string) map[int32]map[string]record.Offset
 		ImportPosition(context.Context, string, api.SharePosition) error
+		DropSubscription(context.Context, api.QueueRef) error
 	}
-	CreateACLs       func(context.Context, []api.ACL) []error
+	CheckACL         func(api.ACL) error
+	AlterGroup       func(context.Context, api.AlterGroupRequest) error
 	DescribeSettings func(set map[string]string, replicas int16) []api.TopicSetting
 	Dial             source.Dialer
 	SyncEvery        time.Duration

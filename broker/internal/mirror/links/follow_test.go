@@ -79,6 +79,33 @@ func TestOffsetsFollow(t *testing.T) {
 	to.until("the empty group follows", func() bool { return to.committed("busy").Offset == 2 })
 }
 
+func TestOffsetsWaitForTheLogStart(t *testing.T) {
+	t.Parallel()
+	from, to := start(t, 1), start(t, 1)
+	from.topic("orders", nil)
+	from.Produce("orders", 0, "a", "b", "c", "d")
+	try(from.b().DeleteRecords(from.ctx, api.TopicPartition{Topic: "orders"}, 2)).must(t)
+	from.commit("app", 3)
+	const earliest = "\xff\xff\xff\xff\xff\xff\xff\xfe" // in the ListOffsets request before the first fetch
+	to.fault.Store(&fault{text: earliest})
+	try(to.mirror(from, "orders")).must(t)
+	to.awaitRounds(2)
+	equal(t, to.committed("app").Offset, -1)
+	to.fault.Store(nil)
+	to.until("the offset is copied", func() bool { return to.committed("app").Offset == 3 })
+}
+
+func TestNameClashStaysInStatus(t *testing.T) {
+	from, to := pair(t)
+	to.topic("orders-own", nil)
+	from.topic("orders-own", nil)
+	const clash = `topic "orders-own" is not copied: it already exists in this cluster`
+	to.awaitWarning(clash)
+	from.Crash(1)
+	to.until("a round fails", func() bool { return to.status().Error != "" })
+	equal(t, slices.Contains(try(to.promote(force)).must(t).Warnings, clash), true)
+}
+
 func TestQueuesResumeAtFirstUnsettledMessage(t *testing.T) {
 	t.Parallel()
 	from, to, ctx := start(t, 1), start(t, 1), t.Context()

@@ -95,6 +95,7 @@ func (e *Engine) follow(ctx context.Context, f *follower) {
 		return
 	}
 	defer src.Close()
+	backoff := pollEvery
 	for req := (roundRequest{}); ; {
 		r := &round{Engine: e, src: src, link: f.link, final: req.final}
 		panicked := e.route.Contain("mirror "+f.link.Name, func() { err = r.run(ctx) })
@@ -105,6 +106,7 @@ func (e *Engine) follow(ctx context.Context, f *follower) {
 		last, next := f.last.Load(), outcome{Synced: time.Now(), Warnings: r.warnings, Skipped: orEmpty(r.skipped.Load())}
 		if err = cmp.Or(panicked, err); err != nil {
 			next.Synced, next.Error, next.Refused = last.Synced, err.Error(), isRefusal(err)
+			next.Warnings = mergeWarnings(r.warnings, last.Warnings)
 			if last.Error == "" {
 				e.route.Logger.Warn("a mirror cannot follow its source; will retry", "mirror", f.link.Name, "error", err)
 			}
@@ -113,14 +115,33 @@ func (e *Engine) follow(ctx context.Context, f *follower) {
 		if req.reply != nil {
 			req.reply <- next
 		}
+		pause := e.cfg.SyncEvery
+		if r.postponed.Load() {
+			backoff = min(2*backoff, pause)
+			pause = backoff
+		} else {
+			backoff = pollEvery
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case req = <-f.requests:
-		case <-time.After(e.cfg.SyncEvery):
+		case <-time.After(pause):
 			req = roundRequest{}
 		}
 	}
+}
+
+// mergeWarnings keeps the earlier warnings after a failed round, which may have ended before it could repeat them.
+// An operator who fails over must still see which topics were never copied.
+func mergeWarnings(found, earlier []string) []string {
+	for _, w := range earlier {
+		if len(found) < maxWarnings && !slices.Contains(found, w) {
+			found = append(found, w)
+		}
+	}
+	slices.Sort(found)
+	return found
 }
 
 func (e *Engine) follower(link string) *follower {

@@ -59,6 +59,16 @@ func (r *round) copyGroups(ctx context.Context, views survey, matches func(strin
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" }), cmp.Or(listErr, err)
 }
 
+// postpone reports whether the offsets in a partition must wait for its first fetch. Until then the mirror ends at 0,
+// which may be below the source's log start. In a final round, the ends are known to be equal.
+func (r *round) postpone(v leaderView) bool {
+	wait := !r.final && !v.Begun && v.Status.End == 0
+	if wait {
+		r.postponed.Store(true)
+	}
+	return wait
+}
+
 // sourceOffsets returns a group's offsets, limited to the mirrored ends. The source's leader epochs mean nothing here.
 func (r *round) sourceOffsets(ctx context.Context, group string, views survey) (out []api.OffsetCommit, _ error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
@@ -77,7 +87,7 @@ func (r *round) sourceOffsets(ctx context.Context, group string, views survey) (
 			case !mirrored:
 			case p.ErrorCode != 0:
 				return nil, kerr.ErrorForCode(p.ErrorCode)
-			case p.Offset >= 0:
+			case p.Offset >= 0 && !r.postpone(v):
 				out = append(out, api.OffsetCommit{TopicPartition: tp, PartitionID: v.ID, LeaderEpoch: -1,
 					Offset: record.Offset(min(p.Offset, v.Status.End)), Metadata: orEmpty(p.Metadata)})
 			}
@@ -113,7 +123,7 @@ func (r *round) copyPositions(
 	return r.inParallel(len(positions), func(i int) error {
 		p := positions[i]
 		v, mirrored := views[p.TopicPartition]
-		if !mirrored || p.Offset < 0 || p.Subscription != "" && !matches(p.Subscription) {
+		if !mirrored || p.Offset < 0 || p.Subscription != "" && !matches(p.Subscription) || r.postpone(v) {
 			return nil
 		}
 		to := api.SharePosition{TopicPartition: p.TopicPartition, Offset: record.Offset(min(p.Offset, v.Status.End))}
@@ -125,4 +135,15 @@ func (r *round) copyPositions(
 		}
 		return r.tolerate(r.cfg.Queues.ImportPosition(ctx, p.Subscription, to), "a position in queue", p.Topic)
 	})
+}
+
+// subscriberNames returns the subscriptions and share groups whose positions are copied.
+func subscriberNames(views survey, positions []mirrorapi.QueuePosition, matches func(string) bool) []string {
+	names := map[string]bool{}
+	for _, p := range positions {
+		if _, mirrored := views[p.TopicPartition]; mirrored && matches(p.Subscription) {
+			names[p.Subscription] = true
+		}
+	}
+	return sortedKeys(names)
 }

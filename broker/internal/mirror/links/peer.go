@@ -11,7 +11,7 @@ import (
 
 // InspectMirrorSource implements mirrorapi.Peer.
 func (e *Engine) InspectMirrorSource(ctx context.Context, req mirrorapi.InspectRequest) (mirrorapi.PeerReply, error) {
-	e.route.Sync(ctx)
+	synced := e.route.Sync(ctx)
 	out := mirrorapi.PeerReply{Upstream: map[string][]string{}}
 	var topics []*metadata.Topic
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(req.Topics))) {
@@ -25,6 +25,11 @@ func (e *Engine) InspectMirrorSource(ctx context.Context, req mirrorapi.InspectR
 	views := e.survey(ctx, topics)
 	if err := views.complete(topics); err != nil {
 		out.Pending = err.Error()
+	}
+	if synced {
+		out.Subscriptions = subscriptionsOf(e.state(), topics, views)
+	} else {
+		out.Pending = "the broker's metadata may be out of date"
 	}
 	for tp, v := range views {
 		for name, offset := range v.Queues {

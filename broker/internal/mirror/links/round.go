@@ -17,6 +17,9 @@ import (
 
 const maxWarnings = 100
 
+// perRequest bounds the ACLs or groups in one request.
+const perRequest = 100
+
 // round copies everything but records from a source, once.
 type round struct {
 	*Engine
@@ -29,6 +32,12 @@ type round struct {
 	warningsMu sync.Mutex
 	warnings   []string
 	skipped    atomic.Pointer[string] // see outcome.Skipped
+	postponed  atomic.Bool            // see postpone
+}
+
+// copied is current, unlike r.link.Copied.
+func (r *round) copied() metadata.MirrorCopies {
+	return cmp.Or(r.state().Mirrors[r.link.Name], r.link).Copied
 }
 
 func (r *round) warn(format string, args ...any) {
@@ -91,7 +100,7 @@ func (r *round) run(ctx context.Context) error {
 		}
 	}
 	if len(topics) == 0 {
-		return topicsErr
+		return cmp.Or(topicsErr, r.copyACLs(ctx, nil, nil))
 	}
 	views := r.survey(ctx, topics)
 	if err := views.complete(topics); r.final && err != nil {
@@ -106,8 +115,9 @@ func (r *round) run(ctx context.Context) error {
 		return err
 	}
 	groups, groupsErr := r.copyGroups(ctx, views, matches)
+	groups = append(groups, subscriberNames(views, peer.Positions, matches)...)
 	return cmp.Or(topicsErr, groupsErr, r.copyPositions(ctx, views, peer.Positions, matches),
-		r.copyACLs(ctx, namesOf(topics), groups))
+		r.copySubscriptions(ctx, topics, peer, matches), r.copyACLs(ctx, namesOf(topics), groups))
 }
 
 // sameTopic reports whether the source still has the topic that t mirrors.

@@ -1,6 +1,8 @@
 package links_test
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -18,6 +22,42 @@ import (
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
 )
+
+// securedPair returns two clusters with TLS and ACLs, and how the first one's administrator logs in.
+func securedPair(t *testing.T) (from, to *site, source mirrorapi.Source) {
+	t.Parallel()
+	const password = "a long password"
+	dir := t.TempDir()
+	ca, _, err := secure.OpenAuthority(dir)
+	equal(t, err, nil)
+	equal(t, ca.IssueBroker(dir+"/1", "1", nil, time.Hour), nil)
+	secured := func(cfg *broker.Config) { cfg.TLSDir, cfg.BootstrapPassword = dir+"/1", password }
+	from, to = start(t, 1, secured), start(t, 1, secured)
+	return from, to, mirrorapi.Source{Brokers: from.source().Brokers, TLS: true, Mechanism: "SCRAM-SHA-256",
+		CA: string(try(os.ReadFile(dir + "/1/ca.crt")).must(t)), User: "admin", Password: password}
+}
+
+func TestTenantAsSource(t *testing.T) {
+	from, to, source := securedPair(t)
+	cfg := &tls.Config{RootCAs: x509.NewCertPool()}
+	cfg.RootCAs.AppendCertsFromPEM([]byte(source.CA))
+	operator := try(client.New([]string{from.b().GRPCAddr()}, client.WithTLS(cfg),
+		client.WithUser(source.User, source.Password))).must(t)
+	defer operator.Close()
+	spec := client.TenantSpec{Name: "acme", Admin: "ada", Password: source.Password}
+	stored := "@" + try(operator.Admin().CreateTenant(from.ctx, spec)).must(t).Key + "@orders"
+	from.topic(stored, nil)
+	ada := from.kafka(kgo.DialTLSConfig(cfg), kgo.SASL(plain.Auth{User: "ada@acme", Pass: source.Password}.AsMechanism()))
+	equal(t, ada.ProduceSync(from.ctx, kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr(), nil)
+	from.topic("others", nil)
+
+	source.User = "ada@acme"
+	try(to.b().CreateMirror(to.ctx, mirrorapi.CreateRequest{Name: link.Name, Source: source, Topics: ".*"})).must(t)
+	to.awaitEnd("orders", 2)
+	to.awaitWarning("lacks a permission")
+	try(to.promote(switchover)).fails(t, "lacks a permission")
+	equal(t, len(try(to.promote(mirrorapi.PromoteRequest{})).must(t).Partitions), 1)
+}
 
 func TestSecuredClusters(t *testing.T) {
 	t.Parallel()

@@ -19,7 +19,8 @@ type leaderView struct {
 	Status mirrorapi.PartitionStatus
 	ID     api.PartitionID
 	Role   partition.Role
-	Open   int // transactions
+	Open   int  // transactions
+	Begun  bool // see partition.MirrorState
 	Queues map[string]record.Offset
 }
 
@@ -68,7 +69,8 @@ func (e *Engine) onSurvey(_ context.Context, topics []string) (out []leaderView,
 				s = mirrorapi.PartitionStatus{Topic: name, Partition: p.Partition, SourceEnd: -1}
 			}
 			s.End, s.Stopped = int64(state.End), state.Stopped
-			out = append(out, leaderView{s, api.PartitionID(p.Group), state.Role, state.OpenTransactions, queues[p.Partition]})
+			out = append(out, leaderView{s, api.PartitionID(p.Group), state.Role, state.OpenTransactions, state.Begun,
+				queues[p.Partition]})
 		}
 	}
 	return out, nil

@@ -89,6 +89,8 @@ type PeerReply struct {
 	// Upstream lists, for topics that are mirrors themselves, the clusters that their records pass.
 	Upstream  map[string][]string
 	Positions []QueuePosition
+	// Subscriptions names the topics' subscriptions and share groups that have settings, with their owners or nil.
+	Subscriptions map[string]*PushOwner
 	// Ends has the end offsets after StepDemote, by topic and partition.
 	Ends map[string][]int64
 	// Pending says why Positions is incomplete or, after StepDemote, why the logs may still grow.
@@ -102,4 +104,10 @@ type QueuePosition struct {
 	api.TopicPartition
 	Subscription string
 	Offset       int64
+}
+
+// PushOwner is the principal that set the endpoint of a push subscription.
+type PushOwner struct {
+	User, Host          string
+	Registered, Deleted bool
 }
