@@ -55,7 +55,7 @@ is read-only. Run it as an administrator, because Kafka hides topics that the us
 type kafkaReport struct {
 	*kafkaCluster
 	Findings []kafkaFinding `json:"findings"`
-	// LeaveOut are topic settings that a mirror must not copy: with them, topics are refused.
+	// LeaveOut are topic settings that Flotilla refuses.
 	LeaveOut []string `json:"leaveOut"`
 }
 
@@ -96,30 +96,12 @@ func writeKafkaReport(w io.Writer, addr string, r *kafkaReport) {
 	if len(r.Findings) == 0 {
 		fmt.Fprintln(w, "\nNo differences found.")
 	}
+	printf(w, "\nTo copy topics and group offsets, run this against Flotilla:\n"+
+		"  flotilla mirror create move --source %s --topics '.*'\n", addr)
 	if len(r.LeaveOut) > 0 {
-		printf(
-			w,
-			"\nFor MirrorMaker, which would copy settings that are refused:\n  config.properties.exclude=%s\n",
-			strings.Join(mirrorExcludes(r.LeaveOut), ","),
-		)
+		printf(w, "Check its warnings for these settings: %s\n", strings.Join(r.LeaveOut, ", "))
 	}
 	for _, u := range r.Unread {
 		printf(w, "\nnot read: %s\n", u)
 	}
-}
-
-// mirrorExcludes are regular expressions for MirrorMaker's config.properties.exclude. They replace its own, so those
-// are named, too (DefaultConfigPropertyFilter).
-func mirrorExcludes(keys []string) []string {
-	all := append([]string{
-		"follower.replication.throttled.replicas", "leader.replication.throttled.replicas",
-		"message.timestamp.difference.max.ms",
-		"message.timestamp.type", "unclean.leader.election.enable", "min.insync.replicas",
-	}, keys...)
-	slices.Sort(all)
-	all = slices.Compact(all)
-	for i, key := range all {
-		all[i] = strings.ReplaceAll(key, ".", `\\.`)
-	}
-	return all
 }

@@ -214,12 +214,12 @@ func (j *kafkaJudge) groups(groups []kafkaGroup) {
 		)
 	}
 	if names := named["share"]; len(names) > 0 {
-		j.add(findingByHand, "share group offsets, which are not mirrored: "+some(names),
-			"kafka-share-groups.sh --reset-offsets, or share.auto.offset.reset of the group")
+		j.add(findingByHand, "share group offsets, which are mirrored only from Kafka 4.1 or later: "+some(names),
+			"check flotilla mirror status, and copy the settings of the groups with kafka-configs.sh")
 	}
 }
 
-// byHand is what MirrorMaker does not copy.
+// byHand is what a mirror does not copy by default.
 func (j *kafkaJudge) byHand(c *kafkaCluster) {
 	for _, f := range []struct {
 		n              int
@@ -229,7 +229,7 @@ func (j *kafkaJudge) byHand(c *kafkaCluster) {
 		{c.Users, findingByHand, "users with passwords (SCRAM), which cannot be exported",
 			"flotilla user set NAME < password.txt"},
 		{c.ACLs, findingByHand, "permissions (ACLs)",
-			"kafka-acls.sh --list on Kafka, then --add on Flotilla; or flotilla acl add"},
+			"flotilla mirror create --acls for those of topics and groups; flotilla acl add for the others"},
 		{c.Quotas, findingByHand, "quotas", "kafka-configs.sh, or flotilla quota set"},
 		{c.Transactions, findingByHand, "open transactions", "let producers finish their transactions before switching"},
 	} {

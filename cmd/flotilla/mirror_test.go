@@ -46,14 +46,22 @@ func TestMirrorCommands(t *testing.T) {
 		run(true, "", args+atSource)
 	}
 
+	run(true, "", grant+"describe --topic clash"+atSource)
+	for _, at := range []string{atSource, atTarget} {
+		run(true, "", "topic create clash --partitions 1"+at)
+	}
+
 	run(false, "required", "mirror create dr"+atTarget)
-	create := "mirror create dr --topics orders --bandwidth 1MiB --source-user mirror --source " + source.kafka + atTarget
+	create := "mirror create dr --topics orders|clash --bandwidth 1MiB --source-user mirror --source " + source.kafka +
+		atTarget
 	run(false, "together", create)
 	create += " --source-password-file " + passwordFile
 	run(false, "--source-ca", create+" --source-ca "+os.DevNull)
 	run(true, "created", create+" --source-ca "+filepath.Join(dir, "clients", "ca.crt"))
 	awaitStatus(`"end":1`)
 	awaitStatus(`"bytesPerSecond":1048576`)
+	awaitStatus("already exists")
+	run(true, `warning: dr: topic "clash" is not copied: it already exists`, "mirror status"+atTarget)
 	run(false, "read-only", "produce orders"+atTarget)
 	run(false, "promote", "mirror delete dr"+atTarget)
 
