@@ -44,6 +44,9 @@ var administration = map[string]string{
 	"Security/AlterQuotas": "AlterQuotas", "Queues/Purge": "PurgeQueue", "Queues/DropSubscription": "DropSubscription",
 	"Queues/AlterSubscription": "AlterGroup",
 
+	"Schemas/RegisterSchema": "RegisterSchema", "Schemas/DeleteSchemas": "DeleteSchemas",
+	"Schemas/AlterSchemaConfig": "AlterSchemaConfig",
+
 	"Tenants/CreateTenant": "CreateTenant", "Tenants/AlterTenant": "AlterTenant", "Tenants/DeleteTenant": "DeleteTenant",
 
 	"CreateTopics": "CreateTopic", "DeleteTopics": "DeleteTopic", "DeleteRecords": "DeleteRecords",
@@ -59,6 +62,7 @@ var administration = map[string]string{
 // changesNothing are all others. An import is audited as the changes that it makes: see TestSecuredManagement.
 const changesNothing = `
 Tenants/ListTenants
+Schemas/CheckSchema Schemas/GetSchema Schemas/GetSchemaVersion Schemas/ListSchemas Schemas/GetSchemaConfig
 Admin/ListTopics Admin/DescribeTopic Admin/ListReassignments Admin/ListGroups Admin/DescribeGroup Cluster/GetMetadata
 Cluster/WatchMetadata Cluster/Status Cluster/ListClients Cluster/GetHistory Cluster/Diagnose Cluster/DescribeSettings
 Groups/FindCoordinator Groups/Join Groups/Heartbeat Groups/Leave Groups/CommitOffsets Groups/FetchOffsets Log/Produce

@@ -126,7 +126,7 @@ func (a *app) rootCommand() *cobra.Command {
 		a.brokerCommand(), a.devCommand(), a.containerCommand(), a.healthCommand(), a.certsCommand(),
 		a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.queueCommand(), a.groupCommand(), a.txnCommand(),
 		a.clusterCommand(), a.backupCommand(), a.topCommand(), a.kafkaCheckCommand(), a.kubernetesCommand(),
-		a.mirrorCommand(),
+		a.mirrorCommand(), a.schemaCommand(),
 		a.routingCommand(), a.definitionsCommand(),
 		a.userCommand(), a.aclCommand(), a.quotaCommand(), a.tenantCommand(),
 		a.logCommand(), a.benchCommand(), a.versionCommand(),

@@ -26,9 +26,11 @@ type consumeOptions struct {
 	commitInterval time.Duration
 	committed      bool
 	rack           string
+	decode         bool
 
-	start    startAt
-	untilEnd bool
+	decodeSet bool
+	start     startAt
+	untilEnd  bool
 }
 
 const consumeLong = `Consume all partitions of a topic, the partitions in --partitions, or those assigned to this member
@@ -68,6 +70,7 @@ func (a *app) consumeCommand() *cobra.Command {
 		Args:        exactArgs("TOPIC"),
 		Annotations: map[string]string{annotationFormats: outputRaw},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			o.decodeSet = cmd.Flags().Changed("decode")
 			return a.runConsume(cmd.Context(), args[0], o)
 		},
 	}
@@ -82,6 +85,8 @@ func (a *app) consumeCommand() *cobra.Command {
 	fs.StringVar(&o.until, "until", "forever", "when to stop: end, count:N or forever")
 	fs.Int64VarP(&o.count, "count", "n", 0, "stop after this many records; the same as --until count:N")
 	fs.StringVarP(&o.format, "format", "f", "", "format string for each record; see above")
+	fs.BoolVar(&o.decode, "decode", false,
+		"print keys and values that have a schema ID as JSON; the default for plain output to a terminal")
 	fs.BoolVar(&o.committed, "read-committed", false,
 		"read only committed records: wait for open transactions and skip aborted ones")
 	fs.StringVar(&o.rack, "rack", "", "rack or zone of this consumer: read from replicas in it where possible")
@@ -161,6 +166,7 @@ func (a *app) runConsume(ctx context.Context, topic string, o consumeOptions) er
 		if err != nil {
 			return err
 		}
+		a.decodeWith(ctx, c.Admin(), out, o)
 		err = pump(ctx, source, out, o.count)
 		closing = source.close()
 		return err

@@ -17,6 +17,8 @@ type consumed struct {
 	timestampMs int64
 	key, value  []byte
 	headers     []header
+
+	keyDecoded, valueDecoded *decodedPart
 }
 
 type header struct {
@@ -171,6 +173,9 @@ type consumedJSON struct {
 	Value       *string      `json:"value"`
 	ValueBase64 []byte       `json:"valueBase64,omitempty"`
 	Headers     []headerJSON `json:"headers,omitempty"`
+
+	KeyDecoded   *decodedPart `json:"keyDecoded,omitempty"`
+	ValueDecoded *decodedPart `json:"valueDecoded,omitempty"`
 }
 
 type headerJSON struct {
@@ -183,6 +188,7 @@ func (r *consumed) toJSON() consumedJSON {
 	j := consumedJSON{
 		Topic: r.topic, Partition: r.partition, Offset: r.offset,
 		Timestamp: formatMillis(r.timestampMs), TimestampMs: r.timestampMs,
+		KeyDecoded: r.keyDecoded, ValueDecoded: r.valueDecoded,
 	}
 	j.Key, j.KeyBase64 = textOrBase64(r.key)
 	j.Value, j.ValueBase64 = textOrBase64(r.value)

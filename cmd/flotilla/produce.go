@@ -36,6 +36,8 @@ type produceOptions struct {
 	idempotence     bool
 	deliveryTimeout time.Duration
 	noProgress      bool
+
+	keySchema, valueSchema encodeOptions
 }
 
 const (
@@ -73,6 +75,7 @@ const produceExample = `  echo 'hello' | flotilla produce greetings
   printf 'ada:1\nbob:2\n' | flotilla produce scores --key-separator :
   flotilla produce access --file access.log --key-regex '^(\S+) '
   flotilla produce access --file access.log --from-line 120001
+  flotilla produce orders --file orders.ndjson --value-subject orders-value
   tail -F app.log | flotilla produce logs --linger 100ms`
 
 const lingerHelp = "time to wait for a batch to fill; by default there is no wait while nothing is in flight"
@@ -97,6 +100,8 @@ func (a *app) produceCommand() *cobra.Command {
 		"use the text before this separator as the key; \\t and \\xHH escapes are supported")
 	fs.StringVar(&o.key.regex, "key-regex", "",
 		"use the first capture group of this regular expression as the key, or the whole match if it has none")
+	o.keySchema.register(fs, "key")
+	o.valueSchema.register(fs, "value")
 	fs.BoolVar(&o.emptyAsNull, "empty-as-null", false, "produce empty values as null (tombstones)")
 	fs.StringArrayVarP(&o.headers, "header", "H", nil, "add a header NAME=VALUE to every record; may be repeated")
 	fs.Int32VarP(&o.partition, "partition", "p", -1,
@@ -237,6 +242,8 @@ func (o *produceOptions) validate() error {
 		return usageErrorf("--partition is %d: use 0 or more, or -1", o.partition)
 	case o.maxLine < 1 || o.maxLine > 32<<20:
 		return usageErrorf("--max-line-bytes is %d: use 1 to 32MiB", o.maxLine)
+	case o.keySchema.subject != "" && o.key == keyOptions{}:
+		return usageErrorf("--key-subject needs --key-json, --key-separator or --key-regex")
 	case o.fromLine < 1:
 		return usageErrorf("--from-line is %d: the first line is 1", o.fromLine)
 	}
@@ -272,6 +279,11 @@ func (a *app) runProduce(ctx context.Context, topic string, o produceOptions) er
 		maxBytes, err := maxMessageBytes(ctx, c, topic)
 		if err != nil {
 			return err
+		}
+		for _, part := range []encodeOptions{o.keySchema, o.valueSchema} {
+			if toRecord, err = part.wrap(ctx, c.Admin(), toRecord); err != nil {
+				return err
+			}
 		}
 		p, err := c.NewProducer(o.producerOptions(compression)...)
 		if err != nil {

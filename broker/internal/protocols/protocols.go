@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/rabbithttp"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/sqs"
 )
 
@@ -22,4 +23,5 @@ var All = []*frontend.Protocol{
 	console.Protocol,
 	amqp.Protocol,
 	rabbithttp.Protocol,
+	registry.Protocol,
 }

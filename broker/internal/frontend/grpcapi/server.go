@@ -135,6 +135,7 @@ func newServer(front *frontend.Server, opts Options) *Server {
 	pb.RegisterAdminServer(g, &adminService{})
 	pb.RegisterClusterServer(g, &clusterService{stopping: front.Stopping})
 	pb.RegisterTenantsServer(g, tenantsService{})
+	pb.RegisterSchemasServer(g, schemasService{})
 	pb.RegisterSecurityServer(g, &securityService{})
 	healthpb.RegisterHealthServer(g, healthService{s.health, s})
 	reflection.Register(g)

@@ -1,0 +1,103 @@
+package registry
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/proto/schema"
+)
+
+// document is a schema in a request or a response.
+type document struct {
+	Subject    string          `json:"subject,omitempty"`
+	Version    int32           `json:"version,omitempty"`
+	ID         int32           `json:"id,omitempty"`
+	GUID       schemas.GUID    `json:"guid,omitzero"`
+	Type       string          `json:"schemaType,omitempty"`
+	References references      `json:"references,omitempty"`
+	Metadata   json.RawMessage `json:"metadata,omitempty"`
+	RuleSet    json.RawMessage `json:"ruleSet,omitempty"`
+	Text       string          `json:"schema,omitempty"`
+	CreatedMs  int64           `json:"ts,omitempty"`
+	Deleted    bool            `json:"deleted,omitempty"`
+	MaxID      int32           `json:"maxId,omitempty"`
+}
+
+type reference struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int32  `json:"version"`
+}
+
+type references []reference
+
+// UnmarshalJSON keeps only enough references to exceed the registry's limit, which bounds the memory of a request.
+func (rs *references) UnmarshalJSON(text []byte) error {
+	var first [schemas.MaxReferences + 1]*reference
+	err := json.Unmarshal(text, &first)
+	*rs = nil
+	for _, r := range first {
+		if r != nil {
+			*rs = append(*rs, *r)
+		}
+	}
+	return err
+}
+
+func (d *document) schema() schemas.Schema {
+	s := schemas.Schema{Type: schemas.Type(strings.ToUpper(d.Type)), Text: d.Text,
+		Metadata: unlessNull(d.Metadata), RuleSet: unlessNull(d.RuleSet)}
+	for _, r := range d.References {
+		s.References = append(s.References, schemas.Reference(r))
+	}
+	return s
+}
+
+func unlessNull(text json.RawMessage) string {
+	if string(text) == "null" {
+		return ""
+	}
+	return string(text)
+}
+
+func documentOf(v schemas.Version) *document {
+	d := &document{Subject: v.Subject, Version: v.Version, ID: v.ID, GUID: v.GUID, Type: string(v.Type), Text: v.Text,
+		Metadata: []byte(v.Metadata), RuleSet: []byte(v.RuleSet), CreatedMs: v.CreatedMs, Deleted: v.Deleted}
+	for _, r := range v.References {
+		d.References = append(d.References, reference(r))
+	}
+	return d
+}
+
+// formatted turns the result of a call into a document, and applies the parameter format.
+func (q *request) formatted(v schemas.Version, err error) (*document, error) {
+	if err != nil || v.Type != schemas.Protobuf || q.query.Get("format") != "serialized" {
+		return documentOf(v), err
+	}
+	found, err := q.GetSchema(q.ctx, schemas.IDRequest{ID: v.ID, WithDependencies: true})
+	if err != nil {
+		return nil, err
+	}
+	var imports []schema.Reference
+	for _, d := range found.Dependencies {
+		imports = append(imports, schema.Reference{Name: d.Name, Text: d.Text})
+	}
+	parsed, err := schema.Parse(schema.Protobuf, found.Text, imports)
+	if err != nil {
+		return nil, schemas.InvalidSchema.Errorf("%v", err)
+	}
+	v.Text = parsed.Serialized()
+	return documentOf(v), nil
+}
+
+// textOf reduces a handler's document to its schema.
+func textOf(get handler) handler {
+	return func(q *request) (any, error) {
+		d, err := get(q)
+		if err != nil {
+			return nil, err
+		}
+		return bareText(d.(*document).Text), nil
+	}
+}

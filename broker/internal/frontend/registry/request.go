@@ -1,0 +1,136 @@
+package registry
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+)
+
+// bodyBytesMax leaves room for the escapes in the largest schema.
+const bodyBytesMax = 3 * schemas.MaxSchema
+
+// request is an authenticated request.
+type request struct {
+	*http.Request
+	schemas.Registry
+	broker       api.Broker
+	server       *server
+	ctx          context.Context
+	memory, slot frontend.Account
+
+	subject       string
+	version       int32 // 0 if the path has none
+	query         url.Values
+	offset, limit int
+	body          []byte
+}
+
+func (q *request) run(r *route) (any, error) {
+	if err := frontend.Throttle(q.ctx, q.broker, api.UsesTime); err != nil {
+		return nil, err
+	}
+	if err := q.parseURL(); err != nil {
+		return nil, err
+	}
+	if err := q.readBody(); err != nil {
+		return nil, err
+	}
+	if err := q.slot.Reserve(q.ctx, r.weight(), requestTimeout); err != nil {
+		return nil, err
+	}
+	return r.handle(q)
+}
+
+func (q *request) parseURL() (err error) {
+	q.subject = q.PathValue("subject")
+	if q.query, err = url.ParseQuery(q.URL.RawQuery); err != nil {
+		return badRequest.Errorf("invalid query: %v", err)
+	}
+	if q.offset, err = strconv.Atoi(cmp.Or(q.query.Get("offset"), "0")); err != nil || q.offset < 0 {
+		return badRequest.Errorf("offset must be an integer of at least 0")
+	}
+	if q.limit, err = strconv.Atoi(cmp.Or(q.query.Get("limit"), "-1")); err != nil {
+		return badRequest.Errorf("limit must be an integer")
+	}
+	if text := q.PathValue("version"); strings.EqualFold(text, "latest") || text == "-1" {
+		q.version = schemas.Latest
+	} else if text != "" {
+		n, err := strconv.ParseInt(text, 10, 32)
+		if err != nil || n < 1 {
+			return schemas.InvalidVersion.Errorf("invalid version %.32q: use a positive number or latest", text)
+		}
+		q.version = int32(n)
+	}
+	return nil
+}
+
+func (q *request) readBody() (err error) {
+	size := q.ContentLength
+	if size == 0 {
+		return nil
+	} else if size < 0 {
+		size = bodyBytesMax
+	}
+	if size <= bodyBytesMax {
+		// The text exists three times: as JSON, decoded, and on its way to the registry's leader.
+		if err := q.memory.Reserve(q.ctx, q.memory.Budget.Clamp(3*size), frontend.HoldMax); err != nil {
+			return err
+		}
+		defer q.memory.Budget.Evict(frontend.ConnOf(q.Request), frontend.TransferTime(size))()
+		if q.body, err = io.ReadAll(io.LimitReader(q.Body, bodyBytesMax+1)); err != nil {
+			return badRequest.Errorf("the request body cannot be read: %v", err)
+		}
+	}
+	if size > bodyBytesMax || len(q.body) > bodyBytesMax {
+		return schemas.TooLarge.Errorf("the request body exceeds the limit of %d bytes", bodyBytesMax)
+	}
+	return nil
+}
+
+func (q *request) decode(into any) error {
+	if !utf8.Valid(q.body) {
+		return badRequest.Errorf("the request body is not UTF-8")
+	}
+	err := json.Unmarshal(bytes.TrimPrefix(q.body, []byte("\ufeff")), into)
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return badRequest.Errorf("%s: expected %s, got %.40s", cmp.Or(e.Field, "the request body"), e.Type.Kind(), e.Value)
+	}
+	if err != nil {
+		return badRequest.Errorf("invalid request body: %v", err)
+	}
+	return nil
+}
+
+// flag reads a boolean parameter. Python sends "True".
+func (q *request) flag(name string) bool { return strings.EqualFold(q.query.Get(name), "true") }
+
+// selection reads the parameters of a list.
+func (q *request) selection() schemas.ListRequest {
+	only := q.flag("deletedOnly") || q.flag("deleted_only")
+	prefix := q.query.Get("subjectPrefix")
+	prefix = strings.TrimPrefix(strings.TrimPrefix(prefix, ":*:"), ":.:") // any context, and the default one
+	return schemas.ListRequest{Subject: q.subject, Prefix: prefix, Deleted: only || q.flag("deleted"), DeletedOnly: only}
+}
+
+// page applies offset and limit. The result is never nil.
+func page[T any](q *request, list []T) []T {
+	if q.offset >= len(list) {
+		return []T{}
+	}
+	if list = list[q.offset:]; q.limit > 0 && q.limit < len(list) {
+		return list[:q.limit]
+	}
+	return list
+}

@@ -1,0 +1,115 @@
+// Package registry serves the REST API of Confluent's Schema Registry. docs/schemas.md describes it.
+package registry
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+)
+
+const (
+	protocolName, listener = "registry", "REGISTRY"
+	hostsFlag              = "registry-hosts"
+
+	requestTimeout = 25 * time.Second
+	// slots bounds the requests in progress, and so the responses in memory. Other requests wait.
+	slots = 32
+)
+
+// Protocol is the entry for protocols.All.
+var Protocol = &frontend.Protocol{
+	Name: protocolName, Title: "schema registry", Listener: listener,
+	Flags: func(fs *pflag.FlagSet) {
+		fs.String(hostsFlag, "",
+			"further host names, separated by commas, at which the schema registry answers without authentication")
+	},
+	Start: start,
+}
+
+type server struct {
+	front   *frontend.Server
+	version string
+	names   []string // of this broker
+	origins http.CrossOriginProtection
+	slots   *frontend.Budget
+}
+
+func start(front *frontend.Server, h frontend.Host) error {
+	more, err := h.Flags.GetString(hostsFlag)
+	machine, _ := os.Hostname()
+	front.HandleHTTP(frontend.HTTP{
+		Handler: &server{front: front, version: h.Version, slots: frontend.NewBudget(slots),
+			names: append(strings.Fields(strings.ReplaceAll(more, ",", " ")), h.AdvertiseHost, machine)},
+		NotReady: func(w http.ResponseWriter, r *http.Request, err error) {
+			respond(w, r, nil, unavailable.Errorf("%v", err))
+		},
+	})
+	return err
+}
+
+func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	session, err := s.admit(r)
+	if err != nil {
+		respond(w, r, nil, err)
+		return
+	}
+	route, err := match(r)
+	if err != nil {
+		respond(w, r, nil, err)
+		return
+	}
+	defer func(began time.Time) { s.front.OnRequest(route.name(), time.Since(began)) }(time.Now())
+	ctx, release := s.front.WhileValid(r.Context(), session)
+	defer release()
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	broker := s.front.Access(api.Caller{
+		Principal: session.Principal, ClientID: protocolName, Host: frontend.HostOf(r.RemoteAddr), Listener: listener})
+	q := &request{Request: r, Registry: schemas.Client(broker), broker: broker, server: s, ctx: ctx,
+		memory: frontend.Account{Budget: s.front.Memory}, slot: frontend.Account{Budget: s.slots}}
+	defer q.memory.Close()
+	defer q.slot.Close()
+	result, err := q.run(route)
+	q.memory.Release(q.memory.Held())
+	defer s.slots.Evict(frontend.ConnOf(r), frontend.TransferTime(bodyBytesMax))()
+	respond(w, r, result, err)
+}
+
+// admit authenticates a request, and refuses those that a foreign site makes a browser send.
+func (s *server) admit(r *http.Request) (api.Session, error) {
+	if err := s.origins.Check(r); err != nil {
+		return api.Session{}, schemas.Forbidden.Errorf("%v", err)
+	}
+	conn := frontend.ConnOf(r)
+	session, err := api.SessionOf(conn)
+	if err != nil {
+		return session, unauthorized.Errorf("%v", err)
+	}
+	if session.Principal == api.Anonymous {
+		if !frontend.OwnHost(r.Host, s.names) {
+			err = misdirected.Errorf(
+				"authentication is disabled, so use an IP address, the broker's host name, or a name in --%s", hostsFlag)
+		}
+		return session, err
+	}
+	ctx, from := api.WithListener(r.Context(), listener), frontend.HostOf(r.RemoteAddr)
+	if name, password, ok := r.BasicAuth(); ok {
+		session, err = s.front.Logins.Password(ctx, from, name, password)
+	} else if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
+		session, err = s.front.Logins.Token(ctx, from, token)
+	} else if session.Principal == (api.Principal{}) {
+		err = unauthorized.Errorf("authentication required")
+	}
+	if err == nil {
+		conn.Known()
+	}
+	return session, err
+}

@@ -1,0 +1,115 @@
+package schemaimport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/client"
+)
+
+// ErrConflict says that an ID or a version of the source has another meaning in the cluster.
+var ErrConflict = errors.New("the source conflicts with schemas in this cluster; nothing was changed")
+
+// Report counts versions, and lists what was not copied.
+type Report struct {
+	Copied   int      `json:"copied"`
+	Present  int      `json:"present"`
+	Deleted  int      `json:"deleted"`
+	Problems []string `json:"problems,omitempty"`
+}
+
+type copier struct {
+	Report
+	admin *client.Admin
+}
+
+// Copy adds what the cluster lacks. The subjects that it changes are in the mode IMPORT until the end, so after an
+// interruption they refuse ordinary registrations until Copy has run again.
+func Copy(ctx context.Context, admin *client.Admin, subjects []Subject, dryRun bool) (Report, error) {
+	p, err := newPlan(ctx, admin, subjects)
+	if err != nil || len(p.conflicts) > 0 {
+		return Report{Problems: p.conflicts}, cmp.Or(err, ErrConflict)
+	}
+	c := copier{admin: admin, Report: Report{Present: p.present}}
+	for _, s := range subjects {
+		for _, problem := range s.problems {
+			c.Problems = append(c.Problems, s.title()+": "+problem)
+		}
+	}
+	if dryRun {
+		c.Copied, c.Deleted = len(p.register), len(p.remove)
+		return c.Report, nil
+	}
+	err = c.copyVersions(ctx, p)
+	for _, s := range subjects {
+		if err == nil && !s.skipped {
+			err = c.note(s.title(), c.copyConfig(ctx, s))
+		}
+	}
+	if err != nil {
+		err = fmt.Errorf("%w; run the import again to finish it", err)
+	}
+	return c.Report, err
+}
+
+func (s *Subject) title() string { return cmp.Or(s.name, "global configuration") }
+
+// note records the registry's refusal of one item, and returns any other error.
+func (c *copier) note(item string, err error) error {
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == client.CodeInvalidRequest {
+		c.Problems = append(c.Problems, item+": "+e.Message)
+		return nil
+	}
+	return err
+}
+
+func (c *copier) copyVersions(ctx context.Context, p plan) error {
+	importing := map[string]bool{}
+	for _, v := range slices.Concat(p.register, p.remove) {
+		if importing[v.Subject] {
+			continue
+		}
+		importing[v.Subject] = true
+		change := client.SchemaConfigChange{Set: client.SchemaConfig{Mode: "IMPORT"}, Force: true}
+		if err := c.note(v.Subject, c.admin.AlterSchemaConfig(ctx, v.Subject, change)); err != nil {
+			return err
+		}
+	}
+	for _, v := range p.register {
+		_, err := c.admin.RegisterSchema(ctx,
+			client.SchemaSpec{Subject: v.Subject, Schema: v.Schema, Version: v.Version, ID: v.ID, GUID: v.GUID})
+		if err == nil {
+			c.Copied++
+		} else if err := c.note(describe(v), err); err != nil {
+			return err
+		}
+	}
+	for _, v := range slices.Backward(p.remove) {
+		if _, err := c.admin.DeleteSchemas(ctx, v.Subject, v.Version, false); err == nil {
+			c.Deleted++
+		} else if err := c.note(describe(v), err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *copier) copyConfig(ctx context.Context, s Subject) error {
+	have, _, err := c.admin.SchemaConfig(ctx, s.name)
+	if err != nil {
+		return err
+	}
+	want := s.config
+	if s.name == "" {
+		want.Mode = have.Mode
+	}
+	if reflect.DeepEqual(have, want) {
+		return nil
+	}
+	return c.admin.AlterSchemaConfig(ctx, s.name, client.SchemaConfigChange{Set: want, Force: true,
+		UnsetConfig: have.Compatibility != "" || have.Normalize != nil, UnsetMode: have.Mode != ""})
+}

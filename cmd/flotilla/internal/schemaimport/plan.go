@@ -1,0 +1,117 @@
+package schemaimport
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/proto/schema"
+)
+
+type versionKey struct {
+	subject string
+	version int32
+}
+
+// plan is the difference between the source and the cluster.
+type plan struct {
+	register, remove []client.SchemaVersion // each after the versions that it refers to
+	present          int
+	conflicts        []string
+}
+
+func newPlan(ctx context.Context, admin *client.Admin, subjects []Subject) (p plan, _ error) {
+	existing, err := admin.ListSchemas(ctx, client.SchemaFilter{Deleted: true})
+	if err != nil {
+		return p, err
+	}
+	local, unchecked := map[versionKey]client.SchemaVersion{}, map[int32]bool{}
+	for _, v := range existing {
+		local[versionKey{v.Subject, v.Version}], unchecked[v.ID] = v, true
+	}
+	for _, v := range inOrder(subjects) {
+		if unchecked[v.ID] {
+			delete(unchecked, v.ID)
+			found, err := admin.SchemaByID(ctx, v.ID)
+			if err != nil {
+				return p, err
+			}
+			if !sameSchema(found, v.Schema) {
+				p.conflicts = append(p.conflicts, fmt.Sprintf("%s: ID %d is another schema here", describe(v), v.ID))
+				continue
+			}
+		}
+		have, ok := local[versionKey{v.Subject, v.Version}]
+		switch {
+		case !ok:
+			p.register = append(p.register, v)
+		case have.ID != v.ID:
+			p.conflicts = append(p.conflicts,
+				fmt.Sprintf("%s: its ID is %d in the source and %d here", describe(v), v.ID, have.ID))
+		default:
+			p.present++
+		}
+		if v.Deleted && !have.Deleted {
+			p.remove = append(p.remove, v)
+		}
+	}
+	return p, nil
+}
+
+func describe(v client.SchemaVersion) string {
+	return fmt.Sprintf("%s version %d", v.Subject, v.Version)
+}
+
+// inOrder lists each version after the versions that it refers to.
+func inOrder(subjects []Subject) (ordered []client.SchemaVersion) {
+	pending := map[versionKey]client.SchemaVersion{}
+	var keys []versionKey
+	for _, s := range subjects {
+		for _, v := range s.versions {
+			key := versionKey{v.Subject, v.Version}
+			pending[key], keys = v, append(keys, key)
+		}
+	}
+	var visit func(versionKey)
+	visit = func(key versionKey) {
+		if v, ok := pending[key]; ok {
+			delete(pending, key)
+			for _, r := range v.References {
+				visit(versionKey{r.Subject, r.Version})
+			}
+			ordered = append(ordered, v)
+		}
+	}
+	for _, key := range keys {
+		visit(key)
+	}
+	return ordered
+}
+
+// sameSchema ignores layout, because each registry prints schemas in its own way.
+func sameSchema(local client.ResolvedSchema, source client.Schema) bool {
+	missing := func(r client.SchemaReference) bool { return !slices.Contains(local.References, r) }
+	if local.Type != source.Type || slices.ContainsFunc(source.References, missing) {
+		return false
+	}
+	if local.Text == source.Text {
+		return true
+	}
+	var imports []schema.Reference
+	for _, d := range local.Dependencies {
+		imports = append(imports, schema.Reference(d))
+	}
+	var normal [2]string
+	for i, text := range []string{local.Text, source.Text} {
+		s, err := schema.Parse(schema.Type(local.Type), text, imports)
+		if err == nil {
+			s, err = s.Normalize()
+		}
+		if err != nil {
+			return false
+		}
+		normal[i] = s.Text()
+	}
+	return normal[0] == normal[1]
+}
