@@ -51,7 +51,8 @@ func ParseType(s string) (Type, error) {
 	return t, nil
 }
 
-// Reference is a schema that another schema uses. Name is an Avro type name, a Protobuf import path or a JSON Schema URI.
+// Reference is a schema that another schema uses.
+// Name is an Avro type name, a Protobuf import path or a JSON Schema URI.
 type Reference struct{ Name, Text string }
 
 // Schema is a parsed schema. It is safe for concurrent use.

@@ -96,7 +96,8 @@ func Parse(data, header []byte) (Frame, error) {
 	return f, nil
 }
 
-// Payload returns the encoded data and, for a Protobuf schema, the message indexes. Nil indexes select the first message.
+// Payload returns the encoded data and, for a Protobuf schema, the message indexes.
+// Nil indexes select the first message.
 func (f Frame) Payload(protobuf bool) (payload []byte, indexes []int, err error) {
 	payload = f.afterID
 	if protobuf && (!f.inHeader || len(payload) > 0) {

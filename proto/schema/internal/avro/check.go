@@ -88,7 +88,7 @@ func (c checker) record(r, w *node) {
 		}
 		if path := r.name + "." + f.Name; source != nil {
 			c.compare(path, child, source)
-		} else if !f.HasDefault {
+		} else if _, ok := r.defaults[i]; !ok {
 			c.Report(path, "READER_FIELD_MISSING_DEFAULT_VALUE",
 				"the writer lacks this field and the reader has no default for it")
 		}

@@ -19,9 +19,8 @@ const maxNameBytes = 1000
 
 // Schema is a parsed Avro schema.
 type Schema struct {
-	text  string
-	codec *lib.Schema
-	root  *node
+	text string
+	root *node
 }
 
 // node is a type whose names are resolved. A recursive type forms a cycle.
@@ -31,6 +30,8 @@ type node struct {
 	def  *lib.SchemaNode
 	// children are the types of a record's fields, a union's branches, or the element type of an array or map.
 	children []*node
+	fields   map[string]bool // the names of a record's fields
+	defaults map[int]any     // by the index of the field
 }
 
 // Parse parses a schema that may use the named types of refs.
@@ -39,21 +40,28 @@ func Parse(text string, refs map[string]string) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	if hasLongName(tree) {
-		return nil, fmt.Errorf("a name or namespace is longer than %d bytes", maxNameBytes)
-	}
 	cache, err := parseReferences(refs)
 	if err != nil {
 		return nil, err
 	}
 	s := &Schema{text: string(format.AppendJSON(nil, arrange(tree, "", false)))}
-	if s.codec, err = cache.Parse(s.text); err != nil {
+	parsed, err := parseInto(cache, s.text)
+	if err != nil {
 		return nil, err
 	}
-	if s.root, err = (names{}).resolve(s.codec.Root(), ""); err != nil {
+	known := names{}
+	if s.root, err = known.resolve(parsed.Root(), ""); err != nil {
 		return nil, err
 	}
-	return s, nil
+	return s, known.loadDefaults()
+}
+
+func parseInto(cache *lib.SchemaCache, text string) (*lib.Schema, error) {
+	text, err := forParser(text)
+	if err != nil {
+		return nil, err
+	}
+	return cache.Parse(text)
 }
 
 func hasLongName(v any) bool {
@@ -77,7 +85,7 @@ func parseReferences(refs map[string]string) (*lib.SchemaCache, error) {
 			if time.Since(start) > format.Timeout {
 				return nil, format.ErrTooComplex
 			}
-			if _, err := cache.Parse(refs[name]); err != nil {
+			if _, err := parseInto(cache, refs[name]); err != nil {
 				failed, failure = append(failed, name), fmt.Errorf("reference %q: %w", name, err)
 			}
 		}
@@ -103,8 +111,9 @@ func (known names) resolve(def *lib.SchemaNode, namespace string) (*node, error)
 		namespace, _ = splitName(n.name)
 		known[n.name] = n
 		if n.kind == "record" || n.kind == "error" {
-			n.kind = "record"
+			n.kind, n.fields = "record", map[string]bool{}
 			for i := range def.Fields {
+				n.fields[def.Fields[i].Name] = true
 				children = append(children, &def.Fields[i].Type)
 			}
 		}

@@ -78,13 +78,25 @@ func (c checker) object(r, w *term) {
 		}
 	}
 	c.additional(propertyRules, r.path()+"/additionalProperties",
-		c.of(r.AdditionalProperties), c.of(w.AdditionalProperties))
+		c.otherProperties(r), c.otherProperties(w))
 	c.required(r, w)
 	c.dependencies(r, w)
 }
 
 func propertyPath(t *term, name string) string {
 	return t.path() + "/properties/" + pointerEscaper.Replace(name)
+}
+
+func (c checker) otherProperties(t *term) *term {
+	return c.rest(t.AdditionalProperties, t.UnevaluatedProperties)
+}
+
+// rest returns the constraint on additional members, or on unevaluated members if that keyword is absent.
+func (c checker) rest(additional any, unevaluated *lib.Schema) *term {
+	if additional == nil || additional == (*lib.Schema)(nil) {
+		return c.of(unevaluated)
+	}
+	return c.of(additional)
 }
 
 // undeclared returns the constraint on a property that is not among an object's "properties".
@@ -101,7 +113,7 @@ func (c checker) undeclared(t *term, name string) *term {
 		}
 	}
 	if matches == nil {
-		return c.of(t.AdditionalProperties)
+		return c.otherProperties(t)
 	}
 	slices.SortFunc(matches, func(a, b *lib.Schema) int { return strings.Compare(a.Location, b.Location) })
 	return combine(t.Schema, "allOf", c.each(matches))
@@ -115,7 +127,7 @@ func (c checker) required(r, w *term) {
 			continue
 		}
 		rule := "REQUIRED_ATTRIBUTE_ADDED"
-		if w.Properties[name] == nil && c.of(w.AdditionalProperties) != anything {
+		if w.Properties[name] == nil && c.otherProperties(w) != anything {
 			rule = "REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL"
 		}
 		c.Report(propertyPath(r, name), rule, "only the reader requires this property, and it has no default")
@@ -165,12 +177,26 @@ func (c checker) dependencies(r, w *term) {
 // items returns the constraints on the leading items of an array and on the rest.
 func (c checker) items(t *term) (leading []*term, rest *term) {
 	if t.DraftVersion >= 2020 {
-		return c.each(t.PrefixItems), c.of(t.Items2020)
+		return c.each(t.PrefixItems), c.rest(t.Items2020, t.UnevaluatedItems)
 	}
 	if tuple, ok := t.Items.([]*lib.Schema); ok {
-		return c.each(tuple), c.of(t.AdditionalItems)
+		return c.each(tuple), c.rest(t.AdditionalItems, t.UnevaluatedItems)
 	}
-	return nil, c.of(t.Items)
+	return nil, c.rest(t.Items, t.UnevaluatedItems)
+}
+
+func (c checker) contains(r, w *term) {
+	switch path := r.path() + "/contains"; {
+	case r.Contains == nil:
+	case w.Contains == nil:
+		c.Report(path, "CONTAINS_ADDED", "only the reader requires a matching item")
+	default:
+		c.compare(path, c.of(r.Contains), c.of(w.Contains))
+		c.bound(r, "maxContains", upper, count(r.MaxContains), count(w.MaxContains),
+			"MAX_CONTAINS_ADDED", "MAX_CONTAINS_DECREASED")
+		c.bound(r, "minContains", lower, count(r.MinContains), count(w.MinContains),
+			"MIN_CONTAINS_ADDED", "MIN_CONTAINS_INCREASED")
+	}
 }
 
 func (c checker) array(r, w *term) {
@@ -179,6 +205,7 @@ func (c checker) array(r, w *term) {
 	if r.UniqueItems && !w.UniqueItems {
 		c.Report(r.path()+"/uniqueItems", "UNIQUE_ITEMS_ADDED", "only the reader requires unique items")
 	}
+	c.contains(r, w)
 	read, readRest := c.items(r)
 	written, writtenRest := c.items(w)
 	path := r.path() + "/items"

@@ -103,9 +103,9 @@ func typeTerms(s *lib.Schema) (out []*term) {
 	add("string", cmp.Or(s.MinLength, s.MaxLength) != nil || s.Pattern != nil)
 	add("number", cmp.Or(s.Minimum, s.Maximum, s.ExclusiveMinimum, s.ExclusiveMaximum, s.MultipleOf) != nil)
 	add("array", cmp.Or(s.MinItems, s.MaxItems) != nil || s.UniqueItems ||
-		len(schemas(s.Items, s.PrefixItems, s.Items2020)) > 0)
+		len(schemas(s.Items, s.PrefixItems, s.Items2020, s.Contains, s.UnevaluatedItems)) > 0)
 	add("object", cmp.Or(s.MinProperties, s.MaxProperties) != nil || s.AdditionalProperties != nil ||
-		s.Properties != nil || s.PatternProperties != nil || s.Required != nil ||
+		s.Properties != nil || s.PatternProperties != nil || s.Required != nil || s.UnevaluatedProperties != nil ||
 		s.Dependencies != nil || s.DependentRequired != nil || s.DependentSchemas != nil)
 	return out
 }

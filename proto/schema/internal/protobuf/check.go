@@ -23,8 +23,9 @@ type checker struct{ *format.Checker }
 func pathOf(d protoreflect.Descriptor) string { return string(d.FullName()) }
 
 func (c checker) messages(readers, writers protoreflect.MessageDescriptors) {
+	read := byName(all(readers))
 	for _, w := range all(writers) {
-		switch r := readers.ByName(w.Name()); {
+		switch r := read[w.Name()]; {
 		case w.IsMapEntry():
 		case r == nil:
 			c.Report(pathOf(w), "MESSAGE_REMOVED", "the reader lacks this message")
@@ -32,6 +33,15 @@ func (c checker) messages(readers, writers protoreflect.MessageDescriptors) {
 			c.message(r, w)
 		}
 	}
+}
+
+// byName indexes descriptors. The compiler's own lookups take linear time.
+func byName[D protoreflect.Descriptor](list []D) map[protoreflect.Name]D {
+	named := map[protoreflect.Name]D{}
+	for _, d := range list {
+		named[d.Name()] = d
+	}
+	return named
 }
 
 func byNumber(m message) map[protoreflect.FieldNumber]field {
@@ -64,8 +74,9 @@ func (c checker) message(r, w message) {
 		for _, o := range all(r.Oneofs()) {
 			c.readOneof(o, written)
 		}
+		kept := byName(all(r.Oneofs()))
 		for _, o := range all(w.Oneofs()) {
-			c.writtenOneof(o, r, read)
+			c.writtenOneof(o, kept[o.Name()] != nil, read)
 		}
 		c.messages(r.Messages(), w.Messages())
 	})
@@ -94,9 +105,9 @@ func (c checker) readOneof(o protoreflect.OneofDescriptor, written map[protorefl
 }
 
 // writtenOneof checks that the reader knows every case of the writer's oneof, unless it drops the whole oneof.
-func (c checker) writtenOneof(o protoreflect.OneofDescriptor, r message, read map[protoreflect.FieldNumber]field) {
+func (c checker) writtenOneof(o protoreflect.OneofDescriptor, kept bool, read map[protoreflect.FieldNumber]field) {
 	missing := slices.DeleteFunc(all(o.Fields()), func(f field) bool { return read[f.Number()] != nil })
-	if o.IsSynthetic() || len(missing) == o.Fields().Len() && r.Oneofs().ByName(o.Name()) == nil {
+	if o.IsSynthetic() || len(missing) == o.Fields().Len() && !kept {
 		return
 	}
 	for _, f := range missing {

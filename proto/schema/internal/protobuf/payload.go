@@ -188,7 +188,8 @@ func (s *Schema) ToJSON(payload []byte, indexes []int) ([]byte, error) {
 	if err := s.Validate(payload, indexes); err != nil {
 		return nil, err
 	}
-	value, types := dynamicpb.NewMessage(m), &anyResolver{linker.ResolverFromFile(s.file), maxAnyBytes / (len(payload) + 1)}
+	value := dynamicpb.NewMessage(m)
+	types := &anyResolver{linker.ResolverFromFile(s.file), maxAnyBytes / (len(payload) + 1)}
 	if err := (proto.UnmarshalOptions{Resolver: types}).Unmarshal(payload, value); err != nil {
 		return nil, err
 	}

@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	lib "github.com/twmb/avro"
-
 	"github.com/flotilla-log/flotilla/proto/schema/internal/format"
 )
 
@@ -26,22 +24,6 @@ func (s *Schema) ToJSON(payload []byte, _ []int) ([]byte, error) {
 		return nil, err
 	}
 	return d.out, nil
-}
-
-// FromJSON converts JSON to the binary encoding.
-func (s *Schema) FromJSON(text []byte, _ []int) ([]byte, error) {
-	if err := format.CheckJSON(text); err != nil {
-		return nil, err
-	}
-	var v any
-	if err := s.codec.DecodeJSON(text, &v, lib.TaggedUnions()); err != nil {
-		return nil, err
-	}
-	payload, err := s.codec.AppendEncode([]byte{}, v)
-	if err != nil {
-		return nil, err
-	}
-	return payload, s.Validate(payload, nil)
 }
 
 // decoder walks a payload without building values. After the first error, its methods read nothing.

@@ -1,0 +1,207 @@
+package avro
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/flotilla-log/flotilla/proto/schema/internal/format"
+)
+
+// FromJSON converts Avro's JSON encoding to the binary encoding. An omitted field takes its default, and an unknown
+// field is an error. A union value without a type name takes the first branch that fits.
+func (s *Schema) FromJSON(text []byte, _ []int) ([]byte, error) {
+	v, err := format.ParseJSON(string(text))
+	if err != nil {
+		return nil, err
+	}
+	e := encoder{out: []byte{}, steps: format.PayloadSteps(len(text))}
+	if err := e.value(s.root, v, 0); err != nil {
+		return nil, err
+	}
+	return e.out, s.Validate(e.out, nil)
+}
+
+type encoder struct {
+	out       []byte
+	steps     int  // left; defaults and the search for a branch make the work independent of the input's size
+	inDefault bool // a default never names the branch of a union
+}
+
+func (e *encoder) integer(n int) { e.out = binary.AppendVarint(e.out, int64(n)) }
+
+func (e *encoder) text(s string) {
+	e.integer(len(s))
+	e.out = append(e.out, s...)
+}
+
+func (e *encoder) value(n *node, v any, depth int) error {
+	switch e.steps--; {
+	case e.steps < 0 || len(e.out) > format.MaxJSONBytes:
+		return format.ErrTooComplex
+	case depth > format.MaxDepth:
+		return format.ErrTooDeep
+	case n.kind == "union":
+		return e.union(n, v, depth)
+	}
+	fits := false
+	switch v := v.(type) {
+	case nil:
+		fits = n.kind == "null"
+	case bool:
+		fits, e.out = n.kind == "boolean", append(e.out, 0)
+		if v {
+			e.out[len(e.out)-1] = 1
+		}
+	case json.Number:
+		fits = e.number(n, string(v))
+	case string:
+		fits = e.quoted(n, v)
+	case []any:
+		if n.kind == "array" {
+			return e.block(len(v), func(i int) error { return e.value(n.children[0], v[i], depth+1) })
+		}
+	case *format.Object:
+		if n.kind == "record" {
+			return e.record(n, v, depth)
+		}
+		if n.kind == "map" {
+			return e.block(len(v.Keys), func(i int) error {
+				e.steps -= len(v.Keys[i]) / 16
+				e.text(v.Keys[i])
+				return e.value(n.children[0], v.Values[v.Keys[i]], depth+1)
+			})
+		}
+	}
+	if !fits {
+		return mismatch{n, v}
+	}
+	return nil
+}
+
+// mismatch is the error for a value of the wrong type. The search for a branch discards most, so it formats late.
+type mismatch struct {
+	n *node
+	v any
+}
+
+func (m mismatch) Error() string {
+	return fmt.Sprintf("%.60s is not a value of this %s", format.AppendJSON(nil, m.v), m.n.kind)
+}
+
+func (e *encoder) number(n *node, text string) bool {
+	switch n.kind {
+	case "int", "long":
+		v, err := strconv.ParseInt(text, 10, 64)
+		e.out = binary.AppendVarint(e.out, v)
+		return err == nil && (n.kind == "long" || v == int64(int32(v)))
+	case "float":
+		v, err := strconv.ParseFloat(text, 32)
+		e.out = binary.LittleEndian.AppendUint32(e.out, math.Float32bits(float32(v)))
+		return err == nil
+	case "double":
+		v, err := strconv.ParseFloat(text, 64)
+		e.out = binary.LittleEndian.AppendUint64(e.out, math.Float64bits(v))
+		return err == nil
+	}
+	return false
+}
+
+// quoted encodes the types that JSON holds as a string.
+func (e *encoder) quoted(n *node, s string) bool {
+	e.steps -= len(s)/16 + len(n.def.Symbols)/256
+	switch n.kind {
+	case "string":
+		e.text(s)
+		return true
+	case "enum":
+		i := slices.Index(n.def.Symbols, s)
+		e.integer(i)
+		return i >= 0
+	case "bytes", "fixed":
+		runes := []rune(s)
+		if n.kind == "bytes" {
+			e.integer(len(runes))
+		}
+		for _, r := range runes {
+			if r > math.MaxUint8 {
+				return false
+			}
+			e.out = append(e.out, byte(r))
+		}
+		return n.kind == "bytes" || len(runes) == n.def.Size
+	}
+	return (s == "NaN" || s == "Infinity" || s == "-Infinity") && e.number(n, s)
+}
+
+func (e *encoder) block(count int, item func(i int) error) error {
+	if count > 0 {
+		e.integer(count)
+	}
+	for i := range count {
+		if err := item(i); err != nil {
+			return err
+		}
+	}
+	e.integer(0)
+	return nil
+}
+
+func (e *encoder) record(n *node, o *format.Object, depth int) error {
+	for _, key := range o.Keys {
+		if e.steps--; !n.fields[key] {
+			return format.InField(key, errors.New("the schema has no such field"))
+		}
+	}
+	for i, child := range n.children {
+		var err error
+		name := n.def.Fields[i].Name
+		if v, ok := o.Values[name]; ok {
+			err = e.value(child, v, depth+1)
+		} else {
+			err = e.defaultValue(n, i, depth+1)
+		}
+		if err != nil {
+			return format.InField(name, err)
+		}
+	}
+	return nil
+}
+
+func (e *encoder) defaultValue(record *node, i, depth int) error {
+	v, ok := record.defaults[i]
+	if !ok {
+		return errors.New("the field is missing and has no default")
+	}
+	defer func(outer bool) { e.inDefault = outer }(e.inDefault)
+	e.inDefault = true
+	return e.value(record.children[i], v, depth)
+}
+
+func (e *encoder) union(n *node, v any, depth int) error {
+	if o, ok := v.(*format.Object); ok && len(o.Keys) == 1 && !e.inDefault {
+		e.steps -= len(n.children) / 16
+		if i := slices.IndexFunc(n.children, func(branch *node) bool { return branch.name == o.Keys[0] }); i >= 0 {
+			e.integer(i)
+			return e.value(n.children[i], o.Values[o.Keys[0]], depth+1)
+		}
+	}
+	var closest error = mismatch{n, v}
+	start := len(e.out)
+	for i, branch := range n.children {
+		e.out = e.out[:start]
+		e.integer(i)
+		err := e.value(branch, v, depth+1)
+		if err == nil || e.steps < 0 {
+			return err
+		}
+		if m, ok := errors.AsType[mismatch](err); !ok || m.n != branch {
+			closest = err
+		}
+	}
+	return closest
+}
