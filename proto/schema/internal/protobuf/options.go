@@ -27,14 +27,14 @@ func (p *printer) fieldOptions(f field) (options []string) {
 	if f.HasDefault() {
 		options = append(options, "default = "+literal(f, f.Default()))
 	}
-	if name := f.JSONName(); !f.IsExtension() && name != "" && name != defaultJSONName(f) {
+	if name := f.JSONName(); !f.IsExtension() && name != "" && name != defaultJSONName(string(f.Name())) {
 		options = append(options, "json_name = "+quote(name))
 	}
 	return append(options, p.options(f.Options())...)
 }
 
-func defaultJSONName(f field) string {
-	words := strings.Split(string(f.Name()), "_")
+func defaultJSONName(fieldName string) string {
+	words := strings.Split(fieldName, "_")
 	for i, word := range words {
 		if i > 0 && word != "" {
 			words[i] = strings.ToUpper(word[:1]) + word[1:]

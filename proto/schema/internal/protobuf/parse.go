@@ -108,6 +108,7 @@ func load(path, text string) (found protocompile.SearchResult, err error) {
 			return found, errLongName
 		}
 		file.Name, file.SourceCodeInfo = &path, nil
+		fillJSONNames(file.MessageType)
 		return protocompile.SearchResult{Proto: file}, nil
 	}
 	if err := checkSource(text); err != nil {
@@ -127,6 +128,18 @@ func load(path, text string) (found protocompile.SearchResult, err error) {
 		}
 	}
 	return found, nil
+}
+
+// fillJSONNames adds the default JSON names, which the compiler requires and generated code leaves out.
+func fillJSONNames(messages []*descriptorpb.DescriptorProto) {
+	for _, m := range messages {
+		fillJSONNames(m.NestedType)
+		for _, f := range m.Field {
+			if f.JsonName == nil {
+				f.JsonName = proto.String(defaultJSONName(f.GetName()))
+			}
+		}
+	}
 }
 
 func hasLongName(m *descriptorpb.DescriptorProto) bool {
