@@ -48,6 +48,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/store"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas/validate"
 	"github.com/flotilla-log/flotilla/broker/internal/storageadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/tenantlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/tiering"
@@ -123,6 +124,7 @@ type Broker struct {
 	backups      *backup.Engine
 	mirrors      *links.Engine
 	schemas      *store.Registry
+	validator    validate.Validator
 
 	cfg Config
 	log hclog.Logger

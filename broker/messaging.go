@@ -66,7 +66,7 @@ func (b *Broker) openMessaging(context.Context) error {
 	m.dispatcher = dispatch.New(dispatch.Config{Route: b.route, Directory: m.topology, DeadLetters: deadLetters,
 		Open: stores.Open, MemoryLimit: b.plan().Limit})
 	m.publisher = publish.New(publish.Config{Route: b.route, Directory: m.topology, Homes: m.dispatcher, Log: b.records,
-		Admit: stores.Admit, Now: b.cfg.Seams.Now, MemoryLimit: b.plan().Limit})
+		Admit: stores.Admit, Validate: b.validatePublished, Now: b.cfg.Seams.Now, MemoryLimit: b.plan().Limit})
 	homes.Homes, homes.stores, deadLetters.DeadLetters = m.dispatcher, stores, m.publisher
 	b.queues.SetPolicies(stores)
 	b.closers = append(b.closers, m.dispatcher.Wait)

@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/store"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas/validate"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -18,6 +19,7 @@ type schemasAPI interface {
 // openSchemas runs before the replicas open, because one of them may be the registry's.
 func (b *Broker) openSchemas(context.Context) error {
 	b.schemas = store.New(b.route, store.Config{Create: b.createSchemaTopic, Now: b.cfg.Seams.Now})
+	b.validator = validate.Validator{Registry: b.schemas, Logger: b.log, Rejected: b.metrics.SchemaRejected.Add}
 	b.schemasAPI = b.schemas
 	b.runWhenReady("schema cache", b.schemas.Run)
 	return nil

@@ -240,15 +240,16 @@ func (b *Broker) openServices(context.Context) error {
 	b.transactions = transactions.New(b.route, transactions.Config{
 		Coordinators: b.coordinators, NewProducerID: b.newProducerID, HangingAfter: b.cfg.Timing.HangingAfter,
 		Settings: txn.Settings{TimeoutMax: b.cfg.TransactionMaxTimeout, Retention: b.cfg.TransactionalIDExpiration},
-		Guard:    &b.logGuard,
+		Guard:    &b.logGuard, Check: b.schemaCheck,
 	})
 	b.records = records.New(b.route, records.Config{
 		Append: b.transactions.Append, Fetched: b.countFetched, FetchBytes: b.cfg.Memory.FetchBytes,
 		Rack: b.cfg.Rack, NoFollowerReads: b.cfg.NoFollowerReads, FetchedInRack: b.metrics.FetchedInRack,
-		ReadBytes: b.plan().Reads, ReadAheadBytes: int(b.plan().ReadAhead),
+		ReadBytes: b.plan().Reads, ReadAheadBytes: int(b.plan().ReadAhead), Check: b.schemaCheck,
 	})
 	b.queues = queues.New(b.route, queues.Config{Now: b.cfg.Seams.Now, Append: b.records.AppendAnywhere,
-		Guard: &b.logGuard, Sync: b.syncWithClock, OpenMax: b.cfg.Seams.QueueOpenMax, Believed: b.believedNow})
+		Guard: &b.logGuard, Sync: b.syncWithClock, OpenMax: b.cfg.Seams.QueueOpenMax, Believed: b.believedNow,
+		Validate: b.validator.Messages})
 	b.groups = groups.New(b.route, groups.Config{
 		Settings:     group.Settings{OffsetsRetention: b.cfg.OffsetsRetention, SessionTimeoutMin: b.cfg.MinSessionTimeout},
 		Coordinators: b.coordinators, ListOffset: b.records.ListOffsetAnywhere, MayDescribe: b.admin.MayDescribe,

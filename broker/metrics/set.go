@@ -66,6 +66,8 @@ type Set struct {
 	Elections prometheus.Counter
 	// Rebalances are new generations of groups coordinated here.
 	Rebalances prometheus.Counter
+	// SchemaRejected counts the records that failed schema validation.
+	SchemaRejected prometheus.Counter
 	// Damage counts damage found, by how (FoundAtOpen and so on).
 	Damage *prometheus.CounterVec
 	// Quarantines are replicas whose files were set aside; Rebuilds those of them that are whole again.
@@ -165,6 +167,7 @@ func (s *Set) makeHealth() {
 	}
 	s.Elections = s.counter("leader_elections_total", "Times that this broker became a partition leader.")
 	s.Rebalances = s.counter("group_rebalances_total", "Rebalances of consumer groups coordinated by this broker.")
+	s.SchemaRejected = s.counter("schema_rejected_records_total", "Records that failed schema validation.")
 	s.Damage = s.counterVec("damage_detected_total",
 		"Corrupt files detected, by source: open (recovery), use (read or write), scrub, digest (replica divergence).",
 		"found_by")

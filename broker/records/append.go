@@ -38,6 +38,8 @@ type Config struct {
 	// Append hands a batch to a replica that leads, which h has open. It calls done once, on another goroutine.
 	Append func(ctx context.Context, h *replicas.Replica, r *partition.Replica, req api.AppendRequest,
 		done func(partition.AppendResult, error))
+	// Check returns the schema validation of one batch for a topic, or nil.
+	Check func(topic string) partition.Check
 	// Fetched is told what a consumer gets.
 	Fetched    func([]api.FetchResult)
 	FetchBytes int // the most that one fetch returns

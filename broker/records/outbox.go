@@ -16,13 +16,17 @@ import (
 // mergedBytes bounds a batch that is merged from several.
 const mergedBytes = 128 << 10
 
+// validatedBytes bounds a submission that validate decompresses.
+const validatedBytes = 64 << 20
+
 // submission is one call of anywhere.Append.
 type submission struct {
 	api.AppendRequest
 	ctx      context.Context
 	deadline time.Time
 	done     func(api.AppendResult, error)
-	alone    bool // it must not be merged
+	alone    bool  // it must not be merged
+	invalid  error // the outcome of schema validation, which the relay reports in order
 }
 
 // outboxes holds the submissions that wait for their partition's relay.
@@ -53,6 +57,7 @@ func (l *Log) submit(ctx context.Context, req api.AppendRequest, done func(api.A
 	if h.Idempotent() {
 		return api.Errorf(api.CodeInvalidRequest, "a forwarded batch cannot have a producer ID")
 	}
+	invalid := l.validate(ctx, req)
 	o, id := &l.outboxes, api.PartitionID(p.Group)
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -68,13 +73,27 @@ func (l *Log) submit(ctx context.Context, req api.AppendRequest, done func(api.A
 		r = &relay{log: l, tp: tp, topicID: t.ID}
 		o.relays[id] = r
 	}
-	r.waiting = append(r.waiting, &submission{AppendRequest: req, ctx: ctx, done: done,
+	r.waiting = append(r.waiting, &submission{AppendRequest: req, ctx: ctx, done: done, invalid: invalid,
 		deadline: time.Now().Add(l.route.AppendTimeout), alone: req.Expected != nil || h.Attributes != 0})
 	if !r.running {
 		r.running = true
 		o.wg.Go(r.run)
 	}
 	return nil
+}
+
+// validate checks a submission's schemas on its caller's goroutine, so that it cannot delay those of other callers.
+func (l *Log) validate(ctx context.Context, req api.AppendRequest) (err error) {
+	if l.cfg.Check == nil || ctx.Err() != nil { // the relay drops a submission whose context has ended
+		return nil
+	}
+	check := l.cfg.Check(req.Topic)
+	for again := check != nil; again && err == nil; {
+		if _, err = record.InspectEach(req.Batch, validatedBytes, false, check); err == nil {
+			again, err = check.Finish(ctx)
+		}
+	}
+	return l.route.Error(err, &req.TopicPartition)
 }
 
 // take moves waiting submissions to the relay's queue. If it returns false, the relay's goroutine must end.

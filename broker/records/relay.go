@@ -64,6 +64,10 @@ func (r *relay) nextRound() (round []*relayBatch) {
 				"the records were not sent, because earlier ones failed or the request ended"))
 			continue
 		}
+		if s.invalid != nil {
+			s.done(api.AppendResult{}, s.invalid)
+			continue
+		}
 		total += len(s.Batch)
 		if last == nil || s.alone || last.parts[0].alone || last.size+len(s.Batch) > mergedBytes {
 			if len(round) == roundBatches || last != nil && total > roundBytes {
@@ -197,7 +201,8 @@ func (r *relay) requests(ctx context.Context, round []*relayBatch) (out []api.Ap
 		record.SetProducer(batch, r.producer.ID, r.producer.Epoch, sequence)
 		sequence = record.AddSequence(sequence, int32(b.count))
 		out = append(out,
-			api.AppendRequest{TopicPartition: r.tp, TopicID: r.topicID[:], Batch: batch, Expected: b.parts[0].Expected})
+			api.AppendRequest{TopicPartition: r.tp, TopicID: r.topicID[:], Batch: batch, Expected: b.parts[0].Expected,
+				SkipValidation: true})
 	}
 	return out, ctx.Err()
 }

@@ -21,9 +21,9 @@ func Requested(ctx context.Context) bool { return ctx.Value(markKey{}) != nil }
 // Append stores a batch as a whole and at most once, also across leader changes. Batches for one partition are stored
 // in call order, and small ones are merged. The batch must have no producer ID.
 //
-// Append does not block, so the caller accounts for the batch's memory until done is called. done must not block. A
-// batch is dropped if ctx ends before it is sent. A caller that cancels ctx in done, after an error, thereby stores
-// nothing behind a rejected batch.
+// Append blocks only to look up a schema, so the caller accounts for the batch's memory until done is called. done must
+// not block. A batch is dropped if ctx ends before it is sent. A caller that cancels ctx in done, after an error,
+// thereby stores nothing behind a rejected batch.
 func Append(ctx context.Context, b api.Log, req api.AppendRequest, done func(api.AppendResult, error)) {
 	b.AppendAsync(mark(ctx), req, done)
 }

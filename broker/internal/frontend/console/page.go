@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -39,6 +40,8 @@ var pages = []page{
 	{path: "/clients", title: "Kafka clients", tab: "/", template: "clients", every: 5 * time.Second, look: clientsPage},
 	{path: "/topics", title: "Topics", tab: "/topics", template: "topics", every: 5 * time.Second, look: topicsPage},
 	{path: "/topic", title: "Topic", tab: "/topics", template: "topic", every: 2 * time.Second, look: topicPage},
+	{path: "/schemas", title: "Schemas", tab: "/topics", template: "schemas", look: schemasPage},
+	{path: "/subject", title: "Subject", tab: "/topics", template: "subject", look: subjectPage},
 	{path: "/records", title: "Records", tab: "/records", template: "records", look: recordsPage},
 	{path: "/groups", title: "Groups", tab: "/groups", template: "groups", every: 5 * time.Second, look: groupsPage},
 	{path: "/group", title: "Group", tab: "/groups", template: "group", every: 2 * time.Second, look: groupPage},
@@ -162,6 +165,9 @@ func (c *Console) render(q *request, p page, data any, err error) (status int, b
 
 // statusOf is the HTTP status for an error of the broker.
 func statusOf(err error) int {
+	if code := schemas.CodeOf(err); code == schemas.SubjectNotFound || code == schemas.VersionNotFound {
+		return http.StatusNotFound
+	}
 	switch code := api.CodeOf(err); code {
 	case api.CodeTopicNotAuthorized, api.CodeGroupNotAuthorized, api.CodeClusterNotAuthorized:
 		return http.StatusForbidden

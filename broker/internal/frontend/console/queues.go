@@ -105,10 +105,12 @@ func queuePage(q *request) (any, string, error) {
 	if err != nil && api.CodeOf(err) != api.CodeTopicNotAuthorized {
 		return nil, name, err
 	}
+	decoder := newSchemaDecoder(q)
 	for _, m := range list {
+		key, value := decoder.record(&m.Record)
 		v.Messages = append(v.Messages, messageRow{
-			Partition: m.Partition, Offset: int64(m.Offset), Timestamp: m.Timestamp, Key: contentOf(m.Key),
-			Value: contentOf(m.Value),
+			Partition: m.Partition, Offset: int64(m.Offset), Timestamp: m.Timestamp, Key: key.content(),
+			Value: value.content(),
 			State: stateOf(&m), Deliveries: m.Count,
 		})
 		v.Letters = v.Letters || queueadmin.Source(&m) != ""

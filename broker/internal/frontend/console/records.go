@@ -152,9 +152,10 @@ func (v *recordsView) browse(q *request) error {
 	scans := make([]*scan, len(partitions))
 	errs := make([]error, len(partitions))
 	share := scanBytes / min(len(partitions), 8)
+	decoder := newSchemaDecoder(q)
 	eachOf(q.Context(), len(partitions), func(ctx context.Context, i int) {
 		scans[i] = &scan{broker: q.broker, tp: api.TopicPartition{Topic: v.Topic, Partition: partitions[i]},
-			match: parseFilter(v.Find), bytes: share, until: time.Now().Add(scanTime)}
+			match: parseFilter(v.Find), bytes: share, until: time.Now().Add(scanTime), decoder: decoder}
 		errs[i] = scans[i].run(ctx, v.From, v.At)
 	})
 	if err := errors.Join(errs...); err != nil && !slices.Contains(errs, nil) {
@@ -198,11 +199,12 @@ func (v *recordsView) browse(q *request) error {
 
 // scan looks for records in one partition.
 type scan struct {
-	broker Broker
-	tp     api.TopicPartition
-	match  func(*record.Record) bool
-	bytes  int // that may still be read
-	until  time.Time
+	broker  Broker
+	tp      api.TopicPartition
+	match   func(*record.Record) bool
+	bytes   int // that may still be read
+	until   time.Time
+	decoder *schemaDecoder
 
 	newest    bool // rows are the last matches, not the first
 	rows      []recordRow
@@ -351,12 +353,14 @@ func (s *scan) take(batch []byte, fate func(record.Header) string, to record.Off
 			return nil
 		}
 		s.next = r.Offset + 1
+		key, value := s.decoder.record(r)
+		r.Key, r.Value = key.data, value.data
 		if s.seen++; !s.match(r) {
 			return nil
 		}
 		row := recordRow{
-			Partition: s.tp.Partition, Offset: r.Offset, Timestamp: r.Timestamp, Key: contentOf(r.Key),
-			Value:  contentOf(r.Value),
+			Partition: s.tp.Partition, Offset: r.Offset, Timestamp: r.Timestamp, Key: key.content(),
+			Value:  value.content(),
 			TimeBy: by, Compression: h.Attributes.Compression().String(), Producer: h.ProducerID, Transaction: fate(h),
 		}
 		for _, f := range r.Headers[:min(len(r.Headers), headersShown)] {
@@ -447,6 +451,8 @@ type content struct {
 	Full  string
 	Size  int64
 	Cut   bool // Full is only the beginning
+	// Schema names the schema that decoded it, or says why that failed.
+	Schema string
 }
 
 const (

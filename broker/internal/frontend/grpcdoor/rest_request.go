@@ -77,7 +77,11 @@ func (r *route) bind(req proto.Message, resource, rawQuery string, body []byte) 
 		return invalid("The request has more than %d elements: split it into smaller ones.", MaxElements)
 	}
 	if len(bytes.TrimSpace(body)) > 0 {
-		if err := (protojson.UnmarshalOptions{RecursionLimit: depthMax}).Unmarshal(body, req); err != nil {
+		into := req
+		if r.body != nil {
+			into = req.ProtoReflect().Mutable(r.body).Message().Interface()
+		}
+		if err := (protojson.UnmarshalOptions{RecursionLimit: depthMax}).Unmarshal(body, into); err != nil {
 			return invalid("Invalid JSON payload received. %.300s", err)
 		}
 	}
@@ -149,6 +153,15 @@ func parseValue(f protoreflect.FieldDescriptor, text string) (protoreflect.Value
 	case f.Kind() == protoreflect.Int32Kind:
 		n, err := strconv.ParseInt(text, 10, 32)
 		return protoreflect.ValueOfInt32(int32(n)), err
+	case f.Kind() == protoreflect.EnumKind:
+		if v := f.Enum().Values().ByName(protoreflect.Name(text)); v != nil {
+			return protoreflect.ValueOfEnum(v.Number()), nil
+		}
+		n, err := strconv.ParseInt(text, 10, 32)
+		if err != nil {
+			err = errors.New("it is not a value of " + string(f.Enum().Name()))
+		}
+		return protoreflect.ValueOfEnum(protoreflect.EnumNumber(n)), err
 	case f.Message() != nil && f.Message().FullName() == "google.protobuf.FieldMask":
 		paths := strings.Split(strings.ToLower(capital.ReplaceAllString(text, "_$0")), ",")
 		return protoreflect.ValueOfMessage((&fieldmaskpb.FieldMask{Paths: paths}).ProtoReflect()), nil

@@ -22,6 +22,7 @@ type route struct {
 	verb     string   // after the last segment, with its colon
 	field    string   // of the request; it gets segments[from:to]
 	from, to int
+	body     protoreflect.FieldDescriptor // the field that gets the body; nil: the whole request
 
 	fullMethod string
 	service    any
@@ -49,13 +50,15 @@ func routesOf(desc *grpc.ServiceDesc, impl any) (out routes) {
 				continue
 			}
 			parts := pathTemplate.FindStringSubmatch(template)
-			if parts == nil || rule.GetBody() != "" && rule.GetBody() != "*" {
+			body := d.(protoreflect.MethodDescriptor).Input().Fields().ByName(protoreflect.Name(rule.GetBody()))
+			isMessage := body != nil && body.Message() != nil && body.Cardinality() != protoreflect.Repeated
+			if parts == nil || rule.GetBody() != "" && rule.GetBody() != "*" && !isMessage {
 				panic("grpcdoor: unsupported HTTP rule: " + rule.String())
 			}
 			prefix, field, variable, suffix, verb := parts[1], parts[2], parts[3], parts[4], parts[5]
 			out = append(out, route{
 				method: method, segments: strings.Split(prefix+variable+suffix, "/"), verb: verb,
-				field: field, from: strings.Count(prefix, "/"), to: strings.Count(prefix+variable, "/") + 1,
+				field: field, from: strings.Count(prefix, "/"), to: strings.Count(prefix+variable, "/") + 1, body: body,
 				fullMethod: "/" + desc.ServiceName + "/" + m.MethodName, service: impl, handler: m.Handler,
 			})
 		}

@@ -42,7 +42,8 @@ func FuzzREST(f *testing.F) {
 	f.Add("PATCH", "/v1/projects/p/topics/t", "updateMask=kmsKeyName&topic.name=x", []byte(`{"topic":{"name":"u"}}`))
 	f.Add("POST", "/v1/projects/p/topics/t:publish", "messages.data=1", []byte(`{"messages":[{"data":"aGk"}]}`))
 	f.Add("POST", "/v1/projects/p/subscriptions/s%25:seek", "time.nanos=1&snapshot=%FF", []byte(`{}`))
-	all := pubsubRoutes()
+	f.Add("POST", "/v1/projects/p/schemas", "schemaId=s&schema.type=AVRO", []byte(`{"definition":"{}"}`))
+	all := append(pubsubRoutes(), routesOf(&pb.SchemaService_ServiceDesc, &pb.UnimplementedSchemaServiceServer{})...)
 	f.Fuzz(func(t *testing.T, method, path, query string, body []byte) {
 		r, resource := all.find(method, path)
 		if r == nil {

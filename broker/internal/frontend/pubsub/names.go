@@ -11,6 +11,7 @@ const (
 	kindTopic        = "topics"
 	kindSubscription = "subscriptions"
 	kindSnapshot     = "snapshots"
+	kindSchema       = "schemas"
 )
 
 // deletedTopic is what subscriptions say of a topic that is gone.
@@ -54,7 +55,7 @@ func newName(s, kind string) (resource, error) {
 	case kind == kindTopic && !validTopic.MatchString(r.name):
 		return r, invalid("Invalid resource name given (name=%s): names of topics have no ~, + or %% here, and up to 249 "+
 			"characters", clip(s))
-	case kind != kindTopic && len(groupOf(r)) > groupMax:
+	case kind != kindTopic && kind != kindSchema && len(groupOf(r)) > groupMax:
 		return r, invalid("Invalid resource name given (name=%s): names of %s have up to %d characters here", clip(s), kind,
 			groupMax-len(groupOf(resource{kind: kind})))
 	}

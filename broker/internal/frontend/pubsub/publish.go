@@ -45,7 +45,7 @@ func (p *publisher) Publish(ctx context.Context, req *pb.PublishRequest) (*pb.Pu
 			return nil, cmp.Or(noTopic, err)
 		}
 	}
-	sent, err := grpcdoor.BrokerOf(ctx).SendMessages(ctx, r.name, messages)
+	sent, err := grpcdoor.BrokerOf(ctx).SendMessages(api.WithAllValid(ctx), r.name, messages)
 	if api.CodeOf(err) == api.CodeUnknownTopicOrPartition && err != nil {
 		return nil, notFound(r)
 	}

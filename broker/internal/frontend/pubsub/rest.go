@@ -10,12 +10,12 @@ import (
 // restBodyMax has room for requestMax in base64.
 const restBodyMax = 16 << 20
 
-var unservedPaths = regexp.MustCompile(`^/v1/projects/[^/]+/(schemas\b|.*:([gs]etIamPolicy|testIamPermissions)$)`)
+var unservedPaths = regexp.MustCompile(`^/v1/projects/[^/]+/.*:([gs]etIamPolicy|testIamPermissions)$`)
 
 // noRoute is the error for a REST request that matches no method.
 func noRoute(method, path string) error {
 	if unservedPaths.MatchString(path) {
-		return notServed("IAM and schemas")
+		return notServed("IAM")
 	}
 	return status.Errorf(codes.NotFound, "The Pub/Sub API has no method %s %s.", clip(method), clip(path))
 }

@@ -63,6 +63,7 @@ func newServer(front *frontend.Server, opts Options) *Server {
 		grpc.ChainUnaryInterceptor(unary))
 	both := g.WithREST(grpcdoor.RESTConfig{Interceptor: unary, MaxBodyBytes: restBodyMax, NoRoute: noRoute})
 	pb.RegisterPublisherServer(both, &publisher{believed: opts.Believed})
+	pb.RegisterSchemaServiceServer(both, &schemaService{})
 	pb.RegisterSubscriberServer(both, &subscriber{running: front.Stopping, held: newHeld(), begun: front.Go,
 		unsent: g.Unsent, now: opts.Now, believed: opts.Believed, recovery: g.Recovery})
 	return &Server{opts: opts, front: front}

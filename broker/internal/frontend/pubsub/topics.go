@@ -48,6 +48,9 @@ func (p *publisher) CreateTopic(ctx context.Context, req *pb.Topic) (*pb.Topic, 
 	if d := req.GetMessageRetentionDuration(); d != nil {
 		set[retentionSetting] = milliseconds(max(d.AsDuration(), retentionDefault))
 	}
+	if err := setSchema(ctx, req.GetSchemaSettings(), set); err != nil {
+		return nil, err
+	}
 	b := grpcdoor.BrokerOf(ctx)
 	create := api.CreateTopicRequest{Name: r.name, Settings: set, AllowCollision: true}
 	if _, err := b.CreateTopic(ctx, create); err != nil {
@@ -65,8 +68,6 @@ const retentionMin, retentionMax = 10 * time.Minute, 31 * 24 * time.Hour
 // checkTopic refuses what has no effect here.
 func checkTopic(t *pb.Topic) error {
 	switch {
-	case t.GetSchemaSettings() != nil:
-		return notServed("schema_settings")
 	case t.GetIngestionDataSourceSettings() != nil:
 		return notServed("ingestion_data_source_settings")
 	case len(t.GetMessageTransforms()) > 0:
@@ -112,6 +113,7 @@ func describeTopic(ctx context.Context, b api.Broker, r resource) (*pb.Topic, er
 	if api.CodeOf(err) == api.CodeTopicNotAuthorized { // who may see a topic may not always see its settings
 		return out, nil
 	}
+	out.SchemaSettings = schemaSettings(ctx, settings)
 	for _, s := range settings {
 		if key, ok := strings.CutPrefix(s.Key, api.TagPrefix); ok {
 			setIn(&out.Labels, key, s.Value)
@@ -155,6 +157,7 @@ func (p *publisher) UpdateTopic(ctx context.Context, req *pb.UpdateTopicRequest)
 		return nil, err
 	}
 	change := api.AlterTopicRequest{Name: r.name, Set: map[string]string{}}
+	var schemaPaths []string
 	for _, path := range req.GetUpdateMask().GetPaths() {
 		switch path {
 		case "labels":
@@ -170,12 +173,19 @@ func (p *publisher) UpdateTopic(ctx context.Context, req *pb.UpdateTopicRequest)
 			if err := changeRetention(ctx, b, req.GetTopic().GetMessageRetentionDuration(), &change); err != nil {
 				return nil, err
 			}
+		case "schema_settings", "schema_settings.schema", "schema_settings.encoding",
+			"schema_settings.first_revision_id", "schema_settings.last_revision_id":
+			schemaPaths = append(schemaPaths, path)
 		default:
 			return nil, invalid("Invalid update_mask provided in the UpdateTopicRequest: '%s' cannot be changed", clip(path))
 		}
 	}
 	if len(req.GetUpdateMask().GetPaths()) == 0 {
 		return nil, invalid("The update_mask in the UpdateTopicRequest must be set, and must contain a non-empty paths list.")
+	}
+	err = changeSchema(ctx, old.GetSchemaSettings(), req.GetTopic().GetSchemaSettings(), schemaPaths, &change)
+	if err != nil {
+		return nil, err
 	}
 	if _, err := b.AlterTopic(ctx, change); err != nil {
 		return nil, err

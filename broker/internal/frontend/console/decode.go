@@ -1,0 +1,130 @@
+package console
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas/payloads"
+	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/schema"
+	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
+)
+
+// Limits of decoding, for one page.
+const (
+	decodedSchemas = 32      // for keys, and as many for values
+	decodedBytes   = 1 << 20 // of one key or value
+	lookupTime     = 2 * time.Second
+)
+
+// schemaDecoder converts the keys and values of one page to JSON, with the schemas that the user may read.
+type schemaDecoder struct {
+	ctx      context.Context
+	registry schemas.Registry
+
+	mu           sync.Mutex
+	keys, values map[schemaRef]loadedSchema
+	waited       time.Duration // for the registry
+}
+
+// schemaRef is a schema ID, or the revision of a Pub/Sub schema.
+type schemaRef struct {
+	id      schemaid.ID
+	subject string
+	version int32
+}
+
+type loadedSchema struct {
+	*schema.Schema
+	err error
+}
+
+// decoded is a key or value. data is its JSON form, or else the stored bytes.
+type decoded struct {
+	data []byte
+	size int // as stored
+	note string
+}
+
+func (d decoded) content() content {
+	c := contentOf(d.data)
+	c.Size, c.Schema = int64(d.size), d.note
+	return c
+}
+
+func newSchemaDecoder(q *request) *schemaDecoder {
+	return &schemaDecoder{ctx: q.Context(), registry: q.registry(),
+		keys: map[schemaRef]loadedSchema{}, values: map[schemaRef]loadedSchema{}}
+}
+
+func (d *schemaDecoder) record(r *record.Record) (key, value decoded) {
+	header := func(name string) (last []byte) {
+		for _, h := range r.Headers {
+			if h.Key == name {
+				last = h.Value
+			}
+		}
+		return last
+	}
+	var revision schemaRef
+	if string(header(payloads.EncodingHeader)) == payloads.Binary {
+		if version, ok := payloads.Version(string(header(payloads.RevisionHeader))); ok {
+			revision = schemaRef{subject: payloads.Subject(string(header(payloads.NameHeader))), version: version}
+		}
+	}
+	return d.decode(d.keys, r.Key, header(schemaid.KeyHeader), schemaRef{}),
+		d.decode(d.values, r.Value, header(schemaid.ValueHeader), revision)
+}
+
+func (d *schemaDecoder) decode(cache map[schemaRef]loadedSchema, data, header []byte, ref schemaRef) decoded {
+	out := decoded{data: data, size: len(data)}
+	frame, err := schemaid.Parse(data, header)
+	if data == nil || len(data) > decodedBytes || d.ctx.Err() != nil || ref.subject == "" && err != nil {
+		return out
+	}
+	name := ref.subject + "@" + payloads.RevisionID(ref.version)
+	if ref.subject == "" {
+		ref.id, name = frame.ID, frame.ID.String()
+	}
+	s := d.load(cache, ref)
+	if s == (loadedSchema{}) || schemas.CodeOf(s.err) == schemas.SchemaNotFound {
+		return out // other binary data can look like a schema ID
+	}
+	var indexes []int
+	if err = s.err; err == nil && ref.subject == "" {
+		data, indexes, err = frame.Payload(s.Type() == schema.Protobuf)
+	}
+	if err == nil {
+		data, err = s.ToJSON(data, indexes)
+	}
+	if err != nil {
+		out.note = "not decoded with schema " + name + ": " + err.Error()
+	} else {
+		out.data, out.note = data, "decoded with "+string(s.Type())+" schema "+name
+	}
+	return out
+}
+
+// load returns the zero value when the page has reached its limit.
+func (d *schemaDecoder) load(cache map[schemaRef]loadedSchema, ref schemaRef) loadedSchema {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s, ok := cache[ref]
+	if ok || len(cache) == decodedSchemas {
+		return s
+	}
+	ctx, cancel := context.WithTimeout(d.ctx, lookupTime-d.waited)
+	defer cancel()
+	began, v := time.Now(), schemas.Version{ID: ref.id.Number}
+	if ref.subject != "" {
+		v, s.err = d.registry.GetSchemaVersion(ctx,
+			schemas.VersionRequest{Subject: ref.subject, Version: ref.version, Deleted: true})
+	}
+	if s.err == nil {
+		s.Schema, s.err = payloads.Load(ctx, d.registry, schemas.IDRequest{ID: v.ID, GUID: schemas.GUID(ref.id.GUID)})
+	}
+	cache[ref], d.waited = s, d.waited+time.Since(began)
+	return s
+}

@@ -1,0 +1,57 @@
+package validate_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/proto/schema"
+)
+
+// BenchmarkProduce sends 4 MiB to each of three topics in turn, so that noise affects all levels alike. It reports the
+// median loss of throughput against the topic without validation.
+func BenchmarkProduce(b *testing.B) {
+	for _, size := range []int{100, 1000} {
+		b.Run(fmt.Sprint(size, "B"), func(b *testing.B) {
+			c, ctx := brokertest.Start(b, brokertest.Options{}), b.Context()
+			cl := must(client.New([]string{c.Broker(1).GRPCAddr()}))
+			defer cl.Close()
+			topics, id := []string{"none", "id", "payload"}, ""
+			for i, set := range []string{metadata.ValueValidation + "=false", checkID, checkPayload} {
+				c.Eventually("the feature level", func() error {
+					_, err := cl.Admin().CreateTopic(ctx, client.TopicSpec{Name: topics[i], Partitions: 3, Settings: settings(set)})
+					return err
+				})
+				id = user{ctx: ctx, client: cl}.register(topics[i]+"-value", "AVRO", avroOrder)
+			}
+			text := fmt.Appendf(nil, `{"item":%q}`, strings.Repeat("x", size-7))
+			value := append([]byte(id), must(must(schema.Parse(schema.Avro, avroOrder, nil)).FromJSON(text, nil))...)
+			p, records := must(cl.NewProducer()), make([]*client.Record, 4<<20/size)
+			defer p.Close(ctx)
+			var rates, idLoss, payloadLoss []float64
+			for round := 0; b.Loop(); round++ {
+				var took [3]float64
+				for i := range topics {
+					i = (i + round) % len(topics)
+					for j := range records {
+						records[j] = &client.Record{Topic: topics[i], Value: value}
+					}
+					began := time.Now()
+					must(0, p.Produce(ctx, records...))
+					took[i] = time.Since(began).Seconds()
+				}
+				rates = append(rates, float64(len(records))/took[0])
+				idLoss, payloadLoss = append(idLoss, 100-100*took[0]/took[1]), append(payloadLoss, 100-100*took[0]/took[2])
+			}
+			for unit, all := range map[string][]float64{"records/s": rates, "%-id": idLoss, "%-payload": payloadLoss} {
+				slices.Sort(all)
+				b.ReportMetric(all[len(all)/2], unit)
+			}
+		})
+	}
+}
