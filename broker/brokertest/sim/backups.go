@@ -31,13 +31,14 @@ type backups struct {
 }
 
 type takenBackup struct {
-	id     string
-	copied int64 // the copiers' committed offset before the backup began
+	id      string
+	copied  int64       // the copiers' committed offset before the backup began
+	schemas map[any]any // the same for schemaWork.kept
 }
 
 func withBackups(p Plan) Plan {
-	p.Backups, p.Copies, p.Absent, p.MustCheck = true, true, allWork, []string{"restored copies"}
-	p.Pace = 40 * milli
+	p.Backups, p.Copies, p.Absent, p.MustCheck = true, true, allWork, []string{"restored copies", "restored registries"}
+	p.Pace, p.Schemas = 40*milli, true
 	return p
 }
 
@@ -77,12 +78,13 @@ func (r *run) startBackups() error {
 func (r *run) takeBackup(e *backup.Engine, deleteOldest bool) error {
 	b, ctx := r.backups, r.work.ctx
 	copied, _ := copiedBy(ctx, r.work.client)
+	schemas := r.keptSchemas()
 	info, err := e.Create(ctx, backup.CreateOptions{})
 	if err != nil {
 		return err
 	}
 	r.logf("backup %s, with a pause of %v", info.ID, info.Pause)
-	if b.taken = append(b.taken, takenBackup{info.ID, copied}); !deleteOldest || len(b.taken) < 2 {
+	if b.taken = append(b.taken, takenBackup{info.ID, copied, schemas}); !deleteOldest || len(b.taken) < 2 {
 		return nil
 	}
 	oldest := b.taken[0]
@@ -156,7 +158,7 @@ func (r *run) restore(taken takenBackup, rng *rand.Rand) error {
 		return err
 	}
 	defer reader.Close()
-	return r.checkRestored(reader, taken)
+	return errors.Join(r.checkRestored(reader, taken), r.checkRestoredSchemas(c.Nodes[0].Up(), taken))
 }
 
 // checkRestored requires that each partition has one copy of exactly the inputs below the committed offset.

@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 	"github.com/flotilla-log/flotilla/scripts/chaos/history"
@@ -113,6 +114,8 @@ func (r *run) victim(s Step) *Node {
 		}
 	case "registry":
 		id = r.leader(mq.RegistryTopic, 0)
+	case "schemas":
+		id = r.leader(schemas.Topic, 0)
 	case "coordinator":
 		id = r.coordinator()
 	default:

@@ -86,6 +86,7 @@ type run struct {
 	tenants   *tenantWork
 	retries   retries
 	routing   routing
+	schemas   schemaWork
 	newcomers newcomers
 	tiers     tiers
 
@@ -139,6 +140,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"backlogs", r.startBacklogs},
 		{"retries", r.startRetries},
 		{"routing", r.startRouting},
+		{"schemas", r.startSchemas},
 		{"publishing", r.startPublishing},
 		{"registered consumers", r.startConsumers},
 		{"new clients", r.startNewcomers},
@@ -159,6 +161,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"deleted tenants", r.endTenants},
 		{"end of retries", r.endRetries},
 		{"end of routing", r.endRouting},
+		{"end of schemas", r.endSchemas},
 		{"end of publishing", r.endPublishing},
 		{"end of registered consumers", r.endConsumers},
 		{"end of new clients", r.awaitNewcomers},

@@ -281,6 +281,11 @@ var scenarios = []Plan{
 		Step{At: 10500 * milli, Fault: "kill", Victim: "registry", For: 300 * milli},
 		Step{At: 12000 * milli, Fault: "power-all", For: 100 * milli},
 		Step{At: 14500 * milli, Fault: "rolling", For: 150 * milli}))),
+	seeded(1, withSchemas(scenario("schemas", fast,
+		Step{At: 700 * milli, Fault: "isolate", Victim: "schemas", For: 1500 * milli},
+		Step{At: 3000 * milli, Fault: "kill", Victim: "schemas", For: 300 * milli},
+		Step{At: 4500 * milli, Fault: "power-all", For: 100 * milli},
+		Step{At: 6500 * milli, Fault: "rolling", For: 150 * milli}))),
 	seeded(1, withPublishing(onQueue("publishing", working.Plain, 30*milli))),
 	// Keys share the workers, so messages are opened ahead and delivered out of order.
 	onQueue("queue-fair", working.Fair, 10*milli),
