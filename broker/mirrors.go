@@ -17,7 +17,8 @@ type mirrorsAPI interface {
 func (b *Broker) openMirrors(context.Context) error {
 	cfg := links.Config{Topics: b.topics, Groups: b.groups, Queues: b.queues, CheckACL: acl.Check,
 		AlterGroup:       b.admin.AlterGroup,
-		DescribeSettings: b.admin.DescribeSettings, Dial: b.cfg.Seams.MirrorDial, SyncEvery: 5 * time.Second}
+		DescribeSettings: b.admin.DescribeSettings, Dial: b.cfg.Seams.MirrorDial, SyncEvery: 5 * time.Second,
+		Schemas: b.schemas}
 	if b.cfg.Timing.FastGossip {
 		cfg.SyncEvery = 300 * time.Millisecond
 	}

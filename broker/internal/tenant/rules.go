@@ -150,6 +150,7 @@ var rules = map[*ops.Op]rule{
 	ops.AlterQuotas:      refuse,
 
 	// Schemas.
+	ops.ExportSchemas:     scope,
 	ops.RegisterSchema:    scope,
 	ops.LookupSchema:      scope,
 	ops.CheckSchema:       scope,
@@ -186,7 +187,6 @@ var rules = map[*ops.Op]rule{
 	ops.PromoteMirror: refuse,
 	ops.DeleteMirror:  refuse,
 
-	ops.ExportSchemas:       refuse,
 	ops.InspectMirrorSource: refuse,
 	ops.SwitchMirrorSource:  refuse,
 }

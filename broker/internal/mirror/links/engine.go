@@ -39,6 +39,7 @@ type Config struct {
 	}
 	CheckACL         func(api.ACL) error
 	AlterGroup       func(context.Context, api.AlterGroupRequest) error
+	Schemas          SchemaFollower
 	DescribeSettings func(set map[string]string, replicas int16) []api.TopicSetting
 	Dial             source.Dialer
 	SyncEvery        time.Duration

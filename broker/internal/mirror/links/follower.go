@@ -96,8 +96,9 @@ func (e *Engine) follow(ctx context.Context, f *follower) {
 	}
 	defer src.Close()
 	backoff := pollEvery
+	var schemaToken string
 	for req := (roundRequest{}); ; {
-		r := &round{Engine: e, src: src, link: f.link, final: req.final}
+		r := &round{Engine: e, src: src, link: f.link, final: req.final, schemaToken: &schemaToken}
 		panicked := e.route.Contain("mirror "+f.link.Name, func() { err = r.run(ctx) })
 		if ctx.Err() != nil {
 			return

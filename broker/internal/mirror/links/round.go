@@ -28,6 +28,8 @@ type round struct {
 	final bool // see syncFinal
 	// hasPositions is set if the source has reported queue positions, which include those of share groups.
 	hasPositions bool
+	// schemaToken identifies the source's schemas as of the last round that copied them all.
+	schemaToken *string
 
 	warningsMu sync.Mutex
 	warnings   []string
@@ -87,7 +89,7 @@ func (r *round) run(ctx context.Context) error {
 		r.warn("%v", errDenied)
 	}
 	r.hasPositions = len(peer.Positions) > 0
-	topicsErr := r.copyTopics(ctx, theirs, peer.Upstream)
+	topicsErr := cmp.Or(r.copySchemas(ctx), r.copyTopics(ctx, theirs, peer.Upstream))
 	var topics []*metadata.Topic
 	for _, t := range r.state().MirrorTopics(r.link.Name) {
 		switch {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"reflect"
@@ -68,7 +69,7 @@ func (s *space) token(cluster *metadata.State) string {
 	for _, m := range cluster.Mirrors {
 		links += m.Revision
 	}
-	return fmt.Sprintf("%s/%d/%d/%d", cluster.ClusterID, s.revision, cluster.ACLRevision, links)
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendln(nil, cluster.ClusterID, s.revision, cluster.ACLRevision, links)))
 }
 
 func (s *space) exportSubjects(cluster *metadata.State) (out []schemas.ExportedSubject) {
