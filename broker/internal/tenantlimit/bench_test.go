@@ -2,6 +2,7 @@ package tenantlimit_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,34 +14,41 @@ import (
 	"github.com/flotilla-log/flotilla/client"
 )
 
-// BenchmarkNoisyTenant compares one tenant's produce latency alone, and next to a tenant that offers ten times its
-// limit. The phases alternate, and include the initial bursts. Run it with -benchtime 1x.
+// BenchmarkNoisyTenant measures one tenant's produce latency next to a tenant that offers a multiple of its limit.
+// later-p99 leaves out the initial burst. Run it with -benchtime 1x.
 func BenchmarkNoisyTenant(b *testing.B) {
-	const limit, rounds, phase = 2_000_000, 2, 8 * time.Second
+	const limit, phase = 2_000_000, 8 * time.Second
 	c := start(b)
 	quiet := c.tenant(b, "quiet", client.TenantResources{})
-	noisy := c.tenant(b, "noisy", client.TenantResources{ProduceBytesPerSecond: limit})
 	quiet.createTopic()
-	noisy.createTopic()
 	probe := quiet.kafka()
 	must(b, quiet.produce(probe, 300))
-	var alone, together []time.Duration
-	var admitted atomic.Int64
-	for b.Loop() {
-		for range rounds {
-			alone = append(alone, quiet.latencies(probe, phase)...)
-			cl := noisy.kafka(kgo.MaxBufferedBytes(4 * limit))
+	tenants := 0
+	for _, load := range []struct {
+		name       string
+		times      float64
+		batchBytes int32
+	}{{"idle", 0, 1e6}, {"at-limit", 1, 1e6}, {"tenfold", 10, 1e6}, {"small-batches", 10, 64 << 10}} {
+		b.Run(load.name, func(b *testing.B) {
+			tenants++
+			noisy := c.tenant(b, fmt.Sprint("noisy", tenants), client.TenantResources{ProduceBytesPerSecond: limit})
+			noisy.createTopic()
+			cl := noisy.kafka(kgo.MaxBufferedBytes(4*limit), kgo.ProducerBatchMaxBytes(load.batchBytes))
 			must(b, noisy.produce(cl, 3))
-			var wg sync.WaitGroup
-			wg.Go(func() { offer(b.Context(), cl, 10*limit, phase, &admitted) })
-			together = append(together, quiet.latencies(probe, phase)...)
-			wg.Wait()
-			cl.Close()
-		}
+			quiet.latencies(probe, 2*time.Second) // the brokers exchange the new tenant's usage
+			var took []time.Duration
+			var admitted atomic.Int64
+			for b.Loop() {
+				var wg sync.WaitGroup
+				wg.Go(func() { offer(b.Context(), cl, load.times*limit, phase, &admitted) })
+				took = append(took, quiet.latencies(probe, phase)...)
+				wg.Wait()
+			}
+			b.ReportMetric(p99(took[len(took)/4:]), "later-p99-ms")
+			b.ReportMetric(p99(took), "p99-ms")
+			b.ReportMetric(float64(admitted.Load())/b.Elapsed().Seconds()/limit, "admitted/limit")
+		})
 	}
-	b.ReportMetric(p99(alone), "alone-p99-ms")
-	b.ReportMetric(p99(together), "together-p99-ms")
-	b.ReportMetric(float64(admitted.Load())/(float64(b.N)*rounds*phase.Seconds())/limit, "admitted/limit")
 }
 
 // offer drops the records that do not fit into the client's buffer.

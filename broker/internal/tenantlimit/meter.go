@@ -12,6 +12,11 @@ const (
 	// traffic of other brokers, which is charged in lumps of up to two intervals.
 	localBurst   = time.Second
 	clusterBurst = 3 * time.Second
+	// A broker without recent traffic gets 1/ramp of the limit, and any other gets up to ramp times its demand.
+	// Otherwise each broker would admit the whole limit until it learns that the others do too.
+	ramp = 3
+	// demandDecay is the part of the demand that is remembered after an interval.
+	demandDecay = 0.9
 	// waitMax bounds one wait. The debt remains.
 	waitMax = time.Hour
 )
@@ -34,6 +39,7 @@ type meter struct {
 	limit          int64
 	share          float64 // bytes per second
 	local, cluster float64 // bytes taken from the full buckets
+	demand         float64 // recent peak rate, without the last interval, which other brokers may not know yet
 	refilled       time.Time
 	throttled      bool
 	last           flow
@@ -43,7 +49,7 @@ type meter struct {
 // refill brings the buckets up to date. A new limit starts with full buckets. The caller holds mu.
 func (m *meter) refill(now time.Time, limit int64) {
 	if limit != m.limit {
-		m.limit, m.share, m.local, m.cluster = limit, fairShare(limit, m.others), 0, 0
+		m.limit, m.share, m.local, m.cluster = limit, m.shareOf(limit), 0, 0
 	}
 	if passed := now.Sub(m.refilled).Seconds(); passed > 0 {
 		m.local = max(0, m.local-passed*m.share)
@@ -85,6 +91,7 @@ func (m *meter) sample(now time.Time, limit int64, length time.Duration) flow {
 	defer m.mu.Unlock()
 	m.refill(now, limit)
 	total := m.total.Load()
+	m.demand = max(m.demand*demandDecay, float64(m.last.rate))
 	m.last = flow{total, int64(float64(total-m.last.total) / length.Seconds()), m.throttled}
 	m.throttled = limit > 0 && m.localDebt() > 0
 	return m.last
@@ -105,13 +112,20 @@ func (m *meter) learn(now time.Time, limit int64, t traffic) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.refill(now, limit)
-	m.others, m.share = t.flows, fairShare(limit, t.flows)
+	m.others = t.flows
+	m.share = m.shareOf(limit)
 	m.cluster += float64(t.bytes)
 	rate := m.last.rate
 	for _, f := range t.flows {
 		rate += f.rate
 	}
 	m.clusterRate.Store(rate)
+}
+
+// shareOf returns the rate that this broker admits. The caller holds mu.
+func (m *meter) shareOf(limit int64) float64 {
+	initial := float64(limit) / float64(min(ramp, len(m.others)+1))
+	return min(fairShare(limit, m.others), max(initial, ramp*m.demand))
 }
 
 // fairShare returns the max-min fair share of a broker with unlimited demand. Brokers that need less than an equal

@@ -82,3 +82,15 @@ func TestNewLimitCancelsDebt(t *testing.T) {
 		t.Errorf("the wait was %s, and is %s", before, after)
 	}
 }
+
+func TestBurstAfterAPause(t *testing.T) {
+	_, sum := simulate(func(broker, second int) float64 {
+		if broker < 3 && second >= 100 && second < 102 {
+			return 2
+		}
+		return 0
+	})
+	if seconds := sum * 600; seconds < 2 || seconds > 3.3 {
+		t.Errorf("three brokers admitted %.1f seconds' worth in 2 seconds, want about 3", seconds)
+	}
+}
