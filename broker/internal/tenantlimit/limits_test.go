@@ -16,6 +16,7 @@ import (
 const message = `{"messages":[{"data":"eA=="}]}`
 
 func TestLimitsAcrossBrokers(t *testing.T) {
+	t.Parallel()
 	c := start(t)
 	var wg sync.WaitGroup // the tests mostly wait, so they overlap regardless of -parallel
 	for _, test := range []struct {
@@ -29,6 +30,7 @@ func TestLimitsAcrossBrokers(t *testing.T) {
 		{"produce", client.TenantResources{ProduceBytesPerSecond: 50_000}, testProduceRate},
 		{"fetch", client.TenantResources{FetchBytesPerSecond: 50_000}, testFetchRate},
 		{"protocols", client.TenantResources{ProduceBytesPerSecond: 100, FetchBytesPerSecond: 100}, testOneRate},
+		{"console", client.TenantResources{}, testConsoleActions},
 		{"reports", client.TenantResources{Partitions: 4}, testReports},
 	} {
 		wg.Go(func() { t.Run(test.name, func(t *testing.T) { test.run(c.tenant(t, test.name, test.limits)) }) })
@@ -156,4 +158,20 @@ func testReports(u *tenant) {
 		_, err = u.request(u.certified, "console", route, "", http.Header{})
 		u.has(err, "403")
 	}
+}
+
+func testConsoleActions(u *tenant) {
+	for route, own := range map[string]string{"GET /": "Broker 1", "GET /operate": "action=create-topic"} {
+		page, err := u.request(u.c.operatorTLS, "console", route, "", http.Header{})
+		must(u, err)
+		u.has(page, "action=decommission")
+		page, err = u.request(u.certified, "console", route, "", http.Header{})
+		must(u, err)
+		u.has(page, own)
+		if strings.Contains(page, "action=decommission") {
+			u.Errorf("%s offers to decommission a broker", route)
+		}
+	}
+	_, err := u.request(u.certified, "console", "GET /do?action=elect", "", http.Header{})
+	u.has(err, "403")
 }

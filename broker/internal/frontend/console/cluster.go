@@ -14,6 +14,7 @@ import (
 // clusterView is the first page: what there is, how it does, and what to do about it.
 type clusterView struct {
 	LinkTenants bool
+	OfTenant    bool
 
 	api.ClusterStatus
 	Summary  string
@@ -83,6 +84,7 @@ func clusterPage(q *request) (any, string, error) {
 	}
 	h := history(series)
 	v := &clusterView{ClusterStatus: st, Storage: storage, Mirrors: mirrors, Command: command("cluster", "status")}
+	v.OfTenant = q.ofTenant()
 	v.LinkTenants = q.who != api.Anonymous && tenancy.Of(q.who.Name) == tenancy.Default
 	v.Charts = []chart{
 		newChart("Produced", h.sum(api.ProducedBytes, nil), perSecond(bytesOf)),

@@ -125,6 +125,9 @@ var (
 	}
 )
 
+// brokerActions is the group of actions that tenants cannot use.
+const brokerActions = "Brokers"
+
 var actions = []action{
 	{
 		Name: "create-topic", Group: "Topics", Title: "Create a topic", Button: "Create",
@@ -200,35 +203,35 @@ var actions = []action{
 		Fields: []field{queueField},
 	},
 	{
-		Name: "rebalance", Group: "Brokers", Title: "Rebalance", Button: "Rebalance",
+		Name: "rebalance", Group: brokerActions, Title: "Rebalance", Button: "Rebalance",
 		Does: "cluster rebalance", plan: planRebalance, run: runRebalance,
 		About: "Balances replicas and leaders with as few moves as possible. Use it after adding brokers.",
 	},
 	{
-		Name: "decommission", Group: "Brokers", Title: "Decommission a broker", Button: "Decommission",
+		Name: "decommission", Group: brokerActions, Title: "Decommission a broker", Button: "Decommission",
 		Does: "cluster decommission", plan: planDecommission, run: runDecommission,
 		About:  "Moves a broker's replicas to other brokers without downtime, so that it can be removed.",
 		Fields: []field{brokerField},
 	},
 	{
-		Name: "recommission", Group: "Brokers", Title: "Recommission a broker", Button: "Recommission",
+		Name: "recommission", Group: brokerActions, Title: "Recommission a broker", Button: "Recommission",
 		Does: "cluster recommission", plan: planRecommission, run: runRecommission,
 		About: "Cancels a decommission, so that the broker holds replicas again.", Fields: []field{brokerField},
 	},
 	{
-		Name: "elect", Group: "Brokers", Title: "Elect preferred leaders", Button: "Elect leaders",
+		Name: "elect", Group: brokerActions, Title: "Elect preferred leaders", Button: "Elect leaders",
 		Does: "cluster elect-leaders", plan: planElect, run: runElect,
 		About: "Transfers leadership to the preferred leaders now, without waiting for automatic balancing.",
 	},
 	{
-		Name: "reassign", Group: "Brokers", Title: "Reassign a partition", Button: "Reassign",
+		Name: "reassign", Group: brokerActions, Title: "Reassign a partition", Button: "Reassign",
 		Does: "topic reassign", plan: planReassign, run: runReassign,
 		About: "Moves a partition's replicas to the brokers that you choose.",
 		Fields: []field{topicField, {Name: "partition", Label: "Partition", Kind: "number"},
 			{Name: "replicas", Label: "Brokers", Kind: "text", Hint: "Comma-separated broker IDs, preferred leader first."}},
 	},
 	{
-		Name: "alter-brokers", Group: "Brokers", Title: "Change broker settings", Button: "Apply changes",
+		Name: "alter-brokers", Group: brokerActions, Title: "Change broker settings", Button: "Apply changes",
 		Does: "cluster settings", now: brokerSettings, plan: planAlterBrokers, run: runAlterBrokers,
 		About: "Topic and group defaults, and background throttles. Changes take effect immediately.",
 		Fields: []field{
@@ -240,10 +243,15 @@ var actions = []action{
 	},
 }
 
-func actionOf(name string) (*action, error) {
+func (a *action) offeredTo(q *request) bool { return a.Group != brokerActions || !q.ofTenant() }
+
+func actionOf(q *request, name string) (*action, error) {
 	i := slices.IndexFunc(actions, func(a action) bool { return a.Name == name })
 	if i < 0 {
 		return nil, api.Errorf(api.CodeInvalidRequest, "there is no action %q", name)
+	}
+	if !actions[i].offeredTo(q) {
+		return nil, api.Errorf(api.CodeClusterNotAuthorized, "this action is not available to the users of a tenant")
 	}
 	return &actions[i], nil
 }
@@ -262,6 +270,9 @@ type actionGroup struct {
 func operatePage(q *request) (any, string, error) {
 	v := &operateView{Command: command("--help")}
 	for _, a := range actions {
+		if !a.offeredTo(q) {
+			continue
+		}
 		if len(v.Groups) == 0 || v.Groups[len(v.Groups)-1].Title != a.Group {
 			v.Groups = append(v.Groups, actionGroup{Title: a.Group})
 		}
@@ -285,7 +296,7 @@ func (a *action) Help() string { return "flotilla " + a.Does + " --help" }
 
 // doPage shows the form of an action and, once it is filled in, what it would do.
 func doPage(q *request) (any, string, error) {
-	a, err := actionOf(q.FormValue("action"))
+	a, err := actionOf(q, q.FormValue("action"))
 	if err != nil {
 		return nil, "", err
 	}
@@ -312,7 +323,7 @@ func doPage(q *request) (any, string, error) {
 
 // perform does what the page before has shown.
 func perform(q *request) (string, error) {
-	a, err := actionOf(q.PostFormValue("action"))
+	a, err := actionOf(q, q.PostFormValue("action"))
 	if err != nil {
 		return "", err
 	}

@@ -3,6 +3,7 @@ package console
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/internal/tenantapi"
 )
 
@@ -23,3 +24,5 @@ func tenantsPage(q *request) (any, string, error) {
 	v.Rows, v.Pager = choose(q, list, func(t tenantapi.Status) string { return t.Name })
 	return v, "", nil
 }
+
+func (q *request) ofTenant() bool { return tenancy.Of(q.who.Name) != tenancy.Default }
