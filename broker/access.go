@@ -17,6 +17,8 @@ func (b *Broker) access(frontEnd string) api.Access {
 	if b.guarded() {
 		tenantLimits = b.tenantLimits
 		authorizer = acl.Interceptor(b.admin.RulesNow, b.audit.Refused)
+	} else {
+		authorizer = unsecured{b}
 	}
 	return ops.Chain(api.Open(b.withMessaging()),
 		&tenant.Interceptor{Self: b.cfg.ID, Version: b.cfg.Version, Refused: b.audit.Refused},

@@ -338,6 +338,8 @@ type Seams struct {
 	Topology func(mq.Topology, mq.Directory)
 	// Messaging is given the operations of package mq, without access checks, of a broker that is starting.
 	Messaging func(*Broker, mq.Operations)
+	// UnsecuredTenants lets a broker without authentication run in a cluster that has tenants.
+	UnsecuredTenants bool
 	// Levels are the feature levels that the broker supports, for one of another release; zero: those of this one.
 	Levels feature.Range
 }

@@ -27,7 +27,12 @@ func (b *Broker) becomeReady() {
 		{"the controller to register this broker", b.awaitRegistered},
 		{"its replicas to open", b.replicas.AwaitOpen},
 	} {
-		late := time.AfterFunc(notReadyAfter, func() { b.log.Warn("not ready yet", "waits for", step.waitsFor) })
+		late := time.AfterFunc(notReadyAfter, func() {
+			b.log.Warn("not ready yet", "waits for", step.waitsFor)
+			if err := b.checkTenantsSecured(); err != nil { // secured brokers may be refusing this one
+				b.log.Error("refusing clients", "error", err)
+			}
+		})
 		err := step.wait(b.ctx)
 		late.Stop()
 		if err != nil {
@@ -58,6 +63,11 @@ func (b *Broker) awaitSynced(ctx context.Context) error {
 			if err := b.awaitRestored(ctx); err != nil {
 				return err
 			}
+			if err := b.checkTenantsSecured(); err != nil {
+				b.fail(err)
+				return err
+			}
+			b.wg.Go(b.watchForTenants)
 			b.watchClock() // first: a broker that is synced gives its time to records
 			b.gate.Open()
 			b.replicas.Wake()
@@ -73,6 +83,9 @@ func (b *Broker) awaitSynced(ctx context.Context) error {
 func (b *Broker) whyNotCurrent() string {
 	if !b.node.HasCluster() {
 		return "it has not joined a cluster yet; check --join and --bootstrap-expect, and start the other brokers"
+	}
+	if err := b.checkTenantsSecured(); err != nil {
+		return err.Error()
 	}
 	if b.node.State().AwaitsRestore() {
 		return "the cluster is being restored from a backup"

@@ -11,7 +11,9 @@ type tenantAPI interface{ tenantapi.Admin }
 
 func (b *Broker) openTenantLimits(context.Context) error {
 	b.tenantLimits = tenantlimit.New(b.route)
-	b.tenantAPI = b.tenantLimits.Admin(b.tenantEngine())
+	engine := b.tenantEngine()
+	engine.Serve()
+	b.tenantAPI = b.tenantLimits.Admin(engine)
 	b.metrics.LookAtTenants(b.tenantLimits.Metrics)
 	if b.guarded() {
 		b.runWhenReady("tenant usage", b.tenantLimits.Run)

@@ -38,7 +38,11 @@ func (e *Engine) Create(ctx context.Context, req tenancy.CreateRequest) (none te
 	if err != nil {
 		return none, err
 	}
-	if _, err := e.Route.Current(ctx); err != nil { // the command checks the feature level
+	s, err := e.Route.Current(ctx) // the command checks the feature level
+	if err != nil {
+		return none, err
+	}
+	if err := e.checkBrokersSecured(ctx, s); err != nil {
 		return none, err
 	}
 	first := metadata.AlterTenant{Key: tenancy.NewKey(req.Name), Admin: req.Admin, Credentials: credentials}
