@@ -250,5 +250,9 @@ func (l *Log) appendRound(ctx context.Context, round []api.AppendRequest) (store
 		}
 		stored = append(stored, results[i])
 	}
+	if keyless, ok := errors.AsType[*record.KeylessError](err); ok { // only this form reaches other brokers
+		err = api.Errorf(api.CodeInvalidRecord, "%w", &record.RejectedError{
+			Records: []record.Rejection{{Index: keyless.First, Reason: "a record of a compacted topic needs a key"}}})
+	}
 	return stored, err
 }

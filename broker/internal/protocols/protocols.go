@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/httpapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/rabbithttp"
@@ -24,4 +25,5 @@ var All = []*frontend.Protocol{
 	amqp.Protocol,
 	rabbithttp.Protocol,
 	registry.Protocol,
+	httpapi.Protocol,
 }

@@ -48,6 +48,7 @@ func TestTenantsUseTheSameNames(t *testing.T) {
 		{"sqs", (*user).sqsWrite, (*user).sqsRead},
 		{"pubsub", (*user).pubsubWrite, (*user).pubsubRead},
 		{"amqp", (*user).amqpWrite, (*user).amqpRead},
+		{"http", (*user).httpWrite, (*user).httpRead},
 		{"administration", (*user).importDefinitions, (*user).administer},
 		{"console", (*user).console, (*user).metrics},
 	} {
@@ -73,7 +74,7 @@ func start(t *testing.T) []*user {
 	setup.must(ca.IssueBroker(filepath.Join(dir, "1"), "1", nil, time.Hour))
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, AMQP: true, Tune: func(cfg *broker.Config) {
 		cfg.TLSDir, cfg.SuperUsers = filepath.Join(dir, "1"), []api.Principal{{Type: api.UserPrincipal, Name: "broker-1"}}
-		for _, name := range []string{"kafka", "sqs", "pubsub", "metrics", "rabbitmq-http"} {
+		for _, name := range []string{"kafka", "sqs", "pubsub", "metrics", "rabbitmq-http", "http"} {
 			setup.must(cfg.SetOption(name+"-addr", "127.0.0.1:0"))
 		}
 		setup.must(cfg.SetOption("console", "full"))

@@ -31,7 +31,7 @@ type cluster struct {
 	client      *client.Client // of the super user
 	admin       *client.Admin
 	sqs, pubsub *procs.Balancer
-	amqp        *procs.Balancer
+	amqp, web   *procs.Balancer
 	fail        func(error) // ends the run
 	members     []int
 	healthAddrs []string
@@ -55,12 +55,15 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	if c.objectDir, err = os.MkdirTemp("", "flotilla-soak-objects-"); err != nil {
 		return nil, err
 	}
-	if c.ports, err = ports.Reserve(4 * brokersMax); err != nil {
+	if c.ports, err = ports.Reserve(5 * brokersMax); err != nil {
 		return nil, err
 	}
 	sqs, pubsub := c.ports.Addrs[:brokersMax], c.ports.Addrs[brokersMax:2*brokersMax]
 	c.healthAddrs = c.ports.Addrs[2*brokersMax : 3*brokersMax]
-	amqp := c.ports.Addrs[3*brokersMax:]
+	amqp, web := c.ports.Addrs[3*brokersMax:4*brokersMax], c.ports.Addrs[4*brokersMax:5*brokersMax]
+	if c.web, err = procs.NewBalancer(web); err != nil {
+		return nil, err
+	}
 	if c.amqp, err = procs.NewBalancer(amqp); err != nil {
 		return nil, err
 	}
@@ -76,7 +79,7 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 			"--auto-create-topics=false", "--shutdown-timeout=2m", "--object-store=file://" + c.objectDir},
 		Wrap: func(i int, argv []string) []string {
 			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--sqs-addr", sqs[i], "--pubsub-addr", pubsub[i],
-				"--rack", rackOf(i), "--amqp-addr", amqp[i],
+				"--rack", rackOf(i), "--amqp-addr", amqp[i], "--http-addr", web[i],
 				"--health-addr", c.healthAddrs[i])
 		},
 	})
@@ -104,7 +107,7 @@ func (c *cluster) close() (err error) {
 		c.watchers.Wait()
 		err = errors.Join(err, c.procs.Close())
 	}
-	for _, b := range []*procs.Balancer{c.sqs, c.pubsub, c.amqp} {
+	for _, b := range []*procs.Balancer{c.sqs, c.pubsub, c.amqp, c.web} {
 		if b != nil {
 			b.Close()
 		}

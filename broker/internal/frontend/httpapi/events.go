@@ -1,0 +1,99 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const (
+	eventsType = "text/event-stream"
+	// heartbeat is how often an idle stream sends its position, and looks for new partitions.
+	heartbeat = 5 * time.Second
+	// flushBytes is how many bytes of events are written at a time.
+	flushBytes = 64 << 10
+)
+
+// stream sends server-sent events. The ID of each is the cursor after it.
+type stream struct {
+	*reader
+	begun bool
+}
+
+// follow ends the response at any error. A browser then reconnects, perhaps to another broker. If the error is
+// permanent, it recurs in the first read there, and its status makes the browser stop.
+func (q *request) follow() error {
+	r, err := q.newReader(q.number("max", math.MaxInt64, 1, math.MaxInt64))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := q.waiting()
+	defer cancel()
+	s := stream{reader: r}
+	for wait := time.Duration(0); err == nil && s.left > 0; wait = heartbeat {
+		err = s.step(ctx, wait)
+	}
+	if !s.begun {
+		return err
+	}
+	if err != nil && !problemOf(err).retriable() {
+		_ = q.send(fmt.Appendf(nil, "event: problem\ndata: %s\n", problemOf(err).encode())) // the client may have gone
+	}
+	return nil
+}
+
+func (s *stream) step(ctx context.Context, wait time.Duration) error {
+	if pause := s.broker.Throttled(api.UsesFetch); s.begun && pause > 0 {
+		if !frontend.Pause(ctx, min(pause, heartbeat)) {
+			return ctx.Err()
+		} else if pause > heartbeat {
+			return s.send(s.appendPosition(nil))
+		}
+	}
+	ctx, memory := s.server.front.Deliveries.Begin(ctx, readBytes)
+	defer memory.Close()
+	results, err := s.fetch(ctx, wait)
+	if err != nil && (s.begun || !anywhere.Transient(err)) {
+		return err
+	}
+	defer memory.Sending(frontend.ConnOf(s.Request))()
+	var b []byte
+	if !s.begun || len(results) == 0 {
+		b = s.appendPosition(b)
+	}
+	if !s.begun {
+		s.begun = true
+		s.w.Header().Set("Content-Type", eventsType)
+		s.w.Header().Set("X-Accel-Buffering", "no")
+		s.w.Header().Set("Connection", "close") // a load balancer can choose another broker for the next request
+		b = append([]byte("retry: 500\n"), b...)
+	}
+	err = s.each(results, func(partition int32, r *record.Record) (err error) {
+		b = append(s.cursor.appendTo(append(b, "id: "...)), "\ndata: {"...)
+		if b = append(s.shown.appendRecord(b, partition, r), "}\n\n"...); len(b) >= flushBytes {
+			b, err = b[:0], s.send(b)
+		}
+		return err
+	})
+	return cmp.Or(err, s.send(b))
+}
+
+// appendPosition gives the client an ID even without a record, so that a stream from "latest" resumes without a gap.
+func (s *stream) appendPosition(b []byte) []byte {
+	return fmt.Appendf(b, "event: position\nid: %[1]s\ndata: {\"cursor\":\"%[1]s\"}\n\n", s.cursor.appendTo(nil))
+}
+
+// reconnectLater answers a retriable error with an empty stream, because an EventSource never retries after a status
+// other than 200. It sends no blank line, which could reset the client's last event ID.
+func (q *request) reconnectLater(p *problem, wait time.Duration) {
+	q.w.Header().Set("Connection", "close")
+	q.respond(http.StatusOK, eventsType, fmt.Appendf(nil, "retry: %d\n: %s", wait.Milliseconds(), p.encode()))
+}

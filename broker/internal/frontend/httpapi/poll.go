@@ -1,0 +1,40 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// pollRecords is the default number of records in a response, and pollRecordsMax its limit.
+const pollRecords, pollRecordsMax = 500, 10_000
+
+func (q *request) poll() error {
+	wait := q.millis("wait_ms", waitMsMax)
+	r, err := q.newReader(q.number("max", pollRecords, 1, pollRecordsMax))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := q.waiting()
+	defer cancel()
+	ctx, memory := q.server.front.Deliveries.Begin(ctx, readBytes)
+	defer memory.Close()
+	results, err := r.fetch(ctx, wait)
+	if err != nil && q.server.front.Stopping.Err() == nil { // a broker that stops still returns the cursor
+		return err
+	}
+	b := []byte(`{"records":[`)
+	err = r.each(results, func(partition int32, rec *record.Record) error {
+		if b = append(r.shown.appendRecord(append(comma(b), '{'), partition, rec), '}'); len(b) >= 2*readBytes {
+			return errEnough
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	defer memory.Sending(frontend.ConnOf(q.Request))()
+	q.respond(http.StatusOK, jsonType, append(r.cursor.appendTo(append(b, `],"cursor":"`...)), "\"}\n"...))
+	return nil
+}

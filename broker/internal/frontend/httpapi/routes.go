@@ -1,0 +1,86 @@
+package httpapi
+
+import (
+	_ "embed"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+)
+
+//go:embed openapi.yaml
+var openAPI []byte
+
+// call is one operation of openapi.yaml.
+type call struct {
+	name, method, path string
+	query              string // the parameters, separated by spaces
+	usage              api.Usage
+	handle             func(*request) error
+}
+
+const (
+	readParameters = "partition offset time cursor group isolation encoding"
+	followCall     = "followTopic"
+)
+
+var routes = []call{
+	{"getOpenAPI", "GET", "/openapi.yaml", "", api.UsesTime, (*request).document},
+	{"listTopics", "GET", "/v1/topics", "", api.UsesTime, (*request).listTopics},
+	{"createTopic", "POST", "/v1/topics", "", api.UsesMutations, (*request).createTopic},
+	{"describeTopic", "GET", "/v1/topics/{topic}", "", api.UsesTime, (*request).describeTopic},
+	{"produce", "POST", "/v1/topics/{topic}/records", "format partition expected_offset",
+		api.UsesProduce, (*request).produce},
+	{"readRecords", "GET", "/v1/topics/{topic}/records", readParameters + " max wait_ms", api.UsesFetch, (*request).poll},
+	{followCall, "GET", "/v1/topics/{topic}/events", readParameters + " max access_token",
+		api.UsesFetch, (*request).follow},
+	{"commitOffsets", "POST", "/v1/groups/{group}/offsets", "", api.UsesTime, (*request).commitOffsets},
+	{"listOffsets", "GET", "/v1/groups/{group}/offsets", "", api.UsesTime, (*request).listOffsets},
+	{"sendMessages", "POST", "/v1/queues/{queue}/messages", "format", api.UsesProduce, (*request).sendMessages},
+	{"receiveMessages", "POST", "/v1/queues/{queue}/receive", "subscription max wait_ms lock_ms encoding",
+		api.UsesFetch, (*request).receiveMessages},
+	{"settleMessages", "POST", "/v1/queues/{queue}/settle", "subscription", api.UsesTime, (*request).settleMessages},
+	{"listClustersV3", "GET", "/v3/clusters", "", api.UsesTime, (*request).listClusters},
+	{"produceV3", "POST", "/v3/clusters/{cluster}/topics/{topic}/records", "", api.UsesProduce, (*request).produceV3},
+}
+
+// match finds the request's call, and checks the names of its parameters.
+func (q *request) match() error {
+	path := strings.TrimSuffix(q.URL.EscapedPath(), "/")
+	if strings.HasPrefix(path, "/kafka/v3/") { // as in Confluent Server and Confluent Cloud
+		path = strings.TrimPrefix(path, "/kafka")
+	}
+	segments := strings.Split(path, "/")
+	var methods []string
+	for _, c := range routes {
+		if !slices.EqualFunc(strings.Split(c.path, "/"), segments, q.matchSegment) {
+			continue
+		}
+		if methods = append(methods, c.method); c.method == q.Method {
+			q.call = c
+			return q.parseQuery()
+		}
+	}
+	if methods == nil {
+		return refuse(http.StatusNotFound, "unknown path %.200q: see /openapi.yaml", q.URL.Path)
+	}
+	q.w.Header().Set("Allow", strings.Join(methods, ", "))
+	return refuse(http.StatusMethodNotAllowed, "use %s", strings.Join(methods, " or "))
+}
+
+func (q *request) matchSegment(pattern, segment string) bool {
+	if !strings.HasPrefix(pattern, "{") {
+		return pattern == segment
+	}
+	value, err := url.PathUnescape(segment)
+	q.SetPathValue(strings.Trim(pattern, "{}"), value)
+	return err == nil && value != "" && utf8.ValidString(value)
+}
+
+func (q *request) document() error {
+	q.respond(http.StatusOK, "application/yaml", openAPI)
+	return nil
+}
