@@ -140,7 +140,7 @@ func TestCluster(t *testing.T) {
 	}{
 		{"manual", manual}, {"produce", produce}, {"rejections", rejections}, {"refusals", refusals}, {"read", read},
 		{"events", events}, {"many readers", manyReaders}, {"queues", queues}, {"v3", restV3}, {"schemas", schemasV3},
-		{"failover", failover},
+		{"validation", validation}, {"failover", failover},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c.T = t

@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"bufio"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"strconv"
@@ -154,5 +155,16 @@ func schemasV3(c caller) {
 				c.Errorf("%s: stored %q, want %q", s.kind, r.Value, want)
 			}
 		}
+	}
+}
+
+func validation(c caller) {
+	path := c.create("validated", 1, `"confluent.value.schema.validation":true`)
+	c.want(c.v3("validated"), `{"value":{"type":"AVRO","schema":"\"int\"","data":3}}`, 200)
+	good := fmt.Sprintf("{\"value_base64\":%q}\n",
+		base64.StdEncoding.EncodeToString(c.cluster.ReadAll("validated", 0)[0].Value))
+	for _, id := range c.cluster.Running() {
+		c.at(id).want("POST "+path, good+"\n"+`{"value":"plain"}`, 422, `"line":3`, `"index":1`, `"stored":0`)
+		c.at(id).want("POST "+path, good, 200)
 	}
 }
