@@ -90,6 +90,16 @@ func (q *request) fill(r io.Reader, text []byte) (_ []byte, err error) {
 	return text, err
 }
 
+// discardBody follows an error response. Many clients send their whole body before they read, and would see only a
+// connection reset if the server closed at once.
+func (q *request) discardBody() {
+	const bytesMax, timeMax = 16 * bodyBytesMax, 10 * time.Second
+	q.memory.Close()
+	if q.control.SetReadDeadline(time.Now().Add(timeMax)) == nil {
+		_, _ = io.CopyN(io.Discard, q.Body, bytesMax) // the connection is closed in any case
+	}
+}
+
 // toUTF8 also accepts UTF-16 with a byte order mark, which Windows PowerShell writes.
 func toUTF8(text []byte) ([]byte, error) {
 	switch string(text[:min(len(text), 2)]) {

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -140,7 +141,7 @@ func TestCluster(t *testing.T) {
 	}{
 		{"manual", manual}, {"produce", produce}, {"rejections", rejections}, {"refusals", refusals}, {"read", read},
 		{"events", events}, {"many readers", manyReaders}, {"queues", queues}, {"v3", restV3}, {"schemas", schemasV3},
-		{"validation", validation}, {"failover", failover},
+		{"oversized", oversized}, {"validation", validation}, {"failover", failover},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c.T = t
@@ -200,7 +201,7 @@ func refusals(c caller) {
 	c.want("POST "+path+"?expectedOffset=0", good, 400, "unknown parameter")
 	c.want("POST "+path+"?partition=0&expected_offset=", good, 400, `"field":"expected_offset"`)
 	c.with("Content-Encoding", "gzip").want("POST "+path, compress(good+strings.Repeat(" ", 16<<20)), 413, `"line":2`)
-	c.with("Expect", "100-continue").want("POST /v1/topics", strings.Repeat(" ", 1<<20+1), 413, "Content-Length")
+	c.want("POST /v1/topics", strings.Repeat(" ", 1<<20+1), 413, "Content-Length")
 	c.with("Origin", "https://other.test").want("POST "+path, good, 403)
 	c.with("Host", "other.test").want("GET "+path, "", 421)
 	c.want("GET "+path, "", 200, `"records":[]`)
@@ -213,6 +214,21 @@ func refusals(c caller) {
 	c.want("POST /v1/topics", `{"name":"refusals"}`, 409)
 	c.want("POST /v1/topics", `{"name":"a/b"}`, 400, `"field":"name"`)
 	c.want("POST /v1/groups/g/offsets", `{"topic":"none","partition":0,"offset":0}`, 404)
+}
+
+// oversized sends the whole body before it reads the response, as Python's clients do.
+func oversized(c caller) {
+	const size = 17 << 20
+	for _, length := range []int64{size, -1} {
+		req, err := http.NewRequest("POST", c.base+"/v1/topics", bytes.NewReader(make([]byte, size)))
+		c.must(err)
+		conn, err := net.Dial("tcp", req.Host)
+		c.must(err)
+		defer conn.Close()
+		req.ContentLength = length
+		c.must(req.Write(conn))
+		c.await(bufio.NewScanner(conn), "HTTP/1.1 413")
+	}
 }
 
 func compress(text string) string {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 )
 
 // problem is an error in the format of RFC 9457.
@@ -145,6 +146,10 @@ func (q *request) fail(err error) {
 	}
 	if strings.HasPrefix(q.call.path, "/v3/") {
 		maps.Copy(p.more, failureV3(p))
+	}
+	if q.ContentLength < 0 || q.ContentLength > frontend.SmallRequest {
+		q.w.Header().Set("Connection", "close")
+		defer q.discardBody()
 	}
 	q.respond(p.status, "application/problem+json", p.encode())
 }
