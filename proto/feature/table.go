@@ -109,6 +109,12 @@ const (
 	// Schemas: the schema registry, ACLs on subjects, and the topic settings that validate records.
 	Schemas Level = 9
 
+	// JMS: selectors, message groups and transactional acknowledgements in the queues that connections use.
+	JMS Level = 9
+
+	// MQTT: sessions, wills and retained messages.
+	MQTT Level = 9
+
 	// Level 8 is released. New features take level 9 until that is released too.
 )
 
