@@ -32,6 +32,7 @@ type cluster struct {
 	admin       *client.Admin
 	sqs, pubsub *procs.Balancer
 	amqp, web   *procs.Balancer
+	registry    *procs.Balancer
 	fail        func(error) // ends the run
 	members     []int
 	healthAddrs []string
@@ -55,13 +56,17 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	if c.objectDir, err = os.MkdirTemp("", "flotilla-soak-objects-"); err != nil {
 		return nil, err
 	}
-	if c.ports, err = ports.Reserve(5 * brokersMax); err != nil {
+	if c.ports, err = ports.Reserve(6 * brokersMax); err != nil {
 		return nil, err
 	}
 	sqs, pubsub := c.ports.Addrs[:brokersMax], c.ports.Addrs[brokersMax:2*brokersMax]
 	c.healthAddrs = c.ports.Addrs[2*brokersMax : 3*brokersMax]
 	amqp, web := c.ports.Addrs[3*brokersMax:4*brokersMax], c.ports.Addrs[4*brokersMax:5*brokersMax]
 	if c.web, err = procs.NewBalancer(web); err != nil {
+		return nil, err
+	}
+	registry := c.ports.Addrs[5*brokersMax:]
+	if c.registry, err = procs.NewBalancer(registry); err != nil {
 		return nil, err
 	}
 	if c.amqp, err = procs.NewBalancer(amqp); err != nil {
@@ -79,7 +84,7 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 			"--auto-create-topics=false", "--shutdown-timeout=2m", "--object-store=file://" + c.objectDir},
 		Wrap: func(i int, argv []string) []string {
 			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--sqs-addr", sqs[i], "--pubsub-addr", pubsub[i],
-				"--rack", rackOf(i), "--amqp-addr", amqp[i], "--http-addr", web[i],
+				"--rack", rackOf(i), "--amqp-addr", amqp[i], "--http-addr", web[i], "--registry-addr", registry[i],
 				"--health-addr", c.healthAddrs[i])
 		},
 	})
@@ -107,7 +112,7 @@ func (c *cluster) close() (err error) {
 		c.watchers.Wait()
 		err = errors.Join(err, c.procs.Close())
 	}
-	for _, b := range []*procs.Balancer{c.sqs, c.pubsub, c.amqp, c.web} {
+	for _, b := range []*procs.Balancer{c.sqs, c.pubsub, c.amqp, c.web, c.registry} {
 		if b != nil {
 			b.Close()
 		}

@@ -13,6 +13,7 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -32,6 +33,9 @@ func (w *workload) note(err error) {
 func accessDenied(err error) bool {
 	if resp, ok := errors.AsType[*awshttp.ResponseError](err); ok {
 		return resp.HTTPStatusCode() == http.StatusForbidden
+	}
+	if e, ok := errors.AsType[*sr.ResponseError](err); ok {
+		return e.StatusCode == http.StatusUnauthorized || e.StatusCode == http.StatusForbidden
 	}
 	if e, ok := errors.AsType[*amqp.Error](err); ok {
 		return e.Code == amqp.AccessRefused
