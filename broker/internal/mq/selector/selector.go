@@ -1,0 +1,64 @@
+// Package selector evaluates JMS message selectors, a subset of SQL-92 conditions.
+//
+// As in ActiveMQ, division is not truncated, % is the remainder, and an identifier may stand in double quotes.
+package selector
+
+import (
+	"fmt"
+	"strings"
+	"unicode/utf8"
+)
+
+// Limits of a selector.
+const (
+	MaxBytes        = 8 << 10
+	MaxDepth        = 64      // of parentheses and prefix operators
+	MaxPatternBytes = 1 << 10 // of all LIKE patterns together
+)
+
+// ConvertStrings may precede a selector. A string then counts as the number or Boolean that it spells wherever one is
+// expected. STOMP needs this, since all its headers are strings.
+const ConvertStrings = "convert_string_expressions:"
+
+// Lookup returns the value of an identifier: nil, a bool, a number or a string. Other types equal nothing.
+type Lookup = func(identifier string) any
+
+// Selector is a parsed selector. It is safe for concurrent use. A nil Selector matches every message.
+type Selector struct {
+	text string
+	root expression
+}
+
+// Parse compiles a selector. Blank text gives nil.
+func Parse(text string) (*Selector, error) {
+	body, convert := strings.CutPrefix(text, ConvertStrings)
+	switch {
+	case len(body) > MaxBytes:
+		return nil, fmt.Errorf("invalid selector: it has %d bytes, and the limit is %d", len(body), MaxBytes)
+	case !utf8.ValidString(body):
+		return nil, fmt.Errorf("invalid selector: it is not UTF-8")
+	case strings.TrimSpace(body) == "":
+		return nil, nil
+	}
+	p := parser{lexer: lexer{text: body}, convert: convert}
+	p.advance()
+	root := p.require(boolean, p.disjunction())
+	if p.token.class != end {
+		p.expected("an operator")
+	}
+	if p.err != nil {
+		return nil, p.err
+	}
+	return &Selector{text, root}, nil
+}
+
+// Matches reports whether the selector is true. Unknown, which results from a missing property, does not match.
+func (s *Selector) Matches(lookup Lookup) bool { return s == nil || s.root.eval(lookup) == yes }
+
+// String returns the text that was parsed.
+func (s *Selector) String() string {
+	if s == nil {
+		return ""
+	}
+	return s.text
+}
