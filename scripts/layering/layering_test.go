@@ -61,6 +61,8 @@ var platform = []string{
 	frontend,
 	frontend + "/delivery",
 	frontend + "/grpcdoor",
+	frontend + "/wsconn",
+	mq + "/selector",
 	"broker/internal/queueadmin",
 	"broker/internal/anywhere",
 	"broker/internal/storageapi",
