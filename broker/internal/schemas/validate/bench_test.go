@@ -2,19 +2,21 @@ package validate_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/schema"
 )
 
-// BenchmarkProduce sends 4 MiB to each of three topics in turn, so that noise affects all levels alike. It reports the
-// median loss of throughput against the topic without validation.
+// BenchmarkProduce sends 4 MiB to each of three topics in random order, so that noise affects all levels alike. It
+// reports the median loss of throughput against the topic without validation.
 func BenchmarkProduce(b *testing.B) {
 	for _, size := range []int{100, 1000} {
 		b.Run(fmt.Sprint(size, "B"), func(b *testing.B) {
@@ -24,9 +26,11 @@ func BenchmarkProduce(b *testing.B) {
 			topics, id := []string{"none", "id", "payload"}, ""
 			for i, set := range []string{metadata.ValueValidation + "=false", checkID, checkPayload} {
 				c.Eventually("the feature level", func() error {
-					_, err := cl.Admin().CreateTopic(ctx, client.TopicSpec{Name: topics[i], Partitions: 3, Settings: settings(set)})
+					_, err := c.Broker(1).CreateTopic(ctx, api.CreateTopicRequest{Name: topics[i], Settings: settings(set),
+						Assignment: [][]api.BrokerID{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}})
 					return err
 				})
+				c.AwaitPreferred(topics[i]) // the placement of leaders affects throughput
 				id = user{ctx: ctx, client: cl}.register(topics[i]+"-value", "AVRO", avroOrder)
 			}
 			text := fmt.Appendf(nil, `{"item":%q}`, strings.Repeat("x", size-7))
@@ -34,10 +38,9 @@ func BenchmarkProduce(b *testing.B) {
 			p, records := must(cl.NewProducer()), make([]*client.Record, 4<<20/size)
 			defer p.Close(ctx)
 			var rates, idLoss, payloadLoss []float64
-			for round := 0; b.Loop(); round++ {
+			for order := rand.New(rand.NewPCG(1, 1)); b.Loop(); {
 				var took [3]float64
-				for i := range topics {
-					i = (i + round) % len(topics)
+				for _, i := range order.Perm(len(topics)) {
 					for j := range records {
 						records[j] = &client.Record{Topic: topics[i], Value: value}
 					}

@@ -66,7 +66,8 @@ func (c *check) Visit(index int32, key, value []byte, headers record.RawHeaders)
 	if index == 0 {
 		c.begin()
 	}
-	if len(c.rejected) == maxRejections {
+	if len(c.rejected) == maxRejections ||
+		len(headers) == 0 && c.revisions == nil && c.key.passes(key) && c.value.passes(value) {
 		return
 	}
 	var keyID, valueID []byte

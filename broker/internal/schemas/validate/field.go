@@ -13,6 +13,9 @@ import (
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
 )
 
+// prefixBytes is the size of the magic byte and a numeric ID.
+const prefixBytes = 5
+
 // field validates the keys or the values of a batch by their schema IDs.
 type field struct {
 	*check
@@ -20,10 +23,11 @@ type field struct {
 	byName  bool
 	decode  bool
 
-	lastID  schemaid.ID
-	last    *binding // of lastID; most batches have one ID
-	known   map[schemaid.ID]*binding
-	missing map[schemaid.ID]bool
+	accepted *[prefixBytes]byte // a prefix that alone makes data valid, or nil
+	lastID   schemaid.ID
+	last     *binding // of lastID; most batches have one ID
+	known    map[schemaid.ID]*binding
+	missing  map[schemaid.ID]bool
 }
 
 // binding is what a topic knows about a schema ID.
@@ -47,6 +51,12 @@ func newField(c *check, name, strategy, level string) *field {
 	return f
 }
 
+// passes is the fast path for a record without headers. If it returns false, validate decides. f may be nil.
+func (f *field) passes(data []byte) bool {
+	return f == nil || data == nil ||
+		f.accepted != nil && len(data) >= prefixBytes && [prefixBytes]byte(data) == *f.accepted
+}
+
 func (f *field) validate(data, header []byte) error {
 	frame, err := schemaid.Parse(data, header)
 	if err != nil {
@@ -62,6 +72,9 @@ func (f *field) validate(data, header []byte) error {
 	case b.entry == nil:
 		return f.unknown(frame.ID)
 	case !f.decode && !f.byName:
+		if f.accepted == nil && header == nil && !frame.ID.HasGUID {
+			f.accepted = new([prefixBytes]byte(data))
+		}
 		return nil
 	}
 	protobuf := b.entry.Type == schemas.Protobuf
