@@ -35,6 +35,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/kafka/kafkafuzz"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
@@ -217,6 +218,10 @@ func TestEveryRequestIsAuthorised(t *testing.T) {
 		cfg.TLSDir, cfg.SuperUsers = filepath.Join(files, "1"), brokers
 	}})
 	c.CreateTopic("secret", 1, 1)
+	first := schemas.RegisterRequest{Subject: "secret", Schema: schemas.Schema{Text: `"int"`}} // gets ID 1
+	if _, err := schemas.Client(c.Broker(1)).RegisterSchema(t.Context(), first); err != nil {
+		t.Fatal(err)
+	}
 	cfg, err := client.LoadTLS(filepath.Join(files, "client"))
 	if err != nil {
 		t.Fatal(err)
