@@ -20,6 +20,8 @@ type Publish struct {
 	// Publisher gets the outcome with Sequence, unless Publish returns an error or no queues.
 	Publisher Publisher
 	Sequence  uint64
+	// Transaction, if set, buffers the message for CommitMessages. Publisher is not called.
+	Transaction *Transaction
 }
 
 // Publisher is the front end's side of Publish. Its methods must not block, and may be called before Publish returns.

@@ -24,6 +24,9 @@ var (
 	PurgeReady = &Op{Name: "PurgeReady", Resource: topic, Permission: read, Audited: true}
 )
 
+// CommitMessages needs no permission of its own: its parts have passed Publish, and Consume or GetMessage.
+var CommitMessages = &Op{Name: "CommitMessages", Check: Public}
+
 // What interceptors and imports look up.
 var (
 	FindQueue       = &Op{Name: "FindQueue", Resource: cluster, Permission: describe, Uncounted: true}

@@ -104,6 +104,7 @@ var rules = map[*ops.Op]rule{
 	ops.AlterVHost:       arg,
 	ops.AlterPolicy:      arg,
 	ops.Publish:          arg,
+	ops.CommitMessages:   arg,
 	ops.PurgeReady:       arg,
 	ops.ListConnections:  arg | result,
 	ops.DeclareQueue:     arg | result,

@@ -154,6 +154,7 @@ func signature(t *testing.T, op *ops.Op) []reflect.Type {
 	m, ok := reflect.TypeFor[interface {
 		api.Broker
 		mq.Operations
+		mq.Committing
 		mq.Finder
 		mqadmin.Checker
 		storageapi.Admin

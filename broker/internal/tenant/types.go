@@ -284,6 +284,8 @@ func (t *translator) messaging(value any) bool {
 		if v.Settler != nil {
 			v.Settler = settler{v.Settler, t.key}
 		}
+	case *mq.Commit:
+		unwrapSettlers(v)
 	case *mq.PurgeReady:
 		t.name(&v.Queue.VHost)
 	case *mq.ConnectionRequest:
