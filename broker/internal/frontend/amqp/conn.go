@@ -41,7 +41,7 @@ type conn struct {
 	deadline  time.Time // of the handshake, or of closing; zero in between
 	channels  map[uint16]*channel
 	consumers int
-	memory    memory
+	memory    frontend.Holding
 	settling  settlements
 	taken     []unacked // scratch space of acknowledge
 	unwatch   func()
@@ -70,7 +70,7 @@ func newConn(s *server, nc *frontend.Client) *conn {
 		progress: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 	}
 	c.frameMax, c.deadline = loginFrameMax, time.Now().Add(frontend.LoginTimeout)
-	c.in.read = c.read
+	c.in.read, c.memory.Server = c.read, s.Server
 	c.session.Store(&api.Session{})
 	ctx := api.WithSession(api.WithListener(s.Aborting, nc.Listener), api.Session{Revoked: c.sessionOver})
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
@@ -176,7 +176,7 @@ func (c *conn) finish(err error) {
 	defer c.in.discard()
 	c.unwatch()
 	c.server.open.Delete(c)
-	c.release(c.memory.held)
+	c.release(c.memory.Held())
 	var last []byte
 	e, failed := errors.AsType[exception](err)
 	switch {

@@ -13,13 +13,13 @@ import (
 
 // operationTimeout is how long a method waits for the cluster. AMQP has no retriable errors, so the connection is
 // closed after that.
-const operationTimeout = time.Minute
+const operationTimeout = frontend.RetryTimeout
 
 // invoke calls the broker with the client's permissions, and retries for up to operationTimeout.
 func invoke[T, A, R any](c *conn, op *ops.Op, f func(T, context.Context, A) (R, error), arg A) (result R, err error) {
 	ctx, cancel := context.WithTimeout(c.ctx, operationTimeout)
 	defer cancel()
-	err = retry(ctx, func() error {
+	err = frontend.Retry(ctx, func() error {
 		result, err = ops.Invoke(ctx, c.broker, op, f, arg)
 		return err
 	})
@@ -30,26 +30,10 @@ func invoke[T, A, R any](c *conn, op *ops.Op, f func(T, context.Context, A) (R, 
 func (c *conn) complete(f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(c.ctx, operationTimeout)
 	defer cancel()
-	if err := retry(ctx, func() error { return f(ctx) }); mq.RefusalOf(err) != mq.NotFound {
+	if err := frontend.Retry(ctx, func() error { return f(ctx) }); mq.RefusalOf(err) != mq.NotFound {
 		return err
 	}
 	return nil
-}
-
-func retry(ctx context.Context, f func() error) error {
-	var deadline time.Time
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
-		err := f()
-		if err == nil || !api.CodeOf(err).Retriable() {
-			return err
-		}
-		if deadline.IsZero() {
-			deadline = time.Now().Add(operationTimeout)
-		}
-		if time.Now().After(deadline) || !frontend.Pause(ctx, pause) {
-			return err
-		}
-	}
 }
 
 // throttle stops reading until the client is within its quota.

@@ -69,12 +69,7 @@ func (c *conn) logIn(session api.Session, response []byte) (err error) {
 
 // authenticate checks the user's password, or a JSON web token in its place.
 func (c *conn) authenticate(secret string) (api.Session, error) {
-	logins := c.server.Logins
-	if strings.HasPrefix(secret, "eyJ") && strings.Count(secret, ".") == 2 &&
-		slices.Contains(logins.Mechanisms(), api.OAuthBearer) {
-		return logins.Token(c.ctx, c.host(), secret)
-	}
-	return logins.Password(c.ctx, c.host(), c.user, secret)
+	return c.server.CheckSecret(c.ctx, c.host(), c.user, secret)
 }
 
 func (c *conn) host() string { return frontend.HostOf(c.nc.RemoteAddr().String()) }
