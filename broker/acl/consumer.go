@@ -19,18 +19,23 @@ func (g guard) consumes(c *mq.Consume) error {
 	if err != nil {
 		return err
 	}
-	c.Receiver = &guardedReceiver{Receiver: c.Receiver, authorizer: g.authorizer, who: g.Caller(), own: own,
-		topic: c.Queue.Topic()}
+	who, topic := g.Caller(), c.Queue.Topic()
+	g.guardReceiver(c, topic, func(r *Rules) bool { return r.permits(who, api.OpRead, topic, own) })
 	return g.named(api.OpRead, c.Queue, own)
+}
+
+func (g guard) guardReceiver(c *mq.Consume, topic string, permitted func(*Rules) bool) {
+	c.Receiver = &guardedReceiver{Receiver: c.Receiver, authorizer: g.authorizer, who: g.Caller(), topic: topic,
+		permitted: permitted}
 }
 
 // guardedReceiver cancels a consumer at the first delivery that it may no longer read.
 type guardedReceiver struct {
 	mq.Receiver
 	*authorizer
-	who   *api.Caller
-	topic string
-	own   bool
+	who       *api.Caller
+	topic     string
+	permitted func(*Rules) bool
 
 	mu                 sync.Mutex
 	revoked, cancelled bool
@@ -47,7 +52,7 @@ func (r *guardedReceiver) withhold(from mq.Consumer, deliveries []mq.Delivery) b
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.revoked {
-		if r.rules().permits(r.who, api.OpRead, r.topic, r.own) {
+		if r.permitted(r.rules()) {
 			return false
 		}
 		r.revoked = true

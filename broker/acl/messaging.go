@@ -12,6 +12,9 @@ import (
 // messaging checks the operations of package mq, and reports whether the call is one. A queue or an exchange has the
 // ACLs of the topic with its name. docs/security.md has the table.
 func (g guard) messaging() (handled bool, err error) {
+	if handled, err := g.managed(); handled {
+		return true, err
+	}
 	switch a := g.Arg.(type) {
 	case *mq.Publish:
 		err = g.publishes(a)
@@ -80,17 +83,9 @@ func (g guard) sendsTo(vhost, queue string) error {
 
 func (g guard) publishes(p *mq.Publish) error {
 	if p.Message.Exchange != "" {
-		return g.topic(api.OpWrite, p.Target())
+		return g.publishesTo(p)
 	}
-	for _, header := range [...]string{"CC", "BCC"} {
-		keys, _ := p.Message.Headers[header].([]any)
-		for _, key := range keys {
-			if err := g.sendsTo(p.VHost, string(mq.Text(key))); err != nil {
-				return err
-			}
-		}
-	}
-	return g.sendsTo(p.VHost, p.Message.RoutingKey)
+	return eachKey(p.Message, func(key string) error { return g.sendsTo(p.VHost, key) })
 }
 
 // declares accepts the permission to create topics on the cluster, as CreateTopic does, unless an ACL denies the name.
@@ -162,7 +157,7 @@ func (g guard) forwards(from mq.Name, own bool, exchange, key any) error {
 		return g.topic(api.OpWrite, to.Topic())
 	case key != nil:
 		return g.sendsTo(to.VHost, string(mq.Text(key)))
-	case !g.rules().permitsAll(g.Caller(), api.OpWrite, to.Topic()): // each message's own key can name any queue
+	case !g.rules().permitsAll(g.Caller(), api.OpWrite, to.Topic(), false): // a message's own key can name any queue
 		return g.refuse(api.OpWrite, api.ResourceTopic, to.Topic()+all)
 	}
 	return nil

@@ -109,7 +109,7 @@ func (r *Rules) permits(c *api.Caller, op api.Operation, topic string, implied b
 }
 
 // permitsAll reports whether a caller may do something with every topic that has a prefix.
-func (r *Rules) permitsAll(c *api.Caller, op api.Operation, prefix string) bool {
+func (r *Rules) permitsAll(c *api.Caller, op api.Operation, prefix string, implied bool) bool {
 	k, rules, _ := r.of(c.Principal)
 	if rules == nil {
 		return false
@@ -122,7 +122,7 @@ func (r *Rules) permitsAll(c *api.Caller, op api.Operation, prefix string) bool 
 			}
 		}
 	}
-	return r.permits(c, op, prefix+"\x00", false) // only a prefix or the wildcard covers this name
+	return r.permits(c, op, prefix+"\x00", implied) // only a prefix or the wildcard covers this name
 }
 
 // decideLocal decides within one tenant, by unprefixed names.

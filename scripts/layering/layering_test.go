@@ -61,6 +61,7 @@ var platform = []string{
 	frontend,
 	frontend + "/delivery",
 	frontend + "/grpcdoor",
+	frontend + "/jms",
 	frontend + "/wsconn",
 	mq + "/selector",
 	"broker/internal/queueadmin",

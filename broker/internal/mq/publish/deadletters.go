@@ -69,6 +69,9 @@ func (s *Service) routeDead(
 	}
 	var to []mq.Destination
 	for i, m := range messages {
+		if reason == mq.Expired && m.DeliveryMode != mq.Persistent && from.Arguments[mq.DropTransientArgument] == true {
+			continue
+		}
 		m = deadLetterOf(m, from, reason, s.cfg.Now())
 		routed := m
 		if m.Headers["CC"] != nil && (from.Settings.DeadLetterKey != nil || len(routingKeys(m)) == 1) {

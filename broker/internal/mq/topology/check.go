@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -143,7 +144,8 @@ var errDefaultExchange = mq.Refuse(mq.AccessRefused, "operation not permitted on
 // CheckQueue returns the refusal that declaring a queue gets in any state.
 func CheckQueue(d mq.QueueDefinition) error {
 	s := subject{"queue", d.Name}
-	if reserved(d.Name.Name) && (d.Name.Name != mq.ReplyTo || !d.Exclusive) {
+	claimable := d.Name.Name == mq.ReplyTo || strings.HasPrefix(d.Name.Name, mq.ClaimPrefix)
+	if reserved(d.Name.Name) && (!claimable || !d.Exclusive) {
 		return reservedName(s)
 	}
 	if err := checkObject(s, d.Arguments, queueRules); err != nil {
