@@ -30,6 +30,9 @@ func NewConns(limit int, unauthenticated *preauth.Limiter) *Conns {
 	return &Conns{slots: make(chan struct{}, limit), unauthenticated: unauthenticated}
 }
 
+// SetLimit replaces the limit. It is for a protocol's Start, before any connection is accepted.
+func (cs *Conns) SetLimit(limit int) { cs.slots = make(chan struct{}, limit) }
+
 // Len is the number of open connections.
 func (cs *Conns) Len() int { return len(cs.slots) }
 
