@@ -126,13 +126,20 @@ conformance-short: build ## Run a short case of each conformance suite, with Go 
 	$(GO) -C broker/pubsub/conformance test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
 	$(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
 
-conformance: conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
+conformance: conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
 
 .PHONY: conformance-registry
 conformance-registry: build ## Run Confluent's Python serializers and franz-go's registry client while brokers are killed
 	@test -x bin/registry-python/bin/python || python3 -m venv bin/registry-python
 	@bin/registry-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/registry/conformance/requirements.txt
 	$(GO) -C broker/registry/conformance test -count=1 -v . $(ARGS)
+
+.PHONY: conformance-jms
+conformance-jms: build ## Run Qpid JMS, activemq-client and Spring against Flotilla and ActiveMQ (needs Java and Maven)
+	@test -d bin/jms-jars || mvn -q -B -f broker/jms/conformance/pom.xml dependency:copy-dependencies \
+		-DoutputDirectory='$(CURDIR)/bin/jms-jars'
+	javac -encoding UTF-8 -proc:none -cp 'bin/jms-jars/*' -d bin/jms-classes broker/jms/conformance/*.java
+	$(GO) -C broker/jms/conformance test -count=1 -v . $(ARGS)
 
 .PHONY: conformance-amqp
 conformance-amqp: build ## Run Celery, Spring AMQP and PerfTest while brokers are killed (needs Python, Java and Maven)
