@@ -8,7 +8,7 @@ import (
 
 // ACL is one entry of Kafka's access control lists. In a filter, an empty text matches anything.
 type ACL struct {
-	// Resource is topic, group, cluster, transactional-id or subject.
+	// Resource is topic, group, cluster, transactional-id, subject or mqtt-topic.
 	Resource string
 	// Name is that of the resource; * stands for all.
 	Name string
@@ -36,6 +36,7 @@ const (
 var (
 	aclResources = []string{
 		2: "topic", 3: "group", 4: "cluster", 5: "transactional-id", 6: "delegation-token", 7: "user", 32: "subject",
+		33: "mqtt-topic",
 	}
 	aclOperations = []string{
 		2: "all", 3: "read", 4: "write", 5: "create", 6: "delete", 7: "alter", 8: "describe", 9: "cluster-action",

@@ -6,7 +6,7 @@
 //	guard.go      the interceptor that asks for the decision, for all front ends alike
 //	authorize.go  the permissions that a call needs
 //	messaging.go  the same for exchanges and their queues; consumer.go checks each delivery
-//	schemas.go    the same for the schema registry
+//	schemas.go    the same for the schema registry, and mqtt.go for MQTT topics
 //	partial.go    calls that are refused in part, or after a wait
 //	filter.go     what is removed from results
 //	tenants.go    what keeps callers in their tenant; tenantrules.go has the decision across tenants
@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -28,11 +29,14 @@ func Check(a api.ACL) error {
 	_, stored, _ := strings.Cut(a.Principal, ":")
 	tenant, a := tenancy.SplitACL(a)
 	kind, user, colon := strings.Cut(a.Principal, ":")
+	isFilter := a.Type == api.ResourceMQTTTopic
 	switch {
-	case a.Type < api.ResourceTopic || a.Type > api.ResourceUser && a.Type != api.ResourceSubject:
+	case a.Type < api.ResourceTopic || a.Type > api.ResourceUser && a.Type != api.ResourceSubject && !isFilter:
 		return wrong("there is no resource type %d", a.Type)
 	case a.Name == "":
 		return wrong("the resource has no name: use * for all")
+	case isFilter && (a.Pattern != api.PatternLiteral || !filter.Valid(a.Name)):
+		return wrong("an ACL on MQTT topics takes a literal topic filter, such as devices/%%u/#")
 	case a.Type == api.ResourceCluster && a.Name != api.ClusterName:
 		return wrong("the cluster as a resource is called %s, not %q", api.ClusterName, a.Name)
 	case a.Pattern != api.PatternLiteral && a.Pattern != api.PatternPrefixed:

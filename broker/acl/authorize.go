@@ -7,6 +7,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -16,6 +17,9 @@ import (
 func (g guard) authorize() error {
 	if g.Op.Resource == api.ResourceSubject {
 		return g.authorizeSchemas()
+	}
+	if g.Op.Resource == api.ResourceMQTTTopic {
+		return g.authorizeMQTT()
 	}
 	if g.Op.Check == ops.Public || g.Op.Check == ops.Filter {
 		return nil
@@ -200,6 +204,9 @@ func (g guard) sets(settings map[string]string, readsSource func() error) (err e
 				err = readsSource()
 			}
 		}
+	}
+	if err == nil && settings[mqtt.FiltersSetting] != "" { // a rule diverts the messages of other users
+		err = g.cluster(api.OpAlterConfigs)
 	}
 	if err == nil && catalog.Endpoint(settings) != "" {
 		if g.tenant() != tenancy.Default {

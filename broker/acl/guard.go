@@ -105,6 +105,7 @@ var refusals = map[api.ResourceType]struct {
 	api.ResourceCluster:         {api.CodeClusterNotAuthorized, "the cluster"},
 	api.ResourceTransactionalID: {api.CodeTransactionalIDNotAuthorized, "transactional ID"},
 	api.ResourceSubject:         {api.CodeClusterNotAuthorized, "subject"},
+	api.ResourceMQTTTopic:       {api.CodeTopicNotAuthorized, "MQTT topic"},
 }
 
 // check is an error unless the caller may do it.

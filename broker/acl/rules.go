@@ -12,7 +12,8 @@ import (
 // Rules are all entries, arranged for decisions. They do not change.
 type Rules struct {
 	supers  map[api.Principal]bool
-	types   [api.ResourceSubject + 1]patterns
+	types   [api.ResourceMQTTTopic + 1]patterns
+	filters map[api.Principal][]filterEntry // the ACLs on MQTT topics
 	tenants map[tenancy.Key]*Rules
 }
 
@@ -32,7 +33,7 @@ type entry struct {
 
 // NewRules arranges entries. supers may do everything, whatever the entries say.
 func NewRules(acls []api.ACL, supers []api.Principal) *Rules {
-	r := &Rules{supers: map[api.Principal]bool{}}
+	r := &Rules{supers: map[api.Principal]bool{}, filters: map[api.Principal][]filterEntry{}}
 	for _, s := range supers {
 		r.supers[s] = true
 	}
@@ -44,12 +45,16 @@ func NewRules(acls []api.ACL, supers []api.Principal) *Rules {
 			r.types[a.Type] = patterns{literal: map[string][]entry{}, prefixed: map[string][]entry{}}
 		}
 		kind, name, _ := strings.Cut(a.Principal, ":")
+		e := entry{api.Principal{Type: kind, Name: name}, parseHost(a.Host), a.Operation, a.Permission == api.Deny}
+		if a.Type == api.ResourceMQTTTopic {
+			r.filters[e.who] = append(r.filters[e.who], filterEntry{a.Name, e})
+			continue
+		}
 		to := r.types[a.Type].literal
 		if a.Pattern == api.PatternPrefixed {
 			to = r.types[a.Type].prefixed
 		}
-		to[a.Name] = append(to[a.Name],
-			entry{api.Principal{Type: kind, Name: name}, parseHost(a.Host), a.Operation, a.Permission == api.Deny})
+		to[a.Name] = append(to[a.Name], e)
 	}
 	for i := range r.types {
 		seen := map[int]bool{}

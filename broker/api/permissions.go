@@ -30,6 +30,8 @@ const (
 
 	// ResourceSubject is a subject of the schema registry. Kafka has no such type, so its number leaves room for theirs.
 	ResourceSubject ResourceType = 32
+	// ResourceMQTTTopic is an MQTT topic. An ACL names such topics with a topic filter.
+	ResourceMQTTTopic ResourceType = 33
 )
 
 // ClusterName is the name of the cluster as a resource.
@@ -109,6 +111,7 @@ var (
 		ResourceTopic: "topic", ResourceGroup: "group", ResourceCluster: "cluster",
 		ResourceTransactionalID: "transactional-id",
 		ResourceDelegationToken: "delegation-token", ResourceUser: "user", ResourceSubject: "subject",
+		ResourceMQTTTopic: "mqtt-topic",
 	}
 	operationNames = map[Operation]string{
 		OpAll: "all", OpRead: "read", OpWrite: "write", OpCreate: "create", OpDelete: "delete", OpAlter: "alter",

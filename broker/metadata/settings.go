@@ -157,6 +157,10 @@ var settings = []setting{
 		"Minimum number of replicas that store a record before it is acknowledged. Always a majority; higher values " +
 			"are refused.",
 		number(1, maxReplicas, ignored)},
+	{mqttFilters, "",
+		"MQTT topic filters, separated by commas. The topic stores the MQTT messages that match, and its records " +
+			"reach MQTT subscribers. Flotilla-specific.",
+		parseMQTTFilters},
 	{api.PubSubSchema, "",
 		"The Pub/Sub schema that values must match, as projects/PROJECT/schemas/NAME. Such values carry no schema ID. " +
 			"Flotilla-specific, like all pubsub settings.",

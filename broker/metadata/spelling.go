@@ -75,7 +75,7 @@ func beforeKafkaSettings(key, value string) (string, bool) {
 		}
 	case "cleanup.policy":
 		return value, value != ""
-	case localRetentionMs, localRetentionBytes, remoteCopyDisable,
+	case localRetentionMs, localRetentionBytes, remoteCopyDisable, mqttFilters,
 		KeyValidation, KeyStrategy, KeyValidationLevel, ValueValidation, ValueStrategy, ValueValidationLevel,
 		api.PubSubSchema, api.PubSubEncoding, api.PubSubFirstRevision, api.PubSubLastRevision:
 		return value, false

@@ -47,6 +47,7 @@ func (o *observed) After(c *ops.Call) {
 	c.ItemErrors(func(err error) { o.failed(name, err) })
 	switch {
 	case c.Err != nil:
+	case c.Op == ops.PublishMQTT: // it names no stored topic
 	case c.Op == ops.Publish:
 		o.published(1, c.Arg.(*mq.Publish).QuotaBytes())
 	case c.Op == ops.GetMessage && c.Result.(*mq.Got).Message != nil:

@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -24,7 +25,8 @@ func (ts *Topics) checkNewTopic(req *api.CreateTopicRequest) error {
 	if s.Topics[req.Name] != nil {
 		return api.Errorf(api.CodeTopicAlreadyExists, "topic %q already exists", req.Name)
 	}
-	if name := tenancy.Local(req.Name); name == coordinators.Topic || name == mq.RegistryTopic || name == schemas.Topic {
+	switch tenancy.Local(req.Name) {
+	case coordinators.Topic, mq.RegistryTopic, schemas.Topic, mqtt.StateTopic:
 		return api.Errorf(api.CodeInvalidTopic, "topic %q is internal: choose another name", req.Name)
 	}
 	if other := s.Colliding(req.Name); other != "" && !req.AllowCollision {

@@ -24,7 +24,7 @@ type aclOptions struct {
 	principal, host       string
 	operations            []string
 	topic, group, txn     string
-	subject               string
+	subject, mqttTopic    string
 	cluster, prefix, deny bool
 }
 
@@ -37,6 +37,7 @@ func (o *aclOptions) register(fs *pflag.FlagSet) {
 	fs.Var(newOnceValue(&o.group), "group", "consumer group name; * for all")
 	fs.Var(newOnceValue(&o.txn), "transactional-id", "transactional ID; * for all")
 	fs.Var(newOnceValue(&o.subject), "subject", "schema registry subject; * for all")
+	fs.Var(newOnceValue(&o.mqttTopic), "mqtt-topic", "MQTT topic filter, in which a level %u is the user name; * for all")
 	fs.BoolVar(&o.cluster, "cluster", false, "use the cluster as the resource")
 	fs.BoolVar(&o.prefix, "prefixed", false, "treat the resource name as a prefix")
 	fs.Var(newOnceValue(&o.host), "host", "client IP address")
@@ -60,7 +61,7 @@ func (o *aclOptions) entries() []client.ACL {
 		}
 	}
 	for _, r := range []struct{ resource, name string }{{"topic", o.topic}, {"group", o.group},
-		{"transactional-id", o.txn}, {"subject", o.subject}} {
+		{"transactional-id", o.txn}, {"subject", o.subject}, {"mqtt-topic", o.mqttTopic}} {
 		if r.name != "" {
 			add(r.resource, r.name)
 		}
@@ -123,13 +124,15 @@ func (a *app) aclAddCommand() *cobra.Command {
   flotilla acl add --principal 'User:*' --operation all --topic secrets --host 10.0.0.9 --deny`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := refuseEmpty(cmd, "operation", "topic", "group", "transactional-id", "subject", "host"); err != nil {
+			if err := refuseEmpty(cmd, "operation", "topic", "group", "transactional-id", "subject", "mqtt-topic",
+				"host"); err != nil {
 				return err
 			}
 			list := o.entries()
 			if o.principal == "" || len(o.operations) == 0 || len(list) == 0 {
 				return usageErrorf(
-					"--principal, --operation, and a resource (--topic, --group, --transactional-id, --subject, --cluster) are needed")
+					"--principal, --operation, and a resource (--topic, --group, --transactional-id, --subject, " +
+						"--mqtt-topic, --cluster) are needed")
 			}
 			for i := range list {
 				if list[i].Host == "" {
@@ -153,7 +156,7 @@ func (a *app) aclRemoveCommand() *cobra.Command {
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := refuseEmpty(cmd, "principal", "operation", "topic", "group", "transactional-id", "subject",
-				"host"); err != nil {
+				"mqtt-topic", "host"); err != nil {
 				return err
 			}
 			if o.principal == "" && len(o.entries()) == 0 {

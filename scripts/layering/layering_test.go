@@ -50,6 +50,9 @@ const registry = "broker/internal/schemas"
 // mq is the model of exchanges, queues and consumers. The packages below it implement it.
 const mq = "broker/internal/mq"
 
+// mqtt is the contract of MQTT. All packages of the broker may import it and its topic filters.
+const mqtt = "broker/internal/mqtt"
+
 // objectstore is the interface to the bucket, with its implementations.
 const objectstore = "broker/internal/objectstore"
 
@@ -95,6 +98,10 @@ var rules = []rule{
 	{of: tenancy, may: []string{"broker/api"}},
 	{of: "broker/internal/tenantstore", may: slices.Concat(below, []string{"broker/route", "broker/internal/admin", mq})},
 	{of: registry, may: []string{"broker/api", operations}},
+	{of: mqtt, may: []string{"broker/api", "broker/wire", "proto/record", operations}},
+	{of: mqtt + "/filter"},
+	{of: mqtt + "/...", may: slices.Concat(below, []string{mqtt + "/...", "broker/internal/anywhere", "broker/route",
+		"broker/service", "broker/wire", "raftlog"})},
 	{of: registry + "/payloads"},
 	{of: registry + "/validate", may: slices.Concat(below, []string{registry + "/store", registry + "/payloads"})},
 	{of: registry + "/store", may: slices.Concat(below, []string{"broker/route", "broker/service", "broker/wire",
@@ -281,7 +288,7 @@ func check(p goPackage) []string {
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
 		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy && to != registry &&
-			!covers(formats, to) &&
+			!covers(formats, to) && to != mqtt && to != mqtt+"/filter" &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
 		}

@@ -51,6 +51,8 @@ func (ad *Admin) CreateACLs(ctx context.Context, acls []api.ACL) []error {
 	for i, a := range acls {
 		if a.Type == api.ResourceSubject && ad.node.Level() < feature.Schemas {
 			errs[i] = api.Errorf(api.CodeInvalidRequest, "ACLs on subjects need feature level %d", feature.Schemas)
+		} else if a.Type == api.ResourceMQTTTopic && ad.node.Level() < feature.MQTT {
+			errs[i] = api.Errorf(api.CodeInvalidRequest, "ACLs on MQTT topics need feature level %d", feature.MQTT)
 		} else if errs[i] = acl.Check(a); errs[i] == nil {
 			good = append(good, a)
 		}

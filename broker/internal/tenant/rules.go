@@ -164,6 +164,11 @@ var rules = map[*ops.Op]rule{
 	ops.SchemaConfig:      scope,
 	ops.AlterSchemaConfig: scope,
 
+	// MQTT.
+	ops.ConnectMQTT: scope,
+	ops.PublishMQTT: scope,
+	ops.DeliverMQTT: scope,
+
 	// Tenants.
 	ops.CreateTenant: refuse,
 	ops.ListTenants:  refuse,

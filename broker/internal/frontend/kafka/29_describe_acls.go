@@ -25,7 +25,7 @@ func (s *service) describeACLs(ctx context.Context, _ *request, req *kmsg.Descri
 	}
 	places := map[pattern]int{}
 	for _, a := range acls {
-		if a.Type == api.ResourceSubject { // Kafka clients fail on a type that they do not know
+		if a.Type > api.ResourceUser { // Kafka clients fail on a type that they do not know
 			continue
 		}
 		p := pattern{a.Type, a.Name, a.Pattern}

@@ -1,0 +1,151 @@
+// Package mqtt is the contract between the MQTT front end and the cluster. Package sessions implements it.
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"math"
+	"time"
+)
+
+const (
+	// StateTopic replicates sessions, wills, shared subscriptions and retained messages.
+	StateTopic = "__flotilla_mqtt"
+	// DefaultTopic stores the messages that no rule matches. A tenant's first connection creates it.
+	DefaultTopic = "mqtt"
+	// FiltersSetting is the topic setting that lists, with commas, the filters whose messages the topic stores.
+	FiltersSetting = "mqtt.filters"
+
+	// NeverExpires is the expiry interval of a persistent MQTT 3.1.1 session.
+	NeverExpires = math.MaxUint32
+
+	// MaxClientID, MaxFilter and MaxWill are in bytes.
+	MaxClientID = 256
+	MaxFilter   = 1024
+	MaxWill     = 64 << 10
+	// MaxSubscriptions is per session.
+	MaxSubscriptions = 1000
+	// MaxInFlight bounds a session's unacknowledged messages in each direction.
+	MaxInFlight = 1024
+)
+
+// Errors that have an MQTT reason code. Test for them with errors.Is. All others have an api.Code.
+var (
+	ErrTakenOver   = errors.New("another connection took over the session")
+	ErrUnavailable = errors.New("this broker lost contact with the MQTT coordinator")
+	ErrLimit       = errors.New("an MQTT limit was reached")
+)
+
+// Property is a user property.
+type Property struct{ Name, Value string }
+
+// Message is an application message. It is shared, and must not change once it has been passed on.
+type Message struct {
+	Topic   string
+	Payload []byte
+	QoS     byte
+	Retain  bool
+	// UTF8 is the payload format indicator.
+	UTF8 bool
+	// Expires says that Expiry, in seconds from Time, applies.
+	Expires                    bool
+	Expiry                     uint32
+	ContentType, ResponseTopic string
+	CorrelationData            []byte
+	Properties                 []Property
+
+	// Time and ClientID say when and by whom the message was published. The session sets them.
+	Time     time.Time
+	ClientID string
+}
+
+// Size returns the bytes in the message's fields.
+func (m *Message) Size() int {
+	n := len(m.Topic) + len(m.Payload) + len(m.ContentType) + len(m.ResponseTopic) + len(m.CorrelationData)
+	for _, p := range m.Properties {
+		n += len(p.Name) + len(p.Value) + 5
+	}
+	return n
+}
+
+// ConnectRequest opens or resumes a session.
+type ConnectRequest struct {
+	// ClientID is not empty.
+	ClientID   string
+	CleanStart bool
+	// Expiry is how many seconds the session outlasts the connection.
+	Expiry uint32
+	// Will may be nil. WillDelay is in seconds.
+	Will      *Message
+	WillDelay uint32
+	// ReceiveMaximum bounds unacknowledged deliveries. 0 means MaxInFlight.
+	ReceiveMaximum int
+	// Wake says that Session.Next has a result. It may be called under a lock, and before Connect returns. It must
+	// neither block nor call the session.
+	Wake func()
+
+	// User and Permissions are set by the broker's interceptors. Without Permissions, everything is allowed.
+	User        string
+	Permissions Permissions
+}
+
+// Permissions applies the current ACLs to one connection.
+type Permissions interface {
+	Publish(topic string) error
+	// Subscribe takes the share name, which may be empty, and the filter without it.
+	Subscribe(share, filter string) error
+	Receive(topic string) bool
+}
+
+// Subscription is a valid topic filter, which may begin with $share/NAME/, and its options.
+type Subscription struct {
+	Filter                     string
+	QoS                        byte
+	NoLocal, RetainAsPublished bool
+	RetainHandling             byte
+	// ID is the subscription identifier, or 0.
+	ID uint32
+}
+
+// Delivery is a PUBLISH for the client or, if Message is nil, a PUBREL.
+type Delivery struct {
+	Message     *Message
+	PacketID    uint16
+	QoS         byte
+	Retain, Dup bool
+	// Expiry is what remains of the message's expiry interval.
+	Expiry          uint32
+	SubscriptionIDs []uint32
+}
+
+// Disconnect says how a connection ended. The zero value is a lost connection.
+type Disconnect struct {
+	DiscardWill bool
+	// Expiry, unless it is nil, replaces the session's expiry interval.
+	Expiry *uint32
+}
+
+// Session is one connection's use of a session. One goroutine at a time calls Next, and one the other methods.
+// Acknowledge may be called by both. Callbacks run once, in any order, possibly within the call, and must not block.
+type Session interface {
+	// Present reports whether an earlier session was resumed.
+	Present() bool
+	// Publish stores a message, in call order, and calls done when a quorum has it. With QoS 2, it ignores a packet ID
+	// that has not been released. It takes over m, and the caller accounts for its memory until done.
+	Publish(m *Message, packetID uint16, done func(error))
+	// Release handles a PUBREL. Send PUBCOMP after done.
+	Release(packetID uint16, done func(found bool, err error))
+	// Subscribe returns an error or nil for each subscription, which is granted the QoS that it asks for.
+	Subscribe(ctx context.Context, subs []Subscription) ([]error, error)
+	// Unsubscribe reports for each filter whether the session had it.
+	Unsubscribe(ctx context.Context, filters []string) ([]bool, error)
+	// Next returns packets to send, in order. Call it after CONNACK and after each Wake, until it returns none. It may
+	// wait for a quorum, but never for a message. An error ends the connection.
+	Next(ctx context.Context) ([]Delivery, error)
+	// Received handles a successful PUBREC. Next then returns the PUBREL, unless the packet ID is unknown.
+	Received(packetID uint16) (found bool)
+	// Acknowledge ends a delivery: on PUBACK, PUBCOMP or a PUBREC with an error, or if it is too large to send.
+	Acknowledge(packetID uint16)
+	// Close must be called once. It does not block, and earlier publications still complete.
+	Close(Disconnect)
+}

@@ -1,0 +1,64 @@
+package mqtt
+
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// Operations is what the broker implements behind its interceptors.
+type Operations interface {
+	ConnectMQTT(context.Context, ConnectRequest) (Session, error)
+	// AdmitMQTT returns its argument. The call exists for the interceptors.
+	AdmitMQTT(context.Context, Traffic) (Traffic, error)
+}
+
+// Traffic describes a publication, or deliveries, which have no topic.
+type Traffic struct {
+	Topic string
+	Bytes int
+}
+
+// QuotaBytes is what the traffic is charged.
+func (t *Traffic) QuotaBytes() int { return t.Bytes }
+
+// Connect opens a session for b's caller. ctx bounds only the call.
+func Connect(ctx context.Context, b api.Broker, req ConnectRequest) (Session, error) {
+	s, err := ops.Invoke(ctx, b, ops.ConnectMQTT, Operations.ConnectMQTT, req)
+	if err != nil {
+		return nil, err
+	}
+	return &intercepted{s, b}, nil
+}
+
+// intercepted passes a session's messages through the caller's interceptors.
+type intercepted struct {
+	Session
+	broker api.Broker
+}
+
+func (s *intercepted) Publish(m *Message, packetID uint16, done func(error)) {
+	_, err := ops.Invoke(context.Background(), s.broker, ops.PublishMQTT, Operations.AdmitMQTT, Traffic{m.Topic, m.Size()})
+	if err != nil {
+		done(err)
+		return
+	}
+	s.Session.Publish(m, packetID, done)
+}
+
+func (s *intercepted) Next(ctx context.Context) ([]Delivery, error) {
+	out, err := s.Session.Next(ctx)
+	var t Traffic
+	for _, d := range out {
+		if d.Message != nil {
+			t.Bytes += d.Message.Size()
+		}
+	}
+	if t.Bytes > 0 {
+		if _, err := ops.Invoke(ctx, s.broker, ops.DeliverMQTT, Operations.AdmitMQTT, t); err != nil {
+			return nil, err
+		}
+	}
+	return out, err
+}

@@ -1,0 +1,11 @@
+package ops
+
+import "github.com/flotilla-log/flotilla/broker/api"
+
+// MQTT. The rules are in broker/acl/mqtt.go.
+var (
+	ConnectMQTT = &Op{Name: "ConnectMQTT", Resource: api.ResourceMQTTTopic, Permission: read}
+	PublishMQTT = &Op{Name: "PublishMQTT", Resource: api.ResourceMQTTTopic, Permission: write, Quota: ProduceBytes}
+	// DeliverMQTT only counts: the session has checked each message.
+	DeliverMQTT = &Op{Name: "DeliverMQTT", Check: Public, Quota: FetchBytes}
+)
