@@ -151,6 +151,7 @@ var rules = []rule{
 	{of: "broker/internal/tenant", may: slices.Concat(platform, []string{"broker/metadata"})},
 	{of: gate, may: []string{"broker/api/..."}},
 	{of: operations, may: []string{"broker/api/...", "proto/record/..."}},
+	{of: frontend + "/mqtt", may: slices.Concat(platform, []string{frontend + "/mqtt/packet"})},
 	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},
 	{of: frontend + "/kafka/...", may: slices.Concat(platform, []string{"broker/kafka/layout"})},
 	{of: frontend, may: slices.Concat(platform, []string{"proto/tlsio"})},

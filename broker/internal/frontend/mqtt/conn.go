@@ -1,0 +1,148 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/wsconn"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+)
+
+// conn is a connection. The reader waits for the tasks in finish. The lock order is subscribing, writing, mu. Neither
+// the session nor the network is called while mu is held.
+type conn struct {
+	server *server
+	nc     *frontend.Client
+	stream *wsconn.Conn
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+
+	// These do not change after CONNACK.
+	peer
+	broker  api.Broker
+	session mqtt.Session
+
+	// These belong to the reader.
+	in       input
+	deadline time.Time // for CONNECT and its authentication; zero afterwards
+	auth     authentication
+	topics   incomingAliases
+	ending   mqtt.Disconnect
+
+	aliases outgoingAliases // belongs to the task delivering
+
+	subscribing sync.Mutex // keeps a subscription's messages behind its SUBACK
+	writing     sync.Mutex
+	writeErr    error // guarded by writing
+
+	progress chan struct{} // wakes the reader in await
+	tasks    sync.WaitGroup
+
+	mu                        sync.Mutex
+	serving                   bool // tasks may start
+	acknowledging, delivering task
+	acks                      acknowledgements
+}
+
+func (s *server) serve(nc *frontend.Client) {
+	stream, err := s.acceptor.Accept(nc)
+	if err != nil {
+		return
+	}
+	c := &conn{server: s, nc: nc, stream: stream, progress: make(chan struct{}, 1),
+		deadline: time.Now().Add(frontend.LoginTimeout), auth: authentication{unwatch: func() {}}}
+	c.acknowledging.run, c.delivering.run = c.sendAcks, c.deliver
+	c.ctx, c.cancel = context.WithCancelCause(api.WithListener(s.Aborting, nc.Listener))
+	defer context.AfterFunc(s.Stopping, func() { c.abort(errShutdown) })()
+	defer func() { c.finish(err) }()
+	var p packet.Packet
+	for err = c.connect(); err == nil; p = (packet.Packet{}) { // an idle connection keeps no packet
+		if err = c.next(&p); err == nil {
+			err = c.handle(&p)
+		}
+	}
+}
+
+func (c *conn) handle(p *packet.Packet) error {
+	if c.auth.session.Over() {
+		return errSessionOver
+	}
+	switch p.Type {
+	case packet.Publish:
+		return c.publish(p)
+	case packet.PubRel:
+		return c.release(p.ID)
+	case packet.PubAck, packet.PubRec, packet.PubComp:
+		return c.settle(p)
+	case packet.Subscribe:
+		return c.request("Subscribe", p, c.subscribe)
+	case packet.Unsubscribe:
+		return c.request("Unsubscribe", p, c.unsubscribe)
+	case packet.PingReq:
+		return c.send(&packet.Packet{Type: packet.PingResp})
+	case packet.Auth:
+		return c.reauthenticate(p)
+	case packet.Disconnect:
+		return c.disconnect(p)
+	}
+	return packet.ProtocolError.Errorf("unexpected %s", p.Type)
+}
+
+func (c *conn) disconnect(p *packet.Packet) error {
+	if expiry, ok := p.Properties.Find(packet.SessionExpiry); ok {
+		if !c.persistent && expiry.Number > 0 {
+			return packet.ProtocolError.Errorf("DISCONNECT cannot extend a session whose expiry interval was 0")
+		}
+		c.ending.Expiry = &expiry.Number
+	}
+	c.ending.DiscardWill = p.Reason == packet.Success
+	return errDisconnected
+}
+
+func (c *conn) locked(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
+}
+
+// abort ends the connection from any goroutine.
+func (c *conn) abort(cause error) {
+	c.cancel(cause)
+	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
+}
+
+// finish closes the session before the socket, so that a client that reconnects does not trigger its own will.
+func (c *conn) finish(err error) {
+	c.cancel(err)
+	err = context.Cause(c.ctx)
+	c.server.Logger.Debug("MQTT connection closed", "client", c.nc.RemoteAddr(), "reason", err)
+	c.auth.unwatch()
+	c.server.open.Delete(c)
+	c.releaseInput()
+	c.in.discard()
+	defer time.AfterFunc(2*closeTimeout, func() { _ = c.nc.Close() }).Stop()
+	if c.session != nil {
+		c.session.Close(c.ending)
+		ctx, cancel := context.WithTimeout(c.server.Aborting, closeTimeout)
+		defer cancel()
+		_ = c.await(ctx, c.acks.complete) // each acknowledgement saves the client a duplicate
+	}
+	c.locked(func() { c.serving = false })
+	c.tasks.Wait()
+	if errors.Is(err, errDisconnected) || errors.Is(err, errLost) {
+		c.stream.Finish()
+		return
+	}
+	c.sendRefusal(err)
+	c.stream.Finish()
+	// Closing a socket with unread data would reset it before the client has read the reason.
+	_ = c.nc.CloseWrite()
+	c.server.ReadWithin(c.nc, closeTimeout)
+	_, _ = io.Copy(io.Discard, c.nc.Conn)
+}

@@ -1,0 +1,123 @@
+package mqtt
+
+import (
+	"context"
+	"crypto/rand"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+// peer is what the client declared in CONNECT.
+type peer struct {
+	introduced    bool // CONNECT was well formed
+	version       packet.Version
+	persistent    bool
+	wantsProblems bool
+	maxPacket     uint32 // 0: no limit
+	keepAlive     time.Duration
+}
+
+func (p *peer) fits(size int) bool { return p.maxPacket == 0 || int64(size) <= int64(p.maxPacket) }
+
+// connect runs a connection up to its CONNACK.
+func (c *conn) connect() error {
+	p := new(packet.Packet)
+	err := c.next(p)
+	if p.Login != nil {
+		c.version = p.Login.Version
+	}
+	if err != nil {
+		return err
+	}
+	c.introduced, c.keepAlive = true, time.Duration(p.Login.KeepAlive)*time.Second
+	c.wantsProblems = p.Properties.Number(packet.RequestProblemInformation, 1) == 1
+	c.maxPacket = p.Properties.Number(packet.MaximumPacketSize, 0)
+	c.aliases.limit = int(min(p.Properties.Number(packet.TopicAliasMaximum, 0), aliasMax))
+	req, err := connectRequest(p)
+	if err != nil {
+		return err
+	}
+	proof, err := c.logIn(p)
+	if err != nil {
+		return err
+	}
+	ack := &packet.Packet{Type: packet.ConnAck, Properties: append(proof,
+		packet.Property{ID: packet.ReceiveMaximum, Number: mqtt.MaxInFlight},
+		packet.Property{ID: packet.MaximumPacketSize, Number: uint32(c.server.maxPacket)},
+		packet.Property{ID: packet.TopicAliasMaximum, Number: aliasMax})}
+	if req.ClientID == "" {
+		req.ClientID = rand.Text()[:23] // the length that every server must accept
+		ack.Properties = append(ack.Properties, packet.Property{ID: packet.AssignedClientID, Text: req.ClientID})
+	}
+	if !c.fits(len(ack.Append(nil, c.version))) {
+		return packet.ImplementationSpecificError.Errorf("the Maximum Packet Size is too small for CONNACK")
+	}
+	if err := c.openSession(req); err != nil {
+		return err
+	}
+	ack.SessionPresent, c.deadline = c.session.Present(), time.Time{}
+	c.write(ack.Append(nil, c.version))
+	c.locked(func() { c.serving = true })
+	c.wake()
+	return nil
+}
+
+func connectRequest(p *packet.Packet) (req mqtt.ConnectRequest, err error) {
+	l := p.Login
+	req = mqtt.ConnectRequest{ClientID: l.ClientID, CleanStart: l.CleanStart,
+		Expiry:         p.Properties.Number(packet.SessionExpiry, 0),
+		ReceiveMaximum: int(min(p.Properties.Number(packet.ReceiveMaximum, 0), mqtt.MaxInFlight))}
+	if l.Version < packet.V5 && !l.CleanStart {
+		if req.Expiry = mqtt.NeverExpires; l.ClientID == "" {
+			return req, packet.ClientIDNotValid.Errorf("a persistent session needs a client ID")
+		}
+	}
+	if len(l.ClientID) > mqtt.MaxClientID {
+		return req, packet.ClientIDNotValid.Errorf("a client ID may have at most %d bytes", mqtt.MaxClientID)
+	}
+	if l.Will != nil {
+		req.Will, req.WillDelay = toMessage(l.Will), l.Will.Properties.Number(packet.WillDelay, 0)
+		err = checkPayload(req.Will)
+	}
+	return req, err
+}
+
+func (c *conn) openSession(req mqtt.ConnectRequest) error {
+	who := c.auth.session.Principal
+	if err := frontend.AdmitTenant(c.nc.Conn, who); err != nil {
+		return packet.QuotaExceeded.Errorf("%v", err)
+	}
+	c.broker = c.server.Access(api.Caller{Principal: who, ClientID: req.ClientID, Host: c.host(), Listener: c.nc.Listener})
+	c.persistent, req.Wake = req.Expiry > 0, c.wake
+	return c.call("Connect", func(ctx context.Context) (err error) {
+		if c.session, err = mqtt.Connect(ctx, c.broker, req); err == nil {
+			c.server.open.Store(c, frontend.ClientInfo{Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener,
+				ID: req.ClientID, Software: "MQTT", Version: c.version.String(), Since: time.Now(), Tenant: tenancy.Of(who.Name)})
+		}
+		return err
+	})
+}
+
+// call runs a request to the cluster within the client's request quota.
+func (c *conn) call(name string, f func(context.Context) error) error {
+	c.broker.Busy()()
+	if err := c.throttle(api.UsesTime); err != nil {
+		return err
+	}
+	defer func(began time.Time) { c.server.OnRequest(name, time.Since(began)) }(time.Now())
+	ctx, cancel := context.WithTimeout(api.WithSession(c.ctx, c.auth.session), operationTimeout)
+	defer cancel()
+	return f(ctx)
+}
+
+func (c *conn) throttle(u api.Usage) error {
+	if !frontend.Pause(c.ctx, c.broker.Throttled(u)) {
+		return context.Cause(c.ctx)
+	}
+	return nil
+}

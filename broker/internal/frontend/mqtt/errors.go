@@ -1,0 +1,86 @@
+package mqtt
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+)
+
+// reasonStringMax is in bytes.
+const reasonStringMax = 256
+
+var (
+	errDisconnected = errors.New("the client sent DISCONNECT")
+	errLost         = errors.New("the connection was lost")
+	errInternal     = packet.UnspecifiedError.Errorf("internal error")
+	errShutdown     = packet.ServerShuttingDown.Errorf("the broker is shutting down")
+	errKeepAlive    = packet.KeepAliveTimeout.Errorf("the client was silent for too long")
+	errSessionOver  = packet.NotAuthorized.Errorf("the credentials have expired or were revoked")
+)
+
+// reasonOf returns ServerBusy for every failure that may pass, or whose outcome is unknown. No acknowledgement can
+// carry that code, so the connection ends and the client sends its request again.
+func reasonOf(err error) packet.Reason {
+	switch e, ok := errors.AsType[*packet.Error](err); {
+	case ok:
+		return e.Reason
+	case errors.Is(err, mqtt.ErrTakenOver):
+		return packet.SessionTakenOver
+	case errors.Is(err, mqtt.ErrLimit):
+		return packet.QuotaExceeded
+	}
+	switch api.CodeOf(err) {
+	case api.CodeAuthenticationFailed:
+		return packet.BadUserNameOrPassword
+	case api.CodeUnsupportedMechanism:
+		return packet.BadAuthenticationMethod
+	case api.CodeTopicNotAuthorized, api.CodeGroupNotAuthorized, api.CodeClusterNotAuthorized:
+		return packet.NotAuthorized
+	case api.CodeInvalidRecord:
+		return packet.PayloadFormatInvalid
+	case api.CodePolicyViolation:
+		return packet.QuotaExceeded
+	case api.CodeInvalidRequest, api.CodeInvalidTopic, api.CodeMessageTooLarge:
+		return packet.ImplementationSpecificError
+	}
+	return packet.ServerBusy
+}
+
+// explain adds the text of an error to a packet, if the client wants it and the packet stays within its limit.
+func (c *conn) explain(p *packet.Packet, err error) {
+	if !c.wantsProblems && p.Type != packet.ConnAck && p.Type != packet.Disconnect {
+		return
+	}
+	text := err.Error()
+	text = strings.ToValidUTF8(strings.ReplaceAll(text[:min(len(text), reasonStringMax)], "\x00", ""), "")
+	if p.Properties = (packet.Properties{{ID: packet.ReasonString, Text: text}}); !c.fits(len(p.Append(nil, c.version))) {
+		p.Properties = nil
+	}
+}
+
+// sendRefusal tells the client why its connection ends, as far as its version can.
+func (c *conn) sendRefusal(err error) {
+	p := &packet.Packet{Type: packet.Disconnect, Reason: reasonOf(err)}
+	if c.session == nil {
+		p.Type = packet.ConnAck
+	}
+	switch {
+	case c.version == packet.V5, p.Reason == packet.UnsupportedProtocolVersion && c.session == nil:
+	case c.session != nil || !c.introduced:
+		return
+	}
+	switch {
+	case p.Reason.AllowedIn(p.Type):
+	case p.Type == packet.ConnAck:
+		p.Reason = packet.ServerUnavailable
+	case p.Reason == packet.BadUserNameOrPassword:
+		p.Reason = packet.NotAuthorized
+	default:
+		p.Reason = packet.ProtocolError
+	}
+	c.explain(p, err)
+	_ = c.send(p)
+}

@@ -1,0 +1,143 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+)
+
+const bufferSize = 16 << 10
+
+var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
+
+// input is what has been read and not handled. It borrows a larger buffer only while a packet is incomplete.
+type input struct {
+	unread   []byte
+	borrowed *[bufferSize]byte
+	reserved int64 // of the request budget, for the current packet
+	small    [1 << 10]byte
+}
+
+// next reads a packet, whose payload is valid until the next call.
+func (c *conn) next(p *packet.Packet) error {
+	c.releaseInput()
+	if c.ctx.Err() != nil {
+		return context.Cause(c.ctx)
+	}
+	size, err := c.nextSize()
+	if err != nil {
+		return err
+	}
+	if size > frontend.SmallRequest && frontend.Authenticated(c.nc.Conn) { // others have a limit of their own
+		if err := c.reserveInput(size); err != nil {
+			return err
+		}
+		defer c.server.Memory.Evict(c.nc, frontend.TransferTime(int64(size)))()
+	}
+	if err := c.fill(size); err != nil {
+		return err
+	}
+	b := c.in.unread[:size]
+	c.in.unread = c.in.unread[size:]
+	return p.Decode(b, c.version)
+}
+
+func (c *conn) nextSize() (size int, err error) {
+	for need := 2; size == 0 && err == nil; need++ {
+		if err = c.fill(need); err == nil {
+			size, err = packet.Size(c.in.unread)
+		}
+	}
+	if err != nil {
+		return 0, err
+	}
+	t, limit := packet.Type(c.in.unread[0]>>4), controlMax
+	if t == packet.Publish && c.session != nil {
+		limit = c.server.maxPacket
+	}
+	switch {
+	case t != packet.Connect && !c.introduced:
+		return 0, packet.ProtocolError.Errorf("the first packet must be CONNECT")
+	case size > limit:
+		return 0, packet.PacketTooLarge.Errorf("the packet has %d bytes, and the limit is %d", size, limit)
+	}
+	return size, nil
+}
+
+func (c *conn) reserveInput(size int) error {
+	n := c.server.Memory.Clamp(int64(size) + messageOverhead)
+	err := c.server.Memory.Reserve(c.ctx, n, frontend.StallTimeout)
+	if err == nil {
+		c.in.reserved = n
+	}
+	return err
+}
+
+func (c *conn) releaseInput() {
+	if c.in.reserved > 0 {
+		c.server.Memory.Release(c.in.reserved)
+		c.in.reserved = 0
+	}
+}
+
+func (c *conn) fill(need int) error {
+	for in := &c.in; len(in.unread) < need; {
+		n, err := c.read(in.room(need))
+		if in.unread = in.unread[:len(in.unread)+n]; err != nil && len(in.unread) < need {
+			return err
+		}
+	}
+	return nil
+}
+
+// room returns free space behind the unread bytes. Memory follows what has arrived, not what was declared.
+func (in *input) room(need int) []byte {
+	switch have := len(in.unread); {
+	case have == 0:
+		in.discard()
+	case have < cap(in.unread):
+	case have < bufferSize:
+		if in.borrowed == nil {
+			in.borrowed = buffers.Get().(*[bufferSize]byte)
+		}
+		in.unread = append(in.borrowed[:0], in.unread...)
+	default:
+		in.unread = append(make([]byte, 0, min(4*have, need)), in.unread...)
+	}
+	return in.unread[len(in.unread):cap(in.unread)]
+}
+
+func (in *input) discard() {
+	if in.borrowed != nil {
+		buffers.Put(in.borrowed)
+	}
+	in.borrowed, in.unread = nil, in.small[:0]
+}
+
+// read counts only the time spent waiting for the client against its keep-alive.
+func (c *conn) read(b []byte) (int, error) {
+	deadline := c.deadline
+	if deadline.IsZero() && c.keepAlive > 0 {
+		deadline = time.Now().Add(c.keepAlive * 3 / 2)
+	}
+	_ = c.nc.SetReadDeadline(deadline)
+	if c.ctx.Err() != nil { // the new deadline may have replaced the one that abort set
+		return 0, context.Cause(c.ctx)
+	}
+	switch n, err := c.stream.Read(b); {
+	case err == nil:
+		return n, nil
+	case c.server.Stopping.Err() != nil:
+		return n, errShutdown
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return n, errKeepAlive
+	default:
+		return n, fmt.Errorf("%w: %w", errLost, err)
+	}
+}

@@ -1,0 +1,111 @@
+package mqtt
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+)
+
+// authentication is what the client has proved.
+type authentication struct {
+	session  api.Session
+	unwatch  func()
+	method   string    // the SASL mechanism of enhanced authentication, if CONNECT named one
+	exchange api.Login // nil unless one is in progress
+}
+
+func (c *conn) host() string { return frontend.HostOf(c.nc.RemoteAddr().String()) }
+
+// logIn authenticates a CONNECT, and returns properties for its CONNACK. A listener without authentication accepts any
+// password. A password takes precedence over a certificate.
+func (c *conn) logIn(p *packet.Packet) (packet.Properties, error) {
+	if method, ok := p.Properties.Find(packet.AuthenticationMethod); ok {
+		c.auth.method = method.Text
+		return c.logInEnhanced(p)
+	}
+	session, err := c.nc.Session()
+	switch logins, secret := c.server.Logins, p.Login.Password; {
+	case err != nil, session.Principal == api.Anonymous:
+	case strings.HasPrefix(secret, "eyJ") && strings.Count(secret, ".") == 2 &&
+		slices.Contains(logins.Mechanisms(), api.OAuthBearer):
+		session, err = logins.Token(c.ctx, c.host(), secret)
+	case secret != "":
+		session, err = logins.Password(c.ctx, c.host(), p.Login.User, secret)
+	case session.Principal == api.Principal{}:
+		err = packet.NotAuthorized.Errorf("a password or a client certificate is required")
+	}
+	if err == nil {
+		c.identify(session)
+	}
+	return nil, err
+}
+
+func (c *conn) logInEnhanced(p *packet.Packet) (packet.Properties, error) {
+	for {
+		proof, done, err := c.authenticate(p)
+		if done || err != nil {
+			return proof, err
+		}
+		if err := c.next(p); err != nil {
+			return nil, err
+		}
+		if p.Type != packet.Auth || p.Reason != packet.ContinueAuthentication {
+			return nil, packet.ProtocolError.Errorf("unexpected %s during authentication", p.Type)
+		}
+	}
+}
+
+func (c *conn) reauthenticate(p *packet.Packet) error {
+	want := packet.Reauthenticate
+	if c.auth.exchange != nil {
+		want = packet.ContinueAuthentication
+	}
+	if c.auth.method == "" || p.Reason != want {
+		return packet.ProtocolError.Errorf("unexpected AUTH")
+	}
+	proof, done, err := c.authenticate(p)
+	if done {
+		return c.send(&packet.Packet{Type: packet.Auth, Properties: proof})
+	}
+	return err
+}
+
+// authenticate takes one step of a SASL exchange. It sends the next challenge, or returns the final answer.
+func (c *conn) authenticate(p *packet.Packet) (answer packet.Properties, done bool, err error) {
+	a := &c.auth
+	if p.Properties.Text(packet.AuthenticationMethod) != a.method {
+		return nil, false, packet.ProtocolError.Errorf("the authentication method has changed")
+	}
+	if a.exchange == nil {
+		if a.exchange, err = c.server.Logins.Begin(api.Mechanism(a.method), c.host()); err != nil {
+			return nil, false, err
+		}
+	}
+	data, done, err := a.exchange.Step(c.ctx, []byte(p.Properties.Text(packet.AuthenticationData)))
+	answer = packet.Properties{
+		{ID: packet.AuthenticationMethod, Text: a.method}, {ID: packet.AuthenticationData, Text: string(data)},
+	}
+	switch {
+	case err != nil:
+		return nil, false, err
+	case len(data) >= 1<<16: // a challenge can repeat what the client sent
+		return nil, false, packet.PacketTooLarge.Errorf("the authentication data is too long")
+	case !done:
+		return nil, false, c.send(&packet.Packet{Type: packet.Auth, Reason: packet.ContinueAuthentication,
+			Properties: answer})
+	case c.session != nil && a.exchange.Session().Principal != a.session.Principal:
+		return nil, false, packet.NotAuthorized.Errorf("a connection cannot change its user")
+	}
+	c.identify(a.exchange.Session())
+	return answer, true, nil
+}
+
+func (c *conn) identify(s api.Session) {
+	c.nc.Known()
+	c.auth.unwatch()
+	c.auth.session, c.auth.exchange = s, nil
+	c.auth.unwatch = c.server.Logins.Watch(s, func() { c.abort(errSessionOver) })
+}

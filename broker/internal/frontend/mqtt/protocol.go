@@ -1,0 +1,70 @@
+// Package mqtt serves MQTT 3.1.1 and 5 over TCP and WebSocket, on the sessions of broker/internal/mqtt.
+//
+// An idle connection has one goroutine, the reader, and one small buffer. Two more goroutines run only while there is
+// work: one sends acknowledgements and the other deliveries. The broker's callbacks never wait for a client.
+package mqtt
+
+import (
+	"cmp"
+	"sync"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/wsconn"
+)
+
+const (
+	// defaultConnections applies without a memory limit. With one, a connection counts as connectionBytes.
+	defaultConnections = 50_000
+	connectionBytes    = 256 << 10
+	// packetMax limits any packet, and controlMax all but PUBLISH.
+	packetMax  = 16 << 20
+	controlMax = 128 << 10
+	// operationTimeout is how long a request waits for the cluster.
+	operationTimeout = 30 * time.Second
+	// closeTimeout bounds each step of closing: the last acknowledgements, and then the last packet.
+	closeTimeout = time.Second
+)
+
+// Protocol is the entry for the registry.
+var Protocol = &frontend.Protocol{
+	Name: "mqtt", Title: "MQTT", Listener: "MQTT",
+	Flags: func(fs *pflag.FlagSet) {
+		fs.Uint32("mqtt-max-connections", 0, "limit on open MQTT connections; 0: 50,000, or fewer with a memory limit")
+		wsconn.OriginsFlag(fs, "mqtt")
+	},
+	Start: start,
+}
+
+type server struct {
+	*frontend.Server
+	acceptor  *wsconn.Acceptor
+	maxPacket int
+	open      sync.Map // *conn -> frontend.ClientInfo
+}
+
+func start(front *frontend.Server, h frontend.Host) error {
+	acceptor, err := wsconn.NewAcceptor(front, h, "mqtt", "mqttv3.1")
+	if err != nil {
+		return err
+	}
+	connections, err := h.Flags.GetUint32("mqtt-max-connections")
+	if err != nil {
+		return err
+	}
+	front.Conns.SetLimit(cmp.Or(int(connections), int(min(front.Plan.Limit/connectionBytes, defaultConnections)),
+		defaultConnections))
+	s := &server{Server: front, acceptor: acceptor, maxPacket: min(h.MaxMessageBytes, packetMax)}
+	front.HandleTCP(s.serve)
+	front.Clients = s.clients
+	return nil
+}
+
+func (s *server) clients() (all []frontend.ClientInfo) {
+	for _, info := range s.open.Range {
+		all = append(all, info.(frontend.ClientInfo))
+	}
+	return all
+}

@@ -1,0 +1,72 @@
+package mqtt
+
+import (
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
+)
+
+// messageOverhead is the memory of an empty message on its way to the log, and propertyOverhead that of a property.
+const (
+	messageOverhead  = 512
+	propertyOverhead = 80
+)
+
+var ackTypes = [...]packet.Type{1: packet.PubAck, 2: packet.PubRec}
+
+func (c *conn) publish(p *packet.Packet) error {
+	if _, ok := p.Properties.Find(packet.SubscriptionID); ok {
+		return packet.ProtocolError.Errorf("a client must not publish with a subscription identifier")
+	}
+	if err := c.topics.resolve(p); err != nil {
+		return err
+	}
+	if p.QoS == 2 && !c.holdID(p.ID) {
+		return packet.ReceiveMaximumExceeded.Errorf("more than %d messages wait for PUBREL", mqtt.MaxInFlight)
+	}
+	m := toMessage(p)
+	if c.in.reserved == 0 {
+		if err := c.reserveInput(m.Size() + len(m.Properties)*propertyOverhead); err != nil {
+			return err
+		}
+	}
+	a := c.expect(ackTypes[p.QoS], p.ID)
+	if err := checkPayload(m); err != nil {
+		a.done(err)
+	} else {
+		panics.Cleanup(func() { c.session.Publish(m, p.ID, a.done) }, func() { a.done(mqtt.ErrUnavailable) })
+	}
+	// The reader waits after a message, because it would hold request memory if it waited before one.
+	if err := c.await(c.ctx, c.acks.haveRoom); err != nil {
+		return err
+	}
+	return c.throttle(api.UsesProduce)
+}
+
+// holdID counts a message with QoS 2 against the Receive Maximum. Other messages only meet backpressure, and so do
+// clients before version 5, which cannot know the limit.
+func (c *conn) holdID(id uint16) bool {
+	if c.version < packet.V5 {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.acks.unreleased == nil {
+		c.acks.unreleased = map[uint16]bool{}
+	}
+	c.acks.unreleased[id] = true
+	return len(c.acks.unreleased) <= mqtt.MaxInFlight
+}
+
+func (c *conn) release(id uint16) error {
+	c.locked(func() { delete(c.acks.unreleased, id) })
+	a := c.expect(packet.PubComp, id)
+	c.session.Release(id, func(found bool, err error) {
+		if err == nil && !found && c.version == packet.V5 {
+			err = packet.PacketIDNotFound.Errorf("no message has packet identifier %d", id)
+		}
+		a.done(err)
+	})
+	return c.await(c.ctx, c.acks.haveRoom)
+}

@@ -1,0 +1,70 @@
+package mqtt
+
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
+)
+
+// request changes subscriptions, after the connection's earlier messages have been stored.
+func (c *conn) request(name string, p *packet.Packet, change func(context.Context, *packet.Packet) error) error {
+	for _, f := range p.Filters {
+		if !filter.Valid(f.Text) {
+			return packet.MalformedPacket.Errorf("invalid topic filter %.100q", f.Text)
+		}
+		if share, _ := filter.SplitShared(f.Text); share != "" && f.NoLocal {
+			return packet.ProtocolError.Errorf("a shared subscription cannot have the No Local option")
+		}
+	}
+	return c.call(name, func(ctx context.Context) error {
+		if err := c.await(ctx, c.acks.complete); err != nil {
+			return err
+		}
+		return change(ctx, p)
+	})
+}
+
+func (c *conn) subscribe(ctx context.Context, p *packet.Packet) error {
+	subs := make([]mqtt.Subscription, len(p.Filters))
+	for i, f := range p.Filters {
+		subs[i] = mqtt.Subscription{Filter: f.Text, QoS: f.QoS, NoLocal: f.NoLocal, RetainHandling: f.RetainHandling,
+			RetainAsPublished: f.RetainAsPublished, ID: p.Properties.Number(packet.SubscriptionID, 0)}
+	}
+	c.subscribing.Lock()
+	defer c.subscribing.Unlock()
+	results, err := c.session.Subscribe(ctx, subs)
+	if err != nil {
+		return err
+	}
+	ack := &packet.Packet{Type: packet.SubAck, ID: p.ID, Reasons: make([]packet.Reason, len(subs))}
+	for i, err := range results {
+		if err == nil {
+			ack.Reasons[i] = packet.Reason(subs[i].QoS)
+		} else if ack.Reasons[i] = reasonOf(err); ack.Reasons[i].AllowedIn(packet.SubAck) {
+			c.explain(ack, err)
+		} else {
+			return err
+		}
+	}
+	return c.send(ack)
+}
+
+func (c *conn) unsubscribe(ctx context.Context, p *packet.Packet) error {
+	filters := make([]string, len(p.Filters))
+	for i, f := range p.Filters {
+		filters[i] = f.Text
+	}
+	existed, err := c.session.Unsubscribe(ctx, filters)
+	if err != nil {
+		return err
+	}
+	ack := &packet.Packet{Type: packet.UnsubAck, ID: p.ID, Reasons: make([]packet.Reason, len(filters))}
+	for i := range existed {
+		if !existed[i] {
+			ack.Reasons[i] = packet.NoSubscriptionExisted
+		}
+	}
+	return c.send(ack)
+}
