@@ -22,6 +22,8 @@ func (g guard) messaging() (handled bool, err error) {
 		err = g.consumes(a)
 	case *mq.GetMessage:
 		err = g.queue(g.Op.Permission, a.Queue, a.Owner)
+	case *mq.Browse:
+		err = g.queue(g.Op.Permission, a.Queue, a.Owner)
 	case *mq.PurgeReady:
 		err = g.queue(g.Op.Permission, a.Queue, a.Owner)
 	case *mq.DeleteQueue:

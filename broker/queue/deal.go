@@ -20,6 +20,7 @@ type dealing struct {
 	bytes     int
 	owners    map[key]int // the index of who has messages of a key
 	lock      time.Duration
+	picking
 
 	records     []record.Record // of ev.Give
 	takers      []int           // the index of the customer for each of them
@@ -102,10 +103,10 @@ func (d *dealing) enoughOf(k key) bool {
 }
 
 // give returns false if the message has to wait, as its customer has enough: the one who has others of the same key, or
-// else all.
+// else all. It also does if a Picker refuses the message.
 func (d *dealing) give(r *record.Record, f facts) bool {
 	i, owned := d.owners[f.key]
-	if d.enoughOf(f.key) || !owned && !d.anyRoom() {
+	if d.enoughOf(f.key) || !owned && !d.anyRoom() || !d.picks(r, f.key) {
 		return false
 	}
 	if !owned {
@@ -205,7 +206,7 @@ func (p *pass) offer(r *record.Record) bool {
 	case p.forTenant(r, due):
 		return p.addToTenant(r, due, f)
 	case due > p.clock || p.busy[f.key]:
-	case p.room <= 0 || !p.deal.owned(f.key) && !p.deal.anyRoom():
+	case p.room <= 0 || p.deal.overtakes(f) || !p.deal.owned(f.key) && !p.deal.anyRoom():
 		if p.blocked = true; p.expires == 0 || f.expires > 0 && f.expires < p.expires {
 			p.expires = f.expires
 		}

@@ -200,9 +200,10 @@ func (d *desk) serve(customers []*customer) {
 		if len(customers) == 0 {
 			return
 		}
+		var rest []*customer
+		customers, rest = together(customers)
 		shares := make([][]Message, len(customers))
 		searched, err := d.give(customers, shares)
-		var rest []*customer
 		for i, c := range customers {
 			if err == nil && len(shares[i]) == 0 && searched < c.end && time.Since(c.came) < searchMax {
 				rest = append(rest, c)
@@ -261,6 +262,7 @@ func (d *desk) give(customers []*customer, shares [][]Message) (searched record.
 	if err != nil {
 		return 0, err
 	}
+	defer d.t.s.cfg.Machine.label(d.name, deal.labels)
 	ev := deal.event()
 	d.sweepGone(log, ev)
 	if d.inStock(ev.Next) > 0 { // these have come meanwhile, and go first
@@ -268,6 +270,9 @@ func (d *desk) give(customers []*customer, shares [][]Message) (searched record.
 	}
 	// To look at a group that was removed must not begin it anew.
 	if len(ev.Give)+len(ev.Gone)+len(ev.Lanes) == 0 && ev.UpTo <= ev.Next || deal.most == 0 && d.absent() {
+		if deal.last != nil && len(deal.labels) > 0 { // more open messages are to be looked at
+			return searchedNothing, nil
+		}
 		return searchedAll, nil
 	}
 	res, err := d.propose(deal)
@@ -277,6 +282,8 @@ func (d *desk) give(customers []*customer, shares [][]Message) (searched record.
 	case res.Stale && d.absent(): // the group was removed meanwhile
 		return searchedAll, nil
 	case res.Stale, len(ev.Give) == 0 && ev.UpTo <= ev.Next: // it was purged meanwhile, or old messages were passed
+		return searchedNothing, nil
+	case len(ev.Give) == 0 && deal.unfinished(customers[0].end):
 		return searchedNothing, nil
 	case len(ev.Give) == 0:
 		return ev.Next, nil
@@ -332,7 +339,9 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 	deal := newDealing(d.name, customers, settings.Lock)
 	ev, p := deal.ev, &pass{settings: settings, confirmed: confirmed, deal: deal, busy: map[key]bool{}}
 	ev.Rule = settings.rule()
-	if deal.most > 0 && !slices.ContainsFunc(customers, func(c *customer) bool { return c.Lock >= UntilSettled }) {
+	deal.beginPicking(customers[0].picker, settings.Order)
+	pinning := slices.ContainsFunc(customers, func(c *customer) bool { return c.Lock >= UntilSettled })
+	if deal.most > 0 && !pinning {
 		p.failingLast, d.crowded = d.crowded, false
 	}
 	var free, failing []message
@@ -344,13 +353,17 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 		if n := len(g.seen.order); n > 0 {
 			last = g.seen.order[n-1].At
 		}
-		if settings.Fair && !settings.Order && !settings.Priorities && len(lanes) == 0 {
+		if settings.Fair && !settings.Order && !settings.Priorities && len(lanes) == 0 && deal.picker == nil {
 			p.tenants = g.tenants(now, &settings, deal.most)
 		}
 		switch {
 		case deal.most == 0, p.tenants != nil && len(g.keys) > 0:
 		case settings.Order:
 			free = g.inTurn(p)
+		case deal.picker != nil:
+			free = g.candidates(p, max(deal.most, candidatesMin))
+		case settings.Priorities && pinning:
+			free = g.candidates(p, deal.most)
 		case settings.Priorities:
 			free = g.ready(now, len(g.open), &settings)
 		default:
@@ -423,7 +436,7 @@ func (d *desk) again(log Records, p *pass, free []message) error {
 		if !p.deal.anyRoom() {
 			break
 		}
-		if p.deal.enoughOf(m.key) {
+		if p.deal.enoughOf(m.key) || !p.deal.wants(&m) {
 			continue
 		}
 		found, gone, err := d.old.collect(d.t.Context(), log, []record.Offset{m.offset}, 1, 1)

@@ -141,7 +141,8 @@ func (d *desk) byPriority(log Records, p *pass, free []message, lanes map[uint8]
 		if now[uint8(priority)] = l; err == nil {
 			err = d.again(log, p, failing)
 		}
-		if err != nil || l.left > 0 && l.from < ev.UpTo && p.deal.most > 0 && p.room > 0 {
+		skipping := p.deal.picker != nil && len(ev.Later) > 0
+		if err != nil || l.left > 0 && l.from < ev.UpTo && p.deal.most > 0 && (p.room > 0 || skipping) {
 			return err // there are more of them, so lower ones have to wait; not if these wait for room themselves
 		}
 	}

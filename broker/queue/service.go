@@ -270,6 +270,8 @@ type TakeRequest struct {
 	Lock     time.Duration // 0: as the queue's settings say
 	Worker   string        // who gets the messages, for Browse
 	OneOfKey bool          // not several with the same key together, in a queue with an order
+
+	picker Picker // see Select
 }
 
 // Bound says how strictly TakeRequest.MaxBytes holds.

@@ -276,7 +276,7 @@ func (d *desk) fromStock(log Records, customers []*customer, shares [][]Message)
 		return false, err
 	}
 	deal := newDealing(d.name, customers, d.t.s.DefaultLock(d.name))
-	otherLock := func(c *customer) bool { return c.Max > 0 && cmp.Or(c.Lock, deal.lock) != lock }
+	otherLock := func(c *customer) bool { return c.picker != nil || c.Max > 0 && cmp.Or(c.Lock, deal.lock) != lock }
 	if !slices.ContainsFunc(customers, otherLock) {
 		err = d.again(log, &pass{deal: deal}, d.stillLocked(have, lock))
 	}

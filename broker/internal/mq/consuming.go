@@ -11,6 +11,8 @@ type Consuming interface {
 	GetMessage(context.Context, GetMessage) (Got, error)
 	// PurgeReady removes the messages that no consumer holds, and returns their number.
 	PurgeReady(context.Context, PurgeReady) (int64, error)
+	// BrowseQueue lists messages in the order of their arrival, without locking them.
+	BrowseQueue(context.Context, Browse) (Page, error)
 }
 
 // Consume describes a consumer.
@@ -32,6 +34,12 @@ type ConsumerInfo struct {
 	NoAck     bool
 	Exclusive bool
 	Active    bool // in a QueueStatus: it is not waiting behind a single active consumer
+	// Selector restricts the messages that the consumer gets. The others keep their places.
+	Selector string
+	// Pull says that deliveries also need credit from Consumer.Allow.
+	Pull bool
+	// Sole makes all other consumers stand by, unless an older one is Sole too.
+	Sole bool
 }
 
 // Receiver is the front end's side of a consumer. Its methods must not block.
@@ -62,6 +70,12 @@ type Consumer interface {
 	Written(bytes int)
 	// SetPrefetch changes ConsumerInfo.Prefetch. It does not block.
 	SetPrefetch(n int)
+	// Allow sets the total number of deliveries that a Pull consumer may get. Deliveries in flight arrive even if the
+	// total is lowered. During a drain it takes effect afterwards. It does not block.
+	Allow(total int64)
+	// Drain delivers the ready messages for which there is credit, drops the rest of what Allow granted, and calls done
+	// in order with the Receiver's methods. It also calls done if the consumer ends. Neither Drain nor done blocks.
+	Drain(done func())
 	// Cancel returns when no more deliveries follow, and an auto-delete queue that it leaves unused is deleted.
 	Cancel(context.Context) error
 }
@@ -109,6 +123,21 @@ type Got struct {
 type PurgeReady struct {
 	Queue Name
 	Owner Owner
+}
+
+// Browse asks for a page of a queue. It includes unacknowledged messages, but not delayed or expired ones.
+type Browse struct {
+	Queue    Name
+	Owner    Owner
+	Selector string
+	From     int64 // 0, or the previous Page.Next
+}
+
+// Page is the result of Browse. It may be empty before the end. Its tokens cannot be settled.
+type Page struct {
+	Messages []Delivery
+	Next     int64
+	End      bool
 }
 
 // Homes runs the queues whose home is this broker, and reaches those of other brokers. It checks no ACLs.

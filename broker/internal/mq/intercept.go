@@ -19,6 +19,14 @@ func (p *Publish) QuotaBytes() int { return p.Message.Size() }
 // QuotaBytes is what the message counts against a quota.
 func (g *Got) QuotaBytes() int { return g.Size }
 
+// QuotaBytes is what the messages count against a quota.
+func (p *Page) QuotaBytes() (n int) {
+	for i := range p.Messages {
+		n += p.Messages[i].Size
+	}
+	return n
+}
+
 // Observe makes a consumer report the number and size of its deliveries.
 func (c *Consume) Observe(report func(messages, bytes int)) {
 	c.Receiver = &observer{c.Receiver, report}

@@ -1,5 +1,7 @@
 package mq
 
+import "bytes"
+
 // Table holds typed headers or arguments. A value is nil, bool, int8, uint8, int16, uint16, int32, uint32, int64,
 // float32, float64, Decimal, Timestamp, string, []byte, []any or Table.
 type Table map[string]any
@@ -18,6 +20,7 @@ type Message struct {
 	Exchange, RoutingKey string
 	Properties
 	Body []byte
+	JMS  *JMS // nil unless a JMS front end published it
 }
 
 // Properties are the standard properties of a message.
@@ -38,16 +41,28 @@ type Properties struct {
 func (m *Message) Size() int {
 	return len(m.Body) + len(m.Exchange) + len(m.RoutingKey) + m.Headers.Size() + len(m.ContentType) +
 		len(m.ContentEncoding) + len(m.CorrelationID) + len(m.ReplyTo) + len(m.Expiration) + len(m.MessageID) +
-		len(m.Type) + len(m.UserID) + len(m.AppID) + len(m.ClusterID)
+		len(m.Type) + len(m.UserID) + len(m.AppID) + len(m.ClusterID) + m.JMS.size()
 }
 
+// jmsMark precedes Message.JMS between brokers. It stands in place of the body's length, and no body is that long.
+const jmsMark = "\xff\xff\xff\xff"
+
 // AppendMessage appends a message in the form that brokers send each other.
-func AppendMessage(dst []byte, m *Message) []byte { return AppendLong(m.appendEnvelope(dst), m.Body) }
+func AppendMessage(dst []byte, m *Message) []byte {
+	if dst = m.appendEnvelope(dst); m.JMS != nil {
+		dst = m.JMS.appendTo(append(dst, jmsMark...))
+	}
+	return AppendLong(dst, m.Body)
+}
 
 // ParseMessage decodes the message at the start of b. Only its body shares memory with b.
 func ParseMessage(b []byte) (m *Message, rest []byte, err error) {
 	r := Reader{Rest: b}
 	m = r.envelope("")
+	if after, ok := bytes.CutPrefix(r.Rest, []byte(jmsMark)); ok {
+		r.Rest = after
+		m.JMS = r.jms()
+	}
 	if m.Body = r.Long(); r.Err != nil {
 		return nil, nil, r.Err
 	}

@@ -67,6 +67,11 @@ type Store interface {
 	// Take locks up to limit messages until they are settled. With wait, it blocks for the first one. A call that
 	// returns an error leaves no message locked.
 	Take(ctx context.Context, limit, maxBytes int, wait bool) ([]Delivery, error)
+	// Select is Take for the messages that a Picker accepts. The others keep their places.
+	Select(ctx context.Context, p Picker, limit, maxBytes int, wait bool) ([]Delivery, error)
+	// Scan calls visit for the messages that Browse includes, from an offset on, until it returns false. It may stop
+	// earlier. It returns the offset at which to continue, and whether that is the end.
+	Scan(ctx context.Context, from int64, visit func(Delivery) bool) (next int64, end bool, err error)
 	// Settle returns when the outcome is stored. It ignores stale tokens.
 	Settle(ctx context.Context, verb Verb, tokens []Token) error
 	// Inherited lists the locks that Take set under an earlier leader.
@@ -81,4 +86,15 @@ type Store interface {
 	Update(*Queue)
 	// Done is closed when this broker is no longer the queue's home.
 	Done() <-chan struct{}
+}
+
+// Picker chooses the messages of one Store.Select, which offers them in the order of delivery. Its methods do not
+// block, and are not called concurrently.
+type Picker interface {
+	// Reset forgets the messages that were accepted so far.
+	Reset()
+	// Pick accepts a message, or returns a label that the store keeps with it.
+	Pick(offset int64, m *Message) (accepted bool, label any)
+	// Wants returns false if Pick would refuse the message with this label, which may be nil or from another Picker.
+	Wants(label any) bool
 }

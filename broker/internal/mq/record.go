@@ -21,6 +21,9 @@ const (
 	envelopeVersion = 1
 	envelopeBytes   = 1 << 20 // a longer one is not decoded
 
+	// jmsHeader holds Message.JMS. Readers ignore bytes after the fields that they know.
+	jmsHeader = "amqp:jms"
+
 	// escapedHeader precedes the name of a client's header that brokers would otherwise act on.
 	escapedHeader = "amqp:header:"
 	// keyHeader is the message header that shows the key of a record from another protocol.
@@ -37,7 +40,7 @@ func internalHeader(key string) bool {
 func (m *Message) RecordHeaders() []record.HeaderField {
 	fields := make([]record.HeaderField, 0, len(m.Headers)+1)
 	typed := *m
-	typed.Headers = nil
+	typed.Headers, typed.JMS = nil, nil
 	for _, key := range m.Headers.sortedKeys(make([]string, 0, 16)) {
 		value, name := m.Headers[key], strings.ToValidUTF8(key, "?")
 		if name != key || internalHeader(key) || api.IsDeadLetterHeader(key) || strings.HasPrefix(key, "flotilla-") {
@@ -48,6 +51,9 @@ func (m *Message) RecordHeaders() []record.HeaderField {
 			typed.setHeader(key, value)
 		}
 		typed.Present |= HasHeaders
+	}
+	if m.JMS != nil {
+		fields = append(fields, record.HeaderField{Key: jmsHeader, Value: m.JMS.appendTo(make([]byte, 0, m.JMS.size()))})
 	}
 	envelope := typed.appendEnvelope(append(make([]byte, 0, 24+typed.Size()-len(m.Body)), envelopeVersion))
 	return append(fields, record.HeaderField{Key: EnvelopeHeader, Value: envelope})
@@ -90,6 +96,9 @@ func storedEnvelope(queue Name, r *record.Record) *Message {
 	}
 	if m.Expiration != "" && !ValidExpiration(m.Expiration) {
 		m.Expiration = ""
+	}
+	if b, ok := r.Header(jmsHeader); ok {
+		m.JMS = (&Reader{Rest: b}).jms()
 	}
 	return m
 }

@@ -18,10 +18,11 @@ var (
 	DescribeTopology = &Op{Name: "DescribeTopology", Resource: topic, Permission: describe, Check: Filter}
 	QueueStatuses    = &Op{Name: "QueueStatuses", Resource: topic, Permission: describe, Check: Filter}
 
-	Publish    = &Op{Name: "Publish", Resource: topic, Permission: write, Quota: ProduceBytes}
-	Consume    = &Op{Name: "Consume", Resource: topic, Permission: read}
-	GetMessage = &Op{Name: "GetMessage", Resource: topic, Permission: read, Quota: FetchBytes}
-	PurgeReady = &Op{Name: "PurgeReady", Resource: topic, Permission: read, Audited: true}
+	Publish     = &Op{Name: "Publish", Resource: topic, Permission: write, Quota: ProduceBytes}
+	Consume     = &Op{Name: "Consume", Resource: topic, Permission: read}
+	GetMessage  = &Op{Name: "GetMessage", Resource: topic, Permission: read, Quota: FetchBytes}
+	BrowseQueue = &Op{Name: "BrowseQueue", Resource: topic, Permission: read, Quota: FetchBytes}
+	PurgeReady  = &Op{Name: "PurgeReady", Resource: topic, Permission: read, Audited: true}
 )
 
 // CommitMessages needs no permission of its own: its parts have passed Publish, and Consume or GetMessage.

@@ -49,6 +49,8 @@ func (c consumer) Flush(ctx context.Context) error         { return localError(c
 func (c consumer) Cancel(ctx context.Context) error        { return localError(c.key, c.next.Cancel(ctx)) }
 func (c consumer) Written(bytes int)                       { c.next.Written(bytes) }
 func (c consumer) SetPrefetch(n int)                       { c.next.SetPrefetch(n) }
+func (c consumer) Allow(total int64)                       { c.next.Allow(total) }
+func (c consumer) Drain(done func())                       { c.next.Drain(done) }
 
 func wrapConnection(req *mq.ConnectionRequest, key tenancy.Key, user string) {
 	if describe := req.Describe; describe != nil {

@@ -111,6 +111,7 @@ var rules = map[*ops.Op]rule{
 	ops.DescribeTopology: arg | result,
 	ops.QueueStatuses:    arg | result,
 	ops.Consume:          arg | result,
+	ops.BrowseQueue:      arg,
 	ops.GetMessage:       arg | result,
 	ops.FindQueue:        arg | result,
 	ops.CloseConnection:  pass,

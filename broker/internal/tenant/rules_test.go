@@ -60,7 +60,7 @@ var untouched = strings.Fields(`
 	ReceiveRequest.Worker SharedRequest.Worker SyncRequest.Assignments NativeJoinRequest.Strategies
 	NativeJoinResult.Strategy ConsumerHeartbeat.Assignor OffsetCommit.Metadata GroupSummary.Type GroupDescription.Type
 	GroupDescription.Leader LogDir.Path ACL.Host User.Iterations
-	Name.Name Scope.Queue Queue.Policy Exchange.Type Binding.Source Binding.Destination Binding.Key
+	Name.Name Scope.Queue Queue.Policy Exchange.Type Binding.Source Binding.Destination Binding.Key Browse.Selector
 	VHost.Description VHost.DefaultQueueType VHost.Tags Policy.Pattern Policy.ApplyTo
 	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local`)
 

@@ -286,6 +286,8 @@ func (t *translator) messaging(value any) bool {
 		}
 	case *mq.Commit:
 		unwrapSettlers(v)
+	case *mq.Browse:
+		t.name(&v.Queue.VHost)
 	case *mq.PurgeReady:
 		t.name(&v.Queue.VHost)
 	case *mq.ConnectionRequest:

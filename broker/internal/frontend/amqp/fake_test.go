@@ -20,6 +20,7 @@ import (
 type fakeBroker struct {
 	api.Broker
 	mq.Topology
+	mq.Consuming
 	pending                                          chan mq.Publish // those with the key "pending"
 	resume                                           chan struct{}   // for the key "block"
 	connections, unwritten, acked, flushed, failures atomic.Int64
@@ -82,6 +83,8 @@ type fakeHandle struct{ b *fakeBroker }
 
 func (fakeHandle) Owner() mq.Owner              { return mq.Owner{Serial: 1} }
 func (fakeHandle) Cancel(context.Context) error { return nil }
+func (fakeHandle) Allow(int64)                  {}
+func (fakeHandle) Drain(done func())            { done() }
 func (fakeHandle) SetPrefetch(int)              {}
 func (h fakeHandle) Close()                     { h.b.connections.Add(-1) }
 func (h fakeHandle) Written(n int)              { h.b.unwritten.Add(int64(-n)) }

@@ -94,6 +94,11 @@ func (a *attachment) handle(f *frame) {
 	case f.kind == kindPrefetch:
 		m.info.Prefetch = int(min(f.number, prefetchMax))
 		h.refresh(m)
+	case f.kind == kindAllow:
+		m.limit = f.number
+		h.refresh(m)
+	case f.kind == kindDrain:
+		h.beginDrain(m, f.number)
 	case f.kind == kindWindow:
 		m.unwritten, m.window = m.unwritten-int(f.number), f.window
 		h.refresh(m)
@@ -110,6 +115,9 @@ func (a *attachment) register(r *registration, claim func(mq.Token) bool) {
 		if claim(t) {
 			m.held[t] = struct{}{}
 		}
+	}
+	if h.beginDrain(m, r.drain); len(m.groups) > 0 {
+		h.addHolder(m, false)
 	}
 	if len(m.held) < len(r.tokens) {
 		m.send(frame{kind: kindRevoked})

@@ -63,6 +63,9 @@ func consumerFields(f *calls.Fields, c *mq.ConsumerInfo) {
 	calls.Bool(f, &c.NoAck)
 	calls.Bool(f, &c.Exclusive)
 	calls.Bool(f, &c.Active)
+	calls.String(f, &c.Selector)
+	calls.Bool(f, &c.Pull)
+	calls.Bool(f, &c.Sole)
 }
 
 func purgeFields(f *calls.Fields, r *purgeRequest) {

@@ -1,7 +1,9 @@
 package dispatch
 
 import (
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -9,7 +11,7 @@ import (
 )
 
 // Batches do not use calls.Fields, which would copy each message once for each level of nesting. A change of this
-// encoding therefore needs a new method number.
+// encoding therefore needs a new method number or a feature level.
 
 func encodeBatch(b *batch, sizeHint int) []byte {
 	out := putUints(make([]byte, 0, sizeHint+40), b.from.process, b.from.gaps, b.to, b.number)
@@ -70,7 +72,47 @@ func readFrame(r *wire.Reader) frame {
 	return f
 }
 
+// extended is set in the encoded phase of a registration that has the fields of feature.JMS.
+const extended phase = 0x40
+
 func putRegistration(b []byte, c registration) []byte {
+	if !c.needsJMS() {
+		return putBasics(b, c)
+	}
+	c.phase |= extended
+	b = wire.PutBool(wire.PutString(putBasics(b, c), c.info.Selector), c.info.Pull)
+	b = putUints(wire.PutBool(b, c.info.Sole), c.sent, c.limit, c.drain)
+	return wire.PutList(b, slices.Sorted(maps.Keys(c.groups)), func(b []byte, id groupID) []byte {
+		return wire.PutList(wire.PutUint(b, uint64(id)), c.groups[id], putToken)
+	})
+}
+
+func readRegistration(r *wire.Reader) registration {
+	c := readBasics(r)
+	if c.phase&extended != 0 {
+		c.info.Selector, c.info.Pull, c.info.Sole = r.Str(), r.Bool(), r.Bool()
+		c.flow = flow{sent: r.Uint(), limit: r.Uint(), drain: r.Uint()}
+		groups := groupSet{}
+		wire.List(r, 2, func() groupID {
+			id := groupID(r.Uint())
+			groups[id], c.groups = readTokens(r), groups
+			return id
+		})
+		if !c.needsJMS() {
+			r.Fail("empty extension")
+		}
+	}
+	if c.phase &^= extended; c.phase > ended {
+		r.Fail("phase")
+	}
+	return c
+}
+
+func (c *registration) needsJMS() bool {
+	return c.info.Selector != "" || c.info.Pull || c.info.Sole || c.drain != 0 || len(c.groups) > 0
+}
+
+func putBasics(b []byte, c registration) []byte {
 	b = putUints(b, c.id, uint64(c.phase), c.rank, uint64(c.unwritten), uint64(c.window))
 	b = wire.PutList(b, c.tokens, putToken)
 	i := &c.info
@@ -80,9 +122,9 @@ func putRegistration(b []byte, c registration) []byte {
 	return wire.PutBool(wire.PutBool(wire.PutBool(b, i.NoAck), i.Exclusive), i.Active)
 }
 
-func readRegistration(r *wire.Reader) registration {
+func readBasics(r *wire.Reader) registration {
 	return registration{
-		id: r.Uint(), phase: phase(readUpTo(r, uint64(ended))), rank: r.Uint(), unwritten: readSize(r),
+		id: r.Uint(), phase: phase(readUpTo(r, math.MaxUint8)), rank: r.Uint(), unwritten: readSize(r),
 		window: readSize(r), tokens: readTokens(r),
 		info: mq.ConsumerInfo{
 			Owner:   mq.Owner{Broker: api.BrokerID(r.Int32()), Epoch: r.Uint(), Serial: r.Uint()},

@@ -34,13 +34,16 @@ type consumer struct {
 	unwritten  int    // bytes that the receiver holds
 	unreported int    // bytes that are written, which the home does not know yet
 	returned   uint64 // the number of the last settlement that returned messages for lack of memory
+
+	groups groupSet
+	puller
 }
 
 func (c *consumer) registration() registration {
 	c.unreported = 0
 	return registration{
 		id: c.id, phase: c.phase, info: c.info, rank: c.rank, unwritten: c.unwritten, window: c.window,
-		tokens: slices.Collect(maps.Keys(c.held)),
+		tokens: slices.Collect(maps.Keys(c.held)), groups: c.copyGroups(), flow: c.flow,
 	}
 }
 
@@ -53,6 +56,10 @@ func (c *consumer) receive(f *frame) {
 		}
 	case kindDeliver:
 		c.deliver(f)
+	case kindDrained:
+		if f.number == c.drain {
+			c.endDrain()
+		}
 	case kindRevoked:
 		c.revoked = true
 	case kindEnded:
@@ -69,7 +76,7 @@ func (c *consumer) answer(refusal *mq.Error) {
 
 func (c *consumer) deliver(f *frame) {
 	deliveries := f.deliveries
-	if c.muted {
+	if c.sent += uint64(len(deliveries)); c.muted {
 		c.sendSettlement(mq.Return, tokensOf(deliveries))
 		return
 	}
@@ -91,6 +98,7 @@ func (c *consumer) deliver(f *frame) {
 		c.end(nil)
 		return
 	}
+	c.noteGroups(deliveries)
 	c.p.calls = append(c.p.calls, func() { c.receiver.Deliver(c, deliveries) })
 }
 
@@ -102,6 +110,7 @@ func (c *consumer) end(why *mq.Error) {
 		c.phase = ended
 		close(c.done)
 	}
+	c.endDrain()
 	c.p.retire(c)
 }
 

@@ -3,11 +3,17 @@ package dispatch
 import (
 	"context"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
 // Consume implements mq.Consuming.
 func (d *Dispatcher) Consume(ctx context.Context, req mq.Consume) (mq.Consumer, error) {
+	if req.Selector != "" || req.Pull || req.Sole {
+		if err := d.checkSelector(req.Selector); err != nil {
+			return nil, err
+		}
+	}
 	req.Prefetch, req.Active = min(max(req.Prefetch, 0), prefetchMax), false
 	c := &consumer{phase: joining, info: req.ConsumerInfo, receiver: req.Receiver}
 	if err := d.register(ctx, req.Queue, c); err != nil {
@@ -35,6 +41,35 @@ func (d *Dispatcher) find(ctx context.Context, name mq.Name, owner mq.Owner) (*m
 			name.Name, name.VHost)
 	}
 	return q, err
+}
+
+// atHome makes a call to a queue's home after this broker's settlements are stored, and retries it if the home moves.
+func (d *Dispatcher) atHome(
+	ctx context.Context, name mq.Name, owner mq.Owner, call func(context.Context, *mq.Queue, api.BrokerID) error,
+) error {
+	ctx, cancel := d.route.Deadline(ctx)
+	defer cancel()
+	q, err := d.find(ctx, name, owner)
+	if err != nil {
+		return err
+	}
+	if err := d.flush(ctx, q); err != nil {
+		return err
+	}
+	for {
+		moved := d.route.WatchLeaders()
+		if id := d.locate(q); id == api.NoBroker {
+			err = api.Errorf(api.CodeLeaderNotAvailable, "queue %q has no leader", q.Name.Name)
+		} else {
+			err = call(ctx, q, id)
+		}
+		if err != nil && d.isGone(q) {
+			return errNoQueue(q.Name)
+		}
+		if err == nil || !api.CodeOf(err).Retriable() || !moved(ctx) {
+			return err
+		}
+	}
 }
 
 // register waits for the home's answer to a new consumer or a get.

@@ -14,12 +14,16 @@ type taker struct {
 	taking  *take // nil while no goroutine runs
 	backlog bool  // the next Take will probably find many bytes
 	rewind  bool  // messages were requeued that must go before those of the Take in progress
+	// drainsNext reserves the next Take for the draining consumers, because others keep finding messages.
+	drainsNext bool
 }
 
 // take is one call of Store.Take.
 type take struct {
 	limit, bytes int
 	getters      []*member // whom it is for; none if it is for the consumers
+	drains       []drainer // those that end if it finds nothing
+	plan         *plan     // nil unless the queue is selective
 	wait         bool
 	ctx          context.Context
 	cancel       context.CancelFunc
@@ -35,7 +39,17 @@ func (h *home) demand() (t take) {
 	if n := min(len(h.getters), takeMax); n > 0 {
 		return take{limit: n, bytes: takeBytes, getters: slices.Clone(h.getters[:n])}
 	}
-	for _, m := range h.ready[:min(len(h.ready), 256)] {
+	members := h.ready
+	if t.drains = h.readyDrains(); len(members) > 0 && h.selective() {
+		if h.drainsNext && t.drains != nil {
+			members = nil
+			for _, d := range t.drains {
+				members = append(members, d.member)
+			}
+		}
+		t.plan = h.newPlan(members)
+	}
+	for _, m := range members[:min(len(members), 256)] {
 		t.limit, t.bytes = min(t.limit+m.credit(), takeMax), min(t.bytes+m.window-m.unwritten, takeBytes)
 	}
 	return t
@@ -50,7 +64,8 @@ func (h *home) deliver() {
 		if t := h.nextTake(); t != nil {
 			h.d.spawn(func() { h.runTakes(t) })
 		}
-	case h.taking.wait && (len(h.ready) == 0 || len(h.getters) > 0 || h.rewind):
+	case h.taking.wait && (len(h.ready) == 0 || len(h.getters) > 0 || h.rewind || h.readyDrains() != nil ||
+		h.taking.plan != nil && h.taking.plan.version != h.version):
 		h.taking.cancel()
 	}
 }
@@ -58,7 +73,7 @@ func (h *home) deliver() {
 func (h *home) deliverVolatile() {
 	for t := h.demand(); t.limit > 0; t = h.demand() {
 		taken, ready, err := h.fetch(h.ctx, &t)
-		if err != nil || len(taken) == 0 && t.getters == nil {
+		if err != nil || len(taken) == 0 && t.getters == nil && t.drains == nil {
 			return
 		}
 		h.distribute(&t, taken, ready)
@@ -71,9 +86,22 @@ func (h *home) enqueue(arrivals []mq.Arrival) []error {
 	defer h.mu.Unlock()
 	outcomes := make([]error, len(arrivals))
 	for i, a := range arrivals {
+		h.grouped = h.grouped || inGroup(mq.Delivery{Message: a.Message})
+		wanted := len(h.ready) > 0
+		var p *plan
+		if wanted && h.selective() {
+			p = h.newPlan(h.ready)
+			wanted, _ = p.Pick(0, a.Message)
+		}
 		var d mq.Delivery
-		if d, outcomes[i] = h.volatile.Add(a, len(h.ready) > 0); d.Message != nil {
+		switch d, outcomes[i] = h.volatile.Add(a, wanted); {
+		case d.Message != nil && p != nil:
+			p.assigned[d.Token.Offset] = p.assigned[0]
+			h.dealByPlan(p, []mq.Delivery{d})
+		case d.Message != nil:
 			h.deal([]mq.Delivery{d})
+		case wanted && p != nil:
+			h.deliverVolatile()
 		}
 	}
 	return outcomes
@@ -84,7 +112,7 @@ func (h *home) nextTake() *take {
 	if demand := h.demand(); demand.limit > 0 {
 		t := demand
 		// A read of a backlog reserves memory, so it must not wait. Only a Take that waits gets messages with a TTL of 0.
-		t.wait, t.done = t.getters == nil && (!h.backlog || h.store.Empty()), make(chan struct{})
+		t.wait, t.done = t.getters == nil && t.drains == nil && (!h.backlog || h.store.Empty()), make(chan struct{})
 		t.ctx, t.cancel = context.WithCancel(h.ctx)
 		h.taking = &t
 	}
@@ -125,6 +153,10 @@ func (h *home) runTakes(next *take) {
 
 // fetch takes messages, and for getters counts those that remain.
 func (h *home) fetch(ctx context.Context, t *take) (taken []mq.Delivery, ready int64, err error) {
+	if t.plan != nil {
+		taken, err = h.store.Select(ctx, t.plan, t.limit, t.bytes, t.wait)
+		return taken, 0, err
+	}
 	taken, err = h.store.Take(ctx, t.limit, t.bytes, t.wait)
 	if len(taken) > 0 && t.getters != nil {
 		ready, _, _, _ = h.store.Counts(ctx) // the count is only a hint
@@ -147,12 +179,7 @@ func (h *home) pauseAfter(err error) bool {
 // distribute sends the result of a Take, and returns to the store what nobody can take any more.
 func (h *home) distribute(t *take, taken []mq.Delivery, ready int64) {
 	if t.getters == nil {
-		bytes := 0
-		for i := range taken {
-			bytes += taken[i].Size
-		}
-		h.backlog = bytes >= t.bytes/2
-		taken = h.deal(taken)
+		taken = h.serveConsumers(t, taken)
 	}
 	empty := len(taken) == 0
 	for _, m := range t.getters {
@@ -172,6 +199,24 @@ func (h *home) distribute(t *take, taken []mq.Delivery, ready int64) {
 	h.giveBack(mq.Return, tokensOf(taken))
 }
 
+func (h *home) serveConsumers(t *take, taken []mq.Delivery) (rest []mq.Delivery) {
+	bytes := 0
+	for i := range taken {
+		bytes, h.grouped = bytes+taken[i].Size, h.grouped || inGroup(taken[i])
+	}
+	h.backlog, h.drainsNext = bytes > 0 && bytes >= t.bytes/2, !h.drainsNext && t.drains != nil && len(taken) > 0
+	switch {
+	case len(taken) == 0:
+		for _, d := range t.drains {
+			h.endDrain(d)
+		}
+		return nil
+	case t.plan != nil || h.selective():
+		return h.dealByPlan(t.plan, taken)
+	}
+	return h.deal(taken)
+}
+
 // deal sends messages to the consumers in turn, and returns those for which there is no credit. A window may be
 // exceeded by up to one Take, which is cheaper than returning messages.
 func (h *home) deal(taken []mq.Delivery) []mq.Delivery {
@@ -182,15 +227,26 @@ func (h *home) deal(taken []mq.Delivery) []mq.Delivery {
 			served = append(served, m)
 			m.dealt = make([]mq.Delivery, 0, min(m.credit(), 1+len(taken)/len(h.ready)))
 		}
-		m.dealt, m.held[taken[0].Token] = append(m.dealt, taken[0]), struct{}{}
-		m.unwritten += taken[0].Size
-		h.turns++
-		if m.turn = h.turns; m.credit() > 0 {
-			heap.Fix(&h.ready, 0)
-		} else {
-			heap.Pop(&h.ready)
-		}
+		h.give(m, taken[0])
 	}
+	h.sendDealt(served)
+	return taken
+}
+
+// give adds a message to those that sendDealt sends to a member of the rotation.
+func (h *home) give(m *member, d mq.Delivery) {
+	m.dealt, m.held[d.Token] = append(m.dealt, d), struct{}{}
+	m.unwritten += d.Size
+	m.sent++
+	h.turns++
+	if m.turn = h.turns; m.credit() > 0 {
+		heap.Fix(&h.ready, m.index)
+	} else {
+		heap.Remove(&h.ready, m.index)
+	}
+}
+
+func (h *home) sendDealt(served []*member) {
 	for _, m := range served {
 		m.send(frame{kind: kindDeliver, deliveries: m.dealt})
 		m.dealt = nil
@@ -199,5 +255,4 @@ func (h *home) deal(taken []mq.Delivery) []mq.Delivery {
 			a.setBlocked(true)
 		}
 	}
-	return taken
 }

@@ -93,6 +93,7 @@ func New(cfg Config) *Dispatcher {
 func (d *Dispatcher) Serve() {
 	d.route.Peers.Handle(methodExchange, d.onExchange)
 	methodStatus.Handle(d.route.Peers, route.Coded(d.route, d.onStatus))
+	methodBrowse.Handle(d.route.Peers, route.Coded(d.route, d.onBrowse))
 	methodPurge.Handle(d.route.Peers, route.Coded(d.route, d.onPurge))
 }
 

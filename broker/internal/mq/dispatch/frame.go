@@ -17,6 +17,8 @@ const (
 	kindDetach                   // the proxy holds nothing
 	kindClaimed                  // number (of the recall): the proxy, if there is one, has attached
 	kindPrefetch                 // consumer, number
+	kindAllow                    // consumer, number (flow.limit)
+	kindDrain                    // consumer, number (flow.drain)
 )
 
 // From a home to a proxy.
@@ -29,6 +31,7 @@ const (
 	kindStored                      // number (of the last settlement)
 	kindMoved                       // the attachment is unknown here, or this is not the home
 	kindClosed                      // refusal: the queue is deleted or unusable
+	kindDrained                     // consumer, number (flow.drain)
 )
 
 // frame is one message of a link. It must not be changed after it is sent.
@@ -67,6 +70,8 @@ type registration struct {
 	rank              uint64 // order of admission
 	unwritten, window int
 	tokens            []mq.Token
+	groups            groupSet
+	flow
 }
 
 // settlement is one call of Settle. A proxy numbers its settlements in order.
@@ -86,7 +91,8 @@ func (f *frame) size() int {
 		n += 16 + 8*len(f.settlements[i].tokens)
 	}
 	for i := range f.registrations {
-		n += 128 + 8*len(f.registrations[i].tokens)
+		r := &f.registrations[i]
+		n += 128 + 8*len(r.tokens) + 16*len(r.groups) + len(r.info.Selector)
 	}
 	return n
 }
@@ -100,7 +106,7 @@ func (f *frame) absorb(next *frame) bool {
 		f.settlements = append(f.settlements, next.settlements...)
 	case f.kind == kindDeliver && len(f.deliveries) < 64 && next.size() < 16<<10:
 		f.deliveries = append(f.deliveries, next.deliveries...)
-	case f.kind == kindStored:
+	case f.kind == kindStored, f.kind == kindAllow:
 		f.number = next.number
 	default:
 		return false

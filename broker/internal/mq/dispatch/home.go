@@ -35,6 +35,8 @@ type home struct {
 	purgeTicket uint64
 	recovery
 	roster
+	grouping
+	soles
 	taker
 	settler
 	lifetime
@@ -83,8 +85,10 @@ func (h *home) do(f func()) bool {
 		h.finishRecovery()
 		h.admit()
 		h.chooseActive()
+		h.chooseSole()
 		h.startSettling()
 		h.deliver()
+		h.checkDrains()
 		h.checkLifetime()
 	}
 	return true

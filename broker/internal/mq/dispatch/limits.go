@@ -10,6 +10,10 @@ const (
 	// A Take asks for at most takeMax messages and takeBytes bytes.
 	takeMax   = 1024
 	takeBytes = 1 << 20
+	// pageMax limits the messages of an mq.Page.
+	pageMax = 256
+	// groupsMax is the number of groups beyond which a consumer loses those without unsettled messages.
+	groupsMax = 16384
 
 	// A consumer's window limits the bytes that are delivered and not yet written. It doubles while the client reads,
 	// and falls to windowMin when the broker's consumers hold half of limits.unwritten.

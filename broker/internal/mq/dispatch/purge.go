@@ -9,35 +9,17 @@ import (
 )
 
 // PurgeReady implements mq.Consuming.
-func (d *Dispatcher) PurgeReady(ctx context.Context, req mq.PurgeReady) (int64, error) {
-	ctx, cancel := d.route.Deadline(ctx)
-	defer cancel()
-	q, err := d.find(ctx, req.Queue, req.Owner)
-	if err != nil {
-		return 0, err
-	}
-	if err := d.flush(ctx, q); err != nil {
-		return 0, err
-	}
-	for {
-		moved := d.route.WatchLeaders()
-		count, err := d.purge(ctx, q)
-		if err != nil && d.isGone(q) {
-			return 0, errNoQueue(q.Name)
-		}
-		if err == nil || !api.CodeOf(err).Retriable() || !moved(ctx) {
-			return count, err
-		}
-	}
+func (d *Dispatcher) PurgeReady(ctx context.Context, req mq.PurgeReady) (count int64, err error) {
+	err = d.atHome(ctx, req.Queue, req.Owner, func(ctx context.Context, q *mq.Queue, id api.BrokerID) (err error) {
+		count, err = d.purge(ctx, q, id)
+		return err
+	})
+	return count, err
 }
 
 // purge first fetches a ticket that is valid once. A call that is delayed or duplicated therefore cannot remove
 // messages that were published after PurgeReady succeeded.
-func (d *Dispatcher) purge(ctx context.Context, q *mq.Queue) (int64, error) {
-	id := d.locate(q)
-	if id == api.NoBroker {
-		return 0, api.Errorf(api.CodeLeaderNotAvailable, "queue %q has no leader", q.Name.Name)
-	}
+func (d *Dispatcher) purge(ctx context.Context, q *mq.Queue, id api.BrokerID) (int64, error) {
 	replies, err := d.askStatus(ctx, id, statusRequest{queues: []mq.QueueID{q.ID}})
 	if err != nil {
 		return 0, err

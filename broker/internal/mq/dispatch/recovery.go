@@ -45,13 +45,14 @@ func (h *home) finishRecovery() {
 	if h.awaited != nil && !h.recovering() {
 		h.giveBack(mq.Requeue, h.unclaimed.list())
 		close(h.recovered)
+		h.version++
 		h.recovery, h.used = recovery{}, time.Now()
 	}
 }
 
 // awaitsClaims reports whether deliveries must wait, because unclaimed messages may have to go first. Consumers that
-// share a queue see no order, so they need not wait for a broker that is silent.
-func (h *home) awaitsClaims() bool { return len(h.unclaimed) > 0 && h.consumers < 2 }
+// share all messages see no order, so they need not wait for a broker that is silent.
+func (h *home) awaitsClaims() bool { return len(h.unclaimed) > 0 && (h.consumers < 2 || h.selective()) }
 
 func (h *home) linkInterrupted(l *link, lost bool) {
 	h.do(func() {

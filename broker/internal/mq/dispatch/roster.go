@@ -30,7 +30,13 @@ func (m *member) announce() {
 }
 
 // credit is the number of messages that the member may still get.
-func (m *member) credit() int { return cmp.Or(m.info.Prefetch, prefetchMax) - len(m.held) }
+func (m *member) credit() int {
+	n := cmp.Or(m.info.Prefetch, prefetchMax) - len(m.held)
+	if m.info.Pull {
+		return min(n, int(min(max(m.limit, m.sent)-m.sent, prefetchMax)))
+	}
+	return n
+}
 
 // roster holds the consumers of a home.
 type roster struct {
@@ -41,6 +47,9 @@ type roster struct {
 	ready     rotation // consumers that can take a message
 	turns     uint64
 	lastRank  uint64
+	drains    []drainer
+	filters   map[string]*filter // by selector
+	version   uint64             // changes when a new plan may accept messages that the last one refused
 
 	active    *member   // the single active consumer; it may have ended
 	resigned  time.Time // when active ended
@@ -68,6 +77,11 @@ func (h *home) enrol(m *member) {
 			"queue '%s' in vhost '%s' in exclusive use", h.queue.Name.Name, h.queue.Name.VHost)}})
 		return
 	}
+	if err := h.addFilter(m.info.Selector); err != nil {
+		h.end(m)
+		m.send(frame{kind: kindEnded, refusal: &mq.Error{Refusal: mq.PreconditionFailed, Text: err.Error()}})
+		return
+	}
 	h.consumers++
 	h.turns++
 	m.phase, m.turn, m.rank = consuming, h.turns, cmp.Or(m.rank, h.lastRank+1)
@@ -78,6 +92,9 @@ func (h *home) enrol(m *member) {
 		m.info.Active = false
 		h.checkOutranked(m)
 	}
+	if m.info.Sole && !single {
+		h.contenders = append(h.contenders, m)
+	}
 	m.announce()
 	h.refresh(m)
 }
@@ -86,6 +103,7 @@ func (h *home) enrol(m *member) {
 func (h *home) end(m *member) {
 	if m.phase == consuming {
 		h.consumers--
+		h.removeFilter(m.info.Selector)
 		h.exclusive, h.used = false, time.Now()
 		if m == h.active {
 			h.resigned = h.used
@@ -108,8 +126,11 @@ func (h *home) evict(m *member) {
 
 // refresh puts a member into the rotation or takes it out, and forgets a member that is finished.
 func (h *home) refresh(m *member) {
-	ready := m.phase == consuming && m.credit() > 0 && m.unwritten < m.window && !m.from.blocked &&
+	ready := m.phase == consuming && m.credit() > 0 && m.unwritten < m.window && !m.from.blocked && !h.excludes(m) &&
 		(!h.queue.Settings.SingleActive || m == h.active && !h.outranked)
+	if ready != (m.index >= 0) || m.phase == ended {
+		h.version++
+	}
 	if ready && m.index < 0 {
 		heap.Push(&h.ready, m)
 	} else if !ready && m.index >= 0 {

@@ -37,6 +37,7 @@ func (c *consumer) charge(deliveries []mq.Delivery) []mq.Delivery {
 		}
 		c.sendSettlement(mq.Return, tokensOf(rest))
 		c.returned = c.settled
+		c.bounce(len(rest))
 	}
 	return deliveries[:n]
 }

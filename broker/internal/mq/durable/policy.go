@@ -29,7 +29,7 @@ func (s *Stores) deadLetter(ctx context.Context, q *mq.Queue, dead []queue.Dead)
 		rest := dead[len(errs):]
 		var run []*mq.Message
 		for i := 0; i < len(rest) && rest[i].Reason == rest[0].Reason; i++ {
-			run = append(run, mq.FromRecord(q.Name, &rest[i].Record))
+			run = append(run, messageOf(s.cfg.Route, q, &rest[i].Record))
 		}
 		err := s.cfg.DeadLetters.DeadLetter(ctx, q, deathReason(rest[0].Reason), run)
 		each, partial := errors.AsType[mq.Outcomes](err)

@@ -49,10 +49,21 @@ func (s *store) Take(ctx context.Context, limit, maxBytes int, wait bool) ([]mq.
 	}
 	out := make([]mq.Delivery, len(got))
 	for i := range got {
-		m := mq.FromRecord(s.queue.Name, &got[i].Record)
+		m := s.message(&got[i].Record)
 		out[i] = mq.Delivery{Token: tokenOf(&got[i]), Message: m, Count: int(got[i].Count), Size: m.Size()}
 	}
 	return out, nil
+}
+
+func (s *store) message(r *record.Record) *mq.Message { return messageOf(s.route, s.queue, r) }
+
+// messageOf decodes a record. Any producer can write the JMS fields, which must not reach an older broker.
+func messageOf(rt *route.Router, q *mq.Queue, r *record.Record) *mq.Message {
+	m := mq.FromRecord(q.Name, r)
+	if m.JMS != nil && mq.RefusalOf(mq.RequireJMS(rt.Level)) != 0 {
+		m.JMS = nil
+	}
+	return m
 }
 
 func tokenOf(m *queue.Message) mq.Token { return mq.Token{Offset: int64(m.Offset), Turn: m.Turn} }

@@ -118,9 +118,10 @@ func (p *producer) request(ctx context.Context, b *batch, sequence int32) (req a
 	req = appendRequest{topic: p.o.topic, id: p.o.id}
 	// A batch that may be stored already must not be refused, so a failover can take a queue beyond its limit.
 	if b.limited() && !b.doubtful {
+		now := p.s.cfg.Now().UnixMilli()
 		req.sizes = make([]int, len(b.entries))
 		for i, e := range b.entries {
-			if req.sizes[i] = len(e.message.Body); e.Delay > 0 {
+			if req.sizes[i] = len(e.message.Body); e.due(now) > now {
 				req.sizes[i] = -1
 			}
 		}

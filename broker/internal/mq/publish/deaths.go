@@ -83,6 +83,10 @@ func deadLetterOf(m *mq.Message, from *mq.Queue, reason mq.DeathReason, now time
 	}
 	out.Headers[deathHeader] = history
 	out.Exchange, out.Expiration, out.Present = *from.Settings.DeadLetterExchange, "", m.Present&^mq.HasExpiration
+	if m.JMS != nil {
+		out.JMS = new(*m.JMS)
+		out.JMS.Due, out.JMS.Expires = 0, 0
+	}
 	if key := from.Settings.DeadLetterKey; key != nil {
 		out.RoutingKey = *key
 	}

@@ -104,6 +104,10 @@ func (s *Service) Publish(ctx context.Context, p mq.Publish) (int, error) {
 			"message size %d is larger than configured max size %d", len(m.Body), MaxBody)
 	case m.Expiration != "" && !mq.ValidExpiration(m.Expiration):
 		return 0, mq.Refuse(mq.PreconditionFailed, "invalid expiration '%s'", m.Expiration)
+	case m.JMS != nil:
+		if err := mq.RequireJMS(s.cfg.Route.Level); err != nil {
+			return 0, err
+		}
 	}
 	r := &receipt{publisher: p.Publisher, sequence: p.Sequence}
 	to, err := s.cfg.Directory.Route(ctx, p.VHost, p.Message, false, r.first[:0])

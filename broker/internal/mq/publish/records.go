@@ -32,18 +32,33 @@ func (e *entry) record(now int64) record.Record {
 	add := func(key string, n int64) {
 		r.Headers = append(r.Headers, record.HeaderField{Key: key, Value: strconv.AppendInt(nil, n, 10)})
 	}
-	due := now + max(e.Delay.Milliseconds(), 0)
+	due, expires := e.due(now), int64(0)
 	if due > now {
 		add(record.DueHeader, due)
 	}
 	if m.Expiration != "" {
 		ttl, _ := strconv.ParseInt(m.Expiration, 10, 64) // Publish has checked it
-		add(record.ExpiresHeader, due+ttl)
+		expires = due + ttl
+	}
+	if m.JMS != nil && m.JMS.Expires > 0 && (expires <= 0 || m.JMS.Expires < expires) {
+		expires = m.JMS.Expires
+	}
+	if expires > 0 {
+		add(record.ExpiresHeader, expires)
 	}
 	if most := e.Queue.Settings.MaxPriority; most > 0 {
 		add(record.PriorityHeader, storedPriority(int64(m.Priority), int64(most)))
 	}
 	return r
+}
+
+// due is when a message that is stored now becomes ready, in Unix ms.
+func (e *entry) due(now int64) int64 {
+	due := now + max(e.Delay.Milliseconds(), 0)
+	if j := e.message.JMS; j != nil {
+		return max(due, j.Due)
+	}
+	return due
 }
 
 // storedPriority maps a priority to the levels of a topic. In a queue with more priorities than levels, the low ones,

@@ -161,6 +161,7 @@ func (t *Topology) putExchange(definition mq.Exchange) {
 func (t *Topology) putBinding(k registry.Key, definition mq.Binding) {
 	t.dropBinding(k)
 	source, b := nameOf(k), &binding{Binding: definition}
+	b.restriction, _ = restrictionOf(definition) // AlterBinding has checked it
 	if t.bindings[source] == nil {
 		t.bindings[source] = map[registry.Key]*binding{}
 	}

@@ -55,6 +55,9 @@ func (t *Topology) AlterBinding(ctx context.Context, req mq.AlterBinding) (none 
 	if err := CheckBinding(req.Binding); err != nil {
 		return none, err
 	}
+	if err := t.checkRestriction(req.Binding); err != nil && !req.Delete {
+		return none, err
+	}
 	e := registry.Entry{Key: bindingKey(req.Binding)}
 	return none, t.attempt(ctx, func(ctx context.Context) (err error) {
 		e.ID, err = t.prepareBinding(ctx, req)

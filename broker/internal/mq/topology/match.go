@@ -51,6 +51,7 @@ func newMatcher(x mq.Exchange) matcher {
 
 type binding struct {
 	mq.Binding
+	restriction
 	index int // in its bindingList
 }
 

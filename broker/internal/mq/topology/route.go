@@ -121,6 +121,9 @@ func (w *walk) search(start mq.Name, internal bool) error {
 }
 
 func (w *walk) follow(b *binding) {
+	if !b.admits(w.message) {
+		return
+	}
 	w.matched = true
 	name := mq.Name{VHost: b.VHost, Name: b.Destination}
 	if b.ToExchange {

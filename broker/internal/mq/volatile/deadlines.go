@@ -17,11 +17,17 @@ func expiry(m *mq.Message, ttl time.Duration, now time.Time) time.Time {
 			ttl = own
 		}
 	}
+	if j := m.JMS; j != nil && j.Expires > 0 && (ttl < 0 || until(j.Expires, now) < ttl) {
+		ttl = until(j.Expires, now)
+	}
 	if ttl < 0 {
 		return time.Time{}
 	}
 	return now.Add(ttl)
 }
+
+// until is the time that is left before a date in Unix ms, or 0.
+func until(ms int64, now time.Time) time.Duration { return max(time.UnixMilli(ms).Sub(now), 0) }
 
 func (s *Store) schedule(e *entry) {
 	s.timed.add(e)

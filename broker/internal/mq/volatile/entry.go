@@ -11,11 +11,12 @@ import (
 // entry is a message that is delayed, ready, locked or waiting to be dead-lettered.
 type entry struct {
 	message  *mq.Message
+	label    any // from an mq.Picker
 	offset   int64
 	deadline time.Time // when a delayed message is due, or another one expires; zero for never
 	size     int
 	count    int    // deliveries
-	index    [2]int // in the heap of each order
+	index    [3]int // in the heap of each order
 	turn     uint16
 	priority uint8
 	delayed  bool
@@ -27,6 +28,7 @@ func (e *entry) cost() int64 { return int64(e.size) + overhead }
 const (
 	byPosition = iota
 	byDeadline
+	asCandidate // as byPosition, during a Select
 )
 
 // entries is a heap.

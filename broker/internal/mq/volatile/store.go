@@ -66,6 +66,9 @@ func (s *Store) Add(a mq.Arrival, wanted bool) (mq.Delivery, error) {
 		return mq.Delivery{}, mq.Refuse(mq.Full, "queue '%s' has reached its memory limit", s.queue.Name.Name)
 	}
 	s.held += e.cost()
+	if j := a.Message.JMS; j != nil {
+		a.Delay, wanted = max(a.Delay, until(j.Due, now)), wanted && (j.Expires <= 0 || j.Expires > now.UnixMilli())
+	}
 	switch {
 	case a.Delay > 0:
 		e.offset, e.delayed, e.deadline = s.nextOffset(), true, now.Add(a.Delay)
@@ -158,8 +161,13 @@ func (s *Store) free(e *entry) {
 
 // Take implements mq.Store. The first message may exceed maxBytes.
 func (s *Store) Take(ctx context.Context, limit, maxBytes int, wait bool) ([]mq.Delivery, error) {
+	return s.Select(ctx, nil, limit, maxBytes, wait)
+}
+
+// Select implements mq.Store.
+func (s *Store) Select(ctx context.Context, p mq.Picker, limit, maxBytes int, wait bool) ([]mq.Delivery, error) {
 	for {
-		taken, arrived, err := s.take(limit, maxBytes, wait)
+		taken, arrived, err := s.take(p, limit, maxBytes, wait)
 		if arrived == nil {
 			return taken, err
 		}
@@ -172,14 +180,19 @@ func (s *Store) Take(ctx context.Context, limit, maxBytes int, wait bool) ([]mq.
 	}
 }
 
-func (s *Store) take(limit, maxBytes int, wait bool) (taken []mq.Delivery, arrived <-chan struct{}, err error) {
+func (s *Store) take(
+	p mq.Picker, limit, maxBytes int, wait bool,
+) (taken []mq.Delivery, arrived <-chan struct{}, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return nil, nil, s.errClosed()
 	}
 	s.advance()
-	for len(taken) < limit && s.ready.Len() > 0 {
+	if p != nil {
+		taken = s.pick(p, limit, maxBytes)
+	}
+	for p == nil && len(taken) < limit && s.ready.Len() > 0 {
 		e := s.ready.first()
 		if maxBytes -= e.size; maxBytes < 0 && len(taken) > 0 {
 			break

@@ -1,0 +1,98 @@
+package dispatch
+
+import (
+	"context"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/wire"
+)
+
+var methodBrowse = calls.Method[browseRequest, browseReply]{
+	Number: 0x0800,
+	Request: func(f *calls.Fields, r *browseRequest) {
+		queueIDFields(f, &r.queue)
+		calls.String(f, &r.selector)
+		calls.Int(f, &r.from)
+	},
+	Response: func(f *calls.Fields, r *browseReply) {
+		calls.List(f, &r.deliveries, calls.Bytes)
+		calls.Int(f, &r.next)
+		calls.Bool(f, &r.end)
+	},
+}
+
+type browseRequest struct {
+	queue    mq.QueueID
+	selector string
+	from     int64
+}
+
+type browseReply struct {
+	deliveries [][]byte
+	next       int64
+	end        bool
+}
+
+// BrowseQueue implements mq.Consuming.
+func (d *Dispatcher) BrowseQueue(ctx context.Context, req mq.Browse) (page mq.Page, err error) {
+	if err := d.checkSelector(req.Selector); err != nil {
+		return page, err
+	}
+	err = d.atHome(ctx, req.Queue, req.Owner, func(ctx context.Context, q *mq.Queue, id api.BrokerID) (err error) {
+		page, err = d.browse(ctx, id, browseRequest{q.ID, req.Selector, max(req.From, 0)})
+		return err
+	})
+	return page, err
+}
+
+func (d *Dispatcher) checkSelector(text string) error {
+	if _, err := mq.ParseSelector(text); err != nil {
+		return err
+	}
+	return mq.RequireJMS(d.route.Level)
+}
+
+func (d *Dispatcher) browse(ctx context.Context, id api.BrokerID, req browseRequest) (mq.Page, error) {
+	ctx, cancel := context.WithTimeout(ctx, d.route.CallTimeout)
+	defer cancel()
+	reply, err := methodBrowse.Call(ctx, d.route.Peers, metadata.ServerAddress(id), req)
+	if err != nil {
+		return mq.Page{}, d.route.CallError(err, nil)
+	}
+	page := mq.Page{Next: reply.next, End: reply.end}
+	for _, b := range reply.deliveries {
+		r := wire.NewReader(b)
+		page.Messages = append(page.Messages, readDelivery(&r))
+		if err := r.End(); err != nil {
+			return mq.Page{}, d.route.CallError(err, nil)
+		}
+	}
+	return page, nil
+}
+
+func (d *Dispatcher) onBrowse(ctx context.Context, req browseRequest) (reply browseReply, err error) {
+	s, err := mq.ParseSelector(req.selector)
+	if err != nil {
+		return reply, err
+	}
+	h := d.homeOf(req.queue)
+	if h == nil || !h.await(ctx, func() <-chan struct{} { return h.opened }) {
+		return reply, d.errNotHome()
+	}
+	if err := d.reading.Acquire(ctx, takeBytes); err != nil {
+		return reply, err
+	}
+	defer d.reading.Release(takeBytes)
+	bytes, began := 0, time.Now()
+	reply.next, reply.end, err = h.store.Scan(ctx, req.from, func(found mq.Delivery) bool {
+		if s.Matches(found.Message.Identifier) {
+			reply.deliveries, bytes = append(reply.deliveries, putDelivery(nil, found)), bytes+found.Size
+		}
+		return len(reply.deliveries) < pageMax && bytes < takeBytes && time.Since(began) < d.route.CallTimeout/4
+	})
+	return reply, err
+}

@@ -1,0 +1,198 @@
+package dispatch
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/selector"
+)
+
+// filter is a selector that consumers of a home use.
+type filter struct {
+	id       uint64 // ascends within a process
+	selector *selector.Selector
+	users    int
+}
+
+func (h *home) addFilter(text string) error {
+	if text == "" {
+		return nil
+	}
+	if h.filters[text] == nil {
+		s, err := mq.ParseSelector(text)
+		if err != nil {
+			return err
+		}
+		if h.filters == nil {
+			h.filters = map[string]*filter{}
+		}
+		h.filters[text] = &filter{id: h.d.serial.Add(1), selector: s}
+	}
+	h.filters[text].users++
+	return nil
+}
+
+func (h *home) removeFilter(text string) {
+	if f := h.filters[text]; f != nil {
+		if f.users--; f.users == 0 {
+			delete(h.filters, text)
+		}
+	}
+}
+
+// selective reports whether it matters which consumer gets a message.
+func (h *home) selective() bool { return h.grouped || len(h.filters) > 0 }
+
+// label is what a plan has to know of a message.
+type label struct {
+	newest  uint64 // the filters up to this ID were evaluated
+	matched []uint64
+	group   groupID
+}
+
+// seat is a consumer's place in a plan.
+type seat struct {
+	member   *member
+	filter   uint64 // 0: none
+	priority int32
+	credit   int
+	waited   uint64 // member.turn
+
+	used int
+	turn uint64
+}
+
+// plan assigns the messages of one Take to consumers. It is an mq.Picker that works on a copy of the roster, so the
+// store can call it without the home's mutex.
+type plan struct {
+	version    uint64 // of the roster
+	filters    []*filter
+	newest     uint64 // the highest ID among the filters of the seats
+	seats      map[*member]*seat
+	plain      []*seat // those without a filter
+	byFilter   map[uint64][]*seat
+	owners     map[groupID]*member
+	recovering bool // the owners are not all known yet
+
+	turns    uint64
+	moved    map[groupID]*member // overrides owners; nil for a closed group
+	assigned map[int64]*member   // by offset
+}
+
+// newPlan must not be called while the store uses another plan.
+func (h *home) newPlan(members []*member) *plan {
+	h.updateOwners()
+	p := &plan{
+		version: h.version, filters: slices.Collect(maps.Values(h.filters)), owners: h.owners, recovering: h.recovering(),
+		seats: make(map[*member]*seat, len(members)), byFilter: map[uint64][]*seat{}, turns: h.turns,
+	}
+	for _, m := range members {
+		s := &seat{member: m, priority: m.info.Priority, credit: m.credit(), waited: m.turn}
+		if f := h.filters[m.info.Selector]; f != nil {
+			s.filter, p.newest, p.byFilter[f.id] = f.id, max(p.newest, f.id), append(p.byFilter[f.id], s)
+		} else {
+			p.plain = append(p.plain, s)
+		}
+		p.seats[m] = s
+	}
+	p.Reset()
+	return p
+}
+
+func (p *plan) Reset() {
+	p.moved, p.assigned = map[groupID]*member{}, map[int64]*member{}
+	for _, s := range p.seats {
+		s.used, s.turn = 0, s.waited
+	}
+}
+
+func (p *plan) Wants(stored any) bool {
+	l, ok := stored.(*label)
+	return !ok || l.newest < p.newest || p.seatFor(l) != nil
+}
+
+func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
+	group, closes := groupOf(m)
+	l, lookup := label{group: group}, m.Identifier
+	for _, f := range p.filters {
+		if l.newest = max(l.newest, f.id); f.selector.Matches(lookup) {
+			l.matched = append(l.matched, f.id)
+		}
+	}
+	s := p.seatFor(&l)
+	if s == nil {
+		return false, new(l)
+	}
+	p.turns++
+	s.used, s.turn, p.assigned[offset] = s.used+1, p.turns, s.member
+	if closes {
+		p.moved[group] = nil
+	} else if group != 0 {
+		p.moved[group] = s.member
+	}
+	return true, nil
+}
+
+// seatFor returns the consumer that gets a message, or nil.
+func (p *plan) seatFor(l *label) *seat {
+	if l.group != 0 {
+		owner, moved := p.moved[l.group]
+		if !moved {
+			owner = p.owners[l.group]
+		}
+		switch s := p.seats[owner]; {
+		case p.recovering:
+			return nil
+		case s != nil && s.used < s.credit && (s.filter == 0 || slices.Contains(l.matched, s.filter)):
+			return s
+		case owner != nil:
+			return nil
+		}
+	}
+	best := bestSeat(nil, p.plain)
+	for _, id := range l.matched {
+		best = bestSeat(best, p.byFilter[id])
+	}
+	return best
+}
+
+// bestSeat ranks the seats with credit as a rotation does.
+func bestSeat(best *seat, seats []*seat) *seat {
+	for _, s := range seats {
+		if s.used < s.credit &&
+			(best == nil || s.priority > best.priority || s.priority == best.priority && s.turn < best.turn) {
+			best = s
+		}
+	}
+	return best
+}
+
+// dealByPlan is deal for a selective queue. p is nil if the messages were taken before the queue became selective.
+func (h *home) dealByPlan(p *plan, taken []mq.Delivery) (rest []mq.Delivery) {
+	if p == nil {
+		p = h.newPlan(h.ready)
+		for _, d := range taken {
+			p.Pick(d.Token.Offset, d.Message)
+		}
+	}
+	var served []*member
+	for i, d := range taken {
+		m := p.assigned[d.Token.Offset]
+		if m == nil {
+			rest = append(rest, d)
+			continue
+		}
+		if m.index < 0 { // the roster has changed, and later messages must not overtake this one
+			rest = append(rest, taken[i:]...)
+			break
+		}
+		if m.dealt == nil {
+			served = append(served, m)
+		}
+		h.give(m, d)
+		h.noteGroup(m, &d)
+	}
+	h.sendDealt(served)
+	return rest
+}

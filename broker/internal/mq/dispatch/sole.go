@@ -1,0 +1,48 @@
+package dispatch
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// soles holds the consumers with ConsumerInfo.Sole.
+type soles struct {
+	contenders []*member
+	sole       *member   // the only one that gets messages; it may have ended
+	soleEnded  time.Time // or zero
+	reserved   bool      // there are contenders, or sole is not nil
+}
+
+func (s *soles) excludes(m *member) bool { return s.reserved && m != s.sole }
+
+// chooseSole selects the oldest contender. As with a single active consumer, the next one waits until its predecessor
+// has settled its messages.
+func (h *home) chooseSole() {
+	if !h.reserved && len(h.contenders) == 0 {
+		return
+	}
+	if m := h.sole; m != nil && m.phase == ended && len(m.held) > 0 {
+		if h.soleEnded = cmp.Or(h.soleEnded, time.Now()); time.Since(h.soleEnded) < handoverWait {
+			return
+		}
+	}
+	h.contenders = slices.DeleteFunc(h.contenders, func(m *member) bool { return m.phase != consuming })
+	var oldest *member
+	reserved := len(h.contenders) > 0
+	if reserved && !h.recovering() {
+		oldest = slices.MinFunc(h.contenders, func(a, b *member) int { return cmp.Compare(a.rank, b.rank) })
+	}
+	if oldest != h.sole || reserved != h.reserved {
+		h.sole, h.reserved, h.soleEnded = oldest, reserved, time.Time{}
+		for _, m := range h.consuming() {
+			h.refresh(m)
+		}
+	}
+}
+
+// standsBy reports whether a member gets no messages for as long as another consumer stays.
+func (h *home) standsBy(m *member) bool {
+	other := func(first *member) bool { return first != nil && first != m && first.phase == consuming }
+	return other(h.sole) || h.queue.Settings.SingleActive && (other(h.active) || h.outranked)
+}

@@ -1,0 +1,178 @@
+package queue
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// A receive with a Picker skips the messages that the Picker refuses. They become open messages that are due at once,
+// so they keep their places, and openMax limits how far the receive can look. The leader keeps a label with each of
+// them, which saves later receives from reading it again. Labels are not replicated.
+
+// candidatesMin is the number of open messages that one pass offers to a Picker, if there are that many.
+const candidatesMin = 1024
+
+// Picker chooses the messages of one receive. Its methods must not block or call the Service.
+type Picker interface {
+	// Reset forgets the messages that were accepted so far.
+	Reset()
+	// Pick accepts a message, or returns its label.
+	Pick(*record.Record) (accepted bool, label any)
+	// Wants reports whether Pick would accept the message with a label. In doubt it returns true, but it must be exact
+	// for the labels that this Picker has returned.
+	Wants(label any) bool
+}
+
+// Select is Take for the messages of the queue's own group that a Picker accepts. With wait, it blocks for the first
+// one. It finishes a Take that has begun, so it may return messages after ctx has ended.
+func (s *Service) Select(ctx context.Context, req TakeRequest, p Picker, wait bool) ([]Message, error) {
+	t, err := s.lead()
+	if err != nil {
+		return nil, err
+	}
+	log, err := s.records()
+	if err != nil {
+		return nil, err
+	}
+	news := make(chan struct{}, 1)
+	defer t.subscribe(news)()
+	for req.picker = p; ctx.Err() == nil; {
+		began, end := time.Now(), log.Offsets().Stable
+		got, err := s.Take(t.Context(), req)
+		switch {
+		case err != nil || len(got) > 0:
+			return got, err
+		case time.Since(began) >= searchMax: // the search was cut short
+			continue
+		case !wait:
+			return nil, nil
+		}
+		cancel := log.Watch(end, record.ReadCommitted, news)
+		select {
+		case <-news:
+		case <-time.After(s.untilDue(began)):
+		case <-t.Context().Done():
+		case <-ctx.Done():
+		}
+		cancel()
+	}
+	return nil, ctx.Err()
+}
+
+// untilDue is the wait for the first message that was not free at a time, up to tendEvery.
+func (s *Service) untilDue(since time.Time) time.Duration {
+	var next int64
+	s.cfg.Machine.view("", func(g *group, _ int64) {
+		next = g.free(since.UnixMilli(), func(*message) bool { return true })
+	})
+	return time.Duration(min(cmp.Or(next, never)-time.Now().UnixMilli(), tendEvery.Milliseconds())) * time.Millisecond
+}
+
+// picking is the part of a dealing that asks a Picker.
+type picking struct {
+	picker Picker                // nil: all messages are accepted
+	labels map[record.Offset]any // of the refused messages
+	behind map[key]bool          // the keys of refused messages; nil in a queue without an order
+	last   *message              // the last candidate, if open messages behind it were left out
+}
+
+func (p *picking) beginPicking(picker Picker, ordered bool) {
+	if p.picker = picker; picker == nil {
+		return
+	}
+	picker.Reset()
+	if p.labels = map[record.Offset]any{}; ordered {
+		p.behind = map[key]bool{}
+	}
+}
+
+func (p *picking) wants(m *message) bool {
+	return p.picker == nil || p.behind != nil || p.picker.Wants(m.label)
+}
+
+func (p *picking) picks(r *record.Record, k key) bool {
+	if p.picker == nil || p.behind[k] {
+		return p.picker == nil
+	}
+	accepted, label := p.picker.Pick(r)
+	if !accepted {
+		if p.labels[r.Offset] = label; p.behind != nil && k != 0 {
+			p.behind[k] = true
+		}
+	}
+	return accepted
+}
+
+// overtakes reports whether a new message has to wait for open ones that were left out.
+func (p *picking) overtakes(f facts) bool { return p.last != nil && f.priority <= p.last.priority }
+
+func inDelivery(a, b *message) int {
+	if a.priority != b.priority {
+		return cmp.Compare(b.priority, a.priority)
+	}
+	return inLog(a, b)
+}
+
+// candidates returns the first open messages that a pass may deliver, in order. It avoids sorting all of them.
+func (g *group) candidates(p *pass, most int) []message {
+	var found []*message
+	var last *message
+	cut := func() {
+		if slices.SortFunc(found, inDelivery); len(found) > most {
+			found, last = found[:most], found[most-1]
+		}
+	}
+	g.free(p.clock, func(m *message) bool {
+		if (last == nil || inDelivery(m, last) < 0) && p.deal.wants(m) && !p.settings.dead(m, p.clock) &&
+			!p.settings.lapsed(m, p.clock) {
+			if found = append(found, m); len(found) > 2*most {
+				cut()
+			}
+		}
+		return true
+	})
+	if cut(); last != nil {
+		p.deal.last = new(*last)
+	}
+	free := make([]message, len(found))
+	for i, m := range found {
+		free[i] = *m
+	}
+	return free
+}
+
+// label keeps labels with open messages.
+func (m *Machine) label(name string, labels map[record.Offset]any) {
+	if len(labels) == 0 {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if g := m.groups[name]; g != nil {
+		for offset, label := range labels {
+			if one := g.open[offset]; one != nil {
+				one.label = label
+			}
+		}
+	}
+}
+
+// together splits off the first customers that can share a Take. One with a Picker shares with nobody.
+func together(customers []*customer) (first, rest []*customer) {
+	i := slices.IndexFunc(customers, func(c *customer) bool { return c.picker != nil })
+	if i < 0 {
+		return customers, nil
+	}
+	i = max(i, 1)
+	return customers[:i], customers[i:]
+}
+
+// unfinished reports whether a Picker has not seen all messages before an offset yet, although the group is past it.
+func (d *dealing) unfinished(end record.Offset) bool {
+	return d.picker != nil &&
+		(d.last != nil || slices.ContainsFunc(d.ev.Lanes, func(l Lane) bool { return l.Left > 0 && l.From < end }))
+}

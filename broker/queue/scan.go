@@ -1,0 +1,78 @@
+package queue
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// scanBytes bounds what one Scan reads.
+const scanBytes = 32 << 20
+
+// Scan calls visit for the ready and the locked messages of the queue's own group, in the order of the log, from an
+// offset on. It stops after visit has returned false, or when it has read enough. It returns where to continue, and
+// whether that is the end. Scan replicates nothing.
+func (s *Service) Scan(
+	ctx context.Context, from record.Offset, visit func(r *record.Record, deliveries int) bool,
+) (next record.Offset, end bool, err error) {
+	log, err := s.records()
+	if err != nil {
+		return 0, false, err
+	}
+	sc := &scan{settings: s.cfg.Settings(""), open: map[record.Offset]int{}, visit: visit}
+	s.cfg.Machine.view("", func(g *group, now int64) { sc.begin(g, now, from) })
+	unread := max(sc.passed.oldest(), from)
+	var old finder
+	for _, offset := range slices.Sorted(maps.Keys(sc.open)) {
+		if offset >= unread {
+			break
+		}
+		found, _, err := old.collect(ctx, log, []record.Offset{offset}, 1, 1)
+		if err != nil || len(found) > 0 && !sc.offer(&found[0]) {
+			return offset, false, err
+		}
+	}
+	next, err = new(shelf).walk(ctx, log, unread, readBytes, sc.offer)
+	return next, !sc.stopped, err
+}
+
+// scan is one call of Scan.
+type scan struct {
+	settings Settings
+	now      int64
+	passed   group                 // only next and lanes
+	open     map[record.Offset]int // the number of each message's current or next delivery
+	visit    func(*record.Record, int) bool
+	bytes    int
+	stopped  bool
+}
+
+func (s *scan) begin(g *group, now int64, from record.Offset) {
+	s.now, s.passed = now, group{next: g.next, lanes: maps.Clone(g.lanes)}
+	for _, m := range g.due {
+		switch {
+		case m.offset < from || m.discarded():
+		case m.held(now):
+			s.open[m.offset] = int(m.given().Count)
+		case m.free <= now && !s.settings.dead(m, now):
+			s.open[m.offset] = int(m.deliveries()) + 1
+		}
+	}
+}
+
+// offer returns false if the record is left to the next Scan.
+func (s *scan) offer(r *record.Record) bool {
+	if s.stopped {
+		return false
+	}
+	count, visible := s.open[r.Offset]
+	if !visible && (r.Offset >= s.passed.next || s.passed.inLane(r)) {
+		m := message{facts: s.settings.facts(r)}
+		count, visible = 1, s.settings.Filter.Match(r) && s.settings.due(r) <= s.now && !s.settings.expired(&m, s.now)
+	}
+	s.bytes += FramedSize(r)
+	s.stopped = visible && !s.visit(r, count) || s.bytes >= scanBytes
+	return true
+}
