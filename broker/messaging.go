@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/commit"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/dispatch"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/durable"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/publish"
@@ -20,6 +21,7 @@ type messaging struct {
 	topology   *topology.Topology
 	publisher  *publish.Service
 	dispatcher *dispatch.Dispatcher
+	committer  *commit.Service
 }
 
 // withMessaging gives front ends the operations of package mq, without adding them to Broker's exported methods.
@@ -28,6 +30,7 @@ type withMessaging struct {
 	mq.Topology
 	mq.Publishing
 	mq.Consuming
+	mq.Committing
 }
 
 var _ interface {
@@ -38,7 +41,7 @@ var _ interface {
 } = (*withMessaging)(nil)
 
 func (b *Broker) withMessaging() api.Broker {
-	return &withMessaging{b, b.messaging.topology, b.messaging.publisher, b.messaging.dispatcher}
+	return &withMessaging{b, b.messaging.topology, b.messaging.publisher, b.messaging.dispatcher, b.messaging.committer}
 }
 
 // homes reports changes of queues to the durable stores, and then to the dispatcher.
@@ -67,6 +70,8 @@ func (b *Broker) openMessaging(context.Context) error {
 		Open: stores.Open, MemoryLimit: b.plan().Limit})
 	m.publisher = publish.New(publish.Config{Route: b.route, Directory: m.topology, Homes: m.dispatcher, Log: b.records,
 		Admit: stores.Admit, Validate: b.validatePublished, Now: b.cfg.Seams.Now, MemoryLimit: b.plan().Limit})
+	m.committer = commit.New(commit.Config{Route: b.route, Publisher: m.publisher, Log: b.records,
+		Coordinators: b.transactions, CoordinatorOf: b.coordinators.Partition, Now: b.cfg.Seams.Now})
 	homes.Homes, homes.stores, deadLetters.DeadLetters = m.dispatcher, stores, m.publisher
 	b.queues.SetPolicies(stores)
 	b.closers = append(b.closers, m.dispatcher.Wait)
@@ -78,6 +83,7 @@ func (b *Broker) startMessaging(context.Context) error {
 	m := &b.messaging
 	m.publisher.Serve()
 	m.dispatcher.Serve()
+	m.committer.Serve()
 	m.topology.Start()
 	b.closers = append(b.closers, m.topology.Close, m.dispatcher.Close, m.publisher.Close)
 	if started := b.cfg.Seams.Topology; started != nil {

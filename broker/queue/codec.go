@@ -70,10 +70,11 @@ func encodeEvent(ev Event) []byte {
 			}
 		}
 	case *Settle:
-		b = wire.PutList(b, e.Items, func(b []byte, it Item) []byte {
-			b = wire.PutUint(wire.PutUint(b, uint64(it.Offset)), uint64(it.Turn))
-			return wire.PutBool(wire.PutUint(append(b, byte(it.Verb)), uint64(it.Ms)), it.Strict)
-		})
+		b = wire.PutList(b, e.Items, putItem)
+	case *Prepare:
+		b = wire.PutList(putTransaction(b, e.Transaction), e.Deliveries, putDelivery)
+	case *Resolve:
+		b = wire.PutBool(putTransaction(b, e.Transaction), e.Commit)
 	case *Purge:
 		if b = wire.PutUint(b, uint64(e.UpTo)); e.Call.ID != 0 {
 			kind, b = kindPurgeCall, putPurgeCall(b, e.Call)
@@ -149,7 +150,7 @@ func (r *reader) event() Event {
 	if r.Err() != nil {
 		return nil
 	}
-	if kind == 0 || kind > kindPurgeCall {
+	if kind == 0 || kind > kindResolve {
 		r.FailWith(fmt.Errorf("%w: event kind %d of queues", wire.ErrNewerFormat, kind))
 		return nil
 	}
@@ -191,6 +192,10 @@ func (r *reader) payload(kind eventKind) Event {
 		return e
 	case kindSettle:
 		return &Settle{Group: name, Items: wire.List(&r.Reader, 5, r.item)}
+	case kindPrepare:
+		return &Prepare{Transaction: r.transaction(), Deliveries: wire.List(&r.Reader, 2, r.delivery)}
+	case kindResolve:
+		return &Resolve{Transaction: r.transaction(), Commit: r.Bool()}
 	case kindPurge:
 		return &Purge{Group: name, UpTo: r.offset()}
 	case kindPurgeCall:
@@ -263,6 +268,10 @@ func (r *reader) seen() (s Seen) {
 	}
 	s.At = r.ms()
 	return s
+}
+
+func putItem(b []byte, it Item) []byte {
+	return wire.PutBool(wire.PutUint(append(putDelivery(b, it), byte(it.Verb)), uint64(it.Ms)), it.Strict)
 }
 
 func (r *reader) item() Item {
@@ -360,6 +369,9 @@ func (r *reader) lastTurn() uint16 {
 // with its key. Version 6 ends with the last purges, oldest first: uvarint ID, uvarint number of partitions.
 const checkpointVersion, orderedVersion, factsVersion, pagesVersion, backlogsVersion, purgesVersion = 1, 2, 3, 4, 5, 6
 
+// transactionsVersion adds the prepared transactions and the last one-phase commits of each group.
+const transactionsVersion = 7
+
 func encodeCheckpoint(groups map[string]*group, purged purges) []byte {
 	if len(groups) == 0 && len(purged) == 0 {
 		return nil
@@ -420,12 +432,19 @@ func encodeCheckpoint(groups map[string]*group, purged purges) []byte {
 	if version >= purgesVersion {
 		b = wire.PutList(b, purged, putPurgeCall)
 	}
+	if version >= transactionsVersion {
+		for _, name := range names {
+			b = putTransactions(b, &groups[name].txns)
+		}
+	}
 	return b
 }
 
 // version is the first version of checkpoints that has room for what the group has.
 func (g *group) version() byte {
 	switch {
+	case len(g.txns.prepared)+len(g.txns.commits) > 0:
+		return transactionsVersion
 	case len(g.backlogs) > 0:
 		return backlogsVersion
 	case len(g.pages) > 0 || g.turn > 0:
@@ -445,7 +464,7 @@ func decodeCheckpoint(b []byte) (map[string]*group, purges, error) {
 	}
 	r := &reader{wire.NewReader(b)}
 	version := r.Byte()
-	if version < checkpointVersion || version > purgesVersion {
+	if version < checkpointVersion || version > transactionsVersion {
 		return nil, nil, fmt.Errorf("%w: checkpoint of queues, version %d", wire.ErrNewerFormat, version)
 	}
 	for range r.Count(3) {
@@ -487,6 +506,11 @@ func decodeCheckpoint(b []byte) (map[string]*group, purges, error) {
 	var purged purges
 	if version >= purgesVersion {
 		purged = wire.List(&r.Reader, 2, r.purgeCall)
+	}
+	if version >= transactionsVersion {
+		for _, name := range names {
+			r.transactions(&groups[name].txns)
+		}
 	}
 	return groups, purged, r.End()
 }

@@ -32,6 +32,8 @@ func oneOfEach() []Event {
 		&Take{Group: "g", Give: []Give{{3, 30_000}}, Facts: []facts{{key: 5}}, Rule: OneWorker},
 		&PageOut{Group: "g", List: []Waiting{{Later: Later{7, 10}}}, Key: 1 << 63},
 		&Purge{Group: "g", UpTo: 7, Call: PurgeCall{ID: 1 << 63, Partitions: 3}},
+		&Prepare{Transaction{1 << 40, 1 << 63}, []Item{{Offset: 3, Turn: 2}}},
+		&Resolve{Transaction{1 << 40, 5}, true},
 	}
 }
 
@@ -45,8 +47,8 @@ func encoded(events ...Event) []byte {
 
 func TestCommandRoundTrip(t *testing.T) {
 	want := oneOfEach()
-	if len(want) != int(kindPurgeCall) {
-		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindPurgeCall)
+	if len(want) != int(kindResolve) {
+		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindResolve)
 	}
 	b := encoded(want...)
 	got, err := decodeCommand(b)
@@ -98,6 +100,8 @@ func busy() *Machine {
 		&PageOut{Group: "l", List: []Waiting{{Later: Later{8, 300}}, {Later: Later{7, 400}}}},
 		&PageOut{Group: "o", List: []Waiting{{Later: Later{8, 0}}}, Key: 5},
 		&Purge{Group: "e", UpTo: 2, Call: PurgeCall{ID: 9, Partitions: 3}},
+		&Settle{Items: []Item{{3, 1, Extend, pinHeld, true}}},
+		&Prepare{Transaction{4, 1}, []Item{{Offset: 3, Turn: 1}}},
 	), time.UnixMilli(100), 1)
 	return m
 }

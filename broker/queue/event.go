@@ -31,6 +31,8 @@ const (
 	kindPageOutKey
 	// kindPurgeCall is a Purge with a Call.
 	kindPurgeCall
+	kindPrepare
+	kindResolve
 )
 
 // Take gives messages to workers.

@@ -24,6 +24,7 @@ type group struct {
 	turn  uint16         // the number before that of a message's first delivery
 
 	backlogs map[key]backlog // of the keys that have pages
+	txns     transactions
 }
 
 // message is a message that was given out and is not settled, or one that is due later.
@@ -95,6 +96,10 @@ func (g *group) step(ev Event, at int64, where place) Result {
 			res.Outcomes[i] = g.settle(&e.Items[i], at)
 		}
 		return res
+	case *Prepare:
+		return Result{Outcomes: []Outcome{g.prepare(e, at)}}
+	case *Resolve:
+		g.resolve(e, at)
 	case *Purge:
 		g.purge(e.UpTo)
 	case *Seek:
@@ -215,6 +220,9 @@ func (g *group) settle(it *Item, at int64) Outcome {
 	}
 	if m.finished() {
 		return Done // the same was said before
+	}
+	if g.txns.postpone(it) {
+		return Done
 	}
 	switch it.Verb {
 	case Accept:

@@ -57,6 +57,7 @@ type term struct {
 	discards   chan struct{} // wakes it
 	uncertain  atomic.Bool   // a command that discards messages had an unknown outcome
 	adopted    atomic.Bool   // see Adopt
+	tickets    sync.Map      // *ticket by producer ID
 
 	watching sync.Mutex // after the machine's
 	watchers map[chan<- struct{}]int
@@ -129,7 +130,8 @@ func (t *term) queueFor(ev Event) *service.Queue[Result] {
 		t.settles = service.NewQueue[Result](t.Term, limits, encodeCommand)
 	}
 	q := t.commands
-	if _, ok := ev.(*Settle); ok {
+	switch ev.(type) {
+	case *Settle, *Prepare, *Resolve:
 		q = t.settles
 	}
 	return q

@@ -56,6 +56,7 @@ func (t *Transactions) oldTransactions() (open []txn.Marker) {
 					CoordinatorEpoch: o.CoordinatorEpoch, Number: o.Number})
 			}
 		}
+		open = append(open, oldAcknowledgements(h, before)...)
 		if c := coordinators.Of(h); c != nil {
 			open = append(open, oldOffsets(x, c.Groups, before)...)
 		}

@@ -90,9 +90,19 @@ func (t *Transactions) markHere(ctx context.Context, m txn.Marker) error {
 	if err != nil {
 		return err
 	}
+	term, err := r.Serving()
+	if err != nil {
+		return err
+	}
+	if err := resolveAcknowledgements(ctx, h, m); err != nil {
+		return err
+	}
 	_, err = r.EndTransaction(ctx, partition.Marker{
 		ProducerID: m.ProducerID, Epoch: m.Epoch, Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch, Number: m.Number,
 	})
+	if now, _ := r.Serving(); err == nil && now != term { // another leader may have prepared acknowledgements
+		return api.Errorf(api.CodeLeaderNotAvailable, "%s has changed its leader", h.Name())
+	}
 	if m.Number > 0 && (errors.Is(err, partition.ErrMarkerFenced) || errors.Is(err, partition.ErrProducerFenced)) {
 		return nil // a later transaction is open, so this one is over
 	}

@@ -8,6 +8,7 @@
 //	append.go        a batch that begins a transaction in a partition waits until the coordinator knows of it
 //	register.go      how the coordinator hears of participants
 //	markers.go       how participants hear of the end
+//	queues.go        acknowledgements of queue messages
 //	hanging.go       ends what no coordinator knows
 //	admin.go         for operators
 //	calls.go         what brokers ask one another for all that

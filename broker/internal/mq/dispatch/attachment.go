@@ -120,7 +120,7 @@ func (a *attachment) register(r *registration, claim func(mq.Token) bool) {
 		h.addHolder(m, false)
 	}
 	if len(m.held) < len(r.tokens) {
-		m.send(frame{kind: kindRevoked})
+		m.send(frame{kind: kindRevoked, number: uint64(len(r.tokens) - len(m.held))})
 	}
 	switch {
 	case !h.d.alive(m.info.Owner):

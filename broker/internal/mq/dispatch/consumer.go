@@ -30,6 +30,10 @@ type consumer struct {
 	settled uint64                 // the number of its last settlement
 	revoked bool                   // it has lost locks since the last Flush
 
+	revokedAt  time.Time
+	committing int // held tokens that are in a commit
+	excused    int // claimed tokens that a commit may have removed before the home saw the claim
+
 	window     int    // 0 while it is paused for lack of memory
 	unwritten  int    // bytes that the receiver holds
 	unreported int    // bytes that are written, which the home does not know yet
@@ -40,7 +44,7 @@ type consumer struct {
 }
 
 func (c *consumer) registration() registration {
-	c.unreported = 0
+	c.unreported, c.excused = 0, c.committing
 	return registration{
 		id: c.id, phase: c.phase, info: c.info, rank: c.rank, unwritten: c.unwritten, window: c.window,
 		tokens: slices.Collect(maps.Keys(c.held)), groups: c.copyGroups(), flow: c.flow,
@@ -61,7 +65,7 @@ func (c *consumer) receive(f *frame) {
 			c.endDrain()
 		}
 	case kindRevoked:
-		c.revoked = true
+		c.revoked, c.revokedAt = c.revoked || f.number == 0 || f.number > uint64(c.excused), time.Now()
 	case kindEnded:
 		c.end(f.refusal)
 	}

@@ -27,7 +27,7 @@ const (
 	kindRegistered                  // consumer, number (rank), active
 	kindDeliver                     // consumer, deliveries, number (ready messages, for a get)
 	kindEnded                       // consumer, refusal: no more deliveries follow
-	kindRevoked                     // consumer: it has lost locks that it claimed
+	kindRevoked                     // consumer, number (how many, or 0): it has lost locks that it claimed
 	kindStored                      // number (of the last settlement)
 	kindMoved                       // the attachment is unknown here, or this is not the home
 	kindClosed                      // refusal: the queue is deleted or unusable

@@ -68,11 +68,14 @@ type outbox struct {
 	news chan struct{}
 	// drain returns when the outbox is empty and its entries have outcomes. Only the outbox's goroutine calls it.
 	drain func()
+	// passed counts the first entries of a durable queue that all have an outcome.
+	passed atomic.Int64
 
 	// Service.mu guards the rest.
 	waiting      []entry
 	waitingBytes int
-	bytes        int // also of the entries in flight
+	bytes        int   // also of the entries in flight
+	taken        int64 // entries that have left waiting; only the outbox's goroutine changes it
 	running      bool
 	alarm        string // why the queue takes no messages, if it does not
 }
@@ -158,6 +161,7 @@ func (s *Service) take(o *outbox, least, most int) []entry {
 	}
 	taken := o.waiting[:n:n]
 	o.waiting, o.waitingBytes = o.waiting[n:], o.waitingBytes-bytes
+	o.taken += int64(n)
 	return taken
 }
 

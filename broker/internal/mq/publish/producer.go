@@ -63,6 +63,7 @@ func (p *producer) drain() {
 			} else {
 				p.repair()
 			}
+			p.notePassed()
 		}
 	}
 }

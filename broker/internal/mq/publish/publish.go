@@ -114,6 +114,9 @@ func (s *Service) Publish(ctx context.Context, p mq.Publish) (int, error) {
 	if err != nil || len(to) == 0 {
 		return 0, err
 	}
+	if p.Transaction != nil {
+		return s.buffer(ctx, p, to, r)
+	}
 	if err := s.awaitRoom(ctx, to, p.Publisher); err != nil {
 		return 0, err
 	}

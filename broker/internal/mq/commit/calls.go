@@ -1,0 +1,154 @@
+package commit
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/queue"
+	"github.com/flotilla-log/flotilla/broker/replicas"
+	"github.com/flotilla-log/flotilla/broker/route"
+)
+
+// target is a durable queue.
+type target struct {
+	topic string
+	id    mq.QueueID
+}
+
+func (t target) partition() api.TopicPartition { return api.TopicPartition{Topic: t.topic} }
+
+type appendRequest struct {
+	target
+	transactionalID string // empty in a one-phase commit
+	batch           []byte
+	sizes           []int // of all messages for the queue; nil: the length limit does not apply
+}
+
+type prepareRequest struct {
+	target
+	ref        api.TransactionRef // zero in a one-phase commit
+	number     uint64             // of a one-phase commit
+	deliveries []queue.Item
+}
+
+var (
+	methodInit = calls.Method[api.InitTransactionsRequest, api.ProducerID]{
+		Number: 0x0840, Response: producerFields,
+		Request: func(f *calls.Fields, r *api.InitTransactionsRequest) {
+			calls.String(f, &r.TransactionalID)
+			calls.Int(f, &r.Timeout)
+		},
+	}
+	methodEnd = calls.Method[api.EndTransactionRequest, api.ProducerID]{
+		Number: 0x0841, Response: producerFields,
+		Request: func(f *calls.Fields, r *api.EndTransactionRequest) {
+			refFields(f, &r.TransactionRef)
+			calls.Bool(f, &r.Commit)
+			calls.Bool(f, &r.NextEpoch)
+		},
+	}
+	// methodAppend returns false if the messages are beyond the queue's length limit.
+	methodAppend = calls.Method[appendRequest, bool]{
+		Number: 0x0842, Response: calls.Bool,
+		Request: func(f *calls.Fields, r *appendRequest) {
+			targetFields(f, &r.target)
+			calls.String(f, &r.transactionalID)
+			calls.Bytes(f, &r.batch)
+			calls.List(f, &r.sizes, calls.Int)
+		},
+	}
+	// methodPrepare returns false if a lock is gone.
+	methodPrepare = calls.Method[prepareRequest, bool]{
+		Number: 0x0843, Response: calls.Bool,
+		Request: func(f *calls.Fields, r *prepareRequest) {
+			targetFields(f, &r.target)
+			refFields(f, &r.ref)
+			calls.Uint(f, &r.number)
+			calls.List(f, &r.deliveries, func(f *calls.Fields, it *queue.Item) {
+				calls.Int(f, &it.Offset)
+				calls.Uint(f, &it.Turn)
+			})
+		},
+	}
+)
+
+func targetFields(f *calls.Fields, t *target) {
+	calls.String(f, &t.topic)
+	id := t.id[:]
+	calls.Bytes(f, &id)
+	copy(t.id[:], id)
+}
+
+func producerFields(f *calls.Fields, p *api.ProducerID) {
+	calls.Int(f, &p.ID)
+	calls.Int(f, &p.Epoch)
+}
+
+func refFields(f *calls.Fields, r *api.TransactionRef) {
+	calls.String(f, &r.TransactionalID)
+	producerFields(f, &r.Producer)
+}
+
+// Serve answers other brokers from now on.
+func (s *Service) Serve() {
+	methodInit.Handle(s.route.Peers, route.Coded(s.route, s.cfg.Coordinators.InitTransactions))
+	methodEnd.Handle(s.route.Peers, route.Coded(s.route, s.cfg.Coordinators.EndTransaction))
+	methodAppend.Handle(s.route.Peers, route.Coded(s.route, s.onAppend))
+	methodPrepare.Handle(s.route.Peers, route.Coded(s.route, s.onPrepare))
+}
+
+// led returns a queue that this broker leads.
+func (s *Service) led(t target) (*replicas.Replica, *queue.Service, error) {
+	h, err := s.route.LedHereNow(t.partition())
+	if err != nil {
+		return nil, nil, err
+	}
+	service, ok := h.Service().(*queue.Service)
+	if topic, _ := h.Assigned(); !ok || mq.QueueID(topic.ID) != t.id {
+		return nil, nil, route.UnknownPartition(t.partition())
+	}
+	return h, service, nil
+}
+
+func (s *Service) onPrepare(ctx context.Context, req prepareRequest) (bool, error) {
+	h, service, err := s.led(req.target)
+	if err != nil {
+		return false, err
+	}
+	return service.Prepare(ctx, req.ref.Producer.ID, req.deliveries, func() (uint64, error) {
+		if req.ref.TransactionalID == "" {
+			return req.number, nil
+		}
+		return s.cfg.Coordinators.Enlist(ctx, req.ref, h)
+	})
+}
+
+func (s *Service) onAppend(ctx context.Context, req appendRequest) (bool, error) {
+	store := func() error {
+		done := make(chan error, 1)
+		s.cfg.Log.AppendAsync(ctx, api.AppendRequest{TopicPartition: req.partition(), TopicID: req.id[:],
+			TransactionalID: req.transactionalID, Batch: bytes.Clone(req.batch), SkipValidation: true},
+			func(_ api.AppendResult, err error) { done <- err })
+		select {
+		case err := <-done:
+			if err != nil && api.CodeOf(err) == api.CodeDuplicateSequence {
+				return nil
+			}
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	if len(req.sizes) == 0 {
+		return true, store()
+	}
+	_, service, err := s.led(req.target)
+	if err != nil {
+		return false, err
+	}
+	refused, err := service.Admit(ctx, req.sizes, store)
+	return len(refused) == 0, err
+}

@@ -1,0 +1,38 @@
+package transactions
+
+import (
+	"context"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/replicas"
+	"github.com/flotilla-log/flotilla/broker/txn"
+)
+
+// acknowledgements is the service of a partition whose messages transactions can acknowledge: a *queue.Service.
+type acknowledgements interface {
+	Resolve(ctx context.Context, producer int64, number uint64, commit bool) error
+	PreparedBefore(time.Time) map[int64]uint64
+}
+
+// Enlist adds a local partition to a transaction, wherever its coordinator is, and returns the transaction's number.
+func (t *Transactions) Enlist(ctx context.Context, ref api.TransactionRef, h *replicas.Replica) (uint64, error) {
+	reg, err := t.register(ctx, registerRequest{Ref: ref, Participants: []txn.Participant{participantOf(h)}})
+	return reg.Number, err
+}
+
+func resolveAcknowledgements(ctx context.Context, h *replicas.Replica, m txn.Marker) error {
+	if acks, ok := h.Service().(acknowledgements); ok {
+		return acks.Resolve(ctx, m.ProducerID, m.Number, m.Commit)
+	}
+	return api.Errorf(api.CodeLeaderNotAvailable, "%s is starting", h.Name())
+}
+
+func oldAcknowledgements(h *replicas.Replica, before time.Time) (open []txn.Marker) {
+	if acks, ok := h.Service().(acknowledgements); ok {
+		for producer, number := range acks.PreparedBefore(before) {
+			open = append(open, txn.Marker{Participant: participantOf(h), ProducerID: producer, Number: number})
+		}
+	}
+	return open
+}
