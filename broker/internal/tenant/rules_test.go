@@ -62,7 +62,7 @@ var untouched = strings.Fields(`
 	GroupDescription.Leader LogDir.Path ACL.Host User.Iterations
 	Name.Name Scope.Queue Queue.Policy Exchange.Type Binding.Source Binding.Destination Binding.Key Browse.Selector
 	VHost.Description VHost.DefaultQueueType VHost.Tags Policy.Pattern Policy.ApplyTo
-	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local`)
+	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local mq.Transaction Acks.Settler`)
 
 type peer struct {
 	mq.Consumer
