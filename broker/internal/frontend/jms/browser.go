@@ -1,0 +1,93 @@
+package jms
+
+import (
+	"cmp"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+const (
+	// browsersMax is the limit on the browsers of a connection. Each holds up to one page.
+	browsersMax = 64
+	// drainsMax is the limit on the unanswered drains of a browser.
+	drainsMax = 1024
+)
+
+// browser lists a queue for its Consumer. It belongs to the writer.
+type browser struct {
+	consumer *Consumer
+	page     mq.Page
+	failure  error
+	fetching bool
+	ended    bool
+	drains   []func()
+}
+
+func (b *browser) drain(done func()) {
+	if b.drains = append(b.drains, done); len(b.drains) > drainsMax {
+		b.consumer.conn.Abort(Errorf(LimitExceeded, "a browser may have %d unanswered requests", drainsMax))
+	}
+}
+
+// advance delivers what the credit allows, and then fetches a page or reports the end.
+func (b *browser) advance() {
+	k := b.consumer
+	for ; len(b.page.Messages) > 0 && k.hasCredit(); b.page.Messages = b.page.Messages[1:] {
+		k.deliver(b.page.Messages[0], settled)
+	}
+	var retained int
+	k.conn.locked(func() { retained = k.retained })
+	switch {
+	case len(b.page.Messages) > 0, b.fetching, b.ended:
+	case b.page.End || b.failure != nil:
+		b.ended, b.page = true, mq.Page{}
+		k.handler.Ended(b.failure)
+	case k.hasCredit() && retained == 0:
+		b.fetch()
+	}
+	if b.ended || !k.hasCredit() {
+		for _, done := range b.drains {
+			done()
+		}
+		b.drains = nil
+	}
+}
+
+func (b *browser) fetch() {
+	k, c, from := b.consumer, b.consumer.conn, b.page.Next
+	b.fetching = true
+	c.workers.Go(func() {
+		var page mq.Page
+		var err error
+		frontend.Pause(c.ctx, c.broker.Throttled(api.UsesFetch))
+		panicked := c.server.Panics.Run(c.server.Name, "browse", func() { page, err = k.browse(from) })
+		k.enqueue(event{call: func() { b.page, b.failure, b.fetching = page, cmp.Or(panicked, err), false }})
+	})
+}
+
+func (k *Consumer) browse(from int64) (mq.Page, error) {
+	return invoke(k.conn.ctx, k.conn, ops.BrowseQueue, mq.Consuming.BrowseQueue,
+		mq.Browse{Queue: inVHost(k.queue), Owner: k.conn.owner, Selector: k.Selector, From: from})
+}
+
+// openBrowser reads the first page, so that a refusal answers the client's request.
+func (k *Consumer) openBrowser() error {
+	browsers := 0
+	for other := range k.conn.consumers {
+		if other.Browse {
+			browsers++
+		}
+	}
+	if browsers >= browsersMax {
+		return Errorf(LimitExceeded, "a connection may have %d browsers", browsersMax)
+	}
+	if err := k.conn.Flush(); err != nil {
+		return err
+	}
+	page, err := k.browse(0)
+	k.browser = &browser{consumer: k, page: page}
+	return err
+}

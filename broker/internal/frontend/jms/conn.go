@@ -1,0 +1,203 @@
+package jms
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// closeTimeout bounds each step of closing a connection.
+const closeTimeout = time.Second
+
+var (
+	errClosed   = Errorf(Unavailable, "the connection is closed")
+	errShutdown = Errorf(Unavailable, "the broker is shutting down")
+	errNotOpen  = Errorf(Unauthenticated, "the connection is not open")
+)
+
+// Conn is a client's connection. Close waits for its writer and flusher. The lock order is calling, then mu. The broker
+// is never called while mu is held.
+type Conn struct {
+	server *Server
+	nc     *frontend.Client
+	stream net.Conn
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	// flushing outlasts ctx, so that a closing connection still reports what was stored.
+	flushing     context.Context
+	stopFlushing context.CancelFunc
+
+	// These do not change after Open.
+	identity
+	broker     api.Broker
+	registered mq.Connection
+	owner      mq.Owner
+
+	// These belong to the reader.
+	loginBy      time.Time
+	silence      time.Duration
+	memory       frontend.Holding
+	consumers    map[*Consumer]struct{}
+	temporaries  map[Destination]struct{}
+	transactions int
+	serial       uint64 // numbers messages and consumers
+	cleanups     []func()
+	closed       bool
+
+	session     atomic.Pointer[api.Session]
+	interrupted atomic.Bool
+	blocked     atomic.Bool
+	progress    chan struct{} // wakes the reader in awaitWriter
+	wake        chan struct{} // wakes the writer
+	stored      chan struct{} // wakes the flusher
+	workers     sync.WaitGroup
+	calling     sync.Mutex // held during a call of a Handler
+	writer      writer
+	lost        error // belongs to the flusher: the first epoch.lost
+
+	mu     sync.Mutex
+	outbox outbox
+	epoch  *epoch   // collects new sends and settlements
+	epochs []*epoch // those that the flusher has yet to report
+	events int      // of all consumers
+	tasks  []func() error
+}
+
+// Accept starts a connection, which the caller must close. It uses stream in place of nc's socket, unless that is nil.
+func (s *Server) Accept(nc *frontend.Client, stream net.Conn) *Conn {
+	if stream == nil {
+		stream = nc.Conn
+	}
+	c := &Conn{
+		server: s, nc: nc, stream: stream, loginBy: time.Now().Add(frontend.LoginTimeout), epoch: new(epoch),
+		memory: frontend.Holding{Server: s.Server}, consumers: map[*Consumer]struct{}{},
+		temporaries: map[Destination]struct{}{},
+		progress:    make(chan struct{}, 1), wake: make(chan struct{}, 1), stored: make(chan struct{}, 1),
+	}
+	c.session.Store(&api.Session{})
+	ctx := api.WithSession(api.WithListener(s.Aborting, nc.Listener),
+		api.Session{Revoked: func() bool { return c.session.Load().Over() }})
+	c.ctx, c.cancel = context.WithCancelCause(ctx)
+	c.flushing, c.stopFlushing = context.WithCancel(ctx)
+	stop := context.AfterFunc(s.Stopping, func() { c.Abort(errShutdown) })
+	c.cleanups = append(c.cleanups, func() { stop() })
+	c.workers.Go(c.write)
+	return c
+}
+
+func (c *Conn) locked(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
+}
+
+// Context ends, with a cause, when the connection is aborted or closed.
+func (c *Conn) Context() context.Context { return c.ctx }
+
+// Abort makes Read fail with cause. Any goroutine may call it.
+func (c *Conn) Abort(cause error) {
+	c.cancel(cause)
+	c.interrupt()
+}
+
+// Close releases all that the connection holds, and only then writes last. A client that reconnects at once thus finds
+// its messages requeued and its client ID free. Only the reader may call it.
+func (c *Conn) Close(last []byte) {
+	if c.closed {
+		return
+	}
+	c.closed = true
+	c.cancel(errClosed)
+	c.server.Logger.Debug("connection closed", "client", c.nc.RemoteAddr(), "reason", context.Cause(c.ctx))
+	for _, cleanup := range c.cleanups {
+		cleanup()
+	}
+	c.memory.Release(c.memory.Held())
+	for k := range c.consumers {
+		k.pause()
+	}
+	c.cancelConsumers()
+	c.flushBriefly()
+	if c.registered != nil {
+		c.server.open.Delete(c)
+		c.registered.Close()
+	}
+	defer time.AfterFunc(5*closeTimeout, func() { _ = c.nc.Close() }).Stop()
+	c.Post(func() { c.seal(last) })
+	c.workers.Wait()
+	for k := range c.consumers {
+		k.releaseRetained()
+	}
+	if len(last) > 0 && !c.writer.failed {
+		c.discardInput()
+	}
+}
+
+// cancelConsumers returns the messages that the client never saw, so that they do not count as redelivered.
+func (c *Conn) cancelConsumers() {
+	ctx, cancel := context.WithTimeout(c.flushing, closeTimeout)
+	defer cancel()
+	for k := range c.consumers {
+		if k.source != nil && !k.private() {
+			_ = k.source.Cancel(ctx) // no deliveries follow even if it fails
+		}
+		k.stop()
+	}
+}
+
+// discardInput lets the client read the last frame. Closing a socket with unread data would reset it.
+func (c *Conn) discardInput() {
+	if c.stream == c.nc.Conn {
+		_ = c.nc.CloseWrite()
+	}
+	for end, buf := time.Now().Add(closeTimeout), make([]byte, 4<<10); time.Now().Before(end); {
+		_ = c.stream.SetReadDeadline(time.Now().Add(closeTimeout / 5))
+		if _, err := c.stream.Read(buf); err != nil {
+			return
+		}
+	}
+}
+
+// invoke calls the broker as the client, and retries while the cluster is unavailable.
+func invoke[T, A, R any](
+	ctx context.Context, c *Conn, op *ops.Op, f func(T, context.Context, A) (R, error), arg A,
+) (result R, err error) {
+	if c.broker == nil {
+		return result, errNotOpen
+	}
+	ctx, cancel := context.WithTimeout(ctx, frontend.RetryTimeout)
+	defer cancel()
+	err = frontend.Retry(ctx, func() error {
+		result, err = ops.Invoke(ctx, c.broker, op, f, arg)
+		return err
+	})
+	if err != nil {
+		err = cmp.Or(context.Cause(c.ctx), err)
+	}
+	return result, err
+}
+
+// complete is invoke for the methods of an mq.Consumer. It succeeds if the queue has been deleted.
+func complete(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, frontend.RetryTimeout)
+	defer cancel()
+	if err := frontend.Retry(ctx, func() error { return f(ctx) }); mq.RefusalOf(err) != mq.NotFound {
+		return err
+	}
+	return nil
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,141 @@
+package jms
+
+import (
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// Handler is the protocol's side of a consumer. The writer calls it.
+type Handler interface {
+	// Deliver writes a message to the client.
+	Deliver(*Delivery)
+	// Ended says why no more messages follow. It is nil if a browser has delivered all.
+	Ended(error)
+}
+
+// Consumer receives the messages of one destination.
+type Consumer struct {
+	Subscription
+	conn    *Conn
+	handler Handler
+	queue   string
+	idBase  string      // for messages without an ID
+	source  mq.Consumer // nil for a browser
+	browser *browser
+	allowed atomic.Int64
+
+	// These belong to the writer.
+	delivered int64
+	returned  int64 // messages that arrived after their credit was withdrawn
+
+	// These are guarded by conn.mu. Clearing started also takes conn.calling.
+	events           []event
+	started, stopped bool
+	pumping          bool // the writer will call pump
+	retained         int  // bytes
+}
+
+// event is messages to deliver, or a function to call in order with them.
+type event struct {
+	deliveries []mq.Delivery
+	call       func()
+}
+
+// Start lets deliveries begin.
+func (k *Consumer) Start() {
+	k.conn.locked(func() {
+		k.started = true
+		k.schedule()
+	})
+}
+
+// SetPrefetch changes the limit on unsettled deliveries. It does not block.
+func (k *Consumer) SetPrefetch(n int) {
+	if k.source != nil {
+		k.source.SetPrefetch(n)
+	}
+}
+
+// Allow sets the total number of deliveries that a Pull consumer may get. It does not block.
+func (k *Consumer) Allow(total int64) {
+	k.allowed.Store(total)
+	k.enqueue(event{call: func() {
+		if k.source != nil {
+			k.source.Allow(max(total, total+k.returned)) // the sum may overflow
+		}
+	}})
+}
+
+// Drain delivers the ready messages for which there is credit, drops the remaining credit, and calls done.
+func (k *Consumer) Drain(done func()) {
+	k.enqueue(event{call: func() {
+		if k.browser != nil {
+			k.browser.drain(done)
+		} else {
+			k.source.Drain(func() { k.enqueue(event{call: done}) })
+		}
+	}})
+}
+
+// Close ends the consumer, but not a durable subscription. No callback follows. Its deliveries can still be settled.
+func (k *Consumer) Close() error {
+	c := k.conn
+	if _, open := c.consumers[k]; !open {
+		return nil
+	}
+	delete(c.consumers, k)
+	defer k.releaseRetained()
+	defer k.stop() // after the cancellation, or the messages would come back
+	if k.pause(); k.source == nil {
+		return nil
+	}
+	return complete(c.ctx, k.source.Cancel)
+}
+
+// pause returns when the handler gets no more calls.
+func (k *Consumer) pause() {
+	k.conn.calling.Lock()
+	defer k.conn.calling.Unlock()
+	k.conn.locked(func() { k.started = false })
+}
+
+// stop returns the messages that the handler has not seen.
+func (k *Consumer) stop() {
+	k.pause()
+	var events []event
+	k.conn.locked(func() {
+		events, k.events, k.stopped = k.events, nil, true
+		k.conn.events -= len(events)
+	})
+	for _, e := range events {
+		giveBack(k.source, e.deliveries)
+	}
+}
+
+func (k *Consumer) releaseRetained() { k.release(math.MaxInt) }
+
+func (k *Consumer) release(size int) {
+	k.conn.locked(func() {
+		size = min(size, k.retained)
+		if k.retained -= size; k.browser != nil {
+			k.schedule()
+		}
+	})
+	k.written(size)
+}
+
+// written lets the broker deliver more, once the client is within its quota.
+func (k *Consumer) written(size int) {
+	if size == 0 || k.source == nil {
+		return
+	}
+	if delay := k.conn.broker.Throttled(api.UsesFetch); delay > 0 {
+		time.AfterFunc(delay, func() { k.source.Written(size) })
+	} else {
+		k.source.Written(size)
+	}
+}

@@ -1,0 +1,91 @@
+package jms
+
+import (
+	"sync"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+type deliveryState uint8
+
+const (
+	settled deliveryState = iota
+	unsettled
+	enlisted // in a transaction
+)
+
+// Delivery is a message that a consumer holds until it is settled, or until the connection ends.
+type Delivery struct {
+	// Message is nil once Handler.Deliver has returned, unless that called Retain.
+	Message *Message
+	// Count is 1 for the first delivery.
+	Count int
+	// Sequence is the message's offset in its queue.
+	Sequence int64
+
+	consumer *Consumer
+	token    mq.Token
+	size     int
+	retained bool
+	state    deliveryState // guarded by Conn.mu
+}
+
+// Retain is for a Handler.Deliver that cannot write the message yet. The message counts as unwritten, which slows the
+// consumer down, until written is called. written clears Message.
+func (d *Delivery) Retain() (written func()) {
+	k := d.consumer
+	d.retained = true
+	k.conn.locked(func() { k.retained += d.size })
+	return sync.OnceFunc(func() {
+		d.Message = nil
+		k.release(d.size)
+	})
+}
+
+// Settle ends deliveries. It does not block. It ignores those that are settled, browsed, or in a transaction.
+func (c *Conn) Settle(verb mq.Verb, deliveries ...*Delivery) {
+	open := make([]*Delivery, 0, len(deliveries))
+	c.locked(func() {
+		for _, d := range deliveries {
+			if d.state == unsettled {
+				d.state, open = settled, append(open, d)
+			}
+		}
+	})
+	for _, run := range byConsumer(open) {
+		run.Settler.Settle(verb, run.Tokens...)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, d := range open {
+		if c.epoch.settlers == nil {
+			c.epoch.settlers = map[*Consumer]struct{}{}
+		}
+		c.epoch.settlers[d.consumer] = struct{}{}
+	}
+}
+
+// byConsumer joins neighbours that have the same consumer.
+func byConsumer(deliveries []*Delivery) (runs []mq.Acks) {
+	for i, d := range deliveries {
+		if i == 0 || d.consumer != deliveries[i-1].consumer {
+			runs = append(runs, mq.Acks{Settler: d.consumer.source})
+		}
+		run := &runs[len(runs)-1]
+		run.Tokens = append(run.Tokens, d.token)
+	}
+	return runs
+}
+
+// giveBack returns messages that the client never saw.
+func giveBack(to mq.Consumer, deliveries []mq.Delivery) {
+	if len(deliveries) == 0 {
+		return
+	}
+	tokens, size := make([]mq.Token, len(deliveries)), 0
+	for i, d := range deliveries {
+		tokens[i], size = d.Token, size+d.Size
+	}
+	to.Settle(mq.Return, tokens...)
+	to.Written(size)
+}

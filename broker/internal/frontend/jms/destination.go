@@ -1,0 +1,103 @@
+package jms
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// Kind is the type of a destination. Its values are stored.
+type Kind uint8
+
+// The kinds.
+const (
+	Queue Kind = iota + 1
+	Topic
+	TempQueue
+	TempTopic
+	// Exchange is an exchange of package mq and a key, joined by the first slash. An empty exchange addresses a queue
+	// that must exist already.
+	Exchange
+)
+
+var schemes = map[Kind]string{
+	Queue: "queue://", Topic: "topic://", TempQueue: "temp-queue://", TempTopic: "temp-topic://", Exchange: "exchange://",
+}
+
+// Destination is where messages are sent to or received from. The zero value is none.
+type Destination struct {
+	Kind Kind
+	Name string
+}
+
+// String returns the name with a prefix such as "queue://".
+func (d Destination) String() string { return schemes[d.Kind] + d.Name }
+
+// ParseDestination is the inverse of String. A name without a prefix is of the kind otherwise.
+func ParseDestination(s string, otherwise Kind) Destination {
+	if s == "" {
+		return Destination{}
+	}
+	for kind := Queue; kind <= Exchange; kind++ {
+		if name, ok := strings.CutPrefix(s, schemes[kind]); ok {
+			return Destination{kind, name}
+		}
+	}
+	return Destination{otherwise, s}
+}
+
+func (d Destination) check() error {
+	if d.Kind < Queue || d.Kind > Exchange || d.Name == "" {
+		return Errorf(InvalidDestination, "the destination is missing")
+	}
+	if len(d.Name) > mq.MaxName || !utf8.ValidString(d.Name) {
+		return Errorf(InvalidDestination, "the name %.40q is not UTF-8 text of at most %d bytes", d.Name, mq.MaxName)
+	}
+	return nil
+}
+
+func (d Destination) temporary() bool { return d.Kind == TempQueue || d.Kind == TempTopic }
+
+func (d Destination) advisory() bool {
+	return d.Kind == Topic && strings.HasPrefix(d.Name, "ActiveMQ.Advisory.")
+}
+
+func (d Destination) missing() error { return Errorf(NotFound, "the destination %s does not exist", d) }
+
+// route returns where messages to d are published. The key of a temporary topic also names the queue that claims it.
+func (d Destination) route() (exchange, key string) {
+	switch d.Kind {
+	case Topic:
+		return mq.TopicExchange, d.Name
+	case TempQueue:
+		return "", claimName("queue", d.Name)
+	case TempTopic:
+		return mq.DirectExchange, claimName("topic", d.Name)
+	case Exchange:
+		exchange, key, _ = strings.Cut(d.Name, "/")
+		return exchange, key
+	}
+	return "", d.Name
+}
+
+// bindingKey translates ActiveMQ's wildcard ">", after which words do not count.
+func bindingKey(pattern string) string {
+	words := strings.Split(pattern, ".")
+	if i := slices.Index(words, ">"); i >= 0 {
+		words = append(words[:i], "#")
+	}
+	return strings.Join(words, ".")
+}
+
+func hasWildcard(name string) bool {
+	return slices.ContainsFunc(strings.Split(name, "."), func(word string) bool { return word == "*" || word == ">" })
+}
+
+// virtualTopic returns the topic that feeds a queue named Consumer.NAME.VirtualTopic.REST.
+func virtualTopic(queue string) (topic string, ok bool) {
+	rest, ok := strings.CutPrefix(queue, "Consumer.")
+	_, topic, _ = strings.Cut(rest, ".")
+	return topic, ok && strings.HasPrefix(topic, "VirtualTopic.")
+}

@@ -1,0 +1,107 @@
+package jms
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+)
+
+// settlersMax is the number of consumers, closed ones included, at which an epoch ends by itself.
+const settlersMax = 1024
+
+// epoch holds the sends and settlements between two flushes. Conn.mu guards it.
+type epoch struct {
+	unstored int
+	lost     error // of the first send that failed without a callback
+	settlers map[*Consumer]struct{}
+	report   func(error)
+}
+
+// AfterFlush calls done when all earlier sends have an outcome and all earlier settlements are stored. The error
+// concerns settlements, and sends without a callback. Only the reader may call it.
+func (c *Conn) AfterFlush(done func(error)) {
+	c.endEpoch(func(err error) { c.locked(func() { c.post(callback{done: done, err: err}) }) })
+}
+
+// Flush waits for what AfterFlush waits for.
+func (c *Conn) Flush() error {
+	select {
+	case err := <-c.flushed():
+		return err
+	case <-c.ctx.Done():
+		return context.Cause(c.ctx)
+	}
+}
+
+// flushBriefly is the last flush. Each outcome that the client still learns saves it a duplicate.
+func (c *Conn) flushBriefly() {
+	defer c.stopFlushing()
+	defer time.AfterFunc(closeTimeout, c.stopFlushing).Stop()
+	<-c.flushed()
+}
+
+func (c *Conn) flushed() <-chan error {
+	outcome := make(chan error, 1)
+	c.endEpoch(func(err error) { outcome <- err })
+	return outcome
+}
+
+// forgetSettlers bounds the memory of a connection that never flushes.
+func (c *Conn) forgetSettlers() {
+	var n int
+	if c.locked(func() { n = len(c.epoch.settlers) }); n >= settlersMax {
+		c.endEpoch(c.abortOn)
+	}
+}
+
+func (c *Conn) abortOn(err error) {
+	if err != nil {
+		c.Abort(err)
+	}
+}
+
+func (c *Conn) endEpoch(report func(error)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.epoch
+	e.report, c.epoch = report, new(epoch)
+	if c.epochs = append(c.epochs, e); len(c.epochs) == 1 {
+		c.workers.Go(func() { c.flushFrom(e) })
+	}
+}
+
+// flushFrom is the flusher. It runs while there are epochs to report.
+func (c *Conn) flushFrom(first *epoch) {
+	for group := []*epoch{first}; len(group) > 0; {
+		outcomes := map[*Consumer]error{} // one flush of a consumer covers all epochs that had ended before it
+		for _, e := range group {
+			err := c.awaitSends(e)
+			for k := range e.settlers {
+				if _, flushed := outcomes[k]; !flushed {
+					outcomes[k] = complete(c.flushing, k.source.Flush)
+				}
+				err = cmp.Or(err, outcomes[k])
+			}
+			e.report(err)
+		}
+		c.locked(func() {
+			c.epochs = slices.Clone(c.epochs[len(group):])
+			group = c.epochs
+		})
+	}
+}
+
+func (c *Conn) awaitSends(e *epoch) error {
+	for unstored, lost := 0, error(nil); ; {
+		if c.locked(func() { unstored, lost = e.unstored, e.lost }); unstored == 0 {
+			c.lost = cmp.Or(c.lost, lost)
+			return c.lost
+		}
+		select {
+		case <-c.stored:
+		case <-c.flushing.Done():
+			return errClosed
+		}
+	}
+}

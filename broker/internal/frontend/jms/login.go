@@ -1,0 +1,141 @@
+package jms
+
+import (
+	"cmp"
+	"crypto/rand"
+	"strings"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+var (
+	errLogin       = Errorf(Unauthenticated, "the user name or password is invalid")
+	errSessionOver = Errorf(Unauthenticated, "the credentials have expired or were revoked")
+)
+
+// Hello is what a client says about itself.
+type Hello struct {
+	Protocol, ClientID, Software, Version string
+	// Shared says that other connections may have the same ClientID.
+	Shared bool
+	// Instance identifies a client across reconnections. It takes its names over from its earlier connection.
+	Instance string
+}
+
+type identity struct {
+	user, clientID string
+	instance       string // a digest, or empty
+	unique         string // random
+	origin         string // marks messages to topics, for Subscription.NoLocal
+	encrypted      bool
+}
+
+// Transport returns what the transport has proved: the zero value if the client needs a password, and api.Anonymous if
+// the listener has no authentication.
+func (c *Conn) Transport() (api.Principal, error) {
+	session, err := c.nc.Session()
+	return session.Principal, err
+}
+
+// LogIn authenticates the client. A listener without authentication accepts any credentials, and a client with a
+// certificate may leave them empty.
+func (c *Conn) LogIn(user, password string) error {
+	session, err := c.nc.Session()
+	if err != nil {
+		return err
+	}
+	if c.session.Load().Principal != (api.Principal{}) {
+		return Errorf(Invalid, "the client has logged in already")
+	}
+	c.user, c.encrypted = label(user), session.Principal != api.Anonymous
+	if c.encrypted && (password != "" || session.Principal == api.Principal{}) {
+		if session, err = c.server.CheckSecret(c.ctx, c.host(), user, password); api.CodeOf(err).Retriable() {
+			return err
+		} else if err != nil {
+			return errLogin
+		}
+	}
+	if err := frontend.AdmitTenant(c.nc.Conn, session.Principal); err != nil {
+		return err
+	}
+	if c.nc.Known(); c.encrypted {
+		c.user = tenancy.LoginName(session.Principal.Name)
+	}
+	c.session.Store(&session)
+	c.cleanups = append(c.cleanups, c.server.Logins.Watch(session, func() { c.Abort(errSessionOver) }))
+	return nil
+}
+
+// User is the name with which the client has logged in.
+func (c *Conn) User() string { return c.user }
+
+func (c *Conn) host() string { return frontend.HostOf(c.nc.RemoteAddr().String()) }
+
+func label(s string) string {
+	return strings.Clone(strings.ToValidUTF8(s[:min(len(s), mq.MaxName)], ""))
+}
+
+// Open registers a connection that has logged in, and claims its client ID. It may be repeated after an error.
+func (c *Conn) Open(h Hello) error {
+	principal := c.session.Load().Principal
+	switch {
+	case principal == api.Principal{}:
+		return errLogin
+	case c.registered != nil:
+		return Errorf(Invalid, "the connection is open already")
+	case label(h.ClientID) != h.ClientID:
+		return Errorf(InvalidClientID, "a client ID must be UTF-8 text of at most %d bytes", mq.MaxName)
+	}
+	c.clientID, c.unique, c.instance = label(h.ClientID), rand.Text()[:16], ""
+	if c.origin = digest(cmp.Or(c.clientID, c.unique))[:16]; h.Instance != "" {
+		c.instance = digest(principal.Name, h.Instance)
+	}
+	info := frontend.ClientInfo{
+		Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener, Since: time.Now(), ID: c.clientID,
+		Software: label(h.Software), Version: label(h.Version), Tenant: tenancy.Of(principal.Name),
+	}
+	c.broker = c.server.Access(
+		api.Caller{Principal: principal, ClientID: info.ID, Host: c.host(), Listener: info.Listener})
+	if err := c.register(h, info); err != nil {
+		c.broker = nil
+		return err
+	}
+	c.loginBy = time.Time{}
+	c.server.open.Store(c, info)
+	return nil
+}
+
+func (c *Conn) register(h Hello, info frontend.ClientInfo) error {
+	registered, err := invoke(c.ctx, c, ops.OpenConnection, mq.Topology.OpenConnection, mq.ConnectionRequest{
+		VHost:      mq.DefaultVHost,
+		Describe:   func() mq.ConnectionInfo { return c.describe(h.Protocol, info) },
+		Disconnect: func(reason string) { c.Abort(Errorf(Unavailable, "%s", reason)) },
+	})
+	if err != nil {
+		return err
+	}
+	if c.owner = registered.Owner(); c.clientID != "" && !h.Shared {
+		if err = c.claim(claimName("client", c.clientID), markerArguments()); mq.RefusalOf(err) == mq.Locked {
+			err = Errorf(InvalidClientID, "the client ID %q is already connected", c.clientID)
+		}
+	}
+	if err != nil {
+		registered.Close()
+		return err
+	}
+	c.registered = registered
+	return nil
+}
+
+func (c *Conn) describe(protocol string, info frontend.ClientInfo) mq.ConnectionInfo {
+	return mq.ConnectionInfo{
+		User: c.user, Protocol: protocol, Peer: info.Addr, Local: c.nc.LocalAddr().String(), TLS: c.encrypted,
+		Blocked: c.blocked.Load(), Since: info.Since,
+		ClientProperties: mq.Table{"connection_name": info.ID, "product": info.Software, "version": info.Version},
+	}
+}

@@ -1,0 +1,155 @@
+package jms
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// A durable or shared subscription is a queue whose arguments describe it. Its name is a stored format:
+//
+//	jms.subscription.CLIENT.NAME.HASH
+//
+// CLIENT and NAME are shortened for operators. HASH tells subscriptions apart.
+const (
+	subscriptionPrefix = "jms.subscription."
+
+	topicArgument    = "x-jms-topic"
+	selectorArgument = "x-jms-selector"
+	noLocalArgument  = "x-jms-no-local"
+	sharedArgument   = "x-jms-shared"
+)
+
+func subscriptionQueue(clientID string, s Subscription) string {
+	if s.Global {
+		clientID = ""
+	}
+	readable := func(name string) string {
+		const most = 64
+		return strings.Map(func(r rune) rune {
+			if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
+				return r
+			}
+			return '-'
+		}, cmp.Or(name[:min(len(name), most)], "-"))
+	}
+	return subscriptionPrefix + readable(clientID) + "." + readable(s.Name) + "." +
+		digest(clientID, s.Name, strconv.FormatBool(s.Durable))
+}
+
+// describedBy returns s with what a queue's arguments say.
+func (s Subscription) describedBy(arguments mq.Table) Subscription {
+	topic, _ := arguments[topicArgument].(string)
+	s.Destination = Destination{Topic, topic}
+	s.Selector, _ = arguments[selectorArgument].(string)
+	s.NoLocal, s.Shared = arguments[noLocalArgument] == true, arguments[sharedArgument] == true
+	return s
+}
+
+func (s Subscription) definition(queue string) mq.QueueDefinition {
+	d := mq.QueueDefinition{Name: inVHost(queue), AutoDelete: true, Arguments: queueArguments()}
+	if s.Durable {
+		d = durableQueue(queue)
+	}
+	maps.Copy(d.Arguments, mq.Table{
+		topicArgument: s.Destination.Name, selectorArgument: s.Selector,
+		noLocalArgument: s.NoLocal, sharedArgument: s.Shared,
+	})
+	return d
+}
+
+// joinNamed declares the queue and then binds it. After a crash in between, the next consumer binds it.
+func (k *Consumer) joinNamed() error {
+	c := k.conn
+	switch {
+	case k.Destination.Kind != Topic:
+		return Errorf(InvalidDestination, "%s cannot have a durable or shared subscription", k.Destination)
+	case k.Name == "" || len(k.Name) > mq.MaxName:
+		return Errorf(Invalid, "a subscription name must have 1 to %d bytes", mq.MaxName)
+	case !k.Shared && !k.Global && c.clientID == "":
+		return Errorf(InvalidClientID, "a durable subscription needs a client ID")
+	case k.NoLocal && (k.Global || c.clientID == ""):
+		return Errorf(Invalid, "a named subscription with noLocal needs a client ID")
+	}
+	read := c.onTopic(api.OpRead, k.Destination.Name)
+	for tries := 3; ; tries-- {
+		q, err := c.prepareNamed(read, k.Subscription)
+		if err == nil {
+			err = k.attach(read, q)
+		}
+		switch refusal := mq.RefusalOf(err); {
+		case refusal == mq.AccessRefused:
+			return Errorf(InUse, "the durable subscription %q has a consumer", k.Name)
+		case refusal != mq.NotFound || tries == 0: // the last consumer of a shared subscription may just have left
+			return err
+		}
+	}
+}
+
+// prepareNamed returns the queue of a subscription. It replaces one with another topic or selector, as JMS demands.
+func (c *Conn) prepareNamed(read context.Context, s Subscription) (none mq.Queue, _ error) {
+	name := subscriptionQueue(c.clientID, s)
+	q, err := c.findIn(read, name)
+	switch {
+	case err == nil && s.describedBy(q.Arguments) == s:
+		return *q, nil
+	case err == nil && s.describedBy(q.Arguments).Shared != s.Shared:
+		return none, Errorf(InUse, "a shared and an unshared subscription cannot both have the name %q", s.Name)
+	case err != nil && mq.RefusalOf(err) != mq.NotFound:
+		return none, err
+	}
+	if s.Durable {
+		if err := c.require(c.onTopic(api.OpCreate, s.Destination.Name)); err != nil {
+			return none, err
+		}
+		if err := c.prepareDeadLetters(); err != nil {
+			return none, err
+		}
+	}
+	if q != nil {
+		if err := c.deleteNamed(s.describedBy(q.Arguments)); err != nil {
+			return none, err
+		}
+	}
+	status, err := c.declare(read, s.definition(name))
+	if err == nil && s.describedBy(status.Arguments) != s {
+		err = Errorf(InUse, "another client has just created the subscription %q differently", s.Name)
+	}
+	return status.Queue, err
+}
+
+func (c *Conn) deleteNamed(s Subscription) error {
+	return c.deleteUnused(c.onTopic(api.OpRead, s.Destination.Name), subscriptionQueue(c.clientID, s),
+		fmt.Sprintf("the subscription %q", s.Name))
+}
+
+// FindSubscription describes a durable subscription.
+func (c *Conn) FindSubscription(name string, global bool) (Subscription, error) {
+	s := Subscription{Name: name, Global: global, Durable: true}
+	q, err := c.find(subscriptionQueue(c.clientID, s))
+	if mq.RefusalOf(err) == mq.NotFound {
+		return s, Errorf(NotFound, "there is no durable subscription %.255q", name)
+	} else if err != nil {
+		return s, err
+	}
+	found := s.describedBy(q.Arguments)
+	if err := c.require(c.onTopic(api.OpRead, found.Destination.Name)); err != nil {
+		return s, err
+	}
+	return found, nil
+}
+
+// Unsubscribe deletes a durable subscription that has no consumer, with its messages.
+func (c *Conn) Unsubscribe(name string, global bool) error {
+	s, err := c.FindSubscription(name, global)
+	if err != nil {
+		return err
+	}
+	return c.deleteNamed(s)
+}

@@ -1,0 +1,138 @@
+package jms
+
+import (
+	"context"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// DeadLetterQueue gets the rejected and expired persistent messages of the durable queues that this package creates.
+const DeadLetterQueue = "ActiveMQ.DLQ"
+
+func inVHost(name string) mq.Name { return mq.Name{VHost: mq.DefaultVHost, Name: name} }
+
+func queueArguments() mq.Table { return mq.Table{"x-max-priority": int64(MaxPriority)} }
+
+func durableQueue(name string) mq.QueueDefinition {
+	arguments := queueArguments()
+	if name != DeadLetterQueue {
+		arguments["x-dead-letter-exchange"], arguments["x-dead-letter-routing-key"] = "", DeadLetterQueue
+		arguments[mq.DropTransientArgument] = true
+	}
+	return mq.QueueDefinition{Name: inVHost(name), Durable: true, Arguments: arguments}
+}
+
+// unchecked is for calls that need no ACL.
+func (c *Conn) unchecked() context.Context { return mq.WithPermission(c.ctx, mq.Permission{}) }
+
+// onTopic is for calls that need a permission on the topics that match a pattern.
+func (c *Conn) onTopic(op api.Operation, pattern string) context.Context {
+	return mq.WithPermission(c.ctx, mq.Permission{Operation: op, Name: bindingKey(pattern), Topic: true})
+}
+
+// find looks at this broker's copy of the declared queues. It checks no ACL.
+func (c *Conn) find(name string) (*mq.Queue, error) { return c.findIn(c.unchecked(), name) }
+
+func (c *Conn) findIn(ctx context.Context, name string) (*mq.Queue, error) {
+	return invoke(ctx, c, ops.FindQueue, mq.Finder.FindQueue, inVHost(name))
+}
+
+func (c *Conn) declare(ctx context.Context, d mq.QueueDefinition) (mq.QueueStatus, error) {
+	return invoke(ctx, c, ops.DeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{QueueDefinition: d, Owner: c.owner})
+}
+
+// inspect asks a queue's home. It also finds the queues of other protocols.
+func (c *Conn) inspect(ctx context.Context, name string) (mq.QueueStatus, error) {
+	return invoke(ctx, c, ops.DeclareQueue, mq.Topology.DeclareQueue,
+		mq.DeclareQueue{QueueDefinition: mq.QueueDefinition{Name: inVHost(name)}, Passive: true, Owner: c.owner})
+}
+
+func (c *Conn) exists(name string) (bool, error) {
+	_, err := c.find(name)
+	if mq.RefusalOf(err) == mq.NotFound {
+		_, err = c.inspect(c.unchecked(), name)
+	}
+	if refusal := mq.RefusalOf(err); refusal == mq.NotFound || refusal == mq.Locked {
+		return refusal == mq.Locked, nil
+	}
+	return err == nil, err
+}
+
+func (c *Conn) bind(ctx context.Context, b mq.Binding) error {
+	b.VHost = mq.DefaultVHost
+	_, err := invoke(ctx, c, ops.AlterBinding, mq.Topology.AlterBinding, mq.AlterBinding{Binding: b, Owner: c.owner})
+	return err
+}
+
+func (c *Conn) deleteUnused(ctx context.Context, name, title string) error {
+	_, err := invoke(ctx, c, ops.DeleteQueue, mq.Topology.DeleteQueue,
+		mq.DeleteQueue{Name: inVHost(name), IfUnused: true, Owner: c.owner})
+	if mq.RefusalOf(err) == mq.PreconditionFailed {
+		return Errorf(InUse, "%s has a consumer", title)
+	}
+	return err
+}
+
+// require checks the permission in a context.
+func (c *Conn) require(ctx context.Context) error {
+	if _, err := c.findIn(ctx, ""); mq.RefusalOf(err) != mq.NotFound {
+		return err
+	}
+	return nil
+}
+
+// Prepare creates a queue if it is missing, or checks that a temporary destination exists.
+func (c *Conn) Prepare(d Destination) error {
+	exchange, name := d.route()
+	if err := d.check(); err != nil || exchange != "" && d.Kind != TempTopic {
+		return err
+	}
+	if !strings.HasPrefix(name, "amq.") { // generated names are no secret to a client that knows them
+		if err := c.require(mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpDescribe, Name: name})); err != nil {
+			return err
+		}
+	}
+	switch exists, err := c.exists(name); {
+	case exists || err != nil:
+		return err
+	case d.Kind != Queue || strings.HasPrefix(name, "amq.") || strings.HasPrefix(name, subscriptionPrefix):
+		return d.missing()
+	}
+	return c.createQueue(name)
+}
+
+func (c *Conn) createQueue(name string) error {
+	if _, virtual := virtualTopic(name); !virtual && hasWildcard(name) {
+		return Errorf(InvalidDestination, "the queue name %q has a wildcard: wildcards are supported only for topics", name)
+	}
+	ctx := mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpCreate, Name: name})
+	if err := c.require(ctx); err != nil {
+		return err
+	}
+	if err := c.prepareDeadLetters(); err != nil {
+		return err
+	}
+	return c.declareDurable(ctx, name)
+}
+
+// declareDurable also accepts a queue that another client has just declared with other arguments.
+func (c *Conn) declareDurable(ctx context.Context, name string) error {
+	_, err := c.declare(ctx, durableQueue(name))
+	if mq.RefusalOf(err) == mq.PreconditionFailed {
+		if exists, _ := c.exists(name); exists {
+			return nil
+		}
+	}
+	return err
+}
+
+// prepareDeadLetters creates DeadLetterQueue. Dead letters would be dropped without it.
+func (c *Conn) prepareDeadLetters() error {
+	if exists, err := c.exists(DeadLetterQueue); exists || err != nil {
+		return err
+	}
+	return c.declareDurable(c.unchecked(), DeadLetterQueue)
+}

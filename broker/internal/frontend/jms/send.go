@@ -1,0 +1,124 @@
+package jms
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// sending is the mq.Publisher of one message.
+type sending struct {
+	conn  *Conn
+	epoch *epoch
+	done  func(error)
+}
+
+// Send starts to store a message, or adds it to tx unless that is nil. done gets the outcome. If done is nil, a failure
+// aborts the connection, or fails the commit. Each queue stores messages in the order of the calls.
+func (c *Conn) Send(m *Message, tx *Tx, done func(error)) {
+	stored, err := c.admit(m)
+	if tx != nil {
+		if err == nil {
+			err = tx.add(m.Destination, stored)
+		}
+		if done == nil {
+			tx.failure = cmp.Or(tx.failure, err)
+		} else {
+			c.locked(func() { c.post(callback{done: done, err: err}) })
+		}
+		return
+	}
+	s, queues := &sending{conn: c, done: done}, 0
+	c.locked(func() {
+		s.epoch = c.epoch
+		s.epoch.unstored++
+	})
+	if err == nil {
+		queues, err = c.publish(m.Destination, mq.Publish{Message: stored, Publisher: s})
+	}
+	if err != nil || queues == 0 {
+		s.Stored(0, err)
+	}
+}
+
+// admit applies the quota and the limits, and fills in the fields that the broker sets.
+func (c *Conn) admit(m *Message) (*mq.Message, error) {
+	if c.broker == nil {
+		return nil, errNotOpen
+	}
+	if frontend.Pause(c.ctx, c.broker.Throttled(api.UsesProduce)); c.ctx.Err() != nil {
+		return nil, context.Cause(c.ctx)
+	}
+	s, err := toStored(m)
+	if err != nil {
+		return nil, err
+	}
+	if len(s.Body) > c.server.MaxBody {
+		return nil, Errorf(TooLarge, "the message has %d bytes, and the limit is %d", len(s.Body), c.server.MaxBody)
+	}
+	delay, err := scheduledDelay(m.Properties)
+	if delay > 0 {
+		s.JMS.Due = c.server.now().UnixMilli() + delay
+	}
+	if m.ID == "" {
+		c.serial++
+		s.MessageID = messageID(c.unique, c.serial)
+	}
+	if s.UserID != "" && c.encrypted { // consumers trust it
+		s.UserID = c.user
+	}
+	if s.Exchange != "" {
+		s.JMS.Origin = c.origin
+	}
+	return s, err
+}
+
+// messageID has the form that ActiveMQ's client can parse.
+func messageID(source string, n uint64) string {
+	return "ID:" + source + ":1:1:" + strconv.FormatUint(n, 10)
+}
+
+// publish creates the destination if no queue takes the message.
+func (c *Conn) publish(to Destination, p mq.Publish) (queues int, err error) {
+	p.VHost = mq.DefaultVHost
+	try := func() (err error) {
+		queues, err = ops.Invoke(c.ctx, c.broker, ops.Publish, mq.Publishing.Publish, p)
+		return err
+	}
+	if err := frontend.Retry(c.ctx, try); err != nil || queues > 0 {
+		return queues, err
+	}
+	if err := c.Prepare(to); err != nil || p.Message.Exchange != "" {
+		return 0, err
+	}
+	if err = frontend.Retry(c.ctx, try); err == nil && queues == 0 {
+		err = to.missing()
+	}
+	return queues, err
+}
+
+// Stored implements mq.Publisher.
+func (s *sending) Stored(_ uint64, err error) {
+	c := s.conn
+	if s.done == nil {
+		c.abortOn(err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.done != nil {
+		c.post(callback{done: s.done, err: err})
+	} else if s.epoch.lost == nil {
+		s.epoch.lost = err
+	}
+	if s.epoch.unstored--; s.epoch.unstored == 0 {
+		signal(c.stored)
+	}
+}
+
+// Blocked implements mq.Publisher.
+func (s *sending) Blocked(reason string) { s.conn.setBlocked(reason) }

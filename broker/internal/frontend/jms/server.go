@@ -1,0 +1,46 @@
+// Package jms is the messaging model that AMQP 1.0, STOMP and OpenWire share. It maps the destinations, messages,
+// consumers and transactions of JMS, as ActiveMQ implements them, to package mq.
+//
+// A connection has two goroutines. The reader is the protocol's own. Only the reader may call Read, Send, and the other
+// methods that return an error or say so; they may block. The writer belongs to the Conn. It runs all callbacks, one
+// at a time and in order, and sends what Write has collected. A protocol must not hold a lock that its callbacks take
+// while it calls a method that may block.
+package jms
+
+import (
+	"cmp"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+)
+
+// bodyMax is the limit of package mq on a message body.
+const bodyMax = 16 << 20
+
+// Server holds the connections of one listener.
+type Server struct {
+	*frontend.Server
+	// MaxBody is the limit on a message body, in bytes.
+	MaxBody int
+
+	now  func() time.Time
+	open sync.Map // *Conn -> frontend.ClientInfo
+}
+
+// NewServer returns a Server without connections.
+func NewServer(front *frontend.Server, h frontend.Host) *Server {
+	s := &Server{Server: front, MaxBody: min(cmp.Or(h.MaxMessageBytes, bodyMax), bodyMax), now: h.Now}
+	if s.now == nil {
+		s.now = time.Now
+	}
+	return s
+}
+
+// Clients lists the open connections.
+func (s *Server) Clients() (all []frontend.ClientInfo) {
+	for _, info := range s.open.Range {
+		all = append(all, info.(frontend.ClientInfo))
+	}
+	return all
+}

@@ -1,0 +1,169 @@
+package jms
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"strconv"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/selector"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// consumersMax is the limit on the consumers of a connection.
+const consumersMax = 10_000
+
+// Subscription describes a consumer.
+type Subscription struct {
+	Destination Destination
+	Selector    string
+	// Name identifies a Durable or Shared subscription to a topic. It is scoped by the client ID unless it is Global.
+	Name                    string
+	Durable, Shared, Global bool
+	// NoLocal skips what this connection, or another with its client ID, sends to the topic.
+	NoLocal bool
+	// Browse lists a queue's messages without consuming them.
+	Browse bool
+	// Exclusive gives all messages of a queue to its oldest such consumer.
+	Exclusive bool
+	Priority  int32
+	// Prefetch limits the unsettled deliveries. 0 selects the broker's limit.
+	Prefetch int
+	// Pull says that deliveries also need credit from Consumer.Allow.
+	Pull bool
+	// AutoAck acknowledges each message after Handler.Deliver.
+	AutoAck bool
+}
+
+// private reports whether a subscription has a queue that ends with its consumer.
+func (s Subscription) private() bool {
+	exchange, _ := s.Destination.route()
+	return exchange != "" && !s.Durable && !s.Shared
+}
+
+// Subscribe creates a consumer, and its destination if that is missing. Deliveries begin with Consumer.Start.
+func (c *Conn) Subscribe(s Subscription, h Handler) (*Consumer, error) {
+	s.Selector = strings.TrimSpace(s.Selector)
+	if err := c.checkSubscription(s); err != nil {
+		return nil, err
+	}
+	c.forgetSettlers()
+	k := &Consumer{Subscription: s, conn: c, handler: h}
+	var err error
+	switch exchange, key := s.Destination.route(); {
+	case s.Destination.advisory():
+		k.browser = &browser{consumer: k, ended: true}
+	case exchange == "":
+		k.queue, k.Durable, k.Shared = key, false, false
+		err = k.joinQueue()
+	case s.Browse:
+		err = Errorf(InvalidDestination, "only queues can be browsed")
+	case s.private():
+		err = k.joinPrivate()
+	default:
+		err = k.joinNamed()
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.consumers[k] = struct{}{}
+	return k, nil
+}
+
+func (c *Conn) checkSubscription(s Subscription) error {
+	if c.broker == nil {
+		return errNotOpen
+	}
+	if len(c.consumers) >= consumersMax {
+		return Errorf(LimitExceeded, "a connection may have %d consumers", consumersMax)
+	}
+	if _, err := selector.Parse(s.Selector); err != nil {
+		return Errorf(InvalidSelector, "%v", err)
+	}
+	return cmp.Or(s.Destination.check(), c.checkOwn(s.Destination))
+}
+
+func (k *Consumer) joinQueue() error {
+	c := k.conn
+	if err := c.Prepare(k.Destination); err != nil {
+		return err
+	}
+	k.idBase = digest(k.queue)
+	if q, err := c.find(k.queue); err == nil {
+		if k.idBase = hex.EncodeToString(q.ID[:]); q.Arguments[mq.DropTransientArgument] == true {
+			if err := c.prepareDeadLetters(); err != nil { // it may have been deleted
+				return err
+			}
+		}
+	}
+	if k.Browse {
+		return k.openBrowser()
+	}
+	if topic, ok := virtualTopic(k.queue); ok {
+		if err := c.require(mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpRead, Name: k.queue})); err != nil {
+			return err
+		}
+		feed := mq.Binding{Source: mq.TopicExchange, Key: bindingKey(topic), Destination: k.queue}
+		if err := c.bind(c.onTopic(api.OpRead, topic), feed); err != nil {
+			return err
+		}
+	}
+	return k.consume(c.ctx, k.Selector)
+}
+
+func (k *Consumer) joinPrivate() error {
+	c, ctx := k.conn, k.conn.ctx
+	switch k.Destination.Kind {
+	case Topic:
+		ctx = c.onTopic(api.OpRead, k.Destination.Name)
+	case TempTopic:
+		ctx = c.unchecked()
+	}
+	status, err := c.declare(ctx,
+		mq.QueueDefinition{Name: inVHost(""), Exclusive: true, AutoDelete: true, Arguments: queueArguments()})
+	if err != nil {
+		return err
+	}
+	if err = k.attach(ctx, status.Queue); err != nil {
+		_ = c.deleteUnused(c.unchecked(), k.queue, "") // at the latest, it ends with the connection
+	}
+	return err
+}
+
+// attach binds the queue of a subscription, and consumes from it.
+func (k *Consumer) attach(ctx context.Context, q mq.Queue) error {
+	k.queue, k.idBase = q.Name.Name, hex.EncodeToString(q.ID[:])
+	if err := k.conn.bind(ctx, k.binding()); err != nil {
+		return err
+	}
+	return k.consume(ctx, "")
+}
+
+func (k *Consumer) binding() mq.Binding {
+	b := mq.Binding{Destination: k.queue, Arguments: mq.Table{}}
+	if b.Source, b.Key = k.Destination.route(); k.Destination.Kind == Topic {
+		b.Key = bindingKey(b.Key)
+	}
+	if k.Selector != "" {
+		b.Arguments[mq.SelectorArgument] = k.Selector
+	}
+	if k.NoLocal {
+		b.Arguments[mq.NoLocalArgument] = k.conn.origin
+	}
+	return b
+}
+
+func (k *Consumer) consume(ctx context.Context, filter string) (err error) {
+	c := k.conn
+	c.serial++
+	info := mq.ConsumerInfo{
+		Owner: c.owner, Tag: "jms-" + strconv.FormatUint(c.serial, 10), Priority: k.Priority, Sole: k.Exclusive,
+		Prefetch: max(k.Prefetch, 0), NoAck: k.AutoAck, Exclusive: k.Durable && !k.Shared, Selector: filter, Pull: k.Pull,
+	}
+	k.source, err = invoke(ctx, c, ops.Consume, mq.Consuming.Consume,
+		mq.Consume{Queue: inVHost(k.queue), ConsumerInfo: info, Receiver: receiver{k}})
+	return err
+}

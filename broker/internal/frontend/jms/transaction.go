@@ -1,0 +1,123 @@
+package jms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+const (
+	// transactionsMax is the limit on the open transactions of a connection.
+	transactionsMax = 2048
+	// messageOverhead is the memory of an empty message.
+	messageOverhead = 512
+)
+
+var errEnded = Errorf(Invalid, "the transaction has ended")
+
+// Tx is a local transaction. Nothing of it is stored before the commit. Only the reader may call its methods.
+type Tx struct {
+	conn    *Conn
+	sends   *mq.Transaction // nil when it has ended
+	acks    []*Delivery
+	held    int
+	failure error // of a send that the client was not told about
+}
+
+// Begin starts a transaction.
+func (c *Conn) Begin() (*Tx, error) {
+	if c.broker == nil {
+		return nil, errNotOpen
+	}
+	if c.transactions >= transactionsMax {
+		return nil, Errorf(LimitExceeded, "a connection may have %d open transactions", transactionsMax)
+	}
+	c.transactions++
+	return &Tx{conn: c, sends: new(mq.Transaction)}, nil
+}
+
+func (t *Tx) add(to Destination, m *mq.Message) error {
+	if t.sends == nil {
+		return errEnded
+	}
+	size := m.Size() + messageOverhead
+	if err := t.conn.Hold(size); err != nil {
+		return err
+	}
+	queues, err := t.conn.publish(to, mq.Publish{Message: m, Transaction: t.sends})
+	if err != nil || queues == 0 {
+		t.conn.Release(size)
+		return err
+	}
+	t.held += size
+	return nil
+}
+
+// Ack adds acknowledgements. The deliveries count against their consumer's prefetch limit until the commit.
+func (t *Tx) Ack(deliveries ...*Delivery) {
+	t.conn.mu.Lock()
+	defer t.conn.mu.Unlock()
+	for _, d := range deliveries {
+		if t.sends != nil && d.state == unsettled {
+			d.state, t.acks = enlisted, append(t.acks, d)
+		}
+	}
+}
+
+// Commit applies all sends and acknowledgements, or none. The code RolledBack says that it acted as Rollback. If the
+// outcome is unknown, it aborts the connection.
+func (t *Tx) Commit() error {
+	if t.sends == nil {
+		return errEnded
+	}
+	c := t.conn
+	err := cmp.Or(t.failure, context.Cause(c.ctx))
+	if err == nil && (t.held > 0 || len(t.acks) > 0) {
+		_, err = ops.Invoke(c.ctx, c.broker, ops.CommitMessages, mq.Committing.CommitMessages,
+			mq.Commit{Transaction: t.sends, Acks: byConsumer(slices.DeleteFunc(slices.Clone(t.acks), c.discarded))})
+		if mq.RefusalOf(err) == mq.PreconditionFailed && len(t.acks) > 0 {
+			// A client that redelivers by itself would offer the lost locks again and again.
+			c.Abort(Errorf(Unavailable, "%v", err))
+		}
+	}
+	switch {
+	case err == nil:
+		t.end(settled)
+		return nil
+	case errors.Is(err, mq.ErrOutcomeUnknown):
+		t.end(settled)
+		err = Errorf(Unavailable, "%v", err)
+		c.Abort(err)
+		return err
+	}
+	t.end(unsettled)
+	return Errorf(RolledBack, "the transaction was rolled back: %v", err)
+}
+
+// Rollback drops the sends. The acknowledged deliveries are unsettled again, and stay with the client.
+func (t *Tx) Rollback() { t.end(unsettled) }
+
+func (t *Tx) end(state deliveryState) {
+	if t.sends == nil {
+		return
+	}
+	c := t.conn
+	c.locked(func() {
+		for _, d := range t.acks {
+			d.state = state
+		}
+	})
+	c.Release(t.held)
+	c.transactions--
+	*t = Tx{conn: c}
+}
+
+// discarded reports whether a message has ended with its subscription, and so needs no acknowledgement.
+func (c *Conn) discarded(d *Delivery) bool {
+	_, open := c.consumers[d.consumer]
+	return !open && d.consumer.private()
+}

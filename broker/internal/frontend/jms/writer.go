@@ -1,0 +1,162 @@
+package jms
+
+import (
+	"bytes"
+	"sync"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+)
+
+const (
+	// backlogMax is the memory of unwritten frames and waiting callbacks at which the reader pauses.
+	backlogMax = 1 << 20
+	// callbackBytes is the memory of a waiting callback.
+	callbackBytes = 128
+	// flushBytes is how much the writer collects before it writes.
+	flushBytes = 64 << 10
+	// beatMin is the shortest interval of heartbeats.
+	beatMin = 50 * time.Millisecond
+)
+
+// outbox is the writer's work. An idle connection has no buffer.
+type outbox struct {
+	frames    *bytes.Buffer
+	callbacks []callback
+	sealed    bool
+}
+
+// callback is run, or done with err.
+type callback struct {
+	run  func()
+	done func(error)
+	err  error
+}
+
+// writer is the state that belongs to the writing goroutine.
+type writer struct {
+	ticks  <-chan time.Time
+	beat   []byte
+	failed bool // all further output is discarded
+	ended  bool
+}
+
+var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// Write copies parts to the outbox, with nothing between them. It does not block.
+func (c *Conn) Write(parts ...[]byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.outbox.sealed {
+		return
+	}
+	if c.outbox.frames == nil {
+		c.outbox.frames = buffers.Get().(*bytes.Buffer)
+		signal(c.wake)
+	}
+	for _, part := range parts {
+		c.outbox.frames.Write(part)
+	}
+}
+
+// Post has the writer run f, after all earlier callbacks.
+func (c *Conn) Post(f func()) { c.locked(func() { c.post(callback{run: f}) }) }
+
+// post queues a callback. The caller holds mu.
+func (c *Conn) post(f callback) {
+	if !c.outbox.sealed {
+		c.outbox.callbacks = append(c.outbox.callbacks, f)
+		signal(c.wake)
+	}
+}
+
+// SetHeartbeat writes beat at least once per send, and makes Read fail if the client is silent for timeout. Zero
+// disables either. Only the reader may call it.
+func (c *Conn) SetHeartbeat(send time.Duration, beat []byte, timeout time.Duration) {
+	if c.silence = timeout; send > 0 {
+		send = max(send-send/4, beatMin)
+	}
+	c.Post(func() { c.writer.ticks, c.writer.beat = time.Tick(send), beat })
+}
+
+func (c *Conn) backlog() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := (len(c.outbox.callbacks) + len(c.epochs) + c.events) * callbackBytes
+	if c.outbox.frames != nil {
+		n += c.outbox.frames.Len()
+	}
+	return n
+}
+
+// seal is the last callback.
+func (c *Conn) seal(last []byte) {
+	c.Write(last)
+	c.locked(func() { c.outbox.sealed = true })
+	c.writer.ended = true
+}
+
+// write is the writer. It outlasts a broken socket, because callbacks must still run.
+func (c *Conn) write() {
+	for !c.writer.ended {
+		select {
+		case <-c.writer.ticks:
+			c.Write(c.writer.beat)
+		case <-c.wake:
+		}
+		var callbacks []callback
+		c.locked(func() { callbacks, c.outbox.callbacks = c.outbox.callbacks, nil })
+		for len(callbacks) > 0 {
+			if c.server.Panics.Run(c.server.Name, "write", func() { c.runCallbacks(&callbacks) }) != nil {
+				c.Abort(Errorf(Internal, "internal error: see the broker's log"))
+			}
+		}
+		c.writeOut(0)
+		signal(c.progress)
+	}
+}
+
+// runCallbacks removes each callback before it runs, so that a panic skips only that one.
+func (c *Conn) runCallbacks(callbacks *[]callback) {
+	for len(*callbacks) > 0 {
+		f := (*callbacks)[0]
+		if *callbacks = (*callbacks)[1:]; f.run != nil {
+			f.run()
+		} else {
+			f.done(f.err)
+		}
+	}
+}
+
+// writeOut writes the outbox's frames if they have at least a size.
+func (c *Conn) writeOut(least int) {
+	var frames *bytes.Buffer
+	c.locked(func() {
+		if c.outbox.frames != nil && c.outbox.frames.Len() >= least {
+			frames, c.outbox.frames = c.outbox.frames, nil
+		}
+	})
+	if frames == nil {
+		return
+	}
+	if signal(c.progress); !c.writer.failed && frames.Len() > 0 {
+		c.writeSocket(frames.Bytes())
+	}
+	if frames.Reset(); frames.Cap() <= 4*flushBytes {
+		buffers.Put(frames)
+	}
+}
+
+func (c *Conn) writeSocket(b []byte) {
+	timeout := frontend.IdleTimeout // some clients do not read while they process a message
+	if c.server.Limited() || c.session.Load().Principal == (api.Principal{}) {
+		timeout = frontend.StallTimeout
+	}
+	_ = c.stream.SetWriteDeadline(time.Now().Add(timeout))
+	if _, err := c.stream.Write(b); err != nil {
+		c.writer.failed = true
+		// The reader gets time for what has arrived: a client may send or acknowledge, and exit at once.
+		time.AfterFunc(closeTimeout, func() { c.Abort(Errorf(Unavailable, "cannot write to the client: %v", err)) })
+	}
+}
