@@ -25,7 +25,8 @@ type devRun struct {
 }
 
 var readyLine = regexp.MustCompile(
-	strings.ReplaceAll(`^ready grpc=@ kafka=@ sqs=@ pubsub=@ console=@ amqp=@ rabbitmq-http=@ registry=@ http=@\n$`, "@",
+	strings.ReplaceAll(`^ready grpc=@ kafka=@ sqs=@ pubsub=@ console=@ amqp=@ rabbitmq-http=@ `+
+		`registry=@ http=@ mqtt=@\n$`, "@",
 		`(127\.0\.0\.1:[0-9]+(?:,127\.0\.0\.1:[0-9]+){2})`))
 
 func startDev(t *testing.T, dir string, args ...string) *devRun {

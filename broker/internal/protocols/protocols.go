@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/httpapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/rabbithttp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/registry"
@@ -26,4 +27,5 @@ var All = []*frontend.Protocol{
 	rabbithttp.Protocol,
 	registry.Protocol,
 	httpapi.Protocol,
+	mqtt.Protocol,
 }

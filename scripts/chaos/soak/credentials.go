@@ -55,6 +55,7 @@ func (c *cluster) createAppUser(ctx context.Context) error {
 	c.password = rand.Text()
 	err := eventually(ctx, func(ctx context.Context) error {
 		err := c.admin.CreateACLs(ctx, appACL("topic", "*", "all"), appACL("group", "*", "all"),
+			appACL("mqtt-topic", "sensors/#", "all"),
 			appACL("transactional-id", "*", "all"), appACL("cluster", "kafka-cluster", "alter"), appACL("subject", "*", "all"))
 		if err == nil {
 			c.secretKey, err = c.admin.SetPasswordAndKey(ctx, appUser, c.password)
