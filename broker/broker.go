@@ -43,6 +43,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/sessions"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/ownership"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
@@ -112,6 +113,7 @@ type Broker struct {
 	storageAPI
 	mirrorsAPI
 	schemasAPI
+	mqttAPI
 	records      *records.Log
 	topics       *topics.Topics
 	coordinators *coordinators.Finder
@@ -124,6 +126,7 @@ type Broker struct {
 	backups      *backup.Engine
 	mirrors      *links.Engine
 	schemas      *store.Registry
+	mqtt         *sessions.Service
 	validator    validate.Validator
 
 	cfg Config

@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
@@ -30,6 +31,9 @@ func (b *Broker) newService(h *replicas.Replica, kind metadata.Kind) (service.Se
 	}
 	if h.TP.Topic == schemas.Topic {
 		return b.schemas.NewService(h), nil
+	}
+	if h.TP.Topic == mqtt.StateTopic {
+		return b.mqtt.NewService(h), nil
 	}
 	groups, err := b.groups.NewCoordinator(h)
 	if err != nil {

@@ -65,6 +65,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.route.Notify()
 	b.stopFronts(ctx, 2*time.Second)
 	b.flushMessaging(ctx)
+	b.flushMQTT(ctx)
 	b.stopAll()
 	b.log.Info("stopped")
 	return nil

@@ -60,6 +60,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openSchemas,
 		b.openBackups,
 		b.openMessaging,
+		b.openMQTT,
 		b.openTiering,
 		// The replicas on this disk open at once; they need nobody's word for it.
 		b.openReplicas,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
@@ -47,7 +48,10 @@ func (o *observed) After(c *ops.Call) {
 	c.ItemErrors(func(err error) { o.failed(name, err) })
 	switch {
 	case c.Err != nil:
-	case c.Op == ops.PublishMQTT: // it names no stored topic
+	case c.Op == ops.PublishMQTT:
+		o.published(1, c.RequestBytes())
+	case c.Op == ops.DeliverMQTT:
+		o.delivered(c.Arg.(*mqtt.Traffic).Messages, c.RequestBytes())
 	case c.Op == ops.Publish:
 		o.published(1, c.Arg.(*mq.Publish).QuotaBytes())
 	case c.Op == ops.GetMessage && c.Result.(*mq.Got).Message != nil:

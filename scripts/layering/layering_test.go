@@ -101,7 +101,7 @@ var rules = []rule{
 	{of: mqtt, may: []string{"broker/api", "broker/wire", "proto/record", operations}},
 	{of: mqtt + "/filter"},
 	{of: mqtt + "/...", may: slices.Concat(below, []string{mqtt + "/...", "broker/internal/anywhere", "broker/route",
-		"broker/service", "broker/wire", "raftlog"})},
+		"broker/service", "broker/wire", "partition/rounds", "raftlog"})},
 	{of: registry + "/payloads"},
 	{of: registry + "/validate", may: slices.Concat(below, []string{registry + "/store", registry + "/payloads"})},
 	{of: registry + "/store", may: slices.Concat(below, []string{"broker/route", "broker/service", "broker/wire",

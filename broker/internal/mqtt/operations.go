@@ -16,8 +16,8 @@ type Operations interface {
 
 // Traffic describes a publication, or deliveries, which have no topic.
 type Traffic struct {
-	Topic string
-	Bytes int
+	Topic           string
+	Messages, Bytes int
 }
 
 // QuotaBytes is what the traffic is charged.
@@ -39,7 +39,8 @@ type intercepted struct {
 }
 
 func (s *intercepted) Publish(m *Message, packetID uint16, done func(error)) {
-	_, err := ops.Invoke(context.Background(), s.broker, ops.PublishMQTT, Operations.AdmitMQTT, Traffic{m.Topic, m.Size()})
+	t := Traffic{m.Topic, 1, m.Size()}
+	_, err := ops.Invoke(context.Background(), s.broker, ops.PublishMQTT, Operations.AdmitMQTT, t)
 	if err != nil {
 		done(err)
 		return
@@ -52,7 +53,7 @@ func (s *intercepted) Next(ctx context.Context) ([]Delivery, error) {
 	var t Traffic
 	for _, d := range out {
 		if d.Message != nil {
-			t.Bytes += d.Message.Size()
+			t.Messages, t.Bytes = t.Messages+1, t.Bytes+d.Message.Size()
 		}
 	}
 	if t.Bytes > 0 {

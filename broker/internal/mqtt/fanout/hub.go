@@ -1,0 +1,88 @@
+// Package fanout reads a tenant's partitions once per broker, and matches the records against all its subscriptions.
+//
+// A subscriber has a bounded queue, and a cursor in each partition. A cursor normally follows the partition's live
+// scan. If the queue is full, the cursor stops. Later it joins a catch-up scan, which it shares with other cursors that
+// are behind. So a slow subscriber neither loses a message nor delays others.
+package fanout
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// Log reads partitions through this broker.
+type Log interface {
+	// Fetch reads committed records, and waits up to wait for one. The result has any error.
+	Fetch(ctx context.Context, from *rules.Source, offset record.Offset, maxBytes int, wait time.Duration) api.FetchResult
+	// Bounds returns the offset at which a partition began to serve MQTT, and its end.
+	Bounds(context.Context, *rules.Source) (base, end record.Offset, err error)
+}
+
+// Config is what the hubs of a broker share.
+type Config struct {
+	// Context ends the goroutines that Go starts.
+	Context context.Context
+	Go      func(func())
+	Log     Log
+	// Unreadable reports a batch that is skipped.
+	Unreadable func(*rules.Source, error)
+	// BudgetBytes is the total size of queues above which each one stays short.
+	BudgetBytes int64
+
+	queued atomic.Int64
+}
+
+// Hub serves one tenant. It reads only while it has subscribers.
+type Hub struct {
+	cfg   *Config
+	cache cache
+
+	mu          sync.Mutex // guards the rest, with all subscribers, feeds, scans and cursors
+	sources     rules.Sources
+	feeds       map[api.PartitionID]*feed
+	subscribers map[*Subscriber]struct{} // those with a subscription
+	tree        filter.Tree[*subscription]
+}
+
+// NewHub returns a hub without sources.
+func NewHub(cfg *Config) *Hub {
+	return &Hub{cfg: cfg, cache: cache{turn: make(chan struct{}, 1)}, feeds: map[api.PartitionID]*feed{},
+		subscribers: map[*Subscriber]struct{}{}}
+}
+
+// SetSources replaces the partitions to read.
+func (h *Hub) SetSources(sources rules.Sources) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.sources = sources
+	h.updateFeeds()
+}
+
+func (h *Hub) updateFeeds() {
+	for id, f := range h.feeds {
+		if source := h.sources[id]; source != nil && len(h.subscribers) > 0 {
+			f.source = source
+			continue
+		}
+		f.stop()
+		delete(h.feeds, id)
+		for s := range h.subscribers {
+			delete(s.cursors, f)
+		}
+	}
+	for id, source := range h.sources {
+		if h.feeds[id] == nil && len(h.subscribers) > 0 {
+			f := &feed{hub: h, source: source}
+			f.ctx, f.stop = context.WithCancel(h.cfg.Context)
+			h.feeds[id] = f
+			h.cfg.Go(func() { f.run(source) })
+		}
+	}
+}

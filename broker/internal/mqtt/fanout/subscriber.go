@@ -1,0 +1,216 @@
+package fanout
+
+import (
+	"maps"
+	"math"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// A queue takes no more messages at these sizes: normally, and while the broker's budget is used up.
+const (
+	queueBytes      = 2 << 20
+	shortQueueBytes = 16 << 10
+)
+
+// Item is a message for one subscriber, with the combined options of the subscriptions that match.
+type Item struct {
+	Message         *mqtt.Message
+	Ref             state.Ref
+	QoS             byte
+	Retain          bool
+	SubscriptionIDs []uint32
+}
+
+// Add applies the options of a matching subscription.
+func (it *Item) Add(sub *mqtt.Subscription) {
+	it.QoS = max(it.QoS, min(it.Message.QoS, sub.QoS))
+	it.Retain = it.Retain || it.Message.Retain && sub.RetainAsPublished
+	if sub.ID != 0 {
+		it.SubscriptionIDs = append(it.SubscriptionIDs, sub.ID)
+	}
+}
+
+// Start is the state in which a subscriber begins.
+type Start struct {
+	ClientID      string
+	Subscriptions []state.Subscription
+	Positions     state.Positions
+	// Connected has the offsets before which messages at QoS 0 are skipped.
+	Connected state.Positions
+	// Wake is called under the hub's lock when the queue stops being empty.
+	Wake func()
+}
+
+// Subscriber is a session or a shared subscription. It gets the messages of each partition once, in order.
+type Subscriber struct {
+	hub           *Hub
+	start         Start
+	subscriptions map[string]*subscription
+	cursors       map[*feed]*cursor
+	stopped       []*cursor // those that wait for room in the queue
+	queue         []Item
+	bytes         int
+}
+
+type subscription struct {
+	state.Subscription
+	of *Subscriber
+}
+
+// NewSubscriber returns a subscriber that must be closed.
+func (h *Hub) NewSubscriber(start Start) *Subscriber {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s := &Subscriber{hub: h, start: start, subscriptions: map[string]*subscription{}, cursors: map[*feed]*cursor{}}
+	s.add(start.Subscriptions...)
+	s.start.Subscriptions = nil
+	return s
+}
+
+// Subscribe adds a subscription, or replaces its options. It returns the offsets, no lower than ends, from which the
+// subscriber gets every matching message.
+func (s *Subscriber) Subscribe(sub mqtt.Subscription, ends state.Positions) state.Positions {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	since := maps.Clone(ends)
+	for id, f := range s.hub.feeds {
+		if f.live != nil {
+			since[id] = max(since[id], f.live.offset)
+		}
+	}
+	if old := s.subscriptions[sub.Filter]; old != nil {
+		old.Subscription.Subscription = sub
+	} else {
+		s.add(state.Subscription{Subscription: sub, Since: since})
+	}
+	return since
+}
+
+func (s *Subscriber) add(subs ...state.Subscription) {
+	h, first := s.hub, len(s.subscriptions) == 0
+	for _, sub := range subs {
+		s.subscriptions[sub.Filter] = &subscription{sub, s}
+		h.tree.Add(sub.Filter, s.subscriptions[sub.Filter])
+	}
+	if !first || len(subs) == 0 {
+		return
+	}
+	h.subscribers[s] = struct{}{}
+	h.updateFeeds()
+	for _, f := range h.feeds {
+		if f.live != nil {
+			s.open(f)
+		}
+	}
+}
+
+func (s *Subscriber) open(f *feed) {
+	id, since := f.source.ID, record.Offset(math.MaxInt64)
+	for _, sub := range s.subscriptions {
+		since = min(since, sub.Since[id])
+	}
+	s.cursors[f] = &cursor{feed: f, from: max(since, f.base, s.start.Positions[id])}
+	f.place(s.cursors[f])
+}
+
+// Unsubscribe leaves the messages that are already in the queue.
+func (s *Subscriber) Unsubscribe(filter string) {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	if s.subscriptions[filter] != nil {
+		s.remove(filter)
+	}
+}
+
+func (s *Subscriber) remove(filter string) {
+	s.hub.tree.Remove(filter, s.subscriptions[filter])
+	if delete(s.subscriptions, filter); len(s.subscriptions) > 0 {
+		return
+	}
+	for _, c := range s.cursors {
+		c.leave()
+	}
+	clear(s.cursors)
+	s.stopped = nil
+	delete(s.hub.subscribers, s)
+	s.hub.updateFeeds()
+}
+
+// Close removes all subscriptions and messages.
+func (s *Subscriber) Close() {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	for filter := range s.subscriptions {
+		s.remove(filter)
+	}
+	s.queue = nil
+	s.grow(-s.bytes)
+}
+
+func (s *Subscriber) grow(bytes int) {
+	s.bytes += bytes
+	s.hub.cfg.queued.Add(int64(bytes))
+}
+
+func (s *Subscriber) limit() int {
+	if s.hub.cfg.queued.Load() > s.hub.cfg.BudgetBytes {
+		return shortQueueBytes
+	}
+	return queueBytes
+}
+
+// offer queues a message that matches a subscription, or stops the cursor at it.
+func (s *Subscriber) offer(c *cursor, sub *mqtt.Subscription, m *mqtt.Message, at state.Ref) {
+	switch last := len(s.queue) - 1; {
+	case sub.NoLocal && m.ClientID == s.start.ClientID:
+	case last >= 0 && s.queue[last].Ref == at:
+		s.queue[last].Add(sub)
+	case min(m.QoS, sub.QoS) == 0 && at.Offset < s.start.Connected[at.Partition]:
+	case s.bytes >= s.limit():
+		c.leave()
+		c.from, s.stopped = at.Offset, append(s.stopped, c)
+	default:
+		s.queue = append(s.queue, Item{Message: m, Ref: at})
+		s.queue[last+1].Add(sub)
+		if s.grow(state.MessageBytes(m)); last < 0 {
+			s.start.Wake()
+		}
+	}
+}
+
+// Take removes messages from the queue while accept, which runs under the hub's lock, returns true.
+func (s *Subscriber) Take(accept func(*Item) bool) {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	for len(s.queue) > 0 && accept(&s.queue[0]) {
+		s.grow(-state.MessageBytes(s.queue[0].Message))
+		s.queue[0], s.queue = Item{}, s.queue[1:]
+	}
+	if len(s.queue) == 0 {
+		s.queue = nil
+	}
+	if s.bytes <= s.limit()/4 {
+		for _, c := range s.stopped {
+			c.feed.place(c)
+		}
+		s.stopped = nil
+	}
+}
+
+// Positions returns the offsets before which all matching messages have been taken.
+func (s *Subscriber) Positions() state.Positions {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	p := state.Positions{}
+	for f, c := range s.cursors {
+		p[f.source.ID] = c.position()
+	}
+	for i := range s.queue {
+		at := s.queue[i].Ref
+		p[at.Partition] = min(p[at.Partition], at.Offset)
+	}
+	return p
+}

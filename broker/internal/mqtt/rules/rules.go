@@ -1,0 +1,113 @@
+// Package rules maps MQTT topics to partitions, by the setting mqtt.filters of each topic.
+package rules
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// Source is a partition that serves MQTT.
+type Source struct {
+	ID api.PartitionID
+	api.TopicPartition
+	Of      *metadata.Topic
+	filters []string
+}
+
+// Name returns the MQTT topic of a record. That is its key if the filters match the key, and else the topic's name.
+func (s *Source) Name(key []byte) string {
+	name, own := string(key), tenancy.Local(s.Topic)
+	matches := func(f string) bool { return filter.Match(f, name) }
+	if filter.ValidTopic(name) && (own == mqtt.DefaultTopic || slices.ContainsFunc(s.filters, matches)) {
+		return name
+	}
+	return own
+}
+
+// Sources are partitions by their IDs.
+type Sources map[api.PartitionID]*Source
+
+type rule struct {
+	rank  string
+	topic *metadata.Topic
+}
+
+// Table has one tenant's rules.
+type Table struct {
+	Sources Sources
+	// Default is nil until mqtt.DefaultTopic exists.
+	Default *metadata.Topic
+	rules   filter.Tree[rule]
+}
+
+// Set has the rules of one state of the metadata. It never changes.
+type Set struct {
+	Metadata *metadata.State
+	Sources  Sources
+	tables   map[tenancy.Key]*Table
+}
+
+// New finds the rules in the metadata.
+func New(cluster *metadata.State) *Set {
+	s := &Set{Metadata: cluster, Sources: Sources{}, tables: map[tenancy.Key]*Table{}}
+	for _, topic := range cluster.Topics {
+		tenant, name := tenancy.Split(topic.Name)
+		filters := topic.MQTTFilters()
+		if filters == nil && name != mqtt.DefaultTopic || topic.Internal || api.OriginalTopic(name) != name {
+			continue
+		}
+		t := s.Of(tenant)
+		if s.tables[tenant] = t; name == mqtt.DefaultTopic {
+			t.Default = topic
+		}
+		for _, f := range filters {
+			t.rules.Add(f, rule{rank(f), topic})
+		}
+		for _, p := range topic.Partitions {
+			source := &Source{api.PartitionID(p.Group), api.TopicPartition{Topic: topic.Name, Partition: p.Partition},
+				topic, filters}
+			s.Sources[source.ID], t.Sources[source.ID] = source, source
+		}
+	}
+	return s
+}
+
+// Of returns a tenant's table, which may be empty.
+func (s *Set) Of(tenant tenancy.Key) *Table {
+	if t := s.tables[tenant]; t != nil {
+		return t
+	}
+	return &Table{Sources: Sources{}}
+}
+
+// rank orders the filters that match one topic: from the left, a name comes before +, and + before #.
+func rank(f string) string {
+	var out []byte
+	for level := range strings.SplitSeq(f, "/") {
+		out = append(out, byte(1+slices.Index([]string{"+", "#"}, level)))
+	}
+	return string(out)
+}
+
+// Route returns the partition that stores an MQTT topic, or nil. Among equal filters, the first topic by name wins.
+func (t *Table) Route(name string) *Source {
+	best := rule{"\xff", t.Default}
+	t.rules.Match(name, func(r rule) {
+		if best.topic == nil || cmp.Or(cmp.Compare(r.rank, best.rank), cmp.Compare(r.topic.Name, best.topic.Name)) < 0 {
+			best = r
+		}
+	})
+	if best.topic == nil {
+		return nil
+	}
+	p := best.topic.Partitions[record.PartitionForKey([]byte(name), int32(len(best.topic.Partitions)))]
+	return t.Sources[api.PartitionID(p.Group)]
+}

@@ -1,0 +1,167 @@
+package sessions
+
+import (
+	"context"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const (
+	attemptTimeout = 5 * time.Second
+	// leaderCheck is how often an unanswered call checks whether its leader was replaced.
+	leaderCheck = 200 * time.Millisecond
+)
+
+var statePartition = api.TopicPartition{Topic: mqtt.StateTopic}
+
+var (
+	errLeaseEnded = api.Errorf(api.CodeProducerFenced, "the broker's MQTT lease has expired")
+	errNoSource   = api.Errorf(api.CodeInvalidTopic, "the topic no longer stores MQTT messages")
+)
+
+type batchReply struct {
+	outcomes []byte
+	sessions [][]byte // for each Connect with the outcome Present; empty if the session has moved on
+}
+
+type pollRequest struct{ lease, seen uint64 }
+
+type retainedRequest struct {
+	tenant       tenancy.Key
+	filter, from string
+}
+
+// The calls to the coordinator. Their bytes are in the format of package state.
+var (
+	methodBatch = calls.Method[[]byte, batchReply]{Number: 0x0880, Request: calls.Bytes,
+		Response: func(f *calls.Fields, r *batchReply) {
+			calls.Bytes(f, &r.outcomes)
+			calls.List(f, &r.sessions, calls.Bytes)
+		}}
+	methodPoll = calls.Method[pollRequest, []byte]{Number: 0x0881, Response: calls.Bytes,
+		Request: func(f *calls.Fields, r *pollRequest) {
+			calls.Uint(f, &r.lease)
+			calls.Uint(f, &r.seen)
+		}}
+	methodRetained = calls.Method[retainedRequest, []byte]{Number: 0x0882, Response: calls.Bytes,
+		Request: func(f *calls.Fields, r *retainedRequest) {
+			calls.String(f, &r.tenant)
+			calls.String(f, &r.filter)
+			calls.String(f, &r.from)
+		}}
+	methodBase = calls.Method[api.PartitionID, record.Offset]{Number: 0x0883,
+		Request: calls.Uint[api.PartitionID], Response: calls.Int[record.Offset]}
+)
+
+func (s *Service) handleCalls() {
+	handle(s, methodBatch, (*coordinator).onBatch)
+	handle(s, methodPoll, (*coordinator).onPoll)
+	handle(s, methodRetained, (*coordinator).onRetained)
+	handle(s, methodBase, (*coordinator).onBase)
+}
+
+func handle[Req, Resp any](
+	s *Service, m calls.Method[Req, Resp], serve func(*coordinator, context.Context, Req) (Resp, error),
+) {
+	m.Handle(s.Route.Peers, route.Coded(s.Route, func(ctx context.Context, req Req) (none Resp, _ error) {
+		c, err := s.coordinator()
+		if err != nil {
+			return none, err
+		}
+		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+		defer cancel()
+		return serve(c, ctx, req)
+	}))
+}
+
+func (s *Service) leader(tp api.TopicPartition) api.BrokerID {
+	if p := s.Route.Metadata.State().Find(tp); p != nil {
+		return s.Route.Leader(p)
+	}
+	return api.NoBroker
+}
+
+// attempt returns a context that also ends when a partition gets another leader. One that is cut off never answers.
+func (s *Service) attempt(
+	ctx context.Context, tp api.TopicPartition, limit time.Duration,
+) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	first := s.leader(tp)
+	var check func()
+	check = func() {
+		if ctx.Err() != nil {
+			return
+		}
+		if now := s.leader(tp); now != first && now != api.NoBroker {
+			cancel()
+		} else {
+			time.AfterFunc(leaderCheck, check)
+		}
+	}
+	timer := time.AfterFunc(leaderCheck, check)
+	return ctx, func() {
+		timer.Stop()
+		cancel()
+	}
+}
+
+// ask calls the coordinator until it answers, for up to requestTimeout.
+func ask[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req, Resp], req Req) (resp Resp, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for {
+		moved := s.Route.WatchLeaders()
+		if to := s.leader(statePartition); to != api.NoBroker {
+			attempt, cancel := s.attempt(ctx, statePartition, attemptTimeout)
+			resp, err = m.Call(attempt, s.Route.Peers, metadata.ServerAddress(to), req)
+			cancel()
+			if code := api.CodeOf(err); err == nil || code == errLeaseEnded.Code || code == errNoSource.Code {
+				return resp, err
+			}
+		}
+		if ctx.Err() != nil || s.ctx.Err() != nil || !moved(ctx) {
+			s.Route.Logger.Debug("the MQTT coordinator does not answer", "error", err)
+			return resp, mqtt.ErrUnavailable
+		}
+	}
+}
+
+// query is ask for the calls that every connection may make at once.
+func query[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req, Resp], req Req) (none Resp, _ error) {
+	select {
+	case s.queries <- struct{}{}:
+		defer func() { <-s.queries }()
+		return ask(ctx, s, m, req)
+	case <-ctx.Done():
+		return none, mqtt.ErrUnavailable
+	}
+}
+
+func (s *Service) base(ctx context.Context, id api.PartitionID) (record.Offset, error) {
+	if base, ok := s.bases.Load(id); ok {
+		return base.(record.Offset), nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	base, err := query(ctx, s, methodBase, id)
+	if err == nil {
+		s.bases.Store(id, base)
+	}
+	return base, err
+}
+
+func (sp *space) retained(ctx context.Context, filter, from string) (page state.Page, _ error) {
+	reply, err := query(ctx, sp.service, methodRetained, retainedRequest{sp.tenant, filter, from})
+	if err == nil {
+		err = state.Decode(reply, &page)
+	}
+	return page, err
+}

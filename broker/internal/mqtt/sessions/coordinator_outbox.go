@@ -1,0 +1,127 @@
+package sessions
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const refusalBytes = 256
+
+// routeWills moves wills that are due to the outboxes of their topics.
+func (c *coordinator) routeWills(ctx context.Context) {
+	var due []*state.Entry
+	find := func(s *state.State) bool {
+		due = nil
+		for _, will := range s.Wills {
+			if s.CanRoute(will) {
+				due = append(due, will)
+			}
+		}
+		return len(due) > 0
+	}
+	for c.waitFor(ctx, find) {
+		slices.SortFunc(due, func(a, b *state.Entry) int { return cmp.Compare(a.ID, b.ID) })
+		if c.routeDue(ctx, due) != nil {
+			wake.Pause(ctx, retryPause)
+		}
+	}
+}
+
+func (c *coordinator) routeDue(ctx context.Context, wills []*state.Entry) (err error) {
+	set := c.rules()
+	if slices.ContainsFunc(wills, func(e *state.Entry) bool { return set.Of(e.Tenant).Default == nil }) {
+		if set, err = c.currentRules(ctx); err != nil {
+			return err
+		}
+	}
+	var changes []state.Change
+	for _, will := range wills {
+		change := &state.RouteWill{ID: will.ID}
+		if to := set.Of(will.Tenant).Route(will.Message.Topic); to != nil {
+			change.To = to.ID
+		}
+		changes = append(changes, change)
+	}
+	return c.propose(ctx, changes...)
+}
+
+// forward appends the current batch of each outbox, each in a goroutine of its own.
+func (c *coordinator) forward(ctx context.Context) {
+	var busy sync.Map
+	c.waitFor(ctx, func(s *state.State) bool {
+		for id, o := range s.Outboxes {
+			if o.Sealed == 0 {
+				continue
+			}
+			if _, running := busy.LoadOrStore(id, true); running {
+				continue
+			}
+			producer, messages := o.Producer, make([]*mqtt.Message, o.Sealed)
+			for i := range messages {
+				messages[i] = o.Entries[i].Message
+			}
+			c.term.Go(func() {
+				change, err := c.appendBatch(ctx, id, producer, messages)
+				if err != nil || c.propose(ctx, change) != nil {
+					wake.Pause(ctx, retryPause)
+				}
+				busy.Delete(id)
+				c.applied.Notify()
+			})
+		}
+		return false
+	})
+}
+
+// appendBatch returns the change that records the outcome. After an error, the same batch must be sent again.
+func (c *coordinator) appendBatch(
+	ctx context.Context, id api.PartitionID, producer api.ProducerID, messages []*mqtt.Message,
+) (state.Change, error) {
+	var offset record.Offset
+	var err error
+	if producer.ID != 0 {
+		offset, err = c.store(ctx, id, producer, messages)
+	}
+	done := &state.Appended{At: state.Ref{Partition: id, Offset: offset}, Producer: producer}
+	switch code := api.CodeOf(err); {
+	case producer.ID == 0, code == api.CodeProducerFenced, code == api.CodeOutOfOrderSequence: // a client has used the ID
+		fresh, err := c.Log.InitProducer(ctx)
+		return &state.SetProducer{Partition: id, Old: producer, New: fresh}, err
+	case err == nil:
+	case code.Retriable(), code == api.CodeInternal, code == api.CodeDuplicateSequence:
+		return nil, err
+	default:
+		text := err.Error()
+		done.Refusal, done.Split = state.Refusal{Code: code, Text: text[:min(len(text), refusalBytes)]}, err != errNoSource
+	}
+	return done, nil
+}
+
+func (c *coordinator) store(
+	ctx context.Context, id api.PartitionID, producer api.ProducerID, messages []*mqtt.Message,
+) (record.Offset, error) {
+	if _, err := c.onBase(ctx, id); err != nil {
+		return 0, err
+	}
+	to, err := c.source(ctx, id)
+	if to == nil {
+		return 0, cmp.Or[error](err, errNoSource)
+	}
+	req, err := appendRequest(to, messages...)
+	if err != nil {
+		return 0, err
+	}
+	record.SetProducer(req.Batch, producer.ID, producer.Epoch, 0)
+	ctx, cancel := c.attempt(ctx, to.TopicPartition, attemptTimeout)
+	defer cancel()
+	res, err := c.Log.AppendAnywhere(ctx, req)
+	return res.BaseOffset, err
+}

@@ -1,0 +1,133 @@
+package sessions
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/fanout"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+// dispatcher reads the log for one shared subscription, and gives its members the messages in turn.
+type dispatcher struct {
+	id         uint64
+	key        state.Key
+	subscriber *fanout.Subscriber
+	last       state.Conn
+
+	// These are copied from the state for each round.
+	positions state.Positions
+	returned  []state.Ref
+	credit    map[state.Conn]int
+	room      int
+}
+
+func (c *coordinator) dispatch(ctx context.Context) {
+	for c.dispatchUntilError(ctx) != nil {
+		if !wake.Pause(ctx, retryPause) {
+			return
+		}
+	}
+}
+
+// dispatchUntilError begins at the replicated positions, because a failed proposal leaves the subscribers ahead.
+func (c *coordinator) dispatchUntilError(ctx context.Context) error {
+	groups, arrived := map[uint64]*dispatcher{}, make(chan struct{}, 1)
+	defer func() {
+		for _, d := range groups {
+			d.subscriber.Close()
+		}
+	}()
+	save := time.NewTicker(saveInterval)
+	defer save.Stop()
+	for {
+		applied := c.applied.Wait()
+		c.refresh(groups, func() { wake.Up(arrived) })
+		var changes []state.Change
+		for _, d := range groups {
+			changes = append(changes, d.assign()...)
+		}
+		if len(changes) == 0 {
+			select {
+			case <-applied:
+			case <-arrived:
+			case <-save.C:
+				changes = skips(groups)
+			case <-ctx.Done():
+				return nil
+			}
+		}
+		if err := c.propose(ctx, changes...); err != nil {
+			return err
+		}
+	}
+}
+
+func skips(groups map[uint64]*dispatcher) (changes []state.Change) {
+	for id, d := range groups {
+		if moved := advanced(d.subscriber.Positions(), d.positions, saveRecords); len(moved) > 0 {
+			changes = append(changes, &state.Skip{Group: id, To: moved})
+		}
+	}
+	return changes
+}
+
+// refresh makes the dispatchers agree with the state.
+func (c *coordinator) refresh(groups map[uint64]*dispatcher, arrived func()) {
+	gone := maps.Clone(groups)
+	c.read(func(s *state.State) {
+		for id, g := range s.Groups {
+			if delete(gone, id); groups[id] == nil {
+				groups[id] = &dispatcher{id: id, key: g.Key}
+			}
+			d := groups[id]
+			d.positions, d.returned = maps.Clone(g.Positions), nil
+			if d.credit, d.room = s.Credit(g); len(d.credit) > 0 {
+				d.returned = g.Returned()
+			}
+		}
+	})
+	for id, d := range groups {
+		if gone[id] != nil {
+			d.subscriber.Close()
+			delete(groups, id)
+		} else if d.subscriber == nil {
+			_, name := filter.SplitShared(d.key.Name)
+			d.subscriber = c.space(d.key.Tenant).hub.NewSubscriber(fanout.Start{Wake: arrived, Positions: d.positions,
+				Subscriptions: []state.Subscription{{Subscription: mqtt.Subscription{Filter: name}}}})
+		}
+	}
+}
+
+func (d *dispatcher) assign() (changes []state.Change) {
+	members := slices.SortedFunc(maps.Keys(d.credit), state.Conn.Compare)
+	give := func(ref state.Ref) bool {
+		if len(members) == 0 {
+			return false
+		}
+		i, found := slices.BinarySearchFunc(members, d.last, state.Conn.Compare)
+		if found {
+			i++
+		}
+		i %= len(members)
+		d.last = members[i]
+		changes = append(changes, &state.Assign{Share: state.Share{Group: d.id, Ref: ref}, To: d.last})
+		if d.credit[d.last]--; d.credit[d.last] == 0 {
+			members = slices.Delete(members, i, i+1)
+		}
+		return true
+	}
+	for _, ref := range d.returned {
+		give(ref)
+	}
+	d.subscriber.Take(func(it *fanout.Item) bool {
+		d.room--
+		return d.room >= 0 && give(it.Ref)
+	})
+	return changes
+}

@@ -1,0 +1,107 @@
+package sessions
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+// Leases count ticks and not time, so a pause of the coordinator ends none.
+const (
+	tick          = 200 * time.Millisecond
+	leaseTicks    = 40
+	retainedTicks = 150
+)
+
+// expire ends leases, sessions and retained messages, and makes wills due.
+func (c *coordinator) expire(ctx context.Context) {
+	var silent map[uint64]int
+	for n := 1; wake.Pause(ctx, tick); n++ {
+		var changes []state.Change
+		nowMs, before := c.Believed().UnixMilli(), silent
+		silent = map[uint64]int{}
+		expired := func(r *state.Retained) bool { return state.Expired(r.Message, nowMs) }
+		c.read(func(s *state.State) {
+			for id := range s.Leases {
+				if _, heard := c.heard.LoadAndDelete(id); !heard {
+					silent[id] = before[id] + 1
+				}
+				if silent[id] > leaseTicks {
+					changes = append(changes, &state.EndLease{Lease: id})
+				}
+			}
+			if s.AnyDue(nowMs) {
+				changes = append(changes, &state.Expire{UntilMs: nowMs})
+			}
+			for tenant, messages := range s.Retained {
+				if n%retainedTicks == 0 && slices.ContainsFunc(messages, expired) {
+					changes = append(changes, &state.ExpireRetained{Tenant: tenant, UntilMs: nowMs})
+				}
+			}
+		})
+		_ = c.propose(ctx, changes...) // the next tick retries
+	}
+}
+
+// expireBefore keeps a batch from resuming a session whose deadline has passed since the last tick.
+func (c *coordinator) expireBefore(ctx context.Context, b *state.Batch) error {
+	due, nowMs := false, c.Believed().UnixMilli()
+	c.read(func(s *state.State) {
+		due = slices.ContainsFunc(b.Commands, func(cmd state.Command) bool {
+			connect, ok := cmd.Change.(*state.Connect)
+			return ok && s.Due(connect.Key, nowMs)
+		})
+	})
+	if !due {
+		return nil
+	}
+	return c.propose(ctx, &state.Expire{UntilMs: nowMs})
+}
+
+// followMetadata gives new partitions a base, and removes the state of deleted partitions and tenants. Each round
+// retries what has failed.
+func (c *coordinator) followMetadata(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed, set := c.Route.Metadata.Changed(), c.rules()
+		for id := range set.Sources {
+			_, _ = c.onBase(ctx, id)
+		}
+		c.newFrom.Store(uint64(set.Metadata.NextGroup))
+		if suspects := c.obsolete(set); len(suspects) > 0 {
+			if current, err := c.currentRules(ctx); err == nil && current.Metadata == set.Metadata {
+				_ = c.propose(ctx, suspects...)
+			}
+		}
+		select {
+		case <-changed:
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (c *coordinator) obsolete(set *rules.Set) (changes []state.Change) {
+	c.read(func(s *state.State) {
+		for id := range s.Bases {
+			if set.Sources[id] == nil {
+				changes = append(changes, &state.Forget{Partition: id})
+			}
+		}
+		for id := range s.Outboxes {
+			if set.Sources[id] == nil {
+				changes = append(changes, &state.Forget{Partition: id})
+			}
+		}
+		for _, tenant := range s.Tenants() {
+			if tenant != tenancy.Default && set.Metadata.Tenant(tenant) == nil {
+				changes = append(changes, &state.DropTenant{Tenant: tenant})
+			}
+		}
+	})
+	return changes
+}

@@ -1,0 +1,297 @@
+package sessions
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+const (
+	batchBytes = 1 << 20
+	// unacknowledgedEvents is how many events cause a batch if no command does.
+	unacknowledgedEvents = 1024
+)
+
+// link is this broker's lease. It has one batch in flight, and repeats it until the coordinator answers. If that takes
+// too long, or the lease has expired, the link ends with all its sessions. The next connection starts another.
+type link struct {
+	service *Service
+	id      uint64
+	ctx     context.Context
+	cancel  context.CancelFunc
+	work    chan struct{}
+	numbers atomic.Uint64 // of connections and tickets
+	seen    atomic.Uint64 // counts the handled events
+	staged  atomic.Int64  // bytes of publications that have a ticket
+	tickets sync.Map      // a func(error) for each publication that waits for its Stored event
+
+	mu       sync.Mutex
+	queue    []request
+	sessions map[uint64]*session
+}
+
+// request is a command that waits for its batch. Without a change, it only waits.
+type request struct {
+	state.Command
+	done func(result) // may be nil
+}
+
+type result struct {
+	present bool
+	session []byte
+	err     error
+}
+
+var outcomeErrors = map[state.Outcome]error{
+	state.Fenced:   mqtt.ErrTakenOver,
+	state.NotOwner: api.Errorf(api.CodeClusterNotAuthorized, "the client ID belongs to a session of another user"),
+	state.Full:     fmt.Errorf("%w: the store of sessions or retained messages is full", mqtt.ErrLimit),
+}
+
+func (s *Service) currentLink() *link {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.link == nil || s.link.ctx.Err() != nil {
+		l := &link{service: s, id: rand.Uint64() | 1, work: make(chan struct{}, 1), sessions: map[uint64]*session{}}
+		l.ctx, l.cancel = context.WithCancel(s.ctx)
+		s.link = l
+		s.spawn(l.run)
+	}
+	return s.link
+}
+
+// submit queues a change. It calls done later, on another goroutine, unless it returns false: the link has ended.
+func (l *link) submit(conn uint64, c state.Change, done func(result)) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ctx.Err() != nil {
+		return false
+	}
+	l.queue = append(l.queue, request{state.Command{Conn: conn, Change: c}, done})
+	wake.Up(l.work)
+	return true
+}
+
+// call is submit for await.
+func (l *link) call(conn uint64, c state.Change) <-chan result {
+	reply := make(chan result, 1)
+	if !l.submit(conn, c, func(r result) { reply <- r }) {
+		reply <- result{err: mqtt.ErrUnavailable}
+	}
+	return reply
+}
+
+// await returns at once if reply is nil.
+func await(ctx context.Context, reply <-chan result) result {
+	if reply == nil {
+		return result{}
+	}
+	select {
+	case r := <-reply:
+		return r
+	case <-ctx.Done():
+		return result{err: mqtt.ErrUnavailable}
+	}
+}
+
+func (l *link) run() {
+	defer l.end()
+	// The batch that opens the lease is empty, because a late copy of it can open the lease again.
+	if l.ctx.Err() != nil || l.send(1, nil) != nil || !l.service.spawn(l.poll) {
+		return
+	}
+	for sequence := uint64(2); ; sequence++ {
+		select {
+		case <-l.work:
+		case <-l.ctx.Done():
+			return
+		}
+		if l.send(sequence, l.take()) != nil {
+			return
+		}
+	}
+}
+
+// weight estimates the bytes of a change and its result.
+func weight(c state.Change) int {
+	switch c := c.(type) {
+	case *state.Connect:
+		return 1024 + state.MessageBytes(c.Will)
+	case *state.Publish:
+		return state.MessageBytes(c.Message)
+	case *state.Subscribe:
+		return 64 + len(c.Filter) + 16*len(c.Since)
+	case *state.Unsubscribe:
+		return 64 + len(c.Filter)
+	case *state.Progress:
+		n := 32 + 16*(len(c.Positions)+len(c.Settled))
+		for _, f := range c.Sent {
+			n += 32 + len(f.RetainedTopic) + 4*len(f.SubscriptionIDs)
+		}
+		return n
+	}
+	return 32
+}
+
+func (l *link) take() []request {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n := 0
+	for bytes := 0; n < len(l.queue) && bytes < batchBytes; n++ {
+		bytes += weight(l.queue[n].Change)
+	}
+	taken := l.queue[:n]
+	if l.queue = l.queue[n:]; len(l.queue) > 0 {
+		wake.Up(l.work)
+		return taken
+	}
+	l.queue = nil
+	select {
+	case <-l.work:
+	default:
+	}
+	return taken
+}
+
+func (l *link) send(sequence uint64, requests []request) error {
+	b := state.Batch{Lease: l.id, Sequence: sequence, Acknowledged: l.seen.Load()}
+	for _, r := range requests {
+		if r.Change != nil {
+			b.Commands = append(b.Commands, r.Command)
+		}
+	}
+	reply, err := ask(l.ctx, l.service, methodBatch, state.Encode(&b))
+	if err != nil || len(reply.outcomes) != len(b.Commands) {
+		l.cancel()
+		abandon(requests)
+		return mqtt.ErrUnavailable
+	}
+	for _, r := range requests {
+		var res result
+		if r.Change != nil {
+			outcome := state.Outcome(reply.outcomes[0])
+			res.present, res.err, reply.outcomes = outcome == state.Present, outcomeErrors[outcome], reply.outcomes[1:]
+		}
+		if _, ok := r.Change.(*state.Connect); ok && res.present && len(reply.sessions) > 0 {
+			res.session, reply.sessions = reply.sessions[0], reply.sessions[1:]
+		}
+		if r.done != nil {
+			r.done(res)
+		}
+	}
+	return nil
+}
+
+func abandon(requests []request) {
+	for _, r := range requests {
+		if r.done != nil {
+			r.done(result{err: mqtt.ErrUnavailable})
+		}
+	}
+}
+
+func (l *link) end() {
+	l.cancel()
+	for requests := l.take(); len(requests) > 0; requests = l.take() {
+		abandon(requests)
+	}
+	for ticket := range l.tickets.Range {
+		l.redeem(ticket.(uint64), mqtt.ErrUnavailable)
+	}
+	sessions := l.all()
+	for _, x := range sessions {
+		x.fail(mqtt.ErrUnavailable)
+	}
+	if len(sessions) > 0 && l.service.ctx.Err() == nil {
+		l.service.Route.Logger.Warn("lost contact with the MQTT coordinator", "disconnected", len(sessions))
+	}
+}
+
+// poll handles events, and thereby renews the lease.
+func (l *link) poll() {
+	defer l.cancel()
+	for l.ctx.Err() == nil {
+		var events state.Events
+		reply, err := ask(l.ctx, l.service, methodPoll, pollRequest{l.id, l.seen.Load()})
+		if err != nil || state.Decode(reply, &events) != nil {
+			return
+		}
+		for _, e := range events {
+			if l.handle(e); l.seen.Add(1)%unacknowledgedEvents == 0 {
+				wake.Up(l.work)
+			}
+		}
+	}
+}
+
+func (l *link) handle(e state.Event) {
+	switch x := l.find(e.Conn); {
+	case e.Kind == state.Stored && e.Refusal.Text == "":
+		l.redeem(e.ID, nil)
+	case e.Kind == state.Stored:
+		l.redeem(e.ID, api.Errorf(e.Refusal.Code, "%s", e.Refusal.Text))
+	case x == nil:
+	case e.Kind == state.TakenOver:
+		x.fail(mqtt.ErrTakenOver)
+	case e.Kind == state.Assigned:
+		x.assign(e)
+	}
+}
+
+// stage sends a message through an outbox, and calls done when the log has it.
+func (l *link) stage(conn uint64, c *state.Publish, done func(error)) {
+	ticket, bytes := l.numbers.Add(1), int64(state.MessageBytes(c.Message))
+	c.Ticket = ticket
+	l.staged.Add(bytes)
+	l.tickets.Store(ticket, func(err error) {
+		l.staged.Add(-bytes)
+		done(err)
+	})
+	queued := l.submit(conn, c, func(r result) {
+		if r.present || r.err != nil {
+			l.redeem(ticket, r.err)
+		}
+	})
+	if !queued {
+		l.redeem(ticket, mqtt.ErrUnavailable)
+	}
+}
+
+func (l *link) redeem(ticket uint64, err error) {
+	if done, ok := l.tickets.LoadAndDelete(ticket); ok {
+		done.(func(error))(err)
+	}
+}
+
+func (l *link) add(x *session) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sessions[x.conn] = x
+}
+
+func (l *link) remove(x *session) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.sessions, x.conn)
+}
+
+func (l *link) find(conn uint64) *session {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.sessions[conn]
+}
+
+func (l *link) all() []*session {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Values(l.sessions))
+}

@@ -1,0 +1,201 @@
+// Package sessions implements package mqtt.
+//
+// The leader of mqtt.StateTopic's partition is the coordinator (coordinator*.go). Each broker has one link to it, which
+// carries the commands of all its sessions (session*.go) in ordered batches, and polls for events.
+//
+// The lock order is Service, session, and then hub or link.
+package sessions
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/fanout"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+const (
+	// requestTimeout limits a client's request with all its attempts.
+	requestTimeout = 20 * time.Second
+	retryPause     = 50 * time.Millisecond
+	// Every saveInterval, positions are replicated if they have advanced by saveRecords without a delivery.
+	saveInterval = 30 * time.Second
+	saveRecords  = 10_000
+	queuesBytes  = 128 << 20
+)
+
+// Log is the broker's log, without interceptors.
+type Log interface {
+	api.Log
+	AppendAnywhere(context.Context, api.AppendRequest) (api.AppendResult, error)
+}
+
+// Config has the parts of the broker that a Service uses.
+type Config struct {
+	Route *route.Router
+	Log   Log
+	// Create creates mqtt.StateTopic, or a tenant's mqtt.DefaultTopic.
+	Create func(ctx context.Context, topic string) error
+	// Believed is the clock for expiry. It follows no jump ahead, and is zero while a restore has paused expiry.
+	Now, Believed func() time.Time
+	MemoryLimit   int64 // of the broker; 0: none
+}
+
+// Service implements mqtt.Operations on one broker. It runs nothing until it is used. Close ends its goroutines.
+type Service struct {
+	Config
+	ctx     context.Context
+	cancel  context.CancelFunc
+	hubs    fanout.Config
+	cached  atomic.Pointer[rules.Set]
+	bases   sync.Map      // of partitions, by ID
+	queries chan struct{} // bounds the calls for bases and retained messages
+	watch   sync.Once
+
+	spawning sync.RWMutex // orders spawn and Close
+	wg       sync.WaitGroup
+
+	mu     sync.Mutex
+	link   *link
+	spaces map[tenancy.Key]*space
+}
+
+// New returns a Service that answers other brokers.
+func New(cfg Config) *Service {
+	s := &Service{Config: cfg, queries: make(chan struct{}, 64), spaces: map[tenancy.Key]*space{}}
+	s.ctx, s.cancel = context.WithCancel(cfg.Route.Context)
+	s.hubs = fanout.Config{Context: s.ctx, Go: func(f func()) { s.spawn(f) }, Log: reader{s}, BudgetBytes: queuesBytes,
+		Unreadable: func(source *rules.Source, err error) {
+			s.Route.Logger.Warn("MQTT subscribers skip a batch", "topic", source.Topic, "error", err)
+		}}
+	if cfg.MemoryLimit > 0 {
+		s.hubs.BudgetBytes = min(queuesBytes, cfg.MemoryLimit/16)
+	}
+	s.handleCalls()
+	return s
+}
+
+// spawn runs f in a goroutine, and again after a panic. It returns false if the service is closed.
+func (s *Service) spawn(f func()) bool {
+	s.spawning.RLock()
+	defer s.spawning.RUnlock()
+	if s.ctx.Err() != nil {
+		return false
+	}
+	s.wg.Go(func() {
+		for s.Route.Contain("mqtt", f) != nil {
+			if !wake.Pause(s.ctx, time.Second) {
+				return
+			}
+		}
+	})
+	return true
+}
+
+// Flush waits until the commands so far are replicated, such as those of connections that a shutdown has closed.
+func (s *Service) Flush(ctx context.Context) {
+	if l, _ := s.parts(); l != nil {
+		await(ctx, l.call(0, nil))
+	}
+}
+
+// Close ends all sessions.
+func (s *Service) Close() {
+	defer s.wg.Wait()
+	_, spaces := s.parts()
+	s.cancel()
+	for _, sp := range spaces {
+		sp.close()
+	}
+	s.spawning.Lock()
+	defer s.spawning.Unlock()
+}
+
+func (s *Service) parts() (*link, []*space) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.link, slices.Collect(maps.Values(s.spaces))
+}
+
+// AdmitMQTT implements mqtt.Operations.
+func (*Service) AdmitMQTT(_ context.Context, t mqtt.Traffic) (mqtt.Traffic, error) { return t, nil }
+
+// rules returns the rules of this broker's metadata.
+func (s *Service) rules() *rules.Set {
+	set, cluster := s.cached.Load(), s.Route.Metadata.State()
+	if set == nil || set.Metadata != cluster {
+		set = rules.New(cluster)
+		s.cached.Store(set)
+	}
+	return set
+}
+
+// currentRules returns rules with every change that was committed before the call.
+func (s *Service) currentRules(ctx context.Context) (*rules.Set, error) {
+	_, err := s.Route.Current(ctx)
+	return s.rules(), err
+}
+
+// source returns nil if a partition does not serve MQTT.
+func (s *Service) source(ctx context.Context, id api.PartitionID) (*rules.Source, error) {
+	if source := s.rules().Sources[id]; source != nil {
+		return source, nil
+	}
+	set, err := s.currentRules(ctx)
+	return set.Sources[id], err
+}
+
+// maintain follows the rules, and saves the positions of idle sessions.
+func (s *Service) maintain() {
+	tick := time.NewTicker(saveInterval)
+	defer tick.Stop()
+	for {
+		changed := s.Route.Metadata.Changed()
+		for _, sp := range s.applyRules() {
+			sp.close()
+		}
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-changed:
+		case <-tick.C:
+			l, spaces := s.parts()
+			for _, sp := range spaces {
+				sp.hub.DropCache()
+			}
+			if l != nil {
+				for _, x := range l.all() {
+					x.saveIfBehind()
+				}
+			}
+		}
+	}
+}
+
+// applyRules returns the spaces of deleted tenants.
+func (s *Service) applyRules() (removed []*space) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	set := s.rules()
+	for tenant, sp := range s.spaces {
+		if sp.hub.SetSources(set.Of(tenant).Sources); tenant != tenancy.Default && set.Metadata.Tenant(tenant) == nil {
+			removed = append(removed, sp)
+			delete(s.spaces, tenant)
+		}
+	}
+	for id := range s.bases.Range {
+		if set.Sources[id.(api.PartitionID)] == nil {
+			s.bases.Delete(id)
+		}
+	}
+	return removed
+}

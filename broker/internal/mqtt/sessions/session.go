@@ -1,0 +1,200 @@
+package sessions
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/fanout"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+var errClosed = errors.New("the connection is closed")
+
+// session implements mqtt.Session.
+type session struct {
+	*space
+	link       *link
+	conn       uint64
+	req        mqtt.ConnectRequest
+	present    bool
+	persistent bool       // the session outlasts the connection, so its changes are replicated
+	loading    sync.Mutex // held while retained messages are fetched, before mu
+
+	mu         sync.Mutex // guards the rest. Commands are queued under it, so they have the order of the changes.
+	err        error
+	subscriber *fanout.Subscriber // nil while connecting
+	filters    map[string]bool
+	saved      state.Positions
+	closing    *state.Close // waits for earlier publications
+	publisher
+	sender
+}
+
+// ConnectMQTT implements mqtt.Operations.
+func (s *Service) ConnectMQTT(ctx context.Context, req mqtt.ConnectRequest) (mqtt.Session, error) {
+	if err := checkConnect(&req); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	sp := s.space(tenancy.FromContext(ctx))
+	if err := sp.prepare(ctx); err != nil {
+		return nil, err
+	}
+	l := s.currentLink()
+	x := &session{space: sp, link: l, conn: l.numbers.Add(1), req: req, persistent: req.Expiry > 0,
+		filters: map[string]bool{}, saved: state.Positions{}}
+	x.inbound, x.flights = map[uint16]bool{}, map[uint16]*flight{}
+	x.appending, x.stopAppending = context.WithCancel(context.Background())
+	l.add(x)
+	if err := x.connect(ctx); err != nil {
+		x.Close(mqtt.Disconnect{DiscardWill: true})
+		return nil, err
+	}
+	return x, nil
+}
+
+func checkConnect(req *mqtt.ConnectRequest) error {
+	if req.ReceiveMaximum <= 0 || req.ReceiveMaximum > mqtt.MaxInFlight {
+		req.ReceiveMaximum = mqtt.MaxInFlight
+	}
+	switch {
+	case req.ClientID == "" || len(req.ClientID) > mqtt.MaxClientID:
+		return api.Errorf(api.CodeInvalidRequest, "a client ID must have 1 to %d bytes", mqtt.MaxClientID)
+	case req.Will == nil:
+		return nil
+	case req.Will.Size() > mqtt.MaxWill:
+		return api.Errorf(api.CodeMessageTooLarge, "a will must not exceed %d bytes", mqtt.MaxWill)
+	}
+	req.Will = new(*req.Will)
+	if req.Will.ClientID = req.ClientID; req.Permissions != nil {
+		return req.Permissions.Publish(req.Will.Topic)
+	}
+	return nil
+}
+
+func (x *session) connect(ctx context.Context) (err error) {
+	req := &x.req
+	r := await(ctx, x.link.call(x.conn, &state.Connect{CleanStart: req.CleanStart, Terms: state.Terms{
+		Key: state.Key{Tenant: x.tenant, Name: req.ClientID}, User: req.User, Expiry: req.Expiry,
+		Will: req.Will, WillDelay: req.WillDelay, ReceiveMaximum: req.ReceiveMaximum,
+	}}))
+	var stored state.Session
+	switch x.present = r.present; {
+	case !r.present:
+		err = r.err
+	case r.session == nil:
+		err = mqtt.ErrTakenOver
+	default:
+		err = state.Decode(r.session, &stored)
+	}
+	var ends logEnds
+	if err == nil && len(stored.Subscriptions) > 0 {
+		ends, err = x.ends.Do(ctx)
+	}
+	if err == nil {
+		x.resume(&stored, ends.Positions)
+	}
+	return err
+}
+
+func (x *session) resume(stored *state.Session, ends state.Positions) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	start := fanout.Start{ClientID: x.req.ClientID, Positions: stored.Positions, Connected: ends, Wake: x.req.Wake}
+	for name, sub := range stored.Subscriptions {
+		if x.filters[name] = true; !isShared(name) {
+			start.Subscriptions = append(start.Subscriptions, sub)
+		}
+	}
+	for id := range stored.Inbound {
+		x.inbound[id] = true
+	}
+	byOrder := func(a, b state.Flight) int { return cmp.Compare(a.Order, b.Order) }
+	for _, f := range slices.SortedFunc(maps.Values(stored.Flights), byOrder) {
+		x.resend(f)
+	}
+	x.saved.Advance(stored.Positions)
+	x.subscriber = x.hub.NewSubscriber(start)
+	x.leaveForbiddenShares()
+}
+
+func isShared(name string) bool {
+	share, _ := filter.SplitShared(name)
+	return share != ""
+}
+
+func (x *session) Present() bool { return x.present }
+
+// locked calls f under the session's lock.
+func (x *session) locked(f func()) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	f()
+}
+
+// fail ends the connection.
+func (x *session) fail(err error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.err == nil {
+		x.err = err
+		x.req.Wake()
+	}
+}
+
+func (x *session) saveIfBehind() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.save(saveRecords)
+}
+
+// save replicates the positions that have advanced by some records, which shortens the next connection's catch-up.
+func (x *session) save(records record.Offset) {
+	if !x.persistent || x.subscriber == nil {
+		return
+	}
+	if moved := advanced(x.subscriber.Positions(), x.saved, records); len(moved) > 0 {
+		x.saved.Advance(moved)
+		x.link.submit(x.conn, &state.Progress{Positions: moved}, nil)
+	}
+}
+
+// advanced reduces now to the positions that are at least some records ahead of old.
+func advanced(now, old state.Positions, records record.Offset) state.Positions {
+	maps.DeleteFunc(now, func(id api.PartitionID, offset record.Offset) bool { return offset-old[id] < records })
+	return now
+}
+
+func (x *session) Close(d mqtt.Disconnect) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.save(1); x.subscriber != nil {
+		x.subscriber.Close()
+	}
+	x.err = errClosed
+	x.closing = &state.Close{DiscardWill: d.DiscardWill || x.req.Will == nil, Expiry: x.req.Expiry}
+	if d.Expiry != nil && x.persistent {
+		x.closing.Expiry = *d.Expiry
+	}
+	x.finishClose()
+}
+
+// finishClose gives up the session once no publication needs it, and no will can overtake one.
+func (x *session) finishClose() {
+	if x.closing == nil || x.starting || len(x.waiting) > 0 || !x.closing.DiscardWill && !x.staging && x.started > 0 {
+		return
+	}
+	x.link.submit(x.conn, x.closing, nil)
+	x.link.remove(x)
+	x.closing = nil
+}

@@ -1,0 +1,182 @@
+package sessions
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const (
+	maxStagedMessage = 4 << 20
+	// stagedBytes is how much a broker has in outboxes before each session sends one message at a time.
+	stagedBytes = 1 << 20
+	// maxUnreleased exceeds mqtt.MaxInFlight, because MQTT 3.1.1 cannot tell a client that limit.
+	maxUnreleased = 16 * mqtt.MaxInFlight
+)
+
+// publisher is the part of a session that stores the client's messages. Most go straight to their partition. Those that
+// also change replicated state are staged in an outbox. To keep their order, only one kind is under way at a time.
+type publisher struct {
+	appending     context.Context // ends after a failure, so that no message overtakes one that the client will repeat
+	stopAppending context.CancelFunc
+	inbound       map[uint16]bool // unreleased packet IDs
+	waiting       []*publication
+	starting      bool // a goroutine runs startWaiting
+	started       int
+	staging       bool // the kind of the started ones
+}
+
+type publication struct {
+	message  *mqtt.Message
+	packetID uint16 // only with QoS 2
+	staged   bool
+	done     func(error)
+}
+
+func (x *session) Publish(m *mqtt.Message, packetID uint16, done func(error)) {
+	m.Time, m.ClientID = x.service.Now(), x.req.ClientID
+	p := &publication{message: m, staged: m.Retain || m.QoS == 2 && x.persistent, done: done}
+	if m.QoS == 2 {
+		p.packetID = packetID
+	}
+	if queued, start, err := x.enqueue(p); !queued {
+		done(err)
+	} else if start {
+		x.startWaiting()
+	}
+}
+
+func (x *session) enqueue(p *publication) (queued, start bool, _ error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	switch repeated := x.inbound[p.packetID]; {
+	case x.err != nil:
+		return false, false, x.err
+	case repeated && !x.persistent:
+		return false, false, nil
+	case p.staged && p.message.Size() > maxStagedMessage:
+		return false, false, api.Errorf(api.CodeMessageTooLarge,
+			"a retained or QoS 2 message must not exceed %d bytes", maxStagedMessage)
+	case p.packetID != 0 && !repeated && len(x.inbound) >= maxUnreleased:
+		return false, false, fmt.Errorf("%w: %d messages await PUBREL", mqtt.ErrLimit, maxUnreleased)
+	case p.packetID != 0:
+		x.inbound[p.packetID] = true
+	}
+	x.waiting = append(x.waiting, p)
+	return true, x.claimStart(), nil
+}
+
+func (x *session) canStart() bool {
+	return len(x.waiting) > 0 &&
+		(x.started == 0 || x.waiting[0].staged == x.staging && (!x.staging || x.link.staged.Load() < stagedBytes))
+}
+
+// claimStart reports whether the caller must run startWaiting.
+func (x *session) claimStart() bool {
+	claimed := !x.starting && x.canStart()
+	x.starting = x.starting || claimed
+	return claimed
+}
+
+func (x *session) startWaiting() {
+	for p := x.nextWaiting(); p != nil; p = x.nextWaiting() {
+		if err := x.start(p); err != nil {
+			x.finish(p, err)
+		}
+	}
+}
+
+func (x *session) nextWaiting() *publication {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.starting = x.canStart(); !x.starting {
+		x.finishClose()
+		return nil
+	}
+	p := x.waiting[0]
+	x.waiting[0], x.waiting = nil, x.waiting[1:]
+	x.started, x.staging = x.started+1, p.staged
+	return p
+}
+
+func (x *session) start(p *publication) error {
+	if x.appending.Err() != nil {
+		return api.Errorf(api.CodeLeaderNotAvailable, "the message was not stored, because an earlier one failed")
+	}
+	to, err := x.route(p.message.Topic)
+	if err != nil {
+		return err
+	}
+	if p.staged {
+		c := &state.Publish{To: to.ID, Message: p.message}
+		if x.persistent {
+			c.PacketID = p.packetID
+		}
+		x.link.stage(x.conn, c, func(err error) { x.finish(p, err) })
+		return nil
+	}
+	req, err := appendRequest(to, p.message)
+	if err == nil {
+		anywhere.Append(x.appending, x.service.Log, req, func(_ api.AppendResult, err error) { x.finish(p, err) })
+	}
+	return err
+}
+
+func appendRequest(to *rules.Source, messages ...*mqtt.Message) (req api.AppendRequest, err error) {
+	b, size := record.NewBuilder(record.BuilderOptions{}), record.HeaderSize
+	for _, m := range messages {
+		size += state.MessageBytes(m)
+	}
+	b.Use(make([]byte, 0, size))
+	for _, m := range messages {
+		if err := b.Append(m.Record()); err != nil {
+			return req, api.Errorf(api.CodeInvalidRecord, "%w", err)
+		}
+	}
+	req.TopicPartition, req.TopicID = to.TopicPartition, to.Of.ID[:]
+	req.Batch, err = b.Take()
+	return req, err
+}
+
+func (x *session) finish(p *publication, err error) {
+	if e, ok := err.(*api.Error); ok && x.tenant != tenancy.Default {
+		err = api.Errorf(e.Code, "%s", strings.ReplaceAll(e.Message, x.tenant.Prefix(), ""))
+	}
+	if err != nil && (anywhere.Transient(err) || err == mqtt.ErrUnavailable) {
+		x.stopAppending()
+		x.fail(err)
+	}
+	start := false
+	x.locked(func() {
+		if x.started--; err != nil {
+			delete(x.inbound, p.packetID)
+		}
+		start = x.claimStart()
+		x.finishClose()
+	})
+	if p.done(err); start && !x.service.spawn(x.startWaiting) {
+		x.stopAppending()
+		x.startWaiting()
+	}
+}
+
+func (x *session) Release(packetID uint16, done func(bool, error)) {
+	found := false
+	x.locked(func() {
+		found = x.inbound[packetID]
+		delete(x.inbound, packetID)
+	})
+	if !found || !x.persistent {
+		done(found, nil)
+	} else if !x.link.submit(x.conn, &state.Release{PacketID: packetID}, func(r result) { done(r.present, r.err) }) {
+		done(false, mqtt.ErrUnavailable)
+	}
+}

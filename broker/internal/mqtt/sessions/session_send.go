@@ -1,0 +1,195 @@
+package sessions
+
+import (
+	"context"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/fanout"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+)
+
+const (
+	// roundBytes bounds the result of Next, and the messages that are loaded ahead of it.
+	roundBytes = 256 << 10
+	loadCount  = 256
+)
+
+// sender is the part of a session that delivers messages.
+type sender struct {
+	flights  map[uint16]*flight
+	unacked  int // flights that this connection has sent
+	lastID   uint16
+	blocked  bool     // a message waits for an acknowledgement
+	releases []uint16 // PUBRELs to send
+	// first has the flights of the previous connection, and retained messages. These and the results of lookups go
+	// before all other messages.
+	first         []*outgoing
+	lookups       []*lookup
+	retainedBytes int
+	shared        []*outgoing
+	sharedTurn    bool
+}
+
+// flight is a delivery that the client has not completed.
+type flight struct {
+	id                     uint16
+	qos                    byte
+	sent, released, stored bool
+	share                  state.Share // to settle when the client acknowledges
+}
+
+// outgoing is a message that does not come from the subscriber's queue. Once queued, it belongs to Next.
+type outgoing struct {
+	fanout.Item
+	loaded        bool // Message stays nil if it no longer exists
+	retainedTopic string
+	repeats       *flight
+	group         uint64
+	options       mqtt.Subscription // of the group's member
+}
+
+func (x *session) resend(stored state.Flight) {
+	f := &flight{id: stored.PacketID, qos: stored.QoS, released: stored.Released, stored: true}
+	if x.flights[f.id], x.lastID = f, f.id; f.released {
+		x.markSent(f)
+		x.releases = append(x.releases, f.id)
+		return
+	}
+	x.first = append(x.first, &outgoing{repeats: f, retainedTopic: stored.RetainedTopic,
+		Item: fanout.Item{Ref: stored.Ref, QoS: f.qos, Retain: stored.Retain, SubscriptionIDs: stored.SubscriptionIDs}})
+}
+
+func (x *session) markSent(f *flight) {
+	if !f.sent {
+		f.sent, x.unacked = true, x.unacked+1
+	}
+}
+
+func (x *session) assign(e state.Event) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.err == nil {
+		x.shared = append(x.shared, &outgoing{Item: fanout.Item{Ref: e.Ref}, group: e.ID, options: e.Options})
+		x.req.Wake()
+	}
+}
+
+func (x *session) Next(ctx context.Context) ([]mqtt.Delivery, error) {
+	for {
+		r := round{session: x, nowMs: x.service.Believed().UnixMilli()}
+		if err := r.collect(); err != nil {
+			return nil, err
+		}
+		if err := await(ctx, r.replicated).err; err != nil {
+			return nil, err
+		}
+		if r.unloaded {
+			if err := x.load(ctx); err != nil {
+				return nil, err
+			}
+		}
+		if len(r.out) > 0 || !r.unloaded {
+			return r.out, nil
+		}
+	}
+}
+
+// load fetches the next messages that the session knows only by their place.
+func (x *session) load(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	var next []*outgoing
+	x.locked(func() {
+		next = slices.Concat(x.first[:min(len(x.first), loadCount)], x.shared[:min(len(x.shared), loadCount)])
+	})
+	bytes := 0
+	for _, o := range next {
+		if !o.loaded {
+			m, err := x.read(ctx, o)
+			if err != nil {
+				return err
+			}
+			if o.Message, o.loaded = m, true; m != nil && o.group != 0 {
+				o.Add(&o.options)
+			}
+		}
+		if bytes += state.MessageBytes(o.Message); bytes >= roundBytes {
+			break
+		}
+	}
+	return x.loadRetained(ctx)
+}
+
+func (x *session) read(ctx context.Context, o *outgoing) (*mqtt.Message, error) {
+	if o.retainedTopic != "" {
+		page, err := x.retained(ctx, o.retainedTopic, "")
+		if err != nil {
+			return nil, err
+		}
+		if len(page.Messages) > 0 && page.Messages[0].Ref == o.Ref {
+			return page.Messages[0].Message, nil
+		}
+	}
+	source, err := x.service.source(ctx, o.Ref.Partition)
+	if source == nil {
+		return nil, err
+	}
+	return x.hub.Read(ctx, source, o.Ref.Offset)
+}
+
+func (x *session) Received(packetID uint16) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	f := x.flights[packetID]
+	if f == nil || f.qos != 2 {
+		return false
+	}
+	if !f.released {
+		x.release(f)
+	}
+	return true
+}
+
+// release sends a PUBREL once no later connection can repeat the PUBLISH.
+func (x *session) release(f *flight) {
+	send := func() {
+		if x.err == nil && x.flights[f.id] == f {
+			x.releases = append(x.releases, f.id)
+			x.req.Wake()
+		}
+	}
+	x.markSent(f)
+	if f.released = true; !f.stored {
+		send()
+		return
+	}
+	x.link.submit(x.conn, &state.Progress{Released: []uint16{f.id}}, func(r result) {
+		if r.err == nil {
+			x.locked(send)
+		}
+	})
+}
+
+func (x *session) Acknowledge(packetID uint16) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if f := x.flights[packetID]; f != nil {
+		x.complete(f)
+	}
+}
+
+func (x *session) complete(f *flight) {
+	if delete(x.flights, f.id); f.sent {
+		x.unacked--
+	}
+	if f.stored {
+		x.link.submit(x.conn, &state.Progress{Completed: []uint16{f.id}}, nil)
+	} else if f.share.Group != 0 {
+		x.link.submit(x.conn, &state.Progress{Settled: []state.Share{f.share}}, nil)
+	}
+	if x.blocked {
+		x.blocked = false
+		x.req.Wake()
+	}
+}

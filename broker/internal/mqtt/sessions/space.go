@@ -1,0 +1,167 @@
+package sessions
+
+import (
+	"context"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/fanout"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/partition/rounds"
+	"github.com/flotilla-log/flotilla/proto/feature"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// space is what one tenant's sessions share on this broker.
+type space struct {
+	service *Service
+	tenant  tenancy.Key
+	hub     *fanout.Hub
+	creates *rounds.Rounds[struct{}]
+	ends    *rounds.Rounds[logEnds]
+}
+
+// logEnds has the high watermarks of partitions. They are shared, and must not be changed.
+type logEnds struct {
+	state.Positions
+	missing error // set if a partition has no leader
+}
+
+func (s *Service) space(tenant tenancy.Key) *space {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sp := s.spaces[tenant]
+	if sp == nil {
+		sp = &space{service: s, tenant: tenant, hub: fanout.NewHub(&s.hubs)}
+		sp.creates = rounds.New(requestTimeout, sp.createTopics)
+		sp.ends = rounds.New(requestTimeout, func(ctx context.Context) (logEnds, error) {
+			return s.endsOf(ctx, s.rules().Of(tenant).Sources), nil
+		})
+		sp.hub.SetSources(s.rules().Of(tenant).Sources)
+		s.spaces[tenant] = sp
+		s.watch.Do(func() { s.spawn(s.maintain) })
+	}
+	return sp
+}
+
+func (sp *space) close() {
+	sp.creates.Close()
+	sp.ends.Close()
+}
+
+// prepare creates the topics that MQTT needs, unless they exist.
+func (sp *space) prepare(ctx context.Context) (err error) {
+	set := sp.service.rules()
+	if t := set.Metadata.Topics[mqtt.StateTopic]; t == nil || !t.Internal || set.Of(sp.tenant).Default == nil {
+		_, err = sp.creates.Do(ctx)
+	}
+	return err
+}
+
+func (sp *space) createTopics(ctx context.Context) (none struct{}, _ error) {
+	s := sp.service
+	level, err := s.Route.Level(feature.MQTT, api.CodeCoordinatorNotAvailable)
+	switch t := s.Route.Metadata.State().Topics[mqtt.StateTopic]; {
+	case err != nil:
+		return none, err
+	case level < feature.MQTT:
+		return none, api.Errorf(api.CodeCoordinatorNotAvailable,
+			"MQTT needs feature level %d and the cluster has %d: upgrade all brokers first", feature.MQTT, level)
+	case t != nil && !t.Internal:
+		return none, api.Errorf(api.CodeCoordinatorNotAvailable, "MQTT needs the topic name %s: delete that topic", t.Name)
+	}
+	for _, name := range []string{mqtt.StateTopic, sp.tenant.Qualify(mqtt.DefaultTopic)} {
+		if s.Route.Metadata.State().Topics[name] != nil {
+			continue
+		}
+		if err := s.Create(ctx, name); err != nil && api.CodeOf(err) != api.CodeTopicAlreadyExists {
+			return none, api.Errorf(api.CodeCoordinatorNotAvailable, "creating topic %s: %w", name, err)
+		}
+	}
+	_, err = s.Route.Current(ctx)
+	return none, err
+}
+
+// route returns the partition for a topic. The partition has a base, so subscribers read what is appended now.
+func (sp *space) route(topic string) (*rules.Source, error) {
+	s := sp.service
+	to := s.rules().Of(sp.tenant).Route(topic)
+	if to == nil {
+		err := sp.prepare(s.ctx)
+		if to = s.rules().Of(sp.tenant).Route(topic); to == nil {
+			return nil, api.Errorf(api.CodeUnknownTopicOrPartition, "no topic stores the message: %v", err)
+		}
+	}
+	_, err := s.base(s.ctx, to.ID)
+	return to, err
+}
+
+// allEnds waits for partitions that have no leader.
+func (sp *space) allEnds(ctx context.Context) (state.Positions, error) {
+	for {
+		ends, err := sp.ends.Do(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if ends.missing == nil || !wake.Pause(ctx, retryPause) {
+			return ends.Positions, ends.missing
+		}
+	}
+}
+
+func (s *Service) endsOf(ctx context.Context, sources rules.Sources) logEnds {
+	var partitions []*metadata.Partition
+	for _, source := range sources {
+		partitions = append(partitions, source.Of.Partitions[source.Partition])
+	}
+	ends := logEnds{Positions: state.Positions{}}
+	for i, status := range s.Route.Statuses(ctx, partitions) {
+		if p := partitions[i]; status.Leads {
+			ends.Positions[api.PartitionID(p.Group)] = status.HighWatermark
+		} else {
+			ends.missing = api.Errorf(api.CodeLeaderNotAvailable, "%s/%d has no leader", tenancy.Local(p.Topic), p.Partition)
+		}
+	}
+	return ends
+}
+
+func (s *Service) endOf(ctx context.Context, id api.PartitionID) (record.Offset, error) {
+	source := s.rules().Sources[id]
+	if source == nil {
+		return 0, errNoSource
+	}
+	ends := s.endsOf(ctx, rules.Sources{id: source})
+	return ends.Positions[id], ends.missing
+}
+
+// reader implements fanout.Log.
+type reader struct{ *Service }
+
+func (r reader) Fetch(
+	ctx context.Context, from *rules.Source, offset record.Offset, maxBytes int, wait time.Duration,
+) api.FetchResult {
+	ctx, cancel := r.attempt(ctx, from.TopicPartition, wait+attemptTimeout)
+	defer cancel()
+	results, err := anywhere.Fetch(ctx, r.Log, api.FetchRequest{
+		Partitions: []api.FetchPartition{
+			{TopicPartition: from.TopicPartition, ID: from.ID, Offset: offset, MaxBytes: maxBytes}},
+		MaxBytes: maxBytes, MaxWait: wait, Isolation: record.ReadCommitted,
+	})
+	if err != nil {
+		return api.FetchResult{Err: err}
+	}
+	return results[0]
+}
+
+func (r reader) Bounds(ctx context.Context, source *rules.Source) (base, end record.Offset, err error) {
+	if base, err = r.base(ctx, source.ID); err == nil {
+		end, err = r.endOf(ctx, source.ID)
+	}
+	return base, end, err
+}

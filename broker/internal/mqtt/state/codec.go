@@ -1,0 +1,121 @@
+package state
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/wire"
+)
+
+// Codec encodes or decodes. One function lists the fields of a type, so both directions agree. Encoding writes to no
+// field, and decoding copies all bytes.
+type Codec struct {
+	decoding bool
+	in       wire.Reader
+	out      []byte
+}
+
+// Encodable is a pointer to a Batch, Session, Page, Events or State.
+type Encodable interface{ fields(*Codec) }
+
+// format begins each encoding. It lies in the range of a state machine's commands.
+const format = 0x80
+
+// Encode returns the stored form of v.
+func Encode(v Encodable) []byte {
+	c := Codec{out: append(make([]byte, 0, 128), format)}
+	v.fields(&c)
+	return c.out
+}
+
+// Decode fills an empty v. Its error is wire.ErrMalformed or wire.ErrNewerFormat.
+func Decode(b []byte, v Encodable) error {
+	c := Codec{decoding: true, in: wire.NewReader(b)}
+	if c.in.Byte() != format {
+		c.in.FailWith(wire.ErrNewerFormat)
+	}
+	v.fields(&c)
+	return c.in.End()
+}
+
+type integer interface {
+	~int | ~int16 | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~uint64
+}
+
+func number[T integer](c *Codec, v *T) {
+	if !c.decoding {
+		c.out = wire.PutUint(c.out, uint64(*v))
+		return
+	}
+	n := c.in.Uint()
+	if *v = T(n); uint64(*v) != n {
+		c.in.Fail("number out of range")
+	}
+}
+
+func text[T ~string](c *Codec, v *T) {
+	if c.decoding {
+		*v = T(c.in.Str())
+	} else {
+		c.out = wire.PutString(c.out, string(*v))
+	}
+}
+
+func blob(c *Codec, v *[]byte) {
+	if c.decoding {
+		*v = c.in.Bytes()
+	} else {
+		c.out = wire.PutBytes(c.out, *v)
+	}
+}
+
+func flag(c *Codec, v *bool) {
+	if c.decoding {
+		*v = c.in.Bool()
+	} else {
+		c.out = wire.PutBool(c.out, *v)
+	}
+}
+
+// target returns what a pointer points to, which it allocates when decoding.
+func target[T any](c *Codec, v **T) *T {
+	if c.decoding {
+		*v = new(T)
+	}
+	return *v
+}
+
+func list[S ~[]T, T any](c *Codec, v *S, item func(*Codec, *T)) {
+	if !c.decoding {
+		c.out = wire.PutUint(c.out, uint64(len(*v)))
+		for i := range *v {
+			item(c, &(*v)[i])
+		}
+		return
+	}
+	for n := c.in.Count(1); n > 0 && c.in.Err() == nil; n-- {
+		*v = append(*v, *new(T))
+		item(c, &(*v)[len(*v)-1])
+	}
+}
+
+// table encodes a map in the order of its keys.
+func table[M ~map[K]V, K comparable, V any](
+	c *Codec, m *M, compare func(K, K) int, key func(*Codec, *K), value func(*Codec, *V),
+) {
+	var keys []K
+	if c.decoding {
+		*m = M{}
+	} else if len(*m) > 0 {
+		keys = slices.SortedFunc(maps.Keys(*m), compare)
+	}
+	list(c, &keys, func(c *Codec, k *K) {
+		var v V
+		if key(c, k); !c.decoding {
+			v = (*m)[*k]
+		}
+		if value(c, &v); c.decoding {
+			(*m)[*k] = v
+		}
+	})
+}
