@@ -103,8 +103,8 @@ func (r *run) startConsumers() error {
 
 // reconnect runs a client on one random broker after the other.
 func (w *consumerWork) reconnect(ctx context.Context, template connection, client func(*connection)) {
-	for sleep(ctx, 100*milli) == nil && w.r.work.ctx.Err() == nil {
-		c, nodes := template, w.r.c.Members()
+	for sleep(ctx, 100*milli) == nil && template.r.work.ctx.Err() == nil {
+		c, nodes := template, template.r.c.Members()
 		n := nodes[c.rng.IntN(len(nodes))]
 		b := n.serving()
 		if b == nil {
@@ -112,7 +112,7 @@ func (w *consumerWork) reconnect(ctx context.Context, template connection, clien
 		}
 		c.broker, c.id = w.on(b), int(w.connections.Add(1))
 		c.ctx, c.close = context.WithCancel(ctx)
-		w.r.work.wg.Go(func() {
+		c.r.work.wg.Go(func() {
 			for sleep(c.ctx, 50*milli) == nil {
 				if n.Up() != b {
 					c.close()

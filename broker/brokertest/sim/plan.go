@@ -52,6 +52,8 @@ type Plan struct {
 	Backlogs bool
 	// Consumers adds connections that publish with confirms, and registered consumers.
 	Consumers bool
+	// Commits adds transacted sessions that move messages between queues.
+	Commits bool
 	// Retries adds a queue with the retry rules of SQS and Pub/Sub.
 	Retries bool
 	// Routing adds bindings and exclusive queues.
@@ -166,6 +168,9 @@ func (p Plan) String() string {
 	}
 	if p.Shapes != "" {
 		fmt.Fprintln(&b, "with", p.Shapes, "record shapes")
+	}
+	if p.Commits {
+		fmt.Fprintln(&b, "with transacted sessions")
 	}
 	if p.Consumers {
 		fmt.Fprintln(&b, "with registered consumers")
@@ -284,6 +289,7 @@ func Random(seed uint64) Plan {
 	p.Routing = seed%10 == 4
 	p.Schemas = seed%11 == 10
 	p.Consumers = seed%20 == 9 || seed%40 == 20
+	p.Commits = seed%20 == 19 || seed%40 == 20
 	p.Publishing = seed%7 == 5
 	switch seed % 5 {
 	case 1:

@@ -93,6 +93,7 @@ type run struct {
 	rackReader *client.Consumer
 
 	consumers consumerWork
+	commits   commitWork
 
 	faulting context.Context // ends when the healing begins
 	heal     context.CancelFunc
@@ -143,6 +144,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"schemas", r.startSchemas},
 		{"publishing", r.startPublishing},
 		{"registered consumers", r.startConsumers},
+		{"transacted sessions", r.startCommits},
 		{"new clients", r.startNewcomers},
 		{"reader in a rack", r.startRackReader},
 		{"tiering", r.startTiering},
@@ -164,6 +166,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of schemas", r.endSchemas},
 		{"end of publishing", r.endPublishing},
 		{"end of registered consumers", r.endConsumers},
+		{"end of transacted sessions", r.endCommits},
 		{"end of new clients", r.awaitNewcomers},
 		{"end of the reader in a rack", r.rackReaderCaughtUp},
 		{"replicas", r.same},
@@ -203,7 +206,7 @@ func (r *run) tune(cfg *broker.Config) {
 	if r.plan.Routing {
 		r.watchTopology(cfg)
 	}
-	if r.plan.Consumers || r.plan.Publishing {
+	if r.plan.Consumers || r.plan.Commits || r.plan.Publishing {
 		cfg.Seams.Messaging = r.consumers.started
 	}
 	if r.plan.Newcomers { // as in production, the last snapshot is much older than the log

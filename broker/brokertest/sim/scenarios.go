@@ -318,6 +318,7 @@ var scenarios = []Plan{
 		Step{Fault: "kill", Victim: "leader:0", For: 500 * milli},
 		Step{Fault: "judge"}))),
 	seeded(1, consumerFaults()),
+	seeded(1, commitFaults()),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.
