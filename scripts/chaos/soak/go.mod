@@ -4,6 +4,7 @@ go 1.26.0
 
 require (
 	cloud.google.com/go/pubsub/v2 v2.9.0
+	github.com/Azure/go-amqp v1.7.0
 	github.com/flotilla-log/flotilla v0.0.0
 )
 

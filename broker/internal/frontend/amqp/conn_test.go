@@ -77,7 +77,7 @@ func TestBadInput(t *testing.T) {
 func TestHandshakeLimits(t *testing.T) {
 	simulate(t, func(f *fixture) {
 		nc := f.dial()
-		_, _ = io.WriteString(nc, "AMQP\x03\x01\x00\x00")
+		_, _ = io.WriteString(nc, "AMQP\x01\x01\x00\x0a")
 		if got, _ := io.ReadAll(nc); string(got) != header091 {
 			t.Errorf("another version is answered with %q", got)
 		}

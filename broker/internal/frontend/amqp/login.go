@@ -2,10 +2,10 @@ package amqp
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -30,11 +30,7 @@ func credentials(mechanism string, response []byte) (user, password string, ok b
 		password, ok = t["PASSWORD"].(string)
 		return user, password, ok
 	}
-	parts := strings.SplitN(string(response), "\x00", 3) // RFC 4616
-	if len(parts) != 3 || parts[0] != "" && parts[0] != parts[1] {
-		return "", "", false
-	}
-	return strings.Clone(parts[1]), parts[2], true
+	return amqp10.PlainCredentials(response)
 }
 
 // logIn authenticates the client. AMQP clients always send credentials, so a listener without authentication accepts

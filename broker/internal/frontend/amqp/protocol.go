@@ -1,4 +1,5 @@
-// Package amqp serves AMQP 0-9-1, as RabbitMQ 4 implements it, on the interfaces of package mq.
+// Package amqp serves AMQP 0-9-1, as RabbitMQ 4 implements it, on the interfaces of package mq. It passes AMQP 1.0
+// clients to package amqp10.
 //
 // Each connection has two goroutines. The reader carries out the methods of all channels in the order of their arrival.
 // The writer sends what has collected in the outbox. Deliveries and confirms arrive on the broker's goroutines, which
@@ -10,13 +11,16 @@ import (
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 )
 
 // Protocol is the entry for the registry.
 var Protocol = &frontend.Protocol{
 	Name: "amqp", Title: "RabbitMQ (AMQP 0-9-1)", Listener: "AMQP",
 	Start: func(front *frontend.Server, h frontend.Host) error {
-		s := &server{Server: front, maxBody: min(h.MaxMessageBytes, bodyMax)}
+		s := &server{Server: front, maxBody: min(h.MaxMessageBytes, bodyMax), jms: jms.NewServer(front, h)}
 		front.HandleTCP(s.serve)
 		front.Clients = s.clients
 		return nil
@@ -32,7 +36,8 @@ const bodyMax = 16 << 20
 type server struct {
 	*frontend.Server
 	maxBody int
-	open    sync.Map // *conn -> frontend.ClientInfo
+	jms     *jms.Server // for AMQP 1.0
+	open    sync.Map    // *conn -> frontend.ClientInfo
 }
 
 // serve selects the protocol version by the first eight bytes.
@@ -45,6 +50,8 @@ func (s *server) serve(nc *frontend.Client) {
 	switch string(header[:]) {
 	case header091, "AMQP\x01\x01\x00\x09": // some 0-9-1 clients send the header of 0-9
 		newConn(s, nc).serve()
+	case codec.AMQPHeader, codec.SASLHeader:
+		amqp10.Serve(s.jms, nc, string(header[:]))
 	default:
 		_, _ = io.WriteString(nc, header091) // tells the client which version is supported
 	}
@@ -54,5 +61,5 @@ func (s *server) clients() (all []frontend.ClientInfo) {
 	for _, info := range s.open.Range {
 		all = append(all, info.(frontend.ClientInfo))
 	}
-	return all
+	return append(all, s.jms.Clients()...)
 }
