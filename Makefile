@@ -135,10 +135,12 @@ conformance-registry: build ## Run Confluent's Python serializers and franz-go's
 	$(GO) -C broker/registry/conformance test -count=1 -v . $(ARGS)
 
 .PHONY: conformance-jms
-conformance-jms: build ## Run Qpid JMS, activemq-client and Spring against Flotilla and ActiveMQ (needs Java and Maven)
+conformance-jms: build ## Run Qpid JMS, activemq-client, Spring and stomp.py (needs Java, Maven and Python)
 	@test -d bin/jms-jars || mvn -q -B -f broker/jms/conformance/pom.xml dependency:copy-dependencies \
 		-DoutputDirectory='$(CURDIR)/bin/jms-jars'
 	javac -encoding UTF-8 -proc:none -cp 'bin/jms-jars/*' -d bin/jms-classes broker/jms/conformance/*.java
+	@test -x bin/jms-python/bin/python || python3 -m venv bin/jms-python
+	@bin/jms-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/jms/conformance/requirements.txt
 	$(GO) -C broker/jms/conformance test -count=1 -v . $(ARGS)
 
 .PHONY: conformance-amqp

@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/rabbithttp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/sqs"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/stomp"
 )
 
 // All lists the protocols that a broker can serve. Add new ones at the end: the order determines the ports of a
@@ -28,4 +29,5 @@ var All = []*frontend.Protocol{
 	registry.Protocol,
 	httpapi.Protocol,
 	mqtt.Protocol,
+	stomp.Protocol,
 }

@@ -1,0 +1,59 @@
+package stomp
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+)
+
+// prefixes are the forms of a destination. When one is formatted, the first form that fits applies.
+var prefixes = []struct {
+	text string
+	kind jms.Kind
+	lead string // begins the name in the model
+	own  bool   // the name is local to the connection
+}{
+	{text: "/queue/", kind: jms.Queue},
+	{text: "/topic/", kind: jms.Topic},
+	{text: "/temp-queue/", kind: jms.TempQueue, own: true},
+	{text: "/temp-topic/", kind: jms.TempTopic, own: true},
+	{text: "/remote-temp-queue/", kind: jms.TempQueue},
+	{text: "/remote-temp-topic/", kind: jms.TempTopic},
+	{text: "/amq/queue/", kind: jms.Exchange, lead: "/"},
+	{text: "/reply-queue/", kind: jms.Exchange, lead: "/"},
+	{text: "/exchange/", kind: jms.Exchange},
+}
+
+// resolve parses a destination, and creates it if it is a temporary one of this connection.
+func (c *conn) resolve(text string) (none jms.Destination, _ error) {
+	if text == "" {
+		return none, errors.New("the header destination is missing")
+	}
+	if strings.Contains(text, ",") {
+		return none, fmt.Errorf("composite destinations such as %.80q are not supported", text)
+	}
+	for _, p := range prefixes {
+		if name, ok := strings.CutPrefix(text, p.text); ok && name == "" {
+			return none, fmt.Errorf("the destination %s has no name", text)
+		} else if ok && p.own {
+			return c.CreateTemporary(p.kind, c.session+name)
+		} else if ok {
+			return jms.Destination{Kind: p.kind, Name: p.lead + name}, nil
+		}
+	}
+	return jms.ParseDestination(text, jms.Queue), nil
+}
+
+func (c *conn) format(d jms.Destination) string {
+	for _, p := range prefixes {
+		if p.own {
+			p.lead = c.session
+		}
+		if name, ok := strings.CutPrefix(d.Name, p.lead); ok && p.kind == d.Kind {
+			return p.text + name
+		}
+	}
+	return ""
+}

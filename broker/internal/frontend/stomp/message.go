@@ -1,0 +1,111 @@
+package stomp
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// reserved reports whether a header belongs to the protocol, and so is no message property.
+func reserved(header string) bool {
+	switch header {
+	case "ack", "amq-msg-type", "browser", "content-encoding", "content-length", "content-type", "correlation-id",
+		"destination", "expires", "message-id", "persistent", "priority", "receipt", "redelivered", "reply-to",
+		"subscription", "timestamp", "transaction", "type", "JMSXDeliveryCount", "JMSXGroupID", "JMSXGroupSeq",
+		"JMSXUserID", "":
+		return true
+	}
+	return false
+}
+
+func (c *conn) send(f *frame) error {
+	t, err := c.transactionOf(f)
+	if err != nil {
+		return err
+	}
+	m, err := toMessage(f, c.now().UnixMilli())
+	if err != nil {
+		return err
+	}
+	if m.Destination, err = c.resolve(f.headers["destination"]); err != nil {
+		return err
+	}
+	if to := f.headers["reply-to"]; to != "" {
+		if m.ReplyTo, err = c.resolve(to); err != nil {
+			return err
+		}
+	}
+	var tx *jms.Tx
+	if t != nil {
+		tx = t.Tx
+	}
+	c.Send(m, tx, nil)
+	return nil
+}
+
+func toMessage(f *frame, now int64) (*jms.Message, error) {
+	h := f.headers
+	m := &jms.Message{
+		CorrelationID: h["correlation-id"], Type: h["type"], ContentType: h["content-type"],
+		ContentEncoding: h["content-encoding"], GroupID: h["JMSXGroupID"], Persistent: f.flag("persistent"),
+		Priority: jms.DefaultPriority, Timestamp: now, Body: f.body,
+	}
+	if kind := h["amq-msg-type"]; (kind == "text" || kind == "" && h["content-length"] == "") && utf8.Valid(f.body) {
+		m.BodyType = jms.TextBody
+	}
+	for name, value := range h {
+		if reserved(name) {
+			continue
+		}
+		if m.Properties == nil {
+			m.Properties = mq.Table{}
+		}
+		m.Properties[name] = value
+	}
+	if ttl := h["expiration"]; ttl != "" && mq.ValidExpiration(ttl) { // RabbitMQ's header
+		ms, _ := strconv.ParseInt(ttl, 10, 64)
+		m.Expiration = now + ms
+	}
+	return m, cmp.Or(number(f, &m.Priority, 0, math.MaxUint8, "priority"),
+		number(f, &m.Expiration, 0, math.MaxInt64, "expires"), number(f, &m.Timestamp, 0, math.MaxInt64, "timestamp"),
+		number(f, &m.GroupSequence, math.MinInt32, math.MaxInt32, "JMSXGroupSeq"))
+}
+
+// writeMessage completes a MESSAGE frame.
+func (c *conn) writeMessage(e *encoder, d *jms.Delivery) {
+	m := d.Message
+	body, contentType := m.Body, m.ContentType
+	switch m.BodyType {
+	case jms.MapBody:
+		body, contentType = mq.Text(mq.Table(m.Map)), "application/json"
+	case jms.StreamBody:
+		body, contentType = mq.Text(m.Stream), "application/json"
+	}
+	if m.BodyType != jms.TextBody || bytes.IndexByte(body, 0) >= 0 {
+		e.number("content-length", int64(len(body)))
+	}
+	e.header("destination", c.format(m.Destination)).number("timestamp", m.Timestamp).number("expires", m.Expiration).
+		number("priority", int64(m.Priority)).optional("content-type", contentType).
+		optional("content-encoding", m.ContentEncoding).optional("correlation-id", m.CorrelationID).
+		optional("reply-to", c.format(m.ReplyTo)).optional("type", m.Type).optional("JMSXUserID", m.UserID)
+	if m.Persistent {
+		e.header("persistent", "true")
+	}
+	if d.Count > 1 {
+		e.header("redelivered", "true").number("JMSXDeliveryCount", int64(d.Count))
+	}
+	if m.GroupID != "" {
+		e.header("JMSXGroupID", m.GroupID).number("JMSXGroupSeq", int64(m.GroupSequence))
+	}
+	for name, value := range m.Properties {
+		if !reserved(name) {
+			e.header(name, string(mq.Text(value)))
+		}
+	}
+	c.Write(e.head(), body, frameEnd)
+}

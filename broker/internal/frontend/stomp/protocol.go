@@ -1,0 +1,34 @@
+// Package stomp serves STOMP 1.0 to 1.2 over TCP and WebSocket, on the model of package jms. It follows ActiveMQ, and
+// also knows RabbitMQ's destinations.
+package stomp
+
+import (
+	"github.com/spf13/pflag"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/wsconn"
+)
+
+// Protocol is the entry for the registry.
+var Protocol = &frontend.Protocol{
+	Name: "stomp", Title: "STOMP", Listener: "STOMP",
+	Flags: func(fs *pflag.FlagSet) { wsconn.OriginsFlag(fs, "stomp") },
+	Start: start,
+}
+
+func start(front *frontend.Server, h frontend.Host) error {
+	acceptor, err := wsconn.NewAcceptor(front, h, "v12.stomp", "v11.stomp", "v10.stomp", "stomp")
+	if err != nil {
+		return err
+	}
+	server := jms.NewServer(front, h)
+	acceptor.Text, front.Clients = true, server.Clients
+	front.HandleTCP(func(nc *frontend.Client) {
+		if stream, err := acceptor.Accept(nc); err == nil {
+			defer stream.Finish()
+			newConn(server, server.Accept(nc, stream), h.Now).serve()
+		}
+	})
+	return nil
+}
