@@ -191,10 +191,11 @@ func TestInvalidSchemas(t *testing.T) {
 		{Protobuf, " ", "empty"},
 		{Avro, `"int"` + strings.Repeat(" ", MaxBytes), "larger than"},
 		{Avro, `"int" 1`, "invalid JSON"},
-		{Avro, withField(`"int","default":"x"`), "default"},
 		{Avro, nest(`{"type":"array","items":`, `"int"`, "}", MaxDepth+1), "levels deep"},
 		{Avro, doublingDefaults(30), "too complex"},
 		{Avro, withField(`"R","default":{}`), "levels deep"},
+		{JSON, nest(`{"$id":"`+strings.Repeat("x", 1000)+`/","not":`, "{}", "}", 5), "$id"},
+		{JSON, `{"$schema":"https://json-schema.org/draft/2019-09/schema","not":{"type":"text"}}`, "/type"},
 		{JSON, `{"type":"text"}`, "/type"},
 		{JSON, `{"pattern":"("}`, "missing closing"},
 		{JSON, `{"pattern":"` + strings.Repeat("a{999}", 300) + `"}`, "too large"},
@@ -218,6 +219,17 @@ func TestInvalidSchemas(t *testing.T) {
 		}
 		_, err := Parse(JSON, "{}", refs)
 		wantError(t, err, ErrInvalid, want)
+	}
+}
+
+func TestInvalidAvroDefaultCountsAsNone(t *testing.T) {
+	s := mustParse(t, Avro, withField(`"string","default":null`))
+	wantStable(t, s)
+	_, err := s.FromJSON([]byte("{}"), nil)
+	wantError(t, err, ErrPayload, "no default")
+	problems := Check(s, mustParse(t, Avro, `{"type":"record","name":"R","fields":[]}`))
+	if !strings.Contains(fmt.Sprint(problems), "no valid default") || !strings.Contains(s.Text(), `"default":null`) {
+		t.Errorf("%s: %v", s.Text(), problems)
 	}
 }
 

@@ -90,7 +90,7 @@ func (c checker) record(r, w *node) {
 			c.compare(path, child, source)
 		} else if _, ok := r.defaults[i]; !ok {
 			c.Report(path, "READER_FIELD_MISSING_DEFAULT_VALUE",
-				"the writer lacks this field and the reader has no default for it")
+				"the writer lacks this field and the reader has no valid default for it")
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package avro
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,7 +44,8 @@ func hideDefaults(v any, isField bool) {
 	}
 }
 
-// loadDefaults reads the defaults of all records, and then checks that each is a value of its field's type.
+// loadDefaults reads the defaults of all records, and then drops those that are not values of their fields' types.
+// Confluent's registry accepts such defaults, so existing schemas have them.
 func (known names) loadDefaults() (err error) {
 	for _, n := range known {
 		n.defaults = map[int]any{}
@@ -59,8 +61,10 @@ func (known names) loadDefaults() (err error) {
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		n := known[name]
 		for _, i := range slices.Sorted(maps.Keys(n.defaults)) {
-			if err := e.defaultValue(n, i, 0); err != nil {
+			if err := e.defaultValue(n, i, 0); errors.Is(err, format.ErrTooComplex) || errors.Is(err, format.ErrTooDeep) {
 				return fmt.Errorf("default of %s.%s: %w", name, n.def.Fields[i].Name, err)
+			} else if err != nil {
+				delete(n.defaults, i)
 			}
 		}
 	}

@@ -56,6 +56,8 @@ type fieldError struct {
 
 func (e *fieldError) Error() string { return "field " + e.path + ": " + e.err.Error() }
 
+func (e *fieldError) Unwrap() error { return e.err }
+
 // InField prepends a field to the path that err names.
 func InField(name string, err error) error {
 	if inner, ok := errors.AsType[*fieldError](err); ok {

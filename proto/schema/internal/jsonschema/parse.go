@@ -2,6 +2,7 @@
 package jsonschema
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	lib "github.com/santhosh-tekuri/jsonschema/v6"
 
@@ -44,7 +46,7 @@ func Parse(text string, refs map[string]string) (*Schema, error) {
 		return nil, err
 	}
 	s := &Schema{text: string(format.AppendJSON(nil, tree)), refs: refs}
-	v, err := s.compile()
+	v, err := s.compile(format.Timeout)
 	if err != nil {
 		return nil, errors.New(strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), baseURL, "")), " "))
 	}
@@ -53,12 +55,15 @@ func Parse(text string, refs map[string]string) (*Schema, error) {
 	return s, nil
 }
 
-func (s *Schema) compile() (*validator, error) {
+func (s *Schema) compile(timeout time.Duration) (*validator, error) {
 	v, l, c := new(validator), &loader{schema: s}, lib.NewCompiler()
 	c.DefaultDraft(lib.Draft7)
 	c.UseLoader(l)
 	c.UseRegexpEngine(new(patterns).compile)
-	var err error
+	err := limitTime(c, time.Now().Add(timeout))
+	if err != nil {
+		return nil, err
+	}
 	if v.root, err = c.Compile(baseURL); err != nil {
 		return nil, err
 	}
@@ -67,6 +72,8 @@ func (s *Schema) compile() (*validator, error) {
 		// An apparent anchor that does not compile is data, such as an example.
 		if anchor, err := c.Compile(l.anchors[i]); err == nil {
 			pending = append(pending, anchor)
+		} else if errors.Is(err, format.ErrTooComplex) {
+			return nil, err
 		}
 	}
 	seen, heights := map[*lib.Schema]bool{}, map[*lib.Schema]int{}
@@ -81,6 +88,24 @@ func (s *Schema) compile() (*validator, error) {
 		}
 	}
 	return v, nil
+}
+
+// limitTime checks a deadline after each subschema, through a vocabulary without keywords. An added vocabulary weakens
+// the check against the metaschema, so limitTime first has the document loaded and checked, by looking for an anchor.
+func limitTime(c *lib.Compiler, deadline time.Time) error {
+	_, err := c.Compile(baseURL + "#a" + rand.Text())
+	if _, loaded := errors.AsType[*lib.AnchorNotFoundError](err); !loaded {
+		return err
+	}
+	c.AssertVocabs()
+	c.RegisterVocabulary(&lib.Vocabulary{URL: "urn:flotilla:deadline",
+		Compile: func(*lib.CompilerContext, map[string]any) (lib.SchemaExt, error) {
+			if time.Now().After(deadline) {
+				return nil, format.ErrTooComplex
+			}
+			return nil, nil
+		}})
+	return nil
 }
 
 // height returns the longest chain of subschemas that apply to one value. A loop exceeds format.MaxDepth.
@@ -159,7 +184,7 @@ func (l *loader) Load(location string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return doc, l.survey(doc, location+"#")
+	return doc, l.survey(doc, location+"#", 0)
 }
 
 // maxLocationBytes limits the URI of a subschema, which the compiler stores in full for each.
@@ -167,8 +192,9 @@ const maxLocationBytes = 4096
 
 var pointerEscaper = strings.NewReplacer("~", "~0", "/", "~1")
 
-// survey applies the limits to a document and collects its dynamic anchors.
-func (l *loader) survey(v any, location string) error {
+// survey applies the limits to a document and collects its dynamic anchors. idBytes counts the $id values around v,
+// from which its base URI is joined.
+func (l *loader) survey(v any, location string, idBytes int) error {
 	if len(location) > maxLocationBytes {
 		return fmt.Errorf("a path in the schema is longer than %d bytes", maxLocationBytes)
 	}
@@ -177,17 +203,22 @@ func (l *loader) survey(v any, location string) error {
 		l.nodes++
 	case []any:
 		for i, item := range v {
-			if err := l.survey(item, location+"/"+strconv.Itoa(i)); err != nil {
+			if err := l.survey(item, location+"/"+strconv.Itoa(i), idBytes); err != nil {
 				return err
 			}
 		}
 	case map[string]any:
 		l.nodes++
+		id, _ := v["$id"].(string)
+		draft4ID, _ := v["id"].(string)
+		if idBytes += len(id) + len(draft4ID); idBytes > maxLocationBytes {
+			return fmt.Errorf("an $id and those around it are longer than %d bytes", maxLocationBytes)
+		}
 		if v["$dynamicAnchor"] != nil || v["$recursiveAnchor"] != nil {
 			l.anchors = append(l.anchors, location)
 		}
 		for key, item := range v {
-			if err := l.survey(item, location+"/"+url.PathEscape(pointerEscaper.Replace(key))); err != nil {
+			if err := l.survey(item, location+"/"+url.PathEscape(pointerEscaper.Replace(key)), idBytes); err != nil {
 				return err
 			}
 		}

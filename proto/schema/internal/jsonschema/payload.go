@@ -90,7 +90,7 @@ func (s *Schema) Validate(payload []byte, _ []int) error {
 		v, _ = s.spare.Get().(*validator)
 	}
 	if v == nil {
-		if v, err = s.compile(); err != nil {
+		if v, err = s.compile(format.Timeout); err != nil {
 			return err
 		}
 	}
