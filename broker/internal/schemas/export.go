@@ -23,6 +23,8 @@ type Export struct {
 	// Token changes with Subjects. It is empty if the cluster has no registry.
 	Token    string
 	Subjects []ExportedSubject
+	// Sources has the IDs of the clusters that this one mirrors.
+	Sources []string
 	// Hidden counts the subjects that the caller may not read.
 	Hidden int
 	// Schemas has the first of the requested IDs, up to a size limit.

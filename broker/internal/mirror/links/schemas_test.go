@@ -63,8 +63,11 @@ func TestSchemasFollowAndSwitchOver(t *testing.T) {
 }
 
 func TestSchemaConflictPreventsPromotion(t *testing.T) {
-	from, to := pair(t)
+	t.Parallel()
+	from, to := start(t, 1), start(t, 1)
+	from.topic("orders", nil)
 	try(to.register("local")).must(t)
+	try(to.mirror(from, "orders")).must(t)
 	try(from.register("first")).must(t)
 	second := try(from.register("second")).must(t)
 	to.awaitWarning(`subject "first" is not copied: ID 1 belongs to another schema`)
@@ -74,4 +77,67 @@ func TestSchemaConflictPreventsPromotion(t *testing.T) {
 	try(to.promote(mirrorapi.PromoteRequest{Force: true})).must(t)
 	equal(t, try(from.register("missed")).must(t).ID, 3)
 	equal(t, try(to.register("second", "local")).must(t).ID > 100_000, true)
+}
+
+func TestSchemasInBothDirections(t *testing.T) {
+	a, b := pair(t)
+	b.topic("returns", nil)
+	b.Produce("returns", 0, "a")
+	try(a.b().CreateMirror(a.ctx, mirrorapi.CreateRequest{Name: "back", Source: b.source(), Topics: "returns"})).must(t)
+	a.awaitEnd("returns", 1)
+	same := func() { a.until("equal registries", func() bool { return a.schemas() == b.schemas() }) }
+	var subjects []string
+	bothWrite := func() {
+		for _, s := range []*site{a, b} {
+			name := fmt.Sprint("s", len(subjects))
+			s.until("a new subject", func() bool { _, err := s.register(name); return err == nil })
+			subjects = append(subjects, name)
+		}
+		same()
+		last := len(subjects) - 1
+		for _, name := range subjects[:last] {
+			a.until("a cluster that can change "+name, func() bool {
+				for _, s := range [][2]*site{{a, b}, {b, a}} {
+					if _, err := s[0].register(name, subjects[last]); err == nil {
+						change := schemas.AlterConfigRequest{Subject: name, Set: schemas.Config{Level: schemas.Full}}
+						try(s[1].b().AlterSchemaConfig(a.ctx, change)).fails(t, "read-only")
+						return true
+					}
+				}
+				return false
+			})
+		}
+		same()
+	}
+	promote := func(s *site, name string) {
+		req := switchover
+		req.Name = name
+		try(s.b().PromoteMirror(s.ctx, req)).must(t)
+		same()
+	}
+	bothWrite()
+	for _, order := range [][2]*site{{b, a}, {a, b}} {
+		promote(order[0], link.Name)
+		try(order[1].register("missed")).fails(t, "read-only") // both links now lead here
+		promote(order[1], "back")
+		bothWrite()
+	}
+}
+
+func TestSubjectCopiedBothWaysHasOneOwner(t *testing.T) {
+	a, b := pair(t)
+	try(a.register("s")).must(t)
+	b.until("a copy", func() bool { return a.schemas() == b.schemas() })
+	try(b.promote(switchover)).must(t)
+	try(b.register("t")).must(t)
+	a.until("a copy", func() bool { return a.schemas() == b.schemas() })
+	try(b.b().CreateMirror(b.ctx, mirrorapi.CreateRequest{Name: "more", Source: a.source(), Topics: "more"})).must(t)
+	a.until("an owner", func() bool {
+		_, err := a.register("s", "t")
+		if err != nil {
+			_, err = b.register("s", "t")
+		}
+		return err == nil
+	})
+	a.until("equal registries", func() bool { return a.schemas() == b.schemas() })
 }

@@ -40,9 +40,12 @@ var (
 	callRefresh     = newCall(0x070B, (*request).refresh)
 	callExport      = newCall(0x070C, (*request).export)
 	callCopy        = newCall(0x070D, (*request).copySubject)
+	callShare       = newCall(0x070E, (*request).share)
+	callClaim       = newCall(0x070F, (*request).claim)
 
 	allCalls = []interface{ handle(*Registry) }{callRegister, callLookup, callCheck, callSchema, callVersion,
-		callReferrers, callSubjects, callList, callDelete, callConfig, callAlterConfig, callRefresh, callExport, callCopy}
+		callReferrers, callSubjects, callList, callDelete, callConfig, callAlterConfig, callRefresh, callExport, callCopy,
+		callShare, callClaim}
 )
 
 // message carries a request or a reply as JSON, so the names of their fields are part of the protocol.

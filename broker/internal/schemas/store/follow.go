@@ -15,11 +15,27 @@ import (
 func (r *Registry) Follow(
 	ctx context.Context, source string, from schemas.Exporter, known string, conflict func(subject string, err error),
 ) (token string, hidden int, _ error) {
+	switchovers := switchoversTo(r.host.metadata(), source) // read first, so that the export is later than these
 	theirs, err := from.ExportSchemas(ctx, schemas.ExportRequest{Known: known})
-	if err != nil || theirs.Token == known {
-		return known, 0, err
+	if token = known; err == nil && theirs.Token != known {
+		token, hidden, err = r.copyExport(ctx, source, from, theirs, conflict)
 	}
+	if err == nil && switchovers != "" {
+		if !slices.Contains(theirs.Sources, r.host.metadata().ClusterID) {
+			switchovers = ""
+		}
+		_, err = callShare.askOrCreate(ctx, r, shareRequest{source, switchovers})
+	}
+	return token, hidden, err
+}
+
+func (r *Registry) copyExport(
+	ctx context.Context, source string, from schemas.Exporter, theirs schemas.Export, conflict func(string, error),
+) (token string, hidden int, _ error) {
 	ours, err := r.ExportSchemas(ctx, schemas.ExportRequest{})
+	if err == nil {
+		err = r.claimOrphans(ctx, source, ours, theirs)
+	}
 	if err != nil {
 		return "", 0, err
 	}

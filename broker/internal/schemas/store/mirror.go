@@ -25,13 +25,12 @@ func linkFrom(cluster *metadata.State, source string) *metadata.Mirror {
 	return nil
 }
 
-// unlessMirrored refuses changes to a subject that a link copies. A switchover moves the whole registry: from its
-// demotion on, the old source accepts no change that the new one would miss.
+// unlessMirrored refuses changes to a subject that a link copies, and all changes to a registry that has moved.
 func (r *request) unlessMirrored(name string) func(*space, *metadata.State) error {
 	return func(s *space, cluster *metadata.State) error {
 		for _, m := range cluster.Mirrors {
 			if origin := s.subjects[name].origin; r.tenant == tenancy.Default && m.Mode() != metadata.MirrorWritable &&
-				(m.PeerAttempt != 0 || origin != "" && origin == m.SourceClusterID) {
+				(s.movedBy(m, cluster) || origin != "" && origin == m.SourceClusterID) {
 				return schemas.NotPermitted.Errorf("%s is read-only: change it at the source of mirror %q", scopeName(name), m.Name)
 			}
 		}
@@ -50,6 +49,7 @@ func (r *request) export(req schemas.ExportRequest) (out schemas.Export, _ error
 	if err != nil {
 		return out, err
 	}
+	out.Sources = sources(cluster)
 	err = r.read(func(s *space) error {
 		if req.Subject != "" {
 			out.Schemas = s.exportSchemas(req)

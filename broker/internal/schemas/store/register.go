@@ -111,7 +111,7 @@ func (c *candidate) newNumber(req schemas.RegisterRequest) (int32, error) {
 func (r *request) addVersion(s *space, req schemas.RegisterRequest, v *version, c *change) (err error) {
 	d, sub := v.def, s.subjects[req.Subject]
 	if d.id, d.guid = cmp.Or(req.ID, s.byFingerprint[d.fingerprint]), req.GUID; d.id == 0 {
-		if d.id, err = s.newID(r.metadata(), v.createdMs, c); err != nil {
+		if d.id, err = s.newID(r.metadata(), r.idRank(), v.createdMs, c); err != nil {
 			return err
 		}
 	}
@@ -132,12 +132,13 @@ func (r *request) addVersion(s *space, req schemas.RegisterRequest, v *version, 
 //
 // If the last ID came from a backup or a mirror, the cluster that issued it may have issued more. So the sequence skips
 // as many IDs as a tenant can have. It also skips one for each second, which sets two restores of one backup apart.
-func (s *space) newID(cluster *metadata.State, nowMs int64, c *change) (int32, error) {
+func (s *space) newID(cluster *metadata.State, rank, nowMs int64, c *change) (int32, error) {
 	id := int64(s.lastID) + 1
 	if s.issuer != cluster.ClusterID {
 		if s.issuer != "" || cluster.Restored != nil {
 			id += maxIDs + max(0, nowMs-cmp.Or(s.sinceMs, idEpoch.UnixMilli()))/1000
 		}
+		id += maxIDs * rank
 		c.issuer, c.sinceMs = cluster.ClusterID, nowMs
 	}
 	if id > math.MaxInt32 {
