@@ -126,6 +126,14 @@ func TestSchemaImport(t *testing.T) {
 		fmt.Fprint(w, body)
 	}))
 	defer foreign.Close()
-	target.cli("schema import "+foreign.URL, "", exitBadData, "contexts are not supported\nf version 1: ")
-	target.rest("GET /subjects/f/versions => 200 [2]\nGET /mode/f => 404")
+	for range 2 {
+		target.cli("schema import "+foreign.URL, "", exitBadData, "contexts are not supported\nf version 1: ")
+	}
+	target.rest(`
+		GET /subjects/f/versions => 200 [2]
+		GET /mode/f => 404
+		GET /subjects?deleted=true => 200 ["a/b","f","o","p"]
+		POST /subjects/next/versions {"schema":"\"int\""} => 200 "id":200001
+		PUT /mode/f?force=true {"mode":"IMPORT"} => 200
+		POST /subjects/f/versions {"schema":"\"long\"","id":90,"version":1} => 200 "id":90`)
 }

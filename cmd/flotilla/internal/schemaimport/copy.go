@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 
@@ -21,6 +22,8 @@ type Report struct {
 	Deleted  int      `json:"deleted"`
 	Problems []string `json:"problems,omitempty"`
 }
+
+var importMode = client.SchemaConfigChange{Set: client.SchemaConfig{Mode: "IMPORT"}, Force: true}
 
 type copier struct {
 	Report
@@ -74,17 +77,25 @@ func (c *copier) copyVersions(ctx context.Context, p plan) error {
 			continue
 		}
 		importing[v.Subject] = true
-		change := client.SchemaConfigChange{Set: client.SchemaConfig{Mode: "IMPORT"}, Force: true}
-		if err := c.note(v.Subject, c.admin.AlterSchemaConfig(ctx, v.Subject, change)); err != nil {
+		if err := c.note(v.Subject, c.admin.AlterSchemaConfig(ctx, v.Subject, importMode)); err != nil {
 			return err
 		}
 	}
+	var refusedID int32 // the highest
 	for _, v := range p.register {
 		_, err := c.admin.RegisterSchema(ctx,
 			client.SchemaSpec{Subject: v.Subject, Schema: v.Schema, Version: v.Version, ID: v.ID, GUID: v.GUID})
 		if err == nil {
-			c.Copied++
-		} else if err := c.note(describe(v), err); err != nil {
+			c.Copied, p.lastID = c.Copied+1, max(p.lastID, v.ID)
+			continue
+		}
+		if err := c.note(describe(v), err); err != nil {
+			return err
+		}
+		refusedID = max(refusedID, v.ID)
+	}
+	if refusedID > p.lastID {
+		if err := c.note(fmt.Sprint("reserving ID ", refusedID), c.reserve(ctx, refusedID)); err != nil {
 			return err
 		}
 	}
@@ -96,6 +107,24 @@ func (c *copier) copyVersions(ctx context.Context, p plan) error {
 		}
 	}
 	return nil
+}
+
+// reserve keeps the registry from assigning IDs up to id, which records may carry. The registry assigns IDs above all
+// that it has ever had, so reserve registers and removes a placeholder. A gap leaves room for later imports.
+func (c *copier) reserve(ctx context.Context, id int32) error {
+	const subject, gap = "__flotilla_import", 100_000
+	if err := c.admin.AlterSchemaConfig(ctx, subject, importMode); err != nil {
+		return err
+	}
+	_, err := c.admin.RegisterSchema(ctx, client.SchemaSpec{
+		Subject: subject, ID: int32(min((int64(id)/gap+2)*gap, math.MaxInt32)),
+		Schema: client.Schema{Type: "AVRO", Text: `{"type":"fixed","name":"flotilla.Reserved","size":1}`}})
+	for _, permanent := range []bool{false, true} {
+		if err == nil {
+			_, err = c.admin.DeleteSchemas(ctx, subject, 0, permanent)
+		}
+	}
+	return err
 }
 
 func (c *copier) copyConfig(ctx context.Context, s Subject) error {

@@ -18,6 +18,7 @@ type versionKey struct {
 type plan struct {
 	register, remove []client.SchemaVersion // each after the versions that it refers to
 	present          int
+	lastID           int32 // the highest of the present versions
 	conflicts        []string
 }
 
@@ -50,7 +51,7 @@ func newPlan(ctx context.Context, admin *client.Admin, subjects []Subject) (p pl
 			p.conflicts = append(p.conflicts,
 				fmt.Sprintf("%s: its ID is %d in the source and %d here", describe(v), v.ID, have.ID))
 		default:
-			p.present++
+			p.present, p.lastID = p.present+1, max(p.lastID, v.ID)
 		}
 		if v.Deleted && !have.Deleted {
 			p.remove = append(p.remove, v)
