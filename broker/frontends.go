@@ -60,7 +60,7 @@ func (b *Broker) host(flags *pflag.FlagSet) frontend.Host {
 	return frontend.Host{
 		Flags: flags, ID: c.ID, DataDir: c.DataDir, AdvertiseHost: c.AdvertiseHost,
 		MaxMessageBytes: c.Memory.MaxMessageBytes, FetchBytes: c.Memory.FetchBytes, MaxBatchBytes: b.maxBatchBytes,
-		AppendTimeout: c.Timing.AppendTimeout, SessionLifetime: c.SessionLifetime,
+		AppendTimeout: c.Timing.AppendTimeout, SessionLifetime: c.SessionLifetime, Level: b.route.Level,
 		Now: c.Seams.Now, Believed: b.believedNow, ShuttingDown: b.stopping.Load, Unchecked: b, TopicName: b.TopicName,
 		Catalog: b.currentCatalog, CaughtUp: b.CaughtUp, Version: c.Version, Addr: b.Addr, FullDisks: b.fullDisks,
 		Metrics: func(rest http.Handler) http.Handler {

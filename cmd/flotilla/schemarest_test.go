@@ -198,5 +198,12 @@ func TestSchemaRESTSecured(t *testing.T) {
 	write(t, filepath.Join(dir, "password"), "secret\r\n")
 	startRegistry(t, "").cli(fmt.Sprintf("schema import %s --source-user bo@acme --source-password-file %s --source-ca %s",
 		r.url, filepath.Join(dir, "password"), filepath.Join(dir, "1", "ca.crt")), "", exitOK, "1 version copied")
+
+	r.cli("tenant create small --admin cy --connections 1", "secret\n", exitOK, "")
+	cy, second := as("cy%40small:secret"), r.http.Transport.(*http.Transport).Clone()
+	defer second.CloseIdleConnections()
+	cy.rest("GET /subjects => 200")
+	cy.http = &http.Client{Transport: second}
+	cy.rest("GET /subjects => 429")
 	as("ada:wrong").rest("GET /subjects => 401")
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // Protocol describes a front end to the broker.
@@ -70,6 +71,8 @@ type Host struct {
 	ShuttingDown func() bool
 	// CaughtUp returns nil while /readyz passes, and otherwise the reason.
 	CaughtUp func() error
+	// Level returns the cluster's feature level. It fails with the code if that seems below want but may be stale.
+	Level func(want feature.Level, code api.Code) (feature.Level, error)
 	// Version is the broker's release.
 	Version string
 	// Addr returns the address of a protocol's listener, or nothing if it has none.

@@ -31,6 +31,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/httpapi"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 func withHTTP(cfg *broker.Config) {
@@ -141,7 +142,7 @@ func TestCluster(t *testing.T) {
 	}{
 		{"manual", manual}, {"produce", produce}, {"rejections", rejections}, {"refusals", refusals}, {"read", read},
 		{"events", events}, {"many readers", manyReaders}, {"queues", queues}, {"v3", restV3}, {"schemas", schemasV3},
-		{"oversized", oversized}, {"validation", validation}, {"failover", failover},
+		{"oversized", oversized}, {"validation", validation}, {"transactions", transactions}, {"failover", failover},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c.T = t
@@ -254,14 +255,28 @@ func queues(c caller) {
 	c.want(q+"receive", "", 200, `"messages":[]`)
 }
 
+func TestBeforeUpgrade(t *testing.T) {
+	cluster := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		withHTTP(cfg)
+		cfg.Seams.Levels = feature.Range{Oldest: feature.Oldest, Newest: feature.Schemas - 1}
+	}})
+	c := caller{T: t, cluster: cluster, spec: httpapi.LoadSpec(t),
+		web: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}.at(1)
+	c.want("POST /v1/topics/a/records", `{"value":1}`, 503, "upgrade all brokers", `"stored":0`)
+	c.want("GET /v1/topics/a/records", "", 503, "upgrade all brokers")
+}
+
 func TestSecured(t *testing.T) {
 	c, dir := caller{T: t, spec: httpapi.LoadSpec(t)}, t.TempDir()
 	ca, _, err := secure.OpenAuthority(dir)
 	c.must(err)
 	dir = filepath.Join(dir, "1")
 	c.must(ca.IssueBroker(dir, "1", nil, time.Hour))
+	tokens, sign := c.issuer()
 	b := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
 		withHTTP(cfg)
+		c.must(cfg.SetOption("registry-addr", "127.0.0.1:0"))
+		cfg.Tokens = tokens
 		cfg.TLSDir, cfg.SuperUsers = dir, []api.Principal{{Type: api.UserPrincipal, Name: "broker-1"}}
 	}}).Broker(1)
 	certified, err := client.LoadTLS(dir)
@@ -291,6 +306,11 @@ func TestSecured(t *testing.T) {
 	ada.want("GET "+path, "", 403)
 	ada.want("GET /v1/topics/a/events", "", 403)
 	allow("all")
+	root.create("b", 1, "")
+	c.must(native.Admin().CreateACLs(t.Context(),
+		client.ACL{Resource: "topic", Name: "b", Principal: "User:ada", Host: "*", Operation: "all"}))
+	bearerTokens(as("", plain), b, sign)
+	root.with("Authorization", "Basic ?").want("GET "+path, "", 401) // and not the certificate's permissions
 	ada.want("POST /v1/groups/g/offsets", `{"topic":"a","partition":0,"offset":0}`, 403)
 	stream, err := ada.open("GET /v1/topics/a/events", nil)
 	c.must(err)

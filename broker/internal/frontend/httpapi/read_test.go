@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 )
 
@@ -31,6 +33,37 @@ func read(c caller) {
 			}
 		}
 	}
+}
+
+// transactions reads one record at a time, so that cursors point into transactions.
+func transactions(c caller) {
+	path := c.create("txn", 1, "")
+	producer, err := kgo.NewClient(kgo.SeedBrokers(c.cluster.Broker(1).KafkaAddr()), kgo.TransactionalID("txn"),
+		kgo.DefaultProduceTopic("txn"))
+	c.must(err)
+	defer producer.Close()
+	for i, values := range []string{"xay", "bcd", "zew"} { // aborted, committed and open, each around a plain record
+		c.must(producer.BeginTransaction())
+		c.must(producer.ProduceSync(c.Context(), kgo.StringRecord(values[:1])).FirstErr())
+		c.want("POST "+path, fmt.Sprintf(`{"value":%q}`, values[1:2]), 200)
+		c.must(producer.ProduceSync(c.Context(), kgo.StringRecord(values[2:])).FirstErr())
+		if i < 2 {
+			c.must(producer.EndTransaction(c.Context(), i == 1))
+		}
+	}
+	for _, id := range c.cluster.Running() {
+		for isolation, want := range map[string]string{"read_committed": "abcd", "read_uncommitted": "xaybcdzew"} {
+			got, call := "", "GET "+path+"?max=1&isolation="+isolation
+			for a := c.at(id).want(call, "", 200); len(a.Records) > 0; a = c.at(id).want(call+"&cursor="+a.Cursor, "", 200) {
+				got += a.Records[0].Value
+			}
+			if got != want {
+				c.Errorf("%s at broker %d: %q, want %q", isolation, id, got, want)
+			}
+		}
+	}
+	c.must(producer.EndTransaction(c.Context(), kgo.TryAbort))
+	c.want("GET /v1/topics/txn/events?max=5", "", 200, `"value":"a"`, `"value":"e"`)
 }
 
 func events(c caller) {

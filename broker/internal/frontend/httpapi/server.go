@@ -4,8 +4,8 @@ package httpapi
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
@@ -13,6 +13,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 const (
@@ -35,17 +36,17 @@ var Protocol = &frontend.Protocol{
 type server struct {
 	front   *frontend.Server
 	host    frontend.Host
-	names   []string // of this broker
+	login   *frontend.HTTPLogin
 	origins origins
 }
 
 func start(front *frontend.Server, h frontend.Host) error {
-	list := func(flag string) []string {
-		return strings.Fields(strings.ReplaceAll(h.Flags.Lookup(flag).Value.String(), ",", " "))
+	login, err := frontend.NewHTTPLogin(front, h, listener, hostsFlag)
+	if err != nil {
+		return err
 	}
-	allowed, err := parseOrigins(list(originsFlag))
-	machine, _ := os.Hostname()
-	s := &server{front: front, host: h, origins: allowed, names: append(list(hostsFlag), h.AdvertiseHost, machine)}
+	allowed, err := parseOrigins(strings.Fields(strings.ReplaceAll(h.Flags.Lookup(originsFlag).Value.String(), ",", " ")))
+	s := &server{front: front, host: h, origins: allowed, login: login}
 	front.HandleHTTP(frontend.HTTP{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, nil) }),
 		NotReady: func(w http.ResponseWriter, r *http.Request, err error) {
@@ -75,8 +76,10 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request, notReady error) {
 
 func (q *request) run() error {
 	front := q.server.front
-	session, err := q.authenticate()
-	if err != nil {
+	session, err := q.server.login.Authenticate(q.Request, q.query.Get("access_token"))
+	if errors.Is(err, frontend.ErrMisdirected) {
+		return refuse(http.StatusMisdirectedRequest, "%v", err)
+	} else if err != nil {
 		return err
 	}
 	if err := frontend.AdmitTenant(frontend.ConnOf(q.Request), session.Principal); err != nil {
@@ -91,36 +94,19 @@ func (q *request) run() error {
 	if err := frontend.Throttle(ctx, q.broker, q.call.usage); err != nil {
 		return err
 	}
+	if err := q.server.checkLevel(); err != nil {
+		return err
+	}
 	return q.call.handle(q)
 }
 
-func (q *request) authenticate() (api.Session, error) {
-	conn, logins := frontend.ConnOf(q.Request), q.server.front.Logins
-	session, err := api.SessionOf(conn)
-	if err != nil {
-		return session, api.Errorf(api.CodeAuthenticationFailed, "%w", err)
+// checkLevel refuses requests during an upgrade, because older brokers do not serve what this one forwards.
+func (s *server) checkLevel() error {
+	const needed = feature.Schemas // the release that added both
+	level, err := s.host.Level(needed, api.CodeCoordinatorNotAvailable)
+	if err == nil && level < needed {
+		return refuse(http.StatusServiceUnavailable,
+			"the HTTP API needs feature level %d and the cluster has %d: upgrade all brokers first", needed, level)
 	}
-	if session.Principal == api.Anonymous {
-		if !frontend.OwnHost(q.Host, q.server.names) {
-			err = refuse(http.StatusMisdirectedRequest,
-				"authentication is disabled, so use an IP address, the broker's host name, or a name in --%s", hostsFlag)
-		}
-		return session, err
-	}
-	ctx, from := api.WithListener(q.Context(), listener), frontend.HostOf(q.RemoteAddr)
-	scheme, token, _ := strings.Cut(q.Header.Get("Authorization"), " ")
-	switch name, password, basic := q.BasicAuth(); {
-	case basic:
-		session, err = logins.Password(ctx, from, name, password)
-	case strings.EqualFold(scheme, "Bearer"):
-		session, err = logins.Token(ctx, from, token)
-	case q.query.Has("access_token"): // an EventSource cannot set headers
-		session, err = logins.Token(ctx, from, q.query.Get("access_token"))
-	case scheme != "" || session.Principal == api.Principal{}:
-		err = api.Errorf(api.CodeAuthenticationFailed, "use Basic or Bearer authentication, or a client certificate")
-	}
-	if err == nil {
-		conn.Known()
-	}
-	return session, err
+	return err
 }

@@ -4,9 +4,8 @@ package rabbithttp
 
 import (
 	"context"
+	"errors"
 	"net/http"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -38,17 +37,15 @@ var Protocol = &frontend.Protocol{
 type server struct {
 	front   *frontend.Server
 	host    frontend.Host
-	names   []string // of this broker
+	login   *frontend.HTTPLogin
 	origins http.CrossOriginProtection
 	running *frontend.Budget // counts requests
 }
 
 func start(front *frontend.Server, h frontend.Host) error {
-	more, err := h.Flags.GetString(hostsFlag)
-	machine, _ := os.Hostname()
+	login, err := frontend.NewHTTPLogin(front, h, listener, hostsFlag)
 	front.HandleHTTP(frontend.HTTP{
-		Handler: &server{front: front, host: h, running: frontend.NewBudget(requestsMax),
-			names: append(strings.Fields(strings.ReplaceAll(more, ",", " ")), h.AdvertiseHost, machine)},
+		Handler:  &server{front: front, host: h, running: frontend.NewBudget(requestsMax), login: login},
 		NotReady: func(w http.ResponseWriter, _ *http.Request, err error) { failed(err.Error()).write(w) },
 	})
 	return err
@@ -87,28 +84,9 @@ func (s *server) admit(r *http.Request) (api.Session, error) {
 	if err := s.origins.Check(r); err != nil {
 		return api.Session{}, problem(http.StatusForbidden, "forbidden", err.Error())
 	}
-	conn := frontend.ConnOf(r)
-	session, err := api.SessionOf(conn)
-	if err != nil {
-		return session, unauthorized(err.Error())
-	}
-	if session.Principal == api.Anonymous {
-		if !frontend.OwnHost(r.Host, s.names) {
-			err = problem(http.StatusMisdirectedRequest, "misdirected_request",
-				"authentication is disabled, so use an IP address, the broker's host name, or a name in --"+hostsFlag)
-		}
-		return session, err
-	}
-	ctx, from := api.WithListener(r.Context(), listener), frontend.HostOf(r.RemoteAddr)
-	if name, password, ok := r.BasicAuth(); ok {
-		session, err = s.front.Logins.Password(ctx, from, name, password)
-	} else if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
-		session, err = s.front.Logins.Token(ctx, from, token)
-	} else if session.Principal == (api.Principal{}) {
-		err = unauthorized("authentication required")
-	}
-	if err == nil {
-		conn.Known()
+	session, err := s.login.Authenticate(r, "")
+	if errors.Is(err, frontend.ErrMisdirected) {
+		err = problem(http.StatusMisdirectedRequest, "misdirected_request", err.Error())
 	}
 	return session, err
 }

@@ -3,9 +3,8 @@ package registry
 
 import (
 	"context"
+	"errors"
 	"net/http"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -37,17 +36,15 @@ var Protocol = &frontend.Protocol{
 type server struct {
 	front   *frontend.Server
 	version string
-	names   []string // of this broker
+	login   *frontend.HTTPLogin
 	origins http.CrossOriginProtection
 	slots   *frontend.Budget
 }
 
 func start(front *frontend.Server, h frontend.Host) error {
-	more, err := h.Flags.GetString(hostsFlag)
-	machine, _ := os.Hostname()
+	login, err := frontend.NewHTTPLogin(front, h, listener, hostsFlag)
 	front.HandleHTTP(frontend.HTTP{
-		Handler: &server{front: front, version: h.Version, slots: frontend.NewBudget(slots),
-			names: append(strings.Fields(strings.ReplaceAll(more, ",", " ")), h.AdvertiseHost, machine)},
+		Handler: &server{front: front, version: h.Version, slots: frontend.NewBudget(slots), login: login},
 		NotReady: func(w http.ResponseWriter, r *http.Request, err error) {
 			respond(w, r, nil, unavailable.Errorf("%v", err))
 		},
@@ -88,28 +85,11 @@ func (s *server) admit(r *http.Request) (api.Session, error) {
 	if err := s.origins.Check(r); err != nil {
 		return api.Session{}, schemas.Forbidden.Errorf("%v", err)
 	}
-	conn := frontend.ConnOf(r)
-	session, err := api.SessionOf(conn)
-	if err != nil {
-		return session, unauthorized.Errorf("%v", err)
-	}
-	if session.Principal == api.Anonymous {
-		if !frontend.OwnHost(r.Host, s.names) {
-			err = misdirected.Errorf(
-				"authentication is disabled, so use an IP address, the broker's host name, or a name in --%s", hostsFlag)
-		}
+	session, err := s.login.Authenticate(r, "")
+	if errors.Is(err, frontend.ErrMisdirected) {
+		return session, misdirected.Errorf("%v", err)
+	} else if err != nil {
 		return session, err
 	}
-	ctx, from := api.WithListener(r.Context(), listener), frontend.HostOf(r.RemoteAddr)
-	if name, password, ok := r.BasicAuth(); ok {
-		session, err = s.front.Logins.Password(ctx, from, name, password)
-	} else if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
-		session, err = s.front.Logins.Token(ctx, from, token)
-	} else if session.Principal == (api.Principal{}) {
-		err = unauthorized.Errorf("authentication required")
-	}
-	if err == nil {
-		conn.Known()
-	}
-	return session, err
+	return session, frontend.AdmitTenant(frontend.ConnOf(r), session.Principal)
 }
