@@ -153,7 +153,7 @@ var rules = []rule{
 	{of: operations, may: []string{"broker/api/...", "proto/record/..."}},
 	{of: frontend + "/mqtt", may: slices.Concat(platform, []string{frontend + "/mqtt/packet"})},
 	{of: frontend + "/amqp", may: slices.Concat(platform, []string{frontend + "/amqp10/..."})}, // they share a port
-	{of: frontend + "/amqp10/...", may: platform},
+	{of: frontend + "/amqp10", may: slices.Concat(platform, []string{frontend + "/amqp10/codec"})},
 	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},
 	{of: frontend + "/kafka/...", may: slices.Concat(platform, []string{"broker/kafka/layout"})},
 	{of: frontend, may: slices.Concat(platform, []string{"proto/tlsio"})},

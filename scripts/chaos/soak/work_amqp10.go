@@ -14,8 +14,8 @@ func init() { register("amqp10", amqp10Selectors) }
 
 const amqp10Queue = "parcels"
 
-// amqp10Selectors sends to one queue over AMQP 1.0. Two consumers with selectors divide its messages, and fail the first
-// delivery of each.
+// amqp10Selectors sends to one queue over AMQP 1.0. Two consumers with selectors divide its messages, and fail the
+// first delivery of each.
 func amqp10Selectors(ctx context.Context, w *workload) error {
 	err := eventually(ctx, func(ctx context.Context) error {
 		err := withAMQP10(ctx, w, func(s *amqp10.Session) error {
