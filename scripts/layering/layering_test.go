@@ -139,7 +139,7 @@ var rules = []rule{
 	{of: "broker/api/...", may: []string{"broker/api/...", "proto/record/..."}},
 	{of: "broker/internal/anywhere", may: []string{"broker/api/...", "proto/record/..."}},
 	{of: "broker/internal/queueadmin", may: []string{"broker/api/...", "proto/record/..."}},
-	{of: mq, may: []string{"broker/api/...", "proto/record/..."}},
+	{of: mq, may: []string{"broker/api/...", "proto/record/...", "proto/feature", mq + "/selector"}},
 	{of: mq + "/...", may: slices.Concat(below, []string{mq + "/...", "broker/queue", "broker/queues", "broker/route",
 		"broker/internal/memlimit",
 		"broker/service", "broker/wire", "partition/transport", "raftlog"})},

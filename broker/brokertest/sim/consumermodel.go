@@ -25,7 +25,8 @@ type receipt struct {
 
 // ledger records what the clients of one queue saw.
 type ledger struct {
-	single bool // only one consumer at a time may get messages
+	single  bool // only one consumer at a time may get messages
+	grouped bool // the same holds for each group
 
 	mu        sync.Mutex
 	ticks     int
@@ -46,6 +47,9 @@ func (l *ledger) check() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	err := errors.Join(l.checkLoss(), l.checkRedelivery(), l.checkOrder())
+	if l.grouped {
+		err = errors.Join(err, l.checkGroups())
+	}
 	if l.single {
 		err = errors.Join(err, l.checkOverlap())
 	}

@@ -16,7 +16,7 @@ func TestLedgerRules(t *testing.T) {
 		"out of order": func(l *ledger) { l.receipts[0], l.receipts[1] = l.receipts[1], l.receipts[0] },
 		"two active":   func(l *ledger) { l.receipts[0].to = 9 },
 	} {
-		a, b, later := posting{1, 1}, posting{1, 2}, mq.Token{Offset: 1}
+		a, b, later := posting{1, 1}, posting{1, 1 + classes}, mq.Token{Offset: 1}
 		l := &ledger{single: true, confirmed: []posting{a, b}, receipts: []*receipt{
 			{posting: a, consumer: 1, count: 1, from: 1, to: 3, acked: true, flushed: true},
 			{posting: b, consumer: 1, count: 1, from: 2, token: later},
@@ -25,6 +25,10 @@ func TestLedgerRules(t *testing.T) {
 		spoil(l)
 		if got := fmt.Sprint(l.check()); !strings.HasPrefix(got, want) {
 			t.Errorf("got %s, want %s", got, want)
+		}
+		l.single, l.grouped = false, true
+		if got := fmt.Sprint(l.check()); !strings.HasPrefix(got, want) {
+			t.Errorf("in a group: got %s, want %s", got, want)
 		}
 	}
 }

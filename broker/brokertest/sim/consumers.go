@@ -51,6 +51,9 @@ type connection struct {
 	close  context.CancelFunc
 	inbox  chan *receipt
 	r      *run
+
+	excluded int         // a class of selectiveQueue
+	credit   *linkCredit // nil on other queues
 }
 
 // consumerFaults breaks links, changes leaders, and isolates a broker until its lease expires.
@@ -60,11 +63,12 @@ func consumerFaults() Plan {
 		Step{At: 300 * milli, Fault: "reset", Victim: "queue:" + sharedQueue},
 		Step{At: 600 * milli, Fault: "restart", Victim: "queue:" + singleQueue, For: 200 * milli},
 		Step{At: 1800 * milli, Fault: "kill", Victim: "queue:" + exclusiveQueue, For: 300 * milli},
+		Step{At: 2700 * milli, Fault: "restart", Victim: "queue:" + selectiveQueue, For: 200 * milli},
 		Step{At: 3500 * milli, Fault: "freeze", Victim: "queue:" + singleQueue, For: 900 * milli},
 		Step{At: 5000 * milli, Fault: "isolate-peers", Victim: "queue:" + sharedQueue, For: 6 * second},
 		Step{At: 12 * second, Fault: "power-all", For: 100 * milli})
 	p.Consumers, p.Pace, p.Absent = true, 30*milli, allWork
-	p.MustCheck = []string{"confirmed messages", "flushed acknowledgements"}
+	p.MustCheck = []string{"confirmed messages", "flushed acknowledgements", "drains"}
 	return p
 }
 
@@ -76,12 +80,16 @@ func (r *run) startConsumers() error {
 	w := &r.consumers
 	w.r, w.ledgers, w.stop = r, map[string]*ledger{}, stop
 	rng := rand.New(rand.NewPCG(r.plan.Seed, 0x6d71))
-	for _, queue := range []string{sharedQueue, singleQueue, exclusiveQueue} {
+	for _, queue := range []string{sharedQueue, singleQueue, exclusiveQueue, selectiveQueue} {
 		name, l := mq.Name{VHost: mq.DefaultVHost, Name: queue}, &ledger{single: queue != sharedQueue}
+		arguments := mq.Table{"x-single-active-consumer": queue == singleQueue}
+		if queue == selectiveQueue {
+			l, arguments = &ledger{grouped: true}, mq.Table{"x-max-priority": int32(classes)}
+		}
 		w.ledgers[queue] = l
 		if err := r.eventually(servedWithin, func(ctx context.Context) error {
 			_, err := w.on(r.running()).DeclareQueue(ctx, mq.DeclareQueue{QueueDefinition: mq.QueueDefinition{
-				Name: name, Durable: true, Arguments: mq.Table{"x-single-active-consumer": queue == singleQueue},
+				Name: name, Durable: true, Arguments: arguments,
 			}})
 			return err
 		}); err != nil {
@@ -93,8 +101,8 @@ func (r *run) startConsumers() error {
 			defer w.publishers.Done()
 			w.reconnect(r.faulting, publisher, (*connection).publish)
 		})
-		for range 3 {
-			consumer := connection{r: r, queue: name, ledger: l, rng: fork(rng)}
+		for class := range classes {
+			consumer := connection{r: r, excluded: class, queue: name, ledger: l, rng: fork(rng)}
 			r.work.wg.Go(func() { w.reconnect(ctx, consumer, (*connection).consume) })
 		}
 	}
@@ -135,6 +143,9 @@ func (w *consumerWork) reconnect(ctx context.Context, template connection, clien
 func (c *connection) publish() {
 	for n := 1; n <= 200 && sleep(c.ctx, time.Duration(c.rng.IntN(3))*15*milli) == nil; n++ {
 		m := &mq.Message{RoutingKey: c.queue.Name, Body: fmt.Append(nil, c.id, n)}
+		if c.ledger.grouped {
+			posting{c.id, n}.classify(m)
+		}
 		req := mq.Publish{VHost: c.queue.VHost, Message: m, Publisher: c, Sequence: uint64(n)}
 		if _, err := c.broker.Publish(c.ctx, req); err != nil {
 			return
@@ -159,6 +170,9 @@ func (c *connection) Deliver(from mq.Consumer, deliveries []mq.Delivery) {
 		if _, err := fmt.Sscan(string(d.Message.Body), &got.publisher, &got.number); err != nil {
 			c.r.problem("%s delivered %q, which nobody published", c.queue.Name, d.Message.Body)
 		}
+		if c.credit != nil {
+			c.checkSelected(got)
+		}
 		c.ledger.note(func(tick int) { got.from, c.ledger.receipts = tick, append(c.ledger.receipts, got) })
 		select {
 		case c.inbox <- got:
@@ -172,14 +186,19 @@ func (c *connection) Deliver(from mq.Consumer, deliveries []mq.Delivery) {
 // consume settles some messages, and then disconnects with those that it still holds.
 func (c *connection) consume() {
 	c.inbox = make(chan *receipt, consumerPrefetch)
-	consumer, err := c.broker.Consume(c.ctx, mq.Consume{Queue: c.queue, Receiver: c, ConsumerInfo: mq.ConsumerInfo{
-		Owner: c.owner, Prefetch: consumerPrefetch, Exclusive: c.queue.Name == exclusiveQueue,
-	}})
+	info := mq.ConsumerInfo{Owner: c.owner, Prefetch: consumerPrefetch, Exclusive: c.queue.Name == exclusiveQueue}
+	if c.ledger.grouped {
+		c.selects(&info)
+	}
+	consumer, err := c.broker.Consume(c.ctx, mq.Consume{Queue: c.queue, Receiver: c, ConsumerInfo: info})
 	if err != nil {
 		return
 	}
 	var unflushed []*receipt
 	for range c.rng.IntN(300) {
+		if info.Pull {
+			c.pull(consumer)
+		}
 		var got *receipt
 		select {
 		case got = <-c.inbox:

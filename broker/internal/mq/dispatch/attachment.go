@@ -98,7 +98,9 @@ func (a *attachment) handle(f *frame) {
 		m.limit = f.number
 		h.refresh(m)
 	case f.kind == kindDrain:
-		h.beginDrain(m, f.number)
+		m.limit = f.number
+		h.beginDrain(m, uint64(f.window))
+		h.refresh(m)
 	case f.kind == kindWindow:
 		m.unwritten, m.window = m.unwritten-int(f.number), f.window
 		h.refresh(m)

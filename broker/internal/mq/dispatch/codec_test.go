@@ -14,6 +14,9 @@ func sampleBatch() batch {
 		kind: kindAttach, active: true, queue: mq.QueueID{8}, attachment: 9, term: 10, consumer: 11, number: 12, window: 13,
 		refusal: &mq.Error{Refusal: mq.Locked, Text: "no"},
 		registrations: []registration{{}, {
+			phase: consuming, flow: flow{1, 2, 3}, groups: groupSet{4: tokens, 5: nil},
+			info: mq.ConsumerInfo{Selector: "n = 1", Pull: true, Sole: true},
+		}, {
 			id: 14, phase: cancelling, rank: 15, unwritten: 16, window: 17, tokens: tokens,
 			info: mq.ConsumerInfo{
 				Owner: mq.Owner{Broker: 18, Epoch: 19, Serial: 20}, Channel: 21, Tag: "tag", Priority: -22, Prefetch: 23,

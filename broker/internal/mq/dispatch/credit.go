@@ -1,6 +1,9 @@
 package dispatch
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Credit is a running total, so a grant that crosses deliveries on the link, or is repeated to a new home, is exact.
 
@@ -13,6 +16,7 @@ type flow struct {
 // puller is a consumer's credit at its proxy.
 type puller struct {
 	flow
+	drains   int      // the number of the last drain
 	bounced  uint64   // deliveries that were returned for lack of memory, and use no credit
 	deferred *int64   // an Allow that waits for the end of the drain
 	drained  []func() // the callbacks of Drain
@@ -58,9 +62,11 @@ func (c *consumer) Drain(done func()) {
 	c.sendDrain()
 }
 
+// sendDrain repeats the limit, because the home may just have ended the previous drain and dropped the credit.
 func (c *consumer) sendDrain() {
-	c.drain = c.p.d.serial.Add(1)
-	c.p.send(frame{kind: kindDrain, consumer: c.id, number: c.drain})
+	c.drains = c.drains%math.MaxInt32 + 1
+	c.drain = uint64(c.drains)
+	c.p.send(frame{kind: kindDrain, consumer: c.id, number: c.limit, window: c.drains})
 }
 
 func (c *consumer) endDrain() {

@@ -18,7 +18,7 @@ const (
 	kindClaimed                  // number (of the recall): the proxy, if there is one, has attached
 	kindPrefetch                 // consumer, number
 	kindAllow                    // consumer, number (flow.limit)
-	kindDrain                    // consumer, number (flow.drain)
+	kindDrain                    // consumer, number (flow.limit), window (flow.drain)
 )
 
 // From a home to a proxy.

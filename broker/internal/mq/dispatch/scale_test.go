@@ -74,3 +74,23 @@ func BenchmarkBacklog(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkSelector consumes from a durable queue with priorities, behind messages that the selector does not match.
+func BenchmarkSelector(b *testing.B) {
+	c := start(b, 3)
+	for _, skipped := range []int{0, 90_000} {
+		a, q := connect(b, c, 1), named(fmt.Sprint("q", skipped))
+		a.declare(mq.QueueDefinition{Name: q, Durable: true, Arguments: mq.Table{"x-max-priority": int32(9)}})
+		a.send(q, series(1, skipped)...)
+		b.Run(fmt.Sprint("skipped=", skipped), func(b *testing.B) {
+			a, r := connect(b, c, 1), &acker{b.N, make(chan struct{})}
+			defer a.Close()
+			a.publish(q, 1, b.N, make([]byte, 1024)...)
+			b.ResetTimer()
+			info := mq.ConsumerInfo{Owner: a.Owner(), Prefetch: 1000, Selector: "n IS NULL"}
+			_, err := a.b.Consume(b.Context(), mq.Consume{Queue: q, ConsumerInfo: info, Receiver: r})
+			must(b, err)
+			next(b, r.done)
+		})
+	}
+}
