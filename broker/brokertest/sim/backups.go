@@ -39,6 +39,7 @@ type takenBackup struct {
 func withBackups(p Plan) Plan {
 	p.Backups, p.Copies, p.Absent, p.MustCheck = true, true, allWork, []string{"restored copies", "restored registries"}
 	p.Pace, p.Schemas = 40*milli, true
+	p.MQTT, p.MustCheck = true, append(p.MustCheck, "restored sessions")
 	return p
 }
 
@@ -158,7 +159,8 @@ func (r *run) restore(taken takenBackup, rng *rand.Rand) error {
 		return err
 	}
 	defer reader.Close()
-	return errors.Join(r.checkRestored(reader, taken), r.checkRestoredSchemas(c.Nodes[0].Up(), taken))
+	return errors.Join(r.checkRestored(reader, taken), r.checkRestoredSchemas(c.Nodes[0].Up(), taken),
+		r.checkRestoredMQTT(c.Nodes[0].Up()))
 }
 
 // checkRestored requires that each partition has one copy of exactly the inputs below the committed offset.

@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
@@ -114,6 +115,10 @@ func (r *run) victim(s Step) *Node {
 		}
 	case "registry":
 		id = r.leader(mq.RegistryTopic, 0)
+	case "mqtt":
+		id = r.leader(mqtt.StateTopic, 0)
+	case "mqtt-data":
+		id = r.leader(mqtt.DefaultTopic, 0)
 	case "schemas":
 		id = r.leader(schemas.Topic, 0)
 	case "coordinator":

@@ -58,6 +58,8 @@ type Plan struct {
 	Retries bool
 	// Routing adds bindings and exclusive queues.
 	Routing bool
+	// MQTT adds devices with sessions, wills, retained messages and a shared subscription.
+	MQTT bool
 	// Schemas adds registrations and deletions of schemas.
 	Schemas bool
 	// Publishing adds ordered publishes through an exchange, length limits and dead-letter cycles.
@@ -184,6 +186,9 @@ func (p Plan) String() string {
 	if p.Tiering {
 		fmt.Fprintln(&b, "with tiered topics")
 	}
+	if p.MQTT {
+		fmt.Fprintln(&b, "with MQTT")
+	}
 	if p.Schemas {
 		fmt.Fprintln(&b, "with schemas")
 	}
@@ -274,7 +279,7 @@ var kinds = []kind{
 // a queue, and the next one a compacted topic. Seeds that end in 75 to 99 have retention, unless a clock jumps: the
 // checks of retention tell a record's age by one clock. A third of the queues gets duplicates, and another third is
 // purged. One seed in five has drawn record shapes, one has subscriptions, and one has new clients.
-// One in ten has routing, one in eleven has schemas, and one in seven has publishing.
+// One in ten has routing, one in eleven has schemas, one in 13 has MQTT, and one in seven has publishing.
 func Random(seed uint64) Plan {
 	p := random(seed)
 	p.Copies, p.Jobs, p.Table = seed%3 == 0, seed%3 == 1, seed%3 == 2
@@ -287,6 +292,7 @@ func Random(seed uint64) Plan {
 		}
 	}
 	p.Routing = seed%10 == 4
+	p.MQTT = seed%13 == 12
 	p.Schemas = seed%11 == 10
 	p.Consumers = seed%20 == 9 || seed%40 == 20
 	p.Commits = seed%20 == 19 || seed%40 == 20

@@ -87,6 +87,7 @@ type run struct {
 	retries   retries
 	routing   routing
 	schemas   schemaWork
+	mqtt      mqttWork
 	newcomers newcomers
 	tiers     tiers
 
@@ -141,6 +142,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"backlogs", r.startBacklogs},
 		{"retries", r.startRetries},
 		{"routing", r.startRouting},
+		{"MQTT", r.startMQTT},
 		{"schemas", r.startSchemas},
 		{"publishing", r.startPublishing},
 		{"registered consumers", r.startConsumers},
@@ -163,6 +165,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"deleted tenants", r.endTenants},
 		{"end of retries", r.endRetries},
 		{"end of routing", r.endRouting},
+		{"end of MQTT", r.endMQTT},
 		{"end of schemas", r.endSchemas},
 		{"end of publishing", r.endPublishing},
 		{"end of registered consumers", r.endConsumers},
