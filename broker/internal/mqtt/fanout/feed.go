@@ -150,7 +150,9 @@ func (f *feed) next(s *scan, p *pool) (*rules.Source, record.Offset) {
 	}
 	first := f.live.offset
 	for c := range s.cursors {
-		first = min(first, c.position())
+		if first = min(first, c.position()); first == s.offset {
+			break
+		}
 	}
 	if s.offset = first; first < f.live.offset {
 		return f.source, first

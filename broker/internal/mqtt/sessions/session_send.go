@@ -84,13 +84,11 @@ func (x *session) Next(ctx context.Context) ([]mqtt.Delivery, error) {
 		if err := await(ctx, r.replicated).err; err != nil {
 			return nil, err
 		}
-		if r.unloaded {
-			if err := x.load(ctx); err != nil {
-				return nil, err
-			}
-		}
 		if len(r.out) > 0 || !r.unloaded {
 			return r.out, nil
+		}
+		if err := x.load(ctx); err != nil {
+			return nil, err
 		}
 	}
 }
