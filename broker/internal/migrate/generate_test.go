@@ -40,7 +40,7 @@ func TestGenerate(t *testing.T) {
 	}
 	c := try(procs.NewCluster(procs.Config{Binary: *binary, Brokers: 1, Kafka: true, Extra: flags})).must(t)
 	defer c.Close()
-	at := addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1], lease.Addrs[2], tlsConfig}
+	at := addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1], lease.Addrs[2], "", tlsConfig}
 	generate(t, c, at, kinds, objects, "testdata")
 }
 

@@ -20,8 +20,8 @@ import (
 )
 
 type addresses struct {
-	grpc, kafka, sqs, pubsub, amqp string
-	tls                            *tls.Config // for logins; nil if the broker accepts none
+	grpc, kafka, sqs, pubsub, amqp, mqtt string
+	tls                                  *tls.Config // for logins; nil if the broker accepts none
 }
 
 // certified reports whether all clients connect with TLS, and log in with a certificate.
@@ -54,7 +54,8 @@ func connect(t *testing.T, at addresses) *session {
 // connectTo connects to the running broker with the lowest ID.
 func connectTo(t *testing.T, c *brokertest.Cluster) *session {
 	b := c.Broker(c.Running()[0])
-	return connect(t, addresses{b.GRPCAddr(), b.KafkaAddr(), b.SQSAddr(), b.PubSubAddr(), b.Addr("amqp"), nil})
+	return connect(t, addresses{b.GRPCAddr(), b.KafkaAddr(), b.SQSAddr(), b.PubSubAddr(), b.Addr("amqp"),
+		b.Addr("mqtt"), nil})
 }
 
 func (s *session) dial(addr string) *grpc.ClientConn {

@@ -1,0 +1,108 @@
+package migrate_test
+
+import (
+	"bufio"
+	"crypto/tls"
+	"io"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+// mqttDevice is a client of MQTT 3.1.1 with a persistent session.
+type mqttDevice struct {
+	*session
+	conn net.Conn
+	in   *bufio.Reader
+}
+
+func (s *session) mqttDevice(id string, present bool) mqttDevice {
+	conn := try(net.Dial("tcp", s.at.mqtt)).must(s)
+	if s.at.certified() {
+		config := s.at.tls.Clone()
+		config.ServerName, _, _ = net.SplitHostPort(s.at.mqtt)
+		conn = tls.Client(conn, config)
+	}
+	s.Cleanup(func() { _ = conn.Close() })
+	ok(s, conn.SetDeadline(time.Now().Add(brokertest.Patience)))
+	d := mqttDevice{s, conn, bufio.NewReader(conn)}
+	ack := d.ask(packet.Packet{Type: packet.Connect, Login: &packet.Login{Version: packet.V311, ClientID: id}})
+	equal(s, "session present", ack.SessionPresent, present)
+	return d
+}
+
+func (d mqttDevice) ask(p packet.Packet) packet.Packet {
+	try(d.conn.Write(p.Append(nil, packet.V311))).must(d.session)
+	return d.next()
+}
+
+func (d mqttDevice) next() (p packet.Packet) {
+	size := 0
+	for n := 2; size == 0; n++ {
+		size = try(packet.Size(try(d.in.Peek(n)).must(d.session))).must(d.session)
+	}
+	b := make([]byte, size)
+	try(io.ReadFull(d.in, b)).must(d.session)
+	ok(d.session, p.Decode(b, packet.V311))
+	return p
+}
+
+func (d mqttDevice) subscribe(filter string, qos byte) mqttDevice {
+	ack := d.ask(packet.Packet{Type: packet.Subscribe, ID: 1, Filters: []packet.Filter{{Text: filter, QoS: qos}}})
+	equal(d.session, "SUBACK", ack.Reasons, []packet.Reason{packet.Reason(qos)})
+	return d
+}
+
+func (d mqttDevice) publishRetained(topic string) {
+	ack := d.ask(packet.Packet{Type: packet.Publish, QoS: 2, ID: 7, Retain: true, Topic: topic, Payload: []byte("v")})
+	equal(d.session, "reply", ack.Type, packet.PubRec)
+}
+
+func mqttACL(name string) client.ACL {
+	return client.ACL{Resource: "mqtt-topic", Name: name + "/%u/#", Principal: "User:*", Host: "*", Operation: "read"}
+}
+
+// writeMQTT leaves a retained message that is in flight from its publisher, to a subscriber and to a group's member.
+func writeMQTT(s *session, name string) {
+	s.createTopic(name, settings{"mqtt.filters": name + "/#"})
+	reader := s.mqttDevice(name+"-reader", false).subscribe(name+"/+", 2)
+	member := s.mqttDevice(name+"-member", false).subscribe("$share/g/"+name+"/+", 1)
+	s.mqttDevice(name+"-writer", false).publishRetained(name + "/a")
+	equal(s, "packet IDs", []uint16{reader.next().ID, member.next().ID}, []uint16{1, 1})
+	ok(s, s.admin.CreateACLs(s.ctx, mqttACL(name)))
+}
+
+func checkMQTT(s *session, name string) {
+	reader := s.mqttDevice(name+"-reader", true)
+	p := reader.next()
+	equal(s, "the repeated delivery", []any{p.Topic, p.ID, p.Dup}, []any{name + "/a", uint16(1), true})
+	equal(s, "the shared message", s.mqttDevice(name+"-member", true).next().Topic, name+"/a")
+	writer := s.mqttDevice(name+"-writer", true)
+	writer.publishRetained(name + "/a")
+	equal(s, "records", len(s.read(name, 0, false)), 1)
+	equal(s, "the retain flag", writer.subscribe(name+"/#", 0).next().Retain, true)
+	equal(s, "ACLs", try(s.admin.ListACLs(s.ctx, mqttACL(name))).must(s), []client.ACL{mqttACL(name)})
+}
+
+func TestMQTTSurvivesRestarts(t *testing.T) {
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		if err := cfg.SetOption("mqtt-addr", "127.0.0.1:0"); err != nil {
+			t.Fatal(err)
+		}
+	}})
+	s := connectTo(t, c)
+	s.eventually("the feature level", func() bool { return c.Broker(1).Metadata(nil).Level >= feature.MQTT })
+	writeMQTT(s, "devices")
+	for _, stop := range []func(api.BrokerID){c.Crash, c.Stop} {
+		stop(1)
+		c.Restart(1)
+		checkMQTT(connectTo(t, c), "devices")
+	}
+}
