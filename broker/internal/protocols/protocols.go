@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/httpapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/rabbithttp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/registry"
@@ -30,4 +31,5 @@ var All = []*frontend.Protocol{
 	httpapi.Protocol,
 	mqtt.Protocol,
 	stomp.Protocol,
+	openwire.Protocol,
 }

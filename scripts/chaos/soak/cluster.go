@@ -33,6 +33,7 @@ type cluster struct {
 	sqs, pubsub *procs.Balancer
 	amqp, web   *procs.Balancer
 	registry    *procs.Balancer
+	openwire    *procs.Balancer
 	mqtt, stomp *procs.Balancer
 	fail        func(error) // ends the run
 	members     []int
@@ -57,7 +58,7 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	if c.objectDir, err = os.MkdirTemp("", "flotilla-soak-objects-"); err != nil {
 		return nil, err
 	}
-	if c.ports, err = ports.Reserve(8 * brokersMax); err != nil {
+	if c.ports, err = ports.Reserve(9 * brokersMax); err != nil {
 		return nil, err
 	}
 	sqs, pubsub := c.ports.Addrs[:brokersMax], c.ports.Addrs[brokersMax:2*brokersMax]
@@ -68,6 +69,10 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	}
 	registry, mqtt := c.ports.Addrs[5*brokersMax:6*brokersMax], c.ports.Addrs[6*brokersMax:7*brokersMax]
 	if c.mqtt, err = procs.NewBalancer(mqtt); err != nil {
+		return nil, err
+	}
+	openwire := c.ports.Addrs[8*brokersMax : 9*brokersMax]
+	if c.openwire, err = procs.NewBalancer(openwire); err != nil {
 		return nil, err
 	}
 	stomp := c.ports.Addrs[7*brokersMax : 8*brokersMax]
@@ -93,7 +98,8 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 		Wrap: func(i int, argv []string) []string {
 			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--sqs-addr", sqs[i], "--pubsub-addr", pubsub[i],
 				"--rack", rackOf(i), "--amqp-addr", amqp[i], "--http-addr", web[i], "--registry-addr", registry[i],
-				"--mqtt-addr", mqtt[i], "--stomp-addr", stomp[i], "--health-addr", c.healthAddrs[i])
+				"--mqtt-addr", mqtt[i], "--stomp-addr", stomp[i], "--openwire-addr", openwire[i],
+				"--health-addr", c.healthAddrs[i])
 		},
 	})
 	if err != nil {
@@ -120,7 +126,7 @@ func (c *cluster) close() (err error) {
 		c.watchers.Wait()
 		err = errors.Join(err, c.procs.Close())
 	}
-	for _, b := range []*procs.Balancer{c.sqs, c.pubsub, c.amqp, c.web, c.registry, c.mqtt, c.stomp} {
+	for _, b := range []*procs.Balancer{c.sqs, c.pubsub, c.amqp, c.web, c.registry, c.mqtt, c.stomp, c.openwire} {
 		if b != nil {
 			b.Close()
 		}

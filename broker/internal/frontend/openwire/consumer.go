@@ -1,0 +1,203 @@
+package openwire
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// scratchMax is the size of the largest encoding buffer that a connection keeps.
+const scratchMax = 64 << 10
+
+// consumer is a client's consumer or browser. conn.mu guards it.
+type consumer struct {
+	c           *conn
+	id          codec.ID
+	destination jms.Destination
+	browser     bool
+	sources     []*source
+	finished    int // the number of sources that a browser has exhausted
+	closed      bool
+
+	prefetch int
+	buffered int // the number of dispatches that count against prefetch
+	pulling  *pull
+
+	unacked []*dispatch // in the order of dispatch
+	held    map[record]*dispatch
+}
+
+// source is the subscription to one part of a consumer's destination.
+type source struct {
+	*jms.Consumer
+	k                  *consumer
+	from               jms.Destination
+	delivered, allowed int64
+}
+
+// record identifies a stored message.
+type record struct {
+	source *source
+	id     string
+	offset int64
+}
+
+// dispatch is a message that the client has not settled.
+type dispatch struct {
+	record
+	delivery            *jms.Delivery
+	wireID              codec.MessageID
+	seen                bool // the application has received it
+	settled, persistent bool
+	tx                  *transaction // the open transaction that has acknowledged it
+}
+
+func (c *conn) addConsumer(info *codec.ConsumerInfo) error {
+	parts, err := split(info.Destination)
+	switch {
+	case err != nil, c.consumers[info.ID] != nil:
+		return err
+	case info.ID.Type != codec.ConsumerID:
+		return jms.Errorf(jms.Invalid, "the consumer has no ID")
+	case watchesTemporaries(info):
+		c.startAdvisories(info.ID)
+		return nil
+	case len(c.consumers) >= objectsMax:
+		return jms.Errorf(jms.LimitExceeded, "a connection may have %d consumers", objectsMax)
+	case len(parts) > 1 && info.Subscription != "":
+		return jms.Errorf(jms.Unsupported, "a durable subscription cannot have a composite destination")
+	}
+	k := &consumer{
+		c: c, id: info.ID, destination: info.Destination, browser: info.Browser, held: map[record]*dispatch{},
+	}
+	for _, part := range parts {
+		s := &source{k: k, from: part}
+		s.Consumer, err = c.subscribe(jms.Subscription{
+			Destination: part, Selector: info.Selector, Name: info.Subscription, Durable: info.Subscription != "",
+			NoLocal: info.NoLocal, Browse: info.Browser, Exclusive: info.Exclusive,
+			Priority: int32(int8(info.Priority)),
+			Pull:     true, // the client's window is not the number of unsettled messages
+		}, s)
+		if err != nil {
+			return cmp.Or(err, k.close(0))
+		}
+		k.sources = append(k.sources, s)
+	}
+	c.consumers[k.id] = k
+	c.locked(func() { k.setPrefetch(info.Prefetch) })
+	for _, s := range k.sources {
+		s.Start() // clients accept dispatches before the response
+	}
+	return nil
+}
+
+// withConsumer calls f with mu held. It ignores an unknown consumer, since a command may cross the consumer's removal.
+func (c *conn) withConsumer(id codec.ID, f func(*consumer)) {
+	if k := c.consumers[id]; k != nil {
+		c.locked(func() { f(k) })
+	}
+}
+
+func (k *consumer) setPrefetch(n int32) {
+	if k.prefetch = max(int(n), 0); k.browser {
+		k.prefetch = max(k.prefetch, 1) // a browser would take an empty answer to a pull for the end
+	}
+	k.grant()
+}
+
+// grant gives each source the credit that the client has room for.
+func (k *consumer) grant() {
+	room := max(k.prefetch-k.buffered, 0)
+	if k.pulling != nil {
+		room = max(room, 1)
+	}
+	for _, s := range k.sources {
+		if total := s.delivered + int64(room); total != s.allowed && !k.closed {
+			s.allowed = total
+			s.Allow(total)
+		}
+	}
+}
+
+// Deliver implements jms.Handler.
+func (s *source) Deliver(d *jms.Delivery) {
+	k, c := s.k, s.k.c
+	w := c.toWire(d.Message, s.from)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer k.grant()
+	s.delivered++
+	r := record{s, strings.Clone(d.Message.ID), d.Sequence}
+	if earlier := k.held[r]; earlier != nil && !k.browser {
+		// The queue has lost track of the earlier delivery. The client still has it, and will settle this one with it.
+		c.Settle(mq.Return, earlier.delivery)
+		earlier.delivery = d
+		return
+	}
+	w.ID = c.dispatchID(d, &w)
+	w.Producer, w.Redeliveries = w.ID.Producer, int32(max(d.Count-1, 0))
+	frame := codec.Append(c.scratch[:0], c.socket.version,
+		&codec.MessageDispatch{Consumer: k.id, Destination: w.Destination, Message: w, Redeliveries: w.Redeliveries})
+	if cap(frame) <= scratchMax {
+		c.scratch = frame
+	}
+	e := &dispatch{record: r, delivery: d, wireID: w.ID, persistent: w.Persistent}
+	k.unacked, k.held[r] = append(k.unacked, e), e
+	k.buffered++
+	k.endPull()
+	c.announce(w.ReplyTo)
+	c.Write(frame)
+}
+
+// Ended implements jms.Handler.
+func (s *source) Ended(err error) {
+	k, c := s.k, s.k.c
+	if err != nil {
+		c.respond(codec.Header{}, err)
+		if jms.CodeOf(err) != jms.Unavailable {
+			c.write(&codec.ConsumerControl{Consumer: k.id, Close: true})
+		}
+		return
+	}
+	c.locked(func() {
+		if k.finished++; k.finished == len(k.sources) {
+			k.dispatchNothing()
+		}
+	})
+}
+
+func (k *consumer) dispatchNothing() {
+	k.c.write(&codec.MessageDispatch{Consumer: k.id, Destination: k.destination})
+}
+
+// close requeues the messages that no transaction has acknowledged. Those that were only prefetched do not count as
+// delivered.
+func (k *consumer) close(lastDelivered int64) (err error) {
+	c := k.c
+	delete(c.consumers, k.id)
+	c.locked(func() {
+		k.closed = true
+		k.endPull()
+	})
+	for _, s := range k.sources {
+		err = cmp.Or(err, s.Close())
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var seen, unseen []*dispatch
+	for _, e := range k.unacked {
+		switch {
+		case e.tx != nil:
+		case e.seen, e.wireID.BrokerSequence <= lastDelivered, lastDelivered == codec.LastDeliveredUnknown:
+			seen = append(seen, e)
+		default:
+			unseen = append(unseen, e)
+		}
+	}
+	k.settle(mq.Requeue, seen)
+	k.settle(mq.Return, unseen)
+	return err
+}

@@ -1,0 +1,115 @@
+package openwire
+
+import (
+	"bytes"
+	"cmp"
+	"compress/zlib"
+	"errors"
+	"io"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
+)
+
+// windowOverhead is what the client charges to a producer's window for a message, besides content and properties.
+const windowOverhead = 1024
+
+func (c *conn) addProducer(info *codec.ProducerInfo) error {
+	// The client does not learn that a replayed producer was refused, and would then wait for its window forever.
+	if d := info.Destination; d.Kind != 0 && !temporary(d) && !c.replaying {
+		parts, err := split(d)
+		for i := 0; i < len(parts) && err == nil; i++ {
+			err = c.Prepare(parts[i])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if info.Window > 0 {
+		if len(c.windows) >= objectsMax {
+			return jms.Errorf(jms.LimitExceeded, "a connection may have %d producers with a window", objectsMax)
+		}
+		c.windows[info.ID] = true
+	}
+	return nil
+}
+
+// send responds when every part of the destination has the message.
+func (c *conn) send(w *codec.Message) {
+	t, err := c.transaction(w.Transaction)
+	done := c.completion(w, t, len(w.Content)+len(w.Properties))
+	parts, invalid := split(w.Destination)
+	if err = cmp.Or(err, invalid); err == nil && w.Compressed && len(w.Content) > 0 {
+		var held int
+		held, err = c.inflate(w)
+		defer c.Release(held)
+	}
+	var m jms.Message
+	if err == nil {
+		m, err = fromWire(w)
+	}
+	if err != nil {
+		c.Post(func() { done(err) })
+		return
+	}
+	var tx *jms.Tx
+	if t != nil {
+		tx, t.session, t.sent = t.Tx, w.Producer.Session, true
+	}
+	waiting := len(parts)
+	for _, part := range parts {
+		one := m
+		one.Destination = part
+		c.Send(&one, tx, func(outcome error) {
+			if err, waiting = cmp.Or(err, outcome), waiting-1; waiting == 0 {
+				done(err)
+			}
+		})
+	}
+}
+
+// completion returns the function that reports the outcome of a send. t may be nil.
+func (c *conn) completion(w *codec.Message, t *transaction, size int) func(error) {
+	var ack *codec.ProducerAck
+	h := w.Header
+	if !h.ResponseRequired && c.windows[w.Producer] {
+		ack = &codec.ProducerAck{Producer: w.Producer, Size: int32(windowOverhead + size)}
+	}
+	return func(err error) {
+		if ack != nil {
+			c.write(ack)
+		}
+		if t != nil && err != nil {
+			c.locked(func() { t.failure = cmp.Or(t.failure, err) })
+		}
+		if t == nil || h.ResponseRequired {
+			c.respond(h, err)
+		}
+	}
+}
+
+// inflate decompresses the content, so that all protocols can read it. The caller releases the memory that it holds.
+func (c *conn) inflate(w *codec.Message) (held int, err error) {
+	packed := w.Content
+	if w.Kind == codec.BytesMessage { // the original length comes first
+		packed = packed[min(4, len(packed)):]
+	}
+	r, err := zlib.NewReader(bytes.NewReader(packed))
+	var content bytes.Buffer
+	for limit := c.socket.frameMax(); err == nil; {
+		step := min(max(held, 4<<10), limit-held)
+		if step == 0 {
+			return held, jms.Errorf(jms.TooLarge, "the decompressed body exceeds %d bytes", c.socket.MaxBody)
+		}
+		if err := c.Hold(step); err != nil {
+			return held, err
+		}
+		held += step
+		_, err = io.CopyN(&content, r, int64(step))
+	}
+	if !errors.Is(err, io.EOF) {
+		return held, jms.Errorf(jms.Invalid, "the body cannot be decompressed: %v", err)
+	}
+	w.Content = content.Bytes()
+	return held, nil
+}
