@@ -20,8 +20,8 @@ func durableQueue(name string) mq.QueueDefinition {
 	arguments := queueArguments()
 	if name != DeadLetterQueue {
 		arguments["x-dead-letter-exchange"], arguments["x-dead-letter-routing-key"] = "", DeadLetterQueue
-		arguments[mq.DropTransientArgument] = true
 	}
+	arguments[mq.DropTransientArgument] = true
 	return mq.QueueDefinition{Name: inVHost(name), Durable: true, Arguments: arguments}
 }
 

@@ -13,9 +13,10 @@ import (
 
 // sending is the mq.Publisher of one message.
 type sending struct {
-	conn  *Conn
-	epoch *epoch
-	done  func(error)
+	conn   *Conn
+	epoch  *epoch
+	done   func(error)
+	fanout bool // it goes to subscriptions
 }
 
 // Send starts to store a message, or adds it to tx unless that is nil. done gets the outcome. If done is nil, a failure
@@ -39,10 +40,11 @@ func (c *Conn) Send(m *Message, tx *Tx, done func(error)) {
 		s.epoch.unstored++
 	})
 	if err == nil {
+		s.fanout = stored.Exchange != ""
 		queues, err = c.publish(m.Destination, mq.Publish{Message: stored, Publisher: s})
 	}
 	if err != nil || queues == 0 {
-		s.Stored(0, err)
+		s.finish(err)
 	}
 }
 
@@ -102,8 +104,15 @@ func (c *Conn) publish(to Destination, p mq.Publish) (queues int, err error) {
 	return queues, err
 }
 
-// Stored implements mq.Publisher.
+// Stored implements mq.Publisher. A subscription that has ended with its broker is no concern of the sender.
 func (s *sending) Stored(_ uint64, err error) {
+	if s.fanout && err != nil && mq.RefusalOf(err) == mq.NotFound {
+		err = nil
+	}
+	s.finish(err)
+}
+
+func (s *sending) finish(err error) {
 	c := s.conn
 	if s.done == nil {
 		c.abortOn(err)

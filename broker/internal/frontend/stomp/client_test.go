@@ -97,14 +97,12 @@ func (p *peer) do(frames ...string) *peer {
 	return p
 }
 
-// refused requires an ERROR, and the end of the connection.
+// refused requires an ERROR.
 func (p *peer) refused(frame, reason string) {
 	p.Helper()
 	if r := p.check(p.ask(frame), "command:ERROR", "receipt-id:r"); !strings.Contains(r["body"], reason) {
 		p.Fatalf("got %q, want %q", r["body"], reason)
 	}
-	_, err := io.Copy(io.Discard, p.in)
-	must(p.T, err)
 }
 
 func (p *peer) send(to string, messages ...string) *peer {

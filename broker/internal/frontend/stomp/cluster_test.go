@@ -11,6 +11,7 @@ import (
 
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
+	"github.com/rabbitmq/amqp091-go"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -30,7 +31,7 @@ func (c cluster) at(id api.BrokerID, headers ...string) *peer { return c.dial(id
 
 func TestCluster(t *testing.T) {
 	t.Parallel()
-	brokers := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
+	brokers := brokertest.Start(t, brokertest.Options{AMQP: true, Tune: func(cfg *broker.Config) {
 		must(t, cfg.SetOption("stomp-addr", "127.0.0.1:0"))
 	}})
 	var wg sync.WaitGroup
@@ -38,7 +39,7 @@ func TestCluster(t *testing.T) {
 		"headers": headers, "acknowledgements": acknowledgements, "dead letters": deadLetters, "order": order,
 		"selectors": selectors, "groups": groups, "topics": topics, "durable": durable, "temporary": temporary,
 		"transactions": transactions, "RabbitMQ": rabbitMQ, "refusals": refusals, "heartbeats": heartbeats,
-		"WebSocket": webSocket, "version 1.0": version10, "pipelining": pipelining,
+		"WebSocket": webSocket, "version 1.0": version10, "pipelining": pipelining, "AMQP 0-9-1": amqpServer,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, brokers}) }) })
 	}
@@ -163,6 +164,23 @@ func rabbitMQ(c cluster) {
 	c.at(2).subscribe(shared).gets("2")
 }
 
+// amqpServer has a RabbitMQ client declare a JMS queue, and answer a request in it.
+func amqpServer(c cluster) {
+	p := c.at(1).subscribe("/temp-queue/r").send("rpc", "reply-to:/temp-queue/r|correlation-id:7|ping")
+	conn, err := amqp091.Dial(c.brokers.AMQPURL(2))
+	must(c.T, err)
+	defer conn.Close()
+	ch, err := conn.Channel()
+	must(c.T, err)
+	_, err = ch.QueueDeclare("rpc", true, false, false, false, nil)
+	must(c.T, err)
+	requests, err := ch.Consume("rpc", "", true, false, false, false, nil)
+	must(c.T, err)
+	d := <-requests
+	must(c.T, ch.Publish("", d.ReplyTo, false, false, amqp091.Publishing{Body: d.Body, CorrelationId: d.CorrelationId}))
+	p.next("body:ping", "correlation-id:7")
+}
+
 func refusals(c cluster) {
 	c.dial(1).refused("SEND|destination:q|", "expected CONNECT")
 	c.dial(1).refused("CONNECT|accept-version:2.0|", "supported versions")
@@ -243,7 +261,13 @@ func failover(c cluster) {
 	lost := c.brokers.Leader("failover", 0)
 	sender := c.at(lost%3 + 1)
 	c.at(lost, "client-id:roaming").subscribe("failover|ack:client").gets("1")
+	c.at(lost).subscribe("/topic/survives")
+	subscriber := c.at(lost%3 + 1).subscribe("/topic/survives")
+	transacted := c.at(lost%3+1).do("BEGIN|transaction:t|").send("/topic/survives", "transaction:t|committed")
 	c.brokers.Crash(lost)
+	sender.send("/topic/survives", "plain")
+	transacted.do("COMMIT|transaction:t|")
+	subscriber.gets("plain", "committed")
 	sender.send("failover", "2")
 	p := c.at(lost%3+1, "client-id:roaming").subscribe("failover")
 	if got := p.next()["body"] + p.next()["body"]; got != "12" && got != "21" {

@@ -29,7 +29,11 @@ type receipt struct {
 
 func (r *receipt) done(err error) {
 	if err != nil {
-		r.failure.CompareAndSwap(nil, new(err))
+		// Publishers may ignore a queue that has ended, so that must not hide the failure of another.
+		if !r.failure.CompareAndSwap(nil, new(err)) && mq.RefusalOf(err) != mq.NotFound &&
+			mq.RefusalOf(*r.failure.Load()) == mq.NotFound {
+			r.failure.Store(new(err))
+		}
 	}
 	if r.left.Add(-1) > 0 || r.publisher == nil {
 		return

@@ -251,7 +251,11 @@ func sameQueue(received, current mq.QueueDefinition) error {
 	s := subject{"queue", current.Name}
 	err := cmp.Or(sameValue(s, "durable", received.Durable, current.Durable),
 		sameValue(s, "auto_delete", received.AutoDelete, current.AutoDelete))
+	implicit := current.Arguments[mq.DropTransientArgument] == true // the broker chose the arguments of a JMS queue
 	for _, key := range comparedArguments {
+		if implicit && received.Arguments[key] == nil {
+			continue
+		}
 		err = cmp.Or(err, sameValue(s, key, received.Arguments[key], current.Arguments[key]))
 	}
 	if kind := received.Arguments["x-queue-type"]; kind != nil {
