@@ -116,6 +116,9 @@ func (c *conn) handle(cmd codec.Command) error {
 		return io.EOF
 	case *codec.ConnectionInfo:
 		return c.logIn(cmd)
+	case *codec.ConnectionControl:
+		c.respond(cmd.Header, nil)
+		return nil
 	case *codec.KeepAliveInfo:
 		if cmd.ResponseRequired {
 			c.write(&codec.KeepAliveInfo{})

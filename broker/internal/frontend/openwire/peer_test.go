@@ -62,7 +62,9 @@ func (p *peer) dial(id api.BrokerID, options map[string]any) *peer {
 
 func (p *peer) connect(id api.BrokerID, info codec.ConnectionInfo) *peer {
 	p.Helper()
-	p = p.dial(id, nil)
+	if p = p.dial(id, nil); info.Reconnect {
+		p.write(&codec.ConnectionControl{})
+	}
 	info.ID = cmp.Or(info.ID, codec.ID{Type: codec.ConnectionID, Connection: p.name})
 	p.call(&info)
 	return p

@@ -54,6 +54,8 @@ func newCommand(code byte) Command {
 		return new(ConnectionError)
 	case 17:
 		return new(ConsumerControl)
+	case 18:
+		return new(ConnectionControl)
 	case 19:
 		return new(ProducerAck)
 	case 20:

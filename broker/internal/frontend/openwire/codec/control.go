@@ -253,6 +253,20 @@ func (v *ConsumerControl) fields(c *coder) {
 	c.skip(3) // flush, start, stop
 }
 
+// ConnectionControl begins the replay of the failover transport, ahead of the login.
+type ConnectionControl struct{ Header }
+
+func (*ConnectionControl) code() byte { return 18 }
+
+func (v *ConnectionControl) fields(c *coder) {
+	v.Header.fields(c)
+	c.skip(5)             // close, exit, fault tolerant, resume, suspend
+	c.string(new(string)) // connected brokers
+	c.string(new(string)) // broker to reconnect to
+	c.skip(1)             // rebalance
+	c.bytes(new([]byte))  // token
+}
+
 // Response reports success.
 type Response struct {
 	Header
