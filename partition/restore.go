@@ -46,6 +46,13 @@ type RestoredMachine interface {
 	AfterRestore(committed func(producerID int64, number uint64) bool) error
 }
 
+// TransactionalMachine is a Machine of a partition with records that takes part in transactions.
+type TransactionalMachine interface {
+	// EndTransactions returns a command that ends them all after a restore, or nil if there are none. It must be
+	// deterministic. committed is Backup.Committed.
+	EndTransactions(committed func(producerID int64, number uint64) bool) []byte
+}
+
 // Restore builds the log of a new group with the servers cfg.Initial in an empty directory. Each of them builds the
 // same entries. The caller must store the returned term as raft's before Open, or empty the directory after an error or
 // a crash.
@@ -100,6 +107,11 @@ func (b *Backup) finalEntries(s *state, term uint64, servers []raft.Server) (ent
 		batch := m.batch(b.Time)
 		record.Stamp(batch, s.next+record.Offset(len(entries)), int32(term))
 		entries = append(entries, &raft.Log{Data: batch, Extensions: p.open.Extensions()})
+	}
+	if m, ok := s.host.(TransactionalMachine); ok {
+		if cmd := m.EndTransactions(b.Committed); cmd != nil {
+			entries = append(entries, &raft.Log{Data: cmd})
+		}
 	}
 	return append(entries, &raft.Log{Data: forgetProducersCommand{}.encode()}, config)
 }

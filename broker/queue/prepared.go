@@ -125,6 +125,21 @@ func (g *group) resolve(e *Resolve, at int64) {
 	}
 }
 
+// EndTransactions implements partition.TransactionalMachine.
+func (m *Machine) EndTransactions(committed func(producerID int64, number uint64) bool) []byte {
+	var events [][]byte
+	m.view("", func(g *group, _ int64) {
+		for _, producer := range slices.Sorted(maps.Keys(g.txns.prepared)) {
+			t := g.txns.prepared[producer].Transaction
+			events = append(events, encodeEvent(&Resolve{t, committed(producer, t.Number)}))
+		}
+	})
+	if events == nil {
+		return nil
+	}
+	return encodeCommand(events)
+}
+
 func putTransaction(b []byte, t Transaction) []byte {
 	return wire.PutUint(wire.PutUint(b, uint64(t.Producer)), t.Number)
 }
