@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
@@ -13,6 +14,8 @@ import (
 const (
 	// transactionsMax is the limit on the open transactions of a connection.
 	transactionsMax = 2048
+	// commitGrace lets a commit finish during a shutdown, so that the client learns its outcome.
+	commitGrace = 3 * time.Second
 	// messageOverhead is the memory of an empty message.
 	messageOverhead = 512
 )
@@ -77,7 +80,10 @@ func (t *Tx) Commit() error {
 	c := t.conn
 	err := cmp.Or(t.failure, context.Cause(c.ctx))
 	if err == nil && (t.held > 0 || len(t.acks) > 0) {
-		_, err = ops.Invoke(c.ctx, c.broker, ops.CommitMessages, mq.Committing.CommitMessages,
+		ctx, cancel := context.WithCancel(c.flushing)
+		defer cancel()
+		defer context.AfterFunc(c.ctx, func() { time.AfterFunc(commitGrace, cancel) })()
+		_, err = ops.Invoke(ctx, c.broker, ops.CommitMessages, mq.Committing.CommitMessages,
 			mq.Commit{Transaction: t.sends, Acks: byConsumer(slices.DeleteFunc(slices.Clone(t.acks), c.discarded))})
 		if mq.RefusalOf(err) == mq.PreconditionFailed && len(t.acks) > 0 {
 			// A client that redelivers by itself would offer the lost locks again and again.

@@ -2,7 +2,6 @@ package stomp
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -75,8 +74,11 @@ func (c *conn) serve() {
 func (c *conn) step(handle func(*frame) error) (*frame, error) {
 	f, err := c.decoder.next()
 	defer c.Release(c.decoder.held)
+	if cause := context.Cause(c.Context()); cause != nil { // the frame may have been buffered
+		return &frame{}, cause
+	}
 	if err == nil {
-		err = cmp.Or(handle(f), context.Cause(c.Context()))
+		err = handle(f)
 	}
 	f.body = nil
 	return f, err

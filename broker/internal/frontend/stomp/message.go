@@ -3,6 +3,7 @@ package stomp
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"math"
 	"strconv"
 	"unicode/utf8"
@@ -45,7 +46,7 @@ func (c *conn) send(f *frame) error {
 		tx = t.Tx
 	}
 	c.Send(m, tx, nil)
-	return nil
+	return context.Cause(c.Context())
 }
 
 func toMessage(f *frame, now int64) (*jms.Message, error) {
