@@ -35,7 +35,9 @@ type conn struct {
 	topics   incomingAliases
 	ending   mqtt.Disconnect
 
-	aliases outgoingAliases // belongs to the task delivering
+	// These belong to the task delivering.
+	aliases      outgoingAliases
+	smallBatches bool // the last batch was small
 
 	subscribing sync.Mutex // keeps a subscription's messages behind its SUBACK
 	writing     sync.Mutex
@@ -113,8 +115,10 @@ func (c *conn) locked(f func()) {
 
 // abort ends the connection from any goroutine.
 func (c *conn) abort(cause error) {
-	c.cancel(cause)
-	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
+	if c.ctx.Err() == nil {
+		c.cancel(cause)
+		_ = c.nc.SetReadDeadline(time.Unix(1, 0))
+	}
 }
 
 // finish closes the session before the socket, so that a client that reconnects does not trigger its own will.
@@ -126,7 +130,8 @@ func (c *conn) finish(err error) {
 	c.server.open.Delete(c)
 	c.releaseInput()
 	c.in.discard()
-	defer time.AfterFunc(2*closeTimeout, func() { _ = c.nc.Close() }).Stop()
+	stalled := time.AfterFunc(2*closeTimeout, func() { _ = c.nc.Close() })
+	defer stalled.Stop()
 	if c.session != nil {
 		c.session.Close(c.ending)
 		ctx, cancel := context.WithTimeout(c.server.Aborting, closeTimeout)
@@ -141,8 +146,16 @@ func (c *conn) finish(err error) {
 	}
 	c.sendRefusal(err)
 	c.stream.Finish()
-	// Closing a socket with unread data would reset it before the client has read the reason.
-	_ = c.nc.CloseWrite()
-	c.server.ReadWithin(c.nc, closeTimeout)
+	stalled.Stop()
+	c.linger()
+}
+
+// linger discards input. Closing a socket with unread data would reset it before the client has read the reason.
+func (c *conn) linger() {
+	wait := closeTimeout
+	if c.nc.CloseWrite() == nil { // the client sees the end at once, so a longer wait does not delay it
+		wait = lingerTimeout
+	}
+	c.server.ReadWithin(c.nc, wait)
 	_, _ = io.Copy(io.Discard, c.nc.Conn)
 }

@@ -22,10 +22,13 @@ func (c *conn) deliver() error {
 	return nil
 }
 
+// deliverBatch reserves memory before Next only if a large batch is likely. Next can wait for a quorum, and the few
+// reservations of a limited broker would slow down a small message to many devices.
 func (c *conn) deliverBatch() (more bool, err error) {
 	_, memory := c.server.Deliveries.Begin(c.ctx, 0)
 	defer memory.Close()
-	if memory != nil && !memory.Enter(c.ctx, frontend.StallTimeout) {
+	reserved := memory != nil && !c.smallBatches
+	if reserved && !memory.Enter(c.ctx, frontend.StallTimeout) {
 		return false, frontend.ErrNoMemory
 	}
 	batch, err := c.session.Next(c.ctx)
@@ -33,7 +36,12 @@ func (c *conn) deliverBatch() (more bool, err error) {
 		return false, err
 	}
 	if memory != nil {
-		memory.Leave(batchBytes(batch))
+		bytes := batchBytes(batch)
+		c.smallBatches = bytes <= frontend.SmallRequest
+		if !reserved && !c.smallBatches && !memory.Enter(c.ctx, frontend.StallTimeout) {
+			return false, frontend.ErrNoMemory
+		}
+		memory.Leave(bytes)
 	}
 	c.subscribing.Lock()
 	defer c.subscribing.Unlock()

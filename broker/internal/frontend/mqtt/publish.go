@@ -26,8 +26,10 @@ func (c *conn) publish(p *packet.Packet) error {
 		return packet.ReceiveMaximumExceeded.Errorf("more than %d messages wait for PUBREL", mqtt.MaxInFlight)
 	}
 	m := toMessage(p)
-	if c.in.reserved == 0 {
-		if err := c.reserveInput(m.Size() + len(m.Properties)*propertyOverhead); err != nil {
+	// A small packet has no reservation yet, and an alias or properties can make a message larger than its packet.
+	if size := m.Size() + len(m.Properties)*propertyOverhead; int64(size) > c.in.reserved {
+		c.releaseInput()
+		if err := c.reserveInput(size); err != nil {
 			return err
 		}
 	}

@@ -103,8 +103,11 @@ func acls(s secured) {
 	ada.send(forbidden).want(packet.PubAck, packet.NotAuthorized)
 	s.dialTLS(s.plain, packet.V311).connect(packet.Login{User: "ada", Password: "secret", CleanStart: true}).
 		trySubscribe("#", packet.UnspecifiedError).send(forbidden).wantClosed()
-	ada.publish("devices/ada/out", "allowed")
-	root.receive("devices/ada/out", "allowed")
+	for _, size := range []int{1, 500_000, 500_000, 1} { // also passes each way of reserving delivery memory
+		payload := strings.Repeat("x", size)
+		ada.publish("devices/ada/out", payload)
+		root.receive("devices/ada/out", payload)
+	}
 }
 
 func tenants(s secured) {
