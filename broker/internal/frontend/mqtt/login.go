@@ -1,9 +1,6 @@
 package mqtt
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
@@ -27,13 +24,10 @@ func (c *conn) logIn(p *packet.Packet) (packet.Properties, error) {
 		return c.logInEnhanced(p)
 	}
 	session, err := c.nc.Session()
-	switch logins, secret := c.server.Logins, p.Login.Password; {
+	switch l := p.Login; {
 	case err != nil, session.Principal == api.Anonymous:
-	case strings.HasPrefix(secret, "eyJ") && strings.Count(secret, ".") == 2 &&
-		slices.Contains(logins.Mechanisms(), api.OAuthBearer):
-		session, err = logins.Token(c.ctx, c.host(), secret)
-	case secret != "":
-		session, err = logins.Password(c.ctx, c.host(), p.Login.User, secret)
+	case l.Password != "":
+		session, err = c.server.CheckSecret(c.ctx, c.host(), l.User, l.Password)
 	case session.Principal == api.Principal{}:
 		err = packet.NotAuthorized.Errorf("a password or a client certificate is required")
 	}
