@@ -126,7 +126,7 @@ conformance-short: build ## Run a short case of each conformance suite, with Go 
 	$(GO) -C broker/pubsub/conformance test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
 	$(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
 
-conformance: conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
+conformance: conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
 
 .PHONY: conformance-registry
 conformance-registry: build ## Run Confluent's Python serializers and franz-go's registry client while brokers are killed
@@ -142,6 +142,12 @@ conformance-jms: build ## Run Qpid JMS, activemq-client, Spring and stomp.py (ne
 	@test -x bin/jms-python/bin/python || python3 -m venv bin/jms-python
 	@bin/jms-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/jms/conformance/requirements.txt
 	$(GO) -C broker/jms/conformance test -count=1 -v . $(ARGS)
+
+.PHONY: conformance-mqtt
+conformance-mqtt: build ## Run Paho and Mosquitto's clients while brokers are killed (needs Python and mosquitto-clients)
+	@test -x bin/mqtt-python/bin/python || python3 -m venv bin/mqtt-python
+	@bin/mqtt-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/mqtt/conformance/requirements.txt
+	$(GO) -C broker/mqtt/conformance test -count=1 -v . $(ARGS)
 
 .PHONY: conformance-amqp
 conformance-amqp: build ## Run Celery, Spring AMQP and PerfTest while brokers are killed (needs Python, Java and Maven)
