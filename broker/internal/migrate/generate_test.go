@@ -26,7 +26,7 @@ func TestGenerate(t *testing.T) {
 	if *binary == "" || *fixture == "" {
 		t.Skip("needs -binary and -fixture")
 	}
-	lease := try(ports.Reserve(3)).must(t)
+	lease := try(ports.Reserve(4)).must(t)
 	defer lease.Release()
 	tlsDir, tlsConfig := certificates(t)
 	flags := []string{"--offsets-partitions=1"}
@@ -38,9 +38,13 @@ func TestGenerate(t *testing.T) {
 		flags = append(flags, "--sqs-addr", lease.Addrs[0], "--pubsub-addr", lease.Addrs[1],
 			"--tls-dir", tlsDir, "--tls-mode=allow")
 	}
+	if bytes.Contains(help, []byte("--stomp-addr")) {
+		flags = append(flags, "--stomp-addr", lease.Addrs[3])
+	}
 	c := try(procs.NewCluster(procs.Config{Binary: *binary, Brokers: 1, Kafka: true, Extra: flags})).must(t)
 	defer c.Close()
-	at := addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1], lease.Addrs[2], "", tlsConfig}
+	at := addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1], lease.Addrs[2], "", lease.Addrs[3],
+		tlsConfig}
 	generate(t, c, at, kinds, objects, "testdata")
 }
 

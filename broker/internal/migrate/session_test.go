@@ -20,8 +20,8 @@ import (
 )
 
 type addresses struct {
-	grpc, kafka, sqs, pubsub, amqp, mqtt string
-	tls                                  *tls.Config // for logins; nil if the broker accepts none
+	grpc, kafka, sqs, pubsub, amqp, mqtt, stomp string
+	tls                                         *tls.Config // for logins; nil if the broker accepts none
 }
 
 // certified reports whether all clients connect with TLS, and log in with a certificate.
@@ -55,7 +55,7 @@ func connect(t *testing.T, at addresses) *session {
 func connectTo(t *testing.T, c *brokertest.Cluster) *session {
 	b := c.Broker(c.Running()[0])
 	return connect(t, addresses{b.GRPCAddr(), b.KafkaAddr(), b.SQSAddr(), b.PubSubAddr(), b.Addr("amqp"),
-		b.Addr("mqtt"), nil})
+		b.Addr("mqtt"), b.Addr("stomp"), nil})
 }
 
 func (s *session) dial(addr string) *grpc.ClientConn {

@@ -127,7 +127,7 @@ func testTenantFixture(t *testing.T, file string) {
 	}).Broker(1)
 	ca := authority(filepath.Dir(tlsDir))
 	at := addresses{b.GRPCAddr(), b.KafkaAddr(), b.SQSAddr(), b.PubSubAddr(), b.Addr("amqp"),
-		b.Addr("mqtt"), config}
+		b.Addr("mqtt"), b.Addr("stomp"), config}
 	s := connect(t, ca.as(t, at, "admin"))
 	s.eventually("the cluster is healthy", func() bool { return len(try(s.admin.Status(s.ctx)).must(t).Problems) == 0 })
 	equal(t, "topics of the default tenant", len(try(s.admin.ListTopics(s.ctx, false)).must(t)), 0)

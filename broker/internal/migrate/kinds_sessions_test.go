@@ -1,0 +1,69 @@
+package migrate_test
+
+import (
+	"bufio"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+)
+
+// writeTransacted commits over STOMP: an acknowledgement alone, and one with a send.
+func writeTransacted(s *session, name string) {
+	ch := s.channel("/")
+	ch.declare(name, nil)
+	for _, body := range []string{"one phase", "two phases", "kept"} {
+		ch.publish("", name, withBody(body))
+	}
+	conn := try(net.Dial("tcp", s.at.stomp)).must(s)
+	defer conn.Close()
+	deadline, _ := s.ctx.Deadline()
+	ok(s, conn.SetDeadline(deadline))
+	frames := bufio.NewReader(conn)
+	send := func(format string, args ...any) { try(fmt.Fprintf(conn, format+"\x00", args...)).must(s) }
+	expect := func(command string) (ack string) {
+		frame := strings.TrimSpace(try(frames.ReadString(0)).must(s))
+		if !strings.HasPrefix(frame, command) {
+			s.Fatalf("got %q, want %s", frame, command)
+		}
+		_, ack, _ = strings.Cut(frame, "\nack:")
+		ack, _, _ = strings.Cut(ack, "\n")
+		return ack
+	}
+	send("CONNECT\naccept-version:1.2\nhost:/\n\n")
+	expect("CONNECTED")
+	send("SUBSCRIBE\nid:1\nack:client-individual\ndestination:/queue/%s\n\n", name)
+	acks := []string{expect("MESSAGE"), expect("MESSAGE"), expect("MESSAGE")}
+	for tx, ack := range acks[:2] {
+		send("BEGIN\ntransaction:%d\n\n", tx)
+		send("ACK\ntransaction:%d\nid:%s\n\n", tx, ack)
+		if tx == 1 {
+			send("SEND\ntransaction:%d\ndestination:/queue/%s-out\n\nmoved", tx, name)
+		}
+		send("COMMIT\ntransaction:%d\nreceipt:1\n\n", tx)
+		expect("RECEIPT")
+	}
+}
+
+func checkTransacted(s *session, name string) {
+	ch := s.channel("/")
+	equal(s, "first unacknowledged message", string(ch.get(name, true).Body), "kept")
+	equal(s, "committed message", string(ch.get(name+"-out", true).Body), "moved")
+}
+
+func TestTransactedSessionsAfterCrash(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, AMQP: true, Tune: func(cfg *broker.Config) {
+		ok(t, cfg.SetOption("stomp-addr", "127.0.0.1:0"))
+	}})
+	s := connectTo(t, c)
+	s.at.stomp = c.Broker(1).Addr("stomp")
+	writeTransacted(s, "transacted")
+	c.Crash(1)
+	c.Restart(1)
+	c.AwaitReady(1)
+	checkTransacted(connectTo(t, c), "transacted")
+}
