@@ -12,8 +12,7 @@
 #   docker compose up -d                   # brings back a broker that was stopped, and leaves the others alone
 #   docker compose down                    # add --volumes to remove the data and the certificates as well
 #
-# Broker 1 publishes gRPC on 7070, Kafka on 9092, the console on 7074, SQS on 7075, Pub/Sub on 7076, AMQP on 5671 and
-# the RabbitMQ management API on 15671, all with TLS. Each further broker adds 10.
+# Broker 1 publishes every protocol with TLS, on the ports below. Each further broker adds 10.
 #
 # A fourth broker: scripts/compose/broker-4.yml.
 #
@@ -75,6 +74,11 @@ services:
       FLOTILLA_BROKER_PUBSUB_ADDR: ":7076"
       FLOTILLA_BROKER_AMQP_ADDR: ":5671"
       FLOTILLA_BROKER_RABBITMQ_HTTP_ADDR: ":15671"
+      FLOTILLA_BROKER_REGISTRY_ADDR: ":8081"
+      FLOTILLA_BROKER_HTTP_ADDR: ":8082"
+      FLOTILLA_BROKER_MQTT_ADDR: ":8883"
+      FLOTILLA_BROKER_STOMP_ADDR: ":61612"
+      FLOTILLA_BROKER_OPENWIRE_ADDR: ":61617"
       FLOTILLA_BROKERS: 127.0.0.1:7070
     ports:
       - "127.0.0.1:7070:7070"
@@ -84,6 +88,11 @@ services:
       - "127.0.0.1:7076:7076"
       - "127.0.0.1:5671:5671"
       - "127.0.0.1:15671:15671"
+      - "127.0.0.1:8081:8081"
+      - "127.0.0.1:8082:8082"
+      - "127.0.0.1:8883:8883"
+      - "127.0.0.1:61612:61612"
+      - "127.0.0.1:61617:61617"
     volumes: ["data-1:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
   broker-2:
@@ -103,6 +112,11 @@ services:
       FLOTILLA_BROKER_PUBSUB_ADDR: ":7086"
       FLOTILLA_BROKER_AMQP_ADDR: ":5681"
       FLOTILLA_BROKER_RABBITMQ_HTTP_ADDR: ":15681"
+      FLOTILLA_BROKER_REGISTRY_ADDR: ":8091"
+      FLOTILLA_BROKER_HTTP_ADDR: ":8092"
+      FLOTILLA_BROKER_MQTT_ADDR: ":8893"
+      FLOTILLA_BROKER_STOMP_ADDR: ":61622"
+      FLOTILLA_BROKER_OPENWIRE_ADDR: ":61627"
       FLOTILLA_BROKERS: 127.0.0.1:7080
     ports:
       - "127.0.0.1:7080:7080"
@@ -112,6 +126,11 @@ services:
       - "127.0.0.1:7086:7086"
       - "127.0.0.1:5681:5681"
       - "127.0.0.1:15681:15681"
+      - "127.0.0.1:8091:8091"
+      - "127.0.0.1:8092:8092"
+      - "127.0.0.1:8893:8893"
+      - "127.0.0.1:61622:61622"
+      - "127.0.0.1:61627:61627"
     volumes: ["data-2:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
   broker-3:
@@ -131,6 +150,11 @@ services:
       FLOTILLA_BROKER_PUBSUB_ADDR: ":7096"
       FLOTILLA_BROKER_AMQP_ADDR: ":5691"
       FLOTILLA_BROKER_RABBITMQ_HTTP_ADDR: ":15691"
+      FLOTILLA_BROKER_REGISTRY_ADDR: ":8101"
+      FLOTILLA_BROKER_HTTP_ADDR: ":8102"
+      FLOTILLA_BROKER_MQTT_ADDR: ":8903"
+      FLOTILLA_BROKER_STOMP_ADDR: ":61632"
+      FLOTILLA_BROKER_OPENWIRE_ADDR: ":61637"
       FLOTILLA_BROKERS: 127.0.0.1:7090
     ports:
       - "127.0.0.1:7090:7090"
@@ -140,6 +164,11 @@ services:
       - "127.0.0.1:7096:7096"
       - "127.0.0.1:5691:5691"
       - "127.0.0.1:15691:15691"
+      - "127.0.0.1:8101:8101"
+      - "127.0.0.1:8102:8102"
+      - "127.0.0.1:8903:8903"
+      - "127.0.0.1:61632:61632"
+      - "127.0.0.1:61637:61637"
     volumes: ["data-3:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
 networks:

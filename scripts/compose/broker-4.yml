@@ -48,6 +48,11 @@ services:
       FLOTILLA_BROKER_PUBSUB_ADDR: ":7106"
       FLOTILLA_BROKER_AMQP_ADDR: ":5701"
       FLOTILLA_BROKER_RABBITMQ_HTTP_ADDR: ":15701"
+      FLOTILLA_BROKER_REGISTRY_ADDR: ":8111"
+      FLOTILLA_BROKER_HTTP_ADDR: ":8112"
+      FLOTILLA_BROKER_MQTT_ADDR: ":8913"
+      FLOTILLA_BROKER_STOMP_ADDR: ":61642"
+      FLOTILLA_BROKER_OPENWIRE_ADDR: ":61647"
       FLOTILLA_BROKERS: 127.0.0.1:7100
     ports:
       - "127.0.0.1:7100:7100"
@@ -57,6 +62,11 @@ services:
       - "127.0.0.1:7106:7106"
       - "127.0.0.1:5701:5701"
       - "127.0.0.1:15701:15701"
+      - "127.0.0.1:8111:8111"
+      - "127.0.0.1:8112:8112"
+      - "127.0.0.1:8913:8913"
+      - "127.0.0.1:61642:61642"
+      - "127.0.0.1:61647:61647"
     volumes: ["data-4:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
 volumes:

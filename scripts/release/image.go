@@ -23,7 +23,8 @@ const (
 	summary    = "A Raft-replicated distributed log"
 	license    = "Apache-2.0"
 	imageUser  = 65532
-	imagePorts = "7070 7071 7072 7072/udp 9092 7073 7074 7075 7076 7080 7083 7090 7093 7100 7101"
+	imagePorts = "7070 7071 7072 7072/udp 9092 7073 7074 7075 7076 7080 7083 7090 7093 " +
+		"7100 7101 7102 7103 7104 7105 7106"
 )
 
 // imageCommand wraps an existing binary in an image.

@@ -89,10 +89,20 @@ listeners:
   sqs: false
   # Port 8085.
   pubsub: false
-  # Port 5672, for RabbitMQ clients.
+  # Port 5672, for AMQP 0-9-1 and 1.0 clients.
   amqp: false
   # Port 15672, for RabbitMQ's management API.
   rabbitmqHttp: false
+  # Port 8081, for the schema registry.
+  registry: false
+  # Port 8082, for the HTTP API.
+  http: false
+  # Port 1883, for MQTT clients.
+  mqtt: false
+  # Port 61613, for STOMP clients.
+  stomp: false
+  # Port 61616, for ActiveMQ's clients.
+  openwire: false
 
 # The client service, which balances across the ready brokers.
 service:

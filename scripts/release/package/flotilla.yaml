@@ -31,11 +31,16 @@ broker:
   gossip-addr: 127.0.0.1:7072
   kafka-addr: 127.0.0.1:9092
 
-  # The SQS and Pub/Sub listeners are disabled by default.
+  # The other listeners are disabled by default.
   #sqs-addr: 127.0.0.1:7075
   #pubsub-addr: 127.0.0.1:7076
   #amqp-addr: 127.0.0.1:5672
   #rabbitmq-http-addr: 127.0.0.1:15672
+  #registry-addr: 127.0.0.1:8081
+  #http-addr: 127.0.0.1:8082
+  #mqtt-addr: 127.0.0.1:1883
+  #stomp-addr: 127.0.0.1:61613
+  #openwire-addr: 127.0.0.1:61616
 
   # The web console and Prometheus metrics.
   #metrics-addr: 127.0.0.1:7074

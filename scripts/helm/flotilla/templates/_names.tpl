@@ -69,6 +69,21 @@ pubsub: 8085
 {{- if .Values.listeners.amqp }}
 amqp: 5672
 {{- end }}
+{{- if .Values.listeners.registry }}
+registry: 8081
+{{- end }}
+{{- if .Values.listeners.http }}
+http: 8082
+{{- end }}
+{{- if .Values.listeners.mqtt }}
+mqtt: 1883
+{{- end }}
+{{- if .Values.listeners.stomp }}
+stomp: 61613
+{{- end }}
+{{- if .Values.listeners.openwire }}
+openwire: 61616
+{{- end }}
 {{- if .Values.listeners.rabbitmqHttp }}
 rabbitmq-http: 15672
 {{- end }}

@@ -101,9 +101,9 @@ spec:
             - --bootstrap-admin=/etc/flotilla/admin/password
             {{- else }}
             - --insecure
-            {{- if .Values.listeners.rabbitmqHttp }}
             {{- $short := printf "%s.%s" $name .Release.Namespace }}
-            - --rabbitmq-http-hosts={{ $name }},{{ $short }},{{ $short }}.svc,{{ include "flotilla.clientHost" . }}
+            {{- range $listener, $_ := pick $ports "rabbitmq-http" "registry" "http" }}
+            - --{{ $listener }}-hosts={{ $name }},{{ $short }},{{ $short }}.svc,{{ include "flotilla.clientHost" $ }}
             {{- end }}
             {{- end }}
             {{- with include "flotilla.objectStoreArgs" . | trim }}
