@@ -71,7 +71,7 @@ func TestRollingUpgrade(t *testing.T) {
 	defer c.Close()
 	ok(t, c.StartAll(t.Context()))
 	at := func(i int) *session {
-		return connect(t, addresses{c.Addrs()[i], c.KafkaAddrs()[i], lease.Addrs[i], lease.Addrs[3+i], "", "", "", nil})
+		return connect(t, addresses{c.Addrs()[i], c.KafkaAddrs()[i], lease.Addrs[i], lease.Addrs[3+i], "", nil, nil})
 	}
 	restart := func(i int, binary string, level feature.Level) {
 		ok(t, c.Stop(i, time.Minute))

@@ -145,6 +145,9 @@ func startWithStore(t *testing.T, file, name string, prepare func(*broker.Config
 	return brokertest.Start(t, brokertest.Options{Brokers: 1, AMQP: true, Tune: func(cfg *broker.Config) {
 		cfg.ObjectStore, cfg.Seams.OwnerEvery = store, 200*time.Millisecond
 		cfg.SQSAddr, cfg.PubSubAddr = "127.0.0.1:0", "127.0.0.1:0"
+		for _, protocol := range laterProtocols {
+			ok(t, cfg.SetOption(protocol+"-addr", "127.0.0.1:0"))
+		}
 		cfg.OffsetsRetention = century
 		cfg.Compaction.Every = time.Hour // the test must see what the release has compacted
 		cfg.Seams.Clock = func() time.Time { return time.Now().Add(-age) }

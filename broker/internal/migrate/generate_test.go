@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -26,7 +27,7 @@ func TestGenerate(t *testing.T) {
 	if *binary == "" || *fixture == "" {
 		t.Skip("needs -binary and -fixture")
 	}
-	lease := try(ports.Reserve(4)).must(t)
+	lease := try(ports.Reserve(3 + len(laterProtocols))).must(t)
 	defer lease.Release()
 	tlsDir, tlsConfig := certificates(t)
 	flags := []string{"--offsets-partitions=1"}
@@ -38,13 +39,15 @@ func TestGenerate(t *testing.T) {
 		flags = append(flags, "--sqs-addr", lease.Addrs[0], "--pubsub-addr", lease.Addrs[1],
 			"--tls-dir", tlsDir, "--tls-mode=allow")
 	}
-	if bytes.Contains(help, []byte("--stomp-addr")) {
-		flags = append(flags, "--stomp-addr", lease.Addrs[3])
+	later := func(protocol string) string { return lease.Addrs[3+slices.Index(laterProtocols, protocol)] }
+	for _, protocol := range laterProtocols {
+		if name := "--" + protocol + "-addr"; bytes.Contains(help, []byte(name)) {
+			flags = append(flags, name, later(protocol))
+		}
 	}
 	c := try(procs.NewCluster(procs.Config{Binary: *binary, Brokers: 1, Kafka: true, Extra: flags})).must(t)
 	defer c.Close()
-	at := addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1], lease.Addrs[2], "", lease.Addrs[3],
-		tlsConfig}
+	at := addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1], lease.Addrs[2], later, tlsConfig}
 	generate(t, c, at, kinds, objects, "testdata")
 }
 

@@ -24,10 +24,10 @@ type mqttDevice struct {
 }
 
 func (s *session) mqttDevice(id string, present bool) mqttDevice {
-	conn := try(net.Dial("tcp", s.at.mqtt)).must(s)
+	conn := try(net.Dial("tcp", s.at.later("mqtt"))).must(s)
 	if s.at.certified() {
 		config := s.at.tls.Clone()
-		config.ServerName, _, _ = net.SplitHostPort(s.at.mqtt)
+		config.ServerName, _, _ = net.SplitHostPort(s.at.later("mqtt"))
 		conn = tls.Client(conn, config)
 	}
 	s.Cleanup(func() { _ = conn.Close() })

@@ -18,7 +18,7 @@ func writeTransacted(s *session, name string) {
 	for _, body := range []string{"one phase", "two phases", "kept"} {
 		ch.publish("", name, withBody(body))
 	}
-	conn := try(net.Dial("tcp", s.at.stomp)).must(s)
+	conn := try(net.Dial("tcp", s.at.later("stomp"))).must(s)
 	defer conn.Close()
 	deadline, _ := s.ctx.Deadline()
 	ok(s, conn.SetDeadline(deadline))
@@ -60,7 +60,6 @@ func TestTransactedSessionsAfterCrash(t *testing.T) {
 		ok(t, cfg.SetOption("stomp-addr", "127.0.0.1:0"))
 	}})
 	s := connectTo(t, c)
-	s.at.stomp = c.Broker(1).Addr("stomp")
 	writeTransacted(s, "transacted")
 	c.Crash(1)
 	c.Restart(1)

@@ -20,9 +20,13 @@ import (
 )
 
 type addresses struct {
-	grpc, kafka, sqs, pubsub, amqp, mqtt, stomp string
-	tls                                         *tls.Config // for logins; nil if the broker accepts none
+	grpc, kafka, sqs, pubsub, amqp string
+	later                          func(protocol string) string // the address of one of laterProtocols
+	tls                            *tls.Config                  // for logins; nil if the broker accepts none
 }
+
+// laterProtocols are the other listeners that kinds use.
+var laterProtocols = []string{"mqtt", "stomp"}
 
 // certified reports whether all clients connect with TLS, and log in with a certificate.
 func (at addresses) certified() bool { return at.tls != nil && len(at.tls.Certificates) > 0 }
@@ -54,8 +58,7 @@ func connect(t *testing.T, at addresses) *session {
 // connectTo connects to the running broker with the lowest ID.
 func connectTo(t *testing.T, c *brokertest.Cluster) *session {
 	b := c.Broker(c.Running()[0])
-	return connect(t, addresses{b.GRPCAddr(), b.KafkaAddr(), b.SQSAddr(), b.PubSubAddr(), b.Addr("amqp"),
-		b.Addr("mqtt"), b.Addr("stomp"), nil})
+	return connect(t, addresses{b.GRPCAddr(), b.KafkaAddr(), b.SQSAddr(), b.PubSubAddr(), b.Addr("amqp"), b.Addr, nil})
 }
 
 func (s *session) dial(addr string) *grpc.ClientConn {

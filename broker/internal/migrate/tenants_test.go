@@ -126,8 +126,7 @@ func testTenantFixture(t *testing.T, file string) {
 		ok(t, os.CopyFS(cfg.DataDir, data))
 	}).Broker(1)
 	ca := authority(filepath.Dir(tlsDir))
-	at := addresses{b.GRPCAddr(), b.KafkaAddr(), b.SQSAddr(), b.PubSubAddr(), b.Addr("amqp"),
-		b.Addr("mqtt"), b.Addr("stomp"), config}
+	at := addresses{b.GRPCAddr(), b.KafkaAddr(), b.SQSAddr(), b.PubSubAddr(), b.Addr("amqp"), b.Addr, config}
 	s := connect(t, ca.as(t, at, "admin"))
 	s.eventually("the cluster is healthy", func() bool { return len(try(s.admin.Status(s.ctx)).must(t).Problems) == 0 })
 	equal(t, "topics of the default tenant", len(try(s.admin.ListTopics(s.ctx, false)).must(t)), 0)
