@@ -19,10 +19,28 @@ def wait(what, condition):
 
 
 class Client(mqtt.Client):
-    """After a failed attempt to reconnect, Paho 2.1 repeats a PUBLISH where the standard requires its PUBREL."""
+    """Works around two faults of Paho 2.1.
+
+    After a failed attempt to reconnect, it repeats a PUBLISH where the standard requires the PUBREL. It also sends a
+    new message ahead of those that it has yet to repeat, even when is_connected() is true.
+    """
+
+    resumed = False
+
+    def publish_in_order(self, *message):
+        with self._out_message_mutex:
+            if self.resumed:
+                self.publish(*message)
+            return self.resumed
+
+    def _handle_connack(self):
+        result = super()._handle_connack()
+        self.resumed = result == mqtt.MQTT_ERR_SUCCESS
+        return result
 
     def _messages_reconnect_reset_out(self):
         with self._out_message_mutex:
+            self.resumed = False
             for message in self._out_messages.values():
                 if message.state == mqtt.mqtt_ms_resend_pubrel:
                     message.state = mqtt.mqtt_ms_wait_for_pubcomp
@@ -62,11 +80,9 @@ print("ready", flush=True)
 
 sent = 0
 while not select.select([sys.stdin], [], [], 0.05)[0]:
-    # While Paho reconnects, it can send a new message ahead of those that it repeats.
-    if all(publisher.client.is_connected() for _, _, publisher, _ in flows):
-        for topic, qos, publisher, _ in flows:
-            publisher.client.publish(topic, sent, qos)
-        sent += 1
+    for topic, qos, publisher, _ in flows:
+        wait("a connection", lambda: publisher.client.publish_in_order(topic, sent, qos))
+    sent += 1
 
 for topic, qos, publisher, subscriber in flows:
     wait(f"the last message on {topic}", lambda: sent - 1 in subscriber.received)
