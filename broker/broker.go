@@ -114,6 +114,7 @@ type Broker struct {
 	mirrorsAPI
 	schemasAPI
 	mqttAPI
+	pulsarAPI
 	records      *records.Log
 	topics       *topics.Topics
 	coordinators *coordinators.Finder

@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/dispatch"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
@@ -24,7 +25,9 @@ func (b *Broker) createCoordinators(ctx context.Context) error {
 // newService makes what runs on a partition: a queue, a registry, or the coordinators.
 func (b *Broker) newService(h *replicas.Replica, kind metadata.Kind) (service.Service, error) {
 	if kind != metadata.KindCoordinator {
-		return b.queues.NewService(h), nil
+		q := b.queues.NewService(h)
+		q.Attach(dispatch.NewCompanion())
+		return q, nil
 	}
 	if h.TP.Topic == mq.RegistryTopic {
 		return b.newRegistry(h), nil

@@ -61,6 +61,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openBackups,
 		b.openMessaging,
 		b.openMQTT,
+		b.openPulsar,
 		b.openTiering,
 		// The replicas on this disk open at once; they need nobody's word for it.
 		b.openReplicas,

@@ -75,7 +75,7 @@ type Settings struct {
 	Compaction      Compaction          // cleanup.policy names compact
 	// KeepUnsettled: retention leaves what the Machine, which is a Keeper, still needs.
 	KeepUnsettled bool
-	// UnsettledBytes: with KeepUnsettled, appends are refused while so much is kept for the Machine. 0: no limit.
+	// UnsettledBytes: appends are refused while so much is kept for a Keeper or Holder. 0: no limit.
 	UnsettledBytes int64
 	// MachineTrimBytes: groups without records drop log entries that a checkpoint covers once this many bytes are in
 	// sealed segments. 0: 64 MiB, below 0: never.
@@ -166,6 +166,13 @@ type Keeper interface {
 	Machine
 	// Unsettled is the first offset that it still needs. It may be called from any goroutine.
 	Unsettled() record.Offset
+}
+
+// Holder is a Machine that may need records whatever Settings.KeepUnsettled says. They may be in the object store.
+type Holder interface {
+	Machine
+	// Held is the first offset that it needs, if any. It may be called from any goroutine.
+	Held() (record.Offset, bool)
 }
 
 // Meter is told what passes through a replica. Calls come from many goroutines and must cost next to nothing.

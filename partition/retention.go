@@ -106,10 +106,7 @@ func (r *Replica) retainedFrom(ctx context.Context, s *Settings, start record.Of
 		current = current.withDefaults()
 		from = r.retainedInTiers(ctx, &current, r.believedNow()) // the clock may have been outvoted meanwhile
 	}
-	if k, ok := r.cfg.Machine.(Keeper); ok && current.KeepUnsettled {
-		from = min(from, k.Unsettled())
-	}
-	return from
+	return min(from, r.firstNeeded(&current))
 }
 
 // retainedFrom returns the offset at which the retained log begins, or 0: the end of the last of the oldest sealed

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -23,18 +24,14 @@ type unsettledGuard struct {
 
 // checkUnsettled lets n bytes through, or returns ErrQueueFull while the log has reached Settings.UnsettledBytes.
 func (r *Replica) checkUnsettled(s *Settings, n int) error {
-	if !s.KeepUnsettled || s.UnsettledBytes <= 0 {
-		return nil
-	}
-	k, ok := r.cfg.Machine.(Keeper)
-	if !ok {
+	if s.UnsettledBytes <= 0 {
 		return nil
 	}
 	g := &r.unsettled
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if now := time.Now(); !now.Before(g.next) || g.since > 0 && g.bytes+g.since >= s.UnsettledBytes {
-		g.next, g.bytes, g.since = now.Add(unsettledInterval), bytesBehind(r.log.Segments(), k.Unsettled()), 0
+		g.next, g.bytes, g.since = now.Add(unsettledInterval), bytesBehind(r.log.Segments(), r.firstNeeded(s)), 0
 	}
 	if g.bytes >= s.UnsettledBytes {
 		return fmt.Errorf("%s: %w (%d bytes follow its oldest message, and max.unsettled.bytes is %d)",
@@ -55,4 +52,18 @@ func bytesBehind(segments []raftlog.SegmentInfo, offset record.Offset) (bytes in
 		bytes += s.Bytes
 	}
 	return bytes
+}
+
+// firstNeeded is the first offset that retention must leave for the Machine, or the largest offset.
+func (r *Replica) firstNeeded(s *Settings) record.Offset {
+	first := record.Offset(math.MaxInt64)
+	if k, ok := r.cfg.Machine.(Keeper); ok && s.KeepUnsettled {
+		first = k.Unsettled()
+	}
+	if h, ok := r.cfg.Machine.(Holder); ok {
+		if held, holds := h.Held(); holds {
+			first = min(first, held)
+		}
+	}
+	return first
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -88,7 +89,13 @@ func (g guard) otherResources() error {
 		return g.optionalGroup(api.OpRead, g.Arg.(*api.ReceiveRequest).Subscription)
 	case ops.BrowseMessages:
 		return g.optionalGroup(api.OpRead, g.Arg.(*api.BrowseRequest).Subscription)
-	case ops.DescribeLocks:
+	case ops.AlterPulsarSubscription:
+		req := g.Arg.(*pulsar.AlterRequest)
+		if req.Subscription == "" { // concerns all subscriptions
+			return g.topic(api.OpAlter, req.Topic)
+		}
+		return g.group(api.OpRead, req.Subscription)
+	case ops.DescribeLocks, ops.SubscribePulsar, ops.ConsumePulsar:
 		return g.optionalGroup(api.OpRead, g.Arg.(interface{ Group() string }).Group())
 	case ops.SettleMessages:
 		return g.optionalGroup(api.OpRead, g.Arg.(*api.QueueRef).Subscription)

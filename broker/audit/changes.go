@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -110,6 +111,8 @@ func resourcesOf(c *ops.Call) (resources []string) {
 		return onPartitions(tps)
 	case *api.QueueRef:
 		return onQueue(*a)
+	case *pulsar.AlterRequest:
+		return append(onPartitions([]api.TopicPartition{a.TopicPartition}), on("subscription", a.Subscription)...)
 	case *mirrorapi.CreateRequest:
 		return on("mirror", a.Name)
 	case *mirrorapi.PromoteRequest:
@@ -167,6 +170,9 @@ func detailsOf(c *ops.Call) details {
 			return details{"like": to.Like}
 		}
 		return details{"position": to.Kind, "timestamp": to.Timestamp}
+	case ops.AlterPulsarSubscription:
+		req := c.Arg.(*pulsar.AlterRequest)
+		return details{"action": req.Action, "position": req.To, "count": req.Count, "force": req.Force}
 	case ops.SeekShareGroup:
 		return details{"offset": c.Arg2.(*api.SharePosition).Offset}
 	case ops.Decommission:

@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 )
 
 // Observe counts what the callers of one front end ask for, by operation and by the code of errors. An operation's name
@@ -52,6 +53,8 @@ func (o *observed) After(c *ops.Call) {
 		o.published(1, c.RequestBytes())
 	case c.Op == ops.DeliverMQTT:
 		o.delivered(c.Arg.(*mqtt.Traffic).Messages, c.RequestBytes())
+	case c.Op == ops.ConsumePulsar:
+		o.delivered(c.Result.(*pulsar.Traffic).Messages, c.ResultBytes())
 	case c.Op == ops.Publish:
 		o.published(1, c.Arg.(*mq.Publish).QuotaBytes())
 	case c.Op == ops.GetMessage && c.Result.(*mq.Got).Message != nil:

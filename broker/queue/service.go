@@ -29,7 +29,8 @@ import (
 // Its methods may be called from many goroutines. Nobody has to use it: until then it costs next to nothing.
 type Service struct {
 	*service.Leadership[term]
-	cfg Config
+	cfg    Config
+	joined *joined // nil without a companion
 
 	received atomic.Int64 // when a receive last released dead letters, Unix ms; see received.go
 	demand   demand
@@ -235,7 +236,12 @@ func New(cfg Config) *Service {
 }
 
 // Machine implements service.Service.
-func (s *Service) Machine() service.Machine { return s.cfg.Machine }
+func (s *Service) Machine() service.Machine {
+	if s.joined != nil {
+		return s.joined
+	}
+	return s.cfg.Machine
+}
 
 // DefaultLock is how long a worker of a group has a message if it does not say for how long it needs it.
 func (s *Service) DefaultLock(name string) time.Duration { return s.cfg.Settings(name).Lock }

@@ -115,6 +115,9 @@ const (
 	// MQTT: sessions, wills and retained messages.
 	MQTT Level = 9
 
+	// Pulsar: the cursors of subscriptions in partitions, and Pulsar's objects in the catalog.
+	Pulsar Level = 9
+
 	// Level 8 is released. New features take level 9 until that is released too.
 )
 

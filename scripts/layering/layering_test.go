@@ -53,6 +53,9 @@ const mq = "broker/internal/mq"
 // mqtt is the contract of MQTT. All packages of the broker may import it and its topic filters.
 const mqtt = "broker/internal/mqtt"
 
+// pulsar is the contract of Pulsar's subscriptions. All packages of the broker may import it.
+const pulsar = "broker/internal/pulsar"
+
 // objectstore is the interface to the bucket, with its implementations.
 const objectstore = "broker/internal/objectstore"
 
@@ -98,6 +101,10 @@ var rules = []rule{
 	{of: tenancy, may: []string{"broker/api"}},
 	{of: "broker/internal/tenantstore", may: slices.Concat(below, []string{"broker/route", "broker/internal/admin", mq})},
 	{of: registry, may: []string{"broker/api", operations}},
+	{of: pulsar, may: []string{"broker/api", "proto/record", operations}},
+	{of: pulsar + "/cursor", may: []string{"broker/wire", "proto/record", "raftlog"}},
+	{of: pulsar + "/dispatch", may: slices.Concat(below, []string{pulsar + "/cursor", "broker/queue", "broker/route",
+		"broker/service"})},
 	{of: mqtt, may: []string{"broker/api", "broker/wire", "proto/record", operations}},
 	{of: mqtt + "/filter"},
 	{of: mqtt + "/...", may: slices.Concat(below, []string{mqtt + "/...", "broker/internal/anywhere", "broker/route",
@@ -292,7 +299,7 @@ func check(p goPackage) []string {
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
 		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy && to != registry &&
-			!covers(formats, to) && to != mqtt && to != mqtt+"/filter" &&
+			!covers(formats, to) && to != pulsar && to != mqtt && to != mqtt+"/filter" &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
 		}

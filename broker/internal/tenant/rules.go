@@ -170,6 +170,13 @@ var rules = map[*ops.Op]rule{
 	ops.PublishMQTT: scope,
 	ops.DeliverMQTT: scope,
 
+	// Pulsar. Subscriptions are stored and listed without the prefix.
+	ops.SubscribePulsar:         arg,
+	ops.ConsumePulsar:           arg,
+	ops.ProducePulsar:           arg,
+	ops.AlterPulsarSubscription: arg,
+	ops.DescribePulsarTopic:     arg,
+
 	// Tenants.
 	ops.CreateTenant: refuse,
 	ops.ListTenants:  refuse,

@@ -17,6 +17,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -55,6 +56,8 @@ var untouched = strings.Fields(`
 	api.Endpoint api.Principal api.Message api.ObjectWrite api.Mechanism api.Measure api.ClientGroup api.ACLFilter
 	api.GroupProtocol api.JoinResult api.SyncResult record.Record time.Time mq.Message mq.Table mq.ConsumerInfo
 	mq.QueueSettings mq.Connection Read.Release Busy CheckDefinition
+	pulsar.Client pulsar.Stats pulsar.Consumer pulsar.Leader SubscribeRequest.Properties AlterRequest.Properties
+	pulsar.Action
 	.MemberID .InstanceID .ClientID .ClientHost .Rack .Protocol .ProtocolType .State .Regex .Reason .Documentation .Unset
 	FetchRequest.KafkaListener Metadata.ClusterID TopicSetting.Key ConfigValue.Key QueueDescription.Notes
 	ReceiveRequest.Worker SharedRequest.Worker SyncRequest.Assignments NativeJoinRequest.Strategies
@@ -156,6 +159,7 @@ func signature(t *testing.T, op *ops.Op) []reflect.Type {
 		mq.Operations
 		mq.Committing
 		mq.Finder
+		pulsar.Operations
 		mqadmin.Checker
 		storageapi.Admin
 		delivery.LockReader

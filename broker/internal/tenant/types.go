@@ -5,6 +5,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 )
 
 // value translates what a pointer refers to. It returns false for a type that it does not know.
@@ -98,6 +99,15 @@ func (t *translator) queues(value any) bool {
 		t.value(&v.QueueRef)
 	case *delivery.LocksRequest:
 		t.value(&v.QueueRef)
+	case *pulsar.Ref:
+		t.name(&v.Topic)
+		t.name(&v.Subscription)
+	case *pulsar.SubscribeRequest:
+		t.value(&v.Ref)
+	case *pulsar.AlterRequest:
+		t.value(&v.Ref)
+	case *pulsar.Use:
+		t.value(&v.Ref)
 	case *api.QueuePosition:
 		t.name(&v.Like)
 	case *api.SentMessage:

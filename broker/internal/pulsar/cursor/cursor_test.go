@@ -1,0 +1,82 @@
+package cursor
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/wire"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+func TestSetMatchesABitmap(t *testing.T) {
+	for seed := range uint64(200) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		var set Set
+		var model [128]bool
+		for range 40 {
+			from := record.Offset(rng.IntN(100))
+			r := Range{from, from + record.Offset(rng.IntN(8))}
+			var missing int64
+			for o := r.From; o < r.To; o++ {
+				if !model[o] {
+					model[o], missing = true, missing+1
+				}
+			}
+			counted, touches, before := set.CountMissing(r), set.Touches(r), len(set)
+			if set.Add(r); counted != missing || r.From < r.To && touches != (len(set) <= before) {
+				t.Fatalf("seed %d: adding %v gave %v: %d missing, touches %t", seed, r, set, counted, touches)
+			}
+			for o := range 110 {
+				if got, want := int(set.Missing(record.Offset(o))), o+slices.Index(model[o:], false); got != want {
+					t.Fatalf("seed %d: %v lacks %d after %d, want %d", seed, set, got, o, want)
+				}
+			}
+		}
+	}
+}
+
+var example = Encode(Event{Put, "a", Cursor{Acked: Before(3)}}, Event{Kind: Put, Name: "b"},
+	Event{Acknowledge, "a", Cursor{Acked: Set{{3, 4}, {7, 9}}}}, Event{SetProperties, "a", Cursor{Data: []byte("{}")}},
+	Event{Kind: Delete, Name: "b"}, Event{Acknowledge, "b", Cursor{Acked: Before(1)}},
+	Event{SetProducers, "", Cursor{Data: []byte("p")}})
+
+func TestStoredFormat(t *testing.T) {
+	var m Machine
+	if b, _ := m.Checkpoint(); b != nil {
+		t.Fatalf("an unused machine has the checkpoint %q", b)
+	}
+	m.Apply(example, time.Time{}, 1)
+	b, _ := m.Checkpoint()
+	if held, _ := m.Held(); held != 4 || string(b) != "\xb1\x02\x05\x00\x00\x01p\x01\x01a\x02\x00\x04\x03\x02\x02{}" {
+		t.Fatalf("holds %d, checkpoint %q", held, b)
+	}
+	m.Apply([]byte{header + 1}, time.Time{}, 2)
+	if _, err := m.Checkpoint(); !errors.Is(err, wire.ErrNewerFormat) {
+		t.Fatalf("after a newer command: %v", err)
+	}
+}
+
+func FuzzCommand(f *testing.F) {
+	f.Add(example)
+	f.Fuzz(func(t *testing.T, cmd []byte) {
+		var m, restored Machine
+		m.Apply(example, time.Time{}, 1)
+		before := m.Cursors()
+		if m.Apply(cmd, time.Time{}, 2) != nil {
+			if !reflect.DeepEqual(before, m.Cursors()) {
+				t.Fatal("a refused command changed the state")
+			}
+			return
+		}
+		b, _ := m.Checkpoint()
+		err := restored.Restore(b)
+		if again, _ := restored.Checkpoint(); err != nil || !bytes.Equal(b, again) || m.Ranges() != restored.Ranges() {
+			t.Fatalf("%x was restored as %x: %v", b, again, err)
+		}
+	})
+}

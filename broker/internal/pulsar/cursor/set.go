@@ -1,0 +1,86 @@
+package cursor
+
+import (
+	"iter"
+	"slices"
+	"sort"
+
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// Range is the offsets from From up to, but not including, To.
+type Range struct{ From, To record.Offset }
+
+// Set is a set of offsets. Its ranges ascend, are not empty, and do not touch.
+type Set []Range
+
+// Before returns the set of all offsets before end.
+func Before(end record.Offset) (s Set) {
+	s.Add(Range{0, end})
+	return s
+}
+
+// search returns the index of the first range that ends at or after o.
+func (s Set) search(o record.Offset) int {
+	return sort.Search(len(s), func(i int) bool { return s[i].To >= o })
+}
+
+// Add adds the offsets of r.
+func (s *Set) Add(r Range) {
+	if r.From >= r.To {
+		return
+	}
+	set := *s
+	i := set.search(r.From)
+	j := i
+	for ; j < len(set) && set[j].From <= r.To; j++ {
+		r = Range{min(r.From, set[j].From), max(r.To, set[j].To)}
+	}
+	switch {
+	case j == i+1:
+		set[i] = r
+	case i == 0 && j > 0: // the usual merge needs no copy
+		set[j-1] = r
+		*s = set[j-1:]
+	default:
+		*s = slices.Replace(set, i, j, r)
+	}
+}
+
+// Touches reports whether r can be added without a new range.
+func (s Set) Touches(r Range) bool {
+	i := s.search(r.From)
+	return i < len(s) && s[i].From <= r.To
+}
+
+// Missing returns the first offset from o on that is not in the set.
+func (s Set) Missing(o record.Offset) record.Offset {
+	if i := s.search(o); i < len(s) && s[i].From <= o {
+		return s[i].To
+	}
+	return o
+}
+
+// Gaps yields the parts of r that are not in the set.
+func (s Set) Gaps(r Range) iter.Seq[Range] {
+	return func(yield func(Range) bool) {
+		from := r.From
+		for i := s.search(from); i < len(s) && s[i].From < r.To; i++ {
+			if from < s[i].From && !yield(Range{from, s[i].From}) {
+				return
+			}
+			from = s[i].To
+		}
+		if from < r.To {
+			yield(Range{from, r.To})
+		}
+	}
+}
+
+// CountMissing counts the offsets of r that are not in the set.
+func (s Set) CountMissing(r Range) (n int64) {
+	for gap := range s.Gaps(r) {
+		n += int64(gap.To - gap.From)
+	}
+	return n
+}

@@ -1,0 +1,207 @@
+package dispatch
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// consumer implements pulsar.Consumer. The subscription's lock guards it.
+type consumer struct {
+	sub    *subscription
+	req    pulsar.SubscribeRequest
+	number uint64
+	since  time.Time
+	news   chan struct{} // wakes Next
+
+	permits  int64 // negative after a batch that was larger
+	epoch    uint64
+	served   uint64 // subscription.sequence at its last entry
+	waiting  *items // entries that only this consumer may get
+	outbox   outbox
+	counters pulsar.Counters
+
+	announce bool // Next must report whether the consumer is active
+	idle     bool // Next waits
+	starved  bool // the dispatcher waits for Next
+	closed   bool
+}
+
+// outbox is what the next call of Next returns.
+type outbox struct {
+	entries  []pulsar.Entry
+	messages int64
+	bytes    int
+	// An entry keeps its whole window in memory. before is the memory without the last window.
+	last           *window
+	memory, before int64
+}
+
+func (c *consumer) ordered() bool { return c.req.Type == pulsar.KeyShared && !c.req.OutOfOrder }
+
+func (c *consumer) blocked() bool { return c.sub.shared() && c.counters.Unacked >= unackedMax }
+
+// available reports whether the consumer can take an entry. Beyond the broker's budget, only idle consumers can.
+func (c *consumer) available() bool {
+	if c.permits <= 0 || c.blocked() {
+		return false
+	}
+	broker := c.sub.leader.service
+	room := c.outbox.before < outboxBytes && broker.outboxes.Load() < broker.budget || c.idle && c.outbox.before == 0
+	c.starved = c.starved || !room
+	return room
+}
+
+// send puts an entry into the outbox, and returns the permits that it has used.
+func (c *consumer) send(w *window, e pulsar.Entry, redeliveries uint32) (messages int64) {
+	s, o := c.sub, &c.outbox
+	messages, e.AckSet = s.unacknowledged(&e)
+	e.Redeliveries = redeliveries
+	if o.last != w {
+		o.last, o.before, o.memory = w, o.memory, o.memory+w.memory
+		s.leader.service.outboxes.Add(w.memory)
+		wake.Up(c.news)
+	}
+	o.entries, o.messages, o.bytes = append(o.entries, e), o.messages+messages, o.bytes+sizeOf(e.Records)
+	s.sequence++
+	c.permits, c.served = c.permits-messages, s.sequence
+	return messages
+}
+
+func (c *consumer) takeOutbox() (o outbox) {
+	o, c.outbox = c.outbox, outbox{}
+	c.sub.leader.service.outboxes.Add(-o.memory)
+	return o
+}
+
+// recall empties the outbox. The client has not seen its entries, and so keeps the permits.
+func (c *consumer) recall() { c.permits += c.takeOutbox().messages }
+
+func (c *consumer) Next(ctx context.Context) (pulsar.Delivery, error) {
+	for {
+		if d, err := c.poll(); err != nil || d.ActiveChanged || len(d.Entries) > 0 {
+			return d, err
+		}
+		select {
+		case <-c.news:
+		case <-c.sub.leader.Done():
+			return pulsar.Delivery{}, pulsar.ErrClosed
+		case <-ctx.Done():
+			return pulsar.Delivery{}, ctx.Err()
+		}
+	}
+}
+
+func (c *consumer) poll() (pulsar.Delivery, error) {
+	s := c.sub
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c.closed {
+		return pulsar.Delivery{}, pulsar.ErrClosed
+	}
+	o := c.takeOutbox()
+	d := pulsar.Delivery{ActiveChanged: c.announce, Active: s.active == c, Entries: o.entries, Epoch: c.epoch,
+		Bytes: o.bytes}
+	if c.starved {
+		wake.Up(s.news)
+	}
+	c.announce, c.starved, c.idle = false, false, len(o.entries) == 0
+	if !c.idle {
+		now := time.Now().UnixMilli()
+		for _, n := range []*pulsar.Counters{&c.counters, &s.counters} {
+			n.Messages, n.Bytes, n.LastConsumedMs = n.Messages+o.messages, n.Bytes+int64(o.bytes), now
+		}
+	}
+	return d, nil
+}
+
+func (c *consumer) Flow(permits uint32) {
+	c.sub.locked(func() {
+		if c.permits <= 0 {
+			wake.Up(c.sub.news)
+		}
+		c.permits = min(c.permits+int64(permits), math.MaxUint32)
+	})
+}
+
+// Redeliver keeps the order of an Exclusive or Failover subscription by starting again, whatever is listed.
+func (c *consumer) Redeliver(entries []record.Offset, epoch uint64) {
+	s := c.sub
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer wake.Up(s.news)
+	c.epoch = max(c.epoch, epoch)
+	if c == s.active {
+		s.rewind()
+	}
+	if c.closed || !s.shared() {
+		return
+	}
+	var returned []*item
+	take := func(it *item) bool {
+		if it != nil && it.owner == c {
+			s.release(it)
+			returned = append(returned, it)
+		}
+		return true
+	}
+	if len(entries) == 0 {
+		c.recall()
+		s.open.Ascend(take)
+	}
+	for _, id := range entries {
+		it, _ := s.open.Get(pivot(id))
+		take(it)
+	}
+	for _, it := range returned {
+		it.redeliveries++
+		c.counters.Redelivered += it.messages
+		s.counters.Redelivered += it.messages
+		s.enqueue(it)
+	}
+}
+
+func (c *consumer) Seek(ctx context.Context, to pulsar.Position) error {
+	return c.sub.leader.alter(ctx, pulsar.AlterRequest{Ref: c.req.Ref, Action: pulsar.Reset, To: to}, c)
+}
+
+func (c *consumer) Unsubscribe(ctx context.Context, force bool) error {
+	return c.sub.leader.alter(ctx, pulsar.AlterRequest{Ref: c.req.Ref, Action: pulsar.Delete, Force: force}, c)
+}
+
+func (c *consumer) LastID(ctx context.Context) (pulsar.LastID, error) {
+	s := c.sub
+	if err := s.leader.confirm(ctx); err != nil {
+		return pulsar.LastID{}, err
+	}
+	last, err := s.leader.lastID(ctx)
+	s.locked(func() { last.MarkDelete = s.markDelete(last) })
+	return last, err
+}
+
+func (c *consumer) Close() {
+	s := c.sub
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !c.closed {
+		c.end()
+		s.consumers = slices.DeleteFunc(s.consumers, func(other *consumer) bool { return other == c })
+		s.rebalance()
+	}
+}
+
+func (c *consumer) end() {
+	c.closed = true
+	c.recall()
+	wake.Up(c.news)
+}
+
+func (c *consumer) isClosed() (closed bool) {
+	c.sub.locked(func() { closed = c.closed })
+	return closed
+}

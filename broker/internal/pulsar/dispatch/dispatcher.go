@@ -1,0 +1,222 @@
+package dispatch
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
+	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// idleAfter is when a waiting dispatcher drops its windows. It is also the pause after a failed read, and the longest
+// time for which a step of the clock goes unnoticed.
+const idleAfter = time.Second
+
+// plan is what the dispatcher needs for its next round.
+type plan struct {
+	stop         bool
+	replay, head record.Offset // where to read queued and new entries; -1: nowhere
+	wait         time.Duration // until a round is due without any news; 0: never
+}
+
+// dispatch reads the log without the lock, and delivers what it has read.
+func (s *subscription) dispatch() {
+	l, ctx := s.leader, s.leader.term.Context()
+	timer := time.NewTimer(idleAfter)
+	defer timer.Stop()
+	var replay, head *window
+	for !l.term.Over() {
+		p := s.round(replay, head)
+		if p.stop {
+			return
+		}
+		var replayErr, headErr error
+		if p.replay >= 0 {
+			replay, replayErr = l.read(ctx, p.replay, replayBytes)
+		}
+		if p.head >= 0 {
+			head, headErr = l.read(ctx, p.head, readBytes)
+		}
+		if err := cmp.Or(replayErr, headErr); err != nil {
+			if wake.Pause(ctx, idleAfter) {
+				l.service.route.Logger.Warn("a Pulsar subscription cannot read; will retry", "partition", l.tp,
+					"subscription", s.name, "error", err)
+			}
+			continue
+		}
+		if replay.covers(p.replay) || head.covers(p.head) {
+			continue
+		}
+		if p.wait > 0 || replay != nil || head != nil && len(head.entries) > 0 {
+			timer.Reset(cmp.Or(p.wait, idleAfter))
+		}
+		if s.await(p.head, timer) && cmp.Or(p.wait, idleAfter) == idleAfter {
+			replay, head = nil, nil
+		}
+	}
+}
+
+// await waits for news, the timer, or a record at an offset that is not negative. It reports whether the timer fired.
+func (s *subscription) await(from record.Offset, timer *time.Timer) bool {
+	if from >= 0 {
+		defer s.leader.log.Watch(from, record.ReadCommitted, s.news)()
+	}
+	select {
+	case <-timer.C:
+		return true
+	case <-s.news:
+	case <-s.leader.Done():
+	}
+	return false
+}
+
+// round delivers all that it can from two windows.
+func (s *subscription) round(replay, head *window) plan {
+	start, _ := s.leader.log.Bounds()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.consumers) == 0 {
+		s.running = false
+		return plan{stop: true}
+	}
+	s.acknowledge(cursor.Range{To: start})
+	p, now := plan{replay: -1, head: -1}, time.Now().UnixMilli()
+	for it, ok := s.delayed.Min(); ok && it.due <= now; it, ok = s.delayed.Min() {
+		s.enqueue(it)
+	}
+	if s.shared() {
+		p.replay = s.drainAll(replay, head)
+	}
+	if s.advance(head, now) {
+		p.head = s.next
+	}
+	if it, ok := s.delayed.Min(); ok {
+		p.wait = time.Duration(min(it.due-now, idleAfter.Milliseconds())) * time.Millisecond
+	} else if s.full() {
+		p.wait = idleAfter
+	}
+	return p
+}
+
+// pick returns the available consumer with the highest priority that has waited longest, or nil.
+func (s *subscription) pick() (best *consumer) {
+	for _, c := range s.consumers {
+		if (s.shared() || c == s.active) && (best == nil || c.req.Priority < best.req.Priority ||
+			c.req.Priority == best.req.Priority && c.served < best.served) && c.available() {
+			best = c
+		}
+	}
+	return best
+}
+
+// drainAll delivers queued entries. It returns the first one that only lacks a window, or -1.
+func (s *subscription) drainAll(replay, head *window) record.Offset {
+	first := s.drain(s.ready, nil, replay, head)
+	for _, c := range s.consumers {
+		if at := s.drain(c.waiting, c, replay, head); at >= 0 && (first < 0 || at < first) {
+			first = at
+		}
+	}
+	return first
+}
+
+// drain is drainAll for the queue of one consumer, or of any if owner is nil.
+func (s *subscription) drain(q *items, owner *consumer, replay, head *window) record.Offset {
+	for it, ok := q.Min(); ok; it, ok = q.Min() {
+		if it.chunk != 0 { // its message may have changed hands
+			if s.enqueue(it); it.queue != q {
+				wake.Up(s.news)
+				continue
+			}
+		}
+		c, w := owner, head
+		if c == nil {
+			c = s.pick()
+		}
+		if c == nil || !c.available() {
+			break
+		}
+		if !w.covers(it.From) {
+			if w = replay; !w.covers(it.From) {
+				return it.From
+			}
+		}
+		if e := w.entryAt(it.From); e != nil && e.ID == it.From && s.wanted(e) {
+			s.assign(it, c, c.send(w, *e, it.redeliveries))
+		} else if s.open.Has(it) { // compaction has changed the entry: read what is left of it as new
+			s.forget(it)
+			s.next = min(s.next, it.From)
+		}
+	}
+	return -1
+}
+
+// advance delivers or queues the new entries of a window. It reports whether the consumers want more.
+func (s *subscription) advance(w *window, now int64) bool {
+	for {
+		c := s.pick()
+		if c == nil || s.shared() && (s.full() || s.ready.Len() > 0) {
+			return false
+		}
+		if s.next = s.acked.Missing(s.next); !w.covers(s.next) {
+			return true
+		}
+		rest := w.after(s.next)
+		if len(rest) == 0 {
+			s.acknowledge(cursor.Range{From: s.next, To: w.to})
+			s.next = w.to
+			continue
+		}
+		e := &rest[0]
+		s.acknowledge(cursor.Range{From: s.next, To: e.ID})
+		if s.next = e.End(); s.wanted(e) {
+			s.offer(w, e, c, now)
+		}
+	}
+}
+
+// wanted acknowledges the records that an entry has lost, and reports whether any other is unacknowledged.
+func (s *subscription) wanted(e *pulsar.Entry) bool {
+	if len(e.Records) < e.Size {
+		from := e.ID
+		for i := range e.Records {
+			s.acknowledge(cursor.Range{From: from, To: e.Records[i].Offset})
+			from = e.Records[i].Offset + 1
+		}
+		s.acknowledge(cursor.Range{From: from, To: e.End()})
+	}
+	return s.acked.Missing(e.ID) < e.End()
+}
+
+// offer delivers or queues a new entry. c is the consumer whose turn it is.
+func (s *subscription) offer(w *window, e *pulsar.Entry, c *consumer, now int64) {
+	it := s.newItem(e)
+	if !s.shared() {
+		if len(c.req.Ranges) > 0 && !c.covers(hashOf(&e.Records[0])) {
+			return
+		}
+		if messages := c.send(w, *e, 0); !s.full() {
+			s.track(it)
+			s.assign(it, c, messages)
+		}
+		return
+	}
+	if s.open.Has(it) {
+		return
+	}
+	if s.track(it); it.due > now {
+		it.move(s.delayed)
+		return
+	}
+	q, owner := s.destination(it)
+	if q == s.ready {
+		owner = c
+	}
+	if owner != nil && q.Len() == 0 && owner.available() {
+		s.assign(it, owner, owner.send(w, *e, 0))
+	} else {
+		it.move(q)
+	}
+}

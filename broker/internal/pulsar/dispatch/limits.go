@@ -1,0 +1,66 @@
+package dispatch
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+)
+
+// docs/limits.md lists these.
+const (
+	nameBytesMax       = 512
+	propertiesBytesMax = 4 << 10
+	producersBytesMax  = 1 << 20
+	hashRangesMax      = 1024   // of a consumer
+	unackedMax         = 50_000 // messages of a Shared or Key_Shared consumer
+	consumersMax       = 2000   // of a subscription
+	subscriptionsMax   = 2000   // of a partition, with its readers
+
+	rangesMax          = 250_000 // acknowledged ranges of a subscription
+	partitionRangesMax = 1_000_000
+
+	// A subscription tracks up to openMax entries, and openMin if the broker's budget is used up.
+	openMin, openMax = 1000, 200_000
+	itemBytes        = 128
+	// outboxBytes is the memory after which a consumer gets no more until it has called Next.
+	outboxBytes = 1 << 20
+)
+
+func invalid(format string, args ...any) error {
+	return api.Errorf(api.CodeInvalidRequest, format, args...)
+}
+
+func checkName(name string) error {
+	if name == "" || len(name) > nameBytesMax || strings.ToValidUTF8(name, "") != name {
+		return invalid("a subscription name must be 1 to %d bytes of UTF-8", nameBytesMax)
+	}
+	return nil
+}
+
+func encodeProperties(properties map[string]string) ([]byte, error) {
+	if len(properties) == 0 {
+		return nil, nil
+	}
+	b, err := json.Marshal(properties)
+	if len(b) > propertiesBytesMax {
+		return nil, invalid("properties of %d bytes exceed the limit of %d", len(b), propertiesBytesMax)
+	}
+	return b, err
+}
+
+func checkConsumer(req *pulsar.SubscribeRequest) error {
+	switch {
+	case req.Type < pulsar.Exclusive || req.Type > pulsar.KeyShared:
+		return invalid("unknown subscription type %d", req.Type)
+	case max(len(req.Name), len(req.Version)) > nameBytesMax:
+		return invalid("a consumer's name and version may have %d bytes each", nameBytesMax)
+	case len(req.Ranges) > hashRangesMax || req.Type == pulsar.KeyShared && req.Sticky && len(req.Ranges) == 0:
+		return api.Errorf(pulsar.CodeRanges, "a sticky consumer needs 1 to %d hash ranges", hashRangesMax)
+	}
+	_, err := encodeProperties(req.Metadata)
+	return cmp.Or(err, checkName(req.Subscription), checkRanges(slices.Clone(req.Ranges)))
+}

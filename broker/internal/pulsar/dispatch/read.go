@@ -1,0 +1,162 @@
+package dispatch
+
+import (
+	"context"
+	"sort"
+
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const (
+	readBytes   = 256 << 10
+	replayBytes = 32 << 10
+	// decodedBytesMax is the partition's limit for a decompressed batch.
+	decodedBytesMax = 64 << 20
+	// recordBytes is the memory of a decoded record without its contents.
+	recordBytes = 88
+)
+
+// window is a decoded part of the log. An offset in it that no entry spans has no message: it was deleted, compacted
+// or aborted, or is a transaction marker. A nil window is empty.
+type window struct {
+	from, to record.Offset
+	entries  []pulsar.Entry
+	logStart record.Offset
+	memory   int64
+}
+
+func (w *window) covers(o record.Offset) bool { return w != nil && w.from <= o && o < w.to }
+
+// after returns the entries that end after o.
+func (w *window) after(o record.Offset) []pulsar.Entry {
+	return w.entries[sort.Search(len(w.entries), func(i int) bool { return w.entries[i].End() > o }):]
+}
+
+// entryAt returns the entry that spans o, or nil.
+func (w *window) entryAt(o record.Offset) *pulsar.Entry {
+	if w.covers(o) {
+		if rest := w.after(o); len(rest) > 0 && rest[0].ID <= o {
+			return &rest[0]
+		}
+	}
+	return nil
+}
+
+// read returns a window that covers from, unless that is the end of the committed records.
+func (l *leader) read(ctx context.Context, from record.Offset, maxBytes int) (*window, error) {
+	offsets := l.log.Offsets()
+	w := &window{from: from, to: max(from, offsets.LogStart), logStart: offsets.LogStart}
+	if w.to >= offsets.Stable {
+		return w, nil
+	}
+	res, err := l.log.Read(ctx, partition.ReadRequest{Offset: w.to, MaxBytes: maxBytes, Isolation: record.ReadCommitted})
+	if err == nil {
+		err = w.fill(res.Read)
+	}
+	if err != nil {
+		return nil, l.coded(err)
+	}
+	return w, nil
+}
+
+func (w *window) fill(read record.Read) error {
+	if len(read.Batches) == 0 {
+		w.to = read.Next
+		return nil
+	}
+	first, err := record.ParseHeader(read.Batches[0])
+	if err != nil {
+		return err
+	}
+	w.from, w.to = min(w.from, first.BaseOffset), read.Next
+	batches, err := record.Visible(read.Batches, read.Aborted)
+	if err != nil {
+		return err
+	}
+	for _, batch := range batches {
+		h, err := record.ParseHeader(batch)
+		if err != nil {
+			return err
+		}
+		if w.memory >= outboxBytes { // compressed batches have grown
+			w.to = h.BaseOffset
+			break
+		}
+		records, err := record.Decode(batch, max(decodedBytesMax, len(batch)))
+		if err != nil {
+			return err
+		}
+		w.memory += int64(sizeOf(records) + recordBytes*len(records))
+		for len(records) > 0 {
+			e := pulsar.FirstEntry(records, h.Next())
+			records = records[len(e.Records):]
+			for len(e.Records) > 0 && e.Records[0].Offset < w.logStart {
+				e.Records = e.Records[1:]
+			}
+			if len(e.Records) > 0 {
+				w.entries = append(w.entries, e)
+			}
+		}
+	}
+	return nil
+}
+
+func sizeOf(records []record.Record) (n int) {
+	for i := range records {
+		r := &records[i]
+		n += len(r.Key) + len(r.Value)
+		for _, h := range r.Headers {
+			n += len(h.Key) + len(h.Value)
+		}
+	}
+	return n
+}
+
+// resolve returns the offset of a position.
+func (l *leader) resolve(ctx context.Context, p pulsar.Position) (record.Offset, error) {
+	offsets := l.log.Offsets()
+	switch {
+	case p.ByTime:
+		at, _, found, err := l.log.OffsetForTimestamp(max(p.TimeMs, 0), record.ReadCommitted)
+		if !found {
+			at = offsets.Stable
+		}
+		return at, l.coded(err)
+	case p.Entry < 0:
+		return offsets.LogStart, nil
+	case p.Entry >= offsets.Stable:
+		return min(p.Entry, offsets.HighWatermark), nil
+	}
+	w, err := l.read(ctx, p.Entry, 1)
+	switch e := w.entryAt(p.Entry); {
+	case e == nil:
+		return p.Entry, err
+	case e.ID < p.Entry:
+		return e.End(), nil
+	case e.Batch:
+		return e.ID + record.Offset(min(max(p.Index, 0), e.Size)), nil
+	}
+	return p.Entry, nil
+}
+
+// lastID finds the last message that a consumer can get.
+func (l *leader) lastID(ctx context.Context) (pulsar.LastID, error) {
+	last, offsets := pulsar.LastID{Entry: -1, Index: -1, MarkDelete: -1}, l.log.Offsets()
+	for at := offsets.Stable - 1; at >= offsets.LogStart; {
+		w, err := l.read(ctx, at, 1)
+		if err != nil {
+			return last, err
+		}
+		if len(w.entries) > 0 {
+			e := &w.entries[len(w.entries)-1]
+			if last.Entry, last.Index = e.ID, e.Opaque()-1; e.Batch {
+				last.Index = int(e.Records[len(e.Records)-1].Offset - e.ID)
+			}
+			break
+		}
+		at = w.from - 1
+	}
+	return last, nil
+}

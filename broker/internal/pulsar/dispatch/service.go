@@ -1,0 +1,146 @@
+// Package dispatch runs Pulsar's subscriptions at the leader of each partition. Only acknowledgements are replicated.
+// Consumers, permits, deliveries and readers are in the leader's memory, so a new leader delivers all that is
+// unacknowledged again.
+//
+// The lock order is leader.control, subscription.mu, leader.mu.
+package dispatch
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/queue"
+	"github.com/flotilla-log/flotilla/broker/replicas"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/broker/service"
+	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+// Service implements pulsar.Operations for one broker.
+type Service struct {
+	route *route.Router
+	// budget bounds the bytes in all outboxes, and separately those of all tracked entries.
+	budget            int64
+	outboxes, tracked atomic.Int64
+}
+
+// New returns a service that answers the calls of other brokers. memoryLimit is the broker's, or 0.
+func New(r *route.Router, memoryLimit int64) *Service {
+	s := &Service{route: r, budget: cmp.Or(memoryLimit/16, 256<<20)}
+	s.handleCalls()
+	return s
+}
+
+// companion is the service of one partition. Its term starts with the first request, so that it costs nothing unused.
+type companion struct {
+	cursor.Machine
+
+	mu      sync.Mutex
+	leading bool
+	terms   *service.Leadership[leader]
+}
+
+// NewCompanion returns what runs beside a partition's queue.
+func NewCompanion() queue.Companion { return &companion{} }
+
+func (c *companion) Leading(leading bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.terms != nil {
+		c.terms.LeaderStop()
+	}
+	c.leading, c.terms = leading, nil
+}
+
+// current returns the running term, or nil.
+func (c *companion) current(s *Service, h *replicas.Replica, log *partition.Replica) *leader {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.leading || c.Err() != nil {
+		return nil
+	}
+	if c.terms == nil {
+		terms := service.NewLeadership(h, func(t *service.Term) (*leader, func()) {
+			return newLeader(s, t, h.TP, log, &c.Machine), func() {}
+		})
+		if terms.LeaderStart() != nil {
+			return nil
+		}
+		c.terms = terms
+	}
+	l, _ := c.terms.Current()
+	return l
+}
+
+// leader returns this broker's term for a partition, after a quorum has confirmed it.
+func (s *Service) leader(ctx context.Context, tp api.TopicPartition) (*leader, error) {
+	level, err := s.route.Level(feature.Pulsar, api.CodeLeaderNotAvailable)
+	if err != nil {
+		return nil, err
+	}
+	if level < feature.Pulsar {
+		return nil, api.Errorf(api.CodePolicyViolation,
+			"Pulsar needs feature level %d and the cluster has %d: upgrade all brokers first", feature.Pulsar, level)
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.route.LeaderWait)
+	defer cancel()
+	for {
+		moved := s.route.WatchLeaders()
+		h, err := s.route.LedHere(ctx, tp)
+		if err != nil {
+			return nil, err
+		}
+		log, err := s.route.RecordsOf(h)
+		if err != nil {
+			return nil, err
+		}
+		if q, ok := h.Service().(*queue.Service); ok {
+			if l := q.Companion().(*companion).current(s, h, log); l != nil {
+				return l, l.confirm(ctx)
+			}
+		}
+		if !moved(ctx) {
+			return nil, s.route.LeaderElsewhere(tp, api.NoBroker)
+		}
+	}
+}
+
+// localName returns a subscription's name without the tenant's prefix, which only ACLs need.
+func localName(r pulsar.Ref) string {
+	return strings.TrimPrefix(r.Subscription, tenancy.Of(r.Topic).Prefix())
+}
+
+// SubscribePulsar implements pulsar.Operations.
+func (s *Service) SubscribePulsar(ctx context.Context, req pulsar.SubscribeRequest) (pulsar.Consumer, error) {
+	req.Subscription = localName(req.Ref)
+	if err := checkConsumer(&req); err != nil {
+		return nil, err
+	}
+	l, err := s.leader(ctx, req.TopicPartition)
+	if err != nil {
+		return nil, err
+	}
+	return l.subscribe(ctx, req)
+}
+
+// ConsumePulsar implements pulsar.Operations.
+func (*Service) ConsumePulsar(_ context.Context, u pulsar.Use) (pulsar.Traffic, error) {
+	return u.Traffic, nil
+}
+
+// ProducePulsar implements pulsar.Operations.
+func (s *Service) ProducePulsar(ctx context.Context, tp api.TopicPartition) (pulsar.Leader, error) {
+	l, err := s.leader(ctx, tp)
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
+}

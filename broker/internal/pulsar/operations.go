@@ -1,0 +1,105 @@
+package pulsar
+
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// Operations is what the broker implements behind its interceptors.
+type Operations interface {
+	SubscribePulsar(context.Context, SubscribeRequest) (Consumer, error)
+	// ConsumePulsar returns the traffic of its argument. The call exists for the interceptors.
+	ConsumePulsar(context.Context, Use) (Traffic, error)
+	ProducePulsar(context.Context, api.TopicPartition) (Leader, error)
+	AlterPulsarSubscription(context.Context, AlterRequest) (struct{}, error)
+	DescribePulsarTopic(context.Context, api.TopicPartition) (Stats, error)
+}
+
+// Use is a consumer's use of its subscription. A reader's has no subscription name.
+type Use struct {
+	Ref
+	Traffic Traffic
+}
+
+// Traffic is the size of a delivery.
+type Traffic struct{ Messages, Bytes int }
+
+// QuotaBytes is what the traffic is charged.
+func (t *Traffic) QuotaBytes() int { return t.Bytes }
+
+// Subscribe attaches a consumer for b's caller. This broker must lead the partition. ctx bounds only the call.
+func Subscribe(ctx context.Context, b api.Broker, req SubscribeRequest) (Consumer, error) {
+	c, err := ops.Invoke(ctx, b, ops.SubscribePulsar, Operations.SubscribePulsar, req)
+	if err != nil {
+		return nil, err
+	}
+	return &intercepted{c, b, Ref{req.TopicPartition, req.Group()}}, nil
+}
+
+// Lead returns this broker's leadership of a partition that b's caller may write to.
+func Lead(ctx context.Context, b api.Broker, tp api.TopicPartition) (Leader, error) {
+	return ops.Invoke(ctx, b, ops.ProducePulsar, Operations.ProducePulsar, tp)
+}
+
+// Alter changes a subscription at its partition's leader.
+func Alter(ctx context.Context, b api.Broker, req AlterRequest) error {
+	_, err := ops.Invoke(ctx, b, ops.AlterPulsarSubscription, Operations.AlterPulsarSubscription, req)
+	return err
+}
+
+// Describe asks a partition's leader for its subscriptions.
+func Describe(ctx context.Context, b api.Broker, tp api.TopicPartition) (Stats, error) {
+	return ops.Invoke(ctx, b, ops.DescribePulsarTopic, Operations.DescribePulsarTopic, tp)
+}
+
+// intercepted applies the caller's current ACLs and quotas to a consumer.
+type intercepted struct {
+	Consumer
+	broker api.Broker
+	ref    Ref
+}
+
+func (c *intercepted) use(ctx context.Context, t Traffic) error {
+	_, err := ops.Invoke(ctx, c.broker, ops.ConsumePulsar, Operations.ConsumePulsar, Use{c.ref, t})
+	return err
+}
+
+func (c *intercepted) Next(ctx context.Context) (Delivery, error) {
+	d, err := c.Consumer.Next(ctx)
+	if len(d.Entries) == 0 {
+		return d, err
+	}
+	t := Traffic{Bytes: d.Bytes}
+	for i := range d.Entries {
+		t.Messages += len(d.Entries[i].Records)
+	}
+	if err := c.use(ctx, t); err != nil {
+		c.Close()
+		return Delivery{}, err
+	}
+	return d, nil
+}
+
+func (c *intercepted) Ack(acks []Ack, cumulative bool, done func(error)) {
+	if err := c.use(context.Background(), Traffic{}); err == nil {
+		c.Consumer.Ack(acks, cumulative, done)
+	} else if done != nil {
+		done(err)
+	}
+}
+
+func (c *intercepted) Seek(ctx context.Context, to Position) error {
+	if err := c.use(ctx, Traffic{}); err != nil {
+		return err
+	}
+	return c.Consumer.Seek(ctx, to)
+}
+
+func (c *intercepted) Unsubscribe(ctx context.Context, force bool) error {
+	if err := c.use(ctx, Traffic{}); err != nil {
+		return err
+	}
+	return c.Consumer.Unsubscribe(ctx, force)
+}
