@@ -177,6 +177,7 @@ func (c *DeleteTenant) apply(ch *change) (Result, error) {
 		delete(s.Topics, name)
 	}
 	s.Catalog = s.Catalog.WithoutFunc(func(o catalog.Owner) bool { return tenancy.Of(o.Name) == k })
+	s.Catalog = s.Catalog.WithoutNames(catalog.Cluster(), func(name string) bool { return tenancy.Of(name) == k })
 	s.Users, s.GroupSettings = withoutTenant(s.Users, k), withoutTenant(s.GroupSettings, k)
 	s.PushOwners = withoutTenant(s.PushOwners, k)
 	s.indexExtensions()

@@ -136,6 +136,11 @@ func (c Catalog) WithoutFunc(gone func(Owner) bool) Catalog {
 	return c
 }
 
+// WithoutNames returns the catalog without those objects of an owner for whose names gone returns true.
+func (c Catalog) WithoutNames(owner Owner, gone func(string) bool) Catalog {
+	return c.with(owner, slices.DeleteFunc(slices.Clone(c.owners[owner]), func(o Object) bool { return gone(o.Name) }))
+}
+
 func (c Catalog) with(owner Owner, list Objects) Catalog {
 	c.owners = maps.Clone(c.owners)
 	c.set(owner, list)

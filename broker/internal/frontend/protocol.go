@@ -79,10 +79,14 @@ type Host struct {
 	Addr func(protocol string) string
 	// FullDisks lists the brokers that report a full disk.
 	FullDisks func() []api.BrokerID
+	// Secured is true if all clients authenticate and ACLs apply.
+	Secured bool
 	// Unchecked bypasses ACLs and quotas. It is for background work, never for a client's request.
 	Unchecked api.Broker
 	// Catalog reads the objects that protocols keep in the metadata.
 	Catalog catalog.Source
+	// LocalCatalog returns this broker's copy at once, regardless of ACLs. It may lag.
+	LocalCatalog func() catalog.Catalog
 	// TopicName resolves a topic ID regardless of ACLs.
 	TopicName func(id [16]byte) (name string, ok bool)
 	// MaxBatchBytes returns a topic's max.message.bytes regardless of ACLs.

@@ -7,3 +7,6 @@ var (
 	AlterTenant  = &Op{Name: "AlterTenant", Resource: cluster, Permission: alter, Audited: true}
 	DeleteTenant = &Op{Name: "DeleteTenant", Resource: cluster, Permission: alter, Audited: true}
 )
+
+// AlterNamespace creates, changes or deletes a Pulsar namespace.
+var AlterNamespace = &Op{Name: "AlterNamespace", Resource: cluster, Permission: alter, Audited: true}

@@ -183,6 +183,8 @@ var rules = map[*ops.Op]rule{
 	ops.AlterTenant:  refuse,
 	ops.DeleteTenant: refuse,
 
+	ops.AlterNamespace: scope,
+
 	// Backups and the object store.
 	ops.CreateBackup:    refuse,
 	ops.ListBackups:     refuse,

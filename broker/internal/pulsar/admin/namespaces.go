@@ -1,0 +1,150 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+const tenantNamespacesMax = 1000
+
+// Namespace is a namespace as one caller has found it. It serves one request.
+type Namespace struct {
+	Policies Policies
+
+	scope
+	service      *Service
+	broker       api.Broker
+	tenant, name string
+	version      uint64
+}
+
+// Namespace finds a namespace. The default namespace needs no creation, except in a prefix tenant.
+func (s *Service) Namespace(ctx context.Context, b api.Broker, tenant, name string) (*Namespace, error) {
+	// Another broker may just have changed a policy. Without a metadata leader, what is known stays in use.
+	current := b.SyncMetadata(ctx)
+	sc, err := s.enter(ctx, b, tenant)
+	if err != nil {
+		return nil, unlessStale(current, err)
+	}
+	e, err := namespaces.Get(s.clusterObjects(), sc.object(name))
+	if err == nil && e.Version == 0 && (sc.prefix != Public || name != DefaultNamespace) {
+		return nil, unlessStale(current, notFound("namespace %.100s/%.100s does not exist", tenant, name))
+	}
+	return &Namespace{e.Value, sc, s, b, tenant, name, e.Version}, err
+}
+
+// unlessStale makes a missing name retriable if the metadata may be old.
+func unlessStale(current bool, err error) error {
+	if !current && Missing(err) {
+		return api.Errorf(api.CodeControllerNotAvailable, "the cluster's metadata is not available")
+	}
+	return err
+}
+
+// Namespaces lists the namespaces of a tenant, without the tenant's name.
+func (s *Service) Namespaces(ctx context.Context, b api.Broker, tenant string) ([]string, error) {
+	sc, err := s.enter(ctx, b, tenant)
+	if err != nil {
+		return nil, err
+	}
+	names := s.namespacesOf(sc)
+	if at, found := slices.BinarySearch(names, DefaultNamespace); !found && tenant == Public {
+		names = slices.Insert(names, at, DefaultNamespace)
+	}
+	return names, nil
+}
+
+func (s *Service) namespacesOf(sc scope) (names []string) {
+	prefix := sc.object("")
+	for _, o := range s.clusterObjects() {
+		if name, ok := strings.CutPrefix(o.Name, prefix); ok && o.Kind == namespaces.Name {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// CreateNamespace creates a namespace. CodeDuplicateResource.
+func (s *Service) CreateNamespace(ctx context.Context, b api.Broker, tenant, name string, p Policies) error {
+	sc, err := s.enter(ctx, b, tenant)
+	if err = cmp.Or(err, checkEntity("namespace", name)); err != nil {
+		return err
+	}
+	switch names := s.namespacesOf(sc); {
+	case slices.Contains(names, name), tenant == Public && name == DefaultNamespace:
+		return api.Errorf(api.CodeDuplicateResource, "namespace %s/%s already exists", tenant, name)
+	case len(names) >= tenantNamespacesMax:
+		return api.Errorf(api.CodePolicyViolation, "a tenant can have at most %d namespaces", tenantNamespacesMax)
+	}
+	return write(ctx, b, namespaces.Put(sc.object(name), p).If(0))
+}
+
+// Delete deletes the namespace. CodeNotEmpty.
+func (ns *Namespace) Delete(ctx context.Context) error {
+	if err := ns.broker.MayAlterCluster(ctx); err != nil {
+		return err
+	}
+	if ns.tenant == Public && ns.name == DefaultNamespace {
+		return api.Errorf(api.CodePolicyViolation, "the namespace public/default cannot be deleted")
+	}
+	if len(ns.allTopics()) > 0 {
+		return api.Errorf(CodeNotEmpty, "namespace %s/%s still has topics", ns.tenant, ns.name)
+	}
+	return write(ctx, ns.broker, namespaces.Delete(ns.object(ns.name)))
+}
+
+// SetPolicies stores the policies, and then gives a new retention to the Pulsar topics without their own. After a
+// failure between the two, setting the retention again completes the change.
+func (ns *Namespace) SetPolicies(ctx context.Context, p Policies) error {
+	err := write(ctx, ns.broker, namespaces.Put(ns.object(ns.name), p).If(ns.version))
+	if err != nil || p.Retention == ns.Policies.Retention {
+		return err
+	}
+	set, unset := p.Retention.settings()
+	for _, n := range ns.allTopics() {
+		t, err := ns.find(n)
+		if err == nil && t.version != 0 && t.Own.Retention == nil {
+			_, err = ns.broker.AlterTopic(ctx, api.AlterTopicRequest{Name: t.Topic, Set: set, Unset: unset})
+		}
+		if err != nil && !Missing(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// allTopics includes the topics that the caller may not see.
+func (ns *Namespace) allTopics() (names []Name) {
+	for _, t := range ns.service.host.Unchecked.Metadata(nil).Topics {
+		key, topic := tenancy.Split(t.Name)
+		if local, ok := localName(ns.prefix, ns.name, topic); ok && key == ns.key {
+			names = append(names, Name{ns.tenant, ns.name, local, -1})
+		}
+	}
+	slices.SortFunc(names, func(a, b Name) int { return cmp.Compare(a.Local, b.Local) })
+	return names
+}
+
+// Topics lists the topics that the caller may describe.
+func (ns *Namespace) Topics() (topics []Topic) {
+	for _, n := range ns.allTopics() {
+		allowed := ns.broker.AuthorizedOperations(api.ResourceTopic, ns.visited.Qualify(ns.topic(n)))
+		if parsed, _ := ParseTopic(n.String()); parsed != n || allowed&(1<<api.OpDescribe) == 0 {
+			continue
+		}
+		if t, err := ns.find(n); err == nil {
+			topics = append(topics, t)
+		}
+	}
+	return topics
+}
+
+func (ns *Namespace) topicObject(n Name) (catalog.Entry[topicObject], error) {
+	return topicObjects.Get(ns.service.host.LocalCatalog().Of(catalog.Topic(ns.key.Qualify(ns.topic(n)))), "")
+}

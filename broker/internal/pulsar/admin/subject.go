@@ -1,0 +1,196 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+// Errors about schemas. A retry does not help.
+var (
+	ErrIncompatible  = errors.New("incompatible schema")
+	ErrInvalidSchema = fmt.Errorf("%w: invalid definition", ErrIncompatible)
+	ErrNoSchema      = errors.New("schema not found")
+)
+
+const frozen = "ALWAYS_INCOMPATIBLE"
+
+var strategies = map[string]schemas.Level{
+	"ALWAYS_COMPATIBLE": schemas.None, frozen: schemas.Full,
+	"BACKWARD": schemas.Backward, "BACKWARD_TRANSITIVE": schemas.BackwardTransitive,
+	"FORWARD": schemas.Forward, "FORWARD_TRANSITIVE": schemas.ForwardTransitive,
+	"FULL": schemas.Full, "FULL_TRANSITIVE": schemas.FullTransitive,
+}
+
+// Subject has the schemas of a topic, as the registry's subject TOPIC-value.
+type Subject struct {
+	Strategy string
+
+	topic    *Topic
+	registry schemas.Registry
+	name     string
+}
+
+// Version is a registered schema. Pulsar counts versions from 0, and the registry from 1.
+type Version struct {
+	*Schema
+	Number, CreatedMs int64
+}
+
+// Subject returns the subject of a topic, which need not exist.
+func (s *Service) Subject(ctx context.Context, b api.Broker, n Name) (*Subject, error) {
+	ns, err := s.Namespace(ctx, b, n.Tenant, n.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	t, err := ns.find(n)
+	if Missing(err) {
+		t = Topic{Name: n, Applied: ns.Policies, ns: ns}
+	} else if err != nil {
+		return nil, err
+	}
+	return t.subject(), nil
+}
+
+func (t *Topic) subject() *Subject {
+	return &Subject{valueOr(t.Applied.Compatibility, "FULL"), t, schemas.Client(t.ns.broker), t.ns.topic(t.Name) + "-value"}
+}
+
+func (s *Subject) scoped(ctx context.Context) context.Context {
+	return tenancy.WithKey(ctx, s.topic.ns.key)
+}
+
+func (s *Subject) version(v *schemas.Version) Version {
+	return Version{schemaOf(s.topic.Name.Local, v), int64(v.Version) - 1, v.CreatedMs}
+}
+
+func schemaError(err error) error {
+	switch schemas.CodeOf(err) {
+	case schemas.SubjectNotFound, schemas.VersionNotFound, schemas.SchemaNotFound, schemas.SubjectSoftDeleted:
+		return ErrNoSchema
+	case schemas.Incompatible:
+		return fmt.Errorf("%w: %v", ErrIncompatible, err)
+	case schemas.InvalidSchema, schemas.TooLarge:
+		return fmt.Errorf("%w: %v", ErrInvalidSchema, err)
+	}
+	return err
+}
+
+// Get returns a version, or with -1 the latest. A deleted version stays readable by number, because messages name it.
+func (s *Subject) Get(ctx context.Context, number int64) (Version, error) {
+	req := schemas.VersionRequest{Subject: s.name, Version: schemas.Latest}
+	if number >= math.MaxInt32 {
+		return Version{}, ErrNoSchema
+	} else if number >= 0 {
+		req.Version, req.Deleted = int32(number)+1, true
+	}
+	v, err := s.registry.GetSchemaVersion(s.scoped(ctx), req)
+	return s.version(&v), schemaError(err)
+}
+
+// List returns the live versions, or only the latest. There may be none.
+func (s *Subject) List(ctx context.Context, all bool) (versions []Version, _ error) {
+	list, err := s.registry.ListSchemas(s.scoped(ctx),
+		schemas.ListRequest{Subject: s.name, WithText: true, LatestOnly: !all})
+	if err != nil && schemaError(err) != ErrNoSchema {
+		return nil, err
+	}
+	for i := range list {
+		versions = append(versions, s.version(&list[i]))
+	}
+	return versions, nil
+}
+
+// Find returns the version that has a schema.
+func (s *Subject) Find(ctx context.Context, schema *Schema) (int64, error) {
+	if err := schema.validate(); err != nil {
+		return -1, err
+	}
+	form, _ := schema.registered()
+	v, err := s.registry.LookupSchema(s.scoped(ctx), schemas.LookupRequest{Subject: s.name, Schema: form})
+	if found := s.version(&v); err == nil && found.Type == schema.Type {
+		return found.Number, nil
+	}
+	return -1, cmp.Or(schemaError(err), ErrNoSchema)
+}
+
+// Check returns ErrIncompatible unless the strategy admits a new version.
+func (s *Subject) Check(ctx context.Context, schema *Schema) error {
+	if err := schema.validate(); err != nil || strategies[s.Strategy] == schemas.None {
+		return err
+	}
+	direction, transitive := strings.CutSuffix(s.Strategy, "_TRANSITIVE")
+	versions, err := s.List(ctx, transitive)
+	if len(versions) > 0 && s.Strategy == frozen {
+		return fmt.Errorf("%w: the strategy is %s", ErrIncompatible, frozen)
+	}
+	for _, old := range versions {
+		if err = cmp.Or(err, ctx.Err()); err == nil && direction != "FORWARD" {
+			err = schema.reads(old.Schema)
+		}
+		if err == nil && direction != "BACKWARD" {
+			err = old.reads(schema)
+		}
+	}
+	return err
+}
+
+// Add registers a schema unless the subject has it, and returns its version.
+func (s *Subject) Add(ctx context.Context, schema *Schema) (int64, error) {
+	// The registry does not know Pulsar's types. So the check is made here, and the registration names the next version
+	// number, which fails if another client has registered something since.
+	next, err := s.nextVersion(ctx)
+	for err == nil {
+		number, refusal := s.addAs(ctx, schema, next)
+		if refusal == nil {
+			return number, nil
+		}
+		tried := next
+		if next, err = s.nextVersion(ctx); next == tried {
+			err = refusal
+		}
+	}
+	return -1, err
+}
+
+func (s *Subject) nextVersion(ctx context.Context) (int32, error) {
+	v, err := s.registry.GetSchemaVersion(s.scoped(ctx),
+		schemas.VersionRequest{Subject: s.name, Version: schemas.Latest, Deleted: true})
+	if schemaError(err) == ErrNoSchema {
+		return 1, nil
+	}
+	return v.Version + 1, err
+}
+
+func (s *Subject) addAs(ctx context.Context, schema *Schema, version int32) (int64, error) {
+	if number, err := s.Find(ctx, schema); err != ErrNoSchema {
+		return number, err
+	}
+	if err := s.Check(ctx, schema); err != nil {
+		return -1, err
+	}
+	req := schemas.RegisterRequest{Subject: s.name, Version: version, Level: schemas.None, Repeat: true, AllowOpaque: true}
+	req.Schema, req.Properties = schema.registered()
+	if s.topic.version == 0 && s.topic.Topic != "" && schema.avro() {
+		req.Level = "" // a topic of another protocol also keeps the registry's level
+	}
+	v, err := s.registry.RegisterSchema(s.scoped(ctx), req)
+	return int64(v.Version) - 1, schemaError(err)
+}
+
+// Delete deletes all versions, and returns the number of the last.
+func (s *Subject) Delete(ctx context.Context, permanent bool) (int64, error) {
+	deleted, err := s.registry.DeleteSchemas(s.scoped(ctx),
+		schemas.DeleteRequest{Subject: s.name, Permanent: permanent, Force: permanent})
+	if len(deleted) == 0 {
+		return -1, schemaError(err)
+	}
+	return int64(deleted[len(deleted)-1]) - 1, nil
+}

@@ -1,0 +1,144 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"strconv"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+)
+
+// batchBytes is max.message.bytes of a new topic. It leaves room to unpack Pulsar's largest batch, of 5 MiB.
+const batchBytes = 8 << 20
+
+// Topic is a topic, or one of its partitions, as one caller has found it.
+type Topic struct {
+	api.TopicPartition // for the caller's broker; partition 0 if Name has none
+	Name               Name
+	Partitions         int // 0: not partitioned
+	Leader             api.BrokerID
+	Deduplicate        bool
+	// Own are the topic's policies, and Applied adds those of its namespace.
+	Own, Applied Policies
+
+	ns      *Namespace
+	id      [16]byte
+	version uint64 // of the topicObject; 0 for a topic of another protocol
+}
+
+// Resolve finds a topic. With create, it creates a missing one if the namespace allows that.
+func (s *Service) Resolve(ctx context.Context, b api.Broker, n Name, create bool) (Topic, error) {
+	ns, err := s.Namespace(ctx, b, n.Tenant, n.Namespace)
+	if err != nil {
+		return Topic{}, err
+	}
+	t, err := ns.find(n)
+	if !Missing(err) {
+		return t, err
+	}
+	auto := valueOr(ns.Policies.AutoCreation, AutoCreation{Allow: b.AutoCreateTopics()})
+	if create && auto.Allow && n.Partition < auto.Partitions {
+		err := ns.CreateTopic(ctx, n.At(-1), auto.Partitions, nil)
+		if err != nil && api.CodeOf(err) != api.CodeTopicAlreadyExists {
+			return Topic{}, err
+		}
+	}
+	if err := b.AwaitCurrent(ctx); err != nil {
+		return Topic{}, err
+	}
+	return ns.find(n)
+}
+
+func (ns *Namespace) find(n Name) (Topic, error) {
+	tp := api.TopicPartition{Topic: ns.visited.Qualify(ns.topic(n)), Partition: max(n.Partition, 0)}
+	found := ns.broker.Metadata([]string{tp.Topic}).Topics
+	if len(found) != 1 || found[0].Denied {
+		return Topic{}, api.Errorf(api.CodeTopicNotAuthorized, "this user may not describe topic %q", tp.Topic)
+	}
+	partitions := found[0].Partitions
+	e, err := ns.topicObject(n)
+	t := Topic{TopicPartition: tp, Name: n, Own: e.Value.Policies, Applied: e.Value.inherit(ns.Policies),
+		ns: ns, id: found[0].ID, version: e.Version}
+	if e.Value.Partitioned || len(partitions) > 1 {
+		t.Partitions = len(partitions)
+	}
+	if len(partitions) == 0 || int(n.Partition) >= t.Partitions {
+		return Topic{}, notFound("Topic %s not found", n)
+	}
+	t.Leader, t.Deduplicate = partitions[tp.Partition].Leader, valueOr(t.Applied.Deduplicate, false)
+	return t, err
+}
+
+// Topics returns the full names of a namespace's non-partitioned topics and partitions.
+func (s *Service) Topics(ctx context.Context, b api.Broker, tenant, namespace string) ([]string, error) {
+	ns, err := s.Namespace(ctx, b, tenant, namespace)
+	if err != nil {
+		return nil, err
+	}
+	names := []string{}
+	for _, t := range ns.Topics() {
+		for _, part := range t.Parts() {
+			names = append(names, part.Name.String())
+		}
+	}
+	return names, nil
+}
+
+// CreateTopic creates a topic, which is not partitioned if partitions is 0. CodeTopicAlreadyExists.
+func (ns *Namespace) CreateTopic(ctx context.Context, n Name, partitions int32, properties map[string]string) error {
+	if n.Partition >= 0 {
+		return api.Errorf(api.CodeInvalidTopic, "a topic's name cannot end in %sN", partitionSuffix)
+	}
+	settings := map[string]string{"max.message.bytes": strconv.Itoa(min(batchBytes, ns.service.host.MaxMessageBytes))}
+	retention, _ := ns.Policies.Retention.settings()
+	maps.Copy(settings, retention)
+	_, err := ns.broker.CreateTopic(ctx, api.CreateTopicRequest{
+		Name: ns.visited.Qualify(ns.topic(n)), Partitions: max(partitions, 1), Settings: settings, AllowCollision: true,
+		Objects: []api.ObjectWrite{topicObjects.Put("", topicObject{partitions > 0, Policies{Properties: properties}})},
+	})
+	return err
+}
+
+// Partitioned reports whether t stands for all partitions of a partitioned topic.
+func (t *Topic) Partitioned() bool { return t.Partitions > 0 && t.Name.Partition < 0 }
+
+// Part is a partition, or a non-partitioned topic.
+type Part struct {
+	api.TopicPartition
+	Name Name
+}
+
+// Parts returns the partitions that t stands for.
+func (t *Topic) Parts() []Part {
+	if !t.Partitioned() {
+		return []Part{{t.TopicPartition, t.Name}}
+	}
+	parts := make([]Part, t.Partitions)
+	for i := range int32(t.Partitions) {
+		parts[i] = Part{api.TopicPartition{Topic: t.Topic, Partition: i}, t.Name.At(i)}
+	}
+	return parts
+}
+
+// SetPolicies replaces the topic's own policies.
+func (t *Topic) SetPolicies(ctx context.Context, p Policies) error {
+	req := api.AlterTopicRequest{Name: t.Topic,
+		Objects: []api.ObjectWrite{topicObjects.Put("", topicObject{t.Partitions > 0, p}).If(t.version)}}
+	if p.Retention != t.Own.Retention {
+		req.Set, req.Unset = p.inherit(t.ns.Policies).Retention.settings()
+	}
+	_, err := t.ns.broker.AlterTopic(ctx, req)
+	return err
+}
+
+// Delete deletes the topic, and then its schemas. They stay if the registry refuses that, or after a crash in between.
+func (t *Topic) Delete(ctx context.Context) error {
+	if err := t.ns.broker.DeleteTopic(ctx, api.DeleteTopicRequest{Name: t.Topic, ID: t.id}); err != nil {
+		return err
+	}
+	if _, err := t.subject().Delete(ctx, true); err != ErrNoSchema && schemas.CodeOf(err) == 0 {
+		return err
+	}
+	return nil
+}
