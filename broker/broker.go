@@ -112,6 +112,7 @@ type Broker struct {
 	tenantAPI
 	storageAPI
 	mirrorsAPI
+	streamsAPI
 	schemasAPI
 	mqttAPI
 	pulsarAPI

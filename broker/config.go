@@ -313,6 +313,10 @@ type Seams struct {
 	MetadataStores *metadata.Stores
 	// MetadataSnapshotEvery is after how many commands the metadata group takes a snapshot; 0: 4,096.
 	MetadataSnapshotEvery uint64
+	// StreamInterval is how often the controller samples the shards of streams; 0: 10 s.
+	StreamInterval time.Duration
+	// StreamHotRecords is the number of records per second that splits an on-demand shard; 0: 50,000.
+	StreamHotRecords int
 	// Gossip replaces the sockets of the membership.
 	Gossip membership.Transport
 	// Resolver looks up the broker's own host names and those in Join; nil: the operating system's.

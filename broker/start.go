@@ -73,6 +73,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openTenantLimits,
 		b.openStorageAdmin,
 		b.openMirrors,
+		b.openStreams,
 		b.serve,
 	} {
 		if err := step(ctx); err != nil { // it says which part it comes from

@@ -19,6 +19,8 @@ type AppendRequest struct {
 	Ticket *Ticket
 	// Check, if not nil, validates the records.
 	Check Check
+	// ShardEpoch, unless it is 0, must not be below that of the partition (ErrSealed). See RaiseShardEpoch.
+	ShardEpoch uint64
 }
 
 // AppendResult says where a batch went.

@@ -55,7 +55,7 @@ func (r *Replica) append(ctx context.Context, req AppendRequest, done func(Appen
 	records, bytes, began := int(header.Count), len(batch), time.Now()
 	err = r.seq.submit(ctx, submission{
 		data: batch, batch: true, header: header, expected: req.Expected, ticket: req.Ticket,
-		full: cmp.Or(rejected, r.checkUnsettled(settings, len(batch))), wanted: settings.Role,
+		full: cmp.Or(rejected, r.checkUnsettled(settings, len(batch))), wanted: settings.Role, epoch: req.ShardEpoch,
 		reply: func(res proposalResult) {
 			release()
 			if res.err == nil && !res.duplicate {

@@ -42,6 +42,10 @@ const tieredStateVersion = 3
 // has had a role uses it.
 const mirrorStateVersion = 4
 
+// shardStateVersion is followed by the shard epoch as a uvarint, and then by a state of a lower version. Only a
+// partition of a resharded stream uses it.
+const shardStateVersion = 5
+
 var errState = errors.New("checkpoint of the state machine is not understood")
 
 // snapshot is the encodable part of the state machine.
@@ -59,9 +63,18 @@ type snapshot struct {
 	remote    archive.Catalog
 	mirror    mirrorState
 	machine   []byte // nil: none, or nobody has used it
+
+	shardEpoch uint64 // see RaiseShardEpoch
 }
 
 func (s *snapshot) encode() []byte {
+	if s.shardEpoch == 0 {
+		return s.encodeUnsharded()
+	}
+	return append(binary.AppendUvarint([]byte{shardStateVersion}, s.shardEpoch), s.encodeUnsharded()...)
+}
+
+func (s *snapshot) encodeUnsharded() []byte {
 	b := s.encodeUntiered()
 	if s.mirror.role.Epoch > 0 {
 		b[0] = mirrorStateVersion
@@ -127,11 +140,15 @@ func (p *producer) encode(b []byte) []byte {
 func decodeSnapshot(b []byte) (*snapshot, error) {
 	r := reader{b: b}
 	v := r.byte()
+	var shardEpoch uint64
+	if v == shardStateVersion {
+		shardEpoch, v = r.uvarint(), r.byte()
+	}
 	if v < legacyStateVersion || v > mirrorStateVersion {
-		return nil, fmt.Errorf("%w: version %d, and this release knows %d", errState, v, mirrorStateVersion)
+		return nil, fmt.Errorf("%w: version %d, and this release knows %d", errState, v, shardStateVersion)
 	}
 	s := &snapshot{next: r.offset(), logStart: r.offset(), clock: r.int63(), lastBatch: r.int63(), writing: r.int63(),
-		digest: r.uint64(), trimIndex: raftlog.Index(r.uvarint())}
+		digest: r.uint64(), trimIndex: raftlog.Index(r.uvarint()), shardEpoch: shardEpoch}
 	for n := r.count(maxProducers); n > 0 && r.err == nil; n-- {
 		if p := r.producer(&s.producers); p != nil {
 			s.producers.idle.push(p)

@@ -55,7 +55,7 @@ func TestDecodeSnapshotRefuses(t *testing.T) {
 		}
 	}
 	newer := bytes.Clone(good)
-	newer[0] = mirrorStateVersion + 1
+	newer[0] = shardStateVersion + 1
 	beyond := (&snapshot{next: 1, logStart: 2}).encode()
 	for name, b := range map[string][]byte{"newer": newer, "too long": append(bytes.Clone(good), 0),
 		"log start beyond the end": beyond} {

@@ -134,7 +134,7 @@ func (s *sequencer) barrierDone(term uint64, err error) (opened uint64) {
 	}
 	if err == nil && s.raft.leads(s.term) {
 		s.state.mu.RLock()
-		s.next, s.role = s.state.next, s.state.mirror.role
+		s.next, s.role, s.shardEpoch = s.state.next, s.state.mirror.role, s.state.shardEpoch
 		s.state.mu.RUnlock()
 		s.setPhase(phaseReady)
 		return s.term

@@ -89,6 +89,8 @@ func decodeCommand(b []byte) (c command, err error) {
 		c = roleCommand{role: r.role(), term: r.uvarint()}
 	case commandMirrorStatus:
 		c = mirrorStatusCommand{epoch: r.uvarint(), stopped: string(r.optionalBytes())}
+	case commandShardEpoch:
+		c = shardEpochCommand{epoch: r.uvarint(), term: r.uvarint()}
 	case commandRewind:
 		c = rewindCommand{}
 	default:

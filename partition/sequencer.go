@@ -78,6 +78,7 @@ type sequencer struct {
 	producers  map[int64]*pipeline // with batches in flight
 	tickets    tickets
 	role       Role   // as applied; phaseReady only
+	shardEpoch uint64 // likewise
 	writer     uint64 // the serial number of the valid MirrorWriter
 	collecting bool
 	changed    chan struct{} // closed at the next change of phase; nil: nobody waits
@@ -150,6 +151,7 @@ type submission struct {
 	marker   *Marker              // the batch is this one
 	reply    func(proposalResult) // called once, from another goroutine, if submit returned nil
 	wanted   Role                 // Settings.Role, for a producer's batch
+	epoch    uint64               // AppendRequest.ShardEpoch
 	// enter replaces sequencer.enter, for mirrored batches and changes of role.
 	enter func(*sequencer, submission) error
 }
@@ -241,6 +243,9 @@ func (s *sequencer) enterBatch(sub submission) error {
 	var extensions []byte
 	if sub.header.Idempotent() && s.answerDuplicate(sub) {
 		return nil
+	}
+	if err := s.checkShardEpoch(sub.epoch); err != nil {
+		return err
 	}
 	if err := checkWritable(s.name, s.role, sub.wanted); err != nil {
 		return err

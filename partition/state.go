@@ -206,6 +206,8 @@ func (s *state) applyOwn(l *raft.Log) (applyResult, error) {
 		c.apply(&s.snapshot, l.Term)
 	case mirrorStatusCommand:
 		c.apply(&s.mirror)
+	case shardEpochCommand:
+		c.apply(&s.snapshot, l.Term)
 	case rewindCommand:
 		s.rewind(l.AppendedAt)
 	}

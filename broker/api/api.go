@@ -121,6 +121,9 @@ type AppendRequest struct {
 	// SkipValidation exempts the batch from schema validation. The broker sets it for dead letters, and for messages
 	// that it has validated before it joined them. A front end must never take it from a client.
 	SkipValidation bool
+	// ShardEpoch, unless it is 0, is that of the stream's shard that the batch is meant for. The partition refuses the
+	// batch once that shard is closed, even if it holds another by then: CodePolicyViolation.
+	ShardEpoch uint64
 }
 
 // AppendResult says where a batch went.
@@ -233,7 +236,18 @@ type CreateTopicRequest struct {
 	Objects []ObjectWrite
 	// AllowCollision accepts a name that differs from another topic's only in '.' and '_', which Kafka refuses.
 	AllowCollision bool
+	// Stream, unless it is 0, makes the partitions shards, which can be split and merged.
+	Stream StreamMode `json:",omitempty"`
 }
+
+// StreamMode says who changes the shards of a stream.
+type StreamMode int8
+
+// The modes of a stream.
+const (
+	StreamProvisioned StreamMode = iota + 1 // clients
+	StreamOnDemand                          // also the controller, by their load
+)
 
 // DeleteTopicRequest names a topic to delete.
 type DeleteTopicRequest struct {

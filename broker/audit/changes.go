@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
+	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -194,6 +195,9 @@ func detailsOfRequest(c *ops.Call) details {
 	case *api.AlterTopicRequest:
 		return details{"set": req.Set, "unset": req.Unset,
 			"validate_only": req.ValidateOnly}.withObjects(req.Objects)
+	case *shard.AlterRequest:
+		return details{"action": req.Action, "shard": req.Shard, "adjacent": req.Adjacent, "at": req.At.String(),
+			"count": req.Count, "on_demand": req.OnDemand}
 	case *api.CreatePartitionsRequest:
 		return details{"total": req.Total, "validate_only": req.ValidateOnly}
 	case *api.AlterGroupRequest:

@@ -22,7 +22,7 @@ func (c *CreateTopic) apply(ch *change) (Result, error) {
 		return Result{}, err
 	}
 	t := &Topic{Name: c.Name, ID: c.ID, Internal: c.Internal, Kind: c.Kind, ReplicationFactor: c.ReplicationFactor,
-		Settings: maps.Clone(c.Settings)}
+		Settings: maps.Clone(c.Settings), Shards: c.Shards}
 	if t.Kind == "" {
 		t.Kind = KindData
 	}

@@ -52,6 +52,9 @@ func (c *AllocateProducerIDs) check(*State) error {
 }
 
 func (c *CreateTopic) check(s *State) error {
+	if err := checkShards(s, c.Shards); err != nil {
+		return err
+	}
 	if err := catalog.Check(s.Level, catalog.TopicScope, c.Objects); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -106,6 +107,8 @@ type CreateTopic struct {
 	ByHand bool `json:"by_hand,omitempty"`
 	// Objects needs feature.Catalog.
 	Objects []catalog.Write `json:"objects,omitempty"`
+	// Shards makes the topic a stream. It needs feature.Streams.
+	Shards *shard.Table `json:"shards,omitempty"`
 }
 
 // AlterTopic sets and unsets settings. CodeUnknownTopicOrPartition, CodeInvalidConfig.
@@ -217,6 +220,7 @@ var kinds = map[string]func() Command{
 	"create-topic":       func() Command { return &CreateTopic{} },
 	"alter-topic":        func() Command { return &AlterTopic{} },
 	"grow-topic":         func() Command { return &GrowTopic{} },
+	"set-shards":         func() Command { return &SetShards{} },
 	"delete-topic":       func() Command { return &DeleteTopic{} },
 	"set-replicas":       func() Command { return &SetReplicas{} },
 	"reassign":           func() Command { return &Reassign{} },

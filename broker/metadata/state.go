@@ -12,6 +12,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -130,6 +131,8 @@ type Topic struct {
 	Origin *Origin `json:"origin,omitempty"`
 	// Mirror is set in a topic that belongs, or once belonged, to a link.
 	Mirror *TopicMirror `json:"mirror,omitempty"`
+	// Shards is set in a topic that was created as a stream.
+	Shards *shard.Table `json:"shards,omitempty"`
 }
 
 // Partition is one partition's assignment and what its leader last reported.

@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 )
 
 const (
@@ -240,6 +241,11 @@ func mutations(c *ops.Call) int {
 		if req.Passive || !req.Durable || req.Exclusive || partitions(req.Name.Topic()) > 0 {
 			return 0
 		}
+	case *shard.AlterRequest:
+		if req.Action == shard.Split {
+			return 2
+		}
+		return min(max(1, req.Count), shard.OpenMax)
 	case *mq.DeleteQueue:
 		return partitions(req.Name.Topic())
 	case *api.DeleteTopicRequest:

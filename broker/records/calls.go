@@ -55,6 +55,7 @@ func appendFields(f *calls.Fields, r *api.AppendRequest) {
 	calls.Bool(f, &r.Registered)
 	calls.Bytes(f, &r.TopicID)
 	calls.Bool(f, &r.SkipValidation)
+	calls.Uint(f, &r.ShardEpoch)
 }
 
 func appendedFields(f *calls.Fields, r *api.AppendResult) {

@@ -21,11 +21,13 @@ var (
 type roundReply struct {
 	Stored []api.AppendResult
 	Err    *api.Error // of the batch after those
+	Sealed bool       // Err is partition.ErrSealed
 }
 
 func roundReplyFields(f *calls.Fields, r *roundReply) {
 	calls.List(f, &r.Stored, appendedFields)
 	calls.Optional(f, &r.Err, calls.Error)
+	calls.Bool(f, &r.Sealed)
 }
 
 type gatherRequest struct {

@@ -9,9 +9,11 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -69,7 +71,8 @@ func (r *relay) nextRound() (round []*relayBatch) {
 			continue
 		}
 		total += len(s.Batch)
-		if last == nil || s.alone || last.parts[0].alone || last.size+len(s.Batch) > mergedBytes {
+		if last == nil || s.alone || last.parts[0].alone || last.size+len(s.Batch) > mergedBytes ||
+			s.ShardEpoch != last.parts[0].ShardEpoch {
 			if len(round) == roundBatches || last != nil && total > roundBytes {
 				break
 			}
@@ -101,6 +104,11 @@ func (r *relay) store(round []*relayBatch) {
 			code == api.CodeDuplicateSequence
 		retry := outOfStep || anywhere.Transient(err) || code == api.CodeUnknownTopicOrPartition && r.topic() != nil
 		switch {
+		case errors.Is(err, partition.ErrSealed): // an earlier attempt would have been answered as a duplicate
+			head.doubtful = false
+			head.fail(&api.Error{Code: code, Message: err.Error(), TP: &r.tp, Cause: shard.ErrClosed})
+			r.requeue(round[1:])
+			return
 		case !retry && !head.doubtful:
 			r.reject(round, err)
 			return
@@ -128,6 +136,11 @@ func (r *relay) reject(round []*relayBatch, err error) {
 		round[0].fail(err)
 		round = round[1:]
 	}
+	r.requeue(round)
+}
+
+// requeue returns batches that were not stored to the front of the queue.
+func (r *relay) requeue(round []*relayBatch) {
 	var again []*submission
 	for _, b := range round {
 		again = append(again, b.parts...)
@@ -181,6 +194,9 @@ func (r *relay) send(ctx context.Context, to api.BrokerID, round []api.AppendReq
 	}
 	reply, err := methodRound.Call(ctx, r.log.route.Peers, metadata.ServerAddress(to), round)
 	if reply.Err != nil {
+		if reply.Sealed {
+			reply.Err.Cause = partition.ErrSealed
+		}
 		err = reply.Err
 	}
 	return reply.Stored, err
@@ -202,7 +218,7 @@ func (r *relay) requests(ctx context.Context, round []*relayBatch) (out []api.Ap
 		sequence = record.AddSequence(sequence, int32(b.count))
 		out = append(out,
 			api.AppendRequest{TopicPartition: r.tp, TopicID: r.topicID[:], Batch: batch, Expected: b.parts[0].Expected,
-				SkipValidation: true})
+				SkipValidation: true, ShardEpoch: b.parts[0].ShardEpoch})
 	}
 	return out, ctx.Err()
 }
@@ -226,6 +242,7 @@ func (l *Log) onRound(ctx context.Context, round []api.AppendRequest) (reply rou
 	}
 	reply.Stored, err = l.appendRound(ctx, round)
 	errors.As(l.route.Error(err, nil), &reply.Err)
+	reply.Sealed = errors.Is(err, partition.ErrSealed)
 	return reply, nil
 }
 

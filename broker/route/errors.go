@@ -36,6 +36,7 @@ var errorCodes = []struct {
 	{partition.ErrStorageFull, api.CodeStorageFull},
 	{partition.ErrQueueFull, api.CodeStorageFull},
 	{partition.ErrReadOnly, api.CodePolicyViolation},
+	{partition.ErrSealed, api.CodePolicyViolation},
 	{partition.ErrThrottled, api.CodeThrottled},
 	{partition.ErrClosed, api.CodeLeaderNotAvailable}, // closing: it moves elsewhere, or this broker stops
 	{partition.ErrFailed, api.CodeStorageError},

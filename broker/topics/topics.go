@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition/rounds"
@@ -159,6 +160,9 @@ func (ts *Topics) planTopic(
 		Assignment: assignment,
 		ByHand:     req.Assignment != nil,
 		Objects:    catalog.Writes(req.Objects),
+	}
+	if req.Stream != 0 {
+		cmd.Shards = shard.New(len(assignment), req.Stream == api.StreamOnDemand, time.Now().UnixMilli())
 	}
 	_, _ = rand.Read(cmd.ID[:]) // never fails
 	return cmd, nil
@@ -324,6 +328,10 @@ func (ts *Topics) CreatePartitions(ctx context.Context, req api.CreatePartitions
 
 // planGrowth places the new partitions, unless an operator has.
 func (ts *Topics) planGrowth(t *metadata.Topic, req api.CreatePartitionsRequest) (*metadata.GrowTopic, error) {
+	if t.Shards != nil {
+		return nil, api.Errorf(api.CodeInvalidPartitions,
+			"topic %q is a Kinesis stream: use SplitShard or UpdateShardCount instead of adding partitions", t.Name)
+	}
 	have := int32(len(t.Partitions))
 	if req.Total <= have || req.Total > maxPartitions {
 		return nil, api.Errorf(api.CodeInvalidPartitions,

@@ -112,6 +112,9 @@ const (
 	// JMS: selectors, message groups and transactional acknowledgements in the queues that connections use.
 	JMS Level = 9
 
+	// Streams: tables of shards in the metadata, and the shard epoch that seals a partition.
+	Streams Level = 9
+
 	// MQTT: sessions, wills and retained messages.
 	MQTT Level = 9
 

@@ -174,7 +174,7 @@ func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*met
 	}
 	cmd := &metadata.RestoreTopic{Origin: m.origin(), Topic: metadata.CreateTopic{
 		Name: newName, Settings: t.Settings, Objects: m.state.Catalog.Of(catalog.Topic(topic)).Copy(),
-		Assignment: assignments[topic], ReplicationFactor: int16(len(assignments[topic][0])),
+		Assignment: assignments[topic], ReplicationFactor: int16(len(assignments[topic][0])), Shards: t.Shards,
 	}}
 	rand.Read(cmd.Topic.ID[:])
 	cmd.Origin.TopicID, cmd.Mirror = t.ID, t.Mirror.Detached()

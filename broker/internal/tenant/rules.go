@@ -37,6 +37,8 @@ var rules = map[*ops.Op]rule{
 	ops.DescribeTopic:        arg | result,
 	ops.TopicSettings:        arg | result,
 	ops.Metadata:             arg | result,
+	ops.DescribeStream:       arg,
+	ops.AlterStream:          arg,
 	ops.DeleteTopic:          arg,
 	ops.DescribeTopicStorage: arg,
 	ops.ListTopics:           result,

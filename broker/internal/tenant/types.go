@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 )
 
 // value translates what a pointer refers to. It returns false for a type that it does not know.
@@ -62,6 +63,10 @@ func (t *translator) topics(value any) bool {
 	case *api.AlterTopicRequest:
 		t.name(&v.Name)
 		t.settings(&v.Set)
+	case *shard.DescribeRequest:
+		t.name(&v.Name)
+	case *shard.AlterRequest:
+		t.name(&v.Name)
 	case *api.CreatePartitionsRequest:
 		t.name(&v.Name)
 	case *api.TopicDescription:

@@ -1,0 +1,60 @@
+package metadata
+
+import (
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+// SetShards replaces a stream's table by its next revision, and adds the partitions of Grow, if any. It is skipped if
+// the stream has changed or is gone.
+type SetShards struct {
+	ID    [16]byte    `json:"id"`
+	Table shard.Table `json:"table"`
+	Grow  GrowTopic   `json:"grow"`
+}
+
+func (*SetShards) kind() string { return "set-shards" }
+
+func (c *SetShards) check(s *State) error {
+	if err := checkShards(s, &c.Table); err != nil || len(c.Grow.Assignment) == 0 {
+		return err
+	}
+	return c.Grow.check(s)
+}
+
+func (c *SetShards) apply(ch *change) (Result, error) {
+	t := ch.s.Topics[c.Grow.Name]
+	if t == nil || t.ID != c.ID || t.Shards == nil || t.Shards.Revision+1 != c.Table.Revision {
+		return Result{Skipped: 1}, nil
+	}
+	if len(c.Grow.Assignment) > 0 {
+		if res, err := c.Grow.grow(ch); err != nil {
+			return res, err
+		}
+	}
+	ch.ownTopic(t.Name).Shards = &c.Table
+	return Result{}, nil
+}
+
+// checkShards accepts nil, which is a plain topic.
+func checkShards(s *State, t *shard.Table) error {
+	if t == nil {
+		return nil
+	}
+	if s.Level < feature.Streams {
+		return api.Errorf(api.CodePolicyViolation, "streams are available once all brokers are upgraded")
+	}
+	return shard.CheckCount(len(t.Open()))
+}
+
+// ReshardedSince reports whether a stream has another table than in an earlier State.
+func (s *State) ReshardedSince(before *State) bool {
+	for name, t := range s.Topics {
+		if old := before.Topics[name]; t.Shards != nil && old != nil && old.ID == t.ID &&
+			old.Shards.Revision != t.Shards.Revision {
+			return true
+		}
+	}
+	return false
+}

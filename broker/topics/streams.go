@@ -1,0 +1,25 @@
+package topics
+
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+// PlaceShards chooses the brokers of more partitions of a stream. A minority of them may be offline.
+func (ts *Topics) PlaceShards(ctx context.Context, t *metadata.Topic, count int32) ([][]api.BrokerID, error) {
+	if ts.cfg.CheckGrowth != nil {
+		if err := ts.cfg.CheckGrowth(ctx, t); err != nil {
+			return nil, err
+		}
+	}
+	if err := ts.route.Metadata.State().AdmitPartitions(t.Name, int(count)); err != nil {
+		return nil, err
+	}
+	if assignment, err := controller.Place(ts.cfg.View(), t, count, t.ReplicationFactor); err == nil {
+		return assignment, nil
+	}
+	return ts.AllowOffline().place(count, t.ReplicationFactor)
+}
