@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"crypto/tls"
 	"io"
+	"math"
 	"net"
 	"testing"
 	"time"
@@ -16,14 +17,20 @@ import (
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
-// mqttDevice is a client of MQTT 3.1.1 with a persistent session.
+// mqttDevice is an MQTT client.
 type mqttDevice struct {
 	*session
-	conn net.Conn
-	in   *bufio.Reader
+	conn    net.Conn
+	in      *bufio.Reader
+	version packet.Version
 }
 
+// mqttDevice connects with MQTT 3.1.1 and a persistent session.
 func (s *session) mqttDevice(id string, present bool) mqttDevice {
+	return s.mqttLogin(packet.Login{Version: packet.V311, ClientID: id}, present)
+}
+
+func (s *session) mqttLogin(login packet.Login, present bool, properties ...packet.Property) mqttDevice {
 	conn := try(net.Dial("tcp", s.at.later("mqtt"))).must(s)
 	if s.at.certified() {
 		config := s.at.tls.Clone()
@@ -32,14 +39,14 @@ func (s *session) mqttDevice(id string, present bool) mqttDevice {
 	}
 	s.Cleanup(func() { _ = conn.Close() })
 	ok(s, conn.SetDeadline(time.Now().Add(brokertest.Patience)))
-	d := mqttDevice{s, conn, bufio.NewReader(conn)}
-	ack := d.ask(packet.Packet{Type: packet.Connect, Login: &packet.Login{Version: packet.V311, ClientID: id}})
+	d := mqttDevice{s, conn, bufio.NewReader(conn), login.Version}
+	ack := d.ask(packet.Packet{Type: packet.Connect, Login: &login, Properties: properties})
 	equal(s, "session present", ack.SessionPresent, present)
 	return d
 }
 
 func (d mqttDevice) ask(p packet.Packet) packet.Packet {
-	try(d.conn.Write(p.Append(nil, packet.V311))).must(d.session)
+	try(d.conn.Write(p.Append(nil, d.version))).must(d.session)
 	return d.next()
 }
 
@@ -50,7 +57,7 @@ func (d mqttDevice) next() (p packet.Packet) {
 	}
 	b := make([]byte, size)
 	try(io.ReadFull(d.in, b)).must(d.session)
-	ok(d.session, p.Decode(b, packet.V311))
+	ok(d.session, p.Decode(b, d.version))
 	return p
 }
 
@@ -77,6 +84,7 @@ func writeMQTT(s *session, name string) {
 	s.mqttDevice(name+"-writer", false).publishRetained(name + "/a")
 	equal(s, "packet IDs", []uint16{reader.next().ID, member.next().ID}, []uint16{1, 1})
 	ok(s, s.admin.CreateACLs(s.ctx, mqttACL(name)))
+	writeMQTTWill(s, name+"-will")
 }
 
 func checkMQTT(s *session, name string) {
@@ -89,6 +97,55 @@ func checkMQTT(s *session, name string) {
 	equal(s, "records", len(s.read(name, 0, false)), 1)
 	equal(s, "the retain flag", writer.subscribe(name+"/#", 0).next().Retain, true)
 	equal(s, "ACLs", try(s.admin.ListACLs(s.ctx, mqttACL(name))).must(s), []client.ACL{mqttACL(name)})
+	checkMQTTWill(s, name+"-will")
+}
+
+var mqttNeverExpires = packet.Property{ID: packet.SessionExpiry, Number: math.MaxUint32}
+
+// mqttMessage has every field that is stored in a record header.
+func mqttMessage(topic, payload string) packet.Packet {
+	return packet.Packet{Type: packet.Publish, QoS: 2, ID: 1, Retain: true, Topic: topic, Payload: []byte(payload),
+		Properties: packet.Properties{
+			{ID: packet.PayloadFormat, Number: 1}, {ID: packet.MessageExpiry, Number: math.MaxUint32},
+			{ID: packet.ContentType, Text: "text/plain"}, {ID: packet.ResponseTopic, Text: "reply"},
+			{ID: packet.CorrelationData, Text: "\xff"}, {ID: packet.UserProperty, Name: "unit", Text: "K"},
+			{ID: packet.UserProperty, Name: "mqtt-qos", Text: "own"},
+		}}
+}
+
+// writeMQTTWill leaves a record with all headers, and a will that is due when its session ends.
+func writeMQTTWill(s *session, name string) {
+	s.createTopic(name, settings{"mqtt.filters": name})
+	s.mqttLogin(packet.Login{Version: packet.V5, ClientID: name + "-reader"}, false, mqttNeverExpires).subscribe(name, 2)
+	will := mqttMessage(name, "gone")
+	will.Properties = append(will.Properties, packet.Property{ID: packet.WillDelay, Number: math.MaxUint32})
+	d := s.mqttLogin(packet.Login{Version: packet.V5, ClientID: name, Will: &will}, false, mqttNeverExpires)
+	ack := d.ask(mqttMessage(name, "here"))
+	equal(s, "reply", []any{ack.Type, ack.Reason}, []any{packet.PubRec, packet.Success})
+}
+
+func checkMQTTWill(s *session, name string) {
+	s.mqttLogin(packet.Login{Version: packet.V5, ClientID: name, CleanStart: true}, false)
+	reader := s.mqttLogin(packet.Login{Version: packet.V5, ClientID: name + "-reader"}, true, mqttNeverExpires)
+	payloads := []string{"here", "gone"}
+	for _, payload := range payloads {
+		got, want := reader.next(), mqttMessage(name, payload)
+		want.Properties[1].Number = got.Properties.Number(packet.MessageExpiry, 0) // it counts down
+		equal(s, "delivery", []any{got.Payload, got.QoS, got.Properties}, []any{want.Payload, want.QoS, want.Properties})
+	}
+	records := s.read(name, 0, false)
+	equal(s, "records", valuesOf(records), payloads)
+	for _, r := range records {
+		headers := settings{}
+		for _, h := range r.GetHeaders() {
+			headers[h.GetKey()] = string(h.GetValue())
+		}
+		equal(s, "headers", headers, settings{
+			"unit": "K", "mqtt-user-mqtt-qos": "own", "mqtt-client-id": name, "mqtt-qos": "2", "mqtt-retain": "1",
+			"mqtt-payload-format": "1", "mqtt-expiry": "4294967295", "mqtt-content-type": "text/plain",
+			"mqtt-response-topic": "reply", "mqtt-correlation-data": "\xff",
+		})
+	}
 }
 
 func TestMQTTSurvivesRestarts(t *testing.T) {
