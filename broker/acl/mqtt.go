@@ -93,6 +93,8 @@ func (g guard) authorizeMQTT() error {
 			return api.Errorf(api.CodeTopicNotAuthorized, "%s may not use any MQTT topic", d.caller.Principal)
 		}
 		req.User, req.Permissions = d.caller.Principal.Name, device{g.authorizer, new(*d.caller)}
+		_, rules, who := g.rules().of(d.caller.Principal)
+		req.SuperUser = rules != nil && rules.supers[who]
 		return nil
 	}
 	return g.noRule()

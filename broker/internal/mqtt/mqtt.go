@@ -87,6 +87,8 @@ type ConnectRequest struct {
 	// User and Permissions are set by the broker's interceptors. Without Permissions, everything is allowed.
 	User        string
 	Permissions Permissions
+	// SuperUser, which the interceptors also set, lets a clean start delete the session of another user.
+	SuperUser bool
 }
 
 // Permissions applies the current ACLs to one connection.

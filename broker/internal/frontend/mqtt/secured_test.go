@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -80,7 +81,10 @@ func TestSecured(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		run  func(secured)
-	}{{"ACLs", acls}, {"tenants", tenants}, {"SCRAM", enhanced}, {"quota", quota}, {"shutdown", shutdown}} {
+	}{
+		{"ACLs", acls}, {"denied member", deniedMember}, {"session removal", sessionRemoval}, {"tenants", tenants},
+		{"SCRAM", enhanced}, {"quota", quota}, {"shutdown", shutdown},
+	} {
 		t.Run(test.name, func(t *testing.T) {
 			s.T = t
 			test.run(s)
@@ -107,6 +111,43 @@ func acls(s secured) {
 		payload := strings.Repeat("x", size)
 		ada.publish("devices/ada/out", payload)
 		root.receive("devices/ada/out", payload)
+	}
+}
+
+func deniedMember(s secured) {
+	const shared, secret, open = "$share/g/devices/ada/jobs/+", "devices/ada/jobs/secret", "devices/ada/jobs/open"
+	must(s.T, s.admin.CreateACLs(s.Context(),
+		client.ACL{Resource: "group", Name: "g", Principal: "User:ada", Host: "*", Operation: "read"},
+		client.ACL{Resource: "mqtt-topic", Name: secret, Principal: "User:ada", Host: "*", Operation: "read", Deny: true}))
+	root := func() *device { return s.dialTLS(s.certified, packet.V311).connect(packet.Login{ClientID: "member"}) }
+	ada, sender := s.as("ada", "").subscribe(shared), s.as("ada", "")
+
+	other := root().subscribe(shared)
+	for _, payload := range []string{"1", "2", "3"} {
+		sender.publish(secret, payload)
+		other.answer(packet.PubAck, other.receive(secret, payload))
+	}
+	other.disconnect()
+	sender.publish(secret, "waits")
+	other = root()
+	other.answer(packet.PubAck, other.receive(secret, "waits"))
+	other.send(packet.Packet{Type: packet.Unsubscribe, ID: 2, Filters: []packet.Filter{{Text: shared}}}).
+		want(packet.UnsubAck, 0)
+
+	// More messages that nobody may read than the group can hold.
+	sender.send(slices.Repeat([]packet.Packet{{Type: packet.Publish, Topic: secret}}, 4200)...).publish(open, "last")
+	ada.receive(open, "last")
+}
+
+func sessionRemoval(s secured) {
+	login := packet.Login{ClientID: "left", User: "ada", Password: "secret"}
+	s.dialTLS(s.plain, packet.V311).connect(login).disconnect()
+	login.User, login.CleanStart = "bob", true
+	s.dialTLS(s.plain, packet.V5).hello(login).want(packet.ConnAck, packet.NotAuthorized)
+	s.dialTLS(s.certified, packet.V5).hello(packet.Login{ClientID: "left"}).want(packet.ConnAck, packet.NotAuthorized)
+	s.dialTLS(s.certified, packet.V5).connect(packet.Login{ClientID: "left", CleanStart: true}).disconnect()
+	if s.as("bob", "left").ack.SessionPresent {
+		s.Error("the session was not deleted")
 	}
 }
 

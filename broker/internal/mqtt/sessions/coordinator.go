@@ -27,6 +27,7 @@ type coordinator struct {
 	term    *service.Term
 	replica *replicas.Replica
 	heard   sync.Map // the leases that have called since the last tick
+	full    sync.Map // the partitions that had no space for their batch, until the next attempt
 	// newFrom is the first partition ID that the coordinator has not seen. A later partition that serves MQTT has done
 	// so since it was created.
 	newFrom atomic.Uint64
@@ -169,7 +170,7 @@ func (c *coordinator) onRetained(ctx context.Context, req retainedRequest) ([]by
 	var page state.Page
 	var lastID uint64
 	found := c.waitFor(ctx, func(s *state.State) bool {
-		if lastID = cmp.Or(lastID, s.LastID); s.Retaining(req.tenant, req.filter, lastID) {
+		if lastID = cmp.Or(lastID, s.LastID); s.Retaining(req.tenant, req.filter, lastID, c.isFull) {
 			return false
 		}
 		page = s.MatchRetained(req.tenant, req.filter, req.from)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
@@ -13,7 +14,10 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-const refusalBytes = 256
+const (
+	refusalBytes = 256
+	fullPause    = 250 * time.Millisecond
+)
 
 // routeWills moves wills that are due to the outboxes of their topics.
 func (c *coordinator) routeWills(ctx context.Context) {
@@ -64,13 +68,18 @@ func (c *coordinator) forward(ctx context.Context) {
 			if _, running := busy.LoadOrStore(id, true); running {
 				continue
 			}
-			producer, messages := o.Producer, make([]*mqtt.Message, o.Sealed)
+			producer, stalled, messages := o.Producer, o.Stalled, make([]*mqtt.Message, o.Sealed)
 			for i := range messages {
 				messages[i] = o.Entries[i].Message
 			}
 			c.term.Go(func() {
 				change, err := c.appendBatch(ctx, id, producer, messages)
-				if err != nil || c.propose(ctx, change) != nil {
+				if api.CodeOf(err) == api.CodeStorageFull {
+					if !stalled {
+						_ = c.propose(ctx, &state.Stall{Partition: id, Producer: producer}) // the next attempt retries
+					}
+					c.waitForSpace(ctx, id)
+				} else if err != nil || c.propose(ctx, change) != nil {
 					wake.Pause(ctx, retryPause)
 				}
 				busy.Delete(id)
@@ -79,6 +88,19 @@ func (c *coordinator) forward(ctx context.Context) {
 		}
 		return false
 	})
+}
+
+// waitForSpace pauses an outbox. Meanwhile, subscribers need not wait for its retained messages.
+func (c *coordinator) waitForSpace(ctx context.Context, id api.PartitionID) {
+	c.full.Store(id, true)
+	defer c.full.Delete(id)
+	c.applied.Notify()
+	wake.Pause(ctx, fullPause)
+}
+
+func (c *coordinator) isFull(id api.PartitionID) bool {
+	_, full := c.full.Load(id)
+	return full
 }
 
 // appendBatch returns the change that records the outcome. After an error, the same batch must be sent again.

@@ -19,10 +19,14 @@ type dispatcher struct {
 	key        state.Key
 	subscriber *fanout.Subscriber
 	last       state.Conn
+	// tried has the connections that were seen to hold a message after it had returned. If it returns again while they
+	// last, they have declined it.
+	tried map[state.Ref]map[state.Conn]bool
 
 	// These are copied from the state for each round.
 	positions state.Positions
 	returned  []state.Ref
+	unwanted  []state.Ref
 	credit    map[state.Conn]int
 	room      int
 }
@@ -83,13 +87,9 @@ func (c *coordinator) refresh(groups map[uint64]*dispatcher, arrived func()) {
 	c.read(func(s *state.State) {
 		for id, g := range s.Groups {
 			if delete(gone, id); groups[id] == nil {
-				groups[id] = &dispatcher{id: id, key: g.Key}
+				groups[id] = &dispatcher{id: id, key: g.Key, tried: map[state.Ref]map[state.Conn]bool{}}
 			}
-			d := groups[id]
-			d.positions, d.returned = maps.Clone(g.Positions), nil
-			if d.credit, d.room = s.Credit(g); len(d.credit) > 0 {
-				d.returned = g.Returned()
-			}
+			groups[id].observe(s, g)
 		}
 	})
 	for id, d := range groups {
@@ -104,23 +104,61 @@ func (c *coordinator) refresh(groups map[uint64]*dispatcher, arrived func()) {
 	}
 }
 
+func (d *dispatcher) observe(s *state.State, g *state.Group) {
+	for ref, tried := range d.tried {
+		if holder, pending := g.Pending[ref]; !pending {
+			delete(d.tried, ref)
+		} else if holder != (state.Conn{}) && !tried[holder] {
+			maps.DeleteFunc(tried, func(c state.Conn, _ bool) bool { return s.SessionOf(c) == nil })
+			tried[holder] = true
+		}
+	}
+	d.positions, d.returned, d.unwanted = maps.Clone(g.Positions), nil, nil
+	if d.credit, d.room = s.Credit(g); len(d.credit) == 0 {
+		return
+	}
+	for _, ref := range g.Returned() {
+		if d.tried[ref] == nil {
+			d.tried[ref] = map[state.Conn]bool{}
+		}
+		if g.Unwanted(d.tried[ref]) {
+			d.unwanted = append(d.unwanted, ref)
+		} else {
+			d.returned = append(d.returned, ref)
+		}
+	}
+}
+
+// next returns the index of the member whose turn it is to get a message, or -1.
+func (d *dispatcher) next(members []state.Conn, ref state.Ref) int {
+	first, found := slices.BinarySearchFunc(members, d.last, state.Conn.Compare)
+	if found {
+		first++
+	}
+	for n := range members {
+		if i := (first + n) % len(members); !d.tried[ref][members[i]] {
+			return i
+		}
+	}
+	return -1
+}
+
 func (d *dispatcher) assign() (changes []state.Change) {
 	members := slices.SortedFunc(maps.Keys(d.credit), state.Conn.Compare)
 	give := func(ref state.Ref) bool {
-		if len(members) == 0 {
+		i := d.next(members, ref)
+		if i < 0 {
 			return false
 		}
-		i, found := slices.BinarySearchFunc(members, d.last, state.Conn.Compare)
-		if found {
-			i++
-		}
-		i %= len(members)
 		d.last = members[i]
 		changes = append(changes, &state.Assign{Share: state.Share{Group: d.id, Ref: ref}, To: d.last})
 		if d.credit[d.last]--; d.credit[d.last] == 0 {
 			members = slices.Delete(members, i, i+1)
 		}
 		return true
+	}
+	for _, ref := range d.unwanted {
+		changes = append(changes, &state.Discard{Share: state.Share{Group: d.id, Ref: ref}})
 	}
 	for _, ref := range d.returned {
 		give(ref)

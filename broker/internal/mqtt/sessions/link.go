@@ -54,6 +54,7 @@ type result struct {
 var outcomeErrors = map[state.Outcome]error{
 	state.Fenced:   mqtt.ErrTakenOver,
 	state.NotOwner: api.Errorf(api.CodeClusterNotAuthorized, "the client ID belongs to a session of another user"),
+	state.NoSpace:  api.Errorf(state.DiskFull.Code, "%s", state.DiskFull.Text),
 	state.Full:     fmt.Errorf("%w: the store of sessions or retained messages is full", mqtt.ErrLimit),
 }
 

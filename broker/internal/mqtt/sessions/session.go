@@ -84,10 +84,11 @@ func checkConnect(req *mqtt.ConnectRequest) error {
 
 func (x *session) connect(ctx context.Context) (err error) {
 	req := &x.req
-	r := await(ctx, x.link.call(x.conn, &state.Connect{CleanStart: req.CleanStart, Terms: state.Terms{
+	change := &state.Connect{CleanStart: req.CleanStart, AnyUser: req.CleanStart && req.SuperUser, Terms: state.Terms{
 		Key: state.Key{Tenant: x.tenant, Name: req.ClientID}, User: req.User, Expiry: req.Expiry,
 		Will: req.Will, WillDelay: req.WillDelay, ReceiveMaximum: req.ReceiveMaximum,
-	}}))
+	}}
+	r := await(ctx, x.link.call(x.conn, change))
 	var stored state.Session
 	switch x.present = r.present; {
 	case !r.present:

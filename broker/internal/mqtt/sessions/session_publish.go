@@ -150,7 +150,7 @@ func (x *session) finish(p *publication, err error) {
 	if e, ok := err.(*api.Error); ok && x.tenant != tenancy.Default {
 		err = api.Errorf(e.Code, "%s", strings.ReplaceAll(e.Message, x.tenant.Prefix(), ""))
 	}
-	if err != nil && (anywhere.Transient(err) || err == mqtt.ErrUnavailable) {
+	if err != nil && (api.CodeOf(err).Retriable() || err == mqtt.ErrUnavailable) {
 		x.stopAppending()
 		x.fail(err)
 	}

@@ -87,8 +87,14 @@ func (r *round) take(o *outgoing) bool {
 	m, f := o.Message, o.repeats
 	switch {
 	case f != nil && (r.flights[f.id] != f || f.released): // the client has answered meanwhile
-	case m == nil, f == nil && state.Expired(m, r.nowMs), r.req.Permissions != nil && !r.req.Permissions.Receive(m.Topic):
+	case m == nil, f == nil && state.Expired(m, r.nowMs):
 		r.discard(o)
+	case r.req.Permissions != nil && !r.req.Permissions.Receive(m.Topic):
+		if o.group == 0 {
+			r.discard(o)
+		} else {
+			r.link.submit(r.conn, &state.Decline{Share: state.Share{Group: o.group, Ref: o.Ref}}, nil)
+		}
 	case r.bytes >= roundBytes:
 		return false
 	case o.QoS > 0 && r.unacked >= r.req.ReceiveMaximum:

@@ -83,6 +83,7 @@ func outbox(c *Codec, p **Outbox) {
 	producer(c, &v.Producer)
 	number(c, &v.Sealed)
 	number(c, &v.Singly)
+	flag(c, &v.Stalled)
 	list(c, &v.Entries, entry)
 }
 

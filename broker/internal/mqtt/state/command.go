@@ -46,6 +46,7 @@ const (
 	Fenced           // the connection does not own a session
 	NotOwner         // the session belongs to another user
 	Full             // a limit was reached
+	NoSpace          // the partition's disk is full
 )
 
 // EventKind says what an Event reports. The values are stored.
@@ -72,6 +73,9 @@ type Refusal struct {
 	Code api.Code
 	Text string
 }
+
+// DiskFull is the refusal of a stalled outbox, which may still store the message.
+var DiskFull = Refusal{api.CodeStorageFull, "the disk is full: publish the message again once there is space"}
 
 // Apply returns an outcome for each command, which must not be changed. ok is false if the lease has ended, or has
 // gone past the batch.

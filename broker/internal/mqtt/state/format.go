@@ -20,10 +20,11 @@ const (
 // changes has the types of change by their tags.
 var changes = map[byte]Change{
 	connectTag: &Connect{}, 2: &Close{}, 3: &Subscribe{}, 4: &Unsubscribe{}, 5: &Progress{}, 6: &Release{},
-	7: &Publish{},
+	7: &Publish{}, 8: &Decline{},
 
 	firstLeaderTag: &EndLease{}, 33: &DropTenant{}, 34: &Adopt{}, 35: &Forget{}, 36: &Expire{}, 37: &Assign{},
 	38: &Skip{}, 39: &RouteWill{}, 40: &SetProducer{}, 41: &Appended{}, 42: &ExpireRetained{},
+	43: &Discard{}, 44: &Stall{},
 }
 
 var tags = func() (byType map[reflect.Type]byte) {
@@ -59,6 +60,7 @@ func (b *Batch) fields(codec *Codec) {
 func (c *Connect) fields(codec *Codec) {
 	terms(codec, &c.Terms)
 	flag(codec, &c.CleanStart)
+	flag(codec, &c.AnyUser)
 }
 
 func (c *Close) fields(codec *Codec) {
@@ -98,6 +100,15 @@ func (c *Forget) fields(codec *Codec) { number(codec, &c.Partition) }
 func (c *Assign) fields(codec *Codec) {
 	share(codec, &c.Share)
 	conn(codec, &c.To)
+}
+
+func (c *Decline) fields(codec *Codec) { share(codec, &c.Share) }
+
+func (c *Discard) fields(codec *Codec) { share(codec, &c.Share) }
+
+func (c *Stall) fields(codec *Codec) {
+	number(codec, &c.Partition)
+	producer(codec, &c.Producer)
 }
 
 func (c *Skip) fields(codec *Codec) {

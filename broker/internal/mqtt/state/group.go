@@ -18,7 +18,7 @@ type Group struct {
 	Key Key
 	// Positions has the offsets before which all messages are settled or in Pending.
 	Positions Positions
-	// Pending has the connection that is to deliver each message, or none if that connection has ended.
+	// Pending has the connection that is to deliver each message, or none if it has ended or declined.
 	Pending map[Ref]Conn
 
 	members map[uint64]*Session
@@ -100,8 +100,17 @@ func (g *Group) takeBack(c Conn) {
 // Returned lists the messages that need another member, in order.
 func (g *Group) Returned() []Ref { return g.heldBy(Conn{}) }
 
+// holds accepts a nil group.
+func (g *Group) holds(c Conn, ref Ref) bool {
+	if g == nil {
+		return false
+	}
+	holder, pending := g.Pending[ref]
+	return pending && holder == c
+}
+
 func (s *State) settle(c Conn, share Share) {
-	if g := s.Groups[share.Group]; g != nil && g.Pending[share.Ref] == c {
+	if g := s.Groups[share.Group]; g.holds(c, share.Ref) {
 		delete(g.Pending, share.Ref)
 		g.count(c, -1)
 		s.charge(g.Key.Tenant, sessionBytes, -pendingBytes)
@@ -146,6 +155,43 @@ func (c *Assign) apply(s step) Outcome {
 		s.notify(c.To.Lease, Event{Kind: Assigned, Conn: c.To.Number, ID: g.ID, Ref: c.Ref, Options: options})
 	}
 	g.hold(c.Ref, holder)
+	return Done
+}
+
+// Decline returns a message that a member may not read to its group.
+type Decline struct{ Share }
+
+func (c *Decline) apply(s step) Outcome {
+	if g := s.Groups[c.Group]; g.holds(s.conn, c.Ref) {
+		g.hold(c.Ref, Conn{})
+	}
+	return Done
+}
+
+// Unwanted reports whether no member is left for a message that some connections have declined. A connection also
+// answers for the offline members of its user.
+func (g *Group) Unwanted(declined map[Conn]bool) bool {
+	users := map[string]bool{}
+	for _, x := range g.members {
+		if declined[x.Owner] {
+			users[x.User] = true
+		} else if x.Owner != (Conn{}) {
+			return false
+		}
+	}
+	for _, x := range g.members {
+		if !users[x.User] {
+			return false
+		}
+	}
+	return true
+}
+
+// Discard settles a returned message that no member may read.
+type Discard struct{ Share }
+
+func (c *Discard) apply(s step) Outcome {
+	s.settle(Conn{}, c.Share)
 	return Done
 }
 

@@ -22,6 +22,8 @@ type Outbox struct {
 	Entries  []*Entry
 	// Sealed counts the entries of the current batch. Singly counts those that get a batch each after a refusal.
 	Sealed, Singly int
+	// Stalled says that the current batch waits for disk space.
+	Stalled bool
 }
 
 // Entry is a message on its way to the log. It never changes.
@@ -66,6 +68,10 @@ func (c *Publish) apply(s step) Outcome {
 	x, tenant := s.session, s.session.Key.Tenant
 	if _, ok := x.Inbound[c.PacketID]; ok {
 		return Present
+	}
+	if o := s.Outboxes[c.To]; o != nil && o.Stalled {
+		s.disconnect(x, s.nowMs) // or a later message of the connection could overtake this one
+		return NoSpace
 	}
 	if !s.fits(tenant, outboxBytes, MessageBytes(c.Message), 100) || !s.canRetain(tenant, c.Message) ||
 		c.PacketID != 0 && !s.fits(tenant, sessionBytes, positionBytes, 100) {
@@ -118,6 +124,25 @@ func (c *SetProducer) apply(s step) Outcome {
 	return Done
 }
 
+// Stall fails an outbox's publishers until the batch of Producer has ended. The entries stay: they may be wills, and
+// an earlier attempt may have stored them.
+type Stall struct {
+	Partition api.PartitionID
+	Producer  api.ProducerID
+}
+
+func (c *Stall) apply(s step) Outcome {
+	o := s.Outboxes[c.Partition]
+	if o == nil || o.Producer != c.Producer || o.Stalled {
+		return Present
+	}
+	o.Stalled = true
+	for _, e := range o.Entries {
+		s.notify(e.Lease, Event{Kind: Stored, ID: e.Ticket, Refusal: DiskFull})
+	}
+	return Done
+}
+
 // Appended ends the batch of Producer, which is stored from At on, or was refused.
 type Appended struct {
 	At       Ref
@@ -133,6 +158,7 @@ func (c *Appended) apply(s step) Outcome {
 		return Present
 	}
 	n := o.Sealed
+	o.Stalled = false
 	if o.Sealed, o.Producer.Epoch = 0, o.Producer.Epoch+1; o.Producer.Epoch == math.MaxInt16 {
 		o.Producer = api.ProducerID{}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -127,9 +128,12 @@ func (s *State) MatchRetained(tenant tenancy.Key, pattern, from string) (p Page)
 }
 
 // Retaining reports whether the log may have a retained message for a filter that the retained store still lacks. It
-// considers the outbox entries up to an ID.
-func (s *State) Retaining(tenant tenancy.Key, pattern string, lastID uint64) bool {
-	for _, o := range s.Outboxes {
+// considers the outbox entries up to an ID, except for partitions that have just refused their batch.
+func (s *State) Retaining(tenant tenancy.Key, pattern string, lastID uint64, refused func(api.PartitionID) bool) bool {
+	for id, o := range s.Outboxes {
+		if refused(id) {
+			continue
+		}
 		for _, e := range o.Entries[:o.Sealed] {
 			if e.ID <= lastID && e.Tenant == tenant && e.Message.Retain && filter.Match(pattern, e.Message.Topic) {
 				return true

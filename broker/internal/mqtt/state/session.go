@@ -71,13 +71,14 @@ func (s *State) account(x *Session) {
 type Connect struct {
 	Terms
 	CleanStart bool
+	AnyUser    bool // the session may belong to another user
 }
 
 func (c *Connect) apply(s step) Outcome {
 	x, growth := s.clients[c.Key], c.bytes()
 	if x != nil {
 		// A session from before the cluster required authentication has no user.
-		if x.User != c.User && x.User != "" && c.User != "" {
+		if x.User != c.User && x.User != "" && c.User != "" && !c.AnyUser {
 			return NotOwner
 		}
 		growth -= x.bytes()

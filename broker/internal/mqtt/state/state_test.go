@@ -54,7 +54,7 @@ func TestTakeoverFencesAndKeepsPacketIDs(t *testing.T) {
 		equal(t, "a repeated batch", outcomes, []Outcome{Done})
 	}
 	do(s, one, publish)
-	equal(t, "another user", do(s, two, &Connect{Terms{User: "bob"}, true}), NotOwner)
+	equal(t, "another user", do(s, two, &Connect{Terms: Terms{User: "bob"}, CleanStart: true}), NotOwner)
 	equal(t, "the same user", do(s, two, connect), Present)
 	equal(t, "events", s.Leases[1].Events, []Event{{Kind: TakenOver, Conn: 1}})
 	equal(t, "the old connection", do(s, one, &Release{7}), Fenced)
@@ -148,7 +148,8 @@ func randomBatch(rng *rand.Rand, s *State) *Batch {
 		producer = o.Producer
 	}
 	all := []Change{
-		&Connect{Terms{Key{tenant, pick("a", "b")}, "u", rng.Uint32N(4), rng.Uint32N(3), m, 5}, yes},
+		&Decline{share}, &Discard{share}, &Stall{1, producer},
+		&Connect{Terms{Key{tenant, pick("a", "b")}, "u", rng.Uint32N(4), rng.Uint32N(3), m, 5}, yes, yes},
 		&Subscribe{Subscription{mqtt.Subscription{Filter: name, QoS: 1}, Positions{1: 1}}},
 		&Progress{Sent: []Flight{{PacketID: id, RetainedTopic: name}}, Positions: Positions{1: 2}},
 		&Progress{Completed: []uint16{id}, Released: []uint16{1}, Settled: []Share{share}},
