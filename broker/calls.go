@@ -2,9 +2,11 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
 )
@@ -14,11 +16,16 @@ var (
 	methodStopping = calls.Method[struct{}, bool]{Number: 0x0205, Request: calls.Nothing, Response: calls.Bool}
 	// methodClock asks what a machine's own clock says, in Unix ms.
 	methodClock = calls.Method[struct{}, int64]{Number: 0x0214, Request: calls.Nothing, Response: calls.Int[int64]}
+	// methodAddr asks for the advertised address of a protocol.
+	methodAddr = calls.Method[string, string]{
+		Number: 0x0970, Request: calls.String[string], Response: calls.String[string],
+	}
 )
 
 // handleCalls registers all methods. They answer as soon as the transport listens.
 func (b *Broker) handleCalls() {
 	handle(b, route.SyncMethod, b.onSync)
+	handle(b, methodAddr, func(_ context.Context, protocol string) (string, error) { return b.Addr(protocol), nil })
 	methodStopping.Handle(b.transport, func(context.Context, struct{}) (bool, error) { return b.stopping.Load(), nil })
 	methodClock.Handle(b.transport, func(context.Context, struct{}) (int64, error) {
 		return b.cfg.Seams.Clock().UnixMilli(), nil
@@ -62,6 +69,18 @@ func (b *Broker) problemsAndPanics() []api.PartitionProblem {
 		out = append(out, api.ClusterProblem("broker %d: %s; its log has the stack", b.cfg.ID, line))
 	}
 	return out
+}
+
+func (b *Broker) addrOf(ctx context.Context, id api.BrokerID, protocol string) (string, error) {
+	switch id {
+	case b.cfg.ID:
+		return b.Addr(protocol), nil
+	case api.NoBroker:
+		return "", api.Errorf(api.CodeLeaderNotAvailable, "no leader is known")
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return methodAddr.Call(ctx, b.transport, metadata.ServerAddress(id), protocol)
 }
 
 func (b *Broker) onSync(ctx context.Context, _ struct{}) (bool, error) {

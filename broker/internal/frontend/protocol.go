@@ -7,6 +7,7 @@ package frontend
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"time"
 
@@ -77,6 +78,8 @@ type Host struct {
 	Version string
 	// Addr returns the address of a protocol's listener, or nothing if it has none.
 	Addr func(protocol string) string
+	// AddrOf is Addr for any broker. It fails if that broker does not answer within a second.
+	AddrOf func(ctx context.Context, id api.BrokerID, protocol string) (string, error)
 	// FullDisks lists the brokers that report a full disk.
 	FullDisks func() []api.BrokerID
 	// Secured is true if all clients authenticate and ACLs apply.

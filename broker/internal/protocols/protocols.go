@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/rabbithttp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/sqs"
@@ -32,4 +33,5 @@ var All = []*frontend.Protocol{
 	mqtt.Protocol,
 	stomp.Protocol,
 	openwire.Protocol,
+	pulsar.Protocol,
 }

@@ -1,0 +1,172 @@
+package pulsar
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+)
+
+// conn is a connection. ctx stops its tasks, and the reader waits for them. No lock is taken while another is held.
+type conn struct {
+	server *server
+	nc     *frontend.Client
+	in     *bufio.Reader
+	ctx    context.Context
+	cancel context.CancelFunc
+	tasks  sync.WaitGroup
+
+	// These do not change after Connected.
+	session api.Session
+	caller  api.Caller
+	quota   frontend.Quota
+	version string
+
+	pending  *semaphore.Weighted // of pendingBytesMax
+	requests *semaphore.Weighted // of requestsMax
+	memory   frontend.Account
+
+	producers handles[producer]
+	consumers handles[consumer]
+	writing   sync.Mutex
+}
+
+func (s *server) serve(nc *frontend.Client) {
+	c := &conn{server: s, nc: nc, memory: frontend.Account{Budget: s.Memory},
+		pending: semaphore.NewWeighted(pendingBytesMax), requests: semaphore.NewWeighted(requestsMax)}
+	c.ctx, c.cancel = context.WithCancel(api.WithListener(s.Stopping, nc.Listener))
+	defer c.memory.Close()
+	defer c.tasks.Wait()
+	defer c.cancel()
+	defer s.open.Delete(c)
+	err := c.connect()
+	for err == nil {
+		var f *frame
+		if f, err = c.read(); err == nil {
+			err = c.handle(f)
+		}
+	}
+	s.Logger.Debug("Pulsar connection closed", "client", nc.RemoteAddr(), "reason", err)
+}
+
+// handle takes over the frame. An error closes the connection.
+func (c *conn) handle(f *frame) error {
+	if c.session.Over() {
+		return errors.New("the session has expired")
+	}
+	switch r := f.command.(type) {
+	case *wire.Send:
+		return c.publish(f, r)
+	case *wire.Ack:
+		return c.ack(f, r)
+	case *wire.Producer:
+		return c.createProducer(f, r)
+	case *wire.Subscribe:
+		return c.subscribe(f, r)
+	case *wire.CloseProducer:
+		return c.closeProducer(f, r)
+	case *wire.CloseConsumer:
+		return c.closeConsumer(f, r)
+	case *wire.Partitions:
+		return request(c, f, r.RequestID, c.partitions)
+	case *wire.Lookup:
+		return request(c, f, r.RequestID, c.lookup)
+	case *wire.GetTopics:
+		return request(c, f, r.RequestID, c.listTopics)
+	case *wire.GetSchema:
+		return request(c, f, r.RequestID, c.getSchema)
+	case *wire.AddSchema:
+		return request(c, f, r.RequestID, c.addSchema)
+	case *wire.Unsubscribe:
+		return request(c, f, r.RequestID, c.unsubscribe)
+	case *wire.Seek:
+		return request(c, f, r.RequestID, c.seek)
+	case *wire.GetLastID:
+		return request(c, f, r.RequestID, c.lastID)
+	case *wire.ConsumerStats:
+		return request(c, f, r.RequestID, c.consumerStats)
+	case *wire.Flow:
+		if k := c.attached(r.ConsumerID); k != nil {
+			k.Flow(r.Permits)
+		}
+	case *wire.Redeliver:
+		c.redeliver(r)
+	case *wire.Unsupported:
+		c.unsupported(r)
+	case *wire.Ping:
+		c.send(&wire.Pong{})
+	case *wire.Pong:
+	default:
+		return fmt.Errorf("unexpected command %s", wire.Name(r))
+	}
+	c.release(f)
+	return nil
+}
+
+// request serves the command of f on a goroutine of its own, and sends the response unless that is nil.
+func request[R any](c *conn, f *frame, id uint64, serve func(context.Context, *R) (any, error)) error {
+	c.quota.Busy()()
+	frontend.Pause(c.ctx, c.quota.Throttled(api.UsesTime))
+	if err := c.requests.Acquire(c.ctx, 1); err != nil {
+		return err
+	}
+	c.spawn(func() {
+		defer c.requests.Release(1)
+		defer c.release(f)
+		ctx, cancel := context.WithTimeout(c.ctx, operationTimeout)
+		defer cancel()
+		response, err := serve(ctx, f.command.(*R))
+		c.server.OnRequest(wire.Name(f.command), time.Since(f.arrived))
+		if err != nil {
+			response = failure(f.command, id, err)
+		}
+		if response != nil {
+			c.send(response)
+		}
+	})
+	return nil
+}
+
+func (c *conn) spawn(task func()) {
+	c.tasks.Go(func() {
+		if c.server.Panics.Run(c.server.Name, "request", task) != nil {
+			c.abort()
+		}
+	})
+}
+
+func (c *conn) abort() {
+	c.cancel()
+	_ = c.nc.Close()
+}
+
+func (c *conn) send(command any) { c.write(wire.Append(nil, command)) }
+
+// write sends whole frames, or closes the connection.
+func (c *conn) write(frames []byte) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if c.server.Limited() && c.memory.Held() > 0 {
+		defer c.server.Memory.Evict(c.nc, frontend.TransferTime(int64(len(frames))))()
+	}
+	if _, err := c.nc.Write(frames); err != nil {
+		c.abort()
+	}
+}
+
+func await(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -1,0 +1,116 @@
+package pulsar
+
+import (
+	"context"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+)
+
+// coordinatorTopic is what a client with transactions looks up first.
+const coordinatorTopic = "persistent://pulsar/system/transaction_coordinator_assign"
+
+// target is a topic, with the broker through which the client may use it.
+type target struct {
+	admin.Topic
+	name   admin.Name
+	broker api.Broker
+}
+
+func orTrue(b *bool) bool { return b == nil || *b }
+
+func (c *conn) enter(ctx context.Context, tenant string) (api.Broker, error) {
+	b, owner, err := c.server.admin.Enter(ctx, c.caller, tenant)
+	if err != nil {
+		return nil, err
+	}
+	return b, frontend.AdmitTenant(c.nc, owner)
+}
+
+// parse returns a target without its Topic.
+func (c *conn) parse(ctx context.Context, topic string) (t target, err error) {
+	if strings.HasPrefix(topic, coordinatorTopic) {
+		return t, errTransactions
+	}
+	if t.name, err = admin.ParseTopic(topic); err == nil {
+		t.broker, err = c.enter(ctx, t.name.Tenant)
+	}
+	return t, err
+}
+
+func (c *conn) resolve(ctx context.Context, topic string, create bool) (t target, err error) {
+	for {
+		if t, err = c.parse(ctx, topic); err == nil {
+			t.Topic, err = c.server.admin.Resolve(ctx, t.broker, t.name, create)
+		}
+		if !transient(err) || !frontend.Pause(ctx, retryPause) {
+			return t, err
+		}
+	}
+}
+
+func transient(err error) bool { return err != nil && codeOf(err) == wire.ServiceNotReady }
+
+// atLeader calls attach for one partition, again while this broker may be about to lead it.
+func (c *conn) atLeader(ctx context.Context, topic string, create bool, attach func(target) error) error {
+	for {
+		t, err := c.resolve(ctx, topic, create)
+		if err != nil {
+			return err
+		}
+		if t.Partitions > 0 && t.name.Partition < 0 {
+			return refuse(wire.NotAllowed, "%s is partitioned: name one of its partitions", t.name)
+		}
+		err = attach(t)
+		if !transient(err) || t.Leader != c.server.host.ID && t.Leader != api.NoBroker || !frontend.Pause(ctx, retryPause) {
+			return err
+		}
+	}
+}
+
+func (c *conn) partitions(ctx context.Context, r *wire.Partitions) (any, error) {
+	t, err := c.resolve(ctx, r.Topic, orTrue(r.CreateTopic))
+	if t.name.Partition >= 0 {
+		t.Partitions = 0
+	}
+	return &wire.PartitionsResponse{RequestID: r.RequestID, Partitions: uint32(t.Partitions)}, err
+}
+
+// lookup waits for a leader that answers. For a topic that does not exist it names this broker, where a producer or
+// consumer may create it.
+func (c *conn) lookup(ctx context.Context, r *wire.Lookup) (any, error) {
+	for host := &c.server.host; ; {
+		t, err := c.resolve(ctx, r.Topic, false)
+		if t.broker != nil && api.CodeOf(err) == api.CodeUnknownTopicOrPartition {
+			t.Leader = host.ID
+		} else if err != nil {
+			return nil, err
+		}
+		switch addr, err := host.AddrOf(ctx, t.Leader, c.server.Name); {
+		case addr != "":
+			return &wire.LookupResponse{RequestID: r.RequestID, Outcome: wire.LookupConnect, Authoritative: true,
+				URL: "pulsar://" + addr, TLSURL: "pulsar+ssl://" + addr}, nil
+		case err == nil:
+			return nil, refuse(wire.ServiceNotReady, "broker %d leads %s and has no --pulsar-addr", t.Leader, t.name)
+		case !frontend.Pause(ctx, retryPause):
+			return nil, refuse(wire.ServiceNotReady, "%s has no available leader", t.name)
+		}
+	}
+}
+
+// listTopics leaves patterns to the client, whose dialect of regular expressions they are in.
+func (c *conn) listTopics(ctx context.Context, r *wire.GetTopics) (any, error) {
+	tenant, namespace, ok := strings.Cut(r.Namespace, "/")
+	if !ok {
+		return nil, refuse(wire.InvalidTopicName, "a namespace must have the form TENANT/NAMESPACE")
+	}
+	response := &wire.GetTopicsResponse{RequestID: r.RequestID}
+	b, err := c.enter(ctx, tenant)
+	if err == nil && r.Mode != wire.NonPersistent {
+		response.Topics, err = c.server.admin.Topics(ctx, b, tenant, namespace)
+	}
+	return response, err
+}

@@ -1,0 +1,269 @@
+package pulsar
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const (
+	// flightsMax is how many record batches a producer has in flight. Entries that wait meanwhile are merged.
+	flightsMax = 4
+	// mergedBytes limits a record batch of several entries.
+	mergedBytes = 512 << 10
+	// failurePause slows a client that would reconnect at once, and fail again.
+	failurePause = 500 * time.Millisecond
+)
+
+// entry is a send that has no response yet.
+type entry struct {
+	*frame
+	send     *wire.Send
+	metadata wire.Metadata
+	payload  []byte
+	size     int   // about that of its records
+	invalid  error // why it will be refused
+	alone    bool  // it was in a record batch that was refused
+	index    int   // of its first record in the batch, or -1 for a duplicate
+}
+
+func newEntry(f *frame, r *wire.Send, p *producer) *entry {
+	e := &entry{frame: f, send: r, size: len(f.content) + len(p.name) + 96}
+	m := &e.metadata
+	if e.payload, e.invalid = m.Decode(f.content); e.invalid != nil {
+		return e
+	}
+	if e.invalid = stored.Check(m, p.conn.server.host.MaxMessageBytes); m.Transaction != nil {
+		e.invalid = errTransactions
+	}
+	if e.invalid == nil && stored.Compression(m) != record.None {
+		e.size += int(m.UncompressedSize)
+	}
+	e.size += 64 * (len(m.Properties) + len(m.EncryptionKeys))
+	m.Producer, m.HighestSequence = p.name, max(m.HighestSequence, r.HighestSequence)
+	return e
+}
+
+// flight is a record batch that is being appended.
+type flight struct {
+	entries int
+	before  progress
+	first   bool // of its producer ID
+	done    chan struct{}
+	base    record.Offset
+	err     error
+}
+
+// pipeline stores a producer's entries in order. It appends as an idempotent producer, so the partition refuses every
+// batch that follows one that it did not store. It belongs to the producer's goroutine.
+type pipeline struct {
+	*producer
+	queue    []*entry
+	launched int // the entries of queue that are in flights
+	flights  []*flight
+	progress progress // including the flights
+	writer   api.ProducerID
+	sequence int32
+	unpacker stored.Unpacker
+}
+
+// run returns when the producer has stopped and its flights have ended. Each receipt saves the client a duplicate.
+func (w *pipeline) run() error {
+	defer func() { w.drop(len(w.queue)) }()
+	for {
+		var closing bool
+		w.locked(func() { w.queue, w.inbox, closing = append(w.queue, w.inbox...), nil, w.closing })
+		stopped := w.ctx.Err() != nil
+		switch idle := len(w.flights) == 0; {
+		case idle && (stopped || closing && len(w.queue) == 0):
+			return errClientClosed
+		case !idle && (stopped || len(w.flights) == flightsMax || isClosed(w.flights[0].done)):
+			w.land()
+		case idle && len(w.queue) > 0 && w.queue[0].invalid != nil:
+			w.reject()
+		case w.launched < len(w.queue) && w.queue[w.launched].invalid == nil:
+			if err := w.launch(); err != nil {
+				w.fail(err)
+			}
+		default:
+			w.wait()
+		}
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+func (w *pipeline) wait() {
+	var landed chan struct{}
+	if len(w.flights) > 0 {
+		landed = w.flights[0].done
+	}
+	select {
+	case <-landed:
+	case <-w.wake:
+	case <-w.ctx.Done():
+	}
+}
+
+func (w *pipeline) drop(n int) {
+	for _, e := range w.queue[:n] {
+		w.conn.release(e.frame)
+	}
+	clear(w.queue[:n])
+	w.queue = w.queue[n:]
+}
+
+// next chooses the entries of a record batch.
+func (w *pipeline) next(limit int) (entries []*entry, size int) {
+	entries = w.queue[w.launched:]
+	for i, e := range entries {
+		if i > 0 && (e.invalid != nil || e.alone || entries[0].alone || size+e.size > limit) {
+			return entries[:i], size
+		}
+		size += e.size
+	}
+	return entries, size
+}
+
+// launch appends the next entries, or marks one of them as invalid.
+func (w *pipeline) launch() (err error) {
+	limit := w.conn.server.host.MaxBatchBytes(w.topic.id)
+	if !frontend.Pause(w.ctx, w.target.broker.Throttled(api.UsesProduce)) || isClosed(w.topic.history.leader.Done()) {
+		return errMoved
+	}
+	if w.writer.ID == 0 {
+		if w.writer, err = w.target.broker.InitProducer(w.ctx); err != nil {
+			return err
+		}
+	}
+	entries, size := w.next(min(mergedBytes, limit/2))
+	f := &flight{entries: len(entries), before: w.progress, first: w.sequence == 0, done: make(chan struct{})}
+	switch b := w.unpack(entries, size); {
+	case b == nil:
+		w.progress = f.before
+		return nil
+	case b.Len() == 0:
+		close(f.done)
+	default:
+		if b.Size() > limit {
+			b.SetCompression(record.Zstd)
+		}
+		w.sequence = record.AddSequence(w.sequence, int32(b.Len()))
+		req := api.AppendRequest{TopicPartition: w.target.TopicPartition, TopicID: w.topic.id[:]}
+		if req.Batch, err = b.Take(); err != nil {
+			return err
+		}
+		w.target.broker.AppendAsync(w.topic.ctx, req, func(res api.AppendResult, err error) {
+			f.base, f.err = res.BaseOffset, err
+			close(f.done)
+		})
+	}
+	w.flights, w.launched = append(w.flights, f), w.launched+f.entries
+	return nil
+}
+
+// unpack returns nil if it finds an invalid entry.
+func (w *pipeline) unpack(entries []*entry, size int) *record.Builder {
+	defer w.target.broker.Busy()()
+	b := record.NewBuilder(record.BuilderOptions{Compression: stored.Compression(&entries[0].metadata),
+		ProducerID: w.writer.ID, ProducerEpoch: w.writer.Epoch, BaseSequence: w.sequence,
+		MaxBytes: w.conn.server.host.MaxMessageBytes})
+	b.Use(make([]byte, 0, record.HeaderSize+size+size/64))
+	for _, e := range entries {
+		if e.index = b.Len(); w.target.Deduplicate && !w.progress.advance(&e.metadata) {
+			e.index = -1
+		} else if e.invalid = w.unpacker.Unpack(b, &e.metadata, e.payload); e.invalid != nil {
+			return nil
+		}
+	}
+	return b
+}
+
+// land waits for the oldest flight, and sends its receipts.
+func (w *pipeline) land() {
+	f, s := w.flights[0], w.conn.server
+	err := await(s.Aborting, f.done)
+	if err == nil {
+		err = f.err
+	}
+	if err != nil {
+		w.rewind(f, err)
+		return
+	}
+	out, receipt := make([]byte, 0, 48*f.entries), &wire.SendReceipt{ProducerID: w.id}
+	for _, e := range w.queue[:f.entries] {
+		receipt.Sequence, receipt.HighestSequence = e.send.Sequence, e.send.HighestSequence
+		if receipt.ID = messageID(f.base + record.Offset(e.index)); e.index < 0 {
+			receipt.ID = wire.MessageID{Ledger: -1, Entry: -1}
+		}
+		out = wire.Append(out, receipt)
+		s.OnRequest("Send", time.Since(e.arrived))
+	}
+	w.drop(f.entries)
+	w.flights, w.launched = slices.Delete(w.flights, 0, 1), w.launched-f.entries
+	w.conn.write(out)
+}
+
+// rewind follows the failure of the oldest flight. Entries are appended again only if that was certainly not stored.
+func (w *pipeline) rewind(f *flight, err error) {
+	for _, later := range w.flights {
+		_ = await(w.conn.server.Aborting, later.done)
+	}
+	w.flights, w.launched, w.progress, w.sequence = nil, 0, f.before, 0
+	if w.writer.Epoch++; w.writer.Epoch == math.MaxInt16 {
+		w.writer = api.ProducerID{}
+	}
+	switch code := api.CodeOf(err); {
+	case code == api.CodeOutOfOrderSequence, code == api.CodeUnknownProducer, code == api.CodeProducerFenced:
+		if w.writer = (api.ProducerID{}); f.first { // otherwise the partition has forgotten an idle producer
+			w.fail(err)
+		}
+	case codeOf(err) != wire.NotAllowed && code != api.CodeInvalidTopic:
+		w.fail(err)
+	case f.entries == 1:
+		w.queue[0].invalid = err
+	default:
+		for _, e := range w.queue[:f.entries] {
+			e.alone = true
+		}
+	}
+}
+
+// fail closes the producer. The client reconnects, and resends what has no receipt.
+func (w *pipeline) fail(err error) {
+	if !transient(err) {
+		frontend.Pause(w.ctx, failurePause)
+	}
+	w.stop(err)
+}
+
+// reject refuses the first entry. After NotAllowed a client goes on with the next one. After any other code it resends
+// them all, so no later entry may be stored.
+func (w *pipeline) reject() {
+	e, code := w.queue[0], wire.NotAllowed
+	if errors.Is(e.invalid, wire.ErrChecksum) {
+		code = wire.ChecksumError
+	} else if v := w.conn.version; strings.HasPrefix(v, "Pulsar-Go") || strings.HasPrefix(v, "Pulsar Go") {
+		code = wire.UnknownError // this client would ignore all receipts after NotAllowed
+		frontend.Pause(w.ctx, failurePause)
+	}
+	if w.drop(1); code != wire.NotAllowed {
+		w.stop(e.invalid)
+	}
+	w.conn.send(&wire.SendError{ProducerID: w.id, Sequence: e.send.Sequence, Code: code, Message: e.invalid.Error()})
+}

@@ -1,0 +1,77 @@
+// Package pulsar serves Apache Pulsar's binary protocol. Producers and consumers connect to their partition's leader.
+//
+// A connection has a reader, which handles sends, acknowledgements and permits in order. Each other request, each
+// producer and each consumer has a goroutine, and writes its own frames.
+package pulsar
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
+	"github.com/flotilla-log/flotilla/proto/units"
+)
+
+const (
+	protocolVersion = 20
+	// framePadding is what a frame may have beyond the largest message.
+	framePadding = 10 << 10
+	// loginFrameMax limits the first frame, and commandMax the command in any other.
+	loginFrameMax = 64 << 10
+	commandMax    = 1 << 20
+	nameMax       = 255
+	// These limit a connection. Its reader waits at the first two.
+	pendingBytesMax = 8 << 20
+	requestsMax     = 1000
+	handlesMax      = 10_000 // producers, and as many consumers
+
+	// operationTimeout is shorter than that of clients, so that they learn the reason.
+	operationTimeout = 25 * time.Second
+	retryPause       = 50 * time.Millisecond
+	pingInterval     = 30 * time.Second
+)
+
+// Protocol is the entry for the registry.
+var Protocol = &frontend.Protocol{
+	Name: "pulsar", Title: "Pulsar", Listener: "PULSAR",
+	Flags: func(fs *pflag.FlagSet) {
+		fs.String("advertise-pulsar-addr", "", "host or host:port that Pulsar lookups return for this broker")
+		fs.String("pulsar-max-message-bytes", "5MiB", "largest Pulsar message, batch or chunk")
+	},
+	Start: start,
+}
+
+type server struct {
+	*frontend.Server
+	host       frontend.Host
+	admin      *admin.Service
+	maxMessage int
+	open       sync.Map // *conn -> frontend.ClientInfo
+
+	mu     sync.Mutex
+	topics map[pulsar.Leader]*topic
+}
+
+func start(front *frontend.Server, h frontend.Host) error {
+	size, err := units.ParseSize(h.Flags.Lookup("pulsar-max-message-bytes").Value.String())
+	if err != nil || size < 1<<10 {
+		return errors.New("--pulsar-max-message-bytes must be a size of at least 1KiB")
+	}
+	s := &server{Server: front, host: h, admin: admin.New(front, h), topics: map[pulsar.Leader]*topic{},
+		maxMessage: int(min(size, int64(max(h.MaxMessageBytes-2*framePadding, h.MaxMessageBytes/2))))}
+	front.HandleTCP(s.serve)
+	front.Clients = s.clients
+	return nil
+}
+
+func (s *server) clients() (all []frontend.ClientInfo) {
+	for _, info := range s.open.Range {
+		all = append(all, info.(frontend.ClientInfo))
+	}
+	return all
+}

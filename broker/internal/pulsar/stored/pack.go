@@ -1,0 +1,121 @@
+package stored
+
+import (
+	"encoding/base64"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// foreignProducer is the producer name of records from other protocols. Their sequence ID is their offset.
+const foreignProducer = "flotilla"
+
+// Origin reads what an entry's first record says about its producer. It is false for any other record.
+func Origin(r *record.Record, m *wire.Metadata) bool {
+	*m = wire.Metadata{}
+	if b, ok := r.Header(metadataHeader); ok && wire.Unmarshal(b, m) == nil && Check(m, math.MaxInt) == nil {
+		*m = remainder(m)
+		return true
+	}
+	*m = wire.Metadata{Producer: foreignProducer, Sequence: int64(r.Offset)}
+	return false
+}
+
+// Append appends an entry's metadata, with its size, and its payload. It compresses an entry that exceeds maxBytes.
+// Any client can write any header, so invalid ones are ignored.
+func Append(b []byte, e *pulsar.Entry, maxBytes int) []byte {
+	m, first, start := new(wire.Metadata), &e.Records[0], len(b)
+	native := Origin(first, m)
+	if e.Batch && Opaque(m) {
+		*m = wire.Metadata{Producer: m.Producer, Sequence: m.Sequence}
+	}
+	m.PublishTime = max(first.Timestamp, 0)
+	m.DeliverAt, _ = first.DueAt()
+	if v, _ := first.Header(schemaHeader); len(v) == schemaVersionSize {
+		m.SchemaVersion = v
+	}
+	if e.Batch {
+		b = appendBatch(b, e, m, native)
+	} else {
+		b = appendMessage(b, first, m, native)
+	}
+	if len(b)-start > maxBytes && !Opaque(m) {
+		plain := b[len(b)-int(m.UncompressedSize):]
+		if small, err := record.Compress(record.Zstd, plain); err == nil && len(small) < len(plain) {
+			m.Compression = wire.Zstd
+			return append(m.Append(b[:start]), small...)
+		}
+	}
+	return b
+}
+
+func appendMessage(b []byte, r *record.Record, m *wire.Metadata, native bool) []byte {
+	var s wire.Single
+	read(&s, r, m.Sequence, native)
+	m.Properties, m.Key, m.Base64Key, m.OrderingKey = s.Properties, s.Key, s.Base64Key, s.OrderingKey
+	m.EventTime, m.Sequence = s.EventTime, s.Sequence
+	if !Opaque(m) {
+		m.NullValue, m.UncompressedSize = s.NullValue, uint32(len(s.Payload))
+	}
+	return append(m.Append(b), s.Payload...)
+}
+
+func appendBatch(b []byte, e *pulsar.Entry, m *wire.Metadata, native bool) []byte {
+	m.BatchSize = new(int32(e.Size))
+	// The metadata precedes the payload and has its size. An estimate nearly always takes as many bytes to encode.
+	for i := range e.Records {
+		m.UncompressedSize += uint32(len(e.Records[i].Key) + len(e.Records[i].Value) + 10)
+	}
+	start := len(b)
+	b = m.Append(b)
+	payload, records := len(b), e.Records
+	var s wire.Single
+	for i := range int64(e.Size) {
+		if len(records) > 0 && records[0].Offset == e.ID+record.Offset(i) {
+			read(&s, &records[0], m.Sequence+i, native)
+			records = records[1:]
+		} else {
+			s = wire.Single{CompactedOut: true}
+		}
+		b = s.Append(b)
+	}
+	m.UncompressedSize = uint32(len(b) - payload)
+	return slices.Replace(b, start, payload, m.Append(make([]byte, 0, payload-start))...)
+}
+
+func read(s *wire.Single, r *record.Record, sequence int64, native bool) {
+	*s = wire.Single{Properties: s.Properties[:0], Key: r.Key, Payload: r.Value, NullValue: r.Value == nil,
+		Sequence: sequence, Base64Key: !native && !utf8.Valid(r.Key)}
+	for _, h := range r.Headers {
+		switch h.Key {
+		case pulsar.OrderingKeyHeader:
+			s.OrderingKey = h.Value
+		case binaryKeyHeader:
+			s.Base64Key = r.Key != nil
+		case eventTimeHeader:
+			s.EventTime = uint64(number(h.Value, 0))
+		case sequenceHeader:
+			s.Sequence = number(h.Value, sequence)
+		default:
+			if name, escaped := strings.CutPrefix(h.Key, escapePrefix); escaped || !reserved(name) {
+				s.Properties = append(s.Properties, wire.Property{Key: name, Value: h.Value})
+			}
+		}
+	}
+	if s.Base64Key {
+		s.Key = base64.StdEncoding.AppendEncode([]byte{}, r.Key)
+	}
+}
+
+func number(b []byte, otherwise int64) int64 {
+	if n, err := strconv.ParseInt(string(b), 10, 64); err == nil {
+		return n
+	}
+	return otherwise
+}
