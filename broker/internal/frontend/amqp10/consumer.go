@@ -31,9 +31,7 @@ type consumer struct {
 }
 
 func (e *endpoint) attachConsumer(a *attachment) (err error) {
-	k := &consumer{
-		endpoint: e, presettled: a.senderMode == senderSettled, sizeMax: a.messageMax, defaultVerb: mq.Requeue,
-	}
+	k := &consumer{endpoint: e, sizeMax: a.messageMax, defaultVerb: mq.Requeue}
 	var source codec.Value
 	if a.source.IsNull() { // usually to unsubscribe, which needs no consumer
 		source, err = k.findSource(a)
@@ -43,7 +41,10 @@ func (e *endpoint) attachConsumer(a *attachment) (err error) {
 	if err != nil {
 		return err
 	}
-	e.handles[e.handle] = k
+	if k.subscription.Browse { // no prefetch limit would bound its unsettled deliveries
+		a.senderMode = senderSettled
+	}
+	e.handles[e.handle], k.presettled = k, a.senderMode == senderSettled
 	e.locked(func() { e.sendAttach(a, source, a.target) })
 	return nil
 }

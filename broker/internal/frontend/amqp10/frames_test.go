@@ -51,7 +51,9 @@ func testBrowser(t *fixture) {
 	s, w := t.session(1), t.begin()
 	t.send(s, t.queue, "a", "b")
 	w.attachReceiver("r", codec.Source.With(t.queue, nil, nil, nil, nil, nil, codec.Symbol("copy")))
-	w.drain(w.drain(0, "a", "b"))
+	w.send(codec.Flow, zero, plenty, zero, plenty, zero, zero, one)
+	t.equal(w.expect(codec.Transfer).Skip(4).Bool(), true) // settled
+	w.drain(w.drain(1, "b"))
 	t.holds(s, "a", "b")
 }
 
