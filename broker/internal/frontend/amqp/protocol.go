@@ -18,7 +18,7 @@ import (
 
 // Protocol is the entry for the registry.
 var Protocol = &frontend.Protocol{
-	Name: "amqp", Title: "RabbitMQ (AMQP 0-9-1)", Listener: "AMQP",
+	Name: "amqp", Title: "AMQP 0-9-1 and 1.0", Listener: "AMQP",
 	Start: func(front *frontend.Server, h frontend.Host) error {
 		s := &server{Server: front, maxBody: min(h.MaxMessageBytes, bodyMax), jms: jms.NewServer(front, h)}
 		front.HandleTCP(s.serve)
