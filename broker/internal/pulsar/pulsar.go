@@ -88,7 +88,7 @@ func (r *SubscribeRequest) Group() string {
 	return r.Subscription
 }
 
-// Client describes a consumer.
+// Client describes a consumer or producer.
 type Client struct {
 	Name, Address, Version string
 	Priority               int32 // 0 is the highest
@@ -149,6 +149,15 @@ type Leader interface {
 	// ProducerState returns what SaveProducerState has replicated last, in any period. It must not be changed.
 	ProducerState() []byte
 	SaveProducerState(ctx context.Context, state []byte) error
+	// AddProducer lists a producer in Stats until remove is called. Unloading the partition calls unload.
+	AddProducer(p ProducerStats, unload func()) (remove func())
+}
+
+// ProducerStats describes a producer.
+type ProducerStats struct {
+	Client
+	Since      time.Time
+	AccessMode string
 }
 
 // Action is a change to a subscription.
@@ -162,7 +171,7 @@ const (
 	Skip          Action = "skip"       // acknowledge the oldest Count messages
 	Expire        Action = "expire"     // acknowledge all before To; Latest clears the backlog
 	SetProperties Action = "properties" // replace Properties
-	Unload        Action = "unload"     // close its consumers, or those of all subscriptions if it has no name
+	Unload        Action = "unload"     // close its consumers, or all consumers and producers if it has no name
 )
 
 // AlterRequest changes a subscription through any broker.
@@ -180,6 +189,7 @@ type Stats struct {
 	Start, End    record.Offset
 	Last          LastID
 	Subscriptions []SubscriptionStats // sorted by name
+	Producers     []ProducerStats     // oldest first
 }
 
 // SubscriptionStats describes a subscription. Counts are in messages.

@@ -88,6 +88,7 @@ func (l *leader) alter(ctx context.Context, req pulsar.AlterRequest, by *consume
 		case req.Action == pulsar.Create:
 			_, err = l.create(req.Subscription, true, at, properties)
 		case req.Action == pulsar.Unload && req.Subscription == "":
+			l.closeProducers()
 			for _, s := range l.subscriptions {
 				s.locked(s.closeAll)
 			}

@@ -33,6 +33,8 @@ type leader struct {
 
 	changed, awaited chan struct{} // wake the writer
 
+	producers sync.Map // *pulsar.ProducerStats -> func() that closes the producer
+
 	// control is held during each write of cursors, so that no acknowledgement from before a seek is written after it.
 	control       sync.Mutex
 	subscriptions map[string]*subscription

@@ -17,7 +17,7 @@ func (l *leader) describe(ctx context.Context, _ struct{}) (pulsar.Stats, error)
 		return pulsar.Stats{}, err
 	}
 	offsets := l.log.Offsets()
-	out := pulsar.Stats{Start: offsets.LogStart, End: offsets.Stable, Last: last}
+	out := pulsar.Stats{Start: offsets.LogStart, End: offsets.Stable, Last: last, Producers: l.listProducers()}
 	err = l.controlled(func() error {
 		l.sweep()
 		for _, name := range slices.Sorted(maps.Keys(l.subscriptions)) {
