@@ -126,13 +126,23 @@ conformance-short: build ## Run a short case of each conformance suite, with Go 
 	$(GO) -C broker/pubsub/conformance test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
 	$(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
 
-conformance: conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
+conformance: conformance-kinesis conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
 
 .PHONY: conformance-registry
 conformance-registry: build ## Run Confluent's Python serializers and franz-go's registry client while brokers are killed
 	@test -x bin/registry-python/bin/python || python3 -m venv bin/registry-python
 	@bin/registry-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/registry/conformance/requirements.txt
 	$(GO) -C broker/registry/conformance test -count=1 -v . $(ARGS)
+
+.PHONY: conformance-kinesis
+conformance-kinesis: build ## Run the AWS SDKs against the Kinesis listener (needs Java, Maven, Python and npm)
+	@test -d bin/kinesis-jars || mvn -q -B -f broker/kinesis/conformance/pom.xml dependency:copy-dependencies \
+		-DoutputDirectory='$(CURDIR)/bin/kinesis-jars'
+	@test -d bin/kinesis-python || python3 -m pip install --quiet --disable-pip-version-check --target bin/kinesis-python \
+		--requirement broker/kinesis/conformance/requirements.txt
+	@test -d bin/kinesis-js/node_modules || { mkdir -p bin/kinesis-js && cd bin/kinesis-js && \
+		cp ../../broker/kinesis/conformance/package*.json . && npm ci --no-audit --no-fund --ignore-scripts; }
+	$(GO) -C broker/kinesis/conformance test -count=1 -v . $(ARGS)
 
 .PHONY: conformance-jms
 conformance-jms: build ## Run Qpid JMS, activemq-client, Spring and stomp.py (needs Java, Maven and Python)

@@ -68,6 +68,7 @@ var platform = []string{
 	frontend + "/delivery",
 	frontend + "/grpcdoor",
 	frontend + "/jms",
+	frontend + "/sigv4",
 	frontend + "/wsconn",
 	mq + "/selector",
 	"broker/internal/queueadmin",

@@ -24,6 +24,8 @@ type HTTP struct {
 	Ungated func(rest http.Handler) http.Handler
 	// ReadTimeout and WriteTimeout are those of http.Server. Default StallTimeout.
 	ReadTimeout, WriteTimeout time.Duration
+	// Multiplexed also offers HTTP/2, with and without TLS, for requests with large bodies.
+	Multiplexed bool
 
 	http2 bool // also serve HTTP/2; see AlsoHTTP
 }
@@ -49,7 +51,7 @@ func (s *Server) HandleHTTP(h HTTP) {
 		MaxHeaderBytes: 64 << 10, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
 		ReadTimeout: cmp.Or(h.ReadTimeout, StallTimeout), WriteTimeout: cmp.Or(h.WriteTimeout, StallTimeout),
 	}
-	if h.http2 {
+	if h.http2 || h.Multiplexed {
 		srv.Protocols = new(http.Protocols)
 		srv.Protocols.SetHTTP1(true)
 		srv.Protocols.SetUnencryptedHTTP2(true) // TLS is below the connections that srv accepts
@@ -58,8 +60,19 @@ func (s *Server) HandleHTTP(h HTTP) {
 			WriteByteTimeout: StallTimeout,
 		}
 	}
+	alpn := []string{"http/1.1"}
+	if h.Multiplexed {
+		alpn = []string{"h2", "http/1.1"}
+		// The connection's window covers all streams, so that a request that waits for memory blocks no other.
+		streams, window := 30, 128<<10
+		if s.Limited() {
+			streams, window = 16, 64<<10
+		}
+		srv.HTTP2.MaxConcurrentStreams, srv.HTTP2.MaxReceiveBufferPerStream = streams, window
+		srv.HTTP2.MaxReceiveBufferPerConnection = streams * window
+	}
 	s.Transport = Transport{
-		ALPN: []string{"http/1.1"}, GatesRequests: true,
+		ALPN: alpn, GatesRequests: true,
 		Serve: func(_ string, l net.Listener) error { return srv.Serve(l) },
 		Drain: func() { _ = srv.Shutdown(s.Aborting) },
 		Close: func() { _ = srv.Close() },

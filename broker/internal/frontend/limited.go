@@ -52,7 +52,9 @@ func ReserveBody(r *http.Request, memory *Account, n int64) (arrived func(), err
 	if err := memory.Reserve(r.Context(), n, StallTimeout); err != nil {
 		return nil, err
 	}
-	_ = c.SetReadDeadline(time.Now().Add(2 * StallTimeout)) // the wait may have used up the server's ReadTimeout
+	if r.ProtoMajor == 1 { // HTTP/2 would never clear the deadline
+		_ = c.SetReadDeadline(time.Now().Add(2 * StallTimeout)) // the wait may have used up the server's ReadTimeout
+	}
 	return memory.Budget.Evict(c, TransferTime(n)), nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/httpapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/kinesis"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
@@ -33,5 +34,6 @@ var All = []*frontend.Protocol{
 	mqtt.Protocol,
 	stomp.Protocol,
 	openwire.Protocol,
+	kinesis.Protocol,
 	pulsar.Protocol,
 }

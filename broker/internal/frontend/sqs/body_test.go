@@ -56,9 +56,9 @@ func signed(t *testing.T, srv *httptest.Server, action, body string) {
 		t.Fatal(err)
 	}
 	req.Header.Set("X-Amz-Target", targetPrefix+action)
-	req.Header.Set("X-Amz-Date", now.Format(timeFormat))
-	req.Header.Set("Authorization", fmt.Sprintf("%s Credential=ada/%s/us-east-1/sqs/%s, "+
-		"SignedHeaders=host;x-amz-date;x-amz-target, Signature=00", algorithm, now.Format("20060102"), terminator))
+	req.Header.Set("X-Amz-Date", now.Format("20060102T150405Z"))
+	req.Header.Set("Authorization", fmt.Sprintf("AWS4-HMAC-SHA256 Credential=ada/%s/us-east-1/sqs/aws4_request, "+
+		"SignedHeaders=host;x-amz-date;x-amz-target, Signature=00", now.Format("20060102")))
 	resp, err := srv.Client().Do(req)
 	if err != nil {
 		t.Fatal(err)

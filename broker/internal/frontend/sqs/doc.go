@@ -1,7 +1,7 @@
 // Package sqs lets the SDKs of Amazon SQS use queues. It speaks both of their protocols, JSON 1.0 and Query, over one
 // table of actions.
 //
-//	server.go, signature.go    connections, and who is calling
+//	server.go                  connections, and who is calling
 //	body.go                    the memory that requests take
 //	actions.go                 the table of actions
 //	json.go, form.go, xml.go   how requests and answers are written in the two protocols

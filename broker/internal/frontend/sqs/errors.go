@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/sigv4"
 )
 
 // kind is an error of SQS. JSON clients get its shape, and in a header its code; Query clients get the code.
@@ -75,6 +76,9 @@ func toFault(err error) *fault {
 	var f *fault
 	if errors.As(err, &f) {
 		return f
+	}
+	if errors.As(err, new(sigv4.Error)) {
+		return badSignature.errorf("%v", err)
 	}
 	code := api.CodeOf(err)
 	switch code {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/sigv4"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
@@ -132,7 +133,7 @@ func (s *Server) answer(r *http.Request, refusal error) (p protocol, name string
 	memory := frontend.Account{Budget: s.front.Memory}
 	defer memory.Close()
 	body, err := readBody(r, &memory, func(body []byte) (err error) {
-		if who, session, err = s.admit(r, body); err != nil {
+		if who, session, err = sigv4.Admit(s.front, Listener, r, body); err != nil {
 			return err
 		}
 		return frontend.AdmitTenant(frontend.ConnOf(r), who.Principal)
@@ -202,10 +203,7 @@ func parseForm(r *http.Request, body []byte) (url.Values, error) {
 // newCall gives a caller the broker.
 func (s *Server) newCall(r *http.Request, who api.Caller, session api.Session, now time.Time) *call {
 	base := s.origin.of(r, who.Principal != api.Anonymous) + "/" + account + "/" // authentication needs TLS
-	region := defaultRegion
-	if a, ok := authorizationOf(r); ok && a.region != "" {
-		region = a.region
-	}
+	region := sigv4.Region(r)
 	return &call{
 		queues: s.front.Access(who), now: now, who: who.Principal, base: base,
 		region: region, path: r.URL.Path, trace: r.Header.Get("X-Amzn-Trace-Id"), encrypted: s.opts.DisksEncrypted,
@@ -222,6 +220,3 @@ func (s *Server) background(session api.Session, f func(context.Context)) {
 		_ = s.front.Panics.Run(panics.SQS, "move task", func() { f(ctx) })
 	})
 }
-
-// defaultRegion is that of ARNs for clients that do not name one.
-const defaultRegion = "us-east-1"

@@ -1,4 +1,4 @@
-package sqs
+package sigv4
 
 import (
 	"net/http/httptest"

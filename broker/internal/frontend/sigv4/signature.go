@@ -1,9 +1,11 @@
-package sqs
+// Package sigv4 authenticates requests by AWS Signature Version 4.
+package sigv4
 
 import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -21,11 +23,31 @@ const clockSkew = 15 * time.Minute
 // presignedMax is the longest validity of a presigned request.
 const presignedMax = 7 * 24 * time.Hour
 
-// admit finds out who is calling: whoever has shown a certificate, or else has signed the request. Where the broker
+// Error says why a request's signature is missing, malformed or expired.
+type Error string
+
+func (e Error) Error() string { return string(e) }
+
+// ErrUnsigned says that a request has no signature that can be parsed.
+const ErrUnsigned Error = "Authentication is required: sign requests (AWS Signature Version 4)."
+
+func errorf(format string, args ...any) error { return Error(fmt.Sprintf(format, args...)) }
+
+func clip(s string) string { return s[:min(len(s), 256)] }
+
+// Region returns the region that a request is signed for, or us-east-1.
+func Region(r *http.Request) string {
+	if a, ok := authorizationOf(r); ok && a.region != "" {
+		return clip(a.region)
+	}
+	return "us-east-1"
+}
+
+// Admit finds out who is calling: whoever has shown a certificate, or else has signed the request. Where the broker
 // does not ask who clients are, it does not look at signatures.
-func (s *Server) admit(r *http.Request, body []byte) (api.Caller, api.Session, error) {
+func Admit(front *frontend.Server, listener string, r *http.Request, body []byte) (api.Caller, api.Session, error) {
 	host := frontend.HostOf(r.RemoteAddr)
-	who := api.Caller{Principal: api.Anonymous, Host: host, Listener: Listener, ClientID: clip(r.UserAgent())}
+	who := api.Caller{Principal: api.Anonymous, Host: host, Listener: listener, ClientID: clip(r.UserAgent())}
 	c := frontend.ConnOf(r)
 	if c == nil {
 		return who, api.Session{}, nil
@@ -40,15 +62,14 @@ func (s *Server) admit(r *http.Request, body []byte) (api.Caller, api.Session, e
 	}
 	a, ok := authorizationOf(r)
 	if !ok {
-		return who, session,
-			badSignature.errorf("Authentication is required: sign requests (AWS Signature Version 4).")
+		return who, session, ErrUnsigned
 	}
 	text, err := a.stringToSign(r, body, time.Now())
 	if err != nil {
 		return who, session, err
 	}
-	ctx := api.WithListener(r.Context(), Listener)
-	session, err = s.front.Logins.Signature(ctx, host, a.user, func(secretKey string) bool {
+	ctx := api.WithListener(r.Context(), listener)
+	session, err = front.Logins.Signature(ctx, host, a.user, func(secretKey string) bool {
 		return hmac.Equal([]byte(a.signature), []byte(a.sign(secretKey, text)))
 	})
 	if err == nil {
@@ -126,12 +147,12 @@ func (a *authorization) checkDate(h http.Header, query url.Values, now time.Time
 	if a.presigned && query.Has("X-Amz-Expires") {
 		seconds, err := strconv.ParseUint(query.Get("X-Amz-Expires"), 10, 32)
 		if validity = time.Duration(seconds) * time.Second; err != nil || validity > presignedMax {
-			return "", badSignature.errorf("X-Amz-Expires must be a number of seconds up to %.0f.", presignedMax.Seconds())
+			return "", errorf("X-Amz-Expires must be a number of seconds up to %.0f.", presignedMax.Seconds())
 		}
 	}
 	at, err := time.Parse(timeFormat, date)
 	if err != nil || !strings.HasPrefix(date, a.date) || at.Sub(now) > clockSkew || now.Sub(at) > validity {
-		return "", badSignature.errorf("Signature expired: it is dated %q, and the current time is %s.", clip(date),
+		return "", errorf("Signature expired: it is dated %q, and the current time is %s.", clip(date),
 			now.UTC().Format(timeFormat))
 	}
 	return date, nil
@@ -149,11 +170,11 @@ func (a *authorization) stringToSign(r *http.Request, body []byte, now time.Time
 	}
 	for _, name := range []string{"host", "x-amz-date", "x-amz-target"} {
 		if !slices.Contains(a.headers, name) && (name == "host" || r.Header.Get(name) != "") {
-			return "", badSignature.errorf("The header %s must be signed.", name)
+			return "", errorf("The header %s must be signed.", name)
 		}
 	}
 	if !distinctAndLower(a.headers) {
-		return "", badSignature.errorf("SignedHeaders must name each header once, in lower case.")
+		return "", errorf("SignedHeaders must name each header once, in lower case.")
 	}
 	var headers strings.Builder
 	for _, name := range a.headers {
