@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/pubsub"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/pulsarhttp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/rabbithttp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/sqs"
@@ -36,4 +37,5 @@ var All = []*frontend.Protocol{
 	openwire.Protocol,
 	kinesis.Protocol,
 	pulsar.Protocol,
+	pulsarhttp.Protocol,
 }

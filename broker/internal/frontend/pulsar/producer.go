@@ -6,12 +6,15 @@ import (
 	"crypto/rand"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
+
+const producerMetadataMax = 4 << 10
 
 // producer is a client's producer for one partition. stop ends its goroutine, which closes done when none of its
 // appends is in flight.
@@ -28,6 +31,7 @@ type producer struct {
 
 	target target
 	topic  *topic
+	unlist func() // removes it from the statistics
 	// The topic sets these before it closes admitted.
 	admitted     chan struct{}
 	topicEpoch   *int64
@@ -72,6 +76,8 @@ func (p *producer) start(ctx context.Context, r *wire.Producer, t target) error 
 	switch {
 	case len(p.name) > nameMax:
 		return refuse(wire.NotAllowed, "a producer's name may have %d bytes", nameMax)
+	case len(wire.Marshal(nil, &wire.Producer{Metadata: r.Metadata})) > producerMetadataMax:
+		return refuse(wire.NotAllowed, "a producer's properties may have %d bytes", producerMetadataMax)
 	case p.mode > wire.ExclusiveWithFencing:
 		return refuse(wire.NotAllowed, "unknown access mode %d", p.mode)
 	}
@@ -100,9 +106,16 @@ func (p *producer) start(ctx context.Context, r *wire.Producer, t target) error 
 	if err == nil {
 		reply := &wire.ProducerSuccess{RequestID: r.RequestID, Name: p.name, LastSequence: -1,
 			SchemaVersion: versionBytes(version)}
+		p.unlist = leader.AddProducer(p.stats(r), func() { p.stop(errMoved) })
 		c.spawn(func() { p.run(reply, queued) })
 	}
 	return err
+}
+
+func (p *producer) stats(r *wire.Producer) pulsar.ProducerStats {
+	modes := [...]string{"Shared", "Exclusive", "WaitForExclusive", "ExclusiveWithFencing"}
+	return pulsar.ProducerStats{Since: time.Now(), AccessMode: modes[p.mode], Client: pulsar.Client{
+		Name: p.name, Address: p.conn.nc.RemoteAddr().String(), Version: p.conn.version, Metadata: mapOf(r.Metadata)}}
 }
 
 func (p *producer) run(reply *wire.ProducerSuccess, queued bool) {
@@ -159,6 +172,9 @@ func (p *producer) finish() {
 	}
 	if p.topic != nil {
 		p.topic.leave(p)
+	}
+	if p.unlist != nil {
+		p.unlist()
 	}
 	close(p.done)
 }

@@ -51,10 +51,15 @@ type AutoCreation struct {
 	Partitions int32  `json:"defaultNumPartitions,omitempty"`
 }
 
-func (p *Policies) validate() error {
-	if r := p.Retention; r != nil && (r.Minutes < -1 || r.MB < -1 || (r.Minutes == 0) != (r.MB == 0)) {
+// Validate accepts nil.
+func (r *Retention) Validate() error {
+	if r != nil && (r.Minutes < -1 || r.MB < -1 || (r.Minutes == 0) != (r.MB == 0)) {
 		return errors.New("retention time and size must both be 0, or each be positive or -1")
 	}
+	return nil
+}
+
+func (p *Policies) validate() error {
 	if a := p.AutoCreation; a != nil && a.Allow &&
 		!(a.Type == "partitioned" && a.Partitions > 0 || a.Type == "non-partitioned" && a.Partitions == 0) {
 		return errors.New("topicType must be non-partitioned, or partitioned with a positive defaultNumPartitions")
@@ -62,7 +67,7 @@ func (p *Policies) validate() error {
 	if c := p.Compatibility; c != nil && strategies[*c] == "" {
 		return fmt.Errorf("unknown schema compatibility strategy %.40q", *c)
 	}
-	return nil
+	return p.Retention.Validate()
 }
 
 // inherit fills in what a topic does not set.

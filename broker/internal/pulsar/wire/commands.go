@@ -105,6 +105,7 @@ type Producer struct {
 	ProducerID          uint64     `pb:"2!"`
 	RequestID           uint64     `pb:"3!"`
 	Name                string     `pb:"4"`
+	Metadata            []Property `pb:"6"`
 	Schema              *Schema    `pb:"7"`
 	Epoch               uint64     `pb:"8"` // counts reconnections
 	UserNamed           *bool      `pb:"9"` // default true

@@ -1,0 +1,140 @@
+package pulsarhttp
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+	"unicode/utf16"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const peekMax = 1000
+
+var errNoMessage = refuse(http.StatusNotFound, "Message not found")
+
+func lastMessageID(_ *request, t *admin.Topic, s pulsar.Stats) (any, error) {
+	return object{"ledgerId": pulsar.Ledger, "entryId": s.Last.Entry, "partitionIndex": t.Name.Partition,
+		"batchIndex": s.Last.Index}, nil
+}
+
+func getMessage(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
+	ledger, err := q.number("ledger")
+	entry, err2 := q.number("entry")
+	if err = cmp.Or(err, err2); err != nil {
+		return nil, err
+	}
+	id := pulsar.EntryID(ledger, entry)
+	if id < s.Start || id >= s.End {
+		return nil, errNoMessage
+	}
+	return q.entry(t, id, id+1, 1)
+}
+
+func peek(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
+	n, err := q.number("position")
+	if err != nil || n < 1 || n > peekMax {
+		return nil, refuse(http.StatusPreconditionFailed, "the position must be from 1 to %d", peekMax)
+	}
+	sub, err := q.subscription(s)
+	if err != nil || sub.Backlog == 0 {
+		return nil, cmp.Or(err, errNoMessage)
+	}
+	return q.entry(t, max(sub.MarkDelete+1, s.Start), s.End, n)
+}
+
+// entry returns the nth entry with an offset of at least from and less than end.
+func (q *request) entry(t *admin.Topic, from, end record.Offset, n int64) (any, error) {
+	if err := frontend.Throttle(q.ctx, q.broker, api.UsesFetch); err != nil {
+		return nil, err
+	}
+	for from < end {
+		read, err := q.broker.FetchAnywhere(q.ctx, api.FetchAnywhereRequest{TopicPartition: t.TopicPartition, Offset: from,
+			MaxBytes: 1, Isolation: record.ReadCommitted})
+		if err = cmp.Or(err, read.Err); err != nil || read.Next <= from {
+			return nil, cmp.Or(err, errNoMessage)
+		}
+		var records []record.Record
+		batches, err := record.Visible(read.Batches, read.Aborted)
+		if len(batches) > 0 { // MaxBytes admits only one
+			records, err = record.Decode(batches[0], q.host.MaxMessageBytes)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for len(records) > 0 {
+			e := pulsar.FirstEntry(records, read.Next)
+			if records = records[len(e.Records):]; e.End() > from && e.ID < end {
+				if n--; n == 0 {
+					return q.entryReply(&e)
+				}
+			}
+		}
+		from = read.Next
+	}
+	return nil, errNoMessage
+}
+
+// entryReply has the payload as a consumer gets it, and the metadata in headers. Java's client needs their exact case.
+func (q *request) entryReply(e *pulsar.Entry) (any, error) {
+	content := stored.Append(nil, e, q.host.MaxMessageBytes)
+	size := 4 + binary.BigEndian.Uint32(content)
+	var m wire.Metadata
+	err := wire.Unmarshal(content[4:size], &m)
+	h := http.Header{"Content-Type": {"application/octet-stream"}}
+	set := func(name, value string) {
+		if value != "" {
+			h["X-Pulsar-"+name] = []string{value}
+		}
+	}
+	set("Message-ID", position(e.ID))
+	set("producer-name", m.Producer)
+	set("sequence-id", strconv.FormatInt(m.Sequence, 10))
+	set("partition-key", string(m.Key))
+	set("partition-key-b64-encoded", strconv.FormatBool(m.Base64Key))
+	set("Base64-ordering-key", base64.StdEncoding.EncodeToString(m.OrderingKey))
+	set("Base64-schema-version-b64encoded", base64.StdEncoding.EncodeToString(m.SchemaVersion))
+	set("null-value", strconv.FormatBool(m.NullValue))
+	set("PROPERTY", propertiesHeader(m.Properties))
+	for name, ms := range map[string]int64{"publish": m.PublishTime, "event": int64(m.EventTime), "deliver-at": m.DeliverAt} {
+		if ms > 0 {
+			set(name+"-time", time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
+		}
+	}
+	if len(m.EncryptionKeys) > 0 {
+		set("Is-Encrypted", "true")
+	}
+	if m.BatchSize != nil {
+		set("num-batch-message", strconv.Itoa(int(*m.BatchSize)))
+	}
+	return reply{http.StatusOK, h, content[size:]}, err
+}
+
+// propertiesHeader returns a JSON object in ASCII.
+func propertiesHeader(list []wire.Property) string {
+	properties := map[string]string{}
+	for _, p := range list {
+		properties[p.Key] = string(p.Value)
+	}
+	text, _ := json.Marshal(properties)
+	var out []byte
+	for _, unit := range utf16.Encode([]rune(string(text))) {
+		if unit <= '~' {
+			out = append(out, byte(unit))
+		} else {
+			out = fmt.Appendf(out, `\u%04x`, unit)
+		}
+	}
+	return string(out)
+}

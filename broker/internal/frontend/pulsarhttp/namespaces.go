@@ -1,0 +1,84 @@
+package pulsarhttp
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
+)
+
+const policiesBytesMax = 64 << 10
+
+type namespaceDocument struct {
+	admin.Policies
+	Clusters []string `json:"replication_clusters"`
+}
+
+// knownFields are those of a namespaceDocument, and bundles, which only spread Pulsar's load.
+var knownFields = []string{"deduplicationEnabled", "retention_policies", "autoTopicCreationOverride", "properties",
+	"schema_compatibility_strategy", "schema_validation_enforced", "is_allow_auto_update_schema", "replication_clusters",
+	"bundles"}
+
+func listNamespaces(q *request) (any, error) {
+	names, err := q.admin.Namespaces(q.ctx, q.broker, q.tenant)
+	full := []string{}
+	for _, name := range names {
+		full = append(full, q.tenant+"/"+name)
+	}
+	return full, err
+}
+
+func getNamespace(_ *request, ns *admin.Namespace) (any, error) {
+	return namespaceDocument{ns.Policies, clusters}, nil
+}
+
+func createNamespace(q *request) (any, error) {
+	if len(q.body) > policiesBytesMax {
+		return nil, refuse(http.StatusRequestEntityTooLarge, "the policies exceed %d bytes", policiesBytesMax)
+	}
+	var doc namespaceDocument
+	var fields object
+	if err := cmp.Or(q.decode(&doc), q.decode(&fields)); err != nil {
+		return nil, err
+	}
+	if err := checkClusters(doc.Clusters); err != nil {
+		return nil, err
+	}
+	if !q.host.Secured {
+		delete(fields, "auth_policies") // every client has every permission
+	}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if !slices.Contains(knownFields, name) && !unset(fields[name]) {
+			return nil, refuse(http.StatusPreconditionFailed, "Flotilla does not support the policy %.100q", name)
+		}
+	}
+	return nil, q.admin.CreateNamespace(q.ctx, q.broker, q.tenant, q.PathValue("namespace"), normalized(doc.Policies))
+}
+
+// unset reports whether a JSON value is what clients send for a policy that is off.
+func unset(value any) bool {
+	switch v := value.(type) {
+	case object:
+		return unset(slices.Collect(maps.Values(v)))
+	case []any:
+		return !slices.ContainsFunc(v, func(item any) bool { return !unset(item) })
+	}
+	return slices.Contains([]any{nil, false, 0.0, -1.0, "", "None", "Full"}, value)
+}
+
+func deleteNamespace(q *request, ns *admin.Namespace) (any, error) {
+	if q.flag("force") {
+		return nil, errForce
+	}
+	return nil, ns.Delete(q.ctx)
+}
+
+func replication(q *request, _ *admin.Namespace) (any, error) {
+	var names []string
+	if err := q.decode(&names); err != nil || q.Method != http.MethodPost {
+		return clusters, err
+	}
+	return nil, checkClusters(names)
+}

@@ -1,0 +1,111 @@
+package pulsarhttp
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+)
+
+const (
+	v2               = " /admin/v2"
+	tenantPath       = v2 + "/tenants/{tenant}"
+	namespacePath    = v2 + "/namespaces/{tenant}/{namespace}"
+	topicsPath       = v2 + "/persistent/{tenant}/{namespace}"
+	topicPath        = topicsPath + "/{topic}"
+	subscriptionPath = topicPath + "/subscription/{subscription}"
+	schemasPath      = v2 + "/schemas/{tenant}/{namespace}/{topic}"
+)
+
+type route struct {
+	name    string // for metrics
+	pattern string
+	handle  handler
+}
+
+func routes() []route {
+	return append(policyRoutes(), []route{
+		{"Lookup", "GET /lookup/v2/topic/persistent/{tenant}/{namespace}/{topic}", lookup},
+		{"ListClusters", "GET" + v2 + "/clusters", listClusters},
+		{"GetCluster", "GET" + v2 + "/clusters/" + clusterName, getCluster},
+		{"ListBrokers", "GET" + v2 + "/brokers", listBrokers},
+		{"ListBrokers", "GET" + v2 + "/brokers/" + clusterName, listBrokers},
+		{"Health", "GET" + v2 + "/brokers/health", health},
+		{"Health", "GET" + v2 + "/brokers/ready", health},
+		{"Version", "GET" + v2 + "/brokers/version", version},
+
+		{"ListTenants", "GET" + v2 + "/tenants", listTenants},
+		{"GetTenant", "GET" + tenantPath, getTenant},
+		{"CreateTenant", "PUT" + tenantPath, writeTenant},
+		{"UpdateTenant", "POST" + tenantPath, writeTenant},
+		{"DeleteTenant", "DELETE" + tenantPath, deleteTenant},
+
+		{"ListNamespaces", "GET" + v2 + "/namespaces/{tenant}", listNamespaces},
+		{"GetNamespace", "GET" + namespacePath, onNamespace(getNamespace)},
+		{"CreateNamespace", "PUT" + namespacePath, createNamespace},
+		{"DeleteNamespace", "DELETE" + namespacePath, onNamespace(deleteNamespace)},
+		{"GetPolicy", "GET" + namespacePath + "/replication", onNamespace(replication)},
+		{"SetPolicy", "POST" + namespacePath + "/replication", onNamespace(replication)},
+
+		{"ListTopics", "GET" + namespacePath + "/topics", listTopics},
+		{"ListTopics", "GET" + topicsPath, listTopics},
+		{"ListTopics", "GET" + topicsPath + "/partitioned", onNamespace(listPartitioned)},
+		{"ListTopics", "GET" + v2 + "/non-persistent/{tenant}/{namespace}", onNamespace(listNonPersistent)},
+		{"ListTopics", "GET" + v2 + "/non-persistent/{tenant}/{namespace}/partitioned", onNamespace(listNonPersistent)},
+		{"CreateTopic", "PUT" + topicPath, onNamespace(createTopic)},
+		{"CreateTopic", "PUT" + topicPath + "/partitions", onNamespace(createPartitioned)},
+		{"GetPartitions", "GET" + topicPath + "/partitions", getPartitions},
+		{"AddPartitions", "POST" + topicPath + "/partitions", onTopic(addPartitions)},
+		{"DeleteTopic", "DELETE" + topicPath, onTopic(deleteTopic)},
+		{"DeleteTopic", "DELETE" + topicPath + "/partitions", onTopic(deletePartitioned)},
+		{"Unload", "PUT" + topicPath + "/unload", alter(pulsar.Unload, nil)},
+		{"Stats", "GET" + topicPath + "/stats", onPartition(stats)},
+		{"Stats", "GET" + topicPath + "/internalStats", onPartition(internalStats)},
+		{"Stats", "GET" + topicPath + "/partitioned-stats", onTopic(partitionedStats)},
+		{"LastMessageID", "GET" + topicPath + "/lastMessageId", onPartition(lastMessageID)},
+		{"GetMessage", "GET" + topicPath + "/ledger/{ledger}/entry/{entry}", onPartition(getMessage)},
+
+		{"ListSubscriptions", "GET" + topicPath + "/subscriptions", onTopic(listSubscriptions)},
+		{"CreateSubscription", "PUT" + subscriptionPath, alter(pulsar.Create, toMessage)},
+		{"DeleteSubscription", "DELETE" + subscriptionPath, alter(pulsar.Delete, nil)},
+		{"ResetCursor", "POST" + subscriptionPath + "/resetcursor", alter(pulsar.Reset, toMessage)},
+		{"ResetCursor", "POST" + subscriptionPath + "/resetcursor/{timestamp}", alter(pulsar.Reset, toTime)},
+		{"Skip", "POST" + subscriptionPath + "/skip/{count}", alter(pulsar.Skip, byCount)},
+		{"Skip", "POST" + subscriptionPath + "/skip_all", alter(pulsar.Expire, nil)},
+		{"Expire", "POST" + subscriptionPath + "/expireMessages/{seconds}", alter(pulsar.Expire, toAge)},
+		{"Peek", "GET" + subscriptionPath + "/position/{position}", onPartition(peek)},
+		{"GetProperties", "GET" + subscriptionPath + "/properties", onTopic(subscriptionProperties)},
+		{"SetProperties", "PUT" + subscriptionPath + "/properties", alter(pulsar.SetProperties, withProperties)},
+
+		{"GetSchema", "GET" + schemasPath + "/schema", onSubject(getSchema)},
+		{"GetSchema", "GET" + schemasPath + "/schema/{version}", onSubject(getSchema)},
+		{"ListSchemas", "GET" + schemasPath + "/schemas", onSubject(listSchemas)},
+		{"AddSchema", "POST" + schemasPath + "/schema", withSchema(addSchema)},
+		{"CheckSchema", "POST" + schemasPath + "/compatibility", withSchema(checkSchema)},
+		{"FindSchema", "POST" + schemasPath + "/version", withSchema(findSchema)},
+		{"DeleteSchema", "DELETE" + schemasPath + "/schema", onSubject(deleteSchema)},
+
+		{"Unsupported", "/", unsupported},
+	}...)
+}
+
+// unsupported uses status 405, because clients take 404 for a missing object and retry 5xx.
+func unsupported(q *request) (any, error) {
+	path := strings.Split(q.URL.Path, "/")
+	if len(path) < 4 || path[1] != "admin" && path[1] != "lookup" {
+		return nil, refuse(http.StatusNotFound, "the Pulsar admin API is at /admin/v2")
+	}
+	what := q.Method + " " + q.URL.Path
+	switch path[3] {
+	case "functions", "sources", "source", "sinks", "sink", "worker", "worker-stats", "packages":
+		what = "Pulsar Functions or connectors"
+	case "transactions":
+		what = "Pulsar transactions"
+	case "non-persistent":
+		what = "non-persistent topics"
+	}
+	if strings.Contains(what, "/permissions") {
+		what = "Pulsar's permissions: use 'flotilla acl'"
+	}
+	return nil, refuse(http.StatusMethodNotAllowed, "Flotilla does not support %.300s", what)
+}

@@ -1,0 +1,101 @@
+// Package pulsarhttp serves Pulsar's admin API and HTTP lookup. docs/protocols/pulsar-admin.md describes them.
+package pulsarhttp
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
+)
+
+const (
+	protocolName, listener = "pulsar-http", "PULSAR_HTTP"
+	hostsFlag              = "pulsar-http-hosts"
+
+	requestTimeout = 25 * time.Second
+	// slots bounds the requests in progress, and so the responses in memory. Other requests wait.
+	slots = 32
+)
+
+// Protocol is the entry for protocols.All.
+var Protocol = &frontend.Protocol{
+	Name: protocolName, Title: "Pulsar admin API", Listener: listener,
+	Flags: func(fs *pflag.FlagSet) {
+		fs.String(hostsFlag, "",
+			"further host names, separated by commas, at which the Pulsar admin API answers without authentication")
+	},
+	Start: start,
+}
+
+type server struct {
+	front   *frontend.Server
+	host    frontend.Host
+	admin   *admin.Service
+	login   *frontend.HTTPLogin
+	origins http.CrossOriginProtection
+	slots   *frontend.Budget
+}
+
+func start(front *frontend.Server, h frontend.Host) error {
+	login, err := frontend.NewHTTPLogin(front, h, listener, hostsFlag)
+	s := &server{front: front, host: h, admin: admin.New(front, h), login: login, slots: frontend.NewBudget(slots)}
+	mux := http.NewServeMux()
+	for _, route := range routes() {
+		mux.HandleFunc(route.pattern, func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, route) })
+	}
+	front.HandleHTTP(frontend.HTTP{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			// Clients encode names as in a form, and some end a path with a slash.
+			path := strings.ReplaceAll(strings.TrimRight(r.URL.EscapedPath(), "/"), "+", "%20")
+			if u, err := r.URL.Parse("/" + strings.TrimLeft(path, "/")); err == nil {
+				r.URL.Path, r.URL.RawPath = u.Path, u.RawPath
+			}
+			mux.ServeHTTP(w, r)
+		}),
+		NotReady: func(w http.ResponseWriter, _ *http.Request, err error) {
+			respond(w, nil, refuse(http.StatusServiceUnavailable, "%v", err))
+		},
+	})
+	return err
+}
+
+func (s *server) serve(w http.ResponseWriter, r *http.Request, route route) {
+	session, err := s.admit(r)
+	if err != nil {
+		respond(w, nil, err)
+		return
+	}
+	defer func(began time.Time) { s.front.OnRequest(route.name, time.Since(began)) }(time.Now())
+	ctx, release := s.front.WhileValid(r.Context(), session)
+	defer release()
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	broker := s.front.Access(api.Caller{
+		Principal: session.Principal, ClientID: protocolName, Host: frontend.HostOf(r.RemoteAddr), Listener: listener})
+	q := &request{Request: r, server: s, broker: broker, ctx: ctx, tenant: r.PathValue("tenant"),
+		memory: frontend.Account{Budget: s.front.Memory}, slot: frontend.Account{Budget: s.slots}}
+	defer q.memory.Close()
+	defer q.slot.Close()
+	result, err := q.run(route.handle)
+	q.memory.Release(q.memory.Held())
+	defer s.slots.Evict(frontend.ConnOf(r), frontend.TransferTime(bodyBytesMax))()
+	respond(w, result, err)
+}
+
+// admit authenticates a request, and refuses those that a foreign site makes a browser send.
+func (s *server) admit(r *http.Request) (api.Session, error) {
+	if err := s.origins.Check(r); err != nil {
+		return api.Session{}, refuse(http.StatusForbidden, "%v", err)
+	}
+	session, err := s.login.Authenticate(r, "")
+	if err != nil {
+		return session, err
+	}
+	return session, frontend.AdmitTenant(frontend.ConnOf(r), session.Principal)
+}

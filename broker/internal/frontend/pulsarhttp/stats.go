@@ -1,0 +1,168 @@
+package pulsarhttp
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// describe returns the statistics of each of t.Parts.
+func (q *request) describe(t *admin.Topic) (all []pulsar.Stats, _ error) {
+	for _, part := range t.Parts() {
+		s, err := pulsar.Describe(q.ctx, q.broker, part.TopicPartition)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+func onPartition(handle func(*request, *admin.Topic, pulsar.Stats) (any, error)) handler {
+	return onTopic(func(q *request, t *admin.Topic) (any, error) {
+		if t.Partitioned() && strings.HasSuffix(strings.ToLower(q.Pattern), "stats") {
+			return nil, refuse(http.StatusNotFound, "%s is partitioned: use partitioned-stats", t.Name)
+		} else if t.Partitioned() {
+			return nil, errPartitioned
+		}
+		s, err := pulsar.Describe(q.ctx, q.broker, t.TopicPartition)
+		if err != nil {
+			return nil, err
+		}
+		return handle(q, t, s)
+	})
+}
+
+func stats(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
+	d, err := q.broker.DescribeTopic(q.ctx, t.Topic)
+	return topicStats(t, s, storageSize(&d, int(t.Partition))), err
+}
+
+func storageSize(d *api.TopicDescription, partition int) int64 {
+	if partition >= len(d.Partitions) {
+		return 0
+	}
+	return max(d.Partitions[partition].SizeBytes, 0)
+}
+
+func partitionedStats(q *request, t *admin.Topic) (any, error) {
+	if !t.Partitioned() {
+		return nil, refuse(http.StatusNotFound, "%s is not a partitioned topic", t.Name)
+	}
+	all, err := q.describe(t)
+	d, err2 := q.broker.DescribeTopic(q.ctx, t.Topic)
+	parts := object{}
+	total := object{"metadata": metadataOf(t), "partitions": parts}
+	for i, s := range all {
+		one := topicStats(t, s, storageSize(&d, i))
+		if add(total, one); q.URL.Query().Get("perPartition") != "false" {
+			parts[t.Name.At(int32(i)).String()] = one
+		}
+	}
+	return total, cmp.Or(err, err2)
+}
+
+// timestamp is a time in milliseconds. Partitions' timestamps do not add up.
+type timestamp int64
+
+// add sums the counters of a partition into total, and joins the lists.
+func add(total, part object) {
+	for key, value := range part {
+		switch v := value.(type) {
+		case int64:
+			sum, _ := total[key].(int64)
+			total[key] = sum + v
+		case timestamp:
+			latest, _ := total[key].(timestamp)
+			total[key] = max(latest, v)
+		case []object:
+			if total[key] == nil {
+				total[key] = []object{}
+			}
+			total[key] = append(total[key].([]object), v...)
+		case object:
+			if total[key] == nil {
+				total[key] = object{}
+			}
+			add(total[key].(object), v)
+		default:
+			total[key] = value
+		}
+	}
+}
+
+func topicStats(t *admin.Topic, s pulsar.Stats, size int64) object {
+	var messages, bytes, backlog int64
+	average := size / max(int64(s.End-s.Start), 1)
+	subscriptions, publishers := object{}, []object{}
+	for _, sub := range s.Subscriptions {
+		subscriptions[sub.Name] = subscriptionStats(&sub, average)
+		if messages, bytes = messages+sub.Messages, bytes+sub.Bytes; sub.Durable {
+			backlog = max(backlog, sub.Backlog)
+		}
+	}
+	for _, p := range s.Producers {
+		publishers = append(publishers, withClient(p.Client,
+			object{"producerName": p.Name, "connectedSince": p.Since, "accessMode": p.AccessMode}))
+	}
+	deduplication := "Disabled"
+	if t.Deduplicate {
+		deduplication = "Enabled"
+	}
+	return object{"msgInCounter": int64(s.End), "msgOutCounter": messages, "bytesOutCounter": bytes, "storageSize": size,
+		"backlogSize": backlog * average, "publishers": publishers, "subscriptions": subscriptions,
+		"replication": object{}, "deduplicationStatus": deduplication}
+}
+
+func subscriptionStats(s *pulsar.SubscriptionStats, averageBytes int64) object {
+	consumers := []object{}
+	for _, c := range s.Consumers {
+		o := object{"consumerName": c.Name, "connectedSince": c.Since, "availablePermits": c.Permits,
+			"blockedConsumerOnUnackedMsgs": c.Blocked}
+		var ranges [][2]int32
+		for _, r := range c.Ranges {
+			ranges = append(ranges, [2]int32{r.Start, r.End})
+			o["keyHashRangeArrays"] = ranges
+		}
+		consumers = append(consumers, withCounters(c.Counters, withClient(c.Client, o)))
+	}
+	o := object{"type": s.Type.String(), "durable": s.Durable, "isDurable": s.Durable, "consumers": consumers,
+		"msgBacklog": s.Backlog, "msgBacklogNoDelayed": s.Backlog - s.Delayed, "msgDelayed": s.Delayed,
+		"backlogSize": s.Backlog * averageBytes, "nonContiguousDeletedMessagesRanges": int64(s.AckedRanges),
+		"subscriptionProperties": orEmpty(s.Properties)}
+	if s.ActiveConsumer != "" {
+		o["activeConsumerName"] = s.ActiveConsumer
+	}
+	return withCounters(s.Counters, o)
+}
+
+func withClient(c pulsar.Client, o object) object {
+	o["address"], o["clientVersion"], o["metadata"] = "/"+c.Address, c.Version, orEmpty(c.Metadata)
+	return o
+}
+
+func withCounters(c pulsar.Counters, o object) object {
+	o["msgOutCounter"], o["bytesOutCounter"], o["unackedMessages"] = c.Messages, c.Bytes, c.Unacked
+	o["lastConsumedTimestamp"], o["lastAckedTimestamp"] = timestamp(c.LastConsumedMs), timestamp(c.LastAckedMs)
+	return o
+}
+
+func position(entry record.Offset) string { return fmt.Sprintf("%d:%d", pulsar.Ledger, entry) }
+
+func internalStats(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
+	d, err := q.broker.DescribeTopic(q.ctx, t.Topic)
+	size, cursors := storageSize(&d, int(t.Partition)), object{}
+	for _, sub := range s.Subscriptions {
+		cursors[sub.Name] = object{"markDeletePosition": position(sub.MarkDelete),
+			"readPosition": position(sub.ReadPosition), "totalNonContiguousDeletedMessagesRange": sub.AckedRanges}
+	}
+	return object{"entriesAddedCounter": s.End, "numberOfEntries": s.End - s.Start, "totalSize": size,
+		"lastConfirmedEntry": position(s.Last.Entry), "cursors": cursors,
+		"ledgers": []object{{"ledgerId": pulsar.Ledger, "entries": s.End - s.Start, "size": size}}}, err
+}

@@ -1,0 +1,64 @@
+package admin
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+)
+
+// storedNames is a stored format. An empty value stands for an invalid name.
+var storedNames = map[string]string{
+	"orders": "orders", "persistent://public/default/a.b_x-partition-3": "a.b_x",
+	"a-partition-01": "a-partition-01", "a-partition-0-s-DLQ": "a-partition-0-s-DLQ",
+	"public/shop/a.b_c": "pulsar.public.shop.a.b_c", "a.b/c/d_x:": "pulsar.a_x2Eb.c.d_x5Fx_x3A",
+	"pulsar.a.b.c": "pulsar.public.default.pulsar.a.b.c", "__a": "pulsar.public.default.__a",
+	"@é": "pulsar.public.default._x40_xC3_xA9",
+	"":   "", "a/b": "", "a/b/c/d": "", "persistent://a": "", "non-persistent://a/b/c": "", "@a@/b/c": "",
+}
+
+func TestStoredNames(t *testing.T) {
+	for text, want := range storedNames {
+		n, err := ParseTopic(text)
+		if got := topicName(n.Tenant, n.Namespace, n.Local); (err != nil) != (want == "") || err == nil && got != want {
+			t.Errorf("%q: got %q, %v; want %q", text, got, err, want)
+		}
+	}
+}
+
+func FuzzNames(f *testing.F) {
+	for text := range storedNames {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		n, err := ParseTopic(text)
+		if err != nil {
+			return
+		}
+		again, _ := ParseTopic(n.String())
+		topic := topicName(n.Tenant, n.Namespace, n.Local)
+		local, ok := localName(n.Tenant, n.Namespace, topic)
+		_, inDefault := localName(Public, DefaultNamespace, topic)
+		if again != n || !ok || local != n.Local || strings.TrimFunc(topic, legal) != "" ||
+			inDefault != (n.Tenant == Public && n.Namespace == DefaultNamespace) {
+			t.Fatalf("%v is stored as %q, and returns as %q", n, topic, local)
+		}
+	})
+}
+
+func FuzzSchemas(f *testing.F) {
+	f.Add(int32(typeJSON), []byte(`"int"`))
+	f.Add(int32(TypeKeyValue), []byte("\xff\xff\xff\xff\x00\x00\x00\x01a"))
+	f.Fuzz(func(t *testing.T, kind int32, data []byte) {
+		s := &Schema{Type: kind, Data: data, Properties: map[string]string{"key.schema.type": "KEY_VALUE"}}
+		if s.validate() != nil {
+			return
+		}
+		var v schemas.Version
+		v.Schema, v.Properties = s.registered()
+		if got := schemaOf("", &v); !bytes.Equal(got.Data, data) || got.reads(s) != nil {
+			t.Fatalf("%+v returns as %+v", s, got)
+		}
+	})
+}
