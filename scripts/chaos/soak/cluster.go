@@ -33,6 +33,7 @@ type cluster struct {
 	sqs, pubsub *procs.Balancer
 	amqp, web   *procs.Balancer
 	registry    *procs.Balancer
+	kinesis     *procs.Balancer
 	openwire    *procs.Balancer
 	mqtt, stomp *procs.Balancer
 	fail        func(error) // ends the run
@@ -58,7 +59,7 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	if c.objectDir, err = os.MkdirTemp("", "flotilla-soak-objects-"); err != nil {
 		return nil, err
 	}
-	if c.ports, err = ports.Reserve(9 * brokersMax); err != nil {
+	if c.ports, err = ports.Reserve(10 * brokersMax); err != nil {
 		return nil, err
 	}
 	sqs, pubsub := c.ports.Addrs[:brokersMax], c.ports.Addrs[brokersMax:2*brokersMax]
@@ -73,6 +74,10 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	}
 	openwire := c.ports.Addrs[8*brokersMax : 9*brokersMax]
 	if c.openwire, err = procs.NewBalancer(openwire); err != nil {
+		return nil, err
+	}
+	kinesis := c.ports.Addrs[9*brokersMax : 10*brokersMax]
+	if c.kinesis, err = procs.NewBalancer(kinesis); err != nil {
 		return nil, err
 	}
 	stomp := c.ports.Addrs[7*brokersMax : 8*brokersMax]
@@ -99,7 +104,7 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--sqs-addr", sqs[i], "--pubsub-addr", pubsub[i],
 				"--rack", rackOf(i), "--amqp-addr", amqp[i], "--http-addr", web[i], "--registry-addr", registry[i],
 				"--mqtt-addr", mqtt[i], "--stomp-addr", stomp[i], "--openwire-addr", openwire[i],
-				"--health-addr", c.healthAddrs[i])
+				"--kinesis-addr", kinesis[i], "--health-addr", c.healthAddrs[i])
 		},
 	})
 	if err != nil {
@@ -126,7 +131,8 @@ func (c *cluster) close() (err error) {
 		c.watchers.Wait()
 		err = errors.Join(err, c.procs.Close())
 	}
-	for _, b := range []*procs.Balancer{c.sqs, c.pubsub, c.amqp, c.web, c.registry, c.mqtt, c.stomp, c.openwire} {
+	for _, b := range []*procs.Balancer{c.sqs, c.pubsub, c.amqp, c.web, c.registry, c.mqtt, c.stomp, c.openwire,
+		c.kinesis} {
 		if b != nil {
 			b.Close()
 		}
