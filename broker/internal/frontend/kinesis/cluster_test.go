@@ -34,7 +34,8 @@ import (
 const arn = "arn:aws:kinesis:us-east-1:000000000000:stream/"
 
 func withKinesis(cfg *broker.Config) {
-	if err := cfg.SetOption("kinesis-addr", "127.0.0.1:0"); err != nil {
+	const anyPort = "127.0.0.1:0"
+	if err := errors.Join(cfg.SetOption("kinesis-addr", anyPort), cfg.SetOption("registry-addr", anyPort)); err != nil {
 		panic(err)
 	}
 }
@@ -68,6 +69,7 @@ func (c *caller) open(op, members string) io.ReadCloser {
 	req, err := http.NewRequest("POST", c.urls[int(c.turn.Add(1))%len(c.urls)], strings.NewReader(body))
 	c.must(err)
 	req.Header.Set("X-Amz-Target", "Kinesis_20131202."+op)
+	req.Header.Set("Content-Type", "application/x-amz-json-1.1")
 	if c.keys.HasKeys() {
 		hash := fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
 		c.must(v4.NewSigner().SignHTTP(c.Context(), c.keys, req, hash, "kinesis", "us-east-1", time.Now()))
@@ -157,7 +159,8 @@ func TestCluster(t *testing.T) {
 	}
 	for name, test := range map[string]func(*caller){
 		"iterators": iterators, "fan-out": fanOut, "settings": settings, "refusals": refusals,
-		"kafka": func(c *caller) { withKafka(c, cluster.Broker(1).Addr("kafka")) },
+		"partial failure": func(c *caller) { partialFailure(c, cluster.Broker(1)) },
+		"kafka":           func(c *caller) { withKafka(c, cluster.Broker(1).Addr("kafka")) },
 	} {
 		t.Run(name, func(t *testing.T) { test(newCaller(t, nil, urls...)) })
 	}
@@ -247,7 +250,8 @@ func settings(c *caller) {
 }
 
 func refusals(c *caller) {
-	s := c.create("refusals", 1)
+	s := c.create("refusals", 2)
+	c.want("MergeShards", s+`,"ShardToMerge":"shardId-1","AdjacentShardToMerge":"shardId-0"`, "InvalidArgument")
 	const good = `,"Records":[{"PartitionKey":"a","Data":""}`
 	c.want("PutRecords", s+good+`,{"PartitionKey":"b"}]`, "Validation")
 	c.want("PutRecords", s+good+`,{"PartitionKey":"b","Data":[1]}]`, "Serialization")
@@ -258,6 +262,25 @@ func refusals(c *caller) {
 	c.want("CreateStream", `"StreamName":"wide","ShardCount":9999`, "LimitExceeded")
 	c.want("StartStreamEncryption", s, "UnknownOperation")
 	c.want("GetRecords", c.iterator(s, `"TRIM_HORIZON"`), `"Records":[]`)
+}
+
+// partialFailure uses an ordinary topic with schema validation.
+func partialFailure(c *caller, b *broker.Broker) {
+	_, err := b.CreateTopic(c.Context(), api.CreateTopicRequest{Name: "typed", Partitions: 2,
+		Settings: map[string]string{"confluent.value.schema.validation": "true"}})
+	c.must(err)
+	web := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	resp, err := web.Post("http://"+b.Addr("registry")+"/subjects/typed-value/versions", "application/json",
+		strings.NewReader(`{"schema":"\"int\""}`))
+	c.must(err)
+	c.must(resp.Body.Close())
+	const s = `"StreamName":"typed"`
+	a := c.want("PutRecords", s+`,"Records":[{"PartitionKey":"b","Data":"aGk="},{"PartitionKey":"a","Data":"AAAAAAEG"}]`,
+		`"FailedRecordCount":1`, `"ErrorCode":"InvalidArgumentException"`)
+	got := c.want("GetRecords", c.iterator(s, `"TRIM_HORIZON"`))
+	if got.keys() != "a" || got.Records[0].SequenceNumber != a.Records[1].SequenceNumber {
+		c.Errorf("put %+v, and read %+v", a, got)
+	}
 }
 
 func withKafka(c *caller, addr string) {

@@ -28,11 +28,12 @@ var (
 	cborDecoder, _ = cbor.DecOptions{MaxArrayElements: 10_000, MaxMapPairs: 10_000}.DecMode()
 )
 
+// encodingOf defaults to CBOR, as AWS does.
 func encodingOf(contentType string) *encoding {
-	if strings.HasPrefix(contentType, cborEncoding.contentType) {
-		return cborEncoding
+	if strings.HasPrefix(contentType, jsonEncoding.contentType) {
+		return jsonEncoding
 	}
-	return jsonEncoding
+	return cborEncoding
 }
 
 // commasMax bounds the elements that a JSON request can allocate. It allows 500 keys that consist of commas.

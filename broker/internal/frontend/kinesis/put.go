@@ -3,6 +3,7 @@ package kinesis
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
@@ -97,7 +98,14 @@ func (c *call) put(ctx context.Context, ref streamRef, records []putEntry) (_ []
 	case total > putBytesMax:
 		return nil, invalidArgument.errorf("The records have %d bytes, and the limit is %d.", total, putBytesMax)
 	}
-	return each(streams.Put(ctx, c.broker, s, entries), func(r streams.PutResult) putResult {
+	results := streams.Put(ctx, c.broker, s, entries)
+	if !slices.ContainsFunc(results, reachedStream) { // it may have been recreated through another broker
+		if s, err = c.current(ctx, ref); err != nil {
+			return nil, err
+		}
+		results = streams.Put(ctx, c.broker, s, entries)
+	}
+	return each(results, func(r streams.PutResult) putResult {
 		if r.Err == nil {
 			return putResult{ShardId: r.Shard.String(), SequenceNumber: sequenceOf(s, r.Shard, r.Offset)}
 		}
@@ -107,4 +115,8 @@ func (c *call) put(ctx context.Context, ref streamRef, records []putEntry) (_ []
 		}
 		return putResult{ErrorCode: f.Kind, ErrorMessage: f.Message}
 	}), nil
+}
+
+func reachedStream(r streams.PutResult) bool {
+	return r.Err == nil || anywhere.OutcomeUnknown(r.Err) || kindOf(r.Err) != notFound
 }

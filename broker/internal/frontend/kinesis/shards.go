@@ -116,6 +116,9 @@ func (c *call) mergeShards(ctx context.Context, req *mergeRequest) error {
 	if err := cmp.Or(err, noAdjacent); err != nil {
 		return err
 	}
+	if s.Find(id).First.Compare(s.Find(adjacent).First) > 0 {
+		return invalidArgument.errorf("ShardToMerge must have lower hash keys than AdjacentShardToMerge.")
+	}
 	return c.done(streams.Merge(ctx, c.broker, s.Name, id, adjacent))
 }
 
