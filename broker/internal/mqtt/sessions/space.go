@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -25,6 +26,7 @@ type space struct {
 	hub     *fanout.Hub
 	creates *rounds.Rounds[struct{}]
 	ends    *rounds.Rounds[logEnds]
+	warned  atomic.Int64 // the minute of the last warning
 }
 
 // logEnds has the high watermarks of partitions. They are shared, and must not be changed.
@@ -59,9 +61,18 @@ func (sp *space) close() {
 func (sp *space) prepare(ctx context.Context) (err error) {
 	set := sp.service.rules()
 	if t := set.Metadata.Topics[mqtt.StateTopic]; t == nil || !t.Internal || set.Of(sp.tenant).Default == nil {
-		_, err = sp.creates.Do(ctx)
+		if _, err = sp.creates.Do(ctx); api.CodeOf(err) == api.CodeCoordinatorNotAvailable {
+			sp.warn(err)
+		}
 	}
 	return err
+}
+
+// warn logs a refusal at most once a minute. Few clients can show its reason.
+func (sp *space) warn(err error) {
+	if minute := sp.service.Now().Unix() / 60; sp.warned.Swap(minute) != minute {
+		sp.service.Route.Logger.Warn("refusing MQTT clients", "error", err)
+	}
 }
 
 func (sp *space) createTopics(ctx context.Context) (none struct{}, _ error) {
