@@ -41,7 +41,7 @@ func TestCluster(t *testing.T) {
 			"addresses": testAddresses, "pipelining": testPipelining, "sizes": testSizes, "logins": testLogins,
 			"ACLs": testACLs, "tenants": testTenants, "window": testWindow, "transactions": testTransactions,
 			"bad frames": testBadFrames, "bad messages": testBadMessages, "open": testOpen, "browser": testBrowser,
-			"mutations": testMutations,
+			"mutations": testMutations, "dropped messages": testDroppedMessages,
 		} {
 			running.Go(func() { c.run(t, name, test) })
 		}

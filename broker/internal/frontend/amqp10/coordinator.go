@@ -13,7 +13,10 @@ import (
 // transactionIDMax is the specification's limit, in bytes.
 const transactionIDMax = 32
 
-var errUnknownTransaction = unknownTransaction.errorf("the transaction is not open on this connection")
+var (
+	errUnknownTransaction = unknownTransaction.errorf("the transaction is not open on this connection")
+	errLinkEnded          = illegalState.errorf("a link was detached before its message had arrived")
+)
 
 // transaction is an open local transaction. It belongs to the reader.
 type transaction struct {
@@ -62,7 +65,7 @@ func (p *producer) control(in *incoming) error {
 	default:
 		err = decodeError.errorf("the coordinator accepts only declare and discharge")
 	}
-	if cause := context.Cause(p.model.Context()); cause != nil {
+	if cause := context.Cause(p.model.Context()); cause != nil && err != nil {
 		return cause // the outcome of a commit may be unknown, and a rejection would mean a rollback
 	}
 	p.answer(in, outcome, err)
@@ -101,6 +104,13 @@ func (c *conn) discharge(f *codec.Fields) (err error) {
 	}
 	c.conclude(id, !fail && err == nil)
 	return err
+}
+
+// failTransaction prevents the commit of a transaction, if it is open.
+func (c *conn) failTransaction(id string, cause error) {
+	if t := c.transactions[id]; t != nil {
+		t.Fail(cause)
+	}
 }
 
 // rollBackAll ends the transactions that this link has declared.

@@ -111,6 +111,36 @@ func testTransactions(t *fixture) {
 	t.holds(s, "commit")
 }
 
+// testDroppedMessages loses a message of a transaction together with its link.
+func testDroppedMessages(t *fixture) {
+	const good, coordinator = 1, 2
+	w := t.begin()
+	w.attachSender(good, codec.Target.With(t.queue))
+	w.attachSender(coordinator, codec.Coordinator.With())
+	for _, fault := range []string{"incomplete", "too large", "detached"} {
+		id := w.deliver(coordinator, body(codec.Declare.With()), nil, codec.Declared)
+		state := codec.TransactionalState.With(id)
+		w.deliver(good, body(fault), state, codec.Accepted)
+		part := transfer(make([]byte, 100<<10), zero, w.deliveries, []byte{1}, zero, false, true, nil, state)
+		w.deliveries++
+		switch fault {
+		case "incomplete":
+			w.attachSender(0, codec.Target.With(t.queue))
+			w.write(part)
+			w.detach(true)
+		case "too large":
+			w.attachSender(0, codec.Target.With(t.queue))
+			w.write(bytes.Repeat(part, 170))
+			w.expect(codec.Detach)
+		case "detached":
+			w.write(part)
+		}
+		refusal := w.deliver(coordinator, body(codec.Discharge.With(id)), nil, codec.Rejected)
+		t.equal(condition(refusal), "amqp:transaction:rollback")
+	}
+	t.holds(t.session(1))
+}
+
 func testBadFrames(t *fixture) {
 	for want, frames := range map[string][][]byte{
 		"amqp:connection:framing-error": {

@@ -70,6 +70,9 @@ func (p *producer) setTarget(requested codec.Value) (codec.Value, error) {
 }
 
 func (p *producer) release(orderly bool) {
+	if p.partial != nil {
+		p.failTransaction(p.partial.transaction, errLinkEnded)
+	}
 	p.dropPartial()
 	if p.coordinator {
 		p.rollBackAll()
@@ -109,7 +112,9 @@ func (s *session) transfer(f *codec.Frame) error {
 		return s.unattached(handle)
 	case *producer:
 		return l.transfer(f)
-	default:
+	default: // the client may not know yet that the link is detached
+		id, _, _ := splitState(f.Skip(6).Next())
+		s.failTransaction(id, errLinkEnded)
 		return s.fail(l, illegalState.errorf("a receiver cannot send"))
 	}
 }
@@ -126,20 +131,20 @@ func (p *producer) transfer(f *codec.Frame) error {
 	}
 	settled, more, mode, state, aborted := f.Bool(), f.Bool(), f.Uint(receiverSecond), f.Next(), f.Skip(1).Bool()
 	id, _, err := splitState(state)
+	in.transaction = cmp.Or(id, in.transaction)
 	switch err = cmp.Or(f.Err, err); {
 	case err != nil:
 		return malformed("transfer", err)
 	case p.partial == nil && !p.useCredit():
-		return p.fail(p, creditExceeded.errorf("the link has no credit"))
+		return p.drop(in, creditExceeded.errorf("the link has no credit"))
 	case len(in.payload)+len(f.Payload) > p.messageMax():
-		return p.fail(p, messageSizeExceeded.errorf("the message is larger than %d bytes", p.messageMax()))
+		return p.drop(in, messageSizeExceeded.errorf("the message is larger than %d bytes", p.messageMax()))
 	}
 	in.settled, in.second = in.settled || settled || aborted, in.second && mode == receiverSecond
-	in.transaction = cmp.Or(id, in.transaction)
 	if p.partial == nil && !more {
 		in.payload = f.Payload
 	} else if err := p.collect(in, f.Payload); err != nil {
-		return p.fail(p, err)
+		return p.drop(in, err)
 	}
 	if more && !aborted {
 		return nil
@@ -154,6 +159,12 @@ func (p *producer) transfer(f *codec.Frame) error {
 		p.publish(in)
 	}
 	return nil
+}
+
+// drop detaches the link because of a delivery that it cannot take.
+func (p *producer) drop(in *incoming, cause error) error {
+	p.failTransaction(in.transaction, cause)
+	return p.fail(p, cause)
 }
 
 func (p *producer) useCredit() bool {

@@ -1,7 +1,6 @@
 package jms
 
 import (
-	"cmp"
 	"context"
 	"strconv"
 
@@ -19,17 +18,18 @@ type sending struct {
 	fanout bool // it goes to subscriptions
 }
 
-// Send starts to store a message, or adds it to tx unless that is nil. done gets the outcome. If done is nil, a failure
-// aborts the connection, or fails the commit. Each queue stores messages in the order of the calls.
+// Send starts to store a message, or adds it to tx unless that is nil. done gets the outcome. A failure prevents the
+// commit of tx. Without tx and done, it aborts the connection. Each queue stores messages in the order of the calls.
 func (c *Conn) Send(m *Message, tx *Tx, done func(error)) {
 	stored, err := c.admit(m)
 	if tx != nil {
 		if err == nil {
 			err = tx.add(m.Destination, stored)
 		}
-		if done == nil {
-			tx.failure = cmp.Or(tx.failure, err)
-		} else {
+		if err != nil {
+			tx.Fail(err)
+		}
+		if done != nil {
 			c.locked(func() { c.post(callback{done: done, err: err}) })
 		}
 		return

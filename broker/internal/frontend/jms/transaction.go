@@ -28,7 +28,7 @@ type Tx struct {
 	sends   *mq.Transaction // nil when it has ended
 	acks    []*Delivery
 	held    int
-	failure error // of a send that the client was not told about
+	failure error // of the first send that failed
 }
 
 // Begin starts a transaction.
@@ -59,6 +59,9 @@ func (t *Tx) add(to Destination, m *mq.Message) error {
 	t.held += size
 	return nil
 }
+
+// Fail makes Commit roll back, because a message of the transaction was dropped.
+func (t *Tx) Fail(cause error) { t.failure = cmp.Or(t.failure, cause) }
 
 // Ack adds acknowledgements. The deliveries count against their consumer's prefetch limit until the commit.
 func (t *Tx) Ack(deliveries ...*Delivery) {
