@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/topology"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
+	"github.com/flotilla-log/flotilla/broker/transactions"
 )
 
 // messaging holds the parts that implement package mq.
@@ -71,7 +72,8 @@ func (b *Broker) openMessaging(context.Context) error {
 	m.publisher = publish.New(publish.Config{Route: b.route, Directory: m.topology, Homes: m.dispatcher, Log: b.records,
 		Admit: stores.Admit, Validate: b.validatePublished, Now: b.cfg.Seams.Now, MemoryLimit: b.plan().Limit})
 	m.committer = commit.New(commit.Config{Route: b.route, Publisher: m.publisher, Log: b.records,
-		Coordinators: b.transactions, CoordinatorOf: b.coordinators.Partition, Now: b.cfg.Seams.Now})
+		Coordinators: transactions.Internal{Transactions: b.transactions}, CoordinatorOf: b.coordinators.Partition,
+		Now: b.cfg.Seams.Now})
 	homes.Homes, homes.stores, deadLetters.DeadLetters = m.dispatcher, stores, m.publisher
 	b.queues.SetPolicies(stores)
 	b.closers = append(b.closers, m.dispatcher.Wait)

@@ -96,6 +96,10 @@ func (t *Transactions) Append(ctx context.Context, h *replicas.Replica, r *parti
 		a.submit(r, nil) // the replica says what else is wrong
 		return
 	}
+	if err := refuseReserved(req.TransactionalID); err != nil && !req.SkipValidation { // only brokers skip validation
+		go a.done(partition.AppendResult{}, err)
+		return
+	}
 	who := registrant{a.req.TransactionalID, api.ProducerID{ID: header.ProducerID, Epoch: header.ProducerEpoch},
 		a.req.Registered}
 	waits, err := t.awaitRegistration(participantOf(h), r, who, a)

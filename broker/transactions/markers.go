@@ -87,6 +87,9 @@ func (t *Transactions) markHere(ctx context.Context, m txn.Marker) error {
 		return c.Groups.EndTxn(ctx, group.TxnEnd{ProducerID: m.ProducerID, Number: m.Number, Commit: m.Commit})
 	}
 	r, err := t.route.RecordsOf(h)
+	if err != nil && api.CodeOf(err) == api.CodeInvalidTopic && m.Number > 0 {
+		return nil // a client has added an internal topic, which takes no records
+	}
 	if err != nil {
 		return err
 	}

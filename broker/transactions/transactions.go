@@ -9,6 +9,7 @@
 //	register.go      how the coordinator hears of participants
 //	markers.go       how participants hear of the end
 //	queues.go        acknowledgements of queue messages
+//	reserved.go      the brokers' own transactional IDs
 //	hanging.go       ends what no coordinator knows
 //	admin.go         for operators
 //	calls.go         what brokers ask one another for all that
@@ -116,6 +117,13 @@ func (t *Transactions) coordinator(ctx context.Context, transactionalID string) 
 
 // InitTransactions implements api.Transactions.
 func (t *Transactions) InitTransactions(ctx context.Context, req api.InitTransactionsRequest) (api.ProducerID, error) {
+	if err := refuseReserved(req.TransactionalID); err != nil {
+		return api.ProducerID{}, err
+	}
+	return t.initProducer(ctx, req)
+}
+
+func (t *Transactions) initProducer(ctx context.Context, req api.InitTransactionsRequest) (api.ProducerID, error) {
 	level, err := t.route.Level(feature.Transactions, api.CodeCoordinatorNotAvailable)
 	if err != nil {
 		return api.ProducerID{}, err
@@ -153,6 +161,9 @@ func (t *Transactions) AddGroup(ctx context.Context, ref api.TransactionRef, gro
 func (t *Transactions) addParticipants(
 	ctx context.Context, ref api.TransactionRef, participants []txn.Participant,
 ) error {
+	if err := refuseReserved(ref.TransactionalID); err != nil {
+		return err
+	}
 	c, err := t.coordinator(ctx, ref.TransactionalID)
 	if err != nil {
 		return err
@@ -197,6 +208,13 @@ func (t *Transactions) groupParticipant(ctx context.Context, groupID string) (tx
 
 // EndTransaction implements api.Transactions.
 func (t *Transactions) EndTransaction(ctx context.Context, req api.EndTransactionRequest) (api.ProducerID, error) {
+	if err := refuseReserved(req.TransactionalID); err != nil {
+		return api.ProducerID{}, err
+	}
+	return t.end(ctx, req)
+}
+
+func (t *Transactions) end(ctx context.Context, req api.EndTransactionRequest) (api.ProducerID, error) {
 	c, err := t.coordinator(ctx, req.TransactionalID)
 	if err != nil {
 		return api.ProducerID{}, err
@@ -208,6 +226,9 @@ func (t *Transactions) EndTransaction(ctx context.Context, req api.EndTransactio
 // CommitTransactionOffsets implements api.Transactions. The group's coordinator answers, and asks that of the
 // transaction for as long as the request may wait.
 func (t *Transactions) CommitTransactionOffsets(ctx context.Context, req api.TransactionOffsetsRequest) error {
+	if err := refuseReserved(req.TransactionalID); err != nil {
+		return err
+	}
 	c, err := t.cfg.Coordinators.Here(ctx, req.Member.Group)
 	if err != nil {
 		return err

@@ -24,6 +24,7 @@ const patience = time.Minute
 
 // Coordinators reaches the coordinators of transactions.
 type Coordinators interface {
+	ReservedID(n int) string
 	InitTransactions(context.Context, api.InitTransactionsRequest) (api.ProducerID, error)
 	EndTransaction(context.Context, api.EndTransactionRequest) (api.ProducerID, error)
 	Enlist(context.Context, api.TransactionRef, *replicas.Replica) (number uint64, err error)
@@ -49,7 +50,7 @@ type Service struct {
 
 // New returns a Service. Other brokers get answers from Serve on.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, route: cfg.Route, pool: newPool(cfg.Route.ID)}
+	return &Service{cfg: cfg, route: cfg.Route, pool: newPool(cfg.Coordinators.ReservedID)}
 }
 
 // holder is the mq.Settler of package dispatch.

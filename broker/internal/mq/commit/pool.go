@@ -2,7 +2,6 @@ package commit
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -31,10 +30,10 @@ type pool struct {
 	free []*producer
 }
 
-func newPool(broker api.BrokerID) *pool {
+func newPool(id func(n int) string) *pool {
 	p := &pool{available: semaphore.NewWeighted(poolSize)}
 	for i := poolSize; i > 0; i-- {
-		p.free = append(p.free, &producer{ref: api.TransactionRef{TransactionalID: fmt.Sprintf("__mq-%d-%d", broker, i)}})
+		p.free = append(p.free, &producer{ref: api.TransactionRef{TransactionalID: id(i)}})
 	}
 	return p
 }

@@ -1,0 +1,40 @@
+package transactions
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+)
+
+const reservedPrefix = "__mq-"
+
+var reservedSuffix = regexp.MustCompile(`^\d+-\d+$`)
+
+// refuseReserved keeps a client from fencing a broker's transaction, adding to it, or committing a part of it.
+func refuseReserved(id string) error {
+	if suffix, ok := strings.CutPrefix(id, reservedPrefix); ok && reservedSuffix.MatchString(suffix) {
+		return api.Errorf(api.CodeTransactionalIDNotAuthorized, "the transactional ID %q is reserved for brokers", id)
+	}
+	return nil
+}
+
+// Internal is Transactions for the broker itself, which may use reserved IDs.
+type Internal struct{ *Transactions }
+
+// ReservedID returns one of this broker's own transactional IDs.
+func (t Internal) ReservedID(n int) string {
+	return fmt.Sprintf("%s%d-%d", reservedPrefix, t.route.ID, n)
+}
+
+// InitTransactions also accepts a reserved ID.
+func (t Internal) InitTransactions(ctx context.Context, req api.InitTransactionsRequest) (api.ProducerID, error) {
+	return t.initProducer(ctx, req)
+}
+
+// EndTransaction also accepts a reserved ID.
+func (t Internal) EndTransaction(ctx context.Context, req api.EndTransactionRequest) (api.ProducerID, error) {
+	return t.end(ctx, req)
+}
