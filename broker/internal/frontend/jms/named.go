@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/selector"
 )
 
 // A durable or shared subscription is a queue whose arguments describe it. Its name is a stored format:
@@ -24,6 +25,7 @@ const (
 	selectorArgument = "x-jms-selector"
 	noLocalArgument  = "x-jms-no-local"
 	sharedArgument   = "x-jms-shared"
+	userArgument     = "x-jms-user" // the creator, if it was authenticated
 )
 
 func subscriptionQueue(clientID string, s Subscription) string {
@@ -50,6 +52,15 @@ func (s Subscription) describedBy(arguments mq.Table) Subscription {
 	s.Selector, _ = arguments[selectorArgument].(string)
 	s.NoLocal, s.Shared = arguments[noLocalArgument] == true, arguments[sharedArgument] == true
 	return s
+}
+
+// matches reports whether a queue's arguments describe s. It ignores the prefix of STOMP's selectors, so that a client
+// keeps its messages when it changes protocols.
+func (s Subscription) matches(arguments mq.Table) bool {
+	stored := s.describedBy(arguments)
+	stored.Selector = strings.TrimPrefix(stored.Selector, selector.ConvertStrings)
+	s.Selector = strings.TrimPrefix(s.Selector, selector.ConvertStrings)
+	return stored == s
 }
 
 func (s Subscription) definition(queue string) mq.QueueDefinition {
@@ -81,6 +92,7 @@ func (k *Consumer) joinNamed() error {
 	for tries := 3; ; tries-- {
 		q, err := c.prepareNamed(read, k.Subscription)
 		if err == nil {
+			k.Selector = k.describedBy(q.Arguments).Selector
 			err = k.attach(read, q)
 		}
 		switch refusal := mq.RefusalOf(err); {
@@ -97,8 +109,8 @@ func (c *Conn) prepareNamed(read context.Context, s Subscription) (none mq.Queue
 	name := subscriptionQueue(c.clientID, s)
 	q, err := c.findIn(read, name)
 	switch {
-	case err == nil && s.describedBy(q.Arguments) == s:
-		return *q, nil
+	case err == nil && s.matches(q.Arguments):
+		return *q, c.checkJoin(s, q)
 	case err == nil && s.describedBy(q.Arguments).Shared != s.Shared:
 		return none, Errorf(InUse, "a shared and an unshared subscription cannot both have the name %q", s.Name)
 	case err != nil && mq.RefusalOf(err) != mq.NotFound:
@@ -113,43 +125,79 @@ func (c *Conn) prepareNamed(read context.Context, s Subscription) (none mq.Queue
 		}
 	}
 	if q != nil {
-		if err := c.deleteNamed(s.describedBy(q.Arguments)); err != nil {
+		if err := c.deleteNamed(s, q); err != nil {
 			return none, err
 		}
 	}
-	status, err := c.declare(read, s.definition(name))
-	if err == nil && s.describedBy(status.Arguments) != s {
-		err = Errorf(InUse, "another client has just created the subscription %q differently", s.Name)
+	definition := s.definition(name)
+	if c.encrypted {
+		definition.Arguments[userArgument] = c.user
 	}
-	return status.Queue, err
+	status, err := c.declare(read, definition)
+	if err != nil {
+		return none, err
+	}
+	if !s.matches(status.Arguments) {
+		return none, Errorf(InUse, "another client has just created the subscription %q differently", s.Name)
+	}
+	return status.Queue, c.checkJoin(s, &status.Queue)
 }
 
-func (c *Conn) deleteNamed(s Subscription) error {
+// checkJoin lets all readers of a topic join a shared subscription that has no client ID.
+func (c *Conn) checkJoin(s Subscription, q *mq.Queue) error {
+	if s.Shared && (s.Global || c.clientID == "") {
+		return nil
+	}
+	return c.checkCreator(s, q)
+}
+
+// checkCreator refuses another user's subscription, unless the client has the permission to delete on its topic.
+func (c *Conn) checkCreator(s Subscription, q *mq.Queue) error {
+	if creator, ok := q.Arguments[userArgument]; !ok || c.encrypted && creator == c.user {
+		return nil
+	}
+	err := c.require(c.onTopic(api.OpDelete, s.describedBy(q.Arguments).Destination.Name))
+	if CodeOf(err) == Forbidden {
+		return Errorf(Forbidden, "the subscription %q belongs to another user: %v", s.Name, err)
+	}
+	return err
+}
+
+func (c *Conn) deleteNamed(s Subscription, q *mq.Queue) error {
+	s = s.describedBy(q.Arguments)
+	if err := c.checkCreator(s, q); err != nil {
+		return err
+	}
 	return c.deleteUnused(c.onTopic(api.OpRead, s.Destination.Name), subscriptionQueue(c.clientID, s),
 		fmt.Sprintf("the subscription %q", s.Name))
 }
 
 // FindSubscription describes a durable subscription.
 func (c *Conn) FindSubscription(name string, global bool) (Subscription, error) {
+	s, _, err := c.findDurable(name, global)
+	return s, err
+}
+
+func (c *Conn) findDurable(name string, global bool) (Subscription, *mq.Queue, error) {
 	s := Subscription{Name: name, Global: global, Durable: true}
 	q, err := c.find(subscriptionQueue(c.clientID, s))
 	if mq.RefusalOf(err) == mq.NotFound {
-		return s, Errorf(NotFound, "there is no durable subscription %.255q", name)
+		return s, nil, Errorf(NotFound, "there is no durable subscription %.255q", name)
 	} else if err != nil {
-		return s, err
+		return s, nil, err
 	}
 	found := s.describedBy(q.Arguments)
 	if err := c.require(c.onTopic(api.OpRead, found.Destination.Name)); err != nil {
-		return s, err
+		return s, nil, err
 	}
-	return found, nil
+	return found, q, c.checkJoin(found, q)
 }
 
 // Unsubscribe deletes a durable subscription that has no consumer, with its messages.
 func (c *Conn) Unsubscribe(name string, global bool) error {
-	s, err := c.FindSubscription(name, global)
+	s, q, err := c.findDurable(name, global)
 	if err != nil {
 		return err
 	}
-	return c.deleteNamed(s)
+	return c.deleteNamed(s, q)
 }

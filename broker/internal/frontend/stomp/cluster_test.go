@@ -87,6 +87,9 @@ func order(c cluster) {
 }
 
 func selectors(c cluster) {
+	for _, to := range []string{"/queue/numbers", "/topic/numbers", "/topic/numbers|durable:true|x-queue-name:n"} {
+		c.at(1).subscribe(to+"|selector:n > 3 AND ok").send(to, "n:2|ok:true|low", "n:10|ok:true|high").gets("high")
+	}
 	c.at(1).send("colours", "colour:red|1", "colour:blue|2", "colour:red|3")
 	p := c.at(2).subscribe("colours|browser:true|selector:colour = 'red'")
 	p.check(p.gets("1", "3", ""), "browser:end")

@@ -40,11 +40,14 @@ func TestSecured(t *testing.T) {
 	})
 	sites := []site{newSite(t, b, own, "ada"), newSite(t, b, filepath.Join(dir, "acme"), "ada@acme")}
 	tenantsAreApart(sites)
+	internalNames(t, c)
 	for _, s := range sites {
 		t.Run(s.login, func(t *testing.T) {
 			t.Parallel()
 			s.T = t
 			s.permissions()
+			s.creators()
+			s.refusedInTransaction()
 			s.revocation()
 		})
 	}
@@ -126,6 +129,40 @@ func (s site) permissions() {
 		p.do("BEGIN|transaction:t|", "ACK|transaction:t|id:"+p.gets("1")["ack"]+"|").send(to, "transaction:t|2")
 		p.do("COMMIT|transaction:t|").gets("2")
 	}
+}
+
+func (s site) creators() {
+	const own, shared = "/topic/news.own|activemq.subscriptionName:own", "/topic/news.own|durable:true"
+	s.root("client-id:a").subscribe(own).do("UNSUBSCRIBE|id:s|").send("/topic/news.own", "kept").do("DISCONNECT|")
+	s.root().subscribe(shared).do("DISCONNECT|")
+	for _, frame := range []string{
+		"SUBSCRIBE|id:s|destination:" + own + "|", "SUBSCRIBE|id:s|selector:a = 1|destination:" + own + "|",
+		"UNSUBSCRIBE|activemq.subscriptionName:own|",
+		"SUBSCRIBE|id:s|selector:a = 1|destination:" + shared + "|", "UNSUBSCRIBE|id:s|durable:true|",
+	} {
+		s.ada("client-id:a").refused(frame, "belongs to another user")
+	}
+	s.ada().subscribe(shared)
+	s.ada("client-id:b").subscribe(own).do("DISCONNECT|")
+	s.ada("client-id:b").subscribe(own).do("UNSUBSCRIBE|id:s|activemq.subscriptionName:own|")
+	s.acl("delete", "amq.topic.news.own", false)
+	s.ada("client-id:a").subscribe(own).gets("kept")
+}
+
+func (s site) refusedInTransaction() {
+	s.acl("all", "tx.", false)
+	root := s.root().send("tx.in", "in").send("tx.checked", "unchecked").subscribe("tx.out")
+	_, err := s.admin.AlterTopic(s.Context(), "tx.checked",
+		map[string]string{"confluent.value.schema.validation": "true"}, nil)
+	must(s.T, err)
+	for to, reason := range map[string]string{"same": "may not write", "tx.checked": "schema"} {
+		p := s.ada().subscribe("tx.in|ack:client")
+		p.do("BEGIN|transaction:t|", "ACK|transaction:t|id:"+p.gets("in")["ack"]+"|")
+		p.send("tx.out", "transaction:t|before").send(to, "transaction:t|refused").send("tx.out", "transaction:t|after")
+		p.refused("COMMIT|transaction:t|", reason)
+	}
+	root.send("tx.out", "last").gets("last")
+	s.root().subscribe("tx.in").gets("in")
 }
 
 func (s site) revocation() {

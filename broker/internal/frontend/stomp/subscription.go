@@ -5,8 +5,10 @@ import (
 	"container/list"
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/selector"
 )
 
 // defaultPrefetch is ActiveMQ's limit on the unacknowledged messages of a subscription.
@@ -61,8 +63,11 @@ func (c *conn) subscribe(f *frame) error {
 
 func toSubscription(f *frame) (jms.Subscription, error) {
 	s := jms.Subscription{
-		Selector: f.headers["selector"], NoLocal: f.flag("activemq.noLocal", "no-local"), Browse: f.flag("browser"),
+		NoLocal: f.flag("activemq.noLocal", "no-local"), Browse: f.flag("browser"),
 		Exclusive: f.flag("activemq.exclusive"), Prefetch: defaultPrefetch,
+	}
+	if text := strings.TrimSpace(f.headers["selector"]); text != "" {
+		s.Selector = selector.ConvertStrings + strings.TrimPrefix(text, selector.ConvertStrings)
 	}
 	s.Name, s.Global = durableName(f)
 	s.Durable, s.Shared = s.Name != "", s.Global

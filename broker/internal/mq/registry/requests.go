@@ -92,7 +92,8 @@ func (f *Follower) create(ctx context.Context) error {
 		return err
 	case level < feature.Routing:
 		return api.Errorf(api.CodeInvalidRequest,
-			"AMQP needs feature level %d and the cluster has %d: upgrade all brokers first", feature.Routing, level)
+			"AMQP, STOMP and OpenWire need feature level %d and the cluster has %d: upgrade all brokers first",
+			feature.Routing, level)
 	case s.Topics[mq.RegistryTopic] != nil:
 		return api.Errorf(api.CodeInvalidTopic, "AMQP needs the topic name %s: delete that topic", mq.RegistryTopic)
 	}
