@@ -168,7 +168,7 @@ var rules = []rule{
 	{of: frontend + "/amqp10", may: slices.Concat(platform, []string{frontend + "/amqp10/codec"})},
 	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},
 	{of: frontend + "/kafka/...", may: slices.Concat(platform, []string{"broker/kafka/layout"})},
-	{of: frontend + "/openwire/...", may: platform},
+	{of: frontend + "/openwire", may: slices.Concat(platform, []string{frontend + "/openwire/codec"})},
 	{of: frontend, may: slices.Concat(platform, []string{"proto/tlsio"})},
 	{of: frontend + "/...", may: platform},
 	{of: "broker/internal/preauth"},
