@@ -79,6 +79,10 @@ services:
       FLOTILLA_BROKER_MQTT_ADDR: ":8883"
       FLOTILLA_BROKER_STOMP_ADDR: ":61612"
       FLOTILLA_BROKER_OPENWIRE_ADDR: ":61617"
+      FLOTILLA_BROKER_KINESIS_ADDR: ":4567"
+      FLOTILLA_BROKER_PULSAR_ADDR: ":6651"
+      FLOTILLA_BROKER_ADVERTISE_PULSAR_ADDR: localhost:6651
+      FLOTILLA_BROKER_PULSAR_HTTP_ADDR: ":8443"
       FLOTILLA_BROKERS: 127.0.0.1:7070
     ports:
       - "127.0.0.1:7070:7070"
@@ -93,6 +97,9 @@ services:
       - "127.0.0.1:8883:8883"
       - "127.0.0.1:61612:61612"
       - "127.0.0.1:61617:61617"
+      - "127.0.0.1:4567:4567"
+      - "127.0.0.1:6651:6651"
+      - "127.0.0.1:8443:8443"
     volumes: ["data-1:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
   broker-2:
@@ -117,6 +124,10 @@ services:
       FLOTILLA_BROKER_MQTT_ADDR: ":8893"
       FLOTILLA_BROKER_STOMP_ADDR: ":61622"
       FLOTILLA_BROKER_OPENWIRE_ADDR: ":61627"
+      FLOTILLA_BROKER_KINESIS_ADDR: ":4577"
+      FLOTILLA_BROKER_PULSAR_ADDR: ":6661"
+      FLOTILLA_BROKER_ADVERTISE_PULSAR_ADDR: localhost:6661
+      FLOTILLA_BROKER_PULSAR_HTTP_ADDR: ":8453"
       FLOTILLA_BROKERS: 127.0.0.1:7080
     ports:
       - "127.0.0.1:7080:7080"
@@ -131,6 +142,9 @@ services:
       - "127.0.0.1:8893:8893"
       - "127.0.0.1:61622:61622"
       - "127.0.0.1:61627:61627"
+      - "127.0.0.1:4577:4577"
+      - "127.0.0.1:6661:6661"
+      - "127.0.0.1:8453:8453"
     volumes: ["data-2:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
   broker-3:
@@ -155,6 +169,10 @@ services:
       FLOTILLA_BROKER_MQTT_ADDR: ":8903"
       FLOTILLA_BROKER_STOMP_ADDR: ":61632"
       FLOTILLA_BROKER_OPENWIRE_ADDR: ":61637"
+      FLOTILLA_BROKER_KINESIS_ADDR: ":4587"
+      FLOTILLA_BROKER_PULSAR_ADDR: ":6671"
+      FLOTILLA_BROKER_ADVERTISE_PULSAR_ADDR: localhost:6671
+      FLOTILLA_BROKER_PULSAR_HTTP_ADDR: ":8463"
       FLOTILLA_BROKERS: 127.0.0.1:7090
     ports:
       - "127.0.0.1:7090:7090"
@@ -169,6 +187,9 @@ services:
       - "127.0.0.1:8903:8903"
       - "127.0.0.1:61632:61632"
       - "127.0.0.1:61637:61637"
+      - "127.0.0.1:4587:4587"
+      - "127.0.0.1:6671:6671"
+      - "127.0.0.1:8463:8463"
     volumes: ["data-3:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
 networks:

@@ -53,6 +53,10 @@ services:
       FLOTILLA_BROKER_MQTT_ADDR: ":8913"
       FLOTILLA_BROKER_STOMP_ADDR: ":61642"
       FLOTILLA_BROKER_OPENWIRE_ADDR: ":61647"
+      FLOTILLA_BROKER_KINESIS_ADDR: ":4597"
+      FLOTILLA_BROKER_PULSAR_ADDR: ":6681"
+      FLOTILLA_BROKER_ADVERTISE_PULSAR_ADDR: localhost:6681
+      FLOTILLA_BROKER_PULSAR_HTTP_ADDR: ":8473"
       FLOTILLA_BROKERS: 127.0.0.1:7100
     ports:
       - "127.0.0.1:7100:7100"
@@ -67,6 +71,9 @@ services:
       - "127.0.0.1:8913:8913"
       - "127.0.0.1:61642:61642"
       - "127.0.0.1:61647:61647"
+      - "127.0.0.1:4597:4597"
+      - "127.0.0.1:6681:6681"
+      - "127.0.0.1:8473:8473"
     volumes: ["data-4:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
 volumes:

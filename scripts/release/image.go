@@ -24,7 +24,7 @@ const (
 	license    = "Apache-2.0"
 	imageUser  = 65532
 	imagePorts = "7070 7071 7072 7072/udp 9092 7073 7074 7075 7076 7080 7083 7090 7093 " +
-		"7100 7101 7102 7103 7104 7105 7106"
+		"7100 7101 7102 7103 7104 7105 7106 7107 7108 7109 7128 7148"
 )
 
 // imageCommand wraps an existing binary in an image.

@@ -103,6 +103,12 @@ listeners:
   stomp: false
   # Port 61616, for ActiveMQ's clients.
   openwire: false
+  # Port 4567, for Amazon Kinesis clients.
+  kinesis: false
+  # Port 6650, for Pulsar clients within Kubernetes.
+  pulsar: false
+  # Port 8080, for Pulsar's admin API.
+  pulsarHttp: false
 
 # The client service, which balances across the ready brokers.
 service:

@@ -41,6 +41,9 @@ broker:
   #mqtt-addr: 127.0.0.1:1883
   #stomp-addr: 127.0.0.1:61613
   #openwire-addr: 127.0.0.1:61616
+  #kinesis-addr: 127.0.0.1:4567
+  #pulsar-addr: 127.0.0.1:6650
+  #pulsar-http-addr: 127.0.0.1:8080
 
   # The web console and Prometheus metrics.
   #metrics-addr: 127.0.0.1:7074

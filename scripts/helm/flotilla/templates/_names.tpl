@@ -84,6 +84,15 @@ stomp: 61613
 {{- if .Values.listeners.openwire }}
 openwire: 61616
 {{- end }}
+{{- if .Values.listeners.kinesis }}
+kinesis: 4567
+{{- end }}
+{{- if .Values.listeners.pulsar }}
+pulsar: 6650
+{{- end }}
+{{- if .Values.listeners.pulsarHttp }}
+pulsar-http: 8080
+{{- end }}
 {{- if .Values.listeners.rabbitmqHttp }}
 rabbitmq-http: 15672
 {{- end }}

@@ -102,7 +102,7 @@ spec:
             {{- else }}
             - --insecure
             {{- $short := printf "%s.%s" $name .Release.Namespace }}
-            {{- range $listener, $_ := pick $ports "rabbitmq-http" "registry" "http" }}
+            {{- range $listener, $_ := pick $ports "rabbitmq-http" "registry" "http" "pulsar-http" }}
             - --{{ $listener }}-hosts={{ $name }},{{ $short }},{{ $short }}.svc,{{ include "flotilla.clientHost" $ }}
             {{- end }}
             {{- end }}
