@@ -136,17 +136,24 @@ func (k *consumer) finish() {
 
 func (k *consumer) deliver() error {
 	c := k.conn
-	ctx, memory := c.server.Deliveries.Begin(k.ctx, 0)
-	defer memory.Close()
-	d, err := k.Next(ctx)
+	d, err := k.Next(k.ctx)
 	if err != nil {
 		return err
+	}
+	size := 2 * min(d.Bytes+64*len(d.Entries), writeBytes)
+	_, memory := c.server.Deliveries.Begin(k.ctx, d.Bytes+size)
+	defer memory.Close()
+	if memory != nil {
+		if !memory.Enter(k.ctx, frontend.StallTimeout) {
+			return frontend.ErrNoMemory
+		}
+		memory.Leave(int64(d.Bytes + size))
 	}
 	defer memory.Sending(c.nc)()
 	if d.ActiveChanged {
 		c.send(&wire.ActiveConsumerChange{ConsumerID: k.id, Active: d.Active})
 	}
-	buffer := borrow(2 * min(d.Bytes+64*len(d.Entries), writeBytes))
+	buffer := borrow(size)
 	defer giveBack(buffer)
 	out, m := (*buffer)[:0], &wire.Message{ConsumerID: k.id}
 	if k.hasEpoch {

@@ -104,3 +104,19 @@ func FuzzHeader(f *testing.F) {
 		}
 	})
 }
+
+// Later releases must read these headers.
+func TestStoredForm(t *testing.T) {
+	got := map[string]string{}
+	for _, h := range store(t, samples()[0]).Records[0].Headers {
+		got[h.Key] = string(h.Value)
+	}
+	want := map[string]string{
+		"pulsar:metadata": "\x0a\x01p\x10\x04\x18\x00", "flotilla-due": "2000", "pulsar:binary-key": "1", "a": "",
+		"pulsar:ordering-key": "\x00", "pulsar:event-time": "5", "pulsar:schema": string(make([]byte, 8)),
+		"pulsar:property:pulsar:batch": "2", "pulsar:property:flotilla-due": "",
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
