@@ -126,7 +126,7 @@ conformance-short: build ## Run a short case of each conformance suite, with Go 
 	$(GO) -C broker/pubsub/conformance test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
 	$(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
 
-conformance: conformance-kinesis conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
+conformance: conformance-pulsar conformance-kinesis conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
 
 .PHONY: conformance-registry
 conformance-registry: build ## Run Confluent's Python serializers and franz-go's registry client while brokers are killed
@@ -143,6 +143,13 @@ conformance-kinesis: build ## Run the AWS SDKs against the Kinesis listener (nee
 	@test -d bin/kinesis-js/node_modules || { mkdir -p bin/kinesis-js && cd bin/kinesis-js && \
 		cp ../../broker/kinesis/conformance/package*.json . && npm ci --no-audit --no-fund --ignore-scripts; }
 	$(GO) -C broker/kinesis/conformance test -count=1 -v . $(ARGS)
+
+.PHONY: conformance-pulsar
+conformance-pulsar: build ## Run Pulsar's Java client and pulsar-perf while brokers are killed (needs Java and Maven)
+	@test -d bin/pulsar-jars || mvn -q -B -f broker/pulsar/conformance/pom.xml dependency:copy-dependencies \
+		-DoutputDirectory='$(CURDIR)/bin/pulsar-jars'
+	javac -encoding UTF-8 -proc:none -cp 'bin/pulsar-jars/*' -d bin/pulsar-classes broker/pulsar/conformance/*.java
+	$(GO) -C broker/pulsar/conformance test -count=1 -v . $(ARGS)
 
 .PHONY: conformance-jms
 conformance-jms: build ## Run Qpid JMS, activemq-client, Spring and stomp.py (needs Java, Maven and Python)

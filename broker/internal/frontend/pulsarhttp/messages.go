@@ -107,7 +107,8 @@ func (q *request) entryReply(e *pulsar.Entry) (any, error) {
 	set("Base64-schema-version-b64encoded", base64.StdEncoding.EncodeToString(m.SchemaVersion))
 	set("null-value", strconv.FormatBool(m.NullValue))
 	set("PROPERTY", propertiesHeader(m.Properties))
-	for name, ms := range map[string]int64{"publish": m.PublishTime, "event": int64(m.EventTime), "deliver-at": m.DeliverAt} {
+	times := map[string]int64{"publish": m.PublishTime, "event": int64(m.EventTime), "deliver-at": m.DeliverAt}
+	for name, ms := range times {
 		if ms > 0 {
 			set(name+"-time", time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
 		}

@@ -91,7 +91,8 @@ func applyChange(b api.Configs, ctx context.Context, c change) (none struct{}, _
 	if own := tenancy.FromContext(ctx); own != tenancy.Default && own != tenancy.Of(c.Name) {
 		return none, api.Errorf(api.CodeClusterNotAuthorized, "the users of a tenant can change only its namespaces")
 	}
-	return none, b.AlterBroker(ctx, api.AlterBrokerRequest{Broker: api.NoBroker, Objects: []api.ObjectWrite{c.ObjectWrite}})
+	return none, b.AlterBroker(ctx,
+		api.AlterBrokerRequest{Broker: api.NoBroker, Objects: []api.ObjectWrite{c.ObjectWrite}})
 }
 
 func notFound(format string, args ...any) error {

@@ -111,7 +111,8 @@ func escape(text string, dots bool) string {
 
 func checkEntity(kind, name string) error {
 	if !entityName.MatchString(name) {
-		return api.Errorf(api.CodeInvalidRequest, "invalid %s name %.100q: use 1 to 100 letters, digits and -=:._", kind, name)
+		return api.Errorf(api.CodeInvalidRequest,
+			"invalid %s name %.100q: use 1 to 100 letters, digits and -=:._", kind, name)
 	}
 	return nil
 }

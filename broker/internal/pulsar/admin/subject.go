@@ -60,7 +60,8 @@ func (s *Service) Subject(ctx context.Context, b api.Broker, n Name) (*Subject, 
 }
 
 func (t *Topic) subject() *Subject {
-	return &Subject{valueOr(t.Applied.Compatibility, "FULL"), t, schemas.Client(t.ns.broker), t.ns.topic(t.Name) + "-value"}
+	return &Subject{valueOr(t.Applied.Compatibility, "FULL"), t, schemas.Client(t.ns.broker),
+		t.ns.topic(t.Name) + "-value"}
 }
 
 func (s *Subject) scoped(ctx context.Context) context.Context {
