@@ -35,6 +35,8 @@ type cluster struct {
 	registry    *procs.Balancer
 	kinesis     *procs.Balancer
 	openwire    *procs.Balancer
+	pulsar      *procs.Balancer
+	pulsarAdmin *procs.Balancer
 	mqtt, stomp *procs.Balancer
 	fail        func(error) // ends the run
 	members     []int
@@ -59,7 +61,7 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	if c.objectDir, err = os.MkdirTemp("", "flotilla-soak-objects-"); err != nil {
 		return nil, err
 	}
-	if c.ports, err = ports.Reserve(10 * brokersMax); err != nil {
+	if c.ports, err = ports.Reserve(12 * brokersMax); err != nil {
 		return nil, err
 	}
 	sqs, pubsub := c.ports.Addrs[:brokersMax], c.ports.Addrs[brokersMax:2*brokersMax]
@@ -74,6 +76,13 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	}
 	openwire := c.ports.Addrs[8*brokersMax : 9*brokersMax]
 	if c.openwire, err = procs.NewBalancer(openwire); err != nil {
+		return nil, err
+	}
+	pulsar, pulsarAdmin := c.ports.Addrs[10*brokersMax:11*brokersMax], c.ports.Addrs[11*brokersMax:12*brokersMax]
+	if c.pulsar, err = procs.NewBalancer(pulsar); err != nil {
+		return nil, err
+	}
+	if c.pulsarAdmin, err = procs.NewBalancer(pulsarAdmin); err != nil {
 		return nil, err
 	}
 	kinesis := c.ports.Addrs[9*brokersMax : 10*brokersMax]
@@ -104,6 +113,7 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--sqs-addr", sqs[i], "--pubsub-addr", pubsub[i],
 				"--rack", rackOf(i), "--amqp-addr", amqp[i], "--http-addr", web[i], "--registry-addr", registry[i],
 				"--mqtt-addr", mqtt[i], "--stomp-addr", stomp[i], "--openwire-addr", openwire[i],
+				"--pulsar-addr", pulsar[i], "--pulsar-http-addr", pulsarAdmin[i],
 				"--kinesis-addr", kinesis[i], "--health-addr", c.healthAddrs[i])
 		},
 	})
@@ -132,7 +142,7 @@ func (c *cluster) close() (err error) {
 		err = errors.Join(err, c.procs.Close())
 	}
 	for _, b := range []*procs.Balancer{c.sqs, c.pubsub, c.amqp, c.web, c.registry, c.mqtt, c.stomp, c.openwire,
-		c.kinesis} {
+		c.kinesis, c.pulsar, c.pulsarAdmin} {
 		if b != nil {
 			b.Close()
 		}

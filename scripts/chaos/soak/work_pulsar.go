@@ -1,0 +1,101 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+)
+
+func init() { register("pulsar", pulsarDeduplication) }
+
+const pulsarTopic = "persistent://public/default/pulses"
+
+// pulsarDeduplication pipelines messages, and resends them after any failure. Each must be stored once and in order,
+// and none may be delivered after its acknowledgement was confirmed.
+func pulsarDeduplication(ctx context.Context, w *workload) error {
+	if err := w.createTopic(ctx, "pulses", 1, nil); err != nil {
+		return err
+	}
+	if err := eventually(ctx, w.enableDeduplication); err != nil {
+		return err
+	}
+	l := w.ledger()
+	producePulsar(w, l)
+	r := l.reader("subscription", inOrder, storedOnce)
+	w.loop(200*time.Millisecond, func(int) error { return consumePulsar(w, r) })
+	return nil
+}
+
+func (w *workload) enableDeduplication(ctx context.Context) error {
+	url := "https://" + w.pulsarAdmin.Addr() + "/admin/v2/persistent/public/default/pulses/deduplicationEnabled"
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader("true"))
+	if err != nil {
+		return err
+	}
+	req.SetBasicAuth(appUser, w.password)
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := (&http.Transport{TLSClientConfig: w.serverTLS.Clone(), DisableKeepAlives: true}).RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode >= http.StatusMultipleChoices {
+		return fmt.Errorf("enabling deduplication: %s", resp.Status)
+	}
+	return nil
+}
+
+func producePulsar(w *workload, l *ledger) {
+	const window = 3
+	c := &pulsarConn{err: net.ErrClosed}
+	w.send(250*time.Millisecond, func(n int) error {
+		var bodies [window]string
+		var acknowledged [window]func()
+		for i := range window {
+			bodies[i], acknowledged[i] = l.next("", 0)
+		}
+		return w.retry(func(context.Context) error {
+			if c.err != nil {
+				c.close()
+				c = w.dialPulsarLeader(pulsarTopic)
+				c.send(pulsarProducer, protoFields{1: pulsarTopic, 2: 0, 3: 0, 4: "soak"}, "")
+				c.await(pulsarProducerSuccess)
+			}
+			for i, body := range bodies {
+				metadata := protoFields{1: "soak", 2: n*window + i, 3: int(time.Now().UnixMilli())}
+				c.send(pulsarSend, protoFields{1: 0, 2: n*window + i}, sized(metadata.encode())+body)
+			}
+			for _, done := range acknowledged {
+				if c.await(pulsarReceipt) != nil {
+					done()
+				}
+			}
+			return c.err
+		})
+	})
+}
+
+func consumePulsar(w *workload, r *reader) error {
+	c := w.dialPulsarLeader(pulsarTopic)
+	defer c.close()
+	defer context.AfterFunc(w.ctx, c.close)()
+	c.send(pulsarSubscribe, protoFields{1: pulsarTopic, 2: "pulses", 3: 0, 4: 0, 5: 0, 13: 1}, "") // Exclusive, Earliest
+	c.await(pulsarSuccess)
+	for {
+		asked := time.Now()
+		c.send(pulsarFlow, protoFields{1: 0, 2: 1}, "")
+		id := c.await(pulsarMessage).text(2)
+		if c.err != nil {
+			return c.err
+		}
+		entry := fmt.Sprint(decodeFields([]byte(id))[2])
+		r.received(c.payload(), entry, asked)
+		c.send(pulsarAck, protoFields{1: 0, 2: 0, 3: id, 8: 0}, "")
+		if response := c.await(pulsarAckResponse); response != nil && response[4] == nil {
+			r.settled(entry)
+		}
+	}
+}
