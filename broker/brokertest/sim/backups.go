@@ -39,6 +39,7 @@ type takenBackup struct {
 func withBackups(p Plan) Plan {
 	p.Backups, p.Copies, p.Absent, p.MustCheck = true, true, allWork, []string{"restored copies", "restored registries"}
 	p.Pace, p.Schemas = 40*milli, true
+	p.Pulsar, p.MustCheck = true, append(p.MustCheck, "restored cursors")
 	p.MQTT, p.MustCheck = true, append(p.MustCheck, "restored sessions")
 	return p
 }
@@ -160,7 +161,7 @@ func (r *run) restore(taken takenBackup, rng *rand.Rand) error {
 	}
 	defer reader.Close()
 	return errors.Join(r.checkRestored(reader, taken), r.checkRestoredSchemas(c.Nodes[0].Up(), taken),
-		r.checkRestoredMQTT(c.Nodes[0].Up()))
+		r.checkRestoredPulsar(c.Nodes[0].Up()), r.checkRestoredMQTT(c.Nodes[0].Up()))
 }
 
 // checkRestored requires that each partition has one copy of exactly the inputs below the committed offset.

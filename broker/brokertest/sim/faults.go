@@ -115,6 +115,8 @@ func (r *run) victim(s Step) *Node {
 		}
 	case "registry":
 		id = r.leader(mq.RegistryTopic, 0)
+	case "pulsar":
+		id = r.leader(pulsarPartition.Topic, 0)
 	case "mqtt":
 		id = r.leader(mqtt.StateTopic, 0)
 	case "mqtt-data":

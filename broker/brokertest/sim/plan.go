@@ -58,6 +58,8 @@ type Plan struct {
 	Retries bool
 	// Routing adds bindings and exclusive queues.
 	Routing bool
+	// Pulsar adds Shared, Failover and Key_Shared subscriptions.
+	Pulsar bool
 	// MQTT adds devices with sessions, wills, retained messages and a shared subscription.
 	MQTT bool
 	// Schemas adds registrations and deletions of schemas.
@@ -186,6 +188,9 @@ func (p Plan) String() string {
 	if p.Tiering {
 		fmt.Fprintln(&b, "with tiered topics")
 	}
+	if p.Pulsar {
+		fmt.Fprintln(&b, "with Pulsar")
+	}
 	if p.MQTT {
 		fmt.Fprintln(&b, "with MQTT")
 	}
@@ -280,6 +285,7 @@ var kinds = []kind{
 // checks of retention tell a record's age by one clock. A third of the queues gets duplicates, and another third is
 // purged. One seed in five has drawn record shapes, one has subscriptions, and one has new clients.
 // One in ten has routing, one in eleven has schemas, one in 13 has MQTT, and one in seven has publishing.
+// One in 17 has Pulsar subscriptions.
 func Random(seed uint64) Plan {
 	p := random(seed)
 	p.Copies, p.Jobs, p.Table = seed%3 == 0, seed%3 == 1, seed%3 == 2
@@ -292,6 +298,7 @@ func Random(seed uint64) Plan {
 		}
 	}
 	p.Routing = seed%10 == 4
+	p.Pulsar = seed%17 == 15
 	p.MQTT = seed%13 == 12
 	p.Schemas = seed%11 == 10
 	p.Consumers = seed%20 == 9 || seed%40 == 20

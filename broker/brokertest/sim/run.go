@@ -88,6 +88,7 @@ type run struct {
 	routing   routing
 	schemas   schemaWork
 	mqtt      mqttWork
+	pulsar    pulsarWork
 	newcomers newcomers
 	tiers     tiers
 
@@ -142,6 +143,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"backlogs", r.startBacklogs},
 		{"retries", r.startRetries},
 		{"routing", r.startRouting},
+		{"Pulsar", r.startPulsar},
 		{"MQTT", r.startMQTT},
 		{"schemas", r.startSchemas},
 		{"publishing", r.startPublishing},
@@ -165,6 +167,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"deleted tenants", r.endTenants},
 		{"end of retries", r.endRetries},
 		{"end of routing", r.endRouting},
+		{"end of Pulsar", r.endPulsar},
 		{"end of MQTT", r.endMQTT},
 		{"end of schemas", r.endSchemas},
 		{"end of publishing", r.endPublishing},

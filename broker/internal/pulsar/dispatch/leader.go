@@ -36,7 +36,8 @@ type leader struct {
 	producers sync.Map // *pulsar.ProducerStats -> func() that closes the producer
 
 	// control is held during each write of cursors, so that no acknowledgement from before a seek is written after it.
-	control       sync.Mutex
+	// It is a channel because simulated time stands still while a goroutine waits for a mutex.
+	control       chan struct{}
 	subscriptions map[string]*subscription
 
 	mu      sync.Mutex
@@ -47,7 +48,7 @@ type leader struct {
 
 func newLeader(s *Service, t *service.Term, tp api.TopicPartition, log *partition.Replica, m *cursor.Machine) *leader {
 	l := &leader{service: s, term: t, tp: tp, log: log, machine: m, subscriptions: map[string]*subscription{},
-		changed: make(chan struct{}, 1), awaited: make(chan struct{}, 1)}
+		changed: make(chan struct{}, 1), awaited: make(chan struct{}, 1), control: make(chan struct{}, 1)}
 	for name, c := range m.Cursors() {
 		l.subscriptions[name] = newSubscription(l, name, true, c)
 	}
@@ -165,8 +166,8 @@ func (l *leader) write() {
 
 // controlled calls f with l.control, unless the term is over.
 func (l *leader) controlled(f func() error) error {
-	l.control.Lock()
-	defer l.control.Unlock()
+	l.control <- struct{}{}
+	defer func() { <-l.control }()
 	if l.term.Over() {
 		return errDeposed
 	}
@@ -203,8 +204,8 @@ func (l *leader) end() {
 	for _, done := range l.takeWaiters(true) {
 		done(errDeposed)
 	}
-	l.control.Lock()
-	defer l.control.Unlock()
+	l.control <- struct{}{}
+	defer func() { <-l.control }()
 	for _, s := range l.subscriptions {
 		s.locked(s.closeAll)
 	}

@@ -52,12 +52,21 @@ type companion struct {
 func NewCompanion() queue.Companion { return &companion{} }
 
 func (c *companion) Leading(leading bool) {
+	if terms := c.setLeading(false); terms != nil {
+		terms.LeaderStop()
+	}
+	if leading {
+		c.setLeading(true)
+	}
+}
+
+func (c *companion) setLeading(leading bool) *service.Leadership[leader] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.terms != nil {
-		c.terms.LeaderStop()
+	if c.leading = leading; leading {
+		c.terms = nil
 	}
-	c.leading, c.terms = leading, nil
+	return c.terms
 }
 
 // current returns the running term, or nil.
