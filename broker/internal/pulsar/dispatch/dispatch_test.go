@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
@@ -15,7 +17,7 @@ import (
 
 func startCluster(t testing.TB) *brokertest.Cluster {
 	c := brokertest.Start(t, brokertest.Options{Tune: func(c *broker.Config) {
-		c.Seams.RetentionEvery = 50 * time.Millisecond
+		c.Seams.RetentionEvery, c.Compaction.Every = 50*time.Millisecond, 50*time.Millisecond
 	}})
 	c.Eventually("the feature level", func() error {
 		if level := c.Broker(1).Metadata(nil).Level; level < feature.Pulsar {
@@ -33,7 +35,8 @@ func TestSubscriptions(t *testing.T) {
 		run  func(*topic)
 	}{{"exclusive", exclusive}, {"failover", failover}, {"shared", shared}, {"delay", delay}, {"chunks", chunks},
 		{"keys", keys}, {"sticky", sticky}, {"reader", reader}, {"admin", admin}, {"unacked", unacked},
-		{"deleted", deleted}, {"retention", retention}, {"restart", restart}} {
+		{"deleted", deleted}, {"aborted", aborted}, {"compacted", compacted},
+		{"retention", retention}, {"restart", restart}} {
 		t.Run(test.name, func(t *testing.T) { test.run(newTopic(t, c, test.name)) })
 	}
 }
@@ -211,6 +214,42 @@ func deleted(t *topic) {
 	t.expect(c, "1[110]'")
 	t.ok(ack(c, false, 1))
 	t.equal(c.Stats().MarkDelete, "3")
+}
+
+func aborted(t *topic) {
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(t.cluster.Broker(1).KafkaAddr()), kgo.TransactionalID("t"))
+	t.ok(err)
+	defer kafka.Close()
+	c := t.subscribe(pulsar.Shared, 9)
+	for _, commit := range []kgo.TransactionEndTry{false, true, false} {
+		t.ok(kafka.BeginTransaction())
+		t.ok(kafka.ProduceSync(t.ctx, &kgo.Record{Topic: t.Topic}).FirstErr())
+		t.ok(kafka.EndTransaction(t.ctx, commit))
+	}
+	t.expect(c, "2")
+	t.ok(ack(c, false, 2))
+	t.await("no backlog", func(s pulsar.Stats) bool { return s.End == 6 && s.Subscriptions[0].Backlog == 0 })
+	t.equal(t.stats().Last.Entry, "2")
+}
+
+// compacted removes the first record of one delivered batch, and the second of another.
+func compacted(t *topic) {
+	records := append(append(batch(3), batch(3)...), singles(2)...)
+	for i, key := range []byte("abcdefae") {
+		records[i].Key, records[i].Value = []byte{key}, []byte{key}
+	}
+	t.send(records)
+	t.subscribe(pulsar.Shared, 0)
+	c := t.subscribe(pulsar.Shared, 9)
+	t.expect(c, "0 3 6 7")
+	t.send([]record.Record{{Key: []byte("g"), Value: []byte("g")}}) // replaces the dispatcher's window
+	t.expect(c, "8")
+	_, err := t.leader().AlterTopic(t.ctx, api.AlterTopicRequest{Name: t.Topic,
+		Set: map[string]string{"cleanup.policy": "compact", "segment.ms": "50"}})
+	t.ok(err)
+	t.await("compaction", func(pulsar.Stats) bool { return len(t.cluster.ReadAll(t.Topic, 0)) == 7 })
+	c.Close()
+	t.expect(t.subscribe(pulsar.Shared, 9), "1 2 3[101] 6 7 8")
 }
 
 func retention(t *topic) {

@@ -145,12 +145,31 @@ func (s *subscription) drain(q *items, owner *consumer, replay, head *window) re
 		}
 		if e := w.entryAt(it.From); e != nil && e.ID == it.From && s.wanted(e) {
 			s.assign(it, c, c.send(w, *e, it.redeliveries))
-		} else if s.open.Has(it) { // compaction has changed the entry: read what is left of it as new
-			s.forget(it)
-			s.next = min(s.next, it.From)
+		} else if s.open.Has(it) {
+			s.split(it, w)
 		}
 	}
 	return -1
+}
+
+// split replaces an item whose first record was compacted away by items for the records that are left.
+func (s *subscription) split(it *item, w *window) {
+	s.forget(it)
+	from := it.From
+	for _, e := range w.after(from) {
+		if e.ID >= it.To {
+			break
+		}
+		s.acknowledge(cursor.Range{From: from, To: e.ID})
+		if from = e.End(); s.wanted(&e) {
+			if part := s.newItem(&e); !s.open.Has(part) {
+				part.hash, part.redeliveries = it.hash, it.redeliveries
+				s.track(part)
+				s.enqueue(part)
+			}
+		}
+	}
+	s.acknowledge(cursor.Range{From: from, To: min(it.To, w.to)})
 }
 
 // advance delivers or queues the new entries of a window. It reports whether the consumers want more.

@@ -94,7 +94,11 @@ func (s *subscription) newItem(e *pulsar.Entry) *item {
 // full reports whether the subscription may track no more entries.
 func (s *subscription) full() bool {
 	n, broker := s.open.Len(), s.leader.service
-	return n >= openMax || n >= openMin && broker.tracked.Load() >= broker.budget
+	budget := broker.budget
+	if !s.shared() { // these deliver without tracking, and leave the rest to those that cannot
+		budget /= 4
+	}
+	return n >= openMax || n >= openMin && broker.tracked.Load() >= budget
 }
 
 func (s *subscription) track(it *item) {
