@@ -67,7 +67,8 @@ func writeCursors(s *session, name string) {
 		}))
 	}
 	askPulsar[wire.AckResponse](c, wire.Append(nil, &wire.Ack{RequestID: new(uint64), IDs: []wire.MessageID{
-		{Ledger: pulsar.Ledger}, {Ledger: pulsar.Ledger, Entry: 2, AckSet: []int64{1}}, {Ledger: pulsar.Ledger, Entry: 4}}}))
+		{Ledger: pulsar.Ledger}, {Ledger: pulsar.Ledger, Entry: 2, AckSet: []int64{1}},
+		{Ledger: pulsar.Ledger, Entry: 4}}}))
 	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
 }
 
