@@ -18,8 +18,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 )
 
-// BenchmarkOneShard puts random records into one shard with 3 replicas. One operation is 500 records of 1 KiB, and 6
-// are in flight, two at each broker.
+// BenchmarkOneShard puts random records into one shard with 3 replicas. One operation is 500 records of 1 KiB, and 12
+// are in flight, four at each broker.
 func BenchmarkOneShard(b *testing.B) {
 	cluster := brokertest.Start(b, brokertest.Options{Tune: withKinesis})
 	web := &http.Client{Transport: &http.Transport{}}
@@ -53,7 +53,7 @@ func BenchmarkOneShard(b *testing.B) {
 			b.SetBytes(500 * 1024)
 			var wg sync.WaitGroup
 			var begun atomic.Int64
-			for i := range api.BrokerID(6) {
+			for i := range api.BrokerID(12) {
 				wg.Go(func() {
 					for begun.Add(1) <= int64(b.N) {
 						if err := post(1+i%3, "PutRecords", encoding, body); err != nil {

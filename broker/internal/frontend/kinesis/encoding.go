@@ -43,6 +43,12 @@ func unmarshalJSON(body []byte, into any) error {
 	if bytes.Count(body, []byte{','}) > commasMax {
 		return errors.New("it has too many elements")
 	}
+	if req, ok := into.(*putRecordsRequest); ok {
+		if scanned, ok := scanPutRecords(body); ok {
+			*req = scanned
+			return nil
+		}
+	}
 	return json.Unmarshal(body, into)
 }
 

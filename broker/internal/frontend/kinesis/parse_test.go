@@ -2,6 +2,7 @@ package kinesis
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"hash/crc32"
 	"math"
 	"reflect"
@@ -117,6 +118,24 @@ func FuzzSequence(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		if q, ok := parseSequence(text); ok && (q.shard < 0 || q.at() < 0 || q.after() < q.at()) {
 			t.Errorf("%s is %#v", text, q)
+		}
+	})
+}
+
+func FuzzPutScanner(f *testing.F) {
+	const usual = `{"StreamName": "s", "Records": [{"Data":"aGk=","PartitionKey":"é"},{"Data":"","ExplicitHashKey":"1"}]}`
+	if _, ok := scanPutRecords([]byte(usual)); !ok {
+		f.Fatal("the scanner gave up on a usual request")
+	}
+	for i := range len(usual) + 1 {
+		for _, extra := range []string{" ", "\n", ",", `\"`, `\u0041`, "\xff", `"Records":[{"PartitionKey":"k"}],`} {
+			f.Add([]byte(usual[:i] + extra + usual[i:]))
+		}
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		var want putRecordsRequest
+		if got, ok := scanPutRecords(body); ok && (json.Unmarshal(body, &want) != nil || !reflect.DeepEqual(got, want)) {
+			t.Errorf("%q: %+v, want %+v", body, got, want)
 		}
 	})
 }
