@@ -251,6 +251,7 @@ func settings(c *caller) {
 
 func refusals(c *caller) {
 	s := c.create("refusals", 2)
+	c.want("SplitShard", s+`,"ShardToSplit":"shardId-0","NewStartingHashKey":"1"`, "InvalidArgument")
 	c.want("MergeShards", s+`,"ShardToMerge":"shardId-1","AdjacentShardToMerge":"shardId-0"`, "InvalidArgument")
 	const good = `,"Records":[{"PartitionKey":"a","Data":""}`
 	c.want("PutRecords", s+good+`,{"PartitionKey":"b"}]`, "Validation")

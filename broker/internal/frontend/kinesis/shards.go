@@ -98,6 +98,9 @@ func (c *call) splitShard(ctx context.Context, req *splitRequest) error {
 	if err := cmp.Or(err, badKey); err != nil {
 		return err
 	}
+	if sh := s.Find(id); at == sh.Last || at == successor(sh.First) { // AWS allows no child with a single hash key
+		return invalidArgument.errorf("NewStartingHashKey must be above %s and below %s.", successor(sh.First), sh.Last)
+	}
 	return c.done(streams.Split(ctx, c.broker, s.Name, id, at))
 }
 
@@ -141,4 +144,13 @@ func (c *call) updateShardCount(ctx context.Context, req *shardCountRequest) err
 	}
 	return c.ok(object{"StreamName": s.Name, "StreamARN": c.streamARN(s.Name),
 		"CurrentShardCount": len(s.Open()), "TargetShardCount": req.TargetShardCount})
+}
+
+func successor(k shard.Key) shard.Key {
+	for i := len(k) - 1; i >= 0; i-- {
+		if k[i]++; k[i] != 0 {
+			break
+		}
+	}
+	return k
 }
