@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/inspect"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/streams"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/scripts/chaos/copying"
 )
@@ -34,6 +35,7 @@ type takenBackup struct {
 	id      string
 	copied  int64       // the copiers' committed offset before the backup began
 	schemas map[any]any // the same for schemaWork.kept
+	stream  map[streamRecord]streams.PutResult
 }
 
 func withBackups(p Plan) Plan {
@@ -81,12 +83,13 @@ func (r *run) takeBackup(e *backup.Engine, deleteOldest bool) error {
 	b, ctx := r.backups, r.work.ctx
 	copied, _ := copiedBy(ctx, r.work.client)
 	schemas := r.keptSchemas()
+	stream := r.streams.outcomes()
 	info, err := e.Create(ctx, backup.CreateOptions{})
 	if err != nil {
 		return err
 	}
 	r.logf("backup %s, with a pause of %v", info.ID, info.Pause)
-	if b.taken = append(b.taken, takenBackup{info.ID, copied, schemas}); !deleteOldest || len(b.taken) < 2 {
+	if b.taken = append(b.taken, takenBackup{info.ID, copied, schemas, stream}); !deleteOldest || len(b.taken) < 2 {
 		return nil
 	}
 	oldest := b.taken[0]
@@ -161,7 +164,8 @@ func (r *run) restore(taken takenBackup, rng *rand.Rand) error {
 	}
 	defer reader.Close()
 	return errors.Join(r.checkRestored(reader, taken), r.checkRestoredSchemas(c.Nodes[0].Up(), taken),
-		r.checkRestoredPulsar(c.Nodes[0].Up()), r.checkRestoredMQTT(c.Nodes[0].Up()))
+		r.checkRestoredPulsar(c.Nodes[0].Up()), r.checkRestoredMQTT(c.Nodes[0].Up()),
+		r.checkRestoredStream(c.Nodes[0].Up(), taken))
 }
 
 // checkRestored requires that each partition has one copy of exactly the inputs below the committed offset.

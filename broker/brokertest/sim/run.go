@@ -90,6 +90,7 @@ type run struct {
 	mqtt      mqttWork
 	pulsar    pulsarWork
 	newcomers newcomers
+	streams   streamWork
 	tiers     tiers
 
 	rackReader *client.Consumer
@@ -149,6 +150,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"publishing", r.startPublishing},
 		{"registered consumers", r.startConsumers},
 		{"transacted sessions", r.startCommits},
+		{"streams", r.startStreams},
 		{"new clients", r.startNewcomers},
 		{"reader in a rack", r.startRackReader},
 		{"tiering", r.startTiering},
@@ -173,6 +175,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of publishing", r.endPublishing},
 		{"end of registered consumers", r.endConsumers},
 		{"end of transacted sessions", r.endCommits},
+		{"end of streams", r.endStreams},
 		{"end of new clients", r.awaitNewcomers},
 		{"end of the reader in a rack", r.rackReaderCaughtUp},
 		{"replicas", r.same},

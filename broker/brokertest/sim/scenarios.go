@@ -297,6 +297,11 @@ var scenarios = []Plan{
 		Step{At: 3000 * milli, Fault: "kill", Victim: "schemas", For: 300 * milli},
 		Step{At: 4500 * milli, Fault: "power-all", For: 100 * milli},
 		Step{At: 6500 * milli, Fault: "rolling", For: 150 * milli}))),
+	seeded(1, withStreams(scenario("streams", fast,
+		Step{At: 620 * milli, Fault: "kill", Victim: "controller", For: 300 * milli},
+		Step{At: 2000 * milli, Fault: "isolate", Victim: "controller", For: 1200 * milli},
+		Step{At: 4500 * milli, Fault: "power-all", For: 100 * milli},
+		Step{At: 6500 * milli, Fault: "rolling", For: 150 * milli}))),
 	seeded(1, withPublishing(onQueue("publishing", working.Plain, 30*milli))),
 	// Keys share the workers, so messages are opened ahead and delivered out of order.
 	onQueue("queue-fair", working.Fair, 10*milli),

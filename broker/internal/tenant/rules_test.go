@@ -19,6 +19,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
+	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -57,7 +58,7 @@ var untouched = strings.Fields(`
 	api.GroupProtocol api.JoinResult api.SyncResult record.Record time.Time mq.Message mq.Table mq.ConsumerInfo
 	mq.QueueSettings mq.Connection Read.Release Busy CheckDefinition
 	pulsar.Client pulsar.Stats pulsar.Consumer pulsar.Leader SubscribeRequest.Properties AlterRequest.Properties
-	pulsar.Action
+	pulsar.Action shard.Action Stream.Name
 	.MemberID .InstanceID .ClientID .ClientHost .Rack .Protocol .ProtocolType .State .Regex .Reason .Documentation .Unset
 	FetchRequest.KafkaListener Metadata.ClusterID TopicSetting.Key ConfigValue.Key QueueDescription.Notes
 	ReceiveRequest.Worker SharedRequest.Worker SyncRequest.Assignments NativeJoinRequest.Strategies
@@ -159,6 +160,7 @@ func signature(t *testing.T, op *ops.Op) []reflect.Type {
 		mq.Operations
 		mq.Committing
 		mq.Finder
+		shard.Operations
 		pulsar.Operations
 		mqadmin.Checker
 		storageapi.Admin
