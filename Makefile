@@ -138,6 +138,8 @@ conformance-registry: build ## Run Confluent's Python serializers and franz-go's
 conformance-kinesis: build ## Run the AWS SDKs against the Kinesis listener (needs Java, Maven, Python and npm)
 	@test -d bin/kinesis-jars || mvn -q -B -f broker/kinesis/conformance/pom.xml dependency:copy-dependencies \
 		-DoutputDirectory='$(CURDIR)/bin/kinesis-jars'
+	@test -d bin/kinesis-flink || mvn -q -B -f broker/kinesis/conformance/flink.xml dependency:copy-dependencies \
+		-DoutputDirectory='$(CURDIR)/bin/kinesis-flink'
 	@test -d bin/kinesis-python || python3 -m pip install --quiet --disable-pip-version-check --target bin/kinesis-python \
 		--requirement broker/kinesis/conformance/requirements.txt
 	@test -d bin/kinesis-js/node_modules || { mkdir -p bin/kinesis-js && cd bin/kinesis-js && \

@@ -41,6 +41,9 @@ const recovery = "broker/internal/panics"
 // catalog has the kinds of metadata objects. All packages of the broker may import it, and it imports only the API.
 const catalog = "broker/internal/catalog"
 
+// shards has the tables of streams. All packages of the broker may import it.
+const shards = "broker/internal/streams/shard"
+
 // tenancy has the stored names of tenants. All packages of the broker may import it, and it imports only the API.
 const tenancy = "broker/internal/tenancy"
 
@@ -73,6 +76,7 @@ var platform = []string{
 	mq + "/selector",
 	"broker/internal/queueadmin",
 	"broker/internal/anywhere",
+	"broker/internal/streams",
 	"broker/internal/storageapi",
 	"broker/internal/mirror/mirrorapi",
 	"broker/internal/mqadmin",
@@ -100,6 +104,9 @@ var rules = []rule{
 	{of: formats},
 	{of: recovery},
 	{of: catalog, may: []string{"broker/api"}},
+	{of: shards, may: []string{"broker/api", "proto/record"}},
+	{of: "broker/internal/streams", may: []string{"broker/api", "broker/internal/anywhere", "proto/record", operations}},
+	{of: "broker/internal/streams/reshard", may: slices.Concat(below, []string{"broker/route"})},
 	{of: tenancy, may: []string{"broker/api"}},
 	{of: "broker/internal/tenantstore", may: slices.Concat(below, []string{"broker/route", "broker/internal/admin", mq})},
 	{of: registry, may: []string{"broker/api", operations}},
@@ -304,7 +311,7 @@ func check(p goPackage) []string {
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
 		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy && to != registry &&
-			!covers(formats, to) && to != pulsar && to != mqtt && to != mqtt+"/filter" &&
+			!covers(formats, to) && to != shards && to != pulsar && to != mqtt && to != mqtt+"/filter" &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
 		}

@@ -125,10 +125,11 @@ func Read(ctx context.Context, b api.Broker, s *Stream, req ReadRequest) (ReadRe
 }
 
 func readPartition(ctx context.Context, b api.Broker, tp api.TopicPartition, req ReadRequest) (ReadResult, error) {
+	limit := min(req.MaxBytes, max(req.MaxRecords, 16)<<12) // a reader of few records discards the rest
 	for {
 		results, err := anywhere.Fetch(ctx, b, api.FetchRequest{
-			Partitions: []api.FetchPartition{{TopicPartition: tp, Offset: req.Offset, MaxBytes: req.MaxBytes}},
-			MaxBytes:   req.MaxBytes, MaxWait: req.MaxWait, Isolation: record.ReadCommitted,
+			Partitions: []api.FetchPartition{{TopicPartition: tp, Offset: req.Offset, MaxBytes: limit}},
+			MaxBytes:   limit, MaxWait: req.MaxWait, Isolation: record.ReadCommitted,
 		})
 		if err != nil {
 			return ReadResult{}, err
