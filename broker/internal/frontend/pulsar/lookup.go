@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // coordinatorTopic is what a client with transactions looks up first.
@@ -23,6 +24,12 @@ type target struct {
 func orTrue(b *bool) bool { return b == nil || *b }
 
 func (c *conn) enter(ctx context.Context, tenant string) (api.Broker, error) {
+	if level, err := c.server.host.Level(feature.Pulsar, api.CodeLeaderNotAvailable); err != nil {
+		return nil, err
+	} else if level < feature.Pulsar {
+		return nil, refuse(wire.NotAllowed, "Pulsar needs feature level %d, and the cluster has %d: upgrade all brokers",
+			feature.Pulsar, level)
+	}
 	b, owner, err := c.server.admin.Enter(ctx, c.caller, tenant)
 	if err != nil {
 		return nil, err
