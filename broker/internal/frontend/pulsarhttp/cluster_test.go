@@ -116,6 +116,13 @@ func TestCluster(t *testing.T) {
 	c.retention("pulsar.public.n.own", "60000")
 	c.retention("pulsar.public.n.inherited", "120000")
 
+	_, err := c.cluster.Broker(1).CreateTopic(t.Context(),
+		api.CreateTopicRequest{Name: "kafka", Partitions: 1, Settings: map[string]string{"retention.ms": "-1"}})
+	c.must(err)
+	c.run(`POST persistent/public/default/kafka/deduplicationEnabled true -> 204`)
+	c.run(`POST namespaces/public/default/retention {"retentionTimeInMinutes":60,"retentionSizeInMB":-1} -> 204`)
+	c.retention("kafka", "-1")
+
 	var racing sync.WaitGroup
 	for range 8 {
 		racing.Go(func() {

@@ -53,13 +53,13 @@ func (s *Service) enter(ctx context.Context, b api.Broker, tenant string) (scope
 		return scope{key: own, prefix: Public}, nil
 	}
 	if own == tenancy.Default {
-		b.SyncMetadata(ctx)
+		current := b.SyncMetadata(ctx)
 		if e, err := prefixTenants.Get(s.clusterObjects(), tenant); err != nil || e.Version != 0 {
 			return scope{prefix: tenant}, err
 		}
 		if b.MayAlterCluster(ctx) == nil {
 			t, err := findTenant(ctx, b, tenant)
-			return scope{key: t.Key, visited: t.Key, prefix: Public}, err
+			return scope{key: t.Key, visited: t.Key, prefix: Public}, unlessStale(current, err)
 		}
 	}
 	return scope{}, api.Errorf(api.CodeTopicNotAuthorized, "this user has no access to tenant %.100q", tenant)

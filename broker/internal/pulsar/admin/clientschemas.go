@@ -45,7 +45,7 @@ func (s *Service) CheckSchema(ctx context.Context, b api.Broker, n Name, schema 
 		return err
 	}
 	_, err = subject.Get(ctx, -1)
-	if t := subject.topic; err == ErrNoSchema && t.version != 0 && valueOr(t.Applied.SchemaAutoUpdate, true) {
+	if t := subject.topic; err == ErrNoSchema && !t.foreign && valueOr(t.Applied.SchemaAutoUpdate, true) {
 		if _, err = subject.Add(ctx, schema); schemas.CodeOf(err) != schemas.Forbidden {
 			return err
 		}

@@ -30,7 +30,7 @@ func (s *Service) Namespace(ctx context.Context, b api.Broker, tenant, name stri
 	current := b.SyncMetadata(ctx)
 	sc, err := s.enter(ctx, b, tenant)
 	if err != nil {
-		return nil, unlessStale(current, err)
+		return nil, err
 	}
 	e, err := namespaces.Get(s.clusterObjects(), sc.object(name))
 	if err == nil && e.Version == 0 && (sc.prefix != Public || name != DefaultNamespace) {
@@ -109,7 +109,7 @@ func (ns *Namespace) SetPolicies(ctx context.Context, p Policies) error {
 	set, unset := p.Retention.settings()
 	for _, n := range ns.allTopics() {
 		t, err := ns.find(n)
-		if err == nil && t.version != 0 && t.Own.Retention == nil {
+		if err == nil && !t.foreign && t.Own.Retention == nil {
 			_, err = ns.broker.AlterTopic(ctx, api.AlterTopicRequest{Name: t.Topic, Set: set, Unset: unset})
 		}
 		if err != nil && !Missing(err) {

@@ -24,6 +24,8 @@ var (
 type topicObject struct {
 	// Partitioned matters for a topic with one partition.
 	Partitioned bool `json:"partitioned,omitempty"`
+	// Foreign marks a topic that another protocol has created.
+	Foreign bool `json:"foreign,omitempty"`
 	Policies
 }
 

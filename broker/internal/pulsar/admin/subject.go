@@ -179,7 +179,7 @@ func (s *Subject) addAs(ctx context.Context, schema *Schema, version int32) (int
 	}
 	req := schemas.RegisterRequest{Subject: s.name, Version: version, Level: schemas.None, Repeat: true, AllowOpaque: true}
 	req.Schema, req.Properties = schema.registered()
-	if s.topic.version == 0 && s.topic.Topic != "" && schema.avro() {
+	if s.topic.foreign && schema.avro() {
 		req.Level = "" // a topic of another protocol also keeps the registry's level
 	}
 	v, err := s.registry.RegisterSchema(s.scoped(ctx), req)

@@ -24,7 +24,8 @@ type Topic struct {
 
 	ns      *Namespace
 	id      [16]byte
-	version uint64 // of the topicObject; 0 for a topic of another protocol
+	version uint64 // of the topicObject
+	foreign bool   // see topicObject
 }
 
 // Resolve finds a topic. With create, it creates a missing one if the namespace allows that.
@@ -59,7 +60,10 @@ func (ns *Namespace) find(n Name) (Topic, error) {
 	partitions := found[0].Partitions
 	e, err := ns.topicObject(n)
 	t := Topic{TopicPartition: tp, Name: n, Own: e.Value.Policies, Applied: e.Value.inherit(ns.Policies),
-		ns: ns, id: found[0].ID, version: e.Version}
+		ns: ns, id: found[0].ID, version: e.Version, foreign: e.Version == 0 || e.Value.Foreign}
+	if t.foreign {
+		t.Applied.Retention = t.Own.Retention
+	}
 	if e.Value.Partitioned || len(partitions) > 1 {
 		t.Partitions = len(partitions)
 	}
@@ -93,9 +97,10 @@ func (ns *Namespace) CreateTopic(ctx context.Context, n Name, partitions int32, 
 	settings := map[string]string{"max.message.bytes": strconv.Itoa(min(batchBytes, ns.service.host.MaxMessageBytes))}
 	retention, _ := ns.Policies.Retention.settings()
 	maps.Copy(settings, retention)
+	object := topicObject{Partitioned: partitions > 0, Policies: Policies{Properties: properties}}
 	_, err := ns.broker.CreateTopic(ctx, api.CreateTopicRequest{
 		Name: ns.visited.Qualify(ns.topic(n)), Partitions: max(partitions, 1), Settings: settings, AllowCollision: true,
-		Objects: []api.ObjectWrite{topicObjects.Put("", topicObject{partitions > 0, Policies{Properties: properties}})},
+		Objects: []api.ObjectWrite{topicObjects.Put("", object)},
 	})
 	return err
 }
@@ -124,9 +129,12 @@ func (t *Topic) Parts() []Part {
 // SetPolicies replaces the topic's own policies.
 func (t *Topic) SetPolicies(ctx context.Context, p Policies) error {
 	req := api.AlterTopicRequest{Name: t.Topic,
-		Objects: []api.ObjectWrite{topicObjects.Put("", topicObject{t.Partitions > 0, p}).If(t.version)}}
+		Objects: []api.ObjectWrite{topicObjects.Put("", topicObject{t.Partitions > 0, t.foreign, p}).If(t.version)}}
 	if p.Retention != t.Own.Retention {
-		req.Set, req.Unset = p.inherit(t.ns.Policies).Retention.settings()
+		if !t.foreign {
+			p = p.inherit(t.ns.Policies)
+		}
+		req.Set, req.Unset = p.Retention.settings()
 	}
 	_, err := t.ns.broker.AlterTopic(ctx, req)
 	return err
