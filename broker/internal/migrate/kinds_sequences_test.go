@@ -1,0 +1,49 @@
+package migrate_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+// sendSequenced sends sequence ID 7 as a named Pulsar producer, and returns the last sequence ID and the entry ID.
+func sendSequenced(s *session, name string) []int64 {
+	topic := "persistent://public/default/" + name
+	c := s.pulsarConsumer(topic)
+	created, _ := askPulsar[wire.ProducerSuccess](c, wire.Append(nil, &wire.Producer{Topic: topic, Name: "p"}))
+	m := wire.Metadata{Sequence: 7, PublishTime: time.Now().UnixMilli()}
+	receipt, _ := askPulsar[wire.SendReceipt](c, wire.AppendWith(nil, &wire.Send{Sequence: 7}, m.Append))
+	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseProducer{}))
+	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
+	return []int64{created.LastSequence, receipt.ID.Entry}
+}
+
+func writeSequenceIDs(s *session, name string) {
+	s.pulsarAdmin("PUT", "persistent/public/default/"+name, "", "")
+	s.pulsarAdmin("POST", "persistent/public/default/"+name+"/deduplicationEnabled", "true", "")
+	equal(s, "a new message", sendSequenced(s, name), []int64{-1, 0})
+}
+
+func checkSequenceIDs(s *session, name string) {
+	equal(s, "a duplicate", sendSequenced(s, name), []int64{7, -1})
+}
+
+func TestSequenceIDsSurviveRestarts(t *testing.T) {
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		ok(t, cfg.SetOption("pulsar-addr", "127.0.0.1:0"))
+		ok(t, cfg.SetOption("pulsar-http-addr", "127.0.0.1:0"))
+	}})
+	s := connectTo(t, c)
+	s.eventually("the feature level", func() bool { return c.Broker(1).Metadata(nil).Level >= feature.Pulsar })
+	writeSequenceIDs(s, "sequences")
+	for _, stop := range []func(api.BrokerID){c.Crash, c.Stop} {
+		stop(1)
+		c.Restart(1)
+		checkSequenceIDs(connectTo(t, c), "sequences")
+	}
+}
