@@ -26,7 +26,7 @@ type addresses struct {
 }
 
 // laterProtocols are the other listeners that kinds use.
-var laterProtocols = []string{"mqtt", "pulsar", "pulsar-http", "stomp"}
+var laterProtocols = []string{"kinesis", "mqtt", "pulsar", "pulsar-http", "stomp"}
 
 // certified reports whether all clients connect with TLS, and log in with a certificate.
 func (at addresses) certified() bool { return at.tls != nil && len(at.tls.Certificates) > 0 }
