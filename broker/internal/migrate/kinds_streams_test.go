@@ -19,10 +19,10 @@ import (
 )
 
 type streamResponse struct {
-	ShardID, ShardIterator string
-	StreamDescription      struct{ StreamStatus string }
-	Records                []struct{ Data []byte }
-	ChildShards            []object
+	ShardID, ShardIterator       string
+	StreamDescription            struct{ StreamStatus string }
+	Records                      []struct{ Data []byte }
+	ChildShards, Tags, Consumers []object
 }
 
 func (s *session) stream(action string, in object) (out streamResponse) {
@@ -50,7 +50,9 @@ func (s *session) putToStream(name, data string) (shardID string) {
 
 // writeStream leaves a sealed parent with one record, and two open children.
 func writeStream(s *session, name string) {
-	s.stream("CreateStream", object{"StreamName": name, "ShardCount": 1})
+	s.stream("CreateStream", object{"StreamName": name, "ShardCount": 1, "Tags": object{"team": "a"}})
+	s.stream("RegisterStreamConsumer",
+		object{"StreamARN": "arn:aws:kinesis:us-east-1:000000000000:stream/" + name, "ConsumerName": "app"})
 	try(s.admin.AlterTopic(s.ctx, name, settings{"retention.ms": "-1"}, nil)).must(s)
 	s.putToStream(name, "parent")
 	s.stream("SplitShard", object{"StreamName": name, "ShardToSplit": shard.ID(0).String(), "NewStartingHashKey": "100"})
@@ -64,6 +66,9 @@ func checkStream(s *session, name string) {
 		object{"StreamName": name, "ShardId": shard.ID(0).String(), "ShardIteratorType": "TRIM_HORIZON"}).ShardIterator
 	got := s.stream("GetRecords", object{"ShardIterator": it})
 	equal(s, "records", got.Records, []struct{ Data []byte }{{[]byte("parent")}})
+	equal(s, "tags", s.stream("ListTagsForStream", object{"StreamName": name}).Tags,
+		[]object{{"Key": "team", "Value": "a"}})
+	equal(s, "consumers", len(s.stream("ListStreamConsumers", object{"StreamName": name}).Consumers), 1)
 	equal(s, "children", len(got.ChildShards), 2)
 	equal(s, "open shard", s.putToStream(name, "child"), shard.ID(1).String())
 
