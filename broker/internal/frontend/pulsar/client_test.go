@@ -53,7 +53,8 @@ func dial(t testing.TB, addr string, config *tls.Config) *peer {
 }
 
 func hello(method, data string) *wire.Connect {
-	return &wire.Connect{ProtocolVersion: 21, AuthMethod: method, AuthData: []byte(data)}
+	return &wire.Connect{ClientVersion: "Pulsar-Java-v4.0.0", ProtocolVersion: 21, AuthMethod: method,
+		AuthData: []byte(data)}
 }
 
 func (p *peer) connect(method, data string) *peer {

@@ -59,6 +59,7 @@ func TestCluster(t *testing.T) {
 	for name, test := range map[string]func(cluster){
 		"lookups": lookups, "Kafka": kafkaBothWays, "refused sends": refusedSends, "malformed": malformed,
 		"access modes": accessModes, "consumer": consumerCommands, "schemas": schemaCommands,
+		"refusals by client": refusalsByClient,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, c.brokers}) }) })
 	}
@@ -149,6 +150,30 @@ func refusedSends(c cluster) {
 	equal(c, expect[wire.SendError](p.produce("keyed").write(corrupt, message(1, "later"))).Code, wire.ChecksumError)
 	expect[wire.CloseProducer](p)
 	c.holds("keyed", want...)
+}
+
+// Later entries are stored only for a client that will not resend them, and a chunked message is refused to its end.
+func refusalsByClient(c cluster) {
+	c.create("strict", "cleanup.policy", "compact")
+	as := func(version string) *peer {
+		p := dial(c, c.brokers.Broker(c.brokers.Leader("strict", 0)).Addr("pulsar"), nil)
+		expect[wire.Connected](p.send(&wire.Connect{ClientVersion: version, ProtocolVersion: 21}))
+		return p.produce("strict")
+	}
+	p := as("unknown").write(entry(wire.Metadata{}, "no key"), message(1, "resent"))
+	equal(c, expect[wire.SendError](p).Code, wire.NotAllowed)
+	expect[wire.CloseProducer](p)
+
+	chunk := func(i int32, key []byte) []byte {
+		return entry(wire.Metadata{Key: key, UUID: "p-0", Chunks: 2, Chunk: &i}, fmt.Sprint(i))
+	}
+	key := []byte("k")
+	p = as("Pulsar-CPP-v4.2.0").write(chunk(0, nil), chunk(1, key), chunk(0, key), chunk(1, key))
+	for range 2 {
+		equal(c, expect[wire.SendError](p).Code, wire.ChecksumError)
+	}
+	p.receipts(0, 1)
+	c.holds("strict", "0", "1")
 }
 
 func malformed(c cluster) {

@@ -73,6 +73,9 @@ type pipeline struct {
 	writer   api.ProducerID
 	sequence int32
 	unpacker stored.Unpacker
+
+	refused         error // why the previous entry was refused, or nil
+	refusedSequence int64
 }
 
 // run returns when the producer has stopped and its flights have ended. Each receipt saves the client a duplicate.
@@ -185,6 +188,9 @@ func (w *pipeline) unpack(entries []*entry, size int) *record.Builder {
 		MaxBytes: w.conn.server.host.MaxMessageBytes})
 	b.Use(make([]byte, 0, record.HeaderSize+size+size/64))
 	for _, e := range entries {
+		if e.invalid = w.checkChunk(&e.metadata); e.invalid != nil {
+			return nil
+		}
 		if e.index = b.Len(); w.target.Deduplicate && !w.progress.advance(&e.metadata) {
 			e.index = -1
 		} else if e.invalid = w.unpacker.Unpack(b, &e.metadata, e.payload); e.invalid != nil {
@@ -252,18 +258,40 @@ func (w *pipeline) fail(err error) {
 	w.stop(err)
 }
 
-// reject refuses the first entry. After NotAllowed a client goes on with the next one. After any other code it resends
-// them all, so no later entry may be stored.
+// reject refuses the first entry. If the client may resend it, no later entry may be stored: those would be stored
+// again with each attempt, or deduplication would acknowledge the refused one.
 func (w *pipeline) reject() {
-	e, code := w.queue[0], wire.NotAllowed
+	e := w.queue[0]
+	code, skips := rejection(w.conn.version)
 	if errors.Is(e.invalid, wire.ErrChecksum) {
-		code = wire.ChecksumError
-	} else if v := w.conn.version; strings.HasPrefix(v, "Pulsar-Go") || strings.HasPrefix(v, "Pulsar Go") {
-		code = wire.UnknownError // this client would ignore all receipts after NotAllowed
+		code, skips = wire.ChecksumError, false
+	} else if !skips {
 		frontend.Pause(w.ctx, failurePause)
 	}
-	if w.drop(1); code != wire.NotAllowed {
+	w.refusedSequence, w.refused = e.metadata.Sequence, e.invalid
+	if w.drop(1); !skips {
 		w.stop(e.invalid)
 	}
 	w.conn.send(&wire.SendError{ProducerID: w.id, Sequence: e.send.Sequence, Code: code, Message: e.invalid.Error()})
+}
+
+// rejection returns the code that refuses a client's entry, and whether the client is known to go on with the next one.
+func rejection(version string) (code wire.Code, skips bool) {
+	switch {
+	case strings.HasPrefix(version, "Pulsar-Java"):
+		return wire.NotAllowed, true
+	case strings.HasPrefix(version, "Pulsar-CPP"): // after any other code it reconnects and resends, without a timeout
+		return wire.ChecksumError, true
+	case strings.HasPrefix(version, "Pulsar-Go"), strings.HasPrefix(version, "Pulsar Go"):
+		return wire.UnknownError, false // it would ignore all receipts after NotAllowed
+	}
+	return wire.NotAllowed, false
+}
+
+// checkChunk refuses the rest of a message after one of its chunks. Clients report the outcome of the last chunk.
+func (w *pipeline) checkChunk(m *wire.Metadata) error {
+	if m.Chunks <= 1 || *m.Chunk == 0 || m.Sequence != w.refusedSequence {
+		w.refused = nil
+	}
+	return w.refused
 }
