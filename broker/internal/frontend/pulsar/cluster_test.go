@@ -164,6 +164,10 @@ func refusalsByClient(c cluster) {
 	equal(c, expect[wire.SendError](p).Code, wire.NotAllowed)
 	expect[wire.CloseProducer](p)
 
+	short := &wire.Metadata{Sequence: 4, BatchSize: new(int32(3))}
+	p = as("Pulsar-Java-v4.0.0").write(wire.AppendWith(nil, &wire.Send{Sequence: 4, HighestSequence: 6}, short.Append))
+	equal(c, expect[wire.SendError](p).Sequence, 6)
+
 	chunk := func(i int32, key []byte) []byte {
 		return entry(wire.Metadata{Key: key, UUID: "p-0", Chunks: 2, Chunk: &i}, fmt.Sprint(i))
 	}

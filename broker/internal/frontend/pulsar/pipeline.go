@@ -272,7 +272,11 @@ func (w *pipeline) reject() {
 	if w.drop(1); !skips {
 		w.stop(e.invalid)
 	}
-	w.conn.send(&wire.SendError{ProducerID: w.id, Sequence: e.send.Sequence, Code: code, Message: e.invalid.Error()})
+	sequence := e.send.Sequence
+	if code == wire.NotAllowed { // the Java client ignores this error unless it names a batch's last message
+		sequence = max(sequence, e.send.HighestSequence)
+	}
+	w.conn.send(&wire.SendError{ProducerID: w.id, Sequence: sequence, Code: code, Message: e.invalid.Error()})
 }
 
 // rejection returns the code that refuses a client's entry, and whether the client is known to go on with the next one.
