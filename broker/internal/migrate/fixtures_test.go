@@ -70,6 +70,15 @@ var kinds = []kind{
 	{"amqp", feature.Routing, writeAMQP, checkAMQP},
 	{"imported", feature.Routing, writeImportedUsers, checkImportedUsers},
 	{"mirrors", feature.Mirroring, writeMirrors, checkMirrors},
+	{"mirror-copies", feature.Mirroring, writeMirrorCopies, checkMirrorCopies},
+	{"schemas", feature.Schemas, writeSchemas, checkSchemas},
+	{"selectors", feature.JMS, writeSelectors, checkSelectors},
+	{"transacted", feature.JMS, writeTransacted, checkTransacted},
+	{"mqtt", feature.MQTT, writeMQTT, checkMQTT},
+	{"stream", feature.Streams, writeStream, checkStream},
+	{"namespaces", feature.Pulsar, writeNamespaces, checkNamespaces},
+	{"cursors", feature.Pulsar, writeCursors, checkCursors},
+	{"sequences", feature.Pulsar, writeSequenceIDs, checkSequenceIDs},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
