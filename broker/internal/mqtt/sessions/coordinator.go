@@ -28,6 +28,8 @@ type coordinator struct {
 	replica *replicas.Replica
 	heard   sync.Map // the leases that have called since the last tick
 	full    sync.Map // the partitions that had no space for their batch, until the next attempt
+	// searched has the restored partitions for which findRestored has nothing more to find.
+	searched sync.Map
 	// newFrom is the first partition ID that the coordinator has not seen. A later partition that serves MQTT has done
 	// so since it was created.
 	newFrom atomic.Uint64

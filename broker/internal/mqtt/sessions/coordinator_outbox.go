@@ -137,6 +137,9 @@ func (c *coordinator) store(
 	if to == nil {
 		return 0, cmp.Or[error](err, errNoSource)
 	}
+	if offset, found, err := c.findRestored(ctx, to, producer, messages); found || err != nil {
+		return offset, err
+	}
 	req, err := appendRequest(to, messages...)
 	if err != nil {
 		return 0, err

@@ -37,6 +37,7 @@ const (
 type Log interface {
 	api.Log
 	AppendAnywhere(context.Context, api.AppendRequest) (api.AppendResult, error)
+	ListOffsetAnywhere(context.Context, api.TopicPartition, api.Position) (api.ListedOffset, error)
 }
 
 // Config has the parts of the broker that a Service uses.
