@@ -131,7 +131,8 @@ func TestStoredLapse(t *testing.T) {
 	if got := encoded(&Settle{Items: []Item{{Offset: 3, Turn: 1, Verb: Lapse, Ms: 100}}}); string(got) != stored {
 		t.Errorf("encoded as %x", got)
 	}
-	m := busy() // offset 3 is locked until 10,100
+	m := NewMachine(nil)
+	m.Apply(encoded(&Take{UpTo: 9, Give: []Give{{3, 10_000}}}), time.UnixMilli(100), 1) // locked until 10,100
 	for range 2 {
 		m.Apply([]byte(stored), time.UnixMilli(20_000), 2)
 		if got := m.groups[""].open[3]; got.locked || got.free != 10_200 {

@@ -70,7 +70,9 @@ func (r *run) startStreams() error {
 	if err != nil {
 		return err
 	}
-	r.repeatOnStream(30*milli, func(ctx context.Context, b api.Broker, s *streams.Stream, n int) { w.put(ctx, b, s, 0, n) })
+	r.repeatOnStream(30*milli, func(ctx context.Context, b api.Broker, s *streams.Stream, n int) {
+		w.put(ctx, b, s, 0, n)
+	})
 	r.repeatOnStream(30*milli, func(ctx context.Context, b api.Broker, _ *streams.Stream, n int) {
 		w.put(ctx, b, first, streamKeys, n) // with a stale table
 	})

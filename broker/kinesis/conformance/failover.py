@@ -25,7 +25,8 @@ k.get_waiter("stream_exists").wait(**STREAM, WaiterConfig={"Delay": 1, "MaxAttem
 
 shards, last = k.list_shards(**STREAM)["Shards"], {}
 for shard in shards:  # parents come first
-    iterator = k.get_shard_iterator(**STREAM, ShardId=shard["ShardId"], ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
+    iterator = k.get_shard_iterator(**STREAM, ShardId=shard["ShardId"],
+                                    ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
     while iterator:
         got = k.get_records(ShardIterator=iterator)
         for r in got["Records"]:

@@ -14,8 +14,8 @@ func (c *conn) durable(name string, arguments mq.Table) mq.Name {
 	return named(name)
 }
 
-// send publishes without waiting. tx may be nil.
-func (c *conn) send(tx *mq.Transaction, queue mq.Name, id int, body ...byte) *mq.Transaction {
+// post publishes without waiting. tx may be nil.
+func (c *conn) post(tx *mq.Transaction, queue mq.Name, id int, body ...byte) *mq.Transaction {
 	c.t.Helper()
 	m := &mq.Message{RoutingKey: queue.Name, Body: body, Properties: mq.Properties{MessageID: strconv.Itoa(id)}}
 	_, err := c.b.Publish(c.t.Context(), mq.Publish{VHost: queue.VHost, Message: m, Transaction: tx})
@@ -49,11 +49,11 @@ func TestTransactions(t *testing.T) {
 		other.declare(mq.QueueDefinition{Name: temporary, Exclusive: true})
 		c.publish(in, 1, 3)
 		source, large := c.consume(in, mq.ConsumerInfo{Prefetch: 2}), make([]byte, 400<<10)
-		tx := c.send(c.send(c.send(new(mq.Transaction), out, 3, large...), out, 4, large...), temporary, 9)
-		c.send(c.send(nil, out, 1, large...), out, 2)
-		must(t, c.commit(c.send(tx, in, 4), source.acks(1, 2)))
-		c.send(c.send(nil, out, 5, large...), out, 6)
-		must(t, c.commit(c.send(new(mq.Transaction), out, 7)))
+		tx := c.post(c.post(c.post(new(mq.Transaction), out, 3, large...), out, 4, large...), temporary, 9)
+		c.post(c.post(nil, out, 1, large...), out, 2)
+		must(t, c.commit(c.post(tx, in, 4), source.acks(1, 2)))
+		c.post(c.post(nil, out, 5, large...), out, 6)
+		must(t, c.commit(c.post(new(mq.Transaction), out, 7)))
 		other.consume(out, mq.ConsumerInfo{}).expect(1, 1, 2, 3, 4, 5, 6, 7)
 		other.consume(temporary, mq.ConsumerInfo{}).expect(1, 9)
 		must(t, c.commit(nil, source.acks(3), source.acks(4)))
@@ -64,22 +64,22 @@ func TestTransactions(t *testing.T) {
 		c := connect(t, cluster, 2)
 		in, out := c.durable("in2", nil), c.durable("out2", nil)
 		short := c.durable("short", mq.Table{"x-max-length": int32(1), "x-overflow": "reject-publish"})
-		tooMany := func() *mq.Transaction { return c.send(c.send(new(mq.Transaction), short, 1), short, 2) }
+		tooMany := func() *mq.Transaction { return c.post(c.post(new(mq.Transaction), short, 1), short, 2) }
 		c.publish(in, 1, 2)
 		source := c.consume(in, mq.ConsumerInfo{})
 		first, second := source.acks(1), source.acks(2)
 		wantRollback(t, c.commit(tooMany()), mq.Full)
-		wantRollback(t, c.commit(c.send(tooMany(), out, 1), first), mq.Full)
+		wantRollback(t, c.commit(c.post(tooMany(), out, 1), first), mq.Full)
 		source.Settle(mq.Requeue, second.Tokens...)
-		wantRollback(t, c.commit(c.send(new(mq.Transaction), out, 2), first, second), mq.PreconditionFailed)
-		must(t, c.commit(c.send(new(mq.Transaction), out, 3), first, source.acks(2)))
+		wantRollback(t, c.commit(c.post(new(mq.Transaction), out, 2), first, second), mq.PreconditionFailed)
+		must(t, c.commit(c.post(new(mq.Transaction), out, 3), first, source.acks(2)))
 		c.consume(out, mq.ConsumerInfo{}).expect(1, 3)
 		c.wantCounts(short, 0, 0, 0)
 	})
 	t.Run("deleted queue", func(t *testing.T) {
 		c := connect(t, cluster, 3)
 		gone, kept := c.durable("gone", nil), c.durable("kept", nil)
-		tx := c.send(c.send(new(mq.Transaction), gone, 1), kept, 1)
+		tx := c.post(c.post(new(mq.Transaction), gone, 1), kept, 1)
 		_, err := c.b.DeleteQueue(t.Context(), mq.DeleteQueue{Name: gone})
 		must(t, err)
 		must(t, c.commit(tx))
@@ -88,7 +88,7 @@ func TestTransactions(t *testing.T) {
 	t.Run("limit", func(t *testing.T) {
 		c, tx, body := connect(t, cluster, 1), new(mq.Transaction), make([]byte, mq.MaxTransactionBytes/4)
 		q := c.durable("kept", nil)
-		c.send(c.send(c.send(tx, q, 1, body...), q, 2, body...), q, 3, body...)
+		c.post(c.post(c.post(tx, q, 1, body...), q, 2, body...), q, 3, body...)
 		_, err := c.b.Publish(t.Context(),
 			mq.Publish{VHost: q.VHost, Message: &mq.Message{RoutingKey: q.Name, Body: body}, Transaction: tx})
 		wantRollback(t, err, mq.PreconditionFailed)
@@ -102,8 +102,8 @@ func TestTransactions(t *testing.T) {
 		source := c.consume(in, mq.ConsumerInfo{Prefetch: 1})
 		held := source.acks(1)
 		cluster.Crash(leader)
-		must(t, c.commit(c.send(new(mq.Transaction), out, 1), held))
-		must(t, c.commit(c.send(new(mq.Transaction), out, 2), source.acks(2)))
+		must(t, c.commit(c.post(new(mq.Transaction), out, 1), held))
+		must(t, c.commit(c.post(new(mq.Transaction), out, 2), source.acks(2)))
 		must(t, source.Flush(t.Context()))
 		c.consume(out, mq.ConsumerInfo{}).expect(1, 1, 2)
 	})
@@ -125,11 +125,11 @@ func BenchmarkCommit(b *testing.B) {
 				case "confirm":
 					c.publish(out, id, id)
 				case "send":
-					must(b, c.commit(c.send(new(mq.Transaction), out, id)))
+					must(b, c.commit(c.post(new(mq.Transaction), out, id)))
 				case "ack":
 					must(b, c.commit(nil, source.acks(id)))
 				default:
-					must(b, c.commit(c.send(new(mq.Transaction), out, id), source.acks(id)))
+					must(b, c.commit(c.post(new(mq.Transaction), out, id), source.acks(id)))
 				}
 			}
 		})
