@@ -48,7 +48,7 @@ func (e *endpoint) release(bool) {
 // attachment is the client's attach.
 type attachment struct {
 	name                     string
-	role                     bool
+	receiver                 bool // the client's role
 	senderMode, receiverMode uint32
 	source, target           codec.Value
 	count                    uint32
@@ -59,7 +59,7 @@ type attachment struct {
 func (s *session) attach(f *codec.Frame) error {
 	var a attachment
 	e := &endpoint{session: s}
-	a.name, e.handle, a.role = f.Required().Text(), f.Required().Uint(0), f.Required().Bool()
+	a.name, e.handle, a.receiver = f.Required().Text(), f.Required().Uint(0), f.Required().Bool()
 	a.senderMode, a.receiverMode, a.source, a.target = f.Uint(senderMixed), f.Uint(0), f.Next(), f.Next()
 	a.count = f.Skip(2).Uint(0)
 	a.messageMax, _ = f.Next().Uint()
@@ -77,7 +77,7 @@ func (s *session) attach(f *codec.Frame) error {
 	s.links++
 	s.handles[e.handle] = e
 	open, source, target := e.attachProducer, a.source, codec.Value(nil)
-	if a.role == roleReceiver {
+	if a.receiver {
 		open, source, target = e.attachConsumer, nil, a.target
 	}
 	err := open(&a)
@@ -91,10 +91,10 @@ func (s *session) attach(f *codec.Frame) error {
 // sendAttach answers the client's attach. The caller holds mu.
 func (e *endpoint) sendAttach(a *attachment, source, target codec.Value) {
 	var count, messageMax any = uint32(0), nil
-	if a.role == roleSender {
+	if !a.receiver {
 		count, messageMax = nil, uint64(e.messageMax())
 	}
-	e.send(codec.Attach, a.name, e.handle, !a.role, uint8(a.senderMode), uint8(a.receiverMode), source, target, nil, nil,
+	e.send(codec.Attach, a.name, e.handle, !a.receiver, uint8(a.senderMode), uint8(a.receiverMode), source, target, nil, nil,
 		count, messageMax)
 }
 

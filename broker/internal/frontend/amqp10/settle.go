@@ -48,14 +48,14 @@ func (s *settlements) apply(model *jms.Conn) {
 }
 
 func (s *session) disposition(f *codec.Frame) error {
-	role, first := f.Required().Bool(), f.Required().Uint(0)
+	receiver, first := f.Required().Bool(), f.Required().Uint(0)
 	last, settled := f.Uint(first), f.Bool()
 	id, outcome, err := splitState(f.Next())
 	t, verb := s.transactions[id], verbOf(outcome)
 	switch err = cmp.Or(f.Err, err); {
 	case err != nil:
 		return malformed("disposition", err)
-	case role == roleSender || verb == 0 && !settled: // the broker keeps no state of the client's deliveries
+	case !receiver || verb == 0 && !settled: // the broker keeps no state of the client's deliveries
 		return nil
 	case int32(last-first) < 0:
 		return invalidField.errorf("a disposition ends at %d, before its start at %d", last, first)
