@@ -12,7 +12,7 @@ import (
 
 func init() { register("amqp10", amqp10Selectors) }
 
-const amqp10Queue = "parcels"
+const amqp10Queue = "amqp10-parcels"
 
 // amqp10Selectors sends to one queue over AMQP 1.0. Two consumers with selectors divide its messages, and fail the
 // first delivery of each.
