@@ -121,6 +121,15 @@ const (
 	// Pulsar: the cursors of subscriptions in partitions, and Pulsar's objects in the catalog.
 	Pulsar Level = 9
 
+	// KeyIndex: the topic setting key.index, and key index files on disk and in the object store.
+	KeyIndex Level = 9
+
+	// FanOut: more than 10,000 groups with settings, and the queue state of subscriptions with indexed filters.
+	FanOut Level = 9
+
+	// Elasticity: the settings and state of automatic partition growth and of balancing by load.
+	Elasticity Level = 9
+
 	// Level 8 is released. New features take level 9 until that is released too.
 )
 
