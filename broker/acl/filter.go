@@ -5,6 +5,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
@@ -33,10 +34,11 @@ func (g guard) filter() {
 	case *api.SubscriptionDescription:
 		g.hideSecrets(r)
 	case *[]api.SubscriptionDescription:
-		hide(g, r, api.ResourceGroup, func(s api.SubscriptionDescription) string { return s.Name })
-		for i := range *r {
-			g.hideSecrets(&(*r)[i])
-		}
+		g.filterSubscriptions(r)
+	case *listing.Page[api.SubscriptionDescription]:
+		g.filterSubscriptions(&r.Items)
+	case *listing.Page[api.TopicSummary]:
+		hide(g, &r.Items, api.ResourceTopic, func(t api.TopicSummary) string { return t.Name })
 	case *mq.Definitions:
 		g.filterTopology(r)
 	case *[]mq.QueueStatus:
@@ -118,6 +120,13 @@ func (g guard) filterOffsets(commits *[]api.OffsetCommit, allTopics bool) {
 		if err := g.topic(api.OpDescribe, c.Topic); err != nil {
 			(*commits)[i] = api.OffsetCommit{TopicPartition: c.TopicPartition, Offset: -1, LeaderEpoch: -1, Err: err}
 		}
+	}
+}
+
+func (g guard) filterSubscriptions(list *[]api.SubscriptionDescription) {
+	hide(g, list, api.ResourceGroup, func(s api.SubscriptionDescription) string { return s.Name })
+	for i := range *list {
+		g.hideSecrets(&(*list)[i])
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -83,6 +84,8 @@ func (g guard) hideTenants() {
 		if internal := *g.Arg.(*bool); !internal {
 			*r = slices.DeleteFunc(*r, func(t api.TopicSummary) bool { return tenancy.Of(t.Name) != g.tenant() })
 		}
+	case *listing.Page[api.TopicSummary]:
+		r.Items = slices.DeleteFunc(r.Items, func(t api.TopicSummary) bool { return tenancy.Of(t.Name) != g.tenant() })
 	case *[]api.QueueDescription:
 		*r = slices.DeleteFunc(*r, func(q api.QueueDescription) bool { return tenancy.Of(q.Name) != g.tenant() })
 	case *[]api.GroupSummary:

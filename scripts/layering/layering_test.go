@@ -59,6 +59,9 @@ const mqtt = "broker/internal/mqtt"
 // pulsar is the contract of Pulsar's subscriptions. All packages of the broker may import it.
 const pulsar = "broker/internal/pulsar"
 
+// listing pages through topics and subscriptions. All packages of the broker may import it.
+const listing = "broker/internal/listing"
+
 // objectstore is the interface to the bucket, with its implementations.
 const objectstore = "broker/internal/objectstore"
 
@@ -109,6 +112,7 @@ var rules = []rule{
 	{of: "broker/internal/streams/reshard", may: slices.Concat(below, []string{"broker/route"})},
 	{of: tenancy, may: []string{"broker/api"}},
 	{of: "broker/internal/tenantstore", may: slices.Concat(below, []string{"broker/route", "broker/internal/admin", mq})},
+	{of: listing, may: []string{"broker/api", operations}},
 	{of: registry, may: []string{"broker/api", operations}},
 	{of: pulsar, may: []string{"broker/api", "proto/record", operations}},
 	{of: pulsar + "/wire", may: []string{"proto/record/..."}},
@@ -311,7 +315,7 @@ func check(p goPackage) []string {
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
 		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy && to != registry &&
-			!covers(formats, to) && to != shards && to != pulsar && to != mqtt && to != mqtt+"/filter" &&
+			!covers(formats, to) && to != listing && to != shards && to != pulsar && to != mqtt && to != mqtt+"/filter" &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
 		}

@@ -41,6 +41,7 @@ var rules = map[*ops.Op]rule{
 	ops.AlterStream:          arg,
 	ops.DeleteTopic:          arg,
 	ops.DescribeTopicStorage: arg,
+	ops.PageTopics:           arg | result,
 	ops.ListTopics:           result,
 	ops.TopicName:            result,
 
@@ -60,6 +61,7 @@ var rules = map[*ops.Op]rule{
 	ops.DropSubscription:     arg,
 	ops.SeekQueue:            arg | arg2,
 	ops.SeekShareGroup:       arg | arg2,
+	ops.PageSubscriptions:    arg | result,
 	ops.ListQueues:           result,
 	ops.ListSubscriptions:    result,
 

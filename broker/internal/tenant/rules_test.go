@@ -14,6 +14,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
+	"github.com/flotilla-log/flotilla/broker/internal/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
@@ -58,7 +59,7 @@ var untouched = strings.Fields(`
 	api.GroupProtocol api.JoinResult api.SyncResult record.Record time.Time mq.Message mq.Table mq.ConsumerInfo
 	mq.QueueSettings mq.Connection Read.Release Busy CheckDefinition
 	pulsar.Client pulsar.Stats pulsar.Consumer pulsar.Leader SubscribeRequest.Properties AlterRequest.Properties
-	pulsar.Action shard.Action Stream.Name
+	pulsar.Action shard.Action Stream.Name Range.From .Next
 	.MemberID .InstanceID .ClientID .ClientHost .Rack .Protocol .ProtocolType .State .Regex .Reason .Documentation .Unset
 	FetchRequest.KafkaListener Metadata.ClusterID TopicSetting.Key ConfigValue.Key QueueDescription.Notes
 	ReceiveRequest.Worker SharedRequest.Worker SyncRequest.Assignments NativeJoinRequest.Strategies
@@ -160,6 +161,7 @@ func signature(t *testing.T, op *ops.Op) []reflect.Type {
 		mq.Operations
 		mq.Committing
 		mq.Finder
+		listing.Operations
 		shard.Operations
 		pulsar.Operations
 		mqadmin.Checker

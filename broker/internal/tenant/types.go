@@ -3,6 +3,7 @@ package tenant
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
+	"github.com/flotilla-log/flotilla/broker/internal/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
@@ -83,6 +84,11 @@ func (t *translator) topics(value any) bool {
 		t.name(&v.Name)
 	case *[]api.TopicSummary:
 		list(t, v)
+	case *listing.Range:
+		v.Prefix = t.key.Prefix() + v.Prefix
+		t.name(&v.Topic)
+	case *listing.Page[api.TopicSummary]:
+		list(t, &v.Items)
 	case *api.Metadata:
 		list(t, &v.Topics)
 	case *api.TopicMetadata:
@@ -146,6 +152,8 @@ func (t *translator) queues(value any) bool {
 		t.settings(&v.Settings)
 		t.text(&v.PushPaused)
 		t.reference(&v.Topic)
+	case *listing.Page[api.SubscriptionDescription]:
+		list(t, &v.Items)
 	case *[]api.SubscriptionDescription:
 		list(t, v)
 	default:
