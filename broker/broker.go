@@ -42,6 +42,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/load/monitor"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/sessions"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
@@ -123,6 +124,7 @@ type Broker struct {
 	transactions *transactions.Transactions
 	queues       *queues.Queues
 	tenantLimits *tenantlimit.Limiter
+	loads        *monitor.Monitor
 	messaging    messaging
 	admin        admin.Admin
 	backups      *backup.Engine

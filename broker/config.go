@@ -313,6 +313,8 @@ type Seams struct {
 	MetadataStores *metadata.Stores
 	// MetadataSnapshotEvery is after how many commands the metadata group takes a snapshot; 0: 4,096.
 	MetadataSnapshotEvery uint64
+	// LoadInterval is how often the load of partitions is sampled; 0: 10 s.
+	LoadInterval time.Duration
 	// StreamInterval is how often the controller samples the shards of streams; 0: 10 s.
 	StreamInterval time.Duration
 	// StreamHotRecords is the number of records per second that splits an on-demand shard; 0: 50,000.

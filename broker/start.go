@@ -66,6 +66,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		// The replicas on this disk open at once; they need nobody's word for it.
 		b.openReplicas,
 		b.startTiering,
+		b.openLoad,
 		// Gossip brings events, which the parts before it must be there for.
 		b.startGossip,
 		b.startController,

@@ -69,6 +69,7 @@ func (r *Replica) append(ctx context.Context, req AppendRequest, done func(Appen
 		return err
 	}
 	r.cfg.Meter.Appended(records, bytes)
+	r.traffic.in.Add(int64(bytes))
 	return nil
 }
 

@@ -61,6 +61,7 @@ func (w *MirrorWriter) Append(ctx context.Context, batch []byte) error {
 	}
 	if err == nil && !h.Attributes.IsControl() {
 		w.r.cfg.Meter.Appended(int(h.Count), len(batch))
+		w.r.traffic.in.Add(int64(len(batch)))
 	}
 	return err
 }

@@ -51,6 +51,7 @@ func (r *Replica) ReadLocal(ctx context.Context, req ReadRequest) (ReadResult, e
 	if err != nil {
 		return res, r.readError(req.Offset, err)
 	}
+	r.traffic.out.Add(int64(res.Bytes))
 	if req.Isolation == record.ReadCommitted && len(res.Batches) > 0 {
 		return r.withAborted(ctx, req, res, clean)
 	}

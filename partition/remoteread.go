@@ -41,6 +41,7 @@ func (r *Replica) readRemote(ctx context.Context, req ReadRequest, res ReadResul
 	}
 	logStart, _ := r.Bounds()
 	if err == nil && req.Offset >= logStart {
+		r.traffic.out.Add(int64(res.Bytes))
 		return res, nil
 	}
 	if res.Release != nil {

@@ -48,6 +48,7 @@ type Replica struct {
 	uncacher uncacher
 	watchers watchers
 	lease    readLease
+	traffic  traffic
 
 	transferStarted atomic.Pointer[time.Time]
 	hold            atomic.Pointer[<-chan struct{}] // see HoldCommands

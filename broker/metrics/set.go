@@ -66,6 +66,8 @@ type Set struct {
 	Elections prometheus.Counter
 	// Rebalances are new generations of groups coordinated here.
 	Rebalances prometheus.Counter
+	// PartitionsAdded counts the partitions that this broker has added automatically, as the controller.
+	PartitionsAdded prometheus.Counter
 	// SchemaRejected counts the records that failed schema validation.
 	SchemaRejected prometheus.Counter
 	// Damage counts damage found, by how (FoundAtOpen and so on).
@@ -167,6 +169,7 @@ func (s *Set) makeHealth() {
 	}
 	s.Elections = s.counter("leader_elections_total", "Times that this broker became a partition leader.")
 	s.Rebalances = s.counter("group_rebalances_total", "Rebalances of consumer groups coordinated by this broker.")
+	s.PartitionsAdded = s.counter("partitions_auto_added_total", "Partitions that this controller added to busy topics.")
 	s.SchemaRejected = s.counter("schema_rejected_records_total", "Records that failed schema validation.")
 	s.Damage = s.counterVec("damage_detected_total",
 		"Corrupt files detected, by source: open (recovery), use (read or write), scrub, digest (replica divergence).",

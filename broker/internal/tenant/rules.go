@@ -37,6 +37,7 @@ var rules = map[*ops.Op]rule{
 	ops.DescribeTopic:        arg | result,
 	ops.TopicSettings:        arg | result,
 	ops.Metadata:             arg | result,
+	ops.DescribeLoad:         arg,
 	ops.DescribeStream:       arg,
 	ops.AlterStream:          arg,
 	ops.DeleteTopic:          arg,
@@ -145,6 +146,7 @@ var rules = map[*ops.Op]rule{
 	ops.AwaitCurrent:     pass,
 	ops.Quorum:           refuse,
 	ops.Diagnose:         refuse,
+	ops.ListHotTopics:    refuse,
 	ops.MayAlterCluster:  pass, // changes nothing; imports of definitions ask it
 	ops.BrokerSettings:   refuse,
 	ops.AlterBroker:      refuse,
