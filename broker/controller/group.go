@@ -166,8 +166,8 @@ func (g *groupPlanner) promotion() (GroupStep, bool) {
 		switch {
 		case len(g.good) < g.target():
 			why = fmt.Sprintf("%d of %d voters", len(g.good), g.target())
-		case len(g.good) == g.target() && g.crowd(g.rack(s)) == 0 && g.crowded() != "":
-			why = fmt.Sprintf("no voter in rack %q, several in rack %q", g.rack(s), g.crowded())
+		case len(g.good) == g.target() && g.crowded() != "" && g.crowd(g.rack(s))+1 < g.crowd(g.crowded()):
+			why = fmt.Sprintf("rack %q has fewer voters than rack %q", g.rack(s), g.crowded())
 		default:
 			continue
 		}
@@ -178,14 +178,15 @@ func (g *groupPlanner) promotion() (GroupStep, bool) {
 	return GroupStep{}, false
 }
 
-// crowded names a rack with more than one good voter, if there is one.
+// crowded names the rack with the most good voters, if it has more than one.
 func (g *groupPlanner) crowded() string {
+	name, most := "", 1
 	for _, s := range g.good {
-		if rack := g.rack(s); rack != "" && g.crowd(rack) > 1 {
-			return rack
+		if rack := g.rack(s); rack != "" && g.crowd(rack) > most {
+			name, most = rack, g.crowd(rack)
 		}
 	}
-	return ""
+	return name
 }
 
 // demotion takes votes that are not wanted any more. While voters are missing that could still be promoted, all others

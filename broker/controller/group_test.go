@@ -3,6 +3,7 @@ package controller
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -144,6 +145,27 @@ func TestGroupSpreadsRacks(t *testing.T) {
 	g.do(&metadata.SetDraining{ID: 4, Draining: true})
 	if got := g.run(); got != "promote 3; demote 4" {
 		t.Errorf("steps %q, servers %q", got, g)
+	}
+}
+
+// In whatever order the brokers of three racks join, no rack ends up with a majority of the voters.
+func TestGroupSurvivesAnyRack(t *testing.T) {
+	for _, racks := range []string{"aaabbbccc", "aaaaabcbc", "abcaabbcc", "abcabcabc", "abbbcc"} {
+		g := &groupWorld{world: newWorld(t), self: 1}
+		g.servers = []metadata.Server{{Broker: 1, ServerID: metadata.MemberID(1, "i0"), Voter: true}}
+		for i, rack := range racks {
+			g.broker(api.BrokerID(i+1), string(rack))
+			g.run()
+		}
+		var voters [3]int
+		for _, s := range g.servers {
+			if s.Voter {
+				voters[racks[s.Broker-1]-'a']++
+			}
+		}
+		if slices.Sort(voters[:]); voters != [3]int{1, 2, 2} {
+			t.Errorf("racks %s: voters by rack %v", racks, voters)
+		}
 	}
 }
 
