@@ -366,9 +366,9 @@ func (p *claimed) put(e *encoder, id GroupID, term uint64) {
 
 // TellCommit tells followers of the commit index now, as far as they have the entries, instead of with the next round.
 // It is for a group whose followers' users wait for what was committed.
-func (g *Group) TellCommit() { g.tellCommit(true) }
+func (g *Group) TellCommit() { g.tellCommit(func(*claimed) bool { return true }) }
 
-func (g *Group) tellCommit(all bool) {
+func (g *Group) tellCommit(to func(*claimed) bool) {
 	fn := g.claimant.Load()
 	if fn == nil {
 		return
@@ -382,7 +382,7 @@ func (g *Group) tellCommit(all bool) {
 	}
 	for i := range s.peers {
 		p := &s.peers[i]
-		if !all && !g.before(int64(p.expedited)) {
+		if p.told >= commit || !to(p) {
 			continue
 		}
 		f, _ := g.Follower(p.id, term)

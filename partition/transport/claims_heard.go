@@ -92,7 +92,7 @@ func (g *Group) committed(leader raft.ServerAddress, id raft.ServerID, term, com
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	busy := len(g.consumer) > 0 || len(g.inflight) > 0
-	if g.HasReaders() { // consumers should not wait for the next round
+	if g.opts.Prompt || g.HasReaders() { // their users should not wait for the next round
 		busy = len(g.consumer) >= groupQueue/2
 	}
 	if g.ended || busy {

@@ -58,7 +58,8 @@ func (g *Group) heard(id raft.ServerID, args *raft.AppendEntriesRequest, resp *r
 	if resp.Success {
 		g.followers.accepted(id, args, time.Now())
 		if g.opts.Prompt {
-			g.TellCommit() // an entry is committed before the slowest follower has it
+			// An entry is committed before the slowest follower has it.
+			g.tellCommit(func(p *claimed) bool { return p.id == id })
 		} else {
 			g.TellExpedited()
 		}

@@ -27,7 +27,7 @@ func (g *Group) Expedite(id raft.ServerID, d time.Duration) {
 // TellExpedited is TellCommit for the followers that were passed to Expedite. It is cheap if there are none.
 func (g *Group) TellExpedited() {
 	if g.before(g.expedited.Load()) {
-		g.tellCommit(false)
+		g.tellCommit(func(p *claimed) bool { return g.before(int64(p.expedited)) })
 	}
 }
 
