@@ -106,7 +106,7 @@ func (h *Replica) announce() time.Duration {
 		return wait
 	}
 	h.duties.announced = now
-	h.m.reporter.post(metadata.PartitionReport{
+	h.m.reporter.Post(metadata.PartitionReport{
 		TP: h.TP, Group: h.Group, Leader: h.m.cfg.ID, Epoch: int32(h.duties.term), Revision: p.Revision,
 	})
 	return every
@@ -166,7 +166,7 @@ func (h *Replica) report(r *partition.Replica, p *metadata.Partition, done bool)
 			return
 		}
 	}
-	h.m.reporter.post(metadata.PartitionReport{
+	h.m.reporter.Post(metadata.PartitionReport{
 		TP: h.TP, Group: h.Group, Leader: h.m.cfg.ID, Epoch: int32(h.duties.term), Voters: voters, Revision: p.Revision,
 		Moving: !done,
 	})

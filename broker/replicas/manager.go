@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/leaders"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
@@ -54,7 +55,7 @@ type Manager struct {
 	removals *removals
 	pace     *rate.Limiter // of deleted bytes
 	rebuilds rebuilds
-	reporter *reporter
+	reporter *leaders.Reporter
 
 	shortages shortages
 
@@ -96,7 +97,7 @@ func New(cfg Config) (*Manager, error) {
 		condemned: rate.NewLimiter(rate.Every(condemnEvery), condemnAtOnce),
 	}
 	m.removals = newRemovals(m)
-	m.reporter = newReporter(m)
+	m.reporter = leaders.NewReporter(cfg.Metadata, cfg.Timing.CallTimeout, m.log)
 	m.relist.Store(true)
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	if err := m.fs().MkdirAll(m.dir); err != nil {
@@ -107,7 +108,7 @@ func New(cfg Config) (*Manager, error) {
 
 // Start opens the replicas that are here.
 func (m *Manager) Start() {
-	go m.reporter.run()
+	go m.reporter.Run()
 	go m.run()
 }
 
@@ -125,7 +126,7 @@ func (m *Manager) StandNoMore() { m.elections.Close() }
 
 // Close closes all replicas, several at a time, and waits for everything that the manager started.
 func (m *Manager) Close() {
-	m.reporter.close()
+	m.reporter.Close()
 	m.mu.Lock()
 	m.closed = true
 	m.mu.Unlock()

@@ -212,7 +212,11 @@ var rules = []rule{
 	{of: "broker/service/...", may: []string{"broker/service/...", "broker/api/...", "broker/wake", "broker/wire",
 		"raftlog"}},
 	// Replicas know the metadata, and of the broker only what their Config says.
+	{of: "broker/internal/leaders", may: []string{"broker/api", "broker/metadata", "broker/wake"}},
+	{of: "broker/internal/scalesim", may: []string{"broker/...", "partition/...", "raftlog/vfs", "membership", "client",
+		"proto/...", "scripts/procs"}},
 	{of: "broker/replicas/...", may: []string{
+		"broker/internal/leaders",
 		"broker/replicas/...", "broker/api/...", "broker/calls/...", "broker/descriptors", "broker/metadata",
 		"broker/metrics", "broker/service", "broker/wake",
 		"partition/...", "raftlog/...", "proto/record/...",
@@ -235,6 +239,7 @@ var rules = []rule{
 		"broker/wire", "partition/wallclock", "raftlog", "proto/record/..."}},
 	{of: "broker/metadata/...", may: []string{"broker/metadata/...", "broker/api/...", "broker/calls/...", "broker/wake",
 		"partition/transport/...", "partition/shim/...", "raftlog/vfs/...", "proto/record/...", "membership/...",
+		"partition/rounds",
 		"broker/internal/mirror/mirrorapi"}},
 	// The simulation is client, brokers and checker in one process.
 	{of: "broker/brokertest/sim/...", may: []string{"broker/...", "partition/...", "raftlog/...", "membership/...",

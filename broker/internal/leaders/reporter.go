@@ -1,20 +1,30 @@
-package replicas
+// Package leaders reports the leaders and voters of partitions to the metadata group.
+package leaders
 
 import (
 	"context"
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
-// reporter tells the metadata what the leaders on this broker see, many partitions in one command. A report that cannot
+// Metadata is the part of *metadata.Node that a Reporter uses.
+type Metadata interface {
+	Propose(context.Context, metadata.Command) (metadata.Result, error)
+}
+
+// Reporter tells the metadata what the leaders on this broker see, many partitions in one command. A report that cannot
 // be delivered is dropped: the leader compares with the metadata and posts it again. So nothing queues up beyond one
 // report per partition.
-type reporter struct {
-	m       *Manager
+type Reporter struct {
+	node    Metadata
+	timeout time.Duration
+	log     hclog.Logger
 	mu      sync.Mutex
 	pending map[api.TopicPartition]metadata.PartitionReport
 	wake    chan struct{}
@@ -35,31 +45,34 @@ const (
 	reportBatch    = 1000
 )
 
-func newReporter(m *Manager) *reporter {
-	r := &reporter{m: m, pending: map[api.TopicPartition]metadata.PartitionReport{}, wake: make(chan struct{}, 1),
-		done: make(chan struct{})}
+// NewReporter returns a Reporter that gives up a command after the timeout.
+func NewReporter(node Metadata, timeout time.Duration, log hclog.Logger) *Reporter {
+	r := &Reporter{node: node, timeout: timeout, log: log, pending: map[api.TopicPartition]metadata.PartitionReport{},
+		wake: make(chan struct{}, 1), done: make(chan struct{})}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
 
-func (r *reporter) close() {
+// Close ends Run and waits for it.
+func (r *Reporter) Close() {
 	r.cancel()
 	<-r.done
 }
 
-// post queues a report in place of an older one of the same partition. One without voters does not replace one of the
+// Post queues a report in place of an older one of the same partition. One without voters does not replace one of the
 // same term that has them.
-func (r *reporter) post(p metadata.PartitionReport) {
+func (r *Reporter) Post(p metadata.PartitionReport) {
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	old, ok := r.pending[p.TP]
 	if !ok || p.Voters != nil || old.Epoch < p.Epoch {
 		r.pending[p.TP] = p
 	}
-	r.mu.Unlock()
 	wake.Up(r.wake)
 }
 
-func (r *reporter) take() []metadata.PartitionReport {
+// Take removes the reports for one command from the queue.
+func (r *Reporter) Take() []metadata.PartitionReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var out []metadata.PartitionReport
@@ -74,7 +87,8 @@ func (r *reporter) take() []metadata.PartitionReport {
 	return out
 }
 
-func (r *reporter) run() {
+// Run sends reports until Close.
+func (r *Reporter) Run() {
 	defer close(r.done)
 	delay := time.NewTimer(0)
 	defer delay.Stop()
@@ -90,7 +104,7 @@ func (r *reporter) run() {
 		case <-r.ctx.Done():
 			return
 		}
-		if batch := r.take(); len(batch) > 0 {
+		if batch := r.Take(); len(batch) > 0 {
 			began := time.Now()
 			r.send(batch)
 			next = time.Now().Add(min(reportShare*time.Since(began), reportDelayMax))
@@ -98,10 +112,10 @@ func (r *reporter) run() {
 	}
 }
 
-func (r *reporter) send(batch []metadata.PartitionReport) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.m.cfg.Timing.CallTimeout)
+func (r *Reporter) send(batch []metadata.PartitionReport) {
+	ctx, cancel := context.WithTimeout(r.ctx, r.timeout)
 	defer cancel()
-	if _, err := r.m.cfg.Metadata.Propose(ctx, &metadata.Report{Partitions: batch}); err != nil && r.ctx.Err() == nil {
-		r.m.log.Debug("reporting leaders and voters", "partitions", len(batch), "error", err)
+	if _, err := r.node.Propose(ctx, &metadata.Report{Partitions: batch}); err != nil && r.ctx.Err() == nil {
+		r.log.Debug("reporting leaders and voters", "partitions", len(batch), "error", err)
 	}
 }
