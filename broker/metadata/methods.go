@@ -110,6 +110,7 @@ func (n *Node) handle() {
 	t := n.cfg.Transport
 	methodPropose.handle(t, n.servePropose)
 	methodProgress.handle(t, n.serveProgress)
+	methodReadIndex.Handle(t, n.serveReadIndex)
 	methodPledge.handle(t, n.servePledge)
 	methodBootstrap.handle(t, n.serveBootstrap)
 }
@@ -139,13 +140,18 @@ func (m method[Req, Resp]) ask(ctx context.Context, p calls.Peers, to raft.Serve
 	if errors.Is(err, transport.ErrNoHandler) {
 		resp, err = m.askInJSON(ctx, p, to, req)
 	}
-	if e := (*api.Error)(nil); errors.As(err, &e) {
-		err = errors.New(e.Error()) // its code is about this call, and not about what the call was made for
-	}
 	if err != nil {
-		return resp, fmt.Errorf("broker %s: %w", to, notProposed(err))
+		return resp, fmt.Errorf("broker %s: %w", to, notProposed(withoutCode(err)))
 	}
 	return resp, nil
+}
+
+// withoutCode drops the code of a peer's error, which is about the call and not about what the call was made for.
+func withoutCode(err error) error {
+	if e := (*api.Error)(nil); errors.As(err, &e) {
+		return errors.New(e.Error())
+	}
+	return err
 }
 
 func (m method[Req, Resp]) askInJSON(

@@ -41,6 +41,8 @@ type Config struct {
 	Restore bool
 	// Stores replace raft.db and the snapshots in Dir, for simulated disks; nil: the files.
 	Stores *Stores
+	// Machine replaces the state machine, so that simulated brokers can share one; nil: the node has its own.
+	Machine func(Publish) raft.FSM
 	// OnFailure is called at most once, when the node finds that the broker must not go on: it belongs to another
 	// cluster, or a newer release has written to the metadata log (ErrNewerFormat, feature.ErrUnsupported). It must not
 	// block.
@@ -89,6 +91,7 @@ type Node struct {
 	logs  *logStore
 	// elector finds a new leader as soon as the old one's broker is gone; raft's own timeouts are for the rest.
 	elector *election.Elector
+	reads   *readIndex
 
 	observer      *raft.Observer
 	observations  chan raft.Observation
@@ -121,6 +124,7 @@ func Open(cfg Config) (*Node, error) {
 		n.cancel()
 		return nil, fmt.Errorf("%s: %w", cfg.Dir, err)
 	}
+	n.reads = newReadIndex(n)
 	n.handle()
 	n.wg.Add(1)
 	go n.watch()
@@ -271,7 +275,8 @@ func (n *Node) startRaft(snapshots raft.SnapshotStore) error {
 		return err
 	}
 	n.group, n.fsm.onApply = group, group.TellCommit
-	n.raft, err = raft.NewRaft(n.raftConfig(), n.fsm, cache, shim.Votes{StableStore: n.cfg.Stable}, snapshots, group)
+	n.raft, err = raft.NewRaft(n.raftConfig(), n.machine(), cache, shim.Votes{StableStore: n.cfg.Stable}, snapshots,
+		group)
 	if err != nil {
 		return errors.Join(err, group.Close())
 	}
@@ -497,6 +502,7 @@ func (n *Node) end(last func()) error {
 		}
 		err = errors.Join(err, down.Error())
 		n.elector.Close()
+		n.reads.Close()
 		n.wg.Wait()
 		n.raft.DeregisterObserver(n.observer)
 		err = errors.Join(err, n.logs.Close())

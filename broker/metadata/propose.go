@@ -91,6 +91,8 @@ func (n *Node) attempt(ctx context.Context, data []byte) (outcome, error) {
 	if addr == "" || addr == ServerAddress(n.cfg.Identity.Broker()) {
 		return outcome{}, fmt.Errorf("%w: no leader is known", errNotProposed)
 	}
+	ctx, stop := n.untilReplaced(ctx, addr)
+	defer stop()
 	reply, err := methodPropose.ask(ctx, n.cfg.Transport, addr, data)
 	if err != nil {
 		return outcome{}, err
@@ -154,44 +156,23 @@ func (n *Node) waitApplied(ctx context.Context, index uint64) error {
 	}
 }
 
-// Sync returns when this broker's State contains everything that was committed when Sync was called. ErrNoLeader,
-// ErrClosed.
-func (n *Node) Sync(ctx context.Context) error {
-	for {
-		index, err := n.committed(ctx)
-		if err == nil {
-			return n.waitApplied(ctx, index)
+// untilReplaced returns a context that ends when another broker than leader leads the group. A call to a leader that
+// has lost its power would otherwise wait for its timeout, long after the election.
+func (n *Node) untilReplaced(ctx context.Context, leader raft.ServerAddress) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		for {
+			changed := n.Changed()
+			if now, _ := n.raft.LeaderWithID(); now != "" && now != leader {
+				return
+			}
+			select {
+			case <-changed:
+			case <-ctx.Done():
+				return
+			}
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w (%w)", ErrNoLeader, ctx.Err(), err)
-		case <-n.ctx.Done():
-			return ErrClosed
-		case <-time.After(retryEvery):
-		}
-	}
-}
-
-// committed asks the leader for the index of the last command that is committed by now.
-func (n *Node) committed(ctx context.Context) (uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
-	if n.IsLeader() {
-		return n.barrier(ctx)
-	}
-	addr, _ := n.raft.LeaderWithID()
-	if addr == "" {
-		return 0, ErrNoLeader
-	}
-	p, err := n.progress(ctx, addr, true)
-	return p.Applied, err
-}
-
-// barrier makes sure, as the leader, that everything committed is applied here: the barrier is itself committed by the
-// quorum, so this node still led when it was called.
-func (n *Node) barrier(ctx context.Context) (uint64, error) {
-	if err := waitFuture(ctx, n.raft.Barrier(attemptTimeout)); err != nil {
-		return 0, err
-	}
-	return n.fsm.index.Load(), nil
+	}()
+	return ctx, cancel
 }
