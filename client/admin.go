@@ -170,13 +170,20 @@ func (a *Admin) Status(ctx context.Context) (ClusterStatus, error) {
 			Version: b.Version,
 			State:   brokerState(b.State), Replicas: b.Replicas, Leaders: b.Leaders, Controller: b.Controller,
 			MetadataVoter:  b.MetadataVoter,
-			KafkaListeners: kafkaListenersFrom(b.KafkaListeners),
+			KafkaListeners: kafkaListenersFrom(b.KafkaListeners), Load: brokerLoadFrom(b.Load),
 		})
 	}
 	for _, p := range r.Problems {
 		out.Problems = append(out.Problems, PartitionProblem{TopicPartition{p.Topic, p.Partition}, p.Problem})
 	}
 	return out, nil
+}
+
+func brokerLoadFrom(l *pb.BrokerLoad) *BrokerLoad {
+	if l == nil {
+		return nil
+	}
+	return &BrokerLoad{l.BytesInPerSecond, l.BytesOutPerSecond, l.DiskUsedBytes, l.DiskCapacityBytes}
 }
 
 func kafkaListenersFrom(list []*pb.KafkaListener) []KafkaListener {

@@ -193,6 +193,17 @@ type BrokerStatus struct {
 	MetadataVoter bool        `json:"metadata_voter"`
 	// KafkaListeners are what Kafka clients are told.
 	KafkaListeners []KafkaListener `json:"kafka_listeners,omitempty"`
+	// Load is nil while it is unknown.
+	Load *BrokerLoad `json:"load,omitempty"`
+}
+
+// BrokerLoad is the recent traffic of a broker, including replication, and its disk use.
+type BrokerLoad struct {
+	BytesIn  int64 `json:"bytes_in_per_second"`
+	BytesOut int64 `json:"bytes_out_per_second"`
+	// DiskUsed is the size of the replicas. DiskCapacity adds the free space, and is 0 if that is unknown.
+	DiskUsed     int64 `json:"disk_used_bytes"`
+	DiskCapacity int64 `json:"disk_capacity_bytes"`
 }
 
 // KafkaListener is the address (host:port) of a broker's Kafka listener of that name.

@@ -411,6 +411,15 @@ type BrokerStatus struct {
 	Leaders       int
 	Controller    bool
 	MetadataVoter bool
+	// Load is nil while it is unknown.
+	Load *BrokerLoad
+}
+
+// BrokerLoad is the recent traffic of a broker, including replication, and its disk use.
+type BrokerLoad struct {
+	BytesIn, BytesOut int64 // per second
+	// DiskUsed is the size of the replicas. DiskCapacity adds the free space, and is 0 if that is unknown.
+	DiskUsed, DiskCapacity int64
 }
 
 // PartitionProblem is something an operator should know of, in plain words. Without a topic, and with partition -1, it

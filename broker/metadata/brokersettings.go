@@ -109,6 +109,7 @@ func brokerSettings() []BrokerSettingDef {
 				"Flotilla-specific.",
 			api.ConfigLong, "", wholeNumber(1, 1<<62, -1)},
 	}
+	out = append(out, loadBalanceSettings...)
 	for _, s := range GroupSettings {
 		out = append(out, BrokerSettingDef{s.Broker, "The default of " + s.Key + " for groups that do not set it. " + s.Doc,
 			s.Type, "", s.parse})
@@ -309,7 +310,7 @@ func (c *AlterBroker) check(s *State) error {
 			return unknownBrokerSetting(key)
 		}
 	}
-	return nil
+	return c.checkScope()
 }
 
 func (c *AlterBroker) apply(ch *change) (Result, error) {

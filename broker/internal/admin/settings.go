@@ -93,6 +93,7 @@ func (ad *Admin) CatchUpRate() int64 {
 // texts returns static settings by their keys.
 func (ad *Admin) texts(s Settings) map[string]string {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
+	balance := metadata.DefaultLoadBalance()
 	return map[string]string{
 		metadata.AutoCreateTopics:         strconv.FormatBool(s.AutoCreateTopics),
 		metadata.AutoLeaderRebalance:      strconv.FormatBool(s.AutoBalanceLeaders),
@@ -101,6 +102,9 @@ func (ad *Admin) texts(s Settings) map[string]string {
 		metadata.DefaultPartitions:        number(int64(s.DefaultPartitions)),
 		metadata.DefaultReplicationFactor: number(int64(ad.DefaultRF(s.DefaultReplicationFactor))),
 		metadata.FollowerRate:             "-1",
+		metadata.LoadBalance:              strconv.FormatBool(balance.Enabled),
+		metadata.LoadBalanceMinRate:       number(balance.MinRate),
+		metadata.LoadBalanceWindow:        number(balance.Window.Milliseconds()),
 		metadata.MinInsyncReplicas:        strconv.Itoa(ad.defaultMajority()),
 		metadata.RebuildDiffering:         strconv.FormatBool(s.RebuildDiffering),
 		metadata.ScrubRate:                number(s.ScrubBytesPerSecond),

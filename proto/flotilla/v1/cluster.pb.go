@@ -535,8 +535,10 @@ type BrokerStatus struct {
 	MetadataVoter bool `protobuf:"varint,11,opt,name=metadata_voter,json=metadataVoter,proto3" json:"metadata_voter,omitempty"`
 	// What Kafka clients are told, by listener.
 	KafkaListeners []*KafkaListener `protobuf:"bytes,12,rep,name=kafka_listeners,json=kafkaListeners,proto3" json:"kafka_listeners,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Absent while the load is unknown.
+	Load          *BrokerLoad `protobuf:"bytes,13,opt,name=load,proto3" json:"load,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BrokerStatus) Reset() {
@@ -653,6 +655,84 @@ func (x *BrokerStatus) GetKafkaListeners() []*KafkaListener {
 	return nil
 }
 
+func (x *BrokerStatus) GetLoad() *BrokerLoad {
+	if x != nil {
+		return x.Load
+	}
+	return nil
+}
+
+// The recent traffic of a broker, including replication, and its disk use.
+type BrokerLoad struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	BytesInPerSecond  int64                  `protobuf:"varint,1,opt,name=bytes_in_per_second,json=bytesInPerSecond,proto3" json:"bytes_in_per_second,omitempty"`
+	BytesOutPerSecond int64                  `protobuf:"varint,2,opt,name=bytes_out_per_second,json=bytesOutPerSecond,proto3" json:"bytes_out_per_second,omitempty"`
+	// The size of the broker's replicas.
+	DiskUsedBytes int64 `protobuf:"varint,3,opt,name=disk_used_bytes,json=diskUsedBytes,proto3" json:"disk_used_bytes,omitempty"`
+	// That size plus the free space; 0 if unknown.
+	DiskCapacityBytes int64 `protobuf:"varint,4,opt,name=disk_capacity_bytes,json=diskCapacityBytes,proto3" json:"disk_capacity_bytes,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *BrokerLoad) Reset() {
+	*x = BrokerLoad{}
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BrokerLoad) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BrokerLoad) ProtoMessage() {}
+
+func (x *BrokerLoad) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BrokerLoad.ProtoReflect.Descriptor instead.
+func (*BrokerLoad) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *BrokerLoad) GetBytesInPerSecond() int64 {
+	if x != nil {
+		return x.BytesInPerSecond
+	}
+	return 0
+}
+
+func (x *BrokerLoad) GetBytesOutPerSecond() int64 {
+	if x != nil {
+		return x.BytesOutPerSecond
+	}
+	return 0
+}
+
+func (x *BrokerLoad) GetDiskUsedBytes() int64 {
+	if x != nil {
+		return x.DiskUsedBytes
+	}
+	return 0
+}
+
+func (x *BrokerLoad) GetDiskCapacityBytes() int64 {
+	if x != nil {
+		return x.DiskCapacityBytes
+	}
+	return 0
+}
+
 type KafkaListener struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -664,7 +744,7 @@ type KafkaListener struct {
 
 func (x *KafkaListener) Reset() {
 	*x = KafkaListener{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[6]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +756,7 @@ func (x *KafkaListener) String() string {
 func (*KafkaListener) ProtoMessage() {}
 
 func (x *KafkaListener) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[6]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +769,7 @@ func (x *KafkaListener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaListener.ProtoReflect.Descriptor instead.
 func (*KafkaListener) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *KafkaListener) GetName() string {
@@ -718,7 +798,7 @@ type PartitionProblem struct {
 
 func (x *PartitionProblem) Reset() {
 	*x = PartitionProblem{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[7]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -730,7 +810,7 @@ func (x *PartitionProblem) String() string {
 func (*PartitionProblem) ProtoMessage() {}
 
 func (x *PartitionProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[7]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -743,7 +823,7 @@ func (x *PartitionProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionProblem.ProtoReflect.Descriptor instead.
 func (*PartitionProblem) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PartitionProblem) GetTopic() string {
@@ -791,7 +871,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[8]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -803,7 +883,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[8]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -816,7 +896,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StatusResponse) GetClusterId() string {
@@ -907,7 +987,7 @@ type DecommissionRequest struct {
 
 func (x *DecommissionRequest) Reset() {
 	*x = DecommissionRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[9]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +999,7 @@ func (x *DecommissionRequest) String() string {
 func (*DecommissionRequest) ProtoMessage() {}
 
 func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[9]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1012,7 @@ func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionRequest.ProtoReflect.Descriptor instead.
 func (*DecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DecommissionRequest) GetBrokerId() int32 {
@@ -959,7 +1039,7 @@ type DecommissionResponse struct {
 
 func (x *DecommissionResponse) Reset() {
 	*x = DecommissionResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[10]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -971,7 +1051,7 @@ func (x *DecommissionResponse) String() string {
 func (*DecommissionResponse) ProtoMessage() {}
 
 func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[10]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -984,7 +1064,7 @@ func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionResponse.ProtoReflect.Descriptor instead.
 func (*DecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DecommissionResponse) GetReplicasToMove() int32 {
@@ -1003,7 +1083,7 @@ type RecommissionRequest struct {
 
 func (x *RecommissionRequest) Reset() {
 	*x = RecommissionRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[11]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1015,7 +1095,7 @@ func (x *RecommissionRequest) String() string {
 func (*RecommissionRequest) ProtoMessage() {}
 
 func (x *RecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[11]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1028,7 +1108,7 @@ func (x *RecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecommissionRequest.ProtoReflect.Descriptor instead.
 func (*RecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RecommissionRequest) GetBrokerId() int32 {
@@ -1046,7 +1126,7 @@ type RecommissionResponse struct {
 
 func (x *RecommissionResponse) Reset() {
 	*x = RecommissionResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[12]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1058,7 +1138,7 @@ func (x *RecommissionResponse) String() string {
 func (*RecommissionResponse) ProtoMessage() {}
 
 func (x *RecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[12]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1071,7 +1151,7 @@ func (x *RecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecommissionResponse.ProtoReflect.Descriptor instead.
 func (*RecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 type ListClientsRequest struct {
@@ -1082,7 +1162,7 @@ type ListClientsRequest struct {
 
 func (x *ListClientsRequest) Reset() {
 	*x = ListClientsRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[13]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1174,7 @@ func (x *ListClientsRequest) String() string {
 func (*ListClientsRequest) ProtoMessage() {}
 
 func (x *ListClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[13]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1187,7 @@ func (x *ListClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsRequest.ProtoReflect.Descriptor instead.
 func (*ListClientsRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 type ListClientsResponse struct {
@@ -1123,7 +1203,7 @@ type ListClientsResponse struct {
 
 func (x *ListClientsResponse) Reset() {
 	*x = ListClientsResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[14]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1135,7 +1215,7 @@ func (x *ListClientsResponse) String() string {
 func (*ListClientsResponse) ProtoMessage() {}
 
 func (x *ListClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[14]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1148,7 +1228,7 @@ func (x *ListClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsResponse.ProtoReflect.Descriptor instead.
 func (*ListClientsResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListClientsResponse) GetClients() []*ClientGroup {
@@ -1193,7 +1273,7 @@ type ClientGroup struct {
 
 func (x *ClientGroup) Reset() {
 	*x = ClientGroup{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[15]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1205,7 +1285,7 @@ func (x *ClientGroup) String() string {
 func (*ClientGroup) ProtoMessage() {}
 
 func (x *ClientGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[15]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1218,7 +1298,7 @@ func (x *ClientGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientGroup.ProtoReflect.Descriptor instead.
 func (*ClientGroup) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ClientGroup) GetBrokerId() int32 {
@@ -1290,7 +1370,7 @@ type GetHistoryRequest struct {
 
 func (x *GetHistoryRequest) Reset() {
 	*x = GetHistoryRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[16]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1302,7 +1382,7 @@ func (x *GetHistoryRequest) String() string {
 func (*GetHistoryRequest) ProtoMessage() {}
 
 func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[16]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1315,7 +1395,7 @@ func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistoryRequest.ProtoReflect.Descriptor instead.
 func (*GetHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetHistoryRequest) GetSubject() HistorySubject {
@@ -1348,7 +1428,7 @@ type GetHistoryResponse struct {
 
 func (x *GetHistoryResponse) Reset() {
 	*x = GetHistoryResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[17]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1360,7 +1440,7 @@ func (x *GetHistoryResponse) String() string {
 func (*GetHistoryResponse) ProtoMessage() {}
 
 func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[17]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1453,7 @@ func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistoryResponse.ProtoReflect.Descriptor instead.
 func (*GetHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetHistoryResponse) GetSeries() []*Series {
@@ -1401,7 +1481,7 @@ type Series struct {
 
 func (x *Series) Reset() {
 	*x = Series{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[18]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1413,7 +1493,7 @@ func (x *Series) String() string {
 func (*Series) ProtoMessage() {}
 
 func (x *Series) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[18]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1426,7 +1506,7 @@ func (x *Series) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Series.ProtoReflect.Descriptor instead.
 func (*Series) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Series) GetBrokerId() int32 {
@@ -1475,7 +1555,7 @@ type DiagnoseRequest struct {
 
 func (x *DiagnoseRequest) Reset() {
 	*x = DiagnoseRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[19]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1487,7 +1567,7 @@ func (x *DiagnoseRequest) String() string {
 func (*DiagnoseRequest) ProtoMessage() {}
 
 func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[19]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1500,7 +1580,7 @@ func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
 func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DiagnoseRequest) GetBrokerId() int32 {
@@ -1526,7 +1606,7 @@ type DiagnoseResponse struct {
 
 func (x *DiagnoseResponse) Reset() {
 	*x = DiagnoseResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[20]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1538,7 +1618,7 @@ func (x *DiagnoseResponse) String() string {
 func (*DiagnoseResponse) ProtoMessage() {}
 
 func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[20]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1551,7 +1631,7 @@ func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseResponse.ProtoReflect.Descriptor instead.
 func (*DiagnoseResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DiagnoseResponse) GetFiles() []*DiagnosticFile {
@@ -1571,7 +1651,7 @@ type DiagnosticFile struct {
 
 func (x *DiagnosticFile) Reset() {
 	*x = DiagnosticFile{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[21]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1583,7 +1663,7 @@ func (x *DiagnosticFile) String() string {
 func (*DiagnosticFile) ProtoMessage() {}
 
 func (x *DiagnosticFile) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[21]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1596,7 +1676,7 @@ func (x *DiagnosticFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnosticFile.ProtoReflect.Descriptor instead.
 func (*DiagnosticFile) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DiagnosticFile) GetName() string {
@@ -1622,7 +1702,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[22]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1634,7 +1714,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[22]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1647,7 +1727,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -1668,7 +1748,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[23]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1680,7 +1760,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[23]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1693,7 +1773,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RebalanceResponse) GetMoves() []*ReplicaMove {
@@ -1722,7 +1802,7 @@ type ReplicaMove struct {
 
 func (x *ReplicaMove) Reset() {
 	*x = ReplicaMove{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[24]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1734,7 +1814,7 @@ func (x *ReplicaMove) String() string {
 func (*ReplicaMove) ProtoMessage() {}
 
 func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[24]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1747,7 +1827,7 @@ func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaMove.ProtoReflect.Descriptor instead.
 func (*ReplicaMove) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReplicaMove) GetTopic() string {
@@ -1788,7 +1868,7 @@ type ElectLeadersRequest struct {
 
 func (x *ElectLeadersRequest) Reset() {
 	*x = ElectLeadersRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[25]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1800,7 +1880,7 @@ func (x *ElectLeadersRequest) String() string {
 func (*ElectLeadersRequest) ProtoMessage() {}
 
 func (x *ElectLeadersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[25]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1813,7 +1893,7 @@ func (x *ElectLeadersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersRequest.ProtoReflect.Descriptor instead.
 func (*ElectLeadersRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ElectLeadersRequest) GetPartitions() []*TopicPartition {
@@ -1833,7 +1913,7 @@ type ElectLeadersResponse struct {
 
 func (x *ElectLeadersResponse) Reset() {
 	*x = ElectLeadersResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[26]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1845,7 +1925,7 @@ func (x *ElectLeadersResponse) String() string {
 func (*ElectLeadersResponse) ProtoMessage() {}
 
 func (x *ElectLeadersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[26]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1858,7 +1938,7 @@ func (x *ElectLeadersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersResponse.ProtoReflect.Descriptor instead.
 func (*ElectLeadersResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ElectLeadersResponse) GetOutcomes() []*ElectionOutcome {
@@ -1881,7 +1961,7 @@ type ElectionOutcome struct {
 
 func (x *ElectionOutcome) Reset() {
 	*x = ElectionOutcome{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[27]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +1973,7 @@ func (x *ElectionOutcome) String() string {
 func (*ElectionOutcome) ProtoMessage() {}
 
 func (x *ElectionOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[27]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +1986,7 @@ func (x *ElectionOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectionOutcome.ProtoReflect.Descriptor instead.
 func (*ElectionOutcome) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ElectionOutcome) GetTopic() string {
@@ -1947,7 +2027,7 @@ type DescribeSettingsRequest struct {
 
 func (x *DescribeSettingsRequest) Reset() {
 	*x = DescribeSettingsRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[28]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1959,7 +2039,7 @@ func (x *DescribeSettingsRequest) String() string {
 func (*DescribeSettingsRequest) ProtoMessage() {}
 
 func (x *DescribeSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[28]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1972,7 +2052,7 @@ func (x *DescribeSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeSettingsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DescribeSettingsRequest) GetBrokerId() int32 {
@@ -1992,7 +2072,7 @@ type DescribeSettingsResponse struct {
 
 func (x *DescribeSettingsResponse) Reset() {
 	*x = DescribeSettingsResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[29]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2004,7 +2084,7 @@ func (x *DescribeSettingsResponse) String() string {
 func (*DescribeSettingsResponse) ProtoMessage() {}
 
 func (x *DescribeSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[29]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2017,7 +2097,7 @@ func (x *DescribeSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeSettingsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DescribeSettingsResponse) GetBrokerId() int32 {
@@ -2048,7 +2128,7 @@ type BrokerSetting struct {
 
 func (x *BrokerSetting) Reset() {
 	*x = BrokerSetting{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[30]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2060,7 +2140,7 @@ func (x *BrokerSetting) String() string {
 func (*BrokerSetting) ProtoMessage() {}
 
 func (x *BrokerSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[30]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2073,7 +2153,7 @@ func (x *BrokerSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerSetting.ProtoReflect.Descriptor instead.
 func (*BrokerSetting) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *BrokerSetting) GetKey() string {
@@ -2124,7 +2204,7 @@ type AlterSettingsRequest struct {
 
 func (x *AlterSettingsRequest) Reset() {
 	*x = AlterSettingsRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[31]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2136,7 +2216,7 @@ func (x *AlterSettingsRequest) String() string {
 func (*AlterSettingsRequest) ProtoMessage() {}
 
 func (x *AlterSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[31]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2149,7 +2229,7 @@ func (x *AlterSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterSettingsRequest.ProtoReflect.Descriptor instead.
 func (*AlterSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AlterSettingsRequest) GetBrokerId() int32 {
@@ -2181,7 +2261,7 @@ type AlterSettingsResponse struct {
 
 func (x *AlterSettingsResponse) Reset() {
 	*x = AlterSettingsResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[32]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2193,7 +2273,7 @@ func (x *AlterSettingsResponse) String() string {
 func (*AlterSettingsResponse) ProtoMessage() {}
 
 func (x *AlterSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[32]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2206,7 +2286,7 @@ func (x *AlterSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterSettingsResponse.ProtoReflect.Descriptor instead.
 func (*AlterSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 var File_flotilla_v1_cluster_proto protoreflect.FileDescriptor
@@ -2238,7 +2318,7 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\x12\x1a\n" +
 	"\breplicas\x18\x04 \x03(\x05R\breplicas\x12!\n" +
 	"\fpartition_id\x18\x05 \x01(\x04R\vpartitionId\"\x0f\n" +
-	"\rStatusRequest\"\xb8\x03\n" +
+	"\rStatusRequest\"\xe5\x03\n" +
 	"\fBrokerStatus\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fgrpc_address\x18\x02 \x01(\tR\vgrpcAddress\x12!\n" +
@@ -2254,7 +2334,14 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	" \x01(\bR\n" +
 	"controller\x12%\n" +
 	"\x0emetadata_voter\x18\v \x01(\bR\rmetadataVoter\x12C\n" +
-	"\x0fkafka_listeners\x18\f \x03(\v2\x1a.flotilla.v1.KafkaListenerR\x0ekafkaListeners\"=\n" +
+	"\x0fkafka_listeners\x18\f \x03(\v2\x1a.flotilla.v1.KafkaListenerR\x0ekafkaListeners\x12+\n" +
+	"\x04load\x18\r \x01(\v2\x17.flotilla.v1.BrokerLoadR\x04load\"\xc4\x01\n" +
+	"\n" +
+	"BrokerLoad\x12-\n" +
+	"\x13bytes_in_per_second\x18\x01 \x01(\x03R\x10bytesInPerSecond\x12/\n" +
+	"\x14bytes_out_per_second\x18\x02 \x01(\x03R\x11bytesOutPerSecond\x12&\n" +
+	"\x0fdisk_used_bytes\x18\x03 \x01(\x03R\rdiskUsedBytes\x12.\n" +
+	"\x13disk_capacity_bytes\x18\x04 \x01(\x03R\x11diskCapacityBytes\"=\n" +
 	"\rKafkaListener\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\"`\n" +
@@ -2408,7 +2495,7 @@ func file_flotilla_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_flotilla_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_flotilla_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_flotilla_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_flotilla_v1_cluster_proto_goTypes = []any{
 	(BrokerState)(0),                 // 0: flotilla.v1.BrokerState
 	(HistorySubject)(0),              // 1: flotilla.v1.HistorySubject
@@ -2419,86 +2506,88 @@ var file_flotilla_v1_cluster_proto_goTypes = []any{
 	(*PartitionMetadata)(nil),        // 6: flotilla.v1.PartitionMetadata
 	(*StatusRequest)(nil),            // 7: flotilla.v1.StatusRequest
 	(*BrokerStatus)(nil),             // 8: flotilla.v1.BrokerStatus
-	(*KafkaListener)(nil),            // 9: flotilla.v1.KafkaListener
-	(*PartitionProblem)(nil),         // 10: flotilla.v1.PartitionProblem
-	(*StatusResponse)(nil),           // 11: flotilla.v1.StatusResponse
-	(*DecommissionRequest)(nil),      // 12: flotilla.v1.DecommissionRequest
-	(*DecommissionResponse)(nil),     // 13: flotilla.v1.DecommissionResponse
-	(*RecommissionRequest)(nil),      // 14: flotilla.v1.RecommissionRequest
-	(*RecommissionResponse)(nil),     // 15: flotilla.v1.RecommissionResponse
-	(*ListClientsRequest)(nil),       // 16: flotilla.v1.ListClientsRequest
-	(*ListClientsResponse)(nil),      // 17: flotilla.v1.ListClientsResponse
-	(*ClientGroup)(nil),              // 18: flotilla.v1.ClientGroup
-	(*GetHistoryRequest)(nil),        // 19: flotilla.v1.GetHistoryRequest
-	(*GetHistoryResponse)(nil),       // 20: flotilla.v1.GetHistoryResponse
-	(*Series)(nil),                   // 21: flotilla.v1.Series
-	(*DiagnoseRequest)(nil),          // 22: flotilla.v1.DiagnoseRequest
-	(*DiagnoseResponse)(nil),         // 23: flotilla.v1.DiagnoseResponse
-	(*DiagnosticFile)(nil),           // 24: flotilla.v1.DiagnosticFile
-	(*RebalanceRequest)(nil),         // 25: flotilla.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),        // 26: flotilla.v1.RebalanceResponse
-	(*ReplicaMove)(nil),              // 27: flotilla.v1.ReplicaMove
-	(*ElectLeadersRequest)(nil),      // 28: flotilla.v1.ElectLeadersRequest
-	(*ElectLeadersResponse)(nil),     // 29: flotilla.v1.ElectLeadersResponse
-	(*ElectionOutcome)(nil),          // 30: flotilla.v1.ElectionOutcome
-	(*DescribeSettingsRequest)(nil),  // 31: flotilla.v1.DescribeSettingsRequest
-	(*DescribeSettingsResponse)(nil), // 32: flotilla.v1.DescribeSettingsResponse
-	(*BrokerSetting)(nil),            // 33: flotilla.v1.BrokerSetting
-	(*AlterSettingsRequest)(nil),     // 34: flotilla.v1.AlterSettingsRequest
-	(*AlterSettingsResponse)(nil),    // 35: flotilla.v1.AlterSettingsResponse
-	nil,                              // 36: flotilla.v1.AlterSettingsRequest.SetEntry
-	(*BrokerEndpoint)(nil),           // 37: flotilla.v1.BrokerEndpoint
-	(*TopicPartition)(nil),           // 38: flotilla.v1.TopicPartition
-	(*ErrorDetail)(nil),              // 39: flotilla.v1.ErrorDetail
+	(*BrokerLoad)(nil),               // 9: flotilla.v1.BrokerLoad
+	(*KafkaListener)(nil),            // 10: flotilla.v1.KafkaListener
+	(*PartitionProblem)(nil),         // 11: flotilla.v1.PartitionProblem
+	(*StatusResponse)(nil),           // 12: flotilla.v1.StatusResponse
+	(*DecommissionRequest)(nil),      // 13: flotilla.v1.DecommissionRequest
+	(*DecommissionResponse)(nil),     // 14: flotilla.v1.DecommissionResponse
+	(*RecommissionRequest)(nil),      // 15: flotilla.v1.RecommissionRequest
+	(*RecommissionResponse)(nil),     // 16: flotilla.v1.RecommissionResponse
+	(*ListClientsRequest)(nil),       // 17: flotilla.v1.ListClientsRequest
+	(*ListClientsResponse)(nil),      // 18: flotilla.v1.ListClientsResponse
+	(*ClientGroup)(nil),              // 19: flotilla.v1.ClientGroup
+	(*GetHistoryRequest)(nil),        // 20: flotilla.v1.GetHistoryRequest
+	(*GetHistoryResponse)(nil),       // 21: flotilla.v1.GetHistoryResponse
+	(*Series)(nil),                   // 22: flotilla.v1.Series
+	(*DiagnoseRequest)(nil),          // 23: flotilla.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),         // 24: flotilla.v1.DiagnoseResponse
+	(*DiagnosticFile)(nil),           // 25: flotilla.v1.DiagnosticFile
+	(*RebalanceRequest)(nil),         // 26: flotilla.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),        // 27: flotilla.v1.RebalanceResponse
+	(*ReplicaMove)(nil),              // 28: flotilla.v1.ReplicaMove
+	(*ElectLeadersRequest)(nil),      // 29: flotilla.v1.ElectLeadersRequest
+	(*ElectLeadersResponse)(nil),     // 30: flotilla.v1.ElectLeadersResponse
+	(*ElectionOutcome)(nil),          // 31: flotilla.v1.ElectionOutcome
+	(*DescribeSettingsRequest)(nil),  // 32: flotilla.v1.DescribeSettingsRequest
+	(*DescribeSettingsResponse)(nil), // 33: flotilla.v1.DescribeSettingsResponse
+	(*BrokerSetting)(nil),            // 34: flotilla.v1.BrokerSetting
+	(*AlterSettingsRequest)(nil),     // 35: flotilla.v1.AlterSettingsRequest
+	(*AlterSettingsResponse)(nil),    // 36: flotilla.v1.AlterSettingsResponse
+	nil,                              // 37: flotilla.v1.AlterSettingsRequest.SetEntry
+	(*BrokerEndpoint)(nil),           // 38: flotilla.v1.BrokerEndpoint
+	(*TopicPartition)(nil),           // 39: flotilla.v1.TopicPartition
+	(*ErrorDetail)(nil),              // 40: flotilla.v1.ErrorDetail
 }
 var file_flotilla_v1_cluster_proto_depIdxs = []int32{
-	37, // 0: flotilla.v1.Metadata.brokers:type_name -> flotilla.v1.BrokerEndpoint
+	38, // 0: flotilla.v1.Metadata.brokers:type_name -> flotilla.v1.BrokerEndpoint
 	5,  // 1: flotilla.v1.Metadata.topics:type_name -> flotilla.v1.TopicMetadata
 	6,  // 2: flotilla.v1.TopicMetadata.partitions:type_name -> flotilla.v1.PartitionMetadata
 	0,  // 3: flotilla.v1.BrokerStatus.state:type_name -> flotilla.v1.BrokerState
-	9,  // 4: flotilla.v1.BrokerStatus.kafka_listeners:type_name -> flotilla.v1.KafkaListener
-	8,  // 5: flotilla.v1.StatusResponse.brokers:type_name -> flotilla.v1.BrokerStatus
-	10, // 6: flotilla.v1.StatusResponse.problems:type_name -> flotilla.v1.PartitionProblem
-	18, // 7: flotilla.v1.ListClientsResponse.clients:type_name -> flotilla.v1.ClientGroup
-	1,  // 8: flotilla.v1.GetHistoryRequest.subject:type_name -> flotilla.v1.HistorySubject
-	21, // 9: flotilla.v1.GetHistoryResponse.series:type_name -> flotilla.v1.Series
-	24, // 10: flotilla.v1.DiagnoseResponse.files:type_name -> flotilla.v1.DiagnosticFile
-	27, // 11: flotilla.v1.RebalanceResponse.moves:type_name -> flotilla.v1.ReplicaMove
-	38, // 12: flotilla.v1.ElectLeadersRequest.partitions:type_name -> flotilla.v1.TopicPartition
-	30, // 13: flotilla.v1.ElectLeadersResponse.outcomes:type_name -> flotilla.v1.ElectionOutcome
-	39, // 14: flotilla.v1.ElectionOutcome.error:type_name -> flotilla.v1.ErrorDetail
-	33, // 15: flotilla.v1.DescribeSettingsResponse.settings:type_name -> flotilla.v1.BrokerSetting
-	2,  // 16: flotilla.v1.BrokerSetting.source:type_name -> flotilla.v1.SettingSource
-	36, // 17: flotilla.v1.AlterSettingsRequest.set:type_name -> flotilla.v1.AlterSettingsRequest.SetEntry
-	3,  // 18: flotilla.v1.Cluster.GetMetadata:input_type -> flotilla.v1.GetMetadataRequest
-	3,  // 19: flotilla.v1.Cluster.WatchMetadata:input_type -> flotilla.v1.GetMetadataRequest
-	7,  // 20: flotilla.v1.Cluster.Status:input_type -> flotilla.v1.StatusRequest
-	12, // 21: flotilla.v1.Cluster.Decommission:input_type -> flotilla.v1.DecommissionRequest
-	14, // 22: flotilla.v1.Cluster.Recommission:input_type -> flotilla.v1.RecommissionRequest
-	25, // 23: flotilla.v1.Cluster.Rebalance:input_type -> flotilla.v1.RebalanceRequest
-	28, // 24: flotilla.v1.Cluster.ElectLeaders:input_type -> flotilla.v1.ElectLeadersRequest
-	31, // 25: flotilla.v1.Cluster.DescribeSettings:input_type -> flotilla.v1.DescribeSettingsRequest
-	34, // 26: flotilla.v1.Cluster.AlterSettings:input_type -> flotilla.v1.AlterSettingsRequest
-	16, // 27: flotilla.v1.Cluster.ListClients:input_type -> flotilla.v1.ListClientsRequest
-	19, // 28: flotilla.v1.Cluster.GetHistory:input_type -> flotilla.v1.GetHistoryRequest
-	22, // 29: flotilla.v1.Cluster.Diagnose:input_type -> flotilla.v1.DiagnoseRequest
-	4,  // 30: flotilla.v1.Cluster.GetMetadata:output_type -> flotilla.v1.Metadata
-	4,  // 31: flotilla.v1.Cluster.WatchMetadata:output_type -> flotilla.v1.Metadata
-	11, // 32: flotilla.v1.Cluster.Status:output_type -> flotilla.v1.StatusResponse
-	13, // 33: flotilla.v1.Cluster.Decommission:output_type -> flotilla.v1.DecommissionResponse
-	15, // 34: flotilla.v1.Cluster.Recommission:output_type -> flotilla.v1.RecommissionResponse
-	26, // 35: flotilla.v1.Cluster.Rebalance:output_type -> flotilla.v1.RebalanceResponse
-	29, // 36: flotilla.v1.Cluster.ElectLeaders:output_type -> flotilla.v1.ElectLeadersResponse
-	32, // 37: flotilla.v1.Cluster.DescribeSettings:output_type -> flotilla.v1.DescribeSettingsResponse
-	35, // 38: flotilla.v1.Cluster.AlterSettings:output_type -> flotilla.v1.AlterSettingsResponse
-	17, // 39: flotilla.v1.Cluster.ListClients:output_type -> flotilla.v1.ListClientsResponse
-	20, // 40: flotilla.v1.Cluster.GetHistory:output_type -> flotilla.v1.GetHistoryResponse
-	23, // 41: flotilla.v1.Cluster.Diagnose:output_type -> flotilla.v1.DiagnoseResponse
-	30, // [30:42] is the sub-list for method output_type
-	18, // [18:30] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	10, // 4: flotilla.v1.BrokerStatus.kafka_listeners:type_name -> flotilla.v1.KafkaListener
+	9,  // 5: flotilla.v1.BrokerStatus.load:type_name -> flotilla.v1.BrokerLoad
+	8,  // 6: flotilla.v1.StatusResponse.brokers:type_name -> flotilla.v1.BrokerStatus
+	11, // 7: flotilla.v1.StatusResponse.problems:type_name -> flotilla.v1.PartitionProblem
+	19, // 8: flotilla.v1.ListClientsResponse.clients:type_name -> flotilla.v1.ClientGroup
+	1,  // 9: flotilla.v1.GetHistoryRequest.subject:type_name -> flotilla.v1.HistorySubject
+	22, // 10: flotilla.v1.GetHistoryResponse.series:type_name -> flotilla.v1.Series
+	25, // 11: flotilla.v1.DiagnoseResponse.files:type_name -> flotilla.v1.DiagnosticFile
+	28, // 12: flotilla.v1.RebalanceResponse.moves:type_name -> flotilla.v1.ReplicaMove
+	39, // 13: flotilla.v1.ElectLeadersRequest.partitions:type_name -> flotilla.v1.TopicPartition
+	31, // 14: flotilla.v1.ElectLeadersResponse.outcomes:type_name -> flotilla.v1.ElectionOutcome
+	40, // 15: flotilla.v1.ElectionOutcome.error:type_name -> flotilla.v1.ErrorDetail
+	34, // 16: flotilla.v1.DescribeSettingsResponse.settings:type_name -> flotilla.v1.BrokerSetting
+	2,  // 17: flotilla.v1.BrokerSetting.source:type_name -> flotilla.v1.SettingSource
+	37, // 18: flotilla.v1.AlterSettingsRequest.set:type_name -> flotilla.v1.AlterSettingsRequest.SetEntry
+	3,  // 19: flotilla.v1.Cluster.GetMetadata:input_type -> flotilla.v1.GetMetadataRequest
+	3,  // 20: flotilla.v1.Cluster.WatchMetadata:input_type -> flotilla.v1.GetMetadataRequest
+	7,  // 21: flotilla.v1.Cluster.Status:input_type -> flotilla.v1.StatusRequest
+	13, // 22: flotilla.v1.Cluster.Decommission:input_type -> flotilla.v1.DecommissionRequest
+	15, // 23: flotilla.v1.Cluster.Recommission:input_type -> flotilla.v1.RecommissionRequest
+	26, // 24: flotilla.v1.Cluster.Rebalance:input_type -> flotilla.v1.RebalanceRequest
+	29, // 25: flotilla.v1.Cluster.ElectLeaders:input_type -> flotilla.v1.ElectLeadersRequest
+	32, // 26: flotilla.v1.Cluster.DescribeSettings:input_type -> flotilla.v1.DescribeSettingsRequest
+	35, // 27: flotilla.v1.Cluster.AlterSettings:input_type -> flotilla.v1.AlterSettingsRequest
+	17, // 28: flotilla.v1.Cluster.ListClients:input_type -> flotilla.v1.ListClientsRequest
+	20, // 29: flotilla.v1.Cluster.GetHistory:input_type -> flotilla.v1.GetHistoryRequest
+	23, // 30: flotilla.v1.Cluster.Diagnose:input_type -> flotilla.v1.DiagnoseRequest
+	4,  // 31: flotilla.v1.Cluster.GetMetadata:output_type -> flotilla.v1.Metadata
+	4,  // 32: flotilla.v1.Cluster.WatchMetadata:output_type -> flotilla.v1.Metadata
+	12, // 33: flotilla.v1.Cluster.Status:output_type -> flotilla.v1.StatusResponse
+	14, // 34: flotilla.v1.Cluster.Decommission:output_type -> flotilla.v1.DecommissionResponse
+	16, // 35: flotilla.v1.Cluster.Recommission:output_type -> flotilla.v1.RecommissionResponse
+	27, // 36: flotilla.v1.Cluster.Rebalance:output_type -> flotilla.v1.RebalanceResponse
+	30, // 37: flotilla.v1.Cluster.ElectLeaders:output_type -> flotilla.v1.ElectLeadersResponse
+	33, // 38: flotilla.v1.Cluster.DescribeSettings:output_type -> flotilla.v1.DescribeSettingsResponse
+	36, // 39: flotilla.v1.Cluster.AlterSettings:output_type -> flotilla.v1.AlterSettingsResponse
+	18, // 40: flotilla.v1.Cluster.ListClients:output_type -> flotilla.v1.ListClientsResponse
+	21, // 41: flotilla.v1.Cluster.GetHistory:output_type -> flotilla.v1.GetHistoryResponse
+	24, // 42: flotilla.v1.Cluster.Diagnose:output_type -> flotilla.v1.DiagnoseResponse
+	31, // [31:43] is the sub-list for method output_type
+	19, // [19:31] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_flotilla_v1_cluster_proto_init() }
@@ -2513,7 +2602,7 @@ func file_flotilla_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_flotilla_v1_cluster_proto_rawDesc), len(file_flotilla_v1_cluster_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   34,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

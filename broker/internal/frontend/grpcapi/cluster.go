@@ -108,7 +108,7 @@ func (s *clusterService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.S
 		resp.Brokers = append(resp.Brokers, &pb.BrokerStatus{
 			BrokerId: int32(b.ID), GrpcAddress: b.GRPCAddr, PeerAddress: b.PeerAddr, GossipAddress: b.GossipAddr,
 			Rack: b.Rack, Version: b.Version, State: pb.BrokerState(b.State), Replicas: int32(b.Replicas),
-			Leaders:    int32(b.Leaders),
+			Leaders: int32(b.Leaders), Load: toBrokerLoad(b.Load),
 			Controller: b.Controller, MetadataVoter: b.MetadataVoter, KafkaListeners: toKafkaListeners(b.KafkaAddrs),
 		})
 	}
@@ -216,4 +216,12 @@ func (s *clusterService) Diagnose(ctx context.Context, req *pb.DiagnoseRequest) 
 		resp.Files = append(resp.Files, &pb.DiagnosticFile{Name: f.Name, Content: f.Content})
 	}
 	return resp, nil
+}
+
+func toBrokerLoad(l *api.BrokerLoad) *pb.BrokerLoad {
+	if l == nil {
+		return nil
+	}
+	return &pb.BrokerLoad{BytesInPerSecond: l.BytesIn, BytesOutPerSecond: l.BytesOut, DiskUsedBytes: l.DiskUsed,
+		DiskCapacityBytes: l.DiskCapacity}
 }
