@@ -28,6 +28,8 @@ type Client struct {
 
 	settler settler
 
+	keyProducers sync.Map // *keyProducers by TopicPartition
+
 	ctx    context.Context // ends at Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup

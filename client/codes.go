@@ -67,6 +67,8 @@ const (
 	CodeTransactionAbortable      Code = Code(pb.ErrorCode_ERROR_CODE_TRANSACTION_ABORTABLE)
 	CodeUnstableOffsets           Code = Code(pb.ErrorCode_ERROR_CODE_UNSTABLE_OFFSETS)
 	CodeUnknownTransactionalID    Code = Code(pb.ErrorCode_ERROR_CODE_UNKNOWN_TRANSACTIONAL_ID)
+	CodeKeyConflict               Code = Code(pb.ErrorCode_ERROR_CODE_KEY_CONFLICT)
+	CodeNoKeyIndex                Code = Code(pb.ErrorCode_ERROR_CODE_NO_KEY_INDEX)
 	CodeLockLost                  Code = Code(pb.ErrorCode_ERROR_CODE_LOCK_LOST)
 	CodeAuthenticationFailed      Code = Code(pb.ErrorCode_ERROR_CODE_AUTHENTICATION_FAILED)
 	CodeTopicNotAuthorized        Code = Code(pb.ErrorCode_ERROR_CODE_TOPIC_NOT_AUTHORIZED)

@@ -55,7 +55,9 @@ type Error struct {
 	// LogStartOffset and HighWatermark are the partition's bounds with CodeOffsetOutOfRange and
 	// CodeExpectedOffsetMismatch.
 	LogStartOffset, HighWatermark int64
-	cause                         error
+	// LastOffset is the key's actual last offset with CodeKeyConflict, or NoOffset.
+	LastOffset int64
+	cause      error
 }
 
 func (e *Error) Error() string {
@@ -136,7 +138,7 @@ func fromStatus(op string, st *status.Status, cause error) *Error {
 func fromDetail(op string, d *pb.ErrorDetail, message string, cause error) *Error {
 	e := &Error{
 		Op: op, Code: Code(d.Code), Message: message, Retriable: d.Retriable, Topic: d.Topic, Partition: d.Partition,
-		LogStartOffset: d.LogStartOffset, HighWatermark: d.HighWatermark, cause: cause,
+		LogStartOffset: d.LogStartOffset, HighWatermark: d.HighWatermark, LastOffset: d.LastOffset, cause: cause,
 	}
 	if d.Leader != nil && d.Leader.Address != "" {
 		e.Leader = &Broker{ID: d.Leader.BrokerId, Address: d.Leader.Address}

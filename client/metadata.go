@@ -244,6 +244,8 @@ type topicLeaders struct {
 	learnt     time.Time
 	unknown    bool
 	partitions []partitionLeader
+
+	keyPartitioner string
 }
 
 type partitionLeader struct {
@@ -340,6 +342,16 @@ func (m *metaCache) count(topic string) (int32, bool) {
 		return 0, false
 	}
 	return int32(len(t.partitions)), true
+}
+
+// keyPartitioner is empty unless the topic is known to have a key index.
+func (m *metaCache) keyPartitioner(topic string) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if t := m.topics[topic]; t != nil {
+		return t.keyPartitioner
+	}
+	return ""
 }
 
 func (m *metaCache) unknown(topic string) bool {
@@ -439,7 +451,8 @@ func (m *metaCache) apply(md *pb.Metadata) {
 }
 
 func mergeTopic(old *topicLeaders, t *pb.TopicMetadata) *topicLeaders {
-	out := &topicLeaders{learnt: time.Now(), unknown: t.Unknown, partitions: make([]partitionLeader, len(t.Partitions))}
+	out := &topicLeaders{learnt: time.Now(), unknown: t.Unknown, partitions: make([]partitionLeader, len(t.Partitions)),
+		keyPartitioner: t.KeyPartitioner}
 	for i := range out.partitions {
 		out.partitions[i].leader = -1
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/record/keyhash"
 )
 
 // recordOverheadBytes is what a waiting record costs beside its encoded bytes, for WithBufferBytes.
@@ -164,6 +165,9 @@ func (p *Producer) accept(ctx context.Context, r *Record, urgent bool, done func
 		return err
 	}
 	part := p.cfg.partitioner.Partition(r, n)
+	if rule := t.known.Load().keyPartitioner; rule != "" && r.Key != nil && !p.cfg.ownPartitioner {
+		part = keyhash.Partition(rule, r.Key, n)
+	}
 	if part != PartitionSticky && (part < 0 || part >= n) {
 		p.client.meta.requestRefresh() // the topic may have grown
 		return noSuchPartition("Produce", TopicPartition{r.Topic, part}, n)
@@ -228,7 +232,7 @@ func (p *Producer) topic(ctx context.Context, name string) (*topicProducer, int3
 		}
 	}
 	t := p.topicProducer(name)
-	t.known.Store(&partitionCount{generation: generation, n: n})
+	t.known.Store(&partitionCount{generation: generation, n: n, keyPartitioner: p.client.meta.keyPartitioner(name)})
 	p.recent.Store(t)
 	return t, n, nil
 }
@@ -334,8 +338,9 @@ type topicProducer struct {
 
 // partitionCount is a topic's number of partitions as of a generation of the metadata.
 type partitionCount struct {
-	generation uint64
-	n          int32
+	keyPartitioner string
+	generation     uint64
+	n              int32
 }
 
 // knownCount is the topic's number of partitions, unless metadata has come since it was looked up.

@@ -25,6 +25,7 @@ type producerConfig struct {
 	compression     record.Compression
 	autoCompress    bool // the producer decides, and compression is not used
 	partitioner     Partitioner
+	ownPartitioner  bool // WithPartitioner was used
 	// Of transactions; the ID is empty without.
 	transactionalID    string
 	transactionTimeout time.Duration
@@ -148,9 +149,10 @@ func WithCompression(t record.Compression) ProducerOption {
 	return func(c *producerConfig) { c.compression, c.autoCompress = t, false }
 }
 
-// WithPartitioner says how records are spread over partitions. Default ByKey.
+// WithPartitioner says how records are spread over partitions. The default is ByKey, with the hash that a topic with a
+// key index names in key.index.partitioner.
 func WithPartitioner(p Partitioner) ProducerOption {
-	return func(c *producerConfig) { c.partitioner = p }
+	return func(c *producerConfig) { c.partitioner, c.ownPartitioner = p, true }
 }
 
 // PartitionSticky is what a Partitioner returns to leave the choice to the producer, which fills one batch after

@@ -372,6 +372,8 @@ type TopicMetadata struct {
 	Unknown    bool
 	// Denied: the caller may not know anything of it, nor whether it is there.
 	Denied bool
+	// KeyPartitioner is key.index.partitioner, or empty if the topic has no key index.
+	KeyPartitioner string
 }
 
 // PartitionMetadata is a partition as clients see it.

@@ -78,6 +78,10 @@ const (
 	CodeTransactionCoordinatorFenced Code = 56
 	// CodeLockLost: a message is not, or no longer, its worker's.
 	CodeLockLost Code = 57
+	// CodeKeyConflict: the key's last offset is not the expected one, but Error.LastOffset.
+	CodeKeyConflict Code = 58
+	// CodeNoKeyIndex: the topic does not have key.index=true.
+	CodeNoKeyIndex Code = 59
 
 	// Logins and users.
 	CodeAuthenticationFailed   Code = 60
@@ -161,6 +165,8 @@ var codeNames = map[Code]string{
 	CodeUnknownTransactionalID:       "UNKNOWN_TRANSACTIONAL_ID",
 	CodeTransactionCoordinatorFenced: "TRANSACTION_COORDINATOR_FENCED",
 	CodeLockLost:                     "LOCK_LOST",
+	CodeKeyConflict:                  "KEY_CONFLICT",
+	CodeNoKeyIndex:                   "NO_KEY_INDEX",
 	CodeAuthenticationFailed:         "AUTHENTICATION_FAILED",
 	CodeUnsupportedMechanism:         "UNSUPPORTED_MECHANISM",
 	CodeInvalidLogin:                 "INVALID_LOGIN",
@@ -218,6 +224,8 @@ type Error struct {
 	MemberID string
 	// Cause is kept for errors.Is; it is not shown to clients.
 	Cause error
+	// LastOffset is the key's last offset with CodeKeyConflict, or -1 if the key has no record.
+	LastOffset record.Offset
 }
 
 // ErrProducerNotKnown is a cause of CodeOutOfOrderSequence: the partition knows no batch of the producer. The Error has

@@ -246,7 +246,7 @@ func checkAllMethodsRefused(ctx context.Context, t *testing.T, conn *grpc.Client
 	}
 	for _, s := range []grpc.ServiceDesc{pb.Log_ServiceDesc, pb.Groups_ServiceDesc, pb.Transactions_ServiceDesc,
 		pb.Queues_ServiceDesc, pb.Admin_ServiceDesc, pb.Cluster_ServiceDesc, pb.Security_ServiceDesc,
-		pb.Storage_ServiceDesc, pb.QueueAdmin_ServiceDesc} {
+		pb.Storage_ServiceDesc, pb.QueueAdmin_ServiceDesc, pb.Keys_ServiceDesc} {
 		for _, m := range s.Methods {
 			wg.Go(func() { check("/" + s.ServiceName + "/" + m.MethodName) })
 		}

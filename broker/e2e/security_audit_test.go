@@ -70,7 +70,7 @@ Log/ProduceStream Log/Fetch Log/Read Log/ListOffsets Log/InitProducer Security/L
 Security/ListQuotas Transactions/FindCoordinator Transactions/Init Transactions/CommitOffsets Transactions/End
 Transactions/List Transactions/Describe Produce Fetch ListOffsets Metadata OffsetCommit OffsetFetch FindCoordinator
 JoinGroup Heartbeat Storage/ListBackups Storage/VerifyBackup Storage/DescribeStorage Storage/DescribeTopicStorage
-Mirrors/MirrorStatus
+Mirrors/MirrorStatus Keys/ReadKey Keys/AppendKey
 LeaveGroup SyncGroup DescribeGroups ListGroups SASLHandshake ApiVersions InitProducerID OffsetForLeaderEpoch
 AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit DescribeACLs DescribeConfigs AlterReplicaLogDirs
 DescribeLogDirs SASLAuthenticate ListPartitionReassignments DescribeClientQuotas DescribeUserSCRAMCredentials

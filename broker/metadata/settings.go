@@ -40,6 +40,8 @@ type TopicConfig struct {
 
 	Tiering TieringConfig // zero without remote.storage.enable
 
+	KeyIndex bool // key.index
+
 	// CleanupPolicy is cleanup.policy as text.
 	//
 	// Deprecated: Use Deletes and Compacts.
@@ -113,6 +115,14 @@ var settings = []setting{
 		"When an append is acknowledged: quorum, when a quorum of replicas has it on disk; os, when a quorum has it in " +
 			"the page cache: a power failure may then lose records. Flotilla-specific.",
 		choice(func(c *TopicConfig) *bool { return &c.FlushQuorum }, flushQuorum, "os")},
+	{KeyIndex, "false",
+		"Whether records can be read and conditionally appended by key. The partition count is then fixed. " +
+			"Flotilla-specific.",
+		choice(func(c *TopicConfig) *bool { return &c.KeyIndex }, "true", "false")},
+	{KeyPartitioner, "murmur2",
+		"With key.index, how producers choose a key's partition: murmur2 (Java), crc32 (librdkafka) or fnv1a (Sarama). " +
+			"Other partitions reject the key. manual: no check, and calls by key name the partition. Flotilla-specific.",
+		parseKeyPartitioner},
 	{KeyValidationLevel, "id",
 		"What " + KeyValidation + " checks. id: the schema ID. payload: the key must also decode. Flotilla-specific.",
 		parseValidationLevel},

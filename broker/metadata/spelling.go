@@ -79,6 +79,8 @@ func beforeKafkaSettings(key, value string) (string, bool) {
 		KeyValidation, KeyStrategy, KeyValidationLevel, ValueValidation, ValueStrategy, ValueValidationLevel,
 		api.PubSubSchema, api.PubSubEncoding, api.PubSubFirstRevision, api.PubSubLastRevision:
 		return value, false
+	case KeyIndex, KeyPartitioner: // feature.KeyIndex
+		return value, false
 	case timestampAfterMax, timestampBeforeMax:
 		return value, own == key && value == noLimit
 	}

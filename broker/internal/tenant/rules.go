@@ -29,6 +29,8 @@ var rules = map[*ops.Op]rule{
 	ops.Fetch:              arg | result,
 	ops.FetchAnywhere:      arg | result,
 	ops.InitProducer:       pass,
+	ops.ReadKey:            arg,
+	ops.AppendKey:          arg,
 
 	// Topics.
 	ops.CreateTopic:          arg | result,

@@ -3,6 +3,7 @@ package tenant
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
+	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
 	"github.com/flotilla-log/flotilla/broker/internal/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
@@ -64,6 +65,10 @@ func (t *translator) topics(value any) bool {
 	case *api.AlterTopicRequest:
 		t.name(&v.Name)
 		t.settings(&v.Set)
+	case *keyapi.ReadRequest:
+		t.name(&v.Topic)
+	case *keyapi.AppendRequest:
+		t.name(&v.Topic)
 	case *shard.DescribeRequest:
 		t.name(&v.Name)
 	case *shard.AlterRequest:

@@ -334,9 +334,11 @@ type TopicMetadata struct {
 	Internal   bool                   `protobuf:"varint,3,opt,name=internal,proto3" json:"internal,omitempty"`
 	Partitions []*PartitionMetadata   `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// The topic was asked for by name and does not exist. One of which the broker cannot tell, as its metadata may lag, is left out.
-	Unknown       bool `protobuf:"varint,5,opt,name=unknown,proto3" json:"unknown,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Unknown bool `protobuf:"varint,5,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	// The setting key.index.partitioner, or empty if the topic has no key index.
+	KeyPartitioner string `protobuf:"bytes,6,opt,name=key_partitioner,json=keyPartitioner,proto3" json:"key_partitioner,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TopicMetadata) Reset() {
@@ -402,6 +404,13 @@ func (x *TopicMetadata) GetUnknown() bool {
 		return x.Unknown
 	}
 	return false
+}
+
+func (x *TopicMetadata) GetKeyPartitioner() string {
+	if x != nil {
+		return x.KeyPartitioner
+	}
+	return ""
 }
 
 type PartitionMetadata struct {
@@ -2303,7 +2312,7 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\abrokers\x18\x03 \x03(\v2\x1b.flotilla.v1.BrokerEndpointR\abrokers\x122\n" +
 	"\x06topics\x18\x04 \x03(\v2\x1a.flotilla.v1.TopicMetadataR\x06topics\x12\x18\n" +
 	"\aversion\x18\x05 \x01(\x04R\aversion\x12#\n" +
-	"\rfeature_level\x18\x06 \x01(\x05R\ffeatureLevel\"\xb6\x01\n" +
+	"\rfeature_level\x18\x06 \x01(\x05R\ffeatureLevel\"\xdf\x01\n" +
 	"\rTopicMetadata\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1a\n" +
@@ -2311,7 +2320,8 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2\x1e.flotilla.v1.PartitionMetadataR\n" +
 	"partitions\x12\x18\n" +
-	"\aunknown\x18\x05 \x01(\bR\aunknown\"\xab\x01\n" +
+	"\aunknown\x18\x05 \x01(\bR\aunknown\x12'\n" +
+	"\x0fkey_partitioner\x18\x06 \x01(\tR\x0ekeyPartitioner\"\xab\x01\n" +
 	"\x11PartitionMetadata\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\x05R\x06leader\x12!\n" +

@@ -157,6 +157,10 @@ const (
 	ErrorCode_ERROR_CODE_TRANSACTION_COORDINATOR_FENCED ErrorCode = 56
 	// The message of a queue is not, or no longer, this worker's: its lock has ended. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_LOCK_LOST ErrorCode = 57
+	// The key's last offset is not the expected one. Nothing was stored. [ABORTED]
+	ErrorCode_ERROR_CODE_KEY_CONFLICT ErrorCode = 58
+	// The topic does not have key.index=true. [FAILED_PRECONDITION]
+	ErrorCode_ERROR_CODE_NO_KEY_INDEX ErrorCode = 59
 	// Wrong user or password, or none at all. [UNAUTHENTICATED]
 	ErrorCode_ERROR_CODE_AUTHENTICATION_FAILED ErrorCode = 60
 	// No such way to log in. [INVALID_ARGUMENT]
@@ -250,6 +254,8 @@ var (
 		55: "ERROR_CODE_UNKNOWN_TRANSACTIONAL_ID",
 		56: "ERROR_CODE_TRANSACTION_COORDINATOR_FENCED",
 		57: "ERROR_CODE_LOCK_LOST",
+		58: "ERROR_CODE_KEY_CONFLICT",
+		59: "ERROR_CODE_NO_KEY_INDEX",
 		60: "ERROR_CODE_AUTHENTICATION_FAILED",
 		61: "ERROR_CODE_UNSUPPORTED_MECHANISM",
 		62: "ERROR_CODE_INVALID_LOGIN",
@@ -325,6 +331,8 @@ var (
 		"ERROR_CODE_UNKNOWN_TRANSACTIONAL_ID":        55,
 		"ERROR_CODE_TRANSACTION_COORDINATOR_FENCED":  56,
 		"ERROR_CODE_LOCK_LOST":                       57,
+		"ERROR_CODE_KEY_CONFLICT":                    58,
+		"ERROR_CODE_NO_KEY_INDEX":                    59,
 		"ERROR_CODE_AUTHENTICATION_FAILED":           60,
 		"ERROR_CODE_UNSUPPORTED_MECHANISM":           61,
 		"ERROR_CODE_INVALID_LOGIN":                   62,
@@ -384,8 +392,10 @@ type ErrorDetail struct {
 	// With OFFSET_OUT_OF_RANGE and EXPECTED_OFFSET_MISMATCH: the partition's present bounds.
 	LogStartOffset int64 `protobuf:"varint,6,opt,name=log_start_offset,json=logStartOffset,proto3" json:"log_start_offset,omitempty"`
 	HighWatermark  int64 `protobuf:"varint,7,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// With KEY_CONFLICT: the key's last offset, or -1 if it has no record.
+	LastOffset    int64 `protobuf:"varint,8,opt,name=last_offset,json=lastOffset,proto3" json:"last_offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ErrorDetail) Reset() {
@@ -463,6 +473,13 @@ func (x *ErrorDetail) GetLogStartOffset() int64 {
 func (x *ErrorDetail) GetHighWatermark() int64 {
 	if x != nil {
 		return x.HighWatermark
+	}
+	return 0
+}
+
+func (x *ErrorDetail) GetLastOffset() int64 {
+	if x != nil {
+		return x.LastOffset
 	}
 	return 0
 }
@@ -709,7 +726,7 @@ var File_flotilla_v1_common_proto protoreflect.FileDescriptor
 
 const file_flotilla_v1_common_proto_rawDesc = "" +
 	"\n" +
-	"\x18flotilla/v1/common.proto\x12\vflotilla.v1\"\x91\x02\n" +
+	"\x18flotilla/v1/common.proto\x12\vflotilla.v1\"\xb2\x02\n" +
 	"\vErrorDetail\x12*\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x16.flotilla.v1.ErrorCodeR\x04code\x12\x1c\n" +
 	"\tretriable\x18\x02 \x01(\bR\tretriable\x123\n" +
@@ -717,7 +734,9 @@ const file_flotilla_v1_common_proto_rawDesc = "" +
 	"\x05topic\x18\x04 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x05 \x01(\x05R\tpartition\x12(\n" +
 	"\x10log_start_offset\x18\x06 \x01(\x03R\x0elogStartOffset\x12%\n" +
-	"\x0ehigh_watermark\x18\a \x01(\x03R\rhighWatermark\"G\n" +
+	"\x0ehigh_watermark\x18\a \x01(\x03R\rhighWatermark\x12\x1f\n" +
+	"\vlast_offset\x18\b \x01(\x03R\n" +
+	"lastOffset\"G\n" +
 	"\x0eBrokerEndpoint\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\"D\n" +
@@ -735,7 +754,7 @@ const file_flotilla_v1_common_proto_rawDesc = "" +
 	"\fRecordHeader\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x19\n" +
 	"\x05value\x18\x02 \x01(\fH\x00R\x05value\x88\x01\x01B\b\n" +
-	"\x06_value*\xcf\x14\n" +
+	"\x06_value*\x89\x15\n" +
 	"\tErrorCode\x12\x1a\n" +
 	"\x16ERROR_CODE_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aERROR_CODE_INVALID_REQUEST\x10\x01\x12)\n" +
@@ -795,7 +814,9 @@ const file_flotilla_v1_common_proto_rawDesc = "" +
 	"\x1bERROR_CODE_UNSTABLE_OFFSETS\x106\x12'\n" +
 	"#ERROR_CODE_UNKNOWN_TRANSACTIONAL_ID\x107\x12-\n" +
 	")ERROR_CODE_TRANSACTION_COORDINATOR_FENCED\x108\x12\x18\n" +
-	"\x14ERROR_CODE_LOCK_LOST\x109\x12$\n" +
+	"\x14ERROR_CODE_LOCK_LOST\x109\x12\x1b\n" +
+	"\x17ERROR_CODE_KEY_CONFLICT\x10:\x12\x1b\n" +
+	"\x17ERROR_CODE_NO_KEY_INDEX\x10;\x12$\n" +
 	" ERROR_CODE_AUTHENTICATION_FAILED\x10<\x12$\n" +
 	" ERROR_CODE_UNSUPPORTED_MECHANISM\x10=\x12\x1c\n" +
 	"\x18ERROR_CODE_INVALID_LOGIN\x10>\x12\x1b\n" +

@@ -28,7 +28,8 @@ func (s *clusterService) metadata(ctx context.Context, topics []string) *pb.Meta
 		out.Brokers = append(out.Brokers, toEndpoint(b))
 	}
 	for _, t := range m.Topics {
-		topic := &pb.TopicMetadata{Topic: t.Name, TopicId: t.ID[:], Internal: t.Internal, Unknown: t.Unknown || t.Denied}
+		topic := &pb.TopicMetadata{Topic: t.Name, TopicId: t.ID[:], Internal: t.Internal, Unknown: t.Unknown || t.Denied,
+			KeyPartitioner: t.KeyPartitioner}
 		for _, p := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, &pb.PartitionMetadata{
 				PartitionId: uint64(p.ID),

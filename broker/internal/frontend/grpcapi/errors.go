@@ -74,6 +74,8 @@ var statusCodes = map[api.Code]codes.Code{
 	api.CodeUnstableOffsets:              codes.Aborted,
 	api.CodeUnknownTransactionalID:       codes.NotFound,
 	api.CodeTransactionCoordinatorFenced: codes.Aborted,
+	api.CodeKeyConflict:                  codes.Aborted,
+	api.CodeNoKeyIndex:                   codes.FailedPrecondition,
 	api.CodeLockLost:                     codes.FailedPrecondition,
 
 	api.CodeAuthenticationFailed:   codes.Unauthenticated,
@@ -117,6 +119,7 @@ func toDetail(e *api.Error) *pb.ErrorDetail {
 		Partition:      -1,
 		LogStartOffset: int64(e.LogStart),
 		HighWatermark:  int64(e.HighWatermark),
+		LastOffset:     int64(e.LastOffset),
 	}
 	if e.Leader != nil {
 		d.Leader = toEndpoint(*e.Leader)

@@ -124,6 +124,7 @@ func newServer(front *frontend.Server, opts Options) *Server {
 		fetches: semaphore.NewWeighted(opts.FetchInflightBytes),
 		unsent:  s.unsent, recovery: g.Recovery, limited: front.Limited(),
 	})
+	pb.RegisterKeysServer(g, &keysService{unsent: s.unsent})
 	pb.RegisterGroupsServer(g, &groupsService{})
 	pb.RegisterTransactionsServer(g, &transactionsService{})
 	queues := &queuesService{stopping: front.Stopping, unsent: s.unsent}
@@ -152,7 +153,7 @@ func (s *Server) SetServing(serving bool) {
 	s.health.SetServingStatus("", status)
 	for _, name := range []string{
 		pb.Log_ServiceDesc.ServiceName, pb.Groups_ServiceDesc.ServiceName, pb.Transactions_ServiceDesc.ServiceName,
-		pb.Routing_ServiceDesc.ServiceName,
+		pb.Routing_ServiceDesc.ServiceName, pb.Keys_ServiceDesc.ServiceName,
 		pb.Storage_ServiceDesc.ServiceName,
 		pb.Queues_ServiceDesc.ServiceName, pb.QueueAdmin_ServiceDesc.ServiceName,
 		pb.Admin_ServiceDesc.ServiceName, pb.Cluster_ServiceDesc.ServiceName, pb.Security_ServiceDesc.ServiceName,

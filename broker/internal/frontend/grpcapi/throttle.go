@@ -26,6 +26,7 @@ var usages = map[string]api.Usage{
 	pb.Log_Produce_FullMethodName: api.UsesProduce, pb.Queues_Send_FullMethodName: api.UsesProduce,
 	pb.Log_Read_FullMethodName: api.UsesFetch, pb.Queues_Take_FullMethodName: api.UsesFetch,
 	pb.Queues_Browse_FullMethodName: api.UsesFetch,
+	pb.Keys_ReadKey_FullMethodName:  api.UsesFetch, pb.Keys_AppendKey_FullMethodName: api.UsesProduce,
 }
 
 // mutates are the methods with a quota on the partitions that they create and delete (KIP-599).

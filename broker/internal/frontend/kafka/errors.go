@@ -139,6 +139,8 @@ var codes = map[api.Code][families]int16{
 	api.CodeProducerFenced: {errInvalidProducerEpoch, errInvalidProducerEpoch, errInvalidProducerEpoch,
 		errProducerFenced},
 	api.CodeExpectedOffsetMismatch: same(errInvalidRequest), // Kafka's requests have no such condition
+	api.CodeKeyConflict:            same(errInvalidRequest),
+	api.CodeNoKeyIndex:             same(errInvalidRequest),
 	api.CodeStorageFull: {errKafkaStorage, errCoordinatorNotAvailable, errKafkaStorage,
 		errCoordinatorNotAvailable},
 	api.CodeThrottled: {errRequestTimedOut, errCoordinatorLoading, errThrottlingQuota,

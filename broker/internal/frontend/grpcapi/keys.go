@@ -1,0 +1,72 @@
+package grpcapi
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+type keysService struct {
+	pb.UnimplementedKeysServer
+	unsent *grpcdoor.Unsent
+}
+
+func (s *keysService) ReadKey(ctx context.Context, req *pb.ReadKeyRequest) (*pb.ReadKeyResponse, error) {
+	for {
+		page, err := keyapi.Read(ctx, brokerOf(ctx), keyapi.ReadRequest{
+			Ref:     keyapi.Ref{Topic: req.Topic, Key: req.Key, Partition: req.Partition, LeaderOnly: req.LeaderOnly},
+			History: req.FromOffset != nil, From: record.Offset(req.GetFromOffset()), MaxRecords: int(req.MaxRecords),
+		})
+		if err != nil {
+			return nil, toStatus(err)
+		}
+		resp := &pb.ReadKeyResponse{Partition: page.Partition, NextOffset: int64(page.Next), More: page.More,
+			Pending: page.Pending, LogStartOffset: int64(page.LogStart)}
+		if len(page.Records) == 0 {
+			return resp, nil
+		}
+		for _, r := range page.Records {
+			resp.Records = append(resp.Records, toRecord(r))
+		}
+		size := int64(proto.Size(resp))
+		if held := s.unsent.Take(ctx, size); held != nil {
+			s.unsent.Send(resp, held)
+			return resp, nil
+		}
+		if err := s.unsent.Await(ctx, size); err != nil { // the page is dropped, so that waiting takes no memory
+			return nil, toStatus(err)
+		}
+	}
+}
+
+func (s *keysService) AppendKey(ctx context.Context, req *pb.AppendKeyRequest) (*pb.AppendKeyResponse, error) {
+	compression := req.GetRecords().GetCompression()
+	if _, ok := pb.Compression_name[int32(compression)]; !ok {
+		return nil, toStatus(api.Errorf(api.CodeUnsupportedCompression, "compression type %d is unknown", compression))
+	}
+	if req.ProducerEpoch < 0 || req.ProducerEpoch > math.MaxInt16 {
+		return nil, toStatus(invalid("the producer epoch must be from 0 to %d", math.MaxInt16))
+	}
+	a := keyapi.AppendRequest{
+		Ref:  keyapi.Ref{Topic: req.Topic, Key: req.Key, Partition: req.Partition, LeaderOnly: req.LeaderOnly},
+		Last: (*record.Offset)(req.ExpectedLastOffset), Compression: record.Compression(compression), ID: req.AppendId,
+		Producer: api.ProducerID{ID: req.ProducerId, Epoch: int16(req.ProducerEpoch)},
+	}
+	now := time.Now()
+	for _, r := range req.GetRecords().GetRecords() {
+		a.Records = append(a.Records, fromRecord(r, now))
+	}
+	res, err := keyapi.Append(ctx, brokerOf(ctx), a)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return &pb.AppendKeyResponse{Partition: res.Partition, LastOffset: int64(res.Last), Duplicate: res.Duplicate}, nil
+}
