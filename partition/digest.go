@@ -113,17 +113,29 @@ func (s *state) sum() (uint64, bool) {
 	if s.torn {
 		return 0, false
 	}
+	defer func() { s.machine = nil }()
+	if m, ok := s.host.(summarizer); ok {
+		if s.machine = m.Summary(); s.machine != nil {
+			s.marks.size = markFineMax + 1
+			return crc64.Checksum(s.encode(), digestTable), true
+		}
+	}
 	if s.host != nil {
 		b, err := s.host.Checkpoint()
 		if err != nil {
 			return 0, false
 		}
 		s.machine = b
-		defer func() { s.machine = nil }()
 	}
 	b := s.encode()
 	s.marks.size = len(b)
 	return crc64.Checksum(b, digestTable), true
+}
+
+// summarizer is a Machine whose state may be too large to encode for each digest.
+type summarizer interface {
+	// Summary returns a hash of the state, or nil if the checkpoint is to be used. It depends only on the state.
+	Summary() []byte
 }
 
 // Digest tells the digests that this replica has of its state.

@@ -20,6 +20,7 @@ type fsm struct {
 	lastCheckpoint  raftlog.Index // the newest handed to save
 	sinceCheckpoint int64         // bytes applied since then
 	checkpointBytes int64
+	stateBytes      int64                    // in the newest checkpoint
 	save            func(raftlog.Checkpoint) // must not block
 	applied         func(applySummary)       // must not block
 	restored        func(raftlog.Index)      // must not block
@@ -88,10 +89,17 @@ func (f *fsm) applyLocked(logs []*raft.Log, out []any, sum *applySummary) error 
 		sum.trimmed = sum.trimmed || res.trimmed
 		sum.config = sum.config || res.config
 	}
-	if f.sinceCheckpoint >= f.checkpointBytes {
+	if f.sinceCheckpoint >= f.checkpointInterval() {
 		return f.saveAt(f.state.applied, f.state.appliedTerm)
 	}
 	return nil
+}
+
+// checkpointInterval is how many bytes are applied between checkpoints. It grows with each MiB of state, so that a
+// large state takes a small share of the writes. The limit bounds the replay after a crash.
+func (f *fsm) checkpointInterval() int64 {
+	const factorMax = 8
+	return max(f.checkpointBytes, f.checkpointBytes*min(1+f.stateBytes>>20, factorMax))
 }
 
 // saveBoundaries hands over a checkpoint for each segment that ends before entry next: nothing between the last applied
@@ -112,6 +120,7 @@ func (f *fsm) saveAt(index raftlog.Index, term uint64) error {
 	f.lastCheckpoint, f.sinceCheckpoint = index, 0
 	cp, err := f.state.checkpoint(index, term)
 	if err == nil {
+		f.stateBytes = int64(len(cp.State))
 		f.save(cp)
 	}
 	return err

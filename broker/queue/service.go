@@ -36,7 +36,7 @@ type Service struct {
 	demand   demand
 }
 
-// Config is what a Service is made with. All of it is required.
+// Config is what a Service is made with. All of it is required, except Changes.
 type Config struct {
 	Partition service.Partition
 	Machine   *Machine
@@ -44,6 +44,9 @@ type Config struct {
 	Records func() Records
 	// Settings are those of a group as they are now.
 	Settings func(group string) Settings
+	// Changes returns the groups whose settings may have changed since its last call, or all. It is called by one
+	// goroutine at a time. Without it, the leader visits all groups each second, and Settings.FanOut has no effect.
+	Changes func() (groups []string, all bool)
 	// Sync brings the settings up to date with the cluster; false: that was not possible.
 	Sync func(context.Context) bool
 	// Bury appends to a topic what workers could not do. It returns an error or nil for each message: see ErrUnfit.
@@ -94,6 +97,7 @@ type Settings struct {
 	DeadOnReceive bool // after its last delivery a message stays until the next receive; only for the queue's own group
 	LapseBackoff  bool // Backoff also follows an expired lock
 	SentDelay     bool // a message's api.DelayHeader overrides Delay
+	FanOut        bool // the cluster has feature.FanOut
 
 	// ExpiryStopsAt is the time of the backup, Unix ms, while expiry is paused after a restore. Otherwise it is 0.
 	ExpiryStopsAt int64
@@ -542,6 +546,17 @@ func (s *Service) Begun(name string) bool { return s.cfg.Machine.has(name) }
 // Subscribers are the groups with a name that somebody has used, in no order.
 func (s *Service) Subscribers() []string {
 	return slices.DeleteFunc(s.cfg.Machine.names(), func(name string) bool { return name == "" })
+}
+
+// SubscriberCount is the number of Subscribers.
+func (s *Service) SubscriberCount() int {
+	m := s.cfg.Machine
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if m.groups[""] != nil {
+		return len(m.groups) - 1
+	}
+	return len(m.groups)
 }
 
 // Position is the first message that a group has not settled; false: nobody has used the group yet.

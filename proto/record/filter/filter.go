@@ -13,7 +13,6 @@
 package filter
 
 import (
-	"bytes"
 	"fmt"
 	"strconv"
 	"strings"
@@ -27,15 +26,19 @@ import (
 const TextMax = 1024
 
 // Filter says which records match. The zero value is for all of them.
-type Filter struct{ match matcher }
+type Filter struct {
+	root *node
+	text string
+}
 
-type matcher func(*record.Record) bool
+// Text returns the filter as it was written, or "" if it is for all records.
+func (f Filter) Text() string { return f.text }
 
 // Match says whether a record matches. Of several headers with the same name, the last one counts.
-func (f Filter) Match(r *record.Record) bool { return f.match == nil || f.match(r) }
+func (f Filter) Match(r *record.Record) bool { return f.root == nil || f.root.match(r) }
 
 // All says that all records match, whatever they are.
-func (f Filter) All() bool { return f.match == nil }
+func (f Filter) All() bool { return f.root == nil }
 
 // Parse reads a filter; an empty one is for all records. The error says what is wrong, and where.
 func Parse(text string) (Filter, error) {
@@ -54,7 +57,7 @@ func Parse(text string) (Filter, error) {
 	if p.err != nil {
 		return Filter{}, p.err
 	}
-	return Filter{m}, nil
+	return Filter{m, text}, nil
 }
 
 // parser goes through a text token by token. After an error all tokens are empty.
@@ -160,7 +163,7 @@ func (p *parser) expect(token string) {
 	}
 }
 
-func (p *parser) expression() matcher {
+func (p *parser) expression() *node {
 	m := p.term()
 	for joined := ""; p.token == "AND" || p.token == "OR"; {
 		if joined != "" && joined != p.token {
@@ -169,21 +172,18 @@ func (p *parser) expression() matcher {
 		}
 		joined = p.token
 		p.next()
-		left, right := m, p.term()
+		m = &node{term: term{op: opOr}, left: m, right: p.term()}
 		if joined == "AND" {
-			m = func(r *record.Record) bool { return left(r) && right(r) }
-		} else {
-			m = func(r *record.Record) bool { return left(r) || right(r) }
+			m.op = opAnd
 		}
 	}
 	return m
 }
 
-func (p *parser) term() matcher {
+func (p *parser) term() *node {
 	switch {
 	case p.take("NOT"), p.take("-"):
-		m := p.term()
-		return func(r *record.Record) bool { return !m(r) }
+		return p.term().negate()
 	case p.take("("):
 		m := p.expression()
 		p.expect(")")
@@ -196,15 +196,14 @@ func (p *parser) term() matcher {
 		p.expect(",")
 		prefix := p.value()
 		p.expect(")")
-		return func(r *record.Record) bool { v, ok := r.Header(name); return ok && bytes.HasPrefix(v, prefix) }
+		return &node{term: term{op: opPrefix, name: name, value: prefix}}
 	}
 	if !p.take("attributes") {
 		p.fail("attributes, hasPrefix, NOT or a parenthesis")
 		return nil
 	}
 	if p.take(":") {
-		name := p.name()
-		return func(r *record.Record) bool { _, ok := r.Header(name); return ok }
+		return &node{term: term{op: opPrefix, name: p.name()}}
 	}
 	if !p.take(".") {
 		p.fail(": or . and the name of a header")
@@ -215,8 +214,7 @@ func (p *parser) term() matcher {
 		p.fail("= or !=")
 		return nil
 	}
-	value := p.value()
-	return func(r *record.Record) bool { v, ok := r.Header(name); return (ok && bytes.Equal(v, value)) == equal }
+	return &node{term: term{op: opEqual, name: name, value: p.value(), negated: !equal}}
 }
 
 func (p *parser) isQuoted() bool { return p.token != "" && (p.token[0] == '"' || p.token[0] == '\'') }
@@ -234,11 +232,11 @@ func (p *parser) name() string {
 	return name
 }
 
-func (p *parser) value() []byte {
-	value := []byte(p.quoted)
+func (p *parser) value() string {
+	value := p.quoted
 	if !p.isQuoted() {
 		p.fail("a quoted string")
-		return nil
+		return ""
 	}
 	p.next()
 	return value
