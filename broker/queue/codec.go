@@ -83,6 +83,8 @@ func encodeEvent(ev Event) []byte {
 		if b = wire.PutBool(wire.PutUint(b, uint64(e.To)), e.Begin); e.Anew {
 			kind = kindSeekAnew
 		}
+	case *advance:
+		b = putAdvance(b, e)
 	case *Copy:
 		b = wire.PutString(b, e.From)
 	case *PageOut:
@@ -150,7 +152,7 @@ func (r *reader) event() Event {
 	if r.Err() != nil {
 		return nil
 	}
-	if kind == 0 || kind > kindResolve {
+	if kind == 0 || kind > kindAdvance {
 		r.FailWith(fmt.Errorf("%w: event kind %d of queues", wire.ErrNewerFormat, kind))
 		return nil
 	}
@@ -202,6 +204,8 @@ func (r *reader) payload(kind eventKind) Event {
 		return &Purge{Group: name, UpTo: r.offset(), Call: r.purgeCall()}
 	case kindSeek, kindSeekAnew:
 		return &Seek{Group: name, To: r.offset(), Begin: r.Bool(), Anew: kind == kindSeekAnew}
+	case kindAdvance:
+		return r.advance()
 	case kindCopy:
 		return &Copy{Group: name, From: r.name()}
 	case kindPageOut:

@@ -34,6 +34,7 @@ func oneOfEach() []Event {
 		&Purge{Group: "g", UpTo: 7, Call: PurgeCall{ID: 1 << 63, Partitions: 3}},
 		&Prepare{Transaction{1 << 40, 1 << 63}, []Item{{Offset: 3, Turn: 2}}},
 		&Resolve{Transaction{1 << 40, 5}, true},
+		&advance{moves: []move{{"h", 70, 1 << 40, true}}, floor: 1 << 41},
 	}
 }
 
@@ -47,8 +48,8 @@ func encoded(events ...Event) []byte {
 
 func TestCommandRoundTrip(t *testing.T) {
 	want := oneOfEach()
-	if len(want) != int(kindResolve) {
-		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindResolve)
+	if len(want) != int(kindAdvance) {
+		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindAdvance)
 	}
 	b := encoded(want...)
 	got, err := decodeCommand(b)
@@ -157,6 +158,9 @@ func FuzzCheckpoint(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(b)
+	withFloor := busy()
+	withFloor.Apply(encoded(oneOfEach()...), time.UnixMilli(120), 2)
+	f.Add(withFloor.encodeWithFloor())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m := NewMachine(nil)
 		if m.Restore(b) != nil {

@@ -78,6 +78,18 @@ func (j *joined) Checkpoint() ([]byte, error) {
 	return append(wire.PutBytes([]byte{CompanionCommands}, other), own...), nil
 }
 
+func (j *joined) Summary() []byte {
+	own := j.Machine.Summary()
+	if own == nil {
+		return nil
+	}
+	other, err := j.companion.Checkpoint()
+	if err != nil {
+		return nil
+	}
+	return append(own, other...)
+}
+
 func (j *joined) Restore(b []byte) error {
 	var other []byte
 	if len(b) > 0 && b[0] == CompanionCommands {

@@ -328,6 +328,7 @@ func (d *desk) absent() bool { return d.name != "" && !d.t.s.cfg.Machine.has(d.n
 // choose finds messages for customers: those that were given out before and are free again, and then those that nobody
 // has had.
 func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error) {
+	matches := d.t.s.matchesOf(d.t.Context(), log, d.name, log.Offsets().Stable)
 	confirmed := d.t.confirmed()
 	settings := d.t.s.cfg.Settings(d.name)
 	if settings.ends() && !confirmed {
@@ -380,8 +381,9 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 	} else if failing, err = d.againFirst(log, p, free); err != nil || deal.most > 0 && !deal.anyRoom() {
 		return deal, err
 	}
-	deal.reserve(min(log.Offsets().Stable-ev.Next, record.Offset(p.room)))
-	ev.UpTo, err = d.shelf.walk(d.t.Context(), log, ev.Next, p.readFirst(), func(r *record.Record) bool {
+	matches = matches.under(&settings)
+	deal.reserve(record.Offset(min(matches.readable(ev.Next), int64(p.room))))
+	ev.UpTo, err = matches.walk(d.t.Context(), log, &d.shelf, ev.Next, p.readFirst(), func(r *record.Record) bool {
 		if !p.more() {
 			return false
 		}

@@ -33,6 +33,7 @@ const (
 	kindPurgeCall
 	kindPrepare
 	kindResolve
+	kindAdvance
 )
 
 // Take gives messages to workers.

@@ -28,6 +28,8 @@ type fakePartition struct {
 	policy   atomic.Pointer[Policy]
 	proposed atomic.Int32 // commands, without those that came with batches
 
+	configure func(*Config) // may be nil
+
 	mu       sync.Mutex
 	machine  *Machine
 	term     uint64
@@ -59,7 +61,7 @@ func (p *fakePartition) lead(m *Machine) {
 	p.machine = m
 	p.term++
 	p.mu.Unlock()
-	p.service = New(Config{
+	cfg := Config{
 		Partition: p, Machine: m, Records: func() Records { return p }, Guard: p.guard,
 		Settings: func(group string) Settings {
 			s := p.settings
@@ -71,7 +73,11 @@ func (p *fakePartition) lead(m *Machine) {
 		Sync:     func(context.Context) bool { return !p.alone.Load() },
 		Bury:     p.bury,
 		GiveBack: func(group string, messages []Message) { p.apply(encoded(returning(group, messages, Return))) },
-	})
+	}
+	if p.configure != nil {
+		p.configure(&cfg)
+	}
+	p.service = New(cfg)
 	if err := p.service.LeaderStart(); err != nil {
 		p.t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package queue
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -28,11 +27,18 @@ type Machine struct {
 	// leader is the running term, or nil. It is told of batches and commands. No command depends on it.
 	leader atomic.Pointer[term]
 
-	mu     sync.RWMutex
-	groups map[string]*group
-	purges purges
+	mu sync.RWMutex
+	state
 	clock  int64 // the time of the last command, Unix ms; not part of the state
 	failed error
+}
+
+// state is what a checkpoint holds.
+type state struct {
+	groups map[string]*group
+	purges purges
+	floor  floor
+	ledger *ledger // nil before the first advance
 }
 
 // NewMachine returns a machine that nobody has used.
@@ -40,7 +46,7 @@ func NewMachine(logger hclog.Logger) *Machine {
 	if logger == nil {
 		logger = hclog.NewNullLogger()
 	}
-	return &Machine{logger: logger, only: func() []string { return nil }, groups: map[string]*group{}}
+	return &Machine{logger: logger, only: func() []string { return nil }, state: state{groups: map[string]*group{}}}
 }
 
 // Apply applies a command. It returns a []Result, one for each event, or an error for a command that cannot be read.
@@ -64,7 +70,7 @@ func (m *Machine) Apply(cmd []byte, at time.Time, index raftlog.Index) any {
 		results[i] = m.step(ev, place{index, i})
 	}
 	if t := m.leader.Load(); t != nil {
-		t.changed()
+		t.applied(events)
 	}
 	return results
 }
@@ -79,41 +85,47 @@ func (m *Machine) Rewind(from, to time.Time) {
 	m.clock = to.UnixMilli()
 	for _, g := range m.groups {
 		g.rewind(from.UnixMilli(), m.clock)
+		if m.ledger != nil && len(g.due) > 0 {
+			m.ledger.touch(g)
+		}
 	}
 	if t := m.leader.Load(); t != nil {
-		t.changed()
+		t.rewound()
 	}
 }
 
 func (m *Machine) step(ev Event, at place) Result {
 	name := ev.group()
 	switch e := ev.(type) {
+	case *advance:
+		return m.advance(e)
 	case *Purge:
 		if e.Call.ID != 0 && !m.purges.add(e.Call) {
 			return Result{Stale: true}
 		}
 	case *Forget:
-		delete(m.groups, name)
+		m.put(name, nil)
 		return Result{}
 	case *Copy:
 		if from := m.groups[e.From]; from != nil {
-			m.groups[name] = from.copy(at)
+			m.put(name, m.resolved(from).copy(at))
 		} else {
-			delete(m.groups, name)
+			m.put(name, nil)
 		}
 		return Result{}
 	}
-	g := m.groups[name]
+	g := m.edit(name)
 	seek, begins := ev.(*Seek)
 	if begins && seek.Begin && g != nil {
 		return Result{Stale: true}
 	}
-	if g == nil || begins {
-		g = newGroup()
+	if g != nil && !begins {
+		return g.step(ev, m.clock, at)
 	}
+	g = newGroup()
 	res := g.step(ev, m.clock, at)
 	if begins || g.next > 0 {
-		m.groups[name] = g
+		m.put(name, g)
 	}
 	return res
 }
@@ -125,18 +137,21 @@ func (m *Machine) Checkpoint() ([]byte, error) {
 	if m.failed != nil {
 		return nil, m.failed
 	}
+	if m.ledger != nil {
+		return m.encodeWithFloor(), nil
+	}
 	return encodeCheckpoint(m.groups, m.purges), nil
 }
 
 // Restore replaces the state by a checkpoint's. After an error nothing has changed.
 func (m *Machine) Restore(b []byte) error {
-	groups, purged, err := decodeCheckpoint(b)
+	restored, err := decodeState(b)
 	if err != nil {
 		return fmt.Errorf("checkpoint of queues: %w", err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.groups, m.purges, m.failed = groups, purged, nil
+	m.state, m.failed = restored, nil
 	return nil
 }
 
@@ -148,16 +163,14 @@ func (m *Machine) Unsettled() record.Offset {
 	if own {
 		expected = []string{""}
 	}
-	m.mu.RLock()
-	defer m.mu.RUnlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if slices.ContainsFunc(expected, func(name string) bool { return m.groups[name] == nil }) {
 		return 0
 	}
-	oldest := record.Offset(math.MaxInt64)
-	for name, g := range m.groups {
-		if own || name != "" {
-			oldest = min(oldest, g.oldest())
-		}
+	oldest := m.oldestNamed()
+	if own {
+		oldest = min(oldest, m.groups[""].oldest())
 	}
 	return oldest
 }
@@ -171,7 +184,7 @@ func (m *Machine) view(name string, f func(g *group, now int64)) {
 	if g == nil {
 		g = newGroup()
 	}
-	f(g, max(time.Now().UnixMilli(), m.clock))
+	f(m.resolved(g), max(time.Now().UnixMilli(), m.clock))
 }
 
 // gave notes who has got messages, for those who look at them.

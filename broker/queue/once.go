@@ -31,26 +31,66 @@ func (s *Service) Term() (uint64, error) {
 
 // once calls change with the running term, unless that has succeeded for the same call before. CodeNotCoordinator: the
 // attempt was made for another term.
-func (s *Service) once(ctx context.Context, a Attempt, change func(*term) error) error {
+func (s *Service) once(ctx context.Context, a Attempt, name string, change func(*term) error) error {
 	t, err := s.lead()
 	if err != nil {
 		return err
 	}
-	select {
-	case t.changing <- struct{}{}:
-		defer func() { <-t.changing }()
-	case <-ctx.Done():
-		return service.TimedOut(ctx)
+	busy, repeated := t.beginChange(name, a.Call)
+	for ; busy != nil; busy, repeated = t.beginChange(name, a.Call) {
+		select {
+		case <-busy:
+		case <-ctx.Done():
+			return service.TimedOut(ctx)
+		}
 	}
+	var succeeded uint64
+	defer func() { t.endChange(name, succeeded) }()
 	switch {
 	case a.Term != 0 && a.Term != t.Number(), t.Over():
 		return t.Ended()
-	case slices.Contains(t.done, a.Call):
+	case repeated:
 		return nil
 	}
-	if err := change(t); err != nil || a.Call == 0 {
+	if err := change(t); err != nil {
 		return err
 	}
-	t.done = append(t.done[max(len(t.done)+1-doneMax, 0):], a.Call)
+	succeeded = a.Call
+	t.tend()
 	return nil
+}
+
+// beginChange reserves a group, or returns a channel to wait for. Changes of different groups run concurrently.
+func (t *term) beginChange(name string, call uint64) (busy <-chan struct{}, repeated bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if busy := t.changing[name]; busy != nil {
+		return busy, false
+	}
+	if t.changing == nil {
+		t.changing = map[string]chan struct{}{}
+	}
+	t.changing[name] = make(chan struct{})
+	return nil, slices.Contains(t.done, call)
+}
+
+func (t *term) endChange(name string, succeeded uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	close(t.changing[name])
+	if delete(t.changing, name); succeeded != 0 {
+		t.done = append(t.done[max(len(t.done)+1-doneMax, 0):], succeeded)
+	}
+}
+
+// replace proposes an event that replaces or removes a group, while no advance is under way.
+func (t *term) replace(ctx context.Context, ev Event) error {
+	select {
+	case t.replacing <- struct{}{}:
+		defer func() { <-t.replacing }()
+	case <-ctx.Done():
+		return service.TimedOut(ctx)
+	}
+	_, err := t.propose(ctx, ev)
+	return err
 }

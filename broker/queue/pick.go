@@ -39,7 +39,7 @@ func (s *Service) Select(ctx context.Context, req TakeRequest, p Picker, wait bo
 		return nil, err
 	}
 	news := make(chan struct{}, 1)
-	defer t.subscribe(news)()
+	defer t.subscribe("", news)()
 	for req.picker = p; ctx.Err() == nil; {
 		began, end := time.Now(), log.Offsets().Stable
 		got, err := s.Take(t.Context(), req)

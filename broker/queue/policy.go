@@ -67,7 +67,7 @@ func (t *term) enforceAndWait() {
 		wake.Pause(t.Context(), tendEvery/4)
 		return
 	}
-	defer t.subscribe(t.policyNews)()
+	defer t.subscribe("", t.policyNews)()
 	defer log.Watch(log.Offsets().Stable, record.ReadCommitted, t.policyNews)()
 	var timeout <-chan time.Time
 	if next := t.enforceOnce(log); next > 0 {

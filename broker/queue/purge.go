@@ -43,7 +43,7 @@ func (s *Service) Purge(ctx context.Context, a Attempt, name string) error {
 // PurgeOnce is like Purge, but does nothing if the partition has applied a purge with the same ID. It returns the call
 // as it was first applied.
 func (s *Service) PurgeOnce(ctx context.Context, a Attempt, name string, call PurgeCall) (PurgeCall, error) {
-	err := s.once(ctx, a, func(t *term) error {
+	err := s.once(ctx, a, name, func(t *term) error {
 		log, err := s.records()
 		if err != nil {
 			return err

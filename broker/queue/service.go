@@ -228,6 +228,7 @@ func New(cfg Config) *Service {
 	s.cfg.Settings = func(group string) Settings {
 		settings := cfg.Settings(group)
 		settings.believed, _ = cfg.Guard.Believe(time.Now(), time.Now())
+		settings.FanOut = settings.FanOut && cfg.Changes != nil
 		settings.received = s.received.Load()
 		if settings.policy != nil {
 			settings.demandSince, _ = s.demand.current()
@@ -340,6 +341,9 @@ func (s *Service) Count(ctx context.Context, name string) (c Counts, err error) 
 	if err != nil {
 		return c, err
 	}
+	if matches := s.matchesOf(ctx, log, name, log.Offsets().Stable); matches.idle() {
+		return s.count(name, log.Offsets().LogStart, matches, new(tally)), nil
+	}
 	// Messages that nobody has looked at count as ready. So have a look whether the next ones are due. For a subscription
 	// that there is not, that would make one.
 	if name == "" || s.Begun(name) {
@@ -347,17 +351,19 @@ func (s *Service) Count(ctx context.Context, name string) (c Counts, err error) 
 			return c, err
 		}
 	}
-	err = s.withTally(ctx, log, name, func(t *tally) { c = s.count(name, log.Offsets(), t) })
+	matches := s.matchesOf(ctx, log, name, log.Offsets().Stable)
+	err = s.withTally(ctx, log, name, matches, func(t *tally) { c = s.count(name, log.Offsets().LogStart, matches, t) })
 	return c, err
 }
 
-func (s *Service) count(name string, offsets record.Offsets, t *tally) (c Counts) {
+func (s *Service) count(name string, start record.Offset, matches matchList, t *tally) (c Counts) {
 	settings := s.cfg.Settings(name)
 	s.cfg.Machine.view(name, func(g *group, now int64) {
-		t.correct(&c, g, max(g.next, offsets.LogStart), offsets.Stable, now)
+		next := max(g.next, start)
+		t.correct(&c, g, next, matches.end, now)
 		for _, m := range g.due {
 			switch {
-			case m.offset < offsets.LogStart: // it was removed, which the next Take that comes to it finds out
+			case m.offset < start: // it was removed, which the next Take that comes to it finds out
 			case m.discarded():
 				c.Dead++
 			case m.free > now && m.locked:
@@ -379,8 +385,10 @@ func (s *Service) count(name string, offsets record.Offsets, t *tally) (c Counts
 				c.Later += p.left
 			}
 		}
-		c.Ready += int(max(offsets.Stable-max(g.next, offsets.LogStart), 0) + record.Offset(g.waiting()))
-		c.Oldest = max(g.oldest(), offsets.LogStart)
+		c.Ready += int(matches.possible(next) + g.waiting())
+		if c.Oldest = max(g.oldest(), start); c.Oldest == next {
+			c.Oldest = matches.first(next)
+		}
 	})
 	return c
 }
@@ -389,13 +397,14 @@ func (s *Service) count(name string, offsets record.Offsets, t *tally) (c Counts
 const readyMax = 1000
 
 // Ready is how many messages could be taken now, up to readyMax. If there are none, more may be ready at next (zero:
-// none wait), or when Watch says so.
+// none wait), or when Watch says so. For a filtered subscription it may wait up to a second for the log to be read.
 func (s *Service) Ready(name string) (n int, next time.Time, err error) {
 	log, err := s.records()
 	if err != nil || withheld(log) {
 		return 0, next, err
 	}
 	offsets, settings := log.Offsets(), s.cfg.Settings(name)
+	matches := s.matchesOf(context.Background(), log, name, offsets.Stable)
 	var passed record.Offset
 	s.cfg.Machine.view(name, func(g *group, now int64) {
 		passed = g.next
@@ -429,7 +438,7 @@ func (s *Service) Ready(name string) (n int, next time.Time, err error) {
 			next = time.UnixMilli(soonest)
 		}
 		if len(g.open) < settings.openMax() {
-			fresh := int64(max(offsets.Stable-max(g.next, offsets.LogStart), 0)) + g.waiting()
+			fresh := matches.readable(max(g.next, offsets.LogStart)) + g.waiting()
 			n = int(min(int64(n)+fresh, readyMax))
 		}
 	})
@@ -449,12 +458,14 @@ func (s *Service) Watch(name string, ch chan<- struct{}) (cancel func()) {
 		timer := time.AfterFunc(withheldPoll, func() { wake.Up(ch) })
 		return func() { timer.Stop() }
 	}
-	commands, next, full, settings := t.subscribe(ch), log.Offsets().LogStart, false, s.cfg.Settings(name)
+	commands, next, full, settings := t.subscribe(name, ch), log.Offsets().LogStart, false, s.cfg.Settings(name)
 	s.cfg.Machine.view(name, func(g *group, _ int64) {
 		next, full = max(g.next, next), len(g.open) >= settings.openMax()
 	})
 	ended, records := context.AfterFunc(t.Context(), func() { wake.Up(ch) }), func() {}
-	if !full { // else nobody gets new messages before a command has ended others
+	if s.matchesOf(t.Context(), log, name, 0).live {
+		records = t.matcher.watch()
+	} else if !full { // else nobody gets new messages before a command has ended others
 		records = log.Watch(next, record.ReadCommitted, ch)
 	}
 	return func() {
@@ -501,6 +512,8 @@ func (s *Service) Browse(ctx context.Context, name string, from record.Offset, m
 	if err != nil {
 		return nil, err
 	}
+	matches := s.matchesOf(ctx, log, name, log.Offsets().Stable)
+	matches.live = matches.to >= matches.end // what the cursor has not reached is read here
 	open, next, passed, pages := map[record.Offset]Message{}, record.Offset(0), group{}, []page(nil)
 	s.cfg.Machine.view(name, func(g *group, now int64) {
 		passed, pages = group{next: g.next, lanes: maps.Clone(g.lanes)}, slices.Clone(g.pages)
@@ -520,9 +533,9 @@ func (s *Service) Browse(ctx context.Context, name string, from record.Offset, m
 	for i := range records {
 		bytesMax -= sizeOf(&records[i])
 	}
-	if filter := s.cfg.Settings(name).Filter; err == nil && len(records) < most && bytesMax > 0 {
-		_, err = new(shelf).walk(ctx, log, next, readBytes, func(r *record.Record) bool {
-			if (r.Offset >= passed.next || passed.inLane(r)) && filter.Match(r) {
+	if settings := s.cfg.Settings(name); err == nil && len(records) < most && bytesMax > 0 {
+		_, err = matches.under(&settings).walk(ctx, log, new(shelf), next, readBytes, func(r *record.Record) bool {
+			if (r.Offset >= passed.next || passed.inLane(r)) && settings.Filter.Match(r) {
 				records = append(records, *r)
 				bytesMax -= sizeOf(r)
 			}
@@ -572,29 +585,32 @@ func (s *Service) Position(name string) (record.Offset, bool) {
 // Seek has a group go on at an offset, and forget what it knew of messages. If begin is set, it does nothing to a group
 // that somebody has used.
 func (s *Service) Seek(ctx context.Context, a Attempt, name string, to record.Offset, begin bool) error {
-	return s.once(ctx, a, func(t *term) error {
-		_, err := t.propose(ctx, &Seek{Group: name, To: to, Begin: begin, Anew: !s.cfg.Settings(name).KeysOnly})
+	return s.once(ctx, a, name, func(t *term) error {
+		ev := &Seek{Group: name, To: to, Begin: begin, Anew: !s.cfg.Settings(name).KeysOnly}
+		if !begin {
+			return t.replace(ctx, ev)
+		}
+		_, err := t.propose(ctx, ev)
 		return err
 	})
 }
 
 // Like has a group go on where another one is.
 func (s *Service) Like(ctx context.Context, a Attempt, name, other string) error {
-	return s.once(ctx, a, func(t *term) error {
-		_, err := t.propose(ctx, &Copy{Group: name, From: other})
-		return err
+	return s.once(ctx, a, name, func(t *term) error {
+		return t.replace(ctx, &Copy{Group: name, From: other})
 	})
 }
 
 // Forget removes a group.
 func (s *Service) Forget(ctx context.Context, a Attempt, name string) error {
-	return s.once(ctx, a, func(t *term) error {
+	return s.once(ctx, a, name, func(t *term) error {
 		if d := s.knownDesk(name); d != nil { // given back later, its stock could be taken for that of a new group
 			if err := d.expectNobody(ctx); err != nil {
 				return err
 			}
 		}
-		_, err := t.propose(ctx, &Forget{Group: name})
+		err := t.replace(ctx, &Forget{Group: name})
 		if err == nil {
 			t.dropDesk(name)
 		}

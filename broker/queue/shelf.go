@@ -70,6 +70,14 @@ func (f *finder) find(ctx context.Context, log Records, offset record.Offset) (r
 	return f.batch.Find(offset)
 }
 
+// close frees what was read. Records that were found stay valid.
+func (f *finder) close() {
+	if f.release != nil {
+		f.release()
+	}
+	*f = finder{}
+}
+
 // shelf has the records of the last read, so that a batch is not read again for each of its messages.
 type shelf struct {
 	from, to record.Offset // what was read
@@ -91,6 +99,15 @@ func (s *shelf) walk(
 			}
 		}
 	}
+}
+
+// get returns one record. If it has to read, it reads so many bytes.
+func (s *shelf) get(ctx context.Context, log Records, offset record.Offset, bytes int) (record.Record, bool, error) {
+	err := s.load(ctx, log, offset, bytes)
+	if i, ok := s.find(offset); ok && err == nil {
+		return s.records[i], true, nil
+	}
+	return record.Record{}, false, err
 }
 
 func (s *shelf) find(offset record.Offset) (int, bool) {

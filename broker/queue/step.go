@@ -25,6 +25,9 @@ type group struct {
 
 	backlogs map[key]backlog // of the keys that have pages
 	txns     transactions
+
+	follows bool   // next is at least the floor: see floor.go
+	entry   *entry // in the ledger, if there is one
 }
 
 // message is a message that was given out and is not settled, or one that is due later.

@@ -30,7 +30,10 @@ type tally struct {
 }
 
 // tallyRules are the settings that a tally depends on.
-type tallyRules struct{ delay, dedup, expire time.Duration }
+type tallyRules struct {
+	delay, dedup, expire time.Duration
+	filter               string
+}
 
 type firstSend struct {
 	offset record.Offset
@@ -45,7 +48,7 @@ type repeat struct {
 }
 
 // withTally brings the tally of a group up to date, and calls f with it.
-func (s *Service) withTally(ctx context.Context, log Records, name string, f func(*tally)) error {
+func (s *Service) withTally(ctx context.Context, log Records, name string, matches matchList, f func(*tally)) error {
 	d := s.knownDesk(name)
 	t := new(tally)
 	if d != nil { // a concurrent count finds no tally, and makes its own
@@ -55,7 +58,9 @@ func (s *Service) withTally(ctx context.Context, log Records, name string, f fun
 		defer d.tally.Store(t)
 	}
 	offsets, settings := log.Offsets(), s.cfg.Settings(name)
-	s.cfg.Machine.view(name, func(g *group, _ int64) { t.moveTo(max(g.next, offsets.LogStart), &settings) })
+	s.cfg.Machine.view(name, func(g *group, _ int64) {
+		t.moveTo(matches.first(max(g.next, offsets.LogStart)), &settings)
+	})
 	reads := 1
 	if settings.Fair || settings.Dedup > 0 {
 		reads = deepCountBytes / countBytes
@@ -80,7 +85,7 @@ func (s *Service) withTally(ctx context.Context, log Records, name string, f fun
 
 // moveTo forgets the records that the group has passed. It forgets all after a seek back or a change of settings.
 func (t *tally) moveTo(next record.Offset, s *Settings) {
-	by := tallyRules{s.Delay, s.Dedup, s.Expire}
+	by := tallyRules{s.Delay, s.Dedup, s.Expire, s.Filter.Text()}
 	if !s.Filter.All() { // a record that the filter drops does not make later ones duplicates
 		by.dedup = 0
 	}
@@ -99,7 +104,7 @@ func (t *tally) add(r *record.Record, g *group, now int64, s *Settings) {
 	if t.by.dedup > 0 && t.addID(r, g) {
 		return
 	}
-	if due := s.due(r); due > now {
+	if due := s.due(r); due > now && s.Filter.Match(r) {
 		m := message{facts: s.facts(r)}
 		t.delayed = append(t.delayed, Later{r.Offset, m.until(due)})
 	}

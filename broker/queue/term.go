@@ -10,7 +10,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/service"
-	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -46,8 +45,10 @@ type term struct {
 	began   atomic.Int64         // when burying was locked, Unix ns; 0: it is not
 	synced  atomic.Int64         // when the settings were up to date, Unix ns
 
-	changing chan struct{} // a lock, before all others: whoever has it carries out an Attempt, and may use done
-	done     []uint64      // the last calls that have succeeded, the oldest first
+	changing  map[string]chan struct{} // the groups with an Attempt under way; closed at its end. mu guards it
+	done      []uint64                 // the last calls that have succeeded, the oldest first. mu guards it
+	replacing chan struct{}            // a lock, before all others: whoever has it may replace or remove groups
+	matcher   matcher
 
 	enforcing  bool          // the goroutine of enforce runs; mu guards it
 	policyNews chan struct{} // wakes it
@@ -59,14 +60,16 @@ type term struct {
 	adopted    atomic.Bool   // see Adopt
 	tickets    sync.Map      // *ticket by producer ID
 
-	watching sync.Mutex // after the machine's
-	watchers map[chan<- struct{}]int
+	watching sync.Mutex                   // after the machine's
+	watchers map[string][]chan<- struct{} // by group
+	agenda   agenda
 }
 
 func (s *Service) begin(st *service.Term) (_ *term, end func()) {
 	t := &term{Term: st, s: s, news: make(chan struct{}, 1), burying: make(chan struct{}, 1),
-		changing: make(chan struct{}, 1), policyNews: make(chan struct{}, 1), measuring: make(chan struct{}, 1),
+		replacing: make(chan struct{}, 1), policyNews: make(chan struct{}, 1), measuring: make(chan struct{}, 1),
 		discards: make(chan struct{}, 1)}
+	t.matcher.t = t
 	s.cfg.Machine.leader.Store(t)
 	t.tend()
 	if len(t.pinnedMessages(true, 1)) > 0 {
@@ -80,32 +83,6 @@ func (t *term) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.over = true
-}
-
-// changed is called after each command, on the goroutine that applies.
-func (t *term) changed() {
-	t.watching.Lock()
-	defer t.watching.Unlock()
-	for ch := range t.watchers {
-		wake.Up(ch)
-	}
-}
-
-// subscribe has a channel told of each command. The same channel may be told for several groups.
-func (t *term) subscribe(ch chan<- struct{}) (cancel func()) {
-	t.watching.Lock()
-	defer t.watching.Unlock()
-	if t.watchers == nil {
-		t.watchers = map[chan<- struct{}]int{}
-	}
-	t.watchers[ch]++
-	return func() {
-		t.watching.Lock()
-		defer t.watching.Unlock()
-		if t.watchers[ch]--; t.watchers[ch] <= 0 {
-			delete(t.watchers, ch)
-		}
-	}
 }
 
 // propose replicates an event and waits for its result.
