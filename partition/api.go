@@ -21,6 +21,9 @@ type AppendRequest struct {
 	Check Check
 	// ShardEpoch, unless it is 0, must not be below that of the partition (ErrSealed). See RaiseShardEpoch.
 	ShardEpoch uint64
+	// IfKey, if not nil, makes the append conditional (ErrKeyConflict). It needs Settings.KeyIndex. The caller's
+	// goroutine looks the key up, also in AppendAsync. A duplicate of an idempotent producer's batch is answered first.
+	IfKey *KeyCondition
 }
 
 // AppendResult says where a batch went.

@@ -43,28 +43,39 @@ func (r *Replica) AppendAsync(ctx context.Context, req AppendRequest, done func(
 // calls done if and only if it returns nil.
 func (r *Replica) append(ctx context.Context, req AppendRequest, done func(AppendResult, error)) error {
 	settings := r.settings.Load()
-	header, batch, err := r.prepare(ctx, settings, req.Batch, req.Check)
-	if err != nil {
+	visitor, keys := visitorFor(settings, req)
+	header, batch, err := r.prepare(ctx, settings, req.Batch, visitor)
+	if err := cmp.Or(err, keys.validate()); err != nil {
 		return fmt.Errorf("%s: %w", r.cfg.Name, err)
 	}
 	rejected := r.finishCheck(ctx, req.Check, batch)
-	release, err := r.seq.charge(ctx, len(batch))
+	sub := submission{
+		data: batch, batch: true, header: header, expected: req.Expected, ticket: req.Ticket, keys: keys,
+		full: rejected, wanted: settings.Role, epoch: req.ShardEpoch,
+	}
+	submit := func(sub submission) error { return r.submitBatch(ctx, settings, sub, done) }
+	if req.IfKey != nil {
+		return r.submitIfKey(ctx, *req.IfKey, sub, submit)
+	}
+	return submit(sub)
+}
+
+// submitBatch charges a producer's batch to the budgets and submits it.
+func (r *Replica) submitBatch(ctx context.Context, s *Settings, sub submission, done func(AppendResult, error)) error {
+	release, err := r.seq.charge(ctx, len(sub.data))
 	if err != nil {
 		return err
 	}
-	records, bytes, began := int(header.Count), len(batch), time.Now()
-	err = r.seq.submit(ctx, submission{
-		data: batch, batch: true, header: header, expected: req.Expected, ticket: req.Ticket,
-		full: cmp.Or(rejected, r.checkUnsettled(settings, len(batch))), wanted: settings.Role, epoch: req.ShardEpoch,
-		reply: func(res proposalResult) {
-			release()
-			if res.err == nil && !res.duplicate {
-				r.cfg.Meter.Acknowledged(records, bytes, time.Since(began))
-			}
-			done(r.appendResult(settings, res))
-		},
-	})
-	if err != nil {
+	records, bytes, began := int(sub.header.Count), len(sub.data), time.Now()
+	sub.full = cmp.Or(sub.full, r.checkUnsettled(s, bytes))
+	sub.reply = func(res proposalResult) {
+		release()
+		if res.err == nil && !res.duplicate {
+			r.cfg.Meter.Acknowledged(records, bytes, time.Since(began))
+		}
+		done(r.appendResult(s, res))
+	}
+	if err := r.seq.submit(ctx, sub); err != nil {
 		release()
 		return err
 	}
@@ -74,7 +85,9 @@ func (r *Replica) append(ctx context.Context, req AppendRequest, done func(Appen
 }
 
 // prepare checks a batch and brings it into the form in which it will be stored.
-func (r *Replica) prepare(ctx context.Context, s *Settings, batch []byte, check Check) (record.Header, []byte, error) {
+func (r *Replica) prepare(
+	ctx context.Context, s *Settings, batch []byte, check record.Visitor,
+) (record.Header, []byte, error) {
 	if len(batch) > s.MaxMessageBytes {
 		return record.Header{}, nil, tooLarge(len(batch), s)
 	}
@@ -100,7 +113,9 @@ func (r *Replica) prepare(ctx context.Context, s *Settings, batch []byte, check 
 
 // convert looks into the records, since a batch that does not parse would stop every consumer for ever, and compresses
 // them as the topic's settings say. What is compressed in a way that not all clients can read is compressed anew.
-func (r *Replica) convert(ctx context.Context, s *Settings, h record.Header, batch []byte, check Check) ([]byte, error) {
+func (r *Replica) convert(
+	ctx context.Context, s *Settings, h record.Header, batch []byte, check record.Visitor,
+) ([]byte, error) {
 	compressed := h.Attributes.Compression()
 	look := func() error {
 		times, err := record.InspectEach(batch, r.cfg.Limits.StateBytes, s.Compaction.Enabled, check)

@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/flotilla-log/flotilla/partition/internal/keyindex"
 )
 
 // Budget bounds the bytes that are in memory at a time, such as those of all appends in flight of a broker. Callers
@@ -20,6 +23,8 @@ type Budget struct {
 	waitingBytes atomic.Int64
 	waiters      int64
 	decoders     chan struct{}
+	keysOnce     sync.Once
+	keys         *keyindex.Pool
 }
 
 // decodersMax bounds the batches of a broker that are decompressed at a time: a small one may be large inside
@@ -41,6 +46,12 @@ func (b *Budget) LimitDecoders(n int) *Budget {
 		b.decoders = make(chan struct{}, min(n, cap(b.decoders)))
 	}
 	return b
+}
+
+// keyIndexPool returns the pool of the key indexes of all replicas with this budget.
+func (b *Budget) keyIndexPool() *keyindex.Pool {
+	b.keysOnce.Do(func() { b.keys = keyindex.NewPool(min(b.bytes/4, 32<<20)) })
+	return b.keys
 }
 
 // decode runs f, which decompresses a batch, when it is its turn.

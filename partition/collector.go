@@ -84,6 +84,9 @@ func (s *sequencer) removeLocked(p *proposal) []func(proposalResult) {
 		return nil
 	}
 	p.settled = true
+	if p.done != nil {
+		close(p.done)
+	}
 	s.inflight.pop()
 	if p.batch && p.header.Idempotent() {
 		pipe := s.producers[p.header.ProducerID]

@@ -116,6 +116,7 @@ func (r *Replica) Compact(ctx context.Context, memory int64, pace func(context.C
 	}
 	c := &compactor{r: r, pace: pace}
 	err := c.pass(ctx, memory)
+	r.considerKeyIndex()
 	if broken := r.broken(); broken != nil {
 		return c.done, broken
 	}
@@ -156,6 +157,7 @@ func (c *compactor) pass(ctx context.Context, memory int64) error {
 	if err := c.readKeys(ctx, d); err != nil {
 		return err
 	}
+	c.r.keys.compacting.Store(max(int64(c.end), c.r.keys.compacting.Load()))
 	// Without new keys, no records go but tombstones. So segments before the first one and behind the last need no look.
 	from, to := record.Offset(0), c.end
 	if c.end == begin {

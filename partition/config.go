@@ -87,6 +87,8 @@ type Settings struct {
 	Tiering Tiering
 	// Role is replicated by the leader if it is newer than the partition's; see SetRole.
 	Role Role
+	// KeyIndex (key.index) enables LatestByKey, ReadByKey and AppendRequest.IfKey.
+	KeyIndex bool
 }
 
 // Compaction is the settings of a topic that is compacted. Unlike the others they have no defaults here: 0 is 0.

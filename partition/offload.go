@@ -105,6 +105,9 @@ func (r *Replica) uploadRange(ctx context.Context, e *archive.Entry, first, last
 		return err
 	}
 	e.ObjectInfo = export.Info()
+	if err := r.uploadKeyFiles(ctx, *e); err != nil {
+		return err
+	}
 	return r.readObject(ctx, *e, func(*raftlog.Object, io.ReaderAt) error { return nil })
 }
 

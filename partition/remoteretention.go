@@ -60,6 +60,7 @@ func (r *Replica) evictable() (record.Offset, raftlog.Index) {
 	if c.LocalStart <= logStart {
 		return 0, 0
 	}
+	r.indexBeforeEviction(c.LocalStart)
 	_, upTo := r.removable() // first: any reference that the Machine adds later is to a later entry
 	if m, ok := r.cfg.Machine.(interface{ OldestCommand() (raftlog.Index, bool) }); ok {
 		if oldest, found := m.OldestCommand(); found {

@@ -49,6 +49,7 @@ type Replica struct {
 	watchers watchers
 	lease    readLease
 	traffic  traffic
+	keys     keyIndexing
 
 	transferStarted atomic.Pointer[time.Time]
 	hold            atomic.Pointer[<-chan struct{}] // see HoldCommands
@@ -116,6 +117,7 @@ func newReplica(cfg Config) *Replica {
 	r.reconsidering.fn = r.reconsider
 	r.upkeep.fn = r.contained(TaskState, r.runUpkeep)
 	r.takingRole.fn, r.roleChange = r.contained(TaskState, r.takeRole), make(chan struct{}, 1)
+	r.keys.switching.fn = r.contained(TaskState, r.switchKeyIndex)
 	r.resend.fn = r.sendAgain
 	r.uncacher.work.fn = r.uncache
 	r.confirms = rounds.New(confirmWithin, r.askQuorum)
@@ -199,6 +201,9 @@ func (r *Replica) start() {
 	r.reconsidering.wakeUp()
 	r.keeper.work.wakeUp()
 	r.scheduleUpkeep()
+	if r.cfg.Settings.KeyIndex {
+		r.considerKeyIndex()
+	}
 }
 
 func (r *Replica) newSequencer() *sequencer {
@@ -234,6 +239,7 @@ func (r *Replica) UpdateSettings(s Settings) {
 	r.log.Reconfigure(s.SegmentBytes, s.SegmentAge, s.Flush)
 	r.upkeep.wakeUp()
 	r.considerRole()
+	r.considerKeyIndex()
 }
 
 // applied is called by the state machine after each group of entries.
@@ -246,6 +252,9 @@ func (r *Replica) applied(sum applySummary) {
 		r.log.Unneeded(sum.last)
 	}
 	r.uncacher.applied(sum.bytes)
+	if x := r.keys.indexer.Load(); x != nil {
+		x.applied(sum)
+	}
 	if sum.trimmed {
 		r.keeper.work.wakeUp()
 	}
@@ -343,6 +352,7 @@ func (r *Replica) close(ctx context.Context) error {
 	r.uncacher.work.close()
 	r.watchers.wakeAll(true)
 	r.keeper.work.close()
+	r.closeKeyIndex(ctx)
 	if !stopped { // the group is being closed, and may hang in the same system call
 		return fmt.Errorf("%s: raft did not stop in time; its log stays open", r.cfg.Name)
 	}

@@ -50,6 +50,7 @@ func (r *Replica) runUpkeep() {
 		r.rewindClock()
 	}
 	r.contained(TaskRetention, r.applyRetention)()
+	r.considerKeyIndex()
 	r.keeper.work.wakeUp()
 }
 

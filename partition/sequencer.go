@@ -77,6 +77,7 @@ type sequencer struct {
 	inflight   fifo                // in raft's order
 	producers  map[int64]*pipeline // with batches in flight
 	tickets    tickets
+	keyWatches keyWatches
 	role       Role   // as applied; phaseReady only
 	shardEpoch uint64 // likewise
 	writer     uint64 // the serial number of the valid MirrorWriter
@@ -97,6 +98,8 @@ type proposal struct {
 	reply   func(proposalResult)
 	retries []func(proposalResult) // of the same batch, that came while it was in flight
 	settled bool
+	keys    *batchKeys
+	done    chan struct{} // closed when it is settled; nil: no conditional append waits for it
 }
 
 // proposalResult is what became of a proposal.
@@ -152,6 +155,8 @@ type submission struct {
 	reply    func(proposalResult) // called once, from another goroutine, if submit returned nil
 	wanted   Role                 // Settings.Role, for a producer's batch
 	epoch    uint64               // AppendRequest.ShardEpoch
+	keys     *batchKeys
+	watch    *keyWatch // of a conditional append
 	// enter replaces sequencer.enter, for mirrored batches and changes of role.
 	enter func(*sequencer, submission) error
 }
@@ -266,6 +271,9 @@ func (s *sequencer) enterBatch(sub submission) error {
 	if sub.full != nil {
 		return sub.full
 	}
+	if sub.watch != nil && !s.stillHolds(sub.watch, view) {
+		return errKeyChanged
+	}
 	if err := s.space.check(len(sub.data), false); err != nil {
 		return fmt.Errorf("%s: %w", s.name, err)
 	}
@@ -286,8 +294,11 @@ func (s *sequencer) stampAndPropose(sub submission, view producerView, extension
 		extensions, sub.reply = s.piggyback(h, sub)
 	}
 	p := &proposal{future: s.raft.propose(sub.data, extensions), header: h, batch: true, marker: sub.marker != nil,
-		reply: sub.reply}
+		reply: sub.reply, keys: sub.keys}
 	s.enqueue(p)
+	if !p.marker {
+		s.keyWatches.touch(sub.keys)
+	}
 	if h.Idempotent() {
 		pipe := s.pipelineOf(h.ProducerID)
 		pipe.batches, pipe.view = append(pipe.batches, p), view

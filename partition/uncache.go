@@ -9,7 +9,8 @@ import (
 // A follower writes each record and never reads it again. With three replicas, its files would take two thirds of the
 // page cache from the partitions whose consumers this broker serves. So a follower lets go of what it has applied, and
 // the kernel uses the same few pages again and again. The price is that a new leader reads from the disk for consumers
-// that are behind. Compacted topics stay in the cache, as each replica reads them for its next pass.
+// that are behind. Compacted topics stay in the cache, as each replica reads them for its next pass. So do topics with
+// a key index.
 //
 // A follower also drops what it has applied from the log's tail cache, in all topics (Replica.applied).
 // A follower with a read lease keeps both caches, as a leader does.
@@ -41,7 +42,7 @@ func (r *Replica) unread() bool { return r.follows() && !r.group.HasReaders() }
 
 func (r *Replica) uncache() {
 	u := &r.uncacher
-	if r.unread() && !r.compacts(r.settings.Load()) {
+	if s := r.settings.Load(); r.unread() && !r.compacts(s) && !s.KeyIndex {
 		r.log.Uncache(u.dropped, u.next)
 	}
 	r.state.mu.RLock()

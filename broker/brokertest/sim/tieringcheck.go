@@ -40,7 +40,7 @@ func (r *run) checkObjects() error {
 		}
 	}
 	for name, full := range t.objects {
-		if !t.listed[name] {
+		if object, _, _ := strings.Cut(name, ".key-"); !t.listed[object] {
 			return fmt.Errorf("%s is in no catalog, and was not deleted", full)
 		}
 	}

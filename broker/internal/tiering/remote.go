@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
@@ -87,6 +88,19 @@ func (r remote) ReadObject(
 		return r.failed(ctx, name, err)
 	}
 	return nil
+}
+
+// ReadKeyFile implements partition.RemoteKeyStore. A replica reads each file once, so it bypasses the cache.
+func (r remote) ReadKeyFile(ctx context.Context, name string, limit int64) ([]byte, error) {
+	body, err := r.s.cfg.Store.Get(ctx, r.s.prefix(r.id)+name, 0, -1)
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return nil, fs.ErrNotExist
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	return io.ReadAll(io.LimitReader(body, limit))
 }
 
 // whole returns an index or a page. Their memory is not reused, so the caller need not hold the item.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/crc"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -14,6 +15,7 @@ import (
 const (
 	pagePreamble = "FLOTPAG\n\x01\x00"
 	nameFormat   = "%020d-%020d-%d-%016x.%d"
+	keyFileInfix = ".key-"
 )
 
 var errInvalid = errors.New("invalid catalog data")
@@ -21,6 +23,11 @@ var errInvalid = errors.New("invalid catalog data")
 // Name is the name in the store, relative to the partition's prefix.
 func (e Entry) Name() string {
 	return fmt.Sprintf(nameFormat, e.FirstIndex, e.LastIndex, e.Term, e.Nonce, e.Level)
+}
+
+// KeyFileName is the name of the object's key index file that begins at an offset.
+func (e Entry) KeyFileName(from record.Offset) string {
+	return fmt.Sprintf("%s%s%d", e.Name(), keyFileInfix, from)
 }
 
 func parseName(name string) (e Entry, ok bool) {

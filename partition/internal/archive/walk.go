@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 )
 
 // Reader reads a catalog with its pages.
@@ -85,8 +86,9 @@ func (r Reader) Skip(gone func(Entry) bool) (Point, error) {
 
 // Garbage reports whether a name is neither in the catalog nor can ever enter it. The catalog is that of the leader of
 // term, after its barrier. The answer stays true if the catalog is old or the leader was deposed. Names of another
-// form are not garbage.
+// form are not garbage. A key index file is garbage if its object is.
 func (r Reader) Garbage(name string, term uint64) (bool, error) {
+	name, _, _ = strings.Cut(name, keyFileInfix)
 	o, ok := parseName(name)
 	if !ok || o.Term > term || o.Term == term && !r.passed(o) {
 		return false, nil

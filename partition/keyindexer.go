@@ -1,0 +1,162 @@
+package partition
+
+import (
+	"cmp"
+	"context"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/partition/internal/keyindex"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const (
+	keyIndexDir = "keys"
+	// keyIndexStep is how many bytes are applied before the indexer wakes up. A lookup indexes the rest itself.
+	keyIndexStep = 256 << 10
+	// A failed step is retried after a pause that doubles. The failure is logged when the pause reaches its maximum.
+	keyRetryMin, keyRetryMax = 20 * time.Millisecond, 5 * time.Second
+)
+
+// keyIndexing starts and stops a replica's indexer as Settings.KeyIndex says.
+type keyIndexing struct {
+	indexer   atomic.Pointer[keyIndexer] // nil: the setting is off
+	switching lazy                       // runs switchKeyIndex
+	removed   atomic.Bool                // the directory is known not to exist
+	// compacting is the end of the newest pass of compaction. Records below it may have superseded others.
+	compacting atomic.Int64
+}
+
+// keyIndexer does the background work of a key index, on leaders and followers. halt stops it and waits.
+type keyIndexer struct {
+	*keyindex.Index
+	cancel           context.CancelFunc
+	update, maintain keyTask
+	bytes            int64 // applied since update was woken; only the state machine's goroutine uses it
+	settled          settledKeys
+}
+
+type keyTask struct {
+	lazy
+	failure atomic.Pointer[error] // of the last step
+}
+
+// considerKeyIndex wakes the work that the key index may need. It does not block.
+func (r *Replica) considerKeyIndex() {
+	if r.settings.Load().KeyIndex || !r.keys.removed.Load() {
+		r.keys.switching.wakeUp()
+	}
+}
+
+func (r *Replica) switchKeyIndex() {
+	k := &r.keys
+	k.removed.Store(false) // before the settings are read, so that no change of them is missed
+	x, dir := k.indexer.Load(), filepath.Join(r.cfg.Dir, keyIndexDir)
+	if r.settings.Load().KeyIndex {
+		if x == nil {
+			x = r.newKeyIndexer(dir)
+			k.indexer.Store(x)
+		}
+		x.update.wakeUp()
+		return
+	}
+	if x != nil {
+		k.indexer.Store(nil)
+		x.halt()
+		x.Close()
+	}
+	if _, err := r.cfg.FS.Stat(dir); err == nil {
+		if err := r.cfg.FS.RemoveAll(dir); err != nil {
+			r.logger.Warn("could not remove the key index; will retry", "partition", r.cfg.Name, "error", err)
+			return
+		}
+	}
+	k.removed.Store(true)
+}
+
+func (r *Replica) newKeyIndexer(dir string) *keyIndexer {
+	ctx, cancel := context.WithCancel(r.stopCtx)
+	x := &keyIndexer{Index: keyindex.New(r.cfg.FS, dir, keySource{r}, r.seq.decoders().keyIndexPool()), cancel: cancel}
+	update := func(ctx context.Context) (bool, error) {
+		defer x.maintain.wakeUp()
+		return x.Update(ctx)
+	}
+	x.update.fn = r.contained(TaskState, func() { r.runKeyTask(ctx, &x.update, update) })
+	x.maintain.fn = r.contained(TaskState, func() { r.runKeyTask(ctx, &x.maintain, x.Maintain) })
+	return x
+}
+
+// runKeyTask repeats a step until there is nothing more to do.
+func (r *Replica) runKeyTask(ctx context.Context, t *keyTask, step func(context.Context) (more bool, err error)) {
+	for more, pause := true, keyRetryMin; more && ctx.Err() == nil && r.broken() == nil; {
+		var err error
+		if more, err = step(ctx); err == nil {
+			t.failure.Store(nil)
+			pause = keyRetryMin
+			continue
+		}
+		t.failure.Store(&err)
+		if pause < keyRetryMax && 2*pause >= keyRetryMax {
+			r.logger.Warn("could not update the key index; will retry", "partition", r.cfg.Name, "error", err)
+		}
+		within(ctx, pause, nil)
+		more, pause = true, min(2*pause, keyRetryMax)
+	}
+}
+
+// applied must not block.
+func (x *keyIndexer) applied(sum applySummary) {
+	if x.bytes += sum.bytes; x.bytes >= keyIndexStep || sum.trimmed || x.AwaitsEntry(uint64(sum.last)) {
+		x.bytes = 0
+		x.update.wakeUp()
+	}
+}
+
+func (x *keyIndexer) halt() {
+	x.cancel()
+	x.update.close()
+	x.maintain.close()
+}
+
+// indexBeforeEviction saves the index from downloading what is still local. Eviction frees the disk, so it goes on
+// whatever the outcome is.
+func (r *Replica) indexBeforeEviction(to record.Offset) {
+	if x := r.keys.indexer.Load(); x != nil {
+		_ = x.CatchUp(r.stopCtx, to)
+	}
+}
+
+func (r *Replica) closeKeyIndex(ctx context.Context) {
+	r.keys.switching.close()
+	if x := r.keys.indexer.Swap(nil); x != nil {
+		x.halt()
+		if r.failure.Load() == nil {
+			_ = x.Save(ctx) // otherwise the next start reads those records again
+		}
+		x.Close()
+	}
+}
+
+// KeyIndexStatus describes a replica's key index.
+type KeyIndexStatus struct {
+	Enabled bool
+	Ready   bool // it is not being built or repaired
+	// Next is the first offset that is not indexed. It may stay a little below the high watermark until a lookup.
+	Next                   record.Offset
+	MemoryBytes, DiskBytes int64
+	Err                    error // why background work fails at present
+}
+
+// KeyIndexStatus does no I/O.
+func (r *Replica) KeyIndexStatus() KeyIndexStatus {
+	st := KeyIndexStatus{Enabled: r.settings.Load().KeyIndex}
+	if x := r.keys.indexer.Load(); x != nil && st.Enabled {
+		s := x.Status()
+		st.Ready, st.Next, st.MemoryBytes, st.DiskBytes = s.Ready, s.Next, s.MemoryBytes, s.DiskBytes
+		if err := cmp.Or(x.update.failure.Load(), x.maintain.failure.Load()); err != nil {
+			st.Err = *err
+		}
+	}
+	return st
+}
