@@ -6,8 +6,9 @@ import java.util.concurrent.atomic.LongAdder;
  * Arguments: the protocol, and addresses with commas between them.
  */
 public class Producers {
-  private static final int WARM_UP_MS = 15_000;
-  private static final int MEASURED_MS = 5_000;
+  /** On two cores, the JIT compilers of client and server take a large share of the CPU for a minute or more. */
+  private static final int WARM_UP_MS = 80_000;
+  private static final int MEASURED_MS = 15_000;
 
   public static void main(String[] args) throws Exception {
     String[] addresses = args[1].split(",");
