@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/linger"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -70,12 +71,12 @@ func (l *Log) submit(ctx context.Context, req api.AppendRequest, done func(api.A
 			maps.DeleteFunc(o.relays, func(_ api.PartitionID, r *relay) bool { return r.topic() == nil })
 			o.sweepAt = 2*len(o.relays) + 64
 		}
-		r = &relay{log: l, tp: tp, topicID: t.ID}
+		r = &relay{log: l, tp: tp, topicID: t.ID, gate: linger.New()}
 		o.relays[id] = r
 	}
 	r.waiting = append(r.waiting, &submission{AppendRequest: req, ctx: ctx, done: done, invalid: invalid,
 		deadline: time.Now().Add(l.route.AppendTimeout), alone: req.Expected != nil || h.Attributes != 0})
-	if !r.running {
+	if r.gate.Arrived(); !r.running {
 		r.running = true
 		o.wg.Go(r.run)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/linger"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -32,6 +33,7 @@ type relay struct {
 	log     *Log
 	tp      api.TopicPartition
 	topicID [16]byte
+	gate    *linger.Gate
 
 	// outboxes.mu guards these two. The rest belongs to the goroutine in run.
 	waiting []*submission
@@ -52,8 +54,19 @@ func (r *relay) topic() *metadata.Topic {
 
 func (r *relay) run() {
 	for r.log.outboxes.take(r) {
+		r.linger()
 		r.store(r.nextRound())
 	}
+}
+
+// linger gives a short queue time to grow.
+func (r *relay) linger() {
+	size := 0
+	for i := 0; i < len(r.queue) && size < mergedBytes; i++ {
+		size += len(r.queue[i].Batch)
+	}
+	r.gate.Wait(size)
+	r.log.outboxes.take(r)
 }
 
 // nextRound makes batches of the first submissions in the queue.
@@ -90,6 +103,9 @@ func (r *relay) store(round []*relayBatch) {
 	for len(round) > 0 {
 		moved := r.log.route.WatchLeaders()
 		stored, err := r.attempt(round)
+		if len(stored) == 1 {
+			r.gate.Stored(len(round[0].parts))
+		}
 		for _, res := range stored {
 			r.sequence = record.AddSequence(r.sequence, int32(round[0].count))
 			round[0].succeed(res)

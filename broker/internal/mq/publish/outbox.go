@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/linger"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
@@ -70,6 +71,7 @@ func addressOf(q *mq.Queue) address {
 type outbox struct {
 	address
 	news chan struct{}
+	gate *linger.Gate
 	// drain returns when the outbox is empty and its entries have outcomes. Only the outbox's goroutine calls it.
 	drain func()
 	// passed counts the first entries of a durable queue that all have an outcome.
@@ -96,7 +98,7 @@ func (s *Service) add(e entry) error {
 	}
 	o.waiting = append(o.waiting, e)
 	o.waitingBytes, o.bytes, s.bytes = o.waitingBytes+e.size, o.bytes+e.size, s.bytes+e.size
-	if !o.running {
+	if o.gate.Arrived(); !o.running {
 		o.running = true
 		s.wg.Go(func() { s.run(o) })
 	} else if len(o.waiting) == 1 || o.waitingBytes >= pipelineBytes && o.waitingBytes-e.size < pipelineBytes {
@@ -115,7 +117,7 @@ func (s *Service) newOutbox(a address) *outbox {
 		}
 		s.sweepAt = 2*len(s.outboxes) + 64
 	}
-	o := &outbox{address: a, news: make(chan struct{}, 1)}
+	o := &outbox{address: a, news: make(chan struct{}, 1), gate: linger.New()}
 	if a.topic == "" {
 		o.drain = newRelay(s, o).drain
 	} else {
@@ -150,6 +152,12 @@ func (s *Service) retire(o *outbox) bool {
 		o.waiting = nil
 	}
 	return !o.running
+}
+
+func (s *Service) waiting(o *outbox) (entries, bytes int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(o.waiting), o.waitingBytes
 }
 
 // take removes the first entries, up to most bytes but at least one. It returns nil unless least bytes are waiting.

@@ -71,6 +71,9 @@ func (p *producer) drain() {
 // fill starts new batches. One that the leader may refuse travels alone.
 func (p *producer) fill() {
 	for len(p.batches) < window && !slices.ContainsFunc(p.batches, (*batch).limited) {
+		if len(p.batches) == 0 && !p.linger() {
+			return
+		}
 		entries := p.s.take(p.o, min(len(p.batches), 1)*pipelineBytes, batchBytes)
 		if entries == nil {
 			return
@@ -84,8 +87,18 @@ func (p *producer) fill() {
 	}
 }
 
+// linger reports whether entries are waiting, and gives a small batch of them time to grow.
+func (p *producer) linger() bool {
+	entries, bytes := p.s.waiting(p.o)
+	if entries > 0 {
+		p.o.gate.Wait(bytes)
+	}
+	return entries > 0
+}
+
 // advance confirms the first batch.
 func (p *producer) advance() {
+	p.o.gate.Stored(len(p.batches[0].entries))
 	p.sequence = record.AddSequence(p.sequence, int32(len(p.batches[0].entries)))
 	p.pop(nil)
 }
