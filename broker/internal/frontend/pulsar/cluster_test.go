@@ -59,7 +59,7 @@ func TestCluster(t *testing.T) {
 	for name, test := range map[string]func(cluster){
 		"lookups": lookups, "Kafka": kafkaBothWays, "refused sends": refusedSends, "malformed": malformed,
 		"access modes": accessModes, "consumer": consumerCommands, "schemas": schemaCommands,
-		"refusals by client": refusalsByClient,
+		"refusals by client": refusalsByClient, "lost refusal": lostRefusal,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, c.brokers}) }) })
 	}
@@ -178,6 +178,24 @@ func refusalsByClient(c cluster) {
 	}
 	p.receipts(0, 1)
 	c.holds("strict", "0", "1")
+}
+
+// A client that never read a refusal resends the message, which must not pass for a duplicate.
+func lostRefusal(c cluster) {
+	_, err := c.any().CreateTopic(c.Context(), api.CreateTopicRequest{Name: "lost", Partitions: 1, ReplicationFactor: 3,
+		Settings: map[string]string{"cleanup.policy": "compact"},
+		Objects:  []api.ObjectWrite{{Kind: "pulsar.topic", Value: []byte(`{"deduplicationEnabled":true}`)}}})
+	must(c, err)
+	c.brokers.AwaitPreferred("lost")
+	p, create := c.at("lost"), &wire.Producer{Topic: full("lost"), Name: "p"}
+	for range 2 {
+		equal(c, expect[wire.ProducerSuccess](p.send(create)).LastSequence, -1)
+		equal(c, expect[wire.SendError](p.write(entry(wire.Metadata{}, "no key"), message(1, "later"))).Sequence, 0)
+		expect[wire.CloseProducer](p)
+	}
+	expect[wire.ProducerSuccess](p.send(create))
+	p.write(message(1, "later")).receipts(0)
+	c.holds("lost", "later")
 }
 
 func malformed(c cluster) {

@@ -269,6 +269,10 @@ func (w *pipeline) reject() {
 		frontend.Pause(w.ctx, failurePause)
 	}
 	w.refusedSequence, w.refused = e.metadata.Sequence, e.invalid
+	// Any client resends the entry if the refusal is lost with the connection.
+	if m := &e.metadata; w.target.Deduplicate && (m.Chunk == nil || *m.Chunk >= m.Chunks-1) {
+		skips = false
+	}
 	if w.drop(1); !skips {
 		w.stop(e.invalid)
 	}
