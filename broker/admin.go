@@ -26,14 +26,14 @@ func (b *Broker) openAdmin(context.Context) error {
 // DescribeSubscription implements api.Queues.
 func (b *Broker) DescribeSubscription(ctx context.Context, name string) (api.SubscriptionDescription, error) {
 	d, err := b.served.DescribeSubscription(ctx, name)
-	d.PushPaused = b.admin.PushPaused(b.node.State(), d.Name, d.Topic)
+	d.PushPaused = b.admin.PushPaused(b.node.Latest(), d.Name, d.Topic)
 	return d, err
 }
 
 // ListSubscriptions implements api.Queues.
 func (b *Broker) ListSubscriptions(ctx context.Context) ([]api.SubscriptionDescription, error) {
 	list, err := b.served.ListSubscriptions(ctx)
-	s := b.node.State()
+	s := b.node.Latest()
 	for i := range list {
 		list[i].PushPaused = b.admin.PushPaused(s, list[i].Name, list[i].Topic)
 	}

@@ -37,7 +37,7 @@ func (b *Broker) publishAudit(lines [][]byte) error {
 	ctx, cancel := context.WithTimeout(b.ctx, b.cfg.Timing.AppendTimeout)
 	defer cancel()
 	name := b.cfg.AuditTopic
-	if b.node.State().Topics[name] == nil {
+	if b.node.Latest().Topic(name) == nil {
 		// The brokers' default may be compaction, which would refuse the lines: they have no keys.
 		req := api.CreateTopicRequest{Name: name, Settings: map[string]string{"cleanup.policy": "delete"}}
 		if _, err := b.CreateTopic(ctx, req); err != nil && api.CodeOf(err) != api.CodeTopicAlreadyExists {
@@ -56,7 +56,7 @@ func (b *Broker) publishAudit(lines [][]byte) error {
 		return err
 	}
 	tp := api.TopicPartition{Topic: name}
-	if t := b.node.State().Topics[name]; t != nil {
+	if t := b.node.Latest().Topic(name); t != nil {
 		tp.Partition = int32(b.cfg.ID) % int32(len(t.Partitions))
 	}
 	_, err = b.AppendAnywhere(ctx, api.AppendRequest{TopicPartition: tp, Batch: built, SkipValidation: true})
@@ -66,7 +66,7 @@ func (b *Broker) publishAudit(lines [][]byte) error {
 // loginsOfClients is how clients log in.
 func (b *Broker) loginsOfClients() api.Authenticator {
 	return b.audit.Logins(b.logins, func(name string) bool {
-		s := b.node.State()
+		s := b.node.Latest()
 		return s.Users[s.UserOfLogin(name)] != nil
 	})
 }

@@ -63,7 +63,7 @@ func (b *Broker) awaitCaughtUp() {
 // awaitsMetadataVote reports whether the metadata group is short of a voter while this broker has no vote, as after
 // the loss of its disk.
 func (b *Broker) awaitsMetadataVote() bool {
-	self, brokers := metadata.MemberID(b.cfg.ID, b.identity.Incarnation()), b.node.State().Brokers
+	self, brokers := metadata.MemberID(b.cfg.ID, b.identity.Incarnation()), b.node.Latest().Brokers
 	var voters, eligible int
 	for _, s := range b.node.Servers() {
 		if s.Voter && s.ServerID == self {

@@ -25,7 +25,7 @@ func (b *Broker) askClocks() (ahead []time.Duration) {
 	}
 	ctx, cancel := context.WithTimeout(b.ctx, b.cfg.Seams.ClocksWait)
 	defer cancel()
-	brokers, same := b.node.State().Brokers, 1
+	brokers, same := b.node.Latest().Brokers, 1
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for id := range brokers {
@@ -104,7 +104,7 @@ func (b *Broker) syncWithClock(ctx context.Context) bool {
 // believedNow is the wall clock, unless that has just jumped ahead. Until the clocks have been compared it is 1970, so
 // that nothing is old. The same holds while expiry is paused after a restore.
 func (b *Broker) believedNow() time.Time {
-	if !b.gate.IsOpen() || b.node.State().ExpiryPaused("") {
+	if !b.gate.IsOpen() || b.node.Latest().ExpiryPaused("") {
 		return time.UnixMilli(0)
 	}
 	now, _ := b.guard.Believe(b.cfg.Seams.Now(), time.Now())

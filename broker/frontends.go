@@ -63,7 +63,7 @@ func (b *Broker) host(flags *pflag.FlagSet) frontend.Host {
 		AppendTimeout: c.Timing.AppendTimeout, SessionLifetime: c.SessionLifetime, Level: b.route.Level,
 		Now: c.Seams.Now, Believed: b.believedNow, ShuttingDown: b.stopping.Load, Unchecked: b, TopicName: b.TopicName,
 		Catalog: b.currentCatalog, CaughtUp: b.CaughtUp, Version: c.Version, Addr: b.Addr, FullDisks: b.fullDisks,
-		Secured: b.guarded(), LocalCatalog: func() catalog.Catalog { return b.route.Metadata.State().Catalog },
+		Secured: b.guarded(), LocalCatalog: func() catalog.Catalog { return b.route.Metadata.Latest().Catalog },
 		AddrOf: b.addrOf,
 		Metrics: func(rest http.Handler) http.Handler {
 			b.metrics.Look(b)
@@ -83,7 +83,7 @@ func (b *Broker) seesTenantMetrics(r *http.Request) bool {
 
 // currentCatalog is a catalog.Source.
 func (b *Broker) currentCatalog(ctx context.Context) (catalog.Catalog, error) {
-	s, err := b.route.Current(ctx)
+	s, err := b.route.UpToDate(ctx)
 	if err != nil {
 		return catalog.Catalog{}, err
 	}
@@ -118,8 +118,8 @@ func (b *Broker) clients() (conns []frontend.ClientInfo) {
 
 func (b *Broker) maxBatchBytes(topicID [16]byte) int {
 	name, _ := b.TopicName(topicID)
-	if s := b.route.Metadata.State(); s.Topics[name] != nil {
-		return s.TopicConfig(s.Topics[name], b.route.ID).MaxMessageBytes
+	if s := b.route.Metadata.Latest(); s.Topic(name) != nil {
+		return s.TopicConfig(s.Topic(name), b.route.ID).MaxMessageBytes
 	}
 	return b.cfg.Memory.MaxMessageBytes
 }

@@ -239,7 +239,7 @@ func (b *Broker) answers(id api.BrokerID) bool {
 
 // membersNow is membership.Members, but for brokers that gossip has lost and that are heard.
 func (b *Broker) membersNow() []membership.Member {
-	return b.correctedAll(b.members.Load().Members(), b.node.State())
+	return b.correctedAll(b.members.Load().Members(), b.node.Latest())
 }
 
 // correctedAll leaves a member as it is if another incarnation is on record. The transport hears a broker's number, and
@@ -274,7 +274,7 @@ func (b *Broker) view() controller.View {
 	if b.members.Load() != nil {
 		members = b.membersNow()
 	}
-	v := controller.NewView(b.node.State(), members, b.cfg.Seams.Now())
+	v := controller.NewView(b.node.Latest(), members, b.cfg.Seams.Now())
 	v.Alive[b.cfg.ID] = true
 	return v
 }

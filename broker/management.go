@@ -35,7 +35,7 @@ func (*withMessaging) CheckDefinition(_ context.Context, object any) (none struc
 
 // IsSuperUser implements mqadmin.Checker.
 func (b *withMessaging) IsSuperUser(_ context.Context, name string) (bool, error) {
-	if t := b.node.State().Tenant(tenancy.Of(name)); t != nil {
+	if t := b.node.Latest().Tenant(tenancy.Of(name)); t != nil {
 		return slices.Contains(t.Admins, tenancy.Local(name)), nil
 	}
 	return slices.Contains(b.cfg.SuperUsers, api.Principal{Type: api.UserPrincipal, Name: name}), nil

@@ -106,7 +106,7 @@ func (b *Broker) flushMessaging(ctx context.Context) {
 
 // checkQueueGrowth refuses partitions for a declared AMQP queue, whose consumers could never read it again.
 func (b *Broker) checkQueueGrowth(ctx context.Context, t *metadata.Topic) error {
-	if !b.node.State().TopicConfig(t, b.cfg.ID).Queue.Enabled {
+	if !b.node.Latest().TopicConfig(t, b.cfg.ID).Queue.Enabled {
 		return nil
 	}
 	q, err := b.messaging.topology.QueueOfTopic(ctx, t.Name)

@@ -71,20 +71,17 @@ func (b *Broker) observeGroups(s *metrics.State) {
 
 func (b *Broker) observeCluster(s *metrics.State) {
 	v := b.view()
-	s.Topics = len(v.State.Topics)
-	for _, t := range v.State.Topics {
-		for _, p := range t.Partitions {
-			s.ClusterPartitions++
-			if p.Leader == api.NoBroker || !v.Alive[p.Leader] {
-				s.ClusterOffline++
-			}
-			if p.Moving() {
-				s.ClusterMoving++
-			}
+	s.Topics = v.State.TopicCount()
+	s.ClusterPartitions = v.State.PartitionCount()
+	s.ClusterOffline = s.ClusterPartitions
+	for p := range v.State.Unsettled() {
+		if p.Moving() {
+			s.ClusterMoving++
 		}
 	}
 	for id := range v.State.Brokers {
 		if v.Alive[id] {
+			s.ClusterOffline -= v.State.CountsOf(id).Leaders
 			s.BrokersAlive++
 		} else {
 			s.BrokersAway++

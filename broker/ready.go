@@ -87,7 +87,7 @@ func (b *Broker) whyNotCurrent() string {
 	if err := b.checkTenantsSecured(); err != nil {
 		return err.Error()
 	}
-	if b.node.State().AwaitsRestore() {
+	if b.node.Latest().AwaitsRestore() {
 		return "the cluster is being restored from a backup"
 	}
 	if leader := b.node.Leader(); leader != api.NoBroker {
@@ -140,7 +140,7 @@ func (b *Broker) awaitRegistered(ctx context.Context) error {
 // registered says whether this broker, and whether all that gossip shows, are on record with the addresses that they
 // have now.
 func (b *Broker) registered() (self, all bool) {
-	brokers := b.node.State().Brokers
+	brokers := b.node.Latest().Brokers
 	self, all = b.node.Level() > 0 && isRegistered(brokers[b.cfg.ID], b.gossipMeta(nil)), true
 	for _, m := range b.members.Load().Members() {
 		if m.State == membership.Alive {

@@ -26,7 +26,7 @@ func (b *Broker) awaitRestored(ctx context.Context) error {
 	pauses, checked := wake.NewBackoff(20*time.Millisecond, time.Second), false
 	for {
 		var err error
-		switch s, id := b.node.State(), b.cfg.RestoreFrom; {
+		switch s, id := b.node.Latest(), b.cfg.RestoreFrom; {
 		case s.ClusterID == "": // the first command says whether there is a restore
 		case s.Restored == nil && id != "":
 			return b.failRestore(fmt.Errorf("cluster %s did not begin from a backup: remove --restore-from, or start "+
@@ -67,5 +67,5 @@ func (b *Broker) failRestore(cause error) error {
 
 func (b *Broker) bootstrapBrokersRegistered() bool {
 	_, all := b.registered()
-	return all && len(b.node.State().Brokers) >= b.cfg.BootstrapExpect
+	return all && len(b.node.Latest().Brokers) >= b.cfg.BootstrapExpect
 }

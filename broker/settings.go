@@ -56,7 +56,7 @@ func (b *Broker) fixedSettings() []api.BrokerSetting {
 
 // applyBrokerSettings hands on what parts of the broker do not look up themselves.
 func (b *Broker) applyBrokerSettings() {
-	b.log.Info("settings altered at run time", "now", describeSet(b.node.State().BrokerSettings))
+	b.log.Info("settings altered at run time", "now", describeSet(b.node.Latest().BrokerSettings))
 	b.transport.SetCatchUpRate(b.admin.CatchUpRate())
 }
 

@@ -151,7 +151,7 @@ func (b *Broker) othersStopping(ctx context.Context) map[raft.ServerAddress]bool
 	var mu sync.Mutex
 	out := map[raft.ServerAddress]bool{}
 	var g errgroup.Group
-	for id := range b.node.State().Brokers {
+	for id := range b.node.Latest().Brokers {
 		if id == b.cfg.ID {
 			continue
 		}

@@ -15,5 +15,5 @@ func (b *Broker) loginTenant(name string) *tenancy.Tenant {
 	if !b.guarded() {
 		return nil
 	}
-	return b.node.State().Tenants[name]
+	return b.node.Latest().Tenants[name]
 }

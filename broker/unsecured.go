@@ -12,7 +12,7 @@ var errUnsecuredTenants = errors.New("the cluster has tenants, and this broker w
 
 // checkTenantsSecured is a reason to stop only once the metadata is current: older states may have deleted tenants.
 func (b *Broker) checkTenantsSecured() error {
-	if len(b.node.State().Tenants) == 0 || b.guarded() || b.cfg.Seams.UnsecuredTenants {
+	if len(b.node.Latest().Tenants) == 0 || b.guarded() || b.cfg.Seams.UnsecuredTenants {
 		return nil
 	}
 	return errUnsecuredTenants

@@ -11,12 +11,12 @@ import (
 
 // schemaCheck returns the validation of one batch for a topic, or nil.
 func (b *Broker) schemaCheck(topic string) partition.Check {
-	return b.validator.Batch(b.node.State().Topics[topic])
+	return b.validator.Batch(b.node.Latest().Topic(topic))
 }
 
 // validatePublished checks a message that an exchange has routed to the queue with this topic.
 func (b *Broker) validatePublished(ctx context.Context, topic string, m *mq.Message) error {
-	t := b.node.State().Topics[topic]
+	t := b.node.Latest().Topic(topic)
 	if !validate.Enabled(t) {
 		return nil
 	}

@@ -182,7 +182,7 @@ func (c *Controller) look() (looked bool) {
 		c.log.Warn("controller step failed; will retry", "error", err)
 		return true
 	}
-	return c.cfg.Node.State().ClusterID != ""
+	return metadata.LatestOf(c.cfg.Node).ClusterID != ""
 }
 
 func (c *Controller) act() error {
@@ -194,10 +194,10 @@ func (c *Controller) act() error {
 		c.leading = c.cfg.Monotonic()
 		c.log.Info("this broker is the controller now")
 	}
-	if c.cfg.Node.State().ClusterID == "" {
+	if metadata.LatestOf(c.cfg.Node).ClusterID == "" {
 		return nil
 	}
-	if c.cfg.Migrated && c.cfg.Node.State().Legacy() {
+	if c.cfg.Migrated && metadata.LatestOf(c.cfg.Node).Legacy() {
 		if err := c.propose(&metadata.AdoptCluster{}); err != nil {
 			return err
 		}
@@ -229,12 +229,12 @@ func (c *Controller) propose(cmd metadata.Command) error {
 func (c *Controller) graceOver() bool { return c.cfg.Monotonic().Sub(c.leading) >= c.cfg.Grace }
 
 func (c *Controller) view(members []membership.Member) View {
-	return NewView(c.cfg.Node.State(), members, c.cfg.Now())
+	return NewView(metadata.LatestOf(c.cfg.Node), members, c.cfg.Now())
 }
 
 // register brings the registry in line with gossip. A new broker is given its share of the replicas.
 func (c *Controller) register(members []membership.Member) error {
-	s := c.cfg.Node.State()
+	s := metadata.LatestOf(c.cfg.Node)
 	for _, m := range members {
 		if m.State != membership.Alive || m.ClusterID != "" && m.ClusterID != s.ClusterID {
 			continue
@@ -257,7 +257,7 @@ func (c *Controller) register(members []membership.Member) error {
 			}
 		}
 		cmd := &metadata.RegisterBroker{Broker: b, Rebalance: true}
-		if _, _, err := metadata.Apply(s, s.Version, cmd); err != nil { // it would be refused, and end each look
+		if _, _, err := metadata.Next(s, s.Version, cmd); err != nil { // it would be refused, and end each look
 			c.leaveOut(b, err.Error())
 			continue
 		}
@@ -284,7 +284,7 @@ func (c *Controller) leaveOut(b metadata.Broker, why string) {
 // raiseLevel raises the cluster's feature level by one if every registered broker supports the next. It waits for the
 // brokers that the cluster began with to be registered.
 func (c *Controller) raiseLevel([]membership.Member) error {
-	s := c.cfg.Node.State()
+	s := metadata.LatestOf(c.cfg.Node)
 	next := s.Level + 1
 	unregistered := func(m metadata.Server) bool { return s.Brokers[m.Broker] == nil }
 	if !c.graceOver() || len(s.Brokers) == 0 || len(s.Lacking(next)) > 0 ||

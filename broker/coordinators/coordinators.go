@@ -78,7 +78,7 @@ func (f *Finder) Partition(ctx context.Context, name string) (api.TopicPartition
 	if name == "" {
 		return api.TopicPartition{}, api.Errorf(api.CodeInvalidRequest, "the group has no name")
 	}
-	t := f.route.Metadata.State().Topics[Topic]
+	t := f.route.Metadata.Latest().Topic(Topic)
 	if t == nil {
 		var err error
 		if t, err = f.create(ctx); err != nil {
@@ -90,14 +90,14 @@ func (f *Finder) Partition(ctx context.Context, name string) (api.TopicPartition
 
 func (f *Finder) create(ctx context.Context) (*metadata.Topic, error) {
 	f.route.Sync(ctx)
-	if t := f.route.Metadata.State().Topics[Topic]; t != nil {
+	if t := f.route.Metadata.Latest().Topic(Topic); t != nil {
 		return t, nil
 	}
 	if err := f.createTopic(ctx); err != nil && api.CodeOf(err) != api.CodeTopicAlreadyExists {
 		return nil, &api.Error{Code: api.CodeCoordinatorNotAvailable, Message: fmt.Sprintf("creating %s: %v", Topic, err),
 			Cause: err}
 	}
-	if t := f.route.Metadata.State().Topics[Topic]; t != nil {
+	if t := f.route.Metadata.Latest().Topic(Topic); t != nil {
 		return t, nil
 	}
 	return nil, api.Errorf(api.CodeCoordinatorNotAvailable, "%s is being created: try again shortly", Topic)
@@ -203,12 +203,12 @@ func (f *Finder) CheckAllServe(answered []int32) error {
 func AskAll[T any](
 	ctx context.Context, f *Finder, ask func(context.Context, raft.ServerAddress) (T, error), about func(T) []int32,
 ) ([]T, error) {
-	if f.route.Metadata.State().Topics[Topic] == nil {
+	if f.route.Metadata.Latest().Topic(Topic) == nil {
 		if !f.route.Sync(ctx) {
 			return nil, api.Errorf(api.CodeCoordinatorNotAvailable,
 				"broker %d cannot look up coordinators right now: try again shortly", f.route.ID)
 		}
-		if f.route.Metadata.State().Topics[Topic] == nil {
+		if f.route.Metadata.Latest().Topic(Topic) == nil {
 			return nil, nil
 		}
 	}
@@ -242,7 +242,7 @@ func routeError(err error, name string) error {
 func (f *Finder) Error(err error, name string) error {
 	err = f.route.Error(err, nil)
 	e, ok := err.(*api.Error)
-	t := f.route.Metadata.State().Topics[Topic]
+	t := f.route.Metadata.Latest().Topic(Topic)
 	if !ok || e.Code != api.CodeNotCoordinator || e.Leader != nil || t == nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func (g *Groups) Serve() { methodAdmin.Handle(g.route.Peers, route.Coded(g.route
 func (g *Groups) NewCoordinator(p service.Partition) (*group.Coordinator, error) {
 	return group.NewCoordinator(group.Config{
 		Partition: p, Self: *g.route.Endpoint(g.route.ID), Machine: group.NewMachine(g.log), Rebalanced: g.cfg.Rebalanced,
-		Migrated:   func(tp api.TopicPartition) bool { return g.route.Metadata.State().Migrated(tp) },
+		Migrated:   func(tp api.TopicPartition) bool { return g.route.Metadata.Latest().Migrated(tp) },
 		Partitions: g.partitionsOf, Identify: g.route.Identify, Topics: g.dataTopics, MayDescribe: g.cfg.MayDescribe,
 		Settings: g.cfg.Settings, GroupSettings: g.settingsOf, Guard: g.cfg.Guard, ClockChecked: g.mayExpire,
 		Level: g.route.Metadata.Level, Logger: g.log,
@@ -75,12 +75,12 @@ func (g *Groups) NewCoordinator(p service.Partition) (*group.Coordinator, error)
 }
 
 func (g *Groups) mayExpire() bool {
-	return g.route.Synced() && !g.route.Metadata.State().ExpiryPaused("")
+	return g.route.Synced() && !g.route.Metadata.Latest().ExpiryPaused("")
 }
 
 // partitionsOf is what group coordinators assign by.
 func (g *Groups) partitionsOf(topic string) (int32, bool) {
-	t := g.route.Metadata.State().Topics[topic]
+	t := g.route.Metadata.Latest().Topic(topic)
 	if t == nil {
 		return 0, false
 	}
@@ -90,19 +90,18 @@ func (g *Groups) partitionsOf(topic string) (int32, bool) {
 // dataTopics are the topics that a regular expression may match: all but internal ones.
 func (g *Groups) dataTopics() []string {
 	var names []string
-	for name, t := range g.route.Metadata.State().Topics {
+	for name, t := range g.route.Metadata.Latest().AllTopics() {
 		if t.Kind == metadata.KindData && !api.IsRetainedTopic(name) {
 			names = append(names, name)
 		}
 	}
-	slices.Sort(names)
 	return names
 }
 
 // settingsOf are those in effect for a group that this broker coordinates.
 func (g *Groups) settingsOf(name string) group.GroupSettings {
 	out := group.DefaultGroupSettings
-	s := g.route.Metadata.State()
+	s := g.route.Metadata.Latest()
 	for _, def := range metadata.GroupSettings {
 		ms, err := strconv.Atoi(s.GroupValues(name, g.route.ID, def)[0].Value)
 		if err != nil {

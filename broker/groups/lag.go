@@ -83,7 +83,7 @@ func (g *Groups) fillLagTime(ctx context.Context, offsets []api.GroupOffset) {
 		of  []*api.GroupOffset
 	}
 	byLeader := map[api.BrokerID]*question{}
-	s := g.route.Metadata.State()
+	s := g.route.Metadata.Latest()
 	for i := range offsets {
 		o := &offsets[i]
 		p := s.Find(o.TopicPartition)
@@ -122,7 +122,7 @@ func (g *Groups) fillLagTime(ctx context.Context, offsets []api.GroupOffset) {
 
 // boundsOf asks the leaders of partitions. What does not exist, or cannot be asked, does not lead.
 func (g *Groups) boundsOf(ctx context.Context, tps []api.TopicPartition) map[api.TopicPartition]replicas.Status {
-	s := g.route.Metadata.State()
+	s := g.route.Metadata.Latest()
 	var partitions []*metadata.Partition
 	for _, tp := range tps {
 		if p := s.Find(tp); p != nil {

@@ -64,10 +64,10 @@ func (g *Groups) committedOffsets(ctx context.Context, groupID string) (map[api.
 func (g *Groups) resetTargets(
 	req api.ResetOffsetsRequest, committed map[api.TopicPartition]record.Offset,
 ) ([]api.TopicPartition, error) {
-	s := g.route.Metadata.State()
+	s := g.route.Metadata.Latest()
 	tps := slices.Clone(req.Partitions)
 	for _, name := range req.Topics {
-		t := s.Topics[name]
+		t := s.Topic(name)
 		if t == nil {
 			return nil, api.Errorf(api.CodeUnknownTopicOrPartition, "there is no topic %q", name)
 		}

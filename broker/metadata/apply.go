@@ -15,14 +15,15 @@ type change struct {
 	s       *State // a shallow copy of old
 	index   uint64 // of the command
 	dirty   bool
-	brokers bool // s.Brokers is a copy
-	topics  bool // s.Topics is a copy
+	brokers bool   // s.Brokers is a copy
+	grouped *State // what the group index of s describes
 	fresh   map[*Topic]bool
 }
 
+// newChange requires an indexed State.
 func newChange(old *State, index uint64) *change {
 	s := *old
-	return &change{old: old, s: &s, index: index}
+	return &change{old: old, s: &s, index: index, grouped: old}
 }
 
 // done returns the State after the command, stamped with the command's index if anything changed.
@@ -31,7 +32,15 @@ func (c *change) done() *State {
 		return c.old
 	}
 	c.s.Version = c.index
+	c.s.indexTopics(c.old)
+	c.s.indexGroups(c.grouped)
 	return c.s
+}
+
+// indexGroups lets the rest of the command see its changes in the group index.
+func (c *change) indexGroups() {
+	c.s.indexGroups(c.grouped)
+	c.grouped = new(*c.s)
 }
 
 // putBroker adds or replaces a broker; b must be a new value.
@@ -47,20 +56,12 @@ func (c *change) ownBrokers() {
 	}
 }
 
-func (c *change) ownTopics() {
-	c.dirty = true
-	if !c.topics {
-		c.s.Topics, c.topics = cloneMap(c.s.Topics), true
-	}
-}
-
 // ownTopic returns a copy of the topic that may be changed, except for the partitions that it points to.
 func (c *change) ownTopic(name string) *Topic {
-	t := c.s.Topics[name]
+	t := c.s.Topic(name)
 	if c.fresh[t] {
 		return t
 	}
-	c.ownTopics()
 	cp := *t
 	cp.Partitions = slices.Clone(t.Partitions)
 	cp.Settings = maps.Clone(t.Settings)
@@ -69,8 +70,7 @@ func (c *change) ownTopic(name string) *Topic {
 }
 
 func (c *change) putTopic(t *Topic) {
-	c.ownTopics()
-	c.s.Topics[t.Name] = t
+	c.s.stored.topics, c.dirty = c.s.stored.topics.Set(t.Name, t), true
 	if c.fresh == nil {
 		c.fresh = map[*Topic]bool{}
 	}
@@ -198,10 +198,8 @@ func (ch *change) forget(b *Broker) {
 	if ch.s.SetAt(b.ID) != nil {
 		ch.setBrokerSettings(b.ID, nil)
 	}
-	for _, t := range ch.s.SortedTopics() {
-		for _, p := range t.Partitions {
-			ch.forgetIn(p, b.ID)
-		}
+	for p := range ch.old.Unsettled() { // other partitions name only brokers that have a replica
+		ch.forgetIn(p, b.ID)
 	}
 	own := MemberID(b.ID, b.Incarnation)
 	retired := append(without(ch.s.Retired, own), own)
@@ -274,16 +272,19 @@ func NewState() *State {
 		Topics: map[string]*Topic{}}
 }
 
-// Apply returns the state after a command, without any Node: for planners and tests. s is not changed; it is returned
-// as it is if the command fails or changes nothing. index becomes the Version otherwise.
-func Apply(s *State, index uint64, c Command) (*State, Result, error) {
-	if err := c.check(s); err != nil {
+// Next returns the indexed State after a command, without any Node: for planners and tests. s is not changed; it is
+// returned as it is if the command fails or changes nothing. index becomes the Version otherwise.
+func Next(s *State, index uint64, c Command) (*State, Result, error) {
+	ch := newChange(s.Indexed(), index)
+	if err := c.check(ch.old); err != nil {
 		return s, Result{}, err
 	}
-	ch := newChange(s, index)
 	res, err := c.apply(ch)
 	if err != nil {
 		return s, Result{}, err
+	}
+	if !ch.dirty {
+		return s, res, nil
 	}
 	return ch.done(), res, nil
 }

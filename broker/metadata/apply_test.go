@@ -36,7 +36,7 @@ func applyText(t *testing.T, f *fsm, index uint64, command string) string {
 	var out bytes.Buffer
 	kind, body, _ := strings.Cut(command, " ")
 	before := f.state.Load()
-	frozen := mustJSON(t, before)
+	frozen := mustJSON(t, before.Complete())
 	data := append([]byte{commandVersion}, mustJSON(t, envelope{Kind: kind, Body: json.RawMessage(body)})...)
 	if _, c, err := decodeCommand(data); err == nil {
 		if err := c.check(before); err != nil {
@@ -44,7 +44,7 @@ func applyText(t *testing.T, f *fsm, index uint64, command string) string {
 		}
 	}
 	o := f.Apply(&raft.Log{Index: index, Data: data}).(outcome)
-	if string(mustJSON(t, before)) != string(frozen) {
+	if string(mustJSON(t, before.Complete())) != string(frozen) {
 		t.Fatalf("%s changed the state before it", command)
 	}
 	describe(&out, o, before, f.state.Load())
@@ -89,7 +89,7 @@ func describe(out *bytes.Buffer, o outcome, before, after *State) {
 
 func describeTopics(out *bytes.Buffer, before, after *State) {
 	for _, t := range after.SortedTopics() {
-		old := before.Topics[t.Name]
+		old := before.Topic(t.Name)
 		if old == t {
 			continue
 		}
@@ -102,7 +102,7 @@ func describeTopics(out *bytes.Buffer, before, after *State) {
 		}
 	}
 	for _, t := range before.SortedTopics() {
-		if after.Topics[t.Name] == nil {
+		if after.Topic(t.Name) == nil {
 			fmt.Fprintf(out, "topic %s is gone\n", t.Name)
 		}
 	}
@@ -232,7 +232,7 @@ func TestSnapshotRestore(t *testing.T) {
 	}
 	other.index = m.index
 	if st := other.state.Load(); st.Find(api.TopicPartition{Topic: "orders", Partition: 1}) == nil || st.NextGroup != 3 ||
-		st.Brokers[2] == nil || st.Topics["orders"].ID[0] != 7 {
+		st.Brokers[2] == nil || st.Topic("orders").ID[0] != 7 {
 		t.Errorf("restored %s", mustJSON(t, st))
 	}
 	for m, there := range map[*machine]bool{m: false, other: true} {
@@ -244,7 +244,7 @@ func TestSnapshotRestore(t *testing.T) {
 		t.Errorf("requests are not in the snapshot: %+v, %v", r, err)
 	}
 	other.must(&DeleteTopic{Name: "orders"})
-	a, b := *m.state.Load(), *other.state.Load()
+	a, b := *m.state.Load().Complete(), *other.state.Load().Complete()
 	a.Version, b.Version = 0, 0
 	if string(mustJSON(t, a)) != string(mustJSON(t, b)) {
 		t.Errorf("the machines differ:\n%s\n%s", mustJSON(t, a), mustJSON(t, b))
@@ -291,15 +291,15 @@ func FuzzCommand(f *testing.F) {
 		m.cluster(2)
 		m.must(&CreateTopic{Name: "x", ReplicationFactor: 2, Assignment: [][]api.BrokerID{{0, 1}}})
 		before := m.state.Load()
-		frozen := mustJSON(t, before)
+		frozen := mustJSON(t, before.Complete())
 		o := m.Apply(&raft.Log{Index: 100, Data: b}).(outcome)
 		if o.Failed && m.state.Load() != before {
 			t.Fatal("a failed command changed the state")
 		}
-		if string(mustJSON(t, before)) != string(frozen) {
+		if string(mustJSON(t, before.Complete())) != string(frozen) {
 			t.Fatal("a published state was changed")
 		}
-		if err := (&snapshot{FormatVersion: 1, State: m.state.Load()}).check(); err != nil {
+		if err := (&snapshot{FormatVersion: 1, State: m.state.Load().Complete()}).check(); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -393,7 +393,7 @@ func BenchmarkReport(b *testing.B) {
 	b.ResetTimer()
 	for i := range b.N {
 		ch := newChange(s, uint64(i+2))
-		p := s.Topics["t7"].Partitions[3]
+		p := s.Topic("t7").Partitions[3]
 		_, _ = (&Report{[]PartitionReport{{TP: p.TP(), Group: p.Group, Leader: 0, Epoch: int32(i + 1)}}}).apply(ch)
 		s = ch.done()
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 func (c *CreateTopic) apply(ch *change) (Result, error) {
-	if t := ch.s.Topics[c.Name]; t != nil {
+	if t := ch.s.Topic(c.Name); t != nil {
 		if t.ID == c.ID {
 			return Result{}, nil
 		}
@@ -27,8 +27,6 @@ func (c *CreateTopic) apply(ch *change) (Result, error) {
 		t.Kind = KindData
 	}
 	ch.putTopic(t)
-	ch.s.names = cloneMap(ch.s.names)
-	ch.s.names[t.ID] = t.Name
 	ch.addPartitions(t, c.Assignment, c.ByHand)
 	return Result{}, ch.writeObjects(catalog.Topic(c.Name), t.Settings, c.Objects)
 }
@@ -75,7 +73,7 @@ func (ch *change) name(p *Partition, id api.BrokerID) Replica {
 }
 
 func (ch *change) topic(name string) (*Topic, error) {
-	if t := ch.s.Topics[name]; t != nil {
+	if t := ch.s.Topic(name); t != nil {
 		return t, nil
 	}
 	return nil, api.Errorf(api.CodeUnknownTopicOrPartition, "there is no topic %q", name)
@@ -101,7 +99,7 @@ func (c *AlterTopic) apply(ch *change) (Result, error) {
 }
 
 func (c *GrowTopic) apply(ch *change) (Result, error) {
-	if t := ch.s.Topics[c.Name]; t != nil && t.ReadOnly() {
+	if t := ch.s.Topic(c.Name); t != nil && t.ReadOnly() {
 		return Result{}, api.Errorf(api.CodePolicyViolation,
 			"topic %q belongs to mirror %q: add partitions where it is writable", c.Name, t.Mirror.Link)
 	}
@@ -147,10 +145,7 @@ func (c *DeleteTopic) apply(ch *change) (Result, error) {
 }
 
 func (ch *change) removeTopic(t *Topic) {
-	ch.ownTopics()
-	delete(ch.s.Topics, t.Name)
-	ch.s.names = cloneMap(ch.s.names)
-	delete(ch.s.names, t.ID)
+	ch.s.stored.topics, ch.dirty = ch.s.stored.topics.Delete(t.Name), true
 	ch.s.Catalog = ch.s.Catalog.Without(catalog.Topic(t.Name))
 }
 

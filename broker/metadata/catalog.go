@@ -43,6 +43,7 @@ func (ch *change) writeGroupObjects(group string, set map[string]string, writes 
 
 // withCatalog returns the snapshot as it is stored. It does not modify the published State.
 func (s snapshot) withCatalog() snapshot {
+	s.State = s.State.Complete()
 	if s.State.Level < feature.Catalog {
 		return s
 	}
@@ -78,6 +79,5 @@ func (s *snapshot) restoreCatalog() (err error) {
 	for name := range s.State.GroupSettings {
 		s.State.GroupSettings[name] = settings[catalog.Group(name)]
 	}
-	s.State.indexExtensions()
 	return nil
 }

@@ -55,10 +55,10 @@ func machineBeforeCatalog(t *testing.T) *machine {
 }
 
 func settingsOfOwner(s *State, owner catalog.Owner) map[string]string {
-	if t := s.Topics[owner.Name]; t != nil && owner.Scope == catalog.TopicScope {
+	if t := s.Topic(owner.Name); t != nil && owner.Scope == catalog.TopicScope {
 		return t.Settings
 	} else if owner.Scope == catalog.GroupScope {
-		return s.GroupSettings[owner.Name]
+		return s.Group(owner.Name)
 	}
 	return nil
 }
@@ -191,7 +191,7 @@ func TestSnapshotsStoreObjectsOnlyAtTheirLevel(t *testing.T) {
 		t.Helper()
 		var s snapshot
 		must(t, json.Unmarshal(m.persisted().Bytes(), &s))
-		if got := fmt.Sprint(s.State.Topics["q"].Settings, s.State.GroupSettings); got != settings {
+		if got := fmt.Sprint(s.State.Topic("q").Settings, s.State.GroupSettings); got != settings {
 			t.Errorf("stored settings %s, want %s", got, settings)
 		}
 		if got := string(mustJSON(t, s.Catalog)); got != objects {

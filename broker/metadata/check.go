@@ -108,7 +108,7 @@ func (c *AlterTopic) check(s *State) error {
 	for _, key := range c.Unset {
 		_, known := findSetting(key)
 		// A key that is set can be unset even if this release does not know it.
-		if t := s.Topics[c.Name]; !known && (t == nil || t.Settings[key] == "") {
+		if t := s.Topic(c.Name); !known && (t == nil || t.Settings[key] == "") {
 			return unknownSetting(key)
 		}
 	}

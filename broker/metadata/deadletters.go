@@ -9,21 +9,15 @@ import (
 // CheckDeadLetterCircle returns CodeInvalidConfig if dead letters that go from a topic to another one could come back,
 // by the settings of topics and of the subscriptions that belong to one topic.
 func (s *State) CheckDeadLetterCircle(from, to string) error {
-	targets := map[string][]string{}
-	for _, set := range s.GroupSettings {
-		if topic := s.SubscribedTopic(set[api.SubscriptionTopic]); topic != "" {
-			targets[topic] = append(targets[topic], set[DeadLetterTopic])
-		}
-	}
 	seen := map[string]bool{}
 	for next := []string{to}; len(next) > 0; next = next[1:] {
 		if next[0] == from {
 			return api.Errorf(api.CodeInvalidConfig, "%s=%s: dead letters would loop back to %s",
 				DeadLetterTopic, to, from)
 		}
-		if t := s.Topics[next[0]]; t != nil && !seen[t.Name] {
+		if t := s.Topic(next[0]); t != nil && !seen[t.Name] {
 			seen[t.Name] = true
-			next = append(append(next, t.Settings[DeadLetterTopic]), targets[t.Name]...)
+			next = append(append(next, t.Settings[DeadLetterTopic]), keysOf(s.subscribersOf(t).deadLetters.All())...)
 		}
 	}
 	return nil
@@ -32,7 +26,7 @@ func (s *State) CheckDeadLetterCircle(from, to string) error {
 // SubscribedTopic is the topic that a value of api.SubscriptionTopic names; empty: there is none, or not any more.
 func (s *State) SubscribedTopic(id string) string {
 	name, _, _ := strings.Cut(id, "/")
-	if t := s.Topics[name]; t == nil || api.TopicAndID(name, t.ID) != id {
+	if t := s.Topic(name); t == nil || api.TopicAndID(name, t.ID) != id {
 		return s.retainedTopic(id)
 	}
 	return name

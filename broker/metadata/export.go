@@ -19,12 +19,11 @@ const (
 )
 
 // takeContents copies what a backup preserves from another State. The other fields describe the cluster's brokers and
-// identity.
+// identity. from must be complete.
 func (s *State) takeContents(from *State) {
 	s.NextGroup, s.NextProducerID, s.MigratedBelow = from.NextGroup, from.NextProducerID, from.MigratedBelow
 	s.Tenants, s.TenantRevision = from.Tenants, from.TenantRevision
-	s.Topics, s.names, s.Catalog = from.Topics, from.names, from.Catalog
-	s.GroupSettings, s.PushOwners, s.Extensions = from.GroupSettings, from.PushOwners, from.Extensions
+	s.Topics, s.GroupSettings, s.PushOwners, s.Catalog = from.Topics, from.GroupSettings, from.PushOwners, from.Catalog
 	s.Users, s.ACLs, s.Quotas = from.Users, from.ACLs, from.Quotas
 	s.Mirrors = from.Mirrors
 	s.BrokerSettings = nil
@@ -36,9 +35,9 @@ func (s *State) takeContents(from *State) {
 // Export encodes the metadata for a backup, as a compressed snapshot without brokers and assignments.
 func (s *State) Export() ([]byte, error) {
 	out := &State{Level: s.Level}
-	out.takeContents(s)
-	out.Topics = make(map[string]*Topic, len(s.Topics))
-	for name, t := range s.Topics {
+	out.takeContents(s.Complete())
+	out.Topics = make(map[string]*Topic, s.TopicCount())
+	for name, t := range s.AllTopics() {
 		bare := *t
 		bare.Origin, bare.Partitions = nil, nil
 		for _, p := range t.Partitions { // a snapshot needs a replica for each partition

@@ -17,7 +17,7 @@ func (t *Topic) Fingerprint() Fingerprint { return fingerprint(t.ID, t.Settings)
 
 // GroupFingerprint returns that of a group as it is.
 func (s *State) GroupFingerprint(group string) Fingerprint {
-	return fingerprint([16]byte{}, s.GroupSettings[group])
+	return fingerprint([16]byte{}, s.Group(group))
 }
 
 // fingerprint is computed by each replica when it applies a command, so it must never change.

@@ -74,7 +74,7 @@ type fsm struct {
 func newFSM() *fsm {
 	f := &fsm{changed: wake.NewNotifier(), applied: wake.NewNotifier(), requests: map[string]outcome{},
 		levels: feature.Supported()}
-	f.state.Store(NewState())
+	f.state.Store(NewState().Indexed())
 	return f
 }
 
@@ -217,7 +217,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	for _, a := range s.Requests {
 		f.remember(a.Request, a.Outcome)
 	}
-	f.state.Store(s.State)
+	f.state.Store(s.State.Indexed())
 	f.index.Store(s.Index)
 	f.changed.Notify()
 	f.applied.Notify()
@@ -230,7 +230,6 @@ func (s *snapshot) check() error {
 		return fmt.Errorf("%w: snapshot without state or version", ErrMalformed)
 	}
 	s.State.Brokers, s.State.Topics = cloneMap(s.State.Brokers), cloneMap(s.State.Topics)
-	s.State.names = make(map[[16]byte]string, len(s.State.Topics))
 	for name, m := range s.State.Mirrors {
 		if m == nil || m.Name != name {
 			return fmt.Errorf("%w: snapshot: mirror %q", ErrMalformed, name)
@@ -249,9 +248,6 @@ func (s *snapshot) check() error {
 	for name, t := range s.State.Topics {
 		if t == nil || t.Name != name {
 			return fmt.Errorf("%w: snapshot: topic %q", ErrMalformed, name)
-		}
-		if !api.IsRetainedTopic(name) {
-			s.State.names[t.ID] = name
 		}
 		for i, p := range t.Partitions {
 			if p == nil || p.Topic != name || int(p.Partition) != i || len(p.Replicas) == 0 || repeated(p.Replicas) {

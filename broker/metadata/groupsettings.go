@@ -27,9 +27,6 @@ const (
 // ShareEarliest is the value of ShareReset with which a share group begins with the oldest record.
 const ShareEarliest = "earliest"
 
-// groupsSetMax is the most groups that have settings of their own: all brokers keep them in memory.
-const groupsSetMax = 10_000
-
 // GroupSettingDef is one line of the table of group settings.
 type GroupSettingDef struct {
 	Key, Broker string // Broker is the broker setting that is the default
@@ -91,7 +88,7 @@ func OwnSetting(key string) (GroupSettingDef, bool) {
 // SettingsOf lists what groups can set, and what this one has set besides.
 func (s *State) SettingsOf(group string) []GroupSettingDef {
 	out := slices.Clone(GroupSettings)
-	for _, key := range slices.Sorted(maps.Keys(s.GroupSettings[group])) {
+	for _, key := range slices.Sorted(maps.Keys(s.Group(group))) {
 		if def, ok := OwnSetting(key); ok {
 			out = append(out, def)
 		}
@@ -120,7 +117,7 @@ func findGroupSetting(key string) (GroupSettingDef, error) {
 // first. There is at least one for those that SettingsOf lists.
 func (s *State) GroupValues(group string, id api.BrokerID, def GroupSettingDef) []api.ConfigValue {
 	var out []api.ConfigValue
-	if v, ok := s.GroupSettings[group][def.Key]; ok && def.parse(v) == nil {
+	if v, ok := s.Group(group)[def.Key]; ok && def.parse(v) == nil {
 		out = append(out, api.ConfigValue{Key: def.Key, Value: v, Source: api.SourceGroup})
 	}
 	if def.Broker == "" {
@@ -165,7 +162,7 @@ func (c *AlterGroup) apply(ch *change) (Result, error) {
 	if c.If != "" && c.If != ch.s.GroupFingerprint(c.Group) {
 		return Result{Skipped: 1}, nil
 	}
-	old := ch.s.GroupSettings[c.Group]
+	old := ch.s.Group(c.Group)
 	next := cloneMap(old)
 	for _, key := range c.Unset {
 		delete(next, key)
@@ -174,14 +171,8 @@ func (c *AlterGroup) apply(ch *change) (Result, error) {
 	if c.New && len(old) > 0 {
 		return Result{}, api.Errorf(api.CodeDuplicateResource, "there is a group %q already", c.Group)
 	}
-	if len(old) == 0 && len(next) > 0 && len(ch.s.GroupSettings) >= groupsSetMax {
-		return Result{}, api.Errorf(api.CodePolicyViolation,
-			"%d groups have settings of their own, the most allowed: alter the brokers' defaults instead", groupsSetMax)
-	}
-	if len(next) > 0 {
-		if err := admitName(ch.s, ch.s.GroupSettings, c.Group, maxTenantGroupsSet, "groups with settings"); err != nil {
-			return Result{}, err
-		}
+	if err := ch.s.admitGroup(c.Group, next); err != nil {
+		return Result{}, err
 	}
 	if err := ch.writeGroupObjects(c.Group, next, c.Objects); err != nil {
 		return Result{}, err
@@ -190,12 +181,12 @@ func (c *AlterGroup) apply(ch *change) (Result, error) {
 	if maps.Equal(next, old) {
 		return Result{}, nil
 	}
-	ch.s.GroupSettings, ch.dirty = cloneMap(ch.s.GroupSettings), true
+	ch.dirty = true
 	if len(next) == 0 {
-		delete(ch.s.GroupSettings, c.Group)
+		ch.s.stored.groups = ch.s.stored.groups.Delete(c.Group)
 	} else {
-		ch.s.GroupSettings[c.Group] = next
+		ch.s.stored.groups = ch.s.stored.groups.Set(c.Group, next)
 	}
-	ch.updateRetained(old, next)
+	ch.updateRetained(old)
 	return Result{}, nil
 }

@@ -48,7 +48,7 @@ func (c *MirrorCopy) applyGroup(ch *change) (Result, error) {
 	copied := ch.ownCopies(c.Link)
 	groups := append(slices.Clone(copied.Groups), c.Group.Group)
 	slices.Sort(groups)
-	copied.Groups = slices.DeleteFunc(slices.Compact(groups), func(g string) bool { return ch.s.GroupSettings[g] == nil })
+	copied.Groups = slices.DeleteFunc(slices.Compact(groups), func(g string) bool { return ch.s.Group(g) == nil })
 	return Result{}, nil
 }
 

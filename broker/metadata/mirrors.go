@@ -100,12 +100,9 @@ func (t *Topic) ReadOnly() bool { return t.Mirror != nil && t.Mirror.Mode != Mir
 
 // MirrorTopics returns the topics of a link by name.
 func (s *State) MirrorTopics(link string) (out []*Topic) {
-	for _, t := range s.Topics {
-		if t.Mirror != nil && t.Mirror.Link == link {
-			out = append(out, t)
-		}
+	for _, t := range s.labelled(labelMirror(link)) {
+		out = append(out, t)
 	}
-	slices.SortFunc(out, func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
@@ -173,7 +170,16 @@ func (c *SetMirror) apply(ch *change) (Result, error) {
 		m.Copied = old.Copied
 	}
 	m.Revision, ch.s.Mirrors[m.Name] = ch.index, &m
-	for _, t := range ch.s.MirrorTopics(m.Name) {
+	topics := keysOf(ch.old.labelled(labelMirror(m.Name)))
+	if c.Adopt != nil { // the index does not have them yet
+		topics = nil
+		for _, p := range c.Adopt {
+			topics = append(topics, p.Name)
+		}
+		slices.Sort(topics)
+	}
+	for _, name := range slices.Compact(topics) {
+		t := ch.s.Topic(name)
 		if next := *t.Mirror; c.Retry || next.Mode != m.Mode() {
 			next.Mode, next.Epoch = m.Mode(), next.Epoch+1
 			ch.ownTopic(t.Name).Mirror = &next
@@ -191,7 +197,7 @@ func (ch *change) replaceMirrorTopics(m *Mirror, pairs []mirrorapi.TopicPair) er
 		ch.ownTopic(t.Name).Mirror = &TopicMirror{Mode: MirrorWritable, Epoch: t.Mirror.Epoch}
 	}
 	for _, p := range pairs {
-		t := ch.s.Topics[p.Name]
+		t := ch.s.Topic(p.Name)
 		if t == nil || t.ID != p.SourceID || t.Internal {
 			return api.Errorf(api.CodePolicyViolation, "topic %q was deleted or recreated", p.Name)
 		}
@@ -226,12 +232,12 @@ func (c *MirrorTopic) apply(ch *change) (Result, error) {
 	case c.Create == nil:
 		return Result{}, api.Errorf(api.CodeInvalidRequest, "the command names no topic")
 	}
-	if res, err := c.Create.apply(ch); err != nil || ch.old.Topics[c.Create.Name] != nil {
+	if res, err := c.Create.apply(ch); err != nil || ch.old.Topic(c.Create.Name) != nil {
 		return res, err
 	}
 	m := c.Mirror
 	m.Mode, m.Epoch = MirrorFollowing, 1
-	ch.s.Topics[c.Create.Name].Mirror = &m
+	ch.s.Topic(c.Create.Name).Mirror = &m
 	return Result{}, nil
 }
 
@@ -246,7 +252,7 @@ func (s *State) pauseMirrors(revision uint64) {
 			m.State = mirrorapi.Promoted
 		}
 	}
-	for _, t := range s.Topics {
+	for _, t := range s.AllTopics() {
 		if t.Mirror != nil {
 			t.Mirror.Epoch += restoredEpochStep
 		}

@@ -34,24 +34,15 @@ func ValidateTopicName(name string) error {
 // Colliding returns a topic whose name differs from the given one in nothing but '.' and '_'; empty: there is none.
 // Kafka refuses to create the second of the two, since names of metrics have '_' for both.
 func (s *State) Colliding(name string) string {
-	for other := range s.Topics {
-		if other != name && collide(other, name) {
+	if plain := withoutDots(name); plain != name && s.Topic(plain) != nil {
+		return plain
+	}
+	for other := range s.labelled(labelDotted(name)) {
+		if other != name {
 			return other
 		}
 	}
 	return ""
 }
 
-func collide(a, b string) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range len(a) {
-		if a[i] != b[i] && !(isDotOrUnderscore(a[i]) && isDotOrUnderscore(b[i])) {
-			return false
-		}
-	}
-	return true
-}
-
-func isDotOrUnderscore(c byte) bool { return c == '.' || c == '_' }
+func withoutDots(name string) string { return strings.ReplaceAll(name, ".", "_") }

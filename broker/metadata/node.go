@@ -99,6 +99,9 @@ type Node struct {
 	level         atomic.Int32 // see Level
 	failed        atomic.Bool
 
+	completing           sync.Mutex
+	complete, completeOf *State // the last result of State, and its indexed form
+
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -321,9 +324,6 @@ func (n *Node) raftConfig() *raft.Config {
 	return c
 }
 
-// State returns the newest snapshot; never nil.
-func (n *Node) State() *State { return n.fsm.state.Load() }
-
 // Level is the cluster's feature level, for whoever writes or advertises what needs one; 0: not known yet. It costs one
 // atomic load. It follows State().Level as soon as broker.json has it, so that an older release refuses the data
 // directory before it meets what was written.
@@ -414,7 +414,7 @@ func (n *Node) settle() {
 			n.log.Error("broker.json cannot be written", "error", err)
 		}
 	}
-	if s := n.State(); s.ClusterID != "" {
+	if s := n.Latest(); s.ClusterID != "" {
 		n.learn(s.ClusterID)
 		n.learnLevel(s.Level)
 		return

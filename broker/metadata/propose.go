@@ -31,7 +31,7 @@ var errNotProposed = errors.New("not proposed")
 //
 // Errors: the command's own *api.Error, ErrNoLeader, ErrOutcomeUnknown, ErrClosed.
 func (n *Node) Propose(ctx context.Context, c Command) (Result, error) {
-	if err := c.check(n.State()); err != nil {
+	if err := c.check(n.Latest()); err != nil {
 		return Result{}, err
 	}
 	data, err := encodeCommand(randomName(), c)

@@ -3,6 +3,7 @@ package metadata
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/pmap"
 )
 
 // PushOwner is the principal that set the endpoint of a push subscription (feature.PushOwner). Owners are stored apart
@@ -26,31 +27,26 @@ func (o PushOwner) Principal() api.Principal {
 // applyPushOwner updates the owner of a group whose settings change from old to next. An owner applies to one endpoint:
 // a command that changes the endpoint without naming an owner leaves the subscription without one.
 func (c *AlterGroup) applyPushOwner(ch *change, old, next map[string]string) {
-	before, owned := ch.s.PushOwners[c.Group]
+	before, owned := ch.s.PushOwner(c.Group)
 	switch endpoint := catalog.Endpoint(next); {
 	case endpoint != "" && c.PushOwner != nil:
 		owner := *c.PushOwner
 		owner.Deleted = owner.Registered && ch.s.Users[owner.User] == nil // the deletion overtook this command
 		if !owned || owner != before {
-			ch.s.PushOwners, ch.dirty = cloneMap(ch.s.PushOwners), true
-			ch.s.PushOwners[c.Group] = owner
+			ch.s.stored.pushOwners, ch.dirty = ch.s.stored.pushOwners.Set(c.Group, owner), true
 		}
 	case owned && endpoint != catalog.Endpoint(old):
-		ch.s.PushOwners, ch.dirty = cloneMap(ch.s.PushOwners), true
-		delete(ch.s.PushOwners, c.Group)
+		ch.s.stored.pushOwners, ch.dirty = ch.s.stored.pushOwners.Delete(c.Group), true
 	}
 }
 
 // markPushOwnerDeleted records the deletion of a user in the push subscriptions that it owns.
 func (ch *change) markPushOwnerDeleted(user string) {
-	if len(ch.s.PushOwners) == 0 {
-		return
-	}
-	ch.s.PushOwners = cloneMap(ch.s.PushOwners)
-	for group, owner := range ch.s.PushOwners {
+	b := new(pmap.Batch)
+	for group, owner := range ch.s.stored.pushOwners.All() {
 		if owner.Registered && owner.User == user {
 			owner.Deleted = true
-			ch.s.PushOwners[group] = owner
+			ch.s.stored.pushOwners.Put(b, group, owner)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func TestReassignmentChangesTheFactor(t *testing.T) {
 		if p = part(); p.Reassignment != nil || p.Moving() {
 			t.Fatalf("to %v: not over: %+v", target, p)
 		}
-		if rf := m.state.Load().Topics["t"].ReplicationFactor; int(rf) != len(target) {
+		if rf := m.state.Load().Topic("t").ReplicationFactor; int(rf) != len(target) {
 			t.Errorf("to %v: the replication factor is %d", target, rf)
 		}
 	}

@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"maps"
-	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 )
@@ -38,7 +37,7 @@ func (s *State) ExpiryPaused(topic string) bool {
 	if topic == "" {
 		return s.Restored != nil && s.Restored.Paused
 	}
-	t := s.Topics[topic]
+	t := s.Topic(topic)
 	return t != nil && t.RetentionPaused()
 }
 
@@ -111,6 +110,7 @@ func (c *RestoreCluster) apply(ch *change) (Result, error) {
 	maps.Copy(users, from.Users)
 	from.pauseMirrors(ch.index)
 	ch.s.takeContents(from)
+	ch.s.absorbMaps()
 	ch.s.Users, ch.s.NextProducerID = users, max(from.NextProducerID, c.NextProducerID)
 	ch.s.ACLRevision++
 	ch.s.QuotaRevision++
@@ -132,10 +132,10 @@ func (ch *change) assignRestored(t *Topic, o Origin, assignment [][]api.BrokerID
 }
 
 func (c *RestoreTopic) apply(ch *change) (Result, error) {
-	if res, err := c.Topic.apply(ch); err != nil || ch.old.Topics[c.Topic.Name] != nil {
+	if res, err := c.Topic.apply(ch); err != nil || ch.old.Topic(c.Topic.Name) != nil {
 		return res, err
 	}
-	t := ch.s.Topics[c.Topic.Name]
+	t := ch.s.Topic(c.Topic.Name)
 	t.Mirror = c.Mirror
 	for _, p := range t.Partitions {
 		p.Generation = c.Generation
@@ -145,9 +145,11 @@ func (c *RestoreTopic) apply(ch *change) (Result, error) {
 }
 
 func (c *FinishRestore) apply(ch *change) (Result, error) {
-	for name, t := range ch.old.Topics {
-		if t.Origin != nil && t.Origin.Pending && slices.Contains(c.TopicIDs, t.ID) {
-			ch.ownOrigin(name).Pending = false
+	for _, id := range c.TopicIDs {
+		for name, t := range ch.old.labelled(labelID(id)) {
+			if t.Origin != nil && t.Origin.Pending {
+				ch.ownOrigin(name).Pending = false
+			}
 		}
 	}
 	return Result{}, nil
@@ -155,16 +157,17 @@ func (c *FinishRestore) apply(ch *change) (Result, error) {
 
 func (c *ResumeRetention) apply(ch *change) (Result, error) {
 	if c.Topic != "" {
-		if _, err := ch.topic(c.Topic); err != nil {
-			return Result{}, err
+		t, err := ch.topic(c.Topic)
+		if err == nil && t.RetentionPaused() {
+			ch.ownOrigin(c.Topic).Paused = false
 		}
-	} else if ch.s.ExpiryPaused("") {
+		return Result{}, err
+	}
+	if ch.s.ExpiryPaused("") {
 		ch.s.Restored, ch.dirty = &Restored{Backup: ch.s.Restored.Backup}, true
 	}
-	for name, t := range ch.old.Topics {
-		if t.RetentionPaused() && (c.Topic == "" || c.Topic == name) {
-			ch.ownOrigin(name).Paused = false
-		}
+	for name := range ch.old.PausedTopics() {
+		ch.ownOrigin(name).Paused = false
 	}
 	return Result{}, nil
 }

@@ -3,7 +3,6 @@ package metadata
 import (
 	"encoding/hex"
 	"strings"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
@@ -19,7 +18,7 @@ func (s *State) retainedTopic(topicAndID string) string {
 	if err != nil || len(id) != 16 {
 		return ""
 	}
-	if t := s.Topics[api.RetainedTopic(name, [16]byte(id))]; t != nil {
+	if t := s.Topic(api.RetainedTopic(name, [16]byte(id))); t != nil {
 		return t.Name
 	}
 	return ""
@@ -27,33 +26,22 @@ func (s *State) retainedTopic(topicAndID string) string {
 
 // CurrentName returns the name that a topic of an earlier State has in this one.
 func (s *State) CurrentName(name string, id [16]byte) string {
-	if t := s.Topics[name]; t != nil && t.ID == id {
+	if t := s.Topic(name); t != nil && t.ID == id {
 		return name
 	}
-	if t := s.Topics[api.RetainedTopic(name, id)]; t != nil {
+	if t := s.Topic(api.RetainedTopic(name, id)); t != nil {
 		return t.Name
 	}
 	return name
 }
 
-// subscribedAs is the value of api.SubscriptionTopic in the topic's subscriptions.
-func (t *Topic) subscribedAs() string { return api.TopicAndID(api.OriginalTopic(t.Name), t.ID) }
+// SubscribedAs is the value of api.SubscriptionTopic in the topic's subscriptions.
+func (t *Topic) SubscribedAs() string { return api.TopicAndID(api.OriginalTopic(t.Name), t.ID) }
 
 // hasSubscribers does not count snapshots and detached subscriptions, which deliver nothing.
-func (s *State) hasSubscribers(t *Topic) bool {
-	id := t.subscribedAs()
-	for group, set := range s.GroupSettings {
-		if set[api.SubscriptionTopic] != id {
-			continue
-		}
-		if traits := s.Catalog.Traits(catalog.Group(group)); !traits.Detached && traits.SavedUntil.IsZero() {
-			return true
-		}
-	}
-	return false
-}
+func (s *State) hasSubscribers(t *Topic) bool { return s.subscribersOf(t).delivering > 0 }
 
-// retain puts the partitions of a deleted topic under its internal name. Its ID stays out of State.names, so clients
+// retain puts the partitions of a deleted topic under its internal name. TopicName ignores that name, so clients
 // that address topics by ID see the deletion.
 func (ch *change) retain(deleted *Topic) error {
 	t := *deleted
@@ -68,38 +56,20 @@ func (ch *change) retain(deleted *Topic) error {
 	return ch.writeObjects(catalog.Topic(t.Name), t.Settings, nil)
 }
 
-// updateRetained follows a change of a group's settings from old to next.
-func (ch *change) updateRetained(old, next map[string]string) {
-	if t := ch.s.Topics[ch.s.retainedTopic(old[api.SubscriptionTopic])]; t != nil && !ch.s.hasSubscribers(t) {
+// updateRetained follows a change of a group whose settings were old.
+func (ch *change) updateRetained(old map[string]string) {
+	ch.indexGroups()
+	if t := ch.s.Topic(ch.s.retainedTopic(old[api.SubscriptionTopic])); t != nil && !ch.s.hasSubscribers(t) {
 		ch.removeTopic(t)
 		ch.recordDeleted(t)
-	}
-	if old[catalog.RetentionExtension] != "" || next[catalog.RetentionExtension] != "" {
-		ch.s.indexExtensions()
-	}
-}
-
-// indexExtensions derives State.Extensions.
-func (s *State) indexExtensions() {
-	s.Extensions = nil
-	for group, set := range s.GroupSettings {
-		topic, age := catalog.ParseExtension(set[catalog.RetentionExtension])
-		id := set[api.SubscriptionTopic]
-		if age <= s.Extensions[id] || !strings.HasPrefix(id, topic+"/") || s.Catalog.Traits(catalog.Group(group)).Detached {
-			continue
-		}
-		if s.Extensions == nil {
-			s.Extensions = map[string]time.Duration{}
-		}
-		s.Extensions[id] = age
 	}
 }
 
 // LogConfig is TopicConfig with the retention time that subscriptions have extended.
 func (s *State) LogConfig(t *Topic, id api.BrokerID) TopicConfig {
 	c := s.TopicConfig(t, id)
-	if len(s.Extensions) > 0 && c.RetentionAge >= 0 {
-		c.RetentionAge = max(c.RetentionAge, s.Extensions[t.subscribedAs()])
+	if c.RetentionAge >= 0 {
+		c.RetentionAge = max(c.RetentionAge, s.Extension(t))
 	}
 	return c
 }

@@ -41,7 +41,7 @@ func TestRetainedTopicsModel(t *testing.T) {
 			m.must(&AlterGroup{Group: group, Set: map[string]string{api.SubscriptionDetached: "true"}})
 			delete(model, group)
 		case 2:
-			m.must(&AlterGroup{Group: group, Unset: slices.Collect(maps.Keys(m.state.Load().GroupSettings[group]))})
+			m.must(&AlterGroup{Group: group, Unset: slices.Collect(maps.Keys(m.state.Load().Group(group)))})
 			delete(model, group)
 		case 3:
 			m = m.restarted()
@@ -56,7 +56,7 @@ func TestRetainedTopicsModel(t *testing.T) {
 			want[a.topic] = max(want[a.topic], a.age, time.Millisecond)
 		}
 		got := map[[16]byte]time.Duration{}
-		for name, topic := range s.Topics {
+		for name, topic := range s.AllTopics() {
 			got[topic.ID] = s.LogConfig(topic, 1).RetentionAge
 			_, visible := s.TopicName(topic.ID)
 			if visible != (topic.ID == live) || s.SubscribedTopic(api.TopicAndID("t", topic.ID)) != name {

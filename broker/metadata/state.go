@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -22,6 +21,9 @@ const Group transport.GroupID = 0
 
 // State is the cluster's metadata after some command. It is never changed once published: read it without locks, keep
 // it as long as you like, and do not modify anything reachable from it.
+//
+// Topics, GroupSettings and PushOwners are nil in the results of Node.Latest, Next and Indexed. The methods work on
+// every State.
 type State struct {
 	// ClusterID is empty only before the cluster's very first command.
 	ClusterID string `json:"cluster_id"`
@@ -49,15 +51,12 @@ type State struct {
 	PushOwners map[string]PushOwner `json:"push_owners,omitempty"`
 	// Catalog holds the objects of front ends. Snapshots store it beside the State.
 	Catalog catalog.Catalog `json:"-"`
-	// Extensions is the longest retention extension by value of api.SubscriptionTopic. It is derived from GroupSettings.
-	Extensions map[string]time.Duration `json:"-"`
 
 	Brokers map[api.BrokerID]*Broker `json:"brokers"`
 	// Retired names the data directories (see MemberID) of brokers that were decommissioned and forgotten, the oldest
 	// first; at most maxRetired. A broker that comes back with one is decommissioned still.
-	Retired []raft.ServerID     `json:"retired,omitempty"`
-	Topics  map[string]*Topic   `json:"topics"`
-	names   map[[16]byte]string // of Topics, by their IDs
+	Retired []raft.ServerID   `json:"retired,omitempty"`
+	Topics  map[string]*Topic `json:"topics"`
 	// Users are those who may log in with a password, by name.
 	Users map[string]*User `json:"users,omitempty"`
 	// Tenants are by name. TenantRevision grows with each change of them.
@@ -73,6 +72,9 @@ type State struct {
 	QuotaRevision uint64      `json:"quota_revision,omitempty"`
 	// ObjectStore belongs to this cluster alone. A restore does not carry it over.
 	ObjectStore ObjectStore `json:"object_store,omitzero"`
+
+	stored tables
+	filled *filled
 }
 
 // Broker is what the cluster has on record about a broker.
@@ -239,13 +241,17 @@ func BrokerIDs(replicas []Replica) []api.BrokerID {
 
 // TopicName is the name of the topic that has the ID.
 func (s *State) TopicName(id [16]byte) (name string, ok bool) {
-	name, ok = s.names[id]
-	return name, ok
+	for name := range s.labelled(labelID(id)) {
+		if !api.IsRetainedTopic(name) {
+			return name, true
+		}
+	}
+	return "", false
 }
 
 // Find returns the partition, or nil.
 func (s *State) Find(tp api.TopicPartition) *Partition {
-	t := s.Topics[tp.Topic]
+	t := s.Topic(tp.Topic)
 	if t == nil || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
 		return nil
 	}
@@ -254,11 +260,10 @@ func (s *State) Find(tp api.TopicPartition) *Partition {
 
 // SortedTopics returns all topics by name.
 func (s *State) SortedTopics() []*Topic {
-	out := make([]*Topic, 0, len(s.Topics))
-	for _, t := range s.Topics {
+	out := make([]*Topic, 0, s.TopicCount())
+	for _, t := range s.AllTopics() {
 		out = append(out, t)
 	}
-	slices.SortFunc(out, func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
@@ -284,8 +289,11 @@ func (s *State) Lacking(l feature.Level) (ids []api.BrokerID) {
 
 // PartitionCount counts the partitions of all topics.
 func (s *State) PartitionCount() int {
+	if s.isIndexed() {
+		return s.stored.partitionCount
+	}
 	n := 0
-	for _, t := range s.Topics {
+	for _, t := range s.AllTopics() {
 		n += len(t.Partitions)
 	}
 	return n
@@ -293,8 +301,11 @@ func (s *State) PartitionCount() int {
 
 // ReplicasOn counts the partitions of which a broker has a replica that is desired or may have a vote.
 func (s *State) ReplicasOn(id api.BrokerID) int {
+	if s.isIndexed() {
+		return s.stored.onBroker.At(id).Len()
+	}
 	n := 0
-	for _, t := range s.Topics {
+	for _, t := range s.AllTopics() {
 		for _, p := range t.Partitions {
 			if p.On(id) {
 				n++
@@ -325,7 +336,7 @@ func (s *State) GroupDeleted(id transport.GroupID, groups map[transport.GroupID]
 // Groups maps Raft groups to partitions.
 func (s *State) Groups() map[transport.GroupID]*Partition {
 	out := make(map[transport.GroupID]*Partition, s.PartitionCount())
-	for _, t := range s.Topics {
+	for _, t := range s.AllTopics() {
 		for _, p := range t.Partitions {
 			out[p.Group] = p
 		}
@@ -359,7 +370,9 @@ func (p *Partition) Local(broker api.BrokerID, incarnation string) (Replica, boo
 func (p *Partition) Known() []Replica { return slices.Concat(p.Replicas, p.Voters, p.Former) }
 
 // On says whether the broker has one of the replicas that may have a vote, or shall.
-func (p *Partition) On(id api.BrokerID) bool { return hasBroker(p.Known(), id) }
+func (p *Partition) On(id api.BrokerID) bool {
+	return hasBroker(p.Replicas, id) || hasBroker(p.Voters, id) || hasBroker(p.Former, id)
+}
 
 // Usable is the replica that a broker, in an incarnation, has already, if its files are there and undamaged as far as
 // is known. A desired replica on that broker is this one: a fresh one would take its place, with its vote and what it

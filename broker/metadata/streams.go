@@ -24,7 +24,7 @@ func (c *SetShards) check(s *State) error {
 }
 
 func (c *SetShards) apply(ch *change) (Result, error) {
-	t := ch.s.Topics[c.Grow.Name]
+	t := ch.s.Topic(c.Grow.Name)
 	if t == nil || t.ID != c.ID || t.Shards == nil || t.Shards.Revision+1 != c.Table.Revision {
 		return Result{Skipped: 1}, nil
 	}
@@ -50,8 +50,8 @@ func checkShards(s *State, t *shard.Table) error {
 
 // ReshardedSince reports whether a stream has another table than in an earlier State.
 func (s *State) ReshardedSince(before *State) bool {
-	for name, t := range s.Topics {
-		if old := before.Topics[name]; t.Shards != nil && old != nil && old.ID == t.ID &&
+	for name, t := range s.Streams() {
+		if old := before.Topic(name); old != nil && old.ID == t.ID &&
 			old.Shards.Revision != t.Shards.Revision {
 			return true
 		}

@@ -14,9 +14,8 @@ import (
 
 // A tenant's share of the cluster's limits. All brokers apply them, so a change needs a feature level.
 const (
-	maxTenantUsers     = 1000
-	maxTenantACLs      = 2000
-	maxTenantGroupsSet = 2000
+	maxTenantUsers = 1000
+	maxTenantACLs  = 2000
 )
 
 // tenantOf returns the tenant of a stored name, nil for the default tenant, and an error for a deleted one.
@@ -44,20 +43,15 @@ func (s *State) AdmitPartitions(topic string, more int) error {
 	return nil
 }
 
-// admitName checks that a tenant exists, and has room in m for a name.
-func admitName[V any](s *State, m map[string]V, name string, most int, what string) error {
-	t, err := s.tenantOf(name)
-	if _, known := m[name]; t != nil && !known && len(namesOf(m, t.Key)) >= most {
-		return api.Errorf(api.CodePolicyViolation, "a tenant has at most %d %s", most, what)
-	}
-	return err
-}
-
 func (s *State) admitUser(name string) error {
 	if tenancy.Of(name) == tenancy.Default && s.Users[name] == nil && s.UserOfLogin(name) != name {
 		return api.Errorf(api.CodeUnacceptableCredential, "the user name %q is reserved for a tenant's login", name)
 	}
-	return admitName(s, s.Users, name, maxTenantUsers, "users")
+	t, err := s.tenantOf(name)
+	if t != nil && s.Users[name] == nil && len(namesOf(s.Users, t.Key)) >= maxTenantUsers {
+		return api.Errorf(api.CodePolicyViolation, "a tenant has at most %d users", maxTenantUsers)
+	}
+	return err
 }
 
 // admitACLs checks added entries. all is the list that includes them.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/pmap"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -29,14 +30,7 @@ func (s *State) Tenant(k tenancy.Key) *Tenant {
 }
 
 // TenantPartitions counts a tenant's partitions, including those of deleted topics that subscriptions retain.
-func (s *State) TenantPartitions(k tenancy.Key) (n int) {
-	for name, t := range s.Topics {
-		if tenancy.Of(name) == k {
-			n += len(t.Partitions)
-		}
-	}
-	return n
-}
+func (s *State) TenantPartitions(k tenancy.Key) int { return s.tables().tenantPartitions.At(k) }
 
 // UserOfLogin returns the stored name of the user that a login name stands for. The user need not exist. No login of
 // a tenant is also a user of the default tenant: CreateTenant and AlterUser see to that.
@@ -163,24 +157,22 @@ func (c *DeleteTenant) apply(ch *change) (Result, error) {
 	if s.Tenant(k) == nil {
 		return Result{}, noTenant(k)
 	}
-	topics := namesOf(s.Topics, k)
+	topics := keysOf(pmap.WithPrefix(s.stored.topics, k.Prefix()))
 	if len(topics) > 0 && !c.Force {
 		return Result{}, api.Errorf(api.CodePolicyViolation,
 			"tenant %q still has topics or queues (%d, including %q): delete them first, or force the deletion",
 			k.Name(), len(topics), api.OriginalTopic(tenancy.Local(topics[0])))
 	}
-	ch.ownTopics()
-	s.names = cloneMap(s.names)
 	for _, name := range topics {
-		ch.recordDeleted(s.Topics[name])
-		delete(s.names, s.Topics[name].ID)
-		delete(s.Topics, name)
+		ch.recordDeleted(s.Topic(name))
+		ch.removeTopic(s.Topic(name))
 	}
-	s.Catalog = s.Catalog.WithoutFunc(func(o catalog.Owner) bool { return tenancy.Of(o.Name) == k })
+	for name := range pmap.WithPrefix(s.stored.groups, k.Prefix()) {
+		s.stored.groups, s.stored.pushOwners = s.stored.groups.Delete(name), s.stored.pushOwners.Delete(name)
+		s.Catalog = s.Catalog.Without(catalog.Group(name))
+	}
 	s.Catalog = s.Catalog.WithoutNames(catalog.Cluster(), func(name string) bool { return tenancy.Of(name) == k })
-	s.Users, s.GroupSettings = withoutTenant(s.Users, k), withoutTenant(s.GroupSettings, k)
-	s.PushOwners = withoutTenant(s.PushOwners, k)
-	s.indexExtensions()
+	s.Users = withoutTenant(s.Users, k)
 	s.ACLs = slices.DeleteFunc(slices.Clone(s.ACLs), func(a api.ACL) bool { return tenancy.Of(a.Name) == k })
 	s.Quotas = slices.DeleteFunc(slices.Clone(s.Quotas),
 		func(q api.Quota) bool { return strings.HasPrefix(q.Entity.User.Name, k.Prefix()) })

@@ -193,7 +193,7 @@ func (q *Queues) DropSubscription(ctx context.Context, ref api.QueueRef) error {
 			"a queue is deleted with its topic; only subscriptions with a name can be dropped. "+
 				"If only those are used, name them in the setting subscriptions.only")
 	}
-	if _, err := q.route.Current(ctx); err != nil {
+	if _, err := q.route.UpToDate(ctx); err != nil {
 		return err
 	}
 	if q.subscribes(ref.Subscription, ref.Queue) {

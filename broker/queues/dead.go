@@ -42,7 +42,7 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 		err = fmt.Errorf("%s of queue %q: %w", metadata.DeadLetterTopic, from.Topic, err)
 		return slices.Repeat([]error{err}, len(dead))
 	}
-	config := q.route.Metadata.State().TopicConfig(t, q.route.ID)
+	config := q.route.Metadata.Latest().TopicConfig(t, q.route.ID)
 	errs := make([]error, len(dead))
 	by, places := map[int32][]record.Record{}, map[int32][]int{}
 	for i, d := range dead {
@@ -53,7 +53,7 @@ func (q *Queues) bury(ctx context.Context, from api.TopicPartition, topic string
 		}
 		r := deadLetter(from, d, q.cfg.Now())
 		p := partitionFor(t, &r, int32(q.spread.among(len(t.Partitions))))
-		_, own := settingsIn(q.route.Metadata.State(), from.Topic, d.Group)[metadata.DeadLetterTopic]
+		_, own := settingsIn(q.route.Metadata.Latest(), from.Topic, d.Group)[metadata.DeadLetterTopic]
 		if q.isShareGroup(from.Topic, d.Group) && !own {
 			r = q.shareDeadLetter(from, d, r.Headers)
 		}

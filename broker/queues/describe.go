@@ -13,12 +13,12 @@ func (q *Queues) DescribeQueue(ctx context.Context, name string) (api.QueueDescr
 	if err != nil {
 		return api.QueueDescription{}, err
 	}
-	return q.describe(q.route.Metadata.State(), t), nil
+	return q.describe(q.route.Metadata.Latest(), t), nil
 }
 
 // ListQueues implements api.Queues.
 func (q *Queues) ListQueues(context.Context) ([]api.QueueDescription, error) {
-	s := q.route.Metadata.State()
+	s := q.route.Metadata.Latest()
 	var out []api.QueueDescription
 	for _, t := range s.SortedTopics() {
 		if t.Kind == metadata.KindData && !t.Internal && s.TopicConfig(t, q.route.ID).Queue.Enabled {

@@ -39,7 +39,7 @@ type activity struct {
 
 // touch notes that a client uses a subscription. It does not block.
 func (q *Queues) touch(subscription string) {
-	if subscription != "" && q.needsRecord(q.route.Metadata.State(), subscription) {
+	if subscription != "" && q.needsRecord(q.route.Metadata.Latest(), subscription) {
 		q.activity.pending.Store(subscription, nil)
 		wake.Up(q.activity.wake)
 	}
@@ -47,7 +47,7 @@ func (q *Queues) touch(subscription string) {
 
 // touchPulled is touch for a receive. Brokers poll push subscriptions all the time, so there only deliveries count.
 func (q *Queues) touchPulled(subscription string) {
-	if subscription != "" && q.route.Metadata.State().GroupSettings[subscription][api.PushEndpoint] == "" {
+	if subscription != "" && q.route.Metadata.Latest().Group(subscription)[api.PushEndpoint] == "" {
 		q.touch(subscription)
 	}
 }
@@ -89,7 +89,7 @@ func (q *Queues) watchIdle() {
 // recordActivity reports whether it has recorded all pending use.
 func (q *Queues) recordActivity(ctx context.Context) bool {
 	for key := range q.activity.pending.Range {
-		s, name := q.route.Metadata.State(), key.(string)
+		s, name := q.route.Metadata.Latest(), key.(string)
 		now := map[string]string{catalog.LastActive: strconv.FormatInt(q.cfg.Now().UnixMilli(), 10)}
 		if q.needsRecord(s, name) && !q.alterIfSame(ctx, s, &metadata.AlterGroup{Group: name, Set: now}) {
 			return false
@@ -111,17 +111,17 @@ func (q *Queues) alterIfSame(ctx context.Context, s *metadata.State, cmd *metada
 // expireIdle advances the deletion of expired subscriptions, and returns when to look again.
 func (q *Queues) expireIdle(ctx context.Context, availableFor time.Duration) time.Duration {
 	next := idlePauseMax
-	for name := range q.route.Metadata.State().GroupSettings {
-		s := q.route.Metadata.State() // an earlier deletion may have taken seconds
+	for name := range q.route.Metadata.Latest().AllGroups() {
+		s := q.route.Metadata.Latest() // an earlier deletion may have taken seconds
 		t := s.Catalog.Traits(catalog.Group(name))
-		if t.IdleTTL == 0 || s.GroupSettings[name][api.SubscriptionTopic] == "" {
+		if t.IdleTTL == 0 || s.Group(name)[api.SubscriptionTopic] == "" {
 			continue
 		}
 		if t.LastActive.IsZero() { // the TTL was set as a plain group setting, and counts from now
 			q.touch(name)
 			continue
 		}
-		if topic := s.Topics[s.SubscribedTopic(s.GroupSettings[name][api.SubscriptionTopic])]; topic != nil &&
+		if topic := s.Topic(s.SubscribedTopic(s.Group(name)[api.SubscriptionTopic])); topic != nil &&
 			topic.ReadOnly() { // nobody can use the subscription before the mirror is promoted
 			q.touch(name)
 			next = min(next, activityStep(t.IdleTTL))

@@ -115,7 +115,7 @@ func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 		},
 		Bury: func(ctx context.Context, topic string, dead []queue.Dead) []error {
 			from := h.TP
-			from.Topic = q.route.Metadata.State().CurrentName(from.Topic, id)
+			from.Topic = q.route.Metadata.Latest().CurrentName(from.Topic, id)
 			return q.bury(ctx, from, topic, dead)
 		},
 		GiveBack: func(group string, messages []queue.Message) {
@@ -134,7 +134,7 @@ func (q *Queues) settingsOf(topic string, id [16]byte) func(group string) queue.
 	}
 	var last atomic.Pointer[parsed]
 	return func(group string) queue.Settings {
-		s := q.route.Metadata.State()
+		s := q.route.Metadata.Latest()
 		p := last.Load()
 		if p == nil || p.of != s {
 			p = &parsed{of: s}
@@ -152,7 +152,7 @@ func (q *Queues) settingsOf(topic string, id [16]byte) func(group string) queue.
 // parseSettings finds the settings of a subscription: its own, and else those of its topic. In a topic that is no queue
 // it is a share group, and has those of share groups instead of the topic's.
 func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Settings {
-	t := s.Topics[topic]
+	t := s.Topic(topic)
 	if t == nil {
 		return queue.Settings{}
 	}
@@ -212,7 +212,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 // settingsIn are a group's own settings, as far as they hold in a topic. Those of a subscription to another topic do
 // not: its filter and expiry would end messages that a share group of its name is waiting for.
 func settingsIn(s *metadata.State, topic, group string) map[string]string {
-	own := s.GroupSettings[group]
+	own := s.Group(group)
 	if id := own[api.SubscriptionTopic]; id != "" && s.SubscribedTopic(id) != topic {
 		return nil
 	}
@@ -229,7 +229,7 @@ func (q *Queues) findQueue(ctx context.Context, ref api.QueueRef) (*metadata.Top
 	if err != nil {
 		return nil, q.retryIfRetained(ref, err)
 	}
-	if ref.Subscription == "" && !q.route.Metadata.State().TopicConfig(t, q.route.ID).Queue.Enabled {
+	if ref.Subscription == "" && !q.route.Metadata.Latest().TopicConfig(t, q.route.ID).Queue.Enabled {
 		return nil, api.Errorf(api.CodeInvalidRequest,
 			"topic %q is not a queue: set queue=true", ref.Queue)
 	}
@@ -263,7 +263,7 @@ func (q *Queues) nameTooLong(name string) bool {
 		return false
 	}
 	k, local := tenancy.Split(name)
-	return len(local) > subscriptionMax || q.route.Metadata.State().Tenant(k) == nil
+	return len(local) > subscriptionMax || q.route.Metadata.Latest().Tenant(k) == nil
 }
 
 // partition is the queue of a partition that this broker leads.
@@ -276,7 +276,7 @@ type partition struct {
 // ledHere are those partitions of a queue that this broker leads and serves. CodeNotLeader: there are none.
 func (q *Queues) ledHere(topic string) ([]partition, error) {
 	var out []partition
-	if t := q.route.Metadata.State().Topics[topic]; t != nil {
+	if t := q.route.Metadata.Latest().Topic(topic); t != nil {
 		for i, p := range t.Partitions {
 			h, err := q.route.LedHereNow(api.TopicPartition{Topic: topic, Partition: int32(i)})
 			if err != nil {

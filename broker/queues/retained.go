@@ -8,7 +8,7 @@ func (q *Queues) retryIfRetained(ref api.QueueRef, err error) error {
 	if err == nil || api.CodeOf(err) != api.CodeUnknownTopicOrPartition && api.CodeOf(err) != api.CodeUnknownGroup {
 		return err
 	}
-	s, _ := q.subscription(q.route.Metadata.State(), ref.Subscription)
+	s, _ := q.subscription(q.route.Metadata.Latest(), ref.Subscription)
 	if s.Topic == ref.Queue || s.Topic == "" || api.OriginalTopic(s.Topic) != ref.Queue {
 		return err
 	}

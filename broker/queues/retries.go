@@ -17,7 +17,7 @@ func addRetryRules(out *queue.Settings, s *metadata.State, topic, group string) 
 	subscribed := own[api.SubscriptionTopic] != ""
 	out.LapseBackoff = subscribed && own["queue.backoff.ms"] != "" && out.Backoff > 0
 	out.DeadOnReceive = group == "" && s.Catalog.Traits(catalog.Topic(topic)).DeadOnReceive
-	if (subscribed || out.DeadOnReceive) && s.Topics[out.DeadLetter] == nil {
+	if (subscribed || out.DeadOnReceive) && s.Topic(out.DeadLetter) == nil {
 		out.Deliveries = 0 // otherwise the messages would be out of their clients' reach, and block their keys
 	}
 }

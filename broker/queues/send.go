@@ -98,7 +98,7 @@ func (q *Queues) appendRecords(
 ) []api.SentMessage {
 	tp := api.TopicPartition{Topic: t.Name, Partition: p}
 	out := make([]api.SentMessage, 0, len(records))
-	builder := record.NewBuilder(record.BuilderOptions{MaxBytes: q.route.Metadata.State().TopicConfig(t,
+	builder := record.NewBuilder(record.BuilderOptions{MaxBytes: q.route.Metadata.Latest().TopicConfig(t,
 		q.route.ID).MaxMessageBytes})
 	failed := map[string]error{} // by key
 	for len(out) < len(records) {

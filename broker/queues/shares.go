@@ -25,8 +25,8 @@ import (
 
 // ReceiveShared implements api.ShareGroups.
 func (q *Queues) ReceiveShared(ctx context.Context, req api.SharedRequest) (api.SharedMessages, error) {
-	s := q.route.Metadata.State()
-	out := api.SharedMessages{Lock: q.shareConfig(s, req.Group).For(s.GroupSettings[req.Group]).Lock}
+	s := q.route.Metadata.Latest()
+	out := api.SharedMessages{Lock: q.shareConfig(s, req.Group).For(s.Group(req.Group)).Lock}
 	switch level, err := q.route.Level(feature.ShareGroups, api.CodeLeaderNotAvailable); {
 	case err != nil:
 		return out, err
@@ -178,7 +178,7 @@ func (q *Queues) SharePositions(ctx context.Context, group string) ([]api.ShareP
 	var out []api.SharePosition
 	var wg panics.WaitGroup
 	leaders := map[api.BrokerID]bool{}
-	for name := range q.route.Metadata.State().Topics {
+	for name := range q.route.Metadata.Latest().AllTopics() {
 		for _, id := range q.route.LeadersOf(name) {
 			leaders[id] = true
 		}
@@ -200,7 +200,7 @@ func (q *Queues) SharePositions(ctx context.Context, group string) ([]api.ShareP
 
 // onPositions serves SharePositions.
 func (q *Queues) onPositions(ctx context.Context, group string) (out []api.SharePosition, err error) {
-	for name := range q.route.Metadata.State().Topics {
+	for name := range q.route.Metadata.Latest().AllTopics() {
 		list, _ := q.ledHere(name) // else this broker leads none of its partitions
 		for _, p := range list {
 			at, begun := p.Position(group)
@@ -225,7 +225,7 @@ func (q *Queues) SeekShareGroup(ctx context.Context, group string, to api.ShareP
 	if group == "" || to.Offset < 0 {
 		return api.Errorf(api.CodeInvalidRequest, "a share group name and a non-negative offset are required")
 	}
-	if q.route.Metadata.State().Find(to.TopicPartition) == nil {
+	if q.route.Metadata.Latest().Find(to.TopicPartition) == nil {
 		return route.UnknownPartition(to.TopicPartition)
 	}
 	ref := api.QueueRef{Queue: to.Topic, Subscription: group}
@@ -236,7 +236,7 @@ func (q *Queues) SeekShareGroup(ctx context.Context, group string, to api.ShareP
 // DropShareGroup has all partitions forget a share group. A subscription to one topic is still there afterwards. It
 // keeps its place in that topic, or it would get all messages again.
 func (q *Queues) DropShareGroup(ctx context.Context, group string) error {
-	s, err := q.route.Current(ctx)
+	s, err := q.route.UpToDate(ctx)
 	if err != nil {
 		return err
 	}
@@ -259,7 +259,7 @@ func (q *Queues) topicsOf(ctx context.Context, s *metadata.State, group string) 
 	var out []string
 	g, ctx := panics.WithContext(ctx)
 	g.SetLimit(topicsAtOnce)
-	for name, t := range s.Topics {
+	for name, t := range s.AllTopics() {
 		if t.Kind != metadata.KindData {
 			continue
 		}
@@ -267,7 +267,7 @@ func (q *Queues) topicsOf(ctx context.Context, s *metadata.State, group string) 
 			req := adminRequest{Op: opList}
 			req.Browse.Queue = name
 			replies, err := q.askLeaders(ctx, name, req)
-			if err != nil && q.route.Metadata.State().Topics[name] != nil {
+			if err != nil && q.route.Metadata.Latest().Topic(name) != nil {
 				return fmt.Errorf("topic %s: %w", name, err)
 			}
 			if err == nil && slices.ContainsFunc(replies, func(r adminReply) bool {
@@ -291,8 +291,8 @@ func (q *Queues) topicsOf(ctx context.Context, s *metadata.State, group string) 
 // isShareGroup says whether a subscription to a topic has the habits of Kafka's share groups. It does, unless the topic
 // is a queue, or the subscription is to this topic only (api.SubscriptionTopic).
 func (q *Queues) isShareGroup(topic, subscription string) bool {
-	s := q.route.Metadata.State()
-	t := s.Topics[topic]
+	s := q.route.Metadata.Latest()
+	t := s.Topic(topic)
 	return subscription != "" && t != nil && !s.TopicConfig(t, q.route.ID).Queue.Enabled &&
 		settingsIn(s, topic, subscription)[api.SubscriptionTopic] == ""
 }
@@ -303,7 +303,7 @@ func (q *Queues) shareDeadLetter(from api.TopicPartition, d queue.Dead, headers 
 	r := record.Record{Timestamp: q.cfg.Now().UnixMilli()}
 	for _, def := range metadata.GroupSettings {
 		if def.Key == metadata.ShareDeadCopy &&
-			q.route.Metadata.State().GroupValues(d.Group, q.route.ID, def)[0].Value == "true" {
+			q.route.Metadata.Latest().GroupValues(d.Group, q.route.ID, def)[0].Value == "true" {
 			r.Key, r.Value, r.Headers = d.Record.Key, d.Record.Value, slices.DeleteFunc(headers, ofDeath)
 		}
 	}
@@ -336,7 +336,7 @@ func (q *Queues) shareConfig(s *metadata.State, group string) (out metadata.Queu
 
 // beginsEarliest says whether a new share group begins with the oldest record.
 func (q *Queues) beginsEarliest(group string) bool {
-	s := q.route.Metadata.State()
+	s := q.route.Metadata.Latest()
 	return slices.ContainsFunc(metadata.GroupSettings, func(def metadata.GroupSettingDef) bool {
 		return def.Key == metadata.ShareReset && s.GroupValues(group, q.route.ID, def)[0].Value == metadata.ShareEarliest
 	})

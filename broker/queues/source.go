@@ -22,14 +22,14 @@ type source struct {
 
 func (q *Queues) sourceOf(t *metadata.Topic, ref api.QueueRef) source {
 	return source{q: q, ref: ref, topic: t,
-		subscribedTo: settingsIn(q.route.Metadata.State(), ref.Queue, ref.Subscription)[api.SubscriptionTopic]}
+		subscribedTo: settingsIn(q.route.Metadata.Latest(), ref.Queue, ref.Subscription)[api.SubscriptionTopic]}
 }
 
 // gone reports whether this or an earlier call has found the source deleted.
 func (s *source) gone() bool {
-	state := s.q.route.Metadata.State()
-	if t := state.Topics[s.ref.Queue]; t == nil || t.ID != s.topic.ID ||
-		s.subscribedTo != "" && state.GroupSettings[s.ref.Subscription][api.SubscriptionTopic] != s.subscribedTo {
+	state := s.q.route.Metadata.Latest()
+	if t := state.Topic(s.ref.Queue); t == nil || t.ID != s.topic.ID ||
+		s.subscribedTo != "" && state.Group(s.ref.Subscription)[api.SubscriptionTopic] != s.subscribedTo {
 		s.deleted = true
 	}
 	return s.deleted

@@ -2,8 +2,6 @@ package queues
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -19,11 +17,11 @@ import (
 
 // DescribeSubscription implements api.Queues.
 func (q *Queues) DescribeSubscription(ctx context.Context, name string) (api.SubscriptionDescription, error) {
-	if s, ok := q.subscription(q.route.Metadata.State(), name); ok {
+	if s, ok := q.subscription(q.route.Metadata.Latest(), name); ok {
 		return s, nil
 	}
 	synced := q.route.Sync(ctx)
-	if s, ok := q.subscription(q.route.Metadata.State(), name); ok {
+	if s, ok := q.subscription(q.route.Metadata.Latest(), name); ok {
 		return s, nil
 	}
 	if !synced {
@@ -36,8 +34,8 @@ func (q *Queues) DescribeSubscription(ctx context.Context, name string) (api.Sub
 // ListSubscriptions implements api.Queues.
 func (q *Queues) ListSubscriptions(ctx context.Context) (out []api.SubscriptionDescription, err error) {
 	q.route.Sync(ctx)
-	state := q.route.Metadata.State()
-	for _, name := range slices.Sorted(maps.Keys(state.GroupSettings)) {
+	state := q.route.Metadata.Latest()
+	for _, name := range state.GroupNames() {
 		if s, ok := q.subscription(state, name); ok {
 			out = append(out, s)
 		}
@@ -46,13 +44,13 @@ func (q *Queues) ListSubscriptions(ctx context.Context) (out []api.SubscriptionD
 }
 
 func (q *Queues) subscription(state *metadata.State, name string) (api.SubscriptionDescription, bool) {
-	set := state.GroupSettings[name]
+	set := state.Group(name)
 	id := set[api.SubscriptionTopic]
 	if id == "" {
 		return api.SubscriptionDescription{}, false
 	}
 	out := api.SubscriptionDescription{Name: name, Topic: state.SubscribedTopic(id), Settings: set}
-	if t := state.Topics[out.Topic]; t != nil {
+	if t := state.Topic(out.Topic); t != nil {
 		if c := state.LogConfig(t, q.route.ID); c.Deletes && !c.Queue.Enabled && c.RetentionAge >= 0 {
 			out.Kept = max(c.RetentionAge, time.Millisecond)
 		}
@@ -63,12 +61,12 @@ func (q *Queues) subscription(state *metadata.State, name string) (api.Subscript
 // begin has a subscription begin in a partition that was added to its topic later. CodeUnknownGroup: there is no such
 // subscription, or not any more. CodePolicyViolation: it is detached.
 func (q *Queues) begin(ctx context.Context, p partition, ref api.QueueRef) error {
-	state := q.route.Metadata.State()
-	if state.GroupSettings[ref.Subscription][api.SubscriptionTopic] == "" { // this broker may not know a new one yet
+	state := q.route.Metadata.Latest()
+	if state.Group(ref.Subscription)[api.SubscriptionTopic] == "" { // this broker may not know a new one yet
 		if _, err := q.DescribeSubscription(ctx, ref.Subscription); err != nil {
 			return err
 		}
-		state = q.route.Metadata.State()
+		state = q.route.Metadata.Latest()
 	}
 	traits := state.Catalog.Traits(catalog.Group(ref.Subscription))
 	if s, _ := q.subscription(state, ref.Subscription); s.Topic != ref.Queue || traits.Deleting {
@@ -137,7 +135,7 @@ func (q *Queues) goTo(ctx context.Context, a queue.Attempt, p partition, ref api
 
 // named are the subscriptions for which a queue keeps all messages, whether they have begun or not.
 func (q *Queues) named(topic string) []string {
-	if s := q.parseSettings(q.route.Metadata.State(), topic, ""); s.Queue {
+	if s := q.parseSettings(q.route.Metadata.Latest(), topic, ""); s.Queue {
 		return s.Only
 	}
 	return nil
@@ -145,7 +143,7 @@ func (q *Queues) named(topic string) []string {
 
 // subscribes says whether a group is a subscription to this one topic.
 func (q *Queues) subscribes(group, topic string) bool {
-	state := q.route.Metadata.State()
+	state := q.route.Metadata.Latest()
 	s, ok := q.subscription(state, group)
 	return ok && s.Topic == topic && !state.Catalog.Traits(catalog.Group(group)).Detached
 }

@@ -146,7 +146,7 @@ func (l *Log) AppendAnywhere(ctx context.Context, req api.AppendRequest) (api.Ap
 	var lost error // of an attempt that may have stored the batch
 	for {
 		moved := l.route.WatchLeaders()
-		p := l.route.Metadata.State().Find(tp)
+		p := l.route.Metadata.Latest().Find(tp)
 		if p == nil {
 			return api.AppendResult{}, route.UnknownPartition(tp)
 		}

@@ -127,7 +127,7 @@ func (s *lessor) run(to *lessee) {
 
 // current drops the leases that have ended and returns the rest. It forgets a lessee that has none left.
 func (s *lessor) current(to *lessee) (leases []*lease) {
-	state := s.route.Metadata.State()
+	state := s.route.Metadata.Latest()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, l := range to.leases {

@@ -43,8 +43,8 @@ var errClosed = api.Errorf(api.CodeShuttingDown, "the broker is shutting down")
 
 // submit serves anywhere.Append. It does not call done if it returns an error.
 func (l *Log) submit(ctx context.Context, req api.AppendRequest, done func(api.AppendResult, error)) error {
-	tp, state := req.TopicPartition, l.route.Metadata.State()
-	t, p := state.Topics[tp.Topic], state.Find(tp)
+	tp, state := req.TopicPartition, l.route.Metadata.Latest()
+	t, p := state.Topic(tp.Topic), state.Find(tp)
 	if p == nil || len(req.TopicID) > 0 && !bytes.Equal(req.TopicID, t.ID[:]) {
 		return route.UnknownPartition(tp)
 	}

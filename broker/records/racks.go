@@ -53,7 +53,7 @@ func (l *Log) preferred(
 	if !rackAware(req, p) || req.Rack == l.cfg.Rack || l.cfg.NoFollowerReads {
 		return nil, nil
 	}
-	state, bounds := l.route.Metadata.State(), leader.Offsets()
+	state, bounds := l.route.Metadata.Latest(), leader.Offsets()
 	assigned := state.Find(p.TopicPartition)
 	term, err := leader.Serving()
 	if assigned == nil || err != nil || p.Offset < bounds.LogStart || p.Offset > bounds.HighWatermark {
@@ -79,7 +79,7 @@ func (l *Log) preferred(
 // returnToLeader sends a consumer to the leader of a partition that this broker could not serve. It replaces a
 // follower's errors, because only the leader can tell that an offset is out of range.
 func (l *Log) returnToLeader(out *api.FetchResult) {
-	p := l.route.Metadata.State().Find(out.TopicPartition)
+	p := l.route.Metadata.Latest().Find(out.TopicPartition)
 	if out.Follower {
 		leader := api.NoBroker
 		if p != nil {

@@ -46,7 +46,7 @@ type relay struct {
 
 // topic returns nil if the topic was deleted.
 func (r *relay) topic() *metadata.Topic {
-	if t := r.log.route.Metadata.State().Topics[r.tp.Topic]; t != nil && t.ID == r.topicID {
+	if t := r.log.route.Metadata.Latest().Topic(r.tp.Topic); t != nil && t.ID == r.topicID {
 		return t
 	}
 	return nil
@@ -241,7 +241,7 @@ func (r *relay) requests(ctx context.Context, round []*relayBatch) (out []api.Ap
 
 // leaderOf returns an error during an election.
 func (l *Log) leaderOf(tp api.TopicPartition) (api.BrokerID, error) {
-	p := l.route.Metadata.State().Find(tp)
+	p := l.route.Metadata.Latest().Find(tp)
 	if p == nil {
 		return api.NoBroker, route.UnknownPartition(tp)
 	}

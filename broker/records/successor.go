@@ -50,7 +50,7 @@ func (l *Log) nameSuccessor(ctx context.Context, tp api.TopicPartition, refusal 
 
 // transferStarted is the zero time unless this broker's replica has started a leadership transfer.
 func (l *Log) transferStarted(tp api.TopicPartition) time.Time {
-	if p := l.route.Metadata.State().Find(tp); p != nil {
+	if p := l.route.Metadata.Latest().Find(tp); p != nil {
 		if h := l.route.Replicas().Get(p); h != nil {
 			if r := h.Open(); r != nil {
 				return r.TransferStarted()

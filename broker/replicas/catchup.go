@@ -51,7 +51,7 @@ type catchingUp struct {
 // TrackCatchUp starts with the partitions that are assigned to this broker now. The metadata must be current.
 func (m *Manager) TrackCatchUp() *CatchUp {
 	c := &CatchUp{m: m}
-	for group, p := range m.cfg.Metadata.State().Groups() {
+	for group, p := range m.cfg.Metadata.Latest().Groups() {
 		if p.On(m.cfg.ID) { // in any incarnation: a replica that was lost with the disk counts until it is replaced
 			c.pending = append(c.pending, &catchingUp{group: group})
 		}
@@ -63,7 +63,7 @@ func (m *Manager) TrackCatchUp() *CatchUp {
 // Check looks at the remaining replicas once. It returns "" if all have caught up, and otherwise a summary without
 // topic names.
 func (c *CatchUp) Check(ctx context.Context) string {
-	groups, counts := c.m.cfg.Metadata.State().Groups(), map[delay]int{}
+	groups, counts := c.m.cfg.Metadata.Latest().Groups(), map[delay]int{}
 	ask := map[raft.ServerAddress][]*catchingUp{}
 	c.pending = slices.DeleteFunc(c.pending, func(r *catchingUp) bool {
 		why, leader := c.look(groups[r.group], r.target)

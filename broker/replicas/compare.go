@@ -266,7 +266,7 @@ func (m *Manager) mayCondemn(h *Replica, v verdict, w witness) bool {
 	if !m.cfg.RebuildsDiffering() {
 		return false
 	}
-	state := m.cfg.Metadata.State()
+	state := m.cfg.Metadata.Latest()
 	version := ""
 	for i, x := range append(v.agree, w) {
 		r := state.Brokers[x.broker]

@@ -138,7 +138,7 @@ func (h *Replica) reconcile(r *partition.Replica) time.Duration {
 
 // newest is the partition as this broker's metadata has it now; nil if there is no such partition any more.
 func (h *Replica) newest() *metadata.Partition {
-	if p := h.m.cfg.Metadata.State().Find(h.TP); p != nil && p.Group == h.Group {
+	if p := h.m.cfg.Metadata.Latest().Find(h.TP); p != nil && p.Group == h.Group {
 		return p
 	}
 	return nil

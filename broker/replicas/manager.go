@@ -20,7 +20,6 @@ import (
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/partition/transport/election"
-	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -68,11 +67,9 @@ type Manager struct {
 	relist   atomic.Bool                  // the directories in dir may be others than those in dirs and made
 	dirs     []replicaDir                 // as last listed; only run's
 	made     []replicaDir                 // since then; with mu
-	shape    map[string]transport.GroupID // the last partition's group by topic, as the coordinators know; only run's
+	told     *metadata.State              // as the services know; only run's
 	settings map[string]map[string]string // metadata.State.BrokerSettings as told to all; only run's
-	groups   map[string]map[string]string // metadata.State.GroupSettings as the services know; only run's
-	level    feature.Level                // the same
-	extended map[string]time.Duration     // metadata.State.Extensions as the replicas know; only run's
+	extended *metadata.State              // whose retention extensions the replicas know; only run's
 	current  bool                         // a pass has seen current metadata; only run's
 }
 
@@ -200,7 +197,7 @@ func (m *Manager) run() {
 	for {
 		changed, began := m.cfg.Metadata.Changed(), time.Now()
 		current := m.cfg.Synced() // before the State that it is about
-		state := m.cfg.Metadata.State()
+		state := m.cfg.Metadata.Latest()
 		if err := m.pass(state, current); err != nil {
 			m.log.Error("comparing replicas with the metadata", "error", err)
 		}
@@ -239,7 +236,7 @@ func (m *Manager) gather(next transport.GroupID, ended time.Time, took time.Dura
 	}
 	for {
 		changed := m.cfg.Metadata.Changed()
-		if m.cfg.Metadata.State().NextGroup > next {
+		if m.cfg.Metadata.Latest().NextGroup > next {
 			return
 		}
 		select {
@@ -274,10 +271,11 @@ func (m *Manager) pass(s *metadata.State, current bool) error {
 	}
 	groups := s.Groups()
 	m.tellSettings(s)
-	if !maps.Equal(s.Extensions, m.extended) {
-		m.extended = s.Extensions
+	for range s.ChangedExtensions(m.extended) {
 		m.applySettings()
+		break
 	}
+	m.extended = s
 	if !current {
 		m.openMissing(m.present(s, dirs, groups))
 		return nil
@@ -333,22 +331,30 @@ func (m *Manager) madeDir(name string) {
 
 // tellCoordinators lets services know of topics that came, grew or went, and of what else groups and queues go by.
 func (m *Manager) tellCoordinators(s *metadata.State) {
-	shape := make(map[string]transport.GroupID, len(s.Topics)) // another one for a topic that grew or was made anew
-	for name, t := range s.Topics {
-		if n := len(t.Partitions); n > 0 {
-			shape[name] = t.Partitions[n-1].Group
-		}
-	}
-	if maps.Equal(shape, m.shape) && s.Level == m.level &&
-		maps.EqualFunc(s.GroupSettings, m.groups, maps.Equal[map[string]string]) {
+	old := m.told
+	if m.told = s; !concernsServices(old, s) {
 		return
 	}
-	m.shape, m.level, m.groups = shape, s.Level, s.GroupSettings
 	for _, h := range m.All() {
 		if svc := h.Service(); svc != nil {
 			svc.TopicsChanged()
 		}
 	}
+}
+
+func concernsServices(old, s *metadata.State) bool {
+	if old == nil || old.Level != s.Level {
+		return true
+	}
+	for before, after := range s.ChangedPartitions(old) {
+		if before == nil || after == nil || before.Topic != after.Topic {
+			return true
+		}
+	}
+	for range s.ChangedGroups(old) {
+		return true
+	}
+	return false
 }
 
 // tellSettings hands on settings of brokers that were altered.
@@ -394,7 +400,7 @@ func (m *Manager) present(
 			continue
 		}
 		if string(m.cfg.Stable.Get(d.group, markerKey)) == id {
-			want[d.group] = wanted{s.Topics[p.Topic], p, id}
+			want[d.group] = wanted{s.Topic(p.Topic), p, id}
 		}
 	}
 	return want
@@ -407,7 +413,7 @@ func (m *Manager) wanted(
 	s *metadata.State, dirs []replicaDir, groups map[transport.GroupID]*metadata.Partition,
 ) map[transport.GroupID]wanted {
 	want := make(map[transport.GroupID]wanted, len(dirs))
-	for _, t := range s.Topics {
+	for _, t := range s.AllTopics() {
 		for _, p := range t.Partitions {
 			if r, ok := p.Local(m.cfg.ID, m.cfg.Incarnation); ok {
 				want[p.Group] = wanted{t, p, r.ServerID}
@@ -421,7 +427,7 @@ func (m *Manager) wanted(
 		}
 		id := m.serverID(d.generation)
 		if !p.Surplus(id) && !p.IsQuarantined(id) && d.generation <= p.Generation && m.inUse(d) {
-			want[d.group] = wanted{s.Topics[p.Topic], p, id}
+			want[d.group] = wanted{s.Topic(p.Topic), p, id}
 		}
 	}
 	return want
@@ -504,7 +510,7 @@ func (m *Manager) clean(
 
 // AwaitPass waits until a pass has seen the present State, so that the open replicas go by its settings.
 func (m *Manager) AwaitPass(ctx context.Context) error {
-	version := m.cfg.Metadata.State().Version
+	version := m.cfg.Metadata.Latest().Version
 	for {
 		changed := m.changed.Wait()
 		if m.hasSeen(version) {
@@ -527,7 +533,7 @@ func (m *Manager) hasSeen(version uint64) bool {
 
 // AwaitOpen waits until a pass has seen the present State and every replica of it is open, or has failed.
 func (m *Manager) AwaitOpen(ctx context.Context) error {
-	version := m.cfg.Metadata.State().Version
+	version := m.cfg.Metadata.Latest().Version
 	for {
 		changed := m.changed.Wait()
 		if m.hasSeen(version) && !slices.ContainsFunc(m.All(), (*Replica).opening) {

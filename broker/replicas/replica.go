@@ -468,9 +468,9 @@ func (h *Replica) closeReplica() {
 // have been taken back since.
 func (h *Replica) settingsOf(t *metadata.Topic) partition.Settings {
 	synced := h.m.cfg.Synced() // before the State that it is about
-	state := h.m.cfg.Metadata.State()
+	state := h.m.cfg.Metadata.Latest()
 	if p := state.Find(h.TP); p != nil && p.Group == h.Group {
-		t = state.Topics[h.TP.Topic]
+		t = state.Topic(h.TP.Topic)
 	}
 	s := toSettings(state.LogConfig(t, h.m.cfg.ID))
 	s.Role = roleOf(t)
@@ -488,7 +488,7 @@ func (h *Replica) currentSettings(ctx context.Context) (partition.Settings, bool
 	if !h.m.cfg.SyncMetadata(ctx) {
 		return partition.Settings{}, false
 	}
-	t := h.m.cfg.Metadata.State().Topics[h.TP.Topic] // before newest: the topic may be deleted at any time
+	t := h.m.cfg.Metadata.Latest().Topic(h.TP.Topic) // before newest: the topic may be deleted at any time
 	if h.newest() == nil {
 		return partition.Settings{}, false
 	}

@@ -21,7 +21,7 @@ func AskLeader[T any](
 ) (out T, err error) {
 	for {
 		moved := r.WatchLeaders()
-		p := r.Metadata.State().Find(tp)
+		p := r.Metadata.Latest().Find(tp)
 		if p == nil {
 			return out, UnknownPartition(tp)
 		}
@@ -43,7 +43,7 @@ func AskLeaders[T any](ctx context.Context, r *Router, topic string,
 	ask func(context.Context, raft.ServerAddress) (T, error), about func(T) []int32) ([]T, error) {
 	for {
 		moved := r.WatchLeaders()
-		t := r.Metadata.State().Topics[topic]
+		t := r.Metadata.Latest().Topic(topic)
 		if t == nil {
 			return nil, api.Errorf(api.CodeUnknownTopicOrPartition, "there is no topic %q", topic)
 		}
@@ -77,7 +77,7 @@ func AskLeaders[T any](ctx context.Context, r *Router, topic string,
 // LeadersOf are the brokers that lead partitions of a topic, in ascending order.
 func (r *Router) LeadersOf(topic string) []api.BrokerID {
 	var out []api.BrokerID
-	if t := r.Metadata.State().Topics[topic]; t != nil {
+	if t := r.Metadata.Latest().Topic(topic); t != nil {
 		for _, p := range t.Partitions {
 			if id := r.Leader(p); id != api.NoBroker && !slices.Contains(out, id) {
 				out = append(out, id)

@@ -54,7 +54,7 @@ func (r *Router) proposeInTurn(ctx context.Context, plan Plan) (metadata.Result,
 			}
 			defer func() { <-r.changing }()
 		}
-		s, err := r.Current(ctx)
+		s, err := r.UpToDate(ctx)
 		if err != nil {
 			return metadata.Result{}, err
 		}
@@ -92,7 +92,7 @@ func (r *Router) awaitAll(ctx context.Context) {
 // syncAll calls SyncMethod at all brokers that are there, this one included.
 func (r *Router) syncAll(ctx context.Context) (struct{}, error) {
 	var wg sync.WaitGroup
-	for id := range r.Metadata.State().Brokers {
+	for id := range r.Metadata.Latest().Brokers {
 		if !r.Alive(id) {
 			continue
 		}

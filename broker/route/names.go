@@ -26,25 +26,33 @@ func (r *Router) Sync(ctx context.Context) bool {
 	return err == nil
 }
 
-// Current returns the metadata with all that was committed when it was called. A change that is made of what the
-// metadata says begins with it. Sync is not enough there: the change would go on with old metadata, and succeed.
+// Current is UpToDate with all fields of the State filled, as by metadata.Node.State.
 func (r *Router) Current(ctx context.Context) (*metadata.State, error) {
+	if _, err := r.UpToDate(ctx); err != nil {
+		return nil, err
+	}
+	return r.Metadata.State(), nil
+}
+
+// UpToDate returns the metadata with all that was committed when it was called. A change that is made of what the
+// metadata says begins with it. Sync is not enough there: the change would go on with old metadata, and succeed.
+func (r *Router) UpToDate(ctx context.Context) (*metadata.State, error) {
 	ctx, cancel := context.WithTimeout(ctx, currentWait)
 	defer cancel()
 	if err := r.Metadata.Sync(ctx); err != nil {
 		return nil, r.Error(err, nil)
 	}
-	return r.Metadata.State(), nil
+	return r.Metadata.Latest(), nil
 }
 
 // FindTopic is the topic by the metadata of this broker, brought up to date first if it is not there.
 // CodeUnknownTopicOrPartition: there is none. CodeLeaderNotAvailable: nobody can tell at the moment.
 func (r *Router) FindTopic(ctx context.Context, name string) (*metadata.Topic, error) {
-	if t := r.Metadata.State().Topics[name]; t != nil {
+	if t := r.Metadata.Latest().Topic(name); t != nil {
 		return t, nil
 	}
 	synced := r.Sync(ctx)
-	if t := r.Metadata.State().Topics[name]; t != nil {
+	if t := r.Metadata.Latest().Topic(name); t != nil {
 		return t, nil
 	}
 	if !synced {
@@ -59,7 +67,7 @@ func (r *Router) FindTopic(ctx context.Context, name string) (*metadata.Topic, e
 func (r *Router) Level(needed feature.Level, again api.Code) (feature.Level, error) {
 	synced := r.Synced() // first: the level may rise before this does
 	level := r.Metadata.Level()
-	if level < needed && (!synced || r.Metadata.State().Level >= needed) {
+	if level < needed && (!synced || r.Metadata.Latest().Level >= needed) {
 		return level, api.Errorf(again, "broker %d does not know the cluster's feature level yet: try again shortly", r.ID)
 	}
 	return level, nil
@@ -68,7 +76,7 @@ func (r *Router) Level(needed feature.Level, again api.Code) (feature.Level, err
 // Identify tells a partition from an earlier one of the same name. It returns its ID, 0 if it is not known here, and
 // the ID that the next new partition gets.
 func (r *Router) Identify(tp api.TopicPartition) (id, next api.PartitionID) {
-	s := r.Metadata.State()
+	s := r.Metadata.Latest()
 	if p := s.Find(tp); p != nil {
 		id = api.PartitionID(p.Group)
 	}
@@ -92,7 +100,7 @@ func (r *Router) CheckIdentity(tp api.TopicPartition, id api.PartitionID) error 
 // LeaderByID is the leader of the partition with an ID; no broker and no error if that partition was deleted. One state
 // of the metadata has to say all of that: the next one may know a partition that this one does not.
 func (r *Router) LeaderByID(tp api.TopicPartition, id api.PartitionID) (api.BrokerID, error) {
-	s := r.Metadata.State()
+	s := r.Metadata.Latest()
 	p := s.Find(tp)
 	switch {
 	case p != nil && api.PartitionID(p.Group) == id:

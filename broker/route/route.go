@@ -92,7 +92,7 @@ func (r *Router) LedHere(ctx context.Context, tp api.TopicPartition) (*replicas.
 	if err == nil || !worthWaiting(err) {
 		return h, err
 	}
-	if api.CodeOf(err) == api.CodeUnknownTopicOrPartition && !r.Sync(ctx) && r.Metadata.State().Find(tp) == nil {
+	if api.CodeOf(err) == api.CodeUnknownTopicOrPartition && !r.Sync(ctx) && r.Metadata.Latest().Find(tp) == nil {
 		return nil, r.CannotTell(tp)
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.LeaderWait)
@@ -133,7 +133,7 @@ func (r *Router) LedHereNow(tp api.TopicPartition) (*replicas.Replica, error) {
 		return r.ledWhileStopping(tp)
 	}
 	synced := r.Synced() // before the State that it is about
-	p := r.Metadata.State().Find(tp)
+	p := r.Metadata.Latest().Find(tp)
 	if p == nil {
 		if !synced {
 			return nil, r.CannotTell(tp)
@@ -158,7 +158,7 @@ func (r *Router) LedHereNow(tp api.TopicPartition) (*replicas.Replica, error) {
 // ledWhileStopping serves what is led to the end, and sends everyone else away.
 func (r *Router) ledWhileStopping(tp api.TopicPartition) (*replicas.Replica, error) {
 	synced := r.Synced()
-	if p := r.Metadata.State().Find(tp); p != nil {
+	if p := r.Metadata.Latest().Find(tp); p != nil {
 		h := r.Replicas().Get(p)
 		if h != nil && h.Leads() {
 			return h, r.confirmTopic(tp, synced)
@@ -222,7 +222,7 @@ func (r *Router) LeaderElsewhere(tp api.TopicPartition, leader api.BrokerID) err
 
 // epochOf is the epoch in which a broker leads a partition, as far as it is known here; else 0.
 func (r *Router) epochOf(tp api.TopicPartition, leader api.BrokerID) int32 {
-	p := r.Metadata.State().Find(tp)
+	p := r.Metadata.Latest().Find(tp)
 	if p == nil {
 		return 0
 	}
@@ -259,7 +259,7 @@ func (r *Router) Endpoint(id api.BrokerID) *api.Endpoint {
 		e := r.Self()
 		return &e
 	}
-	if b := r.Metadata.State().Brokers[id]; b != nil && b.GRPCAddr != "" {
+	if b := r.Metadata.Latest().Brokers[id]; b != nil && b.GRPCAddr != "" {
 		e := b.Endpoint()
 		return &e
 	}

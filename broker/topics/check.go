@@ -20,9 +20,9 @@ func (ts *Topics) checkNewTopic(req *api.CreateTopicRequest) error {
 	if err := metadata.ValidateTopicName(req.Name); err != nil {
 		return err
 	}
-	s := ts.route.Metadata.State()
+	s := ts.route.Metadata.Latest()
 	// before all that may be wrong with the rest, as in Kafka: tools create topics to be sure that they are there
-	if s.Topics[req.Name] != nil {
+	if s.Topic(req.Name) != nil {
 		return api.Errorf(api.CodeTopicAlreadyExists, "topic %q already exists", req.Name)
 	}
 	switch tenancy.Local(req.Name) {
@@ -127,7 +127,7 @@ func checkDeadLetters(s *metadata.State, topic string, set map[string]string) er
 	refuse := func(why string, args ...any) error {
 		return api.Errorf(api.CodeInvalidConfig, "%s=%s: %s", metadata.DeadLetterTopic, target, fmt.Sprintf(why, args...))
 	}
-	t := s.Topics[target]
+	t := s.Topic(target)
 	switch {
 	case target == topic:
 		return refuse("a queue cannot be its own dead-letter topic")
@@ -136,17 +136,15 @@ func checkDeadLetters(s *metadata.State, topic string, set map[string]string) er
 	case t.Settings[metadata.DeadLetterTopic] != "":
 		return refuse("it has a dead-letter topic itself, and dead-letter topics cannot be chained")
 	}
-	for name, other := range s.Topics {
-		if other.Settings[metadata.DeadLetterTopic] == topic {
-			return refuse("%s sends its dead letters to %s, and dead-letter topics cannot be chained", name, topic)
-		}
+	for name := range s.DeadLetterSources(topic) {
+		return refuse("%s sends its dead letters to %s, and dead-letter topics cannot be chained", name, topic)
 	}
 	return s.CheckDeadLetterCircle(topic, target)
 }
 
 // checkBrokers refuses brokers that no replica can be put on now: CodeInvalidReplicaAssignment.
 func (ts *Topics) checkBrokers(partition string, brokers []api.BrokerID) error {
-	s := ts.route.Metadata.State()
+	s := ts.route.Metadata.Latest()
 	for i, id := range brokers {
 		r := s.Brokers[id]
 		switch {

@@ -15,7 +15,7 @@ const reassignBatch = 500
 // Reassign implements api.Reassignments. What does not depend on the order of commands is checked here, the rest where
 // it is applied.
 func (ts *Topics) Reassign(ctx context.Context, req api.ReassignRequest) []error {
-	if _, err := ts.route.Current(ctx); err != nil {
+	if _, err := ts.route.UpToDate(ctx); err != nil {
 		return slices.Repeat([]error{err}, len(req.Partitions))
 	}
 	errs := make([]error, len(req.Partitions))
@@ -42,7 +42,7 @@ func (ts *Topics) Reassign(ctx context.Context, req api.ReassignRequest) []error
 
 // targetChange checks what one partition is to become.
 func (ts *Topics) targetChange(p api.ReassignPartition) (metadata.TargetChange, error) {
-	s := ts.route.Metadata.State()
+	s := ts.route.Metadata.Latest()
 	found := s.Find(p.TopicPartition)
 	if found == nil {
 		return metadata.TargetChange{}, route.UnknownPartition(p.TopicPartition)
@@ -57,7 +57,7 @@ func (ts *Topics) targetChange(p api.ReassignPartition) (metadata.TargetChange, 
 	if err := ts.checkBrokers(found.String(), p.Replicas); err != nil {
 		return c, err
 	}
-	if err := metadata.CheckTogether(s.Topics[p.Topic].Settings, len(p.Replicas)); err != nil {
+	if err := metadata.CheckTogether(s.Topic(p.Topic).Settings, len(p.Replicas)); err != nil {
 		return c, api.Errorf(api.CodeInvalidReplicaAssignment, "%s: %w", found, err)
 	}
 	c.Target = slices.Clone(p.Replicas)
@@ -86,7 +86,7 @@ func (ts *Topics) Reassignments(ctx context.Context, tps []api.TopicPartition) (
 		return nil, api.Errorf(api.CodeLeaderNotAvailable,
 			"broker %d cannot currently determine which partitions are being moved: try again shortly", ts.route.ID)
 	}
-	s := ts.route.Metadata.State()
+	s := ts.route.Metadata.Latest()
 	var out []api.Reassignment
 	if tps != nil {
 		for _, tp := range tps {

@@ -15,7 +15,7 @@ func (ts *Topics) PlaceShards(ctx context.Context, t *metadata.Topic, count int3
 			return nil, err
 		}
 	}
-	if err := ts.route.Metadata.State().AdmitPartitions(t.Name, int(count)); err != nil {
+	if err := ts.route.Metadata.Latest().AdmitPartitions(t.Name, int(count)); err != nil {
 		return nil, err
 	}
 	if assignment, err := controller.Place(ts.cfg.View(), t, count, t.ReplicationFactor); err == nil {

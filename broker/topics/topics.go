@@ -68,8 +68,8 @@ const maxPartitions = 10000
 
 // CreateTopic implements api.Topics. It returns when all partitions have leaders, or after Config.CreateWait without.
 func (ts *Topics) CreateTopic(ctx context.Context, req api.CreateTopicRequest) (api.TopicDescription, error) {
-	if ts.route.Metadata.State().Topics[req.Name] != nil { // it may have been deleted
-		if _, err := ts.route.Current(ctx); err != nil {
+	if ts.route.Metadata.Latest().Topic(req.Name) != nil { // it may have been deleted
+		if _, err := ts.route.UpToDate(ctx); err != nil {
 			return api.TopicDescription{}, err
 		}
 	}
@@ -81,7 +81,7 @@ func (ts *Topics) CreateTopic(ctx context.Context, req api.CreateTopicRequest) (
 		return api.TopicDescription{}, ts.route.Error(err, nil)
 	}
 	if req.ValidateOnly {
-		if err := ts.route.Metadata.State().AdmitPartitions(req.Name, len(cmd.Assignment)); err != nil {
+		if err := ts.route.Metadata.Latest().AdmitPartitions(req.Name, len(cmd.Assignment)); err != nil {
 			return api.TopicDescription{}, err
 		}
 		return ts.describePlan(cmd), ts.validateObjects(req.Name, cmd.Objects)
@@ -144,7 +144,7 @@ func (ts *Topics) findTroubles(ctx context.Context) (map[api.TopicPartition]stri
 func (ts *Topics) planTopic(
 	req api.CreateTopicRequest, kind metadata.Kind, internal bool,
 ) (*metadata.CreateTopic, error) {
-	if len(ts.route.Metadata.State().Brokers) == 0 {
+	if len(ts.route.Metadata.Latest().Brokers) == 0 {
 		return nil, api.Errorf(api.CodeControllerNotAvailable,
 			"this broker does not belong to a cluster yet: try again shortly")
 	}
@@ -192,7 +192,7 @@ func (ts *Topics) awaitLeaders(ctx context.Context, name string) {
 	leaderless := func(p *metadata.Partition) bool { return p.Leader == api.NoBroker }
 	for {
 		changed := ts.route.Metadata.Changed()
-		t := ts.route.Metadata.State().Topics[name]
+		t := ts.route.Metadata.Latest().Topic(name)
 		if t == nil || !slices.ContainsFunc(t.Partitions, leaderless) {
 			return
 		}
@@ -217,7 +217,7 @@ func (ts *Topics) changeable(ctx context.Context, name string) (*metadata.Topic,
 // DeleteTopic implements api.Topics. It returns when the deletion is decided; the files go within moments on the
 // brokers that are up, and on the others when they come back.
 func (ts *Topics) DeleteTopic(ctx context.Context, req api.DeleteTopicRequest) error {
-	if _, err := ts.route.Current(ctx); err != nil {
+	if _, err := ts.route.UpToDate(ctx); err != nil {
 		return err
 	}
 	t, err := ts.changeable(ctx, req.Name)
@@ -285,7 +285,7 @@ func (ts *Topics) planSettings(t *metadata.Topic, req api.AlterTopicRequest) (*m
 		return nil, err
 	}
 	if next[metadata.DeadLetterTopic] != t.Settings[metadata.DeadLetterTopic] { // the old one may have been deleted
-		if err := checkDeadLetters(ts.route.Metadata.State(), req.Name, next); err != nil {
+		if err := checkDeadLetters(ts.route.Metadata.Latest(), req.Name, next); err != nil {
 			return nil, err
 		}
 	}
@@ -299,7 +299,7 @@ func (ts *Topics) planSettings(t *metadata.Topic, req api.AlterTopicRequest) (*m
 
 // validateObjects returns the error that proposing the writes would give.
 func (ts *Topics) validateObjects(topic string, writes []catalog.Write) error {
-	s := ts.route.Metadata.State()
+	s := ts.route.Metadata.Latest()
 	if err := catalog.Check(s.Level, catalog.TopicScope, writes); err != nil || len(writes) == 0 {
 		return err
 	}
@@ -337,11 +337,11 @@ func (ts *Topics) planGrowth(t *metadata.Topic, req api.CreatePartitionsRequest)
 		return nil, api.Errorf(api.CodeInvalidPartitions,
 			"topic %q has %d partitions: the new total must be more than that and at most %d", t.Name, have, maxPartitions)
 	}
-	if ts.route.Metadata.State().Catalog.Traits(catalog.Topic(t.Name)).FIFO {
+	if ts.route.Metadata.Latest().Catalog.Traits(catalog.Topic(t.Name)).FIFO {
 		return nil, api.Errorf(api.CodeInvalidPartitions,
 			"topic %q is an SQS FIFO queue: adding partitions would break ordering and deduplication", t.Name)
 	}
-	if err := ts.route.Metadata.State().AdmitPartitions(t.Name, int(req.Total-have)); err != nil {
+	if err := ts.route.Metadata.Latest().AdmitPartitions(t.Name, int(req.Total-have)); err != nil {
 		return nil, err
 	}
 	cmd := &metadata.GrowTopic{Name: t.Name, From: have, Assignment: req.Assignment, ByHand: req.Assignment != nil,
@@ -361,7 +361,7 @@ func (ts *Topics) planGrowth(t *metadata.Topic, req api.CreatePartitionsRequest)
 // ListTopics implements api.Topics.
 func (ts *Topics) ListTopics(_ context.Context, internal bool) ([]api.TopicSummary, error) {
 	var out []api.TopicSummary
-	state := ts.route.Metadata.State()
+	state := ts.route.Metadata.Latest()
 	for _, t := range state.SortedTopics() {
 		if !t.Internal || internal {
 			out = append(out, api.TopicSummary{

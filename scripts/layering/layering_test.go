@@ -41,6 +41,9 @@ const recovery = "broker/internal/panics"
 // catalog has the kinds of metadata objects. All packages of the broker may import it, and it imports only the API.
 const catalog = "broker/internal/catalog"
 
+// pmap is the persistent map. All packages of the broker may import it, and it imports nothing.
+const pmap = "broker/internal/pmap"
+
 // shards has the tables of streams. All packages of the broker may import it.
 const shards = "broker/internal/streams/shard"
 
@@ -108,6 +111,7 @@ var rules = []rule{
 	{of: units},
 	{of: formats},
 	{of: recovery},
+	{of: pmap},
 	{of: catalog, may: []string{"broker/api"}},
 	{of: shards, may: []string{"broker/api", "proto/record"}},
 	{of: "broker/internal/streams", may: []string{"broker/api", "broker/internal/anywhere", "proto/record", operations}},
@@ -331,7 +335,7 @@ func check(p goPackage) []string {
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
 		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy && to != registry &&
-			!covers(formats, to) && to != listing && to != shards && to != pulsar && to != mqtt && to != mqtt+"/filter" &&
+			!covers(formats, to) && to != listing && to != shards && to != pmap && to != pulsar && to != mqtt && to != mqtt+"/filter" &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
 		}

@@ -61,7 +61,7 @@ func (w *tenantWork) work() {
 	for n := 0; w.r.work.taper(100*milli, n) == nil; n++ {
 		var s *metadata.State
 		if w.on(w.pick(), func(ctx context.Context, r *route.Router) (err error) {
-			s, err = r.Current(ctx)
+			s, err = r.UpToDate(ctx)
 			return err
 		}) != nil {
 			continue
@@ -149,8 +149,8 @@ func checkTenants(s *metadata.State, alive tenancy.Key, deleted map[tenancy.Key]
 			return fmt.Errorf("tenant %s has %d partitions, and its limit is %d", t.Key, n, tenantPartitions)
 		}
 	}
-	names := slices.Concat(slices.Collect(maps.Keys(s.Topics)), slices.Collect(maps.Keys(s.Users)),
-		slices.Collect(maps.Keys(s.GroupSettings)))
+	names := slices.Concat(s.TopicNames(), slices.Collect(maps.Keys(s.Users)),
+		s.GroupNames())
 	for _, a := range s.ACLs {
 		names = append(names, a.Name)
 	}

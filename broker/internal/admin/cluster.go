@@ -15,7 +15,7 @@ import (
 
 // Metadata implements api.Cluster.
 func (ad *Admin) Metadata(topics []string) api.Metadata {
-	s := ad.node.State()
+	s := ad.node.Latest()
 	m := api.Metadata{ClusterID: s.ClusterID, Controller: ad.node.Leader(), Version: s.Version, Level: ad.node.Level()}
 	if m.ClusterID == "" { // the broker has just started, and has not applied its metadata yet
 		m.ClusterID = ad.cfg.Identity.ClusterID()
@@ -39,7 +39,7 @@ func (ad *Admin) Metadata(topics []string) api.Metadata {
 			continue
 		}
 		seen[name] = true
-		if t := s.Topics[name]; t != nil {
+		if t := s.Topic(name); t != nil {
 			m.Topics = append(m.Topics, topicMetadata(s, t))
 		} else {
 			m.Topics = append(m.Topics, api.TopicMetadata{Name: name, Unknown: true})
@@ -84,7 +84,7 @@ func inSync(s *metadata.State, p *metadata.Partition) []api.BrokerID {
 }
 
 // TopicName implements api.Cluster.
-func (ad *Admin) TopicName(id [16]byte) (string, bool) { return ad.node.State().TopicName(id) }
+func (ad *Admin) TopicName(id [16]byte) (string, bool) { return ad.node.Latest().TopicName(id) }
 
 // MetadataChanged implements api.Cluster.
 func (ad *Admin) MetadataChanged() <-chan struct{} { return ad.node.Changed() }
@@ -97,7 +97,7 @@ func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
 	}
 	st := api.ClusterStatus{
 		ClusterID: v.State.ClusterID, Controller: ad.node.Leader(), Self: ad.route.ID, Version: ad.cfg.Version,
-		Topics: len(v.State.Topics), Partitions: v.State.PartitionCount(), Level: v.State.Level,
+		Topics: v.State.TopicCount(), Partitions: v.State.PartitionCount(), Level: v.State.Level,
 	}
 	if lacking := v.State.Lacking(st.Level + 1); len(lacking) < len(v.State.Brokers) {
 		st.HeldBy = lacking
@@ -133,7 +133,7 @@ func (ad *Admin) SyncMetadata(ctx context.Context) bool { return ad.route.Sync(c
 
 // AwaitCurrent implements api.Cluster.
 func (ad *Admin) AwaitCurrent(ctx context.Context) error {
-	_, err := ad.route.Current(ctx)
+	_, err := ad.route.UpToDate(ctx)
 	return err
 }
 
@@ -145,10 +145,8 @@ func (ad *Admin) MayAlterCluster(context.Context) error { return nil }
 
 func leaderCounts(s *metadata.State) map[api.BrokerID]int {
 	out := map[api.BrokerID]int{}
-	for _, t := range s.Topics {
-		for _, p := range t.Partitions {
-			out[p.Leader]++
-		}
+	for id := range s.Brokers {
+		out[id] = s.CountsOf(id).Leaders
 	}
 	return out
 }
@@ -197,10 +195,10 @@ func (ad *Admin) replicaProblems(ctx context.Context, v controller.View) []api.P
 // stateToPlan returns the current metadata. A dry run makes do with what this broker knows while there is no quorum.
 func (ad *Admin) stateToPlan(ctx context.Context, dryRun bool) (*metadata.State, error) {
 	if !dryRun {
-		return ad.route.Current(ctx)
+		return ad.route.UpToDate(ctx)
 	}
 	ad.route.Sync(ctx)
-	return ad.node.State(), nil
+	return ad.node.Latest(), nil
 }
 
 // Decommission implements api.Cluster. It is refused where the remaining brokers could not hold the replicas.
@@ -231,7 +229,7 @@ func (ad *Admin) Decommission(ctx context.Context, id api.BrokerID, dryRun bool)
 	if _, err := ad.node.Propose(ctx, &metadata.SetDraining{ID: id, Draining: true}); err != nil {
 		return 0, ad.route.Error(err, nil)
 	}
-	return ad.node.State().ReplicasOn(id), nil
+	return ad.node.Latest().ReplicasOn(id), nil
 }
 
 // replicasBeside is the most replicas of a topic's partitions that the broker has one of; 0 if it has none. Partitions

@@ -23,7 +23,7 @@ func (ad *Admin) Diagnose(ctx context.Context, req api.DiagnoseRequest) ([]api.D
 	if req.Broker == ad.route.ID {
 		return ad.onDiagnose(ctx, req)
 	}
-	if ad.node.State().Brokers[req.Broker] == nil {
+	if ad.node.Latest().Brokers[req.Broker] == nil {
 		return nil, api.Errorf(api.CodeUnknownBroker, "there is no broker %d", req.Broker)
 	}
 	ctx, cancel := context.WithTimeout(ctx, ad.route.CallTimeout+req.Profile)

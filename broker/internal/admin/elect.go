@@ -58,7 +58,7 @@ func (ad *Admin) electable(req api.ElectRequest) []api.ElectResult {
 	if req.Partitions != nil {
 		return out
 	}
-	for _, t := range ad.node.State().SortedTopics() {
+	for _, t := range ad.node.Latest().SortedTopics() {
 		for _, p := range t.Partitions {
 			out = append(out, api.ElectResult{TopicPartition: p.TP()})
 		}
@@ -68,7 +68,7 @@ func (ad *Admin) electable(req api.ElectRequest) []api.ElectResult {
 
 // electionAt returns the broker to ask for an election, or the reason why there is to be none.
 func (ad *Admin) electionAt(tp api.TopicPartition, unclean bool) (api.BrokerID, error) {
-	p := ad.node.State().Find(tp)
+	p := ad.node.Latest().Find(tp)
 	if p == nil {
 		return api.NoBroker, route.UnknownPartition(tp)
 	}
@@ -113,7 +113,7 @@ func (ad *Admin) electOn(ctx context.Context, leader api.BrokerID, out []api.Ele
 func (ad *Admin) awaitPreferred(ctx context.Context, tp api.TopicPartition) error {
 	for {
 		changed := ad.node.Changed()
-		p := ad.node.State().Find(tp)
+		p := ad.node.Latest().Find(tp)
 		if p == nil {
 			return route.UnknownPartition(tp)
 		}

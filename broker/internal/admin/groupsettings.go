@@ -20,7 +20,7 @@ func (ad *Admin) GroupSettings(ctx context.Context, name string) ([]api.BrokerSe
 	}
 	ad.route.Sync(ctx)
 	var out []api.BrokerSetting
-	state := ad.node.State()
+	state := ad.node.Latest()
 	for _, def := range state.SettingsOf(name) {
 		values := state.GroupValues(name, ad.route.ID, def)
 		s := api.BrokerSetting{ConfigValue: values[0], Type: def.Type, Documentation: def.Doc, Synonyms: values}
@@ -33,7 +33,7 @@ func (ad *Admin) GroupSettings(ctx context.Context, name string) ([]api.BrokerSe
 // GroupsWithSettings implements api.Configs.
 func (ad *Admin) GroupsWithSettings(ctx context.Context) ([]string, error) {
 	ad.route.Sync(ctx)
-	return slices.Sorted(maps.Keys(ad.node.State().GroupSettings)), nil
+	return ad.node.Latest().GroupNames(), nil
 }
 
 // AlterGroup implements api.Configs. If the group's settings change meanwhile, it begins anew.
@@ -47,7 +47,7 @@ func (ad *Admin) AlterGroup(ctx context.Context, req api.AlterGroupRequest) erro
 		if err != nil || !req.ValidateOnly {
 			return cmd, err
 		}
-		_, _, err = metadata.Apply(s, s.Version+1, cmd)
+		_, _, err = metadata.Next(s, s.Version+1, cmd)
 		return nil, err
 	})
 }
@@ -76,12 +76,12 @@ func (ad *Admin) planGroupSettings(
 				req.Group, key)
 		}
 	}
-	old := s.GroupSettings[req.Group]
+	old := s.Group(req.Group)
 	if req.If != nil && !maps.Equal(req.If, old) || req.IfTopic != nil && *req.IfTopic != old[api.SubscriptionTopic] {
 		return nil, api.Errorf(api.CodeControllerNotAvailable, "%q was changed concurrently: try again", req.Group)
 	}
 	for _, key := range []string{metadata.ShareDeadLetter, metadata.DeadLetterTopic} {
-		if dead := req.Set[key]; dead != "" && dead != old[key] && s.Topics[dead] == nil {
+		if dead := req.Set[key]; dead != "" && dead != old[key] && s.Topic(dead) == nil {
 			return nil, api.Errorf(api.CodeInvalidConfig, "%s=%s: there is no such topic: create it first", key, dead)
 		}
 	}

@@ -17,7 +17,7 @@ func (ad *Admin) History(ctx context.Context, req api.HistoryRequest) ([]api.Ser
 	var out []api.Series
 	var g panics.Group
 	g.SetLimit(16)
-	for id := range ad.node.State().Brokers {
+	for id := range ad.node.Latest().Brokers {
 		if !ad.cfg.Answers(id) {
 			continue
 		}

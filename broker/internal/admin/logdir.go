@@ -85,7 +85,7 @@ func (ad *Admin) Producers(ctx context.Context, tp api.TopicPartition) ([]api.Pr
 // ReplicaHere is this broker's replica of a partition, whether it leads or not; nil if there is none, or it is not
 // open.
 func (ad *Admin) ReplicaHere(tp api.TopicPartition) *partition.Replica {
-	if p := ad.node.State().Find(tp); p != nil {
+	if p := ad.node.Latest().Find(tp); p != nil {
 		if h := ad.route.Replicas().Get(p); h != nil {
 			return h.Open()
 		}

@@ -19,7 +19,7 @@ type rulesAt struct {
 
 // RulesNow are the rules in force. They are made anew when entries have changed.
 func (ad *Admin) RulesNow() *acl.Rules {
-	s := ad.node.State()
+	s := ad.node.Latest()
 	r := ad.rules.Load()
 	if r == nil || r.revision != s.ACLRevision {
 		r = &rulesAt{acl.NewTenantRules(s.ACLs, ad.cfg.SuperUsers, s.Tenants), s.ACLRevision}
@@ -31,7 +31,7 @@ func (ad *Admin) RulesNow() *acl.Rules {
 // DescribeACLs implements api.Permissions.
 func (ad *Admin) DescribeACLs(ctx context.Context, f api.ACLFilter) ([]api.ACL, error) {
 	ad.route.Sync(ctx)
-	return matching(ad.node.State(), tenancy.FromContext(ctx), f), nil
+	return matching(ad.node.Latest(), tenancy.FromContext(ctx), f), nil
 }
 
 // matching returns the stored entries of a tenant that a filter with unprefixed names selects.
@@ -71,7 +71,7 @@ func (ad *Admin) CreateACLs(ctx context.Context, acls []api.ACL) []error {
 
 // DeleteACLs implements api.Permissions.
 func (ad *Admin) DeleteACLs(ctx context.Context, filters []api.ACLFilter) ([][]api.ACL, error) {
-	s, err := ad.route.Current(ctx)
+	s, err := ad.route.UpToDate(ctx)
 	if err != nil {
 		return nil, err
 	}

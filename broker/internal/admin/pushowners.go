@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -30,7 +29,7 @@ func (ad *Admin) callerAsPushOwner(ctx context.Context) *metadata.PushOwner {
 		return nil
 	}
 	name := c.Principal.Name
-	registered := ad.node.State().Users[name] != nil || api.CheckSession(ctx) != nil // it may just have been deleted
+	registered := ad.node.Latest().Users[name] != nil || api.CheckSession(ctx) != nil // it may just have been deleted
 	return &metadata.PushOwner{User: name, Host: c.Host, Registered: registered}
 }
 
@@ -43,7 +42,7 @@ func setsPushOwner(req *api.AlterGroupRequest, old map[string]string) bool {
 
 // PushPaused returns the reason why a subscription must not be pushed, or "" if there is none.
 func (ad *Admin) PushPaused(s *metadata.State, subscription, topic string) string {
-	owner, ok := s.PushOwners[subscription]
+	owner, ok := s.PushOwner(subscription)
 	if !ok || topic == "" || !ad.cfg.Guarded {
 		return ""
 	}
@@ -71,13 +70,13 @@ func (ad *Admin) pushWarnings(s *metadata.State) []string {
 		return nil
 	}
 	var paused, unowned []string
-	for _, name := range slices.Sorted(maps.Keys(s.GroupSettings)) {
-		set := s.GroupSettings[name]
+	for _, name := range s.GroupNames() {
+		set := s.Group(name)
 		topic := s.SubscribedTopic(set[api.SubscriptionTopic])
 		if catalog.Endpoint(set) == "" || s.Catalog.Traits(catalog.Group(name)).Detached || topic == "" {
 			continue
 		}
-		if _, owned := s.PushOwners[name]; !owned {
+		if _, owned := s.PushOwner(name); !owned {
 			unowned = append(unowned, fmt.Sprintf("push subscription %q has no recorded owner, so ACLs do not apply to it; "+
 				"set its push configuration again as the intended owner", name))
 		} else if reason := ad.PushPaused(s, name, topic); reason != "" {

@@ -18,7 +18,7 @@ type limitsAt struct {
 
 // LimitsNow are the quotas in force. They are arranged anew when they have changed.
 func (ad *Admin) LimitsNow() *quota.Rules {
-	s := ad.node.State()
+	s := ad.node.Latest()
 	l := ad.limits.Load()
 	if l == nil || l.revision != s.QuotaRevision {
 		l = &limitsAt{quota.NewRules(s.Quotas), s.QuotaRevision}
@@ -31,7 +31,7 @@ func (ad *Admin) LimitsNow() *quota.Rules {
 func (ad *Admin) DescribeQuotas(ctx context.Context, f api.QuotaFilter) ([]api.Quota, error) {
 	ad.route.Sync(ctx)
 	var out []api.Quota
-	for _, q := range ad.node.State().Quotas {
+	for _, q := range ad.node.Latest().Quotas {
 		if quota.Matches(f, q.Entity) {
 			out = append(out, q)
 		}
@@ -62,7 +62,7 @@ func (ad *Admin) AlterQuotas(ctx context.Context, changes []api.QuotaChange, val
 }
 
 func (ad *Admin) alterQuotas(ctx context.Context, cmd *metadata.AlterQuotas, validateOnly bool) error {
-	s, err := ad.route.Current(ctx)
+	s, err := ad.route.UpToDate(ctx)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (ad *Admin) alterQuotas(ctx context.Context, cmd *metadata.AlterQuotas, val
 			"quotas need feature level %d and the cluster has %d: upgrade all brokers first", feature.Quotas, level)
 	}
 	if validateOnly {
-		_, _, err := metadata.Apply(s, s.Version+1, cmd)
+		_, _, err := metadata.Next(s, s.Version+1, cmd)
 		return err
 	}
 	return ad.route.Change(ctx, cmd)

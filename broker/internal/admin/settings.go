@@ -17,7 +17,7 @@ import (
 
 // value is the text of a setting in effect: altered at run time, else as configured.
 func (ad *Admin) value(key, configured string) string {
-	if v, ok := ad.node.State().BrokerValue(ad.route.ID, key); ok {
+	if v, ok := ad.node.Latest().BrokerValue(ad.route.ID, key); ok {
 		return v
 	}
 	return configured
@@ -77,7 +77,7 @@ func (ad *Admin) DefaultRF(configured int16) int16 {
 	}
 	brokers := ad.cfg.BootstrapExpect
 	present := 0
-	for _, r := range ad.node.State().Brokers {
+	for _, r := range ad.node.Latest().Brokers {
 		if !r.Draining {
 			present++
 		}
@@ -122,7 +122,7 @@ func (ad *Admin) TopicSettings(ctx context.Context, name string) ([]api.TopicSet
 
 // DescribeSettings returns the effective settings of a topic.
 func (ad *Admin) DescribeSettings(set map[string]string, rf int16) []api.TopicSetting {
-	return ad.node.State().DescribeTopicSettings(set, int(rf), ad.route.ID)
+	return ad.node.Latest().DescribeTopicSettings(set, int(rf), ad.route.ID)
 }
 
 // BrokerSettings implements api.Configs.
@@ -137,7 +137,7 @@ func (ad *Admin) BrokerSettings(ctx context.Context, id api.BrokerID) ([]api.Bro
 	out := ad.cfg.FixedSettings()
 	configured, defaults := ad.texts(ad.cfg.Settings), ad.texts(ad.cfg.Defaults)
 	for _, def := range metadata.BrokerSettings {
-		s := api.BrokerSetting{Type: def.Type, Documentation: def.Doc, Synonyms: ad.node.State().BrokerValues(id, def.Key)}
+		s := api.BrokerSetting{Type: def.Type, Documentation: def.Doc, Synonyms: ad.node.Latest().BrokerValues(id, def.Key)}
 		standard, ok := defaults[def.Key]
 		if i := slices.IndexFunc(metadata.GroupSettings,
 			func(g metadata.GroupSettingDef) bool { return g.Broker == def.Key }); i >= 0 {
@@ -160,7 +160,7 @@ func (ad *Admin) BrokerSettings(ctx context.Context, id api.BrokerID) ([]api.Bro
 // settingsOfAll are those that are set for all brokers.
 func (ad *Admin) settingsOfAll() []api.BrokerSetting {
 	var out []api.BrokerSetting
-	set := ad.node.State().SetAt(api.NoBroker)
+	set := ad.node.Latest().SetAt(api.NoBroker)
 	for _, def := range metadata.BrokerSettings {
 		if v, ok := set[def.Key]; ok {
 			value := api.ConfigValue{Key: def.Key, Value: v, Source: api.SourceDynamicDefault}
@@ -173,7 +173,7 @@ func (ad *Admin) settingsOfAll() []api.BrokerSetting {
 
 // AlterBroker implements api.Configs.
 func (ad *Admin) AlterBroker(ctx context.Context, req api.AlterBrokerRequest) error {
-	s, err := ad.route.Current(ctx)
+	s, err := ad.route.UpToDate(ctx)
 	if err != nil {
 		return err
 	}
@@ -198,7 +198,7 @@ func (ad *Admin) AlterBroker(ctx context.Context, req api.AlterBrokerRequest) er
 		return err
 	}
 	if req.ValidateOnly {
-		_, _, err := metadata.Apply(s, s.Version+1, cmd)
+		_, _, err := metadata.Next(s, s.Version+1, cmd)
 		return err
 	}
 	return ad.route.Change(ctx, cmd)

@@ -12,7 +12,7 @@ import (
 
 // Credential is how package auth finds what passwords are checked with.
 func (ad *Admin) Credential(user string, m api.Mechanism) (auth.Credential, bool) {
-	u := ad.node.State().Users[user]
+	u := ad.node.Latest().Users[user]
 	if u == nil {
 		return auth.Credential{}, false
 	}
@@ -24,7 +24,7 @@ func (ad *Admin) Credential(user string, m api.Mechanism) (auth.Credential, bool
 func (ad *Admin) DescribeUsers(ctx context.Context, names []string) ([]api.User, error) {
 	ad.route.Sync(ctx)
 	var out []api.User
-	for name, u := range ad.node.State().Users {
+	for name, u := range ad.node.Latest().Users {
 		if names != nil && !slices.Contains(names, name) {
 			continue
 		}

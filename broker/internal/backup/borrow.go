@@ -28,7 +28,7 @@ type borrowing struct {
 
 // read calls f with a name, and with its name in the backup if the object is missing.
 func (b borrowing) read(name string, f func(name string) error) error {
-	s := b.e.route.Metadata.State() // first: the copy may end during f
+	s := b.e.route.Metadata.Latest() // first: the copy may end during f
 	err := f(name)
 	if !errors.Is(err, objectstore.ErrNotFound) {
 		return err
@@ -71,10 +71,8 @@ func oldPrefix(t *metadata.Topic) string {
 
 // pendingTopics returns the restored topics that still depend on their backups.
 func pendingTopics(s *metadata.State) (topics []*metadata.Topic) {
-	for _, t := range s.Topics {
-		if t.Origin != nil && t.Origin.Pending {
-			topics = append(topics, t)
-		}
+	for _, t := range s.PendingTopics() {
+		topics = append(topics, t)
 	}
 	return topics
 }
@@ -84,7 +82,7 @@ func (e *Engine) Problems() (out []api.PartitionProblem) {
 	if !e.route.Metadata.IsLeader() {
 		return nil
 	}
-	for _, t := range pendingTopics(e.route.Metadata.State()) {
+	for _, t := range pendingTopics(e.route.Metadata.Latest()) {
 		p := api.ClusterProblem("topic %q is still being restored from backup %s", t.Name, t.Origin.Backup)
 		if cause, ok := e.problems.Load(t.ID); ok {
 			p.Problem += ": " + cause.(error).Error()
@@ -99,7 +97,7 @@ func (e *Engine) finishRestores() {
 	ctx, pauses := e.route.Context, wake.NewBackoff(100*time.Millisecond, time.Minute)
 	for wake.Pause(ctx, pauses.NextBackOff()) {
 		changed, ok := e.route.Metadata.Changed(), false
-		pending := pendingTopics(e.route.Metadata.State())
+		pending := pendingTopics(e.route.Metadata.Latest())
 		_ = e.route.Contain("restore", func() { ok = !e.route.Metadata.IsLeader() || e.finishTopics(ctx, pending) })
 		if ok {
 			pauses.Reset()
@@ -150,8 +148,8 @@ func (e *Engine) copyTiered(ctx context.Context, t *metadata.Topic) error {
 	g.SetLimit(transfers)
 	for _, x := range objects {
 		g.Go(func() error {
-			s := e.route.Metadata.State()
-			if now := s.Topics[s.CurrentName(t.Name, t.ID)]; now == nil || now.ID != t.ID || !e.route.Metadata.IsLeader() {
+			s := e.route.Metadata.Latest()
+			if now := s.Topic(s.CurrentName(t.Name, t.ID)); now == nil || now.ID != t.ID || !e.route.Metadata.IsLeader() {
 				return errors.New("the topic was deleted, or the controller has moved")
 			}
 			to := objectstore.TopicPrefix(s.ClusterID, t.ID) + strings.TrimPrefix(x.Object, oldPrefix(t))

@@ -134,7 +134,7 @@ func (a *attempt) upload(ctx context.Context, m *manifest, stored *uploadResult)
 }
 
 func (m *manifest) count() {
-	for _, t := range m.state.Topics {
+	for _, t := range m.state.AllTopics() {
 		if !t.Internal {
 			m.info.Topics++
 			m.info.Partitions += len(t.Partitions)

@@ -79,7 +79,7 @@ func (a *attempt) end() {
 
 // cut returns a manifest without logs.
 func (a *attempt) cut(ctx context.Context) (*manifest, error) {
-	before, err := a.route.Current(ctx)
+	before, err := a.route.UpToDate(ctx)
 	if err == nil {
 		err = a.findLeaders(before)
 	}
@@ -99,7 +99,7 @@ func (a *attempt) cut(ctx context.Context) (*manifest, error) {
 	for _, r := range replies {
 		maps.Copy(m.Committing, r.Committing)
 	}
-	if m.state, err = a.route.Current(ctx); err != nil {
+	if m.state, err = a.route.UpToDate(ctx); err != nil {
 		return nil, err
 	}
 	if m.state.NextGroup != before.NextGroup || m.state.PartitionCount() != before.PartitionCount() {

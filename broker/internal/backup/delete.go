@@ -20,7 +20,7 @@ func (e *Engine) Delete(ctx context.Context, id string) error {
 		if err != nil {
 			return err
 		}
-		s, err := e.route.Current(ctx)
+		s, err := e.route.UpToDate(ctx)
 		if err != nil {
 			return err
 		}

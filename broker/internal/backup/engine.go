@@ -67,7 +67,7 @@ func (e *Engine) Serve() {
 	}
 }
 
-func (e *Engine) clusterID() string { return e.route.Metadata.State().ClusterID }
+func (e *Engine) clusterID() string { return e.route.Metadata.Latest().ClusterID }
 
 func (e *Engine) checkStore() error {
 	if e.cfg.Store == nil {

@@ -169,7 +169,7 @@ func (m *manifest) check() error {
 	if n := m.state.PartitionCount(); n != len(m.Logs) || n != len(m.state.Groups()) {
 		return fmt.Errorf("%d partitions have %d logs", n, len(m.Logs))
 	}
-	for _, t := range m.state.Topics {
+	for _, t := range m.state.AllTopics() {
 		if len(t.Partitions) == 0 || t.ReplicationFactor < 1 {
 			return fmt.Errorf("topic %q has no partitions or replicas", t.Name)
 		}

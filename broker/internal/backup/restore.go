@@ -58,7 +58,7 @@ func (e *Engine) RestoreCluster(ctx context.Context, id string) error {
 	if cmd.Assignments, err = e.place(topics); err != nil {
 		return err
 	}
-	e.dropUnmet("the cluster", m.state.BrokerSettings[""], len(e.route.Metadata.State().Brokers))
+	e.dropUnmet("the cluster", m.state.BrokerSettings[""], len(e.route.Metadata.Latest().Brokers))
 	if cmd.Metadata, err = m.state.Export(); err != nil {
 		return err
 	}
@@ -70,11 +70,8 @@ func (e *Engine) RestoreCluster(ctx context.Context, id string) error {
 // because some are away, and then adapts the topic's settings.
 func (e *Engine) place(topics []*metadata.Topic) (map[string][][]api.BrokerID, error) {
 	view, out := e.cfg.View(), map[string][][]api.BrokerID{}
-	view.State = new(*view.State)
-	view.State.Topics = maps.Clone(view.State.Topics)
-	placed := &metadata.Topic{} // counts towards the load of the brokers
-	view.State.Topics[placed.Name] = placed
 	brokers := slices.DeleteFunc(view.State.SortedBrokers(), func(b *metadata.Broker) bool { return b.Draining })
+	group := view.State.NextGroup
 	for _, t := range topics {
 		rf := min(t.ReplicationFactor, int16(len(brokers)))
 		assignment, err := controller.Place(view, nil, int32(len(t.Partitions)), rf)
@@ -85,13 +82,16 @@ func (e *Engine) place(topics []*metadata.Topic) (map[string][][]api.BrokerID, e
 			e.log.Warn("restoring a topic with fewer replicas", "topic", t.Name, "had", t.ReplicationFactor, "has", rf)
 			e.dropUnmet(t.Name, t.Settings, int(rf))
 		}
+		placed := &metadata.Topic{Name: "/" + t.Name} // counts towards the load of the brokers
 		for _, ids := range assignment {
-			p := &metadata.Partition{}
+			p := &metadata.Partition{Group: group, Leader: api.NoBroker}
+			group++
 			for _, id := range ids {
 				p.Replicas = append(p.Replicas, metadata.Replica{Broker: id})
 			}
 			placed.Partitions = append(placed.Partitions, p)
 		}
+		view.State = view.State.WithTopic(placed)
 	}
 	return out, nil
 }
@@ -124,7 +124,7 @@ func (e *Engine) RestoreTopic(ctx context.Context, id, topic, newName string) er
 	})
 	for err == nil {
 		changed := e.route.Metadata.Changed()
-		t := e.route.Metadata.State().Topics[newName]
+		t := e.route.Metadata.Latest().Topic(newName)
 		if t == nil {
 			return api.Errorf(api.CodeUnknownTopicOrPartition, "topic %q was deleted during its restore", newName)
 		}
@@ -152,7 +152,7 @@ func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*met
 	if err != nil {
 		return nil, err
 	}
-	t := m.state.Topics[topic]
+	t := m.state.Topic(topic)
 	if t == nil || t.Internal {
 		return nil, api.Errorf(api.CodeInvalidRequest, "backup %s has no topic %.300q", m.info.ID, topic)
 	}
@@ -185,7 +185,7 @@ func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*met
 }
 
 func (e *Engine) checkNewTopic(ctx context.Context, m *manifest, t *metadata.Topic, name string) error {
-	s := e.route.Metadata.State()
+	s := e.route.Metadata.Latest()
 	if m.state.Level > s.Level {
 		return api.Errorf(api.CodePolicyViolation, "backup %s has feature level %d and the cluster has %d", m.info.ID,
 			m.state.Level, s.Level)
@@ -218,7 +218,7 @@ func (e *Engine) sourceOf(ctx context.Context, o *metadata.Origin, number int32)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, t := range m.state.Topics {
+	for _, t := range m.state.AllTopics() {
 		if t.ID == o.TopicID && int(number) < len(t.Partitions) {
 			return m, m.Logs[t.Partitions[number].Group], nil
 		}

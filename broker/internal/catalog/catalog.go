@@ -10,8 +10,9 @@ package catalog
 import (
 	"cmp"
 	"encoding/json"
-	"maps"
 	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/internal/pmap"
 )
 
 // Scope is a type of owner.
@@ -101,63 +102,57 @@ func (list Objects) size() (n int) {
 
 // Catalog is an immutable set of objects. The zero value is empty.
 type Catalog struct {
-	owners map[Owner]Objects
+	owners pmap.Map[Scope, pmap.Map[string, Objects]]
 	bytes  int
 }
 
 // Of returns the objects of an owner.
-func (c Catalog) Of(owner Owner) Objects { return c.owners[owner] }
+func (c Catalog) Of(owner Owner) Objects { return c.owners.At(owner.Scope).At(owner.Name) }
 
 // All returns all objects, sorted by owner, kind and name.
 func (c Catalog) All() (all []Object) {
-	byName := func(a, b Owner) int { return cmp.Or(cmp.Compare(a.Scope, b.Scope), cmp.Compare(a.Name, b.Name)) }
-	for _, owner := range slices.SortedFunc(maps.Keys(c.owners), byName) {
-		all = append(all, c.owners[owner]...)
+	for _, scope := range c.owners.All() {
+		for _, list := range scope.All() {
+			all = append(all, list...)
+		}
 	}
 	return all
 }
 
 // Without returns the catalog without the objects of an owner.
 func (c Catalog) Without(owner Owner) Catalog {
-	if c.owners[owner] == nil {
+	if c.Of(owner) == nil {
 		return c
 	}
 	return c.with(owner, nil)
 }
 
-// WithoutFunc returns the catalog without the objects of the owners for which gone returns true.
-func (c Catalog) WithoutFunc(gone func(Owner) bool) Catalog {
-	c.owners = maps.Clone(c.owners)
-	for owner := range c.owners {
-		if gone(owner) {
-			c.set(owner, nil)
-		}
-	}
-	return c
-}
-
 // WithoutNames returns the catalog without those objects of an owner for whose names gone returns true.
 func (c Catalog) WithoutNames(owner Owner, gone func(string) bool) Catalog {
-	return c.with(owner, slices.DeleteFunc(slices.Clone(c.owners[owner]), func(o Object) bool { return gone(o.Name) }))
+	return c.with(owner, slices.DeleteFunc(slices.Clone(c.Of(owner)), func(o Object) bool { return gone(o.Name) }))
+}
+
+// Changed returns the sorted names of the owners in a scope whose objects were written since another catalog.
+func (c Catalog) Changed(old Catalog, scope Scope) (names []string) {
+	same := func(a, b Objects) bool { return len(a) == len(b) && &a[0] == &b[0] } // stored lists are never empty
+	for name := range c.owners.At(scope).Diff(old.owners.At(scope), same) {
+		names = append(names, name)
+	}
+	return names
 }
 
 func (c Catalog) with(owner Owner, list Objects) Catalog {
-	c.owners = maps.Clone(c.owners)
-	c.set(owner, list)
-	return c
-}
-
-// set modifies a catalog that is not shared yet.
-func (c *Catalog) set(owner Owner, list Objects) {
-	c.bytes += list.size() - c.owners[owner].size()
-	switch {
-	case len(list) == 0:
-		if delete(c.owners, owner); len(c.owners) == 0 {
-			c.owners = nil
-		}
-	case c.owners == nil:
-		c.owners = map[Owner]Objects{owner: list}
-	default:
-		c.owners[owner] = list
+	c.bytes += list.size() - c.Of(owner).size()
+	scope := c.owners.At(owner.Scope)
+	if len(list) == 0 {
+		scope = scope.Delete(owner.Name)
+	} else {
+		scope = scope.Set(owner.Name, list)
 	}
+	if scope.Len() == 0 {
+		c.owners = c.owners.Delete(owner.Scope)
+	} else {
+		c.owners = c.owners.Set(owner.Scope, scope)
+	}
+	return c
 }

@@ -9,7 +9,7 @@ import (
 // reproduces byte for byte, so unknown keys and unusual spellings are kept. It does not modify set.
 func (c Catalog) Strip(owner Owner, set Settings) Settings {
 	for _, v := range views {
-		if o := c.owners[owner].get(v.kind, ""); o.Version != 0 {
+		if o := c.Of(owner).get(v.kind, ""); o.Version != 0 {
 			rendered, _ := v.render(o.Value) // after an error all settings stay
 			set = maps.Clone(set)
 			maps.DeleteFunc(set, func(key, value string) bool { return value != "" && rendered[key] == value })
@@ -44,7 +44,7 @@ func Restore(objects []Object, settings map[Owner]Settings) (Catalog, error) {
 	var c Catalog
 	for owner, set := range settings {
 		list, _ := lists[owner].withSettings(owner, Migrated, set)
-		c.set(owner, list)
+		c = c.with(owner, list)
 	}
 	return c, nil
 }

@@ -27,7 +27,7 @@ type Traits struct {
 
 // Traits combines the traits of an owner's objects. The first object that sets a trait wins.
 func (c Catalog) Traits(owner Owner) (t Traits) {
-	for _, o := range c.owners[owner] {
+	for _, o := range c.Of(owner) {
 		t = Traits{
 			FIFO:       t.FIFO || o.traits.FIFO,
 			Fair:       t.Fair || o.traits.Fair,

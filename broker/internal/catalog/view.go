@@ -74,7 +74,7 @@ func viewOf(kind string) *view {
 
 // WithSettings returns the catalog after an owner's settings have changed. Objects that change get the version.
 func (c Catalog) WithSettings(owner Owner, version uint64, set Settings) Catalog {
-	if list, changed := c.owners[owner].withSettings(owner, version, set); changed {
+	if list, changed := c.Of(owner).withSettings(owner, version, set); changed {
 		return c.with(owner, list)
 	}
 	return c

@@ -77,7 +77,7 @@ func (k *kind) check(w Write) error {
 // Apply returns the catalog after all writes, in order. Errors: those of api.ObjectWrite.IfVersion, or
 // CodePolicyViolation at a limit. Writes that do not grow the catalog pass even if it is above a limit.
 func (c Catalog) Apply(owner Owner, version uint64, writes []Write) (Catalog, error) {
-	list := slices.Clone(c.owners[owner])
+	list := slices.Clone(c.Of(owner))
 	for _, w := range writes {
 		if err := list.admit(w); err != nil {
 			return c, err

@@ -87,7 +87,9 @@ func New(cfg Config) *Fence {
 	return f
 }
 
-func (f *Fence) owner() metadata.StoreOwner { return f.cfg.Metadata.State().ObjectStore.Owner }
+func (f *Fence) owner() metadata.StoreOwner {
+	return metadata.LatestOf(f.cfg.Metadata).ObjectStore.Owner
+}
 
 func (f *Fence) markSynced() {
 	f.startEpoch()
@@ -100,7 +102,7 @@ func (f *Fence) confirmed() bool { return f.synced.Load() && f.owner().Epoch > f
 // CheckWrite implements objectstore.Fence. The first upload waits for all brokers, because the first claim may have
 // come from the one with the wrong store.
 func (f *Fence) CheckWrite(ctx context.Context) error {
-	if err := f.compare(ctx, validIntervals*f.cfg.Every); err != nil || f.cfg.Metadata.State().ObjectStore.Agreed {
+	if err := f.compare(ctx, validIntervals*f.cfg.Every); err != nil || metadata.LatestOf(f.cfg.Metadata).ObjectStore.Agreed {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, validIntervals*f.cfg.Every)
@@ -121,7 +123,9 @@ func (f *Fence) CheckDelete(ctx context.Context) error {
 func (f *Fence) AwaitConfirmed(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*watchIntervals*f.cfg.Every)
 	defer cancel()
-	f.await(ctx, func() bool { return f.confirmed() || f.Fenced() || !f.cfg.Metadata.State().ObjectStore.InUse() })
+	f.await(ctx, func() bool {
+		return f.confirmed() || f.Fenced() || !metadata.LatestOf(f.cfg.Metadata).ObjectStore.InUse()
+	})
 }
 
 // CheckEvict implements objectstore.Fence.
@@ -135,7 +139,7 @@ func (f *Fence) CheckEvict() error {
 }
 
 func (f *Fence) checkAccess() error {
-	if ids := f.cfg.Metadata.State().WithoutStoreAccess(); ids != nil {
+	if ids := metadata.LatestOf(f.cfg.Metadata).WithoutStoreAccess(); ids != nil {
 		return fmt.Errorf("brokers %v have not confirmed that they use the same object store", ids)
 	}
 	return nil
@@ -191,7 +195,7 @@ func isMismatch(err error) bool {
 
 // awaitUse returns false if ctx ends before the cluster uses the store.
 func (f *Fence) awaitUse(ctx context.Context) bool {
-	return f.await(ctx, func() bool { return f.cfg.Metadata.State().ObjectStore.InUse() })
+	return f.await(ctx, func() bool { return metadata.LatestOf(f.cfg.Metadata).ObjectStore.InUse() })
 }
 
 func (f *Fence) await(ctx context.Context, done func() bool) bool {
@@ -252,7 +256,7 @@ func (f *Fence) report(ctx context.Context, found bool) error {
 	if found {
 		c.Incarnation = f.cfg.Incarnation
 	}
-	if recorded, ok := f.cfg.Metadata.State().ObjectStore.Access[c.Broker]; ok && recorded == c.Incarnation {
+	if recorded, ok := metadata.LatestOf(f.cfg.Metadata).ObjectStore.Access[c.Broker]; ok && recorded == c.Incarnation {
 		return nil
 	}
 	_, err := f.cfg.Metadata.Propose(ctx, c)

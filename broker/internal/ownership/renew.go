@@ -34,7 +34,9 @@ func (o observation) hasNext() bool {
 	return o.expected.Next != "" && strings.HasPrefix(o.token, o.expected.Next)
 }
 
-func (f *Fence) name() string { return objectstore.OwnerName(f.cfg.Metadata.State().ClusterID) }
+func (f *Fence) name() string {
+	return objectstore.OwnerName(metadata.LatestOf(f.cfg.Metadata).ClusterID)
+}
 
 func newToken(epoch uint64) string { return fmt.Sprintf("%d %s", epoch, rand.Text()) }
 
@@ -142,7 +144,7 @@ func (f *Fence) probe(ctx context.Context, token string) error {
 
 // TakeOwnership overwrites a foreign owner object, or creates a missing one. That fences the previous owner.
 func (f *Fence) TakeOwnership(ctx context.Context) error {
-	s := f.cfg.Metadata.State()
+	s := metadata.LatestOf(f.cfg.Metadata)
 	for range attemptsMax {
 		seen, err := f.observe(ctx)
 		if isMismatch(err) && f.cfg.Store != nil {

@@ -59,13 +59,13 @@ func (s *sweeper) abortUploads(ctx context.Context) error {
 		return nil
 	}
 	s.aborted = time.Now()
-	prefix := objectstore.ClusterPrefix(s.cfg.Metadata.State().ClusterID)
+	prefix := objectstore.ClusterPrefix(metadata.LatestOf(s.cfg.Metadata).ClusterID)
 	return store.AbortUploads(ctx, prefix, time.Now().Add(-uploadAgeMax))
 }
 
 func (s *sweeper) dueTopics() (due [][16]byte) {
 	visits := map[[16]byte]visit{}
-	for _, id := range s.cfg.Metadata.State().ObjectStore.DeletedTopics {
+	for _, id := range metadata.LatestOf(s.cfg.Metadata).ObjectStore.DeletedTopics {
 		v, known := s.visits[id]
 		if !known {
 			v = visit{time.Now().Add(graceIntervals * s.cfg.Every), s.cfg.Every}
@@ -90,7 +90,7 @@ func (s *sweeper) sweepTopics(ctx context.Context) error {
 	}
 	var empty [][16]byte
 	for _, id := range due {
-		found, kept, failure := s.sweepPrefix(ctx, objectstore.TopicPrefix(s.cfg.Metadata.State().ClusterID, id), needed)
+		found, kept, failure := s.sweepPrefix(ctx, objectstore.TopicPrefix(metadata.LatestOf(s.cfg.Metadata).ClusterID, id), needed)
 		switch backoff := s.visits[id].backoff; {
 		case failure != nil:
 			err = failure

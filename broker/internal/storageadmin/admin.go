@@ -76,7 +76,7 @@ func (a *Admin) ownBackups(ctx context.Context) ([]backup.Info, error) {
 	if err != nil {
 		return nil, err
 	}
-	id := a.route.Metadata.State().ClusterID
+	id := a.route.Metadata.Latest().ClusterID
 	list = slices.DeleteFunc(list, func(b backup.Info) bool { return b.ClusterID != id || b.Problem != "" })
 	a.recordNewest(ctx, list)
 	return list, nil
@@ -88,7 +88,7 @@ func (a *Admin) recordNewest(ctx context.Context, list []backup.Info) {
 	for _, b := range list {
 		c.TimeMs = b.Time.UnixMilli()
 	}
-	if c.TimeMs == a.route.Metadata.State().ObjectStore.LastBackupMs {
+	if c.TimeMs == a.route.Metadata.Latest().ObjectStore.LastBackupMs {
 		return
 	}
 	if err := a.route.Change(ctx, &c); err != nil {

@@ -65,8 +65,8 @@ func (a *Admin) RunSchedule(ctx context.Context) {
 }
 
 func (a *Admin) hasTopics() bool {
-	s := a.route.Metadata.State()
-	return len(s.Topics) > 0 || s.ObjectStore.LastBackupMs != 0
+	s := a.route.Metadata.Latest()
+	return s.TopicCount() > 0 || s.ObjectStore.LastBackupMs != 0
 }
 
 // run takes a backup if one is due, and returns the time until the next one.

@@ -69,7 +69,7 @@ func (a *Admin) report(topic string) (r report) {
 
 // reports asks the online brokers. It sends nothing in a cluster that does not use the store.
 func (a *Admin) reports(ctx context.Context, topic string) []report {
-	s := a.route.Metadata.State()
+	s := a.route.Metadata.Latest()
 	if !s.ObjectStore.InUse() {
 		return []report{a.report(topic)}
 	}
@@ -95,7 +95,7 @@ func (a *Admin) reports(ctx context.Context, topic string) []report {
 
 // DescribeStorage implements storageapi.Admin.
 func (a *Admin) DescribeStorage(ctx context.Context, _ struct{}) (storageapi.Status, error) {
-	o := &a.route.Metadata.State().ObjectStore
+	o := &a.route.Metadata.Latest().ObjectStore
 	status := storageapi.Status{InUse: o.InUse(), LastBackupMs: o.LastBackupMs}
 	for _, r := range a.reports(ctx, "") {
 		status.Add(r.total)
@@ -123,10 +123,11 @@ func (a *Admin) Warnings(ctx context.Context) (warnings []string) {
 	for _, r := range a.reports(ctx, "") {
 		warnings = append(warnings, r.problems...)
 	}
-	s := a.route.Metadata.State()
+	s := a.route.Metadata.Latest()
 	paused := s.ExpiryPaused("")
-	for _, t := range s.Topics {
-		paused = paused || t.RetentionPaused()
+	for range s.PausedTopics() {
+		paused = true
+		break
 	}
 	if paused {
 		warnings = append(warnings, "retention is paused after a restore: see 'flotilla backup resume-retention'")
@@ -140,6 +141,6 @@ func (a *Admin) Metrics() metrics.Storage {
 	return metrics.Storage{
 		RemoteBytes: r.total.RemoteBytes, BacklogBytes: r.total.BacklogBytes, Failing: r.problems != nil,
 		Fenced: a.cfg.Fence.Fenced(), BackupEvery: a.cfg.BackupEvery,
-		LastBackupMs: a.route.Metadata.State().ObjectStore.LastBackupMs,
+		LastBackupMs: a.route.Metadata.Latest().ObjectStore.LastBackupMs,
 	}
 }

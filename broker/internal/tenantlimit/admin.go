@@ -44,10 +44,9 @@ func (a admin) ListTenants(ctx context.Context, _ struct{}) (out []tenantapi.Sta
 
 func (l *Limiter) partitions() map[tenancy.Key]int64 {
 	counts := map[tenancy.Key]int64{}
-	if s := l.route.Metadata.State(); len(s.Tenants) > 0 {
-		for name, t := range s.Topics {
-			counts[tenancy.Of(name)] += int64(len(t.Partitions))
-		}
+	s := l.route.Metadata.Latest()
+	for _, t := range s.Tenants {
+		counts[t.Key] = int64(s.TenantPartitions(t.Key))
 	}
 	return counts
 }

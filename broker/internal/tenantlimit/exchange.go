@@ -60,10 +60,10 @@ func (l *Limiter) Run(ctx context.Context) {
 		}
 		l.forgetDeleted()
 		now := time.Now()
-		if s := l.route.Metadata.State(); len(s.Tenants) > 0 {
+		if s := l.route.Metadata.Latest(); len(s.Tenants) > 0 {
 			l.sample(s, now, max(now.Sub(began), time.Millisecond))
 			current := l.ask(ctx, s)
-			for _, t := range l.route.Metadata.State().Tenants {
+			for _, t := range l.route.Metadata.Latest().Tenants {
 				l.account(t.Key).learn(t, current, previous)
 			}
 			previous = current
@@ -74,7 +74,7 @@ func (l *Limiter) Run(ctx context.Context) {
 
 func (l *Limiter) forgetDeleted() {
 	for k := range l.accounts.Range {
-		if l.route.Metadata.State().Tenant(k.(tenancy.Key)) == nil {
+		if l.route.Metadata.Latest().Tenant(k.(tenancy.Key)) == nil {
 			l.accounts.Delete(k)
 		}
 	}

@@ -54,7 +54,7 @@ func (l *Limiter) account(k tenancy.Key) *account {
 // find returns nil for the default tenant and for a deleted one.
 func (l *Limiter) find(k tenancy.Key) (*account, *tenancy.Limits) {
 	if k != tenancy.Default {
-		if t := l.route.Metadata.State().Tenant(k); t != nil {
+		if t := l.route.Metadata.Latest().Tenant(k); t != nil {
 			return l.account(k), &t.Limits
 		}
 	}
@@ -99,7 +99,7 @@ func (a *account) wait(u api.Usage, limits *tenancy.Limits) time.Duration {
 // Metrics describes all tenants.
 func (l *Limiter) Metrics() (out []metrics.Tenant) {
 	partitions := l.partitions()
-	for _, t := range l.route.Metadata.State().Tenants {
+	for _, t := range l.route.Metadata.Latest().Tenants {
 		a := l.account(t.Key)
 		out = append(out, metrics.Tenant{
 			Name: t.Name, Limits: t.Limits, Usage: tenancy.Limits(l.status(*t, partitions).Usage),

@@ -38,7 +38,7 @@ func (e *Engine) Create(ctx context.Context, req tenancy.CreateRequest) (none te
 	if err != nil {
 		return none, err
 	}
-	s, err := e.Route.Current(ctx) // the command checks the feature level
+	s, err := e.Route.UpToDate(ctx) // the command checks the feature level
 	if err != nil {
 		return none, err
 	}
@@ -91,7 +91,7 @@ func (e *Engine) checkNoVolatileQueues(ctx context.Context, k tenancy.Key) error
 func (e *Engine) List(ctx context.Context) ([]tenancy.Tenant, error) {
 	e.Route.Sync(ctx)
 	var out []tenancy.Tenant
-	tenants := e.Route.Metadata.State().Tenants
+	tenants := e.Route.Metadata.Latest().Tenants
 	for _, name := range slices.Sorted(maps.Keys(tenants)) {
 		out = append(out, clone(tenants[name]))
 	}
@@ -99,7 +99,7 @@ func (e *Engine) List(ctx context.Context) ([]tenancy.Tenant, error) {
 }
 
 func (e *Engine) find(ctx context.Context, name string) (tenancy.Key, error) {
-	s, err := e.Route.Current(ctx)
+	s, err := e.Route.UpToDate(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -113,7 +113,7 @@ func (e *Engine) change(ctx context.Context, k tenancy.Key, cmd metadata.Command
 	if err := e.Route.Change(ctx, cmd); err != nil {
 		return none, err
 	}
-	if t := e.Route.Metadata.State().Tenant(k); t != nil {
+	if t := e.Route.Metadata.Latest().Tenant(k); t != nil {
 		return clone(t), nil
 	}
 	return none, api.Errorf(api.CodeInvalidRequest, "tenant %q was deleted concurrently", k.Name())

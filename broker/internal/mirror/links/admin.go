@@ -50,7 +50,7 @@ func (e *Engine) CreateMirror(ctx context.Context, req mirrorapi.CreateRequest) 
 	if err != nil {
 		return none, err
 	}
-	s, err := e.route.Current(ctx)
+	s, err := e.route.UpToDate(ctx)
 	if err != nil {
 		return none, err
 	}
@@ -118,7 +118,7 @@ func (e *Engine) probe(ctx context.Context, m *metadata.Mirror, refuseLoops bool
 }
 
 func (e *Engine) find(ctx context.Context, name string) (*metadata.Mirror, error) {
-	s, err := e.route.Current(ctx)
+	s, err := e.route.UpToDate(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -92,7 +92,7 @@ func (e *Engine) Run(ctx context.Context) {
 	}
 }
 
-func (e *Engine) state() *metadata.State { return e.route.Metadata.State() }
+func (e *Engine) state() *metadata.State { return e.route.Metadata.Latest() }
 
 func (e *Engine) assignFetchers(s *metadata.State) {
 	var all []fetcher.Link

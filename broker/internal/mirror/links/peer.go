@@ -15,7 +15,7 @@ func (e *Engine) InspectMirrorSource(ctx context.Context, req mirrorapi.InspectR
 	out := mirrorapi.PeerReply{Upstream: map[string][]string{}}
 	var topics []*metadata.Topic
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(req.Topics))) {
-		if t := e.state().Topics[name]; t != nil && !t.Internal && mirrorable(name) {
+		if t := e.state().Topic(name); t != nil && !t.Internal && mirrorable(name) {
 			topics = append(topics, t)
 			if t.Mirror != nil && t.Mirror.Mode == metadata.MirrorFollowing {
 				out.Upstream[name] = t.Mirror.Upstream
@@ -46,7 +46,7 @@ func (e *Engine) SwitchMirrorSource(
 ) (none mirrorapi.PeerReply, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
-	s, err := e.route.Current(ctx)
+	s, err := e.route.UpToDate(ctx)
 	switch {
 	case err != nil:
 		return none, err
@@ -93,7 +93,7 @@ func (e *Engine) planDemotion(
 		return none, refused("the reverse link needs the name %q, and a mirror of that name is %s", old.Name, old.State)
 	}
 	for _, p := range req.Topics {
-		if t := e.state().Topics[p.Name]; t == nil || t.ReadOnly() || !mirrorable(p.Name) {
+		if t := e.state().Topic(p.Name); t == nil || t.ReadOnly() || !mirrorable(p.Name) {
 			return none, refused("topic %.256q is missing, or is a mirror itself", p.Name)
 		}
 	}

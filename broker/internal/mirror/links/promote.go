@@ -149,7 +149,7 @@ func (p *promotion) drain(ctx context.Context, read endReader) error {
 }
 
 func (p *promotion) caughtUp(ctx context.Context, read endReader) (map[string][]int64, error) {
-	if _, err := p.route.Current(ctx); err != nil {
+	if _, err := p.route.UpToDate(ctx); err != nil {
 		return nil, err
 	}
 	if err := p.unchanged(p.link); err != nil {

@@ -26,10 +26,10 @@ func subscriptionsOf(s *metadata.State, topics []*metadata.Topic, views survey) 
 	for _, t := range topics {
 		asked[api.TopicAndID(t.Name, t.ID)] = true
 	}
-	for name, set := range s.GroupSettings {
+	for name, set := range s.AllGroups() {
 		if id := set[api.SubscriptionTopic]; asked[id] || id == "" && readers[name] {
 			out[name] = nil
-			if owner, ok := s.PushOwners[name]; ok {
+			if owner, ok := s.PushOwner(name); ok {
 				out[name] = new(mirrorapi.PushOwner(owner))
 			}
 		}
@@ -71,7 +71,7 @@ func (r *round) copySubscriptions(
 		c.localID[api.TopicAndID(t.Name, t.Mirror.SourceID)], c.mirrored[id] = id, true
 	}
 	c.localReaders = sync.OnceValue(func() map[string]bool {
-		all := slices.Collect(maps.Values(r.state().Topics))
+		all := r.state().SortedTopics()
 		return r.survey(ctx, slices.DeleteFunc(all, (*metadata.Topic).ReadOnly)).subscribers()
 	})
 	var failed error
@@ -121,14 +121,15 @@ func (c subscriptionCopy) copyAll(ctx context.Context, names []string) error {
 // copyOne takes over an existing group only if it has the same topic or the same settings, as after a switchover.
 func (c subscriptionCopy) copyOne(ctx context.Context, name string, want map[string]string) error {
 	s := c.state()
-	have, owner := s.GroupSettings[name], c.pushOwner(s, name, want)
+	ownerNow, _ := s.PushOwner(name)
+	have, owner := s.Group(name), c.pushOwner(s, name, want)
 	delete(want, catalog.LastActive) // each cluster records its own
 	if active, ok := have[catalog.LastActive]; ok {
 		want[catalog.LastActive] = active
 	}
 	_, copied := slices.BinarySearch(c.copied().Groups, name)
 	switch id, same := have[api.SubscriptionTopic], maps.Equal(have, want); {
-	case same && copied && (owner == nil || *owner == s.PushOwners[name]):
+	case same && copied && (owner == nil || *owner == ownerNow):
 		return nil
 	case same, id != "" && id == want[api.SubscriptionTopic]:
 	case len(have) > 0 && !copied, s.SubscribedTopic(id) != "" && !c.mirrored[id]:
@@ -147,7 +148,7 @@ func (c subscriptionCopy) copyOne(ctx context.Context, name string, want map[str
 // do not apply to one without.
 func (c subscriptionCopy) pushOwner(s *metadata.State, name string, want map[string]string) *metadata.PushOwner {
 	switch endpoint, theirs := catalog.Endpoint(want), c.peer.Subscriptions[name]; {
-	case endpoint == "", theirs == nil && endpoint == catalog.Endpoint(s.GroupSettings[name]):
+	case endpoint == "", theirs == nil && endpoint == catalog.Endpoint(s.Group(name)):
 		return nil
 	case theirs == nil || theirs.Deleted:
 		return &metadata.PushOwner{User: api.Anonymous.Name}
@@ -162,7 +163,7 @@ func (c subscriptionCopy) pushOwner(s *metadata.State, name string, want map[str
 // A Pub/Sub subscription is marked first and loses its settings last, so that the next round can finish after a crash.
 func (c subscriptionCopy) remove(ctx context.Context, name string) error {
 	s := c.state()
-	switch id := s.GroupSettings[name][api.SubscriptionTopic]; {
+	switch id := s.Group(name)[api.SubscriptionTopic]; {
 	case c.mirrored[id]:
 		mark := map[string]string{api.SubscriptionDetached: api.SubscriptionDeleting}
 		if err := c.write(ctx, s, metadata.AlterGroup{Group: name, Set: mark}); err != nil {
@@ -176,7 +177,7 @@ func (c subscriptionCopy) remove(ctx context.Context, name string) error {
 	case id != "", len(c.mirrored) < len(s.MirrorTopics(c.link.Name)), c.localReaders()[name]:
 		return nil
 	}
-	return c.write(ctx, s, metadata.AlterGroup{Group: name, Unset: sortedKeys(s.GroupSettings[name])})
+	return c.write(ctx, s, metadata.AlterGroup{Group: name, Unset: sortedKeys(s.Group(name))})
 }
 
 // write applies a command if the group is still as it is in s.

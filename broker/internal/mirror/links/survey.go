@@ -53,7 +53,7 @@ func (e *Engine) onSurvey(_ context.Context, topics []string) (out []leaderView,
 		fetched[at(s.Topic, s.Partition)] = s
 	}
 	for _, name := range topics {
-		t := e.state().Topics[name]
+		t := e.state().Topic(name)
 		if t == nil {
 			continue
 		}

@@ -25,7 +25,7 @@ func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, upstream ma
 	s, req := r.state(), kmsg.NewPtrDescribeConfigsRequest()
 	asked := map[string]bool{}
 	for _, name := range sortedKeys(theirs) {
-		switch t := s.Topics[name]; {
+		switch t := s.Topic(name); {
 		case slices.Contains(upstream[name], s.ClusterID):
 			r.warn("topic %q is not copied: it comes from this cluster, which would form a loop", name)
 		case t != nil && (t.Mirror == nil || t.Mirror.Link != r.link.Name):
@@ -56,7 +56,7 @@ func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, upstream ma
 		if err == nil && asked[name] {
 			want := api.CreateTopicRequest{Name: name, Partitions: int32(len(theirs[name].Partitions)),
 				Settings: r.settingsOf(res), AllowCollision: true}
-			err = r.copyTopic(ctx, s.Topics[name], want, metadata.TopicMirror{Link: r.link.Name,
+			err = r.copyTopic(ctx, s.Topic(name), want, metadata.TopicMirror{Link: r.link.Name,
 				SourceID: theirs[name].TopicID, Upstream: append(upstream[name], r.link.SourceClusterID)})
 		}
 		failed = cmp.Or(failed, r.require(err, "topic", name))

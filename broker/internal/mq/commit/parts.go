@@ -105,7 +105,7 @@ func (s *Service) ask(
 // awaitReplaced returns when ctx ends, or a partition has another leader. A broker that is cut off never answers.
 func (s *Service) awaitReplaced(ctx context.Context, tp api.TopicPartition, asked raft.ServerAddress) {
 	for ctx.Err() == nil {
-		if p := s.route.Metadata.State().Find(tp); p != nil {
+		if p := s.route.Metadata.Latest().Find(tp); p != nil {
 			if leader := s.route.Leader(p); leader != api.NoBroker && metadata.ServerAddress(leader) != asked {
 				return
 			}

@@ -103,7 +103,7 @@ func (s *Service) fit(ctx context.Context, p *plan) error {
 		case t == nil:
 			delete(p.sends, id)
 		default:
-			limit := s.route.Metadata.State().TopicConfig(t, s.route.ID).MaxMessageBytes
+			limit := s.route.Metadata.Latest().TopicConfig(t, s.route.ID).MaxMessageBytes
 			p.bytes += part.split(min(limit, batchBytes), s.cfg.Now().UnixMilli())
 		}
 	}
@@ -113,15 +113,15 @@ func (s *Service) fit(ctx context.Context, p *plan) error {
 // topicOf returns nil if the queue is certainly deleted.
 func (s *Service) topicOf(ctx context.Context, q *mq.Queue) (*metadata.Topic, error) {
 	in := func(state *metadata.State) *metadata.Topic {
-		if t := state.Topics[q.Topic]; t != nil && mq.QueueID(t.ID) == q.ID {
+		if t := state.Topic(q.Topic); t != nil && mq.QueueID(t.ID) == q.ID {
 			return t
 		}
 		return nil
 	}
-	if t := in(s.route.Metadata.State()); t != nil {
+	if t := in(s.route.Metadata.Latest()); t != nil {
 		return t, nil
 	}
-	state, err := s.route.Current(ctx)
+	state, err := s.route.UpToDate(ctx)
 	if err != nil {
 		return nil, s.route.Error(err, nil)
 	}

@@ -53,7 +53,7 @@ func (h *home) checkLifetime() {
 	unused := h.consumers == 0 && len(h.joiners) == 0 && len(h.getters) == 0
 	abandoned := unused && q.AutoDelete && (h.consumed || q.Consumed)
 	if unused && !h.removing && !h.recovering() && (abandoned || q.Settings.Expires > 0) {
-		if h.volatile == nil && !h.consumed && h.d.route.Metadata.State().ExpiryPaused(q.Topic) {
+		if h.volatile == nil && !h.consumed && h.d.route.Metadata.Latest().ExpiryPaused(q.Topic) {
 			h.used, abandoned = time.Now(), false
 		} else if h.unstored == 0 && (abandoned || h.hasExpired()) && h.drain() {
 			h.removing = true

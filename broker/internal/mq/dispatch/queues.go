@@ -58,7 +58,7 @@ func (d *Dispatcher) locate(q *mq.Queue) api.BrokerID {
 	if q.Topic == "" {
 		return q.Home
 	}
-	if p := d.route.Metadata.State().Find(api.TopicPartition{Topic: q.Topic}); p != nil {
+	if p := d.route.Metadata.Latest().Find(api.TopicPartition{Topic: q.Topic}); p != nil {
 		return d.route.Leader(p)
 	}
 	return api.NoBroker

@@ -28,7 +28,7 @@ func (h *home) beginRecovery(inherited []mq.Token) {
 	for _, t := range inherited {
 		h.unclaimed[t] = struct{}{}
 	}
-	for id := range h.d.route.Metadata.State().Brokers {
+	for id := range h.d.route.Metadata.Latest().Brokers {
 		if h.d.mayHaveConsumers(id) {
 			h.recall(h.d.linkTo(id))
 		}

@@ -34,7 +34,7 @@ func (s *store) Done() <-chan struct{} { return s.term.Done() }
 func (s *store) Update(*mq.Queue) { s.service.TopicsChanged() }
 
 func (s *store) checkPartitions() error {
-	if t := s.route.Metadata.State().Topics[s.queue.Topic]; t != nil && len(t.Partitions) > 1 {
+	if t := s.route.Metadata.Latest().Topic(s.queue.Topic); t != nil && len(t.Partitions) > 1 {
 		return mq.Refuse(mq.PreconditionFailed,
 			"queue '%s' in vhost '%s' has %d partitions; this protocol consumes only from queues with one",
 			s.queue.Name.Name, s.queue.Name.VHost, len(t.Partitions))

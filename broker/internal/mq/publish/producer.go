@@ -237,13 +237,13 @@ func (p *producer) refuse(b *batch, indexes []int) {
 func (p *producer) deleted() bool {
 	ctx, cancel := context.WithTimeout(p.s.ctx, attemptTimeout)
 	defer cancel()
-	_, err := p.s.cfg.Route.Current(ctx)
+	_, err := p.s.cfg.Route.UpToDate(ctx)
 	return err == nil && p.s.topicOf(p.o.address) == nil
 }
 
 // topicOf returns nil if this broker's metadata lacks the queue.
 func (s *Service) topicOf(a address) *metadata.Topic {
-	if t := s.cfg.Route.Metadata.State().Topics[a.topic]; t != nil && mq.QueueID(t.ID) == a.id {
+	if t := s.cfg.Route.Metadata.Latest().Topic(a.topic); t != nil && mq.QueueID(t.ID) == a.id {
 		return t
 	}
 	return nil

@@ -23,7 +23,7 @@ var partitionName = api.TopicPartition{Topic: mq.RegistryTopic}
 
 // partition returns nil until the registry exists.
 func (f *Follower) partition() *metadata.Partition {
-	if t := f.route.Metadata.State().Topics[mq.RegistryTopic]; t != nil && t.Internal {
+	if t := f.route.Metadata.Latest().Topic(mq.RegistryTopic); t != nil && t.Internal {
 		return t.Partitions[0]
 	}
 	return nil
@@ -82,7 +82,7 @@ func (f *Follower) create(ctx context.Context) error {
 	if f.partition() != nil {
 		return nil
 	}
-	s, err := f.route.Current(ctx)
+	s, err := f.route.UpToDate(ctx)
 	if err != nil || f.partition() != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (f *Follower) create(ctx context.Context) error {
 		return api.Errorf(api.CodeInvalidRequest,
 			"AMQP, STOMP and OpenWire need feature level %d and the cluster has %d: upgrade all brokers first",
 			feature.Routing, level)
-	case s.Topics[mq.RegistryTopic] != nil:
+	case s.Topic(mq.RegistryTopic) != nil:
 		return api.Errorf(api.CodeInvalidTopic, "AMQP needs the topic name %s: delete that topic", mq.RegistryTopic)
 	}
 	if err := f.cfg.Create(ctx); err != nil && api.CodeOf(err) != api.CodeTopicAlreadyExists {

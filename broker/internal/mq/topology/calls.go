@@ -110,7 +110,7 @@ func ask[Req, Resp any](
 
 // askOthers joins the lists of the other brokers that have a lease and answer.
 func askOthers[Req, T any](ctx context.Context, t *Topology, m calls.Method[Req, []T], req Req) []T {
-	brokers := slices.Sorted(maps.Keys(t.route.Metadata.State().Brokers))
+	brokers := slices.Sorted(maps.Keys(t.route.Metadata.Latest().Brokers))
 	lists := make([][]T, len(brokers))
 	var g panics.Group
 	for i, id := range brokers {

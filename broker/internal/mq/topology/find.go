@@ -57,7 +57,7 @@ func (t *Topology) find(ctx context.Context, name mq.Name) (queue, error) {
 	if err := t.syncMetadata(ctx, name.Topic()); err != nil {
 		return queue{}, err
 	}
-	stored := t.route.Metadata.State().Topics[name.Topic()]
+	stored := t.route.Metadata.Latest().Topic(name.Topic())
 	if !t.isQueue(stored) {
 		return queue{}, nil
 	}
@@ -171,7 +171,7 @@ func (t *Topology) topicMissing(q *mq.Queue) bool {
 	if q.Topic == "" {
 		return false
 	}
-	stored := t.route.Metadata.State().Topics[q.Topic]
+	stored := t.route.Metadata.Latest().Topic(q.Topic)
 	return stored == nil || stored.ID != q.ID
 }
 
@@ -183,7 +183,7 @@ func (t *Topology) syncMetadata(ctx context.Context, topic string) error {
 }
 
 func (t *Topology) isQueue(stored *metadata.Topic) bool {
-	return stored != nil && !stored.Internal && t.route.Metadata.State().TopicConfig(stored, t.route.ID).Queue.Enabled
+	return stored != nil && !stored.Internal && t.route.Metadata.Latest().TopicConfig(stored, t.route.ID).Queue.Enabled
 }
 
 // checkTopic refuses an existing topic that cannot store a queue.

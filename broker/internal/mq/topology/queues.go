@@ -113,7 +113,7 @@ func (t *Topology) createVolatile(ctx context.Context, req mq.DeclareQueue) (*mq
 	if req.Name.Name == "" || req.Name.Name == mq.ReplyTo {
 		return t.createLocal(req)
 	}
-	if adoptable(req.Name) && t.isQueue(t.route.Metadata.State().Topics[req.Name.Topic()]) {
+	if adoptable(req.Name) && t.isQueue(t.route.Metadata.Latest().Topic(req.Name.Topic())) {
 		if q, err := t.find(ctx, req.Name); err != nil || q.Queue != nil {
 			return nil, cmp.Or[error](err, errConflict)
 		}

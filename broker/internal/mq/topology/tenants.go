@@ -38,7 +38,7 @@ func (t *Topology) countLocal(vhost string, bytes int) {
 // current makes the copy current with both the registry and the tenants.
 func (t *Topology) current(ctx context.Context) error {
 	err := t.registry.Current(ctx)
-	if t.route.Metadata.State().TenantRevision != t.tenantRevision.Load() {
+	if t.route.Metadata.Latest().TenantRevision != t.tenantRevision.Load() {
 		t.addTenants()
 	}
 	return err
@@ -47,7 +47,7 @@ func (t *Topology) current(ctx context.Context) error {
 func (t *Topology) addTenants() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := t.route.Metadata.State()
+	s := t.route.Metadata.Latest()
 	for _, tenant := range s.Tenants {
 		if name := tenant.Key.Qualify(mq.DefaultVHost); t.vhosts[name] == nil {
 			t.putVHost(mq.VHost{Name: name})
@@ -100,7 +100,7 @@ func (t *Topology) tenantFull(k tenancy.Key, key registry.Key) bool {
 
 func (t *Topology) tenantGone(vhost string) bool {
 	k := tenancy.Of(vhost)
-	return k != tenancy.Default && t.route.Metadata.State().Tenant(k) == nil
+	return k != tenancy.Default && t.route.Metadata.Latest().Tenant(k) == nil
 }
 
 // sweepTenants deletes the virtual hosts of deleted tenants. A tenant is created before its virtual hosts, so metadata

@@ -83,7 +83,7 @@ func handle[Req, Resp any](
 }
 
 func (s *Service) leader(tp api.TopicPartition) api.BrokerID {
-	if p := s.Route.Metadata.State().Find(tp); p != nil {
+	if p := s.Route.Metadata.Latest().Find(tp); p != nil {
 		return s.Route.Leader(p)
 	}
 	return api.NoBroker

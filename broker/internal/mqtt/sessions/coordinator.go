@@ -49,7 +49,7 @@ func (s *Service) NewService(h *replicas.Replica) service.Service {
 	m := &machine{state: state.New()}
 	return &hosted{service.NewLeadership(h, func(t *service.Term) (*coordinator, func()) {
 		c := &coordinator{Service: s, machine: m, term: t, replica: h}
-		c.newFrom.Store(uint64(s.Route.Metadata.State().NextGroup))
+		c.newFrom.Store(uint64(s.Route.Metadata.Latest().NextGroup))
 		for _, loop := range []func(context.Context){c.expire, c.followMetadata, c.routeWills, c.forward, c.dispatch} {
 			t.Go(func() { loop(t.Context()) })
 		}

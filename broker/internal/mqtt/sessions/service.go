@@ -132,7 +132,7 @@ func (*Service) AdmitMQTT(_ context.Context, t mqtt.Traffic) (mqtt.Traffic, erro
 
 // rules returns the rules of this broker's metadata.
 func (s *Service) rules() *rules.Set {
-	set, cluster := s.cached.Load(), s.Route.Metadata.State()
+	set, cluster := s.cached.Load(), s.Route.Metadata.Latest()
 	if set == nil || set.Metadata != cluster {
 		set = rules.New(cluster)
 		s.cached.Store(set)
@@ -142,7 +142,7 @@ func (s *Service) rules() *rules.Set {
 
 // currentRules returns rules with every change that was committed before the call.
 func (s *Service) currentRules(ctx context.Context) (*rules.Set, error) {
-	_, err := s.Route.Current(ctx)
+	_, err := s.Route.UpToDate(ctx)
 	return s.rules(), err
 }
 

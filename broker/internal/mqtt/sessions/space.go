@@ -60,7 +60,7 @@ func (sp *space) close() {
 // prepare creates the topics that MQTT needs, unless they exist.
 func (sp *space) prepare(ctx context.Context) (err error) {
 	set := sp.service.rules()
-	if t := set.Metadata.Topics[mqtt.StateTopic]; t == nil || !t.Internal || set.Of(sp.tenant).Default == nil {
+	if t := set.Metadata.Topic(mqtt.StateTopic); t == nil || !t.Internal || set.Of(sp.tenant).Default == nil {
 		if _, err = sp.creates.Do(ctx); api.CodeOf(err) == api.CodeCoordinatorNotAvailable {
 			sp.warn(err)
 		}
@@ -78,7 +78,7 @@ func (sp *space) warn(err error) {
 func (sp *space) createTopics(ctx context.Context) (none struct{}, _ error) {
 	s := sp.service
 	level, err := s.Route.Level(feature.MQTT, api.CodeCoordinatorNotAvailable)
-	switch t := s.Route.Metadata.State().Topics[mqtt.StateTopic]; {
+	switch t := s.Route.Metadata.Latest().Topic(mqtt.StateTopic); {
 	case err != nil:
 		return none, err
 	case level < feature.MQTT:
@@ -88,14 +88,14 @@ func (sp *space) createTopics(ctx context.Context) (none struct{}, _ error) {
 		return none, api.Errorf(api.CodeCoordinatorNotAvailable, "MQTT needs the topic name %s: delete that topic", t.Name)
 	}
 	for _, name := range []string{mqtt.StateTopic, sp.tenant.Qualify(mqtt.DefaultTopic)} {
-		if s.Route.Metadata.State().Topics[name] != nil {
+		if s.Route.Metadata.Latest().Topic(name) != nil {
 			continue
 		}
 		if err := s.Create(ctx, name); err != nil && api.CodeOf(err) != api.CodeTopicAlreadyExists {
 			return none, api.Errorf(api.CodeCoordinatorNotAvailable, "creating topic %s: %w", name, err)
 		}
 	}
-	_, err = s.Route.Current(ctx)
+	_, err = s.Route.UpToDate(ctx)
 	return none, err
 }
 

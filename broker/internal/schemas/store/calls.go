@@ -108,7 +108,7 @@ func (c call[Req, Resp]) ask(ctx context.Context, r *Registry, req Req, checks .
 	defer cancel()
 	in := message{tenant: tenancy.FromContext(ctx), nonce: rand.Text()}
 	if r.partition() == nil {
-		if _, err := r.route.Current(ctx); err != nil {
+		if _, err := r.route.UpToDate(ctx); err != nil {
 			return resp, err
 		}
 		if r.partition() == nil {

@@ -41,7 +41,7 @@ type Registry struct {
 // New returns a Registry that answers other brokers. Its cache needs Run.
 func New(router *route.Router, cfg Config) *Registry {
 	r := &Registry{route: router, cfg: cfg,
-		host:  host{metadata: router.Metadata.State, current: router.Current, now: cfg.Now, parser: newParser()},
+		host:  host{metadata: router.Metadata.Latest, current: router.Current, now: cfg.Now, parser: newParser()},
 		cache: cache{subjects: map[subjectKey]*Subject{}, missed: make(chan struct{}, 1)}}
 	for _, c := range allCalls {
 		c.handle(r)
@@ -51,7 +51,7 @@ func New(router *route.Router, cfg Config) *Registry {
 
 // partition returns nil until the registry exists.
 func (r *Registry) partition() *metadata.Partition {
-	if t := r.route.Metadata.State().Topics[schemas.Topic]; t != nil && t.Internal {
+	if t := r.route.Metadata.Latest().Topic(schemas.Topic); t != nil && t.Internal {
 		return t.Partitions[0]
 	}
 	return nil
@@ -67,7 +67,7 @@ func (r *Registry) create(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	level, err := r.route.Level(feature.Schemas, api.CodeCoordinatorNotAvailable)
-	switch t := r.route.Metadata.State().Topics[schemas.Topic]; {
+	switch t := r.route.Metadata.Latest().Topic(schemas.Topic); {
 	case err != nil:
 		return err
 	case level < feature.Schemas:

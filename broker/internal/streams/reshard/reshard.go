@@ -70,7 +70,7 @@ func (e *Engine) DescribeStream(ctx context.Context, req shard.DescribeRequest) 
 }
 
 func (e *Engine) retention(t *metadata.Topic) time.Duration {
-	if c := e.route.Metadata.State().TopicConfig(t, e.route.ID); c.Deletes {
+	if c := e.route.Metadata.Latest().TopicConfig(t, e.route.ID); c.Deletes {
 		return c.RetentionAge
 	}
 	return -1
@@ -79,7 +79,7 @@ func (e *Engine) retention(t *metadata.Topic) time.Duration {
 // AlterStream implements shard.Operations.
 func (e *Engine) AlterStream(ctx context.Context, req shard.AlterRequest) (struct{}, error) {
 	return struct{}{}, e.route.ChangeBy(ctx, func(s *metadata.State) (metadata.Command, error) {
-		t := s.Topics[req.Name]
+		t := s.Topic(req.Name)
 		switch {
 		case t == nil || t.Internal:
 			return nil, noStream(req.Name)
@@ -120,7 +120,7 @@ func setShards(t *metadata.Topic, next *shard.Table) *metadata.SetShards {
 
 // begin returns the command of a change's first step.
 func (e *Engine) begin(ctx context.Context, t *metadata.Topic, p *shard.Plan) (metadata.Command, error) {
-	state := e.route.Metadata.State()
+	state := e.route.Metadata.Latest()
 	if t.ReadOnly() || state.TopicConfig(t, e.route.ID).Queue.Enabled {
 		return nil, api.Errorf(api.CodeInvalidRequest, "stream %q cannot be resharded while it is a mirror or a queue",
 			t.Name)

@@ -45,8 +45,8 @@ func (e *Engine) Run(ctx context.Context) {
 
 func (e *Engine) scan(ctx context.Context, before map[[16]byte]*watched, wg *sync.WaitGroup) map[[16]byte]*watched {
 	streams := make(map[[16]byte]*watched, len(before))
-	for _, t := range e.route.Metadata.State().Topics {
-		if t.Shards == nil || t.Internal {
+	for _, t := range e.route.Metadata.Latest().Streams() {
+		if t.Internal {
 			continue
 		}
 		w := before[t.ID]
