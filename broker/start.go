@@ -286,6 +286,7 @@ func (b *Broker) openReplicas(context.Context) error {
 		Moved:      b.route.Notify, SettingsAltered: b.applyBrokerSettings,
 		Synced: b.gate.IsOpen, SyncMetadata: b.syncWithClock, Alive: b.isAlive, BalancesLeaders: b.admin.BalancesLeaders,
 		RebuildsDiffering: b.admin.RebuildsDiffering, Stopping: b.stopping.Load, Killed: b.killed.Load,
+		TopicScopedServices: true,
 	})
 	if err != nil {
 		return err

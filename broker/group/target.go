@@ -4,6 +4,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/group/assign"
@@ -46,7 +47,7 @@ func (g *group) snapshotNewer() newerGroup {
 // matcher resolves regular expressions over the topics that there are at one moment.
 type matcher struct {
 	c       *Coordinator
-	topics  []string
+	topics  func() []string // listed only if a member has an expression
 	matched map[expression][]string
 }
 
@@ -57,7 +58,7 @@ type expression struct {
 }
 
 func (c *Coordinator) matcher() *matcher {
-	return &matcher{c: c, topics: c.cfg.Topics(), matched: map[expression][]string{}}
+	return &matcher{c: c, topics: sync.OnceValue(c.cfg.Topics), matched: map[expression][]string{}}
 }
 
 // subscribed lists a member's topics: those that it names, and those that its expression matches and that it may know
@@ -84,7 +85,7 @@ func (m *matcher) subscribed(s subscriber) []string {
 }
 
 func (m *matcher) match(tenant tenancy.Key, re *regexp.Regexp) (matched []string) {
-	for _, t := range m.topics {
+	for _, t := range m.topics() {
 		if k, local := tenancy.Split(t); k == tenant && re.MatchString(local) {
 			matched = append(matched, t)
 		}

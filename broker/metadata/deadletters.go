@@ -23,6 +23,21 @@ func (s *State) CheckDeadLetterCircle(from, to string) error {
 	return nil
 }
 
+// MayGetDeadLetters is false if no setting of a topic, group or broker names the topic as a dead-letter topic.
+func (s *State) MayGetDeadLetters(topic string) bool {
+	for range s.DeadLetterSources(topic) {
+		return true
+	}
+	for _, set := range s.BrokerSettings {
+		for _, value := range set {
+			if value == topic {
+				return true
+			}
+		}
+	}
+	return s.tables().deadLetterUses.At(topic) > 0
+}
+
 // SubscribedTopic is the topic that a value of api.SubscriptionTopic names; empty: there is none, or not any more.
 func (s *State) SubscribedTopic(id string) string {
 	name, _, _ := strings.Cut(id, "/")

@@ -184,6 +184,9 @@ func (c *AlterGroup) apply(ch *change) (Result, error) {
 	ch.dirty = true
 	if len(next) == 0 {
 		ch.s.stored.groups = ch.s.stored.groups.Delete(c.Group)
+		for link := range ch.s.Mirrors {
+			ch.markCopied(link, c.Group, false)
+		}
 	} else {
 		ch.s.stored.groups = ch.s.stored.groups.Set(c.Group, next)
 	}

@@ -13,6 +13,7 @@ import (
 // groupIndex is derived from the settings and catalog objects of groups.
 type groupIndex struct {
 	subscribers      pmap.Map[string, subscribers] // by value of api.SubscriptionTopic
+	deadLetterUses   pmap.Map[string, int]         // how many settings of groups name each dead-letter topic
 	groupBytes       int                           // see settingsBytes
 	tenantGroups     pmap.Map[tenancy.Key, int]
 	tenantGroupBytes pmap.Map[tenancy.Key, int]
@@ -45,6 +46,11 @@ func (x *groupIndex) countGroup(b *pmap.Batch, s *State, name string, delta int)
 	x.groupBytes += delta * size
 	addTo(b, &x.tenantGroups, tenant, delta)
 	addTo(b, &x.tenantGroupBytes, tenant, delta*size)
+	for _, target := range []string{set[DeadLetterTopic], set[ShareDeadLetter]} {
+		if target != "" {
+			addTo(b, &x.deadLetterUses, target, delta)
+		}
+	}
 	id := set[api.SubscriptionTopic]
 	if id == "" {
 		return

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/pmap"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/partition/transport"
@@ -34,6 +35,7 @@ type BrokerCounts struct {
 // A label is a property by which topics are looked up. No label is a prefix of another.
 const (
 	labelStream  = "s"
+	labelMQTT    = "q"
 	labelPending = "r"
 	labelPaused  = "p"
 )
@@ -56,6 +58,9 @@ func (t *Topic) labels(name string) (out []string) {
 	}
 	if t.Mirror != nil {
 		out = append(out, labelMirror(t.Mirror.Link))
+	}
+	if t.MQTTFilters() != nil || tenancy.Local(name) == mqtt.DefaultTopic {
+		out = append(out, labelMQTT)
 	}
 	if t.Shards != nil {
 		out = append(out, labelStream)

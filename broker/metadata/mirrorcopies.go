@@ -45,11 +45,19 @@ func (c *MirrorCopy) applyGroup(ch *change) (Result, error) {
 	if res, err := c.Group.apply(ch); err != nil || res.Skipped > 0 {
 		return res, err
 	}
-	copied := ch.ownCopies(c.Link)
-	groups := append(slices.Clone(copied.Groups), c.Group.Group)
-	slices.Sort(groups)
-	copied.Groups = slices.DeleteFunc(slices.Compact(groups), func(g string) bool { return ch.s.Group(g) == nil })
+	ch.markCopied(c.Link, c.Group.Group, ch.s.Group(c.Group.Group) != nil)
 	return Result{}, nil
+}
+
+// markCopied adds a group to those that a link has copied, or removes it.
+func (ch *change) markCopied(link, group string, copied bool) {
+	groups := ch.s.Mirrors[link].Copied.Groups
+	switch i, found := slices.BinarySearch(groups, group); {
+	case copied && !found:
+		ch.ownCopies(link).Groups = slices.Concat(groups[:i], []string{group}, groups[i:])
+	case found && !copied:
+		ch.ownCopies(link).Groups = slices.Concat(groups[:i], groups[i+1:])
+	}
 }
 
 // applyACLs never takes over an ACL that was made in this cluster. One that several links have copied stays until the

@@ -24,6 +24,9 @@ func (s *State) TopicNames() []string { return keysOf(s.AllTopics()) }
 // Streams yields the topics that have shards, by name.
 func (s *State) Streams() iter.Seq2[string, *Topic] { return s.labelled(labelStream) }
 
+// MQTTTopics yields the topics that have MQTT filters, and the default MQTT topic of each tenant, by name.
+func (s *State) MQTTTopics() iter.Seq2[string, *Topic] { return s.labelled(labelMQTT) }
+
 // PendingTopics yields the restored topics that still depend on their backups, by name.
 func (s *State) PendingTopics() iter.Seq2[string, *Topic] { return s.labelled(labelPending) }
 

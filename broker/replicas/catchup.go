@@ -51,10 +51,9 @@ type catchingUp struct {
 // TrackCatchUp starts with the partitions that are assigned to this broker now. The metadata must be current.
 func (m *Manager) TrackCatchUp() *CatchUp {
 	c := &CatchUp{m: m}
-	for group, p := range m.cfg.Metadata.Latest().Groups() {
-		if p.On(m.cfg.ID) { // in any incarnation: a replica that was lost with the disk counts until it is replaced
-			c.pending = append(c.pending, &catchingUp{group: group})
-		}
+	// Any incarnation counts: a replica that was lost with the disk is pending until it is replaced.
+	for p := range m.cfg.Metadata.Latest().PartitionsOn(m.cfg.ID) {
+		c.pending = append(c.pending, &catchingUp{group: p.Group})
 	}
 	c.total = len(c.pending)
 	return c
@@ -63,10 +62,10 @@ func (m *Manager) TrackCatchUp() *CatchUp {
 // Check looks at the remaining replicas once. It returns "" if all have caught up, and otherwise a summary without
 // topic names.
 func (c *CatchUp) Check(ctx context.Context) string {
-	groups, counts := c.m.cfg.Metadata.Latest().Groups(), map[delay]int{}
+	s, counts := c.m.cfg.Metadata.Latest(), map[delay]int{}
 	ask := map[raft.ServerAddress][]*catchingUp{}
 	c.pending = slices.DeleteFunc(c.pending, func(r *catchingUp) bool {
-		why, leader := c.look(groups[r.group], r.target)
+		why, leader := c.look(s.PartitionOf(r.group), r.target)
 		counts[why]++
 		if why != behind || time.Since(r.asked) > targetLifetime {
 			r.target = Status{}

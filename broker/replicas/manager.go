@@ -67,10 +67,9 @@ type Manager struct {
 	relist   atomic.Bool                  // the directories in dir may be others than those in dirs and made
 	dirs     []replicaDir                 // as last listed; only run's
 	made     []replicaDir                 // since then; with mu
-	told     *metadata.State              // as the services know; only run's
 	settings map[string]map[string]string // metadata.State.BrokerSettings as told to all; only run's
 	extended *metadata.State              // whose retention extensions the replicas know; only run's
-	current  bool                         // a pass has seen current metadata; only run's
+	compared *metadata.State              // by the last pass on current metadata; only run's
 }
 
 // campaignsAtOnce is how many of this broker's replicas stand for election at a time. An election mostly waits for
@@ -178,7 +177,7 @@ func (m *Manager) All() []*Replica {
 const (
 	// passPause keeps a storm of changes from becoming a storm of passes.
 	passPause = 10 * time.Millisecond
-	// passShare is how many times as long as a pass the pause after it is, at the least: a pass looks at all partitions,
+	// passShare is how many times as long as a pass the pause after it is, at the least: a pass may look at all replicas,
 	// and the more there are, the more changes have to go into one.
 	passShare = 30
 	// passPauseMax bounds that: a pass that has to wait for a processor takes long, too.
@@ -229,7 +228,13 @@ func (m *Manager) gather(next transport.GroupID, ended time.Time, took time.Dura
 	defer fresh.Stop()
 	all := time.NewTimer(max(passPause, time.Until(ended.Add(long))))
 	defer all.Stop()
+	var hurry <-chan struct{}
+	if !m.relist.Load() { // the next pass is a cheap one
+		hurry = m.hurry
+	}
 	select {
+	case <-hurry:
+		return
 	case <-fresh.C:
 	case <-m.ctx.Done():
 		return
@@ -264,32 +269,35 @@ type wanted struct {
 // gone. Until the metadata have been up to date once (current), the broker only opens the replicas that are on its
 // disk, under the names that they have there. It makes, closes and deletes none. Later the metadata may lag again, but
 // they are never older than those that it has acted on.
+//
+// After a change of the metadata, a pass compares only the affected groups. Any other event sets relist, and then the
+// pass compares all that this broker has or should have.
 func (m *Manager) pass(s *metadata.State, current bool) error {
+	everything := m.relist.Load()
 	dirs, err := m.listDirs()
 	if err != nil {
 		return err
 	}
-	groups := s.Groups()
 	m.tellSettings(s)
-	for range s.ChangedExtensions(m.extended) {
-		m.applySettings()
-		break
-	}
-	m.extended = s
+	m.tellExtensions(s)
 	if !current {
-		m.openMissing(m.present(s, dirs, groups))
+		m.openMissing(m.present(s, dirs))
 		return nil
 	}
-	if !m.current {
-		m.current = true
+	var in scope
+	if m.compared == nil {
 		m.applySettings() // see settingsOf
+	} else if !everything {
+		in = m.scopeOf(m.compared, s)
 	}
-	want := m.wanted(s, dirs, groups)
-	m.closeOthers(want)
+	dirs = in.dirs(dirs)
+	want := m.wanted(s, dirs, in)
+	m.closeOthers(want, in)
 	m.openMissing(want)
-	m.clean(s, dirs, groups, want)
-	m.cfg.Metrics.Rebuilds.Add(float64(m.rebuilds.ended(groups)))
-	m.tellCoordinators(s)
+	m.clean(s, dirs, want)
+	m.cfg.Metrics.Rebuilds.Add(float64(m.rebuilds.ended(s)))
+	m.tellServices(m.compared, s)
+	m.compared = s
 	m.mu.Lock()
 	m.passed = s.Version
 	m.mu.Unlock()
@@ -329,34 +337,6 @@ func (m *Manager) madeDir(name string) {
 	}
 }
 
-// tellCoordinators lets services know of topics that came, grew or went, and of what else groups and queues go by.
-func (m *Manager) tellCoordinators(s *metadata.State) {
-	old := m.told
-	if m.told = s; !concernsServices(old, s) {
-		return
-	}
-	for _, h := range m.All() {
-		if svc := h.Service(); svc != nil {
-			svc.TopicsChanged()
-		}
-	}
-}
-
-func concernsServices(old, s *metadata.State) bool {
-	if old == nil || old.Level != s.Level {
-		return true
-	}
-	for before, after := range s.ChangedPartitions(old) {
-		if before == nil || after == nil || before.Topic != after.Topic {
-			return true
-		}
-	}
-	for range s.ChangedGroups(old) {
-		return true
-	}
-	return false
-}
-
 // tellSettings hands on settings of brokers that were altered.
 func (m *Manager) tellSettings(s *metadata.State) {
 	if maps.EqualFunc(s.BrokerSettings, m.settings, maps.Equal[map[string]string]) {
@@ -390,12 +370,10 @@ func (m *Manager) serverID(generation int32) string {
 
 // present lists the replicas that are on the disk and on record in the vote store, as far as s knows their partitions.
 // They are what this broker had last, whatever s says of them.
-func (m *Manager) present(
-	s *metadata.State, dirs []replicaDir, groups map[transport.GroupID]*metadata.Partition,
-) map[transport.GroupID]wanted {
+func (m *Manager) present(s *metadata.State, dirs []replicaDir) map[transport.GroupID]wanted {
 	want := map[transport.GroupID]wanted{}
 	for _, d := range dirs {
-		p, id := groups[d.group], m.serverID(d.generation)
+		p, id := s.PartitionOf(d.group), m.serverID(d.generation)
 		if p == nil || d.damaged || d.deleted {
 			continue
 		}
@@ -409,19 +387,15 @@ func (m *Manager) present(
 // wanted lists by group the replicas that are assigned to this broker. It adds those that are on its disk and may still
 // be voters, although the metadata do not say so: a removal that was reported before it was certain must not cost the
 // quorum a member.
-func (m *Manager) wanted(
-	s *metadata.State, dirs []replicaDir, groups map[transport.GroupID]*metadata.Partition,
-) map[transport.GroupID]wanted {
+func (m *Manager) wanted(s *metadata.State, dirs []replicaDir, in scope) map[transport.GroupID]wanted {
 	want := make(map[transport.GroupID]wanted, len(dirs))
-	for _, t := range s.AllTopics() {
-		for _, p := range t.Partitions {
-			if r, ok := p.Local(m.cfg.ID, m.cfg.Incarnation); ok {
-				want[p.Group] = wanted{t, p, r.ServerID}
-			}
+	for p := range in.partitionsOn(s, m.cfg.ID) {
+		if r, ok := p.Local(m.cfg.ID, m.cfg.Incarnation); ok {
+			want[p.Group] = wanted{s.Topic(p.Topic), p, r.ServerID}
 		}
 	}
 	for _, d := range dirs {
-		p := groups[d.group]
+		p := s.PartitionOf(d.group)
 		if _, ok := want[d.group]; ok || p == nil || d.damaged || d.deleted {
 			continue
 		}
@@ -441,8 +415,8 @@ func (m *Manager) inUse(d replicaDir) bool {
 }
 
 // closeOthers stops the replicas that are not wanted, and forgets those that have ended. The others learn what is new.
-func (m *Manager) closeOthers(want map[transport.GroupID]wanted) {
-	for _, h := range m.All() {
+func (m *Manager) closeOthers(want map[transport.GroupID]wanted, in scope) {
+	for _, h := range in.replicas(m) {
 		w, ok := want[h.Group]
 		if ok && w.serverID == h.ServerID && w.topic.Name == h.TP.Topic { // a retained topic reopens under its new name
 			h.update(w.topic, w.partition)
@@ -483,16 +457,13 @@ func (m *Manager) openMissing(want map[transport.GroupID]wanted) {
 // of replicas that neither vote nor are to vote. Any State can tell, even an old one, since groups and generations are
 // never used twice. A directory that was set aside as damaged has to stay longer, until the partition has all the
 // replicas that it should have.
-func (m *Manager) clean(
-	s *metadata.State, dirs []replicaDir, groups map[transport.GroupID]*metadata.Partition,
-	want map[transport.GroupID]wanted,
-) {
+func (m *Manager) clean(s *metadata.State, dirs []replicaDir, want map[transport.GroupID]wanted) {
 	for _, d := range dirs {
 		if d.deleted { // a broker that stopped has not come to the end of it
 			m.removals.begin(d, false)
 			continue
 		}
-		id, p := m.serverID(d.generation), groups[d.group]
+		id, p := m.serverID(d.generation), s.PartitionOf(d.group)
 		h := m.ByGroup(d.group)
 		if h != nil && h.ServerID == id && !d.damaged {
 			continue
@@ -500,7 +471,7 @@ func (m *Manager) clean(
 		if w, ok := want[d.group]; ok && w.serverID == id {
 			continue
 		}
-		deleted := s.GroupDeleted(d.group, groups)
+		deleted := s.PartitionDeleted(d.group)
 		surplus := p != nil && p.Surplus(id) && (!d.damaged || !p.Moving())
 		if deleted || surplus {
 			m.removals.begin(d, h == nil)

@@ -25,11 +25,11 @@ func (r *rebuilds) begin(g transport.GroupID, serverID string) {
 
 // ended counts those whose partition is whole again, with a replica here or, if the controller chose so, elsewhere.
 // Deleted partitions are forgotten.
-func (r *rebuilds) ended(groups map[transport.GroupID]*metadata.Partition) (n int) {
+func (r *rebuilds) ended(s *metadata.State) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for g, id := range r.waiting {
-		p := groups[g]
+		p := s.PartitionOf(g)
 		if p != nil && (p.Moving() || !p.Surplus(id)) {
 			continue
 		}

@@ -182,7 +182,7 @@ func TestDeletionIsPaced(t *testing.T) {
 	m.pace = rate.NewLimiter(20*deleteStep, deleteStep)
 	began := time.Now()
 	s := metadata.NewState()
-	m.clean(s, dirs, s.Groups(), m.wanted(s, dirs, s.Groups()))
+	m.clean(s, dirs, m.wanted(s, dirs, nil))
 	m.removals.wg.Wait()
 	if left, err := os.ReadDir(m.dir); err != nil || len(left) != 0 {
 		t.Errorf("%v is left, %v", left, err)

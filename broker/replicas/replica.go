@@ -39,6 +39,7 @@ type Replica struct {
 	Group    transport.GroupID
 	ServerID string // in the Raft configuration
 	dirName  string
+	kind     metadata.Kind
 
 	ctx    context.Context // ends when the replica is to close
 	cancel context.CancelFunc
@@ -79,8 +80,8 @@ func newReplica(m *Manager, w wanted) *Replica {
 	_, _, generation, _ := metadata.ParseServerID(w.serverID)
 	h := &Replica{
 		m: m, name: w.partition.String(), TP: w.partition.TP(), Group: w.partition.Group, ServerID: w.serverID,
-		dirName: dirName(w.partition.TP(), w.partition.Group, generation),
-		topic:   w.topic, partition: w.partition, done: make(chan struct{}), wake: make(chan struct{}, 1),
+		dirName: dirName(w.partition.TP(), w.partition.Group, generation), kind: w.topic.Kind,
+		topic: w.topic, partition: w.partition, done: make(chan struct{}), wake: make(chan struct{}, 1),
 	}
 	h.log = m.log.With("partition", h.name)
 	h.ctx, h.cancel = context.WithCancel(context.Background())

@@ -26,16 +26,16 @@ func onTheMove(former ...metadata.Replica) *metadata.State {
 func TestRemovedReplicaStaysRemoved(t *testing.T) {
 	m, fs, d := removalFixture(t)
 	s, listed := onTheMove(), []replicaDir{d}
-	if want := m.wanted(s, listed, s.Groups()); want[d.group].serverID != "1-x-1" {
+	if want := m.wanted(s, listed, nil); want[d.group].serverID != "1-x-1" {
 		t.Errorf("before the removal, %q is wanted", want[d.group].serverID)
 	}
 	m.removals.begin(d, true)
-	if want := m.wanted(s, listed, s.Groups()); len(want) > 0 {
+	if want := m.wanted(s, listed, nil); len(want) > 0 {
 		t.Errorf("during the removal, %s is wanted", want[d.group].serverID)
 	}
 	fs.result <- nil
 	m.removals.wg.Wait()
-	if want := m.wanted(s, listed, s.Groups()); len(want) > 0 {
+	if want := m.wanted(s, listed, nil); len(want) > 0 {
 		t.Errorf("after the removal, %s is wanted", want[d.group].serverID)
 	}
 }
@@ -55,7 +55,7 @@ func TestOldDirectoryDisplacesNoVoter(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := onTheMove(metadata.Replica{Broker: 1, ServerID: "1-x-3"})
-	if got := m.wanted(s, dirs, s.Groups())[d.group].serverID; got != "1-x-3" {
+	if got := m.wanted(s, dirs, nil)[d.group].serverID; got != "1-x-3" {
 		t.Errorf("%q is wanted", got)
 	}
 }

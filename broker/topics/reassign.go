@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -96,13 +97,14 @@ func (ts *Topics) Reassignments(ctx context.Context, tps []api.TopicPartition) (
 		}
 		return out, nil
 	}
-	for _, t := range s.SortedTopics() {
-		for _, p := range t.Partitions {
-			if p.Reassignment != nil {
-				out = append(out, describeReassignment(p))
-			}
+	for p := range s.Unsettled() {
+		if p.Reassignment != nil {
+			out = append(out, describeReassignment(p))
 		}
 	}
+	slices.SortFunc(out, func(a, b api.Reassignment) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
 	return out, nil
 }
 

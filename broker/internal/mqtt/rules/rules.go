@@ -58,7 +58,7 @@ type Set struct {
 // New finds the rules in the metadata.
 func New(cluster *metadata.State) *Set {
 	s := &Set{Metadata: cluster, Sources: Sources{}, tables: map[tenancy.Key]*Table{}}
-	for _, topic := range cluster.Topics {
+	for _, topic := range cluster.MQTTTopics() {
 		tenant, name := tenancy.Split(topic.Name)
 		filters := topic.MQTTFilters()
 		if filters == nil && name != mqtt.DefaultTopic || topic.Internal || api.OriginalTopic(name) != name {
