@@ -287,7 +287,7 @@ func (b *Broker) recordedAddr(id api.BrokerID) string {
 	if n == nil {
 		return ""
 	}
-	brokers := n.State().Brokers
+	brokers := n.Latest().Brokers
 	if _, met := b.met.Load(id); brokers[id] == nil || !b.sameAddr && !met {
 		return ""
 	}

@@ -164,7 +164,7 @@ func listenerGaps(brokers []api.Endpoint) []string {
 // warnOfListenerGaps is called once, when this broker knows of the others.
 func (b *Broker) warnOfListenerGaps() {
 	var brokers []api.Endpoint
-	for _, r := range b.node.State().SortedBrokers() {
+	for _, r := range b.node.Latest().SortedBrokers() {
 		brokers = append(brokers, r.Endpoint())
 	}
 	for _, gap := range listenerGaps(brokers) {

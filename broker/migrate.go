@@ -101,7 +101,7 @@ func (b *Broker) needsUpgrade(ctx context.Context, cluster string, peer *metadat
 // inMigratedCluster says whether the first release created this broker's cluster.
 func (b *Broker) inMigratedCluster() bool {
 	n := b.nodeRef.Load()
-	return b.identity.Migrated() || n != nil && n.State().MigratedBelow > 0
+	return b.identity.Migrated() || n != nil && n.Latest().MigratedBelow > 0
 }
 
 // runsFirstRelease recognizes the gossip of the first release. It has no feature levels, and uses their field for the

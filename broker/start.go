@@ -218,7 +218,7 @@ func (b *Broker) openMetadata(context.Context) error {
 	if err != nil {
 		return err
 	}
-	self := n.State().Brokers[b.cfg.ID]
+	self := n.Latest().Brokers[b.cfg.ID]
 	b.node, b.sameAddr = n, self != nil && self.PeerAddr == b.peerAddr
 	b.nodeRef.Store(n)
 	t := b.cfg.Timing

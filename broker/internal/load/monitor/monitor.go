@@ -103,7 +103,7 @@ func (m *Monitor) poll(ctx context.Context) *load.Cluster {
 func (m *Monitor) Collect(ctx context.Context, t *metadata.Topic) map[api.BrokerID]*load.Broker {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	brokers, name := m.route.Metadata.State().SortedBrokers(), ""
+	brokers, name := m.route.Metadata.Latest().SortedBrokers(), ""
 	if t != nil {
 		name = t.Name
 		hosts := map[api.BrokerID]bool{}
@@ -147,7 +147,7 @@ func (m *Monitor) onReport(_ context.Context, topic string) (report, error) {
 		return r, nil
 	}
 	wanted := map[uint64]bool{}
-	if t := m.route.Metadata.State().Topics[topic]; t != nil {
+	if t := m.route.Metadata.Latest().Topic(topic); t != nil {
 		for _, p := range t.Partitions {
 			wanted[uint64(p.Group)] = true
 		}

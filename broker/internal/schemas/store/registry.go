@@ -41,7 +41,7 @@ type Registry struct {
 // New returns a Registry that answers other brokers. Its cache needs Run.
 func New(router *route.Router, cfg Config) *Registry {
 	r := &Registry{route: router, cfg: cfg,
-		host:  host{metadata: router.Metadata.Latest, current: router.Current, now: cfg.Now, parser: newParser()},
+		host:  host{metadata: router.Metadata.Latest, current: router.UpToDate, now: cfg.Now, parser: newParser()},
 		cache: cache{subjects: map[subjectKey]*Subject{}, missed: make(chan struct{}, 1)}}
 	for _, c := range allCalls {
 		c.handle(r)
