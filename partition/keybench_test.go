@@ -18,7 +18,10 @@ import (
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
 
-var benchKeys = flag.Int("keys.count", 10_000_000, "number of keys for BenchmarkKeyIndex")
+var (
+	benchKeys     = flag.Int("keys.count", 10_000_000, "number of keys for BenchmarkKeyIndex")
+	benchReplicas = flag.Int("keys.replicas", 3, "number of replicas for BenchmarkKeyIndex")
+)
 
 func benchKey(b []byte, i int) []byte {
 	return strconv.AppendInt(append(b, "order-"...), 1e9+int64(i), 10)
@@ -38,7 +41,7 @@ func processNanos() float64 {
 	return float64(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkKeyIndex fills three replicas on disk with records of 16-byte keys and 100-byte values, and looks keys up.
+// BenchmarkKeyIndex fills replicas on disk with records of 16-byte keys and 100-byte values, and looks keys up.
 // Run it with -benchtime 1x.
 func BenchmarkKeyIndex(b *testing.B) {
 	for _, shape := range []struct {
@@ -49,7 +52,7 @@ func BenchmarkKeyIndex(b *testing.B) {
 		for _, on := range []bool{false, true} {
 			b.Run(fmt.Sprintf("%s/index=%v", shape.name, on), func(b *testing.B) {
 				dir, keys := b.TempDir(), float64(*benchKeys)
-				c := newCluster(b, 3, func(cfg *Config) {
+				c := newCluster(b, *benchReplicas, func(cfg *Config) {
 					cfg.FS, cfg.Dir = vfs.OS(), filepath.Join(dir, string(cfg.LocalID))
 					cfg.Settings.KeyIndex, cfg.Budget = on, NewBudget(128<<20, 1024)
 				})
@@ -65,7 +68,7 @@ func BenchmarkKeyIndex(b *testing.B) {
 					b.ReportMetric(float64(r.KeyIndexStatus().MemoryBytes)/keys, "memory-B/key")
 					b.ReportMetric(float64(r.KeyIndexStatus().DiskBytes)/keys, "disk-B/key")
 				}
-				b.ReportMetric((liveHeap()-heap)/3/keys, "heap-B/key")
+				b.ReportMetric((liveHeap()-heap)/float64(*benchReplicas)/keys, "heap-B/key")
 			})
 		}
 	}

@@ -42,7 +42,9 @@ func (e *KeyConflictError) Unwrap() error { return ErrKeyConflict }
 
 // submitIfKey evaluates a condition without any lock or budget, and then calls submit. A refusal goes through the
 // sequencer too, which first answers the retry of a stored batch.
-func (r *Replica) submitIfKey(ctx context.Context, c KeyCondition, sub submission, submit func(submission) error) error {
+func (r *Replica) submitIfKey(
+	ctx context.Context, c KeyCondition, sub submission, submit func(submission) error,
+) error {
 	for ctx.Err() == nil {
 		if err := r.tryIfKey(ctx, c, sub, submit); !errors.Is(err, errKeyChanged) {
 			return err

@@ -92,7 +92,8 @@ func (l *keyLookup) overtaken() bool {
 }
 
 // each visits the key's records in a range, except aborted ones. It returns the rest of the range, which includes a
-// record that visit has refused. A forward lookup also ends after keyPageTime.
+// record that visit has refused. A forward lookup also ends after keyPageTime. A backward lookup visits only the
+// key's newest record of each batch.
 func (l *keyLookup) each(ctx context.Context, q keyindex.Query, visit keyVisitor) (_ keyindex.Query, err error) {
 	q.Hash, q.Limit = keyindex.Hash(l.key), 4
 	var candidates []record.Offset
@@ -158,10 +159,10 @@ func (l *keyLookup) visitBatch(
 			rec, ok, err := finder.Find(o)
 			ok = ok && rec.Key != nil && bytes.Equal(rec.Key, l.key)
 			if err != nil || ok && !visit(rec, openBy) {
-				q.Skip(o+1, o)
+				q.Skip(o+1, o) // o stays in the query, in either direction
 				return err
 			}
-			if q.Skip(o, o+1); ok && q.Backward { // these visitors need only the newest record of each batch
+			if q.Skip(o, o+1); ok && q.Backward {
 				q.Skip(h.BaseOffset, h.Next())
 				break
 			}

@@ -90,11 +90,13 @@ func (r *Replica) ReadByKey(ctx context.Context, req KeyRequest) (KeyResult, err
 	})
 }
 
-// payloadBytes counts two bytes more for each header, so that empty headers are bounded too.
+// headerFieldBytes is the memory of an empty header.
+const headerFieldBytes = 40
+
 func payloadBytes(r record.Record) int {
 	n := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
-		n += len(h.Key) + len(h.Value) + 2
+		n += len(h.Key) + len(h.Value) + headerFieldBytes
 	}
 	return n
 }

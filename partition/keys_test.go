@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/flotilla-log/flotilla/partition/internal/keyindex"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -218,11 +220,71 @@ func TestKeysInTheObjectStore(t *testing.T) {
 	c.eventually("the index files are deleted", func() bool { return len(moved.keyFiles()) == 0 })
 }
 
+func TestKeyWithMoreRecordsThanAKeyFile(t *testing.T) {
+	const count = keyFileOffsets + 300
+	c, _ := tieredCluster(t, 1, indexed(30_000), func(cfg *Config) { cfg.Settings.MaxMessageBytes = 8 << 20 })
+	c.mustAppend(buildBatch(t, record.BuilderOptions{}, slices.Repeat([]record.Record{{Key: []byte("k")}}, count)...))
+	c.fillKeys(0, 2)
+	c.offload()
+	n := c.nodes[0]
+	n.stop()
+	wantError(t, n.mem.RemoveAll("/log/"+keyIndexDir), nil)
+	n.start()
+	c.wantLatest("absent", NoOffset)
+	c.wantLatest("k", count-1)
+	next := record.Offset(keyFileOffsets - 25_000)
+	for res := (KeyResult{Next: next, More: true}); res.More; {
+		var err error
+		if res, err = n.rep.ReadByKey(t.Context(), KeyRequest{Key: []byte("k"), From: res.Next}); err != nil ||
+			len(res.Records) > MaxKeyRecords {
+			t.Fatalf("%d records: %v", len(res.Records), err)
+		}
+		for _, rec := range res.Records {
+			if next++; rec.Offset != next-1 {
+				t.Fatalf("offset %d, want %d", rec.Offset, next-1)
+			}
+		}
+	}
+	if next != count || n.rep.LocalStart() < next {
+		t.Errorf("the pages end at %d, and the local log begins at %d", next, n.rep.LocalStart())
+	}
+}
+
+func TestKeyLookupOvertakenByCompaction(t *testing.T) {
+	c := newCluster(t, 1, indexed(8), compacted(new(atomic.Int64)))
+	c.fillKeys(0, 40)
+	r, last := c.leader().rep, NoOffset
+	overwrite := sync.OnceFunc(func() {
+		c.fillKeys(0, 40)
+		c.eventually("the first record is compacted", func() bool {
+			_, err := r.Compact(t.Context(), 1<<20, noPace)
+			return err == nil && records(t, r)[0].Offset > 0
+		})
+	})
+	err := c.byKey(func(r *Replica) error {
+		_, err := r.lookUpKey(t.Context(), []byte("0"), func(l *keyLookup) (err error) {
+			overwrite()
+			last, _, err = l.last(t.Context(), noProducer)
+			return err
+		})
+		return err
+	})
+	if err != nil || last != 40 {
+		t.Errorf("the key is at offset %d: %v", last, err)
+	}
+	c.eventually("the index forgets the compacted record", func() bool {
+		found, err := r.keys.indexer.Load().Find(t.Context(),
+			keyindex.Query{Hash: keyindex.Hash([]byte("0")), To: 40, Limit: 1})
+		return err == nil && len(found) == 0
+	})
+}
+
 func TestKeysOfAMirror(t *testing.T) {
 	c := newCluster(t, 1, indexed(1), asMirror)
 	w := c.mirrorWriter(nil)
 	for _, base := range []record.Offset{5, 1 << 33} {
-		wantError(t, w.Append(t.Context(), keyedBatch(t, record.BuilderOptions{BaseOffset: base}, "k", fmt.Sprint(base))), nil)
+		batch := keyedBatch(t, record.BuilderOptions{BaseOffset: base}, "k", fmt.Sprint(base))
+		wantError(t, w.Append(t.Context(), batch), nil)
 		wantError(t, w.Flush(t.Context()), nil)
 	}
 	c.wantLatest("k", 1<<33)

@@ -295,8 +295,11 @@ func TestEvictionKeepsWhatTheMachineNeeds(t *testing.T) {
 	m.unsettled.Store(30)
 	m.command.Store(15)
 	c, _ := tieredCluster(t, 1, func(cfg *Config) { cfg.Machine, cfg.Settings.KeepUnsettled = m, true })
-	c.fill(60, 1000)
 	r := c.leader().rep
+	for range 10 { // a keeper that falls behind drops checkpoints, and then keeps more segments
+		c.fill(6, 1000)
+		c.eventually("the checkpoints are written", func() bool { _, pending := r.keeper.next(); return !pending })
+	}
 	for more := true; more; {
 		more, _ = r.Offload(t.Context())
 	}

@@ -21,7 +21,10 @@ type Entry struct {
 	Offset record.Offset
 }
 
-const entryBytes = 16
+const (
+	entryBytes       = 16
+	insertionSortMax = 16
+)
 
 func compare(a, b Entry) int {
 	if a.Hash != b.Hash {
@@ -30,8 +33,8 @@ func compare(a, b Entry) int {
 	return cmp.Compare(a.Offset, b.Offset)
 }
 
-// sorted returns a copy in the order of a run. Hashes are uniform, so a counting sort by their top bits does nearly all
-// of the work.
+// sorted returns a copy in the order of a run. The offsets of each hash must ascend already. Hashes are uniform, so a
+// counting sort by their top bits leaves little for an insertion sort.
 func sorted(entries []Entry) []Entry {
 	width := bits.Len(uint(len(entries) / 2))
 	shift, ends := hashBits-width, make([]int32, 1<<width)
@@ -50,10 +53,16 @@ func sorted(entries []Entry) []Entry {
 	}
 	at = 0
 	for _, end := range ends {
-		if end-at > 1 {
+		if end-at > insertionSortMax {
 			slices.SortFunc(out[at:end], compare)
 		}
 		at = end
+	}
+	for i, e := range out {
+		for ; i > 0 && out[i-1].Hash > e.Hash; i-- {
+			out[i] = out[i-1]
+		}
+		out[i] = e
 	}
 	return out
 }

@@ -100,6 +100,7 @@ func (m *memtable) find(q Query) (found []record.Offset) {
 		return sort.Search(len(m.entries), func(i int) bool { return m.entries[i].Offset >= o })
 	}
 	var matches []Entry
+	tag := le.AppendUint16(nil, uint16(q.Hash))
 	for lo, hi := place(q.From), place(q.To); lo < hi && len(found) < q.Limit; {
 		at, end := lo, hi
 		if q.Backward {
@@ -110,11 +111,11 @@ func (m *memtable) find(q Query) (found []record.Offset) {
 			lo = end
 		}
 		for matches = matches[:0]; ; at++ {
-			skip := bytes.IndexByte(m.tags[at:end], byte(q.Hash))
+			skip := bytes.Index(m.tags[2*at:2*end], tag)
 			if skip < 0 {
 				break
 			}
-			if at += skip; m.entries[at].Hash == q.Hash {
+			if at += skip / 2; m.entries[at].Hash == q.Hash {
 				matches = append(matches, m.entries[at])
 			}
 		}

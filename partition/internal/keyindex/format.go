@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/crc"
@@ -15,6 +16,7 @@ const (
 	preamble        = "FLOTKEY\n\x01\x00"
 	blockBytes      = 4 << 10
 	blockHeaderSize = 6
+	encodedEntryMax = 1 + hashBits/8 + 8
 	footerSize      = 66
 	crcSize         = 4
 	fencesMax       = 8192
@@ -77,9 +79,14 @@ func (w *writer) add(e Entry) {
 	if e.Hash == w.last.Hash {
 		base = w.last.Offset
 	}
-	w.block = binary.AppendUvarint(binary.AppendUvarint(w.block, e.Hash-w.last.Hash), uint64(e.Offset-base))
-	w.last = e
-	if w.count++; len(w.block) > blockBytes-2*binary.MaxVarintLen64 {
+	hash, offset := e.Hash-w.last.Hash, uint64(e.Offset-base)
+	n, m := (bits.Len64(hash)+7)>>3, (bits.Len64(offset)+7)>>3
+	b := w.block[len(w.block):blockBytes]
+	b[0] = byte(n<<4 | m)
+	le.PutUint64(b[1:], hash)
+	le.PutUint64(b[1+n:], offset)
+	w.block, w.last = w.block[:len(w.block)+1+n+m], e
+	if w.count++; len(w.block) > blockBytes-encodedEntryMax {
 		w.endBlock()
 	}
 }
@@ -183,19 +190,19 @@ func (r *blockReader) read(n int) ([]Entry, error) {
 func (r *blockReader) decode() (ok bool) {
 	b, e, entries := r.block[blockHeaderSize:], Entry{Offset: r.From}, r.entries[:0]
 	for range le.Uint16(r.block[crcSize:]) {
-		hash, n := binary.Uvarint(b)
-		if n <= 0 || hash >= 1<<hashBits-e.Hash {
+		if len(b) < encodedEntryMax || b[0]>>4 > hashBits/8 || b[0]&15 > 8 {
 			return false
 		}
+		n, m := uint(b[0]>>4), uint(b[0]&15)
+		hash, offset := le.Uint64(b[1:])&(1<<(8*n)-1), le.Uint64(b[1+n:])&(1<<(8*m)-1)
 		if hash > 0 {
 			e = Entry{e.Hash + hash, r.From}
 		}
-		offset, m := binary.Uvarint(b[n:])
-		if m <= 0 || offset >= uint64(r.To-e.Offset) {
+		if e.Hash >= 1<<hashBits || offset >= uint64(r.To-e.Offset) {
 			return false
 		}
 		e.Offset += record.Offset(offset)
-		b, entries = b[n+m:], append(entries, e)
+		b, entries = b[1+n+m:], append(entries, e)
 	}
 	r.entries = entries
 	return len(entries) > 0

@@ -21,7 +21,7 @@ const (
 type memtable struct {
 	from, next record.Offset
 	entries    []Entry
-	tags       []byte // the low byte of each hash, for a fast linear search
+	tags       []byte // the low two bytes of each hash, for a fast linear search
 	logBytes   int64
 	generation uint64
 	caughtUp   bool
@@ -56,6 +56,9 @@ func (x *Index) extend(ctx context.Context, to record.Offset) error {
 		if x.pool.exceeds(&m, 2) {
 			return ErrBuilding
 		}
+		if n := len(m.entries); cap(m.entries)-n < n/8 && 4*n < 3*x.pool.flushEntries {
+			m.entries = slices.Grow(m.entries, n) // append grows large slices in small steps, which copies far more
+		}
 		c := Chunk{Entries: m.entries, Next: m.next, To: v.End, Limit: 2 * x.pool.flushEntries, Bytes: m.logBytes}
 		if err := x.source.ReadLocal(ctx, &c); err != nil {
 			if x.source.View().Local > m.next { // trimmed meanwhile
@@ -64,7 +67,7 @@ func (x *Index) extend(ctx context.Context, to record.Offset) error {
 			return err
 		}
 		for _, e := range c.Entries[len(m.entries):] {
-			m.tags = append(m.tags, byte(e.Hash))
+			m.tags = le.AppendUint16(m.tags, uint16(e.Hash))
 		}
 		m.entries, m.next, m.logBytes = c.Entries, c.Next, c.Bytes
 	}
@@ -121,7 +124,7 @@ func (x *Index) flush(ctx context.Context) error {
 		x.change(func(c *contents) {
 			if m, n := &c.mem, len(old.entries); m.from == old.from {
 				m.from, m.generation, m.logBytes = old.next, generation, m.logBytes-old.logBytes
-				m.entries, m.tags = slices.Concat(m.entries[n:]), slices.Concat(m.tags[n:]) // copies free the rest
+				m.entries, m.tags = slices.Concat(m.entries[n:]), slices.Concat(m.tags[2*n:]) // copies free the rest
 				unused = c.insert(r)
 			}
 		})
