@@ -26,6 +26,9 @@ func (c *CreateTopic) apply(ch *change) (Result, error) {
 	if t.Kind == "" {
 		t.Kind = KindData
 	}
+	if err := ch.s.CheckGrowth(t); err != nil {
+		return Result{}, err
+	}
 	ch.putTopic(t)
 	ch.addPartitions(t, c.Assignment, c.ByHand)
 	return Result{}, ch.writeObjects(catalog.Topic(c.Name), t.Settings, c.Objects)
@@ -93,7 +96,11 @@ func (c *AlterTopic) apply(ch *change) (Result, error) {
 	}
 	maps.Copy(next, c.Set)
 	if !maps.Equal(next, t.Settings) {
-		ch.ownTopic(c.Name).Settings = next
+		t = ch.ownTopic(c.Name)
+		t.Settings = next
+		if err := ch.s.CheckGrowth(t); err != nil {
+			return Result{}, err
+		}
 	}
 	return Result{}, ch.writeObjects(catalog.Topic(c.Name), next, c.Objects)
 }
@@ -124,7 +131,11 @@ func (c *GrowTopic) grow(ch *change) (Result, error) {
 	if err := ch.s.AdmitPartitions(c.Name, len(c.Assignment)); err != nil {
 		return Result{}, err
 	}
-	ch.addPartitions(ch.ownTopic(c.Name), c.Assignment, c.ByHand)
+	t = ch.ownTopic(c.Name)
+	if c.Inherit && t.Inheritance.From == 0 {
+		t.Inheritance = Inheritance{From: c.From, Pending: c.From}
+	}
+	ch.addPartitions(t, c.Assignment, c.ByHand)
 	return Result{}, nil
 }
 

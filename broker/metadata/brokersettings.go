@@ -326,6 +326,11 @@ func (c *AlterBroker) apply(ch *change) (Result, error) {
 	if !maps.Equal(next, old) {
 		ch.setBrokerSettings(c.Broker, next)
 	}
+	if key, _ := inherits("cleanup.policy", false); next[key] != old[key] {
+		if err := ch.s.checkGrowthWithDefaults(); err != nil {
+			return Result{}, err
+		}
+	}
 	return Result{}, ch.writeObjects(catalog.Cluster(), nil, c.Objects)
 }
 

@@ -129,6 +129,8 @@ type GrowTopic struct {
 	Assignment [][]api.BrokerID `json:"assignment"`
 	ByHand     bool             `json:"by_hand,omitempty"`
 	If         Fingerprint      `json:"if,omitempty"`
+	// Inherit begins the topic's Inheritance. It needs feature.Elasticity.
+	Inherit bool `json:"inherit,omitempty"`
 }
 
 // DeleteTopic deletes a topic. CodeUnknownTopicOrPartition, also if the topic has another ID by now (the zero ID
@@ -209,6 +211,7 @@ var kinds = map[string]func() Command{
 	"adopt-cluster":      func() Command { return &AdoptCluster{} },
 	"restore-cluster":    func() Command { return &RestoreCluster{} },
 	"restore-topic":      func() Command { return &RestoreTopic{} },
+	"finish-growth":      func() Command { return &FinishGrowth{} },
 	"finish-restore":     func() Command { return &FinishRestore{} },
 	"resume-retention":   func() Command { return &ResumeRetention{} },
 	"raise-level":        func() Command { return &RaiseLevel{} },

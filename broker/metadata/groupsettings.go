@@ -174,6 +174,11 @@ func (c *AlterGroup) apply(ch *change) (Result, error) {
 	if err := ch.s.admitGroup(c.Group, next); err != nil {
 		return Result{}, err
 	}
+	if id := next[api.SubscriptionTopic]; id != "" {
+		if err := ch.s.Topic(ch.s.SubscribedTopic(id)).CheckGrowthWith(c.Group, next); err != nil {
+			return Result{}, err
+		}
+	}
 	if err := ch.writeGroupObjects(c.Group, next, c.Objects); err != nil {
 		return Result{}, err
 	}

@@ -171,6 +171,18 @@ var settings = []setting{
 		"MQTT topic filters, separated by commas. The topic stores the MQTT messages that match, and its records " +
 			"reach MQTT subscribers. Flotilla-specific.",
 		parseMQTTFilters},
+	{AutoPartitionsRate, "10485760",
+		"The write throughput per partition above which partitions.auto.max adds partitions, in bytes per second as " +
+			"stored (default 10 MiB). A partition above it is reported as hot. From 1 KiB to 1 TiB. Flotilla-specific.",
+		number(1<<10, 1<<40, ignored)},
+	{AutoPartitionsMax, "0",
+		"The partition count up to which the topic grows automatically under load. Growth moves keys to other " +
+			"partitions, so their order is lost. 0: disabled. Flotilla-specific.",
+		number(0, maxPartitionsPerTopic, ignored)},
+	{AutoPartitionsWindow, "300000",
+		"How long the throughput must stay high before each step of growth, in milliseconds (default 5 minutes). Up " +
+			"to 1 day. Flotilla-specific.",
+		number(1, 86_400_000, ignored)},
 	{api.PubSubSchema, "",
 		"The Pub/Sub schema that values must match, as projects/PROJECT/schemas/NAME. Such values carry no schema ID. " +
 			"Flotilla-specific, like all pubsub settings.",

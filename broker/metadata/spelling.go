@@ -76,6 +76,7 @@ func beforeKafkaSettings(key, value string) (string, bool) {
 	case "cleanup.policy":
 		return value, value != ""
 	case localRetentionMs, localRetentionBytes, remoteCopyDisable, mqttFilters,
+		AutoPartitionsMax, AutoPartitionsRate, AutoPartitionsWindow,
 		KeyValidation, KeyStrategy, KeyValidationLevel, ValueValidation, ValueStrategy, ValueValidationLevel,
 		api.PubSubSchema, api.PubSubEncoding, api.PubSubFirstRevision, api.PubSubLastRevision:
 		return value, false

@@ -135,6 +135,8 @@ type Topic struct {
 	Mirror *TopicMirror `json:"mirror,omitempty"`
 	// Shards is set in a topic that was created as a stream.
 	Shards *shard.Table `json:"shards,omitempty"`
+	// Inheritance is set by the first GrowTopic with Inherit.
+	Inheritance Inheritance `json:"inheritance,omitzero"`
 }
 
 // Partition is one partition's assignment and what its leader last reported.
