@@ -8,6 +8,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,7 +51,7 @@ type Config struct {
 	ReplaceAfter time.Duration
 	// Grace is how long a new controller only watches before it marks brokers as away and moves replicas. Default 15 s.
 	Grace time.Duration
-	// MaxMoving is the number of partitions that may move at once. Default 8.
+	// MaxMoving is the number of partitions that may move at once. Default: one for each broker, and at least 8.
 	MaxMoving int
 	// MaxBuilding is the number of replicas that may be built on one broker at once. Default 2.
 	MaxBuilding int
@@ -73,7 +74,6 @@ func setDefault[T comparable](v *T, def T) {
 func (c *Config) setDefaults() {
 	setDefault(&c.ReplaceAfter, 10*time.Minute)
 	setDefault(&c.Grace, 15*time.Second)
-	setDefault(&c.MaxMoving, 8)
 	setDefault(&c.MaxBuilding, 2)
 	setDefault(&c.Tick, time.Second)
 	if c.Now == nil {
@@ -90,8 +90,7 @@ func (c *Config) setDefaults() {
 const (
 	// breather is the least time between two looks, so that a storm of reports does not become one of plans.
 	breather = 50 * time.Millisecond
-	// planShare is how many times as long as it took to plan that pause is, at the least: a plan looks at all partitions,
-	// and while some are created there is always something new.
+	// planShare is how many times as long as it took to plan that pause is, at the least.
 	planShare = 20
 	// breatherMax bounds that: new brokers and repairs wait meanwhile.
 	breatherMax = time.Second
@@ -99,6 +98,8 @@ const (
 	stepTimeout = 5 * time.Second
 	// maxChanges bounds the partitions in one command.
 	maxChanges = 500
+	// minMoving is the default of MaxMoving in small clusters.
+	minMoving = 8
 )
 
 // Controller is the loop: one goroutine, which Close stops through ctx and waits for. All fields below wg are that
@@ -111,16 +112,16 @@ type Controller struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	leading time.Time       // since when; zero: not leading
-	planned time.Duration   // how long the last plan took
-	said    map[string]bool // what cannot be done, so that it is logged once
-	leftOut string          // the incarnation that leaveOut named last
+	leading time.Time     // since when; zero: not leading
+	planned time.Duration // how long the last plan took
+	backlog *backlog      // nil while not leading
+	leftOut string        // the incarnation that leaveOut named last
 }
 
 // New starts the loop.
 func New(cfg Config) *Controller {
 	cfg.setDefaults()
-	c := &Controller{cfg: cfg, log: cfg.Logger, wake: make(chan struct{}, 1), said: map[string]bool{}}
+	c := &Controller{cfg: cfg, log: cfg.Logger, wake: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wg.Add(1)
 	go c.run()
@@ -175,14 +176,14 @@ func (c *Controller) pause(d time.Duration) bool {
 // one begins from what is true then.
 func (c *Controller) look() (looked bool) {
 	if !c.cfg.Node.IsLeader() {
-		c.leading = time.Time{}
+		c.leading, c.backlog = time.Time{}, nil
 		return false
 	}
 	if err := c.act(); err != nil && c.ctx.Err() == nil && c.cfg.Node.IsLeader() {
 		c.log.Warn("controller step failed; will retry", "error", err)
 		return true
 	}
-	return metadata.LatestOf(c.cfg.Node).ClusterID != ""
+	return c.state().ClusterID != ""
 }
 
 func (c *Controller) act() error {
@@ -191,13 +192,13 @@ func (c *Controller) act() error {
 		if err := c.step(c.cfg.Node.Sync); err != nil {
 			return err
 		}
-		c.leading = c.cfg.Monotonic()
+		c.leading, c.backlog = c.cfg.Monotonic(), &backlog{}
 		c.log.Info("this broker is the controller now")
 	}
-	if metadata.LatestOf(c.cfg.Node).ClusterID == "" {
+	if c.state().ClusterID == "" {
 		return nil
 	}
-	if c.cfg.Migrated && metadata.LatestOf(c.cfg.Node).Legacy() {
+	if c.cfg.Migrated && c.state().Legacy() {
 		if err := c.propose(&metadata.AdoptCluster{}); err != nil {
 			return err
 		}
@@ -211,6 +212,8 @@ func (c *Controller) act() error {
 	}
 	return nil
 }
+
+func (c *Controller) state() *metadata.State { return metadata.LatestOf(c.cfg.Node) }
 
 func (c *Controller) step(f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(c.ctx, stepTimeout)
@@ -229,12 +232,12 @@ func (c *Controller) propose(cmd metadata.Command) error {
 func (c *Controller) graceOver() bool { return c.cfg.Monotonic().Sub(c.leading) >= c.cfg.Grace }
 
 func (c *Controller) view(members []membership.Member) View {
-	return NewView(metadata.LatestOf(c.cfg.Node), members, c.cfg.Now())
+	return NewView(c.state(), members, c.cfg.Now())
 }
 
 // register brings the registry in line with gossip. A new broker is given its share of the replicas.
 func (c *Controller) register(members []membership.Member) error {
-	s := metadata.LatestOf(c.cfg.Node)
+	s := c.state()
 	for _, m := range members {
 		if m.State != membership.Alive || m.ClusterID != "" && m.ClusterID != s.ClusterID {
 			continue
@@ -284,7 +287,7 @@ func (c *Controller) leaveOut(b metadata.Broker, why string) {
 // raiseLevel raises the cluster's feature level by one if every registered broker supports the next. It waits for the
 // brokers that the cluster began with to be registered.
 func (c *Controller) raiseLevel([]membership.Member) error {
-	s := metadata.LatestOf(c.cfg.Node)
+	s := c.state()
 	next := s.Level + 1
 	unregistered := func(m metadata.Server) bool { return s.Brokers[m.Broker] == nil }
 	if !c.graceOver() || len(s.Brokers) == 0 || len(s.Lacking(next)) > 0 ||
@@ -328,7 +331,8 @@ func (c *Controller) markAway(members []membership.Member) error {
 }
 
 func (c *Controller) limits() Limits {
-	return Limits{MaxMoving: c.cfg.MaxMoving, MaxBuilding: c.cfg.MaxBuilding, ReplaceAfter: c.cfg.ReplaceAfter}
+	moving := cmp.Or(c.cfg.MaxMoving, max(minMoving, len(c.state().Brokers)))
+	return Limits{MaxMoving: moving, MaxBuilding: c.cfg.MaxBuilding, ReplaceAfter: c.cfg.ReplaceAfter}
 }
 
 // keepGroup makes one step in the metadata group's membership.
@@ -366,7 +370,7 @@ func (c *Controller) changeGroup(ctx context.Context, step GroupStep) error {
 	n, s := c.cfg.Node, step.Server
 	switch step.Action {
 	case AddMember, PromoteMember:
-		b := n.State().Brokers[s.Broker]
+		b := c.state().Brokers[s.Broker]
 		if b == nil || metadata.MemberID(b.ID, b.Incarnation) != s.ServerID {
 			return errors.New("the broker has re-registered")
 		}
@@ -387,7 +391,7 @@ func (c *Controller) move(members []membership.Member) error {
 		return nil
 	}
 	began := time.Now()
-	plan := MakePlan(c.view(members), c.limits())
+	plan := c.backlog.plan(c.view(members), c.limits())
 	c.planned = time.Since(began)
 	c.sayBlocked(plan.Blocked)
 	for i, ch := range plan.Changes {
@@ -408,15 +412,11 @@ func (c *Controller) move(members []membership.Member) error {
 }
 
 func (c *Controller) sayBlocked(blocked []api.PartitionProblem) {
-	now := map[string]bool{}
 	for _, b := range blocked {
-		text := fmt.Sprintf("%s/%d: %s", b.Topic, b.Partition, b.Problem)
-		now[text] = true
-		if !c.said[text] {
+		if c.backlog.firstReport(b) {
 			c.log.Warn("cannot repair", "partition", fmt.Sprintf("%s/%d", b.Topic, b.Partition), "problem", b.Problem)
 		}
 	}
-	c.said = now
 }
 
 // forget removes the records of brokers that were decommissioned and stopped, after the metadata group is rid of them.

@@ -27,14 +27,24 @@ func (v View) fullRank(id api.BrokerID) int {
 	return 0
 }
 
-// load counts what brokers have, by the desired replicas.
-type load struct {
+// counts has the desired replicas and the preferred leaders of each broker.
+type counts struct {
 	replicas, leaders map[api.BrokerID]int
 }
 
-func newLoad() load { return load{map[api.BrokerID]int{}, map[api.BrokerID]int{}} }
+func newCounts() counts { return counts{map[api.BrokerID]int{}, map[api.BrokerID]int{}} }
 
-func (l load) add(brokers []api.BrokerID) {
+// countsOf reads the counts of the whole cluster from the indexes of s.
+func countsOf(s *metadata.State) counts {
+	l := counts{make(map[api.BrokerID]int, len(s.Brokers)), make(map[api.BrokerID]int, len(s.Brokers))}
+	for id := range s.Brokers {
+		c := s.CountsOf(id)
+		l.replicas[id], l.leaders[id] = c.Desired, c.Preferred
+	}
+	return l
+}
+
+func (l counts) add(brokers []api.BrokerID) {
 	for i, id := range brokers {
 		l.replicas[id]++
 		if i == 0 {
@@ -43,8 +53,8 @@ func (l load) add(brokers []api.BrokerID) {
 	}
 }
 
-func loadOf(topics []*metadata.Topic) load {
-	l := newLoad()
+func loadOf(topics []*metadata.Topic) counts {
+	l := newCounts()
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			l.add(metadata.BrokerIDs(p.Replicas))
@@ -63,7 +73,7 @@ func Place(v View, existing *metadata.Topic, count int32, rf int16) ([][]api.Bro
 		return nil, api.Errorf(api.CodeInvalidReplicationFactor,
 			"a replication factor of %d is not possible: %d brokers are alive and not draining", rf, len(brokers))
 	}
-	p := placer{View: v, brokers: brokers, all: loadOf(v.State.SortedTopics()), topic: newLoad(),
+	p := placer{View: v, brokers: brokers, all: countsOf(v.State.Indexed()), topic: newCounts(),
 		pairs: map[[2]api.BrokerID]int{}}
 	if existing != nil {
 		p.topic = loadOf([]*metadata.Topic{existing})
@@ -80,7 +90,7 @@ func Place(v View, existing *metadata.Topic, count int32, rf int16) ([][]api.Bro
 type placer struct {
 	View
 	brokers    []*metadata.Broker
-	all, topic load
+	all, topic counts
 	pairs      map[[2]api.BrokerID]int // how often two brokers got the same partition, so that not always the same two do
 }
 
@@ -129,96 +139,4 @@ func (p *placer) next(chosen []*metadata.Broker) *metadata.Broker {
 		}
 	}
 	return best
-}
-
-// balanceLeaders reorders replica lists so that the numbers of leaders (first replicas) differ by no more than the
-// lists make necessary. counts has the present numbers, those of the lists included, and is kept up to date. Only
-// brokers that may lead get more.
-//
-// A broker that leads too much passes a partition to another of its replicas, that one perhaps one of its own to a
-// third, and so on to a broker that leads at least two fewer: such a path exists as long as the numbers can get any
-// closer.
-func balanceLeaders(lists [][]api.BrokerID, counts map[api.BrokerID]int, mayLead func(api.BrokerID) bool) {
-	led := map[api.BrokerID][]int{} // which lists a broker leads
-	for i, l := range lists {
-		led[l[0]] = append(led[l[0]], i)
-	}
-	for range len(lists) * len(lists) {
-		path := leaderPath(lists, led, counts, mayLead)
-		if path == nil {
-			return
-		}
-		for _, step := range path {
-			from := lists[step.list][0]
-			promote(lists[step.list], step.to)
-			led[from] = slices.DeleteFunc(led[from], func(i int) bool { return i == step.list })
-			led[step.to] = append(led[step.to], step.list)
-			slices.Sort(led[step.to])
-			counts[from]--
-			counts[step.to]++
-		}
-	}
-}
-
-// promote puts a broker first and keeps the order of the others.
-func promote(l []api.BrokerID, id api.BrokerID) {
-	i := slices.Index(l, id)
-	copy(l[1:i+1], l[:i])
-	l[0] = id
-}
-
-type leaderStep struct {
-	list int
-	to   api.BrokerID
-}
-
-// leaderPath searches, from the busiest broker on, a way to one that leads at least two fewer.
-func leaderPath(
-	lists [][]api.BrokerID, led map[api.BrokerID][]int, counts map[api.BrokerID]int, mayLead func(api.BrokerID) bool,
-) []leaderStep {
-	starts := make([]api.BrokerID, 0, len(led))
-	for id := range led {
-		starts = append(starts, id)
-	}
-	slices.SortFunc(starts, func(a, b api.BrokerID) int {
-		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
-	})
-	for _, start := range starts {
-		if path := pathFrom(start, lists, led, counts, mayLead); path != nil {
-			return path
-		}
-	}
-	return nil
-}
-
-func pathFrom(
-	start api.BrokerID, lists [][]api.BrokerID, led map[api.BrokerID][]int, counts map[api.BrokerID]int,
-	mayLead func(api.BrokerID) bool,
-) []leaderStep {
-	type via struct {
-		from api.BrokerID
-		step leaderStep
-	}
-	seen := map[api.BrokerID]via{start: {}}
-	for queue := []api.BrokerID{start}; len(queue) > 0; queue = queue[1:] {
-		at := queue[0]
-		for _, i := range led[at] {
-			for _, to := range lists[i][1:] {
-				if _, known := seen[to]; known || !mayLead(to) {
-					continue
-				}
-				seen[to] = via{at, leaderStep{i, to}}
-				queue = append(queue, to)
-				if counts[to] > counts[start]-2 {
-					continue
-				}
-				var path []leaderStep
-				for b := to; b != start; b = seen[b].from {
-					path = append(path, seen[b].step)
-				}
-				return path // last step first, so that every broker on the way still leads what it passes on
-			}
-		}
-	}
-	return nil
 }

@@ -59,25 +59,44 @@ type Plan struct {
 // or damaged; replicas on brokers that stayed away; replicas on draining brokers; reassignments that operators asked
 // for; and, if it is asked for, the rebalance. Nothing is planned while fewer than a majority of the brokers is alive:
 // then it is more likely this broker that is cut off.
+//
+// MakePlan visits all partitions. The Controller plans from what has changed.
 func MakePlan(v View, lim Limits) Plan {
-	p := planner{View: v, lim: lim, load: loadOf(v.State.SortedTopics()), building: map[api.BrokerID]int{},
-		changed: map[api.TopicPartition]bool{}}
-	if !v.majority(p.load) {
+	p := newPlanner(v, lim)
+	return p.run(sortedPartitions(p.State), &schedule{})
+}
+
+func sortedPartitions(s *metadata.State) []*metadata.Partition {
+	parts := make([]*metadata.Partition, 0, s.PartitionCount())
+	for _, t := range s.AllTopics() {
+		parts = append(parts, t.Partitions...)
+	}
+	return parts
+}
+
+func newPlanner(v View, lim Limits) *planner {
+	v.State = v.State.Indexed()
+	return &planner{View: v, lim: lim, load: countsOf(v.State), targets: v.eligible(), slots: lim.MaxMoving,
+		building: map[api.BrokerID]int{}, changed: map[api.TopicPartition]bool{}}
+}
+
+// run plans for the given partitions, which include all that move. Without a schedule it plans no rebalance.
+func (p *planner) run(parts []*metadata.Partition, s *schedule) Plan {
+	if !p.majority(p.load) {
 		return p.plan
 	}
-	p.slots = lim.MaxMoving
-	for _, t := range v.State.SortedTopics() {
-		for _, part := range t.Partitions {
-			if part.Moving() && p.hasQuorum(part) { // others do not move, and nobody need wait for them
-				p.slots--
-				p.countBuilds(part)
-			}
-			p.inspect(part)
+	for _, part := range parts {
+		if part.Moving() && p.hasQuorum(part) { // others do not move, and nobody need wait for them
+			p.slots--
+			p.countBuilds(part)
 		}
+		p.inspect(part)
 	}
 	p.repairAll()
-	p.reassignAll()
-	p.rebalance()
+	p.reassignAll(parts)
+	if s != nil {
+		p.rebalance(s)
+	}
 	return p.plan
 }
 
@@ -98,7 +117,7 @@ func (p *planner) mayBuild(id api.BrokerID) bool {
 
 // majority says that most brokers are alive. A broker that is away and is to have no replicas does not count: a machine
 // that was lost for good stays registered until somebody decommissions it.
-func (v View) majority(l load) bool {
+func (v View) majority(l counts) bool {
 	alive, missing := 0, 0
 	for id, b := range v.State.Brokers {
 		switch {
@@ -115,7 +134,8 @@ func (v View) majority(l load) bool {
 type planner struct {
 	View
 	lim      Limits
-	load     load
+	load     counts
+	targets  []*metadata.Broker   // the eligible brokers
 	slots    int                  // how many more partitions may begin to move
 	building map[api.BrokerID]int // replicas that brokers are building
 	broken   []repair
@@ -204,7 +224,7 @@ func (p *planner) stuck(part *metadata.Partition, r metadata.Replica) bool {
 
 // spaceElsewhere says that a broker is full, and that one which has none of the replicas is not.
 func (p *planner) spaceElsewhere(replicas []metadata.Replica, id api.BrokerID) bool {
-	return p.Full[id] && slices.ContainsFunc(p.eligible(), func(b *metadata.Broker) bool {
+	return p.Full[id] && slices.ContainsFunc(p.targets, func(b *metadata.Broker) bool {
 		return !p.Full[b.ID] && !slices.Contains(metadata.BrokerIDs(replicas), b.ID)
 	})
 }
@@ -307,13 +327,19 @@ func join(a, b string) string {
 func (p *planner) bestFor(replicas []metadata.Replica, i int) *metadata.Broker {
 	var best *metadata.Broker
 	var bestRank [3]int
-	for _, b := range p.eligible() {
+	var racks []string // of the other replicas
+	for j, r := range replicas {
+		if o := p.State.Brokers[r.Broker]; j != i && o != nil {
+			racks = append(racks, o.Rack)
+		}
+	}
+	for _, b := range p.targets {
 		if slices.ContainsFunc(replicas, func(r metadata.Replica) bool { return r.Broker == b.ID }) {
 			continue
 		}
 		rank := [3]int{p.fullRank(b.ID), 0, p.load.replicas[b.ID]}
-		for j, r := range replicas {
-			if o := p.State.Brokers[r.Broker]; j != i && o != nil && o.Rack == b.Rack {
+		for _, rack := range racks {
+			if rack == b.Rack {
 				rank[1]++
 			}
 		}
@@ -377,48 +403,6 @@ func (p *planner) change(part *metadata.Partition, next []metadata.Replica, why 
 
 func (p *planner) block(part *metadata.Partition, problem string) {
 	p.plan.Blocked = append(p.plan.Blocked, api.PartitionProblem{TopicPartition: part.TP(), Problem: problem})
-}
-
-// rebalance takes the next moves of a rebalance, if it is asked for and there is nothing more urgent. Leaders are
-// evened out when no replica is left to move, so that they are chosen once.
-func (p *planner) rebalance() {
-	if !p.State.Rebalance || len(p.plan.Changes) > 0 || p.slots <= 0 {
-		return
-	}
-	m := rebalanced(p.View, false, p.slots+movesAhead)
-	moving := p.slots < p.lim.MaxMoving
-	for _, mp := range m.parts {
-		moves := mp.moves()
-		if slices.ContainsFunc(moves, func(m api.ReplicaMove) bool { return p.Full[m.To] }) {
-			moving = true // the rebalance waits for space
-		} else if len(moves) > 0 && p.slots > 0 && p.begin(moves) {
-			p.slots--
-			p.change(mp.p, mp.change().Replicas, "balance: "+describeMoves(moves))
-		}
-	}
-	if len(p.plan.Changes) > 0 || moving {
-		return
-	}
-	for _, mp := range m.parts {
-		if mp.brokers[0] != mp.p.Replicas[0].Broker {
-			p.change(mp.p, mp.change().Replicas,
-				fmt.Sprintf("balance: broker %d leads instead of %d", mp.brokers[0], mp.p.Replicas[0].Broker))
-		}
-	}
-	p.plan.Balanced = len(p.plan.Changes) == 0
-}
-
-// begin counts the builds of moves, if all of them may begin.
-func (p *planner) begin(moves []api.ReplicaMove) bool {
-	for _, m := range moves {
-		if !p.mayBuild(m.To) {
-			return false
-		}
-	}
-	for _, m := range moves {
-		p.building[m.To]++
-	}
-	return true
 }
 
 func describeMoves(moves []api.ReplicaMove) string {

@@ -139,7 +139,7 @@ func TestPlacementIsEven(t *testing.T) {
 			if err := w.create(name, int32(1+r.IntN(20)), int16(1+r.IntN(brokers))); err != nil {
 				t.Fatal(err)
 			}
-			l := loadOf([]*metadata.Topic{w.s.Topics[name]})
+			l := loadOf([]*metadata.Topic{w.s.Topic(name)})
 			if spreadOf(l.replicas, w.brokerIDs()) > 1 {
 				t.Fatalf("%s: replicas %v", name, l.replicas)
 			}
@@ -166,7 +166,7 @@ func TestGrowthIsEven(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 3 {
-			topic := w.s.Topics["t"]
+			topic := w.s.Topic("t")
 			a, err := Place(w.view(), topic, int32(1+r.IntN(5)), topic.ReplicationFactor)
 			if err != nil {
 				t.Fatal(err)

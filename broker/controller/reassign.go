@@ -12,12 +12,10 @@ import (
 // of; the rest is the same as with every move.
 
 // reassignAll begins the reassignments that wait, and gives up those that cannot be carried out any more.
-func (p *planner) reassignAll() {
-	for _, t := range p.State.SortedTopics() {
-		for _, part := range t.Partitions {
-			if part.Reassignment != nil && !part.Begun() && !p.changed[part.TP()] {
-				p.reassign(part)
-			}
+func (p *planner) reassignAll(parts []*metadata.Partition) {
+	for _, part := range parts {
+		if part.Reassignment != nil && !part.Begun() && !p.changed[part.TP()] {
+			p.reassign(part)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -16,53 +15,95 @@ import (
 
 // model is the desired placement as it would be.
 type model struct {
-	brokers map[api.BrokerID]*metadata.Broker // eligible ones
-	ids     []api.BrokerID                    // of brokers, sorted
-	racks   int                               // different ones among brokers
+	brokers map[api.BrokerID]*modelBroker // eligible ones
+	sorted  []*modelBroker                // by ID
+	racks   int                           // different ones among brokers
 	parts   []*modelPart
-	on      map[api.BrokerID][]*modelPart
-	count   map[api.BrokerID]int
-	topics  map[string]map[api.BrokerID]int // replicas by topic and broker
+}
+
+type modelBroker struct {
+	id     api.BrokerID
+	rack   int
+	count  int          // of all replicas
+	topics map[int]int  // replicas by topic
+	parts  []*modelPart // those that are not fixed
+	barred []int        // by rack: how many of parts would be in fewer racks if they went there
+	next   int          // where in parts the next search begins
 }
 
 type modelPart struct {
 	p       *metadata.Partition
+	topic   int
 	brokers []api.BrokerID
 	fixed   bool // moving, in need of repair, or placed by an operator: counts, but is left alone
+
+	moved, forRacks bool
 }
 
 // newModel makes the model. byHand includes the partitions that an operator has placed among those that may move.
 func newModel(v View, byHand bool) *model {
-	m := &model{brokers: map[api.BrokerID]*metadata.Broker{}, on: map[api.BrokerID][]*modelPart{},
-		count: map[api.BrokerID]int{}, topics: map[string]map[api.BrokerID]int{}}
-	racks := map[string]bool{}
+	m := &model{brokers: map[api.BrokerID]*modelBroker{}}
+	racks := map[string]int{}
 	for _, b := range v.eligible() {
-		m.brokers[b.ID], m.ids, racks[b.Rack] = b, append(m.ids, b.ID), true
+		if _, known := racks[b.Rack]; !known {
+			racks[b.Rack] = m.racks
+			m.racks++
+		}
+		m.brokers[b.ID] = &modelBroker{id: b.ID, rack: racks[b.Rack], topics: map[int]int{},
+			barred: make([]int, len(v.State.Brokers))}
+		m.sorted = append(m.sorted, m.brokers[b.ID])
 	}
-	m.racks = len(racks)
-	for _, t := range v.State.SortedTopics() {
-		m.topics[t.Name] = map[api.BrokerID]int{}
+	for topic, t := range v.State.SortedTopics() {
 		for _, p := range t.Partitions {
-			mp := &modelPart{p: p, brokers: metadata.BrokerIDs(p.Replicas), fixed: p.Moving() || p.Reassignment != nil ||
-				p.ByHand && !byHand || !v.hasQuorum(p)}
-			m.parts = append(m.parts, mp)
-			for _, id := range mp.brokers {
-				m.on[id] = append(m.on[id], mp)
-				m.count[id]++
-				m.topics[t.Name][id]++
-				mp.fixed = mp.fixed || m.brokers[id] == nil
-			}
+			m.add(&modelPart{p: p, topic: topic, brokers: metadata.BrokerIDs(p.Replicas),
+				fixed: p.Moving() || p.Reassignment != nil || p.ByHand && !byHand || !v.hasQuorum(p)})
 		}
 	}
 	return m
 }
 
+func (m *model) add(mp *modelPart) {
+	m.parts = append(m.parts, mp)
+	for _, id := range mp.brokers {
+		if b := m.brokers[id]; b != nil {
+			b.count++
+			b.topics[mp.topic]++
+		} else {
+			mp.fixed = true
+		}
+	}
+	if !mp.fixed {
+		for _, id := range mp.brokers {
+			m.brokers[id].parts = append(m.brokers[id].parts, mp)
+		}
+		m.bar(mp, 1)
+	}
+}
+
+// bar adds n to barred: a replica that is alone in its rack cannot go to the rack of another.
+func (m *model) bar(mp *modelPart, n int) {
+	racks := make([]int, 0, 8)
+	for _, id := range mp.brokers {
+		racks = append(racks, m.brokers[id].rack)
+	}
+	for i, id := range mp.brokers {
+		if slices.Contains(racks[:i], racks[i]) || slices.Contains(racks[i+1:], racks[i]) {
+			continue
+		}
+		for j, rack := range racks {
+			if j != i && !slices.Contains(racks[:j], rack) {
+				m.brokers[id].barred[rack] += n
+			}
+		}
+	}
+}
+
 // spread counts the racks of brokers.
 func (m *model) spread(brokers []api.BrokerID) int {
-	racks := map[string]bool{}
+	racks := make([]int, 0, 8)
 	for _, id := range brokers {
-		if b := m.brokers[id]; b != nil {
-			racks[b.Rack] = true
+		if b := m.brokers[id]; b != nil && !slices.Contains(racks, b.rack) {
+			racks = append(racks, b.rack)
 		}
 	}
 	return len(racks)
@@ -74,93 +115,107 @@ func replaced(brokers []api.BrokerID, from, to api.BrokerID) []api.BrokerID {
 	return out
 }
 
-func (m *model) move(mp *modelPart, from, to api.BrokerID) {
-	mp.brokers = replaced(mp.brokers, from, to)
-	m.on[from] = slices.DeleteFunc(m.on[from], func(o *modelPart) bool { return o == mp })
-	m.on[to] = append(m.on[to], mp)
-	m.count[from]--
-	m.count[to]++
-	m.topics[mp.p.Topic][from]--
-	m.topics[mp.p.Topic][to]++
+func (m *model) move(mp *modelPart, from, to *modelBroker) {
+	m.bar(mp, -1)
+	mp.brokers, mp.moved = replaced(mp.brokers, from.id, to.id), true
+	m.bar(mp, 1)
+	at := slices.Index(from.parts, mp)
+	from.parts, to.parts = slices.Delete(from.parts, at, at+1), append(to.parts, mp)
+	from.count--
+	to.count++
+	from.topics[mp.topic]--
+	to.topics[mp.topic]++
 }
 
-// spreadRacks moves replicas that share a rack without need.
-func (m *model) spreadRacks() {
+// spreadRacks moves replicas that share a rack without need, of at most limit partitions. It returns false if there
+// may be more.
+func (m *model) spreadRacks(limit int) bool {
 	for _, mp := range m.parts {
 		for !mp.fixed && m.spread(mp.brokers) < min(len(mp.brokers), m.racks) {
-			from, to, ok := m.betterRack(mp)
-			if !ok {
-				break
-			}
+			from, to := m.betterRack(mp)
 			m.move(mp, from, to)
+			mp.forRacks = true
 		}
-	}
-}
-
-// betterRack finds the replica on the busiest broker and its new place on the idlest that widen the spread.
-func (m *model) betterRack(mp *modelPart) (from, to api.BrokerID, ok bool) {
-	have := m.spread(mp.brokers)
-	best := 0
-	for _, f := range mp.brokers {
-		for _, t := range m.ids {
-			if slices.Contains(mp.brokers, t) || m.spread(replaced(mp.brokers, f, t)) <= have {
-				continue
-			}
-			if gain := m.count[f] - m.count[t]; !ok || gain > best {
-				from, to, best, ok = f, t, gain, true
+		if mp.forRacks {
+			if limit--; limit == 0 {
+				return false
 			}
 		}
 	}
-	return from, to, ok
+	return true
 }
 
-// even moves replicas until the brokers have equally many, as far as racks allow. It returns false if so many moves
-// were not enough.
-func (m *model) even(moves int) bool {
-	for range moves {
-		if !m.evenOnce() {
-			return true
+// betterRack finds the replica on the busiest broker and its new place on the idlest that widen the spread. Two
+// replicas must share a rack, and one rack must have none.
+func (m *model) betterRack(mp *modelPart) (from, to *modelBroker) {
+	inRack := make([]int, m.racks)
+	for _, id := range mp.brokers {
+		inRack[m.brokers[id].rack]++
+	}
+	for _, id := range mp.brokers {
+		if b := m.brokers[id]; inRack[b.rack] > 1 && (from == nil || b.count > from.count) {
+			from = b
 		}
 	}
-	return false
+	for _, b := range m.sorted {
+		if inRack[b.rack] == 0 && (to == nil || b.count < to.count) {
+			to = b
+		}
+	}
+	return from, to
 }
 
+// evenOnce moves one replica between the two brokers that differ most, among those where one can move.
 func (m *model) evenOnce() bool {
-	type pair struct{ from, to api.BrokerID }
-	var pairs []pair
-	for _, f := range m.ids {
-		for _, t := range m.ids {
-			if m.count[f]-m.count[t] >= 2 {
-				pairs = append(pairs, pair{f, t})
+	tried := map[[2]*modelBroker]bool{}
+	for {
+		var from, to *modelBroker
+		widest := 1
+		for _, f := range m.sorted {
+			for _, t := range m.sorted {
+				if f.count-t.count > widest && f.mayGive(t) && !tried[[2]*modelBroker{f, t}] {
+					from, to, widest = f, t, f.count-t.count
+				}
 			}
 		}
-	}
-	slices.SortStableFunc(pairs, func(a, b pair) int {
-		return cmp.Compare(m.count[b.from]-m.count[b.to], m.count[a.from]-m.count[a.to])
-	})
-	for _, p := range pairs {
-		if mp := m.movable(p.from, p.to); mp != nil {
-			m.move(mp, p.from, p.to)
+		if from == nil {
+			return false
+		}
+		if mp := m.movable(from, to); mp != nil {
+			m.move(mp, from, to)
 			return true
 		}
+		tried[[2]*modelBroker{from, to}] = true
 	}
-	return false
 }
+
+// mayGive is false if a search for a replica to move would be in vain.
+func (b *modelBroker) mayGive(to *modelBroker) bool { return b.barred[to.rack] < len(b.parts) }
+
+// searchSize is how many of a broker's replicas are compared for one move. The next search goes on from there.
+const searchSize = 512
 
 // movable picks the partition that can go from one broker to another, best of the topic that is spread most unevenly
 // over the two, and best one that the broker does not lead.
-func (m *model) movable(from, to api.BrokerID) *modelPart {
+func (m *model) movable(from, to *modelBroker) *modelPart {
 	var best *modelPart
-	var topic string // that skew is of: its partitions mostly follow one another
+	topic := -1 // that skew is of: its partitions mostly follow one another
 	var skew, bestSkew int
-	for _, mp := range m.on[from] {
-		if mp.p.Topic != topic {
-			topic = mp.p.Topic
-			skew = m.topics[topic][from] - m.topics[topic][to]
+	for i := range from.parts {
+		at := (from.next + i) % len(from.parts)
+		if i >= searchSize && best != nil {
+			from.next = at
+			break
 		}
-		better := best == nil || skew > bestSkew || skew == bestSkew && best.brokers[0] == from && mp.brokers[0] != from
-		if better && !mp.fixed && !slices.Contains(mp.brokers, to) &&
-			m.spread(replaced(mp.brokers, from, to)) >= m.spread(mp.brokers) {
+		mp := from.parts[at]
+		if mp.topic != topic {
+			topic = mp.topic
+			skew = from.topics[topic] - to.topics[topic]
+		}
+		better := best == nil || skew > bestSkew ||
+			skew == bestSkew && best.brokers[0] == from.id && mp.brokers[0] != from.id
+		if better && !slices.Contains(mp.brokers, to.id) &&
+			m.spread(replaced(mp.brokers, from.id, to.id)) >= m.spread(mp.brokers) {
 			best, bestSkew = mp, skew
 		}
 	}
@@ -174,24 +229,30 @@ func (m *model) evenLeaders() {
 	for _, mp := range m.parts {
 		counts[mp.brokers[0]]++
 		if !mp.fixed {
-			mp.brokers = slices.Clone(mp.brokers)
 			lists = append(lists, mp.brokers)
 		}
 	}
 	balanceLeaders(lists, counts, func(id api.BrokerID) bool { return m.brokers[id] != nil })
 }
 
-// movesAhead is how far a plan looks. It begins only a few moves, and a whole rebalance may have thousands.
-const movesAhead = 64
-
 // rebalanced is the model after so many moves of a rebalance. Leaders are evened out if these are all.
 func rebalanced(v View, byHand bool, moves int) *model {
 	m := newModel(v, byHand)
-	m.spreadRacks()
-	if m.even(moves) {
-		m.evenLeaders()
+	if !m.spreadRacks(max(moves, smallCluster+1)) {
+		return m
+	}
+	for range moves {
+		if !m.evenOnce() {
+			m.evenLeaders()
+			break
+		}
 	}
 	return m
+}
+
+// holds reports whether a broker has a desired replica of a partition.
+func holds(p *metadata.Partition, id api.BrokerID) bool {
+	return slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool { return r.Broker == id })
 }
 
 // moves pairs the brokers that lose the partition with those that get it.

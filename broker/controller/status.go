@@ -37,17 +37,17 @@ const maxProblems = 1000
 // would do about it and cannot.
 func Problems(v View) []api.PartitionProblem {
 	var out []api.PartitionProblem
-	for _, t := range v.State.SortedTopics() {
-		for _, p := range t.Partitions {
-			for _, text := range problems(v, p) {
-				if len(out) == maxProblems {
-					return out
-				}
-				out = append(out, api.PartitionProblem{TopicPartition: p.TP(), Problem: text})
+	planner := newPlanner(v, Limits{MaxMoving: math.MaxInt, ReplaceAfter: -1})
+	parts := sortedPartitions(planner.State)
+	for _, p := range parts {
+		for _, text := range problems(v, p) {
+			if len(out) == maxProblems {
+				return out
 			}
+			out = append(out, api.PartitionProblem{TopicPartition: p.TP(), Problem: text})
 		}
 	}
-	plan := MakePlan(v, Limits{MaxMoving: math.MaxInt, ReplaceAfter: -1})
+	plan := planner.run(parts, nil)
 	return append(out, plan.Blocked[:min(len(plan.Blocked), maxProblems-len(out))]...)
 }
 
@@ -86,7 +86,7 @@ func problems(v View, p *metadata.Partition) []string {
 		out = append(out, fmt.Sprintf("to be reassigned to brokers %s", ids(p.Reassignment.Target)))
 	}
 	if p.Moving() {
-		out = append(out, fmt.Sprintf("moving: voters are %s, wants %s", list(p.Voters), list(p.Replicas)))
+		out = append(out, fmt.Sprintf("moving: voters are %s, wants %s", idsOf(p.Voters), idsOf(p.Replicas)))
 	}
 	return out
 }
@@ -101,13 +101,7 @@ func goneWord(b *metadata.Broker) string {
 	return "failed"
 }
 
-func list(replicas []metadata.Replica) string {
-	s := make([]string, len(replicas))
-	for i, r := range replicas {
-		s[i] = fmt.Sprint(r.Broker)
-	}
-	return strings.Join(s, ",")
-}
+func idsOf(replicas []metadata.Replica) string { return ids(metadata.BrokerIDs(replicas)) }
 
 func ids(brokers []api.BrokerID) string {
 	s := make([]string, len(brokers))

@@ -20,7 +20,7 @@ type world struct {
 	now     time.Time
 	index   uint64
 	limits  Limits
-	topicID byte
+	topicID int
 }
 
 func newWorld(t testing.TB) *world {
@@ -34,7 +34,7 @@ func newWorld(t testing.TB) *world {
 
 func (w *world) try(c metadata.Command) (metadata.Result, error) {
 	w.index++
-	s, res, err := metadata.Apply(w.s, w.index, c)
+	s, res, err := metadata.Next(w.s, w.index, c)
 	w.s = s
 	return res, err
 }
@@ -78,7 +78,8 @@ func (w *world) create(name string, partitions int32, rf int16) error {
 		return err
 	}
 	w.topicID++
-	_, err = w.try(&metadata.CreateTopic{Name: name, ID: [16]byte{w.topicID}, ReplicationFactor: rf, Assignment: a})
+	id := [16]byte{byte(w.topicID), byte(w.topicID >> 8), byte(w.topicID >> 16)}
+	_, err = w.try(&metadata.CreateTopic{Name: name, ID: id, ReplicationFactor: rf, Assignment: a})
 	return err
 }
 
@@ -132,7 +133,7 @@ func (w *world) run() []Plan {
 }
 
 // loads counts desired replicas and preferred leaders.
-func (w *world) loads() load { return loadOf(w.s.SortedTopics()) }
+func (w *world) loads() counts { return loadOf(w.s.SortedTopics()) }
 
 // check makes sure of what must hold of every assignment.
 func (w *world) check() {
@@ -142,7 +143,7 @@ func (w *world) check() {
 		if sorted := slices.Compact(slices.Sorted(slices.Values(brokers))); len(sorted) != len(brokers) {
 			w.t.Fatalf("%s is on %v", p, brokers)
 		}
-		if rf := int(w.s.Topics[p.Topic].ReplicationFactor); len(brokers) != rf {
+		if rf := int(w.s.Topic(p.Topic).ReplicationFactor); len(brokers) != rf {
 			w.t.Fatalf("%s is on %v, the replication factor is %d", p, brokers, rf)
 		}
 	})
