@@ -87,6 +87,7 @@ type Membership struct {
 	close   sync.Once
 	closed  bool // under updates
 	done    chan struct{}
+	joined  chan struct{} // 1: a member has joined; see converge
 	wg      sync.WaitGroup
 }
 
@@ -112,6 +113,7 @@ func New(ctx context.Context, cfg Config) (*Membership, error) {
 	m.wg.Add(2)
 	go m.dispatch()
 	go m.rejoin()
+	m.wg.Go(m.converge)
 	if m.name != nil {
 		m.wg.Go(m.followName)
 	}
@@ -129,7 +131,7 @@ func listen(ctx context.Context, cfg Config) (*Membership, error) {
 		cfg.RejoinEvery = 15 * time.Second
 	}
 	m := &Membership{cfg: cfg, log: cfg.Logger, table: newTable(time.Now), updates: make(gate, 1),
-		done: make(chan struct{})}
+		done: make(chan struct{}), joined: make(chan struct{}, 1)}
 	var err error
 	if m.delegate, err = newDelegate(cfg.Meta, m.table, cfg.Logger); err != nil {
 		return nil, err
@@ -302,6 +304,9 @@ func (m *Membership) dispatch() {
 				break
 			}
 			m.log.Debug("member", "id", e.Member.ID, "event", e.Type, "state", e.Member.State)
+			if e.Type == EventJoined {
+				m.noteJoin()
+			}
 			if m.cfg.OnEvent != nil {
 				m.cfg.OnEvent(e)
 			}
