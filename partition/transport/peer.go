@@ -328,21 +328,35 @@ func (p *peer) dropDials() {
 
 // conns lists the connections after their handshake, of one peer or ("") of all.
 func (t *Transport) conns(of raft.ServerAddress) []*conn {
-	t.mu.RLock()
-	var out []*conn
-	peers := make([]*peer, 0, len(t.peers))
-	for addr, p := range t.peers {
-		if of == "" || of == addr {
-			peers = append(peers, p)
-		}
+	if of != "" {
+		return t.connsWith(of)
 	}
-	for key, c := range t.inbound {
-		if of == "" || of == key.peer {
+	t.mu.RLock()
+	out, peers := make([]*conn, 0, 2*len(t.inbound)), make([]*peer, 0, len(t.peers))
+	for _, p := range t.peers {
+		peers = append(peers, p)
+	}
+	for _, c := range t.inbound {
+		out = append(out, c)
+	}
+	t.mu.RUnlock()
+	for _, p := range peers {
+		out = p.appendConns(out)
+	}
+	return out
+}
+
+// connsWith looks at no other peer. Hears calls it for each partition of a broker that has failed.
+func (t *Transport) connsWith(addr raft.ServerAddress) (out []*conn) {
+	t.mu.RLock()
+	p := t.peers[addr]
+	for use := purposeControl; use <= purposeCatchUp; use++ {
+		if c := t.inbound[inboundKey{addr, use}]; c != nil {
 			out = append(out, c)
 		}
 	}
 	t.mu.RUnlock()
-	for _, p := range peers {
+	if p != nil {
 		out = p.appendConns(out)
 	}
 	return out
