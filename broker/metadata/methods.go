@@ -177,12 +177,13 @@ func (n *Node) servePropose(ctx context.Context, _ raft.ServerAddress, command [
 	if n.ctx.Err() != nil {
 		return proposeReply{NotProposed: ErrClosed.Error()}, nil
 	}
-	if _, _, err := decodeCommand(command); errors.Is(err, ErrMalformed) {
+	_, decoded, err := decodeCommand(command)
+	if errors.Is(err, ErrMalformed) {
 		return proposeReply{}, err
 	}
 	ctx, cancel := n.serving(ctx)
 	defer cancel()
-	o, err := n.applyHere(ctx, command)
+	o, err := n.applyForwarded(ctx, decoded, command)
 	if errors.Is(err, errNotProposed) {
 		return proposeReply{NotProposed: err.Error()}, nil
 	}

@@ -92,6 +92,7 @@ type Node struct {
 	// elector finds a new leader as soon as the old one's broker is gone; raft's own timeouts are for the rest.
 	elector *election.Elector
 	reads   *readIndex
+	reports reportMerger
 
 	observer      *raft.Observer
 	observations  chan raft.Observation
