@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"fmt"
-	"maps"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
@@ -41,27 +40,7 @@ func (ch *change) writeGroupObjects(group string, set map[string]string, writes 
 	return nil
 }
 
-// withCatalog returns the snapshot as it is stored. It does not modify the published State.
-func (s snapshot) withCatalog() snapshot {
-	s.State = s.State.Complete()
-	if s.State.Level < feature.Catalog {
-		return s
-	}
-	state := *s.State
-	state.Topics, state.GroupSettings = maps.Clone(state.Topics), maps.Clone(state.GroupSettings)
-	for name, t := range s.State.Topics {
-		stripped := *t
-		stripped.Settings = state.Catalog.Strip(catalog.Topic(name), t.Settings)
-		state.Topics[name] = &stripped
-	}
-	for name, set := range s.State.GroupSettings {
-		state.GroupSettings[name] = state.Catalog.Strip(catalog.Group(name), set)
-	}
-	s.State, s.Catalog = &state, state.Catalog.All()
-	return s
-}
-
-// restoreCatalog is the reverse of withCatalog, for a snapshot that has passed check.
+// restoreCatalog rebuilds the catalog and the settings that present it, in a snapshot that has passed check.
 func (s *snapshot) restoreCatalog() (err error) {
 	settings := map[catalog.Owner]catalog.Settings{catalog.Cluster(): nil}
 	for name, t := range s.State.Topics {

@@ -46,10 +46,12 @@ func (s *State) Export() ([]byte, error) {
 		}
 		out.Topics[name] = &bare
 	}
-	text, err := json.Marshal(snapshot{FormatVersion: snapshotVersion, State: out}.withCatalog())
-	if err != nil {
+	out.absorbMaps() // write needs no indexes
+	var plain bytes.Buffer
+	if err := (&snapshot{FormatVersion: snapshotVersion, State: out}).write(&plain); err != nil {
 		return nil, err
 	}
+	text := plain.Bytes()
 	var buf bytes.Buffer
 	w := gzip.NewWriter(&buf)
 	_, _ = w.Write(text) // a Buffer does not fail

@@ -162,9 +162,9 @@ const snapshotVersion = 1
 type snapshot struct {
 	FormatVersion int       `json:"format_version"`
 	Index         uint64    `json:"index"`
-	State         *State    `json:"state"`
+	State         *State    `json:"state,omitempty"`
 	Requests      []applied `json:"requests"` // oldest first
-	// Catalog is set only in the stored form; see withCatalog.
+	// Catalog is set only in the stored form; see write.
 	Catalog []catalog.Object `json:"catalog,omitempty"`
 }
 
@@ -182,7 +182,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Persist implements raft.FSMSnapshot.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	if err := json.NewEncoder(sink).Encode(s.withCatalog()); err != nil {
+	if err := s.write(sink); err != nil {
 		return errors.Join(fmt.Errorf("metadata: write snapshot: %w", err), sink.Cancel())
 	}
 	return sink.Close()

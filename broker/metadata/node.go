@@ -60,7 +60,7 @@ type Timing struct {
 	// the next. Default 1 s.
 	CommitDelay time.Duration
 	// SnapshotEvery is the number of commands after which a snapshot is taken, and about the number kept in the log.
-	// Default 4096.
+	// Default 4096. It is multiplied in clusters with many partitions or groups.
 	SnapshotEvery uint64
 }
 
@@ -359,6 +359,7 @@ func (n *Node) watch() {
 	for {
 		changed := n.Changed()
 		n.settle()
+		n.paceSnapshots()
 		silence.look(n)
 		select {
 		case <-n.ctx.Done():

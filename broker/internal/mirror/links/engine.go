@@ -72,9 +72,11 @@ func (e *Engine) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer e.assignFollowers(ctx, &wg, nil)
+	local := localMirrors{broker: e.route.ID}
 	for ctx.Err() == nil {
 		changed, s := e.route.Metadata.Changed(), e.state()
-		e.assignFetchers(s)
+		local.follow(s)
+		e.assignFetchers(s, &local)
 		if e.route.Metadata.IsLeader() {
 			e.assignFollowers(ctx, &wg, s.Mirrors)
 		} else {
@@ -94,24 +96,25 @@ func (e *Engine) Run(ctx context.Context) {
 
 func (e *Engine) state() *metadata.State { return e.route.Metadata.Latest() }
 
-func (e *Engine) assignFetchers(s *metadata.State) {
+func (e *Engine) assignFetchers(s *metadata.State, local *localMirrors) {
+	led := map[string][]fetcher.Partition{} // by link
+	for _, name := range sortedKeys(local.partitions) {
+		mirror := s.Topic(name).Mirror
+		for _, p := range local.partitions[name] {
+			if r := e.ledHere(p); r != nil {
+				led[mirror.Link] = append(led[mirror.Link], fetcher.Partition{Topic: name, SourceTopic: name,
+					Partition: p.Partition, SourceID: mirror.SourceID, Replica: r})
+			}
+		}
+	}
 	var all []fetcher.Link
 	for _, m := range s.Mirrors {
 		if m.Mode() != metadata.MirrorFollowing {
 			continue
 		}
 		l := fetcher.Link{Name: m.Name, Source: source.Config(m.Source), Paused: m.State == mirrorapi.Paused}
-		total := 0
-		for _, t := range s.MirrorTopics(m.Name) {
-			total += len(t.Partitions)
-			for _, p := range t.Partitions {
-				if r := e.ledHere(p); r != nil {
-					l.Partitions = append(l.Partitions, fetcher.Partition{Topic: t.Name, SourceTopic: t.Name,
-						Partition: p.Partition, SourceID: t.Mirror.SourceID, Replica: r})
-				}
-			}
-		}
-		if m.BytesPerSecond > 0 && total > 0 {
+		l.Partitions = led[m.Name]
+		if total := local.totals[m.Name]; m.BytesPerSecond > 0 && total > 0 {
 			l.BytesPerSecond = max(m.BytesPerSecond/int64(total)*int64(len(l.Partitions)), 1)
 		}
 		all = append(all, l)
