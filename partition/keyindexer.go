@@ -54,8 +54,10 @@ func (r *Replica) switchKeyIndex() {
 	k.removed.Store(false) // before the settings are read, so that no change of them is missed
 	x, dir := k.indexer.Load(), filepath.Join(r.cfg.Dir, keyIndexDir)
 	if r.settings.Load().KeyIndex {
+		pool, files := r.seq.decoders().forKeyIndexes()
+		r.log.UseFileBudget(files)
 		if x == nil {
-			x = r.newKeyIndexer(dir)
+			x = r.newKeyIndexer(dir, pool)
 			k.indexer.Store(x)
 		}
 		x.update.wakeUp()
@@ -63,6 +65,7 @@ func (r *Replica) switchKeyIndex() {
 	}
 	if x != nil {
 		k.indexer.Store(nil)
+		r.log.UseFileBudget(nil)
 		x.halt()
 		x.Close()
 	}
@@ -75,9 +78,9 @@ func (r *Replica) switchKeyIndex() {
 	k.removed.Store(true)
 }
 
-func (r *Replica) newKeyIndexer(dir string) *keyIndexer {
+func (r *Replica) newKeyIndexer(dir string, pool *keyindex.Pool) *keyIndexer {
 	ctx, cancel := context.WithCancel(r.stopCtx)
-	x := &keyIndexer{Index: keyindex.New(r.cfg.FS, dir, keySource{r}, r.seq.decoders().keyIndexPool()), cancel: cancel}
+	x := &keyIndexer{Index: keyindex.New(r.cfg.FS, dir, keySource{r}, pool), cancel: cancel}
 	update := func(ctx context.Context) (bool, error) {
 		defer x.maintain.wakeUp()
 		return x.Update(ctx)

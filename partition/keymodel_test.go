@@ -34,7 +34,8 @@ func (m *memoryRemote) ReadKeyFile(ctx context.Context, name string, _ int64) ([
 func indexed(flushAfter int64) func(*Config) {
 	return func(c *Config) {
 		c.Settings.KeyIndex, c.Budget = true, NewBudget(16<<20, 1024)
-		c.Budget.keysOnce.Do(func() { c.Budget.keys = keyindex.NewPool(32 * flushAfter) })
+		c.Budget.forKeyIndexes()
+		c.Budget.keys = keyindex.NewPool(32 * flushAfter)
 	}
 }
 

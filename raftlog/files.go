@@ -14,7 +14,9 @@ type handle struct {
 	seg    *segment
 	file   vfs.File
 	refs   int
-	pinned bool // the active segment's: not evicted
+	pinned bool   // the active segment's: not evicted
+	refund func() // set while a FileBudget keeps it open
+	idle   bool   // not read since Log.UseFileBudget
 	// Of a sealed segment, from its files.
 	points  sparse
 	aborted abortedList
@@ -22,9 +24,10 @@ type handle struct {
 
 // fileCache holds the open segment files of a log: the active one, and the sealed ones that were read last.
 type fileCache struct {
-	mu   sync.Mutex
-	open []*handle // used last at the end
-	shut bool
+	mu     sync.Mutex
+	open   []*handle // used last at the end
+	shut   bool
+	budget *FileBudget // nil: none
 }
 
 // get returns a reference to the open file of a segment, or nil.
@@ -40,6 +43,7 @@ func (c *fileCache) find(seg *segment) *handle {
 			copy(c.open[i:], c.open[i+1:])
 			c.open[len(c.open)-1] = h
 			h.refs++
+			h.idle = false
 			return h
 		}
 	}
@@ -82,10 +86,10 @@ func (c *fileCache) add(seg *segment, file vfs.File, points sparse, list aborted
 func (c *fileCache) evict() {
 	n := 0
 	for i := len(c.open) - 1; i >= 0; i-- {
-		if c.open[i].pinned {
+		if c.open[i].pinned || c.open[i].refund != nil {
 			continue
 		}
-		if n++; n > openSegmentsMax {
+		if n++; n > openSegmentsMax && !c.budget.charge(c.open[i]) {
 			c.forget(i)
 		}
 	}
@@ -94,6 +98,9 @@ func (c *fileCache) evict() {
 func (c *fileCache) forget(i int) {
 	h := c.open[i]
 	c.open = append(c.open[:i], c.open[i+1:]...)
+	if h.refund != nil {
+		h.refund()
+	}
 	if h.refs--; h.refs == 0 {
 		h.file.Close()
 	}
