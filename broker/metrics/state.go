@@ -55,6 +55,9 @@ type Partition struct {
 	// Of a leader:
 	Under     bool             // a desired replica is missing or behind
 	Followers map[string]int64 // entries that other brokers' replicas lack, by broker
+	// Of one with a key index:
+	KeyIndexBytes    int64 // on disk
+	KeyIndexBuilding bool
 }
 
 // lookPause is how old an answer may be that a second scrape is given: two monitoring systems should not cost twice as
@@ -119,6 +122,8 @@ var (
 		"Highest dirty ratio of a replica on this broker (see min.cleanable.dirty.ratio).", "topic")
 	descTopicLeads  = desc("topic_leader_partitions", "Partitions of the topic that this broker leads.", "topic")
 	descLogBytes    = desc("log_bytes", "Bytes stored on this broker in partitions.")
+	descKeyBytes    = desc("key_index_bytes", "Bytes stored on this broker in key indexes.")
+	descKeyBuilding = desc("key_index_building_partitions", "Replicas whose key index is being built, or is failing.")
 	descClusterPart = desc("cluster_partitions", "Partitions of the cluster.")
 	descOffline     = desc("cluster_offline_partitions",
 		"Partitions of the cluster without a leader, as this broker sees it.")
@@ -189,6 +194,7 @@ func (e emitter) flag(d *prometheus.Desc, on bool) {
 type tally struct {
 	leaders, under, leaderless int
 	bytes                      int64
+	keyBytes, keyBuilding      int64
 	topicBytes, topicLeads     map[string]int64
 	dirty                      map[string]int64
 	dirtyPart                  map[string]float64
@@ -205,6 +211,10 @@ func (c *stateCollector) tally(list []Partition) tally {
 		topic := c.set.label(p.Topic)
 		t.bytes += p.Bytes
 		t.topicBytes[topic] += p.Bytes
+		t.keyBytes += p.KeyIndexBytes
+		if p.KeyIndexBuilding {
+			t.keyBuilding++
+		}
 		if p.Compacted {
 			t.dirty[topic] += p.Dirty
 			t.dirtyPart[topic] = max(t.dirtyPart[topic], p.DirtyPart)
@@ -243,6 +253,8 @@ func (c *stateCollector) partitions(e emitter, s State) {
 	e.gauge(descDiverged, float64(s.Diverged))
 	e.gauge(descSuspended, float64(s.Suspended))
 	e.gauge(descLogBytes, float64(t.bytes))
+	e.gauge(descKeyBytes, float64(t.keyBytes))
+	e.gauge(descKeyBuilding, float64(t.keyBuilding))
 	for topic, n := range t.topicBytes {
 		e.gauge(descTopicBytes, float64(n), topic)
 		e.gauge(descTopicLeads, float64(t.topicLeads[topic]), topic)

@@ -43,6 +43,8 @@ func (m *Manager) Observe(s *metrics.State) {
 		p := h.observe(r.Status(), now)
 		backlog := h.backlog(r)
 		p.Compacted, p.Dirty, p.DirtyPart = backlog.Compacts, backlog.DirtyBytes, backlog.Ratio()
+		keys := r.KeyIndexStatus()
+		p.KeyIndexBytes, p.KeyIndexBuilding = keys.DiskBytes, keys.Enabled && (!keys.Ready || keys.Err != nil)
 		s.Partitions = append(s.Partitions, p)
 	}
 }
