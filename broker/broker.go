@@ -42,6 +42,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/load/monitor"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/sessions"
@@ -110,6 +111,7 @@ type (
 // loops (wg); the parts stop their own. Locks: none is held while a part is called.
 type Broker struct {
 	served
+	keysAPI
 	tenantAPI
 	storageAPI
 	mirrorsAPI
@@ -118,6 +120,7 @@ type Broker struct {
 	mqttAPI
 	pulsarAPI
 	records      *records.Log
+	keys         *keys.Service
 	topics       *topics.Topics
 	coordinators *coordinators.Finder
 	groups       *groups.Groups

@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/groups"
+	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queues"
 	"github.com/flotilla-log/flotilla/broker/records"
@@ -92,6 +93,7 @@ func (b *Broker) Start(ctx context.Context) error {
 	b.wg.Go(b.remember)
 	b.replicas.Tend()
 	b.records.Serve()
+	b.keys.Serve()
 	b.groups.Serve()
 	b.transactions.Serve()
 	b.queues.Serve()
@@ -237,20 +239,22 @@ func (b *Broker) openServices(context.Context) error {
 	b.topics = topics.New(b.route, topics.Config{
 		View: b.view, Problems: func(ctx context.Context) []api.PartitionProblem { return b.admin.Problems(ctx, b.view()) },
 		Partitions: b.admin.DefaultPartitions, ReplicationFactor: b.admin.DefaultReplicationFactor,
-		Describe: b.admin.DescribeSettings, CheckGrowth: b.checkQueueGrowth,
+		Describe: b.admin.DescribeSettings, CheckGrowth: b.checkQueueGrowth, VerifyKeys: b.verifyKeys,
 		MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, CreateWait: b.cfg.Timing.CreateWait, HasObjectStore: b.objects != nil,
 	})
 	b.coordinators = coordinators.New(b.route, b.createCoordinators)
 	b.transactions = transactions.New(b.route, transactions.Config{
 		Coordinators: b.coordinators, NewProducerID: b.newProducerID, HangingAfter: b.cfg.Timing.HangingAfter,
 		Settings: txn.Settings{TimeoutMax: b.cfg.TransactionMaxTimeout, Retention: b.cfg.TransactionalIDExpiration},
-		Guard:    &b.logGuard, Check: b.schemaCheck,
+		Guard:    &b.logGuard, Check: b.schemaCheck, CheckKeys: keys.CheckPlacement,
 	})
 	b.records = records.New(b.route, records.Config{
 		Append: b.transactions.Append, Fetched: b.countFetched, FetchBytes: b.cfg.Memory.FetchBytes,
 		Rack: b.cfg.Rack, NoFollowerReads: b.cfg.NoFollowerReads, FetchedInRack: b.metrics.FetchedInRack,
 		ReadBytes: b.plan().Reads, ReadAheadBytes: int(b.plan().ReadAhead), Check: b.schemaCheck,
 	})
+	b.keys = keys.New(b.route, b.records, b.schemaCheck)
+	b.keysAPI = b.keys
 	b.queues = queues.New(b.route, queues.Config{Now: b.cfg.Seams.Now, Append: b.records.AppendAnywhere,
 		Guard: &b.logGuard, Sync: b.syncWithClock, OpenMax: b.cfg.Seams.QueueOpenMax, Believed: b.believedNow,
 		Validate: b.validator.Messages})

@@ -83,7 +83,7 @@ func earlierFailed(err error) error {
 // partitionFor chooses by a message's key, or else by its ID: a duplicate is found only within a partition.
 func partitionFor(t *metadata.Topic, r *record.Record, otherwise int32) int32 {
 	if r.Key != nil {
-		return record.PartitionForKey(r.Key, int32(len(t.Partitions)))
+		return t.PartitionForKey(r.Key)
 	}
 	if id, ok := r.Header(record.DedupHeader); ok {
 		return record.PartitionForKey(id, int32(len(t.Partitions)))

@@ -505,6 +505,7 @@ func toSettings(c metadata.TopicConfig) partition.Settings {
 	}
 	s.KeepUnsettled, s.UnsettledBytes = c.Queue.Enabled, c.UnsettledBytes
 	s.TimestampAfterMax, s.TimestampBeforeMax = c.TimestampAfterMax, c.TimestampBeforeMax
+	s.KeyIndex = c.KeyIndex
 	if t := c.Tiering; t.Enabled && !t.CopyDisabled {
 		s.Tiering = partition.Tiering{Enabled: true, LocalAge: t.LocalAge, LocalBytes: t.LocalBytes}
 	}

@@ -19,9 +19,10 @@ import (
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition/rounds"
 	"github.com/flotilla-log/flotilla/proto/feature"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// Config is what Topics need beside a Router. All but CheckGrowth is required.
+// Config is what Topics need beside a Router. All but CheckGrowth and VerifyKeys is required.
 type Config struct {
 	// View is what partitions are placed by.
 	View func() controller.View
@@ -37,6 +38,9 @@ type Config struct {
 	HasObjectStore  bool          // topics may be tiered
 	// CheckGrowth returns why a topic must not get more partitions, or nil.
 	CheckGrowth func(context.Context, *metadata.Topic) error
+	// VerifyKeys returns an error if a stored key contradicts the topic's partitioner. It continues from the offsets in
+	// the map, and advances them. It is optional.
+	VerifyKeys func(context.Context, *metadata.Topic, map[api.PartitionID]record.Offset) error
 }
 
 // Topics are all topics of the cluster, as seen from one broker.
@@ -162,6 +166,9 @@ func (ts *Topics) planTopic(
 		Objects:    catalog.Writes(req.Objects),
 	}
 	if req.Stream != 0 {
+		if req.Settings[metadata.KeyIndex] == "true" {
+			return nil, errIndexedStream
+		}
 		cmd.Shards = shard.New(len(assignment), req.Stream == api.StreamOnDemand, time.Now().UnixMilli())
 	}
 	_, _ = rand.Read(cmd.ID[:]) // never fails
@@ -256,6 +263,10 @@ func (ts *Topics) asItIs(t *metadata.Topic) metadata.Fingerprint {
 
 // AlterTopic implements api.Topics.
 func (ts *Topics) AlterTopic(ctx context.Context, req api.AlterTopicRequest) (api.TopicDescription, error) {
+	scan, err := ts.scanKeys(ctx, req)
+	if err != nil {
+		return api.TopicDescription{}, err
+	}
 	plan := func(t *metadata.Topic) (metadata.Command, error) {
 		if err := checkMirrorSettings(t, req); err != nil {
 			return nil, err
@@ -263,6 +274,9 @@ func (ts *Topics) AlterTopic(ctx context.Context, req api.AlterTopicRequest) (ap
 		return ts.planSettings(t, req)
 	}
 	if err := ts.change(ctx, req.Name, req.ValidateOnly, plan); err != nil {
+		return api.TopicDescription{}, err
+	}
+	if err := scan.confirm(ctx); err != nil {
 		return api.TopicDescription{}, err
 	}
 	return ts.DescribeTopic(ctx, req.Name)
@@ -283,6 +297,9 @@ func (ts *Topics) planSettings(t *metadata.Topic, req api.AlterTopicRequest) (*m
 	maps.Copy(next, req.Set)
 	if err := metadata.CheckTogether(next, int(t.ReplicationFactor)); err != nil {
 		return nil, err
+	}
+	if t.Shards != nil && next[metadata.KeyIndex] == "true" {
+		return nil, errIndexedStream
 	}
 	if next[metadata.DeadLetterTopic] != t.Settings[metadata.DeadLetterTopic] { // the old one may have been deleted
 		if err := checkDeadLetters(ts.route.Metadata.Latest(), req.Name, next); err != nil {
@@ -310,6 +327,9 @@ func (ts *Topics) validateObjects(topic string, writes []catalog.Write) error {
 // CreatePartitions implements api.Topics.
 func (ts *Topics) CreatePartitions(ctx context.Context, req api.CreatePartitionsRequest) (api.TopicDescription, error) {
 	plan := func(t *metadata.Topic) (metadata.Command, error) {
+		if err := t.CheckFixedPartitions(); err != nil {
+			return nil, err
+		}
 		if ts.cfg.CheckGrowth != nil {
 			if err := ts.cfg.CheckGrowth(ctx, t); err != nil {
 				return nil, err

@@ -84,6 +84,10 @@ func (t *Transactions) Append(ctx context.Context, h *replicas.Replica, r *parti
 	if t.cfg.Check != nil && !req.SkipValidation {
 		a.check = t.cfg.Check(req.Topic)
 	}
+	if t.cfg.CheckKeys != nil {
+		topic, _ := h.Assigned()
+		a.check = t.cfg.CheckKeys(topic, req.Partition, a.check)
+	}
 	header, err := record.ParseHeader(a.req.Batch)
 	transactional := err == nil && header.Attributes.IsTransactional()
 	if err == nil && transactional != (a.req.TransactionalID != "") {

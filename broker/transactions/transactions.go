@@ -26,6 +26,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/service"
@@ -49,6 +50,8 @@ type Config struct {
 	Guard *wallclock.Guard
 	// Check returns the schema validation of one batch for a topic, or nil. It is optional.
 	Check func(topic string) partition.Check
+	// CheckKeys extends a batch's check, which may be nil, by the topic's partitioner. It is optional.
+	CheckKeys func(*metadata.Topic, int32, partition.Check) partition.Check
 }
 
 // Transactions are all transactions of the cluster, as seen from one broker.

@@ -124,7 +124,8 @@ func (a *app) rootCommand() *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return withCode(exitUsage, err) })
 	root.AddCommand(
 		a.brokerCommand(), a.devCommand(), a.containerCommand(), a.healthCommand(), a.certsCommand(),
-		a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.queueCommand(), a.groupCommand(), a.txnCommand(),
+		a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.getCommand(),
+		a.queueCommand(), a.groupCommand(), a.txnCommand(),
 		a.clusterCommand(), a.backupCommand(), a.topCommand(), a.kafkaCheckCommand(), a.kubernetesCommand(),
 		a.mirrorCommand(), a.schemaCommand(),
 		a.routingCommand(), a.definitionsCommand(),

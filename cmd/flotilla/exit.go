@@ -28,7 +28,7 @@ const exitCodesHelp = `Exit codes:
   0    success
   1    failure
   2    usage error: invalid flag, argument, variable or configuration key; nothing was changed
-  3    not found: topic, partition, group, broker
+  3    not found: topic, partition, key, group, broker
   4    unavailable: no broker reachable, or timeout; retriable
   5    conflict with the current state: already exists, group has members, ...
   6    bad data: corrupt log, or rejected input lines
@@ -83,6 +83,7 @@ var exitByCode = map[client.Code]int{
 	client.CodeUnsupportedCompression:   exitUsage,
 	client.CodeMessageTooLarge:          exitRefused,
 	client.CodeInvalidRecord:            exitRefused,
+	client.CodeNoKeyIndex:               exitUsage,
 	client.CodeUnknownUser:              exitNotFound,
 	client.CodeUnknownBroker:            exitNotFound,
 

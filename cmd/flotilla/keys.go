@@ -15,6 +15,7 @@ type splitFunc func(line []byte) (key, value []byte, err error)
 
 // keyOptions are the ways to find a key in a line; at most one may be set.
 type keyOptions struct {
+	fixed     string
 	jsonField string
 	separator string
 	regex     string
@@ -24,7 +25,7 @@ type keyOptions struct {
 func newSplitFunc(o keyOptions) (splitFunc, error) {
 	var names []string
 	for _, f := range []struct{ name, value string }{
-		{"--key-json", o.jsonField}, {"--key-separator", o.separator}, {"--key-regex", o.regex},
+		{"--key", o.fixed}, {"--key-json", o.jsonField}, {"--key-separator", o.separator}, {"--key-regex", o.regex},
 	} {
 		if f.value != "" {
 			names = append(names, f.name)
@@ -34,6 +35,9 @@ func newSplitFunc(o keyOptions) (splitFunc, error) {
 		return nil, usageErrorf("%s are mutually exclusive: choose one", strings.Join(names, " and "))
 	}
 	switch {
+	case o.fixed != "":
+		key := []byte(o.fixed)
+		return func(line []byte) ([]byte, []byte, error) { return key, line, nil }, nil
 	case o.jsonField != "":
 		return splitByJSON(o.jsonField)
 	case o.separator != "":

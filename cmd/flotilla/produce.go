@@ -36,6 +36,8 @@ type produceOptions struct {
 	idempotence     bool
 	deliveryTimeout time.Duration
 	noProgress      bool
+	ifLast          lastOffset
+	appendID        string
 
 	keySchema, valueSchema encodeOptions
 }
@@ -56,7 +58,7 @@ const flushTimeout = 5 * time.Second
 
 const produceLong = `Produce one record per line of standard input or a file. gzip input is decompressed automatically.
 
-Records have no key unless --key-json, --key-separator or --key-regex extracts one. The value is the
+Records have no key without --key, --key-json, --key-separator or --key-regex. The value is the
 line without its line ending (LF or CRLF); with --key-separator, it is the text after the separator.
 A leading byte-order mark is skipped. UTF-16 and lines that end in CR only are refused. With a key
 option, blank lines that yield no key are skipped and counted.
@@ -68,7 +70,11 @@ topic's settings just changed, or it recompresses batches), later lines that are
 are stored.
 
 On exit, the command reports how many records were stored and, if input remains, the --from-line
-value to resume with.`
+value to resume with.
+
+With --if-last-offset, all lines must have the same key, and the topic needs key.index=true. They are
+stored together, within --timeout, if the key's latest record has that offset. The exit code is 5 only
+for a conflict. After exit code 4 the lines may be stored; --append-id makes the command safe to repeat.`
 
 const produceExample = `  echo 'hello' | flotilla produce greetings
   flotilla produce flights --file flights.ndjson.gz --key-json origin --compression zstd
@@ -76,6 +82,7 @@ const produceExample = `  echo 'hello' | flotilla produce greetings
   flotilla produce access --file access.log --key-regex '^(\S+) '
   flotilla produce access --file access.log --from-line 120001
   flotilla produce orders --file orders.ndjson --value-subject orders-value
+  echo 'opened' | flotilla produce accounts --key ada --if-last-offset none
   tail -F app.log | flotilla produce logs --linger 100ms`
 
 const lingerHelp = "time to wait for a batch to fill; by default there is no wait while nothing is in flight"
@@ -95,6 +102,9 @@ func (a *app) produceCommand() *cobra.Command {
 	o.batch, o.maxLine = 256<<10, 1<<20
 	fs := cmd.Flags()
 	fs.StringVarP(&o.file, "file", "f", "", "read this file; empty or -: standard input")
+	fs.StringVar(&o.key.fixed, "key", "", "the key of every record")
+	fs.Var(&o.ifLast, "if-last-offset", "store the input only if this is its key's last offset; none: a new key")
+	fs.StringVar(&o.appendID, "append-id", "", "with --if-last-offset: a unique ID that identifies a repeated append")
 	fs.StringVar(&o.key.jsonField, "key-json", "", "the key is this field of the line's JSON object; nested fields as a.b")
 	fs.StringVar(&o.key.separator, "key-separator", "",
 		"use the text before this separator as the key; \\t and \\xHH escapes are supported")
@@ -247,7 +257,7 @@ func (o *produceOptions) validate() error {
 	case o.fromLine < 1:
 		return usageErrorf("--from-line is %d: the first line is 1", o.fromLine)
 	}
-	return nil
+	return o.validateCondition()
 }
 
 func (a *app) runProduce(ctx context.Context, topic string, o produceOptions) error {
@@ -284,6 +294,10 @@ func (a *app) runProduce(ctx context.Context, topic string, o produceOptions) er
 			if toRecord, err = part.wrap(ctx, c.Admin(), toRecord); err != nil {
 				return err
 			}
+		}
+		if o.ifLast.text != "" {
+			return a.produceIf(ctx, keysOf(c, topic, o.partition), o,
+				func() ([]*client.Record, error) { return readAppend(in, toRecord, int(o.maxLine), maxBytes) })
 		}
 		p, err := c.NewProducer(o.producerOptions(compression)...)
 		if err != nil {

@@ -81,7 +81,7 @@ func TestInput(t *testing.T) {
 		"Windows": testWindowsInput, "from line": testFromLine, "interrupted": testInterrupted,
 		"refused while the input waits": testRefusedWhileWaiting,
 		"blank lines":                   testBlankLines,
-		"not one record per line":       testShapes, "endless line": testEndlessLine,
+		"not one record per line":       testShapes, "endless line": testEndlessLine, "by key": testByKey,
 		"times": testTypedTimes, "units": testTypedUnits, "configuration files": testTypedConfig,
 	} {
 		t.Run(name, func(t *testing.T) { test(&inputTest{t, d.grpc}) })

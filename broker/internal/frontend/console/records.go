@@ -18,6 +18,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/record/keyhash"
 	typed "github.com/flotilla-log/flotilla/proto/units"
 )
 
@@ -550,7 +551,11 @@ func produce(q *request) (string, error) {
 		r.Headers = append(r.Headers,
 			record.HeaderField{Key: strings.TrimSpace(name), Value: []byte(strings.TrimSpace(value))})
 	}
-	partition, err := partitionFor(q.PostFormValue("partition"), r.Key, topics[i].Partitions)
+	var partitioner string
+	if b, ok := q.broker.(api.Broker); ok {
+		partitioner = b.Metadata([]string{topic}).Topics[0].KeyPartitioner
+	}
+	partition, err := partitionFor(q.PostFormValue("partition"), partitioner, r.Key, topics[i].Partitions)
 	if err != nil {
 		return "", err
 	}
@@ -571,7 +576,7 @@ func produce(q *request) (string, error) {
 }
 
 // partitionFor is the partition asked for, else the one of the key, as clients choose it.
-func partitionFor(asked string, key []byte, partitions int32) (int32, error) {
+func partitionFor(asked, partitioner string, key []byte, partitions int32) (int32, error) {
 	switch {
 	case asked != "":
 		n, err := strconv.ParseInt(asked, 10, 32)
@@ -581,7 +586,7 @@ func partitionFor(asked string, key []byte, partitions int32) (int32, error) {
 		}
 		return int32(n), nil
 	case key != nil:
-		return record.PartitionForKey(key, partitions), nil
+		return keyhash.Partition(partitioner, key, partitions), nil
 	}
 	return rand.Int32N(partitions), nil
 }

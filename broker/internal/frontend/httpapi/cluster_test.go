@@ -142,7 +142,8 @@ func TestCluster(t *testing.T) {
 	}{
 		{"manual", manual}, {"produce", produce}, {"rejections", rejections}, {"refusals", refusals}, {"read", read},
 		{"events", events}, {"many readers", manyReaders}, {"queues", queues}, {"v3", restV3}, {"schemas", schemasV3},
-		{"oversized", oversized}, {"validation", validation}, {"transactions", transactions}, {"failover", failover},
+		{"oversized", oversized}, {"validation", validation}, {"transactions", transactions}, {"keys", byKey},
+		{"failover", failover},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c.T = t
@@ -325,6 +326,7 @@ func TestSecured(t *testing.T) {
 		_ = resp.Body.Close()
 	}
 	ada.want("GET "+path, "", 429)
+	ada.want("GET /v1/topics/a/keys/k", "", 429)
 	ada.want("GET /v1/topics/a/events", "", 200, "retry: ", "THROTTLED")
 	c.must(native.Admin().SetPassword(t.Context(), "ada", "changed"))
 	_, err = io.Copy(io.Discard, stream.Body) // the stream ends with the session

@@ -86,6 +86,65 @@ paths:
           description: Records, and the cursor after them.
           content: {application/json: {schema: {$ref: "#/components/schemas/Records"}}}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/topics/{topic}/keys/{key}:
+    get:
+      operationId: getKey
+      summary: Read the latest record of a key
+      parameters:
+        - $ref: "#/components/parameters/topic"
+        - $ref: "#/components/parameters/key"
+        - $ref: "#/components/parameters/key_encoding"
+        - $ref: "#/components/parameters/keyPartition"
+        - $ref: "#/components/parameters/encoding"
+        - $ref: "#/components/parameters/ifNoneMatch"
+      responses:
+        "200":
+          description: The record. A key without records gets status 404 with the code KEY_NOT_FOUND.
+          headers: {ETag: {description: The key's last offset in quotes., schema: {type: string}}}
+          content: {application/json: {schema: {$ref: "#/components/schemas/Record"}}}
+        "304": {description: The record is the one in If-None-Match.}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/topics/{topic}/keys/{key}/records:
+    get:
+      operationId: readKeyHistory
+      summary: Read the records of a key, oldest first
+      parameters:
+        - $ref: "#/components/parameters/topic"
+        - $ref: "#/components/parameters/key"
+        - $ref: "#/components/parameters/key_encoding"
+        - $ref: "#/components/parameters/keyPartition"
+        - $ref: "#/components/parameters/encoding"
+        - $ref: "#/components/parameters/keyOffset"
+        - $ref: "#/components/parameters/maxRecords"
+      responses:
+        "200":
+          description: One page.
+          content: {application/json: {schema: {$ref: "#/components/schemas/KeyHistory"}}}
+        default: {$ref: "#/components/responses/Problem"}
+    post:
+      operationId: appendToKey
+      summary: Append records if the key's last offset is the expected one
+      description: If-Match or If-None-Match is required. A conflict gets status 412 with last_offset.
+      parameters:
+        - $ref: "#/components/parameters/topic"
+        - $ref: "#/components/parameters/key"
+        - $ref: "#/components/parameters/key_encoding"
+        - $ref: "#/components/parameters/keyPartition"
+        - $ref: "#/components/parameters/format"
+        - $ref: "#/components/parameters/ifMatch"
+        - $ref: "#/components/parameters/ifNoneMatch"
+        - $ref: "#/components/parameters/idempotencyKey"
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {type: array, items: {$ref: "#/components/schemas/NewKeyRecord"}}}
+          application/x-ndjson: {schema: {$ref: "#/components/schemas/NewKeyRecord"}}
+      responses:
+        "200":
+          description: All records are stored.
+          headers: {ETag: {description: The key's last offset in quotes., schema: {type: string}}}
+          content: {application/json: {schema: {$ref: "#/components/schemas/Appended"}}}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/topics/{topic}/events:
     get:
       operationId: followTopic
@@ -222,6 +281,37 @@ components:
     queue: {name: queue, in: path, required: true, schema: {type: string}}
     group: {name: group, in: path, required: true, schema: {type: string}}
     cluster: {name: cluster, in: path, required: true, schema: {type: string}}
+    key: {name: key, in: path, required: true, description: Any bytes in percent-encoding., schema: {type: string}}
+    key_encoding:
+      name: key_encoding
+      in: query
+      description: How the key in the path is written.
+      schema: {type: string, enum: [text, base64url], default: text}
+    keyPartition:
+      name: partition
+      in: query
+      description: The key's partition, for topics with key.index.partitioner=manual.
+      schema: {type: integer, minimum: 0}
+    keyOffset:
+      name: offset
+      in: query
+      description: Skip the records below this offset.
+      schema: {type: integer, format: int64, minimum: 0}
+    ifMatch:
+      name: If-Match
+      in: header
+      description: The key's expected last offset, as in ETag.
+      schema: {type: string}
+    ifNoneMatch:
+      name: If-None-Match
+      in: header
+      description: For an append, * requires that the key has no record. For a read, the ETag that the client has.
+      schema: {type: string}
+    idempotencyKey:
+      name: Idempotency-Key
+      in: header
+      description: A unique ID, with which a repeated append succeeds without being stored again.
+      schema: {type: string, maxLength: 128}
     format:
       name: format
       in: query
@@ -362,6 +452,31 @@ components:
       properties:
         records: {type: array, items: {$ref: "#/components/schemas/Record"}}
         cursor: {type: string}
+    NewKeyRecord:
+      type: object
+      properties:
+        key: {$ref: "#/components/schemas/Data"}
+        key_base64: {type: string, contentEncoding: base64}
+        value: {$ref: "#/components/schemas/Data"}
+        value_base64: {type: string, contentEncoding: base64}
+        headers: {type: [object, array], items: {$ref: "#/components/schemas/Header"}}
+        timestamp: {type: [string, integer], description: RFC 3339 or Unix milliseconds.}
+    KeyHistory:
+      type: object
+      required: [records, next_offset, more, pending, start_offset]
+      properties:
+        records: {type: array, items: {$ref: "#/components/schemas/Record"}}
+        next_offset: {type: integer, format: int64, description: The offset of the next page.}
+        more: {type: boolean, description: A limit ended the page. It may even be empty.}
+        pending: {type: boolean, description: The page ends before a record in an open transaction.}
+        start_offset: {type: integer, format: int64, description: Records below it were deleted.}
+    Appended:
+      type: object
+      required: [partition, last_offset, duplicate]
+      properties:
+        partition: {type: integer}
+        last_offset: {type: integer, format: int64}
+        duplicate: {type: boolean, description: An earlier attempt had stored the records.}
     NewTopic:
       type: object
       required: [name]
@@ -551,3 +666,5 @@ components:
         results: {type: array, items: {$ref: "#/components/schemas/Result"}}
         error_code: {type: integer, description: Only below /v3.}
         message: {type: string, description: Only below /v3.}
+        last_offset: {type: integer, format: int64, description: The key's last offset after a conflict. -1 is none.}
+        outcome: {type: string, enum: [failed, unknown], description: Whether an append to a key may be stored.}

@@ -115,7 +115,7 @@ func TestOpenAPIMatchesHandlers(t *testing.T) {
 	for name, accepted := range map[string][]string{
 		"NewRecord": recordFields, "NewMessage": messageFields, "Header": headerFields, "NewTopic": topicFields,
 		"Offset": offsetFields, "Settlement": settlementFields, "RecordV3": v3Fields, "HeaderV3": v3HeaderFields,
-		"DataV3": v3DataFields,
+		"DataV3": v3DataFields, "NewKeyRecord": keyRecordFields,
 	} {
 		same(name, slices.Collect(maps.Keys(s.at("components", "schemas", name, "properties"))), accepted)
 	}

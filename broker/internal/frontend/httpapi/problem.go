@@ -108,6 +108,8 @@ func statusOf(code api.Code) int {
 	case api.CodeTopicAlreadyExists, api.CodeExpectedOffsetMismatch, api.CodeLockLost, api.CodeUnknownMember,
 		api.CodeIllegalGeneration, api.CodeGroupNotEmpty:
 		return http.StatusConflict
+	case api.CodeKeyConflict:
+		return http.StatusPreconditionFailed
 	case api.CodeMessageTooLarge:
 		return http.StatusRequestEntityTooLarge
 	case api.CodeOffsetOutOfRange:
@@ -141,7 +143,7 @@ func (q *request) fail(err error) {
 	case p.status == http.StatusUnauthorized:
 		q.w.Header().Set("WWW-Authenticate", `Basic realm="Flotilla", charset="UTF-8"`)
 	}
-	if q.call.usage == api.UsesProduce && p.more["stored"] == nil {
+	if q.call.usage == api.UsesProduce && p.more["stored"] == nil && q.call.name != appendCall {
 		p.more["stored"] = 0
 	}
 	if strings.HasPrefix(q.call.path, "/v3/") {

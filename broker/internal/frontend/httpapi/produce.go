@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/record/keyhash"
 )
 
 const (
@@ -111,19 +112,19 @@ func anyPartition(t api.TopicMetadata) int32 {
 	return int32(first)
 }
 
-// partitionFor chooses as Kafka's Java client does.
-func partitionFor(asked int64, key []byte, partitions int, keyless int32) int32 {
+// partitionFor chooses as Kafka's Java client does, unless the topic names another partitioner.
+func partitionFor(asked int64, key []byte, t *api.TopicMetadata, keyless int32) int32 {
 	switch {
 	case asked >= 0:
 		return int32(asked)
 	case key != nil:
-		return record.PartitionForKey(key, int32(partitions))
+		return keyhash.Partition(t.KeyPartitioner, key, int32(len(t.Partitions)))
 	}
 	return keyless
 }
 
 func (p *bulk) add(it *item, asked int64, r record.Record) error {
-	partition := partitionFor(asked, r.Key, len(p.open), p.keyless)
+	partition := partitionFor(asked, r.Key, &p.topic, p.keyless)
 	b := p.open[partition]
 	if b == nil || p.expected == nil && b.builder.Size() >= batchBytes || b.builder.Append(r) != nil {
 		if b != nil && p.expected != nil {

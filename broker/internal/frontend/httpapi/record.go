@@ -18,6 +18,8 @@ var (
 	recordFields  = []string{"key", "value", "key_base64", "value_base64", "headers", "partition", "timestamp", "offset"}
 	messageFields = []string{"key", "value", "key_base64", "value_base64", "headers", "delay_ms", "priority", "dedup_id"}
 	headerFields  = []string{"name", "value", "value_base64"}
+
+	keyRecordFields = []string{"key", "value", "key_base64", "value_base64", "headers", "timestamp"}
 )
 
 // valuesOnly reports whether each item of the body is a value, and not a record.

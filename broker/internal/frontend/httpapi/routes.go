@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	_ "embed"
 	"net/http"
 	"net/url"
@@ -25,6 +26,7 @@ type call struct {
 const (
 	readParameters = "partition offset time cursor group isolation encoding"
 	followCall     = "followTopic"
+	appendCall     = "appendToKey"
 )
 
 var routes = []call{
@@ -37,6 +39,12 @@ var routes = []call{
 	{"readRecords", "GET", "/v1/topics/{topic}/records", readParameters + " max wait_ms", api.UsesFetch, (*request).poll},
 	{followCall, "GET", "/v1/topics/{topic}/events", readParameters + " max access_token",
 		api.UsesFetch, (*request).follow},
+	{"getKey", "GET", "/v1/topics/{topic}/keys/{key}", "key_encoding partition encoding",
+		api.UsesFetch, (*request).latestOfKey},
+	{"readKeyHistory", "GET", "/v1/topics/{topic}/keys/{key}/records", "key_encoding partition encoding offset max",
+		api.UsesFetch, (*request).historyOfKey},
+	{appendCall, "POST", "/v1/topics/{topic}/keys/{key}/records", "key_encoding partition format",
+		api.UsesProduce, (*request).appendToKey},
 	{"commitOffsets", "POST", "/v1/groups/{group}/offsets", "", api.UsesTime, (*request).commitOffsets},
 	{"listOffsets", "GET", "/v1/groups/{group}/offsets", "", api.UsesTime, (*request).listOffsets},
 	{"sendMessages", "POST", "/v1/queues/{queue}/messages", "format", api.UsesProduce, (*request).sendMessages},
@@ -49,7 +57,8 @@ var routes = []call{
 
 // match finds the request's call, and checks the names of its parameters.
 func (q *request) match() error {
-	path := strings.TrimSuffix(q.URL.EscapedPath(), "/")
+	// EscapedPath alone would turn %2F into a slash if the client has left another character unescaped.
+	path := strings.TrimSuffix(cmp.Or(q.URL.RawPath, q.URL.EscapedPath()), "/")
 	if strings.HasPrefix(path, "/kafka/v3/") { // as in Confluent Server and Confluent Cloud
 		path = strings.TrimPrefix(path, "/kafka")
 	}
@@ -61,7 +70,7 @@ func (q *request) match() error {
 		}
 		if methods = append(methods, c.method); c.method == q.Method {
 			q.call = c
-			return q.parseQuery()
+			return cmp.Or(q.parseQuery(), q.checkUnconditional())
 		}
 	}
 	if methods == nil {
@@ -77,7 +86,7 @@ func (q *request) matchSegment(pattern, segment string) bool {
 	}
 	value, err := url.PathUnescape(segment)
 	q.SetPathValue(strings.Trim(pattern, "{}"), value)
-	return err == nil && value != "" && utf8.ValidString(value)
+	return err == nil && value != "" && (pattern == "{key}" || utf8.ValidString(value))
 }
 
 func (q *request) document() error {

@@ -170,7 +170,7 @@ func (p *producerV3) parse(raw []byte, report object) (req api.AppendRequest, er
 		return req, recordTooLarge(p.limit)
 	}
 	req.Topic, req.TopicID = p.target.Name, bytes.Clone(p.target.ID[:])
-	req.Partition = partitionFor(asked, r.Key, partitions, p.keyless)
+	req.Partition = partitionFor(asked, r.Key, &p.target, p.keyless)
 	maps.Copy(report, object{"error_code": http.StatusOK, "cluster_id": p.PathValue("cluster"), "topic_name": req.Topic,
 		"partition_id": req.Partition, "timestamp": timeV3(r.Timestamp)})
 	req.Batch, err = builder.Take()

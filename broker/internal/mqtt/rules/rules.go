@@ -11,7 +11,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
-	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // Source is a partition that serves MQTT.
@@ -108,6 +107,6 @@ func (t *Table) Route(name string) *Source {
 	if best.topic == nil {
 		return nil
 	}
-	p := best.topic.Partitions[record.PartitionForKey([]byte(name), int32(len(best.topic.Partitions)))]
+	p := best.topic.Partitions[best.topic.PartitionForKey([]byte(name))]
 	return t.Sources[api.PartitionID(p.Group)]
 }

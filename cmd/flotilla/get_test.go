@@ -1,0 +1,40 @@
+package main
+
+import (
+	"strings"
+)
+
+func testByKey(t *inputTest) {
+	t.topic("by-key", "key.index=true", "max.message.bytes=2000")
+	t.topic("no-index")
+	const produce, stored = "produce by-key --key a --if-last-offset", "appended 2 records to by-key/0: " +
+		"the key's last offset is 1\n"
+	for _, step := range []struct {
+		stdin, args    string
+		code           int
+		stdout, stderr string
+	}{
+		{"", "get by-key a", exitNotFound, "", "no record"},
+		{"", "get by-key a --history", exitNotFound, "", "no record"},
+		{"", "get no-index a", exitUsage, "", "key.index=true"},
+		{"", "get by-key a -p 1", exitNotFound, "", "partition"},
+		{"", "get by-key a -n 1", exitUsage, "", "--history"},
+		{"x\ny\n", produce + " none --append-id 1", exitOK, stored, ""},
+		{"x\ny\n", produce + " none --append-id 1", exitOK, stored, ""},
+		{"z\n", produce + " 0", exitRefused, "", "last offset is 1"},
+		{"z\n", produce + "=", exitUsage, "", "or none"},
+		{"", produce + " 1", exitBadData, "", "no records"},
+		{strings.Repeat("z\n", 500), produce + " 1", exitBadData, "", "max.message.bytes"},
+		{"a:1\nb:2\n", "produce by-key --key-separator : --if-last-offset 1", exitBadData, "", "line 2"},
+		{"z\n", "produce by-key --if-last-offset 1", exitUsage, "", "needs --key"},
+		{"", "get by-key YQ== --key-base64 -o raw", exitOK, "y", ""},
+		{"", "get by-key a --history --format %o=%s,", exitOK, "0=x,1=y,", ""},
+		{"", "get by-key a --history -n 1", exitOK, "x\n", ""},
+		{"", "get by-key a --history --from-offset 1", exitOK, "y\n", ""},
+	} {
+		got := t.cli(step.stdin, strings.Fields(step.args)...)
+		if got.code != step.code || got.stdout != step.stdout || !strings.Contains(got.stderr, step.stderr) {
+			t.Errorf("%s: %+v", step.args, got)
+		}
+	}
+}
