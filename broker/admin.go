@@ -33,9 +33,6 @@ func (b *Broker) DescribeSubscription(ctx context.Context, name string) (api.Sub
 // ListSubscriptions implements api.Queues.
 func (b *Broker) ListSubscriptions(ctx context.Context) ([]api.SubscriptionDescription, error) {
 	list, err := b.served.ListSubscriptions(ctx)
-	s := b.node.Latest()
-	for i := range list {
-		list[i].PushPaused = b.admin.PushPaused(s, list[i].Name, list[i].Topic)
-	}
+	b.markPaused(list)
 	return list, err
 }

@@ -32,6 +32,8 @@ type adminRequest struct {
 	ID     uint64       // of the call, if it changes something (changeAll)
 	Terms  []leaderTerm // in which it may do so
 	Purge  purgeRequest
+	// OnlyNamed limits opList to the subscription in Browse. Older brokers list all.
+	OnlyNamed bool
 }
 
 type adminReply struct {
@@ -69,7 +71,11 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 		case opPurge:
 			err = req.Purge.run(ctx, attempt, p, name, &out)
 		case opList:
-			out.Subscribers = append(out.Subscribers, p.Subscribers()...)
+			if !req.OnlyNamed {
+				out.Subscribers = union(out.Subscribers, p.Subscribers())
+			} else if p.Begun(name) {
+				out.Subscribers = []string{name}
+			}
 			var term uint64
 			term, err = p.Term()
 			out.Terms = append(out.Terms, leaderTerm{p.id, term})
@@ -91,6 +97,18 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 		out.Partitions = append(out.Partitions, p.number)
 	}
 	return out, nil
+}
+
+// union adds names to a sorted list. Partitions mostly have the same subscribers.
+func union(sorted, names []string) []string {
+	out := sorted
+	for _, name := range names {
+		if _, found := slices.BinarySearch(sorted, name); !found {
+			out = append(out, name)
+		}
+	}
+	slices.Sort(out)
+	return out
 }
 
 func countIn(ctx context.Context, p partition, name string, out *api.QueueCounts) error {

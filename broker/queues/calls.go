@@ -101,6 +101,7 @@ func adminRequestFields(f *calls.Fields, r *adminRequest) {
 	calls.Int(f, &r.Purge.Call.Partitions)
 	calls.Int(f, &r.Purge.From)
 	calls.Int(f, &r.Purge.To)
+	calls.Bool(f, &r.OnlyNamed)
 }
 
 func termFields(f *calls.Fields, t *leaderTerm) {

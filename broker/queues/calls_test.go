@@ -10,6 +10,8 @@ import (
 func TestCallsCarryEverything(t *testing.T) {
 	callstest.Carry(t, methodSettle)
 	callstest.Carry(t, methodReady)
+	callstest.Carry(t, methodWatch)
+	callstest.Carry(t, methodNotice)
 	callstest.Carry(t, methodLocks)
 	callstest.Carry(t, methodAdmin)
 }
@@ -20,6 +22,8 @@ func FuzzCalls(f *testing.F) {
 		callstest.Read(t, methodTake, b)
 		callstest.Read(t, methodSettle, b)
 		callstest.Read(t, methodReady, b)
+		callstest.Read(t, methodWatch, b)
+		callstest.Read(t, methodNotice, b)
 		callstest.Read(t, methodLocks, b)
 		callstest.Read(t, methodAdmin, b)
 	})

@@ -18,7 +18,7 @@ import (
 // A subscription with catalog.Traits.IdleTTL is deleted when it has not been used for that long. Any broker records use
 // in the subscription's settings, and the controller deletes it only if those are unchanged.
 
-// idlePause and idlePauseMax bound the time between two passes over the subscriptions.
+// idlePause and idlePauseMax bound the time between two passes.
 const idlePause, idlePauseMax = 250 * time.Millisecond, time.Minute
 
 // activityStep is how often continued use is recorded.
@@ -59,7 +59,8 @@ func (q *Queues) needsRecord(s *metadata.State, subscription string) bool {
 
 // watchIdle records use and deletes idle subscriptions until the broker stops.
 func (q *Queues) watchIdle() {
-	ctx, leadsSince := q.route.Context, time.Time{}
+	ctx := q.route.Context
+	var e *expiry // nil unless this broker is the controller
 	for ctx.Err() == nil {
 		changed, next := q.route.Metadata.Changed(), idlePauseMax
 		_ = q.route.Contain("subscription expiry", func() {
@@ -68,13 +69,13 @@ func (q *Queues) watchIdle() {
 				return
 			}
 			if !q.route.Metadata.IsLeader() || q.route.Metadata.Level() < feature.SubscriptionLifetime {
-				leadsSince = time.Time{}
+				e = nil
 				return
 			}
-			if leadsSince.IsZero() {
-				leadsSince = time.Now()
+			if e == nil {
+				e = &expiry{leadsSince: time.Now()}
 			}
-			next = q.expireIdle(ctx, time.Since(leadsSince))
+			next = q.expireIdle(ctx, e)
 		})
 		wake.Pause(ctx, idlePause)
 		select {
@@ -108,32 +109,52 @@ func (q *Queues) alterIfSame(ctx context.Context, s *metadata.State, cmd *metada
 	return err == nil && res.Skipped == 0
 }
 
-// expireIdle advances the deletion of expired subscriptions, and returns when to look again.
-func (q *Queues) expireIdle(ctx context.Context, availableFor time.Duration) time.Duration {
-	next := idlePauseMax
-	for name := range q.route.Metadata.Latest().AllGroups() {
-		s := q.route.Metadata.Latest() // an earlier deletion may have taken seconds
-		t := s.Catalog.Traits(catalog.Group(name))
-		if t.IdleTTL == 0 || s.Group(name)[api.SubscriptionTopic] == "" {
-			continue
+// expiry is the controller's schedule of the subscriptions that have a TTL.
+type expiry struct {
+	schedule                   // by Config.Believed
+	state      *metadata.State // whose changes are in the schedule
+	leadsSince time.Time
+}
+
+// expireIdle checks the subscriptions that have changed or are due, and returns when to look again.
+func (q *Queues) expireIdle(ctx context.Context, e *expiry) time.Duration {
+	s, now := q.route.Metadata.Latest(), q.cfg.Believed().Round(0)
+	for name := range changedSubscriptions(e.state, s) {
+		if e.remove(name); s.Catalog.Traits(catalog.Group(name)).IdleTTL > 0 {
+			e.set(name, now)
 		}
-		if t.LastActive.IsZero() { // the TTL was set as a plain group setting, and counts from now
-			q.touch(name)
-			continue
-		}
-		if topic := s.Topic(s.SubscribedTopic(s.Group(name)[api.SubscriptionTopic])); topic != nil &&
-			topic.ReadOnly() { // nobody can use the subscription before the mirror is promoted
-			q.touch(name)
-			next = min(next, activityStep(t.IdleTTL))
-			continue
-		}
-		left := untilExpiry(t, q.cfg.Believed(), availableFor)
-		if _, used := q.activity.pending.Load(name); left <= 0 && !used {
-			q.expire(ctx, s, name, t)
-		}
-		next = min(next, left)
 	}
-	return next
+	e.state = s
+	for c := e.first(); c != nil && ctx.Err() == nil; c = e.first() {
+		if c.at.After(now) {
+			return min(c.at.Sub(now), idlePauseMax)
+		}
+		if left, ok := q.checkIdle(ctx, c.name, time.Since(e.leadsSince)); ok {
+			e.set(c.name, now.Add(max(left, time.Millisecond)))
+		} else {
+			e.remove(c.name)
+		}
+	}
+	return idlePauseMax
+}
+
+// checkIdle advances the deletion of a subscription if it has expired. It returns when to check it again, if at all.
+func (q *Queues) checkIdle(ctx context.Context, name string, availableFor time.Duration) (time.Duration, bool) {
+	s := q.route.Metadata.Latest() // an earlier deletion may have taken seconds
+	t, id := s.Catalog.Traits(catalog.Group(name)), s.Group(name)[api.SubscriptionTopic]
+	if t.IdleTTL == 0 || id == "" {
+		return 0, false
+	}
+	// A TTL that was set as a plain group setting counts from now. Nobody can use a mirror before it is promoted.
+	if topic := s.Topic(s.SubscribedTopic(id)); t.LastActive.IsZero() || topic != nil && topic.ReadOnly() {
+		q.touch(name)
+		return activityStep(t.IdleTTL) / 2, true
+	}
+	left := untilExpiry(t, q.cfg.Believed(), availableFor)
+	if _, used := q.activity.pending.Load(name); left <= 0 && !used {
+		q.expire(ctx, s, name, t)
+	}
+	return left, true
 }
 
 // expire takes the next step of a deletion. The mark goes first and stops deliveries. Then the partitions drop the

@@ -44,7 +44,8 @@ func (q *Queues) changeEach(ctx context.Context, req adminRequest) ([]adminReply
 	req.ID = rand.Uint64() | 1
 	var named namedTerms
 	replies, err := q.askEach(ctx, t.Name, func(ctx context.Context, leader raft.ServerAddress) (adminReply, error) {
-		leads, err := methodAdmin.Call(ctx, q.route.Peers, leader, adminRequest{Op: opList, Browse: req.Browse})
+		leads, err := methodAdmin.Call(ctx, q.route.Peers, leader,
+			adminRequest{Op: opList, Browse: req.Browse, OnlyNamed: true})
 		if err != nil {
 			return adminReply{}, err
 		}

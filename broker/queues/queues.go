@@ -3,6 +3,9 @@
 //
 //	send.go, receive.go, settle.go  the way of a message
 //	lookouts.go                     how workers wait for messages
+//	watches.go, views.go            how leaders report new messages, and waiting workers follow leaders
+//	settings.go                     parsed settings, and their changes
+//	listing.go                      pages and changes of subscriptions
 //	locks.go                        which deliveries still hold their locks
 //	shares.go                       share groups, whose members ask the leaders themselves
 //	dead.go                         messages that no worker could deal with
@@ -20,8 +23,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -64,6 +65,11 @@ type Queues struct {
 	spread   spread
 	activity activity
 	policies Policies // may be nil
+
+	views         views
+	watches       watches
+	registrations *calls.Batches[watchRequest, int]
+	notices       *calls.Batches[notice, struct{}]
 }
 
 var _ api.Queues = (*Queues)(nil)
@@ -74,6 +80,12 @@ func New(r *route.Router, cfg Config) *Queues {
 		route: r, cfg: cfg, spread: spread{source: *rand.NewPCG(uint64(r.ID), 0)},
 		takes:   calls.NewBatches(methodTake, r.Peers, takePatience*r.CallTimeout),
 		settles: calls.NewBatches(methodSettle, r.Peers, r.CallTimeout),
+
+		lookouts:      lookouts{by: map[api.QueueRef]*lookout{}},
+		views:         views{by: map[string]*heldView{}},
+		watches:       watches{by: map[api.QueueRef]*watch{}},
+		registrations: calls.NewBatches(methodWatch, r.Peers, r.CallTimeout),
+		notices:       calls.NewBatches(methodNotice, r.Peers, r.CallTimeout),
 	}
 	q.activity.wake = make(chan struct{}, 1)
 	q.takes.SetUndo(func(req api.ReceiveRequest, taken []api.Delivery) { q.giveBack(req.QueueRef, taken) })
@@ -84,10 +96,13 @@ func New(r *route.Router, cfg Config) *Queues {
 func (q *Queues) Serve() {
 	q.takes.Handle(route.Coded(q.route, q.takeHere))
 	q.settles.Handle(route.Coded(q.route, q.onSettle))
+	q.registrations.Handle(route.Coded(q.route, q.onWatch))
+	q.notices.Handle(q.onNotice)
 	methodReady.Handle(q.route.Peers, route.Coded(q.route, q.onReady))
 	methodLocks.Handle(q.route.Peers, route.Coded(q.route, q.onLocks))
 	methodAdmin.Handle(q.route.Peers, route.Coded(q.route, q.onAdmin))
 	methodPositions.Handle(q.route.Peers, route.Coded(q.route, q.onPositions))
+	q.route.Go(q.watchViews)
 	if q.cfg.Believed != nil {
 		q.route.Go(q.watchIdle)
 	}
@@ -97,6 +112,8 @@ func (q *Queues) Serve() {
 func (q *Queues) Close() {
 	q.takes.Close()
 	q.settles.Close()
+	q.registrations.Close()
+	q.notices.Close()
 }
 
 // NewService makes the queue of one partition. Where nobody uses it, it costs next to nothing.
@@ -104,9 +121,10 @@ func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 	// If the topic is deleted and retained, the replica runs under the old name until it is reopened.
 	t, _ := h.Assigned()
 	id := t.ID
+	settings := &settingsCache{topic: t.Name, id: id, latest: q.route.Metadata.Latest, parse: q.parseSettings}
 	return queue.New(q.withPolicy(t.Name, id, queue.Config{
-		Partition: h, Machine: queue.NewMachine(q.route.Logger), Settings: q.settingsOf(t.Name, id), Sync: q.cfg.Sync,
-		Guard: q.cfg.Guard, Logger: q.route.Logger,
+		Partition: h, Machine: queue.NewMachine(q.route.Logger), Settings: settings.get, Sync: q.cfg.Sync,
+		Guard: q.cfg.Guard, Logger: q.route.Logger, Changes: settings.changes,
 		Records: func() queue.Records {
 			if r := h.Open(); r != nil {
 				return r
@@ -123,30 +141,6 @@ func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 			q.giveBackLater(api.QueueRef{Queue: h.TP.Topic, Subscription: group}, list)
 		},
 	}))
-}
-
-// settingsOf returns what tells the settings of a queue and its subscriptions. They are parsed again when the metadata
-// have changed.
-func (q *Queues) settingsOf(topic string, id [16]byte) func(group string) queue.Settings {
-	type parsed struct {
-		of     *metadata.State
-		groups sync.Map // queue.Settings by name
-	}
-	var last atomic.Pointer[parsed]
-	return func(group string) queue.Settings {
-		s := q.route.Metadata.Latest()
-		p := last.Load()
-		if p == nil || p.of != s {
-			p = &parsed{of: s}
-			last.Store(p)
-		}
-		if known, ok := p.groups.Load(group); ok {
-			return known.(queue.Settings)
-		}
-		settings := q.parseSettings(s, s.CurrentName(topic, id), group)
-		p.groups.Store(group, settings)
-		return settings
-	}
 }
 
 // parseSettings finds the settings of a subscription: its own, and else those of its topic. In a topic that is no queue
@@ -177,7 +171,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 		BackoffMax: c.BackoffMax, OpenMax: q.cfg.OpenMax,
 		DeadLetter: c.DeadLetter, Expire: c.Expire, Priorities: c.Priorities, Queue: queueTopic,
 	}
-	if c.DeadLetter == "" && !q.isShareGroup(topic, group) {
+	if c.DeadLetter == "" && (group == "" || queueTopic || own[api.SubscriptionTopic] != "") { // not a share group
 		out.Deliveries = 0
 	}
 	if own != nil {
@@ -194,7 +188,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 			out.Only = append(out.Only, name)
 		}
 	}
-	out.NoRules = s.Level < feature.KeyRules
+	out.NoRules, out.FanOut = s.Level < feature.KeyRules, s.Level >= feature.FanOut
 	out.NoStock, out.NoKeyPages = s.Level < feature.Piggyback, s.Level < feature.KeyPages
 	if group == "" {
 		traits := s.Catalog.Traits(catalog.Topic(topic))

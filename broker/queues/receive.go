@@ -42,7 +42,7 @@ func (q *Queues) ReceiveMessages(ctx context.Context, req api.ReceiveRequest) ([
 		func() ([]api.Delivery, error) { return from.take(ctx, req) },
 		func(left time.Duration) {
 			from.waited = true
-			q.lookouts.wait(ctx, q, req.QueueRef, left, from.gone)
+			from.woken = !q.lookouts.wait(ctx, q, req.QueueRef, left, from.gone)
 		})
 	if from.deleted {
 		return nil, from.missing(ctx)

@@ -264,8 +264,8 @@ func (q *Queues) topicsOf(ctx context.Context, s *metadata.State, group string) 
 			continue
 		}
 		g.Go(func() error {
-			req := adminRequest{Op: opList}
-			req.Browse.Queue = name
+			req := adminRequest{Op: opList, OnlyNamed: true}
+			req.Browse.QueueRef = api.QueueRef{Queue: name, Subscription: group}
 			replies, err := q.askLeaders(ctx, name, req)
 			if err != nil && q.route.Metadata.Latest().Topic(name) != nil {
 				return fmt.Errorf("topic %s: %w", name, err)

@@ -17,6 +17,7 @@ type source struct {
 	topic        *metadata.Topic
 	subscribedTo string // the setting api.SubscriptionTopic, if the subscription has it
 	waited       bool
+	woken        bool // the last wait ended before its time
 	deleted      bool
 }
 
@@ -38,6 +39,9 @@ func (s *source) gone() bool {
 // take takes messages, but after a wait none of the source's successor. The first take needs no check: the request may
 // be meant for a successor that this broker does not know yet.
 func (s *source) take(ctx context.Context, req api.ReceiveRequest) ([]api.Delivery, error) {
+	if req.Subscribed && req.Wait >= idleAfter && !s.woken && s.q.lookouts.idle(s.ref) {
+		return nil, nil // an idle stream costs the leaders nothing
+	}
 	if !s.waited {
 		return s.q.takeAnywhere(ctx, req)
 	}

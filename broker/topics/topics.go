@@ -384,10 +384,7 @@ func (ts *Topics) ListTopics(_ context.Context, internal bool) ([]api.TopicSumma
 	state := ts.route.Metadata.Latest()
 	for _, t := range state.SortedTopics() {
 		if !t.Internal || internal {
-			out = append(out, api.TopicSummary{
-				Name: t.Name, Partitions: int32(len(t.Partitions)), ReplicationFactor: t.ReplicationFactor, Internal: t.Internal,
-				Queue: state.TopicConfig(t, ts.route.ID).Queue.Enabled,
-			})
+			out = append(out, ts.summary(state, t))
 		}
 	}
 	return out, nil

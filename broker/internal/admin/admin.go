@@ -74,6 +74,7 @@ type Admin struct {
 	node   *metadata.Node
 	rules  atomic.Pointer[rulesAt]
 	limits atomic.Pointer[limitsAt]
+	pushes pushIndex
 }
 
 // Init must precede all other calls. Parts that start before the metadata may hold the Admin's methods already.

@@ -1,10 +1,9 @@
 package admin
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -106,7 +105,6 @@ func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
 	for _, s := range servers {
 		voters[s.Broker] = voters[s.Broker] || s.Voter
 	}
-	leaders := leaderCounts(v.State)
 	for _, r := range v.State.SortedBrokers() {
 		e, state := r.Endpoint(), controller.BrokerState(v, r.ID)
 		if state == api.BrokerDrained && voters[r.ID] && v.Alive[r.ID] {
@@ -115,7 +113,7 @@ func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
 		st.Brokers = append(st.Brokers, api.BrokerStatus{
 			ID: r.ID, GRPCAddr: r.GRPCAddr, PeerAddr: r.PeerAddr, GossipAddr: r.GossipAddr, KafkaAddrs: e.KafkaAddrs(),
 			Rack: r.Rack, Version: r.Version,
-			State: state, Replicas: v.State.ReplicasOn(r.ID), Leaders: leaders[r.ID],
+			State: state, Replicas: v.State.ReplicasOn(r.ID), Leaders: v.State.CountsOf(r.ID).Leaders,
 			Controller: r.ID == st.Controller, MetadataVoter: voters[r.ID],
 		})
 	}
@@ -142,14 +140,6 @@ func (ad *Admin) Quorum(ctx context.Context) (api.Quorum, error) { return ad.nod
 
 // MayAlterCluster implements api.Cluster: whoever reaches the broker may, unless something before it objects.
 func (ad *Admin) MayAlterCluster(context.Context) error { return nil }
-
-func leaderCounts(s *metadata.State) map[api.BrokerID]int {
-	out := map[api.BrokerID]int{}
-	for id := range s.Brokers {
-		out[id] = s.CountsOf(id).Leaders
-	}
-	return out
-}
 
 // Problems is what is wrong with partitions, as far as the metadata and the brokers that are there can tell.
 func (ad *Admin) Problems(ctx context.Context, v controller.View) []api.PartitionProblem {
@@ -186,8 +176,8 @@ func (ad *Admin) replicaProblems(ctx context.Context, v controller.View) []api.P
 	}
 	_ = g.Wait()
 	slices.SortFunc(out, func(x, y api.PartitionProblem) int {
-		return strings.Compare(fmt.Sprintf("%s/%09d %s", x.Topic, x.Partition, x.Problem),
-			fmt.Sprintf("%s/%09d %s", y.Topic, y.Partition, y.Problem))
+		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition),
+			cmp.Compare(x.Problem, y.Problem))
 	})
 	return out
 }

@@ -70,10 +70,10 @@ func (ad *Admin) pushWarnings(s *metadata.State) []string {
 		return nil
 	}
 	var paused, unowned []string
-	for _, name := range s.GroupNames() {
+	for _, name := range ad.pushes.in(s) {
 		set := s.Group(name)
 		topic := s.SubscribedTopic(set[api.SubscriptionTopic])
-		if catalog.Endpoint(set) == "" || s.Catalog.Traits(catalog.Group(name)).Detached || topic == "" {
+		if s.Catalog.Traits(catalog.Group(name)).Detached || topic == "" {
 			continue
 		}
 		if _, owned := s.PushOwner(name); !owned {

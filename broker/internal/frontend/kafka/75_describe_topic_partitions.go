@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/listing"
 )
 
 // DescribeTopicPartitions, version 0 (KIP-966), is Metadata in pages. A request without topics means all.
@@ -23,9 +24,19 @@ func (s *service) describeTopicPartitions(
 	for _, t := range req.Topics {
 		names = append(names, t.Topic)
 	}
+	left, all := min(max(int(req.ResponsePartitionLimit), 1), describedMax), names == nil
+	var following string
+	if all {
+		names, following = s.topicsOfPage(ctx, req.Cursor, left)
+	}
 	m, synced := s.current(ctx, names)
+	if all { // a listed topic may just have been deleted
+		m.Topics = slices.DeleteFunc(m.Topics, func(t api.TopicMetadata) bool { return t.Unknown || t.Denied })
+	}
+	if following != "" {
+		resp.NextCursor = cursor(following, 0)
+	}
 	slices.SortFunc(m.Topics, func(a, b api.TopicMetadata) int { return strings.Compare(a.Name, b.Name) })
-	left := min(max(int(req.ResponsePartitionLimit), 1), describedMax)
 	alive := aliveBrokers(m)
 	away := unreachable(m, r.conn.listener)
 	for _, t := range m.Topics {
@@ -50,6 +61,28 @@ func (s *service) describeTopicPartitions(
 		}
 	}
 	return resp
+}
+
+// topicsOfPage returns the topics that have the next partitions from a cursor on, and the topic after them, if any.
+func (s *service) topicsOfPage(
+	ctx context.Context, from *kmsg.DescribeTopicPartitionsRequestCursor, partitions int,
+) (names []string, following string) {
+	if names = []string{}; from == nil {
+		from = &kmsg.DescribeTopicPartitionsRequestCursor{}
+	}
+	for t, err := range listing.Topics(ctx, s.broker, listing.Range{From: from.Topic}) {
+		if err != nil {
+			return nil, "" // the response has no error code, so use the metadata of all topics
+		}
+		if partitions <= 0 {
+			return names, t.Name
+		}
+		names, partitions = append(names, t.Name), partitions-int(t.Partitions)
+		if t.Name == from.Topic {
+			partitions += int(min(max(from.Partition, 0), t.Partitions))
+		}
+	}
+	return names, ""
 }
 
 func cursor(topic string, partition int) *kmsg.DescribeTopicPartitionsResponseNextCursor {

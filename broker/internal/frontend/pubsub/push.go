@@ -20,6 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
@@ -38,6 +39,8 @@ const (
 	pushVersionKey, pushVersion = "x-goog-version", "v1"
 	// pushesMax is how many messages of a subscription one broker has under way.
 	pushesMax = 100
+	// pushWait is how long one receive waits. A change of the subscription cancels it.
+	pushWait = time.Hour
 	// Failures make a broker wait before it goes on with a subscription, twice as long each time.
 	pushPauseMin, pushPauseMax = 100 * time.Millisecond, time.Minute
 )
@@ -113,23 +116,25 @@ func (p *pusher) run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer p.client.CloseIdleConnections()
 	defer all.Wait()
-	now := map[string]running{}
+	now, changes := map[string]running{}, listing.FollowPushes(p.broker)
 	for ctx.Err() == nil {
 		changed := p.broker.MetadataChanged()
-		list, err := p.broker.ListSubscriptions(ctx)
+		list, err := changes(ctx)
 		if err != nil {
 			frontend.Pause(ctx, time.Second)
 			continue
 		}
-		there := map[string]bool{}
 		for _, d := range list {
+			old, ok := now[d.Name]
 			if d.Settings[pushNote] == "" || d.Settings[detachedNote] != "" || d.Topic == "" {
+				if ok {
+					old.stop()
+					delete(now, d.Name)
+				}
 				continue
 			}
-			there[d.Name] = true
 			d.Settings = maps.Clone(d.Settings)
 			delete(d.Settings, catalog.LastActive) // a change of it must not interrupt pushes
-			old, ok := now[d.Name]
 			if ok && old.paused == d.PushPaused && old.topic == d.Topic && maps.Equal(old.set, d.Settings) {
 				continue
 			}
@@ -150,12 +155,6 @@ func (p *pusher) run(ctx context.Context) {
 				s.project = name.project
 			}
 			all.Go(func() { s.run(own) })
-		}
-		for name, r := range now {
-			if !there[name] {
-				r.stop()
-				delete(now, name)
-			}
 		}
 		select {
 		case <-changed:
@@ -221,7 +220,7 @@ var errPushStopped = errors.New("the subscription is no longer pushed to this en
 // after the wait. Messages that must not be pushed are returned without counting as a delivery.
 func (s *pushed) receive(ctx context.Context, most int) ([]api.Delivery, error) {
 	got, err := s.broker.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: s.QueueRef, Max: most, MaxBytes: pullBytes,
-		Wait: streamWait, Lock: s.lock, Subscribed: true})
+		Wait: pushWait, Lock: s.lock, Subscribed: true})
 	if len(got) == 0 {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/listing"
 )
 
 // A snapshot is a subscription from which nobody receives. It stands where another one stood when it was made.
@@ -103,10 +104,9 @@ func (s *subscriber) CreateSnapshot(ctx context.Context, req *pb.CreateSnapshotR
 // removeExpired removes snapshots that nobody has asked for since they expired, as far as the caller may. Else those
 // that are made every night would add up to the most groups that can have settings.
 func (s *subscriber) removeExpired(ctx context.Context, b api.Broker) {
-	all, _ := b.ListSubscriptions(ctx)
-	for i := range all {
-		if kind, _ := kindOf(all[i].Name); kind == kindSnapshot && !expiry(&all[i]).After(s.believed()) {
-			_ = remove(ctx, b, &all[i])
+	for d, err := range listing.Subscriptions(ctx, b, listing.Range{Prefix: snapshotPrefix}) {
+		if err == nil && !expiry(&d).After(s.believed()) {
+			_ = remove(ctx, b, &d)
 		}
 	}
 }

@@ -408,23 +408,13 @@ func list(ctx context.Context, kind string, req interface {
 	if err != nil {
 		return "", err
 	}
-	all, err := grpcdoor.BrokerOf(ctx).ListSubscriptions(ctx)
-	if err != nil {
-		return "", err
+	found, next, err := pageOfKind(ctx, kind, "", req.GetPageSize(), req.GetPageToken(),
+		func(*api.SubscriptionDescription) bool { return true })
+	for i := range found {
+		_, name := kindOf(found[i].Name)
+		add(resource{project.project, kind, name}, &found[i])
 	}
-	by := map[string]*api.SubscriptionDescription{}
-	var names []string
-	for i := range all {
-		if got, name := kindOf(all[i].Name); got == kind {
-			by[name] = &all[i]
-			names = append(names, name)
-		}
-	}
-	names, next = page(names, req.GetPageSize(), req.GetPageToken())
-	for _, name := range names {
-		add(resource{project.project, kind, name}, by[name])
-	}
-	return next, nil
+	return next, err
 }
 
 func (s *subscriber) DeleteSubscription(

@@ -15,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/listing"
 )
 
 // publisher serves what concerns topics. A topic is a topic, however it was made.
@@ -196,13 +197,12 @@ func (p *publisher) UpdateTopic(ctx context.Context, req *pb.UpdateTopicRequest)
 // changeRetention has a topic keep messages for d (nil: the default), and at least for as long as its subscriptions
 // are promised. They have no copies of their own. Those to come are promised retentionDefault.
 func changeRetention(ctx context.Context, b api.Broker, d *durationpb.Duration, change *api.AlterTopicRequest) error {
-	all, err := b.ListSubscriptions(ctx)
-	if err != nil {
-		return err
-	}
 	kept := max(d.AsDuration(), retentionDefault)
-	for _, s := range all {
-		if s.Topic == change.Name && s.Settings[catalog.RetentionExtension] == "" {
+	for s, err := range listing.Subscriptions(ctx, b, listing.Range{Topic: change.Name}) {
+		if err != nil {
+			return err
+		}
+		if s.Settings[catalog.RetentionExtension] == "" {
 			kept = max(kept, duration(s.Settings[expirySetting], 0))
 		}
 	}
@@ -235,18 +235,14 @@ func (p *publisher) ListTopics(ctx context.Context, req *pb.ListTopicsRequest) (
 		return nil, err
 	}
 	b := grpcdoor.BrokerOf(ctx)
-	topics, err := b.ListTopics(ctx, false)
+	topics, next, err := takePage(listing.Topics(ctx, b, listing.Range{From: after(req.GetPageToken())}),
+		req.GetPageSize(), func(t *api.TopicSummary) string { return t.Name })
 	if err != nil {
 		return nil, err
 	}
-	names := make([]string, len(topics))
-	for i, t := range topics {
-		names[i] = t.Name
-	}
-	out := &pb.ListTopicsResponse{}
-	names, out.NextPageToken = page(names, req.GetPageSize(), req.GetPageToken())
-	for _, name := range names {
-		t, err := describeTopic(ctx, b, resource{project.project, kindTopic, name})
+	out := &pb.ListTopicsResponse{NextPageToken: next}
+	for _, listed := range topics {
+		t, err := describeTopic(ctx, b, resource{project.project, kindTopic, listed.Name})
 		if err == nil { // else it was deleted meanwhile
 			out.Topics = append(out.Topics, t)
 		}
@@ -305,15 +301,16 @@ func (p *publisher) listOfTopic(ctx context.Context, topic, kind string, of inte
 	if _, err := findTopic(ctx, b, r); err != nil {
 		return nil, "", err
 	}
-	list, err := b.ListSubscriptions(ctx)
-	for _, s := range list {
-		if kind == kindSnapshot && !expiry(&s).After(p.believed()) {
-			continue
-		}
-		if got, name := kindOf(s.Name); got == kind && s.Topic == r.name && s.Settings[detachedNote] == "" {
-			names = append(names, r.other(kind, name))
-		}
+	token := strings.TrimPrefix(of.GetPageToken(), r.other(kind, "")) // these tokens are resource names
+	found, next, err := pageOfKind(ctx, kind, r.name, of.GetPageSize(), token, func(s *api.SubscriptionDescription) bool {
+		return s.Settings[detachedNote] == "" && (kind != kindSnapshot || expiry(s).After(p.believed()))
+	})
+	for _, s := range found {
+		_, name := kindOf(s.Name)
+		names = append(names, r.other(kind, name))
 	}
-	names, next = page(names, of.GetPageSize(), of.GetPageToken())
+	if next != "" {
+		next = r.other(kind, next)
+	}
 	return names, next, err
 }

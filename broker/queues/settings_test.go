@@ -1,0 +1,92 @@
+package queues
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/queue"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+// The cache always agrees with a fresh parse, reports each change, and reports only the group for a change of a group.
+func TestSettingsCacheFollowsChanges(t *testing.T) {
+	rng, q, id := rand.New(rand.NewPCG(1, 2)), &Queues{route: &route.Router{}}, [16]byte{1}
+	s := (&metadata.State{ClusterID: "c", Level: feature.FanOut,
+		Topics: map[string]*metadata.Topic{"t": {Name: "t", ID: id}}}).Indexed()
+	c := &settingsCache{topic: "t", id: id, latest: func() *metadata.State { return s }, parse: q.parseSettings}
+	if _, all := c.changes(); !all {
+		t.Fatal("the first call must report all groups")
+	}
+	groups, known := []string{"a", "b", "c"}, map[string]queue.Settings{}
+	for _, g := range groups {
+		known[g] = c.get(g)
+	}
+	for step := range 500 {
+		var cmd metadata.Command
+		value, group, kind := fmt.Sprint(20_000+step), groups[rng.IntN(len(groups))], rng.IntN(5)
+		switch kind {
+		case 0:
+			cmd = &metadata.AlterGroup{Group: group, Set: map[string]string{"queue.expire.ms": value,
+				api.SubscriptionTopic: api.TopicAndID("t", id), metadata.DeadLetterTopic: "dead"}}
+		case 1:
+			cmd = &metadata.AlterGroup{Group: group, Unset: []string{"queue.expire.ms", api.SubscriptionTopic}}
+		case 2:
+			s = s.WithTopic(&metadata.Topic{Name: "other" + value, ID: [16]byte{3, byte(step), byte(step >> 8)}})
+		case 3:
+			s = s.WithTopic(&metadata.Topic{Name: "t", ID: id,
+				Settings: map[string]string{"queue": "true", "queue.lock.ms": value}})
+		case 4:
+			if s.Topic("dead") == nil {
+				s = s.WithTopic(&metadata.Topic{Name: "dead", ID: [16]byte{2}})
+			} else {
+				cmd = &metadata.DeleteTopic{Name: "dead"}
+			}
+		}
+		if cmd != nil {
+			var err error
+			if s, _, err = metadata.Next(s, s.Version+1, cmd); err != nil {
+				t.Fatal(err)
+			}
+		}
+		changed, all := c.changes()
+		if kind <= 2 && (all || len(changed) > 1) {
+			t.Fatalf("step %d of kind %d: changed %v, all %t", step, kind, changed, all)
+		}
+		for _, g := range groups {
+			want := q.parseSettings(s, "t", g)
+			if got := c.get(g); !reflect.DeepEqual(got, want) {
+				t.Fatalf("step %d, group %s: got %+v, want %+v", step, g, got, want)
+			}
+			if !reflect.DeepEqual(known[g], want) && !all && !slices.Contains(changed, g) {
+				t.Fatalf("step %d: the change of group %s was not reported", step, g)
+			}
+			known[g] = want
+		}
+	}
+}
+
+func TestScheduleYieldsEarliest(t *testing.T) {
+	rng, model := rand.New(rand.NewPCG(1, 2)), map[string]time.Time{}
+	var s schedule
+	for step := range 2000 {
+		if name := fmt.Sprint(rng.IntN(20)); rng.IntN(3) == 0 {
+			s.remove(name)
+			delete(model, name)
+		} else {
+			model[name] = time.Unix(rng.Int64N(100), 0)
+			s.set(name, model[name])
+		}
+		for _, at := range model {
+			if c := s.first(); len(s.queue) != len(model) || !c.at.Equal(model[c.name]) || at.Before(c.at) {
+				t.Fatalf("step %d: first is %+v of %v", step, c, model)
+			}
+		}
+	}
+}
