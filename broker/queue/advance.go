@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -67,11 +66,14 @@ func (m *matcher) plan(log Records, end record.Offset, changed []string, active 
 	if m.review.add(changed...); f.advances != m.advances {
 		m.review.add(m.t.s.cfg.Machine.names()...)
 	}
-	m.track(log, slices.Collect(maps.Keys(m.review))...)
+	m.track(log, changed...)
 	to, start := m.nextFloor(f.at, end), log.Offsets().LogStart
 	var moves []move
 	for name := range m.review.take() {
 		at, s := m.t.s.cfg.Machine.position(name), m.subs[name]
+		if s != nil {
+			m.prune(s, max(at.next, start)) // a follower's list must be empty, so that its next match is announced
+		}
 		list := m.snapshot(s, end).since(max(at.next, start))
 		mv := move{name: name, from: at.next, to: max(at.next, min(list.first(list.from), end))}
 		mv.follow = list.idle() && s.cursor != nil && mv.to >= to

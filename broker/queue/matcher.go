@@ -111,12 +111,18 @@ func (m *matcher) refresh(name string, start record.Offset) *subscription {
 	if c := s.cursor; c != nil && next > s.known() && (c.failing || next-c.at > nearby) {
 		m.detach(s) // the group has jumped ahead, and need not wait for this cursor
 	}
+	s.to = max(s.to, next)
+	m.prune(s, next)
+	return s
+}
+
+// prune forgets the matches before an offset.
+func (m *matcher) prune(s *subscription, next record.Offset) {
 	passed, _ := slices.BinarySearch(s.matches, next)
-	s.from, s.to, s.matches, m.listed = next, max(s.to, next), s.matches[passed:], m.listed-passed
+	s.from, s.matches, m.listed = max(s.from, next), s.matches[passed:], m.listed-passed
 	if len(s.matches) == 0 {
 		s.matches = nil
 	}
-	return s
 }
 
 // detach stops the listing of matches.
