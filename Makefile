@@ -104,6 +104,13 @@ recovery: build ## Measure creation of 5,000 partitions, and recovery after a cl
 	@$(GO) build -o bin/recovery ./scripts/recovery
 	@./bin/recovery -flotilla bin/flotilla $(ARGS)
 
+.PHONY: scale scale-calibrate
+scale: check-go ## Simulate failures of 100 brokers with 100,000 partitions; ARGS='-brokers 30 -partitions 30000'
+	$(GO) test -count=1 -timeout 0 -v ./broker/internal/scalesim -run '^TestScale$$' -scale $(ARGS)
+
+scale-calibrate: build ## Fit the costs of 'make scale' to real clusters, and compare both; ARGS='-sizes 3x2000,10x2000,20x3000'
+	$(GO) test -count=1 -timeout 0 -v ./broker/internal/scalesim -run '^TestCalibrate$$' -calibrate -flotilla '$(CURDIR)/bin/flotilla' $(ARGS)
+
 schedule: build ## Measure the lateness of delayed messages while a million others are scheduled
 	@$(GO) build -o bin/schedule ./scripts/schedule
 	@./bin/schedule -flotilla bin/flotilla $(ARGS)
