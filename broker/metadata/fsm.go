@@ -57,6 +57,8 @@ type fsm struct {
 	changed *wake.Notifier // state was replaced
 	applied *wake.Notifier // index has grown
 
+	replayBytes atomic.Int64 // of the commands since the last snapshot
+
 	requests map[string]outcome
 	ring     []string // the keys of requests, oldest first
 
@@ -83,6 +85,7 @@ func (f *fsm) Apply(log *raft.Log) any {
 	if f.halted != nil {
 		return failure(f.halted)
 	}
+	f.replayBytes.Add(int64(len(log.Data)))
 	request, cmd, err := decodeCommand(log.Data)
 	if errors.Is(err, ErrNewerFormat) {
 		return f.halt(fmt.Errorf("entry %d of the metadata log: %w", log.Index, err))
@@ -173,6 +176,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.halted != nil {
 		return nil, f.halted
 	}
+	f.replayBytes.Store(0)
 	s := &snapshot{FormatVersion: snapshotVersion, Index: f.index.Load(), State: f.state.Load()}
 	for _, r := range f.ring {
 		s.Requests = append(s.Requests, applied{r, f.requests[r]})

@@ -60,7 +60,7 @@ type Timing struct {
 	// the next. Default 1 s.
 	CommitDelay time.Duration
 	// SnapshotEvery is the number of commands after which a snapshot is taken, and about the number kept in the log.
-	// Default 4096. It is multiplied in clusters with many partitions or groups.
+	// Default 4096. Snapshots are further apart in clusters with many partitions or groups.
 	SnapshotEvery uint64
 }
 

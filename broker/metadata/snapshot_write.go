@@ -14,15 +14,21 @@ import (
 // Timing.SnapshotEvery commands. So the cost of snapshots per command does not grow with the cluster.
 const entriesPerSnapshotStep = 16_384
 
-// paceSnapshots adapts the distance between snapshots to their size. The log keeps as many entries, because it is also
-// cheaper for a lagging broker to replay them than to install a snapshot.
+// replayBytesMax is the size of the commands after which a snapshot is due, however few they are. It limits the replay
+// after a crash.
+const replayBytesMax = 64 << 20
+
+// paceSnapshots adapts the distance between snapshots to their size, and to the size of the commands.
 func (n *Node) paceSnapshots() {
 	s, c := n.Latest(), n.raft.ReloadableConfig()
 	every := n.cfg.Timing.SnapshotEvery * uint64(1+(s.PartitionCount()+s.GroupCount())/entriesPerSnapshotStep)
+	if n.fsm.replayBytes.Load() > replayBytesMax {
+		every = 1
+	}
 	if every == c.SnapshotThreshold {
 		return
 	}
-	c.SnapshotThreshold, c.TrailingLogs = every, every
+	c.SnapshotThreshold = every
 	if err := n.raft.ReloadConfig(c); err != nil {
 		n.log.Warn("changing the distance between snapshots", "error", err)
 	}

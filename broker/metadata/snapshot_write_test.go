@@ -37,7 +37,10 @@ func TestLargeSnapshotsAreRarer(t *testing.T) {
 		c.propose(n, &CreateTopic{Name: name, ReplicationFactor: 1,
 			Assignment: slices.Repeat([][]api.BrokerID{{1}}, entriesPerSnapshotStep/2)})
 	}
-	c.eventually("twice the distance", func() bool {
-		return n.raft.ReloadableConfig().SnapshotThreshold == 2*n.Node.cfg.Timing.SnapshotEvery
-	})
+	distance := func(want uint64) func() bool {
+		return func() bool { return n.raft.ReloadableConfig().SnapshotThreshold == want }
+	}
+	c.eventually("twice the distance", distance(2*n.Node.cfg.Timing.SnapshotEvery))
+	n.fsm.replayBytes.Add(replayBytesMax) // the commands above take it over the limit
+	c.eventually("a snapshot is due or taken", func() bool { return distance(1)() || n.fsm.replayBytes.Load() == 0 })
 }
