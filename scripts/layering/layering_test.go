@@ -335,7 +335,8 @@ func check(p goPackage) []string {
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
 		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy && to != registry &&
-			!covers(formats, to) && to != listing && to != shards && to != pmap && to != pulsar && to != mqtt && to != mqtt+"/filter" &&
+			!covers(formats, to) && to != listing && to != shards && to != pmap &&
+			to != pulsar && to != mqtt && to != mqtt+"/filter" &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
 		}

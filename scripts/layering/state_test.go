@@ -28,7 +28,7 @@ var completeForm = []struct{ pkg, owner, name, instead string }{
 
 // converters are the files and functions that convert between the forms of a State.
 var converters = []string{"metadata/forms.go", "metadata/export.go", "metadata/apply.go:NewState",
-	"metadata/catalog.go:restoreCatalog", "metadata/fsm.go:check", 	"route/names.go:Current"}
+	"metadata/catalog.go:restoreCatalog", "metadata/fsm.go:check", "route/names.go:Current"}
 
 func TestBrokerUsesIndexedState(t *testing.T) {
 	src := checkSources(t)

@@ -88,7 +88,7 @@ func New(cfg Config) *Fence {
 }
 
 func (f *Fence) owner() metadata.StoreOwner {
-	return metadata.LatestOf(f.cfg.Metadata).ObjectStore.Owner
+	return f.state().ObjectStore.Owner
 }
 
 func (f *Fence) markSynced() {
@@ -102,7 +102,7 @@ func (f *Fence) confirmed() bool { return f.synced.Load() && f.owner().Epoch > f
 // CheckWrite implements objectstore.Fence. The first upload waits for all brokers, because the first claim may have
 // come from the one with the wrong store.
 func (f *Fence) CheckWrite(ctx context.Context) error {
-	if err := f.compare(ctx, validIntervals*f.cfg.Every); err != nil || metadata.LatestOf(f.cfg.Metadata).ObjectStore.Agreed {
+	if err := f.compare(ctx, validIntervals*f.cfg.Every); err != nil || f.state().ObjectStore.Agreed {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, validIntervals*f.cfg.Every)
@@ -124,7 +124,7 @@ func (f *Fence) AwaitConfirmed(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*watchIntervals*f.cfg.Every)
 	defer cancel()
 	f.await(ctx, func() bool {
-		return f.confirmed() || f.Fenced() || !metadata.LatestOf(f.cfg.Metadata).ObjectStore.InUse()
+		return f.confirmed() || f.Fenced() || !f.state().ObjectStore.InUse()
 	})
 }
 
@@ -139,7 +139,7 @@ func (f *Fence) CheckEvict() error {
 }
 
 func (f *Fence) checkAccess() error {
-	if ids := metadata.LatestOf(f.cfg.Metadata).WithoutStoreAccess(); ids != nil {
+	if ids := f.state().WithoutStoreAccess(); ids != nil {
 		return fmt.Errorf("brokers %v have not confirmed that they use the same object store", ids)
 	}
 	return nil
@@ -195,7 +195,7 @@ func isMismatch(err error) bool {
 
 // awaitUse returns false if ctx ends before the cluster uses the store.
 func (f *Fence) awaitUse(ctx context.Context) bool {
-	return f.await(ctx, func() bool { return metadata.LatestOf(f.cfg.Metadata).ObjectStore.InUse() })
+	return f.await(ctx, func() bool { return f.state().ObjectStore.InUse() })
 }
 
 func (f *Fence) await(ctx context.Context, done func() bool) bool {
@@ -256,9 +256,11 @@ func (f *Fence) report(ctx context.Context, found bool) error {
 	if found {
 		c.Incarnation = f.cfg.Incarnation
 	}
-	if recorded, ok := metadata.LatestOf(f.cfg.Metadata).ObjectStore.Access[c.Broker]; ok && recorded == c.Incarnation {
+	if recorded, ok := f.state().ObjectStore.Access[c.Broker]; ok && recorded == c.Incarnation {
 		return nil
 	}
 	_, err := f.cfg.Metadata.Propose(ctx, c)
 	return err
 }
+
+func (f *Fence) state() *metadata.State { return metadata.LatestOf(f.cfg.Metadata) }

@@ -90,7 +90,8 @@ func (s *sweeper) sweepTopics(ctx context.Context) error {
 	}
 	var empty [][16]byte
 	for _, id := range due {
-		found, kept, failure := s.sweepPrefix(ctx, objectstore.TopicPrefix(metadata.LatestOf(s.cfg.Metadata).ClusterID, id), needed)
+		found, kept, failure := s.sweepPrefix(ctx, objectstore.TopicPrefix(metadata.LatestOf(s.cfg.Metadata).ClusterID, id),
+			needed)
 		switch backoff := s.visits[id].backoff; {
 		case failure != nil:
 			err = failure
