@@ -42,6 +42,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/growth"
 	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/load/monitor"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
@@ -116,6 +117,7 @@ type Broker struct {
 	storageAPI
 	mirrorsAPI
 	streamsAPI
+	hotspotsAPI
 	schemasAPI
 	mqttAPI
 	pulsarAPI
@@ -128,6 +130,7 @@ type Broker struct {
 	queues       *queues.Queues
 	tenantLimits *tenantlimit.Limiter
 	loads        *monitor.Monitor
+	growth       *growth.Engine
 	messaging    messaging
 	admin        admin.Admin
 	backups      *backup.Engine

@@ -76,6 +76,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openStorageAdmin,
 		b.openMirrors,
 		b.openStreams,
+		b.openGrowth,
 		b.serve,
 	} {
 		if err := step(ctx); err != nil { // it says which part it comes from

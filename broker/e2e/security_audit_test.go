@@ -64,6 +64,7 @@ const changesNothing = `
 Tenants/ListTenants
 Schemas/CheckSchema Schemas/GetSchema Schemas/GetSchemaVersion Schemas/ListSchemas Schemas/GetSchemaConfig
 Admin/ListTopics Admin/DescribeTopic Admin/ListReassignments Admin/ListGroups Admin/DescribeGroup Cluster/GetMetadata
+Load/DescribeLoad Load/ListHotTopics
 Cluster/WatchMetadata Cluster/Status Cluster/ListClients Cluster/GetHistory Cluster/Diagnose Cluster/DescribeSettings
 Groups/FindCoordinator Groups/Join Groups/Heartbeat Groups/Leave Groups/CommitOffsets Groups/FetchOffsets Log/Produce
 Log/ProduceStream Log/Fetch Log/Read Log/ListOffsets Log/InitProducer Security/ListUsers Security/ListAcls

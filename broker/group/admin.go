@@ -36,7 +36,7 @@ func (c *Coordinator) Describe(_ context.Context, name string) (api.GroupDescrip
 	found := false
 	t.machine.view(name, func(g *group) {
 		if g != nil {
-			d, found = g.describe(c.gone), true
+			d, found = g.describe(c.positions(g)), true
 		}
 	})
 	if !found {
@@ -52,7 +52,7 @@ func (c *Coordinator) Describe(_ context.Context, name string) (api.GroupDescrip
 	return d, nil
 }
 
-func (g *group) describe(gone func(api.TopicPartition, api.PartitionID) bool) api.GroupDescription {
+func (g *group) describe(offsets []api.OffsetCommit) api.GroupDescription {
 	d := api.GroupDescription{
 		Group: g.id, State: g.status(), ProtocolType: g.protocolType, Protocol: g.protocol, Generation: g.generation,
 		Leader: g.leader,
@@ -72,7 +72,7 @@ func (g *group) describe(gone func(api.TopicPartition, api.PartitionID) bool) ap
 	if g.share() { // where it stands, the partitions know
 		return d
 	}
-	for _, o := range g.commits(gone) {
+	for _, o := range offsets {
 		d.Offsets = append(d.Offsets, unknownBounds(o, owner[o.TopicPartition]))
 		delete(owner, o.TopicPartition)
 	}

@@ -149,6 +149,9 @@ type Config struct {
 	// Migrated says whether a partition may date from the first release. That release stored offsets without partition
 	// IDs; they are valid in such partitions only. nil: none does. It must not block.
 	Migrated func(tp api.TopicPartition) bool
+	// Inherited returns the range of a topic's partitions that older groups read from the start, without to. nil: there
+	// are none. It must not block.
+	Inherited func(topic string) (from, to int32)
 	// Topics lists the topics that members may subscribe to by a regular expression. nil: none. It must not block.
 	Topics func() []string
 	// MayDescribe says whether a client may know of a topic; nil: all may. A regular expression matches only such

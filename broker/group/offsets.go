@@ -191,7 +191,7 @@ func (c *Coordinator) FetchOffsets(
 			g = newGroup(name)
 		}
 		if tps == nil {
-			commits = g.commits(c.gone)
+			commits = c.positions(g)
 			return
 		}
 		commits = make([]api.OffsetCommit, 0, len(tps))
@@ -213,6 +213,9 @@ func (c *Coordinator) position(g *group, tp api.TopicPartition) api.OffsetCommit
 	none.Unstable = g.unstable(tp)
 	none.PartitionID, _ = c.cfg.Identify(tp)
 	none.Younger = g.since > 0 && none.PartitionID >= g.since
+	if c.inherits(g, tp, none.PartitionID) {
+		none.Offset, none.Younger = 0, true
+	}
 	return none
 }
 

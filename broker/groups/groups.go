@@ -70,7 +70,7 @@ func (g *Groups) NewCoordinator(p service.Partition) (*group.Coordinator, error)
 		Migrated:   func(tp api.TopicPartition) bool { return g.route.Metadata.Latest().Migrated(tp) },
 		Partitions: g.partitionsOf, Identify: g.route.Identify, Topics: g.dataTopics, MayDescribe: g.cfg.MayDescribe,
 		Settings: g.cfg.Settings, GroupSettings: g.settingsOf, Guard: g.cfg.Guard, ClockChecked: g.mayExpire,
-		Level: g.route.Metadata.Level, Logger: g.log,
+		Level: g.route.Metadata.Level, Logger: g.log, Inherited: g.inheritedPartitions,
 	})
 }
 
@@ -261,5 +261,6 @@ func (g *Groups) offsetsHere(
 	if err != nil {
 		return nil, err
 	}
+	g.raiseInherited(ctx, offsets)
 	return offsets, nil
 }

@@ -101,6 +101,7 @@ func (q *Queues) Serve() {
 	methodReady.Handle(q.route.Peers, route.Coded(q.route, q.onReady))
 	methodLocks.Handle(q.route.Peers, route.Coded(q.route, q.onLocks))
 	methodAdmin.Handle(q.route.Peers, route.Coded(q.route, q.onAdmin))
+	methodInherit.Handle(q.route.Peers, route.Coded(q.route, q.onInherit))
 	methodPositions.Handle(q.route.Peers, route.Coded(q.route, q.onPositions))
 	q.route.Go(q.watchViews)
 	if q.cfg.Believed != nil {

@@ -151,7 +151,8 @@ func (q *Queues) sharedQueue(
 	at := offsets.End(record.ReadCommitted)
 	// A subscription of Pub/Sub that has not begun here is in a partition that was added later, and gets all of it. One
 	// that the queue names gets all that was kept for it.
-	if q.beginsEarliest(group) || q.subscribes(group, tp.Topic) || slices.Contains(q.named(tp.Topic), group) {
+	if q.beginsEarliest(group) || q.subscribes(group, tp.Topic) || slices.Contains(q.named(tp.Topic), group) ||
+		q.route.Metadata.Latest().Topic(tp.Topic).AwaitsSubscriptions(tp.Partition) {
 		at = offsets.LogStart
 	}
 	return p, s.Seek(ctx, queue.Attempt{}, group, at, true)

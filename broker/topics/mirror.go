@@ -14,6 +14,9 @@ import (
 func (ts *Topics) PlanMirror(t *metadata.Topic, req api.CreateTopicRequest) (cmd metadata.MirrorTopic, err error) {
 	if t != nil {
 		cmd.Grow, err = ts.planGrowth(t, api.CreatePartitionsRequest{Name: t.Name, Total: req.Partitions})
+		if err == nil && (&metadata.Topic{Settings: req.Settings}).Grows() { // the mirror may not have the setting yet
+			cmd.Grow.Inherit = true
+		}
 	} else if err = ts.checkNewTopic(&req); err == nil {
 		cmd.Create, err = ts.planTopic(req, metadata.KindData, false)
 	}

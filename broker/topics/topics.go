@@ -38,6 +38,10 @@ type Config struct {
 	HasObjectStore  bool          // topics may be tiered
 	// CheckGrowth returns why a topic must not get more partitions, or nil.
 	CheckGrowth func(context.Context, *metadata.Topic) error
+	// CheckAutoGrowth returns why automatic growth must not be turned on for a topic, or nil.
+	CheckAutoGrowth func(context.Context, *metadata.Topic) error
+	// Inherits reports whether added partitions get a topic's subscriptions even without automatic growth.
+	Inherits func(*metadata.Topic) bool
 	// VerifyKeys returns an error if a stored key contradicts the topic's partitioner. It continues from the offsets in
 	// the map, and advances them. It is optional.
 	VerifyKeys func(context.Context, *metadata.Topic, map[api.PartitionID]record.Offset) error
@@ -86,6 +90,10 @@ func (ts *Topics) CreateTopic(ctx context.Context, req api.CreateTopicRequest) (
 	}
 	if req.ValidateOnly {
 		if err := ts.route.Metadata.Latest().AdmitPartitions(req.Name, len(cmd.Assignment)); err != nil {
+			return api.TopicDescription{}, err
+		}
+		planned := &metadata.Topic{Name: cmd.Name, ID: cmd.ID, Settings: cmd.Settings, Shards: cmd.Shards}
+		if err := ts.route.Metadata.Latest().CheckGrowth(planned); err != nil {
 			return api.TopicDescription{}, err
 		}
 		return ts.describePlan(cmd), ts.validateObjects(req.Name, cmd.Objects)
@@ -271,7 +279,11 @@ func (ts *Topics) AlterTopic(ctx context.Context, req api.AlterTopicRequest) (ap
 		if err := checkMirrorSettings(t, req); err != nil {
 			return nil, err
 		}
-		return ts.planSettings(t, req)
+		cmd, err := ts.planSettings(t, req)
+		if err != nil {
+			return nil, err
+		}
+		return cmd, ts.checkAutoGrowth(ctx, t, cmd)
 	}
 	if err := ts.change(ctx, req.Name, req.ValidateOnly, plan); err != nil {
 		return api.TopicDescription{}, err
@@ -365,7 +377,7 @@ func (ts *Topics) planGrowth(t *metadata.Topic, req api.CreatePartitionsRequest)
 		return nil, err
 	}
 	cmd := &metadata.GrowTopic{Name: t.Name, From: have, Assignment: req.Assignment, ByHand: req.Assignment != nil,
-		If: ts.asItIs(t)}
+		If: ts.asItIs(t), Inherit: t.Grows() || ts.cfg.Inherits != nil && ts.cfg.Inherits(t)}
 	if cmd.ByHand {
 		if more := int(req.Total - have); len(req.Assignment) != more {
 			return nil, api.Errorf(api.CodeInvalidReplicaAssignment,

@@ -48,7 +48,9 @@ const diagnoseLong = `Write a diagnostics bundle as a ZIP file: the cluster stat
 metrics, recent log lines, goroutines, and heap and CPU profiles.
 
 The bundle contains no records or passwords. Logs include topic names, group names and client
-addresses, so review it before sharing.`
+addresses, so review it before sharing.
+
+The command also prints hot partitions and their heaviest keys. The keys stay out of the bundle.`
 
 func (a *app) clusterDiagnoseCommand() *cobra.Command {
 	var profile time.Duration
@@ -84,7 +86,10 @@ func (a *app) clusterDiagnoseCommand() *cobra.Command {
 type diagnosisJSON struct {
 	File string `json:"file"`
 	// Missing are brokers that did not answer.
-	Missing []int32 `json:"missingBrokers,omitempty"`
+	Missing []int32             `json:"missingBrokers,omitempty"`
+	Hot     []partitionLoadJSON `json:"hotPartitions,omitempty"`
+	// HotError says why Hot is incomplete.
+	HotError string `json:"hotPartitionsError,omitempty"`
 }
 
 func (a *app) diagnose(ctx context.Context, admin *client.Admin, file string, profile time.Duration) (err error) {
@@ -100,6 +105,12 @@ func (a *app) diagnose(ctx context.Context, admin *client.Admin, file string, pr
 			answers[i], errs[i] = admin.Diagnose(ctx, b.ID, profile)
 			return nil
 		})
+	}
+	report := diagnosisJSON{File: file}
+	if len(status.Brokers) > 0 && status.Brokers[0].State != brokerStarting {
+		if report.Hot, err = hotPartitions(ctx, admin); err != nil {
+			report.HotError = err.Error()
+		}
 	}
 	_ = g.Wait() // the errors go into the file
 	out, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
@@ -123,7 +134,14 @@ func (a *app) diagnose(ctx context.Context, admin *client.Admin, file string, pr
 	if err := writeJSON(w, clusterToJSON(&status)); err != nil {
 		return err
 	}
-	report := diagnosisJSON{File: file}
+	if len(report.Hot) > 0 {
+		if w, err = create("hot-partitions.json"); err != nil {
+			return err
+		}
+		if err := writeJSON(w, withoutKeys(report.Hot)); err != nil {
+			return err
+		}
+	}
 	for i, b := range status.Brokers {
 		if errs[i] != nil {
 			report.Missing = append(report.Missing, b.ID)
@@ -145,5 +163,12 @@ func (a *app) diagnose(ctx context.Context, admin *client.Admin, file string, pr
 			fmt.Fprintf(w, "; no response from %s: %s", count(len(report.Missing), "broker"), joinInts(report.Missing))
 		}
 		fmt.Fprintln(w)
+		if len(report.Hot) > 0 {
+			fmt.Fprintln(w, "\nHot partitions:")
+			writeLoad(w, report.Hot)
+		}
+		if report.HotError != "" {
+			fmt.Fprintln(w, "hot partitions may be missing:", report.HotError)
+		}
 	})
 }

@@ -23,7 +23,7 @@ func (a *app) topicCommand() *cobra.Command {
 		Example: "  flotilla topic create orders --partitions 12 --set retention.ms=604800000\n  flotilla topic describe orders",
 	}, a.topicCreateCommand(), a.topicListCommand(), a.topicDescribeCommand(), a.topicAlterCommand(),
 		a.topicDeleteCommand(), a.deleteRecordsCommand(),
-		a.topicReassignCommand())
+		a.topicReassignCommand(), a.topicLoadCommand())
 }
 
 func (a *app) topicCreateCommand() *cobra.Command {

@@ -66,6 +66,8 @@ type Plan struct {
 	Schemas bool
 	// Streams adds a stream whose shards are split and merged.
 	Streams bool
+	// Growth adds a topic that gains partitions automatically.
+	Growth bool
 	// Publishing adds ordered publishes through an exchange, length limits and dead-letter cycles.
 	Publishing bool
 	// Backups takes backups during the faults, and restores them afterwards. It needs Copies.
@@ -199,6 +201,9 @@ func (p Plan) String() string {
 	if p.Schemas {
 		fmt.Fprintln(&b, "with schemas")
 	}
+	if p.Growth {
+		fmt.Fprintln(&b, "with partition growth")
+	}
 	if p.Streams {
 		fmt.Fprintln(&b, "with a stream")
 	}
@@ -290,7 +295,7 @@ var kinds = []kind{
 // checks of retention tell a record's age by one clock. A third of the queues gets duplicates, and another third is
 // purged. One seed in five has drawn record shapes, one has subscriptions, and one has new clients.
 // One in ten has routing, one in eleven has schemas, one in 13 has MQTT, and one in seven has publishing.
-// One in 17 has Pulsar subscriptions, and one in 17 has a stream.
+// One in 17 has Pulsar subscriptions, and one in 17 has a stream. One in 17 has partition growth.
 func Random(seed uint64) Plan {
 	p := random(seed)
 	p.Copies, p.Jobs, p.Table = seed%3 == 0, seed%3 == 1, seed%3 == 2
@@ -309,6 +314,7 @@ func Random(seed uint64) Plan {
 	p.Consumers = seed%20 == 9 || seed%40 == 20
 	p.Commits = seed%20 == 19 || seed%40 == 20
 	p.Streams = seed%17 == 16
+	p.Growth = seed%17 == 13
 	p.Publishing = seed%7 == 5
 	switch seed % 5 {
 	case 1:

@@ -91,6 +91,7 @@ type run struct {
 	pulsar    pulsarWork
 	newcomers newcomers
 	streams   streamWork
+	growth    growthWork
 	tiers     tiers
 
 	rackReader *client.Consumer
@@ -151,6 +152,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"registered consumers", r.startConsumers},
 		{"transacted sessions", r.startCommits},
 		{"streams", r.startStreams},
+		{"growth", r.startGrowth},
 		{"new clients", r.startNewcomers},
 		{"reader in a rack", r.startRackReader},
 		{"tiering", r.startTiering},
@@ -176,6 +178,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of registered consumers", r.endConsumers},
 		{"end of transacted sessions", r.endCommits},
 		{"end of streams", r.endStreams},
+		{"end of growth", r.endGrowth},
 		{"end of new clients", r.awaitNewcomers},
 		{"end of the reader in a rack", r.rackReaderCaughtUp},
 		{"replicas", r.same},
@@ -202,6 +205,9 @@ func (r *run) tune(cfg *broker.Config) {
 	}
 	if r.plan.Mirrors || r.plan.Promotions {
 		r.connectMirrors(r.node(cfg.ID), cfg)
+	}
+	if r.plan.Growth {
+		cfg.Seams.LoadInterval = 200 * milli
 	}
 	if r.plan.Table {
 		compactOften(cfg)

@@ -302,6 +302,10 @@ var scenarios = []Plan{
 		Step{At: 2000 * milli, Fault: "isolate", Victim: "controller", For: 1200 * milli},
 		Step{At: 4500 * milli, Fault: "power-all", For: 100 * milli},
 		Step{At: 6500 * milli, Fault: "rolling", For: 150 * milli}))),
+	seeded(1, withGrowth(scenario("growth", fast,
+		Step{At: 1000 * milli, Fault: "kill", Victim: "controller", For: 300 * milli},
+		Step{At: 2600 * milli, Fault: "isolate", Victim: "controller", For: 1200 * milli},
+		Step{At: 5000 * milli, Fault: "power-all", For: 100 * milli}))),
 	seeded(1, withPublishing(onQueue("publishing", working.Plain, 30*milli))),
 	// Keys share the workers, so messages are opened ahead and delivered out of order.
 	onQueue("queue-fair", working.Fair, 10*milli),

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/load/hotspots"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -236,6 +237,7 @@ type topicView struct {
 	Readers       []reader
 	Writers       []writer
 	MaySeeWriters bool
+	Hot           []hotspots.Partition
 	Shown         []api.PartitionDescription
 	Pager
 	Command string
@@ -299,6 +301,7 @@ func topicPage(q *request) (any, string, error) {
 		return nil, name, err
 	}
 	v.Records, v.Size, _ = addUp(d.Partitions)
+	v.Hot = q.hotPartitions(name)
 	v.Shown, v.Pager = choose(q, d.Partitions,
 		func(p api.PartitionDescription) string { return strconv.Itoa(int(p.Partition)) })
 	series, err := q.broker.History(q.Context(),

@@ -135,6 +135,7 @@ func newServer(front *frontend.Server, opts Options) *Server {
 	pb.RegisterQueueAdminServer(g, &queueAdminService{queues: queues})
 	pb.RegisterAdminServer(g, &adminService{})
 	pb.RegisterClusterServer(g, &clusterService{stopping: front.Stopping})
+	pb.RegisterLoadServer(g, loadService{})
 	pb.RegisterTenantsServer(g, tenantsService{})
 	pb.RegisterSchemasServer(g, schemasService{})
 	pb.RegisterSecurityServer(g, &securityService{})
@@ -154,6 +155,7 @@ func (s *Server) SetServing(serving bool) {
 	for _, name := range []string{
 		pb.Log_ServiceDesc.ServiceName, pb.Groups_ServiceDesc.ServiceName, pb.Transactions_ServiceDesc.ServiceName,
 		pb.Routing_ServiceDesc.ServiceName, pb.Keys_ServiceDesc.ServiceName,
+		pb.Load_ServiceDesc.ServiceName,
 		pb.Storage_ServiceDesc.ServiceName,
 		pb.Queues_ServiceDesc.ServiceName, pb.QueueAdmin_ServiceDesc.ServiceName,
 		pb.Admin_ServiceDesc.ServiceName, pb.Cluster_ServiceDesc.ServiceName, pb.Security_ServiceDesc.ServiceName,

@@ -128,7 +128,12 @@ func (r *reader) committed(t api.TopicMetadata) (map[int32]record.Offset, error)
 	if !r.query.Has("group") {
 		return out, nil
 	}
-	offsets, err := r.broker.FetchOffsets(r.ctx, r.query.Get("group"), nil)
+	// Asked by name, a coordinator catches up on partitions that it does not know yet.
+	var tps []api.TopicPartition
+	for _, p := range r.cursor.positions {
+		tps = append(tps, api.TopicPartition{Topic: t.Name, Partition: p.partition})
+	}
+	offsets, err := r.broker.FetchOffsets(r.ctx, r.query.Get("group"), tps)
 	for _, o := range offsets {
 		if o.Topic == t.Name && o.Offset >= 0 {
 			out[o.Partition] = o.Offset

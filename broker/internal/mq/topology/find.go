@@ -191,6 +191,8 @@ func (t *Topology) checkTopic(name mq.Name, stored *metadata.Topic) error {
 	switch s := (subject{"queue", name}); {
 	case !t.isQueue(stored):
 		return mq.Refuse(mq.PreconditionFailed, "%s needs the topic '%s', which exists and is not a queue", s, stored.Name)
+	case stored.Grows():
+		return mq.Refuse(mq.PreconditionFailed, "%s has %s, and AMQP needs one partition", s, metadata.AutoPartitionsMax)
 	case len(stored.Partitions) != 1:
 		return mq.Refuse(mq.PreconditionFailed, "%s has %d partitions, and AMQP needs one", s, len(stored.Partitions))
 	}

@@ -137,6 +137,9 @@ func (s *Service) SubscribePulsar(ctx context.Context, req pulsar.SubscribeReque
 	if err != nil {
 		return nil, err
 	}
+	if req.Durable && s.route.Metadata.Latest().Topic(req.Topic).AwaitsSubscriptions(req.Partition) {
+		req.Start = pulsar.Position{Entry: pulsar.Earliest}
+	}
 	return l.subscribe(ctx, req)
 }
 
