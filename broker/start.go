@@ -241,6 +241,7 @@ func (b *Broker) openServices(context.Context) error {
 		View: b.view, Problems: func(ctx context.Context) []api.PartitionProblem { return b.admin.Problems(ctx, b.view()) },
 		Partitions: b.admin.DefaultPartitions, ReplicationFactor: b.admin.DefaultReplicationFactor,
 		Describe: b.admin.DescribeSettings, CheckGrowth: b.checkQueueGrowth, VerifyKeys: b.verifyKeys,
+		CheckAutoGrowth: b.checkAutoGrowth, Inherits: b.isPulsarTopic,
 		MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, CreateWait: b.cfg.Timing.CreateWait, HasObjectStore: b.objects != nil,
 	})
 	b.coordinators = coordinators.New(b.route, b.createCoordinators)
