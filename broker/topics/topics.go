@@ -22,7 +22,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// Config is what Topics need beside a Router. All but CheckGrowth and VerifyKeys is required.
+// Config is what Topics need beside a Router. CheckGrowth and what follows it are optional.
 type Config struct {
 	// View is what partitions are placed by.
 	View func() controller.View
