@@ -56,6 +56,8 @@ type Plan struct {
 	Commits bool
 	// Retries adds a queue with the retry rules of SQS and Pub/Sub.
 	Retries bool
+	// FanOut adds a queue with filtered subscriptions.
+	FanOut bool
 	// Routing adds bindings and exclusive queues.
 	Routing bool
 	// Pulsar adds Shared, Failover and Key_Shared subscriptions.
@@ -186,6 +188,9 @@ func (p Plan) String() string {
 	if p.Publishing {
 		fmt.Fprintln(&b, "with publishing")
 	}
+	if p.FanOut {
+		fmt.Fprintln(&b, "with filtered subscriptions")
+	}
 	if p.Retries {
 		fmt.Fprintln(&b, "with retry rules")
 	}
@@ -308,6 +313,7 @@ func Random(seed uint64) Plan {
 		}
 	}
 	p.Routing = seed%10 == 4
+	p.FanOut = seed%19 == 18
 	p.Pulsar = seed%17 == 15
 	p.MQTT = seed%13 == 12
 	p.Schemas = seed%11 == 10

@@ -85,6 +85,7 @@ type run struct {
 	feed      *feed // nil: the plan has no subscriptions
 	tenants   *tenantWork
 	retries   retries
+	fanOut    *feed
 	routing   routing
 	schemas   schemaWork
 	mqtt      mqttWork
@@ -144,6 +145,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"tenants", r.startTenants},
 		{"backlogs", r.startBacklogs},
 		{"retries", r.startRetries},
+		{"fan-out", r.startFanOut},
 		{"routing", r.startRouting},
 		{"Pulsar", r.startPulsar},
 		{"MQTT", r.startMQTT},
@@ -212,7 +214,7 @@ func (r *run) tune(cfg *broker.Config) {
 	if r.plan.Table {
 		compactOften(cfg)
 	}
-	if r.plan.Retention || r.plan.Shapes != "" {
+	if r.plan.FanOut || r.plan.Retention || r.plan.Shapes != "" {
 		retainOften(cfg)
 	}
 	if r.plan.Tiering {
@@ -514,6 +516,9 @@ func (r *run) same() error {
 		all = append(all, client.TopicPartition{Topic: s.topic})
 	}
 	all = append(all, r.publishedPartitions()...)
+	if r.plan.FanOut {
+		all = append(all, client.TopicPartition{Topic: fanTopic})
+	}
 	if r.plan.Retries {
 		all = append(all, client.TopicPartition{Topic: retriedTopic})
 	}

@@ -339,6 +339,7 @@ var scenarios = []Plan{
 		Step{Fault: "judge"}))),
 	seeded(1, consumerFaults()),
 	seeded(1, commitFaults()),
+	seeded(1, withFanOut(replicaFaults("fan-out"))),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.

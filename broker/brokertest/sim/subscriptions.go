@@ -58,7 +58,7 @@ func (r *run) startFeed() error {
 }
 
 // endFeed waits until all subscriptions have delivered their pending messages.
-func (r *run) endFeed() error { return errors.Join(r.feed.end(), r.backlogs.end()) }
+func (r *run) endFeed() error { return errors.Join(r.feed.end(), r.backlogs.end(), r.fanOut.end()) }
 
 func (f *feed) end() error {
 	if f == nil {
