@@ -52,6 +52,12 @@ func (b *backlog) plan(v View, lim Limits) Plan {
 	return p.run(b.take(roundSize+lim.MaxMoving), &b.schedule)
 }
 
+// idle reports whether no partition moves, or needs a repair or a reassignment.
+func (b *backlog) idle(v View, lim Limits) bool {
+	b.update(newPlanner(v, lim))
+	return len(b.tasks) == 0
+}
+
 // update classifies the partitions that have changed, and those whose brokers have.
 func (b *backlog) update(p *planner) {
 	if b.tasks == nil {

@@ -14,11 +14,13 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/load"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/membership"
 )
@@ -62,6 +64,12 @@ type Config struct {
 	Logger         hclog.Logger
 	// Migrated says that this broker's data directory was migrated from the first release.
 	Migrated bool
+	// Load returns the latest sample of the load, or nil, without blocking. Without it, only counts are balanced.
+	Load func() *load.Cluster
+	// BalancesLeaders reports whether preferred leaders take over by themselves. Default: they do.
+	BalancesLeaders func() bool
+	// Moved, if set, is called for each partition that is changed because of load.
+	Moved func(reason string)
 }
 
 func setDefault[T comparable](v *T, def T) {
@@ -110,12 +118,14 @@ type Controller struct {
 	wake   chan struct{}
 	ctx    context.Context
 	cancel context.CancelFunc
+	usage  atomic.Pointer[usageAt]
 	wg     sync.WaitGroup
 
-	leading time.Time     // since when; zero: not leading
-	planned time.Duration // how long the last plan took
-	backlog *backlog      // nil while not leading
-	leftOut string        // the incarnation that leaveOut named last
+	leading  time.Time     // since when; zero: not leading
+	planned  time.Duration // how long the last plan took
+	backlog  *backlog      // nil while not leading
+	balancer *balancer     // likewise
+	leftOut  string        // the incarnation that leaveOut named last
 }
 
 // New starts the loop.
@@ -176,7 +186,7 @@ func (c *Controller) pause(d time.Duration) bool {
 // one begins from what is true then.
 func (c *Controller) look() (looked bool) {
 	if !c.cfg.Node.IsLeader() {
-		c.leading, c.backlog = time.Time{}, nil
+		c.leading, c.backlog, c.balancer = time.Time{}, nil, nil
 		return false
 	}
 	if err := c.act(); err != nil && c.ctx.Err() == nil && c.cfg.Node.IsLeader() {
@@ -192,7 +202,7 @@ func (c *Controller) act() error {
 		if err := c.step(c.cfg.Node.Sync); err != nil {
 			return err
 		}
-		c.leading, c.backlog = c.cfg.Monotonic(), &backlog{}
+		c.leading, c.backlog, c.balancer = c.cfg.Monotonic(), &backlog{}, newBalancer()
 		c.log.Info("this broker is the controller now")
 	}
 	if c.state().ClusterID == "" {
@@ -204,7 +214,9 @@ func (c *Controller) act() error {
 		}
 	}
 	members := c.cfg.Members()
-	steps := []func([]membership.Member) error{c.register, c.raiseLevel, c.markAway, c.keepGroup, c.move, c.forget}
+	steps := []func([]membership.Member) error{
+		c.register, c.raiseLevel, c.markAway, c.keepGroup, c.balance, c.move, c.forget,
+	}
 	for _, do := range steps {
 		if err := do(members); err != nil {
 			return err
@@ -232,7 +244,9 @@ func (c *Controller) propose(cmd metadata.Command) error {
 func (c *Controller) graceOver() bool { return c.cfg.Monotonic().Sub(c.leading) >= c.cfg.Grace }
 
 func (c *Controller) view(members []membership.Member) View {
-	return NewView(c.state(), members, c.cfg.Now())
+	v := NewView(c.state(), members, c.cfg.Now())
+	v.Usage = c.Usage()
+	return v
 }
 
 // register brings the registry in line with gossip. A new broker is given its share of the replicas.

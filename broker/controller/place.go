@@ -19,9 +19,9 @@ func (v View) eligible() []*metadata.Broker {
 	return out
 }
 
-// fullRank puts a full broker behind those that have space.
-func (v View) fullRank(id api.BrokerID) int {
-	if v.Full[id] {
+// lastIf ranks a broker behind those for which the condition is false.
+func lastIf(condition bool) int {
+	if condition {
 		return 1
 	}
 	return 0
@@ -67,6 +67,8 @@ func loadOf(topics []*metadata.Topic) counts {
 // topic): alive, not draining, in distinct racks as far as there are racks, not full if there is a choice, balanced
 // first within the topic and then over all, in replicas and in preferred leaders. CodeInvalidReplicationFactor if there
 // are too few brokers. The result is for CreateTopic.Assignment or GrowTopic.Assignment.
+//
+// Nearly full brokers are avoided too, and busy ones as far as the topic stays evenly spread.
 func Place(v View, existing *metadata.Topic, count int32, rf int16) ([][]api.BrokerID, error) {
 	brokers := v.eligible()
 	if rf < 1 || int(rf) > len(brokers) {
@@ -102,6 +104,7 @@ func (p *placer) place(rf int) []api.BrokerID {
 	// The leader is the one of them that leads least.
 	first := slices.MinFunc(chosen, func(a, b *metadata.Broker) int {
 		return cmp.Or(cmp.Compare(p.topic.leaders[a.ID], p.topic.leaders[b.ID]),
+			lastIf(p.Usage[a.ID].Busy)-lastIf(p.Usage[b.ID].Busy),
 			cmp.Compare(p.all.leaders[a.ID], p.all.leaders[b.ID]),
 			slices.Index(chosen, a)-slices.Index(chosen, b))
 	})
@@ -122,17 +125,19 @@ func (p *placer) place(rf int) []api.BrokerID {
 // next is the best broker to add to those chosen.
 func (p *placer) next(chosen []*metadata.Broker) *metadata.Broker {
 	var best *metadata.Broker
-	var bestRank [5]int
+	var bestRank [7]int
 	for _, b := range p.brokers {
 		if slices.Contains(chosen, b) {
 			continue
 		}
-		rank := [5]int{0, p.fullRank(b.ID), p.topic.replicas[b.ID], p.all.replicas[b.ID], 0}
+		u := p.Usage[b.ID]
+		rank := [7]int{0, lastIf(p.Full[b.ID]), lastIf(u.NearlyFull), p.topic.replicas[b.ID], lastIf(u.Busy),
+			p.all.replicas[b.ID], 0}
 		for _, c := range chosen {
 			if c.Rack == b.Rack {
 				rank[0]++
 			}
-			rank[4] += p.pairs[[2]api.BrokerID{b.ID, c.ID}]
+			rank[6] += p.pairs[[2]api.BrokerID{b.ID, c.ID}]
 		}
 		if best == nil || slices.Compare(rank[:], bestRank[:]) < 0 {
 			best, bestRank = b, rank

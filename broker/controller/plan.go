@@ -17,6 +17,8 @@ type View struct {
 	Alive map[api.BrokerID]bool // by gossip
 	Full  map[api.BrokerID]bool // by gossip: these have no space
 	Now   time.Time
+	// Usage has the brokers whose load is known.
+	Usage map[api.BrokerID]Usage
 }
 
 // NewView puts together what the planner sees. A member of the gossip counts as alive if it is the incarnation that is
@@ -322,11 +324,11 @@ func join(a, b string) string {
 	return a + "; " + b
 }
 
-// bestFor picks the broker for replica i of a partition: one with space, in a rack that the others do not use, with the
-// fewest replicas.
+// bestFor picks the broker for replica i of a partition: one with space, in a rack that the others do not use, not
+// nearly full, with the fewest replicas.
 func (p *planner) bestFor(replicas []metadata.Replica, i int) *metadata.Broker {
 	var best *metadata.Broker
-	var bestRank [3]int
+	var bestRank [4]int
 	var racks []string // of the other replicas
 	for j, r := range replicas {
 		if o := p.State.Brokers[r.Broker]; j != i && o != nil {
@@ -337,7 +339,7 @@ func (p *planner) bestFor(replicas []metadata.Replica, i int) *metadata.Broker {
 		if slices.ContainsFunc(replicas, func(r metadata.Replica) bool { return r.Broker == b.ID }) {
 			continue
 		}
-		rank := [3]int{p.fullRank(b.ID), 0, p.load.replicas[b.ID]}
+		rank := [4]int{lastIf(p.Full[b.ID]), 0, lastIf(p.Usage[b.ID].NearlyFull), p.load.replicas[b.ID]}
 		for _, rack := range racks {
 			if rack == b.Rack {
 				rank[1]++

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -29,6 +30,8 @@ type modelBroker struct {
 	parts  []*modelPart // those that are not fixed
 	barred []int        // by rack: how many of parts would be in fewer racks if they went there
 	next   int          // where in parts the next search begins
+	// room is the bytes left below the disk limit, and size the average of a replica.
+	room, size int64
 }
 
 type modelPart struct {
@@ -58,6 +61,10 @@ func newModel(v View, byHand bool) *model {
 			m.add(&modelPart{p: p, topic: topic, brokers: metadata.BrokerIDs(p.Replicas),
 				fixed: p.Moving() || p.Reassignment != nil || p.ByHand && !byHand || !v.hasQuorum(p)})
 		}
+	}
+	for _, b := range m.sorted {
+		u := v.Usage[b.id]
+		b.room, b.size = cmp.Or(u.DiskLimit, math.MaxInt64)-u.DiskUsed, u.DiskUsed/int64(max(1, b.count))
 	}
 	return m
 }
@@ -123,6 +130,7 @@ func (m *model) move(mp *modelPart, from, to *modelBroker) {
 	from.parts, to.parts = slices.Delete(from.parts, at, at+1), append(to.parts, mp)
 	from.count--
 	to.count++
+	to.room -= from.size
 	from.topics[mp.topic]--
 	to.topics[mp.topic]++
 }
@@ -189,8 +197,10 @@ func (m *model) evenOnce() bool {
 	}
 }
 
-// mayGive is false if a search for a replica to move would be in vain.
-func (b *modelBroker) mayGive(to *modelBroker) bool { return b.barred[to.rack] < len(b.parts) }
+// mayGive is false if racks or the disk limit rule out a move.
+func (b *modelBroker) mayGive(to *modelBroker) bool {
+	return b.barred[to.rack] < len(b.parts) && b.size <= to.room
+}
 
 // searchSize is how many of a broker's replicas are compared for one move. The next search goes on from there.
 const searchSize = 512

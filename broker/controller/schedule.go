@@ -93,6 +93,7 @@ func (p *planner) outdated(mp *modelPart) bool {
 		return true
 	}
 	return !mp.forRacks && slices.ContainsFunc(mp.moves(), func(m api.ReplicaMove) bool {
-		return p.load.replicas[m.From] <= p.load.replicas[m.To]
+		u := p.Usage[m.To]
+		return p.load.replicas[m.From] <= p.load.replicas[m.To] || u.DiskLimit > 0 && u.DiskUsed > u.DiskLimit
 	})
 }

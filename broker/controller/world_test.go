@@ -16,6 +16,7 @@ type world struct {
 	s       *metadata.State
 	alive   map[api.BrokerID]bool
 	full    map[api.BrokerID]bool
+	usage   map[api.BrokerID]Usage
 	born    map[api.BrokerID]int
 	now     time.Time
 	index   uint64
@@ -48,7 +49,9 @@ func (w *world) do(c metadata.Command) metadata.Result {
 	return res
 }
 
-func (w *world) view() View { return View{State: w.s, Alive: w.alive, Full: w.full, Now: w.now} }
+func (w *world) view() View {
+	return View{State: w.s, Alive: w.alive, Full: w.full, Now: w.now, Usage: w.usage}
+}
 
 // broker brings a broker up, as its present incarnation.
 func (w *world) broker(id api.BrokerID, rack string) {
