@@ -56,6 +56,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/storageadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/tenantlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/tiering"
+	"github.com/flotilla-log/flotilla/broker/internal/usage"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/queues"
@@ -177,6 +178,7 @@ type Broker struct {
 	nodeRef    atomic.Pointer[metadata.Node] // node, for those who run before Start is through
 	members    atomic.Pointer[membership.Membership]
 	controller atomic.Pointer[controller.Controller]
+	usage      usage.Cache
 	fronts     map[*frontend.Protocol]*frontend.Server
 	metrics    *metrics.Set
 	lags       atomic.Pointer[[]metrics.Lag]

@@ -275,7 +275,7 @@ func (b *Broker) view() controller.View {
 		members = b.membersNow()
 	}
 	v := controller.NewView(b.node.Latest(), members, b.cfg.Seams.Now())
-	v.Alive[b.cfg.ID] = true
+	v.Alive[b.cfg.ID], v.Usage = true, b.usage.Get()
 	return v
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/groups"
 	"github.com/flotilla-log/flotilla/broker/internal/keys"
+	"github.com/flotilla-log/flotilla/broker/internal/usage"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queues"
 	"github.com/flotilla-log/flotilla/broker/records"
@@ -307,12 +308,16 @@ func (b *Broker) startController(context.Context) error {
 	cfg := controller.Config{
 		Node: b.node, Members: b.membersNow, ReplaceAfter: b.cfg.ReplaceAfter,
 		Now: b.cfg.Seams.Now, Logger: b.log.Named("controller"), Migrated: b.identity.Migrated(),
+		Load: b.clusterLoad, BalancesLeaders: b.admin.BalancesLeaders,
+		Moved: b.metrics.LoadMoves(controller.LeaderForTraffic, controller.ReplicaForTraffic, controller.ReplicaForDisk),
 	}
 	if b.cfg.Timing.FastGossip {
 		cfg.Grace, cfg.Tick = 2*time.Second, 200*time.Millisecond
 	}
 	c := controller.New(cfg)
 	b.controller.Store(c)
+	usage.Serve(b.route, c)
+	b.runWhenReady("usage", func(ctx context.Context) { b.usage.Run(ctx, b.route, b.loads.Interval()) })
 	b.closers = append(b.closers, c.Close)
 	return nil
 }

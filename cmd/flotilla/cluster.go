@@ -71,7 +71,7 @@ func clusterToJSON(s *client.ClusterStatus) *clusterJSON {
 			GossipAddress: b.GossipAddress, Rack: b.Rack,
 			Version: b.Version, Replicas: b.Replicas, Leaders: b.Leaders, Controller: b.Controller,
 			MetadataVoter:  b.MetadataVoter,
-			KafkaListeners: kafkaListeners(b.KafkaListeners),
+			KafkaListeners: kafkaListeners(b.KafkaListeners), Load: (*brokerLoadJSON)(b.Load),
 		})
 	}
 	for _, p := range s.Problems {

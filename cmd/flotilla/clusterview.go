@@ -40,7 +40,14 @@ type (
 		Controller    bool   `json:"controller"`
 		MetadataVoter bool   `json:"metadataVoter"`
 		// KafkaListeners has the addresses that Kafka clients are told.
-		KafkaListeners []listenerJSON `json:"kafkaListeners,omitempty"`
+		KafkaListeners []listenerJSON  `json:"kafkaListeners,omitempty"`
+		Load           *brokerLoadJSON `json:"load,omitempty"`
+	}
+	brokerLoadJSON struct {
+		BytesIn      int64 `json:"bytesInPerSecond"`
+		BytesOut     int64 `json:"bytesOutPerSecond"`
+		DiskUsed     int64 `json:"diskUsedBytes"`
+		DiskCapacity int64 `json:"diskCapacityBytes"`
 	}
 	listenerJSON struct {
 		Name    string `json:"name"`
@@ -85,10 +92,11 @@ func writeCluster(w io.Writer, c *clusterJSON) {
 		count(int(c.Topics), "topic"), count(int(c.Partitions), "partition"), brokerName(c.Controller))
 	printf(w, "feature level %d%s\n", c.FeatureLevel, heldBy(c.FeatureLevelHeldBy))
 	t := newTable("BROKER", "STATE", "REPLICAS", "LEADERS", "ROLES", "RACK", "CLIENTS", "KAFKA", "PEERS",
-		"GOSSIP", "VERSION")
+		"GOSSIP", "VERSION", "IN/S", "OUT/S", "DISK")
 	for _, b := range c.Brokers {
+		in, out, disk := b.Load.cells()
 		t.row(b.ID, b.State, b.Replicas, b.Leaders, roles(b), dash(b.Rack), b.GRPCAddress, kafkaCell(b.KafkaListeners),
-			b.PeerAddress, b.GossipAddress, dash(b.Version))
+			b.PeerAddress, b.GossipAddress, dash(b.Version), in, out, disk)
 	}
 	t.write(w)
 	writeStorage(w, c.ObjectStore)
@@ -96,6 +104,17 @@ func writeCluster(w io.Writer, c *clusterJSON) {
 		printf(w, "warning: %s\n", warning)
 	}
 	writeClusterProblems(w, c)
+}
+
+func (l *brokerLoadJSON) cells() (in, out, disk string) {
+	if l == nil {
+		return "-", "-", "-"
+	}
+	disk = knownBytes(l.DiskUsed)
+	if l.DiskCapacity > 0 {
+		disk += fmt.Sprintf(" (%d%%)", 100*l.DiskUsed/l.DiskCapacity)
+	}
+	return knownBytes(l.BytesIn), knownBytes(l.BytesOut), disk
 }
 
 func writeClusterProblems(w io.Writer, c *clusterJSON) {

@@ -76,6 +76,8 @@ func TestViews(t *testing.T) {
 		Brokers: []client.BrokerStatus{
 			{ID: 1, GRPCAddress: "a:7070", PeerAddress: "a:7071", GossipAddress: "a:7072", Rack: "r1", Version: "0.1.0",
 				State: client.BrokerAlive, Replicas: 24, Leaders: 13, Controller: true, MetadataVoter: true,
+				Load: &client.BrokerLoad{BytesIn: 5 << 20, BytesOut: 12 << 20, DiskUsed: 40 << 30,
+					DiskCapacity: 100 << 30},
 				KafkaListeners: []client.KafkaListener{{Name: "PLAINTEXT", Address: "a:9092"}}},
 			{ID: 2, GRPCAddress: "b:7070", PeerAddress: "b:7071", GossipAddress: "b:7072", State: client.BrokerFailed,
 				Replicas: 24,

@@ -58,6 +58,8 @@ type Plan struct {
 	Retries bool
 	// FanOut adds a queue with filtered subscriptions.
 	FanOut bool
+	// Balance adds skewed traffic, and balances by load within seconds.
+	Balance bool
 	// Routing adds bindings and exclusive queues.
 	Routing bool
 	// Pulsar adds Shared, Failover and Key_Shared subscriptions.
@@ -211,6 +213,9 @@ func (p Plan) String() string {
 	}
 	if p.Streams {
 		fmt.Fprintln(&b, "with a stream")
+	}
+	if p.Balance {
+		fmt.Fprintln(&b, "with skewed traffic")
 	}
 	if p.Routing {
 		fmt.Fprintln(&b, "with routing")

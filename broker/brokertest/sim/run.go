@@ -96,6 +96,7 @@ type run struct {
 	tiers     tiers
 
 	rackReader *client.Consumer
+	skew       skew
 
 	consumers consumerWork
 	commits   commitWork
@@ -157,10 +158,12 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"growth", r.startGrowth},
 		{"new clients", r.startNewcomers},
 		{"reader in a rack", r.startRackReader},
+		{"skewed traffic", r.startBalance},
 		{"tiering", r.startTiering},
 		{"faults", func() error { return r.strike(fork(rng)) }},
 		{"healing", r.healAll},
 		{"serving", r.served},
+		{"even load", r.endBalance},
 		{"health", r.healthy},
 		{"end of backups", r.awaitBackups},
 		{"end of promotions", r.awaitPromotions},
@@ -208,7 +211,7 @@ func (r *run) tune(cfg *broker.Config) {
 	if r.plan.Mirrors || r.plan.Promotions {
 		r.connectMirrors(r.node(cfg.ID), cfg)
 	}
-	if r.plan.Growth {
+	if r.plan.Growth || r.plan.Balance {
 		cfg.Seams.LoadInterval = 200 * milli
 	}
 	if r.plan.Table {

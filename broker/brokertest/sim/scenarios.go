@@ -340,6 +340,7 @@ var scenarios = []Plan{
 	seeded(1, consumerFaults()),
 	seeded(1, commitFaults()),
 	seeded(1, withFanOut(replicaFaults("fan-out"))),
+	seeded(1, balanceFaults()),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.

@@ -114,7 +114,7 @@ func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
 			ID: r.ID, GRPCAddr: r.GRPCAddr, PeerAddr: r.PeerAddr, GossipAddr: r.GossipAddr, KafkaAddrs: e.KafkaAddrs(),
 			Rack: r.Rack, Version: r.Version,
 			State: state, Replicas: v.State.ReplicasOn(r.ID), Leaders: v.State.CountsOf(r.ID).Leaders,
-			Controller: r.ID == st.Controller, MetadataVoter: voters[r.ID],
+			Controller: r.ID == st.Controller, MetadataVoter: voters[r.ID], Load: loadOf(v, r.ID),
 		})
 	}
 	if st.Controller == api.NoBroker {
@@ -124,6 +124,13 @@ func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
 	st.Problems = slices.Concat(st.Problems, controller.GroupProblems(v, servers), ad.Problems(ctx, v))
 	st.Warnings = ad.pushWarnings(v.State)
 	return st, nil
+}
+
+func loadOf(v controller.View, id api.BrokerID) *api.BrokerLoad {
+	if u, known := v.Usage[id]; known && v.Alive[id] {
+		return &u.BrokerLoad
+	}
+	return nil
 }
 
 // SyncMetadata implements api.Cluster.
