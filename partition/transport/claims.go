@@ -37,6 +37,7 @@ const (
 	// before the end of a leadership is told: raft's state changes before its term, which has to be stored
 	claimEndDelay = 300 * time.Millisecond
 	claimPause    = 10 * time.Millisecond // between a notice and the round that it starts: others join
+	claimPerPeer  = 3 * time.Millisecond  // times the peers is the least time between two rounds that notices start
 	claimShare    = 50                    // so many times as long as a round is the pause before the next, at the least
 )
 
@@ -226,14 +227,16 @@ func (r *claimRounds) loop() {
 	defer pause.Stop()
 	end := time.NewTimer(r.t.cfg.ClaimEvery)
 	defer end.Stop()
+	var rested time.Duration // when a notice may start the next round
 	for took := time.Duration(0); ; {
 		select {
 		case <-tick.C:
 		case <-end.C:
 		case <-r.wake:
-			pause.Reset(max(claimPause, claimShare*took))
+			pause.Reset(max(claimPause, claimShare*took, rested-r.t.now()))
 			select {
 			case <-pause.C:
+				rested = r.t.now() + min(time.Duration(len(r.lists))*claimPerPeer, r.t.cfg.ClaimEvery/2)
 			case <-r.t.ctx.Done():
 				return
 			}
