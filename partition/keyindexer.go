@@ -15,6 +15,8 @@ const (
 	keyIndexDir = "keys"
 	// keyIndexStep is how many bytes are applied before the indexer wakes up. A lookup indexes the rest itself.
 	keyIndexStep = 256 << 10
+	// keyBacklogMax is how many applied bytes an index may lack and still be ready.
+	keyBacklogMax = 64 << 20
 	// A failed step is retried after a pause that doubles. The failure is logged when the pause reaches its maximum.
 	keyRetryMin, keyRetryMax = 20 * time.Millisecond, 5 * time.Second
 )
@@ -33,7 +35,8 @@ type keyIndexer struct {
 	*keyindex.Index
 	cancel           context.CancelFunc
 	update, maintain keyTask
-	bytes            int64 // applied since update was woken; only the state machine's goroutine uses it
+	bytes            int64        // applied since update was woken; only the state machine's goroutine uses it
+	backlog          atomic.Int64 // bytes applied since update last reached the high watermark
 	settled          settledKeys
 }
 
@@ -83,7 +86,12 @@ func (r *Replica) newKeyIndexer(dir string, pool *keyindex.Pool) *keyIndexer {
 	x := &keyIndexer{Index: keyindex.New(r.cfg.FS, dir, keySource{r}, pool), cancel: cancel}
 	update := func(ctx context.Context) (bool, error) {
 		defer x.maintain.wakeUp()
-		return x.Update(ctx)
+		backlog := x.backlog.Load()
+		more, err := x.Update(ctx)
+		if err == nil && !more {
+			x.backlog.Add(-backlog)
+		}
+		return more, err
 	}
 	x.update.fn = r.contained(TaskState, func() { r.runKeyTask(ctx, &x.update, update) })
 	x.maintain.fn = r.contained(TaskState, func() { r.runKeyTask(ctx, &x.maintain, x.Maintain) })
@@ -110,6 +118,7 @@ func (r *Replica) runKeyTask(ctx context.Context, t *keyTask, step func(context.
 
 // applied must not block.
 func (x *keyIndexer) applied(sum applySummary) {
+	x.backlog.Add(sum.bytes)
 	if x.bytes += sum.bytes; x.bytes >= keyIndexStep || sum.trimmed || x.AwaitsEntry(uint64(sum.last)) {
 		x.bytes = 0
 		x.update.wakeUp()
@@ -144,7 +153,7 @@ func (r *Replica) closeKeyIndex(ctx context.Context) {
 // KeyIndexStatus describes a replica's key index.
 type KeyIndexStatus struct {
 	Enabled bool
-	Ready   bool // it is not being built or repaired
+	Ready   bool // it is not being built or repaired, and not far behind the log
 	// Next is the first offset that is not indexed. It may stay a little below the high watermark until a lookup.
 	Next                   record.Offset
 	MemoryBytes, DiskBytes int64
@@ -156,7 +165,8 @@ func (r *Replica) KeyIndexStatus() KeyIndexStatus {
 	st := KeyIndexStatus{Enabled: r.settings.Load().KeyIndex}
 	if x := r.keys.indexer.Load(); x != nil && st.Enabled {
 		s := x.Status()
-		st.Ready, st.Next, st.MemoryBytes, st.DiskBytes = s.Ready, s.Next, s.MemoryBytes, s.DiskBytes
+		st.Ready = s.Ready && x.backlog.Load() < keyBacklogMax
+		st.Next, st.MemoryBytes, st.DiskBytes = s.Next, s.MemoryBytes, s.DiskBytes
 		if err := cmp.Or(x.update.failure.Load(), x.maintain.failure.Load()); err != nil {
 			st.Err = *err
 		}

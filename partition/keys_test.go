@@ -293,3 +293,36 @@ func TestKeysOfAMirror(t *testing.T) {
 	_, err := c.leader().rep.Append(testContext(t), ifKey(t, "5", 6))
 	wantError(t, err, nil)
 }
+
+func TestNewReplicaIndexesArchivedKeysUnasked(t *testing.T) {
+	c, _ := tieredCluster(t, 1, indexed(16))
+	c.fillKeys(0, 60)
+	r := c.offload()
+	added := c.addNode(1)
+	added.start()
+	c.eventually("the empty log is indexed", func() bool { return added.rep.KeyIndexStatus().Ready })
+	c.reconcile([]raft.Server{c.nodes[0].server, added.server})
+	c.eventually("the archived records are indexed", func() bool {
+		st := added.rep.KeyIndexStatus()
+		return st.Ready && st.Next >= r.LocalStart()
+	})
+}
+
+func TestKeyIndexFarBehindIsNotReady(t *testing.T) {
+	c := newCluster(t, 1, indexed(1000))
+	c.wantLatest("k", NoOffset)
+	r := c.leader().rep
+	c.mustAppend(keyedBatch(t, record.BuilderOptions{Compression: record.Gzip}, "k"))
+	decoders := r.seq.decoders().decoders
+	for range cap(decoders) { // the indexer needs one for that batch
+		decoders <- struct{}{}
+	}
+	r.keys.indexer.Load().applied(applySummary{bytes: keyBacklogMax})
+	if st := r.KeyIndexStatus(); st.Ready && st.Next == 0 {
+		t.Errorf("the index is ready: %+v", st)
+	}
+	for range cap(decoders) {
+		<-decoders
+	}
+	c.eventually("the index catches up", func() bool { return r.KeyIndexStatus().Ready })
+}

@@ -142,7 +142,7 @@ func (r *Replica) openRaft() (err error) {
 	r.state.sums = r.log.PayloadSum
 	r.fsm = &fsm{
 		state: r.state, log: r.log, checkpointBytes: r.cfg.Limits.CheckpointBytes,
-		save: r.keeper.save, applied: r.applied, restored: r.keeper.restored, failed: r.fail, contain: r.cfg.Contain,
+		save: r.keeper.save, applied: r.applied, restored: r.restored, failed: r.fail, contain: r.cfg.Contain,
 	}
 	if err := r.bootstrap(); err != nil {
 		return err
@@ -240,6 +240,14 @@ func (r *Replica) UpdateSettings(s Settings) {
 	r.upkeep.wakeUp()
 	r.considerRole()
 	r.considerKeyIndex()
+}
+
+// restored is called by the state machine when it has loaded a checkpoint. The records before that may be archived.
+func (r *Replica) restored(index raftlog.Index) {
+	r.keeper.restored(index)
+	if x := r.keys.indexer.Load(); x != nil {
+		x.update.wakeUp()
+	}
 }
 
 // applied is called by the state machine after each group of entries.

@@ -92,6 +92,7 @@ type Status struct {
 	HighWatermark record.Offset
 	Bytes         int64
 	Clean         record.Offset // it was compacted up to here
+	Indexing      bool          // its key index is not ready
 }
 
 func statusFields(f *calls.Fields, s *Status) {
@@ -104,6 +105,7 @@ func statusFields(f *calls.Fields, s *Status) {
 	calls.Int(f, &s.HighWatermark)
 	calls.Int(f, &s.Bytes)
 	calls.Int(f, &s.Clean)
+	calls.Bool(f, &s.Indexing)
 }
 
 func (m *Manager) onStatus(_ context.Context, names []Name) ([]Status, error) {
@@ -122,10 +124,11 @@ func (h *Replica) Status() Status {
 	if r == nil {
 		return Status{}
 	}
-	s := r.Status()
+	s, keys := r.Status(), r.KeyIndexStatus()
 	return Status{
 		Open: s.Err == nil, Leads: s.Ready, Stopping: h.m.cfg.Stopping() || !h.m.cfg.Synced(), Full: r.StorageFull() != nil,
 		LastIndex: s.LastIndex, LogStart: s.LogStart, HighWatermark: s.HighWatermark, Bytes: s.Bytes, Clean: s.Clean,
+		Indexing: keys.Enabled && !keys.Ready,
 	}
 }
 

@@ -19,6 +19,7 @@ type duties struct {
 	preferredSince time.Time // since when the preferred leader could take over; zero if it cannot
 	turn           time.Time // when it may, after others for which this broker does the same; zero: not known yet
 	progress       progress  // where the log ended lately; see caughtUp
+	indexingSince  time.Time // since when the current move waits for a key index
 	// current: the metadata here are not older than this leadership. Only then are voters changed: what an earlier
 	// leader has reported as settled is known then, and files that were deleted because of that are not counted on.
 	current bool
@@ -115,6 +116,7 @@ func (h *Replica) announce() time.Duration {
 // reconcile moves the Raft configuration to the replicas that the metadata wants, step by step, and reports the voters.
 func (h *Replica) reconcile(r *partition.Replica) time.Duration {
 	if p := h.newest(); p == nil || h.settled(p, r) {
+		h.duties.indexingSince = time.Time{}
 		return 0
 	}
 	every := h.m.cfg.Timing.ReconcileEvery
@@ -205,7 +207,8 @@ func (h *Replica) caughtUp(ctx context.Context, r *partition.Replica, s raft.Ser
 	now, last := time.Now(), r.Status().LastIndex
 	h.duties.progress.note(now, last)
 	st := h.statusOf(ctx, s)
-	return st.Open && (!st.Full && st.LastIndex+maxLag >= last || h.duties.progress.within(now, st.LastIndex))
+	return st.Open && (!st.Full && st.LastIndex+maxLag >= last || h.duties.progress.within(now, st.LastIndex)) &&
+		!h.moveAwaitsKeyIndex(r, st, now)
 }
 
 // follows says that a replica is caught up as far as its leader, this one, has heard.
@@ -215,11 +218,11 @@ func follows(r *partition.Replica, s raft.Server) bool {
 	return i >= 0 && !st.Followers[i].Gone && st.Followers[i].Match+maxLag >= st.LastIndex
 }
 
-// MayLead says that the replica is caught up on a broker that does not stop and has space.
+// MayLead says that the replica and its key index are caught up on a broker that does not stop and has space.
 func (h *Replica) MayLead(r *partition.Replica, s raft.Server) bool {
 	target := r.Status().LastIndex
 	st := h.statusOf(h.ctx, s)
-	return st.Open && !st.Stopping && !st.Full && st.LastIndex+maxLag >= target
+	return st.Open && !st.Stopping && !st.Full && st.LastIndex+maxLag >= target && !lacksKeyIndex(r, st)
 }
 
 // statusOf asks for a replica's status; it is not Open if it cannot be learnt.

@@ -142,9 +142,12 @@ type Status struct {
 
 // Status does no I/O.
 func (x *Index) Status() Status {
-	c := x.snapshot()
+	v, c := x.source.View(), x.snapshot()
 	st := Status{Ready: c.mem.caughtUp, Next: c.mem.next, MemoryBytes: c.mem.memory(), Files: len(c.spans)}
-	if from, _, found := c.hole(x.source.View().Start); found {
+	if max(c.mem.next, v.Start) < v.Local { // the next Update makes this a hole
+		st.Ready = false
+	}
+	if from, _, found := c.hole(v.Start); found {
 		st.Ready, st.Next = false, from
 	}
 	for _, s := range c.spans {

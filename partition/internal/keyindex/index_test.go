@@ -205,3 +205,13 @@ func TestManyIndexesShareMemory(t *testing.T) {
 		t.Errorf("%d bytes are left", n)
 	}
 }
+
+func TestNotReadyBehindTheLocalLog(t *testing.T) {
+	l := newFakeLog(t, NewPool(1<<20))
+	if l.settle(); !l.Status().Ready {
+		t.Error("the index of an empty log is not ready")
+	}
+	if l.view.Local, l.view.End = 100, 100; l.Status().Ready {
+		t.Error("the index is ready without the archived records")
+	}
+}
