@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
 	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
@@ -123,13 +124,16 @@ func (s *Service) appendHere(ctx context.Context, c appendCall) (appendReply, er
 		return appendReply{last: c.endFrom(res.BaseOffset), duplicate: res.Duplicate}, nil
 	}
 	conflict, ok := errors.AsType[*partition.KeyConflictError](err)
-	if !ok {
-		return appendReply{}, s.coded(err, c.tp)
-	}
-	if c.appendID != "" && conflict.Actual > c.last {
+	err = s.coded(err, c.tp)
+	// Any refusal may have a cause that is newer than the stored append, such as a transaction or a setting.
+	refused := route.NotStored(err) && !anywhere.Transient(err) && api.CodeOf(err) != api.CodeThrottled
+	if c.appendID != "" && (ok && conflict.Actual > c.last || !ok && refused) {
 		if last, err := findAppend(ctx, r, c); err != nil || last != keyapi.NoOffset {
 			return appendReply{last: last, duplicate: true}, s.coded(err, c.tp)
 		}
+	}
+	if !ok {
+		return appendReply{}, err
 	}
 	return appendReply{last: conflict.Actual, conflict: true}, nil
 }
@@ -143,6 +147,9 @@ func (c appendCall) endFrom(base record.Offset) record.Offset {
 // follows the expected offset in the key's history.
 func findAppend(ctx context.Context, r *partition.Replica, c appendCall) (record.Offset, error) {
 	req := partition.KeyRequest{Key: c.key, From: c.last + 1, MaxRecords: record.CountOf(c.batch)}
+	if c.last == keyapi.NoOffset {
+		req.MaxRecords++ // this replica may still have a tombstone that the previous leader had compacted away
+	}
 	for more := true; more && req.MaxRecords > 0; {
 		res, err := r.ReadByKey(ctx, req)
 		if err != nil {

@@ -29,6 +29,7 @@ import (
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
+	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
 
 type settings = map[string]string
@@ -89,9 +90,10 @@ func (f fixture) kafka(topic string, opts ...kgo.Opt) *kgo.Client {
 }
 
 func TestCallsByKey(t *testing.T) {
-	c := brokertest.Start(t, brokertest.Options{})
+	disk := &stalledIndexes{FS: vfs.OS()}
+	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) { cfg.Seams.PartitionFS = disk }})
 	for name, test := range map[string]func(fixture){"pages": pages, "placement": placement, "streams": notOnStreams,
-		"transactions": transactions, "schemas": validation, "manual": manual} {
+		"transactions": transactions, "schemas": validation, "manual": manual, "repeats": repeats, "moves": disk.moves} {
 		t.Run(name, func(t *testing.T) { test(connect(t, c)) })
 	}
 	t.Run("lost responses", func(t *testing.T) { lostResponses(connect(t, c)) })
@@ -172,6 +174,37 @@ func transactions(f fixture) {
 	}
 	f.is(errOf(keys.Append(f.ctx, ada, 2, event("next"))), nil)
 	f.history(keys, value, "next")
+}
+
+// repeats checks that a stored append is recognized by its ID, whatever would refuse a new one.
+func repeats(f fixture) {
+	const topic = "repeats"
+	keys := f.create(topic, 1, settings{"key.index": "true"})
+	f.is(errOf(keys.Append(f.ctx, ada, client.NoOffset, &client.Record{})), nil)
+	repeat := func(last int64) {
+		f.Helper()
+		if got, err := keys.AppendWithID(f.ctx, "id", ada, last, event("a"), event("b")); got != 2 {
+			f.Errorf("offset %d: %v", got, err)
+		}
+	}
+	repeat(0)
+	repeat(client.NoOffset) // what a leader that had compacted the tombstone would have accepted
+
+	k := f.kafka(topic, kgo.TransactionalID(topic))
+	f.is(k.BeginTransaction(), nil)
+	f.is(k.ProduceSync(f.ctx, kgo.KeySliceRecord(ada, ada)).FirstErr(), nil)
+	repeat(0)
+	f.is(k.EndTransaction(f.ctx, kgo.TryAbort), nil)
+
+	f.is(errOf(f.client.Admin().AlterTopic(f.ctx, topic, settings{"confluent.value.schema.validation": "true"}, nil)), nil)
+	f.cluster.Eventually("new appends are invalid", func() error {
+		if _, err := keys.AppendWithID(f.ctx, "other", ada, 0, event("a")); !errors.Is(err, client.CodeInvalidRecord) {
+			return fmt.Errorf("got %w", err)
+		}
+		return nil
+	})
+	repeat(0)
+	f.history(keys, "", "a", "b")
 }
 
 func validation(f fixture) {
