@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -14,4 +15,8 @@ type keysAPI interface{ keyapi.Operations }
 
 func (b *Broker) verifyKeys(ctx context.Context, t *metadata.Topic, from map[api.PartitionID]record.Offset) error {
 	return b.keys.VerifyPlacement(ctx, t, from)
+}
+
+func (b *Broker) checkKeys(t *metadata.Topic, p int32, next partition.Check) partition.Check {
+	return b.keys.CheckPlacement(t, p, next)
 }

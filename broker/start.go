@@ -249,7 +249,7 @@ func (b *Broker) openServices(context.Context) error {
 	b.transactions = transactions.New(b.route, transactions.Config{
 		Coordinators: b.coordinators, NewProducerID: b.newProducerID, HangingAfter: b.cfg.Timing.HangingAfter,
 		Settings: txn.Settings{TimeoutMax: b.cfg.TransactionMaxTimeout, Retention: b.cfg.TransactionalIDExpiration},
-		Guard:    &b.logGuard, Check: b.schemaCheck, CheckKeys: keys.CheckPlacement,
+		Guard:    &b.logGuard, Check: b.schemaCheck, CheckKeys: b.checkKeys,
 	})
 	b.records = records.New(b.route, records.Config{
 		Append: b.transactions.Append, Fetched: b.countFetched, FetchBytes: b.cfg.Memory.FetchBytes,

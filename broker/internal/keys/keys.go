@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
@@ -36,15 +38,16 @@ type Log interface {
 
 // Service implements keyapi.Operations.
 type Service struct {
-	route     *route.Router
-	log       Log
-	validate  func(topic string) partition.Check
-	producers producers
+	route      *route.Router
+	log        Log
+	validate   func(topic string) partition.Check
+	producers  producers
+	rejections rate.Sometimes // limits the log of misplaced keys
 }
 
 // New returns a Service. validate returns the schema validation of one batch for a topic, or nil.
 func New(r *route.Router, log Log, validate func(topic string) partition.Check) *Service {
-	return &Service{route: r, log: log, validate: validate}
+	return &Service{route: r, log: log, validate: validate, rejections: rate.Sometimes{Interval: time.Minute}}
 }
 
 // Serve answers other brokers from now on.

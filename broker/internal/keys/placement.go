@@ -22,6 +22,7 @@ type placement struct {
 	partitioner string
 	partition   int32
 	next        partition.Check // may be nil
+	service     *Service
 	err         error
 }
 
@@ -34,12 +35,12 @@ func placementOf(t *metadata.Topic, p int32) *placement {
 }
 
 // CheckPlacement adds the topic's partitioner to the check of one batch. Both next and the result may be nil.
-func CheckPlacement(t *metadata.Topic, p int32, next partition.Check) partition.Check {
+func (s *Service) CheckPlacement(t *metadata.Topic, p int32, next partition.Check) partition.Check {
 	c := placementOf(t, p)
 	if c == nil {
 		return next
 	}
-	c.next = next
+	c.next, c.service = next, s
 	return c
 }
 
@@ -59,6 +60,11 @@ func (c *placement) Visit(index int32, key, value []byte, headers record.RawHead
 }
 
 func (c *placement) Finish(ctx context.Context) (again bool, _ error) {
+	if c.err != nil { // librdkafka does not show the reason to the application
+		c.service.rejections.Do(func() {
+			c.service.route.Logger.Info("rejected a key in the wrong partition", "topic", c.topic.Name, "error", c.err)
+		})
+	}
 	if c.err != nil || c.next == nil {
 		return false, c.err
 	}
