@@ -253,7 +253,7 @@ var rules = []rule{
 	// The simulation is client, brokers and checker in one process.
 	{of: "broker/brokertest/sim/...", may: []string{"broker/...", "partition/...", "raftlog/...", "membership/...",
 		"proto/...", "client/...", "scripts/chaos/history", "scripts/chaos/checker", "scripts/chaos/copying",
-		"scripts/chaos/working"}},
+		"scripts/chaos/working", "scripts/chaos/aggregates"}},
 	{of: "broker/...", may: []string{"broker/...", "partition/...", "raftlog/...", "membership/...", "proto/..."}},
 
 	// The client knows the protocol and nothing of what is behind it.

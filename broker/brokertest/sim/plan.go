@@ -72,6 +72,8 @@ type Plan struct {
 	Streams bool
 	// Growth adds a topic that gains partitions automatically.
 	Growth bool
+	// Keys, if set, is the cleanup.policy of a topic with reads and conditional appends by key.
+	Keys string
 	// Publishing adds ordered publishes through an exchange, length limits and dead-letter cycles.
 	Publishing bool
 	// Backups takes backups during the faults, and restores them afterwards. It needs Copies.
@@ -211,6 +213,9 @@ func (p Plan) String() string {
 	if p.Growth {
 		fmt.Fprintln(&b, "with partition growth")
 	}
+	if p.Keys != "" {
+		fmt.Fprintln(&b, "with a key index and cleanup.policy", p.Keys)
+	}
 	if p.Streams {
 		fmt.Fprintln(&b, "with a stream")
 	}
@@ -326,6 +331,7 @@ func Random(seed uint64) Plan {
 	p.Commits = seed%20 == 19 || seed%40 == 20
 	p.Streams = seed%17 == 16
 	p.Growth = seed%17 == 13
+	p.Keys = map[uint64]string{17: "delete", 18: "compact"}[seed%19]
 	p.Publishing = seed%7 == 5
 	switch seed % 5 {
 	case 1:

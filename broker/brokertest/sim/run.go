@@ -93,6 +93,7 @@ type run struct {
 	newcomers newcomers
 	streams   streamWork
 	growth    growthWork
+	keys      keyWork
 	tiers     tiers
 
 	rackReader *client.Consumer
@@ -156,6 +157,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"transacted sessions", r.startCommits},
 		{"streams", r.startStreams},
 		{"growth", r.startGrowth},
+		{"keys", r.startKeys},
 		{"new clients", r.startNewcomers},
 		{"reader in a rack", r.startRackReader},
 		{"skewed traffic", r.startBalance},
@@ -184,6 +186,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of transacted sessions", r.endCommits},
 		{"end of streams", r.endStreams},
 		{"end of growth", r.endGrowth},
+		{"end of keys", r.endKeys},
 		{"end of new clients", r.awaitNewcomers},
 		{"end of the reader in a rack", r.rackReaderCaughtUp},
 		{"replicas", r.same},
@@ -214,7 +217,7 @@ func (r *run) tune(cfg *broker.Config) {
 	if r.plan.Growth || r.plan.Balance {
 		cfg.Seams.LoadInterval = 200 * milli
 	}
-	if r.plan.Table {
+	if r.plan.Table || r.plan.Keys == "compact" {
 		compactOften(cfg)
 	}
 	if r.plan.FanOut || r.plan.Retention || r.plan.Shapes != "" {

@@ -341,6 +341,8 @@ var scenarios = []Plan{
 	seeded(1, commitFaults()),
 	seeded(1, withFanOut(replicaFaults("fan-out"))),
 	seeded(1, balanceFaults()),
+	seeded(1, keyFaults("keys-compacted", "compact", false)),
+	seeded(1, keyFaults("keys-tiered", "delete", true)),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.
