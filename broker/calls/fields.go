@@ -179,11 +179,12 @@ func Error(f *Fields, e *api.Error) {
 	Int(f, &e.HighWatermark)
 	String(f, &e.MemberID)
 	rejected := &record.RejectedError{}
-	if f.decoding || errors.As(e.Cause, &rejected) {
+	if f.decoding || errors.As(e.Cause, &rejected) || e.LastOffset != 0 {
 		List(f, &rejected.Records, func(f *Fields, r *record.Rejection) {
 			Int(f, &r.Index)
 			String(f, &r.Reason)
 		})
+		Int(f, &e.LastOffset)
 	}
 	if f.decoding && len(rejected.Records) > 0 {
 		e.Cause = rejected
