@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -46,6 +47,8 @@ type adminReply struct {
 	PurgePartitions int
 }
 
+const seeksAtOnce = 32
+
 // onAdmin carries out a request of askAll or changeAll in the partitions that this broker leads.
 func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply, err error) {
 	list, err := q.ledHere(req.Browse.Queue)
@@ -53,6 +56,8 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 		return out, err
 	}
 	name := req.Browse.Subscription
+	var seeks panics.Group // they run together, so that their writes share a sync
+	seeks.SetLimit(seeksAtOnce)
 	for _, p := range list {
 		attempt, meant := req.attempt(p.id)
 		if !meant {
@@ -87,7 +92,7 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 				err = p.Seek(ctx, attempt, name, req.Browse.From, false)
 			}
 		case opGoTo:
-			err = q.goTo(ctx, attempt, p, req.Browse.QueueRef, req.To)
+			seeks.Go(func() error { return q.goTo(ctx, attempt, p, req.Browse.QueueRef, req.To) })
 		default:
 			err = api.Errorf(api.CodeInvalidRequest, "broker %d does not know the queue operation %q", q.route.ID, req.Op)
 		}
@@ -96,7 +101,7 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 		}
 		out.Partitions = append(out.Partitions, p.number)
 	}
-	return out, nil
+	return out, seeks.Wait()
 }
 
 // union adds names to a sorted list. Partitions mostly have the same subscribers.

@@ -42,6 +42,9 @@ func (ad *Admin) AlterGroup(ctx context.Context, req api.AlterGroupRequest) erro
 		return api.Errorf(api.CodeInvalidRequest, "a group's name must have 1 to 512 bytes")
 	}
 	caller := ad.callerAsPushOwner(ctx)
+	if cmd := ad.planCreation(req, caller); cmd != nil {
+		return ad.route.Change(ctx, cmd)
+	}
 	return ad.route.ChangeBy(ctx, func(s *metadata.State) (metadata.Command, error) {
 		cmd, err := ad.planGroupSettings(s, req, caller)
 		if err != nil || !req.ValidateOnly {
@@ -50,6 +53,22 @@ func (ad *Admin) AlterGroup(ctx context.Context, req api.AlterGroupRequest) erro
 		_, _, err = metadata.Next(s, s.Version+1, cmd)
 		return nil, err
 	})
+}
+
+// planCreation saves a quorum read for a new group, if the command itself checks all that the request depends on.
+// Otherwise it returns nil.
+func (ad *Admin) planCreation(req api.AlterGroupRequest, caller *metadata.PushOwner) *metadata.AlterGroup {
+	s := ad.node.Latest()
+	if !req.New || req.ValidateOnly || req.If != nil || s.Level < feature.FanOut || len(s.Group(req.Group)) > 0 ||
+		req.Set[metadata.DeadLetterTopic] != "" || req.Set[metadata.ShareDeadLetter] != "" {
+		return nil
+	}
+	cmd, err := ad.planGroupSettings(s, req, caller)
+	if err != nil {
+		return nil
+	}
+	cmd.If = "" // an existing group must fail the command, not skip it
+	return cmd
 }
 
 // planGroupSettings checks a request against the metadata, and makes its command.
