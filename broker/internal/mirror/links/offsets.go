@@ -120,6 +120,9 @@ func (r *round) storeOffsets(ctx context.Context, group string, offsets []api.Of
 func (r *round) copyPositions(
 	ctx context.Context, views survey, positions []mirrorapi.QueuePosition, matches func(string) bool,
 ) error {
+	if !r.final {
+		positions = urgentPositions(views, positions, matches)
+	}
 	return r.inParallel(len(positions), func(i int) error {
 		p := positions[i]
 		v, mirrored := views[p.TopicPartition]
