@@ -715,11 +715,17 @@ func (a *app) listSubscriptions(ctx context.Context, c *client.Client, queue str
 		return err
 	}
 	list := make([]subscription, len(names))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(32)
 	for i, name := range names {
 		list[i].Name = name
-		if list[i].QueueCounts, err = c.Subscription(queue, name).Count(ctx); err != nil {
+		g.Go(func() (err error) {
+			list[i].QueueCounts, err = c.Subscription(queue, name).Count(ctx)
 			return err
-		}
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return err
 	}
 	return a.emit(list, func(w io.Writer) {
 		t := newTable("SUBSCRIPTION", "READY", "LOCKED", "WAITING", "DEAD", "OLDEST")

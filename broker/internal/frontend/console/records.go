@@ -88,7 +88,7 @@ func recordsPage(q *request) (any, string, error) {
 		At:   strings.TrimSpace(q.FormValue("at")),
 		Find: strings.TrimSpace(q.FormValue("find")), Live: q.FormValue("live") != "",
 	}
-	topics, err := q.broker.ListTopics(q.Context(), false)
+	topics, err := q.topicsFrom("", topicsOffered)
 	if err != nil {
 		return nil, "", err
 	}
@@ -102,7 +102,11 @@ func recordsPage(q *request) (any, string, error) {
 		return v, "", nil
 	}
 	if v.Partitions == 0 {
-		return nil, "", q.unlistedTopic(v.Topic)
+		n, err := q.partitionsOf(v.Topic)
+		if err != nil {
+			return nil, "", err
+		}
+		v.Topics, v.Partitions = append(v.Topics, v.Topic), int(n)
 	}
 	if v.Live {
 		v.From, v.At = "newest", ""
@@ -524,13 +528,9 @@ func readable(b []byte) bool {
 // produce writes the record of a form, and returns the page that shows it.
 func produce(q *request) (string, error) {
 	topic := q.PostFormValue("topic")
-	topics, err := q.broker.ListTopics(q.Context(), false)
+	partitions, err := q.partitionsOf(topic)
 	if err != nil {
 		return "", err
-	}
-	i := slices.IndexFunc(topics, func(t api.TopicSummary) bool { return t.Name == topic })
-	if i < 0 {
-		return "", q.unlistedTopic(topic)
 	}
 	r := record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(q.PostFormValue("value"))}
 	if key := q.PostFormValue("key"); key != "" {
@@ -555,7 +555,7 @@ func produce(q *request) (string, error) {
 	if b, ok := q.broker.(api.Broker); ok {
 		partitioner = b.Metadata([]string{topic}).Topics[0].KeyPartitioner
 	}
-	partition, err := partitionFor(q.PostFormValue("partition"), partitioner, r.Key, topics[i].Partitions)
+	partition, err := partitionFor(q.PostFormValue("partition"), partitioner, r.Key, partitions)
 	if err != nil {
 		return "", err
 	}

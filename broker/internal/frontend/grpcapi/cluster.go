@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -76,6 +77,7 @@ func (s *clusterService) WatchMetadata(
 			}
 			last = m
 		}
+		frontend.Pause(stream.Context(), watchPause(m))
 		select {
 		case <-changed:
 		case <-stream.Context().Done():
@@ -84,6 +86,14 @@ func (s *clusterService) WatchMetadata(
 			return toStatus(errShuttingDown)
 		}
 	}
+}
+
+// watchPause spaces the reads of a watch by their size: a second for 100,000 partitions.
+func watchPause(m *pb.Metadata) (pause time.Duration) {
+	for _, t := range m.Topics {
+		pause += time.Duration(len(t.Partitions)) * 10 * time.Microsecond
+	}
+	return pause.Truncate(time.Millisecond)
 }
 
 // sameMetadata compares all but the version, which also counts changes that clients do not see.

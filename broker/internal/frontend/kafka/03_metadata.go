@@ -68,6 +68,12 @@ func (s *service) current(ctx context.Context, names []string) (api.Metadata, bo
 		return m, true
 	}
 	synced := s.broker.SyncMetadata(ctx)
+	if names == nil && len(m.Brokers) > 0 { // one leaderless partition must not double the work for all topics
+		if now := s.broker.Metadata([]string{}); now.Version == m.Version {
+			now.Topics = m.Topics
+			return now, synced
+		}
+	}
 	return s.broker.Metadata(names), synced
 }
 
@@ -178,6 +184,7 @@ func toTopic(t api.TopicMetadata, alive map[api.BrokerID]bool, synced bool) kmsg
 		return e
 	}
 	e.TopicID, e.IsInternal = t.ID, t.Internal
+	e.Partitions = slices.Grow(e.Partitions, len(t.Partitions))
 	for _, p := range t.Partitions {
 		e.Partitions = append(e.Partitions, toPartition(p, alive))
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // DescribeConfigs, versions 0 to 4. v1: sources and synonyms; v3: types and documentation; v4: flexible. Topics,
@@ -24,13 +25,17 @@ var configSources = map[api.ConfigSource]kmsg.ConfigSource{
 	api.SourceDefault:        kmsg.ConfigSourceDefaultConfig,
 }
 
+// groupsAtOnce is how many groups a request reads concurrently, so that they share their waits for the metadata quorum.
+const groupsAtOnce = 100
+
 func (s *service) describeConfigs(ctx context.Context, _ *request, req *kmsg.DescribeConfigsRequest) reply {
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	count := map[resource]int{}
 	for _, in := range req.Resources {
 		count[resource{in.ResourceType, in.ResourceName}]++
 	}
-	for i := range req.Resources {
+	resp.Resources = make([]kmsg.DescribeConfigsResponseResource, len(req.Resources))
+	describe := func(i int) {
 		in := &req.Resources[i]
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = in.ResourceType, in.ResourceName
@@ -45,8 +50,21 @@ func (s *service) describeConfigs(ctx context.Context, _ *request, req *kmsg.Des
 				out.Configs = append(out.Configs, toConfig(c, req))
 			}
 		}
-		resp.Resources = append(resp.Resources, out)
+		resp.Resources[i] = out
 	}
+	var g panics.Group
+	g.SetLimit(groupsAtOnce)
+	for i, in := range req.Resources {
+		if in.ResourceType != kmsg.ConfigResourceTypeGroupConfig {
+			describe(i)
+			continue
+		}
+		g.Go(func() error {
+			describe(i)
+			return nil
+		})
+	}
+	_ = g.Wait()
 	return resp
 }
 

@@ -64,10 +64,11 @@ func (s *service) describeTopicPartitions(
 }
 
 // topicsOfPage returns the topics that have the next partitions from a cursor on, and the topic after them, if any.
+// It returns nil, which means all, if none are listed: a program's own broker may report its topics only in Metadata.
 func (s *service) topicsOfPage(
 	ctx context.Context, from *kmsg.DescribeTopicPartitionsRequestCursor, partitions int,
 ) (names []string, following string) {
-	if names = []string{}; from == nil {
+	if from == nil {
 		from = &kmsg.DescribeTopicPartitionsRequestCursor{}
 	}
 	for t, err := range listing.Topics(ctx, s.broker, listing.Range{From: from.Topic}) {

@@ -121,6 +121,7 @@ func (s *service) controller(m api.Metadata, brokers []kafkaBroker) int32 {
 // replicaLists are the replicas of a partition: all, those in sync on brokers that are there, and those on brokers that
 // are not.
 func replicaLists(p api.PartitionMetadata, alive map[api.BrokerID]bool) (all, in, out []int32) {
+	all, in = slices.Grow(all, len(p.Replicas)), slices.Grow(in, len(p.InSync))
 	for _, id := range p.Replicas {
 		all = append(all, int32(id))
 		switch {
