@@ -32,9 +32,14 @@ func (r *Router) Change(ctx context.Context, cmd metadata.Command) error {
 // A Plan checks a request against the metadata, and makes its command. nil: there is nothing to propose.
 type Plan func(*metadata.State) (metadata.Command, error)
 
-// ChangeBy is Change with what plan makes of the current metadata. It begins anew if the command was skipped for its
-// metadata.Fingerprint.
+// ChangeBy is ChangeWith for a plan that needs all fields of the State filled, which takes O(n).
 func (r *Router) ChangeBy(ctx context.Context, plan Plan) error {
+	return r.ChangeWith(ctx, func(s *metadata.State) (metadata.Command, error) { return plan(s.Complete()) })
+}
+
+// ChangeWith is Change with what plan makes of the result of UpToDate. It begins anew if the command was skipped for
+// its metadata.Fingerprint.
+func (r *Router) ChangeWith(ctx context.Context, plan Plan) error {
 	res, err := r.proposeInTurn(ctx, plan)
 	if err == nil && res.Index > 0 {
 		r.awaitAll(ctx)

@@ -61,7 +61,7 @@ type Router struct {
 	moved    atomic.Pointer[time.Time] // of the last Notify
 	syncs    *rounds.Rounds[struct{}]  // of Metadata.Sync
 	allSyncs *rounds.Rounds[struct{}]  // of syncAll
-	changing chan struct{}             // is full while a change has its turn: see ChangeBy
+	changing chan struct{}             // is full while a change has its turn: see ChangeWith
 }
 
 // New returns a Router, which is to be closed.

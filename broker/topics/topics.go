@@ -248,7 +248,7 @@ func (ts *Topics) DeleteTopic(ctx context.Context, req api.DeleteTopicRequest) e
 func (ts *Topics) change(
 	ctx context.Context, name string, validateOnly bool, plan func(*metadata.Topic) (metadata.Command, error),
 ) error {
-	return ts.route.ChangeBy(ctx, func(*metadata.State) (metadata.Command, error) {
+	return ts.route.ChangeWith(ctx, func(*metadata.State) (metadata.Command, error) {
 		t, err := ts.changeable(ctx, name)
 		if err != nil {
 			return nil, err

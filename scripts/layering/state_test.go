@@ -24,6 +24,7 @@ var completeForm = []struct{ pkg, owner, name, instead string }{
 	{"broker/metadata", "Node", "State", "Latest"},
 	{"broker/metadata", "", "Apply", "Next"},
 	{"broker/route", "Router", "Current", "UpToDate"},
+	{"broker/route", "Router", "ChangeBy", "ChangeWith"},
 }
 
 // converters are the files and functions that convert between the forms of a State.

@@ -45,7 +45,7 @@ func (ad *Admin) AlterGroup(ctx context.Context, req api.AlterGroupRequest) erro
 	if cmd := ad.planCreation(req, caller); cmd != nil {
 		return ad.route.Change(ctx, cmd)
 	}
-	return ad.route.ChangeBy(ctx, func(s *metadata.State) (metadata.Command, error) {
+	return ad.route.ChangeWith(ctx, func(s *metadata.State) (metadata.Command, error) {
 		cmd, err := ad.planGroupSettings(s, req, caller)
 		if err != nil || !req.ValidateOnly {
 			return cmd, err

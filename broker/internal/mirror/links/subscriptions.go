@@ -183,7 +183,7 @@ func (c subscriptionCopy) remove(ctx context.Context, name string) error {
 // write applies a command if the group is still as it is in s.
 func (c subscriptionCopy) write(ctx context.Context, s *metadata.State, cmd metadata.AlterGroup) error {
 	cmd.If = s.GroupFingerprint(cmd.Group)
-	return c.route.ChangeBy(ctx, func(now *metadata.State) (metadata.Command, error) {
+	return c.route.ChangeWith(ctx, func(now *metadata.State) (metadata.Command, error) {
 		if now.GroupFingerprint(cmd.Group) != cmd.If {
 			return nil, api.Errorf(api.CodeControllerNotAvailable, "it was changed concurrently")
 		}

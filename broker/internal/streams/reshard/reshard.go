@@ -78,7 +78,7 @@ func (e *Engine) retention(t *metadata.Topic) time.Duration {
 
 // AlterStream implements shard.Operations.
 func (e *Engine) AlterStream(ctx context.Context, req shard.AlterRequest) (struct{}, error) {
-	return struct{}{}, e.route.ChangeBy(ctx, func(s *metadata.State) (metadata.Command, error) {
+	return struct{}{}, e.route.ChangeWith(ctx, func(s *metadata.State) (metadata.Command, error) {
 		t := s.Topic(req.Name)
 		switch {
 		case t == nil || t.Internal:
