@@ -203,6 +203,8 @@ type envelope struct {
 	Request string          `json:"request"`
 	Kind    string          `json:"kind"`
 	Body    json.RawMessage `json:"body"`
+	// RetryAfter is set by asRetry.
+	RetryAfter uint64 `json:"retry_after,omitempty"`
 }
 
 // kinds makes an empty command of each kind to decode into.
@@ -210,6 +212,7 @@ var kinds = map[string]func() Command{
 	"init-cluster":       func() Command { return &InitCluster{} },
 	"adopt-cluster":      func() Command { return &AdoptCluster{} },
 	"restore-cluster":    func() Command { return &RestoreCluster{} },
+	"restore-part":       func() Command { return &restorePart{} },
 	"restore-topic":      func() Command { return &RestoreTopic{} },
 	"finish-growth":      func() Command { return &FinishGrowth{} },
 	"finish-restore":     func() Command { return &FinishRestore{} },
@@ -269,32 +272,40 @@ func encodeCommand(request string, c Command) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("metadata: encode %s: %w", c.kind(), err)
 	}
-	data, err := json.Marshal(envelope{Request: request, Kind: c.kind(), Body: body})
+	return envelope{Request: request, Kind: c.kind(), Body: body}.encode()
+}
+
+func (e envelope) encode() ([]byte, error) {
+	data, err := json.Marshal(e)
 	if err != nil {
-		return nil, fmt.Errorf("metadata: encode %s: %w", c.kind(), err)
+		return nil, fmt.Errorf("metadata: encode %s: %w", e.Kind, err)
 	}
 	return append([]byte{commandVersion}, data...), nil
 }
 
 // decodeCommand is the reverse. The request is returned even where the kind is unknown.
 func decodeCommand(data []byte) (request string, c Command, err error) {
+	e, c, err := decodeEnvelope(data)
+	return e.Request, c, err
+}
+
+func decodeEnvelope(data []byte) (e envelope, c Command, err error) {
 	if len(data) == 0 {
-		return "", nil, fmt.Errorf("%w: empty command", ErrMalformed)
+		return envelope{}, nil, fmt.Errorf("%w: empty command", ErrMalformed)
 	}
 	if data[0] != commandVersion {
-		return "", nil, fmt.Errorf("%w: command version %d, this release knows %d", ErrNewerFormat, data[0], commandVersion)
+		return e, nil, fmt.Errorf("%w: command version %d, this release knows %d", ErrNewerFormat, data[0], commandVersion)
 	}
-	var e envelope
 	if err := json.Unmarshal(data[1:], &e); err != nil {
-		return "", nil, fmt.Errorf("%w: command: %w", ErrMalformed, err)
+		return envelope{}, nil, fmt.Errorf("%w: command: %w", ErrMalformed, err)
 	}
 	makeCommand := kinds[e.Kind]
 	if makeCommand == nil {
-		return e.Request, nil, fmt.Errorf("%w: unknown command %q", ErrNewerFormat, e.Kind)
+		return e, nil, fmt.Errorf("%w: unknown command %q", ErrNewerFormat, e.Kind)
 	}
 	c = makeCommand()
 	if err := json.Unmarshal(e.Body, c); err != nil {
-		return e.Request, nil, fmt.Errorf("%w: command %s: %w", ErrMalformed, e.Kind, err)
+		return e, nil, fmt.Errorf("%w: command %s: %w", ErrMalformed, e.Kind, err)
 	}
-	return e.Request, c, nil
+	return e, c, nil
 }

@@ -7,7 +7,7 @@ var (
 	// ErrNoLeader: the metadata group had no leader, or none that could be reached, until the context ended. Nothing
 	// was proposed. Retry.
 	ErrNoLeader = errors.New("metadata: no leader")
-	// ErrOutcomeUnknown: the context ended while a proposal was under way; it may or may not be applied.
+	// ErrOutcomeUnknown: a proposal got no answer in time; it may or may not be applied.
 	ErrOutcomeUnknown = errors.New("metadata: outcome unknown")
 	// ErrClosed: the node is closed or closing.
 	ErrClosed = errors.New("metadata: closed")

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// maxExportBytes bounds compressed metadata, so that RestoreCluster fits into a command with its assignments.
-	maxExportBytes = 8 << 20
+	// maxExportBytes bounds compressed metadata, which every broker holds in memory during a restore.
+	maxExportBytes = 256 << 20
 	// maxImportBytes bounds the same metadata after decompression.
-	maxImportBytes = 256 << 20
+	maxImportBytes = 1 << 30
 )
 
 // takeContents copies what a backup preserves from another State. The other fields describe the cluster's brokers and
@@ -47,21 +47,26 @@ func (s *State) Export() ([]byte, error) {
 		out.Topics[name] = &bare
 	}
 	out.absorbMaps() // write needs no indexes
-	var plain bytes.Buffer
-	if err := (&snapshot{FormatVersion: snapshotVersion, State: out}).write(&plain); err != nil {
+	var buf bytes.Buffer
+	var plain byteCount
+	w := gzip.NewWriter(&buf)
+	if err := (&snapshot{FormatVersion: snapshotVersion, State: out}).write(io.MultiWriter(w, &plain)); err != nil {
 		return nil, err
 	}
-	text := plain.Bytes()
-	var buf bytes.Buffer
-	w := gzip.NewWriter(&buf)
-	_, _ = w.Write(text) // a Buffer does not fail
-	_ = w.Close()
-	if buf.Len() > maxExportBytes || len(text) > maxImportBytes {
+	_ = w.Close() // a Buffer does not fail
+	if buf.Len() > maxExportBytes || plain > maxImportBytes {
 		return nil, api.Errorf(api.CodePolicyViolation,
 			"the metadata has %d bytes (%d compressed), and a backup holds at most %d (%d)",
-			len(text), buf.Len(), maxImportBytes, maxExportBytes)
+			plain, buf.Len(), maxImportBytes, maxExportBytes)
 	}
 	return buf.Bytes(), nil
+}
+
+type byteCount int64
+
+func (n *byteCount) Write(p []byte) (int, error) {
+	*n += byteCount(len(p))
+	return len(p), nil
 }
 
 // Import is the inverse of Export. All catalog objects get the given version, because their own are indexes in the log

@@ -86,7 +86,7 @@ func (f *fsm) Apply(log *raft.Log) any {
 		return failure(f.halted)
 	}
 	f.replayBytes.Add(int64(len(log.Data)))
-	request, cmd, err := decodeCommand(log.Data)
+	e, cmd, err := decodeEnvelope(log.Data)
 	if errors.Is(err, ErrNewerFormat) {
 		return f.halt(fmt.Errorf("entry %d of the metadata log: %w", log.Index, err))
 	}
@@ -100,10 +100,11 @@ func (f *fsm) Apply(log *raft.Log) any {
 			f.onApply()
 		}
 	}()
-	if request != "" {
-		if o, done := f.requests[request]; done {
-			return o
-		}
+	if o, done := f.requests[e.Request]; done {
+		return o
+	}
+	if f.mayHaveForgotten(e) {
+		err = errLateRetry
 	}
 	var o outcome
 	if err != nil {
@@ -112,7 +113,7 @@ func (f *fsm) Apply(log *raft.Log) any {
 		o = f.run(cmd, log.Index)
 	}
 	o.Result.Index = log.Index
-	f.remember(request, o)
+	f.remember(e.Request, o)
 	return o
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 const (
@@ -59,8 +60,12 @@ func (n *Node) Propose(ctx context.Context, c Command) (Result, error) {
 
 func (n *Node) proposeUntil(ctx context.Context, data []byte) (outcome, error) {
 	verdict, last := ErrNoLeader, error(nil)
+	before, marked := n.fsm.index.Load(), false
 	for {
 		o, err := n.attempt(ctx, data)
+		if o.Failed && o.Message == errLateRetry.Error() {
+			return outcome{}, fmt.Errorf("%w: %s", ErrOutcomeUnknown, o.Message)
+		}
 		if err == nil {
 			return o, nil
 		}
@@ -69,6 +74,12 @@ func (n *Node) proposeUntil(ctx context.Context, data []byte) (outcome, error) {
 		}
 		if last = err; !errors.Is(err, errNotProposed) {
 			verdict = ErrOutcomeUnknown
+			if !marked && n.Latest().Level >= feature.FanOut {
+				if data, err = asRetry(data, before); err != nil {
+					return outcome{}, err
+				}
+				marked = true
+			}
 		}
 		select {
 		case <-ctx.Done():

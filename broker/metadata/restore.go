@@ -12,6 +12,8 @@ type Restored struct {
 	Backup string `json:"backup,omitempty"`
 	// Paused stops the expiry of what belongs to no topic: offsets, subscriptions and the like.
 	Paused bool `json:"paused,omitempty"`
+	// Staged is set while a large RestoreCluster arrives in parts.
+	Staged *stagedRestore `json:"staged,omitempty"`
 }
 
 // Origin says where the first replicas of a restored topic get their logs.

@@ -55,8 +55,9 @@ type header struct {
 }
 
 type manifest struct {
-	info  Info
-	state *metadata.State // decoded Metadata
+	info   Info
+	state  *metadata.State              // decoded Metadata
+	topics map[[16]byte]*metadata.Topic // of state, by ID; set by decodeManifest
 
 	Metadata []byte `json:"metadata"`
 	// Committing has the transactions that are committed and may lack markers: their numbers by producer ID.
@@ -161,7 +162,19 @@ func decodeManifest(data []byte) (*manifest, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errCorrupt, err)
 	}
+	m.topics = map[[16]byte]*metadata.Topic{}
+	for _, t := range m.state.AllTopics() {
+		m.topics[t.ID] = t
+	}
 	return m, nil
+}
+
+// logOf returns a partition of a decoded manifest, or nil.
+func (m *manifest) logOf(topicID [16]byte, number int32) *partitionLog {
+	if t := m.topics[topicID]; t != nil && int(number) < len(t.Partitions) {
+		return m.Logs[t.Partitions[number].Group]
+	}
+	return nil
 }
 
 // check makes sure that each partition has a log without holes, in objects of the backup's own cluster.

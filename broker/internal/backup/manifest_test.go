@@ -60,6 +60,19 @@ func TestManifestMustBeComplete(t *testing.T) {
 	}
 }
 
+// A restore looks up every partition, so a lookup must not copy the topics.
+func TestLogLookup(t *testing.T) {
+	m, _ := storedManifest(t)
+	topic := m.state.Topic("t")
+	if m.logOf(topic.ID, 0) != m.Logs[topic.Partitions[0].Group] || m.logOf([16]byte{}, 0) != nil ||
+		m.logOf(topic.ID, int32(len(topic.Partitions))) != nil {
+		t.Error("a lookup returned the wrong log")
+	}
+	if n := testing.AllocsPerRun(10, func() { m.logOf(topic.ID, 0) }); n > 0 {
+		t.Errorf("a lookup makes %v allocations", n)
+	}
+}
+
 func TestManifestOfLaterRelease(t *testing.T) {
 	for _, h := range []header{{Format: manifestFormat + 1}, {Format: manifestFormat, Level: 200}} {
 		data, _ := frameManifest(h, nil)

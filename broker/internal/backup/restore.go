@@ -62,7 +62,10 @@ func (e *Engine) RestoreCluster(ctx context.Context, id string) error {
 	if cmd.Metadata, err = m.state.Export(); err != nil {
 		return err
 	}
-	_, err = e.route.Metadata.Propose(ctx, cmd)
+	parts, err := cmd.Split()
+	for ; err == nil && len(parts) > 0; parts = parts[1:] {
+		_, err = e.route.Metadata.Propose(ctx, parts[0])
+	}
 	return e.route.Error(err, nil)
 }
 
@@ -218,10 +221,8 @@ func (e *Engine) sourceOf(ctx context.Context, o *metadata.Origin, number int32)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, t := range m.state.AllTopics() {
-		if t.ID == o.TopicID && int(number) < len(t.Partitions) {
-			return m, m.Logs[t.Partitions[number].Group], nil
-		}
+	if l := m.logOf(o.TopicID, number); l != nil {
+		return m, l, nil
 	}
 	return nil, nil, fmt.Errorf("the manifest lacks partition %d of topic %x", number, o.TopicID)
 }
