@@ -84,13 +84,18 @@ func (d *Dispatcher) homeOf(id mq.QueueID) *home {
 
 func (d *Dispatcher) startWatching() { d.watching.Do(func() { d.spawn(d.watch) }) }
 
+// Changes come in bursts, and each round of watch visits all queues. Its pause bounds the CPU that this takes.
+const watchPause, watchPausePerQueue = 10 * time.Millisecond, 10 * time.Microsecond
+
 // watch follows leader changes and runs the periodic checks.
 func (d *Dispatcher) watch() {
 	tick := time.NewTicker(sweepEvery)
 	defer tick.Stop()
-	for wake.Pause(d.ctx, 10*time.Millisecond) { // changes come in bursts
+	for pause := watchPause; wake.Pause(d.ctx, pause); {
 		routes, changed := d.route.Wait(), d.route.Metadata.Changed()
-		for _, q := range snapshot(d, d.durable) {
+		queues := snapshot(d, d.durable)
+		pause = watchPause + time.Duration(len(queues))*watchPausePerQueue
+		for _, q := range queues {
 			d.homeOf(q.ID) // also unused queues expire and have locks to requeue
 			if p := lookup(d, d.proxies, q.ID); p != nil {
 				p.follow()
