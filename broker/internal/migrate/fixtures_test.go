@@ -79,6 +79,9 @@ var kinds = []kind{
 	{"namespaces", feature.Pulsar, writeNamespaces, checkNamespaces},
 	{"cursors", feature.Pulsar, writeCursors, checkCursors},
 	{"sequences", feature.Pulsar, writeSequenceIDs, checkSequenceIDs},
+	{"fan-out", feature.FanOut, writeFanOut, checkFanOut},
+	{"growth", feature.Elasticity, writeGrowth, checkGrowth},
+	{"keys", feature.KeyIndex, writeKeys, checkKeys},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
