@@ -103,6 +103,7 @@ func TestRequeuedMessageGoesBeforeStock(t *testing.T) {
 	withPolicy(t, func(*Policy) {}, func(t *testing.T, p *fakePartition) {
 		p.send(1)
 		first := p.hold(1, 0)[0]
+		synctest.Wait() // a concurrent check for expired messages would return the stock
 		p.service.Expect("", 10, UntilSettled)
 		before := p.proposed.Load()
 		p.send(2)
