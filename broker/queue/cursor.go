@@ -34,15 +34,46 @@ type cursor struct {
 func (m *matcher) place(subs []*subscription, end record.Offset) {
 	slices.SortFunc(subs, func(a, b *subscription) int { return cmp.Compare(a.to, b.to) })
 	for _, s := range subs {
-		c := m.cursorFor(s.to, max(end-s.to, nearby))
+		c := m.cursorFor(min(s.to, end), max(end-s.to, nearby)) // a cursor beyond the end would not merge
 		if c == nil {
 			if !slices.ContainsFunc(m.cursors, func(c *cursor) bool { return c.failing }) { // else none may end soon
-				m.queued.add(s)
+				m.enqueue(s)
 			}
 			continue
 		}
 		s.cursor, s.handle = c, m.index.Add(s.filter, s)
 		c.members.add(s)
+	}
+}
+
+// enqueue has a subscription wait for a cursor. A replay can take hours, so unless one ends within matchWait, the
+// queued subscriptions read for themselves meanwhile.
+func (m *matcher) enqueue(s *subscription) {
+	if m.queued.add(s); m.freed != nil {
+		return
+	}
+	freed := make(chan struct{})
+	m.freed = freed
+	_ = m.t.start(func() { // it fails only if the term is over
+		select {
+		case <-time.After(matchWait):
+			m.stall(freed)
+		case <-freed:
+		case <-m.t.Context().Done():
+		}
+	})
+}
+
+func (m *matcher) stall(freed chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.freed != freed {
+		return
+	}
+	m.stalled = true
+	for s := range m.queued {
+		m.release(s)
+		m.announce(s)
 	}
 }
 
@@ -180,6 +211,10 @@ func (m *matcher) arrive(c *cursor, was, next, end record.Offset, err error) boo
 		return true
 	}
 	m.cursors = slices.DeleteFunc(m.cursors, func(other *cursor) bool { return other == c })
+	if m.freed != nil {
+		close(m.freed)
+		m.freed, m.stalled = nil, false
+	}
 	m.place(slices.Collect(maps.Keys(m.queued.take())), end)
 	return false
 }

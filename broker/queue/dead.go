@@ -63,9 +63,12 @@ type expiry struct {
 	after                time.Duration
 	keysOnly, priorities bool
 	policy               *Policy
+	filter               string
 }
 
-func (s *Settings) expiry() expiry { return expiry{s.Expire, s.KeysOnly, s.Priorities, s.policy} }
+func (s *Settings) expiry() expiry {
+	return expiry{s.Expire, s.KeysOnly, s.Priorities, s.policy, s.Filter.Text()}
+}
 
 // saw notes what a pass has come to. Those that give out messages do not get to all that may expire.
 func (d *desk) saw(p *pass, err error) {

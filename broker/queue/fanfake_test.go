@@ -11,15 +11,19 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/filter"
 )
 
+const slowRead = 5 * time.Minute
+
 // fanPartition has subscriptions with their own filters, and counts the leader's work.
 type fanPartition struct {
 	*fakePartition
 	read, lookups atomic.Int64 // offsets read; calls of Settings
+	slowBefore    atomic.Int64 // reads before this offset take slowRead
 	unreadable    atomic.Bool
 	delay         atomic.Bool // the next command fails, and is applied before the one after it
 	delayed       atomic.Pointer[[]byte]
@@ -76,6 +80,9 @@ func (p *fanPartition) sync(context.Context) bool {
 func (p *fanPartition) Read(ctx context.Context, req partition.ReadRequest) (partition.ReadResult, error) {
 	if p.unreadable.Load() {
 		return partition.ReadResult{}, errors.New("unreadable")
+	}
+	if int64(req.Offset) < p.slowBefore.Load() {
+		wake.Pause(ctx, slowRead)
 	}
 	res, err := p.fakePartition.Read(ctx, req)
 	p.read.Add(int64(res.Next - req.Offset))

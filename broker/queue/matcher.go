@@ -33,6 +33,8 @@ type matcher struct {
 	index   filter.Index[*subscription] // those that have a cursor
 	cursors []*cursor
 	queued  set[*subscription] // waiting for a cursor
+	freed   chan struct{}      // closed when a cursor ends; nil if none has queued since the last one did
+	stalled bool               // the queued ones have waited too long
 	awaited set[*subscription]
 	listed  int // the matches of all subscriptions
 
@@ -48,6 +50,7 @@ type subscription struct {
 	filter   filter.Filter
 	from, to record.Offset
 	matches  []record.Offset // ascending; elements never change, since callers share them
+	pruned   int             // elements of the array before matches
 
 	cursor *cursor // nil while the list is full, or the subscription is queued
 	handle filter.Handle
@@ -78,7 +81,8 @@ func (m *matcher) track(log Records, names ...string) {
 	var unplaced []*subscription
 	for _, name := range names {
 		s := m.refresh(name, offsets.LogStart)
-		if s != nil && s.cursor == nil && !m.queued[s] && len(s.matches) < matchesMin/2 {
+		if s != nil && s.cursor == nil && (!m.queued[s] || m.stalled) && len(s.matches) < matchesMin/2 {
+			delete(m.queued, s)
 			unplaced = append(unplaced, s)
 		}
 	}
@@ -120,8 +124,8 @@ func (m *matcher) refresh(name string, start record.Offset) *subscription {
 func (m *matcher) prune(s *subscription, next record.Offset) {
 	passed, _ := slices.BinarySearch(s.matches, next)
 	s.from, s.matches, m.listed = max(s.from, next), s.matches[passed:], m.listed-passed
-	if len(s.matches) == 0 {
-		s.matches = nil
+	if s.pruned += passed; s.pruned > len(s.matches) {
+		s.matches, s.pruned = append([]record.Offset(nil), s.matches...), 0
 	}
 }
 
@@ -155,7 +159,7 @@ func (m *matcher) add(s *subscription, offset record.Offset) bool {
 
 // live says that a cursor will list further matches.
 func (m *matcher) live(s *subscription) bool {
-	return s.cursor != nil && !s.cursor.failing || m.queued[s]
+	return s.cursor != nil && !s.cursor.failing || m.queued[s] && !m.stalled
 }
 
 // enough says that a caller who wants the matches before end should stop waiting.
