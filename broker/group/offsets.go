@@ -195,15 +195,16 @@ func (c *Coordinator) FetchOffsets(
 			return
 		}
 		commits = make([]api.OffsetCommit, 0, len(tps))
+		reads := g.topicTest()
 		for _, tp := range tps {
-			commits = append(commits, c.position(g, tp))
+			commits = append(commits, c.position(g, tp, reads))
 		}
 	})
 	return commits, nil
 }
 
 // position is the group's offset in a partition, -1 if it has none.
-func (c *Coordinator) position(g *group, tp api.TopicPartition) api.OffsetCommit {
+func (c *Coordinator) position(g *group, tp api.TopicPartition, reads func(string) bool) api.OffsetCommit {
 	if o, ok := g.offset(tp); ok && !c.gone(tp, o.partition) {
 		commit := o.commit(tp)
 		commit.Unstable = g.unstable(tp)
@@ -213,7 +214,7 @@ func (c *Coordinator) position(g *group, tp api.TopicPartition) api.OffsetCommit
 	none.Unstable = g.unstable(tp)
 	none.PartitionID, _ = c.cfg.Identify(tp)
 	none.Younger = g.since > 0 && none.PartitionID >= g.since
-	if c.inherits(g, tp, none.PartitionID) {
+	if c.inherits(g, tp, none.PartitionID, reads) {
 		none.Offset, none.Younger = 0, true
 	}
 	return none

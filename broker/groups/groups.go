@@ -207,9 +207,16 @@ func (g *Groups) commitHere(ctx context.Context, m api.MemberRef, offsets []api.
 	})
 }
 
-// FetchOffsets implements api.Groups. If another broker coordinates the group, this one asks it: librdkafka does not
-// repeat the request after NOT_COORDINATOR, and hands that error to its application.
+// FetchOffsets implements api.Groups.
 func (g *Groups) FetchOffsets(ctx context.Context, name string, tps []api.TopicPartition) ([]api.OffsetCommit, error) {
+	offsets, err := g.offsetsOf(ctx, name, tps)
+	g.raiseInherited(ctx, offsets)
+	return offsets, err
+}
+
+// offsetsOf reads a group's offsets. If another broker coordinates the group, this one asks it: librdkafka does not
+// repeat the request after NOT_COORDINATOR, and hands that error to its application.
+func (g *Groups) offsetsOf(ctx context.Context, name string, tps []api.TopicPartition) ([]api.OffsetCommit, error) {
 	offsets, refused := g.offsetsHere(ctx, name, tps)
 	if refused == nil || api.CodeOf(refused) != api.CodeNotCoordinator {
 		return offsets, refused
@@ -261,6 +268,5 @@ func (g *Groups) offsetsHere(
 	if err != nil {
 		return nil, err
 	}
-	g.raiseInherited(ctx, offsets)
 	return offsets, nil
 }

@@ -16,7 +16,7 @@ func (g *Groups) inheritedPartitions(topic string) (from, to int32) {
 }
 
 // raiseInherited moves inherited offsets to the log start. Once retention has removed offset 0, a consumer would
-// otherwise reset to the end. An offset stays 0 if its leader does not answer.
+// otherwise reset to the end. If a leader does not answer, the offset stays 0 and its Err has CodeLeaderNotAvailable.
 func (g *Groups) raiseInherited(ctx context.Context, offsets []api.OffsetCommit) {
 	var tps []api.TopicPartition
 	for _, o := range offsets {
@@ -33,6 +33,9 @@ func (g *Groups) raiseInherited(ctx context.Context, offsets []api.OffsetCommit)
 	for i, o := range offsets {
 		if s := bounds[o.TopicPartition]; s.Leads {
 			offsets[i].Offset = s.LogStart
+		} else if group.IsInherited(o) {
+			offsets[i].Err = api.Errorf(api.CodeLeaderNotAvailable,
+				"the start offset of partition %d is unknown while its leader is unavailable: try again shortly", o.Partition)
 		}
 	}
 }

@@ -113,7 +113,8 @@ func (h *Replica) wakeUp() {
 func (h *Replica) update(t *metadata.Topic, p *metadata.Partition) {
 	h.mu.Lock()
 	altered, changed := h.topic != t && !maps.Equal(h.topic.Settings, t.Settings), h.partition != p
-	altered = altered || h.topic.Origin != t.Origin || h.topic.Mirror != t.Mirror
+	altered = altered || h.topic.Origin != t.Origin || h.topic.Mirror != t.Mirror ||
+		h.topic.AwaitsSubscriptions(h.TP.Partition) != t.AwaitsSubscriptions(h.TP.Partition)
 	h.topic, h.partition = t, p
 	h.mu.Unlock()
 	if altered {
@@ -475,7 +476,7 @@ func (h *Replica) settingsOf(t *metadata.Topic) partition.Settings {
 	}
 	s := toSettings(state.LogConfig(t, h.m.cfg.ID))
 	s.Role = roleOf(t)
-	if t.RetentionPaused() {
+	if t.RetentionPaused() || t.AwaitsSubscriptions(h.TP.Partition) { // those to come cannot hold records back yet
 		pauseRetention(&s)
 	}
 	if !synced {

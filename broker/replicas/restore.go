@@ -43,7 +43,7 @@ func (h *Replica) restoreFailed(o *metadata.Origin, dir string, cause error) err
 	return &raftlog.DamageError{File: dir, Reason: err.Error()}
 }
 
-// pauseRetention keeps all records and tombstones of a restored topic.
+// pauseRetention keeps all records and tombstones.
 func pauseRetention(s *partition.Settings) {
 	s.RetentionAge, s.RetentionBytes, s.Compaction.TombstoneAge = -1, -1, math.MaxInt64
 }

@@ -70,6 +70,7 @@ func TestGrowth(t *testing.T) {
 		"refusals":      testRefusals,
 		"tenant":        testTenant,
 		"mirror":        testMirror,
+		"outage":        testOutage,
 		"hot keys":      testHotKeys,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { sub := s; sub.T = t; test(sub) }) })
@@ -147,7 +148,8 @@ func at(topic string, partition int32) api.TopicPartition {
 func (s suite) append(tp api.TopicPartition, key []byte) {
 	s.await("an append", func() bool {
 		_, err := s.b.AppendAnywhere(s.ctx, api.AppendRequest{TopicPartition: tp,
-			Batch: recordtest.Batch(2, 8000, recordtest.Keys(func(int) []byte { return key }))})
+			Batch: recordtest.Batch(2, 8000, recordtest.Time(time.Now().UnixMilli()),
+				recordtest.Keys(func(int) []byte { return key }))})
 		return err == nil
 	})
 }

@@ -34,6 +34,16 @@ func testJoinedGroup(s suite, name string, protocol kgo.Opt) {
 		s.must(fetches.Err())
 		fetches.EachRecord(func(r *kgo.Record) { first[r.Partition] = first[r.Partition] || r.Offset == 0 })
 	}
+
+	// Lag exporters ask each group for all topics.
+	other := name + "-unread"
+	s.must(s.create(other, 1, settings{"partitions.auto.max": "1"}))
+	s.ok(s.b.CreatePartitions(s.ctx, api.CreatePartitionsRequest{Name: other, Total: 2}))
+	s.await("no offset in a topic that the group does not read", func() bool {
+		got, err := s.b.FetchOffsets(s.ctx, name, []api.TopicPartition{at(other, 1), at(name, 3)})
+		s.must(err)
+		return got[0].Offset == -1 && got[1].Offset == 0
+	})
 }
 
 func testOfflineGroup(s suite) {

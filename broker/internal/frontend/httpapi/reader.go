@@ -136,6 +136,9 @@ func (r *reader) committed(t api.TopicMetadata) (map[int32]record.Offset, error)
 	offsets, err := r.broker.FetchOffsets(r.ctx, r.query.Get("group"), tps)
 	for _, o := range offsets {
 		if o.Topic == t.Name && o.Offset >= 0 {
+			if o.Err != nil {
+				return nil, o.Err
+			}
 			out[o.Partition] = o.Offset
 		}
 	}

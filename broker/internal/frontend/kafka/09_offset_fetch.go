@@ -108,9 +108,12 @@ func (s *service) groupOffsets(
 	// An empty list asks whether the coordinator answers; nil would ask for everything.
 	commits, err := s.broker.FetchOffsets(ctx, in.Group, append([]api.TopicPartition{}, tps...))
 	out.ErrorCode = codeOf(err, group)
+	if !req.RequireStable && slices.ContainsFunc(commits, startUnknown) {
+		out.ErrorCode = errCoordinatorLoading // such a client may not know UNSTABLE_OFFSET_COMMIT
+	}
 	for i := range places {
 		switch {
-		case err != nil:
+		case out.ErrorCode != errNone:
 			places[i].ErrorCode = out.ErrorCode
 		case i < len(commits):
 			setOffset(places[i], commits[i], req.RequireStable)
@@ -149,6 +152,9 @@ func (s *service) byTopic(
 			t.Topic, t.TopicID = c.Topic, m.ID
 			out = append(out, t)
 		}
+		if !req.RequireStable && startUnknown(c) {
+			c.Err = nil // monitoring tools list offsets during an outage too
+		}
 		p := noOffset(c.Partition, errNone)
 		setOffset(&p, c, req.RequireStable)
 		t := &out[len(out)-1]
@@ -157,10 +163,16 @@ func (s *service) byTopic(
 	return out
 }
 
+// startUnknown reports whether c stands for the start of an added partition whose leader does not answer. A consumer
+// must ask again: the offset may be out of range, and a reset to the end would skip records.
+func startUnknown(c api.OffsetCommit) bool {
+	return c.Err != nil && api.CodeOf(c.Err) == api.CodeLeaderNotAvailable
+}
+
 // setOffset puts an offset into the response. If the client wants stable offsets only and a transaction may still
 // change this one, it gets an error on which it tries again.
 func setOffset(p *kmsg.OffsetFetchResponseGroupTopicPartition, c api.OffsetCommit, stable bool) {
-	if stable && c.Unstable {
+	if stable && (c.Unstable || startUnknown(c)) {
 		p.ErrorCode = errUnstableOffsetCommit
 		return
 	}

@@ -19,7 +19,7 @@ const (
 	probeBytes   = 16 << 10
 	probeRecords = 512      // counted in each read
 	batchBytes   = 16 << 20 // of a batch after decompression; larger ones are left out
-	sampleBytes  = 8 << 20 // no read begins once this much was read or decompressed
+	sampleBytes  = 8 << 20  // no read begins once this much was read or decompressed
 
 	keysMax  = 5
 	keyBytes = 64

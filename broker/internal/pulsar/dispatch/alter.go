@@ -29,6 +29,15 @@ func (l *leader) sweep() {
 	maps.DeleteFunc(l.subscriptions, func(_ string, s *subscription) bool { return s.abandoned() })
 }
 
+// startOf returns where a new durable subscription begins. In a partition that still waits for its topic's
+// subscriptions, it may be one of them.
+func (l *leader) startOf(asked pulsar.Position) pulsar.Position {
+	if l.service.route.Metadata.Latest().Topic(l.tp.Topic).AwaitsSubscriptions(l.tp.Partition) {
+		return pulsar.Position{Entry: pulsar.Earliest}
+	}
+	return asked
+}
+
 // create needs l.control.
 func (l *leader) create(name string, durable bool, at record.Offset, properties []byte) (*subscription, error) {
 	if l.sweep(); len(l.subscriptions) >= subscriptionsMax {
@@ -71,6 +80,9 @@ func (l *leader) alter(ctx context.Context, req pulsar.AlterRequest, by *consume
 	properties, err := encodeProperties(req.Properties)
 	if err != nil {
 		return err
+	}
+	if req.Action == pulsar.Create {
+		req.To = l.startOf(req.To)
 	}
 	var at record.Offset
 	if req.Action == pulsar.Create || req.Action == pulsar.Reset || req.Action == pulsar.Expire {

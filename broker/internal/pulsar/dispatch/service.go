@@ -137,8 +137,8 @@ func (s *Service) SubscribePulsar(ctx context.Context, req pulsar.SubscribeReque
 	if err != nil {
 		return nil, err
 	}
-	if req.Durable && s.route.Metadata.Latest().Topic(req.Topic).AwaitsSubscriptions(req.Partition) {
-		req.Start = pulsar.Position{Entry: pulsar.Earliest}
+	if req.Durable {
+		req.Start = l.startOf(req.Start)
 	}
 	return l.subscribe(ctx, req)
 }
