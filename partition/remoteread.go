@@ -54,7 +54,8 @@ func (r *Replica) readRemote(ctx context.Context, req ReadRequest, res ReadResul
 }
 
 // readObjectAt reads the object that has an offset.
-func (r *Replica) readObjectAt(ctx context.Context, at record.Offset, f func(*raftlog.Object, io.ReaderAt) error) error {
+func (r *Replica) readObjectAt(ctx context.Context, at record.Offset,
+	f func(*raftlog.Object, io.ReaderAt) error) error {
 	c, logStart := r.catalog()
 	holds := func(e archive.Entry) bool { return max(e.BaseOffset, logStart) <= at && at < e.NextOffset }
 	for e, err := range r.withPages(ctx, c).Objects(nil, holds) {

@@ -10,8 +10,6 @@ var manualUnlocks = []string{
 	"broker/group.Coordinator.EndTxn",
 	"broker/internal/frontend/grpcdoor.Unsent.hangUpStalled",
 	"broker/queue.desk.stocked",
-	"broker/queues.lookouts.run",
-	"broker/queues.lookouts.wait",
 	"broker/replicas.Replica.update",
 	"broker/replicas.openSlots.take",
 	"broker/transactions.firstBatches.release",

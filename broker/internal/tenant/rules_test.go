@@ -14,7 +14,9 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
+	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
 	"github.com/flotilla-log/flotilla/broker/internal/listing"
+	"github.com/flotilla-log/flotilla/broker/internal/load/hotspots"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
@@ -67,7 +69,8 @@ var untouched = strings.Fields(`
 	GroupDescription.Leader LogDir.Path ACL.Host User.Iterations
 	Name.Name Scope.Queue Queue.Policy Exchange.Type Binding.Source Binding.Destination Binding.Key Browse.Selector
 	VHost.Description VHost.DefaultQueueType VHost.Tags Policy.Pattern Policy.ApplyTo
-	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local mq.Transaction Acks.Settler`)
+	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local mq.Transaction Acks.Settler
+	AppendRequest.ID hotspots.Partition TopicMetadata.KeyPartitioner`)
 
 type peer struct {
 	mq.Consumer
@@ -162,6 +165,8 @@ func signature(t *testing.T, op *ops.Op) []reflect.Type {
 		mq.Committing
 		mq.Finder
 		listing.Operations
+		hotspots.Operations
+		keyapi.Operations
 		shard.Operations
 		pulsar.Operations
 		mqadmin.Checker
