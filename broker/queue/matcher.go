@@ -18,6 +18,8 @@ const (
 	matchesMin, matchesMax, matchesTotal = 16, 10_000, 2_000_000
 	// matchWait is how long a call waits for a cursor to reach the end of the log.
 	matchWait = time.Second
+	// refreshAtOnce is how many groups an update refreshes before it lets receivers have the lock.
+	refreshAtOnce = 64
 )
 
 // matcher lists the offsets that match each filtered subscription of a partition. Its cursors (cursor.go) read the log
@@ -76,17 +78,35 @@ func (s *Settings) indexed(name string) bool {
 func (m *matcher) track(log Records, names ...string) {
 	if !m.loaded { // all at once, so that they share their cursors
 		m.loaded, names = true, m.t.s.cfg.Machine.names()
+		slices.Sort(names) // settings are found faster in order
 	}
 	offsets := log.Offsets()
 	var unplaced []*subscription
 	for _, name := range names {
-		s := m.refresh(name, offsets.LogStart)
-		if s != nil && s.cursor == nil && (!m.queued[s] || m.stalled) && len(s.matches) < matchesMin/2 {
+		if s := m.refresh(name, offsets.LogStart); m.needsCursor(s) {
 			delete(m.queued, s)
 			unplaced = append(unplaced, s)
 		}
 	}
 	m.place(unplaced, offsets.Stable)
+}
+
+func (m *matcher) needsCursor(s *subscription) bool {
+	return s != nil && s.cursor == nil && (!m.queued[s] || m.stalled) && len(s.matches) < matchesMin/2
+}
+
+// refreshAll returns the names of the subscriptions that need a cursor.
+func (m *matcher) refreshAll(log Records, names []string) (unplaced []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.track(log)
+	start := log.Offsets().LogStart
+	for _, name := range names {
+		if m.needsCursor(m.refresh(name, start)) {
+			unplaced = append(unplaced, name)
+		}
+	}
+	return unplaced
 }
 
 // refresh returns nil if the group does not use the matcher.
@@ -242,9 +262,14 @@ func (m *matcher) watch() (cancel func()) {
 // update tracks groups that may have changed, and has the next advance review them. It sorts the names by the next
 // record that each group needs, so that a caller reads each batch once.
 func (m *matcher) update(log Records, names []string) {
+	var unplaced []string
+	slices.Sort(names)
+	for part := range slices.Chunk(names, refreshAtOnce) {
+		unplaced = append(unplaced, m.refreshAll(log, part)...)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.track(log, names...)
+	m.track(log, unplaced...) // together, so that they share their cursors
 	type needed struct {
 		name   string
 		offset record.Offset
