@@ -20,12 +20,12 @@ func java(t testing.TB, args ...string) *exec.Cmd {
 	return clienttest.Command(t, append([]string{"java", "-Dslf4j.internal.verbosity=ERROR", "-cp", classes}, args...)...)
 }
 
-// withActiveMQ passes f the address of each protocol.
-func withActiveMQ(t testing.TB, f func(addrs map[string]string)) {
+// withActiveMQ passes f the address of each protocol. sync is KahaDB's journalDiskSyncStrategy.
+func withActiveMQ(t testing.TB, sync string, f func(addrs map[string]string)) {
 	lease, err := ports.Reserve(2)
 	clienttest.Must(t, err)
 	defer lease.Release()
-	defer clienttest.Background(t, "ready", java(t, "ActiveMQ", t.TempDir(), lease.Addrs[0], lease.Addrs[1]))()
+	defer clienttest.Background(t, "ready", java(t, "ActiveMQ", t.TempDir(), lease.Addrs[0], lease.Addrs[1], sync))()
 	f(map[string]string{"amqp": lease.Addrs[0], "openwire": lease.Addrs[1]})
 }
 
@@ -36,7 +36,7 @@ func features(t *testing.T, server string, addrs map[string]string) {
 }
 
 func TestActiveMQ(t *testing.T) {
-	withActiveMQ(t, func(addrs map[string]string) { features(t, "activemq", addrs) })
+	withActiveMQ(t, "always", func(addrs map[string]string) { features(t, "activemq", addrs) })
 }
 
 func TestFlotilla(t *testing.T) {
@@ -65,10 +65,12 @@ func BenchmarkProducers(b *testing.B) {
 				clienttest.Must(b, err)
 				return perSecond
 			}
-			var theirs float64
-			withActiveMQ(b, func(addrs map[string]string) { theirs = rate(addrs[p]) })
+			var theirs, unsynced float64
+			withActiveMQ(b, "always", func(addrs map[string]string) { theirs = rate(addrs[p]) })
+			withActiveMQ(b, "never", func(addrs map[string]string) { unsynced = rate(addrs[p]) })
 			ours := rate(clienttest.Start(b, p).Direct[p]...)
 			b.ReportMetric(theirs, "activemq/s")
+			b.ReportMetric(unsynced, "unsynced-activemq/s")
 			b.ReportMetric(ours, "flotilla/s")
 			b.ReportMetric(ours/theirs, "ratio")
 		})
