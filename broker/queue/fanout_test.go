@@ -31,11 +31,15 @@ func TestIdleSubscriptionsCostNothing(t *testing.T) {
 			t.Errorf("retention stops at %d", at)
 		}
 		p.atMost("one new filter", work{0, 30, 0}, func() { p.setFilter("3", n); rounds() })
+		// An idle tender has a tick pending. Use it up, or the next records start a round whose write is counted below.
+		p.machine.leader.Load().revisit("9")
+		synctest.Wait()
 		p.atMost("a count", work{1000, 10, 0}, func() {
 			p.sendTo(nobody, 1000)
 			if c, err := p.service.Count(t.Context(), "9"); err != nil || c != (Counts{Oldest: 2000}) {
 				t.Errorf("%+v, %v", c, err)
 			}
+			synctest.Wait()
 		})
 		p.sendTo(7, 1)
 		if synctest.Wait(); len(seventh) == 0 {
