@@ -22,7 +22,7 @@ SIM_TIME  ?= 1m
 RUNS      ?= 1
 # Packages that a run is about; for instance: make test PKGS=./raftlog/...
 PKGS      ?= ./...
-# For bench, for instance ARGS='-flags "--record-bytes 100"'; for bench-peers ARGS=-quick (see docs/performance.md).
+# For bench, for instance ARGS='-flags "--record-bytes 100"'; for bench-peers ARGS=-quick (see docs/reference/performance.md).
 ARGS      ?=
 
 .DEFAULT_GOAL := help
@@ -239,7 +239,7 @@ test-chart: check-go ## Lint the Helm chart and check its rendered manifests (in
 	@GO='$(GO)' ./scripts/helm/check
 
 .PHONY: test-kubernetes
-test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes cluster (needs root; see docs/testing.md)
+test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes cluster (needs root; see docs/internals/testing.md)
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/kubernetes/ ./scripts/kubernetes/...
 	$(GO) -C scripts/release run . image -binary ../../bin/flotilla -tag localhost/flotilla:test -out ../../bin/kubernetes/flotilla.tar
 	$(GO) -C scripts/release run . image -binary ../../bin/kubernetes/pause -tag localhost/pause:test -out ../../bin/kubernetes/pause.tar
@@ -266,7 +266,7 @@ lint-nested: check-go ## Check the nested modules with go mod tidy, go vet and s
 vulns: check-go ## Scan for known vulnerabilities
 	@GO='$(GO)' GOVULNCHECK='$(GOVULNCHECK)' VULNDB='$(VULNDB)' ./scripts/vulncheck
 
-docs: check-go ## Generate docs/cli.md and docs/configuration.md
+docs: check-go ## Generate docs/reference/cli.md and docs/reference/configuration.md
 	$(GO) test -count=1 ./cmd/flotilla -run '^TestReferencePages$$' -update
 
 .PHONY: compat compat-record

@@ -17,7 +17,7 @@
 # A fourth broker: scripts/compose/broker-4.yml.
 #
 # Brokers find one another by service name. Clients are told "localhost" and the published port, so that they work from
-# this machine, and from no other. For more machines, see docs/security.md: there the key of the certificate
+# this machine, and from no other. For more machines, see docs/operating/security.md: there the key of the certificate
 # authority stays away from the brokers.
 
 x-broker: &broker

@@ -20,7 +20,7 @@
 //	probes.go, caughtup.go  /livez and /readyz
 //	calls.go                what brokers ask one another
 //
-// docs/architecture.md says where each part is.
+// docs/internals/architecture.md says where each part is.
 package broker
 
 import (

@@ -18,17 +18,17 @@ func TestDocumentedDefaults(t *testing.T) {
 			fmt.Sprintf("`--replace-after` (%d minutes)", cfg.ReplaceAfter/time.Minute),
 			fmt.Sprintf("`--catch-up-bytes-per-second` (%d MiB)", cfg.CatchUpBytesPerSecond>>20),
 		},
-		"../docs/install.md": {
+		"../docs/start/install.md": {
 			fmt.Sprintf("`--grpc-addr` | %d |", broker.DefaultGRPCPort),
 			fmt.Sprintf("`--kafka-addr` | %d |", broker.DefaultKafkaPort),
 			fmt.Sprintf("`--peer-addr` | %d |", broker.DefaultPeerPort),
 			fmt.Sprintf("`--gossip-addr` | %d |", broker.DefaultGossipPort),
 		},
-		"../docs/compaction.md": {
+		"../docs/concepts/compaction.md": {
 			fmt.Sprintf("`--compact-bytes-per-second` (%d MiB)", cfg.Compaction.BytesPerSecond>>20),
 			fmt.Sprintf("`--compact-memory` (%d MiB)", cfg.Compaction.MemoryBytes>>20),
 		},
-		"../docs/limits.md": {fmt.Sprintf("`--disk-reserve`, %d MiB", cfg.DiskReserve>>20)},
+		"../docs/reference/limits.md": {fmt.Sprintf("`--disk-reserve`, %d MiB", cfg.DiskReserve>>20)},
 	} {
 		text, err := os.ReadFile(path)
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // messaging checks the operations of package mq, and reports whether the call is one. A queue or an exchange has the
-// ACLs of the topic with its name. docs/security.md has the table.
+// ACLs of the topic with its name. docs/operating/security.md has the table.
 func (g guard) messaging() (handled bool, err error) {
 	if handled, err := g.managed(); handled {
 		return true, err

@@ -23,7 +23,7 @@ import (
 )
 
 var update = flag.Bool("update", false,
-	"write the data directory of the newest feature level in testdata anew; see docs/testing.md")
+	"write the data directory of the newest feature level in testdata anew; see docs/internals/testing.md")
 
 // Every release opens the data directories that earlier ones wrote, and goes on in them.
 func TestEarlierDataDirs(t *testing.T) {
@@ -152,7 +152,7 @@ func testDataDir(t *testing.T, file string) {
 			t.Fatal(err)
 		}
 	}})
-	c.Eventually("the replicas open; docs/testing.md says what to do if a format has changed", func() error {
+	c.Eventually("the replicas open; docs/internals/testing.md says what to do if a format has changed", func() error {
 		ctx, cancel := c.Context()
 		defer cancel()
 		st, err := pb.NewClusterClient(c.Any()).Status(ctx, &pb.StatusRequest{})

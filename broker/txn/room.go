@@ -7,7 +7,7 @@ import (
 )
 
 // Some applications take a new transactional ID for each transaction. The leader keeps those IDs from filling the
-// state: see docs/limits.md.
+// state: see docs/reference/limits.md.
 
 // crowdedRetentionMin is how long an unused ID is remembered even if room is short. A producer that has crashed needs
 // its ID to learn that its last transaction was committed.

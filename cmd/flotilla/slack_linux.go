@@ -22,7 +22,8 @@ const (
 // waits for the network or the disk is woken as soon as before.
 //
 // While a goroutine syncs a file, the monitor thread of Go's runtime wakes every 20 µs. So a broker with small writes
-// has thousands of timer interrupts a second, which are expensive on a virtual machine: see docs/performance.md.
+// has thousands of timer interrupts a second, which are expensive on a virtual machine: see
+// docs/reference/performance.md.
 //
 // wakeLess changes nothing if the process was started with another slack, as by systemd's TimerSlackNSec, or if it was
 // built with cgo.

@@ -8,8 +8,8 @@
 //	if b.node.Level() >= feature.Transactions { ... } // before writing or advertising
 //
 // Only writing asks for the level. Reading takes everything that the release knows, whatever the level is: a broker may
-// hear of a raised level later than it gets the first entry that was written under it. docs/architecture.md says how
-// to add to the table.
+// hear of a raised level later than it gets the first entry that was written under it.
+// docs/internals/architecture.md says how to add to the table.
 package feature
 
 import (

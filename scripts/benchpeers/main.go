@@ -1,6 +1,6 @@
 // Command benchpeers measures Flotilla beside NATS JetStream and Apache Kafka, and its queues beside those of RabbitMQ
 // and JetStream: the same record sizes, three servers each with three replicas, as processes on this machine, in turn,
-// several times over; and what the machine allows by itself. docs/performance.md says how and shows a result.
+// several times over; and what the machine allows by itself. docs/reference/performance.md says how and shows a result.
 package main
 
 import (

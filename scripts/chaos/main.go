@@ -2,7 +2,7 @@
 //
 // Each scenario starts brokers of its own, lets producers, conditional appenders and consumer groups work on them,
 // breaks something again and again, heals it, reads everything back (through the brokers, and from the files of every
-// replica) and gives the history to scripts/chaos/checker. docs/testing.md says how to run it.
+// replica) and gives the history to scripts/chaos/checker. docs/internals/testing.md says how to run it.
 //
 //	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/chaos -flotilla bin/flotilla -scenario kill-leader -time 20s
 //

@@ -32,7 +32,7 @@ func TestShellExamples(t *testing.T) {
 	}
 	binary := filepath.Join(t.TempDir(), "flotilla")
 	goBuild(t, "-o", binary, "./cmd/flotilla")
-	for _, name := range []string{"README.md", "docs/getting-started.md"} {
+	for _, name := range []string{"README.md", "docs/start/getting-started.md"} {
 		t.Run(name, func(t *testing.T) {
 			text, err := os.ReadFile(filepath.Join(root, name))
 			if err != nil {

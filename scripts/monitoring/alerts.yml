@@ -1,4 +1,4 @@
-# Alerts for Flotilla. docs/monitoring.md says how to use them, and docs/operations.md what to do about each.
+# Alerts for Flotilla. docs/operating/monitoring.md says how to use them, and docs/operations.md what to do about each.
 groups:
   - name: flotilla
     rules:

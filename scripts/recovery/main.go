@@ -1,6 +1,6 @@
 // Command recovery measures how three brokers with many partitions come up: how long it takes to create the
 // partitions, and, after an orderly stop and after SIGKILL of all brokers, how long until every partition has a
-// leader that serves, and until no leadership changes any more. docs/performance.md has results.
+// leader that serves, and until no leadership changes any more. docs/reference/performance.md has results.
 //
 //	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/recovery -flotilla bin/flotilla -partitions 5000
 //

@@ -1,4 +1,4 @@
-// Command release builds what a release distributes. docs/install.md describes the files.
+// Command release builds what a release distributes. docs/start/install.md describes the files.
 package main
 
 import (

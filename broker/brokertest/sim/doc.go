@@ -1,7 +1,7 @@
 // Package sim runs a whole cluster inside one process on a virtual clock: real brokers and real clients on a network
 // and on disks in memory, all in a bubble of testing/synctest. Faults come from a schedule that a seed decides, clients
-// work meanwhile, and scripts/chaos/checker judges their history. docs/testing.md says what is simulated, what is
-// not, and how to run and repeat it.
+// work meanwhile, and scripts/chaos/checker judges their history. docs/internals/testing.md says what is
+// simulated, what is not, and how to run and repeat it.
 //
 //	net.go, conn.go, packets.go   the network: latency, cuts in one direction, resets, echoes, power loss
 //	disk.go, stores.go            the disks: what was not synced is lost, syncs take time or fail, files rot

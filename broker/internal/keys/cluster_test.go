@@ -253,7 +253,7 @@ func manual(f fixture) {
 	if testing.Short() {
 		f.Skip("runs the compiler")
 	}
-	page, err := os.ReadFile("../../../docs/event-sourcing.md")
+	page, err := os.ReadFile("../../../docs/concepts/event-sourcing.md")
 	f.is(err, nil)
 	blocks := regexp.MustCompile("(?s)```go\n(.*?)```.*?```text\n(.*?)```").FindSubmatch(page)
 	source := filepath.Join(f.TempDir(), "main.go")

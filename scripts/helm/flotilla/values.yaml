@@ -1,4 +1,4 @@
-# See docs/kubernetes.md.
+# See docs/operating/kubernetes.md.
 
 # Number of brokers. Pod N is broker N. Decommission brokers before you lower it.
 replicas: 3
@@ -20,7 +20,7 @@ storage:
   # Empty: the default storage class.
   className: ""
 
-# For tiered topics and backups. See docs/object-store.md.
+# For tiered topics and backups. See docs/operating/object-store.md.
 objectStore:
   # s3://bucket/prefix. Empty: none.
   url: ""

@@ -7,7 +7,7 @@
 //	chart.go, format.go   the last hour as a line; numbers as people read them
 //	cluster.go, clients.go, topics.go, records.go, groups.go, queues.go, operate.go   the pages
 //
-// docs/monitoring.md describes its use.
+// docs/operating/monitoring.md describes its use.
 package console
 
 import (

@@ -1,4 +1,4 @@
-// Package registry serves the REST API of Confluent's Schema Registry. docs/schemas.md describes it.
+// Package registry serves the REST API of Confluent's Schema Registry. docs/concepts/schemas.md describes it.
 package registry
 
 import (

@@ -1,4 +1,4 @@
-// kafkajs: the verbs of docs/testing.md.
+// kafkajs: the verbs of docs/internals/testing.md.
 const { readFileSync } = require('fs')
 const readline = require('readline')
 const { Kafka, CompressionTypes, CompressionCodecs, ConfigResourceTypes, logLevel } = require('kafkajs')

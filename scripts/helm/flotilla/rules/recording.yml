@@ -1,4 +1,4 @@
-# What is worth keeping for months, and quick to look at over long times. docs/monitoring.md says how to use it.
+# What is worth keeping for months, and quick to look at over long times. docs/operating/monitoring.md says how to use it.
 groups:
   - name: flotilla-recorded
     rules:

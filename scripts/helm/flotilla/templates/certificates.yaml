@@ -1,6 +1,6 @@
 {{- if and .Values.tls.enabled (not .Values.tls.existingSecret) }}
 {{- if not (.Capabilities.APIVersions.Has "cert-manager.io/v1") }}
-{{- fail "TLS needs a certificate: install cert-manager, or set tls.existingSecret (see docs/kubernetes.md)" }}
+{{- fail "TLS needs a certificate: install cert-manager, or set tls.existingSecret (see docs/operating/kubernetes.md)" }}
 {{- end }}
 {{- $name := include "flotilla.name" . }}
 {{- $options := .Values.tls.certManager }}
