@@ -4,7 +4,7 @@ package feature
 // brokers support.
 const (
 	Oldest = Base
-	Newest = Level(9)
+	Newest = Level(10)
 )
 
 // The table: each feature is the first level that allows it.
@@ -130,7 +130,25 @@ const (
 	// Elasticity: the settings and state of automatic partition growth and of balancing by load.
 	Elasticity Level = 9
 
-	// Level 8 is released. New features take level 9 until that is released too.
+	// Levels up to 9 are released and frozen. New features take level 10 until that is released too.
+
+	// QueuePolicies: AMQP messages carry their own expiry, and queues keep dead letters that have no route.
+	QueuePolicies Level = 10
+
+	// SelectorBacklogs: queue state for selectors whose matches lie behind a long backlog.
+	SelectorBacklogs Level = 10
+
+	// MQTTOrder: one order for everything that a client ID does, and the expiry and deletion of stored sessions.
+	MQTTOrder Level = 10
+
+	// TopicIdentity: IDs, tokens and positions name the topic's unique ID, so that none applies to a recreated topic.
+	TopicIdentity Level = 10
+
+	// PulsarDelays: the index of scheduled Pulsar messages, and headers that prove that the broker wrote them.
+	PulsarDelays Level = 10
+
+	// AppendDigest: an append ID is stored with a digest of its records.
+	AppendDigest Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
