@@ -26,32 +26,23 @@ PKGS      ?= ./...
 ARGS      ?=
 
 .DEFAULT_GOAL := help
-.PHONY: bench bench-peers bench-queues memory recovery schedule help check-go build install demo streams chaos sim test race conformance conformance-kafka conformance-sqs conformance-pubsub conformance-kgo test-console test-monitoring fuzz-kafka fmt vet lint vulns docs proto proto-checkci clean
-.PHONY: soak race-sample conformance-short lint-nested
+.PHONY: help check-go
 
 help: ## Show this list
-	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk 'BEGIN {FS = ":.*## "} /^##@ / {printf "\n%s\n", substr($$0, 5)} \
+		/^[a-z-]+:.*## / {printf "  make %-21s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 check-go:
 	@GO='$(GO)' ./scripts/check-go
+
+##@ Build and run
+.PHONY: build install demo streams clean
 
 build: check-go ## Build bin/flotilla, statically
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/flotilla ./cmd/flotilla
 
 install: check-go ## Install flotilla into GOBIN
 	CGO_ENABLED=0 $(GO) install -trimpath -ldflags '$(LDFLAGS)' ./cmd/flotilla
-
-.PHONY: release test-packages test-image
-release: check-go ## Build archives, packages, images, SBOMs and checksums in dist/; VERSION=1.2.3, PLATFORMS=linux/amd64
-	rm -f dist/flotilla_* dist/SHA256SUMS
-	GO='$(GO)' $(GO) -C scripts/release run . build $(if $(filter file,$(origin VERSION)),,-version '$(VERSION)') $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
-
-test-packages: check-go ## Install, run, upgrade and remove the packages in a clean Debian root (needs root, debootstrap and systemd-nspawn)
-	GO='$(GO)' ./scripts/release/test-packages
-
-test-image: build ## Test the image's default command through forwarded ports (needs root, ip, socat, umoci, jq, kcat, aws and curl)
-	$(GO) -C scripts/release run . image -binary '$(CURDIR)/bin/flotilla' -out '$(CURDIR)/bin/image.tar'
-	./scripts/release/test-image bin/image.tar
 
 demo: build ## Produce 20,000 events to three brokers, kill a leader and verify every record
 	@$(GO) build -o bin/demo ./scripts/demo
@@ -67,186 +58,14 @@ bin/streams/lib: scripts/streams/pom.xml
 	mvn --batch-mode --quiet --file scripts/streams/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/$@'
 	@touch $@
 
-chaos: build ## Inject faults into real brokers and check the result; SCENARIO=kill-leader (or all, list), TIME=20s of faults each, SEED=, REPEAT=, FROM=older binary
-	@$(GO) build -o bin/chaos ./scripts/chaos
-	@./bin/chaos -flotilla bin/flotilla -scenario $(SCENARIO) -time $(TIME) $(if $(SEED),-seed $(SEED)) $(if $(REPEAT),-repeat $(REPEAT)) $(if $(FROM),-from $(FROM))
+clean: ## Remove build output
+	rm -rf bin dist
 
-soak: build ## Run clients of every protocol under operator steps and kills; SOAK_TIME=20m, SEED=, ARGS=-h for more
-	@cd scripts/chaos/soak && CGO_ENABLED=0 $(GO) build -trimpath -o ../../../bin/soak .
-	@./bin/soak -flotilla bin/flotilla -time $(SOAK_TIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
-
-bench: build ## Benchmark three brokers and write CPU profiles to bin/profiles
-	@$(GO) build -o bin/bench ./scripts/bench
-	@./bin/bench -flotilla bin/flotilla -profiles bin/profiles $(ARGS)
-
-bench-peers: build ## Benchmark against NATS JetStream and Apache Kafka; ARGS=-quick: Kafka and the floors, in 14 minutes
-	cd scripts/benchpeers && $(GO) build -o ../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../bin/benchpeers .
-	@./bin/benchpeers -flotilla bin/flotilla -nats bin/nats-server -kafka bin/kafka $(ARGS)
-
-bench-queues: build ## Benchmark queues against RabbitMQ (Debian: apt install rabbitmq-server) and JetStream; ARGS=-quick for a short run
-	cd scripts/benchpeers && $(GO) build -o ../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../bin/benchpeers .
-	@./bin/benchpeers -queues -flotilla bin/flotilla -nats bin/nats-server $(ARGS)
-
-.PHONY: pgo
-pgo: build ## Record cmd/flotilla/default.pgo, a CPU profile of a mixed workload for profile-guided optimisation
-	$(GO) -C scripts/benchpeers build -o ../../bin/benchpeers .
-	@./bin/benchpeers -flotilla bin/flotilla -pgo cmd/flotilla/default.pgo
-
-.PHONY: test-overload
-test-overload: build ## Overload all listeners of three brokers in cgroups of 512 MiB; needs root
-	$(GO) run ./scripts/memory/overload -flotilla bin/flotilla $(ARGS)
-
-memory: build ## Check that broker memory stays flat under load, 2,000 connections and lagging consumers
-	@$(GO) build -o bin/memory ./scripts/memory
-	@./bin/memory -flotilla bin/flotilla $(ARGS)
-
-recovery: build ## Measure creation of 5,000 partitions, and recovery after a clean stop and after SIGKILL
-	@$(GO) build -o bin/recovery ./scripts/recovery
-	@./bin/recovery -flotilla bin/flotilla $(ARGS)
-
-.PHONY: scale scale-calibrate
-scale: check-go ## Simulate failures of 100 brokers with 100,000 partitions; ARGS='-brokers 30 -partitions 30000'
-	$(GO) test -count=1 -timeout 0 -v ./broker/internal/scalesim -run '^TestScale$$' -scale $(ARGS)
-
-scale-calibrate: build ## Fit the costs of 'make scale' to real clusters, and compare both; ARGS='-sizes 3x2000,10x2000,20x3000'
-	$(GO) test -count=1 -timeout 0 -v ./broker/internal/scalesim -run '^TestCalibrate$$' -calibrate -flotilla '$(CURDIR)/bin/flotilla' $(ARGS)
-
-schedule: build ## Measure the lateness of delayed messages while a million others are scheduled
-	@$(GO) build -o bin/schedule ./scripts/schedule
-	@./bin/schedule -flotilla bin/flotilla $(ARGS)
-
-sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times, STALLS=1 injects goroutine stalls
-	$(GO) test $(if $(STALLS),-overlay "$$($(GO) run ./scripts/stalls bin/stalls)") -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' $(if $(SEED)$(SIM),-sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM)),-sim.time $(SIM_TIME))
+##@ Check a change
+.PHONY: test fmt vet lint lint-nested race race-sample compat vulns ci
 
 test: check-go ## Run all tests
 	$(GO) test -timeout $(TEST_TIMEOUT) $(PKGS)
-
-race: check-go ## Run all tests, with fewer repetitions, under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race -short -parallel 1 -timeout $(RACE_TIMEOUT) $(PKGS)
-
-race-sample: check-go ## Run an eighth of the core packages' tests under the race detector; PART=0 to 7
-	@GO='$(GO)' ./scripts/race-sample $(PART)
-
-conformance-short: export FLOTILLA_BINARY = $(CURDIR)/bin/flotilla
-conformance-short: build ## Run a short case of each conformance suite, with Go clients only
-	$(GO) -C broker/sqs/conformance test -count=1 -v -run '^(TestIsolation|TestSDKs)$$/^go$$' .
-	$(GO) -C broker/pubsub/conformance test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
-	$(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
-
-conformance: conformance-pulsar conformance-kinesis conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
-
-.PHONY: conformance-registry
-conformance-registry: build ## Run Confluent's Python serializers and franz-go's registry client while brokers are killed
-	@test -x bin/registry-python/bin/python || python3 -m venv bin/registry-python
-	@bin/registry-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/registry/conformance/requirements.txt
-	$(GO) -C broker/registry/conformance test -count=1 -v . $(ARGS)
-
-.PHONY: conformance-kinesis
-conformance-kinesis: build ## Run the AWS SDKs against the Kinesis listener (needs Java, Maven, Python and npm)
-	@test -d bin/kinesis-jars || mvn -q -B -f broker/kinesis/conformance/pom.xml dependency:copy-dependencies \
-		-DoutputDirectory='$(CURDIR)/bin/kinesis-jars'
-	@test -d bin/kinesis-flink || mvn -q -B -f broker/kinesis/conformance/flink.xml dependency:copy-dependencies \
-		-DoutputDirectory='$(CURDIR)/bin/kinesis-flink'
-	@test -d bin/kinesis-python || python3 -m pip install --quiet --disable-pip-version-check --target bin/kinesis-python \
-		--requirement broker/kinesis/conformance/requirements.txt
-	@test -d bin/kinesis-js/node_modules || { mkdir -p bin/kinesis-js && cd bin/kinesis-js && \
-		cp ../../broker/kinesis/conformance/package*.json . && npm ci --no-audit --no-fund --ignore-scripts; }
-	$(GO) -C broker/kinesis/conformance test -count=1 -v . $(ARGS)
-
-.PHONY: conformance-pulsar
-conformance-pulsar: build ## Run Pulsar's Java client and pulsar-perf while brokers are killed (needs Java and Maven)
-	@test -d bin/pulsar-jars || mvn -q -B -f broker/pulsar/conformance/pom.xml dependency:copy-dependencies \
-		-DoutputDirectory='$(CURDIR)/bin/pulsar-jars'
-	javac -encoding UTF-8 -proc:none -cp 'bin/pulsar-jars/*' -d bin/pulsar-classes broker/pulsar/conformance/*.java
-	$(GO) -C broker/pulsar/conformance test -count=1 -v . $(ARGS)
-
-.PHONY: conformance-jms
-conformance-jms: build ## Run Qpid JMS, activemq-client, Spring and stomp.py (needs Java, Maven and Python)
-	@test -d bin/jms-jars || mvn -q -B -f broker/jms/conformance/pom.xml dependency:copy-dependencies \
-		-DoutputDirectory='$(CURDIR)/bin/jms-jars'
-	javac -encoding UTF-8 -proc:none -cp 'bin/jms-jars/*' -d bin/jms-classes broker/jms/conformance/*.java
-	@test -x bin/jms-python/bin/python || python3 -m venv bin/jms-python
-	@bin/jms-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/jms/conformance/requirements.txt
-	$(GO) -C broker/jms/conformance test -count=1 -v . $(ARGS)
-
-.PHONY: conformance-mqtt
-conformance-mqtt: build ## Run Paho and Mosquitto's clients while brokers are killed (needs Python and mosquitto-clients)
-	@test -x bin/mqtt-python/bin/python || python3 -m venv bin/mqtt-python
-	@bin/mqtt-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/mqtt/conformance/requirements.txt
-	$(GO) -C broker/mqtt/conformance test -count=1 -v . $(ARGS)
-
-.PHONY: conformance-amqp
-conformance-amqp: build ## Run Celery, Spring AMQP and PerfTest while brokers are killed (needs Python, Java and Maven)
-	@test -x bin/amqp-python/bin/python || python3 -m venv bin/amqp-python
-	@bin/amqp-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/amqp/conformance/requirements.txt
-	@for c in spring perftest; do \
-		test -d bin/amqp-$$c || mvn -q -B -f broker/amqp/conformance/$$c.xml dependency:copy-dependencies \
-			-DoutputDirectory='$(CURDIR)'/bin/amqp-$$c || exit 1; \
-	done
-	$(GO) -C broker/amqp/conformance test -count=1 -v . $(ARGS)
-
-conformance-kafka: build ## Test with Kafka clients in five languages (installed into CONFORMANCE_CACHE)
-	./broker/kafka/conformance/setup
-	cd broker/kafka/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 25m -v .
-
-conformance-sqs: build ## Test with the AWS SDKs for Go and, if installed, Python (boto3, Celery), Java and JavaScript
-	@test -x bin/sqs-python/bin/python || ! command -v python3 >/dev/null || python3 -m venv bin/sqs-python
-	@test ! -x bin/sqs-python/bin/pip || bin/sqs-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/sqs/conformance/requirements.txt
-	@test -d bin/sqs-java || ! command -v mvn >/dev/null || mvn -q -B -f broker/sqs/conformance/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/sqs-java'
-	@test -d bin/sqs-js/node_modules || ! command -v npm >/dev/null || { mkdir -p bin/sqs-js && cp broker/sqs/conformance/package*.json bin/sqs-js && cd bin/sqs-js && npm ci --no-audit --no-fund --ignore-scripts; }
-	cd broker/sqs/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_SQS_PYTHON='$(CURDIR)/bin/sqs-python' CONFORMANCE_SQS_JAVA='$(CURDIR)/bin/sqs-java' CONFORMANCE_SQS_JS='$(CURDIR)/bin/sqs-js/node_modules' $(GO) test -count=1 -timeout 10m -v .
-
-conformance-pubsub: build ## Test under broker failures with the Pub/Sub clients for Go and, if installed, Python and Java
-	@test -x bin/pubsub-python/bin/python || ! command -v python3 >/dev/null || python3 -m venv bin/pubsub-python
-	@test ! -x bin/pubsub-python/bin/pip || bin/pubsub-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/pubsub/conformance/requirements.txt
-	@test -d bin/pubsub-java || ! command -v mvn >/dev/null || mvn -q -B -f broker/pubsub/conformance/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/pubsub-java'
-	cd broker/pubsub/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_PUBSUB_PYTHON='$(CURDIR)/bin/pubsub-python' CONFORMANCE_PUBSUB_JAVA='$(CURDIR)/bin/pubsub-java' $(GO) test -count=1 -timeout 10m -v .
-
-conformance-kgo: build ## Run franz-go's own tests against a cluster (RECORDS= for its larger ones); ARGS=-kafka-go: those of kafka-go; ARGS='-librdkafka DIR': of librdkafka
-	cd broker/kafka/conformance && $(GO) run ./suites -flotilla '$(CURDIR)/bin/flotilla' $(if $(RECORDS),-records $(RECORDS)) $(ARGS)
-
-test-console: build ## Test the web console in Chromium, if installed
-	cd broker/console/browsertest && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v . $(ARGS)
-
-test-monitoring: build ## Test the alerts and the dashboard with a real Prometheus that watches a cluster (needs prometheus and promtool)
-	FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v ./scripts/monitoring
-
-.PHONY: test-object-store bench-tiering
-test-object-store: build ## Test against SeaweedFS behind a fault-injecting proxy (installs it, and the Kafka clients, if missing)
-	./broker/kafka/conformance/setup
-	FLOTILLA_SEAWEEDFS=$$(./scripts/seaweedfs) && export FLOTILLA_SEAWEEDFS && \
-		$(GO) test -count=1 ./broker/internal/objectstore/... && \
-		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestTieredReplay$$' .
-
-bench-tiering: build ## Benchmark tiered storage and backups on SeaweedFS; ARGS='-mib 512 -rounds 3'
-	@$(GO) build -o bin/benchtiering ./scripts/benchtiering
-	@weed=$$(./scripts/seaweedfs) && ./bin/benchtiering -flotilla bin/flotilla -weed "$$weed" $(ARGS)
-
-MIRROR_JARS = $${CONFORMANCE_CACHE:-$${XDG_CACHE_HOME:-$$HOME/.cache}/flotilla/conformance}
-MIRROR_TEST = $(GO) test -count=1 ./scripts/mirroring -flotilla "$(CURDIR)/bin/flotilla" -jars "$(MIRROR_JARS)"
-
-.PHONY: test-mirror bench-mirror
-test-mirror: build ## Test mirrors from a real Kafka and between two clusters (needs Java)
-	@./broker/kafka/conformance/setup
-	$(MIRROR_TEST) -v $(ARGS)
-
-bench-mirror: build ## Compare a mirror's throughput and lag with MirrorMaker 2 (needs Java)
-	@./broker/kafka/conformance/setup
-	@$(MIRROR_TEST) -run '^$$' -bench . -benchtime 1x $(ARGS)
-
-.PHONY: test-chart
-test-chart: check-go ## Lint the Helm chart and check its rendered manifests (installs helm if it is missing)
-	@GO='$(GO)' ./scripts/helm/check
-
-.PHONY: test-kubernetes
-test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes cluster (needs root; see docs/internals/testing.md)
-	CGO_ENABLED=0 $(GO) build -trimpath -o bin/kubernetes/ ./scripts/kubernetes/...
-	$(GO) -C scripts/release run . image -binary ../../bin/flotilla -tag localhost/flotilla:test -out ../../bin/kubernetes/flotilla.tar
-	$(GO) -C scripts/release run . image -binary ../../bin/kubernetes/pause -tag localhost/pause:test -out ../../bin/kubernetes/pause.tar
-	./scripts/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
-
-fuzz-kafka: check-go ## Fuzz the Kafka listener for FUZZ_TIME under the race detector, checking availability and memory
-	CGO_ENABLED=1 $(GO) test -race -count=1 -timeout 0 -v ./broker/kafka/kafkafuzz -soak $(FUZZ_TIME) -soak-seed $(or $(SEED),0)
 
 fmt: check-go ## Format all Go files
 	gofmt -w $$(git ls-files -co --exclude-standard '*.go' | grep -v '\.pb\.go$$')
@@ -263,21 +82,28 @@ lint-nested: check-go ## Check the nested modules with go mod tidy, go vet and s
 		(cd "$${m%/*}" && $(GO) mod tidy -diff && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...) || exit 1; \
 	done
 
-vulns: check-go ## Scan for known vulnerabilities
-	@GO='$(GO)' GOVULNCHECK='$(GOVULNCHECK)' VULNDB='$(VULNDB)' ./scripts/vulncheck
+race: check-go ## Run all tests, with fewer repetitions, under the race detector (needs a C compiler)
+	CGO_ENABLED=1 $(GO) test -race -short -parallel 1 -timeout $(RACE_TIMEOUT) $(PKGS)
 
-docs: check-go ## Generate docs/reference/cli.md and docs/reference/configuration.md
-	$(GO) test -count=1 ./cmd/flotilla -run '^TestReferencePages$$' -update
+race-sample: check-go ## Run an eighth of the core packages' tests under the race detector; PART=0 to 7
+	@GO='$(GO)' ./scripts/race-sample $(PART)
 
-.PHONY: compat compat-record
 compat: check-go ## Compare the Go API, flags, settings, routes and gRPC schema with the last release
 	$(GO) -C scripts/compat test .
 	$(GO) -C scripts/compat run .
 	$(GO) test ./cmd/flotilla -run '^TestReleased'
 
-compat-record: check-go ## At a release: make this tree the one that 'make compat' compares with
-	$(GO) -C scripts/compat run . -record
-	$(GO) test ./cmd/flotilla -run '^TestReleased' -record-release
+vulns: check-go ## Scan for known vulnerabilities
+	@GO='$(GO)' GOVULNCHECK='$(GOVULNCHECK)' VULNDB='$(VULNDB)' ./scripts/vulncheck
+
+ci: ## What CI runs: tests, format, vet, lint, race detector, generated code, conformance, soak, demo
+	./.ci/run
+
+##@ Generate files
+.PHONY: docs proto proto-check
+
+docs: check-go ## Generate docs/reference/cli.md and docs/reference/configuration.md
+	$(GO) test -count=1 ./cmd/flotilla -run '^TestReferencePages$$' -update
 
 proto: check-go ## Generate the gRPC code from proto/
 	cd proto && $(GO) run $(BUF) lint && $(GO) run $(BUF) generate
@@ -285,8 +111,193 @@ proto: check-go ## Generate the gRPC code from proto/
 proto-check: check-go ## Check that the generated gRPC code is up to date
 	@GO='$(GO)' BUF='$(BUF)' ./scripts/proto-check
 
-ci: ## What CI runs: tests, format, vet, lint, race detector, generated code, conformance, soak, demo
-	./.ci/run
+##@ Inject faults
+.PHONY: sim chaos soak fuzz-kafka test-overload
 
-clean: ## Remove build output
-	rm -rf bin dist
+sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times, STALLS=1 injects goroutine stalls
+	$(GO) test $(if $(STALLS),-overlay "$$($(GO) run ./scripts/stalls bin/stalls)") -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' $(if $(SEED)$(SIM),-sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM)),-sim.time $(SIM_TIME))
+
+chaos: build ## Inject faults into real brokers and check the result; SCENARIO=kill-leader (or all, list), TIME=20s of faults each, SEED=, REPEAT=, FROM=older binary
+	@$(GO) build -o bin/chaos ./scripts/chaos
+	@./bin/chaos -flotilla bin/flotilla -scenario $(SCENARIO) -time $(TIME) $(if $(SEED),-seed $(SEED)) $(if $(REPEAT),-repeat $(REPEAT)) $(if $(FROM),-from $(FROM))
+
+soak: build ## Run clients of every protocol under operator steps and kills; SOAK_TIME=20m, SEED=, ARGS=-h for more
+	@cd scripts/chaos/soak && CGO_ENABLED=0 $(GO) build -trimpath -o ../../../bin/soak .
+	@./bin/soak -flotilla bin/flotilla -time $(SOAK_TIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
+
+fuzz-kafka: check-go ## Fuzz the Kafka listener for FUZZ_TIME under the race detector, checking availability and memory
+	CGO_ENABLED=1 $(GO) test -race -count=1 -timeout 0 -v ./broker/kafka/kafkafuzz -soak $(FUZZ_TIME) -soak-seed $(or $(SEED),0)
+
+test-overload: build ## Overload all listeners of three brokers in cgroups of 512 MiB; needs root
+	$(GO) run ./scripts/memory/overload -flotilla bin/flotilla $(ARGS)
+
+##@ Test with third-party clients
+.PHONY: conformance conformance-short conformance-kafka conformance-kgo conformance-amqp conformance-jms
+.PHONY: conformance-mqtt conformance-pulsar conformance-kinesis conformance-sqs conformance-pubsub
+.PHONY: conformance-registry
+
+conformance: conformance-pulsar conformance-kinesis conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
+
+conformance-short: export FLOTILLA_BINARY = $(CURDIR)/bin/flotilla
+conformance-short: build ## Run a short case of each conformance suite, with Go clients only
+	$(GO) -C broker/sqs/conformance test -count=1 -v -run '^(TestIsolation|TestSDKs)$$/^go$$' .
+	$(GO) -C broker/pubsub/conformance test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
+	$(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
+
+conformance-kafka: build ## Test with Kafka clients in five languages (installed into CONFORMANCE_CACHE)
+	./broker/kafka/conformance/setup
+	cd broker/kafka/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 25m -v .
+
+conformance-kgo: build ## Run franz-go's own tests against a cluster (RECORDS= for its larger ones); ARGS=-kafka-go: those of kafka-go; ARGS='-librdkafka DIR': of librdkafka
+	cd broker/kafka/conformance && $(GO) run ./suites -flotilla '$(CURDIR)/bin/flotilla' $(if $(RECORDS),-records $(RECORDS)) $(ARGS)
+
+conformance-amqp: build ## Run Celery, Spring AMQP and PerfTest while brokers are killed (needs Python, Java and Maven)
+	@test -x bin/amqp-python/bin/python || python3 -m venv bin/amqp-python
+	@bin/amqp-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/amqp/conformance/requirements.txt
+	@for c in spring perftest; do \
+		test -d bin/amqp-$$c || mvn -q -B -f broker/amqp/conformance/$$c.xml dependency:copy-dependencies \
+			-DoutputDirectory='$(CURDIR)'/bin/amqp-$$c || exit 1; \
+	done
+	$(GO) -C broker/amqp/conformance test -count=1 -v . $(ARGS)
+
+conformance-jms: build ## Run Qpid JMS, activemq-client, Spring and stomp.py (needs Java, Maven and Python)
+	@test -d bin/jms-jars || mvn -q -B -f broker/jms/conformance/pom.xml dependency:copy-dependencies \
+		-DoutputDirectory='$(CURDIR)/bin/jms-jars'
+	javac -encoding UTF-8 -proc:none -cp 'bin/jms-jars/*' -d bin/jms-classes broker/jms/conformance/*.java
+	@test -x bin/jms-python/bin/python || python3 -m venv bin/jms-python
+	@bin/jms-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/jms/conformance/requirements.txt
+	$(GO) -C broker/jms/conformance test -count=1 -v . $(ARGS)
+
+conformance-mqtt: build ## Run Paho and Mosquitto's clients while brokers are killed (needs Python and mosquitto-clients)
+	@test -x bin/mqtt-python/bin/python || python3 -m venv bin/mqtt-python
+	@bin/mqtt-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/mqtt/conformance/requirements.txt
+	$(GO) -C broker/mqtt/conformance test -count=1 -v . $(ARGS)
+
+conformance-pulsar: build ## Run Pulsar's Java client and pulsar-perf while brokers are killed (needs Java and Maven)
+	@test -d bin/pulsar-jars || mvn -q -B -f broker/pulsar/conformance/pom.xml dependency:copy-dependencies \
+		-DoutputDirectory='$(CURDIR)/bin/pulsar-jars'
+	javac -encoding UTF-8 -proc:none -cp 'bin/pulsar-jars/*' -d bin/pulsar-classes broker/pulsar/conformance/*.java
+	$(GO) -C broker/pulsar/conformance test -count=1 -v . $(ARGS)
+
+conformance-kinesis: build ## Run the AWS SDKs against the Kinesis listener (needs Java, Maven, Python and npm)
+	@test -d bin/kinesis-jars || mvn -q -B -f broker/kinesis/conformance/pom.xml dependency:copy-dependencies \
+		-DoutputDirectory='$(CURDIR)/bin/kinesis-jars'
+	@test -d bin/kinesis-flink || mvn -q -B -f broker/kinesis/conformance/flink.xml dependency:copy-dependencies \
+		-DoutputDirectory='$(CURDIR)/bin/kinesis-flink'
+	@test -d bin/kinesis-python || python3 -m pip install --quiet --disable-pip-version-check --target bin/kinesis-python \
+		--requirement broker/kinesis/conformance/requirements.txt
+	@test -d bin/kinesis-js/node_modules || { mkdir -p bin/kinesis-js && cd bin/kinesis-js && \
+		cp ../../broker/kinesis/conformance/package*.json . && npm ci --no-audit --no-fund --ignore-scripts; }
+	$(GO) -C broker/kinesis/conformance test -count=1 -v . $(ARGS)
+
+conformance-sqs: build ## Test with the AWS SDKs for Go and, if installed, Python (boto3, Celery), Java and JavaScript
+	@test -x bin/sqs-python/bin/python || ! command -v python3 >/dev/null || python3 -m venv bin/sqs-python
+	@test ! -x bin/sqs-python/bin/pip || bin/sqs-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/sqs/conformance/requirements.txt
+	@test -d bin/sqs-java || ! command -v mvn >/dev/null || mvn -q -B -f broker/sqs/conformance/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/sqs-java'
+	@test -d bin/sqs-js/node_modules || ! command -v npm >/dev/null || { mkdir -p bin/sqs-js && cp broker/sqs/conformance/package*.json bin/sqs-js && cd bin/sqs-js && npm ci --no-audit --no-fund --ignore-scripts; }
+	cd broker/sqs/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_SQS_PYTHON='$(CURDIR)/bin/sqs-python' CONFORMANCE_SQS_JAVA='$(CURDIR)/bin/sqs-java' CONFORMANCE_SQS_JS='$(CURDIR)/bin/sqs-js/node_modules' $(GO) test -count=1 -timeout 10m -v .
+
+conformance-pubsub: build ## Test under broker failures with the Pub/Sub clients for Go and, if installed, Python and Java
+	@test -x bin/pubsub-python/bin/python || ! command -v python3 >/dev/null || python3 -m venv bin/pubsub-python
+	@test ! -x bin/pubsub-python/bin/pip || bin/pubsub-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/pubsub/conformance/requirements.txt
+	@test -d bin/pubsub-java || ! command -v mvn >/dev/null || mvn -q -B -f broker/pubsub/conformance/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/pubsub-java'
+	cd broker/pubsub/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_PUBSUB_PYTHON='$(CURDIR)/bin/pubsub-python' CONFORMANCE_PUBSUB_JAVA='$(CURDIR)/bin/pubsub-java' $(GO) test -count=1 -timeout 10m -v .
+
+conformance-registry: build ## Run Confluent's Python serializers and franz-go's registry client while brokers are killed
+	@test -x bin/registry-python/bin/python || python3 -m venv bin/registry-python
+	@bin/registry-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/registry/conformance/requirements.txt
+	$(GO) -C broker/registry/conformance test -count=1 -v . $(ARGS)
+
+##@ Test with other systems
+.PHONY: test-console test-monitoring test-object-store test-mirror test-chart test-kubernetes
+
+test-console: build ## Test the web console in Chromium, if installed
+	cd broker/console/browsertest && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v . $(ARGS)
+
+test-monitoring: build ## Test the alerts and the dashboard with a real Prometheus that watches a cluster (needs prometheus and promtool)
+	FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v ./scripts/monitoring
+
+test-object-store: build ## Test against SeaweedFS behind a fault-injecting proxy (installs it, and the Kafka clients, if missing)
+	./broker/kafka/conformance/setup
+	FLOTILLA_SEAWEEDFS=$$(./scripts/seaweedfs) && export FLOTILLA_SEAWEEDFS && \
+		$(GO) test -count=1 ./broker/internal/objectstore/... && \
+		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestTieredReplay$$' .
+
+MIRROR_JARS = $${CONFORMANCE_CACHE:-$${XDG_CACHE_HOME:-$$HOME/.cache}/flotilla/conformance}
+MIRROR_TEST = $(GO) test -count=1 ./scripts/mirroring -flotilla "$(CURDIR)/bin/flotilla" -jars "$(MIRROR_JARS)"
+
+test-mirror: build ## Test mirrors from a real Kafka and between two clusters (needs Java)
+	@./broker/kafka/conformance/setup
+	$(MIRROR_TEST) -v $(ARGS)
+
+test-chart: check-go ## Lint the Helm chart and check its rendered manifests (installs helm if it is missing)
+	@GO='$(GO)' ./scripts/helm/check
+
+test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes cluster (needs root; see docs/internals/testing.md)
+	CGO_ENABLED=0 $(GO) build -trimpath -o bin/kubernetes/ ./scripts/kubernetes/...
+	$(GO) -C scripts/release run . image -binary ../../bin/flotilla -tag localhost/flotilla:test -out ../../bin/kubernetes/flotilla.tar
+	$(GO) -C scripts/release run . image -binary ../../bin/kubernetes/pause -tag localhost/pause:test -out ../../bin/kubernetes/pause.tar
+	./scripts/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
+
+##@ Measure
+.PHONY: bench bench-peers bench-queues bench-tiering bench-mirror memory recovery schedule scale scale-calibrate pgo
+
+bench: build ## Benchmark three brokers and write CPU profiles to bin/profiles
+	@$(GO) build -o bin/bench ./scripts/bench
+	@./bin/bench -flotilla bin/flotilla -profiles bin/profiles $(ARGS)
+
+bench-peers: build ## Benchmark against NATS JetStream and Apache Kafka; ARGS=-quick: Kafka and the floors, in 14 minutes
+	cd scripts/benchpeers && $(GO) build -o ../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../bin/benchpeers .
+	@./bin/benchpeers -flotilla bin/flotilla -nats bin/nats-server -kafka bin/kafka $(ARGS)
+
+bench-queues: build ## Benchmark queues against RabbitMQ (Debian: apt install rabbitmq-server) and JetStream; ARGS=-quick for a short run
+	cd scripts/benchpeers && $(GO) build -o ../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../bin/benchpeers .
+	@./bin/benchpeers -queues -flotilla bin/flotilla -nats bin/nats-server $(ARGS)
+
+bench-tiering: build ## Benchmark tiered storage and backups on SeaweedFS; ARGS='-mib 512 -rounds 3'
+	@$(GO) build -o bin/benchtiering ./scripts/benchtiering
+	@weed=$$(./scripts/seaweedfs) && ./bin/benchtiering -flotilla bin/flotilla -weed "$$weed" $(ARGS)
+
+bench-mirror: build ## Compare a mirror's throughput and lag with MirrorMaker 2 (needs Java)
+	@./broker/kafka/conformance/setup
+	@$(MIRROR_TEST) -run '^$$' -bench . -benchtime 1x $(ARGS)
+
+memory: build ## Check that broker memory stays flat under load, 2,000 connections and lagging consumers
+	@$(GO) build -o bin/memory ./scripts/memory
+	@./bin/memory -flotilla bin/flotilla $(ARGS)
+
+recovery: build ## Measure creation of 5,000 partitions, and recovery after a clean stop and after SIGKILL
+	@$(GO) build -o bin/recovery ./scripts/recovery
+	@./bin/recovery -flotilla bin/flotilla $(ARGS)
+
+schedule: build ## Measure the lateness of delayed messages while a million others are scheduled
+	@$(GO) build -o bin/schedule ./scripts/schedule
+	@./bin/schedule -flotilla bin/flotilla $(ARGS)
+
+scale: check-go ## Simulate failures of 100 brokers with 100,000 partitions; ARGS='-brokers 30 -partitions 30000'
+	$(GO) test -count=1 -timeout 0 -v ./broker/internal/scalesim -run '^TestScale$$' -scale $(ARGS)
+
+scale-calibrate: build ## Fit the costs of 'make scale' to real clusters, and compare both; ARGS='-sizes 3x2000,10x2000,20x3000'
+	$(GO) test -count=1 -timeout 0 -v ./broker/internal/scalesim -run '^TestCalibrate$$' -calibrate -flotilla '$(CURDIR)/bin/flotilla' $(ARGS)
+
+pgo: build ## Record cmd/flotilla/default.pgo, a CPU profile of a mixed workload for profile-guided optimisation
+	$(GO) -C scripts/benchpeers build -o ../../bin/benchpeers .
+	@./bin/benchpeers -flotilla bin/flotilla -pgo cmd/flotilla/default.pgo
+
+##@ Release
+.PHONY: release test-packages test-image compat-record
+
+release: check-go ## Build archives, packages, images, SBOMs and checksums in dist/; VERSION=1.2.3, PLATFORMS=linux/amd64
+	rm -f dist/flotilla_* dist/SHA256SUMS
+	GO='$(GO)' $(GO) -C scripts/release run . build $(if $(filter file,$(origin VERSION)),,-version '$(VERSION)') $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
+
+test-packages: check-go ## Install, run, upgrade and remove the packages in a clean Debian root (needs root, debootstrap and systemd-nspawn)
+	GO='$(GO)' ./scripts/release/test-packages
+
+test-image: build ## Test the image's default command through forwarded ports (needs root, ip, socat, umoci, jq, kcat, aws and curl)
+	$(GO) -C scripts/release run . image -binary '$(CURDIR)/bin/flotilla' -out '$(CURDIR)/bin/image.tar'
+	./scripts/release/test-image bin/image.tar
+
+compat-record: check-go ## At a release: make this tree the one that 'make compat' compares with
+	$(GO) -C scripts/compat run . -record
+	$(GO) test ./cmd/flotilla -run '^TestReleased' -record-release

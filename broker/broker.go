@@ -1,5 +1,5 @@
-// Package broker makes a Flotilla broker of its parts and runs it. Broker implements api.Broker, which is all that the
-// front ends (grpcapi, kafka, console) know.
+// Package broker makes a Flotilla broker of its parts and runs it. Broker implements api.Broker and the operations in
+// internal/ops, which the front ends in internal/frontend call.
 //
 // The parts are packages of their own:
 //

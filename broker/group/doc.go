@@ -10,5 +10,5 @@
 //   - Coordinator serves members' calls on the partition's leader. It proposes events, waits for their outcome, and
 //     keeps the deadlines of sessions and phases. Deadlines are not replicated: a new leader starts them afresh.
 //
-// docs/internals/architecture.md has the states and explains failover; docs/reference/limits.md has the limits.
+// docs/internals/coordinators.md has the states and explains failover; docs/reference/limits.md has the limits.
 package group

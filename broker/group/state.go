@@ -13,7 +13,7 @@ import (
 // State is a phase in a group's life. Its names are Kafka's.
 type State uint8
 
-// The states. docs/internals/architecture.md has the picture.
+// The states. docs/internals/coordinators.md has the picture.
 const (
 	// Empty: no members. The group lives on while it has committed offsets.
 	Empty State = iota

@@ -9,5 +9,5 @@
 //   - Coordinator serves producers on the partition's leader. It keeps the timeouts, and has the partitions of a
 //     transaction told what was decided.
 //
-// docs/internals/architecture.md has the states and the path of a transaction.
+// docs/internals/coordinators.md has the states and the path of a transaction.
 package txn

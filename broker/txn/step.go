@@ -152,7 +152,7 @@ func (s *step) fits(add []Participant) bool {
 	return true
 }
 
-// end answers by the KIP-890 table in docs/internals/architecture.md: a client is right with its current identity,
+// end answers by the KIP-890 table in docs/internals/coordinators.md: a client is right with its current identity,
 // or with its previous one if it repeats a request.
 func (s *step) end(e *End) {
 	p, who := s.p, identity{e.ProducerID, e.Epoch}

@@ -9,7 +9,7 @@
 //
 // Only writing asks for the level. Reading takes everything that the release knows, whatever the level is: a broker may
 // hear of a raised level later than it gets the first entry that was written under it.
-// docs/internals/architecture.md says how to add to the table.
+// docs/internals/extending.md says how to add to the table.
 package feature
 
 import (
