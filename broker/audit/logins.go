@@ -119,6 +119,9 @@ type conn struct {
 // WriteBuffers implements tlsio.BuffersWriter.
 func (c *conn) WriteBuffers(bufs net.Buffers) error { return tlsio.WriteBuffers(c.Conn, bufs) }
 
+// NetConn returns the connection that c wraps.
+func (c *conn) NetConn() net.Conn { return c.Conn }
+
 // Known implements api.Conn.
 func (c *conn) Known() {
 	if nc, ok := c.Conn.(api.Conn); ok {

@@ -208,6 +208,14 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
+// CloseWrite tells a TLS client that no more data follows. Like tls.Conn, it leaves the socket open in both directions.
+func (c *Conn) CloseWrite() error {
+	if t := c.tls.Load(); t != nil {
+		return t.CloseWrite()
+	}
+	return nil
+}
+
 // OfferedProtocols returns the listener's protocols that the client offered (ALPN). It waits for the handshake.
 func (c *Conn) OfferedProtocols() []string {
 	if c.begin() != nil {

@@ -86,3 +86,6 @@ func (c *ending) Close() error {
 
 // OfferedProtocols is for tlsio.OfferedProtocols.
 func (c *ending) OfferedProtocols() []string { return tlsio.OfferedProtocols(c.Conn) }
+
+// NetConn returns the connection that c wraps.
+func (c *ending) NetConn() net.Conn { return c.Conn }

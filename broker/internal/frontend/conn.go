@@ -2,7 +2,6 @@ package frontend
 
 import (
 	"context"
-	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -93,6 +92,7 @@ type Conn struct {
 	session       func() (api.Session, error)
 	pending       *preauth.Entry
 	known, closed atomic.Bool
+	readsStopped  atomic.Bool
 	tenants       tenantSlots
 }
 
@@ -101,9 +101,15 @@ func (c *Conn) RemoteAddr() net.Addr { return c.remote }
 
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
+	if c.readsStopped.Load() {
+		return 0, net.ErrClosed
+	}
 	n, err := c.Conn.Read(b)
 	if !c.known.Load() {
 		c.pending.Received(n)
+	}
+	if err != nil && c.readsStopped.Load() {
+		err = net.ErrClosed
 	}
 	return n, err
 }
@@ -146,14 +152,6 @@ func (c *Conn) Close() error {
 		<-c.conns.slots
 	}
 	return err
-}
-
-// CloseWrite lets net/http deliver an error to a client that is still sending.
-func (c *Conn) CloseWrite() error {
-	if tcp := plainSocket(c); tcp != nil {
-		return tcp.CloseWrite()
-	}
-	return errors.ErrUnsupported
 }
 
 // WriteBuffers writes with one writev call on a plain connection, and in full records with TLS.

@@ -153,6 +153,8 @@ func (c *proxiedConn) readHeader() error {
 
 func (c *proxiedConn) RemoteAddr() net.Addr { return c.remote }
 
+func (c *proxiedConn) NetConn() net.Conn { return c.Conn }
+
 func (c *proxiedConn) Read(b []byte) (int, error) {
 	if len(c.ahead) == 0 {
 		return c.Conn.Read(b)

@@ -17,8 +17,9 @@ const (
 	StallTimeout = 30 * time.Second
 )
 
-// HandleTCP makes s call serve for each connection, on a goroutine of its own. The connection is closed when serve
-// returns or panics. Reads fail once the server is stopping, but responses can still be written.
+// HandleTCP makes s call serve for each connection, on a goroutine of its own. When serve returns, the connection is
+// closed so that the client gets all that was written. After a panic it is closed at once. Reads fail once the server
+// is stopping, but responses can still be written.
 func (s *Server) HandleTCP(serve func(*Client)) {
 	s.Transport.Serve = func(listener string, l net.Listener) error {
 		for s.Stopping.Err() == nil {
@@ -58,9 +59,13 @@ func (c *Client) run(serve func(*Client)) {
 	c.ctx, c.cancel = context.WithCancel(s.Aborting)
 	defer c.cancel()
 	defer context.AfterFunc(c.ctx, func() { _ = c.Close() })()
-	defer context.AfterFunc(s.Stopping, func() { s.ReadWithin(c, 0) })()
-	_ = s.Panics.Run(s.Name, "connection", func() { serve(c) })
+	keepReads := context.AfterFunc(s.Stopping, func() { s.ReadWithin(c, 0) })
+	err := s.Panics.Run(s.Name, "connection", func() { serve(c) })
+	keepReads()
 	c.unwatch()
+	if err == nil {
+		c.linger()
+	}
 	_ = c.Close()
 }
 

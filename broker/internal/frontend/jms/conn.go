@@ -136,9 +136,6 @@ func (c *Conn) Close(last []byte) {
 	for k := range c.consumers {
 		k.releaseRetained()
 	}
-	if len(last) > 0 && !c.writer.failed {
-		c.discardInput()
-	}
 }
 
 // cancelConsumers returns the messages that the client never saw, so that they do not count as redelivered.
@@ -150,19 +147,6 @@ func (c *Conn) cancelConsumers() {
 			_ = k.source.Cancel(ctx) // no deliveries follow even if it fails
 		}
 		k.stop()
-	}
-}
-
-// discardInput lets the client read the last frame. Closing a socket with unread data would reset it.
-func (c *Conn) discardInput() {
-	if c.stream == c.nc.Conn {
-		_ = c.nc.CloseWrite()
-	}
-	for end, buf := time.Now().Add(closeTimeout), make([]byte, 4<<10); time.Now().Before(end); {
-		_ = c.stream.SetReadDeadline(time.Now().Add(closeTimeout / 5))
-		if _, err := c.stream.Read(buf); err != nil {
-			return
-		}
 	}
 }
 

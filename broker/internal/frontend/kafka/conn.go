@@ -107,7 +107,7 @@ func newConn(s *Server, listener string, nc net.Conn) *conn {
 
 // run serves the connection until it ends.
 func (c *conn) run() {
-	defer c.close()
+	defer c.end()
 	var wg sync.WaitGroup
 	wg.Go(c.write)
 	wg.Go(c.process)
@@ -125,6 +125,13 @@ func (c *conn) run() {
 	wg.Wait()
 	c.contain("close", c.endShares)
 	c.unwatch()
+}
+
+// end takes no more requests. The client still gets the answers that were sent. Any goroutine may call it.
+func (c *conn) end() {
+	c.cancel()
+	c.leave()
+	frontend.StopReading(c.nc)
 }
 
 // close ends the connection at once. Any goroutine may call it, any number of times.
@@ -424,7 +431,7 @@ func (c *conn) handle(r *request) bool {
 	if err != nil {
 		c.log.Warn("closing a Kafka connection", "error", err)
 		c.release(r)
-		c.close()
+		c.end()
 		return false
 	}
 	if p, ok := r.msg.(*kmsg.ProduceRequest); ok {

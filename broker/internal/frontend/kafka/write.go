@@ -26,7 +26,7 @@ func (c *conn) write() {
 		}
 		if failed || a.closing {
 			failed = true
-			c.close()
+			c.end()
 		}
 		if h, ok := a.reply.(holder); ok {
 			h.release()

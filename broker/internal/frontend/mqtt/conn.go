@@ -3,7 +3,6 @@ package mqtt
 import (
 	"context"
 	"errors"
-	"io"
 	"sync"
 	"time"
 
@@ -140,22 +139,8 @@ func (c *conn) finish(err error) {
 	}
 	c.locked(func() { c.serving = false })
 	c.tasks.Wait()
-	if errors.Is(err, errDisconnected) || errors.Is(err, errLost) {
-		c.stream.Finish()
-		return
+	if !errors.Is(err, errDisconnected) && !errors.Is(err, errLost) {
+		c.sendRefusal(err)
 	}
-	c.sendRefusal(err)
 	c.stream.Finish()
-	stalled.Stop()
-	c.linger()
-}
-
-// linger discards input. Closing a socket with unread data would reset it before the client has read the reason.
-func (c *conn) linger() {
-	wait := closeTimeout
-	if c.nc.CloseWrite() == nil { // the client sees the end at once, so a longer wait does not delay it
-		wait = lingerTimeout
-	}
-	c.server.ReadWithin(c.nc, wait)
-	_, _ = io.Copy(io.Discard, c.nc.Conn)
 }

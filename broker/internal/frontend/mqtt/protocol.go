@@ -26,8 +26,6 @@ const (
 	operationTimeout = 30 * time.Second
 	// closeTimeout bounds each step of closing: the last acknowledgements, and then the last packet.
 	closeTimeout = time.Second
-	// lingerTimeout is how long a client that keeps sending has to read why it was disconnected.
-	lingerTimeout = 10 * time.Second
 )
 
 // Protocol is the entry for the registry.
