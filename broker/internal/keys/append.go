@@ -142,25 +142,3 @@ func (s *Service) appendHere(ctx context.Context, c appendCall) (appendReply, er
 func (c appendCall) endFrom(base record.Offset) record.Offset {
 	return base + record.Offset(record.CountOf(c.batch)) - 1
 }
-
-// findAppend returns the last offset of an earlier append with the same ID, or NoOffset. Such an append directly
-// follows the expected offset in the key's history.
-func findAppend(ctx context.Context, r *partition.Replica, c appendCall) (record.Offset, error) {
-	req := partition.KeyRequest{Key: c.key, From: c.last + 1, MaxRecords: record.CountOf(c.batch)}
-	if c.last == keyapi.NoOffset {
-		req.MaxRecords++ // this replica may still have a tombstone that the previous leader had compacted away
-	}
-	for more := true; more && req.MaxRecords > 0; {
-		res, err := r.ReadByKey(ctx, req)
-		if err != nil {
-			return keyapi.NoOffset, err
-		}
-		for _, rec := range res.Records {
-			if id, _ := rec.Header(keyapi.IDHeader); string(id) == c.appendID {
-				return rec.Offset, nil
-			}
-		}
-		more, req.From, req.MaxRecords = res.More, res.Next, req.MaxRecords-len(res.Records)
-	}
-	return keyapi.NoOffset, nil
-}

@@ -190,6 +190,15 @@ func repeats(f fixture) {
 	repeat(0)
 	repeat(client.NoOffset) // what a leader that had compacted the tombstone would have accepted
 
+	tagged := event("a")
+	tagged.Headers = []client.Header{{Key: "tag"}}
+	for _, others := range [][]*client.Record{
+		{event("a"), event("c")}, {event("c"), event("b")}, {tagged, event("b")}, {event("x"), event("a"), event("b")},
+	} {
+		f.is(errOf(keys.AppendWithID(f.ctx, "id", ada, 0, others...)), client.CodeInvalidRecord)
+	}
+	f.is(errOf(keys.AppendWithID(f.ctx, "id", ada, 1, event("b"))), client.CodeInvalidRecord)
+
 	k := f.kafka(topic, kgo.TransactionalID(topic))
 	f.is(k.BeginTransaction(), nil)
 	f.is(k.ProduceSync(f.ctx, kgo.KeySliceRecord(ada, ada)).FirstErr(), nil)

@@ -3,6 +3,7 @@
 //	keys.go       finding a key's partition and its leader
 //	read.go       the latest record and the history
 //	append.go     conditional appends and their retries
+//	repeat.go     recognizing a repeated append by its ID
 //	producers.go  the producer IDs that make those retries safe
 //	placement.go  the rule that each key is in one partition
 //	calls.go      the calls between brokers

@@ -24,6 +24,7 @@ func byKey(c caller) {
 		first.at(id).want(post, event, 412, "KEY_CONFLICT", `"last_offset":3`)
 		c.at(id).want("GET "+keys+"a/records?max=2", "", 200, `"value":""`, `"value":null`, `"more":true`)
 	}
+	repeatable.want(post, event+`{"value":"other"}`, 422, "belongs to other records", `"outcome":"failed"`)
 	repeatable.header.Set("Idempotency-Key", "another")
 	repeatable.want(post, event+event, 412)
 
