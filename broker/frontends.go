@@ -64,7 +64,7 @@ func (b *Broker) host(flags *pflag.FlagSet) frontend.Host {
 		Now: c.Seams.Now, Believed: b.believedNow, ShuttingDown: b.stopping.Load, Unchecked: b, TopicName: b.TopicName,
 		Catalog: b.currentCatalog, CaughtUp: b.CaughtUp, Version: c.Version, Addr: b.Addr, FullDisks: b.fullDisks,
 		Secured: b.guarded(), LocalCatalog: func() catalog.Catalog { return b.route.Metadata.Latest().Catalog },
-		AddrOf: b.addrOf,
+		AddrOf: b.addrOf, ExpiresAtOnce: b.expiresAtOnce,
 		Metrics: func(rest http.Handler) http.Handler {
 			b.metrics.Look(b)
 			return b.withProbes(metrics.FilteredHandler(b.metrics, b.seesTenantMetrics,
@@ -114,6 +114,18 @@ func (b *Broker) clients() (conns []frontend.ClientInfo) {
 		conns = append(conns, s.Clients()...)
 	}
 	return conns
+}
+
+func (b *Broker) expiresAtOnce(topicID [16]byte, timestampMs int64) bool {
+	name, _ := b.TopicName(topicID)
+	s := b.route.Metadata.Latest()
+	t := s.Topic(name)
+	if t == nil {
+		return false
+	}
+	c := s.LogConfig(t, b.route.ID)
+	byTimestamp := c.Deletes && c.RetentionAge >= 0 && !c.LogAppendTime
+	return byTimestamp && timestampMs < b.cfg.Seams.Now().Add(-c.RetentionAge).UnixMilli()
 }
 
 func (b *Broker) maxBatchBytes(topicID [16]byte) int {

@@ -94,6 +94,8 @@ type Host struct {
 	TopicName func(id [16]byte) (name string, ok bool)
 	// MaxBatchBytes returns a topic's max.message.bytes regardless of ACLs.
 	MaxBatchBytes func(topicID [16]byte) int
+	// ExpiresAtOnce reports, regardless of ACLs, whether a record with this timestamp is beyond a topic's retention.ms.
+	ExpiresAtOnce func(topicID [16]byte, timestampMs int64) bool
 	// Metrics returns a handler for metrics, profiles and probes that passes other requests to rest, which may be nil.
 	Metrics func(rest http.Handler) http.Handler
 }

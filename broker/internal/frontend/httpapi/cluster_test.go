@@ -143,7 +143,7 @@ func TestCluster(t *testing.T) {
 		{"manual", manual}, {"produce", produce}, {"rejections", rejections}, {"refusals", refusals}, {"read", read},
 		{"events", events}, {"many readers", manyReaders}, {"queues", queues}, {"v3", restV3}, {"schemas", schemasV3},
 		{"oversized", oversized}, {"validation", validation}, {"transactions", transactions}, {"keys", byKey},
-		{"failover", failover},
+		{"seconds", secondsTimestamps}, {"failover", failover},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c.T = t

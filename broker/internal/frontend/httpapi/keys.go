@@ -127,7 +127,7 @@ func (q *request) appendToKey() error {
 		if !valuesOnly {
 			f := it.fields(keyRecordFields)
 			r = f.content()
-			r.Timestamp = f.timestamp("timestamp", now)
+			r.Timestamp = q.recordTime(&f, now)
 			err = f.err
 		}
 		req.Records, starts = append(req.Records, r), append(starts, it.at)

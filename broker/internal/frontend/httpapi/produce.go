@@ -63,7 +63,8 @@ func (q *request) produce() error {
 		if p.fixed >= 0 && partition != p.fixed {
 			f.refuse("partition", "differs from the partition in the URL")
 		}
-		if r.Timestamp = f.timestamp("timestamp", now); f.err != nil {
+		r.Timestamp = q.recordTime(&f, now)
+		if f.err != nil {
 			return f.err
 		}
 		return p.add(it, partition, r)

@@ -168,3 +168,19 @@ func validation(c caller) {
 		c.at(id).want("POST "+path, good, 200)
 	}
 }
+
+// secondsTimestamps checks that no route acknowledges a record that retention deletes because of its timestamp's unit.
+func secondsTimestamps(c caller) {
+	const seconds = `{"key":"k","value":1,"timestamp":1798400000}`
+	path := c.create("seconds", 1, `"key.index":"true"`)
+	c.want("POST "+path, `{"key":"k","value":0}`+"\n"+seconds, 400, `"line":2`, "in milliseconds", "1970-01-21")
+	c.with("If-None-Match", "*").want("POST /v1/topics/seconds/keys/k/records", seconds, 400, "in milliseconds")
+	c.want(c.v3("seconds"), `{"timestamp":1798400000}`, 400, "in milliseconds")
+	c.want("GET /v1/topics/seconds", "", 200, `"end_offset":0`)
+
+	for i, settings := range []string{
+		`"retention.ms":-1`, `"cleanup.policy":"compact"`, `"message.timestamp.type":"LogAppendTime"`,
+	} {
+		c.want("POST "+c.create(fmt.Sprint("seconds-", i), 1, settings), seconds, 200, `"stored":1`)
+	}
+}
