@@ -37,6 +37,9 @@ func (g guard) authorizeSchemas() error {
 	switch req := g.Arg.(type) {
 	case *schemas.RegisterRequest:
 		references = req.References
+		if err == nil && req.ReusesText() { // the response has that text
+			err = g.check(api.OpRead, api.ResourceSubject, g.scoped(subject))
+		}
 	case *schemas.LookupRequest:
 		references = req.References
 	case *schemas.CheckRequest:

@@ -168,6 +168,30 @@ func TestSchemaREST(t *testing.T) {
 	r.rest("GET /subjects => 421 --registry-hosts", "Host", "other.example")
 }
 
+func TestSchemaRESTInheritsRules(t *testing.T) {
+	t.Parallel()
+	const rules = `"ruleSet":{"domainRules":[{"name":"mask"}]}`
+	owner := func(name, version string) string {
+		return `"metadata":{"properties":{"confluent:version":"` + version + `","owner":"` + name + `"}}`
+	}
+	startRegistry(t, "").rest(`
+		POST /subjects/o/versions {` + rules + `} => 422 42201
+		POST /subjects/o/versions {$1,` + owner("a", "1") + `,` + rules + `} => 200 "version":1,"id":1
+		POST /subjects/o/versions {$2} => 200 ` + owner("a", "2") + `,` + rules + `,$2
+		POST /subjects/o/versions {$2,"ruleSet":null} => 200 "version":2,"id":2
+		POST /subjects/o/versions {$1} => 200 "version":1,"id":1
+		POST /subjects/o/versions {$2,` + rules + `} => 200 "version":2,"id":2
+		POST /subjects/o {$2,` + rules + `} => 200 "version":2,"id":2
+		POST /subjects/o/versions {} => 422 42201
+		POST /subjects/o/versions {` + owner("b", "3") + `} => 200 "version":3
+		GET /subjects/o/versions/3 => 200 ` + owner("b", "3") + `,` + rules + `,$2
+		POST /subjects/o/versions {$2,"ruleSet":{}} => 200 "version":4
+		GET /subjects/o/versions/4 => 200 ` + owner("b", "4") + `,$2
+		PUT /mode/o?force=true {"mode":"IMPORT"} => 200
+		POST /subjects/o/versions {$1,"id":9,"version":5} => 200
+		GET /subjects/o/versions/5 => 200 "schemaType":"AVRO",$1`)
+}
+
 func TestSchemaRESTSecured(t *testing.T) {
 	t.Parallel()
 	dir, r := t.TempDir(), testRegistry{T: t}
@@ -191,6 +215,10 @@ func TestSchemaRESTSecured(t *testing.T) {
 		GET /schemas/ids/1 => 200 $1
 		GET /schemas/ids/2 => 403 40301
 		POST /subjects/o/versions {$2} => 403 40301`)
+	r.cli("acl add --principal User:ada --subject hidden --operation write", "", exitOK, "")
+	as("ada:secret").rest(`
+		POST /subjects/hidden/versions {$2} => 200 "id":2
+		POST /subjects/hidden/versions {"metadata":{}} => 403 40301`)
 	as("bo%40acme:secret").rest(`
 		GET /schemas/ids/1 => 404
 		POST /subjects/o/versions {$broken} => 200 "id":1`)

@@ -1,6 +1,9 @@
 package schemas
 
-import "context"
+import (
+	"context"
+	"strings"
+)
 
 // Registry has the operations of the schema registry.
 type Registry interface {
@@ -51,6 +54,11 @@ type RegisterRequest struct {
 	MaxVersions int
 	// AllowOpaque admits the type Opaque.
 	AllowOpaque bool
+}
+
+// ReusesText reports whether the request has only metadata or rules. It then applies to the latest version's schema.
+func (r *RegisterRequest) ReusesText() bool {
+	return strings.TrimSpace(r.Text) == "" && (r.Metadata != "" || r.RuleSet != "")
 }
 
 // LookupRequest names a version by its schema. Deleted includes soft-deleted versions.

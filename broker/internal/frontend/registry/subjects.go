@@ -27,6 +27,7 @@ func getVersion(q *request) (any, error) {
 }
 
 // register leaves the schema out of its response, because clients would cache it in place of the form that they sent.
+// The exception is a version that has inherited something: a serializer takes the rules to apply from the response.
 func register(q *request) (any, error) {
 	var d document
 	if err := q.decode(&d); err != nil {
@@ -38,6 +39,10 @@ func register(q *request) (any, error) {
 		req.ID, req.GUID = d.ID, d.GUID
 	}
 	v, err := q.RegisterSchema(q.ctx, req)
+	inherited := req.Metadata == "" && v.Metadata != "" || req.RuleSet == "" && v.RuleSet != ""
+	if inherited || req.ReusesText() {
+		return documentOf(v), err
+	}
 	return document{ID: v.ID, Version: v.Version, GUID: v.GUID}, err
 }
 

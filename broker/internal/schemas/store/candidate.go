@@ -22,6 +22,7 @@ const (
 type candidate struct {
 	def       *definition    // what a registration would store; it has no ID yet
 	asWritten fingerprint    // without normalisation
+	bare      bool           // the request has neither metadata nor rules, not even empty ones
 	parsed    *schema.Schema // nil for an opaque schema
 	configs   schemas.Configs
 	subject   subject
@@ -50,6 +51,7 @@ func (s *space) resolve(in schemas.Schema, deleted bool) (*definition, error) {
 
 // prepare parses a schema. With deleted, its references may be soft-deleted.
 func (r *request) prepare(name string, in schemas.Schema, normalize, deleted bool) (c candidate, err error) {
+	c.bare = in.Metadata == "" && in.RuleSet == ""
 	if err := cmp.Or(canonicalObject("metadata", &in.Metadata), canonicalObject("ruleSet", &in.RuleSet)); err != nil {
 		return c, err
 	}
@@ -99,7 +101,7 @@ func (c *candidate) normalize() (err error) {
 // matches reports whether a version has the schema. Serializers send no metadata or rules, which matches any.
 func (c *candidate) matches(v *version) bool {
 	a, b := c.def, v.def
-	return b.fingerprint == a.fingerprint || b.fingerprint == c.asWritten || a.Metadata == "" && a.RuleSet == "" &&
+	return b.fingerprint == a.fingerprint || b.fingerprint == c.asWritten || c.bare &&
 		a.Type == b.Type && a.Text == b.Text && slices.Equal(a.References, b.References)
 }
 
@@ -115,6 +117,7 @@ func (r *request) lookup(req schemas.LookupRequest) (none schemas.Version, _ err
 	if err != nil {
 		return none, err
 	}
+	c.inherit(req.Schema)
 	for _, v := range slices.Backward(versions) {
 		if c.matches(v) {
 			return v.describe(req.Subject, true), nil

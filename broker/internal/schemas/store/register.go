@@ -47,7 +47,11 @@ func (r *request) register(req schemas.RegisterRequest) (out schemas.Version, _ 
 }
 
 func (r *request) planVersion(req schemas.RegisterRequest, out *change) (*version, error) {
-	c, err := r.prepare(req.Subject, req.Schema, req.Normalize, false)
+	sent, err := r.withLatestText(req)
+	if err != nil {
+		return nil, err
+	}
+	c, err := r.prepare(req.Subject, sent, req.Normalize, false)
 	live := c.subject.visible(false)
 	switch {
 	case err != nil:
@@ -57,13 +61,20 @@ func (r *request) planVersion(req schemas.RegisterRequest, out *change) (*versio
 	case req.MustExist && len(live) == 0:
 		return nil, noSubject(req.Subject)
 	}
+	c.inherit(sent)
 	for _, v := range slices.Backward(live) {
 		if !req.Repeat && c.matches(v) && cmp.Or(req.ID, v.def.id) == v.def.id && cmp.Or(req.Version, v.number) == v.number {
 			return v, nil
 		}
 	}
 	number, err := c.newNumber(req)
+	if err == nil && sent.Metadata == "" {
+		err = c.renumber(number)
+	}
 	if err != nil {
+		return nil, err
+	}
+	if err := checkSchema(c.def.Schema, req.AllowOpaque); err != nil { // what it inherits counts toward its size
 		return nil, err
 	}
 	if level := cmp.Or(c.configs.Own.Level, req.Level, c.configs.Effective.Level); req.ID == 0 {
