@@ -30,6 +30,9 @@ type Delivery struct {
 	asked, held int64
 }
 
+// Size is the memory that all receives share, in bytes.
+func (ds *Deliveries) Size() int64 { return ds.budget.size }
+
 // Begin returns the context for a receive of up to maxBytes, or of the default size for 0.
 func (ds *Deliveries) Begin(ctx context.Context, maxBytes int) (context.Context, *Delivery) {
 	if ds == nil {

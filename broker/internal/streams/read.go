@@ -1,10 +1,8 @@
 package streams
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -122,45 +120,4 @@ func Read(ctx context.Context, b api.Broker, s *Stream, req ReadRequest) (ReadRe
 			return ReadResult{}, err
 		}
 	}
-}
-
-func readPartition(ctx context.Context, b api.Broker, tp api.TopicPartition, req ReadRequest) (ReadResult, error) {
-	limit := min(req.MaxBytes, max(req.MaxRecords, 16)<<12) // a reader of few records discards the rest
-	for {
-		results, err := anywhere.Fetch(ctx, b, api.FetchRequest{
-			Partitions: []api.FetchPartition{{TopicPartition: tp, Offset: req.Offset, MaxBytes: limit}},
-			MaxBytes:   limit, MaxWait: req.MaxWait, Isolation: record.ReadCommitted,
-		})
-		if err != nil {
-			return ReadResult{}, err
-		}
-		if err = results[0].Err; err == nil {
-			return decode(&results[0], req)
-		}
-		e, ok := errors.AsType[*api.Error](err)
-		if !ok || e.Code != api.CodeOffsetOutOfRange || req.Offset >= e.LogStart {
-			return ReadResult{}, err
-		}
-		req.Offset = e.LogStart
-	}
-}
-
-var errFull = errors.New("the result is full")
-
-func decode(read *api.FetchResult, req ReadRequest) (ReadResult, error) {
-	out, size := ReadResult{Next: max(read.Next, req.Offset)}, 0
-	err := anywhere.Records(read, req.Offset, func(r *record.Record) error {
-		size += len(r.Key) + len(r.Value)
-		if n := len(out.Records); n > 0 && (n >= req.MaxRecords || size > req.MaxBytes) {
-			out.Next = r.Offset
-			return errFull
-		}
-		out.Records = append(out.Records, Record{r.Offset, r.Timestamp, bytes.Clone(r.Key), bytes.Clone(r.Value)})
-		return nil
-	})
-	if err != nil && !errors.Is(err, errFull) {
-		return ReadResult{}, err
-	}
-	out.Behind = out.Next < read.Stable
-	return out, nil
 }

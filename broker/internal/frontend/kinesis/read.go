@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"strings"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
@@ -13,14 +12,33 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-const readRecordsMax = 10_000
+// The limits of a response. Its first record may be larger than a limit in bytes.
+const (
+	readRecordsMax = 10_000
+	pageBytesMax   = 10 << 20
+	// pageBytesMin lets a consumer that polls once a second read the 2 MiB of an AWS shard, in records of any size up
+	// to 1 MiB.
+	pageBytesMin = 3 << 20
+	// probeBytes is what a read reserves under a memory limit, until it has found a backlog.
+	probeBytes = 1 << 20
+	// eventBytesMax is for SubscribeToShard, whose next event follows at once.
+	eventBytesMax = 4 << 20
+)
 
-// readBytes is how much one response carries, unless its first record is larger.
-func (s *server) readBytes() int {
+// pageBytes is how much GetRecords returns.
+func (s *server) pageBytes() int {
 	if s.front.Limited() {
-		return 1 << 20
+		return int(min(max(s.front.Deliveries.Size()/4, pageBytesMin), pageBytesMax))
 	}
-	return 4 << 20
+	return pageBytesMax
+}
+
+// eventBytes is how much an event of SubscribeToShard carries.
+func (s *server) eventBytes() int {
+	if s.front.Limited() {
+		return probeBytes
+	}
+	return eventBytesMax
 }
 
 type startingPosition struct {
@@ -109,17 +127,32 @@ func (c *call) getRecords(ctx context.Context, req *getRecordsRequest) error {
 	if _, err := (streamRef{&t.Stream, req.StreamARN}).name(); err != nil {
 		return err
 	}
-	ctx, memory := c.front.Deliveries.Begin(ctx, c.readBytes())
-	defer memory.Close()
-	result, ended, err := c.read(ctx, &t, cmp.Or(value(req.Limit), readRecordsMax), 0)
-	if err != nil {
-		return err
+	want := streams.ReadRequest{MaxRecords: cmp.Or(value(req.Limit), readRecordsMax), MaxBytes: c.pageBytes()}
+	if c.front.Limited() { // the polls of consumers that have caught up must not queue for the memory of full pages
+		probe := want
+		probe.MaxBytes = probeBytes
+		if sent, err := c.sendPage(ctx, t, probe, true); sent || err != nil {
+			return err
+		}
 	}
-	if !ended {
+	_, err = c.sendPage(ctx, t, want, false)
+	return err
+}
+
+// sendPage answers GetRecords. With ifComplete, it sends nothing if the limit in bytes has cut the page short.
+func (c *call) sendPage(ctx context.Context, t token, want streams.ReadRequest, ifComplete bool) (sent bool, _ error) {
+	ctx, memory := c.front.Deliveries.Begin(ctx, want.MaxBytes)
+	defer memory.Close()
+	s, got, err := c.read(ctx, &t, want)
+	if err != nil || ifComplete && got.Behind && len(got.Records) < want.MaxRecords {
+		return false, err
+	}
+	result := c.recordsOf(s, t.Shard, got)
+	if !got.Ended {
 		result["NextShardIterator"] = t.encode(c.now())
 	}
 	defer memory.Sending(frontend.ConnOf(c.r))()
-	return c.ok(result)
+	return true, c.ok(result)
 }
 
 type outputRecord struct {
@@ -128,26 +161,31 @@ type outputRecord struct {
 	Data                         []byte
 }
 
-// read advances an iterator. The result has the members that GetRecords and SubscribeToShard have in common.
-func (c *call) read(ctx context.Context, t *token, limit int, wait time.Duration) (_ object, ended bool, err error) {
-	s, err := c.cached(ctx, streamRef{StreamName: &t.Stream},
+// read advances an iterator. want has the limits.
+func (c *call) read(
+	ctx context.Context, t *token, want streams.ReadRequest,
+) (s *streams.Stream, got streams.ReadResult, err error) {
+	s, err = c.cached(ctx, streamRef{StreamName: &t.Stream},
 		func(s *streams.Stream) bool { return s.TopicID == t.TopicID && s.Find(t.Shard) != nil })
 	if err != nil {
-		return nil, false, err
+		return nil, got, err
 	} else if s.TopicID != t.TopicID {
-		return nil, false, noStream(t.Stream)
+		return nil, got, noStream(t.Stream)
 	}
-	got, err := streams.Read(ctx, c.broker, s,
-		streams.ReadRequest{Shard: t.Shard, Offset: t.Offset, MaxRecords: limit, MaxBytes: c.readBytes(), MaxWait: wait})
-	if err != nil {
-		return nil, false, err
+	want.Shard, want.Offset = t.Shard, t.Offset
+	if got, err = streams.Read(ctx, c.broker, s, want); err == nil {
+		t.Offset = got.Next
 	}
-	t.Offset = got.Next
+	return s, got, err
+}
+
+// recordsOf returns the members that GetRecords and SubscribeToShard have in common.
+func (c *call) recordsOf(s *streams.Stream, id shard.ID, got streams.ReadResult) object {
 	result := object{"MillisBehindLatest": c.lagMs(got), "Records": each(got.Records, func(r streams.Record) outputRecord {
 		if r.Value == nil {
 			r.Value = []byte{}
 		}
-		return outputRecord{sequenceOf(s, t.Shard, r.Offset), validText(string(r.Key)), millis(r.TimeMs), r.Value}
+		return outputRecord{sequenceOf(s, id, r.Offset), validText(string(r.Key)), millis(r.TimeMs), r.Value}
 	})}
 	if got.Ended {
 		result["ChildShards"] = each(got.Children, func(sh shard.Shard) object {
@@ -155,7 +193,7 @@ func (c *call) read(ctx context.Context, t *token, limit int, wait time.Duration
 				"ParentShards": each(sh.Parents, shard.ID.String)}
 		})
 	}
-	return result, got.Ended, nil
+	return result
 }
 
 // lagMs is 0 only for a reader that has caught up.

@@ -71,12 +71,14 @@ func (s *subscription) step(ctx context.Context, wait time.Duration) (err error)
 			return s.sendRecords(object{"Records": []outputRecord{}, "MillisBehindLatest": pause.Milliseconds()})
 		}
 	}
-	ctx, memory := s.front.Deliveries.Begin(ctx, s.readBytes())
+	ctx, memory := s.front.Deliveries.Begin(ctx, s.eventBytes())
 	defer memory.Close()
-	var event object
-	if event, s.ended, err = s.read(ctx, &s.iterator, readRecordsMax, wait); err != nil {
+	stream, got, err := s.read(ctx, &s.iterator,
+		streams.ReadRequest{MaxRecords: readRecordsMax, MaxBytes: s.eventBytes(), MaxWait: wait})
+	if err != nil {
 		return err
 	}
+	s.ended = got.Ended
 	defer memory.Sending(frontend.ConnOf(s.r))()
 	if !s.begun {
 		s.begun = true
@@ -86,7 +88,7 @@ func (s *subscription) step(ctx context.Context, wait time.Duration) (err error)
 			return err
 		}
 	}
-	return s.sendRecords(event)
+	return s.sendRecords(s.recordsOf(stream, s.iterator.Shard, got))
 }
 
 func (s *subscription) sendRecords(event object) error {
