@@ -102,8 +102,8 @@ ci: ## What CI runs: tests, format, vet, lint, race detector, generated code, co
 ##@ Generate files
 .PHONY: docs proto proto-check
 
-docs: check-go ## Generate docs/reference/cli.md and docs/reference/configuration.md
-	$(GO) test -count=1 ./cmd/flotilla -run '^TestReferencePages$$' -update
+docs: check-go ## Generate the references of the CLI, configuration, error codes and metrics
+	$(GO) test -count=1 ./cmd/flotilla ./broker/metrics -run '^TestReferencePages$$' -update
 
 proto: check-go ## Generate the gRPC code from proto/
 	cd proto && $(GO) run $(BUF) lint && $(GO) run $(BUF) generate
@@ -209,7 +209,14 @@ conformance-registry: build ## Run Confluent's Python serializers and franz-go's
 	$(GO) -C broker/registry/conformance test -count=1 -v . $(ARGS)
 
 ##@ Test with other systems
-.PHONY: test-console test-monitoring test-object-store test-mirror test-chart test-kubernetes
+.PHONY: test-examples test-console test-monitoring test-object-store test-mirror test-chart test-kubernetes
+
+test-examples: build ## Run the manual's examples with real clients (needs Linux, Python, Java, Maven, ip, curl, kcat, grpcurl and mosquitto-clients)
+	@test -x bin/examples-python/bin/python || python3 -m venv bin/examples-python
+	@bin/examples-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/docs/testdata/requirements.txt
+	@test -d bin/jms-jars || mvn -q -B -f broker/jms/conformance/pom.xml dependency:copy-dependencies \
+		-DoutputDirectory='$(CURDIR)/bin/jms-jars'
+	$(GO) test -count=1 -v ./scripts/docs -run '^TestClientExamples$$' -clients '$(CURDIR)/bin' $(ARGS)
 
 test-console: build ## Test the web console in Chromium, if installed
 	cd broker/console/browsertest && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v . $(ARGS)

@@ -254,7 +254,7 @@ func TestMetricsDocumented(t *testing.T) {
 		Payload: &pb.ProduceRequest_Batch{Batch: batchOf(t, 0, "x")}}); err == nil {
 		t.Fatal("an append to a topic that does not exist was stored")
 	}
-	page, err := os.ReadFile("../../docs/operating/monitoring.md")
+	page, err := os.ReadFile("../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,6 @@
 //	state.go     what is looked at when somebody scrapes (gauges)
 //	server.go    the listener, which the console shares
 //
-// docs/operating/monitoring.md lists the names. Counting costs an atomic add or two per batch, request or
+// docs/reference/metrics.md lists the names. Counting costs an atomic add or two per batch, request or
 // fsync, not per record. What takes a look around is done at scrape time only, and not twice at a time.
 package metrics

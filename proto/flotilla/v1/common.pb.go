@@ -40,26 +40,26 @@ const (
 type ErrorCode int32
 
 const (
-	// A bug in the broker. [INTERNAL]
+	// An unexpected error in the broker. Its log has the cause. [INTERNAL]
 	ErrorCode_ERROR_CODE_UNSPECIFIED ErrorCode = 0
-	// The request itself is malformed or contradicts itself. [INVALID_ARGUMENT]
+	// The request is malformed, contradicts itself or exceeds a limit. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_INVALID_REQUEST ErrorCode = 1
-	// No such topic, or no such partition of it. Retriable shortly after a creation. [NOT_FOUND]
+	// The topic or partition does not exist. One that was just created may appear shortly. [NOT_FOUND]
 	ErrorCode_ERROR_CODE_UNKNOWN_TOPIC_OR_PARTITION ErrorCode = 2
 	// This broker does not lead the partition; ErrorDetail.leader names the one that does, if known. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_NOT_LEADER ErrorCode = 3
-	// An election is under way. [UNAVAILABLE]
+	// The partition has no leader. An election is in progress, or a majority of its replicas is down. [UNAVAILABLE]
 	ErrorCode_ERROR_CODE_LEADER_NOT_AVAILABLE ErrorCode = 4
 	// The outcome is unknown: the append may or may not become part of the log. An idempotent producer
 	// retries safely. [DEADLINE_EXCEEDED]
 	ErrorCode_ERROR_CODE_REQUEST_TIMED_OUT ErrorCode = 5
-	// The record batch fails its CRC or its structure is damaged. [DATA_LOSS]
+	// The record batch fails its CRC, or its structure is corrupt. [DATA_LOSS]
 	ErrorCode_ERROR_CODE_CORRUPT_BATCH ErrorCode = 6
-	// Larger than the topic's max.message.bytes. [INVALID_ARGUMENT]
+	// The batch is larger than the topic's max.message.bytes. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_MESSAGE_TOO_LARGE ErrorCode = 7
-	// The batch is well-formed but not acceptable: wrong magic, no records, control batch. [INVALID_ARGUMENT]
+	// The batch is well-formed but refused, for example because it is empty or fails schema validation. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_INVALID_RECORD ErrorCode = 8
-	// Before the log start or past the high watermark; the detail carries both bounds. [OUT_OF_RANGE]
+	// The offset is before the log start or past the high watermark. The detail carries both bounds. [OUT_OF_RANGE]
 	ErrorCode_ERROR_CODE_OFFSET_OUT_OF_RANGE ErrorCode = 9
 	// The sequence number leaves a gap after the producer's last batch. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_OUT_OF_ORDER_SEQUENCE ErrorCode = 10
@@ -67,13 +67,13 @@ const (
 	ErrorCode_ERROR_CODE_DUPLICATE_SEQUENCE ErrorCode = 11
 	// A newer producer epoch fences this producer. [ABORTED]
 	ErrorCode_ERROR_CODE_PRODUCER_FENCED ErrorCode = 12
-	// The append was conditional on a next offset that is not the current one. [FAILED_PRECONDITION]
+	// A conditional append expected another offset than the partition's next one. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_EXPECTED_OFFSET_MISMATCH ErrorCode = 13
-	// The disk is full on the leader or on too many replicas; reads go on, produce again later. [RESOURCE_EXHAUSTED]
+	// A disk is full, or a limit such as max.unsettled.bytes is reached. Reads continue. [RESOURCE_EXHAUSTED]
 	ErrorCode_ERROR_CODE_STORAGE_FULL ErrorCode = 14
 	// Too many bytes are in flight; slow down and retry. [RESOURCE_EXHAUSTED]
 	ErrorCode_ERROR_CODE_THROTTLED ErrorCode = 15
-	// The replica's disk failed or its log is damaged; it is being replaced. [UNAVAILABLE]
+	// The replica's disk has failed or its log is corrupt. The replica is being replaced. [UNAVAILABLE]
 	ErrorCode_ERROR_CODE_STORAGE_ERROR ErrorCode = 16
 	// The group's coordinator is another broker; ErrorDetail.leader names it. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_NOT_COORDINATOR ErrorCode = 17
@@ -89,31 +89,31 @@ const (
 	ErrorCode_ERROR_CODE_INCONSISTENT_PROTOCOL ErrorCode = 22
 	// Another member has taken over this instance ID. [ABORTED]
 	ErrorCode_ERROR_CODE_FENCED_INSTANCE ErrorCode = 23
-	// Session timeout outside the broker's limits. [INVALID_ARGUMENT]
+	// The session timeout is outside the broker's limits. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_INVALID_SESSION_TIMEOUT ErrorCode = 24
 	// The group has members, so it cannot be deleted or its offsets reset. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_GROUP_NOT_EMPTY ErrorCode = 25
-	// No such group. [NOT_FOUND]
+	// The group does not exist. [NOT_FOUND]
 	ErrorCode_ERROR_CODE_UNKNOWN_GROUP ErrorCode = 26
-	// The group has as many members as it may, or the broker as many groups. [RESOURCE_EXHAUSTED]
+	// The group has reached its limit on members. [RESOURCE_EXHAUSTED]
 	ErrorCode_ERROR_CODE_GROUP_FULL ErrorCode = 27
 	// The metadata of an offset commit is longer than allowed. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_OFFSET_METADATA_TOO_LARGE ErrorCode = 28
-	// [ALREADY_EXISTS]
+	// A topic with this name exists. [ALREADY_EXISTS]
 	ErrorCode_ERROR_CODE_TOPIC_ALREADY_EXISTS ErrorCode = 29
-	// [INVALID_ARGUMENT]
+	// The topic's name is invalid or reserved, or collides with that of another topic. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_INVALID_TOPIC ErrorCode = 30
-	// [INVALID_ARGUMENT]
+	// The number of partitions is invalid or exceeds a limit. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_INVALID_PARTITIONS ErrorCode = 31
-	// Fewer brokers than the replication factor asks for. [FAILED_PRECONDITION]
+	// The replication factor is invalid, or exceeds the number of brokers. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_INVALID_REPLICATION_FACTOR ErrorCode = 32
-	// Unknown setting, or a value out of its range. [INVALID_ARGUMENT]
+	// The setting is unknown, or its value is not allowed. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_INVALID_CONFIG ErrorCode = 33
 	// The metadata group has no leader at the moment. [UNAVAILABLE]
 	ErrorCode_ERROR_CODE_CONTROLLER_NOT_AVAILABLE ErrorCode = 34
-	// No such broker. [NOT_FOUND]
+	// No broker has this ID. [NOT_FOUND]
 	ErrorCode_ERROR_CODE_UNKNOWN_BROKER ErrorCode = 35
-	// The request cannot be honoured in the cluster's present state. [FAILED_PRECONDITION]
+	// A limit or the cluster's state forbids the request, for example a write to a mirrored topic. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_POLICY_VIOLATION ErrorCode = 36
 	// The broker is shutting down. [UNAVAILABLE]
 	ErrorCode_ERROR_CODE_SHUTTING_DOWN ErrorCode = 37
@@ -121,17 +121,17 @@ const (
 	ErrorCode_ERROR_CODE_UNSUPPORTED_COMPRESSION ErrorCode = 38
 	// A consumer's leader epoch is older than the partition's. [ABORTED]
 	ErrorCode_ERROR_CODE_FENCED_LEADER_EPOCH ErrorCode = 39
-	// A timestamp is too far from the broker's clock, or a request's limits are impossible. [INVALID_ARGUMENT]
+	// A record's timestamp is too far from the broker's clock. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_INVALID_TIMESTAMP ErrorCode = 40
-	// A Kafka client is to come back with a member ID; clients of this API never see it. [FAILED_PRECONDITION]
+	// A Kafka client must join again with the member ID in the response. Other clients never get this. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_MEMBER_ID_REQUIRED ErrorCode = 41
-	// The partition is led as the election would have it. [FAILED_PRECONDITION]
+	// The partition already has the leader that the election would choose. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_ELECTION_NOT_NEEDED ErrorCode = 42
-	// The preferred leader is away, or not caught up. [UNAVAILABLE]
+	// The preferred leader is offline or has not caught up. [UNAVAILABLE]
 	ErrorCode_ERROR_CODE_PREFERRED_LEADER_NOT_AVAILABLE ErrorCode = 43
-	// No replica may lead. [UNAVAILABLE]
+	// No replica is able to lead the partition. [UNAVAILABLE]
 	ErrorCode_ERROR_CODE_ELIGIBLE_LEADERS_NOT_AVAILABLE ErrorCode = 44
-	// The brokers named for a partition cannot be. [INVALID_ARGUMENT]
+	// The list of brokers for a partition is invalid. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_INVALID_REPLICA_ASSIGNMENT ErrorCode = 45
 	// There is no reassignment to cancel. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_NO_REASSIGNMENT_IN_PROGRESS ErrorCode = 46
@@ -139,57 +139,57 @@ const (
 	ErrorCode_ERROR_CODE_REASSIGNMENT_IN_PROGRESS ErrorCode = 47
 	// Members of the group subscribe to the topic. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_GROUP_SUBSCRIBED_TO_TOPIC ErrorCode = 48
-	// The last transaction of the transactional ID is still being ended. [ABORTED]
+	// The previous transaction of this transactional ID is still being completed. [ABORTED]
 	ErrorCode_ERROR_CODE_CONCURRENT_TRANSACTIONS ErrorCode = 49
 	// There is no transaction to end, or it was decided otherwise. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_INVALID_TRANSACTION_STATE ErrorCode = 50
-	// The transactional ID belongs to another producer, or was forgotten: begin anew with Transactions.Init. [FAILED_PRECONDITION]
+	// The transactional ID belongs to another producer, or has expired. Call Transactions.Init again. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_UNKNOWN_PRODUCER ErrorCode = 51
-	// The timeout of transactions is above transaction.max.timeout.ms. [INVALID_ARGUMENT]
+	// The transaction timeout is above transaction.max.timeout.ms. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_INVALID_TRANSACTION_TIMEOUT ErrorCode = 52
-	// The transaction cannot go on: abort it, and begin another one. [ABORTED]
+	// The transaction cannot continue. Abort it, and begin another. [ABORTED]
 	ErrorCode_ERROR_CODE_TRANSACTION_ABORTABLE ErrorCode = 53
-	// A transaction that is not over yet may change the committed offset. [ABORTED]
+	// An open transaction may still change the committed offset. [ABORTED]
 	ErrorCode_ERROR_CODE_UNSTABLE_OFFSETS ErrorCode = 54
-	// [NOT_FOUND]
+	// The transactional ID does not exist. [NOT_FOUND]
 	ErrorCode_ERROR_CODE_UNKNOWN_TRANSACTIONAL_ID ErrorCode = 55
 	// The marker comes from an earlier coordinator, or is for an earlier transaction. [ABORTED]
 	ErrorCode_ERROR_CODE_TRANSACTION_COORDINATOR_FENCED ErrorCode = 56
-	// The message of a queue is not, or no longer, this worker's: its lock has ended. [FAILED_PRECONDITION]
+	// The worker does not hold the message's lock, usually because the lock has expired. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_LOCK_LOST ErrorCode = 57
 	// The key's last offset is not the expected one. Nothing was stored. [ABORTED]
 	ErrorCode_ERROR_CODE_KEY_CONFLICT ErrorCode = 58
 	// The topic does not have key.index=true. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_NO_KEY_INDEX ErrorCode = 59
-	// Wrong user or password, or none at all. [UNAUTHENTICATED]
+	// The credentials are missing, wrong or expired. [UNAUTHENTICATED]
 	ErrorCode_ERROR_CODE_AUTHENTICATION_FAILED ErrorCode = 60
-	// No such way to log in. [INVALID_ARGUMENT]
+	// The broker does not offer this authentication mechanism. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_UNSUPPORTED_MECHANISM ErrorCode = 61
-	// A message of a login that was not begun. [FAILED_PRECONDITION]
+	// An authentication message arrived before its handshake. [FAILED_PRECONDITION]
 	ErrorCode_ERROR_CODE_INVALID_LOGIN ErrorCode = 62
-	// No such user. [NOT_FOUND]
+	// The user does not exist. [NOT_FOUND]
 	ErrorCode_ERROR_CODE_UNKNOWN_USER ErrorCode = 63
-	// A user's name or credential cannot be. [INVALID_ARGUMENT]
+	// The user name or credential is not allowed. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_UNACCEPTABLE_CREDENTIAL ErrorCode = 64
-	// Something is in a request more than once. [INVALID_ARGUMENT]
+	// The request names the same resource more than once. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_DUPLICATE_RESOURCE ErrorCode = 65
-	// The caller may not do that with the topic. Whether the topic exists is not told. [PERMISSION_DENIED]
+	// The ACLs do not allow this operation on the topic, which may or may not exist. [PERMISSION_DENIED]
 	ErrorCode_ERROR_CODE_TOPIC_NOT_AUTHORIZED ErrorCode = 66
-	// The same for a consumer group. [PERMISSION_DENIED]
+	// The ACLs do not allow this operation on the group. [PERMISSION_DENIED]
 	ErrorCode_ERROR_CODE_GROUP_NOT_AUTHORIZED ErrorCode = 67
-	// The same for the cluster. [PERMISSION_DENIED]
+	// The ACLs do not allow this operation on the cluster. [PERMISSION_DENIED]
 	ErrorCode_ERROR_CODE_CLUSTER_NOT_AUTHORIZED ErrorCode = 68
-	// The same for a transactional ID. [PERMISSION_DENIED]
+	// The ACLs do not allow this operation on the transactional ID. [PERMISSION_DENIED]
 	ErrorCode_ERROR_CODE_TRANSACTIONAL_ID_NOT_AUTHORIZED ErrorCode = 69
-	// Only members of Kafka's newer consumer protocol get the following. The member's epoch is not the group's: it has to give up its partitions and join anew. [ABORTED]
+	// The member's epoch is outdated (KIP-848). It must give up its partitions and join again. [ABORTED]
 	ErrorCode_ERROR_CODE_FENCED_MEMBER_EPOCH ErrorCode = 80
-	// The member's epoch has changed: try again with the new one. [ABORTED]
+	// The member's epoch has changed (KIP-848). Retry with the new one. [ABORTED]
 	ErrorCode_ERROR_CODE_STALE_MEMBER_EPOCH ErrorCode = 81
 	// Another member has this instance ID, and has not left. [ALREADY_EXISTS]
 	ErrorCode_ERROR_CODE_UNRELEASED_INSTANCE ErrorCode = 82
 	// There is no assignor of that name. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_UNSUPPORTED_ASSIGNOR ErrorCode = 83
-	// The regular expression of a subscription cannot be read. [INVALID_ARGUMENT]
+	// The regular expression of a subscription is invalid. [INVALID_ARGUMENT]
 	ErrorCode_ERROR_CODE_INVALID_REGEXP ErrorCode = 84
 )
 
