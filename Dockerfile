@@ -1,7 +1,7 @@
 # Flotilla on an empty base: one static binary, no shell, not root.
 #
 #   docker build -t flotilla .
-#   docker run --rm -p 127.0.0.1:7070-7101:7070-7101 flotilla      # a development cluster; see docs/start/install.md
+#   docker run --rm -p 127.0.0.1:7070-7148:7070-7148 flotilla      # a development cluster; see docs/start/install.md
 
 FROM golang:1.26 AS build
 WORKDIR /src

@@ -29,6 +29,8 @@ type block struct {
 	line     int // of the first line of code, from 1
 	code     string
 	skipped  bool // preceded by <!-- not run: reason -->
+
+	needsClients bool // preceded by <!-- run with clients -->
 }
 
 func parsePage(text string) page {
@@ -40,7 +42,10 @@ func parsePage(text string) page {
 		switch {
 		case fence == "" && m != nil:
 			indent, fence = m[1], m[2]
-			p.blocks = append(p.blocks, block{language: m[3], line: i + 2, skipped: notRun.MatchString(previous)})
+			p.blocks = append(p.blocks, block{
+				language: m[3], line: i + 2,
+				skipped: notRun.MatchString(previous), needsClients: previous == "<!-- run with clients -->",
+			})
 		case fence == "":
 			prose = append(prose, line)
 		case m != nil && m[3] == "" && strings.HasPrefix(m[2], fence):
@@ -88,12 +93,13 @@ func TestParsePage(t *testing.T) {
 		"# Pub/Sub and `queue.lock.ms`",
 		"<!-- not run: needs root -->",
 		"```sh", "# comment [a](b)", "```",
+		"<!-- run with clients -->",
 		"   ```go", "   package main", "   ```",
 		"## Limits", "## [Limits](limits.md#all)",
 		"`f[T](x)`", "[ref]: other.md",
 	}, "\n"))
 	for _, c := range []struct{ got, want any }{
-		{p.blocks, []block{{"sh", 4, "# comment [a](b)\n", true}, {"go", 7, "package main\n", false}}},
+		{p.blocks, []block{{"sh", 4, "# comment [a](b)\n", true, false}, {"go", 8, "package main\n", false, true}}},
 		{p.anchors(), []string{"pubsub-and-queuelockms", "limits", "limits-1"}},
 		{p.links(), []string{"limits.md#all", "other.md"}},
 	} {

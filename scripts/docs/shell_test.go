@@ -25,25 +25,21 @@ var (
 
 const pageTimeout = 3 * time.Minute
 
-// TestShellExamples runs the sh blocks of each page in order, in one shell and an empty directory.
+// TestShellExamples runs the sh blocks of Getting started in order, in one shell and an empty directory.
 func TestShellExamples(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the binary and starts clusters")
 	}
 	binary := filepath.Join(t.TempDir(), "flotilla")
 	goBuild(t, "-o", binary, "./cmd/flotilla")
-	for _, name := range []string{"README.md", "docs/start/getting-started.md"} {
-		t.Run(name, func(t *testing.T) {
-			text, err := os.ReadFile(filepath.Join(root, name))
-			if err != nil {
-				t.Fatal(err)
-			}
-			out, err := runPage(t, binary, string(text))
-			t.Log(out)
-			if err != nil {
-				t.Error(err)
-			}
-		})
+	text, err := os.ReadFile(filepath.Join(root, "docs/start/getting-started.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := runPage(t, binary, string(text))
+	t.Log(out)
+	if err != nil {
+		t.Error(err)
 	}
 }
 
@@ -52,7 +48,7 @@ func shellScript(p page) (string, error) {
 	const prelude = `set -euo pipefail; trap 'echo "line $LINENO failed: $BASH_COMMAND" >&2' ERR` + "\n"
 	script := prelude
 	for _, b := range p.blocks {
-		if b.language != "sh" || b.skipped {
+		if b.language != "sh" || b.skipped || b.needsClients {
 			continue
 		}
 		if found := namesAddress.FindString(b.code); found != "" {
@@ -142,6 +138,7 @@ func TestRunPage(t *testing.T) {
 		{"other programs", "go version", "command not found", true},
 		{"one shell", "a=kept\n```\n```sh\necho $a", "kept", false},
 		{"skipped block", "echo ran\n```\n<!-- not run: fails -->\n```sh\nfalse", "ran", false},
+		{"block for clients", "echo ran\n```\n<!-- run with clients -->\n```sh\nfalse", "ran", false},
 		{"failure", "true\n```\ntext\n```sh\nfalse | cat\ntrue", "line 6 failed", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {

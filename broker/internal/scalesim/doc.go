@@ -2,7 +2,7 @@
 //
 // Each broker runs the real metadata group, controller, leader reporter, peer transport and gossip. Its partition
 // replicas are a model. Virtual time makes computation free, so the simulation charges for processors, disks and the
-// network. docs/reference/performance.md lists the assumptions.
+// network. docs/internals/large-clusters.md lists the assumptions.
 //
 //	costs.go, cpu.go      what work costs, and the processors that it waits for
 //	net.go, gossip.go     connections and packets

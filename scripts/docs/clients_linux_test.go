@@ -1,0 +1,101 @@
+package docs
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+var clientsDir = flag.String("clients", "", "directory with flotilla and the clients; see 'make test-examples'")
+
+// clientsPrelude starts the cluster on its default ports, in a network that has only a loopback interface.
+const clientsPrelude = `set -euo pipefail
+ip link set lo up
+: > ready
+flotilla dev > ready 2> dev.log &
+until grep -q '^ready' ready; do kill -0 $!; sleep 0.1; done
+`
+
+// interpreters has the command that runs a block of each language. Shell blocks of one page share their variables.
+var interpreters = map[string]string{"sh": "source", "python": "python3", "java": "java"}
+
+// TestClientExamples runs the blocks marked <!-- run with clients --> as they are written, against 'flotilla dev'. If
+// the next block is a text block, it must equal the standard output. Each page gets its own network namespace, so an
+// example can reach neither a developer's cluster nor a cloud service.
+func TestClientExamples(t *testing.T) {
+	if *clientsDir == "" {
+		t.Skip("needs third-party clients: run 'make test-examples'")
+	}
+	for _, tool := range strings.Fields("bash curl grpcurl ip java kcat mosquitto_pub mosquitto_sub") {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Fatalf("install %s: %v", tool, err)
+		}
+	}
+	documents(t, func(path, text string) {
+		blocks := parsePage(text).blocks
+		if slices.ContainsFunc(blocks, func(b block) bool { return b.needsClients }) {
+			t.Run(filepath.Base(path), func(t *testing.T) { checkClientExamples(t, blocks) })
+		}
+	})
+}
+
+func checkClientExamples(t *testing.T, blocks []block) {
+	t.Helper()
+	dir := t.TempDir()
+	script := clientsPrelude
+	for _, b := range blocks {
+		if !b.needsClients {
+			continue
+		}
+		interpreter, ok := interpreters[b.language]
+		if !ok {
+			t.Fatalf("line %d: cannot run %q", b.line, b.language)
+		}
+		source := fmt.Sprintf("line%d.%s", b.line, b.language)
+		writeFile(t, filepath.Join(dir, source), b.code)
+		script += fmt.Sprintf("echo running line %d; %s ./%s > line%[1]d.out\n", b.line, interpreter, source)
+	}
+	if log, err := runIsolated(t, dir, script); err != nil {
+		t.Fatalf("%v\n%s", err, log)
+	}
+	for i, shown := range blocks[1:] {
+		example := blocks[i]
+		if !example.needsClients || shown.language != "text" {
+			continue
+		}
+		out, err := os.ReadFile(filepath.Join(dir, fmt.Sprintf("line%d.out", example.line)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.TrimSpace(string(out)) != strings.TrimSpace(shown.code) {
+			t.Errorf("line %d printed:\n%s\nbut the page shows:\n%s", example.line, out, shown.code)
+		}
+	}
+}
+
+// runIsolated runs a script in new namespaces. The shell is the first process there, so all others end with it.
+func runIsolated(t *testing.T, dir, script string) ([]byte, error) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "bash", "-c", script)
+	cmd.Dir = dir
+	cmd.Env = []string{
+		fmt.Sprintf("PATH=%s:%[1]s/examples-python/bin:%s", *clientsDir, os.Getenv("PATH")),
+		"CLASSPATH=" + *clientsDir + "/jms-jars/*",
+		"HOME=" + dir, "AWS_EC2_METADATA_DISABLED=true", "NO_GCE_CHECK=true",
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,
+		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
+		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
+	}
+	return cmd.CombinedOutput()
+}
