@@ -14,7 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/scripts/procs"
 )
 
-var lastBinary = flag.String("last-release", "", "absolute path of the binary of 7bf496b3, for TestRollingUpgrade")
+var lastBinary = flag.String("last-release", "", "absolute path of an earlier release, for TestRollingUpgrade")
 
 // wantCatalog checks that the newest metadata snapshot of a data directory has objects in place of settings.
 func wantCatalog(t *testing.T, dir fs.FS) {
@@ -27,6 +27,7 @@ func wantCatalog(t *testing.T, dir fs.FS) {
 		}
 	}
 	stored := string(try(fs.ReadFile(dir, "metadata/snapshots/"+newest+"/state.bin")).must(t))
+	stored = strings.ReplaceAll(stored, `"pubsub.schema`, "") // ordinary topic settings, which belong to no object
 	for _, prefix := range []string{`"sqs.`, `"pubsub.`} {
 		objects := strings.Count(stored, `"kind":`+prefix)
 		if keys := strings.Count(stored, prefix) - objects; objects == 0 || keys > 0 {
@@ -54,7 +55,7 @@ func TestSettingsMoveIntoTheCatalog(t *testing.T) {
 
 // TestFixtures covers stored objects only if a fixture has some.
 func TestFixtureHasCatalog(t *testing.T) {
-	files, _ := openFixture(t, "testdata/level-9.zip", "stopped")
+	files, _ := openFixture(t, "testdata/3a07c362.zip", "stopped")
 	wantCatalog(t, files)
 }
 
@@ -80,15 +81,21 @@ func TestRollingUpgrade(t *testing.T) {
 		ok(t, c.Start(t.Context(), i))
 		at(i).awaitLevel(level)
 	}
+	first := connect(t, addresses{grpc: c.Addrs()[0], kafka: c.KafkaAddrs()[0]})
+	var old feature.Level
+	first.eventually("the cluster has a feature level", func() bool {
+		old = feature.Level(try(first.admin.Status(first.ctx)).must(t).FeatureLevel)
+		return old != 0
+	})
 	for i := range 3 {
-		restart(i, *lastBinary, 8)
+		restart(i, *lastBinary, old)
 	}
 	for n, step := range []struct {
 		broker int
 		binary string
 		level  feature.Level
-	}{{0, *binary, 8}, {0, *lastBinary, 8}, {0, *binary, 8}, {1, *binary, 8}, {2, *binary, feature.Newest},
-		{0, *binary, feature.Newest}} {
+	}{{0, *binary, old}, {0, *lastBinary, old}, {0, *binary, old}, {1, *binary, old},
+		{2, *binary, feature.Newest}, {0, *binary, feature.Newest}} {
 		pair := []int{step.broker, (step.broker + 1) % 3}
 		for i, writer := range pair {
 			writeSQS(at(writer), fmt.Sprint("sqs-", n, "-", i))

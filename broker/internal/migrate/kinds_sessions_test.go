@@ -11,20 +11,16 @@ import (
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 )
 
-// writeTransacted commits over STOMP: an acknowledgement alone, and one with a send.
-func writeTransacted(s *session, name string) {
-	ch := s.channel("/")
-	ch.declare(name, nil)
-	for _, body := range []string{"one phase", "two phases", "kept"} {
-		ch.publish("", name, withBody(body))
-	}
+// stomp connects with further CONNECT headers. expect reads a frame that begins with command, and returns its header
+// ack.
+func (s *session) stomp(headers string) (send func(format string, args ...any), expect func(command string) string) {
 	conn := try(net.Dial("tcp", s.at.later("stomp"))).must(s)
-	defer conn.Close()
+	s.Cleanup(func() { _ = conn.Close() })
 	deadline, _ := s.ctx.Deadline()
 	ok(s, conn.SetDeadline(deadline))
 	frames := bufio.NewReader(conn)
-	send := func(format string, args ...any) { try(fmt.Fprintf(conn, format+"\x00", args...)).must(s) }
-	expect := func(command string) (ack string) {
+	send = func(format string, args ...any) { try(fmt.Fprintf(conn, format+"\x00", args...)).must(s) }
+	expect = func(command string) (ack string) {
 		frame := strings.TrimSpace(try(frames.ReadString(0)).must(s))
 		if !strings.HasPrefix(frame, command) {
 			s.Fatalf("got %q, want %s", frame, command)
@@ -33,8 +29,38 @@ func writeTransacted(s *session, name string) {
 		ack, _, _ = strings.Cut(ack, "\n")
 		return ack
 	}
-	send("CONNECT\naccept-version:1.2\nhost:/\n\n")
+	send("CONNECT\naccept-version:1.2\nhost:/\n%s\n", headers)
 	expect("CONNECTED")
+	return send, expect
+}
+
+const subscribeDurably = "SUBSCRIBE\nid:1\ndestination:/topic/%s\nactivemq.subscriptionName:s\n%s\n"
+
+// writeDurable leaves a durable subscription to a JMS topic, with one message.
+func writeDurable(s *session, name string) {
+	send, expect := s.stomp("client-id:" + name + "\n")
+	send(subscribeDurably, name, "receipt:1\n")
+	expect("RECEIPT")
+	send("UNSUBSCRIBE\nid:1\n\n")
+	send("SEND\ndestination:/topic/%s\npersistent:true\n\nkept", name)
+	send("DISCONNECT\nreceipt:1\n\n")
+	expect("RECEIPT")
+}
+
+func checkDurable(s *session, name string) {
+	send, expect := s.stomp("client-id:" + name + "\n")
+	send(subscribeDurably, name, "")
+	expect("MESSAGE")
+}
+
+// writeTransacted commits over STOMP: an acknowledgement alone, and one with a send.
+func writeTransacted(s *session, name string) {
+	ch := s.channel("/")
+	ch.declare(name, nil)
+	for _, body := range []string{"one phase", "two phases", "kept"} {
+		ch.publish("", name, withBody(body))
+	}
+	send, expect := s.stomp("")
 	send("SUBSCRIBE\nid:1\nack:client-individual\ndestination:/queue/%s\n\n", name)
 	acks := []string{expect("MESSAGE"), expect("MESSAGE"), expect("MESSAGE")}
 	for tx, ack := range acks[:2] {
@@ -46,6 +72,8 @@ func writeTransacted(s *session, name string) {
 		send("COMMIT\ntransaction:%d\nreceipt:1\n\n", tx)
 		expect("RECEIPT")
 	}
+	send("DISCONNECT\nreceipt:1\n\n")
+	expect("RECEIPT")
 }
 
 func checkTransacted(s *session, name string) {
