@@ -101,6 +101,9 @@ type QueueSettings struct {
 	SingleActive                         bool
 	// DeadLetterExchange and DeadLetterKey are nil if they are not set.
 	DeadLetterExchange, DeadLetterKey *string
+	// RetentionMs and RetentionBytes are a policy's retention of acknowledged messages. They are nil if it sets none,
+	// and -1 for no limit.
+	RetentionMs, RetentionBytes *int64
 }
 
 // Overflow is what a queue does at its length limit.

@@ -130,3 +130,16 @@ func TestCatchingUpAppliesNoOldPolicy(t *testing.T) {
 		t.Errorf("the queue had the limits %v", homes.limits)
 	}
 }
+
+func TestRetentionPolicy(t *testing.T) {
+	s := combine(mq.QueueDefinition{}, mq.Table{"retention-ms": -1})
+	if s.RetentionMs == nil || *s.RetentionMs != -1 || s.RetentionBytes != nil {
+		t.Errorf("settings %+v", s)
+	}
+	for value, valid := range map[any]bool{-1: true, 0: true, -2: false, "1": false} {
+		err := CheckPolicy(mq.Policy{Name: named("p"), Definition: mq.Table{"retention-bytes": value}})
+		if (err == nil) != valid {
+			t.Errorf("retention-bytes %#v: %v", value, err)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -24,7 +25,11 @@ type policy struct {
 
 // policyRules has the keys of a policy. Those without a rule tune RabbitMQ's storage and placement, and are ignored.
 var policyRules = func() map[string]rule {
-	rules := map[string]rule{"alternate-exchange": shortText}
+	rules := map[string]rule{
+		"alternate-exchange": shortText,
+		"retention-ms":       between(-1, math.MaxInt64),
+		"retention-bytes":    between(-1, math.MaxInt64),
+	}
 	for _, key := range strings.Fields(`message-ttl expires consumer-timeout max-length max-length-bytes delivery-limit
 		overflow dead-letter-exchange dead-letter-routing-key dead-letter-strategy queue-mode`) {
 		rules[key] = queueRules["x-"+key]
@@ -171,6 +176,7 @@ func combine(d mq.QueueDefinition, policy mq.Table) mq.QueueSettings {
 		MaxLength: limit("max-length"), MaxBytes: limit("max-length-bytes"), DeliveryLimit: limit("delivery-limit"),
 		MaxPriority: uint8(max(limit("max-priority"), 0)), SingleActive: d.Arguments["x-single-active-consumer"] == true,
 		DeadLetterExchange: text("dead-letter-exchange"), DeadLetterKey: text("dead-letter-routing-key"),
+		RetentionMs: optionalInteger(policy["retention-ms"]), RetentionBytes: optionalInteger(policy["retention-bytes"]),
 	}
 	if overflow := text("overflow"); overflow != nil {
 		s.Overflow = mq.Overflow(max(slices.Index(overflows, *overflow), 0))
@@ -190,6 +196,13 @@ func firstText(values ...any) *string {
 		if s, ok := v.(string); ok {
 			return new(s)
 		}
+	}
+	return nil
+}
+
+func optionalInteger(v any) *int64 {
+	if n, ok := mq.Integer(v); ok {
+		return &n
 	}
 	return nil
 }
