@@ -374,6 +374,9 @@ type TopicMetadata struct {
 	Denied bool
 	// KeyPartitioner is key.index.partitioner, or empty if the topic has no key index.
 	KeyPartitioner string
+	// Incarnation of a new topic is higher than that of all earlier topics. Unlike ID, it is the same in a mirror and in
+	// a restored topic, which keep the offsets. It is 0 in a topic that was created below feature level 10.
+	Incarnation int64
 }
 
 // PartitionMetadata is a partition as clients see it.

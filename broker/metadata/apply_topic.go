@@ -29,6 +29,7 @@ func (c *CreateTopic) apply(ch *change) (Result, error) {
 	if err := ch.s.CheckGrowth(t); err != nil {
 		return Result{}, err
 	}
+	t.Incarnation = ch.takeIncarnation(c)
 	ch.putTopic(t)
 	ch.addPartitions(t, c.Assignment, c.ByHand)
 	return Result{}, ch.writeObjects(catalog.Topic(c.Name), t.Settings, c.Objects)

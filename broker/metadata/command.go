@@ -109,6 +109,10 @@ type CreateTopic struct {
 	Objects []catalog.Write `json:"objects,omitempty"`
 	// Shards makes the topic a stream. It needs feature.Streams.
 	Shards *shard.Table `json:"shards,omitempty"`
+	// CreatedMs is the proposer's time, and gives the topic a new incarnation. A copy has Incarnation instead. Both need
+	// feature.TopicIdentity.
+	CreatedMs   int64 `json:"created_ms,omitempty"`
+	Incarnation int64 `json:"incarnation,omitempty"`
 }
 
 // AlterTopic sets and unsets settings. CodeUnknownTopicOrPartition, CodeInvalidConfig.

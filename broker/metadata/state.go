@@ -34,6 +34,8 @@ type State struct {
 	NextGroup transport.GroupID `json:"next_group"`
 	// NextProducerID is the first producer ID not yet allocated to a broker; the very first is 1.
 	NextProducerID int64 `json:"next_producer_id"`
+	// LastIncarnation is the highest Topic.Incarnation so far, deleted topics included.
+	LastIncarnation int64 `json:"last_incarnation,omitempty"`
 	// Level is the cluster's feature level. It never falls, and every registered broker supports it.
 	Level feature.Level `json:"level"`
 	// MigratedBelow is NextGroup as it was when the cluster was migrated from the first release; 0 in other clusters.
@@ -129,6 +131,8 @@ type Topic struct {
 	ReplicationFactor int16             `json:"replication_factor"`
 	Settings          map[string]string `json:"settings,omitempty"` // only those set
 	Partitions        []*Partition      `json:"partitions"`
+	// Incarnation is that of api.TopicMetadata.
+	Incarnation int64 `json:"incarnation,omitempty"`
 	// Origin is set in a topic that was restored from a backup.
 	Origin *Origin `json:"origin,omitempty"`
 	// Mirror is set in a topic that belongs, or once belonged, to a link.

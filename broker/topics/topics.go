@@ -179,6 +179,9 @@ func (ts *Topics) planTopic(
 		}
 		cmd.Shards = shard.New(len(assignment), req.Stream == api.StreamOnDemand, time.Now().UnixMilli())
 	}
+	if ts.route.Metadata.Level() >= feature.TopicIdentity {
+		cmd.CreatedMs = time.Now().UnixMilli()
+	}
 	_, _ = rand.Read(cmd.ID[:]) // never fails
 	return cmd, nil
 }

@@ -49,7 +49,7 @@ func (ad *Admin) Metadata(topics []string) api.Metadata {
 
 func topicMetadata(s *metadata.State, t *metadata.Topic) api.TopicMetadata {
 	m := api.TopicMetadata{Name: t.Name, ID: t.ID, Internal: t.Internal, KeyPartitioner: t.KeyPartitioner(),
-		Partitions: make([]api.PartitionMetadata, len(t.Partitions))}
+		Incarnation: t.Incarnation, Partitions: make([]api.PartitionMetadata, len(t.Partitions))}
 	for i, p := range t.Partitions {
 		m.Partitions[i] = api.PartitionMetadata{
 			Partition: p.Partition, ID: api.PartitionID(p.Group), Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,

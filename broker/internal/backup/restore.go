@@ -180,6 +180,7 @@ func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*met
 		Assignment: assignments[topic], ReplicationFactor: int16(len(assignments[topic][0])), Shards: t.Shards,
 	}}
 	rand.Read(cmd.Topic.ID[:])
+	cmd.Topic.CopyIncarnation(t.Incarnation)
 	cmd.Origin.TopicID, cmd.Mirror = t.ID, t.Mirror.Detached()
 	for _, p := range t.Partitions {
 		cmd.Generation = max(cmd.Generation, p.Generation)

@@ -11,7 +11,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
-	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -55,29 +54,35 @@ func askPulsar[T any](c pulsarConsumer, frame []byte) (*T, []byte) {
 }
 
 // writeCursors leaves four batches of two messages. The first, the third and half of the second are acknowledged.
+// The event time in the last batch is the ledger ID of the receipts. Fixtures without it have the ledger ID 1.
 func writeCursors(s *session, name string) {
 	topic := "persistent://public/default/" + name
 	c := s.pulsarConsumer(topic)
 	askPulsar[wire.ProducerSuccess](c, wire.Append(nil, &wire.Producer{Topic: topic}))
+	var ledger int64
 	for n := int64(0); n < 8; n += 2 {
-		askPulsar[wire.SendReceipt](c, wire.AppendWith(nil, &wire.Send{Sequence: n}, func(b []byte) []byte {
+		receipt, _ := askPulsar[wire.SendReceipt](c, wire.AppendWith(nil, &wire.Send{Sequence: n}, func(b []byte) []byte {
 			b = (&wire.Metadata{Sequence: n, PublishTime: time.Now().UnixMilli(), BatchSize: new(int32(2))}).Append(b)
-			b = (&wire.Single{Sequence: n, Payload: []byte("a")}).Append(b)
+			b = (&wire.Single{Sequence: n, EventTime: uint64(ledger), Payload: []byte("a")}).Append(b)
 			return (&wire.Single{Sequence: n + 1, Payload: []byte("b")}).Append(b)
 		}))
+		ledger = receipt.ID.Ledger
 	}
 	askPulsar[wire.AckResponse](c, wire.Append(nil, &wire.Ack{RequestID: new(uint64), IDs: []wire.MessageID{
-		{Ledger: pulsar.Ledger}, {Ledger: pulsar.Ledger, Entry: 2, AckSet: []int64{1}},
-		{Ledger: pulsar.Ledger, Entry: 4}}}))
+		{Ledger: ledger}, {Ledger: ledger, Entry: 2, AckSet: []int64{1}},
+		{Ledger: ledger, Entry: 4}}}))
 	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
 }
 
 func checkCursors(s *session, name string) {
 	c, permit := s.pulsarConsumer("persistent://public/default/"+name), wire.Append(nil, &wire.Flow{Permits: 1})
 	m, _ := askPulsar[wire.Message](c, permit)
-	equal(s, "the partly acknowledged batch", append([]int64{m.ID.Ledger, m.ID.Entry}, m.AckSet...), []int64{1, 2, 1})
+	equal(s, "the partly acknowledged batch", append([]int64{m.ID.Entry}, m.AckSet...), []int64{2, 1})
 	m, content := askPulsar[wire.Message](c, permit)
 	equal(s, "the last batch", []any{m.ID.Entry, content[len(content)-1]}, []any{int64(6), byte('b')})
+	var first wire.Single
+	try(first.Cut(try(new(wire.Metadata).Decode(content)).must(s), 0)).must(s)
+	equal(s, "the ledger ID", m.ID.Ledger, max(int64(first.EventTime), 1))
 	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
 }
 

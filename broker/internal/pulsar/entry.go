@@ -26,25 +26,11 @@ const (
 // BatchMax is the most messages in one entry.
 const BatchMax = 1 << 16
 
-// Ledger is the ledger ID of all messages.
-const Ledger = 1
-
 // The positions before the first entry and after the last.
 const (
 	Earliest record.Offset = -1
 	Latest   record.Offset = math.MaxInt64
 )
-
-// EntryID converts a client's message ID to a position.
-func EntryID(ledger, entry int64) record.Offset {
-	switch {
-	case ledger < Ledger:
-		return Earliest
-	case ledger > Ledger:
-		return Latest
-	}
-	return max(record.Offset(entry), Earliest)
-}
 
 // Entry is an entry as a consumer gets it.
 type Entry struct {

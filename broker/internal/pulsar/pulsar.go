@@ -65,6 +65,8 @@ type HashRange struct{ Start, End int32 }
 // SubscribeRequest attaches a consumer, and creates its subscription if necessary.
 type SubscribeRequest struct {
 	Ref
+	// Ledger, unless it is 0, refuses the request if the topic was recreated since the caller looked it up.
+	Ledger  Ledger
 	Type    Type
 	Durable bool
 	// Start and Properties apply to a new subscription.
@@ -146,6 +148,8 @@ type Consumer interface {
 type Leader interface {
 	// Done is closed when the period ends.
 	Done() <-chan struct{}
+	// Ledger returns the ledger of the partition's topic.
+	Ledger() Ledger
 	// ProducerState returns what SaveProducerState has replicated last, in any period. It must not be changed.
 	ProducerState() []byte
 	SaveProducerState(ctx context.Context, state []byte) error
@@ -177,6 +181,7 @@ const (
 // AlterRequest changes a subscription through any broker.
 type AlterRequest struct {
 	Ref
+	Ledger     Ledger `json:",omitempty"` // as in SubscribeRequest
 	Action     Action
 	To         Position
 	Count      int64

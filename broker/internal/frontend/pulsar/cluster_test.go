@@ -59,7 +59,7 @@ func TestCluster(t *testing.T) {
 	for name, test := range map[string]func(cluster){
 		"lookups": lookups, "Kafka": kafkaBothWays, "refused sends": refusedSends, "malformed": malformed,
 		"access modes": accessModes, "consumer": consumerCommands, "schemas": schemaCommands,
-		"refusals by client": refusalsByClient, "lost refusal": lostRefusal,
+		"refusals by client": refusalsByClient, "lost refusal": lostRefusal, "recreated topic": recreatedTopic,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, c.brokers}) }) })
 	}

@@ -83,8 +83,8 @@ func (k *consumer) attach(ctx context.Context, r *wire.Subscribe, t target) (err
 	}
 	req := pulsar.SubscribeRequest{
 		Ref:  pulsar.Ref{TopicPartition: t.TopicPartition, Subscription: r.Subscription},
-		Type: kind, Durable: orTrue(r.Durable), Start: startOf(r, c.server.host.Now()), Properties: mapOf(r.Properties),
-		Partitioned: t.Partitions > 0, Sticky: r.KeyShared.Sticky, OutOfOrder: r.KeyShared.OutOfOrder,
+		Type: kind, Durable: orTrue(r.Durable), Start: t.startOf(r, c.server.host.Now()), Properties: mapOf(r.Properties),
+		Partitioned: t.Partitions > 0, Sticky: r.KeyShared.Sticky, OutOfOrder: r.KeyShared.OutOfOrder, Ledger: t.Ledger,
 		Client: pulsar.Client{Name: r.Name, Address: c.nc.RemoteAddr().String(), Version: c.version,
 			Priority: r.Priority, Metadata: mapOf(r.Metadata)},
 	}
@@ -99,13 +99,13 @@ func (k *consumer) attach(ctx context.Context, r *wire.Subscribe, t target) (err
 	return err
 }
 
-func startOf(r *wire.Subscribe, now time.Time) pulsar.Position {
+func (t *target) startOf(r *wire.Subscribe, now time.Time) pulsar.Position {
 	switch {
 	case r.RollbackSeconds > 0:
 		seconds := int64(min(r.RollbackSeconds, uint64(now.Unix())))
 		return pulsar.Position{ByTime: true, TimeMs: now.UnixMilli() - 1000*seconds}
 	case r.Start != nil && !orTrue(r.Durable):
-		return pulsar.Position{Entry: entryOf(r.Start)}
+		return pulsar.Position{Entry: t.entryOf(r.Start)}
 	case r.Earliest:
 		return pulsar.Position{Entry: pulsar.Earliest}
 	}

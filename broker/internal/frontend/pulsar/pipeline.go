@@ -214,7 +214,8 @@ func (w *pipeline) land() {
 	out, receipt := make([]byte, 0, 48*f.entries), &wire.SendReceipt{ProducerID: w.id}
 	for _, e := range w.queue[:f.entries] {
 		receipt.Sequence, receipt.HighestSequence = e.send.Sequence, e.send.HighestSequence
-		if receipt.ID = messageID(f.base + record.Offset(e.index)); e.index < 0 {
+		receipt.ID = w.target.messageID(f.base + record.Offset(e.index))
+		if e.index < 0 {
 			receipt.ID = wire.MessageID{Ledger: -1, Entry: -1}
 		}
 		out = wire.Append(out, receipt)

@@ -86,6 +86,9 @@ func (p *producer) start(ctx context.Context, r *wire.Producer, t target) error 
 	if err != nil {
 		return err
 	}
+	if leader.Ledger() != t.Ledger { // the topic was recreated meanwhile
+		return errMoved
+	}
 	version, err := c.server.admin.AddSchema(ctx, t.broker, t.name, schemaOf(r.Schema))
 	if err != nil {
 		return err

@@ -11,26 +11,28 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-func entryOf(id *wire.MessageID) record.Offset { return pulsar.EntryID(id.Ledger, id.Entry) }
+func (t *target) entryOf(id *wire.MessageID) record.Offset {
+	return t.Ledger.EntryID(id.Ledger, id.Entry)
+}
 
-func messageID(entry record.Offset) wire.MessageID {
-	return wire.MessageID{Ledger: pulsar.Ledger, Entry: int64(entry)}
+func (t *target) messageID(entry record.Offset) wire.MessageID {
+	return wire.MessageID{Ledger: int64(t.Ledger), Entry: int64(entry)}
 }
 
 func (k *consumer) messageID(entry record.Offset) wire.MessageID {
-	id := messageID(entry)
+	id := k.target.messageID(entry)
 	id.Partition = &k.target.name.Partition
 	return id
 }
 
 func (c *conn) ack(f *frame, r *wire.Ack) error {
+	k := c.attached(r.ConsumerID)
 	acks := make([]pulsar.Ack, 0, len(r.IDs))
 	for _, id := range r.IDs {
-		if id.Ledger == pulsar.Ledger && id.Entry >= 0 {
+		if k != nil && id.Ledger == int64(k.target.Ledger) && id.Entry >= 0 {
 			acks = append(acks, pulsar.Ack{Entry: record.Offset(id.Entry), AckSet: id.AckSet})
 		}
 	}
-	k := c.attached(r.ConsumerID)
 	if r.RequestID == nil {
 		if c.release(f); r.Transaction != nil {
 			return errTransactions
@@ -60,13 +62,15 @@ func (c *conn) ack(f *frame, r *wire.Ack) error {
 }
 
 func (c *conn) redeliver(r *wire.Redeliver) {
+	k := c.attached(r.ConsumerID)
+	if k == nil {
+		return
+	}
 	var entries []record.Offset
 	for i := range r.IDs {
-		entries = append(entries, entryOf(&r.IDs[i]))
+		entries = append(entries, k.target.entryOf(&r.IDs[i]))
 	}
-	if k := c.attached(r.ConsumerID); k != nil {
-		k.Redeliver(entries, r.Epoch)
-	}
+	k.Redeliver(entries, r.Epoch)
 }
 
 func (c *conn) unsubscribe(ctx context.Context, r *wire.Unsubscribe) (any, error) {
@@ -90,7 +94,7 @@ func (c *conn) seek(ctx context.Context, r *wire.Seek) (any, error) {
 	case k == nil:
 		return nil, errNoConsumer
 	case r.ID != nil:
-		to.Entry = entryOf(r.ID)
+		to.Entry = k.target.entryOf(r.ID)
 		if i := slices.IndexFunc(r.ID.AckSet, func(word int64) bool { return word != 0 }); i >= 0 {
 			to.Index = 64*i + bits.TrailingZeros64(uint64(r.ID.AckSet[i]))
 		}
@@ -113,7 +117,7 @@ func (c *conn) lastID(ctx context.Context, r *wire.GetLastID) (any, error) {
 	last, err := k.LastID(ctx)
 	id := k.messageID(last.Entry)
 	id.Index = new(int32(last.Index))
-	return &wire.GetLastIDResponse{RequestID: r.RequestID, ID: id, MarkDelete: messageID(last.MarkDelete)}, err
+	return &wire.GetLastIDResponse{RequestID: r.RequestID, ID: id, MarkDelete: k.target.messageID(last.MarkDelete)}, err
 }
 
 func (c *conn) consumerStats(_ context.Context, r *wire.ConsumerStats) (any, error) {

@@ -30,7 +30,8 @@ func (s *server) topicOf(leader pulsar.Leader, at target) (*topic, error) {
 		return t, nil
 	}
 	found := at.broker.Metadata([]string{at.Topic.Topic}).Topics
-	if len(found) != 1 || int(at.Partition) >= len(found[0].Partitions) {
+	if len(found) != 1 || int(at.Partition) >= len(found[0].Partitions) ||
+		pulsar.LedgerOf(found[0].Incarnation) != leader.Ledger() {
 		return nil, errMoved
 	}
 	name, _ := s.host.TopicName(found[0].ID) // with its tenant's prefix

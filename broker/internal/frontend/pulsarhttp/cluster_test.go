@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -143,12 +144,19 @@ func TestCluster(t *testing.T) {
 		TopicPartition: api.TopicPartition{Topic: "t"}, Batch: batch})
 	c.must(err)
 	c.run(`POST persistent/public/default/t/subscription/s/skip/1 -> 204`)
-	c.cluster.Crash(c.cluster.Broker(1).Metadata([]string{"t"}).Topics[0].Partitions[0].Leader)
+	topic := c.cluster.Broker(1).Metadata([]string{"t"}).Topics[0]
+	ledger := strconv.FormatInt(topic.Incarnation+1, 10)
+	c.cluster.Crash(topic.Partitions[0].Leader)
 	c.run(`
 		GET persistent/public/default/t/stats -> 200 "msgBacklog":2 "msgInCounter":3
 		GET persistent/public/default/t/subscription/s/position/2 -> 200 third
 		GET persistent/public/default/t/subscription/s/position/3 -> 404
-		GET persistent/public/default/t/ledger/1/entry/1 -> 200 second
+		GET persistent/public/default/t/ledger/` + ledger + `/entry/1 -> 200 second
+		GET persistent/public/default/t/ledger/1/entry/1 -> 404
+		POST persistent/public/default/t/subscription/s/resetcursor {"ledgerId":1,"entryId":2} -> 204
+		GET persistent/public/default/t/stats -> 200 "msgBacklog":3
+		POST persistent/public/default/t/subscription/s/resetcursor {"ledgerId":` + ledger + `,"entryId":2} -> 204
+		GET persistent/public/default/t/stats -> 200 "msgBacklog":1
 		POST persistent/public/default/t/subscription/s/resetcursor -> 400
 		POST persistent/public/default/t/subscription/s/resetcursor/0 -> 204
 		POST persistent/public/default/t/subscription/s/expireMessages/3600 -> 204

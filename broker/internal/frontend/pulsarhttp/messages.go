@@ -25,7 +25,7 @@ const peekMax = 1000
 var errNoMessage = refuse(http.StatusNotFound, "Message not found")
 
 func lastMessageID(_ *request, t *admin.Topic, s pulsar.Stats) (any, error) {
-	return object{"ledgerId": pulsar.Ledger, "entryId": s.Last.Entry, "partitionIndex": t.Name.Partition,
+	return object{"ledgerId": t.Ledger, "entryId": s.Last.Entry, "partitionIndex": t.Name.Partition,
 		"batchIndex": s.Last.Index}, nil
 }
 
@@ -35,7 +35,7 @@ func getMessage(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
 	if err = cmp.Or(err, err2); err != nil {
 		return nil, err
 	}
-	id := pulsar.EntryID(ledger, entry)
+	id := t.Ledger.EntryID(ledger, entry)
 	if id < s.Start || id >= s.End {
 		return nil, errNoMessage
 	}
@@ -77,7 +77,7 @@ func (q *request) entry(t *admin.Topic, from, end record.Offset, n int64) (any, 
 			e := pulsar.FirstEntry(records, read.Next)
 			if records = records[len(e.Records):]; e.End() > from && e.ID < end {
 				if n--; n == 0 {
-					return q.entryReply(&e)
+					return q.entryReply(t, &e)
 				}
 			}
 		}
@@ -87,7 +87,7 @@ func (q *request) entry(t *admin.Topic, from, end record.Offset, n int64) (any, 
 }
 
 // entryReply has the payload as a consumer gets it, and the metadata in headers. Java's client needs their exact case.
-func (q *request) entryReply(e *pulsar.Entry) (any, error) {
+func (q *request) entryReply(t *admin.Topic, e *pulsar.Entry) (any, error) {
 	content := stored.Append(nil, e, q.host.MaxMessageBytes)
 	size := 4 + binary.BigEndian.Uint32(content)
 	var m wire.Metadata
@@ -98,7 +98,7 @@ func (q *request) entryReply(e *pulsar.Entry) (any, error) {
 			h["X-Pulsar-"+name] = []string{value}
 		}
 	}
-	set("Message-ID", position(e.ID))
+	set("Message-ID", position(t, e.ID))
 	set("producer-name", m.Producer)
 	set("sequence-id", strconv.FormatInt(m.Sequence, 10))
 	set("partition-key", string(m.Key))

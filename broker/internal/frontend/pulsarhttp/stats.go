@@ -153,16 +153,18 @@ func withCounters(c pulsar.Counters, o object) object {
 	return o
 }
 
-func position(entry record.Offset) string { return fmt.Sprintf("%d:%d", pulsar.Ledger, entry) }
+func position(t *admin.Topic, entry record.Offset) string {
+	return fmt.Sprintf("%d:%d", t.Ledger, entry)
+}
 
 func internalStats(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
 	d, err := q.broker.DescribeTopic(q.ctx, t.Topic)
 	size, cursors := storageSize(&d, int(t.Partition)), object{}
 	for _, sub := range s.Subscriptions {
-		cursors[sub.Name] = object{"markDeletePosition": position(sub.MarkDelete),
-			"readPosition": position(sub.ReadPosition), "totalNonContiguousDeletedMessagesRange": sub.AckedRanges}
+		cursors[sub.Name] = object{"markDeletePosition": position(t, sub.MarkDelete),
+			"readPosition": position(t, sub.ReadPosition), "totalNonContiguousDeletedMessagesRange": sub.AckedRanges}
 	}
 	return object{"entriesAddedCounter": s.End, "numberOfEntries": s.End - s.Start, "totalSize": size,
-		"lastConfirmedEntry": position(s.Last.Entry), "cursors": cursors,
-		"ledgers": []object{{"ledgerId": pulsar.Ledger, "entries": s.End - s.Start, "size": size}}}, err
+		"lastConfirmedEntry": position(t, s.Last.Entry), "cursors": cursors,
+		"ledgers": []object{{"ledgerId": t.Ledger, "entries": s.End - s.Start, "size": size}}}, err
 }

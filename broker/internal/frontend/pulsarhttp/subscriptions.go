@@ -61,6 +61,10 @@ func alter(action pulsar.Action, parse func(*request, *pulsar.AlterRequest) erro
 		if t.Partitioned() && (byID || action == pulsar.Skip) {
 			return nil, errPartitioned
 		}
+		if req.Ledger != 0 && req.Ledger != t.Ledger { // an ID from another topic skips no message of this one
+			req.To = pulsar.Position{Entry: pulsar.Earliest}
+		}
+		req.Ledger = t.Ledger
 		return nil, q.alterAll(t, req)
 	}
 }
@@ -101,7 +105,15 @@ func toMessage(q *request, req *pulsar.AlterRequest) error {
 	} else if id.LedgerID == nil {
 		return refuse(http.StatusBadRequest, "the request needs a message ID with ledgerId and entryId")
 	}
-	req.To = pulsar.Position{Entry: pulsar.EntryID(*id.LedgerID, id.EntryID), Index: int(max(id.BatchIndex, 0))}
+	switch {
+	case *id.LedgerID <= 0:
+		req.To.Entry = pulsar.Earliest
+		return nil
+	case *id.LedgerID == math.MaxInt64:
+		return nil
+	}
+	req.Ledger = pulsar.Ledger(*id.LedgerID)
+	req.To = pulsar.Position{Entry: req.Ledger.EntryID(*id.LedgerID, id.EntryID), Index: int(max(id.BatchIndex, 0))}
 	if id.Excluded && id.BatchIndex >= 0 {
 		req.To.Index++
 	} else if id.Excluded && req.To.Entry != pulsar.Latest {

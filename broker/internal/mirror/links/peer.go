@@ -12,11 +12,12 @@ import (
 // InspectMirrorSource implements mirrorapi.Peer.
 func (e *Engine) InspectMirrorSource(ctx context.Context, req mirrorapi.InspectRequest) (mirrorapi.PeerReply, error) {
 	synced := e.route.Sync(ctx)
-	out := mirrorapi.PeerReply{Upstream: map[string][]string{}}
+	out := mirrorapi.PeerReply{Upstream: map[string][]string{}, Incarnations: map[string]int64{}}
 	var topics []*metadata.Topic
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(req.Topics))) {
 		if t := e.state().Topic(name); t != nil && !t.Internal && mirrorable(name) {
 			topics = append(topics, t)
+			out.Incarnations[name] = t.Incarnation
 			if t.Mirror != nil && t.Mirror.Mode == metadata.MirrorFollowing {
 				out.Upstream[name] = t.Mirror.Upstream
 			}

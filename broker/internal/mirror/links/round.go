@@ -89,7 +89,7 @@ func (r *round) run(ctx context.Context) error {
 		r.warn("%v", errDenied)
 	}
 	r.hasPositions = len(peer.Positions) > 0
-	topicsErr := cmp.Or(r.copySchemas(ctx), r.copyTopics(ctx, theirs, peer.Upstream))
+	topicsErr := cmp.Or(r.copySchemas(ctx), r.copyTopics(ctx, theirs, peer))
 	var topics []*metadata.Topic
 	for _, t := range r.state().MirrorTopics(r.link.Name) {
 		switch {

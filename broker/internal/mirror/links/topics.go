@@ -15,18 +15,20 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/topics"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // inherited settings decide which records are kept or accepted, so they are copied even from the source's defaults.
 var inherited = []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",
 	"min.compaction.lag.ms", "max.message.bytes", "message.timestamp.type"}
 
-func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, upstream map[string][]string) (failed error) {
+func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, peer mirrorapi.PeerReply) (failed error) {
 	s, req := r.state(), kmsg.NewPtrDescribeConfigsRequest()
 	asked := map[string]bool{}
 	for _, name := range sortedKeys(theirs) {
+		_, inspected := peer.Incarnations[name]
 		switch t := s.Topic(name); {
-		case slices.Contains(upstream[name], s.ClusterID):
+		case slices.Contains(peer.Upstream[name], s.ClusterID):
 			r.warn("topic %q is not copied: it comes from this cluster, which would form a loop", name)
 		case t != nil && (t.Mirror == nil || t.Mirror.Link != r.link.Name):
 			r.warn("topic %q is not copied: it already exists in this cluster", name)
@@ -34,6 +36,8 @@ func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, upstream ma
 			r.warn("topic %q is not copied: it had no mirror when the switchover began", name)
 		case len(theirs[name].Partitions) == 0:
 			failed = fmt.Errorf("topic %q has no partitions at the source yet", name)
+		case t == nil && peer.Incarnations != nil && !inspected:
+			failed = fmt.Errorf("topic %q is not known to all brokers of the source yet", name)
 		case t == nil || sameTopic(t, theirs):
 			asked[name] = true
 			req.Resources = append(req.Resources,
@@ -56,8 +60,8 @@ func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, upstream ma
 		if err == nil && asked[name] {
 			want := api.CreateTopicRequest{Name: name, Partitions: int32(len(theirs[name].Partitions)),
 				Settings: r.settingsOf(res), AllowCollision: true}
-			err = r.copyTopic(ctx, s.Topic(name), want, metadata.TopicMirror{Link: r.link.Name,
-				SourceID: theirs[name].TopicID, Upstream: append(upstream[name], r.link.SourceClusterID)})
+			err = r.copyTopic(ctx, s.Topic(name), want, peer.Incarnations[name], metadata.TopicMirror{Link: r.link.Name,
+				SourceID: theirs[name].TopicID, Upstream: append(peer.Upstream[name], r.link.SourceClusterID)})
 		}
 		failed = cmp.Or(failed, r.require(err, "topic", name))
 	}
@@ -103,7 +107,7 @@ func (r *round) settingsOf(res kmsg.DescribeConfigsResponseResource) map[string]
 
 // copyTopic creates a mirror topic if t is nil, and otherwise updates it.
 func (r *round) copyTopic(
-	ctx context.Context, t *metadata.Topic, want api.CreateTopicRequest, mirror metadata.TopicMirror,
+	ctx context.Context, t *metadata.Topic, want api.CreateTopicRequest, incarnation int64, mirror metadata.TopicMirror,
 ) error {
 	if t == nil || len(t.Partitions) < int(want.Partitions) {
 		cmd, err := r.cfg.Topics.PlanMirror(t, want)
@@ -111,6 +115,9 @@ func (r *round) copyTopic(
 			return err
 		}
 		cmd.Revision, cmd.Mirror = r.link.Revision, mirror
+		if t == nil && r.route.Metadata.Level() >= feature.TopicIdentity {
+			cmd.Create.CopyIncarnation(incarnation)
+		}
 		if err := r.route.Change(ctx, &cmd); err != nil || t == nil {
 			return err
 		}

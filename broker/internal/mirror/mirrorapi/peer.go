@@ -91,6 +91,8 @@ type PeerReply struct {
 	Positions []QueuePosition
 	// Subscriptions names the topics' subscriptions and share groups that have settings, with their owners or nil.
 	Subscriptions map[string]*PushOwner
+	// Incarnations has the api.TopicMetadata.Incarnation of each topic. Older releases leave it nil.
+	Incarnations map[string]int64
 	// Ends has the end offsets after StepDemote, by topic and partition.
 	Ends map[string][]int64
 	// Pending says why Positions is incomplete or, after StepDemote, why the logs may still grow.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
@@ -19,6 +20,7 @@ type Topic struct {
 	Partitions         int // 0: not partitioned
 	Leader             api.BrokerID
 	Deduplicate        bool
+	Ledger             pulsar.Ledger
 	// Own are the topic's policies, and Applied adds those of its namespace.
 	Own, Applied Policies
 
@@ -70,6 +72,7 @@ func (ns *Namespace) find(n Name) (Topic, error) {
 	if len(partitions) == 0 || int(n.Partition) >= t.Partitions {
 		return Topic{}, notFound("Topic %s not found", n)
 	}
+	t.Ledger = pulsar.LedgerOf(found[0].Incarnation)
 	t.Leader, t.Deduplicate = partitions[tp.Partition].Leader, valueOr(t.Applied.Deduplicate, false)
 	return t, err
 }

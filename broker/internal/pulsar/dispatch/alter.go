@@ -54,6 +54,9 @@ func (l *leader) create(name string, durable bool, at record.Offset, properties 
 }
 
 func (l *leader) subscribe(ctx context.Context, req pulsar.SubscribeRequest) (c pulsar.Consumer, _ error) {
+	if err := l.checkLedger(req.Ledger); err != nil {
+		return nil, err
+	}
 	properties, err := encodeProperties(req.Properties)
 	if err != nil {
 		return nil, err
@@ -77,6 +80,9 @@ func (l *leader) subscribe(ctx context.Context, req pulsar.SubscribeRequest) (c 
 
 // alter changes a subscription. by is the consumer that asks, or nil.
 func (l *leader) alter(ctx context.Context, req pulsar.AlterRequest, by *consumer) error {
+	if err := l.checkLedger(req.Ledger); err != nil {
+		return err
+	}
 	properties, err := encodeProperties(req.Properties)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/service"
@@ -28,6 +29,7 @@ type leader struct {
 	service *Service
 	term    *service.Term
 	tp      api.TopicPartition
+	ledger  pulsar.Ledger
 	log     *partition.Replica
 	machine *cursor.Machine
 
@@ -46,8 +48,10 @@ type leader struct {
 	ended   bool
 }
 
-func newLeader(s *Service, t *service.Term, tp api.TopicPartition, log *partition.Replica, m *cursor.Machine) *leader {
-	l := &leader{service: s, term: t, tp: tp, log: log, machine: m, subscriptions: map[string]*subscription{},
+func newLeader(
+	s *Service, t *service.Term, tp api.TopicPartition, ledger pulsar.Ledger, log *partition.Replica, m *cursor.Machine,
+) *leader {
+	l := &leader{service: s, term: t, tp: tp, ledger: ledger, log: log, machine: m, subscriptions: map[string]*subscription{},
 		changed: make(chan struct{}, 1), awaited: make(chan struct{}, 1), control: make(chan struct{}, 1)}
 	for name, c := range m.Cursors() {
 		l.subscriptions[name] = newSubscription(l, name, true, c)
@@ -57,6 +61,16 @@ func newLeader(s *Service, t *service.Term, tp api.TopicPartition, log *partitio
 }
 
 func (l *leader) Done() <-chan struct{} { return l.term.Context().Done() }
+
+func (l *leader) Ledger() pulsar.Ledger { return l.ledger }
+
+// checkLedger refuses a request whose positions belong to another topic of the same name.
+func (l *leader) checkLedger(expected pulsar.Ledger) error {
+	if expected != 0 && expected != l.ledger {
+		return api.Errorf(api.CodeLeaderNotAvailable, "the topic was recreated during the request")
+	}
+	return nil
+}
 
 func (l *leader) ProducerState() []byte { return l.machine.Producers() }
 

@@ -77,8 +77,13 @@ func (c *companion) current(s *Service, h *replicas.Replica, log *partition.Repl
 		return nil
 	}
 	if c.terms == nil {
+		topic := s.route.Metadata.Latest().Topic(h.TP.Topic)
+		if topic == nil || int(h.TP.Partition) >= len(topic.Partitions) || topic.Partitions[h.TP.Partition].Group != h.Group {
+			return nil // the topic was deleted
+		}
+		ledger := pulsar.LedgerOf(topic.Incarnation)
 		terms := service.NewLeadership(h, func(t *service.Term) (*leader, func()) {
-			return newLeader(s, t, h.TP, log, &c.Machine), func() {}
+			return newLeader(s, t, h.TP, ledger, log, &c.Machine), func() {}
 		})
 		if terms.LeaderStart() != nil {
 			return nil
