@@ -40,6 +40,9 @@ def check_features() -> None:
     began = time.monotonic()
     assert add.apply_async((2, 3), countdown=1).get(timeout=30) == 5
     assert time.monotonic() - began >= 1, "the countdown ended early"
+    for _ in range(30):  # more than the worker prefetches, so it has to raise its limit
+        add.apply_async((0, 0), countdown=3600, ignore_result=True)
+    assert add.delay(3, 4).get(timeout=30) == 7
 
 
 def main() -> None:

@@ -20,7 +20,8 @@ type channel struct {
 	published        uint64
 	lastQueue        string // what an empty queue name stands for
 	consumers        map[string]*consumer
-	consumerPrefetch int       // for new consumers
+	consumerPrefetch int // for new consumers
+	adjustment       adjustment
 	replies          *consumer // of direct reply-to
 	unsettled        error     // why a settlement had no effect
 

@@ -153,13 +153,13 @@ func TestFailedPublishIsReported(t *testing.T) {
 }
 
 func TestChannelPrefetch(t *testing.T) {
-	for product, global := range map[string]bool{"any": true, "py-amqp": false} {
+	for _, product := range []string{"any", "py-amqp"} {
 		simulate(t, func(f *fixture) {
 			c := f.connect(product, 0)
-			c.send(qosFrame(2, global), consumeFrame("q", "a"), consumeFrame("q", "b"))
+			c.send(qosFrame(2, true), consumeFrame("q", "a"), consumeFrame("q", "b"))
 			c.expect(basicQosOK, basicConsumeOK, basicDeliver, basicDeliver, basicConsumeOK)
 			c.expectNoMethod()
-			c.send(ackFrame(1), qosFrame(3, global))
+			c.send(ackFrame(1), qosFrame(3, true))
 			c.expect(basicDeliver, basicQosOK, basicDeliver)
 			c.expectNoMethod()
 		})

@@ -12,31 +12,6 @@ import (
 // consumersMax is the limit on the consumers of a connection.
 const consumersMax = 10_000
 
-func (ch *channel) qos(r *mq.Reader) error {
-	size, count, global := r.Uint32(), int(r.Uint16()), bits(r.Uint8()).has(0)
-	if r.Err != nil {
-		return r.Err
-	}
-	if size != 0 {
-		return notImplemented.errorf("prefetch_size!=0 (%d)", size)
-	}
-	ch.conn.send(ch.method(basicQosOK))
-	// Celery sets global only for a server named RabbitMQ. From others it expects what the specification says: a limit
-	// for the channel, which it can raise while it consumes.
-	if !global && ch.conn.info.Software != "py-amqp" {
-		ch.consumerPrefetch = count
-		return nil
-	}
-	ch.conn.locked(func() {
-		ch.prefetch = count
-		ch.resume()
-	})
-	for _, k := range ch.consumers {
-		k.source.SetPrefetch(k.limit())
-	}
-	return nil
-}
-
 func (ch *channel) consume(r *mq.Reader) error {
 	c := ch.conn
 	_, queue, tag, flags, arguments := r.Uint16(), r.Short(), r.Short(), bits(r.Uint8()), r.Table()
@@ -61,7 +36,9 @@ func (ch *channel) consume(r *mq.Reader) error {
 	if err != nil {
 		return err
 	}
-	k := &consumer{channel: ch, tag: tag, queue: name.Name, noAck: noAck, prefetch: ch.consumerPrefetch}
+	ch.adjustment.reset()
+	k := &consumer{channel: ch, tag: tag, queue: name.Name, noAck: noAck, prefetch: ch.consumerPrefetch,
+		firstPrefetch: ch.consumerPrefetch}
 	source, err := invoke(c, ops.Consume, mq.Consuming.Consume, mq.Consume{Queue: name, Receiver: k,
 		ConsumerInfo: mq.ConsumerInfo{
 			Owner: c.owner, Channel: ch.id, Tag: tag, Priority: priority, Prefetch: k.limit(), NoAck: noAck,

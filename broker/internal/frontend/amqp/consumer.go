@@ -12,7 +12,8 @@ type consumer struct {
 	channel    *channel
 	tag, queue string
 	noAck      bool
-	prefetch   int
+
+	prefetch, firstPrefetch int // now, and at basic.consume
 
 	// These are guarded by conn.mu.
 	source  mq.Consumer   // set once, when the client has been sent consume-ok

@@ -24,6 +24,7 @@ type fakeBroker struct {
 	pending                                          chan mq.Publish // those with the key "pending"
 	resume                                           chan struct{}   // for the key "block"
 	connections, unwritten, acked, flushed, failures atomic.Int64
+	prefetch                                         atomic.Int64 // of the last SetPrefetch
 }
 
 func (*fakeBroker) Busy() func()                      { return func() {} }
@@ -85,7 +86,7 @@ func (fakeHandle) Owner() mq.Owner              { return mq.Owner{Serial: 1} }
 func (fakeHandle) Cancel(context.Context) error { return nil }
 func (fakeHandle) Allow(int64)                  {}
 func (fakeHandle) Drain(done func())            { done() }
-func (fakeHandle) SetPrefetch(int)              {}
+func (h fakeHandle) SetPrefetch(n int)          { h.b.prefetch.Store(int64(n)) }
 func (h fakeHandle) Close()                     { h.b.connections.Add(-1) }
 func (h fakeHandle) Written(n int)              { h.b.unwritten.Add(int64(-n)) }
 
