@@ -16,6 +16,13 @@ func (g guard) managed() (handled bool, err error) {
 		return false, nil
 	}
 	p, ok := mq.PermissionOf(g.Context)
+	if d, declares := g.Arg.(*mq.DeclareQueue); ok && declares && d.Arguments[mq.DropTransientArgument] == nil {
+		// The client has chosen where dead letters go.
+		exchange, key := d.Arguments["x-dead-letter-exchange"], d.Arguments["x-dead-letter-routing-key"]
+		if err := g.forwards(d.Name, p.Operation != api.OpCreate, exchange, key); err != nil {
+			return true, err
+		}
+	}
 	if !ok || p == (mq.Permission{}) {
 		return ok, nil
 	}

@@ -17,6 +17,9 @@ const (
 	// DropTransientArgument is the queue argument that drops expired messages unless they are Persistent, instead of
 	// dead-lettering them.
 	DropTransientArgument = "x-drop-expired-transient"
+	// SubscriptionArgument marks the auto-delete queue of a non-durable subscription. When its backlog is out of memory,
+	// its consumers are cancelled, and its publishers notice nothing.
+	SubscriptionArgument = "x-flotilla-subscription"
 )
 
 // TopicResource returns the name under which ACLs know a routing key of TopicExchange.

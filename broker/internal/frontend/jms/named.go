@@ -60,14 +60,16 @@ func (s Subscription) matches(arguments mq.Table) bool {
 	stored := s.describedBy(arguments)
 	stored.Selector = strings.TrimPrefix(stored.Selector, selector.ConvertStrings)
 	s.Selector = strings.TrimPrefix(s.Selector, selector.ConvertStrings)
-	return stored == s
+	return stored.Destination == s.Destination && stored.Selector == s.Selector && stored.NoLocal == s.NoLocal &&
+		stored.Shared == s.Shared
 }
 
 func (s Subscription) definition(queue string) mq.QueueDefinition {
-	d := mq.QueueDefinition{Name: inVHost(queue), AutoDelete: true, Arguments: queueArguments()}
+	d := mq.QueueDefinition{Name: inVHost(queue), AutoDelete: true, Arguments: subscriptionArguments()}
 	if s.Durable {
 		d = durableQueue(queue)
 	}
+	s.Options.applyTo(d.Arguments)
 	maps.Copy(d.Arguments, mq.Table{
 		topicArgument: s.Destination.Name, selectorArgument: s.Selector,
 		noLocalArgument: s.NoLocal, sharedArgument: s.Shared,

@@ -19,7 +19,7 @@ func queueArguments() mq.Table { return mq.Table{"x-max-priority": int64(MaxPrio
 func durableQueue(name string) mq.QueueDefinition {
 	arguments := queueArguments()
 	if name != DeadLetterQueue {
-		arguments["x-dead-letter-exchange"], arguments["x-dead-letter-routing-key"] = "", DeadLetterQueue
+		arguments[deadLetterExchange], arguments[deadLetterKey] = "", DeadLetterQueue
 	}
 	arguments[mq.DropTransientArgument] = true
 	return mq.QueueDefinition{Name: inVHost(name), Durable: true, Arguments: arguments}
@@ -85,7 +85,9 @@ func (c *Conn) require(ctx context.Context) error {
 }
 
 // Prepare creates a queue if it is missing, or checks that a temporary destination exists.
-func (c *Conn) Prepare(d Destination) error {
+func (c *Conn) Prepare(d Destination) error { return c.prepare(d, QueueOptions{}) }
+
+func (c *Conn) prepare(d Destination, o QueueOptions) error {
 	exchange, name := d.route()
 	if err := d.check(); err != nil || exchange != "" && d.Kind != TempTopic {
 		return err
@@ -101,10 +103,10 @@ func (c *Conn) Prepare(d Destination) error {
 	case d.Kind != Queue || strings.HasPrefix(name, "amq.") || strings.HasPrefix(name, subscriptionPrefix):
 		return d.missing()
 	}
-	return c.createQueue(name)
+	return c.createQueue(name, o)
 }
 
-func (c *Conn) createQueue(name string) error {
+func (c *Conn) createQueue(name string, o QueueOptions) error {
 	if _, virtual := virtualTopic(name); !virtual && hasWildcard(name) {
 		return Errorf(InvalidDestination, "the queue name %q has a wildcard: wildcards are supported only for topics", name)
 	}
@@ -112,17 +114,23 @@ func (c *Conn) createQueue(name string) error {
 	if err := c.require(ctx); err != nil {
 		return err
 	}
-	if err := c.prepareDeadLetters(); err != nil {
-		return err
+	if name == DeadLetterQueue { // all queues depend on it
+		return c.prepareDeadLetters()
 	}
-	return c.declareDurable(ctx, name)
+	definition := o.definition(name)
+	if definition.Arguments[mq.DropTransientArgument] == true {
+		if err := c.prepareDeadLetters(); err != nil {
+			return err
+		}
+	}
+	return c.ensure(ctx, definition)
 }
 
-// declareDurable also accepts a queue that another client has just declared with other arguments.
-func (c *Conn) declareDurable(ctx context.Context, name string) error {
-	_, err := c.declare(ctx, durableQueue(name))
+// ensure declares a queue. It also accepts a queue that another client has just declared with other arguments.
+func (c *Conn) ensure(ctx context.Context, d mq.QueueDefinition) error {
+	_, err := c.declare(ctx, d)
 	if mq.RefusalOf(err) == mq.PreconditionFailed {
-		if exists, _ := c.exists(name); exists {
+		if exists, _ := c.exists(d.Name.Name); exists {
 			return nil
 		}
 	}
@@ -134,5 +142,5 @@ func (c *Conn) prepareDeadLetters() error {
 	if exists, err := c.exists(DeadLetterQueue); exists || err != nil {
 		return err
 	}
-	return c.declareDurable(c.unchecked(), DeadLetterQueue)
+	return c.ensure(c.unchecked(), durableQueue(DeadLetterQueue))
 }

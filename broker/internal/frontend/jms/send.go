@@ -24,7 +24,7 @@ func (c *Conn) Send(m *Message, tx *Tx, done func(error)) {
 	stored, err := c.admit(m)
 	if tx != nil {
 		if err == nil {
-			err = tx.add(m.Destination, stored)
+			err = tx.add(m, stored)
 		}
 		if err != nil {
 			tx.Fail(err)
@@ -41,7 +41,7 @@ func (c *Conn) Send(m *Message, tx *Tx, done func(error)) {
 	})
 	if err == nil {
 		s.fanout = stored.Exchange != ""
-		queues, err = c.publish(m.Destination, mq.Publish{Message: stored, Publisher: s})
+		queues, err = c.publish(m, mq.Publish{Message: stored, Publisher: s})
 	}
 	if err != nil || queues == 0 {
 		s.finish(err)
@@ -86,7 +86,7 @@ func messageID(source string, n uint64) string {
 }
 
 // publish creates the destination if no queue takes the message.
-func (c *Conn) publish(to Destination, p mq.Publish) (queues int, err error) {
+func (c *Conn) publish(m *Message, p mq.Publish) (queues int, err error) {
 	p.VHost = mq.DefaultVHost
 	try := func() (err error) {
 		queues, err = ops.Invoke(c.ctx, c.broker, ops.Publish, mq.Publishing.Publish, p)
@@ -95,11 +95,11 @@ func (c *Conn) publish(to Destination, p mq.Publish) (queues int, err error) {
 	if err := frontend.Retry(c.ctx, try); err != nil || queues > 0 {
 		return queues, err
 	}
-	if err := c.Prepare(to); err != nil || p.Message.Exchange != "" {
+	if err := c.prepare(m.Destination, m.Options); err != nil || p.Message.Exchange != "" {
 		return 0, err
 	}
 	if err = frontend.Retry(c.ctx, try); err == nil && queues == 0 {
-		err = to.missing()
+		err = m.Destination.missing()
 	}
 	return queues, err
 }

@@ -36,6 +36,7 @@ type Subscription struct {
 	Pull bool
 	// AutoAck acknowledges each message after Handler.Deliver.
 	AutoAck bool
+	Options QueueOptions
 }
 
 // private reports whether a subscription has a queue that ends with its consumer.
@@ -86,9 +87,25 @@ func (c *Conn) checkSubscription(s Subscription) error {
 	return cmp.Or(s.Destination.check(), c.checkOwn(s.Destination))
 }
 
+// joinQueue tries again if the queue is deleted meanwhile, as when the last consumer of an auto-delete queue leaves.
 func (k *Consumer) joinQueue() error {
 	c := k.conn
-	if err := c.Prepare(k.Destination); err != nil {
+	if !strings.HasPrefix(k.queue, "amq.") { // a refused consumer must create nothing
+		if err := c.require(mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpRead, Name: k.queue})); err != nil {
+			return err
+		}
+	}
+	for tries := 3; ; tries-- {
+		err := k.tryQueue()
+		if mq.RefusalOf(err) != mq.NotFound || tries == 0 {
+			return err
+		}
+	}
+}
+
+func (k *Consumer) tryQueue() error {
+	c := k.conn
+	if err := c.prepare(k.Destination, k.Options); err != nil {
 		return err
 	}
 	k.idBase = digest(k.queue)
@@ -103,9 +120,6 @@ func (k *Consumer) joinQueue() error {
 		return k.openBrowser()
 	}
 	if topic, ok := virtualTopic(k.queue); ok {
-		if err := c.require(mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpRead, Name: k.queue})); err != nil {
-			return err
-		}
 		feed := mq.Binding{Source: mq.TopicExchange, Key: bindingKey(topic), Destination: k.queue}
 		if err := c.bind(c.onTopic(api.OpRead, topic), feed); err != nil {
 			return err
@@ -122,8 +136,10 @@ func (k *Consumer) joinPrivate() error {
 	case TempTopic:
 		ctx = c.unchecked()
 	}
+	arguments := subscriptionArguments()
+	k.Options.applyTo(arguments)
 	status, err := c.declare(ctx,
-		mq.QueueDefinition{Name: inVHost(""), Exclusive: true, AutoDelete: true, Arguments: queueArguments()})
+		mq.QueueDefinition{Name: inVHost(""), Exclusive: true, AutoDelete: true, Arguments: arguments})
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ func (c *Conn) Begin() (*Tx, error) {
 	return &Tx{conn: c, sends: new(mq.Transaction)}, nil
 }
 
-func (t *Tx) add(to Destination, m *mq.Message) error {
+func (t *Tx) add(sent *Message, m *mq.Message) error {
 	if t.sends == nil {
 		return errEnded
 	}
@@ -51,7 +51,7 @@ func (t *Tx) add(to Destination, m *mq.Message) error {
 	if err := t.conn.Hold(size); err != nil {
 		return err
 	}
-	queues, err := t.conn.publish(to, mq.Publish{Message: m, Transaction: t.sends})
+	queues, err := t.conn.publish(sent, mq.Publish{Message: m, Transaction: t.sends})
 	if err != nil || queues == 0 {
 		t.conn.Release(size)
 		return err

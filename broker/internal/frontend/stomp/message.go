@@ -54,7 +54,7 @@ func toMessage(f *frame, now int64) (*jms.Message, error) {
 	m := &jms.Message{
 		CorrelationID: h["correlation-id"], Type: h["type"], ContentType: h["content-type"],
 		ContentEncoding: h["content-encoding"], GroupID: h["JMSXGroupID"], Persistent: f.flag("persistent"),
-		Priority: jms.DefaultPriority, Timestamp: now, Body: f.body,
+		Priority: jms.DefaultPriority, Timestamp: now, Body: f.body, Options: queueOptions(f),
 	}
 	if kind := h["amq-msg-type"]; (kind == "text" || kind == "" && h["content-length"] == "") && utf8.Valid(f.body) {
 		m.BodyType = jms.TextBody

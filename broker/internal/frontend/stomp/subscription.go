@@ -64,7 +64,7 @@ func (c *conn) subscribe(f *frame) error {
 func toSubscription(f *frame) (jms.Subscription, error) {
 	s := jms.Subscription{
 		NoLocal: f.flag("activemq.noLocal", "no-local"), Browse: f.flag("browser"),
-		Exclusive: f.flag("activemq.exclusive"), Prefetch: defaultPrefetch,
+		Exclusive: f.flag("activemq.exclusive"), Prefetch: defaultPrefetch, Options: queueOptions(f),
 	}
 	if text := strings.TrimSpace(f.headers["selector"]); text != "" {
 		s.Selector = selector.ConvertStrings + strings.TrimPrefix(text, selector.ConvertStrings)

@@ -94,7 +94,7 @@ func (h *home) enqueue(arrivals []mq.Arrival) []error {
 			wanted, _ = p.Pick(0, a.Message)
 		}
 		var d mq.Delivery
-		switch d, outcomes[i] = h.volatile.Add(a, wanted); {
+		switch d, outcomes[i] = h.add(a, wanted); {
 		case d.Message != nil && p != nil:
 			p.assigned[d.Token.Offset] = p.assigned[0]
 			h.dealByPlan(p, []mq.Delivery{d})

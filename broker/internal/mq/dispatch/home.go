@@ -30,6 +30,7 @@ type home struct {
 	mu          sync.Mutex
 	queue       *mq.Queue
 	closed      bool
+	overBudget  bool // the volatile store had no memory for the message that is being added
 	early       []earlyFrame
 	attachments map[*link]*attachment
 	purgeTicket uint64
@@ -59,19 +60,11 @@ func newVolatileHome(d *Dispatcher, q *mq.Queue) *home {
 	h := newHome(d, q)
 	h.volatile = volatile.New(q, volatile.Config{
 		Budget: d.budget, DeadLetters: d.cfg.DeadLetters, Go: d.spawn, Context: d.ctx, Due: h.poke,
-		OverBudget: func() { d.warnOverBudget(q.Name) },
+		OverBudget: func() { h.overBudget = true },
 	})
 	h.store = h.volatile
 	close(h.opened)
 	return h
-}
-
-// warnOverBudget logs what publishers without confirms cannot be told.
-func (d *Dispatcher) warnOverBudget(queue mq.Name) {
-	d.overBudget.Do(func() {
-		d.route.Logger.Warn("a volatile queue is out of memory and drops new messages; consume it or make it durable",
-			"vhost", queue.VHost, "queue", queue.Name)
-	})
 }
 
 // do runs f with mu held, and then whatever f has made possible. It returns false if the home is closed.

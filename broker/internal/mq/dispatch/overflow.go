@@ -1,0 +1,54 @@
+package dispatch
+
+import "github.com/flotilla-log/flotilla/broker/internal/mq"
+
+var errTooSlow = &mq.Error{
+	Refusal: mq.Full, Text: "the subscriber is too slow, and its backlog has reached the memory limit",
+}
+
+// add stores a message in a volatile queue. One subscriber's backlog does not fail a message to a topic: the other
+// subscribers get that message, and its publisher could do nothing about the backlog.
+func (h *home) add(a mq.Arrival, wanted bool) (mq.Delivery, error) {
+	subscription := h.queue.AutoDelete && h.queue.Arguments[mq.SubscriptionArgument] == true
+	if subscription && h.removing {
+		return mq.Delivery{}, nil
+	}
+	h.overBudget = false
+	d, err := h.volatile.Add(a, wanted)
+	if !h.overBudget {
+		return d, err
+	}
+	ready, locked, _, _ := h.volatile.Counts(h.ctx) // never fails
+	backlog := ready+locked > 0
+	if backlog && subscription {
+		h.endSubscription()
+		return d, nil
+	}
+	h.d.warnOverBudget(h.queue.Name)
+	if toTopic := a.Message.JMS != nil && a.Message.Exchange != ""; backlog && toTopic {
+		return d, nil
+	}
+	return d, err
+}
+
+// endSubscription cancels the consumers and deletes the queue, so that no subscriber misses a message unawares.
+func (h *home) endSubscription() {
+	q := h.queue
+	h.d.route.Logger.Warn("ended a non-durable subscription whose backlog is out of memory",
+		"vhost", q.Name.VHost, "queue", q.Name.Name)
+	for _, m := range h.consuming() {
+		h.end(m)
+		m.send(frame{kind: kindEnded, refusal: errTooSlow})
+	}
+	_, _ = h.volatile.Purge(h.ctx) // never fails
+	h.removing = true
+	h.d.spawn(func() { h.remove(q) })
+}
+
+// warnOverBudget logs what publishers without confirms cannot be told.
+func (d *Dispatcher) warnOverBudget(queue mq.Name) {
+	d.overBudget.Do(func() {
+		d.route.Logger.Warn("a volatile queue is out of memory and drops new messages; consume it or make it durable",
+			"vhost", queue.VHost, "queue", queue.Name)
+	})
+}
