@@ -6,14 +6,12 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strconv"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/raftlog"
@@ -159,11 +157,8 @@ func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*met
 	if t == nil || t.Internal {
 		return nil, api.Errorf(api.CodeInvalidRequest, "backup %s has no topic %.300q", m.info.ID, topic)
 	}
-	if dead := t.Settings[metadata.DeadLetterTopic]; dead != "" { // the new name may be in another tenant
-		t = new(*t)
-		t.Settings = maps.Clone(t.Settings)
-		t.Settings[metadata.DeadLetterTopic] = tenancy.Of(newName).Qualify(tenancy.Local(dead))
-	}
+	t = new(*t)
+	t.Settings = settingsOfCopy(e.route.Metadata.Latest(), t, newName)
 	if err := e.checkNewTopic(ctx, m, t, newName); err != nil {
 		return nil, err
 	}
