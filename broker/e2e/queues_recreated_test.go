@@ -44,3 +44,24 @@ func TestLongPollEndsWithItsQueue(t *testing.T) {
 		t.Errorf("the new queue delivered %v, %v", resp, err)
 	}
 }
+
+// A token is also the receipt handle of SQS and the ack ID of Pub/Sub.
+func TestTokenOfAnEarlierQueueSettlesNothing(t *testing.T) {
+	t.Parallel()
+	c := &topologyCluster{Cluster: brokertest.Start(t, brokertest.Options{Brokers: 1})}
+	b, ctx, ref := c.Broker(1), t.Context(), api.QueueRef{Queue: "jobs"}
+	lockFirst := func() api.MessageToken {
+		c.CreateTopic("jobs", 1, 1, "queue", "true")
+		c.Produce("jobs", 0, "job")
+		got, err := b.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: ref, Max: 1, Wait: 20 * time.Second})
+		c.ok(err)
+		return got[0].Token
+	}
+	earlier := lockFirst()
+	c.ok(pb.NewAdminClient(c.Any()).DeleteTopic(ctx, &pb.DeleteTopicRequest{Topic: "jobs"}))
+	outcomes, err := b.SettleMessages(ctx, ref, []api.Settlement{
+		{Token: earlier, Verb: api.SettleAccept}, {Token: lockFirst(), Verb: api.SettleAccept, Strict: true}})
+	if err != nil || api.CodeOf(outcomes[0]) != api.CodeLockLost || outcomes[1] != nil {
+		t.Fatalf("the earlier and the current token got %v, %v", outcomes, err)
+	}
+}

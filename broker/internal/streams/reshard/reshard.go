@@ -64,7 +64,8 @@ func (e *Engine) DescribeStream(ctx context.Context, req shard.DescribeRequest) 
 	}
 	s := shard.Stream{Table: t.Shards, TopicID: t.ID, Retention: e.retention(t), MaxBatchBytes: e.cfg.MaxBatchBytes(t.ID)}
 	if s.Table == nil {
-		s.Table, s.Plain = shard.New(len(t.Partitions), false, 0), true
+		// The incarnation stands for the creation time, which tells the sequence numbers of a recreated topic apart.
+		s.Table, s.Plain = shard.New(len(t.Partitions), false, t.Incarnation), true
 	}
 	return s, nil
 }
