@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/durable"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/publish"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/retention"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/topology"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
@@ -23,6 +24,7 @@ type messaging struct {
 	publisher  *publish.Service
 	dispatcher *dispatch.Dispatcher
 	committer  *commit.Service
+	retention  *retention.Reconciler
 }
 
 // withMessaging gives front ends the operations of package mq, without adding them to Broker's exported methods.
@@ -45,19 +47,22 @@ func (b *Broker) withMessaging() api.Broker {
 	return &withMessaging{b, b.messaging.topology, b.messaging.publisher, b.messaging.dispatcher, b.messaging.committer}
 }
 
-// homes reports changes of queues to the durable stores, and then to the dispatcher.
+// homes reports changes of queues to the durable stores and their retention, and then to the dispatcher.
 type homes struct {
 	mq.Homes
-	stores *durable.Stores
+	stores    *durable.Stores
+	retention *retention.Reconciler
 }
 
 func (h *homes) QueueChanged(q *mq.Queue) {
 	h.stores.QueueChanged(q)
+	h.retention.QueueChanged(q)
 	h.Homes.QueueChanged(q)
 }
 
 func (h *homes) QueueRemoved(q *mq.Queue) {
 	h.stores.QueueRemoved(q)
+	h.retention.QueueRemoved(q)
 	h.Homes.QueueRemoved(q)
 }
 
@@ -75,6 +80,8 @@ func (b *Broker) openMessaging(context.Context) error {
 		Coordinators: transactions.Internal{Transactions: b.transactions}, CoordinatorOf: b.coordinators.Partition,
 		Now: b.cfg.Seams.Now})
 	homes.Homes, homes.stores, deadLetters.DeadLetters = m.dispatcher, stores, m.publisher
+	m.retention = &retention.Reconciler{Route: b.route, Directory: m.topology, AlterTopic: b.topics.AlterTopic}
+	homes.retention = m.retention
 	b.queues.SetPolicies(stores)
 	b.closers = append(b.closers, m.dispatcher.Wait)
 	return nil
@@ -87,6 +94,7 @@ func (b *Broker) startMessaging(context.Context) error {
 	m.dispatcher.Serve()
 	m.committer.Serve()
 	m.topology.Start()
+	b.runWhenReady("retention policies", m.retention.Run)
 	b.closers = append(b.closers, m.topology.Close, m.dispatcher.Close, m.publisher.Close)
 	if started := b.cfg.Seams.Topology; started != nil {
 		started(m.topology, m.topology)

@@ -78,6 +78,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openMirrors,
 		b.openStreams,
 		b.openGrowth,
+		b.openReclaim,
 		b.serve,
 	} {
 		if err := step(ctx); err != nil { // it says which part it comes from

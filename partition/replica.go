@@ -62,6 +62,8 @@ type Replica struct {
 	takingRole    lazy          // runs takeRole
 	roleChange    chan struct{} // holds a token during SetRole
 	unsettled     unsettledGuard
+	fetches       recentFetches
+	sourceStart   atomic.Int64 // in a mirror, the offset that MirrorWriter.Trim was last asked for
 	timerMu       sync.Mutex
 	timer         *time.Timer
 

@@ -58,6 +58,8 @@ func (g *Groups) onAdmin(ctx context.Context, req adminRequest) (adminReply, err
 		return g.listHere(ctx)
 	case opCommit:
 		return adminReply{}, g.commitHere(ctx, api.MemberRef{Group: req.Group, Generation: -1}, req.Offsets)
+	case opLowest:
+		return g.lowestHere(ctx, req.partitions())
 	case opOffsets:
 		return g.onOffsets(ctx, req.Group, req.partitions())
 	case opAllOffsets:

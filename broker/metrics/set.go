@@ -68,6 +68,8 @@ type Set struct {
 	Rebalances prometheus.Counter
 	// PartitionsAdded counts the partitions that this broker has added automatically, as the controller.
 	PartitionsAdded prometheus.Counter
+	// ReclaimedBytes counts the acknowledged messages that were deleted because this broker was low on disk space.
+	ReclaimedBytes prometheus.Counter
 	// SchemaRejected counts the records that failed schema validation.
 	SchemaRejected prometheus.Counter
 	// Damage counts damage found, by how (FoundAtOpen and so on).
@@ -170,6 +172,8 @@ func (s *Set) makeHealth() {
 	s.Elections = s.counter("leader_elections_total", "Times that this broker became a partition leader.")
 	s.Rebalances = s.counter("group_rebalances_total", "Rebalances of consumer groups coordinated by this broker.")
 	s.PartitionsAdded = s.counter("partitions_auto_added_total", "Partitions that this controller added to busy topics.")
+	s.ReclaimedBytes = s.counter("disk_reclaimed_bytes_total",
+		"Estimated size of the acknowledged queue messages that were deleted early because disk space was low.")
 	s.SchemaRejected = s.counter("schema_rejected_records_total", "Records that failed schema validation.")
 	s.Damage = s.counterVec("damage_detected_total",
 		"Corrupt files detected, by source: open (recovery), use (read or write), scrub, digest (replica divergence).",

@@ -261,6 +261,9 @@ func (l *Log) look(
 		if out.PreferredReplica, _ = l.preferred(req, p, r); out.PreferredReplica != nil {
 			continue
 		}
+		if p.Offset >= out.LogStart {
+			r.NoteFetch(p.Offset)
+		}
 		if p.Offset >= out.End(req.Isolation) && p.Offset <= out.HighWatermark {
 			continue
 		}

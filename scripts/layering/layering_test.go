@@ -121,6 +121,7 @@ var rules = []rule{
 	{of: "broker/internal/load/monitor", may: slices.Concat(below, []string{"broker/route", "broker/internal/load/..."})},
 	{of: "broker/internal/growth", may: slices.Concat(below,
 		[]string{"broker/route", "broker/internal/load/...", pulsar + "/admin"})},
+	{of: "broker/internal/reclaim", may: slices.Concat(below, []string{"broker/route"})},
 	{of: tenancy, may: []string{"broker/api"}},
 	{of: "broker/internal/tenantstore", may: slices.Concat(below, []string{"broker/route", "broker/internal/admin", mq})},
 	{of: listing, may: []string{"broker/api", operations}},

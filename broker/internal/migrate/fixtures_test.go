@@ -85,6 +85,7 @@ var kinds = []kind{
 	{"fan-out", feature.FanOut, writeFanOut, checkFanOut},
 	{"growth", feature.Elasticity, writeGrowth, checkGrowth},
 	{"keys", feature.KeyIndex, writeKeys, checkKeys},
+	{"retention-policy", feature.QueuePolicies, writeRetentionPolicy, checkRetentionPolicy},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
