@@ -43,6 +43,8 @@ type PromoteOptions struct {
 	// addresses, with the mirror's TLS and SASL options.
 	Reverse MirrorSource
 	Timeout time.Duration // 0: a minute; at most an hour
+	// AllowStateLoss lets a switchover proceed although the source has state that mirrors do not copy.
+	AllowStateLoss bool
 }
 
 // Mirror is the status of a mirror.
@@ -159,7 +161,8 @@ func (a *Admin) ResumeMirror(ctx context.Context, name string) (Mirror, error) {
 func (a *Admin) PromoteMirror(ctx context.Context, name string, o PromoteOptions) (Mirror, error) {
 	return changeMirror(ctx, a, "PromoteMirror", pb.MirrorsClient.PromoteMirror, &pb.PromoteMirrorRequest{
 		Name: name, Force: o.Force, Switchover: o.Switchover, Cancel: o.Cancel, Reverse: o.Reverse.proto(),
-		TimeoutMs: int32(max(math.MinInt32, min(o.Timeout.Milliseconds(), math.MaxInt32))),
+		AllowStateLoss: o.AllowStateLoss,
+		TimeoutMs:      int32(max(math.MinInt32, min(o.Timeout.Milliseconds(), math.MaxInt32))),
 	})
 }
 

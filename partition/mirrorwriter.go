@@ -109,9 +109,15 @@ func (w *MirrorWriter) Flush(ctx context.Context) error {
 	return cmp.Or(err, w.Err())
 }
 
-// Trim moves the log start to the source's, as far as the mirror has got.
+// Trim moves the log start to the source's, as far as the mirror has got. It never passes a subscription of this
+// cluster, of which the source may know nothing.
 func (w *MirrorWriter) Trim(ctx context.Context, start record.Offset) error {
-	if start = min(start, w.next); start <= w.start {
+	start = min(start, w.next)
+	w.r.sourceStart.Store(int64(start))
+	if start > w.start {
+		start = min(start, w.r.firstSubscribed())
+	}
+	if start <= w.start {
 		return nil
 	}
 	w.start = start

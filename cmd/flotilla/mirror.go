@@ -145,9 +145,11 @@ unless you use --switchover. An interrupted promotion is safe to repeat.`,
 	f := cmd.Flags()
 	f.BoolVar(&opts.Force, "force", false, "do not contact the source, and lose the lag")
 	f.BoolVar(&opts.Switchover, "switchover", false, "make a Flotilla source read-only, and then a mirror of this cluster")
+	f.BoolVar(&opts.AllowStateLoss, "allow-state-loss", false,
+		"switch over without the state that mirrors do not copy, such as Pulsar subscriptions")
 	f.BoolVar(&opts.Cancel, "cancel", false, "make the source writable again after a failed switchover")
 	f.DurationVar(&opts.Timeout, "wait", time.Minute, "how long to wait for the mirror to catch up; at most 1h")
 	reverse.register(f, "reverse", "Kafka addresses at which the source reaches this cluster; empty: the advertised ones")
-	cliOnly(cmd, "force", "switchover", "cancel")
+	cliOnly(cmd, "force", "switchover", "allow-state-loss", "cancel")
 	return cmd
 }

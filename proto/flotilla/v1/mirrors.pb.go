@@ -664,9 +664,11 @@ type PromoteMirrorRequest struct {
 	// How the source reaches this cluster. Default: the advertised addresses, and the mirror's TLS and SASL options.
 	Reverse *MirrorSource `protobuf:"bytes,5,opt,name=reverse,proto3" json:"reverse,omitempty"`
 	// 0: a minute. At most an hour.
-	TimeoutMs     int32 `protobuf:"varint,6,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	TimeoutMs int32 `protobuf:"varint,6,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// Switch over although the source has state that mirrors do not copy, such as Pulsar subscriptions.
+	AllowStateLoss bool `protobuf:"varint,7,opt,name=allow_state_loss,json=allowStateLoss,proto3" json:"allow_state_loss,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PromoteMirrorRequest) Reset() {
@@ -739,6 +741,13 @@ func (x *PromoteMirrorRequest) GetTimeoutMs() int32 {
 		return x.TimeoutMs
 	}
 	return 0
+}
+
+func (x *PromoteMirrorRequest) GetAllowStateLoss() bool {
+	if x != nil {
+		return x.AllowStateLoss
+	}
+	return false
 }
 
 type DeleteMirrorRequest struct {
@@ -846,7 +855,7 @@ const file_flotilla_v1_mirrors_proto_rawDesc = "" +
 	"\x12PauseMirrorRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\")\n" +
 	"\x13ResumeMirrorRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xcc\x01\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xf6\x01\n" +
 	"\x14PromoteMirrorRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1e\n" +
@@ -856,7 +865,8 @@ const file_flotilla_v1_mirrors_proto_rawDesc = "" +
 	"\x06cancel\x18\x04 \x01(\bR\x06cancel\x123\n" +
 	"\areverse\x18\x05 \x01(\v2\x19.flotilla.v1.MirrorSourceR\areverse\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x06 \x01(\x05R\ttimeoutMs\")\n" +
+	"timeout_ms\x18\x06 \x01(\x05R\ttimeoutMs\x12(\n" +
+	"\x10allow_state_loss\x18\a \x01(\bR\x0eallowStateLoss\")\n" +
 	"\x13DeleteMirrorRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name2\xc1\x03\n" +
 	"\aMirrors\x12E\n" +

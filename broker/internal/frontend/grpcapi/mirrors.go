@@ -74,7 +74,8 @@ func (s *mirrorsService) MirrorStatus(
 func (s *mirrorsService) PromoteMirror(ctx context.Context, req *pb.PromoteMirrorRequest) (*pb.Mirror, error) {
 	return changeMirror(ctx, s, ops.PromoteMirror, mirrorapi.Admin.PromoteMirror, mirrorapi.PromoteRequest{
 		Name: req.GetName(), Force: req.GetForce(), Switchover: req.GetSwitchover(), Cancel: req.GetCancel(),
-		Reverse: fromMirrorSource(req.GetReverse()), Timeout: time.Duration(req.GetTimeoutMs()) * time.Millisecond,
+		AllowStateLoss: req.GetAllowStateLoss(),
+		Reverse:        fromMirrorSource(req.GetReverse()), Timeout: time.Duration(req.GetTimeoutMs()) * time.Millisecond,
 	})
 }
 

@@ -43,6 +43,7 @@ type Config struct {
 	DescribeSettings func(set map[string]string, replicas int16) []api.TopicSetting
 	Dial             source.Dialer
 	SyncEvery        time.Duration
+	Uncopied         []Inventory
 }
 
 // Engine implements mirrorapi.Admin and mirrorapi.Peer. Run waits for the goroutines that it starts.

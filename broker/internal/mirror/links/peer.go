@@ -60,8 +60,11 @@ func (e *Engine) SwitchMirrorSource(
 	m := cmp.Or(s.Mirrors[req.Reverse.Name], &metadata.Mirror{Name: req.Reverse.Name, State: mirrorapi.Promoted})
 	switch req.Step {
 	case mirrorapi.StepCheck:
-		_, err := e.planDemotion(ctx, m, req)
-		return none, err
+		if _, err := e.planDemotion(ctx, m, req); err != nil {
+			return none, err
+		}
+		uncopied, err := e.uncopied(ctx, req)
+		return mirrorapi.PeerReply{Uncopied: uncopied}, err
 	case mirrorapi.StepDemote:
 		return e.demote(ctx, m, req)
 	case mirrorapi.StepReverse:
@@ -130,7 +133,11 @@ func (e *Engine) demote(
 	if err := cmp.Or(views.settled(topics), e.unchanged(m)); err != nil {
 		return mirrorapi.PeerReply{Pending: err.Error()}, nil
 	}
-	out.Ends = map[string][]int64{}
+	uncopied, err := e.uncopied(ctx, req) // clients may have created some since StepCheck
+	if err != nil {
+		return out, err
+	}
+	out = mirrorapi.PeerReply{Ends: map[string][]int64{}, Uncopied: uncopied}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			out.Ends[t.Name] = append(out.Ends[t.Name], views[at(t.Name, p.Partition)].Status.End)

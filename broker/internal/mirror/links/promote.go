@@ -30,6 +30,8 @@ func (e *Engine) PromoteMirror(ctx context.Context, req mirrorapi.PromoteRequest
 	switch {
 	case req.Force && (req.Switchover || req.Cancel) || req.Switchover && req.Cancel:
 		return none, invalid("force, switchover and cancel exclude each other")
+	case req.AllowStateLoss && !req.Switchover:
+		return none, invalid("--allow-state-loss requires --switchover")
 	case req.Timeout < 0 || req.Timeout > maxTimeout:
 		return none, invalid("the timeout must be between 0 and %s", maxTimeout)
 	}

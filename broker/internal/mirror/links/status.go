@@ -2,6 +2,7 @@ package links
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
@@ -57,8 +58,24 @@ func (e *Engine) status(ctx context.Context, m *metadata.Mirror) mirrorapi.Statu
 	defer cancel()
 	last, err := e.askController(ctx, m, syncReport)
 	out.LastSync, out.Error, out.Warnings = last.Synced, last.Error, last.Warnings
+	out.Warnings = append(out.Warnings, views.heldBack()...)
 	if err != nil {
 		out.Error = "asking the controller: " + err.Error()
 	}
 	return out
+}
+
+// heldBack warns of topics whose disk use grows because of a subscription.
+func (s survey) heldBack() (warnings []string) {
+	topics := map[string]bool{}
+	for tp, v := range s {
+		if v.Held {
+			topics[tp.Topic] = true
+		}
+	}
+	for _, name := range sortedKeys(topics)[:min(len(topics), namedMax)] {
+		warnings = append(warnings,
+			fmt.Sprintf("topic %q keeps records that the source has deleted, for a subscription of this cluster", name))
+	}
+	return warnings
 }

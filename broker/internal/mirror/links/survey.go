@@ -22,6 +22,7 @@ type leaderView struct {
 	Open   int  // transactions
 	Begun  bool // see partition.MirrorState
 	Queues map[string]record.Offset
+	Held   bool // see partition.Replica.HeldBack
 }
 
 // survey has the partitions whose leaders answered.
@@ -70,7 +71,7 @@ func (e *Engine) onSurvey(_ context.Context, topics []string) (out []leaderView,
 			}
 			s.End, s.Stopped = int64(state.End), state.Stopped
 			out = append(out, leaderView{s, api.PartitionID(p.Group), state.Role, state.OpenTransactions, state.Begun,
-				queues[p.Partition]})
+				queues[p.Partition], r.HeldBack()})
 		}
 	}
 	return out, nil

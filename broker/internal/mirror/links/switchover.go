@@ -51,7 +51,14 @@ func (p *promotion) begin(ctx context.Context) error {
 	if err := p.prepare(ctx); err != nil {
 		return err
 	}
-	if err := p.ask(ctx, p.step(mirrorapi.StepCheck)); err != nil {
+	err := retry(ctx, func() error {
+		reply, err := p.src.peer(ctx, p.step(mirrorapi.StepCheck))
+		if err != nil {
+			return err
+		}
+		return p.checkUncopied(reply)
+	})
+	if err != nil {
 		return err
 	}
 	return p.moveTo(ctx, mirrorapi.Draining, p.link.Revision)
@@ -68,7 +75,7 @@ func (p *promotion) demoteSource(ctx context.Context, topics []*metadata.Topic) 
 	case len(reply.Ends) != len(topics):
 		return nil, refused("a topic was deleted during the switchover: cancel it")
 	}
-	return reply.Ends, nil
+	return reply.Ends, p.checkUncopied(reply)
 }
 
 // cancel stores its intent first, so that no request promotes this cluster once the source is writable again.
@@ -102,7 +109,10 @@ func (p *promotion) step(step string) mirrorapi.PeerRequest {
 			Groups: m.Groups, ACLs: m.ACLs, BytesPerSecond: m.BytesPerSecond}}
 	if step == mirrorapi.StepCheck || step == mirrorapi.StepDemote {
 		req.Reverse.Source = p.reverseSource()
+		req.ListUncopied = !p.req.AllowStateLoss
+		req.Incarnations = map[string]int64{}
 		for _, t := range p.topics() {
+			req.Incarnations[t.Name] = t.Incarnation
 			req.Topics = append(req.Topics, mirrorapi.TopicPair{Name: t.Name, SourceID: t.Mirror.SourceID, TargetID: t.ID})
 		}
 	}

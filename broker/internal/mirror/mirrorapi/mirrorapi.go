@@ -62,6 +62,8 @@ type PromoteRequest struct {
 	// advertised addresses. Its TLS options and its login default to those of a link that uses TLS.
 	Reverse Source
 	Timeout time.Duration // 0: a minute; at most an hour
+	// AllowStateLoss lets a switchover proceed although the source has state that mirrors do not copy.
+	AllowStateLoss bool
 }
 
 // Target names the link.

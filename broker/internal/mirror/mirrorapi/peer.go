@@ -72,6 +72,10 @@ type SwitchRequest struct {
 	SourceClusterID, TargetClusterID string
 	Reverse                          CreateRequest
 	Topics                           []TopicPair
+	// ListUncopied asks for PeerReply.Uncopied.
+	ListUncopied bool
+	// Incarnations has those of the target's topics, by name.
+	Incarnations map[string]int64
 }
 
 // Target names the link.
@@ -97,6 +101,9 @@ type PeerReply struct {
 	Ends map[string][]int64
 	// Pending says why Positions is incomplete or, after StepDemote, why the logs may still grow.
 	Pending string
+	// Uncopied describes the state that a switchover would drop, after StepCheck and together with Ends. It is nil, not
+	// empty, if the source has not looked.
+	Uncopied []string
 	// Schemas is a schemas.Export.
 	Schemas json.RawMessage `json:",omitempty"`
 }

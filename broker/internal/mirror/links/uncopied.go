@@ -1,0 +1,71 @@
+package links
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+// namedMax bounds the items of one Inventory that a refusal names.
+const namedMax = 10
+
+// An Inventory describes one feature's state that belongs to some topics and that mirrors do not copy. It fails if it
+// cannot tell.
+type Inventory func(context.Context, []*metadata.Topic) ([]string, error)
+
+// uncopied returns PeerReply.Uncopied at the source.
+func (e *Engine) uncopied(ctx context.Context, req mirrorapi.SwitchRequest) ([]string, error) {
+	if !req.ListUncopied {
+		return nil, nil
+	}
+	var topics []*metadata.Topic
+	for _, p := range req.Topics {
+		if t := e.state().Topic(p.Name); t != nil {
+			topics = append(topics, t)
+		}
+	}
+	all := []string{}
+	for _, inventory := range append([]Inventory{otherIncarnations(req.Incarnations)}, e.cfg.Uncopied...) {
+		items, err := inventory(ctx, topics)
+		if err != nil {
+			return nil, fmt.Errorf("looking for state that mirrors do not copy: %w", err)
+		}
+		items = slices.Compact(slices.Sorted(slices.Values(items)))
+		if more := len(items) - namedMax; more > 0 {
+			items = append(items[:namedMax], fmt.Sprintf("%d more like these", more))
+		}
+		all = append(all, items...)
+	}
+	return all, nil
+}
+
+// otherIncarnations finds the topics whose mirrors were created without their incarnation, as at feature level 9.
+func otherIncarnations(target map[string]int64) Inventory {
+	return func(_ context.Context, topics []*metadata.Topic) (items []string, _ error) {
+		for _, t := range topics {
+			if target[t.Name] != t.Incarnation {
+				items = append(items, fmt.Sprintf("the Pulsar message IDs and Kinesis sequence numbers of topic %q", t.Name))
+			}
+		}
+		return items, nil
+	}
+}
+
+// checkUncopied refuses a switchover that would leave state behind, unless the operator has allowed that.
+func (p *promotion) checkUncopied(reply mirrorapi.PeerReply) error {
+	switch {
+	case p.req.AllowStateLoss:
+		return nil
+	case reply.Uncopied == nil:
+		return refused("the source's release cannot list the state that mirrors do not copy: upgrade the source, " +
+			"or pass --allow-state-loss")
+	case len(reply.Uncopied) > 0:
+		return refused("the switchover would drop state that mirrors do not copy: %s. Delete it at the source, "+
+			"or pass --allow-state-loss", strings.Join(reply.Uncopied, "; "))
+	}
+	return nil
+}
