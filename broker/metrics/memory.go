@@ -7,4 +7,5 @@ func (s *Set) makeMemory() {
 		Namespace: namespace, Name: "memory_limit_bytes", Help: "Memory limit from which buffers are sized; 0: none.",
 	})
 	s.registry.MustRegister(s.MemoryLimit)
+	s.pools()
 }
