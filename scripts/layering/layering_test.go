@@ -44,6 +44,9 @@ const catalog = "broker/internal/catalog"
 // pmap is the persistent map. All packages of the broker may import it, and it imports nothing.
 const pmap = "broker/internal/pmap"
 
+// pools accounts for shared memory. All packages of the broker may import it.
+const pools = "broker/internal/pool"
+
 // shards has the tables of streams. All packages of the broker may import it.
 const shards = "broker/internal/streams/shard"
 
@@ -112,9 +115,11 @@ var rules = []rule{
 	{of: formats},
 	{of: recovery},
 	{of: pmap},
+	{of: pools + "/..."},
 	{of: catalog, may: []string{"broker/api"}},
 	{of: shards, may: []string{"broker/api", "proto/record"}},
-	{of: "broker/internal/streams", may: []string{"broker/api", "broker/internal/anywhere", "proto/record", operations}},
+	{of: "broker/internal/streams", may: []string{"broker/api", "broker/internal/anywhere", "proto/record", operations,
+		"broker/internal/memlimit"}},
 	{of: "broker/internal/streams/reshard", may: slices.Concat(below, []string{"broker/route"})},
 	{of: "broker/internal/load", may: []string{"broker/api"}},
 	{of: "broker/internal/load/hotspots", may: []string{"broker/api", "proto/record", operations}},
@@ -336,7 +341,7 @@ func check(p goPackage) []string {
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
 		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy && to != registry &&
-			!covers(formats, to) && to != listing && to != shards && to != pmap &&
+			!covers(formats, to) && to != listing && to != shards && to != pmap && to != pools &&
 			to != pulsar && to != mqtt && to != mqtt+"/filter" &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
