@@ -30,6 +30,9 @@ func (b *Broker) openSecurity(context.Context) (err error) {
 func (b *Broker) openLogins(context.Context) error {
 	b.logins = auth.New(b.admin.Credential)
 	b.logins.TakeTenants(b.loginTenant)
+	if b.security != nil {
+		b.logins.TakeClusterSecret(func() []byte { return b.security.GossipKeys()[0] })
+	}
 	if b.cfg.BootstrapPassword != "" {
 		if err := b.makeFirstUser(); err != nil {
 			return err

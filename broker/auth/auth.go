@@ -98,6 +98,8 @@ type Authenticator struct {
 	tokens  *tokens // nil: none are taken
 	watched watched
 	tenant  func(name string) *tenancy.Tenant
+
+	clusterSecret func() []byte // see TakeClusterSecret
 }
 
 var _ api.Authenticator = (*Authenticator)(nil)
@@ -111,6 +113,8 @@ func New(lookup func(user string, m api.Mechanism) (Credential, bool)) *Authenti
 		hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 		watched: watched{open: map[*watch]struct{}{}},
 		tenant:  func(string) *tenancy.Tenant { return nil },
+
+		clusterSecret: func() []byte { return secret },
 	}
 }
 
@@ -201,7 +205,7 @@ func (a *Authenticator) check(ctx context.Context, name, password string) (api.M
 		}
 	}
 	if !exists {
-		c = a.fake(name)
+		c = a.fake(name, h.mechanism)
 	}
 	salted, err := pbkdf2.Key(h.new, importedhash.Secret(c.Salt, password), c.Salt, c.Iterations, h.new().Size())
 	if err != nil {
@@ -212,15 +216,6 @@ func (a *Authenticator) check(ctx context.Context, name, password string) (api.M
 		return "", Credential{}, errRefused()
 	}
 	return h.mechanism, c, nil
-}
-
-// fake is the credential of a user that does not exist: always the same for a name, and no password fits.
-func (a *Authenticator) fake(name string) Credential {
-	m := hmac.New(sha256.New, a.secret)
-	m.Write([]byte(name))
-	sum := m.Sum(nil)
-	// Some users have as many iterations as NewCredential gives them, others the 4096 of Kafka's tools.
-	return Credential{Iterations: iterations >> (sum[16] & 1), Salt: sum[:16], StoredKey: sum, ServerKey: sum}
 }
 
 // Begin implements api.Authenticator.

@@ -39,7 +39,7 @@ func (a *Authenticator) beginScram(
 		c.user = a.user(name)
 		cred, ok := a.lookup(c.user, m)
 		if c.real = ok && !importedhash.Is(cred.Salt); !c.real {
-			cred = a.fake(name)
+			cred = a.fake(name, m)
 		}
 		c.cred = cred
 		factors := scram.KeyFactors{Salt: string(cred.Salt), Iters: cred.Iterations}
