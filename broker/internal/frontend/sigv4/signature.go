@@ -64,6 +64,9 @@ func Admit(front *frontend.Server, listener string, r *http.Request, body []byte
 	if !ok {
 		return who, session, ErrUnsigned
 	}
+	if err := a.checkService(listener); err != nil {
+		return who, session, err
+	}
 	text, err := a.stringToSign(r, body, time.Now())
 	if err != nil {
 		return who, session, err
@@ -91,6 +94,7 @@ const (
 	algorithm  = "AWS4-HMAC-SHA256"
 	terminator = "aws4_request"
 	timeFormat = "20060102T150405Z"
+	dayFormat  = "20060102"
 )
 
 // parseAuthorization reads "AWS4-HMAC-SHA256 Credential=USER/DATE/REGION/SERVICE/aws4_request, SignedHeaders=a;b,
@@ -151,11 +155,22 @@ func (a *authorization) checkDate(h http.Header, query url.Values, now time.Time
 		}
 	}
 	at, err := time.Parse(timeFormat, date)
-	if err != nil || !strings.HasPrefix(date, a.date) || at.Sub(now) > clockSkew || now.Sub(at) > validity {
+	if err != nil || at.Sub(now) > clockSkew || now.Sub(at) > validity {
 		return "", errorf("Signature expired: it is dated %q, and the current time is %s.", clip(date),
 			now.UTC().Format(timeFormat))
 	}
+	if day := at.Format(dayFormat); a.date != day {
+		return "", errorf("The credential is scoped to the date %q, but the request is dated %s.", clip(a.date), day)
+	}
 	return date, nil
+}
+
+// checkService refuses a signing key that was derived for another service. Listeners are named after their services.
+func (a *authorization) checkService(listener string) error {
+	if service := strings.ToLower(listener); a.service != service {
+		return errorf("The credential must be scoped to the service %q, not to %q.", service, clip(a.service))
+	}
+	return nil
 }
 
 // stringToSign is what the signature is of. It covers all of the request that has an effect.
