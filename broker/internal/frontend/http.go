@@ -46,7 +46,7 @@ func (s *Server) HandleHTTP(h HTTP) {
 		handler = h.Ungated(handler)
 	}
 	srv := &http.Server{
-		Handler: handler, ConnContext: WithConn,
+		Handler: s.discardingBodies(handler), ConnContext: WithConn,
 		ErrorLog:       s.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 		MaxHeaderBytes: 64 << 10, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
 		ReadTimeout: cmp.Or(h.ReadTimeout, StallTimeout), WriteTimeout: cmp.Or(h.WriteTimeout, StallTimeout),
