@@ -8,6 +8,8 @@ BUF       := github.com/bufbuild/buf/cmd/buf@v1.75.0
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 VULNDB    := golang.org/x/vulndb@v0.0.0-20261105234957-e22db6528018
+# The Go release that builds releases. The go command downloads it; "local" selects the installed one.
+RELEASE_TOOLCHAIN ?= go1.26.10
 TEST_TIMEOUT ?= 20m
 RACE_TIMEOUT ?= 25m
 # What chaos runs, and for how long each scenario breaks things.
@@ -17,6 +19,9 @@ TIME      ?= 20s
 SOAK_TIME ?= 20m
 # How long fuzz-kafka attacks.
 FUZZ_TIME ?= 10m
+# Which targets fuzz runs, and how long it runs each.
+FUZZ      ?= .
+FUZZ_EACH ?= 1m
 # How long sim runs random schedules, and how often it repeats one.
 SIM_TIME  ?= 1m
 RUNS      ?= 1
@@ -112,7 +117,7 @@ proto-check: check-go ## Check that the generated gRPC code is up to date
 	@GO='$(GO)' BUF='$(BUF)' ./scripts/proto-check
 
 ##@ Inject faults
-.PHONY: sim chaos soak fuzz-kafka test-overload
+.PHONY: sim chaos soak fuzz fuzz-kafka test-overload
 
 sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times, STALLS=1 injects goroutine stalls
 	$(GO) test $(if $(STALLS),-overlay "$$($(GO) run ./scripts/stalls bin/stalls)") -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' $(if $(SEED)$(SIM),-sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM)),-sim.time $(SIM_TIME))
@@ -124,6 +129,9 @@ chaos: build ## Inject faults into real brokers and check the result; SCENARIO=k
 soak: build ## Run clients of every protocol under operator steps and kills; SOAK_TIME=20m, SEED=, ARGS=-h for more
 	@cd scripts/chaos/soak && CGO_ENABLED=0 $(GO) build -trimpath -o ../../../bin/soak .
 	@./bin/soak -flotilla bin/flotilla -time $(SOAK_TIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
+
+fuzz: check-go ## Run each fuzz target for FUZZ_EACH=1m; PKGS= and FUZZ=pattern select targets
+	@GO='$(GO)' ./scripts/fuzz '$(FUZZ_EACH)' '$(FUZZ)' $(PKGS)
 
 fuzz-kafka: check-go ## Fuzz the Kafka listener for FUZZ_TIME under the race detector, checking availability and memory
 	CGO_ENABLED=1 $(GO) test -race -count=1 -timeout 0 -v ./broker/kafka/kafkafuzz -soak $(FUZZ_TIME) -soak-seed $(or $(SEED),0)
@@ -294,7 +302,9 @@ pgo: build ## Record cmd/flotilla/default.pgo, a CPU profile of a mixed workload
 ##@ Release
 .PHONY: release test-packages test-image compat-record
 
+release: export GOTOOLCHAIN = $(RELEASE_TOOLCHAIN)
 release: check-go ## Build archives, packages, images, SBOMs and checksums in dist/; VERSION=1.2.3, PLATFORMS=linux/amd64
+	@GO='$(GO)' GOVULNCHECK='$(GOVULNCHECK)' VULNDB='$(VULNDB)' ./scripts/vulncheck --release
 	rm -f dist/flotilla_* dist/SHA256SUMS
 	GO='$(GO)' $(GO) -C scripts/release run . build $(if $(filter file,$(origin VERSION)),,-version '$(VERSION)') $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
 
