@@ -64,7 +64,7 @@ func (b *Broker) host(flags *pflag.FlagSet) frontend.Host {
 		Now: c.Seams.Now, Believed: b.believedNow, ShuttingDown: b.stopping.Load, Unchecked: b, TopicName: b.TopicName,
 		Catalog: b.currentCatalog, CaughtUp: b.CaughtUp, Version: c.Version, Addr: b.Addr, FullDisks: b.fullDisks,
 		Secured: b.guarded(), LocalCatalog: func() catalog.Catalog { return b.route.Metadata.Latest().Catalog },
-		AddrOf: b.addrOf, ExpiresAtOnce: b.expiresAtOnce,
+		AddrOf: b.addrOf, ExpiresAtOnce: b.expiresAtOnce, LimitsBatches: b.limitsBatches, FollowTopics: b.followTopics,
 		Metrics: func(rest http.Handler) http.Handler {
 			b.metrics.Look(b)
 			return b.withProbes(metrics.FilteredHandler(b.metrics, b.seesTenantMetrics,

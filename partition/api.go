@@ -24,6 +24,8 @@ type AppendRequest struct {
 	// IfKey, if not nil, makes the append conditional (ErrKeyConflict). It needs Settings.KeyIndex. The caller's
 	// goroutine looks the key up, also in AppendAsync. A duplicate of an idempotent producer's batch is answered first.
 	IfKey *KeyCondition
+	// MaxBytes replaces Settings.MaxMessageBytes for this batch if it is larger.
+	MaxBytes int
 }
 
 // AppendResult says where a batch went.

@@ -43,6 +43,10 @@ func (r *Replica) AppendAsync(ctx context.Context, req AppendRequest, done func(
 // calls done if and only if it returns nil.
 func (r *Replica) append(ctx context.Context, req AppendRequest, done func(AppendResult, error)) error {
 	settings := r.settings.Load()
+	if req.MaxBytes > settings.MaxMessageBytes {
+		settings = new(*settings)
+		settings.MaxMessageBytes = min(req.MaxBytes, maxEntryBytes)
+	}
 	visitor, keys := visitorFor(settings, req)
 	header, batch, err := r.prepare(ctx, settings, req.Batch, visitor)
 	if err := cmp.Or(err, keys.validate()); err != nil {

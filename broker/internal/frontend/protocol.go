@@ -94,6 +94,11 @@ type Host struct {
 	TopicName func(id [16]byte) (name string, ok bool)
 	// MaxBatchBytes returns a topic's max.message.bytes regardless of ACLs.
 	MaxBatchBytes func(topicID [16]byte) int
+	// LimitsBatches reports, regardless of ACLs, whether a topic is a queue or has a configured max.message.bytes.
+	LimitsBatches func(topicID [16]byte) bool
+	// FollowTopics calls changed, regardless of ACLs, after topics were created, deleted or given more partitions, and
+	// after permissions may have changed. Its first call reports the latter. It returns when ctx ends.
+	FollowTopics func(ctx context.Context, changed func(topics []string, permissions bool))
 	// ExpiresAtOnce reports, regardless of ACLs, whether a record with this timestamp is beyond a topic's retention.ms.
 	ExpiresAtOnce func(topicID [16]byte, timestampMs int64) bool
 	// Metrics returns a handler for metrics, profiles and probes that passes other requests to rest, which may be nil.

@@ -19,12 +19,15 @@ const (
 	OpaqueHeader = HeaderPrefix + "opaque"
 	// ChunkHeader holds "INDEX/COUNT/UUID" for a chunk of a large message.
 	ChunkHeader = HeaderPrefix + "chunk"
-	// OrderingKeyHeader replaces the record's key in Key_Shared subscriptions. Any record may have it.
+	// OrderingKeyHeader replaces the record's key in Key_Shared subscriptions. Any record of an entry may have it.
 	OrderingKeyHeader = HeaderPrefix + "ordering-key"
 )
 
 // BatchMax is the most messages in one entry.
 const BatchMax = 1 << 16
+
+// DecodedBytesMax is a partition's limit for a decompressed record batch.
+const DecodedBytesMax = 64 << 20
 
 // The positions before the first entry and after the last.
 const (

@@ -126,6 +126,8 @@ type Consumer interface {
 	Next(ctx context.Context) (Delivery, error)
 	// Flow adds permits, which count messages.
 	Flow(permits uint32)
+	// Spend takes the permits for the further frames of an entry that is sent in chunks.
+	Spend(permits int)
 	// Ack takes effect at once, and may read the log for that. Unless done is nil, it is called once, when a quorum has
 	// stored the acknowledgements or that has failed. done must not block.
 	Ack(acks []Ack, cumulative bool, done func(error))

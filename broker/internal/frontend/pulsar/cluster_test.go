@@ -60,6 +60,7 @@ func TestCluster(t *testing.T) {
 		"lookups": lookups, "Kafka": kafkaBothWays, "refused sends": refusedSends, "malformed": malformed,
 		"access modes": accessModes, "consumer": consumerCommands, "schemas": schemaCommands,
 		"refusals by client": refusalsByClient, "lost refusal": lostRefusal, "recreated topic": recreatedTopic,
+		"copied headers": copiedHeaders, "large record": largeRecord, "advertised size": advertisedSize,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, c.brokers}) }) })
 	}

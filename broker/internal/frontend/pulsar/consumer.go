@@ -162,13 +162,35 @@ func (k *consumer) deliver() error {
 	for i := range d.Entries {
 		e := &d.Entries[i]
 		m.ID, m.Redeliveries, m.AckSet = k.messageID(e.ID), e.Redeliveries, e.AckSet
-		out = wire.AppendWith(out, m, func(b []byte) []byte { return stored.Append(b, e, c.server.maxMessage) })
+		out = k.appendEntry(out, m, e)
 		if len(out) >= writeBytes || i == len(d.Entries)-1 {
 			c.write(out)
 			out = out[:0]
 		}
 	}
 	return nil
+}
+
+// appendEntry appends an entry's frame, or several frames with the same ID if the client would refuse one.
+func (k *consumer) appendEntry(out []byte, m *wire.Message, e *pulsar.Entry) []byte {
+	limit, start := k.conn.server.maxMessage, len(out)
+	var chunks []stored.Chunk
+	out = wire.AppendWith(out, m, func(b []byte) []byte {
+		whole := stored.Append(b, e, limit)
+		if !stored.Fits(whole[len(b):], limit) {
+			chunks = stored.Split(e, limit)
+		}
+		return whole
+	})
+	if chunks == nil {
+		return out
+	}
+	k.Spend(len(chunks) - 1) // the client returns a permit for each chunk
+	out = out[:start]
+	for i := range chunks {
+		out = wire.AppendWith(out, m, chunks[i].Append)
+	}
+	return out
 }
 
 // closeConsumer responds when the consumer's acknowledgements are durable. If they are lost with the leader, the

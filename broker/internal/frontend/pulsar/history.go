@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
@@ -181,16 +180,26 @@ func (h *history) readOn(ctx context.Context) error {
 			return nil
 		}
 	}
-	if err := cmp.Or(read.Err, anywhere.Records(read, h.next, h.count)); err != nil {
+	batches, err := record.Visible(read.Batches, read.Aborted)
+	if err := cmp.Or(read.Err, err); err != nil {
 		return err
+	}
+	for _, batch := range batches {
+		records, err := h.leader.Ledger().Decode(batch, max(pulsar.DecodedBytesMax, len(batch)))
+		if err != nil {
+			return err
+		}
+		for i := range records {
+			h.count(&records[i])
+		}
 	}
 	h.next = max(h.next, read.Next)
 	return nil
 }
 
-func (h *history) count(r *record.Record) error {
-	if tag, _ := r.Header(h.tag.Key); !bytes.Equal(tag, h.tag.Value) {
-		return nil
+func (h *history) count(r *record.Record) {
+	if tag, _ := r.Header(h.tag.Key); r.Offset < h.next || !bytes.Equal(tag, h.tag.Value) {
+		return
 	}
 	if m := new(wire.Metadata); stored.Origin(r, m) && len(m.Producer) <= nameMax {
 		p := h.of(m.Producer)
@@ -198,7 +207,6 @@ func (h *history) count(r *record.Record) error {
 		p.Offset = r.Offset
 		h.producers[p.Name] = p
 	}
-	return nil
 }
 
 // save forgets the producers that have been silent longest if they do not all fit.

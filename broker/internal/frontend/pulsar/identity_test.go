@@ -40,6 +40,7 @@ func TestUpgradeKeepsMessageIDs(t *testing.T) {
 	}})}
 	p := c.connect().produce("old").write(batch(0, "a", "b"))
 	equal(t, expect[wire.SendReceipt](p).ID, wire.MessageID{Ledger: 1})
+	equal(t, len(c.brokers.ReadAll("old", 0)[0].Headers), 2) // no header names the writer
 
 	c.brokers.Stop(1)
 	level = feature.Newest
@@ -52,6 +53,7 @@ func TestUpgradeKeepsMessageIDs(t *testing.T) {
 	})
 	p = c.connect().produce("old").write(batch(0, "c", "d"))
 	equal(t, expect[wire.SendReceipt](p).ID, wire.MessageID{Ledger: 1, Entry: 2})
+	equal(t, len(c.brokers.ReadAll("old", 0)[2].Headers), 3)
 	first, _ := p.subscribe("old").gets("a", "b")
 	equal(t, first.ID.Ledger, 1)
 	p.gets("c", "d")

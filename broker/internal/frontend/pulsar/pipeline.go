@@ -9,8 +9,10 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -36,7 +38,7 @@ type entry struct {
 }
 
 func newEntry(f *frame, r *wire.Send, p *producer) *entry {
-	e := &entry{frame: f, send: r, size: len(f.content) + len(p.name) + 96}
+	e := &entry{frame: f, send: r, size: len(f.content) + len(p.name) + 128}
 	m := &e.metadata
 	if e.payload, e.invalid = m.Decode(f.content); e.invalid != nil {
 		return e
@@ -171,6 +173,9 @@ func (w *pipeline) launch() (err error) {
 		if req.Batch, err = b.Take(); err != nil {
 			return err
 		}
+		if s := w.conn.server; len(req.Batch) > limit && !s.host.LimitsBatches(w.topic.id) {
+			req.MaxBytes = s.admin.BatchBytes
+		}
 		w.target.broker.AppendAsync(w.topic.ctx, req, func(res api.AppendResult, err error) {
 			f.base, f.err = res.BaseOffset, err
 			close(f.done)
@@ -186,6 +191,9 @@ func (w *pipeline) unpack(entries []*entry, size int) *record.Builder {
 	b := record.NewBuilder(record.BuilderOptions{Compression: stored.Compression(&entries[0].metadata),
 		ProducerID: w.writer.ID, ProducerEpoch: w.writer.Epoch, BaseSequence: w.sequence,
 		MaxBytes: w.conn.server.host.MaxMessageBytes})
+	if w.namesWriter() {
+		w.unpacker.Writer = pulsar.Writer(w.writer.ID, w.sequence)
+	}
 	b.Use(make([]byte, 0, record.HeaderSize+size+size/64))
 	for _, e := range entries {
 		if e.invalid = w.checkChunk(&e.metadata); e.invalid != nil {
@@ -198,6 +206,15 @@ func (w *pipeline) unpack(entries []*entry, size int) *record.Builder {
 		}
 	}
 	return b
+}
+
+// namesWriter reports whether all brokers know pulsar.Writer. If they did not, they would disagree on message IDs.
+func (w *pipeline) namesWriter() bool {
+	if !w.target.Ledger.Legacy() {
+		return true
+	}
+	level, _ := w.conn.server.host.Level(feature.Pulsar, api.CodeLeaderNotAvailable)
+	return level >= feature.PulsarDelays
 }
 
 // land waits for the oldest flight, and sends its receipts.

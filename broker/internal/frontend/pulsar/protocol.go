@@ -64,6 +64,7 @@ func start(front *frontend.Server, h frontend.Host) error {
 	}
 	s := &server{Server: front, host: h, admin: admin.New(front, h), topics: map[pulsar.Leader]*topic{},
 		maxMessage: int(min(size, int64(max(h.MaxMessageBytes-2*framePadding, h.MaxMessageBytes/2))))}
+	s.admin.BatchBytes = max(s.admin.BatchBytes, min(s.maxMessage*3/2, h.MaxMessageBytes))
 	front.HandleTCP(s.serve)
 	front.Clients = s.clients
 	return nil

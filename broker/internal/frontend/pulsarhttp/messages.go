@@ -68,7 +68,7 @@ func (q *request) entry(t *admin.Topic, from, end record.Offset, n int64) (any, 
 		var records []record.Record
 		batches, err := record.Visible(read.Batches, read.Aborted)
 		if len(batches) > 0 { // MaxBytes admits only one
-			records, err = record.Decode(batches[0], q.host.MaxMessageBytes)
+			records, err = t.Ledger.Decode(batches[0], q.host.MaxMessageBytes)
 		}
 		if err != nil {
 			return nil, err

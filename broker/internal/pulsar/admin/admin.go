@@ -19,12 +19,17 @@ const CodeNotEmpty = api.CodeGroupSubscribedToTopic
 
 // Service has no state of its own.
 type Service struct {
+	// BatchBytes is max.message.bytes of a new topic.
+	BatchBytes int
+
 	front *frontend.Server
 	host  frontend.Host
 }
 
 // New returns the service of a listener.
-func New(front *frontend.Server, host frontend.Host) *Service { return &Service{front, host} }
+func New(front *frontend.Server, host frontend.Host) *Service {
+	return &Service{min(batchBytes, host.MaxMessageBytes), front, host}
+}
 
 // Enter returns the caller's broker if the caller may use the tenant, and the principal for frontend.AdmitTenant.
 func (s *Service) Enter(ctx context.Context, caller api.Caller, tenant string) (api.Broker, api.Principal, error) {

@@ -10,7 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
-// batchBytes is max.message.bytes of a new topic. It leaves room to unpack Pulsar's largest batch, of 5 MiB.
+// batchBytes is the default of Service.BatchBytes. It leaves room to unpack Pulsar's largest batch, of 5 MiB.
 const batchBytes = 8 << 20
 
 // Topic is a topic, or one of its partitions, as one caller has found it.
@@ -97,7 +97,7 @@ func (ns *Namespace) CreateTopic(ctx context.Context, n Name, partitions int32, 
 	if n.Partition >= 0 {
 		return api.Errorf(api.CodeInvalidTopic, "a topic's name cannot end in %sN", partitionSuffix)
 	}
-	settings := map[string]string{"max.message.bytes": strconv.Itoa(min(batchBytes, ns.service.host.MaxMessageBytes))}
+	settings := map[string]string{"max.message.bytes": strconv.Itoa(ns.service.BatchBytes)}
 	retention, _ := ns.Policies.Retention.settings()
 	maps.Copy(settings, retention)
 	object := topicObject{Partitioned: partitions > 0, Policies: Policies{Properties: properties}}

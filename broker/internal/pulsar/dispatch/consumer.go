@@ -129,6 +129,8 @@ func (c *consumer) Flow(permits uint32) {
 	})
 }
 
+func (c *consumer) Spend(permits int) { c.sub.locked(func() { c.permits -= int64(permits) }) }
+
 // Redeliver keeps the order of an Exclusive or Failover subscription by starting again, whatever is listed.
 func (c *consumer) Redeliver(entries []record.Offset, epoch uint64) {
 	s := c.sub

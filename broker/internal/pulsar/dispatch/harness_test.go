@@ -62,7 +62,7 @@ func batch(n int) []record.Record {
 }
 
 func with(header, value string) []record.Record {
-	return []record.Record{{Headers: []record.HeaderField{{Key: header, Value: []byte(value)}}}}
+	return []record.Record{{Headers: []record.HeaderField{{Key: header, Value: []byte(value)}, pulsar.Writer(-1, -1)}}}
 }
 
 // send appends one record batch.

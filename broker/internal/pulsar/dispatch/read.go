@@ -12,8 +12,6 @@ import (
 const (
 	readBytes   = 256 << 10
 	replayBytes = 32 << 10
-	// decodedBytesMax is the partition's limit for a decompressed batch.
-	decodedBytesMax = 64 << 20
 	// recordBytes is the memory of a decoded record without its contents.
 	recordBytes = 88
 )
@@ -53,7 +51,7 @@ func (l *leader) read(ctx context.Context, from record.Offset, maxBytes int) (*w
 	}
 	res, err := l.log.Read(ctx, partition.ReadRequest{Offset: w.to, MaxBytes: maxBytes, Isolation: record.ReadCommitted})
 	if err == nil {
-		err = w.fill(res.Read)
+		err = w.fill(l.ledger, res.Read)
 	}
 	if err != nil {
 		return nil, l.coded(err)
@@ -61,7 +59,7 @@ func (l *leader) read(ctx context.Context, from record.Offset, maxBytes int) (*w
 	return w, nil
 }
 
-func (w *window) fill(read record.Read) error {
+func (w *window) fill(ledger pulsar.Ledger, read record.Read) error {
 	if len(read.Batches) == 0 {
 		w.to = read.Next
 		return nil
@@ -84,7 +82,7 @@ func (w *window) fill(read record.Read) error {
 			w.to = h.BaseOffset
 			break
 		}
-		records, err := record.Decode(batch, max(decodedBytesMax, len(batch)))
+		records, err := ledger.Decode(batch, max(pulsar.DecodedBytesMax, len(batch)))
 		if err != nil {
 			return err
 		}

@@ -30,20 +30,13 @@ func Origin(r *record.Record, m *wire.Metadata) bool {
 // Append appends an entry's metadata, with its size, and its payload. It compresses an entry that exceeds maxBytes.
 // Any client can write any header, so invalid ones are ignored.
 func Append(b []byte, e *pulsar.Entry, maxBytes int) []byte {
-	m, first, start := new(wire.Metadata), &e.Records[0], len(b)
-	native := Origin(first, m)
-	if e.Batch && Opaque(m) {
-		*m = wire.Metadata{Producer: m.Producer, Sequence: m.Sequence}
-	}
-	m.PublishTime = max(first.Timestamp, 0)
-	m.DeliverAt, _ = first.DueAt()
-	if v, _ := first.Header(schemaHeader); len(v) == schemaVersionSize {
-		m.SchemaVersion = v
-	}
+	m, native := describe(e)
+	start := len(b)
 	if e.Batch {
 		b = appendBatch(b, e, m, native)
 	} else {
-		b = appendMessage(b, first, m, native)
+		payload := readMessage(&e.Records[0], m, native)
+		b = append(m.Append(b), payload...)
 	}
 	if len(b)-start > maxBytes && !Opaque(m) {
 		plain := b[len(b)-int(m.UncompressedSize):]
@@ -55,7 +48,23 @@ func Append(b []byte, e *pulsar.Entry, maxBytes int) []byte {
 	return b
 }
 
-func appendMessage(b []byte, r *record.Record, m *wire.Metadata, native bool) []byte {
+// describe returns the metadata that an entry's messages share, and whether a Pulsar producer sent the entry.
+func describe(e *pulsar.Entry) (*wire.Metadata, bool) {
+	m, first := new(wire.Metadata), &e.Records[0]
+	native := Origin(first, m)
+	if e.Batch && Opaque(m) {
+		*m = wire.Metadata{Producer: m.Producer, Sequence: m.Sequence}
+	}
+	m.PublishTime = max(first.Timestamp, 0)
+	m.DeliverAt, _ = first.DueAt()
+	if v, _ := first.Header(schemaHeader); len(v) == schemaVersionSize {
+		m.SchemaVersion = v
+	}
+	return m, native
+}
+
+// readMessage completes the metadata of an entry that is no batch, and returns its payload.
+func readMessage(r *record.Record, m *wire.Metadata, native bool) []byte {
 	var s wire.Single
 	read(&s, r, m.Sequence, native)
 	m.Properties, m.Key, m.Base64Key, m.OrderingKey = s.Properties, s.Key, s.Base64Key, s.OrderingKey
@@ -63,7 +72,7 @@ func appendMessage(b []byte, r *record.Record, m *wire.Metadata, native bool) []
 	if !Opaque(m) {
 		m.NullValue, m.UncompressedSize = s.NullValue, uint32(len(s.Payload))
 	}
-	return append(m.Append(b), s.Payload...)
+	return s.Payload
 }
 
 func appendBatch(b []byte, e *pulsar.Entry, m *wire.Metadata, native bool) []byte {
@@ -103,14 +112,25 @@ func read(s *wire.Single, r *record.Record, sequence int64, native bool) {
 		case sequenceHeader:
 			s.Sequence = number(h.Value, sequence)
 		default:
-			if name, escaped := strings.CutPrefix(h.Key, escapePrefix); escaped || !reserved(name) {
-				s.Properties = append(s.Properties, wire.Property{Key: name, Value: h.Value})
+			if name, escaped := strings.CutPrefix(h.Key, pulsar.PropertyPrefix); escaped || !reserved(name) {
+				s.Properties = append(s.Properties, property(name, h.Value, native))
 			}
 		}
 	}
 	if s.Base64Key {
 		s.Key = base64.StdEncoding.AppendEncode([]byte{}, r.Key)
 	}
+}
+
+// property converts another protocol's header to UTF-8. Some clients cannot read any property if one is not text.
+func property(name string, value []byte, native bool) wire.Property {
+	if native {
+		return wire.Property{Key: name, Value: value}
+	}
+	if !utf8.Valid(value) {
+		value = base64.StdEncoding.AppendEncode(nil, value)
+	}
+	return wire.Property{Key: strings.ToValidUTF8(name, "\uFFFD"), Value: value}
 }
 
 func number(b []byte, otherwise int64) int64 {

@@ -25,8 +25,6 @@ const (
 	schemaHeader    = pulsar.HeaderPrefix + "schema"
 	// binaryKeyHeader marks a key that was sent in base64.
 	binaryKeyHeader = pulsar.HeaderPrefix + "binary-key"
-	// escapePrefix precedes the name of a property that would be mistaken for one of the broker's headers.
-	escapePrefix = pulsar.HeaderPrefix + "property:"
 )
 
 const schemaVersionSize = 8
@@ -73,6 +71,8 @@ func Check(m *wire.Metadata, maxBytes int) error {
 type Unpacker struct {
 	// Extra is added to the headers of each entry's first record.
 	Extra []record.HeaderField
+	// Writer, if set, is the pulsar.Writer of the record batch. Each record with state in its headers gets it.
+	Writer record.HeaderField
 
 	headers []record.HeaderField
 	values  []byte // of headers
@@ -170,11 +170,15 @@ func (u *Unpacker) add(b *record.Builder, m *wire.Metadata, index int64, s *wire
 	if len(m.SchemaVersion) > 0 {
 		u.header(schemaHeader, m.SchemaVersion)
 	}
+	hasState := len(u.headers) > 0
 	for _, p := range s.Properties {
 		if reserved(p.Key) {
-			p.Key = escapePrefix + p.Key
+			p.Key = pulsar.PropertyPrefix + p.Key
 		}
 		u.header(p.Key, p.Value)
+	}
+	if hasState && u.Writer.Key != "" {
+		u.headers = append(u.headers, u.Writer)
 	}
 	r.Headers, u.headers, u.values = u.headers, u.headers[:0], u.values[:0]
 	return b.Append(r)

@@ -1,0 +1,40 @@
+package broker
+
+import "context"
+
+// limitsBatches implements frontend.Host.LimitsBatches.
+func (b *Broker) limitsBatches(topicID [16]byte) bool {
+	name, _ := b.TopicName(topicID)
+	s := b.route.Metadata.Latest()
+	t := s.Topic(name)
+	_, byBroker := s.BrokerValue(b.route.ID, "message.max.bytes")
+	return t == nil || byBroker || t.Settings["max.message.bytes"] != "" || t.Config().Queue.Enabled
+}
+
+// followTopics implements frontend.Host.FollowTopics.
+func (b *Broker) followTopics(ctx context.Context, changed func(topics []string, permissions bool)) {
+	old := b.route.Metadata.Latest()
+	changed(nil, true)
+	for {
+		next := b.route.Metadata.Changed()
+		s := b.route.Metadata.Latest()
+		var topics []string
+		for before, after := range s.ChangedTopics(old) {
+			if after == nil {
+				topics = append(topics, before.Name)
+			} else if before == nil || before.ID != after.ID || len(before.Partitions) != len(after.Partitions) {
+				topics = append(topics, after.Name)
+			}
+		}
+		permissions := s.ACLRevision != old.ACLRevision || s.TenantRevision != old.TenantRevision
+		if permissions || len(topics) > 0 {
+			changed(topics, permissions)
+		}
+		old = s
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
