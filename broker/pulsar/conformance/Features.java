@@ -31,6 +31,8 @@ public class Features {
         check("delay", Features::delay);
         check("readers", Features::readers);
         check("pattern", Features::pattern);
+        check("watcher", Features::watcher);
+        check("recreated", Features::recreated);
         check("tableView", Features::tableView);
         check("exclusive", Features::exclusive);
         client = PulsarClient.builder().serviceUrl(args[1]).build();
@@ -275,6 +277,29 @@ public class Features {
                 send(producer(topic), 1);
                 equal(next(c).getTopicName().startsWith(topic), true);
             }
+        }
+    }
+
+    static void watcher(String prefix) throws Exception {
+        try (var c = consumer(Schema.STRING).topicsPattern(NAMESPACE + "/watcher-.*")
+                .patternAutoDiscoveryPeriod(1, TimeUnit.HOURS).subscribe()) {
+            admin.topics().createPartitionedTopic(prefix + "-a", 2);
+            for (var topic : List.of(prefix + "-a", prefix + "-b")) {
+                send(producer(topic), 1);
+                equal(next(c).getTopicName().startsWith(topic), true);
+            }
+        }
+    }
+
+    static void recreated(String topic) throws Exception {
+        MessageId old;
+        try (var p = producer(topic).create()) {
+            old = p.send("old");
+        }
+        admin.topics().delete(topic, true);
+        send(producer(topic), 2);
+        try (var r = client.newReader(Schema.STRING).topic(topic).startMessageId(old).create()) {
+            equal(r.readNext(30, TimeUnit.SECONDS).getValue(), "m0");
         }
     }
 

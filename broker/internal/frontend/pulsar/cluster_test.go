@@ -61,6 +61,7 @@ func TestCluster(t *testing.T) {
 		"access modes": accessModes, "consumer": consumerCommands, "schemas": schemaCommands,
 		"refusals by client": refusalsByClient, "lost refusal": lostRefusal, "recreated topic": recreatedTopic,
 		"copied headers": copiedHeaders, "large record": largeRecord, "advertised size": advertisedSize,
+		"topic watcher": topicWatcher,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, c.brokers}) }) })
 	}

@@ -36,6 +36,7 @@ type conn struct {
 
 	producers handles[producer]
 	consumers handles[consumer]
+	watchers  handles[watcher]
 	writing   sync.Mutex
 }
 
@@ -81,6 +82,11 @@ func (c *conn) handle(f *frame) error {
 		return request(c, f, r.RequestID, c.lookup)
 	case *wire.GetTopics:
 		return request(c, f, r.RequestID, c.listTopics)
+	case *wire.WatchTopics:
+		return c.watchTopics(f, r)
+	case *wire.CloseWatcher:
+		c.stopWatcher(r.WatcherID)
+		c.send(&wire.Success{RequestID: r.RequestID})
 	case *wire.GetSchema:
 		return request(c, f, r.RequestID, c.getSchema)
 	case *wire.AddSchema:

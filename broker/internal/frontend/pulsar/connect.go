@@ -37,7 +37,8 @@ func (c *conn) connect() error {
 	s.open.Store(c, frontend.ClientInfo{Addr: addr, Listener: c.nc.Listener, Software: c.version, Since: time.Now(),
 		Tenant: tenancy.Of(who.Name)})
 	c.send(&wire.Connected{ServerVersion: "Flotilla " + s.host.Version, MaxMessageSize: int32(s.maxMessage),
-		ProtocolVersion: min(r.ProtocolVersion, protocolVersion), Features: wire.Features{MetadataWithoutCreation: true}})
+		ProtocolVersion: min(r.ProtocolVersion, protocolVersion),
+		Features:        wire.Features{TopicWatchers: true, MetadataWithoutCreation: true}})
 	c.spawn(func() {
 		for frontend.Pause(c.ctx, pingInterval) {
 			c.send(&wire.Ping{})

@@ -24,9 +24,10 @@ func refuse(code wire.Code, format string, args ...any) error {
 }
 
 var (
-	errTransactions = refuse(wire.NotAllowed, "Pulsar transactions are not supported")
-	errMoved        = refuse(wire.ServiceNotReady, "this broker no longer leads the topic")
-	errNoConsumer   = refuse(wire.ConsumerNotFound, "the consumer is not connected")
+	errTransactions  = refuse(wire.NotAllowed, "Pulsar transactions are not supported")
+	errMoved         = refuse(wire.ServiceNotReady, "this broker no longer leads the topic")
+	errNoConsumer    = refuse(wire.ConsumerNotFound, "the consumer is not connected")
+	errNamespaceForm = refuse(wire.InvalidTopicName, "a namespace must have the form TENANT/NAMESPACE")
 	// errClientClosed ends a producer or consumer without a notice to the client.
 	errClientClosed = refuse(wire.NotAllowed, "closed by the client")
 )
@@ -94,8 +95,6 @@ func failure(request any, id uint64, err error) any {
 
 func (c *conn) unsupported(r *wire.Unsupported) {
 	switch r.Type {
-	case wire.TypeWatchTopicList, wire.TypeWatchTopicListClose:
-		c.send(failure(r, r.RequestID, refuse(wire.NotAllowed, "topic watchers are not supported")))
 	case wire.TypeCoordinatorConnect: // its response has the fields of an Error
 		c.write(wire.AppendAs(nil, r.Type+1, failure(r, r.RequestID, errTransactions)))
 	default:

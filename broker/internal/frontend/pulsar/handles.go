@@ -6,7 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 )
 
-// handles holds a connection's producers or consumers by the IDs that the client chose.
+// handles holds a connection's producers, consumers or watchers by the IDs that the client chose.
 type handles[T any] struct {
 	mu   sync.Mutex
 	byID map[uint64]*T
@@ -23,7 +23,7 @@ func (h *handles[T]) add(id uint64, v *T) error {
 	defer h.mu.Unlock()
 	switch {
 	case len(h.byID) >= handlesMax:
-		return refuse(wire.NotAllowed, "a connection may have %d producers and as many consumers", handlesMax)
+		return refuse(wire.NotAllowed, "a connection may have %d producers, and as many consumers and watchers", handlesMax)
 	case h.byID == nil:
 		h.byID = map[uint64]*T{}
 	}

@@ -112,7 +112,7 @@ func (c *conn) lookup(ctx context.Context, r *wire.Lookup) (any, error) {
 func (c *conn) listTopics(ctx context.Context, r *wire.GetTopics) (any, error) {
 	tenant, namespace, ok := strings.Cut(r.Namespace, "/")
 	if !ok {
-		return nil, refuse(wire.InvalidTopicName, "a namespace must have the form TENANT/NAMESPACE")
+		return nil, errNamespaceForm
 	}
 	response := &wire.GetTopicsResponse{RequestID: r.RequestID}
 	b, err := c.enter(ctx, tenant)

@@ -5,8 +5,10 @@
 package pulsar
 
 import (
+	"cmp"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -28,7 +30,7 @@ const (
 	// These limit a connection. Its reader waits at the first two.
 	pendingBytesMax = 8 << 20
 	requestsMax     = 1000
-	handlesMax      = 10_000 // producers, and as many consumers
+	handlesMax      = 10_000 // producers, and as many consumers and watchers
 
 	// operationTimeout is shorter than that of clients, so that they learn the reason.
 	operationTimeout = 25 * time.Second
@@ -52,6 +54,8 @@ type server struct {
 	admin      *admin.Service
 	maxMessage int
 	open       sync.Map // *conn -> frontend.ClientInfo
+	watchers   *watchers
+	warned     atomic.Int64 // when a watcher's lack of memory was last logged, in Unix seconds
 
 	mu     sync.Mutex
 	topics map[pulsar.Leader]*topic
@@ -65,6 +69,8 @@ func start(front *frontend.Server, h frontend.Host) error {
 	s := &server{Server: front, host: h, admin: admin.New(front, h), topics: map[pulsar.Leader]*topic{},
 		maxMessage: int(min(size, int64(max(h.MaxMessageBytes-2*framePadding, h.MaxMessageBytes/2))))}
 	s.admin.BatchBytes = max(s.admin.BatchBytes, min(s.maxMessage*3/2, h.MaxMessageBytes))
+	s.watchers = newWatchers(cmp.Or(front.Plan.Limit/32, 128<<20))
+	s.Go(func() { h.FollowTopics(s.Stopping, s.watchers.notify) })
 	front.HandleTCP(s.serve)
 	front.Clients = s.clients
 	return nil

@@ -42,6 +42,7 @@ func TestSecured(t *testing.T) {
 		t.Run(s.login, func(t *testing.T) {
 			t.Parallel()
 			s.T = t
+			s.watchers()
 			s.permissions()
 		})
 	}

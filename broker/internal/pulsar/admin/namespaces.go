@@ -13,7 +13,7 @@ import (
 
 const tenantNamespacesMax = 1000
 
-// Namespace is a namespace as one caller has found it. It serves one request.
+// Namespace is a namespace as one caller has found it. Its policies are those of that moment.
 type Namespace struct {
 	Policies Policies
 
@@ -93,7 +93,7 @@ func (ns *Namespace) Delete(ctx context.Context) error {
 	if ns.tenant == Public && ns.name == DefaultNamespace {
 		return api.Errorf(api.CodePolicyViolation, "the namespace public/default cannot be deleted")
 	}
-	if len(ns.allTopics()) > 0 {
+	if len(ns.AllNames()) > 0 {
 		return api.Errorf(CodeNotEmpty, "namespace %s/%s still has topics", ns.tenant, ns.name)
 	}
 	return write(ctx, ns.broker, namespaces.Delete(ns.object(ns.name)))
@@ -107,7 +107,7 @@ func (ns *Namespace) SetPolicies(ctx context.Context, p Policies) error {
 		return err
 	}
 	set, unset := p.Retention.settings()
-	for _, n := range ns.allTopics() {
+	for _, n := range ns.AllNames() {
 		t, err := ns.find(n)
 		if err == nil && !t.foreign && t.Own.Retention == nil {
 			_, err = ns.broker.AlterTopic(ctx, api.AlterTopicRequest{Name: t.Topic, Set: set, Unset: unset})
@@ -119,10 +119,19 @@ func (ns *Namespace) SetPolicies(ctx context.Context, p Policies) error {
 	return nil
 }
 
-// allTopics includes the topics that the caller may not see.
-func (ns *Namespace) allTopics() (names []Name) {
+// AllNames includes the topics that the caller may not see.
+func (ns *Namespace) AllNames() []Name {
+	var stored []string
 	for _, t := range ns.service.host.Unchecked.Metadata(nil).Topics {
-		key, topic := tenancy.Split(t.Name)
+		stored = append(stored, t.Name)
+	}
+	return ns.Names(stored)
+}
+
+// Names converts the stored names of topics, and leaves out those of other namespaces.
+func (ns *Namespace) Names(stored []string) (names []Name) {
+	for _, name := range stored {
+		key, topic := tenancy.Split(name)
 		if local, ok := localName(ns.prefix, ns.name, topic); ok && key == ns.key {
 			names = append(names, Name{ns.tenant, ns.name, local, -1})
 		}
@@ -133,16 +142,22 @@ func (ns *Namespace) allTopics() (names []Name) {
 
 // Topics lists the topics that the caller may describe.
 func (ns *Namespace) Topics() (topics []Topic) {
-	for _, n := range ns.allTopics() {
-		allowed := ns.broker.AuthorizedOperations(api.ResourceTopic, ns.visited.Qualify(ns.topic(n)))
-		if parsed, _ := ParseTopic(n.String()); parsed != n || allowed&(1<<api.OpDescribe) == 0 {
-			continue
-		}
-		if t, err := ns.find(n); err == nil {
+	for _, n := range ns.AllNames() {
+		if t, visible := ns.Visible(n); visible {
 			topics = append(topics, t)
 		}
 	}
 	return topics
+}
+
+// Visible returns a topic if it exists and the caller may describe it. It logs no refusal.
+func (ns *Namespace) Visible(n Name) (Topic, bool) {
+	allowed := ns.broker.AuthorizedOperations(api.ResourceTopic, ns.visited.Qualify(ns.topic(n)))
+	if parsed, _ := ParseTopic(n.String()); parsed != n || allowed&(1<<api.OpDescribe) == 0 {
+		return Topic{}, false
+	}
+	t, err := ns.find(n)
+	return t, err == nil
 }
 
 func (ns *Namespace) topicObject(n Name) (catalog.Entry[topicObject], error) {

@@ -40,6 +40,10 @@ var commands = map[Type]reflect.Type{
 	39: reflect.TypeFor[AddSchema](),
 	40: reflect.TypeFor[AddSchemaResponse](),
 	51: reflect.TypeFor[TransactionError](),
+	64: reflect.TypeFor[WatchTopics](),
+	65: reflect.TypeFor[WatchTopicsSuccess](),
+	66: reflect.TypeFor[WatchTopicsUpdate](),
+	67: reflect.TypeFor[CloseWatcher](),
 }
 
 // Connect is a client's first command.
@@ -61,6 +65,7 @@ type Connected struct {
 
 // Features lists optional abilities of the broker.
 type Features struct {
+	TopicWatchers           bool `pb:"4"`
 	MetadataWithoutCreation bool `pb:"5"`
 }
 

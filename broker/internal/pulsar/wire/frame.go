@@ -34,7 +34,7 @@ var types = func() map[reflect.Type]Type {
 // Name returns the name of a command.
 func Name(command any) string { return reflect.TypeOf(command).Elem().Name() }
 
-// Unsupported stands for the requests of transactions and topic watchers.
+// Unsupported stands for the requests of transactions.
 type Unsupported struct {
 	Type      Type
 	RequestID uint64
@@ -42,10 +42,8 @@ type Unsupported struct {
 
 // Unsupported types. The requests of transactions have the even numbers from TypeNewTxn to TypeCoordinatorConnect.
 const (
-	TypeNewTxn              Type = 50
-	TypeCoordinatorConnect  Type = 62
-	TypeWatchTopicList      Type = 64
-	TypeWatchTopicListClose Type = 67
+	TypeNewTxn             Type = 50
+	TypeCoordinatorConnect Type = 62
 )
 
 func cutSized(b []byte) (part, rest []byte, err error) {
@@ -80,7 +78,7 @@ func Decode(frame []byte) (command any, content []byte, err error) {
 	case commands[t] != nil:
 		command = reflect.New(commands[t]).Interface()
 		return command, content, Unmarshal(body.bytes, command)
-	case t >= TypeNewTxn && t <= TypeWatchTopicList && t%2 == 0, t == TypeWatchTopicListClose:
+	case t >= TypeNewTxn && t <= TypeCoordinatorConnect && t%2 == 0:
 		id, err := find(body.bytes, 1)
 		return &Unsupported{Type: t, RequestID: id.value}, content, err
 	}
