@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/preauth"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -31,6 +32,8 @@ type Config struct {
 	Logger hclog.Logger
 	// OnRequest records the duration of a request. The name becomes a metric label, so clients must not choose it.
 	OnRequest func(name string, took time.Duration)
+	// Refused writes a refusal that the listener itself has decided to the audit log. It may be nil.
+	Refused func(who api.Caller, op api.Operation, t api.ResourceType, name string)
 
 	// Memory and Unauthenticated are shared by all servers of a broker.
 	Memory          *Budget
@@ -74,6 +77,8 @@ type Server struct {
 	SetServing func(serving bool)
 	// Clients lists connections for operators. A protocol may replace it.
 	Clients func() []ClientInfo
+	// Pools report the protocol's own memory to the metrics. A protocol may add to them.
+	Pools []func() pool.Usage
 
 	stop, abort context.CancelFunc
 	mu          sync.Mutex // orders Serve and Stop
