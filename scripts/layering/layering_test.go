@@ -47,6 +47,9 @@ const pmap = "broker/internal/pmap"
 // pools accounts for shared memory. All packages of the broker may import it.
 const pools = "broker/internal/pool"
 
+// patterns bounds the regular expressions of clients. All packages of the broker may import it.
+const patterns = "broker/internal/regexlimit"
+
 // shards has the tables of streams. All packages of the broker may import it.
 const shards = "broker/internal/streams/shard"
 
@@ -115,6 +118,7 @@ var rules = []rule{
 	{of: formats},
 	{of: recovery},
 	{of: pmap},
+	{of: patterns},
 	{of: pools + "/..."},
 	{of: catalog, may: []string{"broker/api"}},
 	{of: shards, may: []string{"broker/api", "proto/record"}},
@@ -341,7 +345,7 @@ func check(p goPackage) []string {
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
 		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy && to != registry &&
-			!covers(formats, to) && to != listing && to != shards && to != pmap && to != pools &&
+			!covers(formats, to) && to != listing && to != shards && to != pmap && to != pools && to != patterns &&
 			to != pulsar && to != mqtt && to != mqtt+"/filter" &&
 			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
 			problems = append(problems, path+" must not import "+to)
