@@ -85,11 +85,15 @@ func encodeEvent(ev Event) []byte {
 		}
 	case *advance:
 		b = putAdvance(b, e)
+	case *setTTLs:
+		b = putTTLs(b, e.history)
 	case *Copy:
 		b = wire.PutString(b, e.From)
 	case *PageOut:
 		if b = putWaiting(b, e.List); e.Key != 0 {
 			kind, b = kindPageOutKey, wire.PutUint(b, uint64(e.Key))
+		} else if e.Skipped {
+			kind = kindPageOutSkipped
 		}
 	case *PageIn:
 		b = wire.PutList(b, e.Turns, func(b []byte, t Turn) []byte {
@@ -152,7 +156,7 @@ func (r *reader) event() Event {
 	if r.Err() != nil {
 		return nil
 	}
-	if kind == 0 || kind > kindAdvance {
+	if kind == 0 || kind > kindLast {
 		r.FailWith(fmt.Errorf("%w: event kind %d of queues", wire.ErrNewerFormat, kind))
 		return nil
 	}
@@ -208,8 +212,10 @@ func (r *reader) payload(kind eventKind) Event {
 		return r.advance()
 	case kindCopy:
 		return &Copy{Group: name, From: r.name()}
-	case kindPageOut:
-		return &PageOut{Group: name, List: r.waiting()}
+	case kindSetTTLs:
+		return &setTTLs{r.ttls()}
+	case kindPageOut, kindPageOutSkipped:
+		return &PageOut{Group: name, List: r.waiting(), Skipped: kind == kindPageOutSkipped}
 	case kindPageOutKey:
 		return &PageOut{Group: name, List: r.waiting(), Key: key(r.Uint())}
 	case kindPageIn:
@@ -430,6 +436,9 @@ func encodeCheckpoint(groups map[string]*group, purged purges) []byte {
 			if version >= backlogsVersion {
 				b = wire.PutUint(b, uint64(p.key))
 			}
+			if version >= skippedVersion {
+				b = putSkipped(b, p.skipped)
+			}
 			return b
 		})
 	}
@@ -447,6 +456,8 @@ func encodeCheckpoint(groups map[string]*group, purged purges) []byte {
 // version is the first version of checkpoints that has room for what the group has.
 func (g *group) version() byte {
 	switch {
+	case slices.ContainsFunc(g.pages, page.isSkipped):
+		return skippedVersion
 	case len(g.txns.prepared)+len(g.txns.commits) > 0:
 		return transactionsVersion
 	case len(g.backlogs) > 0:
@@ -468,7 +479,7 @@ func decodeCheckpoint(b []byte) (map[string]*group, purges, error) {
 	}
 	r := &reader{wire.NewReader(b)}
 	version := r.Byte()
-	if version < checkpointVersion || version > transactionsVersion {
+	if version < checkpointVersion || version > transactionsVersion && version != skippedVersion {
 		return nil, nil, fmt.Errorf("%w: checkpoint of queues, version %d", wire.ErrNewerFormat, version)
 	}
 	for range r.Count(3) {
@@ -551,6 +562,9 @@ func (r *reader) pages(g *group, version byte) {
 		p := page{place: r.place(), read: r.int(), left: r.int(), oldest: r.offset(), due: r.ms(), last: r.ms()}
 		if version >= backlogsVersion {
 			p.key = key(r.Uint())
+		}
+		if version >= skippedVersion {
+			p.skipped = r.skipped()
 		}
 		return p
 	}) {

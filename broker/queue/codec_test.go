@@ -35,6 +35,8 @@ func oneOfEach() []Event {
 		&Prepare{Transaction{1 << 40, 1 << 63}, []Item{{Offset: 3, Turn: 2}}},
 		&Resolve{Transaction{1 << 40, 5}, true},
 		&advance{moves: []move{{"h", 70, 1 << 40, true}}, floor: 1 << 41},
+		&setTTLs{ttlHistory{{0, noTTL}, {1 << 40, 5000}}},
+		&PageOut{Group: "l", List: []Waiting{{Later: Later{Offset: 6}}}, Skipped: true},
 	}
 }
 
@@ -48,8 +50,8 @@ func encoded(events ...Event) []byte {
 
 func TestCommandRoundTrip(t *testing.T) {
 	want := oneOfEach()
-	if len(want) != int(kindAdvance) {
-		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindAdvance)
+	if len(want) != int(kindLast) {
+		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindLast)
 	}
 	b := encoded(want...)
 	got, err := decodeCommand(b)
@@ -161,6 +163,7 @@ func FuzzCheckpoint(f *testing.F) {
 	withFloor := busy()
 	withFloor.Apply(encoded(oneOfEach()...), time.UnixMilli(120), 2)
 	f.Add(withFloor.encodeWithFloor())
+	f.Add(withFloor.ttls.wrap(encodeCheckpoint(withFloor.groups, nil)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m := NewMachine(nil)
 		if m.Restore(b) != nil {

@@ -63,11 +63,12 @@ type expiry struct {
 	after                time.Duration
 	keysOnly, priorities bool
 	policy               *Policy
+	ttls                 *ttlHistory
 	filter               string
 }
 
 func (s *Settings) expiry() expiry {
-	return expiry{s.Expire, s.KeysOnly, s.Priorities, s.policy, s.Filter.Text()}
+	return expiry{s.Expire, s.KeysOnly, s.Priorities, s.policy, s.ttls, s.Filter.Text()}
 }
 
 // saw notes what a pass has come to. Those that give out messages do not get to all that may expire.
@@ -96,6 +97,9 @@ func (t *term) passExpired(name string, offsets record.Offsets) (next int64) {
 		old := !h.known || altered || h.next != g.next || offsets.Stable > h.end || expired
 		_, turning := g.runningOut(now, &settings)
 		look = old && (g.next < offsets.Stable || g.waiting() > 0) || turning > 0 || g.nearing(now+pageAhead.Milliseconds())
+		if _, found := g.expiredPage(now, &settings); found {
+			look = true
+		}
 	})
 	if look {
 		if _, err := t.take(t.Context(), TakeRequest{Group: name, MaxBytes: 1}); err != nil {

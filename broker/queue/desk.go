@@ -48,6 +48,7 @@ type desk struct {
 	crowded  bool
 	rotation rotation // of a fair queue
 
+	index pageIndex // of skipped messages
 	pages map[place]pageRead
 	// Until noneLate (Unix ms) there are not enough messages for another page, unless many more than noneAmong are open.
 	noneLate  int64
@@ -258,11 +259,16 @@ func (d *desk) give(customers []*customer, shares [][]Message) (searched record.
 	if err := d.backOffLapsed(); err != nil {
 		return 0, err
 	}
-	deal, err := d.choose(log, customers)
+	barrier, searching, err := d.searchSkipped(log, customers)
+	if err != nil {
+		return 0, err
+	}
+	deal, err := d.choose(log, customers, barrier)
 	if err != nil {
 		return 0, err
 	}
 	defer d.t.s.cfg.Machine.label(d.name, deal.labels)
+	searching = searching || d.missedDue(deal)
 	ev := deal.event()
 	d.sweepGone(log, ev)
 	if d.inStock(ev.Next) > 0 { // these have come meanwhile, and go first
@@ -270,7 +276,7 @@ func (d *desk) give(customers []*customer, shares [][]Message) (searched record.
 	}
 	// To look at a group that was removed must not begin it anew.
 	if len(ev.Give)+len(ev.Gone)+len(ev.Lanes) == 0 && ev.UpTo <= ev.Next || deal.most == 0 && d.absent() {
-		if deal.last != nil && len(deal.labels) > 0 { // more open messages are to be looked at
+		if searching || deal.last != nil && len(deal.labels) > 0 { // more messages are to be looked at
 			return searchedNothing, nil
 		}
 		return searchedAll, nil
@@ -283,7 +289,7 @@ func (d *desk) give(customers []*customer, shares [][]Message) (searched record.
 		return searchedAll, nil
 	case res.Stale, len(ev.Give) == 0 && ev.UpTo <= ev.Next: // it was purged meanwhile, or old messages were passed
 		return searchedNothing, nil
-	case len(ev.Give) == 0 && deal.unfinished(customers[0].end):
+	case len(ev.Give) == 0 && (searching || deal.unfinished(customers[0].end)):
 		return searchedNothing, nil
 	case len(ev.Give) == 0:
 		return ev.Next, nil
@@ -296,6 +302,9 @@ func (d *desk) give(customers []*customer, shares [][]Message) (searched record.
 			to := deal.takers[i]
 			shares[to] = append(shares[to], Message{Record: deal.records[i], Given: given, Locked: true})
 		}
+	}
+	if barrier != nil || len(deal.stops) > 0 { // the next Take may serve those who got nothing
+		return searchedNothing, nil
 	}
 	return searchedAll, nil
 }
@@ -326,8 +335,8 @@ func (d *desk) propose(deal *dealing) (Result, error) {
 func (d *desk) absent() bool { return d.name != "" && !d.t.s.cfg.Machine.has(d.name) }
 
 // choose finds messages for customers: those that were given out before and are free again, and then those that nobody
-// has had.
-func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error) {
+// has had. It chooses none behind the barrier of searchSkipped.
+func (d *desk) choose(log Records, customers []*customer, barrier *message) (_ *dealing, err error) {
 	matches := d.t.s.matchesOf(d.t.Context(), log, d.name, log.Offsets().Stable)
 	confirmed := d.t.confirmed()
 	settings := d.t.s.cfg.Settings(d.name)
@@ -341,6 +350,7 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 	ev, p := deal.ev, &pass{settings: settings, confirmed: confirmed, deal: deal, busy: map[key]bool{}}
 	ev.Rule = settings.rule()
 	deal.beginPicking(customers[0].picker, settings.Order)
+	deal.last = barrier
 	pinning := slices.ContainsFunc(customers, func(c *customer) bool { return c.Lock >= UntilSettled })
 	if deal.most > 0 && !pinning {
 		p.failingLast, d.crowded = d.crowded, false
@@ -354,7 +364,8 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 		if n := len(g.seen.order); n > 0 {
 			last = g.seen.order[n-1].At
 		}
-		if settings.Fair && !settings.Order && !settings.Priorities && len(lanes) == 0 && deal.picker == nil {
+		picking := deal.picker != nil || barrier != nil
+		if settings.Fair && !settings.Order && !settings.Priorities && len(lanes) == 0 && !picking {
 			p.tenants = g.tenants(now, &settings, deal.most)
 		}
 		switch {
@@ -363,7 +374,7 @@ func (d *desk) choose(log Records, customers []*customer) (_ *dealing, err error
 			free = g.inTurn(p)
 		case deal.picker != nil:
 			free = g.candidates(p, max(deal.most, candidatesMin))
-		case settings.Priorities && pinning:
+		case settings.Priorities && pinning, barrier != nil, settings.policy != nil && d.t.moves.Load() > 0:
 			free = g.candidates(p, deal.most)
 		case settings.Priorities:
 			free = g.ready(now, len(g.open), &settings)

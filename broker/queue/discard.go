@@ -3,10 +3,12 @@ package queue
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // A message is discarded in three steps. It gets a pinned lock that names the reason, its dead letter is stored, and it
@@ -75,38 +77,67 @@ func (t *term) forwardSoon() {
 	wake.Up(t.discards)
 }
 
+// unfitLetters holds the messages whose dead letters have failed with ErrUnfit, for example for lack of a route. They
+// are retried together, and do not delay other dead letters.
+type unfitLetters struct {
+	offsets set[record.Offset]
+	pause   time.Duration
+	retry   <-chan time.Time // nil unless a retry is scheduled
+}
+
+// schedule arranges the next retry, when all other dead letters are stored.
+func (u *unfitLetters) schedule() {
+	if len(u.offsets) == 0 {
+		u.pause = 0
+	} else if u.retry == nil {
+		u.pause = nextForwardPause(u.pause)
+		u.retry = time.After(u.pause)
+	}
+}
+
+func nextForwardPause(pause time.Duration) time.Duration { return min(2*pause+tendEvery/4, buryAgain) }
+
 // forward writes the dead letters of discarded messages until the term ends.
 func (t *term) forward() {
+	var unfit unfitLetters
 	for pause := time.Duration(0); t.Context().Err() == nil; {
-		n, err := t.forwardSome()
-		if err != nil && !t.Over() {
+		reported := len(unfit.offsets) > 0
+		n, err := t.forwardSome(&unfit.offsets)
+		if err != nil && !t.Over() && (!reported || !errors.Is(err, ErrUnfit)) {
 			t.s.cfg.Logger.Warn("could not write dead letters; will retry",
 				"partition", t.s.cfg.Partition.Name(), "error", err)
 		}
-		var retry <-chan time.Time
-		switch {
-		case n > 0:
-			pause = 0
-			continue
-		case err != nil:
-			pause = min(2*pause+tendEvery/4, buryAgain)
+		if n == 0 && err != nil {
+			pause = nextForwardPause(pause)
 			wake.Pause(t.Context(), pause)
 			continue
-		case t.uncertain.Load():
-			retry = time.After(tendEvery)
+		}
+		pause = 0
+		if n > 0 {
+			wake.Up(t.discards)
+		}
+		if n < giveAtOnce {
+			unfit.schedule()
+		}
+		var recheck <-chan time.Time
+		if t.uncertain.Load() {
+			recheck = time.After(tendEvery)
 		}
 		select {
 		case <-t.discards:
-		case <-retry:
+		case <-recheck:
+		case <-unfit.retry:
+			unfit = unfitLetters{pause: unfit.pause}
 		case <-t.Context().Done():
 		}
 	}
 }
 
-// forwardSome returns how many messages have left the queue, and why others could not.
-func (t *term) forwardSome() (int, error) {
+// forwardSome returns how many messages have left the queue or were added to unfit, and why any could not leave.
+func (t *term) forwardSome(unfit *set[record.Offset]) (int, error) {
 	var list []Settlement
-	for _, m := range t.pinnedMessages(true, giveAtOnce) {
+	due := func(m *message) bool { return m.discarded() && !(*unfit)[m.offset] }
+	for _, m := range t.pinnedMessages(due, giveAtOnce) {
 		list = append(list, Settlement{
 			Item: Item{Offset: m.offset, Turn: m.turn, Verb: Accept}, Reject: true, Reason: discardReasons[m.free],
 		})
@@ -117,10 +148,13 @@ func (t *term) forwardSome() (int, error) {
 	if err := t.confirm(t.Context()); err != nil {
 		return 0, err
 	}
-	done, errs := new(Settle), t.bury(t.Context(), "", t.s.cfg.Settings(""), list, 0)
+	settings, unfitBefore := t.s.cfg.Settings(""), len(*unfit)
+	done, errs := new(Settle), t.bury(t.Context(), "", settings, list, 0)
 	for i, err := range errs {
 		if err == nil {
 			done.Items = append(done.Items, list[i].Item)
+		} else if errors.Is(err, ErrUnfit) {
+			unfit.add(list[i].Offset)
 		}
 	}
 	if len(done.Items) > 0 {
@@ -128,5 +162,19 @@ func (t *term) forwardSome() (int, error) {
 			return 0, err
 		}
 	}
-	return len(done.Items), cmp.Or(errs...)
+	if !settings.buries() {
+		t.reportDropped(list)
+	}
+	return len(done.Items) + len(*unfit) - unfitBefore, cmp.Or(failure(errs), cmp.Or(errs...))
+}
+
+// reportDropped logs that a delivery limit has dropped messages, which may happen by default. It logs once a minute.
+func (t *term) reportDropped(list []Settlement) {
+	i := slices.IndexFunc(list, func(s Settlement) bool { return s.Reason == ReasonDeliveries })
+	if i < 0 || time.Since(t.dropReported) < time.Minute {
+		return
+	}
+	t.dropReported = time.Now()
+	t.s.cfg.Logger.Warn("dropped a message at its delivery limit; set a dead-letter exchange to keep such messages",
+		"partition", t.s.cfg.Partition.Name(), "offset", list[i].Offset)
 }

@@ -34,6 +34,11 @@ const (
 	kindPrepare
 	kindResolve
 	kindAdvance
+	kindSetTTLs
+	// kindPageOutSkipped is a PageOut with Skipped.
+	kindPageOutSkipped
+
+	kindLast = kindPageOutSkipped
 )
 
 // Take gives messages to workers.
@@ -171,6 +176,8 @@ type PageOut struct {
 	// Key is that of all the messages, if they wait for their turn (backlog.go). List is in the order of the log then,
 	// too: a message is listed as due when those before it are.
 	Key key
+	// Skipped says that a Picker has refused the messages (skipped.go). List is in the order of the log, without dates.
+	Skipped bool
 }
 
 // Waiting is a message that nobody has had. If it expires before it is due, Due is that time.

@@ -161,7 +161,7 @@ func putEntry(b []byte, e *entry) []byte {
 	return wire.PutUint(wire.PutUint(wire.PutBytes(b, nil), uint64(g.next)), uint64(g.turn))
 }
 
-// decodeState reads a checkpoint of any version.
+// decodeState reads a checkpoint without a TTL history.
 func decodeState(b []byte) (s state, err error) {
 	if len(b) == 0 || b[0] != floorVersion {
 		s.groups, s.purges, err = decodeCheckpoint(b)

@@ -24,6 +24,7 @@ type gauge struct {
 	entries []uint32 // size<<classBits | class, by offset from base
 	classes []gaugeClass
 	open    map[record.Offset]int64 // the sizes of open messages that are ready
+	paged   map[page]int64          // the sizes of the pages of skipped messages
 }
 
 // gaugeClass sums the entries of a class from an offset on.
@@ -41,6 +42,7 @@ func (g *gauge) measure(
 	var from [classes]record.Offset
 	var open []record.Offset
 	var clock int64
+	var pages []page
 	start := log.Offsets().LogStart
 	m.view("", func(group *group, now int64) {
 		for class := range from {
@@ -49,6 +51,14 @@ func (g *gauge) measure(
 			}
 		}
 		clock = now
+		pages = group.skippedPages()
+		if settings.policy.CountDead {
+			for _, m := range group.due {
+				if m.discarded() || m.free <= now && settings.dead(m, now) {
+					open = append(open, m.offset)
+				}
+			}
+		}
 		group.free(now, func(m *message) bool {
 			if !settings.dead(m, now) {
 				open = append(open, m.offset)
@@ -63,10 +73,40 @@ func (g *gauge) measure(
 	if total.count = int64(len(open)); settings.policy.MaxBytes >= 0 {
 		total.bytes, err = g.bytesOf(ctx, log, open)
 	}
+	if err != nil {
+		return total, err
+	}
 	for _, c := range g.classes {
 		total = total.plus(c.length)
 	}
-	return total, err
+	paged, err := g.measurePages(ctx, log, pages, settings.policy)
+	return total.plus(paged), err
+}
+
+// measurePages returns the length of pages of skipped messages. It reads them only for a limit on bytes.
+func (g *gauge) measurePages(ctx context.Context, log Records, pages []page, policy *Policy) (length, error) {
+	var total length
+	sizes := map[page]int64{}
+	for _, p := range pages {
+		total.count += int64(p.left)
+		if policy.MaxBytes < 0 {
+			continue
+		}
+		size, known := g.paged[p]
+		if !known {
+			offsets, err := offsetsOn(log, p)
+			if err == nil {
+				size, err = new(gauge).bytesOf(ctx, log, offsets)
+			}
+			if err != nil {
+				return total, err
+			}
+		}
+		sizes[p] = size
+		total.bytes += size
+	}
+	g.paged = sizes
+	return total, nil
 }
 
 // advance subtracts the messages that have left each class. It starts over after a seek back.
@@ -77,7 +117,7 @@ func (g *gauge) advance(from []record.Offset) {
 		usable = usable && c.from <= from[class]
 	}
 	if !usable {
-		*g = gauge{base: first, classes: make([]gaugeClass, classes), open: g.open}
+		*g = gauge{base: first, classes: make([]gaugeClass, classes), open: g.open, paged: g.paged}
 	}
 	for class := range g.classes {
 		c := &g.classes[class]

@@ -107,6 +107,9 @@ func (d *desk) byPriority(log Records, p *pass, free []message, lanes map[uint8]
 	}
 	slices.SortStableFunc(free, func(a, b message) int { return int(b.priority) - int(a.priority) })
 	for priority := record.PriorityMax; priority >= 0; priority-- {
+		if p.deal.stops.reached(uint8(priority+1), maxOffset) {
+			return nil // a requeued message of the higher priority goes first
+		}
 		n := 0
 		for n < len(free) && int(free[n].priority) == priority {
 			n++

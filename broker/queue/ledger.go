@@ -138,7 +138,7 @@ func (m *Machine) Summary() []byte {
 		hash := binary.BigEndian.Uint64(sum[:])
 		l.hash, e.hash = l.hash-e.hash+hash, hash
 	}
-	return binary.BigEndian.AppendUint64(m.putFloor(nil), l.hash)
+	return m.ttls.wrap(binary.BigEndian.AppendUint64(m.putFloor(nil), l.hash))
 }
 
 type oldestHeap []*entry

@@ -91,7 +91,7 @@ func (t *term) ready(
 	ctx context.Context, log Records, end record.Offset, settings *Settings, more length,
 ) (l length, err error) {
 	t.s.cfg.Machine.view("", func(g *group, _ int64) {
-		l.count = int64(max(end-g.next, 0)) + g.waiting() + int64(len(g.open))
+		l.count = int64(max(end-g.next, 0)) + g.waiting() + int64(len(g.open)+g.skippedCount())
 	})
 	if settings.policy.MaxBytes < 0 && settings.policy.allows(l.plus(more)) {
 		return l, nil
@@ -142,6 +142,9 @@ func (t *term) overflowing(ctx context.Context, sizes []int) (refused []int, err
 	}
 	_, credit := t.s.demand.current()
 	credit -= int(ready.count)
+	if settings.policy.CountDead && !settings.policy.allows(ready) {
+		credit = 0
+	}
 	for i, size := range sizes {
 		switch with := ready.plus(length{1, int64(size)}); {
 		case size < 0:

@@ -38,6 +38,7 @@ type state struct {
 	groups map[string]*group
 	purges purges
 	floor  floor
+	ttls   ttlHistory
 	ledger *ledger // nil before the first advance
 }
 
@@ -99,6 +100,9 @@ func (m *Machine) step(ev Event, at place) Result {
 	switch e := ev.(type) {
 	case *advance:
 		return m.advance(e)
+	case *setTTLs:
+		m.ttls = e.history
+		return Result{}
 	case *Purge:
 		if e.Call.ID != 0 && !m.purges.add(e.Call) {
 			return Result{Stale: true}
@@ -138,14 +142,14 @@ func (m *Machine) Checkpoint() ([]byte, error) {
 		return nil, m.failed
 	}
 	if m.ledger != nil {
-		return m.encodeWithFloor(), nil
+		return m.ttls.wrap(m.encodeWithFloor()), nil
 	}
-	return encodeCheckpoint(m.groups, m.purges), nil
+	return m.ttls.wrap(encodeCheckpoint(m.groups, m.purges)), nil
 }
 
 // Restore replaces the state by a checkpoint's. After an error nothing has changed.
 func (m *Machine) Restore(b []byte) error {
-	restored, err := decodeState(b)
+	restored, err := decodeWithTTLs(b)
 	if err != nil {
 		return fmt.Errorf("checkpoint of queues: %w", err)
 	}

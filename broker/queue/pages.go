@@ -38,6 +38,8 @@ type page struct {
 	due    int64         // when the first of them is due, Unix ms
 	last   int64         // when the last of them is due
 	key    key           // of all of them, if they wait for their turn (backlog.go); due is never then
+
+	skipped skipped // of messages that a Picker has refused; due is never then, too
 }
 
 func (g *group) page(at place) (int, bool) {
@@ -118,7 +120,7 @@ func (g *group) nearing(until int64) bool {
 
 // pageRoom is how many messages may come back from pages. While workers have enough to do, many come at a time.
 func (g *group) pageRoom(now int64, settings *Settings) int {
-	if !slices.ContainsFunc(g.pages, func(p page) bool { return p.key == 0 }) {
+	if !slices.ContainsFunc(g.pages, func(p page) bool { return p.key == 0 && !p.isSkipped() }) {
 		return 0
 	}
 	most := settings.openMax()
@@ -135,10 +137,14 @@ func (g *group) pageRoom(now int64, settings *Settings) int {
 // thinnest is the page with the fewest messages, if there are many more pages than their messages need. What is on it
 // comes back, and goes to another page together with others. That would break the order of pages that belong to keys.
 func (g *group) thinnest(most int) []page {
-	if len(g.backlogs) > 0 || len(g.pages) <= 16+2*g.paged()/(most/10) {
+	if len(g.backlogs) > 0 || len(g.pages) <= 16 {
 		return nil
 	}
-	return []page{slices.MinFunc(g.pages, func(a, b page) int { return cmp.Compare(a.left, b.left) })}
+	delayed := slices.DeleteFunc(slices.Clone(g.pages), page.isSkipped)
+	if len(delayed) <= 16+2*(g.paged()-g.skippedCount())/(most/10) {
+		return nil
+	}
+	return []page{slices.MinFunc(delayed, func(a, b page) int { return cmp.Compare(a.left, b.left) })}
 }
 
 // late are messages that can go to a page. There are none unless it would be a large one.

@@ -10,8 +10,8 @@ import (
 )
 
 // A receive with a Picker skips the messages that the Picker refuses. They become open messages that are due at once,
-// so they keep their places, and openMax limits how far the receive can look. The leader keeps a label with each of
-// them, which saves later receives from reading it again. Labels are not replicated.
+// so they keep their places. The leader keeps a label with each of them, which saves later receives from reading it
+// again. Labels are not replicated. A long backlog of skipped messages waits in the log: see skipped.go.
 
 // candidatesMin is the number of open messages that one pass offers to a Picker, if there are that many.
 const candidatesMin = 1024
@@ -20,7 +20,7 @@ const candidatesMin = 1024
 type Picker interface {
 	// Reset forgets the messages that were accepted so far.
 	Reset()
-	// Pick accepts a message, or returns its label.
+	// Pick accepts a message, or returns its label. With Settings.SkippedPages, labels must be comparable.
 	Pick(*record.Record) (accepted bool, label any)
 	// Wants reports whether Pick would accept the message with a label. In doubt it returns true, but it must be exact
 	// for the labels that this Picker has returned.
@@ -40,6 +40,7 @@ func (s *Service) Select(ctx context.Context, req TakeRequest, p Picker, wait bo
 	}
 	news := make(chan struct{}, 1)
 	defer t.subscribe("", news)()
+	req.search = t.searches.Add(1)
 	for req.picker = p; ctx.Err() == nil; {
 		began, end := time.Now(), log.Offsets().Stable
 		got, err := s.Take(t.Context(), req)
@@ -77,7 +78,8 @@ type picking struct {
 	picker Picker                // nil: all messages are accepted
 	labels map[record.Offset]any // of the refused messages
 	behind map[key]bool          // the keys of refused messages; nil in a queue without an order
-	last   *message              // the last candidate, if open messages behind it were left out
+	last   *message              // the last candidate, if open or paged messages behind it were left out
+	stops  stops
 }
 
 func (p *picking) beginPicking(picker Picker, ordered bool) {
@@ -108,19 +110,21 @@ func (p *picking) picks(r *record.Record, k key) bool {
 }
 
 // overtakes reports whether a new message has to wait for open ones that were left out.
-func (p *picking) overtakes(f facts) bool { return p.last != nil && f.priority <= p.last.priority }
+func (p *picking) overtakes(offset record.Offset, f facts) bool {
+	return p.last != nil && f.priority <= p.last.priority || p.stops.reached(f.priority, offset)
+}
 
 func inDelivery(a, b *message) int {
 	if a.priority != b.priority {
 		return cmp.Compare(b.priority, a.priority)
 	}
-	return inLog(a, b)
+	return a.rank().compare(b.rank())
 }
 
 // candidates returns the first open messages that a pass may deliver, in order. It avoids sorting all of them.
 func (g *group) candidates(p *pass, most int) []message {
 	var found []*message
-	var last *message
+	last := p.deal.last
 	cut := func() {
 		if slices.SortFunc(found, inDelivery); len(found) > most {
 			found, last = found[:most], found[most-1]
@@ -129,6 +133,10 @@ func (g *group) candidates(p *pass, most int) []message {
 	g.free(p.clock, func(m *message) bool {
 		if (last == nil || inDelivery(m, last) < 0) && p.deal.wants(m) && !p.settings.dead(m, p.clock) &&
 			!p.settings.lapsed(m, p.clock) {
+			if g.awaitsUnread(m, &p.settings) {
+				p.deal.stops.add(m)
+				return true
+			}
 			if found = append(found, m); len(found) > 2*most {
 				cut()
 			}

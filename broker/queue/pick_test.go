@@ -105,7 +105,7 @@ func TestSelectReadsABacklogOnce(t *testing.T) {
 	}
 }
 
-func TestSelectStopsAtTheOpenLimit(t *testing.T) {
+func TestSelectStopsAtTheOpenLimitAtLevel9(t *testing.T) {
 	for _, priorities := range []bool{false, true} {
 		settings := Settings{Queue: true, Lock: time.Minute, OpenMax: 100, Priorities: priorities}
 		withQueue(t, settings, func(_ *testing.T, p *fakePartition) {

@@ -52,19 +52,19 @@ func (s *Service) Adopt(ctx context.Context) (term context.Context, held []Item,
 			return nil, nil, err
 		}
 	}
-	for _, m := range t.pinnedMessages(false, orderedMax) {
+	for _, m := range t.pinnedMessages(func(m *message) bool { return !m.discarded() }, orderedMax) {
 		held = append(held, Item{Offset: m.offset, Turn: m.turn})
 	}
 	t.adopted.Store(true)
 	return t.Context(), held, nil
 }
 
-// pinnedMessages returns the first messages that are discarded, or else those that are locked UntilSettled.
-func (t *term) pinnedMessages(discarded bool, most int) (out []message) {
+// pinnedMessages returns the first messages with a pinned lock that a function selects.
+func (t *term) pinnedMessages(selected func(*message) bool, most int) (out []message) {
 	t.s.cfg.Machine.view("", func(g *group, _ int64) {
 		var found []*message
 		for _, m := range g.due {
-			if m.pinned() && m.discarded() == discarded {
+			if m.pinned() && selected(m) {
 				found = append(found, m)
 			}
 		}

@@ -11,13 +11,23 @@ import (
 // Policy holds rules for the queue's own group that do not come from its topic's settings. It is immutable. A negative
 // limit is not set; zero is a valid limit.
 type Policy struct {
-	TTL time.Duration // counts from when a message is due
+	// TTL counts from when a message is due. A change applies to later messages only: see ttl.go.
+	TTL time.Duration
+	// Adopted says that the topic is older than its first policy, whose TTL therefore spares the backlog.
+	Adopted bool
 	// MaxLength and MaxBytes limit the ready messages and the sum of their values.
 	MaxLength, MaxBytes int64
 	// Refuse leaves those limits to Admit. Otherwise the first messages are discarded.
-	Refuse       bool
+	Refuse bool
+	// CountDead has Admit also count the messages that wait for their dead letters.
+	CountDead bool
+	// Redeliveries is checked when a delivery fails, so a lower limit discards no message that is ready.
 	Redeliveries int64
-	Priorities   bool
+	// BackAfter, unless it is 0, is the number of deliveries from which a released message moves to the back of the
+	// queue. With NackToBack, any Settlement.Nack moves it there.
+	BackAfter  uint32
+	NackToBack bool
+	Priorities bool
 	// DeadLetter, unless it is nil, takes the place of the dead-letter topic. It returns an error or nil for each
 	// message. It may block for long, which delays only other dead letters.
 	DeadLetter func(context.Context, []Dead) []error
@@ -39,6 +49,8 @@ func (p *Policy) expires() bool     { return p != nil && p.TTL >= 0 }
 func (p *Policy) limited() bool     { return p != nil && (p.MaxLength >= 0 || p.MaxBytes >= 0) }
 func (p *Policy) dropsHead() bool   { return p.limited() && !p.Refuse }
 func (p *Policy) deadLetters() bool { return p != nil && p.DeadLetter != nil }
+
+func (p *Policy) limitsDeliveries() bool { return p != nil && p.Redeliveries >= 0 }
 
 // buries says whether dead messages go anywhere.
 func (s *Settings) buries() bool { return s.DeadLetter != "" || s.policy.deadLetters() }

@@ -15,7 +15,7 @@ import (
 )
 
 func withPolicy(t *testing.T, set func(*Policy), test func(*testing.T, *fakePartition)) {
-	withQueue(t, Settings{Queue: true, Lock: time.Minute}, func(t *testing.T, p *fakePartition) {
+	withQueue(t, Settings{Queue: true, Lock: time.Minute, TTLHistory: true}, func(t *testing.T, p *fakePartition) {
 		p.setPolicy(set)
 		test(t, p)
 	})
@@ -182,7 +182,10 @@ func TestPolicyChangeReachesIdleQueue(t *testing.T) {
 		p.setPolicy(func(p *Policy) { p.MaxLength = 1 })
 		p.wantDead(time.Minute, "0 length")
 		p.setPolicy(func(p *Policy) { p.TTL = time.Second })
-		p.wantDead(enforceEvery, "0 length", "1 expired")
+		p.wantDead(time.Minute, "0 length")
+		p.hold(1, 1)
+		p.send(1)
+		p.wantDead(time.Second, "0 length", "7 expired")
 	})
 }
 

@@ -11,6 +11,9 @@ import (
 // scanBytes bounds what one Scan reads.
 const scanBytes = 32 << 20
 
+// scanPaged bounds the skipped messages on pages that one Scan visits.
+const scanPaged = 4096
+
 // Scan calls visit for the ready and the locked messages of the queue's own group, in the order of the log, from an
 // offset on. It stops after visit has returned false, or when it has read enough. It returns where to continue, and
 // whether that is the end. Scan replicates nothing.
@@ -23,6 +26,9 @@ func (s *Service) Scan(
 	}
 	sc := &scan{settings: s.cfg.Settings(""), open: map[record.Offset]int{}, visit: visit}
 	s.cfg.Machine.view("", func(g *group, now int64) { sc.begin(g, now, from) })
+	if err := sc.addPaged(log, from); err != nil {
+		return from, false, err
+	}
 	unread := max(sc.passed.oldest(), from)
 	var old finder
 	for _, offset := range slices.Sorted(maps.Keys(sc.open)) {
@@ -31,11 +37,11 @@ func (s *Service) Scan(
 		}
 		found, _, err := old.collect(ctx, log, []record.Offset{offset}, 1, 1)
 		if err != nil || len(found) > 0 && !sc.offer(&found[0]) {
-			return offset, false, err
+			return min(offset, sc.horizon), false, err
 		}
 	}
 	next, err = new(shelf).walk(ctx, log, unread, readBytes, sc.offer)
-	return next, !sc.stopped, err
+	return min(next, sc.horizon), !sc.stopped && sc.horizon == maxOffset, err
 }
 
 // scan is one call of Scan.
@@ -43,7 +49,9 @@ type scan struct {
 	settings Settings
 	now      int64
 	passed   group                 // only next and lanes
-	open     map[record.Offset]int // the number of each message's current or next delivery
+	open     map[record.Offset]int // the number of each message's current or next delivery; 0 if it is on a page
+	pages    []page                // of skipped messages
+	horizon  record.Offset         // later messages are left to the next Scan
 	visit    func(*record.Record, int) bool
 	bytes    int
 	stopped  bool
@@ -51,6 +59,7 @@ type scan struct {
 
 func (s *scan) begin(g *group, now int64, from record.Offset) {
 	s.now, s.passed = now, group{next: g.next, lanes: maps.Clone(g.lanes)}
+	s.pages = slices.DeleteFunc(g.skippedPages(), func(p page) bool { return p.skipped.end <= from })
 	for _, m := range g.due {
 		switch {
 		case m.offset < from || m.discarded():
@@ -62,13 +71,27 @@ func (s *scan) begin(g *group, now int64, from record.Offset) {
 	}
 }
 
+// addPaged adds the first skipped messages on pages.
+func (s *scan) addPaged(log Records, from record.Offset) error {
+	offsets, err := withPages(log, s.pages, nil, from, scanPaged)
+	for _, offset := range offsets {
+		s.open[offset] = 0
+	}
+	s.horizon = maxOffset
+	if len(offsets) == scanPaged {
+		s.horizon = offsets[scanPaged-1] + 1
+	}
+	return err
+}
+
 // offer returns false if the record is left to the next Scan.
 func (s *scan) offer(r *record.Record) bool {
+	s.stopped = s.stopped || r.Offset >= s.horizon
 	if s.stopped {
 		return false
 	}
 	count, visible := s.open[r.Offset]
-	if !visible && (r.Offset >= s.passed.next || s.passed.inLane(r)) {
+	if count == 0 && (visible || r.Offset >= s.passed.next || s.passed.inLane(r)) {
 		m := message{facts: s.settings.facts(r)}
 		count, visible = 1, s.settings.Filter.Match(r) && s.settings.due(r) <= s.now && !s.settings.expired(&m, s.now)
 	}

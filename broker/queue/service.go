@@ -98,12 +98,15 @@ type Settings struct {
 	LapseBackoff  bool // Backoff also follows an expired lock
 	SentDelay     bool // a message's api.DelayHeader overrides Delay
 	FanOut        bool // the cluster has feature.FanOut
+	TTLHistory    bool // the cluster has feature.QueuePolicies
+	SkippedPages  bool // the cluster has feature.SelectorBacklogs
 
 	// ExpiryStopsAt is the time of the backup, Unix ms, while expiry is paused after a restore. Otherwise it is 0.
 	ExpiryStopsAt int64
 
-	policy      *Policy // see With
-	demandSince int64   // demand.since, if there is a policy
+	policy      *Policy     // see With
+	ttls        *ttlHistory // the leader's, if there is a policy
+	demandSince int64       // demand.since, if there is a policy
 
 	received int64     // see Service.received
 	believed time.Time // when the Service asked for these settings, by a clock that does not jump ahead
@@ -178,8 +181,8 @@ func (s *Settings) facts(r *record.Record) (f facts) {
 	if at := after(r, s.Expire); s.Expire > 0 && (f.expires == 0 || at < f.expires) {
 		f.expires = at
 	}
-	if s.policy.expires() {
-		at := later(max(r.Timestamp, s.due(r), 1), s.policy.TTL.Milliseconds())
+	if ttl := s.ttl(r.Offset); ttl != noTTL {
+		at := later(max(r.Timestamp, s.due(r), 1), ttl)
 		f.expires = min(cmp.Or(f.expires, at), at)
 	}
 	return f
@@ -198,7 +201,12 @@ func (s *Settings) expired(m *message, now int64) bool {
 	return !awaited && m.expired(s.expiryTime(now))
 }
 
+// exhausted says that a message has had its last delivery. Under a policy's limit, that delivery leaves an expired
+// lock (see proposeSettle). A message without a lock was released under a higher limit, and is delivered once more.
 func (s *Settings) exhausted(m *message) bool {
+	if s.policy.limitsDeliveries() && !m.locked {
+		return false
+	}
 	return s.Deliveries > 0 && m.deliveries() >= uint32(s.Deliveries)
 }
 
@@ -232,6 +240,9 @@ func New(cfg Config) *Service {
 		settings.received = s.received.Load()
 		if settings.policy != nil {
 			settings.demandSince, _ = s.demand.current()
+			if t := cfg.Machine.leader.Load(); t != nil {
+				settings.ttls = t.ttl.current.Load()
+			}
 		}
 		return settings
 	}
@@ -253,6 +264,9 @@ func (s *Service) DefaultLock(name string) time.Duration { return s.cfg.Settings
 
 // TopicsChanged implements service.Service. The topic may be a queue now, or its messages may expire.
 func (s *Service) TopicsChanged() {
+	if t := s.cfg.Machine.leader.Load(); t != nil { // also while the term is beginning
+		t.trackTTL(false)
+	}
 	if t, err := s.lead(); err == nil {
 		t.tend()
 		wake.Up(t.news)
@@ -283,6 +297,7 @@ type TakeRequest struct {
 	OneOfKey bool          // not several with the same key together, in a queue with an order
 
 	picker Picker // see Select
+	search uint64 // identifies the call of Select
 }
 
 // Bound says how strictly TakeRequest.MaxBytes holds.
@@ -433,6 +448,7 @@ func (s *Service) Ready(name string) (n int, next time.Time, err error) {
 				soonest = p.due
 			}
 		}
+		n += min(g.skippedCount(), g.skippedRoom(&settings))
 		_, turning := g.runningOut(now, &settings)
 		if n += turning; soonest > 0 && soonest != never {
 			next = time.UnixMilli(soonest)
@@ -494,6 +510,8 @@ type Settlement struct {
 	Reason string
 	// Backoff has Release wait as the queue's settings say, instead of Ms.
 	Backoff bool
+	// Nack says that the consumer has asked for a Release, and was not just closed. See Policy.NackToBack.
+	Nack bool
 }
 
 // Settle ends deliveries, or extends their locks. The outcomes are in the order of the settlements. After an error the

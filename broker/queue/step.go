@@ -44,7 +44,8 @@ type message struct {
 	index int // in the heap
 	// worker is who has the message. It is not a part of the state: only the leader that gave the message out knows it.
 	worker string
-	label  any // from a Picker; not a part of the state either
+	label  any   // from a Picker; not a part of the state either
+	moved  *rank // see requeue.go; not a part of the state either
 }
 
 // deliveries is how often the message was given out, without those times when it was returned or reopened. The count
@@ -110,6 +111,9 @@ func (g *group) step(ev Event, at int64, where place) Result {
 			g.turn = where.turn()
 		}
 	case *PageOut:
+		if e.Skipped {
+			return g.pageOutSkipped(e, at, where)
+		}
 		return g.pageOut(e, where)
 	case *PageIn:
 		return g.pageIn(e)

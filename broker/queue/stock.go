@@ -206,6 +206,7 @@ func (d *desk) order(h record.Header) *shipment {
 	settings, next := d.t.s.cfg.Settings(d.name), false
 	d.t.s.cfg.Machine.view(d.name, func(g *group, now int64) {
 		older := len(g.lanes)+len(g.backlogs) > 0 || len(g.due) > 0 && g.due[0].free <= now || g.nearing(now)
+		older = older || g.skippedCount() > 0
 		// A Take from offset 0 on would begin a group that was removed.
 		next = !older && g.next > 0 && h.Next()-g.next <= record.Offset(min(settings.openMax()-len(g.open), stockMax))
 	})

@@ -59,6 +59,11 @@ type term struct {
 	uncertain  atomic.Bool   // a command that discards messages had an unknown outcome
 	adopted    atomic.Bool   // see Adopt
 	tickets    sync.Map      // *ticket by producer ID
+	ttl        ttlTracker
+	moves      atomic.Uint64 // of messages to the back of the queue
+	searches   atomic.Uint64 // calls of Select
+
+	dropReported time.Time // only the goroutine of forward uses it
 
 	watching sync.Mutex                   // after the machine's
 	watchers map[string][]chan<- struct{} // by group
@@ -71,8 +76,9 @@ func (s *Service) begin(st *service.Term) (_ *term, end func()) {
 		discards: make(chan struct{}, 1)}
 	t.matcher.t = t
 	s.cfg.Machine.leader.Store(t)
+	t.trackTTL(false)
 	t.tend()
-	if len(t.pinnedMessages(true, 1)) > 0 {
+	if len(t.pinnedMessages((*message).discarded, 1)) > 0 {
 		t.forwardSoon()
 	}
 	return t, t.end
@@ -135,6 +141,7 @@ func (t *term) confirm(ctx context.Context) error {
 			"%s: cannot confirm that the queue settings are current: try again shortly",
 			t.s.cfg.Partition.Name())
 	}
+	t.trackTTL(true)
 	t.synced.Store(now.UnixNano())
 	return nil
 }
@@ -165,6 +172,7 @@ func (t *term) settle(ctx context.Context, name string, list []Settlement) ([]Ou
 func (t *term) proposeSettle(ctx context.Context, name string, list []Settlement) ([]Outcome, error) {
 	ev := &Settle{Group: name, Items: make([]Item, 0, len(list))}
 	settings := t.s.cfg.Settings(name)
+	t.moveToBack(settings.policy, list)
 	var early map[record.Offset]bool
 	refused := func(i int) bool { return list[i].Verb == Finish && early[list[i].Offset] }
 	t.s.cfg.Machine.view(name, func(g *group, now int64) {
@@ -175,6 +183,9 @@ func (t *term) proposeSettle(ctx context.Context, name string, list []Settlement
 			}
 			if s.Backoff && g.open[s.Offset] != nil {
 				s.Ms = settings.backoff(g.open[s.Offset].deliveries()).Milliseconds()
+			}
+			if m := g.open[s.Offset]; settings.policy.limitsDeliveries() && s.releases(m) && settings.exhausted(m) {
+				s.Verb, s.Ms = Extend, 0
 			}
 			if !refused(i) {
 				ev.Items = append(ev.Items, s.Item)

@@ -190,6 +190,8 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 		}
 	}
 	out.NoRules, out.FanOut = s.Level < feature.KeyRules, s.Level >= feature.FanOut
+	out.TTLHistory = s.Level >= feature.QueuePolicies
+	out.SkippedPages = s.Level >= feature.SelectorBacklogs
 	out.NoStock, out.NoKeyPages = s.Level < feature.Piggyback, s.Level < feature.KeyPages
 	if group == "" {
 		traits := s.Catalog.Traits(catalog.Topic(topic))

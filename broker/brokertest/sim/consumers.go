@@ -86,6 +86,9 @@ func (r *run) startConsumers() error {
 		if queue == selectiveQueue {
 			l, arguments = &ledger{grouped: true}, mq.Table{"x-max-priority": int32(classes)}
 		}
+		if queue == sharedQueue {
+			arguments = mq.Table{"x-queue-type": "quorum", "x-delivery-limit": int32(-1)}
+		}
 		w.ledgers[queue] = l
 		if err := r.eventually(servedWithin, func(ctx context.Context) error {
 			_, err := w.on(r.running()).DeclareQueue(ctx, mq.DeclareQueue{QueueDefinition: mq.QueueDefinition{
@@ -140,7 +143,19 @@ func (w *consumerWork) reconnect(ctx context.Context, template connection, clien
 	}
 }
 
+// changeTTL adds to the TTL history of the queue. No message lives long enough to expire.
+func (c *connection) changeTTL() {
+	ttl := time.Duration(24+c.id) * time.Hour
+	// The change may fail during a fault, which leaves the earlier TTL.
+	_, _ = c.broker.AlterPolicy(c.ctx, mq.AlterPolicy{Policy: mq.Policy{
+		Name: c.queue, Pattern: "^" + c.queue.Name + "$", Definition: mq.Table{"message-ttl": ttl.Milliseconds()},
+	}})
+}
+
 func (c *connection) publish() {
+	if c.queue.Name == selectiveQueue {
+		c.changeTTL()
+	}
 	for n := 1; n <= 200 && sleep(c.ctx, time.Duration(c.rng.IntN(3))*15*milli) == nil; n++ {
 		m := &mq.Message{RoutingKey: c.queue.Name, Body: fmt.Append(nil, c.id, n)}
 		if c.ledger.grouped {
@@ -207,7 +222,7 @@ func (c *connection) consume() {
 		if sleep(c.ctx, time.Duration(c.rng.IntN(20))*milli) != nil || got == nil {
 			return
 		}
-		verb := mq.Requeue
+		verb := mq.Nack
 		if c.rng.IntN(20) > 0 {
 			verb, unflushed = mq.Ack, append(unflushed, got)
 		}

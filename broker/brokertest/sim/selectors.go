@@ -20,7 +20,8 @@ func (p posting) group() posting { return posting{p.publisher, p.class()} }
 
 func (p posting) classify(m *mq.Message) {
 	m.JMS = &mq.JMS{Group: fmt.Sprint(p.group())}
-	m.Priority, m.Headers = uint8(p.class()), mq.Table{"class": int32(p.class())}
+	m.Priority = uint8(p.number % (classes + 1)) // it varies within a group, and must not reorder it
+	m.Headers = mq.Table{"class": int32(p.class())}
 }
 
 // linkCredit counts the deliveries of a consumer of selectiveQueue.

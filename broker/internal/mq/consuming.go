@@ -104,6 +104,7 @@ const (
 	Requeue      // the message keeps its place, and is redelivered
 	Return       // as Requeue, but the client never saw it
 	Reject       // the message is dead-lettered or dropped
+	Nack         // as Requeue, but the client has asked for it: see QueueSettings.NackToBack
 )
 
 // GetMessage asks for one message.

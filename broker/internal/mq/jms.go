@@ -135,3 +135,15 @@ func RequireJMS(level func(feature.Level, api.Code) (feature.Level, error)) erro
 	}
 	return err
 }
+
+// groupPriority is the default priority of JMS.
+const groupPriority = 4
+
+// QueuePriority is the priority by which a queue orders the message. All messages that belong to a group have the same
+// one, so that none overtakes an earlier message of its group.
+func (m *Message) QueuePriority() uint8 {
+	if m.JMS != nil && m.JMS.Group != "" {
+		return groupPriority
+	}
+	return m.Priority
+}

@@ -3,6 +3,7 @@ package mq
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 )
 
@@ -46,9 +47,13 @@ const (
 // DeadLetters routes dead letters.
 type DeadLetters interface {
 	// DeadLetter publishes messages to the dead-letter exchange of their queue, in order. It returns when they are
-	// stored, or dropped for want of a route. If only some fail, the error is Outcomes.
+	// stored, or dropped for want of a route. If only some fail, the error is Outcomes. With
+	// QueueSettings.KeepDeadLetters, a message without a route fails with ErrNoRoute.
 	DeadLetter(ctx context.Context, from *Queue, reason DeathReason, messages []*Message) error
 }
+
+// ErrNoRoute says that no queue has taken a dead letter. Its source keeps it, and retries.
+var ErrNoRoute = errors.New("the dead-letter exchange is missing or routes the message to no queue")
 
 // Outcomes holds an error or nil for each of several messages. At least one is an error.
 type Outcomes []error
@@ -93,7 +98,7 @@ type Store interface {
 type Picker interface {
 	// Reset forgets the messages that were accepted so far.
 	Reset()
-	// Pick accepts a message, or returns a label that the store keeps with it.
+	// Pick accepts a message, or returns a comparable label that the store keeps with it.
 	Pick(offset int64, m *Message) (accepted bool, label any)
 	// Wants returns false if Pick would refuse the message with this label, which may be nil or from another Picker.
 	Wants(label any) bool

@@ -84,7 +84,18 @@ type Queue struct {
 	Policy   string
 	Settings QueueSettings
 	Consumed bool // a durable auto-delete queue has had a consumer
+	Origin   Origin
 }
+
+// Origin says how a durable queue came to exist.
+type Origin uint8
+
+// The origins, as stored: never renumber.
+const (
+	OriginUnknown Origin = iota // the queue is volatile, or older than feature.QueuePolicies
+	OriginCreated               // its topic was created with it
+	OriginAdopted               // its topic existed before
+)
 
 // QueueID distinguishes a queue from earlier and later ones with its name. For a durable queue it is the topic's ID.
 type QueueID [16]byte
@@ -101,6 +112,12 @@ type QueueSettings struct {
 	SingleActive                         bool
 	// DeadLetterExchange and DeadLetterKey are nil if they are not set.
 	DeadLetterExchange, DeadLetterKey *string
+	// KeepDeadLetters is at-least-once dead-lettering: a dead letter without a route stays in its queue.
+	KeepDeadLetters bool
+	// BackAfter, unless it is 0, is the number of deliveries from which a requeued message moves to the back of the
+	// queue. With NackToBack, any Nack moves it there.
+	BackAfter  uint32
+	NackToBack bool
 	// RetentionMs and RetentionBytes are a policy's retention of acknowledged messages. They are nil if it sets none,
 	// and -1 for no limit.
 	RetentionMs, RetentionBytes *int64

@@ -45,7 +45,7 @@ func (ch *channel) acknowledge(m method, r *mq.Reader) error {
 	case m == basicAck:
 		verb = mq.Ack
 	case m == basicNack && flags.has(1), m == basicReject && flags.has(0):
-		verb = mq.Requeue
+		verb = mq.Nack
 	}
 	switch c.locked(func() { c.taken, known = ch.unacked.take(c.taken, tag, multiple, verb) }); {
 	case !known:

@@ -33,6 +33,10 @@ func queueJSON(s mq.QueueStatus, policies []mq.Policy) object {
 		o["state"], o["consumers"] = "running", len(s.Consumers)
 		o["messages"], o["messages_ready"] = s.Ready+s.Unacknowledged, s.Ready
 		o["messages_unacknowledged"] = s.Unacknowledged
+		if s.Settings.KeepDeadLetters {
+			o["messages"] = s.Ready + s.Unacknowledged + s.Dead
+			o["messages_dlx"] = s.Dead
+		}
 	}
 	return o
 }

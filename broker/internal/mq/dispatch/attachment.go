@@ -82,7 +82,7 @@ func (a *attachment) handle(f *frame) {
 				continue
 			}
 			a.settle(s, m.held.remove)
-			h.rewind = h.rewind || s.verb == mq.Return || s.verb == mq.Requeue && m.phase == ended
+			h.rewind = h.rewind || s.verb == mq.Return || requeues(s.verb) && m.phase == ended
 			h.refresh(m)
 		}
 	case f.kind == kindDetach:

@@ -140,7 +140,7 @@ func putSettlement(b []byte, s settlement) []byte {
 
 func readSettlement(r *wire.Reader) settlement {
 	s := settlement{number: r.Uint(), consumer: r.Uint(), verb: mq.Verb(r.Byte()), tokens: readTokens(r)}
-	if s.verb < mq.Ack || s.verb > mq.Reject {
+	if s.verb < mq.Ack || s.verb > mq.Nack {
 		r.Fail("verb")
 	}
 	return s

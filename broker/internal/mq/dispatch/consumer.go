@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // consumer is a consumer, or one get, at the broker of its connection. The proxy's mutex guards it.
@@ -143,6 +144,9 @@ func (c *consumer) sendSettlement(verb mq.Verb, tokens []mq.Token) {
 		return
 	}
 	p := c.p
+	if verb == mq.Nack && p.d.route.Metadata.Level() < feature.QueuePolicies {
+		verb = mq.Requeue // older brokers do not know the verb
+	}
 	p.settled++
 	c.settled = p.settled
 	s := settlement{number: p.settled, consumer: c.id, verb: verb, tokens: tokens}

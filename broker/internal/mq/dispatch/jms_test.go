@@ -79,7 +79,7 @@ func TestJMSQueues(t *testing.T) {
 	c := start(t, 3)
 	for name, test := range map[string]func(t *testing.T, a, b *conn, q mq.Name){
 		"selectors": testSelectors, "backlog": testBacklog, "groups": testGroups, "credit": testCredit,
-		"times": testTimes, "bindings": testBindings, "sole": testSole,
+		"times": testTimes, "bindings": testBindings, "sole": testSole, "group-priorities": testGroupPriorities,
 	} {
 		for _, kind := range []string{"durable", "volatile"} {
 			t.Run(name+"/"+kind, func(t *testing.T) {
@@ -112,6 +112,22 @@ func TestJMSQueues(t *testing.T) {
 		owner.drain(1, 5)
 		b.consume(q, mq.ConsumerInfo{}).drain(1, 1)
 	})
+}
+
+func TestSelectorBehindALongBacklog(t *testing.T) {
+	t.Parallel()
+	const backlog, batch = 200_000, 10_000
+	a, q := connect(t, start(t, 1), 1), named("q")
+	a.declare(mq.QueueDefinition{Name: q, Durable: true, Arguments: mq.Table{"x-max-priority": int32(9)}})
+	for first := 0; first < backlog; first += batch {
+		a.send(q, series(first, first+batch-1)...)
+	}
+	a.send(q, series(backlog, backlog)...)
+	for _, id := range []int{backlog, backlog / 4} {
+		a.consume(q, mq.ConsumerInfo{Prefetch: 1, Selector: "n = " + strconv.Itoa(id)}).drain(1, id)
+	}
+	a.wantCounts(q, backlog-1, 2, 2)
+	a.consume(q, mq.ConsumerInfo{Prefetch: 2}).drain(1, 0, 1)
 }
 
 func testSelectors(_ *testing.T, a, b *conn, q mq.Name) {
@@ -151,18 +167,28 @@ func testGroups(t *testing.T, a, b *conn, q mq.Name) {
 	a.send(q, grouped(3, "x"), grouped(4, "z"), message(5, 9, mq.JMS{Group: "x"}), grouped(6, "y"))
 	second.drain(1, 4)
 	first.Settle(mq.Ack, held[1])
-	held[1] = first.drain(1, 5)[0]
+	held[1] = first.drain(1, 3)[0]
 
 	must(t, first.Cancel(t.Context()))
 	second.expect(1, 6)
 	second.drain(0)
 	first.Settle(mq.Return, held...)
-	second.expect(1, 5, 1, 3)
+	second.expect(1, 1, 3, 5)
 
 	third := a.consume(q, mq.ConsumerInfo{Priority: 2})
 	a.send(q, message(7, 4, mq.JMS{Group: "x", GroupSequence: -1}), grouped(8, "x"), grouped(9, "y"))
 	second.expect(1, 7, 9)
 	third.drain(1, 8)
+}
+
+func testGroupPriorities(_ *testing.T, a, b *conn, q mq.Name) {
+	a.send(q, message(10, 0, mq.JMS{}))
+	for id := range 4 {
+		a.send(q, message(id, uint8(3*id), mq.JMS{Group: "g"}))
+	}
+	a.send(q, message(11, 5, mq.JMS{}))
+	b.wantBrowsed(q, "JMSPriority = 9", 3)
+	b.consume(q, mq.ConsumerInfo{}).drain(1, 11, 0, 1, 2, 3, 10)
 }
 
 func testCredit(t *testing.T, a, b *conn, q mq.Name) {

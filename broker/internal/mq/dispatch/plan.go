@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"encoding/binary"
 	"maps"
 	"slices"
 
@@ -44,11 +45,31 @@ func (h *home) removeFilter(text string) {
 // selective reports whether it matters which consumer gets a message.
 func (h *home) selective() bool { return h.grouped || len(h.filters) > 0 }
 
-// label is what a plan has to know of a message.
+// label is what a plan has to know of a message. Labels are comparable, so that a store can keep one for many.
 type label struct {
 	newest  uint64 // the filters up to this ID were evaluated
-	matched []uint64
-	group   groupID
+	matched filterIDs
+	group   groupID // left out if no consumer selects the message
+}
+
+// filterIDs is a comparable list, with 8 bytes for each ID.
+type filterIDs string
+
+func (f filterIDs) all(yield func(uint64) bool) {
+	for ; f != ""; f = f[8:] {
+		if !yield(binary.BigEndian.Uint64([]byte(f[:8]))) {
+			return
+		}
+	}
+}
+
+func (f filterIDs) contains(wanted uint64) bool {
+	for id := range f.all {
+		if id == wanted {
+			return true
+		}
+	}
+	return false
 }
 
 // seat is a consumer's place in a plan.
@@ -108,21 +129,26 @@ func (p *plan) Reset() {
 }
 
 func (p *plan) Wants(stored any) bool {
-	l, ok := stored.(*label)
-	return !ok || l.newest < p.newest || p.seatFor(l) != nil
+	l, ok := stored.(label)
+	return !ok || l.newest < p.newest || p.seatFor(&l) != nil
 }
 
 func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
 	group, closes := groupOf(m)
 	l, lookup := label{group: group}, m.Identifier
+	var matched []byte
 	for _, f := range p.filters {
 		if l.newest = max(l.newest, f.id); f.selector.Matches(lookup) {
-			l.matched = append(l.matched, f.id)
+			matched = binary.BigEndian.AppendUint64(matched, f.id)
 		}
+	}
+	l.matched = filterIDs(matched)
+	if len(matched) == 0 && len(p.plain) == 0 {
+		l.group = 0
 	}
 	s := p.seatFor(&l)
 	if s == nil {
-		return false, new(l)
+		return false, l
 	}
 	p.turns++
 	s.used, s.turn, p.assigned[offset] = s.used+1, p.turns, s.member
@@ -144,14 +170,14 @@ func (p *plan) seatFor(l *label) *seat {
 		switch s := p.seats[owner]; {
 		case p.recovering:
 			return nil
-		case s != nil && s.used < s.credit && (s.filter == 0 || slices.Contains(l.matched, s.filter)):
+		case s != nil && s.used < s.credit && (s.filter == 0 || l.matched.contains(s.filter)):
 			return s
 		case owner != nil:
 			return nil
 		}
 	}
 	best := bestSeat(nil, p.plain)
-	for _, id := range l.matched {
+	for id := range l.matched.all {
 		best = bestSeat(best, p.byFilter[id])
 	}
 	return best

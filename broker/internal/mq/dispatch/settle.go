@@ -18,7 +18,7 @@ type settler struct {
 
 // round is the settlements that are stored together.
 type round struct {
-	tokens   [mq.Reject + 1][]mq.Token // by verb
+	tokens   [mq.Nack + 1][]mq.Token // by verb
 	receipts []receipt
 	done     chan struct{} // nil if nobody waits
 }
@@ -29,7 +29,7 @@ type receipt struct {
 	number uint64
 }
 
-func requeues(v mq.Verb) bool { return v == mq.Requeue || v == mq.Return }
+func requeues(v mq.Verb) bool { return v == mq.Requeue || v == mq.Return || v == mq.Nack }
 
 func (s *settler) count(verb mq.Verb, tokens int) {
 	if s.unstored += tokens; requeues(verb) {

@@ -15,7 +15,8 @@ func (s *Stores) policyOf(q *mq.Queue) *queue.Policy {
 	set := &q.Settings
 	p := &queue.Policy{
 		TTL: set.MessageTTL, MaxLength: set.MaxLength, MaxBytes: set.MaxBytes, Refuse: set.Overflow != mq.DropHead,
-		Redeliveries: set.DeliveryLimit, Priorities: set.MaxPriority > 0,
+		Redeliveries: set.DeliveryLimit, Priorities: set.MaxPriority > 0, Adopted: q.Origin == mq.OriginAdopted,
+		CountDead: set.KeepDeadLetters, BackAfter: set.BackAfter, NackToBack: set.NackToBack,
 	}
 	if set.DeadLetterExchange != nil {
 		p.DeadLetter = func(ctx context.Context, dead []queue.Dead) []error { return s.deadLetter(ctx, q, dead) }
@@ -40,7 +41,7 @@ func (s *Stores) deadLetter(ctx context.Context, q *mq.Queue, dead []queue.Dead)
 			each = slices.Repeat([]error{err}, len(rest))
 		}
 		for _, err := range each {
-			if err != nil && api.CodeOf(err) == api.CodeMessageTooLarge {
+			if errors.Is(err, mq.ErrNoRoute) || err != nil && api.CodeOf(err) == api.CodeMessageTooLarge {
 				err = fmt.Errorf("%w: %w", queue.ErrUnfit, err)
 			}
 			errs = append(errs, err)

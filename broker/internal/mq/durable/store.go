@@ -84,7 +84,9 @@ func (s *store) take(ctx context.Context, limit, maxBytes int, wait bool) (got [
 	return got, s.route.Error(err, nil)
 }
 
-var verbs = map[mq.Verb]queue.Verb{mq.Ack: queue.Accept, mq.Requeue: queue.Release, mq.Return: queue.Return}
+var verbs = map[mq.Verb]queue.Verb{
+	mq.Ack: queue.Accept, mq.Requeue: queue.Release, mq.Nack: queue.Release, mq.Return: queue.Return,
+}
 
 func (s *store) Settle(ctx context.Context, verb mq.Verb, tokens []mq.Token) error {
 	for part := range slices.Chunk(tokens, commandMessages) {
@@ -106,6 +108,7 @@ func (s *store) settle(ctx context.Context, verb mq.Verb, tokens []mq.Token) err
 	list, stored := make([]queue.Settlement, len(tokens)), verbs[verb]
 	for i, t := range tokens {
 		list[i].Item = queue.Item{Offset: record.Offset(t.Offset), Turn: t.Turn, Verb: stored, Strict: true}
+		list[i].Nack = verb == mq.Nack
 	}
 	_, err := s.service.Settle(ctx, "", list)
 	return err

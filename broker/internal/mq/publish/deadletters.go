@@ -27,12 +27,13 @@ type letter struct {
 // Between durable queues it waits for a target that is full or unavailable. It repeats only the copies that have
 // failed, so that the other targets get no duplicates.
 func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.DeathReason, messages []*mq.Message) error {
-	insist := from.Topic != ""
+	insist, keep := from.Topic != "", from.Settings.KeepDeadLetters
 	letters, err := s.routeDead(ctx, from, reason, messages)
 	if err != nil {
 		return err
 	}
 	outcomes := make(mq.Outcomes, len(messages))
+	routed := make([]bool, len(messages))
 	for len(letters) > 0 {
 		c := s.sendLetters(letters)
 		select {
@@ -43,8 +44,11 @@ func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.Deat
 		var again []letter
 		for i, l := range letters {
 			switch full := mq.RefusalOf(c.errs[i]) == mq.Full; {
-			case c.errs[i] == nil, l.Queue.Topic == "":
+			case c.errs[i] == nil:
+				routed[l.index] = routed[l.index] || keep && s.exists(ctx, l.Queue)
 			case full && (!insist || l.Queue.Settings.Overflow == mq.RejectPublishDeadLetter):
+				routed[l.index] = routed[l.index] || l.Queue.Settings.DeadLetterExchange != nil
+			case l.Queue.Topic == "":
 			case insist && (full || api.CodeOf(c.errs[i]).Retriable()) && s.ctx.Err() == nil:
 				again = append(again, l)
 			default:
@@ -55,10 +59,24 @@ func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.Deat
 			return ctx.Err()
 		}
 	}
+	for i := range outcomes {
+		if keep && !routed[i] && outcomes[i] == nil {
+			outcomes[i] = mq.ErrNoRoute
+		}
+	}
 	if cmp.Or(outcomes...) != nil {
 		return outcomes
 	}
 	return nil
+}
+
+// exists reports whether a queue is known to exist. A copy for a deleted queue succeeds without being stored.
+func (s *Service) exists(ctx context.Context, q *mq.Queue) bool {
+	if q.Topic != "" {
+		return s.topicOf(addressOf(q)) != nil
+	}
+	now, err := s.cfg.Directory.Queue(ctx, q.Name)
+	return err == nil && (now.ID == q.ID || q.ID == mq.QueueID{})
 }
 
 func (s *Service) routeDead(

@@ -47,7 +47,7 @@ func (e *entry) record(now int64) record.Record {
 		add(record.ExpiresHeader, expires)
 	}
 	if most := e.Queue.Settings.MaxPriority; most > 0 {
-		add(record.PriorityHeader, storedPriority(int64(m.Priority), int64(most)))
+		add(record.PriorityHeader, storedPriority(int64(m.QueuePriority()), int64(most)))
 	}
 	return r
 }

@@ -186,7 +186,7 @@ func (t *Topology) putQueue(q queue) {
 	if old := t.queues[q.Name]; old.Queue != nil && old.ID != q.ID {
 		t.dropQueue(q.Name)
 	}
-	q.Policy, q.Settings = t.settingsOf(q.QueueDefinition)
+	q.Policy, q.Settings = t.settingsOf(q.Queue)
 	t.countLocal(q.Name.VHost, q.localBytes()-t.queues[q.Name].localBytes())
 	t.queues[q.Name] = q
 	switch c := t.connections[q.Owner]; {

@@ -132,7 +132,7 @@ func TestCatchingUpAppliesNoOldPolicy(t *testing.T) {
 }
 
 func TestRetentionPolicy(t *testing.T) {
-	s := combine(mq.QueueDefinition{}, mq.Table{"retention-ms": -1})
+	s := combine(new(mq.Queue), mq.Table{"retention-ms": -1})
 	if s.RetentionMs == nil || *s.RetentionMs != -1 || s.RetentionBytes != nil {
 		t.Errorf("settings %+v", s)
 	}

@@ -76,10 +76,21 @@ func queueEntry(d mq.QueueDefinition, id mq.QueueID, holder mq.Owner, revision u
 		AutoDelete: d.AutoDelete, Value: string(putTable(nil, d.Arguments))}
 }
 
+// withOrigin adds the origin to the entry of a durable queue. A known origin needs feature.QueuePolicies.
+func withOrigin(e registry.Entry, origin mq.Origin) registry.Entry {
+	if origin != mq.OriginUnknown {
+		e.Value += string([]byte{byte(origin)})
+	}
+	return e
+}
+
 func readQueue(e registry.Entry, r *wire.Reader) queue {
 	q := newQueue(nameOf(e.Key), e.ID, e.Owner)
 	q.AutoDelete, q.Arguments, q.Consumed = e.AutoDelete, readTable(r), e.Revision == consumed
 	q.adopted = e.Revision == adopted
+	if r.More() {
+		q.Origin = mq.Origin(r.Byte())
+	}
 	return q
 }
 

@@ -64,7 +64,12 @@ func (t *Topology) find(ctx context.Context, name mq.Name) (queue, error) {
 	if err := t.checkTopic(name, stored); err != nil {
 		return queue{}, err
 	}
-	err = t.submit(ctx, registry.Create, queueEntry(mq.QueueDefinition{Name: name}, stored.ID, mq.Owner{}, adopted))
+	origin, err := t.newOrigin(true)
+	if err != nil {
+		return queue{}, err
+	}
+	e := queueEntry(mq.QueueDefinition{Name: name}, stored.ID, mq.Owner{}, adopted)
+	err = t.submit(ctx, registry.Create, withOrigin(e, origin))
 	if err != nil && err != errConflict {
 		return queue{}, err
 	}

@@ -14,8 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
 )
 
-// quorumDeliveryLimit is RabbitMQ's default for quorum queues. Here it applies only with a dead-letter exchange, so
-// that no default drops a message.
+// quorumDeliveryLimit is RabbitMQ's default for quorum queues.
 const quorumDeliveryLimit = 20
 
 type policy struct {
@@ -132,7 +131,7 @@ func (t *Topology) applyPolicies(affected func(mq.Name) bool) {
 		if !affected(q.Name) {
 			continue
 		}
-		if name, settings := t.settingsOf(q.QueueDefinition); name != q.Policy || !reflect.DeepEqual(settings, q.Settings) {
+		if name, settings := t.settingsOf(q.Queue); name != q.Policy || !reflect.DeepEqual(settings, q.Settings) {
 			q.Queue = new(*q.Queue)
 			t.putQueue(q)
 		}
@@ -156,18 +155,18 @@ func (t *Topology) alternateOf(x mq.Exchange) *string {
 	return firstText(x.Arguments[key], t.policyOf(x.Name, "all", "exchanges").Definition[key])
 }
 
-func (t *Topology) settingsOf(d mq.QueueDefinition) (policyName string, _ mq.QueueSettings) {
+func (t *Topology) settingsOf(d *mq.Queue) (policyName string, _ mq.QueueSettings) {
 	if isReplyTo(d.Name.Name) {
 		return "", combine(d, nil)
 	}
-	p := t.policyOf(d.Name, "all", "queues", typeOf(d)+"_queues")
+	p := t.policyOf(d.Name, "all", "queues", typeOf(d.QueueDefinition)+"_queues")
 	return p.Name.Name, combine(d, p.Definition)
 }
 
-var noSettings = combine(mq.QueueDefinition{}, nil)
+var noSettings = combine(new(mq.Queue), nil)
 
 // combine merges arguments with a policy. The lower of two limits applies. Otherwise the argument wins.
-func combine(d mq.QueueDefinition, policy mq.Table) mq.QueueSettings {
+func combine(d *mq.Queue, policy mq.Table) mq.QueueSettings {
 	text := func(key string) *string { return firstText(d.Arguments["x-"+key], policy[key]) }
 	limit := func(key string) int64 { return lowest(d.Arguments["x-"+key], policy[key]) }
 	duration := func(key string) time.Duration { return max(time.Duration(limit(key))*time.Millisecond, mq.Unlimited) }
@@ -181,14 +180,28 @@ func combine(d mq.QueueDefinition, policy mq.Table) mq.QueueSettings {
 	if overflow := text("overflow"); overflow != nil {
 		s.Overflow = mq.Overflow(max(slices.Index(overflows, *overflow), 0))
 	}
-	if d.Arguments["x-delivery-limit"] == nil {
-		if typeOf(d) != quorum {
-			s.DeliveryLimit = mq.Unlimited // RabbitMQ's classic queues ignore the policy's limit
-		} else if policy["delivery-limit"] == nil && s.DeadLetterExchange != nil {
-			s.DeliveryLimit = quorumDeliveryLimit
-		}
+	if typeOf(d.QueueDefinition) == quorum {
+		addQuorumRules(&s, d, policy)
+	} else if d.Arguments["x-delivery-limit"] == nil {
+		s.DeliveryLimit = mq.Unlimited // RabbitMQ's classic queues ignore the policy's limit
 	}
 	return s
+}
+
+// addQuorumRules sets what a quorum queue does with poison messages, and with dead letters that have no route.
+func addQuorumRules(s *mq.QueueSettings, q *mq.Queue, policy mq.Table) {
+	strategy := firstText(q.Arguments["x-dead-letter-strategy"], policy["dead-letter-strategy"])
+	atLeastOnce := strategy != nil && *strategy == "at-least-once"
+	s.KeepDeadLetters = atLeastOnce && s.Overflow != mq.DropHead && s.DeadLetterExchange != nil
+	switch {
+	case q.Arguments["x-delivery-limit"] != nil || policy["delivery-limit"] != nil:
+		s.NackToBack = s.DeliveryLimit == mq.Unlimited
+	case s.DeadLetterExchange != nil || q.Origin != mq.OriginUnknown: // an upgrade must not make a queue drop messages
+		s.DeliveryLimit = quorumDeliveryLimit
+	}
+	if s.DeliveryLimit == mq.Unlimited {
+		s.BackAfter = quorumDeliveryLimit + 1
+	}
 }
 
 func firstText(values ...any) *string {

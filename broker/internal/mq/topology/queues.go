@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // DeclareQueue implements mq.Topology.
@@ -149,7 +150,11 @@ func (t *Topology) createDurable(ctx context.Context, req mq.DeclareQueue) (none
 		return none, err
 	}
 	e.ID = stored.ID
-	q, err := t.store(ctx, e)
+	origin, err := t.newOrigin(existed)
+	if err != nil {
+		return none, err
+	}
+	q, err := t.store(ctx, withOrigin(e, origin))
 	switch {
 	case err != nil:
 		return none, err
@@ -157,6 +162,18 @@ func (t *Topology) createDurable(ctx context.Context, req mq.DeclareQueue) (none
 		return t.use(ctx, queue{Queue: q}, req.Owner)
 	}
 	return mq.QueueStatus{Queue: *q, Leader: t.route.Leader(stored.Partitions[0])}, nil
+}
+
+// newOrigin returns the origin of a durable queue that is registered now.
+func (t *Topology) newOrigin(topicExisted bool) (mq.Origin, error) {
+	level, err := t.route.Level(feature.QueuePolicies, api.CodeCoordinatorNotAvailable)
+	switch {
+	case level < feature.QueuePolicies:
+		return mq.OriginUnknown, err
+	case topicExisted:
+		return mq.OriginAdopted, nil
+	}
+	return mq.OriginCreated, nil
 }
 
 // store registers a queue and returns it, even if it has expired already.
@@ -171,7 +188,7 @@ func (t *Topology) withSettings(e registry.Entry) queue {
 	q := readQueue(e, contents(e))
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	q.Policy, q.Settings = t.settingsOf(q.QueueDefinition)
+	q.Policy, q.Settings = t.settingsOf(q.Queue)
 	return q
 }
 
@@ -182,7 +199,8 @@ func (t *Topology) MarkConsumed(ctx context.Context, q *mq.Queue) error {
 		if now == nil || now.ID != q.ID || now.Consumed {
 			return nil
 		}
-		return t.submit(ctx, registry.Create, queueEntry(now.QueueDefinition, q.ID, mq.Owner{}, consumed))
+		e := queueEntry(now.QueueDefinition, q.ID, mq.Owner{}, consumed)
+		return t.submit(ctx, registry.Create, withOrigin(e, now.Origin))
 	})
 }
 
@@ -203,7 +221,7 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 		switch s := (subject{"queue", req.Name}); {
 		case status.Down && (req.IfUnused || req.IfEmpty):
 			return down(req.Name)
-		case req.IfEmpty && status.Ready > 0:
+		case req.IfEmpty && status.Ready > 0, req.IfEmpty && q.Settings.KeepDeadLetters && status.Dead > 0:
 			return mq.Refuse(mq.PreconditionFailed, "%s not empty", s)
 		case req.IfUnused && len(status.Consumers) > 0:
 			return mq.Refuse(mq.PreconditionFailed, "%s in use", s)

@@ -104,7 +104,7 @@ func (s *Store) admit(e *entry, now time.Time) bool {
 		}
 		return false
 	}
-	e.offset, e.priority = s.nextOffset(), min(e.message.Priority, settings.MaxPriority)
+	e.offset, e.priority = s.nextOffset(), min(e.message.QueuePriority(), settings.MaxPriority)
 	e.delayed, e.deadline = false, expiry(e.message, settings.MessageTTL, now)
 	return true
 }
