@@ -59,3 +59,19 @@ func Match(filter, topic string) bool {
 	}
 	return true
 }
+
+// Overlap reports whether a topic name can match two valid filters. Unlike Match, it lets wildcards match a leading $.
+func Overlap(a, b string) bool {
+	for a != "#" && b != "#" {
+		aLevel, aRest, aMore := strings.Cut(a, "/")
+		bLevel, bRest, bMore := strings.Cut(b, "/")
+		if aLevel != bLevel && aLevel != "+" && bLevel != "+" {
+			return false
+		}
+		if !aMore || !bMore {
+			return aMore == bMore || aRest == "#" || bRest == "#"
+		}
+		a, b = aRest, bRest
+	}
+	return true
+}
