@@ -133,6 +133,9 @@ func (g guard) otherResources() error {
 		return g.sets(req.Settings, func() error { return g.topic(api.OpRead, req.Name) })
 	case ops.AlterTopic:
 		req := g.Arg.(*api.AlterTopicRequest)
+		if err := g.removesMQTTFilters(req); err != nil {
+			return err
+		}
 		return g.sets(req.Set, func() error { return g.topic(api.OpRead, req.Name) })
 	case ops.AlterGroup:
 		req := g.Arg.(*api.AlterGroupRequest)

@@ -1,6 +1,8 @@
 package acl
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -98,6 +100,30 @@ func (g guard) authorizeMQTT() error {
 		return nil
 	}
 	return g.noRule()
+}
+
+// removesMQTTFilters asks for the permission that setting filters needs, because their removal drops the backlogs of
+// other users. A request that replaces all settings may name filters that the topic does not have. It then loses that
+// part, so that it cannot remove filters that are set meanwhile.
+func (g guard) removesMQTTFilters(req *api.AlterTopicRequest) error {
+	value, set := req.Set[mqtt.FiltersSetting]
+	removes := value == "" && (set || slices.Contains(req.Unset, mqtt.FiltersSetting))
+	if !removes || g.may(api.OpAlterConfigs, api.ResourceCluster, api.ClusterName) {
+		return nil
+	}
+	settings, err := g.Rest().TopicSettings(g.Context, req.Name)
+	if err != nil {
+		return err
+	}
+	for _, s := range settings {
+		if s.Key == mqtt.FiltersSetting && s.Value != "" {
+			return g.refuse(api.OpAlterConfigs, api.ResourceCluster, api.ClusterName)
+		}
+	}
+	req.Set = maps.Clone(req.Set)
+	delete(req.Set, mqtt.FiltersSetting)
+	req.Unset = slices.DeleteFunc(slices.Clone(req.Unset), func(key string) bool { return key == mqtt.FiltersSetting })
+	return nil
 }
 
 // device implements mqtt.Permissions.
