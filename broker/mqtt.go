@@ -18,6 +18,7 @@ func (b *Broker) openMQTT(context.Context) error {
 	b.mqtt = sessions.New(sessions.Config{Route: b.route, Log: b.records, Create: b.createMQTTTopic,
 		Now: b.cfg.Seams.Now, Believed: b.believedNow, MemoryLimit: b.plan().Limit})
 	b.mqttAPI = b.mqtt
+	b.metrics.LookAtMQTT(b.mqtt.Usage)
 	b.closers = append(b.closers, b.mqtt.Close)
 	return nil
 }

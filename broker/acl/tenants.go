@@ -19,6 +19,7 @@ var withinTenant = map[*ops.Op]bool{
 	ops.AlterVHost: true, ops.AlterPolicy: true, ops.FindQueue: true,
 	ops.ListConnections: true, ops.CloseConnection: true,
 	ops.WriteMarker: true, ops.MayAlterCluster: true, ops.AlterNamespace: true,
+	ops.ListMQTTSessions: true, ops.DeleteMQTTSessions: true,
 	// The tenant interceptor filters the results of these.
 	ops.Status: true, ops.History: true, ops.LogDir: true, ops.Reassignments: true, ops.BrokerSettings: true,
 	ops.ListClients: true, ops.DescribeQuotas: true,

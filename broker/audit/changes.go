@@ -48,6 +48,10 @@ func (watcher) Before(c *ops.Call) error {
 }
 
 func (w watcher) After(c *ops.Call) {
+	if c.Op == ops.ConnectMQTT || c.Op == ops.DeleteMQTTSessions {
+		w.afterMQTT(c)
+		return
+	}
 	if !c.Op.Audited || isEmpty(c) || isRoutine(c) {
 		return
 	}

@@ -109,7 +109,7 @@ func brokerSettings() []BrokerSettingDef {
 				"Flotilla-specific.",
 			api.ConfigLong, "", wholeNumber(1, 1<<62, -1)},
 	}
-	out = append(out, loadBalanceSettings...)
+	out = slices.Concat(out, loadBalanceSettings, mqttSettings)
 	for _, s := range GroupSettings {
 		out = append(out, BrokerSettingDef{s.Broker, "The default of " + s.Key + " for groups that do not set it. " + s.Doc,
 			s.Type, "", s.parse})
@@ -309,6 +309,9 @@ func (c *AlterBroker) check(s *State) error {
 		if _, known := findBrokerSetting(key); !known && s.SetAt(c.Broker)[key] == "" {
 			return unknownBrokerSetting(key)
 		}
+	}
+	if err := c.checkMQTTLevel(s.Level); err != nil {
+		return err
 	}
 	return c.checkScope()
 }

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -55,7 +56,7 @@ func (s *State) LoadBalance() LoadBalanceConfig {
 
 // checkScope refuses settings of the whole cluster for one broker.
 func (c *AlterBroker) checkScope() error {
-	for _, def := range loadBalanceSettings {
+	for _, def := range slices.Concat(loadBalanceSettings, mqttSettings) {
 		if _, set := c.Set[def.Key]; set && c.Broker != api.NoBroker {
 			return api.Errorf(api.CodeInvalidConfig, "%s can only be set for all brokers", def.Key)
 		}

@@ -139,7 +139,8 @@ var settings = []setting{
 			"min.cleanable.dirty.ratio. Segments roll at least this often.",
 		number(1, math.MaxInt64, func(c *TopicConfig, n int64) { c.CompactionLate = milliseconds(n) })},
 	{"max.message.bytes", "1048588",
-		"Maximum size of a record batch as stored, in bytes. From 1 KiB to 32 MiB. Queues default to 1114112.",
+		"Maximum size of a record batch as stored, in bytes. From 1 KiB to 32 MiB. Queues default to 1114112, and " +
+			"topics that store MQTT messages to 4210688.",
 		parseMaxMessage},
 	{MaxUnsettledBytes, "0",
 		"Backlog limit of a queue partition: new messages are refused while this many bytes follow the segment with " +
@@ -406,6 +407,9 @@ func (t *Topic) Config() TopicConfig {
 	}
 	if c.Queue.Enabled && t.Settings["max.message.bytes"] == "" {
 		c.MaxMessageBytes = queueMessageBytes
+	}
+	if t.storesMQTT() && t.Settings["max.message.bytes"] == "" {
+		c.MaxMessageBytes = mqttMessageBytes
 	}
 	return c
 }

@@ -57,6 +57,7 @@ func describeAll(t *testing.T) []described {
 	s := New("any")
 	s.Look(nil)
 	s.LookAtMirrors(nil, nil)
+	s.LookAtMQTT(nil)
 	s.LookAtStorage(nil)
 	s.LookAtTenants(nil)
 	s.LoadMoves()

@@ -125,7 +125,7 @@ func (a *app) rootCommand() *cobra.Command {
 	root.AddCommand(
 		a.brokerCommand(), a.devCommand(), a.containerCommand(), a.healthCommand(), a.certsCommand(),
 		a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.getCommand(),
-		a.queueCommand(), a.groupCommand(), a.txnCommand(),
+		a.queueCommand(), a.groupCommand(), a.txnCommand(), a.mqttCommand(),
 		a.clusterCommand(), a.backupCommand(), a.topCommand(), a.kafkaCheckCommand(), a.kubernetesCommand(),
 		a.mirrorCommand(), a.schemaCommand(),
 		a.routingCommand(), a.definitionsCommand(),

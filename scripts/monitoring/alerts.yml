@@ -131,3 +131,10 @@ groups:
         annotations:
           summary: "mirror {{ $labels.mirror }} cannot copy new topics, settings or group offsets"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillamirrorsyncfailing
+      - alert: FlotillaMQTTBudgetFilling
+        expr: max by (job, tenant, budget) (flotilla_mqtt_budget_used_ratio or flotilla_tenant_mqtt_budget_used_ratio) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the MQTT budget '{{ $labels.budget }}' of {{ $labels.job }} is {{ $value | humanizePercentage }} full"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillamqttbudgetfilling

@@ -117,3 +117,14 @@ tests:
           - {labels: '{alertname="FlotillaMirrorLagging", mirror="slow"}', value: 1}
           - {labels: '{alertname="FlotillaMirrorStopped", mirror="cut", reason="truncated"}', value: 1}
           - {labels: '{alertname="FlotillaMirrorSyncFailing", mirror="stale"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'flotilla_mqtt_budget_used_ratio{job="j", budget="sessions"}', values: '0.95x20'}
+      - {series: 'flotilla_mqtt_budget_used_ratio{job="j", budget="retained"}', values: '0.5x20'}
+      - {series: 'flotilla_tenant_mqtt_budget_used_ratio{job="j", budget="retained", tenant="acme"}', values: '1x20'}
+    promql_expr_test:
+      - expr: count by (alertname, budget, tenant) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="FlotillaMQTTBudgetFilling", budget="sessions"}', value: 1}
+          - {labels: '{alertname="FlotillaMQTTBudgetFilling", budget="retained", tenant="acme"}', value: 1}

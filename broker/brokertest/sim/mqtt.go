@@ -22,6 +22,7 @@ import (
 //   - A shared subscription gets each of them at least once.
 //   - Each lost connection causes exactly one will, also when its broker dies.
 //   - A new subscription gets the last acknowledged retained message, and what is published after it has returned.
+//   - Everything that a client ID does has one order: see mqttOrder.
 //   - A restored cluster resumes a session with its whole backlog, and has the retained messages.
 type mqttWork struct {
 	stop    atomic.Bool
@@ -29,13 +30,15 @@ type mqttWork struct {
 	turn    atomic.Int64
 	// These have "topic payload" as keys.
 	expected, once, shared sync.Map
+	order                  mqttOrder
 }
 
 const willsTopic = "once/wills"
 
 func withMQTT(p Plan) Plan {
 	p.MQTT, p.Pace, p.Absent = true, 100*milli, allWork
-	p.MustCheck = []string{"MQTT messages", "MQTT wills", "resumed sessions", "retained messages", "new subscriptions"}
+	p.MustCheck = []string{"MQTT messages", "MQTT wills", "resumed sessions", "retained messages", "new subscriptions",
+		"MQTT handovers"}
 	return p
 }
 
@@ -61,7 +64,7 @@ func (r *run) startMQTT() error {
 		qos    byte
 		handle func(*mqtt.Message)
 	}{{"once/#", 2, nil}, {"once/#", 2, r.exactlyOnce(&w.once)}, {"$share/g/once/+", 1, share},
-		{"$share/g/once/+", 1, share}} {
+		{"$share/g/once/+", 1, share}, {orderTopic, 2, w.order.receive}} {
 		d := newDevice(fmt.Sprint("subscriber-", i), mqtt.NeverExpires)
 		err := r.eventually(groupWithin, func(ctx context.Context) error {
 			if err := d.subscribe(ctx, r.mqttBroker(), s.filter, s.qos); err != nil {
@@ -77,7 +80,7 @@ func (r *run) startMQTT() error {
 		}
 	}
 	for _, loop := range []func(){func() { r.publishOnce("once/a") }, func() { r.publishOnce("once/b") }, r.loseDevices,
-		r.probeSubscriptions} {
+		r.probeSubscriptions, r.roam} {
 		w.running.Add(1)
 		r.work.wg.Go(func() {
 			defer w.running.Add(-1)
@@ -212,8 +215,9 @@ func (r *run) endMQTT() error {
 				return fmt.Errorf("%s reached its subscriber: %t; the shared subscription: %t", key, once, shared)
 			}
 		}
-		return nil
+		return w.order.missing()
 	})
+	r.checkMQTTOrder()
 	for _, kind := range w.expected.Range {
 		r.checked(kind.(string), 1)
 	}

@@ -16,6 +16,9 @@ type device struct {
 	request  mqtt.ConnectRequest
 	woken    chan struct{}
 	received map[uint16]bool // unreleased packet IDs
+	// finish, if set, handles what is still in the socket when the next connection ends.
+	finish func(mqtt.Session) mqtt.Disconnect
+	end    func() // ends the connection, and waits for that
 }
 
 func newDevice(id string, expiry uint32) *device {
@@ -29,15 +32,35 @@ func (d *device) connect(ctx context.Context, b *broker.Broker) error {
 	if b == nil {
 		return errors.New("the broker is down")
 	}
-	s, err := mqtt.Connect(ctx, b, d.request)
+	req, finish := d.request, d.finish
+	ending, ended := make(chan struct{}, 1), make(chan struct{})
+	req.Yield = func() { wake.Up(ending) }
+	s, err := mqtt.Connect(ctx, b, req)
 	d.drop()
+	if err != nil {
+		return err
+	}
+	go func() {
+		defer close(ended)
+		<-ending
+		var how mqtt.Disconnect
+		if finish != nil {
+			how = finish(s)
+		}
+		s.Close(how)
+		req.Wake()
+	}()
 	d.Session = s
-	return err
+	d.end = func() {
+		wake.Up(ending)
+		<-ended
+	}
+	return nil
 }
 
 func (d *device) drop() {
 	if d.Session != nil {
-		d.Close(mqtt.Disconnect{})
+		d.end()
 		d.Session = nil
 	}
 }

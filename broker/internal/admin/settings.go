@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -108,6 +109,8 @@ func (ad *Admin) texts(s Settings) map[string]string {
 		metadata.MinInsyncReplicas:        strconv.Itoa(ad.defaultMajority()),
 		metadata.RebuildDiffering:         strconv.FormatBool(s.RebuildDiffering),
 		metadata.ScrubRate:                number(s.ScrubBytesPerSecond),
+		mqtt.MaxSubscriptionsSetting:      number(mqtt.DefaultMaxSubscriptions),
+		mqtt.SessionExpirySetting:         "-1",
 	}
 }
 
@@ -117,7 +120,7 @@ func (ad *Admin) TopicSettings(ctx context.Context, name string) ([]api.TopicSet
 	if err != nil {
 		return nil, err
 	}
-	return ad.DescribeSettings(t.Settings, t.ReplicationFactor), nil
+	return t.WithOwnDefaults(ad.DescribeSettings(t.Settings, t.ReplicationFactor)), nil
 }
 
 // DescribeSettings returns the effective settings of a topic.

@@ -140,6 +140,7 @@ func checkMQTTWill(s *session, name string) {
 		for _, h := range r.GetHeaders() {
 			headers[h.GetKey()] = string(h.GetValue())
 		}
+		delete(headers, "mqtt-origin") // checkMQTTOrder covers it
 		equal(s, "headers", headers, settings{
 			"unit": "K", "mqtt-user-mqtt-qos": "own", "mqtt-client-id": name, "mqtt-qos": "2", "mqtt-retain": "1",
 			"mqtt-payload-format": "1", "mqtt-expiry": "4294967295", "mqtt-content-type": "text/plain",
@@ -155,11 +156,13 @@ func TestMQTTSurvivesRestarts(t *testing.T) {
 		}
 	}})
 	s := connectTo(t, c)
-	s.eventually("the feature level", func() bool { return c.Broker(1).Metadata(nil).Level >= feature.MQTT })
+	s.eventually("the feature level", func() bool { return c.Broker(1).Metadata(nil).Level >= feature.MQTTOrder })
 	writeMQTT(s, "devices")
+	writeMQTTOrder(s, "ordered")
 	for _, stop := range []func(api.BrokerID){c.Crash, c.Stop} {
 		stop(1)
 		c.Restart(1)
 		checkMQTT(connectTo(t, c), "devices")
+		checkMQTTOrder(connectTo(t, c), "ordered")
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"math"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
 )
 
 const (
@@ -15,6 +17,9 @@ const (
 	DefaultTopic = "mqtt"
 	// FiltersSetting is the topic setting that lists, with commas, the filters whose messages the topic stores.
 	FiltersSetting = "mqtt.filters"
+	// MaxSubscriptionsSetting and SessionExpirySetting are settings of the cluster.
+	MaxSubscriptionsSetting = "mqtt.max.subscriptions"
+	SessionExpirySetting    = "mqtt.session.expiry.ms"
 
 	// NeverExpires is the expiry interval of a persistent MQTT 3.1.1 session.
 	NeverExpires = math.MaxUint32
@@ -23,8 +28,12 @@ const (
 	MaxClientID = 256
 	MaxFilter   = 1024
 	MaxWill     = 64 << 10
-	// MaxSubscriptions is per session.
-	MaxSubscriptions = 1000
+	// MaxMessage is the size in bytes up to which every kind of message is accepted, unless its topic sets a limit.
+	MaxMessage = 4 << 20
+	// RecordOverhead is how many bytes a message's record batch can have beyond its packet.
+	RecordOverhead = 16 << 10
+	// DefaultMaxSubscriptions is per session.
+	DefaultMaxSubscriptions = 10_000
 	// MaxInFlight bounds a session's unacknowledged messages in each direction.
 	MaxInFlight = 1024
 )
@@ -35,6 +44,9 @@ var (
 	ErrUnavailable = errors.New("this broker lost contact with the MQTT coordinator")
 	ErrLimit       = errors.New("an MQTT limit was reached")
 )
+
+// ErrNotOwner refuses a connection whose client ID is in use.
+var ErrNotOwner = api.Errorf(api.CodeClusterNotAuthorized, "the client ID belongs to a session of another user")
 
 // Property is a user property.
 type Property struct{ Name, Value string }
@@ -83,6 +95,9 @@ type ConnectRequest struct {
 	// Wake says that Session.Next has a result. It may be called under a lock, and before Connect returns. It must
 	// neither block nor call the session.
 	Wake func()
+	// Yield says that another connection waits for the session. The caller passes on what the client has already sent,
+	// and then calls Close. Yield is called at most once, under the same rules as Wake.
+	Yield func()
 
 	// User and Permissions are set by the broker's interceptors. Without Permissions, everything is allowed.
 	User        string
@@ -132,6 +147,8 @@ type Disconnect struct {
 type Session interface {
 	// Present reports whether an earlier session was resumed.
 	Present() bool
+	// MaxMessage returns the size of the largest message that one of the tenant's topics accepts.
+	MaxMessage() int
 	// Publish stores a message, in call order, and calls done when a quorum has it. With QoS 2, it ignores a packet ID
 	// that has not been released. It takes over m, and the caller accounts for its memory until done.
 	Publish(m *Message, packetID uint16, done func(error))

@@ -12,6 +12,8 @@ type Operations interface {
 	ConnectMQTT(context.Context, ConnectRequest) (Session, error)
 	// AdmitMQTT returns its argument. The call exists for the interceptors.
 	AdmitMQTT(context.Context, Traffic) (Traffic, error)
+	ListMQTTSessions(context.Context, ListRequest) (SessionPage, error)
+	DeleteMQTTSessions(context.Context, DeleteRequest) ([]string, error)
 }
 
 // Traffic describes a publication, or deliveries, which have no topic.

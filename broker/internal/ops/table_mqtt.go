@@ -8,4 +8,7 @@ var (
 	PublishMQTT = &Op{Name: "PublishMQTT", Resource: api.ResourceMQTTTopic, Permission: write, Quota: ProduceBytes}
 	// DeliverMQTT only counts: the session has checked each message.
 	DeliverMQTT = &Op{Name: "DeliverMQTT", Check: Public, Quota: FetchBytes}
+
+	ListMQTTSessions   = &Op{Name: "ListMQTTSessions", Resource: cluster, Permission: describe}
+	DeleteMQTTSessions = &Op{Name: "DeleteMQTTSessions", Resource: cluster, Permission: alter, Audited: true}
 )

@@ -174,9 +174,11 @@ var rules = map[*ops.Op]rule{
 	ops.AlterSchemaConfig: scope,
 
 	// MQTT.
-	ops.ConnectMQTT: scope,
-	ops.PublishMQTT: scope,
-	ops.DeliverMQTT: scope,
+	ops.ConnectMQTT:        scope,
+	ops.PublishMQTT:        scope,
+	ops.DeliverMQTT:        scope,
+	ops.ListMQTTSessions:   scope,
+	ops.DeleteMQTTSessions: scope,
 
 	// Pulsar. Subscriptions are stored and listed without the prefix.
 	ops.SubscribePulsar:         arg,

@@ -13,7 +13,8 @@ import (
 func init() { register("mqtt", mqttDevices) }
 
 // mqttDevices publishes with QoS 1 through a load balancer. Each subscriber subscribes only once, so its session must
-// survive every step. One of them is offline most of the time, and two share a subscription.
+// survive every step. One of them is offline most of the time, and two share a subscription. The publisher
+// retains some messages, and often takes its session over from a connection that is still open.
 func mqttDevices(ctx context.Context, w *workload) error {
 	if err := w.createTopic(ctx, "sensors", 3, map[string]string{"mqtt.filters": "sensors/#"}); err != nil {
 		return err
@@ -46,7 +47,8 @@ func mqttDevices(ctx context.Context, w *workload) error {
 	w.send(50*time.Millisecond, func(n int) error {
 		topic := fmt.Sprint("sensors/", n%8)
 		body, acknowledged := l.next(topic, 0)
-		err := d.do(func() mqtt.Token { return d.client.Publish(topic, 1, false, body) })
+		d.replace = n%20 == 19
+		err := d.do(func() mqtt.Token { return d.client.Publish(topic, 1, n%3 == 0, body) })
 		if err == nil {
 			acknowledged()
 		}
@@ -61,6 +63,7 @@ type mqttDevice struct {
 	options    *mqtt.ClientOptions
 	client     mqtt.Client
 	disconnect context.CancelFunc
+	replace    bool // the next request opens a new connection, even if the current one works
 }
 
 func newMQTTDevice(w *workload, name string) *mqttDevice {
@@ -71,10 +74,11 @@ func newMQTTDevice(w *workload, name string) *mqttDevice {
 }
 
 func (d *mqttDevice) connect(ctx context.Context) error {
-	if d.client != nil && d.client.IsConnectionOpen() {
+	if d.client != nil && d.client.IsConnectionOpen() && !d.replace {
 		return nil
 	}
-	d.disconnect()
+	d.replace = false
+	defer d.disconnect() // of the previous connection
 	c := mqtt.NewClient(d.options)
 	token := c.Connect()
 	var connected context.Context

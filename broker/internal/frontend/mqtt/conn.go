@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -42,6 +43,7 @@ type conn struct {
 	writing     sync.Mutex
 	writeErr    error // guarded by writing
 
+	yielding atomic.Bool   // another connection waits for the session
 	progress chan struct{} // wakes the reader in await
 	tasks    sync.WaitGroup
 

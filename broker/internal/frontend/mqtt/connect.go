@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"time"
@@ -48,18 +49,20 @@ func (c *conn) connect() error {
 	}
 	ack := &packet.Packet{Type: packet.ConnAck, Properties: append(proof,
 		packet.Property{ID: packet.ReceiveMaximum, Number: mqtt.MaxInFlight},
-		packet.Property{ID: packet.MaximumPacketSize, Number: uint32(c.server.maxPacket)},
 		packet.Property{ID: packet.TopicAliasMaximum, Number: aliasMax})}
 	if req.ClientID == "" {
 		req.ClientID = rand.Text()[:23] // the length that every server must accept
 		ack.Properties = append(ack.Properties, packet.Property{ID: packet.AssignedClientID, Text: req.ClientID})
 	}
+	ack.Properties = append(ack.Properties, packet.Property{ID: packet.MaximumPacketSize})
+	maxPacket := &ack.Properties[len(ack.Properties)-1].Number
 	if !c.fits(len(ack.Append(nil, c.version))) {
 		return packet.ImplementationSpecificError.Errorf("the Maximum Packet Size is too small for CONNACK")
 	}
 	if err := c.openSession(req); err != nil {
 		return err
 	}
+	*maxPacket = uint32(min(max(c.session.MaxMessage(), controlMax), c.server.maxPacket))
 	ack.SessionPresent, c.deadline = c.session.Present(), time.Time{}
 	c.write(ack.Append(nil, c.version))
 	c.locked(func() { c.serving = true })
@@ -82,7 +85,7 @@ func connectRequest(p *packet.Packet) (req mqtt.ConnectRequest, err error) {
 	}
 	if l.Will != nil {
 		req.Will, req.WillDelay = toMessage(l.Will), l.Will.Properties.Number(packet.WillDelay, 0)
-		err = checkPayload(req.Will)
+		err = cmp.Or(checkText(l.Will), checkPayload(req.Will))
 	}
 	return req, err
 }
@@ -93,7 +96,7 @@ func (c *conn) openSession(req mqtt.ConnectRequest) error {
 		return packet.QuotaExceeded.Errorf("%v", err)
 	}
 	c.broker = c.server.Access(api.Caller{Principal: who, ClientID: req.ClientID, Host: c.host(), Listener: c.nc.Listener})
-	c.persistent, req.Wake = req.Expiry > 0, c.wake
+	c.persistent, req.Wake, req.Yield = req.Expiry > 0, c.wake, c.yield
 	return c.call("Connect", func(ctx context.Context) (err error) {
 		if c.session, err = mqtt.Connect(ctx, c.broker, req); err == nil {
 			c.server.open.Store(c, frontend.ClientInfo{Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener,

@@ -111,6 +111,11 @@ func (d *device) trySubscribe(filter string, want packet.Reason, properties ...p
 	return d
 }
 
+func (d *device) subscribeTo(filters ...packet.Filter) []packet.Reason {
+	d.Helper()
+	return d.send(packet.Packet{Type: packet.Subscribe, ID: 1, Filters: filters}).want(packet.SubAck, 0).Reasons
+}
+
 // message has QoS 1.
 func message(topic, payload string, properties ...packet.Property) packet.Packet {
 	return packet.Packet{Type: packet.Publish, QoS: 1, ID: 1, Topic: topic, Payload: []byte(payload),

@@ -55,7 +55,7 @@ func (c *conn) explain(p *packet.Packet, err error) {
 		return
 	}
 	text := err.Error()
-	text = strings.ToValidUTF8(strings.ReplaceAll(text[:min(len(text), reasonStringMax)], "\x00", ""), "")
+	text = sendable(strings.ToValidUTF8(text[:min(len(text), reasonStringMax)], ""))
 	if p.Properties = (packet.Properties{{ID: packet.ReasonString, Text: text}}); !c.fits(len(p.Append(nil, c.version))) {
 		p.Properties = nil
 	}

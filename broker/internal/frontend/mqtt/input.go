@@ -20,7 +20,8 @@ var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 type input struct {
 	unread   []byte
 	borrowed *[bufferSize]byte
-	reserved int64 // of the request budget, for the current packet
+	reserved int64         // of the request budget, for the current packet
+	waited   time.Duration // by readRest
 	small    [1 << 10]byte
 }
 
@@ -60,6 +61,8 @@ func (c *conn) nextSize() (size int, err error) {
 	t, limit := packet.Type(c.in.unread[0]>>4), controlMax
 	if t == packet.Publish && c.session != nil {
 		limit = c.server.maxPacket
+	} else if (t == packet.Subscribe || t == packet.Unsubscribe) && c.session != nil {
+		limit = subscribeMax
 	}
 	switch {
 	case t != packet.Connect && !c.introduced:
@@ -130,11 +133,16 @@ func (c *conn) read(b []byte) (int, error) {
 	if c.ctx.Err() != nil { // the new deadline may have replaced the one that abort set
 		return 0, context.Cause(c.ctx)
 	}
+	if c.yielding.Load() {
+		return c.readRest(b)
+	}
 	switch n, err := c.stream.Read(b); {
 	case err == nil:
 		return n, nil
 	case c.server.Stopping.Err() != nil:
 		return n, errShutdown
+	case errors.Is(err, os.ErrDeadlineExceeded) && c.yielding.Load():
+		return n, nil // the caller reads again
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return n, errKeepAlive
 	default:

@@ -43,7 +43,8 @@ func toPacket(p *packet.Packet, d *mqtt.Delivery) {
 	if *p = (packet.Packet{Type: packet.PubRel, ID: d.PacketID, Properties: p.Properties[:0]}); m == nil {
 		return
 	}
-	p.Type, p.Topic, p.Payload, p.QoS, p.Retain, p.Dup = packet.Publish, m.Topic, m.Payload, d.QoS, d.Retain, d.Dup
+	p.Type, p.Topic, p.Payload = packet.Publish, sendable(m.Topic), m.Payload
+	p.QoS, p.Retain, p.Dup = d.QoS, d.Retain, d.Dup
 	add := func(present bool, property packet.Property) {
 		if present {
 			p.Properties = append(p.Properties, property)
@@ -51,11 +52,11 @@ func toPacket(p *packet.Packet, d *mqtt.Delivery) {
 	}
 	add(m.UTF8, packet.Property{ID: packet.PayloadFormat, Number: 1})
 	add(m.Expires, packet.Property{ID: packet.MessageExpiry, Number: d.Expiry})
-	add(m.ContentType != "", packet.Property{ID: packet.ContentType, Text: m.ContentType})
-	add(m.ResponseTopic != "", packet.Property{ID: packet.ResponseTopic, Text: m.ResponseTopic})
+	add(m.ContentType != "", packet.Property{ID: packet.ContentType, Text: sendable(m.ContentType)})
+	add(m.ResponseTopic != "", packet.Property{ID: packet.ResponseTopic, Text: sendable(m.ResponseTopic)})
 	add(m.CorrelationData != nil, packet.Property{ID: packet.CorrelationData, Text: string(m.CorrelationData)})
 	for _, user := range m.Properties {
-		add(true, packet.Property{ID: packet.UserProperty, Name: user.Name, Text: user.Value})
+		add(true, packet.Property{ID: packet.UserProperty, Name: sendable(user.Name), Text: sendable(user.Value)})
 	}
 	for _, id := range d.SubscriptionIDs {
 		add(true, packet.Property{ID: packet.SubscriptionID, Number: id})

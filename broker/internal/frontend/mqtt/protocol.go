@@ -19,9 +19,10 @@ const (
 	// defaultConnections applies without a memory limit. With one, a connection counts as connectionBytes.
 	defaultConnections = 50_000
 	connectionBytes    = 256 << 10
-	// packetMax limits any packet, and controlMax all but PUBLISH.
-	packetMax  = 16 << 20
-	controlMax = 128 << 10
+	// packetMax limits PUBLISH, subscribeMax limits SUBSCRIBE and UNSUBSCRIBE, and controlMax limits other packets.
+	packetMax    = 16 << 20
+	subscribeMax = 1 << 20
+	controlMax   = 128 << 10
 	// operationTimeout is how long a request waits for the cluster.
 	operationTimeout = 30 * time.Second
 	// closeTimeout bounds each step of closing: the last acknowledgements, and then the last packet.

@@ -19,6 +19,9 @@ func (c *conn) publish(p *packet.Packet) error {
 	if _, ok := p.Properties.Find(packet.SubscriptionID); ok {
 		return packet.ProtocolError.Errorf("a client must not publish with a subscription identifier")
 	}
+	if err := checkText(p); err != nil {
+		return err
+	}
 	if err := c.topics.resolve(p); err != nil {
 		return err
 	}

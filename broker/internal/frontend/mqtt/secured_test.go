@@ -3,12 +3,14 @@ package mqtt_test
 import (
 	"crypto/tls"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/xdg-go/scram"
 
 	"github.com/flotilla-log/flotilla/broker"
@@ -27,6 +29,8 @@ type secured struct {
 	suite
 	admin            *client.Admin
 	certified, plain *tls.Config
+	tenants          *tenantstore.Engine
+	dir              string // has certificates and logs
 }
 
 func startSecured(t *testing.T) (s secured) {
@@ -35,12 +39,18 @@ func startSecured(t *testing.T) (s secured) {
 	ca, _, err := secure.OpenAuthority(dir)
 	must(t, err)
 	must(t, ca.IssueBroker(own, "1", nil, time.Hour))
+	log, err := os.Create(filepath.Join(dir, "broker.log"))
+	must(t, err)
+	t.Cleanup(func() { _ = log.Close() })
 	s.cluster = brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
 		withMQTT(cfg)
+		cfg.Logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: log})
+		cfg.AuditLog, cfg.MetricsAddr = filepath.Join(dir, "audit.log"), "127.0.0.1:0"
 		cfg.FitMemory(1 << 30)
 		cfg.TLSDir, cfg.SuperUsers = own, []api.Principal{{Type: api.UserPrincipal, Name: "broker-1"}}
 	}})
 	engine := &tenantstore.Engine{Route: inspect.Of(s.cluster.Broker(1)).Route, Secured: true, Now: time.Now}
+	s.tenants, s.dir = engine, dir
 	s.cluster.Eventually("a tenant", func() error {
 		tenant, err := engine.Create(t.Context(), tenancy.CreateRequest{Name: "acme", Admin: "root"})
 		if err != nil {
@@ -82,6 +92,7 @@ func TestSecured(t *testing.T) {
 		name string
 		run  func(secured)
 	}{
+		{"partition limit", partitionLimit}, {"full budget", fullBudget}, {"filter removal", filterRemoval},
 		{"ACLs", acls}, {"denied member", deniedMember}, {"session removal", sessionRemoval}, {"tenants", tenants},
 		{"SCRAM", enhanced}, {"quota", quota}, {"shutdown", shutdown},
 	} {
@@ -104,6 +115,7 @@ func acls(s secured) {
 	} {
 		s.dialTLS(s.plain, packet.V5).hello(login).want(packet.ConnAck, reason)
 	}
+	s.awaitLine("audit.log", "take-over", "REFUSED", "User:bob", "mqtt-session hers")
 	ada.send(forbidden).want(packet.PubAck, packet.NotAuthorized)
 	s.dialTLS(s.plain, packet.V311).connect(packet.Login{User: "ada", Password: "secret", CleanStart: true}).
 		trySubscribe("#", packet.UnspecifiedError).send(forbidden).wantClosed()

@@ -53,8 +53,8 @@ func (l *cyclicLog) Fetch(
 func startHub(t *testing.T, log Log) *Hub {
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
-	h := NewHub(&Config{Context: t.Context(), Go: wg.Go, Log: log,
-		Unreadable: func(_ *rules.Source, err error) { t.Error(err) }})
+	h := NewHub(&Config{Context: t.Context(), Go: wg.Go, Log: log, SubscriptionBytes: 1 << 20,
+		Unreadable: func(_ *rules.Source, err error) { t.Error(err) }}, 1<<19)
 	h.SetSources(rules.Sources{1: {ID: 1, TopicPartition: api.TopicPartition{Topic: mqtt.DefaultTopic}}})
 	return h
 }
@@ -131,4 +131,29 @@ func TestSessionsShareCatchUpReads(t *testing.T) {
 			t.Errorf("the log was read %d times", passes)
 		}
 	})
+}
+
+func TestSubscriptionMemoryIsBounded(t *testing.T) {
+	first := startHub(t, &cyclicLog{topics: 1})
+	var subscribers []*Subscriber
+	// The first two hubs reach their shares, which use up the broker's budget.
+	for i, h := range []*Hub{first, NewHub(first.cfg, 1<<19), NewHub(first.cfg, 1<<19)} {
+		s, accepted := resume(h, nil), 0
+		for n := range 300 {
+			_, err := s.Subscribe(mqtt.Subscription{Filter: fmt.Sprintf("%512d", n)}, state.Positions{})
+			if err == nil {
+				accepted++
+			}
+		}
+		if accepted > 256 || (accepted > 240) != (i < 2) {
+			t.Errorf("hub %d accepted %d subscriptions", i, accepted)
+		}
+		subscribers = append(subscribers, s)
+	}
+	for _, s := range subscribers {
+		s.Close()
+	}
+	if n := first.cfg.Subscribed(); n != 0 {
+		t.Errorf("%d bytes are left", n)
+	}
 }

@@ -201,10 +201,11 @@ func (f *feed) match(s *scan, r *record.Record) {
 			return
 		}
 		if m == nil {
-			m = decode(r, name)
+			m = decode(f.source, r, name)
 		}
 		if m != nil {
-			sub.of.offer(c, &sub.Subscription.Subscription, m, at)
+			options := sub.OptionsAt(at)
+			sub.of.offer(c, &options, m, at)
 		}
 	})
 }

@@ -35,26 +35,30 @@ type Config struct {
 	Unreadable func(*rules.Source, error)
 	// BudgetBytes is the total size of queues above which each one stays short.
 	BudgetBytes int64
+	// SubscriptionBytes bounds the memory of subscriptions.
+	SubscriptionBytes int64
 
-	queued atomic.Int64
+	queued, subscribed atomic.Int64
 }
 
 // Hub serves one tenant. It reads only while it has subscribers.
 type Hub struct {
-	cfg   *Config
-	cache cache
+	cfg               *Config
+	cache             cache
+	subscriptionBytes int64
 
 	mu          sync.Mutex // guards the rest, with all subscribers, feeds, scans and cursors
 	sources     rules.Sources
 	feeds       map[api.PartitionID]*feed
 	subscribers map[*Subscriber]struct{} // those with a subscription
 	tree        filter.Tree[*subscription]
+	subscribed  int64 // bytes
 }
 
-// NewHub returns a hub without sources.
-func NewHub(cfg *Config) *Hub {
+// NewHub returns a hub without sources. subscriptionBytes is its share of cfg.SubscriptionBytes.
+func NewHub(cfg *Config, subscriptionBytes int64) *Hub {
 	return &Hub{cfg: cfg, cache: cache{turn: make(chan struct{}, 1)}, feeds: map[api.PartitionID]*feed{},
-		subscribers: map[*Subscriber]struct{}{}}
+		subscribers: map[*Subscriber]struct{}{}, subscriptionBytes: subscriptionBytes}
 }
 
 // SetSources replaces the partitions to read.

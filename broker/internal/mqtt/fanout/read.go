@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -32,8 +33,12 @@ func (h *Hub) walk(source *rules.Source, read *api.FetchResult, visit func(*reco
 }
 
 // decode returns nil for an MQTT message whose rule was removed: under another name, other ACLs would apply to it.
-func decode(r *record.Record, name string) *mqtt.Message {
-	if m := mqtt.FromRecord(r, name); m.ClientID == "" || name == string(r.Key) {
+func decode(source *rules.Source, r *record.Record, name string) *mqtt.Message {
+	m := mqtt.FromRecord(r, name)
+	if mqtt.Copied(r, tenancy.Local(source.Topic)) { // these fields describe the publication of the original
+		m.ClientID, m.QoS, m.Retain = "", 1, false
+	}
+	if m.ClientID == "" || name == string(r.Key) {
 		return m
 	}
 	return nil
@@ -79,7 +84,7 @@ func (h *Hub) tryRead(ctx context.Context, source *rules.Source, offset record.O
 	h.walk(source, &read, func(r *record.Record) {
 		ref := state.Ref{Partition: source.ID, Offset: r.Offset}
 		if c.messages[ref] == nil && (ref == at || c.bytes < cacheBytes && r.Offset > offset-mqtt.MaxInFlight) {
-			c.messages[ref] = decode(r, source.Name(r.Key))
+			c.messages[ref] = decode(source, r, source.Name(r.Key))
 			c.bytes += state.MessageBytes(c.messages[ref])
 		}
 	})

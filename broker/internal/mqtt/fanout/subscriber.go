@@ -1,7 +1,6 @@
 package fanout
 
 import (
-	"maps"
 	"math"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
@@ -70,29 +69,11 @@ func (h *Hub) NewSubscriber(start Start) *Subscriber {
 	return s
 }
 
-// Subscribe adds a subscription, or replaces its options. It returns the offsets, no lower than ends, from which the
-// subscriber gets every matching message.
-func (s *Subscriber) Subscribe(sub mqtt.Subscription, ends state.Positions) state.Positions {
-	s.hub.mu.Lock()
-	defer s.hub.mu.Unlock()
-	since := maps.Clone(ends)
-	for id, f := range s.hub.feeds {
-		if f.live != nil {
-			since[id] = max(since[id], f.live.offset)
-		}
-	}
-	if old := s.subscriptions[sub.Filter]; old != nil {
-		old.Subscription.Subscription = sub
-	} else {
-		s.add(state.Subscription{Subscription: sub, Since: since})
-	}
-	return since
-}
-
 func (s *Subscriber) add(subs ...state.Subscription) {
 	h, first := s.hub, len(s.subscriptions) == 0
 	for _, sub := range subs {
 		s.subscriptions[sub.Filter] = &subscription{sub, s}
+		h.charge(subscriptionBytes(&sub))
 		h.tree.Add(sub.Filter, s.subscriptions[sub.Filter])
 	}
 	if !first || len(subs) == 0 {
@@ -126,6 +107,7 @@ func (s *Subscriber) Unsubscribe(filter string) {
 }
 
 func (s *Subscriber) remove(filter string) {
+	s.hub.charge(-subscriptionBytes(&s.subscriptions[filter].Subscription))
 	s.hub.tree.Remove(filter, s.subscriptions[filter])
 	if delete(s.subscriptions, filter); len(s.subscriptions) > 0 {
 		return
@@ -204,6 +186,10 @@ func (s *Subscriber) Take(accept func(*Item) bool) {
 func (s *Subscriber) Positions() state.Positions {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
+	return s.positions()
+}
+
+func (s *Subscriber) positions() state.Positions {
 	p := state.Positions{}
 	for f, c := range s.cursors {
 		p[f.source.ID] = c.position()

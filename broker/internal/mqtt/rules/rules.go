@@ -44,7 +44,9 @@ type Table struct {
 	Sources Sources
 	// Default is nil until mqtt.DefaultTopic exists.
 	Default *metadata.Topic
-	rules   filter.Tree[rule]
+	// MaxBatchBytes is the largest max.message.bytes of the topics.
+	MaxBatchBytes int
+	rules         filter.Tree[rule]
 }
 
 // Set has the rules of one state of the metadata. It never changes.
@@ -67,6 +69,7 @@ func New(cluster *metadata.State) *Set {
 		if s.tables[tenant] = t; name == mqtt.DefaultTopic {
 			t.Default = topic
 		}
+		t.MaxBatchBytes = max(t.MaxBatchBytes, cluster.TopicConfig(topic, api.NoBroker).MaxMessageBytes)
 		for _, f := range filters {
 			t.rules.Add(f, rule{rank(f), topic})
 		}

@@ -29,7 +29,19 @@ var (
 
 type batchReply struct {
 	outcomes []byte
-	sessions [][]byte // for each Connect with the outcome Present; empty if the session has moved on
+	// sessions has an element for each command that returnsSession. It is empty if the session has moved on, or if it
+	// is new and not behind.
+	sessions [][]byte
+}
+
+func returnsSession(c state.Change, outcome state.Outcome) bool {
+	switch c.(type) {
+	case *state.Connect:
+		return outcome == state.Present
+	case *state.Claim:
+		return outcome == state.Present || outcome == state.Done
+	}
+	return false
 }
 
 type pollRequest struct{ lease, seen uint64 }
@@ -37,6 +49,12 @@ type pollRequest struct{ lease, seen uint64 }
 type retainedRequest struct {
 	tenant       tenancy.Key
 	filter, from string
+}
+
+func retainedFields(f *calls.Fields, r *retainedRequest) {
+	calls.String(f, &r.tenant)
+	calls.String(f, &r.filter)
+	calls.String(f, &r.from)
 }
 
 // The calls to the coordinator. Their bytes are in the format of package state.
@@ -51,14 +69,12 @@ var (
 			calls.Uint(f, &r.lease)
 			calls.Uint(f, &r.seen)
 		}}
-	methodRetained = calls.Method[retainedRequest, []byte]{Number: 0x0882, Response: calls.Bytes,
-		Request: func(f *calls.Fields, r *retainedRequest) {
-			calls.String(f, &r.tenant)
-			calls.String(f, &r.filter)
-			calls.String(f, &r.from)
-		}}
-	methodBase = calls.Method[api.PartitionID, record.Offset]{Number: 0x0883,
+	methodRetained = calls.Method[retainedRequest, []byte]{Number: 0x0882, Request: retainedFields, Response: calls.Bytes}
+	methodBase     = calls.Method[api.PartitionID, record.Offset]{Number: 0x0883,
 		Request: calls.Uint[api.PartitionID], Response: calls.Int[record.Offset]}
+	// methodRetainedPages needs feature.MQTTOrder.
+	methodRetainedPages = calls.Method[[]retainedRequest, [][]byte]{Number: 0x0884,
+		Request: calls.ListOf(retainedFields), Response: calls.ListOf(calls.Bytes)}
 )
 
 func (s *Service) handleCalls() {
@@ -66,6 +82,10 @@ func (s *Service) handleCalls() {
 	handle(s, methodPoll, (*coordinator).onPoll)
 	handle(s, methodRetained, (*coordinator).onRetained)
 	handle(s, methodBase, (*coordinator).onBase)
+	handle(s, methodRetainedPages, (*coordinator).onRetainedPages)
+	handle(s, methodList, (*coordinator).onList)
+	handle(s, methodDelete, (*coordinator).onDelete)
+	handle(s, methodStored, (*coordinator).onStored)
 }
 
 func handle[Req, Resp any](
@@ -164,4 +184,22 @@ func (sp *space) retained(ctx context.Context, filter, from string) (page state.
 		err = state.Decode(reply, &page)
 	}
 	return page, err
+}
+
+// retainedPages returns the next page of the first lookup, and perhaps those of the following ones.
+func (sp *space) retainedPages(ctx context.Context, lookups []*lookup) ([]state.Page, error) {
+	if !sp.service.ordered() {
+		page, err := sp.retained(ctx, lookups[0].Filter, lookups[0].from)
+		return []state.Page{page}, err
+	}
+	requests := make([]retainedRequest, len(lookups))
+	for i, l := range lookups {
+		requests[i] = retainedRequest{sp.tenant, l.Filter, l.from}
+	}
+	replies, err := query(ctx, sp.service, methodRetainedPages, requests)
+	pages := make([]state.Page, len(replies))
+	for i := 0; i < len(replies) && err == nil; i++ {
+		err = state.Decode(replies[i], &pages[i])
+	}
+	return pages, err
 }

@@ -80,6 +80,9 @@ func (c *coordinator) replicate(ctx context.Context, b *state.Batch) ([]state.Ou
 	if c.term.Over() {
 		return nil, c.term.Ended()
 	}
+	if !c.ordered() && slices.ContainsFunc(b.Commands, func(cmd state.Command) bool { return state.Ordered(cmd.Change) }) {
+		return nil, api.Errorf(api.CodeCoordinatorNotAvailable, "the MQTT coordinator has not seen the new feature level")
+	}
 	b.NowMs = c.Now().UnixMilli()
 	result, err := c.replica.Propose(ctx, state.Encode(b))
 	outcomes, _ := result.([]state.Outcome)
@@ -131,11 +134,12 @@ func (c *coordinator) onBatch(ctx context.Context, encoded []byte) (reply batchR
 	c.read(func(s *state.State) {
 		for i, outcome := range outcomes {
 			reply.outcomes = append(reply.outcomes, byte(outcome))
-			if _, ok := b.Commands[i].Change.(*state.Connect); !ok || outcome != state.Present {
+			if !returnsSession(b.Commands[i].Change, outcome) {
 				continue
 			}
 			var stored []byte
-			if x := s.SessionOf(state.Conn{Lease: b.Lease, Number: b.Commands[i].Conn}); x != nil {
+			x := s.SessionOf(state.Conn{Lease: b.Lease, Number: b.Commands[i].Conn})
+			if x != nil && (outcome == state.Present || x.Behind) {
 				stored = state.Encode(x)
 			}
 			reply.sessions = append(reply.sessions, stored)
@@ -169,6 +173,26 @@ func (c *coordinator) onRetained(ctx context.Context, req retainedRequest) ([]by
 	if err := c.confirm(ctx); err != nil {
 		return nil, err
 	}
+	return c.retainedPage(ctx, req)
+}
+
+// onRetainedPages is onRetained for as many requests as fit a reply, and at least for the first.
+func (c *coordinator) onRetainedPages(ctx context.Context, requests []retainedRequest) (pages [][]byte, _ error) {
+	if err := c.confirm(ctx); err != nil {
+		return nil, err
+	}
+	for bytes := 0; len(pages) < len(requests) && bytes < roundBytes/2; {
+		page, err := c.retainedPage(ctx, requests[len(pages)])
+		if err != nil {
+			return nil, err
+		}
+		pages = append(pages, page)
+		bytes += len(page)
+	}
+	return pages, nil
+}
+
+func (c *coordinator) retainedPage(ctx context.Context, req retainedRequest) ([]byte, error) {
 	var page state.Page
 	var lastID uint64
 	found := c.waitFor(ctx, func(s *state.State) bool {

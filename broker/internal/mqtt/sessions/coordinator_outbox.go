@@ -140,7 +140,7 @@ func (c *coordinator) store(
 	if offset, found, err := c.findRestored(ctx, to, producer, messages); found || err != nil {
 		return offset, err
 	}
-	req, err := appendRequest(to, messages...)
+	req, err := c.appendRequest(to, messages...)
 	if err != nil {
 		return 0, err
 	}

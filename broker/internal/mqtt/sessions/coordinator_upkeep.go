@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -13,19 +14,22 @@ import (
 
 // Leases count ticks and not time, so a pause of the coordinator ends none.
 const (
-	tick          = 200 * time.Millisecond
-	leaseTicks    = 40
-	retainedTicks = 150
+	tick           = 200 * time.Millisecond
+	leaseTicks     = 40
+	retainedTicks  = 150
+	abandonedTicks = 5
 )
 
-// expire ends leases, sessions and retained messages, and makes wills due.
+// expire ends leases, overdue handovers, sessions and retained messages, and makes wills due.
 func (c *coordinator) expire(ctx context.Context) {
 	var silent map[uint64]int
+	var handovers evictor
 	for n := 1; wake.Pause(ctx, tick); n++ {
 		var changes []state.Change
 		nowMs, before := c.Believed().UnixMilli(), silent
 		silent = map[uint64]int{}
 		expired := func(r *state.Retained) bool { return state.Expired(r.Message, nowMs) }
+		expiryMs := c.setting(mqtt.SessionExpirySetting, -1)
 		c.read(func(s *state.State) {
 			for id := range s.Leases {
 				if _, heard := c.heard.LoadAndDelete(id); !heard {
@@ -34,6 +38,10 @@ func (c *coordinator) expire(ctx context.Context) {
 				if silent[id] > leaseTicks {
 					changes = append(changes, &state.EndLease{Lease: id})
 				}
+			}
+			changes = append(changes, handovers.tick(s, silent)...)
+			if expiryMs > 0 && n%abandonedTicks == 0 {
+				changes = append(changes, s.Abandoned(nowMs-expiryMs)...)
 			}
 			if s.AnyDue(nowMs) {
 				changes = append(changes, &state.Expire{UntilMs: nowMs})
@@ -53,8 +61,13 @@ func (c *coordinator) expireBefore(ctx context.Context, b *state.Batch) error {
 	due, nowMs := false, c.Believed().UnixMilli()
 	c.read(func(s *state.State) {
 		due = slices.ContainsFunc(b.Commands, func(cmd state.Command) bool {
-			connect, ok := cmd.Change.(*state.Connect)
-			return ok && s.Due(connect.Key, nowMs)
+			switch change := cmd.Change.(type) {
+			case *state.Connect:
+				return s.Due(change.Key, nowMs)
+			case *state.Claim:
+				return s.Due(change.Key, nowMs)
+			}
+			return false
 		})
 	})
 	if !due {

@@ -46,16 +46,17 @@ type request struct {
 }
 
 type result struct {
-	present bool
-	session []byte
-	err     error
+	present, queued bool
+	session         []byte
+	err             error
 }
 
 var outcomeErrors = map[state.Outcome]error{
 	state.Fenced:   mqtt.ErrTakenOver,
-	state.NotOwner: api.Errorf(api.CodeClusterNotAuthorized, "the client ID belongs to a session of another user"),
+	state.NotOwner: mqtt.ErrNotOwner,
 	state.NoSpace:  api.Errorf(state.DiskFull.Code, "%s", state.DiskFull.Text),
 	state.Full:     fmt.Errorf("%w: the store of sessions or retained messages is full", mqtt.ErrLimit),
+	state.Crowded:  api.Errorf(api.CodeCoordinatorNotAvailable, "too many connections wait to take over a session"),
 }
 
 func (s *Service) currentLink() *link {
@@ -127,6 +128,12 @@ func weight(c state.Change) int {
 	switch c := c.(type) {
 	case *state.Connect:
 		return 1024 + state.MessageBytes(c.Will)
+	case *state.Claim:
+		return weight(&c.Connect)
+	case *state.Withdraw:
+		return 64 + len(c.Client.Name)
+	case *state.Resubscribe:
+		return 64 + len(c.Filter) + 32*len(c.Since)
 	case *state.Publish:
 		return state.MessageBytes(c.Message)
 	case *state.Subscribe:
@@ -179,17 +186,29 @@ func (l *link) send(sequence uint64, requests []request) error {
 	for _, r := range requests {
 		var res result
 		if r.Change != nil {
-			outcome := state.Outcome(reply.outcomes[0])
-			res.present, res.err, reply.outcomes = outcome == state.Present, outcomeErrors[outcome], reply.outcomes[1:]
-		}
-		if _, ok := r.Change.(*state.Connect); ok && res.present && len(reply.sessions) > 0 {
-			res.session, reply.sessions = reply.sessions[0], reply.sessions[1:]
+			res = l.takeResult(r.Command, &reply)
 		}
 		if r.done != nil {
 			r.done(res)
 		}
 	}
 	return nil
+}
+
+// takeResult removes the result of the next command from a reply.
+func (l *link) takeResult(c state.Command, reply *batchReply) result {
+	outcome := state.Outcome(reply.outcomes[0])
+	reply.outcomes = reply.outcomes[1:]
+	res := result{present: outcome == state.Present, queued: outcome == state.Queued, err: outcomeErrors[outcome]}
+	if returnsSession(c.Change, outcome) && len(reply.sessions) > 0 {
+		res.session, reply.sessions = reply.sessions[0], reply.sessions[1:]
+	}
+	if outcome == state.Full {
+		if x := l.find(c.Conn); x != nil {
+			x.reportFull(res.err)
+		}
+	}
+	return res
 }
 
 func abandon(requests []request) {
@@ -210,7 +229,7 @@ func (l *link) end() {
 	}
 	sessions := l.all()
 	for _, x := range sessions {
-		x.fail(mqtt.ErrUnavailable)
+		x.stop(mqtt.ErrUnavailable)
 	}
 	if len(sessions) > 0 && l.service.ctx.Err() == nil {
 		l.service.Route.Logger.Warn("lost contact with the MQTT coordinator", "disconnected", len(sessions))
@@ -242,9 +261,11 @@ func (l *link) handle(e state.Event) {
 		l.redeem(e.ID, api.Errorf(e.Refusal.Code, "%s", e.Refusal.Text))
 	case x == nil:
 	case e.Kind == state.TakenOver:
-		x.fail(mqtt.ErrTakenOver)
+		x.takenOver()
 	case e.Kind == state.Assigned:
 		x.assign(e)
+	default:
+		x.handleHandover(e)
 	}
 }
 

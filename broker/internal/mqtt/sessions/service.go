@@ -10,6 +10,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 const (
@@ -31,6 +33,8 @@ const (
 	saveInterval = 30 * time.Second
 	saveRecords  = 10_000
 	queuesBytes  = 128 << 20
+	// subscriptionBytes applies without a memory limit. A tenant other than the default one gets a quarter.
+	subscriptionBytes = 2 << 30
 )
 
 // Log is the broker's log, without interceptors.
@@ -54,13 +58,14 @@ type Config struct {
 // Service implements mqtt.Operations on one broker. It runs nothing until it is used. Close ends its goroutines.
 type Service struct {
 	Config
-	ctx     context.Context
-	cancel  context.CancelFunc
-	hubs    fanout.Config
-	cached  atomic.Pointer[rules.Set]
-	bases   sync.Map      // of partitions, by ID
-	queries chan struct{} // bounds the calls for bases and retained messages
-	watch   sync.Once
+	ctx      context.Context
+	cancel   context.CancelFunc
+	hubs     fanout.Config
+	cached   atomic.Pointer[rules.Set]
+	bases    sync.Map      // of partitions, by ID
+	queries  chan struct{} // bounds the calls for bases and retained messages
+	watch    sync.Once
+	refusals atomic.Int64 // by full budgets
 
 	spawning sync.RWMutex // orders spawn and Close
 	wg       sync.WaitGroup
@@ -78,7 +83,9 @@ func New(cfg Config) *Service {
 		Unreadable: func(source *rules.Source, err error) {
 			s.Route.Logger.Warn("MQTT subscribers skip a batch", "topic", source.Topic, "error", err)
 		}}
+	s.hubs.SubscriptionBytes = subscriptionBytes
 	if cfg.MemoryLimit > 0 {
+		s.hubs.SubscriptionBytes = cfg.MemoryLimit / 8
 		s.hubs.BudgetBytes = min(queuesBytes, cfg.MemoryLimit/16)
 	}
 	s.handleCalls()
@@ -129,6 +136,19 @@ func (s *Service) parts() (*link, []*space) {
 
 // AdmitMQTT implements mqtt.Operations.
 func (*Service) AdmitMQTT(_ context.Context, t mqtt.Traffic) (mqtt.Traffic, error) { return t, nil }
+
+// ordered reports whether the cluster has feature.MQTTOrder.
+func (s *Service) ordered() bool { return s.Route.Metadata.Level() >= feature.MQTTOrder }
+
+// setting returns a numeric setting of the cluster.
+func (s *Service) setting(key string, standard int64) int64 {
+	text, set := s.Route.Metadata.Latest().BrokerValue(api.NoBroker, key)
+	if !set {
+		return standard
+	}
+	n, _ := strconv.ParseInt(text, 10, 64) // BrokerValue has checked it
+	return n
+}
 
 // rules returns the rules of this broker's metadata.
 func (s *Service) rules() *rules.Set {

@@ -35,6 +35,7 @@ type session struct {
 	filters    map[string]bool
 	saved      state.Positions
 	closing    *state.Close // waits for earlier publications
+	handover
 	publisher
 	sender
 }
@@ -55,6 +56,7 @@ func (s *Service) ConnectMQTT(ctx context.Context, req mqtt.ConnectRequest) (mqt
 		filters: map[string]bool{}, saved: state.Positions{}}
 	x.inbound, x.flights = map[uint16]bool{}, map[uint16]*flight{}
 	x.appending, x.stopAppending = context.WithCancel(context.Background())
+	x.changed = make(chan struct{}, 1)
 	l.add(x)
 	if err := x.connect(ctx); err != nil {
 		x.Close(mqtt.Disconnect{DiscardWill: true})
@@ -88,15 +90,21 @@ func (x *session) connect(ctx context.Context) (err error) {
 		Key: state.Key{Tenant: x.tenant, Name: req.ClientID}, User: req.User, Expiry: req.Expiry,
 		Will: req.Will, WillDelay: req.WillDelay, ReceiveMaximum: req.ReceiveMaximum,
 	}}
-	r := await(ctx, x.link.call(x.conn, change))
+	r := x.claim(ctx, change)
 	var stored state.Session
-	switch x.present = r.present; {
-	case !r.present:
-		err = r.err
-	case r.session == nil:
-		err = mqtt.ErrTakenOver
-	default:
+	x.present = r.present
+	switch {
+	case r.err != nil:
+		return r.err
+	case len(r.session) > 0:
 		err = state.Decode(r.session, &stored)
+	case r.present:
+		return mqtt.ErrTakenOver
+	}
+	if stored.Behind {
+		_ = x.awaitPredecessors(ctx, catchUpWait) // a publication waits again, and reports the error
+	} else {
+		x.locked(func() { x.caughtUp = true })
 	}
 	var ends logEnds
 	if err == nil && len(stored.Subscriptions) > 0 {
@@ -135,6 +143,10 @@ func isShared(name string) bool {
 }
 
 func (x *session) Present() bool { return x.present }
+
+func (x *session) MaxMessage() int {
+	return x.service.rules().Of(x.tenant).MaxBatchBytes - mqtt.RecordOverhead
+}
 
 // locked calls f under the session's lock.
 func (x *session) locked(f func()) {
@@ -188,11 +200,20 @@ func (x *session) Close(d mqtt.Disconnect) {
 		x.closing.Expiry = *d.Expiry
 	}
 	x.finishClose()
+	changesTerms := d.DiscardWill && x.req.Will != nil || d.Expiry != nil
+	if x.closing != nil && changesTerms && x.service.ordered() {
+		x.link.submit(x.conn, &state.Closing{Close: *x.closing}, nil)
+	}
 }
 
-// finishClose gives up the session once no publication needs it, and no will can overtake one.
+// finishClose gives up the session once neither a will nor a successor can overtake a publication. Each is then in the
+// log, or ahead of the Close on its way to an outbox. Without handovers, a successor does not wait for the Close.
 func (x *session) finishClose() {
-	if x.closing == nil || x.starting || len(x.waiting) > 0 || !x.closing.DiscardWill && !x.staging && x.started > 0 {
+	if x.closing == nil || x.starting || len(x.waiting) > 0 {
+		return
+	}
+	appending := x.started > 0 && !x.staging
+	if appending && (!x.closing.DiscardWill || x.service.ordered()) {
 		return
 	}
 	x.link.submit(x.conn, x.closing, nil)

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	maxStagedMessage = 4 << 20
+	// maxFollower is the size up to which a message follows others through an outbox without needing one.
+	maxFollower = 64 << 10
 	// stagedBytes is how much a broker has in outboxes before each session sends one message at a time.
 	stagedBytes = 1 << 20
 	// maxUnreleased exceeds mqtt.MaxInFlight, because MQTT 3.1.1 cannot tell a client that limit.
@@ -23,7 +24,8 @@ const (
 )
 
 // publisher is the part of a session that stores the client's messages. Most go straight to their partition. Those that
-// also change replicated state are staged in an outbox. To keep their order, only one kind is under way at a time.
+// also change replicated state are staged in an outbox. To keep their order, only one path is in use at a time.
+// A change of path waits for a quorum. So while any message needs an outbox, the others follow it there.
 type publisher struct {
 	appending     context.Context // ends after a failure, so that no message overtakes one that the client will repeat
 	stopAppending context.CancelFunc
@@ -31,19 +33,21 @@ type publisher struct {
 	waiting       []*publication
 	starting      bool // a goroutine runs startWaiting
 	started       int
-	staging       bool // the kind of the started ones
+	staging       bool // the path of the started ones
+	stateful      int  // counts the waiting and started ones that need an outbox
 }
 
 type publication struct {
 	message  *mqtt.Message
 	packetID uint16 // only with QoS 2
-	staged   bool
+	stateful bool   // it changes replicated state, and so needs an outbox
+	staged   bool   // set when it starts
 	done     func(error)
 }
 
 func (x *session) Publish(m *mqtt.Message, packetID uint16, done func(error)) {
 	m.Time, m.ClientID = x.service.Now(), x.req.ClientID
-	p := &publication{message: m, staged: m.Retain || m.QoS == 2 && x.persistent, done: done}
+	p := &publication{message: m, stateful: m.Retain || m.QoS == 2 && x.persistent, done: done}
 	if m.QoS == 2 {
 		p.packetID = packetID
 	}
@@ -62,21 +66,35 @@ func (x *session) enqueue(p *publication) (queued, start bool, _ error) {
 		return false, false, x.err
 	case repeated && !x.persistent:
 		return false, false, nil
-	case p.staged && p.message.Size() > maxStagedMessage:
+	case p.stateful && p.message.Size() > mqtt.MaxMessage:
 		return false, false, api.Errorf(api.CodeMessageTooLarge,
-			"a retained or QoS 2 message must not exceed %d bytes", maxStagedMessage)
+			"a retained or QoS 2 message must not exceed %d bytes", mqtt.MaxMessage)
 	case p.packetID != 0 && !repeated && len(x.inbound) >= maxUnreleased:
 		return false, false, fmt.Errorf("%w: %d messages await PUBREL", mqtt.ErrLimit, maxUnreleased)
 	case p.packetID != 0:
 		x.inbound[p.packetID] = true
 	}
 	x.waiting = append(x.waiting, p)
+	if p.stateful {
+		x.stateful++
+	}
 	return true, x.claimStart(), nil
 }
 
+func (x *session) wouldStage(p *publication) bool {
+	return p.stateful || x.stateful > 0 && p.message.Size() <= maxFollower
+}
+
 func (x *session) canStart() bool {
-	return len(x.waiting) > 0 &&
-		(x.started == 0 || x.waiting[0].staged == x.staging && (!x.staging || x.link.staged.Load() < stagedBytes))
+	switch {
+	case len(x.waiting) == 0:
+		return false
+	case x.started == 0:
+		return true
+	case x.staging:
+		return x.wouldStage(x.waiting[0]) && x.link.staged.Load() < stagedBytes
+	}
+	return !x.wouldStage(x.waiting[0])
 }
 
 // claimStart reports whether the caller must run startWaiting.
@@ -103,6 +121,7 @@ func (x *session) nextWaiting() *publication {
 	}
 	p := x.waiting[0]
 	x.waiting[0], x.waiting = nil, x.waiting[1:]
+	p.staged = x.wouldStage(p)
 	x.started, x.staging = x.started+1, p.staged
 	return p
 }
@@ -110,6 +129,9 @@ func (x *session) nextWaiting() *publication {
 func (x *session) start(p *publication) error {
 	if x.appending.Err() != nil {
 		return api.Errorf(api.CodeLeaderNotAvailable, "the message was not stored, because an earlier one failed")
+	}
+	if err := x.awaitPredecessors(x.appending, requestTimeout); err != nil {
+		return err
 	}
 	to, err := x.route(p.message.Topic)
 	if err != nil {
@@ -123,21 +145,25 @@ func (x *session) start(p *publication) error {
 		x.link.stage(x.conn, c, func(err error) { x.finish(p, err) })
 		return nil
 	}
-	req, err := appendRequest(to, p.message)
+	req, err := x.service.appendRequest(to, p.message)
 	if err == nil {
 		anywhere.Append(x.appending, x.service.Log, req, func(_ api.AppendResult, err error) { x.finish(p, err) })
 	}
 	return err
 }
 
-func appendRequest(to *rules.Source, messages ...*mqtt.Message) (req api.AppendRequest, err error) {
+func (s *Service) appendRequest(to *rules.Source, messages ...*mqtt.Message) (req api.AppendRequest, err error) {
 	b, size := record.NewBuilder(record.BuilderOptions{}), record.HeaderSize
 	for _, m := range messages {
 		size += state.MessageBytes(m)
 	}
 	b.Use(make([]byte, 0, size))
 	for _, m := range messages {
-		if err := b.Append(m.Record()); err != nil {
+		r := m.Record()
+		if s.ordered() {
+			mqtt.SetOrigin(&r, tenancy.Local(to.Topic))
+		}
+		if err := b.Append(r); err != nil {
 			return req, api.Errorf(api.CodeInvalidRecord, "%w", err)
 		}
 	}
@@ -146,18 +172,25 @@ func appendRequest(to *rules.Source, messages ...*mqtt.Message) (req api.AppendR
 	return req, err
 }
 
+// willBeRepeated reports whether a publication's error ends the connection without an acknowledgement.
+func willBeRepeated(err error) bool {
+	return api.CodeOf(err).Retriable() || err == mqtt.ErrUnavailable || err == mqtt.ErrTakenOver
+}
+
 func (x *session) finish(p *publication, err error) {
 	if e, ok := err.(*api.Error); ok && x.tenant != tenancy.Default {
 		err = api.Errorf(e.Code, "%s", strings.ReplaceAll(e.Message, x.tenant.Prefix(), ""))
 	}
-	if err != nil && (api.CodeOf(err).Retriable() || err == mqtt.ErrUnavailable) {
-		x.stopAppending()
-		x.fail(err)
+	if err != nil && willBeRepeated(err) {
+		x.stop(err)
 	}
 	start := false
 	x.locked(func() {
 		if x.started--; err != nil {
 			delete(x.inbound, p.packetID)
+		}
+		if p.stateful {
+			x.stateful--
 		}
 		start = x.claimStart()
 		x.finishClose()

@@ -25,7 +25,7 @@ func (r *round) collect() error {
 	if r.err == nil && len(r.shared) > 0 && r.req.Permissions != nil {
 		r.err = r.leaveForbiddenShares()
 	}
-	if r.err != nil {
+	if r.err != nil || r.yielding { // the successor gets the messages
 		return r.err
 	}
 	for _, id := range r.releases {
@@ -35,7 +35,7 @@ func (r *round) collect() error {
 	r.drain(&r.first)
 	switch {
 	case len(r.first) > 0:
-	case len(r.lookups) > 0:
+	case r.lookups.Len() > 0:
 		r.unloaded = true
 	case r.sharedTurn: // the two kinds take turns, so that neither can keep the client's window full
 		r.drain(&r.shared)

@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"container/list"
 	"context"
 	"slices"
 
@@ -25,7 +26,8 @@ type sender struct {
 	// first has the flights of the previous connection, and retained messages. These and the results of lookups go
 	// before all other messages.
 	first         []*outgoing
-	lookups       []*lookup
+	lookups       list.List                // of *lookup
+	searches      map[string]*list.Element // the lookups by filter
 	retainedBytes int
 	shared        []*outgoing
 	sharedTurn    bool

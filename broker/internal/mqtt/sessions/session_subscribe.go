@@ -1,10 +1,10 @@
 package sessions
 
 import (
+	"container/list"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
@@ -55,7 +55,7 @@ func (x *session) maySubscribe(name string) error {
 	return x.req.Permissions.Subscribe(filter.SplitShared(name))
 }
 
-func (x *session) subscribe(options mqtt.Subscription, ends state.Positions) (reply <-chan result, _ error) {
+func (x *session) subscribe(options mqtt.Subscription, ends state.Positions) (_ <-chan result, err error) {
 	if err := x.maySubscribe(options.Filter); err != nil {
 		return nil, err
 	}
@@ -66,24 +66,48 @@ func (x *session) subscribe(options mqtt.Subscription, ends state.Positions) (re
 	if x.err != nil {
 		return nil, x.err
 	}
-	if !existed && len(x.filters) >= mqtt.MaxSubscriptions {
-		return nil, fmt.Errorf("%w: a session has at most %d subscriptions", mqtt.ErrLimit, mqtt.MaxSubscriptions)
+	limit := int(x.service.setting(mqtt.MaxSubscriptionsSetting, mqtt.DefaultMaxSubscriptions))
+	if !existed && len(x.filters) >= limit {
+		return nil, fmt.Errorf("%w: a session has at most %d subscriptions (%s)", mqtt.ErrLimit, limit,
+			mqtt.MaxSubscriptionsSetting)
 	}
-	if x.filters[sub.Filter] = true; !shared {
-		sub.Since = x.subscriber.Subscribe(options, ends)
-		if sub.RetainHandling == 0 || sub.RetainHandling == 1 && !existed {
-			x.dropLookup(sub.Filter)
-			x.lookups = append(x.lookups, &lookup{Subscription: sub})
+	if !shared {
+		sub, err = x.subscriber.Subscribe(options, ends)
+		if err != nil {
+			x.reportFull(err)
+			return nil, err
 		}
+		x.addLookup(sub, existed)
 	}
-	if x.persistent || shared {
-		reply = x.link.call(x.conn, &state.Subscribe{Subscription: sub})
+	x.filters[sub.Filter] = true
+	switch {
+	case !x.persistent && !shared:
+		return nil, nil
+	case sub.Backlog != nil && x.service.ordered():
+		return x.link.call(x.conn, &state.Resubscribe{Subscription: sub}), nil
 	}
-	return reply, nil
+	return x.link.call(x.conn, &state.Subscribe{Subscription: sub}), nil
+}
+
+// addLookup searches for retained messages, if the subscription asks for them.
+func (x *session) addLookup(sub state.Subscription, existed bool) {
+	if sub.RetainHandling == 0 || sub.RetainHandling == 1 && !existed {
+		x.dropLookup(sub.Filter)
+		if x.searches == nil {
+			x.searches = map[string]*list.Element{}
+		}
+		x.searches[sub.Filter] = x.lookups.PushBack(&lookup{Subscription: sub})
+	}
 }
 
 func (x *session) dropLookup(name string) {
-	x.lookups = slices.DeleteFunc(x.lookups, func(l *lookup) bool { return l.Filter == name })
+	if e := x.searches[name]; e != nil {
+		x.lookups.Remove(e)
+		delete(x.searches, name)
+	}
+	if len(x.searches) == 0 {
+		x.searches = nil // a map never shrinks
+	}
 }
 
 func (x *session) Unsubscribe(ctx context.Context, filters []string) ([]bool, error) {
@@ -130,29 +154,34 @@ func (x *session) leaveForbiddenShares() (refusal error) {
 func (x *session) loadRetained(ctx context.Context) error {
 	x.loading.Lock()
 	defer x.loading.Unlock()
-	for l := x.nextLookup(); l != nil; l = x.nextLookup() {
-		page, err := x.retained(ctx, l.Filter, l.from)
+	for next := x.nextLookups(); len(next) > 0; next = x.nextLookups() {
+		pages, err := x.retainedPages(ctx, next)
 		if err != nil {
 			return err
 		}
-		x.addRetained(l, page)
+		for i, page := range pages {
+			x.addRetained(next[i], page)
+		}
 	}
 	return nil
 }
 
-func (x *session) nextLookup() *lookup {
+func (x *session) nextLookups() (next []*lookup) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if len(x.lookups) == 0 || x.retainedBytes >= roundBytes {
+	if x.retainedBytes >= roundBytes {
 		return nil
 	}
-	return x.lookups[0]
+	for e := x.lookups.Front(); e != nil && len(next) < loadCount; e = e.Next() {
+		next = append(next, e.Value.(*lookup))
+	}
+	return next
 }
 
 func (x *session) addRetained(l *lookup, page state.Page) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !slices.Contains(x.lookups, l) {
+	if e := x.searches[l.Filter]; e == nil || e.Value != l {
 		return
 	}
 	for _, r := range page.Messages {

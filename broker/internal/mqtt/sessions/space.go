@@ -1,8 +1,9 @@
 package sessions
 
 import (
+	"cmp"
 	"context"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -26,7 +27,7 @@ type space struct {
 	hub     *fanout.Hub
 	creates *rounds.Rounds[struct{}]
 	ends    *rounds.Rounds[logEnds]
-	warned  atomic.Int64 // the minute of the last warning
+	warned  sync.Map // the minute of the last warning, by the code of its error
 }
 
 // logEnds has the high watermarks of partitions. They are shared, and must not be changed.
@@ -40,7 +41,11 @@ func (s *Service) space(tenant tenancy.Key) *space {
 	defer s.mu.Unlock()
 	sp := s.spaces[tenant]
 	if sp == nil {
-		sp = &space{service: s, tenant: tenant, hub: fanout.NewHub(&s.hubs)}
+		share := s.hubs.SubscriptionBytes
+		if tenant != tenancy.Default {
+			share /= 4
+		}
+		sp = &space{service: s, tenant: tenant, hub: fanout.NewHub(&s.hubs, share)}
 		sp.creates = rounds.New(requestTimeout, sp.createTopics)
 		sp.ends = rounds.New(requestTimeout, func(ctx context.Context) (logEnds, error) {
 			return s.endsOf(ctx, s.rules().Of(tenant).Sources), nil
@@ -61,18 +66,27 @@ func (sp *space) close() {
 func (sp *space) prepare(ctx context.Context) (err error) {
 	set := sp.service.rules()
 	if t := set.Metadata.Topic(mqtt.StateTopic); t == nil || !t.Internal || set.Of(sp.tenant).Default == nil {
-		if _, err = sp.creates.Do(ctx); api.CodeOf(err) == api.CodeCoordinatorNotAvailable {
+		_, err = sp.creates.Do(ctx)
+		if code := api.CodeOf(err); code == api.CodeCoordinatorNotAvailable || code == api.CodePolicyViolation {
 			sp.warn(err)
 		}
 	}
 	return err
 }
 
-// warn logs a refusal at most once a minute. Few clients can show its reason.
+// warn logs each kind of refusal at most once a minute. Few clients can show its reason.
 func (sp *space) warn(err error) {
-	if minute := sp.service.Now().Unix() / 60; sp.warned.Swap(minute) != minute {
-		sp.service.Route.Logger.Warn("refusing MQTT clients", "error", err)
+	minute := sp.service.Now().Unix() / 60
+	last, _ := sp.warned.Swap(api.CodeOf(err), minute)
+	if last != minute {
+		sp.service.Route.Logger.Warn("refusing MQTT clients", "tenant", cmp.Or(sp.tenant.Name(), "default"), "error", err)
 	}
+}
+
+// reportFull counts and logs a refusal by a full budget.
+func (sp *space) reportFull(err error) {
+	sp.service.refusals.Add(1)
+	sp.warn(err)
 }
 
 func (sp *space) createTopics(ctx context.Context) (none struct{}, _ error) {
@@ -91,7 +105,11 @@ func (sp *space) createTopics(ctx context.Context) (none struct{}, _ error) {
 		if s.Route.Metadata.Latest().Topic(name) != nil {
 			continue
 		}
-		if err := s.Create(ctx, name); err != nil && api.CodeOf(err) != api.CodeTopicAlreadyExists {
+		err := s.Create(ctx, name)
+		if api.CodeOf(err) == api.CodePolicyViolation { // a retry would meet the same limit
+			return none, api.Errorf(api.CodePolicyViolation, "creating topic %s: %w", tenancy.Local(name), err)
+		}
+		if err != nil && api.CodeOf(err) != api.CodeTopicAlreadyExists {
 			return none, api.Errorf(api.CodeCoordinatorNotAvailable, "creating topic %s: %w", name, err)
 		}
 	}
@@ -105,6 +123,9 @@ func (sp *space) route(topic string) (*rules.Source, error) {
 	to := s.rules().Of(sp.tenant).Route(topic)
 	if to == nil {
 		err := sp.prepare(s.ctx)
+		if api.CodeOf(err) == api.CodePolicyViolation {
+			return nil, err
+		}
 		if to = s.rules().Of(sp.tenant).Route(topic); to == nil {
 			return nil, api.Errorf(api.CodeUnknownTopicOrPartition, "no topic stores the message: %v", err)
 		}

@@ -16,6 +16,9 @@ func (s *State) fields(codec *Codec) {
 	table(codec, &s.Outboxes, cmp.Compare, number, outbox)
 	table(codec, &s.Retained, cmp.Compare, text, func(c *Codec, v *[]*Retained) { list(c, v, retained) })
 	positions(codec, &s.Bases)
+	if codec.extended {
+		table(codec, &s.Waiting, Key.Compare, key, func(c *Codec, v *[]Conn) { list(c, v, conn) })
+	}
 	if codec.decoding && codec.in.Err() == nil && !s.derive() {
 		codec.in.Fail("inconsistent state")
 	}
@@ -26,10 +29,38 @@ func (x *Session) fields(codec *Codec) {
 	conn(codec, &x.Owner)
 	terms(codec, &x.Terms)
 	number(codec, &x.DisconnectedMs)
-	table(codec, &x.Subscriptions, cmp.Compare, text, subscription)
+	table(codec, &x.Subscriptions, cmp.Compare, text, storedSubscription)
 	positions(codec, &x.Positions)
 	table(codec, &x.Flights, cmp.Compare, number, flight)
 	table(codec, &x.Inbound, cmp.Compare, number, number)
+	if codec.extended {
+		flag(codec, &x.Behind)
+	}
+}
+
+func storedSubscription(c *Codec, v *Subscription) {
+	subscription(c, v)
+	if c.extended {
+		backlog(c, &v.Backlog)
+	}
+}
+
+func (s *State) extended() bool {
+	for _, x := range s.Sessions {
+		if x.extended() {
+			return true
+		}
+	}
+	return len(s.Waiting) > 0
+}
+
+func (x *Session) extended() bool {
+	for _, sub := range x.Subscriptions {
+		if sub.Backlog != nil {
+			return true
+		}
+	}
+	return x.Behind
 }
 
 func (p *Page) fields(codec *Codec) {
@@ -110,7 +141,13 @@ func (s *State) derive() bool {
 		s.deriveSession(x)
 	}
 	for _, e := range s.Wills {
-		s.charge(e.Tenant, sessionBytes, MessageBytes(e.Message))
+		s.countWill(e)
+	}
+	for client, queue := range s.Waiting {
+		if len(queue) == 0 {
+			return false
+		}
+		s.charge(client.Tenant, waitingBytes, len(queue)*waiterBytes(client))
 	}
 	for id, o := range s.Outboxes {
 		entries := o.Entries

@@ -11,6 +11,7 @@ import (
 // field, and decoding copies all bytes.
 type Codec struct {
 	decoding bool
+	extended bool // the encoding has extendedFormat
 	in       wire.Reader
 	out      []byte
 }
@@ -21,9 +22,18 @@ type Encodable interface{ fields(*Codec) }
 // format begins each encoding. It lies in the range of a state machine's commands.
 const format = 0x80
 
+// extendedFormat adds the fields of feature.MQTTOrder to a State or Session. It is written only if one of them is set,
+// which takes a command of that level.
+const extendedFormat = 0x81
+
+type extensible interface{ extended() bool }
+
 // Encode returns the stored form of v.
 func Encode(v Encodable) []byte {
 	c := Codec{out: append(make([]byte, 0, 128), format)}
+	if e, ok := v.(extensible); ok && e.extended() {
+		c.extended, c.out[0] = true, extendedFormat
+	}
 	v.fields(&c)
 	return c.out
 }
@@ -31,7 +41,10 @@ func Encode(v Encodable) []byte {
 // Decode fills an empty v. Its error is wire.ErrMalformed or wire.ErrNewerFormat.
 func Decode(b []byte, v Encodable) error {
 	c := Codec{decoding: true, in: wire.NewReader(b)}
-	if c.in.Byte() != format {
+	first := c.in.Byte()
+	_, mayExtend := v.(extensible)
+	c.extended = mayExtend && first == extendedFormat
+	if first != format && !c.extended {
 		c.in.FailWith(wire.ErrNewerFormat)
 	}
 	v.fields(&c)

@@ -47,6 +47,8 @@ const (
 	NotOwner         // the session belongs to another user
 	Full             // a limit was reached
 	NoSpace          // the partition's disk is full
+	Queued           // the connection waits for earlier ones of its client ID
+	Crowded          // too many connections wait
 )
 
 // EventKind says what an Event reports. The values are stored.
@@ -57,6 +59,10 @@ const (
 	TakenOver EventKind = iota // Conn has lost its session
 	Stored                     // the publication with ticket ID has ended, with Refusal
 	Assigned                   // Conn is to deliver the message at Ref for the group ID, with Options
+	Yield                      // Conn is to finish its work and close, because a successor waits
+	Turn                       // Conn is to repeat its Claim
+	CaughtUp                   // the session of Conn is no longer Behind
+	Blocked                    // the session of Conn stays Behind, because of Refusal
 )
 
 // Event is news for a broker.
@@ -101,7 +107,7 @@ func (s *State) Apply(b *Batch) (outcomes []Outcome, ok bool) {
 		allowed := at.session != nil
 		if tag >= firstLeaderTag {
 			allowed = b.Lease == 0
-		} else if tag == connectTag {
+		} else if tag == connectTag || tag == claimTag || tag == withdrawTag {
 			allowed = b.Lease != 0 && at.session == nil
 		}
 		if outcomes[i] = Fenced; allowed {

@@ -14,7 +14,10 @@ import (
 
 const (
 	connectTag     = 1
+	claimTag       = 9
+	withdrawTag    = 10
 	firstLeaderTag = 32
+	evictTag       = 45
 )
 
 // changes has the types of change by their tags.
@@ -25,6 +28,10 @@ var changes = map[byte]Change{
 	firstLeaderTag: &EndLease{}, 33: &DropTenant{}, 34: &Adopt{}, 35: &Forget{}, 36: &Expire{}, 37: &Assign{},
 	38: &Skip{}, 39: &RouteWill{}, 40: &SetProducer{}, 41: &Appended{}, 42: &ExpireRetained{},
 	43: &Discard{}, 44: &Stall{},
+
+	// These need feature.MQTTOrder.
+	claimTag: &Claim{}, withdrawTag: &Withdraw{}, 11: &Closing{}, 12: &Resubscribe{},
+	evictTag: &Evict{}, 46: &Delete{},
 }
 
 var tags = func() (byType map[reflect.Type]byte) {
@@ -35,6 +42,12 @@ var tags = func() (byType map[reflect.Type]byte) {
 }()
 
 func tagOf(c Change) byte { return tags[reflect.TypeOf(c)] }
+
+// Ordered reports whether a change needs feature.MQTTOrder.
+func Ordered(c Change) bool {
+	tag := tagOf(c)
+	return tag >= evictTag || tag >= claimTag && tag < firstLeaderTag
+}
 
 func command(c *Codec, v *Command) {
 	tag := tagOf(v.Change)
@@ -141,6 +154,24 @@ func (c *ExpireRetained) fields(codec *Codec) {
 
 func (c *Expire) fields(codec *Codec) { number(codec, &c.UntilMs) }
 
+func (c *Withdraw) fields(codec *Codec) { key(codec, &c.Client) }
+
+func (c *Resubscribe) fields(codec *Codec) {
+	subscription(codec, &c.Subscription)
+	backlog(codec, &c.Backlog)
+}
+
+func (c *Evict) fields(codec *Codec) {
+	key(codec, &c.Client)
+	conn(codec, &c.Conn)
+}
+
+func (c *Delete) fields(codec *Codec) {
+	key(codec, &c.Client)
+	flag(codec, &c.Idle.Required)
+	number(codec, &c.Idle.SinceMs)
+}
+
 func key(c *Codec, v *Key) {
 	text(c, &v.Tenant)
 	text(c, &v.Name)
@@ -198,6 +229,17 @@ func options(c *Codec, v *mqtt.Subscription) {
 func subscription(c *Codec, v *Subscription) {
 	options(c, &v.Subscription)
 	positions(c, &v.Since)
+}
+
+func backlog(c *Codec, p **Backlog) {
+	present := *p != nil
+	flag(c, &present)
+	if present {
+		v := target(c, p)
+		number(c, &v.QoS)
+		flag(c, &v.NoLocal)
+		positions(c, &v.End)
+	}
 }
 
 func flight(c *Codec, v *Flight) {

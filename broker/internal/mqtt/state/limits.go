@@ -12,6 +12,9 @@ const (
 	sessionBytes class = iota
 	retainedBytes
 	outboxBytes
+	// transientBytes counts a part of sessionBytes again: sessions that end with their connection, and due wills.
+	transientBytes
+	waitingBytes
 	groupCount
 )
 
@@ -19,8 +22,8 @@ type usage [groupCount + 1]int
 
 var (
 	// largeBudget applies to the default tenant, and again to all others together. Twice its bytes fit a checkpoint.
-	largeBudget  = usage{64 << 20, 32 << 20, 16 << 20, 1000}
-	tenantBudget = usage{16 << 20, 8 << 20, 8 << 20, 250}
+	largeBudget  = usage{64 << 20, 32 << 20, 16 << 20, 8 << 20, 4 << 20, 1000}
+	tenantBudget = usage{16 << 20, 8 << 20, 8 << 20, 2 << 20, 1 << 20, 250}
 )
 
 // What the parts of the state are charged besides their strings, in bytes.
@@ -60,5 +63,36 @@ func (s *State) fits(tenant tenancy.Key, c class, n, percent int) bool {
 	return n <= 0 || within(s.usage[tenant], tenantBudget) && within(s.combined, largeBudget)
 }
 
-// admits is for sessions, wills and subscriptions. They leave a quarter of the budget to messages in flight.
-func (s *State) admits(tenant tenancy.Key, n int) bool { return s.fits(tenant, sessionBytes, n, 75) }
+// ratio returns the used part of the fullest budget that applies to a tenant.
+func (s *State) ratio(tenant tenancy.Key, c class) float64 {
+	of := func(used, budget usage) float64 { return float64(used[c]) / float64(budget[c]) }
+	if tenant == tenancy.Default {
+		return of(s.usage[tenant], largeBudget)
+	}
+	return max(of(s.usage[tenant], tenantBudget), of(s.combined, largeBudget))
+}
+
+// New state may fill the session budget up to newPercent, and the will of a returning client up to returningPercent.
+// The rest is for messages in flight.
+const (
+	newPercent       = 75
+	returningPercent = 85
+)
+
+// admits is for sessions, wills and subscriptions.
+func (s *State) admits(tenant tenancy.Key, n int) bool {
+	return s.fits(tenant, sessionBytes, n, newPercent)
+}
+
+// admitsClaim is like admits, but stored sessions can lock out neither their own clients nor those that store nothing.
+// old is the client's session, or nil.
+func (s *State) admitsClaim(t *Terms, old *Session) bool {
+	tenant, growth := t.Key.Tenant, t.growth(old)
+	switch {
+	case t.Expiry == 0:
+		return s.admits(tenant, growth) || s.fits(tenant, transientBytes, growth, 100)
+	case old != nil && old.Expiry > 0:
+		return s.fits(tenant, sessionBytes, growth, returningPercent)
+	}
+	return s.admits(tenant, t.bytes())
+}

@@ -52,6 +52,7 @@ func (s *State) stage(to api.PartitionID, e *Entry) {
 		s.Outboxes[to] = &Outbox{}
 	}
 	s.Outboxes[to].Entries = append(s.Outboxes[to].Entries, e)
+	s.unstored[e.client()]++
 	s.charge(e.Tenant, outboxBytes, MessageBytes(e.Message))
 	s.charge(e.Tenant, retainedBytes, reservedBytes(e.Message))
 }
@@ -85,6 +86,13 @@ func (c *Publish) apply(s step) Outcome {
 	return Done
 }
 
+// countWill accounts for a will that is due.
+func (s *State) countWill(e *Entry) {
+	s.charge(e.Tenant, sessionBytes, MessageBytes(e.Message))
+	s.charge(e.Tenant, transientBytes, MessageBytes(e.Message))
+	s.unstored[e.client()]++
+}
+
 // RouteWill moves a will that is due to an outbox, or discards it if To is 0.
 type RouteWill struct {
 	ID uint64
@@ -103,11 +111,16 @@ func (c *RouteWill) apply(s step) Outcome {
 	}
 	delete(s.Wills, c.ID)
 	s.charge(e.Tenant, sessionBytes, -MessageBytes(e.Message))
+	s.charge(e.Tenant, transientBytes, -MessageBytes(e.Message))
 	if c.To != 0 {
 		m := *e.Message
 		m.Time, m.Retain = time.UnixMilli(s.nowMs), m.Retain && s.canRetain(e.Tenant, &m)
 		s.stage(c.To, &Entry{ID: e.ID, Tenant: e.Tenant, Message: &m})
+		if s.Outboxes[c.To].Stalled {
+			s.reportBlocked(e.client())
+		}
 	}
+	s.retire(e)
 	return Done
 }
 
@@ -139,6 +152,7 @@ func (c *Stall) apply(s step) Outcome {
 	o.Stalled = true
 	for _, e := range o.Entries {
 		s.notify(e.Lease, Event{Kind: Stored, ID: e.Ticket, Refusal: DiskFull})
+		s.reportBlocked(e.client())
 	}
 	return Done
 }
@@ -177,6 +191,7 @@ func (s *State) finish(e *Entry, at Ref, refusal Refusal) {
 	s.charge(e.Tenant, outboxBytes, -MessageBytes(e.Message))
 	s.charge(e.Tenant, retainedBytes, -reservedBytes(e.Message))
 	s.notify(e.Lease, Event{Kind: Stored, ID: e.Ticket, Refusal: refusal})
+	s.retire(e)
 	if refusal.Text == "" {
 		s.retain(e.Tenant, &Retained{e.Message, at})
 	} else if x := s.Sessions[e.Session]; x != nil && x.Inbound[e.PacketID] == e.ID {

@@ -21,8 +21,10 @@ type Session struct {
 	Flights   map[uint16]Flight
 	// Inbound has the unreleased packet IDs of QoS 2 publications, each with the ID of its outbox entry.
 	Inbound map[uint16]uint64
+	// Behind says that messages of the client's earlier connections are not in the log yet.
+	Behind bool
 
-	itemBytes, charged int
+	itemBytes, charged, chargedTransient int
 }
 
 // Terms are what a client asks for when it connects.
@@ -38,13 +40,46 @@ func (t *Terms) bytes() int {
 	return sessionOverhead + len(t.Key.Tenant) + len(t.Key.Name) + len(t.User) + MessageBytes(t.Will)
 }
 
+// growth is the bytes that the terms add to a session, which may be nil.
+func (t *Terms) growth(x *Session) int {
+	if x == nil {
+		return t.bytes()
+	}
+	return t.bytes() - x.bytes()
+}
+
 // Subscription receives the messages from Since on, which never changes.
 type Subscription struct {
 	mqtt.Subscription
 	Since Positions
+	// Backlog is nil unless the options have replaced some that delivered more.
+	Backlog *Backlog
 }
 
-func (s Subscription) bytes() int { return itemOverhead + 2*len(s.Filter) + positionBytes*len(s.Since) }
+// Backlog has the options for the messages before End, which a subscription had matched when it was replaced. It never
+// changes.
+type Backlog struct {
+	QoS     byte
+	NoLocal bool
+	End     Positions
+}
+
+// OptionsAt returns the options for the message at a place.
+func (s *Subscription) OptionsAt(at Ref) mqtt.Subscription {
+	options := s.Subscription
+	if b := s.Backlog; b != nil && at.Offset < b.End[at.Partition] {
+		options.QoS, options.NoLocal = b.QoS, b.NoLocal
+	}
+	return options
+}
+
+func (s *Subscription) bytes() int {
+	n := itemOverhead + 2*len(s.Filter) + positionBytes*len(s.Since)
+	if s.Backlog != nil {
+		n += positionBytes * len(s.Backlog.End)
+	}
+	return n
+}
 
 // Flight is a delivery that the client has not completed.
 type Flight struct {
@@ -65,6 +100,11 @@ func (s *State) account(x *Session) {
 	n := x.bytes() + x.itemBytes + positionBytes*(len(x.Positions)+len(x.Inbound))
 	s.charge(x.Key.Tenant, sessionBytes, n-x.charged)
 	x.charged = n
+	if x.Expiry > 0 {
+		n = 0
+	}
+	s.charge(x.Key.Tenant, transientBytes, n-x.chargedTransient)
+	x.chargedTransient = n
 }
 
 // Connect gives a connection the session of its client ID, and fences the previous owner.
@@ -75,17 +115,26 @@ type Connect struct {
 }
 
 func (c *Connect) apply(s step) Outcome {
-	x, growth := s.clients[c.Key], c.bytes()
-	if x != nil {
-		// A session from before the cluster required authentication has no user.
-		if x.User != c.User && x.User != "" && c.User != "" && !c.AnyUser {
-			return NotOwner
-		}
-		growth -= x.bytes()
+	x := s.clients[c.Key]
+	if !c.mayUse(x) {
+		return NotOwner
 	}
-	if !s.admits(c.Key.Tenant, growth) {
+	if !s.admits(c.Key.Tenant, c.growth(x)) {
 		return Full
 	}
+	return c.takeSession(s)
+}
+
+// mayUse accepts a nil session. A session from before the cluster required authentication has no user.
+func (c *Connect) mayUse(x *Session) bool {
+	if x == nil || c.AnyUser {
+		return true
+	}
+	return x.User == c.User || x.User == "" || c.User == ""
+}
+
+func (c *Connect) takeSession(s step) Outcome {
+	x := s.clients[c.Key]
 	if x != nil && c.CleanStart {
 		x.Expiry = 0
 	}
@@ -115,11 +164,16 @@ type Close struct {
 }
 
 func (c *Close) apply(s step) Outcome {
-	if s.session.Expiry = c.Expiry; c.DiscardWill {
-		s.session.Will = nil
-	}
+	c.setTerms(s.session)
 	s.disconnect(s.session, s.nowMs)
 	return Done
+}
+
+func (c *Close) setTerms(x *Session) {
+	x.Expiry = c.Expiry
+	if c.DiscardWill {
+		x.Will = nil
+	}
 }
 
 func (s *State) evict(x *Session, nowMs int64) {
@@ -133,8 +187,9 @@ func (s *State) disconnect(x *Session, nowMs int64) {
 		for _, g := range s.Groups {
 			g.takeBack(x.Owner)
 		}
+		s.callNext(x.Key)
 	}
-	x.Owner, x.DisconnectedMs = Conn{}, nowMs
+	x.Owner, x.DisconnectedMs, x.Behind = Conn{}, nowMs, false
 	s.expire(x, nowMs)
 }
 
@@ -160,7 +215,7 @@ func (s *State) expire(x *Session, nowMs int64) {
 	if x.Will != nil && willMs <= nowMs {
 		e := &Entry{ID: s.newID(), Tenant: x.Key.Tenant, Message: x.Will}
 		s.Wills[e.ID], x.Will = e, nil
-		s.charge(e.Tenant, sessionBytes, MessageBytes(e.Message))
+		s.countWill(e)
 	}
 	delete(s.timed, x.ID)
 	if endMs > nowMs {
@@ -173,6 +228,7 @@ func (s *State) expire(x *Session, nowMs int64) {
 		s.leave(x, name)
 	}
 	s.charge(x.Key.Tenant, sessionBytes, -x.charged)
+	s.charge(x.Key.Tenant, transientBytes, -x.chargedTransient)
 	delete(s.Sessions, x.ID)
 	delete(s.clients, x.Key)
 }
@@ -215,7 +271,7 @@ type Subscribe struct{ Subscription }
 func (c *Subscribe) apply(s step) Outcome {
 	x, sub := s.session, c.Subscription
 	if old, ok := x.Subscriptions[sub.Filter]; ok {
-		sub.Since = old.Since
+		sub.Since, sub.Backlog = old.Since, old.Backlog
 	} else if s.admits(x.Key.Tenant, sub.bytes()) && s.join(x, sub) {
 		x.itemBytes += sub.bytes()
 	} else {
@@ -223,6 +279,21 @@ func (c *Subscribe) apply(s step) Outcome {
 	}
 	put(&x.Subscriptions, sub.Filter, sub)
 	s.account(x)
+	return Done
+}
+
+// Resubscribe replaces the options and the backlog of a subscription. It is never refused, because that would lose the
+// backlog. It needs feature.MQTTOrder.
+type Resubscribe struct{ Subscription }
+
+func (c *Resubscribe) apply(s step) Outcome {
+	x, sub := s.session, c.Subscription
+	if old, ok := x.Subscriptions[sub.Filter]; ok {
+		sub.Since = old.Since
+		x.Subscriptions[sub.Filter] = sub
+		x.itemBytes += sub.bytes() - old.bytes()
+		s.account(x)
+	}
 	return Done
 }
 

@@ -71,10 +71,13 @@ type State struct {
 	Retained map[tenancy.Key][]*Retained // sorted by topic
 	// Bases has the offset at which each partition began to serve MQTT.
 	Bases Positions
+	// Waiting has the connections that wait for each client's session, in the order of their claims.
+	Waiting map[Key][]Conn
 
 	clients  map[Key]*Session
 	shares   map[Key]*Group
 	timed    map[uint64]*Session // offline sessions that have a deadline
+	unstored map[Key]int         // counts each client's due wills and outbox entries
 	usage    map[tenancy.Key]usage
 	combined usage // of all tenants but the default one
 }
@@ -85,7 +88,7 @@ func New() *State {
 		Leases: map[uint64]*Lease{}, Sessions: map[uint64]*Session{}, Groups: map[uint64]*Group{},
 		Wills: map[uint64]*Entry{}, Outboxes: map[api.PartitionID]*Outbox{}, Retained: map[tenancy.Key][]*Retained{},
 		Bases: Positions{}, clients: map[Key]*Session{}, shares: map[Key]*Group{}, timed: map[uint64]*Session{},
-		usage: map[tenancy.Key]usage{},
+		usage: map[tenancy.Key]usage{}, unstored: map[Key]int{},
 	}
 }
 
@@ -117,6 +120,7 @@ func (s *State) endLease(id uint64, nowMs int64) {
 			s.disconnect(l.sessions[number], nowMs)
 		}
 		delete(s.Leases, id)
+		s.dequeueLease(id)
 	}
 }
 

@@ -141,7 +141,8 @@ func randomBatch(rng *rand.Rand, s *State) *Batch {
 	c, id, yes := Conn{1 + rng.Uint64N(2), rng.Uint64N(2)}, uint16(rng.IntN(3)), rng.IntN(4) == 0
 	tenant, name := tenancy.Key(pick("", "t")), pick("a", "#", "$share/g/a")
 	m := &mqtt.Message{Topic: pick("a", "b"), Payload: []byte(pick("", "x")), Retain: !yes, Expires: id == 0,
-		Properties: []mqtt.Property{{Name: "n", Value: "v"}}}
+		Properties: []mqtt.Property{{Name: "n", Value: "v"}}, ClientID: pick("a", "b")}
+	client := Key{tenant, m.ClientID}
 	share := Share{some(sortedKeys(s.Groups)), Ref{1, record.Offset(rng.IntN(4))}}
 	var producer api.ProducerID
 	if o := s.Outboxes[1]; o != nil {
@@ -149,14 +150,17 @@ func randomBatch(rng *rand.Rand, s *State) *Batch {
 	}
 	all := []Change{
 		&Decline{share}, &Discard{share}, &Stall{1, producer},
+		&Claim{Connect{Terms{client, "u", rng.Uint32N(4), rng.Uint32N(3), m, 5}, yes, yes}},
 		&Connect{Terms{Key{tenant, pick("a", "b")}, "u", rng.Uint32N(4), rng.Uint32N(3), m, 5}, yes, yes},
-		&Subscribe{Subscription{mqtt.Subscription{Filter: name, QoS: 1}, Positions{1: 1}}},
+		&Subscribe{Subscription{mqtt.Subscription{Filter: name, QoS: 1}, Positions{1: 1}, nil}},
+		&Resubscribe{Subscription{mqtt.Subscription{Filter: name}, nil, &Backlog{1, yes, Positions{1: 3}}}},
 		&Progress{Sent: []Flight{{PacketID: id, RetainedTopic: name}}, Positions: Positions{1: 2}},
 		&Progress{Completed: []uint16{id}, Released: []uint16{1}, Settled: []Share{share}},
 		&Publish{1, m, id, 1}, &Assign{share, c}, &RouteWill{some(sortedKeys(s.Wills)), 1},
 		&Appended{share.Ref, producer, Refusal{Text: pick("", "no")}, yes}, &Release{id}, &Unsubscribe{name},
 		&Close{yes, rng.Uint32N(3)}, &Expire{rng.Int64N(3000)}, &Adopt{share.Ref}, &Forget{1},
 		&Skip{share.Group, Positions{1: 2}}, &SetProducer{1, producer, api.ProducerID{ID: 5}},
+		&Withdraw{client}, &Evict{client, c}, &Closing{Close{yes, rng.Uint32N(3)}}, &Delete{client, Idle{yes, 0}},
 		&ExpireRetained{tenant, 5000}, &EndLease{c.Lease}, &DropTenant{tenant},
 	}
 	return batchOf(s, c, all[min(rng.IntN(len(all)), rng.IntN(len(all)))])
@@ -171,8 +175,8 @@ func TestReplicasAgree(t *testing.T) {
 		equal(t, what, []error{Decode(Encode(s), restored), Decode(Encode(b), decoded)}, []error{nil, nil})
 		s.Apply(b)
 		restored.Apply(decoded)
-		equal(t, what, []any{restored.usage, restored.combined, len(restored.timed)},
-			[]any{s.usage, s.combined, len(s.timed)})
+		equal(t, what, []any{restored.usage, restored.combined, len(restored.timed), restored.unstored},
+			[]any{s.usage, s.combined, len(s.timed), s.unstored})
 		equal(t, what, Encode(restored), Encode(s))
 	}
 }

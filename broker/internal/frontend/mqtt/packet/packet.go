@@ -26,7 +26,7 @@ func (v Version) protocolName() string {
 // Limits of the decoder. They bound the memory of a packet that consists of many small items.
 const (
 	MaxProperties = 1024
-	MaxFilters    = 1024
+	MaxFilters    = 16384
 )
 
 // Type is the kind of a packet.

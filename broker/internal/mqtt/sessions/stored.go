@@ -1,0 +1,93 @@
+package sessions
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+// Stored counts the default tenant's MQTT state that depends on some topics, and names the first of each kind.
+type Stored struct {
+	// Sessions counts the persistent sessions that can get a message from one of the topics. Retained counts the
+	// retained messages whose MQTT topics are stored in one of them.
+	Sessions, Retained                int
+	FirstClientID, FirstRetainedTopic string
+}
+
+// methodStored needs feature.MQTTOrder.
+var methodStored = calls.Method[[]string, Stored]{Number: 0x0887, Request: calls.ListOf(calls.String[string]),
+	Response: func(f *calls.Fields, s *Stored) {
+		calls.Int(f, &s.Sessions)
+		calls.Int(f, &s.Retained)
+		calls.String(f, &s.FirstClientID)
+		calls.String(f, &s.FirstRetainedTopic)
+	}}
+
+// StateIn returns the state that depends on some topics. In a cluster that has served MQTT, it needs feature.MQTTOrder.
+func (s *Service) StateIn(ctx context.Context, topics []string) (Stored, error) {
+	return administer(ctx, s, methodStored, topics)
+}
+
+func (c *coordinator) onStored(ctx context.Context, topics []string) (found Stored, _ error) {
+	set, err := c.currentRules(ctx)
+	if err == nil {
+		err = c.confirm(ctx)
+	}
+	if err != nil {
+		return found, err
+	}
+	table := set.Of(tenancy.Default)
+	selected := selectTopics(table, topics)
+	c.read(func(s *state.State) {
+		for _, x := range s.Sessions {
+			if x.Key.Tenant == tenancy.Default && x.Expiry > 0 && selected.reach(x) {
+				found.Sessions++
+				found.FirstClientID = min(cmp.Or(found.FirstClientID, x.Key.Name), x.Key.Name)
+			}
+		}
+		for _, r := range s.Retained[tenancy.Default] {
+			if to := table.Route(r.Message.Topic); to != nil && selected[to.Topic] != nil {
+				found.Retained++
+				found.FirstRetainedTopic = cmp.Or(found.FirstRetainedTopic, r.Message.Topic)
+			}
+		}
+	})
+	return found, nil
+}
+
+// topicFilters has, for each of some topics, filters that cover the MQTT topics of its records.
+type topicFilters map[string][]string
+
+func selectTopics(table *rules.Table, topics []string) topicFilters {
+	serving, selected := topicFilters{}, topicFilters{}
+	for _, source := range table.Sources {
+		serving[source.Topic] = append(source.Of.MQTTFilters(), source.Topic)
+	}
+	serving[mqtt.DefaultTopic] = []string{"#"}
+	for _, name := range topics {
+		if filters := serving[name]; filters != nil {
+			selected[name] = filters
+		}
+	}
+	return selected
+}
+
+// reach reports whether a record of the topics can match one of a session's subscriptions.
+func (t topicFilters) reach(x *state.Session) bool {
+	for name := range x.Subscriptions {
+		_, subscribed := filter.SplitShared(name)
+		for _, filters := range t {
+			if slices.ContainsFunc(filters, func(f string) bool { return filter.Overlap(f, subscribed) }) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+)
+
+// connectMQTT opens a persistent session of MQTT 3.1.1.
+func connectMQTT(t *testing.T, addr, clientID string) {
+	t.Helper()
+	conn, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	_, err = fmt.Fprintf(conn, "\x10%c\x00\x04MQTT\x04\x00\x00\x00\x00%c%s", 12+len(clientID), len(clientID), clientID)
+	if err == nil {
+		_, err = io.ReadFull(conn, make([]byte, 4))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestMQTTCommands(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		if err := cfg.SetOption("mqtt-addr", "127.0.0.1:0"); err != nil {
+			t.Error(err)
+		}
+	}}).Broker(1)
+	for _, id := range []string{"lamp", "sensor-1", "sensor-2"} {
+		connectMQTT(t, b.Addr("mqtt"), id)
+	}
+	for _, step := range []struct {
+		args string
+		code int
+		want string
+	}{
+		{"sessions", exitOK, "sensor-2"},
+		{"sessions --prefix l -o json", exitOK, `"lamp"`},
+		{"delete-sessions --yes", exitUsage, "either name"},
+		{"delete-sessions lamp --prefix s --yes", exitUsage, "either name"},
+		{"delete-sessions --prefix s --offline-for 0s --yes", exitUsage, "must be positive"},
+		{"delete-sessions lamp", exitUsage, "--yes"},
+		{"delete-sessions --offline-for 30d --yes", exitOK, "deleted 0 MQTT sessions"},
+		{"delete-sessions --prefix sensor- --yes", exitOK, "deleted 2 MQTT sessions"},
+		{"delete-sessions lamp sensor-1 --yes", exitNotFound, "deleted 1 MQTT session\n"},
+		{"sessions -o json", exitOK, "[]"},
+	} {
+		got := runCLI(t, "", append(strings.Fields("mqtt "+step.args), "--brokers", b.GRPCAddr())...)
+		if got.code != step.code || !strings.Contains(got.stdout+got.stderr, step.want) {
+			t.Errorf("%s: %+v", step.args, got)
+		}
+	}
+}
