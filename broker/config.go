@@ -319,6 +319,8 @@ type Seams struct {
 	StreamInterval time.Duration
 	// StreamHotRecords is the number of records per second that splits an on-demand shard; 0: 50,000.
 	StreamHotRecords int
+	// PulsarDelayedMax is how many scheduled messages a Pulsar subscription keeps in memory; 0: 50,000.
+	PulsarDelayedMax int
 	// Gossip replaces the sockets of the membership.
 	Gossip membership.Transport
 	// Resolver looks up the broker's own host names and those in Join; nil: the operating system's.

@@ -11,6 +11,8 @@ import (
 type pulsarAPI interface{ pulsar.Operations }
 
 func (b *Broker) openPulsar(context.Context) error {
-	b.pulsarAPI = dispatch.New(b.route, b.plan().Limit)
+	s := dispatch.New(b.route, b.plan().Limit, b.cfg.Seams.PulsarDelayedMax)
+	b.metrics.LookAtPulsar(s.TrackedBytes, s.PageWrites)
+	b.pulsarAPI = s
 	return nil
 }

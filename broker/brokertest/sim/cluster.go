@@ -158,6 +158,8 @@ func (n *Node) config(l *life) (broker.Config, error) {
 		return cfg, errors.Join(err, grpcLn.Close(), peerLn.Close())
 	}
 	cfg.Seams = broker.Seams{
+		PulsarDelayedMax: 1,
+
 		GRPCListener: grpcLn, PeerListener: peerLn, Gossip: port, Now: n.now, UnsecuredTenants: true,
 		DialPeer: func(ctx context.Context, _, addr string) (net.Conn, error) { return n.c.Net.Dial(ctx, n.IP, addr) },
 		FS:       &lifeFS{FS: l.faults, l: l}, PartitionFS: &lifeFS{FS: l.faults, l: l, slow: true},

@@ -106,7 +106,7 @@ func (r *run) startPulsar() error {
 func (r *run) producePulsar(b api.Broker, n int) {
 	size, key := 1+n%3, strconv.Itoa(n%7)
 	headers := []record.HeaderField{{Key: pulsar.BatchHeader, Value: []byte(strconv.Itoa(size))}, pulsar.Writer(-1, -1)}
-	if n%10 == 9 {
+	if n%5 == 4 {
 		key, headers = "", append(headers, record.Due(time.Now().Add(300*milli)))
 	}
 	builder := record.NewBuilder(record.BuilderOptions{})

@@ -15,6 +15,7 @@ import (
 //	  string   name
 //	  uvarint  number of ranges; each: uvarint distance from the previous one, uvarint length
 //	  bytes    data
+//	  uvarint  only with SetPages, the number of pages; each: uvarint first offset, length, due time, count; ranges
 const header = 0xB1
 
 // Kind is the type of an event.
@@ -22,11 +23,13 @@ type Kind byte
 
 // The kinds of events. All are idempotent.
 const (
-	Put           Kind = iota + 1 // creates or replaces a cursor
+	Put           Kind = iota + 1 // creates or replaces a cursor, without pages
 	Acknowledge                   // adds to Acked, if the cursor exists
 	SetProperties                 // replaces Data, if the cursor exists
 	Delete
 	SetProducers // replaces the producers' state by Data
+	// SetPages replaces the pages, and all of Acked in their spans, if the cursor exists. It needs feature.PulsarDelays.
+	SetPages
 )
 
 // Event is a change of the state.
@@ -39,13 +42,21 @@ type Event struct {
 // Encode returns the command for events.
 func Encode(events ...Event) []byte {
 	return wire.PutList([]byte{header}, events, func(b []byte, e Event) []byte {
-		b = wire.PutUint(wire.PutString(append(b, byte(e.Kind)), e.Name), uint64(len(e.Acked)))
-		var at record.Offset
-		for _, r := range e.Acked {
-			b, at = wire.PutUint(wire.PutUint(b, uint64(r.From-at)), uint64(r.To-r.From)), r.To
+		b = wire.PutBytes(putSet(wire.PutString(append(b, byte(e.Kind)), e.Name), e.Acked), e.Data)
+		if e.Kind == SetPages {
+			b = wire.PutList(b, e.Pages, putPage)
 		}
-		return wire.PutBytes(b, e.Data)
+		return b
 	})
+}
+
+func putSet(b []byte, s Set) []byte {
+	b = wire.PutUint(b, uint64(len(s)))
+	var at record.Offset
+	for _, r := range s {
+		b, at = wire.PutUint(wire.PutUint(b, uint64(r.From-at)), uint64(r.To-r.From)), r.To
+	}
+	return b
 }
 
 func decode(b []byte) ([]Event, error) {
@@ -57,10 +68,14 @@ func decode(b []byte) ([]Event, error) {
 	}
 	events := wire.List(&r, 4, func() Event {
 		kind := Kind(r.Byte())
-		if kind < Put || kind > SetProducers {
+		if kind < Put || kind > SetPages {
 			r.FailWith(fmt.Errorf("%w: Pulsar cursors, event kind %d", wire.ErrNewerFormat, kind))
 		}
-		return Event{kind, r.Str(), Cursor{decodeSet(&r), r.Bytes()}}
+		e := Event{kind, r.Str(), Cursor{Acked: decodeSet(&r), Data: r.Bytes()}}
+		if kind == SetPages {
+			e.Pages = decodePages(&r)
+		}
+		return e
 	})
 	return events, r.End()
 }

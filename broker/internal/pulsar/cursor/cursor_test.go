@@ -61,8 +61,22 @@ func TestStoredFormat(t *testing.T) {
 	}
 }
 
+const pagedExample = "\xb1\x01\x06\x01a\x01\x00\x09\x00\x01\x04\x03\x63\x02\x01\x05\x01"
+
+// Later releases must read this command.
+func TestStoredPages(t *testing.T) {
+	var m Machine
+	m.Apply(example, time.Time{}, 1)
+	m.Apply([]byte(pagedExample), time.Time{}, 2)
+	want := Cursor{Before(9), []byte("{}"), Pages{{Range{4, 7}, 99, 2, Set{{5, 6}}}}}
+	if held, _ := m.Held(); held != 4 || m.PagesSize() != 2 || !reflect.DeepEqual(m.Cursors()["a"], want) {
+		t.Fatalf("holds %d with %+v", held, m.Cursors())
+	}
+}
+
 func FuzzCommand(f *testing.F) {
 	f.Add(example)
+	f.Add([]byte(pagedExample))
 	f.Fuzz(func(t *testing.T, cmd []byte) {
 		var m, restored Machine
 		m.Apply(example, time.Time{}, 1)

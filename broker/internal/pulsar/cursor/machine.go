@@ -22,11 +22,20 @@ import (
 type Cursor struct {
 	Acked Set
 	Data  []byte // its properties, as a JSON object; never changed in place
+	Pages Pages
+}
+
+// First returns an offset before which everything is acknowledged.
+func (c Cursor) First() record.Offset {
+	if len(c.Pages) > 0 {
+		return min(c.Acked.Missing(0), c.Pages[0].From)
+	}
+	return c.Acked.Missing(0)
 }
 
 // Machine is a partition.Holder. The zero value is empty. A command of a later release stops it for good.
 type Machine struct {
-	ranges atomic.Int64
+	ranges, pagesSize atomic.Int64
 
 	mu        sync.RWMutex
 	cursors   map[string]Cursor
@@ -61,6 +70,7 @@ func (m *Machine) step(e Event) {
 		if m.cursors == nil {
 			m.cursors = map[string]Cursor{}
 		}
+		m.pagesSize.Add(-c.Pages.Size())
 		m.cursors[e.Name] = e.Cursor
 	case !exists:
 	case e.Kind == Acknowledge:
@@ -69,8 +79,16 @@ func (m *Machine) step(e Event) {
 		}
 		m.cursors[e.Name] = c
 	case e.Kind == SetProperties:
-		m.cursors[e.Name] = Cursor{c.Acked, e.Data}
+		m.cursors[e.Name] = Cursor{c.Acked, e.Data, c.Pages}
+	case e.Kind == SetPages:
+		for _, p := range e.Pages {
+			span := SpanOf(p.From)
+			c.Acked.Replace(span, e.Acked.Within(span))
+			m.pagesSize.Add(c.Pages.Put(p))
+		}
+		m.cursors[e.Name] = c
 	case e.Kind == Delete:
+		m.pagesSize.Add(-c.Pages.Size())
 		delete(m.cursors, e.Name)
 	}
 	m.ranges.Add(int64(len(m.cursors[e.Name].Acked) - before))
@@ -85,7 +103,11 @@ func (m *Machine) Checkpoint() ([]byte, error) {
 	}
 	events := []Event{{Kind: SetProducers, Cursor: Cursor{Data: m.producers}}}
 	for _, name := range slices.Sorted(maps.Keys(m.cursors)) {
-		events = append(events, Event{Put, name, m.cursors[name]})
+		c := m.cursors[name]
+		events = append(events, Event{Put, name, c})
+		if len(c.Pages) > 0 {
+			events = append(events, Event{SetPages, name, Cursor{Acked: c.Acked, Pages: c.Pages}})
+		}
 	}
 	return Encode(events...), nil
 }
@@ -102,6 +124,7 @@ func (m *Machine) Restore(b []byte) (err error) {
 	defer m.mu.Unlock()
 	m.cursors, m.producers, m.failed = nil, nil, nil
 	m.ranges.Store(0)
+	m.pagesSize.Store(0)
 	for _, e := range events {
 		m.step(e)
 	}
@@ -117,7 +140,7 @@ func (m *Machine) Held() (record.Offset, bool) {
 	}
 	first := record.Offset(math.MaxInt64)
 	for _, c := range m.cursors {
-		first = min(first, c.Acked.Missing(0))
+		first = min(first, c.First())
 	}
 	return first, len(m.cursors) > 0
 }
@@ -135,7 +158,7 @@ func (m *Machine) Cursors() map[string]Cursor {
 	defer m.mu.RUnlock()
 	out := make(map[string]Cursor, len(m.cursors))
 	for name, c := range m.cursors {
-		out[name] = Cursor{slices.Clone(c.Acked), c.Data}
+		out[name] = Cursor{slices.Clone(c.Acked), c.Data, slices.Clone(c.Pages)}
 	}
 	return out
 }
@@ -149,3 +172,6 @@ func (m *Machine) Producers() []byte {
 
 // Ranges counts the ranges of all cursors.
 func (m *Machine) Ranges() int64 { return m.ranges.Load() }
+
+// PagesSize adds up Pages.Size of all cursors.
+func (m *Machine) PagesSize() int64 { return m.pagesSize.Load() }

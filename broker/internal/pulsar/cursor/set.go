@@ -47,6 +47,26 @@ func (s *Set) Add(r Range) {
 	}
 }
 
+// Within returns a copy of the offsets in r.
+func (s Set) Within(r Range) (part Set) {
+	for i := s.search(r.From); i < len(s) && s[i].From < r.To; i++ {
+		part.Add(Range{max(s[i].From, r.From), min(s[i].To, r.To)})
+	}
+	return part
+}
+
+// Replace makes the offsets in r those of part, which must lie within r.
+func (s *Set) Replace(r Range, part Set) {
+	set, merged := *s, slices.Clone(part)
+	i := set.search(r.From)
+	j := i
+	for ; j < len(set) && set[j].From <= r.To; j++ {
+		merged.Add(Range{set[j].From, r.From})
+		merged.Add(Range{r.To, set[j].To})
+	}
+	*s = slices.Replace(set, i, j, merged...)
+}
+
 // Touches reports whether r can be added without a new range.
 func (s Set) Touches(r Range) bool {
 	i := s.search(r.From)

@@ -62,13 +62,17 @@ func (s *subscription) save(ranges ...cursor.Range) {
 	}
 }
 
+func partial(ackSet []int64) bool {
+	return slices.ContainsFunc(ackSet, func(word int64) bool { return word != 0 })
+}
+
 // acknowledgeEntry applies an acknowledgement to the entry that spans r.
 func (s *subscription) acknowledgeEntry(r cursor.Range, ackSet []int64, cumulative bool) bool {
 	if cumulative {
-		s.acknowledge(cursor.Range{To: r.From})
+		s.acknowledgeBefore(r.From)
 	}
 	size := int(r.To - r.From)
-	if size == 1 && slices.ContainsFunc(ackSet, func(word int64) bool { return word != 0 }) {
+	if size == 1 && partial(ackSet) {
 		return true // an encrypted batch is acknowledged only as a whole
 	}
 	ok, from := true, r.From
@@ -155,8 +159,11 @@ func (c *consumer) ackKnown(acks []pulsar.Ack, cumulative bool, w *window) (unkn
 			ok = s.acknowledgeEntry(it.Range, a.AckSet, cumulative)
 		case e != nil && e.ID == a.Entry:
 			ok = s.acknowledgeEntry(cursor.Range{From: e.ID, To: e.End()}, a.AckSet, cumulative)
+			if ok && !partial(a.AckSet) {
+				ok = s.acknowledgePaged(e)
+			}
 		case cumulative && (w != nil || len(a.AckSet) == 0 && s.open.Has(pivot(a.Entry+1))):
-			s.acknowledge(cursor.Range{To: a.Entry + 1}) // clients subtract 1 from an ID to name the previous entry
+			s.acknowledgeBefore(a.Entry + 1) // clients subtract 1 from an ID to name the previous entry
 		case w == nil:
 			unknown = append(unknown, a)
 		}

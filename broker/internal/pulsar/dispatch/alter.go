@@ -119,8 +119,9 @@ func (l *leader) alter(ctx context.Context, req pulsar.AlterRequest, by *consume
 		case req.Action == pulsar.Reset:
 			err = l.reset(s, at)
 		case req.Action == pulsar.Expire:
-			s.locked(func() { s.acknowledge(cursor.Range{To: at}) })
-			err = l.flush()
+			if err = s.expire(ctx, at); err == nil {
+				err = l.flush()
+			}
 		case req.Action == pulsar.SetProperties:
 			if err = l.store(s, cursor.SetProperties, cursor.Cursor{Data: properties}); err == nil {
 				s.locked(func() { s.properties = properties })
@@ -143,7 +144,7 @@ func (l *leader) delete(s *subscription, force bool, by *consumer) error {
 	}
 	s.locked(func() {
 		s.closeAll()
-		s.unsaved = nil
+		s.unsaved, s.unsavedSpans = nil, nil
 	})
 	delete(l.subscriptions, s.name)
 	return nil
@@ -155,33 +156,27 @@ func (l *leader) reset(s *subscription, to record.Offset) error {
 	}
 	s.locked(func() {
 		s.closeAll()
-		s.acked, s.unsaved, s.keepUntil = cursor.Before(to), nil, time.Now().Add(readerGrace)
+		s.setCursor(cursor.Cursor{Acked: cursor.Before(to)})
+		s.keepUntil = time.Now().Add(readerGrace)
 	})
 	return nil
 }
 
 // skipTo returns the position after the oldest req.Count unacknowledged messages.
 func (l *leader) skipTo(ctx context.Context, req pulsar.AlterRequest) (pulsar.Position, error) {
-	offsets := l.log.Offsets()
-	at, left := offsets.LogStart, record.Offset(req.Count)
-	if left < 0 {
-		return pulsar.Position{}, invalid("cannot skip %d messages", left)
+	if req.Count < 0 {
+		return pulsar.Position{}, invalid("cannot skip %d messages", req.Count)
 	}
-	err := l.controlled(func() error {
-		s, err := l.find(req.Subscription)
-		if err != nil {
-			return err
-		}
-		s.locked(func() {
-			for gap := range s.acked.Gaps(cursor.Range{From: at, To: offsets.Stable}) {
-				n := min(left, gap.To-gap.From)
-				if at, left = gap.From+n, left-n; left == 0 {
-					break
-				}
-			}
-		})
-		return nil
+	var s *subscription
+	err := l.controlled(func() (err error) {
+		s, err = l.find(req.Subscription)
+		return err
 	})
+	if err != nil {
+		return pulsar.Position{}, err
+	}
+	offsets := l.log.Offsets()
+	at, err := s.after(ctx, cursor.Range{From: offsets.LogStart, To: offsets.Stable}, req.Count)
 	if err != nil {
 		return pulsar.Position{}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -16,9 +17,25 @@ const idleAfter = time.Second
 
 // plan is what the dispatcher needs for its next round.
 type plan struct {
-	stop         bool
-	replay, head record.Offset // where to read queued and new entries; -1: nowhere
-	wait         time.Duration // until a round is due without any news; 0: never
+	stop               bool
+	replay, head, page record.Offset // where to read each window; -1: nowhere
+	wait               time.Duration // until a round is due without any news; 0: never
+}
+
+// windows has what was read for queued entries, for new ones, and for the pager.
+type windows struct{ replay, head, page *window }
+
+// moment is what a round knows of the time, the log and the cluster.
+type moment struct {
+	nowMs      int64
+	start, end record.Offset
+	paging     bool // the feature level allows pages
+}
+
+func (l *leader) moment() moment {
+	offsets := l.log.Offsets()
+	return moment{time.Now().UnixMilli(), offsets.LogStart, offsets.Stable,
+		l.service.route.Metadata.Level() >= feature.PulsarDelays}
 }
 
 // dispatch reads the log without the lock, and delivers what it has read.
@@ -26,27 +43,31 @@ func (s *subscription) dispatch() {
 	l, ctx := s.leader, s.leader.term.Context()
 	timer := time.NewTimer(idleAfter)
 	defer timer.Stop()
-	var replay, head *window
+	var replay, head, page *window
 	for !l.term.Over() {
-		p := s.round(replay, head)
+		p := s.round(windows{replay, head, page}, l.moment())
 		if p.stop {
 			return
 		}
-		var replayErr, headErr error
+		var replayErr, headErr, pageErr error
 		if p.replay >= 0 {
 			replay, replayErr = l.read(ctx, p.replay, replayBytes)
+		}
+		page = nil
+		if p.page >= 0 {
+			page, pageErr = l.read(ctx, p.page, readBytes)
 		}
 		if p.head >= 0 {
 			head, headErr = l.read(ctx, p.head, readBytes)
 		}
-		if err := cmp.Or(replayErr, headErr); err != nil {
+		if err := cmp.Or(replayErr, headErr, pageErr); err != nil {
 			if wake.Pause(ctx, idleAfter) {
 				l.service.route.Logger.Warn("a Pulsar subscription cannot read; will retry", "partition", l.tp,
 					"subscription", s.name, "error", err)
 			}
 			continue
 		}
-		if replay.covers(p.replay) || head.covers(p.head) {
+		if replay.covers(p.replay) || head.covers(p.head) || page.covers(p.page) {
 			continue
 		}
 		if p.wait > 0 || replay != nil || head != nil && len(head.entries) > 0 {
@@ -72,32 +93,47 @@ func (s *subscription) await(from record.Offset, timer *time.Timer) bool {
 	return false
 }
 
-// round delivers all that it can from two windows.
-func (s *subscription) round(replay, head *window) plan {
-	start, _ := s.leader.log.Bounds()
+// round delivers all that it can from the windows.
+func (s *subscription) round(w windows, at moment) plan {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.consumers) == 0 {
 		s.running = false
 		return plan{stop: true}
 	}
-	s.acknowledge(cursor.Range{To: start})
-	p, now := plan{replay: -1, head: -1}, time.Now().UnixMilli()
-	for it, ok := s.delayed.Min(); ok && it.due <= now; it, ok = s.delayed.Min() {
+	s.acknowledgeBefore(at.start)
+	p, dueMs := plan{replay: -1, head: -1}, min(at.nowMs, s.pagesDueMs-1)
+	for it, ok := s.delayed.Min(); ok && it.due <= dueMs; it, ok = s.delayed.Min() {
 		s.enqueue(it)
 	}
 	if s.shared() {
-		p.replay = s.drainAll(replay, head)
+		p.replay = s.drainAll(w.replay, w.head)
 	}
-	if s.advance(head, now) {
+	next := s.next
+	p.page = s.page(w.page, at)
+	if s.advance(w.head, dueMs) {
 		p.head = s.next
 	}
-	if it, ok := s.delayed.Min(); ok {
-		p.wait = time.Duration(min(it.due-now, idleAfter.Milliseconds())) * time.Millisecond
-	} else if s.full() {
-		p.wait = idleAfter
+	if s.next != next && (len(s.pages) > 0 || s.delayed.Len() > 0) { // the pager may have work now
+		wake.Up(s.news)
 	}
+	p.wait = s.nextRound(at.nowMs)
 	return p
+}
+
+// nextRound returns plan.wait.
+func (s *subscription) nextRound(nowMs int64) time.Duration {
+	dueMs := s.pagesDueMs
+	if it, ok := s.delayed.Min(); ok {
+		dueMs = min(dueMs, it.due)
+	}
+	switch {
+	case dueMs == never && !s.full():
+		return 0
+	case dueMs <= nowMs: // a page waits for the consumers
+		return idleAfter
+	}
+	return time.Duration(min(dueMs-nowMs, idleAfter.Milliseconds())) * time.Millisecond
 }
 
 // pick returns the available consumer with the highest priority that has waited longest, or nil.
@@ -172,11 +208,15 @@ func (s *subscription) split(it *item, w *window) {
 	s.acknowledge(cursor.Range{From: from, To: min(it.To, w.to)})
 }
 
-// advance delivers or queues the new entries of a window. It reports whether the consumers want more.
-func (s *subscription) advance(w *window, now int64) bool {
+// advance delivers or queues the new entries of a window. It reports whether the consumers want more. Entries that
+// are due after dueMs are delayed.
+func (s *subscription) advance(w *window, dueMs int64) bool {
 	for {
 		c := s.pick()
 		if c == nil || s.shared() && (s.full() || s.ready.Len() > 0) {
+			return false
+		}
+		if s.stopsAtPage() {
 			return false
 		}
 		if s.next = s.acked.Missing(s.next); !w.covers(s.next) {
@@ -191,7 +231,7 @@ func (s *subscription) advance(w *window, now int64) bool {
 		e := &rest[0]
 		s.acknowledge(cursor.Range{From: s.next, To: e.ID})
 		if s.next = e.End(); s.wanted(e) {
-			s.offer(w, e, c, now)
+			s.offer(w, e, c, dueMs)
 		}
 	}
 }
@@ -210,7 +250,7 @@ func (s *subscription) wanted(e *pulsar.Entry) bool {
 }
 
 // offer delivers or queues a new entry. c is the consumer whose turn it is.
-func (s *subscription) offer(w *window, e *pulsar.Entry, c *consumer, now int64) {
+func (s *subscription) offer(w *window, e *pulsar.Entry, c *consumer, dueMs int64) {
 	it := s.newItem(e)
 	if !s.shared() {
 		if len(c.req.Ranges) > 0 && !c.covers(hashOf(&e.Records[0])) {
@@ -225,7 +265,7 @@ func (s *subscription) offer(w *window, e *pulsar.Entry, c *consumer, now int64)
 	if s.open.Has(it) {
 		return
 	}
-	if s.track(it); it.due > now {
+	if s.track(it); it.due > dueMs {
 		it.move(s.delayed)
 		return
 	}

@@ -80,7 +80,7 @@ func (s *subscription) newItem(e *pulsar.Entry) *item {
 	if !s.shared() {
 		return it
 	}
-	it.due, _ = first.DueAt()
+	it.due = dueOf(e)
 	if v, ok := first.Header(pulsar.ChunkHeader); ok {
 		_, message, _ := bytes.Cut(v, []byte("/"))
 		it.chunk = maphash.Bytes(chunkSeed, message) | 1

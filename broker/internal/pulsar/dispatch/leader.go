@@ -192,13 +192,7 @@ func (l *leader) controlled(f func() error) error {
 func (l *leader) flush() error {
 	var events []cursor.Event
 	for _, s := range l.takeDirty() {
-		s.locked(func() {
-			if len(s.unsaved) > 0 {
-				events = append(events,
-					cursor.Event{Kind: cursor.Acknowledge, Name: s.name, Cursor: cursor.Cursor{Acked: s.unsaved}})
-				s.unsaved = nil
-			}
-		})
+		s.locked(func() { events = append(events, s.takeUnsaved()...) })
 	}
 	if len(events) == 0 {
 		return nil
@@ -207,7 +201,7 @@ func (l *leader) flush() error {
 	if err != nil {
 		for _, e := range events {
 			s := l.subscriptions[e.Name]
-			s.locked(func() { s.save(e.Acked...) })
+			s.locked(func() { s.saveAgain(e) })
 		}
 	}
 	return err

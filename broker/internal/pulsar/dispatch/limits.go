@@ -26,6 +26,10 @@ const (
 	// A subscription tracks up to openMax entries, and openMin if the broker's budget is used up.
 	openMin, openMax = 1000, 200_000
 	itemBytes        = 128
+	// delayedMax of those entries may be scheduled before some move to pages.
+	delayedMax = 50_000
+	// pagesMax limits cursor.Pages.Size of a partition, and of a non-durable subscription.
+	pagesMax = 250_000
 	// outboxBytes is the memory after which a consumer gets no more until it has called Next.
 	outboxBytes = 1 << 20
 )

@@ -30,14 +30,24 @@ type Service struct {
 	// budget bounds the bytes in all outboxes, and separately those of all tracked entries.
 	budget            int64
 	outboxes, tracked atomic.Int64
+
+	delayedMax int
+	pageWrites atomic.Int64
 }
 
-// New returns a service that answers the calls of other brokers. memoryLimit is the broker's, or 0.
-func New(r *route.Router, memoryLimit int64) *Service {
-	s := &Service{route: r, budget: cmp.Or(memoryLimit/16, 256<<20)}
+// New returns a service that answers the calls of other brokers. memoryLimit is the broker's, or 0. delayed, unless it is
+// 0, replaces the number of scheduled entries that a subscription keeps in memory.
+func New(r *route.Router, memoryLimit int64, delayed int) *Service {
+	s := &Service{route: r, budget: cmp.Or(memoryLimit/16, 256<<20), delayedMax: cmp.Or(delayed, delayedMax)}
 	s.handleCalls()
 	return s
 }
+
+// TrackedBytes estimates the memory of the entries that subscriptions track.
+func (s *Service) TrackedBytes() float64 { return float64(s.tracked.Load()) }
+
+// PageWrites counts the evictions and loads of scheduled messages.
+func (s *Service) PageWrites() float64 { return float64(s.pageWrites.Load()) }
 
 // companion is the service of one partition. Its term starts with the first request, so that it costs nothing unused.
 type companion struct {
@@ -77,11 +87,11 @@ func (c *companion) current(s *Service, h *replicas.Replica, log *partition.Repl
 		return nil
 	}
 	if c.terms == nil {
-		topic := s.route.Metadata.Latest().Topic(h.TP.Topic)
-		if topic == nil || int(h.TP.Partition) >= len(topic.Partitions) || topic.Partitions[h.TP.Partition].Group != h.Group {
+		state := s.route.Metadata.Latest()
+		if p := state.Find(h.TP); p == nil || p.Group != h.Group {
 			return nil // the topic was deleted
 		}
-		ledger := pulsar.LedgerOf(topic.Incarnation)
+		ledger := pulsar.LedgerOf(state.Topic(h.TP.Topic).Incarnation)
 		terms := service.NewLeadership(h, func(t *service.Term) (*leader, func()) {
 			return newLeader(s, t, h.TP, ledger, log, &c.Machine), func() {}
 		})

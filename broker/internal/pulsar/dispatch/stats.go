@@ -35,7 +35,7 @@ func (l *leader) describe(ctx context.Context, _ struct{}) (pulsar.Stats, error)
 
 // markDelete equals the last entry's ID exactly if everything is acknowledged. Clients compare the two.
 func (s *subscription) markDelete(last pulsar.LastID) record.Offset {
-	first := s.acked.Missing(0)
+	first := s.firstUnacknowledged()
 	if first > last.Entry+record.Offset(max(last.Index, 0)) || first >= s.leader.log.Offsets().Stable {
 		return last.Entry
 	}
@@ -49,11 +49,12 @@ func (c *consumer) Stats() (stats pulsar.SubscriptionStats) {
 }
 
 func (s *subscription) stats(offsets record.Offsets, consumers ...*consumer) pulsar.SubscriptionStats {
+	paged := s.pages.From(offsets.LogStart).Count()
 	out := pulsar.SubscriptionStats{Name: s.name, Type: s.kind, Durable: s.durable, Counters: s.counters,
-		MarkDelete: s.acked.Missing(0) - 1, ReadPosition: s.acked.Missing(s.next), AckedRanges: len(s.acked),
-		Backlog: s.acked.CountMissing(cursor.Range{From: offsets.LogStart, To: offsets.Stable}),
-		Delayed: int64(s.delayed.Len())}
-	if out.MarkDelete >= 0 {
+		MarkDelete: s.firstUnacknowledged() - 1, ReadPosition: s.acked.Missing(s.next), AckedRanges: len(s.acked),
+		Backlog: s.acked.CountMissing(cursor.Range{From: offsets.LogStart, To: offsets.Stable}) + paged,
+		Delayed: int64(s.delayed.Len()) + paged}
+	if s.acked.Missing(0) > 0 {
 		out.AckedRanges--
 	}
 	_ = json.Unmarshal(s.properties, &out.Properties) // fails only if there are none

@@ -26,14 +26,20 @@ type subscription struct {
 	keepUntil      time.Time // of a non-durable subscription without consumers
 	counters       pulsar.Counters
 
+	pages        cursor.Pages
+	pagesSize    int64
+	pagesDueMs   int64 // no page is due earlier
+	unsavedSpans map[record.Offset]bool
+	pager        pager
+
 	kind      pulsar.Type
 	consumers []*consumer // in order of arrival
 	active    *consumer   // of Exclusive and Failover
 	running   bool
 	sequence  uint64 // numbers consumers and deliveries
 
-	// next is where new entries are read. In the shared types, each entry before it is acknowledged or open. The other
-	// types use open only to remember the sizes of entries.
+	// next is where new entries are read. In the shared types, each entry before it is acknowledged, paged or open. The
+	// other types use open only to remember the sizes of entries.
 	next           record.Offset
 	open           *items
 	ready, delayed *items // ready: for any consumer
@@ -41,9 +47,11 @@ type subscription struct {
 }
 
 func newSubscription(l *leader, name string, durable bool, c cursor.Cursor) *subscription {
-	return &subscription{leader: l, name: name, durable: durable, news: make(chan struct{}, 1), acked: c.Acked,
+	s := &subscription{leader: l, name: name, durable: durable, news: make(chan struct{}, 1),
 		properties: c.Data, open: newItems(byID), ready: newItems(byID), delayed: newItems(byDue),
 		keys: holds{}, chunks: holds{}}
+	s.setCursor(c)
+	return s
 }
 
 func (s *subscription) locked(f func()) {
@@ -172,5 +180,5 @@ func (s *subscription) rewind() {
 	s.open.Clear(false)
 	s.ready.Clear(false)
 	s.delayed.Clear(false)
-	s.next, s.keys, s.chunks = 0, holds{}, holds{}
+	s.next, s.keys, s.chunks, s.pager = 0, holds{}, holds{}, pager{}
 }
