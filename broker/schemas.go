@@ -18,7 +18,8 @@ type schemasAPI interface {
 
 // openSchemas runs before the replicas open, because one of them may be the registry's.
 func (b *Broker) openSchemas(context.Context) error {
-	b.schemas = store.New(b.route, store.Config{Create: b.createSchemaTopic, Now: b.cfg.Seams.Now})
+	b.schemas = store.New(b.route,
+		store.Config{Create: b.createSchemaTopic, Now: b.cfg.Seams.Now, ParsedBytes: b.plan().ParsedSchemas})
 	b.validator = validate.Validator{Registry: b.schemas, Logger: b.log, Rejected: b.metrics.SchemaRejected.Add}
 	b.schemasAPI = b.schemas
 	b.runWhenReady("schema cache", b.schemas.Run)

@@ -146,6 +146,15 @@ func (s *Schema) Text() string { return s.parsed.Text() }
 // Name returns the full name of the Avro type or of the first Protobuf message, or the title of a JSON schema.
 func (s *Schema) Name() string { return s.parsed.Name() }
 
+// MemoryBytes estimates the memory of the parsed schema with its references, which can be many times their text.
+func (s *Schema) MemoryBytes() int {
+	n := 1<<10 + s.parsed.MemoryBytes()
+	for _, ref := range s.refs {
+		n += len(ref.Name) + len(ref.Text)
+	}
+	return n
+}
+
 // Fingerprint is a hash of Type and Text. It does not cover references.
 func (s *Schema) Fingerprint() [32]byte {
 	return sha256.Sum256([]byte(string(s.typ) + "\x00" + s.Text()))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
@@ -27,6 +28,8 @@ type Config struct {
 	// Create creates schemas.Topic.
 	Create func(context.Context) error
 	Now    func() time.Time
+	// ParsedBytes is the memory for parsed schemas. Default 256 MiB.
+	ParsedBytes int64
 }
 
 // Registry is one broker's access to the schema registry. It implements schemas.Registry and schemas.Exporter, and
@@ -43,6 +46,10 @@ func New(router *route.Router, cfg Config) *Registry {
 	r := &Registry{route: router, cfg: cfg,
 		host:  host{metadata: router.Metadata.Latest, current: router.UpToDate, now: cfg.Now, parser: newParser()},
 		cache: cache{subjects: map[subjectKey]*Subject{}, missed: make(chan struct{}, 1)}}
+	r.host.parser.warning = pool.NewWarning(router.Logger, parsedPool)
+	if cfg.ParsedBytes > 0 {
+		r.host.parser.maxBytes = int(cfg.ParsedBytes)
+	}
 	for _, c := range allCalls {
 		c.handle(r)
 	}

@@ -19,8 +19,9 @@ const maxNameBytes = 1000
 
 // Schema is a parsed Avro schema.
 type Schema struct {
-	text string
-	root *node
+	text   string
+	root   *node
+	memory int
 }
 
 // node is a type whose names are resolved. A recursive type forms a cycle.
@@ -52,6 +53,14 @@ func Parse(text string, refs map[string]string) (*Schema, error) {
 	known := names{}
 	if s.root, err = known.resolve(parsed.Root(), ""); err != nil {
 		return nil, err
+	}
+	const valueBytes = 256
+	s.memory = format.JSONMemory(s.text, valueBytes)
+	for _, text := range refs {
+		s.memory += format.JSONMemory(text, valueBytes)
+	}
+	for name := range known {
+		s.memory += len(name)
 	}
 	return s, known.loadDefaults()
 }
@@ -159,6 +168,9 @@ func splitName(full string) (namespace, name string) {
 	i := strings.LastIndexByte(full, '.')
 	return full[:max(i, 0)], full[i+1:]
 }
+
+// MemoryBytes estimates the memory of the schema and its references.
+func (s *Schema) MemoryBytes() int { return s.memory }
 
 // Text returns the stored form.
 func (s *Schema) Text() string { return s.text }

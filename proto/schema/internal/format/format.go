@@ -32,6 +32,7 @@ var (
 type Schema interface {
 	Text() string
 	Name() string
+	MemoryBytes() int
 	Normalized() (string, error)
 	Validate(payload []byte, indexes []int) error
 	ToJSON(payload []byte, indexes []int) ([]byte, error)

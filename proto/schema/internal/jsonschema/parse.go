@@ -26,13 +26,16 @@ const (
 	maxNodes = 10_000
 	// maxAnchors limits dynamic anchors, each of which can extend a chain of references during validation.
 	maxAnchors = 16
+	// subschemaBytes and valueBytes estimate the memory of a compiled subschema and of a JSON value.
+	subschemaBytes, valueBytes = 768, 48
 )
 
 // Schema is a parsed JSON schema.
 type Schema struct {
-	text string
-	refs map[string]string
-	root *lib.Schema
+	text   string
+	refs   map[string]string
+	root   *lib.Schema
+	memory int
 
 	// A validator serves one goroutine at a time. One stays in idle, and the garbage collector may drop the others.
 	idle  atomic.Pointer[validator]
@@ -50,7 +53,7 @@ func Parse(text string, refs map[string]string) (*Schema, error) {
 	if err != nil {
 		return nil, errors.New(strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), baseURL, "")), " "))
 	}
-	s.root = v.root
+	s.root, s.memory = v.root, v.memory
 	s.idle.Store(v)
 	return s, nil
 }
@@ -59,7 +62,8 @@ func (s *Schema) compile(timeout time.Duration) (*validator, error) {
 	v, l, c := new(validator), &loader{schema: s}, lib.NewCompiler()
 	c.DefaultDraft(lib.Draft7)
 	c.UseLoader(l)
-	c.UseRegexpEngine(new(patterns).compile)
+	regexps := new(patterns)
+	c.UseRegexpEngine(regexps.compile)
 	err := limitTime(c, time.Now().Add(timeout))
 	if err != nil {
 		return nil, err
@@ -84,9 +88,11 @@ func (s *Schema) compile(timeout time.Duration) (*validator, error) {
 				return nil, fmt.Errorf("%s: references form a loop or are %w", n.Location, format.ErrTooDeep)
 			}
 			v.meter(n)
+			v.memory += subschemaBytes + 2*len(n.Location)
 			pending = append(append(pending, inPlace(n)...), nested(n)...)
 		}
 	}
+	v.memory += l.memory + regexps.memory
 	return v, nil
 }
 
@@ -156,6 +162,7 @@ func schemas(keywords ...any) (out []*lib.Schema) {
 type loader struct {
 	schema       *Schema
 	nodes, bytes int
+	memory       int
 	anchors      []string
 }
 
@@ -180,6 +187,7 @@ func (l *loader) Load(location string) (any, error) {
 	if l.bytes += len(text); l.bytes > 8*format.MaxBytes {
 		return nil, format.ErrTooComplex
 	}
+	l.memory += format.JSONMemory(text, valueBytes)
 	doc, err := decode([]byte(text))
 	if err != nil {
 		return nil, err
@@ -228,6 +236,9 @@ func (l *loader) survey(v any, location string, idBytes int) error {
 	}
 	return nil
 }
+
+// MemoryBytes estimates the memory of the schema and its references.
+func (s *Schema) MemoryBytes() int { return s.memory }
 
 // Text returns the stored form.
 func (s *Schema) Text() string { return s.text }

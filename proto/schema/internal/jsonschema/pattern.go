@@ -12,6 +12,9 @@ import (
 // maxPatternSize limits the regular expressions of a schema, with counted repetitions written out.
 const maxPatternSize = 200_000
 
+// maxPatternBytes limits their estimated memory, in which each has an overhead of regexpBytes.
+const maxPatternBytes, regexpBytes = 64 << 20, 512
+
 var (
 	escape = regexp.MustCompile(`\\(u[0-9a-fA-F]{4}|.)`)
 	// ecmaOnly matches lookaround, backreferences and large counts, which are valid in JSON Schema but not in RE2.
@@ -45,6 +48,7 @@ func (p *pattern) tooSlowFor(s string) bool { return int64(p.size)*int64(len(s))
 type patterns struct {
 	compiled map[string]*pattern
 	size     int
+	memory   int // estimated, in bytes
 }
 
 func (ps *patterns) compile(source string) (lib.Regexp, error) {
@@ -66,7 +70,9 @@ func (ps *patterns) compile(source string) (lib.Regexp, error) {
 		return nil, err
 	}
 	p.size = expandedSize(tree)
-	if ps.size += p.size; ps.size > maxPatternSize {
+	ps.size += p.size
+	ps.memory += regexpBytes + compiledBytes(tree)
+	if ps.size > maxPatternSize || ps.memory > maxPatternBytes {
 		return nil, errors.New("the schema's regular expressions are too large")
 	}
 	if p.re, err = regexp.Compile(expr); err != nil {
@@ -88,4 +94,17 @@ func expandedSize(re *syntax.Regexp) int {
 		size += expandedSize(sub) * max(1, re.Min, re.Max)
 	}
 	return size
+}
+
+// compiledBytes assumes that each repetition has its own copy of a character class, as it has in an anchored pattern.
+func compiledBytes(re *syntax.Regexp) int {
+	const instructionBytes, runeBytes = 64, 6
+	n := instructionBytes + runeBytes*len(re.Rune)
+	if re.Op == syntax.OpLiteral {
+		n = instructionBytes * len(re.Rune)
+	}
+	for _, sub := range re.Sub {
+		n += compiledBytes(sub) * max(1, re.Min, re.Max)
+	}
+	return n
 }

@@ -16,9 +16,10 @@ const maxSteps = 2_000_000
 
 // validator is a compiled schema that counts its steps. Combined schemas can otherwise take exponential time.
 type validator struct {
-	root  *lib.Schema
-	steps int
-	start time.Time
+	root   *lib.Schema
+	memory int // estimated, in bytes
+	steps  int
+	start  time.Time
 }
 
 // abort is the panic that ends a validation early. The library has no other means of cancellation.
