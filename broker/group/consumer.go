@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/group/assign"
+	"github.com/flotilla-log/flotilla/broker/internal/regexlimit"
 )
 
 // The assignors that members of the newer protocol may ask for. The first is the default.
@@ -165,7 +166,7 @@ func compile(expr string) (*regexp.Regexp, error) {
 		return nil, api.Errorf(api.CodeInvalidRegexp, "the regular expression has %d bytes; %d are allowed", len(expr),
 			regexBytesMax)
 	}
-	if _, err := regexp.Compile(expr); err != nil { // by itself, so that ")(" is none
+	if _, err := regexlimit.Compile(expr); err != nil { // by itself, so that ")(" is none
 		return nil, err
 	}
 	return regexp.Compile("^(?:" + expr + ")$")

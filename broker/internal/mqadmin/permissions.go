@@ -2,12 +2,12 @@ package mqadmin
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/regexlimit"
 )
 
 // permission is a user's regular expressions in a virtual host. A topic permission also has an exchange.
@@ -21,7 +21,7 @@ const (
 // matcher compiles a permission. One that is empty or cannot be compiled matches nothing.
 func matcher(expression string) (matches func(string) bool, ok bool) {
 	if expression != "" && len(expression) <= expressionMax {
-		if re, err := regexp.Compile(expression); err == nil {
+		if re, err := regexlimit.Compile(expression); err == nil {
 			return re.MatchString, true
 		}
 	}

@@ -2,13 +2,13 @@ package kafka
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/regexlimit"
 )
 
 // ListTransactions, versions 0 to 2 (KIP-664), lists the transactions that this broker coordinates. v1: filter by
@@ -16,7 +16,7 @@ import (
 
 func (s *service) listTransactions(ctx context.Context, _ *request, req *kmsg.ListTransactionsRequest) reply {
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
-	pattern, err := regexp.Compile("^(?:" + orEmpty(req.TransactionalIDPattern) + ")$")
+	pattern, err := regexlimit.Compile("^(?:" + orEmpty(req.TransactionalIDPattern) + ")$")
 	if err != nil {
 		resp.ErrorCode = errInvalidRegexp
 		return resp

@@ -13,6 +13,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/regexlimit"
 )
 
 const (
@@ -57,7 +58,7 @@ func paginate(items []object, query url.Values, selected func(object) object) (a
 	if query.Get("use_regex") != "true" {
 		pattern = regexp.QuoteMeta(pattern)
 	}
-	filter, err := regexp.Compile("(?i)" + pattern)
+	filter, err := regexlimit.Compile("(?i)" + pattern)
 	if err != nil {
 		return nil, badRequest("name: %v", err)
 	}
