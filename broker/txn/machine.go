@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/wire"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -22,6 +23,7 @@ import (
 // applied from there.
 type Machine struct {
 	logger hclog.Logger
+	memory *pool.Replica // see Coordinator.ChargeTo
 
 	mu        sync.RWMutex
 	producers map[string]*producer // by transactional ID
@@ -85,7 +87,7 @@ func (m *Machine) step(ev Event, at int64, limits Limits) Result {
 	}
 	p.fresh = false
 	m.producers[p.id] = p
-	m.bytes += p.bytes() - before
+	m.grow(p, p.bytes()-before)
 	if m.observer != nil && len(s.actions) > 0 {
 		m.observer(p, s.actions)
 	}
@@ -100,7 +102,7 @@ func (m *Machine) forget(e *Forget) {
 	for id, p := range m.producers {
 		if p.unused(e.Before) {
 			delete(m.producers, id)
-			m.bytes -= p.bytes()
+			m.grow(p, -p.bytes())
 		}
 	}
 }
@@ -129,9 +131,10 @@ func (m *Machine) Restore(b []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.producers, m.bytes, m.failed = producers, 0, nil
+	m.memory.Reset()
 	for _, p := range producers {
 		p.heard = time.Now()
-		m.bytes += p.bytes()
+		m.grow(p, p.bytes())
 	}
 	return nil
 }
