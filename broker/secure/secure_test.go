@@ -251,6 +251,10 @@ func TestManyStrangers(t *testing.T) {
 			t.Errorf("%d are closed at once", n)
 		}
 		time.Sleep(preauth.Grace)
+		synctest.Wait()
+		if n := count(); n != 10 {
+			t.Errorf("without a further connection, %d are closed", n)
+		}
 		accept()
 		if n := count(); n != 11 || closed(known) || !closed(conns[1]) || closed(conns[len(conns)-1]) {
 			t.Errorf("later, %d are closed; the first one: %t", n, closed(conns[1]))

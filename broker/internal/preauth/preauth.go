@@ -10,6 +10,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 )
 
 const (
@@ -18,7 +22,8 @@ const (
 	// BytesPerBroker is the broker's MaxBytes for all client listeners together. It has room for several large
 	// requests, because gRPC and SQS clients authenticate with their first one.
 	BytesPerBroker = 128 << 20
-	// Grace is how long a new connection is safe from MaxConns.
+	// Grace is how long a new connection is safe from MaxConns. Without it, many clients that reconnect together would
+	// close one another's connections, and none would finish its login.
 	Grace = 2 * time.Second
 )
 
@@ -28,8 +33,11 @@ type Limiter struct {
 	// MaxBytes bounds what the connections have sent.
 	MaxBytes int
 
+	warning *pool.Warning
+
 	mu      sync.Mutex
-	entries list.List // of *Entry, oldest first
+	recheck *time.Timer // runs while more than MaxConns connections are within their Grace
+	entries list.List   // of *Entry, oldest first
 	bytes   int
 }
 
@@ -53,16 +61,31 @@ func (l *Limiter) Enter(conn io.Closer) *Entry {
 func (l *Limiter) enter(e *Entry) (evicted []io.Closer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.MaxConns > 0 && l.entries.Len() >= l.MaxConns {
+	e.element = l.entries.PushBack(e)
+	return l.trim()
+}
+
+// trim evicts the oldest connections beyond MaxConns. It runs again when the Grace of the next one ends.
+func (l *Limiter) trim() (evicted []io.Closer) {
+	for l.MaxConns > 0 && l.entries.Len() > l.MaxConns {
 		oldest := l.entries.Front().Value.(*Entry)
-		if e.since.Sub(oldest.since) < Grace {
+		if left := Grace - time.Since(oldest.since); left > 0 {
+			if l.recheck == nil {
+				l.recheck = time.AfterFunc(left, func() { closeAll(l.trimAgain()) })
+			}
 			break
 		}
 		l.remove(oldest)
 		evicted = append(evicted, oldest.conn)
 	}
-	e.element = l.entries.PushBack(e)
 	return evicted
+}
+
+func (l *Limiter) trimAgain() (evicted []io.Closer) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.recheck = nil
+	return l.trim()
 }
 
 // Received counts bytes from the client. It does nothing after Leave.
@@ -89,6 +112,7 @@ func (l *Limiter) add(e *Entry, n int) (evicted []io.Closer) {
 		}
 		victim := at.Value.(*Entry)
 		l.remove(victim)
+		l.warning.Log()
 		evicted = append(evicted, victim.conn)
 	}
 	return evicted
@@ -117,6 +141,15 @@ func (l *Limiter) Usage() (conns, bytes int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.entries.Len(), l.bytes
+}
+
+// Watch makes the Limiter log when it reaches MaxBytes, and returns its gauge. It is called before Enter.
+func (l *Limiter) Watch(name string, logger hclog.Logger) func() pool.Usage {
+	l.warning = pool.NewWarning(logger, name)
+	return func() pool.Usage {
+		_, bytes := l.Usage()
+		return pool.Usage{Name: name, Used: int64(bytes), Limit: int64(l.MaxBytes)}
+	}
 }
 
 // closeAll runs without the lock, because Close may call Leave.
