@@ -43,6 +43,7 @@ func (b *Broker) serve(context.Context) error {
 			return fmt.Errorf("starting the %s listener: %w", p.Title, err)
 		}
 	}
+	b.watchPools(memory, unauthenticated)
 	for _, l := range b.listeners {
 		b.wg.Go(func() {
 			if err := b.fronts[l.protocol].Serve(l.name, l.socket); err != nil && l.protocol == console.Protocol {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/preauth"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/tlsio"
@@ -18,6 +19,8 @@ type Conns struct {
 	OnClose func(remote net.Addr)
 
 	limited         bool // see Server.Limited
+	shares          connShares
+	warning         *pool.Warning
 	slots           chan struct{}
 	unauthenticated *preauth.Limiter
 	byAddr          sync.Map // net.Addr -> *Conn
@@ -61,6 +64,9 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if l.conns.Len() == cap(l.conns.slots) {
+		l.conns.warning.Log()
+	}
 	select {
 	case l.conns.slots <- struct{}{}:
 	case <-l.closed:
@@ -94,6 +100,7 @@ type Conn struct {
 	known, closed atomic.Bool
 	readsStopped  atomic.Bool
 	tenants       tenantSlots
+	user          atomic.Pointer[api.Principal] // the last one that AdmitTenant accepted
 }
 
 // RemoteAddr is the client's address, also behind a trusted proxy.

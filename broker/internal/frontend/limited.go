@@ -29,7 +29,8 @@ func (b *Budget) Evict(conn io.Closer, after time.Duration) (stop func()) {
 	check = func() {
 		switch after -= step; {
 		case stopped.Load():
-		case after <= 0 && b.waiting.Load() > 0:
+		case after <= 0 && b.wanted():
+			b.warn()
 			_ = conn.Close()
 		default:
 			time.AfterFunc(step, check)
@@ -45,6 +46,7 @@ func (b *Budget) Evict(conn io.Closer, after time.Duration) (stop func()) {
 // ReserveBody charges n bytes for a body that is about to be read, if the server is limited and the client has
 // authenticated. The caller calls arrived when it has read the body.
 func ReserveBody(r *http.Request, memory *Account, n int64) (arrived func(), err error) {
+	memory.UseShareOf(ConnOf(r))
 	c := limitedConn(r)
 	if c == nil || n <= SmallRequest || !c.authenticated() {
 		return func() {}, nil

@@ -128,9 +128,10 @@ func (c *Client) Do(name string, u api.Usage, size int, f func(context.Context, 
 	if err := Throttle(c.ctx, c.broker, u); err != nil {
 		return err
 	}
-	if err := c.server.Memory.Reserve(c.ctx, int64(size), StallTimeout); err != nil {
+	memory := c.server.Memory.ShareOf(c.login.Principal)
+	if err := memory.Reserve(c.ctx, int64(size), StallTimeout); err != nil {
 		return err
 	}
-	defer c.server.Memory.Release(int64(size))
+	defer memory.Release(int64(size))
 	return f(api.WithSession(c.ctx, c.login), c.broker)
 }

@@ -59,6 +59,7 @@ func (c *conn) logIn(session api.Session, response []byte) (err error) {
 		return toException(err, connectionStartOK)
 	}
 	c.nc.Known()
+	c.memory.UseShareOf(session.Principal)
 	c.setSession(session)
 	return nil
 }

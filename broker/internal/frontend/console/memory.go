@@ -17,11 +17,14 @@ func budgetsOf(front *frontend.Server) budgets {
 	if !front.Limited() {
 		return budgets{}
 	}
-	return budgets{front.Memory, frontend.NewBudget(front.Plan.Reads), frontend.NewBudget(front.Plan.Responses)}
+	return budgets{front.Memory, front.NewPool("reads", front.Plan.Reads), front.NewPool("pages", front.Plan.Responses)}
 }
 
 // parseForm charges a form to memory and reads it.
 func parseForm(r *http.Request, memory *frontend.Account) error {
+	if memory.Budget == nil {
+		return r.ParseForm()
+	}
 	size := r.ContentLength
 	if size < 0 || size > formBytes {
 		size = formBytes

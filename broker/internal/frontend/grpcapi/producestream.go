@@ -11,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -42,7 +43,7 @@ func (s *logService) ProduceStream(stream produceServer) error {
 		svc: s, broker: brokerOf(stream.Context()), stream: stream,
 		slots:     semaphore.NewWeighted(int64(s.opts.StreamInflight)),
 		bytes:     semaphore.NewWeighted(int64(s.opts.StreamInflightBytes)),
-		memory:    frontend.Account{Budget: s.memory},
+		memory:    frontend.Account{Budget: grpcdoor.ShareOf(stream.Context(), s.memory)},
 		responses: make(chan sentResponse, s.opts.StreamInflight),
 	}
 	p.aborting, p.abort = context.WithCancel(s.aborting)

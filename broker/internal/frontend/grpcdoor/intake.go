@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -28,8 +27,9 @@ type intake struct {
 	codec encoding.CodecV2
 	// streams holds a stream's message until the handler asks for the next. It is separate from the request budget,
 	// for which the handler may wait meanwhile.
-	streams        *frontend.Budget
-	calls, waiters atomic.Int64
+	streams *frontend.Budget
+	// calls and waiters count the calls in progress, and the messages that wait for memory.
+	calls, waiters *frontend.Budget
 }
 
 // wireStream is the part of gRPC's transport stream that intake uses. gRPC does not promise these methods. Without them
@@ -66,10 +66,11 @@ func (in *intake) method(handle grpc.MethodHandler) grpc.MethodHandler {
 			return handle(srv, ctx, decode, chain)
 		}
 		if frontend.Authenticated(connOf(ctx)) { // other clients must not use up the calls
-			defer in.calls.Add(-1)
-			if in.calls.Add(1) > int64(in.front.Plan.Calls) {
-				return nil, in.cfg.Status(frontend.ErrNoMemory)
+			calls := in.calls.For(connOf(ctx))
+			if err := calls.Reserve(ctx, 1, 0); err != nil {
+				return nil, in.cfg.Status(err)
 			}
+			defer calls.Release(1)
 		}
 		memory := &frontend.Account{Budget: in.front.Memory}
 		defer memory.Close()
@@ -88,10 +89,11 @@ func (in *intake) stream(handle grpc.StreamHandler) grpc.StreamHandler {
 		if !ok || !frontend.Authenticated(connOf(stream.Context())) {
 			return handle(srv, stream)
 		}
-		defer in.calls.Add(-1)
-		if in.calls.Add(1) > int64(in.front.Plan.Calls) {
-			return in.cfg.Status(frontend.ErrNoMemory)
+		calls := in.calls.For(connOf(stream.Context()))
+		if err := calls.Reserve(stream.Context(), 1, 0); err != nil {
+			return in.cfg.Status(err)
 		}
+		defer calls.Release(1)
 		return handle(srv, &intakeStream{ServerStream: stream, in: in, wire: wire, release: func() {}})
 	}
 }
@@ -192,8 +194,12 @@ func (in *intake) reserve(ctx context.Context, memory *frontend.Account, size in
 	if memory.Held() > 0 {
 		timeout = frontend.HoldMax
 	}
-	defer in.waiters.Add(-1)
-	if in.waiters.Add(1) > waitersMax {
+	memory.UseShareOf(connOf(ctx))
+	waiters := in.waiters.For(connOf(ctx))
+	mayWait := waiters.TryAcquire(1)
+	if mayWait {
+		defer waiters.Release(1)
+	} else {
 		timeout = 0
 	}
 	if err := memory.Reserve(ctx, max(memory.Budget.Clamp(size)-memory.Held(), 0), timeout); err != nil {

@@ -40,6 +40,7 @@ func TestIntakeLeavesMessagesWithClients(t *testing.T) {
 		Access: func(api.Caller) api.Broker { return nil }, Memory: frontend.NewBudget(budget), Plan: memlimit.For(64 << 20),
 	})
 	s := Handle(front, Config{Status: func(err error) error { return err }, MaxRequestBytes: budget})
+	waiters := s.intake.waiters.Watch("waiters", front.Logger)
 	service, large := health.NewServer(), &healthpb.HealthCheckRequest{Service: strings.Repeat("x", 1<<20)}
 	service.SetServingStatus(large.Service, healthpb.HealthCheckResponse_SERVING)
 	healthpb.RegisterHealthServer(s, service)
@@ -70,7 +71,7 @@ func TestIntakeLeavesMessagesWithClients(t *testing.T) {
 	for range callers {
 		wg.Go(func() { check(large, codes.OK) })
 	}
-	for s.intake.waiters.Load() < callers && frontend.Pause(ctx, time.Millisecond) {
+	for waiters().Used < callers && frontend.Pause(ctx, time.Millisecond) {
 	}
 	check(&healthpb.HealthCheckRequest{}, codes.OK)
 	if n := sent.Load(); n > 1<<20 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 )
 
 // smallRequest is the size up to which a unary call is not charged to the memory budget. Heartbeats and the calls of
@@ -68,12 +69,15 @@ func Handle(front *frontend.Server, cfg Config, opts ...grpc.ServerOption) *Serv
 	s.Unsent.watch(front.Conns)
 	s.Unsent.deliveries = front.Deliveries
 	s.Recovery = Recovery{Panics: front.Panics, Task: front.Name, Unsent: s.Unsent}
+	front.Pools = append(front.Pools, func() pool.Usage { return s.Unsent.usage(front.Name + "_responses") })
 	codec := Codec(s.Unsent)
 	if cfg.Codec != nil {
 		codec = cfg.Codec(codec)
 	}
 	if front.Limited() {
-		s.intake = &intake{Server: s, codec: s.Recovery.Codec(codec), streams: frontend.NewBudget(front.Plan.StreamMessages)}
+		s.intake = &intake{Server: s, codec: s.Recovery.Codec(codec),
+			streams: front.NewPool("stream_messages", front.Plan.StreamMessages),
+			calls:   front.NewSlots("calls", int64(front.Plan.Calls)), waiters: frontend.NewBudget(waitersMax)}
 	}
 	s.Server = grpc.NewServer(append([]grpc.ServerOption{
 		grpc.Creds(Credentials()),
@@ -130,13 +134,17 @@ func (s *Server) run(
 	}
 	message, _ := req.(proto.Message)
 	if size := int64(proto.Size(message)); size > smallRequest && ctx.Value(chargedKey{}) == nil {
-		if err := s.front.Memory.Reserve(ctx, size, frontend.HoldMax); err != nil {
+		memory := ShareOf(ctx, s.front.Memory)
+		if err := memory.Reserve(ctx, size, frontend.HoldMax); err != nil {
 			return nil, s.cfg.Status(err)
 		}
-		defer s.front.Memory.Release(size)
+		defer memory.Release(size)
 	}
 	if usage == api.UsesFetch {
 		return s.door.Waiting(ctx, session, req, handle)
 	}
 	return handle(ctx, req)
 }
+
+// ShareOf returns the share of a budget that belongs to the user of a call's connection.
+func ShareOf(ctx context.Context, b *frontend.Budget) *frontend.Budget { return b.For(connOf(ctx)) }

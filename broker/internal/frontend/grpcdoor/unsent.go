@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/preauth"
 )
 
@@ -53,6 +54,12 @@ func (u *Unsent) Listen(l net.Listener, connections int) net.Listener {
 	conns := frontend.NewConns(connections, &preauth.Limiter{MaxBytes: preauth.BytesPerBroker})
 	u.watch(conns)
 	return conns.Listener(l)
+}
+
+func (u *Unsent) usage(name string) pool.Usage {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return pool.Usage{Name: name, Used: u.used, Limit: u.limit}
 }
 
 func (u *Unsent) watch(conns *frontend.Conns) {

@@ -85,6 +85,7 @@ func (q *request) run() error {
 	if err := frontend.AdmitTenant(frontend.ConnOf(q.Request), session.Principal); err != nil {
 		return err
 	}
+	q.memory.Budget = front.Memory.ShareOf(session.Principal)
 	defer func(began time.Time) { front.OnRequest(q.call.name, time.Since(began)) }(time.Now())
 	ctx, release := front.WhileValid(q.Context(), session)
 	defer release()

@@ -83,6 +83,9 @@ func (c *Conn) awaitWriter() error {
 
 // Hold waits until n more bytes of the client's input may be in memory.
 func (c *Conn) Hold(n int) error {
+	if session := c.session.Load(); session != nil {
+		c.memory.UseShareOf(session.Principal)
+	}
 	if limit, ok := c.memory.Fits(int64(n)); !ok {
 		return Errorf(LimitExceeded, "the connection's uncommitted and incomplete messages exceed %d bytes", limit)
 	}

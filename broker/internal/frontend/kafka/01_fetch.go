@@ -86,27 +86,27 @@ func (s *service) fetchInto(ctx context.Context, r *request, req *kmsg.FetchRequ
 // records, waits for room and fetches again. After StallTimeout it gives up and returns no records: the client will ask
 // again.
 func (s *service) fetchHeld(ctx context.Context, asked api.FetchRequest) ([]api.FetchResult, holding, error) {
-	h := holding{from: s.responses}
+	h := holding{from: s.responses.ShareOf(s.caller.Principal)}
 	results, err := s.broker.Fetch(ctx, asked)
 	n := recordBytes(results)
 	if err != nil || n == 0 {
 		return results, h, err
 	}
-	if s.responses.TryAcquire(n) {
+	if h.from.TryAcquire(n) {
 		h.bytes = n
 		return results, h, nil
 	}
-	n = min(n, s.opts.MaxResponseBytes)
+	n = h.from.Clamp(n)
 	waiting, cancel := context.WithTimeout(ctx, s.opts.StallTimeout)
 	defer cancel()
 	dropRecords(results)
-	if s.responses.Acquire(waiting, n) != nil {
+	if h.from.Acquire(waiting, n) != nil {
 		return results, h, ctx.Err()
 	}
 	h.bytes = n
 	asked.MaxBytes, asked.MaxWait = int(n), 0
-	panics.Cleanup(func() { results, err = s.broker.Fetch(ctx, asked) }, func() { s.responses.Release(n) })
-	if s.responses.Clamp(recordBytes(results)) > n { // the log has changed, and the first batch is a larger one
+	panics.Cleanup(func() { results, err = s.broker.Fetch(ctx, asked) }, func() { h.from.Release(n) })
+	if h.from.Clamp(recordBytes(results)) > n { // the log has changed, and the first batch is a larger one
 		dropRecords(results)
 	}
 	return results, h, err

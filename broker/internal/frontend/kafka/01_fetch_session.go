@@ -2,13 +2,16 @@ package kafka
 
 import (
 	"container/list"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -31,6 +34,8 @@ const (
 	sessionEvictable = 2 * time.Minute
 	// sessionPartitionBytes is the memory that a partition of a session takes, besides the name of its topic.
 	sessionPartitionBytes = 384
+	// sessionBytesMin is the least that a session is charged, because its map begins with room for eight partitions.
+	sessionBytesMin = 512
 )
 
 // sessionKey names a partition in a session: by the topic's name or by its ID, never by both.
@@ -46,8 +51,8 @@ type sessionPartition struct {
 	offsets record.Offsets // noOffsets: to be told again
 }
 
-// fetchSession is one client's session. mu guards epoch, parts, order and bytes; sessionCache.mu guards the fields
-// below them. sessionCache.mu may be taken while mu is held, but not the other way round.
+// fetchSession is one client's session. mu guards epoch, parts, peak, order and bytes; sessionCache.mu guards the
+// fields below them. sessionCache.mu may be taken while mu is held, but not the other way round.
 type fetchSession struct {
 	id     int32
 	byID   bool
@@ -56,6 +61,7 @@ type fetchSession struct {
 	mu    sync.Mutex
 	epoch int32 // of the next request
 	parts map[sessionKey]*list.Element
+	peak  int // the most entries that parts has had
 	// order has the partitions in the order in which they are fetched. Those that gave data go to its end, so that all
 	// get their turn where a response has not room for all.
 	order *list.List
@@ -72,6 +78,7 @@ type sessionCache struct {
 	slots    int
 	maxBytes int64
 	now      func() time.Time
+	warning  *pool.Warning
 
 	mu       sync.Mutex
 	sessions map[int32]*fetchSession
@@ -187,10 +194,15 @@ func (s *fetchSession) change(req *kmsg.FetchRequest) {
 	for _, t := range targetsOf(req) {
 		s.set(t, noOffsets)
 	}
+	s.peak = max(s.peak, len(s.parts))
 	for i := range req.ForgottenTopics {
 		for _, p := range req.ForgottenTopics[i].Partitions {
 			s.forget(sessionKey{req.ForgottenTopics[i].Topic, req.ForgottenTopics[i].TopicID, p})
 		}
+	}
+	if len(s.parts) < s.peak/2 { // a map keeps the memory of deleted entries
+		s.parts = maps.Collect(maps.All(s.parts))
+		s.peak = len(s.parts)
 	}
 }
 
@@ -213,6 +225,8 @@ func (s *fetchSession) forget(k sessionKey) {
 		delete(s.parts, k)
 	}
 }
+
+func (s *fetchSession) cost() int64 { return max(s.bytes, sessionBytesMin) }
 
 func sessionCost(t *fetchTarget) int64 { return sessionPartitionBytes + int64(len(t.topic)) }
 
@@ -281,8 +295,9 @@ func (c *sessionCache) create(f *sessionFetch, got []fetchedPartition) int32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.created = c.now()
-	s.used, s.partitions, s.charged = s.created, len(s.parts), s.bytes
+	s.used, s.partitions, s.charged = s.created, len(s.parts), s.cost()
 	if !c.makeRoom(s) {
+		c.warning.Log("tenant", s.tenant.Name())
 		return 0
 	}
 	for s.id == 0 || c.sessions[s.id] != nil {
@@ -337,8 +352,8 @@ func (c *sessionCache) touch(s *fetchSession) bool {
 	if c.sessions[s.id] != s {
 		return false
 	}
-	c.bytes += s.bytes - s.charged
-	s.used, s.partitions, s.charged = c.now(), len(s.parts), s.bytes
+	c.bytes += s.cost() - s.charged
+	s.used, s.partitions, s.charged = c.now(), len(s.parts), s.cost()
 	if c.bytes > c.maxBytes {
 		c.removeLocked(s)
 		return false
@@ -364,4 +379,13 @@ func (c *sessionCache) size() (sessions int, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.sessions), c.bytes
+}
+
+// watch makes the cache log when it has no room for a session, and returns its gauge.
+func (c *sessionCache) watch(name string, logger hclog.Logger) func() pool.Usage {
+	c.warning = pool.NewWarning(logger, name)
+	return func() pool.Usage {
+		_, bytes := c.size()
+		return pool.Usage{Name: name, Used: bytes, Limit: c.maxBytes}
+	}
 }

@@ -60,6 +60,11 @@ func (s *service) shareFetch(ctx context.Context, r *request, req *kmsg.ShareFet
 			text(fmt.Sprintf("a share session is limited to %d partitions", sharePartsMax))
 		return out
 	}
+	if err := session.charge(ctx); err != nil {
+		session.parts = map[sharePart]struct{}{}
+		out.ErrorCode, out.ErrorMessage = errShareSessionLimit, text("the memory for share sessions is used up")
+		return out
+	}
 	if len(a.acks) > 0 && req.ShareSessionEpoch == shareEpochNew {
 		out.ErrorCode, out.ErrorMessage = errInvalidRequest,
 			text("the first request of a share session must not contain acknowledgements")
@@ -206,15 +211,16 @@ func (a *shareAnswer) fetch(ctx context.Context, req *kmsg.ShareFetchRequest, ou
 // reserve waits for the memory that the records take. If the client has left, the end of its connection lets others
 // have them.
 func (a *shareAnswer) reserve(ctx context.Context, out *shareReply, err error) error {
-	n := min(out.held.bytes, a.s.opts.MaxResponseBytes)
+	responses := a.s.responses.ShareOf(a.s.caller.Principal)
+	n := responses.Clamp(out.held.bytes)
 	out.held = holding{}
 	if n == 0 || err != nil {
 		return err
 	}
-	if err := a.s.responses.Acquire(ctx, n); err != nil {
+	if err := responses.Acquire(ctx, n); err != nil {
 		return err
 	}
-	out.held = holding{a.s.responses, n}
+	out.held = holding{responses, n}
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
 )
 
@@ -21,6 +22,8 @@ const (
 	shareSessionsMax = 16
 	// sharePartsMax bounds the partitions of a session. A client names those that this broker leads.
 	sharePartsMax = 10_000
+	// shareSessionBytes and sharePartBytes are the memory of a session without its names, and of each partition.
+	shareSessionBytes, sharePartBytes = 512, 48
 )
 
 // shareMember names a session.
@@ -39,6 +42,20 @@ type shareSession struct {
 	lock  time.Duration
 	parts map[sharePart]struct{}                         // to read from
 	held  map[api.TopicPartition]*delivery.Window[int64] // by offset: what the member has
+
+	memory frontend.Account
+	// partsCharged is the most partitions that the session has had, because a map does not shrink.
+	partsCharged int
+}
+
+// charge reserves memory for the partitions that have been added.
+func (s *shareSession) charge(ctx context.Context) error {
+	more := max(len(s.parts)-s.partsCharged, 0)
+	err := s.memory.Reserve(ctx, int64(more)*sharePartBytes, 0)
+	if err == nil {
+		s.partsCharged += more
+	}
+	return err
 }
 
 // shareSession finds the session that a request is about, and says which error the request gets if there is none. Only
@@ -66,6 +83,10 @@ func (c *conn) shareSession(key shareMember, epoch int32) (*shareSession, int16)
 	case epoch == shareEpochNew && s == nil:
 		s = &shareSession{group: key.group, parts: map[sharePart]struct{}{},
 			held: map[api.TopicPartition]*delivery.Window[int64]{}}
+		s.memory.Budget = c.s.shareSessions.For(c.nc)
+		if err := s.memory.Reserve(c.ctx, int64(shareSessionBytes+len(key.group)+len(key.member)), 0); err != nil {
+			return nil, errShareSessionLimit
+		}
 		if c.shares == nil {
 			c.shares = map[shareMember]*shareSession{}
 		}
@@ -76,6 +97,7 @@ func (c *conn) shareSession(key shareMember, epoch int32) (*shareSession, int16)
 		clear(s.parts) // the member begins anew, and still has its records
 	case epoch == shareEpochEnd:
 		delete(c.shares, key)
+		s.memory.Close()
 		return s, errNone
 	case epoch != s.epoch:
 		return nil, errInvalidShareSessionEpoch
@@ -189,6 +211,7 @@ func (c *conn) endShares() {
 	ctx, cancel := context.WithTimeout(c.s.aborting, callTimeout)
 	defer cancel()
 	for _, s := range c.shares {
+		s.memory.Close()
 		s.release(ctx, c.service.Load().broker)
 	}
 }

@@ -36,9 +36,9 @@ func changeTopics[T any](
 		answers[i] = make(chan T, 1)
 	}
 	size := int64(max(r.size, changeMemory))
-	if s.front.Memory.TryAcquire(size) || s.front.Memory.Acquire(inTime, size) == nil {
+	if r.memory.TryAcquire(size) || r.memory.Acquire(inTime, size) == nil {
 		s.front.Go(func() {
-			defer s.front.Memory.Release(size)
+			defer r.memory.Release(size)
 			ctx, cancel := context.WithTimeout(s.aborting, changeWait)
 			defer cancel()
 			var g errgroup.Group

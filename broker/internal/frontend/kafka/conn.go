@@ -52,6 +52,7 @@ type conn struct {
 	answers  chan *answer
 	inflight *semaphore.Weighted
 	bytes    *semaphore.Weighted
+	memory   *frontend.Budget // the share for the request that is being read; belongs to read
 
 	// session says who the client is. Its zero value is a client that has not logged in. read sets it before the first
 	// request; from then on it belongs to process. known tells read that the client has logged in. unwatch ends the
@@ -217,12 +218,13 @@ func (c *conn) next() (*request, error) {
 	if err := c.bytes.Acquire(c.ctx, int64(size)); err != nil {
 		return nil, errStopped
 	}
+	c.memory = c.s.front.Memory.For(c.nc)
 	body, err := c.readBody(h.key, size-fixedHeader)
 	if err != nil {
 		c.bytes.Release(int64(size))
 		return nil, err
 	}
-	r := &request{header: h, conn: c, size: size, came: time.Now()}
+	r := &request{header: h, conn: c, size: size, memory: c.memory, came: time.Now()}
 	if err := c.s.front.Panics.Call(panics.Kafka, "decode", func() error { return c.parse(r, body) }); err != nil {
 		c.release(r)
 		return nil, err
@@ -297,13 +299,13 @@ func (c *conn) readBody(key int16, n int) ([]byte, error) {
 	for len(body) < n {
 		grown := nextSize(len(body), n)
 		if err := c.charge(int64(grown - len(body))); err != nil {
-			c.s.front.Memory.Release(charged)
+			c.memory.Release(charged)
 			return nil, err
 		}
 		charged += int64(grown - len(body))
 		next := make([]byte, grown)
 		if err := c.fill(next[copy(next, body):]); err != nil {
-			c.s.front.Memory.Release(charged)
+			c.memory.Release(charged)
 			return nil, err
 		}
 		body = next
@@ -325,11 +327,11 @@ func (c *conn) readReserved(n int, cost int64) ([]byte, error) {
 		return nil, err
 	}
 	if cost > 0 && c.in.Buffered() < n {
-		defer c.s.front.Memory.Evict(c.nc, frontend.TransferTime(cost))()
+		defer c.memory.Evict(c.nc, frontend.TransferTime(cost))()
 	}
 	body := make([]byte, n)
 	if err := c.fill(body); err != nil {
-		c.s.front.Memory.Release(cost)
+		c.memory.Release(cost)
 		return nil, err
 	}
 	return body, nil
@@ -359,14 +361,14 @@ func (c *conn) fill(b []byte) error {
 }
 
 func (c *conn) charge(n int64) error {
-	return c.s.front.Memory.Reserve(c.ctx, n, c.s.opts.StallTimeout)
+	return c.memory.Reserve(c.ctx, n, c.s.opts.StallTimeout)
 }
 
 // release gives back the memory that a request has taken. It is called as soon as the request is answered, not when the
 // answer was sent: a client that does not take its answers holds no memory of requests.
 func (c *conn) release(r *request) {
 	r.msg = nil
-	c.s.front.Memory.Release(c.cost(r.key, r.size))
+	r.memory.Release(c.cost(r.key, r.size))
 	c.bytes.Release(int64(r.size))
 }
 

@@ -27,6 +27,8 @@ type Server struct {
 	responses *frontend.Budget
 	// sessions are the fetch sessions of all connections.
 	sessions *sessionCache
+	// shareSessions bounds the share sessions of all connections, in bytes.
+	shareSessions *frontend.Budget
 	// stopping and aborting are those of front.
 	stopping, aborting context.Context
 
@@ -47,9 +49,11 @@ func newServer(front *frontend.Server, opts Options) *Server {
 	opts = opts.withDefaults()
 	s := &Server{
 		front: front, opts: opts, log: front.Logger, stopping: front.Stopping, aborting: front.Aborting,
-		responses: frontend.NewBudget(opts.MaxResponseBytes), conns: map[*conn]struct{}{},
-		sessions: newSessionCache(opts.MaxFetchSessions, opts.MaxFetchSessionBytes),
+		responses: front.NewPool("responses", opts.MaxResponseBytes), conns: map[*conn]struct{}{},
+		sessions:      newSessionCache(opts.MaxFetchSessions, opts.MaxFetchSessionBytes),
+		shareSessions: front.NewPool("share_sessions", opts.MaxFetchSessionBytes),
 	}
+	front.Pools = append(front.Pools, s.sessions.watch(front.Name+"_fetch_sessions", s.log))
 	front.Clients = func() (all []frontend.ClientInfo) {
 		s.mu.Lock()
 		defer s.mu.Unlock()

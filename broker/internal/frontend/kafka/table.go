@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -39,6 +40,8 @@ type request struct {
 	msg  kmsg.Request
 	size int // bytes received
 	came time.Time
+	// memory is the share that size is charged to.
+	memory *frontend.Budget
 }
 
 // entry is one API.

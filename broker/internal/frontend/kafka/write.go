@@ -48,7 +48,7 @@ func (c *conn) send(a *answer) error {
 	pieces := a.encode()
 	if _, holds := a.reply.(holder); holds && c.s.front.Limited() {
 		size := binary.BigEndian.Uint32(pieces[0])
-		defer c.s.responses.Evict(c.nc, frontend.TransferTime(int64(size)))()
+		defer c.s.responses.For(c.nc).Evict(c.nc, frontend.TransferTime(int64(size)))()
 	}
 	return c.sendPieces(pieces)
 }

@@ -78,7 +78,7 @@ func (c *conn) read() (*frame, error) {
 			return nil, err
 		}
 		if size > c.in.Buffered() {
-			defer c.server.Memory.Evict(c.nc, frontend.TransferTime(int64(size)))()
+			defer c.memory.Budget.Evict(c.nc, frontend.TransferTime(int64(size)))()
 		}
 	}
 	buffer := borrow(size)
@@ -103,7 +103,7 @@ func (c *conn) reserve(f *frame, size int) error {
 		}
 		f.pending += more
 	}
-	if more := c.server.Memory.Clamp(total) - f.reserved; more > 0 {
+	if more := c.memory.Budget.Clamp(total) - f.reserved; more > 0 {
 		timeout := frontend.StallTimeout
 		if f.reserved > 0 { // others may be waiting for what this frame has
 			timeout = frontend.TransferTime(more)

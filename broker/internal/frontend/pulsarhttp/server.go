@@ -44,7 +44,7 @@ type server struct {
 
 func start(front *frontend.Server, h frontend.Host) error {
 	login, err := frontend.NewHTTPLogin(front, h, listener, hostsFlag)
-	s := &server{front: front, host: h, admin: admin.New(front, h), login: login, slots: frontend.NewBudget(slots)}
+	s := &server{front: front, host: h, admin: admin.New(front, h), login: login, slots: front.NewSlots("slots", slots)}
 	mux := http.NewServeMux()
 	for _, route := range routes() {
 		mux.HandleFunc(route.pattern, func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, route) })
@@ -79,12 +79,13 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request, route route) {
 	broker := s.front.Access(api.Caller{
 		Principal: session.Principal, ClientID: protocolName, Host: frontend.HostOf(r.RemoteAddr), Listener: listener})
 	q := &request{Request: r, server: s, broker: broker, ctx: ctx, tenant: r.PathValue("tenant"),
-		memory: frontend.Account{Budget: s.front.Memory}, slot: frontend.Account{Budget: s.slots}}
+		memory: frontend.Account{Budget: s.front.Memory.ShareOf(session.Principal)},
+		slot:   frontend.Account{Budget: s.slots.ShareOf(session.Principal)}}
 	defer q.memory.Close()
 	defer q.slot.Close()
 	result, err := q.run(route.handle)
 	q.memory.Release(q.memory.Held())
-	defer s.slots.Evict(frontend.ConnOf(r), frontend.TransferTime(bodyBytesMax))()
+	defer q.slot.Budget.Evict(frontend.ConnOf(r), frontend.TransferTime(bodyBytesMax))()
 	respond(w, result, err)
 }
 

@@ -44,7 +44,7 @@ type server struct {
 func start(front *frontend.Server, h frontend.Host) error {
 	login, err := frontend.NewHTTPLogin(front, h, listener, hostsFlag)
 	front.HandleHTTP(frontend.HTTP{
-		Handler: &server{front: front, version: h.Version, slots: frontend.NewBudget(slots), login: login},
+		Handler: &server{front: front, version: h.Version, slots: front.NewSlots("slots", slots), login: login},
 		NotReady: func(w http.ResponseWriter, r *http.Request, err error) {
 			respond(w, r, nil, unavailable.Errorf("%v", err))
 		},
@@ -71,12 +71,13 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	broker := s.front.Access(api.Caller{
 		Principal: session.Principal, ClientID: protocolName, Host: frontend.HostOf(r.RemoteAddr), Listener: listener})
 	q := &request{Request: r, Registry: schemas.Client(broker), broker: broker, server: s, ctx: ctx,
-		memory: frontend.Account{Budget: s.front.Memory}, slot: frontend.Account{Budget: s.slots}}
+		memory: frontend.Account{Budget: s.front.Memory.ShareOf(session.Principal)},
+		slot:   frontend.Account{Budget: s.slots.ShareOf(session.Principal)}}
 	defer q.memory.Close()
 	defer q.slot.Close()
 	result, err := q.run(route)
 	q.memory.Release(q.memory.Held())
-	defer s.slots.Evict(frontend.ConnOf(r), frontend.TransferTime(bodyBytesMax))()
+	defer q.slot.Budget.Evict(frontend.ConnOf(r), frontend.TransferTime(bodyBytesMax))()
 	respond(w, r, result, err)
 }
 

@@ -1,0 +1,24 @@
+package broker
+
+import (
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
+	"github.com/flotilla-log/flotilla/broker/internal/preauth"
+)
+
+// watchPools gives the pools that clients share their metrics and warnings. It runs before the listeners accept.
+func (b *Broker) watchPools(requests *frontend.Budget, unauthenticated *preauth.Limiter) {
+	pools := []func() pool.Usage{
+		requests.Watch("requests", b.log), unauthenticated.Watch("unauthenticated", b.log),
+		b.groupMemory.Usage, b.txnMemory.Usage, b.schemas.ParsedUsage,
+	}
+	for _, s := range b.fronts {
+		pools = append(pools, s.Watch()...)
+	}
+	b.metrics.LookAtPools(func() (all []pool.Usage) {
+		for _, usage := range pools {
+			all = append(all, usage())
+		}
+		return all
+	})
+}
