@@ -16,8 +16,8 @@ import (
 // that history.
 //
 //  1. The leader notes the offset before TopicsChanged returns, so later messages get the new TTL.
-//  2. Until a new leader has confirmed its policy, it replicates nothing, and dates any change to the start of its term.
-//     If a leader fails before it has replicated a change, the change therefore takes effect with the next term.
+//  2. Until a new leader has confirmed its policy, it replicates nothing, and dates any change to the start of its
+//     term. A change that the previous leader has not replicated therefore takes effect there.
 //  3. A queue without a history has always had its present TTL, unless the policy is Adopted.
 
 const (

@@ -36,6 +36,8 @@ func queueJSON(s mq.QueueStatus, policies []mq.Policy) object {
 		if s.Settings.KeepDeadLetters {
 			o["messages"] = s.Ready + s.Unacknowledged + s.Dead
 			o["messages_dlx"] = s.Dead
+		} else if kind == "quorum" {
+			o["messages_dlx"] = 0
 		}
 	}
 	return o
