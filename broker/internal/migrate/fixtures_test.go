@@ -86,6 +86,9 @@ var kinds = []kind{
 	{"growth", feature.Elasticity, writeGrowth, checkGrowth},
 	{"keys", feature.KeyIndex, writeKeys, checkKeys},
 	{"retention-policy", feature.QueuePolicies, writeRetentionPolicy, checkRetentionPolicy},
+	{"queue-policies", feature.QueuePolicies, writeQueuePolicies, checkQueuePolicies},
+	{"skipped", feature.SelectorBacklogs, writeSkipped, checkSkipped},
+	{"mqtt-order", feature.MQTTOrder, writeMQTTOrder, checkMQTTOrder},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
