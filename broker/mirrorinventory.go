@@ -14,7 +14,7 @@ import (
 
 // uncopiedState has an entry for each kind of state that mirrors do not copy.
 func (b *Broker) uncopiedState() []links.Inventory {
-	return []links.Inventory{b.uncopiedCursors, b.uncopiedQueues, uncopiedShards, b.uncopiedObjects}
+	return []links.Inventory{b.uncopiedCursors, b.uncopiedMQTT, b.uncopiedQueues, uncopiedShards, b.uncopiedObjects}
 }
 
 func (b *Broker) uncopiedCursors(ctx context.Context, topics []*metadata.Topic) (items []string, _ error) {
@@ -37,6 +37,22 @@ func (b *Broker) uncopiedCursors(ctx context.Context, topics []*metadata.Topic) 
 		}
 	}
 	err := g.Wait()
+	return items, err
+}
+
+func (b *Broker) uncopiedMQTT(ctx context.Context, topics []*metadata.Topic) (items []string, _ error) {
+	names := make([]string, len(topics))
+	for i, t := range topics {
+		names[i] = t.Name
+	}
+	stored, err := b.mqtt.StateIn(ctx, names)
+	if stored.Sessions > 0 {
+		items = append(items, fmt.Sprintf("MQTT sessions (%d, such as %q)", stored.Sessions, stored.FirstClientID))
+	}
+	if stored.Retained > 0 {
+		items = append(items,
+			fmt.Sprintf("retained MQTT messages (%d, such as %.256q)", stored.Retained, stored.FirstRetainedTopic))
+	}
 	return items, err
 }
 
