@@ -19,6 +19,7 @@ func (b *Broker) openMQTT(context.Context) error {
 		Now: b.cfg.Seams.Now, Believed: b.believedNow, MemoryLimit: b.plan().Limit})
 	b.mqttAPI = b.mqtt
 	b.metrics.LookAtMQTT(b.mqtt.Usage)
+	b.metrics.LookAtPools(b.mqtt.Pools)
 	b.closers = append(b.closers, b.mqtt.Close)
 	return nil
 }

@@ -19,7 +19,6 @@ var (
 		"budget", "tenant")
 	mqttRefusals = mqttDesc("mqtt_budget_refusals_total",
 		"MQTT connections, subscriptions, messages and deliveries that were refused because a budget was full.")
-	mqttSubscribed = mqttDesc("mqtt_subscription_bytes", "Estimated memory of the MQTT subscriptions at this broker.")
 )
 
 func mqttDesc(name, help string, labels ...string) *prometheus.Desc {
@@ -33,9 +32,7 @@ type mqttCollector struct{ look func() mqtt.Usage }
 
 // Describe implements prometheus.Collector.
 func (mqttCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{
-		mqttSessions, mqttWaiting, mqttBudget, mqttTenantBudget, mqttRefusals, mqttSubscribed,
-	} {
+	for _, d := range []*prometheus.Desc{mqttSessions, mqttWaiting, mqttBudget, mqttTenantBudget, mqttRefusals} {
 		ch <- d
 	}
 }
@@ -47,7 +44,6 @@ func (c mqttCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	u := c.look()
 	ch <- prometheus.MustNewConstMetric(mqttRefusals, prometheus.CounterValue, float64(u.Refusals))
-	gauge(mqttSubscribed, float64(u.SubscriptionBytes))
 	if u.State == nil {
 		return
 	}

@@ -187,8 +187,9 @@ func (ts *Topics) planTopic(
 }
 
 func (ts *Topics) describePlan(cmd *metadata.CreateTopic) api.TopicDescription {
+	planned := metadata.Topic{Name: cmd.Name, Settings: cmd.Settings}
 	d := api.TopicDescription{Name: cmd.Name, ReplicationFactor: cmd.ReplicationFactor,
-		Settings: ts.cfg.Describe(cmd.Settings, cmd.ReplicationFactor)}
+		Settings: planned.WithOwnDefaults(ts.cfg.Describe(cmd.Settings, cmd.ReplicationFactor))}
 	for i, brokers := range cmd.Assignment {
 		d.Partitions = append(d.Partitions, api.PartitionDescription{
 			Partition: int32(i), Leader: api.NoBroker, LeaderEpoch: -1, Replicas: brokers, LogStart: -1, HighWatermark: -1,
@@ -413,7 +414,7 @@ func (ts *Topics) DescribeTopic(ctx context.Context, name string) (api.TopicDesc
 	}
 	d := api.TopicDescription{
 		Name: t.Name, ID: t.ID, Internal: t.Internal, ReplicationFactor: t.ReplicationFactor,
-		Settings: ts.cfg.Describe(t.Settings, t.ReplicationFactor),
+		Settings: t.WithOwnDefaults(ts.cfg.Describe(t.Settings, t.ReplicationFactor)),
 	}
 	statuses := ts.route.Statuses(ctx, t.Partitions)
 	for i, p := range t.Partitions {

@@ -55,8 +55,7 @@ func DeleteSessions(ctx context.Context, b api.Broker, req DeleteRequest) ([]str
 // Usage has one broker's figures for the metrics.
 type Usage struct {
 	// Refusals counts the requests that a full budget has refused.
-	Refusals          int64
-	SubscriptionBytes int64
+	Refusals int64
 	// State is nil unless the broker is the coordinator.
 	State *StateUsage
 }

@@ -11,7 +11,7 @@ import (
 
 // headerOrigin ties a record's other headers to the topic, key and value with which the broker stored them. It tells
 // the original from the output of an application that keeps headers. It is no signature: a user who may write to the
-// topic can compute it. It omits the topic's ID and the offset, so that it stays valid in mirrors and restored clusters.
+// topic can compute it. It omits the topic's ID and the offset, so it stays valid after mirroring or a restore.
 const headerOrigin = "mqtt-origin"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

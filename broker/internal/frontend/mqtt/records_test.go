@@ -82,7 +82,9 @@ func advertisedSize(s suite) {
 		}
 		settings, err := s.cluster.Broker(1).TopicSettings(s.Context(), storedIn)
 		must(s.T, err)
-		for _, setting := range settings {
+		described, err := s.cluster.Broker(1).DescribeTopic(s.Context(), storedIn)
+		must(s.T, err)
+		for _, setting := range slices.Concat(settings, described.Settings) {
 			if setting.Key == "max.message.bytes" && setting.Value != strconv.Itoa(size+mqtt.RecordOverhead) {
 				s.Errorf("%s has %+v", storedIn, setting)
 			}

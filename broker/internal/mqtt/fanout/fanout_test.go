@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/pool/pooltest"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -54,7 +56,7 @@ func startHub(t *testing.T, log Log) *Hub {
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
 	h := NewHub(&Config{Context: t.Context(), Go: wg.Go, Log: log, SubscriptionBytes: 1 << 20,
-		Unreadable: func(_ *rules.Source, err error) { t.Error(err) }}, 1<<19)
+		Unreadable: func(_ *rules.Source, err error) { t.Error(err) }}, "")
 	h.SetSources(rules.Sources{1: {ID: 1, TopicPartition: api.TopicPartition{Topic: mqtt.DefaultTopic}}})
 	return h
 }
@@ -133,27 +135,33 @@ func TestSessionsShareCatchUpReads(t *testing.T) {
 	})
 }
 
+// subscribeUntilRefused adds filters with a suffix, and returns their number.
+func subscribeUntilRefused(s *Subscriber, suffix string) int {
+	for n := 0; ; n++ {
+		forks := strings.Join(strings.Split(fmt.Sprintf("%012b", n), ""), "/") // each filter adds two nodes
+		_, err := s.Subscribe(mqtt.Subscription{Filter: forks + suffix}, state.Positions{1: 0})
+		if err != nil {
+			return n
+		}
+	}
+}
+
 func TestSubscriptionMemoryIsBounded(t *testing.T) {
-	first := startHub(t, &cyclicLog{topics: 1})
-	var subscribers []*Subscriber
-	// The first two hubs reach their shares, which use up the broker's budget.
-	for i, h := range []*Hub{first, NewHub(first.cfg, 1<<19), NewHub(first.cfg, 1<<19)} {
-		s, accepted := resume(h, nil), 0
-		for n := range 300 {
-			_, err := s.Subscribe(mqtt.Subscription{Filter: fmt.Sprintf("%512d", n)}, state.Positions{})
-			if err == nil {
-				accepted++
-			}
+	for _, suffix := range []string{"", strings.Repeat("/", 1000)} {
+		h := startHub(t, &cyclicLog{topics: 1})
+		greedy, next := resume(h, nil), resume(h, nil)
+		pooltest.CheckCharge(t, func() (any, int64) {
+			subscribeUntilRefused(greedy, suffix)
+			return h, h.cfg.Subscribed()
+		})
+		accepted := subscribeUntilRefused(next, suffix)
+		if accepted == 0 || h.cfg.Subscribed() > h.cfg.SubscriptionBytes {
+			t.Errorf("the next session got %d subscriptions, and all take %d bytes", accepted, h.cfg.Subscribed())
 		}
-		if accepted > 256 || (accepted > 240) != (i < 2) {
-			t.Errorf("hub %d accepted %d subscriptions", i, accepted)
+		greedy.Close()
+		next.Close()
+		if n := h.cfg.Subscribed(); n != 0 {
+			t.Errorf("%d bytes are left", n)
 		}
-		subscribers = append(subscribers, s)
-	}
-	for _, s := range subscribers {
-		s.Close()
-	}
-	if n := first.cfg.Subscribed(); n != 0 {
-		t.Errorf("%d bytes are left", n)
 	}
 }

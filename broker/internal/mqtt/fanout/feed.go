@@ -31,11 +31,11 @@ type feed struct {
 	source      *rules.Source
 	base        record.Offset
 	live        *scan // nil until the partition has answered
-	recent, old pool
+	recent, old scanPool
 }
 
-// pool has catch-up scans. The first poolScans of them run. One more may wait and collect cursors.
-type pool struct{ scans []*scan }
+// scanPool has catch-up scans. The first poolScans of them run. One more may wait and collect cursors.
+type scanPool struct{ scans []*scan }
 
 // scan reads on from offset for its cursors.
 type scan struct {
@@ -115,7 +115,7 @@ func (f *feed) begin(base, end record.Offset) *scan {
 }
 
 // follow runs a scan to its end. The live scan has no pool.
-func (f *feed) follow(s *scan, p *pool) {
+func (f *feed) follow(s *scan, p *scanPool) {
 	for f.ctx.Err() == nil {
 		source, offset := f.next(s, p)
 		if source == nil {
@@ -142,7 +142,7 @@ func logStart(err error) record.Offset {
 }
 
 // next returns where a scan reads. It returns no source when a catch-up scan has no cursor left that is behind.
-func (f *feed) next(s *scan, p *pool) (*rules.Source, record.Offset) {
+func (f *feed) next(s *scan, p *scanPool) (*rules.Source, record.Offset) {
 	f.hub.mu.Lock()
 	defer f.hub.mu.Unlock()
 	if p == nil {

@@ -14,6 +14,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -38,27 +40,29 @@ type Config struct {
 	// SubscriptionBytes bounds the memory of subscriptions.
 	SubscriptionBytes int64
 
-	queued, subscribed atomic.Int64
+	queued atomic.Int64
+
+	mu         sync.Mutex // guards subscribed, after a hub's lock
+	subscribed pool.Shares[*Subscriber]
 }
 
 // Hub serves one tenant. It reads only while it has subscribers.
 type Hub struct {
-	cfg               *Config
-	cache             cache
-	subscriptionBytes int64
+	cfg    *Config
+	cache  cache
+	tenant tenancy.Key
 
 	mu          sync.Mutex // guards the rest, with all subscribers, feeds, scans and cursors
 	sources     rules.Sources
 	feeds       map[api.PartitionID]*feed
 	subscribers map[*Subscriber]struct{} // those with a subscription
 	tree        filter.Tree[*subscription]
-	subscribed  int64 // bytes
 }
 
-// NewHub returns a hub without sources. subscriptionBytes is its share of cfg.SubscriptionBytes.
-func NewHub(cfg *Config, subscriptionBytes int64) *Hub {
+// NewHub returns a hub without sources.
+func NewHub(cfg *Config, tenant tenancy.Key) *Hub {
 	return &Hub{cfg: cfg, cache: cache{turn: make(chan struct{}, 1)}, feeds: map[api.PartitionID]*feed{},
-		subscribers: map[*Subscriber]struct{}{}, subscriptionBytes: subscriptionBytes}
+		subscribers: map[*Subscriber]struct{}{}, tenant: tenant}
 }
 
 // SetSources replaces the partitions to read.

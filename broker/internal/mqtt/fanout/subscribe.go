@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 )
 
 // A subscription is charged these bytes and twice its filter. They cover its nodes in the tree, its entries in the
@@ -15,23 +16,38 @@ const (
 	partitionOverhead    = 64
 )
 
-// ErrNoMemory refuses a new subscription. Those of a resumed session are always accepted.
-var ErrNoMemory = fmt.Errorf("%w: the broker's memory for subscriptions is full", mqtt.ErrLimit)
-
 func subscriptionBytes(sub *state.Subscription) int64 {
 	return int64(subscriptionOverhead + 2*len(sub.Filter) + partitionOverhead*len(sub.Since))
 }
 
 // Subscribed returns the bytes that the subscriptions of all hubs are charged.
-func (c *Config) Subscribed() int64 { return c.subscribed.Load() }
-
-func (h *Hub) charge(bytes int64) {
-	h.subscribed += bytes
-	h.cfg.subscribed.Add(bytes)
+func (c *Config) Subscribed() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.subscribed.Total()
 }
 
-func (h *Hub) hasRoom(bytes int64) bool {
-	return h.subscribed+bytes <= h.subscriptionBytes && h.cfg.Subscribed()+bytes <= h.cfg.SubscriptionBytes
+func (s *Subscriber) holder() pool.Holder[*Subscriber] {
+	return pool.Holder[*Subscriber]{Tenant: s.hub.tenant, User: s.start.User, Connection: s}
+}
+
+func (s *Subscriber) charge(bytes int64) {
+	c := s.hub.cfg
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.subscribed.Add(s.holder(), bytes)
+}
+
+// checkRoom is for new subscriptions. Those of a resumed session are always accepted.
+func (s *Subscriber) checkRoom(bytes int64) error {
+	c := s.hub.cfg
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	free := c.SubscriptionBytes - c.subscribed.Total()
+	if whose := c.subscribed.Exceeded(s.holder(), bytes, free, free); whose != "" {
+		return fmt.Errorf("%w: the %s's share of the broker's memory for subscriptions is full", mqtt.ErrLimit, whose)
+	}
+	return nil
 }
 
 // Subscribe adds a subscription, or replaces its options. The result's Since has the offsets, no lower than ends, from
@@ -50,8 +66,8 @@ func (s *Subscriber) Subscribe(options mqtt.Subscription, ends state.Positions) 
 		old.Subscription.Subscription, old.Backlog = options, sub.Backlog
 		return sub, nil
 	}
-	if !s.hub.hasRoom(subscriptionBytes(&sub)) {
-		return sub, ErrNoMemory
+	if err := s.checkRoom(subscriptionBytes(&sub)); err != nil {
+		return sub, err
 	}
 	s.add(sub)
 	return sub, nil

@@ -34,9 +34,9 @@ func (it *Item) Add(sub *mqtt.Subscription) {
 
 // Start is the state in which a subscriber begins.
 type Start struct {
-	ClientID      string
-	Subscriptions []state.Subscription
-	Positions     state.Positions
+	ClientID, User string
+	Subscriptions  []state.Subscription
+	Positions      state.Positions
 	// Connected has the offsets before which messages at QoS 0 are skipped.
 	Connected state.Positions
 	// Wake is called under the hub's lock when the queue stops being empty.
@@ -73,7 +73,7 @@ func (s *Subscriber) add(subs ...state.Subscription) {
 	h, first := s.hub, len(s.subscriptions) == 0
 	for _, sub := range subs {
 		s.subscriptions[sub.Filter] = &subscription{sub, s}
-		h.charge(subscriptionBytes(&sub))
+		s.charge(subscriptionBytes(&sub))
 		h.tree.Add(sub.Filter, s.subscriptions[sub.Filter])
 	}
 	if !first || len(subs) == 0 {
@@ -107,7 +107,7 @@ func (s *Subscriber) Unsubscribe(filter string) {
 }
 
 func (s *Subscriber) remove(filter string) {
-	s.hub.charge(-subscriptionBytes(&s.subscriptions[filter].Subscription))
+	s.charge(-subscriptionBytes(&s.subscriptions[filter].Subscription))
 	s.hub.tree.Remove(filter, s.subscriptions[filter])
 	if delete(s.subscriptions, filter); len(s.subscriptions) > 0 {
 		return

@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -137,11 +138,16 @@ func (c *coordinator) onDelete(ctx context.Context, req deleteRequest) (deleted 
 
 // Usage returns the figures for the metrics.
 func (s *Service) Usage() mqtt.Usage {
-	u := mqtt.Usage{Refusals: s.refusals.Load(), SubscriptionBytes: s.hubs.Subscribed()}
+	u := mqtt.Usage{Refusals: s.refusals.Load()}
 	if c, err := s.coordinator(); err == nil {
 		cluster := s.Route.Metadata.Latest()
 		exists := func(k tenancy.Key) bool { return k == tenancy.Default || cluster.Tenant(k) != nil }
 		c.read(func(s *state.State) { u.State = s.Usage(exists) })
 	}
 	return u
+}
+
+// Pools returns the memory that the sessions at this broker share.
+func (s *Service) Pools() []pool.Usage {
+	return []pool.Usage{{Name: "mqtt_subscriptions", Used: s.hubs.Subscribed(), Limit: s.hubs.SubscriptionBytes}}
 }

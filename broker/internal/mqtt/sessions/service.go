@@ -33,7 +33,7 @@ const (
 	saveInterval = 30 * time.Second
 	saveRecords  = 10_000
 	queuesBytes  = 128 << 20
-	// subscriptionBytes applies without a memory limit. A tenant other than the default one gets a quarter.
+	// subscriptionBytes applies without a memory limit.
 	subscriptionBytes = 2 << 30
 )
 

@@ -119,7 +119,8 @@ func (x *session) connect(ctx context.Context) (err error) {
 func (x *session) resume(stored *state.Session, ends state.Positions) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	start := fanout.Start{ClientID: x.req.ClientID, Positions: stored.Positions, Connected: ends, Wake: x.req.Wake}
+	start := fanout.Start{ClientID: x.req.ClientID, Positions: stored.Positions, Connected: ends, Wake: x.req.Wake,
+		User: x.req.User}
 	for name, sub := range stored.Subscriptions {
 		if x.filters[name] = true; !isShared(name) {
 			start.Subscriptions = append(start.Subscriptions, sub)

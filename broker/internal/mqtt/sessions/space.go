@@ -41,11 +41,7 @@ func (s *Service) space(tenant tenancy.Key) *space {
 	defer s.mu.Unlock()
 	sp := s.spaces[tenant]
 	if sp == nil {
-		share := s.hubs.SubscriptionBytes
-		if tenant != tenancy.Default {
-			share /= 4
-		}
-		sp = &space{service: s, tenant: tenant, hub: fanout.NewHub(&s.hubs, share)}
+		sp = &space{service: s, tenant: tenant, hub: fanout.NewHub(&s.hubs, tenant)}
 		sp.creates = rounds.New(requestTimeout, sp.createTopics)
 		sp.ends = rounds.New(requestTimeout, func(ctx context.Context) (logEnds, error) {
 			return s.endsOf(ctx, s.rules().Of(tenant).Sources), nil
