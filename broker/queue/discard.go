@@ -105,7 +105,7 @@ func (t *term) forward() {
 		n, err := t.forwardSome(&unfit.offsets)
 		if err != nil && !t.Over() && (!reported || !errors.Is(err, ErrUnfit)) {
 			t.s.cfg.Logger.Warn("could not write dead letters; will retry",
-				"partition", t.s.cfg.Partition.Name(), "error", err)
+				"partition", t.s.cfg.Partition.Name(), "deliveries_blocked", t.s.crowded(), "error", err)
 		}
 		if n == 0 && err != nil {
 			pause = nextForwardPause(pause)
