@@ -94,6 +94,8 @@ func (b *Broker) startMessaging(context.Context) error {
 	m.dispatcher.Serve()
 	m.committer.Serve()
 	m.topology.Start()
+	b.metrics.LookAtPools(m.topology.Pools)
+	b.metrics.LookAtPools(m.dispatcher.Pools)
 	b.runWhenReady("retention policies", m.retention.Run)
 	b.closers = append(b.closers, m.topology.Close, m.dispatcher.Close, m.publisher.Close)
 	if started := b.cfg.Seams.Topology; started != nil {

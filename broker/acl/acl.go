@@ -6,6 +6,7 @@
 //	guard.go      the interceptor that asks for the decision, for all front ends alike
 //	authorize.go  the permissions that a call needs
 //	messaging.go  the same for exchanges and their queues; consumer.go checks each delivery
+//	routing.go    the same for publishing and bindings; destinations.go has the decision for both files
 //	schemas.go    the same for the schema registry, and mqtt.go for MQTT topics
 //	partial.go    calls that are refused in part, or after a wait
 //	filter.go     what is removed from results

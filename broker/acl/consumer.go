@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"time"
+	"weak"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -19,25 +20,23 @@ func (g guard) consumes(c *mq.Consume) error {
 	if err != nil {
 		return err
 	}
-	who, topic := g.Caller(), c.Queue.Topic()
-	g.guardReceiver(c, topic, func(r *Rules) bool { return r.permits(who, api.OpRead, topic, own) })
-	return g.named(api.OpRead, c.Queue, own)
+	return g.guardReceiver(c, access{op: api.OpRead, name: c.Queue, implied: own})
 }
 
-func (g guard) guardReceiver(c *mq.Consume, topic string, permitted func(*Rules) bool) {
-	c.Receiver = &guardedReceiver{Receiver: c.Receiver, authorizer: g.authorizer, who: g.Caller(), topic: topic,
-		permitted: permitted}
+func (g guard) guardReceiver(c *mq.Consume, need access) error {
+	c.Receiver = &guardedReceiver{Receiver: c.Receiver, authorizer: g.authorizer, who: g.Caller(), need: need}
+	return g.require(g.Caller(), need)
 }
 
 // guardedReceiver cancels a consumer at the first delivery that it may no longer read.
 type guardedReceiver struct {
 	mq.Receiver
 	*authorizer
-	who       *api.Caller
-	topic     string
-	permitted func(*Rules) bool
+	who  *api.Caller
+	need access
 
 	mu                 sync.Mutex
+	granted            weak.Pointer[Rules] // the last rules that allowed a delivery; an idle consumer must not keep them
 	revoked, cancelled bool
 	withheld           []mq.Token // returned after the cancellation, or they would be delivered here again
 }
@@ -52,7 +51,12 @@ func (r *guardedReceiver) withhold(from mq.Consumer, deliveries []mq.Delivery) b
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.revoked {
-		if r.permitted(r.rules()) {
+		rules := r.rules()
+		if rules == r.granted.Value() {
+			return false
+		}
+		if rules.grants(r.who, r.need) {
+			r.granted = weak.Make(rules)
 			return false
 		}
 		r.revoked = true
@@ -72,10 +76,10 @@ func (r *guardedReceiver) withhold(from mq.Consumer, deliveries []mq.Delivery) b
 func (r *guardedReceiver) cancel(c mq.Consumer) {
 	ctx, stop := context.WithTimeout(context.Background(), cancelTimeout)
 	defer stop()
-	r.refused(*r.who, api.OpRead, api.ResourceTopic, r.topic)
+	r.refused(*r.who, api.OpRead, api.ResourceTopic, r.need.resource())
 	_ = c.Cancel(ctx) // after a failure, withhold returns what still arrives
 	c.Settle(mq.Return, r.release()...)
-	r.Cancelled(fmt.Sprintf("%s may no longer read topic %q", r.who.Principal, r.topic))
+	r.Cancelled(fmt.Sprintf("%s may no longer read topic %q", r.who.Principal, r.need.resource()))
 }
 
 func (r *guardedReceiver) release() []mq.Token {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Refused is told of each refusal: who may not do what with which resource. It must be quick.
@@ -39,6 +41,8 @@ func (a *authorizer) Before(c *ops.Call) error {
 		return err
 	}
 	switch c.Op {
+	case ops.CommitMessages:
+		return g.commitsMessages(c.Arg.(*mq.Commit))
 	case ops.ReceiveShared:
 		g.narrowShared()
 	case ops.DeleteOffsets:
@@ -117,12 +121,20 @@ func (g guard) check(op api.Operation, t api.ResourceType, name string) error {
 }
 
 func (g guard) refuse(op api.Operation, t api.ResourceType, name string) *api.Error {
-	g.refused(*g.Caller(), op, t, name)
+	return g.refusal(g.Caller(), op, t, name)
+}
+
+func (a *authorizer) refusal(who *api.Caller, op api.Operation, t api.ResourceType, name string) *api.Error {
+	a.refused(*who, op, t, name)
 	r := refusals[t]
 	if t == api.ResourceCluster {
-		return api.Errorf(r.code, "%s may not %s %s", g.Caller().Principal, verbs[op], r.noun)
+		return api.Errorf(r.code, "%s may not %s %s", who.Principal, verbs[op], r.noun)
 	}
-	return api.Errorf(r.code, "%s may not %s %s %q", g.Caller().Principal, verbs[op], r.noun, name)
+	if behind, ok := topicsBehind(op, tenancy.Local(name)); ok && t == api.ResourceTopic {
+		return api.Errorf(r.code, "%s may not %s topic %q, to which the ACLs of %q also apply", who.Principal, verbs[op],
+			name, behind.resource())
+	}
+	return api.Errorf(r.code, "%s may not %s %s %q", who.Principal, verbs[op], r.noun, name)
 }
 
 func (g guard) topic(op api.Operation, name string) error {

@@ -51,10 +51,7 @@ func generated(name string) bool {
 
 // named checks a permission on a queue. With implied, no ACL is needed, but one that denies still applies.
 func (g guard) named(op api.Operation, n mq.Name, implied bool) error {
-	if topic := n.Topic(); !g.rules().permits(g.Caller(), op, topic, implied) {
-		return g.refuse(op, api.ResourceTopic, topic)
-	}
-	return nil
+	return g.require(g.Caller(), access{op: op, name: n, implied: implied})
 }
 
 // owns reports whether a queue has a generated name and is exclusive to a connection. Such a queue that is gone
@@ -76,18 +73,6 @@ func (g guard) queue(op api.Operation, n mq.Name, owner mq.Owner) error {
 		return err
 	}
 	return g.named(op, n, own)
-}
-
-// sendsTo checks a routing key of the default exchange.
-func (g guard) sendsTo(vhost, queue string) error {
-	return g.named(api.OpWrite, mq.Name{VHost: vhost, Name: queue}, generated(queue))
-}
-
-func (g guard) publishes(p *mq.Publish) error {
-	if p.Message.Exchange != "" {
-		return g.publishesTo(p)
-	}
-	return eachKey(p.Message, func(key string) error { return g.sendsTo(p.VHost, key) })
 }
 
 // declares accepts the permission to create topics on the cluster, as CreateTopic does, unless an ACL denies the name.
@@ -113,7 +98,7 @@ func (g guard) declaresQueue(d *mq.DeclareQueue) error {
 	if err := g.takesOver(d); err != nil {
 		return err
 	}
-	return g.forwards(n, own, d.Arguments["x-dead-letter-exchange"], d.Arguments["x-dead-letter-routing-key"])
+	return g.deadLetters(access{op: api.OpRead, name: n, implied: own}, d.Arguments)
 }
 
 // takesOver checks the first declaration of a queue that another protocol created. Arguments such as x-expires would
@@ -142,38 +127,7 @@ func (g guard) declaresExchange(d *mq.DeclareExchange) error {
 	if err := g.declares(d.Name, d.Passive, false); err != nil || d.Passive {
 		return err
 	}
-	return g.forwards(d.Name, false, d.Arguments["alternate-exchange"], nil)
-}
-
-// forwards checks a dead-letter or alternate exchange, to which the broker will publish what arrives at from.
-func (g guard) forwards(from mq.Name, own bool, exchange, key any) error {
-	if exchange == nil {
-		return nil
-	}
-	if err := g.named(api.OpRead, from, own); err != nil {
-		return err
-	}
-	to := mq.Name{VHost: from.VHost, Name: string(mq.Text(exchange))}
-	switch {
-	case to.Name != "":
-		return g.topic(api.OpWrite, to.Topic())
-	case key != nil:
-		return g.sendsTo(to.VHost, string(mq.Text(key)))
-	case !g.rules().permitsAll(g.Caller(), api.OpWrite, to.Topic(), false): // a message's own key can name any queue
-		return g.refuse(api.OpWrite, api.ResourceTopic, to.Topic()+all)
-	}
-	return nil
-}
-
-func (g guard) binds(b *mq.AlterBinding) error {
-	if err := g.topic(api.OpRead, mq.Name{VHost: b.VHost, Name: b.Source}.Topic()); err != nil {
-		return err
-	}
-	to := mq.Name{VHost: b.VHost, Name: b.Destination}
-	if b.ToExchange {
-		return g.topic(api.OpWrite, to.Topic())
-	}
-	return g.queue(api.OpWrite, to, b.Owner)
+	return g.forwards(access{op: api.OpRead, name: d.Name}, d.Arguments["alternate-exchange"], nil)
 }
 
 func (g guard) ownsConnection(owner mq.Owner) bool {

@@ -15,6 +15,8 @@ type Rules struct {
 	types   [api.ResourceMQTTTopic + 1]patterns
 	filters map[api.Principal][]filterEntry // the ACLs on MQTT topics
 	tenants map[tenancy.Key]*Rules
+
+	topicDenials bool // an entry denies something on a topic
 }
 
 // patterns are the entries for one type of resource, by their names.
@@ -49,6 +51,9 @@ func NewRules(acls []api.ACL, supers []api.Principal) *Rules {
 		if a.Type == api.ResourceMQTTTopic {
 			r.filters[e.who] = append(r.filters[e.who], filterEntry{a.Name, e})
 			continue
+		}
+		if e.deny && a.Type == api.ResourceTopic {
+			r.topicDenials = true
 		}
 		to := r.types[a.Type].literal
 		if a.Pattern == api.PatternPrefixed {
@@ -119,6 +124,9 @@ func (r *Rules) permitsAll(c *api.Caller, op api.Operation, prefix string, impli
 	if rules == nil {
 		return false
 	}
+	if !rules.topicDenials {
+		return r.permits(c, op, prefix+"\x00", implied)
+	}
 	p := &rules.types[api.ResourceTopic]
 	for _, named := range []map[string][]entry{p.literal, p.prefixed} {
 		for name := range named {
@@ -149,6 +157,9 @@ func (r *Rules) decideLocal(who api.Principal, host string, op api.Operation, t 
 			break
 		}
 		v.hear(p.prefixed[name[:n]], who, host, op)
+	}
+	if behind, ok := topicsBehind(op, name); ok && t == api.ResourceTopic && !v.denied {
+		v.denied = !r.grants(&api.Caller{Principal: who, Host: host}, behind)
 	}
 	return v
 }

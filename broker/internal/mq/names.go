@@ -74,3 +74,19 @@ func appendEscaped(out []byte, s string, i int, force bool) []byte {
 	}
 	return append(append(out, escapeMark...), digits[c>>4], digits[c&15])
 }
+
+// NameInTopic reverses Topic for the default virtual host. If the name was too long, it returns only its beginning.
+func NameInTopic(topic string) (name string, whole bool) {
+	for {
+		plain, rest, escaped := strings.Cut(topic, escapeMark)
+		name += plain
+		if !escaped {
+			return name, true
+		}
+		c, err := hex.DecodeString(rest[:min(2, len(rest))])
+		if err != nil || len(c) == 0 {
+			return name, false
+		}
+		name, topic = name+string(c), rest[2:]
+	}
+}

@@ -2,6 +2,8 @@ package mq
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 )
@@ -14,6 +16,10 @@ const (
 	// ClaimPrefix begins the names of exclusive queues that a connection names itself. Like generated names, they need
 	// no ACL.
 	ClaimPrefix = GeneratedPrefix + "jms."
+	// ConsumerPrefix begins the names of the queues of virtual topics.
+	ConsumerPrefix = "Consumer."
+	// SubscriptionPrefix begins the names of the queues of durable and shared JMS subscriptions.
+	SubscriptionPrefix = "jms.subscription."
 	// DropTransientArgument is the queue argument that drops expired messages unless they are Persistent, instead of
 	// dead-lettering them.
 	DropTransientArgument = "x-drop-expired-transient"
@@ -29,7 +35,7 @@ func TopicResource(vhost, key string) Name { return Name{vhost, TopicExchange + 
 // of a subscription. The zero value needs no ACL.
 type Permission struct {
 	Operation api.Operation
-	// Name is a queue of the default virtual host or, with Topic, a binding key of its TopicExchange.
+	// Name is a queue or exchange of the default virtual host or, with Topic, a binding key of its TopicExchange.
 	Name  string
 	Topic bool
 }
@@ -46,4 +52,45 @@ func WithPermission(ctx context.Context, p Permission) context.Context {
 func PermissionOf(ctx context.Context) (Permission, bool) {
 	p, ok := ctx.Value(permissionKey{}).(Permission)
 	return p, ok
+}
+
+// Checks are the parts of a call's authorisation that depend on the topology. Either may be nil. They do not block.
+type Checks struct {
+	// Topics returns the error of a call that would lead messages into TopicExchange through other exchanges.
+	Topics func() error
+	// Lasting returns an error once the caller has lost a permission for the binding or the dead-letter exchange that
+	// the call sets up. If that belongs to a Temporary queue, the caller's connection is then closed.
+	Lasting func() error
+}
+
+type checksKey struct{}
+
+// WithChecks returns a context in which Publish, DeclareQueue, DeclareExchange and AlterBinding apply c.
+func WithChecks(ctx context.Context, c Checks) context.Context {
+	return context.WithValue(ctx, checksKey{}, c)
+}
+
+// ChecksOf returns what WithChecks has set.
+func ChecksOf(ctx context.Context) Checks {
+	c, _ := ctx.Value(checksKey{}).(Checks)
+	return c
+}
+
+// VirtualTopic returns the JMS topic that feeds a queue named Consumer.NAME.VirtualTopic.REST.
+func VirtualTopic(queue string) (topic string, ok bool) {
+	rest, ok := strings.CutPrefix(queue, ConsumerPrefix)
+	if !ok {
+		return "", false
+	}
+	_, topic, _ = strings.Cut(rest, ".")
+	return topic, strings.HasPrefix(topic, "VirtualTopic.")
+}
+
+// BindingKey translates ActiveMQ's wildcard ">", after which words do not count.
+func BindingKey(pattern string) string {
+	words := strings.Split(pattern, ".")
+	if i := slices.Index(words, ">"); i >= 0 {
+		words = append(words[:i], "#")
+	}
+	return strings.Join(words, ".")
 }

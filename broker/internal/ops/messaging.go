@@ -25,7 +25,8 @@ var (
 	PurgeReady  = &Op{Name: "PurgeReady", Resource: topic, Permission: read, Audited: true}
 )
 
-// CommitMessages needs no permission of its own: its parts have passed Publish, and Consume or GetMessage.
+// CommitMessages needs no permission of its own: its parts have passed Publish, and Consume or GetMessage. The
+// authorizer repeats the checks of Publish.
 var CommitMessages = &Op{Name: "CommitMessages", Check: Public}
 
 // What interceptors and imports look up.

@@ -42,15 +42,16 @@ type Conn struct {
 	owner      mq.Owner
 
 	// These belong to the reader.
-	loginBy      time.Time
-	silence      time.Duration
-	memory       frontend.Holding
-	consumers    map[*Consumer]struct{}
-	temporaries  map[Destination]struct{}
-	transactions int
-	serial       uint64 // numbers messages and consumers
-	cleanups     []func()
-	closed       bool
+	loginBy       time.Time
+	silence       time.Duration
+	memory        frontend.Holding
+	consumers     map[*Consumer]struct{}
+	temporaries   map[Destination]struct{}
+	transactions  int
+	selectorBytes int
+	serial        uint64 // numbers messages and consumers
+	cleanups      []func()
+	closed        bool
 
 	session     atomic.Pointer[api.Session]
 	interrupted atomic.Bool

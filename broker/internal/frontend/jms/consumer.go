@@ -88,6 +88,7 @@ func (k *Consumer) Close() error {
 		return nil
 	}
 	delete(c.consumers, k)
+	c.selectorBytes -= len(k.Selector)
 	defer k.releaseRetained()
 	defer k.stop() // after the cancellation, or the messages would come back
 	if k.pause(); k.source == nil {

@@ -82,22 +82,6 @@ func (d Destination) route() (exchange, key string) {
 	return "", d.Name
 }
 
-// bindingKey translates ActiveMQ's wildcard ">", after which words do not count.
-func bindingKey(pattern string) string {
-	words := strings.Split(pattern, ".")
-	if i := slices.Index(words, ">"); i >= 0 {
-		words = append(words[:i], "#")
-	}
-	return strings.Join(words, ".")
-}
-
 func hasWildcard(name string) bool {
 	return slices.ContainsFunc(strings.Split(name, "."), func(word string) bool { return word == "*" || word == ">" })
-}
-
-// virtualTopic returns the topic that feeds a queue named Consumer.NAME.VirtualTopic.REST.
-func virtualTopic(queue string) (topic string, ok bool) {
-	rest, ok := strings.CutPrefix(queue, "Consumer.")
-	_, topic, _ = strings.Cut(rest, ".")
-	return topic, ok && strings.HasPrefix(topic, "VirtualTopic.")
 }

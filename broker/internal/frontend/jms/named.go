@@ -19,8 +19,6 @@ import (
 //
 // CLIENT and NAME are shortened for operators. HASH tells subscriptions apart.
 const (
-	subscriptionPrefix = "jms.subscription."
-
 	topicArgument    = "x-jms-topic"
 	selectorArgument = "x-jms-selector"
 	noLocalArgument  = "x-jms-no-local"
@@ -41,7 +39,7 @@ func subscriptionQueue(clientID string, s Subscription) string {
 			return '-'
 		}, cmp.Or(name[:min(len(name), most)], "-"))
 	}
-	return subscriptionPrefix + readable(clientID) + "." + readable(s.Name) + "." +
+	return mq.SubscriptionPrefix + readable(clientID) + "." + readable(s.Name) + "." +
 		digest(clientID, s.Name, strconv.FormatBool(s.Durable))
 }
 

@@ -30,7 +30,15 @@ func (c *Conn) unchecked() context.Context { return mq.WithPermission(c.ctx, mq.
 
 // onTopic is for calls that need a permission on the topics that match a pattern.
 func (c *Conn) onTopic(op api.Operation, pattern string) context.Context {
-	return mq.WithPermission(c.ctx, mq.Permission{Operation: op, Name: bindingKey(pattern), Topic: true})
+	return mq.WithPermission(c.ctx, mq.Permission{Operation: op, Name: mq.BindingKey(pattern), Topic: true})
+}
+
+// readingExchange is for calls that need the permission to bind a queue to an exchange.
+func (c *Conn) readingExchange(exchange, key string) context.Context {
+	if exchange == mq.TopicExchange {
+		return mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpRead, Name: key, Topic: true})
+	}
+	return mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpRead, Name: exchange})
 }
 
 // find looks at this broker's copy of the declared queues. It checks no ACL.
@@ -100,14 +108,14 @@ func (c *Conn) prepare(d Destination, o QueueOptions) error {
 	switch exists, err := c.exists(name); {
 	case exists || err != nil:
 		return err
-	case d.Kind != Queue || strings.HasPrefix(name, "amq.") || strings.HasPrefix(name, subscriptionPrefix):
+	case d.Kind != Queue || strings.HasPrefix(name, "amq.") || strings.HasPrefix(name, mq.SubscriptionPrefix):
 		return d.missing()
 	}
 	return c.createQueue(name, o)
 }
 
 func (c *Conn) createQueue(name string, o QueueOptions) error {
-	if _, virtual := virtualTopic(name); !virtual && hasWildcard(name) {
+	if _, virtual := mq.VirtualTopic(name); !virtual && hasWildcard(name) {
 		return Errorf(InvalidDestination, "the queue name %q has a wildcard: wildcards are supported only for topics", name)
 	}
 	ctx := mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpCreate, Name: name})

@@ -13,8 +13,11 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
-// consumersMax is the limit on the consumers of a connection.
-const consumersMax = 10_000
+// The limits on the consumers of a connection.
+const (
+	consumersMax     = 10_000
+	selectorBytesMax = 2 << 20 // of all together
+)
 
 // Subscription describes a consumer.
 type Subscription struct {
@@ -71,6 +74,7 @@ func (c *Conn) Subscribe(s Subscription, h Handler) (*Consumer, error) {
 		return nil, err
 	}
 	c.consumers[k] = struct{}{}
+	c.selectorBytes += len(k.Selector)
 	return k, nil
 }
 
@@ -80,6 +84,9 @@ func (c *Conn) checkSubscription(s Subscription) error {
 	}
 	if len(c.consumers) >= consumersMax {
 		return Errorf(LimitExceeded, "a connection may have %d consumers", consumersMax)
+	}
+	if c.selectorBytes+len(s.Selector) > selectorBytesMax {
+		return Errorf(LimitExceeded, "the selectors of a connection may have %d bytes in all", selectorBytesMax)
 	}
 	if _, err := selector.Parse(s.Selector); err != nil {
 		return Errorf(InvalidSelector, "%v", err)
@@ -119,8 +126,8 @@ func (k *Consumer) tryQueue() error {
 	if k.Browse {
 		return k.openBrowser()
 	}
-	if topic, ok := virtualTopic(k.queue); ok {
-		feed := mq.Binding{Source: mq.TopicExchange, Key: bindingKey(topic), Destination: k.queue}
+	if topic, ok := mq.VirtualTopic(k.queue); ok {
+		feed := mq.Binding{Source: mq.TopicExchange, Key: mq.BindingKey(topic), Destination: k.queue}
 		if err := c.bind(c.onTopic(api.OpRead, topic), feed); err != nil {
 			return err
 		}
@@ -135,6 +142,8 @@ func (k *Consumer) joinPrivate() error {
 		ctx = c.onTopic(api.OpRead, k.Destination.Name)
 	case TempTopic:
 		ctx = c.unchecked()
+	case Exchange:
+		ctx = c.readingExchange(k.Destination.route())
 	}
 	arguments := subscriptionArguments()
 	k.Options.applyTo(arguments)
@@ -161,7 +170,7 @@ func (k *Consumer) attach(ctx context.Context, q mq.Queue) error {
 func (k *Consumer) binding() mq.Binding {
 	b := mq.Binding{Destination: k.queue, Arguments: mq.Table{}}
 	if b.Source, b.Key = k.Destination.route(); k.Destination.Kind == Topic {
-		b.Key = bindingKey(b.Key)
+		b.Key = mq.BindingKey(b.Key)
 	}
 	if k.Selector != "" {
 		b.Arguments[mq.SelectorArgument] = k.Selector

@@ -30,10 +30,17 @@ import (
 	"github.com/flotilla-log/flotilla/broker/route"
 )
 
+// Directory is the topology as a Dispatcher needs it.
+type Directory interface {
+	mq.Directory
+	// HolderOf returns who is charged for the messages of a volatile queue. It is called only during QueueChanged.
+	HolderOf(*mq.Queue) mq.Holder
+}
+
 // Config is what a Dispatcher needs. All but MemoryLimit is required.
 type Config struct {
 	Route       *route.Router
-	Directory   mq.Directory
+	Directory   Directory
 	DeadLetters mq.DeadLetters
 	// Open returns the store of a durable queue. It fails unless this broker leads the queue's partition.
 	Open func(context.Context, *mq.Queue) (mq.Store, error)

@@ -59,8 +59,8 @@ func newHome(d *Dispatcher, q *mq.Queue) *home {
 func newVolatileHome(d *Dispatcher, q *mq.Queue) *home {
 	h := newHome(d, q)
 	h.volatile = volatile.New(q, volatile.Config{
-		Budget: d.budget, DeadLetters: d.cfg.DeadLetters, Go: d.spawn, Context: d.ctx, Due: h.poke,
-		OverBudget: func() { h.overBudget = true },
+		Budget: d.budget.For(d.cfg.Directory.HolderOf(q)), DeadLetters: d.cfg.DeadLetters, Go: d.spawn, Context: d.ctx,
+		Due: h.poke, OverBudget: func() { h.overBudget = true },
 	})
 	h.store = h.volatile
 	close(h.opened)

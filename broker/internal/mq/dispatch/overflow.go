@@ -1,6 +1,9 @@
 package dispatch
 
-import "github.com/flotilla-log/flotilla/broker/internal/mq"
+import (
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
+)
 
 var errTooSlow = &mq.Error{
 	Refusal: mq.Full, Text: "the subscriber is too slow, and its backlog has reached the memory limit",
@@ -51,4 +54,12 @@ func (d *Dispatcher) warnOverBudget(queue mq.Name) {
 		d.route.Logger.Warn("a volatile queue is out of memory and drops new messages; consume it or make it durable",
 			"vhost", queue.VHost, "queue", queue.Name)
 	})
+}
+
+// Pools describes the memory of this broker's volatile queues and consumers.
+func (d *Dispatcher) Pools() []pool.Usage {
+	return []pool.Usage{
+		{Name: "amqp_volatile_messages", Used: d.budget.Used(), Limit: d.limits.volatile},
+		{Name: "amqp_unwritten_deliveries", Used: d.unwritten.Load(), Limit: d.limits.unwritten},
+	}
 }

@@ -1,8 +1,11 @@
 package registry
 
 import (
+	"strings"
 	"sync"
 
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -12,47 +15,99 @@ const (
 	MaxTenantBytes   = MaxBytes / 4
 )
 
-// shares counts the entries of all tenants but the default one.
-type shares struct {
-	mu       sync.Mutex
-	byTenant map[tenancy.Key]share
+const (
+	// entryBytes is the part of MaxBytes that corresponds to one of MaxEntries.
+	entryBytes = MaxBytes / MaxEntries
+	// selectorFactor is how many times a binding's selector counts. Each broker also holds it decoded and compiled.
+	selectorFactor = 4
+)
+
+// memory is what an entry counts against the bytes of a share.
+func (e Entry) memory() int {
+	if strings.Contains(e.Arguments, mq.SelectorArgument) {
+		return e.size() + (selectorFactor-1)*len(e.Arguments)
+	}
+	return e.size()
 }
 
-type share struct {
-	sizes map[Key]int
-	bytes int
+// Weight is how much of Follower.Free an entry takes at most.
+func (e Entry) Weight() int64 { return usage{1, e.memory()}.weight() }
+
+type usage struct{ entries, bytes int }
+
+func (u usage) plus(o usage) usage { return usage{u.entries + o.entries, u.bytes + o.bytes} }
+
+// weight measures by the limit that is nearer, in bytes.
+func (u usage) weight() int64 { return int64(max(u.bytes, u.entries*entryBytes)) }
+
+// shares counts the entries of each tenant.
+type shares struct {
+	mu       sync.Mutex
+	sizes    map[Key]int
+	total    usage
+	byTenant map[tenancy.Key]usage
+}
+
+// growth returns what a change adds.
+func (s *shares) growth(c Change) (u usage) {
+	if old, exists := s.sizes[c.Key]; exists {
+		u = usage{-1, -old}
+	}
+	if !c.Removed {
+		u = u.plus(usage{1, c.memory()})
+	}
+	return u
 }
 
 func (s *shares) apply(c Change) {
-	k := tenancy.Of(c.VHost)
-	if k == tenancy.Default {
-		return
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byTenant == nil {
-		s.byTenant = map[tenancy.Key]share{}
+		s.sizes, s.byTenant = map[Key]int{}, map[tenancy.Key]usage{}
 	}
-	used := s.byTenant[k]
-	if used.sizes == nil {
-		used.sizes = map[Key]int{}
-	}
-	used.bytes -= used.sizes[c.Key]
-	if delete(used.sizes, c.Key); !c.Removed {
-		used.sizes[c.Key] = c.size()
-		used.bytes += c.size()
-	}
-	if s.byTenant[k] = used; len(used.sizes) == 0 {
+	k, growth := tenancy.Of(c.VHost), s.growth(c)
+	s.total = s.total.plus(growth)
+	s.byTenant[k] = s.byTenant[k].plus(growth)
+	if s.byTenant[k].entries == 0 {
 		delete(s.byTenant, k)
 	}
+	if c.Removed {
+		delete(s.sizes, c.Key)
+	} else {
+		s.sizes[c.Key] = c.memory()
+	}
+}
+
+// fits reports whether an entry fits its tenant's share. With alone, the default tenant is the only one.
+func (s *shares) fits(e Entry, alone bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	k, growth := tenancy.Of(e.VHost), s.growth(Change{Entry: e})
+	used, free := s.byTenant[k].plus(growth), MaxBytes-s.total.plus(growth).weight()
+	switch {
+	case growth.weight() <= 0:
+		return true
+	case k != tenancy.Default && (used.entries > MaxTenantEntries || used.bytes > MaxTenantBytes):
+		return false
+	case alone:
+		return free >= 0
+	}
+	return used.weight() <= pool.TenantFactor*free
 }
 
 // TenantHasRoom reports whether an entry fitted its tenant's share at the last poll. A replacement that is no larger
 // always fits.
 func (f *Follower) TenantHasRoom(e Entry) bool {
+	return f.shares.fits(e, len(f.route.Metadata.Latest().Tenants) == 0)
+}
+
+// Free returns the weight that the registry had left at the last poll, and the weight that a tenant's limit left.
+func (f *Follower) Free(k tenancy.Key) (free, tenantFree int64) {
 	f.shares.mu.Lock()
 	defer f.shares.mu.Unlock()
-	used := f.shares.byTenant[tenancy.Of(e.VHost)]
-	old, replaces := used.sizes[e.Key]
-	return (replaces || len(used.sizes) < MaxTenantEntries) && used.bytes-old+e.size() <= max(MaxTenantBytes, used.bytes)
+	free = MaxBytes - f.shares.total.weight()
+	if k == tenancy.Default {
+		return free, free
+	}
+	return free, MaxTenantBytes - f.shares.byTenant[k].weight()
 }

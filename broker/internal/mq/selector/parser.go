@@ -1,129 +1,103 @@
 package selector
 
 import (
-	"regexp"
 	"strings"
 	"unicode/utf8"
 )
 
-type expression struct {
-	kind kind
-	eval func(Lookup) value
-}
-
-func constant(v value) expression { return expression{v.kind, func(Lookup) value { return v }} }
-
-// then returns the expression that applies f to the value of e.
-func (e expression) then(k kind, f func(value) value) expression {
-	return expression{k, func(l Lookup) value { return f(e.eval(l)) }}
-}
-
-// parser has one method for each level of precedence, from the lowest to the highest.
+// parser has one method for each level of precedence, from the lowest to the highest. Each appends the instructions of
+// an expression to the program, and returns the expression's kind.
 type parser struct {
 	lexer
-	convert      bool
+	program
 	depth        int
 	patternBytes int
 }
 
-// require returns e as an operand of kind k.
-func (p *parser) require(k kind, e expression) expression {
-	if e.kind != unknown && e.kind != k {
-		p.fail("expected %v before this point, found %v", k, e.kind)
+// require checks the kind of an operand.
+func (p *parser) require(want, have kind) {
+	if have != unknown && have != want {
+		p.fail("expected %v before this point, found %v", want, have)
 	}
-	if p.convert && e.kind == unknown {
-		return e.then(k, func(v value) value { return v.converted(k) })
-	}
-	return e
 }
 
-func (p *parser) nested(parse func() expression) expression {
+func (p *parser) nested(parse func() kind) kind {
 	if p.depth++; p.depth > MaxDepth {
 		p.fail("it is nested more than %d deep", MaxDepth)
 	}
-	e := parse()
+	k := parse()
 	p.depth--
-	return e
+	return k
 }
 
 // chain parses operands of kind k with left-associative operators between them.
-func (p *parser) chain(k kind, next func() expression, f func(string, value, value) value, ops ...string) expression {
-	for e := next(); ; {
+func (p *parser) chain(k kind, next func() kind, ops ...string) kind {
+	for left := next(); ; left = k {
 		operator := p.accept(ops...)
 		if operator == "" {
-			return e
+			return left
 		}
-		a, b := p.require(k, e), p.require(k, next())
-		e = expression{k, func(l Lookup) value { return f(operator, a.eval(l), b.eval(l)) }}
+		p.require(k, left)
+		p.require(k, next())
+		p.emitOperator(operator)
 	}
 }
 
-func (p *parser) disjunction() expression { return p.chain(boolean, p.conjunction, connect, "OR") }
-func (p *parser) conjunction() expression { return p.chain(boolean, p.negation, connect, "AND") }
+func (p *parser) disjunction() kind { return p.chain(boolean, p.conjunction, "OR") }
+func (p *parser) conjunction() kind { return p.chain(boolean, p.negation, "AND") }
 
-func (p *parser) negation() expression {
-	if p.accept("NOT") != "" {
-		return p.require(boolean, p.nested(p.negation)).then(boolean, negate)
+func (p *parser) negation() kind {
+	if p.accept("NOT") == "" {
+		return p.predicate()
 	}
-	return p.predicate()
+	p.require(boolean, p.nested(p.negation))
+	p.emit(opNot)
+	return boolean
 }
 
-func (p *parser) predicate() expression {
-	e := p.sum()
+func (p *parser) predicate() kind {
+	k := p.sum()
 	if operator := p.accept("=", "<>", "<", "<=", ">", ">="); operator != "" {
-		return p.comparison(operator, e, p.sum())
+		p.comparison(operator, k, p.sum())
+		return boolean
 	}
 	is, negated := p.accept("IS") != "", p.accept("NOT") != ""
+	either := func(plain, opposite opcode) opcode {
+		if negated {
+			return opposite
+		}
+		return plain
+	}
 	switch {
 	case is:
 		p.expect("NULL")
-		return e.then(boolean, func(v value) value { return truth((v.kind == unknown) != negated) })
+		p.emit(either(opIsNull, opIsNotNull))
 	case p.accept("BETWEEN") != "":
-		return p.between(p.require(number, e), negated)
+		p.require(number, k)
+		p.require(number, p.sum())
+		p.expect("AND")
+		p.require(number, p.sum())
+		p.emit(either(opBetween, opNotBetween))
 	case p.accept("IN") != "":
-		return testString(p.require(text, e), p.list(), negated)
+		p.require(text, k)
+		p.emitWith(either(opIn, opNotIn), p.list())
 	case p.accept("LIKE") != "":
-		return testString(p.require(text, e), p.pattern(), negated)
+		p.require(text, k)
+		p.emitWith(either(opLike, opNotLike), p.pattern())
 	case negated:
 		p.expected("BETWEEN, IN or LIKE")
+	default:
+		return k
 	}
-	return e
+	return boolean
 }
 
-func (p *parser) comparison(operator string, a, b expression) expression {
+func (p *parser) comparison(operator string, a, b kind) {
 	if operator != "=" && operator != "<>" {
-		a, b = p.require(number, a), p.require(number, b)
+		p.require(number, a)
+		p.require(number, b)
 	}
-	convert := p.convert
-	return expression{boolean, func(l Lookup) value {
-		x, y := a.eval(l), b.eval(l)
-		if convert {
-			x, y = x.converted(y.kind), y.converted(x.kind)
-		}
-		return compare(operator, x, y)
-	}}
-}
-
-func (p *parser) between(e expression, negated bool) expression {
-	low := p.require(number, p.sum())
-	p.expect("AND")
-	high := p.require(number, p.sum())
-	return expression{boolean, func(l Lookup) value {
-		v := e.eval(l)
-		if negated {
-			return connect("OR", compare("<", v, low.eval(l)), compare(">", v, high.eval(l)))
-		}
-		return connect("AND", compare(">=", v, low.eval(l)), compare("<=", v, high.eval(l)))
-	}}
-}
-
-func testString(e expression, test func(string) bool, negated bool) expression {
-	return e.then(boolean, func(v value) value {
-		if v.kind == unknown {
-			return null
-		}
-		return truth(v.kind == text && test(v.text) != negated)
-	})
+	p.emitOperator(operator)
 }
 
 func (p *parser) stringLiteral() string {
@@ -135,18 +109,19 @@ func (p *parser) stringLiteral() string {
 	return t.text
 }
 
-func (p *parser) list() func(string) bool {
+// list compiles the operand of IN.
+func (p *parser) list() string {
 	p.expect("(")
-	set := map[string]bool{p.stringLiteral(): true}
+	list := appendOperand(nil, p.stringLiteral())
 	for p.accept(",") != "" {
-		set[p.stringLiteral()] = true
+		list = appendOperand(list, p.stringLiteral())
 	}
 	p.expect(")")
-	return func(s string) bool { return set[s] }
+	return string(list)
 }
 
-// pattern compiles the operand of LIKE. Matching takes time in proportion to the lengths of the pattern and the value.
-func (p *parser) pattern() func(string) bool {
+// pattern compiles the operand of LIKE.
+func (p *parser) pattern() string {
 	like, escape := p.stringLiteral(), ""
 	if p.accept("ESCAPE") != "" {
 		if escape = p.stringLiteral(); utf8.RuneCountInString(escape) != 1 {
@@ -155,7 +130,7 @@ func (p *parser) pattern() func(string) bool {
 	}
 	if p.patternBytes += len(like); p.patternBytes > MaxPatternBytes {
 		p.fail("its patterns have more than %d bytes in all", MaxPatternBytes)
-		return nil
+		return ""
 	}
 	var out strings.Builder
 	escaped := false
@@ -164,24 +139,24 @@ func (p *parser) pattern() func(string) bool {
 		case !escaped && c == escape:
 			escaped = true
 		case !escaped && c == "%":
-			out.WriteString(".*")
+			out.WriteByte(anyText)
 		case !escaped && c == "_":
-			out.WriteString(".")
+			out.WriteByte(anyCharacter)
 		default:
-			out.WriteString(regexp.QuoteMeta(c))
+			out.WriteString(c)
 			escaped = false
 		}
 	}
 	if escaped {
 		p.fail("the pattern ends with its escape character")
 	}
-	return regexp.MustCompile("(?s)^" + out.String() + "$").MatchString
+	return out.String()
 }
 
-func (p *parser) sum() expression     { return p.chain(number, p.product, calculate, "+", "-") }
-func (p *parser) product() expression { return p.chain(number, p.signed, calculate, "*", "/", "%") }
+func (p *parser) sum() kind     { return p.chain(number, p.product, "+", "-") }
+func (p *parser) product() kind { return p.chain(number, p.signed, "*", "/", "%") }
 
-func (p *parser) signed() expression {
+func (p *parser) signed() kind {
 	sign := p.accept("+", "-")
 	if p.token.class == numberLiteral { // with its sign, so that the smallest integer is in range
 		v, err := parseNumber(sign + p.token.text)
@@ -189,29 +164,40 @@ func (p *parser) signed() expression {
 			p.fail("the number %.40s is invalid or out of range", p.token.text)
 		}
 		p.advance()
-		return constant(v)
+		p.emitNumber(v)
+		return number
 	}
 	if sign == "" {
 		return p.primary()
 	}
-	return p.require(number, p.nested(p.signed)).then(number, func(v value) value { return calculate(sign, exact(0), v) })
+	p.emitNumber(exact(0))
+	p.require(number, p.nested(p.signed))
+	p.emitOperator(sign)
+	return number
 }
 
-func (p *parser) primary() expression {
+func (p *parser) primary() kind {
 	switch t := p.token; {
 	case t.class == stringLiteral:
-		return constant(valueOf(p.stringLiteral()))
+		p.emitWith(opText, p.stringLiteral())
+		return text
 	case t.class == identifier:
 		p.advance()
-		return expression{unknown, func(l Lookup) value { return valueOf(l(t.text)) }}
-	case p.accept("TRUE", "FALSE") != "":
-		return constant(truth(t.text == "TRUE"))
+		p.emitWith(opIdentifier, t.text)
+		return unknown
+	case p.accept("TRUE") != "":
+		p.emit(opTrue)
+		return boolean
+	case p.accept("FALSE") != "":
+		p.emit(opFalse)
+		return boolean
 	case p.accept("(") != "":
-		e := p.nested(p.disjunction)
+		k := p.nested(p.disjunction)
 		p.expect(")")
-		return e
+		return k
 	case p.accept("NULL") == "":
 		p.expected("a value")
 	}
-	return constant(null)
+	p.emit(opNull)
+	return unknown
 }

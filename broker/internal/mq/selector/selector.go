@@ -5,6 +5,7 @@ package selector
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"unicode/utf8"
 )
@@ -25,8 +26,9 @@ type Lookup = func(identifier string) any
 
 // Selector is a parsed selector. It is safe for concurrent use. A nil Selector matches every message.
 type Selector struct {
-	text string
-	root expression
+	text    string
+	code    string // see program
+	convert bool
 }
 
 // Parse compiles a selector. Blank text gives nil.
@@ -40,20 +42,36 @@ func Parse(text string) (*Selector, error) {
 	case strings.TrimSpace(body) == "":
 		return nil, nil
 	}
-	p := parser{lexer: lexer{text: body}, convert: convert}
+	p := parser{lexer: lexer{text: body}}
 	p.advance()
-	root := p.require(boolean, p.disjunction())
+	p.require(boolean, p.disjunction())
 	if p.token.class != end {
 		p.expected("an operator")
 	}
 	if p.err != nil {
 		return nil, p.err
 	}
-	return &Selector{text, root}, nil
+	return &Selector{text, string(p.code), convert}, nil
 }
 
 // Matches reports whether the selector is true. Unknown, which results from a missing property, does not match.
-func (s *Selector) Matches(lookup Lookup) bool { return s == nil || s.root.eval(lookup) == yes }
+func (s *Selector) Matches(lookup Lookup) bool {
+	matches, _ := s.MatchesWithin(lookup, math.MaxInt/bytesPerStep)
+	return matches
+}
+
+// MatchesWithin is Matches with a limit on its work. If it returns more steps than the limit, it has given up.
+func (s *Selector) MatchesWithin(lookup Lookup, limit int) (matches bool, steps int) {
+	if s == nil {
+		return true, 0
+	}
+	m := machine{convert: s.convert, fuel: limit * bytesPerStep}
+	result := m.run(s.code, lookup)
+	if m.fuel < 0 {
+		return false, limit + 1
+	}
+	return result == yes, limit - m.fuel/bytesPerStep
+}
 
 // String returns the text that was parsed.
 func (s *Selector) String() string {

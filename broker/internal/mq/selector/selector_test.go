@@ -34,7 +34,7 @@ func TestOutcomes(t *testing.T) {
 			s, err := Parse(text)
 			if err != nil {
 				t.Errorf("%s: %v", text, err)
-			} else if got := s.root.eval(lookup); got != want || s.Matches(lookup) != (want == yes) || s.String() != text {
+			} else if got := s.outcome(); got != want || s.Matches(lookup) != (want == yes) || s.String() != text {
 				t.Errorf("%s is %+v, want %+v", text, got, want)
 			}
 		}
@@ -81,9 +81,14 @@ func FuzzParse(f *testing.F) {
 		if s == nil {
 			return
 		}
-		v := s.root.eval(lookup)
-		if opposite, err := Parse("NOT (" + text + ")"); err == nil && opposite.root.eval(lookup) != negate(v) {
+		v := s.outcome()
+		if opposite, err := Parse("NOT (" + text + ")"); err == nil && opposite.outcome() != negate(v) {
 			t.Errorf("%q is %+v, and its negation disagrees", text, v)
 		}
 	})
+}
+
+func (s *Selector) outcome() value {
+	m := machine{convert: s.convert, fuel: 1 << 30}
+	return m.run(s.code, lookup)
 }

@@ -19,6 +19,7 @@ type connection struct {
 	mq.ConnectionRequest
 	topology *Topology
 	owner    mq.Owner
+	user     string
 	closed   sync.Once
 	queues   map[mq.Name]*mq.Queue // exclusive; guarded by topology.mu
 }
@@ -26,6 +27,9 @@ type connection struct {
 // OpenConnection implements mq.Topology. The cluster's first connection creates the registry.
 func (t *Topology) OpenConnection(ctx context.Context, req mq.ConnectionRequest) (mq.Connection, error) {
 	c := &connection{ConnectionRequest: req, topology: t, queues: map[mq.Name]*mq.Queue{}}
+	if req.Describe != nil {
+		c.user = req.Describe().User
+	}
 	err := t.attempt(ctx, func(ctx context.Context) error {
 		epoch := t.registry.Epoch()
 		if err := t.registry.Join(ctx); err != nil {

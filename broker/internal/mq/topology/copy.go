@@ -161,7 +161,8 @@ func (t *Topology) putExchange(definition mq.Exchange) {
 func (t *Topology) putBinding(k registry.Key, definition mq.Binding) {
 	t.dropBinding(k)
 	source, b := nameOf(k), &binding{Binding: definition}
-	b.restriction, _ = restrictionOf(definition) // AlterBinding has checked it
+	b.restriction = restrictionOf(definition)
+	t.chargeEntry(registry.Entry{Key: k})
 	if t.bindings[source] == nil {
 		t.bindings[source] = map[registry.Key]*binding{}
 	}
@@ -172,6 +173,7 @@ func (t *Topology) putBinding(k registry.Key, definition mq.Binding) {
 }
 
 func (t *Topology) dropBinding(k registry.Key) {
+	t.forget(k)
 	source := nameOf(k)
 	if x, b := t.exchanges[source], t.bindings[source][k]; x != nil && b != nil {
 		x.matcher.remove(b)
@@ -187,7 +189,7 @@ func (t *Topology) putQueue(q queue) {
 		t.dropQueue(q.Name)
 	}
 	q.Policy, q.Settings = t.settingsOf(q.Queue)
-	t.countLocal(q.Name.VHost, q.localBytes()-t.queues[q.Name].localBytes())
+	t.chargeQueue(q)
 	t.queues[q.Name] = q
 	switch c := t.connections[q.Owner]; {
 	case q.Durable:
@@ -218,7 +220,7 @@ func (t *Topology) dropQueue(name mq.Name) {
 	if q.Queue == nil {
 		return
 	}
-	t.countLocal(name.VHost, -q.localBytes())
+	t.forget(keyOf(registry.Queue, name))
 	delete(t.queues, name)
 	delete(t.byTopic, q.Topic)
 	delete(t.orphans, name)

@@ -17,6 +17,9 @@ func (t *Topology) DeclareExchange(ctx context.Context, req mq.DeclareExchange) 
 		return none, err
 	}
 	return none, t.attempt(ctx, func(ctx context.Context) error {
+		if err := t.checkForwarding(ctx, req.Name.VHost, req.Arguments["alternate-exchange"]); err != nil {
+			return err
+		}
 		switch x := get(t, t.exchanges, req.Name); {
 		case x != nil && req.Passive:
 			return t.registry.Barrier(ctx)
@@ -59,6 +62,9 @@ func (t *Topology) AlterBinding(ctx context.Context, req mq.AlterBinding) (none 
 		return none, err
 	}
 	e := registry.Entry{Key: bindingKey(req.Binding)}
+	if !req.ToExchange { // also after an error, with which the binding may exist
+		defer t.keepChecking(ctx, req.Owner, mq.Name{VHost: req.VHost, Name: req.Destination}, e.Key)
+	}
 	return none, t.attempt(ctx, func(ctx context.Context) (err error) {
 		e.ID, err = t.prepareBinding(ctx, req)
 		switch {
@@ -87,7 +93,7 @@ func (t *Topology) prepareBinding(ctx context.Context, req mq.AlterBinding) (non
 		if get(t, t.exchanges, destination) == nil {
 			return none, notFound("exchange", destination)
 		}
-		return none, nil
+		return none, t.checkForwarding(ctx, req.VHost, req.Destination)
 	}
 	q, err := t.findFor(ctx, destination, req.Owner)
 	if err != nil {

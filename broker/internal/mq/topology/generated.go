@@ -9,7 +9,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/wire"
 )
 
@@ -57,12 +56,7 @@ func parseName(name mq.Name) queue {
 	return q
 }
 
-func (q queue) localBytes() int {
-	if !q.local {
-		return 0
-	}
-	return localQueueBytes + q.Arguments.Size()
-}
+func (q queue) localBytes() int64 { return int64(localQueueBytes + q.Arguments.Size()) }
 
 // createLocal creates a volatile queue with a generated name.
 func (t *Topology) createLocal(req mq.DeclareQueue) (*mq.Queue, error) {
@@ -74,16 +68,11 @@ func (t *Topology) createLocal(req mq.DeclareQueue) (*mq.Queue, error) {
 	q.local, q.AutoDelete, q.Arguments = true, req.AutoDelete, req.Arguments
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch {
-	case !t.Alive(holder) || t.vhosts[req.Name.VHost] == nil:
+	if !t.Alive(holder) || t.vhosts[req.Name.VHost] == nil {
 		return nil, errConflict
-	case t.tenantLocal[tenancy.Of(req.Name.VHost)]+q.localBytes() > maxTenantLocalBytes:
-		return nil, mq.Refuse(mq.PreconditionFailed,
-			"the tenant has reached a limit: %d MiB of definitions of server-named queues on broker %d",
-			maxTenantLocalBytes>>20, t.route.ID)
-	case t.localBytes+q.localBytes() > maxLocalBytes:
-		return nil, mq.Refuse(mq.PreconditionFailed, "the definitions of server-named queues on broker %d exceed %d MiB",
-			t.route.ID, maxLocalBytes>>20)
+	}
+	if err := t.admitLocal(q); err != nil {
+		return nil, err
 	}
 	t.putQueue(q)
 	t.announce()

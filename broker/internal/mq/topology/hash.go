@@ -15,18 +15,18 @@ type hashMatcher struct {
 	arguments mq.Table
 }
 
-func (m *hashMatcher) match(w *walk) {
+func (m *hashMatcher) narrow(w *walk) {
 	var best *binding
-	key, highest := hashOf(m.keyOf(w.message)), 0.0
-	for _, b := range m.bindingList {
+	text := m.keyOf(w.message)
+	w.steps += len(text) / bytesPerStep
+	key, highest := hashOf(text), 0.0
+	for _, b := range w.candidates {
 		uniform := (float64(mix(key^hashOf(b.Destination))>>12) + 0.5) / (1 << 52)
 		if score := float64(weightOf(b.Key)) / -math.Log(uniform); score > highest {
 			best, highest = b, score
 		}
 	}
-	if best != nil {
-		w.follow(best)
-	}
+	w.keep(func(b *binding) bool { return b == best })
 }
 
 func (m *hashMatcher) keyOf(message *mq.Message) string {

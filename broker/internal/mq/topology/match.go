@@ -22,8 +22,15 @@ const (
 type matcher interface {
 	add(*binding)
 	remove(*binding)
-	// match calls w.follow for the bindings that match w's message, possibly more than once.
+	// match adds the bindings that match w's routing keys to w.candidates. The copy is locked for reading, but it may
+	// change during w.advance.
 	match(w *walk)
+}
+
+// narrower is a matcher that looks at more of a message than its routing keys.
+type narrower interface {
+	// narrow removes the bindings that do not match from w.candidates. The copy is not locked.
+	narrow(w *walk)
 }
 
 // routingType is the type that decides which bindings match.
@@ -67,9 +74,11 @@ func (l *bindingList) remove(b *binding) {
 }
 
 func (l *bindingList) match(w *walk) {
-	for _, b := range *l {
-		w.follow(b)
+	if len(*l) == 0 || len(w.keys) > 1 && !w.first(l) {
+		return
 	}
+	w.candidates = append(w.candidates, *l...)
+	w.advance(len(*l))
 }
 
 type directMatcher map[string]*bindingList
@@ -88,6 +97,7 @@ func (m directMatcher) remove(b *binding) {
 }
 
 func (m directMatcher) match(w *walk) {
+	w.advance(len(w.keys))
 	for _, key := range w.keys {
 		if list := m[key]; list != nil {
 			list.match(w)
@@ -97,12 +107,11 @@ func (m directMatcher) match(w *walk) {
 
 type headersMatcher struct{ bindingList }
 
-func (m *headersMatcher) match(w *walk) {
-	for _, b := range m.bindingList {
-		if headersMatch(b.Arguments, w.message.Headers) {
-			w.follow(b)
-		}
-	}
+func (*headersMatcher) narrow(w *walk) {
+	w.keep(func(b *binding) bool {
+		w.steps += b.argumentBytes / bytesPerStep
+		return headersMatch(b.Arguments, w.message.Headers)
+	})
 }
 
 // headersMatch compares a binding's arguments with a message's headers. A nil argument matches any value.
@@ -135,16 +144,28 @@ func equal(a, b any) bool {
 	case mq.Table:
 		b, ok := b.(mq.Table)
 		return ok && maps.EqualFunc(a, b, equal)
+	case string:
+		return equalText(a, b)
+	case []byte:
+		return equalText(a, b)
 	}
 	return widen(a) == widen(b)
 }
 
-func widen(v any) any {
-	switch v := v.(type) {
+// equalText copies neither value, so a long header costs nothing if the binding's value is short.
+func equalText[T string | []byte](a T, b any) bool {
+	switch b := b.(type) {
+	case string:
+		return string(a) == b
 	case []byte:
-		return string(v)
-	case float32:
-		return float64(v)
+		return string(a) == string(b)
+	}
+	return false
+}
+
+func widen(v any) any {
+	if f, ok := v.(float32); ok {
+		return float64(f)
 	}
 	return v
 }

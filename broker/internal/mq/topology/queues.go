@@ -23,7 +23,7 @@ func (t *Topology) DeclareQueue(ctx context.Context, req mq.DeclareQueue) (statu
 		req.Name.Name = generateName(mq.GeneratedPrefix, newID(), mq.Owner{})
 	}
 	err = t.attempt(ctx, func(ctx context.Context) (err error) {
-		status, err = try(ctx, req)
+		status, err = t.checked(ctx, req, try)
 		return err
 	})
 	return status, err

@@ -11,23 +11,43 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
-// maxExtraKeys limits the routing keys in each of the headers CC and BCC.
-const maxExtraKeys = 1000
+const (
+	// maxExtraKeys limits the routing keys in each of the headers CC and BCC.
+	maxExtraKeys = 1000
+	// maxSteps limits the work for one message. A step is a word of a key, a node of a trie, a binding, a step of a
+	// selector, or bytesPerStep of headers.
+	maxSteps     = 4_000_000
+	bytesPerStep = 32
+	// lockSteps is the work after which a walk lets the copy change.
+	lockSteps = 4096
+	// maxReused is the size up to which a walk's maps are reused. Clearing one takes time in proportion to its greatest
+	// size.
+	maxReused = 256
+)
 
 // walk is the breadth-first search for one message's queues.
+//
+// The goroutine that changes the copy also renews the broker's lease, so no walk may hold it up. A walk evaluates
+// headers and selectors without the lock, and otherwise releases the lock every lockSteps. It follows each binding
+// that exists from its start to its end, and may or may not follow one that is added or removed meanwhile.
 type walk struct {
 	topology *Topology
 	message  *mq.Message
 	keys     []string
 	out      []mq.Destination
 	hops     []hop
-	seen     map[any]struct{} // exchanges and queues
+	seen     map[any]struct{}    // exchanges and lists of bindings
+	queues   map[string]struct{} // the names in out
+	steps    int
+	unlockAt int // in steps
+
+	requestedDelay time.Duration // applies from a delayed-message exchange on
 
 	// These describe the exchange that is being matched.
-	delay    time.Duration
-	matched  bool
-	words    []string
-	suffixes map[*trie]int // for a "#" node, the suffixes shorter than this have been tried
+	delay      time.Duration
+	candidates []*binding
+	words      []string
+	suffixes   map[*trie]int // for a "#" node, the suffixes shorter than this have been tried
 
 	// byName: the search has reached the default exchange, with this delay.
 	byName      bool
@@ -39,13 +59,16 @@ type hop struct {
 	delay    time.Duration
 }
 
-var walks = sync.Pool{New: func() any { return &walk{seen: map[any]struct{}{}, suffixes: map[*trie]int{}} }}
+var walks = sync.Pool{New: func() any {
+	return &walk{seen: map[any]struct{}{}, queues: map[string]struct{}{}, suffixes: map[*trie]int{}}
+}}
 
 func (w *walk) release() {
-	const maxReused = 256 // clearing a map takes time in proportion to its greatest size
-	if len(w.seen) <= maxReused {
+	if max(len(w.seen), len(w.queues)) <= maxReused {
 		clear(w.seen)
-		*w = walk{keys: w.keys[:0], hops: w.hops[:0], words: w.words[:0], seen: w.seen, suffixes: w.suffixes}
+		clear(w.queues)
+		*w = walk{keys: w.keys[:0], hops: w.hops[:0], words: w.words[:0], candidates: w.candidates[:0], seen: w.seen,
+			queues: w.queues, suffixes: w.suffixes}
 		walks.Put(w)
 	}
 }
@@ -72,8 +95,11 @@ func (t *Topology) routeByCopy(
 	if err == nil && !w.byName {
 		err = w.search(mq.Name{VHost: vhost, Name: m.Exchange}, internal)
 	}
+	if err == nil && len(w.hops) > 1 {
+		err = w.checkTopics(ctx)
+	}
 	if err == nil && w.byName {
-		err = w.findByName(ctx, vhost, len(to))
+		err = w.findByName(ctx, vhost)
 	}
 	if err != nil {
 		return to, err
@@ -100,7 +126,8 @@ func (w *walk) collectKeys() error {
 }
 
 func (w *walk) search(start mq.Name, internal bool) error {
-	w.topology.mu.RLock()
+	w.requestedDelay = delayOf(w.message)
+	w.lock()
 	defer w.topology.mu.RUnlock()
 	if w.enter(start); len(w.hops) == 0 {
 		return notFound("exchange", start)
@@ -109,27 +136,92 @@ func (w *walk) search(start mq.Name, internal bool) error {
 		return mq.Refuse(mq.AccessRefused, "cannot publish to internal %s", subject{"exchange", start})
 	}
 	for i := 0; i < len(w.hops); i++ {
-		x := w.hops[i].exchange
-		if w.delay, w.matched = w.hops[i].delay, false; x.Type == delayed {
-			w.delay = delayOf(w.message)
-		}
-		if x.matcher.match(w); !w.matched && x.alternate != nil {
-			w.enter(mq.Name{VHost: start.VHost, Name: *x.alternate})
+		w.cross(w.hops[i])
+		if w.exhausted() {
+			return errTooManySteps(start, internal)
 		}
 	}
 	return nil
 }
 
-func (w *walk) follow(b *binding) {
-	if !b.admits(w.message) {
-		return
+// errTooManySteps reports a dead letter as one without a route, so that it does not fail the others of its queue.
+func errTooManySteps(start mq.Name, deadLetter bool) error {
+	refusal := mq.PreconditionFailed
+	if deadLetter {
+		refusal = mq.NotFound
 	}
-	w.matched = true
+	return mq.Refuse(refusal, "routing takes more than %d steps: use fewer routing keys, or simpler bindings of %s",
+		maxSteps, subject{"exchange", start})
+}
+
+// cross follows the matching bindings of one exchange.
+func (w *walk) cross(h hop) {
+	x := h.exchange
+	w.delay, w.candidates = h.delay, w.candidates[:0]
+	if x.Type == delayed {
+		w.delay = w.requestedDelay
+	}
+	w.advance(1)
+	x.matcher.match(w)
+	w.narrow(x)
+	for _, b := range w.candidates {
+		w.advance(1)
+		w.follow(b)
+	}
+	if len(w.candidates) == 0 && x.alternate != nil {
+		w.enter(mq.Name{VHost: x.Name.VHost, Name: *x.alternate})
+	}
+}
+
+// narrow evaluates headers and selectors, without the lock.
+func (w *walk) narrow(x *exchange) {
+	n, narrows := x.matcher.(narrower)
+	w.topology.mu.RUnlock()
+	defer w.lock()
+	if narrows {
+		n.narrow(w)
+	}
+	w.keep(w.admits)
+}
+
+// keep removes the candidates that fail a test.
+func (w *walk) keep(test func(*binding) bool) {
+	w.candidates = slices.DeleteFunc(w.candidates, func(b *binding) bool { return w.exhausted() || !test(b) })
+}
+
+func (w *walk) lock() {
+	w.topology.mu.RLock()
+	w.unlockAt = w.steps + lockSteps
+}
+
+// advance counts steps that are taken with the lock. It lets a waiting change of the copy go first.
+func (w *walk) advance(steps int) {
+	w.steps += steps
+	if w.steps >= w.unlockAt {
+		w.topology.mu.RUnlock()
+		w.lock()
+	}
+}
+
+func (w *walk) exhausted() bool { return w.steps > maxSteps }
+
+func (w *walk) follow(b *binding) {
 	name := mq.Name{VHost: b.VHost, Name: b.Destination}
 	if b.ToExchange {
 		w.enter(name)
-	} else if q := w.topology.queues[name].Queue; q != nil && w.first(q) {
-		w.out = append(w.out, mq.Destination{Queue: q, Delay: w.delay})
+	} else {
+		w.reach(w.topology.queues[name].Queue, w.delay)
+	}
+}
+
+// reach adds a queue to the destinations, unless it is nil or among them.
+func (w *walk) reach(q *mq.Queue, delay time.Duration) {
+	if q == nil {
+		return
+	}
+	if _, reached := w.queues[q.Name.Name]; !reached {
+		w.queues[q.Name.Name] = struct{}{}
+		w.out = append(w.out, mq.Destination{Queue: q, Delay: delay})
 	}
 }
 
@@ -147,24 +239,25 @@ func (w *walk) first(object any) bool {
 	return len(w.seen) > before
 }
 
-// findByName is the default exchange. The message's destinations begin at w.out[from].
-func (w *walk) findByName(ctx context.Context, vhost string, from int) error {
+// findByName is the default exchange.
+func (w *walk) findByName(ctx context.Context, vhost string) error {
 	for _, key := range w.keys {
 		q, err := w.topology.find(ctx, mq.Name{VHost: vhost, Name: key})
 		if err != nil {
 			return err
 		}
-		same := func(d mq.Destination) bool { return d.Queue.Name.Name == key }
-		if q.Queue != nil && !slices.ContainsFunc(w.out[from:], same) {
-			w.out = append(w.out, mq.Destination{Queue: q.Queue, Delay: w.byNameDelay})
-		}
+		w.reach(q.Queue, w.byNameDelay)
 	}
 	return nil
 }
 
 // delayOf reads the header x-delay, in milliseconds. An invalid value is no delay.
 func delayOf(m *mq.Message) time.Duration {
-	ms, err := strconv.ParseFloat(string(mq.Text(m.Headers["x-delay"])), 64)
+	value := m.Headers["x-delay"]
+	if value == nil {
+		return 0
+	}
+	ms, err := strconv.ParseFloat(string(mq.Text(value)), 64)
 	if err == nil && ms > 0 && ms <= math.MaxUint32 {
 		return time.Duration(ms) * time.Millisecond
 	}

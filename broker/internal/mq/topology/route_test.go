@@ -176,7 +176,7 @@ func TestManyWildcards(t *testing.T) {
 		}
 		f.bind(b, true)
 	}
-	if root := f.exchanges[named("amq.topic")].matcher.(*trie); len(root.children) > 0 {
+	if root := f.exchanges[named("amq.topic")].matcher.(*trie); !root.empty() {
 		t.Error("the trie keeps nodes without bindings")
 	}
 }

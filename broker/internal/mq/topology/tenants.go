@@ -22,18 +22,9 @@ const (
 const maxTenantLocalBytes = maxLocalBytes / 4
 
 var errTenantFull = mq.Refuse(mq.PreconditionFailed,
-	"the tenant has reached a limit: %d exchanges, queues and bindings, or %d MiB of definitions",
+	"the tenant has reached a limit: %d exchanges, queues and bindings, %d MiB of definitions, "+
+		"or its share of what the cluster has left",
 	registry.MaxTenantEntries, registry.MaxTenantBytes>>20)
-
-// countLocal adds to the size of the local queues. The caller holds mu.
-func (t *Topology) countLocal(vhost string, bytes int) {
-	t.localBytes += bytes
-	if k := tenancy.Of(vhost); k != tenancy.Default {
-		if t.tenantLocal[k] += bytes; t.tenantLocal[k] == 0 {
-			delete(t.tenantLocal, k)
-		}
-	}
-}
 
 // current makes the copy current with both the registry and the tenants.
 func (t *Topology) current(ctx context.Context) error {
@@ -57,23 +48,20 @@ func (t *Topology) addTenants() {
 	t.tenantRevision.Store(s.TenantRevision)
 }
 
-// admit prepares the registry for a tenant's new entry.
+// admit prepares the registry for a new entry.
 func (t *Topology) admit(ctx context.Context, e registry.Entry) error {
 	k := tenancy.Of(e.VHost)
 	switch {
 	case k == tenancy.Default:
-		return nil
 	case t.tenantGone(e.VHost):
 		return noVHost(e.VHost)
 	case (e.Kind == registry.VHost || e.Kind == registry.Policy) && t.tenantFull(k, e.Key):
 		return mq.Refuse(mq.PreconditionFailed, "a tenant has at most %d vhosts and %d policies", maxTenantVHosts,
 			maxTenantPolicies)
-	case !t.registry.TenantHasRoom(e):
-		return errTenantFull
 	case e.Kind != registry.VHost && get(t, t.implicit, e.VHost):
 		return t.submit(ctx, registry.Create, vhostEntry(mq.VHost{Name: e.VHost}))
 	}
-	return nil
+	return t.admitEntry(e)
 }
 
 // tenantFull reports whether a virtual host or policy is new and exceeds its tenant's share.

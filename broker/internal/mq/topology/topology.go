@@ -15,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -41,6 +42,8 @@ type Topology struct {
 	wg       sync.WaitGroup
 	sweeps   chan struct{} // wakes the sweeper
 
+	localFull, registryFull *pool.Warning
+
 	tenantRevision atomic.Uint64 // of the tenants whose default virtual hosts are in the copy
 
 	mu          sync.RWMutex
@@ -51,9 +54,11 @@ type Topology struct {
 	queues      map[mq.Name]queue
 	byTopic     map[string]*mq.Queue
 	unannounced []*mq.Queue
-	localBytes  int                 // of the queues that are not in the registry
-	tenantLocal map[tenancy.Key]int // the part of localBytes that each tenant uses
+	local       mq.Shares // of the queues that are not in the registry
+	registered  mq.Shares // of the registry, by the exclusive queues of this broker and their bindings
+	charges     map[registry.Key]charge
 	connections map[mq.Owner]*connection
+	checks      map[registry.Key][]lastingCheck // by temporary queue, or binding of one
 	serial      uint64
 	orphans     map[mq.Name]*mq.Queue // exclusive queues of this broker whose connection has closed
 }
@@ -69,7 +74,9 @@ func New(r *route.Router, cfg Config) *Topology {
 		route: r, cfg: cfg, sweeps: make(chan struct{}, 1), vhosts: map[string]*vhost{},
 		exchanges: map[mq.Name]*exchange{}, bindings: map[mq.Name]map[registry.Key]*binding{},
 		queues: map[mq.Name]queue{}, byTopic: map[string]*mq.Queue{}, connections: map[mq.Owner]*connection{},
-		orphans: map[mq.Name]*mq.Queue{}, implicit: map[string]bool{}, tenantLocal: map[tenancy.Key]int{},
+		orphans: map[mq.Name]*mq.Queue{}, implicit: map[string]bool{}, checks: map[registry.Key][]lastingCheck{},
+		charges: map[registry.Key]charge{}, localFull: pool.NewWarning(r.Logger, localPool),
+		registryFull: pool.NewWarning(r.Logger, registryPool),
 	}
 	t.ctx, t.cancel = context.WithCancel(r.Context)
 	t.registry = registry.NewFollower(r, registry.Config{Create: cfg.CreateRegistry, Apply: t.apply, Lost: t.leaseLost})
@@ -82,6 +89,7 @@ func (t *Topology) Start() {
 	t.handleCalls()
 	t.registry.Start()
 	t.wg.Go(t.sweep)
+	t.wg.Go(t.reviewChecks)
 }
 
 // Close ends this broker's lease.
@@ -131,7 +139,7 @@ func (t *Topology) submit(ctx context.Context, verb registry.Verb, e registry.En
 	case outcome == registry.InUse:
 		return mq.Refuse(mq.PreconditionFailed, "%s in use", subject{"exchange", nameOf(e.Key)})
 	case outcome == registry.Full:
-		return errFull
+		return warn(t.registryFull, mq.Holder{Tenant: tenancy.Of(e.VHost)}, errFull)
 	}
 	return nil
 }

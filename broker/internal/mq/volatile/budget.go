@@ -1,6 +1,10 @@
 package volatile
 
-import "sync/atomic"
+import (
+	"sync"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
 
 const (
 	// smallQueue is the size up to which a queue may use the reserved quarter of the budget.
@@ -12,33 +16,47 @@ const (
 // Budget limits the memory of all volatile queues of a broker.
 //
 // A quarter is reserved for small queues. Of the rest, a queue may hold only as much as it leaves free. Queues that
-// nobody reads therefore cannot starve those whose consumers keep up.
+// nobody reads therefore cannot starve those whose consumers keep up. Many small queues cannot either, because each
+// connection, user and tenant has a share.
 type Budget struct {
-	limit int64
-	used  atomic.Int64
+	*pool
+	holder mq.Holder
+}
+
+type pool struct {
+	limit  int64
+	mu     sync.Mutex
+	shares mq.Shares
 }
 
 // NewBudget returns a budget of limit bytes.
-func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
+func NewBudget(limit int64) *Budget { return &Budget{pool: &pool{limit: limit}} }
+
+// For returns the same budget for the queues of a holder.
+func (b *Budget) For(h mq.Holder) *Budget { return &Budget{b.pool, h} }
 
 // Used returns the bytes that all queues hold.
-func (b *Budget) Used() int64 { return b.used.Load() }
+func (b *Budget) Used() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.shares.Total()
+}
 
 // reserve takes size bytes for a queue that already holds held bytes.
 func (b *Budget) reserve(held, size int64) bool {
-	limit := b.limit
-	if held+size > smallQueue {
-		limit -= b.limit/4 + held
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	free := b.limit - b.shares.Total()
+	tooLarge := held+size > smallQueue && held+size > free-b.limit/4
+	if tooLarge || b.shares.Exceeded(b.holder, size, free, free) != "" {
+		return false
 	}
-	for {
-		used := b.used.Load()
-		if used+size > limit {
-			return false
-		}
-		if b.used.CompareAndSwap(used, used+size) {
-			return true
-		}
-	}
+	b.shares.Add(b.holder, size)
+	return true
 }
 
-func (b *Budget) release(size int64) { b.used.Add(-size) }
+func (b *Budget) release(size int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.shares.Add(b.holder, -size)
+}
