@@ -121,9 +121,13 @@ func (c *conn) introduce(properties mq.Table) {
 		ID: text("connection_name"), Software: text("product"), Version: text("version"),
 		Tenant: tenancy.Of(c.session.Load().Principal.Name),
 	}
-	c.broker = c.server.Access(api.Caller{
+	c.broker = c.server.Access(c.caller())
+}
+
+func (c *conn) caller() api.Caller {
+	return api.Caller{
 		Principal: c.session.Load().Principal, ClientID: c.info.ID, Host: c.host(), Listener: c.nc.Listener,
-	})
+	}
 }
 
 func (c *conn) tune() error {

@@ -49,7 +49,7 @@ func (ch *channel) receiveHeader(r *mq.Reader) error {
 	case size > uint64(c.server.maxBody):
 		return preconditionFailed.errorf("message size %d is larger than configured max size %d", size, c.server.maxBody)
 	}
-	if err := cmp.Or(checkProperties(&m.Properties, c.user), ch.resolveReplyTo(m)); err != nil {
+	if err := cmp.Or(c.checkProperties(&m.Properties), ch.resolveReplyTo(m)); err != nil {
 		return err
 	}
 	held := int64(size) + int64(m.Size()) + messageOverhead
@@ -60,9 +60,10 @@ func (ch *channel) receiveHeader(r *mq.Reader) error {
 	return ch.receiveBody(nil)
 }
 
-func checkProperties(p *mq.Properties, user string) error {
-	if p.Present&mq.HasUserID != 0 && p.UserID != user {
-		return preconditionFailed.errorf("user_id property set to '%s' but authenticated user was '%s'", p.UserID, user)
+func (c *conn) checkProperties(p *mq.Properties) error {
+	if p.Present&mq.HasUserID != 0 && p.UserID != c.user {
+		c.server.ReportForgedUser(c.caller(), p.UserID)
+		return preconditionFailed.errorf("user_id property set to '%s' but authenticated user was '%s'", p.UserID, c.user)
 	}
 	if p.Present&mq.HasExpiration != 0 && !mq.ValidExpiration(p.Expiration) {
 		return preconditionFailed.errorf("invalid expiration '%s': it must be milliseconds, from 0 to 10 years",

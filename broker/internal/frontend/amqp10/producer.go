@@ -227,6 +227,7 @@ func (p *producer) message(in *incoming) (*jms.Message, error) {
 	case m.Destination.Kind == 0:
 		return nil, notFound.errorf("the link has no address, so the message needs a valid one in its field 'to'")
 	case m.UserID != "" && !p.anonymous && m.UserID != p.model.User():
+		p.model.ReportForgedUser(m.UserID)
 		return nil, unauthorizedAccess.errorf("user-id is not the authenticated user, %q", p.model.User())
 	}
 	return m, nil

@@ -74,6 +74,13 @@ func (c *Conn) LogIn(user, password string) error {
 // User is the name with which the client has logged in.
 func (c *Conn) User() string { return c.user }
 
+// ReportForgedUser tells the audit log that a message was refused because it named another user as its sender.
+func (c *Conn) ReportForgedUser(claimed string) { c.server.ReportForgedUser(c.caller(), claimed) }
+
+func (c *Conn) caller() api.Caller {
+	return api.Caller{Principal: c.session.Load().Principal, ClientID: c.clientID, Host: c.host(), Listener: c.nc.Listener}
+}
+
 func (c *Conn) host() string { return frontend.HostOf(c.nc.RemoteAddr().String()) }
 
 func label(s string) string {
@@ -99,8 +106,7 @@ func (c *Conn) Open(h Hello) error {
 		Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener, Since: time.Now(), ID: c.clientID,
 		Software: label(h.Software), Version: label(h.Version), Tenant: tenancy.Of(principal.Name),
 	}
-	c.broker = c.server.Access(
-		api.Caller{Principal: principal, ClientID: info.ID, Host: c.host(), Listener: info.Listener})
+	c.broker = c.server.Access(c.caller())
 	if err := c.register(h, info); err != nil {
 		c.broker = nil
 		return err

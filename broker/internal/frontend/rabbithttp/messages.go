@@ -66,6 +66,7 @@ func publishMessage(q *request) (any, error) {
 		return nil, err
 	}
 	if m.UserID != "" && m.UserID != q.user() {
+		q.server.front.ReportForgedUser(q.caller(), m.UserID)
 		return nil, badRequest("user_id is %q, but the user is %q", m.UserID, q.user())
 	}
 	routed, err := q.publish(m)

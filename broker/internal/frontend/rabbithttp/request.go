@@ -24,6 +24,10 @@ type request struct {
 	memory, slot frontend.Account
 }
 
+func (q *request) caller() api.Caller {
+	return api.Caller{Principal: q.who, ClientID: protocolName, Host: frontend.HostOf(q.RemoteAddr), Listener: listener}
+}
+
 func (q *request) run(r *route) (any, error) {
 	if err := frontend.Throttle(q.ctx, q.Broker, r.usage()); err != nil {
 		return nil, err

@@ -71,9 +71,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		memory: frontend.Account{Budget: s.front.Memory}, slot: frontend.Account{Budget: s.running}}
 	defer q.memory.Close()
 	defer q.slot.Close()
-	q.Admin = mqadmin.Admin{Broker: s.front.Access(api.Caller{
-		Principal: q.who, ClientID: protocolName, Host: frontend.HostOf(r.RemoteAddr), Listener: listener,
-	})}
+	q.Admin = mqadmin.Admin{Broker: s.front.Access(q.caller())}
 	reply := replyTo(q.run(route))
 	defer q.evictIfSlow(getBytesMax)()
 	reply.write(w)

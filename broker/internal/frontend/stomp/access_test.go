@@ -35,6 +35,8 @@ func startSecured(t *testing.T) *securedBroker {
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, AMQP: true, Tune: func(cfg *broker.Config) {
 		must(t, cfg.SetOption("stomp-addr", "127.0.0.1:0"))
 		cfg.TLSDir, cfg.SuperUsers = own, []api.Principal{{Type: api.UserPrincipal, Name: "broker-1"}}
+		must(t, cfg.SetOption("rabbitmq-http-addr", "127.0.0.1:0"))
+		cfg.AuditLog = filepath.Join(dir, "audit.log")
 		cfg.KafkaAddr, cfg.Memory.LimitBytes = "127.0.0.1:0", 256<<20
 	}})
 	return &securedBroker{Cluster: c, authority: ca, dir: dir, operator: newSite(t, c.Broker(1), own, "ada")}
