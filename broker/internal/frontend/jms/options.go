@@ -32,6 +32,17 @@ func (o QueueOptions) definition(name string) mq.QueueDefinition {
 	return d
 }
 
+// check refuses options with which one subscriber could fail the sends of all producers of a topic.
+func (o QueueOptions) check(d Destination) error {
+	exchange, name := d.route()
+	_, virtual := mq.VirtualTopic(name)
+	overflow := o.Arguments["x-overflow"]
+	if rejects := overflow != nil && overflow != "drop-head"; rejects && (exchange != "" || virtual) {
+		return Errorf(Invalid, "x-overflow must be drop-head for a subscription to a topic or exchange")
+	}
+	return nil
+}
+
 // applyTo overrides the arguments that this package has chosen.
 func (o QueueOptions) applyTo(arguments mq.Table) {
 	if o.Arguments[deadLetterExchange] != nil || o.Arguments[deadLetterKey] != nil {

@@ -118,6 +118,9 @@ func (c *Conn) createQueue(name string, o QueueOptions) error {
 	if _, virtual := mq.VirtualTopic(name); !virtual && hasWildcard(name) {
 		return Errorf(InvalidDestination, "the queue name %q has a wildcard: wildcards are supported only for topics", name)
 	}
+	if err := o.check(Destination{Queue, name}); err != nil {
+		return err
+	}
 	ctx := mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpCreate, Name: name})
 	if err := c.require(ctx); err != nil {
 		return err

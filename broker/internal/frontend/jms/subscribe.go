@@ -91,7 +91,7 @@ func (c *Conn) checkSubscription(s Subscription) error {
 	if _, err := selector.Parse(s.Selector); err != nil {
 		return Errorf(InvalidSelector, "%v", err)
 	}
-	return cmp.Or(s.Destination.check(), c.checkOwn(s.Destination))
+	return cmp.Or(s.Destination.check(), s.Options.check(s.Destination), c.checkOwn(s.Destination))
 }
 
 // joinQueue tries again if the queue is deleted meanwhile, as when the last consumer of an auto-delete queue leaves.

@@ -43,5 +43,8 @@ func queueArguments(c cluster) {
 	p.send(short, "1", "2").gets("1")
 	c.at(2).subscribe("short").gets("2")
 	p.send("short", "x-expires:soon|only a property")
+	for _, to := range []string{"/topic/t", "/topic/t|durable:true", "/exchange/amq.fanout", "Consumer.a.VirtualTopic.t"} {
+		c.at(1).refused("SUBSCRIBE|id:s|x-max-length:0|x-overflow:reject-publish|destination:"+to+"|", "drop-head")
+	}
 	p.refused("SUBSCRIBE|id:t|destination:invalid|x-expires:soon|", "x-expires")
 }

@@ -31,6 +31,10 @@ func TestSlowSubscribersSufferAlone(t *testing.T) {
 		reader.gets(body)
 	}
 
+	// The full queue must refuse a dead letter, whose source can then keep it.
+	publisher.write("SEND|destination:/topic/ticks|x-death:1|receipt:r|" + body + body)
+	publisher.check(publisher.read(), "command:ERROR")
+
 	for _, p := range stalled {
 		r := p.read()
 		for r["command"] == "MESSAGE" {

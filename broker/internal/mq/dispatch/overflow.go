@@ -28,10 +28,16 @@ func (h *home) add(a mq.Arrival, wanted bool) (mq.Delivery, error) {
 		return d, nil
 	}
 	h.d.warnOverBudget(h.queue.Name)
-	if toTopic := a.Message.JMS != nil && a.Message.Exchange != ""; backlog && toTopic {
+	if backlog && sentToTopic(a.Message) {
 		return d, nil
 	}
 	return d, err
+}
+
+// sentToTopic reports whether a JMS client has sent a message to a topic or exchange. A dead letter does not count,
+// because its queue may keep it until a target has room.
+func sentToTopic(m *mq.Message) bool {
+	return m.JMS != nil && m.Exchange != "" && m.Headers["x-death"] == nil
 }
 
 // endSubscription cancels the consumers and deletes the queue, so that no subscriber misses a message unawares.
