@@ -45,7 +45,7 @@ type server struct {
 func start(front *frontend.Server, h frontend.Host) error {
 	login, err := frontend.NewHTTPLogin(front, h, listener, hostsFlag)
 	front.HandleHTTP(frontend.HTTP{
-		Handler:  &server{front: front, host: h, running: frontend.NewBudget(requestsMax), login: login},
+		Handler:  &server{front: front, host: h, running: front.NewSlots("slots", requestsMax), login: login},
 		NotReady: func(w http.ResponseWriter, _ *http.Request, err error) { failed(err.Error()).write(w) },
 	})
 	return err
@@ -68,7 +68,8 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(ctx, route.timeout())
 	defer cancel()
 	q := &request{Request: r, server: s, ctx: ctx, who: session.Principal, vhost: r.PathValue("vhost"),
-		memory: frontend.Account{Budget: s.front.Memory}, slot: frontend.Account{Budget: s.running}}
+		memory: frontend.Account{Budget: s.front.Memory.ShareOf(session.Principal)},
+		slot:   frontend.Account{Budget: s.running.ShareOf(session.Principal)}}
 	defer q.memory.Close()
 	defer q.slot.Close()
 	q.Admin = mqadmin.Admin{Broker: s.front.Access(q.caller())}
