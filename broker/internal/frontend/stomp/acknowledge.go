@@ -74,7 +74,7 @@ func verbOf(f *frame, s *subscription) mq.Verb {
 	case f.command == "ACK":
 		return mq.Ack
 	case f.flag("requeue"), f.headers["requeue"] == "" && s.Destination.Kind == jms.Exchange:
-		return mq.Requeue
+		return mq.Nack
 	}
 	return mq.Reject
 }
