@@ -76,7 +76,8 @@ func userOf(nc net.Conn) api.Principal {
 	return session.Principal
 }
 
-// UseShareOf moves an Account that holds nothing to the share of a connection's user. It is not safe for concurrent use.
+// UseShareOf moves an Account that holds nothing to the share of a connection's user. It is not safe for concurrent
+// use.
 func (a *Account) UseShareOf(nc net.Conn) {
 	if a.Held() == 0 {
 		a.Budget = a.Budget.For(nc)

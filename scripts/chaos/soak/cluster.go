@@ -42,13 +42,15 @@ type cluster struct {
 	members     []int
 	healthAddrs []string
 	objectDir   string
+	addrs       map[string][]string // of each broker, by the NAME in --NAME-addr
+	undisturbed atomic.Bool         // no client error is expected
 
 	ports    ports.Lease
 	stops    [brokersMax]atomic.Int64 // how often the operator has ended each broker
 	watchers sync.WaitGroup
 }
 
-func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
+func newCluster(binary string, limited bool, fail func(error)) (_ *cluster, err error) {
 	c := &cluster{binary: binary, fail: fail, members: []int{0, 1, 2}}
 	defer func() {
 		if err != nil {
@@ -61,7 +63,7 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	if c.objectDir, err = os.MkdirTemp("", "flotilla-soak-objects-"); err != nil {
 		return nil, err
 	}
-	if c.ports, err = ports.Reserve(12 * brokersMax); err != nil {
+	if c.ports, err = ports.Reserve(13 * brokersMax); err != nil {
 		return nil, err
 	}
 	sqs, pubsub := c.ports.Addrs[:brokersMax], c.ports.Addrs[brokersMax:2*brokersMax]
@@ -105,16 +107,21 @@ func newCluster(binary string, fail func(error)) (_ *cluster, err error) {
 	if c.pubsub, err = procs.NewBalancer(pubsub); err != nil {
 		return nil, err
 	}
+	c.addrs = map[string][]string{"sqs": sqs, "pubsub": pubsub, "amqp": amqp, "http": web, "registry": registry,
+		"mqtt": mqtt, "stomp": stomp, "openwire": openwire, "pulsar": pulsar, "pulsar-http": pulsarAdmin,
+		"kinesis": kinesis, "health": c.healthAddrs, "rabbitmq-http": c.ports.Addrs[12*brokersMax:]}
 	c.procs, err = procs.NewCluster(procs.Config{
 		Binary: binary, Brokers: brokersMax, Expect: replicas, Kafka: true,
 		Extra: []string{"--offsets-partitions=3", "--compare-every=10s", "--scrub-every=20s", "--preferred-after=5s",
 			"--auto-create-topics=false", "--shutdown-timeout=2m", "--object-store=file://" + c.objectDir},
 		Wrap: func(i int, argv []string) []string {
-			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--sqs-addr", sqs[i], "--pubsub-addr", pubsub[i],
-				"--rack", rackOf(i), "--amqp-addr", amqp[i], "--http-addr", web[i], "--registry-addr", registry[i],
-				"--mqtt-addr", mqtt[i], "--stomp-addr", stomp[i], "--openwire-addr", openwire[i],
-				"--pulsar-addr", pulsar[i], "--pulsar-http-addr", pulsarAdmin[i],
-				"--kinesis-addr", kinesis[i], "--health-addr", c.healthAddrs[i])
+			for name, addrs := range c.addrs {
+				argv = append(argv, "--"+name+"-addr", addrs[i])
+			}
+			if limited {
+				argv = append(argv, fmt.Sprint("--memory-limit=", noisyMemoryLimit))
+			}
+			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--rack", rackOf(i))
 		},
 	})
 	if err != nil {

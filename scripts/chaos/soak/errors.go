@@ -25,6 +25,9 @@ func (w *workload) note(err error) {
 		return
 	}
 	w.clientErrors.add(err)
+	if w.undisturbed.Load() {
+		w.violation("an error while the noisy tenant is active: %v", err)
+	}
 	if accessDenied(err) {
 		w.violation("a permitted request was denied: %v", err)
 	}

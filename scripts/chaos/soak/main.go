@@ -26,6 +26,7 @@ type options struct {
 	logs      string
 	workloads []string
 	steps     []string
+	noisy     bool
 }
 
 func main() {
@@ -36,7 +37,12 @@ func main() {
 	flag.StringVar(&o.logs, "logs", "bin/soak-logs", "directory that receives the broker logs of a failed run")
 	selection(&o.workloads, "workloads", slices.Sorted(maps.Keys(workloads)))
 	selection(&o.steps, "steps", slices.Sorted(maps.Keys(steps)))
+	flag.BoolVar(&o.noisy, "noisy", false,
+		"instead of the steps, a tenant pushes against the limits of brokers with 512 MiB; others must see no error")
 	flag.Parse()
+	if o.noisy && len(o.workloads) == len(workloads) {
+		o.workloads = quietWorkloads
+	}
 	if o.seed == 0 {
 		o.seed = uint64(rand.Uint32()) + 1
 	}

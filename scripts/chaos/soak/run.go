@@ -35,7 +35,7 @@ func run(ctx context.Context, o options) (err error) {
 	defer fail(nil)
 	s := &soak{rng: rand.New(rand.NewPCG(o.seed, 0)), began: time.Now()}
 	s.logf("seed %d, %s of steps", o.seed, o.time)
-	if s.cluster, err = newCluster(o.binary, fail); err != nil {
+	if s.cluster, err = newCluster(o.binary, o.noisy, fail); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
@@ -65,7 +65,11 @@ func (s *soak) play(ctx context.Context, o options) error {
 	if err := s.recovered(ctx); err != nil {
 		return fmt.Errorf("before the first step: %w", err)
 	}
-	if err := s.operate(ctx, o.steps, time.Now().Add(o.time)); err != nil {
+	if o.noisy {
+		if err := s.makeNoise(ctx, o); err != nil {
+			return err
+		}
+	} else if err := s.operate(ctx, o.steps, time.Now().Add(o.time)); err != nil {
 		return err
 	}
 	s.logf("final checks")

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -78,4 +80,25 @@ func TestProtocolsShareOneBudget(t *testing.T) {
 	_, err = log.Produce(t.Context(), produce(10_000))
 	must(t, err, <-done, <-done, <-done, <-done)
 	must(t, memory.Reserve(t.Context(), all, brokertest.Patience))
+}
+
+func TestPoolsHaveGauges(t *testing.T) {
+	b := start(t, func(c *broker.Config) {
+		c.FitMemory(512 << 20)
+		c.MetricsAddr = "127.0.0.1:0"
+	})
+	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get(
+		"http://" + b.MetricsAddr() + "/metrics")
+	must(t, err)
+	defer resp.Body.Close()
+	page, err := io.ReadAll(resp.Body)
+	must(t, err)
+	for pool, mib := range map[string]float64{"requests": 40, "unauthenticated": 16, "groups": 32, "transactions": 16,
+		"parsed_schemas": 16, "kafka_responses": 16, "kafka_fetch_sessions": 8, "kafka_share_sessions": 8,
+		"grpc_responses": 16, "grpc_stream_messages": 8, "sqs_deliveries": 8} {
+		want := fmt.Sprintf("flotilla_memory_pool_limit_bytes{pool=%q} %g\n", pool, mib*(1<<20))
+		if !strings.Contains(string(page), want) {
+			t.Errorf("the metrics lack %s", want)
+		}
+	}
 }
