@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 )
@@ -33,6 +34,7 @@ type pending struct {
 	next     *pending
 	began    time.Time
 	reserved int64
+	memory   *frontend.Budget // the share that reserved belongs to
 	err      error
 	id       uint16 // 0 for QoS 0, which has no answer
 	answer   packet.Type
@@ -42,6 +44,7 @@ type pending struct {
 // expect queues the answer to the current packet, and takes over the packet's request memory.
 func (c *conn) expect(answer packet.Type, id uint16) *pending {
 	p, q := &pending{conn: c, began: time.Now(), reserved: c.in.reserved, id: id, answer: answer}, &c.acks
+	p.memory = c.in.memory
 	c.in.reserved = 0
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -65,7 +68,9 @@ func (p *pending) done(err error) {
 	if p.finished, p.err = true, err; p.answer != packet.PubComp {
 		c.server.OnRequest("Publish", time.Since(p.began))
 	}
-	c.server.Memory.Release(p.reserved)
+	if p.reserved > 0 {
+		p.memory.Release(p.reserved)
+	}
 	for q.bytes -= p.reserved; q.first != nil && q.first.finished; q.first, q.count = q.first.next, q.count-1 {
 		c.answer(q.first)
 	}

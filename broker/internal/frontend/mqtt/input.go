@@ -20,8 +20,9 @@ var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 type input struct {
 	unread   []byte
 	borrowed *[bufferSize]byte
-	reserved int64         // of the request budget, for the current packet
-	waited   time.Duration // by readRest
+	reserved int64            // of the request budget, for the current packet
+	memory   *frontend.Budget // the share that reserved belongs to
+	rest     int              // bytes that readRest has returned
 	small    [1 << 10]byte
 }
 
@@ -39,7 +40,7 @@ func (c *conn) next(p *packet.Packet) error {
 		if err := c.reserveInput(size); err != nil {
 			return err
 		}
-		defer c.server.Memory.Evict(c.nc, frontend.TransferTime(int64(size)))()
+		defer c.in.memory.Evict(c.nc, frontend.TransferTime(int64(size)))()
 	}
 	if err := c.fill(size); err != nil {
 		return err
@@ -74,8 +75,9 @@ func (c *conn) nextSize() (size int, err error) {
 }
 
 func (c *conn) reserveInput(size int) error {
-	n := c.server.Memory.Clamp(int64(size) + messageOverhead)
-	err := c.server.Memory.Reserve(c.ctx, n, frontend.StallTimeout)
+	c.in.memory = c.server.Memory.For(c.nc.Conn)
+	n := c.in.memory.Clamp(int64(size) + messageOverhead)
+	err := c.in.memory.Reserve(c.ctx, n, frontend.StallTimeout)
 	if err == nil {
 		c.in.reserved = n
 	}
@@ -84,7 +86,7 @@ func (c *conn) reserveInput(size int) error {
 
 func (c *conn) releaseInput() {
 	if c.in.reserved > 0 {
-		c.server.Memory.Release(c.in.reserved)
+		c.in.memory.Release(c.in.reserved)
 		c.in.reserved = 0
 	}
 }

@@ -1,7 +1,6 @@
 package mqtt
 
 import (
-	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
@@ -46,7 +45,7 @@ func (c *conn) publish(p *packet.Packet) error {
 	if err := c.await(c.ctx, c.acks.haveRoom); err != nil {
 		return err
 	}
-	return c.throttle(api.UsesProduce)
+	return c.throttlePublisher()
 }
 
 // holdID counts a message with QoS 2 against the Receive Maximum. Other messages only meet backpressure, and so do

@@ -216,6 +216,13 @@ func quota(s secured) {
 	}}, false)...))
 	d := s.as("bob", "").publish("devices/bob/out", strings.Repeat("x", 50_000)).send(message("devices/bob/out", ""))
 	s.as("ada", "").publish("devices/ada/out", "not throttled")
+
+	// A reconnect does not drop what waits for the quota.
+	watcher := s.dialTLS(s.certified, packet.V5).connect(packet.Login{}).subscribe("devices/bob/last")
+	s.as("bob", "throttled").publish("devices/bob/out", "").send(message("devices/bob/last", "waiting"))
+	s.as("bob", "throttled")
+	watcher.receive("devices/bob/last", "waiting")
+
 	must(s.T, s.admin.SetPassword(s.Context(), "bob", "changed"))
 	d.want(packet.Disconnect, packet.NotAuthorized) // and no PUBACK before it
 }

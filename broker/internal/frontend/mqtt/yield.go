@@ -6,16 +6,19 @@ import (
 	"os"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 )
 
 // A connection that yields its session still handles the packets that have arrived, because the client may have sent
-// them just before it reconnected. It ends when its reads have waited for yieldWait in total, or after yieldTimeout.
-// One read counts for at most yieldStep, so that a pause of the broker is not mistaken for an empty socket.
+// them just before it reconnected. It ends when yieldReads reads in a row have waited for yieldStep in vain, or after
+// yieldTimeout. One such read is not enough, because a pause of the broker can make it time out with data waiting.
 const (
 	yieldStep    = 5 * time.Millisecond
-	yieldWait    = 4 * yieldStep
+	yieldReads   = 4
 	yieldTimeout = 5 * time.Second
+	// yieldBytes is how much it reads without throttling. The quota is still charged, so the successor waits instead.
+	yieldBytes = 1 << 20
 )
 
 // yield implements mqtt.ConnectRequest.Yield.
@@ -24,6 +27,7 @@ func (c *conn) yield() {
 		return
 	}
 	c.yielding.Store(true)
+	c.signal()
 	_ = c.nc.SetReadDeadline(time.Now().Add(yieldStep))
 	timeout := time.AfterFunc(yieldTimeout, func() { c.abort(mqtt.ErrTakenOver) })
 	context.AfterFunc(c.ctx, func() { timeout.Stop() })
@@ -31,11 +35,10 @@ func (c *conn) yield() {
 
 // readRest is read for a connection that yields.
 func (c *conn) readRest(b []byte) (int, error) {
-	for c.in.waited < yieldWait {
-		began := time.Now()
-		_ = c.nc.SetReadDeadline(began.Add(yieldStep))
+	for range yieldReads {
+		_ = c.nc.SetReadDeadline(time.Now().Add(yieldStep))
 		n, err := c.stream.Read(b)
-		c.in.waited += min(time.Since(began), yieldStep)
+		c.in.rest += n
 		if n > 0 {
 			return n, nil
 		}
@@ -44,4 +47,16 @@ func (c *conn) readRest(b []byte) (int, error) {
 		}
 	}
 	return 0, mqtt.ErrTakenOver
+}
+
+// throttlePublisher pauses the reader for the client's produce quota, unless the connection yields.
+func (c *conn) throttlePublisher() error {
+	delay := c.broker.Throttled(api.UsesProduce)
+	if delay > 0 {
+		paused, cancel := context.WithTimeout(c.ctx, delay)
+		defer cancel()
+		_ = c.await(paused, func() bool { return c.yielding.Load() && c.in.rest < yieldBytes })
+		return context.Cause(c.ctx)
+	}
+	return nil
 }

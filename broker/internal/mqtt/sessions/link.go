@@ -52,11 +52,12 @@ type result struct {
 }
 
 var outcomeErrors = map[state.Outcome]error{
-	state.Fenced:   mqtt.ErrTakenOver,
-	state.NotOwner: mqtt.ErrNotOwner,
-	state.NoSpace:  api.Errorf(state.DiskFull.Code, "%s", state.DiskFull.Text),
-	state.Full:     fmt.Errorf("%w: the store of sessions or retained messages is full", mqtt.ErrLimit),
-	state.Crowded:  api.Errorf(api.CodeCoordinatorNotAvailable, "too many connections wait to take over a session"),
+	state.Fenced:    mqtt.ErrTakenOver,
+	state.NotOwner:  mqtt.ErrNotOwner,
+	state.NoSpace:   api.Errorf(state.DiskFull.Code, "%s", state.DiskFull.Text),
+	state.Full:      fmt.Errorf("%w: the store of sessions or retained messages is full", mqtt.ErrLimit),
+	state.Crowded:   api.Errorf(api.CodeCoordinatorNotAvailable, "too many connections wait to take over a session"),
+	state.Congested: api.Errorf(api.CodeCoordinatorNotAvailable, "too many messages wait for their partitions"),
 }
 
 func (s *Service) currentLink() *link {
@@ -136,6 +137,8 @@ func weight(c state.Change) int {
 		return 64 + len(c.Filter) + 32*len(c.Since)
 	case *state.Publish:
 		return state.MessageBytes(c.Message)
+	case *state.OrderedPublish:
+		return weight(&c.Publish)
 	case *state.Subscribe:
 		return 64 + len(c.Filter) + 16*len(c.Since)
 	case *state.Unsubscribe:
@@ -203,7 +206,7 @@ func (l *link) takeResult(c state.Command, reply *batchReply) result {
 	if returnsSession(c.Change, outcome) && len(reply.sessions) > 0 {
 		res.session, reply.sessions = reply.sessions[0], reply.sessions[1:]
 	}
-	if outcome == state.Full {
+	if outcome == state.Full || outcome == state.Congested {
 		if x := l.find(c.Conn); x != nil {
 			x.reportFull(res.err)
 		}
@@ -278,7 +281,11 @@ func (l *link) stage(conn uint64, c *state.Publish, done func(error)) {
 		l.staged.Add(-bytes)
 		done(err)
 	})
-	queued := l.submit(conn, c, func(r result) {
+	var change state.Change = c
+	if l.service.ordered() {
+		change = &state.OrderedPublish{Publish: *c}
+	}
+	queued := l.submit(conn, change, func(r result) {
 		if r.present || r.err != nil {
 			l.redeem(ticket, r.err)
 		}

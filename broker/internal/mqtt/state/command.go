@@ -41,14 +41,15 @@ type Outcome byte
 
 // The outcomes.
 const (
-	Done     Outcome = iota
-	Present          // the session or packet ID existed
-	Fenced           // the connection does not own a session
-	NotOwner         // the session belongs to another user
-	Full             // a limit was reached
-	NoSpace          // the partition's disk is full
-	Queued           // the connection waits for earlier ones of its client ID
-	Crowded          // too many connections wait
+	Done      Outcome = iota
+	Present           // the session or packet ID existed
+	Fenced            // the connection does not own a session
+	NotOwner          // the session belongs to another user
+	Full              // a limit was reached
+	NoSpace           // the partition's disk is full
+	Queued            // the connection waits for earlier ones of its client ID
+	Crowded           // too many connections wait
+	Congested         // the outboxes are full for now
 )
 
 // EventKind says what an Event reports. The values are stored.

@@ -30,7 +30,7 @@ var changes = map[byte]Change{
 	43: &Discard{}, 44: &Stall{},
 
 	// These need feature.MQTTOrder.
-	claimTag: &Claim{}, withdrawTag: &Withdraw{}, 11: &Closing{}, 12: &Resubscribe{},
+	claimTag: &Claim{}, withdrawTag: &Withdraw{}, 11: &Closing{}, 12: &Resubscribe{}, 13: &OrderedPublish{},
 	evictTag: &Evict{}, 46: &Delete{},
 }
 

@@ -85,6 +85,16 @@ func TestFullBudgetAdmitsCleanAndReturningClients(t *testing.T) {
 	equal(t, "clean sessions", fill(3, 0), 139)
 }
 
+func TestNoMessageOvertakesOneThatFoundTheOutboxesFull(t *testing.T) {
+	s := New()
+	do(s, one, &Connect{Terms: Terms{Key: Key{Tenant: "t"}}})
+	var got []Outcome
+	for _, size := range []int{mqtt.MaxMessage, mqtt.MaxMessage, 1} {
+		got = append(got, do(s, one, &OrderedPublish{Publish{To: 1, Message: &mqtt.Message{Payload: make([]byte, size)}}}))
+	}
+	equal(t, "outcomes", got, []Outcome{Done, Congested, Fenced})
+}
+
 func TestListPages(t *testing.T) {
 	s := New()
 	var want, got []string

@@ -86,6 +86,19 @@ func (c *Publish) apply(s step) Outcome {
 	return Done
 }
 
+// OrderedPublish is a Publish that ends the connection if the outboxes are full. The client then repeats the message,
+// and no later one overtakes it. It needs feature.MQTTOrder.
+type OrderedPublish struct{ Publish }
+
+func (c *OrderedPublish) apply(s step) Outcome {
+	outcome := c.Publish.apply(s)
+	if outcome == Full && !s.fits(s.session.Key.Tenant, outboxBytes, MessageBytes(c.Message), 100) {
+		s.disconnect(s.session, s.nowMs)
+		return Congested
+	}
+	return outcome
+}
+
 // countWill accounts for a will that is due.
 func (s *State) countWill(e *Entry) {
 	s.charge(e.Tenant, sessionBytes, MessageBytes(e.Message))
