@@ -58,6 +58,7 @@ func describeAll(t *testing.T) []described {
 	s.Look(nil)
 	s.LookAtMirrors(nil, nil)
 	s.LookAtMQTT(nil)
+	s.LookAtPulsar(nil, nil)
 	s.LookAtStorage(nil)
 	s.LookAtTenants(nil)
 	s.LoadMoves()
