@@ -1,6 +1,7 @@
 package pulsar
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -31,11 +32,19 @@ func (t *Traffic) QuotaBytes() int { return t.Bytes }
 
 // Subscribe attaches a consumer for b's caller. This broker must lead the partition. ctx bounds only the call.
 func Subscribe(ctx context.Context, b api.Broker, req SubscribeRequest) (Consumer, error) {
+	req.User = userOf(b)
 	c, err := ops.Invoke(ctx, b, ops.SubscribePulsar, Operations.SubscribePulsar, req)
 	if err != nil {
 		return nil, err
 	}
 	return &intercepted{c, b, Ref{req.TopicPartition, req.Group()}}, nil
+}
+
+func userOf(b api.Broker) User {
+	if b, ok := b.(interface{ Caller() *api.Caller }); ok && b.Caller().Principal != api.Anonymous {
+		return User(b.Caller().Principal.Name)
+	}
+	return ""
 }
 
 // Lead returns this broker's leadership of a partition that b's caller may write to.
@@ -45,6 +54,7 @@ func Lead(ctx context.Context, b api.Broker, tp api.TopicPartition) (Leader, err
 
 // Alter changes a subscription at its partition's leader.
 func Alter(ctx context.Context, b api.Broker, req AlterRequest) error {
+	req.User = userOf(b)
 	_, err := ops.Invoke(ctx, b, ops.AlterPulsarSubscription, Operations.AlterPulsarSubscription, req)
 	return err
 }
@@ -91,15 +101,27 @@ func (c *intercepted) Ack(acks []Ack, cumulative bool, done func(error)) {
 }
 
 func (c *intercepted) Seek(ctx context.Context, to Position) error {
-	if err := c.use(ctx, Traffic{}); err != nil {
-		return err
-	}
-	return c.Consumer.Seek(ctx, to)
+	return c.alter(ctx, AlterRequest{Ref: c.ref, Action: Reset, To: to}, func() error { return c.Consumer.Seek(ctx, to) })
 }
 
 func (c *intercepted) Unsubscribe(ctx context.Context, force bool) error {
-	if err := c.use(ctx, Traffic{}); err != nil {
-		return err
+	return c.alter(ctx, AlterRequest{Ref: c.ref, Action: Delete, Force: force},
+		func() error { return c.Consumer.Unsubscribe(ctx, force) })
+}
+
+// alter makes a change that req describes. That of a durable subscription is audited like one through the admin API.
+func (c *intercepted) alter(ctx context.Context, req AlterRequest, change func() error) error {
+	if c.ref.Subscription == "" {
+		if err := c.use(ctx, Traffic{}); err != nil {
+			return err
+		}
+		return change()
 	}
-	return c.Consumer.Unsubscribe(ctx, force)
+	var own error // interceptors may replace ErrClosed
+	_, err := ops.Invoke(ctx, c.broker, ops.AlterPulsarSubscription,
+		func(Operations, context.Context, AlterRequest) (struct{}, error) {
+			own = change()
+			return struct{}{}, own
+		}, req)
+	return cmp.Or(own, err)
 }

@@ -79,6 +79,8 @@ type SubscribeRequest struct {
 	Ranges     []HashRange
 	OutOfOrder bool
 	Epoch      uint64
+	// User is set by Subscribe.
+	User User
 	Client
 }
 
@@ -89,6 +91,10 @@ func (r *SubscribeRequest) Group() string {
 	}
 	return r.Subscription
 }
+
+// User is the principal that owns a non-durable subscription. No group ACL protects such a subscription, so each user has
+// its own names for them. Without authentication User is empty, and all subscriptions share their names, as in Pulsar.
+type User string
 
 // Client describes a consumer or producer.
 type Client struct {
@@ -184,6 +190,7 @@ const (
 type AlterRequest struct {
 	Ref
 	Ledger     Ledger `json:",omitempty"` // as in SubscribeRequest
+	User       User   `json:",omitempty"` // set by Alter
 	Action     Action
 	To         Position
 	Count      int64

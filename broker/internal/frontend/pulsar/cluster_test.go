@@ -32,7 +32,7 @@ func (c cluster) any() *broker.Broker { return c.brokers.Broker(c.brokers.Runnin
 func (c cluster) connect() *peer { return dial(c, c.any().Addr("pulsar"), nil).connect("", "") }
 
 func (c cluster) create(topic string, settings ...string) {
-	c.brokers.CreateTopic(topic, 1, 3, settings...)
+	c.brokers.CreateTopic(topic, 1, int32(len(c.brokers.Running())), settings...)
 	c.brokers.AwaitPreferred(topic)
 }
 
@@ -59,14 +59,26 @@ func TestCluster(t *testing.T) {
 	for name, test := range map[string]func(cluster){
 		"lookups": lookups, "Kafka": kafkaBothWays, "refused sends": refusedSends, "malformed": malformed,
 		"access modes": accessModes, "consumer": consumerCommands, "schemas": schemaCommands,
-		"refusals by client": refusalsByClient, "lost refusal": lostRefusal, "recreated topic": recreatedTopic,
-		"copied headers": copiedHeaders, "large record": largeRecord, "advertised size": advertisedSize,
-		"topic watcher": topicWatcher,
+		"refusals by client": refusalsByClient, "lost refusal": lostRefusal,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, c.brokers}) }) })
 	}
 	wg.Wait()
 	leaderChange(c)
+}
+
+// These tests create and delete many topics, which can make a larger cluster move partitions.
+func TestSingleBroker(t *testing.T) {
+	t.Parallel()
+	brokers := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		must(t, cfg.SetOption("pulsar-addr", "127.0.0.1:0"))
+	}})
+	for name, test := range map[string]func(cluster){
+		"recreated topic": recreatedTopic, "copied headers": copiedHeaders, "large record": largeRecord,
+		"advertised size": advertisedSize, "topic watcher": topicWatcher,
+	} {
+		t.Run(name, func(t *testing.T) { test(cluster{t, brokers}) })
+	}
 }
 
 func lookups(c cluster) {

@@ -30,6 +30,7 @@ type consumer struct {
 	// These are set before ready.
 	pulsar.Consumer
 	target target
+	group  string // whose ACLs protect the subscription
 	ready  atomic.Bool
 }
 
@@ -94,7 +95,7 @@ func (k *consumer) attach(ctx context.Context, r *wire.Subscribe, t target) (err
 	if k.hasEpoch = k.hasEpoch && int64(*r.Epoch) >= 0; k.hasEpoch {
 		req.Epoch = *r.Epoch
 	}
-	k.target = t
+	k.target, k.group = t, req.Group()
 	k.Consumer, err = pulsar.Subscribe(ctx, t.broker, req)
 	return err
 }
@@ -116,13 +117,15 @@ func (k *consumer) run() {
 	defer k.finish()
 	defer k.Close()
 	c, err := k.conn, error(nil)
+	defer c.server.enforce(&grant{&k.target, api.OpRead, k.group, k.stop})()
 	for err == nil && k.ctx.Err() == nil && frontend.Pause(k.ctx, k.target.broker.Throttled(api.UsesFetch)) {
 		err = k.deliver()
 	}
 	k.Close()
 	k.unsubscribing.Lock()
 	defer k.unsubscribing.Unlock()
-	if c.consumers.remove(k.id, k); k.ctx.Err() == nil {
+	c.consumers.remove(k.id, k)
+	if k.ctx.Err() == nil || context.Cause(k.ctx) == errRevoked {
 		c.server.Logger.Debug("Pulsar consumer closed", "topic", k.target.name, "reason", err)
 		c.send(&wire.CloseConsumer{ConsumerID: k.id, RequestID: wire.NoRequest})
 	}
@@ -171,7 +174,7 @@ func (k *consumer) deliver() error {
 	return nil
 }
 
-// appendEntry appends an entry's frame, or several frames with the same ID if the client would refuse one.
+// appendEntry appends an entry's frame, or several frames if the client would refuse one.
 func (k *consumer) appendEntry(out []byte, m *wire.Message, e *pulsar.Entry) []byte {
 	limit, start := k.conn.server.maxMessage, len(out)
 	var chunks []stored.Chunk
@@ -188,7 +191,11 @@ func (k *consumer) appendEntry(out []byte, m *wire.Message, e *pulsar.Entry) []b
 	k.Spend(len(chunks) - 1) // the client returns a permit for each chunk
 	out = out[:start]
 	for i := range chunks {
-		out = wire.AppendWith(out, m, chunks[i].Append)
+		part := *m
+		if i < len(chunks)-1 {
+			part.ID.Ledger += partLedger
+		}
+		out = wire.AppendWith(out, &part, chunks[i].Append)
 	}
 	return out
 }

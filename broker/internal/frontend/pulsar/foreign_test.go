@@ -44,8 +44,9 @@ func largeRecord(c cluster) {
 	c.kafkaSend("large", kgo.StringRecord(value), kgo.StringRecord("next"))
 	p := c.at("large").subscribe("large")
 	var joined []byte
+	var ids []wire.MessageID
 	for i := range int32(2) {
-		equal(c, expect[wire.Message](p).ID.Entry, 0)
+		ids = append(ids, expect[wire.Message](p).ID)
 		var m wire.Metadata
 		payload, err := m.Decode(p.content)
 		must(c, err)
@@ -55,6 +56,10 @@ func largeRecord(c cluster) {
 	equal(c, string(joined) == value, true)
 	p.gets("next")
 	equal(c, expect[wire.ConsumerStatsResponse](p.send(&wire.ConsumerStats{})).Permits, 997)
+	for i, backlog := range []int64{2, 1} { // only the last chunk acknowledges the record
+		p.send(&wire.Ack{IDs: ids[i : i+1]})
+		equal(c, expect[wire.ConsumerStatsResponse](p.send(&wire.ConsumerStats{})).Backlog, backlog)
+	}
 }
 
 // Only a limit that somebody has set refuses a message of the size that the broker advertises.

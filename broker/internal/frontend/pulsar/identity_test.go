@@ -26,7 +26,8 @@ func recreatedTopic(c cluster) {
 	}
 	equal(c, expect[wire.ConsumerStatsResponse](p.send(&wire.ConsumerStats{})).Backlog, 2)
 
-	reader := c.at("again").send(&wire.Subscribe{Topic: full("again"), Subscription: "r", Durable: new(false), Start: &old})
+	reader := c.at("again")
+	reader.send(&wire.Subscribe{Topic: full("again"), Subscription: "r", Durable: new(false), Start: &old})
 	expect[wire.Success](reader)
 	reader.send(&wire.Flow{Permits: 1}).gets("a")
 }

@@ -24,6 +24,12 @@ func TestPatterns(t *testing.T) {
 	}
 }
 
+func TestHashIsThatOfTheJavaClient(t *testing.T) {
+	if got := hashTopics([]string{"b", "a"}); got != "3ae8eccf" {
+		t.Errorf("got %s", got)
+	}
+}
+
 func FuzzPattern(f *testing.F) {
 	f.Add("persistent://t/n/(a|b){3,}.*")
 	f.Fuzz(func(t *testing.T, text string) {

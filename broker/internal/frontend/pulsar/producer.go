@@ -125,6 +125,7 @@ func (p *producer) run(reply *wire.ProducerSuccess, queued bool) {
 	c := p.conn
 	defer p.finish()
 	defer context.AfterFunc(p.topic.ctx, func() { p.stop(errMoved) })()
+	defer c.server.enforce(&grant{target: &p.target, operation: api.OpWrite, stop: p.stop})()
 	if queued {
 		c.send(reply)
 	}

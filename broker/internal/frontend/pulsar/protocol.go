@@ -54,6 +54,7 @@ type server struct {
 	admin      *admin.Service
 	maxMessage int
 	open       sync.Map // *conn -> frontend.ClientInfo
+	grants     sync.Map // *grant -> nil
 	watchers   *watchers
 	warned     atomic.Int64 // when a watcher's lack of memory was last logged, in Unix seconds
 
@@ -70,7 +71,7 @@ func start(front *frontend.Server, h frontend.Host) error {
 		maxMessage: int(min(size, int64(max(h.MaxMessageBytes-2*framePadding, h.MaxMessageBytes/2))))}
 	s.admin.BatchBytes = max(s.admin.BatchBytes, min(s.maxMessage*3/2, h.MaxMessageBytes))
 	s.watchers = newWatchers(cmp.Or(front.Plan.Limit/32, 128<<20))
-	s.Go(func() { h.FollowTopics(s.Stopping, s.watchers.notify) })
+	s.Go(func() { h.FollowTopics(s.Stopping, s.metadataChanged) })
 	front.HandleTCP(s.serve)
 	front.Clients = s.clients
 	return nil

@@ -26,6 +26,7 @@ func TestSecured(t *testing.T) {
 	must(t, ca.IssueBroker(own, "1", nil, time.Hour))
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
 		must(t, cfg.SetOption("pulsar-addr", "127.0.0.1:0"))
+		cfg.AuditLog = filepath.Join(dir, "audit.log")
 		cfg.TLSDir, cfg.SuperUsers = own, []api.Principal{{Type: api.UserPrincipal, Name: "broker-1"}}
 	}})
 	b := c.Broker(1)
@@ -44,6 +45,9 @@ func TestSecured(t *testing.T) {
 			s.T = t
 			s.watchers()
 			s.permissions()
+			s.readers()
+			s.revocation()
+			s.audits(c, filepath.Join(dir, "audit.log"))
 		})
 	}
 }
@@ -107,4 +111,5 @@ func (s site) permissions() {
 	expect[wire.CloseConsumer](reader)
 	must(s, s.admin.SetPassword(s.Context(), "ada", "changed"))
 	reader.closed()
+	must(s, s.admin.SetPassword(s.Context(), "ada", "secret"))
 }

@@ -11,7 +11,14 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
+// partLedger is added to the ledger ID of all chunks but the last when the broker splits a record. Clients acknowledge
+// the chunks of a message that they got only in part, and that must not acknowledge the record.
+const partLedger = 1 << 56
+
 func (t *target) entryOf(id *wire.MessageID) record.Offset {
+	if id.Ledger == int64(t.Ledger)+partLedger { // clients seek to a message's first chunk
+		return t.Ledger.EntryID(int64(t.Ledger), id.Entry)
+	}
 	return t.Ledger.EntryID(id.Ledger, id.Entry)
 }
 

@@ -6,6 +6,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
@@ -66,6 +67,9 @@ func (s *Service) enter(ctx context.Context, b api.Broker, tenant string) (scope
 			t, err := findTenant(ctx, b, tenant)
 			return scope{key: t.Key, visited: t.Key, prefix: Public}, unlessStale(current, err)
 		}
+	}
+	if s.front.Refused != nil {
+		s.front.Refused(*callerOf(b), api.OpDescribe, api.ResourceTopic, fmt.Sprintf("%s%.100s", scheme, tenant))
 	}
 	return scope{}, api.Errorf(api.CodeTopicNotAuthorized, "this user has no access to tenant %.100q", tenant)
 }

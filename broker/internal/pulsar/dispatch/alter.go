@@ -16,17 +16,26 @@ import (
 const readerGrace = time.Minute
 
 // find returns a subscription, and forgets one whose readers have left. It needs l.control.
-func (l *leader) find(name string) (*subscription, error) {
-	if s := l.subscriptions[name]; s != nil && !s.abandoned() {
+func (l *leader) find(k key) (*subscription, error) {
+	if s := l.subscriptions[k]; s != nil && !s.abandoned() {
 		return s, nil
 	}
-	delete(l.subscriptions, name)
-	return nil, api.Errorf(pulsar.CodeNotFound, "subscription %q not found", name)
+	delete(l.subscriptions, k)
+	return nil, api.Errorf(pulsar.CodeNotFound, "subscription %q not found", k.name)
+}
+
+// named returns the subscription that an admin request means: a durable one, or else one of its user. It needs l.control.
+func (l *leader) named(req pulsar.AlterRequest) (*subscription, error) {
+	s, err := l.find(key{name: req.Subscription})
+	if err != nil && req.Action != pulsar.Create {
+		return l.find(key{req.Subscription, req.User})
+	}
+	return s, err
 }
 
 // sweep forgets all subscriptions whose readers have left. It needs l.control.
 func (l *leader) sweep() {
-	maps.DeleteFunc(l.subscriptions, func(_ string, s *subscription) bool { return s.abandoned() })
+	maps.DeleteFunc(l.subscriptions, func(_ key, s *subscription) bool { return s.abandoned() })
 }
 
 // startOf returns where a new durable subscription begins. In a partition that still waits for its topic's
@@ -38,18 +47,38 @@ func (l *leader) startOf(asked pulsar.Position) pulsar.Position {
 	return asked
 }
 
+// admit keeps readers from using up the room for durable subscriptions and for other users. It needs l.control.
+func (l *leader) admit(user pulsar.User, durable bool) error {
+	l.sweep()
+	alike, readers := 0, 0
+	for _, s := range l.subscriptions {
+		if s.durable == durable && s.user == user {
+			alike++
+		}
+		if !s.durable {
+			readers++
+		}
+	}
+	if alike >= subscriptionsMax || !durable && readers >= readersMax {
+		return api.Errorf(api.CodePolicyViolation,
+			"a partition may have %d durable subscriptions, as many readers of each user, and %d readers in all",
+			subscriptionsMax, readersMax)
+	}
+	return nil
+}
+
 // create needs l.control.
-func (l *leader) create(name string, durable bool, at record.Offset, properties []byte) (*subscription, error) {
-	if l.sweep(); len(l.subscriptions) >= subscriptionsMax {
-		return nil, api.Errorf(api.CodePolicyViolation, "a partition may have %d subscriptions and readers",
-			subscriptionsMax)
+func (l *leader) create(k key, durable bool, at record.Offset, properties []byte) (*subscription, error) {
+	if err := l.admit(k.user, durable); err != nil {
+		return nil, err
 	}
 	c := cursor.Cursor{Acked: cursor.Before(at), Data: properties}
-	s := newSubscription(l, name, durable, c)
+	s := newSubscription(l, k.name, durable, c)
+	s.user = k.user
 	if err := l.store(s, cursor.Put, c); err != nil {
 		return nil, err
 	}
-	l.subscriptions[name] = s
+	l.subscriptions[k] = s
 	return s, nil
 }
 
@@ -65,10 +94,14 @@ func (l *leader) subscribe(ctx context.Context, req pulsar.SubscribeRequest) (c 
 	if err != nil {
 		return nil, err
 	}
+	k := key{name: req.Subscription}
+	if !req.Durable {
+		k.user = req.User
+	}
 	err = l.controlled(func() error {
-		s, err := l.find(req.Subscription)
+		s, err := l.find(k)
 		if err != nil {
-			if s, err = l.create(req.Subscription, req.Durable, at, properties); err != nil {
+			if s, err = l.create(k, req.Durable, at, properties); err != nil {
 				return err
 			}
 		}
@@ -97,14 +130,17 @@ func (l *leader) alter(ctx context.Context, req pulsar.AlterRequest, by *consume
 		}
 	}
 	return l.controlled(func() error {
-		s, err := l.find(req.Subscription)
+		s, err := l.named(req)
+		if by != nil {
+			s, err = l.find(by.sub.key)
+		}
 		switch {
 		case by != nil && by.isClosed():
 			return pulsar.ErrClosed
 		case req.Action == pulsar.Create && s != nil:
 			err = api.Errorf(pulsar.CodeExists, "subscription %q already exists", s.name)
 		case req.Action == pulsar.Create:
-			_, err = l.create(req.Subscription, true, at, properties)
+			_, err = l.create(key{name: req.Subscription}, true, at, properties)
 		case req.Action == pulsar.Unload && req.Subscription == "":
 			l.closeProducers()
 			for _, s := range l.subscriptions {
@@ -146,7 +182,7 @@ func (l *leader) delete(s *subscription, force bool, by *consumer) error {
 		s.closeAll()
 		s.unsaved, s.unsavedSpans = nil, nil
 	})
-	delete(l.subscriptions, s.name)
+	delete(l.subscriptions, s.key)
 	return nil
 }
 
@@ -169,7 +205,7 @@ func (l *leader) skipTo(ctx context.Context, req pulsar.AlterRequest) (pulsar.Po
 	}
 	var s *subscription
 	err := l.controlled(func() (err error) {
-		s, err = l.find(req.Subscription)
+		s, err = l.named(req)
 		return err
 	})
 	if err != nil {

@@ -40,7 +40,7 @@ type leader struct {
 	// control is held during each write of cursors, so that no acknowledgement from before a seek is written after it.
 	// It is a channel because simulated time stands still while a goroutine waits for a mutex.
 	control       chan struct{}
-	subscriptions map[string]*subscription
+	subscriptions map[key]*subscription
 
 	mu      sync.Mutex
 	dirty   []*subscription
@@ -51,10 +51,10 @@ type leader struct {
 func newLeader(
 	s *Service, t *service.Term, tp api.TopicPartition, ledger pulsar.Ledger, log *partition.Replica, m *cursor.Machine,
 ) *leader {
-	l := &leader{service: s, term: t, tp: tp, ledger: ledger, log: log, machine: m, subscriptions: map[string]*subscription{},
+	l := &leader{service: s, term: t, tp: tp, ledger: ledger, log: log, machine: m, subscriptions: map[key]*subscription{},
 		changed: make(chan struct{}, 1), awaited: make(chan struct{}, 1), control: make(chan struct{}, 1)}
 	for name, c := range m.Cursors() {
-		l.subscriptions[name] = newSubscription(l, name, true, c)
+		l.subscriptions[key{name: name}] = newSubscription(l, name, true, c)
 	}
 	t.Go(l.write)
 	return l
@@ -200,7 +200,7 @@ func (l *leader) flush() error {
 	err := l.propose(l.term.Context(), events...)
 	if err != nil {
 		for _, e := range events {
-			s := l.subscriptions[e.Name]
+			s := l.subscriptions[key{name: e.Name}]
 			s.locked(func() { s.saveAgain(e) })
 		}
 	}

@@ -18,7 +18,8 @@ const (
 	hashRangesMax      = 1024   // of a consumer
 	unackedMax         = 50_000 // messages of a Shared or Key_Shared consumer
 	consumersMax       = 2000   // of a subscription
-	subscriptionsMax   = 2000   // of a partition, with its readers
+	subscriptionsMax   = 2000   // durable ones of a partition, and non-durable ones of each user
+	readersMax         = 8000   // non-durable subscriptions of a partition
 
 	rangesMax          = 250_000 // acknowledged ranges of a subscription
 	partitionRangesMax = 1_000_000

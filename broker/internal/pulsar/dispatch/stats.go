@@ -1,8 +1,10 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -20,11 +22,18 @@ func (l *leader) describe(ctx context.Context, _ struct{}) (pulsar.Stats, error)
 	out := pulsar.Stats{Start: offsets.LogStart, End: offsets.Stable, Last: last, Producers: l.listProducers()}
 	err = l.controlled(func() error {
 		l.sweep()
-		for _, name := range slices.Sorted(maps.Keys(l.subscriptions)) {
-			s := l.subscriptions[name]
+		keys := slices.SortedFunc(maps.Keys(l.subscriptions),
+			func(a, b key) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.user, b.user)) })
+		seen := map[string]int{}
+		for _, k := range keys {
+			s := l.subscriptions[k]
+			seen[k.name]++
 			s.locked(func() {
 				stats := s.stats(offsets, s.consumers...)
 				stats.MarkDelete = s.markDelete(last)
+				if n := seen[k.name]; n > 1 { // a reader must not hide another subscription in the statistics
+					stats.Name = fmt.Sprintf("%s (%d)", k.name, n)
+				}
 				out.Subscriptions = append(out.Subscriptions, stats)
 			})
 		}

@@ -13,10 +13,16 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
+// key identifies a subscription in its partition. Only a non-durable one has a user.
+type key struct {
+	name string
+	user pulsar.User
+}
+
 // subscription has a dispatcher goroutine while it has consumers. Methods need mu, unless they take it.
 type subscription struct {
-	leader  *leader
-	name    string
+	leader *leader
+	key
 	durable bool
 	news    chan struct{} // wakes the dispatcher
 
@@ -47,7 +53,7 @@ type subscription struct {
 }
 
 func newSubscription(l *leader, name string, durable bool, c cursor.Cursor) *subscription {
-	s := &subscription{leader: l, name: name, durable: durable, news: make(chan struct{}, 1),
+	s := &subscription{leader: l, key: key{name: name}, durable: durable, news: make(chan struct{}, 1),
 		properties: c.Data, open: newItems(byID), ready: newItems(byID), delayed: newItems(byDue),
 		keys: holds{}, chunks: holds{}}
 	s.setCursor(c)

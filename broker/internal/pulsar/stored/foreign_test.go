@@ -64,7 +64,8 @@ func TestForeignPropertiesAreText(t *testing.T) {
 	var m wire.Metadata
 	_, err := m.Decode(Append(nil, &e, math.MaxInt))
 	check(t, err)
-	want := []wire.Property{{Key: "span", Value: []byte("//4=")}, {Key: "a\uFFFD", Value: []byte("é\n")}, {Value: []byte{}}}
+	want := []wire.Property{{Key: "span", Value: []byte("//4=")}, {Key: "a\uFFFD", Value: []byte("é\n")},
+		{Value: []byte{}}}
 	if !reflect.DeepEqual(m.Properties, want) {
 		t.Errorf("got %q", m.Properties)
 	}
