@@ -92,7 +92,7 @@ func (r *SubscribeRequest) Group() string {
 	return r.Subscription
 }
 
-// User is the principal that owns a non-durable subscription. No group ACL protects such a subscription, so each user has
+// User is the principal that owns a non-durable subscription. No group ACL protects one, so each user has
 // its own names for them. Without authentication User is empty, and all subscriptions share their names, as in Pulsar.
 type User string
 

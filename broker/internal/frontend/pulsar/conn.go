@@ -161,7 +161,7 @@ func (c *conn) write(frames []byte) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	if c.server.Limited() && c.memory.Held() > 0 {
-		defer c.server.Memory.Evict(c.nc, frontend.TransferTime(int64(len(frames))))()
+		defer c.memory.Budget.Evict(c.nc, frontend.TransferTime(int64(len(frames))))()
 	}
 	if _, err := c.nc.Write(frames); err != nil {
 		c.abort()

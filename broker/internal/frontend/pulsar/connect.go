@@ -30,6 +30,7 @@ func (c *conn) connect() error {
 		return err
 	}
 	s, addr, who := c.server, c.nc.RemoteAddr().String(), c.session.Principal
+	c.memory.Budget = s.Memory.ShareOf(who)
 	c.nc.Identify(c.session, "")
 	c.ctx, c.in = api.WithSession(c.ctx, c.session), bufio.NewReaderSize(c, 16<<10)
 	c.caller = api.Caller{Principal: who, Host: frontend.HostOf(addr), Listener: c.nc.Listener}

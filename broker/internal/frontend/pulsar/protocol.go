@@ -8,12 +8,12 @@ import (
 	"cmp"
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 	"github.com/flotilla-log/flotilla/proto/units"
@@ -56,7 +56,6 @@ type server struct {
 	open       sync.Map // *conn -> frontend.ClientInfo
 	grants     sync.Map // *grant -> nil
 	watchers   *watchers
-	warned     atomic.Int64 // when a watcher's lack of memory was last logged, in Unix seconds
 
 	mu     sync.Mutex
 	topics map[pulsar.Leader]*topic
@@ -71,6 +70,8 @@ func start(front *frontend.Server, h frontend.Host) error {
 		maxMessage: int(min(size, int64(max(h.MaxMessageBytes-2*framePadding, h.MaxMessageBytes/2))))}
 	s.admin.BatchBytes = max(s.admin.BatchBytes, min(s.maxMessage*3/2, h.MaxMessageBytes))
 	s.watchers = newWatchers(cmp.Or(front.Plan.Limit/32, 128<<20))
+	s.watchers.warning = pool.NewWarning(front.Logger, watchersPool)
+	front.Pools = append(front.Pools, s.watchers.usage)
 	s.Go(func() { h.FollowTopics(s.Stopping, s.metadataChanged) })
 	front.HandleTCP(s.serve)
 	front.Clients = s.clients

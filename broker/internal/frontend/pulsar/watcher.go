@@ -212,10 +212,7 @@ func (w *watcher) reserve(share float64) error {
 	if more <= 0 || used <= share {
 		return nil
 	}
-	if now := time.Now().Unix(); now-s.warned.Load() >= 60 {
-		s.warned.Store(now)
-		s.Logger.Warn("a Pulsar topic watcher exceeds its share of memory", "user", w.conn.caller.Principal)
-	}
+	s.watchers.warning.Log("user", w.conn.caller.Principal)
 	return errWatcherMemory
 }
 

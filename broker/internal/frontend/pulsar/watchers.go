@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
@@ -11,9 +12,12 @@ import (
 // pendingTopicsMax is the number of changed topics from which a watcher lists its namespace again.
 const pendingTopicsMax = 256
 
+const watchersPool = "pulsar_watchers"
+
 // watchers has the topic watchers of a broker, with the changes that each has yet to look at, and their memory.
 type watchers struct {
-	budget int64
+	budget  int64
+	warning *pool.Warning
 
 	mu       sync.Mutex
 	pending  map[*watcher]changes
@@ -80,4 +84,10 @@ func (ws *watchers) charge(user api.Principal, bytes int64) float64 {
 		return float64(ws.used) / float64(ws.budget)
 	}
 	return float64(max(ws.used, 2*ws.byTenant[tenant], 4*ws.byUser[user])) / float64(ws.budget)
+}
+
+func (ws *watchers) usage() pool.Usage {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	return pool.Usage{Name: watchersPool, Used: ws.used, Limit: ws.budget}
 }

@@ -24,7 +24,7 @@ func (l *leader) find(k key) (*subscription, error) {
 	return nil, api.Errorf(pulsar.CodeNotFound, "subscription %q not found", k.name)
 }
 
-// named returns the subscription that an admin request means: a durable one, or else one of its user. It needs l.control.
+// named returns the subscription of an admin request: a durable one, or else one of its user. It needs l.control.
 func (l *leader) named(req pulsar.AlterRequest) (*subscription, error) {
 	s, err := l.find(key{name: req.Subscription})
 	if err != nil && req.Action != pulsar.Create {

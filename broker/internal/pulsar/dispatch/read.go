@@ -49,6 +49,7 @@ func (l *leader) read(ctx context.Context, from record.Offset, maxBytes int) (*w
 	if w.to >= offsets.Stable {
 		return w, nil
 	}
+	l.log.NoteFetch(w.to)
 	res, err := l.log.Read(ctx, partition.ReadRequest{Offset: w.to, MaxBytes: maxBytes, Isolation: record.ReadCommitted})
 	if err == nil {
 		err = w.fill(l.ledger, res.Read)

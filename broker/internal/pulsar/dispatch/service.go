@@ -35,8 +35,8 @@ type Service struct {
 	pageWrites atomic.Int64
 }
 
-// New returns a service that answers the calls of other brokers. memoryLimit is the broker's, or 0. delayed, unless it is
-// 0, replaces the number of scheduled entries that a subscription keeps in memory.
+// New returns a service that answers the calls of other brokers. memoryLimit is the broker's, or 0. delayed, unless it
+// is 0, replaces the number of scheduled entries that a subscription keeps in memory.
 func New(r *route.Router, memoryLimit int64, delayed int) *Service {
 	s := &Service{route: r, budget: cmp.Or(memoryLimit/16, 256<<20), delayedMax: cmp.Or(delayed, delayedMax)}
 	s.handleCalls()
