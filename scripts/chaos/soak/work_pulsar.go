@@ -13,6 +13,9 @@ func init() { register("pulsar", pulsarDeduplication) }
 
 const pulsarTopic = "persistent://public/default/pulses"
 
+// Types of subscriptions.
+const pulsarExclusive, pulsarShared = 0, 1
+
 // pulsarDeduplication pipelines messages, and resends them after any failure. Each must be stored once and in order,
 // and none may be delivered after its acknowledgement was confirmed.
 func pulsarDeduplication(ctx context.Context, w *workload) error {
@@ -25,7 +28,7 @@ func pulsarDeduplication(ctx context.Context, w *workload) error {
 	l := w.ledger()
 	producePulsar(w, l)
 	r := l.reader("subscription", inOrder, storedOnce)
-	w.loop(200*time.Millisecond, func(int) error { return consumePulsar(w, r) })
+	w.loop(200*time.Millisecond, func(int) error { return consumePulsar(w, r, pulsarTopic, pulsarExclusive) })
 	return nil
 }
 
@@ -78,11 +81,11 @@ func producePulsar(w *workload, l *ledger) {
 	})
 }
 
-func consumePulsar(w *workload, r *reader) error {
-	c := w.dialPulsarLeader(pulsarTopic)
+func consumePulsar(w *workload, r *reader, topic string, kind int) error {
+	c := w.dialPulsarLeader(topic)
 	defer c.close()
 	defer context.AfterFunc(w.ctx, c.close)()
-	c.send(pulsarSubscribe, protoFields{1: pulsarTopic, 2: "pulses", 3: 0, 4: 0, 5: 0, 13: 1}, "") // Exclusive, Earliest
+	c.send(pulsarSubscribe, protoFields{1: topic, 2: "pulses", 3: kind, 4: 0, 5: 0, 13: 1}, "") // Earliest
 	c.await(pulsarSuccess)
 	for {
 		asked := time.Now()
