@@ -296,6 +296,19 @@ func withKafka(c *caller, addr string) {
 	}
 }
 
+// getsIdentity calls GetCallerIdentity with a signature for a service.
+func (c *caller) getsIdentity(service string) bool {
+	const body = "Action=GetCallerIdentity"
+	req, err := http.NewRequest("POST", c.urls[0], strings.NewReader(body))
+	c.must(err)
+	hash := fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
+	c.must(v4.NewSigner().SignHTTP(c.Context(), c.keys, req, hash, service, "us-east-1", time.Now()))
+	resp, err := c.web.Do(req)
+	c.must(err)
+	defer resp.Body.Close()
+	return resp.StatusCode == http.StatusOK
+}
+
 func TestSecured(t *testing.T) {
 	t.Parallel()
 	c, dir, ctx := &caller{T: t}, t.TempDir(), t.Context()
@@ -328,6 +341,9 @@ func TestSecured(t *testing.T) {
 	consumer, iterator := root.register(s, "app"), root.iterator(s, `"TRIM_HORIZON"`)
 	as("", "").put(s, "k", "MissingAuthenticationToken")
 	as("ada", "wrong").put(s, "k", "InvalidSignature")
+	if !ada.getsIdentity("sts") || ada.getsIdentity("sqs") {
+		t.Error("GetCallerIdentity must be accepted only with a signature for STS")
+	}
 	ada.want("ListStreams", "", `"StreamNames":[]`)
 	ada.want("ListShards", s, "AccessDenied")
 	allow(native.Admin(), "describe")

@@ -98,7 +98,7 @@ func (c *call) run() error {
 		return err
 	}
 	target := c.r.Header.Get("X-Amz-Target")
-	if target == "" && asksIdentity(c.r, body) {
+	if serviceOf(c.r, body) == "sts" {
 		return c.getCallerIdentity(who.Principal)
 	}
 	name, ours := strings.CutPrefix(target, targetPrefix)
@@ -123,6 +123,14 @@ func (c *call) run() error {
 	return handle(ctx, c)
 }
 
+// serviceOf returns the AWS service that a request is meant for.
+func serviceOf(r *http.Request, body []byte) string {
+	if r.Header.Get("X-Amz-Target") == "" && asksIdentity(r, body) {
+		return "sts"
+	}
+	return "kinesis"
+}
+
 // admit reads the body and authenticates the caller.
 func (c *call) admit(memory *frontend.Account) (body []byte, who api.Caller, session api.Session, err error) {
 	if n := c.r.ContentLength; n < 0 || n > bodyMax {
@@ -133,7 +141,7 @@ func (c *call) admit(memory *frontend.Account) (body []byte, who api.Caller, ses
 		return nil, who, session, invalidArgument.errorf("A request needs a Content-Length of at most %d.", bodyMax)
 	}
 	body, err = frontend.ReadBody(c.r, memory, func(body []byte) (err error) {
-		if who, session, err = sigv4.Admit(c.front, listener, c.r, body); err != nil {
+		if who, session, err = sigv4.Admit(c.front, listener, serviceOf(c.r, body), c.r, body); err != nil {
 			return err
 		}
 		return frontend.AdmitTenant(frontend.ConnOf(c.r), who.Principal)

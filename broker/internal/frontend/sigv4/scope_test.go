@@ -18,7 +18,7 @@ func TestScopeNamesTheDayAndTheService(t *testing.T) {
 		var a authorization
 		a.setCredential(credential)
 		_, err := a.checkDate(http.Header{"X-Amz-Date": {now.Format(timeFormat)}}, nil, now)
-		if got := err == nil && a.checkService("SQS") == nil; got != want {
+		if got := err == nil && a.checkService("sqs") == nil; got != want {
 			t.Errorf("%s is accepted: %v, want %v", credential, got, want)
 		}
 	}

@@ -44,8 +44,10 @@ func Region(r *http.Request) string {
 }
 
 // Admit finds out who is calling: whoever has shown a certificate, or else has signed the request. Where the broker
-// does not ask who clients are, it does not look at signatures.
-func Admit(front *frontend.Server, listener string, r *http.Request, body []byte) (api.Caller, api.Session, error) {
+// does not ask who clients are, it does not look at signatures. A signature must be scoped to the service.
+func Admit(
+	front *frontend.Server, listener, service string, r *http.Request, body []byte,
+) (api.Caller, api.Session, error) {
 	host := frontend.HostOf(r.RemoteAddr)
 	who := api.Caller{Principal: api.Anonymous, Host: host, Listener: listener, ClientID: clip(r.UserAgent())}
 	c := frontend.ConnOf(r)
@@ -64,7 +66,7 @@ func Admit(front *frontend.Server, listener string, r *http.Request, body []byte
 	if !ok {
 		return who, session, ErrUnsigned
 	}
-	if err := a.checkService(listener); err != nil {
+	if err := a.checkService(service); err != nil {
 		return who, session, err
 	}
 	text, err := a.stringToSign(r, body, time.Now())
@@ -165,9 +167,9 @@ func (a *authorization) checkDate(h http.Header, query url.Values, now time.Time
 	return date, nil
 }
 
-// checkService refuses a signing key that was derived for another service. Listeners are named after their services.
-func (a *authorization) checkService(listener string) error {
-	if service := strings.ToLower(listener); a.service != service {
+// checkService refuses a signing key that was derived for another service.
+func (a *authorization) checkService(service string) error {
+	if a.service != service {
 		return errorf("The credential must be scoped to the service %q, not to %q.", service, clip(a.service))
 	}
 	return nil

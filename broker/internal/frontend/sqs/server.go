@@ -133,7 +133,7 @@ func (s *Server) answer(r *http.Request, refusal error) (p protocol, name string
 	memory := frontend.Account{Budget: s.front.Memory}
 	defer memory.Close()
 	body, err := readBody(r, &memory, func(body []byte) (err error) {
-		if who, session, err = sigv4.Admit(s.front, Listener, r, body); err != nil {
+		if who, session, err = sigv4.Admit(s.front, Listener, "sqs", r, body); err != nil {
 			return err
 		}
 		return frontend.AdmitTenant(frontend.ConnOf(r), who.Principal)
