@@ -12,8 +12,8 @@ import (
 // maxPatternSize limits the regular expressions of a schema, with counted repetitions written out.
 const maxPatternSize = 200_000
 
-// maxPatternBytes limits their estimated memory, in which each has an overhead of regexpBytes.
-const maxPatternBytes, regexpBytes = 64 << 20, 512
+// regexpBytes is the fixed memory of a compiled regular expression.
+const regexpBytes = 512
 
 var (
 	escape = regexp.MustCompile(`\\(u[0-9a-fA-F]{4}|.)`)
@@ -72,7 +72,7 @@ func (ps *patterns) compile(source string) (lib.Regexp, error) {
 	p.size = expandedSize(tree)
 	ps.size += p.size
 	ps.memory += regexpBytes + compiledBytes(tree)
-	if ps.size > maxPatternSize || ps.memory > maxPatternBytes {
+	if ps.size > maxPatternSize {
 		return nil, errors.New("the schema's regular expressions are too large")
 	}
 	if p.re, err = regexp.Compile(expr); err != nil {

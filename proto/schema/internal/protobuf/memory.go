@@ -1,32 +1,11 @@
 package protobuf
 
 import (
-	"fmt"
-
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/walk"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/descriptorpb"
 )
-
-// maxScopeBytes limits what the names of the enclosing declarations add to all full names of a file.
-const maxScopeBytes = 32 << 20
-
-var errLongScopes = fmt.Errorf("the full names of all declarations take more than %d bytes", maxScopeBytes)
-
-// scopeBytes is what maxScopeBytes limits, for messages within a scope of the given length.
-func scopeBytes(messages []*descriptorpb.DescriptorProto, scope int) (n int) {
-	for _, m := range messages {
-		inner := scope + len(m.GetName())
-		members := 1 + len(m.Field) + len(m.Extension) + len(m.OneofDecl)
-		for _, e := range m.EnumType {
-			members += 1 + len(e.Value)
-		}
-		n += members*inner + scopeBytes(m.NestedType, inner)
-	}
-	return n
-}
 
 // MemoryBytes estimates the memory of the schema and its imports.
 func (s *Schema) MemoryBytes() int {

@@ -107,9 +107,6 @@ func load(path, text string) (found protocompile.SearchResult, err error) {
 		if len(file.GetPackage()) > maxNameBytes || slices.ContainsFunc(file.MessageType, hasLongName) {
 			return found, errLongName
 		}
-		if scopeBytes(file.MessageType, 0) > maxScopeBytes {
-			return found, errLongScopes
-		}
 		file.Name, file.SourceCodeInfo = &path, nil
 		fillJSONNames(file.MessageType)
 		return protocompile.SearchResult{Proto: file}, nil
@@ -175,16 +172,10 @@ func checkSource(text string) error {
 	s.Mode &^= scanner.ScanRawStrings
 	s.Error = func(*scanner.Scanner, string) {}
 	depth, dots := 0, 0
-	var scopes [format.MaxDepth + 2]int // the length of the enclosing names, by depth
-	lastName, allScopes := 0, 0
 	for token := s.Scan(); token != scanner.EOF; token = s.Scan() {
-		if token == '{' || token == '=' { // a declaration has one of them
-			allScopes += scopes[depth]
-		}
 		switch token {
 		case '{', '[', '<':
 			depth++
-			scopes[depth] = scopes[depth-1] + lastName
 		case '}', ']', '>':
 			depth = max(depth-1, 0)
 		case '.':
@@ -192,13 +183,9 @@ func checkSource(text string) error {
 		case ';', '=', ':', ',':
 			dots = 0
 		case scanner.Ident:
-			lastName = len(s.TokenText())
-			if lastName > maxNameBytes {
+			if len(s.TokenText()) > maxNameBytes {
 				return errLongName
 			}
-		}
-		if allScopes > maxScopeBytes {
-			return errLongScopes
 		}
 		if max(depth, dots) > format.MaxDepth {
 			return format.ErrTooDeep
