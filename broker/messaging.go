@@ -27,6 +27,14 @@ type messaging struct {
 	retention  *retention.Reconciler
 }
 
+// DeadLetter implements mq.DeadLetters.
+func (m *messaging) DeadLetter(ctx context.Context, from *mq.Queue, why mq.DeathReason, list []*mq.Message) error {
+	if err := m.topology.EnsureJMSDeadLetters(ctx, from); err != nil {
+		return err
+	}
+	return m.publisher.DeadLetter(ctx, from, why, list)
+}
+
 // withMessaging gives front ends the operations of package mq, without adding them to Broker's exported methods.
 type withMessaging struct {
 	*Broker
@@ -66,20 +74,20 @@ func (h *homes) QueueRemoved(q *mq.Queue) {
 	h.Homes.QueueRemoved(q)
 }
 
-// openMessaging connects the parts before the replicas open. They call one another, so two links are set last.
+// openMessaging connects the parts before the replicas open. They call one another, so some links are set last.
 func (b *Broker) openMessaging(context.Context) error {
-	m, homes, deadLetters := &b.messaging, &homes{}, &struct{ mq.DeadLetters }{}
+	m, homes := &b.messaging, &homes{}
 	m.topology = topology.New(b.route, topology.Config{CreateRegistry: b.createRegistry, Homes: homes,
 		Topics: b.topics.AllowOffline(), TopicSettings: durable.TopicSettings(b.cfg.Memory.MaxMessageBytes)})
-	stores := durable.New(durable.Config{Route: b.route, Directory: m.topology, DeadLetters: deadLetters})
-	m.dispatcher = dispatch.New(dispatch.Config{Route: b.route, Directory: m.topology, DeadLetters: deadLetters,
+	stores := durable.New(durable.Config{Route: b.route, Directory: m.topology, DeadLetters: m})
+	m.dispatcher = dispatch.New(dispatch.Config{Route: b.route, Directory: m.topology, DeadLetters: m,
 		Open: stores.Open, MemoryLimit: b.plan().Limit})
 	m.publisher = publish.New(publish.Config{Route: b.route, Directory: m.topology, Homes: m.dispatcher, Log: b.records,
 		Admit: stores.Admit, Validate: b.validatePublished, Now: b.cfg.Seams.Now, MemoryLimit: b.plan().Limit})
 	m.committer = commit.New(commit.Config{Route: b.route, Publisher: m.publisher, Log: b.records,
 		Coordinators: transactions.Internal{Transactions: b.transactions}, CoordinatorOf: b.coordinators.Partition,
 		Now: b.cfg.Seams.Now})
-	homes.Homes, homes.stores, deadLetters.DeadLetters = m.dispatcher, stores, m.publisher
+	homes.Homes, homes.stores = m.dispatcher, stores
 	m.retention = &retention.Reconciler{Route: b.route, Directory: m.topology, AlterTopic: b.topics.AlterTopic}
 	homes.retention = m.retention
 	b.queues.SetPolicies(stores)

@@ -68,3 +68,25 @@ func TestAMQPRequeueDoesNotExpireTheNextMessage(t *testing.T) {
 		t.Fatal("the message expired although a consumer was waiting")
 	}
 }
+
+func TestDeletedJMSDeadLetterQueueReturns(t *testing.T) {
+	t.Parallel()
+	c := startTopology(t)
+	p := dialConfirming(t, c.Cluster, 1)
+	c.ok(p.QueueDeclare("orders", true, false, false, false, amqp.Table{mq.DropTransientArgument: true,
+		"x-dead-letter-exchange": "", "x-dead-letter-routing-key": mq.JMSDeadLetterQueue}))
+	for _, body := range []string{"first", "second"} {
+		p.send("orders", "+", body)
+		c.ok(p.expect("orders", body).Reject(false))
+		c.Eventually("the dead-letter queue exists", func() error { return c.has(1, 2, 0) })
+		p.expect(mq.JMSDeadLetterQueue, body)
+		c.Eventually("the source has released the dead letter", func() error {
+			list, err := c.at(1).QueueStatuses(t.Context(), mq.Scope{Queue: "orders"})
+			if err == nil && list[0].Dead > 0 {
+				return fmt.Errorf("it has %d", list[0].Dead)
+			}
+			return err
+		})
+		c.ok(p.QueueDelete(mq.JMSDeadLetterQueue, false, false, false))
+	}
+}

@@ -147,3 +147,16 @@ func (m *Message) QueuePriority() uint8 {
 	}
 	return m.Priority
 }
+
+const (
+	// JMSDeadLetterQueue gets the dead letters of the durable queues that JMS clients create.
+	JMSDeadLetterQueue = "ActiveMQ.DLQ"
+	// JMSMaxPriority is the highest priority of a JMS message.
+	JMSMaxPriority = 9
+)
+
+// JMSDeadLetters defines the JMSDeadLetterQueue of a virtual host.
+func JMSDeadLetters(vhost string) QueueDefinition {
+	return QueueDefinition{Name: Name{VHost: vhost, Name: JMSDeadLetterQueue}, Durable: true,
+		Arguments: Table{"x-max-priority": int64(JMSMaxPriority), DropTransientArgument: true}}
+}

@@ -21,7 +21,7 @@ const (
 // Priorities range from 0 to MaxPriority.
 const (
 	DefaultPriority = 4
-	MaxPriority     = 9
+	MaxPriority     = mq.JMSMaxPriority
 )
 
 // Char is a character in a map or stream message.

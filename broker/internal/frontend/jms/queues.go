@@ -10,17 +10,18 @@ import (
 )
 
 // DeadLetterQueue gets the rejected and expired persistent messages of the durable queues that this package creates.
-const DeadLetterQueue = "ActiveMQ.DLQ"
+const DeadLetterQueue = mq.JMSDeadLetterQueue
 
 func inVHost(name string) mq.Name { return mq.Name{VHost: mq.DefaultVHost, Name: name} }
 
 func queueArguments() mq.Table { return mq.Table{"x-max-priority": int64(MaxPriority)} }
 
 func durableQueue(name string) mq.QueueDefinition {
-	arguments := queueArguments()
-	if name != DeadLetterQueue {
-		arguments[deadLetterExchange], arguments[deadLetterKey] = "", DeadLetterQueue
+	if name == DeadLetterQueue {
+		return mq.JMSDeadLetters(mq.DefaultVHost)
 	}
+	arguments := queueArguments()
+	arguments[deadLetterExchange], arguments[deadLetterKey] = "", DeadLetterQueue
 	arguments[mq.DropTransientArgument] = true
 	return mq.QueueDefinition{Name: inVHost(name), Durable: true, Arguments: arguments}
 }
