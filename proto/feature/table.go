@@ -132,7 +132,7 @@ const (
 
 	// Levels up to 9 are released and frozen. New features take level 10 until that is released too.
 
-	// QueuePolicies: AMQP messages carry their own expiry, and queues keep dead letters that have no route.
+	// QueuePolicies: the history of a queue's TTLs, the origin of a queue, and the retention that a policy overrides.
 	QueuePolicies Level = 10
 
 	// SelectorBacklogs: queue state for selectors whose matches lie behind a long backlog.
@@ -141,14 +141,11 @@ const (
 	// MQTTOrder: one order for everything that a client ID does, and the expiry and deletion of stored sessions.
 	MQTTOrder Level = 10
 
-	// TopicIdentity: IDs, tokens and positions name the topic's unique ID, so that none applies to a recreated topic.
+	// TopicIdentity: a topic has an incarnation, so that no ID or position applies to a recreated topic.
 	TopicIdentity Level = 10
 
 	// PulsarDelays: the index of scheduled Pulsar messages, and headers that prove that the broker wrote them.
 	PulsarDelays Level = 10
-
-	// AppendDigest: an append ID is stored with a digest of its records.
-	AppendDigest Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
