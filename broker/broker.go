@@ -50,7 +50,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/ownership"
 	"github.com/flotilla-log/flotilla/broker/internal/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/store"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/validate"
@@ -127,8 +126,6 @@ type Broker struct {
 	keys         *keys.Service
 	topics       *topics.Topics
 	coordinators *coordinators.Finder
-	groupMemory  *pool.Replicated
-	txnMemory    *pool.Replicated
 	groups       *groups.Groups
 	transactions *transactions.Transactions
 	queues       *queues.Queues
@@ -240,8 +237,6 @@ func New(cfg Config) (*Broker, error) {
 	b.metrics.MemoryLimit.Set(float64(b.plan().Limit))
 	b.panics = panics.NewReporter(b.log, b.metrics.Recovered, cfg.Seams.BeforeTask)
 	b.quotas = quota.New(b.admin.LimitsNow, func(limit string) { b.metrics.Exceeded.WithLabelValues(limit).Inc() })
-	b.groupMemory = pool.NewReplicated("groups", b.plan().Groups, b.log)
-	b.txnMemory = pool.NewReplicated("transactions", b.plan().Transactions, b.log)
 	b.descriptors = descriptors.New(b.log)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b, nil

@@ -46,8 +46,6 @@ func (b *Broker) newService(h *replicas.Replica, kind metadata.Kind) (service.Se
 	if err != nil {
 		return nil, err
 	}
-	groups.ChargeTo(b.groupMemory)
-	transactions.ChargeTo(b.txnMemory)
 	return coordinators.Join(groups, transactions), nil
 }
 

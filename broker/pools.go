@@ -10,7 +10,7 @@ import (
 func (b *Broker) watchPools(requests *frontend.Budget, unauthenticated *preauth.Limiter) {
 	pools := []func() pool.Usage{
 		requests.Watch("requests", b.log), unauthenticated.Watch("unauthenticated", b.log),
-		b.groupMemory.Usage, b.txnMemory.Usage, b.schemas.ParsedUsage,
+		b.schemas.ParsedUsage,
 	}
 	for _, s := range b.fronts {
 		pools = append(pools, s.Watch()...)

@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/wire"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -25,7 +24,6 @@ import (
 // applied from there.
 type Machine struct {
 	logger hclog.Logger
-	memory *pool.Replica // see Coordinator.ChargeTo
 
 	mu     sync.RWMutex
 	groups map[string]*group
@@ -147,7 +145,6 @@ func (m *Machine) keep(g *group, before int64) {
 	}
 	if g.state == Dead || (g.fresh && !g.worthKeeping()) {
 		delete(m.groups, g.id)
-		m.charge(g, pool.Size{})
 		return
 	}
 	if g.fresh {
@@ -156,7 +153,6 @@ func (m *Machine) keep(g *group, before int64) {
 		m.groups[g.id] = g
 	}
 	m.bytes += g.bytes()
-	m.charge(g, g.size())
 }
 
 func (m *Machine) expireOffsets(e *ExpireOffsets, at int64) []happening {
@@ -209,10 +205,8 @@ func (m *Machine) Restore(b []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.groups, m.txns, m.bytes, m.failed = groups, map[int64]map[string]bool{}, 0, nil
-	m.memory.Reset()
 	for _, g := range groups {
 		m.noteTxns(g)
-		m.charge(g, g.size())
 		m.bytes += g.bytes()
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -82,8 +81,6 @@ type group struct {
 	offsetBytes int64
 	txnBytes    int64
 	memberBytes int64
-	memberExtra int
-	charged     pool.Size
 	// owners are the members that have partitions, or have still to give them up, in a newer group.
 	owners map[api.TopicPartition]*member
 	// fresh: the machine did not have the group before this event.
@@ -303,10 +300,8 @@ func (m *member) bytes() int64 {
 // recount brings memberBytes up to date after a change of membership.
 func (g *group) recount() {
 	n := groupBytes + int64(len(g.id))
-	g.memberExtra = 0
 	for _, m := range g.members {
 		n += m.bytes()
-		g.memberExtra += m.extra()
 	}
 	for id := range g.pending {
 		n += pendingBytes + int64(len(id))

@@ -73,28 +73,12 @@ func (c *Coordinator) command(events [][]byte) []byte {
 
 // propose replicates an event and waits for its outcome: see service.Queue. Result.Err says that it was refused.
 func (t *term) propose(ctx context.Context, ev Event) (Result, error) {
-	release, err := t.machine.reserve(ev)
-	if err != nil {
-		return Result{}, err
-	}
-	defer release()
 	return t.queue.Propose(ctx, encodeEvent(ev))
 }
 
 // post replicates an event without waiting.
 func (t *term) post(ev Event, done func(Result, *api.Error)) error {
-	release, err := t.machine.reserve(ev)
-	if err != nil {
-		return err
-	}
-	err = t.queue.Add(encodeEvent(ev), func(res Result, err *api.Error) {
-		release()
-		done(res, err)
-	})
-	if err != nil {
-		release()
-	}
-	return err
+	return t.queue.Add(encodeEvent(ev), done)
 }
 
 // armAll gives all members and phases fresh deadlines: a failover counts against nobody.

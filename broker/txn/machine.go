@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/flotilla-log/flotilla/broker/internal/pool"
 	"github.com/flotilla-log/flotilla/broker/wire"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -23,7 +22,6 @@ import (
 // applied from there.
 type Machine struct {
 	logger hclog.Logger
-	memory *pool.Replica // see Coordinator.ChargeTo
 
 	mu        sync.RWMutex
 	producers map[string]*producer // by transactional ID
@@ -87,7 +85,7 @@ func (m *Machine) step(ev Event, at int64, limits Limits) Result {
 	}
 	p.fresh = false
 	m.producers[p.id] = p
-	m.grow(p, p.bytes()-before)
+	m.bytes += p.bytes() - before
 	if m.observer != nil && len(s.actions) > 0 {
 		m.observer(p, s.actions)
 	}
@@ -102,7 +100,7 @@ func (m *Machine) forget(e *Forget) {
 	for id, p := range m.producers {
 		if p.unused(e.Before) {
 			delete(m.producers, id)
-			m.grow(p, -p.bytes())
+			m.bytes -= p.bytes()
 		}
 	}
 }
@@ -131,10 +129,9 @@ func (m *Machine) Restore(b []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.producers, m.bytes, m.failed = producers, 0, nil
-	m.memory.Reset()
 	for _, p := range producers {
 		p.heard = time.Now()
-		m.grow(p, p.bytes())
+		m.bytes += p.bytes()
 	}
 	return nil
 }

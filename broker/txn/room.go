@@ -29,7 +29,7 @@ func (t *term) admit(id string) error {
 func (t *term) retention(now time.Time) time.Duration {
 	s := t.c.settings
 	keep, least := s.Retention, max(crowdedRetentionMin, s.TimeoutMax)
-	for keep > least && t.machine.bytesUsedSince(now.Add(-keep)) > t.machine.crowdedAbove(s.StateBytesMax) {
+	for keep > least && t.machine.bytesUsedSince(now.Add(-keep)) > s.StateBytesMax/4*3 {
 		keep = max(keep/2, least)
 	}
 	return keep

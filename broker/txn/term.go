@@ -205,11 +205,6 @@ func (e *Abort) spare(id int64) { e.Spare = id }
 
 // propose replicates an event and waits for its outcome, of which a refusal is an error.
 func (t *term) propose(ctx context.Context, ev Event) (Result, error) {
-	release, err := t.machine.reserve(ev)
-	if err != nil {
-		return Result{}, err
-	}
-	defer release()
 	for {
 		if e, ok := ev.(sparing); ok {
 			if err := t.giveSpare(ctx, e); err != nil {
