@@ -89,6 +89,7 @@ var kinds = []kind{
 	{"queue-policies", feature.QueuePolicies, writeQueuePolicies, checkQueuePolicies},
 	{"skipped", feature.SelectorBacklogs, writeSkipped, checkSkipped},
 	{"mqtt-order", feature.MQTTOrder, writeMQTTOrder, checkMQTTOrder},
+	{"pulsar-pages", feature.PulsarDelays, writePulsarPages, checkPulsarPages},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 

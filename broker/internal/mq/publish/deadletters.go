@@ -3,6 +3,7 @@ package publish
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -28,11 +29,10 @@ type letter struct {
 // failed, so that the other targets get no duplicates.
 func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.DeathReason, messages []*mq.Message) error {
 	insist, keep := from.Topic != "", from.Settings.KeepDeadLetters
-	letters, err := s.routeDead(ctx, from, reason, messages)
+	letters, outcomes, err := s.routeDead(ctx, from, reason, messages)
 	if err != nil {
 		return err
 	}
-	outcomes := make(mq.Outcomes, len(messages))
 	routed := make([]bool, len(messages))
 	for len(letters) > 0 {
 		c := s.sendLetters(letters)
@@ -79,11 +79,13 @@ func (s *Service) exists(ctx context.Context, q *mq.Queue) bool {
 	return err == nil && (now.ID == q.ID || q.ID == mq.QueueID{})
 }
 
+// routeDead returns the copies to store. The outcome of a message is set if its routing has exceeded a limit.
 func (s *Service) routeDead(
 	ctx context.Context, from *mq.Queue, reason mq.DeathReason, messages []*mq.Message,
-) (letters []letter, err error) {
+) (letters []letter, outcomes mq.Outcomes, err error) {
+	outcomes = make(mq.Outcomes, len(messages))
 	if from.Settings.DeadLetterExchange == nil {
-		return nil, nil
+		return nil, outcomes, nil
 	}
 	var to []mq.Destination
 	for i, m := range messages {
@@ -98,8 +100,11 @@ func (s *Service) routeDead(
 		}
 		if to, err = s.cfg.Directory.Route(ctx, from.Name.VHost, routed, true, to[:0]); mq.RefusalOf(err) == mq.NotFound {
 			continue // the exchange is missing
+		} else if errors.Is(err, mq.ErrNoRoute) {
+			outcomes[i] = err
+			continue
 		} else if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		for _, d := range to {
 			if !cycles(m, d.Queue.Name.Name) {
@@ -107,7 +112,7 @@ func (s *Service) routeDead(
 			}
 		}
 	}
-	return letters, nil
+	return letters, outcomes, nil
 }
 
 // sendLetters starts to store at least one letter.
@@ -141,7 +146,7 @@ func (s *Service) overflow(o *outbox, q *mq.Queue, entries []entry, refusal erro
 	for i, e := range entries {
 		messages[i] = e.message
 	}
-	letters, err := s.routeDead(s.ctx, q, mq.MaxLength, messages)
+	letters, _, err := s.routeDead(s.ctx, q, mq.MaxLength, messages)
 	if len(letters) == 0 {
 		s.finish(o, entries, cmp.Or(err, refusal))
 		return

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -30,6 +31,10 @@ func TestRoutingIsBounded(t *testing.T) {
 		_, err := f.routeByCopy(t.Context(), "/", message(b.Source, key, headers), false, nil)
 		if mq.RefusalOf(err) != mq.PreconditionFailed || !strings.Contains(err.Error(), "steps") {
 			t.Errorf("%s: %v", name, err)
+		}
+		_, err = f.routeByCopy(t.Context(), "/", message(b.Source, key, headers), true, nil)
+		if !errors.Is(err, mq.ErrNoRoute) {
+			t.Errorf("%s, as a dead letter: %v", name, err)
 		}
 		f.routed(message(b.Source, key, nil))
 	}

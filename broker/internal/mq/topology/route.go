@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -144,13 +145,13 @@ func (w *walk) search(start mq.Name, internal bool) error {
 	return nil
 }
 
-// errTooManySteps reports a dead letter as one without a route, so that it does not fail the others of its queue.
+// errTooManySteps reports a dead letter as one without a route, so that it waits and does not fail the others.
 func errTooManySteps(start mq.Name, deadLetter bool) error {
-	refusal := mq.PreconditionFailed
 	if deadLetter {
-		refusal = mq.NotFound
+		return fmt.Errorf("%w within %d steps", mq.ErrNoRoute, maxSteps)
 	}
-	return mq.Refuse(refusal, "routing takes more than %d steps: use fewer routing keys, or simpler bindings of %s",
+	return mq.Refuse(mq.PreconditionFailed,
+		"routing takes more than %d steps: use fewer routing keys, or simpler bindings of %s",
 		maxSteps, subject{"exchange", start})
 }
 
