@@ -378,7 +378,7 @@ type TopicMetadata struct {
 	// KeyPartitioner is key.index.partitioner, or empty if the topic has no key index.
 	KeyPartitioner string
 	// Incarnation of a new topic is higher than that of all earlier topics. Unlike ID, it is the same in a mirror and in
-	// a restored topic, which keep the offsets. It is 0 in a topic that was created below feature level 10.
+	// a restored cluster, which keep the offsets. It is 0 in a topic that was created below feature level 10.
 	Incarnation int64
 }
 

@@ -175,7 +175,11 @@ func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*met
 		Assignment: assignments[topic], ReplicationFactor: int16(len(assignments[topic][0])), Shards: t.Shards,
 	}}
 	rand.Read(cmd.Topic.ID[:])
-	cmd.Topic.CopyIncarnation(t.Incarnation)
+	// The copy reuses the offsets that followed the backup, while clients may still hold them, so it is a new incarnation.
+	// Incarnation 0 must stay, because it also says that the records may be in an older format.
+	if t.Incarnation != 0 {
+		cmd.Topic.CreatedMs = e.cfg.Now().UnixMilli()
+	}
 	cmd.Origin.TopicID, cmd.Mirror = t.ID, t.Mirror.Detached()
 	for _, p := range t.Partitions {
 		cmd.Generation = max(cmd.Generation, p.Generation)
