@@ -124,8 +124,8 @@ type AppendRequest struct {
 	// ShardEpoch, unless it is 0, is that of the stream's shard that the batch is meant for. The partition refuses the
 	// batch once that shard is closed, even if it holds another by then: CodePolicyViolation.
 	ShardEpoch uint64
-	// MaxBytes replaces a smaller max.message.bytes, for a listener that has advertised this size. It is not forwarded to
-	// another broker. A front end must never take it from a client.
+	// MaxBytes replaces a smaller max.message.bytes, for a listener that has advertised this size.
+	// A front end must never take it from a client.
 	MaxBytes int
 }
 

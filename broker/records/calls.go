@@ -56,6 +56,7 @@ func appendFields(f *calls.Fields, r *api.AppendRequest) {
 	calls.Bytes(f, &r.TopicID)
 	calls.Bool(f, &r.SkipValidation)
 	calls.Uint(f, &r.ShardEpoch)
+	calls.Int(f, &r.MaxBytes)
 }
 
 func appendedFields(f *calls.Fields, r *api.AppendResult) {
