@@ -49,11 +49,14 @@ func (x *session) claim(ctx context.Context, connect *state.Connect) result {
 
 // waitUntil calls done under the session's lock.
 func (x *session) waitUntil(ctx context.Context, limit time.Duration, done func() bool) error {
+	check := func() (bool, error) {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		return done(), x.stopped
+	}
 	var timeout <-chan time.Time
 	for {
-		x.mu.Lock()
-		finished, err := done(), x.stopped
-		x.mu.Unlock()
+		finished, err := check()
 		if finished || err != nil {
 			return err
 		}
