@@ -237,10 +237,34 @@ func TestMetricsPortTaken(t *testing.T) {
 	b.Kill()
 }
 
+// startMQTTSession leaves a persistent session, without which the MQTT coordinator has no series.
+func startMQTTSession(c *brokertest.Cluster) {
+	const connect = "\x10\x0d\x00\x04MQTT\x04\x00\x00\x00\x00\x01a"
+	c.Eventually("an MQTT client is connected", func() error {
+		conn, err := net.Dial("tcp", c.Broker(1).Addr("mqtt"))
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		_, _ = io.WriteString(conn, connect) // the read fails too
+		var ack [4]byte
+		if _, err := io.ReadFull(conn, ack[:]); err != nil || ack[3] != 0 {
+			return fmt.Errorf("CONNACK %x: %v", ack, err)
+		}
+		return nil
+	})
+}
+
 // TestMetricsDocumented: the manual lists exactly the metrics that are served.
 func TestMetricsDocumented(t *testing.T) {
 	t.Parallel()
-	c := brokertest.Start(t, brokertest.Options{Tune: withMetrics})
+	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
+		withMetrics(cfg)
+		if err := cfg.SetOption("mqtt-addr", "127.0.0.1:0"); err != nil {
+			t.Fatal(err)
+		}
+	}})
+	startMQTTSession(c)
 	c.CreateTopic("t", 3, 3)
 	c.CreateTopic("compacted", 1, 3, "cleanup.policy", "compact")
 	for p := range int32(3) {

@@ -26,9 +26,13 @@ func writePulsarPages(s *session, name string) {
 	for range pagedMessages {
 		records = append(records, &kgo.Record{Topic: name, Headers: []kgo.RecordHeader{{Key: due.Key, Value: due.Value}}})
 	}
-	ok(s, s.kafka.ProduceSync(s.ctx, append(records, &kgo.Record{Topic: name})...).FirstErr())
-	m, _ := askPulsar[wire.Message](c, wire.Append(nil, &wire.Flow{Permits: 1}))
-	askPulsar[wire.AckResponse](c, wire.Append(nil, &wire.Ack{RequestID: new(uint64), IDs: []wire.MessageID{m.ID}}))
+	ok(s, s.kafka.ProduceSync(s.ctx, records...).FirstErr())
+	// Eviction takes several rounds of the dispatcher, and each delivery forces one.
+	for range 8 {
+		ok(s, s.kafka.ProduceSync(s.ctx, &kgo.Record{Topic: name}).FirstErr())
+		m, _ := askPulsar[wire.Message](c, wire.Append(nil, &wire.Flow{Permits: 1}))
+		askPulsar[wire.AckResponse](c, wire.Append(nil, &wire.Ack{RequestID: new(uint64), IDs: []wire.MessageID{m.ID}}))
+	}
 	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
 }
 

@@ -1,20 +1,20 @@
-package mq
+package pool
 
 import "testing"
 
 func TestEachShareLeavesRoomForTheNext(t *testing.T) {
 	const limit = 1600
-	var s Shares
-	taken := map[Holder]int64{}
+	var s Shares[int]
+	taken := map[Holder[int]]int64{}
 	for _, step := range []struct {
-		holder Holder
+		holder Holder[int]
 		stops  string
 		total  int64
 	}{
-		{Holder{User: "a", Connection: Owner{Serial: 1}}, "connection", limit * 3 / 4},
-		{Holder{User: "a", Connection: Owner{Serial: 2}}, "user", limit * 7 / 8},
-		{Holder{User: "b", Connection: Owner{Serial: 3}}, "tenant", limit * 15 / 16},
-		{Holder{Tenant: "acme", User: "a", Connection: Owner{Serial: 4}}, "connection", limit * 63 / 64},
+		{Holder[int]{User: "a", Connection: 1}, "connection", limit * 3 / 4},
+		{Holder[int]{User: "a", Connection: 2}, "user", limit * 7 / 8},
+		{Holder[int]{User: "b", Connection: 3}, "tenant", limit * 15 / 16},
+		{Holder[int]{Tenant: "acme", User: "a", Connection: 4}, "connection", limit * 63 / 64},
 	} {
 		exceeded := func() string { return s.Exceeded(step.holder, 1, limit-s.Total(), limit) }
 		for exceeded() == "" {
