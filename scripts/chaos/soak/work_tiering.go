@@ -24,21 +24,23 @@ func tiering(ctx context.Context, w *workload) error {
 		return err
 	}
 	reader, seen := l.reader("replay", inOrder, storedOnce), []string{}
+	began := time.Now()
 	w.loop(2*time.Second, func(int) error {
-		return attempt(w.ctx, func(ctx context.Context) error {
-			records, err := w.readKafka(ctx, topic, 0)
-			for i, r := range records {
-				if i == len(seen) {
-					seen = append(seen, string(r.Value))
-					reader.received(seen[i], recordID(r), time.Now())
-				}
-				if r.Offset != int64(i) || string(r.Value) != seen[i] {
-					w.violation("record %d of a replay is %q at %s, want %q", i, r.Value, recordID(r), seen[i])
-					break
-				}
+		// A replay takes one fetch per segment, and the run adds a segment each second.
+		ctx, cancel := context.WithTimeout(w.ctx, attemptTimeout+time.Since(began)/20)
+		defer cancel()
+		records, err := w.readKafka(ctx, topic, 0)
+		for i, r := range records {
+			if i == len(seen) {
+				seen = append(seen, string(r.Value))
+				reader.received(seen[i], recordID(r), time.Now())
 			}
-			return err
-		})
+			if r.Offset != int64(i) || string(r.Value) != seen[i] {
+				w.violation("record %d of a replay is %q at %s, want %q", i, r.Value, recordID(r), seen[i])
+				break
+			}
+		}
+		return err
 	})
 	k, err := w.kafka()
 	if err != nil {
