@@ -201,6 +201,7 @@ var rules = []rule{
 	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},
 	{of: frontend + "/kafka/...", may: slices.Concat(platform, []string{"broker/kafka/layout"})},
 	{of: frontend + "/openwire", may: slices.Concat(platform, []string{frontend + "/openwire/codec"})},
+	{of: frontend + "/pulsar", may: slices.Concat(platform, []string{"broker/wake"})},
 	{of: frontend, may: slices.Concat(platform, []string{"proto/tlsio"})},
 	{of: frontend + "/...", may: platform},
 	{of: "broker/internal/preauth"},
