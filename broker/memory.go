@@ -1,6 +1,6 @@
 package broker
 
-import "github.com/flotilla-log/flotilla/broker/internal/memlimit"
+import "github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 
 // FitMemory sets Memory.LimitBytes, and replaces the budgets in Memory and Compaction with shares of the limit. A limit
 // of 0 changes nothing. Go's memory limit belongs to the process, so the caller sets it.

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore/s3"
 	"github.com/flotilla-log/flotilla/broker/internal/ownership"
-	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // ObjectStoreConfig names the store for tiered topics and backups. All brokers of a cluster need the same store.

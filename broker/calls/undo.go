@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 )
 
 // answerBytes bounds the answers that travel together, well below a frame of the transport. One answer may be larger.

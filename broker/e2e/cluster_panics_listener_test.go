@@ -14,9 +14,9 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
-	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 

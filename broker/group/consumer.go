@@ -10,7 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/group/assign"
-	"github.com/flotilla-log/flotilla/broker/internal/regexlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/base/regexlimit"
 )
 
 // The assignors that members of the newer protocol may ask for. The first is the default.

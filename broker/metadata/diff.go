@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/pmap"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/pmap"
 )
 
 // These methods compare any two States. A nil State is empty. They take O(log n) for each change, except across the

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"reflect"
 
-	"github.com/flotilla-log/flotilla/broker/internal/pmap"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pmap"
 )
 
 // A State has one of two forms, and its methods work on both.

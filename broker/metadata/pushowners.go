@@ -2,8 +2,8 @@ package metadata
 
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pmap"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/pmap"
 )
 
 // PushOwner is the principal that set the endpoint of a push subscription (feature.PushOwner). Owners are stored apart

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/pmap"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pmap"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
 

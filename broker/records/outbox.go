@@ -9,7 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
-	"github.com/flotilla-log/flotilla/broker/internal/linger"
+	"github.com/flotilla-log/flotilla/broker/internal/base/linger"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/record"
 )

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 )
 
 // panickingPartition panics in each proposal.

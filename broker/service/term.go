@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 )
 
 // Term is one period in which this broker leads a partition. What a service keeps for a term is not replicated and may

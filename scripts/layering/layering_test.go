@@ -36,19 +36,19 @@ const gate = "broker/internal/readiness"
 const operations = "broker/internal/ops"
 
 // recovery contains panics. All packages of the broker may import it, and it imports nothing.
-const recovery = "broker/internal/panics"
+const recovery = "broker/internal/base/panics"
 
 // catalog has the kinds of metadata objects. All packages of the broker may import it, and it imports only the API.
 const catalog = "broker/internal/catalog"
 
 // pmap is the persistent map. All packages of the broker may import it, and it imports nothing.
-const pmap = "broker/internal/pmap"
+const pmap = "broker/internal/base/pmap"
 
 // pools accounts for shared memory. All packages of the broker may import it.
-const pools = "broker/internal/pool"
+const pools = "broker/internal/base/pool"
 
 // patterns bounds the regular expressions of clients. All packages of the broker may import it.
-const patterns = "broker/internal/regexlimit"
+const patterns = "broker/internal/base/regexlimit"
 
 // shards has the tables of streams. All packages of the broker may import it.
 const shards = "broker/internal/streams/shard"
@@ -101,7 +101,7 @@ var platform = []string{
 	gate,
 	operations,
 	"broker/internal/preauth",
-	"broker/internal/memlimit",
+	"broker/internal/base/memlimit",
 	"broker/api/...",
 	"proto/record/...",
 }
@@ -123,7 +123,7 @@ var rules = []rule{
 	{of: catalog, may: []string{"broker/api"}},
 	{of: shards, may: []string{"broker/api", "proto/record"}},
 	{of: "broker/internal/streams", may: []string{"broker/api", "broker/internal/anywhere", "proto/record", operations,
-		"broker/internal/memlimit"}},
+		"broker/internal/base/memlimit"}},
 	{of: "broker/internal/streams/reshard", may: slices.Concat(below, []string{"broker/route"})},
 	{of: "broker/internal/load", may: []string{"broker/api"}},
 	{of: "broker/internal/load/hotspots", may: []string{"broker/api", "proto/record", operations}},
@@ -184,7 +184,7 @@ var rules = []rule{
 	{of: "broker/internal/queueadmin", may: []string{"broker/api/...", "proto/record/..."}},
 	{of: mq, may: []string{"broker/api/...", "proto/record/...", "proto/feature", mq + "/selector"}},
 	{of: mq + "/...", may: slices.Concat(below, []string{mq + "/...", "broker/queue", "broker/queues", "broker/route",
-		"broker/internal/linger", "broker/internal/memlimit",
+		"broker/internal/base/linger", "broker/internal/base/memlimit",
 		"broker/service", "broker/wire", "partition/transport", "raftlog"})},
 	{of: pulsar + "/admin", may: platform},
 	{of: "broker/internal/mqadmin", may: []string{"broker/api", mq, operations, "broker/internal/importedhash"}},
@@ -206,7 +206,7 @@ var rules = []rule{
 	{of: frontend + "/...", may: platform},
 	{of: "broker/internal/preauth"},
 	{of: "broker/internal/storageapi"},
-	{of: "broker/internal/memlimit"},
+	{of: "broker/internal/base/memlimit"},
 	{of: "broker/internal/protocols", may: []string{frontend + "/..."}},
 	// Released names forward to the front ends.
 	{of: "broker/console", may: []string{frontend + "/console", "broker/api"}},
@@ -243,10 +243,10 @@ var rules = []rule{
 		[]string{"broker/route", "broker/service", "broker/group", "broker/txn"})},
 	{of: "broker/internal/keyapi", may: []string{"broker/api", "proto/record", operations}},
 	{of: "broker/internal/keys", may: slices.Concat(below,
-		[]string{"broker/internal/keyapi", "broker/internal/anywhere", "broker/internal/memlimit", "broker/route"})},
-	{of: "broker/internal/linger"},
-	{of: "broker/records/...", may: slices.Concat(below, []string{"broker/internal/linger"},
-		[]string{"broker/internal/anywhere", "broker/internal/memlimit", "broker/route", "partition/transport"})},
+		[]string{"broker/internal/keyapi", "broker/internal/anywhere", "broker/internal/base/memlimit", "broker/route"})},
+	{of: "broker/internal/base/linger"},
+	{of: "broker/records/...", may: slices.Concat(below, []string{"broker/internal/base/linger"},
+		[]string{"broker/internal/anywhere", "broker/internal/base/memlimit", "broker/route", "partition/transport"})},
 	{of: "broker/topics/...", may: slices.Concat(below,
 		[]string{"broker/route", "broker/coordinators", "broker/controller", "partition/rounds", mq})},
 	{of: "broker/groups/...", may: slices.Concat(below, []string{"broker/internal/anywhere"},
@@ -254,7 +254,7 @@ var rules = []rule{
 	{of: "broker/transactions/...", may: slices.Concat(below,
 		[]string{"broker/route", "broker/coordinators", "broker/service", "broker/group", "broker/txn"})},
 	{of: "broker/queues/...", may: slices.Concat(below,
-		[]string{"broker/route", "broker/service", "broker/queue", "broker/wire", "broker/internal/memlimit"})},
+		[]string{"broker/route", "broker/service", "broker/queue", "broker/wire", "broker/internal/base/memlimit"})},
 	{of: "broker/group/...", may: []string{"broker/group/...", "broker/service", "broker/api/...", "broker/wake",
 		"broker/wire", "partition/wallclock", "raftlog", "proto/record/..."}},
 	{of: "broker/metadata/...", may: []string{"broker/metadata/...", "broker/api/...", "broker/calls/...", "broker/wake",

@@ -8,8 +8,8 @@ import (
 	"math"
 	"strings"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
-	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/record/crc"
 	"github.com/flotilla-log/flotilla/raftlog"

@@ -12,7 +12,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/flotilla-log/flotilla/broker/internal/pmap"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pmap"
 )
 
 // Scope is a type of owner.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 )
 
 const (

@@ -1,6 +1,6 @@
 package frontend
 
-import "github.com/flotilla-log/flotilla/broker/internal/pool"
+import "github.com/flotilla-log/flotilla/broker/internal/base/pool"
 
 // NewPool returns a Budget of bytes that belongs to the protocol, and that has metrics and a warning.
 func (s *Server) NewPool(name string, bytes int64) *Budget {

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
-	"github.com/flotilla-log/flotilla/broker/internal/memlimit"
 	"github.com/flotilla-log/flotilla/partition"
 )
 

@@ -1,6 +1,6 @@
 package mq
 
-import "github.com/flotilla-log/flotilla/broker/internal/pool"
+import "github.com/flotilla-log/flotilla/broker/internal/base/pool"
 
 type (
 	// Holder is who is charged for a queue, its bindings and its messages.

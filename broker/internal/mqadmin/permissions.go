@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/regexlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/regexlimit"
 )
 
 // permission is a user's regular expressions in a virtual host. A topic permission also has an exchange.

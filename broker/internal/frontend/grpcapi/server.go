@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
-	"github.com/flotilla-log/flotilla/broker/internal/panics"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 

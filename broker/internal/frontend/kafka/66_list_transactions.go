@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/regexlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/base/regexlimit"
 )
 
 // ListTransactions, versions 0 to 2 (KIP-664), lists the transactions that this broker coordinates. v1: filter by

@@ -1,7 +1,7 @@
 package kafka
 
 import (
-	"github.com/flotilla-log/flotilla/broker/internal/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 )
 
 // crew does the parts of one request, at most workers of them at the same time. Each part puts its own result or error

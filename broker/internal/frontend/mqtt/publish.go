@@ -1,9 +1,9 @@
 package mqtt
 
 import (
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
-	"github.com/flotilla-log/flotilla/broker/internal/panics"
 )
 
 // messageOverhead is the memory of an empty message on its way to the log, and propertyOverhead that of a property.

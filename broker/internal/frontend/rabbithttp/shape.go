@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/regexlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
-	"github.com/flotilla-log/flotilla/broker/internal/regexlimit"
 )
 
 const (

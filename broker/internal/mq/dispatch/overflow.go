@@ -1,8 +1,8 @@
 package dispatch
 
 import (
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/pool"
 )
 
 var errTooSlow = &mq.Error{

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool/pooltest"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/selector"
-	"github.com/flotilla-log/flotilla/broker/internal/pool/pooltest"
 )
 
 func selecting(text string) mq.Binding {

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
-	"github.com/flotilla-log/flotilla/broker/internal/pool"
 )
 
 // A subscription is charged these bytes and twice its filter. They cover its nodes in the tree, its entries in the

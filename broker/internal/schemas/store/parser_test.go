@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/flotilla-log/flotilla/broker/internal/pool/pooltest"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool/pooltest"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 

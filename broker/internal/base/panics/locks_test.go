@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-const root = "../../.."
+const root = "../../../.."
 
 // harmless matches calls that do not panic.
 var harmless = regexp.MustCompile(`^(append|delete|len|make|max|min|u?int\d*|time\.\w+|(slices|maps)\.Clone|` +

@@ -9,7 +9,7 @@ import (
 
 const (
 	module = "github.com/flotilla-log/flotilla/"
-	self   = module + "broker/internal/panics"
+	self   = module + "broker/internal/base/panics"
 )
 
 // sharedPackages keep state that all partitions depend on. Only a restart makes that state consistent again. Each
