@@ -42,7 +42,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/growth"
 	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/load/monitor"
@@ -50,9 +49,10 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/sessions"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/ownership"
-	"github.com/flotilla-log/flotilla/broker/internal/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/store"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/validate"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/storageadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/tenantlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/tiering"
@@ -179,7 +179,7 @@ type Broker struct {
 	members    atomic.Pointer[membership.Membership]
 	controller atomic.Pointer[controller.Controller]
 	usage      usage.Cache
-	fronts     map[*frontend.Protocol]*frontend.Server
+	fronts     map[*server.Protocol]*server.Server
 	metrics    *metrics.Set
 	lags       atomic.Pointer[[]metrics.Lag]
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/controller"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -56,7 +56,7 @@ func (b *Broker) awaitCaughtUp() {
 			b.log.Info("catching up", "state", delay)
 			logged = time.Now()
 		}
-		frontend.Pause(b.ctx, pause)
+		server.Pause(b.ctx, pause)
 	}
 }
 

@@ -19,13 +19,13 @@ import (
 	"github.com/flotilla-log/flotilla/broker/auth"
 	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/protocols"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/broker/txn"
@@ -391,7 +391,7 @@ func (c *Config) setDefaults() {
 	setDefault(&c.Memory.TailCacheBytes, 128<<20)
 	setDefault(&c.Memory.MaxMessageBytes, maxMessageBytes)
 	setDefault(&c.Memory.FetchBytes, 32<<20)
-	setDefault(&c.Memory.RequestBytes, frontend.DefaultRequestBytes)
+	setDefault(&c.Memory.RequestBytes, server.DefaultRequestBytes)
 	c.Timing.setDefaults()
 	c.Scrub.setDefaults()
 	c.Compaction.setDefaults()

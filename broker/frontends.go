@@ -12,24 +12,24 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
-	"github.com/flotilla-log/flotilla/broker/internal/preauth"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 )
 
 // serve starts a server for each protocol that has a listener.
 func (b *Broker) serve(context.Context) error {
-	memory := frontend.NewBudget(b.cfg.Memory.RequestBytes)
+	memory := server.NewBudget(b.cfg.Memory.RequestBytes)
 	unauthenticated := &preauth.Limiter{MaxBytes: cmp.Or(int(b.plan().Unauthenticated), preauth.BytesPerBroker)}
-	b.fronts = map[*frontend.Protocol]*frontend.Server{}
+	b.fronts = map[*server.Protocol]*server.Server{}
 	for _, l := range b.listeners {
 		p := l.protocol
 		if b.fronts[p] != nil {
 			continue
 		}
 		b.metrics.AddTask(p.Name)
-		b.fronts[p] = frontend.NewServer(frontend.Config{
+		b.fronts[p] = server.NewServer(server.Config{
 			Name: p.Name, Access: b.access(p.Name), Logins: b.loginsOfClients(), Gate: b.gate, Panics: b.panics,
 			Logger: b.log.Named(p.Name), OnRequest: b.metrics.Requests(p.Name), Plan: b.plan(),
 			Memory: memory, Unauthenticated: unauthenticated, Proxies: b.cfg.TrustedProxies, Protect: b.protection(l),
@@ -56,9 +56,9 @@ func (b *Broker) serve(context.Context) error {
 	return nil
 }
 
-func (b *Broker) host(flags *pflag.FlagSet) frontend.Host {
+func (b *Broker) host(flags *pflag.FlagSet) server.Host {
 	c := &b.cfg
-	return frontend.Host{
+	return server.Host{
 		Flags: flags, ID: c.ID, DataDir: c.DataDir, AdvertiseHost: c.AdvertiseHost,
 		MaxMessageBytes: c.Memory.MaxMessageBytes, FetchBytes: c.Memory.FetchBytes, MaxBatchBytes: b.maxBatchBytes,
 		AppendTimeout: c.Timing.AppendTimeout, SessionLifetime: c.SessionLifetime, Level: b.route.Level,
@@ -77,7 +77,7 @@ func (b *Broker) host(flags *pflag.FlagSet) frontend.Host {
 // seesTenantMetrics reports whether a scrape includes tenants, which needs DESCRIBE on the cluster.
 func (b *Broker) seesTenantMetrics(r *http.Request) bool {
 	who, _ := api.PrincipalFrom(r.Context())
-	caller := api.Caller{Principal: who, Host: frontend.HostOf(r.RemoteAddr), Listener: console.Listener}
+	caller := api.Caller{Principal: who, Host: server.HostOf(r.RemoteAddr), Listener: console.Listener}
 	allowed := b.fronts[console.Protocol].Access(caller).AuthorizedOperations(api.ResourceCluster, api.ClusterName)
 	return allowed&(1<<api.OpDescribe) != 0
 }
@@ -110,7 +110,7 @@ func (b *Broker) stopFronts(ctx context.Context, grace time.Duration) {
 }
 
 // clients lists the connections of all protocols.
-func (b *Broker) clients() (conns []frontend.ClientInfo) {
+func (b *Broker) clients() (conns []server.ClientInfo) {
 	for _, s := range b.fronts {
 		conns = append(conns, s.Clients()...)
 	}

@@ -2,7 +2,7 @@ package broker
 
 import "context"
 
-// limitsBatches implements frontend.Host.LimitsBatches.
+// limitsBatches implements server.Host.LimitsBatches.
 func (b *Broker) limitsBatches(topicID [16]byte) bool {
 	name, _ := b.TopicName(topicID)
 	s := b.route.Metadata.Latest()
@@ -11,7 +11,7 @@ func (b *Broker) limitsBatches(topicID [16]byte) bool {
 	return t == nil || byBroker || t.Settings["max.message.bytes"] != "" || t.Config().Queue.Enabled
 }
 
-// followTopics implements frontend.Host.FollowTopics.
+// followTopics implements server.Host.FollowTopics.
 func (b *Broker) followTopics(ctx context.Context, changed func(topics []string, permissions bool)) {
 	old := b.route.Metadata.Latest()
 	changed(nil, true)

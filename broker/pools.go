@@ -2,12 +2,12 @@ package broker
 
 import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/preauth"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
 )
 
 // watchPools gives the pools that clients share their metrics and warnings. It runs before the listeners accept.
-func (b *Broker) watchPools(requests *frontend.Budget, unauthenticated *preauth.Limiter) {
+func (b *Broker) watchPools(requests *server.Budget, unauthenticated *preauth.Limiter) {
 	pools := []func() pool.Usage{
 		requests.Watch("requests", b.log), unauthenticated.Watch("unauthenticated", b.log),
 		b.schemas.ParsedUsage,

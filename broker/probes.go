@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // healthConnections bounds the open connections of the health listener.
@@ -23,10 +23,10 @@ func (b *Broker) serveHealth(context.Context) error {
 		return fmt.Errorf("listening for health probes: %w", err)
 	}
 	b.healthAddr.Store(l.Addr().String())
-	s := frontend.NewServer(
-		frontend.Config{Name: "health", Logger: b.log.Named("health"), MaxConnections: healthConnections})
+	s := server.NewServer(
+		server.Config{Name: "health", Logger: b.log.Named("health"), MaxConnections: healthConnections})
 	probes := b.withProbes(http.NotFoundHandler())
-	s.HandleHTTP(frontend.HTTP{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s.HandleHTTP(server.HTTP{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close") // idle connections must not keep a probe out
 		probes.ServeHTTP(w, r)
 	})})

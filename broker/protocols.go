@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
 	"github.com/flotilla-log/flotilla/broker/internal/protocols"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // ProtocolFlags returns a new set of the command-line flags of all protocols. Config.SetOption takes their values.
@@ -68,7 +68,7 @@ func (c *Config) option(name string) (value string, set bool) {
 }
 
 // flagsOf returns the flags of a protocol with their configured values.
-func (c *Config) flagsOf(p *frontend.Protocol) (fs *pflag.FlagSet, err error) {
+func (c *Config) flagsOf(p *server.Protocol) (fs *pflag.FlagSet, err error) {
 	fs = p.FlagSet()
 	fs.VisitAll(func(f *pflag.Flag) {
 		if value, set := c.option(f.Name); set {
@@ -80,7 +80,7 @@ func (c *Config) flagsOf(p *frontend.Protocol) (fs *pflag.FlagSet, err error) {
 
 // listener is a port for the clients of a protocol.
 type listener struct {
-	protocol   *frontend.Protocol
+	protocol   *server.Protocol
 	name, addr string
 	// advertised is as configured until the port is open, and then the host:port that clients are told.
 	advertised string

@@ -52,7 +52,7 @@ func (b *Broker) protect(l net.Listener, protocols ...string) net.Listener {
 	return b.security.Listener(l, protocols...)
 }
 
-// protection returns frontend.Config.Protect for the protocol of a listener.
+// protection returns server.Config.Protect for the protocol of a listener.
 func (b *Broker) protection(of listener) func(string, net.Listener, ...string) net.Listener {
 	return func(name string, l net.Listener, alpn ...string) net.Listener {
 		if of.certificateOnly {

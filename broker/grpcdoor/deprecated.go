@@ -1,5 +1,5 @@
 // Package grpcdoor keeps the released names of the code that gRPC front ends share.
-// The implementation is in broker/internal/frontend/grpcdoor.
+// The implementation is in broker/internal/server/grpcdoor.
 package grpcdoor
 
 import (
@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 )
 
 // ClientIDHeader forwards to [grpcdoor.ClientIDHeader].

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/preauth"
+	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
 	"github.com/flotilla-log/flotilla/proto/tlsio"
 )
 

@@ -30,7 +30,7 @@ const units = "proto/units"
 const formats = "proto/schema/..."
 
 // gate is what every front end passes before it serves a client.
-const gate = "broker/internal/readiness"
+const gate = "broker/internal/server/readiness"
 
 // operations has the table of operations and the chain of interceptors.
 const operations = "broker/internal/ops"
@@ -100,7 +100,7 @@ var platform = []string{
 	mq,
 	gate,
 	operations,
-	"broker/internal/preauth",
+	"broker/internal/server/preauth",
 	"broker/internal/base/memlimit",
 	"broker/api/...",
 	"proto/record/...",
@@ -204,7 +204,7 @@ var rules = []rule{
 	{of: frontend + "/pulsar", may: slices.Concat(platform, []string{"broker/wake"})},
 	{of: frontend, may: slices.Concat(platform, []string{"proto/tlsio"})},
 	{of: frontend + "/...", may: platform},
-	{of: "broker/internal/preauth"},
+	{of: "broker/internal/server/preauth"},
 	{of: "broker/internal/storageapi"},
 	{of: "broker/internal/base/memlimit"},
 	{of: "broker/internal/protocols", may: []string{frontend + "/..."}},

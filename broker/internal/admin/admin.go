@@ -8,8 +8,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/readiness"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/readiness"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -62,7 +62,7 @@ type Config struct {
 	View    func() controller.View
 	Answers func(api.BrokerID) bool
 	// Clients lists this broker's connections.
-	Clients func() []frontend.ClientInfo
+	Clients func() []server.ClientInfo
 	// LocalProblems lists what is wrong with this broker, for a caller that has the given incarnation on record.
 	LocalProblems func(ctx context.Context, incarnation string) ([]api.PartitionProblem, error)
 }

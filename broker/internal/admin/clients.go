@@ -9,7 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -54,14 +54,14 @@ func (ad *Admin) ListClients(ctx context.Context) (api.ClientList, error) {
 
 // clientsAt asks one broker. A cluster without tenants may have brokers that do not know methodTenantClients.
 func (ad *Admin) clientsAt(ctx context.Context, id api.BrokerID, hasTenants bool) (api.ClientList, error) {
-	if key, confined := frontend.ClientsOf(ctx); confined && (hasTenants || key != tenancy.Default) {
+	if key, confined := server.ClientsOf(ctx); confined && (hasTenants || key != tenancy.Default) {
 		return methodTenantClients.Call(ctx, ad.route.Peers, metadata.ServerAddress(id), key)
 	}
 	return methodClients.Call(ctx, ad.route.Peers, metadata.ServerAddress(id), struct{}{})
 }
 
 func (ad *Admin) onTenantClients(_ context.Context, key tenancy.Key) (api.ClientList, error) {
-	own := slices.DeleteFunc(ad.cfg.Clients(), func(c frontend.ClientInfo) bool { return c.Tenant != key })
+	own := slices.DeleteFunc(ad.cfg.Clients(), func(c server.ClientInfo) bool { return c.Tenant != key })
 	return groupClients(ad.route.ID, own), nil
 }
 
@@ -71,7 +71,7 @@ func (ad *Admin) onClients(context.Context, struct{}) (api.ClientList, error) {
 }
 
 // groupClients puts together the connections that differ only in their ports.
-func groupClients(id api.BrokerID, conns []frontend.ClientInfo) api.ClientList {
+func groupClients(id api.BrokerID, conns []server.ClientInfo) api.ClientList {
 	var out api.ClientList
 	at := map[api.ClientGroup]int{}
 	for _, c := range conns {

@@ -2,7 +2,6 @@
 package protocols
 
 import (
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
@@ -18,11 +17,12 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/sqs"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/stomp"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // All lists the protocols that a broker can serve. Add new ones at the end: the order determines the ports of a
 // development cluster and the fields of the ready line.
-var All = []*frontend.Protocol{
+var All = []*server.Protocol{
 	grpcapi.Protocol,
 	kafka.Protocol,
 	sqs.Protocol,

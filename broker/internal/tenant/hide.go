@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -45,7 +45,7 @@ func isOperator(c *ops.Call) bool {
 
 func confineClients(c *ops.Call, key tenancy.Key) {
 	if key != tenancy.Default || !isOperator(c) {
-		c.Context = frontend.WithClientsOf(c.Context, key)
+		c.Context = server.WithClientsOf(c.Context, key)
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
 	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
 	"github.com/flotilla-log/flotilla/broker/internal/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/load/hotspots"
@@ -21,6 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/server/delivery"
 	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"

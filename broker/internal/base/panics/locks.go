@@ -8,7 +8,7 @@ var manualUnlocks = []string{
 	"broker/auth.Authenticator.EndSessions",
 	"broker/group.Coordinator.CommitTxnOffsets",
 	"broker/group.Coordinator.EndTxn",
-	"broker/internal/frontend/grpcdoor.Unsent.hangUpStalled",
+	"broker/internal/server/grpcdoor.Unsent.hangUpStalled",
 	"broker/queue.desk.stocked",
 	"broker/replicas.Replica.update",
 	"broker/replicas.openSlots.take",

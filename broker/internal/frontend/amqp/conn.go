@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // closeTimeout bounds each step of closing a connection: the last confirms, the last write, and the client's close-ok.
@@ -24,8 +24,8 @@ var (
 // conn is a connection. The reader starts the writer, and waits for it in finish. mu is the only lock, also for the
 // channels and consumers. The broker is never called while it is held.
 type conn struct {
-	server *server
-	nc     *frontend.Client
+	server *listener
+	nc     *server.Client
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
@@ -41,7 +41,7 @@ type conn struct {
 	deadline  time.Time // of the handshake, or of closing; zero in between
 	channels  map[uint16]*channel
 	consumers int
-	memory    frontend.Holding
+	memory    server.Holding
 	settling  settlements
 	taken     []unacked // scratch space of acknowledge
 	unwatch   func()
@@ -64,12 +64,12 @@ type conn struct {
 	sealed     bool // nothing more enters the outbox
 }
 
-func newConn(s *server, nc *frontend.Client) *conn {
+func newConn(s *listener, nc *server.Client) *conn {
 	c := &conn{
 		server: s, nc: nc, channels: map[uint16]*channel{}, unwatch: func() {},
 		progress: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 	}
-	c.frameMax, c.deadline = loginFrameMax, time.Now().Add(frontend.LoginTimeout)
+	c.frameMax, c.deadline = loginFrameMax, time.Now().Add(server.LoginTimeout)
 	c.in.read, c.memory.Server = c.read, s.Server
 	c.session.Store(&api.Session{})
 	ctx := api.WithSession(api.WithListener(s.Aborting, nc.Listener), api.Session{Revoked: c.sessionOver})

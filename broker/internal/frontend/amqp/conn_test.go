@@ -13,8 +13,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 type badInput struct {
@@ -87,7 +87,7 @@ func TestHandshakeLimits(t *testing.T) {
 
 		c, began := f.connectWith([]byte(header091)), time.Now()
 		c.expect(connectionStart)
-		if _, open := <-c.frames; open || time.Since(began) != frontend.LoginTimeout {
+		if _, open := <-c.frames; open || time.Since(began) != server.LoginTimeout {
 			t.Errorf("a silent client is closed after %s", time.Since(began))
 		}
 	})
@@ -208,7 +208,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 
 func TestGetWaitsForDeliveryMemory(t *testing.T) {
 	simulate(t, func(f *fixture) {
-		f.front.Deliveries = frontend.NewServer(frontend.Config{Plan: memlimit.For(256 << 20)}).Deliveries
+		f.front.Deliveries = server.NewServer(server.Config{Plan: memlimit.For(256 << 20)}).Deliveries
 		_, all := f.front.Deliveries.Begin(f.t.Context(), math.MaxInt32)
 		all.Enter(f.t.Context(), 0)
 		c := f.connect("", 0)

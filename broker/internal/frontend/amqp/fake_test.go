@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // fakeBroker gives each consumer three messages. The routing key of a publish selects what happens to it.
@@ -125,15 +125,15 @@ const testBudget = 40 << 20
 type fixture struct {
 	*fakeBroker
 	t     testing.TB
-	front *frontend.Server
+	front *server.Server
 	pipes *pipes
 }
 
 // newFixture starts a server. After the test, it checks that the server has released everything.
 func newFixture(t testing.TB) *fixture {
 	f := &fixture{fakeBroker: &fakeBroker{}, t: t, pipes: &pipes{conns: make(chan net.Conn)}}
-	f.front = frontend.NewServer(frontend.Config{Access: api.Open(f.fakeBroker), Memory: frontend.NewBudget(testBudget)})
-	if err := Protocol.Start(f.front, frontend.Host{MaxMessageBytes: bodyMax}); err != nil {
+	f.front = server.NewServer(server.Config{Access: api.Open(f.fakeBroker), Memory: server.NewBudget(testBudget)})
+	if err := Protocol.Start(f.front, server.Host{MaxMessageBytes: bodyMax}); err != nil {
 		t.Fatal(err)
 	}
 	go func() { _ = f.front.Serve("AMQP", f.pipes) }()

@@ -4,9 +4,9 @@ import (
 	"cmp"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 func (ch *channel) get(r *mq.Reader) error {
@@ -19,7 +19,7 @@ func (ch *channel) get(r *mq.Reader) error {
 	_, memory := c.server.Deliveries.Begin(c.ctx, 0) // nil without a memory limit
 	defer memory.Close()
 	if memory != nil && !memory.Enter(c.ctx, operationTimeout) {
-		return frontend.ErrNoMemory
+		return server.ErrNoMemory
 	}
 	got, err := invoke(c, ops.GetMessage, mq.Consuming.GetMessage, mq.GetMessage{Queue: name, Owner: c.owner})
 	if err != nil || got.Message == nil {
@@ -30,7 +30,7 @@ func (ch *channel) get(r *mq.Reader) error {
 	}
 	memory.Leave(int64(got.Size))
 	defer memory.Sending(c.nc)()
-	return c.awaitWriter(frontend.SmallRequest)
+	return c.awaitWriter(server.SmallRequest)
 }
 
 func (ch *channel) sendGot(got mq.Got, noAck bool) {

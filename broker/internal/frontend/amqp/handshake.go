@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -30,7 +30,7 @@ var serverProperties = mq.Table{
 
 // peer is what the handshake establishes.
 type peer struct {
-	info                      frontend.ClientInfo
+	info                      server.ClientInfo
 	properties                []byte // encoded, which takes less memory
 	user, mechanism, vhost    string
 	encrypted                 bool
@@ -116,7 +116,7 @@ func (c *conn) introduce(properties mq.Table) {
 	capabilities, _ := properties["capabilities"].(mq.Table)
 	c.wantsBlocked, _ = capabilities["connection.blocked"].(bool)
 	c.wantsCancel, _ = capabilities["consumer_cancel_notify"].(bool)
-	c.info = frontend.ClientInfo{
+	c.info = server.ClientInfo{
 		Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener, Since: time.Now(),
 		ID: text("connection_name"), Software: text("product"), Version: text("version"),
 		Tenant: tenancy.Of(c.session.Load().Principal.Name),

@@ -6,20 +6,20 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // operationTimeout is how long a method waits for the cluster. AMQP has no retriable errors, so the connection is
 // closed after that.
-const operationTimeout = frontend.RetryTimeout
+const operationTimeout = server.RetryTimeout
 
 // invoke calls the broker with the client's permissions, and retries for up to operationTimeout.
 func invoke[T, A, R any](c *conn, op *ops.Op, f func(T, context.Context, A) (R, error), arg A) (result R, err error) {
 	ctx, cancel := context.WithTimeout(c.ctx, operationTimeout)
 	defer cancel()
-	err = frontend.Retry(ctx, func() error {
+	err = server.Retry(ctx, func() error {
 		result, err = ops.Invoke(ctx, c.broker, op, f, arg)
 		return err
 	})
@@ -30,7 +30,7 @@ func invoke[T, A, R any](c *conn, op *ops.Op, f func(T, context.Context, A) (R, 
 func (c *conn) complete(f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(c.ctx, operationTimeout)
 	defer cancel()
-	if err := frontend.Retry(ctx, func() error { return f(ctx) }); mq.RefusalOf(err) != mq.NotFound {
+	if err := server.Retry(ctx, func() error { return f(ctx) }); mq.RefusalOf(err) != mq.NotFound {
 		return err
 	}
 	return nil
@@ -38,7 +38,7 @@ func (c *conn) complete(f func(context.Context) error) error {
 
 // throttle stops reading until the client is within its quota.
 func (c *conn) throttle(u api.Usage) error {
-	if !frontend.Pause(c.ctx, c.broker.Throttled(u)) {
+	if !server.Pause(c.ctx, c.broker.Throttled(u)) {
 		return context.Cause(c.ctx)
 	}
 	return nil

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -55,7 +55,7 @@ func (c *conn) logIn(session api.Session, response []byte) (err error) {
 			c.user = tenancy.LoginName(session.Principal.Name)
 		}
 	}
-	if err := frontend.AdmitTenant(c.nc.Conn, session.Principal); err != nil {
+	if err := server.AdmitTenant(c.nc.Conn, session.Principal); err != nil {
 		return toException(err, connectionStartOK)
 	}
 	c.nc.Known()
@@ -69,7 +69,7 @@ func (c *conn) authenticate(secret string) (api.Session, error) {
 	return c.server.CheckSecret(c.ctx, c.host(), c.user, secret)
 }
 
-func (c *conn) host() string { return frontend.HostOf(c.nc.RemoteAddr().String()) }
+func (c *conn) host() string { return server.HostOf(c.nc.RemoteAddr().String()) }
 
 func (c *conn) setSession(s api.Session) {
 	c.unwatch()

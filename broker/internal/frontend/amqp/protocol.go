@@ -10,17 +10,17 @@ import (
 	"io"
 	"sync"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // Protocol is the entry for the registry.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: "amqp", Title: "AMQP 0-9-1 and 1.0", Listener: "AMQP",
-	Start: func(front *frontend.Server, h frontend.Host) error {
-		s := &server{Server: front, maxBody: min(h.MaxMessageBytes, bodyMax), jms: jms.NewServer(front, h)}
+	Start: func(front *server.Server, h server.Host) error {
+		s := &listener{Server: front, maxBody: min(h.MaxMessageBytes, bodyMax), jms: jms.NewServer(front, h)}
 		front.HandleTCP(s.serve)
 		front.Clients = s.clients
 		return nil
@@ -33,17 +33,17 @@ const header091 = "AMQP\x00\x00\x09\x01"
 // bodyMax is RabbitMQ's default limit on a message body.
 const bodyMax = 16 << 20
 
-type server struct {
-	*frontend.Server
+type listener struct {
+	*server.Server
 	maxBody int
 	jms     *jms.Server // for AMQP 1.0
-	open    sync.Map    // *conn -> frontend.ClientInfo
+	open    sync.Map    // *conn -> server.ClientInfo
 }
 
 // serve selects the protocol version by the first eight bytes.
-func (s *server) serve(nc *frontend.Client) {
+func (s *listener) serve(nc *server.Client) {
 	var header [len(header091)]byte
-	s.ReadWithin(nc, frontend.LoginTimeout)
+	s.ReadWithin(nc, server.LoginTimeout)
 	if _, err := io.ReadFull(nc.Conn, header[:]); err != nil {
 		return
 	}
@@ -57,9 +57,9 @@ func (s *server) serve(nc *frontend.Client) {
 	}
 }
 
-func (s *server) clients() (all []frontend.ClientInfo) {
+func (s *listener) clients() (all []server.ClientInfo) {
 	for _, info := range s.open.Range {
-		all = append(all, info.(frontend.ClientInfo))
+		all = append(all, info.(server.ClientInfo))
 	}
 	return append(all, s.jms.Clients()...)
 }

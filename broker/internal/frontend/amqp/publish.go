@@ -4,9 +4,9 @@ import (
 	"cmp"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // incoming is a message from its basic.publish until it is passed to the broker.
@@ -104,7 +104,7 @@ func (ch *channel) publish(in incoming) error {
 	ch.published++
 	c.unstored.Add(1)
 	var queues int
-	err := frontend.Retry(c.ctx, func() (err error) {
+	err := server.Retry(c.ctx, func() (err error) {
 		queues, err = ops.Invoke(c.ctx, c.broker, ops.Publish, mq.Publishing.Publish,
 			mq.Publish{VHost: c.vhost, Message: m, Publisher: ch, Sequence: ch.published})
 		return err

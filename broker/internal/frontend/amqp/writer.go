@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // flushBytes is how much the writer collects before it writes. Larger body frames are not copied.
@@ -115,13 +115,13 @@ func (w *writer) flush(payload []byte) {
 	if w.buf = b[:0]; w.failed || len(b) == 0 {
 		return
 	}
-	timeout := frontend.IdleTimeout // some clients do not read while they process a message
+	timeout := server.IdleTimeout // some clients do not read while they process a message
 	if w.conn.server.Limited() {
-		timeout = frontend.StallTimeout
+		timeout = server.StallTimeout
 	}
 	_ = nc.SetWriteDeadline(time.Now().Add(timeout))
 	if payload != nil {
-		w.check(frontend.WriteBuffers(nc, net.Buffers{b, payload, {frameEnd}}))
+		w.check(server.WriteBuffers(nc, net.Buffers{b, payload, {frameEnd}}))
 		return
 	}
 	_, err := nc.Write(b)

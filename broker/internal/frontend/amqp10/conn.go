@@ -13,9 +13,9 @@ import (
 	"os"
 	"sync"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // The limits of a connection.
@@ -50,7 +50,7 @@ type conn struct {
 }
 
 // Serve runs a connection whose protocol header, codec.AMQPHeader or codec.SASLHeader, has been read.
-func Serve(s *jms.Server, nc *frontend.Client, header string) {
+func Serve(s *jms.Server, nc *server.Client, header string) {
 	c := &conn{
 		model: s.Accept(nc, nil), maxBody: s.MaxBody,
 		sessions: map[uint16]*session{}, transactions: map[string]*transaction{},

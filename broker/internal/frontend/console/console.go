@@ -23,7 +23,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // Listener is the name of the console's listener.
@@ -161,7 +161,7 @@ func (c *Console) respond(w http.ResponseWriter, r *http.Request, notReady error
 	// DNS rebinding: a foreign site could let its own name point to this address, and its scripts could then read these
 	// pages. The browser still asks for the foreign name, so only known names are answered. Where people log in, the
 	// cookie protects the pages: the browser does not send it to the foreign name.
-	if who == api.Anonymous && !frontend.OwnHost(r.Host, c.opts.Hosts) {
+	if who == api.Anonymous && !server.OwnHost(r.Host, c.opts.Hosts) {
 		http.Error(w,
 			"Authentication is disabled, so the console accepts only an IP address, such as 127.0.0.1, or the broker's "+
 				"own host name (--advertise-host).", http.StatusMisdirectedRequest)
@@ -194,7 +194,7 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) *request {
 			c.askToLogIn(w, r)
 			return nil
 		}
-		if conn := frontend.ConnOf(r); conn != nil {
+		if conn := server.ConnOf(r); conn != nil {
 			conn.Known()
 		}
 	}
@@ -203,7 +203,7 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) *request {
 	})}
 }
 
-func hostOf(r *http.Request) string { return frontend.HostOf(r.RemoteAddr) }
+func hostOf(r *http.Request) string { return server.HostOf(r.RemoteAddr) }
 
 // formBytes bounds what a form brings: a record, at the most.
 const formBytes = 4 << 20
@@ -212,9 +212,9 @@ const formBytes = 4 << 20
 func (c *Console) changing(f func(*request) (next string, err error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, formBytes)
-		memory := &frontend.Account{Budget: c.budgets.forms}
+		memory := &server.Account{Budget: c.budgets.forms}
 		defer memory.Close()
-		if err := parseForm(r, memory); errors.Is(err, frontend.ErrNoMemory) {
+		if err := parseForm(r, memory); errors.Is(err, server.ErrNoMemory) {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		} else if err != nil {

@@ -4,16 +4,16 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // smallPage is the size up to which a page fits in the socket's buffer.
 const smallPage = 128 << 10
 
 // budgets bound the console's memory on a broker with a memory limit. The zero value bounds nothing.
-type budgets struct{ forms, scans, pages *frontend.Budget }
+type budgets struct{ forms, scans, pages *server.Budget }
 
-func budgetsOf(front *frontend.Server) budgets {
+func budgetsOf(front *server.Server) budgets {
 	if !front.Limited() {
 		return budgets{}
 	}
@@ -21,7 +21,7 @@ func budgetsOf(front *frontend.Server) budgets {
 }
 
 // parseForm charges a form to memory and reads it.
-func parseForm(r *http.Request, memory *frontend.Account) error {
+func parseForm(r *http.Request, memory *server.Account) error {
 	if memory.Budget == nil {
 		return r.ParseForm()
 	}
@@ -29,7 +29,7 @@ func parseForm(r *http.Request, memory *frontend.Account) error {
 	if size < 0 || size > formBytes {
 		size = formBytes
 	}
-	arrived, err := frontend.ReserveBody(r, memory, size)
+	arrived, err := server.ReserveBody(r, memory, size)
 	if err != nil {
 		return err
 	}
@@ -53,12 +53,12 @@ func (b budgets) look(ctx context.Context, p page, q *request) (data any, title 
 func (b budgets) send(w http.ResponseWriter, r *http.Request, m *made) {
 	if b.pages != nil && len(m.body) > smallPage {
 		n := b.pages.Clamp(int64(len(m.body)))
-		if err := b.pages.Reserve(r.Context(), n, frontend.HoldMax); err != nil {
+		if err := b.pages.Reserve(r.Context(), n, server.HoldMax); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
 		defer b.pages.Release(n)
-		defer b.pages.Evict(frontend.ConnOf(r), frontend.TransferTime(n))()
+		defer b.pages.Evict(server.ConnOf(r), server.TransferTime(n))()
 	}
 	send(w, r, m.status, m.body, m.tag)
 }

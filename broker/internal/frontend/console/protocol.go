@@ -7,14 +7,14 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // DefaultPort is the default port of the console and the metrics, which share a listener.
 const DefaultPort = 7074
 
 // Protocol is the entry for the registry.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: "console", Title: "metrics", Listener: Listener,
 	DefaultAddr: fmt.Sprintf("127.0.0.1:%d", DefaultPort), // loopback, because metrics name topics
 	AddrFlag:    "metrics-addr",
@@ -27,13 +27,13 @@ var Protocol = &frontend.Protocol{
 	Start: start,
 }
 
-func start(front *frontend.Server, h frontend.Host) error {
+func start(front *server.Server, h server.Host) error {
 	c := New(Options{
 		ID: h.ID, Access: front.Access, Logins: front.Logins, Mode: Mode(h.Flags.Lookup("console").Value.String()),
 		Hosts: []string{h.AdvertiseHost}, Stopping: h.ShuttingDown, Logger: front.Logger,
 	})
 	c.budgets = budgetsOf(front)
-	routes := frontend.HTTP{Handler: c, NotReady: c.respond, Ungated: h.Metrics, ReadTimeout: 10 * time.Second}
+	routes := server.HTTP{Handler: c, NotReady: c.respond, Ungated: h.Metrics, ReadTimeout: 10 * time.Second}
 	if c.opts.Mode == Off {
 		routes.Ungated = func(http.Handler) http.Handler { return h.Metrics(nil) }
 	}

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -77,7 +77,7 @@ func (s *clusterService) WatchMetadata(
 			}
 			last = m
 		}
-		frontend.Pause(stream.Context(), watchPause(m))
+		server.Pause(stream.Context(), watchPause(m))
 		select {
 		case <-changed:
 		case <-stream.Context().Done():

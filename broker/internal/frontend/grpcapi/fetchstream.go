@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -90,7 +90,7 @@ func (f *fetchStream) run(ctx context.Context) error {
 		switch {
 		case len(cursors) > 0:
 			if d := brokerOf(ctx).Throttled(api.UsesFetch); d > 0 {
-				frontend.Pause(ctx, d)
+				server.Pause(ctx, d)
 				break // the client may want something else by now
 			}
 			err = f.fetchOnce(ctx, req, cursors)
@@ -261,7 +261,7 @@ func (f *fetchStream) fetchOnce(ctx context.Context, req api.FetchRequest, curso
 	}
 	m := f.session.take(results, cursors, f.svc.opts)
 	m.held = held
-	m.resp.ThrottleMs = frontend.ThrottleMillis(brokerOf(ctx).Throttled(api.UsesFetch))
+	m.resp.ThrottleMs = server.ThrottleMillis(brokerOf(ctx).Throttled(api.UsesFetch))
 	if len(m.resp.Partitions) == 0 && !f.heartbeatDue(results) {
 		held.Release()
 		return nil

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
 )

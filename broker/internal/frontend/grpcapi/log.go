@@ -10,8 +10,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -24,8 +24,8 @@ type logService struct {
 	fetches  *semaphore.Weighted // bytes of fetched data in memory
 	unsent   *grpcdoor.Unsent
 	recovery grpcdoor.Recovery
-	memory   *frontend.Budget
-	limited  bool // see frontend.Server.Limited
+	memory   *server.Budget
+	limited  bool // see server.Server.Limited
 }
 
 // idleFetchBytes is the most data that a fetch returns after it has waited, unless its MinBytes is more. This data does

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -26,7 +26,7 @@ type produceStream struct {
 	stream    produceServer
 	slots     *semaphore.Weighted // requests in flight
 	bytes     *semaphore.Weighted
-	memory    frontend.Account // requests without an outcome; unread responses hold none of it
+	memory    server.Account // requests without an outcome; unread responses hold none of it
 	responses chan sentResponse
 	// aborting ends the wait for responses: when the server aborts, or after a panic, which may have lost one.
 	aborting context.Context
@@ -43,7 +43,7 @@ func (s *logService) ProduceStream(stream produceServer) error {
 		svc: s, broker: brokerOf(stream.Context()), stream: stream,
 		slots:     semaphore.NewWeighted(int64(s.opts.StreamInflight)),
 		bytes:     semaphore.NewWeighted(int64(s.opts.StreamInflightBytes)),
-		memory:    frontend.Account{Budget: grpcdoor.ShareOf(stream.Context(), s.memory)},
+		memory:    server.Account{Budget: grpcdoor.ShareOf(stream.Context(), s.memory)},
 		responses: make(chan sentResponse, s.opts.StreamInflight),
 	}
 	p.aborting, p.abort = context.WithCancel(s.aborting)
@@ -111,7 +111,7 @@ func (p *produceStream) readAll(ctx context.Context) error {
 		return p.stream.Recv()
 	})
 	for {
-		if p.svc.limited && frontend.Pause(ctx, p.broker.Throttled(api.UsesProduce)) {
+		if p.svc.limited && server.Pause(ctx, p.broker.Throttled(api.UsesProduce)) {
 			turn <- struct{}{}
 		}
 		select {
@@ -133,7 +133,7 @@ func (p *produceStream) readAll(ctx context.Context) error {
 
 // accept takes one request in. An error is the stream's end, not the request's failure.
 func (p *produceStream) accept(ctx context.Context, req *pb.ProduceRequest) error {
-	if !frontend.Pause(ctx, p.broker.Throttled(api.UsesProduce)) {
+	if !server.Pause(ctx, p.broker.Throttled(api.UsesProduce)) {
 		return ctx.Err()
 	}
 	id, size := req.GetCorrelationId(), min(int64(requestBytes(req)), int64(p.svc.opts.StreamInflightBytes))
@@ -150,7 +150,7 @@ func (p *produceStream) accept(ctx context.Context, req *pb.ProduceRequest) erro
 	}
 	respond := func(m *pb.ProduceResponse) {
 		p.memory.Release(size)
-		m.ThrottleMs = frontend.ThrottleMillis(p.broker.Throttled(api.UsesProduce))
+		m.ThrottleMs = server.ThrottleMillis(p.broker.Throttled(api.UsesProduce))
 		p.responses <- sentResponse{m, size}
 	}
 	done := p.broker.Busy()

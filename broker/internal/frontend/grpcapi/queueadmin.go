@@ -4,8 +4,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/queueadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -25,7 +25,7 @@ func (s *queueAdminService) Redrive(req *pb.RedriveRequest, out grpc.ServerStrea
 		if err := out.Send(resp); err != nil {
 			return err
 		}
-		frontend.Pause(ctx, max(b.Throttled(api.UsesFetch), b.Throttled(api.UsesProduce)))
+		server.Pause(ctx, max(b.Throttled(api.UsesFetch), b.Throttled(api.UsesProduce)))
 		return ctx.Err()
 	}
 	redrive, err := queueadmin.NewRedrive(ctx, b, queueadmin.RedriveRequest{From: fromQueueRef(req.GetQueue()),

@@ -18,8 +18,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -90,7 +90,7 @@ func (o Options) withDefaults() Options {
 
 // Server is the gRPC front end of one broker. Serve runs it, Stop ends it; each is called once.
 type Server struct {
-	front  *frontend.Server
+	front  *server.Server
 	health *health.Server
 	unsent *grpcdoor.Unsent
 
@@ -99,14 +99,14 @@ type Server struct {
 
 // New makes a server that runs on its own, outside a broker.
 func New(access api.Access, opts Options) *Server {
-	return newServer(frontend.NewServer(frontend.Config{
+	return newServer(server.NewServer(server.Config{
 		Name: Protocol.Name, Access: access, Logins: opts.Logins, OnRequest: opts.OnRequest, Logger: opts.Logger,
 		Panics: opts.Panics, MaxConnections: opts.MaxConnections,
 	}), opts)
 }
 
 // newServer registers the services. Health checks get NOT_SERVING until SetServing(true), and again after Stop.
-func newServer(front *frontend.Server, opts Options) *Server {
+func newServer(front *server.Server, opts Options) *Server {
 	opts = opts.withDefaults()
 	s := &Server{front: front, health: health.NewServer()}
 	g := grpcdoor.Handle(front, grpcdoor.Config{

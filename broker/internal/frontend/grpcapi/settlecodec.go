@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 

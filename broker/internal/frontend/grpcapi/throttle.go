@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -51,6 +51,6 @@ func tellThrottle(ctx context.Context, req any, info *grpc.UnaryServerInfo, hand
 func tell(ctx context.Context, d time.Duration) {
 	if d > 0 {
 		// fails only outside of a call
-		_ = grpc.SetTrailer(ctx, metadata.Pairs(throttleTrailer, strconv.Itoa(int(frontend.ThrottleMillis(d)))))
+		_ = grpc.SetTrailer(ctx, metadata.Pairs(throttleTrailer, strconv.Itoa(int(server.ThrottleMillis(d)))))
 	}
 }

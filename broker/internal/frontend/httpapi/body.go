@@ -11,7 +11,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 const (
@@ -23,13 +23,13 @@ const (
 
 // reserve raises the request's memory to what n bytes of JSON need.
 func (q *request) reserve(n int) error {
-	held, timeout := q.memory.Held(), frontend.StallTimeout
+	held, timeout := q.memory.Held(), server.StallTimeout
 	more := q.memory.Budget.Clamp(copies*int64(n)) - held
-	if n <= frontend.SmallRequest || more <= 0 {
+	if n <= server.SmallRequest || more <= 0 {
 		return nil
 	}
 	if held > 0 {
-		timeout = frontend.HoldMax // requests could wait for one another
+		timeout = server.HoldMax // requests could wait for one another
 	}
 	return q.memory.Reserve(q.ctx, more, timeout)
 }
@@ -83,7 +83,7 @@ func (q *request) body(limit int) ([]byte, error) {
 // fill reads until text is full.
 func (q *request) fill(r io.Reader, text []byte) (_ []byte, err error) {
 	defer q.evictIfSlow(cap(text))()
-	_ = q.control.SetReadDeadline(time.Now().Add(2 * frontend.StallTimeout)) // on a closed connection the read fails too
+	_ = q.control.SetReadDeadline(time.Now().Add(2 * server.StallTimeout)) // on a closed connection the read fails too
 	for n := 0; err == nil && len(text) < cap(text); text = text[:len(text)+n] {
 		n, err = r.Read(text[len(text):cap(text)])
 	}

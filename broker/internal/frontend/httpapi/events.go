@@ -10,7 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -52,7 +52,7 @@ func (q *request) follow() error {
 
 func (s *stream) step(ctx context.Context, wait time.Duration) error {
 	if pause := s.broker.Throttled(api.UsesFetch); s.begun && pause > 0 {
-		if !frontend.Pause(ctx, min(pause, heartbeat)) {
+		if !server.Pause(ctx, min(pause, heartbeat)) {
 			return ctx.Err()
 		} else if pause > heartbeat {
 			return s.send(s.appendPosition(nil))
@@ -64,7 +64,7 @@ func (s *stream) step(ctx context.Context, wait time.Duration) error {
 	if err != nil && (s.begun || !anywhere.Transient(err)) {
 		return err
 	}
-	defer memory.Sending(frontend.ConnOf(s.Request))()
+	defer memory.Sending(server.ConnOf(s.Request))()
 	var b []byte
 	if !s.begun || len(results) == 0 {
 		b = s.appendPosition(b)

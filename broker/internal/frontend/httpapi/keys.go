@@ -11,8 +11,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -48,7 +48,7 @@ func (q *request) readKey(req keyapi.ReadRequest, respond func(keyapi.Page, enco
 	if err != nil {
 		return err
 	}
-	defer memory.Sending(frontend.ConnOf(q.Request))()
+	defer memory.Sending(server.ConnOf(q.Request))()
 	return respond(page, shown)
 }
 

@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -126,7 +126,7 @@ func FuzzCursor(f *testing.F) {
 }
 
 func TestStartingBrokerKeepsEventSourcesAlive(t *testing.T) {
-	s := &server{front: &frontend.Server{}, origins: origins{"*"}}
+	s := &endpoint{front: &server.Server{}, origins: origins{"*"}}
 	for path, want := range map[string]int{"events": 200, "records": 503} {
 		w := httptest.NewRecorder()
 		s.serve(w, httptest.NewRequest("GET", "/v1/topics/a/"+path, nil), refuse(503, "starting"))

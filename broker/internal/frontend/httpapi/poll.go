@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -34,7 +34,7 @@ func (q *request) poll() error {
 	if err != nil {
 		return err
 	}
-	defer memory.Sending(frontend.ConnOf(q.Request))()
+	defer memory.Sending(server.ConnOf(q.Request))()
 	q.respond(http.StatusOK, jsonType, append(r.cursor.appendTo(append(b, `],"cursor":"`...)), "\"}\n"...))
 	return nil
 }

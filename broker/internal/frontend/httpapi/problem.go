@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // problem is an error in the format of RFC 9457.
@@ -149,7 +149,7 @@ func (q *request) fail(err error) {
 	if strings.HasPrefix(q.call.path, "/v3/") {
 		maps.Copy(p.more, failureV3(p))
 	}
-	if q.ContentLength < 0 || q.ContentLength > frontend.SmallRequest {
+	if q.ContentLength < 0 || q.ContentLength > server.SmallRequest {
 		q.w.Header().Set("Connection", "close")
 		defer q.discardBody()
 	}

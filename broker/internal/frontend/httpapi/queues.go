@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -97,7 +97,7 @@ func (q *request) receiveMessages() error {
 	shown, req := q.encoding(), api.ReceiveRequest{QueueRef: q.queue(), Max: int(q.number("max", 1, 1, api.MaxReceive)),
 		Wait: q.millis("wait_ms", waitMsMax), Lock: q.millis("lock_ms", lockMsMax)}
 	// The server notices a client that leaves only once the body is read.
-	text, err := q.body(frontend.SmallRequest - 1)
+	text, err := q.body(server.SmallRequest - 1)
 	if err = cmp.Or(q.queryErr, err); err != nil {
 		return err
 	} else if len(bytes.Trim(text, "{} \r\n")) > 0 {
@@ -116,7 +116,7 @@ func (q *request) receiveMessages() error {
 		b = fmt.Appendf(comma(b), `{"token":"%x","deliveries":%d,"locked_until":%d,`, m.Token, m.Count, m.Until.UnixMilli())
 		b = append(shown.appendRecord(b, m.Partition, &m.Record), '}')
 	}
-	defer memory.Sending(frontend.ConnOf(q.Request))()
+	defer memory.Sending(server.ConnOf(q.Request))()
 	if !q.respond(http.StatusOK, jsonType, append(b, "]}\n"...)) {
 		api.ReturnMessages(q.ctx, q.broker, req.QueueRef, messages)
 	}

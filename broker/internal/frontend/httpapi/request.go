@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 const (
@@ -28,14 +28,14 @@ type object = map[string]any
 // request is one HTTP request. Its handler returns an error only if it has not begun the response.
 type request struct {
 	*http.Request
-	server  *server
+	server  *endpoint
 	w       http.ResponseWriter
 	control *http.ResponseController
 	call    call
 	query   url.Values
 	// queryErr is the first error of number and choice.
 	queryErr error
-	memory   frontend.Account
+	memory   server.Account
 
 	ctx    context.Context // also ends with the session
 	broker api.Broker
@@ -127,7 +127,7 @@ func (q *request) respond(status int, contentType string, body []byte) bool {
 // send writes and flushes a part of the response.
 func (q *request) send(b []byte) error {
 	defer q.evictIfSlow(len(b))()
-	_ = q.control.SetWriteDeadline(time.Now().Add(frontend.StallTimeout)) // on a closed connection the write fails too
+	_ = q.control.SetWriteDeadline(time.Now().Add(server.StallTimeout)) // on a closed connection the write fails too
 	if _, err := q.w.Write(b); err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func (q *request) evictIfSlow(n int) (stop func()) {
 	if q.memory.Held() == 0 {
 		return func() {}
 	}
-	return q.memory.Budget.Evict(frontend.ConnOf(q.Request), frontend.TransferTime(int64(n)))
+	return q.memory.Budget.Evict(server.ConnOf(q.Request), server.TransferTime(int64(n)))
 }
 
 func mediaType(r *http.Request) string {

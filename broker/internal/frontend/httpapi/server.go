@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -22,7 +22,7 @@ const (
 )
 
 // Protocol is the entry for the registry.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: protocolName, Title: "HTTP API", Listener: listener,
 	Flags: func(fs *pflag.FlagSet) {
 		fs.String(hostsFlag, "",
@@ -33,21 +33,21 @@ var Protocol = &frontend.Protocol{
 	Start: start,
 }
 
-type server struct {
-	front   *frontend.Server
-	host    frontend.Host
-	login   *frontend.HTTPLogin
+type endpoint struct {
+	front   *server.Server
+	host    server.Host
+	login   *server.HTTPLogin
 	origins origins
 }
 
-func start(front *frontend.Server, h frontend.Host) error {
-	login, err := frontend.NewHTTPLogin(front, h, listener, hostsFlag)
+func start(front *server.Server, h server.Host) error {
+	login, err := server.NewHTTPLogin(front, h, listener, hostsFlag)
 	if err != nil {
 		return err
 	}
 	allowed, err := parseOrigins(strings.Fields(strings.ReplaceAll(h.Flags.Lookup(originsFlag).Value.String(), ",", " ")))
-	s := &server{front: front, host: h, origins: allowed, login: login}
-	front.HandleHTTP(frontend.HTTP{
+	s := &endpoint{front: front, host: h, origins: allowed, login: login}
+	front.HandleHTTP(server.HTTP{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, nil) }),
 		NotReady: func(w http.ResponseWriter, r *http.Request, err error) {
 			s.serve(w, r, refuse(http.StatusServiceUnavailable, "%v", err))
@@ -56,14 +56,14 @@ func start(front *frontend.Server, h frontend.Host) error {
 	return err
 }
 
-func (s *server) serve(w http.ResponseWriter, r *http.Request, notReady error) {
+func (s *endpoint) serve(w http.ResponseWriter, r *http.Request, notReady error) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	if s.origins.answer(w, r) {
 		return
 	}
 	q := &request{Request: r, server: s, w: w, control: http.NewResponseController(w),
-		memory: frontend.Account{Budget: s.front.Memory}}
+		memory: server.Account{Budget: s.front.Memory}}
 	defer q.memory.Close()
 	err := cmp.Or(s.origins.check(r), q.match(), notReady)
 	if err == nil {
@@ -77,12 +77,12 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request, notReady error) {
 func (q *request) run() error {
 	front := q.server.front
 	session, err := q.server.login.Authenticate(q.Request, q.query.Get("access_token"))
-	if errors.Is(err, frontend.ErrMisdirected) {
+	if errors.Is(err, server.ErrMisdirected) {
 		return refuse(http.StatusMisdirectedRequest, "%v", err)
 	} else if err != nil {
 		return err
 	}
-	if err := frontend.AdmitTenant(frontend.ConnOf(q.Request), session.Principal); err != nil {
+	if err := server.AdmitTenant(server.ConnOf(q.Request), session.Principal); err != nil {
 		return err
 	}
 	q.memory.Budget = front.Memory.ShareOf(session.Principal)
@@ -90,9 +90,9 @@ func (q *request) run() error {
 	ctx, release := front.WhileValid(q.Context(), session)
 	defer release()
 	q.ctx, q.broker = ctx, front.Access(api.Caller{
-		Principal: session.Principal, ClientID: protocolName, Host: frontend.HostOf(q.RemoteAddr), Listener: listener,
+		Principal: session.Principal, ClientID: protocolName, Host: server.HostOf(q.RemoteAddr), Listener: listener,
 	})
-	if err := frontend.Throttle(ctx, q.broker, q.call.usage); err != nil {
+	if err := server.Throttle(ctx, q.broker, q.call.usage); err != nil {
 		return err
 	}
 	if err := q.server.checkLevel(); err != nil {
@@ -102,7 +102,7 @@ func (q *request) run() error {
 }
 
 // checkLevel refuses requests during an upgrade, because older brokers do not serve what this one forwards.
-func (s *server) checkLevel() error {
+func (s *endpoint) checkLevel() error {
 	const needed = feature.Schemas // the release that added both
 	level, err := s.host.Level(needed, api.CodeCoordinatorNotAvailable)
 	if err == nil && level < needed {

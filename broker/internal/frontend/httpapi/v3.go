@@ -12,7 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -129,7 +129,7 @@ func failedReceipt(err error) *receipt {
 
 // start begins to store a record. It calls release when the record has left the memory.
 func (p *producerV3) start(raw []byte, release func()) *receipt {
-	frontend.Pause(p.ctx, p.broker.Throttled(api.UsesProduce)) // if the request has ended, Append refuses the record
+	server.Pause(p.ctx, p.broker.Throttled(api.UsesProduce)) // if the request has ended, Append refuses the record
 	r := &receipt{done: make(chan struct{}), report: object{}}
 	req, err := p.parse(raw, r.report)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // streamIdleMax is how long a stream of records may be silent.
@@ -31,7 +31,7 @@ func (p *producerV3) stream() error {
 	}
 	ctx, cancel := p.waiting()
 	defer cancel()
-	conn := frontend.ConnOf(p.Request)
+	conn := server.ConnOf(p.Request)
 	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })()
 	in := &recordStream{q: p.request, ctx: ctx, content: bufio.NewReader(content)}
 	in.decoder = json.NewDecoder(in)
@@ -41,12 +41,12 @@ func (p *producerV3) stream() error {
 	} else if err != nil {
 		return err
 	}
-	inFlight := frontend.Account{Budget: p.memory.Budget}
+	inFlight := server.Account{Budget: p.memory.Budget}
 	defer inFlight.Close()
 	p.pipeline(func(pending chan<- *receipt) {
 		for ; err == nil; raw, err = in.next() {
 			n := min(int64(len(raw)), inFlight.Budget.Clamp(math.MaxInt64)-p.memory.Held())
-			if err = inFlight.Reserve(ctx, n, frontend.StallTimeout); err != nil {
+			if err = inFlight.Reserve(ctx, n, server.StallTimeout); err != nil {
 				break
 			}
 			pending <- p.start(raw, func() { inFlight.Release(n) })

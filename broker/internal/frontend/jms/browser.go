@@ -4,9 +4,9 @@ import (
 	"cmp"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 const (
@@ -62,7 +62,7 @@ func (b *browser) fetch() {
 	c.workers.Go(func() {
 		var page mq.Page
 		var err error
-		frontend.Pause(c.ctx, c.broker.Throttled(api.UsesFetch))
+		server.Pause(c.ctx, c.broker.Throttled(api.UsesFetch))
 		panicked := c.server.Panics.Run(c.server.Name, "browse", func() { page, err = k.browse(from) })
 		k.enqueue(event{call: func() { b.page, b.failure, b.fetching = page, cmp.Or(panicked, err), false }})
 	})

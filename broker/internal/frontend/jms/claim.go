@@ -6,9 +6,9 @@ import (
 	"encoding/hex"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // A connection holds a name, such as its client ID, as an exclusive queue. The name is thus unique in the cluster and
@@ -54,7 +54,7 @@ func (c *Conn) claim(name string, arguments mq.Table) error {
 		if wait == claimWait && c.closePredecessor(name) {
 			wait = takeoverWait
 		}
-		if !frontend.Pause(c.ctx, claimWait/20) {
+		if !server.Pause(c.ctx, claimWait/20) {
 			return context.Cause(c.ctx)
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // closeTimeout bounds each step of closing a connection.
@@ -27,7 +27,7 @@ var (
 // is never called while mu is held.
 type Conn struct {
 	server *Server
-	nc     *frontend.Client
+	nc     *server.Client
 	stream net.Conn
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -44,7 +44,7 @@ type Conn struct {
 	// These belong to the reader.
 	loginBy       time.Time
 	silence       time.Duration
-	memory        frontend.Holding
+	memory        server.Holding
 	consumers     map[*Consumer]struct{}
 	temporaries   map[Destination]struct{}
 	transactions  int
@@ -73,13 +73,13 @@ type Conn struct {
 }
 
 // Accept starts a connection, which the caller must close. It uses stream in place of nc's socket, unless that is nil.
-func (s *Server) Accept(nc *frontend.Client, stream net.Conn) *Conn {
+func (s *Server) Accept(nc *server.Client, stream net.Conn) *Conn {
 	if stream == nil {
 		stream = nc.Conn
 	}
 	c := &Conn{
-		server: s, nc: nc, stream: stream, loginBy: time.Now().Add(frontend.LoginTimeout), epoch: new(epoch),
-		memory: frontend.Holding{Server: s.Server}, consumers: map[*Consumer]struct{}{},
+		server: s, nc: nc, stream: stream, loginBy: time.Now().Add(server.LoginTimeout), epoch: new(epoch),
+		memory: server.Holding{Server: s.Server}, consumers: map[*Consumer]struct{}{},
 		temporaries: map[Destination]struct{}{},
 		progress:    make(chan struct{}, 1), wake: make(chan struct{}, 1), stored: make(chan struct{}, 1),
 	}
@@ -158,9 +158,9 @@ func invoke[T, A, R any](
 	if c.broker == nil {
 		return result, errNotOpen
 	}
-	ctx, cancel := context.WithTimeout(ctx, frontend.RetryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, server.RetryTimeout)
 	defer cancel()
-	err = frontend.Retry(ctx, func() error {
+	err = server.Retry(ctx, func() error {
 		result, err = ops.Invoke(ctx, c.broker, op, f, arg)
 		return err
 	})
@@ -172,9 +172,9 @@ func invoke[T, A, R any](
 
 // complete is invoke for the methods of an mq.Consumer. It succeeds if the queue has been deleted.
 func complete(ctx context.Context, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, frontend.RetryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, server.RetryTimeout)
 	defer cancel()
-	if err := frontend.Retry(ctx, func() error { return f(ctx) }); mq.RefusalOf(err) != mq.NotFound {
+	if err := server.Retry(ctx, func() error { return f(ctx) }); mq.RefusalOf(err) != mq.NotFound {
 		return err
 	}
 	return nil

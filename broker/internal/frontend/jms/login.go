@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -60,7 +60,7 @@ func (c *Conn) LogIn(user, password string) error {
 			return errLogin
 		}
 	}
-	if err := frontend.AdmitTenant(c.nc.Conn, session.Principal); err != nil {
+	if err := server.AdmitTenant(c.nc.Conn, session.Principal); err != nil {
 		return err
 	}
 	if c.nc.Known(); c.encrypted {
@@ -81,7 +81,7 @@ func (c *Conn) caller() api.Caller {
 	return api.Caller{Principal: c.session.Load().Principal, ClientID: c.clientID, Host: c.host(), Listener: c.nc.Listener}
 }
 
-func (c *Conn) host() string { return frontend.HostOf(c.nc.RemoteAddr().String()) }
+func (c *Conn) host() string { return server.HostOf(c.nc.RemoteAddr().String()) }
 
 func label(s string) string {
 	return strings.Clone(strings.ToValidUTF8(s[:min(len(s), mq.MaxName)], ""))
@@ -102,7 +102,7 @@ func (c *Conn) Open(h Hello) error {
 	if c.origin = digest(cmp.Or(c.clientID, c.unique))[:16]; h.Instance != "" {
 		c.instance = digest(principal.Name, h.Instance)
 	}
-	info := frontend.ClientInfo{
+	info := server.ClientInfo{
 		Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener, Since: time.Now(), ID: c.clientID,
 		Software: label(h.Software), Version: label(h.Version), Tenant: tenancy.Of(principal.Name),
 	}
@@ -116,7 +116,7 @@ func (c *Conn) Open(h Hello) error {
 	return nil
 }
 
-func (c *Conn) register(h Hello, info frontend.ClientInfo) error {
+func (c *Conn) register(h Hello, info server.ClientInfo) error {
 	registered, err := invoke(c.ctx, c, ops.OpenConnection, mq.Topology.OpenConnection, mq.ConnectionRequest{
 		VHost:      mq.DefaultVHost,
 		Describe:   func() mq.ConnectionInfo { return c.describe(h.Protocol, info) },
@@ -138,7 +138,7 @@ func (c *Conn) register(h Hello, info frontend.ClientInfo) error {
 	return nil
 }
 
-func (c *Conn) describe(protocol string, info frontend.ClientInfo) mq.ConnectionInfo {
+func (c *Conn) describe(protocol string, info server.ClientInfo) mq.ConnectionInfo {
 	return mq.ConnectionInfo{
 		User: c.user, Protocol: protocol, Peer: info.Addr, Local: c.nc.LocalAddr().String(), TLS: c.encrypted,
 		Blocked: c.blocked.Load(), Since: info.Since,

@@ -5,9 +5,9 @@ import (
 	"strconv"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // sending is the mq.Publisher of one message.
@@ -53,7 +53,7 @@ func (c *Conn) admit(m *Message) (*mq.Message, error) {
 	if c.broker == nil {
 		return nil, errNotOpen
 	}
-	if frontend.Pause(c.ctx, c.broker.Throttled(api.UsesProduce)); c.ctx.Err() != nil {
+	if server.Pause(c.ctx, c.broker.Throttled(api.UsesProduce)); c.ctx.Err() != nil {
 		return nil, context.Cause(c.ctx)
 	}
 	s, err := toStored(m)
@@ -92,13 +92,13 @@ func (c *Conn) publish(m *Message, p mq.Publish) (queues int, err error) {
 		queues, err = ops.Invoke(c.ctx, c.broker, ops.Publish, mq.Publishing.Publish, p)
 		return err
 	}
-	if err := frontend.Retry(c.ctx, try); err != nil || queues > 0 {
+	if err := server.Retry(c.ctx, try); err != nil || queues > 0 {
 		return queues, err
 	}
 	if err := c.prepare(m.Destination, m.Options); err != nil || p.Message.Exchange != "" {
 		return 0, err
 	}
-	if err = frontend.Retry(c.ctx, try); err == nil && queues == 0 {
+	if err = server.Retry(c.ctx, try); err == nil && queues == 0 {
 		err = m.Destination.missing()
 	}
 	return queues, err

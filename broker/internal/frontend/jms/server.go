@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // bodyMax is the limit of package mq on a message body.
@@ -20,16 +20,16 @@ const bodyMax = 16 << 20
 
 // Server holds the connections of one listener.
 type Server struct {
-	*frontend.Server
+	*server.Server
 	// MaxBody is the limit on a message body, in bytes.
 	MaxBody int
 
 	now  func() time.Time
-	open sync.Map // *Conn -> frontend.ClientInfo
+	open sync.Map // *Conn -> server.ClientInfo
 }
 
 // NewServer returns a Server without connections.
-func NewServer(front *frontend.Server, h frontend.Host) *Server {
+func NewServer(front *server.Server, h server.Host) *Server {
 	s := &Server{Server: front, MaxBody: min(cmp.Or(h.MaxMessageBytes, bodyMax), bodyMax), now: h.Now}
 	if s.now == nil {
 		s.now = time.Now
@@ -38,9 +38,9 @@ func NewServer(front *frontend.Server, h frontend.Host) *Server {
 }
 
 // Clients lists the open connections.
-func (s *Server) Clients() (all []frontend.ClientInfo) {
+func (s *Server) Clients() (all []server.ClientInfo) {
 	for _, info := range s.open.Range {
-		all = append(all, info.(frontend.ClientInfo))
+		all = append(all, info.(server.ClientInfo))
 	}
 	return all
 }

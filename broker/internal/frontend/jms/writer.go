@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 const (
@@ -149,9 +149,9 @@ func (c *Conn) writeOut(least int) {
 }
 
 func (c *Conn) writeSocket(b []byte) {
-	timeout := frontend.IdleTimeout // some clients do not read while they process a message
+	timeout := server.IdleTimeout // some clients do not read while they process a message
 	if c.server.Limited() || c.session.Load().Principal == (api.Principal{}) {
-		timeout = frontend.StallTimeout
+		timeout = server.StallTimeout
 	}
 	_ = c.stream.SetWriteDeadline(time.Now().Add(timeout))
 	if _, err := c.stream.Write(b); err != nil {

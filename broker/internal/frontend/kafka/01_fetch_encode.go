@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -23,7 +23,7 @@ type fetchReply struct {
 
 // holding is a number of bytes taken from a semaphore.
 type holding struct {
-	from  *frontend.Budget
+	from  *server.Budget
 	bytes int64
 }
 

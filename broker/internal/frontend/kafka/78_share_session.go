@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/delivery"
 )
 
 // Share sessions (KIP-932): what a member of a share group reads from this broker, and which records it has from there.
@@ -43,7 +43,7 @@ type shareSession struct {
 	parts map[sharePart]struct{}                         // to read from
 	held  map[api.TopicPartition]*delivery.Window[int64] // by offset: what the member has
 
-	memory frontend.Account
+	memory server.Account
 	// partsCharged is the most partitions that the session has had, because a map does not shrink.
 	partsCharged int
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool/pooltest"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 func TestWorstFetchSessions(t *testing.T) {
@@ -34,7 +34,7 @@ func TestWorstFetchSessions(t *testing.T) {
 
 func TestWorstShareSession(t *testing.T) {
 	pooltest.CheckCharge(t, func() (any, int64) {
-		s := &shareSession{parts: map[sharePart]struct{}{}, memory: frontend.Account{Budget: frontend.NewBudget(1 << 20)}}
+		s := &shareSession{parts: map[sharePart]struct{}{}, memory: server.Account{Budget: server.NewBudget(1 << 20)}}
 		for _, partitions := range []int32{8000, 1} {
 			clear(s.parts)
 			for p := range partitions {

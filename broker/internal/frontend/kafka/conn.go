@@ -20,7 +20,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // conn is one connection. Three goroutines serve it. read takes requests off the wire, one ahead of the one that is
@@ -52,7 +52,7 @@ type conn struct {
 	answers  chan *answer
 	inflight *semaphore.Weighted
 	bytes    *semaphore.Weighted
-	memory   *frontend.Budget // the share for the request that is being read; belongs to read
+	memory   *server.Budget // the share for the request that is being read; belongs to read
 
 	// session says who the client is. Its zero value is a client that has not logged in. read sets it before the first
 	// request; from then on it belongs to process. known tells read that the client has logged in. unwatch ends the
@@ -132,7 +132,7 @@ func (c *conn) run() {
 func (c *conn) end() {
 	c.cancel()
 	c.leave()
-	frontend.StopReading(c.nc)
+	server.StopReading(c.nc)
 }
 
 // close ends the connection at once. Any goroutine may call it, any number of times.
@@ -170,7 +170,7 @@ func (c *conn) read() error {
 	if err != nil {
 		return err
 	}
-	if err := frontend.AdmitTenant(c.nc, session.Principal); err != nil {
+	if err := server.AdmitTenant(c.nc, session.Principal); err != nil {
 		return err
 	}
 	c.identify(session)
@@ -315,7 +315,7 @@ func (c *conn) readBody(key int16, n int) ([]byte, error) {
 
 // cost is what a request is charged. Produce requests always count, because a connection can have many in flight.
 func (c *conn) cost(key int16, size int) int64 {
-	if c.s.front.Limited() && key != keyProduce && size <= frontend.SmallRequest {
+	if c.s.front.Limited() && key != keyProduce && size <= server.SmallRequest {
 		return 0
 	}
 	return int64(size)
@@ -327,7 +327,7 @@ func (c *conn) readReserved(n int, cost int64) ([]byte, error) {
 		return nil, err
 	}
 	if cost > 0 && c.in.Buffered() < n {
-		defer c.memory.Evict(c.nc, frontend.TransferTime(cost))()
+		defer c.memory.Evict(c.nc, server.TransferTime(cost))()
 	}
 	body := make([]byte, n)
 	if err := c.fill(body); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // Until a client has proved who it is, its connection takes ApiVersions, SaslHandshake and SaslAuthenticate, all of
@@ -19,7 +19,7 @@ const (
 	// strangerRequestMax bounds requests of clients that have not logged in, in bytes.
 	strangerRequestMax = 64 << 10
 	// strangerTimeout is how long such a client may take for each request.
-	strangerTimeout = frontend.LoginTimeout
+	strangerTimeout = server.LoginTimeout
 )
 
 // login is what process knows of a client's attempts to log in.
@@ -93,7 +93,7 @@ func (c *conn) authenticate(ctx context.Context, message []byte) (answer []byte,
 	if most := c.s.opts.SessionLifetime; most > 0 && (lifetime == 0 || most < lifetime) {
 		lifetime, s.Expires = most, time.Now().Add(most)
 	}
-	if err := frontend.AdmitTenant(c.nc, s.Principal); err != nil {
+	if err := server.AdmitTenant(c.nc, s.Principal); err != nil {
 		return nil, 0, err
 	}
 	l.done = true

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -19,16 +19,16 @@ import (
 // Each connection has three goroutines (see conn). Changes of topics may outlast their requests (see changeTopics).
 // Stop waits for all of them.
 type Server struct {
-	front *frontend.Server
+	front *server.Server
 	opts  Options
 	log   hclog.Logger
 
 	// responses bounds the records in fetch responses that clients have not taken yet, in bytes.
-	responses *frontend.Budget
+	responses *server.Budget
 	// sessions are the fetch sessions of all connections.
 	sessions *sessionCache
 	// shareSessions bounds the share sessions of all connections, in bytes.
-	shareSessions *frontend.Budget
+	shareSessions *server.Budget
 	// stopping and aborting are those of front.
 	stopping, aborting context.Context
 
@@ -38,14 +38,14 @@ type Server struct {
 
 // New makes a server that runs on its own, outside a broker.
 func New(access api.Access, opts Options) *Server {
-	return newServer(frontend.NewServer(frontend.Config{
+	return newServer(server.NewServer(server.Config{
 		Name: Protocol.Name, Access: access, Logins: opts.Logins, OnRequest: opts.OnRequest, Logger: opts.Logger,
 		Panics: opts.Panics, MaxConnections: opts.MaxConnections,
-		Memory: frontend.NewBudget(opts.withDefaults().MaxRequestBytes),
+		Memory: server.NewBudget(opts.withDefaults().MaxRequestBytes),
 	}), opts)
 }
 
-func newServer(front *frontend.Server, opts Options) *Server {
+func newServer(front *server.Server, opts Options) *Server {
 	opts = opts.withDefaults()
 	s := &Server{
 		front: front, opts: opts, log: front.Logger, stopping: front.Stopping, aborting: front.Aborting,
@@ -54,12 +54,12 @@ func newServer(front *frontend.Server, opts Options) *Server {
 		shareSessions: front.NewPool("share_sessions", opts.MaxFetchSessionBytes),
 	}
 	front.Pools = append(front.Pools, s.sessions.watch(front.Name+"_fetch_sessions", s.log))
-	front.Clients = func() (all []frontend.ClientInfo) {
+	front.Clients = func() (all []server.ClientInfo) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for c := range s.conns {
 			about := c.client()
-			info := frontend.ClientInfo{Addr: about.Addr, Listener: about.Listener, ID: about.ID,
+			info := server.ClientInfo{Addr: about.Addr, Listener: about.Listener, ID: about.ID,
 				Software: about.Software, Version: about.Version, Since: about.Since}
 			if service := c.service.Load(); service != nil {
 				info.Tenant = tenancy.OfCaller(&service.caller)
@@ -72,7 +72,7 @@ func newServer(front *frontend.Server, opts Options) *Server {
 	return s
 }
 
-func (s *Server) serveConn(client *frontend.Client) {
+func (s *Server) serveConn(client *server.Client) {
 	c := newConn(s, client.Listener, client.Conn)
 	s.mu.Lock()
 	s.conns[c] = struct{}{}

@@ -2,7 +2,7 @@ package kafka
 
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // service answers the requests of one caller. The handlers of the APIs are its methods, and broker is all that they can
@@ -20,7 +20,7 @@ func (c *conn) serve(clientID string) *service {
 	s := c.service.Load()
 	if s == nil || s.caller.ClientID != clientID {
 		caller := api.Caller{Principal: c.session.Principal, ClientID: clientID, Listener: c.listener,
-			Host: frontend.HostOf(c.nc.RemoteAddr().String())}
+			Host: server.HostOf(c.nc.RemoteAddr().String())}
 		s = &service{Server: c.s, caller: caller, session: c.session, broker: c.s.front.Access(caller)}
 		c.service.Store(s)
 	}

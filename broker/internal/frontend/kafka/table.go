@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -41,7 +41,7 @@ type request struct {
 	size int // bytes received
 	came time.Time
 	// memory is the share that size is charged to.
-	memory *frontend.Budget
+	memory *server.Budget
 }
 
 // entry is one API.

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // A client that has used more than its quota still gets its answer at once, and the answer says how long to wait
@@ -36,7 +36,7 @@ func (c *conn) mute(key int16) error {
 	if d == 0 {
 		return nil
 	}
-	if !frontend.Pause(c.ctx, min(d, c.s.opts.IdleTimeout)) {
+	if !server.Pause(c.ctx, min(d, c.s.opts.IdleTimeout)) {
 		return errStopped
 	}
 	if d > c.s.opts.IdleTimeout {
@@ -61,7 +61,7 @@ func (a *answer) tell() {
 		}
 	}
 	if d := a.service.broker.Throttled(usage); d > 0 {
-		r.SetThrottle(frontend.ThrottleMillis(d))
+		r.SetThrottle(server.ThrottleMillis(d))
 	}
 }
 
@@ -95,6 +95,6 @@ func (s *service) beforeChange(r *request, ms int32) {
 		return
 	}
 	if d := s.broker.Throttled(api.UsesMutations); d > 0 {
-		frontend.Pause(s.stopping, min(d, time.Duration(max(ms, 0))*time.Millisecond, changeWait))
+		server.Pause(s.stopping, min(d, time.Duration(max(ms, 0))*time.Millisecond, changeWait))
 	}
 }

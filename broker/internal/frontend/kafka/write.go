@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // writeChunk is the most that is given to the connection at a time, in bytes. Each chunk has its own deadline: a large
@@ -48,7 +48,7 @@ func (c *conn) send(a *answer) error {
 	pieces := a.encode()
 	if _, holds := a.reply.(holder); holds && c.s.front.Limited() {
 		size := binary.BigEndian.Uint32(pieces[0])
-		defer c.s.responses.For(c.nc).Evict(c.nc, frontend.TransferTime(int64(size)))()
+		defer c.s.responses.For(c.nc).Evict(c.nc, server.TransferTime(int64(size)))()
 	}
 	return c.sendPieces(pieces)
 }
@@ -90,7 +90,7 @@ func (c *conn) sendPieces(pieces [][]byte) error {
 		if err := c.nc.SetWriteDeadline(time.Now().Add(c.s.opts.StallTimeout)); err != nil {
 			return err
 		}
-		if err := frontend.WriteBuffers(c.nc, chunk); err != nil {
+		if err := server.WriteBuffers(c.nc, chunk); err != nil {
 			return err
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"net/http"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/sigv4"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/sigv4"
 )
 
 // kind is the name of an error of Kinesis.
@@ -67,7 +67,7 @@ func kindOf(err error) kind {
 		return unsigned
 	case errors.As(err, new(sigv4.Error)):
 		return badSignature
-	case errors.Is(err, frontend.ErrIncompleteBody), errors.Is(err, context.Canceled):
+	case errors.Is(err, server.ErrIncompleteBody), errors.Is(err, context.Canceled):
 		return unavailable
 	}
 	switch api.CodeOf(err) {

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/sigv4"
+	"github.com/flotilla-log/flotilla/broker/internal/server/sigv4"
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -26,7 +26,7 @@ const (
 )
 
 // pageBytes is how much GetRecords returns.
-func (s *server) pageBytes() int {
+func (s *endpoint) pageBytes() int {
 	if s.front.Limited() {
 		return int(min(max(s.front.Deliveries.Size()/4, pageBytesMin), pageBytesMax))
 	}
@@ -34,7 +34,7 @@ func (s *server) pageBytes() int {
 }
 
 // eventBytes is how much an event of SubscribeToShard carries.
-func (s *server) eventBytes() int {
+func (s *endpoint) eventBytes() int {
 	if s.front.Limited() {
 		return probeBytes
 	}
@@ -151,7 +151,7 @@ func (c *call) sendPage(ctx context.Context, t token, want streams.ReadRequest, 
 	if !got.Ended {
 		result["NextShardIterator"] = t.encode(c.now())
 	}
-	defer memory.Sending(frontend.ConnOf(c.r))()
+	defer memory.Sending(server.ConnOf(c.r))()
 	return true, c.ok(result)
 }
 
@@ -197,7 +197,7 @@ func (c *call) recordsOf(s *streams.Stream, id shard.ID, got streams.ReadResult)
 }
 
 // lagMs is 0 only for a reader that has caught up.
-func (s *server) lagMs(got streams.ReadResult) int64 {
+func (s *endpoint) lagMs(got streams.ReadResult) int64 {
 	switch {
 	case !got.Behind:
 		return 0

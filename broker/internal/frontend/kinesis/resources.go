@@ -6,7 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -47,7 +47,7 @@ func (n resourceName) kind() *catalog.Kind[resource] {
 
 // retry repeats f during an election or after a concurrent change.
 func retry(ctx context.Context, f func() error) error {
-	return frontend.Retry(ctx, func() error {
+	return server.Retry(ctx, func() error {
 		err := f()
 		if err != nil && kindOf(err) == notFound {
 			return toFault(err) // which is final

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/sigv4"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/sigv4"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -27,11 +27,11 @@ const (
 )
 
 // Protocol is the entry for the registry.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: "kinesis", Title: "Amazon Kinesis", Listener: listener,
-	Start: func(front *frontend.Server, h frontend.Host) error {
-		s := &server{front, h}
-		front.HandleHTTP(frontend.HTTP{
+	Start: func(front *server.Server, h server.Host) error {
+		s := &endpoint{front, h}
+		front.HandleHTTP(server.HTTP{
 			Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, nil) }),
 			NotReady: func(w http.ResponseWriter, r *http.Request, err error) {
 				s.serve(w, r, unavailable.errorf("%v", err))
@@ -42,22 +42,22 @@ var Protocol = &frontend.Protocol{
 	},
 }
 
-type server struct {
-	front *frontend.Server
-	host  frontend.Host
+type endpoint struct {
+	front *server.Server
+	host  server.Host
 }
 
 // call is one request.
 type call struct {
-	*server
+	*endpoint
 	w        http.ResponseWriter
 	r        *http.Request
 	encoding *encoding
 	broker   api.Broker // as the caller reaches it
 }
 
-func (s *server) serve(w http.ResponseWriter, r *http.Request, err error) {
-	c := &call{server: s, w: w, r: r, encoding: encodingOf(r.Header.Get("Content-Type"))}
+func (s *endpoint) serve(w http.ResponseWriter, r *http.Request, err error) {
+	c := &call{endpoint: s, w: w, r: r, encoding: encodingOf(r.Header.Get("Content-Type"))}
 	w.Header().Set(requestIDHeader, newRequestID())
 	if err == nil {
 		err = c.run()
@@ -91,7 +91,7 @@ func (c *call) run() error {
 	if c.r.Header.Get("Sec-Fetch-Site") != "" || c.r.Header.Get("Origin") != "" {
 		return accessDenied.errorf("Requests from browsers are refused to prevent cross-site request forgery.")
 	}
-	memory := frontend.Account{Budget: c.front.Memory}
+	memory := server.Account{Budget: c.front.Memory}
 	defer memory.Close()
 	body, who, session, err := c.admit(&memory)
 	if err != nil {
@@ -110,7 +110,7 @@ func (c *call) run() error {
 	ctx, cancel := c.front.WhileValid(c.r.Context(), session)
 	defer cancel()
 	c.broker = c.front.Access(who)
-	if err := cmp.Or(c.checkLevel(), frontend.Throttle(ctx, c.broker, op.uses)); err != nil {
+	if err := cmp.Or(c.checkLevel(), server.Throttle(ctx, c.broker, op.uses)); err != nil {
 		return err
 	}
 	handle, err := op.parse(c.encoding, body)
@@ -132,7 +132,7 @@ func serviceOf(r *http.Request, body []byte) string {
 }
 
 // admit reads the body and authenticates the caller.
-func (c *call) admit(memory *frontend.Account) (body []byte, who api.Caller, session api.Session, err error) {
+func (c *call) admit(memory *server.Account) (body []byte, who api.Caller, session api.Session, err error) {
 	if n := c.r.ContentLength; n < 0 || n > bodyMax {
 		if c.r.Header.Get("Expect") == "" {
 			_, _ = io.CopyN(io.Discard, c.r.Body, discardMax) // fails if the client has left
@@ -140,16 +140,16 @@ func (c *call) admit(memory *frontend.Account) (body []byte, who api.Caller, ses
 		c.w.Header().Set("Connection", "close")
 		return nil, who, session, invalidArgument.errorf("A request needs a Content-Length of at most %d.", bodyMax)
 	}
-	body, err = frontend.ReadBody(c.r, memory, func(body []byte) (err error) {
+	body, err = server.ReadBody(c.r, memory, func(body []byte) (err error) {
 		if who, session, err = sigv4.Admit(c.front, listener, serviceOf(c.r, body), c.r, body); err != nil {
 			return err
 		}
-		return frontend.AdmitTenant(frontend.ConnOf(c.r), who.Principal)
+		return server.AdmitTenant(server.ConnOf(c.r), who.Principal)
 	})
 	return body, who, session, err
 }
 
-func (s *server) checkLevel() error {
+func (s *endpoint) checkLevel() error {
 	level, err := s.host.Level(feature.Streams, api.CodeCoordinatorNotAvailable)
 	if err == nil && level < feature.Streams {
 		return unavailable.errorf("Kinesis needs feature level %d and the cluster has %d: upgrade all brokers first.",
@@ -187,4 +187,4 @@ func (c *call) respond(status int, contentType string, body []byte) {
 	_, _ = c.w.Write(body) // fails if the client has left
 }
 
-func (s *server) now() millis { return millis(s.host.Now().UnixMilli()) }
+func (s *endpoint) now() millis { return millis(s.host.Now().UnixMilli()) }

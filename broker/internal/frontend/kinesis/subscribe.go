@@ -9,7 +9,7 @@ import (
 	"github.com/aws/smithy-go/eventstream"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
 )
 
@@ -65,7 +65,7 @@ func (c *call) subscribeToShard(ctx context.Context, req *subscribeRequest) (err
 // step sends one event. The response begins after the first read, so that a refusal is an ordinary error.
 func (s *subscription) step(ctx context.Context, wait time.Duration) (err error) {
 	if pause := s.broker.Throttled(api.UsesFetch); s.begun && pause > 0 {
-		if !frontend.Pause(ctx, min(pause, heartbeat)) {
+		if !server.Pause(ctx, min(pause, heartbeat)) {
 			return ctx.Err()
 		} else if pause > heartbeat {
 			return s.sendRecords(object{"Records": []outputRecord{}, "MillisBehindLatest": pause.Milliseconds()})
@@ -79,7 +79,7 @@ func (s *subscription) step(ctx context.Context, wait time.Duration) (err error)
 		return err
 	}
 	s.ended = got.Ended
-	defer memory.Sending(frontend.ConnOf(s.r))()
+	defer memory.Sending(server.ConnOf(s.r))()
 	if !s.begun {
 		s.begun = true
 		s.w.Header().Set("Content-Type", "application/vnd.amazon.eventstream")

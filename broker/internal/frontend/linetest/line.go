@@ -13,22 +13,22 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // Protocol is the entry for the registry.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: "line", Title: "line", Listener: "LINE",
 	Flags: func(fs *pflag.FlagSet) { fs.Int("line-max-bytes", 64<<10, "maximum length of a line") },
-	Start: func(s *frontend.Server, h frontend.Host) error {
+	Start: func(s *server.Server, h server.Host) error {
 		maxBytes, err := h.Flags.GetInt("line-max-bytes")
-		s.HandleTCP(func(c *frontend.Client) { serve(c, maxBytes) })
+		s.HandleTCP(func(c *server.Client) { serve(c, maxBytes) })
 		return err
 	},
 }
 
-func serve(c *frontend.Client, maxBytes int) {
+func serve(c *server.Client, maxBytes int) {
 	lines := bufio.NewReaderSize(c, maxBytes)
 	for {
 		line, err := lines.ReadSlice('\n')
@@ -45,7 +45,7 @@ func serve(c *frontend.Client, maxBytes int) {
 	}
 }
 
-func handle(c *frontend.Client, line string) error {
+func handle(c *server.Client, line string) error {
 	verb, rest, _ := strings.Cut(line, " ")
 	name, value, _ := strings.Cut(rest, " ")
 	switch verb {

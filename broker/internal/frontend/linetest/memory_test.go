@@ -18,7 +18,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -26,10 +26,10 @@ import (
 // All clients connect through a proxy.
 func TestProtocolsShareOneBudget(t *testing.T) {
 	const all = 64 << 20
-	var memory *frontend.Budget
+	var memory *server.Budget
 	original := Protocol.Start
 	defer func() { Protocol.Start = original }()
-	Protocol.Start = func(s *frontend.Server, h frontend.Host) error {
+	Protocol.Start = func(s *server.Server, h server.Host) error {
 		memory = s.Memory
 		return original(s, h)
 	}

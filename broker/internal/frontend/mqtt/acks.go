@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // unstoredBytesMax is how much a connection may have on its way to the log before the reader waits.
@@ -34,7 +34,7 @@ type pending struct {
 	next     *pending
 	began    time.Time
 	reserved int64
-	memory   *frontend.Budget // the share that reserved belongs to
+	memory   *server.Budget // the share that reserved belongs to
 	err      error
 	id       uint16 // 0 for QoS 0, which has no answer
 	answer   packet.Type

@@ -8,17 +8,17 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/wsconn"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/wsconn"
 )
 
 // conn is a connection. The reader waits for the tasks in finish. The lock order is subscribing, writing, mu. Neither
 // the session nor the network is called while mu is held.
 type conn struct {
-	server *server
-	nc     *frontend.Client
+	server *listener
+	nc     *server.Client
 	stream *wsconn.Conn
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -53,13 +53,13 @@ type conn struct {
 	acks                      acknowledgements
 }
 
-func (s *server) serve(nc *frontend.Client) {
+func (s *listener) serve(nc *server.Client) {
 	stream, err := s.acceptor.Accept(nc)
 	if err != nil {
 		return
 	}
 	c := &conn{server: s, nc: nc, stream: stream, progress: make(chan struct{}, 1),
-		deadline: time.Now().Add(frontend.LoginTimeout), auth: authentication{unwatch: func() {}}}
+		deadline: time.Now().Add(server.LoginTimeout), auth: authentication{unwatch: func() {}}}
 	c.acknowledging.run, c.delivering.run = c.sendAcks, c.deliver
 	c.ctx, c.cancel = context.WithCancelCause(api.WithListener(s.Aborting, nc.Listener))
 	defer context.AfterFunc(s.Stopping, func() { c.abort(errShutdown) })()

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -92,14 +92,14 @@ func connectRequest(p *packet.Packet) (req mqtt.ConnectRequest, err error) {
 
 func (c *conn) openSession(req mqtt.ConnectRequest) error {
 	who := c.auth.session.Principal
-	if err := frontend.AdmitTenant(c.nc.Conn, who); err != nil {
+	if err := server.AdmitTenant(c.nc.Conn, who); err != nil {
 		return packet.QuotaExceeded.Errorf("%v", err)
 	}
 	c.broker = c.server.Access(api.Caller{Principal: who, ClientID: req.ClientID, Host: c.host(), Listener: c.nc.Listener})
 	c.persistent, req.Wake, req.Yield = req.Expiry > 0, c.wake, c.yield
 	return c.call("Connect", func(ctx context.Context) (err error) {
 		if c.session, err = mqtt.Connect(ctx, c.broker, req); err == nil {
-			c.server.open.Store(c, frontend.ClientInfo{Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener,
+			c.server.open.Store(c, server.ClientInfo{Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener,
 				ID: req.ClientID, Software: "MQTT", Version: c.version.String(), Since: time.Now(), Tenant: tenancy.Of(who.Name)})
 		}
 		return err
@@ -119,7 +119,7 @@ func (c *conn) call(name string, f func(context.Context) error) error {
 }
 
 func (c *conn) throttle(u api.Usage) error {
-	if !frontend.Pause(c.ctx, c.broker.Throttled(u)) {
+	if !server.Pause(c.ctx, c.broker.Throttled(u)) {
 		return context.Cause(c.ctx)
 	}
 	return nil

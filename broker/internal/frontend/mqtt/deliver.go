@@ -2,9 +2,9 @@ package mqtt
 
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 func (c *conn) wake() { c.locked(func() { c.schedule(&c.delivering) }) }
@@ -28,8 +28,8 @@ func (c *conn) deliverBatch() (more bool, err error) {
 	_, memory := c.server.Deliveries.Begin(c.ctx, 0)
 	defer memory.Close()
 	reserved := memory != nil && !c.smallBatches
-	if reserved && !memory.Enter(c.ctx, frontend.StallTimeout) {
-		return false, frontend.ErrNoMemory
+	if reserved && !memory.Enter(c.ctx, server.StallTimeout) {
+		return false, server.ErrNoMemory
 	}
 	batch, err := c.session.Next(c.ctx)
 	if err != nil || len(batch) == 0 {
@@ -37,9 +37,9 @@ func (c *conn) deliverBatch() (more bool, err error) {
 	}
 	if memory != nil {
 		bytes := batchBytes(batch)
-		c.smallBatches = bytes <= frontend.SmallRequest
-		if !reserved && !c.smallBatches && !memory.Enter(c.ctx, frontend.StallTimeout) {
-			return false, frontend.ErrNoMemory
+		c.smallBatches = bytes <= server.SmallRequest
+		if !reserved && !c.smallBatches && !memory.Enter(c.ctx, server.StallTimeout) {
+			return false, server.ErrNoMemory
 		}
 		memory.Leave(bytes)
 	}

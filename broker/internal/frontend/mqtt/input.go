@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 const bufferSize = 16 << 10
@@ -20,9 +20,9 @@ var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 type input struct {
 	unread   []byte
 	borrowed *[bufferSize]byte
-	reserved int64            // of the request budget, for the current packet
-	memory   *frontend.Budget // the share that reserved belongs to
-	rest     int              // bytes that readRest has returned
+	reserved int64          // of the request budget, for the current packet
+	memory   *server.Budget // the share that reserved belongs to
+	rest     int            // bytes that readRest has returned
 	small    [1 << 10]byte
 }
 
@@ -36,11 +36,11 @@ func (c *conn) next(p *packet.Packet) error {
 	if err != nil {
 		return err
 	}
-	if size > frontend.SmallRequest && frontend.Authenticated(c.nc.Conn) { // others have a limit of their own
+	if size > server.SmallRequest && server.Authenticated(c.nc.Conn) { // others have a limit of their own
 		if err := c.reserveInput(size); err != nil {
 			return err
 		}
-		defer c.in.memory.Evict(c.nc, frontend.TransferTime(int64(size)))()
+		defer c.in.memory.Evict(c.nc, server.TransferTime(int64(size)))()
 	}
 	if err := c.fill(size); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (c *conn) nextSize() (size int, err error) {
 func (c *conn) reserveInput(size int) error {
 	c.in.memory = c.server.Memory.For(c.nc.Conn)
 	n := c.in.memory.Clamp(int64(size) + messageOverhead)
-	err := c.in.memory.Reserve(c.ctx, n, frontend.StallTimeout)
+	err := c.in.memory.Reserve(c.ctx, n, server.StallTimeout)
 	if err == nil {
 		c.in.reserved = n
 	}

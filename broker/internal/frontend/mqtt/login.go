@@ -2,8 +2,8 @@ package mqtt
 
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // authentication is what the client has proved.
@@ -14,7 +14,7 @@ type authentication struct {
 	exchange api.Login // nil unless one is in progress
 }
 
-func (c *conn) host() string { return frontend.HostOf(c.nc.RemoteAddr().String()) }
+func (c *conn) host() string { return server.HostOf(c.nc.RemoteAddr().String()) }
 
 // logIn authenticates a CONNECT, and returns properties for its CONNACK. A listener without authentication accepts any
 // password. A password takes precedence over a certificate.

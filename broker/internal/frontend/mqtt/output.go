@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
-// writeMax is how many bytes a client must read within frontend.StallTimeout.
+// writeMax is how many bytes a client must read within server.StallTimeout.
 const writeMax = 64 << 10
 
 func (c *conn) send(p *packet.Packet) error {
@@ -31,7 +31,7 @@ func (c *conn) write(parts ...[]byte) bool {
 	for _, part := range parts {
 		for chunk := range slices.Chunk(part, writeMax) {
 			if c.writeErr == nil {
-				_ = c.nc.SetWriteDeadline(time.Now().Add(frontend.StallTimeout))
+				_ = c.nc.SetWriteDeadline(time.Now().Add(server.StallTimeout))
 				_, c.writeErr = c.stream.Write(chunk)
 			}
 		}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/wsconn"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/wsconn"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 )
 
 // Protocol is the entry for the registry.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: "mqtt", Title: "MQTT", Listener: "MQTT",
 	Flags: func(fs *pflag.FlagSet) {
 		fs.Uint32("mqtt-max-connections", 0, "limit on open MQTT connections; 0: 50,000, or fewer with a memory limit")
@@ -39,14 +39,14 @@ var Protocol = &frontend.Protocol{
 	Start: start,
 }
 
-type server struct {
-	*frontend.Server
+type listener struct {
+	*server.Server
 	acceptor  *wsconn.Acceptor
 	maxPacket int
-	open      sync.Map // *conn -> frontend.ClientInfo
+	open      sync.Map // *conn -> server.ClientInfo
 }
 
-func start(front *frontend.Server, h frontend.Host) error {
+func start(front *server.Server, h server.Host) error {
 	acceptor, err := wsconn.NewAcceptor(front, h, "mqtt", "mqttv3.1")
 	if err != nil {
 		return err
@@ -57,15 +57,15 @@ func start(front *frontend.Server, h frontend.Host) error {
 	}
 	front.Conns.SetLimit(cmp.Or(int(connections), int(min(front.Plan.Limit/connectionBytes, defaultConnections)),
 		defaultConnections))
-	s := &server{Server: front, acceptor: acceptor, maxPacket: min(h.MaxMessageBytes, packetMax)}
+	s := &listener{Server: front, acceptor: acceptor, maxPacket: min(h.MaxMessageBytes, packetMax)}
 	front.HandleTCP(s.serve)
 	front.Clients = s.clients
 	return nil
 }
 
-func (s *server) clients() (all []frontend.ClientInfo) {
+func (s *listener) clients() (all []server.ClientInfo) {
 	for _, info := range s.open.Range {
-		all = append(all, info.(frontend.ClientInfo))
+		all = append(all, info.(server.ClientInfo))
 	}
 	return all
 }

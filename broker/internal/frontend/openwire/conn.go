@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // objectsMax limits a connection's consumers, and its producers that have a window.
@@ -43,7 +43,7 @@ type conn struct {
 	scratch    []byte
 }
 
-func newConn(s *socket, nc *frontend.Client) *conn {
+func newConn(s *socket, nc *server.Client) *conn {
 	c := &conn{
 		Conn: s.Accept(nc, nil), socket: s, windows: map[codec.ID]bool{}, consumers: map[codec.ID]*consumer{},
 		transactions: map[int64]*transaction{}, temporaries: map[jms.Destination]struct{}{},

@@ -3,9 +3,9 @@ package openwire
 import (
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // After a reconnection, the failover transport replays the connection, its temporary destinations, sessions, producers
@@ -40,7 +40,7 @@ func (c *conn) subscribe(s jms.Subscription, h jms.Handler) (*jms.Consumer, erro
 	for began := time.Now(); ; {
 		k, err := c.Subscribe(s, h)
 		if !c.replaying || jms.CodeOf(err) != jms.InUse || time.Since(began) > takeoverWait ||
-			!frontend.Pause(c.Context(), 100*time.Millisecond) {
+			!server.Pause(c.Context(), 100*time.Millisecond) {
 			return k, err
 		}
 	}

@@ -9,22 +9,22 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // Protocol is the entry for the registry.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: "openwire", Title: "ActiveMQ (OpenWire)", Listener: "OPENWIRE",
-	Start: func(front *frontend.Server, h frontend.Host) error {
-		s := &server{Server: jms.NewServer(front, h), name: fmt.Sprint("flotilla-", h.ID), release: h.Version}
+	Start: func(front *server.Server, h server.Host) error {
+		s := &listener{Server: jms.NewServer(front, h), name: fmt.Sprint("flotilla-", h.ID), release: h.Version}
 		front.HandleTCP(s.serve)
 		front.Clients = s.Clients
 		return nil
 	},
 }
 
-type server struct {
+type listener struct {
 	*jms.Server
 	name, release string
 	watchers      sync.Map // *conn -> user name, for the connections that receive advisories
@@ -32,11 +32,11 @@ type server struct {
 }
 
 // frameMax leaves room for headers, and for text that is longer in Java's encoding.
-func (s *server) frameMax() int { return 2*s.MaxBody + 256<<10 }
+func (s *listener) frameMax() int { return 2*s.MaxBody + 256<<10 }
 
 // serve runs one JMS connection after another, because a client may remove its connection and keep the socket.
-func (s *server) serve(nc *frontend.Client) {
-	sock := &socket{server: s}
+func (s *listener) serve(nc *server.Client) {
+	sock := &socket{listener: s}
 	sock.in = bufio.NewReaderSize(sock, 16<<10)
 	for removal := newConn(sock, nc).serve(nil); removal != nil; {
 		removal = newConn(sock, nc).serve(removal)

@@ -6,9 +6,9 @@ import (
 	"io"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 const (
@@ -19,12 +19,12 @@ const (
 	// initialDelay is how long a client may wait before it starts its heartbeats.
 	initialDelay = inactivityMin
 	// The client may choose the inactivity period between these bounds, or turn it off.
-	inactivityMin, inactivityMax = 100 * time.Millisecond, frontend.IdleTimeout
+	inactivityMin, inactivityMax = 100 * time.Millisecond, server.IdleTimeout
 )
 
 // socket is the state that outlasts a JMS connection. Only the reader changes it.
 type socket struct {
-	*server
+	*listener
 	source io.Reader
 	in     *bufio.Reader
 	user   string // of the first login

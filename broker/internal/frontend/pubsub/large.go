@@ -6,8 +6,8 @@ import (
 
 	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/delivery"
 )
 
 // By default a gRPC client resets a stream on which it gets a response over 4 MiB, and loses the responses behind it.
@@ -34,7 +34,7 @@ func (p *pullStream) awaitLarge(ctx context.Context, window *delivery.Window[ack
 	}
 	ctx, cancel := context.WithTimeout(ctx, largePause)
 	defer cancel()
-	for left := []delivery.Unsettled{m}; len(left) > 0 && frontend.Pause(ctx, largePoll); {
+	for left := []delivery.Unsettled{m}; len(left) > 0 && server.Pause(ctx, largePoll); {
 		left = delivery.Unanswered(ctx, p.b, p.src.QueueRef, left)
 	}
 }

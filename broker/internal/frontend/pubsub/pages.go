@@ -5,8 +5,8 @@ import (
 	"iter"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 	"github.com/flotilla-log/flotilla/broker/internal/listing"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 )
 
 // after is the lowest name that follows a page token.

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/server/delivery"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 

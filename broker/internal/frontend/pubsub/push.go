@@ -20,8 +20,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/listing"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // The notes of push subscriptions. Whoever sets the first one has brokers open connections, so package acl asks for
@@ -121,7 +121,7 @@ func (p *pusher) run(ctx context.Context) {
 		changed := p.broker.MetadataChanged()
 		list, err := changes(ctx)
 		if err != nil {
-			frontend.Pause(ctx, time.Second)
+			server.Pause(ctx, time.Second)
 			continue
 		}
 		for _, d := range list {
@@ -160,7 +160,7 @@ func (p *pusher) run(ctx context.Context) {
 		case <-changed:
 		case <-ctx.Done():
 		}
-		frontend.Pause(ctx, time.Second) // however quickly topics come and go
+		server.Pause(ctx, time.Second) // however quickly topics come and go
 	}
 	for _, r := range now {
 		r.stop()
@@ -187,7 +187,7 @@ func (s *pushed) run(ctx context.Context) {
 		s.mu.Lock()
 		wait := s.wait
 		s.mu.Unlock()
-		frontend.Pause(ctx, wait)
+		server.Pause(ctx, wait)
 		most := s.reserve(ctx)
 		if most == 0 {
 			return
@@ -207,7 +207,7 @@ func (s *pushed) run(ctx context.Context) {
 				_ = s.panics.Run(panics.PubSub, "push", func() { s.deliver(ctx, &d) })
 			})
 		}
-		if err != nil && !frontend.Pause(ctx, time.Second) {
+		if err != nil && !server.Pause(ctx, time.Second) {
 			return
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/payloads"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	"github.com/flotilla-log/flotilla/proto/schema"
 )
 

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 )
 
 // Listener is the name of the listener, for permissions and the audit log.
@@ -41,17 +41,17 @@ type Options struct {
 // Server answers the clients. Serve runs it, Stop ends it; each is called once.
 type Server struct {
 	opts  Options
-	front *frontend.Server
+	front *server.Server
 }
 
 // New makes a server that runs on its own, outside a broker.
 func New(access api.Access, opts Options) *Server {
-	return newServer(frontend.NewServer(frontend.Config{
+	return newServer(server.NewServer(server.Config{
 		Name: Protocol.Name, Access: access, Logins: opts.Logins, OnRequest: opts.OnRequest, Logger: opts.Logger,
 	}), opts)
 }
 
-func newServer(front *frontend.Server, opts Options) *Server {
+func newServer(front *server.Server, opts Options) *Server {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}

@@ -11,8 +11,8 @@ import (
 	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/delivery"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
+	"github.com/flotilla-log/flotilla/broker/internal/server/delivery"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 

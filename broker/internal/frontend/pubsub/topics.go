@@ -14,8 +14,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcdoor"
 	"github.com/flotilla-log/flotilla/broker/internal/listing"
+	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 )
 
 // publisher serves what concerns topics. A topic is a topic, however it was made.

@@ -11,14 +11,14 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // conn is a connection. ctx stops its tasks, and the reader waits for them. No lock is taken while another is held.
 type conn struct {
-	server *server
-	nc     *frontend.Client
+	server *listener
+	nc     *server.Client
 	in     *bufio.Reader
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -27,12 +27,12 @@ type conn struct {
 	// These do not change after Connected.
 	session api.Session
 	caller  api.Caller
-	quota   frontend.Quota
+	quota   server.Quota
 	version string
 
 	pending  *semaphore.Weighted // of pendingBytesMax
 	requests *semaphore.Weighted // of requestsMax
-	memory   frontend.Account
+	memory   server.Account
 
 	producers handles[producer]
 	consumers handles[consumer]
@@ -40,8 +40,8 @@ type conn struct {
 	writing   sync.Mutex
 }
 
-func (s *server) serve(nc *frontend.Client) {
-	c := &conn{server: s, nc: nc, memory: frontend.Account{Budget: s.Memory},
+func (s *listener) serve(nc *server.Client) {
+	c := &conn{server: s, nc: nc, memory: server.Account{Budget: s.Memory},
 		pending: semaphore.NewWeighted(pendingBytesMax), requests: semaphore.NewWeighted(requestsMax)}
 	c.ctx, c.cancel = context.WithCancel(api.WithListener(s.Stopping, nc.Listener))
 	defer c.memory.Close()
@@ -120,7 +120,7 @@ func (c *conn) handle(f *frame) error {
 // request serves the command of f on a goroutine of its own, and sends the response unless that is nil.
 func request[R any](c *conn, f *frame, id uint64, serve func(context.Context, *R) (any, error)) error {
 	c.quota.Busy()()
-	frontend.Pause(c.ctx, c.quota.Throttled(api.UsesTime))
+	server.Pause(c.ctx, c.quota.Throttled(api.UsesTime))
 	if err := c.requests.Acquire(c.ctx, 1); err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (c *conn) write(frames []byte) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	if c.server.Limited() && c.memory.Held() > 0 {
-		defer c.memory.Budget.Evict(c.nc, frontend.TransferTime(int64(len(frames))))()
+		defer c.memory.Budget.Evict(c.nc, server.TransferTime(int64(len(frames))))()
 	}
 	if _, err := c.nc.Write(frames); err != nil {
 		c.abort()

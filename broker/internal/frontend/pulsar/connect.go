@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -23,7 +23,7 @@ func (c *conn) connect() error {
 		return err
 	}
 	if c.session, err = c.logIn(r); err == nil {
-		err = frontend.AdmitTenant(c.nc, c.session.Principal)
+		err = server.AdmitTenant(c.nc, c.session.Principal)
 	}
 	if err != nil {
 		c.send(failure(r, wire.NoRequest, err))
@@ -33,15 +33,15 @@ func (c *conn) connect() error {
 	c.memory.Budget = s.Memory.ShareOf(who)
 	c.nc.Identify(c.session, "")
 	c.ctx, c.in = api.WithSession(c.ctx, c.session), bufio.NewReaderSize(c, 16<<10)
-	c.caller = api.Caller{Principal: who, Host: frontend.HostOf(addr), Listener: c.nc.Listener}
+	c.caller = api.Caller{Principal: who, Host: server.HostOf(addr), Listener: c.nc.Listener}
 	c.quota, c.version = s.Access(c.caller), strings.ToValidUTF8(fmt.Sprintf("%.*s", nameMax, r.ClientVersion), "?")
-	s.open.Store(c, frontend.ClientInfo{Addr: addr, Listener: c.nc.Listener, Software: c.version, Since: time.Now(),
+	s.open.Store(c, server.ClientInfo{Addr: addr, Listener: c.nc.Listener, Software: c.version, Since: time.Now(),
 		Tenant: tenancy.Of(who.Name)})
 	c.send(&wire.Connected{ServerVersion: "Flotilla " + s.host.Version, MaxMessageSize: int32(s.maxMessage),
 		ProtocolVersion: min(r.ProtocolVersion, protocolVersion),
 		Features:        wire.Features{TopicWatchers: true, MetadataWithoutCreation: true}})
 	c.spawn(func() {
-		for frontend.Pause(c.ctx, pingInterval) {
+		for server.Pause(c.ctx, pingInterval) {
 			c.send(&wire.Ping{})
 		}
 	})
@@ -50,7 +50,7 @@ func (c *conn) connect() error {
 
 // readConnect allocates only for what has arrived.
 func (c *conn) readConnect() (*wire.Connect, error) {
-	c.server.ReadWithin(c.nc, frontend.LoginTimeout)
+	c.server.ReadWithin(c.nc, server.LoginTimeout)
 	var prefix [4]byte
 	if _, err := io.ReadFull(c.nc.Conn, prefix[:]); err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func (c *conn) readConnect() (*wire.Connect, error) {
 // logIn accepts any credentials on a listener without authentication. They take precedence over a certificate.
 func (c *conn) logIn(r *wire.Connect) (api.Session, error) {
 	session, err := c.nc.Session()
-	logins, host := c.server.Logins, frontend.HostOf(c.nc.RemoteAddr().String())
+	logins, host := c.server.Logins, server.HostOf(c.nc.RemoteAddr().String())
 	user, password, isPair := strings.Cut(string(r.AuthData), ":")
 	switch {
 	case r.ProtocolVersion < oldestVersion:

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // writeBytes is how much a consumer encodes before it writes.
@@ -118,7 +118,7 @@ func (k *consumer) run() {
 	defer k.Close()
 	c, err := k.conn, error(nil)
 	defer c.server.enforce(&grant{&k.target, api.OpRead, k.group, k.stop})()
-	for err == nil && k.ctx.Err() == nil && frontend.Pause(k.ctx, k.target.broker.Throttled(api.UsesFetch)) {
+	for err == nil && k.ctx.Err() == nil && server.Pause(k.ctx, k.target.broker.Throttled(api.UsesFetch)) {
 		err = k.deliver()
 	}
 	k.Close()
@@ -147,8 +147,8 @@ func (k *consumer) deliver() error {
 	_, memory := c.server.Deliveries.Begin(k.ctx, d.Bytes+size)
 	defer memory.Close()
 	if memory != nil {
-		if !memory.Enter(k.ctx, frontend.StallTimeout) {
-			return frontend.ErrNoMemory
+		if !memory.Enter(k.ctx, server.StallTimeout) {
+			return server.ErrNoMemory
 		}
 		memory.Leave(int64(d.Bytes + size))
 	}

@@ -28,13 +28,13 @@ func (g *grant) check() {
 }
 
 // enforce stops the holder of a grant when it loses the permission, until release is called.
-func (s *server) enforce(g *grant) (release func()) {
+func (s *listener) enforce(g *grant) (release func()) {
 	s.grants.Store(g, nil)
 	g.check()
 	return func() { s.grants.Delete(g) }
 }
 
-func (s *server) metadataChanged(topics []string, permissions bool) {
+func (s *listener) metadataChanged(topics []string, permissions bool) {
 	s.watchers.notify(topics, permissions)
 	if permissions {
 		for g := range s.grants.Range {

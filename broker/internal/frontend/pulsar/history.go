@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -97,7 +97,7 @@ func loadHistory(leader pulsar.Leader, log api.Log, tp api.TopicPartition, id ap
 }
 
 // attach returns the progress of a producer that has no append in flight. If it succeeds, detach must follow.
-func (h *history) attach(ctx context.Context, s *server, name string) (progress, error) {
+func (h *history) attach(ctx context.Context, s *listener, name string) (progress, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err := h.catchUp(ctx); err != nil {
@@ -111,7 +111,7 @@ func (h *history) attach(ctx context.Context, s *server, name string) (progress,
 	if h.users++; !h.following {
 		h.following = true
 		s.Go(func() {
-			for frontend.Pause(s.Stopping, snapshotInterval) {
+			for server.Pause(s.Stopping, snapshotInterval) {
 				if !h.checkpoint(s.Stopping) {
 					return
 				}

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // frameOverhead is the memory of a decoded frame beyond its bytes.
@@ -73,12 +73,12 @@ func (c *conn) read() (*frame, error) {
 	}
 	_, _ = c.in.Discard(4)
 	f := new(frame)
-	if size > frontend.SmallRequest {
+	if size > server.SmallRequest {
 		if err := c.reserve(f, size); err != nil {
 			return nil, err
 		}
 		if size > c.in.Buffered() {
-			defer c.memory.Budget.Evict(c.nc, frontend.TransferTime(int64(size)))()
+			defer c.memory.Budget.Evict(c.nc, server.TransferTime(int64(size)))()
 		}
 	}
 	buffer := borrow(size)
@@ -104,9 +104,9 @@ func (c *conn) reserve(f *frame, size int) error {
 		f.pending += more
 	}
 	if more := c.memory.Budget.Clamp(total) - f.reserved; more > 0 {
-		timeout := frontend.StallTimeout
+		timeout := server.StallTimeout
 		if f.reserved > 0 { // others may be waiting for what this frame has
-			timeout = frontend.TransferTime(more)
+			timeout = server.TransferTime(more)
 		}
 		if err := c.memory.Reserve(c.ctx, more, timeout); err != nil {
 			return err

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -34,7 +34,7 @@ func (c *conn) enter(ctx context.Context, tenant string) (api.Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b, frontend.AdmitTenant(c.nc, owner)
+	return b, server.AdmitTenant(c.nc, owner)
 }
 
 // parse returns a target without its Topic.
@@ -53,7 +53,7 @@ func (c *conn) resolve(ctx context.Context, topic string, create bool) (t target
 		if t, err = c.parse(ctx, topic); err == nil {
 			t.Topic, err = c.server.admin.Resolve(ctx, t.broker, t.name, create)
 		}
-		if !transient(err) || !frontend.Pause(ctx, retryPause) {
+		if !transient(err) || !server.Pause(ctx, retryPause) {
 			return t, err
 		}
 	}
@@ -72,7 +72,7 @@ func (c *conn) atLeader(ctx context.Context, topic string, create bool, attach f
 			return refuse(wire.NotAllowed, "%s is partitioned: name one of its partitions", t.name)
 		}
 		err = attach(t)
-		if !transient(err) || t.Leader != c.server.host.ID && t.Leader != api.NoBroker || !frontend.Pause(ctx, retryPause) {
+		if !transient(err) || t.Leader != c.server.host.ID && t.Leader != api.NoBroker || !server.Pause(ctx, retryPause) {
 			return err
 		}
 	}
@@ -102,7 +102,7 @@ func (c *conn) lookup(ctx context.Context, r *wire.Lookup) (any, error) {
 				URL: "pulsar://" + addr, TLSURL: "pulsar+ssl://" + addr}, nil
 		case err == nil:
 			return nil, refuse(wire.ServiceNotReady, "broker %d leads %s and has no --pulsar-addr", t.Leader, t.name)
-		case !frontend.Pause(ctx, retryPause):
+		case !server.Pause(ctx, retryPause):
 			return nil, refuse(wire.ServiceNotReady, "%s has no available leader", t.name)
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -148,7 +148,7 @@ func (w *pipeline) next(limit int) (entries []*entry, size int) {
 // launch appends the next entries, or marks one of them as invalid.
 func (w *pipeline) launch() (err error) {
 	limit := w.conn.server.host.MaxBatchBytes(w.topic.id)
-	if !frontend.Pause(w.ctx, w.target.broker.Throttled(api.UsesProduce)) || isClosed(w.topic.history.leader.Done()) {
+	if !server.Pause(w.ctx, w.target.broker.Throttled(api.UsesProduce)) || isClosed(w.topic.history.leader.Done()) {
 		return errMoved
 	}
 	if w.writer.ID == 0 {
@@ -271,7 +271,7 @@ func (w *pipeline) rewind(f *flight, err error) {
 // fail closes the producer. The client reconnects, and resends what has no receipt.
 func (w *pipeline) fail(err error) {
 	if !transient(err) {
-		frontend.Pause(w.ctx, failurePause)
+		server.Pause(w.ctx, failurePause)
 	}
 	w.stop(err)
 }
@@ -284,7 +284,7 @@ func (w *pipeline) reject() {
 	if errors.Is(e.invalid, wire.ErrChecksum) {
 		code, skips = wire.ChecksumError, false
 	} else if !skips {
-		frontend.Pause(w.ctx, failurePause)
+		server.Pause(w.ctx, failurePause)
 	}
 	w.refusedSequence, w.refused = e.metadata.Sequence, e.invalid
 	// Any client resends the entry if the refusal is lost with the connection.

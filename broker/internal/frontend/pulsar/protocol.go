@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/units"
 )
 
@@ -39,7 +39,7 @@ const (
 )
 
 // Protocol is the entry for the registry.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: "pulsar", Title: "Pulsar", Listener: "PULSAR",
 	Flags: func(fs *pflag.FlagSet) {
 		fs.String("advertise-pulsar-addr", "", "host or host:port that Pulsar lookups return for this broker")
@@ -48,12 +48,12 @@ var Protocol = &frontend.Protocol{
 	Start: start,
 }
 
-type server struct {
-	*frontend.Server
-	host       frontend.Host
+type listener struct {
+	*server.Server
+	host       server.Host
 	admin      *admin.Service
 	maxMessage int
-	open       sync.Map // *conn -> frontend.ClientInfo
+	open       sync.Map // *conn -> server.ClientInfo
 	grants     sync.Map // *grant -> nil
 	watchers   *watchers
 
@@ -61,12 +61,12 @@ type server struct {
 	topics map[pulsar.Leader]*topic
 }
 
-func start(front *frontend.Server, h frontend.Host) error {
+func start(front *server.Server, h server.Host) error {
 	size, err := units.ParseSize(h.Flags.Lookup("pulsar-max-message-bytes").Value.String())
 	if err != nil || size < 1<<10 {
 		return errors.New("--pulsar-max-message-bytes must be a size of at least 1KiB")
 	}
-	s := &server{Server: front, host: h, admin: admin.New(front, h), topics: map[pulsar.Leader]*topic{},
+	s := &listener{Server: front, host: h, admin: admin.New(front, h), topics: map[pulsar.Leader]*topic{},
 		maxMessage: int(min(size, int64(max(h.MaxMessageBytes-2*framePadding, h.MaxMessageBytes/2))))}
 	s.admin.BatchBytes = max(s.admin.BatchBytes, min(s.maxMessage*3/2, h.MaxMessageBytes))
 	s.watchers = newWatchers(cmp.Or(front.Plan.Limit/32, 128<<20))
@@ -78,9 +78,9 @@ func start(front *frontend.Server, h frontend.Host) error {
 	return nil
 }
 
-func (s *server) clients() (all []frontend.ClientInfo) {
+func (s *listener) clients() (all []server.ClientInfo) {
 	for _, info := range s.open.Range {
-		all = append(all, info.(frontend.ClientInfo))
+		all = append(all, info.(server.ClientInfo))
 	}
 	return all
 }

@@ -23,7 +23,7 @@ type topic struct {
 	waiting []*producer // for exclusive access
 }
 
-func (s *server) topicOf(leader pulsar.Leader, at target) (*topic, error) {
+func (s *listener) topicOf(leader pulsar.Leader, at target) (*topic, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t := s.topics[leader]; t != nil {
@@ -52,7 +52,7 @@ func (s *server) topicOf(leader pulsar.Leader, at target) (*topic, error) {
 	return t, nil
 }
 
-func (s *server) forget(leader pulsar.Leader) {
+func (s *listener) forget(leader pulsar.Leader) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.topics, leader)

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 const (
@@ -113,7 +113,7 @@ func (w *watcher) run() {
 		if changed.all {
 			pause = listPause
 		}
-		frontend.Pause(w.ctx, max(pause, c.quota.Throttled(api.UsesTime)))
+		server.Pause(w.ctx, max(pause, c.quota.Throttled(api.UsesTime)))
 	}
 }
 

@@ -12,11 +12,11 @@ import (
 	"unicode/utf16"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -56,7 +56,7 @@ func peek(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
 
 // entry returns the nth entry with an offset of at least from and less than end.
 func (q *request) entry(t *admin.Topic, from, end record.Offset, n int64) (any, error) {
-	if err := frontend.Throttle(q.ctx, q.broker, api.UsesFetch); err != nil {
+	if err := server.Throttle(q.ctx, q.broker, api.UsesFetch); err != nil {
 		return nil, err
 	}
 	for from < end {

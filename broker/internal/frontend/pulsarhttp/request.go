@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 const bodyBytesMax = 2 << 20
@@ -18,10 +18,10 @@ const bodyBytesMax = 2 << 20
 // request is an authenticated request.
 type request struct {
 	*http.Request
-	*server
+	*endpoint
 	broker       api.Broker
 	ctx          context.Context
-	memory, slot frontend.Account
+	memory, slot server.Account
 	tenant       string
 	body         []byte
 }
@@ -30,7 +30,7 @@ type request struct {
 type handler func(*request) (any, error)
 
 func (q *request) run(handle handler) (any, error) {
-	if err := frontend.Throttle(q.ctx, q.broker, api.UsesTime); err != nil {
+	if err := server.Throttle(q.ctx, q.broker, api.UsesTime); err != nil {
 		return nil, err
 	}
 	if err := q.readBody(); err != nil {
@@ -52,7 +52,7 @@ func (q *request) run(handle handler) (any, error) {
 // retried repeats an idempotent handler after a leader change or a concurrent write.
 func retried(handle handler) handler {
 	return func(q *request) (result any, err error) {
-		_ = frontend.Retry(q.ctx, func() error {
+		_ = server.Retry(q.ctx, func() error {
 			if result, err = handle(q); admin.Missing(err) {
 				return nil
 			}
@@ -70,10 +70,10 @@ func (q *request) readBody() (err error) {
 		size = bodyBytesMax
 	}
 	if size <= bodyBytesMax {
-		if err := q.memory.Reserve(q.ctx, q.memory.Budget.Clamp(3*size), frontend.HoldMax); err != nil {
+		if err := q.memory.Reserve(q.ctx, q.memory.Budget.Clamp(3*size), server.HoldMax); err != nil {
 			return err
 		}
-		defer q.memory.Budget.Evict(frontend.ConnOf(q.Request), frontend.TransferTime(size))()
+		defer q.memory.Budget.Evict(server.ConnOf(q.Request), server.TransferTime(size))()
 		if q.body, err = io.ReadAll(io.LimitReader(q.Body, bodyBytesMax+1)); err != nil {
 			return refuse(http.StatusBadRequest, "the request body cannot be read: %v", err)
 		}

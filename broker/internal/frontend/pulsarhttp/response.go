@@ -8,9 +8,9 @@ import (
 	"net/http"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 type object = map[string]any
@@ -46,7 +46,7 @@ func statusOf(err error) int {
 	switch r, refused := errors.AsType[refusal](err); {
 	case refused:
 		return r.status
-	case errors.Is(err, frontend.ErrMisdirected):
+	case errors.Is(err, server.ErrMisdirected):
 		return http.StatusMisdirectedRequest
 	case errors.Is(err, admin.ErrInvalidSchema):
 		return http.StatusUnprocessableEntity

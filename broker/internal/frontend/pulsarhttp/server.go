@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 )
 
 // Protocol is the entry for protocols.All.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: protocolName, Title: "Pulsar admin API", Listener: listener,
 	Flags: func(fs *pflag.FlagSet) {
 		fs.String(hostsFlag, "",
@@ -33,23 +33,23 @@ var Protocol = &frontend.Protocol{
 	Start: start,
 }
 
-type server struct {
-	front   *frontend.Server
-	host    frontend.Host
+type endpoint struct {
+	front   *server.Server
+	host    server.Host
 	admin   *admin.Service
-	login   *frontend.HTTPLogin
+	login   *server.HTTPLogin
 	origins http.CrossOriginProtection
-	slots   *frontend.Budget
+	slots   *server.Budget
 }
 
-func start(front *frontend.Server, h frontend.Host) error {
-	login, err := frontend.NewHTTPLogin(front, h, listener, hostsFlag)
-	s := &server{front: front, host: h, admin: admin.New(front, h), login: login, slots: front.NewSlots("slots", slots)}
+func start(front *server.Server, h server.Host) error {
+	login, err := server.NewHTTPLogin(front, h, listener, hostsFlag)
+	s := &endpoint{front: front, host: h, admin: admin.New(front, h), login: login, slots: front.NewSlots("slots", slots)}
 	mux := http.NewServeMux()
 	for _, route := range routes() {
 		mux.HandleFunc(route.pattern, func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, route) })
 	}
-	front.HandleHTTP(frontend.HTTP{
+	front.HandleHTTP(server.HTTP{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			// Clients encode names as in a form, and some end a path with a slash.
 			path := strings.ReplaceAll(strings.TrimRight(r.URL.EscapedPath(), "/"), "+", "%20")
@@ -65,7 +65,7 @@ func start(front *frontend.Server, h frontend.Host) error {
 	return err
 }
 
-func (s *server) serve(w http.ResponseWriter, r *http.Request, route route) {
+func (s *endpoint) serve(w http.ResponseWriter, r *http.Request, route route) {
 	session, err := s.admit(r)
 	if err != nil {
 		respond(w, nil, err)
@@ -77,20 +77,20 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request, route route) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	broker := s.front.Access(api.Caller{
-		Principal: session.Principal, ClientID: protocolName, Host: frontend.HostOf(r.RemoteAddr), Listener: listener})
-	q := &request{Request: r, server: s, broker: broker, ctx: ctx, tenant: r.PathValue("tenant"),
-		memory: frontend.Account{Budget: s.front.Memory.ShareOf(session.Principal)},
-		slot:   frontend.Account{Budget: s.slots.ShareOf(session.Principal)}}
+		Principal: session.Principal, ClientID: protocolName, Host: server.HostOf(r.RemoteAddr), Listener: listener})
+	q := &request{Request: r, endpoint: s, broker: broker, ctx: ctx, tenant: r.PathValue("tenant"),
+		memory: server.Account{Budget: s.front.Memory.ShareOf(session.Principal)},
+		slot:   server.Account{Budget: s.slots.ShareOf(session.Principal)}}
 	defer q.memory.Close()
 	defer q.slot.Close()
 	result, err := q.run(route.handle)
 	q.memory.Release(q.memory.Held())
-	defer q.slot.Budget.Evict(frontend.ConnOf(r), frontend.TransferTime(bodyBytesMax))()
+	defer q.slot.Budget.Evict(server.ConnOf(r), server.TransferTime(bodyBytesMax))()
 	respond(w, result, err)
 }
 
 // admit authenticates a request, and refuses those that a foreign site makes a browser send.
-func (s *server) admit(r *http.Request) (api.Session, error) {
+func (s *endpoint) admit(r *http.Request) (api.Session, error) {
 	if err := s.origins.Check(r); err != nil {
 		return api.Session{}, refuse(http.StatusForbidden, "%v", err)
 	}
@@ -98,5 +98,5 @@ func (s *server) admit(r *http.Request) (api.Session, error) {
 	if err != nil {
 		return session, err
 	}
-	return session, frontend.AdmitTenant(frontend.ConnOf(r), session.Principal)
+	return session, server.AdmitTenant(server.ConnOf(r), session.Principal)
 }

@@ -37,7 +37,7 @@ func (q *request) clusterID() string { return q.Broker.Metadata([]string{}).Clus
 func clusterName(q *request) (any, error) { return object{"name": q.clusterID()}, nil }
 
 // listeners lists those of this broker that RabbitMQ has too.
-func (s *server) listeners() (out []object) {
+func (s *endpoint) listeners() (out []object) {
 	for _, name := range []string{"amqp", protocolName} {
 		if host, port := splitAddr(s.host.Addr(name)); port != 0 {
 			out = append(out, object{"node": nodeName(s.host.ID), "protocol": strings.TrimPrefix(name, "rabbitmq-"),

@@ -51,7 +51,7 @@ func quorumCritical(q *request) (any, error) {
 		"stopping this broker could cost a quorum: see 'flotilla cluster status'")
 }
 
-func (s *server) listens(field string, value any) bool {
+func (s *endpoint) listens(field string, value any) bool {
 	return slices.ContainsFunc(s.listeners(), func(l object) bool { return l[field] == value })
 }
 

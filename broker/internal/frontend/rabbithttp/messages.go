@@ -7,10 +7,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // One request gets messages until it has either limit.
@@ -76,7 +76,7 @@ func publishMessage(q *request) (any, error) {
 // connect registers the request as a connection, which can own messages and queues. The caller closes it.
 func (q *request) connect() (mq.Connection, error) {
 	info := mq.ConnectionInfo{User: q.user(), Protocol: "HTTP", Peer: q.RemoteAddr, Since: time.Now(),
-		Local: frontend.ConnOf(q.Request).LocalAddr().String()}
+		Local: server.ConnOf(q.Request).LocalAddr().String()}
 	var cancel context.CancelFunc
 	q.ctx, cancel = context.WithCancel(q.ctx)
 	return mqadmin.Retry(q.ctx, q.Admin, ops.OpenConnection, mq.Topology.OpenConnection, mq.ConnectionRequest{

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // object is a JSON object. It is a map because requests select and sort by the names of fields.
@@ -83,7 +83,7 @@ func replyToError(err error) *reply {
 }
 
 func (r *reply) write(w http.ResponseWriter) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(frontend.StallTimeout)) // an import outlasts it
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(server.StallTimeout)) // an import outlasts it
 	h := w.Header()
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")

@@ -8,28 +8,28 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // request is an authenticated request.
 type request struct {
 	*http.Request
 	mqadmin.Admin
-	server       *server
+	server       *endpoint
 	ctx          context.Context
 	who          api.Principal
 	vhost        string // empty: all
-	memory, slot frontend.Account
+	memory, slot server.Account
 }
 
 func (q *request) caller() api.Caller {
-	return api.Caller{Principal: q.who, ClientID: protocolName, Host: frontend.HostOf(q.RemoteAddr), Listener: listener}
+	return api.Caller{Principal: q.who, ClientID: protocolName, Host: server.HostOf(q.RemoteAddr), Listener: listener}
 }
 
 func (q *request) run(r *route) (any, error) {
-	if err := frontend.Throttle(q.ctx, q.Broker, r.usage()); err != nil {
+	if err := server.Throttle(q.ctx, q.Broker, r.usage()); err != nil {
 		return nil, err
 	}
 	if err := q.slot.Reserve(q.ctx, 1, requestTimeout); err != nil {
@@ -44,7 +44,7 @@ func (q *request) run(r *route) (any, error) {
 
 // evictIfSlow disconnects a client that is slow to transfer n bytes while other requests wait.
 func (q *request) evictIfSlow(n int64) (stop func()) {
-	conn, allowed := frontend.ConnOf(q.Request), frontend.TransferTime(n)
+	conn, allowed := server.ConnOf(q.Request), server.TransferTime(n)
 	first, second := q.memory.Budget.Evict(conn, allowed), q.slot.Budget.Evict(conn, allowed)
 	return func() {
 		first()
@@ -54,7 +54,7 @@ func (q *request) evictIfSlow(n int64) (stop func()) {
 
 // reserve charges n bytes three times: as JSON, decoded, and for a copy between the two.
 func (q *request) reserve(n int64) error {
-	return q.memory.Reserve(q.ctx, min(3*n, q.memory.Budget.Clamp(3*n+q.memory.Held())-q.memory.Held()), frontend.HoldMax)
+	return q.memory.Reserve(q.ctx, min(3*n, q.memory.Budget.Clamp(3*n+q.memory.Held())-q.memory.Held()), server.HoldMax)
 }
 
 // body reads at most limit bytes.

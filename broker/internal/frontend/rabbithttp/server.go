@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 )
 
 // Protocol is the entry for the registry.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: protocolName, Title: "RabbitMQ management API", Listener: listener,
 	Flags: func(fs *pflag.FlagSet) {
 		fs.String(hostsFlag, "",
@@ -34,24 +34,24 @@ var Protocol = &frontend.Protocol{
 	Start: start,
 }
 
-type server struct {
-	front   *frontend.Server
-	host    frontend.Host
-	login   *frontend.HTTPLogin
+type endpoint struct {
+	front   *server.Server
+	host    server.Host
+	login   *server.HTTPLogin
 	origins http.CrossOriginProtection
-	running *frontend.Budget // counts requests
+	running *server.Budget // counts requests
 }
 
-func start(front *frontend.Server, h frontend.Host) error {
-	login, err := frontend.NewHTTPLogin(front, h, listener, hostsFlag)
-	front.HandleHTTP(frontend.HTTP{
-		Handler:  &server{front: front, host: h, running: front.NewSlots("slots", requestsMax), login: login},
+func start(front *server.Server, h server.Host) error {
+	login, err := server.NewHTTPLogin(front, h, listener, hostsFlag)
+	front.HandleHTTP(server.HTTP{
+		Handler:  &endpoint{front: front, host: h, running: front.NewSlots("slots", requestsMax), login: login},
 		NotReady: func(w http.ResponseWriter, _ *http.Request, err error) { failed(err.Error()).write(w) },
 	})
 	return err
 }
 
-func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	session, err := s.admit(r)
 	if err != nil {
 		replyTo(nil, err).write(w)
@@ -68,8 +68,8 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(ctx, route.timeout())
 	defer cancel()
 	q := &request{Request: r, server: s, ctx: ctx, who: session.Principal, vhost: r.PathValue("vhost"),
-		memory: frontend.Account{Budget: s.front.Memory.ShareOf(session.Principal)},
-		slot:   frontend.Account{Budget: s.running.ShareOf(session.Principal)}}
+		memory: server.Account{Budget: s.front.Memory.ShareOf(session.Principal)},
+		slot:   server.Account{Budget: s.running.ShareOf(session.Principal)}}
 	defer q.memory.Close()
 	defer q.slot.Close()
 	q.Admin = mqadmin.Admin{Broker: s.front.Access(q.caller())}
@@ -79,12 +79,12 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // admit authenticates a request, and refuses those that a foreign site makes a browser send.
-func (s *server) admit(r *http.Request) (api.Session, error) {
+func (s *endpoint) admit(r *http.Request) (api.Session, error) {
 	if err := s.origins.Check(r); err != nil {
 		return api.Session{}, problem(http.StatusForbidden, "forbidden", err.Error())
 	}
 	session, err := s.login.Authenticate(r, "")
-	if errors.Is(err, frontend.ErrMisdirected) {
+	if errors.Is(err, server.ErrMisdirected) {
 		err = problem(http.StatusMisdirectedRequest, "misdirected_request", err.Error())
 	}
 	return session, err

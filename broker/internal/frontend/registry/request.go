@@ -14,8 +14,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // bodyBytesMax leaves room for the escapes in the largest schema.
@@ -26,9 +26,9 @@ type request struct {
 	*http.Request
 	schemas.Registry
 	broker       api.Broker
-	server       *server
+	server       *endpoint
 	ctx          context.Context
-	memory, slot frontend.Account
+	memory, slot server.Account
 
 	subject       string
 	version       int32 // 0 if the path has none
@@ -38,7 +38,7 @@ type request struct {
 }
 
 func (q *request) run(r *route) (any, error) {
-	if err := frontend.Throttle(q.ctx, q.broker, api.UsesTime); err != nil {
+	if err := server.Throttle(q.ctx, q.broker, api.UsesTime); err != nil {
 		return nil, err
 	}
 	if err := q.parseURL(); err != nil {
@@ -85,10 +85,10 @@ func (q *request) readBody() (err error) {
 	}
 	if size <= bodyBytesMax {
 		// The text exists three times: as JSON, decoded, and on its way to the registry's leader.
-		if err := q.memory.Reserve(q.ctx, q.memory.Budget.Clamp(3*size), frontend.HoldMax); err != nil {
+		if err := q.memory.Reserve(q.ctx, q.memory.Budget.Clamp(3*size), server.HoldMax); err != nil {
 			return err
 		}
-		defer q.memory.Budget.Evict(frontend.ConnOf(q.Request), frontend.TransferTime(size))()
+		defer q.memory.Budget.Evict(server.ConnOf(q.Request), server.TransferTime(size))()
 		if q.body, err = io.ReadAll(io.LimitReader(q.Body, bodyBytesMax+1)); err != nil {
 			return badRequest.Errorf("the request body cannot be read: %v", err)
 		}

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // The error codes that arise outside the registry itself.
@@ -66,7 +66,7 @@ func mediaType(r *http.Request) string {
 }
 
 func respond(w http.ResponseWriter, r *http.Request, result any, err error) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(frontend.StallTimeout))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(server.StallTimeout))
 	h := w.Header()
 	h.Set("Content-Type", mediaType(r))
 	h.Set("X-Content-Type-Options", "nosniff")

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 )
 
 // Protocol is the entry for protocols.All.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: protocolName, Title: "schema registry", Listener: listener,
 	Flags: func(fs *pflag.FlagSet) {
 		fs.String(hostsFlag, "",
@@ -33,18 +33,18 @@ var Protocol = &frontend.Protocol{
 	Start: start,
 }
 
-type server struct {
-	front   *frontend.Server
+type endpoint struct {
+	front   *server.Server
 	version string
-	login   *frontend.HTTPLogin
+	login   *server.HTTPLogin
 	origins http.CrossOriginProtection
-	slots   *frontend.Budget
+	slots   *server.Budget
 }
 
-func start(front *frontend.Server, h frontend.Host) error {
-	login, err := frontend.NewHTTPLogin(front, h, listener, hostsFlag)
-	front.HandleHTTP(frontend.HTTP{
-		Handler: &server{front: front, version: h.Version, slots: front.NewSlots("slots", slots), login: login},
+func start(front *server.Server, h server.Host) error {
+	login, err := server.NewHTTPLogin(front, h, listener, hostsFlag)
+	front.HandleHTTP(server.HTTP{
+		Handler: &endpoint{front: front, version: h.Version, slots: front.NewSlots("slots", slots), login: login},
 		NotReady: func(w http.ResponseWriter, r *http.Request, err error) {
 			respond(w, r, nil, unavailable.Errorf("%v", err))
 		},
@@ -52,7 +52,7 @@ func start(front *frontend.Server, h frontend.Host) error {
 	return err
 }
 
-func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	session, err := s.admit(r)
 	if err != nil {
 		respond(w, r, nil, err)
@@ -69,28 +69,28 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	broker := s.front.Access(api.Caller{
-		Principal: session.Principal, ClientID: protocolName, Host: frontend.HostOf(r.RemoteAddr), Listener: listener})
+		Principal: session.Principal, ClientID: protocolName, Host: server.HostOf(r.RemoteAddr), Listener: listener})
 	q := &request{Request: r, Registry: schemas.Client(broker), broker: broker, server: s, ctx: ctx,
-		memory: frontend.Account{Budget: s.front.Memory.ShareOf(session.Principal)},
-		slot:   frontend.Account{Budget: s.slots.ShareOf(session.Principal)}}
+		memory: server.Account{Budget: s.front.Memory.ShareOf(session.Principal)},
+		slot:   server.Account{Budget: s.slots.ShareOf(session.Principal)}}
 	defer q.memory.Close()
 	defer q.slot.Close()
 	result, err := q.run(route)
 	q.memory.Release(q.memory.Held())
-	defer q.slot.Budget.Evict(frontend.ConnOf(r), frontend.TransferTime(bodyBytesMax))()
+	defer q.slot.Budget.Evict(server.ConnOf(r), server.TransferTime(bodyBytesMax))()
 	respond(w, r, result, err)
 }
 
 // admit authenticates a request, and refuses those that a foreign site makes a browser send.
-func (s *server) admit(r *http.Request) (api.Session, error) {
+func (s *endpoint) admit(r *http.Request) (api.Session, error) {
 	if err := s.origins.Check(r); err != nil {
 		return api.Session{}, schemas.Forbidden.Errorf("%v", err)
 	}
 	session, err := s.login.Authenticate(r, "")
-	if errors.Is(err, frontend.ErrMisdirected) {
+	if errors.Is(err, server.ErrMisdirected) {
 		return session, misdirected.Errorf("%v", err)
 	} else if err != nil {
 		return session, err
 	}
-	return session, frontend.AdmitTenant(frontend.ConnOf(r), session.Principal)
+	return session, server.AdmitTenant(server.ConnOf(r), session.Principal)
 }

@@ -5,7 +5,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // bodyMax is the longest request: a batch of 1 MiB may need six bytes for each of its own.
@@ -28,19 +28,19 @@ func refuseLarge(r *http.Request) error {
 		r.ContentLength, messageBytesMax)
 }
 
-// readBody is frontend.ReadBody with the size limit and the errors of SQS.
-func readBody(r *http.Request, memory *frontend.Account, authenticate func(body []byte) error) ([]byte, error) {
+// readBody is server.ReadBody with the size limit and the errors of SQS.
+func readBody(r *http.Request, memory *server.Account, authenticate func(body []byte) error) ([]byte, error) {
 	if r.ContentLength > bodyMax {
 		return nil, refuseLarge(r)
 	}
 	if r.ContentLength < 0 {
 		return nil, malformed.errorf("The request must have a Content-Length of at most %d bytes.", bodyMax)
 	}
-	body, err := frontend.ReadBody(r, memory, authenticate)
+	body, err := server.ReadBody(r, memory, authenticate)
 	switch {
-	case err == frontend.ErrNoMemory: // errors.Is would match any CodeThrottled
+	case err == server.ErrNoMemory: // errors.Is would match any CodeThrottled
 		return nil, unavailable.errorf("The broker is temporarily short of request memory: try again.")
-	case errors.Is(err, frontend.ErrIncompleteBody):
+	case errors.Is(err, server.ErrIncompleteBody):
 		return nil, malformed.errorf("The request cannot be read: %v", err)
 	}
 	return body, err

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // askingListener has connections of which nobody knows who is at the other end.
@@ -41,7 +41,7 @@ func (allSign) Signature(_ context.Context, _, name string, _ func(string) bool)
 // serveStrangers serves callers who have to sign their requests.
 func serveStrangers(t *testing.T, s *Server) *httptest.Server {
 	srv := httptest.NewUnstartedServer(s)
-	srv.Listener, srv.Config.ConnContext = s.front.Conns.Listener(askingListener{srv.Listener}), frontend.WithConn
+	srv.Listener, srv.Config.ConnContext = s.front.Conns.Listener(askingListener{srv.Listener}), server.WithConn
 	srv.Start()
 	t.Cleanup(srv.Close)
 	return srv
@@ -107,10 +107,10 @@ func TestSlowStrangers(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	if !s.front.Memory.TryAcquire(frontend.DefaultRequestBytes) {
+	if !s.front.Memory.TryAcquire(server.DefaultRequestBytes) {
 		t.Error("strangers use the memory of known callers")
 	} else {
-		s.front.Memory.Release(frontend.DefaultRequestBytes)
+		s.front.Memory.Release(server.DefaultRequestBytes)
 	}
 
 	signed(t, srv, "SendMessage", `{"QueueUrl":"jobs","MessageBody":"`+strings.Repeat("a", 500<<10)+`"}`)
@@ -134,11 +134,11 @@ func TestSlowCallers(t *testing.T) {
 		done <- err
 	}()
 	_, _ = to.Write([]byte("a")) // returns when the byte has been read
-	if !b.TryAcquire(frontend.DefaultRequestBytes - frontend.BodyStep) {
+	if !b.TryAcquire(server.DefaultRequestBytes - server.BodyStep) {
 		t.Fatal("one byte holds more than the first step")
 	}
-	_, _ = to.Write(make([]byte, frontend.BodyStep-1))
-	if err := <-done; !unavailable.is(err) || !b.TryAcquire(frontend.BodyStep) {
+	_, _ = to.Write(make([]byte, server.BodyStep-1))
+	if err := <-done; !unavailable.is(err) || !b.TryAcquire(server.BodyStep) {
 		t.Errorf("without room for the rest: %v", err)
 	}
 }

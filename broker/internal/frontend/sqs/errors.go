@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/sigv4"
+	"github.com/flotilla-log/flotilla/broker/internal/server/sigv4"
 )
 
 // kind is an error of SQS. JSON clients get its shape, and in a header its code; Query clients get the code.

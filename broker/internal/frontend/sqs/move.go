@@ -11,8 +11,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/queueadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // A move task sends dead letters back. The broker that was asked to start one carries it out. All brokers know of the
@@ -227,7 +227,7 @@ func (m *mover) run(ctx context.Context) {
 			told = time.Now()
 		}
 		if m.task.Status == moveRunning {
-			frontend.Pause(ctx, time.Until(next))
+			server.Pause(ctx, time.Until(next))
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // revocable has sessions that end with a context.
@@ -90,7 +90,7 @@ func TestMoveEndsWithItsCertificate(t *testing.T) {
 	defer s.Stop(t.Context())
 	srv := httptest.NewUnstartedServer(s)
 	srv.Config.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
-		return frontend.WithConn(ctx, certified{unknownConn{nc}, session})
+		return server.WithConn(ctx, certified{unknownConn{nc}, session})
 	}
 	srv.Start()
 	defer srv.Close()

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // origin chooses the scheme and host of queue URLs.
@@ -43,7 +43,7 @@ func (o origin) of(r *http.Request, overTLS bool) string {
 		return o.public
 	}
 	first, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Proto"), ",") // the hop nearest to the client
-	if overTLS || strings.EqualFold(strings.TrimSpace(first), "https") && frontend.FromProxy(r, o.proxies) {
+	if overTLS || strings.EqualFold(strings.TrimSpace(first), "https") && server.FromProxy(r, o.proxies) {
 		return "https://" + r.Host
 	}
 	return "http://" + r.Host

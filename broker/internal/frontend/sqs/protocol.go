@@ -5,11 +5,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // Protocol is the entry for the registry.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: "sqs", Title: "SQS", Listener: Listener,
 	AddrUsage: "listen address for Amazon SQS clients; empty: disabled",
 	Flags: func(fs *pflag.FlagSet) {
@@ -19,7 +19,7 @@ var Protocol = &frontend.Protocol{
 		fs.String("sqs-http-proxies", "",
 			"comma-separated addresses or CIDR networks of HTTP proxies whose X-Forwarded-Proto applies to SQS queue URLs")
 	},
-	Start: func(front *frontend.Server, h frontend.Host) error {
+	Start: func(front *server.Server, h server.Host) error {
 		encrypted, err := h.Flags.GetBool("sqs-disks-encrypted")
 		o, invalid := parseOrigin(h.Flags.Lookup("sqs-public-url").Value.String(),
 			h.Flags.Lookup("sqs-http-proxies").Value.String())

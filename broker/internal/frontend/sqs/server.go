@@ -13,8 +13,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/sigv4"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/sigv4"
 )
 
 // Listener is the name of the listener, for permissions and the audit log.
@@ -42,23 +42,23 @@ type Options struct {
 // Server answers the SDKs. Serve runs it, Stop ends it; each is called once.
 type Server struct {
 	opts   Options
-	front  *frontend.Server
+	front  *server.Server
 	origin origin
 }
 
 // New makes a server that runs on its own, outside a broker.
 func New(access api.Access, opts Options) *Server {
-	return newServer(frontend.NewServer(frontend.Config{
+	return newServer(server.NewServer(server.Config{
 		Name: Protocol.Name, Access: access, Logins: opts.Logins, OnRequest: opts.OnRequest, Logger: opts.Logger,
 	}), opts)
 }
 
-func newServer(front *frontend.Server, opts Options) *Server {
+func newServer(front *server.Server, opts Options) *Server {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
 	s := &Server{opts: opts, front: front}
-	front.HandleHTTP(frontend.HTTP{Handler: s, NotReady: s.respond, ReadTimeout: readTimeout, WriteTimeout: writeTimeout})
+	front.HandleHTTP(server.HTTP{Handler: s, NotReady: s.respond, ReadTimeout: readTimeout, WriteTimeout: writeTimeout})
 	return s
 }
 
@@ -109,7 +109,7 @@ func (s *Server) respond(w http.ResponseWriter, r *http.Request, refusal error) 
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
-	defer delivery.Sending(frontend.ConnOf(r))()
+	defer delivery.Sending(server.ConnOf(r))()
 	_, _ = w.Write(body) // fails if the client has left
 }
 
@@ -130,13 +130,13 @@ func (s *Server) answer(r *http.Request, refusal error) (p protocol, name string
 	}
 	var who api.Caller
 	var session api.Session
-	memory := frontend.Account{Budget: s.front.Memory}
+	memory := server.Account{Budget: s.front.Memory}
 	defer memory.Close()
 	body, err := readBody(r, &memory, func(body []byte) (err error) {
 		if who, session, err = sigv4.Admit(s.front, Listener, "sqs", r, body); err != nil {
 			return err
 		}
-		return frontend.AdmitTenant(frontend.ConnOf(r), who.Principal)
+		return server.AdmitTenant(server.ConnOf(r), who.Principal)
 	})
 	if err != nil {
 		return p, target, nil, err
@@ -166,7 +166,7 @@ func (s *Server) answer(r *http.Request, refusal error) (p protocol, name string
 	}
 	began := time.Now()
 	c := s.newCall(r, who, session, s.opts.Now())
-	if err = frontend.Throttle(ctx, c, a.uses); err == nil {
+	if err = server.Throttle(ctx, c, a.uses); err == nil {
 		result, err = a.run(ctx, c, p.decode)
 	}
 	s.front.OnRequest(name, time.Since(began))

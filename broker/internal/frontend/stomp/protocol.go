@@ -5,29 +5,29 @@ package stomp
 import (
 	"github.com/spf13/pflag"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/wsconn"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/wsconn"
 )
 
 // Protocol is the entry for the registry.
-var Protocol = &frontend.Protocol{
+var Protocol = &server.Protocol{
 	Name: "stomp", Title: "STOMP", Listener: "STOMP",
 	Flags: func(fs *pflag.FlagSet) { wsconn.OriginsFlag(fs, "stomp") },
 	Start: start,
 }
 
-func start(front *frontend.Server, h frontend.Host) error {
+func start(front *server.Server, h server.Host) error {
 	acceptor, err := wsconn.NewAcceptor(front, h, "v12.stomp", "v11.stomp", "v10.stomp", "stomp")
 	if err != nil {
 		return err
 	}
-	server := jms.NewServer(front, h)
-	acceptor.Text, front.Clients = true, server.Clients
-	front.HandleTCP(func(nc *frontend.Client) {
+	srv := jms.NewServer(front, h)
+	acceptor.Text, front.Clients = true, srv.Clients
+	front.HandleTCP(func(nc *server.Client) {
 		if stream, err := acceptor.Accept(nc); err == nil {
 			defer stream.Finish()
-			newConn(server, server.Accept(nc, stream), h.Now).serve()
+			newConn(srv, srv.Accept(nc, stream), h.Now).serve()
 		}
 	})
 	return nil

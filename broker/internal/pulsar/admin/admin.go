@@ -10,8 +10,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -23,16 +23,16 @@ type Service struct {
 	// BatchBytes is max.message.bytes of a new topic.
 	BatchBytes int
 
-	front *frontend.Server
-	host  frontend.Host
+	front *server.Server
+	host  server.Host
 }
 
 // New returns the service of a listener.
-func New(front *frontend.Server, host frontend.Host) *Service {
+func New(front *server.Server, host server.Host) *Service {
 	return &Service{min(batchBytes, host.MaxMessageBytes), front, host}
 }
 
-// Enter returns the caller's broker if the caller may use the tenant, and the principal for frontend.AdmitTenant.
+// Enter returns the caller's broker if the caller may use the tenant, and the principal for server.AdmitTenant.
 func (s *Service) Enter(ctx context.Context, caller api.Caller, tenant string) (api.Broker, api.Principal, error) {
 	b := s.front.Access(caller)
 	_, err := s.enter(ctx, b, tenant)

@@ -1,0 +1,85 @@
+package server
+
+import (
+	"maps"
+	"net"
+	"sync"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+// idleSharesMax is how many shares of users are added before the idle ones are dropped. Certificates and tokens can
+// name any number of users.
+const idleSharesMax = 4096
+
+// budgetShares is what a Budget has in common with the shares of its tenants and users.
+type budgetShares struct {
+	whole   *Budget
+	warning *pool.Warning
+
+	mu      sync.Mutex
+	tenants map[tenancy.Key]*Budget
+	users   map[string]*Budget
+	added   int
+}
+
+// identified reports whether shares apply to a client. On an unsecured cluster, all clients are the same.
+func identified(who api.Principal) bool { return who != api.Anonymous && who != api.Principal{} }
+
+// ShareOf returns the part of the Budget that a user may fill: 7/8, within its tenant's 15/16. A user that is at its
+// share waits in its own line, so others pass it. Bytes must be released to the Budget that they were taken from.
+func (b *Budget) ShareOf(who api.Principal) *Budget {
+	s := b.shares
+	if !identified(who) {
+		return s.whole
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if share := s.users[who.Name]; share != nil {
+		return share
+	}
+	s.added++
+	if s.added%idleSharesMax == 0 {
+		maps.DeleteFunc(s.users, func(_ string, share *Budget) bool { return share.used.Load() == 0 })
+	}
+	k := tenancy.Of(who.Name)
+	if s.tenants[k] == nil {
+		s.tenants[k] = s.whole.divide(pool.TenantFactor)
+	}
+	share := s.tenants[k].divide(pool.UserFactor)
+	share.user = tenancy.LoginName(who.Name)
+	s.users[who.Name] = share
+	return share
+}
+
+func (b *Budget) divide(factor int64) *Budget {
+	whole := b.shares.whole.size
+	share := newBudget(whole-whole/(factor+1), b.shares)
+	share.parent = b
+	return share
+}
+
+// For returns the share of the user who has last authenticated on a connection.
+func (b *Budget) For(nc net.Conn) *Budget { return b.ShareOf(userOf(nc)) }
+
+func userOf(nc net.Conn) api.Principal {
+	c := ownConn(nc)
+	if c == nil {
+		return api.Principal{}
+	}
+	if who := c.user.Load(); who != nil {
+		return *who
+	}
+	session, _ := c.Session() // after a failed handshake, there is no user
+	return session.Principal
+}
+
+// UseShareOf moves an Account that holds nothing to the share of a connection's user. It is not safe for concurrent
+// use.
+func (a *Account) UseShareOf(nc net.Conn) {
+	if a.Held() == 0 {
+		a.Budget = a.Budget.For(nc)
+	}
+}

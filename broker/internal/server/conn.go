@@ -1,0 +1,193 @@
+package server
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
+	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/proto/tlsio"
+)
+
+// Conns limits and tracks the open connections of a server.
+type Conns struct {
+	// OnClose is called after a connection has been closed and removed. It may be nil.
+	OnClose func(remote net.Addr)
+
+	limited         bool // see Server.Limited
+	shares          connShares
+	warning         *pool.Warning
+	slots           chan struct{}
+	unauthenticated *preauth.Limiter
+	byAddr          sync.Map // net.Addr -> *Conn
+	connectTenant   func(tenancy.Key) (release func(), err error)
+}
+
+// NewConns returns an empty set with room for limit connections.
+func NewConns(limit int, unauthenticated *preauth.Limiter) *Conns {
+	return &Conns{slots: make(chan struct{}, limit), unauthenticated: unauthenticated}
+}
+
+// SetLimit replaces the limit. It is for a protocol's Start, before any connection is accepted.
+func (cs *Conns) SetLimit(limit int) { cs.slots = make(chan struct{}, limit) }
+
+// Len is the number of open connections.
+func (cs *Conns) Len() int { return len(cs.slots) }
+
+// Find returns the open connection whose RemoteAddr returned remote, or nil. It compares identity, because two clients
+// behind proxies can have the same host and port.
+func (cs *Conns) Find(remote net.Addr) *Conn {
+	found, _ := cs.byAddr.Load(remote)
+	c, _ := found.(*Conn)
+	return c
+}
+
+// Listener adds the connections of l to the set. While the set is full, Accept waits.
+func (cs *Conns) Listener(l net.Listener) net.Listener {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &limitedListener{l, cs, ctx.Done(), cancel}
+}
+
+type limitedListener struct {
+	net.Listener
+	conns  *Conns
+	closed <-chan struct{}
+	cancel func()
+}
+
+func (l *limitedListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	if l.conns.Len() == cap(l.conns.slots) {
+		l.conns.warning.Log()
+	}
+	select {
+	case l.conns.slots <- struct{}{}:
+	case <-l.closed:
+		_ = nc.Close()
+		return nil, net.ErrClosed
+	}
+	c := &Conn{Conn: nc, conns: l.conns, remote: nc.RemoteAddr()}
+	c.session = sync.OnceValues(c.handshake)
+	if _, authenticates := nc.(api.Conn); authenticates {
+		c.pending = l.conns.unauthenticated.Enter(c)
+	} else {
+		c.known.Store(true)
+	}
+	l.conns.byAddr.Store(c.remote, c)
+	return c, nil
+}
+
+func (l *limitedListener) Close() error {
+	l.cancel()
+	return l.Listener.Close()
+}
+
+// Conn is an accepted connection. What it reads counts against the limit for unauthenticated clients, until Session
+// finds a principal or Known is called.
+type Conn struct {
+	net.Conn
+	conns         *Conns
+	remote        net.Addr
+	session       func() (api.Session, error)
+	pending       *preauth.Entry
+	known, closed atomic.Bool
+	readsStopped  atomic.Bool
+	tenants       tenantSlots
+	user          atomic.Pointer[api.Principal] // the last one that AdmitTenant accepted
+}
+
+// RemoteAddr is the client's address, also behind a trusted proxy.
+func (c *Conn) RemoteAddr() net.Addr { return c.remote }
+
+// Read implements net.Conn.
+func (c *Conn) Read(b []byte) (int, error) {
+	if c.readsStopped.Load() {
+		return 0, net.ErrClosed
+	}
+	n, err := c.Conn.Read(b)
+	if !c.known.Load() {
+		c.pending.Received(n)
+	}
+	if err != nil && c.readsStopped.Load() {
+		err = net.ErrClosed
+	}
+	return n, err
+}
+
+// Session implements api.Conn.
+func (c *Conn) Session() (api.Session, error) { return c.session() }
+
+func (c *Conn) handshake() (api.Session, error) {
+	s, err := api.SessionOf(c.Conn)
+	if err == nil && s.Principal != (api.Principal{}) {
+		c.Known()
+	}
+	return s, err
+}
+
+// Known implements api.Conn.
+func (c *Conn) Known() {
+	if !c.known.Swap(true) {
+		c.pending.Leave()
+		c.Conn.(api.Conn).Known()
+	}
+}
+
+// authenticated waits for the TLS handshake, and reports whether the client has proved its identity or need not.
+func (c *Conn) authenticated() bool {
+	_, err := c.Session()
+	return err == nil && c.known.Load()
+}
+
+// Close implements net.Conn.
+func (c *Conn) Close() error {
+	c.pending.Leave()
+	err := c.Conn.Close()
+	if !c.closed.Swap(true) {
+		c.tenants.release()
+		c.conns.byAddr.CompareAndDelete(c.remote, c)
+		if c.conns.OnClose != nil {
+			c.conns.OnClose(c.remote)
+		}
+		<-c.conns.slots
+	}
+	return err
+}
+
+// WriteBuffers writes with one writev call on a plain connection, and in full records with TLS.
+func WriteBuffers(nc net.Conn, buffers net.Buffers) error {
+	if tcp := plainSocket(nc); tcp != nil {
+		nc = tcp
+	} else if c, ok := nc.(*Conn); ok {
+		nc = c.Conn
+	}
+	return tlsio.WriteBuffers(nc, buffers)
+}
+
+// plainSocket returns the socket below nc if writes reach it unchanged, and otherwise nil.
+func plainSocket(nc net.Conn) *net.TCPConn {
+	switch c := nc.(type) {
+	case *Conn:
+		return plainSocket(c.Conn)
+	case *proxiedConn:
+		return plainSocket(c.Conn)
+	case *net.TCPConn:
+		return c
+	}
+	return nil
+}
+
+// HostOf returns a client's address without the port.
+func HostOf(addr string) string {
+	if host, _, err := net.SplitHostPort(addr); err == nil {
+		return host
+	}
+	return addr
+}

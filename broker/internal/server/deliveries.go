@@ -1,0 +1,80 @@
+package server
+
+import (
+	"context"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
+)
+
+const (
+	// receiveBytes is what a receive returns by default.
+	receiveBytes = 1 << 20
+	// deliveryWait is how long a short poll waits for memory before it returns no messages.
+	deliveryWait = 10 * time.Second
+)
+
+// Deliveries bounds the queue messages that have been read for the clients of a protocol, and that no other budget
+// counts yet. It is nil on a server that is not limited.
+type Deliveries struct {
+	budget *Budget
+	// recent is a decaying maximum of the sizes of receives. One message can be larger than a receive asks for.
+	recent atomic.Int64
+}
+
+// Delivery is the memory of one receive. It belongs to one goroutine. Close and Sending may be called on nil.
+type Delivery struct {
+	of          *Deliveries
+	asked, held int64
+}
+
+// Size is the memory that all receives share, in bytes.
+func (ds *Deliveries) Size() int64 { return ds.budget.size }
+
+// Begin returns the context for a receive of up to maxBytes, or of the default size for 0.
+func (ds *Deliveries) Begin(ctx context.Context, maxBytes int) (context.Context, *Delivery) {
+	if ds == nil {
+		return ctx, nil
+	}
+	d := &Delivery{of: ds, asked: max(int64(maxBytes), receiveBytes)}
+	return memlimit.WithGate(ctx, d), d
+}
+
+// Enter implements memlimit.Gate.
+func (d *Delivery) Enter(ctx context.Context, wait time.Duration) bool {
+	d.Close()
+	n := d.of.budget.Clamp(max(d.asked, d.of.recent.Load()))
+	if d.of.budget.Reserve(ctx, n, max(wait, deliveryWait)) != nil {
+		return false
+	}
+	d.held = n
+	return true
+}
+
+// Leave implements memlimit.Gate.
+func (d *Delivery) Leave(bytes int64) {
+	if bytes > 0 {
+		d.of.recent.Store(max(bytes, d.of.recent.Load()/16*15)) // a lost update only delays the estimate
+	}
+	if unused := d.held - bytes; unused > 0 {
+		d.of.budget.Release(unused)
+		d.held = bytes
+	}
+}
+
+// Sending disconnects a client that is slow to read its messages while others wait.
+func (d *Delivery) Sending(conn io.Closer) (sent func()) {
+	if d == nil || d.held == 0 {
+		return func() {}
+	}
+	return d.of.budget.Evict(conn, TransferTime(d.held))
+}
+
+// Close returns the memory. It may be called repeatedly.
+func (d *Delivery) Close() {
+	if d != nil {
+		d.Leave(0)
+	}
+}

@@ -1,0 +1,73 @@
+package server
+
+import (
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+var (
+	greedy    = api.Principal{Type: "User", Name: "greedy"}
+	colleague = api.Principal{Type: "User", Name: "colleague"}
+	neighbor  = api.Principal{Type: "User", Name: tenancy.NewKey("other").Qualify("app")}
+)
+
+func TestOthersPassAUserAtItsShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(160)
+		var evicted atomic.Bool
+		defer b.ShareOf(greedy).Evict(closeFunc(func() { evicted.Store(true) }), time.Second)()
+		defer b.ShareOf(neighbor).Evict(closeFunc(func() { t.Error("another tenant was evicted") }), time.Second)()
+		held := map[api.Principal]int64{greedy: 140, colleague: 10, neighbor: 10}
+		for _, who := range []api.Principal{greedy, colleague, neighbor} {
+			if !b.ShareOf(who).TryAcquire(held[who]) {
+				t.Fatalf("%s has to wait", who)
+			}
+			if who != neighbor {
+				go func() {
+					if b.ShareOf(who).Reserve(t.Context(), 1, 5*time.Second) == nil {
+						t.Errorf("%s exceeded a share", who)
+					}
+				}()
+				synctest.Wait()
+			}
+		}
+		time.Sleep(6 * time.Second)
+		for who, n := range held {
+			b.ShareOf(who).Release(n)
+		}
+		if !evicted.Load() || b.ShareOf(colleague).used.Load() != 0 || !b.ShareOf(api.Anonymous).TryAcquire(160) {
+			t.Errorf("evicted: %t; %d bytes are still held", evicted.Load(), b.used.Load())
+		}
+	})
+}
+
+func TestSharesOfConnections(t *testing.T) {
+	conns := NewConns(1024, nil)
+	var open []*Conn
+	fill := func(who api.Principal) int {
+		for n := 0; ; n++ {
+			nc, _ := net.Pipe()
+			c := &Conn{Conn: nc, conns: conns}
+			conns.slots <- struct{}{}
+			if err := AdmitTenant(c, who); err != nil {
+				_ = c.Close()
+				return n
+			}
+			open = append(open, c)
+		}
+	}
+	for range 2 {
+		if got := [3]int{fill(greedy), fill(colleague), fill(neighbor)}; got != [3]int{896, 64, 56} {
+			t.Errorf("admitted: %v", got)
+		}
+		for _, c := range open {
+			_ = c.Close()
+		}
+	}
+}
