@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/flotilla-log/flotilla/broker/internal/protocols"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 )
 
 // SetClientHost replaces the host in the listen address of every enabled protocol. It does not change KafkaListeners
 // or the listeners for other brokers.
 func (c *Config) SetClientHost(host string) error {
-	for _, p := range protocols.All {
+	for _, p := range frontend.All {
 		addr, _ := c.option(p.AddrOption())
 		if addr == "" {
 			continue

@@ -19,12 +19,12 @@ import (
 	"github.com/flotilla-log/flotilla/broker/auth"
 	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
-	"github.com/flotilla-log/flotilla/broker/internal/protocols"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/secure"
@@ -443,7 +443,7 @@ func (c *Config) Validate() error {
 	add(validHostPort(c.PeerAddr), badAddr, "peer", c.PeerAddr)
 	add(validHostPort(c.GossipAddr), badAddr, "gossip", c.GossipAddr)
 	add(c.HealthAddr == "" || validHostPort(c.HealthAddr), badAddr, "health", c.HealthAddr)
-	for _, p := range protocols.All {
+	for _, p := range frontend.All {
 		addr, _ := c.option(p.AddrOption())
 		add(addr == "" || validHostPort(addr), badAddr, p.Title, addr)
 	}

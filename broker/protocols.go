@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
-	"github.com/flotilla-log/flotilla/broker/internal/protocols"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
@@ -22,7 +22,7 @@ import (
 func ProtocolFlags() *pflag.FlagSet {
 	fs := pflag.NewFlagSet("protocols", pflag.ContinueOnError)
 	fs.SortFlags = false
-	for _, p := range protocols.All {
+	for _, p := range frontend.All {
 		fs.AddFlagSet(p.FlagSet())
 	}
 	return fs
@@ -93,7 +93,7 @@ type listener struct {
 
 // listeners returns the enabled listeners, in the order of the registry.
 func (c *Config) listeners() (all []listener) {
-	for _, p := range protocols.All {
+	for _, p := range frontend.All {
 		l := listener{protocol: p, name: p.Listener}
 		l.addr, _ = c.option(p.AddrOption())
 		l.advertised, _ = c.option("advertise-" + p.Name + "-addr")
@@ -145,7 +145,7 @@ func (c *Config) UseDevPorts(base, n int) (err error) {
 	}
 	first, next := n*devFirstStep, devSecondBlock+n*devSecondStep
 	c.PeerAddr, c.GossipAddr = at(first+1), at(first+2)
-	for _, p := range protocols.All {
+	for _, p := range frontend.All {
 		offset, ok := devFirstBlock[p.Name]
 		if offset += first; !ok {
 			offset, next = next, next+1
@@ -161,7 +161,7 @@ func (c *Config) UseDevPorts(base, n int) (err error) {
 // ReadyLine lists the addresses of started brokers by protocol: "ready grpc=A,B kafka=C,D".
 func ReadyLine(brokers ...*Broker) string {
 	line := "ready"
-	for _, p := range protocols.All {
+	for _, p := range frontend.All {
 		var addrs []string
 		for _, b := range brokers {
 			if addr := b.Addr(p.Name); addr != "" {

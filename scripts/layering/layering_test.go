@@ -207,7 +207,7 @@ var rules = []rule{
 	{of: "broker/internal/server/preauth"},
 	{of: "broker/internal/storageapi"},
 	{of: "broker/internal/base/memlimit"},
-	{of: "broker/internal/protocols", may: []string{frontend + "/..."}},
+	{of: "broker/internal/frontend", may: []string{frontend + "/..."}},
 	// Released names forward to the front ends.
 	{of: "broker/console", may: []string{frontend + "/console", "broker/api"}},
 	{of: "broker/grpcapi", may: []string{frontend + "/grpcapi", "broker/api"}},

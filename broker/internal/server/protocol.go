@@ -1,6 +1,6 @@
 // Package server is the server on which all client protocols run. Each protocol is a package below this one.
 //
-// A protocol declares itself with a Protocol, and has one line in package protocols. The broker gives it a Server, on
+// A protocol declares itself with a Protocol, and has one line in package frontend. The broker gives it a Server, on
 // which it installs a handler with HandleTCP, HandleHTTP or grpcdoor.Handle. The Server accepts and limits
 // connections, applies the readiness gate, recovers panics and shuts down. Package linetest is a complete example.
 package server

@@ -22,13 +22,13 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
-	"github.com/flotilla-log/flotilla/broker/internal/protocols"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
 )
 
 // This is the registry line.
-func init() { protocols.All = append(protocols.All, Protocol) }
+func init() { frontend.All = append(frontend.All, Protocol) }
 
 func must(t *testing.T, errs ...error) {
 	t.Helper()

@@ -1,5 +1,5 @@
-// Package protocols is the registry of front ends.
-package protocols
+// Package frontend is the registry of front ends.
+package frontend
 
 import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp"
