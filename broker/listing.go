@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/listing"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/listing"
 )
 
 var _ listing.Operations = (*Broker)(nil)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/listing"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/listing"
 )
 
 // paged has two pages, and the caller may see nothing of the first.

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 )
 
 // opCommit is a commit from outside the group.

@@ -2,7 +2,7 @@ package topics
 
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/listing"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/listing"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 

@@ -69,7 +69,7 @@ const mqtt = "broker/internal/mqtt"
 const pulsar = "broker/internal/pulsar"
 
 // listing pages through topics and subscriptions. All packages of the broker may import it.
-const listing = "broker/internal/listing"
+const listing = "broker/internal/ops/listing"
 
 // objectstore is the interface to the bucket, with its implementations.
 const objectstore = "broker/internal/objectstore"
@@ -87,7 +87,7 @@ var platform = []string{
 	frontend + "/wsconn",
 	mq + "/selector",
 	"broker/internal/queueadmin",
-	"broker/internal/anywhere",
+	"broker/internal/ops/anywhere",
 	"broker/internal/streams",
 	"broker/internal/load/hotspots",
 	"broker/internal/keyapi",
@@ -122,7 +122,7 @@ var rules = []rule{
 	{of: pools + "/..."},
 	{of: catalog, may: []string{"broker/api"}},
 	{of: shards, may: []string{"broker/api", "proto/record"}},
-	{of: "broker/internal/streams", may: []string{"broker/api", "broker/internal/anywhere", "proto/record", operations,
+	{of: "broker/internal/streams", may: []string{"broker/api", "broker/internal/ops/anywhere", "proto/record", operations,
 		"broker/internal/base/memlimit"}},
 	{of: "broker/internal/streams/reshard", may: slices.Concat(below, []string{"broker/route"})},
 	{of: "broker/internal/load", may: []string{"broker/api"}},
@@ -143,7 +143,7 @@ var rules = []rule{
 		"broker/service"})},
 	{of: mqtt, may: []string{"broker/api", "broker/wire", "proto/record", operations}},
 	{of: mqtt + "/filter"},
-	{of: mqtt + "/...", may: slices.Concat(below, []string{mqtt + "/...", "broker/internal/anywhere", "broker/route",
+	{of: mqtt + "/...", may: slices.Concat(below, []string{mqtt + "/...", "broker/internal/ops/anywhere", "broker/route",
 		"broker/service", "broker/wire", "partition/rounds", "raftlog"})},
 	{of: registry + "/payloads"},
 	{of: registry + "/validate", may: slices.Concat(below, []string{registry + "/store", registry + "/payloads"})},
@@ -180,7 +180,7 @@ var rules = []rule{
 
 	// The broker's interface is plain Go types, and its front ends are adapters on that which never import one another.
 	{of: "broker/api/...", may: []string{"broker/api/...", "proto/record/..."}},
-	{of: "broker/internal/anywhere", may: []string{"broker/api/...", "proto/record/..."}},
+	{of: "broker/internal/ops/anywhere", may: []string{"broker/api/...", "proto/record/..."}},
 	{of: "broker/internal/queueadmin", may: []string{"broker/api/...", "proto/record/..."}},
 	{of: mq, may: []string{"broker/api/...", "proto/record/...", "proto/feature", mq + "/selector"}},
 	{of: mq + "/...", may: slices.Concat(below, []string{mq + "/...", "broker/queue", "broker/queues", "broker/route",
@@ -243,13 +243,13 @@ var rules = []rule{
 		[]string{"broker/route", "broker/service", "broker/group", "broker/txn"})},
 	{of: "broker/internal/keyapi", may: []string{"broker/api", "proto/record", operations}},
 	{of: "broker/internal/keys", may: slices.Concat(below,
-		[]string{"broker/internal/keyapi", "broker/internal/anywhere", "broker/internal/base/memlimit", "broker/route"})},
+		[]string{"broker/internal/keyapi", "broker/internal/ops/anywhere", "broker/internal/base/memlimit", "broker/route"})},
 	{of: "broker/internal/base/linger"},
 	{of: "broker/records/...", may: slices.Concat(below, []string{"broker/internal/base/linger"},
-		[]string{"broker/internal/anywhere", "broker/internal/base/memlimit", "broker/route", "partition/transport"})},
+		[]string{"broker/internal/ops/anywhere", "broker/internal/base/memlimit", "broker/route", "partition/transport"})},
 	{of: "broker/topics/...", may: slices.Concat(below,
 		[]string{"broker/route", "broker/coordinators", "broker/controller", "partition/rounds", mq})},
-	{of: "broker/groups/...", may: slices.Concat(below, []string{"broker/internal/anywhere"},
+	{of: "broker/groups/...", may: slices.Concat(below, []string{"broker/internal/ops/anywhere"},
 		[]string{"broker/route", "broker/coordinators", "broker/service", "broker/group", "broker/metrics"})},
 	{of: "broker/transactions/...", may: slices.Concat(below,
 		[]string{"broker/route", "broker/coordinators", "broker/service", "broker/group", "broker/txn"})},

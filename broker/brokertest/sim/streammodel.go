@@ -3,7 +3,7 @@ package sim
 import (
 	"fmt"
 
-	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
 )
 

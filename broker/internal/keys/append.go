@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
 	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"

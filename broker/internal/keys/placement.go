@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"

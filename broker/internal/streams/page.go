@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 

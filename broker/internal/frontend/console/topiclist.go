@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/listing"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/listing"
 )
 
 // topicsOffered bounds the topics in a menu. The others are reached from the list of topics.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/flotilla-log/flotilla/broker/internal/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/listing"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 )
 
