@@ -27,7 +27,7 @@ import (
 	"github.com/xdg-go/scram"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/importedhash"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/importedhash"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/xdg-go/scram"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/importedhash"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/importedhash"
 )
 
 func TestImportedHashNeedsThePassword(t *testing.T) {

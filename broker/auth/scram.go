@@ -10,7 +10,7 @@ import (
 	"github.com/xdg-go/scram"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/importedhash"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/importedhash"
 )
 
 // challenge is a login by SCRAM.

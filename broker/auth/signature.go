@@ -7,7 +7,7 @@ import (
 	"encoding/base64"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/importedhash"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/importedhash"
 )
 
 // secretKeyText keeps secret keys apart from whatever else is made of a ServerKey.

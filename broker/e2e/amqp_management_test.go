@@ -23,7 +23,7 @@ func withManagement(cfg *broker.Config) {
 }
 
 func rabbitExport(t *testing.T) string {
-	text, err := os.ReadFile("../internal/mqadmin/testdata/rabbitmq-4.2.json")
+	text, err := os.ReadFile("../internal/mq/mqadmin/testdata/rabbitmq-4.2.json")
 	if err != nil {
 		t.Fatal(err)
 	}

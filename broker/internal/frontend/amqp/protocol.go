@@ -12,7 +12,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // RabbitMQ's addresses. Their parts are percent-encoded.

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // The number of fields in the properties, and the position of absolute-expiry-time.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 func section(d codec.Descriptor, v any) []byte { return d.Append(nil, v) }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // creditMax limits the messages of one link that have no outcome yet.

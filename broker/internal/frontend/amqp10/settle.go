@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 var outcomeOf = [...]codec.Value{

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // The capabilities of a shared subscription, and of one whose name does not belong to a client ID.

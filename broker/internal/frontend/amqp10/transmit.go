@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // transferOverhead is the most that a transfer frame adds to its payload, in bytes.

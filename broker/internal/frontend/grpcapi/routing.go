@@ -7,7 +7,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 func (c *conn) acknowledge(ack *codec.MessageAck) (err error) {

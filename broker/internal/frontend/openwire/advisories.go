@@ -4,9 +4,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // The Java client refuses to send to a temporary destination of which no advisory has told it. The broker announces a

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // scratchMax is the size of the largest encoding buffer that a connection keeps.

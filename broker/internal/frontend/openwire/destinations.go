@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // compositeMax limits the parts of a composite destination.

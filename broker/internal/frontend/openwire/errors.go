@@ -3,8 +3,8 @@ package openwire
 import (
 	"cmp"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // exceptionClasses are the only classes that the broker names. Clients for Jakarta Messaging translate "javax".

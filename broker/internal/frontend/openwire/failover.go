@@ -3,8 +3,8 @@ package openwire
 import (
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // firstDeathQueue is the property that names the queue from which a dead letter came.

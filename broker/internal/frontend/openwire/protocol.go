@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"io"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // windowOverhead is what the client charges to a producer's window for a message, besides content and properties.

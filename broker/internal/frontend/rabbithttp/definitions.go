@@ -6,7 +6,7 @@ import (
 	"mime"
 	"mime/multipart"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 )
 
 func exportDefinitions(q *request) (any, error) { return q.Export(q.ctx, q.vhost) }

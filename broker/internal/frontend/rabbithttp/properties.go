@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 )
 
 func textProperties(p *mq.Properties) map[string]*string {

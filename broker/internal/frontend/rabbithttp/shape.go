@@ -13,7 +13,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/regexlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 )
 
 const (

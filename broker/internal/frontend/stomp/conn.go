@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // idMax limits the IDs of subscriptions, transactions and receipts, in bytes.

@@ -3,8 +3,8 @@ package stomp
 import (
 	"strconv"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // The headers that RabbitMQ turns into queue arguments.

@@ -7,7 +7,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/selector"
 )
 

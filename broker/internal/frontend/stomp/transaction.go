@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // transaction lasts from BEGIN to COMMIT or ABORT. Its NACKs take effect after the commit.

@@ -1,6 +1,6 @@
 package codec
 
-import "github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+import "github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 
 // WireFormatInfo is the first command in each direction. Its Header is not transmitted.
 type WireFormatInfo struct {

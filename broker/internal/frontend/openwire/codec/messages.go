@@ -1,6 +1,6 @@
 package codec
 
-import "github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+import "github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 
 // The kinds of message.
 const (

@@ -1,6 +1,6 @@
 package codec
 
-import "github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
+import "github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 
 // The types of nested objects. In all of them the zero value stands for null.
 const (

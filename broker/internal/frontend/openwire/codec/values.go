@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/jms"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
 // Limits on a message's properties, and on a map or stream body.

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/importedhash"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/importedhash"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
