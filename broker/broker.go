@@ -43,7 +43,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/growth"
-	"github.com/flotilla-log/flotilla/broker/internal/keys"
+	"github.com/flotilla-log/flotilla/broker/internal/keys/keyservice"
 	"github.com/flotilla-log/flotilla/broker/internal/load/monitor"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/sessions"
@@ -123,7 +123,7 @@ type Broker struct {
 	mqttAPI
 	pulsarAPI
 	records      *records.Log
-	keys         *keys.Service
+	keys         *keyservice.Service
 	topics       *topics.Topics
 	coordinators *coordinators.Finder
 	groups       *groups.Groups

@@ -13,7 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/groups"
-	"github.com/flotilla-log/flotilla/broker/internal/keys"
+	"github.com/flotilla-log/flotilla/broker/internal/keys/keyservice"
 	"github.com/flotilla-log/flotilla/broker/internal/usage"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queues"
@@ -257,7 +257,7 @@ func (b *Broker) openServices(context.Context) error {
 		Rack: b.cfg.Rack, NoFollowerReads: b.cfg.NoFollowerReads, FetchedInRack: b.metrics.FetchedInRack,
 		ReadBytes: b.plan().Reads, ReadAheadBytes: int(b.plan().ReadAhead), Check: b.schemaCheck,
 	})
-	b.keys = keys.New(b.route, b.records, b.schemaCheck)
+	b.keys = keyservice.New(b.route, b.records, b.schemaCheck)
 	b.keysAPI = b.keys
 	b.queues = queues.New(b.route, queues.Config{Now: b.cfg.Seams.Now, Append: b.records.AppendAnywhere,
 		Guard: &b.logGuard, Sync: b.syncWithClock, OpenMax: b.cfg.Seams.QueueOpenMax, Believed: b.believedNow,

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -150,13 +150,13 @@ type forwardedKeys struct {
 	broker int
 }
 
-func (f forwardedKeys) read(ctx context.Context, key []byte, req keyapi.ReadRequest) (client.KeyPage, error) {
+func (f forwardedKeys) read(ctx context.Context, key []byte, req keys.ReadRequest) (client.KeyPage, error) {
 	b, err := f.streamBroker(f.broker)
 	if err != nil {
 		return client.KeyPage{}, err
 	}
 	req.Topic, req.Key = indexedTopic, key
-	page, err := keyapi.Read(ctx, b, req)
+	page, err := keys.Read(ctx, b, req)
 	out := client.KeyPage{More: page.More, Next: int64(page.Next), Pending: page.Pending}
 	for i := range page.Records {
 		out.Records = append(out.Records, keyRecord(&page.Records[i]))
@@ -165,7 +165,7 @@ func (f forwardedKeys) read(ctx context.Context, key []byte, req keyapi.ReadRequ
 }
 
 func (f forwardedKeys) Latest(ctx context.Context, key []byte) (*client.Record, error) {
-	page, err := f.read(ctx, key, keyapi.ReadRequest{})
+	page, err := f.read(ctx, key, keys.ReadRequest{})
 	if len(page.Records) == 0 {
 		return nil, cmp.Or(err, client.ErrKeyNotFound)
 	}
@@ -173,7 +173,7 @@ func (f forwardedKeys) Latest(ctx context.Context, key []byte) (*client.Record, 
 }
 
 func (f forwardedKeys) Read(ctx context.Context, key []byte, from int64, limit int) (client.KeyPage, error) {
-	return f.read(ctx, key, keyapi.ReadRequest{History: true, From: record.Offset(from), MaxRecords: limit})
+	return f.read(ctx, key, keys.ReadRequest{History: true, From: record.Offset(from), MaxRecords: limit})
 }
 
 func (f forwardedKeys) Append(ctx context.Context, key []byte, last int64, records ...*client.Record) (int64, error) {
@@ -181,12 +181,12 @@ func (f forwardedKeys) Append(ctx context.Context, key []byte, last int64, recor
 	if err != nil {
 		return 0, err
 	}
-	req := keyapi.AppendRequest{Ref: keyapi.Ref{Topic: indexedTopic, Key: key}, Last: new(record.Offset(last))}
+	req := keys.AppendRequest{Ref: keys.Ref{Topic: indexedTopic, Key: key}, Last: new(record.Offset(last))}
 	for _, x := range records {
 		req.Records = append(req.Records,
 			record.Record{Timestamp: time.Now().UnixMilli(), Value: x.Value, Headers: x.Headers})
 	}
-	res, err := keyapi.Append(ctx, b, req)
+	res, err := keys.Append(ctx, b, req)
 	if anywhere.OutcomeUnknown(err) {
 		return 0, client.ErrOutcomeUnknown
 	}

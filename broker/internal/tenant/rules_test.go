@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/load/hotspots"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
@@ -166,7 +166,7 @@ func signature(t *testing.T, op *ops.Op) []reflect.Type {
 		mq.Finder
 		listing.Operations
 		hotspots.Operations
-		keyapi.Operations
+		keys.Operations
 		shard.Operations
 		pulsar.Operations
 		mqadmin.Checker

@@ -2,7 +2,7 @@ package tenant
 
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/listing"
@@ -65,9 +65,9 @@ func (t *translator) topics(value any) bool {
 	case *api.AlterTopicRequest:
 		t.name(&v.Name)
 		t.settings(&v.Set)
-	case *keyapi.ReadRequest:
+	case *keys.ReadRequest:
 		t.name(&v.Topic)
-	case *keyapi.AppendRequest:
+	case *keys.AppendRequest:
 		t.name(&v.Topic)
 	case *shard.DescribeRequest:
 		t.name(&v.Name)

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -21,8 +21,8 @@ type keysService struct {
 
 func (s *keysService) ReadKey(ctx context.Context, req *pb.ReadKeyRequest) (*pb.ReadKeyResponse, error) {
 	for {
-		page, err := keyapi.Read(ctx, brokerOf(ctx), keyapi.ReadRequest{
-			Ref:     keyapi.Ref{Topic: req.Topic, Key: req.Key, Partition: req.Partition, LeaderOnly: req.LeaderOnly},
+		page, err := keys.Read(ctx, brokerOf(ctx), keys.ReadRequest{
+			Ref:     keys.Ref{Topic: req.Topic, Key: req.Key, Partition: req.Partition, LeaderOnly: req.LeaderOnly},
 			History: req.FromOffset != nil, From: record.Offset(req.GetFromOffset()), MaxRecords: int(req.MaxRecords),
 		})
 		if err != nil {
@@ -55,8 +55,8 @@ func (s *keysService) AppendKey(ctx context.Context, req *pb.AppendKeyRequest) (
 	if req.ProducerEpoch < 0 || req.ProducerEpoch > math.MaxInt16 {
 		return nil, toStatus(invalid("the producer epoch must be from 0 to %d", math.MaxInt16))
 	}
-	a := keyapi.AppendRequest{
-		Ref:  keyapi.Ref{Topic: req.Topic, Key: req.Key, Partition: req.Partition, LeaderOnly: req.LeaderOnly},
+	a := keys.AppendRequest{
+		Ref:  keys.Ref{Topic: req.Topic, Key: req.Key, Partition: req.Partition, LeaderOnly: req.LeaderOnly},
 		Last: (*record.Offset)(req.ExpectedLastOffset), Compression: record.Compression(compression), ID: req.AppendId,
 		Producer: api.ProducerID{ID: req.ProducerId, Epoch: int16(req.ProducerEpoch)},
 	}
@@ -64,7 +64,7 @@ func (s *keysService) AppendKey(ctx context.Context, req *pb.AppendKeyRequest) (
 	for _, r := range req.GetRecords().GetRecords() {
 		a.Records = append(a.Records, fromRecord(r, now))
 	}
-	res, err := keyapi.Append(ctx, brokerOf(ctx), a)
+	res, err := keys.Append(ctx, brokerOf(ctx), a)
 	if err != nil {
 		return nil, toStatus(err)
 	}

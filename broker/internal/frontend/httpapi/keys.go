@@ -10,15 +10,15 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // keyRef reads the key in the path. Its errors go to queryErr.
-func (q *request) keyRef() keyapi.Ref {
-	ref := keyapi.Ref{Topic: q.PathValue("topic"), Key: []byte(q.PathValue("key"))}
+func (q *request) keyRef() keys.Ref {
+	ref := keys.Ref{Topic: q.PathValue("topic"), Key: []byte(q.PathValue("key"))}
 	if p := q.number("partition", -1, 0, math.MaxInt32); p >= 0 {
 		ref.Partition = new(int32(p))
 	}
@@ -35,16 +35,16 @@ func (q *request) keyRef() keyapi.Ref {
 func entityTag(last record.Offset) string { return fmt.Sprintf(`"%d"`, last) }
 
 // readKey holds the memory of a page while respond sends it.
-func (q *request) readKey(req keyapi.ReadRequest, respond func(keyapi.Page, encoding) error) error {
+func (q *request) readKey(req keys.ReadRequest, respond func(keys.Page, encoding) error) error {
 	shown := q.encoding()
 	if q.queryErr != nil {
 		return q.queryErr
 	}
 	ctx, cancel := q.waiting()
 	defer cancel()
-	ctx, memory := q.server.front.Deliveries.Begin(ctx, keyapi.PageBytes)
+	ctx, memory := q.server.front.Deliveries.Begin(ctx, keys.PageBytes)
 	defer memory.Close()
-	page, err := keyapi.Read(ctx, q.broker, req)
+	page, err := keys.Read(ctx, q.broker, req)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (q *request) readKey(req keyapi.ReadRequest, respond func(keyapi.Page, enco
 }
 
 func (q *request) latestOfKey() error {
-	return q.readKey(keyapi.ReadRequest{Ref: q.keyRef()}, func(page keyapi.Page, shown encoding) error {
+	return q.readKey(keys.ReadRequest{Ref: q.keyRef()}, func(page keys.Page, shown encoding) error {
 		if len(page.Records) == 0 {
 			p := refuse(http.StatusNotFound, "the key has no record")
 			p.code = "KEY_NOT_FOUND"
@@ -71,9 +71,9 @@ func (q *request) latestOfKey() error {
 }
 
 func (q *request) historyOfKey() error {
-	req := keyapi.ReadRequest{Ref: q.keyRef(), History: true, From: record.Offset(q.number("offset", 0, 0, math.MaxInt64)),
-		MaxRecords: int(q.number("max", pollRecords, 1, keyapi.RecordsMax))}
-	return q.readKey(req, func(page keyapi.Page, shown encoding) error {
+	req := keys.ReadRequest{Ref: q.keyRef(), History: true, From: record.Offset(q.number("offset", 0, 0, math.MaxInt64)),
+		MaxRecords: int(q.number("max", pollRecords, 1, keys.RecordsMax))}
+	return q.readKey(req, func(page keys.Page, shown encoding) error {
 		b := []byte(`{"records":[`)
 		for i := range page.Records {
 			b = append(shown.appendRecord(append(comma(b), '{'), page.Partition, &page.Records[i]), '}')
@@ -93,7 +93,7 @@ func parseCondition(match, noneMatch string) (record.Offset, error) {
 		return 0, refuse(http.StatusPreconditionRequired,
 			`send If-Match with the key's last offset, or "If-None-Match: *" for a key without records`)
 	case match == "" && noneMatch == "*":
-		return keyapi.NoOffset, nil
+		return keys.NoOffset, nil
 	case noneMatch != "":
 		return 0, invalid("If-None-Match", "must be *, and cannot be combined with If-Match")
 	}
@@ -119,10 +119,10 @@ func (q *request) appendToKey() error {
 	if err != nil {
 		return err
 	}
-	req := keyapi.AppendRequest{Ref: q.keyRef(), Last: &last, ID: strings.Trim(q.headerList("Idempotency-Key"), `"`)}
+	req := keys.AppendRequest{Ref: q.keyRef(), Last: &last, ID: strings.Trim(q.headerList("Idempotency-Key"), `"`)}
 	valuesOnly, now := q.valuesOnly(), q.server.host.Now().UnixMilli()
 	var starts []int
-	text, err := q.items(bodyBytesMax, keyapi.RecordsMax, func(it *item) (err error) {
+	text, err := q.items(bodyBytesMax, keys.RecordsMax, func(it *item) (err error) {
 		r := record.Record{Value: it.raw, Timestamp: now}
 		if !valuesOnly {
 			f := it.fields(keyRecordFields)
@@ -136,7 +136,7 @@ func (q *request) appendToKey() error {
 	if err != nil {
 		return err
 	}
-	res, err := keyapi.Append(q.ctx, q.broker, req)
+	res, err := keys.Append(q.ctx, q.broker, req)
 	if err != nil {
 		return q.appendProblem(err, text, starts)
 	}
@@ -151,7 +151,7 @@ func (q *request) appendProblem(err error, text []byte, starts []int) *problem {
 	case anywhere.OutcomeUnknown(err):
 		p.more["outcome"] = "unknown"
 	case ok && e.Code == api.CodeKeyConflict:
-		if p.more["last_offset"] = e.LastOffset; e.LastOffset != keyapi.NoOffset {
+		if p.more["last_offset"] = e.LastOffset; e.LastOffset != keys.NoOffset {
 			q.w.Header().Set("ETag", entityTag(e.LastOffset))
 		}
 	case culprit >= 0 && culprit < len(starts):

@@ -1,4 +1,4 @@
-package keys
+package keyservice
 
 import (
 	"bytes"
@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -20,22 +20,22 @@ const decodedBytesMax = 32 << 20
 // follows the expected offset in the key's history. It fails if that append has other records.
 func findAppend(ctx context.Context, r *partition.Replica, c appendCall) (record.Offset, error) {
 	req := partition.KeyRequest{Key: c.key, From: c.last + 1, MaxRecords: record.CountOf(c.batch)}
-	if c.last == keyapi.NoOffset {
+	if c.last == keys.NoOffset {
 		req.MaxRecords++ // this replica may still have a tombstone that the previous leader had compacted away
 	}
 	for more := true; more && req.MaxRecords > 0; {
 		res, err := r.ReadByKey(ctx, req)
 		if err != nil {
-			return keyapi.NoOffset, err
+			return keys.NoOffset, err
 		}
 		for _, rec := range res.Records {
-			if id, _ := rec.Header(keyapi.IDHeader); string(id) == c.appendID {
+			if id, _ := rec.Header(keys.IDHeader); string(id) == c.appendID {
 				return rec.Offset, checkRepeat(ctx, r, c, rec.Offset)
 			}
 		}
 		more, req.From, req.MaxRecords = res.More, res.Next, req.MaxRecords-len(res.Records)
 	}
-	return keyapi.NoOffset, nil
+	return keys.NoOffset, nil
 }
 
 // checkRepeat fails unless the stored append that ends at last has the records of c.

@@ -1,4 +1,4 @@
-package keys
+package keyservice
 
 import (
 	"bytes"
@@ -8,15 +8,15 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// AppendKey implements keyapi.Operations.
-func (s *Service) AppendKey(ctx context.Context, req keyapi.AppendRequest) (out keyapi.Appended, err error) {
+// AppendKey implements keys.Operations.
+func (s *Service) AppendKey(ctx context.Context, req keys.AppendRequest) (out keys.Appended, err error) {
 	if err := checkAppend(req); err != nil {
 		return out, err
 	}
@@ -40,14 +40,14 @@ func (s *Service) AppendKey(ctx context.Context, req keyapi.AppendRequest) (out 
 	return s.store(ctx, appendCall{at, *req.Last, batch, req.ID})
 }
 
-func checkAppend(req keyapi.AppendRequest) error {
+func checkAppend(req keys.AppendRequest) error {
 	switch {
-	case req.Last == nil || *req.Last < keyapi.NoOffset:
+	case req.Last == nil || *req.Last < keys.NoOffset:
 		return invalid("the expected last offset is required: an offset, or -1 for a key without records")
-	case len(req.Records) == 0 || len(req.Records) > keyapi.RecordsMax:
-		return invalid("the append has %d records: it must have from 1 to %d", len(req.Records), keyapi.RecordsMax)
-	case len(req.ID) > keyapi.IDBytesMax:
-		return invalid("the append ID has %d bytes: the limit is %d", len(req.ID), keyapi.IDBytesMax)
+	case len(req.Records) == 0 || len(req.Records) > keys.RecordsMax:
+		return invalid("the append has %d records: it must have from 1 to %d", len(req.Records), keys.RecordsMax)
+	case len(req.ID) > keys.IDBytesMax:
+		return invalid("the append ID has %d bytes: the limit is %d", len(req.ID), keys.IDBytesMax)
 	case req.Producer.ID < 0 || req.Producer.Epoch < 0:
 		return invalid("the producer ID and epoch must not be negative")
 	case api.IsRetainedTopic(req.Topic):
@@ -56,7 +56,7 @@ func checkAppend(req keyapi.AppendRequest) error {
 	return nil
 }
 
-func encode(req keyapi.AppendRequest, maxBytes int) ([]byte, error) {
+func encode(req keys.AppendRequest, maxBytes int) ([]byte, error) {
 	b := record.NewBuilder(record.BuilderOptions{Compression: req.Compression, MaxBytes: maxBytes})
 	for i, r := range req.Records {
 		if r.Key != nil && !bytes.Equal(r.Key, req.Key) {
@@ -65,7 +65,7 @@ func encode(req keyapi.AppendRequest, maxBytes int) ([]byte, error) {
 		}
 		r.Key = req.Key
 		if req.ID != "" && i == len(req.Records)-1 {
-			r.Headers = append(slices.Clip(r.Headers), record.HeaderField{Key: keyapi.IDHeader, Value: []byte(req.ID)})
+			r.Headers = append(slices.Clip(r.Headers), record.HeaderField{Key: keys.IDHeader, Value: []byte(req.ID)})
 		}
 		if err := b.Append(r); errors.Is(err, record.ErrTooLarge) {
 			return nil, api.Errorf(api.CodeMessageTooLarge,
@@ -81,7 +81,7 @@ func encode(req keyapi.AppendRequest, maxBytes int) ([]byte, error) {
 //
 // A leader recognizes a stored batch before it checks the condition, so a conflict proves that no attempt is stored so
 // far. If the key has moved beyond the expected offset, no delayed attempt can be stored either.
-func (s *Service) store(ctx context.Context, c appendCall) (keyapi.Appended, error) {
+func (s *Service) store(ctx context.Context, c appendCall) (keys.Appended, error) {
 	var reply appendReply
 	doubtful := false
 	err := s.retry(ctx, c.location, func() (err error) {
@@ -96,16 +96,16 @@ func (s *Service) store(ctx context.Context, c appendCall) (keyapi.Appended, err
 	}
 	switch {
 	case err == nil:
-		return keyapi.Appended{Partition: c.tp.Partition, Last: reply.last, Duplicate: reply.duplicate}, nil
+		return keys.Appended{Partition: c.tp.Partition, Last: reply.last, Duplicate: reply.duplicate}, nil
 	case doubtful:
 		err = &api.Error{Code: api.CodeRequestTimedOut, TP: &c.tp,
 			Message: "the records may or may not be stored: " + err.Error()}
 	}
-	return keyapi.Appended{}, err
+	return keys.Appended{}, err
 }
 
 func offsetText(o record.Offset) string {
-	if o == keyapi.NoOffset {
+	if o == keys.NoOffset {
 		return "none"
 	}
 	return fmt.Sprint(int64(o))
@@ -128,7 +128,7 @@ func (s *Service) appendHere(ctx context.Context, c appendCall) (appendReply, er
 	// Any refusal may have a cause that is newer than the stored append, such as a transaction or a setting.
 	refused := route.NotStored(err) && !anywhere.Transient(err) && api.CodeOf(err) != api.CodeThrottled
 	if c.appendID != "" && (ok && conflict.Actual > c.last || !ok && refused) {
-		if last, err := findAppend(ctx, r, c); err != nil || last != keyapi.NoOffset {
+		if last, err := findAppend(ctx, r, c); err != nil || last != keys.NoOffset {
 			return appendReply{last: last, duplicate: true}, s.coded(err, c.tp)
 		}
 	}

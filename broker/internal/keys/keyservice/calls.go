@@ -1,14 +1,14 @@
-package keys
+package keyservice
 
 import (
 	"github.com/flotilla-log/flotilla/broker/calls"
-	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // A conditional append has a call of its own. An older broker would skip a new field of the plain append.
 var (
-	methodRead   = calls.Method[readCall, keyapi.Page]{Number: 0x0A60, Request: readFields, Response: pageFields}
+	methodRead   = calls.Method[readCall, keys.Page]{Number: 0x0A60, Request: readFields, Response: pageFields}
 	methodAppend = calls.Method[appendCall, appendReply]{Number: 0x0A61, Request: appendFields, Response: replyFields}
 )
 
@@ -44,7 +44,7 @@ func readFields(f *calls.Fields, c *readCall) {
 	calls.Int(f, &c.maxRecords)
 }
 
-func pageFields(f *calls.Fields, p *keyapi.Page) {
+func pageFields(f *calls.Fields, p *keys.Page) {
 	calls.Int(f, &p.Partition)
 	calls.List(f, &p.Records, recordFields)
 	calls.Int(f, &p.Next)

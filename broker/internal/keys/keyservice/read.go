@@ -1,16 +1,16 @@
-package keys
+package keyservice
 
 import (
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
-	"github.com/flotilla-log/flotilla/broker/internal/keyapi"
+	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/partition"
 )
 
-// ReadKey implements keyapi.Operations.
-func (s *Service) ReadKey(ctx context.Context, req keyapi.ReadRequest) (page keyapi.Page, err error) {
+// ReadKey implements keys.Operations.
+func (s *Service) ReadKey(ctx context.Context, req keys.ReadRequest) (page keys.Page, err error) {
 	if req.From < 0 || req.MaxRecords < 0 {
 		return page, invalid("the offset and the number of records must not be negative")
 	}
@@ -32,23 +32,23 @@ func (s *Service) ReadKey(ctx context.Context, req keyapi.ReadRequest) (page key
 	return page, err
 }
 
-func (s *Service) readHere(ctx context.Context, c readCall) (keyapi.Page, error) {
+func (s *Service) readHere(ctx context.Context, c readCall) (keys.Page, error) {
 	ctx, cancel := s.route.Deadline(ctx)
 	defer cancel()
 	r, err := s.replica(ctx, c.location)
 	if err != nil {
-		return keyapi.Page{}, err
+		return keys.Page{}, err
 	}
 	var res partition.KeyResult
 	if c.history {
 		res, err = r.ReadByKey(ctx,
-			partition.KeyRequest{Key: c.key, From: c.from, MaxRecords: c.maxRecords, MaxBytes: keyapi.PageBytes})
+			partition.KeyRequest{Key: c.key, From: c.from, MaxRecords: c.maxRecords, MaxBytes: keys.PageBytes})
 	} else {
 		res, err = r.LatestByKey(ctx, c.key)
 	}
 	if err != nil {
-		return keyapi.Page{}, s.coded(err, c.tp)
+		return keys.Page{}, s.coded(err, c.tp)
 	}
-	return keyapi.Page{Partition: c.tp.Partition, Records: res.Records, Next: res.Next, More: res.More,
+	return keys.Page{Partition: c.tp.Partition, Records: res.Records, Next: res.Next, More: res.More,
 		Pending: res.Pending, LogStart: res.LogStart}, nil
 }

@@ -1,4 +1,4 @@
-package keys_test
+package keyservice_test
 
 import (
 	"context"
@@ -262,7 +262,7 @@ func manual(f fixture) {
 	if testing.Short() {
 		f.Skip("runs the compiler")
 	}
-	page, err := os.ReadFile("../../../docs/concepts/event-sourcing.md")
+	page, err := os.ReadFile("../../../../docs/concepts/event-sourcing.md")
 	f.is(err, nil)
 	blocks := regexp.MustCompile("(?s)```go\n(.*?)```.*?```text\n(.*?)```").FindSubmatch(page)
 	source := filepath.Join(f.TempDir(), "main.go")
