@@ -5,7 +5,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
-	"github.com/flotilla-log/flotilla/broker/internal/tenant"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/translate"
 	"github.com/flotilla-log/flotilla/broker/secure"
 )
 
@@ -21,7 +21,7 @@ func (b *Broker) access(frontEnd string) api.Access {
 		authorizer = unsecured{b}
 	}
 	return ops.Chain(api.Open(b.withMessaging()),
-		&tenant.Interceptor{Self: b.cfg.ID, Version: b.cfg.Version, Refused: b.audit.Refused},
+		&translate.Interceptor{Self: b.cfg.ID, Version: b.cfg.Version, Refused: b.audit.Refused},
 		b.tracer.Interceptor(),
 		b.metrics.Interceptor(frontEnd),
 		b.audit.Interceptor(),

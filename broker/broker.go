@@ -54,7 +54,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/storageadmin"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/tiering"
 	"github.com/flotilla-log/flotilla/broker/internal/usage"
 	"github.com/flotilla-log/flotilla/broker/metadata"

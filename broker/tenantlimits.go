@@ -3,8 +3,8 @@ package broker
 import (
 	"context"
 
-	"github.com/flotilla-log/flotilla/broker/internal/tenantapi"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantapi"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantlimit"
 )
 
 type tenantAPI interface{ tenantapi.Admin }

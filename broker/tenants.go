@@ -2,7 +2,7 @@ package broker
 
 import (
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantstore"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantstore"
 )
 
 func (b *Broker) tenantEngine() *tenantstore.Engine {

@@ -4,7 +4,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantapi"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantapi"
 )
 
 type tenantsView struct {

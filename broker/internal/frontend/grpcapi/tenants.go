@@ -5,7 +5,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantapi"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantapi"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/inspect"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantstore"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantstore"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/internal/inspect"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantstore"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantstore"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantapi"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantapi"
 )
 
 // Tenant describes a tenant. Its JSON is a stored format.

@@ -1,4 +1,4 @@
-package tenant_test
+package translate_test
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantstore"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantstore"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/client"
 )

@@ -1,4 +1,4 @@
-package tenant_test
+package translate_test
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/internal/inspect"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantstore"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantstore"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
 )

@@ -1,4 +1,4 @@
-package tenant
+package translate
 
 import (
 	"context"
@@ -33,7 +33,7 @@ func TestEveryOperationHasARule(t *testing.T) {
 	for op := range rules {
 		known[op.Name] = true
 	}
-	files, _ := filepath.Glob("../ops/*.go")
+	files, _ := filepath.Glob("../../ops/*.go")
 	entry, found := regexp.MustCompile(`&Op\{\s*Name:\s*"(\w+)"`), 0
 	for _, file := range files {
 		source, err := os.ReadFile(file)

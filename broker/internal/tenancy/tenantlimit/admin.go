@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantapi"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantstore"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantapi"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantstore"
 )
 
 // Admin adds their usage to the tenants of a store.

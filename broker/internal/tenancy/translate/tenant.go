@@ -1,6 +1,6 @@
-// Package tenant shows each tenant a cluster of its own. Its interceptor comes first in the chain. Front ends see the
+// Package translate shows each tenant a cluster of its own. Its interceptor comes first in the chain. Front ends see the
 // names that clients use, and everything behind the interceptor sees the stored names of package tenancy.
-package tenant
+package translate
 
 import (
 	"github.com/flotilla-log/flotilla/broker/api"

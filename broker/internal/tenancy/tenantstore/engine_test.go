@@ -19,7 +19,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/internal/tenantstore"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantstore"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/client"
 )

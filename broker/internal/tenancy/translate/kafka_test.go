@@ -1,4 +1,4 @@
-package tenant_test
+package translate_test
 
 import (
 	"time"

@@ -1,4 +1,4 @@
-package tenant
+package translate
 
 import "github.com/flotilla-log/flotilla/broker/internal/ops"
 
