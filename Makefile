@@ -235,7 +235,7 @@ test-monitoring: build ## Test the alerts and the dashboard with a real Promethe
 test-object-store: build ## Test against SeaweedFS behind a fault-injecting proxy (installs it, and the Kafka clients, if missing)
 	./broker/kafka/conformance/setup
 	FLOTILLA_SEAWEEDFS=$$(./scripts/seaweedfs) && export FLOTILLA_SEAWEEDFS && \
-		$(GO) test -count=1 ./broker/internal/objectstore/... && \
+		$(GO) test -count=1 ./broker/internal/storage/objectstore/... && \
 		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestTieredReplay$$' .
 
 MIRROR_JARS = $${CONFORMANCE_CACHE:-$${XDG_CACHE_HOME:-$$HOME/.cache}/flotilla/conformance}

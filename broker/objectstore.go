@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
-	"github.com/flotilla-log/flotilla/broker/internal/objectstore/s3"
-	"github.com/flotilla-log/flotilla/broker/internal/ownership"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/s3"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/ownership"
 )
 
 // ObjectStoreConfig names the store for tiered topics and backups. All brokers of a cluster need the same store.

@@ -11,7 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/durable"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/retention"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
-	"github.com/flotilla-log/flotilla/broker/internal/reclaim"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/reclaim"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/backup"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 

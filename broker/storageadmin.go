@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/backup"
-	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
-	"github.com/flotilla-log/flotilla/broker/internal/storageadmin"
-	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
+	"github.com/flotilla-log/flotilla/broker/internal/storage"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/storageadmin"
 )
 
-type storageAPI interface{ storageapi.Admin }
+type storageAPI interface{ storage.Admin }
 
 // BackupSchedule configures automatic backups. The controller's values count, so give all brokers the same.
 type BackupSchedule struct {
@@ -49,7 +49,7 @@ func (b *Broker) Status(ctx context.Context) (api.ClusterStatus, error) {
 }
 
 // BackupInfo describes a backup.
-type BackupInfo = storageapi.Backup
+type BackupInfo = storage.Backup
 
 // ListBackups lists the backups in the store, oldest first. It needs no cluster.
 func (c ObjectStoreConfig) ListBackups(ctx context.Context) ([]BackupInfo, error) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/tiering"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/tiering"
 )
 
 // openTiering precedes the replicas, which read through it.

@@ -10,7 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
-	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
+	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -124,15 +124,15 @@ func resourcesOf(c *ops.Call) (resources []string) {
 		return on("mirror", a.Name)
 	case *mirrorapi.Ref:
 		return on("mirror", a.Name)
-	case *storageapi.CreateRequest:
+	case *storage.CreateRequest:
 		if c.Err == nil {
-			return on("backup", c.Result.(*storageapi.Backup).ID)
+			return on("backup", c.Result.(*storage.Backup).ID)
 		}
-	case *storageapi.BackupID:
+	case *storage.BackupID:
 		return on("backup", string(*a))
-	case *storageapi.RestoreRequest:
+	case *storage.RestoreRequest:
 		return append(on("backup", a.Backup), on("topic", a.Topic, a.NewTopic)...)
-	case *storageapi.ResumeRequest:
+	case *storage.ResumeRequest:
 		if a.Topic != "" {
 			return on("topic", a.Topic)
 		}

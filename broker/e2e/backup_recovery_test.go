@@ -8,8 +8,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/backup"
-	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 )
 
 // With flush=os, a power failure can take entries that a backup already has. Others then get their indexes.

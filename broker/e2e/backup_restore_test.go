@@ -18,10 +18,10 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
-	"github.com/flotilla-log/flotilla/broker/internal/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/inspect"
-	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/client"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -315,7 +315,7 @@ func TestCorruptBackupIsRefused(t *testing.T) {
 func TestRestoreStoredBackup(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("../internal/backup/testdata/level9")); err != nil {
+	if err := os.CopyFS(dir, os.DirFS("../internal/storage/backup/testdata/level9")); err != nil {
 		t.Fatal(err)
 	}
 	c := startOnStore(t, 1, &stallingStore{Store: objectstore.NewDir(dir)}, backup.Latest)

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
-	"github.com/flotilla-log/flotilla/broker/internal/backup"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
 	"github.com/flotilla-log/flotilla/client"
 )
 

@@ -72,7 +72,7 @@ const pulsar = "broker/internal/pulsar"
 const listing = "broker/internal/ops/listing"
 
 // objectstore is the interface to the bucket, with its implementations.
-const objectstore = "broker/internal/objectstore"
+const objectstore = "broker/internal/storage/objectstore"
 
 // frontend is the folder of the front ends.
 const frontend = "broker/internal/frontend"
@@ -91,7 +91,7 @@ var platform = []string{
 	"broker/internal/streams",
 	"broker/internal/load/hotspots",
 	"broker/internal/keys",
-	"broker/internal/storageapi",
+	"broker/internal/storage",
 	"broker/internal/mirror/mirrorapi",
 	"broker/internal/mq/mqadmin",
 	pulsar + "/admin", pulsar + "/stored", pulsar + "/wire",
@@ -130,7 +130,7 @@ var rules = []rule{
 	{of: "broker/internal/load/monitor", may: slices.Concat(below, []string{"broker/route", "broker/internal/load/..."})},
 	{of: "broker/internal/growth", may: slices.Concat(below,
 		[]string{"broker/route", "broker/internal/load/...", pulsar + "/admin"})},
-	{of: "broker/internal/reclaim", may: slices.Concat(below, []string{"broker/route"})},
+	{of: "broker/internal/storage/reclaim", may: slices.Concat(below, []string{"broker/route"})},
 	{of: tenancy, may: []string{"broker/api"}},
 	{of: "broker/internal/tenancy/tenantstore", may: slices.Concat(below, []string{"broker/route", "broker/internal/admin", mq})},
 	{of: listing, may: []string{"broker/api", operations}},
@@ -191,7 +191,7 @@ var rules = []rule{
 	{of: "broker/internal/mq/importedhash"},
 	{of: objectstore + "/...", may: []string{objectstore + "/...", "raftlog/vfs"}},
 	{of: "broker/brokertest/s3test", may: []string{objectstore, "scripts/ports"}},
-	{of: "broker/internal/ownership", may: []string{objectstore, "broker/api", "broker/metadata"}},
+	{of: "broker/internal/storage/ownership", may: []string{objectstore, "broker/api", "broker/metadata"}},
 	{of: "broker/internal/tenancy/translate", may: slices.Concat(platform, []string{"broker/metadata"})},
 	{of: gate, may: []string{"broker/api/..."}},
 	{of: operations, may: []string{"broker/api/...", "proto/record/..."}},
@@ -205,7 +205,7 @@ var rules = []rule{
 	{of: frontend, may: slices.Concat(platform, []string{"proto/tlsio"})},
 	{of: frontend + "/...", may: platform},
 	{of: "broker/internal/server/preauth"},
-	{of: "broker/internal/storageapi"},
+	{of: "broker/internal/storage"},
 	{of: "broker/internal/base/memlimit"},
 	{of: "broker/internal/frontend", may: []string{frontend + "/..."}},
 	// Released names forward to the front ends.

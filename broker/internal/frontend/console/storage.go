@@ -6,13 +6,13 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
-	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
+	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // storageView is the object store's line on the cluster page.
 type storageView struct {
-	storageapi.Status
+	storage.Status
 	BackupAge string // empty: there is no backup
 }
 
@@ -22,7 +22,7 @@ func (q *request) storage(ctx context.Context) (v storageView) {
 		return v // each update of the page would add a refusal to the audit log
 	}
 	b, _ := q.broker.(api.Broker)
-	v.Status, _ = ops.Invoke(ctx, b, ops.DescribeStorage, storageapi.Admin.DescribeStorage, struct{}{})
+	v.Status, _ = ops.Invoke(ctx, b, ops.DescribeStorage, storage.Admin.DescribeStorage, struct{}{})
 	if v.LastBackupMs != 0 {
 		v.BackupAge = durationOf(max(time.Since(time.UnixMilli(v.LastBackupMs)), time.Second))
 	}
@@ -30,13 +30,13 @@ func (q *request) storage(ctx context.Context) (v storageView) {
 }
 
 // tiers adds up a topic's partitions. It returns nil for a topic that is not tiered.
-func (q *request) tiers(ctx context.Context, topic string) *storageapi.Sizes {
+func (q *request) tiers(ctx context.Context, topic string) *storage.Sizes {
 	b, _ := q.broker.(api.Broker)
-	d, err := ops.Invoke(ctx, b, ops.DescribeTopicStorage, storageapi.Admin.DescribeTopicStorage, topic)
+	d, err := ops.Invoke(ctx, b, ops.DescribeTopicStorage, storage.Admin.DescribeTopicStorage, topic)
 	if err != nil || len(d.Partitions) == 0 {
 		return nil
 	}
-	var total storageapi.Sizes
+	var total storage.Sizes
 	for _, sizes := range d.Partitions {
 		total.Add(sizes)
 	}

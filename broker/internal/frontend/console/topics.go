@@ -13,7 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/load/hotspots"
-	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
+	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -62,7 +62,7 @@ type topicRow struct {
 	Keeps      string
 	Left       string // until the oldest record may go
 	Leaderless int
-	Tiers      *storageapi.Sizes
+	Tiers      *storage.Sizes
 }
 
 func topicsPage(q *request) (any, string, error) {
@@ -231,7 +231,7 @@ func (q *request) left(ctx context.Context, d *api.TopicDescription) string {
 type topicView struct {
 	api.TopicDescription
 	Records, Size int64
-	Tiers         *storageapi.Sizes
+	Tiers         *storage.Sizes
 	Keeps, Left   string
 	Charts        []chart
 	Readers       []reader

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
-	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
+	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -15,7 +15,7 @@ type storageService struct {
 
 // invokeStorage ends a long operation when the server stops.
 func invokeStorage[A, R any](
-	ctx context.Context, s *storageService, op *ops.Op, method func(storageapi.Admin, context.Context, A) (R, error),
+	ctx context.Context, s *storageService, op *ops.Op, method func(storage.Admin, context.Context, A) (R, error),
 	arg A,
 ) (R, error) {
 	ctx, cancel := joinStop(ctx, s.queues.stopping)
@@ -24,7 +24,7 @@ func invokeStorage[A, R any](
 	return result, toStatus(s.queues.orStopping(err))
 }
 
-func toBackup(b storageapi.Backup) *pb.Backup {
+func toBackup(b storage.Backup) *pb.Backup {
 	return &pb.Backup{
 		Id: b.ID, ClusterId: b.ClusterID, TimeMs: b.Time.UnixMilli(), Topics: int32(b.Topics),
 		Partitions: int32(b.Partitions), SizeBytes: b.Bytes, UploadedBytes: b.UploadedBytes,
@@ -32,18 +32,18 @@ func toBackup(b storageapi.Backup) *pb.Backup {
 	}
 }
 
-func toTierSizes(s storageapi.Sizes) *pb.TierSizes {
+func toTierSizes(s storage.Sizes) *pb.TierSizes {
 	return &pb.TierSizes{LocalBytes: s.LocalBytes, RemoteBytes: s.RemoteBytes, BacklogBytes: s.BacklogBytes}
 }
 
 func (s *storageService) CreateBackup(ctx context.Context, req *pb.CreateBackupRequest) (*pb.Backup, error) {
-	b, err := invokeStorage(ctx, s, ops.CreateBackup, storageapi.Admin.CreateBackup,
-		storageapi.CreateRequest{Full: req.GetFull()})
+	b, err := invokeStorage(ctx, s, ops.CreateBackup, storage.Admin.CreateBackup,
+		storage.CreateRequest{Full: req.GetFull()})
 	return toBackup(b), err
 }
 
 func (s *storageService) ListBackups(ctx context.Context, _ *pb.ListBackupsRequest) (*pb.ListBackupsResponse, error) {
-	list, err := invokeStorage(ctx, s, ops.ListBackups, storageapi.Admin.ListBackups, struct{}{})
+	list, err := invokeStorage(ctx, s, ops.ListBackups, storage.Admin.ListBackups, struct{}{})
 	resp := &pb.ListBackupsResponse{}
 	for _, b := range list {
 		resp.Backups = append(resp.Backups, toBackup(b))
@@ -52,51 +52,51 @@ func (s *storageService) ListBackups(ctx context.Context, _ *pb.ListBackupsReque
 }
 
 func (s *storageService) VerifyBackup(ctx context.Context, req *pb.VerifyBackupRequest) (*pb.Backup, error) {
-	b, err := invokeStorage(ctx, s, ops.VerifyBackup, storageapi.Admin.VerifyBackup, storageapi.BackupID(req.GetId()))
+	b, err := invokeStorage(ctx, s, ops.VerifyBackup, storage.Admin.VerifyBackup, storage.BackupID(req.GetId()))
 	return toBackup(b), err
 }
 
 func (s *storageService) DeleteBackup(
 	ctx context.Context, req *pb.DeleteBackupRequest,
 ) (*pb.DeleteBackupResponse, error) {
-	_, err := invokeStorage(ctx, s, ops.DeleteBackup, storageapi.Admin.DeleteBackup, storageapi.BackupID(req.GetId()))
+	_, err := invokeStorage(ctx, s, ops.DeleteBackup, storage.Admin.DeleteBackup, storage.BackupID(req.GetId()))
 	return &pb.DeleteBackupResponse{}, err
 }
 
 func (s *storageService) RestoreTopic(
 	ctx context.Context, req *pb.RestoreTopicRequest,
 ) (*pb.RestoreTopicResponse, error) {
-	_, err := invokeStorage(ctx, s, ops.RestoreTopic, storageapi.Admin.RestoreTopic,
-		storageapi.RestoreRequest{Backup: req.GetBackupId(), Topic: req.GetTopic(), NewTopic: req.GetNewTopic()})
+	_, err := invokeStorage(ctx, s, ops.RestoreTopic, storage.Admin.RestoreTopic,
+		storage.RestoreRequest{Backup: req.GetBackupId(), Topic: req.GetTopic(), NewTopic: req.GetNewTopic()})
 	return &pb.RestoreTopicResponse{}, err
 }
 
 func (s *storageService) ResumeRetention(
 	ctx context.Context, req *pb.ResumeRetentionRequest,
 ) (*pb.ResumeRetentionResponse, error) {
-	_, err := invokeStorage(ctx, s, ops.ResumeRetention, storageapi.Admin.ResumeRetention,
-		storageapi.ResumeRequest{Topic: req.GetTopic()})
+	_, err := invokeStorage(ctx, s, ops.ResumeRetention, storage.Admin.ResumeRetention,
+		storage.ResumeRequest{Topic: req.GetTopic()})
 	return &pb.ResumeRetentionResponse{}, err
 }
 
 func (s *storageService) TakeOwnership(
 	ctx context.Context, _ *pb.TakeOwnershipRequest,
 ) (*pb.TakeOwnershipResponse, error) {
-	_, err := invokeStorage(ctx, s, ops.TakeOwnership, storageapi.Admin.TakeOwnership, struct{}{})
+	_, err := invokeStorage(ctx, s, ops.TakeOwnership, storage.Admin.TakeOwnership, struct{}{})
 	return &pb.TakeOwnershipResponse{}, err
 }
 
 func (s *storageService) DescribeStorage(
 	ctx context.Context, _ *pb.DescribeStorageRequest,
 ) (*pb.DescribeStorageResponse, error) {
-	d, err := invokeStorage(ctx, s, ops.DescribeStorage, storageapi.Admin.DescribeStorage, struct{}{})
+	d, err := invokeStorage(ctx, s, ops.DescribeStorage, storage.Admin.DescribeStorage, struct{}{})
 	return &pb.DescribeStorageResponse{InUse: d.InUse, Sizes: toTierSizes(d.Sizes), LastBackupMs: d.LastBackupMs}, err
 }
 
 func (s *storageService) DescribeTopicStorage(
 	ctx context.Context, req *pb.DescribeTopicStorageRequest,
 ) (*pb.DescribeTopicStorageResponse, error) {
-	d, err := invokeStorage(ctx, s, ops.DescribeTopicStorage, storageapi.Admin.DescribeTopicStorage, req.GetTopic())
+	d, err := invokeStorage(ctx, s, ops.DescribeTopicStorage, storage.Admin.DescribeTopicStorage, req.GetTopic())
 	resp := &pb.DescribeTopicStorageResponse{RetentionPaused: d.RetentionPaused, Partitions: map[int32]*pb.TierSizes{}}
 	for p, sizes := range d.Partitions {
 		resp.Partitions[p] = toTierSizes(sizes)

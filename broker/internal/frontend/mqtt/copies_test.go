@@ -9,7 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
-	"github.com/flotilla-log/flotilla/broker/internal/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/client"
 )
 

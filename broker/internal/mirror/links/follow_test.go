@@ -12,7 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
-	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
+	"github.com/flotilla-log/flotilla/broker/internal/storage"
 )
 
 func (s *site) awaitSetting(key, value string) {
@@ -170,11 +170,11 @@ func TestRestoredLinksArePaused(t *testing.T) {
 	from, to := pair(t, store)
 	var id string
 	to.Eventually("a backup", func() error {
-		backup, err := to.b().CreateBackup(to.ctx, storageapi.CreateRequest{})
+		backup, err := to.b().CreateBackup(to.ctx, storage.CreateRequest{})
 		id = backup.ID
 		return err
 	})
-	try(to.b().RestoreTopic(to.ctx, storageapi.RestoreRequest{Backup: id, Topic: "orders", NewTopic: "copy"})).must(t)
+	try(to.b().RestoreTopic(to.ctx, storage.RestoreRequest{Backup: id, Topic: "orders", NewTopic: "copy"})).must(t)
 	equal(t, to.Produce("copy", 0, "x"), 3)
 	to.Crash(1)
 	from.Produce("orders", 0, "d")

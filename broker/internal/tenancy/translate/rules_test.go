@@ -21,7 +21,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/server/delivery"
-	"github.com/flotilla-log/flotilla/broker/internal/storageapi"
+	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -170,7 +170,7 @@ func signature(t *testing.T, op *ops.Op) []reflect.Type {
 		shard.Operations
 		pulsar.Operations
 		mqadmin.Checker
-		storageapi.Admin
+		storage.Admin
 		delivery.LockReader
 	}]().MethodByName(strings.TrimSuffix(op.Name, "Async"))
 	if !ok {

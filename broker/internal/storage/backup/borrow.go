@@ -1,0 +1,190 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+// A restored partition keeps its catalog of tiered objects, whose names are relative to its prefix. Reads borrow the
+// objects from the old prefix until the controller has copied them.
+
+// Borrowing returns a store whose Get, Stat and Load find the objects that are not copied yet.
+func (e *Engine) Borrowing(s objectstore.Store) objectstore.Store { return borrowing{s, e} }
+
+type borrowing struct {
+	objectstore.Store
+	e *Engine
+}
+
+// read calls f with a name, and with its name in the backup if the object is missing.
+func (b borrowing) read(name string, f func(name string) error) error {
+	s := b.e.route.Metadata.Latest() // first: the copy may end during f
+	err := f(name)
+	if !errors.Is(err, objectstore.ErrNotFound) {
+		return err
+	}
+	for _, t := range pendingTopics(s) {
+		if rest, ok := strings.CutPrefix(name, objectstore.TopicPrefix(s.ClusterID, t.ID)); ok {
+			return f(oldPrefix(t) + rest)
+		}
+	}
+	return err
+}
+
+func (b borrowing) Get(ctx context.Context, name string, offset, length int64) (body io.ReadCloser, err error) {
+	err = b.read(name, func(name string) (err error) {
+		body, err = b.Store.Get(ctx, name, offset, length)
+		return err
+	})
+	return body, err
+}
+
+func (b borrowing) Stat(ctx context.Context, name string) (info objectstore.Info, err error) {
+	err = b.read(name, func(name string) (err error) {
+		info, err = b.Store.Stat(ctx, name)
+		return err
+	})
+	return info, err
+}
+
+func (b borrowing) Load(ctx context.Context, name string) (data []byte, v objectstore.Version, err error) {
+	err = b.read(name, func(name string) (err error) {
+		data, v, err = b.Store.Load(ctx, name)
+		return err
+	})
+	return data, v, err
+}
+
+func oldPrefix(t *metadata.Topic) string {
+	return objectstore.TopicPrefix(t.Origin.ClusterID, t.Origin.TopicID)
+}
+
+// pendingTopics returns the restored topics that still depend on their backups.
+func pendingTopics(s *metadata.State) (topics []*metadata.Topic) {
+	for _, t := range s.PendingTopics() {
+		topics = append(topics, t)
+	}
+	return topics
+}
+
+// Problems lists, on the controller, the topics that still depend on their backups.
+func (e *Engine) Problems() (out []api.PartitionProblem) {
+	if !e.route.Metadata.IsLeader() {
+		return nil
+	}
+	for _, t := range pendingTopics(e.route.Metadata.Latest()) {
+		p := api.ClusterProblem("topic %q is still being restored from backup %s", t.Name, t.Origin.Backup)
+		if cause, ok := e.problems.Load(t.ID); ok {
+			p.Problem += ": " + cause.(error).Error()
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// finishRestores runs until the broker stops.
+func (e *Engine) finishRestores() {
+	ctx, pauses := e.route.Context, wake.NewBackoff(100*time.Millisecond, time.Minute)
+	for wake.Pause(ctx, pauses.NextBackOff()) {
+		changed, ok := e.route.Metadata.Changed(), false
+		pending := pendingTopics(e.route.Metadata.Latest())
+		_ = e.route.Contain("restore", func() { ok = !e.route.Metadata.IsLeader() || e.finishTopics(ctx, pending) })
+		if ok {
+			pauses.Reset()
+		}
+		if len(pending) == 0 {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// finishTopics makes the topics that serve independent of their backups. It returns false after an error.
+func (e *Engine) finishTopics(ctx context.Context, pending []*metadata.Topic) (ok bool) {
+	cmd, ok := &metadata.FinishRestore{}, true
+	for _, t := range pending {
+		if !hasBeenLed(t) {
+			continue
+		}
+		if err := e.copyTiered(ctx, t); err != nil {
+			e.log.Warn("could not copy the tiered objects of a restored topic; will retry", "topic", t.Name, "error", err)
+			e.problems.Store(t.ID, err)
+			ok = false
+			continue
+		}
+		e.problems.Delete(t.ID)
+		cmd.TopicIDs = append(cmd.TopicIDs, t.ID)
+	}
+	if len(cmd.TopicIDs) == 0 {
+		return ok
+	}
+	_, err := e.route.Metadata.Propose(ctx, cmd)
+	return ok && err == nil
+}
+
+// copyTiered goes on past a corrupt object, so that all others are saved.
+func (e *Engine) copyTiered(ctx context.Context, t *metadata.Topic) error {
+	var objects []extent
+	for number := range t.Origin.Partitions {
+		_, l, err := e.sourceOf(ctx, t.Origin, number)
+		if err != nil {
+			return err
+		}
+		objects = append(objects, l.Tiered...)
+	}
+	var g panics.Group
+	g.SetLimit(transfers)
+	for _, x := range objects {
+		g.Go(func() error {
+			s := e.route.Metadata.Latest()
+			if now := s.Topic(s.CurrentName(t.Name, t.ID)); now == nil || now.ID != t.ID || !e.route.Metadata.IsLeader() {
+				return errors.New("the topic was deleted, or the controller has moved")
+			}
+			to := objectstore.TopicPrefix(s.ClusterID, t.ID) + strings.TrimPrefix(x.Object, oldPrefix(t))
+			return x.copyTo(ctx, e.cfg.Store, to)
+		})
+	}
+	return g.Wait()
+}
+
+// copyTo creates an object, unless it exists or the extent is corrupt.
+func (x extent) copyTo(ctx context.Context, store objectstore.Store, name string) error {
+	if _, err := store.Stat(ctx, name); err == nil {
+		return nil
+	}
+	return x.stream(ctx, store, func(source io.Reader) error {
+		r, w := io.Pipe()
+		var g panics.Group
+		g.Go(func() error {
+			defer w.Close()
+			// Only the last byte completes the upload, so it waits for the verification.
+			var last bytes.Buffer
+			err := x.verify(io.MultiReader(io.TeeReader(io.LimitReader(source, x.Info.Size-1), w), io.TeeReader(source, &last)))
+			if err == nil {
+				_, err = last.WriteTo(w)
+			}
+			return err
+		})
+		err := store.Create(ctx, name, r, x.Info.Size)
+		r.Close()
+		if invalid := g.Wait(); errors.Is(invalid, errCorrupt) {
+			return invalid
+		}
+		if errors.Is(err, objectstore.ErrConflict) {
+			return nil
+		}
+		return err
+	})
+}

@@ -1,0 +1,219 @@
+// Package s3 is the object store on Amazon S3 and compatible servers.
+package s3
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+)
+
+// attempts is how often a request is sent before its error is returned.
+const attempts = 4
+
+// Config says where the objects are.
+type Config struct {
+	Bucket string
+	// Prefix has no slash at either end, and may be empty.
+	Prefix string
+	// Endpoint is http://host[:port] or https://host[:port]. Default: Amazon S3.
+	Endpoint string
+	// Region defaults to us-east-1.
+	Region string
+	// CredentialsFile is the only source of credentials.
+	CredentialsFile string
+	// CAFile replaces the system's certificate authorities.
+	CAFile string
+	// Uploads is how many parts of 8 MiB may be in memory. Default 4.
+	Uploads int
+	// StallTimeout ends a request that makes no progress. Default 30 s.
+	StallTimeout time.Duration
+}
+
+// Validate reads no files. Its errors do not quote the endpoint, which may contain a password.
+func (c *Config) Validate() error {
+	_, err := c.endpoint()
+	switch {
+	case s3utils.CheckValidBucketNameStrict(c.Bucket) != nil:
+		return errors.New("the bucket name must have 3 to 63 lower-case letters, digits, dots or hyphens")
+	case c.Prefix != "" && objectstore.CheckName(c.Prefix) != nil:
+		return errors.New("the prefix must be printable ASCII without spaces, and no part may be empty or begin with a dot")
+	case c.CredentialsFile == "":
+		return errors.New("an S3 store requires a credentials file")
+	}
+	return err
+}
+
+func (c *Config) endpoint() (*url.URL, error) {
+	text := strings.TrimSuffix(cmp.Or(c.Endpoint, "https://s3.amazonaws.com"), "/")
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" || text != "http://"+u.Host && text != "https://"+u.Host {
+		return nil, errors.New("the endpoint must be http://host[:port] or https://host[:port]")
+	}
+	return u, nil
+}
+
+// Store implements objectstore.Store.
+type Store struct {
+	core      *minio.Core
+	transport *transport
+	bucket    string
+	prefix    string      // empty, or ends with a slash
+	buffers   chan []byte // free part buffers; nil until first used
+}
+
+// New reads the configured files and sends no request.
+func New(cfg Config) (*Store, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	keys := credentialsFile(cfg.CredentialsFile)
+	if _, err := keys.Retrieve(); err != nil {
+		return nil, err
+	}
+	t, err := newTransport(cfg.CAFile, cmp.Or(cfg.StallTimeout, 30*time.Second))
+	if err != nil {
+		return nil, err
+	}
+	endpoint, _ := cfg.endpoint()
+	core, err := minio.NewCore(endpoint.Host, &minio.Options{
+		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Region: cmp.Or(cfg.Region, "us-east-1"),
+		Transport: t, MaxRetries: attempts,
+	})
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{core: core, transport: t, bucket: cfg.Bucket, prefix: strings.TrimPrefix(cfg.Prefix+"/", "/"),
+		buffers: make(chan []byte, cmp.Or(cfg.Uploads, 4))}
+	for range cap(s.buffers) {
+		s.buffers <- nil
+	}
+	return s, nil
+}
+
+// Close closes idle connections.
+func (s *Store) Close() { s.transport.next.CloseIdleConnections() }
+
+// wrap names the object, and translates the server's error codes.
+func wrap(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	switch response := minio.ToErrorResponse(err); {
+	case response.Code == minio.NoSuchKey:
+		err = objectstore.ErrNotFound
+	case response.StatusCode == http.StatusPreconditionFailed:
+		err = objectstore.ErrConflict
+	case response.StatusCode == http.StatusRequestedRangeNotSatisfiable:
+		err = io.ErrUnexpectedEOF
+	}
+	return fmt.Errorf("%s: %w", name, err)
+}
+
+// Get implements objectstore.Store.
+func (s *Store) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	if err := objectstore.CheckName(name); err != nil {
+		return nil, err
+	}
+	if length <= 0 || offset < 0 { // HTTP cannot ask for an empty range
+		info, err := s.Stat(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if length, err = objectstore.RangeLength(name, info.Size, offset, length); err != nil {
+			return nil, err
+		} else if length == 0 {
+			return http.NoBody, nil
+		}
+	}
+	var opts minio.GetObjectOptions
+	if err := opts.SetRange(offset, offset+length-1); err != nil {
+		return nil, wrap(name, err)
+	}
+	body, _, header, err := s.core.GetObject(ctx, s.bucket, s.prefix+name, opts)
+	if err != nil {
+		return nil, wrap(name, err)
+	}
+	if offset > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", offset)) {
+		_ = body.Close()
+		return nil, fmt.Errorf("%s: the server ignored the requested range", name)
+	}
+	return readCloser{objectstore.Exactly(body, length), body}, nil
+}
+
+type readCloser struct {
+	io.Reader
+	io.Closer
+}
+
+// Stat implements objectstore.Store.
+func (s *Store) Stat(ctx context.Context, name string) (objectstore.Info, error) {
+	if err := objectstore.CheckName(name); err != nil {
+		return objectstore.Info{}, err
+	}
+	o, err := s.core.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{})
+	return objectstore.Info{Name: name, Size: o.Size, Modified: o.LastModified}, wrap(name, err)
+}
+
+// Load implements objectstore.Store.
+func (s *Store) Load(ctx context.Context, name string) ([]byte, objectstore.Version, error) {
+	if err := objectstore.CheckName(name); err != nil {
+		return nil, "", err
+	}
+	body, info, _, err := s.core.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, "", wrap(name, err)
+	}
+	defer body.Close()
+	data, err := objectstore.ReadSmall(name, body)
+	return data, objectstore.Version(info.ETag), err
+}
+
+// List implements objectstore.Store.
+func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[objectstore.Info, error] {
+	return func(yield func(objectstore.Info, error) bool) {
+		err := objectstore.CheckPrefix(prefix)
+		if err != nil {
+			yield(objectstore.Info{}, err)
+			return
+		}
+		opts := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}
+		for o := range s.core.ListObjectsIter(ctx, s.bucket, opts) {
+			if err = o.Err; err != nil {
+				break
+			}
+			info := objectstore.Info{Name: strings.TrimPrefix(o.Key, s.prefix), Size: o.Size, Modified: o.LastModified}
+			if objectstore.CheckName(info.Name) == nil && !yield(info, nil) { // some servers list folders
+				return
+			}
+		}
+		// minio-go ends a cancelled listing without an error.
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			yield(objectstore.Info{}, fmt.Errorf("listing %s: %w", prefix, err))
+		}
+	}
+}
+
+// Delete implements objectstore.Store.
+func (s *Store) Delete(ctx context.Context, name string) error {
+	if err := objectstore.CheckName(name); err != nil {
+		return err
+	}
+	err := wrap(name, s.core.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,175 @@
+package s3
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+)
+
+const (
+	partBytes      = 8 << 20
+	objectBytesMax = 10_000 * partBytes
+	abortTimeout   = 2 * time.Second
+	// writeID is the metadata key of a random value that identifies the call that wrote an object.
+	writeID = "Flotilla-Write"
+)
+
+// Create implements objectstore.Store. The server checks the MD5 of each part.
+func (s *Store) Create(ctx context.Context, name string, body io.Reader, size int64) error {
+	if size < 0 || size > objectBytesMax {
+		return fmt.Errorf("%s: an object can have 0 to %d bytes, not %d", name, int64(objectBytesMax), size)
+	}
+	body = objectstore.Exactly(body, size)
+	return s.write(ctx, name, "", func(key string, opts minio.PutObjectOptions) error {
+		if size > partBytes {
+			return s.putParts(ctx, key, body, size, opts)
+		}
+		return s.withPart(ctx, body, size, func(data []byte) error { return s.put(ctx, key, data, opts) })
+	})
+}
+
+// Replace implements objectstore.Store. It does not wait for a buffer, so uploads cannot delay the owner object.
+func (s *Store) Replace(ctx context.Context, name string, data []byte, ifVersion objectstore.Version) error {
+	if err := objectstore.CheckSmall(name, int64(len(data))); err != nil {
+		return err
+	}
+	err := s.write(ctx, name, ifVersion, func(key string, opts minio.PutObjectOptions) error {
+		return s.put(ctx, key, data, opts)
+	})
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return wrap(name, objectstore.ErrConflict)
+	}
+	return err
+}
+
+// write runs a conditional write. After a lost response, the retry conflicts with the first attempt. The write ID tells
+// that case from a conflict with another writer.
+func (s *Store) write(
+	ctx context.Context, name string, ifVersion objectstore.Version, send func(string, minio.PutObjectOptions) error,
+) error {
+	if err := objectstore.CheckName(name); err != nil {
+		return err
+	}
+	id := rand.Text()
+	opts := minio.PutObjectOptions{DisableContentSha256: true, UserMetadata: map[string]string{writeID: id}}
+	if ifVersion == "" {
+		opts.SetMatchETagExcept("*")
+	} else {
+		opts.SetMatchETag(string(ifVersion))
+	}
+	err := wrap(name, send(s.prefix+name, opts))
+	if !errors.Is(err, objectstore.ErrConflict) {
+		return err
+	}
+	stored, statErr := s.core.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{})
+	if statErr != nil || stored.UserMetadata[writeID] == id {
+		return wrap(name, statErr)
+	}
+	return err
+}
+
+func (s *Store) put(ctx context.Context, key string, data []byte, opts minio.PutObjectOptions) error {
+	_, err := s.core.PutObject(ctx, s.bucket, key, bytes.NewReader(data), int64(len(data)), contentMD5(data), "", opts)
+	return err
+}
+
+func contentMD5(data []byte) string {
+	sum := md5.Sum(data)
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+// withPart reads the next size bytes into one of the store's buffers.
+func (s *Store) withPart(ctx context.Context, body io.Reader, size int64, send func([]byte) error) error {
+	var buffer []byte
+	select {
+	case buffer = <-s.buffers:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { s.buffers <- buffer }()
+	if int64(len(buffer)) < size {
+		buffer = make([]byte, min(2*size, partBytes))
+	}
+	if _, err := io.ReadFull(body, buffer[:size]); err != nil {
+		return err
+	}
+	if _, err := body.Read(nil); err != nil && err != io.EOF { // an error that came with the last bytes
+		return err
+	}
+	return send(buffer[:size])
+}
+
+func (s *Store) putParts(
+	ctx context.Context, key string, body io.Reader, size int64, opts minio.PutObjectOptions,
+) (err error) {
+	upload, err := s.core.NewMultipartUpload(ctx, s.bucket, key, minio.PutObjectOptions{UserMetadata: opts.UserMetadata})
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+			defer cancel()
+			_ = s.core.AbortMultipartUpload(ctx, s.bucket, key, upload) // AbortUploads finds what is left
+		}
+	}()
+	var parts []minio.CompletePart
+	for ; size > 0; size -= partBytes {
+		err := s.withPart(ctx, body, min(size, partBytes), func(data []byte) error {
+			part, err := s.core.PutObjectPart(ctx, s.bucket, key, upload, len(parts)+1, bytes.NewReader(data),
+				int64(len(data)), minio.PutObjectPartOptions{Md5Base64: contentMD5(data), DisableContentSha256: true})
+			parts = append(parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	opts.UserMetadata = nil // S3 takes it only at the start
+	_, err = s.core.CompleteMultipartUpload(ctx, s.bucket, key, upload, parts, opts)
+	return err
+}
+
+// AbortUploads implements objectstore.Aborter.
+func (s *Store) AbortUploads(ctx context.Context, prefix string, before time.Time) error {
+	page := minio.ListMultipartUploadsResult{IsTruncated: true}
+	for page.IsTruncated {
+		var err error
+		page, err = s.core.ListMultipartUploads(ctx, s.bucket, s.prefix+prefix, page.NextKeyMarker,
+			page.NextUploadIDMarker, "", 1000)
+		if err != nil {
+			return wrap(prefix, err)
+		}
+		for _, upload := range page.Uploads {
+			if err := s.abortIfOld(ctx, upload, before); minio.ToErrorResponse(err).Code != minio.NoSuchUpload && err != nil {
+				return wrap(upload.Key, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Store) abortIfOld(ctx context.Context, upload minio.ObjectMultipartInfo, before time.Time) error {
+	began := upload.Initiated
+	if began.IsZero() { // not every server reports it
+		parts, err := s.core.ListObjectParts(ctx, s.bucket, upload.Key, upload.UploadID, 0, 1)
+		if err != nil || len(parts.ObjectParts) == 0 {
+			return err
+		}
+		began = parts.ObjectParts[0].LastModified
+	}
+	if !began.Before(before) {
+		return nil
+	}
+	return s.core.AbortMultipartUpload(ctx, s.bucket, upload.Key, upload.UploadID)
+}

@@ -1,0 +1,192 @@
+package tiering
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/partition/partitiontest"
+	"github.com/flotilla-log/flotilla/proto/record/recordtest"
+)
+
+func newService(t *testing.T, cfg Config) *Service {
+	cfg.Logger, cfg.ClusterID = hclog.NewNullLogger(), func() string { return "cluster" }
+	s := New(cfg)
+	t.Cleanup(s.Close)
+	return s
+}
+
+func storeWith(t *testing.T, size int) (*objectstore.Memory, []byte) {
+	store, content := objectstore.NewMemory(1), make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
+	if err := store.Direct().Create(t.Context(), "o", bytes.NewReader(content), int64(size)); err != nil {
+		t.Fatal(err)
+	}
+	return store, content
+}
+
+func (c *cache) usedBytes() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.used
+}
+
+func TestCacheStaysWithinItsLimit(t *testing.T) {
+	store, content := storeWith(t, 12*chunkBytes+77)
+	store.SetFaults(objectstore.Faults{Unavailable: 0.05, Truncate: 0.05})
+	s := newService(t, Config{Store: store, CacheBytes: 4 * chunkBytes})
+	r := chunkReader{t.Context(), s, "o", int64(len(content))}
+	var readers sync.WaitGroup
+	for seed := range uint64(12) {
+		readers.Go(func() {
+			rng, p := rand.New(rand.NewPCG(seed, 0)), make([]byte, 500<<10)
+			for read := 0; read < 10; {
+				pos := rng.IntN(len(content) - len(p))
+				n, err := r.ReadAt(p, int64(pos))
+				if !bytes.Equal(p[:n], content[pos:pos+n]) || s.cache.usedBytes() > s.cache.limit {
+					t.Errorf("wrong bytes at %d, or too many in the cache: %d", pos, s.cache.usedBytes())
+				}
+				if err == nil {
+					read++
+				}
+				if rng.IntN(10) == 0 {
+					s.cache.forget("o")
+				}
+			}
+		})
+	}
+	readers.Wait()
+	s.Close()
+	if s.cache.forget("o"); s.cache.used != 0 || s.cache.unread != 0 {
+		t.Errorf("an empty cache counts %d bytes, %d unread", s.cache.used, s.cache.unread)
+	}
+}
+
+func TestSequentialReadMakesLargeRequests(t *testing.T) {
+	store, content := storeWith(t, 24*chunkBytes)
+	r := chunkReader{t.Context(), newService(t, Config{Store: store}), "o", int64(len(content))}
+	p := make([]byte, 300<<10)
+	for pos := 0; pos < len(content); pos += len(p) {
+		if n, _ := r.ReadAt(p, int64(pos)); !bytes.Equal(p[:n], content[pos:min(pos+len(p), len(content))]) {
+			t.Fatalf("wrong bytes at %d", pos)
+		}
+	}
+	if n := store.Requests(); n != 4 {
+		t.Errorf("%d requests, want one chunk and three runs", n)
+	}
+}
+
+// switchFence counts what it refuses.
+type switchFence struct {
+	objectstore.Unfenced
+	closed  atomic.Bool
+	refused atomic.Int64
+}
+
+func (f *switchFence) CheckDelete(context.Context) error { return f.CheckEvict() }
+
+func (f *switchFence) CheckEvict() error {
+	if !f.closed.Load() {
+		return nil
+	}
+	f.refused.Add(1)
+	return objectstore.ErrFenced
+}
+
+// tieredPartition is a Service with one partition.
+type tieredPartition struct {
+	*partitiontest.Cluster
+	*Service
+	replica *partition.Replica
+	store   *objectstore.Memory
+	fence   switchFence
+}
+
+func newTieredPartition(t *testing.T, referenced func(context.Context) (func(string) bool, error)) *tieredPartition {
+	p := &tieredPartition{store: objectstore.NewMemory(1)}
+	p.Service = newService(t, Config{Store: objectstore.Guard(p.store, &p.fence), CheckEvict: p.fence.CheckEvict,
+		Led: func() []Partition { return []Partition{{Replica: p.replica}} }, Referenced: referenced,
+		Every: 2 * time.Millisecond, Grace: 5 * time.Millisecond})
+	p.Cluster = partitiontest.New(t, partitiontest.Options{Brokers: 1,
+		Configure: func(_ *partitiontest.Broker, cfg *partition.Config) {
+			cfg.Remote = p.Remote([16]byte{}, 0)
+			cfg.Settings = partition.Settings{SegmentBytes: 4 << 10, RetentionAge: -1,
+				Tiering: partition.Tiering{Enabled: true, LocalAge: -1}}
+		}})
+	p.replica = p.Leader(1).Replica(1)
+	for range 10 {
+		if _, err := p.replica.Append(t.Context(), partition.AppendRequest{Batch: recordtest.Batch(1, 1000)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return p
+}
+
+func (p *tieredPartition) objects() (names []string) {
+	for o := range p.store.Direct().List(context.Background(), "") {
+		names = append(names, o.Name)
+	}
+	return names
+}
+
+// Aiven's plug-in 596: uploads stalled unnoticed.
+func TestStatusShowsStalledUploads(t *testing.T) {
+	p := newTieredPartition(t, nil)
+	p.store.SetDown(true)
+	p.fence.closed.Store(true)
+	p.Start()
+	p.Eventually("the backlog and the error are shown", func() bool {
+		s := p.Status()[0]
+		return s.LastError != "" && s.BacklogBytes > 9000 && s.RemoteBytes == 0
+	})
+	p.store.SetDown(false)
+	p.Eventually("the backlog is uploaded", func() bool { return p.Status()[0].BacklogBytes == 0 })
+	if p.replica.LocalStart() != 0 {
+		t.Error("segments were evicted against the fence")
+	}
+	p.fence.closed.Store(false)
+	p.Eventually("the segments are evicted", func() bool {
+		s := p.Status()[0]
+		return s.LastError == "" && s.RemoteBytes > 9000 && s.LocalBytes < 4096
+	})
+}
+
+func TestDeletionWaitsForBackupsAndTheFence(t *testing.T) {
+	var kept atomic.Pointer[string]
+	var asked atomic.Int64
+	p := newTieredPartition(t, func(context.Context) (func(string) bool, error) {
+		if asked.Add(1); kept.Load() == nil {
+			return nil, errors.New("the backups cannot be listed")
+		}
+		return func(name string) bool { return name == *kept.Load() }, nil
+	})
+	p.Start()
+	p.Eventually("the segments are evicted", func() bool { return p.replica.LocalStart() == 9 })
+	all := p.objects()
+	if _, err := p.replica.DeleteRecords(t.Context(), -1); err != nil {
+		t.Fatal(err)
+	}
+	p.Eventually("sweeps ask for backups", func() bool { return asked.Load() > 1 })
+	p.fence.closed.Store(true)
+	kept.Store(&all[0])
+	p.Eventually("sweeps ask the fence", func() bool { return p.fence.refused.Load() > 1 })
+	if len(p.objects()) != len(all) {
+		t.Fatalf("left: %v", p.objects())
+	}
+	p.fence.closed.Store(false)
+	p.Eventually("only the backup's object is left", func() bool {
+		left := p.objects()
+		return len(left) == 1 && left[0] == all[0]
+	})
+	kept.Store(new(string))
+	p.Eventually("no object is left", func() bool { return len(p.objects()) == 0 })
+}
