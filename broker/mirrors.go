@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/acl"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 )
 
 type mirrorsAPI interface {
-	mirrorapi.Admin
-	mirrorapi.Peer
+	mirror.Admin
+	mirror.Peer
 }
 
 func (b *Broker) openMirrors(context.Context) error {

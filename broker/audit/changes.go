@@ -6,7 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
@@ -118,11 +118,11 @@ func resourcesOf(c *ops.Call) (resources []string) {
 		return onQueue(*a)
 	case *pulsar.AlterRequest:
 		return append(onPartitions([]api.TopicPartition{a.TopicPartition}), on("subscription", a.Subscription)...)
-	case *mirrorapi.CreateRequest:
+	case *mirror.CreateRequest:
 		return on("mirror", a.Name)
-	case *mirrorapi.PromoteRequest:
+	case *mirror.PromoteRequest:
 		return on("mirror", a.Name)
-	case *mirrorapi.Ref:
+	case *mirror.Ref:
 		return on("mirror", a.Name)
 	case *storage.CreateRequest:
 		if c.Err == nil {

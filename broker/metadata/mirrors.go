@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -69,9 +69,9 @@ const (
 // Mode is the mode of the link's topics.
 func (m *Mirror) Mode() MirrorMode {
 	switch m.State {
-	case mirrorapi.Promoted, mirrorapi.Reversing:
+	case mirror.Promoted, mirror.Reversing:
 		return MirrorWritable
-	case mirrorapi.Demoted:
+	case mirror.Demoted:
 		return MirrorReadOnly
 	}
 	return MirrorFollowing
@@ -114,7 +114,7 @@ type SetMirror struct {
 	// Retry raises the topics' epochs, which restarts stopped partitions.
 	Retry bool `json:"retry,omitempty"`
 	// Adopt, unless it is nil, replaces the link's topics by these writable ones.
-	Adopt []mirrorapi.TopicPair `json:"adopt,omitzero"`
+	Adopt []mirror.TopicPair `json:"adopt,omitzero"`
 }
 
 // MirrorTopic creates or grows a topic for a link that still has the revision.
@@ -162,7 +162,7 @@ func (c *SetMirror) apply(ch *change) (Result, error) {
 		delete(ch.s.Mirrors, m.Name)
 		return Result{}, nil
 	}
-	if m.State == mirrorapi.Promoted {
+	if m.State == mirror.Promoted {
 		m.Source = m.Source.WithoutSecrets()
 	}
 	m.Copied = MirrorCopies{}
@@ -188,7 +188,7 @@ func (c *SetMirror) apply(ch *change) (Result, error) {
 	return Result{}, nil
 }
 
-func (ch *change) replaceMirrorTopics(m *Mirror, pairs []mirrorapi.TopicPair) error {
+func (ch *change) replaceMirrorTopics(m *Mirror, pairs []mirror.TopicPair) error {
 	for _, t := range ch.s.MirrorTopics(m.Name) {
 		if t.ReadOnly() {
 			return api.Errorf(api.CodePolicyViolation,
@@ -247,9 +247,9 @@ func (s *State) pauseMirrors(revision uint64) {
 		m.Revision = revision
 		switch m.Mode() {
 		case MirrorFollowing:
-			m.State = mirrorapi.Paused
+			m.State = mirror.Paused
 		case MirrorWritable:
-			m.State = mirrorapi.Promoted
+			m.State = mirror.Promoted
 		}
 	}
 	for _, t := range s.AllTopics() {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 )
 
 var (
@@ -22,12 +22,12 @@ func mirrorDesc(name, help string, labels ...string) *prometheus.Desc {
 
 // LookAtMirrors registers the metrics of mirrors. For each scrape, look returns the partitions that this broker leads,
 // and failing the outcome of each mirror's last sync.
-func (s *Set) LookAtMirrors(look func() []mirrorapi.PartitionStatus, failing func() map[string]bool) {
+func (s *Set) LookAtMirrors(look func() []mirror.PartitionStatus, failing func() map[string]bool) {
 	s.registry.MustRegister(mirrorCollector{look, failing})
 }
 
 type mirrorCollector struct {
-	look    func() []mirrorapi.PartitionStatus
+	look    func() []mirror.PartitionStatus
 	failing func() map[string]bool
 }
 
@@ -40,7 +40,7 @@ func (mirrorCollector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c mirrorCollector) Collect(ch chan<- prometheus.Metric) {
-	links := map[string]mirrorapi.Summary{}
+	links := map[string]mirror.Summary{}
 	for _, p := range c.look() {
 		s := links[p.Link]
 		s.Add(p)

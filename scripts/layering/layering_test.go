@@ -92,7 +92,7 @@ var platform = []string{
 	"broker/internal/load/hotspots",
 	"broker/internal/keys",
 	"broker/internal/storage",
-	"broker/internal/mirror/mirrorapi",
+	"broker/internal/mirror",
 	"broker/internal/mq/mqadmin",
 	pulsar + "/admin", pulsar + "/stored", pulsar + "/wire",
 	"broker/internal/tenancy/tenantapi",
@@ -217,7 +217,7 @@ var rules = []rule{
 	{of: "broker/sqs", may: []string{frontend + "/sqs", "broker/api"}},
 	{of: "broker/kafka/...", may: []string{"broker/kafka/...", "broker/api/...", "proto/record/..."}},
 	{of: "broker/metrics/...", may: []string{"broker/metrics/...", "broker/api/...", "proto/record/...", operations, mq,
-		"broker/internal/mirror/mirrorapi"}},
+		"broker/internal/mirror"}},
 	{of: "broker/tracing/...", may: []string{"broker/tracing/...", "broker/api/...", "proto/record/...", operations}},
 	// partition runs services without knowing them. They do not know it either, but for queue, which reads records.
 	// What they share is raftlog's index type.
@@ -260,7 +260,7 @@ var rules = []rule{
 	{of: "broker/metadata/...", may: []string{"broker/metadata/...", "broker/api/...", "broker/calls/...", "broker/wake",
 		"partition/transport/...", "partition/shim/...", "raftlog/vfs/...", "proto/record/...", "membership/...",
 		"partition/rounds",
-		"broker/internal/mirror/mirrorapi"}},
+		"broker/internal/mirror"}},
 	// The simulation is client, brokers and checker in one process.
 	{of: "broker/brokertest/sim/...", may: []string{"broker/...", "partition/...", "raftlog/...", "membership/...",
 		"proto/...", "client/...", "scripts/chaos/history", "scripts/chaos/checker", "scripts/chaos/copying",

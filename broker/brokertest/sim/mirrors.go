@@ -13,7 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/inspect"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
@@ -112,7 +112,7 @@ func (r *run) startMirrors() error {
 }
 
 func (r *run) createMirrorLink(name string, partitions ...api.TopicPartition) error {
-	req := mirrorapi.CreateRequest{Name: name}
+	req := mirror.CreateRequest{Name: name}
 	var topics []string
 	for _, tp := range partitions {
 		topics = append(topics, tp.Topic)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -166,7 +166,7 @@ func (p *promoted) promote(target side) {
 			p.r.checked("canceled switchovers", 1)
 			p.awaitWritable(target.other())
 		}
-		cancel = status.State == mirrorapi.Canceling || status.State == mirrorapi.Draining && p.rng.IntN(3) == 0
+		cancel = status.State == mirror.Canceling || status.State == mirror.Draining && p.rng.IntN(3) == 0
 	}
 	p.promotions = append(p.promotions, p.r.rec.Since(start))
 	p.sourcePaused.Store(false)
@@ -174,13 +174,13 @@ func (p *promoted) promote(target side) {
 }
 
 // request asks any broker of the target. Its timeout often interrupts the promotion.
-func (p *promoted) request(target side, cancel bool) (mirrorapi.Status, error) {
+func (p *promoted) request(target side, cancel bool) (mirror.Status, error) {
 	nodes := p.clusters[target].Members()
 	b := nodes[p.rng.IntN(len(nodes))].serving()
 	if b == nil {
-		return mirrorapi.Status{}, errors.New("the broker is down")
+		return mirror.Status{}, errors.New("the broker is down")
 	}
-	status, err := b.PromoteMirror(p.r.work.ctx, mirrorapi.PromoteRequest{Name: p.tp.Topic, Force: p.kind == failover,
+	status, err := b.PromoteMirror(p.r.work.ctx, mirror.PromoteRequest{Name: p.tp.Topic, Force: p.kind == failover,
 		Switchover: p.kind == switchover && !cancel, Cancel: cancel, Timeout: time.Duration(500+p.rng.IntN(5000)) * milli})
 	p.r.logf("%s at %s, cancel %t: %s: %v", p.kind, target, cancel, status.State, err)
 	return status, err

@@ -4,15 +4,15 @@ import (
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // mirrorView is a mirror's card on the cluster page.
 type mirrorView struct {
-	mirrorapi.Status
-	Summary mirrorapi.Summary
+	mirror.Status
+	Summary mirror.Summary
 }
 
 // mirrors is empty if the broker cannot tell or the user may not know, so that the rest of the page still shows.
@@ -21,7 +21,7 @@ func (q *request) mirrors(ctx context.Context) (views []mirrorView) {
 		return nil // see storage
 	}
 	b, _ := q.broker.(api.Broker)
-	list, _ := ops.Invoke(ctx, b, ops.MirrorStatus, mirrorapi.Admin.MirrorStatus, mirrorapi.Ref{})
+	list, _ := ops.Invoke(ctx, b, ops.MirrorStatus, mirror.Admin.MirrorStatus, mirror.Ref{})
 	for _, m := range list {
 		v := mirrorView{Status: m}
 		for _, p := range m.Partitions {

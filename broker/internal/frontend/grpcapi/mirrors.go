@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -18,7 +18,7 @@ type mirrorsService struct {
 // changeMirror ends a long operation when the server stops.
 func changeMirror[A any](
 	ctx context.Context, s *mirrorsService, op *ops.Op,
-	method func(mirrorapi.Admin, context.Context, A) (mirrorapi.Status, error), arg A,
+	method func(mirror.Admin, context.Context, A) (mirror.Status, error), arg A,
 ) (*pb.Mirror, error) {
 	ctx, cancel := joinStop(ctx, s.queues.stopping)
 	defer cancel()
@@ -26,14 +26,14 @@ func changeMirror[A any](
 	return toMirror(result), toStatus(s.queues.orStopping(err))
 }
 
-func fromMirrorSource(s *pb.MirrorSource) mirrorapi.Source {
-	return mirrorapi.Source{
+func fromMirrorSource(s *pb.MirrorSource) mirror.Source {
+	return mirror.Source{
 		Brokers: s.GetBrokers(), TLS: s.GetTls(), CA: s.GetCaPem(), Cert: s.GetCertPem(), Key: s.GetKeyPem(),
 		ServerName: s.GetServerName(), Mechanism: s.GetMechanism(), User: s.GetUser(), Password: s.GetPassword(),
 	}
 }
 
-func toMirror(s mirrorapi.Status) *pb.Mirror {
+func toMirror(s mirror.Status) *pb.Mirror {
 	text := func(fromSource string) string { return strings.ToValidUTF8(fromSource, "\uFFFD") }
 	m := &pb.Mirror{
 		Name: s.Name, State: s.State, SourceBrokers: s.Source.Brokers, SourceClusterId: text(s.SourceClusterID),
@@ -53,7 +53,7 @@ func toMirror(s mirrorapi.Status) *pb.Mirror {
 }
 
 func (s *mirrorsService) CreateMirror(ctx context.Context, req *pb.CreateMirrorRequest) (*pb.Mirror, error) {
-	return changeMirror(ctx, s, ops.CreateMirror, mirrorapi.Admin.CreateMirror, mirrorapi.CreateRequest{
+	return changeMirror(ctx, s, ops.CreateMirror, mirror.Admin.CreateMirror, mirror.CreateRequest{
 		Name: req.GetName(), Source: fromMirrorSource(req.GetSource()), Topics: req.GetTopics(),
 		Groups: req.GetGroups(), ACLs: req.GetAcls(), BytesPerSecond: req.GetBytesPerSecond(),
 	})
@@ -62,8 +62,8 @@ func (s *mirrorsService) CreateMirror(ctx context.Context, req *pb.CreateMirrorR
 func (s *mirrorsService) MirrorStatus(
 	ctx context.Context, req *pb.MirrorStatusRequest,
 ) (*pb.MirrorStatusResponse, error) {
-	list, err := ops.Invoke(ctx, brokerOf(ctx), ops.MirrorStatus, mirrorapi.Admin.MirrorStatus,
-		mirrorapi.Ref{Name: req.GetName()})
+	list, err := ops.Invoke(ctx, brokerOf(ctx), ops.MirrorStatus, mirror.Admin.MirrorStatus,
+		mirror.Ref{Name: req.GetName()})
 	resp := &pb.MirrorStatusResponse{}
 	for _, m := range list {
 		resp.Mirrors = append(resp.Mirrors, toMirror(m))
@@ -72,7 +72,7 @@ func (s *mirrorsService) MirrorStatus(
 }
 
 func (s *mirrorsService) PromoteMirror(ctx context.Context, req *pb.PromoteMirrorRequest) (*pb.Mirror, error) {
-	return changeMirror(ctx, s, ops.PromoteMirror, mirrorapi.Admin.PromoteMirror, mirrorapi.PromoteRequest{
+	return changeMirror(ctx, s, ops.PromoteMirror, mirror.Admin.PromoteMirror, mirror.PromoteRequest{
 		Name: req.GetName(), Force: req.GetForce(), Switchover: req.GetSwitchover(), Cancel: req.GetCancel(),
 		AllowStateLoss: req.GetAllowStateLoss(),
 		Reverse:        fromMirrorSource(req.GetReverse()), Timeout: time.Duration(req.GetTimeoutMs()) * time.Millisecond,
@@ -80,13 +80,13 @@ func (s *mirrorsService) PromoteMirror(ctx context.Context, req *pb.PromoteMirro
 }
 
 func (s *mirrorsService) PauseMirror(ctx context.Context, req *pb.PauseMirrorRequest) (*pb.Mirror, error) {
-	return changeMirror(ctx, s, ops.PauseMirror, mirrorapi.Admin.PauseMirror, mirrorapi.Ref{Name: req.GetName()})
+	return changeMirror(ctx, s, ops.PauseMirror, mirror.Admin.PauseMirror, mirror.Ref{Name: req.GetName()})
 }
 
 func (s *mirrorsService) ResumeMirror(ctx context.Context, req *pb.ResumeMirrorRequest) (*pb.Mirror, error) {
-	return changeMirror(ctx, s, ops.ResumeMirror, mirrorapi.Admin.ResumeMirror, mirrorapi.Ref{Name: req.GetName()})
+	return changeMirror(ctx, s, ops.ResumeMirror, mirror.Admin.ResumeMirror, mirror.Ref{Name: req.GetName()})
 }
 
 func (s *mirrorsService) DeleteMirror(ctx context.Context, req *pb.DeleteMirrorRequest) (*pb.Mirror, error) {
-	return changeMirror(ctx, s, ops.DeleteMirror, mirrorapi.Admin.DeleteMirror, mirrorapi.Ref{Name: req.GetName()})
+	return changeMirror(ctx, s, ops.DeleteMirror, mirror.Admin.DeleteMirror, mirror.Ref{Name: req.GetName()})
 }

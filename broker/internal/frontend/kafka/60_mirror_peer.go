@@ -7,35 +7,35 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
-// mirrorPeer answers a DescribeCluster request that carries mirrorapi.PeerTag. It returns nil for any other.
+// mirrorPeer answers a DescribeCluster request that carries mirror.PeerTag. It returns nil for any other.
 func (s *service) mirrorPeer(ctx context.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 	var data []byte
 	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == mirrorapi.PeerTag {
+		if tag == mirror.PeerTag {
 			data = value
 		}
 	})
 	if data == nil {
 		return nil
 	}
-	var out mirrorapi.PeerReply
-	in, err := mirrorapi.DecodePeerRequest(data)
+	var out mirror.PeerReply
+	in, err := mirror.DecodePeerRequest(data)
 	if err == nil && in.Switch != nil {
-		out, err = ops.Invoke(ctx, s.broker, ops.SwitchMirrorSource, mirrorapi.Peer.SwitchMirrorSource, *in.Switch)
+		out, err = ops.Invoke(ctx, s.broker, ops.SwitchMirrorSource, mirror.Peer.SwitchMirrorSource, *in.Switch)
 	} else if err == nil && in.Schemas != nil {
 		out.Schemas, err = s.exportSchemas(ctx, in.Schemas)
 	} else if err == nil {
-		out, err = ops.Invoke(ctx, s.broker, ops.InspectMirrorSource, mirrorapi.Peer.InspectMirrorSource, in.Inspect)
+		out, err = ops.Invoke(ctx, s.broker, ops.InspectMirrorSource, mirror.Peer.InspectMirrorSource, in.Inspect)
 	}
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
 	resp.ErrorCode, resp.ErrorMessage = codeOf(err, admin), messageOf(err)
 	data, _ = json.Marshal(out) // strings and numbers always encode
-	resp.UnknownTags.Set(mirrorapi.PeerTag, data)
+	resp.UnknownTags.Set(mirror.PeerTag, data)
 	return resp
 }
 

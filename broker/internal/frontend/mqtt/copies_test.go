@@ -7,7 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/client"
@@ -54,10 +54,10 @@ func TestSwitchoverNamesSessionsAndRetainedMessages(t *testing.T) {
 	retained := message("hall/limit", "21")
 	retained.Retain = true
 	s.clean(1).send(retained).want(packet.PubAck, packet.Success)
-	_, err := target.CreateMirror(t.Context(), mirrorapi.CreateRequest{Name: "dr", Topics: ".*",
-		Source: mirrorapi.Source{Brokers: []string{s.cluster.Broker(1).KafkaAddr()}}})
+	_, err := target.CreateMirror(t.Context(), mirror.CreateRequest{Name: "dr", Topics: ".*",
+		Source: mirror.Source{Brokers: []string{s.cluster.Broker(1).KafkaAddr()}}})
 	must(t, err)
-	_, err = target.PromoteMirror(t.Context(), mirrorapi.PromoteRequest{Name: "dr", Switchover: true})
+	_, err = target.PromoteMirror(t.Context(), mirror.PromoteRequest{Name: "dr", Switchover: true})
 	if err == nil || !strings.Contains(err.Error(), "thermostat") || !strings.Contains(err.Error(), "hall/limit") {
 		t.Fatalf("the switchover returned %v", err)
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 )
 
 var anyACL = api.ACLFilter{Type: api.ResourceAny, Pattern: api.PatternAny, Operation: api.OpAny,
@@ -50,7 +50,7 @@ func TestRevokedACLsFollow(t *testing.T) {
 	from.grant("group", api.ResourceGroup, "app", api.Allow)
 	to.grant("before", api.ResourceTopic, "orders", api.Allow)
 	to.grant("local", api.ResourceTopic, "orders", api.Allow)
-	req := mirrorapi.CreateRequest{Name: link.Name, Source: source, Topics: "orders", ACLs: true}
+	req := mirror.CreateRequest{Name: link.Name, Source: source, Topics: "orders", ACLs: true}
 	try(to.b().CreateMirror(to.ctx, req)).must(t)
 	to.until("the ACLs are copied", func() bool { return to.granted() == "after before denied group kept local prefix" })
 	to.grant("after", api.ResourceTopic, "orders", api.Allow)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/source"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -23,7 +23,7 @@ const (
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 // newLink validates a request.
-func newLink(req mirrorapi.CreateRequest) (*metadata.Mirror, error) {
+func newLink(req mirror.CreateRequest) (*metadata.Mirror, error) {
 	s := req.Source
 	switch {
 	case !validName.MatchString(req.Name):
@@ -44,8 +44,8 @@ func newLink(req mirrorapi.CreateRequest) (*metadata.Mirror, error) {
 		ACLs: req.ACLs, BytesPerSecond: req.BytesPerSecond}, cmp.Or(topicsErr, groupsErr)
 }
 
-// CreateMirror implements mirrorapi.Admin.
-func (e *Engine) CreateMirror(ctx context.Context, req mirrorapi.CreateRequest) (none mirrorapi.Status, _ error) {
+// CreateMirror implements mirror.Admin.
+func (e *Engine) CreateMirror(ctx context.Context, req mirror.CreateRequest) (none mirror.Status, _ error) {
 	m, err := newLink(req)
 	if err != nil {
 		return none, err
@@ -60,7 +60,7 @@ func (e *Engine) CreateMirror(ctx context.Context, req mirrorapi.CreateRequest) 
 	if m.SourceClusterID, err = e.probe(ctx, m, true); err != nil {
 		return none, err
 	}
-	if m, err = e.store(ctx, mirrorapi.Active, metadata.SetMirror{Link: *m}); err != nil {
+	if m, err = e.store(ctx, mirror.Active, metadata.SetMirror{Link: *m}); err != nil {
 		return none, err
 	}
 	// The link exists even if its first round fails or takes long. The status says so.
@@ -74,15 +74,15 @@ func (e *Engine) CreateMirror(ctx context.Context, req mirrorapi.CreateRequest) 
 }
 
 // replace changes the options of a paused link, which keeps its source cluster and topics.
-func (e *Engine) replace(ctx context.Context, old, m *metadata.Mirror) (none mirrorapi.Status, err error) {
-	if old.State != mirrorapi.Paused || old.Topics != m.Topics {
+func (e *Engine) replace(ctx context.Context, old, m *metadata.Mirror) (none mirror.Status, err error) {
+	if old.State != mirror.Paused || old.Topics != m.Topics {
 		return none, invalid("mirror %q already exists: to change its options, pause it and keep its topic pattern", m.Name)
 	}
 	m.Revision, m.SourceClusterID, m.PeerAttempt = old.Revision, old.SourceClusterID, old.PeerAttempt
 	if _, err = e.probe(ctx, m, false); err != nil {
 		return none, err
 	}
-	if m, err = e.store(ctx, mirrorapi.Paused, metadata.SetMirror{Link: *m}); err != nil {
+	if m, err = e.store(ctx, mirror.Paused, metadata.SetMirror{Link: *m}); err != nil {
 		return none, err
 	}
 	return e.status(ctx, m), nil
@@ -97,7 +97,7 @@ func (e *Engine) probe(ctx context.Context, m *metadata.Mirror, refuseLoops bool
 		return "", err
 	}
 	defer r.Close()
-	var reply mirrorapi.PeerReply
+	var reply mirror.PeerReply
 	id, topics, err := r.topics(ctx)
 	if err == nil && refuseLoops {
 		reply, _, err = r.inspect(ctx, topics)
@@ -143,13 +143,13 @@ func (e *Engine) store(ctx context.Context, state string, cmd metadata.SetMirror
 }
 
 var nextSteps = map[string]string{
-	mirrorapi.Active:    "no switchover is in progress",
-	mirrorapi.Paused:    "resume it first, or force the promotion",
-	mirrorapi.Draining:  "repeat or cancel the switchover",
-	mirrorapi.Canceling: "repeat the cancellation",
-	mirrorapi.Reversing: "its topics are writable; repeat the switchover, or force the promotion if the source is gone",
-	mirrorapi.Demoted:   "repeat or cancel the switchover on the other cluster, or force the promotion if that is gone",
-	mirrorapi.Promoted:  "it can only be deleted",
+	mirror.Active:    "no switchover is in progress",
+	mirror.Paused:    "resume it first, or force the promotion",
+	mirror.Draining:  "repeat or cancel the switchover",
+	mirror.Canceling: "repeat the cancellation",
+	mirror.Reversing: "its topics are writable; repeat the switchover, or force the promotion if the source is gone",
+	mirror.Demoted:   "repeat or cancel the switchover on the other cluster, or force the promotion if that is gone",
+	mirror.Promoted:  "it can only be deleted",
 }
 
 func wrongState(m *metadata.Mirror) error {
@@ -163,37 +163,37 @@ func inState(m *metadata.Mirror, states ...string) error {
 	return nil
 }
 
-// PauseMirror implements mirrorapi.Admin.
-func (e *Engine) PauseMirror(ctx context.Context, ref mirrorapi.Ref) (mirrorapi.Status, error) {
-	return e.pauseOrResume(ctx, ref.Name, mirrorapi.Paused)
+// PauseMirror implements mirror.Admin.
+func (e *Engine) PauseMirror(ctx context.Context, ref mirror.Ref) (mirror.Status, error) {
+	return e.pauseOrResume(ctx, ref.Name, mirror.Paused)
 }
 
-// ResumeMirror implements mirrorapi.Admin.
-func (e *Engine) ResumeMirror(ctx context.Context, ref mirrorapi.Ref) (mirrorapi.Status, error) {
-	return e.pauseOrResume(ctx, ref.Name, mirrorapi.Active)
+// ResumeMirror implements mirror.Admin.
+func (e *Engine) ResumeMirror(ctx context.Context, ref mirror.Ref) (mirror.Status, error) {
+	return e.pauseOrResume(ctx, ref.Name, mirror.Active)
 }
 
-func (e *Engine) pauseOrResume(ctx context.Context, name, state string) (none mirrorapi.Status, _ error) {
+func (e *Engine) pauseOrResume(ctx context.Context, name, state string) (none mirror.Status, _ error) {
 	m, err := e.find(ctx, name)
 	if err != nil {
 		return none, err
 	}
-	if err := inState(m, mirrorapi.Active, mirrorapi.Paused); err != nil {
+	if err := inState(m, mirror.Active, mirror.Paused); err != nil {
 		return none, err
 	}
-	if m, err = e.store(ctx, state, metadata.SetMirror{Link: *m, Retry: state == mirrorapi.Active}); err != nil {
+	if m, err = e.store(ctx, state, metadata.SetMirror{Link: *m, Retry: state == mirror.Active}); err != nil {
 		return none, err
 	}
 	return e.status(ctx, m), nil
 }
 
-// DeleteMirror implements mirrorapi.Admin.
-func (e *Engine) DeleteMirror(ctx context.Context, ref mirrorapi.Ref) (none mirrorapi.Status, _ error) {
+// DeleteMirror implements mirror.Admin.
+func (e *Engine) DeleteMirror(ctx context.Context, ref mirror.Ref) (none mirror.Status, _ error) {
 	m, err := e.find(ctx, ref.Name)
 	if err != nil {
 		return none, err
 	}
-	if err := inState(m, mirrorapi.Active, mirrorapi.Paused, mirrorapi.Promoted); err != nil {
+	if err := inState(m, mirror.Active, mirror.Paused, mirror.Promoted); err != nil {
 		return none, err
 	}
 	cmd := &metadata.SetMirror{Link: metadata.Mirror{Name: m.Name, Revision: m.Revision}, Delete: true}

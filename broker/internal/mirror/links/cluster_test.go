@@ -14,12 +14,12 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-var link = mirrorapi.Ref{Name: "dr"}
+var link = mirror.Ref{Name: "dr"}
 
 // site is a cluster whose connections to sources can fail.
 type site struct {
@@ -94,23 +94,23 @@ func pair(t *testing.T, tuneTarget ...func(*broker.Config)) (from, to *site) {
 
 func (s *site) b() *broker.Broker { return s.Broker(s.Running()[0]) }
 
-func (s *site) source() (out mirrorapi.Source) {
+func (s *site) source() (out mirror.Source) {
 	for _, id := range s.Running() {
 		out.Brokers = append(out.Brokers, s.Broker(id).KafkaAddr())
 	}
 	return out
 }
 
-func (s *site) mirror(from *site, pattern string) (mirrorapi.Status, error) {
-	return s.b().CreateMirror(s.ctx, mirrorapi.CreateRequest{Name: link.Name, Source: from.source(), Topics: pattern})
+func (s *site) mirror(from *site, pattern string) (mirror.Status, error) {
+	return s.b().CreateMirror(s.ctx, mirror.CreateRequest{Name: link.Name, Source: from.source(), Topics: pattern})
 }
 
-func (s *site) promote(req mirrorapi.PromoteRequest) (mirrorapi.Status, error) {
+func (s *site) promote(req mirror.PromoteRequest) (mirror.Status, error) {
 	req.Name = link.Name
 	return s.b().PromoteMirror(s.ctx, req)
 }
 
-func (s *site) status() mirrorapi.Status { return try(s.b().MirrorStatus(s.ctx, link)).must(s.t)[0] }
+func (s *site) status() mirror.Status { return try(s.b().MirrorStatus(s.ctx, link)).must(s.t)[0] }
 
 func (s *site) topic(name string, settings map[string]string) {
 	s.t.Helper()
@@ -123,7 +123,7 @@ func (s *site) until(what string, done func() bool) {
 		if done() {
 			return nil
 		}
-		all, _ := s.b().MirrorStatus(s.ctx, mirrorapi.Ref{})
+		all, _ := s.b().MirrorStatus(s.ctx, mirror.Ref{})
 		return fmt.Errorf("mirrors: %+v", all)
 	})
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/fetcher"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/source"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -46,7 +46,7 @@ type Config struct {
 	Uncopied         []Inventory
 }
 
-// Engine implements mirrorapi.Admin and mirrorapi.Peer. Run waits for the goroutines that it starts.
+// Engine implements mirror.Admin and mirror.Peer. Run waits for the goroutines that it starts.
 type Engine struct {
 	route    *route.Router
 	cfg      Config
@@ -100,11 +100,11 @@ func (e *Engine) state() *metadata.State { return e.route.Metadata.Latest() }
 func (e *Engine) assignFetchers(s *metadata.State, local *localMirrors) {
 	led := map[string][]fetcher.Partition{} // by link
 	for _, name := range sortedKeys(local.partitions) {
-		mirror := s.Topic(name).Mirror
+		link := s.Topic(name).Mirror
 		for _, p := range local.partitions[name] {
 			if r := e.ledHere(p); r != nil {
-				led[mirror.Link] = append(led[mirror.Link], fetcher.Partition{Topic: name, SourceTopic: name,
-					Partition: p.Partition, SourceID: mirror.SourceID, Replica: r})
+				led[link.Link] = append(led[link.Link], fetcher.Partition{Topic: name, SourceTopic: name,
+					Partition: p.Partition, SourceID: link.SourceID, Replica: r})
 			}
 		}
 	}
@@ -113,7 +113,7 @@ func (e *Engine) assignFetchers(s *metadata.State, local *localMirrors) {
 		if m.Mode() != metadata.MirrorFollowing {
 			continue
 		}
-		l := fetcher.Link{Name: m.Name, Source: source.Config(m.Source), Paused: m.State == mirrorapi.Paused}
+		l := fetcher.Link{Name: m.Name, Source: source.Config(m.Source), Paused: m.State == mirror.Paused}
 		l.Partitions = led[m.Name]
 		if total := local.totals[m.Name]; m.BytesPerSecond > 0 && total > 0 {
 			l.BytesPerSecond = max(m.BytesPerSecond/int64(total)*int64(len(l.Partitions)), 1)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/storage"
 )
 
@@ -58,7 +58,7 @@ func TestTopicsFollow(t *testing.T) {
 	equal(t, from.b().DeleteTopic(ctx, api.DeleteTopicRequest{Name: "orders-new"}), nil)
 	to.awaitWarning("deleted")
 	equal(t, to.values("orders-new"), "theirs")
-	try(to.promote(mirrorapi.PromoteRequest{})).fails(t, "deleted")
+	try(to.promote(mirror.PromoteRequest{})).fails(t, "deleted")
 }
 
 func TestOffsetsFollow(t *testing.T) {
@@ -74,7 +74,7 @@ func TestOffsetsFollow(t *testing.T) {
 	to.awaitWarning(`group "busy"`)
 	equal(t, to.committed("busy").Offset, -1)
 	try(to.promote(switchover)).fails(t, `group "busy" cannot be copied`)
-	equal(t, to.status().State, mirrorapi.Active)
+	equal(t, to.status().State, mirror.Active)
 	member.LeaveGroup()
 	to.until("the empty group follows", func() bool { return to.committed("busy").Offset == 2 })
 }
@@ -122,7 +122,7 @@ func TestQueuesResumeAtFirstUnsettledMessage(t *testing.T) {
 		equal(t, try(from.b().SettleMessages(ctx, ref, done)).must(t)[0], nil)
 	}
 	receive(from, own)
-	try(to.promote(mirrorapi.PromoteRequest{})).must(t)
+	try(to.promote(mirror.PromoteRequest{})).must(t)
 	equal(t, string(receive(to, own).Value)+string(receive(to, named).Value), "bc")
 }
 
@@ -145,7 +145,7 @@ func TestLoopsAreRefused(t *testing.T) {
 func TestBadRequests(t *testing.T) {
 	from, to := pair(t)
 	src := from.source()
-	for want, req := range map[string]mirrorapi.CreateRequest{
+	for want, req := range map[string]mirror.CreateRequest{
 		"name":           {Name: "a/b", Topics: "x", Source: src},
 		"already exists": {Name: link.Name, Topics: "x", Source: src},
 		"topic pattern":  {Name: "x", Source: src},
@@ -156,11 +156,11 @@ func TestBadRequests(t *testing.T) {
 	} {
 		try(to.b().CreateMirror(to.ctx, req)).fails(t, want)
 	}
-	try(to.promote(mirrorapi.PromoteRequest{Force: true, Switchover: true})).fails(t, "exclude")
+	try(to.promote(mirror.PromoteRequest{Force: true, Switchover: true})).fails(t, "exclude")
 	try(from.b().PauseMirror(to.ctx, link)).fails(t, "no mirror")
 	try(to.b().DeleteMirror(to.ctx, link)).fails(t, "read-only topics")
-	try(to.promote(mirrorapi.PromoteRequest{Switchover: true, Reverse: src})).fails(t, "reverse link")
-	equal(t, to.status().State, mirrorapi.Active)
+	try(to.promote(mirror.PromoteRequest{Switchover: true, Reverse: src})).fails(t, "reverse link")
+	equal(t, to.status().State, mirror.Active)
 	equal(t, from.Produce("orders", 0, "d"), 3)
 }
 
@@ -180,7 +180,7 @@ func TestRestoredLinksArePaused(t *testing.T) {
 	from.Produce("orders", 0, "d")
 
 	restored := start(t, 1, store, func(cfg *broker.Config) { cfg.RestoreFrom = id })
-	equal(t, restored.status().State, mirrorapi.Paused)
+	equal(t, restored.status().State, mirror.Paused)
 	restored.checkReadOnly()
 	equal(t, restored.values("orders"), "abc")
 	try(restored.b().ResumeMirror(to.ctx, link)).must(t)
@@ -190,9 +190,9 @@ func TestRestoredLinksArePaused(t *testing.T) {
 func FuzzPeerRequest(f *testing.F) {
 	f.Add([]byte(`{"Switch":{"Step":"demote","Topics":[{"name":"a"}]},"Secrets":{"Password":"p"}}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if req, err := mirrorapi.DecodePeerRequest(data); err == nil {
+		if req, err := mirror.DecodePeerRequest(data); err == nil {
 			encoded := try(req.Encode()).must(t)
-			again := try(mirrorapi.DecodePeerRequest(encoded)).must(t)
+			again := try(mirror.DecodePeerRequest(encoded)).must(t)
 			equal(t, string(try(again.Encode()).must(t)), string(encoded))
 		}
 	})

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -81,7 +81,7 @@ func (e *Engine) assignFollowers(ctx context.Context, wg *sync.WaitGroup, wanted
 				old.stop()
 				<-old.done
 			}
-			if m.Mode() == metadata.MirrorFollowing && m.State != mirrorapi.Paused {
+			if m.Mode() == metadata.MirrorFollowing && m.State != mirror.Paused {
 				e.follow(ctx, f)
 			}
 		})

@@ -10,15 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 )
 
-// foreignConn renumbers mirrorapi.PeerTag, so that the source ignores it as Kafka does.
+// foreignConn renumbers mirror.PeerTag, so that the source ignores it as Kafka does.
 type foreignConn struct{ net.Conn }
 
 func (c foreignConn) Write(p []byte) (int, error) {
-	return c.Conn.Write(bytes.ReplaceAll(p, binary.AppendUvarint([]byte{1}, mirrorapi.PeerTag),
-		binary.AppendUvarint([]byte{1}, mirrorapi.PeerTag+1)))
+	return c.Conn.Write(bytes.ReplaceAll(p, binary.AppendUvarint([]byte{1}, mirror.PeerTag),
+		binary.AppendUvarint([]byte{1}, mirror.PeerTag+1)))
 }
 
 func TestSourceWithOnlyKafkasProtocol(t *testing.T) {
@@ -33,7 +33,7 @@ func TestSourceWithOnlyKafkasProtocol(t *testing.T) {
 		{Topic: "orders", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 2}}}}}
 	equal(t, try(seek.RequestWith(to.ctx, from.kafka())).must(t).ErrorCode, 0)
 	try(to.promote(switchover)).fails(t, "needs a Flotilla source")
-	try(to.promote(mirrorapi.PromoteRequest{})).must(t)
+	try(to.promote(mirror.PromoteRequest{})).must(t)
 	positions := try(to.b().SharePositions(to.ctx, "workers")).must(t)
 	equal(t, len(positions), 1)
 	equal(t, positions[0].Offset, 2)

@@ -1,7 +1,7 @@
 package links
 
 import (
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -11,7 +11,7 @@ func (e *Engine) SyncFailing() map[string]bool {
 	defer e.mu.Unlock()
 	failing := map[string]bool{}
 	for name, f := range e.followers {
-		if f.link.Mode() == metadata.MirrorFollowing && f.link.State != mirrorapi.Paused {
+		if f.link.Mode() == metadata.MirrorFollowing && f.link.State != mirror.Paused {
 			failing[name] = f.last.Load().Error != ""
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -118,7 +118,7 @@ func (r *round) storeOffsets(ctx context.Context, group string, offsets []api.Of
 }
 
 func (r *round) copyPositions(
-	ctx context.Context, views survey, positions []mirrorapi.QueuePosition, matches func(string) bool,
+	ctx context.Context, views survey, positions []mirror.QueuePosition, matches func(string) bool,
 ) error {
 	if !r.final {
 		positions = urgentPositions(views, positions, matches)
@@ -141,7 +141,7 @@ func (r *round) copyPositions(
 }
 
 // subscriberNames returns the subscriptions and share groups whose positions are copied.
-func subscriberNames(views survey, positions []mirrorapi.QueuePosition, matches func(string) bool) []string {
+func subscriberNames(views survey, positions []mirror.QueuePosition, matches func(string) bool) []string {
 	names := map[string]bool{}
 	for _, p := range positions {
 		if _, mirrored := views[p.TopicPartition]; mirrored && matches(p.Subscription) {

@@ -5,14 +5,14 @@ import (
 	"context"
 	"slices"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
-// InspectMirrorSource implements mirrorapi.Peer.
-func (e *Engine) InspectMirrorSource(ctx context.Context, req mirrorapi.InspectRequest) (mirrorapi.PeerReply, error) {
+// InspectMirrorSource implements mirror.Peer.
+func (e *Engine) InspectMirrorSource(ctx context.Context, req mirror.InspectRequest) (mirror.PeerReply, error) {
 	synced := e.route.Sync(ctx)
-	out := mirrorapi.PeerReply{Upstream: map[string][]string{}, Incarnations: map[string]int64{}}
+	out := mirror.PeerReply{Upstream: map[string][]string{}, Incarnations: map[string]int64{}}
 	var topics []*metadata.Topic
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(req.Topics))) {
 		if t := e.state().Topic(name); t != nil && !t.Internal && mirrorable(name) {
@@ -35,16 +35,16 @@ func (e *Engine) InspectMirrorSource(ctx context.Context, req mirrorapi.InspectR
 	for tp, v := range views {
 		for name, offset := range v.Queues {
 			out.Positions = append(out.Positions,
-				mirrorapi.QueuePosition{TopicPartition: tp, Subscription: name, Offset: int64(offset)})
+				mirror.QueuePosition{TopicPartition: tp, Subscription: name, Offset: int64(offset)})
 		}
 	}
 	return out, nil
 }
 
-// SwitchMirrorSource implements mirrorapi.Peer.
+// SwitchMirrorSource implements mirror.Peer.
 func (e *Engine) SwitchMirrorSource(
-	ctx context.Context, req mirrorapi.SwitchRequest,
-) (none mirrorapi.PeerReply, _ error) {
+	ctx context.Context, req mirror.SwitchRequest,
+) (none mirror.PeerReply, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	s, err := e.route.UpToDate(ctx)
@@ -57,41 +57,41 @@ func (e *Engine) SwitchMirrorSource(
 		return none, refused("this is cluster %q, not %.64q", s.ClusterID, req.SourceClusterID)
 	}
 	// A missing link is like a promoted one: it may be replaced.
-	m := cmp.Or(s.Mirrors[req.Reverse.Name], &metadata.Mirror{Name: req.Reverse.Name, State: mirrorapi.Promoted})
+	m := cmp.Or(s.Mirrors[req.Reverse.Name], &metadata.Mirror{Name: req.Reverse.Name, State: mirror.Promoted})
 	switch req.Step {
-	case mirrorapi.StepCheck:
+	case mirror.StepCheck:
 		if _, err := e.planDemotion(ctx, m, req); err != nil {
 			return none, err
 		}
 		uncopied, err := e.uncopied(ctx, req)
-		return mirrorapi.PeerReply{Uncopied: uncopied}, err
-	case mirrorapi.StepDemote:
+		return mirror.PeerReply{Uncopied: uncopied}, err
+	case mirror.StepDemote:
 		return e.demote(ctx, m, req)
-	case mirrorapi.StepReverse:
+	case mirror.StepReverse:
 		return none, e.reverse(ctx, m, req)
-	case mirrorapi.StepCancel:
+	case mirror.StepCancel:
 		return none, e.undoDemotion(ctx, m, req)
 	}
 	return none, invalid("unknown switchover step %.64q", req.Step)
 }
 
-func ofAttempt(m *metadata.Mirror, req mirrorapi.SwitchRequest) bool {
+func ofAttempt(m *metadata.Mirror, req mirror.SwitchRequest) bool {
 	return m.SourceClusterID == req.TargetClusterID && m.PeerAttempt == req.Attempt
 }
 
 // seenAttempt reports whether the link has recorded this attempt or a later one.
-func seenAttempt(m *metadata.Mirror, req mirrorapi.SwitchRequest) bool {
+func seenAttempt(m *metadata.Mirror, req mirror.SwitchRequest) bool {
 	return m.SourceClusterID == req.TargetClusterID && m.PeerAttempt >= req.Attempt
 }
 
 // replaceable reports whether a demotion may take the link's name. A link that is reversing has finished if its old
 // source asks for a switchover.
-func replaceable(m *metadata.Mirror, req mirrorapi.SwitchRequest) bool {
-	return m.State == mirrorapi.Promoted || m.State == mirrorapi.Reversing && m.SourceClusterID == req.TargetClusterID
+func replaceable(m *metadata.Mirror, req mirror.SwitchRequest) bool {
+	return m.State == mirror.Promoted || m.State == mirror.Reversing && m.SourceClusterID == req.TargetClusterID
 }
 
 func (e *Engine) planDemotion(
-	ctx context.Context, old *metadata.Mirror, req mirrorapi.SwitchRequest,
+	ctx context.Context, old *metadata.Mirror, req mirror.SwitchRequest,
 ) (none metadata.SetMirror, _ error) {
 	if !replaceable(old, req) {
 		return none, refused("the reverse link needs the name %q, and a mirror of that name is %s", old.Name, old.State)
@@ -109,19 +109,19 @@ func (e *Engine) planDemotion(
 	if err != nil {
 		return none, refused("the reverse link: %v", err)
 	}
-	return metadata.SetMirror{Link: *m, Adopt: append([]mirrorapi.TopicPair{}, req.Topics...)}, nil
+	return metadata.SetMirror{Link: *m, Adopt: append([]mirror.TopicPair{}, req.Topics...)}, nil
 }
 
 func (e *Engine) demote(
-	ctx context.Context, m *metadata.Mirror, req mirrorapi.SwitchRequest,
-) (out mirrorapi.PeerReply, _ error) {
-	if m.State != mirrorapi.Demoted || !ofAttempt(m, req) {
+	ctx context.Context, m *metadata.Mirror, req mirror.SwitchRequest,
+) (out mirror.PeerReply, _ error) {
+	if m.State != mirror.Demoted || !ofAttempt(m, req) {
 		if seenAttempt(m, req) {
 			return out, refused("this switchover was canceled or overridden")
 		}
 		cmd, err := e.planDemotion(ctx, m, req)
 		if err == nil {
-			m, err = e.store(ctx, mirrorapi.Demoted, cmd)
+			m, err = e.store(ctx, mirror.Demoted, cmd)
 		}
 		if err != nil {
 			return out, err
@@ -131,13 +131,13 @@ func (e *Engine) demote(
 	topics := e.state().MirrorTopics(m.Name)
 	views := e.survey(ctx, topics)
 	if err := cmp.Or(views.settled(topics), e.unchanged(m)); err != nil {
-		return mirrorapi.PeerReply{Pending: err.Error()}, nil
+		return mirror.PeerReply{Pending: err.Error()}, nil
 	}
 	uncopied, err := e.uncopied(ctx, req) // clients may have created some since StepCheck
 	if err != nil {
 		return out, err
 	}
-	out = mirrorapi.PeerReply{Ends: map[string][]int64{}, Uncopied: uncopied}
+	out = mirror.PeerReply{Ends: map[string][]int64{}, Uncopied: uncopied}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			out.Ends[t.Name] = append(out.Ends[t.Name], views[at(t.Name, p.Partition)].Status.End)
@@ -146,22 +146,22 @@ func (e *Engine) demote(
 	return out, nil
 }
 
-func (e *Engine) reverse(ctx context.Context, m *metadata.Mirror, req mirrorapi.SwitchRequest) (err error) {
+func (e *Engine) reverse(ctx context.Context, m *metadata.Mirror, req mirror.SwitchRequest) (err error) {
 	if !ofAttempt(m, req) || m.Mode() == metadata.MirrorWritable {
 		return refused("the topics were made writable again, so the clusters may have diverged")
 	}
-	if m.State == mirrorapi.Demoted {
-		_, err = e.store(ctx, mirrorapi.Active, metadata.SetMirror{Link: *m})
+	if m.State == mirror.Demoted {
+		_, err = e.store(ctx, mirror.Active, metadata.SetMirror{Link: *m})
 	}
 	return err
 }
 
 // undoDemotion leaves a promoted link that records the attempt, because the demotion may still be on its way.
-func (e *Engine) undoDemotion(ctx context.Context, m *metadata.Mirror, req mirrorapi.SwitchRequest) error {
-	if m.State == mirrorapi.Demoted && ofAttempt(m, req) || replaceable(m, req) && !seenAttempt(m, req) {
+func (e *Engine) undoDemotion(ctx context.Context, m *metadata.Mirror, req mirror.SwitchRequest) error {
+	if m.State == mirror.Demoted && ofAttempt(m, req) || replaceable(m, req) && !seenAttempt(m, req) {
 		next := *m
 		next.SourceClusterID, next.PeerAttempt = req.TargetClusterID, req.Attempt
-		if _, err := e.store(ctx, mirrorapi.Promoted, metadata.SetMirror{Link: next}); err != nil {
+		if _, err := e.store(ctx, mirror.Promoted, metadata.SetMirror{Link: next}); err != nil {
 			return err
 		}
 	}

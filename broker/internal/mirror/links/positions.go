@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 )
 
 // advancesMax bounds the positions of one partition that an ordinary round moves forward. Each takes a write, and at
@@ -15,8 +15,8 @@ const advancesMax = 2000
 // urgentPositions keeps the longest advances of each partition. A position that lags causes only redeliveries. One that
 // is missing or ahead could skip messages, so it is always kept.
 func urgentPositions(
-	views survey, positions []mirrorapi.QueuePosition, matches func(string) bool,
-) (out []mirrorapi.QueuePosition) {
+	views survey, positions []mirror.QueuePosition, matches func(string) bool,
+) (out []mirror.QueuePosition) {
 	type advance struct {
 		index int
 		by    int64

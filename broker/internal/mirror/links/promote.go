@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -18,15 +18,15 @@ const defaultTimeout, maxTimeout = time.Minute, time.Hour
 // promotion is one request to promote a link.
 type promotion struct {
 	*Engine
-	req  mirrorapi.PromoteRequest
+	req  mirror.PromoteRequest
 	link *metadata.Mirror // the revision that the next step changes
 	src  remote
 	// result is the status just before the topics became writable.
-	result mirrorapi.Status
+	result mirror.Status
 }
 
-// PromoteMirror implements mirrorapi.Admin.
-func (e *Engine) PromoteMirror(ctx context.Context, req mirrorapi.PromoteRequest) (none mirrorapi.Status, _ error) {
+// PromoteMirror implements mirror.Admin.
+func (e *Engine) PromoteMirror(ctx context.Context, req mirror.PromoteRequest) (none mirror.Status, _ error) {
 	switch {
 	case req.Force && (req.Switchover || req.Cancel) || req.Switchover && req.Cancel:
 		return none, invalid("force, switchover and cancel exclude each other")
@@ -45,7 +45,7 @@ func (e *Engine) PromoteMirror(ctx context.Context, req mirrorapi.PromoteRequest
 	if err = p.run(ctx); err == nil {
 		err = e.awaitRoles(ctx, m.Name)
 	}
-	if err != nil && p.link.State != m.State && p.link.State != mirrorapi.Active {
+	if err != nil && p.link.State != m.State && p.link.State != mirror.Active {
 		err = refused("%v; %v", err, wrongState(p.link))
 	}
 	p.result.State = p.link.State
@@ -53,7 +53,7 @@ func (e *Engine) PromoteMirror(ctx context.Context, req mirrorapi.PromoteRequest
 }
 
 func (p *promotion) run(ctx context.Context) (err error) {
-	switch promoted := p.link.State == mirrorapi.Promoted; {
+	switch promoted := p.link.State == mirror.Promoted; {
 	case promoted && (p.req.Cancel || p.req.Switchover && p.link.Attempt == 0):
 		return wrongState(p.link)
 	case promoted:
@@ -62,7 +62,7 @@ func (p *promotion) run(ctx context.Context) (err error) {
 		p.result = p.status(ctx, p.link)
 		p.route.Logger.Warn("forcing the promotion of a mirror", "mirror", p.link.Name, "lag", p.result.Lag,
 			"lag_records", p.result.LagRecords)
-		return p.moveTo(ctx, mirrorapi.Promoted, 0)
+		return p.moveTo(ctx, mirror.Promoted, 0)
 	}
 	if p.src, err = p.connect(p.link); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (p *promotion) run(ctx context.Context) (err error) {
 	if err := p.drain(ctx, p.src.ends); err != nil {
 		return err
 	}
-	return p.moveTo(ctx, mirrorapi.Promoted, 0)
+	return p.moveTo(ctx, mirror.Promoted, 0)
 }
 
 func (p *promotion) moveTo(ctx context.Context, state string, attempt uint64) error {
@@ -97,7 +97,7 @@ func (p *promotion) topics() []*metadata.Topic { return p.state().MirrorTopics(p
 
 // prepare brings the link's topics up to date, and refuses a link that cannot catch up.
 func (p *promotion) prepare(ctx context.Context) error {
-	if err := inState(p.link, mirrorapi.Active); err != nil {
+	if err := inState(p.link, mirror.Active); err != nil {
 		return err
 	}
 	return retry(ctx, func() error {

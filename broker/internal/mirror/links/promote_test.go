@@ -10,30 +10,30 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 var (
-	switchover = mirrorapi.PromoteRequest{Switchover: true}
-	cancel     = mirrorapi.PromoteRequest{Cancel: true}
-	force      = mirrorapi.PromoteRequest{Force: true}
+	switchover = mirror.PromoteRequest{Switchover: true}
+	cancel     = mirror.PromoteRequest{Cancel: true}
+	force      = mirror.PromoteRequest{Force: true}
 )
 
 // interrupt ends a promotion when a condition holds, and requires that it had not succeeded.
-func (s *site) interrupt(req mirrorapi.PromoteRequest, when func() bool) {
+func (s *site) interrupt(req mirror.PromoteRequest, when func() bool) {
 	s.t.Helper()
 	ctx, stop := context.WithCancel(s.ctx)
 	defer stop()
 	req.Name = link.Name
-	b, done := s.b(), make(chan result[mirrorapi.Status], 1)
+	b, done := s.b(), make(chan result[mirror.Status], 1)
 	go func() { done <- try(b.PromoteMirror(ctx, req)) }()
 	s.until("the point of the interruption", when)
 	stop()
 	(<-done).fails(s.t, "")
 }
 
-func (s *site) failAt(req mirrorapi.PromoteRequest, step string, reply bool) {
+func (s *site) failAt(req mirror.PromoteRequest, step string, reply bool) {
 	s.t.Helper()
 	f := &fault{text: `"Step":"` + step, reply: reply}
 	s.fault.Store(f)
@@ -44,15 +44,15 @@ func (s *site) failAt(req mirrorapi.PromoteRequest, step string, reply bool) {
 func TestPromotionCatchesUp(t *testing.T) {
 	from, to := pair(t)
 	try(to.b().PauseMirror(to.ctx, link)).must(t)
-	try(to.promote(mirrorapi.PromoteRequest{})).fails(t, "paused")
+	try(to.promote(mirror.PromoteRequest{})).fails(t, "paused")
 	from.Produce("orders", 0, "d", "e")
 	from.commit("app", 4)
 	try(to.mirror(to, "orders.*")).fails(t, "belongs to cluster")
-	changed := mirrorapi.CreateRequest{Name: link.Name, Source: from.source(), Topics: "orders.*", Groups: "app"}
+	changed := mirror.CreateRequest{Name: link.Name, Source: from.source(), Topics: "orders.*", Groups: "app"}
 	equal(t, try(to.b().CreateMirror(to.ctx, changed)).must(t).Groups, "app")
 	try(to.b().ResumeMirror(to.ctx, link)).must(t)
 	for range 2 {
-		equal(t, try(to.promote(mirrorapi.PromoteRequest{})).must(t).State, mirrorapi.Promoted)
+		equal(t, try(to.promote(mirror.PromoteRequest{})).must(t).State, mirror.Promoted)
 	}
 	equal(t, to.committed("app").Offset, 4)
 	try(to.b().DeleteMirror(to.ctx, link)).must(t)
@@ -65,7 +65,7 @@ func TestForcedPromotionReportsLag(t *testing.T) {
 	from, to := pair(t)
 	from.Crash(1)
 	to.until("the lag shows", func() bool { return to.status().Lag > 0 })
-	try(to.promote(mirrorapi.PromoteRequest{Timeout: time.Second})).fails(t, "force")
+	try(to.promote(mirror.PromoteRequest{Timeout: time.Second})).fails(t, "force")
 	to.checkReadOnly()
 	got := try(to.promote(force)).must(t)
 	equal(t, got.Lag > 0 && got.Partitions[0].End == 3, true)
@@ -110,8 +110,8 @@ func TestSwitchoverWaitsForTransactions(t *testing.T) {
 	producer := from.kafka(kgo.TransactionalID("tx"))
 	equal(t, producer.BeginTransaction(), nil)
 	equal(t, producer.ProduceSync(to.ctx, kgo.StringRecord("d")).FirstErr(), nil)
-	to.failAt(switchover, mirrorapi.StepDemote, true)
-	try(to.promote(mirrorapi.PromoteRequest{Switchover: true, Timeout: 2 * time.Second})).fails(t, "open transaction")
+	to.failAt(switchover, mirror.StepDemote, true)
+	try(to.promote(mirror.PromoteRequest{Switchover: true, Timeout: 2 * time.Second})).fails(t, "open transaction")
 	equal(t, producer.EndTransaction(to.ctx, kgo.TryCommit), nil)
 	try(to.promote(switchover)).must(t)
 	to.Produce("orders", 0, "e")
@@ -124,8 +124,8 @@ func TestSwitchoverWaitsForTransactions(t *testing.T) {
 
 func TestSwitchoverIsRepeated(t *testing.T) {
 	from, to := pair(t)
-	for step, state := range map[string]string{mirrorapi.StepCheck: mirrorapi.Active,
-		mirrorapi.StepDemote: mirrorapi.Draining, mirrorapi.StepReverse: mirrorapi.Reversing} {
+	for step, state := range map[string]string{mirror.StepCheck: mirror.Active,
+		mirror.StepDemote: mirror.Draining, mirror.StepReverse: mirror.Reversing} {
 		for _, reply := range []bool{false, true} {
 			to.failAt(switchover, step, reply)
 			for _, s := range []*site{from, to} {
@@ -133,7 +133,7 @@ func TestSwitchoverIsRepeated(t *testing.T) {
 				s.Restart(1)
 			}
 			equal(t, to.status().State, state)
-			if state == mirrorapi.Reversing {
+			if state == mirror.Reversing {
 				try(to.promote(cancel)).fails(t, "repeat")
 				from.checkReadOnly()
 			} else {
@@ -150,17 +150,17 @@ func TestSwitchoverIsRepeated(t *testing.T) {
 func TestSwitchoverIsCanceled(t *testing.T) {
 	from, to := pair(t)
 	for _, reply := range []bool{false, true} {
-		to.failAt(switchover, mirrorapi.StepDemote, reply)
-		to.failAt(cancel, mirrorapi.StepCancel, reply)
+		to.failAt(switchover, mirror.StepDemote, reply)
+		to.failAt(cancel, mirror.StepCancel, reply)
 		try(to.promote(switchover)).fails(t, "repeat the cancellation")
-		equal(t, try(to.promote(cancel)).must(t).State, mirrorapi.Active)
-		late := mirrorapi.SwitchRequest{Step: mirrorapi.StepDemote, Attempt: 1, SourceClusterID: to.status().SourceClusterID,
-			TargetClusterID: to.b().Metadata(nil).ClusterID, Reverse: mirrorapi.CreateRequest{Name: link.Name}}
+		equal(t, try(to.promote(cancel)).must(t).State, mirror.Active)
+		late := mirror.SwitchRequest{Step: mirror.StepDemote, Attempt: 1, SourceClusterID: to.status().SourceClusterID,
+			TargetClusterID: to.b().Metadata(nil).ClusterID, Reverse: mirror.CreateRequest{Name: link.Name}}
 		try(from.b().SwitchMirrorSource(to.ctx, late)).fails(t, "canceled")
 		to.awaitEnd("orders", record.Offset(from.Produce("orders", 0, "x")+1))
 	}
 
-	to.failAt(switchover, mirrorapi.StepDemote, true)
+	to.failAt(switchover, mirror.StepDemote, true)
 	try(from.promote(force)).must(t)
 	from.Produce("orders", 0, "y")
 	try(to.promote(switchover)).fails(t, "overridden")

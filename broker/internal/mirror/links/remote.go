@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/source"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -85,13 +85,13 @@ func (r remote) topics(ctx context.Context) (string, sourceTopics, error) {
 }
 
 // peer sends a request that only Flotilla answers. Other sources give errNotFlotilla.
-func (r remote) peer(ctx context.Context, in mirrorapi.PeerRequest) (out mirrorapi.PeerReply, err error) {
+func (r remote) peer(ctx context.Context, in mirror.PeerRequest) (out mirror.PeerReply, err error) {
 	data, err := in.Encode()
 	if err != nil {
 		return out, err
 	}
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(mirrorapi.PeerTag, data)
+	req.UnknownTags.Set(mirror.PeerTag, data)
 	resp, err := req.RequestWith(ctx, r)
 	if err != nil {
 		if r.lacks(ctx, req.Key()) {
@@ -101,7 +101,7 @@ func (r remote) peer(ctx context.Context, in mirrorapi.PeerRequest) (out mirrora
 	}
 	err = errNotFlotilla
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == mirrorapi.PeerTag {
+		if tag == mirror.PeerTag {
 			err = json.Unmarshal(value, &out)
 		}
 	})
@@ -126,8 +126,8 @@ func (r remote) lacks(ctx context.Context, key int16) bool {
 }
 
 // inspect returns an empty reply if the source is not Flotilla, or denies the request.
-func (r remote) inspect(ctx context.Context, topics sourceTopics) (out mirrorapi.PeerReply, denied bool, err error) {
-	out, err = r.peer(ctx, mirrorapi.PeerRequest{Inspect: mirrorapi.InspectRequest{Topics: sortedKeys(topics)}})
+func (r remote) inspect(ctx context.Context, topics sourceTopics) (out mirror.PeerReply, denied bool, err error) {
+	out, err = r.peer(ctx, mirror.PeerRequest{Inspect: mirror.InspectRequest{Topics: sortedKeys(topics)}})
 	if denied = err == errDenied; denied || err == errNotFlotilla {
 		err = nil
 	}

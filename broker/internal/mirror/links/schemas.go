@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
@@ -39,7 +39,7 @@ func (r remote) ExportSchemas(ctx context.Context, req schemas.ExportRequest) (o
 	if err != nil {
 		return out, err
 	}
-	reply, err := r.peer(ctx, mirrorapi.PeerRequest{Schemas: data})
+	reply, err := r.peer(ctx, mirror.PeerRequest{Schemas: data})
 	if err == nil && reply.Schemas != nil {
 		err = json.Unmarshal(reply.Schemas, &out)
 	}

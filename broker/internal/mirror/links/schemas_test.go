@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
@@ -74,7 +74,7 @@ func TestSchemaConflictPreventsPromotion(t *testing.T) {
 	try(to.promote(switchover)).fails(t, "ID 1")
 	equal(t, try(to.b().GetSchema(to.ctx, schemas.IDRequest{ID: second.ID})).must(t).Text, second.Text)
 
-	try(to.promote(mirrorapi.PromoteRequest{Force: true})).must(t)
+	try(to.promote(mirror.PromoteRequest{Force: true})).must(t)
 	equal(t, try(from.register("missed")).must(t).ID, 3)
 	equal(t, try(to.register("second", "local")).must(t).ID > 100_000, true)
 }
@@ -83,7 +83,7 @@ func TestSchemasInBothDirections(t *testing.T) {
 	a, b := pair(t)
 	b.topic("returns", nil)
 	b.Produce("returns", 0, "a")
-	try(a.b().CreateMirror(a.ctx, mirrorapi.CreateRequest{Name: "back", Source: b.source(), Topics: "returns"})).must(t)
+	try(a.b().CreateMirror(a.ctx, mirror.CreateRequest{Name: "back", Source: b.source(), Topics: "returns"})).must(t)
 	a.awaitEnd("returns", 1)
 	same := func() { a.until("equal registries", func() bool { return a.schemas() == b.schemas() }) }
 	var subjects []string
@@ -131,7 +131,7 @@ func TestSubjectCopiedBothWaysHasOneOwner(t *testing.T) {
 	try(b.promote(switchover)).must(t)
 	try(b.register("t")).must(t)
 	a.until("a copy", func() bool { return a.schemas() == b.schemas() })
-	try(b.b().CreateMirror(b.ctx, mirrorapi.CreateRequest{Name: "more", Source: a.source(), Topics: "more"})).must(t)
+	try(b.b().CreateMirror(b.ctx, mirror.CreateRequest{Name: "more", Source: a.source(), Topics: "more"})).must(t)
 	a.until("an owner", func() bool {
 		_, err := a.register("s", "t")
 		if err != nil {

@@ -18,13 +18,13 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
 )
 
 // securedPair returns two clusters with TLS and ACLs, and how the first one's administrator logs in.
-func securedPair(t *testing.T) (from, to *site, source mirrorapi.Source) {
+func securedPair(t *testing.T) (from, to *site, source mirror.Source) {
 	t.Parallel()
 	const password = "a long password"
 	dir := t.TempDir()
@@ -33,7 +33,7 @@ func securedPair(t *testing.T) (from, to *site, source mirrorapi.Source) {
 	equal(t, ca.IssueBroker(dir+"/1", "1", nil, time.Hour), nil)
 	secured := func(cfg *broker.Config) { cfg.TLSDir, cfg.BootstrapPassword = dir+"/1", password }
 	from, to = start(t, 1, secured), start(t, 1, secured)
-	return from, to, mirrorapi.Source{Brokers: from.source().Brokers, TLS: true, Mechanism: "SCRAM-SHA-256",
+	return from, to, mirror.Source{Brokers: from.source().Brokers, TLS: true, Mechanism: "SCRAM-SHA-256",
 		CA: string(try(os.ReadFile(dir + "/1/ca.crt")).must(t)), User: "admin", Password: password}
 }
 
@@ -52,11 +52,11 @@ func TestTenantAsSource(t *testing.T) {
 	from.topic("others", nil)
 
 	source.User = "ada@acme"
-	try(to.b().CreateMirror(to.ctx, mirrorapi.CreateRequest{Name: link.Name, Source: source, Topics: ".*"})).must(t)
+	try(to.b().CreateMirror(to.ctx, mirror.CreateRequest{Name: link.Name, Source: source, Topics: ".*"})).must(t)
 	to.awaitEnd("orders", 2)
 	to.awaitWarning("lacks a permission")
 	try(to.promote(switchover)).fails(t, "lacks a permission")
-	equal(t, len(try(to.promote(mirrorapi.PromoteRequest{})).must(t).Partitions), 1)
+	equal(t, len(try(to.promote(mirror.PromoteRequest{})).must(t).Partitions), 1)
 }
 
 func TestSecuredClusters(t *testing.T) {
@@ -102,7 +102,7 @@ func TestSecuredClusters(t *testing.T) {
 	})
 	shown := fmt.Sprintf("%#v", to.status())
 
-	req := mirrorapi.PromoteRequest{Switchover: true, Reverse: mirrorapi.Source{
+	req := mirror.PromoteRequest{Switchover: true, Reverse: mirror.Source{
 		Mechanism: "SCRAM-SHA-256", User: "admin", Password: password}}
 	try(to.promote(req)).fails(t, "lacks a permission")
 	grant(from, api.ResourceCluster, api.ClusterName, api.OpAlter)

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 )
 
 // copyShareGroup copies the start offsets of a share group, for a source that does not report its queue positions.
@@ -21,7 +21,7 @@ func (r *round) copyShareGroup(ctx context.Context, group string, views survey) 
 		}
 		return err
 	}
-	var positions []mirrorapi.QueuePosition
+	var positions []mirror.QueuePosition
 	for _, g := range resp.Groups {
 		err = cmp.Or(err, kerr.ErrorForCode(g.ErrorCode))
 		for _, t := range g.Topics {
@@ -30,7 +30,7 @@ func (r *round) copyShareGroup(ctx context.Context, group string, views survey) 
 				if _, mirrored := views[tp]; mirrored {
 					err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
 					positions = append(positions,
-						mirrorapi.QueuePosition{TopicPartition: tp, Subscription: group, Offset: p.StartOffset})
+						mirror.QueuePosition{TopicPartition: tp, Subscription: group, Offset: p.StartOffset})
 				}
 			}
 		}

@@ -5,12 +5,12 @@ import (
 	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
-// MirrorStatus implements mirrorapi.Admin. It answers without a metadata quorum too.
-func (e *Engine) MirrorStatus(ctx context.Context, ref mirrorapi.Ref) ([]mirrorapi.Status, error) {
+// MirrorStatus implements mirror.Admin. It answers without a metadata quorum too.
+func (e *Engine) MirrorStatus(ctx context.Context, ref mirror.Ref) ([]mirror.Status, error) {
 	e.route.Sync(ctx)
 	all := e.state().Mirrors
 	names := sortedKeys(all)
@@ -20,7 +20,7 @@ func (e *Engine) MirrorStatus(ctx context.Context, ref mirrorapi.Ref) ([]mirrora
 		}
 		names = []string{ref.Name}
 	}
-	out := make([]mirrorapi.Status, len(names))
+	out := make([]mirror.Status, len(names))
 	var wg panics.WaitGroup
 	for i, name := range names {
 		wg.Go(func() { out[i] = e.status(ctx, all[name]) })
@@ -29,13 +29,13 @@ func (e *Engine) MirrorStatus(ctx context.Context, ref mirrorapi.Ref) ([]mirrora
 	return out, nil
 }
 
-func describe(m *metadata.Mirror) mirrorapi.Status {
-	return mirrorapi.Status{Name: m.Name, State: m.State, Source: mirrorapi.Source(m.Source.WithoutSecrets()),
+func describe(m *metadata.Mirror) mirror.Status {
+	return mirror.Status{Name: m.Name, State: m.State, Source: mirror.Source(m.Source.WithoutSecrets()),
 		SourceClusterID: m.SourceClusterID, Topics: m.Topics, Groups: m.Groups, ACLs: m.ACLs,
 		BytesPerSecond: m.BytesPerSecond}
 }
 
-func (e *Engine) status(ctx context.Context, m *metadata.Mirror) mirrorapi.Status {
+func (e *Engine) status(ctx context.Context, m *metadata.Mirror) mirror.Status {
 	out := describe(m)
 	if m.Mode() != metadata.MirrorFollowing {
 		return out
@@ -46,7 +46,7 @@ func (e *Engine) status(ctx context.Context, m *metadata.Mirror) mirrorapi.Statu
 		for _, p := range t.Partitions {
 			v, ok := views[at(t.Name, p.Partition)]
 			if !ok {
-				v.Status = mirrorapi.PartitionStatus{Topic: t.Name, Partition: p.Partition, End: -1, SourceEnd: -1,
+				v.Status = mirror.PartitionStatus{Topic: t.Name, Partition: p.Partition, End: -1, SourceEnd: -1,
 					Error: "the partition has no leader that answers"}
 			}
 			v.Status.Link = m.Name

@@ -13,7 +13,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -21,8 +21,8 @@ import (
 const groupConfigSource kmsg.ConfigSource = 8
 
 // subscriptionsOf returns PeerReply.Subscriptions.
-func subscriptionsOf(s *metadata.State, topics []*metadata.Topic, views survey) map[string]*mirrorapi.PushOwner {
-	out, asked, readers := map[string]*mirrorapi.PushOwner{}, map[string]bool{}, views.subscribers()
+func subscriptionsOf(s *metadata.State, topics []*metadata.Topic, views survey) map[string]*mirror.PushOwner {
+	out, asked, readers := map[string]*mirror.PushOwner{}, map[string]bool{}, views.subscribers()
 	for _, t := range topics {
 		asked[api.TopicAndID(t.Name, t.ID)] = true
 	}
@@ -30,7 +30,7 @@ func subscriptionsOf(s *metadata.State, topics []*metadata.Topic, views survey) 
 		if id := set[api.SubscriptionTopic]; asked[id] || id == "" && readers[name] {
 			out[name] = nil
 			if owner, ok := s.PushOwner(name); ok {
-				out[name] = new(mirrorapi.PushOwner(owner))
+				out[name] = new(mirror.PushOwner(owner))
 			}
 		}
 	}
@@ -50,7 +50,7 @@ func (s survey) subscribers() map[string]bool {
 // subscriptionCopy is the part of a round that copies group settings.
 type subscriptionCopy struct {
 	*round
-	peer mirrorapi.PeerReply
+	peer mirror.PeerReply
 	// localID translates the source's values of api.SubscriptionTopic, and mirrored is the set of the results.
 	localID  map[string]string
 	mirrored map[string]bool
@@ -60,7 +60,7 @@ type subscriptionCopy struct {
 
 // copySubscriptions copies the settings of the topics' subscriptions and share groups from a Flotilla source.
 func (r *round) copySubscriptions(
-	ctx context.Context, topics []*metadata.Topic, peer mirrorapi.PeerReply, matches func(string) bool,
+	ctx context.Context, topics []*metadata.Topic, peer mirror.PeerReply, matches func(string) bool,
 ) error {
 	if peer.Subscriptions == nil {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 )
 
 type settings = map[string]string
@@ -118,7 +118,7 @@ func TestCopiedPushNeedsPermissions(t *testing.T) {
 	from, to, source := securedPair(t)
 	from.topic("orders", nil)
 	from.subscribe("hook", settings{api.PushEndpoint: "http://" + from.b().GRPCAddr()})
-	try(to.b().CreateMirror(to.ctx, mirrorapi.CreateRequest{Name: link.Name, Source: source, Topics: "orders"})).must(t)
+	try(to.b().CreateMirror(to.ctx, mirror.CreateRequest{Name: link.Name, Source: source, Topics: "orders"})).must(t)
 	to.until("the subscription is paused", func() bool {
 		d, _ := to.b().DescribeSubscription(to.ctx, "hook")
 		return strings.Contains(d.PushPaused, "may not read")
@@ -129,8 +129,8 @@ func TestDemotedSourceDeliversNothing(t *testing.T) {
 	from, to := pair(t)
 	from.subscribe("work", settings{})
 	held := from.receive("work", 20*time.Second)[0]
-	to.failAt(switchover, mirrorapi.StepReverse, false)
-	equal(t, from.status().State, mirrorapi.Demoted)
+	to.failAt(switchover, mirror.StepReverse, false)
+	equal(t, from.status().State, mirror.Demoted)
 	equal(t, len(from.receive("work", 100*time.Millisecond)), 0)
 	ref, done := api.QueueRef{Queue: "orders", Subscription: "work"}, api.Settlement{Token: held.Token}
 	done.Verb = api.SettleAccept

@@ -8,7 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -16,7 +16,7 @@ import (
 
 // leaderView is the applied state of a partition at its leader.
 type leaderView struct {
-	Status mirrorapi.PartitionStatus
+	Status mirror.PartitionStatus
 	ID     api.PartitionID
 	Role   partition.Role
 	Open   int  // transactions
@@ -41,15 +41,15 @@ func namesOf(topics []*metadata.Topic) []string {
 }
 
 // Local describes the mirrored partitions that this broker leads.
-func (e *Engine) Local() (out []mirrorapi.PartitionStatus) {
+func (e *Engine) Local() (out []mirror.PartitionStatus) {
 	for _, s := range e.fetchers.Status() {
-		out = append(out, mirrorapi.PartitionStatus(s))
+		out = append(out, mirror.PartitionStatus(s))
 	}
 	return out
 }
 
 func (e *Engine) onSurvey(_ context.Context, topics []string) (out []leaderView, _ error) {
-	fetched := map[api.TopicPartition]mirrorapi.PartitionStatus{}
+	fetched := map[api.TopicPartition]mirror.PartitionStatus{}
 	for _, s := range e.Local() {
 		fetched[at(s.Topic, s.Partition)] = s
 	}
@@ -67,7 +67,7 @@ func (e *Engine) onSurvey(_ context.Context, topics []string) (out []leaderView,
 			state := r.MirrorState()
 			s, ok := fetched[at(name, p.Partition)]
 			if !ok {
-				s = mirrorapi.PartitionStatus{Topic: name, Partition: p.Partition, SourceEnd: -1}
+				s = mirror.PartitionStatus{Topic: name, Partition: p.Partition, SourceEnd: -1}
 			}
 			s.End, s.Stopped = int64(state.End), state.Stopped
 			out = append(out, leaderView{s, api.PartitionID(p.Group), state.Role, state.OpenTransactions, state.Begun,

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -17,33 +17,33 @@ import (
 //	reversing  demoted, then active     may only be repeated
 //	promoted   active
 func (p *promotion) switchOver(ctx context.Context) error {
-	if err := inState(p.link, mirrorapi.Active, mirrorapi.Draining, mirrorapi.Reversing); err != nil {
+	if err := inState(p.link, mirror.Active, mirror.Draining, mirror.Reversing); err != nil {
 		return err
 	}
 	// Only a Flotilla source is sent credentials.
-	if err := p.ask(ctx, mirrorapi.PeerRequest{}); err != nil {
+	if err := p.ask(ctx, mirror.PeerRequest{}); err != nil {
 		return err
 	}
-	if p.link.State == mirrorapi.Active {
+	if p.link.State == mirror.Active {
 		if err := p.begin(ctx); err != nil {
 			return err
 		}
 	}
-	if p.link.State == mirrorapi.Draining {
+	if p.link.State == mirror.Draining {
 		if err := p.drain(ctx, p.demoteSource); err != nil {
 			return err
 		}
-		if err := p.moveTo(ctx, mirrorapi.Reversing, p.link.Attempt); err != nil {
+		if err := p.moveTo(ctx, mirror.Reversing, p.link.Attempt); err != nil {
 			return err
 		}
 	}
 	if err := p.awaitRoles(ctx, p.link.Name); err != nil {
 		return err
 	}
-	if err := p.ask(ctx, p.step(mirrorapi.StepReverse)); err != nil {
+	if err := p.ask(ctx, p.step(mirror.StepReverse)); err != nil {
 		return err
 	}
-	return p.moveTo(ctx, mirrorapi.Promoted, p.link.Attempt)
+	return p.moveTo(ctx, mirror.Promoted, p.link.Attempt)
 }
 
 // begin checks what it can while the source is still writable.
@@ -52,7 +52,7 @@ func (p *promotion) begin(ctx context.Context) error {
 		return err
 	}
 	err := retry(ctx, func() error {
-		reply, err := p.src.peer(ctx, p.step(mirrorapi.StepCheck))
+		reply, err := p.src.peer(ctx, p.step(mirror.StepCheck))
 		if err != nil {
 			return err
 		}
@@ -61,12 +61,12 @@ func (p *promotion) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.moveTo(ctx, mirrorapi.Draining, p.link.Revision)
+	return p.moveTo(ctx, mirror.Draining, p.link.Revision)
 }
 
 // demoteSource is the endReader that makes the source read-only. It is refused if the source was forced writable.
 func (p *promotion) demoteSource(ctx context.Context, topics []*metadata.Topic) (map[string][]int64, error) {
-	reply, err := p.src.peer(ctx, p.step(mirrorapi.StepDemote))
+	reply, err := p.src.peer(ctx, p.step(mirror.StepDemote))
 	switch {
 	case err != nil:
 		return nil, err
@@ -80,47 +80,47 @@ func (p *promotion) demoteSource(ctx context.Context, topics []*metadata.Topic) 
 
 // cancel stores its intent first, so that no request promotes this cluster once the source is writable again.
 func (p *promotion) cancel(ctx context.Context) error {
-	if p.link.State == mirrorapi.Active {
+	if p.link.State == mirror.Active {
 		return nil
 	}
-	if err := inState(p.link, mirrorapi.Draining, mirrorapi.Canceling); err != nil {
+	if err := inState(p.link, mirror.Draining, mirror.Canceling); err != nil {
 		return err
 	}
-	if err := p.moveTo(ctx, mirrorapi.Canceling, p.link.Attempt); err != nil {
+	if err := p.moveTo(ctx, mirror.Canceling, p.link.Attempt); err != nil {
 		return err
 	}
-	if err := p.ask(ctx, p.step(mirrorapi.StepCancel)); err != nil {
+	if err := p.ask(ctx, p.step(mirror.StepCancel)); err != nil {
 		return err
 	}
-	return p.moveTo(ctx, mirrorapi.Active, 0)
+	return p.moveTo(ctx, mirror.Active, 0)
 }
 
-func (p *promotion) ask(ctx context.Context, req mirrorapi.PeerRequest) error {
+func (p *promotion) ask(ctx context.Context, req mirror.PeerRequest) error {
 	return retry(ctx, func() error {
 		_, err := p.src.peer(ctx, req)
 		return err
 	})
 }
 
-func (p *promotion) step(step string) mirrorapi.PeerRequest {
+func (p *promotion) step(step string) mirror.PeerRequest {
 	m := p.link
-	req := &mirrorapi.SwitchRequest{Step: step, Attempt: m.Attempt, SourceClusterID: m.SourceClusterID,
-		TargetClusterID: p.state().ClusterID, Reverse: mirrorapi.CreateRequest{Name: m.Name, Topics: m.Topics,
+	req := &mirror.SwitchRequest{Step: step, Attempt: m.Attempt, SourceClusterID: m.SourceClusterID,
+		TargetClusterID: p.state().ClusterID, Reverse: mirror.CreateRequest{Name: m.Name, Topics: m.Topics,
 			Groups: m.Groups, ACLs: m.ACLs, BytesPerSecond: m.BytesPerSecond}}
-	if step == mirrorapi.StepCheck || step == mirrorapi.StepDemote {
+	if step == mirror.StepCheck || step == mirror.StepDemote {
 		req.Reverse.Source = p.reverseSource()
 		req.ListUncopied = !p.req.AllowStateLoss
 		req.Incarnations = map[string]int64{}
 		for _, t := range p.topics() {
 			req.Incarnations[t.Name] = t.Incarnation
-			req.Topics = append(req.Topics, mirrorapi.TopicPair{Name: t.Name, SourceID: t.Mirror.SourceID, TargetID: t.ID})
+			req.Topics = append(req.Topics, mirror.TopicPair{Name: t.Name, SourceID: t.Mirror.SourceID, TargetID: t.ID})
 		}
 	}
-	return mirrorapi.PeerRequest{Switch: req}
+	return mirror.PeerRequest{Switch: req}
 }
 
 // reverseSource applies the defaults of PromoteRequest.Reverse.
-func (p *promotion) reverseSource() mirrorapi.Source {
+func (p *promotion) reverseSource() mirror.Source {
 	s, own := p.req.Reverse, p.link.Source
 	if s.User == "" && s.Cert == "" {
 		s.Cert, s.Key = own.Cert, own.Key

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/topics"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -22,7 +22,7 @@ import (
 var inherited = []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",
 	"min.compaction.lag.ms", "max.message.bytes", "message.timestamp.type"}
 
-func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, peer mirrorapi.PeerReply) (failed error) {
+func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, peer mirror.PeerReply) (failed error) {
 	s, req := r.state(), kmsg.NewPtrDescribeConfigsRequest()
 	asked := map[string]bool{}
 	for _, name := range sortedKeys(theirs) {
@@ -32,7 +32,7 @@ func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, peer mirror
 			r.warn("topic %q is not copied: it comes from this cluster, which would form a loop", name)
 		case t != nil && (t.Mirror == nil || t.Mirror.Link != r.link.Name):
 			r.warn("topic %q is not copied: it already exists in this cluster", name)
-		case t == nil && r.link.State == mirrorapi.Draining:
+		case t == nil && r.link.State == mirror.Draining:
 			r.warn("topic %q is not copied: it had no mirror when the switchover began", name)
 		case len(theirs[name].Partitions) == 0:
 			failed = fmt.Errorf("topic %q has no partitions at the source yet", name)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -18,7 +18,7 @@ const namedMax = 10
 type Inventory func(context.Context, []*metadata.Topic) ([]string, error)
 
 // uncopied returns PeerReply.Uncopied at the source.
-func (e *Engine) uncopied(ctx context.Context, req mirrorapi.SwitchRequest) ([]string, error) {
+func (e *Engine) uncopied(ctx context.Context, req mirror.SwitchRequest) ([]string, error) {
 	if !req.ListUncopied {
 		return nil, nil
 	}
@@ -56,7 +56,7 @@ func otherIncarnations(target map[string]int64) Inventory {
 }
 
 // checkUncopied refuses a switchover that would leave state behind, unless the operator has allowed that.
-func (p *promotion) checkUncopied(reply mirrorapi.PeerReply) error {
+func (p *promotion) checkUncopied(reply mirror.PeerReply) error {
 	switch {
 	case p.req.AllowStateLoss:
 		return nil

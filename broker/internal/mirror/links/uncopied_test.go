@@ -8,13 +8,13 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mirror/mirrorapi"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-var lossySwitchover = mirrorapi.PromoteRequest{Switchover: true, AllowStateLoss: true}
+var lossySwitchover = mirror.PromoteRequest{Switchover: true, AllowStateLoss: true}
 
 // alterCursor changes the Pulsar subscription billing of the topic orders.
 func (s *site) alterCursor(action pulsar.Action) {
@@ -53,13 +53,13 @@ func TestSwitchoverNamesWhatItWouldDrop(t *testing.T) {
 	for _, name := range []string{`subscription "billing"`, `stream "clicks"`, `queue "jobs"`, `topic "tasks"`} {
 		refusal.fails(t, name)
 	}
-	equal(t, to.status().State, mirrorapi.Active)
+	equal(t, to.status().State, mirror.Active)
 	equal(t, from.Produce("orders", 0, "still writable"), 0)
 }
 
 func TestSwitchoverNoticesStateAfterItsFirstCheck(t *testing.T) {
 	from, to := pair(t)
-	to.failAt(switchover, mirrorapi.StepDemote, false)
+	to.failAt(switchover, mirror.StepDemote, false)
 	from.alterCursor(pulsar.Create)
 	try(to.promote(switchover)).fails(t, "billing")
 	to.checkReadOnly()
@@ -91,7 +91,7 @@ func TestMirrorKeepsTheBacklogOfAQueueSubscription(t *testing.T) {
 	from.Produce("orders", 0, "a", "b", "c")
 	from.rewind("orders", "excluded")
 	try(to.b().CreateMirror(to.ctx,
-		mirrorapi.CreateRequest{Name: link.Name, Source: from.source(), Topics: "orders", Groups: "app"})).must(t)
+		mirror.CreateRequest{Name: link.Name, Source: from.source(), Topics: "orders", Groups: "app"})).must(t)
 	try(to.promote(switchover)).must(t)
 	to.deleteAllRecords()
 	from.awaitWarning("keeps records")

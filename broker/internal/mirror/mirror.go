@@ -1,5 +1,5 @@
-// Package mirrorapi declares the operations on mirror links for listeners.
-package mirrorapi
+// Package mirror declares the operations on mirror links for listeners.
+package mirror
 
 import (
 	"context"

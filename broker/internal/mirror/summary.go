@@ -1,4 +1,4 @@
-package mirrorapi
+package mirror
 
 import (
 	"fmt"
