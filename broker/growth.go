@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/growth"
+	"github.com/flotilla-log/flotilla/broker/internal/load/growth"
 	"github.com/flotilla-log/flotilla/broker/internal/load/hotspots"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 	"github.com/flotilla-log/flotilla/broker/metadata"

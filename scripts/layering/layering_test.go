@@ -128,7 +128,7 @@ var rules = []rule{
 	{of: "broker/internal/load", may: []string{"broker/api"}},
 	{of: "broker/internal/load/hotspots", may: []string{"broker/api", "proto/record", operations}},
 	{of: "broker/internal/load/monitor", may: slices.Concat(below, []string{"broker/route", "broker/internal/load/..."})},
-	{of: "broker/internal/growth", may: slices.Concat(below,
+	{of: "broker/internal/load/growth", may: slices.Concat(below,
 		[]string{"broker/route", "broker/internal/load/...", pulsar + "/admin"})},
 	{of: "broker/internal/storage/reclaim", may: slices.Concat(below, []string{"broker/route"})},
 	{of: tenancy, may: []string{"broker/api"}},
