@@ -86,7 +86,7 @@ var platform = []string{
 	frontend + "/sigv4",
 	frontend + "/wsconn",
 	mq + "/selector",
-	"broker/internal/queueadmin",
+	"broker/internal/admin/queueadmin",
 	"broker/internal/ops/anywhere",
 	"broker/internal/streams",
 	"broker/internal/load/hotspots",
@@ -181,7 +181,7 @@ var rules = []rule{
 	// The broker's interface is plain Go types, and its front ends are adapters on that which never import one another.
 	{of: "broker/api/...", may: []string{"broker/api/...", "proto/record/..."}},
 	{of: "broker/internal/ops/anywhere", may: []string{"broker/api/...", "proto/record/..."}},
-	{of: "broker/internal/queueadmin", may: []string{"broker/api/...", "proto/record/..."}},
+	{of: "broker/internal/admin/queueadmin", may: []string{"broker/api/...", "proto/record/..."}},
 	{of: mq, may: []string{"broker/api/...", "proto/record/...", "proto/feature", mq + "/selector"}},
 	{of: mq + "/...", may: slices.Concat(below, []string{mq + "/...", "broker/queue", "broker/queues", "broker/route",
 		"broker/internal/base/linger", "broker/internal/base/memlimit",

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/queueadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
 )
 
 type queuesView struct {

@@ -4,7 +4,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/queueadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"

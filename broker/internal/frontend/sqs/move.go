@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/queueadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
