@@ -290,10 +290,10 @@ schedule: build ## Measure the lateness of delayed messages while a million othe
 	@./bin/schedule -flotilla bin/flotilla $(ARGS)
 
 scale: check-go ## Simulate failures of 100 brokers with 100,000 partitions; ARGS='-brokers 30 -partitions 30000'
-	$(GO) test -count=1 -timeout 0 -v ./broker/internal/scalesim -run '^TestScale$$' -scale $(ARGS)
+	$(GO) test -count=1 -timeout 0 -v ./broker/internal/testkit/scalesim -run '^TestScale$$' -scale $(ARGS)
 
 scale-calibrate: build ## Fit the costs of 'make scale' to real clusters, and compare both; ARGS='-sizes 3x2000,10x2000,20x3000'
-	$(GO) test -count=1 -timeout 0 -v ./broker/internal/scalesim -run '^TestCalibrate$$' -calibrate -flotilla '$(CURDIR)/bin/flotilla' $(ARGS)
+	$(GO) test -count=1 -timeout 0 -v ./broker/internal/testkit/scalesim -run '^TestCalibrate$$' -calibrate -flotilla '$(CURDIR)/bin/flotilla' $(ARGS)
 
 pgo: build ## Record cmd/flotilla/default.pgo, a CPU profile of a mixed workload for profile-guided optimisation
 	$(GO) -C scripts/benchpeers build -o ../../bin/benchpeers .

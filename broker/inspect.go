@@ -2,7 +2,7 @@ package broker
 
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/inspect"
+	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
 )
 
 func init() {

@@ -9,7 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
-	"github.com/flotilla-log/flotilla/broker/internal/inspect"
+	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )

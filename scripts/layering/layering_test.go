@@ -229,7 +229,7 @@ var rules = []rule{
 		"raftlog"}},
 	// Replicas know the metadata, and of the broker only what their Config says.
 	{of: "broker/internal/leaders", may: []string{"broker/api", "broker/metadata", "broker/wake"}},
-	{of: "broker/internal/scalesim", may: []string{"broker/...", "partition/...", "raftlog/vfs", "membership", "client",
+	{of: "broker/internal/testkit/scalesim", may: []string{"broker/...", "partition/...", "raftlog/vfs", "membership", "client",
 		"proto/...", "scripts/procs"}},
 	{of: "broker/replicas/...", may: []string{
 		"broker/internal/leaders",

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/flotilla-log/flotilla/broker/internal/inspect"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/store"
+	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
 )
 
 // schemaWork registers and deletes schemas through all brokers, and checks these rules:
