@@ -148,73 +148,73 @@ conformance: conformance-pulsar conformance-kinesis conformance-mqtt conformance
 
 conformance-short: export FLOTILLA_BINARY = $(CURDIR)/bin/flotilla
 conformance-short: build ## Run a short case of each conformance suite, with Go clients only
-	$(GO) -C broker/sqs/conformance test -count=1 -v -run '^(TestIsolation|TestSDKs)$$/^go$$' .
-	$(GO) -C broker/pubsub/conformance test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
-	$(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
+	$(GO) -C scripts/conformance/sqs test -count=1 -v -run '^(TestIsolation|TestSDKs)$$/^go$$' .
+	$(GO) -C scripts/conformance/pubsub test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
+	$(GO) -C scripts/conformance/kafka test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
 
 conformance-kafka: build ## Test with Kafka clients in five languages (installed into CONFORMANCE_CACHE)
-	./broker/kafka/conformance/setup
-	cd broker/kafka/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 25m -v .
+	./scripts/conformance/kafka/setup
+	cd scripts/conformance/kafka && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 25m -v .
 
 conformance-kgo: build ## Run franz-go's own tests against a cluster (RECORDS= for its larger ones); ARGS=-kafka-go: those of kafka-go; ARGS='-librdkafka DIR': of librdkafka
-	cd broker/kafka/conformance && $(GO) run ./suites -flotilla '$(CURDIR)/bin/flotilla' $(if $(RECORDS),-records $(RECORDS)) $(ARGS)
+	cd scripts/conformance/kafka && $(GO) run ./suites -flotilla '$(CURDIR)/bin/flotilla' $(if $(RECORDS),-records $(RECORDS)) $(ARGS)
 
 conformance-amqp: build ## Run Celery, Spring AMQP and PerfTest while brokers are killed (needs Python, Java and Maven)
 	@test -x bin/amqp-python/bin/python || python3 -m venv bin/amqp-python
-	@bin/amqp-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/amqp/conformance/requirements.txt
+	@bin/amqp-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/conformance/amqp/requirements.txt
 	@for c in spring perftest; do \
-		test -d bin/amqp-$$c || mvn -q -B -f broker/amqp/conformance/$$c.xml dependency:copy-dependencies \
+		test -d bin/amqp-$$c || mvn -q -B -f scripts/conformance/amqp/$$c.xml dependency:copy-dependencies \
 			-DoutputDirectory='$(CURDIR)'/bin/amqp-$$c || exit 1; \
 	done
-	$(GO) -C broker/amqp/conformance test -count=1 -v . $(ARGS)
+	$(GO) -C scripts/conformance/amqp test -count=1 -v . $(ARGS)
 
 conformance-jms: build ## Run Qpid JMS, activemq-client, Spring and stomp.py (needs Java, Maven and Python)
-	@test -d bin/jms-jars || mvn -q -B -f broker/jms/conformance/pom.xml dependency:copy-dependencies \
+	@test -d bin/jms-jars || mvn -q -B -f scripts/conformance/jms/pom.xml dependency:copy-dependencies \
 		-DoutputDirectory='$(CURDIR)/bin/jms-jars'
-	javac -encoding UTF-8 -proc:none -cp 'bin/jms-jars/*' -d bin/jms-classes broker/jms/conformance/*.java
+	javac -encoding UTF-8 -proc:none -cp 'bin/jms-jars/*' -d bin/jms-classes scripts/conformance/jms/*.java
 	@test -x bin/jms-python/bin/python || python3 -m venv bin/jms-python
-	@bin/jms-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/jms/conformance/requirements.txt
-	$(GO) -C broker/jms/conformance test -count=1 -v . $(ARGS)
+	@bin/jms-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/conformance/jms/requirements.txt
+	$(GO) -C scripts/conformance/jms test -count=1 -v . $(ARGS)
 
 conformance-mqtt: build ## Run Paho and Mosquitto's clients while brokers are killed (needs Python and mosquitto-clients)
 	@test -x bin/mqtt-python/bin/python || python3 -m venv bin/mqtt-python
-	@bin/mqtt-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/mqtt/conformance/requirements.txt
-	$(GO) -C broker/mqtt/conformance test -count=1 -v . $(ARGS)
+	@bin/mqtt-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/conformance/mqtt/requirements.txt
+	$(GO) -C scripts/conformance/mqtt test -count=1 -v . $(ARGS)
 
 conformance-pulsar: build ## Run Pulsar's Java client and pulsar-perf while brokers are killed (needs Java and Maven)
-	@test -d bin/pulsar-jars || mvn -q -B -f broker/pulsar/conformance/pom.xml dependency:copy-dependencies \
+	@test -d bin/pulsar-jars || mvn -q -B -f scripts/conformance/pulsar/pom.xml dependency:copy-dependencies \
 		-DoutputDirectory='$(CURDIR)/bin/pulsar-jars'
-	javac -encoding UTF-8 -proc:none -cp 'bin/pulsar-jars/*' -d bin/pulsar-classes broker/pulsar/conformance/*.java
-	$(GO) -C broker/pulsar/conformance test -count=1 -v . $(ARGS)
+	javac -encoding UTF-8 -proc:none -cp 'bin/pulsar-jars/*' -d bin/pulsar-classes scripts/conformance/pulsar/*.java
+	$(GO) -C scripts/conformance/pulsar test -count=1 -v . $(ARGS)
 
 conformance-kinesis: build ## Run the AWS SDKs against the Kinesis listener (needs Java, Maven, Python and npm)
-	@test -d bin/kinesis-jars || mvn -q -B -f broker/kinesis/conformance/pom.xml dependency:copy-dependencies \
+	@test -d bin/kinesis-jars || mvn -q -B -f scripts/conformance/kinesis/pom.xml dependency:copy-dependencies \
 		-DoutputDirectory='$(CURDIR)/bin/kinesis-jars'
-	@test -d bin/kinesis-flink || mvn -q -B -f broker/kinesis/conformance/flink.xml dependency:copy-dependencies \
+	@test -d bin/kinesis-flink || mvn -q -B -f scripts/conformance/kinesis/flink.xml dependency:copy-dependencies \
 		-DoutputDirectory='$(CURDIR)/bin/kinesis-flink'
 	@test -d bin/kinesis-python || python3 -m pip install --quiet --disable-pip-version-check --target bin/kinesis-python \
-		--requirement broker/kinesis/conformance/requirements.txt
+		--requirement scripts/conformance/kinesis/requirements.txt
 	@test -d bin/kinesis-js/node_modules || { mkdir -p bin/kinesis-js && cd bin/kinesis-js && \
-		cp ../../broker/kinesis/conformance/package*.json . && npm ci --no-audit --no-fund --ignore-scripts; }
-	$(GO) -C broker/kinesis/conformance test -count=1 -v . $(ARGS)
+		cp ../../scripts/conformance/kinesis/package*.json . && npm ci --no-audit --no-fund --ignore-scripts; }
+	$(GO) -C scripts/conformance/kinesis test -count=1 -v . $(ARGS)
 
 conformance-sqs: build ## Test with the AWS SDKs for Go and, if installed, Python (boto3, Celery), Java and JavaScript
 	@test -x bin/sqs-python/bin/python || ! command -v python3 >/dev/null || python3 -m venv bin/sqs-python
-	@test ! -x bin/sqs-python/bin/pip || bin/sqs-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/sqs/conformance/requirements.txt
-	@test -d bin/sqs-java || ! command -v mvn >/dev/null || mvn -q -B -f broker/sqs/conformance/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/sqs-java'
-	@test -d bin/sqs-js/node_modules || ! command -v npm >/dev/null || { mkdir -p bin/sqs-js && cp broker/sqs/conformance/package*.json bin/sqs-js && cd bin/sqs-js && npm ci --no-audit --no-fund --ignore-scripts; }
-	cd broker/sqs/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_SQS_PYTHON='$(CURDIR)/bin/sqs-python' CONFORMANCE_SQS_JAVA='$(CURDIR)/bin/sqs-java' CONFORMANCE_SQS_JS='$(CURDIR)/bin/sqs-js/node_modules' $(GO) test -count=1 -timeout 10m -v .
+	@test ! -x bin/sqs-python/bin/pip || bin/sqs-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/conformance/sqs/requirements.txt
+	@test -d bin/sqs-java || ! command -v mvn >/dev/null || mvn -q -B -f scripts/conformance/sqs/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/sqs-java'
+	@test -d bin/sqs-js/node_modules || ! command -v npm >/dev/null || { mkdir -p bin/sqs-js && cp scripts/conformance/sqs/package*.json bin/sqs-js && cd bin/sqs-js && npm ci --no-audit --no-fund --ignore-scripts; }
+	cd scripts/conformance/sqs && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_SQS_PYTHON='$(CURDIR)/bin/sqs-python' CONFORMANCE_SQS_JAVA='$(CURDIR)/bin/sqs-java' CONFORMANCE_SQS_JS='$(CURDIR)/bin/sqs-js/node_modules' $(GO) test -count=1 -timeout 10m -v .
 
 conformance-pubsub: build ## Test under broker failures with the Pub/Sub clients for Go and, if installed, Python and Java
 	@test -x bin/pubsub-python/bin/python || ! command -v python3 >/dev/null || python3 -m venv bin/pubsub-python
-	@test ! -x bin/pubsub-python/bin/pip || bin/pubsub-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/pubsub/conformance/requirements.txt
-	@test -d bin/pubsub-java || ! command -v mvn >/dev/null || mvn -q -B -f broker/pubsub/conformance/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/pubsub-java'
-	cd broker/pubsub/conformance && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_PUBSUB_PYTHON='$(CURDIR)/bin/pubsub-python' CONFORMANCE_PUBSUB_JAVA='$(CURDIR)/bin/pubsub-java' $(GO) test -count=1 -timeout 10m -v .
+	@test ! -x bin/pubsub-python/bin/pip || bin/pubsub-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/conformance/pubsub/requirements.txt
+	@test -d bin/pubsub-java || ! command -v mvn >/dev/null || mvn -q -B -f scripts/conformance/pubsub/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/pubsub-java'
+	cd scripts/conformance/pubsub && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_PUBSUB_PYTHON='$(CURDIR)/bin/pubsub-python' CONFORMANCE_PUBSUB_JAVA='$(CURDIR)/bin/pubsub-java' $(GO) test -count=1 -timeout 10m -v .
 
 conformance-registry: build ## Run Confluent's Python serializers and franz-go's registry client while brokers are killed
 	@test -x bin/registry-python/bin/python || python3 -m venv bin/registry-python
-	@bin/registry-python/bin/pip install --quiet --disable-pip-version-check --requirement broker/registry/conformance/requirements.txt
-	$(GO) -C broker/registry/conformance test -count=1 -v . $(ARGS)
+	@bin/registry-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/conformance/registry/requirements.txt
+	$(GO) -C scripts/conformance/registry test -count=1 -v . $(ARGS)
 
 ##@ Test with other systems
 .PHONY: test-examples test-console test-monitoring test-object-store test-mirror test-chart test-kubernetes
@@ -222,27 +222,27 @@ conformance-registry: build ## Run Confluent's Python serializers and franz-go's
 test-examples: build ## Run the manual's examples with real clients (needs Linux, Python, Java, Maven, ip, curl, kcat, grpcurl and mosquitto-clients)
 	@test -x bin/examples-python/bin/python || python3 -m venv bin/examples-python
 	@bin/examples-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/docs/testdata/requirements.txt
-	@test -d bin/jms-jars || mvn -q -B -f broker/jms/conformance/pom.xml dependency:copy-dependencies \
+	@test -d bin/jms-jars || mvn -q -B -f scripts/conformance/jms/pom.xml dependency:copy-dependencies \
 		-DoutputDirectory='$(CURDIR)/bin/jms-jars'
 	$(GO) test -count=1 -v ./scripts/docs -run '^TestClientExamples$$' -clients '$(CURDIR)/bin' $(ARGS)
 
 test-console: build ## Test the web console in Chromium, if installed
-	cd broker/console/browsertest && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v . $(ARGS)
+	cd scripts/conformance/console && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v . $(ARGS)
 
 test-monitoring: build ## Test the alerts and the dashboard with a real Prometheus that watches a cluster (needs prometheus and promtool)
 	FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v ./scripts/monitoring
 
 test-object-store: build ## Test against SeaweedFS behind a fault-injecting proxy (installs it, and the Kafka clients, if missing)
-	./broker/kafka/conformance/setup
+	./scripts/conformance/kafka/setup
 	FLOTILLA_SEAWEEDFS=$$(./scripts/seaweedfs) && export FLOTILLA_SEAWEEDFS && \
 		$(GO) test -count=1 ./broker/internal/storage/objectstore/... && \
-		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) -C broker/kafka/conformance test -count=1 -v -run '^TestTieredReplay$$' .
+		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) -C scripts/conformance/kafka test -count=1 -v -run '^TestTieredReplay$$' .
 
 MIRROR_JARS = $${CONFORMANCE_CACHE:-$${XDG_CACHE_HOME:-$$HOME/.cache}/flotilla/conformance}
 MIRROR_TEST = $(GO) test -count=1 ./scripts/mirroring -flotilla "$(CURDIR)/bin/flotilla" -jars "$(MIRROR_JARS)"
 
 test-mirror: build ## Test mirrors from a real Kafka and between two clusters (needs Java)
-	@./broker/kafka/conformance/setup
+	@./scripts/conformance/kafka/setup
 	$(MIRROR_TEST) -v $(ARGS)
 
 test-chart: check-go ## Lint the Helm chart and check its rendered manifests (installs helm if it is missing)
@@ -274,7 +274,7 @@ bench-tiering: build ## Benchmark tiered storage and backups on SeaweedFS; ARGS=
 	@weed=$$(./scripts/seaweedfs) && ./bin/benchtiering -flotilla bin/flotilla -weed "$$weed" $(ARGS)
 
 bench-mirror: build ## Compare a mirror's throughput and lag with MirrorMaker 2 (needs Java)
-	@./broker/kafka/conformance/setup
+	@./scripts/conformance/kafka/setup
 	@$(MIRROR_TEST) -run '^$$' -bench . -benchtime 1x $(ARGS)
 
 memory: build ## Check that broker memory stays flat under load, 2,000 connections and lagging consumers

@@ -11,7 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
-var jars = flag.String("jars", "", "directory that broker/kafka/conformance/setup installed tools and connect in")
+var jars = flag.String("jars", "", "directory that scripts/conformance/kafka/setup installed tools and connect in")
 
 func java(t testing.TB, set string, args ...string) *exec.Cmd {
 	return exec.CommandContext(t.Context(), "java",

@@ -1,4 +1,4 @@
-module github.com/flotilla-log/flotilla/broker/sqs/conformance
+module github.com/flotilla-log/flotilla/scripts/conformance/sqs
 
 go 1.26.0
 

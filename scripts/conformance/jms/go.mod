@@ -1,4 +1,4 @@
-module github.com/flotilla-log/flotilla/broker/registry/conformance
+module github.com/flotilla-log/flotilla/scripts/conformance/jms
 
 go 1.26.0
 
@@ -14,7 +14,6 @@ require (
 	github.com/mattn/go-isatty v0.0.22 // indirect
 	github.com/pelletier/go-toml/v2 v2.4.3 // indirect
 	github.com/pierrec/lz4/v4 v4.1.33 // indirect
-	github.com/twmb/franz-go/pkg/sr v1.9.0
 	go.opentelemetry.io/otel v1.48.0 // indirect
 	go.opentelemetry.io/otel/trace v1.48.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.6 // indirect

@@ -1,4 +1,4 @@
-module github.com/flotilla-log/flotilla/broker/kafka/conformance
+module github.com/flotilla-log/flotilla/scripts/conformance/kafka
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module github.com/flotilla-log/flotilla/broker/pubsub/conformance
+module github.com/flotilla-log/flotilla/scripts/conformance/pubsub
 
 go 1.26.0
 

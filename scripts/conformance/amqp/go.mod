@@ -1,11 +1,8 @@
-module github.com/flotilla-log/flotilla/broker/mqtt/conformance
+module github.com/flotilla-log/flotilla/scripts/conformance/amqp
 
 go 1.26.0
 
-require (
-	github.com/flotilla-log/flotilla v0.0.0
-	golang.org/x/sync v0.25.0
-)
+require github.com/flotilla-log/flotilla v0.0.0
 
 require (
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
@@ -21,6 +18,7 @@ require (
 	go.opentelemetry.io/otel/trace v1.48.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/net v0.63.0 // indirect
+	golang.org/x/sync v0.25.0 // indirect
 	golang.org/x/sys v0.50.0 // indirect
 	golang.org/x/text v0.44.0 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261202194610-22e8acf14972 // indirect

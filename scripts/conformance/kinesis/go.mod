@@ -1,10 +1,21 @@
-module github.com/flotilla-log/flotilla/broker/jms/conformance
+module github.com/flotilla-log/flotilla/scripts/conformance/kinesis
 
 go 1.26.0
 
-require github.com/flotilla-log/flotilla v0.0.0
+require (
+	github.com/aws/aws-sdk-go-v2 v1.51.1
+	github.com/flotilla-log/flotilla v0.0.0
+)
 
 require (
+	github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream v1.8.1 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/configsources v1.5.19 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/endpoints/v2 v2.8.19 // indirect
+	github.com/aws/smithy-go v1.31.2 // indirect
+)
+
+require (
+	github.com/aws/aws-sdk-go-v2/service/kinesis v1.60.2
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/dustin/go-humanize v1.1.0 // indirect
 	github.com/fatih/color v1.19.0 // indirect

@@ -1,4 +1,4 @@
-module github.com/flotilla-log/flotilla/broker/pulsar/conformance
+module github.com/flotilla-log/flotilla/scripts/conformance/pulsar
 
 go 1.26.0
 
