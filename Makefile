@@ -230,7 +230,7 @@ test-console: build ## Test the web console in Chromium, if installed
 	cd scripts/conformance/console && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v . $(ARGS)
 
 test-monitoring: build ## Test the alerts and the dashboard with a real Prometheus that watches a cluster (needs prometheus and promtool)
-	FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v ./scripts/monitoring
+	FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v ./scripts/deploy/monitoring
 
 test-object-store: build ## Test against SeaweedFS behind a fault-injecting proxy (installs it, and the Kafka clients, if missing)
 	./scripts/conformance/kafka/setup
@@ -246,12 +246,12 @@ test-mirror: build ## Test mirrors from a real Kafka and between two clusters (n
 	$(MIRROR_TEST) -v $(ARGS)
 
 test-chart: check-go ## Lint the Helm chart and check its rendered manifests (installs helm if it is missing)
-	@GO='$(GO)' ./scripts/helm/check
+	@GO='$(GO)' ./scripts/deploy/helm/check
 
 test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes cluster (needs root; see docs/internals/testing.md)
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/kubernetes/ ./scripts/kubernetes/...
-	$(GO) -C scripts/release run . image -binary ../../bin/flotilla -tag localhost/flotilla:test -out ../../bin/kubernetes/flotilla.tar
-	$(GO) -C scripts/release run . image -binary ../../bin/kubernetes/pause -tag localhost/pause:test -out ../../bin/kubernetes/pause.tar
+	$(GO) -C scripts/deploy/release run . image -binary ../../../bin/flotilla -tag localhost/flotilla:test -out ../../../bin/kubernetes/flotilla.tar
+	$(GO) -C scripts/deploy/release run . image -binary ../../../bin/kubernetes/pause -tag localhost/pause:test -out ../../../bin/kubernetes/pause.tar
 	./scripts/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
 
 ##@ Measure
@@ -306,14 +306,14 @@ release: export GOTOOLCHAIN = $(RELEASE_TOOLCHAIN)
 release: check-go ## Build archives, packages, images, SBOMs and checksums in dist/; VERSION=1.2.3, PLATFORMS=linux/amd64
 	@GO='$(GO)' GOVULNCHECK='$(GOVULNCHECK)' VULNDB='$(VULNDB)' ./scripts/vulncheck --release
 	rm -f dist/flotilla_* dist/SHA256SUMS
-	GO='$(GO)' $(GO) -C scripts/release run . build $(if $(filter file,$(origin VERSION)),,-version '$(VERSION)') $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
+	GO='$(GO)' $(GO) -C scripts/deploy/release run . build $(if $(filter file,$(origin VERSION)),,-version '$(VERSION)') $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
 
 test-packages: check-go ## Install, run, upgrade and remove the packages in a clean Debian root (needs root, debootstrap and systemd-nspawn)
-	GO='$(GO)' ./scripts/release/test-packages
+	GO='$(GO)' ./scripts/deploy/release/test-packages
 
 test-image: build ## Test the image's default command through forwarded ports (needs root, ip, socat, umoci, jq, kcat, aws and curl)
-	$(GO) -C scripts/release run . image -binary '$(CURDIR)/bin/flotilla' -out '$(CURDIR)/bin/image.tar'
-	./scripts/release/test-image bin/image.tar
+	$(GO) -C scripts/deploy/release run . image -binary '$(CURDIR)/bin/flotilla' -out '$(CURDIR)/bin/image.tar'
+	./scripts/deploy/release/test-image bin/image.tar
 
 compat-record: check-go ## At a release: make this tree the one that 'make compat' compares with
 	$(GO) -C scripts/compat run . -record

@@ -14,7 +14,7 @@
 #
 # Broker 1 publishes every protocol with TLS, on the ports below. Each further broker adds 10.
 #
-# A fourth broker: scripts/compose/broker-4.yml.
+# A fourth broker: scripts/deploy/compose/broker-4.yml.
 #
 # Brokers find one another by service name. Clients are told "localhost" and the published port, so that they work from
 # this machine, and from no other. For more machines, see docs/operating/security.md: there the key of the certificate

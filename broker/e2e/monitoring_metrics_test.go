@@ -299,7 +299,7 @@ func TestMetricsDocumented(t *testing.T) {
 		}
 	}
 	for _, file := range []string{"alerts.yml", "dashboard.json"} {
-		b, err := os.ReadFile("../../scripts/monitoring/" + file)
+		b, err := os.ReadFile("../../scripts/deploy/monitoring/" + file)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -184,7 +184,7 @@ func TestChartMonitoring(t *testing.T) {
 		"spec endpoints 0 tlsConfig keySecret name": chart.text("Certificate/flotilla-prometheus spec secretName"),
 	})
 	for _, name := range []string{"alerts", "recording"} {
-		text, err := os.ReadFile("../../scripts/monitoring/" + name + ".yml")
+		text, err := os.ReadFile("../../scripts/deploy/monitoring/" + name + ".yml")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -193,7 +193,7 @@ func TestChartMonitoring(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !reflect.DeepEqual(chart.at("PrometheusRule/flotilla-"+name+" spec").value, want) {
-			t.Errorf("the rules differ: copy scripts/monitoring/%s.yml to scripts/helm/flotilla/rules", name)
+			t.Errorf("the rules differ: copy scripts/deploy/monitoring/%s.yml to scripts/deploy/helm/flotilla/rules", name)
 		}
 	}
 }

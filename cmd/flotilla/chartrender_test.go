@@ -67,7 +67,7 @@ func helmTemplate(t *testing.T, args ...string) ([]byte, error) {
 		t.Skip("needs helm: run 'make test-chart'")
 	}
 	cmd := exec.CommandContext(t.Context(), os.Getenv("HELM"), append([]string{"template", "flotilla",
-		"../../scripts/helm/flotilla", "--namespace=prod", "--kube-version=1.34.0"}, args...)...)
+		"../../scripts/deploy/helm/flotilla", "--namespace=prod", "--kube-version=1.34.0"}, args...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -17,7 +17,7 @@ import (
 // the certificates are made where the brokers look for them.
 func TestComposeFiles(t *testing.T) {
 	v := viper.NewWithOptions(viper.KeyDelimiter("/"))
-	for _, file := range []string{"../../docker-compose.yml", "../../scripts/compose/broker-4.yml"} {
+	for _, file := range []string{"../../docker-compose.yml", "../../scripts/deploy/compose/broker-4.yml"} {
 		v.SetConfigFile(file)
 		if err := v.MergeInConfig(); err != nil {
 			t.Fatal(err)

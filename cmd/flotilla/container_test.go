@@ -17,7 +17,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/secure"
 )
 
-const packagedConfig = "../../scripts/release/package/flotilla.yaml"
+const packagedConfig = "../../scripts/deploy/release/package/flotilla.yaml"
 
 func TestContainerChoice(t *testing.T) {
 	for _, c := range []struct{ variable, value, command, flag, want string }{
@@ -113,7 +113,7 @@ func TestPackagedConfiguration(t *testing.T) {
 
 func TestComposePublishesEveryProtocol(t *testing.T) {
 	v := viper.New()
-	for _, file := range []string{"../../docker-compose.yml", "../../scripts/compose/broker-4.yml"} {
+	for _, file := range []string{"../../docker-compose.yml", "../../scripts/deploy/compose/broker-4.yml"} {
 		v.SetConfigFile(file)
 		if err := v.MergeInConfig(); err != nil {
 			t.Fatal(err)

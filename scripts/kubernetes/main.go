@@ -23,7 +23,7 @@ const (
 func main() {
 	var s scenario
 	flag.StringVar(&s.flotilla, "flotilla", "bin/flotilla", "the flotilla binary, which generates the certificates")
-	flag.StringVar(&s.chart, "chart", "scripts/helm/flotilla", "the chart's directory")
+	flag.StringVar(&s.chart, "chart", "scripts/deploy/helm/flotilla", "the chart's directory")
 	cache := flag.Duration("dns-cache", 5*time.Second, "how long cluster DNS caches answers, including negative ones")
 	flag.Parse()
 	procs.Main("kubernetes", func(ctx context.Context) error {

@@ -1,7 +1,7 @@
 # A fourth broker for the cluster of docker-compose.yml, as an example of how a cluster grows.
 # From the top of the repository, with the three others up:
 #
-#   export COMPOSE_FILE=docker-compose.yml:scripts/compose/broker-4.yml
+#   export COMPOSE_FILE=docker-compose.yml:scripts/deploy/compose/broker-4.yml
 #   docker compose up -d --wait
 #   docker compose exec broker-4 /flotilla cluster rebalance      # gives it a share of what is there
 #

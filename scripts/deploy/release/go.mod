@@ -1,4 +1,4 @@
-module github.com/flotilla-log/flotilla/scripts/release
+module github.com/flotilla-log/flotilla/scripts/deploy/release
 
 go 1.26.4
 

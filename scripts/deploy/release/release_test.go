@@ -34,7 +34,7 @@ func shell(t *testing.T, dir, script string) string {
 func checkout(t *testing.T) string {
 	t.Setenv("SOURCE_DATE_EPOCH", "")
 	dir := t.TempDir()
-	check(t, os.CopyFS(filepath.Join(dir, "scripts/release/package"), os.DirFS("package")))
+	check(t, os.CopyFS(filepath.Join(dir, "scripts/deploy/release/package"), os.DirFS("package")))
 	shell(t, dir, `mkdir -p cmd/flotilla
 		echo 'package main; func main() {}' >cmd/flotilla/main.go
 		printf 'module example.com/m\ngo 1.26\n' >go.mod
@@ -88,7 +88,7 @@ func TestVersion(t *testing.T) {
 }
 
 func TestImageMatchesDockerfile(t *testing.T) {
-	text, err := os.ReadFile("../../Dockerfile")
+	text, err := os.ReadFile("../../../Dockerfile")
 	check(t, err)
 	list := func(values ...string) string {
 		b, _ := json.Marshal(values)

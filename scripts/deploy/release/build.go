@@ -27,8 +27,8 @@ type release struct {
 
 func buildCommand(args []string) error {
 	fs := flag.NewFlagSet("build", flag.ExitOnError)
-	dir := fs.String("source", "../..", "Git checkout to build")
-	out := fs.String("out", "../../dist", "output directory")
+	dir := fs.String("source", "../../..", "Git checkout to build")
+	out := fs.String("out", "../../../dist", "output directory")
 	version := fs.String("version", "", "version, such as 1.2.3; empty: derived from Git")
 	list := fs.String("platforms", allPlatforms, "comma-separated platforms")
 	_ = fs.Parse(args) // exits on error

@@ -49,10 +49,10 @@ func TestAlertsLinkToAdvice(t *testing.T) {
 	if len(alerts) == 0 || len(alerts) != len(links) {
 		t.Fatalf("%d alerts have %d links", len(alerts), len(links))
 	}
-	advice := strings.Count(text(t, "../../docs/operations.md"), "\n### Flotilla")
+	advice := strings.Count(text(t, "../../../docs/operations.md"), "\n### Flotilla")
 	for i, l := range links {
 		heading := "\n### " + alerts[i][1] + "\n"
-		if l[2] != strings.ToLower(alerts[i][1]) || !strings.Contains(text(t, filepath.Join("../..", l[1])), heading) {
+		if l[2] != strings.ToLower(alerts[i][1]) || !strings.Contains(text(t, filepath.Join("../../..", l[1])), heading) {
 			t.Errorf("%s links to %s#%s, which is not about it", alerts[i][1], l[1], l[2])
 		}
 	}
@@ -209,7 +209,7 @@ func TestRealPrometheus(t *testing.T) {
 	program(t, "prometheus")
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	binary := cmp.Or(os.Getenv("FLOTILLA_BINARY"), "../../bin/flotilla")
+	binary := cmp.Or(os.Getenv("FLOTILLA_BINARY"), "../../../bin/flotilla")
 	brokers, cl, err := procs.Serve(ctx, procs.Config{Binary: binary, Brokers: 3, Metrics: true})
 	if err != nil {
 		t.Fatalf("%v: 'make build' makes the binary", err)
