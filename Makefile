@@ -137,7 +137,7 @@ fuzz-kafka: check-go ## Fuzz the Kafka listener for FUZZ_TIME under the race det
 	CGO_ENABLED=1 $(GO) test -race -count=1 -timeout 0 -v ./broker/kafka/kafkafuzz -soak $(FUZZ_TIME) -soak-seed $(or $(SEED),0)
 
 test-overload: build ## Overload all listeners of three brokers in cgroups of 512 MiB; needs root
-	$(GO) run ./scripts/memory/overload -flotilla bin/flotilla $(ARGS)
+	$(GO) run ./scripts/bench/memory/overload -flotilla bin/flotilla $(ARGS)
 
 ##@ Test with third-party clients
 .PHONY: conformance conformance-short conformance-kafka conformance-kgo conformance-amqp conformance-jms
@@ -258,19 +258,19 @@ test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes
 .PHONY: bench bench-peers bench-queues bench-tiering bench-mirror memory recovery schedule scale scale-calibrate pgo
 
 bench: build ## Benchmark three brokers and write CPU profiles to bin/profiles
-	@$(GO) build -o bin/bench ./scripts/bench
+	@$(GO) build -o bin/bench ./scripts/bench/local
 	@./bin/bench -flotilla bin/flotilla -profiles bin/profiles $(ARGS)
 
 bench-peers: build ## Benchmark against NATS JetStream and Apache Kafka; ARGS=-quick: Kafka and the floors, in 14 minutes
-	cd scripts/benchpeers && $(GO) build -o ../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../bin/benchpeers .
+	cd scripts/bench/peers && $(GO) build -o ../../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../../bin/benchpeers .
 	@./bin/benchpeers -flotilla bin/flotilla -nats bin/nats-server -kafka bin/kafka $(ARGS)
 
 bench-queues: build ## Benchmark queues against RabbitMQ (Debian: apt install rabbitmq-server) and JetStream; ARGS=-quick for a short run
-	cd scripts/benchpeers && $(GO) build -o ../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../bin/benchpeers .
+	cd scripts/bench/peers && $(GO) build -o ../../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../../bin/benchpeers .
 	@./bin/benchpeers -queues -flotilla bin/flotilla -nats bin/nats-server $(ARGS)
 
 bench-tiering: build ## Benchmark tiered storage and backups on SeaweedFS; ARGS='-mib 512 -rounds 3'
-	@$(GO) build -o bin/benchtiering ./scripts/benchtiering
+	@$(GO) build -o bin/benchtiering ./scripts/bench/tiering
 	@weed=$$(./scripts/seaweedfs) && ./bin/benchtiering -flotilla bin/flotilla -weed "$$weed" $(ARGS)
 
 bench-mirror: build ## Compare a mirror's throughput and lag with MirrorMaker 2 (needs Java)
@@ -278,15 +278,15 @@ bench-mirror: build ## Compare a mirror's throughput and lag with MirrorMaker 2 
 	@$(MIRROR_TEST) -run '^$$' -bench . -benchtime 1x $(ARGS)
 
 memory: build ## Check that broker memory stays flat under load, 2,000 connections and lagging consumers
-	@$(GO) build -o bin/memory ./scripts/memory
+	@$(GO) build -o bin/memory ./scripts/bench/memory
 	@./bin/memory -flotilla bin/flotilla $(ARGS)
 
 recovery: build ## Measure creation of 5,000 partitions, and recovery after a clean stop and after SIGKILL
-	@$(GO) build -o bin/recovery ./scripts/recovery
+	@$(GO) build -o bin/recovery ./scripts/bench/recovery
 	@./bin/recovery -flotilla bin/flotilla $(ARGS)
 
 schedule: build ## Measure the lateness of delayed messages while a million others are scheduled
-	@$(GO) build -o bin/schedule ./scripts/schedule
+	@$(GO) build -o bin/schedule ./scripts/bench/schedule
 	@./bin/schedule -flotilla bin/flotilla $(ARGS)
 
 scale: check-go ## Simulate failures of 100 brokers with 100,000 partitions; ARGS='-brokers 30 -partitions 30000'
@@ -296,7 +296,7 @@ scale-calibrate: build ## Fit the costs of 'make scale' to real clusters, and co
 	$(GO) test -count=1 -timeout 0 -v ./broker/internal/testkit/scalesim -run '^TestCalibrate$$' -calibrate -flotilla '$(CURDIR)/bin/flotilla' $(ARGS)
 
 pgo: build ## Record cmd/flotilla/default.pgo, a CPU profile of a mixed workload for profile-guided optimisation
-	$(GO) -C scripts/benchpeers build -o ../../bin/benchpeers .
+	$(GO) -C scripts/bench/peers build -o ../../../bin/benchpeers .
 	@./bin/benchpeers -flotilla bin/flotilla -pgo cmd/flotilla/default.pgo
 
 ##@ Release

@@ -273,7 +273,7 @@ var rules = []rule{
 	{of: "cmd/...", may: []string{"cmd/...", "broker/...", "client/...", "raftlog/...", "proto/..."}},
 	// Chaos runs read and damage the files of stopped brokers.
 	{of: "scripts/chaos/...", may: []string{"scripts/...", "client/...", "raftlog/...", "proto/..."}},
-	{of: "scripts/benchtiering", may: []string{"scripts/...", "client", "broker/brokertest/s3test"}},
+	{of: "scripts/bench/tiering", may: []string{"scripts/...", "client", "broker/brokertest/s3test"}},
 	{of: "scripts/...", may: []string{"scripts/...", "client/...", "proto/..."}},
 }
 

@@ -1,4 +1,4 @@
-module github.com/flotilla-log/flotilla/scripts/benchpeers
+module github.com/flotilla-log/flotilla/scripts/bench/peers
 
 go 1.26.0
 
@@ -44,4 +44,4 @@ require (
 	google.golang.org/protobuf v1.36.12 // indirect
 )
 
-replace github.com/flotilla-log/flotilla => ../..
+replace github.com/flotilla-log/flotilla => ../../..

@@ -3,7 +3,7 @@
 // a hundred partitions with records of a megabyte. It runs three brokers as processes, samples their resident memory
 // during each phase, and fails if it grows on when it should have settled.
 //
-//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/memory -flotilla bin/flotilla
+//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/bench/memory -flotilla bin/flotilla
 package main
 
 import (

@@ -1,6 +1,6 @@
 // Command fanout measures a topic with many filtered Pub/Sub subscriptions, on three brokers as processes.
 //
-//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/fanout -subscriptions 100000
+//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/bench/fanout -subscriptions 100000
 //
 // It fails if a subscription misses a message, or gets one that its filter excludes.
 package main

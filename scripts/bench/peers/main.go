@@ -62,10 +62,10 @@ const (
 
 func main() {
 	c := config{tableSegment: tableSegment}
-	flag.StringVar(&c.binary, "flotilla", "../../bin/flotilla", "the flotilla binary")
+	flag.StringVar(&c.binary, "flotilla", "../../../bin/flotilla", "the flotilla binary")
 	flag.StringVar(&c.before, "before", "", "an earlier flotilla binary: compare with that, and not with other systems")
-	flag.StringVar(&c.nats, "nats", "../../bin/nats-server", "the nats-server binary")
-	flag.StringVar(&c.kafka, "kafka", "../../bin/kafka", "directory for Apache Kafka's jars, which Maven puts there")
+	flag.StringVar(&c.nats, "nats", "../../../bin/nats-server", "the nats-server binary")
+	flag.StringVar(&c.kafka, "kafka", "../../../bin/kafka", "directory for Apache Kafka's jars, which Maven puts there")
 	flag.BoolVar(&c.queues, "queues", false, "measure queues: Flotilla, RabbitMQ, JetStream")
 	flag.StringVar(&c.rabbitMQ, "rabbitmq", "/usr/lib/rabbitmq/bin", "where RabbitMQ's scripts are")
 	flag.IntVar(&c.waiting, "waiting", 1_000_000, "how many messages wait in the row about that")

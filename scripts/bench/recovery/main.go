@@ -2,7 +2,7 @@
 // partitions, and, after an orderly stop and after SIGKILL of all brokers, how long until every partition has a
 // leader that serves, and until no leadership changes any more. docs/reference/performance.md has results.
 //
-//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/recovery -flotilla bin/flotilla -partitions 5000
+//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/bench/recovery -flotilla bin/flotilla -partitions 5000
 //
 // Wall-clock times depend on what else the machine does, so the processor time that the brokers have used stands
 // beside each.

@@ -1,7 +1,7 @@
 // Command idle measures what brokers cost while nothing happens: CPU time and resident memory of three of them as
 // processes, with partitions of three replicas each.
 //
-//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/idle -flotilla bin/flotilla -partitions 100
+//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/bench/idle -flotilla bin/flotilla -partitions 100
 //
 // With -profiles DIR it also writes each broker's profiles there: of the processor and of what was allocated over the
 // time of the measurement, of the heap and the goroutines after it. Serving those costs a little itself.

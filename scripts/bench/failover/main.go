@@ -6,7 +6,7 @@
 // settings are the defaults, except that leaderships go back to the returned broker after a second instead of five, so
 // that a run does not take long.
 //
-//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/failover -flotilla bin/flotilla
+//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/bench/failover -flotilla bin/flotilla
 package main
 
 import (

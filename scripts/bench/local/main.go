@@ -1,7 +1,7 @@
 // Command bench measures three brokers on this machine with 'flotilla bench', and profiles them and the client
-// meanwhile: produce, consume what was produced, and latency. scripts/benchpeers compares with another system.
+// meanwhile: produce, consume what was produced, and latency. scripts/bench/peers compares with another system.
 //
-//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/bench -flotilla bin/flotilla -profiles bin/profiles
+//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/bench/local -flotilla bin/flotilla -profiles bin/profiles
 package main
 
 import (
