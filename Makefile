@@ -38,7 +38,7 @@ help: ## Show this list
 		/^[a-z-]+:.*## / {printf "  make %-21s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 check-go:
-	@GO='$(GO)' ./scripts/check-go
+	@GO='$(GO)' ./scripts/verify/check-go
 
 ##@ Build and run
 .PHONY: build install demo streams clean
@@ -54,13 +54,13 @@ demo: build ## Produce 20,000 events to three brokers, kill a leader and verify 
 	@./bin/demo -flotilla bin/flotilla
 
 streams: build bin/streams/lib ## Stream processing with Kafka Streams, exactly once while workers and brokers die (needs Java and Maven)
-	@javac -cp 'bin/streams/lib/*' -d bin/streams/classes scripts/streams/Delays.java
-	@$(GO) build -o bin/streams/streams ./scripts/streams
+	@javac -cp 'bin/streams/lib/*' -d bin/streams/classes scripts/verify/streams/Delays.java
+	@$(GO) build -o bin/streams/streams ./scripts/verify/streams
 	@./bin/streams/streams -flotilla bin/flotilla -classpath 'bin/streams/classes:bin/streams/lib/*'
 
-bin/streams/lib: scripts/streams/pom.xml
+bin/streams/lib: scripts/verify/streams/pom.xml
 	@for t in java javac mvn; do command -v $$t >/dev/null || { echo "make streams needs $$t"; exit 1; }; done
-	mvn --batch-mode --quiet --file scripts/streams/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/$@'
+	mvn --batch-mode --quiet --file scripts/verify/streams/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/$@'
 	@touch $@
 
 clean: ## Remove build output
@@ -91,15 +91,15 @@ race: check-go ## Run all tests, with fewer repetitions, under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -parallel 1 -timeout $(RACE_TIMEOUT) $(PKGS)
 
 race-sample: check-go ## Run an eighth of the core packages' tests under the race detector; PART=0 to 7
-	@GO='$(GO)' ./scripts/race-sample $(PART)
+	@GO='$(GO)' ./scripts/verify/race-sample $(PART)
 
 compat: check-go ## Compare the Go API, flags, settings, routes and gRPC schema with the last release
-	$(GO) -C scripts/compat test .
-	$(GO) -C scripts/compat run .
+	$(GO) -C scripts/verify/compat test .
+	$(GO) -C scripts/verify/compat run .
 	$(GO) test ./cmd/flotilla -run '^TestReleased'
 
 vulns: check-go ## Scan for known vulnerabilities
-	@GO='$(GO)' GOVULNCHECK='$(GOVULNCHECK)' VULNDB='$(VULNDB)' ./scripts/vulncheck
+	@GO='$(GO)' GOVULNCHECK='$(GOVULNCHECK)' VULNDB='$(VULNDB)' ./scripts/verify/vulncheck
 
 ci: ## What CI runs: tests, format, vet, lint, race detector, generated code, conformance, soak, demo
 	./.ci/run
@@ -114,13 +114,13 @@ proto: check-go ## Generate the gRPC code from proto/
 	cd proto && $(GO) run $(BUF) lint && $(GO) run $(BUF) generate
 
 proto-check: check-go ## Check that the generated gRPC code is up to date
-	@GO='$(GO)' BUF='$(BUF)' ./scripts/proto-check
+	@GO='$(GO)' BUF='$(BUF)' ./scripts/verify/proto-check
 
 ##@ Inject faults
 .PHONY: sim chaos soak fuzz fuzz-kafka test-overload
 
 sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times, STALLS=1 injects goroutine stalls
-	$(GO) test $(if $(STALLS),-overlay "$$($(GO) run ./scripts/stalls bin/stalls)") -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' $(if $(SEED)$(SIM),-sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM)),-sim.time $(SIM_TIME))
+	$(GO) test $(if $(STALLS),-overlay "$$($(GO) run ./scripts/verify/stalls bin/stalls)") -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' $(if $(SEED)$(SIM),-sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM)),-sim.time $(SIM_TIME))
 
 chaos: build ## Inject faults into real brokers and check the result; SCENARIO=kill-leader (or all, list), TIME=20s of faults each, SEED=, REPEAT=, FROM=older binary
 	@$(GO) build -o bin/chaos ./scripts/chaos
@@ -131,7 +131,7 @@ soak: build ## Run clients of every protocol under operator steps and kills; SOA
 	@./bin/soak -flotilla bin/flotilla -time $(SOAK_TIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
 
 fuzz: check-go ## Run each fuzz target for FUZZ_EACH=1m; PKGS= and FUZZ=pattern select targets
-	@GO='$(GO)' ./scripts/fuzz '$(FUZZ_EACH)' '$(FUZZ)' $(PKGS)
+	@GO='$(GO)' ./scripts/verify/fuzz '$(FUZZ_EACH)' '$(FUZZ)' $(PKGS)
 
 fuzz-kafka: check-go ## Fuzz the Kafka listener for FUZZ_TIME under the race detector, checking availability and memory
 	CGO_ENABLED=1 $(GO) test -race -count=1 -timeout 0 -v ./broker/kafka/kafkafuzz -soak $(FUZZ_TIME) -soak-seed $(or $(SEED),0)
@@ -221,10 +221,10 @@ conformance-registry: build ## Run Confluent's Python serializers and franz-go's
 
 test-examples: build ## Run the manual's examples with real clients (needs Linux, Python, Java, Maven, ip, curl, kcat, grpcurl and mosquitto-clients)
 	@test -x bin/examples-python/bin/python || python3 -m venv bin/examples-python
-	@bin/examples-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/docs/testdata/requirements.txt
+	@bin/examples-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/verify/docs/testdata/requirements.txt
 	@test -d bin/jms-jars || mvn -q -B -f scripts/conformance/jms/pom.xml dependency:copy-dependencies \
 		-DoutputDirectory='$(CURDIR)/bin/jms-jars'
-	$(GO) test -count=1 -v ./scripts/docs -run '^TestClientExamples$$' -clients '$(CURDIR)/bin' $(ARGS)
+	$(GO) test -count=1 -v ./scripts/verify/docs -run '^TestClientExamples$$' -clients '$(CURDIR)/bin' $(ARGS)
 
 test-console: build ## Test the web console in Chromium, if installed
 	cd scripts/conformance/console && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v . $(ARGS)
@@ -234,7 +234,7 @@ test-monitoring: build ## Test the alerts and the dashboard with a real Promethe
 
 test-object-store: build ## Test against SeaweedFS behind a fault-injecting proxy (installs it, and the Kafka clients, if missing)
 	./scripts/conformance/kafka/setup
-	FLOTILLA_SEAWEEDFS=$$(./scripts/seaweedfs) && export FLOTILLA_SEAWEEDFS && \
+	FLOTILLA_SEAWEEDFS=$$(./scripts/verify/seaweedfs) && export FLOTILLA_SEAWEEDFS && \
 		$(GO) test -count=1 ./broker/internal/storage/objectstore/... && \
 		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) -C scripts/conformance/kafka test -count=1 -v -run '^TestTieredReplay$$' .
 
@@ -249,10 +249,10 @@ test-chart: check-go ## Lint the Helm chart and check its rendered manifests (in
 	@GO='$(GO)' ./scripts/deploy/helm/check
 
 test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes cluster (needs root; see docs/internals/testing.md)
-	CGO_ENABLED=0 $(GO) build -trimpath -o bin/kubernetes/ ./scripts/kubernetes/...
+	CGO_ENABLED=0 $(GO) build -trimpath -o bin/kubernetes/ ./scripts/verify/kubernetes/...
 	$(GO) -C scripts/deploy/release run . image -binary ../../../bin/flotilla -tag localhost/flotilla:test -out ../../../bin/kubernetes/flotilla.tar
 	$(GO) -C scripts/deploy/release run . image -binary ../../../bin/kubernetes/pause -tag localhost/pause:test -out ../../../bin/kubernetes/pause.tar
-	./scripts/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
+	./scripts/verify/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
 
 ##@ Measure
 .PHONY: bench bench-peers bench-queues bench-tiering bench-mirror memory recovery schedule scale scale-calibrate pgo
@@ -271,7 +271,7 @@ bench-queues: build ## Benchmark queues against RabbitMQ (Debian: apt install ra
 
 bench-tiering: build ## Benchmark tiered storage and backups on SeaweedFS; ARGS='-mib 512 -rounds 3'
 	@$(GO) build -o bin/benchtiering ./scripts/bench/tiering
-	@weed=$$(./scripts/seaweedfs) && ./bin/benchtiering -flotilla bin/flotilla -weed "$$weed" $(ARGS)
+	@weed=$$(./scripts/verify/seaweedfs) && ./bin/benchtiering -flotilla bin/flotilla -weed "$$weed" $(ARGS)
 
 bench-mirror: build ## Compare a mirror's throughput and lag with MirrorMaker 2 (needs Java)
 	@./scripts/conformance/kafka/setup
@@ -304,7 +304,7 @@ pgo: build ## Record cmd/flotilla/default.pgo, a CPU profile of a mixed workload
 
 release: export GOTOOLCHAIN = $(RELEASE_TOOLCHAIN)
 release: check-go ## Build archives, packages, images, SBOMs and checksums in dist/; VERSION=1.2.3, PLATFORMS=linux/amd64
-	@GO='$(GO)' GOVULNCHECK='$(GOVULNCHECK)' VULNDB='$(VULNDB)' ./scripts/vulncheck --release
+	@GO='$(GO)' GOVULNCHECK='$(GOVULNCHECK)' VULNDB='$(VULNDB)' ./scripts/verify/vulncheck --release
 	rm -f dist/flotilla_* dist/SHA256SUMS
 	GO='$(GO)' $(GO) -C scripts/deploy/release run . build $(if $(filter file,$(origin VERSION)),,-version '$(VERSION)') $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
 
@@ -316,5 +316,5 @@ test-image: build ## Test the image's default command through forwarded ports (n
 	./scripts/deploy/release/test-image bin/image.tar
 
 compat-record: check-go ## At a release: make this tree the one that 'make compat' compares with
-	$(GO) -C scripts/compat run . -record
+	$(GO) -C scripts/verify/compat run . -record
 	$(GO) test ./cmd/flotilla -run '^TestReleased' -record-release

@@ -20,10 +20,10 @@ import (
 // The tests named TestReleased describe an interface of the program as lines of text. Every line of the last release
 // must still be there; new lines are fine.
 
-var recordRelease = flag.Bool("record-release", false, "rewrite the lists in scripts/compat/released")
+var recordRelease = flag.Bool("record-release", false, "rewrite the lists in scripts/verify/compat/released")
 
 func releasedFile(name string) string {
-	return filepath.Join("../../scripts/compat/released", name+".txt")
+	return filepath.Join("../../scripts/verify/compat/released", name+".txt")
 }
 
 func releasedLines(t *testing.T, name string) []string {

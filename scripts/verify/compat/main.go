@@ -14,7 +14,7 @@ import (
 )
 
 func main() {
-	module := flag.String("module", "../..", "directory of the module")
+	module := flag.String("module", "../../..", "directory of the module")
 	snapshot := flag.String("snapshot", "released/go.txtar.gz", "declarations of the release")
 	accepted := flag.String("accepted", "accepted.txt", "changes that apidiff reports and that are intended")
 	write := flag.Bool("record", false, "write the snapshot instead of comparing with it")

@@ -1,7 +1,7 @@
 // Stalls writes an overlay for the go command (see 'go help build') that gives brokers and clients the mutexes of
 // package broker/brokertest/sim/stall. It runs in the root of the module, and prints the overlay's name:
 //
-//	go test -overlay "$(go run ./scripts/stalls bin/stalls)" ./broker/brokertest/sim
+//	go test -overlay "$(go run ./scripts/verify/stalls bin/stalls)" ./broker/brokertest/sim
 package main
 
 import (

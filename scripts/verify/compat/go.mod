@@ -1,4 +1,4 @@
-module github.com/flotilla-log/flotilla/scripts/compat
+module github.com/flotilla-log/flotilla/scripts/verify/compat
 
 go 1.26.0
 
