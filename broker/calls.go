@@ -6,19 +6,22 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
 )
 
-// What brokers ask one another. 0x0200 to 0x02FF are this package's, and those of packages that were part of it.
+// What brokers ask one another.
 var (
-	methodStopping = calls.Method[struct{}, bool]{Number: 0x0205, Request: calls.Nothing, Response: calls.Bool}
+	methodStopping = calls.Method[struct{}, bool]{Number: peercall.BrokerStopping, Request: calls.Nothing,
+		Response: calls.Bool}
 	// methodClock asks what a machine's own clock says, in Unix ms.
-	methodClock = calls.Method[struct{}, int64]{Number: 0x0214, Request: calls.Nothing, Response: calls.Int[int64]}
+	methodClock = calls.Method[struct{}, int64]{Number: peercall.BrokerClock, Request: calls.Nothing,
+		Response: calls.Int[int64]}
 	// methodAddr asks for the advertised address of a protocol.
 	methodAddr = calls.Method[string, string]{
-		Number: 0x0970, Request: calls.String[string], Response: calls.String[string],
+		Number: peercall.BrokerAddress, Request: calls.String[string], Response: calls.String[string],
 	}
 )
 

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
@@ -24,7 +25,7 @@ type Peers interface {
 
 // Method is something that brokers ask one another.
 type Method[Req, Resp any] struct {
-	// Number is never used for another method.
+	// Number is never used for another method. The broker's own numbers are listed in internal/base/peercall.
 	Number transport.Method
 	// Request and Response describe the two messages; see Fields.
 	Request  func(*Fields, *Req)
@@ -67,7 +68,7 @@ func (m Method[Req, Resp]) serve(
 	var a answer[Resp]
 	err := decode(payload, &req, m.Request)
 	if err != nil {
-		err = api.Errorf(api.CodeInvalidRequest, "request of method %#x: %w", uint16(m.Number), err)
+		err = api.Errorf(api.CodeInvalidRequest, "request of %s: %w", peercall.Name(m.Number), err)
 	} else {
 		a.resp, err = serve(ctx, req)
 	}
@@ -82,7 +83,7 @@ func (m Method[Req, Resp]) serve(
 func (m Method[Req, Resp]) Call(ctx context.Context, p Peers, to raft.ServerAddress, req Req) (Resp, error) {
 	payload, err := p.Call(ctx, to, m.Number, encode(&req, m.Request))
 	if err != nil {
-		return *new(Resp), fmt.Errorf("calling broker %s: %w", to, err)
+		return *new(Resp), fmt.Errorf("calling broker %s (%s): %w", to, peercall.Name(m.Number), err)
 	}
 	return m.read(to, payload)
 }
@@ -90,7 +91,7 @@ func (m Method[Req, Resp]) Call(ctx context.Context, p Peers, to raft.ServerAddr
 func (m Method[Req, Resp]) read(to raft.ServerAddress, payload []byte) (Resp, error) {
 	var a answer[Resp]
 	if err := decode(payload, &a, m.answer); err != nil {
-		return *new(Resp), fmt.Errorf("response of broker %s to method %#x: %w", to, uint16(m.Number), err)
+		return *new(Resp), fmt.Errorf("response of broker %s to %s: %w", to, peercall.Name(m.Number), err)
 	}
 	if a.err != nil {
 		return a.resp, a.err

@@ -2,11 +2,11 @@ package calls
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
@@ -24,7 +24,7 @@ func (c contained) Handle(m transport.Method, h transport.Handler) {
 		c.Peers.Handle(m, nil)
 		return
 	}
-	subject := fmt.Sprintf("method %#x", uint16(m))
+	subject := peercall.Name(m)
 	c.Peers.Handle(m, func(ctx context.Context, from raft.ServerAddress, payload []byte) (out []byte, err error) {
 		if caught := c.panics.Run(panics.Peer, subject, func() { out, err = h(ctx, from, payload) }); caught != nil {
 			return nil, caught

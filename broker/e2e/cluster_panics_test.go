@@ -157,7 +157,7 @@ func TestPanicInRequestHandler(t *testing.T) {
 		}
 		return nil
 	})
-	c.inject(panics.Peer, "0x202")
+	c.inject(panics.Peer, "broker.problems")
 	c.awaitProblem("task peer")
 	browse(c.Cluster, 1, nil).shows("/", "recovered panic")
 }

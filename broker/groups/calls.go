@@ -3,10 +3,11 @@ package groups
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 )
 
-// methodAdmin is what brokers ask one another about groups. Package broker has the other numbers from 0x0200 on.
-var methodAdmin = calls.Method[adminRequest, adminReply]{Number: 0x0201, Request: adminRequestFields,
+// methodAdmin is what brokers ask one another about groups.
+var methodAdmin = calls.Method[adminRequest, adminReply]{Number: peercall.GroupsAdmin, Request: adminRequestFields,
 	Response: adminReplyFields}
 
 func adminRequestFields(f *calls.Fields, r *adminRequest) {

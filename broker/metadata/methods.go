@@ -10,24 +10,28 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
-// What the members of the metadata group ask one another. The numbers 0x0100 to 0x01FF are this package's.
+// What the members of the metadata group ask one another.
 var (
 	// methodPropose hands an encoded command to the group's leader.
-	methodPropose = method[[]byte, proposeReply]{inJSON: 0x0100, Method: calls.Method[[]byte, proposeReply]{
-		Number: 0x0104, Request: calls.Bytes, Response: proposeReplyFields}}
+	methodPropose = method[[]byte, proposeReply]{inJSON: peercall.MetadataProposeJSON,
+		Method: calls.Method[[]byte, proposeReply]{
+			Number: peercall.MetadataPropose, Request: calls.Bytes, Response: proposeReplyFields}}
 	// methodProgress asks a member how far it has applied the log, and the leader how far it is committed.
-	methodProgress = method[progressRequest, progressReply]{inJSON: 0x0101,
+	methodProgress = method[progressRequest, progressReply]{inJSON: peercall.MetadataProgressJSON,
 		Method: calls.Method[progressRequest, progressReply]{
-			Number: 0x0105, Request: progressRequestFields, Response: progressReplyFields}}
+			Number: peercall.MetadataProgress, Request: progressRequestFields, Response: progressReplyFields}}
 	// methodPledge asks a broker for its promise to be bootstrapped with a certain set of brokers as a certain cluster.
-	methodPledge = method[pledgeMessage, pledgeReply]{inJSON: 0x0102, Method: calls.Method[pledgeMessage, pledgeReply]{
-		Number: 0x0106, Request: pledgeMessageFields, Response: pledgeReplyFields}}
+	methodPledge = method[pledgeMessage, pledgeReply]{inJSON: peercall.MetadataPledgeJSON,
+		Method: calls.Method[pledgeMessage, pledgeReply]{
+			Number: peercall.MetadataPledge, Request: pledgeMessageFields, Response: pledgeReplyFields}}
 	// methodBootstrap tells a pledged broker to begin.
-	methodBootstrap = method[pledgeMessage, pledgeReply]{inJSON: 0x0103, Method: calls.Method[pledgeMessage, pledgeReply]{
-		Number: 0x0107, Request: pledgeMessageFields, Response: pledgeReplyFields}}
+	methodBootstrap = method[pledgeMessage, pledgeReply]{inJSON: peercall.MetadataBootstrapJSON,
+		Method: calls.Method[pledgeMessage, pledgeReply]{
+			Number: peercall.MetadataBootstrap, Request: pledgeMessageFields, Response: pledgeReplyFields}}
 )
 
 // method is a calls.Method that older brokers have in JSON only, by another number. They go on asking so, and are
@@ -123,7 +127,7 @@ func (m method[Req, Resp]) handle(p calls.Peers, serve func(context.Context, raf
 		if command, ok := any(&req).(*[]byte); ok {
 			*command = payload
 		} else if err := json.Unmarshal(payload, &req); err != nil {
-			return nil, fmt.Errorf("%w: request of method %#x: %w", ErrMalformed, uint16(m.inJSON), err)
+			return nil, fmt.Errorf("%w: request of %s: %w", ErrMalformed, peercall.Name(m.inJSON), err)
 		}
 		resp, err := serve(ctx, from, req)
 		if err != nil {

@@ -10,12 +10,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/partition/rounds"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 // methodReadIndex asks the leader for the index of the last committed command. Older releases lack it.
-var methodReadIndex = calls.Method[struct{}, uint64]{Number: 0x0A20, Request: calls.Nothing,
+var methodReadIndex = calls.Method[struct{}, uint64]{Number: peercall.MetadataReadIndex, Request: calls.Nothing,
 	Response: calls.Uint[uint64]}
 
 // lagPatience is how long Sync waits for committed entries before it asks for a barrier. Raft resends entries that were

@@ -3,22 +3,26 @@ package queues
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// What brokers ask one another about queues. Package broker has the other numbers from 0x0200 on.
+// What brokers ask one another about queues.
 //
 // methodTake takes messages from the partitions that a broker leads, and methodReady waits until it has any.
 var (
 	methodTake = calls.Method[api.ReceiveRequest, []api.Delivery]{
-		Number: 0x020A, Request: receiveFields, Response: calls.ListOf(deliveryFields),
+		Number: peercall.QueuesTake, Request: receiveFields, Response: calls.ListOf(deliveryFields),
 	}
-	methodSettle = calls.Method[settleRequest, []*api.Error]{Number: 0x020B, Request: settleFields, Response: calls.Errors}
-	methodReady  = calls.Method[api.QueueRef, int]{Number: 0x020C, Request: queueRefFields, Response: calls.Int[int]}
-	methodAdmin  = calls.Method[adminRequest, adminReply]{Number: 0x020D, Request: adminRequestFields,
+	methodSettle = calls.Method[settleRequest, []*api.Error]{Number: peercall.QueuesSettle, Request: settleFields,
+		Response: calls.Errors}
+	methodReady = calls.Method[api.QueueRef, int]{Number: peercall.QueuesReady, Request: queueRefFields,
+		Response: calls.Int[int]}
+	methodAdmin = calls.Method[adminRequest, adminReply]{Number: peercall.QueuesAdmin, Request: adminRequestFields,
 		Response: adminReplyFields}
 	// methodPositions asks where a share group stands in the partitions that a broker leads.
-	methodPositions = calls.Method[string, []api.SharePosition]{Number: 0x020E, Request: calls.String[string],
+	methodPositions = calls.Method[string, []api.SharePosition]{Number: peercall.QueuesPositions,
+		Request:  calls.String[string],
 		Response: calls.ListOf(positionFields)}
 )
 

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -31,7 +32,7 @@ type inheritReply struct {
 }
 
 var methodInherit = calls.Method[inheritRequest, inheritReply]{
-	Number: 0x0A41,
+	Number: peercall.QueuesInherit,
 	Request: func(f *calls.Fields, r *inheritRequest) {
 		calls.String(f, &r.topic)
 		calls.Uint(f, &r.first)

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -27,7 +28,7 @@ type lockState struct {
 
 // methodLocks reads the locks of deliveries. It leaves out those of partitions that the broker does not lead.
 var methodLocks = calls.Method[locksRequest, []lockState]{
-	Number: 0x0218,
+	Number: peercall.QueuesLocks,
 	Request: func(f *calls.Fields, r *locksRequest) {
 		queueRefFields(f, &r.QueueRef)
 		calls.List(f, &r.Tokens, func(f *calls.Fields, t *api.MessageToken) { calls.Bytes(f, (*[]byte)(t)) })

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
@@ -15,8 +16,10 @@ import (
 // A broker serves only a few hundred calls of its peers at a time, so no call stays open for a waiting receiver
 // (feature.FanOut). The receiver's broker registers a watch with each leader, and the leader calls back once.
 var (
-	methodWatch  = calls.Method[watchRequest, int]{Number: 0x0AA0, Request: watchFields, Response: calls.Int[int]}
-	methodNotice = calls.Method[notice, struct{}]{Number: 0x0AA1, Request: noticeFields, Response: calls.Nothing}
+	methodWatch = calls.Method[watchRequest, int]{Number: peercall.QueuesWatch, Request: watchFields,
+		Response: calls.Int[int]}
+	methodNotice = calls.Method[notice, struct{}]{Number: peercall.QueuesNotice, Request: noticeFields,
+		Response: calls.Nothing}
 )
 
 // watchesMax bounds the queues and subscriptions that are watched at one leader. Receivers of further ones poll.

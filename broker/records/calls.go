@@ -3,19 +3,23 @@ package records
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// What brokers ask one another about records. Package broker has the other numbers from 0x0200 on.
+// What brokers ask one another about records.
 var (
 	methodListOffset = calls.Method[listOffsetRequest, api.ListedOffset]{
-		Number: 0x0200, Request: listOffsetFields, Response: listedOffsetFields,
+		Number: peercall.RecordsListOffset, Request: listOffsetFields, Response: listedOffsetFields,
 	}
-	methodAppend = calls.Method[api.AppendRequest, api.AppendResult]{Number: 0x0206, Request: appendFields,
+	methodAppend = calls.Method[api.AppendRequest, api.AppendResult]{Number: peercall.RecordsAppend,
+		Request:  appendFields,
 		Response: appendedFields}
-	methodFetch = calls.Method[api.FetchAnywhereRequest, api.FetchResult]{Number: 0x0210, Request: fetchFields,
+	methodFetch = calls.Method[api.FetchAnywhereRequest, api.FetchResult]{Number: peercall.RecordsFetch,
+		Request:  fetchFields,
 		Response: fetchedFields}
-	methodLease = calls.Method[[]leaseOffer, []leaseReply]{Number: 0x0220, Request: calls.ListOf(leaseOfferFields),
+	methodLease = calls.Method[[]leaseOffer, []leaseReply]{Number: peercall.RecordsLease,
+		Request:  calls.ListOf(leaseOfferFields),
 		Response: calls.ListOf(leaseReplyFields)}
 )
 

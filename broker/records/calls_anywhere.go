@@ -5,16 +5,18 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // The calls behind package anywhere.
 var (
-	methodRound = calls.Method[[]api.AppendRequest, roundReply]{Number: 0x0740, Request: calls.ListOf(appendFields),
+	methodRound = calls.Method[[]api.AppendRequest, roundReply]{Number: peercall.RecordsAppendBatches,
+		Request:  calls.ListOf(appendFields),
 		Response: roundReplyFields}
-	methodGather = calls.Method[gatherRequest, []api.FetchResult]{Number: 0x0741, Request: gatherFields,
+	methodGather = calls.Method[gatherRequest, []api.FetchResult]{Number: peercall.RecordsGather, Request: gatherFields,
 		Response: calls.ListOf(gatheredFields)}
-	methodWatch = calls.Method[watchRequest, []watchKey]{Number: 0x0742, Request: watchFields,
+	methodWatch = calls.Method[watchRequest, []watchKey]{Number: peercall.RecordsWatch, Request: watchFields,
 		Response: calls.ListOf(watchKeyFields)}
 )
 

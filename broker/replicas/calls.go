@@ -5,30 +5,36 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
-// What brokers ask one another about their replicas. 0x0300 to 0x03FF are this package's.
+// What brokers ask one another about their replicas.
 var (
 	// StatusMethod asks for the replicas' Status, in the order of their names.
 	StatusMethod = calls.Method[[]Name, []Status]{
-		Number: 0x0300, Request: calls.ListOf(nameFields), Response: calls.ListOf(statusFields),
+		Number: peercall.ReplicasStatus, Request: calls.ListOf(nameFields), Response: calls.ListOf(statusFields),
 	}
 	// AgesMethod asks how long ago records were written, in the order of the request; negative: not known here.
 	AgesMethod = calls.Method[[]AgeAsked, []time.Duration]{
-		Number: 0x0303, Request: calls.ListOf(ageAskedFields), Response: calls.ListOf(calls.Int[time.Duration]),
+		Number: peercall.ReplicasAges, Request: calls.ListOf(ageAskedFields),
+		Response: calls.ListOf(calls.Int[time.Duration]),
 	}
 	methodDigests = calls.Method[[]digestAsked, []digestReply]{
-		Number: 0x0301, Request: calls.ListOf(digestAskedFields), Response: calls.ListOf(digestReplyFields),
+		Number: peercall.ReplicasDigests, Request: calls.ListOf(digestAskedFields),
+		Response: calls.ListOf(digestReplyFields),
 	}
-	methodCondemn = calls.Method[condemnRequest, bool]{Number: 0x0302, Request: condemnFields, Response: calls.Bool}
-	methodFiles   = calls.Method[Name, raftlog.SealedFiles]{Number: 0x0304, Request: nameFields,
+	methodCondemn = calls.Method[condemnRequest, bool]{Number: peercall.ReplicasCondemn, Request: condemnFields,
+		Response: calls.Bool}
+	methodFiles = calls.Method[Name, raftlog.SealedFiles]{Number: peercall.ReplicasFiles, Request: nameFields,
 		Response: sealedFilesFields}
-	methodPiece = calls.Method[pieceRequest, []byte]{Number: 0x0305, Request: pieceFields, Response: calls.Bytes}
-	methodScrub = calls.Method[Name, struct{}]{Number: 0x0306, Request: nameFields, Response: calls.Nothing}
+	methodPiece = calls.Method[pieceRequest, []byte]{Number: peercall.ReplicasChunk, Request: pieceFields,
+		Response: calls.Bytes}
+	methodScrub = calls.Method[Name, struct{}]{Number: peercall.ReplicasScrub, Request: nameFields,
+		Response: calls.Nothing}
 )
 
 func (m *Manager) handleCalls() {

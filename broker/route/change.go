@@ -7,12 +7,14 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
 // SyncMethod asks a broker to bring its metadata up to date, and to hand the settings to its replicas. The answer says
 // whether it could.
-var SyncMethod = calls.Method[struct{}, bool]{Number: 0x0213, Request: calls.Nothing, Response: calls.Bool}
+var SyncMethod = calls.Method[struct{}, bool]{Number: peercall.MetadataSync, Request: calls.Nothing,
+	Response: calls.Bool}
 
 // othersWait bounds how long a change waits for other brokers.
 const othersWait = 2 * time.Second

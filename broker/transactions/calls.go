@@ -3,18 +3,22 @@ package transactions
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/txn"
 )
 
-// What brokers ask one another about transactions. Package broker has the other numbers from 0x0200 on.
+// What brokers ask one another about transactions.
 //
 // methodRegister asks the coordinator of a transaction to add participants, or whether they have been added. methodMark
 // has the leader of a partition end a transaction there.
 var (
-	methodRegister = calls.Method[registerRequest, txn.Registration]{Number: 0x0207, Request: registerFields,
+	methodRegister = calls.Method[registerRequest, txn.Registration]{Number: peercall.TransactionsRegister,
+		Request:  registerFields,
 		Response: registrationFields}
-	methodMark  = calls.Method[txn.Marker, struct{}]{Number: 0x0208, Request: markerFields, Response: calls.Nothing}
-	methodAdmin = calls.Method[adminRequest, adminReply]{Number: 0x0209, Request: adminRequestFields,
+	methodMark = calls.Method[txn.Marker, struct{}]{Number: peercall.TransactionsMark, Request: markerFields,
+		Response: calls.Nothing}
+	methodAdmin = calls.Method[adminRequest, adminReply]{Number: peercall.TransactionsAdmin,
+		Request:  adminRequestFields,
 		Response: adminReplyFields}
 )
 

@@ -43,7 +43,8 @@ func (t *Transport) handler(m Method) Handler {
 // the caller's goroutine, and fails in the same ways.
 //
 // Errors: ErrUnreachable (ErrRefused), ErrBusy, ErrNoHandler and ErrTooLarge say that nothing was executed;
-// ErrConnLost and the context's error, that it may have been; a *RemoteError is the handler's own.
+// ErrConnLost and the context's error, that it may have been; a *RemoteError is the handler's own. No error
+// names the method: its number means nothing to a user, so the caller adds the name.
 func (t *Transport) Call(ctx context.Context, to raft.ServerAddress, m Method, payload []byte) ([]byte, error) {
 	result, err := t.call(ctx, to, m, payload)
 	var remote *RemoteError
@@ -56,7 +57,7 @@ func (t *Transport) Call(ctx context.Context, to raft.ServerAddress, m Method, p
 			err = ErrClosed
 		}
 	}
-	return nil, fmt.Errorf("call of method %d on broker %s: %w", m, to, err)
+	return nil, err
 }
 
 func (t *Transport) call(ctx context.Context, to raft.ServerAddress, m Method, payload []byte) ([]byte, error) {

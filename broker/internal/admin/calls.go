@@ -3,6 +3,7 @@ package admin
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/route"
 )
@@ -12,20 +13,21 @@ var (
 	// methodProblems asks a broker what is wrong with it. The request is its incarnation as the caller has it on record;
 	// empty if there is none.
 	methodProblems = calls.Method[string, []api.PartitionProblem]{
-		Number: 0x0202, Request: calls.String[string], Response: calls.ListOf(problemFields),
+		Number: peercall.BrokerProblems, Request: calls.String[string], Response: calls.ListOf(problemFields),
 	}
 	// methodElect asks a broker to give partitions that it leads to their preferred leaders.
 	methodElect = calls.Method[[]api.TopicPartition, []*api.Error]{
-		Number: 0x0203, Request: calls.ListOf(calls.TopicPartition), Response: calls.Errors,
+		Number: peercall.BrokerElect, Request: calls.ListOf(calls.TopicPartition), Response: calls.Errors,
 	}
-	methodTenantClients = calls.Method[tenancy.Key, api.ClientList]{Number: 0x0658,
+	methodTenantClients = calls.Method[tenancy.Key, api.ClientList]{Number: peercall.TenantsClients,
 		Request: calls.String[tenancy.Key], Response: clientListFields}
-	methodClients = calls.Method[struct{}, api.ClientList]{Number: 0x0204, Request: calls.Nothing,
+	methodClients = calls.Method[struct{}, api.ClientList]{Number: peercall.BrokerClients, Request: calls.Nothing,
 		Response: clientListFields}
-	methodHistory = calls.Method[api.HistoryRequest, []api.Series]{Number: 0x0211, Request: historyFields,
+	methodHistory = calls.Method[api.HistoryRequest, []api.Series]{Number: peercall.BrokerHistory,
+		Request:  historyFields,
 		Response: calls.ListOf(seriesFields)}
 	methodDiagnose = calls.Method[api.DiagnoseRequest, []api.DiagnosticFile]{
-		Number: 0x0212, Request: diagnoseFields, Response: calls.ListOf(diagnosticFileFields),
+		Number: peercall.BrokerDiagnose, Request: diagnoseFields, Response: calls.ListOf(diagnosticFileFields),
 	}
 )
 

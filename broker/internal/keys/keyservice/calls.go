@@ -2,14 +2,17 @@ package keyservice
 
 import (
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // A conditional append has a call of its own. An older broker would skip a new field of the plain append.
 var (
-	methodRead   = calls.Method[readCall, keys.Page]{Number: 0x0A60, Request: readFields, Response: pageFields}
-	methodAppend = calls.Method[appendCall, appendReply]{Number: 0x0A61, Request: appendFields, Response: replyFields}
+	methodRead = calls.Method[readCall, keys.Page]{Number: peercall.KeysRead, Request: readFields,
+		Response: pageFields}
+	methodAppend = calls.Method[appendCall, appendReply]{Number: peercall.KeysAppend, Request: appendFields,
+		Response: replyFields}
 )
 
 type readCall struct {

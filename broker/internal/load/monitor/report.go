@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/load"
 )
 
@@ -20,7 +21,8 @@ type row struct {
 }
 
 // methodReport asks for the replicas of a topic, or for all if the name is empty.
-var methodReport = calls.Method[string, report]{Number: 0x0A40, Request: calls.String[string], Response: reportFields}
+var methodReport = calls.Method[string, report]{Number: peercall.LoadReport, Request: calls.String[string],
+	Response: reportFields}
 
 func reportFields(f *calls.Fields, r *report) {
 	calls.Int(f, &r.free)

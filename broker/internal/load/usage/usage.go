@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 )
@@ -23,7 +24,7 @@ type row struct {
 }
 
 var methodUsage = calls.Method[struct{}, []row]{
-	Number: 0x0A00, Request: calls.Nothing, Response: calls.ListOf(func(f *calls.Fields, r *row) {
+	Number: peercall.LoadUsage, Request: calls.Nothing, Response: calls.ListOf(func(f *calls.Fields, r *row) {
 		calls.Int(f, &r.Broker)
 		for _, n := range []*int64{&r.BytesIn, &r.BytesOut, &r.DiskUsed, &r.DiskCapacity, &r.DiskLimit} {
 			calls.Int(f, n)

@@ -6,14 +6,15 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
 type method = calls.Method[[]byte, []byte]
 
 var (
-	methodSurvey = method{Number: 0x0600, Request: calls.Bytes, Response: calls.Bytes}
-	methodSync   = method{Number: 0x0601, Request: calls.Bytes, Response: calls.Bytes}
+	methodSurvey = method{Number: peercall.MirrorSurvey, Request: calls.Bytes, Response: calls.Bytes}
+	methodSync   = method{Number: peercall.MirrorSync, Request: calls.Bytes, Response: calls.Bytes}
 )
 
 func callJSON[R any](ctx context.Context, e *Engine, m method, to api.BrokerID, req any) (out R, err error) {

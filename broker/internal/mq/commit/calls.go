@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/replicas"
@@ -36,14 +37,14 @@ type prepareRequest struct {
 
 var (
 	methodInit = calls.Method[api.InitTransactionsRequest, api.ProducerID]{
-		Number: 0x0840, Response: producerFields,
+		Number: peercall.MessagingTxnInit, Response: producerFields,
 		Request: func(f *calls.Fields, r *api.InitTransactionsRequest) {
 			calls.String(f, &r.TransactionalID)
 			calls.Int(f, &r.Timeout)
 		},
 	}
 	methodEnd = calls.Method[api.EndTransactionRequest, api.ProducerID]{
-		Number: 0x0841, Response: producerFields,
+		Number: peercall.MessagingTxnEnd, Response: producerFields,
 		Request: func(f *calls.Fields, r *api.EndTransactionRequest) {
 			refFields(f, &r.TransactionRef)
 			calls.Bool(f, &r.Commit)
@@ -52,7 +53,7 @@ var (
 	}
 	// methodAppend returns false if the messages are beyond the queue's length limit.
 	methodAppend = calls.Method[appendRequest, bool]{
-		Number: 0x0842, Response: calls.Bool,
+		Number: peercall.MessagingTxnAppend, Response: calls.Bool,
 		Request: func(f *calls.Fields, r *appendRequest) {
 			targetFields(f, &r.target)
 			calls.String(f, &r.transactionalID)
@@ -62,7 +63,7 @@ var (
 	}
 	// methodPrepare returns false if a lock is gone.
 	methodPrepare = calls.Method[prepareRequest, bool]{
-		Number: 0x0843, Response: calls.Bool,
+		Number: peercall.MessagingTxnPrepare, Response: calls.Bool,
 		Request: func(f *calls.Fields, r *prepareRequest) {
 			targetFields(f, &r.target)
 			refFields(f, &r.ref)

@@ -6,13 +6,14 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wire"
 )
 
 var methodBrowse = calls.Method[browseRequest, browseReply]{
-	Number: 0x0800,
+	Number: peercall.MessagingBrowse,
 	Request: func(f *calls.Fields, r *browseRequest) {
 		queueIDFields(f, &r.queue)
 		calls.String(f, &r.selector)

@@ -2,14 +2,16 @@ package dispatch
 
 import (
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
 var (
 	methodStatus = calls.Method[statusRequest, []statusReply]{
-		Number: 0x0421, Request: statusRequestFields, Response: calls.ListOf(statusReplyFields),
+		Number: peercall.MessagingStatus, Request: statusRequestFields, Response: calls.ListOf(statusReplyFields),
 	}
-	methodPurge = calls.Method[purgeRequest, int64]{Number: 0x0422, Request: purgeFields, Response: calls.Int[int64]}
+	methodPurge = calls.Method[purgeRequest, int64]{Number: peercall.MessagingPurge, Request: purgeFields,
+		Response: calls.Int[int64]}
 )
 
 type statusRequest struct {

@@ -13,14 +13,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wake"
-	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
-// methodExchange carries a batch. This package has the numbers 0x0420 to 0x043F.
-const methodExchange transport.Method = 0x0420
+// methodExchange carries a batch.
+var methodExchange = peercall.MessagingDispatch
 
 var errNotReceived = errors.New("the peer did not accept the batch")
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -22,7 +23,7 @@ type appendRequest struct {
 
 // methodAppend returns the indexes of the messages that are beyond the length limit. If any is, nothing is stored.
 var methodAppend = calls.Method[appendRequest, []int]{
-	Number: 0x0440, Response: calls.ListOf(calls.Int[int]),
+	Number: peercall.MessagingAppend, Response: calls.ListOf(calls.Int[int]),
 	Request: func(f *calls.Fields, r *appendRequest) {
 		calls.String(f, &r.topic)
 		idFields(f, &r.id)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -34,7 +35,7 @@ type failure struct {
 }
 
 var methodEnqueue = calls.Method[enqueueRequest, []failure]{
-	Number: 0x0441,
+	Number: peercall.MessagingEnqueue,
 	Request: func(f *calls.Fields, r *enqueueRequest) {
 		calls.Int(f, &r.from)
 		calls.Uint(f, &r.stream)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/wire"
 )
 
@@ -85,10 +86,14 @@ func parseChanges(b []byte) ([]Change, error) {
 
 // Peer calls to the leader.
 var (
-	methodPoll     = calls.Method[poll, update]{Number: 0x0400, Request: pollFields, Response: updateFields}
-	methodSnapshot = calls.Method[struct{}, update]{Number: 0x0401, Request: calls.Nothing, Response: updateFields}
-	methodSubmit   = calls.Method[[]byte, result]{Number: 0x0402, Request: calls.Bytes, Response: resultFields}
-	methodBarrier  = calls.Method[uint64, struct{}]{Number: 0x0403, Request: calls.Uint[uint64], Response: calls.Nothing}
+	methodPoll = calls.Method[poll, update]{Number: peercall.RoutingPoll, Request: pollFields,
+		Response: updateFields}
+	methodSnapshot = calls.Method[struct{}, update]{Number: peercall.RoutingSnapshot, Request: calls.Nothing,
+		Response: updateFields}
+	methodSubmit = calls.Method[[]byte, result]{Number: peercall.RoutingSubmit, Request: calls.Bytes,
+		Response: resultFields}
+	methodBarrier = calls.Method[uint64, struct{}]{Number: peercall.RoutingBarrier, Request: calls.Uint[uint64],
+		Response: calls.Nothing}
 )
 
 type poll struct {

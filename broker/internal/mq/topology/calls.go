@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -23,14 +24,17 @@ const (
 
 var (
 	// methodQueues describes one queue at its home. Without a name, it lists the home's local queues.
-	methodQueues = calls.Method[mq.Name, []registry.Entry]{Number: 0x0410, Request: nameFields,
+	methodQueues = calls.Method[mq.Name, []registry.Entry]{Number: peercall.MessagingQueues, Request: nameFields,
 		Response: calls.ListOf(queueFields)}
 	// methodRegister asks a home to register a local queue. It answers false if the registry is full.
-	methodRegister    = calls.Method[mq.Name, bool]{Number: 0x0411, Request: nameFields, Response: calls.Bool}
-	methodConnections = calls.Method[string, []mq.ConnectionInfo]{Number: 0x0412, Request: calls.String[string],
+	methodRegister = calls.Method[mq.Name, bool]{Number: peercall.MessagingRegister, Request: nameFields,
+		Response: calls.Bool}
+	methodConnections = calls.Method[string, []mq.ConnectionInfo]{Number: peercall.MessagingConnections,
+		Request:  calls.String[string],
 		Response: calls.ListOf(connectionFields)}
 	// methodDisconnect answers whether the connection was open.
-	methodDisconnect = calls.Method[mq.CloseConnection, bool]{Number: 0x0413, Response: calls.Bool,
+	methodDisconnect = calls.Method[mq.CloseConnection, bool]{Number: peercall.MessagingDisconnect,
+		Response: calls.Bool,
 		Request: func(f *calls.Fields, c *mq.CloseConnection) {
 			ownerFields(f, &c.Owner)
 			calls.String(f, &c.Reason)

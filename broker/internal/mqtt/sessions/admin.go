@@ -5,6 +5,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
@@ -24,7 +25,7 @@ type deleteRequest struct {
 
 // These calls need feature.MQTTOrder.
 var (
-	methodList = calls.Method[listRequest, mqtt.SessionPage]{Number: 0x0885,
+	methodList = calls.Method[listRequest, mqtt.SessionPage]{Number: peercall.MQTTList,
 		Request: func(f *calls.Fields, r *listRequest) {
 			calls.String(f, &r.tenant)
 			calls.String(f, &r.Prefix)
@@ -35,7 +36,8 @@ var (
 			calls.List(f, &p.Sessions, sessionInfo)
 			calls.String(f, &p.Next)
 		}}
-	methodDelete = calls.Method[deleteRequest, []string]{Number: 0x0886, Response: calls.ListOf(calls.String[string]),
+	methodDelete = calls.Method[deleteRequest, []string]{Number: peercall.MQTTDelete,
+		Response: calls.ListOf(calls.String[string]),
 		Request: func(f *calls.Fields, r *deleteRequest) {
 			calls.String(f, &r.tenant)
 			calls.List(f, &r.ClientIDs, calls.String)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -59,21 +60,22 @@ func retainedFields(f *calls.Fields, r *retainedRequest) {
 
 // The calls to the coordinator. Their bytes are in the format of package state.
 var (
-	methodBatch = calls.Method[[]byte, batchReply]{Number: 0x0880, Request: calls.Bytes,
+	methodBatch = calls.Method[[]byte, batchReply]{Number: peercall.MQTTBatch, Request: calls.Bytes,
 		Response: func(f *calls.Fields, r *batchReply) {
 			calls.Bytes(f, &r.outcomes)
 			calls.List(f, &r.sessions, calls.Bytes)
 		}}
-	methodPoll = calls.Method[pollRequest, []byte]{Number: 0x0881, Response: calls.Bytes,
+	methodPoll = calls.Method[pollRequest, []byte]{Number: peercall.MQTTPoll, Response: calls.Bytes,
 		Request: func(f *calls.Fields, r *pollRequest) {
 			calls.Uint(f, &r.lease)
 			calls.Uint(f, &r.seen)
 		}}
-	methodRetained = calls.Method[retainedRequest, []byte]{Number: 0x0882, Request: retainedFields, Response: calls.Bytes}
-	methodBase     = calls.Method[api.PartitionID, record.Offset]{Number: 0x0883,
+	methodRetained = calls.Method[retainedRequest, []byte]{Number: peercall.MQTTRetained, Request: retainedFields,
+		Response: calls.Bytes}
+	methodBase = calls.Method[api.PartitionID, record.Offset]{Number: peercall.MQTTBase,
 		Request: calls.Uint[api.PartitionID], Response: calls.Int[record.Offset]}
 	// methodRetainedPages needs feature.MQTTOrder.
-	methodRetainedPages = calls.Method[[]retainedRequest, [][]byte]{Number: 0x0884,
+	methodRetainedPages = calls.Method[[]retainedRequest, [][]byte]{Number: peercall.MQTTRetainedPages,
 		Request: calls.ListOf(retainedFields), Response: calls.ListOf(calls.Bytes)}
 )
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
@@ -22,7 +23,8 @@ type Stored struct {
 }
 
 // methodStored needs feature.MQTTOrder.
-var methodStored = calls.Method[[]string, Stored]{Number: 0x0887, Request: calls.ListOf(calls.String[string]),
+var methodStored = calls.Method[[]string, Stored]{Number: peercall.MQTTStored,
+	Request: calls.ListOf(calls.String[string]),
 	Response: func(f *calls.Fields, s *Stored) {
 		calls.Int(f, &s.Sessions)
 		calls.Int(f, &s.Retained)

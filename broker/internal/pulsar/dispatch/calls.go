@@ -8,15 +8,19 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/route"
 )
 
 // The calls to a partition's leader. They are rare, so their bodies are JSON.
 var (
-	methodAlter    = calls.Method[call, []byte]{Number: 0x0940, Request: callFields, Response: calls.Bytes}
-	methodDescribe = calls.Method[call, []byte]{Number: 0x0941, Request: callFields, Response: calls.Bytes}
-	methodSkipTo   = calls.Method[call, []byte]{Number: 0x0942, Request: callFields, Response: calls.Bytes}
+	methodAlter = calls.Method[call, []byte]{Number: peercall.PulsarAlter, Request: callFields,
+		Response: calls.Bytes}
+	methodDescribe = calls.Method[call, []byte]{Number: peercall.PulsarDescribe, Request: callFields,
+		Response: calls.Bytes}
+	methodSkipTo = calls.Method[call, []byte]{Number: peercall.PulsarSkipTo, Request: callFields,
+		Response: calls.Bytes}
 )
 
 type call struct {

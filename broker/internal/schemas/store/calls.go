@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -24,24 +25,25 @@ const (
 	maxReplyBytes = 60 << 20
 )
 
-// The calls to the leader. A number is never used for another call.
+// The calls to the leader.
 var (
-	callRegister    = newCall(0x0700, (*request).register)
-	callLookup      = newCall(0x0701, (*request).lookup)
-	callCheck       = newCall(0x0702, (*request).check)
-	callSchema      = newCall(0x0703, query((*space).getSchema))
-	callVersion     = newCall(0x0704, query((*space).getVersion))
-	callReferrers   = newCall(0x0705, query((*space).liveReferrers))
-	callSubjects    = newCall(0x0706, query((*space).listSubjects))
-	callList        = newCall(0x0707, query((*space).listSchemas))
-	callDelete      = newCall(0x0708, update((*space).delete, (*schemas.DeleteRequest).Target))
-	callConfig      = newCall(0x0709, query((*space).getConfig))
-	callAlterConfig = newCall(0x070A, update((*space).alterConfig, (*schemas.AlterConfigRequest).Target))
-	callRefresh     = newCall(0x070B, (*request).refresh)
-	callExport      = newCall(0x070C, (*request).export)
-	callCopy        = newCall(0x070D, (*request).copySubject)
-	callShare       = newCall(0x070E, (*request).share)
-	callClaim       = newCall(0x070F, (*request).claim)
+	callRegister    = newCall(peercall.SchemasRegister, (*request).register)
+	callLookup      = newCall(peercall.SchemasLookup, (*request).lookup)
+	callCheck       = newCall(peercall.SchemasCheck, (*request).check)
+	callSchema      = newCall(peercall.SchemasSchema, query((*space).getSchema))
+	callVersion     = newCall(peercall.SchemasVersion, query((*space).getVersion))
+	callReferrers   = newCall(peercall.SchemasReferrers, query((*space).liveReferrers))
+	callSubjects    = newCall(peercall.SchemasSubjects, query((*space).listSubjects))
+	callList        = newCall(peercall.SchemasList, query((*space).listSchemas))
+	callDelete      = newCall(peercall.SchemasDelete, update((*space).delete, (*schemas.DeleteRequest).Target))
+	callConfig      = newCall(peercall.SchemasConfig, query((*space).getConfig))
+	callAlterConfig = newCall(peercall.SchemasAlterConfig,
+		update((*space).alterConfig, (*schemas.AlterConfigRequest).Target))
+	callRefresh = newCall(peercall.SchemasRefresh, (*request).refresh)
+	callExport  = newCall(peercall.SchemasExport, (*request).export)
+	callCopy    = newCall(peercall.SchemasCopy, (*request).copySubject)
+	callShare   = newCall(peercall.SchemasShare, (*request).share)
+	callClaim   = newCall(peercall.SchemasClaim, (*request).claim)
 
 	allCalls = []interface{ handle(*Registry) }{callRegister, callLookup, callCheck, callSchema, callVersion,
 		callReferrers, callSubjects, callList, callDelete, callConfig, callAlterConfig, callRefresh, callExport, callCopy,

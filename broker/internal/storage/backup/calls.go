@@ -7,14 +7,17 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 var (
 	// methodStep carries a request and a reply as JSON, since both hold parts of a manifest.
-	methodStep      = calls.Method[[]byte, []byte]{Number: 0x0520, Request: calls.Bytes, Response: calls.Bytes}
-	methodHoldsLock = calls.Method[string, bool]{Number: 0x0521, Request: calls.String[string], Response: calls.Bool}
+	methodStep = calls.Method[[]byte, []byte]{Number: peercall.BackupStep, Request: calls.Bytes,
+		Response: calls.Bytes}
+	methodHoldsLock = calls.Method[string, bool]{Number: peercall.BackupHoldsLock, Request: calls.String[string],
+		Response: calls.Bool}
 )
 
 // step is a part of an attempt at a backup. See cut.go.

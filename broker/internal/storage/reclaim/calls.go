@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -20,10 +21,10 @@ type deleteRequest struct {
 
 var (
 	// methodFetches returns partition.Replica.LowestFetch for each partition.
-	methodFetches = calls.Method[[]api.TopicPartition, []record.Offset]{Number: 0x0B00,
+	methodFetches = calls.Method[[]api.TopicPartition, []record.Offset]{Number: peercall.ReclaimFetches,
 		Request:  func(f *calls.Fields, r *[]api.TopicPartition) { calls.List(f, r, partitionFields) },
 		Response: func(f *calls.Fields, r *[]record.Offset) { calls.List(f, r, calls.Int) }}
-	methodDelete = calls.Method[deleteRequest, struct{}]{Number: 0x0B01, Response: calls.Nothing,
+	methodDelete = calls.Method[deleteRequest, struct{}]{Number: peercall.ReclaimDelete, Response: calls.Nothing,
 		Request: func(f *calls.Fields, r *deleteRequest) {
 			partitionFields(f, &r.tp)
 			calls.Uint(f, &r.id)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
@@ -27,7 +28,8 @@ type partitionSizes struct {
 	storage.Sizes
 }
 
-var methodReport = calls.Method[string, report]{Number: 0x0540, Request: calls.String[string], Response: reportFields}
+var methodReport = calls.Method[string, report]{Number: peercall.StorageReport, Request: calls.String[string],
+	Response: reportFields}
 
 func reportFields(f *calls.Fields, r *report) {
 	calls.Part(f, &r.total, sizesFields)

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -18,7 +19,7 @@ import (
 // callsMax bounds the calls that one change has in flight.
 const callsMax = 16
 
-var methodEpoch = calls.Method[epochRequest, record.Offset]{Number: 0x0900, Request: epochFields,
+var methodEpoch = calls.Method[epochRequest, record.Offset]{Number: peercall.ShardsEpoch, Request: epochFields,
 	Response: calls.Int[record.Offset]}
 
 type epochRequest struct {

@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -25,7 +26,7 @@ type usage struct {
 }
 
 var methodUsage = calls.Method[struct{}, []usage]{
-	Number: 0x0640, Request: calls.Nothing, Response: calls.ListOf(usageFields),
+	Number: peercall.TenantsUsage, Request: calls.Nothing, Response: calls.ListOf(usageFields),
 }
 
 func usageFields(f *calls.Fields, u *usage) {

@@ -7,13 +7,15 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
 const securedTimeout = 2 * time.Second
 
 // methodSecured fails with CodePolicyViolation on a broker that does not authenticate its clients.
-var methodSecured = calls.Method[struct{}, struct{}]{Number: 0x0641, Request: calls.Nothing, Response: calls.Nothing}
+var methodSecured = calls.Method[struct{}, struct{}]{Number: peercall.TenantsSecured, Request: calls.Nothing,
+	Response: calls.Nothing}
 
 // Serve answers other brokers.
 func (e *Engine) Serve() {

@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/leaders"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/membership"
@@ -31,7 +32,8 @@ const (
 )
 
 // methodSync stands for route.SyncMethod.
-var methodSync = calls.Method[struct{}, struct{}]{Number: 0x0A21, Request: calls.Nothing, Response: calls.Nothing}
+var methodSync = calls.Method[struct{}, struct{}]{Number: peercall.SimulationSync, Request: calls.Nothing,
+	Response: calls.Nothing}
 
 // host is what outlasts a broker's process.
 type host struct {
