@@ -1,127 +1,107 @@
 package registry
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"sync"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/replicated"
 	"github.com/flotilla-log/flotilla/broker/wake"
-	"github.com/flotilla-log/flotilla/broker/wire"
-	"github.com/flotilla-log/flotilla/raftlog"
 )
 
 // maxHistoryBytes limits the recent changes that a replica keeps. A follower that is further behind gets a snapshot.
 const maxHistoryBytes = 1 << 20
 
-// Machine is the registry's replicated state machine. It implements service.Machine.
-type Machine struct {
-	changed wake.Notifier
-
-	mu           sync.Mutex
-	state        *state
-	history      [][]byte // the changes of the latest versions
-	historyBytes int
-	failed       error // set by a command of a later release
+var definition = &replicated.Definition[state, []Command]{
+	Name:   "the routing registry",
+	New:    newState,
+	Parse:  parseCommands,
+	Step:   func(s *state, commands []Command) any { return s.apply(commands) },
+	Encode: (*state).encode,
+	Decode: parseState,
 }
 
-func newMachine() *Machine { return &Machine{state: newState()} }
+// Machine is the registry's replicated state machine. Its Apply returns a result for each command, or an error.
+type Machine struct {
+	*replicated.Machine[state, []Command]
+	changed wake.Notifier
+}
 
-// Apply implements service.Machine.
-func (m *Machine) Apply(cmd []byte, _ time.Time, _ raftlog.Index) any {
-	commands, err := parseCommands(cmd)
-	defer m.changed.Notify()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if errors.Is(err, wire.ErrNewerFormat) {
-		m.failed = fmt.Errorf("the routing registry stopped at a command that it cannot read: %w", err)
+func newMachine() *Machine {
+	m := &Machine{}
+	m.Machine = replicated.New(definition, func(*state) { m.changed.Notify() })
+	return m
+}
+
+// history has the encoded changes of the latest versions. A checkpoint does not include it.
+type history struct {
+	versions [][]byte
+	bytes    int
+}
+
+func (h *history) add(changes []byte) {
+	h.versions = append(h.versions, changes)
+	h.bytes += len(changes)
+	for h.bytes > maxHistoryBytes {
+		h.bytes -= len(h.versions[0])
+		h.versions[0] = nil
+		h.versions = h.versions[1:]
 	}
-	if m.failed != nil {
-		return m.failed
-	}
-	if err != nil {
-		return err
-	}
+}
+
+// apply applies the commands of one log entry.
+func (s *state) apply(commands []Command) []result {
 	results := make([]result, len(commands))
 	for i, c := range commands {
 		var changes []byte
-		if results[i], changes = m.state.step(c); changes != nil {
-			m.history, m.historyBytes = append(m.history, changes), m.historyBytes+len(changes)
+		results[i], changes = s.step(c)
+		if changes != nil {
+			s.history.add(changes)
 		}
-	}
-	for m.historyBytes > maxHistoryBytes {
-		m.historyBytes -= len(m.history[0])
-		m.history[0], m.history = nil, m.history[1:]
 	}
 	return results
 }
 
-// Checkpoint implements service.Machine.
-func (m *Machine) Checkpoint() ([]byte, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.failed != nil {
-		return nil, m.failed
-	}
-	return m.state.encode(), nil
-}
-
-// Restore implements service.Machine.
-func (m *Machine) Restore(checkpoint []byte) error {
-	s, err := parseState(checkpoint)
-	if err != nil {
-		return fmt.Errorf("checkpoint of the routing registry: %w", err)
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.state, m.history, m.historyBytes, m.failed = s, nil, 0, nil
-	return nil
-}
-
-func (m *Machine) version() uint64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.state.version
+func (m *Machine) version() (version uint64) {
+	m.Peek(func(s *state) { version = s.version })
+	return version
 }
 
 // since returns the changes after a version.
-func (m *Machine) since(version uint64) (update, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now, kept := m.state.version, uint64(len(m.history))
-	if version > now || now-version > kept {
-		return update{behind: true}, m.failed
-	}
-	return update{version: now, changes: slices.Concat(m.history[kept-(now-version):]...)}, m.failed
+func (m *Machine) since(version uint64) (u update, err error) {
+	err = m.Read(func(s *state) error {
+		kept := uint64(len(s.history.versions))
+		if version > s.version || s.version-version > kept {
+			u.behind = true
+			return nil
+		}
+		u = update{version: s.version, changes: slices.Concat(s.history.versions[kept-(s.version-version):]...)}
+		return nil
+	})
+	return u, err
 }
 
 // snapshot returns all entries as changes, in key order.
-func (m *Machine) snapshot() update {
-	version, entries := m.entries()
+func (m *Machine) snapshot() (u update) {
+	var entries []*Entry
+	m.Peek(func(s *state) {
+		u.version = s.version
+		entries = slices.Collect(maps.Values(s.entries))
+	})
 	slices.SortFunc(entries, byKey)
-	u := update{version: version}
 	for _, e := range entries {
 		u.changes = putChange(u.changes, Change{Entry: *e})
 	}
 	return u
 }
 
-func (m *Machine) entries() (version uint64, _ []*Entry) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.state.version, slices.Collect(maps.Values(m.state.entries))
-}
-
 // leases returns the brokers by the epochs of their leases.
 func (m *Machine) leases() map[uint64]api.BrokerID {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	out := make(map[uint64]api.BrokerID, len(m.state.leases))
-	for epoch, l := range m.state.leases {
-		out[epoch] = l.broker
-	}
+	out := map[uint64]api.BrokerID{}
+	m.Peek(func(s *state) {
+		for epoch, l := range s.leases {
+			out[epoch] = l.broker
+		}
+	})
 	return out
 }

@@ -23,6 +23,12 @@ type fixture struct {
 	sequence uint64
 }
 
+// current returns the state, which a test with one goroutine may use without the lock.
+func (m *Machine) current() (current *state) {
+	m.Peek(func(s *state) { current = s })
+	return current
+}
+
 func newFixture(t testing.TB) *fixture {
 	f := &fixture{Machine: newMachine(), t: t}
 	f.run(leaseCommand(beginLease, mq.Owner{Broker: 1}, mq.QueueID{}))
@@ -54,15 +60,15 @@ func TestLateCopiesOfCommandsChangeNothing(t *testing.T) {
 	create := f.command(Create, x)
 	f.expect(Done, create)
 	f.expect(Done, f.command(Delete, x))
-	if err := f.Restore(f.state.encode()); err != nil {
+	if err := f.Restore(f.current().encode()); err != nil {
 		t.Fatal(err)
 	}
 	f.expect(Done, create)
 	f.expect(Done, f.command(Delete, entry(Exchange, "other", ""))) // reuses the slot
 	f.expect(expired, create)
 	f.expect(Conflict, leaseCommand(beginLease, mq.Owner{Broker: 1}, mq.QueueID{}))
-	if f.version() != 3 || f.state.entries[x.Key] != nil {
-		t.Fatalf("version %d, entries %v", f.version(), f.state.entries)
+	if f.version() != 3 || f.current().entries[x.Key] != nil {
+		t.Fatalf("version %d, entries %v", f.version(), f.current().entries)
 	}
 }
 
@@ -77,8 +83,8 @@ func TestTheEndOfALeaseCascades(t *testing.T) {
 	f.expect(InUse, f.command(DeleteUnused, outer))
 	f.expect(Done, leaseCommand(beginLease, owner, mq.QueueID{1}))
 	f.expect(expired, f.command(Create, volatile))
-	if f.state.counts != [kinds]int{Lease: 1, Queue: 1, QueueBinding: 1} {
-		t.Fatalf("left: %v", f.state.entries)
+	if f.current().counts != [kinds]int{Lease: 1, Queue: 1, QueueBinding: 1} {
+		t.Fatalf("left: %v", f.current().entries)
 	}
 }
 
@@ -97,7 +103,7 @@ func TestLimits(t *testing.T) {
 		f.expect(Done, f.command(Delete, entry(kind, "0", "")))
 		f.expect(Done, f.command(Create, e))
 		if u, _ := f.since(1); u.behind != (kind == Exchange) {
-			t.Errorf("kind %d: behind = %t with %d bytes of history", kind, u.behind, f.historyBytes)
+			t.Errorf("kind %d: behind = %t with %d bytes of history", kind, u.behind, f.current().history.bytes)
 		}
 	}
 }
@@ -105,7 +111,7 @@ func TestLimits(t *testing.T) {
 func (f *fixture) draw(rng *rand.Rand) []byte {
 	name := func() string { return strconv.Itoa(rng.IntN(3)) }
 	holder := mq.Owner{Broker: api.BrokerID(2 + rng.IntN(2))}
-	if l := f.state.entries[leaseKey(holder.Broker)]; l != nil {
+	if l := f.current().entries[leaseKey(holder.Broker)]; l != nil {
 		holder = l.Owner
 	}
 	e := entry(Lease+Kind(rng.IntN(int(kinds-Lease))), name(), "")
@@ -131,9 +137,9 @@ func TestReplicasAndCopiesAgree(t *testing.T) {
 	for i := range 4000 {
 		command := f.draw(rng)
 		replica.expect(f.run(command), command)
-		checkpoint := replica.state.encode()
-		if err := replica.Restore(checkpoint); err != nil || !bytes.Equal(checkpoint, f.state.encode()) ||
-			replica.state.bytes != f.state.bytes {
+		checkpoint := replica.current().encode()
+		if err := replica.Restore(checkpoint); err != nil || !bytes.Equal(checkpoint, f.current().encode()) ||
+			replica.current().bytes != f.current().bytes {
 			t.Fatalf("step %d: the replicas differ: %v", i, err)
 		}
 		if rng.IntN(10) > 0 {
@@ -151,7 +157,7 @@ func TestReplicasAndCopiesAgree(t *testing.T) {
 			}
 		}
 		version = u.version
-		if err != nil || !maps.EqualFunc(copied, f.state.entries, func(a, b *Entry) bool { return *a == *b }) {
+		if err != nil || !maps.EqualFunc(copied, f.current().entries, func(a, b *Entry) bool { return *a == *b }) {
 			t.Fatalf("step %d: the copy differs: %v", i, err)
 		}
 	}
@@ -168,7 +174,7 @@ func TestStoredFormats(t *testing.T) {
 	if got := hex.EncodeToString(joinCommands([][]byte{command})); got != "b10101010101"+queue {
 		t.Errorf("command %s", got)
 	}
-	if got := hex.EncodeToString(f.state.encode()); got != "b10202"+lease+"00000100"+zeros(60)+queue {
+	if got := hex.EncodeToString(f.current().encode()); got != "b10202"+lease+"00000100"+zeros(60)+queue {
 		t.Errorf("checkpoint %s", got)
 	}
 	f.Apply([]byte{format + 1}, time.Time{}, 0)
@@ -181,18 +187,18 @@ func FuzzCodec(f *testing.F) {
 	rng, seed := rand.New(rand.NewPCG(3, 4)), newFixture(f)
 	for range 20 {
 		command := seed.draw(rng)
-		f.Add(seed.state.encode(), joinCommands([][]byte{command}))
+		f.Add(seed.current().encode(), joinCommands([][]byte{command}))
 		seed.run(command)
 	}
 	f.Fuzz(func(t *testing.T, checkpoint, commands []byte) {
 		_, _ = parseChanges(commands)
 		m := newMachine()
-		if m.Restore(checkpoint) == nil && len(checkpoint) > 0 && !bytes.Equal(m.state.encode(), checkpoint) {
+		if m.Restore(checkpoint) == nil && len(checkpoint) > 0 && !bytes.Equal(m.current().encode(), checkpoint) {
 			t.Fatal("the checkpoint has two encodings")
 		}
 		before := m.version()
 		m.Apply(commands, time.Time{}, 0)
-		if _, err := parseState(m.state.encode()); err != nil && m.version() >= before {
+		if _, err := parseState(m.current().encode()); err != nil && m.version() >= before {
 			t.Fatal(err)
 		}
 	})

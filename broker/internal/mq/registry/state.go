@@ -21,6 +21,7 @@ type state struct {
 	bytes    int
 
 	changes []byte // of the running command
+	history history
 }
 
 type lease struct {
@@ -204,9 +205,6 @@ func (s *state) encode() []byte {
 
 func parseState(b []byte) (*state, error) {
 	s := newState()
-	if len(b) == 0 {
-		return s, nil
-	}
 	r := wire.NewReader(b)
 	readEnum[uint8](&r, format, format+1)
 	s.version = r.Uint()

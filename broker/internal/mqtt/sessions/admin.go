@@ -119,8 +119,8 @@ func (c *coordinator) onList(ctx context.Context, req listRequest) (page mqtt.Se
 		return page, err
 	}
 	idle := c.idleFor(req.OfflineMs)
-	c.read(func(s *state.State) { page = s.List(req.tenant, req.Prefix, req.After, idle) })
-	return page, nil
+	err := c.read(func(s *state.State) { page = s.List(req.tenant, req.Prefix, req.After, idle) })
+	return page, err
 }
 
 func (c *coordinator) onDelete(ctx context.Context, req deleteRequest) (deleted []string, _ error) {

@@ -46,7 +46,7 @@ func (h *hosted) TopicsChanged()           {}
 
 // NewService returns the service of mqtt.StateTopic's partition.
 func (s *Service) NewService(h *replicas.Replica) service.Service {
-	m := &machine{state: state.New()}
+	m := newMachine()
 	return &hosted{service.NewLeadership(h, func(t *service.Term) (*coordinator, func()) {
 		c := &coordinator{Service: s, machine: m, term: t, replica: h}
 		c.newFrom.Store(uint64(s.Route.Metadata.Latest().NextGroup))

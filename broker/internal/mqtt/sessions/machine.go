@@ -1,70 +1,48 @@
 package sessions
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"sync"
-	"time"
-
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/replicated"
 	"github.com/flotilla-log/flotilla/broker/wake"
-	"github.com/flotilla-log/flotilla/broker/wire"
-	"github.com/flotilla-log/flotilla/raftlog"
 )
 
-// machine implements service.Machine.
-type machine struct {
-	applied wake.Notifier
-
-	mu     sync.RWMutex
-	state  *state.State
-	failed error // set by a command of a later release
-}
-
-// Apply returns outcomes or an error.
-func (m *machine) Apply(cmd []byte, _ time.Time, _ raftlog.Index) any {
-	var b state.Batch
-	err := state.Decode(cmd, &b)
-	defer m.applied.Notify()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if errors.Is(err, wire.ErrNewerFormat) {
-		m.failed = fmt.Errorf("the MQTT coordinator stopped at a command that it cannot read: %w", err)
-	}
-	if err = cmp.Or(m.failed, err); err != nil {
-		return err
-	}
-	if outcomes, ok := m.state.Apply(&b); ok {
-		return outcomes
-	}
-	return errLeaseEnded
-}
-
-func (m *machine) Checkpoint() ([]byte, error) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return state.Encode(m.state), m.failed
-}
-
-func (m *machine) Restore(checkpoint []byte) error {
-	s := state.New()
-	if len(checkpoint) > 0 {
-		if err := state.Decode(checkpoint, s); err != nil {
-			return fmt.Errorf("checkpoint of the MQTT coordinator: %w", err)
+var definition = &replicated.Definition[state.State, *state.Batch]{
+	Name: "the MQTT coordinator",
+	New:  state.New,
+	Parse: func(command []byte) (*state.Batch, error) {
+		b := &state.Batch{}
+		return b, state.Decode(command, b)
+	},
+	Step: func(s *state.State, b *state.Batch) any {
+		if outcomes, ok := s.Apply(b); ok {
+			return outcomes
 		}
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.state, m.failed = s, nil
-	return nil
+		return errLeaseEnded
+	},
+	Encode: func(s *state.State) []byte { return state.Encode(s) },
+	Decode: func(checkpoint []byte) (*state.State, error) {
+		s := state.New()
+		return s, state.Decode(checkpoint, s)
+	},
 }
 
-// read calls f, which must not block, unless the machine has stopped.
-func (m *machine) read(f func(*state.State)) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if m.failed == nil {
-		f(m.state)
-	}
+// machine is the replicated state machine of MQTT. Its Apply returns an outcome for each command, or an error.
+type machine struct {
+	*replicated.Machine[state.State, *state.Batch]
+	applied wake.Notifier
+}
+
+func newMachine() *machine {
+	m := &machine{}
+	m.Machine = replicated.New(definition, func(*state.State) { m.applied.Notify() })
+	return m
+}
+
+// read calls f, which must not block. If the machine has stopped, read returns the reason instead. The coordinator's
+// own loops ignore that error, because they then have nothing to do.
+func (m *machine) read(f func(*state.State)) error {
+	return m.Read(func(s *state.State) error {
+		f(s)
+		return nil
+	})
 }

@@ -47,7 +47,7 @@ func (c *coordinator) onStored(ctx context.Context, topics []string) (found Stor
 	}
 	table := set.Of(tenancy.Default)
 	selected := selectTopics(table, topics)
-	c.read(func(s *state.State) {
+	err = c.read(func(s *state.State) {
 		for _, x := range s.Sessions {
 			if x.Key.Tenant == tenancy.Default && x.Expiry > 0 && selected.reach(x) {
 				found.Sessions++
@@ -61,7 +61,7 @@ func (c *coordinator) onStored(ctx context.Context, topics []string) (found Stor
 			}
 		}
 	})
-	return found, nil
+	return found, err
 }
 
 // topicFilters has, for each of some topics, filters that cover the MQTT topics of its records.

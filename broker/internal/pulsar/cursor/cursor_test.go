@@ -46,7 +46,7 @@ var example = Encode(Event{Put, "a", Cursor{Acked: Before(3)}}, Event{Kind: Put,
 	Event{SetProducers, "", Cursor{Data: []byte("p")}})
 
 func TestStoredFormat(t *testing.T) {
-	var m Machine
+	m := NewMachine()
 	if b, _ := m.Checkpoint(); b != nil {
 		t.Fatalf("an unused machine has the checkpoint %q", b)
 	}
@@ -65,7 +65,7 @@ const pagedExample = "\xb1\x01\x06\x01a\x01\x00\x09\x00\x01\x04\x03\x63\x02\x01\
 
 // Later releases must read this command.
 func TestStoredPages(t *testing.T) {
-	var m Machine
+	m := NewMachine()
 	m.Apply(example, time.Time{}, 1)
 	m.Apply([]byte(pagedExample), time.Time{}, 2)
 	want := Cursor{Before(9), []byte("{}"), Pages{{Range{4, 7}, 99, 2, Set{{5, 6}}}}}
@@ -78,7 +78,7 @@ func FuzzCommand(f *testing.F) {
 	f.Add(example)
 	f.Add([]byte(pagedExample))
 	f.Fuzz(func(t *testing.T, cmd []byte) {
-		var m, restored Machine
+		m, restored := NewMachine(), NewMachine()
 		m.Apply(example, time.Time{}, 1)
 		before := m.Cursors()
 		if m.Apply(cmd, time.Time{}, 2) != nil {

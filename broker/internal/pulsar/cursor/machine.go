@@ -3,19 +3,13 @@
 package cursor
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
-	"time"
 
-	"github.com/flotilla-log/flotilla/broker/wire"
+	"github.com/flotilla-log/flotilla/broker/internal/replicated"
 	"github.com/flotilla-log/flotilla/proto/record"
-	"github.com/flotilla-log/flotilla/raftlog"
 )
 
 // Cursor is the stored part of a subscription.
@@ -33,141 +27,138 @@ func (c Cursor) First() record.Offset {
 	return c.Acked.Missing(0)
 }
 
-// Machine is a partition.Holder. The zero value is empty. A command of a later release stops it for good.
-type Machine struct {
-	ranges, pagesSize atomic.Int64
-
-	mu        sync.RWMutex
-	cursors   map[string]Cursor
+// state is the cursors of one partition, and the deduplication state of its producers.
+type state struct {
+	cursors   map[string]Cursor // nil until the first Put, because most partitions never have a cursor
 	producers []byte
-	failed    error
+
+	ranges, pagesSize int64 // derived from cursors
 }
 
-// Apply returns nil, or an error for a command that it cannot read.
-func (m *Machine) Apply(cmd []byte, _ time.Time, _ raftlog.Index) any {
-	events, err := decode(cmd)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if errors.Is(err, wire.ErrNewerFormat) {
-		m.failed = err
-	}
-	if err := cmp.Or(m.failed, err); err != nil {
-		return err
-	}
+func (s *state) apply(events []Event) any {
 	for _, e := range events {
-		m.step(e)
+		s.step(e)
 	}
 	return nil
 }
 
-func (m *Machine) step(e Event) {
-	c, exists := m.cursors[e.Name]
+func (s *state) step(e Event) {
+	c, exists := s.cursors[e.Name]
 	before := len(c.Acked)
 	switch {
 	case e.Kind == SetProducers:
-		m.producers = e.Data
+		s.producers = e.Data
 	case e.Kind == Put:
-		if m.cursors == nil {
-			m.cursors = map[string]Cursor{}
+		if s.cursors == nil {
+			s.cursors = map[string]Cursor{}
 		}
-		m.pagesSize.Add(-c.Pages.Size())
-		m.cursors[e.Name] = e.Cursor
+		s.pagesSize -= c.Pages.Size()
+		s.cursors[e.Name] = e.Cursor
 	case !exists:
 	case e.Kind == Acknowledge:
 		for _, r := range e.Acked {
 			c.Acked.Add(r)
 		}
-		m.cursors[e.Name] = c
+		s.cursors[e.Name] = c
 	case e.Kind == SetProperties:
-		m.cursors[e.Name] = Cursor{c.Acked, e.Data, c.Pages}
+		s.cursors[e.Name] = Cursor{c.Acked, e.Data, c.Pages}
 	case e.Kind == SetPages:
 		for _, p := range e.Pages {
 			span := SpanOf(p.From)
 			c.Acked.Replace(span, e.Acked.Within(span))
-			m.pagesSize.Add(c.Pages.Put(p))
+			s.pagesSize += c.Pages.Put(p)
 		}
-		m.cursors[e.Name] = c
+		s.cursors[e.Name] = c
 	case e.Kind == Delete:
-		m.pagesSize.Add(-c.Pages.Size())
-		delete(m.cursors, e.Name)
+		s.pagesSize -= c.Pages.Size()
+		delete(s.cursors, e.Name)
 	}
-	m.ranges.Add(int64(len(m.cursors[e.Name].Acked) - before))
+	s.ranges += int64(len(s.cursors[e.Name].Acked) - before)
 }
 
-// Checkpoint returns no bytes for an empty state.
-func (m *Machine) Checkpoint() ([]byte, error) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if m.failed != nil || len(m.cursors)+len(m.producers) == 0 {
-		return nil, m.failed
+// encode returns no bytes for an empty state.
+func (s *state) encode() []byte {
+	if len(s.cursors)+len(s.producers) == 0 {
+		return nil
 	}
-	events := []Event{{Kind: SetProducers, Cursor: Cursor{Data: m.producers}}}
-	for _, name := range slices.Sorted(maps.Keys(m.cursors)) {
-		c := m.cursors[name]
+	events := []Event{{Kind: SetProducers, Cursor: Cursor{Data: s.producers}}}
+	for _, name := range slices.Sorted(maps.Keys(s.cursors)) {
+		c := s.cursors[name]
 		events = append(events, Event{Put, name, c})
 		if len(c.Pages) > 0 {
 			events = append(events, Event{SetPages, name, Cursor{Acked: c.Acked, Pages: c.Pages}})
 		}
 	}
-	return Encode(events...), nil
+	return Encode(events...)
 }
 
-// Restore replaces the state. After an error nothing has changed.
-func (m *Machine) Restore(b []byte) (err error) {
-	var events []Event
-	if len(b) > 0 {
-		if events, err = decode(b); err != nil {
-			return fmt.Errorf("checkpoint of Pulsar cursors: %w", err)
-		}
+func parseState(checkpoint []byte) (*state, error) {
+	events, err := decode(checkpoint)
+	if err != nil {
+		return nil, err
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.cursors, m.producers, m.failed = nil, nil, nil
-	m.ranges.Store(0)
-	m.pagesSize.Store(0)
-	for _, e := range events {
-		m.step(e)
-	}
-	return nil
+	s := &state{}
+	s.apply(events)
+	return s, nil
+}
+
+var definition = &replicated.Definition[state, []Event]{
+	Name:   "the state of Pulsar cursors",
+	New:    func() *state { return &state{} },
+	Parse:  decode,
+	Step:   (*state).apply,
+	Encode: (*state).encode,
+	Decode: parseState,
+}
+
+// Machine is a partition.Holder. Its Apply returns nil, or an error for a command that it cannot read.
+type Machine struct {
+	*replicated.Machine[state, []Event]
+	// These are copies from the state, so that an acknowledgement at the leader does not wait for Apply.
+	ranges, pagesSize atomic.Int64
+}
+
+// NewMachine returns a machine without cursors.
+func NewMachine() *Machine {
+	m := &Machine{}
+	m.Machine = replicated.New(definition, func(s *state) {
+		m.ranges.Store(s.ranges)
+		m.pagesSize.Store(s.pagesSize)
+	})
+	return m
 }
 
 // Held returns the first offset that a cursor has not acknowledged. A stopped machine holds everything.
-func (m *Machine) Held() (record.Offset, bool) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if m.failed != nil {
+func (m *Machine) Held() (first record.Offset, held bool) {
+	first = math.MaxInt64
+	err := m.Read(func(s *state) error {
+		for _, c := range s.cursors {
+			first = min(first, c.First())
+		}
+		held = len(s.cursors) > 0
+		return nil
+	})
+	if err != nil {
 		return 0, true
 	}
-	first := record.Offset(math.MaxInt64)
-	for _, c := range m.cursors {
-		first = min(first, c.First())
-	}
-	return first, len(m.cursors) > 0
-}
-
-// Err returns why the machine has stopped, or nil.
-func (m *Machine) Err() error {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.failed
+	return first, held
 }
 
 // Cursors returns a copy of the cursors.
 func (m *Machine) Cursors() map[string]Cursor {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	out := make(map[string]Cursor, len(m.cursors))
-	for name, c := range m.cursors {
-		out[name] = Cursor{slices.Clone(c.Acked), c.Data, slices.Clone(c.Pages)}
-	}
+	out := map[string]Cursor{}
+	m.Peek(func(s *state) {
+		for name, c := range s.cursors {
+			out[name] = Cursor{slices.Clone(c.Acked), c.Data, slices.Clone(c.Pages)}
+		}
+	})
 	return out
 }
 
 // Producers returns the data of the last SetProducers.
-func (m *Machine) Producers() []byte {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.producers
+func (m *Machine) Producers() (data []byte) {
+	m.Peek(func(s *state) { data = s.producers })
+	return data
 }
 
 // Ranges counts the ranges of all cursors.

@@ -21,14 +21,15 @@ type rig struct {
 	moment
 	dueOf      func(record.Offset) int64
 	delayedMax int
-	machine    cursor.Machine
+	machine    *cursor.Machine
 	sub        *subscription
 	consumer   *consumer
 	read       windows
 }
 
 func newRig(t *testing.T, delayedMax int, dueOf func(record.Offset) int64) *rig {
-	r := &rig{T: t, moment: moment{nowMs: 10_000, paging: true}, dueOf: dueOf, delayedMax: delayedMax}
+	r := &rig{T: t, moment: moment{nowMs: 10_000, paging: true}, dueOf: dueOf, delayedMax: delayedMax,
+		machine: cursor.NewMachine()}
 	r.apply(cursor.Event{Kind: cursor.Put, Name: "s"})
 	r.elect(pulsar.Shared)
 	return r
@@ -46,7 +47,7 @@ func (r *rig) elect(kind pulsar.Type) {
 	if err := r.machine.Restore(checkpoint); err != nil {
 		r.Fatal(err)
 	}
-	l := &leader{service: &Service{budget: 256 << 20, delayedMax: r.delayedMax}, machine: &r.machine}
+	l := &leader{service: &Service{budget: 256 << 20, delayedMax: r.delayedMax}, machine: r.machine}
 	r.sub = newSubscription(l, "s", true, r.machine.Cursors()["s"])
 	r.sub.running = true
 	c, err := r.sub.attach(pulsar.SubscribeRequest{Type: kind, Durable: true})

@@ -239,7 +239,7 @@ func (c subjectCopy) index(p *parser) *Subject {
 
 // refresh returns the subjects whose digests have changed.
 func (r *request) refresh(known []subjectCopy) (out refreshed, err error) {
-	err = r.machine.read(func(s *state) error {
+	err = r.machine.Read(func(s *state) error {
 		out.Revision = s.revision
 		for _, c := range known {
 			live, records := s.space(c.Key.Tenant).subjects[c.Key.Name].visible(false), &change{}

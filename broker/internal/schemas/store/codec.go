@@ -134,11 +134,8 @@ func (s *state) encode() []byte {
 	})
 }
 
-func parseState(b []byte) (state, error) {
+func parseState(b []byte) (*state, error) {
 	s, r := newState(), wire.NewReader(b)
-	if len(b) == 0 {
-		return s, nil
-	}
 	if format := r.Byte(); format != checkpointFormat {
 		return s, fmt.Errorf("%w: checkpoint format %d", wire.ErrNewerFormat, format)
 	}

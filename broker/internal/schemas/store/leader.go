@@ -42,7 +42,7 @@ func (l *leader) submit(ctx context.Context, c command) error {
 // dropDeletedTenants removes the spaces of tenants that no longer exist.
 func (l *leader) dropDeletedTenants(ctx context.Context) error {
 	var tenants []tenancy.Key
-	err := l.machine.read(func(s *state) error {
+	err := l.machine.Read(func(s *state) error {
 		tenants = slices.Collect(maps.Keys(s.spaces))
 		return nil
 	})
@@ -71,7 +71,7 @@ type request struct {
 }
 
 func (r *request) read(f func(*space) error) error {
-	return r.machine.read(func(s *state) error { return f(s.space(r.tenant)) })
+	return r.machine.Read(func(s *state) error { return f(s.space(r.tenant)) })
 }
 
 // takeTurn waits until no other request writes to the tenant's space.
@@ -95,7 +95,7 @@ func (r *request) write(reply any, plan func(*change) error, allowed func(*space
 	}
 	defer release()
 	c := command{tenant: r.tenant, change: &change{}}
-	err = r.machine.read(func(s *state) error {
+	err = r.machine.Read(func(s *state) error {
 		c.base = s.space(r.tenant).revision
 		if i := slices.IndexFunc(s.receipts, func(old receipt) bool { return old.nonce == r.nonce }); i >= 0 {
 			c.receipt = s.receipts[i]
@@ -107,7 +107,7 @@ func (r *request) write(reply any, plan func(*change) error, allowed func(*space
 		return err
 	}
 	refusal := plan(c.change)
-	err = r.machine.read(func(s *state) error {
+	err = r.machine.Read(func(s *state) error {
 		if s.space(r.tenant).revision != c.base { // a proposal that timed out has been applied
 			return errStale
 		}

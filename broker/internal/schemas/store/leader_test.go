@@ -41,13 +41,19 @@ func newFixture(t testing.TB) *fixture {
 	return f
 }
 
+// stateOf returns the state, which a test with one goroutine may use without the lock.
+func stateOf(m *machine) (current *state) {
+	m.Peek(func(s *state) { current = s })
+	return current
+}
+
 func checkCheckpoint(t testing.TB, m *machine) {
-	b := m.state.encode()
+	b := stateOf(m).encode()
 	again, err := parseState(b)
 	if err != nil || !bytes.Equal(again.encode(), b) {
 		t.Fatalf("the checkpoint does not reproduce the state: %v", err)
 	}
-	for k, s := range m.state.spaces {
+	for k, s := range stateOf(m).spaces {
 		if o := again.spaces[k]; s.bytes != o.bytes || s.lastID != o.lastID || !maps.Equal(s.byFingerprint, o.byFingerprint) {
 			t.Fatalf("derived state differs after a checkpoint: %+v and %+v", s, o)
 		}
@@ -182,7 +188,7 @@ func useReferences(f *fixture) {
 	f.want(del{Subject: "s", Permanent: true}, schemas.ReferenceExists)
 	f.want(del{Subject: "list", Permanent: true}, nil)
 	f.want(del{Subject: "s", Permanent: true}, nil)
-	if n := f.leader.machine.state.space("").bytes; n != 2*itemBytes {
+	if n := stateOf(f.leader.machine).space("").bytes; n != 2*itemBytes {
 		f.Fatalf("two removed IDs take %d bytes", n)
 	}
 	f.want(add("s", "b"), "v1 id3")
@@ -234,7 +240,7 @@ func TestRetriesApplyOnce(t *testing.T) {
 func TestRestoresSkipIDs(t *testing.T) {
 	original := newFixture(t)
 	original.want(add("s", "a"), "v1 id1")
-	backup := original.leader.machine.state.encode()
+	backup := stateOf(original.leader.machine).encode()
 	for _, c := range []struct {
 		backup []byte
 		after  time.Duration
@@ -283,14 +289,14 @@ func FuzzCodec(f *testing.F) {
 	seeds.want(alter{Set: schemas.Config{Level: schemas.Full, Normalize: new(true)}}, nil)
 	seeds.want(reg{Subject: "p", Schema: record(""), Properties: map[string]string{"k": "v"}}, nil)
 	for _, cmd := range seeds.commands {
-		f.Add(m.state.encode(), cmd)
+		f.Add(stateOf(m).encode(), cmd)
 		m.Apply(cmd, time.Time{}, 0)
 	}
 	f.Fuzz(func(t *testing.T, checkpoint, cmd []byte) {
 		m := newMachine()
 		_ = m.Restore(checkpoint) // a failure leaves the state empty
-		before := m.state.encode()
-		if m.Apply(cmd, time.Time{}, 0) != nil && !bytes.Equal(before, m.state.encode()) {
+		before := stateOf(m).encode()
+		if m.Apply(cmd, time.Time{}, 0) != nil && !bytes.Equal(before, stateOf(m).encode()) {
 			t.Fatal("a refused command changed the state")
 		}
 		checkCheckpoint(t, m)

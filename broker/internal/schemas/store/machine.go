@@ -1,17 +1,10 @@
 package store
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"sync"
-	"time"
-
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/replicated"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/wire"
-	"github.com/flotilla-log/flotilla/raftlog"
 )
 
 // Limits of the state. Apply enforces them, so changing one needs a feature level.
@@ -32,7 +25,7 @@ type state struct {
 	receiptBytes int
 }
 
-func newState() state { return state{spaces: map[tenancy.Key]*space{}} }
+func newState() *state { return &state{spaces: map[tenancy.Key]*space{}} }
 
 func (s *state) space(tenant tenancy.Key) *space {
 	if sp := s.spaces[tenant]; sp != nil {
@@ -93,54 +86,17 @@ func (s *state) step(c command) error {
 	return nil
 }
 
-// machine implements service.Machine. It never parses a schema, so replicas with different libraries agree.
-type machine struct {
-	mu     sync.RWMutex
-	state  state
-	failed error // set by a command of a later release
+var machineDefinition = &replicated.Definition[state, command]{
+	Name:   "the schema registry",
+	New:    newState,
+	Parse:  parseCommand,
+	Step:   func(s *state, c command) any { return s.step(c) },
+	Encode: (*state).encode,
+	Decode: parseState,
 }
 
-func newMachine() *machine { return &machine{state: newState()} }
+// machine is the registry's replicated state machine. Its Apply returns an error or nil. It never parses a schema, so
+// replicas with different libraries agree.
+type machine = replicated.Machine[state, command]
 
-// Apply returns an error or nil.
-func (m *machine) Apply(cmd []byte, _ time.Time, _ raftlog.Index) any {
-	c, err := parseCommand(cmd)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if errors.Is(err, wire.ErrNewerFormat) {
-		m.failed = fmt.Errorf("the schema registry stopped at a command that it cannot read: %w", err)
-	}
-	if err = cmp.Or(m.failed, err); err != nil {
-		return err
-	}
-	return m.state.step(c)
-}
-
-func (m *machine) Checkpoint() (b []byte, err error) {
-	err = m.read(func(s *state) error {
-		b = s.encode()
-		return nil
-	})
-	return b, err
-}
-
-func (m *machine) Restore(checkpoint []byte) error {
-	s, err := parseState(checkpoint)
-	if err != nil {
-		return fmt.Errorf("checkpoint of the schema registry: %w", err)
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.state, m.failed = s, nil
-	return nil
-}
-
-// read calls f, which must not block or parse.
-func (m *machine) read(f func(*state) error) error {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if m.failed != nil {
-		return m.failed
-	}
-	return f(&m.state)
-}
+func newMachine() *machine { return replicated.New(machineDefinition, nil) }
