@@ -42,7 +42,8 @@ type chained struct {
 func (b *chained) Caller() *api.Caller { return &b.caller }
 
 // Invoke calls a method of a capability T, which is an interface outside api.Broker. b comes from an api.Access. The
-// call passes b's interceptors as op, and ends at the broker behind them, which must implement T.
+// call passes b's interceptors as op, and ends at the broker behind them. That broker, or one of its
+// Implementations, must implement T.
 //
 //	moved, err := ops.Invoke(ctx, b, ops.Move, Mover.Move, req)
 func Invoke[T, A, R any](
@@ -55,6 +56,9 @@ func Invoke[T, A, R any](
 		}, arg)
 	case T:
 		return method(b, ctx, arg)
+	}
+	if found, ok := Find[T](b); ok {
+		return method(found, ctx, arg)
 	}
 	return result, api.Errorf(api.CodeInternal, "this broker does not implement %s", op.Name)
 }
