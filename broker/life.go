@@ -35,16 +35,20 @@ func (l *life) begin(ctx context.Context) (_ context.Context, end func(), err er
 
 // stop makes Start end, after the step that it is in, and waits for that.
 func (l *life) stop() {
-	l.mu.Lock()
-	l.stopped = true
-	started := l.started
-	if started != nil {
-		l.cancel()
-	}
-	l.mu.Unlock()
-	if started != nil {
+	if started := l.cancelStart(); started != nil {
 		<-started
 	}
+}
+
+// cancelStart returns a channel that is closed when Start has ended, or nil if Start was not called.
+func (l *life) cancelStart() <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.stopped = true
+	if l.started != nil {
+		l.cancel()
+	}
+	return l.started
 }
 
 // goOn returns an error if Start is to end. Start calls it between its steps.

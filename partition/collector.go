@@ -52,20 +52,25 @@ func (s *sequencer) settle(p *proposal, value any, err error) {
 		err = errDead
 	}
 	result := proposalResult{header: p.header, value: res.value, err: s.outcome(err)}
+	replies, opened := s.remove(p, err)
+	if opened != 0 {
+		s.opened(opened)
+	}
+	tell(replies, result)
+}
+
+// remove takes p out of flight with its outcome. It returns whom to tell, and the term that was opened or 0.
+func (s *sequencer) remove(p *proposal, err error) (replies []func(proposalResult), opened uint64) {
 	s.mu.Lock()
-	replies := s.removeLocked(p)
-	var opened uint64
+	defer s.mu.Unlock()
+	replies = s.removeLocked(p)
 	switch {
 	case p.barrier:
 		opened = s.barrierDone(p.term, err)
 	case err != nil && s.phase == phaseReady:
 		s.setPhase(phaseOpening) // the prediction is void
 	}
-	s.mu.Unlock()
-	if opened != 0 {
-		s.opened(opened)
-	}
-	tell(replies, result)
+	return replies, opened
 }
 
 // tell gives the result to the first caller, and tells the callers behind it that theirs was a duplicate.
@@ -276,14 +281,21 @@ func (s *sequencer) close(err error) {
 // behind and wait for raft. So close and wait are enough only after waitDrained.
 func (s *sequencer) abandon(err error) {
 	for {
-		s.mu.Lock()
-		if s.inflight.len() == 0 {
-			s.mu.Unlock()
+		p, replies := s.removeFirst()
+		if p == nil {
 			return
 		}
-		p := s.inflight.first()
-		replies := s.removeLocked(p)
-		s.mu.Unlock()
 		tell(replies, proposalResult{header: p.header, err: fmt.Errorf("%s: %w: %w", s.name, ErrOutcomeUnknown, err)})
 	}
+}
+
+// removeFirst takes the oldest proposal out of flight. It returns nil if there is none.
+func (s *sequencer) removeFirst() (*proposal, []func(proposalResult)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.inflight.len() == 0 {
+		return nil, nil
+	}
+	p := s.inflight.first()
+	return p, s.removeLocked(p)
 }

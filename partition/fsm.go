@@ -150,19 +150,23 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	f.state.mu.Lock()
-	err = f.state.restore(cp)
-	if err == nil {
-		f.lastCheckpoint, f.sinceCheckpoint = cp.Index, 0
-		f.restored(cp.Index)
-	}
-	f.state.mu.Unlock()
-	if err != nil {
+	if err := f.restoreState(cp); err != nil {
 		// The log already begins at the checkpoint: without its state nothing that follows can be applied.
 		err = fmt.Errorf("restore: %w", err)
 		f.failed(err)
 		return err
 	}
 	f.applied(applySummary{batches: true, trimmed: true, config: true})
+	return nil
+}
+
+func (f *fsm) restoreState(cp raftlog.Checkpoint) error {
+	f.state.mu.Lock()
+	defer f.state.mu.Unlock()
+	if err := f.state.restore(cp); err != nil {
+		return err
+	}
+	f.lastCheckpoint, f.sinceCheckpoint = cp.Index, 0
+	f.restored(cp.Index)
 	return nil
 }

@@ -39,13 +39,13 @@ type keeper struct {
 
 // save queues a checkpoint.
 func (k *keeper) save(cp raftlog.Checkpoint) {
+	defer k.work.wakeUp() // after the unlock
 	k.mu.Lock()
+	defer k.mu.Unlock()
 	if len(k.pending) >= maxPendingCheckpoints {
 		k.pending = k.pending[1:]
 	}
 	k.pending = append(k.pending, cp)
-	k.mu.Unlock()
-	k.work.wakeUp()
 }
 
 // run writes what is queued and trims. A checkpoint that could not be written stays queued for the next run, as an idle

@@ -51,9 +51,7 @@ func (r *Replica) Reconcile(
 	if err != nil {
 		return false, err
 	}
-	r.state.mu.RLock()
-	config, index := r.state.config.Clone(), uint64(r.state.configIndex)
-	r.state.mu.RUnlock()
+	config, index := r.committedConfig()
 	next := nextStep(config.Servers, desired, r.cfg.LocalID, caughtUp)
 	switch next.kind {
 	case stepDone:
@@ -66,6 +64,13 @@ func (r *Replica) Reconcile(
 		return false, fmt.Errorf("reconcile: %s %s: %w", next.kind, next.server.ID, err)
 	}
 	return false, nil
+}
+
+// committedConfig returns a copy of the last committed Raft configuration, and its index.
+func (r *Replica) committedConfig() (raft.Configuration, uint64) {
+	r.state.mu.RLock()
+	defer r.state.mu.RUnlock()
+	return r.state.config.Clone(), uint64(r.state.configIndex)
 }
 
 // confirm makes sure that the committed configuration is also the latest, and that a quorum of it takes this replica

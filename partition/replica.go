@@ -428,13 +428,17 @@ func (r *Replica) lastCheckpoint() error {
 	if r.state.applied <= r.keeper.durableIndex() {
 		return nil
 	}
-	r.state.mu.Lock()
-	cp, err := r.state.checkpoint(r.state.applied, r.state.appliedTerm)
-	r.state.mu.Unlock()
+	cp, err := r.checkpointOfApplied()
 	if err != nil {
 		return err
 	}
 	return r.log.WriteCheckpoint(cp)
+}
+
+func (r *Replica) checkpointOfApplied() (raftlog.Checkpoint, error) {
+	r.state.mu.Lock()
+	defer r.state.mu.Unlock()
+	return r.state.checkpoint(r.state.applied, r.state.appliedTerm)
 }
 
 // Destroy removes the replica's files. Close it before. Its entries in the stable store are the caller's to remove,

@@ -165,15 +165,8 @@ type submission struct {
 func (s *sequencer) submit(ctx context.Context, sub submission) error {
 	deadline := time.Time{}
 	for {
-		s.mu.Lock()
-		if s.phase == phaseReady {
-			err := s.enter(sub)
-			s.mu.Unlock()
-			return err
-		}
-		wait, err := s.waitLocked()
-		s.mu.Unlock()
-		if err != nil {
+		wait, err := s.enterIfReady(sub)
+		if wait == nil {
 			return err
 		}
 		if deadline.IsZero() {
@@ -183,6 +176,16 @@ func (s *sequencer) submit(ctx context.Context, sub submission) error {
 			return err
 		}
 	}
+}
+
+// enterIfReady is one attempt of submit. It returns either the result, or a channel to wait for before the next one.
+func (s *sequencer) enterIfReady(sub submission) (wait <-chan struct{}, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.phase == phaseReady {
+		return nil, s.enter(sub)
+	}
+	return s.waitLocked()
 }
 
 // waitLocked returns a channel that closes at the next change of phase, or the error if there is nothing to wait for.

@@ -107,19 +107,10 @@ func (r *batchReader) collect() (record.Read, error) {
 // placeOfOffset finds the segment whose batches hold an offset that is in the log, and a position at or before that
 // batch.
 func (l *Log) placeOfOffset(from, limit record.Offset) (place, *handle, error) {
-	l.mu.RLock()
-	k := sort.Search(len(l.segs), func(n int) bool { return l.segs[n].next > from })
-	if k == len(l.segs) || from < l.segs[k].header.nextOffset { // trimmed since readTail looked
-		l.mu.RUnlock()
-		return place{}, nil, errMoved
+	p, indexed, err := l.locateOffset(from, limit)
+	if err != nil {
+		return place{}, nil, err
 	}
-	p := place{seg: l.segs[k], version: l.version, end: l.segs[k].end}
-	points := p.seg.points
-	indexed := points != nil
-	if indexed {
-		p.from, p.upper = points.byOffset(from), points.upper(limit, p.end)
-	}
-	l.mu.RUnlock()
 	h, err := l.acquireIndexed(p.seg, indexed)
 	if err != nil {
 		return place{}, nil, err
@@ -132,6 +123,22 @@ func (l *Log) placeOfOffset(from, limit record.Offset) (place, *handle, error) {
 		p.from, p.known = c, true
 	}
 	return p, h, nil
+}
+
+// locateOffset is the part of placeOfOffset that needs mu. Unless indexed is true, p has no position yet.
+func (l *Log) locateOffset(from, limit record.Offset) (p place, indexed bool, err error) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	k := sort.Search(len(l.segs), func(n int) bool { return l.segs[n].next > from })
+	if k == len(l.segs) || from < l.segs[k].header.nextOffset { // trimmed since readTail looked
+		return place{}, false, errMoved
+	}
+	p = place{seg: l.segs[k], version: l.version, end: l.segs[k].end}
+	points := p.seg.points
+	if points != nil {
+		p.from, p.upper = points.byOffset(from), points.upper(limit, p.end)
+	}
+	return p, points != nil, nil
 }
 
 // batchReader collects batches out of few large reads.

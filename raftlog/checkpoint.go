@@ -260,19 +260,10 @@ func (l *Log) stateInMemory(i Index) (uint64, record.Offset, error) {
 }
 
 func (l *Log) stateOnDisk(i Index) (uint64, record.Offset, error) {
-	l.mu.RLock()
-	k := sort.Search(len(l.segs), func(n int) bool { return l.segs[n].last >= i })
-	if k == len(l.segs) || i < l.segs[k].header.first {
-		l.mu.RUnlock()
+	seg, from, end, indexed := l.rangeOfIndex(i)
+	if seg == nil {
 		return 0, 0, errMoved
 	}
-	seg, end := l.segs[k], l.segs[k].end
-	var from point
-	indexed := seg.points != nil
-	if indexed {
-		from = seg.points.byIndex(i)
-	}
-	l.mu.RUnlock()
 	h, err := l.acquireIndexed(seg, indexed)
 	if err != nil {
 		return 0, 0, err
@@ -289,6 +280,21 @@ func (l *Log) stateOnDisk(i Index) (uint64, record.Offset, error) {
 		}
 	}
 	return sc.term, sc.next, nil
+}
+
+// rangeOfIndex returns the segment that holds an entry, or nil, and the part of it to scan. Unless indexed is true,
+// from is not known yet.
+func (l *Log) rangeOfIndex(i Index) (seg *segment, from point, end int64, indexed bool) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	seg = l.segmentOfIndex(i)
+	if seg == nil {
+		return nil, from, 0, false
+	}
+	if seg.points != nil {
+		from = seg.points.byIndex(i)
+	}
+	return seg, from, seg.end, seg.points != nil
 }
 
 // LatestCheckpoint returns the newest checkpoint; ok is false if there is none. A damaged one is a *DamageError.
@@ -347,14 +353,24 @@ func (l *Log) addCheckpoint(info checkpointInfo) {
 // pruneCheckpoints removes those that nobody needs. What a crash brings back is removed again by the next one. The
 // caller holds adm.
 func (l *Log) pruneCheckpoints() {
+	for _, c := range l.forgetCheckpoints() {
+		if err := removeIfThere(l.fs, l.path(c.file())); err != nil {
+			l.logger.Warn("cannot remove an old checkpoint", "dir", l.dir, "index", c.index, "error", err)
+		}
+	}
+}
+
+// forgetCheckpoints removes the checkpoints that nobody needs from the list, and returns them.
+func (l *Log) forgetCheckpoints() (gone []checkpointInfo) {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	ends := map[Index]bool{l.start.index: true}
 	for _, s := range l.segs {
 		if s.sealed {
 			ends[s.last] = true
 		}
 	}
-	var keep, gone []checkpointInfo
+	var keep []checkpointInfo
 	for i, c := range l.checkpoints {
 		if i == len(l.checkpoints)-1 || (ends[c.index] && c.index >= l.start.index) {
 			keep = append(keep, c)
@@ -363,10 +379,5 @@ func (l *Log) pruneCheckpoints() {
 		}
 	}
 	l.checkpoints = keep
-	l.mu.Unlock()
-	for _, c := range gone {
-		if err := removeIfThere(l.fs, l.path(c.file())); err != nil {
-			l.logger.Warn("cannot remove an old checkpoint", "dir", l.dir, "index", c.index, "error", err)
-		}
-	}
+	return gone
 }

@@ -411,8 +411,9 @@ func (l *Log) notReplaced(old, seg *segment, cause error) error {
 
 // removeObsolete removes the files of old segments that a rewritten one has no use for. The caller holds adm.
 func (l *Log) removeObsolete(old []*segment, seg *segment) {
+	first := old[0]
 	l.mu.RLock()
-	listGoes := old[0].abortedSum.count > 0 && seg.abortedSum.count == 0
+	listGoes := first.abortedSum.count > 0 && seg.abortedSum.count == 0
 	l.mu.RUnlock()
 	if listGoes {
 		_ = removeIfThere(l.fs, seg.abtPath) // nobody reads a list that the index does not name

@@ -37,16 +37,10 @@ func (l *Log) getVia(index uint64, out *raft.Log, fromDisk func(Index, *raft.Log
 
 func (l *Log) getLog(i Index, out *raft.Log, fromDisk func(Index, *raft.Log) error) error {
 	return l.retryMoved(func() error {
-		l.mu.RLock()
-		e := l.tail.get(i)
-		if e != nil {
-			*out = e.log
-			l.mu.RUnlock()
-			return nil
-		}
-		start, last := l.start, l.last
-		l.mu.RUnlock()
+		cached, start, last := l.getCached(i, out)
 		switch {
+		case cached:
+			return nil
 		case i == start.index && i > 0:
 			*out = raft.Log{Index: uint64(i), Term: start.term, Type: raft.LogNoop}
 			return nil
@@ -55,6 +49,17 @@ func (l *Log) getLog(i Index, out *raft.Log, fromDisk func(Index, *raft.Log) err
 		}
 		return fromDisk(i, out)
 	})
+}
+
+// getCached copies an entry to out if the cache has it. It also returns the bounds of the log at that moment.
+func (l *Log) getCached(i Index, out *raft.Log) (cached bool, start startRecord, last Index) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	e := l.tail.get(i)
+	if e != nil {
+		*out = e.log
+	}
+	return e != nil, l.start, l.last
 }
 
 // PayloadSum is the CRC-32C that the payload of an entry had when it was written, if that is known without reading it:
@@ -293,19 +298,10 @@ const unknownOffset = record.Offset(-1)
 
 // placeOfIndex finds the segment that holds an entry, and a position at or before it.
 func (l *Log) placeOfIndex(i Index) (place, *handle, error) {
-	l.mu.RLock()
-	k := sort.Search(len(l.segs), func(n int) bool { return l.segs[n].last >= i })
-	if k == len(l.segs) || i < l.segs[k].header.first {
-		l.mu.RUnlock()
-		return place{}, nil, errMoved
+	p, indexed, err := l.locateIndex(i)
+	if err != nil {
+		return place{}, nil, err
 	}
-	p := place{seg: l.segs[k], version: l.version, end: l.segs[k].end, upper: l.segs[k].end}
-	p.from, p.known = l.cursors.take(p, func(c point) bool { return c.index == i })
-	indexed := p.known
-	if !p.known && p.seg.points != nil {
-		p.from, indexed = p.seg.points.byIndex(i), true
-	}
-	l.mu.RUnlock()
 	h, err := l.acquireIndexed(p.seg, indexed)
 	if err != nil {
 		return place{}, nil, err
@@ -314,4 +310,29 @@ func (l *Log) placeOfIndex(i Index) (place, *handle, error) {
 		p.from = h.points.byIndex(i)
 	}
 	return p, h, nil
+}
+
+// locateIndex is the part of placeOfIndex that needs mu. Unless indexed is true, p has no position yet.
+func (l *Log) locateIndex(i Index) (p place, indexed bool, err error) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	seg := l.segmentOfIndex(i)
+	if seg == nil {
+		return place{}, false, errMoved
+	}
+	p = place{seg: seg, version: l.version, end: seg.end, upper: seg.end}
+	p.from, p.known = l.cursors.take(p, func(c point) bool { return c.index == i })
+	if !p.known && seg.points != nil {
+		p.from = seg.points.byIndex(i)
+	}
+	return p, p.known || seg.points != nil, nil
+}
+
+// segmentOfIndex returns the segment that holds an entry, or nil. The caller holds mu.
+func (l *Log) segmentOfIndex(i Index) *segment {
+	k := sort.Search(len(l.segs), func(n int) bool { return l.segs[n].last >= i })
+	if k == len(l.segs) || i < l.segs[k].header.first {
+		return nil
+	}
+	return l.segs[k]
 }

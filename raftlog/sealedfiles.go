@@ -33,21 +33,7 @@ func (l *Log) SealedFiles() (out SealedFiles, err error) {
 	if err := l.usable(); err != nil {
 		return out, err
 	}
-	l.mu.RLock()
-	out.Compaction = l.compaction // before the segments are read: they may be more compact by then, and never less
-	begin := l.start.index
-	var ends []Index
-	var segments []SealedFile
-	for _, s := range l.segs {
-		if !s.sealed {
-			break
-		}
-		segments = append(segments, SealedFile{First: s.header.first, Salt: s.header.salt, Bytes: s.end})
-		if l.hasCheckpoint(s.last) {
-			out.Segments, ends = segments, append(ends, s.last)
-		}
-	}
-	l.mu.RUnlock()
+	out, begin, ends := l.listSealed()
 	if len(ends) == 0 {
 		return SealedFiles{}, nil
 	}
@@ -61,6 +47,25 @@ func (l *Log) SealedFiles() (out SealedFiles, err error) {
 		out.Between, err = l.checkpointsAmong(ends[:len(ends)-1], len(out.End))
 	}
 	return out, err
+}
+
+// listSealed lists the sealed segments up to the last one that ends at a checkpoint. begin is the index at which the
+// log starts, and ends are the indexes of those checkpoints.
+func (l *Log) listSealed() (out SealedFiles, begin Index, ends []Index) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	out.Compaction = l.compaction // before the segments are read: they may be more compact by then, and never less
+	var segments []SealedFile
+	for _, s := range l.segs {
+		if !s.sealed {
+			break
+		}
+		segments = append(segments, SealedFile{First: s.header.first, Salt: s.header.salt, Bytes: s.end})
+		if l.hasCheckpoint(s.last) {
+			out.Segments, ends = segments, append(ends, s.last)
+		}
+	}
+	return out, l.start.index, ends
 }
 
 // betweenBytes is the size that SealedFiles.Between aims at. It never has more than twice as much.
@@ -93,14 +98,10 @@ func (l *Log) checkpointFile(i Index) ([]byte, error) {
 // ReadSealed reads up to n bytes of a segment from an offset in its file on. Nothing verifies them: CopySealed does.
 // The error wraps ErrInvalid if the segment has been replaced or removed.
 func (l *Log) ReadSealed(f SealedFile, offset int64, n int) ([]byte, error) {
-	l.mu.RLock()
-	i := slices.IndexFunc(l.segs, func(s *segment) bool { return s.header.first == f.First && s.header.salt == f.Salt })
-	if i < 0 || offset < 0 || offset >= l.segs[i].end || f.Bytes != l.segs[i].end {
-		l.mu.RUnlock()
+	seg := l.segmentOfFile(f)
+	if seg == nil || offset < 0 || offset >= f.Bytes {
 		return nil, fmt.Errorf("%s: %w: there is no such segment from entry %d on any more", l.dir, ErrInvalid, f.First)
 	}
-	seg := l.segs[i]
-	l.mu.RUnlock()
 	h, err := l.acquireStored(seg)
 	if err != nil {
 		return nil, err
@@ -111,6 +112,17 @@ func (l *Log) ReadSealed(f SealedFile, offset int64, n int) ([]byte, error) {
 		return nil, err
 	}
 	return b, nil
+}
+
+// segmentOfFile returns nil if the segment has been replaced or removed.
+func (l *Log) segmentOfFile(f SealedFile) *segment {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	i := slices.IndexFunc(l.segs, func(s *segment) bool { return s.header.first == f.First && s.header.salt == f.Salt })
+	if i < 0 || f.Bytes != l.segs[i].end {
+		return nil
+	}
+	return l.segs[i]
 }
 
 // CopySealed makes a log in an empty directory out of the files of another one. read returns bytes of a segment from an

@@ -156,13 +156,7 @@ func (l *Log) mayInstall(info checkpointInfo) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	l.mu.RLock()
-	start, last := l.start.index, l.last
-	newest := start
-	if n := len(l.checkpoints); n > 0 {
-		newest = l.checkpoints[n-1].index
-	}
-	l.mu.RUnlock()
+	newest, last := l.checkpointedAndLast()
 	have := fmt.Errorf("%s: %w: index %d, term %d", l.dir, ErrHaveEntry, info.index, info.term)
 	switch {
 	case info.index == 0:
@@ -180,6 +174,16 @@ func (l *Log) mayInstall(info checkpointInfo) error {
 		return have
 	}
 	return nil
+}
+
+// checkpointedAndLast returns the index of the newest checkpoint, or else of the log's start, and the last index.
+func (l *Log) checkpointedAndLast() (newest, last Index) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if n := len(l.checkpoints); n > 0 {
+		return l.checkpoints[n-1].index, l.last
+	}
+	return l.start.index, l.last
 }
 
 // sink collects a leader's checkpoint in memory. Raft calls it from one goroutine.

@@ -31,27 +31,27 @@ func (l *Log) Sync() error {
 
 // syncUpTo makes the entries up to an index durable, and with them all that are written by then.
 func (l *Log) syncUpTo(i Index) error {
-	l.mu.RLock()
-	synced := l.isSynced(i)
-	l.mu.RUnlock()
-	if synced {
+	if l.isDurable(i) {
 		return nil
 	}
 	return l.syncInTurn(i)
+}
+
+// isDurable is isSynced for a caller that does not hold mu.
+func (l *Log) isDurable(i Index) bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.isSynced(i)
 }
 
 // syncInTurn is syncUpTo after all syncs that have begun before. One of these may do the work.
 func (l *Log) syncInTurn(i Index) error {
 	l.smu.Lock()
 	defer l.smu.Unlock()
-	l.mu.RLock()
-	if l.isSynced(i) {
-		l.mu.RUnlock()
+	seg, h, end, last := l.toSync(i)
+	if seg == nil {
 		return nil
 	}
-	seg := l.active()
-	h, end, last := l.files.get(seg), seg.end, seg.last
-	l.mu.RUnlock()
 	if h == nil {
 		return ErrClosed
 	}
@@ -67,6 +67,17 @@ func (l *Log) syncInTurn(i Index) error {
 	defer l.mu.Unlock()
 	seg.synced, seg.syncedLast = max(seg.synced, end), last
 	return nil
+}
+
+// toSync returns the active segment with its file, size and last index. seg is nil if entry i is durable already.
+func (l *Log) toSync(i Index) (seg *segment, h *handle, end int64, last Index) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if l.isSynced(i) {
+		return nil, nil, 0, 0
+	}
+	seg = l.active()
+	return seg, l.files.get(seg), seg.end, seg.last
 }
 
 // isSynced says that the entries up to an index are known to be durable. A segment is synced before it is sealed, so

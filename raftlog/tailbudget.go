@@ -51,8 +51,12 @@ func (b *TailBudget) enforce() {
 		return
 	}
 	for l := range b.logs {
-		l.mu.Lock()
-		l.tail.halve()
-		l.mu.Unlock()
+		l.halveTail()
 	}
+}
+
+func (l *Log) halveTail() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.tail.halve()
 }

@@ -35,16 +35,20 @@ func (a *Authenticator) Watch(s api.Session, end func()) (release func()) {
 
 // EndSessions ends the watched sessions that are over. The broker calls it regularly.
 func (a *Authenticator) EndSessions() {
-	var over []*watch
-	a.watched.mu.Lock()
-	for w := range a.watched.open {
-		if w.session.Over() {
-			over = append(over, w)
-			delete(a.watched.open, w)
-		}
-	}
-	a.watched.mu.Unlock()
-	for _, w := range over {
+	for _, w := range a.watched.removeOver() {
 		w.end()
 	}
+}
+
+// removeOver removes and returns the watches whose sessions are over.
+func (ws *watched) removeOver() (over []*watch) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	for w := range ws.open {
+		if w.session.Over() {
+			over = append(over, w)
+			delete(ws.open, w)
+		}
+	}
+	return over
 }

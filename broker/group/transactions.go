@@ -332,15 +332,7 @@ func (c *Coordinator) CommitTxnOffsets(
 		ProducerID: ticket.producerID, Number: number, Offsets: t.identify(ref, offsets),
 	}
 	done := make(chan error, 1)
-	t.tickets.mu.Lock()
-	if ticket.void || ticket.term != t {
-		err = api.Errorf(api.CodeConcurrentTransactions, "group %q: the transaction of producer %d was ended meanwhile",
-			ref.Group, ticket.producerID)
-	} else {
-		err = t.post(ev, func(res Result, err *api.Error) { done <- outcome(res, err) })
-	}
-	t.tickets.mu.Unlock()
-	if err != nil {
+	if err := t.postTxnCommit(ticket, ev, done); err != nil {
 		return err
 	}
 	select {
@@ -352,6 +344,17 @@ func (c *Coordinator) CommitTxnOffsets(
 		t.alive(ref)
 	}
 	return err
+}
+
+// postTxnCommit posts a commit unless its ticket is void. done receives the outcome.
+func (t *term) postTxnCommit(ticket *TxnTicket, ev *TxnCommit, done chan<- error) error {
+	t.tickets.mu.Lock()
+	defer t.tickets.mu.Unlock()
+	if ticket.void || ticket.term != t {
+		return api.Errorf(api.CodeConcurrentTransactions, "group %q: the transaction of producer %d was ended meanwhile",
+			ev.Group, ticket.producerID)
+	}
+	return t.post(ev, func(res Result, err *api.Error) { done <- outcome(res, err) })
 }
 
 func outcome(res Result, err *api.Error) error {
@@ -372,13 +375,7 @@ func (c *Coordinator) EndTxn(ctx context.Context, e TxnEnd) error {
 		return err
 	}
 	done := make(chan error, 1)
-	t.tickets.mu.Lock()
-	for ticket := range t.tickets.inUse {
-		ticket.void = ticket.void || ticket.producerID == e.ProducerID
-	}
-	err = t.post(&e, func(res Result, err *api.Error) { done <- outcome(res, err) })
-	t.tickets.mu.Unlock()
-	if err != nil {
+	if err := t.postTxnEnd(&e, done); err != nil {
 		return err
 	}
 	select {
@@ -387,6 +384,16 @@ func (c *Coordinator) EndTxn(ctx context.Context, e TxnEnd) error {
 	case <-ctx.Done():
 		return service.TimedOut(ctx)
 	}
+}
+
+// postTxnEnd voids the tickets of a producer, and posts the end of its transaction. done receives the outcome.
+func (t *term) postTxnEnd(e *TxnEnd, done chan<- error) error {
+	t.tickets.mu.Lock()
+	defer t.tickets.mu.Unlock()
+	for ticket := range t.tickets.inUse {
+		ticket.void = ticket.void || ticket.producerID == e.ProducerID
+	}
+	return t.post(e, func(res Result, err *api.Error) { done <- outcome(res, err) })
 }
 
 // OpenTxn is a transaction that has offsets waiting in a group.

@@ -252,19 +252,27 @@ func (sh *shipment) arrived(given []Given) {
 // stocked returns the messages in stock, and the lock that they are for. It waits for those before an offset.
 func (d *desk) stocked(ctx context.Context, next record.Offset) (have []Message, lock time.Duration, err error) {
 	for {
-		d.mu.Lock()
-		if len(d.stock.coming) == 0 || d.stock.coming[0].take.Next >= next {
-			defer d.mu.Unlock()
-			return d.stock.have, d.stock.lock, nil
+		have, lock, done := d.stockBefore(next)
+		if done == nil {
+			return have, lock, nil
 		}
-		done := d.stock.coming[0].done
-		d.mu.Unlock()
 		select {
 		case <-done:
 		case <-ctx.Done():
 			return nil, 0, d.t.Ended()
 		}
 	}
+}
+
+// stockBefore is one attempt of stocked. If messages before next are still coming, it returns only a channel that is
+// closed when the first of them have arrived.
+func (d *desk) stockBefore(next record.Offset) (have []Message, lock time.Duration, done <-chan struct{}) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.stock.coming) == 0 || d.stock.coming[0].take.Next >= next {
+		return d.stock.have, d.stock.lock, nil
+	}
+	return nil, 0, d.stock.coming[0].done
 }
 
 // fromStock fills in what each customer gets out of the stock. If that is nothing, the stock is given back, so that a

@@ -35,30 +35,43 @@ func (s *openSlots) take(ctx context.Context, group transport.GroupID) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	if s.free > 0 {
-		s.free--
-		s.mu.Unlock()
+	w := s.enqueue(group)
+	if w == nil {
 		return nil
 	}
-	w := &waitingOpen{group: group, slot: make(chan struct{})}
-	heap.Push(&s.waiting, w)
-	s.mu.Unlock()
 	select {
 	case <-w.slot:
 		return nil
 	case <-ctx.Done():
 	}
-	s.mu.Lock()
-	has := w.place < 0
-	if !has {
-		heap.Remove(&s.waiting, w.place)
-	}
-	s.mu.Unlock()
-	if has {
+	if has := s.withdraw(w); has {
 		s.give()
 	}
 	return ctx.Err()
+}
+
+// enqueue takes a free slot and returns nil, or else puts the group into the queue.
+func (s *openSlots) enqueue(group transport.GroupID) *waitingOpen {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.free > 0 {
+		s.free--
+		return nil
+	}
+	w := &waitingOpen{group: group, slot: make(chan struct{})}
+	heap.Push(&s.waiting, w)
+	return w
+}
+
+// withdraw takes w out of the queue, unless it has got its slot meanwhile.
+func (s *openSlots) withdraw(w *waitingOpen) (has bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if w.place < 0 {
+		return true
+	}
+	heap.Remove(&s.waiting, w.place)
+	return false
 }
 
 // give hands the slot to the next.

@@ -111,12 +111,7 @@ func (h *Replica) wakeUp() {
 // topic's whenever there is for any of its partitions, of which there may be thousands: only what concerns this one
 // wakes it.
 func (h *Replica) update(t *metadata.Topic, p *metadata.Partition) {
-	h.mu.Lock()
-	altered, changed := h.topic != t && !maps.Equal(h.topic.Settings, t.Settings), h.partition != p
-	altered = altered || h.topic.Origin != t.Origin || h.topic.Mirror != t.Mirror ||
-		h.topic.AwaitsSubscriptions(h.TP.Partition) != t.AwaitsSubscriptions(h.TP.Partition)
-	h.topic, h.partition = t, p
-	h.mu.Unlock()
+	altered, changed := h.assign(t, p)
 	if altered {
 		h.suspended.Clear()
 		h.applySettings()
@@ -127,6 +122,17 @@ func (h *Replica) update(t *metadata.Topic, p *metadata.Partition) {
 	if altered || changed {
 		h.wakeUp()
 	}
+}
+
+// assign stores the metadata. It reports whether the topic was altered, and whether the partition has changed.
+func (h *Replica) assign(t *metadata.Topic, p *metadata.Partition) (altered, changed bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	altered, changed = h.topic != t && !maps.Equal(h.topic.Settings, t.Settings), h.partition != p
+	altered = altered || h.topic.Origin != t.Origin || h.topic.Mirror != t.Mirror ||
+		h.topic.AwaitsSubscriptions(h.TP.Partition) != t.AwaitsSubscriptions(h.TP.Partition)
+	h.topic, h.partition = t, p
+	return altered, changed
 }
 
 // applySettings gives the topic's settings to the replica, if it is open. Both the change of a topic and the opening of

@@ -231,19 +231,27 @@ func worthAsking(err error) bool {
 // refuses them instead.
 func (f *firstBatches) release(w *first, r *panics.Reporter) {
 	for {
-		f.mu.Lock()
-		if len(w.batches) == 0 {
-			delete(f.by, w.firstKey)
-			f.mu.Unlock()
+		a, ok := f.pop(w)
+		if !ok {
 			return
 		}
-		a := w.batches[0].once() // submit may panic after the replica has taken the batch
-		w.batches = w.batches[1:]
-		f.mu.Unlock()
 		if w.err != nil {
 			a.done(partition.AppendResult{}, w.err)
 		} else if err := r.Run(panics.Background, "append", func() { a.submit(w.replica, &w.ticket) }); err != nil {
 			a.done(partition.AppendResult{}, fmt.Errorf("%w: %w", partition.ErrOutcomeUnknown, err))
 		}
 	}
+}
+
+// pop removes the oldest batch of w. If there is none, it removes w, so that later batches no longer wait.
+func (f *firstBatches) pop(w *first) (a appending, ok bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(w.batches) == 0 {
+		delete(f.by, w.firstKey)
+		return a, false
+	}
+	a = w.batches[0].once() // submit may panic after the replica has taken the batch
+	w.batches = w.batches[1:]
+	return a, true
 }

@@ -12,11 +12,12 @@ const (
 	self   = module + "broker/internal/base/panics"
 )
 
-// sharedPackages keep state that all partitions depend on. Only a restart makes that state consistent again. Each
-// entry includes the packages below it.
-var sharedPackages = []string{
+// sharedState lists the packages and types whose state only a restart makes consistent again. A package includes the
+// packages below it.
+var sharedState = []string{
 	module + "broker/metadata",
 	module + "membership",
+	module + "partition.sequencer", // a client's goroutine changes it, and closing that connection would not reset it
 	module + "partition/stable",
 	module + "partition/transport",
 	module + "raftlog/journal",
@@ -28,25 +29,15 @@ var sharedPackages = []string{
 // uses the stack, so it covers every entry point of a shared package and every callback that the package calls.
 func exitIfUnsafe(e *Error, functions []string) {
 	for _, name := range functions {
-		switch {
-		case isShared(name):
+		if isShared(name) {
 			exit(e, name+" may have left shared state inconsistent")
-		case holdsLock(name):
-			exit(e, name+" may have left a mutex locked")
 		}
 	}
 }
 
 func isShared(function string) bool {
-	return slices.ContainsFunc(sharedPackages, func(pkg string) bool {
+	return slices.ContainsFunc(sharedState, func(pkg string) bool {
 		return strings.HasPrefix(function, pkg+".") || strings.HasPrefix(function, pkg+"/")
-	})
-}
-
-// holdsLock reports whether a function, or the function around a closure, is in manualUnlocks.
-func holdsLock(function string) bool {
-	return slices.ContainsFunc(manualUnlocks, func(name string) bool {
-		return strings.HasPrefix(function+".", module+name+".")
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
-	"github.com/flotilla-log/flotilla/raftlog"
+	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/raftlog/journal"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
@@ -28,8 +28,9 @@ func TestFatalPanicsEndTheProcess(t *testing.T) {
 		run  func()
 		want string
 	}{
-		"journal":  {panicInJournal, shared},
-		"metadata": {func() { (*metadata.State)(nil).Find(api.TopicPartition{}) }, shared},
+		"journal":   {panicInJournal, shared},
+		"metadata":  {func() { (*metadata.State)(nil).Find(api.TopicPartition{}) }, shared},
+		"sequencer": {func() { _ = new(partition.Replica).Close(t.Context()) }, shared},
 		"journal on a child goroutine": {func() {
 			var wg panics.WaitGroup
 			wg.Go(panicInJournal)
@@ -37,7 +38,6 @@ func TestFatalPanicsEndTheProcess(t *testing.T) {
 		}, shared},
 		"journal, replaced by a second panic": {func() { defer explode(); panicInJournal() }, shared},
 
-		"mutex":        {func() { (*raftlog.Log)(nil).Uncache(0, 1) }, "may have left a mutex locked"},
 		"not injected": {func() { panic("a bug") }, "a bug [fatal: recovered panic that no test has injected]"},
 	}
 	if c, ok := cases[os.Getenv(env)]; ok {

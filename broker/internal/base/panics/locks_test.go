@@ -20,29 +20,44 @@ const root = "../../../.."
 var harmless = regexp.MustCompile(`^(append|delete|len|make|max|min|u?int\d*|time\.\w+|(slices|maps)\.Clone|` +
 	`seg\.record|d\.stock\.pause|.*\.(R?Unlock|Load|Store|Stop|Sub|Before|IsZero|Err|RemoteAddr|String))$`)
 
-// A recovered panic must not leave a mutex locked. So each function that could do so has to be in manualUnlocks.
-func TestManualUnlocks(t *testing.T) {
-	var found []string
+// A recovered panic must not leave a mutex locked.
+func TestLocksAreReleasedWithDefer(t *testing.T) {
 	for pkg, files := range brokerSources(t) {
-		mapFields := mapFieldsOf(files)
-		for _, file := range files {
-			for _, decl := range file.Decls {
-				if f, ok := decl.(*ast.FuncDecl); ok && mayLeakLock(f, mapFields) {
-					found = append(found, pkg+"."+nameOf(f))
-				}
+		for _, name := range leakingFunctions(files) {
+			t.Errorf("a panic in %s.%s can leave a mutex locked: unlock with defer", pkg, name)
+		}
+	}
+}
+
+func TestLeakingFunctionsAreFound(t *testing.T) {
+	const source = `package p
+		type T struct{ byName map[string]int }
+		func (t *T) calls()    { t.mu.Lock(); t.work(); t.mu.Unlock() }
+		func (t *T) indexes()  { t.mu.RLock(); _ = t.list[0]; t.mu.RUnlock() }
+		func (t *T) late()     { t.mu.Lock(); t.work(); defer t.mu.Unlock() }
+		func (t *T) deferred() { t.mu.Lock(); defer t.mu.Unlock(); t.work() }
+		func (t *T) assigns()  { t.mu.Lock(); t.byName["a"] = len(t.list); t.mu.Unlock(); t.work() }`
+	file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, want := leakingFunctions([]*ast.File{file}), []string{"T.calls", "T.indexes", "T.late"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// leakingFunctions names the functions of a package in which a panic can leave a mutex locked.
+func leakingFunctions(files []*ast.File) (names []string) {
+	mapFields := mapFieldsOf(files)
+	for _, file := range files {
+		for _, decl := range file.Decls {
+			if f, ok := decl.(*ast.FuncDecl); ok && mayLeakLock(f, mapFields) {
+				names = append(names, nameOf(f))
 			}
 		}
 	}
-	for _, name := range found {
-		if !slices.Contains(manualUnlocks, name) {
-			t.Errorf("a panic in %q can leave a mutex locked: unlock with defer, or add it to manualUnlocks", name)
-		}
-	}
-	for _, name := range manualUnlocks {
-		if !slices.Contains(found, name) {
-			t.Errorf("remove %s from manualUnlocks", name)
-		}
-	}
+	return names
 }
 
 // brokerSources parses the packages in which panics are recovered.

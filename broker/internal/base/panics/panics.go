@@ -4,8 +4,9 @@
 // state that the failed code was using: it closes the connection, suspends the task or reopens the replica. Group and
 // WaitGroup pass a panic from a child goroutine to the goroutine that waits for the child.
 //
-// A panic that may have left shared state inconsistent, or a mutex locked, is never recovered. It ends the process
-// (see fatal.go).
+// A panic that may have left shared state inconsistent is never recovered. It ends the process (see fatal.go). A
+// recovered panic leaves no mutex locked, because code that can panic under a lock unlocks with defer. A test in this
+// package checks the source for that.
 package panics
 
 import (

@@ -28,7 +28,7 @@ func TestReporter(t *testing.T) {
 		}
 		for range 11 {
 			err := r.Run(panics.Scrub, "t/0", explode)
-			if err == nil || err.Error() != "panic in broker/internal/panics_test.explode" {
+			if err == nil || err.Error() != "panic in broker/internal/base/panics_test.explode" {
 				t.Fatalf("got %v", err)
 			}
 			time.Sleep(time.Second)

@@ -231,17 +231,21 @@ func (u *Unsent) wait(bytes int64) <-chan struct{} {
 
 // hangUpStalled closes the connections of clients that have not taken their data for stallAfter.
 func (u *Unsent) hangUpStalled() {
-	stalled := map[net.Addr]bool{}
+	for remote := range u.stalled() {
+		u.logger.Warn("closing the connection of a client that is not reading responses while memory is short",
+			"client", remote.String())
+		u.hangUp(remote)
+	}
+}
+
+func (u *Unsent) stalled() map[net.Addr]bool {
 	u.mu.Lock()
+	defer u.mu.Unlock()
+	stalled := map[net.Addr]bool{}
 	for h := range u.held {
 		if time.Since(h.since) > u.stallAfter {
 			stalled[h.remote] = true
 		}
 	}
-	u.mu.Unlock()
-	for remote := range stalled {
-		u.logger.Warn("closing the connection of a client that is not reading responses while memory is short",
-			"client", remote.String())
-		u.hangUp(remote)
-	}
+	return stalled
 }
