@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/clustercmd"
 )
 
 func TestBackupCommands(t *testing.T) {
@@ -15,18 +18,18 @@ func TestBackupCommands(t *testing.T) {
 	run := func(succeeds bool, want, args string) string {
 		t.Helper()
 		got := runCLI(t, "first\n", append(strings.Fields(args), "--brokers", d.grpc)...)
-		if (got.code == exitOK) != succeeds || !strings.Contains(got.stdout+got.stderr, want) {
+		if (got.code == cli.ExitOK) != succeeds || !strings.Contains(got.stdout+got.stderr, want) {
 			t.Fatalf("%s: want %q: %+v", args, want, got)
 		}
 		return got.stdout
 	}
 	run(true, "", "topic create orders")
 	run(true, "", "produce orders")
-	var first backupJSON
+	var first clustercmd.BackupJSON
 	if err := json.Unmarshal([]byte(run(true, "", "backup create -o json")), &first); err != nil {
 		t.Fatal(err)
 	}
-	run(true, "last backup "+since(first.TimeMs), "cluster status")
+	run(true, "last backup "+cli.Since(first.TimeMs), "cluster status")
 	run(true, first.ID, "backup list")
 	run(true, "verified backup "+first.ID, "backup verify latest")
 	run(false, "give its ID", "backup delete latest --yes")
@@ -72,7 +75,7 @@ func TestInvalidObjectStoreRevealsNoSecret(t *testing.T) {
 		"s3://bucket --object-store-credentials f --object-store-endpoint http://k:hunter2@127.0.0.1:1": "endpoint must",
 	} {
 		got := runCLI(t, "", strings.Fields("backup list --object-store "+args)...)
-		if got.code == exitOK || !strings.Contains(got.stderr, want) || strings.Contains(got.stderr, "hunter2") {
+		if got.code == cli.ExitOK || !strings.Contains(got.stderr, want) || strings.Contains(got.stderr, "hunter2") {
 			t.Errorf("%s: %+v", args, got)
 		}
 	}

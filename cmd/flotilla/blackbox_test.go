@@ -19,6 +19,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/brokercmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/clustercmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/groupcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/queuecmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/topiccmd"
 	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
@@ -63,7 +70,7 @@ func (b *syncBuffer) String() string {
 
 func newBlackBox(t *testing.T) *blackBox {
 	t.Helper()
-	b := &blackBox{t: t, dir: t.TempDir(), procs: make([]*brokerProcess, devBrokers)}
+	b := &blackBox{t: t, dir: t.TempDir(), procs: make([]*brokerProcess, brokercmd.DevBrokers)}
 	b.binary = filepath.Join(b.dir, "flotilla")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", b.binary, ".").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
@@ -71,7 +78,7 @@ func newBlackBox(t *testing.T) *blackBox {
 	ctx, cancel := context.WithTimeout(t.Context(), blackBoxTimeout)
 	t.Cleanup(cancel)
 	b.ctx = ctx
-	for range devBrokers {
+	for range brokercmd.DevBrokers {
 		b.addrs = append(b.addrs, brokerAddrs{grpc: ports.For(t), peer: ports.For(t), gossip: ports.For(t)})
 	}
 	t.Cleanup(b.killAll)
@@ -107,7 +114,7 @@ func (b *blackBox) brokerArgs(i int) []string {
 	return []string{
 		"broker", "--id", strconv.Itoa(i + 1), "--data-dir", b.dataDir(i), "--grpc-addr", a.grpc, "--peer-addr", a.peer,
 		"--gossip-addr", a.gossip, "--kafka-addr", "127.0.0.1:0",
-		"--join", strings.Join(join, ","), "--bootstrap-expect", strconv.Itoa(devBrokers), "--fast-gossip",
+		"--join", strings.Join(join, ","), "--bootstrap-expect", strconv.Itoa(brokercmd.DevBrokers), "--fast-gossip",
 	}
 }
 
@@ -191,7 +198,7 @@ func (b *blackBox) cli(code int, args ...string) (stdout, stderr string) {
 // json runs a command that must succeed and decodes what it prints.
 func (b *blackBox) json(v any, args ...string) {
 	b.t.Helper()
-	out, _ := b.cli(exitOK, append(args, "-o", "json")...)
+	out, _ := b.cli(cli.ExitOK, append(args, "-o", "json")...)
 	if err := json.Unmarshal([]byte(out), v); err != nil {
 		b.t.Fatalf("flotilla %s: %v: %s", strings.Join(args, " "), err, out)
 	}
@@ -215,7 +222,7 @@ func (b *blackBox) leader(topic string, partition int) int {
 	b.t.Helper()
 	leader := -1
 	b.eventually("the partition has a leader", func() bool {
-		var t topicJSON
+		var t topiccmd.TopicJSON
 		b.json(&t, "topic", "describe", topic)
 		leader = int(t.Partitions[partition].Leader)
 		return leader > 0
@@ -232,21 +239,21 @@ const (
 // produced.
 func TestBlackBox(t *testing.T) {
 	b := newBlackBox(t)
-	for i := range devBrokers {
+	for i := range brokercmd.DevBrokers {
 		b.launch(i)
 	}
-	for i := range devBrokers {
+	for i := range brokercmd.DevBrokers {
 		b.waitReady(i)
 	}
-	b.cli(exitOK, "health")
-	var topic topicJSON
+	b.cli(cli.ExitOK, "health")
+	var topic topiccmd.TopicJSON
 	b.json(&topic, "topic", "create", "events", "--partitions", "4", "--replication-factor", "3")
 	if len(topic.Partitions) != 4 {
 		t.Fatalf("%+v", topic)
 	}
-	b.cli(exitRefused, "topic", "create", "events")
-	b.cli(exitNotFound, "topic", "describe", "nothing")
-	b.cli(exitNotFound, "produce", "nothing")
+	b.cli(cli.ExitRefused, "topic", "create", "events")
+	b.cli(cli.ExitNotFound, "topic", "describe", "nothing")
+	b.cli(cli.ExitNotFound, "produce", "nothing")
 	b.secondProcess()
 
 	killed := b.leader("events", 0) - 1
@@ -263,9 +270,9 @@ func TestBlackBox(t *testing.T) {
 	b.checkRejections()
 	b.checkQueue()
 	b.checkDiagnosis()
-	b.cli(exitRefused, "log", "verify", b.dataDir(0))
+	b.cli(cli.ExitRefused, "log", "verify", b.dataDir(0))
 
-	for i := range devBrokers {
+	for i := range brokercmd.DevBrokers {
 		if state := b.signal(i, syscall.SIGTERM); !state.Success() {
 			t.Errorf("broker %d ended with %s after SIGTERM", i+1, state)
 		}
@@ -277,7 +284,7 @@ func TestBlackBox(t *testing.T) {
 func (b *blackBox) secondProcess() {
 	b.t.Helper()
 	args := append(b.brokerArgs(0), "--grpc-addr", "127.0.0.1:0", "--peer-addr", "127.0.0.1:0")
-	_, said := b.cli(exitFailure, args...)
+	_, said := b.cli(cli.ExitFailure, args...)
 	if !strings.Contains(said, b.dataDir(0)) {
 		b.t.Errorf("a second process on a data directory said: %s", said)
 	}
@@ -311,7 +318,7 @@ func (b *blackBox) produceThroughCrash(killed int) {
 	if err := cmd.Wait(); err != nil {
 		b.t.Fatalf("produce: %v\n%s", err, errOut.String())
 	}
-	var s produceSummary
+	var s recordcmd.ProduceSummary
 	if err := json.Unmarshal(out.Bytes(), &s); err != nil || s.Records != blackBoxLines || s.Failed != 0 {
 		b.t.Errorf("%s: %v", out.String(), err)
 	}
@@ -320,7 +327,7 @@ func (b *blackBox) produceThroughCrash(killed int) {
 // acknowledged is how many records are in the log.
 func (b *blackBox) acknowledged() int64 {
 	b.t.Helper()
-	var t topicJSON
+	var t topiccmd.TopicJSON
 	b.json(&t, "topic", "describe", "events")
 	var sum int64
 	for _, p := range t.Partitions {
@@ -332,13 +339,13 @@ func (b *blackBox) acknowledged() int64 {
 // checkLog reads everything and wants each record once, each key in one partition and in order.
 func (b *blackBox) checkLog(when string) {
 	b.t.Helper()
-	out, _ := b.cli(exitOK, "consume", "events", "--until", "end", "-o", "json")
+	out, _ := b.cli(cli.ExitOK, "consume", "events", "--until", "end", "-o", "json")
 	next := map[string]int{}
 	home := map[string]int32{}
 	offsets := map[int32]int64{}
 	records := 0
 	for line := range strings.Lines(out) {
-		var r consumedJSON
+		var r recordcmd.ConsumedJSON
 		if err := json.Unmarshal([]byte(line), &r); err != nil || r.Key == nil || r.Value == nil {
 			b.t.Fatalf("%s: %q: %v", when, line, err)
 		}
@@ -367,7 +374,7 @@ func (b *blackBox) checkGroup() {
 	b.t.Helper()
 	few := map[string]bool{} // what was not printed is not committed: members that stop early leave no gaps
 	for range 3 {
-		out, _ := b.cli(exitOK, "consume", "events", "--group", "few", "--count", "2", "--format", `%p/%o\n`)
+		out, _ := b.cli(cli.ExitOK, "consume", "events", "--group", "few", "--count", "2", "--format", `%p/%o\n`)
 		for _, at := range strings.Fields(out) {
 			p, offset, _ := strings.Cut(at, "/")
 			n, _ := strconv.Atoi(offset)
@@ -379,11 +386,11 @@ func (b *blackBox) checkGroup() {
 	if len(few) != 6 {
 		b.t.Errorf("three members that read two records each read %v", few)
 	}
-	out, _ := b.cli(exitOK, "consume", "events", "--group", "readers", "--until", "end", "--format", `%s\n`)
+	out, _ := b.cli(cli.ExitOK, "consume", "events", "--group", "readers", "--until", "end", "--format", `%s\n`)
 	if n := strings.Count(out, "\n"); n != blackBoxLines {
 		b.t.Errorf("the group read %d records, want %d", n, blackBoxLines)
 	}
-	var g groupJSON
+	var g groupcmd.GroupJSON
 	b.json(&g, "group", "describe", "readers")
 	for _, o := range g.Offsets {
 		if o.Lag != 0 {
@@ -393,40 +400,42 @@ func (b *blackBox) checkGroup() {
 	if len(g.Members) != 0 || len(g.Offsets) != 4 {
 		b.t.Errorf("%+v", g)
 	}
-	shown, _ := b.cli(exitOK, "group", "reset-offsets", "readers", "--to", "shift:-1")
+	shown, _ := b.cli(cli.ExitOK, "group", "reset-offsets", "readers", "--to", "shift:-1")
 	if !strings.Contains(shown, "dry run") {
 		b.t.Error(shown)
 	}
-	b.cli(exitOK, "consume", "events", "--group", "readers", "--until", "end") // nothing was changed
-	b.cli(exitOK, "group", "reset-offsets", "readers", "--to", "shift:-1", "--execute")
-	out, _ = b.cli(exitOK, "consume", "events", "--group", "readers", "--until", "end")
+	b.cli(cli.ExitOK, "consume", "events", "--group", "readers", "--until", "end") // nothing was changed
+	b.cli(cli.ExitOK, "group", "reset-offsets", "readers", "--to", "shift:-1", "--execute")
+	out, _ = b.cli(cli.ExitOK, "consume", "events", "--group", "readers", "--until", "end")
 	if n := strings.Count(out, "\n"); n != 4 {
 		b.t.Errorf("after going back by one in four partitions the group read %d records:\n%s", n, out)
 	}
-	b.cli(exitOK, "group", "delete", "readers", "--yes")
-	b.cli(exitNotFound, "group", "describe", "readers")
+	b.cli(cli.ExitOK, "group", "delete", "readers", "--yes")
+	b.cli(cli.ExitNotFound, "group", "describe", "readers")
 }
 
 // checkQueue: what is sent is counted, printed once, and gone.
 func (b *blackBox) checkQueue() {
 	b.t.Helper()
-	b.cli(exitOK, "queue", "create", "mails")
-	b.cli(exitOK, "queue", "send", "mails", "hello", "world")
-	var list []queueJSON
+	b.cli(cli.ExitOK, "queue", "create", "mails")
+	b.cli(cli.ExitOK, "queue", "send", "mails", "hello", "world")
+	var list []queuecmd.QueueJSON
 	b.json(&list, "queue", "list")
 	if len(list) != 2 || list[0].Queue != "mails" || list[0].Ready != 2 || list[1].Ready != 0 {
 		b.t.Errorf("%+v", list)
 	}
-	if out, _ := b.cli(exitOK, "queue", "receive", "mails", "--count", "2", "--format", `%s\n`); out != "hello\nworld\n" {
+	if out, _ := b.cli(cli.ExitOK, "queue", "receive", "mails", "--count", "2", "--format",
+		`%s\n`); out != "hello\nworld\n" {
 		b.t.Errorf("%q", out)
 	}
 	if b.json(&list, "queue", "list"); list[0].Ready != 0 {
 		b.t.Errorf("%+v", list)
 	}
-	b.cli(exitOK, "queue", "subscribe", "mails", "urgent", "--filter", `attributes.flotilla-priority = "9"`)
-	b.cli(exitUsage, "queue", "send", "mails", "now", "--priority", "32")
-	b.cli(exitOK, "queue", "send", "mails", "now", "--priority", "9", "--expire", "1h")
-	out, _ := b.cli(exitOK, "queue", "receive", "mails", "--subscription", "urgent", "--count", "1", "--format", `%s\n`)
+	b.cli(cli.ExitOK, "queue", "subscribe", "mails", "urgent", "--filter", `attributes.flotilla-priority = "9"`)
+	b.cli(cli.ExitUsage, "queue", "send", "mails", "now", "--priority", "32")
+	b.cli(cli.ExitOK, "queue", "send", "mails", "now", "--priority", "9", "--expire", "1h")
+	out, _ := b.cli(cli.ExitOK, "queue", "receive", "mails", "--subscription", "urgent", "--count", "1", "--format",
+		`%s\n`)
 	if out != "now\n" {
 		b.t.Errorf("%q", out)
 	}
@@ -434,7 +443,7 @@ func (b *blackBox) checkQueue() {
 	if err := worker.Start(); err != nil {
 		b.t.Fatal(err)
 	}
-	if out, _ := b.cli(exitOK, "queue", "request", "mails", "and back"); out != "and back\n" {
+	if out, _ := b.cli(cli.ExitOK, "queue", "request", "mails", "and back"); out != "and back\n" {
 		b.t.Errorf("%q", out)
 	}
 	if err := errors.Join(worker.Process.Signal(syscall.SIGTERM), worker.Wait()); err != nil {
@@ -445,19 +454,19 @@ func (b *blackBox) checkQueue() {
 // checkDiagnosis looks into the file that a maintainer would get.
 func (b *blackBox) checkDiagnosis() {
 	b.t.Helper()
-	var top topJSON
-	if b.json(&top, "top"); len(top.Brokers) != devBrokers || !top.Cluster.healthy() {
+	var top clustercmd.TopJSON
+	if b.json(&top, "top"); len(top.Brokers) != brokercmd.DevBrokers || !top.Cluster.Healthy() {
 		b.t.Errorf("%+v", top)
 	}
 	file := filepath.Join(b.dir, "diagnosis.zip")
-	b.cli(exitOK, "cluster", "diagnose", file, "--profile", "10ms")
-	b.cli(exitFailure, "cluster", "diagnose", file) // it is not overwritten
+	b.cli(cli.ExitOK, "cluster", "diagnose", file, "--profile", "10ms")
+	b.cli(cli.ExitFailure, "cluster", "diagnose", file) // it is not overwritten
 	archive, err := zip.OpenReader(file)
 	if err != nil {
 		b.t.Fatal(err)
 	}
 	defer archive.Close()
-	for i := range devBrokers {
+	for i := range brokercmd.DevBrokers {
 		f, err := archive.Open(fmt.Sprintf("broker-%d/log.txt", i+1))
 		if err != nil {
 			b.t.Fatal(err)
@@ -479,28 +488,28 @@ func (b *blackBox) checkDiagnosis() {
 // checkRejections produces input of which some lines are no records.
 func (b *blackBox) checkRejections() {
 	b.t.Helper()
-	b.cli(exitOK, "topic", "create", "scores", "--partitions", "1")
+	b.cli(cli.ExitOK, "topic", "create", "scores", "--partitions", "1")
 	file := filepath.Join(b.dir, "scores.txt")
 	write(b.t, file, "ada:1\nbob\ncyd:3\n")
-	_, said := b.cli(exitBadData, "produce", "scores", "--file", file, "--key-separator", ":")
+	_, said := b.cli(cli.ExitBadData, "produce", "scores", "--file", file, "--key-separator", ":")
 	if !strings.Contains(said, `line 2: no separator ":"`) {
 		b.t.Error(said)
 	}
-	out, said := b.cli(exitBadData, "produce", "scores", "--file", file, "--key-separator", ":", "--on-error", "skip",
+	out, said := b.cli(cli.ExitBadData, "produce", "scores", "--file", file, "--key-separator", ":", "--on-error", "skip",
 		"-H", "from=test")
 	if !strings.Contains(said, `line 2: no separator ":"`) || !strings.Contains(out, "1 line rejected") {
 		b.t.Error(out, said)
 	}
-	out, _ = b.cli(exitOK, "consume", "scores", "--until", "end", "-f", `%k=%s(%h) `)
+	out, _ = b.cli(cli.ExitOK, "consume", "scores", "--until", "end", "-f", `%k=%s(%h) `)
 	if out != "ada=1() ada=1(from=test) cyd=3(from=test) " {
 		b.t.Errorf("%q", out)
 	}
-	b.cli(exitUsage, "topic", "delete", "scores")
-	b.cli(exitOK, "topic", "delete", "scores", "--yes")
+	b.cli(cli.ExitUsage, "topic", "delete", "scores")
+	b.cli(cli.ExitOK, "topic", "delete", "scores", "--yes")
 	b.eventually("the deleted topic is gone from every broker's view", func() bool {
 		cmd := b.command("topic", "describe", "scores")
 		_ = cmd.Run()
-		return cmd.ProcessState.ExitCode() == exitNotFound
+		return cmd.ProcessState.ExitCode() == cli.ExitNotFound
 	})
 }
 
@@ -515,27 +524,27 @@ func (b *blackBox) checkFormats() {
 		{[]string{"--from", "time:2100-01-01", "--until", "end"}, ""},
 		{[]string{"--from", "latest", "--until", "end"}, ""},
 	} {
-		out, _ := b.cli(exitOK, append([]string{"consume", "events"}, c.args...)...)
+		out, _ := b.cli(cli.ExitOK, append([]string{"consume", "events"}, c.args...)...)
 		if out != c.want {
 			b.t.Errorf("consume %q printed %q, want %q", c.args, out, c.want)
 		}
 	}
-	b.cli(exitNotFound, "consume", "events", "--partitions", "4", "--until", "end")
-	b.cli(exitNotFound, "produce", "events", "--partition", "4")
-	b.cli(exitRefused, "consume", "events", "--partitions", "0", "--from", "offset:1000000", "--until", "end")
+	b.cli(cli.ExitNotFound, "consume", "events", "--partitions", "4", "--until", "end")
+	b.cli(cli.ExitNotFound, "produce", "events", "--partition", "4")
+	b.cli(cli.ExitRefused, "consume", "events", "--partitions", "0", "--from", "offset:1000000", "--until", "end")
 }
 
 // checkFiles inspects the stopped brokers' files, then damages one and wants that to be found.
 func (b *blackBox) checkFiles() {
 	b.t.Helper()
-	for i := range devBrokers {
-		b.cli(exitOK, "log", "verify", b.dataDir(i))
+	for i := range brokercmd.DevBrokers {
+		b.cli(cli.ExitOK, "log", "verify", b.dataDir(i))
 	}
 	segments, err := filepath.Glob(filepath.Join(b.dataDir(0), "partitions", "events-*", "*.log"))
 	if err != nil || len(segments) == 0 {
 		b.t.Fatalf("segments: %v, %v", segments, err)
 	}
-	dump, _ := b.cli(exitOK, "log", "dump", filepath.Dir(segments[0]), "--records")
+	dump, _ := b.cli(cli.ExitOK, "log", "dump", filepath.Dir(segments[0]), "--records")
 	if !strings.Contains(dump, `key "key-`) {
 		b.t.Errorf("dump: %s", tail(dump, 20))
 	}
@@ -555,7 +564,7 @@ func (b *blackBox) checkFiles() {
 	if err := f.Close(); err != nil {
 		b.t.Fatal(err)
 	}
-	out, _ := b.cli(exitBadData, "log", "verify", b.dataDir(0))
+	out, _ := b.cli(cli.ExitBadData, "log", "verify", b.dataDir(0))
 	if !strings.Contains(out, filepath.Base(segments[0])) || !strings.Contains(out, "corruption") {
 		b.t.Errorf("verify of a damaged file said: %s", out)
 	}

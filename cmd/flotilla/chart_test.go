@@ -13,6 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/flotilla-log/flotilla/broker/secure"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/brokercmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 const (
@@ -33,7 +35,7 @@ func expectFlags(t *testing.T, flags *pflag.FlagSet, values map[string]string) {
 // TestChartCommands checks that the binary accepts each container's arguments, variables and files.
 func TestChartCommands(t *testing.T) {
 	certs := t.TempDir()
-	if got := runCLI(t, "", "certs", "broker", "0", "*.flotilla.internal", "--dir", certs); got.code != exitOK {
+	if got := runCLI(t, "", "certs", "broker", "0", "*.flotilla.internal", "--dir", certs); got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	certs = filepath.Join(certs, "broker-0")
@@ -86,25 +88,25 @@ func TestChartCommands(t *testing.T) {
 func configureBroker(t *testing.T, pod fakePod) *pflag.FlagSet {
 	for _, container := range pod.spec.at("initContainers").list() {
 		server := fakeAPIServer(t, filepath.Join(pod.dir, "kubernetes"))
-		if got := runCLI(t, "", append(pod.enter(t, container), "--api-server", server)...); got.code != exitOK {
+		if got := runCLI(t, "", append(pod.enter(t, container), "--api-server", server)...); got.code != cli.ExitOK {
 			t.Fatalf("init container: %+v", got)
 		}
 	}
-	cmd, args, err := (&app{}).rootCommand().Find(pod.enter(t, pod.spec.at("containers 0")))
+	cmd, args, err := rootCommand(new(cli.App)).Find(pod.enter(t, pod.spec.at("containers 0")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := newBrokerOptions()
+	o := brokercmd.NewBrokerOptions()
 	cmd.ResetFlags()
-	o.register(cmd.Flags())
+	o.Register(cmd.Flags())
 	if err := cmd.ParseFlags(args); err != nil {
 		t.Fatal(err)
 	}
-	if err := applySettings(cmd, environ()); err != nil {
+	if err := cli.ApplySettings(cmd, cli.Environ()); err != nil {
 		t.Fatal(err)
 	}
-	cfg, err := o.toConfig()
-	if err == nil && !o.insecure {
+	cfg, err := o.ToConfig()
+	if err == nil && !o.Insecure {
 		_, err = secure.Open(cfg.TLSDir, cfg.TLSMode)
 	}
 	if err != nil {

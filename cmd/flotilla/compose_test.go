@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // TestComposeFiles reads docker-compose.yml and the example of a fourth broker together, as Docker does, and checks
@@ -26,7 +27,7 @@ func TestComposeFiles(t *testing.T) {
 	certs := t.TempDir()
 	command := v.GetStringSlice("services/certs/command")
 	for range 2 { // each 'up' runs it again
-		if got := runCLI(t, "", append(command, "--dir", certs)...); got.code != exitOK {
+		if got := runCLI(t, "", append(command, "--dir", certs)...); got.code != cli.ExitOK {
 			t.Fatalf("%q: %+v", command, got)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
 )
 
 // fakeSource gives records of one partition in polls of given sizes, and is finished after the last.
@@ -21,7 +23,7 @@ type fakeSource struct {
 	fail     error
 }
 
-func (s *fakeSource) poll(context.Context) ([]*client.Record, error) {
+func (s *fakeSource) Poll(context.Context) ([]*client.Record, error) {
 	if s.fail != nil {
 		return nil, s.fail
 	}
@@ -35,16 +37,16 @@ func (s *fakeSource) poll(context.Context) ([]*client.Record, error) {
 	return records, nil
 }
 
-func (s *fakeSource) finished(context.Context) (bool, error) {
+func (s *fakeSource) Finished(context.Context) (bool, error) {
 	return len(s.polls) == 0 && s.fail == nil, nil
 }
 
-func (s *fakeSource) printed(_ context.Context, records []*client.Record) error {
+func (s *fakeSource) Printed(_ context.Context, records []*client.Record) error {
 	s.printeds += int64(len(records))
 	return nil
 }
 
-func (s *fakeSource) close() error { return nil }
+func (s *fakeSource) Close() error { return nil }
 
 func TestPump(t *testing.T) {
 	for _, c := range []struct {
@@ -61,12 +63,12 @@ func TestPump(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var out bytes.Buffer
-			w, err := (&app{stdout: &out, output: outputText}).newRecordWriter("%s ")
+			w, err := recordcmd.NewRecordWriter(&cli.App{Stdout: &out, Output: cli.OutputText}, "%s ")
 			if err != nil {
 				t.Fatal(err)
 			}
 			source := &fakeSource{polls: c.polls}
-			if err := pump(t.Context(), source, w, c.limit); err != nil {
+			if err := recordcmd.Pump(t.Context(), source, w, c.limit); err != nil {
 				t.Fatal(err)
 			}
 			if out.String() != c.want || source.printeds != int64(len(c.want)/2) {
@@ -78,15 +80,15 @@ func TestPump(t *testing.T) {
 
 func TestPumpFails(t *testing.T) {
 	broken := errors.New("broken")
-	w, err := (&app{stdout: failingWriter{broken}, output: outputJSON}).newRecordWriter("")
+	w, err := recordcmd.NewRecordWriter(&cli.App{Stdout: failingWriter{broken}, Output: cli.OutputJSON}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	source := &fakeSource{polls: []int{1}}
-	if err := pump(t.Context(), source, w, 0); !errors.Is(err, broken) || source.printeds != 0 {
+	if err := recordcmd.Pump(t.Context(), source, w, 0); !errors.Is(err, broken) || source.printeds != 0 {
 		t.Errorf("a broken output: %v, %d counted as printed", err, source.printeds)
 	}
-	if err := pump(t.Context(), &fakeSource{fail: broken}, w, 0); !errors.Is(err, broken) {
+	if err := recordcmd.Pump(t.Context(), &fakeSource{fail: broken}, w, 0); !errors.Is(err, broken) {
 		t.Errorf("a broken source: %v", err)
 	}
 }
@@ -94,35 +96,6 @@ func TestPumpFails(t *testing.T) {
 type failingWriter struct{ err error }
 
 func (f failingWriter) Write([]byte) (int, error) { return 0, f.err }
-
-func TestBeforeEnds(t *testing.T) {
-	tp := client.TopicPartition{Topic: "t", Partition: 1}
-	records := func() []*client.Record {
-		return []*client.Record{{Topic: "t", Partition: 1, Offset: 4}, {Topic: "t", Partition: 1, Offset: 5},
-			{Topic: "t", Partition: 2, Offset: 0}}
-	}
-	if got := beforeEnds(records(), nil); len(got) != 3 {
-		t.Errorf("no end in view: %d", len(got))
-	}
-	if got := beforeEnds(records(), map[client.TopicPartition]int64{tp: 5}); len(got) != 1 || got[0].Offset != 4 {
-		t.Errorf("one end in view: %d", len(got))
-	}
-}
-
-// TestGroupRemaining: a partition is done when this member or the group, as far as committed, has read it to the end.
-func TestGroupRemaining(t *testing.T) {
-	tp := func(p int32) client.TopicPartition { return client.TopicPartition{Topic: "t", Partition: p} }
-	s := &groupSource{
-		ends:      map[client.TopicPartition]int64{tp(0): 0, tp(1): 10, tp(2): 10, tp(3): 10},
-		positions: map[client.TopicPartition]int64{tp(1): 10, tp(2): 9},
-	}
-	if got := s.remaining(nil); got != 2 {
-		t.Errorf("by this member alone %d remain, want 2", got)
-	}
-	if got := s.remaining(map[client.TopicPartition]client.Commit{tp(2): {Offset: 10}, tp(3): {Offset: 3}}); got != 1 {
-		t.Errorf("with commits %d remain, want 1", got)
-	}
-}
 
 // TestGroupBeginsInEmptyTopic: a group that began at the end of an empty topic gets what comes before its next run.
 func TestGroupBeginsInEmptyTopic(t *testing.T) {
@@ -133,12 +106,12 @@ func TestGroupBeginsInEmptyTopic(t *testing.T) {
 	consume := func(want string) {
 		t.Helper()
 		got := in.cli("", "consume", "orders", "--group", "billing", "--from", "latest", "--until", "end")
-		if got.code != exitOK || got.stdout != want {
+		if got.code != cli.ExitOK || got.stdout != want {
 			t.Errorf("%+v, want %q", got, want)
 		}
 	}
 	consume("")
-	in.produce(exitOK, produceSummary{Topic: "orders", Records: 1}, "one")
+	in.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "orders", Records: 1}, "one")
 	consume("one\n")
 }
 
@@ -149,7 +122,7 @@ func TestIdleGroupCommitsItsBeginning(t *testing.T) {
 	defer d.stop(t)
 	in := &inputTest{t, d.grpc}
 	in.topic("orders")
-	in.produce(exitOK, produceSummary{Topic: "orders", Records: 1}, "old")
+	in.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "orders", Records: 1}, "old")
 	ctx, interrupt := context.WithTimeout(t.Context(), time.Minute)
 	defer interrupt()
 	code := make(chan int, 1)
@@ -165,7 +138,7 @@ func TestIdleGroupCommitsItsBeginning(t *testing.T) {
 		}
 	}
 	interrupt()
-	if c := <-code; c != exitOK {
+	if c := <-code; c != cli.ExitOK {
 		t.Errorf("exit code %d", c)
 	}
 }
@@ -176,19 +149,19 @@ func TestGroupStopsAtTheEnd(t *testing.T) {
 	defer d.stop(t)
 	in := &inputTest{t, d.grpc}
 	in.topic("orders")
-	in.produce(exitOK, produceSummary{Topic: "orders", Records: 1}, "early")
+	in.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "orders", Records: 1}, "early")
 	var out bytes.Buffer
-	a := &app{brokers: strings.Split(d.grpc, ","), stdout: &out, output: outputText}
-	w, err := a.newRecordWriter("")
+	a := &cli.App{Brokers: strings.Split(d.grpc, ","), Stdout: &out, Output: cli.OutputText}
+	w, err := recordcmd.NewRecordWriter(a, "")
 	mustSucceed(t, err)
-	mustSucceed(t, a.withClient(func(c *client.Client) error {
-		source, err := openSource(t.Context(), c, "orders", 1,
-			consumeOptions{group: "billing", untilEnd: true, commitInterval: time.Hour})
+	mustSucceed(t, a.WithClient(func(c *client.Client) error {
+		source, err := recordcmd.OpenSource(t.Context(), c, "orders", 1,
+			recordcmd.ConsumeOptions{Group: "billing", UntilEnd: true, CommitInterval: time.Hour})
 		if err != nil {
 			return err
 		}
-		in.produce(exitOK, produceSummary{Topic: "orders", Records: 1}, "late")
-		return errors.Join(pump(t.Context(), source, w, 0), source.close())
+		in.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "orders", Records: 1}, "late")
+		return errors.Join(recordcmd.Pump(t.Context(), source, w, 0), source.Close())
 	}))
 	next := in.cli("", "consume", "orders", "--group", "billing", "--until", "end")
 	if out.String() != "early\n" || next.stdout != "late\n" {
@@ -205,7 +178,7 @@ func TestMembersReachEndsWithoutRecords(t *testing.T) {
 	for _, args := range []string{"topic create orders --partitions 2", "produce orders --partition 0",
 		"produce orders --partition 1", "topic delete-records orders --partition 0 --before 1 --yes",
 		"topic delete-records orders --partition 1 --before 1 --yes"} {
-		if got := in.cli("old", strings.Fields(args)...); got.code != exitOK {
+		if got := in.cli("old", strings.Fields(args)...); got.code != cli.ExitOK {
 			t.Fatalf("%s: %+v", args, got)
 		}
 	}
@@ -214,28 +187,28 @@ func TestMembersReachEndsWithoutRecords(t *testing.T) {
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	var members [2]*groupSource
+	var members [2]*recordcmd.GroupSource
 	for i := range members {
-		source, err := openSource(ctx, c, "orders", 2,
-			consumeOptions{group: "billing", untilEnd: true, commitInterval: time.Millisecond})
+		source, err := recordcmd.OpenSource(ctx, c, "orders", 2,
+			recordcmd.ConsumeOptions{Group: "billing", UntilEnd: true, CommitInterval: time.Millisecond})
 		mustSucceed(t, err)
-		defer func() { mustSucceed(t, source.close()) }()
-		members[i] = source.(*groupSource)
+		defer func() { mustSucceed(t, source.Close()) }()
+		members[i] = source.(*recordcmd.GroupSource)
 	}
-	each := func(done func(*groupSource) bool) {
+	each := func(done func(*recordcmd.GroupSource) bool) {
 		t.Helper()
 		for all := false; !all; {
 			all = true
 			for _, s := range members {
-				records, err := s.poll(ctx)
-				mustSucceed(t, errors.Join(err, s.printed(ctx, records)))
+				records, err := s.Poll(ctx)
+				mustSucceed(t, errors.Join(err, s.Printed(ctx, records)))
 				all = done(s) && all
 			}
 		}
 	}
-	each(func(s *groupSource) bool { return len(s.member.Assigned()) == 1 })
-	each(func(s *groupSource) bool {
-		done, err := s.finished(ctx)
+	each(func(s *recordcmd.GroupSource) bool { return len(s.Member.Assigned()) == 1 })
+	each(func(s *recordcmd.GroupSource) bool {
+		done, err := s.Finished(ctx)
 		mustSucceed(t, err)
 		return done
 	})

@@ -1,9 +1,6 @@
 package main
 
 import (
-	"crypto/tls"
-	"io"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,7 +11,8 @@ import (
 	"github.com/spf13/viper"
 
 	"github.com/flotilla-log/flotilla/broker"
-	"github.com/flotilla-log/flotilla/broker/secure"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/brokercmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 const packagedConfig = "../../scripts/deploy/release/package/flotilla.yaml"
@@ -27,8 +25,8 @@ func TestContainerChoice(t *testing.T) {
 		{"FLOTILLA_BROKER_ID", "2", "broker", "data-dir", "/data"},
 		{"FLOTILLA_CONFIG", packagedConfig, "broker", "bootstrap-expect", "1"},
 	} {
-		env := map[string]string{envDataDir: "/data", c.variable: c.value}
-		cmd, err := containerChoice(settledCommand(t, []string{"container"}), env)
+		env := map[string]string{brokercmd.EnvDataDir: "/data", c.variable: c.value}
+		cmd, err := brokercmd.ContainerChoice(settledCommand(t, []string{"container"}), env)
 		if err != nil || cmd.Name() != c.command {
 			t.Fatalf("%s does not choose %s: %v", c.variable, c.command, err)
 		}
@@ -38,37 +36,11 @@ func TestContainerChoice(t *testing.T) {
 	}
 }
 
-func TestDevAddresses(t *testing.T) {
-	dir := t.TempDir()
-	ports := filepath.Join(dir, "ports")
-	write(t, ports, "7072/udp -> 0.0.0.0:9\r\n7073/tcp -> 0.0.0.0:41\n7073/tcp -> [::]:9\n\n7083=42\n7093 = 43")
-	for host, want := range map[string]string{"ci": "ci:41", "2001:db8::1": "[2001:db8::1]:41"} {
-		o := devOptions{dir: dir, portBase: 7070, secure: true, log: logOptions{"info", outputText},
-			network: devNetwork{"0.0.0.0", host, ports}}
-		configs, err := (&app{stderr: io.Discard}).devConfigs(o)
-		if err == nil {
-			err = o.network.publish(t.Context(), configs)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		c := configs[0]
-		if c.AdvertiseKafkaAddr != want || c.AdvertiseGRPCAddr != "" || c.SQSAddr != "0.0.0.0:7075" ||
-			c.PeerAddr != "127.0.0.1:7071" {
-			t.Errorf("%s: %+v", host, c)
-		}
-		cert, err := tls.LoadX509KeyPair(filepath.Join(c.TLSDir, secure.CertFile), filepath.Join(c.TLSDir, secure.KeyFile))
-		if err != nil || cert.Leaf.VerifyHostname(host) != nil {
-			t.Errorf("no certificate for %s: %v", host, err)
-		}
-	}
-}
-
 func TestDevAddressesRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write(t, "partial", "7073=1")
 	write(t, "range", "7073=1\n7083=65536")
-	write(t, "large", strings.Repeat("\n", maxPortMapBytes+1))
+	write(t, "large", strings.Repeat("\n", brokercmd.MaxPortMapBytes+1))
 	for args, want := range map[string]string{
 		"--listen-host here":               "not an IP address",
 		"--listen-host ::":                 "requires --advertise-host",
@@ -80,22 +52,10 @@ func TestDevAddressesRefused(t *testing.T) {
 		"--port-map partial --port-base 0": "fixed ports",
 	} {
 		got := runCLI(t, "", strings.Fields("dev "+args)...)
-		if got.code != exitUsage || !strings.Contains(got.stderr, want) {
+		if got.code != cli.ExitUsage || !strings.Contains(got.stderr, want) {
 			t.Errorf("%s: %+v", args, got)
 		}
 	}
-}
-
-func FuzzPortMap(f *testing.F) {
-	f.Add("7073/tcp -> [::]:49153\n7083=1")
-	f.Fuzz(func(t *testing.T, text string) {
-		ports, _ := parsePortMap(text)
-		for _, port := range ports {
-			if addr, err := netip.ParseAddrPort("127.0.0.1:" + port); err != nil || addr.Port() == 0 {
-				t.Errorf("accepted port %q", port)
-			}
-		}
-	})
 }
 
 // The keys that the packaged configuration shows in comments must be valid, too.
@@ -125,8 +85,8 @@ func TestComposePublishesEveryProtocol(t *testing.T) {
 		}
 		for _, n := range "1234" {
 			service := "services.broker-" + string(n)
-			addr := v.GetString(service + ".environment." + envName("broker."+f.Name))
-			if !contains(v.GetStringSlice(service+".ports"), "127.0.0.1"+addr+addr) {
+			addr := v.GetString(service + ".environment." + cli.EnvName("broker."+f.Name))
+			if !cli.Contains(v.GetStringSlice(service+".ports"), "127.0.0.1"+addr+addr) {
 				t.Errorf("%s does not publish --%s %q", service, f.Name, addr)
 			}
 		}

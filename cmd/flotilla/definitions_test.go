@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 func TestDefinitionsAndRouting(t *testing.T) {
@@ -15,7 +16,7 @@ func TestDefinitionsAndRouting(t *testing.T) {
 		command, want string
 		code          int
 	}{
-		{"definitions import - --vhost / --dry-run --check", "x-random", exitBadData},
+		{"definitions import - --vhost / --dry-run --check", "x-random", cli.ExitBadData},
 		{"routing queues", "no queues", 0},
 		{"definitions import - --vhost /", "x-random", 0},
 		{"routing queues", "(volatile)", 0},

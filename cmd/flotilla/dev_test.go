@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // devRun is 'flotilla dev' within the test.
@@ -55,7 +56,7 @@ func startDev(t *testing.T, dir string, args ...string) *devRun {
 func (d *devRun) stop(t *testing.T) {
 	t.Helper()
 	d.end()
-	if code := <-d.code; code != exitOK {
+	if code := <-d.code; code != cli.ExitOK {
 		t.Errorf("dev ended with exit code %d; its log ends with:\n%s", code, tail(d.stder.String(), 20))
 	}
 }
@@ -65,7 +66,7 @@ func TestDevKeepsItsData(t *testing.T) {
 	dir := t.TempDir()
 	d := startDev(t, dir)
 	for _, args := range [][]string{{"topic", "create", "orders", "--partitions", "2"}, {"produce", "orders"}} {
-		if got := runCLI(t, "one\ntwo\nthree", append(args, "--brokers", d.grpc)...); got.code != exitOK {
+		if got := runCLI(t, "one\ntwo\nthree", append(args, "--brokers", d.grpc)...); got.code != cli.ExitOK {
 			t.Fatalf("%v: %+v", args, got)
 		}
 	}
@@ -73,7 +74,7 @@ func TestDevKeepsItsData(t *testing.T) {
 
 	d = startDev(t, dir)
 	got := runCLI(t, "", "consume", "orders", "--until", "end", "--brokers", d.grpc)
-	if lines := strings.Fields(got.stdout); got.code != exitOK || len(lines) != 3 {
+	if lines := strings.Fields(got.stdout); got.code != cli.ExitOK || len(lines) != 3 {
 		t.Errorf("after a restart: %+v", got)
 	}
 	got = runCLI(t, "", "cluster", "status", "--brokers", d.grpc)
@@ -84,7 +85,7 @@ func TestDevKeepsItsData(t *testing.T) {
 	}
 	commitOne(t, d, "orders")
 	got = runCLI(t, "", "bench", "consume", "orders", "--protocol", "kafka", "--output", "json", "--brokers", d.grpc)
-	if got.code != exitOK || !strings.Contains(got.stdout, `"records":4`) {
+	if got.code != cli.ExitOK || !strings.Contains(got.stdout, `"records":4`) {
 		t.Errorf("measuring a topic that ends with a transaction's marker: %+v", got)
 	}
 	d.stop(t)
@@ -127,14 +128,14 @@ func TestReadyIsNotPrintedWhenStoppedBefore(t *testing.T) {
 // TestConsumeSeesAddedPartitions: a reader without a group does not have to be started again when its topic grows.
 func TestConsumeSeesAddedPartitions(t *testing.T) {
 	d := startDev(t, t.TempDir())
-	cli := func(stdin string, args ...string) {
+	runOK := func(stdin string, args ...string) {
 		t.Helper()
-		if got := runCLI(t, stdin, append(args, "--brokers", d.grpc)...); got.code != exitOK {
+		if got := runCLI(t, stdin, append(args, "--brokers", d.grpc)...); got.code != cli.ExitOK {
 			t.Fatalf("%v: %+v", args, got)
 		}
 	}
-	cli("", "topic", "create", "orders", "--partitions", "1")
-	cli("one", "produce", "orders")
+	runOK("", "topic", "create", "orders", "--partitions", "1")
+	runOK("one", "produce", "orders")
 	out, code := &syncBuffer{}, make(chan int, 1)
 	go func() {
 		code <- run(t.Context(), []string{"consume", "orders", "--count", "2", "--brokers", d.grpc}, strings.NewReader(""),
@@ -147,9 +148,9 @@ func TestConsumeSeesAddedPartitions(t *testing.T) {
 			t.Fatalf("read %q", out.String())
 		}
 	}
-	cli("", "topic", "alter", "orders", "--partitions", "2")
-	cli("two", "produce", "orders", "--partition", "1")
-	if c := <-code; c != exitOK || out.String() != "one\ntwo\n" {
+	runOK("", "topic", "alter", "orders", "--partitions", "2")
+	runOK("two", "produce", "orders", "--partition", "1")
+	if c := <-code; c != cli.ExitOK || out.String() != "one\ntwo\n" {
 		t.Errorf("exit code %d, read %q", c, out.String())
 	}
 	d.stop(t)

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // What 'flotilla dev --secure' writes is all that clients of either protocol need. Without it they get nothing, from
@@ -29,11 +30,11 @@ func TestSecureDev(t *testing.T) {
 	settings := filepath.Join(clients, "flotilla.yaml")
 	for _, args := range [][]string{{"topic", "create", "orders", "--partitions", "2"}, {"produce", "orders"}, {"health"},
 		{"cluster", "status", "--check"}} {
-		if got := runCLI(t, "one\ntwo\nthree", append(args, "--config", settings)...); got.code != exitOK {
+		if got := runCLI(t, "one\ntwo\nthree", append(args, "--config", settings)...); got.code != cli.ExitOK {
 			t.Fatalf("%v: %+v", args, got)
 		}
 	}
-	if got := runCLI(t, "", "topic", "list", "--brokers", d.grpc, "--timeout", "2s"); got.code != exitUnavailable {
+	if got := runCLI(t, "", "topic", "list", "--brokers", d.grpc, "--timeout", "2s"); got.code != cli.ExitUnavailable {
 		t.Errorf("without a certificate: %+v", got)
 	}
 
@@ -72,7 +73,7 @@ func TestSecureDev(t *testing.T) {
 // users creates a user with a password, who may do nothing until an entry allows it.
 func users(ctx context.Context, t *testing.T, d *devRun, settings string, cfg *tls.Config) {
 	t.Helper()
-	cli := func(want int, stdin, args string) {
+	expect := func(want int, stdin, args string) {
 		t.Helper()
 		if got := runCLI(t, stdin, strings.Fields(args)...); got.code != want {
 			t.Errorf("%s: %+v", args, got)
@@ -96,18 +97,18 @@ func users(ctx context.Context, t *testing.T, d *devRun, settings string, cfg *t
 			filepath.Join(secrets, password)
 	}
 	admin := " --config " + settings
-	cli(exitOK, "correct horse\n", "user set alice"+admin)
-	cli(exitUsage, "\n", "user set alice"+admin)
-	cli(exitRefused, "", "topic create mine"+as("right"))
-	cli(exitRefused, "", "topic list"+as("wrong"))
-	cli(exitRefused, "", "topic list --brokers "+d.grpc+" --tls-dir "+ca)
-	if got := runCLI(t, "", strings.Fields("topic list -o json"+as("right"))...); got.code != exitOK ||
+	expect(cli.ExitOK, "correct horse\n", "user set alice"+admin)
+	expect(cli.ExitUsage, "\n", "user set alice"+admin)
+	expect(cli.ExitRefused, "", "topic create mine"+as("right"))
+	expect(cli.ExitRefused, "", "topic list"+as("wrong"))
+	expect(cli.ExitRefused, "", "topic list --brokers "+d.grpc+" --tls-dir "+ca)
+	if got := runCLI(t, "", strings.Fields("topic list -o json"+as("right"))...); got.code != cli.ExitOK ||
 		strings.Contains(got.stdout, "orders") {
 		t.Errorf("who may see nothing sees %+v", got)
 	}
-	cli(exitOK, "", "acl add --principal User:alice --operation read --topic ord --prefixed --group billing"+admin)
-	cli(exitOK, "", "consume orders --group billing --count 3"+as("right"))
-	cli(exitRefused, "four", "produce orders"+as("right"))
+	expect(cli.ExitOK, "", "acl add --principal User:alice --operation read --topic ord --prefixed --group billing"+admin)
+	expect(cli.ExitOK, "", "consume orders --group billing --count 3"+as("right"))
+	expect(cli.ExitRefused, "four", "produce orders"+as("right"))
 
 	trusting := &tls.Config{RootCAs: cfg.RootCAs}
 	for _, m := range []sasl.Mechanism{
@@ -132,15 +133,15 @@ func users(ctx context.Context, t *testing.T, d *devRun, settings string, cfg *t
 	if got := runCLI(t, "", strings.Fields("acl list"+admin)...); strings.Count(got.stdout, "User:alice") != 2 {
 		t.Errorf("acl list: %+v", got)
 	}
-	cli(exitUsage, "", "acl remove"+admin)
-	cli(exitOK, "", "acl add --principal User:alice --operation all --topic secrets --deny"+admin)
-	cli(exitOK, "", "acl remove --principal User:alice"+admin)
+	expect(cli.ExitUsage, "", "acl remove"+admin)
+	expect(cli.ExitOK, "", "acl add --principal User:alice --operation all --topic secrets --deny"+admin)
+	expect(cli.ExitOK, "", "acl remove --principal User:alice"+admin)
 	if got := runCLI(t, "", strings.Fields("acl list"+admin)...); strings.Count(got.stdout, "User:alice") != 1 ||
 		!strings.Contains(got.stdout, "secrets") {
 		t.Errorf("only the denial is to stay: %+v", got)
 	}
-	cli(exitNotFound, "", "consume orders --group billing --count 3"+as("right")) // as if there were no such topic
-	cli(exitOK, "", "user delete alice"+admin)
-	cli(exitNotFound, "", "user delete alice"+admin)
-	cli(exitRefused, "", "topic list"+as("right"))
+	expect(cli.ExitNotFound, "", "consume orders --group billing --count 3"+as("right")) // as if there were no such topic
+	expect(cli.ExitOK, "", "user delete alice"+admin)
+	expect(cli.ExitNotFound, "", "user delete alice"+admin)
+	expect(cli.ExitRefused, "", "topic list"+as("right"))
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"strings"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 func testByKey(t *inputTest) {
@@ -14,23 +16,23 @@ func testByKey(t *inputTest) {
 		code           int
 		stdout, stderr string
 	}{
-		{"", "get by-key a", exitNotFound, "", "no record"},
-		{"", "get by-key a --history", exitNotFound, "", "no record"},
-		{"", "get no-index a", exitUsage, "", "key.index=true"},
-		{"", "get by-key a -p 1", exitNotFound, "", "partition"},
-		{"", "get by-key a -n 1", exitUsage, "", "--history"},
-		{"x\ny\n", produce + " none --append-id 1", exitOK, stored, ""},
-		{"x\ny\n", produce + " none --append-id 1", exitOK, stored, ""},
-		{"z\n", produce + " 0", exitRefused, "", "last offset is 1"},
-		{"z\n", produce + "=", exitUsage, "", "or none"},
-		{"", produce + " 1", exitBadData, "", "no records"},
-		{strings.Repeat("z\n", 500), produce + " 1", exitBadData, "", "max.message.bytes"},
-		{"a:1\nb:2\n", "produce by-key --key-separator : --if-last-offset 1", exitBadData, "", "line 2"},
-		{"z\n", "produce by-key --if-last-offset 1", exitUsage, "", "needs --key"},
-		{"", "get by-key YQ== --key-base64 -o raw", exitOK, "y", ""},
-		{"", "get by-key a --history --format %o=%s,", exitOK, "0=x,1=y,", ""},
-		{"", "get by-key a --history -n 1", exitOK, "x\n", ""},
-		{"", "get by-key a --history --from-offset 1", exitOK, "y\n", ""},
+		{"", "get by-key a", cli.ExitNotFound, "", "no record"},
+		{"", "get by-key a --history", cli.ExitNotFound, "", "no record"},
+		{"", "get no-index a", cli.ExitUsage, "", "key.index=true"},
+		{"", "get by-key a -p 1", cli.ExitNotFound, "", "partition"},
+		{"", "get by-key a -n 1", cli.ExitUsage, "", "--history"},
+		{"x\ny\n", produce + " none --append-id 1", cli.ExitOK, stored, ""},
+		{"x\ny\n", produce + " none --append-id 1", cli.ExitOK, stored, ""},
+		{"z\n", produce + " 0", cli.ExitRefused, "", "last offset is 1"},
+		{"z\n", produce + "=", cli.ExitUsage, "", "or none"},
+		{"", produce + " 1", cli.ExitBadData, "", "no records"},
+		{strings.Repeat("z\n", 500), produce + " 1", cli.ExitBadData, "", "max.message.bytes"},
+		{"a:1\nb:2\n", "produce by-key --key-separator : --if-last-offset 1", cli.ExitBadData, "", "line 2"},
+		{"z\n", "produce by-key --if-last-offset 1", cli.ExitUsage, "", "needs --key"},
+		{"", "get by-key YQ== --key-base64 -o raw", cli.ExitOK, "y", ""},
+		{"", "get by-key a --history --format %o=%s,", cli.ExitOK, "0=x,1=y,", ""},
+		{"", "get by-key a --history -n 1", cli.ExitOK, "x\n", ""},
+		{"", "get by-key a --history --from-offset 1", cli.ExitOK, "y\n", ""},
 	} {
 		got := t.cli(step.stdin, strings.Fields(step.args)...)
 		if got.code != step.code || got.stdout != step.stdout || !strings.Contains(got.stderr, step.stderr) {

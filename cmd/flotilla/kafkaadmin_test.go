@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // An administrator manages users and permissions by Kafka's protocol alone, and both have their effect.
@@ -77,7 +78,7 @@ func TestKafkaAdministration(t *testing.T) {
 
 	// kafka-check logs in as Kafka's own tools do.
 	got := runCLI(t, "", "kafka-check", d.kafka, "--command-config", filepath.Join(dir, "clients", "java.properties"))
-	if got.code != exitOK || !strings.Contains(got.stdout, "(ACLs): 1") ||
+	if got.code != cli.ExitOK || !strings.Contains(got.stdout, "(ACLs): 1") ||
 		!strings.Contains(got.stdout, "topics: 1 with") || strings.Contains(got.stdout, "not read") {
 		t.Errorf("kafka-check: %+v", got)
 	}

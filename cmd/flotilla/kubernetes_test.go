@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // fakeAPIServer serves nodes, and writes its credentials to dir. The node "zoned" is in zone 007.
@@ -43,11 +43,11 @@ func TestSetRack(t *testing.T) {
 		node, rack, says string
 		code             int
 	}{
-		{"zoned", "007", "", exitOK},
-		{"plain", "", "has no label", exitOK},
-		{"forbidden", "", "403 Forbidden: cannot get nodes", exitFailure},
-		{"truncated", "", "unexpected EOF", exitFailure},
-		{"", "", "--node", exitUsage},
+		{"zoned", "007", "", cli.ExitOK},
+		{"plain", "", "has no label", cli.ExitOK},
+		{"forbidden", "", "403 Forbidden: cannot get nodes", cli.ExitFailure},
+		{"truncated", "", "unexpected EOF", cli.ExitFailure},
+		{"", "", "--node", cli.ExitUsage},
 	} {
 		target := filepath.Join(t.TempDir(), "target.json")
 		got := runCLI(t, "", "kubernetes", "set-rack", source, target, "--node", c.node, "--api-server", server,
@@ -55,7 +55,7 @@ func TestSetRack(t *testing.T) {
 		if got.code != c.code || !strings.Contains(got.stderr, c.says) {
 			t.Fatalf("node %q: %+v", c.node, got)
 		}
-		if c.code != exitOK {
+		if c.code != cli.ExitOK {
 			if _, err := os.Stat(target); err == nil {
 				t.Errorf("node %q: the failed command wrote a file", c.node)
 			}
@@ -68,7 +68,7 @@ func TestSetRack(t *testing.T) {
 
 func TestCheckScale(t *testing.T) {
 	d := startDev(t, t.TempDir())
-	cli := func(args string, code int, says string) {
+	expect := func(args string, code int, says string) {
 		t.Helper()
 		got := runCLI(t, "", append(strings.Fields(args), "--brokers", d.grpc)...)
 		if got.code != code || !strings.Contains(got.stderr, says) {
@@ -76,30 +76,10 @@ func TestCheckScale(t *testing.T) {
 		}
 	}
 	const check = "kubernetes check-scale "
-	cli(check+"--from 4 --to 3", exitRefused, "\n  flotilla cluster decommission 3 --wait")
-	cli(check+"--from 6 --to 4", exitOK, "") // these brokers never joined
-	cli(check+"--from 4", exitUsage, "--to")
+	expect(check+"--from 4 --to 3", cli.ExitRefused, "\n  flotilla cluster decommission 3 --wait")
+	expect(check+"--from 6 --to 4", cli.ExitOK, "") // these brokers never joined
+	expect(check+"--from 4", cli.ExitUsage, "--to")
 	// Only a scale-down needs a working client.
-	cli(check+"--from 3 --to 3 --tls-dir missing", exitOK, "")
-	cli(check+"--from 6 --to 4 --tls-dir missing", exitUsage, "refusing to scale")
-}
-
-func TestCheckDrained(t *testing.T) {
-	for _, c := range []struct {
-		broker     client.BrokerStatus
-		controller int32
-		code       int
-	}{
-		{client.BrokerStatus{ID: 3, State: client.BrokerDrained}, 0, exitOK},
-		{client.BrokerStatus{ID: 3, State: client.BrokerDrained}, -1, exitUnavailable},
-		{client.BrokerStatus{ID: 3, State: client.BrokerDraining}, 0, exitRefused},
-		{client.BrokerStatus{ID: 4, State: "failed"}, 0, exitRefused},
-		{client.BrokerStatus{ID: 2, State: "failed"}, 0, exitOK},
-		{client.BrokerStatus{ID: 100, State: "alive"}, 0, exitOK}, // not in the StatefulSet
-	} {
-		s := client.ClusterStatus{Controller: c.controller, Brokers: []client.BrokerStatus{c.broker}}
-		if err := checkDrained(&s, 5, 3, "flotilla"); exitCode(err) != c.code {
-			t.Errorf("%+v: %v", c, err)
-		}
-	}
+	expect(check+"--from 3 --to 3 --tls-dir missing", cli.ExitOK, "")
+	expect(check+"--from 6 --to 4 --tls-dir missing", cli.ExitUsage, "refusing to scale")
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/logcmd"
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
 	"github.com/flotilla-log/flotilla/raftlog"
 	"github.com/flotilla-log/flotilla/raftlog/journal"
@@ -26,10 +28,10 @@ func mustSucceed(t *testing.T, errs ...error) {
 func crashedBroker(t *testing.T) (dataDir, logDir string) {
 	t.Helper()
 	dataDir = filepath.Join(t.TempDir(), "broker-1")
-	logDir = filepath.Join(dataDir, partitionsDir, "orders-0.17")
+	logDir = filepath.Join(dataDir, logcmd.PartitionsDir, "orders-0.17")
 	j, err := journal.Open(journal.Options{FS: vfs.OS(), Root: filepath.Dir(logDir),
-		Path: filepath.Join(dataDir, brokerJournal), Bytes: 1 << 20})
-	mustSucceed(t, err, os.WriteFile(filepath.Join(dataDir, brokerIdentity), nil, 0o600))
+		Path: filepath.Join(dataDir, logcmd.BrokerJournal), Bytes: 1 << 20})
+	mustSucceed(t, err, os.WriteFile(filepath.Join(dataDir, logcmd.BrokerIdentity), nil, 0o600))
 	l, err := raftlog.Open(raftlog.Options{FS: j, Dir: logDir})
 	mustSucceed(t, err)
 	for i := range uint64(2) {
@@ -58,7 +60,7 @@ func TestDumpOfADamagedBatch(t *testing.T) {
 	mustSucceed(t, err)
 	batch := recordtest.Corrupt(recordtest.Batch(1, 10, recordtest.At(0, 1)))
 	mustSucceed(t, l.StoreLog(&raft.Log{Index: 1, Term: 1, Data: batch}), l.Close())
-	if got := runCLI(t, "", "log", "dump", dir, "--records"); got.code != exitBadData {
+	if got := runCLI(t, "", "log", "dump", dir, "--records"); got.code != cli.ExitBadData {
 		t.Errorf("%+v", got)
 	}
 }
@@ -69,9 +71,9 @@ func TestLogOnlyInJournal(t *testing.T) {
 	linked := t.TempDir()
 	mustSucceed(t, os.Symlink(dataDir, filepath.Join(linked, "broker-1")))
 	for _, dir := range []string{linked, filepath.Dir(dataDir), dataDir, filepath.Dir(logDir), logDir} {
-		wantLogs(t, dir, exitOK, "")
+		wantLogs(t, dir, cli.ExitOK, "")
 	}
-	if hasFile(logDir, ".") || hasFile(dataDir, brokerLock) {
+	if logcmd.HasFile(logDir, ".") || logcmd.HasFile(dataDir, logcmd.BrokerLock) {
 		t.Error("the commands have made files")
 	}
 }
@@ -80,38 +82,38 @@ func TestLogTornInItsFile(t *testing.T) {
 	_, logDir := crashedBroker(t)
 	link := filepath.Join(t.TempDir(), "link")
 	mustSucceed(t, os.Truncate(filepath.Join(logDir, "00000000000000000001.log"), 80), os.Symlink(logDir, link))
-	wantLogs(t, logDir, exitOK, "")
-	wantLogs(t, link, exitOK, "")
+	wantLogs(t, logDir, cli.ExitOK, "")
+	wantLogs(t, link, cli.ExitOK, "")
 }
 
 func TestLogWithBadJournal(t *testing.T) {
 	dataDir, logDir := crashedBroker(t)
-	path := filepath.Join(dataDir, brokerJournal)
+	path := filepath.Join(dataDir, logcmd.BrokerJournal)
 	mustSucceed(t, os.Truncate(path, 0))
-	wantLogs(t, dataDir, exitBadData, "journal.log: the journal is corrupt")
-	wantLogs(t, logDir, exitBadData, "empty the whole data directory")
+	wantLogs(t, dataDir, cli.ExitBadData, "journal.log: the journal is corrupt")
+	wantLogs(t, logDir, cli.ExitBadData, "empty the whole data directory")
 	mustSucceed(t, os.Remove(path))
-	wantLogs(t, dataDir, exitBadData, "journal.log is missing")
+	wantLogs(t, dataDir, cli.ExitBadData, "journal.log is missing")
 	mustSucceed(t, os.RemoveAll(logDir))
-	if got := runCLI(t, "", "log", "verify", dataDir); got.code != exitNotFound {
+	if got := runCLI(t, "", "log", "verify", dataDir); got.code != cli.ExitNotFound {
 		t.Errorf("neither a journal nor replicas: %+v", got)
 	}
 }
 
 func TestLogCopiedAlone(t *testing.T) {
 	_, logDir := crashedBroker(t)
-	dir := filepath.Join(t.TempDir(), partitionsDir, "copy")
+	dir := filepath.Join(t.TempDir(), logcmd.PartitionsDir, "copy")
 	mustSucceed(t, os.CopyFS(dir, os.DirFS(logDir)))
-	wantLogs(t, dir, exitOK, "")
+	wantLogs(t, dir, cli.ExitOK, "")
 }
 
 func TestLogOfRunningBroker(t *testing.T) {
 	dataDir, logDir := crashedBroker(t)
-	lock, err := vfs.OS().Lock(filepath.Join(dataDir, brokerLock))
+	lock, err := vfs.OS().Lock(filepath.Join(dataDir, logcmd.BrokerLock))
 	mustSucceed(t, err)
 	defer lock.Close()
 	for _, dir := range []string{filepath.Dir(dataDir), dataDir, logDir} {
-		if got := runCLI(t, "", "log", "verify", dir); got.code != exitRefused || got.stdout != "" {
+		if got := runCLI(t, "", "log", "verify", dir); got.code != cli.ExitRefused || got.stdout != "" {
 			t.Errorf("%s: %+v", dir, got)
 		}
 	}
@@ -122,5 +124,5 @@ func TestPartitionsOnAnotherDisk(t *testing.T) {
 	dataDir, logDir := crashedBroker(t)
 	disk := filepath.Join(t.TempDir(), "disk")
 	mustSucceed(t, os.Rename(filepath.Dir(logDir), disk), os.Symlink(disk, filepath.Dir(logDir)))
-	wantLogs(t, dataDir, exitOK, "")
+	wantLogs(t, dataDir, cli.ExitOK, "")
 }

@@ -1,8 +1,8 @@
 // Command flotilla is all of Flotilla in one binary: the broker, a cluster for development, and the command line to
 // both.
 //
-// main only calls run. Every subcommand has a file of its own; what several of them share is in app.go (streams and
-// options), config.go (file and environment), exit.go (exit codes) and output.go (text and JSON).
+// main only calls run, and root.go lists the commands. Each subject has a package below internal, and internal/cli has
+// what they share. The tests here run whole commands.
 package main
 
 import (

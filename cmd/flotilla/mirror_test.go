@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // The source requires TLS and SCRAM, and grants the mirror only the permissions that the manual lists.
@@ -23,7 +25,7 @@ func TestMirrorCommands(t *testing.T) {
 	run := func(succeeds bool, want, args string) string {
 		t.Helper()
 		got := runCLI(t, password+"\n", strings.Fields(args)...)
-		if (got.code == exitOK) != succeeds || !strings.Contains(got.stdout+got.stderr, want) {
+		if (got.code == cli.ExitOK) != succeeds || !strings.Contains(got.stdout+got.stderr, want) {
 			t.Fatalf("%s: want %q: %+v", args, want, got)
 		}
 		return got.stdout

@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // connectMQTT opens a persistent session of MQTT 3.1.1.
@@ -43,16 +44,16 @@ func TestMQTTCommands(t *testing.T) {
 		code int
 		want string
 	}{
-		{"sessions", exitOK, "sensor-2"},
-		{"sessions --prefix l -o json", exitOK, `"lamp"`},
-		{"delete-sessions --yes", exitUsage, "either name"},
-		{"delete-sessions lamp --prefix s --yes", exitUsage, "either name"},
-		{"delete-sessions --prefix s --offline-for 0s --yes", exitUsage, "must be positive"},
-		{"delete-sessions lamp", exitUsage, "--yes"},
-		{"delete-sessions --offline-for 30d --yes", exitOK, "deleted 0 MQTT sessions"},
-		{"delete-sessions --prefix sensor- --yes", exitOK, "deleted 2 MQTT sessions"},
-		{"delete-sessions lamp sensor-1 --yes", exitNotFound, "deleted 1 MQTT session\n"},
-		{"sessions -o json", exitOK, "[]"},
+		{"sessions", cli.ExitOK, "sensor-2"},
+		{"sessions --prefix l -o json", cli.ExitOK, `"lamp"`},
+		{"delete-sessions --yes", cli.ExitUsage, "either name"},
+		{"delete-sessions lamp --prefix s --yes", cli.ExitUsage, "either name"},
+		{"delete-sessions --prefix s --offline-for 0s --yes", cli.ExitUsage, "must be positive"},
+		{"delete-sessions lamp", cli.ExitUsage, "--yes"},
+		{"delete-sessions --offline-for 30d --yes", cli.ExitOK, "deleted 0 MQTT sessions"},
+		{"delete-sessions --prefix sensor- --yes", cli.ExitOK, "deleted 2 MQTT sessions"},
+		{"delete-sessions lamp sensor-1 --yes", cli.ExitNotFound, "deleted 1 MQTT session\n"},
+		{"sessions -o json", cli.ExitOK, "[]"},
 	} {
 		got := runCLI(t, "", append(strings.Fields("mqtt "+step.args), "--brokers", b.GRPCAddr())...)
 		if got.code != step.code || !strings.Contains(got.stdout+got.stderr, step.want) {

@@ -8,32 +8,34 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // TestOperating alters settings while brokers run, and gives a partition back to its preferred leader.
 func TestOperating(t *testing.T) {
 	d := startDev(t, t.TempDir())
-	cli := func(want string, args ...string) {
+	expect := func(want string, args ...string) {
 		t.Helper()
-		if got := runCLI(t, "", append(args, "--brokers", d.grpc)...); got.code != exitOK ||
+		if got := runCLI(t, "", append(args, "--brokers", d.grpc)...); got.code != cli.ExitOK ||
 			!strings.Contains(got.stdout, want) {
 			t.Fatalf("%v: %q is not in %+v", args, want, got)
 		}
 	}
-	cli(`"key":"num.partitions","value":"5","source":"all-brokers"`, "cluster", "settings", "--set", "num.partitions=5",
+	expect(`"key":"num.partitions","value":"5","source":"all-brokers"`, "cluster", "settings", "--set", "num.partitions=5",
 		"-o", "json")
-	cli("broker 2\n", "cluster", "settings", "--broker", "2")
-	cli(`"key":"num.partitions","value":"6","source":"one-broker"`, "cluster", "settings", "--broker", "2", "--set",
+	expect("broker 2\n", "cluster", "settings", "--broker", "2")
+	expect(`"key":"num.partitions","value":"6","source":"one-broker"`, "cluster", "settings", "--broker", "2", "--set",
 		"num.partitions=6", "-o", "json")
-	cli(`"key":"num.partitions","value":"5","source":"all-brokers"`, "cluster", "settings", "--broker", "3", "-o", "json")
-	cli(`"key":"num.partitions","value":"5","source":"all-brokers"`, "cluster", "settings", "--broker", "2", "--unset",
+	expect(`"key":"num.partitions","value":"5","source":"all-brokers"`, "cluster", "settings", "--broker", "3", "-o", "json")
+	expect(`"key":"num.partitions","value":"5","source":"all-brokers"`, "cluster", "settings", "--broker", "2", "--unset",
 		"num.partitions", "-o", "json")
 	for _, wrong := range []struct {
 		args []string
 		code int
 	}{
-		{[]string{"--broker", "9"}, exitNotFound}, {[]string{"--set", "num.partitions=many"}, exitUsage},
-		{[]string{"--set", "broker.id=7"}, exitUsage}, {[]string{"--broker", "-1"}, exitUsage},
+		{[]string{"--broker", "9"}, cli.ExitNotFound}, {[]string{"--set", "num.partitions=many"}, cli.ExitUsage},
+		{[]string{"--set", "broker.id=7"}, cli.ExitUsage}, {[]string{"--broker", "-1"}, cli.ExitUsage},
 	} {
 		args := append([]string{"cluster", "settings", "--brokers", d.grpc}, wrong.args...)
 		if got := runCLI(t, "", args...); got.code != wrong.code {
@@ -41,23 +43,23 @@ func TestOperating(t *testing.T) {
 		}
 	}
 
-	cli("", "cluster", "settings", "--set", "auto.leader.rebalance.enable=false") // so that nobody else elects
-	cli("", "topic", "create", "orders", "--partitions", "1", "--replication-factor", "3")
+	expect("", "cluster", "settings", "--set", "auto.leader.rebalance.enable=false") // so that nobody else elects
+	expect("", "topic", "create", "orders", "--partitions", "1", "--replication-factor", "3")
 	for _, order := range []string{"1,2,3", "2,3,1"} { // at least one of them is led by another broker at first
-		cli("", "topic", "reassign", "orders/0="+order)
+		expect("", "topic", "reassign", "orders/0="+order)
 		led := `"partition":0,"leader":` + order[:1]
 		for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 			elected := runCLI(t, "", "cluster", "elect-leaders", "orders/0", "--brokers", d.grpc)
 			seen := runCLI(t, "", "topic", "describe", "orders", "-o", "json", "--brokers", d.grpc)
-			if elected.code == exitOK && strings.Contains(seen.stdout, led) {
+			if elected.code == cli.ExitOK && strings.Contains(seen.stdout, led) {
 				break
 			}
-			if elected.code != exitOK && elected.code != exitUnavailable || time.Now().After(end) {
+			if elected.code != cli.ExitOK && elected.code != cli.ExitUnavailable || time.Now().After(end) {
 				t.Fatalf("%s: %+v", order, elected)
 			}
 		}
 	}
-	cli("nothing to do", "cluster", "elect-leaders")
+	expect("nothing to do", "cluster", "elect-leaders")
 	d.stop(t)
 }
 
@@ -98,7 +100,8 @@ func TestConsoleNamesCommands(t *testing.T) {
 			continue
 		}
 		args := strings.Fields(html.UnescapeString(command[1]))
-		if got := runCLI(t, "", append(args, "--help")...); got.code != exitOK || !strings.Contains(got.stdout, "Usage:") {
+		if got := runCLI(t, "", append(args, "--help")...); got.code != cli.ExitOK ||
+			!strings.Contains(got.stdout, "Usage:") {
 			t.Errorf("%s names %q: %+v", path, args, got)
 		}
 	}

@@ -6,6 +6,10 @@ import (
 	"testing"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/clustercmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/groupcmd"
 )
 
 const hostile, hostileEscaped = "a\x1b[2J\nforged\trow", `a\x1b[2J\nforged\trow`
@@ -15,7 +19,7 @@ func TestPrintable(t *testing.T) {
 		hostile: hostileEscaped, "\r\x00\x7f": `\r\x00\x7f`, "\u009b\u202e\u2028": `\u009b\u202e\u2028`, "a\xff": `a\xff`,
 		`CN=a\,b "Zürich" 東京`: `CN=a\,b "Zürich" 東京`,
 	} {
-		if got := printable(in); got != want {
+		if got := cli.Printable(in); got != want {
 			t.Errorf("%q: got %s, want %s", in, got, want)
 		}
 	}
@@ -26,9 +30,9 @@ func FuzzTableCell(f *testing.F) {
 	f.Add("\xff\v\f\u0085")
 	f.Fuzz(func(t *testing.T, cell string) {
 		var out strings.Builder
-		tab := newTable("A", "B")
-		tab.row(cell, "end")
-		tab.write(&out)
+		tab := cli.NewTable("A", "B")
+		tab.Row(cell, "end")
+		tab.Write(&out)
 		rest := strings.Replace(out.String(), "\n", "", 2)
 		if strings.ContainsFunc(rest, unicode.IsControl) || !utf8.ValidString(rest) || !strings.HasSuffix(rest, " end") {
 			t.Errorf("%q", out.String())
@@ -37,27 +41,16 @@ func FuzzTableCell(f *testing.F) {
 }
 
 func TestViewsEscapeNames(t *testing.T) {
-	cluster := &clusterJSON{Problems: []partitionIssue{{Problem: hostile}}}
+	cluster := &clustercmd.ClusterJSON{Problems: []clustercmd.PartitionIssue{{Problem: hostile}}}
 	for name, view := range map[string]func(io.Writer){
-		"top":            (&topJSON{Cluster: cluster, Groups: []topGroup{{Group: hostile}}}).write,
-		"cluster status": func(w io.Writer) { writeCluster(w, cluster) },
-		"group describe": func(w io.Writer) { writeGroup(w, &groupJSON{Group: hostile}) },
+		"top":            (&clustercmd.TopJSON{Cluster: cluster, Groups: []clustercmd.TopGroup{{Group: hostile}}}).Write,
+		"cluster status": func(w io.Writer) { clustercmd.WriteCluster(w, cluster) },
+		"group describe": func(w io.Writer) { groupcmd.WriteGroup(w, &groupcmd.GroupJSON{Group: hostile}) },
 	} {
 		var out strings.Builder
 		view(&out)
 		if got := out.String(); !strings.Contains(got, hostileEscaped) || strings.Contains(got, "\nforged") {
 			t.Errorf("%s: %q", name, got)
-		}
-	}
-}
-
-// Only a terminal gets escaped records. Lengths, and escapes that the user wrote into the format, stay as they are.
-func TestRecordsOnATerminal(t *testing.T) {
-	r := &consumed{key: []byte("\r"), value: []byte("\x1b\n"), headers: []header{{"\a", []byte("\b")}}}
-	for terminal, want := range map[bool]string{false: "\x1b\r \a=\b 2 \x1b\n", true: "\x1b" + `\r \a=\b 2 \x1b` + "\n"} {
-		f, err := compileFormatFor(`\x1b%k %h %S %s`, terminal)
-		if got := string(f.append(nil, r)); err != nil || got != want {
-			t.Errorf("terminal: %t: got %q, %v; want %q", terminal, got, err, want)
 		}
 	}
 }

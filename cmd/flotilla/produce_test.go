@@ -11,7 +11,8 @@ import (
 	"testing/iotest"
 	"time"
 
-	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
 )
 
 // lineOf returns a line of so many bytes.
@@ -34,16 +35,16 @@ func (t *inputTest) topic(name string, settings ...string) {
 	for _, s := range settings {
 		args = append(args, "--set", s)
 	}
-	if got := t.cli("", args...); got.code != exitOK {
+	if got := t.cli("", args...); got.code != cli.ExitOK {
 		t.Fatalf("%v: %+v", args, got)
 	}
 }
 
 // produce wants an exit code, and a summary on standard output.
-func (t *inputTest) produce(code int, want produceSummary, stdin string, args ...string) result {
+func (t *inputTest) produce(code int, want recordcmd.ProduceSummary, stdin string, args ...string) result {
 	t.Helper()
 	got := t.cli(stdin, append([]string{"produce", want.Topic, "-o", "json"}, args...)...)
-	var s produceSummary
+	var s recordcmd.ProduceSummary
 	if err := json.Unmarshal([]byte(got.stdout), &s); err != nil {
 		t.Fatalf("%v: %+v", err, got)
 	}
@@ -91,15 +92,17 @@ func TestInput(t *testing.T) {
 func testRefusedLine(t *inputTest) {
 	t.topic("refused", "max.message.bytes=2000")
 	input := "a\nb\n" + lineOf("x", 2000) + "\nd\ne\n"
-	got := t.produce(exitBadData, produceSummary{Topic: "refused", Records: 2, Rejected: 1, NextLine: 3}, input)
+	got := t.produce(cli.ExitBadData, recordcmd.ProduceSummary{Topic: "refused", Records: 2, Rejected: 1, NextLine: 3},
+		input)
 	t.says(got, "line 3: the record needs 207", "allows 2000 (max.message.bytes)", "nothing from it on was produced")
 	t.stored("refused", "=a =b ")
-	if got := t.cli(input, "produce", "refused", "--from-line", "4"); got.code != exitOK ||
+	if got := t.cli(input, "produce", "refused", "--from-line", "4"); got.code != cli.ExitOK ||
 		strings.Contains(got.stdout, "to resume") {
 		t.Errorf("%+v", got)
 	}
 	t.stored("refused", "=a =b =d =e ")
-	got = t.produce(exitBadData, produceSummary{Topic: "refused", Records: 4, Rejected: 1}, input, "--on-error", "skip")
+	got = t.produce(cli.ExitBadData, recordcmd.ProduceSummary{Topic: "refused", Records: 4, Rejected: 1}, input,
+		"--on-error", "skip")
 	t.says(got, "line 3: the record needs")
 	got = t.cli(input, "produce", "refused")
 	if !strings.Contains(got.stdout, "produced 2 records") ||
@@ -107,13 +110,15 @@ func testRefusedLine(t *inputTest) {
 		t.Errorf("%+v", got)
 	}
 	// The largest record that fits, and one byte more: 61 bytes of header and 9 around the value.
-	t.produce(exitOK, produceSummary{Topic: "refused", Records: 1}, lineOf("x", 2000-61-9))
-	t.produce(exitBadData, produceSummary{Topic: "refused", Rejected: 1, NextLine: 1}, lineOf("x", 2000-61-8))
+	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "refused", Records: 1}, lineOf("x", 2000-61-9))
+	t.produce(cli.ExitBadData, recordcmd.ProduceSummary{Topic: "refused", Rejected: 1, NextLine: 1},
+		lineOf("x", 2000-61-8))
 }
 
 func testRefusedCompressed(t *inputTest) {
 	t.topic("packed", "max.message.bytes=2000")
-	t.produce(exitOK, produceSummary{Topic: "packed", Records: 1}, lineOf("x", 5000), "--compression", "zstd")
+	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "packed", Records: 1}, lineOf("x", 5000), "--compression",
+		"zstd")
 }
 
 // testRefusedByTheBroker: the topic stores records uncompressed, so only the broker finds out that one does not fit.
@@ -121,7 +126,8 @@ func testRefusedCompressed(t *inputTest) {
 func testRefusedByTheBroker(t *inputTest) {
 	t.topic("unpacked", "max.message.bytes=2000", "compression.type=none")
 	input := "a\nb\n" + lineOf("x", 5000) + "\nd\ne\n"
-	got := t.produce(exitBadData, produceSummary{Topic: "unpacked", Records: 4, Rejected: 1}, input, "--compression",
+	got := t.produce(cli.ExitBadData, recordcmd.ProduceSummary{Topic: "unpacked", Records: 4, Rejected: 1}, input,
+		"--compression",
 		"zstd", "--linger", "1s")
 	t.says(got, "line 3: ", "max.message.bytes", "1 line rejected")
 	t.stored("unpacked", "=a =b =d =e ")
@@ -137,7 +143,7 @@ func testRefusedWhileWaiting(t *inputTest) {
 	var stdout, stderr bytes.Buffer
 	code := run(ctx, []string{"produce", "keyed", "--brokers", t.brokers},
 		io.MultiReader(strings.NewReader("no key\n"), silence), &stdout, &stderr)
-	if code != exitBadData || !strings.Contains(stdout.String(), "to resume, repeat with --from-line 2\n") {
+	if code != cli.ExitBadData || !strings.Contains(stdout.String(), "to resume, repeat with --from-line 2\n") {
 		t.Errorf("exit code %d, %s%s", code, stdout.String(), stderr.String())
 	}
 }
@@ -150,13 +156,14 @@ func testLargeBatches(t *inputTest) {
 		fmt.Fprintf(&input, "%d\n", i)
 		fmt.Fprintf(&want, "=%d ", i)
 	}
-	t.produce(exitOK, produceSummary{Topic: "small", Records: 2000}, input.String())
+	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "small", Records: 2000}, input.String())
 	t.stored("small", want.String())
 }
 
 func testWindowsInput(t *inputTest) {
 	t.topic("windows")
-	t.produce(exitOK, produceSummary{Topic: "windows", Records: 3}, "\ufeffk1:v\r\nk1:\r\nk2:w\r\n", "--key-separator",
+	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "windows", Records: 3}, "\ufeffk1:v\r\nk1:\r\nk2:w\r\n",
+		"--key-separator",
 		":", "--empty-as-null")
 	got := t.cli("", "consume", "windows", "--until", "end", "-o", "json")
 	for i, want := range []string{`"key":"k1","value":"v"`, `"key":"k1","value":null`, `"key":"k2","value":"w"`} {
@@ -164,15 +171,15 @@ func testWindowsInput(t *inputTest) {
 			t.Errorf("line %d of %q does not say %s", i+1, got.stdout, want)
 		}
 	}
-	got = t.produce(exitBadData, produceSummary{Topic: "windows", NextLine: 1}, "\xff\xfea\x00\r\x00\n\x00")
+	got = t.produce(cli.ExitBadData, recordcmd.ProduceSummary{Topic: "windows", NextLine: 1}, "\xff\xfea\x00\r\x00\n\x00")
 	t.says(got, "UTF-16", "iconv")
 }
 
 func testFromLine(t *inputTest) {
 	t.topic("later")
-	t.produce(exitOK, produceSummary{Topic: "later", Records: 1}, "a\nb\nc\n", "--from-line", "3")
-	t.produce(exitOK, produceSummary{Topic: "later"}, "a\nb\nc\n", "--from-line", "4")
-	got := t.produce(exitUsage, produceSummary{Topic: "later"}, "a\nb\nc\n", "--from-line", "5")
+	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "later", Records: 1}, "a\nb\nc\n", "--from-line", "3")
+	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "later"}, "a\nb\nc\n", "--from-line", "4")
+	got := t.produce(cli.ExitUsage, recordcmd.ProduceSummary{Topic: "later"}, "a\nb\nc\n", "--from-line", "5")
 	t.says(got, "the input has 3 lines")
 	t.stored("later", "=c ")
 }
@@ -192,49 +199,13 @@ func testInterrupted(t *inputTest) {
 	if _, err := io.WriteString(input, "a\nb\nunfinished"); err != nil {
 		t.Fatal(err)
 	}
-	if got := t.cli("", "consume", "endless", "--count", "2"); got.code != exitOK {
+	if got := t.cli("", "consume", "endless", "--count", "2"); got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	interrupt()
-	if got := <-code; got != exitInterrupted || !strings.Contains(stdout.String(), "produced 2 records") ||
+	if got := <-code; got != cli.ExitInterrupted || !strings.Contains(stdout.String(), "produced 2 records") ||
 		!strings.Contains(stdout.String(), "to resume, repeat with --from-line 3\n") {
 		t.Errorf("exit code %d, %s%s", got, stdout.String(), stderr.String())
-	}
-}
-
-// TestProduceAccount: answers come in any order, and some never.
-func TestProduceAccount(t *testing.T) {
-	timeout := fmt.Errorf("t/0: %w", client.ErrDeliveryTimeout)
-	unsure := fmt.Errorf("%w: %w", timeout, client.ErrOutcomeUnknown)
-	tooLarge := &client.Error{Code: client.CodeMessageTooLarge}
-	rec := &client.Record{Value: []byte("v")}
-	var told bytes.Buffer
-	r := produceRun{stderr: &told}
-	for i := range 9 {
-		r.send(i + 1)
-	}
-	for _, x := range []struct {
-		line int
-		err  error
-		next int // where to go on after this answer
-	}{
-		{2, nil, 1}, {1, nil, 3}, {8, nil, 3}, {7, timeout, 3}, {3, tooLarge, 4}, {5, unsure, 4}, {4, nil, 5}, {6, nil, 5},
-	} {
-		r.delivered(x.line-1, rec, x.err)
-		if s := r.summary("t"); s.NextLine != x.next {
-			t.Errorf("after the answer for line %d: go on with %d, want %d", x.line, s.NextLine, x.next)
-		}
-	}
-	want := produceSummary{Topic: "t", Records: 5, Bytes: 5, Rejected: 1, Failed: 2, Unknown: 1, NextLine: 5,
-		StoredBeyond: 2}
-	if s := r.summary("t"); s != want {
-		t.Errorf("%+v, want %+v", s, want)
-	}
-	if !strings.HasPrefix(told.String(), "line 3: ") {
-		t.Errorf("told %q", told.String())
-	}
-	if err := r.failure; exitCode(err) != exitUnavailable || !strings.HasPrefix(err.Error(), "line 5: ") {
-		t.Errorf("%v", err)
 	}
 }
 
@@ -246,7 +217,7 @@ func TestProduceEndsBeforeItsFirstLine(t *testing.T) {
 	var stdout bytes.Buffer
 	code := run(t.Context(), []string{"produce", "later", "--from-line", "3", "-o", "json", "--brokers", d.grpc},
 		io.MultiReader(strings.NewReader("a\n"), iotest.ErrReader(io.ErrUnexpectedEOF)), &stdout, io.Discard)
-	if code != exitBadData || !strings.Contains(stdout.String(), `"nextLine":3,`) {
+	if code != cli.ExitBadData || !strings.Contains(stdout.String(), `"nextLine":3,`) {
 		t.Errorf("exit code %d, %s", code, stdout.String())
 	}
 }

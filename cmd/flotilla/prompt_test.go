@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // endsWith runs a command whose input stays open.
@@ -32,18 +34,18 @@ func TestInterruptedWhileAsking(t *testing.T) {
 	interrupt()
 	silent, w := io.Pipe()
 	defer w.Close()
-	endsWith(ctx, t, exitInterrupted, silent, "user set ada")
+	endsWith(ctx, t, cli.ExitInterrupted, silent, "user set ada")
 	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if err != nil || runtime.GOOS != "linux" {
 		t.Skipf("no terminal: %v", err)
 	}
 	defer terminal.Close()
-	endsWith(ctx, t, exitInterrupted, terminal, "topic delete orders")
+	endsWith(ctx, t, cli.ExitInterrupted, terminal, "topic delete orders")
 }
 
 // TestPasswordEndsWithItsLine: the command goes on to the brokers, of which there is none.
 func TestPasswordEndsWithItsLine(t *testing.T) {
 	silent, w := io.Pipe()
 	defer w.Close()
-	endsWith(t.Context(), t, exitUnavailable, io.MultiReader(strings.NewReader("secret\n"), silent), "user set ada")
+	endsWith(t.Context(), t, cli.ExitUnavailable, io.MultiReader(strings.NewReader("secret\n"), silent), "user set ada")
 }

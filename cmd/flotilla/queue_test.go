@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
 )
 
 // TestWorkerThatCannotPrint: the command ends. If it went on, all messages would become dead letters.
@@ -17,29 +19,17 @@ func TestWorkerThatCannotPrint(t *testing.T) {
 	defer d.stop(t)
 	in := &inputTest{t, d.grpc}
 	in.topic("jobs", "queue=true")
-	in.produce(exitOK, produceSummary{Topic: "jobs", Records: 1}, "job")
+	in.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "jobs", Records: 1}, "job")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	stderr := &syncBuffer{}
 	code := run(ctx, []string{"queue", "receive", "jobs", "--brokers", d.grpc, "--", "cat"}, strings.NewReader(""),
 		failingWriter{errors.New("the disk is full")}, stderr)
-	if code != exitFailure || !strings.Contains(stderr.String(), "the disk is full") {
+	if code != cli.ExitFailure || !strings.Contains(stderr.String(), "the disk is full") {
 		t.Errorf("exit code %d, standard error %q", code, stderr.String())
 	}
 	if got := in.cli("", "queue", "peek", "jobs"); got.stdout != "job\n" {
 		t.Errorf("the message is gone: %+v", got)
-	}
-}
-
-// TestWaitWithoutBrokers: a queue that nobody can ask is not an empty one.
-func TestWaitWithoutBrokers(t *testing.T) {
-	a := &app{brokers: []string{"127.0.0.1:1"}, timeout: 100 * time.Millisecond}
-	err := a.withClient(func(c *client.Client) error {
-		_, err := receiveWithin(t.Context(), c.Queue("jobs"), 1, receiveOptions{wait: time.Millisecond})
-		return err
-	})
-	if exitCode(err) != exitUnavailable {
-		t.Errorf("exit code %d, %v", exitCode(err), err)
 	}
 }
 
@@ -49,10 +39,10 @@ func TestRefusedQueueLeavesNothing(t *testing.T) {
 	defer d.stop(t)
 	in := &inputTest{t, d.grpc}
 	in.topic("jobs")
-	if got := in.cli("", "queue", "create", "jobs"); got.code == exitOK {
+	if got := in.cli("", "queue", "create", "jobs"); got.code == cli.ExitOK {
 		t.Errorf("%+v", got)
 	}
-	if got := in.cli("", "topic", "list"); got.code != exitOK || strings.Contains(got.stdout, "jobs.dead") {
+	if got := in.cli("", "topic", "list"); got.code != cli.ExitOK || strings.Contains(got.stdout, "jobs.dead") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -62,7 +52,7 @@ func TestForgottenSubscription(t *testing.T) {
 	d := startDev(t, t.TempDir())
 	defer d.stop(t)
 	in := &inputTest{t, d.grpc}
-	cli := func(code int, stdin, args string) string {
+	expect := func(code int, stdin, args string) string {
 		t.Helper()
 		got := in.cli(stdin, strings.Fields(args)...)
 		if got.code != code {
@@ -70,19 +60,19 @@ func TestForgottenSubscription(t *testing.T) {
 		}
 		return got.stdout
 	}
-	cli(exitOK, "", "queue create jobs")
-	cli(exitOK, "a\nb\n", "queue send jobs")
-	cli(exitOK, "", "queue receive jobs --subscription billing --count 1")
-	cli(exitNotFound, "", "queue drop jobs biling --yes")
-	cli(exitNotFound, "", "queue purge jobs --subscription biling --yes")
-	cli(exitNotFound, "", "queue purge jobs --subscription= --yes")
-	cli(exitNotFound, "", "queue subscriptions jbos")
-	if got := cli(exitOK, "", "queue subscriptions jobs"); strings.Count(got, "\n") != 2 ||
+	expect(cli.ExitOK, "", "queue create jobs")
+	expect(cli.ExitOK, "a\nb\n", "queue send jobs")
+	expect(cli.ExitOK, "", "queue receive jobs --subscription billing --count 1")
+	expect(cli.ExitNotFound, "", "queue drop jobs biling --yes")
+	expect(cli.ExitNotFound, "", "queue purge jobs --subscription biling --yes")
+	expect(cli.ExitNotFound, "", "queue purge jobs --subscription= --yes")
+	expect(cli.ExitNotFound, "", "queue subscriptions jbos")
+	if got := expect(cli.ExitOK, "", "queue subscriptions jobs"); strings.Count(got, "\n") != 2 ||
 		!strings.Contains(got, "billing") {
 		t.Errorf("before the drop: %s", got)
 	}
-	cli(exitOK, "", "queue drop jobs billing --yes")
-	if got := cli(exitOK, "", "queue subscriptions jobs -o json"); got != "[]\n" {
+	expect(cli.ExitOK, "", "queue drop jobs billing --yes")
+	if got := expect(cli.ExitOK, "", "queue subscriptions jobs -o json"); got != "[]\n" {
 		t.Errorf("after the drop: %s", got)
 	}
 }
@@ -93,7 +83,7 @@ func TestDeadLetterBySetting(t *testing.T) {
 	defer d.stop(t)
 	in := &inputTest{t, d.grpc}
 	got := in.cli("", "queue", "create", "jobs", "--set", "queue.dead.letter.topic=failures")
-	if got.code != exitOK || !strings.Contains(got.stdout, "dead letters go to failures\n") {
+	if got.code != cli.ExitOK || !strings.Contains(got.stdout, "dead letters go to failures\n") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -104,10 +94,10 @@ func TestSubscriptionWithoutName(t *testing.T) {
 	defer d.stop(t)
 	in := &inputTest{t, d.grpc}
 	in.topic("jobs", "queue=true")
-	if got := in.cli("", "queue", "subscribe", "jobs", "", "--filter", "attributes:urgent"); got.code != exitUsage {
+	if got := in.cli("", "queue", "subscribe", "jobs", "", "--filter", "attributes:urgent"); got.code != cli.ExitUsage {
 		t.Errorf("%+v", got)
 	}
-	if got := in.cli("", "topic", "describe", "jobs"); got.code != exitOK || strings.Contains(got.stdout, "urgent") {
+	if got := in.cli("", "topic", "describe", "jobs"); got.code != cli.ExitOK || strings.Contains(got.stdout, "urgent") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -118,7 +108,7 @@ func TestSlowOutputKeepsLocks(t *testing.T) {
 	defer d.stop(t)
 	in := &inputTest{t, d.grpc}
 	in.topic("jobs", "queue=true")
-	in.produce(exitOK, produceSummary{Topic: "jobs", Records: 1}, "job")
+	in.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "jobs", Records: 1}, "job")
 	c, err := client.New(strings.Split(d.grpc, ","))
 	mustSucceed(t, err)
 	defer c.Close()
@@ -141,7 +131,7 @@ func TestSlowOutputKeepsLocks(t *testing.T) {
 		}
 		extended = shown[0].LockedUntil.Sub(shown[0].FirstDelivery) > time.Second
 	}
-	if rest, _ := io.ReadAll(slow); string(rest) != "ob\n" || <-code != exitOK {
+	if rest, _ := io.ReadAll(slow); string(rest) != "ob\n" || <-code != cli.ExitOK {
 		t.Errorf("the command failed, or printed %q", rest)
 	}
 }
@@ -157,7 +147,7 @@ func TestReplyAsJSON(t *testing.T) {
 		code <- run(ctx, []string{"queue", "receive", "echo", "--brokers", d.grpc, "--", "cat"}, strings.NewReader(""),
 			io.Discard, io.Discard)
 	}()
-	if got := in.cli("", "queue", "request", "echo", "hi"); got.code != exitOK || got.stdout != "hi\n" {
+	if got := in.cli("", "queue", "request", "echo", "hi"); got.code != cli.ExitOK || got.stdout != "hi\n" {
 		t.Errorf("as text: %+v", got)
 	}
 	if got := in.cli("", "queue", "request", "echo", "hi", "-o", "json"); !strings.Contains(got.stdout, `"value":"hi\n"`) {

@@ -1,39 +1,11 @@
 package main
 
 import (
-	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
-
-func TestParseTargets(t *testing.T) {
-	got, err := parseTargets([]string{"orders/3=4,5, 6", "a.b-c/0=cancel"})
-	var said []string
-	for _, target := range got {
-		said = append(said, fmt.Sprint(target.Topic, " ", target.Partition, " ", target.Replicas, " ", target.Cancel))
-	}
-	if err != nil || strings.Join(said, "; ") != "orders 3 [4 5 6] false; a.b-c 0 [] true" {
-		t.Errorf("%v, %v", said, err)
-	}
-	for _, bad := range []string{"orders", "orders=1", "orders/3", "orders/x=1", "orders/-1=1", "/3=1", "orders/3=",
-		"orders/3=1,,2", "orders/3=-1", "orders/3=one"} {
-		if got, err := parseTargets([]string{bad}); err == nil || !strings.Contains(err.Error(), bad) {
-			t.Errorf("%q: %v, %v", bad, got, err)
-		}
-	}
-}
-
-func TestWriteMoves(t *testing.T) {
-	var b strings.Builder
-	writeMoves(&b, nil)
-	writeMoves(&b,
-		[]reassignmentJSON{{Topic: "orders", Partition: 3, Replicas: []int32{4, 1}, Adding: []int32{4},
-			Removing: []int32{1}}})
-	want := "no partition is being reassigned\norders/3: replicas on [4 1], adding [4], removing [1]\n"
-	if b.String() != want {
-		t.Errorf("%q", b.String())
-	}
-}
 
 // TestReassignInPart: the command fails, but not as if nothing had been done.
 func TestReassignInPart(t *testing.T) {
@@ -43,11 +15,11 @@ func TestReassignInPart(t *testing.T) {
 	in.topic("good")
 	in.topic("bad")
 	got := in.cli("", "topic", "reassign", "good/0=1,2", "bad/0=1,1")
-	if got.code != exitFailure || !strings.HasPrefix(got.stdout, "good/0\n1 partition;") {
+	if got.code != cli.ExitFailure || !strings.HasPrefix(got.stdout, "good/0\n1 partition;") {
 		t.Errorf("one of two is refused: %+v", got)
 	}
 	in.says(got, "bad/0")
-	if got := in.cli("", "topic", "reassign", "bad/0=1,1"); got.code != exitFailure || got.stdout != "" {
+	if got := in.cli("", "topic", "reassign", "bad/0=1,1"); got.code != cli.ExitFailure || got.stdout != "" {
 		t.Errorf("all are refused: %+v", got)
 	}
 }

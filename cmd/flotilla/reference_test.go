@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // TestReferencePages compares the generated pages of the manual with the code. With -update, as in 'make docs', it
@@ -40,7 +41,7 @@ func TestReferencePages(t *testing.T) {
 }
 
 func cliPage() string {
-	root := new(app).rootCommand()
+	root := rootCommand(new(cli.App))
 	var m markdown
 	m.block("# Command-line reference")
 	m.block("`flotilla COMMAND --help` prints the same text. All commands accept the [global flags](#flotilla).")
@@ -56,14 +57,14 @@ func cliPage() string {
 func (m *markdown) command(cmd *cobra.Command) {
 	level := max(2, len(strings.Fields(cmd.CommandPath())))
 	m.block(strings.Repeat("#", level) + " " + cmd.CommandPath())
-	if isCompletion(cmd) {
+	if cli.IsCompletion(cmd) {
 		m.block("Print a completion script for bash, fish, powershell or zsh. See `flotilla completion SHELL --help`.")
 		return
 	}
 	if !cmd.HasSubCommands() {
 		m.fenced("text", cmd.UseLine())
 	}
-	for paragraph := range strings.SplitSeq(strings.TrimSuffix(cmd.Long, exitCodesHint), "\n\n") {
+	for paragraph := range strings.SplitSeq(strings.TrimSuffix(cmd.Long, cli.ExitCodesHint), "\n\n") {
 		if strings.Contains("\n"+paragraph, "\n  ") {
 			m.fenced("text", paragraph)
 		} else {
@@ -92,7 +93,7 @@ func (m *markdown) flags(cmd *cobra.Command, allForms bool) {
 		title = "Flag, variable, file key"
 	}
 	m.table(title, "Type", "Default", "Description")
-	options := optionsOf(cmd)
+	options := cli.OptionsOf(cmd)
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Hidden {
 			return
@@ -101,10 +102,10 @@ func (m *markdown) flags(cmd *cobra.Command, allForms bool) {
 		if f.Shorthand != "" {
 			name += ", " + codeSpan("-"+f.Shorthand)
 		}
-		if i := slices.IndexFunc(options, func(o option) bool { return o.flag == f }); allForms && i >= 0 {
-			name += "<br>" + codeSpan(options[i].env) + "<br>" + codeSpan(options[i].key)
+		if i := slices.IndexFunc(options, func(o cli.Option) bool { return o.Flag == f }); allForms && i >= 0 {
+			name += "<br>" + codeSpan(options[i].Env) + "<br>" + codeSpan(options[i].Key)
 		}
-		if f.Annotations[annotationCLIOnly] != nil {
+		if f.Annotations[cli.AnnotationCLIOnly] != nil {
 			usage += " (command line only)"
 		}
 		value := f.DefValue
@@ -117,7 +118,7 @@ func (m *markdown) flags(cmd *cobra.Command, allForms bool) {
 
 func configurationPage(t *testing.T) string {
 	t.Helper()
-	cmd, _, err := new(app).rootCommand().Find([]string{"broker"})
+	cmd, _, err := rootCommand(new(cli.App)).Find([]string{"broker"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // The tests named TestReleased describe an interface of the program as lines of text. Every line of the last release
@@ -66,7 +68,7 @@ func expectLost(t *testing.T, name string, now []string, prefixes ...string) {
 }
 
 func TestReleasedCommands(t *testing.T) {
-	root := (&app{}).rootCommand()
+	root := rootCommand(new(cli.App))
 	compareWithRelease(t, "commands", commandSurface(root))
 
 	health, _, _ := root.Find([]string{"health"})
@@ -90,9 +92,9 @@ func commandSurface(cmd *cobra.Command) []string {
 			out = append(out, name+" -"+f.Shorthand)
 		}
 	})
-	for _, o := range optionsOf(cmd) {
-		if o.flag.Annotations[annotationCLIOnly] == nil {
-			out = append(out, fmt.Sprintf("%s --%s from %s or %s", cmd.CommandPath(), o.flag.Name, o.env, o.key))
+	for _, o := range cli.OptionsOf(cmd) {
+		if o.Flag.Annotations[cli.AnnotationCLIOnly] == nil {
+			out = append(out, fmt.Sprintf("%s --%s from %s or %s", cmd.CommandPath(), o.Flag.Name, o.Env, o.Key))
 		}
 	}
 	for _, sub := range cmd.Commands() {

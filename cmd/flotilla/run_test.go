@@ -16,6 +16,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/clustercmd"
 	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
@@ -131,8 +133,8 @@ func TestUsageErrors(t *testing.T) {
 	} {
 		t.Run(c.args, func(t *testing.T) {
 			got := runCLI(t, "", strings.Fields(c.args)...)
-			if got.code != exitUsage {
-				t.Errorf("exit code %d, want %d", got.code, exitUsage)
+			if got.code != cli.ExitUsage {
+				t.Errorf("exit code %d, want %d", got.code, cli.ExitUsage)
 			}
 			if !strings.Contains(got.stderr, c.says) {
 				t.Errorf("standard error %q does not say %q", got.stderr, c.says)
@@ -148,19 +150,19 @@ func TestUsageErrors(t *testing.T) {
 func TestNoBroker(t *testing.T) {
 	addr := ports.For(t)
 	got := runCLI(t, "", "topic", "list", "--brokers", addr, "--timeout", "300ms")
-	if got.code != exitUnavailable || !strings.Contains(got.stderr, "refused") {
+	if got.code != cli.ExitUnavailable || !strings.Contains(got.stderr, "refused") {
 		t.Errorf("exit code %d, standard error %q", got.code, got.stderr)
 	}
 	got = runCLI(t, "", "health", "--brokers", addr, "--timeout", "300ms", "-o", "json")
-	var health []brokerHealth
+	var health []clustercmd.BrokerHealth
 	if err := json.Unmarshal([]byte(got.stdout), &health); err != nil {
 		t.Fatalf("%v: %q", err, got.stdout)
 	}
-	if got.code != exitUnhealthy || len(health) != 1 || health[0].Status != "UNREACHABLE" {
+	if got.code != cli.ExitUnhealthy || len(health) != 1 || health[0].Status != "UNREACHABLE" {
 		t.Errorf("exit code %d, %+v", got.code, health)
 	}
 	var report errorReport
-	if err := json.Unmarshal([]byte(got.stderr), &report); err != nil || report.ExitCode != exitUnhealthy {
+	if err := json.Unmarshal([]byte(got.stderr), &report); err != nil || report.ExitCode != cli.ExitUnhealthy {
 		t.Errorf("standard error %q: %+v, %v", got.stderr, report, err)
 	}
 }
@@ -170,7 +172,7 @@ func TestInterrupted(t *testing.T) {
 	cancel()
 	var stdout, stderr bytes.Buffer
 	code := run(ctx, []string{"topic", "list", "--brokers", "127.0.0.1:1"}, strings.NewReader(""), &stdout, &stderr)
-	if code != exitInterrupted || !strings.Contains(stderr.String(), "interrupted") {
+	if code != cli.ExitInterrupted || !strings.Contains(stderr.String(), "interrupted") {
 		t.Errorf("exit code %d, standard error %q", code, stderr.String())
 	}
 }
@@ -178,11 +180,11 @@ func TestInterrupted(t *testing.T) {
 // TestEveryCommandHelps walks the whole tree: each command has a help text with an example, and no option lacks a
 // description.
 func TestEveryCommandHelps(t *testing.T) {
-	root := (&app{}).rootCommand()
+	root := rootCommand(new(cli.App))
 	var leaves int
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {
-		if isCompletion(cmd) || cmd.Name() == "help" {
+		if cli.IsCompletion(cmd) || cmd.Name() == "help" {
 			return
 		}
 		for _, sub := range cmd.Commands() {
@@ -190,15 +192,15 @@ func TestEveryCommandHelps(t *testing.T) {
 		}
 		path := strings.Fields(cmd.CommandPath())[1:]
 		got := runCLI(t, "", append(path, "--help")...)
-		if got.code != exitOK || !strings.Contains(got.stdout, "Examples:\n") || !strings.Contains(got.stdout, "Usage:") {
+		if got.code != cli.ExitOK || !strings.Contains(got.stdout, "Examples:\n") || !strings.Contains(got.stdout, "Usage:") {
 			t.Errorf("%s --help: exit code %d, %q", cmd.CommandPath(), got.code, got.stdout)
 		}
 		if !strings.Contains(cmd.Example, cmd.CommandPath()) {
 			t.Errorf("%s: its example does not use it: %q", cmd.CommandPath(), cmd.Example)
 		}
-		for _, o := range optionsOf(cmd) {
-			if o.flag.Usage == "" {
-				t.Errorf("%s --%s has no description", cmd.CommandPath(), o.flag.Name)
+		for _, o := range cli.OptionsOf(cmd) {
+			if o.Flag.Usage == "" {
+				t.Errorf("%s --%s has no description", cmd.CommandPath(), o.Flag.Name)
 			}
 		}
 		if !cmd.HasSubCommands() {
@@ -213,7 +215,7 @@ func TestEveryCommandHelps(t *testing.T) {
 
 func TestVersion(t *testing.T) {
 	got := runCLI(t, "", "version")
-	if got.code != exitOK || !strings.HasPrefix(got.stdout, "flotilla ") {
+	if got.code != cli.ExitOK || !strings.HasPrefix(got.stdout, "flotilla ") {
 		t.Errorf("%+v", got)
 	}
 	got = runCLI(t, "", "version", "-o", "json")
@@ -225,23 +227,23 @@ func TestVersion(t *testing.T) {
 
 func TestCompletion(t *testing.T) {
 	for _, shell := range []string{"bash", "zsh", "fish", "powershell"} {
-		if got := runCLI(t, "", "completion", shell); got.code != exitOK || len(got.stdout) < 1000 {
+		if got := runCLI(t, "", "completion", shell); got.code != cli.ExitOK || len(got.stdout) < 1000 {
 			t.Errorf("%s: exit code %d, %d bytes", shell, got.code, len(got.stdout))
 		}
 	}
 	got := runCLI(t, "", "__complete", "topic", "")
-	if got.code != exitOK || !strings.Contains(got.stdout, "describe") {
+	if got.code != cli.ExitOK || !strings.Contains(got.stdout, "describe") {
 		t.Errorf("%+v", got)
 	}
 }
 
 func TestLogCommandsWithoutLog(t *testing.T) {
 	dir := t.TempDir()
-	if got := runCLI(t, "", "log", "verify", dir); got.code != exitNotFound ||
+	if got := runCLI(t, "", "log", "verify", dir); got.code != cli.ExitNotFound ||
 		!strings.Contains(got.stderr, "no log here or below") {
 		t.Errorf("an empty directory: %+v", got)
 	}
-	if got := runCLI(t, "", "log", "dump", filepath.Join(dir, "missing")); got.code != exitNotFound {
+	if got := runCLI(t, "", "log", "dump", filepath.Join(dir, "missing")); got.code != cli.ExitNotFound {
 		t.Errorf("a missing directory: %+v", got)
 	}
 }
@@ -305,7 +307,7 @@ func TestLargeNumbersInJSON(t *testing.T) {
 // settledCommand parses args and applies environment and file, but does not run the command.
 func settledCommand(t *testing.T, args []string) *cobra.Command {
 	t.Helper()
-	root := (&app{}).rootCommand()
+	root := rootCommand(new(cli.App))
 	cmd, rest, err := root.Find(args)
 	if err != nil {
 		t.Fatal(err)
@@ -313,7 +315,7 @@ func settledCommand(t *testing.T, args []string) *cobra.Command {
 	if err := cmd.ParseFlags(rest); err != nil {
 		t.Fatal(err)
 	}
-	if err := applySettings(cmd, environ()); err != nil {
+	if err := cli.ApplySettings(cmd, cli.Environ()); err != nil {
 		t.Fatal(err)
 	}
 	return cmd
@@ -355,7 +357,7 @@ func TestConfigRefused(t *testing.T) {
 				write(t, file, c.content)
 			}
 			got := runCLI(t, "", "version", "--config", file)
-			if got.code != exitUsage {
+			if got.code != cli.ExitUsage {
 				t.Errorf("exit code %d", got.code)
 			}
 			for _, want := range c.says {
@@ -370,7 +372,7 @@ func TestConfigRefused(t *testing.T) {
 func TestEnvironmentRefused(t *testing.T) {
 	t.Setenv("FLOTILLA_BROKERRS", "a:1")
 	got := runCLI(t, "", "version")
-	if got.code != exitUsage || !strings.Contains(got.stderr, "unknown variable FLOTILLA_BROKERRS") ||
+	if got.code != cli.ExitUsage || !strings.Contains(got.stderr, "unknown variable FLOTILLA_BROKERRS") ||
 		!strings.Contains(got.stderr, "FLOTILLA_BROKERS") {
 		t.Errorf("%+v", got)
 	}
@@ -379,7 +381,7 @@ func TestEnvironmentRefused(t *testing.T) {
 func TestEnvironmentWrongValue(t *testing.T) {
 	t.Setenv("FLOTILLA_TIMEOUT", "soon")
 	got := runCLI(t, "", "topic", "list")
-	if got.code != exitUsage || !strings.Contains(got.stderr, "variable FLOTILLA_TIMEOUT") {
+	if got.code != cli.ExitUsage || !strings.Contains(got.stderr, "variable FLOTILLA_TIMEOUT") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -394,15 +396,15 @@ func TestKubernetesServiceLinks(t *testing.T) {
 	} {
 		t.Setenv(name, "10.0.0.1")
 	}
-	if got := runCLI(t, "", "version"); got.code != exitUsage {
+	if got := runCLI(t, "", "version"); got.code != cli.ExitUsage {
 		t.Errorf("outside of Kubernetes: %+v", got)
 	}
 	t.Setenv("KUBERNETES_SERVICE_HOST", "10.0.0.1")
-	if got := runCLI(t, "", "version"); got.code != exitOK {
+	if got := runCLI(t, "", "version"); got.code != cli.ExitOK {
 		t.Errorf("in Kubernetes: %+v", got)
 	}
 	t.Setenv("FLOTILLA_SERVICE", "x")
-	if got := runCLI(t, "", "version"); got.code != exitUsage {
+	if got := runCLI(t, "", "version"); got.code != cli.ExitUsage {
 		t.Errorf("an unknown variable in Kubernetes: %+v", got)
 	}
 }
@@ -410,15 +412,15 @@ func TestKubernetesServiceLinks(t *testing.T) {
 // TestOptionNamesAreUnique: two options must not share a variable, and a key must not be the section of another.
 func TestOptionNamesAreUnique(t *testing.T) {
 	seen := map[string]string{}
-	all := allOptions((&app{}).rootCommand())
+	all := cli.AllOptions(rootCommand(new(cli.App)))
 	for _, o := range all {
-		if other, twice := seen[o.env]; twice {
-			t.Errorf("%s is both %s and %s", o.env, o.key, other)
+		if other, twice := seen[o.Env]; twice {
+			t.Errorf("%s is both %s and %s", o.Env, o.Key, other)
 		}
-		seen[o.env] = o.key
+		seen[o.Env] = o.Key
 		for _, p := range all {
-			if strings.HasPrefix(p.key, o.key+".") {
-				t.Errorf("key %s is a section of %s", o.key, p.key)
+			if strings.HasPrefix(p.Key, o.Key+".") {
+				t.Errorf("key %s is a section of %s", o.Key, p.Key)
 			}
 		}
 	}
@@ -439,34 +441,34 @@ func TestClientSettings(t *testing.T) {
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v, %v", from, got, err)
 		}
-		a := &app{stdout: io.Discard, stderr: io.Discard}
-		cmd := a.rootCommand()
+		a := &cli.App{Stdout: io.Discard, Stderr: io.Discard}
+		cmd := rootCommand(a)
 		cmd.SetArgs([]string{"version"})
-		if err := cmd.Execute(); err != nil || !reflect.DeepEqual(a.settings(), want) {
-			t.Errorf("%s, by the command: %+v, %v", from, a.settings(), err)
+		if err := cmd.Execute(); err != nil || !reflect.DeepEqual(a.Settings(), want) {
+			t.Errorf("%s, by the command: %+v, %v", from, a.Settings(), err)
 		}
 	}
 	var lines []byte
-	(&app{}).rootCommand().PersistentFlags().VisitAll(func(f *pflag.Flag) {
+	rootCommand(new(cli.App)).PersistentFlags().VisitAll(func(f *pflag.Flag) {
 		value, ok := values[f.Name]
 		if !ok && f.Name != "output" && f.Name != "config" {
 			t.Errorf("the Go client does not know --%s", f.Name)
 		}
 		if ok {
-			t.Setenv(envName(f.Name), value)
+			t.Setenv(cli.EnvName(f.Name), value)
 			lines = append(lines, f.Name+": "+value+"\n"...)
 		}
 	})
 	read("environment")
 	for name := range values {
-		t.Setenv(envName(name), "")
+		t.Setenv(cli.EnvName(name), "")
 	}
 	if err := os.WriteFile(file, lines, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv(envConfig, file)
+	t.Setenv(cli.EnvConfig, file)
 	read("file")
-	t.Setenv(envName("timeout"), "soon")
+	t.Setenv(cli.EnvName("timeout"), "soon")
 	if _, err := client.ReadSettings(); err == nil || !strings.Contains(err.Error(), "FLOTILLA_TIMEOUT") {
 		t.Errorf("a timeout that is none: %v", err)
 	}
@@ -475,7 +477,7 @@ func TestClientSettings(t *testing.T) {
 // TestTextsInYAML: a name may look like a number or a date. Options that are numbers take all of YAML's.
 func TestTextsInYAML(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "flotilla.yaml")
-	t.Setenv(envConfig, file)
+	t.Setenv(cli.EnvConfig, file)
 	for _, name := range []string{"007", "1e3", "1.10", "0x1f", "2026-01-31", "True", "no"} {
 		write(t, file, "user: &name "+name+"\nbroker: {<<: {rack: *name}, super-users: ["+name+"], id: 1e3}\n")
 		cmd := settledCommand(t, []string{"broker"})

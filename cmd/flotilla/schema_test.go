@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 func (r testRegistry) cli(command, stdin string, code int, want string) {
@@ -22,46 +24,47 @@ func (r testRegistry) cli(command, stdin string, code int, want string) {
 func TestSchemaCommands(t *testing.T) {
 	t.Parallel()
 	r := startRegistry(t, "")
-	r.cli("schema check o -", orderV1, exitOK, "compatible")
-	r.cli("schema register o -", orderV1, exitOK, "o version 1 has ID 1")
-	r.cli("schema check o -", orderBroken, exitRefused, "total")
-	r.cli("schema register o -", orderBroken, exitRefused, "total")
+	r.cli("schema check o -", orderV1, cli.ExitOK, "compatible")
+	r.cli("schema register o -", orderV1, cli.ExitOK, "o version 1 has ID 1")
+	r.cli("schema check o -", orderBroken, cli.ExitRefused, "total")
+	r.cli("schema register o -", orderBroken, cli.ExitRefused, "total")
 	windows := strings.ReplaceAll(orderV2, ",", ",\r\n")
 	wide, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(windows)
 	r.must(err)
-	for _, saved := range []string{orderV2, byteOrderMark + windows, wide} {
-		r.cli("schema register o -", saved, exitOK, "o version 2 has ID 2")
+	for _, saved := range []string{orderV2, cli.ByteOrderMark + windows, wide} {
+		r.cli("schema register o -", saved, cli.ExitOK, "o version 2 has ID 2")
 	}
-	for _, mark := range []string{"", byteOrderMark} {
-		r.cli("schema register o -", mark+strings.ReplaceAll(windows, "é", "\xe9"), exitUsage, "line 7 is not UTF-8")
+	for _, mark := range []string{"", cli.ByteOrderMark} {
+		r.cli("schema register o -", mark+strings.ReplaceAll(windows, "é", "\xe9"), cli.ExitUsage, "line 7 is not UTF-8")
 	}
-	r.cli("schema register o -", "{\n,", exitUsage, "line 2")
-	r.cli("schema register k -", `{"type":"string"}`, exitUsage, "--type")
-	r.cli("schema register k - --type avro", `"string"`, exitOK, "ID 3")
-	r.cli("schema register l - --type avro --reference Order=o:1", orderList, exitOK, "ID 4")
+	r.cli("schema register o -", "{\n,", cli.ExitUsage, "line 2")
+	r.cli("schema register k -", `{"type":"string"}`, cli.ExitUsage, "--type")
+	r.cli("schema register k - --type avro", `"string"`, cli.ExitOK, "ID 3")
+	r.cli("schema register l - --type avro --reference Order=o:1", orderList, cli.ExitOK, "ID 4")
 	r.cli("schema register p - --type protobuf", "syntax='proto3'; // A\rmessage A {} message B { int32 b = 1; }",
-		exitOK, "ID 5")
-	r.cli("schema list -o json", "", exitOK, `{"subject":"o","version":2,"id":2,"schemaType":"AVRO"}`)
-	r.cli("schema get o --version 1", "", exitOK, orderV1+"\n")
-	r.cli("schema get --id 4 -o json", "", exitOK, `"subject":"o"`)
-	r.cli("schema get other", "", exitNotFound, "other")
-	r.cli("schema config o --compatibility full", "", exitOK, "FULL")
+		cli.ExitOK, "ID 5")
+	r.cli("schema list -o json", "", cli.ExitOK, `{"subject":"o","version":2,"id":2,"schemaType":"AVRO"}`)
+	r.cli("schema get o --version 1", "", cli.ExitOK, orderV1+"\n")
+	r.cli("schema get --id 4 -o json", "", cli.ExitOK, `"subject":"o"`)
+	r.cli("schema get other", "", cli.ExitNotFound, "other")
+	r.cli("schema config o --compatibility full", "", cli.ExitOK, "FULL")
 
-	r.cli("topic create t --partitions 1 --replication-factor 1", "", exitOK, "")
-	r.cli("produce t --value-subject o --key-subject k --key-json note", "{\"id\":1,\"note\":\"7\"}\r\n\r\n", exitOK, "")
-	r.cli("produce t --value-subject l", "[{\"id\":2}]\n\n[{\"id\":\"x\"}]\n", exitBadData, "line 3")
-	r.cli("produce t --value-subject p --value-message B", `{"b":3}`, exitOK, "")
-	r.cli("produce t", "plain\n\x00\x00\x00\x00\x63?\n", exitOK, "")
-	r.cli("consume t -n 1", "", exitOK, "\x00\x00\x00\x00\x02\x02\x027\n")
-	r.cli("consume t -n 5 --decode --format %k=%s;", "", exitOK,
+	r.cli("topic create t --partitions 1 --replication-factor 1", "", cli.ExitOK, "")
+	r.cli("produce t --value-subject o --key-subject k --key-json note", "{\"id\":1,\"note\":\"7\"}\r\n\r\n", cli.ExitOK,
+		"")
+	r.cli("produce t --value-subject l", "[{\"id\":2}]\n\n[{\"id\":\"x\"}]\n", cli.ExitBadData, "line 3")
+	r.cli("produce t --value-subject p --value-message B", `{"b":3}`, cli.ExitOK, "")
+	r.cli("produce t", "plain\n\x00\x00\x00\x00\x63?\n", cli.ExitOK, "")
+	r.cli("consume t -n 1", "", cli.ExitOK, "\x00\x00\x00\x00\x02\x02\x027\n")
+	r.cli("consume t -n 5 --decode --format %k=%s;", "", cli.ExitOK,
 		`"7"={"id":1,"note":"7"};=[{"id":2}];={"b":3};=plain;=`+"\x00\x00\x00\x00\x63?;warning: partition 0, offset 4")
 
-	r.cli("schema delete o --version 0 -y", "", exitUsage, "positive")
-	r.cli("schema delete o -y", "", exitRefused, "")
-	r.cli("schema delete o --version 2 -y", "", exitOK, "1 version")
-	r.cli("consume t -n 1 --decode -o json", "", exitOK, `"valueDecoded":{"schemaId":2,"data":{"id":1,"note":"7"}}`)
-	r.cli("schema delete o --version 2 --permanent -y", "", exitOK, "1 version")
-	r.cli("schema get --id 2", "", exitNotFound, "")
+	r.cli("schema delete o --version 0 -y", "", cli.ExitUsage, "positive")
+	r.cli("schema delete o -y", "", cli.ExitRefused, "")
+	r.cli("schema delete o --version 2 -y", "", cli.ExitOK, "1 version")
+	r.cli("consume t -n 1 --decode -o json", "", cli.ExitOK, `"valueDecoded":{"schemaId":2,"data":{"id":1,"note":"7"}}`)
+	r.cli("schema delete o --version 2 --permanent -y", "", cli.ExitOK, "1 version")
+	r.cli("schema get --id 2", "", cli.ExitNotFound, "")
 }
 
 func TestSchemaImport(t *testing.T) {
@@ -79,8 +82,8 @@ func TestSchemaImport(t *testing.T) {
 		PUT /mode/o {"mode":"READONLY"} => 200
 		PUT /config {"compatibility":"FULL"} => 200`)
 	command := "schema import " + source.url
-	target.cli(command+" --dry-run", "", exitOK, "4 versions")
-	target.cli(command, "", exitOK, "4 versions copied, 0 already present, 1 soft-deleted")
+	target.cli(command+" --dry-run", "", cli.ExitOK, "4 versions")
+	target.cli(command, "", cli.ExitOK, "4 versions copied, 0 already present, 1 soft-deleted")
 	target.rest(`
 		GET /subjects => 200 ["a/b","o"]
 		GET /subjects/o/versions/4 => 200 "id":50
@@ -96,8 +99,8 @@ func TestSchemaImport(t *testing.T) {
 		DELETE /subjects/o/versions/4 => 200
 		POST /subjects/p/versions {$proto} => 200 "version":2,"id":72
 		PUT /mode {"mode":"READONLY"} => 200`)
-	target.cli(command, "", exitOK, "1 version copied")
-	target.cli(command, "", exitOK, "0 versions copied")
+	target.cli(command, "", cli.ExitOK, "1 version copied")
+	target.cli(command, "", cli.ExitOK, "0 versions copied")
 	target.rest(`
 		GET /mode/a%2Fb => 404
 		GET /subjects/p/versions => 200 [2]
@@ -107,7 +110,7 @@ func TestSchemaImport(t *testing.T) {
 		DELETE /mode => 200
 		POST /subjects/o/versions {$proto,"metadata":{"properties":{"k":"v"}}} => 200 "version":5,"id":73
 		POST /subjects/new/versions {$1} => 200`)
-	target.cli(command, "", exitRefused, "ID 73 is another schema")
+	target.cli(command, "", cli.ExitRefused, "ID 73 is another schema")
 	target.rest("GET /subjects/new/versions => 404")
 
 	// This registry fails once, ignores offsets, has its own layout, and has things that cannot be copied.
@@ -127,7 +130,7 @@ func TestSchemaImport(t *testing.T) {
 	}))
 	defer foreign.Close()
 	for range 2 {
-		target.cli("schema import "+foreign.URL, "", exitBadData, "contexts are not supported\nf version 1: ")
+		target.cli("schema import "+foreign.URL, "", cli.ExitBadData, "contexts are not supported\nf version 1: ")
 	}
 	target.rest(`
 		GET /subjects/f/versions => 200 [2]

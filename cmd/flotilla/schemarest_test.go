@@ -16,6 +16,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // testRegistry is a broker that serves the schema registry.
@@ -204,18 +205,18 @@ func TestSchemaRESTSecured(t *testing.T) {
 		user.url = strings.Replace(r.url, "//", "//"+login+"@", 1)
 		return user
 	}
-	r.cli("schema register o -", orderV1, exitOK, "ID 1")
-	r.cli("schema register hidden -", orderV2, exitOK, "ID 2")
-	r.cli("user set ada", "secret\n", exitOK, "")
-	r.cli("acl add --principal User:ada --subject o --operation read", "", exitOK, "")
-	r.cli("tenant create acme --admin bo", "secret\n", exitOK, "")
+	r.cli("schema register o -", orderV1, cli.ExitOK, "ID 1")
+	r.cli("schema register hidden -", orderV2, cli.ExitOK, "ID 2")
+	r.cli("user set ada", "secret\n", cli.ExitOK, "")
+	r.cli("acl add --principal User:ada --subject o --operation read", "", cli.ExitOK, "")
+	r.cli("tenant create acme --admin bo", "secret\n", cli.ExitOK, "")
 	r.rest("GET /subjects => 401")
 	as("ada:secret").rest(`
 		GET /subjects => 200 ["o"]
 		GET /schemas/ids/1 => 200 $1
 		GET /schemas/ids/2 => 403 40301
 		POST /subjects/o/versions {$2} => 403 40301`)
-	r.cli("acl add --principal User:ada --subject hidden --operation write", "", exitOK, "")
+	r.cli("acl add --principal User:ada --subject hidden --operation write", "", cli.ExitOK, "")
 	as("ada:secret").rest(`
 		POST /subjects/hidden/versions {$2} => 200 "id":2
 		POST /subjects/hidden/versions {"metadata":{}} => 403 40301`)
@@ -225,9 +226,9 @@ func TestSchemaRESTSecured(t *testing.T) {
 
 	write(t, filepath.Join(dir, "password"), "secret\r\n")
 	startRegistry(t, "").cli(fmt.Sprintf("schema import %s --source-user bo@acme --source-password-file %s --source-ca %s",
-		r.url, filepath.Join(dir, "password"), filepath.Join(dir, "1", "ca.crt")), "", exitOK, "1 version copied")
+		r.url, filepath.Join(dir, "password"), filepath.Join(dir, "1", "ca.crt")), "", cli.ExitOK, "1 version copied")
 
-	r.cli("tenant create small --admin cy --connections 1", "secret\n", exitOK, "")
+	r.cli("tenant create small --admin cy --connections 1", "secret\n", cli.ExitOK, "")
 	cy, second := as("cy%40small:secret"), r.http.Transport.(*http.Transport).Clone()
 	defer second.CloseIdleConnections()
 	cy.rest("GET /subjects => 200")

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 func TestLoneBrokerSaysWhyItIsNotReady(t *testing.T) {
@@ -21,10 +22,10 @@ func TestLoneBrokerSaysWhyItIsNotReady(t *testing.T) {
 		code int
 		want string
 	}{
-		{[]string{"health"}, exitUnhealthy, why},
-		{[]string{"health", "--ready", "--wait", "100ms"}, exitUnhealthy, why},
-		{[]string{"health", "--wait", "-1s"}, exitUsage, ""},
-		{[]string{"cluster", "status", "--check"}, exitUnhealthy, why},
+		{[]string{"health"}, cli.ExitUnhealthy, why},
+		{[]string{"health", "--ready", "--wait", "100ms"}, cli.ExitUnhealthy, why},
+		{[]string{"health", "--wait", "-1s"}, cli.ExitUsage, ""},
+		{[]string{"cluster", "status", "--check"}, cli.ExitUnhealthy, why},
 		{[]string{"cluster", "diagnose", file, "--profile", "0"}, 0, file + "\n"},
 	} {
 		r := runCLI(t, "", append(tt.args, "--brokers", c.Broker(1).GRPCAddr())...)
@@ -34,7 +35,7 @@ func TestLoneBrokerSaysWhyItIsNotReady(t *testing.T) {
 	}
 	c.Launch(2)
 	r := runCLI(t, "", "health", "--ready", "--wait", "1m", "--brokers", c.Broker(1).GRPCAddr())
-	if err := c.Broker(1).CaughtUp(); r.code != exitOK || err != nil {
+	if err := c.Broker(1).CaughtUp(); r.code != cli.ExitOK || err != nil {
 		t.Errorf("after waiting for readiness: %+v, %v", r, err)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 func TestTenantCommands(t *testing.T) {
@@ -37,7 +39,7 @@ func TestTenantCommands(t *testing.T) {
 		{"tenant describe acme", false, "no tenant"},
 	} {
 		got := runCLI(t, "secret\n", append(strings.Fields(step.args), "--config", config)...)
-		if (got.code == exitOK) != step.succeeds || !strings.Contains(got.stdout+got.stderr, step.want) {
+		if (got.code == cli.ExitOK) != step.succeeds || !strings.Contains(got.stdout+got.stderr, step.want) {
 			t.Errorf("%s: want %q: %+v", step.args, step.want, got)
 		}
 	}

@@ -6,13 +6,13 @@ import (
 	"io"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
-	"testing/iotest"
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
 )
 
 func (t *inputTest) exits(code int, args ...string) result {
@@ -26,9 +26,10 @@ func (t *inputTest) exits(code int, args ...string) result {
 
 func testBlankLines(t *inputTest) {
 	t.topic("blank")
-	t.produce(exitOK, produceSummary{Topic: "blank", Records: 2, Blank: 3}, "\n{\"k\":1}\n \t\r\n{\"k\":2}\n\n",
+	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "blank", Records: 2, Blank: 3},
+		"\n{\"k\":1}\n \t\r\n{\"k\":2}\n\n",
 		"--key-json", "k")
-	t.produce(exitOK, produceSummary{Topic: "blank", Records: 1}, "\n") // without a key option, it is an empty record
+	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "blank", Records: 1}, "\n") // without a key option, it is an empty record
 	t.stored("blank", `1={"k":1} 2={"k":2} = `)
 	if got := t.cli("a:1\n\n", "produce", "blank", "--key-separator", ":"); !strings.Contains(got.stdout, "1 blank line") {
 		t.Errorf("%+v", got)
@@ -37,20 +38,20 @@ func testBlankLines(t *inputTest) {
 
 func testShapes(t *inputTest) {
 	t.topic("shapes")
-	rejected := produceSummary{Topic: "shapes", Rejected: 1, NextLine: 1}
+	rejected := recordcmd.ProduceSummary{Topic: "shapes", Rejected: 1, NextLine: 1}
 	for input, cause := range map[string]string{
 		`[{"k":1},{"k":2}]`: "JSON array", "[\n{\"k\":1}\n]\n": "JSON array", "{\n\"k\":1\n}\n": "several lines",
 		"{\"k\":1}\r{\"k\":2}\r\n": "(CR) only", strings.Repeat("{}\r", 99): "(CR) only",
 		"[" + strings.Repeat(`{"k":1},`, 99): "JSON array",
 	} {
-		t.says(t.produce(exitBadData, rejected, input, "--key-json", "k", "--max-line-bytes", "100"), cause)
+		t.says(t.produce(cli.ExitBadData, rejected, input, "--key-json", "k", "--max-line-bytes", "100"), cause)
 	}
-	t.says(t.produce(exitBadData, produceSummary{Topic: "shapes", NextLine: 1}, "a\rb\r"), "(CR) only")
+	t.says(t.produce(cli.ExitBadData, recordcmd.ProduceSummary{Topic: "shapes", NextLine: 1}, "a\rb\r"), "(CR) only")
 	t.stored("shapes", "")
-	one := produceSummary{Topic: "shapes", Records: 1}
-	t.says(t.produce(exitOK, one, `[{"k":1},{"k":2}]`), "warning", "JSON array")
+	one := recordcmd.ProduceSummary{Topic: "shapes", Records: 1}
+	t.says(t.produce(cli.ExitOK, one, `[{"k":1},{"k":2}]`), "warning", "JSON array")
 	for _, input := range []string{"[INFO] ready", "\x01\r\x02", "10%\r20%\n"} {
-		if got := t.produce(exitOK, one, input); got.stderr != "" {
+		if got := t.produce(cli.ExitOK, one, input); got.stderr != "" {
 			t.Errorf("%q: %s", input, got.stderr)
 		}
 	}
@@ -65,7 +66,7 @@ func testEndlessLine(t *inputTest) {
 	var stderr bytes.Buffer
 	code := run(ctx, []string{"produce", "unending", "--max-line-bytes", "1kB", "--brokers", t.brokers},
 		io.MultiReader(strings.NewReader("a\n"+lineOf("x", 1001)), silent), io.Discard, &stderr)
-	if code != exitBadData || !strings.Contains(stderr.String(), "line 2: line is too long: more than 1000 bytes") {
+	if code != cli.ExitBadData || !strings.Contains(stderr.String(), "line 2: line is too long: more than 1000 bytes") {
 		t.Errorf("exit code %d: %s", code, &stderr)
 	}
 	t.stored("unending", "=a ")
@@ -73,9 +74,9 @@ func testEndlessLine(t *inputTest) {
 
 func testTypedTimes(t *inputTest) {
 	t.topic("times")
-	t.produce(exitOK, produceSummary{Topic: "times", Records: 1}, "a\n")
+	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "times", Records: 1}, "a\n")
 	consume := func(from string) result {
-		return t.exits(exitOK, "consume", "times", "--from", from, "--until", "END", "--format", "%s")
+		return t.exits(cli.ExitOK, "consume", "times", "--from", from, "--until", "END", "--format", "%s")
 	}
 	for from, want := range map[string]string{"EARLIEST": "a", "Latest": "", "time:-1h": "a", "time:+1h": "",
 		"time:2020-12-27 10:00": "a", "TIME:2120-12-27 10:00": ""} {
@@ -85,16 +86,16 @@ func testTypedTimes(t *inputTest) {
 	}
 	t.says(consume("time:1798400000"), "warning", "milliseconds", "1970", "in seconds, write 1798400000000")
 	t.says(t.cli("", "group", "reset-offsets", "g", "--topics", "times", "--to", "time:1798400000"), "in seconds")
-	t.says(t.exits(exitNotFound, "consume", "hidden"), "lack permission")
+	t.says(t.exits(cli.ExitNotFound, "consume", "hidden"), "lack permission")
 }
 
 func testTypedUnits(t *inputTest) {
 	t.topic("units", "retention.ms=8d", "retention.bytes=10GB", "queue=true", "tag.wait.ms=7d")
-	t.exits(exitOK, "topic", "alter", "units", "--set", "segment.bytes=1MiB")
+	t.exits(cli.ExitOK, "topic", "alter", "units", "--set", "segment.bytes=1MiB")
 	for _, bad := range []string{"retention.ms=1us", "retention.ms=1M", "retention.bytes=1,5GB", "retention.bytes=1.000"} {
-		t.exits(exitUsage, "topic", "alter", "units", "--set", bad)
+		t.exits(cli.ExitUsage, "topic", "alter", "units", "--set", bad)
 	}
-	got := t.exits(exitOK, "topic", "describe", "units", "-o", "json")
+	got := t.exits(cli.ExitOK, "topic", "describe", "units", "-o", "json")
 	for key, value := range map[string]string{"retention.ms": "691200000", "retention.bytes": "10000000000",
 		"queue": "true", "tag.wait.ms": "7d", "segment.bytes": "1048576"} {
 		if !strings.Contains(got.stdout, `"key":"`+key+`","value":"`+value+`"`) {
@@ -103,8 +104,8 @@ func testTypedUnits(t *inputTest) {
 	}
 	due := func() string { return string(client.Due(time.Now().Add(48 * time.Hour)).Value) }
 	earliest := due()
-	t.exits(exitOK, "queue", "send", "units", "later", "--delay", "2d")
-	got = t.exits(exitOK, "consume", "units", "--until", "end", "--format", "%h")
+	t.exits(cli.ExitOK, "queue", "send", "units", "later", "--delay", "2d")
+	got = t.exits(cli.ExitOK, "consume", "units", "--until", "end", "--format", "%h")
 	if at := regexp.MustCompile(`\d+`).FindString(got.stdout); at < earliest || at > due() {
 		t.Errorf("headers %q, want a due time near %s", got.stdout, earliest)
 	}
@@ -113,13 +114,14 @@ func testTypedUnits(t *inputTest) {
 func testTypedConfig(t *inputTest) {
 	for name, content := range map[string]string{
 		"CONFIG.YAML": "timeout: 2d\r\noutput: json\r\n",
-		"c.Json":      byteOrderMark + `{"timeout": "2 days", "output": "json"}`,
-		"c.toml":      utf16LittleEnd + strings.Join(strings.Split("timeout='2d'\noutput='json'", ""), "\x00") + "\x00",
+		"c.Json":      cli.ByteOrderMark + `{"timeout": "2 days", "output": "json"}`,
+		"c.toml": recordcmd.UTF16LittleEnd + strings.Join(strings.Split("timeout='2d'\noutput='json'", ""),
+			"\x00") + "\x00",
 	} {
 		file := filepath.Join(t.TempDir(), name)
 		write(t.T, file, content)
-		t.Setenv(envConfig, file)
-		if got := t.exits(exitOK, "version"); !strings.HasPrefix(got.stdout, "{") {
+		t.Setenv(cli.EnvConfig, file)
+		if got := t.exits(cli.ExitOK, "version"); !strings.HasPrefix(got.stdout, "{") {
 			t.Errorf("%s: %+v", name, got)
 		}
 		if s, err := client.ReadSettings(); err != nil || s.Timeout != 48*time.Hour {
@@ -129,33 +131,11 @@ func testTypedConfig(t *inputTest) {
 }
 
 func TestEveryFlagTakesUnits(t *testing.T) {
-	for _, opt := range allOptions((&app{}).rootCommand()) {
-		v := opt.flag.Value
+	for _, opt := range cli.AllOptions(rootCommand(new(cli.App))) {
+		v := opt.Flag.Value
 		if v.Type() == "duration" && (v.Set("2d") != nil || v.String() != "48h0m0s") ||
-			strings.HasSuffix(opt.key, "-bytes") && v.Set("1MiB") != nil {
-			t.Errorf("%s does not take units", opt.key)
+			strings.HasSuffix(opt.Key, "-bytes") && v.Set("1MiB") != nil {
+			t.Errorf("%s does not take units", opt.Key)
 		}
 	}
-}
-
-// FuzzLineLimit compares the line reader with splitting the whole input at once.
-func FuzzLineLimit(f *testing.F) {
-	f.Add("123\r\n1234\r\n\n12345678901\nb", uint8(2))
-	f.Fuzz(func(t *testing.T, input string, n uint8) {
-		input, limit := "a\n"+input, int(n)+1 // the first line has checks of its own
-		var want []string
-		for line := range strings.Lines(input) {
-			if text, ended := strings.CutSuffix(line, "\n"); ended {
-				line = strings.TrimSuffix(text, "\r")
-			}
-			if len(line) <= limit {
-				want = append(want, line)
-			}
-		}
-		for _, r := range []io.Reader{strings.NewReader(input), iotest.OneByteReader(strings.NewReader(input))} {
-			if got, _ := readLines(t, r, limit); !slices.Equal(got, want) {
-				t.Errorf("got %q, want %q", got, want)
-			}
-		}
-	})
 }

@@ -3,11 +3,13 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 func TestUserDeleteWithACLs(t *testing.T) {
 	d := startDev(t, t.TempDir())
-	cli := func(code int, args ...string) result {
+	expect := func(code int, args ...string) result {
 		t.Helper()
 		got := runCLI(t, "password\n", append(args, "--brokers", d.grpc)...)
 		if got.code != code {
@@ -16,28 +18,29 @@ func TestUserDeleteWithACLs(t *testing.T) {
 		return got
 	}
 	for _, name := range []string{"ada", "bob", "*"} {
-		cli(exitOK, "user", "set", name)
+		expect(cli.ExitOK, "user", "set", name)
 		add := []string{"acl", "add", "--principal", "User:" + name, "--operation", "read"}
-		cli(exitOK, append(add, "--group", hostile)...)
-		cli(exitOK, append(add, "--topic", "secret-", "--prefixed", "--deny")...)
+		expect(cli.ExitOK, append(add, "--group", hostile)...)
+		expect(cli.ExitOK, append(add, "--topic", "secret-", "--prefixed", "--deny")...)
 	}
-	if got := cli(exitOK, "user", "delete", "ada").stderr; !strings.Contains(got, "User:ada still has 2 ACLs") ||
+	if got := expect(cli.ExitOK, "user", "delete", "ada").stderr; !strings.Contains(got, "User:ada still has 2 ACLs") ||
 		!strings.Contains(got, "--remove-acls") {
 		t.Errorf("warning: %q", got)
 	}
 	for _, name := range []string{"ada", "bob"} {
-		if got := cli(exitOK, "user", "delete", name, "--remove-acls"); got.stdout != "removed 2 ACLs of User:"+name+"\n" {
+		if got := expect(cli.ExitOK, "user", "delete", name,
+			"--remove-acls"); got.stdout != "removed 2 ACLs of User:"+name+"\n" {
 			t.Errorf("%+v", got)
 		}
-		cli(exitNotFound, "user", "delete", name, "--remove-acls")
+		expect(cli.ExitNotFound, "user", "delete", name, "--remove-acls")
 	}
-	cli(exitOK, "user", "delete", "*", "--remove-acls")
-	left := cli(exitOK, "acl", "list").stdout
+	expect(cli.ExitOK, "user", "delete", "*", "--remove-acls")
+	left := expect(cli.ExitOK, "acl", "list").stdout
 	if strings.Count(left, "\n") != 3 || strings.Count(left, "User:*") != 2 || !strings.Contains(left, hostileEscaped) {
 		t.Errorf("want the two entries of all users: %q", left)
 	}
-	cli(exitOK, "user", "set", "ada")
-	if got := cli(exitOK, "user", "delete", "ada"); got.stdout+got.stderr != "" {
+	expect(cli.ExitOK, "user", "set", "ada")
+	if got := expect(cli.ExitOK, "user", "delete", "ada"); got.stdout+got.stderr != "" {
 		t.Errorf("a user without ACLs: %+v", got)
 	}
 }

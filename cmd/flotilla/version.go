@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
 // version and commit are set by the linker in releases: -ldflags "-X main.version=0.1.0 -X main.commit=...".
@@ -57,15 +59,15 @@ func firstNonEmpty(values ...string) string {
 	return ""
 }
 
-func (a *app) versionCommand() *cobra.Command {
+func versionCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
 		Short:   "Print the version",
 		Example: "  flotilla version\n  flotilla version -o json",
-		Args:    noArgs,
+		Args:    cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			v := buildVersion()
-			return a.emit(v, func(w io.Writer) {
+			return a.Emit(v, func(w io.Writer) {
 				fmt.Fprintf(w, "flotilla %s", v.Version)
 				if v.Commit != "" {
 					fmt.Fprintf(w, " (%s)", v.Commit)

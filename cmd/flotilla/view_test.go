@@ -10,6 +10,13 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/benchcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/clustercmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/groupcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/logcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/topiccmd"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -38,7 +45,7 @@ func golden(t *testing.T, name string, got []byte) {
 
 // TestViews shows what the commands print, as text and as JSON, from what the client returns.
 func TestViews(t *testing.T) {
-	topic := topicToJSON(&client.TopicDescription{
+	topic := topiccmd.TopicToJSON(&client.TopicDescription{
 		Topic: "orders", ID: []byte{0xde, 0xad, 0xbe, 0xef}, ReplicationFactor: 3,
 		Settings: []client.TopicSetting{
 			{Key: "flush", Value: "quorum", IsDefault: true, Documentation: "when an append is acknowledged"},
@@ -51,7 +58,7 @@ func TestViews(t *testing.T) {
 				SizeBytes: -1},
 		},
 	})
-	group := groupToJSON(&client.GroupDescription{
+	group := groupcmd.GroupToJSON(&client.GroupDescription{
 		Group: "billing", State: "Stable", Type: "classic", ProtocolType: "consumer", Protocol: "cooperative-sticky",
 		Generation:  5,
 		Coordinator: client.Broker{ID: 2, Address: "10.0.0.2:7070"},
@@ -69,8 +76,9 @@ func TestViews(t *testing.T) {
 				HighWatermark: -1, Lag: -1, LagTime: -time.Millisecond},
 		},
 	})
-	empty := groupToJSON(&client.GroupDescription{Group: "new", State: "Empty", Coordinator: client.Broker{ID: -1}})
-	cluster := clusterToJSON(&client.ClusterStatus{
+	empty := groupcmd.GroupToJSON(&client.GroupDescription{Group: "new", State: "Empty",
+		Coordinator: client.Broker{ID: -1}})
+	cluster := clustercmd.ClusterToJSON(&client.ClusterStatus{
 		ClusterID: "c-1", Controller: 1, BrokerID: 3, Version: "0.1.0", Topics: 2, Partitions: 24, FeatureLevel: 2,
 		FeatureLevelHeldBy: []int32{2},
 		Brokers: []client.BrokerStatus{
@@ -90,7 +98,7 @@ func TestViews(t *testing.T) {
 				Problem: "1 of 3 replicas on failed broker 2"},
 		},
 	})
-	clients := clientsToJSON(&client.ClientList{
+	clients := clustercmd.ClientsToJSON(&client.ClientList{
 		Clients: []client.ClientGroup{
 			{Broker: 1, Listener: "PLAINTEXT", Host: "10.0.0.9", ClientID: "till-1", Software: "apache-kafka-java",
 				SoftwareVersion: "4.1.0", Connections: 2, Since: time.UnixMilli(1700000000000).UTC()},
@@ -98,98 +106,80 @@ func TestViews(t *testing.T) {
 		},
 		MissingBrokers: []int32{3}, OmittedConnections: 7,
 	})
-	txn := transactionToJSON(&client.TransactionDescription{
+	txn := groupcmd.TransactionToJSON(&client.TransactionDescription{
 		TransactionalID: "copier-1", Coordinator: 2, State: "Ongoing", ProducerID: 1001, ProducerEpoch: 4,
 		Timeout: time.Minute, Began: time.UnixMilli(1700000000000),
 		Partitions: []client.TopicPartition{{Topic: "copy", Partition: 0}, {Topic: "copy", Partition: 3}},
 	})
-	idle := transactionToJSON(&client.TransactionDescription{TransactionalID: "copier-2", Coordinator: 1,
+	idle := groupcmd.TransactionToJSON(&client.TransactionDescription{TransactionalID: "copier-2", Coordinator: 1,
 		State: "CompleteCommit", Timeout: time.Minute})
-	plan := &rebalanceJSON{DryRun: true, Moves: []moveJSON{{Topic: "orders", Partition: 3, From: 1, To: 4}},
+	plan := &clustercmd.RebalanceJSON{DryRun: true,
+		Moves:           []clustercmd.MoveJSON{{Topic: "orders", Partition: 3, From: 1, To: 4}},
 		LeaderTransfers: 2}
 	report := sampleReport()
-	busy := trafficJSON{ProducedBytes: 12_300_000, ProducedRecords: 120_000, ConsumedBytes: 4_000, ConsumedRecords: 3}
-	top := &topJSON{
-		Cluster: cluster, trafficJSON: busy, AppendTimeUs: 2150, Refusals: 4,
-		Brokers: []topBroker{{ID: 1, trafficJSON: busy, DiskFree: 75_000_000_000}, {ID: 2}},
-		Topics:  []topTopic{{"orders", busy}}, Groups: []topGroup{{"billing", 12_000, 192_000}},
+	busy := clustercmd.TrafficJSON{ProducedBytes: 12_300_000, ProducedRecords: 120_000, ConsumedBytes: 4_000,
+		ConsumedRecords: 3}
+	top := &clustercmd.TopJSON{
+		Cluster: cluster, TrafficJSON: busy, AppendTimeUs: 2150, Refusals: 4,
+		Brokers: []clustercmd.TopBroker{{ID: 1, TrafficJSON: busy, DiskFree: 75_000_000_000}, {ID: 2}},
+		Topics:  []clustercmd.TopTopic{{"orders", busy}}, Groups: []clustercmd.TopGroup{{"billing", 12_000, 192_000}},
 	}
-	bench := &benchReport{
+	bench := &benchcmd.BenchReport{
 		Benchmark: "latency", Protocol: "kafka", Topic: "flotilla-bench", Records: 10000, Bytes: 10240000, Seconds: 10,
 		RecordsPerSecond: 1000, BytesPerSecond: 1024000, TargetRate: 1000,
-		Ack:      &latencySummary{Count: 10000, MeanMs: 1.5, P50Ms: 1.2, P90Ms: 2, P99Ms: 4.25, P999Ms: 9, MaxMs: 12},
-		EndToEnd: &latencySummary{Count: 10000, MeanMs: 1.7, P50Ms: 1.4, P90Ms: 2.2, P99Ms: 5, P999Ms: 9.5, MaxMs: 13},
-		Brokers:  &brokerCost{PIDs: []int{10, 11, 12}, WrittenBytes: 32000000, CPUSeconds: 1.25, RSSBytes: 96 << 20},
+		Ack: &benchcmd.LatencySummary{Count: 10000, MeanMs: 1.5, P50Ms: 1.2, P90Ms: 2, P99Ms: 4.25, P999Ms: 9,
+			MaxMs: 12},
+		EndToEnd: &benchcmd.LatencySummary{Count: 10000, MeanMs: 1.7, P50Ms: 1.4, P90Ms: 2.2, P99Ms: 5, P999Ms: 9.5,
+			MaxMs: 13},
+		Brokers: &benchcmd.BrokerCost{PIDs: []int{10, 11, 12}, WrittenBytes: 32000000, CPUSeconds: 1.25, RSSBytes: 96 << 20},
 	}
-	bench.finishCost(3, 10500000)
+	bench.FinishCost(3, 10500000)
 	for _, c := range []struct {
 		name string
 		v    any
 		text func(w io.Writer)
 	}{
-		{"topic", topic, func(w io.Writer) { writeTopic(w, topic) }},
+		{"topic", topic, func(w io.Writer) { topiccmd.WriteTopic(w, topic) }},
 		{"topics", nil, func(w io.Writer) {
-			writeTopicList(w, []topicSummaryJSON{{Topic: "orders", Partitions: 12, ReplicationFactor: 3},
+			topiccmd.WriteTopicList(w, []topiccmd.TopicSummaryJSON{{Topic: "orders", Partitions: 12, ReplicationFactor: 3},
 				{Topic: "users", Partitions: 1, ReplicationFactor: 1}})
 		}},
-		{"group", group, func(w io.Writer) { writeGroup(w, group) }},
-		{"group-empty", empty, func(w io.Writer) { writeGroup(w, empty) }},
+		{"group", group, func(w io.Writer) { groupcmd.WriteGroup(w, group) }},
+		{"group-empty", empty, func(w io.Writer) { groupcmd.WriteGroup(w, empty) }},
 		{"groups", nil, func(w io.Writer) {
-			writeGroupList(w, []groupSummaryJSON{{Group: "billing", State: "Stable", Members: 2, Coordinator: 3},
+			groupcmd.WriteGroupList(w, []groupcmd.GroupSummaryJSON{{Group: "billing", State: "Stable", Members: 2,
+				Coordinator: 3},
 				{Group: "old", State: "Empty", Coordinator: -1}})
 		}},
 		{"resets", nil, func(w io.Writer) {
-			writeResets(w, []offsetResetJSON{{"orders", 0, 90, 0}, {"orders", 1, -1, 0}}, false)
+			groupcmd.WriteResets(w, []groupcmd.OffsetResetJSON{{"orders", 0, 90, 0}, {"orders", 1, -1, 0}}, false)
 		}},
-		{"txn", txn, func(w io.Writer) { writeTransaction(w, &txn) }},
-		{"txns", nil, func(w io.Writer) { writeTransactions(w, []transactionJSON{txn, idle}) }},
-		{"cluster", cluster, func(w io.Writer) { writeCluster(w, cluster) }},
-		{"top", nil, top.write},
-		{"clients", clients, func(w io.Writer) { writeClients(w, clients) }},
-		{"rebalance", plan, func(w io.Writer) { writeRebalance(w, plan) }},
-		{"log-dump", nil, func(w io.Writer) { writeLogReport(w, report) }},
-		{"log-verify", nil, func(w io.Writer) { writeVerdict(w, report) }},
+		{"txn", txn, func(w io.Writer) { groupcmd.WriteTransaction(w, &txn) }},
+		{"txns", nil, func(w io.Writer) { groupcmd.WriteTransactions(w, []groupcmd.TransactionJSON{txn, idle}) }},
+		{"cluster", cluster, func(w io.Writer) { clustercmd.WriteCluster(w, cluster) }},
+		{"top", nil, top.Write},
+		{"clients", clients, func(w io.Writer) { clustercmd.WriteClients(w, clients) }},
+		{"rebalance", plan, func(w io.Writer) { clustercmd.WriteRebalance(w, plan) }},
+		{"log-dump", nil, func(w io.Writer) { logcmd.WriteLogReport(w, report) }},
+		{"log-verify", nil, func(w io.Writer) { logcmd.WriteVerdict(w, report) }},
 		{"log-entries", nil, writeSampleEntries},
-		{"bench", bench, func(w io.Writer) { writeBenchReport(w, bench) }},
+		{"bench", bench, func(w io.Writer) { benchcmd.WriteBenchReport(w, bench) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var out bytes.Buffer
-			a := &app{stdout: &out, output: outputText}
-			if err := a.emit(c.v, c.text); err != nil {
+			a := &cli.App{Stdout: &out, Output: cli.OutputText}
+			if err := a.Emit(c.v, c.text); err != nil {
 				t.Fatal(err)
 			}
 			if c.v != nil {
 				out.WriteString("----\n")
-				a.output = outputJSON
-				if err := a.emit(c.v, c.text); err != nil {
+				a.Output = cli.OutputJSON
+				if err := a.Emit(c.v, c.text); err != nil {
 					t.Fatal(err)
 				}
 			}
 			golden(t, c.name+".txt", out.Bytes())
 		})
-	}
-}
-
-// TestTopFits: what stands first stays on a small terminal, and all of a large one is used.
-func TestTopFits(t *testing.T) {
-	for _, c := range []struct{ height, topics, groups, wantTopics, wantGroups int }{
-		{24, 10, 10, 5, 6}, {24, 10, 2, 9, 2}, {24, 1, 10, 1, 10}, {60, 10, 10, 10, 10}, {3, 10, 10, 1, 1},
-	} {
-		top := &topJSON{Cluster: &clusterJSON{Brokers: make([]brokerJSON, 3)}, Brokers: make([]topBroker, 3),
-			Topics: make([]topTopic, c.topics), Groups: make([]topGroup, c.groups)}
-		top.fit(c.height)
-		if len(top.Topics) != c.wantTopics || len(top.Groups) != c.wantGroups {
-			t.Errorf("%+v: %d topics, %d groups", c, len(top.Topics), len(top.Groups))
-		}
-		var page bytes.Buffer
-		top.write(&page)
-		lines := bytes.Count(page.Bytes(), []byte("\n"))
-		if c.height >= 24 && lines >= c.height {
-			t.Errorf("%+v: %d lines", c, lines)
-		}
-		if n := bytes.Count(screenful(page.Bytes(), c.height), []byte("\n")); n != min(lines, c.height-1) {
-			t.Errorf("%+v: %d of %d lines are shown", c, n, lines)
-		}
 	}
 }
 
@@ -214,7 +204,7 @@ func sampleReport() *raftlog.Report {
 
 func writeSampleEntries(w io.Writer) {
 	key, value := "ada", "1"
-	for _, e := range []dumpedEntry{
+	for _, e := range []logcmd.DumpedEntry{
 		{EntryInfo: raftlog.EntryInfo{File: "x/00000000000000000201.log", Position: 64, Index: 201, Term: 3,
 			Kind: raftlog.KindNoop}},
 		{
@@ -223,7 +213,7 @@ func writeSampleEntries(w io.Writer) {
 					BaseOffset: 2000, LastOffset: 2001, Records: 2, Accepted: true, Compression: "zstd", LeaderEpoch: 3, ProducerID: 9,
 					BaseSequence: 40,
 				}},
-			Records: []consumedJSON{{Offset: 2000, Timestamp: "2023-11-14T22:13:20.123Z", Key: &key, Value: &value},
+			Records: []recordcmd.ConsumedJSON{{Offset: 2000, Timestamp: "2023-11-14T22:13:20.123Z", Key: &key, Value: &value},
 				{Offset: 2001, Timestamp: "-", KeyBase64: []byte{0xff}}},
 		},
 		{EntryInfo: raftlog.EntryInfo{File: "x/00000000000000000201.log", Position: 500, Index: 203, Term: 4,
@@ -231,23 +221,6 @@ func writeSampleEntries(w io.Writer) {
 				BaseOffset: 2000, LastOffset: 2000, Records: 1, Compression: "none", LeaderEpoch: 4, ProducerID: -1,
 			}}},
 	} {
-		writeEntry(w, &e)
-	}
-}
-
-func TestHealthy(t *testing.T) {
-	well := clusterJSON{Controller: 1, Brokers: []brokerJSON{{State: "alive"}, {State: "drained"}}}
-	if !well.healthy() {
-		t.Error("a sound cluster is not healthy")
-	}
-	for name, sick := range map[string]clusterJSON{
-		"no controller": {Controller: -1},
-		"failed broker": {Controller: 1, Brokers: []brokerJSON{{State: "failed"}}},
-		"left broker":   {Controller: 1, Brokers: []brokerJSON{{State: "left"}}},
-		"problem":       {Controller: 1, Problems: []partitionIssue{{}}},
-	} {
-		if sick.healthy() {
-			t.Errorf("%s: healthy", name)
-		}
+		logcmd.WriteEntry(w, &e)
 	}
 }

@@ -9,7 +9,8 @@ import (
 // outside says which packages alone may import certain modules. franz-go's client is there to measure the Kafka
 // listener with, and to read the sources of mirrors.
 var outside = map[string][]string{
-	"github.com/twmb/franz-go/pkg/kgo": {"cmd/flotilla", "scripts/verify/kubernetes", "broker/internal/mirror/source"},
+	"github.com/twmb/franz-go/pkg/kgo": {"cmd/flotilla/internal/benchcmd", "cmd/flotilla/internal/kafkacheck",
+		"scripts/verify/kubernetes", "broker/internal/mirror/source"},
 }
 
 func TestOutsideModulesAreForFew(t *testing.T) {

@@ -1,0 +1,2 @@
+// Package benchcmd has the benchmark commands.
+package benchcmd

@@ -1,0 +1,46 @@
+package brokercmd
+
+import (
+	"net/url"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+)
+
+// RegisterObjectStore adds the flags that name an object store. ifEmpty describes the default.
+func RegisterObjectStore(fs *pflag.FlagSet, c *broker.ObjectStoreConfig, ifEmpty string) {
+	fs.StringVar(&c.URL, "object-store", "",
+		"store for tiered topics and backups, s3://bucket/prefix or file:///directory; empty: "+ifEmpty)
+	fs.StringVar(&c.Endpoint, "object-store-endpoint", "", "URL of an S3-compatible server; empty: Amazon S3")
+	fs.StringVar(&c.Region, "object-store-region", "", "region of the bucket; empty: us-east-1")
+	fs.StringVar(&c.CredentialsFile, "object-store-credentials", "",
+		"file with aws_access_key_id and aws_secret_access_key; required for S3")
+	fs.StringVar(&c.CAFile, "object-store-ca", "", "CA certificates of the S3 endpoint; empty: those of the system")
+}
+
+// devObjectStore defaults to a directory inside dir.
+func devObjectStore(c broker.ObjectStoreConfig, dir string) (broker.ObjectStoreConfig, error) {
+	if c.URL == "" {
+		path, err := filepath.Abs(filepath.Join(dir, "objects"))
+		if err != nil {
+			return c, err
+		}
+		c.URL = (&url.URL{Scheme: "file", Path: path}).String()
+	}
+	if err := c.Validate(); err != nil {
+		return c, cli.WithCode(cli.ExitUsage, err)
+	}
+	return c, nil
+}
+
+func registerBackups(fs *pflag.FlagSet, s *broker.BackupSchedule, restoreFrom *string) {
+	fs.DurationVar(&s.Every, "backup-every", 0, "interval between scheduled backups; 0: no schedule")
+	fs.DurationVar(&s.Retention, "backup-retention", 7*24*time.Hour,
+		"age at which scheduled backups are deleted, once a newer one is verified; 0: never")
+	fs.StringVar(restoreFrom, "restore-from", "",
+		"backup ID, or latest, to restore when bootstrapping a new cluster; ignored once the cluster is restored")
+}

@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// App is what all commands share: the streams and the global options. It is made anew by every run.
+type App struct {
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+	// Version is the release of the binary.
+	Version string
+
+	Brokers []string
+	TLSDir  string
+	User    string
+	// PasswordFile holds the password of user.
+	PasswordFile string
+	TokenFile    string
+	Timeout      time.Duration
+	Output       string
+	Config       string
+
+	// NewPassword was made up at this start, for 'broker --bootstrap-admin -'. It counts if the broker begins a new
+	// cluster.
+	NewPassword string
+}
+
+// Prepare runs before every command: it fills in options from the environment and the file, then checks the global
+// ones.
+func (a *App) Prepare(cmd *cobra.Command) error {
+	if IsCompletion(cmd) {
+		return nil
+	}
+	if err := ApplySettings(cmd, Environ()); err != nil {
+		return WithCode(ExitUsage, err)
+	}
+	if formats := outputFormats(cmd); !Contains(formats, a.Output) {
+		got := a.Output
+		a.Output = OutputText
+		return UsageErrorf("unknown output format %q: use %s", got, orList(formats))
+	}
+	if a.Timeout <= 0 {
+		return UsageErrorf("--timeout is %s: it must be more than 0", a.Timeout)
+	}
+	return nil
+}
+
+func IsCompletion(cmd *cobra.Command) bool {
+	for c := cmd; c != nil; c = c.Parent() {
+		switch c.Name() {
+		case "completion", cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd:
+			return true
+		}
+	}
+	return false
+}
+
+// GroupOf makes a command that only holds others: alone it shows its help, with an unknown name it is a usage error.
+func GroupOf(cmd *cobra.Command, subs ...*cobra.Command) *cobra.Command {
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return cmd.Help()
+		}
+		return unknownCommand(cmd, args[0])
+	}
+	cmd.AddCommand(subs...)
+	return cmd
+}
+
+func unknownCommand(parent *cobra.Command, name string) error {
+	var names []string
+	for _, sub := range parent.Commands() {
+		if sub.IsAvailableCommand() {
+			names = append(names, sub.Name())
+		}
+	}
+	if near := nearest(name, names); near != "" {
+		return UsageErrorf("unknown command %q for %q: did you mean %q?", name, parent.CommandPath(), near)
+	}
+	return UsageErrorf("unknown command %q for %q", name, parent.CommandPath())
+}
+
+func NoArgs(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	if cmd.HasSubCommands() {
+		return unknownCommand(cmd, args[0])
+	}
+	return UsageErrorf("%s takes no arguments, got %q", cmd.CommandPath(), args[0])
+}
+
+// ExactArgs wants one argument per name.
+func ExactArgs(names ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) < len(names):
+			return UsageErrorf("%s needs %s", cmd.CommandPath(), strings.Join(names[len(args):], " and "))
+		case len(args) > len(names):
+			return UsageErrorf("%s takes %d argument(s) (%s), got %q too many", cmd.CommandPath(), len(names),
+				strings.Join(names, ", "), args[len(names)])
+		}
+		return nil
+	}
+}
+
+// AtLeastArgs wants one argument per name, and takes more.
+func AtLeastArgs(names ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) < len(names) {
+			return UsageErrorf("%s needs %s", cmd.CommandPath(), strings.Join(names[len(args):], " and "))
+		}
+		return nil
+	}
+}
+
+const ExitCodesHint = "\n\nExit codes are listed by 'flotilla --help'."
+
+// Finish completes the help of every command: a long text where there was only a short one, and where to read about
+// exit codes.
+func Finish(cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		Finish(sub)
+	}
+	if !cmd.HasParent() || IsCompletion(cmd) {
+		return
+	}
+	if cmd.Long == "" {
+		cmd.Long = cmd.Short + "."
+	}
+	if !cmd.HasSubCommands() {
+		cmd.Long += ExitCodesHint
+	}
+}

@@ -1,0 +1,30 @@
+package clustercmd
+
+import (
+	"context"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+)
+
+func takeOwnershipCommand(a *cli.App) *cobra.Command {
+	action := func([]string) string { return "take ownership of the object store and fence its present owner" }
+	return a.Confirming(&cobra.Command{
+		Use:   "take-ownership",
+		Short: "Let a fenced cluster write to its object store again",
+		Long: `Make this cluster the owner of its prefix in the object store. A cluster is fenced when a copy of it
+has taken the prefix, or when the owner object is missing. Stop the copy first: this cluster will
+delete the objects that the copy has uploaded.`,
+		Example: "  flotilla cluster take-ownership --yes",
+		Args:    cli.NoArgs,
+	}, action, func(ctx context.Context, admin *client.Admin, _ []string) error {
+		if err := admin.TakeOwnership(ctx); err != nil {
+			return err
+		}
+		return a.Emit(map[string]bool{"owner": true},
+			func(w io.Writer) { cli.Printf(w, "this cluster owns its prefix in the object store\n") })
+	})
+}

@@ -1,0 +1,2 @@
+// Package groupcmd has the commands for consumer groups and transactions.
+package groupcmd

@@ -1,0 +1,2 @@
+// Package mirrorcmd has the mirror commands.
+package mirrorcmd

@@ -1,0 +1,152 @@
+package recordcmd
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/klauspost/compress/gzip"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+)
+
+var (
+	// errLineTooLong is what lineReader returns for a line that is too long.
+	errLineTooLong = errors.New("line is too long")
+	errUTF16       = errors.New("the input is UTF-16, and lines must be UTF-8 or raw bytes: convert it first, for " +
+		"instance with 'iconv -f UTF-16 -t UTF-8'")
+)
+
+// The marks that input may begin with. None holds a newline, so looking for them never waits for more than the first
+// line.
+const (
+	gzipMagic      = "\x1f\x8b"
+	UTF16LittleEnd = "\xff\xfe"
+	utf16BigEnd    = "\xfe\xff"
+)
+
+// lineReader splits input into lines, in bounded memory.
+type lineReader struct {
+	r      *bufio.Reader
+	max    int
+	number int // of the line read last, from 1
+	buf    []byte
+	// midLine is set while the rest of a line that is too long is unread.
+	midLine bool
+}
+
+// newLineReader reads lines of at most maxBytes (without their end) from r, which is decompressed first if it begins as
+// gzip does.
+func newLineReader(r io.Reader, maxBytes int) (*lineReader, error) {
+	br := bufio.NewReaderSize(r, 64<<10)
+	start := startOf(br)
+	if start == gzipMagic {
+		zr, err := gzip.NewReader(br)
+		if err != nil {
+			return nil, fmt.Errorf("reading gzip: %w", err)
+		}
+		br = bufio.NewReaderSize(zr, 64<<10)
+		start = startOf(br)
+	}
+	switch start {
+	case cli.ByteOrderMark:
+		_, _ = br.Discard(len(cli.ByteOrderMark)) // it is in the buffer
+	case UTF16LittleEnd, utf16BigEnd:
+		return nil, errUTF16
+	}
+	return &lineReader{r: br, max: maxBytes}, nil
+}
+
+// startOf returns with which of the known marks the input begins, if any, and leaves it unread. An error of the input
+// comes again with the next read.
+func startOf(br *bufio.Reader) string {
+	for n := 1; ; n++ {
+		head, _ := br.Peek(n)
+		possible := false
+		for _, mark := range []string{gzipMagic, cli.ByteOrderMark, UTF16LittleEnd, utf16BigEnd} {
+			if string(head) == mark {
+				return mark
+			}
+			possible = possible || strings.HasPrefix(mark, string(head))
+		}
+		if len(head) < n || !possible {
+			return ""
+		}
+	}
+}
+
+// next returns the next line without its end, which is a newline or, as on Windows, a carriage return and a newline.
+// The line is valid until the call after. next returns io.EOF at the end of the input, and errLineTooLong for a line
+// that can be stepped over by calling next again. Any other error is the input's and final.
+func (l *lineReader) next() ([]byte, error) {
+	for l.midLine {
+		if err := l.fill(); err != nil {
+			return nil, err
+		}
+	}
+	if err := l.fill(); err != nil {
+		return nil, err
+	}
+	l.number++
+	line, ended := bytes.CutSuffix(l.buf, []byte("\n"))
+	if ended {
+		line = bytes.TrimSuffix(line, []byte("\r"))
+	}
+	switch {
+	case len(line) > l.max:
+		err := fmt.Errorf("%w: more than %d bytes (--max-line-bytes)", errLineTooLong, l.max)
+		if cause := shapeError(line); cause != nil {
+			err = fmt.Errorf("%w: %w", err, cause)
+		}
+		return nil, err
+	case l.number == 1 && isUTF16(line):
+		return nil, errUTF16
+	case l.number == 1 && !ended && hasCRLines(line):
+		return nil, fmt.Errorf("%w, or end the input with a newline to produce it as one record", errCROnly)
+	}
+	return line, nil
+}
+
+// fill reads into buf up to and including the next newline. It stops as soon as the line is too long, because the
+// newline may never come.
+func (l *lineReader) fill() error {
+	l.buf, l.midLine = l.buf[:0], false
+	for len(bytes.TrimSuffix(l.buf, []byte("\r"))) <= l.max {
+		switch _, err := l.r.Peek(1); {
+		case err == io.EOF && len(l.buf) > 0:
+			return nil
+		case err == io.EOF:
+			return io.EOF
+		case err != nil:
+			return fmt.Errorf("reading input after line %d: %w", l.number, err)
+		}
+		part, _ := l.r.Peek(l.r.Buffered())
+		end := bytes.IndexByte(part, '\n')
+		if end >= 0 {
+			part = part[:end+1]
+		}
+		l.buf = append(l.buf, part...)
+		_, _ = l.r.Discard(len(part)) // it is in the buffer
+		if end >= 0 {
+			return nil
+		}
+	}
+	l.midLine = true
+	return nil
+}
+
+// isUTF16 recognises Western text in UTF-16 without a byte-order mark: every other byte is 0, and no other one.
+func isUTF16(line []byte) bool {
+	if len(line) < 4 {
+		return false
+	}
+	for i, c := range line {
+		if (c == 0) != (line[i%2] == 0) {
+			return false
+		}
+	}
+	return (line[0] == 0) != (line[1] == 0)
+}

@@ -1,0 +1,399 @@
+package recordcmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/schollz/progressbar/v3"
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+type ProduceOptions struct {
+	file            string
+	key             keyOptions
+	emptyAsNull     bool
+	Headers         []string
+	Partition       int32
+	Compression     string
+	Linger          time.Duration
+	Batch           cli.ByteSize
+	MaxLine         cli.ByteSize
+	FromLine        int
+	OnError         string
+	Idempotence     bool
+	DeliveryTimeout time.Duration
+	noProgress      bool
+	ifLast          lastOffset
+	appendID        string
+
+	keySchema, valueSchema encodeOptions
+}
+
+const (
+	OnErrorStop = "stop"
+	onErrorSkip = "skip"
+)
+
+// rejectionsShown bounds how many rejected lines are told one by one.
+const rejectionsShown = 20
+
+// bufferBytes is the memory for records that are on their way.
+const bufferBytes = 64 << 20
+
+// flushTimeout bounds how long an interrupted produce waits for what it has already sent.
+const flushTimeout = 5 * time.Second
+
+const produceLong = `Produce one record per line of standard input or a file. gzip input is decompressed automatically.
+
+Records have no key without --key, --key-json, --key-separator or --key-regex. The value is the
+line without its line ending (LF or CRLF); with --key-separator, it is the text after the separator.
+A leading byte-order mark is skipped. UTF-16 and lines that end in CR only are refused. With a key
+option, blank lines that yield no key are skipped and counted.
+
+A record is acknowledged once a quorum has it on disk (topic setting flush=quorum). An invalid or
+oversized line is rejected and its number reported. By default the command stops at that line;
+--on-error skip continues. Both exit with code 6. If only the broker finds a record too large (the
+topic's settings just changed, or it recompresses batches), later lines that are already in flight
+are stored.
+
+On exit, the command reports how many records were stored and, if input remains, the --from-line
+value to resume with.
+
+With --if-last-offset, all lines must have the same key, and the topic needs key.index=true. They are
+stored together, within --timeout, if the key's latest record has that offset. The exit code is 5 only
+for a conflict. After exit code 4 the lines may be stored; --append-id makes the command safe to repeat.`
+
+const produceExample = `  echo 'hello' | flotilla produce greetings
+  flotilla produce flights --file flights.ndjson.gz --key-json origin --compression zstd
+  printf 'ada:1\nbob:2\n' | flotilla produce scores --key-separator :
+  flotilla produce access --file access.log --key-regex '^(\S+) '
+  flotilla produce access --file access.log --from-line 120001
+  flotilla produce orders --file orders.ndjson --value-subject orders-value
+  echo 'opened' | flotilla produce accounts --key ada --if-last-offset none
+  tail -F app.log | flotilla produce logs --linger 100ms`
+
+const LingerHelp = "time to wait for a batch to fill; by default there is no wait while nothing is in flight"
+
+func ProduceCommand(a *cli.App) *cobra.Command {
+	var o ProduceOptions
+	cmd := &cobra.Command{
+		Use:     "produce TOPIC",
+		Short:   "Produce lines as records",
+		Long:    produceLong,
+		Example: produceExample,
+		Args:    cli.ExactArgs("TOPIC"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return RunProduce(cmd.Context(), a, args[0], o)
+		},
+	}
+	o.Batch, o.MaxLine = 256<<10, 1<<20
+	fs := cmd.Flags()
+	fs.StringVarP(&o.file, "file", "f", "", "read this file; empty or -: standard input")
+	fs.StringVar(&o.key.fixed, "key", "", "the key of every record")
+	fs.Var(&o.ifLast, "if-last-offset", "store the input only if this is its key's last offset; none: a new key")
+	fs.StringVar(&o.appendID, "append-id", "", "with --if-last-offset: a unique ID that identifies a repeated append")
+	fs.StringVar(&o.key.jsonField, "key-json", "", "the key is this field of the line's JSON object; nested fields as a.b")
+	fs.StringVar(&o.key.separator, "key-separator", "",
+		"use the text before this separator as the key; \\t and \\xHH escapes are supported")
+	fs.StringVar(&o.key.regex, "key-regex", "",
+		"use the first capture group of this regular expression as the key, or the whole match if it has none")
+	o.keySchema.register(fs, "key")
+	o.valueSchema.register(fs, "value")
+	fs.BoolVar(&o.emptyAsNull, "empty-as-null", false, "produce empty values as null (tombstones)")
+	fs.StringArrayVarP(&o.Headers, "header", "H", nil, "add a header NAME=VALUE to every record; may be repeated")
+	fs.Int32VarP(&o.Partition, "partition", "p", -1,
+		"target partition; -1: hash the key as Kafka does, and spread records without a key")
+	fs.StringVarP(&o.Compression, "compression", "z", compressionAuto,
+		"none, gzip, snappy, lz4 or zstd; auto: lz4 for batches that it makes smaller by a third")
+	fs.DurationVar(&o.Linger, "linger", client.DefaultLinger, LingerHelp)
+	fs.Var(&o.Batch, "batch-bytes", "size at which a batch is sent")
+	fs.Var(&o.MaxLine, "max-line-bytes", "reject longer lines")
+	fs.IntVar(&o.FromLine, "from-line", 1, "line number to start at, to resume an earlier run")
+	fs.StringVar(&o.OnError, "on-error", OnErrorStop, "action on a rejected line: stop or skip")
+	fs.BoolVar(&o.Idempotence, "idempotence", true,
+		"use an idempotent producer, so that retries do not create duplicates")
+	fs.DurationVar(&o.DeliveryTimeout, "delivery-timeout", 2*time.Minute,
+		"delivery timeout for a record, including retries")
+	fs.BoolVar(&o.noProgress, "no-progress", false, "no progress bar, even on a terminal")
+	return cmd
+}
+
+// ProduceSummary is what produce prints at its end.
+type ProduceSummary struct {
+	Topic            string  `json:"topic"`
+	Records          int64   `json:"records"`
+	Bytes            int64   `json:"bytes"`                  // of keys and values
+	Rejected         int64   `json:"rejected"`               // lines that are no records, or that the topic refuses
+	Blank            int64   `json:"blank,omitempty"`        // blank lines that were skipped
+	Failed           int64   `json:"failed"`                 // records that are not stored for another reason
+	Unknown          int64   `json:"unknown"`                // records that may be stored or not
+	NextLine         int     `json:"nextLine,omitempty"`     // where to go on; absent if the whole input is dealt with
+	StoredBeyond     int64   `json:"storedBeyond,omitempty"` // records from that line on that are stored nevertheless
+	Seconds          float64 `json:"seconds"`
+	RecordsPerSecond float64 `json:"recordsPerSecond"`
+	BytesPerSecond   float64 `json:"bytesPerSecond"`
+}
+
+// writeRest tells people what is not stored, and where to go on.
+func (s *ProduceSummary) writeRest(w io.Writer) {
+	if s.Blank > 0 {
+		fmt.Fprintf(w, "%s skipped\n", cli.Count64(s.Blank, "blank line"))
+	}
+	if s.Rejected > 0 {
+		fmt.Fprintf(w, "%s rejected\n", cli.Count64(s.Rejected, "line"))
+	}
+	if s.Failed > 0 {
+		fmt.Fprintf(w, "%s not stored\n", cli.Count64(s.Failed, "record"))
+	}
+	if s.Unknown > 0 {
+		fmt.Fprintf(w, "%s with unknown outcome\n", cli.Count64(s.Unknown, "record"))
+	}
+	if s.NextLine > 0 {
+		fmt.Fprintf(w, "to resume, repeat with --from-line %d\n", s.NextLine)
+	}
+	if s.StoredBeyond > 0 {
+		fmt.Fprintf(w, "that stores %s a second time\n", cli.Count64(s.StoredBeyond, "record"))
+	}
+}
+
+// errBlankLine is returned by a makeRecord for a blank line that yields no key.
+var errBlankLine = errors.New("blank line")
+
+// makeRecord turns a line, which it may keep, into a record.
+type makeRecord func(line []byte) (*client.Record, error)
+
+func (o *ProduceOptions) recordMaker(topic string) (makeRecord, error) {
+	split, err := newSplitFunc(o.key)
+	if err != nil {
+		return nil, err
+	}
+	headers, err := ParseHeaders(o.Headers)
+	if err != nil {
+		return nil, err
+	}
+	return func(line []byte) (*client.Record, error) {
+		key, value, err := split(line)
+		if err != nil && len(bytes.TrimSpace(line)) == 0 {
+			return nil, errBlankLine
+		}
+		if err != nil {
+			return nil, err
+		}
+		if len(value) == 0 && o.emptyAsNull {
+			value = nil
+		} else if value == nil {
+			value = []byte{}
+		}
+		return &client.Record{Topic: topic, Partition: o.Partition, Key: key, Value: value, Headers: headers}, nil
+	}, nil
+}
+
+func ParseHeaders(pairs []string) ([]client.Header, error) {
+	var headers []client.Header
+	for _, pair := range pairs {
+		name, value, ok := strings.Cut(pair, "=")
+		if !ok || name == "" {
+			return nil, cli.UsageErrorf("--header %q is not NAME=VALUE", pair)
+		}
+		headers = append(headers, client.Header{Key: name, Value: []byte(value)})
+	}
+	return headers, nil
+}
+
+// compressionAuto leaves the compression to the producer.
+const compressionAuto = "auto"
+
+// parseCompression returns None for auto: only what fits without compression fits in any case.
+func (o *ProduceOptions) parseCompression() (record.Compression, error) {
+	if o.Compression == compressionAuto {
+		return record.None, nil
+	}
+	c, err := record.ParseCompression(o.Compression)
+	if err != nil {
+		return c, cli.UsageErrorf("--compression: %w", err)
+	}
+	return c, nil
+}
+
+func (o *ProduceOptions) producerOptions(compression record.Compression) []client.ProducerOption {
+	maxRecord := 2*int(o.MaxLine) + 64<<10 // the key may be the whole line once more
+	opts := []client.ProducerOption{
+		client.WithLinger(o.Linger), client.WithBatchBytes(int(o.Batch)),
+		client.WithMaxRecordBytes(maxRecord), client.WithBufferBytes(int64(max(bufferBytes, maxRecord, int(o.Batch)))),
+		client.WithIdempotence(o.Idempotence), client.WithDeliveryTimeout(o.DeliveryTimeout),
+	}
+	if o.Compression != compressionAuto {
+		opts = append(opts, client.WithCompression(compression))
+	}
+	if o.Partition >= 0 {
+		opts = append(opts, client.WithPartitioner(client.Manual()))
+	}
+	return opts
+}
+
+func (o *ProduceOptions) validate() error {
+	switch {
+	case o.OnError != OnErrorStop && o.OnError != onErrorSkip:
+		return cli.UsageErrorf("--on-error %q: use stop or skip", o.OnError)
+	case o.Partition < -1:
+		return cli.UsageErrorf("--partition is %d: use 0 or more, or -1", o.Partition)
+	case o.MaxLine < 1 || o.MaxLine > 32<<20:
+		return cli.UsageErrorf("--max-line-bytes is %d: use 1 to 32MiB", o.MaxLine)
+	case o.keySchema.subject != "" && o.key == keyOptions{}:
+		return cli.UsageErrorf("--key-subject needs --key-json, --key-separator or --key-regex")
+	case o.FromLine < 1:
+		return cli.UsageErrorf("--from-line is %d: the first line is 1", o.FromLine)
+	}
+	return o.validateCondition()
+}
+
+func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions) error {
+	if err := o.validate(); err != nil {
+		return err
+	}
+	toRecord, err := o.recordMaker(topic)
+	if err != nil {
+		return err
+	}
+	compression, err := o.parseCompression()
+	if err != nil {
+		return err
+	}
+	in, size, err := a.OpenInput(o.file)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = in.Close() }()
+	return a.WithClient(func(c *client.Client) error {
+		n, err := cli.RequireTopic(ctx, c, topic)
+		if err != nil {
+			return err
+		}
+		if o.Partition >= n {
+			return cli.WithCode(cli.ExitNotFound, fmt.Errorf("topic %s has no partition %d: it has %s", topic, o.Partition,
+				cli.Count(int(n), "partition")))
+		}
+		maxBytes, err := maxMessageBytes(ctx, c, topic)
+		if err != nil {
+			return err
+		}
+		for _, part := range []encodeOptions{o.keySchema, o.valueSchema} {
+			if toRecord, err = part.wrap(ctx, c.Admin(), toRecord); err != nil {
+				return err
+			}
+		}
+		if o.ifLast.text != "" {
+			return produceIf(ctx, a, keysOf(c, topic, o.Partition), o,
+				func() ([]*client.Record, error) { return readAppend(in, toRecord, int(o.MaxLine), maxBytes) })
+		}
+		p, err := c.NewProducer(o.producerOptions(compression)...)
+		if err != nil {
+			return cli.WithCode(cli.ExitUsage, err)
+		}
+		bar := newProgress(a, o, size)
+		run := &produceRun{
+			producer: p, toRecord: limitRecords(toRecord, maxBytes, compression), skip: o.OnError == onErrorSkip,
+			stderr:  a.Stderr,
+			maxLine: int(o.MaxLine), fromLine: o.FromLine,
+		}
+		return finishProduce(a, topic, run, run.run(ctx, bar.wrap(in)), bar)
+	})
+}
+
+// maxMessageBytes asks for the largest batch that the topic takes.
+func maxMessageBytes(ctx context.Context, c *client.Client, topic string) (int, error) {
+	t, err := c.Admin().DescribeTopic(ctx, topic)
+	if err != nil {
+		return 0, err
+	}
+	for _, s := range t.Settings {
+		if s.Key == "max.message.bytes" {
+			return strconv.Atoi(s.Value)
+		}
+	}
+	return math.MaxInt, nil
+}
+
+// limitRecords makes toRecord refuse records that are too large for the topic. So they are found before any line behind
+// them is sent. What counts is the size of a batch with this record alone, compressed as it would be sent.
+func limitRecords(toRecord makeRecord, maxBytes int, c record.Compression) makeRecord {
+	return func(line []byte) (*client.Record, error) {
+		r, err := toRecord(line)
+		if err != nil {
+			return nil, err
+		}
+		encodable := record.Record{Key: r.Key, Value: r.Value, Headers: r.Headers}
+		if record.HeaderSize+record.RecordSizeMax(encodable) <= maxBytes {
+			return r, nil
+		}
+		b := record.NewBuilder(record.BuilderOptions{Compression: c})
+		if err := b.Append(encodable); err != nil {
+			return nil, err
+		}
+		batch, err := b.Build()
+		if err == nil && len(batch) > maxBytes {
+			err = fmt.Errorf("the record needs %d bytes, and the topic allows %d (max.message.bytes)", len(batch), maxBytes)
+		}
+		return r, err
+	}
+}
+
+// finishProduce prints the summary, whatever happened.
+func finishProduce(a *cli.App, topic string, run *produceRun, err error, bar *progress) error {
+	bar.done()
+	s := run.summary(topic)
+	printErr := a.Emit(s, func(w io.Writer) {
+		fmt.Fprintf(w, "produced %s (%s) to %s in %.1f s: %s records/s, %s/s\n", cli.Count64(s.Records, "record"),
+			humanize.Bytes(uint64(s.Bytes)),
+			topic, s.Seconds, humanize.Comma(int64(s.RecordsPerSecond)), humanize.Bytes(uint64(s.BytesPerSecond)))
+		s.writeRest(w)
+	})
+	if err == nil && s.Rejected > 0 {
+		err = cli.WithCode(cli.ExitBadData, fmt.Errorf("%s rejected", cli.Count64(s.Rejected, "line")))
+	}
+	return errors.Join(err, printErr)
+}
+
+// progress is a progress bar of the input read, or nothing.
+type progress struct {
+	bar *progressbar.ProgressBar
+}
+
+// newProgress shows a bar only to people: on a terminal, and in text output.
+func newProgress(a *cli.App, o ProduceOptions, size int64) *progress {
+	f, ok := a.Stderr.(*os.File)
+	if o.noProgress || a.Output != cli.OutputText || !ok || !term.IsTerminal(int(f.Fd())) {
+		return &progress{}
+	}
+	return &progress{bar: progressbar.NewOptions64(size,
+		progressbar.OptionSetWriter(f), progressbar.OptionSetDescription("producing"), progressbar.OptionShowBytes(true),
+		progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish(), progressbar.OptionSetWidth(30),
+	)}
+}
+
+func (p *progress) wrap(in io.Reader) io.Reader {
+	if p.bar == nil {
+		return in
+	}
+	return io.TeeReader(in, p.bar)
+}
+
+func (p *progress) done() {
+	if p.bar != nil {
+		_ = p.bar.Finish()
+	}
+}

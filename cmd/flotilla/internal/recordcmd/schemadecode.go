@@ -1,0 +1,130 @@
+package recordcmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/schema"
+	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
+)
+
+// schemasCached bounds the schemas and unknown IDs that consume remembers.
+const schemasCached = 1000
+
+// decodedPart is a key or value that has a schema.
+type decodedPart struct {
+	SchemaID int32           `json:"schemaId"`
+	Data     json.RawMessage `json:"data"`
+}
+
+// schemaDecoder turns keys and values into JSON for consume.
+type schemaDecoder struct {
+	admin *client.Admin
+	// requested is set by --decode. Otherwise the decoder reports nothing, and gives up if the registry is unavailable.
+	requested, gaveUp bool
+	stderr            io.Writer
+	warnings          int
+	cache             map[schemaid.ID]cachedSchema
+}
+
+type cachedSchema struct {
+	*schema.Schema
+	id  int32
+	err error
+}
+
+// decodeWith makes out decode records. Without --decode, only plain output to a terminal is decoded, so that programs
+// get the stored bytes.
+func decodeWith(ctx context.Context, a *cli.App, admin *client.Admin, out *RecordWriter, o ConsumeOptions) {
+	automatic := !o.decodeSet && o.format == "" && a.Output == cli.OutputText && cli.IsTerminal(a.Stdout)
+	if !o.decode && !automatic {
+		return
+	}
+	d := &schemaDecoder{admin: admin, requested: o.decode, stderr: a.Stderr, cache: map[schemaid.ID]cachedSchema{}}
+	plain, printsKeys := out.append, a.Output == cli.OutputJSON || o.format != ""
+	out.append = func(dst []byte, r *Consumed) (_ []byte, err error) {
+		if printsKeys {
+			if r.keyDecoded, err = d.decode(ctx, r, r.Key, schemaid.KeyHeader); err != nil {
+				return dst, err
+			}
+		}
+		if r.valueDecoded, err = d.decode(ctx, r, r.Value, schemaid.ValueHeader); err != nil {
+			return dst, err
+		}
+		if a.Output != cli.OutputJSON {
+			r.Key, r.Value = r.keyDecoded.or(r.Key), r.valueDecoded.or(r.Value)
+		}
+		return plain(dst, r)
+	}
+}
+
+func (p *decodedPart) or(stored []byte) []byte {
+	if p == nil {
+		return stored
+	}
+	return p.Data
+}
+
+// decode returns nil for data that has no schema, or does not match it.
+func (d *schemaDecoder) decode(ctx context.Context, r *Consumed, data []byte, headerKey string) (*decodedPart, error) {
+	var header []byte
+	for _, h := range r.Headers {
+		if h.Key == headerKey {
+			header = h.Value
+		}
+	}
+	frame, err := schemaid.Parse(data, header)
+	if data == nil || err != nil || frame.ID == (schemaid.ID{}) || d.gaveUp {
+		return nil, nil
+	}
+	s := d.lookUp(ctx, frame.ID)
+	if s.err != nil && !client.IsSchemaNotFound(s.err) && !errors.Is(s.err, schema.ErrInvalid) {
+		if d.requested {
+			return nil, s.err
+		}
+		d.gaveUp = !errors.Is(s.err, client.CodeClusterNotAuthorized)
+	}
+	text, err := s.toJSON(frame)
+	if err == nil {
+		return &decodedPart{SchemaID: s.id, Data: text}, nil
+	}
+	if d.warnings++; d.requested && d.warnings <= rejectionsShown {
+		cli.Printf(d.stderr, "warning: partition %d, offset %d is not decoded: %v\n", r.Partition, r.Offset, err)
+	}
+	return nil, nil
+}
+
+func (d *schemaDecoder) lookUp(ctx context.Context, id schemaid.ID) cachedSchema {
+	s, ok := d.cache[id]
+	if ok {
+		return s
+	}
+	var found client.ResolvedSchema
+	if id.HasGUID {
+		found, s.err = d.admin.SchemaByGUID(ctx, id.GUID)
+	} else {
+		found, s.err = d.admin.SchemaByID(ctx, id.Number)
+	}
+	s.id = found.ID
+	s.Schema, s.err = parseResolved(found, s.err)
+	if len(d.cache) >= schemasCached {
+		clear(d.cache)
+	}
+	d.cache[id] = s
+	return s
+}
+
+func (s cachedSchema) toJSON(frame schemaid.Frame) ([]byte, error) {
+	if s.err != nil {
+		return nil, s.err
+	}
+	payload, indexes, err := frame.Payload(s.Type() == schema.Protobuf)
+	if err != nil {
+		return nil, err
+	}
+	return s.ToJSON(payload, indexes)
+}

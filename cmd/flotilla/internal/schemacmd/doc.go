@@ -1,0 +1,2 @@
+// Package schemacmd has the commands of the schema registry.
+package schemacmd

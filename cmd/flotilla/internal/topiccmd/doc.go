@@ -1,0 +1,2 @@
+// Package topiccmd has the topic commands, and leader election.
+package topiccmd

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/benchcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/brokercmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/clustercmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/groupcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/kafkacheck"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/logcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/messagingcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/mirrorcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/queuecmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/schemacmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/securitycmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/topiccmd"
+)
+
+const rootLong = `Flotilla is a durable, ordered, replayable log: every partition is a Raft group, and an acknowledged
+record is on the disks of a quorum.
+
+Flags take precedence over environment variables, which take precedence over the configuration file.
+An option can be written in three forms:
+
+  command line    flotilla topic create orders --partitions 12
+  environment     FLOTILLA_TOPIC_CREATE_PARTITIONS=12
+  file            topic:
+                    create:
+                      partitions: 12
+
+Select the file with --config or FLOTILLA_CONFIG. Its extension determines the format: YAML, TOML or
+JSON. Unknown keys and unknown FLOTILLA_* variables are errors. Destructive options, such as --yes
+and --execute, are accepted only on the command line.
+
+Values with units, also in --set (retention.ms=7d, retention.bytes=10GB):
+
+  duration    500ms, 90s, 1h30m, 2d, 1w
+  size        1048576, 10GB (powers of 1000), 64MiB (powers of 1024)
+  time        2026-01-31, '2026-01-31 15:04' (UTC), 2026-01-31T15:04:05+01:00, -1h, Unix milliseconds
+
+` + cli.ExitCodesHelp
+
+// run is the program without the process: it parses args, does what they say and returns the exit code.
+func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	a := &cli.App{Stdin: stdin, Stdout: stdout, Stderr: stderr, Version: buildVersion().Version}
+	root := rootCommand(a)
+	root.SetArgs(args)
+	root.SetIn(stdin)
+	root.SetErr(stderr)
+	cmd, err := root.ExecuteContextC(ctx)
+	if err == nil {
+		return cli.ExitOK
+	}
+	code := cli.ExitCode(err)
+	if code == cli.ExitFailure && ctx.Err() != nil {
+		code = cli.ExitInterrupted
+	}
+	reportError(a, cmd, err, code)
+	return code
+}
+
+// reportError writes one line for people, or one JSON object, to standard error.
+func reportError(a *cli.App, cmd *cobra.Command, err error, code int) {
+	if a.Output == cli.OutputJSON {
+		_ = cli.WriteJSON(a.Stderr, errorReport{Error: err.Error(), ExitCode: code})
+		return
+	}
+	if code == cli.ExitInterrupted {
+		fmt.Fprintln(a.Stderr, "flotilla: interrupted")
+		return
+	}
+	fmt.Fprintf(a.Stderr, "flotilla: %s\n", cli.PrintableLines(strings.TrimSpace(err.Error())))
+	if code == cli.ExitUsage {
+		fmt.Fprintf(a.Stderr, "Run '%s --help' for usage.\n", cmd.CommandPath())
+	}
+}
+
+type errorReport struct {
+	Error    string `json:"error"`
+	ExitCode int    `json:"exitCode"`
+}
+
+func rootCommand(a *cli.App) *cobra.Command {
+	root := &cobra.Command{
+		Use:   "flotilla",
+		Short: "A Raft-replicated distributed log",
+		Long:  rootLong,
+		Example: "  flotilla dev --dir ./flotilla-data\n  flotilla topic create orders --partitions 12\n  echo " +
+			"'hello' | flotilla produce orders\n  flotilla consume orders --from earliest --until end",
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		Args:          cli.NoArgs,
+		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			return a.Prepare(cmd)
+		},
+	}
+	pf := root.PersistentFlags()
+	pf.StringSliceVar(&a.Brokers, "brokers", []string{"127.0.0.1:7070"},
+		"gRPC addresses of bootstrap brokers (host:port); one reachable broker is enough")
+	pf.StringVar(&a.TLSDir, "tls-dir", "",
+		"directory with ca.crt, tls.crt and tls.key for TLS (see 'flotilla certs client')")
+	pf.StringVar(&a.User, "user", "", "user name for password authentication")
+	pf.StringVar(&a.PasswordFile, "password-file", "", "file whose first line is the password of --user")
+	pf.StringVar(&a.TokenFile, "token-file", "",
+		"file with a JSON Web Token (JWT) to authenticate with")
+	pf.DurationVar(&a.Timeout, "timeout", 30*time.Second, "request timeout")
+	pf.StringVarP(&a.Output, "output", "o", cli.OutputText, "output format: text or json")
+	pf.StringVar(&a.Config, "config", "", "configuration file (.yaml, .toml or .json)")
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.WithCode(cli.ExitUsage, err) })
+	root.AddCommand(
+		brokercmd.BrokerCommand(a), brokercmd.DevCommand(a), brokercmd.ContainerCommand(a), clustercmd.HealthCommand(a),
+		securitycmd.CertsCommand(a),
+		topiccmd.TopicCommand(a), recordcmd.ProduceCommand(a), recordcmd.ConsumeCommand(a), recordcmd.GetCommand(a),
+		queuecmd.QueueCommand(a), groupcmd.GroupCommand(a), groupcmd.TxnCommand(a), messagingcmd.MQTTCommand(a),
+		clustercmd.ClusterCommand(a), clustercmd.BackupCommand(a), clustercmd.TopCommand(a), kafkacheck.KafkaCheckCommand(a),
+		clustercmd.KubernetesCommand(a),
+		mirrorcmd.MirrorCommand(a), schemacmd.SchemaCommand(a),
+		messagingcmd.RoutingCommand(a), messagingcmd.DefinitionsCommand(a),
+		securitycmd.UserCommand(a), securitycmd.ACLCommand(a), securitycmd.QuotaCommand(a), securitycmd.TenantCommand(a),
+		logcmd.LogCommand(a), benchcmd.BenchCommand(a), versionCommand(a),
+	)
+	root.SetOut(a.Stdout) // the completion commands keep the writer that they find when they are made
+	root.InitDefaultCompletionCmd("completion")
+	cli.ExtendDurations(root)
+	cli.Finish(root)
+	return root
+}
