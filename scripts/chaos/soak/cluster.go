@@ -111,7 +111,7 @@ func newCluster(binary string, limited bool, fail func(error)) (_ *cluster, err 
 		"mqtt": mqtt, "stomp": stomp, "openwire": openwire, "pulsar": pulsar, "pulsar-http": pulsarAdmin,
 		"kinesis": kinesis, "health": c.healthAddrs, "rabbitmq-http": c.ports.Addrs[12*brokersMax:]}
 	c.procs, err = procs.NewCluster(procs.Config{
-		Binary: binary, Brokers: brokersMax, Expect: replicas, Kafka: true,
+		Binary: binary, Brokers: brokersMax, Expect: replicas, Kafka: true, Metrics: limited,
 		Extra: []string{"--offsets-partitions=3", "--compare-every=10s", "--scrub-every=20s", "--preferred-after=5s",
 			"--auto-create-topics=false", "--shutdown-timeout=2m", "--object-store=file://" + c.objectDir},
 		Wrap: func(i int, argv []string) []string {
