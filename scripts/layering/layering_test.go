@@ -6,275 +6,93 @@ import (
 	"errors"
 	"io"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 	"testing"
 )
 
-const module = "github.com/flotilla-log/flotilla"
+const (
+	module   = "github.com/flotilla-log/flotilla"
+	internal = "broker/internal/"
+)
 
-// rule says what packages may import of this module. Patterns are paths within the module; one that ends in /... covers
-// everything at and below its folder.
-type rule struct {
-	of  string
-	may []string
+// layer is a set of packages, which may import each other and the layers in imports.
+//
+// A pattern is a path within the module. A * stands for one folder, and /... for everything at and below a folder. A
+// package belongs to the layer with the most specific pattern that covers it.
+type layer struct {
+	name     string
+	packages []string
+	imports  string
 }
 
-// levels is the table of feature levels. Everybody may ask it, and it imports nothing.
-const levels = "proto/feature"
+// features are the folders whose root is a contract, and whose subfolders implement it.
+var features = []string{"keys", "load", "mirror", "mq", "mqtt", "pulsar", "schemas", "storage", "streams", "tenancy"}
 
-// units parses times, durations and sizes. All packages may import it, and it imports nothing.
-const units = "proto/units"
+var layers = []layer{
+	{"proto", []string{"proto/..."}, ""},
+	{"client", []string{"client/..."}, "proto"},
+	{"membership", []string{"membership/..."}, "proto"},
+	{"raftlog", []string{"raftlog/..."}, "proto"},
+	{"partition", []string{"partition/..."}, "proto raftlog"},
 
-// formats has the schema formats. All packages may import it, and it imports only its own parts.
-const formats = "proto/schema/..."
+	{"base", []string{internal + "base/...", "broker/wake", "broker/wire", "broker/kafka/layout"}, "proto"},
+	// Contracts are types, interfaces and the logic on top of them. They store nothing.
+	{"contracts", slices.Concat([]string{"broker/api/..."}, within(internal, features...), within(internal,
+		"ops/...", "catalog", "base/pool/...", "admin/queueadmin", "load/hotspots", "mq/importedhash", "mq/mqadmin",
+		"mq/selector", "mqtt/filter", "pulsar/stored", "pulsar/wire", "schemas/payloads", "streams/shard",
+		"tenancy/tenantapi", "server/preauth", "server/readiness")), "proto base"},
+	// The core is the broker without its features: metadata, replicas, records, groups, queues and security.
+	{"core", append(within(internal, "leaders", "migrate", "module/...", "base/machine"), "broker/*/...",
+		"partition/stable/boltfile"), "proto membership raftlog partition base contracts"},
+	// The server is what listeners share. Like them, it reaches stored data only through the contracts.
+	{"server", within(internal, "server/...", "mq/jms", "pulsar/admin"), "proto base contracts"},
+	{"implementations", append(subfolders(features), internal+"admin"),
+		"proto membership raftlog partition base contracts core server"},
+	{"listeners", []string{internal + "frontend/*/..."}, "proto base contracts server"},
+	// The broker composes the parts. The packages named after protocols forward released names to the listeners.
+	{"broker", append(within(internal, "frontend", "testkit/inspect"),
+		"broker", "broker/console", "broker/grpcapi", "broker/grpcdoor", "broker/kafka", "broker/pubsub", "broker/sqs"),
+		"proto membership raftlog partition base contracts core server implementations listeners"},
 
-// gate is what every front end passes before it serves a client.
-const gate = "broker/internal/server/readiness"
-
-// operations has the table of operations and the chain of interceptors.
-const operations = "broker/internal/ops"
-
-// recovery contains panics. All packages of the broker may import it, and it imports nothing.
-const recovery = "broker/internal/base/panics"
-
-// catalog has the kinds of metadata objects. All packages of the broker may import it, and it imports only the API.
-const catalog = "broker/internal/catalog"
-
-// pmap is the persistent map. All packages of the broker may import it, and it imports nothing.
-const pmap = "broker/internal/base/pmap"
-
-// pools accounts for shared memory. All packages of the broker may import it.
-const pools = "broker/internal/base/pool"
-
-// patterns bounds the regular expressions of clients. All packages of the broker may import it.
-const patterns = "broker/internal/base/regexlimit"
-
-// shards has the tables of streams. All packages of the broker may import it.
-const shards = "broker/internal/streams/shard"
-
-// tenancy has the stored names of tenants. All packages of the broker may import it, and it imports only the API.
-const tenancy = "broker/internal/tenancy"
-
-// registry is the contract of the schema registry. All packages of the broker may import it.
-const registry = "broker/internal/schemas"
-
-// mq is the model of exchanges, queues and consumers. The packages below it implement it.
-const mq = "broker/internal/mq"
-
-// mqtt is the contract of MQTT. All packages of the broker may import it and its topic filters.
-const mqtt = "broker/internal/mqtt"
-
-// pulsar is the contract of Pulsar's subscriptions. All packages of the broker may import it.
-const pulsar = "broker/internal/pulsar"
-
-// listing pages through topics and subscriptions. All packages of the broker may import it.
-const listing = "broker/internal/ops/listing"
-
-// objectstore is the interface to the bucket, with its implementations.
-const objectstore = "broker/internal/storage/objectstore"
-
-// frontend is the folder of the front ends.
-const frontend = "broker/internal/frontend"
-
-// platform is all that a front end may import. It has neither another front end nor a storage package.
-var platform = []string{
-	frontend,
-	frontend + "/delivery",
-	frontend + "/grpcdoor",
-	frontend + "/jms",
-	frontend + "/sigv4",
-	frontend + "/wsconn",
-	mq + "/selector",
-	"broker/internal/admin/queueadmin",
-	"broker/internal/ops/anywhere",
-	"broker/internal/streams",
-	"broker/internal/load/hotspots",
-	"broker/internal/keys",
-	"broker/internal/storage",
-	"broker/internal/mirror",
-	"broker/internal/mq/mqadmin",
-	pulsar + "/admin", pulsar + "/stored", pulsar + "/wire",
-	"broker/internal/tenancy/tenantapi",
-	registry + "/payloads",
-	mq,
-	gate,
-	operations,
-	"broker/internal/server/preauth",
-	"broker/internal/base/memlimit",
-	"broker/api/...",
-	"proto/record/...",
+	{"commands", []string{"cmd/..."}, "proto client raftlog base contracts core broker"},
+	{"tests", []string{"scripts/...", "broker/brokertest/...", "broker/kafka/kafkafuzz", internal + "testkit/...",
+		"partition/partitiontest"},
+		"proto client membership raftlog partition base contracts core server implementations listeners broker"},
 }
 
-// below is what the parts of api.Broker are made of.
-var below = []string{"broker/api/...", "broker/calls", "broker/metadata", "broker/replicas", "broker/wake", "partition",
-	"partition/wallclock", "proto/record/..."}
+// forbidden lists imports that the layers alone would allow.
+var forbidden = []struct {
+	of, imports []string
+	reason      string
+}{
+	{[]string{"broker/acl", "broker/metadata", "broker/topics"},
+		within(internal, "mq/...", "mqtt/...", "pulsar/...", "schemas/...", "streams/...", "keys/..."),
+		"it learns of features through the module contract"},
+	{[]string{"broker/api/..."}, []string{internal + "..."}, "the released interface has no internal types"},
+	{[]string{"broker/group/...", "broker/txn", "broker/service"}, []string{"partition", "broker/metadata",
+		"broker/replicas", "broker/route"}, "a state machine knows neither its replica nor the cluster"},
+	{[]string{"raftlog/vfs/...", "partition/transport/...", "partition/stable/...", "partition/shim"},
+		[]string{"raftlog", "partition"}, "it knows neither logs nor partitions"},
+	{[]string{"scripts/..."}, []string{"broker", internal + "...", "partition/..."},
+		"scripts test the broker from outside"},
+}
 
-// rules are tried from the top; the first whose pattern covers a package applies to it. A package that no rule covers
-// fails the test, so that a new folder gets its place by decision.
-var rules = []rule{
-	{of: levels},
-	{of: units},
-	{of: formats},
-	{of: recovery},
-	{of: pmap},
-	{of: patterns},
-	{of: pools + "/..."},
-	{of: catalog, may: []string{"broker/api"}},
-	{of: shards, may: []string{"broker/api", "proto/record"}},
-	{of: "broker/internal/streams", may: []string{"broker/api", "broker/internal/ops/anywhere", "proto/record", operations,
-		"broker/internal/base/memlimit"}},
-	{of: "broker/internal/streams/reshard", may: slices.Concat(below, []string{"broker/route"})},
-	{of: "broker/internal/load", may: []string{"broker/api"}},
-	{of: "broker/internal/load/hotspots", may: []string{"broker/api", "proto/record", operations}},
-	{of: "broker/internal/load/monitor", may: slices.Concat(below, []string{"broker/route", "broker/internal/load/..."})},
-	{of: "broker/internal/load/growth", may: slices.Concat(below,
-		[]string{"broker/route", "broker/internal/load/...", pulsar + "/admin"})},
-	{of: "broker/internal/storage/reclaim", may: slices.Concat(below, []string{"broker/route"})},
-	{of: tenancy, may: []string{"broker/api"}},
-	{of: "broker/internal/tenancy/tenantstore", may: slices.Concat(below, []string{"broker/route", "broker/internal/admin", mq})},
-	{of: listing, may: []string{"broker/api", operations}},
-	{of: registry, may: []string{"broker/api", operations}},
-	{of: pulsar, may: []string{"broker/api", "proto/record", operations}},
-	{of: pulsar + "/wire", may: []string{"proto/record/..."}},
-	{of: pulsar + "/stored", may: []string{"proto/record", pulsar + "/wire"}},
-	{of: pulsar + "/cursor", may: []string{"broker/wire", "proto/record", "raftlog"}},
-	{of: pulsar + "/dispatch", may: slices.Concat(below, []string{pulsar + "/cursor", "broker/queue", "broker/route",
-		"broker/service"})},
-	{of: mqtt, may: []string{"broker/api", "broker/wire", "proto/record", operations}},
-	{of: mqtt + "/filter"},
-	{of: mqtt + "/...", may: slices.Concat(below, []string{mqtt + "/...", "broker/internal/ops/anywhere", "broker/route",
-		"broker/service", "broker/wire", "partition/rounds", "raftlog"})},
-	{of: registry + "/payloads"},
-	{of: registry + "/validate", may: slices.Concat(below, []string{registry + "/store", registry + "/payloads"})},
-	{of: registry + "/store", may: slices.Concat(below, []string{"broker/route", "broker/service", "broker/wire",
-		"partition/transport", "raftlog"})},
-	{of: "broker/internal/tenancy/tenantapi"},
-	{of: "broker/internal/tenancy/tenantlimit", may: slices.Concat(below, []string{"broker/route", "broker/metrics", operations,
-		mq, "broker/internal/tenancy/tenantapi", "broker/internal/tenancy/tenantstore"})},
-	{of: "proto/record/...", may: []string{"proto/record/..."}},
-	{of: "proto/tlsio"},
-	{of: "proto/yamltext"},
-	{of: "proto/flotilla/...", may: []string{"proto/flotilla/..."}},
+func within(folder string, names ...string) []string {
+	var paths []string
+	for _, name := range names {
+		paths = append(paths, folder+name)
+	}
+	return paths
+}
 
-	// Harnesses of tests may import what the packages around them may, and ports.
-	{of: "scripts/ports"},
-	{of: "partition/partitiontest", may: []string{"partition/...", "raftlog/...", "proto/record/...", "scripts/ports"}},
-	{of: "broker/brokertest", may: []string{"broker/...", "partition/...", "raftlog/...", "membership/...", "proto/...",
-		"scripts/ports"}},
-
-	// raftlog knows no topics: it stores Raft entries and, of their contents, record batches.
-	{of: "raftlog/vfs/...", may: []string{"raftlog/vfs/..."}},
-	{of: "raftlog/...", may: []string{"raftlog/...", "proto/record/..."}},
-
-	// partition knows no brokers, only Raft server addresses; its transport and stable store know no partitions.
-	{of: "partition/transport/...", may: []string{"partition/transport/...", "proto/record/crc", "proto/tlsio"}},
-	{of: "partition/stable/boltfile", may: []string{"broker/metadata/boltfile"}}, // only forwards to its new place
-	{of: "partition/stable/...", may: []string{"partition/stable/...", "partition/transport/...", "raftlog/vfs/..."}},
-	// shim makes up for what hashicorp/raft lacks, for partitions and the metadata group alike.
-	{of: "partition/shim/..."},
-	{of: "partition/...", may: []string{"partition/...", "raftlog/...", "proto/record/..."}},
-
-	// membership knows no Raft.
-	{of: "membership/...", may: []string{"membership/..."}},
-
-	// The broker's interface is plain Go types, and its front ends are adapters on that which never import one another.
-	{of: "broker/api/...", may: []string{"broker/api/...", "proto/record/..."}},
-	{of: "broker/internal/ops/anywhere", may: []string{"broker/api/...", "proto/record/..."}},
-	{of: "broker/internal/admin/queueadmin", may: []string{"broker/api/...", "proto/record/..."}},
-	{of: mq, may: []string{"broker/api/...", "proto/record/...", "proto/feature", mq + "/selector"}},
-	{of: mq + "/...", may: slices.Concat(below, []string{mq + "/...", "broker/queue", "broker/queues", "broker/route",
-		"broker/internal/base/linger", "broker/internal/base/memlimit",
-		"broker/service", "broker/wire", "partition/transport", "raftlog"})},
-	{of: pulsar + "/admin", may: platform},
-	{of: "broker/internal/mq/mqadmin", may: []string{"broker/api", mq, operations, "broker/internal/mq/importedhash"}},
-	{of: "broker/internal/mq/importedhash"},
-	{of: objectstore + "/...", may: []string{objectstore + "/...", "raftlog/vfs"}},
-	{of: "broker/brokertest/s3test", may: []string{objectstore, "scripts/ports"}},
-	{of: "broker/internal/storage/ownership", may: []string{objectstore, "broker/api", "broker/metadata"}},
-	{of: "broker/internal/tenancy/translate", may: slices.Concat(platform, []string{"broker/metadata"})},
-	{of: gate, may: []string{"broker/api/..."}},
-	{of: operations, may: []string{"broker/api/...", "proto/record/..."}},
-	{of: frontend + "/mqtt", may: slices.Concat(platform, []string{frontend + "/mqtt/packet"})},
-	{of: frontend + "/amqp", may: slices.Concat(platform, []string{frontend + "/amqp10/..."})}, // they share a port
-	{of: frontend + "/amqp10", may: slices.Concat(platform, []string{frontend + "/amqp10/codec"})},
-	{of: frontend + "/grpcapi/...", may: slices.Concat(platform, []string{"proto/..."})},
-	{of: frontend + "/kafka/...", may: slices.Concat(platform, []string{"broker/kafka/layout"})},
-	{of: frontend + "/openwire", may: slices.Concat(platform, []string{frontend + "/openwire/codec"})},
-	{of: frontend + "/pulsar", may: slices.Concat(platform, []string{"broker/wake"})},
-	{of: frontend, may: slices.Concat(platform, []string{"proto/tlsio"})},
-	{of: frontend + "/...", may: platform},
-	{of: "broker/internal/server/preauth"},
-	{of: "broker/internal/storage"},
-	{of: "broker/internal/base/memlimit"},
-	{of: "broker/internal/frontend", may: []string{frontend + "/..."}},
-	// Released names forward to the front ends.
-	{of: "broker/console", may: []string{frontend + "/console", "broker/api"}},
-	{of: "broker/grpcapi", may: []string{frontend + "/grpcapi", "broker/api"}},
-	{of: "broker/grpcdoor", may: []string{frontend + "/grpcdoor", "broker/api"}},
-	{of: "broker/kafka", may: []string{frontend + "/kafka", "broker/api"}},
-	{of: "broker/pubsub", may: []string{frontend + "/pubsub", "broker/api"}},
-	{of: "broker/sqs", may: []string{frontend + "/sqs", "broker/api"}},
-	{of: "broker/kafka/...", may: []string{"broker/kafka/...", "broker/api/...", "proto/record/..."}},
-	{of: "broker/metrics/...", may: []string{"broker/metrics/...", "broker/api/...", "proto/record/...", operations, mq,
-		"broker/internal/mirror"}},
-	{of: "broker/tracing/...", may: []string{"broker/tracing/...", "broker/api/...", "proto/record/...", operations}},
-	// partition runs services without knowing them. They do not know it either, but for queue, which reads records.
-	// What they share is raftlog's index type.
-	{of: "broker/wire/...", may: nil},
-	{of: "broker/wake/...", may: nil},
-	{of: "broker/calls/...", may: []string{"broker/calls/...", "broker/api/...", "broker/wire", "partition/transport",
-		"proto/record"}},
-	{of: "broker/service/...", may: []string{"broker/service/...", "broker/api/...", "broker/wake", "broker/wire",
-		"raftlog"}},
-	// Replicas know the metadata, and of the broker only what their Config says.
-	{of: "broker/internal/leaders", may: []string{"broker/api", "broker/metadata", "broker/wake"}},
-	{of: "broker/internal/testkit/scalesim", may: []string{"broker/...", "partition/...", "raftlog/vfs", "membership", "client",
-		"proto/...", "scripts/procs"}},
-	{of: "broker/replicas/...", may: []string{
-		"broker/internal/leaders",
-		"broker/replicas/...", "broker/api/...", "broker/calls/...", "broker/descriptors", "broker/metadata",
-		"broker/metrics", "broker/service", "broker/wake",
-		"partition/...", "raftlog/...", "proto/record/...",
-	}},
-	// Parts of api.Broker are built on route, and do not know one another. All know what stands in below.
-	{of: "broker/route/...", may: slices.Concat(below, []string{"partition/...", "raftlog"})},
-	{of: "broker/coordinators/...", may: slices.Concat(below,
-		[]string{"broker/route", "broker/service", "broker/group", "broker/txn"})},
-	{of: "broker/internal/keys", may: []string{"broker/api", "proto/record", operations}},
-	{of: "broker/internal/keys/keyservice", may: slices.Concat(below,
-		[]string{"broker/internal/keys", "broker/internal/ops/anywhere", "broker/internal/base/memlimit", "broker/route"})},
-	{of: "broker/internal/base/linger"},
-	{of: "broker/records/...", may: slices.Concat(below, []string{"broker/internal/base/linger"},
-		[]string{"broker/internal/ops/anywhere", "broker/internal/base/memlimit", "broker/route", "partition/transport"})},
-	{of: "broker/topics/...", may: slices.Concat(below,
-		[]string{"broker/route", "broker/coordinators", "broker/controller", "partition/rounds", mq})},
-	{of: "broker/groups/...", may: slices.Concat(below, []string{"broker/internal/ops/anywhere"},
-		[]string{"broker/route", "broker/coordinators", "broker/service", "broker/group", "broker/metrics"})},
-	{of: "broker/transactions/...", may: slices.Concat(below,
-		[]string{"broker/route", "broker/coordinators", "broker/service", "broker/group", "broker/txn"})},
-	{of: "broker/queues/...", may: slices.Concat(below,
-		[]string{"broker/route", "broker/service", "broker/queue", "broker/wire", "broker/internal/base/memlimit"})},
-	{of: "broker/group/...", may: []string{"broker/group/...", "broker/service", "broker/api/...", "broker/wake",
-		"broker/wire", "partition/wallclock", "raftlog", "proto/record/..."}},
-	{of: "broker/metadata/...", may: []string{"broker/metadata/...", "broker/api/...", "broker/calls/...", "broker/wake",
-		"partition/transport/...", "partition/shim/...", "raftlog/vfs/...", "proto/record/...", "membership/...",
-		"partition/rounds",
-		"broker/internal/mirror"}},
-	// The simulation is client, brokers and checker in one process.
-	{of: "broker/brokertest/sim/...", may: []string{"broker/...", "partition/...", "raftlog/...", "membership/...",
-		"proto/...", "client/...", "scripts/chaos/history", "scripts/chaos/checker", "scripts/chaos/copying",
-		"scripts/chaos/working", "scripts/chaos/aggregates"}},
-	{of: "broker/...", may: []string{"broker/...", "partition/...", "raftlog/...", "membership/...", "proto/..."}},
-
-	// The client knows the protocol and nothing of what is behind it.
-	{of: "client/...", may: []string{"client/...", "proto/..."}},
-
-	{of: "cmd/...", may: []string{"cmd/...", "broker/...", "client/...", "raftlog/...", "proto/..."}},
-	// Chaos runs read and damage the files of stopped brokers.
-	{of: "scripts/chaos/...", may: []string{"scripts/...", "client/...", "raftlog/...", "proto/..."}},
-	{of: "scripts/bench/tiering", may: []string{"scripts/...", "client", "broker/brokertest/s3test"}},
-	{of: "scripts/...", may: []string{"scripts/...", "client/...", "proto/..."}},
+func subfolders(features []string) []string {
+	var patterns []string
+	for _, name := range features {
+		patterns = append(patterns, internal+name+"/*/...")
+	}
+	return patterns
 }
 
 // goPackage is what the test needs of `go list -json`.
@@ -297,6 +115,7 @@ func TestImportsPointTheRightWay(t *testing.T) {
 
 // TestRulesCanFail shows that the check finds what it is there for.
 func TestRulesCanFail(t *testing.T) {
+	const frontend = internal + "frontend"
 	for _, c := range []struct {
 		of, imports string
 		bad         bool
@@ -306,27 +125,31 @@ func TestRulesCanFail(t *testing.T) {
 		{"raftlog", "partition", true},
 		{"client", "broker/api", true},
 		{"client", "proto/flotilla/v1", false},
-		{"broker/grpcapi", "broker", true},
-		{"broker/kafka", "broker/grpcapi", true},
 		{frontend + "/kafka", frontend + "/grpcapi", true},
-		{frontend + "/new", frontend, false},
+		{frontend + "/mqtt", frontend + "/mqtt/packet", false},
+		{frontend + "/new", internal + "server", false},
+		{frontend + "/new", internal + "mqtt", false},
+		{frontend + "/new", internal + "mqtt/sessions", true},
 		{frontend + "/new", frontend + "/sqs", true},
 		{frontend + "/new", "broker/sqs", true},
 		{frontend + "/new", "broker/metadata", true},
 		{frontend + "/new", "partition", true},
 		{frontend + "/console", "raftlog", true},
-		{frontend, frontend + "/kafka", true},
+		{internal + "server", frontend + "/kafka", true},
+		{internal + "mqtt", internal + "mqtt/sessions", true},
+		{internal + "base/pmap", "broker/api", true},
 		{"broker/metrics", "broker/kafka", true},
+		{"broker/metadata", internal + "mqtt", true},
+		{"broker/queues", internal + "mq/dispatch", true},
 		{"broker/group", "partition", true},
-		{"broker/queues", "broker/group", true},
-		{"broker/groups", "broker/transactions", true},
 		{"partition", "broker/api", true},
-		{"membership", "proto/record", true},
+		{"membership", "raftlog", true},
 		{"membership", "proto/feature", false},
-		{"proto/feature", "proto/record", true},
 		{"broker", "client", true},
+		{"broker", "broker/brokertest", true},
 		{"cmd/flotilla", "client", false},
 		{"surprise", "client", true},
+		{internal + "surprise", "broker/api", true},
 		{"raftlogs", "raftlog", true},
 	} {
 		p := goPackage{ImportPath: module + "/" + c.of, Imports: []string{"fmt", module + "/" + c.imports}}
@@ -337,31 +160,83 @@ func TestRulesCanFail(t *testing.T) {
 }
 
 func check(p goPackage) []string {
-	path, _ := inModule(p.ImportPath)
-	i := slices.IndexFunc(rules, func(r rule) bool { return covers(r.of, path) })
-	if i < 0 {
-		return []string{"no rule covers package " + p.ImportPath + ": give it its place in scripts/layering"}
+	from, _ := inModule(p.ImportPath)
+	if layerOf(from) == nil {
+		return []string{"no layer has package " + from + ": give it its place in scripts/layering"}
 	}
 	var problems []string
 	for _, imported := range p.Imports {
 		to, ours := inModule(imported)
-		if ours && to != levels && to != units && to != recovery && to != catalog && to != tenancy && to != registry &&
-			!covers(formats, to) && to != listing && to != shards && to != pmap && to != pools && to != patterns &&
-			to != pulsar && to != mqtt && to != mqtt+"/filter" &&
-			!slices.ContainsFunc(rules[i].may, func(pattern string) bool { return covers(pattern, to) }) {
-			problems = append(problems, path+" must not import "+to)
+		if !ours {
+			continue
+		}
+		if reason := refusal(from, to); reason != "" {
+			problems = append(problems, from+" must not import "+to+": "+reason)
 		}
 	}
 	return problems
+}
+
+// refusal returns why one package must not import another, or "" if it may.
+func refusal(from, to string) string {
+	own, other := layerOf(from), layerOf(to)
+	if other == nil {
+		return "it is in no layer"
+	}
+	if own != other && !slices.Contains(strings.Fields(own.imports), other.name) {
+		return "the layer " + own.name + " does not import " + other.name
+	}
+	if own.name == "listeners" && own == other && portOf(from) != portOf(to) {
+		return "listeners do not import one another"
+	}
+	for _, rule := range forbidden {
+		if coversAny(rule.of, from) && coversAny(rule.imports, to) {
+			return rule.reason
+		}
+	}
+	return ""
+}
+
+// portOf names the listener that a package belongs to. AMQP 0-9-1 and 1.0 share a port.
+func portOf(listener string) string {
+	name, _, _ := strings.Cut(strings.TrimPrefix(listener, internal+"frontend/"), "/")
+	return strings.Replace(name, "amqp10", "amqp", 1)
+}
+
+// layerOf returns nil for a package that no pattern covers, so that a new folder gets its place by decision.
+func layerOf(pkg string) *layer {
+	var found *layer
+	best := 0
+	for i, l := range layers {
+		for _, pattern := range l.packages {
+			if pattern == "broker/*/..." && strings.HasPrefix(pkg, internal) {
+				continue
+			}
+			length := len(strings.TrimSuffix(pattern, "/..."))
+			if covers(pattern, pkg) && length > best {
+				found, best = &layers[i], length
+			}
+		}
+	}
+	return found
+}
+
+func coversAny(patterns []string, pkg string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return covers(pattern, pkg) })
 }
 
 func inModule(importPath string) (string, bool) {
 	return strings.CutPrefix(importPath, module+"/")
 }
 
-func covers(pattern, path string) bool {
+func covers(pattern, pkg string) bool {
 	folder, all := strings.CutSuffix(pattern, "/...")
-	return path == folder || all && strings.HasPrefix(path, folder+"/")
+	parts, depth := strings.Split(pkg, "/"), strings.Count(folder, "/")+1
+	if all && len(parts) > depth {
+		parts = parts[:depth]
+	}
+	matches, _ := path.Match(folder, strings.Join(parts, "/")) // the patterns are well formed
+	return matches
 }
 
 // listPackages lists the packages of the module without their tests, which may import more: a harness needs the layers
