@@ -19,7 +19,7 @@ type produceServer = grpc.BidiStreamingServer[pb.ProduceRequest, pb.ProduceRespo
 
 // produceStream is one ProduceStream call. The handler's goroutine reads requests and hands them to the sequencer in
 // order; one other goroutine sends the responses as they come. A request holds a slot and its bytes from before it is
-// appended until its response was sent, so responses (cap StreamInflight) never blocks whoever completes an append.
+// appended until its response was sent, so responses holds at most StreamInflight of them.
 type produceStream struct {
 	svc       *logService
 	broker    api.Broker
@@ -27,15 +27,10 @@ type produceStream struct {
 	slots     *semaphore.Weighted // requests in flight
 	bytes     *semaphore.Weighted
 	memory    server.Account // requests without an outcome; unread responses hold none of it
-	responses chan sentResponse
+	responses *responseQueue
 	// aborting ends the wait for responses: when the server aborts, or after a panic, which may have lost one.
 	aborting context.Context
 	abort    context.CancelFunc
-}
-
-type sentResponse struct {
-	msg   *pb.ProduceResponse
-	bytes int64
 }
 
 func (s *logService) ProduceStream(stream produceServer) error {
@@ -44,7 +39,7 @@ func (s *logService) ProduceStream(stream produceServer) error {
 		slots:     semaphore.NewWeighted(int64(s.opts.StreamInflight)),
 		bytes:     semaphore.NewWeighted(int64(s.opts.StreamInflightBytes)),
 		memory:    server.Account{Budget: grpcdoor.ShareOf(stream.Context(), s.memory)},
-		responses: make(chan sentResponse, s.opts.StreamInflight),
+		responses: newResponseQueue(),
 	}
 	p.aborting, p.abort = context.WithCancel(s.aborting)
 	defer p.abort()
@@ -66,7 +61,7 @@ func (p *produceStream) run() error {
 	// ends does not wait for that: an append may be without an outcome for as long as its partition is without a
 	// quorum.
 	if p.slots.Acquire(p.aborting, int64(p.svc.opts.StreamInflight)) == nil {
-		close(p.responses)
+		p.responses.close()
 	}
 	sendErr := <-sent
 	if recvErr != nil {
@@ -79,21 +74,24 @@ func (p *produceStream) run() error {
 // their slots.
 func (p *produceStream) sendAll() error {
 	var failed error
-	for {
+	var batch []sentResponse
+	for open := true; open; {
 		select {
-		case r, ok := <-p.responses:
-			if !ok {
-				return failed
-			}
+		case <-p.responses.ready:
+		case <-p.aborting.Done():
+			return p.aborting.Err()
+		}
+		batch, open = p.responses.take(batch)
+		for _, r := range batch {
 			if failed == nil {
 				failed = p.stream.Send(r.msg)
 			}
 			p.bytes.Release(r.bytes)
 			p.slots.Release(1)
-		case <-p.aborting.Done():
-			return p.aborting.Err()
 		}
+		clear(batch)
 	}
+	return failed
 }
 
 // readAll takes requests until the client has sent its last one (nil) or the stream or server ends.
@@ -151,7 +149,7 @@ func (p *produceStream) accept(ctx context.Context, req *pb.ProduceRequest) erro
 	respond := func(m *pb.ProduceResponse) {
 		p.memory.Release(size)
 		m.ThrottleMs = server.ThrottleMillis(p.broker.Throttled(api.UsesProduce))
-		p.responses <- sentResponse{m, size}
+		p.responses.add(sentResponse{m, size})
 	}
 	done := p.broker.Busy()
 	a, err := p.svc.toAppend(req)
