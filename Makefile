@@ -30,6 +30,10 @@ PKGS      ?= ./...
 # For bench, for instance ARGS='-flags "--record-bytes 100"'; for bench-peers ARGS=-quick (see docs/reference/performance.md).
 ARGS      ?=
 
+# All targets compile with the flags of the released binary, so that they share the build cache.
+export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath)
+export CGO_ENABLED := 0
+
 .DEFAULT_GOAL := help
 .PHONY: help check-go
 
@@ -44,10 +48,10 @@ check-go:
 .PHONY: build install demo streams clean
 
 build: check-go ## Build bin/flotilla, statically
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/flotilla ./cmd/flotilla
+	$(GO) build -ldflags '$(LDFLAGS)' -o bin/flotilla ./cmd/flotilla
 
 install: check-go ## Install flotilla into GOBIN
-	CGO_ENABLED=0 $(GO) install -trimpath -ldflags '$(LDFLAGS)' ./cmd/flotilla
+	$(GO) install -ldflags '$(LDFLAGS)' ./cmd/flotilla
 
 demo: build ## Produce 20,000 events to three brokers, kill a leader and verify every record
 	@$(GO) build -o bin/demo ./scripts/demo
@@ -67,10 +71,13 @@ clean: ## Remove build output
 	rm -rf bin dist
 
 ##@ Check a change
-.PHONY: test fmt vet lint lint-nested race race-sample compat vulns ci
+.PHONY: check test fmt vet lint lint-nested race race-sample compat vulns ci
+
+check: check-go ## Check the format, run go vet, and run the tests that start no cluster
+	@GO='$(GO)' ./scripts/verify/check
 
 test: check-go ## Run all tests
-	$(GO) test -timeout $(TEST_TIMEOUT) $(PKGS)
+	$(GO) test -vet=off -timeout $(TEST_TIMEOUT) $(PKGS)
 
 fmt: check-go ## Format all Go files
 	gofmt -w $$(git ls-files -co --exclude-standard '*.go' | grep -v '\.pb\.go$$')
@@ -90,7 +97,7 @@ lint-nested: check-go ## Check the nested modules with go mod tidy, go vet and s
 race: check-go ## Run all tests, with fewer repetitions, under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -short -parallel 1 -timeout $(RACE_TIMEOUT) $(PKGS)
 
-race-sample: check-go ## Run an eighth of the core packages' tests under the race detector; PART=0 to 7
+race-sample: check-go ## Run a twelfth of each package's tests under the race detector; PART=0 to 11, by default from the commit
 	@GO='$(GO)' ./scripts/verify/race-sample $(PART)
 
 compat: check-go ## Compare the Go API, flags, settings, routes and gRPC schema with the last release
@@ -127,7 +134,7 @@ chaos: build ## Inject faults into real brokers and check the result; SCENARIO=k
 	@./bin/chaos -flotilla bin/flotilla -scenario $(SCENARIO) -time $(TIME) $(if $(SEED),-seed $(SEED)) $(if $(REPEAT),-repeat $(REPEAT)) $(if $(FROM),-from $(FROM))
 
 soak: build ## Run clients of every protocol under operator steps and kills; SOAK_TIME=20m, SEED=, ARGS=-h for more
-	@cd scripts/chaos/soak && CGO_ENABLED=0 $(GO) build -trimpath -o ../../../bin/soak .
+	@cd scripts/chaos/soak && $(GO) build -o ../../../bin/soak .
 	@./bin/soak -flotilla bin/flotilla -time $(SOAK_TIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
 
 fuzz: check-go ## Run each fuzz target for FUZZ_EACH=1m; PKGS= and FUZZ=pattern select targets
@@ -249,7 +256,7 @@ test-chart: check-go ## Lint the Helm chart and check its rendered manifests (in
 	@GO='$(GO)' ./scripts/deploy/helm/check
 
 test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes cluster (needs root; see docs/internals/testing.md)
-	CGO_ENABLED=0 $(GO) build -trimpath -o bin/kubernetes/ ./scripts/verify/kubernetes/...
+	$(GO) build -o bin/kubernetes/ ./scripts/verify/kubernetes/...
 	$(GO) -C scripts/deploy/release run . image -binary ../../../bin/flotilla -tag localhost/flotilla:test -out ../../../bin/kubernetes/flotilla.tar
 	$(GO) -C scripts/deploy/release run . image -binary ../../../bin/kubernetes/pause -tag localhost/pause:test -out ../../../bin/kubernetes/pause.tar
 	./scripts/verify/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
