@@ -78,6 +78,14 @@ func (tr *tracer) apply(ev Event) Result {
 	if !ok || len(results) != 1 {
 		tr.t.Fatalf("%T came to no result", ev)
 	}
+	// The story goes on from a checkpoint, so it fails if the checkpoint lacks a part of the state.
+	checkpoint, err := tr.m.Checkpoint()
+	if err == nil {
+		err = tr.m.Restore(checkpoint)
+	}
+	if err != nil {
+		tr.t.Fatal(err)
+	}
 	return results[0]
 }
 
