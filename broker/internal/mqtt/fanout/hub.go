@@ -57,12 +57,14 @@ type Hub struct {
 	feeds       map[api.PartitionID]*feed
 	subscribers map[*Subscriber]struct{} // those with a subscription
 	tree        filter.Tree[*subscription]
+	// unreached has the subscribers that wait for the end of a partition. A goroutine runs findEnd for each key.
+	unreached map[api.PartitionID]map[*Subscriber]struct{}
 }
 
 // NewHub returns a hub without sources.
 func NewHub(cfg *Config, tenant tenancy.Key) *Hub {
 	return &Hub{cfg: cfg, cache: cache{turn: make(chan struct{}, 1)}, feeds: map[api.PartitionID]*feed{},
-		subscribers: map[*Subscriber]struct{}{}, tenant: tenant}
+		subscribers: map[*Subscriber]struct{}{}, unreached: map[api.PartitionID]map[*Subscriber]struct{}{}, tenant: tenant}
 }
 
 // SetSources replaces the partitions to read.

@@ -55,6 +55,9 @@ func (s *Subscriber) checkRoom(bytes int64) error {
 func (s *Subscriber) Subscribe(options mqtt.Subscription, ends state.Positions) (state.Subscription, error) {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
+	for _, id := range s.start.Unreached {
+		s.reach(id, ends[id])
+	}
 	sub := state.Subscription{Subscription: options, Since: maps.Clone(ends)}
 	for id, f := range s.hub.feeds {
 		if f.live != nil {

@@ -3,6 +3,7 @@ package fanout
 import (
 	"math"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -39,6 +40,8 @@ type Start struct {
 	Positions      state.Positions
 	// Connected has the offsets before which messages at QoS 0 are skipped.
 	Connected state.Positions
+	// Unreached lists the partitions that Connected lacks, because they had no leader.
+	Unreached []api.PartitionID
 	// Wake is called under the hub's lock when the queue stops being empty.
 	Wake func()
 }
@@ -64,6 +67,7 @@ func (h *Hub) NewSubscriber(start Start) *Subscriber {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s := &Subscriber{hub: h, start: start, subscriptions: map[string]*subscription{}, cursors: map[*feed]*cursor{}}
+	s.awaitEnds()
 	s.add(start.Subscriptions...)
 	s.start.Subscriptions = nil
 	return s
@@ -127,6 +131,9 @@ func (s *Subscriber) Close() {
 	defer s.hub.mu.Unlock()
 	for filter := range s.subscriptions {
 		s.remove(filter)
+	}
+	for _, id := range s.start.Unreached {
+		delete(s.hub.unreached[id], s)
 	}
 	s.queue = nil
 	s.grow(-s.bytes)

@@ -111,16 +111,16 @@ func (x *session) connect(ctx context.Context) (err error) {
 		ends, err = x.ends.Do(ctx)
 	}
 	if err == nil {
-		x.resume(&stored, ends.Positions)
+		x.resume(&stored, ends)
 	}
 	return err
 }
 
-func (x *session) resume(stored *state.Session, ends state.Positions) {
+func (x *session) resume(stored *state.Session, ends logEnds) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	start := fanout.Start{ClientID: x.req.ClientID, Positions: stored.Positions, Connected: ends, Wake: x.req.Wake,
-		User: x.req.User}
+	start := fanout.Start{ClientID: x.req.ClientID, Positions: stored.Positions, Connected: ends.Positions,
+		Unreached: ends.unreached, Wake: x.req.Wake, User: x.req.User}
 	for name, sub := range stored.Subscriptions {
 		if x.filters[name] = true; !isShared(name) {
 			start.Subscriptions = append(start.Subscriptions, sub)

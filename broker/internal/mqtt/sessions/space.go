@@ -33,7 +33,8 @@ type space struct {
 // logEnds has the high watermarks of partitions. They are shared, and must not be changed.
 type logEnds struct {
 	state.Positions
-	missing error // set if a partition has no leader
+	unreached []api.PartitionID // those without a leader
+	missing   error             // set if there are any
 }
 
 func (s *Service) space(tenant tenancy.Key) *space {
@@ -153,6 +154,7 @@ func (s *Service) endsOf(ctx context.Context, sources rules.Sources) logEnds {
 		if p := partitions[i]; status.Leads {
 			ends.Positions[api.PartitionID(p.Group)] = status.HighWatermark
 		} else {
+			ends.unreached = append(ends.unreached, api.PartitionID(p.Group))
 			ends.missing = api.Errorf(api.CodeLeaderNotAvailable, "%s/%d has no leader", tenancy.Local(p.Topic), p.Partition)
 		}
 	}
