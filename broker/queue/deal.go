@@ -178,7 +178,8 @@ type pass struct {
 	blocked   bool         // a message is there that customers could have
 	expires   int64        // when the first of those expires; 0: none does
 
-	failingLast bool // see putBehind
+	failingLast bool  // see putBehind
+	lastSeenMs  int64 // the time of the last message with a deduplication ID
 }
 
 // more returns false when it has looked at enough records.

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"context"
-	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -12,6 +11,46 @@ import (
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
+
+// This file is the queue's dispatcher, which serves receives at the partition's leader. docs/internals/queues.md
+// describes the replicated state, and docs/internals/glossary.md the names: desk, customer, deal, shelf and stock.
+//
+// The problem: a message must be locked on a quorum before a worker gets it, or a new leader would give it to another.
+// Which message comes next depends on the records: their due times, keys, priorities and filters. The state machine
+// cannot read records, and a write for each receive would be too slow. So the leader reads and chooses outside the
+// state machine, for many receives at once, while the state goes on changing.
+//
+// Each subscription has one desk. A call of Take joins its line as a customer, and the desk repeats these steps:
+//
+//  1. It takes all customers who wait. One with a Picker is served alone.
+//  2. If messages were locked together with their batch, it delivers those without a write (stock.go), and is done.
+//  3. It moves messages between memory and pages in the log, as far as that is due (pages.go, backlog.go, search.go).
+//  4. It copies the open messages that are free out of the state, reads the log from the subscription's next offset,
+//     and deals the messages to the customers in turn (choose.go, deal.go).
+//  5. It proposes the deal as a Take, and gives each customer the messages that the Take has locked.
+//  6. A customer who got nothing stays for another round, until the search has passed the end of the log as it was
+//     when the customer came, or for up to searchMax.
+//
+// The invariants:
+//
+//  1. A customer gets only messages whose locks are replicated.
+//  2. A deal is only a proposal. The state machine ignores a Take that would move the subscription from another offset
+//     than its own, and skips a message that is locked or settled by then. So a purge, seek or settlement may overtake
+//     a deal, and the desk holds no lock while it waits for the quorum.
+//  3. A locked message reaches its customer, or is given back without counting as a delivery. One compare-and-swap of
+//     customer.state decides which. If the message cannot be given back, or the outcome of its Take is unknown, it
+//     stays locked as if a worker had crashed with it.
+//  4. The stock goes before a new deal, so that it does not change the order. Stock that no customer can use is given
+//     back first.
+//  5. A new leader needs nothing from a desk. Apart from the stock, whose locks are replicated, it holds only records
+//     that can be read again, and hints about whose turn it is.
+//
+// The goroutines: a desk has one, in run. The first customer starts it, and it ends when nobody has come for the time
+// of lingering, or with the term. Only that goroutine makes deals. The partition calls Piggyback and its callback on
+// its own goroutines, and those touch only the stock.
+//
+// The lock order is desk.mu, term.mu, Machine.mu. The partition holds its own lock while it applies a command, so code
+// under Machine.mu must not call the partition. The type term gives the places of the locks that the desk does not use.
 
 const (
 	// lingering is how long a desk stays open, with what it has read, when nobody comes.
@@ -333,138 +372,6 @@ func (d *desk) propose(deal *dealing) (Result, error) {
 
 // absent says that there is no such group. A queue always has its own.
 func (d *desk) absent() bool { return d.name != "" && !d.t.s.cfg.Machine.has(d.name) }
-
-// choose finds messages for customers: those that were given out before and are free again, and then those that nobody
-// has had. It chooses none behind the barrier of searchSkipped.
-func (d *desk) choose(log Records, customers []*customer, barrier *message) (_ *dealing, err error) {
-	matches := d.t.s.matchesOf(d.t.Context(), log, d.name, log.Offsets().Stable)
-	confirmed := d.t.confirmed()
-	settings := d.t.s.cfg.Settings(d.name)
-	if settings.ends() && !confirmed {
-		if err := d.t.confirm(d.t.Context()); err != nil {
-			return nil, err
-		}
-		confirmed, settings = true, d.t.s.cfg.Settings(d.name)
-	}
-	deal := newDealing(d.name, customers, settings.Lock)
-	ev, p := deal.ev, &pass{settings: settings, confirmed: confirmed, deal: deal, busy: map[key]bool{}}
-	ev.Rule = settings.rule()
-	deal.beginPicking(customers[0].picker, settings.Order)
-	deal.last = barrier
-	pinning := slices.ContainsFunc(customers, func(c *customer) bool { return c.Lock >= UntilSettled })
-	if deal.most > 0 && !pinning {
-		p.failingLast, d.crowded = d.crowded, false
-	}
-	var free, failing []message
-	var lanes map[uint8]lane
-	var last int64 // the time of the last message with an ID
-	d.t.s.cfg.Machine.view(d.name, func(g *group, now int64) {
-		ev.Next, ev.UpTo, p.room, p.clock = g.next, g.next, min(settings.openMax()-len(g.open), giveAtOnce), now
-		lanes = maps.Clone(g.lanes)
-		if n := len(g.seen.order); n > 0 {
-			last = g.seen.order[n-1].At
-		}
-		picking := deal.picker != nil || barrier != nil
-		if settings.Fair && !settings.Order && !settings.Priorities && len(lanes) == 0 && !picking {
-			p.tenants = g.tenants(now, &settings, deal.most)
-		}
-		switch {
-		case deal.most == 0, p.tenants != nil && len(g.keys) > 0:
-		case settings.Order:
-			free = g.inTurn(p)
-		case deal.picker != nil:
-			free = g.candidates(p, max(deal.most, candidatesMin))
-		case settings.Priorities && pinning, barrier != nil, settings.policy != nil && d.t.moves.Load() > 0:
-			free = g.candidates(p, deal.most)
-		case settings.Priorities:
-			free = g.ready(now, len(g.open), &settings)
-		default:
-			free = g.ready(now, deal.most, &settings)
-		}
-	})
-	free = p.withoutLapsed(free)
-	defer func() { d.saw(p, err) }()
-	if settings.Priorities || len(lanes) > 0 {
-		return deal, d.byPriority(log, p, free, lanes)
-	}
-	if ev.Rule == FIFO && deal.most > 0 {
-		p.ahead = newLookahead(free)
-	} else if failing, err = d.againFirst(log, p, free); err != nil || deal.most > 0 && !deal.anyRoom() {
-		return deal, err
-	}
-	matches = matches.under(&settings)
-	deal.reserve(record.Offset(min(matches.readable(ev.Next), int64(p.room))))
-	ev.UpTo, err = matches.walk(d.t.Context(), log, &d.shelf, ev.Next, p.readFirst(), func(r *record.Record) bool {
-		if !p.more() {
-			return false
-		}
-		if !settings.Filter.Match(r) {
-			return true
-		}
-		id, identified, room := Seen{}, false, p.room
-		if settings.Dedup > 0 {
-			id, identified = seenOf(r)
-		}
-		if identified && d.duplicate(p, id) {
-			return true
-		}
-		if !p.offer(r) {
-			return false
-		}
-		if identified && p.room < room {
-			// A time of the future, which a producer may write, makes nobody forget what was sent just now.
-			ev.Forget = min(p.clock, last, id.At) - settings.Dedup.Milliseconds() - seenSlackMs
-			p.ids.add([]Seen{id}, 0)
-			ev.Seen, last = p.ids.order, id.At
-		}
-		return true
-	})
-	if err == nil {
-		err = d.byTenant(log, p)
-	}
-	switch {
-	case err != nil:
-		return deal, err
-	case p.ahead != nil:
-		return deal, d.again(log, p, p.ahead.byKey())
-	}
-	return deal, d.again(log, p, failing)
-}
-
-// againFirst gives out the open messages that go before new ones, and returns those that go behind them.
-func (d *desk) againFirst(log Records, p *pass, free []message) (failing []message, err error) {
-	if p.failingLast {
-		free, failing = p.putBehind(free)
-	}
-	err = d.again(log, p, free)
-	if len(free) > 0 && !p.failingLast && !p.deal.anyRoom() {
-		d.crowded = true
-	}
-	return failing, err
-}
-
-// again gives out open messages, in this order.
-func (d *desk) again(log Records, p *pass, free []message) error {
-	for _, m := range free {
-		if !p.deal.anyRoom() {
-			break
-		}
-		if p.deal.enoughOf(m.key) || !p.deal.wants(&m) {
-			continue
-		}
-		found, gone, err := d.old.collect(d.t.Context(), log, []record.Offset{m.offset}, 1, 1)
-		if err != nil {
-			return err
-		}
-		if p.deal.ev.Gone = append(p.deal.ev.Gone, gone...); len(found) > 0 {
-			p.deal.measure(&found[0])
-			if p.deal.give(&found[0], m.facts) && m.offset < p.deal.ev.Next { // in a FIFO or fair queue it may be new
-				p.deal.open = append(p.deal.open, len(p.deal.ev.Give)-1)
-			}
-		}
-	}
-	return nil
-}
 
 // giveBack returns messages that have not reached a worker, so that others get them.
 func (d *desk) giveBack(messages []Message, verb Verb) {
