@@ -1,13 +1,3 @@
-// Package dispatch delivers the messages of queues to registered consumers. It implements mq.Consuming and mq.Homes.
-//
-// A queue's home is the broker that has its mq.Store. The home chooses the consumer for each message. Each broker whose
-// connections use the queue has a proxy, which knows their consumers, the tokens that they hold, and the settlements
-// that are not stored yet. Proxies and homes exchange frames over one ordered link between each pair of brokers.
-//
-// None of this state is replicated. After a leader change or a gap in a link, a proxy attaches again with all that it
-// knows, and ignores frames for its earlier attachments. The home requeues the locks that no proxy claims.
-//
-// Lock order: link.receiving, proxy.delivering, proxy.mu or home.mu, Dispatcher.mu, link.mu, Dispatcher.life.
 package dispatch
 
 import (

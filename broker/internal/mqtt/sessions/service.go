@@ -1,9 +1,3 @@
-// Package sessions implements package mqtt.
-//
-// The leader of mqtt.StateTopic's partition is the coordinator (coordinator*.go). Each broker has one link to it, which
-// carries the commands of all its sessions (session*.go) in ordered batches, and polls for events.
-//
-// The lock order is Service, session, and then hub or link.
 package sessions
 
 import (

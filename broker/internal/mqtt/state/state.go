@@ -1,5 +1,6 @@
 // Package state is the replicated state of MQTT: sessions, wills, shared subscriptions, retained messages, and the
 // outboxes of messages that must be stored together with a change of that state. It uses no clock and no I/O.
+// The traces in ../sessions/testdata show its rules.
 package state
 
 import (

@@ -1,8 +1,3 @@
-// Package dispatch runs Pulsar's subscriptions at the leader of each partition. Only acknowledgements are replicated.
-// Consumers, permits, deliveries and readers are in the leader's memory, so a new leader delivers all that is
-// unacknowledged again.
-//
-// The lock order is leader.control, subscription.mu, leader.mu.
 package dispatch
 
 import (
