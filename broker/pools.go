@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
@@ -14,6 +17,9 @@ func (b *Broker) watchPools(requests *server.Budget, unauthenticated *preauth.Li
 	}
 	for _, s := range b.fronts {
 		pools = append(pools, s.Watch()...)
+	}
+	if limit := b.plan().AllConnections; limit > 0 {
+		pools = append(pools, server.ShareConnections(slices.Collect(maps.Values(b.fronts)), limit, b.log))
 	}
 	b.metrics.LookAtPools(func() (all []pool.Usage) {
 		for _, usage := range pools {

@@ -20,6 +20,7 @@ type Conns struct {
 
 	limited         bool // see Server.Limited
 	shares          connShares
+	broker          *brokerConns // nil without a memory limit
 	warning         *pool.Warning
 	slots           chan struct{}
 	unauthenticated *preauth.Limiter

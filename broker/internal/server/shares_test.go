@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -69,5 +71,43 @@ func TestSharesOfConnections(t *testing.T) {
 		for _, c := range open {
 			_ = c.Close()
 		}
+	}
+}
+
+// TestListenersShareConnections: a user that fills every listener gets no more than its share of the broker.
+func TestListenersShareConnections(t *testing.T) {
+	var servers []*Server
+	for range 15 {
+		servers = append(servers, &Server{Conns: NewConns(1024, nil)})
+	}
+	usage := ShareConnections(servers, 2048, hclog.NewNullLogger())
+	var open []*Conn
+	fill := func(who api.Principal) int {
+		before := len(open)
+		for _, s := range servers {
+			for {
+				nc, _ := net.Pipe()
+				c := &Conn{Conn: nc, conns: s.Conns}
+				s.Conns.slots <- struct{}{}
+				if err := AdmitUser(c, who); err != nil {
+					_ = c.Close()
+					break
+				}
+				open = append(open, c)
+			}
+		}
+		return len(open) - before
+	}
+	for range 2 {
+		if got := [3]int{fill(greedy), fill(colleague), fill(neighbor)}; got != [3]int{1792, 128, 112} {
+			t.Errorf("admitted: %v", got)
+		}
+		if used := usage().Used; used != int64(len(open))*connectionBytes {
+			t.Errorf("the gauge has %d bytes for %d connections", used, len(open))
+		}
+		for _, c := range open {
+			_ = c.Close()
+		}
+		open = nil
 	}
 }

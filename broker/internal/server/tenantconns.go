@@ -25,14 +25,24 @@ type tenantSlots struct {
 // server's connections, until it is closed. It may be called for each request. A refused connection is closed shortly,
 // unless it serves another tenant. CodeThrottled.
 func AdmitTenant(nc net.Conn, who api.Principal) error {
-	c, ok := nc.(interface{ admit(api.Principal) error }) // a Conn, or a type that embeds one
+	return admit(nc, who, tenancy.Of(who.Name))
+}
+
+// AdmitUser is AdmitTenant for listeners that administrators need while their tenant is at its limit. It applies only
+// the shares.
+func AdmitUser(nc net.Conn, who api.Principal) error { return admit(nc, who, tenancy.Default) }
+
+func admit(nc net.Conn, who api.Principal, limited tenancy.Key) error {
+	c, ok := nc.(interface { // a Conn, or a type that embeds one
+		admit(api.Principal, tenancy.Key) error
+	})
 	if !ok || !identified(who) {
 		return nil
 	}
-	return c.admit(who)
+	return c.admit(who, limited)
 }
 
-func (c *Conn) admit(who api.Principal) error {
+func (c *Conn) admit(who api.Principal, limited tenancy.Key) error {
 	if last := c.user.Load(); last != nil && *last == who {
 		return nil
 	}
@@ -42,7 +52,7 @@ func (c *Conn) admit(who api.Principal) error {
 	if c.closed.Load() {
 		return nil
 	}
-	err := c.countForTenant(tenancy.Of(who.Name))
+	err := c.countForTenant(limited)
 	if err == nil && s.releaseShare == nil {
 		s.releaseShare, err = c.conns.takeShare(c, who)
 	}

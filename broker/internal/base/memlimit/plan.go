@@ -33,6 +33,8 @@ type Plan struct {
 
 	// Connections and Calls are counts for each protocol. Decoders is the number of batches decompressed at a time.
 	Connections, Calls, Decoders int
+	// AllConnections counts the authenticated connections of all protocols.
+	AllConnections int
 }
 
 // For returns the plan for a limit, or the zero Plan for 0. No buffer becomes larger than it is without a limit.
@@ -62,6 +64,7 @@ func For(limit int64) Plan {
 		PeerCalls:       share(32, 8*mib, 128*mib),
 		StreamWindow:    share(8192, 64*kib, mib),
 		Connections:     int(share(512*kib, 256, 10_000)),
+		AllConnections:  int(share(192*kib, 1024, 1<<30)),
 		Calls:           int(share(128*kib, 1024, 1<<30)),
 		Decoders:        int(share(512*mib, 1, 8)),
 	}
