@@ -49,7 +49,7 @@ func (s *soak) makeNoise(ctx context.Context, o options) error {
 	s.undisturbed.Store(true)
 	defer s.undisturbed.Store(false)
 	n.pushListeners()
-	if err := n.pushState(); err != nil {
+	if err := errors.Join(n.pushState(), n.pushReaders()); err != nil {
 		return err
 	}
 	err := s.watchMemory(ctx, o.time)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -66,7 +67,7 @@ func (n *noisyTenant) listeners() []noisyListener {
 }
 
 // pushListeners keeps unfinished requests open at all listeners. It fills the connections of one listener after the
-// other, with and without a login, so a short run reaches only some of them.
+// other, with and without a login, so a short run reaches only some of them. At times it fills all at once.
 func (n *noisyTenant) pushListeners() {
 	all := n.listeners()
 	n.connections = n.counter("connections")
@@ -78,7 +79,11 @@ func (n *noisyTenant) pushListeners() {
 	}
 	n.loop(time.Second, func(i int) error { // a slow machine may not finish a round
 		l := all[(int(n.seed%uint64(len(all)))+i)%len(all)]
-		if err := n.occupy(n.ctx, l.addr, 1100, l.login, 3*time.Second); err != nil && n.ctx.Err() == nil {
+		err := n.occupy(n.ctx, l.addr, 1100, l.login, 3*time.Second)
+		if i%4 == 2 {
+			err = errors.Join(err, n.fillAll(all))
+		}
+		if err != nil && n.ctx.Err() == nil {
 			n.clientErrors.add(fmt.Errorf("%s logins: %w", l.name, err))
 		}
 		return nil
@@ -88,6 +93,25 @@ func (n *noisyTenant) pushListeners() {
 	})
 }
 
+// fillAll takes more connections than one broker has for all of its listeners, and stays within each listener's limit.
+func (n *noisyTenant) fillAll(all []noisyListener) error {
+	var listeners errgroup.Group
+	for _, l := range all {
+		listeners.Go(func() error { return n.occupy(n.ctx, l.addr, 300, l.login, 5*time.Second) })
+	}
+	return listeners.Wait()
+}
+
+// tlsFor returns the configuration of a connection that sends a text.
+func (n *noisyTenant) tlsFor(text string) *tls.Config {
+	config := n.certificate.Clone()
+	config.CurvePreferences = []tls.CurveID{tls.X25519} // the cheapest
+	if strings.Contains(text, " HTTP/1.1\r\n") {
+		config.NextProtos = []string{"http/1.1"}
+	}
+	return config
+}
+
 // occupy opens connections, sends a text on each, and closes them after a while. Without a text, it sends no TLS
 // handshake either.
 func (n *noisyTenant) occupy(ctx context.Context, addr string, count int, text string, hold time.Duration) error {
@@ -95,12 +119,7 @@ func (n *noisyTenant) occupy(ctx context.Context, addr string, count int, text s
 	defer closeAll()
 	dial := new(net.Dialer).DialContext
 	if text != "" {
-		config := n.certificate.Clone()
-		config.CurvePreferences = []tls.CurveID{tls.X25519} // the cheapest
-		if strings.HasPrefix(text, "POST") {
-			config.NextProtos = []string{"http/1.1"}
-		}
-		dial = (&tls.Dialer{NetDialer: &net.Dialer{Timeout: attemptTimeout}, Config: config}).DialContext
+		dial = (&tls.Dialer{NetDialer: &net.Dialer{Timeout: attemptTimeout}, Config: n.tlsFor(text)}).DialContext
 	}
 	var dials errgroup.Group
 	dials.SetLimit(1 + count/500)
