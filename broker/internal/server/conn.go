@@ -129,6 +129,7 @@ func (c *Conn) handshake() (api.Session, error) {
 	s, err := api.SessionOf(c.Conn)
 	if err == nil && s.Principal != (api.Principal{}) {
 		c.Known()
+		c.countCertificate(s.Principal)
 	}
 	return s, err
 }

@@ -111,3 +111,47 @@ func TestListenersShareConnections(t *testing.T) {
 		open = nil
 	}
 }
+
+// certified is a connection whose client has shown a certificate.
+type certified struct {
+	net.Conn
+	owner api.Principal
+}
+
+func (c certified) Session() (api.Session, error) { return api.Session{Principal: c.owner}, nil }
+func (certified) Known()                          {}
+
+// TestSilentCertificatesHaveShares: a connection counts for its certificate before it sends a request, and then for
+// the user that logs in.
+func TestSilentCertificatesHaveShares(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conns := NewConns(64, nil)
+		var all []*Conn
+		for range 64 {
+			nc, _ := net.Pipe()
+			c := &Conn{Conn: certified{nc, greedy}, conns: conns}
+			conns.slots <- struct{}{}
+			if _, err := c.handshake(); err != nil {
+				t.Fatal(err)
+			}
+			all = append(all, c)
+		}
+		<-time.After(2 * refusalGrace)
+		if conns.Len() != 56 {
+			t.Errorf("%d of 64 silent connections are open", conns.Len())
+		}
+		if err := AdmitTenant(all[0], neighbor); err != nil {
+			t.Fatal(err)
+		}
+		counts := &conns.shares.counts
+		if counts.Total() != 56 || counts.OfTenant(tenancy.Of(neighbor.Name)) != 1 {
+			t.Errorf("after another user's login, %d connections are counted", counts.Total())
+		}
+		for _, c := range all {
+			_ = c.Close()
+		}
+		if counts.Total() != 0 {
+			t.Errorf("%d closed connections are counted", counts.Total())
+		}
+	})
+}

@@ -16,8 +16,9 @@ const refusalGrace = time.Second
 type tenantSlots struct {
 	mu       sync.Mutex
 	releases map[tenancy.Key]func()
-	// releaseShare is nil until the connection has been admitted for a user.
+	// releaseShare is nil until the connection counts for the user in holder.
 	releaseShare func()
+	holder       api.Principal
 	closing      *time.Timer
 }
 
@@ -53,12 +54,13 @@ func (c *Conn) admit(who api.Principal, limited tenancy.Key) error {
 		return nil
 	}
 	err := c.countForTenant(limited)
-	if err == nil && s.releaseShare == nil {
-		s.releaseShare, err = c.conns.takeShare(c, who)
+	first := c.user.Load() == nil
+	if err == nil && first {
+		err = c.countForUser(who)
 	}
 	if err != nil {
-		if s.releaseShare == nil && s.closing == nil {
-			s.closing = time.AfterFunc(refusalGrace, func() { _ = c.Close() })
+		if first {
+			c.closeSoon()
 		}
 		return err
 	}
@@ -67,6 +69,41 @@ func (c *Conn) admit(who api.Principal, limited tenancy.Key) error {
 	}
 	c.user.Store(new(who))
 	return nil
+}
+
+// countCertificate counts a connection for the owner of its certificate until it serves a user. Otherwise a client
+// that sends no request would hold connections beyond its share.
+func (c *Conn) countCertificate(owner api.Principal) {
+	s := &c.tenants
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c.closed.Load() || !identified(owner) {
+		return
+	}
+	if err := c.countForUser(owner); err != nil {
+		c.closeSoon() // a request in the meantime gets the error from AdmitTenant
+	}
+}
+
+// countForUser needs tenantSlots.mu.
+func (c *Conn) countForUser(who api.Principal) (err error) {
+	s := &c.tenants
+	if s.releaseShare != nil {
+		if s.holder == who {
+			return nil
+		}
+		s.releaseShare()
+	}
+	s.holder = who
+	s.releaseShare, err = c.conns.takeShare(c, who)
+	return err
+}
+
+// closeSoon needs tenantSlots.mu.
+func (c *Conn) closeSoon() {
+	if c.tenants.closing == nil {
+		c.tenants.closing = time.AfterFunc(refusalGrace, func() { _ = c.Close() })
+	}
 }
 
 // countForTenant needs tenantSlots.mu.

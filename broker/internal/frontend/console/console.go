@@ -198,6 +198,10 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) *request {
 			conn.Known()
 		}
 	}
+	if err := server.AdmitUser(server.ConnOf(r), who); err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return nil
+	}
 	return &request{Request: r, who: who, mode: c.opts.Mode, oldest: &c.oldest, broker: c.opts.Access(api.Caller{
 		Principal: who, ClientID: "console", Host: hostOf(r), Listener: Listener,
 	})}
