@@ -149,8 +149,9 @@ type Homes interface {
 	QueueRemoved(*Queue)
 	// Statuses asks the homes of queues. With use, the request restarts their idle time, and only counts consumers.
 	Statuses(ctx context.Context, queues []*Queue, asker Owner, use bool) []QueueStatus
-	// Enqueue adds messages to a volatile queue of this broker, and returns an outcome for each. It does not block.
-	Enqueue(Name, []Arrival) []error
+	// Enqueue adds messages to a volatile queue of this broker, and returns an outcome for each. A later queue with the
+	// same name gets none. It does not block.
+	Enqueue(*Queue, []Arrival) []error
 	// Release cancels a local connection's consumers and requeues its messages.
 	Release(Owner)
 }

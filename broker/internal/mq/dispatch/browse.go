@@ -90,7 +90,7 @@ func (d *Dispatcher) onBrowse(ctx context.Context, req browseRequest) (reply bro
 	defer d.reading.Release(takeBytes)
 	bytes, began := 0, time.Now()
 	reply.next, reply.end, err = h.store.Scan(ctx, req.from, func(found mq.Delivery) bool {
-		if s.Matches(found.Message.Identifier) {
+		if matches, _ := s.MatchesWithin(found.Message.Identifier, messageSteps); matches {
 			reply.deliveries, bytes = append(reply.deliveries, putDelivery(nil, found)), bytes+found.Size
 		}
 		return len(reply.deliveries) < pageMax && bytes < takeBytes && time.Since(began) < d.route.CallTimeout/4

@@ -16,6 +16,7 @@ type taker struct {
 	rewind  bool  // messages were requeued that must go before those of the Take in progress
 	// drainsNext reserves the next Take for the draining consumers, because others keep finding messages.
 	drainsNext bool
+	resuming   bool // a goroutine will continue the deliveries of a volatile queue
 }
 
 // take is one call of Store.Take.
@@ -70,14 +71,38 @@ func (h *home) deliver() {
 	}
 }
 
+// deliverVolatile runs selectors with mu held. After lockSteps it leaves the rest to another goroutine.
 func (h *home) deliverVolatile() {
+	if h.resuming {
+		return
+	}
+	stepsLeft := lockSteps
 	for t := h.demand(); t.limit > 0; t = h.demand() {
+		if t.plan != nil {
+			t.plan.stepsLeft = stepsLeft
+		}
 		taken, ready, err := h.fetch(h.ctx, &t)
+		if t.plan != nil {
+			stepsLeft = t.plan.stepsLeft
+		}
+		if stepsLeft <= 0 {
+			h.interrupt(&t, taken)
+			return
+		}
 		if err != nil || len(taken) == 0 && t.getters == nil && t.drains == nil {
 			return
 		}
 		h.distribute(&t, taken, ready)
 	}
+}
+
+// interrupt ends a take whose plan has run out of steps. No drain ends, because later messages may match.
+func (h *home) interrupt(t *take, taken []mq.Delivery) {
+	if len(taken) > 0 {
+		h.distribute(t, taken, 0)
+	}
+	h.resuming = true
+	h.d.spawn(func() { h.do(func() { h.resuming = false }) })
 }
 
 // enqueue passes each message straight to a consumer if it can, so that neither a TTL nor a length limit drops it.

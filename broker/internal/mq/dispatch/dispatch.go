@@ -57,14 +57,13 @@ type Dispatcher struct {
 	wg       sync.WaitGroup
 	watching sync.Once
 
-	mu       sync.RWMutex
-	queues   map[mq.QueueID]*mq.Queue
-	durable  map[mq.QueueID]*mq.Queue
-	homes    map[mq.QueueID]*home
-	volatile map[mq.Name]*home
-	proxies  map[mq.QueueID]*proxy
-	owned    map[mq.Owner]map[uint64]*consumer
-	links    map[api.BrokerID]*link
+	mu      sync.RWMutex
+	queues  map[mq.QueueID]*mq.Queue
+	durable map[mq.QueueID]*mq.Queue
+	homes   map[mq.QueueID]*home
+	proxies map[mq.QueueID]*proxy
+	owned   map[mq.Owner]map[uint64]*consumer
+	links   map[api.BrokerID]*link
 }
 
 var (
@@ -77,7 +76,7 @@ func New(cfg Config) *Dispatcher {
 	d := &Dispatcher{
 		cfg: cfg, route: cfg.Route, limits: limitsFor(cfg.MemoryLimit), process: rand.Uint64() | 1,
 		queues: map[mq.QueueID]*mq.Queue{}, durable: map[mq.QueueID]*mq.Queue{}, homes: map[mq.QueueID]*home{},
-		volatile: map[mq.Name]*home{}, proxies: map[mq.QueueID]*proxy{}, owned: map[mq.Owner]map[uint64]*consumer{},
+		proxies: map[mq.QueueID]*proxy{}, owned: map[mq.Owner]map[uint64]*consumer{},
 		links: map[api.BrokerID]*link{}, overBudget: rate.Sometimes{Interval: time.Minute},
 	}
 	d.serial.Store(rand.Uint64() >> 8)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -26,6 +27,9 @@ type home struct {
 	volatile *volatile.Store    // the same store, or nil
 	replica  *partition.Replica // of a durable queue
 	term     uint64
+
+	latest     atomic.Pointer[mq.Queue] // from update
+	hadFilters atomic.Bool
 
 	mu          sync.Mutex
 	queue       *mq.Queue
@@ -135,16 +139,31 @@ func (d *Dispatcher) errNotHome() error {
 	return api.Errorf(api.CodeLeaderNotAvailable, "broker %d is not the queue's leader", d.route.ID)
 }
 
+// soon runs a function that takes mu, for a caller that holds the topology's lock. A home that has had selectors may be
+// evaluating them, so the caller does not wait for it.
+func (h *home) soon(f func()) {
+	if h.hadFilters.Load() {
+		h.d.spawn(f)
+	} else {
+		f()
+	}
+}
+
 func (h *home) update(q *mq.Queue) {
-	h.do(func() {
-		if q.Settings.Expires != h.queue.Settings.Expires {
-			h.used = time.Now()
-			h.stopTimer()
-		}
-		if h.queue = q; h.store != nil {
-			h.store.Update(q)
-		}
-	})
+	h.latest.Store(q)
+	h.soon(func() { h.do(h.useLatest) })
+}
+
+func (h *home) useLatest() {
+	q := h.latest.Load()
+	if q.Settings.Expires != h.queue.Settings.Expires {
+		h.used = time.Now()
+		h.stopTimer()
+	}
+	h.queue = q
+	if h.store != nil {
+		h.store.Update(q)
+	}
 }
 
 func (h *home) closeIfDeposed() bool {
@@ -173,7 +192,6 @@ func (h *home) close(refusal *mq.Error) {
 	}
 	if h.volatile != nil {
 		h.volatile.Close()
-		forget(h.d, h.d.volatile, h.queue.Name, h)
 	}
 	forget(h.d, h.d.homes, h.queue.ID, h)
 }

@@ -15,6 +15,12 @@ const (
 	// groupsMax is the number of groups beyond which a consumer loses those without unsettled messages.
 	groupsMax = 16384
 
+	// messageSteps limits the work of all selectors of a queue for one message, and each has an equal part. A selector
+	// that needs more does not match.
+	messageSteps = 4_000_000
+	// lockSteps is the work of selectors after which a home releases its lock.
+	lockSteps = 100_000
+
 	// A consumer's window limits the bytes that are delivered and not yet written. It doubles while the client reads,
 	// and falls to windowMin when the broker's consumers hold half of limits.unwritten.
 	windowMin   = 32 << 10

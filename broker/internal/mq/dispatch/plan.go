@@ -3,6 +3,7 @@ package dispatch
 import (
 	"encoding/binary"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -27,6 +28,7 @@ func (h *home) addFilter(text string) error {
 		}
 		if h.filters == nil {
 			h.filters = map[string]*filter{}
+			h.hadFilters.Store(true)
 		}
 		h.filters[text] = &filter{id: h.d.serial.Add(1), selector: s}
 	}
@@ -96,6 +98,8 @@ type plan struct {
 	owners     map[groupID]*member
 	recovering bool // the owners are not all known yet
 
+	stepsLeft int // of selectors; without any, the plan wants no more messages
+
 	turns    uint64
 	moved    map[groupID]*member // overrides owners; nil for a closed group
 	assigned map[int64]*member   // by offset
@@ -107,6 +111,7 @@ func (h *home) newPlan(members []*member) *plan {
 	p := &plan{
 		version: h.version, filters: slices.Collect(maps.Values(h.filters)), owners: h.owners, recovering: h.recovering(),
 		seats: make(map[*member]*seat, len(members)), byFilter: map[uint64][]*seat{}, turns: h.turns,
+		stepsLeft: math.MaxInt,
 	}
 	for _, m := range members {
 		s := &seat{member: m, priority: m.info.Priority, credit: m.credit(), waited: m.turn}
@@ -130,7 +135,7 @@ func (p *plan) Reset() {
 
 func (p *plan) Wants(stored any) bool {
 	l, ok := stored.(label)
-	return !ok || l.newest < p.newest || p.seatFor(&l) != nil
+	return p.stepsLeft > 0 && (!ok || l.newest < p.newest || p.seatFor(&l) != nil)
 }
 
 func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
@@ -138,7 +143,10 @@ func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
 	l, lookup := label{group: group}, m.Identifier
 	var matched []byte
 	for _, f := range p.filters {
-		if l.newest = max(l.newest, f.id); f.selector.Matches(lookup) {
+		matches, steps := f.selector.MatchesWithin(lookup, messageSteps/len(p.filters))
+		p.stepsLeft -= steps
+		l.newest = max(l.newest, f.id)
+		if matches {
 			matched = binary.BigEndian.AppendUint64(matched, f.id)
 		}
 	}
@@ -198,8 +206,9 @@ func bestSeat(best *seat, seats []*seat) *seat {
 func (h *home) dealByPlan(p *plan, taken []mq.Delivery) (rest []mq.Delivery) {
 	if p == nil {
 		p = h.newPlan(h.ready)
-		for _, d := range taken {
-			p.Pick(d.Token.Offset, d.Message)
+		p.stepsLeft = lockSteps
+		for i := 0; i < len(taken) && p.stepsLeft > 0; i++ {
+			p.Pick(taken[i].Token.Offset, taken[i].Message)
 		}
 	}
 	var served []*member

@@ -17,6 +17,7 @@ func (d *Dispatcher) QueueChanged(q *mq.Queue) {
 	d.startWatching()
 }
 
+// record returns the home that has to learn of a change, or nil.
 func (d *Dispatcher) record(q *mq.Queue) *home {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -24,8 +25,8 @@ func (d *Dispatcher) record(q *mq.Queue) *home {
 	if q.Topic != "" {
 		d.durable[q.ID] = q
 	} else if q.Home == d.route.ID && d.homes[q.ID] == nil {
-		h := newVolatileHome(d, q)
-		d.homes[q.ID], d.volatile[q.Name] = h, h
+		d.homes[q.ID] = newVolatileHome(d, q)
+		return nil
 	}
 	return d.homes[q.ID]
 }
@@ -38,7 +39,7 @@ func (d *Dispatcher) QueueRemoved(q *mq.Queue) {
 	h, p := d.homes[q.ID], d.proxies[q.ID]
 	d.mu.Unlock()
 	if h != nil {
-		h.close(errNoQueue(q.Name))
+		h.soon(func() { h.close(errNoQueue(q.Name)) })
 	}
 	if p != nil {
 		d.spawn(func() { p.close(errNoQueue(q.Name)) })
@@ -46,11 +47,11 @@ func (d *Dispatcher) QueueRemoved(q *mq.Queue) {
 }
 
 // Enqueue implements mq.Homes.
-func (d *Dispatcher) Enqueue(name mq.Name, arrivals []mq.Arrival) []error {
-	if h := lookup(d, d.volatile, name); h != nil {
+func (d *Dispatcher) Enqueue(q *mq.Queue, arrivals []mq.Arrival) []error {
+	if h := lookup(d, d.homes, q.ID); h != nil && q.Topic == "" {
 		return h.enqueue(arrivals)
 	}
-	return slices.Repeat([]error{errNoQueue(name)}, len(arrivals))
+	return slices.Repeat([]error{errNoQueue(q.Name)}, len(arrivals))
 }
 
 // locate returns the broker that is a queue's home, or api.NoBroker during an election.

@@ -4,6 +4,8 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
 // pattern is a name, or all names that begin with it.
@@ -18,6 +20,8 @@ func (p pattern) covers(name string) bool {
 
 const (
 	alternativesMax = 256
+	// An expression or an alternative beyond these is not translated.
+	expressionBytesMax, alternativeBytesMax = 64 << 10, 2 * mq.MaxName
 	// These stand for ^, $ and .* in an alternative. They are not UTF-8, so no literal contains them.
 	begin, end, anything = "\xfd", "\xfe", "\xff"
 )
@@ -25,6 +29,9 @@ const (
 // patternsOf translates a regular expression that is searched for in names. The patterns cover only names that it
 // matches, line breaks in names aside. exact says that they cover all of them.
 func patternsOf(expression string) (patterns []pattern, exact bool) {
+	if len(expression) > expressionBytesMax {
+		return nil, false
+	}
 	tree, err := syntax.Parse(expression, syntax.Perl)
 	if err != nil {
 		return nil, false
@@ -95,6 +102,9 @@ func combine(re *syntax.Regexp) (out []string) {
 			out = append(out, tails...)
 			continue
 		}
+		if len(out)*len(tails) > alternativesMax || longest(out)+longest(tails) > alternativeBytesMax {
+			return nil
+		}
 		heads := out
 		out = nil
 		for _, head := range heads {
@@ -102,4 +112,11 @@ func combine(re *syntax.Regexp) (out []string) {
 		}
 	}
 	return out
+}
+
+func longest(texts []string) (bytes int) {
+	for _, text := range texts {
+		bytes = max(bytes, len(text))
+	}
+	return bytes
 }

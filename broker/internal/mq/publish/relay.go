@@ -140,7 +140,7 @@ func (s *Service) onEnqueue(ctx context.Context, req enqueueRequest) ([]failure,
 func (s *Service) enqueue(name mq.Name, id mq.QueueID, a mq.Arrival) error {
 	q, err := s.cfg.Directory.Queue(s.ctx, name)
 	if err == nil && (id == q.ID || id == mq.QueueID{}) {
-		err = s.cfg.Homes.Enqueue(name, []mq.Arrival{a})[0]
+		err = s.cfg.Homes.Enqueue(q, []mq.Arrival{a})[0]
 	}
 	return unlessDeleted(err)
 }

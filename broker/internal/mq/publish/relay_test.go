@@ -18,7 +18,7 @@ func (*home) Queue(context.Context, mq.Name) (*mq.Queue, error) {
 	return &mq.Queue{ID: mq.QueueID{2}}, nil
 }
 
-func (h *home) Enqueue(_ mq.Name, arrivals []mq.Arrival) []error {
+func (h *home) Enqueue(_ *mq.Queue, arrivals []mq.Arrival) []error {
 	if len(h.bodies) == 2 {
 		return []error{mq.Refuse(mq.Full, "full")}
 	}

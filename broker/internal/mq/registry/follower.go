@@ -23,6 +23,8 @@ type Config struct {
 	Apply func([]Change)
 	// Lost reports that this broker's lease has ended.
 	Lost func()
+	// Decoded returns the bytes that the decoded form of an entry takes in the broker's copy. Any goroutine calls it.
+	Decoded func(Entry) int
 }
 
 // Follower keeps this broker's lease and its copy of the registry. It is idle until the registry exists.
@@ -60,7 +62,7 @@ type view struct {
 // NewFollower returns a Follower, which must be closed.
 func NewFollower(r *route.Router, cfg Config) *Follower {
 	f := &Follower{route: r, cfg: cfg, slots: make(chan uint8, slots), creating: make(chan struct{}, 1),
-		entries: map[Key]*Entry{}}
+		entries: map[Key]*Entry{}, shares: shares{decoded: cfg.Decoded}}
 	f.ctx, f.cancel = context.WithCancel(r.Context)
 	f.view.Store(&view{epochs: map[api.BrokerID]uint64{}})
 	for i := range uint8(slots) {
@@ -121,6 +123,10 @@ func (f *Follower) follow(timeout time.Duration) error {
 	v, sent := f.view.Load(), time.Now()
 	p := poll{epoch: v.epoch, version: v.version, wait: v.staleAt.Sub(sent) > 2*pollWait}
 	u, err := call(f.ctx, f, methodPoll, p, timeout)
+	if err != nil {
+		return err
+	}
+	defer f.keepLease(v)()
 	behind := u.behind
 	if behind {
 		u, err = call(f.ctx, f, methodSnapshot, struct{}{}, leaseTimeout)
@@ -144,6 +150,26 @@ func (f *Follower) follow(timeout time.Duration) error {
 		err = api.Errorf(api.CodeCoordinatorNotAvailable, "the lease is expiring")
 	}
 	return err
+}
+
+// keepLease renews the lease until stop is called, so that it does not depend on how long changes take to load and to
+// apply. These polls name the version of v and their replies are dropped, so they do not make the copy current.
+func (f *Follower) keepLease(v *view) (stop func()) {
+	ctx, cancel := context.WithCancel(f.ctx)
+	done := make(chan struct{})
+	timer := time.AfterFunc(renewEvery, func() {
+		defer close(done)
+		for again := true; again; again = wake.Pause(ctx, renewEvery) {
+			_, _ = call(ctx, f, methodPoll, poll{epoch: v.epoch, version: v.version}, callTimeout) // the next one retries
+		}
+	})
+	return func() {
+		cancel()
+		prevented := timer.Stop()
+		if !prevented {
+			<-done
+		}
+	}
 }
 
 // apply updates the copy, and then the view.

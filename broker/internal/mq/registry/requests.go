@@ -14,6 +14,8 @@ import (
 
 const (
 	pollTimeout = time.Second
+	// renewEvery is the interval of the polls that only renew the lease.
+	renewEvery  = time.Second
 	callTimeout = 3 * time.Second
 	// RequestTimeout limits a request with all its retries. It outlasts the expiry of a lease.
 	RequestTimeout = 30 * time.Second

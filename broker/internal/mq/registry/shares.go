@@ -1,11 +1,9 @@
 package registry
 
 import (
-	"strings"
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -15,23 +13,14 @@ const (
 	MaxTenantBytes   = MaxBytes / 4
 )
 
-const (
-	// entryBytes is the part of MaxBytes that corresponds to one of MaxEntries.
-	entryBytes = MaxBytes / MaxEntries
-	// selectorFactor is how many times a binding's selector counts. Each broker also holds it decoded and compiled.
-	selectorFactor = 4
-)
+// entryBytes is the part of MaxBytes that corresponds to one of MaxEntries.
+const entryBytes = MaxBytes / MaxEntries
 
-// memory is what an entry counts against the bytes of a share.
-func (e Entry) memory() int {
-	if strings.Contains(e.Arguments, mq.SelectorArgument) {
-		return e.size() + (selectorFactor-1)*len(e.Arguments)
-	}
-	return e.size()
-}
+// StoredWeight is the weight of an entry that is not decoded.
+func (e Entry) StoredWeight() int64 { return usage{1, e.size()}.weight() }
 
 // Weight is how much of Follower.Free an entry takes at most.
-func (e Entry) Weight() int64 { return usage{1, e.memory()}.weight() }
+func (f *Follower) Weight(e Entry) int64 { return usage{1, f.shares.memory(e)}.weight() }
 
 type usage struct{ entries, bytes int }
 
@@ -42,30 +31,36 @@ func (u usage) weight() int64 { return int64(max(u.bytes, u.entries*entryBytes))
 
 // shares counts the entries of each tenant.
 type shares struct {
+	decoded func(Entry) int // see Config
+
 	mu       sync.Mutex
 	sizes    map[Key]int
 	total    usage
 	byTenant map[tenancy.Key]usage
 }
 
-// growth returns what a change adds.
-func (s *shares) growth(c Change) (u usage) {
+// memory is what an entry counts against the bytes of a share. It decodes the entry, so call it without mu.
+func (s *shares) memory(e Entry) int { return e.size() + s.decoded(e) }
+
+// growth returns what a change adds, given the memory of its entry.
+func (s *shares) growth(c Change, memory int) (u usage) {
 	if old, exists := s.sizes[c.Key]; exists {
 		u = usage{-1, -old}
 	}
 	if !c.Removed {
-		u = u.plus(usage{1, c.memory()})
+		u = u.plus(usage{1, memory})
 	}
 	return u
 }
 
 func (s *shares) apply(c Change) {
+	memory := s.memory(c.Entry)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byTenant == nil {
 		s.sizes, s.byTenant = map[Key]int{}, map[tenancy.Key]usage{}
 	}
-	k, growth := tenancy.Of(c.VHost), s.growth(c)
+	k, growth := tenancy.Of(c.VHost), s.growth(c, memory)
 	s.total = s.total.plus(growth)
 	s.byTenant[k] = s.byTenant[k].plus(growth)
 	if s.byTenant[k].entries == 0 {
@@ -74,15 +69,16 @@ func (s *shares) apply(c Change) {
 	if c.Removed {
 		delete(s.sizes, c.Key)
 	} else {
-		s.sizes[c.Key] = c.memory()
+		s.sizes[c.Key] = memory
 	}
 }
 
 // fits reports whether an entry fits its tenant's share. With alone, the default tenant is the only one.
 func (s *shares) fits(e Entry, alone bool) bool {
+	memory := s.memory(e)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	k, growth := tenancy.Of(e.VHost), s.growth(Change{Entry: e})
+	k, growth := tenancy.Of(e.VHost), s.growth(Change{Entry: e}, memory)
 	used, free := s.byTenant[k].plus(growth), MaxBytes-s.total.plus(growth).weight()
 	switch {
 	case growth.weight() <= 0:

@@ -11,7 +11,7 @@ func TestDefaultTenantLeavesRoomForOthers(t *testing.T) {
 	entry := func(vhost string, n int) Entry {
 		return Entry{Key: Key{Kind: Queue, VHost: vhost, Name: strconv.Itoa(n)}, Value: value}
 	}
-	var s shares
+	s := shares{decoded: func(Entry) int { return 0 }}
 	n := 0
 	for ; s.fits(entry("/", n), false); n++ {
 		s.apply(Change{Entry: entry("/", n)})

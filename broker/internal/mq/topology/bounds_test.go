@@ -101,7 +101,7 @@ func TestBindingsCostAtMostTwiceTheirCharge(t *testing.T) {
 				for i := range 30 {
 					b.Destination, b.Key = "q", fmt.Sprint(i, key)
 					f.bind(b, false)
-					charged += registry.Entry{Key: bindingKey(b)}.Weight()
+					charged += f.registry.Weight(registry.Entry{Key: bindingKey(b)})
 				}
 				f.routed(message(b.Source, "", nil)) // compiles the selectors
 				return f, charged

@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wire"
 )
@@ -64,7 +65,7 @@ func (t *Topology) handleCalls() {
 
 // onQueues does not wait for a current copy: waiting calls could use up the capacity that polls need.
 func (t *Topology) onQueues(_ context.Context, name mq.Name) (out []registry.Entry, _ error) {
-	if !t.registry.IsCurrent() {
+	if !t.registry.IsCurrent() || t.lateChanges(tenancy.Of(name.VHost)) != nil {
 		return nil, down(name)
 	}
 	if name.Name != "" {
@@ -75,12 +76,9 @@ func (t *Topology) onQueues(_ context.Context, name mq.Name) (out []registry.Ent
 		}
 		return out, err
 	}
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	for n, q := range t.queues {
-		if q.local && inScope(name.VHost, n.VHost) && !isReplyTo(n.Name) {
-			out = append(out, queueEntry(q.QueueDefinition, q.ID, q.holder, declared))
-		}
+	listed := func(q queue) bool { return q.local && inScope(name.VHost, q.Name.VHost) && !isReplyTo(q.Name.Name) }
+	for _, q := range t.selectQueues(listed) {
+		out = append(out, queueEntry(q.QueueDefinition, q.ID, parseName(q.Name).holder, declared))
 	}
 	return out, nil
 }

@@ -30,7 +30,7 @@ func (t *Topology) OpenConnection(ctx context.Context, req mq.ConnectionRequest)
 	if req.Describe != nil {
 		c.user = req.Describe().User
 	}
-	err := t.attempt(ctx, func(ctx context.Context) error {
+	err := t.attempt(ctx, req.VHost, func(ctx context.Context) error {
 		epoch := t.registry.Epoch()
 		if err := t.registry.Join(ctx); err != nil {
 			return err

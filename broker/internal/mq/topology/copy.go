@@ -16,7 +16,7 @@ import (
 // vhost is immutable.
 type vhost struct {
 	mq.VHost
-	policies []*policy // by falling priority
+	policies policies
 }
 
 // exchange has an immutable definition.
@@ -30,6 +30,7 @@ type exchange struct {
 type queue struct {
 	*mq.Queue
 	holder  mq.Owner // the lease of a volatile queue
+	weight  int64    // of its entry, unless it is local
 	adopted bool
 	local   bool // it has a generated name, and only its home knows it
 	offered bool // it is local, but a command to register it may take effect
@@ -54,53 +55,8 @@ var predeclared = map[string]string{
 
 const traceExchange = "amq.rabbitmq.trace"
 
-func (t *Topology) apply(changes []registry.Change) {
-	for _, c := range t.applyLocked(changes) {
-		c.Disconnect("vhost '" + c.VHost + "' was deleted")
-	}
-}
-
-// applyLocked returns the connections whose virtual host was deleted.
-func (t *Topology) applyLocked(changes []registry.Change) (evicted []*connection) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	defer t.announce()
-	for _, c := range changes {
-		if c.Removed && c.Kind == registry.VHost {
-			evicted = append(evicted, t.dropVHost(c.VHost)...)
-		} else if c.Removed {
-			t.drop(c.Key)
-		} else if err := t.put(c.Entry); err != nil {
-			t.route.Logger.Error("cannot read an entry of the routing registry", "vhost", c.VHost, "name", c.Name,
-				"error", err)
-		}
-	}
-	return evicted
-}
-
-func (t *Topology) put(e registry.Entry) error {
-	r := contents(e)
-	switch e.Kind {
-	case registry.VHost:
-		t.putVHost(readVHost(e, r))
-	case registry.Policy:
-		if err := t.putPolicy(readPolicy(e, r)); err != nil {
-			return err
-		}
-	case registry.Exchange:
-		t.putExchange(readExchange(e, r))
-	case registry.Queue:
-		t.putQueue(readQueue(e, r))
-	case registry.QueueBinding, registry.ExchangeBinding:
-		t.putBinding(e.Key, readBinding(e.Key, r))
-	}
-	return r.Err()
-}
-
 func (t *Topology) drop(k registry.Key) {
 	switch k.Kind {
-	case registry.Policy:
-		t.replacePolicy(nameOf(k), nil)
 	case registry.Exchange:
 		delete(t.exchanges, nameOf(k))
 	case registry.Queue:
@@ -122,7 +78,7 @@ func (t *Topology) putVHost(v mq.VHost) {
 	t.vhosts[v.Name] = &vhost{VHost: v}
 	for name, kind := range predeclared {
 		t.putExchange(mq.Exchange{Name: mq.Name{VHost: v.Name, Name: name}, Type: kind, Durable: true,
-			Internal: name == traceExchange})
+			Internal: name == traceExchange}, nil)
 	}
 }
 
@@ -149,8 +105,8 @@ func (t *Topology) dropVHost(name string) (evicted []*connection) {
 	return evicted
 }
 
-func (t *Topology) putExchange(definition mq.Exchange) {
-	x := &exchange{definition, t.alternateOf(definition), newMatcher(definition)}
+func (t *Topology) putExchange(definition mq.Exchange, p *policy) {
+	x := &exchange{definition, alternateOf(definition, p), newMatcher(definition)}
 	t.exchanges[x.Name] = x
 	bindings := t.bindings[x.Name] // a snapshot can replace an exchange and keep its bindings
 	for _, k := range slices.SortedFunc(maps.Keys(bindings), registry.Key.Compare) {
@@ -158,11 +114,10 @@ func (t *Topology) putExchange(definition mq.Exchange) {
 	}
 }
 
-func (t *Topology) putBinding(k registry.Key, definition mq.Binding) {
+func (t *Topology) putBinding(k registry.Key, b *binding, weight int64) {
 	t.dropBinding(k)
-	source, b := nameOf(k), &binding{Binding: definition}
-	b.restriction = restrictionOf(definition)
-	t.chargeEntry(registry.Entry{Key: k})
+	source := nameOf(k)
+	t.chargeEntry(registry.Entry{Key: k}, weight)
 	if t.bindings[source] == nil {
 		t.bindings[source] = map[registry.Key]*binding{}
 	}
@@ -175,20 +130,27 @@ func (t *Topology) putBinding(k registry.Key, definition mq.Binding) {
 func (t *Topology) dropBinding(k registry.Key) {
 	t.forget(k)
 	source := nameOf(k)
-	if x, b := t.exchanges[source], t.bindings[source][k]; x != nil && b != nil {
+	b := t.bindings[source][k]
+	if b == nil {
+		return
+	}
+	if x := t.exchanges[source]; x != nil {
 		x.matcher.remove(b)
+	}
+	b.removed = true
+	if b.ToExchange {
+		b.lastExchange = t.exchanges[b.destination()]
 	}
 	if delete(t.bindings[source], k); len(t.bindings[source]) == 0 {
 		delete(t.bindings, source)
 	}
 }
 
-// putQueue fills in the settings of q.Queue, which must not be shared yet. Call announce before unlocking.
+// putQueue stores a queue whose policy is set. Call announce before unlocking.
 func (t *Topology) putQueue(q queue) {
 	if old := t.queues[q.Name]; old.Queue != nil && old.ID != q.ID {
 		t.dropQueue(q.Name)
 	}
-	q.Policy, q.Settings = t.settingsOf(q.Queue)
 	t.chargeQueue(q)
 	t.queues[q.Name] = q
 	switch c := t.connections[q.Owner]; {

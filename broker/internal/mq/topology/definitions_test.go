@@ -62,7 +62,7 @@ func TestPolicies(t *testing.T) {
 	if got := f.queues[named("tmp.q")].Policy; got != "all" {
 		t.Errorf("the excluded queue has policy %q", got)
 	}
-	f.apply([]registry.Change{{Entry: high, Removed: true}})
+	f.applyNow([]registry.Change{{Entry: high, Removed: true}})
 	if !reflect.DeepEqual(before.Settings, want) {
 		t.Errorf("settings %+v, want %+v", before.Settings, want)
 	}
@@ -125,7 +125,7 @@ func TestCatchingUpAppliesNoOldPolicy(t *testing.T) {
 	f.cfg.Homes = homes
 	p := policyEntry(mq.Policy{Name: named("p"), ApplyTo: "all", Definition: mq.Table{"max-length": 0}})
 	q := queueEntry(mq.QueueDefinition{Name: named("q")}, mq.QueueID{}, mq.Owner{}, declared)
-	f.apply([]registry.Change{{Entry: p}, {Entry: q}, {Entry: p, Removed: true}})
+	f.applyNow([]registry.Change{{Entry: p}, {Entry: q}, {Entry: p, Removed: true}})
 	if !reflect.DeepEqual(homes.limits, []int64{mq.Unlimited}) {
 		t.Errorf("the queue had the limits %v", homes.limits)
 	}

@@ -3,7 +3,6 @@ package topology
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 
@@ -18,7 +17,10 @@ func byName(a, b mq.Name) int {
 func inScope(scope, name string) bool { return scope == "" || scope == name }
 
 func (t *Topology) checkScope(ctx context.Context, scope mq.Scope) error {
-	err := t.current(ctx)
+	err := t.current(ctx, scope.VHost)
+	if scope.VHost == "" {
+		t.awaitLateTenants(ctx)
+	}
 	if err == nil && scope.VHost != "" && get(t, t.vhosts, scope.VHost) == nil {
 		return noVHost(scope.VHost)
 	}
@@ -35,14 +37,22 @@ func (t *Topology) DescribeTopology(ctx context.Context, scope mq.Scope) (mq.Def
 	slices.SortFunc(d.Policies, func(a, b mq.Policy) int { return byName(a.Name, b.Name) })
 	slices.SortFunc(d.Exchanges, func(a, b mq.Exchange) int { return byName(a.Name, b.Name) })
 	slices.SortFunc(d.Queues, func(a, b mq.Queue) int { return byName(a.Name, b.Name) })
-	bySource := func(a, b registry.Key) int { return cmp.Or(byName(nameOf(a), nameOf(b)), a.Compare(b)) }
-	for _, k := range slices.SortedFunc(maps.Keys(bindings), bySource) {
-		d.Bindings = append(d.Bindings, bindings[k].Binding)
+	slices.SortFunc(bindings, func(a, b keyedBinding) int {
+		return cmp.Or(byName(nameOf(a.key), nameOf(b.key)), a.key.Compare(b.key))
+	})
+	for _, b := range bindings {
+		d.Bindings = append(d.Bindings, b.Binding)
 	}
 	return d, nil
 }
 
-func (t *Topology) definitions(vhost string) (d mq.Definitions, bindings map[registry.Key]*binding) {
+type keyedBinding struct {
+	key registry.Key
+	*binding
+}
+
+// definitions takes a fixed time for each object, whatever its size.
+func (t *Topology) definitions(vhost string) (d mq.Definitions, bindings []keyedBinding) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for name, v := range t.vhosts {
@@ -53,11 +63,12 @@ func (t *Topology) definitions(vhost string) (d mq.Definitions, bindings map[reg
 			}
 		}
 	}
-	bindings = map[registry.Key]*binding{}
 	for name, x := range t.exchanges {
 		if inScope(vhost, name.VHost) {
 			d.Exchanges = append(d.Exchanges, x.Exchange)
-			maps.Copy(bindings, t.bindings[name])
+			for k, b := range t.bindings[name] {
+				bindings = append(bindings, keyedBinding{k, b})
+			}
 		}
 	}
 	for name, q := range t.queues {

@@ -16,7 +16,7 @@ func (t *Topology) DeclareExchange(ctx context.Context, req mq.DeclareExchange) 
 	if err := CheckExchange(req.Exchange); err != nil && !req.Passive {
 		return none, err
 	}
-	return none, t.attempt(ctx, func(ctx context.Context) error {
+	return none, t.attempt(ctx, req.Name.VHost, func(ctx context.Context) error {
 		if err := t.checkForwarding(ctx, req.Name.VHost, req.Arguments["alternate-exchange"]); err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func (t *Topology) DeleteExchange(ctx context.Context, req mq.DeleteExchange) (n
 	case req.IfUnused:
 		verb = registry.DeleteUnused
 	}
-	return none, t.attempt(ctx, func(ctx context.Context) error {
+	return none, t.attempt(ctx, req.Name.VHost, func(ctx context.Context) error {
 		if get(t, t.exchanges, req.Name) == nil {
 			return t.registry.Barrier(ctx)
 		}
@@ -65,7 +65,7 @@ func (t *Topology) AlterBinding(ctx context.Context, req mq.AlterBinding) (none 
 	if !req.ToExchange { // also after an error, with which the binding may exist
 		defer t.keepChecking(ctx, req.Owner, mq.Name{VHost: req.VHost, Name: req.Destination}, e.Key)
 	}
-	return none, t.attempt(ctx, func(ctx context.Context) (err error) {
+	return none, t.attempt(ctx, req.VHost, func(ctx context.Context) (err error) {
 		e.ID, err = t.prepareBinding(ctx, req)
 		switch {
 		case req.Delete && mq.RefusalOf(err) == mq.NotFound, err == nil && t.bound(e.Key) != req.Delete:

@@ -34,7 +34,7 @@ func (t *Topology) FindQueue(ctx context.Context, name mq.Name) (*mq.Queue, erro
 // QueueOfTopic implements mq.Directory.
 func (t *Topology) QueueOfTopic(ctx context.Context, topic string) (*mq.Queue, error) {
 	if t.registry.Exists() {
-		if err := t.registry.Current(ctx); err != nil {
+		if err := t.current(ctx, topic); err != nil {
 			return nil, err
 		}
 	}
@@ -84,7 +84,7 @@ func adoptable(n mq.Name) bool {
 // lookup returns a queue, or the zero value if there is certainly none. It does not ask a volatile queue's home.
 func (t *Topology) lookup(ctx context.Context, name mq.Name) (queue, error) {
 	for {
-		if err := t.current(ctx); err != nil {
+		if err := t.current(ctx, name.VHost); err != nil {
 			return queue{}, err
 		}
 		q := get(t, t.queues, name)

@@ -66,9 +66,14 @@ func (t *Topology) createLocal(req mq.DeclareQueue) (*mq.Queue, error) {
 	}
 	q := newQueue(mq.Name{VHost: req.Name.VHost, Name: generateName(prefix, id, holder)}, id, holder)
 	q.local, q.AutoDelete, q.Arguments = true, req.AutoDelete, req.Arguments
+	v := get(t, t.vhosts, req.Name.VHost)
+	if v == nil {
+		return nil, errConflict
+	}
+	q.setPolicy(v.policies.choose(t.ctx, queueTarget(q.Queue)))
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.Alive(holder) || t.vhosts[req.Name.VHost] == nil {
+	if !t.Alive(holder) || t.vhosts[v.Name] != v || t.rematching[v.Name] {
 		return nil, errConflict
 	}
 	if err := t.admitLocal(q); err != nil {

@@ -60,7 +60,19 @@ type binding struct {
 	mq.Binding
 	restriction
 	index int // in its bindingList
+
+	// A walk can hold a binding after its removal, when another user may have declared the destination's name. These
+	// identify the destination that was bound.
+	queue        mq.QueueID
+	removed      bool
+	lastExchange *exchange // set at the removal; nil if the exchange was deleted first
 }
+
+func newBinding(definition mq.Binding, queue mq.QueueID) *binding {
+	return &binding{Binding: definition, restriction: restrictionOf(definition), queue: queue}
+}
+
+func (b *binding) destination() mq.Name { return mq.Name{VHost: b.VHost, Name: b.Destination} }
 
 // bindingList is a set of bindings, and the matcher of a fanout exchange.
 type bindingList []*binding

@@ -5,19 +5,24 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strings"
+	"sync"
+	"weak"
 )
 
 const (
 	maxPatternBytes        = 1024
 	maxPatternInstructions = 4096 // repetition counts multiply the size of a compiled pattern
+	// maxKeptSize is the size up to which an expression stays compiled: instructions, times the characters and ends of
+	// ranges in them. Package regexp can store each of these with each instruction.
+	maxKeptSize = 512
 )
 
 // pattern is a policy's regular expression. The syntax is RE2 with one addition, a negative lookahead at the start,
 // because ^(?!amq\.).* is common in RabbitMQ policies.
-type pattern struct{ include, exclude *regexp.Regexp }
+type pattern struct{ include, exclude *expression }
 
 func (p pattern) matches(name string) bool {
-	return p.include.MatchString(name) && (p.exclude == nil || !p.exclude.MatchString(name))
+	return p.include.compiled().MatchString(name) && (p.exclude == nil || !p.exclude.compiled().MatchString(name))
 }
 
 func compilePattern(expr string) (p pattern, err error) {
@@ -58,13 +63,49 @@ func indexOutside(expr string, c byte) int {
 	return -1
 }
 
-func compileBounded(expr string) (*regexp.Regexp, error) {
-	parsed, err := syntax.Parse(expr, syntax.Perl)
+// expression is a valid regular expression. A few bytes can compile to hundreds of kilobytes, so the garbage collector
+// may drop a large program, which is then compiled again.
+type expression struct {
+	text string
+	kept *regexp.Regexp // nil for a large program
+
+	mu    sync.Mutex
+	large weak.Pointer[regexp.Regexp]
+}
+
+func (e *expression) compiled() *regexp.Regexp {
+	if e.kept != nil {
+		return e.kept
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	re := e.large.Value()
+	if re == nil {
+		re = regexp.MustCompile(e.text)
+		e.large = weak.Make(re)
+	}
+	return re
+}
+
+func compileBounded(text string) (*expression, error) {
+	parsed, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
 		return nil, err
 	}
-	if program, err := syntax.Compile(parsed.Simplify()); err != nil || len(program.Inst) > maxPatternInstructions {
+	program, err := syntax.Compile(parsed.Simplify())
+	if err != nil || len(program.Inst) > maxPatternInstructions {
 		return nil, fmt.Errorf("it compiles to more than %d instructions", maxPatternInstructions)
 	}
-	return regexp.Compile(expr)
+	re, err := regexp.Compile(text)
+	if err != nil {
+		return nil, err
+	}
+	characters := 1
+	for _, instruction := range program.Inst {
+		characters += len(instruction.Rune)
+	}
+	if len(program.Inst)*characters > maxKeptSize {
+		return &expression{text: text, large: weak.Make(re)}, nil
+	}
+	return &expression{text: text, kept: re}, nil
 }

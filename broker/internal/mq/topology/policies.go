@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"math"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +18,7 @@ const quorumDeliveryLimit = 20
 
 type policy struct {
 	mq.Policy
-	pattern pattern
+	pattern interface{ matches(name string) bool }
 }
 
 // policyRules has the keys of a policy. Those without a rule tune RabbitMQ's storage and placement, and are ignored.
@@ -72,7 +71,7 @@ func (t *Topology) AlterPolicy(ctx context.Context, req mq.AlterPolicy) (none st
 		req.ApplyTo = cmp.Or(req.ApplyTo, "all")
 		verb, e = registry.Put, policyEntry(req.Policy)
 	}
-	return none, t.attempt(ctx, func(ctx context.Context) error {
+	return none, t.attempt(ctx, req.Name.VHost, func(ctx context.Context) error {
 		v := get(t, t.vhosts, req.Name.VHost)
 		if v == nil {
 			return noVHost(req.Name.VHost)
@@ -85,82 +84,63 @@ func (t *Topology) AlterPolicy(ctx context.Context, req mq.AlterPolicy) (none st
 	})
 }
 
-func (t *Topology) putPolicy(p mq.Policy) error {
-	compiled, err := compilePattern(p.Pattern)
-	if err == nil {
-		t.replacePolicy(p.Name, &policy{p, compiled})
-	}
-	return err
+// policies are ordered by byPriority. Those of a vhost are immutable.
+type policies []*policy
+
+func byPriority(a, b *policy) int {
+	return cmp.Or(cmp.Compare(b.Priority, a.Priority), byName(a.Name, b.Name))
 }
 
-// replacePolicy stores a policy, or deletes it if next is nil.
-func (t *Topology) replacePolicy(name mq.Name, next *policy) {
-	v := t.vhosts[name.VHost]
-	if v == nil {
-		return
+func (t *Topology) policiesOf(vhost string) policies {
+	if v := get(t, t.vhosts, vhost); v != nil {
+		return v.policies
 	}
-	var kept, changed []*policy
-	if next != nil {
-		kept, changed = append(kept, next), append(changed, next)
-	}
-	for _, p := range v.policies {
-		if p.Name == name {
-			changed = append(changed, p)
-		} else {
-			kept = append(kept, p)
-		}
-	}
-	slices.SortFunc(kept, func(a, b *policy) int {
-		return cmp.Or(cmp.Compare(b.Priority, a.Priority), byName(a.Name, b.Name))
-	})
-	t.vhosts[name.VHost] = &vhost{v.VHost, kept}
-	t.applyPolicies(func(n mq.Name) bool {
-		return n.VHost == name.VHost &&
-			slices.ContainsFunc(changed, func(p *policy) bool { return p.pattern.matches(n.Name) })
-	})
+	return nil
 }
 
-// applyPolicies updates the affected exchanges and queues.
-func (t *Topology) applyPolicies(affected func(mq.Name) bool) {
-	for _, x := range t.exchanges {
-		if affected(x.Name) {
-			x.alternate = t.alternateOf(x.Exchange)
-		}
-	}
-	for _, q := range t.queues {
-		if !affected(q.Name) {
-			continue
-		}
-		if name, settings := t.settingsOf(q.Queue); name != q.Policy || !reflect.DeepEqual(settings, q.Settings) {
-			q.Queue = new(*q.Queue)
-			t.putQueue(q)
-		}
-	}
+// target is what decides the policy of an exchange or a queue.
+type target struct {
+	name      mq.Name
+	queueType string // empty for an exchange
 }
 
-// policyOf returns the matching policy with the highest priority, or the zero value.
-func (t *Topology) policyOf(name mq.Name, targets ...string) mq.Policy {
-	if v := t.vhosts[name.VHost]; v != nil {
-		for _, p := range v.policies {
-			if slices.Contains(targets, p.ApplyTo) && p.pattern.matches(name.Name) {
-				return p.Policy
-			}
-		}
+func exchangeTarget(name mq.Name) target { return target{name: name} }
+
+func queueTarget(q *mq.Queue) target { return target{q.Name, typeOf(q.QueueDefinition)} }
+
+func (p *policy) appliesTo(o target) bool {
+	if o.queueType == "" {
+		return p.ApplyTo == "all" || p.ApplyTo == "exchanges"
 	}
-	return mq.Policy{}
+	return !isReplyTo(o.name.Name) && (p.ApplyTo == "all" || p.ApplyTo == "queues" || p.ApplyTo == o.queueType+"_queues")
 }
 
-func (t *Topology) alternateOf(x mq.Exchange) *string {
+// choose returns the first policy that matches, or nil. It can take long, so the caller must not hold the copy's lock.
+// The result is void if ctx has ended.
+func (list policies) choose(ctx context.Context, o target) *policy {
+	for _, p := range list {
+		if ctx.Err() == nil && p.appliesTo(o) && p.pattern.matches(o.name.Name) {
+			return p
+		}
+	}
+	return nil
+}
+
+func alternateOf(x mq.Exchange, p *policy) *string {
 	const key = "alternate-exchange"
-	return firstText(x.Arguments[key], t.policyOf(x.Name, "all", "exchanges").Definition[key])
+	if p == nil {
+		return firstText(x.Arguments[key])
+	}
+	return firstText(x.Arguments[key], p.Definition[key])
 }
 
-func (t *Topology) settingsOf(d *mq.Queue) (policyName string, _ mq.QueueSettings) {
-	if isReplyTo(d.Name.Name) {
-		return "", combine(d, nil)
+// setPolicy fills in the settings of q.Queue, which must not be shared yet. p may be nil.
+func (q queue) setPolicy(p *policy) {
+	var applied mq.Policy
+	if p != nil {
+		applied = p.Policy
 	}
-	p := t.policyOf(d.Name, "all", "queues", typeOf(d.QueueDefinition)+"_queues")
-	return p.Name.Name, combine(d, p.Definition)
+	q.Policy, q.Settings = applied.Name.Name, combine(q.Queue, applied.Definition)
 }
 
 var noSettings = combine(new(mq.Queue), nil)

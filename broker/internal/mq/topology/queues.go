@@ -22,7 +22,7 @@ func (t *Topology) DeclareQueue(ctx context.Context, req mq.DeclareQueue) (statu
 	} else if req.Durable = req.Durable && !req.Exclusive; req.Durable && req.Name.Name == "" {
 		req.Name.Name = generateName(mq.GeneratedPrefix, newID(), mq.Owner{})
 	}
-	err = t.attempt(ctx, func(ctx context.Context) (err error) {
+	err = t.attempt(ctx, req.Name.VHost, func(ctx context.Context) (err error) {
 		status, err = t.checked(ctx, req, try)
 		return err
 	})
@@ -186,15 +186,13 @@ func (t *Topology) store(ctx context.Context, e registry.Entry) (*mq.Queue, erro
 
 func (t *Topology) withSettings(e registry.Entry) queue {
 	q := readQueue(e, contents(e))
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	q.Policy, q.Settings = t.settingsOf(q.Queue)
+	q.setPolicy(t.policiesOf(q.Name.VHost).choose(t.ctx, queueTarget(q.Queue)))
 	return q
 }
 
 // MarkConsumed implements mq.Directory.
 func (t *Topology) MarkConsumed(ctx context.Context, q *mq.Queue) error {
-	return t.attempt(ctx, func(ctx context.Context) error {
+	return t.attempt(ctx, q.Name.VHost, func(ctx context.Context) error {
 		now := get(t, t.byTopic, q.Topic)
 		if now == nil || now.ID != q.ID || now.Consumed {
 			return nil
@@ -210,7 +208,7 @@ const deadLetterWait = 15 * time.Second
 // DeleteQueue implements mq.Topology.
 func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready int64, err error) {
 	began := time.Now()
-	err = t.attempt(ctx, func(ctx context.Context) error {
+	err = t.attempt(ctx, req.Name.VHost, func(ctx context.Context) error {
 		q, err := t.findFor(ctx, req.Name, req.Owner)
 		if mq.RefusalOf(err) == mq.NotFound {
 			return t.registry.Barrier(ctx)

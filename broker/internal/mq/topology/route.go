@@ -28,9 +28,9 @@ const (
 
 // walk is the breadth-first search for one message's queues.
 //
-// The goroutine that changes the copy also renews the broker's lease, so no walk may hold it up. A walk evaluates
-// headers and selectors without the lock, and otherwise releases the lock every lockSteps. It follows each binding
-// that exists from its start to its end, and may or may not follow one that is added or removed meanwhile.
+// While a change of the copy waits for the lock, so do all other readers. A walk therefore evaluates headers and
+// selectors without the lock, and otherwise releases the lock every lockSteps. It follows each binding that exists
+// from its start to its end, and may or may not follow one that is added or removed meanwhile.
 type walk struct {
 	topology *Topology
 	message  *mq.Message
@@ -79,7 +79,7 @@ func (t *Topology) Route(
 	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination,
 ) ([]mq.Destination, error) {
 	if m.Exchange != "" {
-		if err := t.current(ctx); err != nil {
+		if err := t.current(ctx, vhost); err != nil {
 			return to, err
 		}
 	}
@@ -206,12 +206,15 @@ func (w *walk) advance(steps int) {
 
 func (w *walk) exhausted() bool { return w.steps > maxSteps }
 
+// follow goes to the queue or exchange that was bound, and never to a later one with its name.
 func (w *walk) follow(b *binding) {
-	name := mq.Name{VHost: b.VHost, Name: b.Destination}
+	name := b.destination()
 	if b.ToExchange {
-		w.enter(name)
-	} else {
-		w.reach(w.topology.queues[name].Queue, w.delay)
+		if !b.removed || b.lastExchange == w.topology.exchanges[name] {
+			w.enter(name)
+		}
+	} else if q := w.topology.queues[name].Queue; q != nil && q.ID == b.queue {
+		w.reach(q, w.delay)
 	}
 }
 

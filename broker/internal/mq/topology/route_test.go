@@ -30,7 +30,7 @@ func newFixture(t testing.TB) fixture {
 
 func named(name string) mq.Name { return mq.Name{VHost: "/", Name: name} }
 
-func (f fixture) set(e registry.Entry) { f.apply([]registry.Change{{Entry: e}}) }
+func (f fixture) set(e registry.Entry) { f.applyNow([]registry.Change{{Entry: e}}) }
 
 func (f fixture) exchange(name, kind string, arguments mq.Table) {
 	f.set(exchangeEntry(mq.Exchange{Name: named(name), Type: kind, Arguments: arguments}))
@@ -43,7 +43,7 @@ func (f fixture) queue(name string, arguments mq.Table) {
 func (f fixture) bind(b mq.Binding, remove bool) {
 	b.VHost = "/"
 	f.queue(b.Destination, nil)
-	f.apply([]registry.Change{{Entry: registry.Entry{Key: bindingKey(b)}, Removed: remove}})
+	f.applyNow([]registry.Change{{Entry: registry.Entry{Key: bindingKey(b)}, Removed: remove}})
 }
 
 func message(exchange, key string, headers mq.Table) *mq.Message {

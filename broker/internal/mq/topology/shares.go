@@ -15,6 +15,33 @@ const (
 	localPool    = "amqp_server_named_queues"
 )
 
+const (
+	// selectorFactor is the size of a compiled selector, as a multiple of its text.
+	selectorFactor = 2
+	// policyBytes is what a policy keeps of its compiled pattern.
+	policyBytes = 4 << 10
+)
+
+// decodedBytes is registry.Config.Decoded. A table can take twenty times as much memory as its encoding.
+func decodedBytes(e registry.Entry) int {
+	const stringBytes = 16
+	switch r := contents(e); e.Kind {
+	case registry.VHost:
+		return len(e.Value) + stringBytes*len(readVHost(e, r).Tags)
+	case registry.Policy:
+		p := readPolicy(e, r)
+		return policyBytes + len(p.Pattern) + p.Definition.Size()
+	case registry.Exchange:
+		return readExchange(e, r).Arguments.Size()
+	case registry.Queue:
+		return readTable(r).Size()
+	case registry.QueueBinding, registry.ExchangeBinding:
+		arguments := readTable(r)
+		return arguments.Size() + selectorFactor*len(mq.Text(arguments[mq.SelectorArgument]))
+	}
+	return 0
+}
+
 // charge is what a queue or a binding takes from a pool.
 type charge struct {
 	pool   *mq.Shares
@@ -48,13 +75,13 @@ func (t *Topology) chargeQueue(q queue) {
 	if q.local {
 		t.charge(k, charge{&t.local, t.HolderOf(q.Queue), q.localBytes()})
 	} else if t.connections[q.Owner] != nil {
-		t.chargeEntry(queueEntry(q.QueueDefinition, q.ID, q.holder, declared))
+		t.chargeEntry(registry.Entry{Key: k, Owner: q.holder}, q.weight)
 	}
 }
 
-func (t *Topology) chargeEntry(e registry.Entry) {
+func (t *Topology) chargeEntry(e registry.Entry, weight int64) {
 	if h := t.holderOfEntry(e); h.Connection != (mq.Owner{}) {
-		t.charge(e.Key, charge{&t.registered, h, e.Weight()})
+		t.charge(e.Key, charge{&t.registered, h, weight})
 	}
 }
 
@@ -92,7 +119,7 @@ func (t *Topology) admitLocal(q queue) error {
 
 // admitEntry checks that an entry fits the shares of the registry.
 func (t *Topology) admitEntry(e registry.Entry) error {
-	fits := t.registry.TenantHasRoom(e)
+	fits, weight := t.registry.TenantHasRoom(e), t.registry.Weight(e)
 	free, tenantFree := t.registry.Free(tenancy.Of(e.VHost))
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -100,7 +127,7 @@ func (t *Topology) admitEntry(e registry.Entry) error {
 	if !fits {
 		return warn(t.registryFull, h, errTenantFull)
 	}
-	if who := t.registered.Exceeded(h, e.Weight(), free, tenantFree); who != "" && h.Connection != (mq.Owner{}) {
+	if who := t.registered.Exceeded(h, weight, free, tenantFree); who != "" && h.Connection != (mq.Owner{}) {
 		return warn(t.registryFull, h, mq.Refuse(mq.PreconditionFailed,
 			"the %s has reached a limit: its share of the cluster's queues and bindings", who))
 	}

@@ -26,9 +26,13 @@ var errTenantFull = mq.Refuse(mq.PreconditionFailed,
 		"or its share of what the cluster has left",
 	registry.MaxTenantEntries, registry.MaxTenantBytes>>20)
 
-// current makes the copy current with both the registry and the tenants.
-func (t *Topology) current(ctx context.Context) error {
+// current makes the copy current with both the registry and the tenants. That holds for the objects of the tenant to
+// which a stored name belongs, such as that of a virtual host.
+func (t *Topology) current(ctx context.Context, stored string) error {
 	err := t.registry.Current(ctx)
+	if err == nil {
+		err = t.awaitChanges(ctx, tenancy.Of(stored))
+	}
 	if t.route.Metadata.Latest().TenantRevision != t.tenantRevision.Load() {
 		t.addTenants()
 	}

@@ -46,8 +46,13 @@ type Topology struct {
 
 	tenantRevision atomic.Uint64 // of the tenants whose default virtual hosts are in the copy
 
+	backlogMu   sync.Mutex // is never held together with mu
+	backlogs    map[tenancy.Key]*backlog
+	lateTenants atomic.Int32 // the number of late backlogs
+
 	mu          sync.RWMutex
 	vhosts      map[string]*vhost
+	rematching  map[string]bool // virtual hosts whose policies an update is changing
 	implicit    map[string]bool // tenants' default virtual hosts that are not in the registry
 	exchanges   map[mq.Name]*exchange
 	bindings    map[mq.Name]map[registry.Key]*binding // by source
@@ -76,10 +81,13 @@ func New(r *route.Router, cfg Config) *Topology {
 		queues: map[mq.Name]queue{}, byTopic: map[string]*mq.Queue{}, connections: map[mq.Owner]*connection{},
 		orphans: map[mq.Name]*mq.Queue{}, implicit: map[string]bool{}, checks: map[registry.Key][]lastingCheck{},
 		charges: map[registry.Key]charge{}, localFull: pool.NewWarning(r.Logger, localPool),
-		registryFull: pool.NewWarning(r.Logger, registryPool),
+		registryFull: pool.NewWarning(r.Logger, registryPool), backlogs: map[tenancy.Key]*backlog{},
+		rematching: map[string]bool{},
 	}
 	t.ctx, t.cancel = context.WithCancel(r.Context)
-	t.registry = registry.NewFollower(r, registry.Config{Create: cfg.CreateRegistry, Apply: t.apply, Lost: t.leaseLost})
+	t.registry = registry.NewFollower(r, registry.Config{
+		Create: cfg.CreateRegistry, Apply: t.apply, Lost: t.leaseLost, Decoded: decodedBytes,
+	})
 	t.putVHost(mq.VHost{Name: mq.DefaultVHost})
 	return t
 }
@@ -108,11 +116,11 @@ func (t *Topology) Leased(id api.BrokerID) bool { return t.registry.Leased(id) }
 var errConflict = api.Errorf(api.CodeCoordinatorNotAvailable, "the request conflicts with concurrent changes")
 
 // attempt calls try with a current copy, and again after a retriable error.
-func (t *Topology) attempt(ctx context.Context, try func(context.Context) error) error {
+func (t *Topology) attempt(ctx context.Context, vhost string, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, registry.RequestTimeout)
 	defer cancel()
 	for pauses := wake.NewBackoff(time.Millisecond, 100*time.Millisecond); ; {
-		err := t.current(ctx)
+		err := t.current(ctx, vhost)
 		if err == nil {
 			err = try(ctx)
 		}
@@ -131,6 +139,9 @@ func (t *Topology) submit(ctx context.Context, verb registry.Verb, e registry.En
 	}
 	mq.ReportChange(ctx)
 	outcome, err := t.registry.Submit(ctx, verb, e)
+	if err == nil {
+		err = t.awaitChanges(ctx, tenancy.Of(e.VHost))
+	}
 	switch {
 	case err != nil:
 		return err

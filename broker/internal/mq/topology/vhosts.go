@@ -18,7 +18,7 @@ func (t *Topology) AlterVHost(ctx context.Context, req mq.AlterVHost) (none stru
 		return none, mq.Refuse(mq.AccessRefused, "the default vhost cannot be deleted")
 	}
 	e := vhostEntry(req.VHost)
-	return none, t.attempt(ctx, func(ctx context.Context) error {
+	return none, t.attempt(ctx, req.Name, func(ctx context.Context) error {
 		switch v := get(t, t.vhosts, req.Name); {
 		case v == nil && req.Delete, v != nil && !req.Delete && vhostEntry(v.VHost) == e:
 			return t.registry.Barrier(ctx)

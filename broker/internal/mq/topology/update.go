@@ -1,0 +1,198 @@
+package topology
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+)
+
+// update applies changes of one tenant to the copy. It decodes them and matches the patterns of policies without the
+// lock. Then it takes the lock once, so readers see all of the changes or none.
+//
+// Only the tenant's current update changes its policies and its registered objects, so what the update has read stays
+// valid. Local queues are the exception: none is created in a virtual host while Topology.rematching has it.
+type update struct {
+	topology *Topology
+	policies map[string]*policyChange // by virtual host
+	chosen   map[target]*policy       // for new objects, and for those that a changed policy matches
+	steps    []func()                 // they need the write lock
+	evicted  []*connection            // their virtual host was deleted
+}
+
+// policyChange is what an update does to the policies of one virtual host.
+type policyChange struct {
+	final   policies
+	changed policies // those that were added or removed
+}
+
+func (t *Topology) applyNow(changes []registry.Change) {
+	u := &update{topology: t, policies: map[string]*policyChange{}, chosen: map[target]*policy{}}
+	for _, c := range changes {
+		if c.Kind == registry.Policy {
+			u.report(c, u.addPolicy(c))
+		}
+	}
+	for _, c := range changes {
+		u.report(c, u.add(c))
+	}
+	for _, o := range u.existingTargets() {
+		if u.policies[o.name.VHost].changed.choose(t.ctx, o) != nil {
+			u.choose(o)
+		}
+	}
+	if t.ctx.Err() != nil { // the matching may have been cut short
+		return
+	}
+	u.commit()
+	for _, c := range u.evicted {
+		c.Disconnect("vhost '" + c.VHost + "' was deleted")
+	}
+}
+
+func (u *update) report(c registry.Change, err error) {
+	if err != nil {
+		u.topology.route.Logger.Error("cannot read an entry of the routing registry", "vhost", c.VHost, "name", c.Name,
+			"error", err)
+	}
+}
+
+func (u *update) addPolicy(c registry.Change) error {
+	var next *policy
+	r := contents(c.Entry)
+	if !c.Removed {
+		definition := readPolicy(c.Entry, r)
+		compiled, err := compilePattern(definition.Pattern)
+		if err != nil {
+			return err
+		}
+		next = &policy{definition, compiled}
+	}
+	p := u.policies[c.VHost]
+	if p == nil {
+		p = &policyChange{final: slices.Clone(u.topology.policiesOf(c.VHost))}
+		u.policies[c.VHost] = p
+	}
+	if i := slices.IndexFunc(p.final, func(old *policy) bool { return old.Name.Name == c.Name }); i >= 0 {
+		p.changed = append(p.changed, p.final[i])
+		p.final = slices.Delete(p.final, i, i+1)
+	}
+	if next != nil {
+		i, _ := slices.BinarySearchFunc(p.final, next, byPriority)
+		p.final = slices.Insert(p.final, i, next)
+		p.changed = append(p.changed, next)
+	}
+	return r.Err()
+}
+
+// add prepares the step for a change. It follows all calls of addPolicy.
+func (u *update) add(c registry.Change) error {
+	t, r := u.topology, contents(c.Entry)
+	var step func()
+	switch {
+	case c.Kind == registry.Policy:
+		return nil
+	case c.Removed && c.Kind == registry.VHost:
+		step = func() { u.evicted = append(u.evicted, t.dropVHost(c.VHost)...) }
+	case c.Removed:
+		step = func() { t.drop(c.Key) }
+	case c.Kind == registry.VHost:
+		v := readVHost(c.Entry, r)
+		step = func() { t.putVHost(v) }
+	case c.Kind == registry.Exchange:
+		x := readExchange(c.Entry, r)
+		p := u.choose(exchangeTarget(x.Name))
+		step = func() { t.putExchange(x, p) }
+	case c.Kind == registry.Queue:
+		q := readQueue(c.Entry, r)
+		q.setPolicy(u.choose(queueTarget(q.Queue)))
+		q.weight = t.registry.Weight(c.Entry)
+		step = func() { t.putQueue(q) }
+	default:
+		b := newBinding(readBinding(c.Key, r), c.ID)
+		weight := t.registry.Weight(c.Entry)
+		step = func() { t.putBinding(c.Key, b, weight) }
+	}
+	u.steps = append(u.steps, step)
+	return r.Err()
+}
+
+// choose returns the policy that an object has after the update.
+func (u *update) choose(o target) *policy {
+	if p, known := u.chosen[o]; known {
+		return p
+	}
+	candidates := u.topology.policiesOf(o.name.VHost)
+	if p := u.policies[o.name.VHost]; p != nil {
+		candidates = p.final
+	}
+	u.chosen[o] = candidates.choose(u.topology.ctx, o)
+	return u.chosen[o]
+}
+
+// existingTargets lists the objects of the virtual hosts whose policies change, and holds back new local queues there.
+func (u *update) existingTargets() (list []target) {
+	if len(u.policies) == 0 {
+		return nil
+	}
+	t := u.topology
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for vhost := range u.policies {
+		t.rematching[vhost] = true
+		for name := range predeclared { // the update may create the virtual host
+			list = append(list, exchangeTarget(mq.Name{VHost: vhost, Name: name}))
+		}
+	}
+	for name := range t.exchanges {
+		if u.policies[name.VHost] != nil {
+			list = append(list, exchangeTarget(name))
+		}
+	}
+	for name, q := range t.queues {
+		if u.policies[name.VHost] != nil {
+			list = append(list, queueTarget(q.Queue))
+		}
+	}
+	return list
+}
+
+func (u *update) commit() {
+	t := u.topology
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	defer t.announce()
+	for _, step := range u.steps {
+		step()
+	}
+	if len(u.policies) == 0 {
+		return
+	}
+	for name, p := range u.policies {
+		delete(t.rematching, name)
+		if v := t.vhosts[name]; v != nil {
+			t.vhosts[name] = &vhost{v.VHost, p.final}
+		}
+	}
+	for o, p := range u.chosen {
+		t.assignPolicy(o, p)
+	}
+}
+
+// assignPolicy changes the policy of an object, if that exists. It needs the write lock.
+func (t *Topology) assignPolicy(o target, p *policy) {
+	if x := t.exchanges[o.name]; x != nil && o == exchangeTarget(o.name) {
+		x.alternate = alternateOf(x.Exchange, p)
+	}
+	old := t.queues[o.name]
+	if old.Queue == nil || o != queueTarget(old.Queue) {
+		return
+	}
+	q := old
+	q.Queue = new(*old.Queue)
+	q.setPolicy(p)
+	if q.Policy != old.Policy || !reflect.DeepEqual(q.Settings, old.Settings) {
+		t.putQueue(q)
+	}
+}
