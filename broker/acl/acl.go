@@ -1,16 +1,14 @@
 // Package acl decides what callers may do, as Kafka's authorizer does (KIP-11, KIP-290, KIP-679), and keeps them to it.
 //
-//	acl.go        entries and filters
-//	rules.go      the decision
-//	host.go       how hosts are compared
-//	guard.go      the interceptor that asks for the decision, for all front ends alike
-//	authorize.go  the permissions that a call needs
-//	messaging.go  the same for exchanges and their queues; consumer.go checks each delivery
-//	routing.go    the same for publishing and bindings; destinations.go has the decision for both files
-//	schemas.go    the same for the schema registry, and mqtt.go for MQTT topics
-//	partial.go    calls that are refused in part, or after a wait
-//	filter.go     what is removed from results
-//	tenants.go    what keeps callers in their tenant; tenantrules.go has the decision across tenants
+//	acl.go           entries and filters
+//	rules.go         the decision
+//	tenantrules.go   the decision across tenants
+//	topicfilters.go  the decision on resources that are named by topic filters
+//	host.go          how hosts are compared
+//	guard.go         the interceptor that asks for the decision, for all front ends alike
+//	decider.go       the decisions that an operation's entry can ask for
+//
+// Which permissions an operation needs is part of its entry: see broker/internal/ops.
 package acl
 
 import (

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -23,136 +22,66 @@ func Interceptor(rules func() *Rules, refused Refused) ops.Interceptor {
 	return &authorizer{rules, refused}
 }
 
+// authorizer applies to each call what the operation's entry says. It is the ops.Authority of the entry's functions.
 type authorizer struct {
 	rules   func() *Rules
 	refused Refused
 }
 
+func (a *authorizer) Rules() ops.Rules { return (*decider)(a.rules()) }
+
+func (a *authorizer) Refused(who api.Caller, op api.Operation, t api.ResourceType, name string) {
+	a.refused(who, op, t, name)
+}
+
+func (a *authorizer) guard(c *ops.Call) ops.Guard {
+	return ops.Guard{Permissions: ops.Permissions{Authority: a, Who: c.Caller()}, Call: c}
+}
+
 func (a *authorizer) Before(c *ops.Call) error {
-	g := guard{a, c}
-	if c.Op == ops.Fetch {
-		g.narrowFetch()
-		return nil
+	g := a.guard(c)
+	if !c.Op.HasPermission() {
+		return g.NoRule()
 	}
-	if err := g.confine(); err != nil {
+	// A tenant's ACLs on the cluster stand for the tenant. They do not apply to what cannot be confined to it.
+	if c.Op.Resource == api.ResourceCluster && !c.Op.ServesTenants() && g.Tenant() != tenancy.Default {
+		return g.RefuseOutside()
+	}
+	if err := authorize(g); err != nil {
 		return err
 	}
-	if err := g.authorize(); err != nil {
-		return err
-	}
-	switch c.Op {
-	case ops.CommitMessages:
-		return g.commitsMessages(c.Arg.(*mq.Commit))
-	case ops.ReceiveShared:
-		g.narrowShared()
-	case ops.DeleteOffsets:
-		narrow(g, c.Arg2.(*[]api.TopicPartition), topicOf)
-	case ops.ConsumerHeartbeat: // a regular expression matches only topics that this principal may describe
-		c.Arg.(*api.ConsumerHeartbeat).Principal = c.Caller().Principal
-	case ops.AuthorizedOperations:
-		*c.Result.(*api.Operations) = g.operations(*c.Arg.(*api.ResourceType), *c.Arg2.(*string))
-		c.Answer()
+	if c.Op.Narrow != nil {
+		c.Op.Narrow(g)
 	}
 	return nil
 }
 
 func (a *authorizer) After(c *ops.Call) {
-	g := guard{a, c}
-	if c.Op == ops.Fetch {
-		g.completeFetch()
-		return
-	}
+	g := a.guard(c)
 	if c.Op.Check == ops.Twice { // during the wait, an ACL may have been removed or the user deleted
-		if err := cmp.Or(api.CheckSession(c.Context), g.authorize()); err != nil {
-			g.withdraw(err)
+		if err := cmp.Or(api.CheckSession(c.Context), authorize(g)); err != nil {
+			if c.Op.GiveBack != nil {
+				c.Op.GiveBack(g)
+			}
+			c.Fail(err)
 			return
 		}
 	}
-	switch c.Op {
-	case ops.ReceiveShared:
-		g.completeShared()
-	case ops.DeleteOffsets:
-		g.completeDeleteOffsets()
-	case ops.GetSchema, ops.ListSubjects, ops.ListSchemas, ops.SchemaReferrers, ops.ExportSchemas:
-		g.filterSchemas()
-	default:
-		g.hideTenants()
-		g.filter()
+	if c.Op.Hide != nil {
+		c.Op.Hide(g)
 	}
 }
 
-// guard checks one call. A resource that the caller may not see and one that does not exist are answered alike.
-type guard struct {
-	*authorizer
-	*ops.Call
-}
-
-func (g guard) may(op api.Operation, t api.ResourceType, name string) bool {
-	return g.rules().Allows(g.Caller().Principal, g.Caller().Host, op, t, name)
-}
-
-// verbs are for messages.
-var verbs = map[api.Operation]string{
-	api.OpRead: "read", api.OpWrite: "write to", api.OpCreate: "create", api.OpDelete: "delete", api.OpAlter: "alter",
-	api.OpDescribe:        "describe",
-	api.OpDescribeConfigs: "see the settings of", api.OpAlterConfigs: "alter the settings of",
-	api.OpClusterAction: "act for",
-}
-
-// refusals say which code a type of resource has, and what it is called.
-var refusals = map[api.ResourceType]struct {
-	code api.Code
-	noun string
-}{
-	api.ResourceTopic:           {api.CodeTopicNotAuthorized, "topic"},
-	api.ResourceGroup:           {api.CodeGroupNotAuthorized, "group"},
-	api.ResourceCluster:         {api.CodeClusterNotAuthorized, "the cluster"},
-	api.ResourceTransactionalID: {api.CodeTransactionalIDNotAuthorized, "transactional ID"},
-	api.ResourceSubject:         {api.CodeClusterNotAuthorized, "subject"},
-	api.ResourceMQTTTopic:       {api.CodeTopicNotAuthorized, "MQTT topic"},
-}
-
-// check is an error unless the caller may do it.
-func (g guard) check(op api.Operation, t api.ResourceType, name string) error {
-	if g.may(op, t, name) {
-		return nil
+// authorize checks the permission on the target of a call, and then those on its other resources.
+func authorize(g ops.Guard) (err error) {
+	switch {
+	case g.Op.Authorize != nil:
+		err = g.Op.Authorize(g)
+	case g.Op.Check != ops.Public && g.Op.Check != ops.Filter:
+		err = g.CheckTarget()
 	}
-	return g.refuse(op, t, name)
-}
-
-func (g guard) refuse(op api.Operation, t api.ResourceType, name string) *api.Error {
-	return g.refusal(g.Caller(), op, t, name)
-}
-
-func (a *authorizer) refusal(who *api.Caller, op api.Operation, t api.ResourceType, name string) *api.Error {
-	a.refused(*who, op, t, name)
-	r := refusals[t]
-	if t == api.ResourceCluster {
-		return api.Errorf(r.code, "%s may not %s %s", who.Principal, verbs[op], r.noun)
+	if err == nil && g.Op.Also != nil {
+		err = g.Op.Also(g)
 	}
-	if behind, ok := topicsBehind(op, tenancy.Local(name)); ok && t == api.ResourceTopic {
-		return api.Errorf(r.code, "%s may not %s topic %q, to which the ACLs of %q also apply", who.Principal, verbs[op],
-			name, behind.resource())
-	}
-	return api.Errorf(r.code, "%s may not %s %s %q", who.Principal, verbs[op], r.noun, name)
-}
-
-func (g guard) topic(op api.Operation, name string) error {
-	return g.check(op, api.ResourceTopic, name)
-}
-
-func (g guard) group(op api.Operation, name string) error {
-	return g.check(op, api.ResourceGroup, name)
-}
-
-func (g guard) cluster(op api.Operation) error {
-	return g.check(op, api.ResourceCluster, api.ClusterName)
-}
-
-// operations returns what the caller may do with a resource. Of the cluster, that needs the permission to describe it.
-func (g guard) operations(t api.ResourceType, name string) api.Operations {
-	if t == api.ResourceCluster && !g.may(api.OpDescribe, t, name) {
-		return 0
-	}
-	return Operations(t, func(op api.Operation) bool { return g.may(op, t, name) })
+	return err
 }

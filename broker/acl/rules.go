@@ -4,8 +4,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -16,8 +18,12 @@ type Rules struct {
 	filters map[api.Principal][]filterEntry // the ACLs on MQTT topics
 	tenants map[tenancy.Key]*Rules
 
-	topicDenials bool // an entry denies something on a topic
+	topicDenials bool   // an entry denies something on a topic
+	serial       uint64 // differs for each result of NewRules
 }
+
+// lastSerial is the serial number of the latest Rules.
+var lastSerial atomic.Uint64
 
 // patterns are the entries for one type of resource, by their names.
 type patterns struct {
@@ -36,6 +42,7 @@ type entry struct {
 // NewRules arranges entries. supers may do everything, whatever the entries say.
 func NewRules(acls []api.ACL, supers []api.Principal) *Rules {
 	r := &Rules{supers: map[api.Principal]bool{}, filters: map[api.Principal][]filterEntry{}}
+	r.serial = lastSerial.Add(1)
 	for _, s := range supers {
 		r.supers[s] = true
 	}
@@ -158,8 +165,8 @@ func (r *Rules) decideLocal(who api.Principal, host string, op api.Operation, t 
 		}
 		v.hear(p.prefixed[name[:n]], who, host, op)
 	}
-	if behind, ok := topicsBehind(op, name); ok && t == api.ResourceTopic && !v.denied {
-		v.denied = !r.grants(&api.Caller{Principal: who, Host: host}, behind)
+	if behind, ok := destination.Behind(op, name); ok && t == api.ResourceTopic && !v.denied {
+		v.denied = !behind.Granted((*decider)(r), who, host)
 	}
 	return v
 }

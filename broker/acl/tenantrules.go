@@ -33,7 +33,7 @@ func (r *Rules) of(who api.Principal) (k tenancy.Key, rules *Rules, local api.Pr
 	return k, r.tenants[k], who
 }
 
-// decide takes stored names. For a tenant's user, the cluster resource stands for the tenant: see guard.confine.
+// decide takes stored names. For a tenant's user, the cluster resource stands for the tenant: see authorizer.Before.
 func (r *Rules) decide(who api.Principal, host string, op api.Operation, t api.ResourceType, name string) verdict {
 	home, rules, who := r.of(who)
 	owner, local := tenancy.Split(name)

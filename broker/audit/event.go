@@ -11,11 +11,12 @@
 package audit
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 // Kind is what an event is about.
@@ -59,29 +60,15 @@ type Event struct {
 // by fills in who calls.
 func by(kind Kind, c api.Caller) Event {
 	return Event{
-		Kind: kind, Principal: c.Principal.String(), Host: c.Host, ClientID: clip(c.ClientID), Listener: c.Listener,
+		Kind: kind, Principal: c.Principal.String(), Host: c.Host, ClientID: ops.Clip(c.ClientID), Listener: c.Listener,
 	}
-}
-
-// nameMax is how many bytes of a name are kept.
-const nameMax = 512
-
-// clip bounds a name that nobody has checked, which may be as long as a request.
-func clip(name string) string {
-	if len(name) <= nameMax {
-		return name
-	}
-	return name[:nameMax] + "..."
 }
 
 func outcome(err error) string {
 	if err == nil {
 		return succeeded
 	}
-	if refusal := mq.RefusalOf(err); refusal != 0 {
-		return refusal.String()
-	}
-	return api.CodeOf(err).String()
+	return cmp.Or(ops.OwnOutcome(err), api.CodeOf(err).String())
 }
 
 // lineMax bounds a line, in bytes. Details that do not fit are left out, and then the last names.

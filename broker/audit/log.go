@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 const (
@@ -16,7 +17,7 @@ const (
 	// foldMax bounds how many events are told apart meanwhile. Those beyond are counted together.
 	foldMax = 250
 	// onMax is how many names a folded event keeps.
-	onMax = 10
+	onMax = ops.NamesMax
 	// queueMax bounds the lines that wait to be written.
 	queueMax = 4096
 	// changeWait is how long a change waits for a place among them. Other events do not wait.

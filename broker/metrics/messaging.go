@@ -5,7 +5,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
@@ -36,8 +35,20 @@ func (m messageCounters) meter(labels ...string) func(messages, bytes int) {
 }
 
 func (o *observed) Before(c *ops.Call) error {
-	if c.Op == ops.Consume {
-		c.Arg.(*mq.Consume).Observe(o.delivered)
+	if c.Op.Quota == ops.PushedBytes {
+		c.Arg.(ops.Observable).Observe(o.delivered)
 	}
 	return nil
+}
+
+// routed counts the messages of a call whose entry has Routed.
+func (o *observed) routed(c *ops.Call) {
+	messages, bytes := c.Op.Routed(c)
+	switch {
+	case messages == 0:
+	case c.Op.Quota == ops.ProduceBytes:
+		o.published(messages, bytes)
+	default:
+		o.delivered(messages, bytes)
+	}
 }

@@ -7,10 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
-	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 )
 
 // Observe counts what the callers of one front end ask for, by operation and by the code of errors. An operation's name
@@ -49,16 +46,8 @@ func (o *observed) After(c *ops.Call) {
 	c.ItemErrors(func(err error) { o.failed(name, err) })
 	switch {
 	case c.Err != nil:
-	case c.Op == ops.PublishMQTT:
-		o.published(1, c.RequestBytes())
-	case c.Op == ops.DeliverMQTT:
-		o.delivered(c.Arg.(*mqtt.Traffic).Messages, c.RequestBytes())
-	case c.Op == ops.ConsumePulsar:
-		o.delivered(c.Result.(*pulsar.Traffic).Messages, c.ResultBytes())
-	case c.Op == ops.Publish:
-		o.published(1, c.Arg.(*mq.Publish).QuotaBytes())
-	case c.Op == ops.GetMessage && c.Result.(*mq.Got).Message != nil:
-		o.delivered(1, c.Result.(*mq.Got).Size)
+	case c.Op.Routed != nil:
+		o.routed(c)
 	case c.Op.Quota == ops.ProduceBytes:
 		who := *c.Caller()
 		who.Listener, who.ClientID = "", who.ClientID[:min(len(who.ClientID), clientIDMax)]
@@ -86,8 +75,8 @@ func (o *observed) failed(operation string, err error) {
 	if err == nil {
 		return
 	}
-	if refusal := mq.RefusalOf(err); refusal != 0 {
-		o.set.errors.WithLabelValues(o.listener, operation, refusal.String()).Inc()
+	if outcome := ops.OwnOutcome(err); outcome != "" {
+		o.set.errors.WithLabelValues(o.listener, operation, outcome).Inc()
 		return
 	}
 	code := api.CodeOf(err)

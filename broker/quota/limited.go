@@ -4,9 +4,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
-	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 )
 
 const (
@@ -68,8 +66,6 @@ func (i limiter) Before(c *ops.Call) (err error) {
 		}
 	case ops.Fetch:
 		l.beforeFetch(c.Arg.(*api.FetchRequest), c.State())
-	case ops.Consume:
-		c.Arg.(*mq.Consume).Observe(func(_, bytes int) { l.use(api.FetchRate, float64(bytes)) })
 	case ops.AppendAnywhere:
 		err = l.now(api.UsesProduce)
 	case ops.FetchAnywhere:
@@ -81,6 +77,8 @@ func (i limiter) Before(c *ops.Call) (err error) {
 	switch c.Op.Quota {
 	case ops.ProduceBytes:
 		l.use(api.ProduceRate, float64(c.RequestBytes()))
+	case ops.PushedBytes:
+		c.Arg.(ops.Observable).Observe(func(_, bytes int) { l.use(api.FetchRate, float64(bytes)) })
 	case ops.Mutations:
 		return l.beforeMutation(c)
 	case ops.RequestTime:
@@ -195,7 +193,10 @@ func (l limited) beforeMutation(c *ops.Call) error {
 	if !ok {
 		return nil
 	}
-	n := mutations(c)
+	n := 1
+	if c.Op.Mutations != nil {
+		n = c.Op.Mutations(c)
+	}
 	if n == 0 {
 		return nil
 	}
@@ -216,40 +217,4 @@ func (l limited) beforeMutation(c *ops.Call) error {
 		}
 	}
 	return nil
-}
-
-// mutations returns how many partitions a call creates or deletes: at least 1, or 0 if it affects no topic.
-func mutations(c *ops.Call) int {
-	partitions := func(topic string) (n int) {
-		for _, t := range c.Rest().Metadata([]string{topic}).Topics {
-			n += len(t.Partitions)
-		}
-		return n
-	}
-	switch req := c.Arg.(type) {
-	case *api.CreateTopicRequest:
-		if req.ValidateOnly {
-			return 0
-		}
-		return max(1, int(req.Partitions), len(req.Assignment))
-	case *api.CreatePartitionsRequest:
-		if req.ValidateOnly {
-			return 0
-		}
-		return max(1, int(req.Total)-partitions(req.Name))
-	case *mq.DeclareQueue:
-		if req.Passive || !req.Durable || req.Exclusive || partitions(req.Name.Topic()) > 0 {
-			return 0
-		}
-	case *shard.AlterRequest:
-		if req.Action == shard.Split {
-			return 2
-		}
-		return min(max(1, req.Count), shard.OpenMax)
-	case *mq.DeleteQueue:
-		return partitions(req.Name.Topic())
-	case *api.DeleteTopicRequest:
-		return max(1, partitions(req.Name))
-	}
-	return 1
 }

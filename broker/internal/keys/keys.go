@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -30,14 +31,22 @@ type Operations interface {
 	AppendKey(context.Context, AppendRequest) (Appended, error)
 }
 
+// The entries of Operations.
+var (
+	OpReadKey = ops.Declare(Operations.ReadKey, &ops.Op{Name: "ReadKey",
+		Resource: api.ResourceTopic, Permission: api.OpRead, Check: ops.Twice, Tenant: ops.InArg, Quota: ops.FetchBytes})
+	OpAppendKey = ops.Declare(Operations.AppendKey, &ops.Op{Name: "AppendKey",
+		Resource: api.ResourceTopic, Permission: api.OpWrite, Tenant: ops.InArg, Quota: ops.ProduceBytes})
+)
+
 // Read calls ReadKey through the interceptors of b.
 func Read(ctx context.Context, b api.Broker, req ReadRequest) (Page, error) {
-	return ops.Invoke(ctx, b, ops.ReadKey, Operations.ReadKey, req)
+	return ops.Invoke(ctx, b, OpReadKey, Operations.ReadKey, req)
 }
 
 // Append calls AppendKey through the interceptors of b.
 func Append(ctx context.Context, b api.Broker, req AppendRequest) (Appended, error) {
-	return ops.Invoke(ctx, b, ops.AppendKey, Operations.AppendKey, req)
+	return ops.Invoke(ctx, b, OpAppendKey, Operations.AppendKey, req)
 }
 
 // Ref names a key.
@@ -51,6 +60,9 @@ type Ref struct {
 
 // Target names the resource for ACLs.
 func (r Ref) Target() string { return r.Topic }
+
+// Translate implements tenancy.Translatable, also for the requests that embed a Ref.
+func (r *Ref) Translate(t *tenancy.Translator) { t.Name(&r.Topic) }
 
 // ReadRequest asks for the latest record of a key, or with History for its records from an offset on.
 type ReadRequest struct {

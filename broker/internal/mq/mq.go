@@ -1,7 +1,7 @@
 // Package mq is the model that connection-oriented queue protocols share: virtual hosts, exchanges, bindings, queues
 // and registered consumers. It holds types and interfaces. The packages below it implement them.
 //
-// Front ends call Topology, Publishing and Consuming through ops.Invoke.
+// Front ends call Topology, Publishing and Consuming through ops.Invoke. operations.go has the entries.
 package mq
 
 import (
@@ -9,6 +9,7 @@ import (
 	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 )
 
 // Operations is all that front ends call.
@@ -19,7 +20,7 @@ type Operations interface {
 }
 
 // DefaultVHost is the virtual host that always exists.
-const DefaultVHost = "/"
+const DefaultVHost = destination.DefaultVHost
 
 // Name identifies a queue, an exchange or a policy. Both parts are any UTF-8 text of up to MaxName bytes.
 type Name struct{ VHost, Name string }
@@ -53,6 +54,12 @@ type Error struct {
 }
 
 func (e *Error) Error() string { return e.Text }
+
+// Outcome names the refusal in metrics and the audit log. See ops.OwnOutcome.
+func (e *Error) Outcome() string { return e.Refusal.String() }
+
+// Reworded returns the same refusal with another text. See tenancy.Key.LocalError.
+func (e *Error) Reworded(text string) error { return &Error{Refusal: e.Refusal, Text: text} }
 
 // Refuse returns an *Error.
 func Refuse(r Refusal, format string, args ...any) error {

@@ -1,12 +1,6 @@
 package mq
 
-import (
-	"crypto/sha256"
-	"encoding/hex"
-	"strings"
-
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-)
+import "github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 
 const (
 	// RegistryTopic is the internal topic that replicates the topology.
@@ -18,75 +12,5 @@ const (
 	ReplyTo = "amq.rabbitmq.reply-to"
 )
 
-const (
-	vhostPrefix  = "vhost."
-	escapeMark   = "_-"
-	maxTopicName = 249
-)
-
-// Topic returns the topic that stores a durable queue. Different names have different topics. The mapping is a stored
-// format.
-//
-// The topic is NAME in the default virtual host, and vhost.VHOST.NAME in others. A byte that is invalid or ambiguous
-// there becomes "_-" and two hexadecimal digits. A result that is too long ends in "_-h" and a hash. A tenant's prefix
-// moves from the virtual host to the front of the result.
-func (n Name) Topic() string {
-	k, vhost := tenancy.Split(n.VHost)
-	return k.Prefix() + Name{vhost, n.Name}.localTopic()
-}
-
-func (n Name) localTopic() string {
-	out := make([]byte, 0, 64)
-	reserved := -1 // the byte to escape in a name that has another meaning
-	switch {
-	case n.VHost != DefaultVHost:
-		out = append(out, vhostPrefix...)
-		for i := range len(n.VHost) {
-			out = appendEscaped(out, n.VHost, i, n.VHost[i] == '.')
-		}
-		out = append(out, '.')
-	case strings.HasPrefix(n.Name, vhostPrefix):
-		reserved = len(vhostPrefix) - 1
-	case strings.HasPrefix(n.Name, "__"), n.Name == ".", n.Name == "..":
-		reserved = 0
-	}
-	for i := range len(n.Name) {
-		out = appendEscaped(out, n.Name, i, i == reserved)
-	}
-	if len(out) > maxTopicName {
-		sum := sha256.Sum256(out)
-		suffix := escapeMark + "h" + hex.EncodeToString(sum[:20])
-		return string(out[:maxTopicName-len(suffix)]) + suffix
-	}
-	if string(out) == n.Name {
-		return n.Name // saves an allocation
-	}
-	return string(out)
-}
-
-// appendEscaped appends s[i].
-func appendEscaped(out []byte, s string, i int, force bool) []byte {
-	const digits = "0123456789abcdef"
-	c := s[i]
-	valid := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' || c == '-'
-	if valid && !force && !strings.HasSuffix(s[:i+1], escapeMark) {
-		return append(out, c)
-	}
-	return append(append(out, escapeMark...), digits[c>>4], digits[c&15])
-}
-
-// NameInTopic reverses Topic for the default virtual host. If the name was too long, it returns only its beginning.
-func NameInTopic(topic string) (name string, whole bool) {
-	for {
-		plain, rest, escaped := strings.Cut(topic, escapeMark)
-		name += plain
-		if !escaped {
-			return name, true
-		}
-		c, err := hex.DecodeString(rest[:min(2, len(rest))])
-		if err != nil || len(c) == 0 {
-			return name, false
-		}
-		name, topic = name+string(c), rest[2:]
-	}
-}
+// Topic returns the topic that stores a durable queue, and under which ACLs know a queue or an exchange.
+func (n Name) Topic() string { return destination.Name(n).Topic() }

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 )
 
 func TestTopicNames(t *testing.T) {
@@ -43,7 +45,8 @@ func TestTopicNamesAreValidAndDistinct(t *testing.T) {
 			name = Name{draw(2), draw(2)}
 		}
 		topic := name.Topic()
-		if other, ok := seen[topic]; ok && other != name || !valid.MatchString(topic) || len(topic) > maxTopicName {
+		tooLong := len(topic) > destination.MaxTopicName
+		if other, ok := seen[topic]; ok && other != name || !valid.MatchString(topic) || tooLong {
 			t.Fatalf("%q has topic %q, which is invalid or belongs to %q", name, topic, other)
 		}
 		seen[topic] = name

@@ -2,24 +2,21 @@ package mq
 
 import (
 	"context"
-	"slices"
-	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 )
 
 const (
-	// TopicExchange routes JMS topics. ACLs know each of its routing keys by TopicResource.
-	TopicExchange = "amq.topic"
+	// TopicExchange routes JMS topics. ACLs know each of its routing keys as a topic.
+	TopicExchange = destination.TopicExchange
 	// DirectExchange routes temporary JMS topics. Their keys begin with ClaimPrefix.
 	DirectExchange = "amq.direct"
 	// ClaimPrefix begins the names of exclusive queues that a connection names itself. Like generated names, they need
 	// no ACL.
 	ClaimPrefix = GeneratedPrefix + "jms."
-	// ConsumerPrefix begins the names of the queues of virtual topics.
-	ConsumerPrefix = "Consumer."
 	// SubscriptionPrefix begins the names of the queues of durable and shared JMS subscriptions.
-	SubscriptionPrefix = "jms.subscription."
+	SubscriptionPrefix = destination.SubscriptionPrefix
 	// DropTransientArgument is the queue argument that drops expired messages unless they are Persistent, instead of
 	// dead-lettering them.
 	DropTransientArgument = "x-drop-expired-transient"
@@ -27,9 +24,6 @@ const (
 	// its consumers are cancelled, and its publishers notice nothing.
 	SubscriptionArgument = "x-flotilla-subscription"
 )
-
-// TopicResource returns the name under which ACLs know a routing key of TopicExchange.
-func TopicResource(vhost, key string) Name { return Name{vhost, TopicExchange + "." + key} }
 
 // Permission is what a client needs for an object that its front end manages for it, such as the queue and the binding
 // of a subscription. The zero value needs no ACL.
@@ -77,20 +71,7 @@ func ChecksOf(ctx context.Context) Checks {
 }
 
 // VirtualTopic returns the JMS topic that feeds a queue named Consumer.NAME.VirtualTopic.REST.
-func VirtualTopic(queue string) (topic string, ok bool) {
-	rest, ok := strings.CutPrefix(queue, ConsumerPrefix)
-	if !ok {
-		return "", false
-	}
-	_, topic, _ = strings.Cut(rest, ".")
-	return topic, strings.HasPrefix(topic, "VirtualTopic.")
-}
+func VirtualTopic(queue string) (topic string, ok bool) { return destination.VirtualTopic(queue) }
 
 // BindingKey translates ActiveMQ's wildcard ">", after which words do not count.
-func BindingKey(pattern string) string {
-	words := strings.Split(pattern, ".")
-	if i := slices.Index(words, ">"); i >= 0 {
-		words = append(words[:i], "#")
-	}
-	return strings.Join(words, ".")
-}
+func BindingKey(pattern string) string { return destination.BindingKey(pattern) }

@@ -44,12 +44,12 @@ type DeleteRequest struct {
 
 // ListSessions returns one page of sessions.
 func ListSessions(ctx context.Context, b api.Broker, req ListRequest) (SessionPage, error) {
-	return ops.Invoke(ctx, b, ops.ListMQTTSessions, Operations.ListMQTTSessions, req)
+	return ops.Invoke(ctx, b, OpListMQTTSessions, Operations.ListMQTTSessions, req)
 }
 
 // DeleteSessions returns the client IDs whose sessions it has deleted.
 func DeleteSessions(ctx context.Context, b api.Broker, req DeleteRequest) ([]string, error) {
-	return ops.Invoke(ctx, b, ops.DeleteMQTTSessions, Operations.DeleteMQTTSessions, req)
+	return ops.Invoke(ctx, b, OpDeleteMQTTSessions, Operations.DeleteMQTTSessions, req)
 }
 
 // Usage has one broker's figures for the metrics.

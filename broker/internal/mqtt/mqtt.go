@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 const (
@@ -16,7 +17,7 @@ const (
 	// DefaultTopic stores the messages that no rule matches. A tenant's first connection creates it.
 	DefaultTopic = "mqtt"
 	// FiltersSetting is the topic setting that lists, with commas, the filters whose messages the topic stores.
-	FiltersSetting = "mqtt.filters"
+	FiltersSetting = ops.FiltersSetting
 	// MaxSubscriptionsSetting and SessionExpirySetting are settings of the cluster.
 	MaxSubscriptionsSetting = "mqtt.max.subscriptions"
 	SessionExpirySetting    = "mqtt.session.expiry.ms"

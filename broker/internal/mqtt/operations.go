@@ -16,6 +16,29 @@ type Operations interface {
 	DeleteMQTTSessions(context.Context, DeleteRequest) ([]string, error)
 }
 
+// Each tenant has sessions and topics of its own, so no name is translated.
+var (
+	OpConnectMQTT = ops.Declare(Operations.ConnectMQTT, &ops.Op{Name: "ConnectMQTT",
+		Resource: api.ResourceMQTTTopic, Permission: api.OpRead, Authorize: authorizeConnect,
+		Tenant: ops.InContext, Audit: auditConnect})
+	OpPublishMQTT = ops.Declare(Operations.AdmitMQTT, &ops.Op{Name: "PublishMQTT",
+		Resource: api.ResourceMQTTTopic, Permission: api.OpWrite, Authorize: authorizePublish,
+		Tenant: ops.InContext, Quota: ops.ProduceBytes, Routed: routed})
+	// OpDeliverMQTT only counts: the session has checked each message.
+	OpDeliverMQTT = ops.Declare(Operations.AdmitMQTT, &ops.Op{Name: "DeliverMQTT",
+		Check: ops.Public, Tenant: ops.InContext, Quota: ops.FetchBytes, Routed: routed})
+
+	OpListMQTTSessions = ops.Declare(Operations.ListMQTTSessions, &ops.Op{Name: "ListMQTTSessions",
+		Resource: api.ResourceCluster, Permission: api.OpDescribe, Tenant: ops.InContext})
+	OpDeleteMQTTSessions = ops.Declare(Operations.DeleteMQTTSessions, &ops.Op{Name: "DeleteMQTTSessions",
+		Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.InContext, Audited: true, Audit: auditDelete})
+)
+
+func routed(c *ops.Call) (messages, bytes int) {
+	t := c.Arg.(*Traffic)
+	return t.Messages, t.Bytes
+}
+
 // Traffic describes a publication, or deliveries, which have no topic.
 type Traffic struct {
 	Topic           string
@@ -27,7 +50,7 @@ func (t *Traffic) QuotaBytes() int { return t.Bytes }
 
 // Connect opens a session for b's caller. ctx bounds only the call.
 func Connect(ctx context.Context, b api.Broker, req ConnectRequest) (Session, error) {
-	s, err := ops.Invoke(ctx, b, ops.ConnectMQTT, Operations.ConnectMQTT, req)
+	s, err := ops.Invoke(ctx, b, OpConnectMQTT, Operations.ConnectMQTT, req)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +65,7 @@ type intercepted struct {
 
 func (s *intercepted) Publish(m *Message, packetID uint16, done func(error)) {
 	t := Traffic{m.Topic, 1, m.Size()}
-	_, err := ops.Invoke(context.Background(), s.broker, ops.PublishMQTT, Operations.AdmitMQTT, t)
+	_, err := ops.Invoke(context.Background(), s.broker, OpPublishMQTT, Operations.AdmitMQTT, t)
 	if err != nil {
 		done(err)
 		return
@@ -59,7 +82,7 @@ func (s *intercepted) Next(ctx context.Context) ([]Delivery, error) {
 		}
 	}
 	if t.Bytes > 0 {
-		if _, err := ops.Invoke(ctx, s.broker, ops.DeliverMQTT, Operations.AdmitMQTT, t); err != nil {
+		if _, err := ops.Invoke(ctx, s.broker, OpDeliverMQTT, Operations.AdmitMQTT, t); err != nil {
 			return nil, err
 		}
 	}

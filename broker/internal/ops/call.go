@@ -58,6 +58,14 @@ func (c *Call) Rest() api.Broker {
 	return &chained{c.chain.broker, c.chain.caller, c.chain.interceptors[c.at+1:]}
 }
 
+// Partitions returns how many partitions a topic has for the caller: 0 if it does not exist.
+func (c *Call) Partitions(topic string) (n int) {
+	for _, t := range c.Rest().Metadata([]string{topic}).Topics {
+		n += len(t.Partitions)
+	}
+	return n
+}
+
 // Fail discards the result and sets Err.
 func (c *Call) Fail(err error) {
 	c.frame.clearResult()

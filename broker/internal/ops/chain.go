@@ -45,7 +45,7 @@ func (b *chained) Caller() *api.Caller { return &b.caller }
 // call passes b's interceptors as op, and ends at the broker behind them. That broker, or one of its
 // Implementations, must implement T.
 //
-//	moved, err := ops.Invoke(ctx, b, ops.Move, Mover.Move, req)
+//	moved, err := ops.Invoke(ctx, b, OpMove, Mover.Move, req)
 func Invoke[T, A, R any](
 	ctx context.Context, b api.Broker, op *Op, method func(T, context.Context, A) (R, error), arg A,
 ) (result R, err error) {

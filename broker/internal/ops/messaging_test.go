@@ -15,7 +15,7 @@ func (stub) Publish(context.Context, mq.Publish) (int, error) { return 1, nil }
 func publisher(t testing.TB, b api.Broker) func() {
 	ctx, p := t.Context(), mq.Publish{VHost: "/", Message: &mq.Message{RoutingKey: "orders", Body: make([]byte, 1024)}}
 	return func() {
-		if _, err := ops.Invoke(ctx, b, ops.Publish, mq.Publishing.Publish, p); err != nil {
+		if _, err := ops.Invoke(ctx, b, mq.OpPublish, mq.Publishing.Publish, p); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -57,7 +57,7 @@ func (*counting) Cancelled(string)                         {}
 
 func TestDeliveriesAreCharged(t *testing.T) {
 	b, got := ops.Chain(api.Open(delivering{}), limits(1000, api.FetchRate), allow("orders"))(ada), new(counting)
-	_, err := ops.Invoke(t.Context(), b, ops.Consume, mq.Consuming.Consume,
+	_, err := ops.Invoke(t.Context(), b, mq.OpConsume, mq.Consuming.Consume,
 		mq.Consume{Queue: mq.Name{VHost: "/", Name: "orders"}, Receiver: got})
 	if err != nil || got.n != 1 || b.Throttled(api.UsesFetch) == 0 {
 		t.Errorf("%d deliveries, throttled for %v, %v", got.n, b.Throttled(api.UsesFetch), err)

@@ -255,10 +255,43 @@ func TestIncompleteEntryIsRefused(t *testing.T) {
 	for _, op := range []*ops.Op{
 		{Name: "no resource", Permission: api.OpRead},
 		{Name: "no permission", Resource: api.ResourceTopic},
+		{Name: "only a function", Authorize: func(ops.Guard) error { return nil }},
 		{Name: "no filter", Resource: api.ResourceTopic, Permission: api.OpDescribe, Check: ops.Filter},
 	} {
 		if n, err := ops.Invoke(t.Context(), b, op, importer.Import, importRequest{"orders"}); n != 0 || err == nil {
 			t.Errorf("%s: %d, %v", op.Name, n, err)
 		}
+	}
+}
+
+// An entry in any package can check a second resource, filter its result and describe itself for the audit log.
+func TestEntryBringsItsOwnRules(t *testing.T) {
+	copyTo := func(_ api.Log, _ context.Context, topics [2]string) ([]string, error) { return topics[:], nil }
+	op := &ops.Op{Name: "Copy", Resource: api.ResourceTopic, Permission: api.OpRead,
+		Authorize: func(g ops.Guard) error { return g.Topic(api.OpRead, g.Arg.(*[2]string)[0]) },
+		Also:      func(g ops.Guard) error { return g.Topic(api.OpWrite, g.Arg.(*[2]string)[1]) },
+		Hide: func(g ops.Guard) {
+			list := g.Result.(*[]string)
+			*list = append(*list, "secret")
+			ops.HideItems(g, list, api.ResourceTopic, func(name string) string { return name })
+		},
+		Audited: true, Audit: func(c *ops.Call) ops.Event {
+			return ops.Event{On: ops.On("copy", c.Arg.(*[2]string)[1]), Details: ops.Details{"mode": "full"}}
+		}}
+	log, path := openAudit(t)
+	b := ops.Chain(api.Open(stub{}), log.Interceptor(), allow("orders"))(ada)
+	for topics, want := range map[[2]string]int{
+		{"orders", "orders"}: 2, {"secret", "orders"}: 0, {"orders", "secret"}: 0,
+	} {
+		got, err := ops.Invoke(t.Context(), b, op, copyTo, topics)
+		if len(got) != want || ops.IsRefusal(err) != (want == 0) {
+			t.Errorf("%v: %v, %v", topics, got, err)
+		}
+	}
+	log.Close()
+	text, err := os.ReadFile(path)
+	if strings.Count(string(text), "\n") != 1 ||
+		!strings.Contains(string(text), `"on":["copy orders"],"details":{"mode":"full"}`) {
+		t.Errorf("audit log: %s, %v", text, err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Operations is what the broker implements behind its interceptors.
@@ -16,6 +17,48 @@ type Operations interface {
 	ProducePulsar(context.Context, api.TopicPartition) (Leader, error)
 	AlterPulsarSubscription(context.Context, AlterRequest) (struct{}, error)
 	DescribePulsarTopic(context.Context, api.TopicPartition) (Stats, error)
+}
+
+// A durable subscription also needs the permission to read the group of its name. Results are not translated, because
+// subscriptions are stored and listed without the tenant's prefix.
+var (
+	OpSubscribePulsar = ops.Declare(Operations.SubscribePulsar, &ops.Op{Name: "SubscribePulsar",
+		Resource: api.ResourceTopic, Permission: api.OpRead, Tenant: ops.InArg,
+		Also: func(g ops.Guard) error { return g.Subscription(api.OpRead, g.Arg.(*SubscribeRequest).Group()) }})
+	OpConsumePulsar = ops.Declare(Operations.ConsumePulsar, &ops.Op{Name: "ConsumePulsar",
+		Resource: api.ResourceTopic, Permission: api.OpRead, Tenant: ops.InArg,
+		Also:  func(g ops.Guard) error { return g.Subscription(api.OpRead, g.Arg.(*Use).Group()) },
+		Quota: ops.FetchBytes, Routed: func(c *ops.Call) (messages, bytes int) {
+			t := c.Result.(*Traffic)
+			return t.Messages, t.Bytes
+		}})
+	OpProducePulsar = ops.Declare(Operations.ProducePulsar, &ops.Op{Name: "ProducePulsar",
+		Resource: api.ResourceTopic, Permission: api.OpWrite, Tenant: ops.InArg})
+	OpDescribePulsarTopic = ops.Declare(Operations.DescribePulsarTopic, &ops.Op{Name: "DescribePulsarTopic",
+		Resource: api.ResourceTopic, Permission: api.OpDescribe, Tenant: ops.InArg})
+	OpAlterPulsarSubscription = ops.Declare(Operations.AlterPulsarSubscription, &ops.Op{Name: "AlterPulsarSubscription",
+		Resource: api.ResourceTopic, Permission: api.OpRead, Also: checkAlter, Tenant: ops.InArg,
+		Audited: true, Audit: auditAlter})
+)
+
+func checkAlter(g ops.Guard) error {
+	req := g.Arg.(*AlterRequest)
+	if req.Subscription == "" { // concerns all subscriptions
+		return g.Topic(api.OpAlter, req.Topic)
+	}
+	return g.Group(api.OpRead, req.Subscription)
+}
+
+func auditAlter(c *ops.Call) ops.Event {
+	req := c.Arg.(*AlterRequest)
+	return ops.Event{On: append(ops.OnPartitions(req.TopicPartition), ops.On("subscription", req.Subscription)...),
+		Details: ops.Details{"action": req.Action, "position": req.To, "count": req.Count, "force": req.Force}}
+}
+
+// Translate implements tenancy.Translatable, also for the requests that embed a Ref.
+func (r *Ref) Translate(t *tenancy.Translator) {
+	t.Name(&r.Topic)
+	t.Name(&r.Subscription)
 }
 
 // Use is a consumer's use of its subscription. A reader's has no subscription name.
@@ -33,7 +76,7 @@ func (t *Traffic) QuotaBytes() int { return t.Bytes }
 // Subscribe attaches a consumer for b's caller. This broker must lead the partition. ctx bounds only the call.
 func Subscribe(ctx context.Context, b api.Broker, req SubscribeRequest) (Consumer, error) {
 	req.User = userOf(b)
-	c, err := ops.Invoke(ctx, b, ops.SubscribePulsar, Operations.SubscribePulsar, req)
+	c, err := ops.Invoke(ctx, b, OpSubscribePulsar, Operations.SubscribePulsar, req)
 	if err != nil {
 		return nil, err
 	}
@@ -49,19 +92,19 @@ func userOf(b api.Broker) User {
 
 // Lead returns this broker's leadership of a partition that b's caller may write to.
 func Lead(ctx context.Context, b api.Broker, tp api.TopicPartition) (Leader, error) {
-	return ops.Invoke(ctx, b, ops.ProducePulsar, Operations.ProducePulsar, tp)
+	return ops.Invoke(ctx, b, OpProducePulsar, Operations.ProducePulsar, tp)
 }
 
 // Alter changes a subscription at its partition's leader.
 func Alter(ctx context.Context, b api.Broker, req AlterRequest) error {
 	req.User = userOf(b)
-	_, err := ops.Invoke(ctx, b, ops.AlterPulsarSubscription, Operations.AlterPulsarSubscription, req)
+	_, err := ops.Invoke(ctx, b, OpAlterPulsarSubscription, Operations.AlterPulsarSubscription, req)
 	return err
 }
 
 // Describe asks a partition's leader for its subscriptions.
 func Describe(ctx context.Context, b api.Broker, tp api.TopicPartition) (Stats, error) {
-	return ops.Invoke(ctx, b, ops.DescribePulsarTopic, Operations.DescribePulsarTopic, tp)
+	return ops.Invoke(ctx, b, OpDescribePulsarTopic, Operations.DescribePulsarTopic, tp)
 }
 
 // intercepted applies the caller's current ACLs and quotas to a consumer.
@@ -72,7 +115,7 @@ type intercepted struct {
 }
 
 func (c *intercepted) use(ctx context.Context, t Traffic) error {
-	_, err := ops.Invoke(ctx, c.broker, ops.ConsumePulsar, Operations.ConsumePulsar, Use{c.ref, t})
+	_, err := ops.Invoke(ctx, c.broker, OpConsumePulsar, Operations.ConsumePulsar, Use{c.ref, t})
 	return err
 }
 
@@ -118,7 +161,7 @@ func (c *intercepted) alter(ctx context.Context, req AlterRequest, change func()
 		return change()
 	}
 	var own error // interceptors may replace ErrClosed
-	_, err := ops.Invoke(ctx, c.broker, ops.AlterPulsarSubscription,
+	_, err := ops.Invoke(ctx, c.broker, OpAlterPulsarSubscription,
 		func(Operations, context.Context, AlterRequest) (struct{}, error) {
 			own = change()
 			return struct{}{}, own

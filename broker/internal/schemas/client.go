@@ -13,45 +13,45 @@ func Client(b api.Broker) Registry { return client{b} }
 type client struct{ broker api.Broker }
 
 func (c client) RegisterSchema(ctx context.Context, req RegisterRequest) (Version, error) {
-	return ops.Invoke(ctx, c.broker, ops.RegisterSchema, Registry.RegisterSchema, req)
+	return ops.Invoke(ctx, c.broker, OpRegisterSchema, Registry.RegisterSchema, req)
 }
 
 func (c client) LookupSchema(ctx context.Context, req LookupRequest) (Version, error) {
-	return ops.Invoke(ctx, c.broker, ops.LookupSchema, Registry.LookupSchema, req)
+	return ops.Invoke(ctx, c.broker, OpLookupSchema, Registry.LookupSchema, req)
 }
 
 func (c client) CheckSchema(ctx context.Context, req CheckRequest) ([]string, error) {
-	return ops.Invoke(ctx, c.broker, ops.CheckSchema, Registry.CheckSchema, req)
+	return ops.Invoke(ctx, c.broker, OpCheckSchema, Registry.CheckSchema, req)
 }
 
 func (c client) GetSchema(ctx context.Context, req IDRequest) (Found, error) {
-	return ops.Invoke(ctx, c.broker, ops.GetSchema, Registry.GetSchema, req)
+	return ops.Invoke(ctx, c.broker, OpGetSchema, Registry.GetSchema, req)
 }
 
 func (c client) GetSchemaVersion(ctx context.Context, req VersionRequest) (Version, error) {
-	return ops.Invoke(ctx, c.broker, ops.GetSchemaVersion, Registry.GetSchemaVersion, req)
+	return ops.Invoke(ctx, c.broker, OpGetSchemaVersion, Registry.GetSchemaVersion, req)
 }
 
 func (c client) SchemaReferrers(ctx context.Context, req VersionRequest) ([]Version, error) {
-	return ops.Invoke(ctx, c.broker, ops.SchemaReferrers, Registry.SchemaReferrers, req)
+	return ops.Invoke(ctx, c.broker, OpSchemaReferrers, Registry.SchemaReferrers, req)
 }
 
 func (c client) ListSubjects(ctx context.Context, req ListRequest) ([]string, error) {
-	return ops.Invoke(ctx, c.broker, ops.ListSubjects, Registry.ListSubjects, req)
+	return ops.Invoke(ctx, c.broker, OpListSubjects, Registry.ListSubjects, req)
 }
 
 func (c client) ListSchemas(ctx context.Context, req ListRequest) ([]Version, error) {
-	return ops.Invoke(ctx, c.broker, ops.ListSchemas, Registry.ListSchemas, req)
+	return ops.Invoke(ctx, c.broker, OpListSchemas, Registry.ListSchemas, req)
 }
 
 func (c client) DeleteSchemas(ctx context.Context, req DeleteRequest) ([]int32, error) {
-	return ops.Invoke(ctx, c.broker, ops.DeleteSchemas, Registry.DeleteSchemas, req)
+	return ops.Invoke(ctx, c.broker, OpDeleteSchemas, Registry.DeleteSchemas, req)
 }
 
 func (c client) SchemaConfig(ctx context.Context, req ConfigRequest) (Configs, error) {
-	return ops.Invoke(ctx, c.broker, ops.SchemaConfig, Registry.SchemaConfig, req)
+	return ops.Invoke(ctx, c.broker, OpSchemaConfig, Registry.SchemaConfig, req)
 }
 
 func (c client) AlterSchemaConfig(ctx context.Context, req AlterConfigRequest) (Configs, error) {
-	return ops.Invoke(ctx, c.broker, ops.AlterSchemaConfig, Registry.AlterSchemaConfig, req)
+	return ops.Invoke(ctx, c.broker, OpAlterSchemaConfig, Registry.AlterSchemaConfig, req)
 }

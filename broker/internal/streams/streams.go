@@ -61,7 +61,7 @@ func Lookup(ctx context.Context, b api.Broker, name string) (*Stream, error) {
 }
 
 func describe(ctx context.Context, b api.Broker, req shard.DescribeRequest) (*Stream, error) {
-	s, err := ops.Invoke(ctx, b, ops.DescribeStream, shard.Operations.DescribeStream, req)
+	s, err := ops.Invoke(ctx, b, shard.OpDescribeStream, shard.Operations.DescribeStream, req)
 	if err != nil {
 		return nil, err
 	}
@@ -109,6 +109,6 @@ func SetOnDemand(ctx context.Context, b api.Broker, name string, on bool) error 
 }
 
 func alter(ctx context.Context, b api.Broker, req shard.AlterRequest) error {
-	_, err := ops.Invoke(ctx, b, ops.AlterStream, shard.Operations.AlterStream, req)
+	_, err := ops.Invoke(ctx, b, shard.OpAlterStream, shard.Operations.AlterStream, req)
 	return err
 }

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 // consumersMax is the limit on the consumers of a connection.
@@ -39,7 +38,7 @@ func (ch *channel) consume(r *mq.Reader) error {
 	ch.adjustment.reset()
 	k := &consumer{channel: ch, tag: tag, queue: name.Name, noAck: noAck, prefetch: ch.consumerPrefetch,
 		firstPrefetch: ch.consumerPrefetch}
-	source, err := invoke(c, ops.Consume, mq.Consuming.Consume, mq.Consume{Queue: name, Receiver: k,
+	source, err := invoke(c, mq.OpConsume, mq.Consuming.Consume, mq.Consume{Queue: name, Receiver: k,
 		ConsumerInfo: mq.ConsumerInfo{
 			Owner: c.owner, Channel: ch.id, Tag: tag, Priority: priority, Prefetch: k.limit(), NoAck: noAck,
 			Exclusive: exclusive,

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 func (ch *channel) declareExchange(r *mq.Reader) error {
@@ -12,7 +11,7 @@ func (ch *channel) declareExchange(r *mq.Reader) error {
 	if r.Err != nil {
 		return r.Err
 	}
-	_, err := invoke(ch.conn, ops.DeclareExchange, mq.Topology.DeclareExchange, mq.DeclareExchange{
+	_, err := invoke(ch.conn, mq.OpDeclareExchange, mq.Topology.DeclareExchange, mq.DeclareExchange{
 		Passive: flags.has(0), Exchange: mq.Exchange{
 			Name: name, Type: kind, Durable: flags.has(1), AutoDelete: flags.has(2), Internal: flags.has(3),
 			Arguments: arguments,
@@ -25,7 +24,7 @@ func (ch *channel) deleteExchange(r *mq.Reader) error {
 	if r.Err != nil {
 		return r.Err
 	}
-	_, err := invoke(ch.conn, ops.DeleteExchange, mq.Topology.DeleteExchange,
+	_, err := invoke(ch.conn, mq.OpDeleteExchange, mq.Topology.DeleteExchange,
 		mq.DeleteExchange{Name: name, IfUnused: flags.has(0)})
 	return ch.reply(err, flags.has(1), ch.method(exchangeDeleteOK))
 }
@@ -48,7 +47,7 @@ func (ch *channel) alterBinding(r *mq.Reader, answer method) error {
 	if err != nil {
 		return err
 	}
-	_, err = invoke(ch.conn, ops.AlterBinding, mq.Topology.AlterBinding, mq.AlterBinding{
+	_, err = invoke(ch.conn, mq.OpAlterBinding, mq.Topology.AlterBinding, mq.AlterBinding{
 		Delete: answer == queueUnbindOK || answer == exchangeUnbindOK, Owner: ch.conn.owner, Binding: mq.Binding{
 			VHost: source.VHost, Source: source.Name, Destination: destination.Name, ToExchange: toExchange, Key: key,
 			Arguments: arguments,

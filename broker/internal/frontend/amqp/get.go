@@ -5,7 +5,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
@@ -21,7 +20,7 @@ func (ch *channel) get(r *mq.Reader) error {
 	if memory != nil && !memory.Enter(c.ctx, operationTimeout) {
 		return server.ErrNoMemory
 	}
-	got, err := invoke(c, ops.GetMessage, mq.Consuming.GetMessage, mq.GetMessage{Queue: name, Owner: c.owner})
+	got, err := invoke(c, mq.OpGetMessage, mq.Consuming.GetMessage, mq.GetMessage{Queue: name, Owner: c.owner})
 	if err != nil || got.Message == nil {
 		return ch.reply(err, false, ch.method(basicGetEmpty).short(""))
 	}

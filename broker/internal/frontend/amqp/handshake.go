@@ -7,7 +7,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -156,7 +155,7 @@ func (c *conn) open() error {
 	if c.vhost = cmp.Or(c.args.Short(), mq.DefaultVHost); c.args.Err != nil {
 		return c.args.Err
 	}
-	registered, err := invoke(c, ops.OpenConnection, mq.Topology.OpenConnection,
+	registered, err := invoke(c, mq.OpOpenConnection, mq.Topology.OpenConnection,
 		mq.ConnectionRequest{VHost: c.vhost, Describe: c.describe, Disconnect: c.disconnect})
 	if err != nil {
 		e := toException(err, connectionOpen)

@@ -105,7 +105,7 @@ func (ch *channel) publish(in incoming) error {
 	c.unstored.Add(1)
 	var queues int
 	err := server.Retry(c.ctx, func() (err error) {
-		queues, err = ops.Invoke(c.ctx, c.broker, ops.Publish, mq.Publishing.Publish,
+		queues, err = ops.Invoke(c.ctx, c.broker, mq.OpPublish, mq.Publishing.Publish,
 			mq.Publish{VHost: c.vhost, Message: m, Publisher: ch, Sequence: ch.published})
 		return err
 	})

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 var lineBreaks = strings.NewReplacer("\n", "", "\r", "")
@@ -45,7 +44,7 @@ func (ch *channel) declareQueue(r *mq.Reader) (err error) {
 			return err
 		}
 	}
-	status, err := invoke(ch.conn, ops.DeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{
+	status, err := invoke(ch.conn, mq.OpDeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{
 		Passive: passive, Owner: ch.conn.owner, QueueDefinition: mq.QueueDefinition{
 			Name: name, Durable: flags.has(1), Exclusive: flags.has(2), AutoDelete: flags.has(3), Arguments: arguments,
 		}})
@@ -60,7 +59,7 @@ func (ch *channel) purgeQueue(r *mq.Reader) error {
 	if err != nil {
 		return err
 	}
-	purged, err := invoke(ch.conn, ops.PurgeReady, mq.Consuming.PurgeReady,
+	purged, err := invoke(ch.conn, mq.OpPurgeReady, mq.Consuming.PurgeReady,
 		mq.PurgeReady{Queue: name, Owner: ch.conn.owner})
 	return ch.reply(err, noWait, ch.method(queuePurgeOK).count(purged))
 }
@@ -71,7 +70,7 @@ func (ch *channel) deleteQueue(r *mq.Reader) error {
 	if err != nil {
 		return err
 	}
-	deleted, err := invoke(ch.conn, ops.DeleteQueue, mq.Topology.DeleteQueue,
+	deleted, err := invoke(ch.conn, mq.OpDeleteQueue, mq.Topology.DeleteQueue,
 		mq.DeleteQueue{Name: name, IfUnused: flags.has(0), IfEmpty: flags.has(1), Owner: ch.conn.owner})
 	return ch.reply(err, flags.has(2), ch.method(queueDeleteOK).count(deleted))
 }

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 // With direct reply-to, a client consumes from the pseudo-queue mq.ReplyTo and names it in its requests. Behind it is
@@ -20,7 +19,7 @@ func (ch *channel) declareReplyQueue(noAck bool) (mq.Name, error) {
 	if err := ch.conn.barrier(); err != nil {
 		return mq.Name{}, err
 	}
-	status, err := invoke(ch.conn, ops.DeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{Owner: ch.conn.owner,
+	status, err := invoke(ch.conn, mq.OpDeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{Owner: ch.conn.owner,
 		QueueDefinition: mq.QueueDefinition{Name: ch.name(mq.ReplyTo), Exclusive: true, AutoDelete: true}})
 	return status.Name, err
 }
@@ -44,7 +43,7 @@ func isReplyQueue(name string) bool {
 // the requester is still there.
 func (ch *channel) checkReplyQueue(name mq.Name, noWait bool) (err error) {
 	if name.Name != mq.ReplyTo {
-		_, err = invoke(ch.conn, ops.DeclareQueue, mq.Topology.DeclareQueue,
+		_, err = invoke(ch.conn, mq.OpDeclareQueue, mq.Topology.DeclareQueue,
 			mq.DeclareQueue{QueueDefinition: mq.QueueDefinition{Name: name}, Passive: true, Owner: ch.conn.owner})
 	}
 	return ch.reply(err, noWait, ch.method(queueDeclareOK).short(name.Name).count(0).count(1))

@@ -21,7 +21,7 @@ func (q *request) mirrors(ctx context.Context) (views []mirrorView) {
 		return nil // see storage
 	}
 	b, _ := q.broker.(api.Broker)
-	list, _ := ops.Invoke(ctx, b, ops.MirrorStatus, mirror.Admin.MirrorStatus, mirror.Ref{})
+	list, _ := ops.Invoke(ctx, b, mirror.OpMirrorStatus, mirror.Admin.MirrorStatus, mirror.Ref{})
 	for _, m := range list {
 		v := mirrorView{Status: m}
 		for _, p := range m.Partitions {

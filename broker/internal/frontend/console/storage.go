@@ -22,7 +22,7 @@ func (q *request) storage(ctx context.Context) (v storageView) {
 		return v // each update of the page would add a refusal to the audit log
 	}
 	b, _ := q.broker.(api.Broker)
-	v.Status, _ = ops.Invoke(ctx, b, ops.DescribeStorage, storage.Admin.DescribeStorage, struct{}{})
+	v.Status, _ = ops.Invoke(ctx, b, storage.OpDescribeStorage, storage.Admin.DescribeStorage, struct{}{})
 	if v.LastBackupMs != 0 {
 		v.BackupAge = durationOf(max(time.Since(time.UnixMilli(v.LastBackupMs)), time.Second))
 	}
@@ -32,7 +32,7 @@ func (q *request) storage(ctx context.Context) (v storageView) {
 // tiers adds up a topic's partitions. It returns nil for a topic that is not tiered.
 func (q *request) tiers(ctx context.Context, topic string) *storage.Sizes {
 	b, _ := q.broker.(api.Broker)
-	d, err := ops.Invoke(ctx, b, ops.DescribeTopicStorage, storage.Admin.DescribeTopicStorage, topic)
+	d, err := ops.Invoke(ctx, b, storage.OpDescribeTopicStorage, storage.Admin.DescribeTopicStorage, topic)
 	if err != nil || len(d.Partitions) == 0 {
 		return nil
 	}

@@ -16,7 +16,7 @@ type tenantsView struct {
 // tenantsPage shows each tenant's usage and limits.
 func tenantsPage(q *request) (any, string, error) {
 	b, _ := q.broker.(api.Broker)
-	list, err := ops.Invoke(q.Context(), b, ops.ListTenants, tenantapi.Admin.ListTenants, struct{}{})
+	list, err := ops.Invoke(q.Context(), b, tenantapi.OpListTenants, tenantapi.Admin.ListTenants, struct{}{})
 	if err != nil {
 		return nil, "", err
 	}

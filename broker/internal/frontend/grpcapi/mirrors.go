@@ -53,7 +53,7 @@ func toMirror(s mirror.Status) *pb.Mirror {
 }
 
 func (s *mirrorsService) CreateMirror(ctx context.Context, req *pb.CreateMirrorRequest) (*pb.Mirror, error) {
-	return changeMirror(ctx, s, ops.CreateMirror, mirror.Admin.CreateMirror, mirror.CreateRequest{
+	return changeMirror(ctx, s, mirror.OpCreateMirror, mirror.Admin.CreateMirror, mirror.CreateRequest{
 		Name: req.GetName(), Source: fromMirrorSource(req.GetSource()), Topics: req.GetTopics(),
 		Groups: req.GetGroups(), ACLs: req.GetAcls(), BytesPerSecond: req.GetBytesPerSecond(),
 	})
@@ -62,7 +62,7 @@ func (s *mirrorsService) CreateMirror(ctx context.Context, req *pb.CreateMirrorR
 func (s *mirrorsService) MirrorStatus(
 	ctx context.Context, req *pb.MirrorStatusRequest,
 ) (*pb.MirrorStatusResponse, error) {
-	list, err := ops.Invoke(ctx, brokerOf(ctx), ops.MirrorStatus, mirror.Admin.MirrorStatus,
+	list, err := ops.Invoke(ctx, brokerOf(ctx), mirror.OpMirrorStatus, mirror.Admin.MirrorStatus,
 		mirror.Ref{Name: req.GetName()})
 	resp := &pb.MirrorStatusResponse{}
 	for _, m := range list {
@@ -72,7 +72,7 @@ func (s *mirrorsService) MirrorStatus(
 }
 
 func (s *mirrorsService) PromoteMirror(ctx context.Context, req *pb.PromoteMirrorRequest) (*pb.Mirror, error) {
-	return changeMirror(ctx, s, ops.PromoteMirror, mirror.Admin.PromoteMirror, mirror.PromoteRequest{
+	return changeMirror(ctx, s, mirror.OpPromoteMirror, mirror.Admin.PromoteMirror, mirror.PromoteRequest{
 		Name: req.GetName(), Force: req.GetForce(), Switchover: req.GetSwitchover(), Cancel: req.GetCancel(),
 		AllowStateLoss: req.GetAllowStateLoss(),
 		Reverse:        fromMirrorSource(req.GetReverse()), Timeout: time.Duration(req.GetTimeoutMs()) * time.Millisecond,
@@ -80,13 +80,13 @@ func (s *mirrorsService) PromoteMirror(ctx context.Context, req *pb.PromoteMirro
 }
 
 func (s *mirrorsService) PauseMirror(ctx context.Context, req *pb.PauseMirrorRequest) (*pb.Mirror, error) {
-	return changeMirror(ctx, s, ops.PauseMirror, mirror.Admin.PauseMirror, mirror.Ref{Name: req.GetName()})
+	return changeMirror(ctx, s, mirror.OpPauseMirror, mirror.Admin.PauseMirror, mirror.Ref{Name: req.GetName()})
 }
 
 func (s *mirrorsService) ResumeMirror(ctx context.Context, req *pb.ResumeMirrorRequest) (*pb.Mirror, error) {
-	return changeMirror(ctx, s, ops.ResumeMirror, mirror.Admin.ResumeMirror, mirror.Ref{Name: req.GetName()})
+	return changeMirror(ctx, s, mirror.OpResumeMirror, mirror.Admin.ResumeMirror, mirror.Ref{Name: req.GetName()})
 }
 
 func (s *mirrorsService) DeleteMirror(ctx context.Context, req *pb.DeleteMirrorRequest) (*pb.Mirror, error) {
-	return changeMirror(ctx, s, ops.DeleteMirror, mirror.Admin.DeleteMirror, mirror.Ref{Name: req.GetName()})
+	return changeMirror(ctx, s, mirror.OpDeleteMirror, mirror.Admin.DeleteMirror, mirror.Ref{Name: req.GetName()})
 }

@@ -37,13 +37,13 @@ func toTierSizes(s storage.Sizes) *pb.TierSizes {
 }
 
 func (s *storageService) CreateBackup(ctx context.Context, req *pb.CreateBackupRequest) (*pb.Backup, error) {
-	b, err := invokeStorage(ctx, s, ops.CreateBackup, storage.Admin.CreateBackup,
+	b, err := invokeStorage(ctx, s, storage.OpCreateBackup, storage.Admin.CreateBackup,
 		storage.CreateRequest{Full: req.GetFull()})
 	return toBackup(b), err
 }
 
 func (s *storageService) ListBackups(ctx context.Context, _ *pb.ListBackupsRequest) (*pb.ListBackupsResponse, error) {
-	list, err := invokeStorage(ctx, s, ops.ListBackups, storage.Admin.ListBackups, struct{}{})
+	list, err := invokeStorage(ctx, s, storage.OpListBackups, storage.Admin.ListBackups, struct{}{})
 	resp := &pb.ListBackupsResponse{}
 	for _, b := range list {
 		resp.Backups = append(resp.Backups, toBackup(b))
@@ -52,21 +52,21 @@ func (s *storageService) ListBackups(ctx context.Context, _ *pb.ListBackupsReque
 }
 
 func (s *storageService) VerifyBackup(ctx context.Context, req *pb.VerifyBackupRequest) (*pb.Backup, error) {
-	b, err := invokeStorage(ctx, s, ops.VerifyBackup, storage.Admin.VerifyBackup, storage.BackupID(req.GetId()))
+	b, err := invokeStorage(ctx, s, storage.OpVerifyBackup, storage.Admin.VerifyBackup, storage.BackupID(req.GetId()))
 	return toBackup(b), err
 }
 
 func (s *storageService) DeleteBackup(
 	ctx context.Context, req *pb.DeleteBackupRequest,
 ) (*pb.DeleteBackupResponse, error) {
-	_, err := invokeStorage(ctx, s, ops.DeleteBackup, storage.Admin.DeleteBackup, storage.BackupID(req.GetId()))
+	_, err := invokeStorage(ctx, s, storage.OpDeleteBackup, storage.Admin.DeleteBackup, storage.BackupID(req.GetId()))
 	return &pb.DeleteBackupResponse{}, err
 }
 
 func (s *storageService) RestoreTopic(
 	ctx context.Context, req *pb.RestoreTopicRequest,
 ) (*pb.RestoreTopicResponse, error) {
-	_, err := invokeStorage(ctx, s, ops.RestoreTopic, storage.Admin.RestoreTopic,
+	_, err := invokeStorage(ctx, s, storage.OpRestoreTopic, storage.Admin.RestoreTopic,
 		storage.RestoreRequest{Backup: req.GetBackupId(), Topic: req.GetTopic(), NewTopic: req.GetNewTopic()})
 	return &pb.RestoreTopicResponse{}, err
 }
@@ -74,7 +74,7 @@ func (s *storageService) RestoreTopic(
 func (s *storageService) ResumeRetention(
 	ctx context.Context, req *pb.ResumeRetentionRequest,
 ) (*pb.ResumeRetentionResponse, error) {
-	_, err := invokeStorage(ctx, s, ops.ResumeRetention, storage.Admin.ResumeRetention,
+	_, err := invokeStorage(ctx, s, storage.OpResumeRetention, storage.Admin.ResumeRetention,
 		storage.ResumeRequest{Topic: req.GetTopic()})
 	return &pb.ResumeRetentionResponse{}, err
 }
@@ -82,21 +82,21 @@ func (s *storageService) ResumeRetention(
 func (s *storageService) TakeOwnership(
 	ctx context.Context, _ *pb.TakeOwnershipRequest,
 ) (*pb.TakeOwnershipResponse, error) {
-	_, err := invokeStorage(ctx, s, ops.TakeOwnership, storage.Admin.TakeOwnership, struct{}{})
+	_, err := invokeStorage(ctx, s, storage.OpTakeOwnership, storage.Admin.TakeOwnership, struct{}{})
 	return &pb.TakeOwnershipResponse{}, err
 }
 
 func (s *storageService) DescribeStorage(
 	ctx context.Context, _ *pb.DescribeStorageRequest,
 ) (*pb.DescribeStorageResponse, error) {
-	d, err := invokeStorage(ctx, s, ops.DescribeStorage, storage.Admin.DescribeStorage, struct{}{})
+	d, err := invokeStorage(ctx, s, storage.OpDescribeStorage, storage.Admin.DescribeStorage, struct{}{})
 	return &pb.DescribeStorageResponse{InUse: d.InUse, Sizes: toTierSizes(d.Sizes), LastBackupMs: d.LastBackupMs}, err
 }
 
 func (s *storageService) DescribeTopicStorage(
 	ctx context.Context, req *pb.DescribeTopicStorageRequest,
 ) (*pb.DescribeTopicStorageResponse, error) {
-	d, err := invokeStorage(ctx, s, ops.DescribeTopicStorage, storage.Admin.DescribeTopicStorage, req.GetTopic())
+	d, err := invokeStorage(ctx, s, storage.OpDescribeTopicStorage, storage.Admin.DescribeTopicStorage, req.GetTopic())
 	resp := &pb.DescribeTopicStorageResponse{RetentionPaused: d.RetentionPaused, Partitions: map[int32]*pb.TierSizes{}}
 	for p, sizes := range d.Partitions {
 		resp.Partitions[p] = toTierSizes(sizes)

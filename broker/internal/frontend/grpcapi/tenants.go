@@ -14,7 +14,7 @@ type tenantsService struct {
 }
 
 func (tenantsService) CreateTenant(ctx context.Context, req *pb.CreateTenantRequest) (*pb.Tenant, error) {
-	t, err := ops.Invoke(ctx, brokerOf(ctx), ops.CreateTenant, tenantapi.Admin.CreateTenant, tenancy.CreateRequest{
+	t, err := ops.Invoke(ctx, brokerOf(ctx), tenantapi.OpCreateTenant, tenantapi.Admin.CreateTenant, tenancy.CreateRequest{
 		Name: req.GetName(), Limits: tenancy.Limits{}.With(fromTenantResources(req.GetLimits())),
 		Admin: req.GetAdmin(), Credentials: fromCredentials(req.GetCredentials()),
 	})
@@ -22,7 +22,7 @@ func (tenantsService) CreateTenant(ctx context.Context, req *pb.CreateTenantRequ
 }
 
 func (tenantsService) ListTenants(ctx context.Context, _ *pb.ListTenantsRequest) (*pb.ListTenantsResponse, error) {
-	list, err := ops.Invoke(ctx, brokerOf(ctx), ops.ListTenants, tenantapi.Admin.ListTenants, struct{}{})
+	list, err := ops.Invoke(ctx, brokerOf(ctx), tenantapi.OpListTenants, tenantapi.Admin.ListTenants, struct{}{})
 	resp := &pb.ListTenantsResponse{}
 	for _, t := range list {
 		resp.Tenants = append(resp.Tenants, toTenant(t))
@@ -31,7 +31,7 @@ func (tenantsService) ListTenants(ctx context.Context, _ *pb.ListTenantsRequest)
 }
 
 func (tenantsService) AlterTenant(ctx context.Context, req *pb.AlterTenantRequest) (*pb.Tenant, error) {
-	t, err := ops.Invoke(ctx, brokerOf(ctx), ops.AlterTenant, tenantapi.Admin.AlterTenant, tenancy.AlterRequest{
+	t, err := ops.Invoke(ctx, brokerOf(ctx), tenantapi.OpAlterTenant, tenantapi.Admin.AlterTenant, tenancy.AlterRequest{
 		Name: req.GetName(), Limits: fromTenantResources(req.GetLimits()),
 		Admin: req.GetAdmin(), Credentials: fromCredentials(req.GetCredentials()), RemoveAdmin: req.GetRemoveAdmin(),
 	})
@@ -39,7 +39,7 @@ func (tenantsService) AlterTenant(ctx context.Context, req *pb.AlterTenantReques
 }
 
 func (tenantsService) DeleteTenant(ctx context.Context, req *pb.DeleteTenantRequest) (*pb.DeleteTenantResponse, error) {
-	_, err := ops.Invoke(ctx, brokerOf(ctx), ops.DeleteTenant, tenantapi.Admin.DeleteTenant,
+	_, err := ops.Invoke(ctx, brokerOf(ctx), tenantapi.OpDeleteTenant, tenantapi.Admin.DeleteTenant,
 		tenancy.DeleteRequest{Name: req.GetName(), Force: req.GetForce()})
 	return &pb.DeleteTenantResponse{}, toStatus(err)
 }

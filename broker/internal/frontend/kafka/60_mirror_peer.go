@@ -26,11 +26,11 @@ func (s *service) mirrorPeer(ctx context.Context, req *kmsg.DescribeClusterReque
 	var out mirror.PeerReply
 	in, err := mirror.DecodePeerRequest(data)
 	if err == nil && in.Switch != nil {
-		out, err = ops.Invoke(ctx, s.broker, ops.SwitchMirrorSource, mirror.Peer.SwitchMirrorSource, *in.Switch)
+		out, err = ops.Invoke(ctx, s.broker, mirror.OpSwitchMirrorSource, mirror.Peer.SwitchMirrorSource, *in.Switch)
 	} else if err == nil && in.Schemas != nil {
 		out.Schemas, err = s.exportSchemas(ctx, in.Schemas)
 	} else if err == nil {
-		out, err = ops.Invoke(ctx, s.broker, ops.InspectMirrorSource, mirror.Peer.InspectMirrorSource, in.Inspect)
+		out, err = ops.Invoke(ctx, s.broker, mirror.OpInspectMirrorSource, mirror.Peer.InspectMirrorSource, in.Inspect)
 	}
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
 	resp.ErrorCode, resp.ErrorMessage = codeOf(err, admin), messageOf(err)
@@ -44,7 +44,7 @@ func (s *service) exportSchemas(ctx context.Context, data []byte) ([]byte, error
 	if err := json.Unmarshal(data, &req); err != nil {
 		return nil, api.Errorf(api.CodeInvalidRequest, "invalid request for schemas: %v", err)
 	}
-	export, err := ops.Invoke(ctx, s.broker, ops.ExportSchemas, schemas.Exporter.ExportSchemas, req)
+	export, err := ops.Invoke(ctx, s.broker, schemas.OpExportSchemas, schemas.Exporter.ExportSchemas, req)
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
-// The notes of push subscriptions. Whoever sets the first one has brokers open connections, so package acl asks for
+// The notes of push subscriptions. Whoever sets the first one has brokers open connections, so AlterGroup asks for
 // more than for other settings of a group.
 const (
 	pushNote     = api.PushEndpoint

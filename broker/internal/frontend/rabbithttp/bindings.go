@@ -102,6 +102,6 @@ func deleteBinding(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done(ops.Invoke(q.ctx, q.Broker, ops.AlterBinding, mq.Topology.AlterBinding,
+	return done(ops.Invoke(q.ctx, q.Broker, mq.OpAlterBinding, mq.Topology.AlterBinding,
 		mq.AlterBinding{Binding: b, Delete: true}))
 }

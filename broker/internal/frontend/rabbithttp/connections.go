@@ -52,7 +52,7 @@ func closeConnections(q *request) (any, error) {
 	list, err := q.selectConnections()
 	reason := fmt.Sprintf("%.200s", cmp.Or(q.Header.Get("X-Reason"), "closed through the management API"))
 	for _, c := range list {
-		_, err := ops.Invoke(q.ctx, q.Broker, ops.CloseConnection, mq.Topology.CloseConnection,
+		_, err := ops.Invoke(q.ctx, q.Broker, mq.OpCloseConnection, mq.Topology.CloseConnection,
 			mq.CloseConnection{Owner: c.Owner, Reason: reason})
 		if err != nil && mq.RefusalOf(err) != mq.NotFound {
 			return nil, err

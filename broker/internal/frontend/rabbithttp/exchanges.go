@@ -27,6 +27,6 @@ func putExchange(q *request) (any, error) {
 }
 
 func deleteExchange(q *request) (any, error) {
-	return done(ops.Invoke(q.ctx, q.Broker, ops.DeleteExchange, mq.Topology.DeleteExchange,
+	return done(ops.Invoke(q.ctx, q.Broker, mq.OpDeleteExchange, mq.Topology.DeleteExchange,
 		mq.DeleteExchange{Name: q.exchange(), IfUnused: q.flag("if-unused")}))
 }

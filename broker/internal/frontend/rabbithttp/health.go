@@ -80,7 +80,7 @@ func aliveness(q *request) (any, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	queue, err := mqadmin.Retry(q.ctx, q.Admin, ops.DeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{
+	queue, err := mqadmin.Retry(q.ctx, q.Admin, mq.OpDeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{
 		QueueDefinition: mq.QueueDefinition{Name: mq.Name{VHost: q.vhost}, Exclusive: true}, Owner: conn.Owner()})
 	if err == nil {
 		_, err = q.publish(&mq.Message{RoutingKey: queue.Name.Name})
@@ -88,7 +88,7 @@ func aliveness(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	got, err := ops.Invoke(q.ctx, q.Broker, ops.GetMessage, mq.Consuming.GetMessage,
+	got, err := ops.Invoke(q.ctx, q.Broker, mq.OpGetMessage, mq.Consuming.GetMessage,
 		mq.GetMessage{Queue: queue.Name, Owner: conn.Owner()})
 	if err != nil {
 		return nil, err

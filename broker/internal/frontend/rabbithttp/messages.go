@@ -25,7 +25,7 @@ func (outcome) Blocked(string)               {}
 // publish returns when all queues have stored a message.
 func (q *request) publish(m *mq.Message) (routed bool, err error) {
 	stored := make(outcome, 1)
-	queues, err := mqadmin.Retry(q.ctx, q.Admin, ops.Publish, mq.Publishing.Publish,
+	queues, err := mqadmin.Retry(q.ctx, q.Admin, mq.OpPublish, mq.Publishing.Publish,
 		mq.Publish{VHost: q.vhost, Message: m, Publisher: stored, Sequence: 1})
 	if err != nil || queues == 0 {
 		return false, err
@@ -79,7 +79,7 @@ func (q *request) connect() (mq.Connection, error) {
 		Local: server.ConnOf(q.Request).LocalAddr().String()}
 	var cancel context.CancelFunc
 	q.ctx, cancel = context.WithCancel(q.ctx)
-	return mqadmin.Retry(q.ctx, q.Admin, ops.OpenConnection, mq.Topology.OpenConnection, mq.ConnectionRequest{
+	return mqadmin.Retry(q.ctx, q.Admin, mq.OpOpenConnection, mq.Topology.OpenConnection, mq.ConnectionRequest{
 		VHost: q.vhost, Describe: func() mq.ConnectionInfo { return info }, Disconnect: func(string) { cancel() },
 	})
 }
@@ -128,7 +128,7 @@ func (q *request) take(count int, verb mq.Verb) (taken []mq.Got, err error) {
 	}
 	defer conn.Close() // requeues the messages after an error
 	for bytes := 0; len(taken) < count && bytes < getBytesMax; {
-		got, err := ops.Invoke(q.ctx, q.Broker, ops.GetMessage, mq.Consuming.GetMessage,
+		got, err := ops.Invoke(q.ctx, q.Broker, mq.OpGetMessage, mq.Consuming.GetMessage,
 			mq.GetMessage{Queue: q.name(), Owner: conn.Owner()})
 		if err != nil {
 			return nil, err

@@ -90,10 +90,10 @@ func putQueue(q *request) (any, error) {
 }
 
 func deleteQueue(q *request) (any, error) {
-	return done(ops.Invoke(q.ctx, q.Broker, ops.DeleteQueue, mq.Topology.DeleteQueue,
+	return done(ops.Invoke(q.ctx, q.Broker, mq.OpDeleteQueue, mq.Topology.DeleteQueue,
 		mq.DeleteQueue{Name: q.name(), IfEmpty: q.flag("if-empty"), IfUnused: q.flag("if-unused")}))
 }
 
 func purgeQueue(q *request) (any, error) {
-	return done(ops.Invoke(q.ctx, q.Broker, ops.PurgeReady, mq.Consuming.PurgeReady, mq.PurgeReady{Queue: q.name()}))
+	return done(ops.Invoke(q.ctx, q.Broker, mq.OpPurgeReady, mq.Consuming.PurgeReady, mq.PurgeReady{Queue: q.name()}))
 }

@@ -32,7 +32,7 @@ func putVHost(q *request) (any, error) {
 }
 
 func deleteVHost(q *request) (any, error) {
-	return done(ops.Invoke(q.ctx, q.Broker, ops.AlterVHost, mq.Topology.AlterVHost,
+	return done(ops.Invoke(q.ctx, q.Broker, mq.OpAlterVHost, mq.Topology.AlterVHost,
 		mq.AlterVHost{VHost: mq.VHost{Name: q.vhost}, Delete: true}))
 }
 
@@ -57,6 +57,6 @@ func putPolicy(q *request) (any, error) {
 }
 
 func deletePolicy(q *request) (any, error) {
-	return done(ops.Invoke(q.ctx, q.Broker, ops.AlterPolicy, mq.Topology.AlterPolicy,
+	return done(ops.Invoke(q.ctx, q.Broker, mq.OpAlterPolicy, mq.Topology.AlterPolicy,
 		mq.AlterPolicy{Policy: mq.Policy{Name: q.name()}, Delete: true}))
 }

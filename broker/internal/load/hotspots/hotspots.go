@@ -27,6 +27,14 @@ type Operations interface {
 	ListHotTopics(context.Context, struct{}) ([]string, error)
 }
 
+// The entries of Operations. Hot keys are read with FetchAnywhere.
+var (
+	OpDescribeLoad = ops.Declare(Operations.DescribeLoad, &ops.Op{Name: "DescribeLoad",
+		Resource: api.ResourceTopic, Permission: api.OpDescribe, Tenant: ops.InArg})
+	OpListHotTopics = ops.Declare(Operations.ListHotTopics, &ops.Op{Name: "ListHotTopics",
+		Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.NoTenants})
+)
+
 // Partition is the load of a partition.
 type Partition struct {
 	Partition         int32
@@ -61,7 +69,7 @@ func Hottest(partitions []Partition) []Partition {
 // Describe returns the load of a topic for b's caller. The keys come from fetches under the caller's own tenant, ACLs
 // and quotas, so nobody sees a key that they could not consume.
 func Describe(ctx context.Context, b api.Broker, topic string) ([]Partition, error) {
-	partitions, err := ops.Invoke(ctx, b, ops.DescribeLoad, Operations.DescribeLoad, topic)
+	partitions, err := ops.Invoke(ctx, b, OpDescribeLoad, Operations.DescribeLoad, topic)
 	if err != nil {
 		return nil, err
 	}
@@ -80,5 +88,5 @@ func Describe(ctx context.Context, b api.Broker, topic string) ([]Partition, err
 
 // Topics returns the topics with the hottest partitions, if b's caller administers the cluster.
 func Topics(ctx context.Context, b api.Broker) ([]string, error) {
-	return ops.Invoke(ctx, b, ops.ListHotTopics, Operations.ListHotTopics, struct{}{})
+	return ops.Invoke(ctx, b, OpListHotTopics, Operations.ListHotTopics, struct{}{})
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
@@ -69,7 +68,7 @@ func (b *browser) fetch() {
 }
 
 func (k *Consumer) browse(from int64) (mq.Page, error) {
-	return invoke(k.conn.ctx, k.conn, ops.BrowseQueue, mq.Consuming.BrowseQueue,
+	return invoke(k.conn.ctx, k.conn, mq.OpBrowseQueue, mq.Consuming.BrowseQueue,
 		mq.Browse{Queue: inVHost(k.queue), Owner: k.conn.owner, Selector: k.Selector, From: from})
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
@@ -66,7 +65,7 @@ func (c *Conn) closePredecessor(name string) bool {
 	if err != nil || q.Arguments[instanceArgument] != c.instance {
 		return false
 	}
-	_, err = invoke(c.ctx, c, ops.CloseConnection, mq.Topology.CloseConnection,
+	_, err = invoke(c.ctx, c, mq.OpCloseConnection, mq.Topology.CloseConnection,
 		mq.CloseConnection{Owner: q.Owner, Reason: "the client has reconnected"})
 	return err == nil
 }

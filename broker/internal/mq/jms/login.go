@@ -8,7 +8,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -117,7 +116,7 @@ func (c *Conn) Open(h Hello) error {
 }
 
 func (c *Conn) register(h Hello, info server.ClientInfo) error {
-	registered, err := invoke(c.ctx, c, ops.OpenConnection, mq.Topology.OpenConnection, mq.ConnectionRequest{
+	registered, err := invoke(c.ctx, c, mq.OpOpenConnection, mq.Topology.OpenConnection, mq.ConnectionRequest{
 		VHost:      mq.DefaultVHost,
 		Describe:   func() mq.ConnectionInfo { return c.describe(h.Protocol, info) },
 		Disconnect: func(reason string) { c.Abort(Errorf(Unavailable, "%s", reason)) },

@@ -6,7 +6,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 // DeadLetterQueue gets the rejected and expired persistent messages of the durable queues that this package creates.
@@ -46,16 +45,16 @@ func (c *Conn) readingExchange(exchange, key string) context.Context {
 func (c *Conn) find(name string) (*mq.Queue, error) { return c.findIn(c.unchecked(), name) }
 
 func (c *Conn) findIn(ctx context.Context, name string) (*mq.Queue, error) {
-	return invoke(ctx, c, ops.FindQueue, mq.Finder.FindQueue, inVHost(name))
+	return invoke(ctx, c, mq.OpFindQueue, mq.Finder.FindQueue, inVHost(name))
 }
 
 func (c *Conn) declare(ctx context.Context, d mq.QueueDefinition) (mq.QueueStatus, error) {
-	return invoke(ctx, c, ops.DeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{QueueDefinition: d, Owner: c.owner})
+	return invoke(ctx, c, mq.OpDeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{QueueDefinition: d, Owner: c.owner})
 }
 
 // inspect asks a queue's home. It also finds the queues of other protocols.
 func (c *Conn) inspect(ctx context.Context, name string) (mq.QueueStatus, error) {
-	return invoke(ctx, c, ops.DeclareQueue, mq.Topology.DeclareQueue,
+	return invoke(ctx, c, mq.OpDeclareQueue, mq.Topology.DeclareQueue,
 		mq.DeclareQueue{QueueDefinition: mq.QueueDefinition{Name: inVHost(name)}, Passive: true, Owner: c.owner})
 }
 
@@ -72,12 +71,12 @@ func (c *Conn) exists(name string) (bool, error) {
 
 func (c *Conn) bind(ctx context.Context, b mq.Binding) error {
 	b.VHost = mq.DefaultVHost
-	_, err := invoke(ctx, c, ops.AlterBinding, mq.Topology.AlterBinding, mq.AlterBinding{Binding: b, Owner: c.owner})
+	_, err := invoke(ctx, c, mq.OpAlterBinding, mq.Topology.AlterBinding, mq.AlterBinding{Binding: b, Owner: c.owner})
 	return err
 }
 
 func (c *Conn) deleteUnused(ctx context.Context, name, title string) error {
-	_, err := invoke(ctx, c, ops.DeleteQueue, mq.Topology.DeleteQueue,
+	_, err := invoke(ctx, c, mq.OpDeleteQueue, mq.Topology.DeleteQueue,
 		mq.DeleteQueue{Name: inVHost(name), IfUnused: true, Owner: c.owner})
 	if mq.RefusalOf(err) == mq.PreconditionFailed {
 		return Errorf(InUse, "%s has a consumer", title)

@@ -89,7 +89,7 @@ func messageID(source string, n uint64) string {
 func (c *Conn) publish(m *Message, p mq.Publish) (queues int, err error) {
 	p.VHost = mq.DefaultVHost
 	try := func() (err error) {
-		queues, err = ops.Invoke(c.ctx, c.broker, ops.Publish, mq.Publishing.Publish, p)
+		queues, err = ops.Invoke(c.ctx, c.broker, mq.OpPublish, mq.Publishing.Publish, p)
 		return err
 	}
 	if err := server.Retry(c.ctx, try); err != nil || queues > 0 {

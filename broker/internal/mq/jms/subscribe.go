@@ -10,7 +10,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/selector"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 // The limits on the consumers of a connection.
@@ -188,7 +187,7 @@ func (k *Consumer) consume(ctx context.Context, filter string) (err error) {
 		Owner: c.owner, Tag: "jms-" + strconv.FormatUint(c.serial, 10), Priority: k.Priority, Sole: k.Exclusive,
 		Prefetch: max(k.Prefetch, 0), NoAck: k.AutoAck, Exclusive: k.Durable && !k.Shared, Selector: filter, Pull: k.Pull,
 	}
-	k.source, err = invoke(ctx, c, ops.Consume, mq.Consuming.Consume,
+	k.source, err = invoke(ctx, c, mq.OpConsume, mq.Consuming.Consume,
 		mq.Consume{Queue: inVHost(k.queue), ConsumerInfo: info, Receiver: receiver{k}})
 	return err
 }

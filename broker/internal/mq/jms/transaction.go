@@ -86,7 +86,7 @@ func (t *Tx) Commit() error {
 		ctx, cancel := context.WithCancel(c.flushing)
 		defer cancel()
 		defer context.AfterFunc(c.ctx, func() { time.AfterFunc(commitGrace, cancel) })()
-		_, err = ops.Invoke(ctx, c.broker, ops.CommitMessages, mq.Committing.CommitMessages,
+		_, err = ops.Invoke(ctx, c.broker, mq.OpCommitMessages, mq.Committing.CommitMessages,
 			mq.Commit{Transaction: t.sends, Acks: byConsumer(slices.DeleteFunc(slices.Clone(t.acks), c.discarded))})
 		if mq.RefusalOf(err) == mq.PreconditionFailed && len(t.acks) > 0 {
 			// A client that redelivers by itself would offer the lost locks again and again.

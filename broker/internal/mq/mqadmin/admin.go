@@ -38,7 +38,7 @@ func Retry[T, A, R any](
 
 // Topology lists the objects of a virtual host, or of all if vhost is empty.
 func (a Admin) Topology(ctx context.Context, vhost string) (mq.Definitions, error) {
-	d, err := Retry(ctx, a, ops.DescribeTopology, mq.Topology.DescribeTopology, mq.Scope{VHost: vhost})
+	d, err := Retry(ctx, a, mq.OpDescribeTopology, mq.Topology.DescribeTopology, mq.Scope{VHost: vhost})
 	if err == nil && vhost != "" && len(d.VHosts) == 0 {
 		err = mq.Refuse(mq.NotFound, "vhost '%s' not found", vhost)
 	}
@@ -47,12 +47,12 @@ func (a Admin) Topology(ctx context.Context, vhost string) (mq.Definitions, erro
 
 // Queues lists queues with their counts and consumers.
 func (a Admin) Queues(ctx context.Context, s mq.Scope) ([]mq.QueueStatus, error) {
-	return Retry(ctx, a, ops.QueueStatuses, mq.Topology.QueueStatuses, s)
+	return Retry(ctx, a, mq.OpQueueStatuses, mq.Topology.QueueStatuses, s)
 }
 
 // Connections lists connections in order of their names.
 func (a Admin) Connections(ctx context.Context, vhost string) ([]mq.ConnectionInfo, error) {
-	list, err := Retry(ctx, a, ops.ListConnections, mq.Topology.ListConnections, mq.Scope{VHost: vhost})
+	list, err := Retry(ctx, a, mq.OpListConnections, mq.Topology.ListConnections, mq.Scope{VHost: vhost})
 	slices.SortFunc(list, func(x, y mq.ConnectionInfo) int {
 		return cmp.Or(cmp.Compare(x.Peer, y.Peer), cmp.Compare(x.Local, y.Local))
 	})
@@ -113,15 +113,15 @@ func (a Admin) ConsumersOf(ctx context.Context, vhost string, queues ...mq.Queue
 func (a Admin) Create(ctx context.Context, object any) (err error) {
 	switch o := object.(type) {
 	case mq.VHost:
-		_, err = Retry(ctx, a, ops.AlterVHost, mq.Topology.AlterVHost, mq.AlterVHost{VHost: o})
+		_, err = Retry(ctx, a, mq.OpAlterVHost, mq.Topology.AlterVHost, mq.AlterVHost{VHost: o})
 	case mq.Policy:
-		_, err = Retry(ctx, a, ops.AlterPolicy, mq.Topology.AlterPolicy, mq.AlterPolicy{Policy: o})
+		_, err = Retry(ctx, a, mq.OpAlterPolicy, mq.Topology.AlterPolicy, mq.AlterPolicy{Policy: o})
 	case mq.Exchange:
-		_, err = Retry(ctx, a, ops.DeclareExchange, mq.Topology.DeclareExchange, mq.DeclareExchange{Exchange: o})
+		_, err = Retry(ctx, a, mq.OpDeclareExchange, mq.Topology.DeclareExchange, mq.DeclareExchange{Exchange: o})
 	case mq.QueueDefinition:
-		_, err = Retry(ctx, a, ops.DeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{QueueDefinition: o})
+		_, err = Retry(ctx, a, mq.OpDeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{QueueDefinition: o})
 	case mq.Binding:
-		_, err = Retry(ctx, a, ops.AlterBinding, mq.Topology.AlterBinding, mq.AlterBinding{Binding: o})
+		_, err = Retry(ctx, a, mq.OpAlterBinding, mq.Topology.AlterBinding, mq.AlterBinding{Binding: o})
 	default:
 		err = api.Errorf(api.CodeInternal, "a %T cannot be created", object)
 	}

@@ -160,7 +160,7 @@ func (im *importer) omitClusterWide(f *File) {
 }
 
 func (im *importer) check(object any) error {
-	_, err := ops.Invoke(im.ctx, im.Broker, ops.CheckDefinition, Checker.CheckDefinition, object)
+	_, err := ops.Invoke(im.ctx, im.Broker, OpCheckDefinition, Checker.CheckDefinition, object)
 	return err
 }
 

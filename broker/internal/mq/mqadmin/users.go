@@ -100,7 +100,7 @@ func (im *importer) importUsers(f *File) error {
 }
 
 func (im *importer) createUser(u user, acls []api.ACL) error {
-	super, err := ops.Invoke(im.ctx, im.Broker, ops.IsSuperUser, Checker.IsSuperUser, u.Name)
+	super, err := ops.Invoke(im.ctx, im.Broker, OpIsSuperUser, Checker.IsSuperUser, u.Name)
 	switch err = cmp.Or(err, im.ctx.Err()); {
 	case err != nil:
 		return err

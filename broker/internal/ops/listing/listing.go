@@ -64,7 +64,7 @@ func Fill[V, T any](r Range, entries iter.Seq2[string, V], item func(string, V) 
 // Topics yields the topics that the caller may describe, except internal ones. An error ends the sequence.
 func Topics(ctx context.Context, b api.Broker, r Range) iter.Seq2[api.TopicSummary, error] {
 	return items(r, func(r Range) (Page[api.TopicSummary], error) {
-		p, err := ops.Invoke(ctx, b, ops.PageTopics, Operations.PageTopics, r)
+		p, err := ops.Invoke(ctx, b, OpPageTopics, Operations.PageTopics, r)
 		if unsupported(err) {
 			p.Items, err = b.ListTopics(ctx, false)
 			p.Items = slices.DeleteFunc(p.Items, func(t api.TopicSummary) bool { return !r.contains(t.Name) })
@@ -78,7 +78,7 @@ func Topics(ctx context.Context, b api.Broker, r Range) iter.Seq2[api.TopicSumma
 // the sequence.
 func Subscriptions(ctx context.Context, b api.Broker, r Range) iter.Seq2[api.SubscriptionDescription, error] {
 	return items(r, func(r Range) (Page[api.SubscriptionDescription], error) {
-		p, err := ops.Invoke(ctx, b, ops.PageSubscriptions, Operations.PageSubscriptions, r)
+		p, err := ops.Invoke(ctx, b, OpPageSubscriptions, Operations.PageSubscriptions, r)
 		if unsupported(err) {
 			p.Items, err = b.ListSubscriptions(ctx)
 			p.Items = slices.DeleteFunc(p.Items, func(s api.SubscriptionDescription) bool {

@@ -85,6 +85,10 @@ func (s *Service) clusterObjects() catalog.Objects {
 	return s.host.LocalCatalog().Of(catalog.Cluster())
 }
 
+// OpAlterNamespace creates, changes or deletes a namespace.
+var OpAlterNamespace = ops.Declare(applyChange, &ops.Op{Name: "AlterNamespace",
+	Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.InContext, Audited: true})
+
 // change writes a namespace or a prefix tenant, under its stored name.
 type change struct{ api.ObjectWrite }
 
@@ -92,7 +96,7 @@ type change struct{ api.ObjectWrite }
 func (c change) Target() string { return c.Name }
 
 func write(ctx context.Context, b api.Broker, w api.ObjectWrite) error {
-	_, err := ops.Invoke(ctx, b, ops.AlterNamespace, applyChange, change{w})
+	_, err := ops.Invoke(ctx, b, OpAlterNamespace, applyChange, change{w})
 	return err
 }
 

@@ -18,7 +18,7 @@ type Tenant struct {
 var errPublic = api.Errorf(api.CodePolicyViolation, "the tenant public cannot be changed or deleted")
 
 func findTenant(ctx context.Context, b api.Broker, name string) (tenancy.Tenant, error) {
-	list, err := ops.Invoke(ctx, b, ops.ListTenants, tenantapi.Admin.ListTenants, struct{}{})
+	list, err := ops.Invoke(ctx, b, tenantapi.OpListTenants, tenantapi.Admin.ListTenants, struct{}{})
 	if err != nil {
 		return tenancy.Tenant{}, err
 	}
@@ -32,7 +32,7 @@ func findTenant(ctx context.Context, b api.Broker, name string) (tenancy.Tenant,
 
 // Tenants returns all tenants by name.
 func (s *Service) Tenants(ctx context.Context, b api.Broker) (map[string]Tenant, error) {
-	list, err := ops.Invoke(ctx, b, ops.ListTenants, tenantapi.Admin.ListTenants, struct{}{})
+	list, err := ops.Invoke(ctx, b, tenantapi.OpListTenants, tenantapi.Admin.ListTenants, struct{}{})
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (s *Service) CreateTenant(ctx context.Context, b api.Broker, name string, t
 	if !s.host.Secured {
 		return write(ctx, b, prefixTenants.Put(name, t).If(0))
 	}
-	_, err = ops.Invoke(ctx, b, ops.CreateTenant, tenantapi.Admin.CreateTenant, tenancy.CreateRequest{Name: name})
+	_, err = ops.Invoke(ctx, b, tenantapi.OpCreateTenant, tenantapi.Admin.CreateTenant, tenancy.CreateRequest{Name: name})
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (s *Service) AlterTenant(ctx context.Context, b api.Broker, name string, t 
 		}
 	}
 	for i := 0; i < len(changes) && err == nil; i++ {
-		_, err = ops.Invoke(ctx, b, ops.AlterTenant, tenantapi.Admin.AlterTenant, changes[i])
+		_, err = ops.Invoke(ctx, b, tenantapi.OpAlterTenant, tenantapi.Admin.AlterTenant, changes[i])
 	}
 	return err
 }
@@ -111,6 +111,6 @@ func (s *Service) DeleteTenant(ctx context.Context, b api.Broker, name string) e
 	case sc.prefix != Public:
 		return write(ctx, b, prefixTenants.Delete(name))
 	}
-	_, err = ops.Invoke(ctx, b, ops.DeleteTenant, tenantapi.Admin.DeleteTenant, tenancy.DeleteRequest{Name: name})
+	_, err = ops.Invoke(ctx, b, tenantapi.OpDeleteTenant, tenantapi.Admin.DeleteTenant, tenancy.DeleteRequest{Name: name})
 	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Behind a load balancer, a client settles and renews messages at other brokers than the one that sent them. Only the
@@ -18,12 +19,17 @@ const (
 	pollTimeout    = time.Second
 )
 
-// LockReader is the broker's side of ops.DescribeLocks.
+// LockReader is the broker's side of OpDescribeLocks.
 type LockReader interface {
 	// DescribeLocks returns when locks expire, by index in the request. The zero time means that the lock is gone.
 	// A lock whose state is unknown is missing.
 	DescribeLocks(context.Context, LocksRequest) (map[int]time.Time, error)
 }
+
+// OpDescribeLocks needs the same permissions as receiving from the subscription.
+var OpDescribeLocks = ops.Declare(LockReader.DescribeLocks, &ops.Op{Name: "DescribeLocks",
+	Resource: api.ResourceTopic, Permission: api.OpRead, Tenant: ops.InArg, Uncounted: true,
+	Also: func(g ops.Guard) error { return g.Subscription(api.OpRead, g.Arg.(*LocksRequest).Subscription) }})
 
 // LocksRequest names deliveries of one subscription.
 type LocksRequest struct {
@@ -34,8 +40,11 @@ type LocksRequest struct {
 // Target is the topic, for ACLs.
 func (r LocksRequest) Target() string { return r.Queue }
 
-// Group is the subscription, for ACLs.
-func (r LocksRequest) Group() string { return r.Subscription }
+// Translate implements tenancy.Translatable.
+func (r *LocksRequest) Translate(t *tenancy.Translator) {
+	t.Name(&r.Queue)
+	t.Name(&r.Subscription)
+}
 
 // expiries returns when the lock of each message expires: as its leader says, or else as last known here.
 func expiries(ctx context.Context, b api.Broker, queue api.QueueRef, messages []Unsettled) []time.Time {
@@ -47,7 +56,7 @@ func expiries(ctx context.Context, b api.Broker, queue api.QueueRef, messages []
 		for i, m := range part {
 			req.Tokens[i] = m.Token
 		}
-		locks, _ := ops.Invoke(ctx, b, ops.DescribeLocks, LockReader.DescribeLocks, req)
+		locks, _ := ops.Invoke(ctx, b, OpDescribeLocks, LockReader.DescribeLocks, req)
 		for i, m := range part {
 			until, known := locks[i]
 			if !known {

@@ -3,6 +3,10 @@ package shard
 import (
 	"context"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Operations are the broker's operations on streams. Front ends call them through package streams.
@@ -11,6 +15,26 @@ type Operations interface {
 	// AlterStream returns once the change is decided. The stream is Updating until the controller has finished it.
 	AlterStream(context.Context, AlterRequest) (struct{}, error)
 }
+
+// Streams are created, written and read by the operations of topics.
+var (
+	OpDescribeStream = ops.Declare(Operations.DescribeStream, &ops.Op{Name: "DescribeStream",
+		Resource: api.ResourceTopic, Permission: api.OpDescribe, Tenant: ops.InArg, Uncounted: true})
+	OpAlterStream = ops.Declare(Operations.AlterStream, &ops.Op{Name: "AlterStream",
+		Resource: api.ResourceTopic, Permission: api.OpAlter, Tenant: ops.InArg,
+		Quota: ops.Mutations, Mutations: func(c *ops.Call) int {
+			req := c.Arg.(*AlterRequest)
+			if req.Action == Split {
+				return 2
+			}
+			return min(max(1, req.Count), OpenMax)
+		},
+		Audited: true, Audit: func(c *ops.Call) ops.Event {
+			req := c.Arg.(*AlterRequest)
+			return ops.Event{Details: ops.Details{"action": req.Action, "shard": req.Shard, "adjacent": req.Adjacent,
+				"at": req.At.String(), "count": req.Count, "on_demand": req.OnDemand}}
+		}})
+)
 
 // Stream is a topic as a stream.
 type Stream struct {
@@ -32,6 +56,9 @@ type DescribeRequest struct {
 
 // Target returns the topic.
 func (r DescribeRequest) Target() string { return r.Name }
+
+// Translate implements tenancy.Translatable.
+func (r *DescribeRequest) Translate(t *tenancy.Translator) { t.Name(&r.Name) }
 
 // Action is a kind of AlterRequest.
 type Action string
@@ -56,3 +83,6 @@ type AlterRequest struct {
 
 // Target returns the topic.
 func (r AlterRequest) Target() string { return r.Name }
+
+// Translate implements tenancy.Translatable.
+func (r *AlterRequest) Translate(t *tenancy.Translator) { t.Name(&r.Name) }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -16,6 +15,9 @@ func (l *Limiter) Before(c *ops.Call) (err error) {
 	if a == nil {
 		return nil
 	}
+	if c.Op.Quota == ops.PushedBytes {
+		c.Arg.(ops.Observable).Observe(func(_, bytes int) { l.fetched(k, bytes) })
+	}
 	switch c.Op {
 	case ops.Fetch:
 		if rate := limits.FetchBytesPerSecond; rate > 0 { // a smaller response is followed by a shorter wait
@@ -23,8 +25,6 @@ func (l *Limiter) Before(c *ops.Call) (err error) {
 			req.MaxBytes = int(min(int64(req.MaxBytes), rate))
 			req.MinBytes = min(req.MinBytes, req.MaxBytes)
 		}
-	case ops.Consume:
-		c.Arg.(*mq.Consume).Observe(func(_, bytes int) { l.fetched(k, bytes) })
 	case ops.AppendAnywhere:
 		err = refuseEarly(a.wait(api.UsesProduce, limits))
 	case ops.FetchAnywhere:

@@ -9,7 +9,7 @@ import (
 
 // status describes the cluster from the metadata that the caller can read anyway.
 func (i *Interceptor) status(m api.Metadata, key tenancy.Key) api.ClusterStatus {
-	list(&translator{key: key}, &m.Topics)
+	list(&translator{tenancy.Translator{Key: key}}, &m.Topics)
 	s := api.ClusterStatus{ClusterID: m.ClusterID, Controller: m.Controller, Self: i.Self, Version: i.Version,
 		Level: m.Level, Topics: len(m.Topics)}
 	replicas, leaders := map[api.BrokerID]int{}, map[api.BrokerID]int{}

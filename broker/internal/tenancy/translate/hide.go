@@ -11,7 +11,7 @@ import (
 )
 
 // hideTenants removes tenants' objects from the reports on the cluster that a user of the default tenant gets, unless
-// that user is an operator. Package acl filters the lists of topics, groups, users and virtual hosts.
+// that user is an operator. Op.Hide filters the lists of topics, groups, users and virtual hosts.
 func hideTenants(c *ops.Call) {
 	if c.Op.Resource != api.ResourceCluster {
 		return

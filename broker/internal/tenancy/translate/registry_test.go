@@ -98,7 +98,7 @@ func (u *user) useSubjects(ctx context.Context) {
 	forbidden(r.AlterSchemaConfig(ctx, global))
 	allow("cluster", api.ClusterName, "all")
 	u.ok(r.AlterSchemaConfig(ctx, global))
-	export, err := ops.Invoke(ctx, b, ops.ExportSchemas, schemas.Exporter.ExportSchemas, schemas.ExportRequest{})
+	export, err := ops.Invoke(ctx, b, schemas.OpExportSchemas, schemas.Exporter.ExportSchemas, schemas.ExportRequest{})
 	if u.ok(export, err); len(export.Subjects) != 1 || export.Hidden != 1 {
 		u.Errorf("export: %+v, %v", export, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -13,44 +14,43 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/keys"
-	"github.com/flotilla-log/flotilla/broker/internal/load/hotspots"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
-	"github.com/flotilla-log/flotilla/broker/internal/ops/listing"
-	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
-	"github.com/flotilla-log/flotilla/broker/internal/server/delivery"
-	"github.com/flotilla-log/flotilla/broker/internal/storage"
-	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 var acme, globex = tenancy.NewKey("acme"), tenancy.NewKey("globex")
 
+// The cluster tests of this package import the broker, so ops.Declared has the entries of all features.
 func TestEveryOperationHasARule(t *testing.T) {
 	known := map[string]bool{}
-	for op := range rules {
+	for _, op := range ops.Declared() {
+		switch {
+		case known[op.Name]:
+			t.Errorf("%s is declared twice", op.Name)
+		case op.Tenant == 0:
+			t.Errorf("%s has no rule for tenants", op.Name)
+		case !op.HasPermission():
+			t.Errorf("%s has no permission", op.Name)
+		}
 		known[op.Name] = true
 	}
-	files, _ := filepath.Glob("../../ops/*.go")
-	entry, found := regexp.MustCompile(`&Op\{\s*Name:\s*"(\w+)"`), 0
-	for _, file := range files {
+	entry, found := regexp.MustCompile(`\bOp\{\s*Name:\s*"(\w+)"`), 0
+	err := filepath.WalkDir("../../..", func(file string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(file) != ".go" || strings.HasSuffix(file, "_test.go") {
+			return err
+		}
 		source, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if strings.HasSuffix(file, "_test.go") {
-			continue
-		}
-		for _, m := range entry.FindAllStringSubmatch(string(source), -1) {
-			if found++; !known[m[1]] {
-				t.Errorf("ops.%s has no entry in rules.go", m[1])
+		for _, m := range entry.FindAllSubmatch(source, -1) {
+			found++
+			if !known[string(m[1])] {
+				t.Errorf("%s: the entry of %s is not passed to ops.Declare", file, m[1])
 			}
 		}
-	}
-	if found != len(rules) {
-		t.Errorf("%d operations, %d rules", found, len(rules))
+		return err
+	})
+	if err != nil || found != len(known) {
+		t.Errorf("%d entries in the source, %d declared: %v", found, len(known), err)
 	}
 }
 
@@ -159,22 +159,12 @@ func differences(v reflect.Value, field, want string, wrapped bool) (out []strin
 
 // signature returns the types of Call.Arg, Call.Arg2 and Call.Result.
 func signature(t *testing.T, op *ops.Op) []reflect.Type {
-	m, ok := reflect.TypeFor[interface {
-		api.Broker
-		mq.Operations
-		mq.Committing
-		mq.Finder
-		listing.Operations
-		hotspots.Operations
-		keys.Operations
-		shard.Operations
-		pulsar.Operations
-		mqadmin.Checker
-		storage.Admin
-		delivery.LockReader
-	}]().MethodByName(strings.TrimSuffix(op.Name, "Async"))
+	if method := reflect.TypeOf(op.Method()); method != nil {
+		return []reflect.Type{method.In(2), reflect.TypeFor[struct{}](), method.Out(0)}
+	}
+	m, ok := reflect.TypeFor[api.Broker]().MethodByName(strings.TrimSuffix(op.Name, "Async"))
 	if !ok {
-		t.Fatalf("add the interface of %s to this test", op.Name)
+		t.Fatalf("%s has no method", op.Name)
 	}
 	types := slices.Repeat([]reflect.Type{reflect.TypeFor[struct{}]()}, 3)
 	copy(types, slices.DeleteFunc(slices.Collect(m.Type.Ins()),
@@ -190,8 +180,8 @@ func signature(t *testing.T, op *ops.Op) []reflect.Type {
 func TestEveryNameIsTranslated(t *testing.T) {
 	stored := acme.Qualify("n")
 	before, after := []string{"n", "n", stored}, []string{stored, stored, "n"}
-	for op, r := range rules {
-		if r == refuse || r == answer || r == scope {
+	for _, op := range ops.Declared() {
+		if !op.ServesTenants() || op.Tenant == ops.Answered || op.Tenant == ops.InContext {
 			continue
 		}
 		var values, originals [3]reflect.Value
@@ -201,7 +191,8 @@ func TestEveryNameIsTranslated(t *testing.T) {
 			values[i].Elem().Set(originals[i].Elem())
 		}
 		c := &ops.Call{Op: op, Arg: values[0].Interface(), Arg2: values[1].Interface(), Result: values[2].Interface()}
-		if !(&translator{key: acme, inbound: true}).request(r, c) || !(&translator{key: acme}).response(r, c) {
+		in, out := translator{tenancy.Translator{Key: acme, Inbound: true}}, translator{tenancy.Translator{Key: acme}}
+		if !in.request(c) || !out.response(c) {
 			t.Errorf("%s has a type without a translation", op.Name)
 		}
 		for i := range values {
@@ -272,11 +263,24 @@ func TestOperationWithoutRuleIsRefused(t *testing.T) {
 	}
 }
 
+// opaque has a name, and no method that translates it.
+type opaque struct{ Topic string }
+
+func TestTypeWithoutTranslationIsRefused(t *testing.T) {
+	echo := func(_ api.Log, _ context.Context, req opaque) (opaque, error) { return req, nil }
+	for _, rule := range []ops.Tenant{ops.InArg, ops.InResult} {
+		got, err := ops.Invoke(t.Context(), as(acme, -1), &ops.Op{Name: "New", Tenant: rule}, echo, opaque{"secret"})
+		if got != (opaque{}) || api.CodeOf(err) != api.CodeInternal {
+			t.Errorf("rule %d: %v, %v", rule, got, err)
+		}
+	}
+}
+
 func TestErrorsKeepTheirMeaning(t *testing.T) {
 	name := acme.Qualify("n")
 	for _, err := range []error{api.Errorf(api.CodeNotLeader, "%s: %w", name, context.Canceled),
 		mq.Refuse(mq.Locked, "%s: context canceled", name), fmt.Errorf("%s: %w", name, context.Canceled)} {
-		got := localError(acme, err)
+		got := acme.LocalError(err)
 		if got.Error() != "n: context canceled" || api.CodeOf(got) != api.CodeOf(err) ||
 			mq.RefusalOf(got) != mq.RefusalOf(err) || errors.Is(got, context.Canceled) != errors.Is(err, context.Canceled) {
 			t.Errorf("%#v became %#v", err, got)

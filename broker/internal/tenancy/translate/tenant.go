@@ -1,5 +1,6 @@
-// Package translate shows each tenant a cluster of its own. Its interceptor comes first in the chain. Front ends see the
-// names that clients use, and everything behind the interceptor sees the stored names of package tenancy.
+// Package translate shows each tenant a cluster of its own. Its interceptor comes first in the chain. Front ends see
+// the names that clients use, and everything behind the interceptor sees the stored names of package tenancy. The entry
+// of an operation says where its calls have names: see ops.Tenant.
 package translate
 
 import (
@@ -26,14 +27,13 @@ func (i *Interceptor) Before(c *ops.Call) error {
 	if key == tenancy.Default {
 		return nil
 	}
-	r := rules[c.Op]
-	switch r {
-	case refuse:
+	switch {
+	case !c.Op.ServesTenants():
 		i.Refused(*c.Caller(), c.Op.Permission, api.ResourceCluster, api.ClusterName)
 		return api.Errorf(api.CodeClusterNotAuthorized, "%s is not available to the users of a tenant", c.Op.Name)
-	case scope:
+	case c.Op.Tenant&ops.InContext != 0:
 		c.Context = tenancy.WithKey(c.Context, key)
-	case answer:
+	case c.Op.Tenant&ops.Answered != 0:
 		c.Answer()
 		if status, ok := c.Result.(*api.ClusterStatus); ok {
 			*status = i.status(c.Rest().Metadata(nil), key)
@@ -43,8 +43,8 @@ func (i *Interceptor) Before(c *ops.Call) error {
 	if req, ok := c.Arg.(*api.HistoryRequest); ok && req.Type == api.ResourceCluster {
 		req.Type, req.Name, c.State().Value = api.ResourceTopic, "", sumTopics{}
 	}
-	t := translator{key: key, inbound: true, user: c.Caller().Principal.Name}
-	if !t.request(r, c) {
+	t := translator{tenancy.Translator{Key: key, Inbound: true, User: c.Caller().Principal.Name}}
+	if !t.request(c) {
 		return untranslated(c.Op)
 	}
 	return nil
@@ -57,8 +57,8 @@ func (*Interceptor) After(c *ops.Call) {
 		hideTenants(c)
 		return
 	}
-	t := translator{key: key}
-	if !t.response(rules[c.Op], c) {
+	t := translator{tenancy.Translator{Key: key}}
+	if !t.response(c) {
 		c.Fail(untranslated(c.Op))
 	} else if c.State().Value == (sumTopics{}) {
 		sumByBroker(c.Result.(*[]api.Series))
@@ -66,17 +66,25 @@ func (*Interceptor) After(c *ops.Call) {
 }
 
 // request translates the arguments. It returns false if it does not know their types.
-func (t *translator) request(r rule, c *ops.Call) bool {
+func (t *translator) request(c *ops.Call) bool {
 	if c.Op == ops.AuthorizedOperations && *c.Arg.(*api.ResourceType) == api.ResourceCluster {
 		return true
 	}
-	return (r&arg == 0 || t.value(c.Arg)) && (r&arg2 == 0 || t.value(c.Arg2))
+	return (c.Op.Tenant&ops.InArg == 0 || t.value(c.Arg)) && (c.Op.Tenant&ops.InArg2 == 0 || t.value(c.Arg2))
 }
 
 // response translates the result and the error. It returns false if the caller must not get the result.
-func (t *translator) response(r rule, c *ops.Call) bool {
-	t.err(&c.Err)
-	return r&result == 0 || t.value(c.Result) && !t.foreign
+func (t *translator) response(c *ops.Call) bool {
+	t.Err(&c.Err)
+	switch {
+	case c.Op.Tenant&ops.InResult == 0:
+		return true
+	case c.Op.TranslateResult != nil:
+		t.lend(func(lent *tenancy.Translator) { c.Op.TranslateResult(c, lent) })
+		return !t.Foreign
+	}
+	known := t.value(c.Result)
+	return known && !t.Foreign
 }
 
 func untranslated(op *ops.Op) error {

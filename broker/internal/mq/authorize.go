@@ -1,0 +1,225 @@
+package mq
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+// objectAccess is an access to a queue or an exchange. With implied, no ACL is needed, but one that denies applies.
+func objectAccess(op api.Operation, n Name, implied bool) destination.Access {
+	return destination.Access{Op: op, Name: destination.Name(n), Implied: implied}
+}
+
+// requireAccess returns the refusal of the first access that a caller lacks.
+func requireAccess(p ops.Permissions, needs ...destination.Access) error {
+	for _, need := range needs {
+		if !need.Granted(p.Rules(), p.Who.Principal, p.Who.Host) {
+			return p.Refuse(need.Op, api.ResourceTopic, need.Resource())
+		}
+	}
+	return nil
+}
+
+// requireLater returns requireAccess as a function that can outlive the call.
+func requireLater(p ops.Permissions, needs ...destination.Access) func() error {
+	return func() error { return requireAccess(p, needs...) }
+}
+
+// unlessManaged returns an Op.Authorize for an operation whose context may carry a Permission. authorize checks the
+// calls that carry none.
+func unlessManaged(authorize func(ops.Guard) error) func(ops.Guard) error {
+	return func(g ops.Guard) error {
+		if p, ok := PermissionOf(g.Context); ok {
+			return authorizeManaged(g, p)
+		}
+		return authorize(g)
+	}
+}
+
+func authorizeManaged(g ops.Guard, p Permission) error {
+	need := objectAccess(p.Operation, Name{g.Tenant().Qualify(DefaultVHost), p.Name}, false)
+	if p.Topic {
+		need.Scope = destination.TopicsLike
+	}
+	free := p == Permission{}
+	// The front end's own dead-letter queue needs no permission, but one that the client has chosen does.
+	if d, ok := g.Arg.(*DeclareQueue); ok && d.Arguments[DropTransientArgument] == nil {
+		read := destination.Access{Op: api.OpRead, Scope: need.Scope, Name: need.Name, Implied: free}
+		if err := checkDeadLetters(g, read, d.Arguments); err != nil {
+			return err
+		}
+	}
+	if free {
+		return nil
+	}
+	need.Implied = p.Operation == api.OpCreate && g.MayOnCluster(api.OpCreate)
+	if c, ok := g.Arg.(*Consume); ok {
+		return guardReceiver(g, c, need)
+	}
+	return requireAccess(g.Permissions, need)
+}
+
+// isGenerated reports whether only the broker can give a queue this name. Such names cannot be guessed.
+func isGenerated(name string) bool {
+	return strings.HasPrefix(name, GeneratedPrefix) || strings.HasPrefix(name, ReplyTo+".") || name == ReplyTo
+}
+
+// findQueue looks up a queue behind the running interceptor.
+func findQueue(c *ops.Call, n Name) (*Queue, error) {
+	return ops.Invoke(c.Context, c.Rest(), OpFindQueue, Finder.FindQueue, n)
+}
+
+func authorizeFind(g ops.Guard) error {
+	if g.Foreign(g.Arg.(*Name).VHost) {
+		return g.RefuseOutside()
+	}
+	if p, ok := PermissionOf(g.Context); ok {
+		return authorizeManaged(g, p)
+	}
+	return g.CheckTarget()
+}
+
+// ownsQueue reports whether a queue has a generated name and is exclusive to a connection. Such a queue that is gone
+// cannot come back, so the call may go on to find that out.
+func ownsQueue(g ops.Guard, n Name, owner Owner) (bool, error) {
+	if !isGenerated(n.Name) || owner == (Owner{}) {
+		return false, nil
+	}
+	q, err := findQueue(g.Call, n)
+	if RefusalOf(err) == NotFound {
+		return true, nil
+	}
+	return err == nil && q.Exclusive && q.Owner == owner, err
+}
+
+// checkQueue checks the permission in the entry. A connection needs no ACL for its own generated queues.
+func checkQueue(g ops.Guard, n Name, owner Owner) error {
+	own, err := ownsQueue(g, n, owner)
+	if err != nil {
+		return err
+	}
+	return requireAccess(g.Permissions, objectAccess(g.Op.Permission, n, own))
+}
+
+// checkDeclaration accepts the permission to create topics on the cluster, as CreateTopic does, unless an ACL denies
+// the name.
+func checkDeclaration(g ops.Guard, n Name, passive, implied bool) error {
+	if !passive {
+		return requireAccess(g.Permissions, objectAccess(api.OpCreate, n, implied || g.MayOnCluster(api.OpCreate)))
+	}
+	implied = implied || g.May(api.OpCreate, api.ResourceTopic, n.Topic())
+	return requireAccess(g.Permissions, objectAccess(api.OpDescribe, n, implied))
+}
+
+func authorizeDeclareQueue(g ops.Guard) error {
+	d := g.Arg.(*DeclareQueue)
+	n := d.Name
+	if d.Passive || strings.HasPrefix(n.Name, ReplyTo+".") { // declaring a reply address only checks it
+		return checkDeclaration(g, n, true, isGenerated(n.Name))
+	}
+	if n.Name == "" {
+		n.Name = GeneratedPrefix
+	}
+	own := d.Exclusive && isGenerated(n.Name)
+	if err := checkDeclaration(g, n, false, own); err != nil {
+		return err
+	}
+	if err := checkTakeover(g, d); err != nil {
+		return err
+	}
+	return checkDeadLetters(g, objectAccess(api.OpRead, n, own), d.Arguments)
+}
+
+// checkTakeover checks the first declaration of a queue that another protocol created. Arguments such as x-expires
+// would delete its messages.
+func checkTakeover(g ops.Guard, d *DeclareQueue) error {
+	topic, harmless := d.Name.Topic(), !d.AutoDelete
+	for key := range d.Arguments {
+		harmless = harmless && key == "x-queue-type"
+	}
+	if harmless || !d.Durable || g.May(api.OpDelete, api.ResourceTopic, topic) {
+		return nil
+	}
+	if _, err := findQueue(g.Call, d.Name); RefusalOf(err) != NotFound {
+		return err
+	}
+	_, err := g.Rest().DescribeTopic(g.Context, topic)
+	if err == nil {
+		return g.Refuse(api.OpDelete, api.ResourceTopic, topic)
+	}
+	if api.CodeOf(err) != api.CodeUnknownTopicOrPartition {
+		return err
+	}
+	return nil
+}
+
+func authorizeDeclareExchange(g ops.Guard) error {
+	d := g.Arg.(*DeclareExchange)
+	if err := checkDeclaration(g, d.Name, d.Passive, false); err != nil || d.Passive {
+		return err
+	}
+	return checkForwarding(g, objectAccess(api.OpRead, d.Name, false), d.Arguments["alternate-exchange"], nil)
+}
+
+func authorizeConnection(g ops.Guard) error {
+	if vhost := g.Arg.(*ConnectionRequest).VHost; tenancy.Of(vhost) != g.Tenant() {
+		return Refuse(NotFound, "vhost %s not found", vhost)
+	}
+	return nil
+}
+
+// authorizeClose lets users close their own connections, and keeps a tenant's administrators in their tenant.
+func authorizeClose(g ops.Guard) error {
+	owner := g.Arg.(*CloseConnection).Owner
+	connectionIs := func(matches func(ConnectionInfo) bool) bool {
+		list, _ := ops.Invoke(g.Context, g.Rest(), OpListConnections, Topology.ListConnections, Scope{})
+		return slices.ContainsFunc(list, func(c ConnectionInfo) bool { return c.Owner == owner && matches(c) })
+	}
+	visible := func(c ConnectionInfo) bool { return !g.Foreign(c.VHost) }
+	if g.Tenant() != tenancy.Default && !connectionIs(visible) {
+		return g.RefuseOutside()
+	}
+	own := func(c ConnectionInfo) bool { return c.User == g.Who.Principal.Name }
+	if !g.MayOnCluster(api.OpAlter) && connectionIs(own) {
+		return nil
+	}
+	return g.CheckTarget()
+}
+
+func hideConnections(g ops.Guard) {
+	list := g.Result.(*[]ConnectionInfo)
+	ops.HideForeign(g, list, func(c ConnectionInfo) string { return c.VHost })
+	if !g.MayOnCluster(api.OpDescribe) {
+		*list = slices.DeleteFunc(*list, func(c ConnectionInfo) bool { return c.User != g.Who.Principal.Name })
+	}
+}
+
+func hideQueues(g ops.Guard) {
+	ops.HideItems(g, g.Result.(*[]QueueStatus), api.ResourceTopic, func(q QueueStatus) string { return q.Name.Topic() })
+}
+
+// hideTopology shows a virtual host to those who see something in it, and a binding to those who see both its ends.
+func hideTopology(g ops.Guard) {
+	d := g.Result.(*Definitions)
+	ops.HideForeign(g, &d.VHosts, func(v VHost) string { return v.Name })
+	ops.HideForeign(g, &d.Policies, func(p Policy) string { return p.Name.VHost })
+	used := map[string]bool{g.Tenant().Qualify(DefaultVHost): true}
+	hidden := func(n Name) bool {
+		visible := g.May(api.OpDescribe, api.ResourceTopic, n.Topic())
+		used[n.VHost] = used[n.VHost] || visible
+		return !visible
+	}
+	d.Queues = slices.DeleteFunc(d.Queues, func(q Queue) bool { return hidden(q.Name) })
+	d.Exchanges = slices.DeleteFunc(d.Exchanges, func(e Exchange) bool { return hidden(e.Name) })
+	d.Bindings = slices.DeleteFunc(d.Bindings,
+		func(b Binding) bool { return hidden(Name{b.VHost, b.Source}) || hidden(Name{b.VHost, b.Destination}) })
+	if !g.MayOnCluster(api.OpDescribe) {
+		d.VHosts = slices.DeleteFunc(d.VHosts, func(v VHost) bool { return !used[v.Name] })
+		d.Policies = nil
+	}
+}

@@ -1,0 +1,151 @@
+package mq
+
+import (
+	"iter"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
+)
+
+// keyAccess is an access to the routing keys of a virtual host's TopicExchange.
+func keyAccess(op api.Operation, scope destination.Scope, vhost, key string) destination.Access {
+	return destination.Access{Op: op, Scope: scope, Name: destination.Name{VHost: vhost, Name: key}}
+}
+
+// sending is what a message with a routing key needs at an exchange.
+func sending(exchange Name, key string) destination.Access {
+	switch exchange.Name {
+	case "":
+		return objectAccess(api.OpWrite, Name{exchange.VHost, key}, isGenerated(key))
+	case TopicExchange:
+		return keyAccess(api.OpWrite, destination.OneTopic, exchange.VHost, key)
+	}
+	temporaryTopic := exchange.Name == DirectExchange && strings.HasPrefix(key, ClaimPrefix)
+	return objectAccess(api.OpWrite, exchange, temporaryTopic)
+}
+
+// forwarding is what it takes to have the broker pass messages on to an exchange. With a nil key they keep their own
+// keys, which can be any.
+func forwarding(exchange Name, key any) destination.Access {
+	switch {
+	case key != nil:
+		return sending(exchange, string(Text(key)))
+	case exchange.Name == "":
+		return destination.Access{Op: api.OpWrite, Scope: destination.EveryQueue, Name: destination.Name(exchange)}
+	case exchange.Name == TopicExchange:
+		return keyAccess(api.OpWrite, destination.TopicsLike, exchange.VHost, destination.AnyKey)
+	}
+	return objectAccess(api.OpWrite, exchange, false)
+}
+
+// receiving is what a binding needs at its source.
+func receiving(exchange Name, key string) destination.Access {
+	if exchange.Name == TopicExchange {
+		return keyAccess(api.OpRead, destination.TopicsLike, exchange.VHost, key)
+	}
+	return objectAccess(api.OpRead, exchange, false)
+}
+
+// indirectDenial returns Checks.Topics for messages with a key, or nil if no ACL denies their JMS topic. Whoever
+// connected other exchanges to TopicExchange has allowed the rest.
+func indirectDenial(p ops.Permissions, vhost string, key any) func() error {
+	need := forwarding(Name{vhost, TopicExchange}, key)
+	need.Implied = true
+	if !p.Rules().DeniesTopics(p.Who) || need.Granted(p.Rules(), p.Who.Principal, p.Who.Host) {
+		return nil
+	}
+	return requireLater(p, need)
+}
+
+func authorizePublish(g ops.Guard) error {
+	p := g.Arg.(*Publish)
+	m := p.Message
+	err := checkSending(g.Permissions, p.VHost, m)
+	if err != nil || m.Exchange == "" || !g.Rules().DeniesTopics(g.Who) {
+		return err
+	}
+	for key := range routingKeys(m) {
+		if denial := indirectDenial(g.Permissions, p.VHost, key); denial != nil {
+			g.Context = WithChecks(g.Context, Checks{Topics: denial})
+			break
+		}
+	}
+	return nil
+}
+
+func checkSending(p ops.Permissions, vhost string, m *Message) error {
+	for key := range routingKeys(m) {
+		if err := requireAccess(p, sending(Name{vhost, m.Exchange}, key)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// authorizeCommit checks the messages of a transaction again, because it may have been open for long.
+func authorizeCommit(g ops.Guard) error {
+	for _, r := range g.Arg.(*Commit).Transaction.Messages() {
+		if len(r.To) == 0 {
+			continue
+		}
+		if err := checkSending(g.Permissions, r.To[0].Queue.Name.VHost, r.Message); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func routingKeys(m *Message) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, header := range [...]string{"CC", "BCC"} {
+			keys, _ := m.Headers[header].([]any)
+			for _, key := range keys {
+				if !yield(string(Text(key))) {
+					return
+				}
+			}
+		}
+		yield(m.RoutingKey)
+	}
+}
+
+// checkDeadLetters checks the dead-letter exchange of a queue. read is what reading the queue needs.
+func checkDeadLetters(g ops.Guard, read destination.Access, arguments Table) error {
+	return checkForwarding(g, read, arguments["x-dead-letter-exchange"], arguments["x-dead-letter-routing-key"])
+}
+
+// checkForwarding checks a call after which the broker reads messages and passes them on to an exchange, unless that is
+// nil.
+func checkForwarding(g ops.Guard, read destination.Access, exchange, key any) error {
+	if exchange == nil {
+		return nil
+	}
+	to := Name{read.Name.VHost, string(Text(exchange))}
+	check := requireLater(g.Permissions, read, forwarding(to, key))
+	g.Context = WithChecks(g.Context, Checks{Topics: indirectDenial(g.Permissions, to.VHost, key), Lasting: check})
+	return check()
+}
+
+func authorizeBinding(g ops.Guard) (err error) {
+	b := g.Arg.(*AlterBinding)
+	source, to := Name{b.VHost, b.Source}, Name{b.VHost, b.Destination}
+	read, write := receiving(source, b.Key), objectAccess(api.OpWrite, to, false)
+	if !b.ToExchange {
+		write.Implied, err = ownsQueue(g, to, b.Owner)
+	}
+	switch {
+	case err != nil:
+		return err
+	case b.Delete && g.May(api.OpRead, api.ResourceTopic, source.Topic()): // also if a denial now forbids the binding
+		return requireAccess(g.Permissions, write)
+	case b.Delete:
+		return requireAccess(g.Permissions, read, write)
+	case b.ToExchange:
+		return checkForwarding(g, read, b.Destination, nil) // with CC, a message of any key can match the binding
+	}
+	check := requireLater(g.Permissions, read, write)
+	g.Context = WithChecks(g.Context, Checks{Lasting: check})
+	return check()
+}

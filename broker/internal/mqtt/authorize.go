@@ -1,0 +1,57 @@
+package mqtt
+
+import (
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+// authorizeConnect admits a caller that may use some topic, and gives its session the means to check each message.
+func authorizeConnect(g ops.Guard) error {
+	if !g.Rules().AllowsSomeFilter(g.Who) {
+		g.Refused(*g.Who, api.OpRead, api.ResourceMQTTTopic, g.Scoped("*"))
+		return api.Errorf(api.CodeTopicNotAuthorized, "%s may not use any MQTT topic", g.Who.Principal)
+	}
+	req := g.Arg.(*ConnectRequest)
+	req.User = g.Who.Principal.Name
+	req.Permissions = device{ops.Permissions{Authority: g.Authority, Who: new(*g.Who)}}
+	req.SuperUser = g.Rules().IsSuperUser(g.Who)
+	return nil
+}
+
+func authorizePublish(g ops.Guard) error {
+	return device{g.Permissions}.Publish(g.Arg.(*Traffic).Topic)
+}
+
+// device implements Permissions with the ACLs in force.
+type device struct{ acls ops.Permissions }
+
+func (d device) Publish(topic string) error { return d.check(api.OpWrite, topic) }
+
+func (d device) Receive(topic string) bool { return d.may(api.OpRead, topic) }
+
+func (d device) Subscribe(share, filter string) error {
+	if share != "" && !d.acls.May(api.OpRead, api.ResourceGroup, d.acls.Tenant().Qualify(share)) {
+		return d.refuse(api.OpRead, api.ResourceGroup, share)
+	}
+	return d.check(api.OpRead, filter)
+}
+
+func (d device) may(op api.Operation, name string) bool {
+	return d.acls.Rules().AllowsFilter(d.acls.Who, op, name)
+}
+
+func (d device) check(op api.Operation, name string) error {
+	if d.may(op, name) {
+		return nil
+	}
+	return d.refuse(op, api.ResourceMQTTTopic, name)
+}
+
+// refuse words its error with the tenant's own names, because it may not pass the tenant interceptor.
+func (d device) refuse(op api.Operation, t api.ResourceType, name string) error {
+	name = name[:min(len(name), MaxFilter)]
+	d.acls.Refused(*d.acls.Who, op, t, d.acls.Tenant().Qualify(name))
+	code, action := ops.Wording(op, t)
+	return api.Errorf(code, "user %s may not %s %q", tenancy.Local(d.acls.Who.Principal.Name), action, name)
+}

@@ -1,0 +1,119 @@
+package destination
+
+import (
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+)
+
+// Access is an operation on a destination. Every path by which a message enters or leaves a destination states the
+// accesses that it needs, and Granted decides on them.
+type Access struct {
+	Op    api.Operation
+	Scope Scope
+	Name  Name
+	// Implied says that no ACL is needed. One that denies still applies.
+	Implied bool
+}
+
+// Scope says what the name of an access stands for.
+type Scope uint8
+
+// The scopes.
+const (
+	OneObject  Scope = iota // a queue or an exchange
+	EveryQueue              // of the virtual host
+	OneTopic                // a routing key of TopicExchange, which is a JMS topic
+	TopicsLike              // all routing keys that a binding key of TopicExchange matches
+)
+
+// AnyKey is the binding key that matches all routing keys.
+const AnyKey = "#"
+
+// Topics are the ACLs on topics.
+type Topics interface {
+	// OnTopic reports whether an entry allows an operation, and whether one denies it.
+	OnTopic(who api.Principal, host string, op api.Operation, topic string) (allowed, denied bool)
+	// PermitsAll reports whether an operation is allowed on every topic with a prefix. With implied, it is enough that
+	// no entry denies.
+	PermitsAll(who api.Principal, host string, op api.Operation, prefix string, implied bool) bool
+}
+
+// keyTopic returns the name under which ACLs know a routing key of TopicExchange.
+func keyTopic(vhost, key string) string { return Name{vhost, TopicExchange + "." + key}.Topic() }
+
+// Resource names the destination in refusals.
+func (a Access) Resource() string {
+	switch a.Scope {
+	case EveryQueue:
+		return a.Name.Topic() + "*"
+	case OneTopic:
+		return keyTopic(a.Name.VHost, a.Name.Name)
+	case TopicsLike:
+		return keyTopic(a.Name.VHost, "") + a.Name.Name
+	}
+	return a.Name.Topic()
+}
+
+// Granted decides on an access. An ACL of TopicExchange covers all its keys.
+func (a Access) Granted(acls Topics, who api.Principal, host string) bool {
+	permits := func(topic string, implied bool) bool {
+		allowed, denied := acls.OnTopic(who, host, a.Op, topic)
+		return (allowed || implied) && !denied
+	}
+	switch a.Scope {
+	case OneObject:
+		return permits(a.Name.Topic(), a.Implied)
+	case EveryQueue:
+		return acls.PermitsAll(who, host, a.Op, a.Name.Topic(), a.Implied)
+	}
+	vhost, key := a.Name.VHost, a.Name.Name
+	allowed, denied := acls.OnTopic(who, host, a.Op, Name{vhost, TopicExchange}.Topic())
+	if denied {
+		return false
+	}
+	implied := a.Implied || allowed
+	prefix, wildcard := cutWildcard(key)
+	if a.Scope == OneTopic || wildcard == "" {
+		return permits(keyTopic(vhost, key), implied)
+	}
+	matchesParent := wildcard == AnyKey && prefix != "" // "a.#" also matches "a"
+	if matchesParent && !permits(keyTopic(vhost, prefix[:len(prefix)-1]), implied) {
+		return false
+	}
+	return acls.PermitsAll(who, host, a.Op, keyTopic(vhost, prefix), implied)
+}
+
+// cutWildcard returns the first wildcard of a binding key, and the text before it.
+func cutWildcard(key string) (prefix, wildcard string) {
+	at := 0
+	for word := range strings.SplitSeq(key, ".") {
+		if word == "*" || word == AnyKey {
+			return key[:at], word
+		}
+		at += len(word) + 1
+	}
+	return key, ""
+}
+
+// Behind returns the access to JMS topics that an operation on one of their queues amounts to, in any protocol. topic
+// is the name under which ACLs know the queue, without its tenant.
+func Behind(op api.Operation, topic string) (_ Access, ok bool) {
+	a := Access{Op: op, Scope: TopicsLike, Name: Name{DefaultVHost, AnyKey}}
+	if strings.HasPrefix(topic, SubscriptionPrefix) { // its name does not say which topic it holds
+		a.Implied = true
+		return a, op == api.OpRead || op == api.OpWrite
+	}
+	if op != api.OpRead || !strings.HasPrefix(topic, consumerPrefix) {
+		return a, false
+	}
+	queue, whole := nameInTopic(topic)
+	pattern, ok := VirtualTopic(queue)
+	if !whole { // the missing part could name any virtual topic
+		a.Name.Name = pattern[:strings.LastIndex(pattern, ".")+1] + AnyKey
+		a.Implied = !ok
+		return a, true
+	}
+	a.Name.Name = BindingKey(pattern)
+	return a, ok
+}

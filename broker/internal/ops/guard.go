@@ -1,0 +1,188 @@
+package ops
+
+import (
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+// Rules are the ACLs of one moment. Package acl implements them. Names are stored names.
+type Rules interface {
+	destination.Topics
+	// Allows reports whether a caller may do something with a resource.
+	Allows(who *api.Caller, op api.Operation, t api.ResourceType, name string) bool
+	// AllowsSome reports whether there can be a resource of a type with which a caller may do something.
+	AllowsSome(who *api.Caller, op api.Operation, t api.ResourceType) bool
+	// Operations returns all that a caller may do with a resource.
+	Operations(who *api.Caller, t api.ResourceType, name string) api.Operations
+	// AllowsFilter decides on a topic or topic filter of api.ResourceMQTTTopic, without a tenant's prefix.
+	AllowsFilter(who *api.Caller, op api.Operation, name string) bool
+	// AllowsSomeFilter reports whether any ACL of that resource type allows a caller something.
+	AllowsSomeFilter(who *api.Caller) bool
+	// DeniesTopics returns false if no ACL of a caller's tenant denies anything on a topic.
+	DeniesTopics(who *api.Caller) bool
+	// IsSuperUser reports whether a caller needs no ACLs in its tenant.
+	IsSuperUser(who *api.Caller) bool
+	// IsOperator reports whether a caller may alter the cluster itself, and not only a tenant.
+	IsOperator(who *api.Caller) bool
+	// Revision is equal only for equal rules. It identifies them without keeping them in memory.
+	Revision() uint64
+}
+
+// Authority has the ACLs in force, and records refusals. Its methods are quick.
+type Authority interface {
+	Rules() Rules
+	Refused(who api.Caller, op api.Operation, t api.ResourceType, name string)
+}
+
+// Permissions applies the ACLs in force to one caller. Unlike a Guard, it may outlive a call.
+type Permissions struct {
+	Authority
+	Who *api.Caller
+}
+
+// May reports whether the caller has a permission. It records no refusal.
+func (p Permissions) May(op api.Operation, t api.ResourceType, name string) bool {
+	return p.Rules().Allows(p.Who, op, t, name)
+}
+
+// MayOnCluster is May for the cluster. For a tenant's user, the cluster stands for the tenant.
+func (p Permissions) MayOnCluster(op api.Operation) bool { return p.May(op, cluster, api.ClusterName) }
+
+// Check returns a refusal unless the caller has a permission.
+func (p Permissions) Check(op api.Operation, t api.ResourceType, name string) error {
+	if p.May(op, t, name) {
+		return nil
+	}
+	return p.Refuse(op, t, name)
+}
+
+// Topic is Check for a topic.
+func (p Permissions) Topic(op api.Operation, name string) error { return p.Check(op, topic, name) }
+
+// Group is Check for a group.
+func (p Permissions) Group(op api.Operation, name string) error { return p.Check(op, group, name) }
+
+// Cluster is Check for the cluster.
+func (p Permissions) Cluster(op api.Operation) error { return p.Check(op, cluster, api.ClusterName) }
+
+// Subscription protects a subscription that has a name like the consumer group of that name.
+func (p Permissions) Subscription(op api.Operation, name string) error {
+	if name == "" {
+		return nil
+	}
+	return p.Group(op, name)
+}
+
+func (p Permissions) topics(op api.Operation, names []string) (err error) {
+	for i := 0; i < len(names) && err == nil; i++ {
+		err = p.Topic(op, names[i])
+	}
+	return err
+}
+
+// Refuse records a refusal, and returns its error.
+func (p Permissions) Refuse(op api.Operation, t api.ResourceType, name string) *api.Error {
+	p.Refused(*p.Who, op, t, name)
+	code, action := Wording(op, t)
+	if t == cluster {
+		return api.Errorf(code, "%s may not %s", p.Who.Principal, action)
+	}
+	if behind, ok := destination.Behind(op, tenancy.Local(name)); ok && t == topic {
+		return api.Errorf(code, "%s may not %s %q, to which the ACLs of %q also apply", p.Who.Principal, action, name,
+			behind.Resource())
+	}
+	return api.Errorf(code, "%s may not %s %q", p.Who.Principal, action, name)
+}
+
+// Wording returns the code of a refusal, and what was refused, such as "write to topic".
+func Wording(op api.Operation, t api.ResourceType) (code api.Code, action string) {
+	return refusals[t].code, verbs[op] + " " + refusals[t].noun
+}
+
+var verbs = map[api.Operation]string{
+	read: "read", write: "write to", create: "create", remove: "delete", alter: "alter", describe: "describe",
+	describeConfigs: "see the settings of", alterConfigs: "alter the settings of", api.OpClusterAction: "act for",
+}
+
+// refusals say which code a type of resource has, and what it is called.
+var refusals = map[api.ResourceType]struct {
+	code api.Code
+	noun string
+}{
+	topic:                 {api.CodeTopicNotAuthorized, "topic"},
+	group:                 {api.CodeGroupNotAuthorized, "group"},
+	cluster:               {api.CodeClusterNotAuthorized, "the cluster"},
+	txnID:                 {api.CodeTransactionalIDNotAuthorized, "transactional ID"},
+	api.ResourceSubject:   {api.CodeClusterNotAuthorized, "subject"},
+	api.ResourceMQTTTopic: {api.CodeTopicNotAuthorized, "MQTT topic"},
+}
+
+// IsRefusal reports whether an error means that the caller lacks a permission.
+func IsRefusal(err error) bool {
+	switch api.CodeOf(err) {
+	case api.CodeTopicNotAuthorized, api.CodeGroupNotAuthorized, api.CodeClusterNotAuthorized,
+		api.CodeTransactionalIDNotAuthorized:
+		return true
+	}
+	return false
+}
+
+// Tenant returns the caller's tenant.
+func (p Permissions) Tenant() tenancy.Key { return tenancy.OfCaller(p.Who) }
+
+// Foreign reports whether a stored name is in a tenant that the caller may not know of.
+func (p Permissions) Foreign(name string) bool {
+	return name != "" && tenancy.Of(name) != p.Tenant() && !p.Rules().IsOperator(p.Who)
+}
+
+// Guard checks one call. A resource that the caller may not see and one that does not exist are answered alike.
+type Guard struct {
+	Permissions
+	*Call
+}
+
+// CheckTarget checks the permission in the entry, on the resource that the call names.
+func (g Guard) CheckTarget() error {
+	if g.Op.Resource == cluster {
+		return g.Cluster(g.Op.Permission)
+	}
+	name, ok := g.Target()
+	if !ok {
+		return g.NoRule()
+	}
+	return g.Check(g.Op.Permission, g.Op.Resource, name)
+}
+
+// CheckConfined is CheckTarget for a permission on the cluster. It also keeps the stored name in the caller's tenant.
+func (g Guard) CheckConfined(name string) error {
+	if g.Foreign(name) {
+		return g.RefuseOutside()
+	}
+	return g.CheckTarget()
+}
+
+// RefuseOutside refuses a call that reaches outside the caller's tenant.
+func (g Guard) RefuseOutside() error { return g.Refuse(g.Op.Permission, cluster, api.ClusterName) }
+
+// NoRule is the error of an entry that does not say how to authorize a call.
+func (g Guard) NoRule() error {
+	return api.Errorf(api.CodeInternal, "operation %s has no authorization rule", g.Op.Name)
+}
+
+// Scoped returns the stored form of a name in a call whose rule for tenants is InContext.
+func (g Guard) Scoped(name string) string { return tenancy.FromContext(g.Context).Qualify(name) }
+
+// HideItems removes the items whose resource the caller may not describe.
+func HideItems[T any](g Guard, list *[]T, t api.ResourceType, name func(T) string) {
+	*list = slices.DeleteFunc(*list, func(item T) bool { return !g.May(describe, t, name(item)) })
+}
+
+// HideForeign removes other tenants' items from a list that a permission on the cluster shows in full.
+func HideForeign[T any](g Guard, list *[]T, name func(T) string) {
+	*list = slices.DeleteFunc(*list, func(item T) bool { return g.Foreign(name(item)) })
+}
+
+func itself(name string) string { return name }

@@ -1,0 +1,150 @@
+package ops
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+// FiltersSetting is the topic setting that diverts the MQTT messages of all users to the topic. It is declared here
+// because CreateTopic and AlterTopic must protect it in every program that uses package acl.
+const FiltersSetting = "mqtt.filters"
+
+func checkNewTopicSettings(g Guard) error {
+	req := g.Arg.(*api.CreateTopicRequest)
+	return g.sets(req.Settings, func() error { return g.Topic(read, req.Name) })
+}
+
+func checkTopicSettings(g Guard) error {
+	req := g.Arg.(*api.AlterTopicRequest)
+	if err := g.removesFilters(req); err != nil {
+		return err
+	}
+	return g.sets(req.Set, func() error { return g.Topic(read, req.Name) })
+}
+
+func checkGroupSettings(g Guard) error {
+	req := g.Arg.(*api.AlterGroupRequest)
+	if err := g.sets(req.Set, func() error { return g.readsAsGroup(req) }); err != nil {
+		return err
+	}
+	if err := g.extendsRetention(req); err != nil {
+		return err
+	}
+	return g.subscribes(req)
+}
+
+// sets checks the settings that make the broker act for the caller. Naming a dead-letter topic needs the permissions
+// to write to it and to read where the messages come from. Naming a push endpoint needs the permission to alter the
+// cluster, because brokers can reach addresses that their clients cannot.
+func (g Guard) sets(settings map[string]string, readsSource func() error) (err error) {
+	for _, key := range []string{"queue.dead.letter.topic", "errors.deadletterqueue.topic.name"} {
+		if name := settings[key]; err == nil && name != "" {
+			if err = g.Topic(write, name); err == nil {
+				err = readsSource()
+			}
+		}
+	}
+	if err == nil && settings[FiltersSetting] != "" {
+		err = g.Cluster(alterConfigs)
+	}
+	if err == nil && catalog.Endpoint(settings) != "" {
+		if g.Tenant() != tenancy.Default {
+			return g.Refuse(alter, cluster, api.ClusterName)
+		}
+		err = g.Cluster(alter)
+	}
+	return err
+}
+
+// removesFilters asks for the permission that setting filters needs, because their removal drops the backlogs of other
+// users. A request that replaces all settings may name filters that the topic does not have. It then loses that part,
+// so that it cannot remove filters that are set meanwhile.
+func (g Guard) removesFilters(req *api.AlterTopicRequest) error {
+	value, set := req.Set[FiltersSetting]
+	removes := value == "" && (set || slices.Contains(req.Unset, FiltersSetting))
+	if !removes || g.MayOnCluster(alterConfigs) {
+		return nil
+	}
+	settings, err := g.Rest().TopicSettings(g.Context, req.Name)
+	if err != nil {
+		return err
+	}
+	for _, s := range settings {
+		if s.Key == FiltersSetting && s.Value != "" {
+			return g.Refuse(alterConfigs, cluster, api.ClusterName)
+		}
+	}
+	req.Set = maps.Clone(req.Set)
+	delete(req.Set, FiltersSetting)
+	req.Unset = slices.DeleteFunc(slices.Clone(req.Unset), func(key string) bool { return key == FiltersSetting })
+	return nil
+}
+
+// pinSubscription describes the group of a request, which may be no subscription. This broker's metadata may lag, and
+// the group may change. So from now on the request holds only while the group has the topic that is described.
+func (g Guard) pinSubscription(req *api.AlterGroupRequest) (api.SubscriptionDescription, error) {
+	s, err := g.Rest().DescribeSubscription(g.Context, req.Group)
+	if err != nil && api.CodeOf(err) != api.CodeUnknownGroup {
+		return s, err
+	}
+	req.IfTopic = new(s.Settings[api.SubscriptionTopic])
+	return s, nil
+}
+
+// subscribes checks that the caller may read a topic that the request gives to a group. The group may have a push
+// endpoint or a dead-letter topic already, and brokers then send the messages of the new topic there.
+func (g Guard) subscribes(req *api.AlterGroupRequest) error {
+	named := req.Set[api.SubscriptionTopic]
+	name, _, _ := strings.Cut(named, "/")
+	if named == "" || g.May(read, topic, name) {
+		return nil
+	}
+	s, err := g.pinSubscription(req)
+	if err != nil {
+		return err
+	}
+	if s.Settings[api.SubscriptionTopic] == named {
+		return nil
+	}
+	return g.Refuse(read, topic, name)
+}
+
+// extendsRetention asks for the permission to change a topic's retention, unless the group has that extension already.
+func (g Guard) extendsRetention(req *api.AlterGroupRequest) error {
+	name, age := catalog.ParseExtension(req.Set[catalog.RetentionExtension])
+	if age == 0 || g.May(alterConfigs, topic, name) {
+		return nil
+	}
+	s, err := g.pinSubscription(req)
+	if err != nil {
+		return err
+	}
+	if of, had := catalog.ParseExtension(s.Settings[catalog.RetentionExtension]); of == name && had >= age {
+		return nil
+	}
+	return g.Refuse(alterConfigs, topic, name)
+}
+
+// readsAsGroup checks that the caller may read with a group. Of a subscription, the caller must also be allowed to read
+// the topic: the one that it has, and the one that the request names.
+func (g Guard) readsAsGroup(req *api.AlterGroupRequest) error {
+	if err := g.Group(read, req.Group); err != nil {
+		return err
+	}
+	s, err := g.pinSubscription(req)
+	if err != nil {
+		return err
+	}
+	named, _, _ := strings.Cut(req.Set[api.SubscriptionTopic], "/")
+	for _, name := range []string{s.Topic, named} {
+		if name != "" && !g.May(read, topic, name) {
+			return g.Refuse(read, topic, name)
+		}
+	}
+	return nil
+}

@@ -1,7 +1,0 @@
-package ops
-
-// What the source of a mirror does for its target.
-var (
-	InspectMirrorSource = &Op{Name: "InspectMirrorSource", Resource: cluster, Permission: describe}
-	SwitchMirrorSource  = &Op{Name: "SwitchMirrorSource", Resource: cluster, Permission: alter, Audited: true}
-)

@@ -1,0 +1,118 @@
+package schemas
+
+import (
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+)
+
+// subjectPermission is the permission in the entry, except that a list with the schemas' text needs the one to read.
+func subjectPermission(g ops.Guard) api.Operation {
+	if list, ok := g.Arg.(*ListRequest); ok && list.WithText {
+		return api.OpRead
+	}
+	return g.Op.Permission
+}
+
+// namesNoSubject reports whether the subject of a request is empty.
+func namesNoSubject(g ops.Guard) bool {
+	subject, ok := g.Target()
+	return ok && subject == ""
+}
+
+func checkSubject(g ops.Guard) error {
+	subject, ok := g.Target()
+	if !ok {
+		return g.NoRule()
+	}
+	return g.Check(subjectPermission(g), api.ResourceSubject, g.Scoped(subject))
+}
+
+func checkSubjectIfNamed(g ops.Guard) error {
+	if namesNoSubject(g) {
+		return nil
+	}
+	return checkSubject(g)
+}
+
+// checkSubjectOrGlobal asks for the permission on the cluster if a request concerns the global configuration.
+func checkSubjectOrGlobal(g ops.Guard) error {
+	if namesNoSubject(g) {
+		return g.Check(g.Op.Permission, api.ResourceCluster, g.Scoped(api.ClusterName))
+	}
+	return checkSubject(g)
+}
+
+func authorizeExport(g ops.Guard) error {
+	if namesNoSubject(g) {
+		return g.Cluster(api.OpDescribe)
+	}
+	return checkSubject(g)
+}
+
+func checkRegistration(g ops.Guard) error {
+	req := g.Arg.(*RegisterRequest)
+	if req.ReusesText() { // the response has that text
+		if err := g.Check(api.OpRead, api.ResourceSubject, g.Scoped(req.Subject)); err != nil {
+			return err
+		}
+	}
+	return checkReferences(g, req.References)
+}
+
+func checkReferences(g ops.Guard, references []Reference) error {
+	for _, r := range references {
+		if err := g.Check(api.OpRead, api.ResourceSubject, g.Scoped(r.Subject)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkImportMode asks for a permission on the cluster, because an import chooses IDs, which all subjects share.
+func checkImportMode(g ops.Guard) error {
+	if g.Arg.(*AlterConfigRequest).Set.Mode != Import {
+		return nil
+	}
+	return g.Check(api.OpAlterConfigs, api.ResourceCluster, g.Scoped(api.ClusterName))
+}
+
+func isHidden(g ops.Guard, subject string) bool {
+	return !g.May(subjectPermission(g), api.ResourceSubject, g.Scoped(subject))
+}
+
+func hideSubjects(g ops.Guard) {
+	list := g.Result.(*[]string)
+	*list = slices.DeleteFunc(*list, func(subject string) bool { return isHidden(g, subject) })
+}
+
+func visibleVersions(g ops.Guard, list []Version) []Version {
+	return slices.DeleteFunc(list, func(v Version) bool { return isHidden(g, v.Subject) })
+}
+
+func hideVersions(g ops.Guard) {
+	list := g.Result.(*[]Version)
+	*list = visibleVersions(g, *list)
+}
+
+func hideExported(g ops.Guard) {
+	r := g.Result.(*Export)
+	all := len(r.Subjects)
+	r.Subjects = slices.DeleteFunc(r.Subjects, func(s ExportedSubject) bool { return s.Name != "" && isHidden(g, s.Name) })
+	r.Hidden = all - len(r.Subjects)
+}
+
+// hideUses refuses a schema unless the caller may read one of the subjects that use it.
+func hideUses(g ops.Guard) {
+	if g.Err != nil {
+		return
+	}
+	r := g.Result.(*Found)
+	first := r.Uses[0].Subject
+	r.Uses = visibleVersions(g, r.Uses)
+	if len(r.Uses) == 0 {
+		g.Refused(*g.Who, api.OpRead, api.ResourceSubject, g.Scoped(first))
+		g.Fail(api.Errorf(api.CodeClusterNotAuthorized, "%s may not read any subject of schema %d", g.Who.Principal, r.ID))
+	}
+}
