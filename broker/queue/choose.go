@@ -185,7 +185,8 @@ func (d *desk) again(log Records, p *pass, free []message) error {
 		if err != nil {
 			return err
 		}
-		if p.deal.ev.Gone = append(p.deal.ev.Gone, gone...); len(found) > 0 {
+		p.deal.ev.Gone = append(p.deal.ev.Gone, gone...)
+		if len(found) > 0 {
 			p.deal.measure(&found[0])
 			if p.deal.give(&found[0], m.facts) && m.offset < p.deal.ev.Next { // in a FIFO or fair queue it may be new
 				p.deal.open = append(p.deal.open, len(p.deal.ev.Give)-1)

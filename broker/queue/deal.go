@@ -208,7 +208,8 @@ func (p *pass) offer(r *record.Record) bool {
 		return p.addToTenant(r, due, f)
 	case due > p.clock || p.busy[f.key]:
 	case p.room <= 0 || p.deal.overtakes(r.Offset, f) || !p.deal.owned(f.key) && !p.deal.anyRoom():
-		if p.blocked = true; p.expires == 0 || f.expires > 0 && f.expires < p.expires {
+		p.blocked = true
+		if p.expires == 0 || f.expires > 0 && f.expires < p.expires {
 			p.expires = f.expires
 		}
 		return false

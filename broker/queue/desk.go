@@ -251,7 +251,8 @@ func (d *desk) serve(customers []*customer) {
 				d.answer(c, served{shares[i], err})
 			}
 		}
-		if customers = rest; len(rest) == 0 {
+		customers = rest
+		if len(rest) == 0 {
 			return
 		}
 	}

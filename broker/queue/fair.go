@@ -46,7 +46,8 @@ type tenant struct {
 
 func (t *tenant) pop() (offset record.Offset) {
 	from := &t.others
-	if t.retried = len(t.failing) > 0 && (!t.retried || len(t.others) == 0); t.retried {
+	t.retried = len(t.failing) > 0 && (!t.retried || len(t.others) == 0)
+	if t.retried {
 		from = &t.failing
 	}
 	offset, *from = (*from)[0], (*from)[1:]
@@ -107,7 +108,8 @@ func (ts *tenants) add(m *message) int {
 	} else {
 		t.others = append(t.others, m.offset)
 	}
-	if ts.count++; m.key == 0 {
+	ts.count++
+	if m.key == 0 {
 		ts.keyless++
 	}
 	return len(t.others)
@@ -145,7 +147,8 @@ func (r *rotation) rank(ts *tenants) *ranking[*tenant] {
 	list := slices.SortedFunc(maps.Values(ts.waiting), func(a, b *tenant) int { return cmp.Compare(a.first, b.first) })
 	seats := make(map[key]seat, len(list))
 	for _, t := range list {
-		if t.seat, t.inFlight = r.seats[t.key], ts.inFlight[t.key]; t.ticket == 0 {
+		t.seat, t.inFlight = r.seats[t.key], ts.inFlight[t.key]
+		if t.ticket == 0 {
 			r.last++
 			t.ticket = r.last
 		}
@@ -170,7 +173,8 @@ func (d *desk) byTenant(log Records, p *pass) error {
 		}
 		d.rotation.last++
 		t.ticket, t.inFlight = d.rotation.last, t.inFlight+1
-		if d.rotation.seats[t.key] = t.seat; len(t.others)+len(t.failing) > 0 {
+		d.rotation.seats[t.key] = t.seat
+		if len(t.others)+len(t.failing) > 0 {
 			heap.Push(best, t)
 		}
 	}

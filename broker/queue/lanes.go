@@ -141,7 +141,8 @@ func (d *desk) byPriority(log Records, p *pass, free []message, lanes map[uint8]
 			l.left--
 			return true
 		})
-		if now[uint8(priority)] = l; err == nil {
+		now[uint8(priority)] = l
+		if err == nil {
 			err = d.again(log, p, failing)
 		}
 		skipping := p.deal.picker != nil && len(ev.Later) > 0

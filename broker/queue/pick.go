@@ -83,11 +83,13 @@ type picking struct {
 }
 
 func (p *picking) beginPicking(picker Picker, ordered bool) {
-	if p.picker = picker; picker == nil {
+	p.picker = picker
+	if picker == nil {
 		return
 	}
 	picker.Reset()
-	if p.labels = map[record.Offset]any{}; ordered {
+	p.labels = map[record.Offset]any{}
+	if ordered {
 		p.behind = map[key]bool{}
 	}
 }
@@ -102,7 +104,8 @@ func (p *picking) picks(r *record.Record, k key) bool {
 	}
 	accepted, label := p.picker.Pick(r)
 	if !accepted {
-		if p.labels[r.Offset] = label; p.behind != nil && k != 0 {
+		p.labels[r.Offset] = label
+		if p.behind != nil && k != 0 {
 			p.behind[k] = true
 		}
 	}
@@ -126,7 +129,8 @@ func (g *group) candidates(p *pass, most int) []message {
 	var found []*message
 	last := p.deal.last
 	cut := func() {
-		if slices.SortFunc(found, inDelivery); len(found) > most {
+		slices.SortFunc(found, inDelivery)
+		if len(found) > most {
 			found, last = found[:most], found[most-1]
 		}
 	}
@@ -137,13 +141,15 @@ func (g *group) candidates(p *pass, most int) []message {
 				p.deal.stops.add(m)
 				return true
 			}
-			if found = append(found, m); len(found) > 2*most {
+			found = append(found, m)
+			if len(found) > 2*most {
 				cut()
 			}
 		}
 		return true
 	})
-	if cut(); last != nil {
+	cut()
+	if last != nil {
 		p.deal.last = new(*last)
 	}
 	free := make([]message, len(found))

@@ -206,7 +206,8 @@ func (t *term) proposeSettle(ctx context.Context, name string, list []Settlement
 func fillIn(proposed []Outcome, n int, refusal Outcome, refused func(i int) bool) []Outcome {
 	outcomes := make([]Outcome, n)
 	for i := range outcomes {
-		if outcomes[i] = refusal; !refused(i) {
+		outcomes[i] = refusal
+		if !refused(i) {
 			outcomes[i], proposed = proposed[0], proposed[1:]
 		}
 	}

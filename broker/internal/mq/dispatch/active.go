@@ -11,7 +11,8 @@ func (h *home) chooseActive() {
 	for h.queue.Settings.SingleActive && !h.recovering() && h.activeIsDone() {
 		list := h.consuming()
 		preempted := h.outranked && h.active.phase == consuming
-		if h.active, h.outranked = nil, false; len(list) == 0 {
+		h.active, h.outranked = nil, false
+		if len(list) == 0 {
 			return
 		}
 		h.active = slices.MaxFunc(list, func(a, b *member) int { // the first of equals
@@ -21,7 +22,8 @@ func (h *home) chooseActive() {
 			return cmp.Or(cmp.Compare(a.incumbency(), b.incumbency()), cmp.Compare(a.info.Priority, b.info.Priority))
 		})
 		for _, m := range list {
-			if h.checkOutranked(m); m.info.Active != (m == h.active) {
+			h.checkOutranked(m)
+			if m.info.Active != (m == h.active) {
 				m.info.Active = m == h.active
 				m.announce()
 			}

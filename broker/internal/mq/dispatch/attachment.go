@@ -118,7 +118,8 @@ func (a *attachment) register(r *registration, claim func(mq.Token) bool) {
 			m.held[t] = struct{}{}
 		}
 	}
-	if h.beginDrain(m, r.drain); len(m.groups) > 0 {
+	h.beginDrain(m, r.drain)
+	if len(m.groups) > 0 {
 		h.addHolder(m, false)
 	}
 	if len(m.held) < len(r.tokens) {

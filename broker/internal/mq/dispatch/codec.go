@@ -45,7 +45,8 @@ func readSize(r *wire.Reader) int { return int(readUpTo(r, math.MaxInt32)) }
 func putFrame(b []byte, f frame) []byte {
 	b = wire.PutBool(append(b, byte(f.kind)), f.active)
 	b = wire.PutBytes(putUints(b, f.attachment, f.term, f.consumer, f.number, uint64(f.window)), f.queue[:])
-	if b = wire.PutBool(b, f.refusal != nil); f.refusal != nil {
+	b = wire.PutBool(b, f.refusal != nil)
+	if f.refusal != nil {
 		b = wire.PutString(append(b, byte(f.refusal.Refusal)), f.refusal.Text)
 	}
 	b = wire.PutList(b, f.registrations, putRegistration)
@@ -102,7 +103,8 @@ func readRegistration(r *wire.Reader) registration {
 			r.Fail("empty extension")
 		}
 	}
-	if c.phase &^= extended; c.phase > ended {
+	c.phase &^= extended
+	if c.phase > ended {
 		r.Fail("phase")
 	}
 	return c

@@ -55,7 +55,8 @@ func (c *consumer) registration() registration {
 func (c *consumer) receive(f *frame) {
 	switch f.kind {
 	case kindRegistered:
-		if c.rank, c.info.Active = f.number, f.active; c.phase == joining {
+		c.rank, c.info.Active = f.number, f.active
+		if c.phase == joining {
 			c.phase = consuming
 			c.answer(nil)
 		}
@@ -81,7 +82,8 @@ func (c *consumer) answer(refusal *mq.Error) {
 
 func (c *consumer) deliver(f *frame) {
 	deliveries := f.deliveries
-	if c.sent += uint64(len(deliveries)); c.muted {
+	c.sent += uint64(len(deliveries))
+	if c.muted {
 		c.sendSettlement(mq.Return, tokensOf(deliveries))
 		return
 	}
@@ -111,7 +113,8 @@ func (c *consumer) end(why *mq.Error) {
 	if c.phase == consuming && why != nil {
 		c.notifyCancelled(why.Text)
 	}
-	if c.answer(why); c.phase != ended {
+	c.answer(why)
+	if c.phase != ended {
 		c.phase = ended
 		close(c.done)
 	}

@@ -130,7 +130,8 @@ func (d *Dispatcher) disown(c *consumer) {
 	c.discharge(c.unwritten)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if delete(d.owned[c.info.Owner], c.id); len(d.owned[c.info.Owner]) == 0 {
+	delete(d.owned[c.info.Owner], c.id)
+	if len(d.owned[c.info.Owner]) == 0 {
 		delete(d.owned, c.info.Owner)
 	}
 }

@@ -45,7 +45,8 @@ func (c *consumer) setLimit(limit uint64) {
 // bounce restores the credit of deliveries that did not reach the receiver.
 func (c *consumer) bounce(n int) {
 	c.bounced += uint64(n)
-	if c.setLimit(c.limit + uint64(n)); c.drain != 0 {
+	c.setLimit(c.limit + uint64(n))
+	if c.drain != 0 {
 		c.sendDrain()
 	}
 }
@@ -54,7 +55,8 @@ func (c *consumer) bounce(n int) {
 func (c *consumer) Drain(done func()) {
 	c.p.mu.Lock()
 	defer c.p.mu.Unlock()
-	if c.drained = append(c.drained, done); c.phase == ended {
+	c.drained = append(c.drained, done)
+	if c.phase == ended {
 		c.p.d.spawn(func() { c.p.notifying(c.endDrain) })
 		return
 	}
@@ -89,7 +91,8 @@ type drainer struct {
 }
 
 func (h *home) beginDrain(m *member, number uint64) {
-	if m.drain = number; number != 0 {
+	m.drain = number
+	if number != 0 {
 		h.drains = append(h.drains, drainer{m, number})
 	}
 }

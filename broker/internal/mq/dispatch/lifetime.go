@@ -124,7 +124,8 @@ func (h *home) persist(change func(context.Context) error) bool {
 	for {
 		ctx, cancel := context.WithTimeout(h.d.ctx, h.d.route.CallTimeout)
 		err := h.d.contain(func() error { return change(ctx) })
-		if cancel(); err == nil || !h.pauseAfter(err) {
+		cancel()
+		if err == nil || !h.pauseAfter(err) {
 			return err == nil
 		}
 	}

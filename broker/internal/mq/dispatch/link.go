@@ -108,7 +108,8 @@ func (l *link) next(limit int) (frames []frame, size int, ok bool) {
 	}
 	frames, l.frames = l.frames[:n:n], l.frames[n:]
 	ok, l.pinged = n > 0 || l.pinged, false
-	if l.bytes -= size; l.bytes < linkBytes/2 && l.drained != nil {
+	l.bytes -= size
+	if l.bytes < linkBytes/2 && l.drained != nil {
 		drained := l.drained
 		l.drained = nil
 		l.d.spawn(func() {
@@ -172,7 +173,8 @@ func (l *link) exchange(frames []frame, size int) error {
 	if err != nil {
 		return err
 	}
-	if l.to = reply.from.process; reply.from != *known {
+	l.to = reply.from.process
+	if reply.from != *known {
 		l.receiving.Lock()
 		defer l.receiving.Unlock()
 		if l.remote.Load() == known { // otherwise the reply may be from the previous process
@@ -264,7 +266,8 @@ func (l *link) receive(b *batch) (reply batch) {
 		l.ping() // the response shows which process is running
 		return reply
 	}
-	if l.observe(b.from); b.number > l.received {
+	l.observe(b.from)
+	if b.number > l.received {
 		l.received = b.number
 		l.dispatch(b.frames)
 	}

@@ -111,7 +111,8 @@ func (p *proxy) attach(l *link) {
 }
 
 func (p *proxy) findHome() {
-	if p.located = p.d.locate(p.queue); p.located == api.NoBroker {
+	p.located = p.d.locate(p.queue)
+	if p.located == api.NoBroker {
 		p.loseHome()
 	} else {
 		p.attach(p.d.linkTo(p.located))
@@ -132,7 +133,8 @@ func (p *proxy) retry() {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.retrying = false; p.link == nil && !p.closed {
+	p.retrying = false
+	if p.link == nil && !p.closed {
 		p.findHome()
 	}
 }

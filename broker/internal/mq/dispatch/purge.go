@@ -33,7 +33,8 @@ func (d *Dispatcher) onPurge(ctx context.Context, req purgeRequest) (int64, erro
 	h, valid := d.homeOf(req.queue), false
 	if h != nil {
 		h.do(func() {
-			if valid = h.store != nil && req.ticket == h.purgeTicket; valid {
+			valid = h.store != nil && req.ticket == h.purgeTicket
+			if valid {
 				h.purgeTicket = d.serial.Add(1)
 			}
 		})

@@ -32,7 +32,8 @@ type receipt struct {
 func requeues(v mq.Verb) bool { return v == mq.Requeue || v == mq.Return || v == mq.Nack }
 
 func (s *settler) count(verb mq.Verb, tokens int) {
-	if s.unstored += tokens; requeues(verb) {
+	s.unstored += tokens
+	if requeues(verb) {
 		s.requeuing += tokens
 	}
 }

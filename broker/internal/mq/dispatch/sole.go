@@ -23,7 +23,8 @@ func (h *home) chooseSole() {
 		return
 	}
 	if m := h.sole; m != nil && m.phase == ended && len(m.held) > 0 {
-		if h.soleEnded = cmp.Or(h.soleEnded, time.Now()); time.Since(h.soleEnded) < handoverWait {
+		h.soleEnded = cmp.Or(h.soleEnded, time.Now())
+		if time.Since(h.soleEnded) < handoverWait {
 			return
 		}
 	}

@@ -55,7 +55,8 @@ func (d *Dispatcher) flush(ctx context.Context, q *mq.Queue) error {
 func (d *Dispatcher) askHomes(ctx context.Context, statuses []*mq.QueueStatus, use bool) {
 	byHome := map[api.BrokerID][]*mq.QueueStatus{}
 	for _, s := range statuses {
-		if s.Leader = d.locate(&s.Queue); s.Leader != api.NoBroker {
+		s.Leader = d.locate(&s.Queue)
+		if s.Leader != api.NoBroker {
 			byHome[s.Leader] = append(byHome[s.Leader], s)
 		}
 	}
@@ -119,7 +120,8 @@ func (h *home) status(ctx context.Context, use bool) (r statusReply) {
 		return statusReply{}
 	}
 	r.found = h.do(func() {
-		if r.purgeTicket, r.consumerCount = h.purgeTicket, h.consumers; use {
+		r.purgeTicket, r.consumerCount = h.purgeTicket, h.consumers
+		if use {
 			return
 		}
 		for _, m := range h.consuming() {
@@ -153,7 +155,8 @@ func (h *home) catchUp(ctx context.Context) bool {
 // await calls event with mu held, and waits for the channel that it returns, unless that is nil.
 func (h *home) await(ctx context.Context, event func() <-chan struct{}) bool {
 	var done <-chan struct{}
-	if h.do(func() { done = event() }); done != nil {
+	h.do(func() { done = event() })
+	if done != nil {
 		select {
 		case <-done:
 		case <-h.ctx.Done():

@@ -53,7 +53,8 @@ func (c *consumer) discharge(bytes int) {
 func (c *consumer) Written(bytes int) {
 	c.p.mu.Lock()
 	defer c.p.mu.Unlock()
-	if c.discharge(bytes); c.window > 0 && c.unreported >= c.window/4 {
+	c.discharge(bytes)
+	if c.window > 0 && c.unreported >= c.window/4 {
 		c.grant(c.p.d.window(2 * c.window))
 	} else if c.window == 0 && c.p.d.hasRoom() {
 		c.resume()

@@ -108,7 +108,8 @@ func (c *coordinator) propose(ctx context.Context, changes ...state.Change) erro
 func (c *coordinator) waitFor(ctx context.Context, done func(*state.State) bool) (ok bool) {
 	for ctx.Err() == nil {
 		applied := c.applied.Wait()
-		if c.read(func(s *state.State) { ok = done(s) }); ok {
+		c.read(func(s *state.State) { ok = done(s) })
+		if ok {
 			return true
 		}
 		select {
@@ -156,7 +157,8 @@ func (c *coordinator) onPoll(ctx context.Context, req pollRequest) ([]byte, erro
 	ended := false
 	c.waitFor(waiting, func(s *state.State) bool {
 		l := s.Leases[req.lease]
-		if ended = l == nil; !ended && req.seen-l.Acknowledged < uint64(len(l.Events)) {
+		ended = l == nil
+		if !ended && req.seen-l.Acknowledged < uint64(len(l.Events)) {
 			unseen := l.Events[req.seen-l.Acknowledged:]
 			events = slices.Clone(unseen[:min(len(unseen), pollEvents)])
 		}
@@ -196,7 +198,8 @@ func (c *coordinator) retainedPage(ctx context.Context, req retainedRequest) ([]
 	var page state.Page
 	var lastID uint64
 	found := c.waitFor(ctx, func(s *state.State) bool {
-		if lastID = cmp.Or(lastID, s.LastID); s.Retaining(req.tenant, req.filter, lastID, c.isFull) {
+		lastID = cmp.Or(lastID, s.LastID)
+		if s.Retaining(req.tenant, req.filter, lastID, c.isFull) {
 			return false
 		}
 		page = s.MatchRetained(req.tenant, req.filter, req.from)
@@ -213,7 +216,8 @@ func (c *coordinator) retainedPage(ctx context.Context, req retainedRequest) ([]
 func (c *coordinator) onBase(ctx context.Context, id api.PartitionID) (base record.Offset, _ error) {
 	known := false
 	look := func(s *state.State) { base, known = s.Bases[id] }
-	if c.read(look); known {
+	c.read(look)
+	if known {
 		return base, nil
 	}
 	source, err := c.source(ctx, id)

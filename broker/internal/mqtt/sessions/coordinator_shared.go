@@ -86,7 +86,8 @@ func (c *coordinator) refresh(groups map[uint64]*dispatcher, arrived func()) {
 	gone := maps.Clone(groups)
 	c.read(func(s *state.State) {
 		for id, g := range s.Groups {
-			if delete(gone, id); groups[id] == nil {
+			delete(gone, id)
+			if groups[id] == nil {
 				groups[id] = &dispatcher{id: id, key: g.Key, tried: map[state.Ref]map[state.Conn]bool{}}
 			}
 			groups[id].observe(s, g)
@@ -114,7 +115,8 @@ func (d *dispatcher) observe(s *state.State, g *state.Group) {
 		}
 	}
 	d.positions, d.returned, d.unwanted = maps.Clone(g.Positions), nil, nil
-	if d.credit, d.room = s.Credit(g); len(d.credit) == 0 {
+	d.credit, d.room = s.Credit(g)
+	if len(d.credit) == 0 {
 		return
 	}
 	for _, ref := range g.Returned() {
@@ -152,7 +154,8 @@ func (d *dispatcher) assign() (changes []state.Change) {
 		}
 		d.last = members[i]
 		changes = append(changes, &state.Assign{Share: state.Share{Group: d.id, Ref: ref}, To: d.last})
-		if d.credit[d.last]--; d.credit[d.last] == 0 {
+		d.credit[d.last]--
+		if d.credit[d.last] == 0 {
 			members = slices.Delete(members, i, i+1)
 		}
 		return true

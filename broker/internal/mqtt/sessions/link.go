@@ -161,7 +161,8 @@ func (l *link) take() []request {
 		bytes += weight(l.queue[n].Change)
 	}
 	taken := l.queue[:n]
-	if l.queue = l.queue[n:]; len(l.queue) > 0 {
+	l.queue = l.queue[n:]
+	if len(l.queue) > 0 {
 		wake.Up(l.work)
 		return taken
 	}
@@ -249,7 +250,8 @@ func (l *link) poll() {
 			return
 		}
 		for _, e := range events {
-			if l.handle(e); l.seen.Add(1)%unacknowledgedEvents == 0 {
+			l.handle(e)
+			if l.seen.Add(1)%unacknowledgedEvents == 0 {
 				wake.Up(l.work)
 			}
 		}

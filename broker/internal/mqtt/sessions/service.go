@@ -202,7 +202,8 @@ func (s *Service) applyRules() (removed []*space) {
 	defer s.mu.Unlock()
 	set := s.rules()
 	for tenant, sp := range s.spaces {
-		if sp.hub.SetSources(set.Of(tenant).Sources); tenant != tenancy.Default && set.Metadata.Tenant(tenant) == nil {
+		sp.hub.SetSources(set.Of(tenant).Sources)
+		if tenant != tenancy.Default && set.Metadata.Tenant(tenant) == nil {
 			removed = append(removed, sp)
 			delete(s.spaces, tenant)
 		}

@@ -78,7 +78,8 @@ func checkConnect(req *mqtt.ConnectRequest) error {
 		return api.Errorf(api.CodeMessageTooLarge, "a will must not exceed %d bytes", mqtt.MaxWill)
 	}
 	req.Will = new(*req.Will)
-	if req.Will.ClientID = req.ClientID; req.Permissions != nil {
+	req.Will.ClientID = req.ClientID
+	if req.Permissions != nil {
 		return req.Permissions.Publish(req.Will.Topic)
 	}
 	return nil
@@ -122,7 +123,8 @@ func (x *session) resume(stored *state.Session, ends logEnds) {
 	start := fanout.Start{ClientID: x.req.ClientID, Positions: stored.Positions, Connected: ends.Positions,
 		Unreached: ends.unreached, Wake: x.req.Wake, User: x.req.User}
 	for name, sub := range stored.Subscriptions {
-		if x.filters[name] = true; !isShared(name) {
+		x.filters[name] = true
+		if !isShared(name) {
 			start.Subscriptions = append(start.Subscriptions, sub)
 		}
 	}
@@ -192,7 +194,8 @@ func advanced(now, old state.Positions, records record.Offset) state.Positions {
 func (x *session) Close(d mqtt.Disconnect) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.save(1); x.subscriber != nil {
+	x.save(1)
+	if x.subscriber != nil {
 		x.subscriber.Close()
 	}
 	x.err = errClosed

@@ -115,7 +115,8 @@ func (x *session) startWaiting() {
 func (x *session) nextWaiting() *publication {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.starting = x.canStart(); !x.starting {
+	x.starting = x.canStart()
+	if !x.starting {
 		x.finishClose()
 		return nil
 	}
@@ -186,7 +187,8 @@ func (x *session) finish(p *publication, err error) {
 	}
 	start := false
 	x.locked(func() {
-		if x.started--; err != nil {
+		x.started--
+		if err != nil {
 			delete(x.inbound, p.packetID)
 		}
 		if p.stateful {
@@ -195,7 +197,8 @@ func (x *session) finish(p *publication, err error) {
 		start = x.claimStart()
 		x.finishClose()
 	})
-	if p.done(err); start && !x.service.spawn(x.startWaiting) {
+	p.done(err)
+	if start && !x.service.spawn(x.startWaiting) {
 		x.stopAppending()
 		x.startWaiting()
 	}

@@ -72,7 +72,8 @@ func (r *round) takeLive(it *fanout.Item) bool {
 func (r *round) drain(queue *[]*outgoing) {
 	for ; len(*queue) > 0; (*queue)[0], *queue = nil, (*queue)[1:] {
 		o := (*queue)[0]
-		if r.unloaded = r.unloaded || !o.loaded; !o.loaded || !r.take(o) {
+		r.unloaded = r.unloaded || !o.loaded
+		if !o.loaded || !r.take(o) {
 			return
 		}
 		if o.retainedTopic != "" && o.repeats == nil {

@@ -53,7 +53,8 @@ type outgoing struct {
 
 func (x *session) resend(stored state.Flight) {
 	f := &flight{id: stored.PacketID, qos: stored.QoS, released: stored.Released, stored: true}
-	if x.flights[f.id], x.lastID = f, f.id; f.released {
+	x.flights[f.id], x.lastID = f, f.id
+	if f.released {
 		x.markSent(f)
 		x.releases = append(x.releases, f.id)
 		return
@@ -110,11 +111,13 @@ func (x *session) load(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if o.Message, o.loaded = m, true; m != nil && o.group != 0 {
+			o.Message, o.loaded = m, true
+			if m != nil && o.group != 0 {
 				o.Add(&o.options)
 			}
 		}
-		if bytes += state.MessageBytes(o.Message); bytes >= roundBytes {
+		bytes += state.MessageBytes(o.Message)
+		if bytes >= roundBytes {
 			break
 		}
 	}
@@ -160,7 +163,8 @@ func (x *session) release(f *flight) {
 		}
 	}
 	x.markSent(f)
-	if f.released = true; !f.stored {
+	f.released = true
+	if !f.stored {
 		send()
 		return
 	}
@@ -180,7 +184,8 @@ func (x *session) Acknowledge(packetID uint16) {
 }
 
 func (x *session) complete(f *flight) {
-	if delete(x.flights, f.id); f.sent {
+	delete(x.flights, f.id)
+	if f.sent {
 		x.unacked--
 	}
 	if f.stored {

@@ -115,7 +115,8 @@ func (x *session) Unsubscribe(ctx context.Context, filters []string) ([]bool, er
 	var last <-chan result
 	x.locked(func() {
 		for i, name := range filters {
-			if found[i] = x.filters[name]; !found[i] {
+			found[i] = x.filters[name]
+			if !found[i] {
 				continue
 			}
 			if reply := x.unsubscribe(name); reply != nil {
@@ -130,7 +131,8 @@ func (x *session) Unsubscribe(ctx context.Context, filters []string) ([]bool, er
 func (x *session) unsubscribe(name string) <-chan result {
 	delete(x.filters, name)
 	x.dropLookup(name)
-	if x.subscriber.Unsubscribe(name); x.persistent || isShared(name) {
+	x.subscriber.Unsubscribe(name)
+	if x.persistent || isShared(name) {
 		return x.link.call(x.conn, &state.Unsubscribe{Filter: name})
 	}
 	return nil
@@ -196,7 +198,8 @@ func (x *session) addRetained(l *lookup, page state.Page) {
 		o.Add(&l.Subscription.Subscription)
 		x.first, x.retainedBytes = append(x.first, o), x.retainedBytes+state.MessageBytes(r.Message)
 	}
-	if l.from = page.Next; l.from == "" {
+	l.from = page.Next
+	if l.from == "" {
 		x.dropLookup(l.Filter)
 	}
 }

@@ -123,7 +123,8 @@ func (sp *space) route(topic string) (*rules.Source, error) {
 		if api.CodeOf(err) == api.CodePolicyViolation {
 			return nil, err
 		}
-		if to = s.rules().Of(sp.tenant).Route(topic); to == nil {
+		to = s.rules().Of(sp.tenant).Route(topic)
+		if to == nil {
 			return nil, api.Errorf(api.CodeUnknownTopicOrPartition, "no topic stores the message: %v", err)
 		}
 	}

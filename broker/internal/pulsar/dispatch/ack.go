@@ -24,7 +24,8 @@ func (s *subscription) acknowledge(r cursor.Range) bool {
 	if r.From >= r.To {
 		return true
 	}
-	if r.From = s.acked.Missing(r.From); r.From >= r.To {
+	r.From = s.acked.Missing(r.From)
+	if r.From >= r.To {
 		return true
 	}
 	crowded := len(s.acked) >= rangesMax || s.leader.machine.Ranges() >= partitionRangesMax
@@ -92,7 +93,8 @@ func (s *subscription) unacknowledged(e *pulsar.Entry) (messages int64, ackSet [
 		return int64(max(e.Opaque(), 1)), nil
 	}
 	r := cursor.Range{From: e.ID, To: e.End()}
-	if messages = s.acked.CountMissing(r); messages == int64(e.Size) {
+	messages = s.acked.CountMissing(r)
+	if messages == int64(e.Size) {
 		return messages, nil
 	}
 	ackSet = make([]int64, (e.Size+63)/64)

@@ -162,7 +162,8 @@ func (s *subscription) drainAll(replay, head *window) record.Offset {
 func (s *subscription) drain(q *items, owner *consumer, replay, head *window) record.Offset {
 	for it, ok := q.Min(); ok; it, ok = q.Min() {
 		if it.chunk != 0 { // its message may have changed hands
-			if s.enqueue(it); it.queue != q {
+			s.enqueue(it)
+			if it.queue != q {
 				wake.Up(s.news)
 				continue
 			}
@@ -175,7 +176,8 @@ func (s *subscription) drain(q *items, owner *consumer, replay, head *window) re
 			break
 		}
 		if !w.covers(it.From) {
-			if w = replay; !w.covers(it.From) {
+			w = replay
+			if !w.covers(it.From) {
 				return it.From
 			}
 		}
@@ -197,7 +199,8 @@ func (s *subscription) split(it *item, w *window) {
 			break
 		}
 		s.acknowledge(cursor.Range{From: from, To: e.ID})
-		if from = e.End(); s.wanted(&e) {
+		from = e.End()
+		if s.wanted(&e) {
 			if part := s.newItem(&e); !s.open.Has(part) {
 				part.hash, part.redeliveries = it.hash, it.redeliveries
 				s.track(part)
@@ -219,7 +222,8 @@ func (s *subscription) advance(w *window, dueMs int64) bool {
 		if s.stopsAtPage() {
 			return false
 		}
-		if s.next = s.acked.Missing(s.next); !w.covers(s.next) {
+		s.next = s.acked.Missing(s.next)
+		if !w.covers(s.next) {
 			return true
 		}
 		rest := w.after(s.next)
@@ -230,7 +234,8 @@ func (s *subscription) advance(w *window, dueMs int64) bool {
 		}
 		e := &rest[0]
 		s.acknowledge(cursor.Range{From: s.next, To: e.ID})
-		if s.next = e.End(); s.wanted(e) {
+		s.next = e.End()
+		if s.wanted(e) {
 			s.offer(w, e, c, dueMs)
 		}
 	}
@@ -265,7 +270,8 @@ func (s *subscription) offer(w *window, e *pulsar.Entry, c *consumer, dueMs int6
 	if s.open.Has(it) {
 		return
 	}
-	if s.track(it); it.due > dueMs {
+	s.track(it)
+	if it.due > dueMs {
 		it.move(s.delayed)
 		return
 	}

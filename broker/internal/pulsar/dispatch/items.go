@@ -42,7 +42,8 @@ func (it *item) move(to *items) {
 	if it.queue != nil {
 		it.queue.Delete(it)
 	}
-	if it.queue = to; to != nil {
+	it.queue = to
+	if to != nil {
 		to.ReplaceOrInsert(it)
 	}
 }
@@ -66,7 +67,8 @@ func (hs holds) add(key uint64, c *consumer) {
 // remove returns the parked entries, if any, when the hold ends.
 func (hs holds) remove(key uint64) *items {
 	h := hs[key]
-	if h.count--; h.count > 0 {
+	h.count--
+	if h.count > 0 {
 		return nil
 	}
 	delete(hs, key)

@@ -150,7 +150,8 @@ func (l *leader) lastID(ctx context.Context) (pulsar.LastID, error) {
 		}
 		if len(w.entries) > 0 {
 			e := &w.entries[len(w.entries)-1]
-			if last.Entry, last.Index = e.ID, e.Opaque()-1; e.Batch {
+			last.Entry, last.Index = e.ID, e.Opaque()-1
+			if e.Batch {
 				last.Index = int(e.Records[len(e.Records)-1].Offset - e.ID)
 			}
 			break

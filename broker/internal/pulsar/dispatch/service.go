@@ -68,7 +68,8 @@ func (c *companion) Leading(leading bool) {
 func (c *companion) setLeading(leading bool) *service.Leadership[leader] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.leading = leading; leading {
+	c.leading = leading
+	if leading {
 		c.terms = nil
 	}
 	return c.terms
