@@ -37,6 +37,9 @@ func (s *Service) Companion() Companion {
 // LeaderStart implements service.Service.
 func (s *Service) LeaderStart() error {
 	err := s.Leadership.LeaderStart()
+	if t, _ := s.Current(); t != nil {
+		t.tend() // not in begin: its goroutines would find no current term yet, and pause before they confirm the policy
+	}
 	if c := s.Companion(); c != nil {
 		c.Leading(err == nil)
 	}

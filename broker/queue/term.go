@@ -77,7 +77,6 @@ func (s *Service) begin(st *service.Term) (_ *term, end func()) {
 	t.matcher.t = t
 	s.cfg.Machine.leader.Store(t)
 	t.trackTTL(false)
-	t.tend()
 	if len(t.pinnedMessages((*message).discarded, 1)) > 0 {
 		t.forwardSoon()
 	}
