@@ -41,7 +41,8 @@ func (h *home) demand() (t take) {
 		return take{limit: n, bytes: takeBytes, getters: slices.Clone(h.getters[:n])}
 	}
 	members := h.ready
-	if t.drains = h.readyDrains(); len(members) > 0 && h.selective() {
+	t.drains = h.readyDrains()
+	if len(members) > 0 && h.selective() {
 		if h.drainsNext && t.drains != nil {
 			members = nil
 			for _, d := range t.drains {
@@ -65,10 +66,22 @@ func (h *home) deliver() {
 		if t := h.nextTake(); t != nil {
 			h.d.spawn(func() { h.runTakes(t) })
 		}
-	case h.taking.wait && (len(h.ready) == 0 || len(h.getters) > 0 || h.rewind || h.readyDrains() != nil ||
-		h.taking.plan != nil && h.taking.plan.version != h.version):
+	case h.taking.wait && h.outdated(h.taking):
 		h.taking.cancel()
 	}
+}
+
+// outdated reports whether a Take that waits for messages no longer fits the demand, and has to begin again.
+func (h *home) outdated(t *take) bool {
+	switch {
+	case len(h.ready) == 0: // nobody could take its messages
+		return true
+	case len(h.getters) > 0, h.readyDrains() != nil: // these need an answer even if the queue is empty
+		return true
+	case h.rewind: // requeued messages go first
+		return true
+	}
+	return t.plan != nil && t.plan.version != h.version
 }
 
 // deliverVolatile runs selectors with mu held. After lockSteps it leaves the rest to another goroutine.
@@ -119,7 +132,8 @@ func (h *home) enqueue(arrivals []mq.Arrival) []error {
 			wanted, _ = p.Pick(0, a.Message)
 		}
 		var d mq.Delivery
-		switch d, outcomes[i] = h.add(a, wanted); {
+		d, outcomes[i] = h.add(a, wanted)
+		switch {
 		case d.Message != nil && p != nil:
 			p.assigned[d.Token.Offset] = p.assigned[0]
 			h.dealByPlan(p, []mq.Delivery{d})
@@ -264,7 +278,8 @@ func (h *home) give(m *member, d mq.Delivery) {
 	m.unwritten += d.Size
 	m.sent++
 	h.turns++
-	if m.turn = h.turns; m.credit() > 0 {
+	m.turn = h.turns
+	if m.credit() > 0 {
 		heap.Fix(&h.ready, m.index)
 	} else {
 		heap.Remove(&h.ready, m.index)

@@ -78,7 +78,8 @@ func (h *home) do(f func()) bool {
 	if h.closed {
 		return false
 	}
-	if f(); h.store != nil {
+	f()
+	if h.store != nil {
 		h.finishRecovery()
 		h.admit()
 		h.chooseActive()

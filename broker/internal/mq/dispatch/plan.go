@@ -38,7 +38,8 @@ func (h *home) addFilter(text string) error {
 
 func (h *home) removeFilter(text string) {
 	if f := h.filters[text]; f != nil {
-		if f.users--; f.users == 0 {
+		f.users--
+		if f.users == 0 {
 			delete(h.filters, text)
 		}
 	}
