@@ -2,187 +2,280 @@
 // wire and its name in errors and logs. The package that serves a method declares its messages, as a calls.Method.
 //
 // A number never changes and is never reused, because brokers of different releases run side by side. A new method
-// takes any number that is not in the table. The line of a method that is no longer served stays, with _ as its name.
+// takes any free number, and an entry in names. A method that is no longer served keeps both.
 package peercall
 
-import (
-	"fmt"
-
-	"github.com/flotilla-log/flotilla/partition/transport"
-)
-
 // The metadata group. Brokers of feature level 2 and below know only the JSON forms.
-var (
-	MetadataProposeJSON   = define(0x0100, "metadata.propose-json")
-	MetadataProgressJSON  = define(0x0101, "metadata.progress-json")
-	MetadataPledgeJSON    = define(0x0102, "metadata.pledge-json")
-	MetadataBootstrapJSON = define(0x0103, "metadata.bootstrap-json")
-	MetadataPropose       = define(0x0104, "metadata.propose")
-	MetadataProgress      = define(0x0105, "metadata.progress")
-	MetadataPledge        = define(0x0106, "metadata.pledge")
-	MetadataBootstrap     = define(0x0107, "metadata.bootstrap")
-	MetadataSync          = define(0x0213, "metadata.sync")
-	MetadataReadIndex     = define(0x0A20, "metadata.read-index")
+const (
+	MetadataProposeJSON   = 0x0100
+	MetadataProgressJSON  = 0x0101
+	MetadataPledgeJSON    = 0x0102
+	MetadataBootstrapJSON = 0x0103
+	MetadataPropose       = 0x0104
+	MetadataProgress      = 0x0105
+	MetadataPledge        = 0x0106
+	MetadataBootstrap     = 0x0107
+	MetadataSync          = 0x0213
+	MetadataReadIndex     = 0x0A20
 )
 
 // Brokers and their administration.
-var (
-	BrokerProblems = define(0x0202, "broker.problems")
-	BrokerElect    = define(0x0203, "broker.elect")
-	BrokerClients  = define(0x0204, "broker.clients")
-	BrokerStopping = define(0x0205, "broker.stopping")
-	BrokerHistory  = define(0x0211, "broker.history")
-	BrokerDiagnose = define(0x0212, "broker.diagnose")
-	BrokerClock    = define(0x0214, "broker.clock")
-	BrokerAddress  = define(0x0970, "broker.address")
-	LoadReport     = define(0x0A40, "load.report")
-	LoadUsage      = define(0x0A00, "load.usage")
+const (
+	BrokerProblems = 0x0202
+	BrokerElect    = 0x0203
+	BrokerClients  = 0x0204
+	BrokerStopping = 0x0205
+	BrokerHistory  = 0x0211
+	BrokerDiagnose = 0x0212
+	BrokerClock    = 0x0214
+	BrokerAddress  = 0x0970
+	LoadReport     = 0x0A40
+	LoadUsage      = 0x0A00
 )
 
 // Replicas.
-var (
-	ReplicasStatus  = define(0x0300, "replicas.status")
-	ReplicasDigests = define(0x0301, "replicas.digests")
-	ReplicasCondemn = define(0x0302, "replicas.condemn")
-	ReplicasAges    = define(0x0303, "replicas.ages")
-	ReplicasFiles   = define(0x0304, "replicas.files")
-	ReplicasChunk   = define(0x0305, "replicas.chunk")
-	ReplicasScrub   = define(0x0306, "replicas.scrub")
+const (
+	ReplicasStatus  = 0x0300
+	ReplicasDigests = 0x0301
+	ReplicasCondemn = 0x0302
+	ReplicasAges    = 0x0303
+	ReplicasFiles   = 0x0304
+	ReplicasChunk   = 0x0305
+	ReplicasScrub   = 0x0306
 )
 
 // Records, keys and shards.
-var (
-	RecordsListOffset    = define(0x0200, "records.list-offset")
-	RecordsAppend        = define(0x0206, "records.append")
-	RecordsFetch         = define(0x0210, "records.fetch")
-	RecordsLease         = define(0x0220, "records.lease")
-	RecordsAppendBatches = define(0x0740, "records.append-batches")
-	RecordsGather        = define(0x0741, "records.gather")
-	RecordsWatch         = define(0x0742, "records.watch")
-	KeysRead             = define(0x0A60, "keys.read")
-	KeysAppend           = define(0x0A61, "keys.append")
-	ShardsEpoch          = define(0x0900, "shards.epoch")
+const (
+	RecordsListOffset    = 0x0200
+	RecordsAppend        = 0x0206
+	RecordsFetch         = 0x0210
+	RecordsLease         = 0x0220
+	RecordsAppendBatches = 0x0740
+	RecordsGather        = 0x0741
+	RecordsWatch         = 0x0742
+	KeysRead             = 0x0A60
+	KeysAppend           = 0x0A61
+	ShardsEpoch          = 0x0900
 )
 
 // Consumer groups and transactions.
-var (
-	GroupsAdmin          = define(0x0201, "groups.admin")
-	TransactionsRegister = define(0x0207, "transactions.register")
-	TransactionsMark     = define(0x0208, "transactions.mark")
-	TransactionsAdmin    = define(0x0209, "transactions.admin")
+const (
+	GroupsAdmin          = 0x0201
+	TransactionsRegister = 0x0207
+	TransactionsMark     = 0x0208
+	TransactionsAdmin    = 0x0209
 )
 
 // Queues.
-var (
-	QueuesTake      = define(0x020A, "queues.take")
-	QueuesSettle    = define(0x020B, "queues.settle")
-	QueuesReady     = define(0x020C, "queues.ready")
-	QueuesAdmin     = define(0x020D, "queues.admin")
-	QueuesPositions = define(0x020E, "queues.positions")
-	QueuesLocks     = define(0x0218, "queues.locks")
-	QueuesInherit   = define(0x0A41, "queues.inherit")
-	QueuesWatch     = define(0x0AA0, "queues.watch")
-	QueuesNotice    = define(0x0AA1, "queues.notice")
+const (
+	QueuesTake      = 0x020A
+	QueuesSettle    = 0x020B
+	QueuesReady     = 0x020C
+	QueuesAdmin     = 0x020D
+	QueuesPositions = 0x020E
+	QueuesLocks     = 0x0218
+	QueuesInherit   = 0x0A41
+	QueuesWatch     = 0x0AA0
+	QueuesNotice    = 0x0AA1
 )
 
 // Messaging: exchanges, bindings, consumers and their transactions.
-var (
-	RoutingPoll          = define(0x0400, "routing.poll")
-	RoutingSnapshot      = define(0x0401, "routing.snapshot")
-	RoutingSubmit        = define(0x0402, "routing.submit")
-	RoutingBarrier       = define(0x0403, "routing.barrier")
-	MessagingQueues      = define(0x0410, "messaging.queues")
-	MessagingRegister    = define(0x0411, "messaging.register")
-	MessagingConnections = define(0x0412, "messaging.connections")
-	MessagingDisconnect  = define(0x0413, "messaging.disconnect")
-	MessagingDispatch    = define(0x0420, "messaging.dispatch")
-	MessagingStatus      = define(0x0421, "messaging.status")
-	MessagingPurge       = define(0x0422, "messaging.purge")
-	MessagingAppend      = define(0x0440, "messaging.append")
-	MessagingEnqueue     = define(0x0441, "messaging.enqueue")
-	MessagingBrowse      = define(0x0800, "messaging.browse")
-	MessagingTxnInit     = define(0x0840, "messaging.txn-init")
-	MessagingTxnEnd      = define(0x0841, "messaging.txn-end")
-	MessagingTxnAppend   = define(0x0842, "messaging.txn-append")
-	MessagingTxnPrepare  = define(0x0843, "messaging.txn-prepare")
+const (
+	RoutingPoll          = 0x0400
+	RoutingSnapshot      = 0x0401
+	RoutingSubmit        = 0x0402
+	RoutingBarrier       = 0x0403
+	MessagingQueues      = 0x0410
+	MessagingRegister    = 0x0411
+	MessagingConnections = 0x0412
+	MessagingDisconnect  = 0x0413
+	MessagingDispatch    = 0x0420
+	MessagingStatus      = 0x0421
+	MessagingPurge       = 0x0422
+	MessagingAppend      = 0x0440
+	MessagingEnqueue     = 0x0441
+	MessagingBrowse      = 0x0800
+	MessagingTxnInit     = 0x0840
+	MessagingTxnEnd      = 0x0841
+	MessagingTxnAppend   = 0x0842
+	MessagingTxnPrepare  = 0x0843
 )
 
 // Storage, backups and mirrors.
-var (
-	BackupStep      = define(0x0520, "backup.step")
-	BackupHoldsLock = define(0x0521, "backup.holds-lock")
-	StorageReport   = define(0x0540, "storage.report")
-	ReclaimFetches  = define(0x0B00, "reclaim.fetches")
-	ReclaimDelete   = define(0x0B01, "reclaim.delete")
-	MirrorSurvey    = define(0x0600, "mirror.survey")
-	MirrorSync      = define(0x0601, "mirror.sync")
+const (
+	BackupStep      = 0x0520
+	BackupHoldsLock = 0x0521
+	StorageReport   = 0x0540
+	ReclaimFetches  = 0x0B00
+	ReclaimDelete   = 0x0B01
+	MirrorSurvey    = 0x0600
+	MirrorSync      = 0x0601
 )
 
 // Tenants.
-var (
-	TenantsUsage   = define(0x0640, "tenants.usage")
-	TenantsSecured = define(0x0641, "tenants.secured")
-	TenantsClients = define(0x0658, "tenants.clients")
+const (
+	TenantsUsage   = 0x0640
+	TenantsSecured = 0x0641
+	TenantsClients = 0x0658
 )
 
 // The schema registry.
-var (
-	SchemasRegister    = define(0x0700, "schemas.register")
-	SchemasLookup      = define(0x0701, "schemas.lookup")
-	SchemasCheck       = define(0x0702, "schemas.check")
-	SchemasSchema      = define(0x0703, "schemas.schema")
-	SchemasVersion     = define(0x0704, "schemas.version")
-	SchemasReferrers   = define(0x0705, "schemas.referrers")
-	SchemasSubjects    = define(0x0706, "schemas.subjects")
-	SchemasList        = define(0x0707, "schemas.list")
-	SchemasDelete      = define(0x0708, "schemas.delete")
-	SchemasConfig      = define(0x0709, "schemas.config")
-	SchemasAlterConfig = define(0x070A, "schemas.alter-config")
-	SchemasRefresh     = define(0x070B, "schemas.refresh")
-	SchemasExport      = define(0x070C, "schemas.export")
-	SchemasCopy        = define(0x070D, "schemas.copy")
-	SchemasShare       = define(0x070E, "schemas.share")
-	SchemasClaim       = define(0x070F, "schemas.claim")
+const (
+	SchemasRegister    = 0x0700
+	SchemasLookup      = 0x0701
+	SchemasCheck       = 0x0702
+	SchemasSchema      = 0x0703
+	SchemasVersion     = 0x0704
+	SchemasReferrers   = 0x0705
+	SchemasSubjects    = 0x0706
+	SchemasList        = 0x0707
+	SchemasDelete      = 0x0708
+	SchemasConfig      = 0x0709
+	SchemasAlterConfig = 0x070A
+	SchemasRefresh     = 0x070B
+	SchemasExport      = 0x070C
+	SchemasCopy        = 0x070D
+	SchemasShare       = 0x070E
+	SchemasClaim       = 0x070F
 )
 
 // MQTT.
-var (
-	MQTTBatch         = define(0x0880, "mqtt.batch")
-	MQTTPoll          = define(0x0881, "mqtt.poll")
-	MQTTRetained      = define(0x0882, "mqtt.retained")
-	MQTTBase          = define(0x0883, "mqtt.base")
-	MQTTRetainedPages = define(0x0884, "mqtt.retained-pages")
-	MQTTList          = define(0x0885, "mqtt.list")
-	MQTTDelete        = define(0x0886, "mqtt.delete")
-	MQTTStored        = define(0x0887, "mqtt.stored")
+const (
+	MQTTBatch         = 0x0880
+	MQTTPoll          = 0x0881
+	MQTTRetained      = 0x0882
+	MQTTBase          = 0x0883
+	MQTTRetainedPages = 0x0884
+	MQTTList          = 0x0885
+	MQTTDelete        = 0x0886
+	MQTTStored        = 0x0887
 )
 
 // Pulsar.
-var (
-	PulsarAlter    = define(0x0940, "pulsar.alter")
-	PulsarDescribe = define(0x0941, "pulsar.describe")
-	PulsarSkipTo   = define(0x0942, "pulsar.skip-to")
+const (
+	PulsarAlter    = 0x0940
+	PulsarDescribe = 0x0941
+	PulsarSkipTo   = 0x0942
 )
 
 // The simulation of large clusters. No broker serves this method.
-var (
-	SimulationSync = define(0x0A21, "simulation.sync")
+const (
+	SimulationSync = 0x0A21
 )
 
-var names = map[transport.Method]string{}
-
-// define enters a method in the table. A duplicate number panics at start-up, which fails every test of the broker.
-func define(number transport.Method, name string) transport.Method {
-	if other, taken := names[number]; taken {
-		panic(fmt.Sprintf("peercall: %s and %s have the same number, %#04x", other, name, uint16(number)))
-	}
-	names[number] = name
-	return number
+// names has an entry for each method, so a duplicate number is a duplicate key, which does not compile.
+var names = map[uint16]string{
+	MetadataProposeJSON:   "metadata.propose-json",
+	MetadataProgressJSON:  "metadata.progress-json",
+	MetadataPledgeJSON:    "metadata.pledge-json",
+	MetadataBootstrapJSON: "metadata.bootstrap-json",
+	MetadataPropose:       "metadata.propose",
+	MetadataProgress:      "metadata.progress",
+	MetadataPledge:        "metadata.pledge",
+	MetadataBootstrap:     "metadata.bootstrap",
+	MetadataSync:          "metadata.sync",
+	MetadataReadIndex:     "metadata.read-index",
+	BrokerProblems:        "broker.problems",
+	BrokerElect:           "broker.elect",
+	BrokerClients:         "broker.clients",
+	BrokerStopping:        "broker.stopping",
+	BrokerHistory:         "broker.history",
+	BrokerDiagnose:        "broker.diagnose",
+	BrokerClock:           "broker.clock",
+	BrokerAddress:         "broker.address",
+	LoadReport:            "load.report",
+	LoadUsage:             "load.usage",
+	ReplicasStatus:        "replicas.status",
+	ReplicasDigests:       "replicas.digests",
+	ReplicasCondemn:       "replicas.condemn",
+	ReplicasAges:          "replicas.ages",
+	ReplicasFiles:         "replicas.files",
+	ReplicasChunk:         "replicas.chunk",
+	ReplicasScrub:         "replicas.scrub",
+	RecordsListOffset:     "records.list-offset",
+	RecordsAppend:         "records.append",
+	RecordsFetch:          "records.fetch",
+	RecordsLease:          "records.lease",
+	RecordsAppendBatches:  "records.append-batches",
+	RecordsGather:         "records.gather",
+	RecordsWatch:          "records.watch",
+	KeysRead:              "keys.read",
+	KeysAppend:            "keys.append",
+	ShardsEpoch:           "shards.epoch",
+	GroupsAdmin:           "groups.admin",
+	TransactionsRegister:  "transactions.register",
+	TransactionsMark:      "transactions.mark",
+	TransactionsAdmin:     "transactions.admin",
+	QueuesTake:            "queues.take",
+	QueuesSettle:          "queues.settle",
+	QueuesReady:           "queues.ready",
+	QueuesAdmin:           "queues.admin",
+	QueuesPositions:       "queues.positions",
+	QueuesLocks:           "queues.locks",
+	QueuesInherit:         "queues.inherit",
+	QueuesWatch:           "queues.watch",
+	QueuesNotice:          "queues.notice",
+	RoutingPoll:           "routing.poll",
+	RoutingSnapshot:       "routing.snapshot",
+	RoutingSubmit:         "routing.submit",
+	RoutingBarrier:        "routing.barrier",
+	MessagingQueues:       "messaging.queues",
+	MessagingRegister:     "messaging.register",
+	MessagingConnections:  "messaging.connections",
+	MessagingDisconnect:   "messaging.disconnect",
+	MessagingDispatch:     "messaging.dispatch",
+	MessagingStatus:       "messaging.status",
+	MessagingPurge:        "messaging.purge",
+	MessagingAppend:       "messaging.append",
+	MessagingEnqueue:      "messaging.enqueue",
+	MessagingBrowse:       "messaging.browse",
+	MessagingTxnInit:      "messaging.txn-init",
+	MessagingTxnEnd:       "messaging.txn-end",
+	MessagingTxnAppend:    "messaging.txn-append",
+	MessagingTxnPrepare:   "messaging.txn-prepare",
+	BackupStep:            "backup.step",
+	BackupHoldsLock:       "backup.holds-lock",
+	StorageReport:         "storage.report",
+	ReclaimFetches:        "reclaim.fetches",
+	ReclaimDelete:         "reclaim.delete",
+	MirrorSurvey:          "mirror.survey",
+	MirrorSync:            "mirror.sync",
+	TenantsUsage:          "tenants.usage",
+	TenantsSecured:        "tenants.secured",
+	TenantsClients:        "tenants.clients",
+	SchemasRegister:       "schemas.register",
+	SchemasLookup:         "schemas.lookup",
+	SchemasCheck:          "schemas.check",
+	SchemasSchema:         "schemas.schema",
+	SchemasVersion:        "schemas.version",
+	SchemasReferrers:      "schemas.referrers",
+	SchemasSubjects:       "schemas.subjects",
+	SchemasList:           "schemas.list",
+	SchemasDelete:         "schemas.delete",
+	SchemasConfig:         "schemas.config",
+	SchemasAlterConfig:    "schemas.alter-config",
+	SchemasRefresh:        "schemas.refresh",
+	SchemasExport:         "schemas.export",
+	SchemasCopy:           "schemas.copy",
+	SchemasShare:          "schemas.share",
+	SchemasClaim:          "schemas.claim",
+	MQTTBatch:             "mqtt.batch",
+	MQTTPoll:              "mqtt.poll",
+	MQTTRetained:          "mqtt.retained",
+	MQTTBase:              "mqtt.base",
+	MQTTRetainedPages:     "mqtt.retained-pages",
+	MQTTList:              "mqtt.list",
+	MQTTDelete:            "mqtt.delete",
+	MQTTStored:            "mqtt.stored",
+	PulsarAlter:           "pulsar.alter",
+	PulsarDescribe:        "pulsar.describe",
+	PulsarSkipTo:          "pulsar.skip-to",
+	SimulationSync:        "simulation.sync",
 }
 
 // Name returns the name of a method, such as "records.append".
-func Name(number transport.Method) string {
-	if name, known := names[number]; known {
+func Name[Number ~uint16](number Number) string {
+	if name, known := names[uint16(number)]; known {
 		return name
 	}
 	return "an unlisted method"

@@ -8,13 +8,15 @@ import (
 	"testing"
 )
 
-func TestDuplicateNumberPanics(t *testing.T) {
-	defer func() {
-		if text, _ := recover().(string); !strings.Contains(text, "records.append and another") {
-			t.Errorf("a duplicate number caused the panic %q", text)
-		}
-	}()
-	define(RecordsAppend, "another")
+// The compiler finds a duplicate number only among the methods that have a name.
+func TestEachMethodHasAName(t *testing.T) {
+	source, err := os.ReadFile("peercall.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if constants := regexp.MustCompile(`(?m)^\t\w+ += `).FindAll(source, -1); len(constants) != len(names) {
+		t.Errorf("there are %d methods and %d names", len(constants), len(names))
+	}
 }
 
 func TestNamesAreDistinct(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 )
 
 // methodExchange carries a batch.
-var methodExchange = peercall.MessagingDispatch
+const methodExchange = peercall.MessagingDispatch
 
 var errNotReceived = errors.New("the peer did not accept the batch")
 
