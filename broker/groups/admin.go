@@ -2,6 +2,7 @@ package groups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,7 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
-	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/route"
 )
 
 // operation is what brokers ask a coordinator's broker to do, mostly for an operator.
@@ -132,31 +133,43 @@ func (g *Groups) ListGroupsHere(ctx context.Context) ([]api.GroupSummary, error)
 
 func byName(x, y api.GroupSummary) int { return strings.Compare(x.Group, y.Group) }
 
-// askCoordinator sends an operator's request to the group's coordinator, wherever it is; once again if it has just
-// moved.
+// askCoordinator sends an operator's request to the group's coordinator, wherever it is, for as long as two calls
+// may take.
 func (g *Groups) askCoordinator(ctx context.Context, req adminRequest) (adminReply, error) {
-	var r adminReply
-	for attempt := 0; ; attempt++ {
-		e, err := g.cfg.Coordinators.Find(ctx, req.Group)
-		if err == nil {
-			r, err = g.askBroker(ctx, e.ID, req)
-		}
-		code := api.CodeOf(err)
-		if err == nil || attempt == 2 || code != api.CodeNotCoordinator && code != api.CodeCoordinatorNotAvailable {
-			return r, g.route.Error(err, nil)
-		}
-	}
-}
-
-func (g *Groups) askBroker(ctx context.Context, id api.BrokerID, req adminRequest) (adminReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*g.route.CallTimeout)
 	defer cancel()
-	r, err := methodAdmin.Call(ctx, g.route.Peers, metadata.ServerAddress(id), req)
-	if err != nil && api.CodeOf(err) == api.CodeInternal {
-		err = &api.Error{Code: api.CodeCoordinatorNotAvailable,
-			Message: fmt.Sprintf("broker %d does not answer: %v", id, err), Cause: err}
+	return g.callCoordinator(ctx, req)
+}
+
+// callCoordinator asks the coordinator of a group until it answers or ctx ends.
+func (g *Groups) callCoordinator(ctx context.Context, req adminRequest) (reply adminReply, err error) {
+	c := &route.LeaderCall{Idempotent: req.Op.idempotent(), AttemptTimeout: 2 * g.route.CallTimeout}
+	ask := func(ctx context.Context, to raft.ServerAddress) (adminReply, error) {
+		return methodAdmin.Call(ctx, g.route.Peers, to, req)
 	}
-	return r, err
+	err = g.route.Repeat(ctx, c, func() (err error) {
+		if c.Partition, err = g.cfg.Coordinators.Partition(ctx, req.Group); err == nil {
+			reply, err = route.TryLeader(ctx, g.route, c, ask)
+		}
+		return err
+	})
+	if err != nil && unanswered(err) {
+		err = &api.Error{Code: api.CodeCoordinatorNotAvailable, Cause: err,
+			Message: fmt.Sprintf("the coordinator of group %q does not answer: %v", req.Group, err)}
+	}
+	return reply, err
+}
+
+// idempotent is false for an operator's changes. A second attempt could undo what members have done since the first.
+func (op operation) idempotent() bool { return op != opDelete && op != opSet && op != opForget }
+
+// unanswered reports whether an error comes from the way to the coordinator, and not from the coordinator.
+func unanswered(err error) bool {
+	switch api.CodeOf(err) {
+	case api.CodeLeaderNotAvailable, api.CodeNotLeader, api.CodeInternal:
+		return true
+	}
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
 // DescribeGroup implements api.GroupAdmin.

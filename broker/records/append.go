@@ -9,6 +9,7 @@
 //	racks.go      which replica serves a consumer that names its rack
 //	leases.go     the leases under which followers serve consumers
 //	outbox.go     anywhere.Append: queueing and merging; relay.go sends and retries
+//	once.go       AppendOnce: the relay for callers that wait, and may give up
 //	gather.go     anywhere.Fetch: reading from several leaders; watch.go waits for them
 //	calls.go      what brokers ask one another for all that
 package records
@@ -16,20 +17,19 @@ package records
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
+	"github.com/hashicorp/raft"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
-	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
-	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -142,49 +142,21 @@ func (l *Log) Append(ctx context.Context, req api.AppendRequest) (api.AppendResu
 func (l *Log) AppendAnywhere(ctx context.Context, req api.AppendRequest) (api.AppendResult, error) {
 	ctx, cancel := l.route.Deadline(ctx)
 	defer cancel()
-	tp := req.TopicPartition
+	h, err := record.ParseHeader(req.Batch)
+	c := route.LeaderCall{Partition: req.TopicPartition, Idempotent: err == nil && h.Idempotent()}
 	var lost error // of an attempt that may have stored the batch
-	for {
-		moved := l.route.WatchLeaders()
-		p := l.route.Metadata.Latest().Find(tp)
-		if p == nil {
-			return api.AppendResult{}, route.UnknownPartition(tp)
+	ask := func(ctx context.Context, leader raft.ServerAddress) (api.AppendResult, error) {
+		res, err := l.appends.Call(ctx, leader, req)
+		if err != nil && idempotent.MayBeStored(l.route.CallError(err, nil)) {
+			lost = err
 		}
-		leader := l.route.Leader(p)
-		err := l.route.LeaderElsewhere(tp, leader)
-		if leader != api.NoBroker {
-			var res api.AppendResult
-			if res, err = l.appends.Call(ctx, metadata.ServerAddress(leader), req); err == nil ||
-				!mayAppendAgain(req.Batch, err) {
-				return res, l.route.Error(err, &tp)
-			}
-			if errors.Is(err, transport.ErrConnLost) {
-				lost = err
-			}
-		}
-		if moved(ctx) {
-			continue
-		}
-		if lost != nil {
-			return api.AppendResult{}, l.route.Error(lost, &tp)
-		}
-		return api.AppendResult{}, l.route.CallError(err, &tp)
+		return res, err
 	}
-}
-
-// mayAppendAgain says whether another broker may be asked to append a batch after an error: the batch was not stored,
-// or would not be stored twice.
-func mayAppendAgain(batch []byte, err error) bool {
-	switch api.CodeOf(err) {
-	case api.CodeNotLeader, api.CodeLeaderNotAvailable, api.CodeShuttingDown:
-		return true
+	res, err := route.CallLeader(ctx, l.route, c, ask)
+	if lost != nil && anywhere.Transient(err) {
+		return res, l.route.Error(lost, &req.TopicPartition)
 	}
-	if errors.Is(err, transport.ErrUnreachable) || errors.Is(err, transport.ErrBusy) ||
-		errors.Is(err, transport.ErrNoHandler) {
-		return true
-	}
-	h, headerErr := record.ParseHeader(batch)
-	return errors.Is(err, transport.ErrConnLost) && headerErr == nil && h.ProducerID >= 0
+	return res, err
 }
 
 // onAppend serves AppendAnywhere of other brokers. The batch is stored, and is part of a larger message.
@@ -197,7 +169,7 @@ func (l *Log) onAppend(ctx context.Context, req api.AppendRequest) (api.AppendRe
 // still for one. Only during a leadership transfer does a refusal wait, briefly, to name the new leader.
 func (l *Log) AppendAsync(ctx context.Context, req api.AppendRequest, done func(api.AppendResult, error)) {
 	if anywhere.Requested(ctx) {
-		if err := l.submit(ctx, req, done); err != nil {
+		if _, err := l.submit(&submission{AppendRequest: req, ctx: ctx, done: done}, true); err != nil {
 			go done(api.AppendResult{}, err)
 		}
 		return

@@ -51,7 +51,7 @@ func (l *Log) gatherNow(
 ) (results []api.FetchResult, byLeader map[api.BrokerID][]int) {
 	results, byLeader = make([]api.FetchResult, len(req.Partitions)), map[api.BrokerID][]int{}
 	for i, p := range req.Partitions {
-		leader, err := l.leaderOf(p.TopicPartition)
+		leader, err := l.route.FindLeader(p.TopicPartition)
 		if results[i].TopicPartition, results[i].Next, results[i].Err = p.TopicPartition, p.Offset, err; err == nil {
 			byLeader[leader] = append(byLeader[leader], i)
 		}

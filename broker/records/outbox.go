@@ -5,11 +5,13 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/linger"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -20,14 +22,15 @@ const mergedBytes = 128 << 10
 // validatedBytes bounds a submission that validate decompresses.
 const validatedBytes = 64 << 20
 
-// submission is one call of anywhere.Append.
+// submission is one call of anywhere.Append or AppendOnce.
 type submission struct {
 	api.AppendRequest
 	ctx      context.Context
 	deadline time.Time
 	done     func(api.AppendResult, error)
-	alone    bool  // it must not be merged
-	invalid  error // the outcome of schema validation, which the relay reports in order
+	alone    bool         // it must not be merged
+	invalid  error        // the outcome of schema validation, which the relay reports in order
+	state    atomic.Int32 // unsent, sent or withdrawn
 }
 
 // outboxes holds the submissions that wait for their partition's relay.
@@ -41,29 +44,34 @@ type outboxes struct {
 
 var errClosed = api.Errorf(api.CodeShuttingDown, "the broker is shutting down")
 
-// submit serves anywhere.Append. It does not call done if it returns an error.
-func (l *Log) submit(ctx context.Context, req api.AppendRequest, done func(api.AppendResult, error)) error {
+// submit hands a submission to its partition's relay. It does not call s.done if it returns an error.
+func (l *Log) submit(s *submission, validate bool) (*relay, error) {
+	req := &s.AppendRequest
 	tp, state := req.TopicPartition, l.route.Metadata.Latest()
 	t, p := state.Topic(tp.Topic), state.Find(tp)
 	if p == nil || len(req.TopicID) > 0 && !bytes.Equal(req.TopicID, t.ID[:]) {
-		return route.UnknownPartition(tp)
+		return nil, route.UnknownPartition(tp)
 	}
 	h, err := record.Validate(req.Batch)
 	if err == nil && h.Attributes == 0 && len(req.Batch) < mergedBytes {
 		err = record.ValidateRecords(req.Batch, mergedBytes) // so that merging cannot fail
 	}
 	if err != nil {
-		return l.route.Error(err, &tp)
+		return nil, l.route.Error(err, &tp)
 	}
 	if h.Idempotent() {
-		return api.Errorf(api.CodeInvalidRequest, "a forwarded batch cannot have a producer ID")
+		return nil, api.Errorf(api.CodeInvalidRequest, "a forwarded batch cannot have a producer ID")
 	}
-	invalid := l.validate(ctx, req)
+	if validate {
+		s.invalid = l.validate(s.ctx, *req)
+	}
+	s.deadline = time.Now().Add(l.route.AppendTimeout)
+	s.alone = req.Expected != nil || h.Attributes != 0
 	o, id := &l.outboxes, api.PartitionID(p.Group)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.closed {
-		return errClosed
+		return nil, errClosed
 	}
 	r := o.relays[id]
 	if r == nil {
@@ -74,13 +82,13 @@ func (l *Log) submit(ctx context.Context, req api.AppendRequest, done func(api.A
 		r = &relay{log: l, tp: tp, topicID: t.ID, gate: linger.New()}
 		o.relays[id] = r
 	}
-	r.waiting = append(r.waiting, &submission{AppendRequest: req, ctx: ctx, done: done, invalid: invalid,
-		deadline: time.Now().Add(l.route.AppendTimeout), alone: req.Expected != nil || h.Attributes != 0})
-	if r.gate.Arrived(); !r.running {
+	r.waiting = append(r.waiting, s)
+	r.gate.Arrived()
+	if !r.running {
 		r.running = true
 		o.wg.Go(r.run)
 	}
-	return nil
+	return r, nil
 }
 
 // validate checks a submission's schemas on its caller's goroutine, so that it cannot delay those of other callers.
@@ -119,8 +127,7 @@ func (o *outboxes) close() {
 type relayBatch struct {
 	parts       []*submission
 	size, count int
-	// doubtful says that an attempt may have stored the batch, or may still do so.
-	doubtful bool
+	inDoubt     idempotent.Doubt
 }
 
 // encode returns new bytes for each attempt, because the log keeps and changes them.
@@ -146,10 +153,14 @@ func (b *relayBatch) succeed(res api.AppendResult) {
 	}
 }
 
-// fail reports an error for which anywhere.OutcomeUnknown is true only if the batch is doubtful.
+func errInDoubt(cause error) error {
+	return api.Errorf(api.CodeRequestTimedOut, "the records may or may not be stored: %w", cause)
+}
+
+// fail reports an error for which anywhere.OutcomeUnknown is true only if the batch is in doubt.
 func (b *relayBatch) fail(err error) {
-	if b.doubtful {
-		err = api.Errorf(api.CodeRequestTimedOut, "the records may or may not be stored: %w", err)
+	if b.inDoubt {
+		err = errInDoubt(err)
 	} else if anywhere.OutcomeUnknown(err) {
 		err = api.Errorf(api.CodeLeaderNotAvailable, "the records were not stored: %w", err)
 	}

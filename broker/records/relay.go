@@ -4,16 +4,14 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"math"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/linger"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/metadata"
-	"github.com/flotilla-log/flotilla/broker/route"
-	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -23,12 +21,13 @@ const (
 	roundBatches = 4
 	// roundBytes bounds a round of several batches.
 	roundBytes = 4 << 20
-	// leaderCheck is how often an unanswered round checks whether its leader was replaced.
-	leaderCheck = 200 * time.Millisecond
 )
 
-// relay is this broker's idempotent producer for one partition. A partition stores a batch only once, and only directly
-// after its predecessor, so a retry neither duplicates nor reorders.
+// errWithdrawn says that a round was not sent, because the caller of one of its submissions has returned.
+var errWithdrawn = errors.New("a submission was withdrawn")
+
+// relay is this broker's producer for one partition. It follows the in-doubt rule of package idempotent, so a retry
+// neither duplicates nor reorders. An attempt carries a whole round, so the round's batches are in doubt together.
 type relay struct {
 	log     *Log
 	tp      api.TopicPartition
@@ -40,8 +39,7 @@ type relay struct {
 	running bool
 
 	queue    []*submission
-	producer api.ProducerID // zero: none yet
-	sequence int32
+	producer idempotent.Producer // its sequence number is that of the first batch without an outcome
 }
 
 // topic returns nil if the topic was deleted.
@@ -72,6 +70,7 @@ func (r *relay) linger() {
 // nextRound makes batches of the first submissions in the queue.
 func (r *relay) nextRound() (round []*relayBatch) {
 	var last *relayBatch
+	limit := r.mergeLimit()
 	for total := 0; len(r.queue) > 0; r.queue[0], r.queue = nil, r.queue[1:] {
 		s := r.queue[0]
 		if s.ctx.Err() != nil || time.Now().After(s.deadline) {
@@ -84,7 +83,7 @@ func (r *relay) nextRound() (round []*relayBatch) {
 			continue
 		}
 		total += len(s.Batch)
-		if last == nil || s.alone || last.parts[0].alone || last.size+len(s.Batch) > mergedBytes ||
+		if last == nil || s.alone || last.parts[0].alone || last.size+len(s.Batch) > limit ||
 			s.ShardEpoch != last.parts[0].ShardEpoch {
 			if len(round) == roundBatches || last != nil && total > roundBytes {
 				break
@@ -98,6 +97,15 @@ func (r *relay) nextRound() (round []*relayBatch) {
 	return round
 }
 
+// mergeLimit bounds a merged batch, so that the topic does not refuse it for its size.
+func (r *relay) mergeLimit() int {
+	t, router := r.topic(), r.log.route
+	if t == nil {
+		return mergedBytes
+	}
+	return min(mergedBytes, router.Metadata.Latest().TopicConfig(t, router.ID).MaxMessageBytes)
+}
+
 // store gives each batch of a round an outcome, or returns it to the queue.
 func (r *relay) store(round []*relayBatch) {
 	for len(round) > 0 {
@@ -107,7 +115,7 @@ func (r *relay) store(round []*relayBatch) {
 			r.gate.Stored(len(round[0].parts))
 		}
 		for _, res := range stored {
-			r.sequence = record.AddSequence(r.sequence, int32(round[0].count))
+			r.producer.Advance(round[0].count)
 			round[0].succeed(res)
 			round = round[1:]
 		}
@@ -115,29 +123,28 @@ func (r *relay) store(round []*relayBatch) {
 			return
 		}
 		head, code := round[0], api.CodeOf(err)
-		// The partition has forgotten the producer, a client has used its ID, or a deposed leader has answered.
-		outOfStep := code == api.CodeOutOfOrderSequence || code == api.CodeProducerFenced ||
-			code == api.CodeDuplicateSequence
+		outOfStep := idempotent.OutOfStep(err)
 		retry := outOfStep || anywhere.Transient(err) || code == api.CodeUnknownTopicOrPartition && r.topic() != nil
 		switch {
+		case errors.Is(err, errWithdrawn):
+			r.requeue(round) // nextRound drops the submission
+			return
 		case errors.Is(err, partition.ErrSealed): // an earlier attempt would have been answered as a duplicate
-			head.doubtful = false
+			head.inDoubt = false
 			head.fail(&api.Error{Code: code, Message: err.Error(), TP: &r.tp, Cause: shard.ErrClosed})
 			r.requeue(round[1:])
 			return
-		case !retry && !head.doubtful:
+		case !retry && !bool(head.inDoubt):
 			r.reject(round, err)
 			return
-		case !retry || time.Now().After(head.parts[0].deadline) || !moved(r.log.ctx):
+		case !retry || !awaited(round) || time.Now().After(head.parts[0].deadline) || !moved(r.log.ctx):
 			for _, b := range round {
 				b.fail(err)
 			}
-			r.restart()
+			r.producer.Restart()
 			return
-		case outOfStep && !head.doubtful: // a new sequence would duplicate a doubtful batch
-			if r.restart(); code == api.CodeProducerFenced {
-				r.producer = api.ProducerID{}
-			}
+		case outOfStep:
+			r.producer.Resync(err, head.inDoubt)
 		}
 	}
 }
@@ -157,19 +164,13 @@ func (r *relay) reject(round []*relayBatch, err error) {
 
 // requeue returns batches that were not stored to the front of the queue.
 func (r *relay) requeue(round []*relayBatch) {
+	unclaim(round)
 	var again []*submission
 	for _, b := range round {
 		again = append(again, b.parts...)
 	}
 	r.queue = append(again, r.queue...)
-	r.restart()
-}
-
-// restart begins a new sequence. Once its first batch is stored, the partition refuses late attempts of the old one.
-func (r *relay) restart() {
-	if r.sequence, r.producer.Epoch = 0, r.producer.Epoch+1; r.producer.Epoch == math.MaxInt16 {
-		r.producer = api.ProducerID{}
-	}
+	r.producer.Restart()
 }
 
 // attempt sends a round once. It returns the results of the stored batches, and the error of the next one.
@@ -177,7 +178,7 @@ func (r *relay) attempt(round []*relayBatch) ([]api.AppendResult, error) {
 	router := r.log.route
 	ctx, cancel := context.WithDeadline(r.log.ctx, round[0].parts[0].deadline)
 	defer cancel()
-	leader, err := r.log.leaderOf(r.tp)
+	leader, err := router.FindLeader(r.tp)
 	if err != nil {
 		return nil, err
 	}
@@ -185,21 +186,23 @@ func (r *relay) attempt(round []*relayBatch) ([]api.AppendResult, error) {
 	if err != nil {
 		return nil, router.Error(err, &r.tp)
 	}
-	r.log.outboxes.wg.Go(func() { // a leader that is cut off never answers
-		for wake.Pause(ctx, leaderCheck) {
-			if now, err := r.log.leaderOf(r.tp); err == nil && now != leader {
-				cancel()
-			}
+	if !round[0].inDoubt {
+		if claimed := claim(round); !claimed {
+			return nil, errWithdrawn
 		}
-	})
+	}
+	ctx, stop := router.Attempt(ctx, r.tp, leader, 0)
+	defer stop()
 	var stored []api.AppendResult
 	if panicked := router.Contain(r.tp.Topic, func() { stored, err = r.send(ctx, leader, requests) }); panicked != nil {
 		err = panicked
 	}
-	if err = router.CallError(err, &r.tp); err != nil && !route.NotStored(err) {
-		for _, b := range round {
-			b.doubtful = true
-		}
+	err = router.CallError(err, &r.tp)
+	for _, b := range round {
+		b.inDoubt.Note(err)
+	}
+	if !round[0].inDoubt {
+		unclaim(round[len(stored):])
 	}
 	return stored, err
 }
@@ -219,37 +222,22 @@ func (r *relay) send(ctx context.Context, to api.BrokerID, round []api.AppendReq
 }
 
 func (r *relay) requests(ctx context.Context, round []*relayBatch) (out []api.AppendRequest, err error) {
-	if r.producer.ID == 0 {
-		if r.producer, err = r.log.InitProducer(ctx); err != nil {
-			return nil, err
-		}
+	if err := r.producer.Init(ctx, r.log); err != nil {
+		return nil, err
 	}
-	sequence := r.sequence
+	id, sequence := r.producer.ID(), r.producer.Sequence()
 	for _, b := range round {
 		batch, err := b.encode()
 		if err != nil {
 			return nil, err
 		}
-		record.SetProducer(batch, r.producer.ID, r.producer.Epoch, sequence)
+		record.SetProducer(batch, id.ID, id.Epoch, sequence)
 		sequence = record.AddSequence(sequence, int32(b.count))
 		out = append(out,
 			api.AppendRequest{TopicPartition: r.tp, TopicID: r.topicID[:], Batch: batch, Expected: b.parts[0].Expected,
 				SkipValidation: true, ShardEpoch: b.parts[0].ShardEpoch})
 	}
 	return out, ctx.Err()
-}
-
-// leaderOf returns an error during an election.
-func (l *Log) leaderOf(tp api.TopicPartition) (api.BrokerID, error) {
-	p := l.route.Metadata.Latest().Find(tp)
-	if p == nil {
-		return api.NoBroker, route.UnknownPartition(tp)
-	}
-	leader := l.route.Leader(p)
-	if leader == api.NoBroker {
-		return leader, l.route.LeaderElsewhere(tp, leader)
-	}
-	return leader, nil
 }
 
 func (l *Log) onRound(ctx context.Context, round []api.AppendRequest) (reply roundReply, err error) {

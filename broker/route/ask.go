@@ -14,31 +14,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
-// AskLeader asks the leader of a partition, and again while leadership moves, until ctx ends. ask may be called more
-// than once, also after a leader that did not answer.
-func AskLeader[T any](
-	ctx context.Context, r *Router, tp api.TopicPartition, ask func(context.Context, raft.ServerAddress) (T, error),
-) (out T, err error) {
-	for {
-		moved := r.WatchLeaders()
-		p := r.Metadata.Latest().Find(tp)
-		if p == nil {
-			return out, UnknownPartition(tp)
-		}
-		leader := r.Leader(p)
-		if err = r.LeaderElsewhere(tp, leader); leader != api.NoBroker {
-			out, err = ask(ctx, metadata.ServerAddress(leader))
-			err = r.CallError(err, &tp)
-		}
-		if err == nil || !api.CodeOf(err).Retriable() || !moved(ctx) {
-			return out, err
-		}
-	}
-}
-
 // AskLeaders asks all brokers that lead partitions of a topic, side by side, and again while leadership moves, until
 // ctx ends. about says which partitions an answer is about: rather than leave out one, AskLeaders fails. ask may be
-// called more than once.
+// called more than once, and its context ends when its broker no longer leads any of the partitions.
 func AskLeaders[T any](ctx context.Context, r *Router, topic string,
 	ask func(context.Context, raft.ServerAddress) (T, error), about func(T) []int32) ([]T, error) {
 	for {
@@ -52,6 +30,8 @@ func AskLeaders[T any](ctx context.Context, r *Router, topic string,
 		var g panics.Group
 		for i, id := range leaders {
 			g.Go(func() (err error) {
+				ctx, cancel := untilReplaced(ctx, 0, func() bool { return !slices.Contains(r.LeadersOf(topic), id) })
+				defer cancel()
 				out[i], err = ask(ctx, metadata.ServerAddress(id))
 				return err
 			})

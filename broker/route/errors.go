@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/partition/transport"
@@ -129,10 +130,4 @@ func Coded[Req, Resp any](
 }
 
 // NotStored reports whether an attempt to append has certainly failed.
-func NotStored(err error) bool {
-	switch api.CodeOf(err) {
-	case api.CodeRequestTimedOut, api.CodeInternal, api.CodeStorageError:
-		return false
-	}
-	return !errors.Is(err, transport.ErrConnLost) && !errors.Is(err, transport.ErrClosed)
-}
+func NotStored(err error) bool { return !idempotent.MayBeStored(err) }

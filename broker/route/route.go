@@ -4,7 +4,8 @@
 //	route.go   this broker's replica of a partition, or the name of the leader
 //	names.go   topics and partitions in metadata that may lag
 //	change.go  changes of the metadata, of which all brokers are to know
-//	ask.go     questions to the leaders of partitions, wherever they are
+//	leader.go  the one way to call the leader of a partition, with its rule for retries
+//	ask.go     questions to the leaders of many partitions
 //	errors.go  the one table from errors to the codes that clients see
 package route
 

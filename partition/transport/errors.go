@@ -7,7 +7,7 @@ import (
 
 var (
 	// ErrClosed comes from every use of a transport after Close.
-	ErrClosed = errors.New("transport is closed")
+	ErrClosed error = &interruption{"transport is closed"}
 	// ErrGroupClosed comes from every use of a group after its Close, and from a peer whose group closed
 	// while it held the request.
 	ErrGroupClosed = errors.New("raft group is closed")
@@ -17,7 +17,7 @@ var (
 	// version); nothing was sent. It wraps ErrUnreachable; retrying helps only after a change of configuration.
 	ErrRefused = fmt.Errorf("%w: it refused the connection", ErrUnreachable)
 	// ErrConnLost: the connection was lost while the request was under way; it may have been executed.
-	ErrConnLost = errors.New("connection to peer was lost")
+	ErrConnLost error = &interruption{"connection to peer was lost"}
 	// ErrTimeout: no answer in time; the request may have been executed.
 	ErrTimeout = errors.New("peer did not answer in time")
 	// ErrUnknownGroup: the peer has not opened this Raft group, or no longer.
@@ -34,6 +34,14 @@ var (
 	// ErrNoHandler: the peer has no handler for the method: an older release, or not started yet.
 	ErrNoHandler = errors.New("peer does not know the method")
 )
+
+// interruption is an error that can end a request which the peer has already received.
+type interruption struct{ text string }
+
+func (e *interruption) Error() string { return e.text }
+
+// MayHaveExecuted identifies these errors to packages that do not import this one.
+func (*interruption) MayHaveExecuted() {}
 
 // RemoteError is the error that a call's handler returned, on the peer or here. A handler chooses the code by
 // returning a *RemoteError, wrapped or not; any other error has code 0.

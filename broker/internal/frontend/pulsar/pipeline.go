@@ -2,12 +2,12 @@ package pulsar
 
 import (
 	"errors"
-	"math"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
@@ -71,9 +71,8 @@ type pipeline struct {
 	queue    []*entry
 	launched int // the entries of queue that are in flights
 	flights  []*flight
-	progress progress // including the flights
-	writer   api.ProducerID
-	sequence int32
+	progress progress            // including the flights
+	writer   idempotent.Producer // its sequence number is that of the next flight
 	unpacker stored.Unpacker
 
 	refused         error // why the previous entry was refused, or nil
@@ -151,13 +150,11 @@ func (w *pipeline) launch() (err error) {
 	if !server.Pause(w.ctx, w.target.broker.Throttled(api.UsesProduce)) || isClosed(w.topic.history.leader.Done()) {
 		return errMoved
 	}
-	if w.writer.ID == 0 {
-		if w.writer, err = w.target.broker.InitProducer(w.ctx); err != nil {
-			return err
-		}
+	if err := w.writer.Init(w.ctx, w.target.broker); err != nil {
+		return err
 	}
 	entries, size := w.next(min(mergedBytes, limit/2))
-	f := &flight{entries: len(entries), before: w.progress, first: w.sequence == 0, done: make(chan struct{})}
+	f := &flight{entries: len(entries), before: w.progress, first: w.writer.Sequence() == 0, done: make(chan struct{})}
 	switch b := w.unpack(entries, size); {
 	case b == nil:
 		w.progress = f.before
@@ -168,7 +165,7 @@ func (w *pipeline) launch() (err error) {
 		if b.Size() > limit {
 			b.SetCompression(record.Zstd)
 		}
-		w.sequence = record.AddSequence(w.sequence, int32(b.Len()))
+		w.writer.Advance(b.Len())
 		req := api.AppendRequest{TopicPartition: w.target.TopicPartition, TopicID: w.topic.id[:]}
 		if req.Batch, err = b.Take(); err != nil {
 			return err
@@ -188,11 +185,12 @@ func (w *pipeline) launch() (err error) {
 // unpack returns nil if it finds an invalid entry.
 func (w *pipeline) unpack(entries []*entry, size int) *record.Builder {
 	defer w.target.broker.Busy()()
+	id := w.writer.ID()
 	b := record.NewBuilder(record.BuilderOptions{Compression: stored.Compression(&entries[0].metadata),
-		ProducerID: w.writer.ID, ProducerEpoch: w.writer.Epoch, BaseSequence: w.sequence,
+		ProducerID: id.ID, ProducerEpoch: id.Epoch, BaseSequence: w.writer.Sequence(),
 		MaxBytes: w.conn.server.host.MaxMessageBytes})
 	if w.namesWriter() {
-		w.unpacker.Writer = pulsar.Writer(w.writer.ID, w.sequence)
+		w.unpacker.Writer = pulsar.Writer(id.ID, w.writer.Sequence())
 	}
 	b.Use(make([]byte, 0, record.HeaderSize+size+size/64))
 	for _, e := range entries {
@@ -248,13 +246,12 @@ func (w *pipeline) rewind(f *flight, err error) {
 	for _, later := range w.flights {
 		_ = await(w.conn.server.Aborting, later.done)
 	}
-	w.flights, w.launched, w.progress, w.sequence = nil, 0, f.before, 0
-	if w.writer.Epoch++; w.writer.Epoch == math.MaxInt16 {
-		w.writer = api.ProducerID{}
-	}
+	w.flights, w.launched, w.progress = nil, 0, f.before
+	w.writer.Restart()
 	switch code := api.CodeOf(err); {
-	case code == api.CodeOutOfOrderSequence, code == api.CodeUnknownProducer, code == api.CodeProducerFenced:
-		if w.writer = (api.ProducerID{}); f.first { // otherwise the partition has forgotten an idle producer
+	case idempotent.OutOfStep(err):
+		w.writer.DropID()
+		if f.first { // otherwise the partition has forgotten an idle producer
 			w.fail(err)
 		}
 	case codeOf(err) != wire.NotAllowed && code != api.CodeInvalidTopic:

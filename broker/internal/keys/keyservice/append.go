@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -83,21 +84,23 @@ func encode(req keys.AppendRequest, maxBytes int) ([]byte, error) {
 // far. If the key has moved beyond the expected offset, no delayed attempt can be stored either.
 func (s *Service) store(ctx context.Context, c appendCall) (keys.Appended, error) {
 	var reply appendReply
-	doubtful := false
+	var inDoubt idempotent.Doubt
 	err := s.retry(ctx, c.location, func() (err error) {
 		reply, err = askLeader(ctx, s.route, c.location, methodAppend, s.appendHere, c)
-		doubtful = doubtful || err != nil && !route.NotStored(err)
+		inDoubt.Note(err)
 		return err
 	})
 	if err == nil && reply.conflict {
-		doubtful = doubtful && reply.last < c.last
+		if reply.last >= c.last {
+			inDoubt = false
+		}
 		err = &api.Error{Code: api.CodeKeyConflict, TP: &c.tp, LastOffset: reply.last,
 			Message: fmt.Sprintf("the key's last offset is %s, expected %s", offsetText(reply.last), offsetText(c.last))}
 	}
 	switch {
 	case err == nil:
 		return keys.Appended{Partition: c.tp.Partition, Last: reply.last, Duplicate: reply.duplicate}, nil
-	case doubtful:
+	case bool(inDoubt):
 		err = &api.Error{Code: api.CodeRequestTimedOut, TP: &c.tp,
 			Message: "the records may or may not be stored: " + err.Error()}
 	}

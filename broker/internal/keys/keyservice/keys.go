@@ -12,24 +12,19 @@ package keyservice
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"golang.org/x/time/rate"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/keys"
-	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
-	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record/keyhash"
 )
-
-// leaderCheck is how often an unanswered call checks whether its leader was replaced.
-const leaderCheck = 200 * time.Millisecond
 
 // Log is the records of the cluster.
 type Log interface {
@@ -138,40 +133,29 @@ func (s *Service) coded(err error, tp api.TopicPartition) error {
 	return s.route.Error(err, &tp)
 }
 
-// askLeader makes one attempt.
-func askLeader[Req, Resp any](ctx context.Context, r *route.Router, at location, method calls.Method[Req, Resp],
-	here func(context.Context, Req) (Resp, error), req Req) (resp Resp, err error) {
-	leader, err := r.LeaderByID(at.tp, at.id)
-	switch {
-	case at.leaderOnly, err == nil && leader == r.ID:
-		return here(ctx, req)
-	case err != nil:
-		return resp, err
-	case leader == api.NoBroker:
-		return resp, route.UnknownPartition(at.tp)
-	}
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	wg.Go(func() { // a leader that is cut off never answers
-		for wake.Pause(ctx, leaderCheck) {
-			if now, err := r.LeaderByID(at.tp, at.id); err == nil && now != leader {
-				cancel()
-			}
-		}
-	})
-	resp, err = method.Call(ctx, r.Peers, metadata.ServerAddress(leader), req)
-	return resp, r.CallError(err, &at.tp)
+// call describes a request for the key. A read has no effect, and an append has a producer ID, so both are idempotent.
+func (at location) call() *route.LeaderCall {
+	return &route.LeaderCall{Partition: at.tp, ID: at.id, Idempotent: true}
 }
 
-// retry repeats an attempt while leadership moves.
-func (s *Service) retry(ctx context.Context, at location, attempt func() error) error {
-	for {
-		moved := s.route.WatchLeaders()
-		err := attempt()
-		if !anywhere.Transient(err) || at.leaderOnly || s.route.Context.Err() != nil || !moved(ctx) || ctx.Err() != nil {
-			return err
-		}
+// askLeader makes one attempt.
+func askLeader[Req, Resp any](ctx context.Context, r *route.Router, at location, method calls.Method[Req, Resp],
+	here func(context.Context, Req) (Resp, error), req Req) (Resp, error) {
+	if at.leaderOnly {
+		return here(ctx, req)
 	}
+	return route.TryLeader(ctx, r, at.call(), func(ctx context.Context, leader raft.ServerAddress) (Resp, error) {
+		if leader == metadata.ServerAddress(r.ID) {
+			return here(ctx, req)
+		}
+		return method.Call(ctx, r.Peers, leader, req)
+	})
+}
+
+// retry repeats an attempt while leadership moves, unless the client finds the leader itself.
+func (s *Service) retry(ctx context.Context, at location, attempt func() error) error {
+	if at.leaderOnly {
+		return attempt()
+	}
+	return s.route.Repeat(ctx, at.call(), attempt)
 }

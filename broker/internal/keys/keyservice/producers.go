@@ -3,10 +3,10 @@ package keyservice
 import (
 	"context"
 	"maps"
-	"math"
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 )
 
 const (
@@ -67,8 +67,8 @@ func (p *producers) release(id api.PartitionID, producer api.ProducerID, outcome
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	x := p.pools[id]
-	if producer.ID != 0 && producer.Epoch < math.MaxInt16-1 && api.CodeOf(outcome) != api.CodeProducerFenced {
-		x.idle = append(x.idle, api.ProducerID{ID: producer.ID, Epoch: producer.Epoch + 1})
+	if next := idempotent.NextEpoch(producer); next.ID != 0 && api.CodeOf(outcome) != api.CodeProducerFenced {
+		x.idle = append(x.idle, next)
 	}
 	x.lent--
 	p.pools[id] = x

@@ -139,11 +139,11 @@ func passing(err error) bool {
 	if err == nil || mq.RefusalOf(err) != 0 {
 		return false
 	}
-	switch code := api.CodeOf(err); code {
+	switch api.CodeOf(err) {
 	case api.CodeProducerFenced, api.CodeUnknownProducer, api.CodeOutOfOrderSequence, api.CodeTransactionAbortable:
 		return true
 	default:
-		return code.Retriable() && code != api.CodeStorageFull
+		return worthWaiting(err)
 	}
 }
 

@@ -2,7 +2,6 @@ package commit
 
 import (
 	"context"
-	"math"
 	"math/rand/v2"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -15,15 +14,13 @@ func (s *Service) commitAcks(ctx context.Context, part *acks) (again bool, err e
 
 // commitBatch commits the messages for one queue as one batch of an idempotent producer.
 func (s *Service) commitBatch(ctx context.Context, p *producer, part *sends) (again bool, err error) {
-	if p.idempotent.Epoch++; p.idempotent.ID == 0 || p.idempotent.Epoch == math.MaxInt16 {
-		if p.idempotent, err = s.cfg.Log.InitProducer(ctx); err != nil {
-			p.idempotent = api.ProducerID{}
-			return passing(err), err
-		}
+	p.onePhase.Restart()
+	if err := p.onePhase.Init(ctx, s.cfg.Log); err != nil {
+		return passing(err), err
 	}
-	doubtful, err := s.append(ctx, part, api.TransactionRef{Producer: p.idempotent})
-	if err != nil && api.CodeOf(err) == api.CodeProducerFenced { // a client has used this ID
-		p.idempotent = api.ProducerID{}
+	doubtful, err := s.append(ctx, part, api.TransactionRef{Producer: p.onePhase.ID()})
+	if api.CodeOf(err) == api.CodeProducerFenced {
+		p.onePhase.DropID()
 	}
 	return outcome(doubtful, err)
 }

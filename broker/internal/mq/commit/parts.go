@@ -9,17 +9,13 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/publish"
-	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-const (
-	// callTimeout bounds one request.
-	callTimeout = 10 * time.Second
-	// leaderCheck is how often an unanswered request checks whether its leader was replaced.
-	leaderCheck = 200 * time.Millisecond
-)
+// callTimeout bounds one request.
+const callTimeout = 10 * time.Second
 
 // prepare stores the acknowledgements for one queue. With doubtful, they may be stored in spite of an error.
 func (s *Service) prepare(ctx context.Context, part *acks, req prepareRequest) (doubtful bool, err error) {
@@ -44,15 +40,17 @@ func (s *Service) append(ctx context.Context, part *sends, ref api.TransactionRe
 	if ref.TransactionalID != "" {
 		options.Attributes = record.Transactional
 	}
+	var inDoubt idempotent.Doubt
 	for _, batch := range part.batches {
 		if req.batch, err = encode(batch, options, s.cfg.Now().UnixMilli()); err != nil {
-			return doubtful, api.Errorf(api.CodeInvalidRecord, "encoding a message: %w", err)
+			return bool(inDoubt), api.Errorf(api.CodeInvalidRecord, "encoding a message: %w", err)
 		}
 		var fits bool
 		err = s.ask(ctx, req.partition(), func(ctx context.Context, to raft.ServerAddress) (err error) {
 			fits, err = methodAppend.Call(ctx, s.route.Peers, to, req)
-			if err != nil && !route.NotStored(s.route.CallError(err, nil)) {
-				doubtful, req.sizes = true, nil // a batch that may be stored already must not be refused
+			inDoubt.Note(s.route.CallError(err, nil))
+			if inDoubt {
+				req.sizes = nil // a batch that may be stored already must not be refused
 			}
 			return err
 		})
@@ -60,7 +58,7 @@ func (s *Service) append(ctx context.Context, part *sends, ref api.TransactionRe
 			err = mq.Refuse(mq.Full, "queue '%s' in vhost '%s' is at its length limit", q.Name.Name, q.Name.VHost)
 		}
 		if err != nil {
-			return doubtful, err
+			return bool(inDoubt), err
 		}
 		options.BaseSequence, req.sizes = options.BaseSequence+int32(len(batch)), nil
 	}
@@ -85,34 +83,14 @@ func (s *Service) ask(
 		return s.route.Error(err, nil)
 	}
 	id, _ := s.route.Identify(tp)
-	var final error
-	_, err := route.AskLeader(ctx, s.route, tp, func(ctx context.Context, to raft.ServerAddress) (struct{}, error) {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		defer cancel()
-		defer time.AfterFunc(leaderCheck, func() { s.awaitReplaced(ctx, tp, to); cancel() }).Stop()
-		err := call(ctx, to)
-		if now, _ := s.route.Identify(tp); err != nil && (now != id || api.CodeOf(err) == api.CodeStorageFull) {
-			final, err = s.route.CallError(err, &tp), nil
-		}
-		return struct{}{}, err
+	c := route.LeaderCall{Partition: tp, ID: id, Idempotent: true, AttemptTimeout: callTimeout, AlsoRetry: worthWaiting}
+	_, err := route.CallLeader(ctx, s.route, c, func(ctx context.Context, to raft.ServerAddress) (struct{}, error) {
+		return struct{}{}, call(ctx, to)
 	})
-	if final != nil {
-		return final
-	}
 	return err
 }
 
-// awaitReplaced returns when ctx ends, or a partition has another leader. A broker that is cut off never answers.
-func (s *Service) awaitReplaced(ctx context.Context, tp api.TopicPartition, asked raft.ServerAddress) {
-	for ctx.Err() == nil {
-		if p := s.route.Metadata.Latest().Find(tp); p != nil {
-			if leader := s.route.Leader(p); leader != api.NoBroker && metadata.ServerAddress(leader) != asked {
-				return
-			}
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(leaderCheck):
-		}
-	}
+// worthWaiting reports whether a commit waits for an error to pass. A full disk or queue fails it at once.
+func worthWaiting(err error) bool {
+	return route.Retriable(err) && api.CodeOf(err) != api.CodeStorageFull
 }

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 )
 
 // poolSize bounds the commits that a broker runs at once, and so its transactional IDs.
@@ -17,9 +18,9 @@ const poolSize = 256
 // producer is the identity of one commit at a time. Each commit has its own epoch, so its sequence numbers begin at 0
 // in every queue, and late requests of earlier commits are refused.
 type producer struct {
-	ref        api.TransactionRef
-	timeout    time.Duration  // that the coordinator knows; 0: ref.Producer is not valid
-	idempotent api.ProducerID // for one-phase commits; an ID of 0 is none
+	ref      api.TransactionRef
+	timeout  time.Duration // that the coordinator knows; 0: ref.Producer is not valid
+	onePhase idempotent.Producer
 }
 
 // pool reuses the producer that was returned last, so a broker registers only as many IDs as it needs.

@@ -40,9 +40,7 @@ func idFields(f *calls.Fields, id *mq.QueueID) {
 
 // attempt is one try to store a batch.
 type attempt struct {
-	leader api.BrokerID
-	sent   bool
-	cancel context.CancelFunc
+	sent bool
 
 	done    chan struct{} // the fields below are set when it is closed
 	refused []int
@@ -56,29 +54,30 @@ func (a *attempt) stored() bool {
 // start sends a batch to its leader. Batches may overtake each other on the way to another broker, which costs a retry.
 func (p *producer) start(b *batch, sequence int32) *attempt {
 	s, router := p.s, p.s.cfg.Route
-	ctx, cancel := context.WithTimeout(s.ctx, attemptTimeout)
-	a := &attempt{cancel: cancel, done: make(chan struct{})}
+	leader, err := p.leader()
+	ctx, cancel := router.Attempt(s.ctx, api.TopicPartition{Topic: p.o.topic}, leader, attemptTimeout)
+	a := &attempt{done: make(chan struct{})}
 	end := func(refused []int, err error) {
 		a.refused, a.err = refused, router.CallError(err, nil)
 		cancel()
 		close(a.done)
 	}
 	var req appendRequest
-	var err error
-	if a.leader, err = p.leader(); err == nil {
+	if err == nil {
 		req, err = p.request(ctx, b, sequence)
 	}
-	switch a.sent = err == nil; {
+	a.sent = err == nil
+	switch {
 	case err != nil:
 		end(nil, err)
-	case a.leader == router.ID && req.sizes == nil:
+	case leader == router.ID && req.sizes == nil:
 		wait := s.appendHere(ctx, req)
 		s.wg.Go(func() { end(nil, wait()) })
 	default:
 		running := make(chan struct{})
 		s.wg.Go(func() {
 			close(running)
-			end(methodAppend.Call(ctx, router.Peers, metadata.ServerAddress(a.leader), req))
+			end(methodAppend.Call(ctx, router.Peers, metadata.ServerAddress(leader), req))
 		})
 		<-running
 	}
@@ -97,28 +96,17 @@ func (p *producer) leader() (api.BrokerID, error) {
 	return leader, nil
 }
 
-// checkLeader cancels an attempt whose leader was replaced, since a broker that is cut off never answers.
-func (p *producer) checkLeader(a *attempt) {
-	if leader, err := p.leader(); err == nil && leader != a.leader {
-		a.cancel()
-	}
-}
-
 // request encodes a batch. Each attempt needs its own bytes, because the log keeps and changes them.
 func (p *producer) request(ctx context.Context, b *batch, sequence int32) (req appendRequest, err error) {
 	if err := ctx.Err(); err != nil {
 		return req, err
 	}
-	if p.id == 0 {
-		id, err := p.s.cfg.Log.InitProducer(ctx)
-		if err != nil {
-			return req, err
-		}
-		p.id = id.ID
+	if err := p.numbers.Init(ctx, p.s.cfg.Log); err != nil {
+		return req, err
 	}
 	req = appendRequest{topic: p.o.topic, id: p.o.id}
 	// A batch that may be stored already must not be refused, so a failover can take a queue beyond its limit.
-	if b.limited() && !b.doubtful {
+	if b.limited() && !bool(b.inDoubt) {
 		now := p.s.cfg.Now().UnixMilli()
 		req.sizes = make([]int, len(b.entries))
 		for i, e := range b.entries {
@@ -127,9 +115,10 @@ func (p *producer) request(ctx context.Context, b *batch, sequence int32) (req a
 			}
 		}
 	}
+	id := p.numbers.ID()
 	panicked := p.s.cfg.Route.Contain(p.o.topic, func() {
 		req.batch, err = encode(b.entries, p.s.cfg.Now().UnixMilli(),
-			record.BuilderOptions{ProducerID: p.id, ProducerEpoch: p.epoch, BaseSequence: sequence})
+			record.BuilderOptions{ProducerID: id.ID, ProducerEpoch: id.Epoch, BaseSequence: sequence})
 	})
 	if panicked != nil {
 		return req, api.Errorf(api.CodeInvalidRecord, "encoding a message: %w", panicked)

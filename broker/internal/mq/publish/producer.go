@@ -8,8 +8,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/metadata"
-	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -18,28 +18,23 @@ const (
 	window = 4
 	// pipelineBytes is the size from which a batch does not wait for those in flight.
 	pipelineBytes = 128 << 10
-	// leaderCheck is how often an unanswered attempt checks whether its leader was replaced.
-	leaderCheck = 200 * time.Millisecond
 )
 
-// producer appends the entries of an outbox to their queue, as an idempotent producer. A partition stores a batch only
-// once, and only directly after its predecessor. So a retry neither duplicates nor reorders.
+// producer appends the entries of an outbox to their queue, and follows the in-doubt rule of package idempotent.
+// So a retry neither duplicates nor reorders.
 type producer struct {
 	s *Service
 	o *outbox
 
-	id       int64 // 0: none yet
-	epoch    int16
-	sequence int32    // of batches[0], or of the next batch
-	batches  []*batch // without an outcome, in order
+	numbers idempotent.Producer // its sequence number is that of batches[0], or of the next batch
+	batches []*batch            // without an outcome, in order
 }
 
 // batch is a run of entries that is stored as a whole.
 type batch struct {
 	entries []entry
-	// doubtful says that an attempt may have stored the batch, or may still do so.
-	doubtful bool
-	attempt  *attempt // nil: none is in flight
+	inDoubt idempotent.Doubt
+	attempt *attempt // nil: none is in flight
 }
 
 // limited says that the batch's queue rejects messages at its length limit.
@@ -49,14 +44,10 @@ func (b *batch) limited() bool {
 }
 
 func (p *producer) drain() {
-	tick := time.NewTicker(leaderCheck)
-	defer tick.Stop()
 	for p.fill(); len(p.batches) > 0; p.fill() {
 		head := p.batches[0].attempt
 		select {
 		case <-p.o.news:
-		case <-tick.C:
-			p.checkLeader(head)
 		case <-head.done:
 			if head.stored() {
 				p.advance()
@@ -78,7 +69,7 @@ func (p *producer) fill() {
 		if entries == nil {
 			return
 		}
-		sequence := p.sequence
+		sequence := p.numbers.Sequence()
 		for _, b := range p.batches {
 			sequence = record.AddSequence(sequence, int32(len(b.entries)))
 		}
@@ -99,7 +90,7 @@ func (p *producer) linger() bool {
 // advance confirms the first batch.
 func (p *producer) advance() {
 	p.o.gate.Stored(len(p.batches[0].entries))
-	p.sequence = record.AddSequence(p.sequence, int32(len(p.batches[0].entries)))
+	p.numbers.Advance(len(p.batches[0].entries))
 	p.pop(nil)
 }
 
@@ -116,7 +107,7 @@ func (p *producer) repair() {
 	}
 	for since := time.Now(); len(p.batches) > 0; {
 		b, moved := p.batches[0], p.s.cfg.Route.WatchLeaders()
-		b.attempt = p.start(b, p.sequence)
+		b.attempt = p.start(b, p.numbers.Sequence())
 		a := p.await(b)
 		switch code := api.CodeOf(a.err); {
 		case a.stored():
@@ -136,14 +127,10 @@ func (p *producer) repair() {
 			p.s.cfg.Route.Logger.Warn("could not store published messages", "topic", p.o.topic, "error", a.err)
 			p.abort(a.err)
 		case code == api.CodeOutOfOrderSequence:
-			// The partition has forgotten this producer, or a deposed leader has answered. In the second case a new
-			// sequence would duplicate a doubtful batch.
-			if !p.doubtful() {
-				p.restart()
-			}
+			p.numbers.Resync(a.err, p.inDoubt())
 			moved(p.s.ctx)
 		case code == api.CodeProducerFenced: // a client has used this ID
-			p.id = 0
+			p.numbers.DropID()
 			p.abort(a.err)
 		case code.Retriable() || code == api.CodeInternal:
 			moved(p.s.ctx)
@@ -153,28 +140,27 @@ func (p *producer) repair() {
 	}
 }
 
-// await ends the attempt of a batch.
+// await waits for the attempt of a batch. A stored batch is in doubt, too: behind a failed one it is sent again.
 func (p *producer) await(b *batch) *attempt {
-	for a := b.attempt; ; {
-		select {
-		case <-a.done:
-			b.attempt, b.doubtful = nil, b.doubtful || a.stored() || a.sent && a.err != nil && !route.NotStored(a.err)
-			return a
-		case <-time.After(leaderCheck):
-			p.checkLeader(a)
+	a := b.attempt
+	<-a.done
+	b.attempt = nil
+	if a.stored() {
+		b.inDoubt = true
+	} else if a.sent {
+		b.inDoubt.Note(a.err)
+	}
+	return a
+}
+
+// inDoubt reports whether any batch is in doubt.
+func (p *producer) inDoubt() idempotent.Doubt {
+	for _, b := range p.batches {
+		if b.inDoubt {
+			return true
 		}
 	}
-}
-
-func (p *producer) doubtful() bool {
-	return slices.ContainsFunc(p.batches, func(b *batch) bool { return b.doubtful })
-}
-
-// restart begins a new sequence. Once its first batch is stored, the partition refuses late attempts of the old one.
-func (p *producer) restart() {
-	if p.sequence, p.epoch = 0, p.epoch+1; p.epoch == math.MaxInt16 {
-		p.id, p.epoch = 0, 0
-	}
+	return false
 }
 
 // abort gives all entries of the outbox the same outcome.
@@ -184,12 +170,12 @@ func (p *producer) abort(err error) {
 		p.pop(err)
 	}
 	p.s.finish(p.o, waiting, err)
-	p.restart()
+	p.numbers.Restart()
 }
 
 // isolate splits a first batch that the topic does not accept, until the message at fault fails alone.
 func (p *producer) isolate(b *batch, err error) {
-	if b.doubtful { // its parts could be stored twice
+	if b.inDoubt { // its parts could be stored twice
 		p.abort(err)
 		return
 	}
@@ -204,8 +190,8 @@ func (p *producer) isolate(b *batch, err error) {
 // renumber follows a change of the first batch, which was not stored. Neither were those behind it, but a late attempt
 // of one must not fit into the new numbering.
 func (p *producer) renumber() {
-	if p.doubtful() {
-		p.restart()
+	if p.inDoubt() {
+		p.numbers.Restart()
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -169,29 +171,32 @@ func (f *Follower) Barrier(ctx context.Context) error {
 	return err
 }
 
+// leaderCall describes a call to the leader. A command has a slot and a sequence number, which make it idempotent.
+func (f *Follower) leaderCall(timeout time.Duration) *route.LeaderCall {
+	return &route.LeaderCall{Partition: partitionName, Idempotent: true, AttemptTimeout: timeout,
+		AlsoRetry: route.Retriable, Lifetime: f.ctx}
+}
+
 // retry calls the leader until it answers or ctx ends.
-func retry[Req, Resp any](ctx context.Context, f *Follower, m calls.Method[Req, Resp], req Req) (Resp, error) {
-	for {
-		moved := f.route.WatchLeaders()
-		resp, err := call(ctx, f, m, req, callTimeout)
-		if err == nil || !api.CodeOf(err).Retriable() || f.ctx.Err() != nil || !moved(ctx) {
-			return resp, err
-		}
-	}
+func retry[Req, Resp any](ctx context.Context, f *Follower, m calls.Method[Req, Resp], req Req) (resp Resp, err error) {
+	err = f.route.Repeat(ctx, f.leaderCall(callTimeout), func() (err error) {
+		resp, err = call(ctx, f, m, req, callTimeout)
+		return err
+	})
+	return resp, err
 }
 
 // call calls the leader once. The registry must exist.
 func call[Req, Resp any](
 	ctx context.Context, f *Follower, m calls.Method[Req, Resp], req Req, timeout time.Duration,
 ) (Resp, error) {
-	leader := f.route.Leader(f.partition())
-	if leader == api.NoBroker {
+	if f.route.Leader(f.partition()) == api.NoBroker {
 		return *new(Resp), f.unavailable()
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	resp, err := m.Call(ctx, f.route.Peers, metadata.ServerAddress(leader), req)
-	return resp, f.route.CallError(err, nil)
+	ask := func(ctx context.Context, to raft.ServerAddress) (Resp, error) {
+		return m.Call(ctx, f.route.Peers, to, req)
+	}
+	return route.TryLeader(ctx, f.route, f.leaderCall(timeout), ask)
 }
 
 func handle[Req, Resp any](

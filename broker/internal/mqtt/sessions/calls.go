@@ -4,22 +4,19 @@ import (
 	"context"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-const (
-	attemptTimeout = 5 * time.Second
-	// leaderCheck is how often an unanswered call checks whether its leader was replaced.
-	leaderCheck = 200 * time.Millisecond
-)
+const attemptTimeout = 5 * time.Second
 
 var statePartition = api.TopicPartition{Topic: mqtt.StateTopic}
 
@@ -104,56 +101,35 @@ func handle[Req, Resp any](
 	}))
 }
 
-func (s *Service) leader(tp api.TopicPartition) api.BrokerID {
-	if p := s.Route.Metadata.Latest().Find(tp); p != nil {
-		return s.Route.Leader(p)
-	}
-	return api.NoBroker
-}
-
-// attempt returns a context that also ends when a partition gets another leader. One that is cut off never answers.
+// attempt returns the context for one fetch from a partition. It also ends when the partition gets another leader.
 func (s *Service) attempt(
 	ctx context.Context, tp api.TopicPartition, limit time.Duration,
 ) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	first := s.leader(tp)
-	var check func()
-	check = func() {
-		if ctx.Err() != nil {
-			return
-		}
-		if now := s.leader(tp); now != first && now != api.NoBroker {
-			cancel()
-		} else {
-			time.AfterFunc(leaderCheck, check)
-		}
-	}
-	timer := time.AfterFunc(leaderCheck, check)
-	return ctx, func() {
-		timer.Stop()
-		cancel()
-	}
+	leader, _ := s.Route.FindLeader(tp) // without a leader, the fetch reports the error
+	return s.Route.Attempt(ctx, tp, leader, limit)
 }
 
-// ask calls the coordinator until it answers, for up to requestTimeout.
-func ask[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req, Resp], req Req) (resp Resp, err error) {
+// ask calls the coordinator until it answers, for up to requestTimeout. A batch of commands has a sequence number,
+// which makes it idempotent.
+func ask[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req, Resp], req Req) (Resp, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	for {
-		moved := s.Route.WatchLeaders()
-		if to := s.leader(statePartition); to != api.NoBroker {
-			attempt, cancel := s.attempt(ctx, statePartition, attemptTimeout)
-			resp, err = m.Call(attempt, s.Route.Peers, metadata.ServerAddress(to), req)
-			cancel()
-			if code := api.CodeOf(err); err == nil || code == errLeaseEnded.Code || code == errNoSource.Code {
-				return resp, err
-			}
-		}
-		if ctx.Err() != nil || s.ctx.Err() != nil || !moved(ctx) {
-			s.Route.Logger.Debug("the MQTT coordinator does not answer", "error", err)
-			return resp, mqtt.ErrUnavailable
-		}
+	c := route.LeaderCall{Partition: statePartition, Idempotent: true, AttemptTimeout: attemptTimeout,
+		AlsoRetry: unanswered, Lifetime: s.ctx}
+	resp, err := route.CallLeader(ctx, s.Route, c, func(ctx context.Context, to raft.ServerAddress) (Resp, error) {
+		return m.Call(ctx, s.Route.Peers, to, req)
+	})
+	if err != nil && unanswered(err) {
+		s.Route.Logger.Debug("the MQTT coordinator does not answer", "error", err)
+		return resp, mqtt.ErrUnavailable
 	}
+	return resp, err
+}
+
+// unanswered reports whether an error is anything but one of the coordinator's two refusals.
+func unanswered(err error) bool {
+	code := api.CodeOf(err)
+	return code != errLeaseEnded.Code && code != errNoSource.Code
 }
 
 // query is ask for the calls that every connection may make at once.

@@ -145,7 +145,7 @@ func (c *coordinator) store(
 		return 0, err
 	}
 	record.SetProducer(req.Batch, producer.ID, producer.Epoch, 0)
-	ctx, cancel := c.attempt(ctx, to.TopicPartition, attemptTimeout)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	res, err := c.Log.AppendAnywhere(ctx, req)
 	return res.BaseOffset, err

@@ -1,12 +1,12 @@
 package state
 
 import (
-	"math"
 	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -186,9 +186,8 @@ func (c *Appended) apply(s step) Outcome {
 	}
 	n := o.Sealed
 	o.Stalled = false
-	if o.Sealed, o.Producer.Epoch = 0, o.Producer.Epoch+1; o.Producer.Epoch == math.MaxInt16 {
-		o.Producer = api.ProducerID{}
-	}
+	o.Sealed = 0
+	o.Producer = idempotent.NextEpoch(o.Producer)
 	if c.Split && n > 1 {
 		o.Singly = n
 		return Done

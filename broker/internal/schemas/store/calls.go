@@ -7,12 +7,13 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
@@ -138,27 +139,15 @@ func (c call[Req, Resp]) askOrCreate(ctx context.Context, r *Registry, req Req, 
 	return resp, err
 }
 
-// send calls the leader until it answers or ctx ends.
+// send calls the leader until it answers or ctx ends. The nonce makes a change idempotent.
 func (r *Registry) send(ctx context.Context, m calls.Method[message, message], in message) (message, error) {
-	for {
-		moved := r.route.WatchLeaders()
-		out, err := r.attempt(ctx, m, in)
-		if err == nil || !api.CodeOf(err).Retriable() {
-			return out, err
-		}
-		if r.route.Context.Err() != nil || !moved(ctx) {
-			return out, api.Errorf(api.CodeCoordinatorNotAvailable, "the schema registry is unavailable: %v", err)
-		}
+	c := route.LeaderCall{Partition: partitionName, Idempotent: true, AttemptTimeout: attemptTimeout,
+		AlsoRetry: route.Retriable}
+	out, err := route.CallLeader(ctx, r.route, c, func(ctx context.Context, to raft.ServerAddress) (message, error) {
+		return m.Call(ctx, r.route.Peers, to, in)
+	})
+	if route.Retriable(err) {
+		return out, api.Errorf(api.CodeCoordinatorNotAvailable, "the schema registry is unavailable: %v", err)
 	}
-}
-
-func (r *Registry) attempt(ctx context.Context, m calls.Method[message, message], in message) (message, error) {
-	to := r.route.Leader(r.partition())
-	if to == api.NoBroker {
-		return message{}, r.route.LeaderElsewhere(partitionName, to)
-	}
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
-	out, err := m.Call(ctx, r.route.Peers, metadata.ServerAddress(to), in)
-	return out, r.route.CallError(err, nil)
+	return out, err
 }
