@@ -259,7 +259,7 @@ func (b *Broker) openServices(context.Context) error {
 	})
 	b.keys = keyservice.New(b.route, b.records, b.schemaCheck)
 	b.keysAPI = b.keys
-	b.queues = queues.New(b.route, queues.Config{Now: b.cfg.Seams.Now, Append: b.records.AppendAnywhere,
+	b.queues = queues.New(b.route, queues.Config{Now: b.cfg.Seams.Now, Append: b.records.AppendOnce,
 		Guard: &b.logGuard, Sync: b.syncWithClock, OpenMax: b.cfg.Seams.QueueOpenMax, Believed: b.believedNow,
 		Validate: b.validator.Messages})
 	b.groups = groups.New(b.route, groups.Config{

@@ -374,7 +374,7 @@ func (c *Cluster) Isolate(id api.BrokerID) {
 	c.Node(id).conns.cutAll()
 }
 
-// Heal ends what Isolate began.
+// Heal ends what Isolate or Freeze began.
 func (c *Cluster) Heal(id api.BrokerID) { c.Node(id).conns.heal() }
 
 var errIsolated = fmt.Errorf("isolated: %w", io.ErrClosedPipe)
@@ -407,9 +407,10 @@ func (l *isolatedListener) Accept() (net.Conn, error) {
 
 // connSet closes all connections of a broker at once, and lets no new one through while it is cut.
 type connSet struct {
-	mu    sync.Mutex
-	cut   bool
-	conns map[*trackedConn]bool
+	mu     sync.Mutex
+	cut    bool
+	conns  map[*trackedConn]bool
+	frozen atomic.Bool // see Cluster.Freeze
 }
 
 type trackedConn struct {
@@ -440,6 +441,10 @@ func (t *trackedConn) Close() error {
 }
 
 func (s *connSet) heal() {
+	if s.frozen.Load() {
+		s.cutAll() // the connections have lost bytes
+		s.frozen.Store(false)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cut = false
