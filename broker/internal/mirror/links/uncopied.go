@@ -64,8 +64,25 @@ func (p *promotion) checkUncopied(reply mirror.PeerReply) error {
 		return refused("the source's release cannot list the state that mirrors do not copy: upgrade the source, " +
 			"or pass --allow-state-loss")
 	case len(reply.Uncopied) > 0:
-		return refused("the switchover would drop state that mirrors do not copy: %s. Delete it at the source, "+
-			"or pass --allow-state-loss", strings.Join(reply.Uncopied, "; "))
+		return refused("the switchover would drop state that mirrors do not copy. Delete it at the source, "+
+			"or pass --allow-state-loss: %s", strings.Join(kindsFirst(reply.Uncopied), "; "))
 	}
 	return nil
+}
+
+// kindsFirst moves the first item of each kind to the front, because listeners cut the text of a long error. An item's
+// kind is its text up to the first name or count.
+func kindsFirst(items []string) []string {
+	var firsts, others []string
+	seen := map[string]bool{}
+	for _, item := range items {
+		end := strings.IndexAny(item, `"(`)
+		if end < 0 || seen[item[:end]] {
+			others = append(others, item)
+			continue
+		}
+		seen[item[:end]] = true
+		firsts = append(firsts, item)
+	}
+	return append(firsts, others...)
 }

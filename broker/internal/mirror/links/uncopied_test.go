@@ -2,6 +2,7 @@ package links_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -55,6 +56,24 @@ func TestSwitchoverNamesWhatItWouldDrop(t *testing.T) {
 	}
 	equal(t, to.status().State, mirror.Active)
 	equal(t, from.Produce("orders", 0, "still writable"), 0)
+}
+
+func TestLongRefusalBeginsWithEachKindOfState(t *testing.T) {
+	t.Parallel()
+	from, to := start(t, 1), start(t, 1)
+	for i := range 10 {
+		name := fmt.Sprint(strings.Repeat("stream", 20), i)
+		equal(t, streams.Create(from.ctx, from.b(), streams.CreateRequest{Name: name, Shards: 1}), nil)
+	}
+	from.topic("tasks", settings{"queue": "true", api.SQSDropAfter: "600"})
+	try(to.mirror(from, ".*")).must(t)
+	_, err := to.promote(switchover)
+	shown := fmt.Sprintf("%.1000v", err) // gRPC clients get no more.
+	for _, text := range []string{"--allow-state-loss", "Kinesis stream", `topic "tasks"`} {
+		if !strings.Contains(shown, text) {
+			t.Errorf("the refusal does not begin with %s: %s", text, shown)
+		}
+	}
 }
 
 func TestSwitchoverNoticesStateAfterItsFirstCheck(t *testing.T) {
