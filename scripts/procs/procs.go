@@ -30,6 +30,8 @@ type Cluster struct {
 	addrs []Addresses
 	ports ports.Lease
 	procs []atomic.Pointer[process]
+
+	listeners map[string][]string // the address of each broker, for each of Config.Listeners
 }
 
 // Config describes a cluster. Where Binary, Brokers and Extra are enough, New is simpler.
@@ -52,6 +54,9 @@ type Config struct {
 	Wrap func(i int, argv []string) []string
 	// AMQP gives each broker an AMQP listener on a free port; where Hosts is set, Hosts decides.
 	AMQP bool
+	// Listeners gives each broker further listeners on free ports. Each is the NAME in a flag --NAME-addr. Hosts must be
+	// nil.
+	Listeners []string
 }
 
 // Addresses are where a broker listens, as host:port. Without Kafka, Metrics or AMQP it has no such listener.
@@ -98,10 +103,15 @@ func (c *Cluster) place() (err error) {
 		return nil
 	}
 	const each = 6
-	if c.ports, err = ports.Reserve(each * c.cfg.Brokers); err != nil {
+	total := each + len(c.cfg.Listeners)
+	if c.ports, err = ports.Reserve(total * c.cfg.Brokers); err != nil {
 		return err
 	}
-	for p := range slices.Chunk(c.ports.Addrs, each) {
+	c.listeners = map[string][]string{}
+	for p := range slices.Chunk(c.ports.Addrs, total) {
+		for i, name := range c.cfg.Listeners {
+			c.listeners[name] = append(c.listeners[name], p[each+i])
+		}
 		a := Addresses{GRPC: p[0], Peer: p[1], Gossip: p[2]}
 		if c.cfg.Kafka {
 			a.Kafka = p[3]
@@ -168,6 +178,9 @@ func (c *Cluster) AMQPAddrs() []string {
 	return addrs
 }
 
+// ListenerAddrs returns each broker's address for one of Config.Listeners.
+func (c *Cluster) ListenerAddrs(name string) []string { return c.listeners[name] }
+
 // StartAll starts the brokers that begin the cluster (all, unless Config.Expect says otherwise) at the same time and
 // waits until they serve.
 func (c *Cluster) StartAll(ctx context.Context) error {
@@ -225,6 +238,9 @@ func (c *Cluster) command(i int) []string {
 		"--join", strings.Join(join, ","), "--bootstrap-expect", strconv.Itoa(c.cfg.Expect)}, c.cfg.Extra...)
 	if a.AMQP != "" { // older releases lack the flag
 		argv = append(argv, "--amqp-addr", a.AMQP)
+	}
+	for _, name := range c.cfg.Listeners {
+		argv = append(argv, "--"+name+"-addr", c.listeners[name][i])
 	}
 	if c.cfg.Wrap != nil {
 		return c.cfg.Wrap(i, argv)

@@ -6,10 +6,10 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/scripts/procs"
 )
 
 // appUser is the user of the workloads. It is no super user, so brokers check its ACLs on every request.
@@ -37,10 +37,8 @@ func (c *credentials) issueCertificates(binary string) (err error) {
 		subjects = append(subjects, []string{"broker", fmt.Sprint(i + 1), "127.0.0.1"})
 	}
 	for _, s := range subjects {
-		cmd := exec.Command(binary, append([]string{"certs", "--dir", c.certDir}, s...)...)
-		cmd.Env = []string{}
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("%s: %w: %s", cmd, err, out)
+		if _, err := procs.IssueCertificate(binary, c.certDir, s[0], s[1], s[2:]...); err != nil {
+			return err
 		}
 	}
 	if c.mutualTLS, err = client.LoadTLS(c.tlsDir("client", appUser)); err != nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"time"
+
+	"github.com/flotilla-log/flotilla/scripts/internal/stomp"
 )
 
 func init() { register("stomp", stompTransactions) }
@@ -17,7 +19,7 @@ func stompTransactions(ctx context.Context, w *workload) error {
 	send := func(ctx context.Context) error {
 		return sender.do(ctx, func() error {
 			body, acknowledged := l.next("", 0)
-			err := sender.request("SEND\ndestination:" + source + "\n\n" + body)
+			err := sender.Request("SEND\ndestination:" + source + "\n\n" + body)
 			if err == nil {
 				acknowledged()
 			}
@@ -29,25 +31,25 @@ func stompTransactions(ctx context.Context, w *workload) error {
 	}
 	w.send(125*time.Millisecond, func(int) error { return attempt(w.ctx, send) })
 	for range 2 {
-		consumeSTOMP(w, source, func(c *stompClient, m stompFrame) error {
-			return c.request(append(stompMove(m, targets, "aborted", "ABORT"), stompMove(m, targets, m.body, "COMMIT")...)...)
+		consumeSTOMP(w, source, func(c *stompClient, m stomp.Message) error {
+			return c.Request(append(stompMove(m, targets, "aborted", "ABORT"), stompMove(m, targets, m.Body, "COMMIT")...)...)
 		})
 	}
 	w.atEnd(empty(w.client.Queue(source)))
 	for _, queue := range targets {
 		r := l.reader(queue, storedOnce)
 		w.atEnd(empty(w.client.Queue(queue)))
-		consumeSTOMP(w, queue, func(c *stompClient, m stompFrame) error {
-			r.received(m.body, m.header("message-id"), time.Now())
-			return c.request("ACK\nid:" + m.header("ack") + "\n\n")
+		consumeSTOMP(w, queue, func(c *stompClient, m stomp.Message) error {
+			r.received(m.Body, m.Header("message-id"), time.Now())
+			return c.Request("ACK\nid:" + m.Header("ack") + "\n\n")
 		})
 	}
 	return nil
 }
 
-func stompMove(m stompFrame, targets []string, body, end string) []string {
+func stompMove(m stomp.Message, targets []string, body, end string) []string {
 	const inTransaction = "\ntransaction:t\n\n"
-	frames := []string{"BEGIN" + inTransaction, "ACK\nid:" + m.header("ack") + inTransaction}
+	frames := []string{"BEGIN" + inTransaction, "ACK\nid:" + m.Header("ack") + inTransaction}
 	for _, queue := range targets {
 		frames = append(frames, "SEND\ndestination:"+queue+inTransaction+body)
 	}
@@ -55,19 +57,16 @@ func stompMove(m stompFrame, targets []string, body, end string) []string {
 }
 
 // consumeSTOMP starts a consumer that reconnects under its client ID.
-func consumeSTOMP(w *workload, queue string, handle func(*stompClient, stompFrame) error) {
+func consumeSTOMP(w *workload, queue string, handle func(*stompClient, stomp.Message) error) {
 	c := &stompClient{w: w, id: rand.Text()}
 	w.loop(200*time.Millisecond, func(int) error {
 		return c.do(w.ctx, func() error {
-			err := c.request("SUBSCRIBE\nid:s\nack:client-individual\nprefetch-count:10\ndestination:" + queue + "\n\n")
+			err := c.Request("SUBSCRIBE\nid:s\nack:client-individual\nprefetch-count:10\ndestination:" + queue + "\n\n")
 			for err == nil {
-				if len(c.messages) == 0 {
-					err = c.await("MESSAGE")
-					continue
+				var m stomp.Message
+				if m, err = c.Receive(); err == nil {
+					err = handle(c, m)
 				}
-				m := c.messages[0]
-				c.messages = c.messages[1:]
-				err = handle(c, m)
 			}
 			return err
 		})

@@ -1,5 +1,5 @@
 // Package clienttest runs third-party clients against broker processes, through a load balancer and while brokers are
-// killed. The modules broker/*/conformance use it.
+// killed. The modules in scripts/conformance use it.
 package clienttest
 
 import (
@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/flotilla-log/flotilla/scripts/ports"
 	"github.com/flotilla-log/flotilla/scripts/procs"
 )
 
@@ -49,24 +48,9 @@ type Cluster struct {
 // Start runs a cluster that serves Kafka and the given protocols until the test ends.
 func Start(t testing.TB, protocols ...string) *Cluster {
 	c := &Cluster{Direct: map[string][]string{}, Balanced: map[string]string{}}
-	for _, p := range protocols {
-		lease, err := ports.Reserve(Brokers)
-		Must(t, err)
-		t.Cleanup(lease.Release)
-		balancer, err := procs.NewBalancer(lease.Addrs)
-		Must(t, err)
-		t.Cleanup(balancer.Close)
-		c.Direct[p], c.Balanced[p] = lease.Addrs, balancer.Addr()
-	}
 	var err error
 	c.Cluster, err = procs.NewCluster(procs.Config{Binary: Built("flotilla"), Brokers: Brokers, Kafka: true,
-		Extra: []string{"--offsets-partitions=3"},
-		Wrap: func(i int, argv []string) []string {
-			for _, p := range protocols {
-				argv = append(argv, "--"+p+"-addr", c.Direct[p][i])
-			}
-			return argv
-		}})
+		Extra: []string{"--offsets-partitions=3"}, Listeners: protocols})
 	Must(t, err)
 	t.Cleanup(func() {
 		for i := 0; i < Brokers && t.Failed(); i++ {
@@ -74,6 +58,12 @@ func Start(t testing.TB, protocols ...string) *Cluster {
 		}
 		Must(t, c.Close())
 	})
+	for _, p := range protocols {
+		balancer, err := procs.NewBalancer(c.ListenerAddrs(p))
+		Must(t, err)
+		t.Cleanup(balancer.Close)
+		c.Direct[p], c.Balanced[p] = c.ListenerAddrs(p), balancer.Addr()
+	}
 	Must(t, c.StartAll(t.Context()))
 	return c
 }

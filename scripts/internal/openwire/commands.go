@@ -1,0 +1,149 @@
+package openwire
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+)
+
+// The types of commands and objects.
+const (
+	connectionInfo, consumerInfo, transactionInfo, removeInfo = 3, 5, 7, 12
+	connectionError, consumerControl                          = 16, 17
+	messageDispatch, messageAck, bytesMessage                 = 21, 22, 24
+	response, exceptionResponse                               = 30, 31
+	queue, topic, messageID, localTransaction                 = 100, 101, 110, 111
+	connectionID, consumerID                                  = 120, 122
+)
+
+var (
+	theTransaction = object(localTransaction, zeros(7), []byte{1}, zeros(1))
+	theConsumer    = object(consumerID, text("consumer"), zeros(16))
+)
+
+// Destination is an encoded queue or topic.
+type Destination []byte
+
+// Queue returns the queue with a name.
+func Queue(name string) Destination { return object(queue, text(name)) }
+
+// Topic returns the topic with a name.
+func Topic(name string) Destination { return object(topic, text(name)) }
+
+// Begin returns the command that begins a transaction.
+func Begin() []byte { return transaction(0) }
+
+// Commit returns the command that commits the transaction.
+func Commit() []byte { return transaction(2) }
+
+// Rollback returns the command that rolls the transaction back.
+func Rollback() []byte { return transaction(4) }
+
+func transaction(operation byte) []byte {
+	return command(transactionInfo, zeros(1), theTransaction, []byte{operation})
+}
+
+// Send returns the command that sends a persistent message in the transaction.
+func Send(to Destination, body string) []byte {
+	const persistent, present = 1, 1
+	return command(bytesMessage, zeros(1), to, theTransaction, zeros(9), []byte{persistent}, zeros(19),
+		[]byte{present}, sized([]byte(body)), zeros(38))
+}
+
+// Subscribe returns the command that starts the consumer. A subscription with a name is durable.
+func Subscribe(to Destination, subscription string) []byte {
+	const prefetch = 10
+	return command(consumerInfo, theConsumer, zeros(1), to, []byte{0, 0, 0, prefetch}, zeros(7), text(subscription),
+		zeros(10))
+}
+
+// Acknowledge returns the command that acknowledges one message in the transaction.
+func Acknowledge(m Message) []byte {
+	const individual = 4
+	return command(messageAck, zeros(1), theTransaction, theConsumer, []byte{individual}, m.id, m.id,
+		[]byte{0, 0, 0, 1}, zeros(1))
+}
+
+// command returns a command that asks for a response.
+func command(code byte, fields ...[]byte) []byte {
+	return sized(append([]byte{code, 0, 0, 0, 0, 1}, slices.Concat(fields...)...))
+}
+
+func object(code byte, fields ...[]byte) []byte {
+	return append([]byte{1, code}, slices.Concat(fields...)...)
+}
+
+// zeros stands for fields that are 0, false or null. A null string or object takes one byte.
+func zeros(n int) []byte { return make([]byte, n) }
+
+func sized(b []byte) []byte { return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...) }
+
+// text encodes an empty string as null.
+func text(s string) []byte {
+	if s == "" {
+		return zeros(1)
+	}
+	return append(binary.BigEndian.AppendUint16([]byte{1}, uint16(len(s))), s...)
+}
+
+// Message is a delivered bytes message.
+type Message struct {
+	Body string
+	id   []byte // encoded
+}
+
+// decodeDispatch reads a MessageDispatch up to the message's content. A short one gives an empty body.
+func decodeDispatch(b *bytes.Buffer) (m Message) {
+	d := decoder{b}
+	d.Next(5)         // header
+	d.skipObjects(2)  // consumer, destination
+	d.Next(2 + 5)     // the message's type and header
+	d.skipObjects(4)  // producer, destination, transaction, original destination
+	rest := d.Bytes() // from the message's ID on
+	d.skipObjects(1)
+	m.id = rest[:len(rest)-d.Len()]
+	d.skipObjects(1) // original transaction
+	d.field(2)       // group
+	d.Next(4)        // group sequence
+	d.field(2)       // correlation ID
+	d.Next(10)       // persistence, expiration, priority
+	d.skipObjects(1) // reply-to
+	d.Next(8)        // timestamp
+	d.field(2)       // type
+	m.Body = string(d.field(4))
+	return m
+}
+
+type decoder struct{ *bytes.Buffer }
+
+func (d decoder) number(size int) (n int) {
+	for _, b := range d.Next(size) {
+		n = n<<8 | int(b)
+	}
+	return n
+}
+
+// field reads a string, whose length has two bytes, or a byte array, whose length has four.
+func (d decoder) field(lengthBytes int) []byte {
+	if d.number(1) == 0 {
+		return nil
+	}
+	return d.Next(d.number(lengthBytes))
+}
+
+// skipObjects skips destinations, and the IDs of messages, producers and consumers.
+func (d decoder) skipObjects(n int) {
+	for range n {
+		if d.number(1) == 0 {
+			continue
+		}
+		code := d.number(1)
+		d.field(2)
+		if code == messageID {
+			d.skipObjects(1)
+		}
+		if code >= messageID {
+			d.Next(16)
+		}
+	}
+}
