@@ -149,7 +149,7 @@ test-overload: build ## Overload all listeners of three brokers in cgroups of 51
 ##@ Test with third-party clients
 .PHONY: conformance conformance-short conformance-kafka conformance-kgo conformance-amqp conformance-jms
 .PHONY: conformance-mqtt conformance-pulsar conformance-kinesis conformance-sqs conformance-pubsub
-.PHONY: conformance-registry
+.PHONY: conformance-registry matrix
 
 conformance: conformance-pulsar conformance-kinesis conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
 
@@ -158,6 +158,9 @@ conformance-short: build ## Run a short case of each conformance suite, with Go 
 	$(GO) -C scripts/conformance/sqs test -count=1 -v -run '^(TestIsolation|TestSDKs)$$/^go$$' .
 	$(GO) -C scripts/conformance/pubsub test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
 	$(GO) -C scripts/conformance/kafka test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
+
+matrix: build ## Run every protocol through every operation on a cluster; ARGS='-run Matrix/Kill -protocols mqtt', FROM=older binary
+	$(GO) -C scripts/conformance/matrix test -count=1 -timeout 20m . $(ARGS) -flotilla '$(CURDIR)/bin/flotilla' $(if $(FROM),-from '$(abspath $(FROM))')
 
 conformance-kafka: build ## Test with Kafka clients in five languages (installed into CONFORMANCE_CACHE)
 	./scripts/conformance/kafka/setup

@@ -1,0 +1,124 @@
+package matrix
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// exception is an outcome other than "the operation is accepted and the state is intact". The test requires the listed
+// outcome, so an exception cannot outlive its cause.
+type exception struct {
+	operation string
+	states    string // their IDs, separated by spaces
+	// refusal is a part of the error with which the operation is refused for these states.
+	refusal string
+	// loss is a part of the error with which their verification fails afterwards.
+	loss string
+	// racy says that the loss depends on timing. The test then also accepts an intact state.
+	racy bool
+	// reason explains the outcome in the manual.
+	reason string
+}
+
+func (e exception) covers(operation string, st *state) bool {
+	return e.operation == operation && slices.Contains(strings.Fields(e.states), st.id)
+}
+
+// exceptionFor combines the refusal and the loss that are listed for a state.
+func exceptionFor(operation string, st *state) (all exception) {
+	for _, e := range exceptions {
+		if e.covers(operation, st) {
+			all.refusal = cmp.Or(all.refusal, e.refusal)
+			all.loss = cmp.Or(all.loss, e.loss)
+			all.racy = all.racy || e.racy
+		}
+	}
+	return all
+}
+
+const (
+	amqpQueues = "amqp091-queue amqp091-bound amqp091-definitions amqp10-queue amqp10-durable stomp-queue " +
+		"stomp-durable openwire-queue openwire-durable"
+	kinesisStreams = "kinesis-records kinesis-shards kinesis-consumers"
+	subjects       = "registry-versions registry-ids"
+	noTopic        = "Subjects belong to no topic, so the operation does not affect them"
+)
+
+var exceptions = []exception{
+	{operation: "Switchover", states: amqpQueues, refusal: "AMQP or JMS queue",
+		reason: "Mirrors copy a queue's messages and position, but not its definition"},
+	{operation: "Switchover", states: "amqp091-bound", loss: "no exchange",
+		reason: "Import the exchanges and bindings on the target"},
+	{operation: "Switchover", states: "amqp091-definitions", loss: "vhost shop not found",
+		reason: "Import the definitions on the target"},
+	{operation: "Switchover", states: "sqs-standard sqs-ordered.fifo sqs-in-flight sqs-attributes",
+		refusal: "sqs.queue attributes", reason: "Mirrors do not promise to copy every attribute of an SQS queue"},
+	{operation: "Switchover", states: kinesisStreams, refusal: "Kinesis stream",
+		reason: "Mirrors copy a stream as a plain topic"},
+	{operation: "Switchover", states: "kinesis-shards", loss: "wrong shards",
+		reason: "Each partition becomes an open shard without a parent"},
+	{operation: "Switchover", states: "kinesis-consumers", loss: "wrong consumers and tags",
+		reason: "Register the consumers and set the tags again"},
+	{operation: "Switchover", states: "mqtt-session mqtt-shared", refusal: "MQTT sessions", loss: "has no session",
+		reason: "Clients get new sessions, without their backlog"},
+	{operation: "Switchover", states: "mqtt-retained", refusal: "retained MQTT messages", loss: "got none",
+		reason: "The target has no retained messages"},
+	{operation: "Switchover", states: "pulsar-subscription", refusal: "Pulsar subscription", loss: undelivered,
+		reason: "Consumers create new subscriptions, at their initial position"},
+	{operation: "Switchover", states: "pulsar-ids pulsar-deduplication pulsar-policies pulsar-schemas",
+		refusal: "pulsar.topic attributes", reason: "Mirrors do not copy the attributes of a Pulsar topic"},
+	{operation: "Switchover", states: "pulsar-policies", loss: "got UNDEFINED", reason: "The target has default policies"},
+	{operation: "Switchover", states: "pulsar-deduplication", loss: "have started again",
+		reason: "Deduplication is off on the target"},
+	{operation: "Switchover", states: "kafka-sequences", loss: "wrong offset of a repeated batch",
+		reason: "A batch that is repeated across the switchover is stored twice"},
+	{operation: "Switchover", states: "grpc-delays", loss: "got [1 0]",
+		reason: "Mirrors copy only a queue's position, so a released message is ready at once"},
+	{operation: "Switchover", states: "sqs-in-flight", loss: "ReceiptHandle is invalid",
+		reason: "Mirrors copy only a queue's position, so a message in flight is delivered again"},
+	{operation: "Switchover", states: "sqs-ordered.fifo", loss: redelivered,
+		reason: "Mirrors copy only a queue's position, so a duplicate of an earlier message is delivered"},
+
+	{operation: "Add partitions", states: "grpc-keys http-idempotency", refusal: "has key.index=true",
+		reason: "New partitions would separate keys from their history"},
+	{operation: "Add partitions", states: "sqs-ordered.fifo", refusal: "is an SQS FIFO queue",
+		reason: "New partitions would break ordering and deduplication"},
+	{operation: "Add partitions", states: kinesisStreams, refusal: "is a Kinesis stream",
+		reason: "A stream grows by `SplitShard` or `UpdateShardCount`"},
+	{operation: "Add partitions", states: amqpQueues, refusal: "must have one partition",
+		reason: "An AMQP or JMS queue has one partition"},
+	{operation: "Add partitions", states: subjects, refusal: errNoTopic.Error(), reason: noTopic},
+
+	{operation: "Recreate", states: subjects, refusal: errNoTopic.Error(), reason: noTopic},
+
+	{operation: "Restore a cluster", states: "kafka-sequences", loss: "wrong offset of a repeated batch",
+		reason: "Producer sessions begin anew, so a batch that is repeated across the restore is stored twice"},
+
+	{operation: "Restore a topic", states: "kafka-sequences", loss: "wrong offset of a repeated batch",
+		reason: "Producer sessions begin anew, so a batch that is repeated across the restore is stored twice"},
+	{operation: "Restore a topic", states: "kafka-group http-offsets", loss: redelivered,
+		reason: "Committed offsets are deleted with the topic. Groups follow their reset policy"},
+	{operation: "Restore a topic", states: "sqs-in-flight", loss: "ReceiptHandle is invalid",
+		reason: "A handle names the deleted topic. Its message returns after the visibility timeout"},
+	{operation: "Restore a topic", states: "pubsub-backlog pubsub-snapshots", loss: "was deleted",
+		reason: "Subscriptions stay with the deleted topic. Create them again, and seek to a time"},
+	{operation: "Restore a topic", states: "pubsub-settings", loss: "_deleted-topic_",
+		reason: "The subscription keeps its settings, but shows `_deleted-topic_`"},
+	{operation: "Restore a topic", states: "amqp091-bound", loss: "NO_ROUTE",
+		reason: "Bindings are deleted with the queue. Bind it again"},
+	{operation: "Restore a topic", states: "amqp091-definitions", loss: "GET /queues/shop/amqp091-definitions: status 404",
+		reason: "A queue's definition is deleted with it. Outside the virtual host `/`, it must be declared again"},
+	{operation: "Restore a topic", states: "mqtt-session mqtt-shared", loss: undelivered,
+		reason: "Sessions lose their backlog with the deleted topic, and receive only new messages"},
+	{operation: "Restore a topic", states: "pulsar-ids", loss: "got first",
+		reason: "The topic has a new ledger ID, so a reader with an old message ID starts at the first message"},
+	{operation: "Restore a topic", states: "pulsar-deduplication", loss: "have started again", racy: true,
+		reason: "The sequence IDs of about the last 5 s before the backup are missing, so a resend is stored twice"},
+	{operation: "Restore a topic", states: subjects, refusal: errNoTopic.Error(), reason: noTopic},
+
+	{operation: "Revoke", states: "mqtt-session", loss: undelivered,
+		reason: "An ACL filters each delivery, so a connected client skips the messages that are denied to it"},
+	{operation: "Revoke", states: "mqtt-shared", loss: errSilence.Error(),
+		reason: "A connected member is unsubscribed, so that it takes no messages from the others. It must subscribe again"},
+}

@@ -1,0 +1,121 @@
+package matrix
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+func restart(tr *trial) {
+	e := tr.begin(*brokerBinary)
+	must(tr.t, e.cluster.StopAll(patience))
+	e.cluster.startBrokers(0, 1, 2)
+	tr.verify(e)
+}
+
+func kill(tr *trial) {
+	e := tr.begin(*brokerBinary)
+	for i := range replicas {
+		must(tr.t, e.cluster.Signal(i, syscall.SIGSTOP)) // No broker outlives another.
+	}
+	for i := range replicas {
+		e.cluster.Kill(i)
+	}
+	e.cluster.startBrokers(0, 1, 2)
+	tr.verify(e)
+}
+
+func freezeLeader(tr *trial) {
+	e := tr.begin(*brokerBinary)
+	other := e
+	other.broker = 1
+	e.cluster.place(1, 2, 3)
+	must(tr.t, e.cluster.Signal(0, syscall.SIGSTOP))
+	tr.verify(other)
+	tr.refill(other)
+	must(tr.t, e.cluster.Signal(0, syscall.SIGCONT))
+	tr.verify(e)
+}
+
+func move(tr *trial) {
+	e := tr.begin(*brokerBinary)
+	e.broker = replicas
+	e.cluster.startBrokers(e.broker)
+	e.cluster.place(replicas+1, 2, 3)
+	must(tr.t, e.cluster.Stop(0, patience))
+	tr.verify(e)
+}
+
+// olderLevel is the feature level of the last release.
+const olderLevel = 9
+
+func upgrade(tr *trial) {
+	from := *olderBinary
+	if from == "" {
+		from = buildAtOlderLevel(tr.t)
+	}
+	e := tr.begin(from)
+	c := e.cluster
+	must(tr.t, c.Use(*brokerBinary))
+	upgradeBroker := func(i int) {
+		must(tr.t, c.Stop(i, patience))
+		c.startBrokers(i)
+		c.awaitHealth()
+	}
+	upgradeBroker(0)
+	upgradeBroker(1)
+	c.awaitLevel(olderLevel)
+	tr.verify(e)
+	tr.refill(e)
+	upgradeBroker(2)
+	c.awaitLevel(feature.Supported().Newest)
+	tr.verify(e)
+}
+
+func (c *cluster) awaitLevel(level feature.Level) {
+	c.await(func(ctx context.Context) error {
+		status, err := c.admin.Status(ctx)
+		if err != nil {
+			return err
+		}
+		return expect("feature level", status.FeatureLevel, level)
+	})
+}
+
+// buildAtOlderLevel builds this tree's broker so that it supports no level above olderLevel. No flag does that, so an
+// overlay changes the default of Seams.Levels.
+func buildAtOlderLevel(t *testing.T) string {
+	const levels = "&c.Seams.Levels, feature.Supported()"
+	root, err := filepath.Abs("../../..")
+	must(t, err)
+	original := filepath.Join(root, "broker", "config.go")
+	source, err := os.ReadFile(original)
+	must(t, err)
+	if !bytes.Contains(source, []byte(levels)) {
+		t.Fatalf("%s no longer contains %q", original, levels)
+	}
+	older := fmt.Appendf(nil, "&c.Seams.Levels, feature.Range{Oldest: feature.Oldest, Newest: %d}", olderLevel)
+	dir := t.TempDir()
+	changed, overlay := filepath.Join(dir, "config.go"), filepath.Join(dir, "overlay.json")
+	must(t, os.WriteFile(changed, bytes.Replace(source, []byte(levels), older, 1), 0o600))
+	replacements, err := json.Marshal(map[string]any{"Replace": map[string]string{original: changed}})
+	must(t, err)
+	must(t, os.WriteFile(overlay, replacements, 0o600))
+
+	built := filepath.Join(dir, "flotilla")
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", root, "-trimpath", "-ldflags=-s -w",
+		"-overlay", overlay, "-o", built, "./cmd/flotilla")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", build, err, out)
+	}
+	return built
+}

@@ -1,0 +1,137 @@
+package matrix
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+)
+
+func amqp091States() []*state {
+	return []*state{amqpQueue("queue", "amqp091-queue", ""),
+		amqpQueue("exchanges and bindings", "amqp091-bound", "amqp091-exchange"), amqpDefinitions()}
+}
+
+// amqp091 opens a channel. Closing it waits until its acknowledgements are stored.
+func (s *session) amqp091(vhost string) (*amqp.Channel, error) {
+	socket, err := s.dial("amqp")
+	if err != nil {
+		return nil, err
+	}
+	conn, err := amqp.Open(socket, amqp.Config{Vhost: vhost, Locale: "en_US",
+		SASL: []amqp.Authentication{&amqp.PlainAuth{Username: s.user, Password: s.password}}})
+	if err != nil {
+		return nil, err
+	}
+	s.onClose(conn.Close)
+	ch, err := conn.Channel()
+	if err == nil {
+		s.onClose(ch.Close)
+	}
+	return ch, err
+}
+
+// amqpQueue publishes through an exchange, which may be the default one. Only declare declares anything.
+func amqpQueue(name, id, exchange string) *state {
+	declare := func(s *session) error {
+		ch, err := s.amqp091("/")
+		if err != nil {
+			return err
+		}
+		if _, err := ch.QueueDeclare(id, true, false, false, false, nil); err != nil || exchange == "" {
+			return err
+		}
+		if err := ch.ExchangeDeclare(exchange, "topic", true, false, false, false, nil); err != nil {
+			return err
+		}
+		return ch.QueueBind(id, "*", exchange, false, nil)
+	}
+	sender := func(s *session) (sendFunc, error) {
+		ch, err := s.amqp091("/")
+		if err != nil {
+			return nil, err
+		}
+		returned := ch.NotifyReturn(make(chan amqp.Return, 1))
+		closed := ch.NotifyClose(make(chan *amqp.Error, 1))
+		return func(ctx context.Context, body string) error {
+			confirm, err := ch.PublishWithDeferredConfirm(exchange, id, true, false,
+				amqp.Publishing{Body: []byte(body), DeliveryMode: amqp.Persistent})
+			if err != nil {
+				return err
+			}
+			stored, err := confirm.WaitContext(ctx)
+			switch {
+			case len(closed) > 0:
+				return <-closed
+			case len(returned) > 0:
+				return fmt.Errorf("the message was returned: %s", (<-returned).ReplyText)
+			case !stored:
+				return errors.Join(errors.New("the message was not confirmed"), err)
+			}
+			return nil
+		}, ch.Confirm(false)
+	}
+	receiver := func(s *session) (receiveFunc, error) {
+		ch, err := s.amqp091("/")
+		if err != nil {
+			return nil, err
+		}
+		deliveries, err := ch.Consume(id, "", false, false, false, false, nil)
+		return func(ctx context.Context) ([]string, error) {
+			d, err := next(ctx, deliveries)
+			if err != nil {
+				return nil, err
+			}
+			return []string{string(d.Body)}, d.Ack(false)
+		}, err
+	}
+	return &state{name: name, id: id, declare: declare, backlog: newBacklog(sender, receiver)}
+}
+
+// next waits for a consumer's next message.
+func next[M any](ctx context.Context, messages <-chan M) (m M, _ error) {
+	select {
+	case m, open := <-messages:
+		if !open {
+			return m, errors.New("the consumer was closed")
+		}
+		return m, nil
+	case <-ctx.Done():
+		return m, ctx.Err()
+	}
+}
+
+// amqpDefinitions has a virtual host with a policy, and a queue with an argument.
+func amqpDefinitions() *state {
+	const id = "amqp091-definitions"
+	policy := unique()
+	declare := func(s *session) error {
+		api := s.rest("rabbitmq-http", "/api")
+		if err := api.call(s.ctx, "PUT /vhosts/shop", "{}", nil); err != nil {
+			return err
+		}
+		rule := fmt.Sprintf(`{"pattern": "^%s$", "definition": {"max-length": 7}}`, policy)
+		if err := api.call(s.ctx, "PUT /policies/shop/"+policy, rule, nil); err != nil {
+			return err
+		}
+		ch, err := s.amqp091("shop")
+		if err == nil {
+			_, err = ch.QueueDeclare(id, true, false, false, false, amqp.Table{"x-max-priority": 7})
+		}
+		return err
+	}
+	check := func(s *session) error {
+		api := s.rest("rabbitmq-http", "/api")
+		var got struct{ Definition, Arguments map[string]any }
+		if err := api.call(s.ctx, "GET /policies/shop/"+policy, "", &got); err != nil {
+			return err
+		}
+		if err := api.call(s.ctx, "GET /queues/shop/"+id, "", &got); err != nil {
+			return err
+		}
+		return errors.Join(expect("policy", got.Definition["max-length"], 7),
+			expect("queue argument", got.Arguments["x-max-priority"], 7))
+	}
+	return &state{name: "virtual hosts, policies and arguments", id: id, declare: declare, check: check}
+}
