@@ -11,6 +11,7 @@
 //     queues, on the partitions that this broker leads.
 //   - records, topics, groups, transactions, queues and internal/admin are parts of api.Broker. They are built on
 //     route, which finds who leads a partition.
+//   - A feature with state of its own is a module (internal/module). modules.go lists them.
 //   - acl, quota, audit and metrics stand between the front ends and the broker (access.go).
 //
 // What is left for this package:
@@ -41,14 +42,11 @@ import (
 	"github.com/flotilla-log/flotilla/broker/groups"
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/keys/keyservice"
 	"github.com/flotilla-log/flotilla/broker/internal/load/growth"
 	"github.com/flotilla-log/flotilla/broker/internal/load/monitor"
 	"github.com/flotilla-log/flotilla/broker/internal/load/usage"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
-	"github.com/flotilla-log/flotilla/broker/internal/mqtt/sessions"
-	"github.com/flotilla-log/flotilla/broker/internal/schemas/store"
-	"github.com/flotilla-log/flotilla/broker/internal/schemas/validate"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
@@ -122,8 +120,9 @@ type Broker struct {
 	schemasAPI
 	mqttAPI
 	pulsarAPI
+	moduleOperations
+	modules      *module.Set
 	records      *records.Log
-	keys         *keyservice.Service
 	topics       *topics.Topics
 	coordinators *coordinators.Finder
 	groups       *groups.Groups
@@ -132,13 +131,9 @@ type Broker struct {
 	tenantLimits *tenantlimit.Limiter
 	loads        *monitor.Monitor
 	growth       *growth.Engine
-	messaging    messaging
 	admin        admin.Admin
 	backups      *backup.Engine
 	mirrors      *links.Engine
-	schemas      *store.Registry
-	mqtt         *sessions.Service
-	validator    validate.Validator
 
 	cfg Config
 	log hclog.Logger
@@ -238,6 +233,7 @@ func New(cfg Config) (*Broker, error) {
 	b.panics = panics.NewReporter(b.log, b.metrics.Recovered, cfg.Seams.BeforeTask)
 	b.quotas = quota.New(b.admin.LimitsNow, func(limit string) { b.metrics.Exceeded.WithLabelValues(limit).Inc() })
 	b.descriptors = descriptors.New(b.log)
+	b.modules = module.NewSet(newModules(b))
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b, nil
 }

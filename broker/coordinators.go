@@ -5,10 +5,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
-	"github.com/flotilla-log/flotilla/broker/internal/pulsar/dispatch"
-	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/service"
@@ -18,25 +14,23 @@ import (
 func (b *Broker) createCoordinators(ctx context.Context) error {
 	return b.topics.CreateInternal(ctx, api.CreateTopicRequest{
 		Name: coordinators.Topic, Partitions: b.cfg.OffsetsPartitions,
-		ReplicationFactor: b.admin.DefaultRF(b.cfg.OffsetsReplicationFactor),
+		ReplicationFactor: b.internalReplicationFactor(),
 	}, metadata.KindCoordinator)
 }
 
-// newService makes what runs on a partition: a queue, a registry, or the coordinators.
+func (b *Broker) internalReplicationFactor() int16 {
+	return b.admin.DefaultRF(b.cfg.OffsetsReplicationFactor)
+}
+
+// newService makes what runs on a partition: a queue, the service of a module, or the coordinators.
 func (b *Broker) newService(h *replicas.Replica, kind metadata.Kind) (service.Service, error) {
 	if kind != metadata.KindCoordinator {
 		q := b.queues.NewService(h)
-		q.Attach(dispatch.NewCompanion())
+		b.modules.AttachCompanion(q)
 		return q, nil
 	}
-	if h.TP.Topic == mq.RegistryTopic {
-		return b.newRegistry(h), nil
-	}
-	if h.TP.Topic == schemas.Topic {
-		return b.schemas.NewService(h), nil
-	}
-	if h.TP.Topic == mqtt.StateTopic {
-		return b.mqtt.NewService(h), nil
+	if s := b.modules.NewService(h); s != nil {
+		return s, nil
 	}
 	groups, err := b.groups.NewCoordinator(h)
 	if err != nil {

@@ -321,3 +321,12 @@ func (b *Broker) resolve(addr raft.ServerAddress) (string, error) {
 	}
 	return at, nil
 }
+
+func (b *Broker) fullDisks() (ids []api.BrokerID) {
+	for _, m := range b.members.Load().Members() {
+		if m.Full && m.State == membership.Alive {
+			ids = append(ids, api.BrokerID(m.ID))
+		}
+	}
+	return ids
+}

@@ -6,9 +6,9 @@ import (
 )
 
 func init() {
-	inspect.Of = func(of api.Broker) inspect.Parts {
+	inspect.OfBroker = func(of api.Broker) inspect.Parts {
 		b := of.(*Broker)
 		return inspect.Parts{Route: b.route, Clock: b.clock, View: b.view, Incarnation: b.identity.Incarnation(),
-			Access: b.access, Catalog: b.currentCatalog, Backups: b.backups, Schemas: b.schemas}
+			Access: b.access, Catalog: b.currentCatalog, Backups: b.backups, Modules: b.modules}
 	}
 }

@@ -18,7 +18,7 @@ func (b *Broker) openMirrors(context.Context) error {
 	cfg := links.Config{Topics: b.topics, Groups: b.groups, Queues: b.queues, CheckACL: acl.Check,
 		AlterGroup:       b.admin.AlterGroup,
 		DescribeSettings: b.admin.DescribeSettings, Dial: b.cfg.Seams.MirrorDial, SyncEvery: 5 * time.Second,
-		Schemas: b.schemas, Uncopied: b.uncopiedState()}
+		Schemas: operationsOf[links.SchemaFollower](b), Modules: b.modules}
 	if b.cfg.Timing.FastGossip {
 		cfg.SyncEvery = 300 * time.Millisecond
 	}

@@ -13,7 +13,6 @@ import (
 func (b *Broker) watchPools(requests *server.Budget, unauthenticated *preauth.Limiter) {
 	pools := []func() pool.Usage{
 		requests.Watch("requests", b.log), unauthenticated.Watch("unauthenticated", b.log),
-		b.schemas.ParsedUsage,
 	}
 	for _, s := range b.fronts {
 		pools = append(pools, s.Watch()...)

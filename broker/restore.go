@@ -12,7 +12,7 @@ import (
 
 func (b *Broker) openBackups(context.Context) error {
 	b.backups = backup.New(b.route, backup.Config{
-		Store: b.objects, Now: b.cfg.Seams.Now, View: b.view, CreateTopic: b.topics.CreateTopic,
+		Store: b.objects, Now: b.cfg.Seams.Now, View: b.view, CreateTopic: b.topics.CreateTopic, Modules: b.modules,
 	})
 	if b.cfg.RestoreFrom != "" && b.objects == nil {
 		return fmt.Errorf("%w: --restore-from needs --object-store", ErrConfig)

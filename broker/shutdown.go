@@ -33,9 +33,9 @@ const (
 //  2. Leaderships are handed over while this broker still answers: appends in flight finish, later ones hear who leads
 //     now.
 //  3. Gossip is left, so that nobody takes the silence to come for a failure.
-//  4. The front ends close: from here on nobody calls into the parts below.
-//  5. Controller, gossip, replicas (with a checkpoint each, so that the next start replays nothing), metadata,
-//     transport, vote store, lock: each before those it calls.
+//  4. The front ends close: from here on nobody calls into the parts below. Modules store what clients have sent.
+//  5. Modules stop. Then controller, gossip, replicas (with a checkpoint each, so that the next start replays nothing),
+//     modules, metadata, transport, vote store and lock close: each before those it calls.
 func (b *Broker) Shutdown(ctx context.Context) error {
 	var err error
 	b.stopOnce.Do(func() { err = b.shutdown(ctx) })
@@ -64,8 +64,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.handOver(ctx)
 	b.route.Notify()
 	b.stopFronts(ctx, 2*time.Second)
-	b.flushMessaging(ctx)
-	b.flushMQTT(ctx)
+	b.modules.Flush(ctx)
 	b.stopAll()
 	b.log.Info("stopped")
 	return nil

@@ -13,7 +13,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/groups"
-	"github.com/flotilla-log/flotilla/broker/internal/keys/keyservice"
 	"github.com/flotilla-log/flotilla/broker/internal/load/usage"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queues"
@@ -59,11 +58,8 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openFence,
 		b.openAdmin,
 		b.openServices,
-		b.openSchemas,
 		b.openBackups,
-		b.openMessaging,
-		b.openMQTT,
-		b.openPulsar,
+		b.openModules,
 		b.openTiering,
 		// The replicas on this disk open at once; they need nobody's word for it.
 		b.openReplicas,
@@ -72,11 +68,10 @@ func (b *Broker) Start(ctx context.Context) error {
 		// Gossip brings events, which the parts before it must be there for.
 		b.startGossip,
 		b.startController,
-		b.startMessaging,
+		b.startModules,
 		b.openTenantLimits,
 		b.openStorageAdmin,
 		b.openMirrors,
-		b.openStreams,
 		b.openGrowth,
 		b.openReclaim,
 		b.serve,
@@ -96,7 +91,6 @@ func (b *Broker) Start(ctx context.Context) error {
 	b.wg.Go(b.remember)
 	b.replicas.Tend()
 	b.records.Serve()
-	b.keys.Serve()
 	b.groups.Serve()
 	b.transactions.Serve()
 	b.queues.Serve()
@@ -242,26 +236,24 @@ func (b *Broker) openServices(context.Context) error {
 	b.topics = topics.New(b.route, topics.Config{
 		View: b.view, Problems: func(ctx context.Context) []api.PartitionProblem { return b.admin.Problems(ctx, b.view()) },
 		Partitions: b.admin.DefaultPartitions, ReplicationFactor: b.admin.DefaultReplicationFactor,
-		Describe: b.admin.DescribeSettings, CheckGrowth: b.checkQueueGrowth, VerifyKeys: b.verifyKeys,
-		CheckAutoGrowth: b.checkAutoGrowth, Inherits: b.isPulsarTopic,
+		Describe: b.admin.DescribeSettings, CheckGrowth: b.checkGrowth, VerifyKeys: b.modules.KeyPlacer.VerifyPlacement,
+		CheckAutoGrowth: b.checkAutoGrowth, Inherits: b.modules.Inherits, Reserved: b.modules.StateTopics(),
 		MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, CreateWait: b.cfg.Timing.CreateWait, HasObjectStore: b.objects != nil,
 	})
 	b.coordinators = coordinators.New(b.route, b.createCoordinators)
 	b.transactions = transactions.New(b.route, transactions.Config{
 		Coordinators: b.coordinators, NewProducerID: b.newProducerID, HangingAfter: b.cfg.Timing.HangingAfter,
 		Settings: txn.Settings{TimeoutMax: b.cfg.TransactionMaxTimeout, Retention: b.cfg.TransactionalIDExpiration},
-		Guard:    &b.logGuard, Check: b.schemaCheck, CheckKeys: b.checkKeys,
+		Guard:    &b.logGuard, Check: b.checkBatch, CheckKeys: b.modules.KeyPlacer.CheckPlacement,
 	})
 	b.records = records.New(b.route, records.Config{
 		Append: b.transactions.Append, Fetched: b.countFetched, FetchBytes: b.cfg.Memory.FetchBytes,
 		Rack: b.cfg.Rack, NoFollowerReads: b.cfg.NoFollowerReads, FetchedInRack: b.metrics.FetchedInRack,
-		ReadBytes: b.plan().Reads, ReadAheadBytes: int(b.plan().ReadAhead), Check: b.schemaCheck,
+		ReadBytes: b.plan().Reads, ReadAheadBytes: int(b.plan().ReadAhead), Check: b.checkBatch,
 	})
-	b.keys = keyservice.New(b.route, b.records, b.schemaCheck)
-	b.keysAPI = b.keys
 	b.queues = queues.New(b.route, queues.Config{Now: b.cfg.Seams.Now, Append: b.records.AppendOnce,
 		Guard: &b.logGuard, Sync: b.syncWithClock, OpenMax: b.cfg.Seams.QueueOpenMax, Believed: b.believedNow,
-		Validate: b.validator.Messages})
+		Validate: b.modules.Validator.CheckMessages})
 	b.groups = groups.New(b.route, groups.Config{
 		Settings:     group.Settings{OffsetsRetention: b.cfg.OffsetsRetention, SessionTimeoutMin: b.cfg.MinSessionTimeout},
 		Coordinators: b.coordinators, ListOffset: b.records.ListOffsetAnywhere, MayDescribe: b.admin.MayDescribe,

@@ -45,6 +45,7 @@ func (b *Broker) openStorageAdmin(context.Context) error {
 func (b *Broker) Status(ctx context.Context) (api.ClusterStatus, error) {
 	status, err := b.served.Status(ctx)
 	status.Warnings = append(status.Warnings, b.storage.Warnings(ctx)...)
+	status.Warnings = append(status.Warnings, b.modules.Status().Warnings...)
 	return status, err
 }
 

@@ -7,7 +7,7 @@ import (
 
 func (b *Broker) tenantEngine() *tenantstore.Engine {
 	return &tenantstore.Engine{Route: b.route, Secured: b.guarded(), Now: b.cfg.Seams.Now,
-		Queues: b.messaging.topology.QueueStatuses}
+		CheckDelete: b.modules.CheckTenantDeletion}
 }
 
 // loginTenant finds a tenant whose users may log in. Without ACLs there is none, because nothing would confine them.

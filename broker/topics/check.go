@@ -7,9 +7,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
-	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -25,8 +22,7 @@ func (ts *Topics) checkNewTopic(req *api.CreateTopicRequest) error {
 	if s.Topic(req.Name) != nil {
 		return api.Errorf(api.CodeTopicAlreadyExists, "topic %q already exists", req.Name)
 	}
-	switch tenancy.Local(req.Name) {
-	case coordinators.Topic, mq.RegistryTopic, schemas.Topic, mqtt.StateTopic:
+	if local := tenancy.Local(req.Name); local == coordinators.Topic || slices.Contains(ts.cfg.Reserved, local) {
 		return api.Errorf(api.CodeInvalidTopic, "topic %q is internal: choose another name", req.Name)
 	}
 	if other := s.Colliding(req.Name); other != "" && !req.AllowCollision {

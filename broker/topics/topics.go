@@ -42,6 +42,8 @@ type Config struct {
 	CheckAutoGrowth func(context.Context, *metadata.Topic) error
 	// Inherits reports whether added partitions get a topic's subscriptions even without automatic growth.
 	Inherits func(*metadata.Topic) bool
+	// Reserved are the names of internal topics other than that of the coordinators. Clients cannot create them.
+	Reserved []string
 	// VerifyKeys returns an error if a stored key contradicts the topic's partitioner. It continues from the offsets in
 	// the map, and advances them. It is optional.
 	VerifyKeys func(context.Context, *metadata.Topic, map[api.PartitionID]record.Offset) error

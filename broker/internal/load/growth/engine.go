@@ -2,7 +2,7 @@
 // controller, and a step has three parts:
 //
 //  1. One metadata command adds the partitions, and marks them as inherited and pending.
-//  2. The topic's queue subscriptions, share groups and Pulsar subscriptions are copied to them.
+//  2. The topic's queue subscriptions and share groups, and the subscriptions of modules, are copied to them.
 //  3. Another command ends the pending state.
 //
 // A new controller repeats parts 2 and 3. Consumer groups need neither: their coordinators derive the offsets.
@@ -20,7 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/load"
 	"github.com/flotilla-log/flotilla/broker/internal/load/hotspots"
-	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 )
@@ -45,14 +45,12 @@ type Config struct {
 	Load     func() *load.Cluster
 	Interval time.Duration
 	// Grow adds partitions, unless the topic has changed.
-	Grow func(ctx context.Context, t *metadata.Topic, total int32) (bool, error)
-	// CheckQueue refuses the topic of an AMQP queue with CodeInvalidPartitions.
-	CheckQueue func(context.Context, *metadata.Topic) error
-	Queues     interface {
+	Grow   func(ctx context.Context, t *metadata.Topic, total int32) (bool, error)
+	Queues interface {
 		ListSubscribers(ctx context.Context, topic string) ([]string, error)
 		InheritSubscriptions(context.Context, *metadata.Topic) error
 	}
-	Pulsar  pulsar.Operations
+	Modules *module.Set
 	Records hotspots.Reader
 	// Added counts partitions.
 	Added func(float64)

@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/fetcher"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/source"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
@@ -43,7 +44,7 @@ type Config struct {
 	DescribeSettings func(set map[string]string, replicas int16) []api.TopicSetting
 	Dial             source.Dialer
 	SyncEvery        time.Duration
-	Uncopied         []Inventory
+	Modules          *module.Set
 }
 
 // Engine implements mirror.Admin and mirror.Peer. Run waits for the goroutines that it starts.

@@ -6,16 +6,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
-// namedMax bounds the items of one Inventory that a refusal names.
+// namedMax bounds the items of one list that a refusal names.
 const namedMax = 10
-
-// An Inventory describes one feature's state that belongs to some topics and that mirrors do not copy. It fails if it
-// cannot tell.
-type Inventory func(context.Context, []*metadata.Topic) ([]string, error)
 
 // uncopied returns PeerReply.Uncopied at the source.
 func (e *Engine) uncopied(ctx context.Context, req mirror.SwitchRequest) ([]string, error) {
@@ -28,12 +26,17 @@ func (e *Engine) uncopied(ctx context.Context, req mirror.SwitchRequest) ([]stri
 			topics = append(topics, t)
 		}
 	}
+	ofModules, err := e.cfg.Modules.Unmirrored(ctx, topics)
+	if err != nil {
+		return nil, fmt.Errorf("looking for state that mirrors do not copy: %w", err)
+	}
+	lists := [][]string{otherIncarnations(req.Incarnations, topics)}
+	for _, items := range ofModules {
+		lists = append(lists, descriptions(items))
+	}
+	lists = append(lists, catalogObjects(e.state().Catalog, topics))
 	all := []string{}
-	for _, inventory := range append([]Inventory{otherIncarnations(req.Incarnations)}, e.cfg.Uncopied...) {
-		items, err := inventory(ctx, topics)
-		if err != nil {
-			return nil, fmt.Errorf("looking for state that mirrors do not copy: %w", err)
-		}
+	for _, items := range lists {
 		items = slices.Compact(slices.Sorted(slices.Values(items)))
 		if more := len(items) - namedMax; more > 0 {
 			items = append(items[:namedMax], fmt.Sprintf("%d more like these", more))
@@ -43,16 +46,33 @@ func (e *Engine) uncopied(ctx context.Context, req mirror.SwitchRequest) ([]stri
 	return all, nil
 }
 
+func descriptions(items []module.Item) (out []string) {
+	for _, item := range items {
+		out = append(out, item.Description)
+	}
+	return out
+}
+
 // otherIncarnations finds the topics whose mirrors were created without their incarnation, as at feature level 9.
-func otherIncarnations(target map[string]int64) Inventory {
-	return func(_ context.Context, topics []*metadata.Topic) (items []string, _ error) {
-		for _, t := range topics {
-			if target[t.Name] != t.Incarnation {
-				items = append(items, fmt.Sprintf("the Pulsar message IDs and Kinesis sequence numbers of topic %q", t.Name))
+func otherIncarnations(target map[string]int64, topics []*metadata.Topic) (items []string) {
+	for _, t := range topics {
+		if target[t.Name] != t.Incarnation {
+			items = append(items, fmt.Sprintf("the Pulsar message IDs and Kinesis sequence numbers of topic %q", t.Name))
+		}
+	}
+	return items
+}
+
+// catalogObjects covers every kind in the catalog, such as the attributes of SQS queues and the policies of Pulsar.
+func catalogObjects(objects catalog.Catalog, topics []*metadata.Topic) (items []string) {
+	for _, t := range topics {
+		for _, o := range objects.Of(catalog.Topic(t.Name)) {
+			if string(o.Value) != "{}" {
+				items = append(items, fmt.Sprintf("the %s attributes of topic %q", o.Kind, t.Name))
 			}
 		}
-		return items, nil
 	}
+	return items
 }
 
 // checkUncopied refuses a switchover that would leave state behind, unless the operator has allowed that.

@@ -3,6 +3,7 @@ package sessions
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/calls"
@@ -14,7 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
-// Stored counts the default tenant's MQTT state that depends on some topics, and names the first of each kind.
+// Stored counts the MQTT state that depends on some topics, and names the first of each kind.
 type Stored struct {
 	// Sessions counts the persistent sessions that can get a message from one of the topics. Retained counts the
 	// retained messages whose MQTT topics are stored in one of them.
@@ -45,34 +46,43 @@ func (c *coordinator) onStored(ctx context.Context, topics []string) (found Stor
 	if err != nil {
 		return found, err
 	}
-	table := set.Of(tenancy.Default)
-	selected := selectTopics(table, topics)
-	err = c.read(func(s *state.State) {
-		for _, x := range s.Sessions {
-			if x.Key.Tenant == tenancy.Default && x.Expiry > 0 && selected.reach(x) {
-				found.Sessions++
-				found.FirstClientID = min(cmp.Or(found.FirstClientID, x.Key.Name), x.Key.Name)
-			}
+	byTenant := map[tenancy.Key][]string{}
+	for _, name := range topics {
+		byTenant[tenancy.Of(name)] = append(byTenant[tenancy.Of(name)], name)
+	}
+	for _, tenant := range slices.Sorted(maps.Keys(byTenant)) {
+		table := set.Of(tenant)
+		selected := selectTopics(tenant, table, byTenant[tenant])
+		c.read(func(s *state.State) { found.add(s, tenant, table, selected) })
+	}
+	return found, nil
+}
+
+// add counts the state of one tenant.
+func (found *Stored) add(s *state.State, tenant tenancy.Key, table *rules.Table, selected topicFilters) {
+	for _, x := range s.Sessions {
+		if x.Key.Tenant == tenant && x.Expiry > 0 && selected.reach(x) {
+			found.Sessions++
+			found.FirstClientID = min(cmp.Or(found.FirstClientID, x.Key.Name), x.Key.Name)
 		}
-		for _, r := range s.Retained[tenancy.Default] {
-			if to := table.Route(r.Message.Topic); to != nil && selected[to.Topic] != nil {
-				found.Retained++
-				found.FirstRetainedTopic = cmp.Or(found.FirstRetainedTopic, r.Message.Topic)
-			}
+	}
+	for _, r := range s.Retained[tenant] {
+		if to := table.Route(r.Message.Topic); to != nil && selected[to.Topic] != nil {
+			found.Retained++
+			found.FirstRetainedTopic = cmp.Or(found.FirstRetainedTopic, r.Message.Topic)
 		}
-	})
-	return found, err
+	}
 }
 
 // topicFilters has, for each of some topics, filters that cover the MQTT topics of its records.
 type topicFilters map[string][]string
 
-func selectTopics(table *rules.Table, topics []string) topicFilters {
+func selectTopics(tenant tenancy.Key, table *rules.Table, topics []string) topicFilters {
 	serving, selected := topicFilters{}, topicFilters{}
 	for _, source := range table.Sources {
-		serving[source.Topic] = append(source.Of.MQTTFilters(), source.Topic)
+		serving[source.Topic] = append(source.Of.MQTTFilters(), tenancy.Local(source.Topic))
 	}
-	serving[mqtt.DefaultTopic] = []string{"#"}
+	serving[tenant.Qualify(mqtt.DefaultTopic)] = []string{"#"}
 	for _, name := range topics {
 		if filters := serving[name]; filters != nil {
 			selected[name] = filters

@@ -105,8 +105,8 @@ func (a *attempt) cut(ctx context.Context) (*manifest, error) {
 	if m.state.NextGroup != before.NextGroup || m.state.PartitionCount() != before.PartitionCount() {
 		return nil, errors.New("topics were created or deleted during the cut")
 	}
-	if m.state.ReshardedSince(before) { // the table could close a shard whose last records are not in the cut
-		return nil, errors.New("a stream was resharded during the cut")
+	if err := a.cfg.Modules.CheckCut(before, m.state); err != nil {
+		return nil, err
 	}
 	if _, err := a.run(ctx, stepConfirm); err != nil {
 		return nil, err

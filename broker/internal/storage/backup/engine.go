@@ -17,6 +17,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -32,6 +33,8 @@ type Config struct {
 	View func() controller.View
 	// CreateTopic validates the name of a restored topic.
 	CreateTopic func(context.Context, api.CreateTopicRequest) (api.TopicDescription, error)
+	// Modules check each cut, and adapt the settings of a restored topic.
+	Modules *module.Set
 }
 
 // Engine is one broker's part in backups. Its operations work on any broker, and return *api.Error. Its goroutines

@@ -158,7 +158,7 @@ func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*met
 		return nil, api.Errorf(api.CodeInvalidRequest, "backup %s has no topic %.300q", m.info.ID, topic)
 	}
 	t = new(*t)
-	t.Settings = settingsOfCopy(e.route.Metadata.Latest(), t, newName)
+	t.Settings = e.settingsOfCopy(t, newName)
 	if err := e.checkNewTopic(ctx, m, t, newName); err != nil {
 		return nil, err
 	}

@@ -42,8 +42,8 @@ type Config struct {
 	DiskReserve int64
 	// LowestOffsets returns the positions of the slowest consumer groups.
 	LowestOffsets func(context.Context, []api.TopicPartition) (map[api.TopicPartition]record.Offset, error)
-	// DefaultRetention reports whether nobody has chosen how long a queue keeps acknowledged messages.
-	DefaultRetention func(*metadata.State, *metadata.Topic) bool
+	// KeepsHistory reports whether a module needs the acknowledged messages of a queue.
+	KeepsHistory func(*metadata.State, *metadata.Topic) bool
 	// Reclaimed counts bytes.
 	Reclaimed func(float64)
 }
@@ -147,7 +147,7 @@ func (e *Engine) eligible(s *metadata.State, name string) bool {
 		return false
 	}
 	last := int32(len(t.Partitions) - 1)
-	return !t.AwaitsSubscriptions(last) && e.cfg.DefaultRetention(s, t)
+	return !t.AwaitsSubscriptions(last) && e.hasDefaultRetention(s, t)
 }
 
 func partitionsOf(list []*candidate) []api.TopicPartition {

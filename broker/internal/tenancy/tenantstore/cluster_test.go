@@ -39,7 +39,7 @@ func start(t *testing.T, brokers int, tune func(*broker.Config)) *cluster {
 		tune(cfg)
 	}})
 	c.engine = &tenantstore.Engine{Route: inspect.Of(c.Broker(1)).Route, Secured: true, Now: time.Now,
-		Queues: c.mq(1).QueueStatuses}
+		CheckDelete: inspect.Of(c.Broker(1)).Modules.CheckTenantDeletion}
 	return c
 }
 

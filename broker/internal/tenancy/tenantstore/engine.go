@@ -9,7 +9,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -21,8 +20,8 @@ type Engine struct {
 	// Secured is true if all clients authenticate and ACLs are enforced.
 	Secured bool
 	Now     func() time.Time
-	// Queues lists the AMQP queues, some of which have no topic.
-	Queues func(context.Context, mq.Scope) ([]mq.QueueStatus, error)
+	// CheckDelete refuses a deletion without force because of state that the metadata does not show.
+	CheckDelete func(context.Context, tenancy.Key) error
 }
 
 // Create creates a tenant, together with its first administrator.
@@ -64,27 +63,16 @@ func (e *Engine) Alter(ctx context.Context, req tenancy.AlterRequest) (none tena
 		Credentials: credentials, RemoveAdmin: req.RemoveAdmin})
 }
 
-// Delete deletes a tenant. Its virtual hosts follow in the background, and its groups and transactions expire.
+// Delete deletes a tenant. The state of modules follows in the background, and its groups and transactions expire.
 func (e *Engine) Delete(ctx context.Context, req tenancy.DeleteRequest) error {
 	k, err := e.find(ctx, req.Name)
 	if err == nil && !req.Force {
-		err = e.checkNoVolatileQueues(ctx, k)
+		err = e.CheckDelete(ctx, k)
 	}
 	if err != nil {
 		return err
 	}
 	return e.Route.Change(ctx, &metadata.DeleteTenant{Key: k, Force: req.Force})
-}
-
-func (e *Engine) checkNoVolatileQueues(ctx context.Context, k tenancy.Key) error {
-	queues, err := e.Queues(ctx, mq.Scope{})
-	for _, q := range queues {
-		if !q.Durable && tenancy.Of(q.Name.VHost) == k {
-			return api.Errorf(api.CodePolicyViolation,
-				"tenant %q still has the queue %q: delete it first, or force the deletion", k.Name(), q.Name.Name)
-		}
-	}
-	return err
 }
 
 // List returns all tenants by name.

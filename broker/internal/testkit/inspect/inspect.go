@@ -5,6 +5,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/store"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -20,8 +22,16 @@ type Parts struct {
 	Access      func(frontEnd string) api.Access
 	Catalog     catalog.Source
 	Backups     *backup.Engine
+	Modules     *module.Set
 	Schemas     *store.Registry
 }
 
-// Of returns the parts of a *broker.Broker. Package broker sets it.
-var Of func(api.Broker) Parts
+// OfBroker returns the parts that package broker knows. That package sets it.
+var OfBroker func(api.Broker) Parts
+
+// Of returns the parts of a *broker.Broker.
+func Of(b api.Broker) Parts {
+	parts := OfBroker(b)
+	parts.Schemas, _ = ops.Find[*store.Registry](b)
+	return parts
+}

@@ -1,0 +1,133 @@
+// Package mqmodule connects messaging, the back end of AMQP, STOMP and JMS, to the broker.
+//
+//	module.go      the parts, and the order in which they start and stop
+//	state.go       what backups, mirrors, tenants and partition growth need to know of queues
+//	operations.go  the operations for front ends
+package mqmodule
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/commit"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/dispatch"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/durable"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/publish"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/retention"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/topology"
+	"github.com/flotilla-log/flotilla/broker/transactions"
+)
+
+// flushTimeout bounds Flush.
+const flushTimeout = 2 * time.Second
+
+// Module implements module.Module.
+type Module struct {
+	started func(mq.Operations, mq.Directory)
+
+	host       *module.Host
+	topology   *topology.Topology
+	publisher  *publish.Service
+	dispatcher *dispatch.Dispatcher
+	committer  *commit.Service
+	retention  *retention.Reconciler
+}
+
+// New returns the module. Start ends with a call of started, which is for tests.
+func New(started func(mq.Operations, mq.Directory)) *Module { return &Module{started: started} }
+
+// Open connects the parts. They call one another, so some links are set last.
+func (m *Module) Open(h *module.Host) {
+	m.host = h
+	homes := &homes{}
+	m.topology = topology.New(h.Route, topology.Config{Homes: homes,
+		CreateRegistry: func(ctx context.Context) error { return h.CreateStateTopic(ctx, mq.RegistryTopic) },
+		Topics:         h.Topics.AllowOffline(), TopicSettings: durable.TopicSettings(h.MaxMessageBytes)})
+	stores := durable.New(durable.Config{Route: h.Route, Directory: m.topology, DeadLetters: m})
+	m.dispatcher = dispatch.New(dispatch.Config{Route: h.Route, Directory: m.topology, DeadLetters: m,
+		Open: stores.Open, MemoryLimit: h.Memory.Limit})
+	m.publisher = publish.New(publish.Config{Route: h.Route, Directory: m.topology, Homes: m.dispatcher, Log: h.Records,
+		Admit: stores.Admit, Validate: m.validate, Now: h.Now, MemoryLimit: h.Memory.Limit})
+	m.committer = commit.New(commit.Config{Route: h.Route, Publisher: m.publisher, Log: h.Records,
+		Coordinators: transactions.Internal{Transactions: h.Transactions}, CoordinatorOf: h.Coordinators.Partition,
+		Now: h.Now})
+	m.retention = &retention.Reconciler{Route: h.Route, Directory: m.topology, AlterTopic: h.Topics.AlterTopic}
+	homes.Homes, homes.stores, homes.retention = m.dispatcher, stores, m.retention
+	h.Queues.SetPolicies(stores)
+}
+
+// Start begins to answer other brokers and to follow the registry.
+func (m *Module) Start() {
+	m.publisher.Serve()
+	m.dispatcher.Serve()
+	m.committer.Serve()
+	m.topology.Start()
+	m.host.RunWhenReady("retention policies", m.retention.Run)
+	m.started(m.operations(), m.topology)
+}
+
+// Flush stores the messages that clients have published without waiting for a confirm.
+func (m *Module) Flush(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
+	m.publisher.Flush(ctx)
+}
+
+// Stop closes the parts while the replicas are open. The topology goes last, because it holds the broker's lease.
+func (m *Module) Stop() {
+	m.publisher.Close()
+	m.dispatcher.Close()
+	m.topology.Close()
+}
+
+// Close waits for the dispatcher's goroutines.
+func (m *Module) Close() { m.dispatcher.Wait() }
+
+// Status describes the memory of the registry, of volatile queues and of consumers.
+func (m *Module) Status() module.Status {
+	return module.Status{Pools: slices.Concat(m.topology.Pools(), m.dispatcher.Pools())}
+}
+
+// DeadLetter implements mq.DeadLetters.
+func (m *Module) DeadLetter(ctx context.Context, from *mq.Queue, why mq.DeathReason, list []*mq.Message) error {
+	if err := m.topology.EnsureJMSDeadLetters(ctx, from); err != nil {
+		return err
+	}
+	return m.publisher.DeadLetter(ctx, from, why, list)
+}
+
+// validate checks a message that an exchange has routed to the queue with this topic.
+func (m *Module) validate(ctx context.Context, topic string, message *mq.Message) error {
+	t := m.host.Route.Metadata.Latest().Topic(topic)
+	if !m.host.Validator.Validates(t) {
+		return nil
+	}
+	stored := api.Message{Value: message.Body, Headers: message.RecordHeaders()}
+	if stored.Value == nil {
+		stored.Value = []byte{} // an empty body is no tombstone
+	}
+	return m.host.Validator.CheckMessages(ctx, t, []api.Message{stored})[0]
+}
+
+// homes reports changes of queues to the durable stores and their retention, and then to the dispatcher.
+type homes struct {
+	mq.Homes
+	stores    *durable.Stores
+	retention *retention.Reconciler
+}
+
+func (h *homes) QueueChanged(q *mq.Queue) {
+	h.stores.QueueChanged(q)
+	h.retention.QueueChanged(q)
+	h.Homes.QueueChanged(q)
+}
+
+func (h *homes) QueueRemoved(q *mq.Queue) {
+	h.stores.QueueRemoved(q)
+	h.retention.QueueRemoved(q)
+	h.Homes.QueueRemoved(q)
+}

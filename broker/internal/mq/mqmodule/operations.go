@@ -1,0 +1,57 @@
+package mqmodule
+
+import (
+	"context"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/topology"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+// operations has all operations of packages mq and mqadmin.
+type operations struct {
+	mq.Topology
+	mq.Finder
+	mq.Publishing
+	mq.Consuming
+	mq.Committing
+	host *module.Host
+}
+
+var _ mqadmin.Checker = (*operations)(nil)
+
+// Operations implements module.Module.
+func (m *Module) Operations() any { return m.operations() }
+
+func (m *Module) operations() *operations {
+	return &operations{m.topology, m.topology, m.publisher, m.dispatcher, m.committer, m.host}
+}
+
+// CheckDefinition implements mqadmin.Checker.
+func (*operations) CheckDefinition(_ context.Context, object any) (none struct{}, _ error) {
+	switch o := object.(type) {
+	case mq.VHost:
+		return none, topology.CheckVHost(o)
+	case mq.Policy:
+		return none, topology.CheckPolicy(o)
+	case mq.Exchange:
+		return none, topology.CheckExchange(o)
+	case mq.QueueDefinition:
+		return none, topology.CheckQueue(o)
+	case mq.Binding:
+		return none, topology.CheckBinding(o)
+	}
+	return none, api.Errorf(api.CodeInternal, "a %T is no definition", object)
+}
+
+// IsSuperUser implements mqadmin.Checker.
+func (o *operations) IsSuperUser(_ context.Context, name string) (bool, error) {
+	if t := o.host.Route.Metadata.Latest().Tenant(tenancy.Of(name)); t != nil {
+		return slices.Contains(t.Admins, tenancy.Local(name)), nil
+	}
+	return slices.Contains(o.host.SuperUsers, api.Principal{Type: api.UserPrincipal, Name: name}), nil
+}

@@ -1,0 +1,62 @@
+// Package mqttmodule connects MQTT's sessions and retained messages to the broker.
+package mqttmodule
+
+import (
+	"context"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/sessions"
+)
+
+// flushTimeout bounds Flush.
+const flushTimeout = time.Second
+
+// Module implements module.Module.
+type Module struct {
+	host    *module.Host
+	service *sessions.Service
+}
+
+// New returns the module.
+func New() *Module { return &Module{} }
+
+// Open creates the service.
+func (m *Module) Open(h *module.Host) {
+	m.host = h
+	m.service = sessions.New(sessions.Config{Route: h.Route, Log: h.Records, Create: m.createTopic,
+		Now: h.Now, Believed: h.Believed, MemoryLimit: h.Memory.Limit})
+	h.Metrics.LookAtMQTT(m.service.Usage)
+}
+
+func (m *Module) createTopic(ctx context.Context, name string) error {
+	if name == mqtt.StateTopic {
+		return m.host.CreateStateTopic(ctx, name)
+	}
+	_, err := m.host.Topics.AllowOffline().CreateTopic(ctx, api.CreateTopicRequest{Name: name, Partitions: 1})
+	return err
+}
+
+// Start does nothing, because the service starts its goroutines on first use.
+func (*Module) Start() {}
+
+// Flush replicates the last commands of the connections that the shutdown has closed.
+func (m *Module) Flush(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
+	m.service.Flush(ctx)
+}
+
+// Stop does nothing, because the coordinator uses the service until its replica closes.
+func (*Module) Stop() {}
+
+// Close ends all sessions at this broker.
+func (m *Module) Close() { m.service.Close() }
+
+// Operations returns mqtt.Operations.
+func (m *Module) Operations() any { return m.service }
+
+// Status describes the memory of subscriptions.
+func (m *Module) Status() module.Status { return module.Status{Pools: m.service.Pools()} }

@@ -1,0 +1,125 @@
+// Package pulsarmodule connects Pulsar's subscriptions to the broker.
+package pulsarmodule
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/dispatch"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/route"
+)
+
+const (
+	subscriptionKind = "Pulsar subscription"
+	keySharedKind    = "Key_Shared subscription"
+	// describesAtOnce bounds the concurrent calls that list subscriptions.
+	describesAtOnce = 64
+)
+
+// Module implements module.Module.
+type Module struct {
+	delayedMax int
+	route      *route.Router
+	service    *dispatch.Service
+}
+
+// New returns the module. delayedMax, unless it is 0, replaces the number of scheduled messages that a subscription
+// keeps in memory.
+func New(delayedMax int) *Module { return &Module{delayedMax: delayedMax} }
+
+// Open creates the service.
+func (m *Module) Open(h *module.Host) {
+	m.route = h.Route
+	m.service = dispatch.New(h.Route, h.Memory.Limit, m.delayedMax)
+	h.Metrics.LookAtPulsar(m.service.TrackedBytes, m.service.PageWrites)
+}
+
+// Start does nothing, because a partition's dispatcher starts with its first request.
+func (*Module) Start() {}
+
+// Flush does nothing, because the module keeps nothing outside the leaders of partitions.
+func (*Module) Flush(context.Context) {}
+
+// Stop does nothing, because dispatchers end with the leadership of their partitions.
+func (*Module) Stop() {}
+
+// Close does nothing, because the service holds no resources of its own.
+func (*Module) Close() {}
+
+// Operations returns pulsar.Operations.
+func (m *Module) Operations() any { return m.service }
+
+// State is the cursors of each partition, which are in that partition's checkpoint.
+func (*Module) State() module.State { return module.State{NewCompanion: dispatch.NewCompanion} }
+
+// CheckCut accepts every cut, because a cursor is cut together with its records.
+func (*Module) CheckCut(_, _ *metadata.State) error { return nil }
+
+// AdaptCopy keeps the settings, because clients address a topic only by its name.
+func (*Module) AdaptCopy(module.Copy) {}
+
+// Unmirrored lists the durable subscriptions, once for each partition, because mirrors do not copy cursors.
+func (m *Module) Unmirrored(ctx context.Context, topics []*metadata.Topic) (items []module.Item, _ error) {
+	err := m.eachSubscription(ctx, topics, func(topic string, sub pulsar.SubscriptionStats) {
+		if sub.Durable {
+			items = append(items, module.Item{Topic: topic, Kind: subscriptionKind, Name: sub.Name,
+				Description: fmt.Sprintf("the %s %q of topic %q", subscriptionKind, sub.Name, topic)})
+		}
+	})
+	return items, err
+}
+
+// CheckTenantDeletion accepts every deletion, because cursors are deleted with their topics.
+func (*Module) CheckTenantDeletion(context.Context, tenancy.Key) error { return nil }
+
+// Readers lists a topic's subscriptions. Each partition has its own copy of one, whose type its consumers choose.
+func (m *Module) Readers(ctx context.Context, t *metadata.Topic) ([]module.Reader, error) {
+	byName := map[string]module.Reader{}
+	err := m.eachSubscription(ctx, []*metadata.Topic{t}, func(_ string, sub pulsar.SubscriptionStats) {
+		r := cmp.Or(byName[sub.Name], module.Reader{Kind: subscriptionKind, Name: sub.Name})
+		r.Durable = r.Durable || sub.Durable
+		if sub.Type == pulsar.KeyShared {
+			r.Kind, r.OrderedByKey = keySharedKind, true
+		}
+		byName[sub.Name] = r
+	})
+	return slices.Collect(maps.Values(byName)), err
+}
+
+// eachSubscription visits the subscriptions of all partitions of the topics, one at a time.
+func (m *Module) eachSubscription(
+	ctx context.Context, topics []*metadata.Topic, visit func(topic string, sub pulsar.SubscriptionStats),
+) error {
+	var mu sync.Mutex // is held during visit
+	g, ctx := panics.WithContext(ctx)
+	g.SetLimit(describesAtOnce)
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			g.Go(func() error {
+				stats, err := m.service.DescribePulsarTopic(ctx, p.TP())
+				mu.Lock()
+				defer mu.Unlock()
+				for _, sub := range stats.Subscriptions {
+					visit(t.Name, sub)
+				}
+				return err
+			})
+		}
+	}
+	return g.Wait()
+}
+
+// KeepsHistory is false, because a cursor holds back the deletion of records in its own partition.
+func (*Module) KeepsHistory(*metadata.State, *metadata.Topic) bool { return false }
+
+// Status is empty, because the memory of subscriptions has its own metric.
+func (*Module) Status() module.Status { return module.Status{} }

@@ -1,0 +1,70 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
+	"github.com/flotilla-log/flotilla/broker/internal/keys/keysmodule"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/mqmodule"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/mqttmodule"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/pulsarmodule"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas/schemasmodule"
+	"github.com/flotilla-log/flotilla/broker/internal/streams/streamsmodule"
+	"github.com/flotilla-log/flotilla/partition"
+)
+
+// newModules lists the features with state. They open, start and flush in this order, and stop and close in reverse.
+// It is a variable so that a test can add a module.
+var newModules = func(b *Broker) []module.Module {
+	seams := &b.cfg.Seams
+	return []module.Module{
+		keysmodule.New(),
+		schemasmodule.New(),
+		mqmodule.New(b.callMessagingSeams),
+		mqttmodule.New(),
+		pulsarmodule.New(seams.PulsarDelayedMax),
+		streamsmodule.New(seams.StreamInterval, seams.StreamHotRecords),
+	}
+}
+
+// openModules runs before the replicas open, because they may hold the state of modules.
+func (b *Broker) openModules(context.Context) error {
+	b.modules.Open(&module.Host{
+		Route: b.route, Topics: b.topics, Records: b.records, Queues: b.queues, Transactions: b.transactions,
+		Coordinators: b.coordinators, Validator: b.modules.Validator, Metrics: b.metrics,
+		Memory: b.plan(), MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, MaxBatchBytes: b.maxBatchBytes,
+		SuperUsers: b.cfg.SuperUsers, StateReplicas: b.internalReplicationFactor,
+		Now: b.cfg.Seams.Now, Believed: b.believedNow, Reachable: b.answers, RunWhenReady: b.runWhenReady,
+	})
+	b.closers = append(b.closers, b.modules.Close)
+	return nil
+}
+
+// startModules runs after the replicas open, so that the modules stop while their replicas still work.
+func (b *Broker) startModules(context.Context) error {
+	b.moduleOperations = b.modules.Start()
+	b.closers = append(b.closers, b.modules.Stop)
+	b.bindReleased()
+	b.metrics.LookAtPools(func() []pool.Usage { return b.modules.Status().Pools })
+	return nil
+}
+
+// moduleOperations lets ops.Invoke find the operations of modules. Its name keeps the embedded field unexported.
+type moduleOperations = ops.Implementations
+
+// operationsOf returns the operations of the module that implements T. It panics if the list has no such module.
+func operationsOf[T any](b *Broker) T {
+	found, ok := ops.Find[T](b)
+	if !ok {
+		panic(fmt.Sprintf("broker: no module implements %T", new(T)))
+	}
+	return found
+}
+
+// checkBatch returns the validation of one batch for a topic, or nil.
+func (b *Broker) checkBatch(topic string) partition.Check {
+	return b.modules.Validator.CheckBatch(b.node.Latest().Topic(topic))
+}
