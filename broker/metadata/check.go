@@ -5,6 +5,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -52,7 +53,7 @@ func (c *AllocateProducerIDs) check(*State) error {
 }
 
 func (c *CreateTopic) check(s *State) error {
-	if err := checkShards(s, c.Shards); err != nil {
+	if err := topicrules.CheckShards(s.Level, c.Shards); err != nil {
 		return err
 	}
 	if err := catalog.Check(s.Level, catalog.TopicScope, c.Objects); err != nil {

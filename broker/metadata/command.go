@@ -6,7 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -108,7 +108,7 @@ type CreateTopic struct {
 	// Objects needs feature.Catalog.
 	Objects []catalog.Write `json:"objects,omitempty"`
 	// Shards makes the topic a stream. It needs feature.Streams.
-	Shards *shard.Table `json:"shards,omitempty"`
+	Shards *topicrules.ShardTable `json:"shards,omitempty"`
 	// CreatedMs is the proposer's time, and gives the topic a new incarnation. A copy has Incarnation instead. Both need
 	// feature.TopicIdentity.
 	CreatedMs   int64 `json:"created_ms,omitempty"`

@@ -7,8 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -108,25 +107,15 @@ func (s *State) CheckGrowth(t *Topic) error {
 }
 
 func (s *State) fixesPartitions(t *Topic) string {
-	c := s.TopicConfig(t, api.NoBroker)
-	for id := range s.Brokers {
-		c.Compacts = c.Compacts || s.SetAt(id) != nil && s.TopicConfig(t, id).Compacts
-	}
-	switch {
-	case t.Internal:
+	if t.Internal {
 		return "an internal topic"
-	case t.Shards != nil:
-		return "a Kinesis stream"
-	case c.Compacts:
-		return "cleanup.policy=compact"
-	case t.Settings["key.index"] == "true":
-		return "key.index=true"
-	case t.Settings[api.SQSFIFO] == "true":
-		return "an SQS FIFO queue"
-	case t.MQTTFilters() != nil || tenancy.Local(t.Name) == mqtt.DefaultTopic:
-		return "the storage of MQTT messages"
 	}
-	return c.Queue.fixesPartitions()
+	c, uses := s.TopicConfig(t, api.NoBroker), t.forRules()
+	uses.Compacts = c.Compacts
+	for id := range s.Brokers {
+		uses.Compacts = uses.Compacts || s.SetAt(id) != nil && s.TopicConfig(t, id).Compacts
+	}
+	return cmp.Or(topicrules.FixedPartitions(uses), c.Queue.fixesPartitions())
 }
 
 func (c QueueConfig) fixesPartitions() string {

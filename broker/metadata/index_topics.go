@@ -7,7 +7,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pmap"
-	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
@@ -59,7 +59,7 @@ func (t *Topic) labels(name string) (out []string) {
 	if t.Mirror != nil {
 		out = append(out, labelMirror(t.Mirror.Link))
 	}
-	if t.MQTTFilters() != nil || tenancy.Local(name) == mqtt.DefaultTopic {
+	if topicrules.StoresMQTT(name, t.Settings) {
 		out = append(out, labelMQTT)
 	}
 	if t.Shards != nil {

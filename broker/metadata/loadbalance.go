@@ -56,7 +56,7 @@ func (s *State) LoadBalance() LoadBalanceConfig {
 
 // checkScope refuses settings of the whole cluster for one broker.
 func (c *AlterBroker) checkScope() error {
-	for _, def := range slices.Concat(loadBalanceSettings, mqttSettings) {
+	for _, def := range slices.Concat(loadBalanceSettings, protocolSettings()) {
 		if _, set := c.Set[def.Key]; set && c.Broker != api.NoBroker {
 			return api.Errorf(api.CodeInvalidConfig, "%s can only be set for all brokers", def.Key)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/proto/record/filter"
 )
 
@@ -168,10 +169,10 @@ var settings = []setting{
 		"Minimum number of replicas that store a record before it is acknowledged. Always a majority; higher values " +
 			"are refused.",
 		number(1, maxReplicas, ignored)},
-	{mqttFilters, "",
+	{topicrules.MQTTFiltersSetting, "",
 		"MQTT topic filters, separated by commas. The topic stores the MQTT messages that match, and its records " +
 			"reach MQTT subscribers. Flotilla-specific.",
-		parseMQTTFilters},
+		func(_ *TopicConfig, value string) error { return topicrules.CheckMQTTFilters(value) }},
 	{AutoPartitionsRate, "10485760",
 		"The write throughput per partition above which partitions.auto.max adds partitions, in bytes per second as " +
 			"stored (default 10 MiB). A partition above it is reported as hot. From 1 KiB to 1 TiB. Flotilla-specific.",
@@ -408,8 +409,8 @@ func (t *Topic) Config() TopicConfig {
 	if c.Queue.Enabled && t.Settings["max.message.bytes"] == "" {
 		c.MaxMessageBytes = queueMessageBytes
 	}
-	if t.storesMQTT() && t.Settings["max.message.bytes"] == "" {
-		c.MaxMessageBytes = mqttMessageBytes
+	if n := topicrules.MessageBytes(t.forRules()); n > 0 && t.Settings["max.message.bytes"] == "" {
+		c.MaxMessageBytes = n
 	}
 	return c
 }

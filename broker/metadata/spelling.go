@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -75,7 +76,7 @@ func beforeKafkaSettings(key, value string) (string, bool) {
 		}
 	case "cleanup.policy":
 		return value, value != ""
-	case localRetentionMs, localRetentionBytes, remoteCopyDisable, mqttFilters,
+	case localRetentionMs, localRetentionBytes, remoteCopyDisable, topicrules.MQTTFiltersSetting,
 		AutoPartitionsMax, AutoPartitionsRate, AutoPartitionsWindow,
 		KeyValidation, KeyStrategy, KeyValidationLevel, ValueValidation, ValueStrategy, ValueValidationLevel,
 		api.PubSubSchema, api.PubSubEncoding, api.PubSubFirstRevision, api.PubSubLastRevision:

@@ -11,7 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -138,7 +138,7 @@ type Topic struct {
 	// Mirror is set in a topic that belongs, or once belonged, to a link.
 	Mirror *TopicMirror `json:"mirror,omitempty"`
 	// Shards is set in a topic that was created as a stream.
-	Shards *shard.Table `json:"shards,omitempty"`
+	Shards *topicrules.ShardTable `json:"shards,omitempty"`
 	// Inheritance is set by the first GrowTopic with Inherit.
 	Inheritance Inheritance `json:"inheritance,omitzero"`
 }

@@ -1,23 +1,19 @@
 package metadata
 
-import (
-	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
-	"github.com/flotilla-log/flotilla/proto/feature"
-)
+import "github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 
 // SetShards replaces a stream's table by its next revision, and adds the partitions of Grow, if any. It is skipped if
 // the stream has changed or is gone.
 type SetShards struct {
-	ID    [16]byte    `json:"id"`
-	Table shard.Table `json:"table"`
-	Grow  GrowTopic   `json:"grow"`
+	ID    [16]byte              `json:"id"`
+	Table topicrules.ShardTable `json:"table"`
+	Grow  GrowTopic             `json:"grow"`
 }
 
 func (*SetShards) kind() string { return "set-shards" }
 
 func (c *SetShards) check(s *State) error {
-	if err := checkShards(s, &c.Table); err != nil || len(c.Grow.Assignment) == 0 {
+	if err := topicrules.CheckShards(s.Level, &c.Table); err != nil || len(c.Grow.Assignment) == 0 {
 		return err
 	}
 	return c.Grow.check(s)
@@ -35,17 +31,6 @@ func (c *SetShards) apply(ch *change) (Result, error) {
 	}
 	ch.ownTopic(t.Name).Shards = &c.Table
 	return Result{}, nil
-}
-
-// checkShards accepts nil, which is a plain topic.
-func checkShards(s *State, t *shard.Table) error {
-	if t == nil {
-		return nil
-	}
-	if s.Level < feature.Streams {
-		return api.Errorf(api.CodePolicyViolation, "streams are available once all brokers are upgraded")
-	}
-	return shard.CheckCount(len(t.Open()))
 }
 
 // ReshardedSince reports whether a stream has another table than in an earlier State.

@@ -14,9 +14,6 @@ import (
 // keyScanMax bounds the check of a topic's records before it gets a key index.
 const keyScanMax = time.Hour
 
-var errIndexedStream = api.Errorf(api.CodeInvalidConfig,
-	"%s=true cannot be used with a Kinesis stream, whose keys move between shards", metadata.KeyIndex)
-
 // keyScan verifies the partitions of the stored keys when a request enables a key index or changes its partitioner.
 // Leaders enforce the partitioner only after the change, so a second pass covers what was appended in between.
 type keyScan struct {

@@ -14,7 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition/rounds"
@@ -175,11 +175,12 @@ func (ts *Topics) planTopic(
 		ByHand:     req.Assignment != nil,
 		Objects:    catalog.Writes(req.Objects),
 	}
-	if req.Stream != 0 {
-		if req.Settings[metadata.KeyIndex] == "true" {
-			return nil, errIndexedStream
-		}
-		cmd.Shards = shard.New(len(assignment), req.Stream == api.StreamOnDemand, time.Now().UnixMilli())
+	uses := topicrules.Topic{Name: req.Name, Settings: req.Settings, Sharded: req.Stream != 0}
+	if err := topicrules.CheckSettings(uses); err != nil {
+		return nil, err
+	}
+	if uses.Sharded {
+		cmd.Shards = topicrules.NewShardTable(req, len(assignment), time.Now())
 	}
 	if ts.route.Metadata.Level() >= feature.TopicIdentity {
 		cmd.CreatedMs = time.Now().UnixMilli()
@@ -316,8 +317,9 @@ func (ts *Topics) planSettings(t *metadata.Topic, req api.AlterTopicRequest) (*m
 	if err := metadata.CheckTogether(next, int(t.ReplicationFactor)); err != nil {
 		return nil, err
 	}
-	if t.Shards != nil && next[metadata.KeyIndex] == "true" {
-		return nil, errIndexedStream
+	uses := topicrules.Topic{Name: t.Name, Settings: next, Sharded: t.Shards != nil}
+	if err := topicrules.CheckSettings(uses); err != nil {
+		return nil, err
 	}
 	if next[metadata.DeadLetterTopic] != t.Settings[metadata.DeadLetterTopic] { // the old one may have been deleted
 		if err := checkDeadLetters(ts.route.Metadata.Latest(), req.Name, next); err != nil {
@@ -366,18 +368,15 @@ func (ts *Topics) CreatePartitions(ctx context.Context, req api.CreatePartitions
 
 // planGrowth places the new partitions, unless an operator has.
 func (ts *Topics) planGrowth(t *metadata.Topic, req api.CreatePartitionsRequest) (*metadata.GrowTopic, error) {
-	if t.Shards != nil {
-		return nil, api.Errorf(api.CodeInvalidPartitions,
-			"topic %q is a Kinesis stream: use SplitShard or UpdateShardCount instead of adding partitions", t.Name)
+	uses := topicrules.Topic{Name: t.Name, Settings: t.Settings, Sharded: t.Shards != nil,
+		Traits: ts.route.Metadata.Latest().Catalog.Traits(catalog.Topic(t.Name))}
+	if err := topicrules.CheckAddPartitions(uses); err != nil {
+		return nil, err
 	}
 	have := int32(len(t.Partitions))
 	if req.Total <= have || req.Total > maxPartitions {
 		return nil, api.Errorf(api.CodeInvalidPartitions,
 			"topic %q has %d partitions: the new total must be more than that and at most %d", t.Name, have, maxPartitions)
-	}
-	if ts.route.Metadata.Latest().Catalog.Traits(catalog.Topic(t.Name)).FIFO {
-		return nil, api.Errorf(api.CodeInvalidPartitions,
-			"topic %q is an SQS FIFO queue: adding partitions would break ordering and deduplication", t.Name)
 	}
 	if err := ts.route.Metadata.Latest().AdmitPartitions(t.Name, int(req.Total-have)); err != nil {
 		return nil, err

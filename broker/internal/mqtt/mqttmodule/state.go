@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -83,7 +84,7 @@ func (*Module) FinishGrowth(context.Context, *metadata.Topic) error { return nil
 
 // Readers lists one reader for all persistent sessions that subscribe to a topic, because there can be millions.
 func (m *Module) Readers(ctx context.Context, t *metadata.Topic) ([]module.Reader, error) {
-	if !stores(t) {
+	if !topicrules.StoresMQTT(t.Name, t.Settings) {
 		return nil, nil
 	}
 	stored, err := m.service.StateIn(ctx, []string{t.Name})
@@ -94,8 +95,6 @@ func (m *Module) Readers(ctx context.Context, t *metadata.Topic) ([]module.Reade
 }
 
 // KeepsHistory is true for MQTT's topics. Sessions keep their positions in State, where retention does not see them.
-func (*Module) KeepsHistory(_ *metadata.State, t *metadata.Topic) bool { return stores(t) }
-
-func stores(t *metadata.Topic) bool {
-	return t.MQTTFilters() != nil || tenancy.Local(t.Name) == mqtt.DefaultTopic
+func (*Module) KeepsHistory(_ *metadata.State, t *metadata.Topic) bool {
+	return topicrules.StoresMQTT(t.Name, t.Settings)
 }

@@ -1,0 +1,45 @@
+package topicrules
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+const (
+	// MQTTFiltersSetting lists the filters whose MQTT messages a topic stores.
+	MQTTFiltersSetting = mqtt.FiltersSetting
+	maxFiltersBytes    = 4096
+)
+
+// StoresMQTT reports whether a topic has MQTT filters, or is the default MQTT topic of a tenant.
+func StoresMQTT(name string, settings map[string]string) bool {
+	return settings[MQTTFiltersSetting] != "" || tenancy.Local(name) == mqtt.DefaultTopic
+}
+
+// SplitMQTTFilters returns the filters in a value of MQTTFiltersSetting.
+func SplitMQTTFilters(value string) (filters []string) {
+	if value == "" {
+		return nil
+	}
+	for f := range strings.SplitSeq(value, ",") {
+		filters = append(filters, strings.TrimSpace(f))
+	}
+	return filters
+}
+
+// CheckMQTTFilters validates a value of MQTTFiltersSetting.
+func CheckMQTTFilters(value string) error {
+	if len(value) > maxFiltersBytes {
+		return fmt.Errorf("it must not be longer than %d bytes", maxFiltersBytes)
+	}
+	for _, f := range SplitMQTTFilters(value) {
+		if !filter.Valid(f) || strings.HasPrefix(f, "$share/") {
+			return fmt.Errorf("%q is not an MQTT topic filter", f)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package metadata
+
+import (
+	"strconv"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+// protocolSettings are the settings of the cluster that package topicrules defines.
+func protocolSettings() (defs []BrokerSettingDef) {
+	for _, s := range topicrules.ClusterSettings {
+		defs = append(defs, BrokerSettingDef{s.Key, s.Doc, s.Type, "", wholeNumber(s.Least, s.Most, s.Besides...)})
+	}
+	return defs
+}
+
+// checkProtocolLevels refuses settings that older brokers would ignore.
+func (c *AlterBroker) checkProtocolLevels(level feature.Level) error {
+	for _, s := range topicrules.ClusterSettings {
+		if _, set := c.Set[s.Key]; set && level < s.Since {
+			return api.Errorf(api.CodeInvalidConfig,
+				"%s needs feature level %d and the cluster has %d: upgrade all brokers first", s.Key, s.Since, level)
+		}
+	}
+	return nil
+}
+
+func (t *Topic) forRules() topicrules.Topic {
+	return topicrules.Topic{Name: t.Name, Settings: t.Settings, Sharded: t.Shards != nil}
+}
+
+// WithOwnDefaults changes a result of DescribeTopicSettings to the defaults of this topic, and returns it. A default
+// can depend on the topic's name, which that method does not know.
+func (t *Topic) WithOwnDefaults(described []api.TopicSetting) []api.TopicSetting {
+	messageBytes := topicrules.MessageBytes(t.forRules())
+	for i := range described {
+		if s := &described[i]; s.Key == "max.message.bytes" && len(s.Synonyms) > 0 && messageBytes > 0 {
+			s.Synonyms[len(s.Synonyms)-1].Value = strconv.Itoa(messageBytes)
+			s.Value = s.Synonyms[0].Value
+		}
+	}
+	return described
+}
+
+// MQTTFilters returns the filters whose MQTT messages the topic stores.
+func (t *Topic) MQTTFilters() []string {
+	return topicrules.SplitMQTTFilters(t.Settings[topicrules.MQTTFiltersSetting])
+}
