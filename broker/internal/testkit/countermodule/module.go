@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/service"
+	"github.com/flotilla-log/flotilla/broker/wire"
 )
 
 // Topic replicates the counter.
@@ -34,12 +35,16 @@ var definition = &replicated.Definition[uint64, *uint64]{
 	},
 }
 
-func encode(n *uint64) []byte { return binary.BigEndian.AppendUint64(nil, *n) }
+// format is the first byte. A partition accepts commands that begin with 0x80 to 0xEF.
+const format = 0x80
+
+func encode(n *uint64) []byte { return binary.BigEndian.AppendUint64([]byte{format}, *n) }
 
 func decode(data []byte) (*uint64, error) {
-	n := new(uint64)
-	_, err := binary.Decode(data, binary.BigEndian, n)
-	return n, err
+	if len(data) != 9 || data[0] != format {
+		return nil, wire.ErrNewerFormat
+	}
+	return new(binary.BigEndian.Uint64(data[1:])), nil
 }
 
 // counterService implements service.Service. Its leader keeps nothing beside the replicated state.
