@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
+	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -49,6 +50,12 @@ func TestSwitchoverNamesWhatItWouldDrop(t *testing.T) {
 	conn := try(amqp.Dial("amqp://" + from.b().Addr("amqp"))).must(t)
 	defer conn.Close()
 	try(try(conn.Channel()).must(t).QueueDeclare("jobs", true, false, false, false, nil)).must(t)
+	parts := inspect.Of(from.b())
+	for topic, want := range map[string]string{"orders": "Pulsar subscription", "jobs": "AMQP or JMS queue"} {
+		readers := try(parts.Modules.Readers(from.ctx, parts.Route.Metadata.Latest().Topic(topic))).must(t)
+		equal(t, len(readers), 1)
+		equal(t, readers[0].Kind, want)
+	}
 	try(to.mirror(from, ".*")).must(t)
 	refusal := try(to.promote(switchover))
 	for _, name := range []string{`subscription "billing"`, `stream "clicks"`, `queue "jobs"`, `topic "tasks"`} {
