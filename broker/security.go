@@ -24,6 +24,9 @@ func (b *Broker) openSecurity(context.Context) (err error) {
 		return nil
 	}
 	b.security, err = secure.Open(b.cfg.TLSDir, b.cfg.TLSMode)
+	if err == nil {
+		b.security.LogTo(b.log)
+	}
 	return err
 }
 

@@ -12,7 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
 	"github.com/flotilla-log/flotilla/proto/tlsio"
 )
@@ -24,16 +27,22 @@ const handshakeTimeout = 10 * time.Second
 // handshake happens at the first read or write, on the goroutine that serves the connection. So a slow client keeps
 // nobody else from being accepted. protocols are those spoken there, for clients that ask (ALPN).
 func (i *Identity) Listener(l net.Listener, protocols ...string) net.Listener {
-	return &listener{Listener: l, identity: i, protocols: protocols, pending: newLimiter()}
+	return &listener{Listener: l, identity: i, protocols: protocols, pending: i.newPort(l)}
 }
 
 // LoginListener is a Listener that also takes clients without a certificate. Until they have logged in, their Principal
 // is the zero value. names makes user names from certificates; one that names nobody is refused.
 func (i *Identity) LoginListener(l net.Listener, names Mapping, protocols ...string) net.Listener {
-	return &listener{Listener: l, identity: i, names: names, protocols: protocols, logins: true, pending: newLimiter()}
+	return &listener{Listener: l, identity: i, names: names, protocols: protocols, logins: true, pending: i.newPort(l)}
 }
 
-func newLimiter() *preauth.Limiter { return &preauth.Limiter{MaxConns: preauth.ConnsPerPort} }
+// LogTo makes later listeners log when they reach their limit of unauthenticated connections. It must not be called
+// concurrently with Listener or LoginListener.
+func (i *Identity) LogTo(logger hclog.Logger) {
+	i.full = pool.NewWarning(logger, "unauthenticated_connections")
+}
+
+func (i *Identity) newPort(l net.Listener) *preauth.Port { return preauth.NewPort(l, i.full) }
 
 type listener struct {
 	net.Listener
@@ -41,16 +50,18 @@ type listener struct {
 	names     Mapping
 	protocols []string
 	logins    bool
-	pending   *preauth.Limiter
+	pending   *preauth.Port
 }
 
 func (l *listener) Accept() (net.Conn, error) {
-	nc, err := l.Listener.Accept()
+	slot, err := l.pending.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{Conn: nc, l: l, pending: l.pending.Enter(nc)}, nil
+	return &Conn{Conn: slot.Conn, l: l, pending: slot}, nil
 }
+
+func (l *listener) Close() error { return l.pending.Close() }
 
 // serverConfig is that of the next connection.
 func (l *listener) serverConfig() *tls.Config {
@@ -81,7 +92,7 @@ func (l *listener) checkName(s tls.ConnectionState) error {
 type Conn struct {
 	net.Conn // without protection
 	l        *listener
-	pending  *preauth.Entry
+	pending  *preauth.Slot
 
 	once sync.Once
 	err  error
@@ -129,6 +140,7 @@ func (c *Conn) shake() error {
 	c.raw = tlsio.NewRaw(nc)
 	cfg := c.l.serverConfig()
 	cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		c.pending.Spoke()
 		for _, p := range c.l.protocols {
 			if slices.Contains(hello.SupportedProtos, p) {
 				c.offered = append(c.offered, p)

@@ -24,6 +24,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -46,6 +47,7 @@ type Identity struct {
 	mode    Mode
 	current atomic.Pointer[material]
 	tenant  atomic.Pointer[func(name string) *tenancy.Tenant]
+	full    *pool.Warning // see LogTo
 }
 
 // material is what was in the files when they were last read. It does not change.

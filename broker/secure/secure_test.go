@@ -216,10 +216,14 @@ func (pipes) Accept() (net.Conn, error) {
 	return ours, nil
 }
 
+func (pipes) Addr() net.Addr { return &net.TCPAddr{} }
+func (pipes) Close() error   { return nil }
+
 // Strangers cannot keep others out: where there are many, those who say nothing have to go soon.
 func TestManyStrangers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := (&Identity{}).Listener(pipes{})
+		defer l.Close()
 		var conns []*Conn
 		accept := func() *Conn {
 			c, err := l.Accept()
@@ -244,16 +248,18 @@ func TestManyStrangers(t *testing.T) {
 		}
 		known := accept()
 		known.Known()
-		for range preauth.ConnsPerPort + 10 {
+		began := time.Now()
+		for range preauth.ConnsPerPort {
 			accept()
 		}
-		if n := count(); n > 0 {
-			t.Errorf("%d are closed at once", n)
+		if n := count(); n > 0 || time.Since(began) > 0 {
+			t.Errorf("within the limit, %d are closed after %s", n, time.Since(began))
 		}
-		time.Sleep(preauth.Grace)
-		synctest.Wait()
-		if n := count(); n != 10 {
-			t.Errorf("without a further connection, %d are closed", n)
+		for range 10 {
+			accept()
+		}
+		if n := count(); n != 10 || time.Since(began) != preauth.Grace {
+			t.Errorf("beyond the limit, %d are closed after %s", n, time.Since(began))
 		}
 		accept()
 		if n := count(); n != 11 || closed(known) || !closed(conns[1]) || closed(conns[len(conns)-1]) {

@@ -1,7 +1,7 @@
 // Package preauth limits connections whose clients have not authenticated yet.
 //
-// At a limit it closes old connections and never refuses new ones. A client that logs in at an ordinary pace therefore
-// gets through, however many others stay silent or send slowly.
+// A Port bounds their number, and a Limiter the bytes that they have sent. At a limit, both close old connections. A
+// client that logs in at an ordinary pace therefore gets through while others stay silent or send slowly.
 package preauth
 
 import (
@@ -9,35 +9,25 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 )
 
-const (
-	// ConnsPerPort is the broker's MaxConns for each port with TLS.
-	ConnsPerPort = 250
-	// BytesPerBroker is the broker's MaxBytes for all client listeners together. It has room for several large
-	// requests, because gRPC and SQS clients authenticate with their first one.
-	BytesPerBroker = 128 << 20
-	// Grace is how long a new connection is safe from MaxConns. Without it, many clients that reconnect together would
-	// close one another's connections, and none would finish its login.
-	Grace = 2 * time.Second
-)
+// BytesPerBroker is the broker's MaxBytes for all client listeners together. It has room for several large requests,
+// because gRPC and SQS clients authenticate with their first one.
+const BytesPerBroker = 128 << 20
 
 // Limiter tracks unauthenticated connections. It is safe for concurrent use. A limit of 0 does not apply.
 type Limiter struct {
-	MaxConns int
 	// MaxBytes bounds what the connections have sent.
 	MaxBytes int
 
 	warning *pool.Warning
 
 	mu      sync.Mutex
-	recheck *time.Timer // runs while more than MaxConns connections are within their Grace
-	entries list.List   // of *Entry, oldest first
+	entries list.List // of *Entry, oldest first
 	bytes   int
 }
 
@@ -45,7 +35,6 @@ type Limiter struct {
 type Entry struct {
 	limiter *Limiter
 	conn    io.Closer
-	since   time.Time
 	element *list.Element
 	bytes   int
 	left    atomic.Bool
@@ -53,39 +42,11 @@ type Entry struct {
 
 // Enter tracks a new connection until Leave. The Limiter may close conn at any time before that.
 func (l *Limiter) Enter(conn io.Closer) *Entry {
-	e := &Entry{limiter: l, conn: conn, since: time.Now()}
-	closeAll(l.enter(e))
-	return e
-}
-
-func (l *Limiter) enter(e *Entry) (evicted []io.Closer) {
+	e := &Entry{limiter: l, conn: conn}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e.element = l.entries.PushBack(e)
-	return l.trim()
-}
-
-// trim evicts the oldest connections beyond MaxConns. It runs again when the Grace of the next one ends.
-func (l *Limiter) trim() (evicted []io.Closer) {
-	for l.MaxConns > 0 && l.entries.Len() > l.MaxConns {
-		oldest := l.entries.Front().Value.(*Entry)
-		if left := Grace - time.Since(oldest.since); left > 0 {
-			if l.recheck == nil {
-				l.recheck = time.AfterFunc(left, func() { closeAll(l.trimAgain()) })
-			}
-			break
-		}
-		l.remove(oldest)
-		evicted = append(evicted, oldest.conn)
-	}
-	return evicted
-}
-
-func (l *Limiter) trimAgain() (evicted []io.Closer) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.recheck = nil
-	return l.trim()
+	return e
 }
 
 // Received counts bytes from the client. It does nothing after Leave.
