@@ -4,6 +4,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/acl"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy/translate"
 	"github.com/flotilla-log/flotilla/broker/secure"
@@ -32,7 +33,8 @@ func (b *Broker) access(frontEnd string) api.Access {
 	)
 }
 
-// named passes the caller to the operations that record it: as a queue's worker, or as a push subscription's owner.
+// named passes the caller to the operations that record it: as a queue's worker, as a push subscription's owner, or
+// as the user who is charged for a coordinator's memory.
 type named struct{}
 
 func (named) Before(c *ops.Call) error {
@@ -43,6 +45,9 @@ func (named) Before(c *ops.Call) error {
 		c.Arg.(*api.SharedRequest).Worker = c.Caller().String()
 	case ops.AlterGroup:
 		c.Context = admin.WithCaller(c.Context, *c.Caller())
+	case ops.JoinGroup, ops.SyncGroup, ops.JoinAndSync, ops.ConsumerHeartbeat, ops.CommitOffsets, ops.ResetOffsets,
+		ops.InitTransactions, ops.AddPartitions, ops.AddGroup, ops.CommitTransactionOffsets:
+		c.Context = pool.WithUser(c.Context, c.Caller().Principal)
 	}
 	return nil
 }

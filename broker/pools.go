@@ -13,6 +13,7 @@ import (
 func (b *Broker) watchPools(requests *server.Budget, unauthenticated *preauth.Limiter) {
 	pools := []func() pool.Usage{
 		requests.Watch("requests", b.log), unauthenticated.Watch("unauthenticated", b.log),
+		b.groupMemory, b.transactionMemory,
 	}
 	for _, s := range b.fronts {
 		pools = append(pools, s.Watch()...)
@@ -26,4 +27,22 @@ func (b *Broker) watchPools(requests *server.Budget, unauthenticated *preauth.Li
 		}
 		return all
 	})
+}
+
+// groupMemory is the sum over the coordinator partitions that this broker leads.
+func (b *Broker) groupMemory() pool.Usage {
+	sum := pool.Usage{Name: "groups"}
+	for _, c := range b.coordinators.All() {
+		sum.Add(c.Groups.Memory())
+	}
+	return sum
+}
+
+// transactionMemory is the sum over the coordinator partitions that this broker leads.
+func (b *Broker) transactionMemory() pool.Usage {
+	sum := pool.Usage{Name: "transactions"}
+	for _, c := range b.coordinators.All() {
+		sum.Add(c.Transactions.Memory())
+	}
+	return sum
 }

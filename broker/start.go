@@ -245,6 +245,7 @@ func (b *Broker) openServices(context.Context) error {
 		Coordinators: b.coordinators, NewProducerID: b.newProducerID, HangingAfter: b.cfg.Timing.HangingAfter,
 		Settings: txn.Settings{TimeoutMax: b.cfg.TransactionMaxTimeout, Retention: b.cfg.TransactionalIDExpiration},
 		Guard:    &b.logGuard, Check: b.checkBatch, CheckKeys: b.modules.KeyPlacer.CheckPlacement,
+		MemoryBytes: b.plan().Transactions,
 	})
 	b.records = records.New(b.route, records.Config{
 		Append: b.transactions.Append, Fetched: b.countFetched, FetchBytes: b.cfg.Memory.FetchBytes,
@@ -260,6 +261,7 @@ func (b *Broker) openServices(context.Context) error {
 		Rebalanced:     b.metrics.Rebalances.Inc,
 		DropShareGroup: b.queues.DropShareGroup,
 		Guard:          &b.logGuard,
+		MemoryBytes:    b.plan().Groups,
 	})
 	b.served = served{b.records, b.topics, b.groups, b.transactions, b.queues, &b.admin}
 	b.closers = append(b.closers, b.topics.Close, b.transactions.Close, b.queues.Close)

@@ -50,8 +50,12 @@ func (c classicCodec) member(m assign.Member, rename func(string) string) assign
 func (c classicCodec) partitions(tps []api.TopicPartition, rename func(string) string) []api.TopicPartition {
 	if c.tenant != tenancy.Default {
 		tps = slices.Clone(tps)
+		var from, to string // the partitions of a topic share one copy of its name, which may be very long
 		for i := range tps {
-			tps[i].Topic = rename(tps[i].Topic)
+			if tps[i].Topic != from {
+				from, to = tps[i].Topic, rename(tps[i].Topic)
+			}
+			tps[i].Topic = to
 		}
 	}
 	return tps

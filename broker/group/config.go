@@ -43,12 +43,13 @@ type Settings struct {
 	OffsetMetadataMax int
 	// MembersMax (group.max.size) bounds the members of a group. Default 2000.
 	MembersMax int
-	// GroupsMax bounds the groups of this coordinator partition. Default 20000.
+	// GroupsMax is how many groups fill StateBytesMax, however small they are. Default 20000.
 	GroupsMax int
 	// OffsetsMax bounds the committed offsets of a group. Default 100000.
 	OffsetsMax int
 	// StateBytesMax bounds the memory of all groups of this coordinator partition, estimated, in bytes. Default 256
-	// MiB. What would grow the state further is refused with CodeStorageFull; commits to offsets that exist still work.
+	// MiB. Tenants and users share it, and half as much again is a reserve for those who hold little. What would exceed
+	// a share is refused with CodeStorageFull; commits to offsets that exist still work.
 	StateBytesMax int64
 	// SubscriptionBytesMax bounds all protocols' metadata of one member together, in bytes. Default 512 KiB.
 	SubscriptionBytesMax int
@@ -162,6 +163,9 @@ type Config struct {
 	// Level is the cluster's feature level; nil: the oldest. It must be quick.
 	Level    func() feature.Level
 	Settings Settings
+	// MemoryBytes lowers Settings.StateBytesMax to what the broker's memory allows. It is called when a term begins,
+	// and may be nil.
+	MemoryBytes func() int64
 	// ClockChecked reports whether the broker has compared its clock with those of the other brokers. Nothing expires
 	// by age before that. nil: it has.
 	ClockChecked func() bool

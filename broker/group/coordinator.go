@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -62,8 +63,8 @@ func NewCoordinator(cfg Config) (*Coordinator, error) {
 	c := &Coordinator{
 		cfg: cfg, now: time.Now,
 		settings: s,
-		limits: Limits{GroupsMax: s.GroupsMax, MembersMax: s.MembersMax, OffsetsMax: s.OffsetsMax,
-			StateBytesMax: s.StateBytesMax},
+		limits: Limits{GroupsMax: pool.Ceiling(s.GroupsMax), MembersMax: s.MembersMax, OffsetsMax: s.OffsetsMax,
+			StateBytesMax: pool.Ceiling(s.StateBytesMax)},
 		logger: cfg.Logger.With("partition", cfg.Partition.Name()),
 	}
 	c.Leadership = service.NewLeadership(cfg.Partition, c.begin)

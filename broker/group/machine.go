@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/wire"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -33,6 +34,9 @@ type Machine struct {
 	clock  atomic.Int64 // of the newest command, Unix ms
 
 	observer func(group string, actions []Action)
+	ledger   *pool.Ledger // of the running term, or nil
+	// txnsAdded counts the entries of txns since it was last rebuilt, when it had txnsRebuilt: see noteTxns.
+	txnsAdded, txnsRebuilt int
 }
 
 // NewMachine returns a machine without groups.
@@ -145,6 +149,7 @@ func (m *Machine) keep(g *group, before int64) {
 	}
 	if g.state == Dead || (g.fresh && !g.worthKeeping()) {
 		delete(m.groups, g.id)
+		m.ledger.Set(g.id, 0)
 		return
 	}
 	if g.fresh {
@@ -153,6 +158,8 @@ func (m *Machine) keep(g *group, before int64) {
 		m.groups[g.id] = g
 	}
 	m.bytes += g.bytes()
+	g.shrink()
+	m.ledger.Set(g.id, g.heap())
 }
 
 func (m *Machine) expireOffsets(e *ExpireOffsets, at int64) []happening {

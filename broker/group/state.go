@@ -81,6 +81,9 @@ type group struct {
 	offsetBytes int64
 	txnBytes    int64
 	memberBytes int64
+	memberExtra int64
+	// entries and removed tell when the maps are worth copying: see shrink.
+	entries, removed int
 	// owners are the members that have partitions, or have still to give them up, in a newer group.
 	owners map[api.TopicPartition]*member
 	// fresh: the machine did not have the group before this event.
@@ -258,6 +261,7 @@ func (g *group) dropOffset(tp api.TopicPartition) {
 	}
 	delete(ps, tp.Partition)
 	g.offsetCount--
+	g.removed++
 	g.offsetBytes -= offsetBytes + int64(len(old.metadata))
 	if len(ps) == 0 {
 		delete(g.offsets, tp.Topic)
@@ -300,8 +304,10 @@ func (m *member) bytes() int64 {
 // recount brings memberBytes up to date after a change of membership.
 func (g *group) recount() {
 	n := groupBytes + int64(len(g.id))
+	g.memberExtra = 0
 	for _, m := range g.members {
 		n += m.bytes()
+		g.memberExtra += m.extra()
 	}
 	for id := range g.pending {
 		n += pendingBytes + int64(len(id))

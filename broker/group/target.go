@@ -121,7 +121,9 @@ func (a *assigner) proposeTarget(s newerGroup, m *matcher) {
 		err = a.t.post(ev, func(Result, *api.Error) { a.later(s.id) })
 	}
 	if err != nil {
-		a.t.c.logger.Error("no assignment for a group", "group", s.id, "epoch", s.epoch, "error", err)
+		if api.CodeOf(err) != api.CodeStorageFull { // the pool logs that once a minute
+			a.t.c.logger.Error("no assignment for a group", "group", s.id, "epoch", s.epoch, "error", err)
+		}
 		a.later(s.id)
 	}
 }

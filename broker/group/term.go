@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -20,6 +21,7 @@ type term struct {
 	*service.Term
 	c        *Coordinator
 	machine  *Machine
+	ledger   *pool.Ledger
 	queue    *service.Queue[Result]
 	timers   *service.Timers[timerKey]
 	assigner *assigner
@@ -51,12 +53,17 @@ func (c *Coordinator) begin(st *service.Term) (_ *term, end func()) {
 	}
 	t.queue = service.NewQueue[Result](st, limits, c.command)
 	t.assigner = newAssigner(t)
+	t.ledger = c.newLedger()
+	t.machine.chargeTo(t.ledger)
 	t.machine.observe(t.happened)
 	t.armAll()
 	t.assigner.lookAtTopics(lookForNew)
 	t.Go(func() { t.timers.Run(t.Context(), t.fire) })
 	t.Go(t.assigner.run)
-	return t, func() { t.machine.observe(nil) }
+	return t, func() {
+		t.machine.observe(nil)
+		t.machine.chargeTo(nil)
+	}
 }
 
 // commandOverhead is what a command has beside its events, in bytes, at most.
@@ -73,12 +80,32 @@ func (c *Coordinator) command(events [][]byte) []byte {
 
 // propose replicates an event and waits for its outcome: see service.Queue. Result.Err says that it was refused.
 func (t *term) propose(ctx context.Context, ev Event) (Result, error) {
-	return t.queue.Propose(ctx, encodeEvent(ev))
+	release, err := t.reserve(ctx, ev)
+	if err != nil {
+		return Result{}, err
+	}
+	return t.queue.ProposeThen(ctx, encodeEvent(ev), nil, release)
 }
 
 // post replicates an event without waiting.
 func (t *term) post(ev Event, done func(Result, *api.Error)) error {
-	return t.queue.Add(encodeEvent(ev), done)
+	return t.postFor(t.Context(), ev, done)
+}
+
+// postFor is post for a client's call. The context only names the user who is charged.
+func (t *term) postFor(ctx context.Context, ev Event, done func(Result, *api.Error)) error {
+	release, err := t.reserve(ctx, ev)
+	if err != nil {
+		return err
+	}
+	err = t.queue.Add(encodeEvent(ev), func(res Result, err *api.Error) {
+		release()
+		done(res, err)
+	})
+	if err != nil {
+		release()
+	}
+	return err
 }
 
 // armAll gives all members and phases fresh deadlines: a failover counts against nobody.

@@ -58,9 +58,13 @@ const txnBytes = 160
 func (t *txnOffsets) bytes() int64 {
 	n := int64(txnBytes)
 	for tp, o := range t.offsets {
-		n += offsetBytes + topicBytes + int64(len(tp.Topic)+len(o.metadata))
+		n += waitingBytes(tp.Topic, o.metadata)
 	}
 	return n
+}
+
+func waitingBytes(topic, metadata string) int64 {
+	return offsetBytes + topicBytes + int64(len(topic)+len(metadata))
 }
 
 // sorted lists the partitions in order.
@@ -136,10 +140,13 @@ func (g *group) overrule(tp api.TopicPartition, by waiting, ordered bool) {
 	for id, t := range g.txns {
 		w, waits := t.offsets[tp]
 		if waits && w.order < by.order && (w.partition <= by.partition || !ordered) {
-			if delete(t.offsets, tp); len(t.offsets) == 0 {
+			delete(t.offsets, tp)
+			g.txnBytes -= waitingBytes(tp.Topic, w.metadata)
+			g.removed++
+			if len(t.offsets) == 0 {
 				delete(g.txns, id)
+				g.txnBytes -= txnBytes
 			}
-			g.recountTxns()
 		}
 	}
 }
@@ -202,13 +209,31 @@ func (m *Machine) dropTxn(producerID int64, group string) {
 }
 
 // noteTxns brings the index of groups by producer up to date. It may have too many: groups that have dropped their
-// offsets since.
+// offsets since, or were deleted. No group is charged for those, so the index is rebuilt before they outnumber the rest.
 func (m *Machine) noteTxns(g *group) {
+	m.indexTxns(g)
+	if m.txnsAdded <= 2*m.txnsRebuilt+len(m.groups)+staleTxnsMin {
+		return
+	}
+	m.txns, m.txnsAdded = map[int64]map[string]bool{}, 0
+	for _, g := range m.groups {
+		m.indexTxns(g)
+	}
+	m.txnsRebuilt = m.txnsAdded
+}
+
+// staleTxnsMin keeps a small index from being rebuilt at each commit.
+const staleTxnsMin = 64
+
+func (m *Machine) indexTxns(g *group) {
 	for producerID := range g.txns {
 		if m.txns[producerID] == nil {
 			m.txns[producerID] = map[string]bool{}
 		}
-		m.txns[producerID][g.id] = true
+		if !m.txns[producerID][g.id] {
+			m.txns[producerID][g.id] = true
+			m.txnsAdded++
+		}
 	}
 }
 
@@ -332,7 +357,7 @@ func (c *Coordinator) CommitTxnOffsets(
 		ProducerID: ticket.producerID, Number: number, Offsets: t.identify(ref, offsets),
 	}
 	done := make(chan error, 1)
-	if err := t.postTxnCommit(ticket, ev, done); err != nil {
+	if err := t.postTxnCommit(ctx, ticket, ev, done); err != nil {
 		return err
 	}
 	select {
@@ -347,14 +372,14 @@ func (c *Coordinator) CommitTxnOffsets(
 }
 
 // postTxnCommit posts a commit unless its ticket is void. done receives the outcome.
-func (t *term) postTxnCommit(ticket *TxnTicket, ev *TxnCommit, done chan<- error) error {
+func (t *term) postTxnCommit(ctx context.Context, ticket *TxnTicket, ev *TxnCommit, done chan<- error) error {
 	t.tickets.mu.Lock()
 	defer t.tickets.mu.Unlock()
 	if ticket.void || ticket.term != t {
 		return api.Errorf(api.CodeConcurrentTransactions, "group %q: the transaction of producer %d was ended meanwhile",
 			ev.Group, ticket.producerID)
 	}
-	return t.post(ev, func(res Result, err *api.Error) { done <- outcome(res, err) })
+	return t.postFor(ctx, ev, func(res Result, err *api.Error) { done <- outcome(res, err) })
 }
 
 func outcome(res Result, err *api.Error) error {

@@ -43,6 +43,8 @@ type Config struct {
 	Guard *wallclock.Guard
 	// Settings are those of all coordinators.
 	Settings group.Settings
+	// MemoryBytes is for all coordinator partitions together. 0 leaves only the limits of Settings.
+	MemoryBytes int64
 }
 
 // Groups are all consumer groups of the cluster, as seen from one broker.
@@ -71,6 +73,7 @@ func (g *Groups) NewCoordinator(p service.Partition) (*group.Coordinator, error)
 		Partitions: g.partitionsOf, Identify: g.route.Identify, Topics: g.dataTopics, MayDescribe: g.cfg.MayDescribe,
 		Settings: g.cfg.Settings, GroupSettings: g.settingsOf, Guard: g.cfg.Guard, ClockChecked: g.mayExpire,
 		Level: g.route.Metadata.Level, Logger: g.log, Inherited: g.inheritedPartitions,
+		MemoryBytes: g.cfg.Coordinators.PerPartition(g.cfg.MemoryBytes),
 	})
 }
 

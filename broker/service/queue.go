@@ -63,13 +63,24 @@ func (q *Queue[R]) Propose(ctx context.Context, event []byte) (R, error) {
 // ProposeIf is Propose, unless check returns an error. No other event is queued between check and this one. check must
 // not block; nil: there is none.
 func (q *Queue[R]) ProposeIf(ctx context.Context, event []byte, check func() error) (R, error) {
+	return q.ProposeThen(ctx, event, check, func() {})
+}
+
+// ProposeThen is ProposeIf that calls then once, when the event has its result or has failed. That may be after a
+// timeout has ended the call. then must not block.
+func (q *Queue[R]) ProposeThen(ctx context.Context, event []byte, check func() error, then func()) (R, error) {
 	type outcome struct {
 		res R
 		err *api.Error
 	}
 	var none R
 	ch := make(chan outcome, 1)
-	if err := q.add(event, check, func(res R, err *api.Error) { ch <- outcome{res, err} }); err != nil {
+	done := func(res R, err *api.Error) {
+		then()
+		ch <- outcome{res, err}
+	}
+	if err := q.add(event, check, done); err != nil {
+		then()
 		return none, err
 	}
 	select {

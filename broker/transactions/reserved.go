@@ -13,9 +13,14 @@ const reservedPrefix = "__mq-"
 
 var reservedSuffix = regexp.MustCompile(`^\d+-\d+$`)
 
+func isReserved(id string) bool {
+	suffix, ok := strings.CutPrefix(id, reservedPrefix)
+	return ok && reservedSuffix.MatchString(suffix)
+}
+
 // refuseReserved keeps a client from fencing a broker's transaction, adding to it, or committing a part of it.
 func refuseReserved(id string) error {
-	if suffix, ok := strings.CutPrefix(id, reservedPrefix); ok && reservedSuffix.MatchString(suffix) {
+	if isReserved(id) {
 		return api.Errorf(api.CodeTransactionalIDNotAuthorized, "the transactional ID %q is reserved for brokers", id)
 	}
 	return nil

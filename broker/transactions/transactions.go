@@ -46,6 +46,8 @@ type Config struct {
 	HangingAfter time.Duration
 	// Settings are those of the coordinators on this broker.
 	Settings txn.Settings
+	// MemoryBytes is for all coordinator partitions together. 0 leaves only the limits of Settings.
+	MemoryBytes int64
 	// Guard watches time.Now, for the whole broker.
 	Guard *wallclock.Guard
 	// Check returns the schema validation of one batch for a topic, or nil. It is optional.
@@ -82,7 +84,8 @@ func New(r *route.Router, cfg Config) *Transactions {
 func (t *Transactions) NewCoordinator(p service.Partition) (*txn.Coordinator, error) {
 	return txn.NewCoordinator(txn.Config{
 		Partition: p, Machine: txn.NewMachine(t.log), NewProducerID: t.cfg.NewProducerID, Mark: t.mark, Logger: t.log,
-		Settings: t.cfg.Settings, Guard: t.cfg.Guard, ClockChecked: t.route.Synced,
+		Settings: t.cfg.Settings, Guard: t.cfg.Guard, ClockChecked: t.route.Synced, Level: t.route.Metadata.Level,
+		MemoryBytes: t.cfg.Coordinators.PerPartition(t.cfg.MemoryBytes), Internal: isReserved,
 	})
 }
 

@@ -91,6 +91,8 @@ func payloadOf(ev Event) []byte {
 		return wire.PutUint(b, e.Number)
 	case *Forget:
 		return wire.PutInt(b, e.Before)
+	case *ForgetID:
+		return wire.PutInt(b, e.Before)
 	}
 	panic(fmt.Sprintf("an event of type %T", ev))
 }
@@ -111,7 +113,7 @@ func (r *reader) event() Event {
 	if r.Err() != nil {
 		return nil
 	}
-	if kind == 0 || kind > kindForget {
+	if kind == 0 || kind > kindForgetID {
 		r.FailWith(fmt.Errorf("%w: event kind %d of transactions", wire.ErrNewerFormat, kind))
 		return nil
 	}
@@ -140,6 +142,8 @@ func (r *reader) payload(kind eventKind) Event {
 		return &End{ID: id, ProducerID: r.Int(), Epoch: r.epoch(), Commit: r.Bool(), Raise: r.Bool(), Spare: r.Int()}
 	case kindAbort:
 		return &Abort{ID: id, Number: r.Uint(), Spare: r.Int()}
+	case kindForgetID:
+		return &ForgetID{ID: id, Before: r.Int()}
 	default:
 		return &Done{ID: id, Number: r.Uint()}
 	}

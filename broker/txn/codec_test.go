@@ -24,13 +24,14 @@ func oneOfEach() []Event {
 		&Abort{"x", 3, 9},
 		&Done{"x", 4},
 		&Forget{1 << 41},
+		&ForgetID{"x", 1 << 41},
 	}
 }
 
 func TestCommandRoundTrip(t *testing.T) {
 	want := oneOfEach()
-	if len(want) != int(kindForget) {
-		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindForget)
+	if len(want) != int(kindForgetID) {
+		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindForgetID)
 	}
 	b := EncodeCommand(Limits{StateBytesMax: 1 << 40}, want...)
 	limits, got, err := DecodeCommand(b)

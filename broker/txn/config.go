@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/partition/wallclock"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // Settings are the coordinator's choices, under Kafka's names where Kafka has them. Zero means the default. Only
@@ -20,8 +21,9 @@ type Settings struct {
 	// use. Default 7 days.
 	Retention time.Duration
 	// StateBytesMax bounds the memory of all transactional IDs of this coordinator partition, estimated, in bytes.
-	// Default 64 MiB. What would grow the state further is refused with CodeStorageFull; transactions can still be
-	// ended. Near the limit, unused IDs are forgotten early and new ones are refused.
+	// Default 64 MiB. Tenants and users share it, and half as much again is a reserve for those who hold little. What
+	// would exceed a share is refused with CodeStorageFull; transactions can still be ended. Near the limit, the unused
+	// IDs of the largest holders are forgotten early.
 	StateBytesMax int64
 }
 
@@ -69,6 +71,13 @@ type Config struct {
 	// partition that is gone needs none, and one that went on has had its own. The error says that ctx ended before.
 	// Required.
 	Mark func(ctx context.Context, markers []Marker) error
+	// MemoryBytes lowers Settings.StateBytesMax to what the broker's memory allows. It is called when a term begins,
+	// and may be nil.
+	MemoryBytes func() int64
+	// Internal reports whether an ID is a broker's own. Such IDs serve all tenants, so no share limits them. nil: none is.
+	Internal func(id string) bool
+	// Level is the cluster's feature level; nil: the oldest. It must be quick.
+	Level func() feature.Level
 	// ClockChecked reports whether the broker has compared its clock with those of the other brokers. Nothing expires
 	// by age before that. nil: it has.
 	ClockChecked func() bool

@@ -89,13 +89,6 @@ func (c *Coordinator) Init(ctx context.Context, req api.InitTransactionsRequest)
 			"transactional ID %q: a timeout of %v; transaction.max.timeout.ms is %d",
 			req.TransactionalID, req.Timeout, c.settings.TimeoutMax.Milliseconds())
 	}
-	t, err := c.lead()
-	if err != nil {
-		return api.ProducerID{}, err
-	}
-	if err := t.admit(req.TransactionalID); err != nil {
-		return api.ProducerID{}, err
-	}
 	e := &Init{ID: req.TransactionalID, TimeoutMs: int32(req.Timeout.Milliseconds()), ProducerID: -1, Epoch: -1}
 	if p := req.Producer; p != nil {
 		e.ProducerID, e.Epoch = p.ID, p.Epoch

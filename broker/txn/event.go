@@ -20,6 +20,7 @@ const (
 	kindAbort
 	kindDone
 	kindForget
+	kindForgetID // since feature.TransactionShares
 )
 
 // Init is a call of InitProducerId. It fences whoever had the ID, and aborts what that producer left open; then it has
@@ -70,12 +71,19 @@ type Done struct {
 // Forget removes the IDs without a transaction that were not used since a time, in Unix ms.
 type Forget struct{ Before int64 }
 
+// ForgetID is Forget for one ID.
+type ForgetID struct {
+	ID     string
+	Before int64
+}
+
 func (*Init) kind() eventKind     { return kindInit }
 func (*Register) kind() eventKind { return kindRegister }
 func (*End) kind() eventKind      { return kindEnd }
 func (*Abort) kind() eventKind    { return kindAbort }
 func (*Done) kind() eventKind     { return kindDone }
 func (*Forget) kind() eventKind   { return kindForget }
+func (*ForgetID) kind() eventKind { return kindForgetID }
 
 func (e *Init) transactionalID() string     { return e.ID }
 func (e *Register) transactionalID() string { return e.ID }
@@ -83,6 +91,7 @@ func (e *End) transactionalID() string      { return e.ID }
 func (e *Abort) transactionalID() string    { return e.ID }
 func (e *Done) transactionalID() string     { return e.ID }
 func (*Forget) transactionalID() string     { return "" }
+func (e *ForgetID) transactionalID() string { return e.ID }
 
 // Limits bound what a command may let the state grow to. They come with the command, so that brokers with other
 // settings agree on its outcome. Zero means none.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/wire"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -28,6 +29,7 @@ type Machine struct {
 	bytes     int64                // of all producers, estimated
 	failed    error
 	observer  func(p *producer, actions []Action)
+	ledger    *pool.Ledger // of the running term, or nil
 }
 
 // NewMachine returns a machine without transactional IDs.
@@ -66,6 +68,10 @@ func (m *Machine) step(ev Event, at int64, limits Limits) Result {
 		return Result{}
 	}
 	p := m.producers[ev.transactionalID()]
+	if e, ok := ev.(*ForgetID); ok {
+		m.forgetUnused(p, e.Before)
+		return Result{}
+	}
 	before := int64(0)
 	if p == nil {
 		p = newProducer(ev.transactionalID())
@@ -86,6 +92,7 @@ func (m *Machine) step(ev Event, at int64, limits Limits) Result {
 	p.fresh = false
 	m.producers[p.id] = p
 	m.bytes += p.bytes() - before
+	m.ledger.Set(p.id, p.heap())
 	if m.observer != nil && len(s.actions) > 0 {
 		m.observer(p, s.actions)
 	}
@@ -97,11 +104,16 @@ const roomMax = 1 << 62
 
 // forget takes the producers as they come: what happens to one does not depend on the others.
 func (m *Machine) forget(e *Forget) {
-	for id, p := range m.producers {
-		if p.unused(e.Before) {
-			delete(m.producers, id)
-			m.bytes -= p.bytes()
-		}
+	for _, p := range m.producers {
+		m.forgetUnused(p, e.Before)
+	}
+}
+
+func (m *Machine) forgetUnused(p *producer, before int64) {
+	if p != nil && p.unused(before) {
+		delete(m.producers, p.id)
+		m.bytes -= p.bytes()
+		m.ledger.Set(p.id, 0)
 	}
 }
 

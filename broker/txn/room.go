@@ -1,9 +1,12 @@
 package txn
 
 import (
+	"context"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // Some applications take a new transactional ID for each transaction. The leader keeps those IDs from filling the
@@ -13,36 +16,125 @@ import (
 // its ID to learn that its last transaction was committed.
 const crowdedRetentionMin = time.Hour
 
-// admit refuses a new ID when the state has 7/8 of its limit. The rest is for the transactions of known IDs.
-func (t *term) admit(id string) error {
-	m := t.machine
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if m.producers[id] != nil || m.bytes < t.c.settings.StateBytesMax/8*7 {
-		return nil
+// memoryPool names the pool in errors, warnings and metrics.
+const memoryPool = "transactions"
+
+// producerExtra is what an ID takes on the leader's heap beyond producer.bytes, which cannot change.
+const producerExtra = 128
+
+func (p *producer) heap() int64 { return p.bytes() + producerExtra }
+
+// newLedger returns the pool of a term.
+func (c *Coordinator) newLedger() *pool.Ledger {
+	limit := c.settings.StateBytesMax
+	if c.cfg.MemoryBytes != nil {
+		limit = min(limit, c.cfg.MemoryBytes())
 	}
-	return api.Errorf(api.CodeStorageFull, "transactional ID %q: its coordinator partition has no room for another ID", id)
+	return pool.NewLedger(memoryPool, limit, 0, pool.NewWarning(c.logger, memoryPool))
 }
 
-// retention is how long unused IDs are remembered now. It halves the setting until the IDs that remain take no more
-// than 3/4 of the limit.
-func (t *term) retention(now time.Time) time.Duration {
+// Memory returns the bytes that the IDs are charged, and their limit. Both are 0 unless the coordinator serves.
+func (c *Coordinator) Memory() (used, limit int64) {
+	t, err := c.lead()
+	if err != nil {
+		return 0, 0
+	}
+	usage := t.ledger.Usage()
+	return usage.Used, usage.Limit
+}
+
+// chargeTo keeps a ledger up to date with all IDs. nil ends that.
+func (m *Machine) chargeTo(l *pool.Ledger) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.ledger = l
+	if l == nil {
+		return
+	}
+	for id, p := range m.producers {
+		l.Inherit(id, p.heap())
+	}
+}
+
+// reserve makes room for an event until release is called. A transaction can always end.
+func (t *term) reserve(ctx context.Context, ev Event) (release func(), err error) {
+	id := ev.transactionalID()
+	var need int64
+	if internal := t.c.cfg.Internal; internal == nil || !internal(id) {
+		t.machine.view(id, func(p *producer) { need = growth(p, ev) })
+	}
+	return t.ledger.Reserve(ctx, id, need)
+}
+
+// growth is what an event adds to the heap of a producer, which is nil for a new ID.
+func growth(p *producer, ev Event) (n int64) {
+	switch e := ev.(type) {
+	case *Init:
+		if p == nil {
+			return newProducer(e.ID).heap()
+		}
+	case *Register:
+		for _, x := range e.Partitions {
+			if p != nil && (p.state != Ongoing || !p.has(x)) {
+				n += x.bytes()
+			}
+		}
+	}
+	return n
+}
+
+// forgetEarly proposes to forget the unused IDs of those who crowd the pool. The IDs of other users and tenants stay.
+// Before feature.TransactionShares only all IDs can expire together, so they do that only near the partition's own
+// limit. forgetEarly returns the retention of all IDs.
+func (t *term) forgetEarly(now time.Time) time.Duration {
+	s := t.c.settings
+	if level := t.c.cfg.Level; level == nil || level() < feature.TransactionShares {
+		return t.retention(now, s.StateBytesMax, func(string) bool { return true })
+	}
+	keep := t.retention(now, t.ledger.Usage().Limit, t.ledger.Crowds)
+	if keep == s.Retention {
+		return keep
+	}
+	before := now.Add(-keep).UnixMilli()
+	var due []string
+	t.machine.each(func(p *producer) {
+		if p.unused(before) && t.ledger.Crowds(p.id) {
+			due = append(due, p.id)
+		}
+	})
+	queued := 0
+	for _, id := range due {
+		event := encodeEvent(&ForgetID{ID: id, Before: before})
+		queued += len(event)
+		if queued > queueBytes/2 {
+			break // the queue keeps room for transactions, and the next look continues
+		}
+		_ = t.queue.Add(event, func(Result, *api.Error) {}) // else at the next look
+	}
+	return s.Retention
+}
+
+// retention is how long the unused IDs that may expire early are remembered. It halves the setting until the IDs that
+// remain take no more than 5/8 of the limit, which is less than one user's share for new IDs.
+func (t *term) retention(now time.Time, limit int64, early func(id string) bool) time.Duration {
 	s := t.c.settings
 	keep, least := s.Retention, max(crowdedRetentionMin, s.TimeoutMax)
-	for keep > least && t.machine.bytesUsedSince(now.Add(-keep)) > s.StateBytesMax/4*3 {
+	for keep > least && t.machine.heapAfterExpiry(now.Add(-keep), early) > limit/8*5 {
 		keep = max(keep/2, least)
+	}
+	if keep < s.Retention {
+		t.c.logger.Warn("the transactional ID limit is near: unused IDs expire early", "unused_for", keep)
 	}
 	return keep
 }
 
-// bytesUsedSince is the size of the state without the IDs that were not used since a time.
-func (m *Machine) bytesUsedSince(since time.Time) int64 {
+// heapAfterExpiry is the size of the state without the IDs that may expire early and were not used since a time.
+func (m *Machine) heapAfterExpiry(since time.Time, early func(id string) bool) (n int64) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	n := m.bytes
-	for _, p := range m.producers {
-		if p.unused(since.UnixMilli()) {
-			n -= p.bytes()
+	for id, p := range m.producers {
+		if !p.unused(since.UnixMilli()) || !early(id) {
+			n += p.heap()
 		}
 	}
 	return n

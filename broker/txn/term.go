@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/service"
 )
 
@@ -17,6 +18,7 @@ type term struct {
 	*service.Term
 	c       *Coordinator
 	machine *Machine
+	ledger  *pool.Ledger
 	queue   *service.Queue[Result]
 	// by transactional ID, marked with the transaction's number; "" is the look for unused IDs
 	timers *service.Timers[string]
@@ -71,8 +73,10 @@ func (c *Coordinator) begin(st *service.Term) (_ *term, end func()) {
 	}
 	limits := service.QueueLimits{EventBytes: eventBytes, QueueBytes: queueBytes, ProposeTimeout: proposeTimeout}
 	t.queue = service.NewQueue[Result](st, limits, func(events [][]byte) []byte {
-		return encodeCommand(Limits{StateBytesMax: c.settings.StateBytesMax}, events)
+		return encodeCommand(Limits{StateBytesMax: pool.Ceiling(c.settings.StateBytesMax)}, events)
 	})
+	t.ledger = c.newLedger()
+	t.machine.chargeTo(t.ledger)
 	t.machine.observe(t.happened)
 	t.machine.each(func(p *producer) {
 		switch {
@@ -84,7 +88,10 @@ func (c *Coordinator) begin(st *service.Term) (_ *term, end func()) {
 	})
 	t.timers.Set("", time.Now().Add(forgetEvery), 0)
 	t.Go(func() { t.timers.Run(t.Context(), t.expired) })
-	return t, func() { t.machine.observe(nil) }
+	return t, func() {
+		t.machine.observe(nil)
+		t.machine.chargeTo(nil)
+	}
 }
 
 func (p *producer) timeout() time.Duration { return time.Duration(p.timeoutMs) * time.Millisecond }
@@ -178,14 +185,12 @@ func (t *term) expired(tm service.Timer[string]) {
 func (t *term) forget() {
 	t.timers.Set("", time.Now().Add(forgetEvery), 0)
 	t.forgetConnections()
+	t.ledger.Decay()
 	if checked := t.c.cfg.ClockChecked; checked != nil && !checked() {
 		return
 	}
 	now, _ := t.c.cfg.Guard.Believe(t.c.now(), time.Now())
-	keep := t.retention(now)
-	if keep < t.c.settings.Retention {
-		t.c.logger.Warn("the transactional ID limit is near: unused IDs expire early", "unused_for", keep)
-	}
+	keep := t.forgetEarly(now)
 	before, due := now.Add(-keep).UnixMilli(), false
 	t.machine.each(func(p *producer) { due = due || p.unused(before) })
 	if due {
@@ -206,12 +211,7 @@ func (e *Abort) spare(id int64) { e.Spare = id }
 // propose replicates an event and waits for its outcome, of which a refusal is an error.
 func (t *term) propose(ctx context.Context, ev Event) (Result, error) {
 	for {
-		if e, ok := ev.(sparing); ok {
-			if err := t.giveSpare(ctx, e); err != nil {
-				return Result{}, err
-			}
-		}
-		res, err := t.queue.ProposeIf(ctx, encodeEvent(ev), func() error { return t.checkConnection(ev) })
+		res, err := t.proposeOnce(ctx, ev)
 		switch {
 		case err != nil:
 			return res, err
@@ -221,6 +221,21 @@ func (t *term) propose(ctx context.Context, ev Event) (Result, error) {
 			return res, nil
 		}
 	}
+}
+
+// proposeOnce reserves room first, so that a refused ID uses up no producer ID.
+func (t *term) proposeOnce(ctx context.Context, ev Event) (Result, error) {
+	release, err := t.reserve(ctx, ev)
+	if err != nil {
+		return Result{}, err
+	}
+	if e, ok := ev.(sparing); ok {
+		if err := t.giveSpare(ctx, e); err != nil {
+			release()
+			return Result{}, err
+		}
+	}
+	return t.queue.ProposeThen(ctx, encodeEvent(ev), func() error { return t.checkConnection(ev) }, release)
 }
 
 // giveSpare allocates a producer ID for an event that is going to need one.

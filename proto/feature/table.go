@@ -146,6 +146,9 @@ const (
 
 	// PulsarDelays: the index of scheduled Pulsar messages, and headers that prove that the broker wrote them.
 	PulsarDelays Level = 10
+
+	// TransactionShares: a transactional ID can expire alone, so that one user's IDs do not cost others theirs.
+	TransactionShares Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

@@ -20,6 +20,8 @@ type Plan struct {
 	Requests, Unauthenticated, Inflight, TailCache, Compaction int64
 	// Fetch is for one response, Reads for all reads in progress, and ReadAhead for those that outlive their fetch.
 	Fetch, Reads, ReadAhead int64
+	// Groups and Transactions are for the state of all coordinator partitions.
+	Groups, Transactions int64
 	// ParsedSchemas is for the cache of the schema registry.
 	ParsedSchemas int64
 	// RemoteCache is for reads from the object store.
@@ -53,6 +55,8 @@ func For(limit int64) Plan {
 		Fetch:           share(256, mib, 32*mib),
 		Reads:           share(32, mib, limit),
 		ReadAhead:       share(128, mib, 32*mib),
+		Groups:          share(8, 16*mib, limit),
+		Transactions:    share(32, 8*mib, limit),
 		ParsedSchemas:   share(32, 8*mib, 256*mib),
 		RemoteCache:     share(32, 8*mib, 128*mib),
 		Responses:       share(32, 4*mib, 512*mib),

@@ -15,6 +15,12 @@ type Usage struct {
 	Used, Limit int64
 }
 
+// Add includes a part of the pool.
+func (u *Usage) Add(used, limit int64) {
+	u.Used += used
+	u.Limit += limit
+}
+
 // Warning logs that a pool is at its limit, at most once a minute. It is safe for concurrent use. A nil Warning logs
 // nothing.
 type Warning struct {

@@ -42,11 +42,11 @@ type Port struct {
 
 	acceptMu  sync.Mutex // held by Accept, before mu
 	accepting bool       // the goroutine is running
+	evicted   time.Time  // the last eviction
 
 	mu      sync.Mutex
 	slots   list.List // of *Slot, oldest first
 	waiting waitingLine
-	evicted time.Time // the last eviction
 }
 
 type accepted struct {
@@ -129,10 +129,8 @@ func (p *Port) serveNext() *Slot {
 
 // await returns when a connection has arrived, a slot is free, or a grace may have ended.
 func (p *Port) await() error {
-	p.mu.Lock()
-	waiting, flooded := p.waiting.count, p.flooded(time.Now())
-	p.mu.Unlock()
-	if !p.accepting && (waiting < WaitingPerPort || flooded) {
+	_, waiting := p.Usage()
+	if !p.accepting && (waiting < WaitingPerPort || p.flooded(time.Now())) {
 		p.accepting = true
 		go p.acceptOne()
 	}
@@ -194,17 +192,22 @@ func (p *Port) isClosed() bool {
 
 // Close closes the listener and the connections that wait. Those that Accept has returned stay open.
 func (p *Port) Close() error {
-	p.mu.Lock()
-	if !p.isClosed() {
-		close(p.closed)
-	}
-	waiting := p.waiting
-	p.waiting = waitingLine{}
-	p.mu.Unlock()
+	waiting := p.stop()
 	for waiting.count > 0 {
 		_ = waiting.pop().Close()
 	}
 	return p.listener.Close()
+}
+
+func (p *Port) stop() (waiting waitingLine) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.isClosed() {
+		close(p.closed)
+	}
+	waiting = p.waiting
+	p.waiting = waitingLine{}
+	return waiting
 }
 
 // Usage returns the number of connections that have a slot, and of those that wait for one.

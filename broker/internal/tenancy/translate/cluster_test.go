@@ -67,7 +67,7 @@ func TestTenantsUseTheSameNames(t *testing.T) {
 	}
 }
 
-func start(t *testing.T) []*user {
+func start(t *testing.T, tune ...func(*broker.Config)) []*user {
 	dir, setup := t.TempDir(), &user{T: t}
 	ca, _, err := secure.OpenAuthority(dir)
 	setup.must(err)
@@ -78,6 +78,9 @@ func start(t *testing.T) []*user {
 			setup.must(cfg.SetOption(name+"-addr", "127.0.0.1:0"))
 		}
 		setup.must(cfg.SetOption("console", "full"))
+		for _, f := range tune {
+			f(cfg)
+		}
 	}})
 	b := c.Broker(1)
 	connect := func(name string) *client.Client {
