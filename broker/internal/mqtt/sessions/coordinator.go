@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/service"
@@ -32,7 +33,8 @@ type coordinator struct {
 	searched sync.Map
 	// newFrom is the first partition ID that the coordinator has not seen. A later partition that serves MQTT has done
 	// so since it was created.
-	newFrom atomic.Uint64
+	newFrom    atomic.Uint64
+	storedFull *pool.Warning
 }
 
 // hosted implements service.Service.
@@ -48,7 +50,8 @@ func (h *hosted) TopicsChanged()           {}
 func (s *Service) NewService(h *replicas.Replica) service.Service {
 	m := newMachine()
 	return &hosted{service.NewLeadership(h, func(t *service.Term) (*coordinator, func()) {
-		c := &coordinator{Service: s, machine: m, term: t, replica: h}
+		c := &coordinator{Service: s, machine: m, term: t, replica: h,
+			storedFull: pool.NewWarning(s.Route.Logger, storedPool)}
 		c.newFrom.Store(uint64(s.Route.Metadata.Latest().NextGroup))
 		for _, loop := range []func(context.Context){c.expire, c.followMetadata, c.routeWills, c.forward, c.dispatch} {
 			t.Go(func() { loop(t.Context()) })
@@ -131,7 +134,7 @@ func (c *coordinator) onBatch(ctx context.Context, encoded []byte) (reply batchR
 	if err := c.expireBefore(ctx, &b); err != nil {
 		return reply, err
 	}
-	outcomes, err := c.replicate(ctx, &b)
+	outcomes, err := c.replicate(ctx, c.admit(&b))
 	c.read(func(s *state.State) {
 		for i, outcome := range outcomes {
 			reply.outcomes = append(reply.outcomes, byte(outcome))

@@ -110,6 +110,8 @@ func (s *State) Apply(b *Batch) (outcomes []Outcome, ok bool) {
 			allowed = b.Lease == 0
 		} else if tag == connectTag || tag == claimTag || tag == withdrawTag {
 			allowed = b.Lease != 0 && at.session == nil
+		} else if tag == refuseTag {
+			allowed = b.Lease != 0
 		}
 		if outcomes[i] = Fenced; allowed {
 			outcomes[i] = c.Change.apply(at)

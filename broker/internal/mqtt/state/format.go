@@ -16,6 +16,7 @@ const (
 	connectTag     = 1
 	claimTag       = 9
 	withdrawTag    = 10
+	refuseTag      = 14
 	firstLeaderTag = 32
 	evictTag       = 45
 )
@@ -31,7 +32,7 @@ var changes = map[byte]Change{
 
 	// These need feature.MQTTOrder.
 	claimTag: &Claim{}, withdrawTag: &Withdraw{}, 11: &Closing{}, 12: &Resubscribe{}, 13: &OrderedPublish{},
-	evictTag: &Evict{}, 46: &Delete{},
+	refuseTag: &Refuse{}, evictTag: &Evict{}, 46: &Delete{},
 }
 
 var tags = func() (byType map[reflect.Type]byte) {
@@ -155,6 +156,8 @@ func (c *ExpireRetained) fields(codec *Codec) {
 func (c *Expire) fields(codec *Codec) { number(codec, &c.UntilMs) }
 
 func (c *Withdraw) fields(codec *Codec) { key(codec, &c.Client) }
+
+func (c *Refuse) fields(codec *Codec) { key(codec, &c.Client) }
 
 func (c *Resubscribe) fields(codec *Codec) {
 	subscription(codec, &c.Subscription)

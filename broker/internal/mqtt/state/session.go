@@ -25,6 +25,8 @@ type Session struct {
 	Behind bool
 
 	itemBytes, charged, chargedTransient int
+	holder                               holder
+	held                                 size
 }
 
 // Terms are what a client asks for when it connects.
@@ -105,6 +107,7 @@ func (s *State) account(x *Session) {
 	}
 	s.charge(x.Key.Tenant, transientBytes, n-x.chargedTransient)
 	x.chargedTransient = n
+	s.hold(x, x.Expiry > 0)
 }
 
 // Connect gives a connection the session of its client ID, and fences the previous owner.
@@ -190,6 +193,7 @@ func (s *State) disconnect(x *Session, nowMs int64) {
 		s.callNext(x.Key)
 	}
 	x.Owner, x.DisconnectedMs, x.Behind = Conn{}, nowMs, false
+	x.shrink()
 	s.expire(x, nowMs)
 }
 
@@ -229,6 +233,7 @@ func (s *State) expire(x *Session, nowMs int64) {
 	}
 	s.charge(x.Key.Tenant, sessionBytes, -x.charged)
 	s.charge(x.Key.Tenant, transientBytes, -x.chargedTransient)
+	s.hold(x, false)
 	delete(s.Sessions, x.ID)
 	delete(s.clients, x.Key)
 }

@@ -81,6 +81,7 @@ type State struct {
 	unstored map[Key]int         // counts each client's due wills and outbox entries
 	usage    map[tenancy.Key]usage
 	combined usage // of all tenants but the default one
+	held     holdings
 }
 
 // New returns an empty state.

@@ -175,8 +175,9 @@ func TestReplicasAgree(t *testing.T) {
 		equal(t, what, []error{Decode(Encode(s), restored), Decode(Encode(b), decoded)}, []error{nil, nil})
 		s.Apply(b)
 		restored.Apply(decoded)
-		equal(t, what, []any{restored.usage, restored.combined, len(restored.timed), restored.unstored},
-			[]any{s.usage, s.combined, len(s.timed), s.unstored})
+		equal(t, what, []any{restored.usage, restored.combined, len(restored.timed), restored.unstored,
+			restored.HeapBytes()},
+			[]any{s.usage, s.combined, len(s.timed), s.unstored, s.HeapBytes()})
 		equal(t, what, Encode(restored), Encode(s))
 	}
 }
