@@ -24,6 +24,7 @@ type consumer struct {
 	ctx      context.Context
 	stop     context.CancelCauseFunc
 	done     chan struct{}
+	memory   server.Account
 	// unsubscribing holds back the notice that would make the client create the subscription again.
 	unsubscribing sync.Mutex
 
@@ -54,6 +55,9 @@ func (c *conn) subscribe(f *frame, r *wire.Subscribe) error {
 	return request(c, f, r.RequestID, func(ctx context.Context, r *wire.Subscribe) (any, error) {
 		if err == nil && old != nil {
 			err = await(ctx, old.done)
+		}
+		if err == nil {
+			err = c.charge(ctx, &k.memory, consumerBytes(r))
 		}
 		if err == nil {
 			err = c.atLeader(ctx, r.Topic, orTrue(r.CreateTopic), func(t target) error { return k.attach(ctx, r, t) })
@@ -134,6 +138,7 @@ func (k *consumer) run() {
 func (k *consumer) finish() {
 	k.stop(nil)
 	k.conn.consumers.remove(k.id, k)
+	k.memory.Close()
 	close(k.done)
 }
 

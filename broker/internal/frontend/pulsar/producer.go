@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -28,6 +29,7 @@ type producer struct {
 	stop      context.CancelCauseFunc
 	done      chan struct{}
 	wake      chan struct{}
+	memory    server.Account
 
 	target target
 	topic  *topic
@@ -61,6 +63,9 @@ func (c *conn) createProducer(f *frame, r *wire.Producer) error {
 	}
 	err := c.producers.add(p.id, p)
 	return request(c, f, r.RequestID, func(ctx context.Context, r *wire.Producer) (any, error) {
+		if err == nil {
+			err = c.charge(ctx, &p.memory, producerBytes(r))
+		}
 		if err == nil {
 			err = c.atLeader(ctx, r.Topic, true, func(t target) error { return p.start(ctx, r, t) })
 		}
@@ -180,6 +185,7 @@ func (p *producer) finish() {
 	if p.unlist != nil {
 		p.unlist()
 	}
+	p.memory.Close()
 	close(p.done)
 }
 

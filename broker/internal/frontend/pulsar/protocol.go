@@ -56,6 +56,8 @@ type listener struct {
 	open       sync.Map // *conn -> server.ClientInfo
 	grants     sync.Map // *grant -> nil
 	watchers   *watchers
+	// handleMemory is for producers and consumers.
+	handleMemory *server.Budget
 
 	mu     sync.Mutex
 	topics map[pulsar.Leader]*topic
@@ -69,6 +71,7 @@ func start(front *server.Server, h server.Host) error {
 	s := &listener{Server: front, host: h, admin: admin.New(front, h), topics: map[pulsar.Leader]*topic{},
 		maxMessage: int(min(size, int64(max(h.MaxMessageBytes-2*framePadding, h.MaxMessageBytes/2))))}
 	s.admin.BatchBytes = max(s.admin.BatchBytes, min(s.maxMessage*3/2, h.MaxMessageBytes))
+	s.handleMemory = front.NewPool("handles", cmp.Or(front.Plan.Limit/8, handleMemoryDefault))
 	s.watchers = newWatchers(cmp.Or(front.Plan.Limit/32, 128<<20))
 	s.watchers.warning = pool.NewWarning(front.Logger, watchersPool)
 	front.Pools = append(front.Pools, s.watchers.usage)
