@@ -92,6 +92,7 @@ type pusher struct {
 	client http.Client
 	logger hclog.Logger
 	panics *panics.Reporter
+	memory *server.Budget // of the messages that are under way
 }
 
 func newPusher(b api.Broker, logger hclog.Logger) *pusher {
@@ -197,15 +198,21 @@ func (s *pushed) run(ctx context.Context) {
 			got, err = s.receive(ctx, most)
 			return err
 		})
+		memory, received := s.share(), len(got)
+		got = s.admit(ctx, memory, got)
 		for range most - len(got) {
 			<-s.slots
 		}
 		for _, d := range got {
 			all.Go(func() {
 				defer func() { <-s.slots }()
+				defer memory.Release(pushBytes(memory, &d))
 				// After a panic the lock expires, and the message is delivered again.
 				_ = s.panics.Run(panics.PubSub, "push", func() { s.deliver(ctx, &d) })
 			})
+		}
+		if len(got) < received {
+			server.Pause(ctx, pushPauseMin)
 		}
 		if err != nil && !server.Pause(ctx, time.Second) {
 			return

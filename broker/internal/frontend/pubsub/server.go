@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"strings"
@@ -40,8 +41,9 @@ type Options struct {
 
 // Server answers the clients. Serve runs it, Stop ends it; each is called once.
 type Server struct {
-	opts  Options
-	front *server.Server
+	opts       Options
+	front      *server.Server
+	pushMemory *server.Budget
 }
 
 // New makes a server that runs on its own, outside a broker.
@@ -66,7 +68,8 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterSchemaServiceServer(both, &schemaService{})
 	pb.RegisterSubscriberServer(both, &subscriber{running: front.Stopping, held: newHeld(), begun: front.Go,
 		unsent: g.Unsent, now: opts.Now, believed: opts.Believed, recovery: g.Recovery})
-	return &Server{opts: opts, front: front}
+	return &Server{opts: opts, front: front,
+		pushMemory: front.NewPool("pushes", cmp.Or(front.Plan.Responses, pushMemoryDefault))}
 }
 
 // push serves the push subscriptions until Stop.
@@ -74,7 +77,7 @@ func (s *Server) push() {
 	// Old metadata may name an endpoint that has since been replaced.
 	if s.opts.Broker != nil && s.front.Gate.Wait(s.front.Stopping) {
 		p := newPusher(s.opts.Broker, s.front.Logger)
-		p.panics = s.front.Panics
+		p.panics, p.memory = s.front.Panics, s.pushMemory
 		p.run(s.front.Stopping)
 	}
 }
