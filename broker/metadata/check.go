@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -56,7 +55,7 @@ func (c *CreateTopic) check(s *State) error {
 	if err := topicrules.CheckShards(s.Level, c.Shards); err != nil {
 		return err
 	}
-	if err := catalog.Check(s.Level, catalog.TopicScope, c.Objects); err != nil {
+	if err := s.Catalog.CheckTopic(s.Level, c.Name, c.Objects); err != nil {
 		return err
 	}
 	if err := ValidateTopicName(c.Name); err != nil {
@@ -97,7 +96,7 @@ func checkCount(s *State, topic string, have, more int) error {
 }
 
 func (c *AlterTopic) check(s *State) error {
-	if err := catalog.Check(s.Level, catalog.TopicScope, c.Objects); err != nil {
+	if err := s.Catalog.CheckTopic(s.Level, c.Name, c.Objects); err != nil {
 		return err
 	}
 	if err := checkSameTenant(c.Name, c.Set); err != nil {

@@ -337,7 +337,7 @@ func (ts *Topics) planSettings(t *metadata.Topic, req api.AlterTopicRequest) (*m
 // validateObjects returns the error that proposing the writes would give.
 func (ts *Topics) validateObjects(topic string, writes []catalog.Write) error {
 	s := ts.route.Metadata.Latest()
-	if err := catalog.Check(s.Level, catalog.TopicScope, writes); err != nil || len(writes) == 0 {
+	if err := s.Catalog.CheckTopic(s.Level, topic, writes); err != nil || len(writes) == 0 {
 		return err
 	}
 	_, err := s.Catalog.Apply(catalog.Topic(topic), s.Version+1, writes)

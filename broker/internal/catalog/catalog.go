@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/pmap"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Scope is a type of owner.
@@ -102,8 +103,9 @@ func (list Objects) size() (n int) {
 
 // Catalog is an immutable set of objects. The zero value is empty.
 type Catalog struct {
-	owners pmap.Map[Scope, pmap.Map[string, Objects]]
-	bytes  int
+	owners      pmap.Map[Scope, pmap.Map[string, Objects]]
+	bytes       int
+	tenantBytes pmap.Map[tenancy.Key, int]
 }
 
 // Of returns the objects of an owner.
@@ -142,7 +144,7 @@ func (c Catalog) Changed(old Catalog, scope Scope) (names []string) {
 }
 
 func (c Catalog) with(owner Owner, list Objects) Catalog {
-	c.bytes += list.size() - c.Of(owner).size()
+	c.count(owner, list.size()-c.Of(owner).size())
 	scope := c.owners.At(owner.Scope)
 	if len(list) == 0 {
 		scope = scope.Delete(owner.Name)
