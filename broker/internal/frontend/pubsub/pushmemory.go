@@ -26,7 +26,7 @@ func (s *pushed) share() *server.Budget { return s.memory.ShareOf(api.Principal{
 // admit takes memory for as many messages as fit, and returns the others to the subscription.
 func (s *pushed) admit(ctx context.Context, memory *server.Budget, got []api.Delivery) (admitted []api.Delivery) {
 	for i := range got {
-		if memory.Reserve(ctx, pushBytes(memory, &got[i]), 0) != nil {
+		if err := memory.Reserve(ctx, pushBytes(memory, &got[i]), 0); err != nil {
 			api.ReturnMessages(ctx, s.broker, s.QueueRef, got[i:])
 			return got[:i]
 		}

@@ -42,7 +42,7 @@ func consumerBytes(r *wire.Subscribe) int {
 // charge takes the memory of a producer or consumer from its user's share. It does not wait.
 func (c *conn) charge(ctx context.Context, account *server.Account, bytes int) error {
 	account.Budget = c.server.handleMemory.ShareOf(c.caller.Principal)
-	if account.Reserve(ctx, int64(bytes), 0) != nil {
+	if err := account.Reserve(ctx, int64(bytes), 0); err != nil {
 		return errHandleMemory
 	}
 	return nil
