@@ -9,17 +9,26 @@ import (
 // discardBytesMin is the size up to which a request body fits into the buffers of the sockets.
 const discardBytesMin = 64 << 10
 
-// discardingBodies reads what a handler has left of a request body, within the limits of a lingering close. Many
-// clients write the whole body before they read, and would get a reset in place of the reason for a refusal.
-func (s *Server) discardingBodies(next http.Handler) http.Handler {
+// DiscardingBodies reads what a handler has left of a request body. Many clients write the whole body before they
+// read, and would get a reset in place of the reason for a refusal. The limits are those of a lingering close, and
+// bytes can raise the one on size. HandleHTTP applies it to every handler.
+func (s *Server) DiscardingBodies(next http.Handler, bytes int64) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body := r.Body // the handler may replace it
 		next.ServeHTTP(w, r)
-		if !needsDiscarding(r) {
+		left := max(bytes, lingerLimit(ConnOf(r)))
+		if !needsDiscarding(r, left) {
 			return
 		}
 		control := http.NewResponseController(w)
-		for began := time.Now(); s.Stopping.Err() == nil; {
+		if mayNeverEnd(r) {
+			// The client must not have to wait for the response. One without a length ends only when this function does.
+			if w.Header().Get("Content-Length") == "" {
+				return
+			}
+			_ = control.Flush() // on a broken connection the read fails too
+		}
+		for began := time.Now(); left >= 0 && s.Stopping.Err() == nil; left -= discardBytesMin {
 			_ = control.SetReadDeadline(lingerServing.deadline(began))
 			if _, err := io.CopyN(io.Discard, body, discardBytesMin); err != nil {
 				return
@@ -28,13 +37,11 @@ func (s *Server) discardingBodies(next http.Handler) http.Handler {
 	})
 }
 
-// needsDiscarding is false for HTTP/2, which resets only the stream, and for a client that waits for 100 Continue.
-func needsDiscarding(r *http.Request) bool {
-	if r.ProtoMajor != 1 || r.ContentLength <= discardBytesMin || r.Header.Get("Expect") != "" {
-		return false
-	}
-	if c, ok := ConnOf(r).(*Conn); ok && c.known.Load() {
-		return r.ContentLength <= lingerBytes
-	}
-	return r.ContentLength <= lingerBytesUnauthenticated
+// needsDiscarding is false for HTTP/2, which resets only the stream, and for a body that is small or above the limit.
+func needsDiscarding(r *http.Request, limit int64) bool {
+	size := r.ContentLength
+	return r.ProtoMajor == 1 && (size < 0 || size > discardBytesMin && size <= limit)
 }
+
+// mayNeverEnd is true for a body of unknown length, and for one that the client sends only after 100 Continue.
+func mayNeverEnd(r *http.Request) bool { return r.ContentLength < 0 || r.Header.Get("Expect") != "" }

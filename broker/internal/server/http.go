@@ -26,6 +26,8 @@ type HTTP struct {
 	ReadTimeout, WriteTimeout time.Duration
 	// Multiplexed also offers HTTP/2, with and without TLS, for requests with large bodies.
 	Multiplexed bool
+	// DiscardBytes raises the size up to which a refused body is read to its end, also for an unauthenticated client.
+	DiscardBytes int64
 
 	http2 bool // also serve HTTP/2; see AlsoHTTP
 }
@@ -46,7 +48,7 @@ func (s *Server) HandleHTTP(h HTTP) {
 		handler = h.Ungated(handler)
 	}
 	srv := &http.Server{
-		Handler: s.discardingBodies(handler), ConnContext: WithConn,
+		Handler: s.DiscardingBodies(handler, h.DiscardBytes), ConnContext: WithConn,
 		ErrorLog:       s.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 		MaxHeaderBytes: 64 << 10, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
 		ReadTimeout: cmp.Or(h.ReadTimeout, StallTimeout), WriteTimeout: cmp.Or(h.WriteTimeout, StallTimeout),

@@ -27,14 +27,19 @@ const (
 	lingerBytesUnauthenticated = 1 << 20
 )
 
+// lingerLimit is the number of bytes that may be discarded on a connection.
+func lingerLimit(nc net.Conn) int64 {
+	if c := ownConn(nc); c != nil && c.known.Load() {
+		return lingerBytes
+	}
+	return lingerBytesUnauthenticated
+}
+
 // linger returns when the connection can be closed without a reset, or at a limit. Nothing else may read meanwhile.
 func (c *Client) linger() {
 	_ = c.CloseWrite() // without it, the client learns of the end from the close
 	socket, stopping := socketOf(c.Conn), c.server.Stopping
-	left := lingerBytesUnauthenticated
-	if c.known.Load() {
-		left = lingerBytes
-	}
+	left := lingerLimit(c.Conn)
 	stop := context.AfterFunc(stopping, func() { _ = socket.SetReadDeadline(time.Now().Add(lingerStopping.silence)) })
 	defer stop()
 	buf := make([]byte, 8<<10)
@@ -47,7 +52,7 @@ func (c *Client) linger() {
 		if err != nil {
 			return
 		}
-		left -= n
+		left -= int64(n)
 	}
 }
 

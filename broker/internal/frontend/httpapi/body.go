@@ -17,21 +17,23 @@ import (
 const (
 	// bodyBytesMax bounds a body of records, also after decompression, and settingsBytesMax any other body.
 	bodyBytesMax, settingsBytesMax = 16 << 20, 1 << 20
+	// discardBytesMax is the longest refused body that is read to its end, so that its client sees the error.
+	discardBytesMax = 16 * bodyBytesMax
 	// copies is how often a body is in memory: as JSON, as batches, and on its way to the leaders.
 	copies = 3
 )
 
 // reserve raises the request's memory to what n bytes of JSON need.
 func (q *request) reserve(n int) error {
-	held, timeout := q.memory.Held(), server.StallTimeout
-	more := q.memory.Budget.Clamp(copies*int64(n)) - held
+	held, timeout := q.in.Memory.Held(), server.StallTimeout
+	more := q.in.Memory.Budget.Clamp(copies*int64(n)) - held
 	if n <= server.SmallRequest || more <= 0 {
 		return nil
 	}
 	if held > 0 {
 		timeout = server.HoldMax // requests could wait for one another
 	}
-	return q.memory.Reserve(q.ctx, more, timeout)
+	return q.in.Memory.Reserve(q.ctx, more, timeout)
 }
 
 // content returns the body without its Content-Encoding.
@@ -82,22 +84,12 @@ func (q *request) body(limit int) ([]byte, error) {
 
 // fill reads until text is full.
 func (q *request) fill(r io.Reader, text []byte) (_ []byte, err error) {
-	defer q.evictIfSlow(cap(text))()
+	defer q.in.EvictIfSlow(int64(cap(text)))()
 	_ = q.control.SetReadDeadline(time.Now().Add(2 * server.StallTimeout)) // on a closed connection the read fails too
 	for n := 0; err == nil && len(text) < cap(text); text = text[:len(text)+n] {
 		n, err = r.Read(text[len(text):cap(text)])
 	}
 	return text, err
-}
-
-// discardBody follows an error response. Many clients send their whole body before they read, and would see only a
-// connection reset if the server closed at once.
-func (q *request) discardBody() {
-	const bytesMax, timeMax = 16 * bodyBytesMax, 10 * time.Second
-	q.memory.Close()
-	if q.control.SetReadDeadline(time.Now().Add(timeMax)) == nil {
-		_, _ = io.CopyN(io.Discard, q.Body, bytesMax) // the connection is closed in any case
-	}
 }
 
 // toUTF8 also accepts UTF-16 with a byte order mark, which Windows PowerShell writes.

@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 // origins are the sites whose pages may call the API. "*" admits all, but without the browser's stored credentials.
@@ -55,7 +57,7 @@ func (o origins) answer(w http.ResponseWriter, r *http.Request) bool {
 // credentials. So "*" admits only content types that need a preflight request.
 func (o origins) check(r *http.Request) error {
 	switch kind := mediaType(r); {
-	case slices.Contains(o, r.Header.Get("Origin")), new(http.CrossOriginProtection).Check(r) == nil:
+	case slices.Contains(o, r.Header.Get("Origin")), rest.CheckOrigin(r) == nil:
 		return nil
 	case !slices.Contains(o, "*"):
 		return refuse(http.StatusForbidden, "origin %.100q is not in --%s", r.Header.Get("Origin"), originsFlag)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 // problem is an error in the format of RFC 9457.
@@ -83,6 +84,9 @@ func problemOf(err error) *problem {
 	if p, ok := errors.AsType[*problem](err); ok {
 		return p
 	}
+	if e, ok := errors.AsType[*rest.Error](err); ok {
+		return refuse(e.Status, "%s", e.Message)
+	}
 	code := api.CodeOf(err)
 	if code == api.CodeInternal && (errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)) {
 		code = api.CodeRequestTimedOut
@@ -151,7 +155,6 @@ func (q *request) fail(err error) {
 	}
 	if q.ContentLength < 0 || q.ContentLength > server.SmallRequest {
 		q.w.Header().Set("Connection", "close")
-		defer q.discardBody()
 	}
 	q.respond(p.status, "application/problem+json", p.encode())
 }

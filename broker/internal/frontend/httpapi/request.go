@@ -14,6 +14,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 const (
@@ -29,13 +30,13 @@ type object = map[string]any
 type request struct {
 	*http.Request
 	server  *endpoint
+	in      *rest.Request
 	w       http.ResponseWriter
 	control *http.ResponseController
 	call    call
 	query   url.Values
 	// queryErr is the first error of number and choice.
 	queryErr error
-	memory   server.Account
 
 	ctx    context.Context // also ends with the session
 	broker api.Broker
@@ -126,20 +127,12 @@ func (q *request) respond(status int, contentType string, body []byte) bool {
 
 // send writes and flushes a part of the response.
 func (q *request) send(b []byte) error {
-	defer q.evictIfSlow(len(b))()
+	defer q.in.EvictIfSlow(int64(len(b)))()
 	_ = q.control.SetWriteDeadline(time.Now().Add(server.StallTimeout)) // on a closed connection the write fails too
 	if _, err := q.w.Write(b); err != nil {
 		return err
 	}
 	return q.control.Flush()
-}
-
-// evictIfSlow disconnects a client that is slow to transfer n bytes while others wait for its memory.
-func (q *request) evictIfSlow(n int) (stop func()) {
-	if q.memory.Held() == 0 {
-		return func() {}
-	}
-	return q.memory.Budget.Evict(server.ConnOf(q.Request), server.TransferTime(int64(n)))
 }
 
 func mediaType(r *http.Request) string {

@@ -4,12 +4,11 @@ import (
 	"cmp"
 	_ "embed"
 	"net/http"
-	"net/url"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 //go:embed openapi.yaml
@@ -55,38 +54,34 @@ var routes = []call{
 	{"produceV3", "POST", "/v3/clusters/{cluster}/topics/{topic}/records", "", api.UsesProduce, (*request).produceV3},
 }
 
+var router = newRouter()
+
+func newRouter() *rest.Router[*call] {
+	router := &rest.Router[*call]{Accepts: func(variable, value string) bool {
+		return value != "" && (variable == "key" || utf8.ValidString(value))
+	}}
+	for i, c := range routes {
+		router.Add(c.method, c.path, &routes[i])
+	}
+	return router
+}
+
 // match finds the request's call, and checks the names of its parameters.
 func (q *request) match() error {
-	// EscapedPath alone would turn %2F into a slash if the client has left another character unescaped.
-	path := strings.TrimSuffix(cmp.Or(q.URL.RawPath, q.URL.EscapedPath()), "/")
+	path := strings.TrimSuffix(rest.RawPath(q.Request), "/")
 	if strings.HasPrefix(path, "/kafka/v3/") { // as in Confluent Server and Confluent Cloud
 		path = strings.TrimPrefix(path, "/kafka")
 	}
-	segments := strings.Split(path, "/")
-	var methods []string
-	for _, c := range routes {
-		if !slices.EqualFunc(strings.Split(c.path, "/"), segments, q.matchSegment) {
-			continue
-		}
-		if methods = append(methods, c.method); c.method == q.Method {
-			q.call = c
-			return cmp.Or(q.parseQuery(), q.checkUnconditional())
-		}
-	}
-	if methods == nil {
+	found, refusal := router.Match(q.Request, path)
+	switch {
+	case refusal == nil:
+		q.call = *found
+		return cmp.Or(q.parseQuery(), q.checkUnconditional())
+	case refusal.Status == http.StatusNotFound:
 		return refuse(http.StatusNotFound, "unknown path %.200q: see /openapi.yaml", q.URL.Path)
 	}
-	q.w.Header().Set("Allow", strings.Join(methods, ", "))
-	return refuse(http.StatusMethodNotAllowed, "use %s", strings.Join(methods, " or "))
-}
-
-func (q *request) matchSegment(pattern, segment string) bool {
-	if !strings.HasPrefix(pattern, "{") {
-		return pattern == segment
-	}
-	value, err := url.PathUnescape(segment)
-	q.SetPathValue(strings.Trim(pattern, "{}"), value)
-	return err == nil && value != "" && (pattern == "{key}" || utf8.ValidString(value))
+	q.w.Header().Set("Allow", strings.Join(refusal.Allowed, ", "))
+	return refuse(http.StatusMethodNotAllowed, "use %s", strings.Join(refusal.Allowed, " or "))
 }
 
 func (q *request) document() error {

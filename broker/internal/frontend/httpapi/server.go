@@ -4,29 +4,27 @@ package httpapi
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 const (
 	protocolName, listener = "http", "HTTP"
-	hostsFlag, originsFlag = "http-hosts", "http-cors-origins"
+	originsFlag            = "http-cors-origins"
 )
 
 // Protocol is the entry for the registry.
 var Protocol = &server.Protocol{
 	Name: protocolName, Title: "HTTP API", Listener: listener,
 	Flags: func(fs *pflag.FlagSet) {
-		fs.String(hostsFlag, "",
-			"further host names, separated by commas, at which the HTTP API answers without authentication")
+		rest.HostsFlag(fs, protocolName, "HTTP API")
 		fs.String(originsFlag, "",
 			"origins, separated by commas, whose web pages may call the HTTP API, or * for all; empty: CORS is off")
 	},
@@ -36,22 +34,23 @@ var Protocol = &server.Protocol{
 type endpoint struct {
 	front   *server.Server
 	host    server.Host
-	login   *server.HTTPLogin
+	rest    *rest.Server
 	origins origins
 }
 
 func start(front *server.Server, h server.Host) error {
-	login, err := server.NewHTTPLogin(front, h, listener, hostsFlag)
+	restServer, err := rest.NewServer(front, h, listener)
 	if err != nil {
 		return err
 	}
 	allowed, err := parseOrigins(strings.Fields(strings.ReplaceAll(h.Flags.Lookup(originsFlag).Value.String(), ",", " ")))
-	s := &endpoint{front: front, host: h, origins: allowed, login: login}
+	s := &endpoint{front: front, host: h, origins: allowed, rest: restServer}
 	front.HandleHTTP(server.HTTP{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, nil) }),
 		NotReady: func(w http.ResponseWriter, r *http.Request, err error) {
 			s.serve(w, r, refuse(http.StatusServiceUnavailable, "%v", err))
 		},
+		DiscardBytes: discardBytesMax,
 	})
 	return err
 }
@@ -62,9 +61,8 @@ func (s *endpoint) serve(w http.ResponseWriter, r *http.Request, notReady error)
 	if s.origins.answer(w, r) {
 		return
 	}
-	q := &request{Request: r, server: s, w: w, control: http.NewResponseController(w),
-		memory: server.Account{Budget: s.front.Memory}}
-	defer q.memory.Close()
+	q := &request{Request: r, server: s, w: w, control: http.NewResponseController(w), in: s.rest.NewRequest(r)}
+	defer q.in.Close()
 	err := cmp.Or(s.origins.check(r), q.match(), notReady)
 	if err == nil {
 		err = q.run()
@@ -74,25 +72,13 @@ func (s *endpoint) serve(w http.ResponseWriter, r *http.Request, notReady error)
 	}
 }
 
-func (q *request) run() error {
-	front := q.server.front
-	session, err := q.server.login.Authenticate(q.Request, q.query.Get("access_token"))
-	if errors.Is(err, server.ErrMisdirected) {
-		return refuse(http.StatusMisdirectedRequest, "%v", err)
-	} else if err != nil {
+func (q *request) run() (err error) {
+	if err := q.in.Admit(q.query.Get("access_token")); err != nil {
 		return err
 	}
-	if err := server.AdmitTenant(server.ConnOf(q.Request), session.Principal); err != nil {
-		return err
-	}
-	q.memory.Budget = front.Memory.ShareOf(session.Principal)
-	defer func(began time.Time) { front.OnRequest(q.call.name, time.Since(began)) }(time.Now())
-	ctx, release := front.WhileValid(q.Context(), session)
-	defer release()
-	q.ctx, q.broker = ctx, front.Access(api.Caller{
-		Principal: session.Principal, ClientID: protocolName, Host: server.HostOf(q.RemoteAddr), Listener: listener,
-	})
-	if err := server.Throttle(ctx, q.broker, q.call.usage); err != nil {
+	q.ctx, err = q.in.Begin(rest.Call{Name: q.call.name, Usage: q.call.usage})
+	q.broker = q.in.Broker // also after an error, for the time in Retry-After
+	if err != nil {
 		return err
 	}
 	if err := q.server.checkLevel(); err != nil {

@@ -41,11 +41,11 @@ func (p *producerV3) stream() error {
 	} else if err != nil {
 		return err
 	}
-	inFlight := server.Account{Budget: p.memory.Budget}
+	inFlight := server.Account{Budget: p.in.Memory.Budget}
 	defer inFlight.Close()
 	p.pipeline(func(pending chan<- *receipt) {
 		for ; err == nil; raw, err = in.next() {
-			n := min(int64(len(raw)), inFlight.Budget.Clamp(math.MaxInt64)-p.memory.Held())
+			n := min(int64(len(raw)), inFlight.Budget.Clamp(math.MaxInt64)-p.in.Memory.Held())
 			if err = inFlight.Reserve(ctx, n, server.StallTimeout); err != nil {
 				break
 			}
@@ -81,7 +81,7 @@ func (s *recordStream) Read(b []byte) (int, error) {
 	if err := cmp.Or(s.q.control.SetReadDeadline(time.Now().Add(streamIdleMax)), s.ctx.Err()); err != nil {
 		return 0, err
 	}
-	defer s.q.evictIfSlow(size)()
+	defer s.q.in.EvictIfSlow(int64(size))()
 	if s.read == 0 {
 		if r, _, err := s.content.ReadRune(); err != nil {
 			return 0, err

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -22,7 +21,7 @@ const (
 	listener = "KINESIS"
 	// bodyMax leaves room for putBytesMax in Base64, with escaped keys.
 	bodyMax = 16 << 20
-	// discardMax is the longest oversized request that is read to its end, so that its client sees the error.
+	// discardMax is the longest refused request that is read to its end, so that its client sees the error.
 	discardMax = 32 << 20
 )
 
@@ -36,7 +35,7 @@ var Protocol = &server.Protocol{
 			NotReady: func(w http.ResponseWriter, r *http.Request, err error) {
 				s.serve(w, r, unavailable.errorf("%v", err))
 			},
-			Multiplexed: true, ReadTimeout: time.Minute, WriteTimeout: 2 * time.Minute,
+			Multiplexed: true, ReadTimeout: time.Minute, WriteTimeout: 2 * time.Minute, DiscardBytes: discardMax,
 		})
 		return nil
 	},
@@ -134,9 +133,6 @@ func serviceOf(r *http.Request, body []byte) string {
 // admit reads the body and authenticates the caller.
 func (c *call) admit(memory *server.Account) (body []byte, who api.Caller, session api.Session, err error) {
 	if n := c.r.ContentLength; n < 0 || n > bodyMax {
-		if c.r.Header.Get("Expect") == "" {
-			_, _ = io.CopyN(io.Discard, c.r.Body, discardMax) // fails if the client has left
-		}
 		c.w.Header().Set("Connection", "close")
 		return nil, who, session, invalidArgument.errorf("A request needs a Content-Length of at most %d.", bodyMax)
 	}

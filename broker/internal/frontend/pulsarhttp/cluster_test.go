@@ -133,6 +133,9 @@ func TestCluster(t *testing.T) {
 	}
 	racing.Wait()
 
+	// A cleaned path would name the topic.
+	c.run(`DELETE persistent/public/default/t/subscription/.. -> 404
+		DELETE persistent/public/default//t -> 405`)
 	c.run(`PUT persistent/public/default/t/subscription/s -> 204`)
 	records := record.NewBuilder(record.BuilderOptions{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1})
 	for _, value := range []string{"first", "second", "third"} {

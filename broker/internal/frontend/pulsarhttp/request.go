@@ -3,7 +3,6 @@ package pulsarhttp
 import (
 	"context"
 	"encoding/json"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 const bodyBytesMax = 2 << 20
@@ -19,24 +19,21 @@ const bodyBytesMax = 2 << 20
 type request struct {
 	*http.Request
 	*endpoint
-	broker       api.Broker
-	ctx          context.Context
-	memory, slot server.Account
-	tenant       string
-	body         []byte
+	broker api.Broker
+	ctx    context.Context
+	tenant string
+	body   []byte
 }
 
 // handler returns nil for status 204, a reply, or a value to send as JSON.
 type handler func(*request) (any, error)
 
-func (q *request) run(handle handler) (any, error) {
-	if err := server.Throttle(q.ctx, q.broker, api.UsesTime); err != nil {
+func (q *request) run(in *rest.Request, handle handler) (_ any, err error) {
+	defer in.Memory.Close() // the response does not need the body's memory
+	if q.body, err = in.ReadBody(q.ctx, bodyBytesMax); err != nil {
 		return nil, err
 	}
-	if err := q.readBody(); err != nil {
-		return nil, err
-	}
-	if err := q.slot.Reserve(q.ctx, 1, requestTimeout); err != nil {
+	if err := in.TakeSlots(q.ctx, 1, requestTimeout); err != nil {
 		return nil, err
 	}
 	if q.Method == http.MethodGet {
@@ -60,28 +57,6 @@ func retried(handle handler) handler {
 		})
 		return result, err
 	}
-}
-
-func (q *request) readBody() (err error) {
-	size := q.ContentLength
-	if size == 0 {
-		return nil
-	} else if size < 0 {
-		size = bodyBytesMax
-	}
-	if size <= bodyBytesMax {
-		if err := q.memory.Reserve(q.ctx, q.memory.Budget.Clamp(3*size), server.HoldMax); err != nil {
-			return err
-		}
-		defer q.memory.Budget.Evict(server.ConnOf(q.Request), server.TransferTime(size))()
-		if q.body, err = io.ReadAll(io.LimitReader(q.Body, bodyBytesMax+1)); err != nil {
-			return refuse(http.StatusBadRequest, "the request body cannot be read: %v", err)
-		}
-	}
-	if size > bodyBytesMax || len(q.body) > bodyBytesMax {
-		return refuse(http.StatusRequestEntityTooLarge, "the request body exceeds the limit of %d bytes", bodyBytesMax)
-	}
-	return nil
 }
 
 // decode leaves into as it is if the body is empty.

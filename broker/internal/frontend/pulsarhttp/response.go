@@ -3,14 +3,13 @@ package pulsarhttp
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
-	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 type object = map[string]any
@@ -31,23 +30,14 @@ func textReply(text string) reply {
 	return reply{http.StatusOK, http.Header{"Content-Type": {"text/plain"}}, []byte(text)}
 }
 
-type refusal struct {
-	status int
-	reason string
-}
-
-func (r refusal) Error() string { return r.reason }
-
 func refuse(status int, format string, args ...any) error {
-	return refusal{status, fmt.Sprintf(format, args...)}
+	return rest.Errorf(status, format, args...)
 }
 
 func statusOf(err error) int {
-	switch r, refused := errors.AsType[refusal](err); {
+	switch r, refused := errors.AsType[*rest.Error](err); {
 	case refused:
-		return r.status
-	case errors.Is(err, server.ErrMisdirected):
-		return http.StatusMisdirectedRequest
+		return r.Status
 	case errors.Is(err, admin.ErrInvalidSchema):
 		return http.StatusUnprocessableEntity
 	case errors.Is(err, admin.ErrIncompatible):
@@ -78,7 +68,7 @@ func statusOf(err error) int {
 	return http.StatusPreconditionFailed
 }
 
-func respond(w http.ResponseWriter, result any, err error) {
+func respond(w http.ResponseWriter, _ *http.Request, result any, err error) {
 	r, complete := result.(reply)
 	if err != nil {
 		r = jsonReply(statusOf(err), object{"reason": err.Error()})

@@ -2,9 +2,11 @@ package pulsarhttp
 
 import (
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 const (
@@ -84,18 +86,31 @@ func routes() []route {
 		{"CheckSchema", "POST" + schemasPath + "/compatibility", withSchema(checkSchema)},
 		{"FindSchema", "POST" + schemasPath + "/version", withSchema(findSchema)},
 		{"DeleteSchema", "DELETE" + schemasPath + "/schema", onSubject(deleteSchema)},
-
-		{"Unsupported", "/", unsupported},
 	}...)
+}
+
+func newRouter() *rest.Router[route] {
+	router := &rest.Router[route]{HeadAsGet: true}
+	for _, r := range routes() {
+		method, path, _ := strings.Cut(r.pattern, " ")
+		router.Add(method, path, r)
+	}
+	return router
+}
+
+// pathOf returns the escaped path of a request. Clients encode names as in a form, and some add slashes at either end.
+func pathOf(r *http.Request) string {
+	return "/" + strings.ReplaceAll(strings.Trim(rest.RawPath(r), "/"), "+", "%20")
 }
 
 // unsupported uses status 405, because clients take 404 for a missing object and retry 5xx.
 func unsupported(q *request) (any, error) {
-	path := strings.Split(q.URL.Path, "/")
+	unescaped, _ := url.PathUnescape(pathOf(q.Request)) // the HTTP server has checked the escapes
+	path := strings.Split(unescaped, "/")
 	if len(path) < 4 || path[1] != "admin" && path[1] != "lookup" {
 		return nil, refuse(http.StatusNotFound, "the Pulsar admin API is at /admin/v2")
 	}
-	what := q.Method + " " + q.URL.Path
+	what := q.Method + " " + unescaped
 	switch path[3] {
 	case "functions", "sources", "source", "sinks", "sink", "worker", "worker-stats", "packages":
 		what = "Pulsar Functions or connectors"

@@ -16,7 +16,7 @@ func importDefinitions(q *request) (any, error) {
 	if err := q.Broker.MayAlterCluster(q.ctx); err != nil { // before the body takes memory
 		return nil, err
 	}
-	text, err := q.body(mqadmin.MaxFileBytes)
+	text, err := q.in.ReadBody(q.ctx, mqadmin.MaxFileBytes)
 	kind, params, _ := mime.ParseMediaType(q.Header.Get("Content-Type"))
 	if err == nil && kind == "multipart/form-data" {
 		text, err = uploadedFile(multipart.NewReader(bytes.NewReader(text), params["boundary"]))

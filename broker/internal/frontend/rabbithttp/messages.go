@@ -66,7 +66,7 @@ func publishMessage(q *request) (any, error) {
 		return nil, err
 	}
 	if m.UserID != "" && m.UserID != q.user() {
-		q.server.front.ReportForgedUser(q.caller(), m.UserID)
+		q.server.front.ReportForgedUser(q.in.Caller, m.UserID)
 		return nil, badRequest("user_id is %q, but the user is %q", m.UserID, q.user())
 	}
 	routed, err := q.publish(m)
@@ -136,7 +136,7 @@ func (q *request) take(count int, verb mq.Verb) (taken []mq.Got, err error) {
 		if got.Message == nil {
 			break
 		}
-		if taken, bytes = append(taken, got), bytes+got.Size; q.reserve(int64(got.Size)) != nil {
+		if taken, bytes = append(taken, got), bytes+got.Size; q.in.Reserve(q.ctx, int64(got.Size)) != nil {
 			break
 		}
 	}

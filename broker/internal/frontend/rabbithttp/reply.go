@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 // object is a JSON object. It is a map because requests select and sort by the names of fields.
@@ -62,7 +64,29 @@ func replyTo(result any, err error) *reply {
 	return &reply{status: http.StatusOK, body: result}
 }
 
+func replyToRefusal(e *rest.Error) *reply {
+	switch e.Status {
+	case http.StatusForbidden:
+		return problem(e.Status, "forbidden", e.Message)
+	case http.StatusNotFound:
+		return problem(e.Status, "Object Not Found",
+			"Flotilla does not serve this path. The default virtual host is written %2F.")
+	case http.StatusMethodNotAllowed:
+		r := problem(e.Status, "method_not_allowed", "use "+strings.Join(e.Allowed, " or "))
+		r.header = map[string]string{"Allow": strings.Join(e.Allowed, ", ")}
+		return r
+	case http.StatusMisdirectedRequest:
+		return problem(e.Status, "misdirected_request", e.Message)
+	case http.StatusServiceUnavailable:
+		return failed(e.Message)
+	}
+	return problem(e.Status, "bad_request", e.Message)
+}
+
 func replyToError(err error) *reply {
+	if e, ok := errors.AsType[*rest.Error](err); ok {
+		return replyToRefusal(e)
+	}
 	if r, ok := errors.AsType[*reply](err); ok {
 		return r
 	}

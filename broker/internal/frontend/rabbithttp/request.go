@@ -2,37 +2,28 @@ package rabbithttp
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"net/http"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
-	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 // request is an authenticated request.
 type request struct {
 	*http.Request
 	mqadmin.Admin
-	server       *endpoint
-	ctx          context.Context
-	who          api.Principal
-	vhost        string // empty: all
-	memory, slot server.Account
-}
-
-func (q *request) caller() api.Caller {
-	return api.Caller{Principal: q.who, ClientID: protocolName, Host: server.HostOf(q.RemoteAddr), Listener: listener}
+	server *endpoint
+	in     *rest.Request
+	ctx    context.Context
+	who    api.Principal
+	vhost  string // empty: all
 }
 
 func (q *request) run(r *route) (any, error) {
-	if err := server.Throttle(q.ctx, q.Broker, r.usage()); err != nil {
-		return nil, err
-	}
-	if err := q.slot.Reserve(q.ctx, 1, requestTimeout); err != nil {
+	if err := q.in.TakeSlots(q.ctx, 1, requestTimeout); err != nil {
 		return nil, err
 	}
 	result, err := r.handle(q)
@@ -42,48 +33,9 @@ func (q *request) run(r *route) (any, error) {
 	return shape(result, q.URL.Query())
 }
 
-// evictIfSlow disconnects a client that is slow to transfer n bytes while other requests wait.
-func (q *request) evictIfSlow(n int64) (stop func()) {
-	conn, allowed := server.ConnOf(q.Request), server.TransferTime(n)
-	first, second := q.memory.Budget.Evict(conn, allowed), q.slot.Budget.Evict(conn, allowed)
-	return func() {
-		first()
-		second()
-	}
-}
-
-// reserve charges n bytes three times: as JSON, decoded, and for a copy between the two.
-func (q *request) reserve(n int64) error {
-	return q.memory.Reserve(q.ctx, min(3*n, q.memory.Budget.Clamp(3*n+q.memory.Held())-q.memory.Held()), server.HoldMax)
-}
-
-// body reads at most limit bytes.
-func (q *request) body(limit int64) ([]byte, error) {
-	tooLarge := problem(http.StatusRequestEntityTooLarge, "bad_request",
-		fmt.Sprintf("the request body exceeds the limit of %d bytes", limit))
-	size := q.ContentLength
-	if size > limit {
-		return nil, tooLarge
-	} else if size < 0 {
-		size = limit
-	}
-	if err := q.reserve(size); err != nil {
-		return nil, err
-	}
-	defer q.evictIfSlow(size)()
-	text, err := io.ReadAll(io.LimitReader(q.Body, limit+1))
-	if err != nil {
-		return nil, badRequest("the request body cannot be read: %v", err)
-	}
-	if int64(len(text)) > limit {
-		return nil, tooLarge
-	}
-	return text, nil
-}
-
 // decode reads a JSON body that holds one table and up to extra further bytes. An empty body sets nothing.
 func (q *request) decode(into any, extra int) error {
-	text, err := q.body(int64(mqadmin.MaxTableBytes + extra))
+	text, err := q.in.ReadBody(q.ctx, int64(mqadmin.MaxTableBytes+extra))
 	if err != nil || len(text) == 0 {
 		return err
 	}

@@ -1,82 +1,81 @@
 package rabbithttp
 
 import (
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 type handler func(*request) (any, error)
 
-// route is a method and a path below /api/. A segment that begins with a colon is a variable.
+// route is a method and a path below /api/.
 type route struct {
 	method, path string
 	handle       handler
 }
 
-// routes are tried in order. http.ServeMux does not fit: its variables cannot be "%2F", ".." or empty.
+// routes are tried in order.
 var routes = []route{
 	{"GET", "overview", overview},
 	{"GET", "whoami", whoami},
 	{"GET", "cluster-name", clusterName},
 	{"GET", "nodes", list(nodes)},
-	{"GET", "nodes/:name", one(nodes)},
+	{"GET", "nodes/{name}", one(nodes)},
 
 	{"GET", "vhosts", list(vhosts)},
-	{"GET", "vhosts/:vhost", getVHost},
-	{"PUT", "vhosts/:vhost", putVHost},
-	{"DELETE", "vhosts/:vhost", existing(getVHost, deleteVHost)},
+	{"GET", "vhosts/{vhost}", getVHost},
+	{"PUT", "vhosts/{vhost}", putVHost},
+	{"DELETE", "vhosts/{vhost}", existing(getVHost, deleteVHost)},
 	{"GET", "policies", list(policies)},
-	{"GET", "policies/:vhost", list(policies)},
-	{"GET", "policies/:vhost/:name", one(policies)},
-	{"PUT", "policies/:vhost/:name", putPolicy},
-	{"DELETE", "policies/:vhost/:name", existing(one(policies), deletePolicy)},
+	{"GET", "policies/{vhost}", list(policies)},
+	{"GET", "policies/{vhost}/{name}", one(policies)},
+	{"PUT", "policies/{vhost}/{name}", putPolicy},
+	{"DELETE", "policies/{vhost}/{name}", existing(one(policies), deletePolicy)},
 
 	{"GET", "queues", list(queues)},
 	{"GET", "queues/detailed", list(queues)},
-	{"GET", "queues/:vhost", list(queues)},
-	{"GET", "queues/:vhost/:name", getQueue},
-	{"PUT", "queues/:vhost/:name", putQueue},
-	{"DELETE", "queues/:vhost/:name", existing(findQueue, deleteQueue)},
-	{"DELETE", "queues/:vhost/:name/contents", purgeQueue},
-	{"POST", "queues/:vhost/:name/get", getMessages},
-	{"GET", "queues/:vhost/:name/bindings", existing(findQueue, bindingsToQueue)},
+	{"GET", "queues/{vhost}", list(queues)},
+	{"GET", "queues/{vhost}/{name}", getQueue},
+	{"PUT", "queues/{vhost}/{name}", putQueue},
+	{"DELETE", "queues/{vhost}/{name}", existing(findQueue, deleteQueue)},
+	{"DELETE", "queues/{vhost}/{name}/contents", purgeQueue},
+	{"POST", "queues/{vhost}/{name}/get", getMessages},
+	{"GET", "queues/{vhost}/{name}/bindings", existing(findQueue, bindingsToQueue)},
 
 	{"GET", "exchanges", list(exchanges)},
-	{"GET", "exchanges/:vhost", list(exchanges)},
-	{"GET", "exchanges/:vhost/:exchange", getExchange},
-	{"PUT", "exchanges/:vhost/:exchange", putExchange},
-	{"DELETE", "exchanges/:vhost/:exchange", existing(getExchange, deleteExchange)},
-	{"POST", "exchanges/:vhost/:exchange/publish", publishMessage},
-	{"GET", "exchanges/:vhost/:exchange/bindings/source", existing(getExchange, bindingsFromExchange)},
-	{"GET", "exchanges/:vhost/:exchange/bindings/destination", existing(getExchange, bindingsToExchange)},
+	{"GET", "exchanges/{vhost}", list(exchanges)},
+	{"GET", "exchanges/{vhost}/{exchange}", getExchange},
+	{"PUT", "exchanges/{vhost}/{exchange}", putExchange},
+	{"DELETE", "exchanges/{vhost}/{exchange}", existing(getExchange, deleteExchange)},
+	{"POST", "exchanges/{vhost}/{exchange}/publish", publishMessage},
+	{"GET", "exchanges/{vhost}/{exchange}/bindings/source", existing(getExchange, bindingsFromExchange)},
+	{"GET", "exchanges/{vhost}/{exchange}/bindings/destination", existing(getExchange, bindingsToExchange)},
 
 	{"GET", "bindings", allBindings},
-	{"GET", "bindings/:vhost", allBindings},
-	{"GET", "bindings/:vhost/e/:exchange/:kind/:name", bindingsBetween},
-	{"POST", "bindings/:vhost/e/:exchange/:kind/:name", postBinding},
-	{"GET", "bindings/:vhost/e/:exchange/:kind/:name/:key", getBinding},
-	{"DELETE", "bindings/:vhost/e/:exchange/:kind/:name/:key", deleteBinding},
+	{"GET", "bindings/{vhost}", allBindings},
+	{"GET", "bindings/{vhost}/e/{exchange}/{kind}/{name}", bindingsBetween},
+	{"POST", "bindings/{vhost}/e/{exchange}/{kind}/{name}", postBinding},
+	{"GET", "bindings/{vhost}/e/{exchange}/{kind}/{name}/{key}", getBinding},
+	{"DELETE", "bindings/{vhost}/e/{exchange}/{kind}/{name}/{key}", deleteBinding},
 
 	{"GET", "connections", list(connections)},
-	{"GET", "vhosts/:vhost/connections", existing(getVHost, list(connections))},
-	{"GET", "connections/:name", one(connections)},
-	{"DELETE", "connections/:name", existing(one(connections), closeConnections)},
-	{"GET", "connections/username/:user", list(connections)},
-	{"DELETE", "connections/username/:user", closeConnections},
+	{"GET", "vhosts/{vhost}/connections", existing(getVHost, list(connections))},
+	{"GET", "connections/{name}", one(connections)},
+	{"DELETE", "connections/{name}", existing(one(connections), closeConnections)},
+	{"GET", "connections/username/{user}", list(connections)},
+	{"DELETE", "connections/username/{user}", closeConnections},
 	{"GET", "consumers", consumers},
-	{"GET", "consumers/:vhost", existing(getVHost, consumers)},
+	{"GET", "consumers/{vhost}", existing(getVHost, consumers)},
 
 	{"GET", "definitions", exportDefinitions},
-	{"GET", "definitions/:vhost", exportDefinitions},
+	{"GET", "definitions/{vhost}", exportDefinitions},
 	{"POST", "definitions", importDefinitions},
-	{"POST", "definitions/:vhost", importDefinitions},
+	{"POST", "definitions/{vhost}", importDefinitions},
 
-	{"GET", "aliveness-test/:vhost", aliveness},
+	{"GET", "aliveness-test/{vhost}", aliveness},
 	{"GET", "healthchecks/node", inService},
 	{"GET", "health/checks/is-in-service", inService},
 	{"GET", "health/checks/ready-to-serve-clients", inService},
@@ -84,8 +83,8 @@ var routes = []route{
 	{"GET", "health/checks/alarms", alarms},
 	{"GET", "health/checks/local-alarms", localAlarms},
 	{"GET", "health/checks/node-is-quorum-critical", quorumCritical},
-	{"GET", "health/checks/port-listener/:port", portListener},
-	{"GET", "health/checks/protocol-listener/:protocols", protocolListener},
+	{"GET", "health/checks/port-listener/{port}", portListener},
+	{"GET", "health/checks/protocol-listener/{protocols}", protocolListener},
 }
 
 // name is the route's label in metrics.
@@ -105,52 +104,22 @@ func (r *route) usage() api.Usage {
 	return map[string]api.Usage{"POST exchanges": api.UsesProduce, "POST queues": api.UsesFetch}[r.name()]
 }
 
-// match finds the route of a request, and sets its path values.
-func match(r *http.Request) (*route, error) {
-	// EscapedPath would decode %2F if the client has left any other character unescaped.
-	path := r.URL.RawPath
-	if path == "" {
-		path = r.URL.EscapedPath()
+func newRouter() *rest.Router[*route] {
+	router := &rest.Router[*route]{HeadAsGet: true, Accepts: accepts}
+	for i, r := range routes {
+		router.Add(r.method, "/api/"+r.path, &routes[i])
 	}
-	if r.Method != http.MethodDelete { // there, a slash at the end is more likely a name that a script left empty
-		path = strings.TrimSuffix(path, "/")
-	}
-	segments := strings.Split(path, "/")
-	var allowed []string
-	for i, route := range routes {
-		pattern := strings.Split("/api/"+route.path, "/")
-		if !slices.EqualFunc(pattern, segments, fits) {
-			continue
-		}
-		if route.method != r.Method && (route.method != http.MethodGet || r.Method != http.MethodHead) {
-			allowed = append(allowed, route.method)
-			continue
-		}
-		for j, part := range pattern {
-			if name, ok := strings.CutPrefix(part, ":"); ok {
-				value, _ := url.PathUnescape(segments[j]) // the server has checked the escapes
-				r.SetPathValue(name, value)
-			}
-		}
-		return &routes[i], nil
-	}
-	if allowed == nil {
-		return nil, problem(http.StatusNotFound, "Object Not Found",
-			"Flotilla does not serve this path. The default virtual host is written %2F.")
-	}
-	refusal := problem(http.StatusMethodNotAllowed, "method_not_allowed", "use "+strings.Join(allowed, " or "))
-	refusal.header = map[string]string{"Allow": strings.Join(allowed, ", ")}
-	return nil, refusal
+	return router
 }
 
-func fits(pattern, segment string) bool {
-	switch pattern {
-	case ":exchange":
+func accepts(variable, value string) bool {
+	switch variable {
+	case "exchange": // the default exchange has an empty name
 		return true
-	case ":kind":
-		return segment == "q" || segment == "e"
+	case "kind":
+		return value == "q" || value == "e"
 	}
-	return pattern == segment || strings.HasPrefix(pattern, ":") && segment != ""
+	return value != ""
 }
 
 func list(all func(*request) ([]object, error)) handler {

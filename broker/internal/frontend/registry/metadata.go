@@ -7,5 +7,5 @@ func clusterID(q *request) (any, error) {
 }
 
 func serverVersion(q *request) (any, error) {
-	return object{"version": q.server.version, "commitId": ""}, nil
+	return object{"version": q.release, "commitId": ""}, nil
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -15,7 +14,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
-	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 // bodyBytesMax leaves room for the escapes in the largest schema.
@@ -25,10 +24,9 @@ const bodyBytesMax = 3 * schemas.MaxSchema
 type request struct {
 	*http.Request
 	schemas.Registry
-	broker       api.Broker
-	server       *endpoint
-	ctx          context.Context
-	memory, slot server.Account
+	broker  api.Broker
+	release string // of this broker
+	ctx     context.Context
 
 	subject       string
 	version       int32 // 0 if the path has none
@@ -37,17 +35,15 @@ type request struct {
 	body          []byte
 }
 
-func (q *request) run(r *route) (any, error) {
-	if err := server.Throttle(q.ctx, q.broker, api.UsesTime); err != nil {
-		return nil, err
-	}
+func (q *request) run(in *rest.Request, r *route) (_ any, err error) {
+	defer in.Memory.Close() // the response does not need the body's memory
 	if err := q.parseURL(); err != nil {
 		return nil, err
 	}
-	if err := q.readBody(); err != nil {
+	if q.body, err = in.ReadBody(q.ctx, bodyBytesMax); err != nil {
 		return nil, err
 	}
-	if err := q.slot.Reserve(q.ctx, r.weight(), requestTimeout); err != nil {
+	if err := in.TakeSlots(q.ctx, r.weight(), requestTimeout); err != nil {
 		return nil, err
 	}
 	return r.handle(q)
@@ -72,29 +68,6 @@ func (q *request) parseURL() (err error) {
 			return schemas.InvalidVersion.Errorf("invalid version %.32q: use a positive number or latest", text)
 		}
 		q.version = int32(n)
-	}
-	return nil
-}
-
-func (q *request) readBody() (err error) {
-	size := q.ContentLength
-	if size == 0 {
-		return nil
-	} else if size < 0 {
-		size = bodyBytesMax
-	}
-	if size <= bodyBytesMax {
-		// The text exists three times: as JSON, decoded, and on its way to the registry's leader.
-		if err := q.memory.Reserve(q.ctx, q.memory.Budget.Clamp(3*size), server.HoldMax); err != nil {
-			return err
-		}
-		defer q.memory.Budget.Evict(server.ConnOf(q.Request), server.TransferTime(size))()
-		if q.body, err = io.ReadAll(io.LimitReader(q.Body, bodyBytesMax+1)); err != nil {
-			return badRequest.Errorf("the request body cannot be read: %v", err)
-		}
-	}
-	if size > bodyBytesMax || len(q.body) > bodyBytesMax {
-		return schemas.TooLarge.Errorf("the request body exceeds the limit of %d bytes", bodyBytesMax)
 	}
 	return nil
 }

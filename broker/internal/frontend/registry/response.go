@@ -12,17 +12,14 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 // The error codes that arise outside the registry itself.
 const (
 	badRequest   schemas.Code = 400
 	unauthorized schemas.Code = 401
-	noRoute      schemas.Code = 404
-	wrongMethod  schemas.Code = 405
-	misdirected  schemas.Code = 421
 	throttled    schemas.Code = 429
-	unavailable  schemas.Code = 503
 	storeError   schemas.Code = 50001
 	timedOut     schemas.Code = 50002
 	noLeader     schemas.Code = 50004
@@ -33,7 +30,21 @@ type object = map[string]any
 // bareText is a result that is sent without JSON encoding.
 type bareText string
 
+// codeOfStatus returns the code for a refusal of package rest.
+func codeOfStatus(status int) schemas.Code {
+	switch status {
+	case http.StatusForbidden:
+		return schemas.Forbidden
+	case http.StatusRequestEntityTooLarge:
+		return schemas.TooLarge
+	}
+	return schemas.Code(status)
+}
+
 func errorCode(err error) schemas.Code {
+	if refusal, ok := errors.AsType[*rest.Error](err); ok {
+		return codeOfStatus(refusal.Status)
+	}
 	if code := schemas.CodeOf(err); code != 0 {
 		return code
 	}

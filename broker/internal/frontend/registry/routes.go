@@ -1,13 +1,10 @@
 package registry
 
 import (
-	"cmp"
-	"net/http"
-	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
 type handler func(*request) (any, error)
@@ -61,6 +58,14 @@ var routes = []route{
 	{"DELETE", "/mode/{subject}", deleteMode},
 }
 
+func newRouter() *rest.Router[*route] {
+	router := &rest.Router[*route]{HeadAsGet: true}
+	for i, r := range routes {
+		router.Add(r.method, r.path, &routes[i])
+	}
+	return router
+}
+
 func fixed(result any) handler { return func(*request) (any, error) { return result, nil } }
 
 // name is the route's label in metrics.
@@ -75,37 +80,4 @@ func (r *route) weight() int64 {
 		return slots / 2
 	}
 	return 1
-}
-
-// match finds the route of a request, and sets its path values. Unlike http.ServeMux, it never cleans a path, because
-// a subject may have any name.
-func match(r *http.Request) (*route, error) {
-	// EscapedPath would decode %2F if the client has left any other character unescaped.
-	path, method := cmp.Or(r.URL.RawPath, r.URL.EscapedPath()), r.Method
-	if method == http.MethodHead {
-		method = http.MethodGet
-	}
-	if method != http.MethodDelete { // there, a slash at the end is more likely a name that a script left empty
-		path = strings.TrimSuffix(path, "/")
-	}
-	segments, code := strings.Split(path, "/"), noRoute
-	fits := func(pattern, s string) bool { return pattern == s || s != "" && strings.HasPrefix(pattern, "{") }
-	for i := range routes {
-		patterns := strings.Split(routes[i].path, "/")
-		if !slices.EqualFunc(patterns, segments, fits) {
-			continue
-		}
-		if routes[i].method != method {
-			code = wrongMethod
-			continue
-		}
-		for j, pattern := range patterns {
-			if strings.HasPrefix(pattern, "{") {
-				value, _ := url.PathUnescape(segments[j]) // the server has checked the escapes
-				r.SetPathValue(strings.Trim(pattern, "{}"), value)
-			}
-		}
-		return &routes[i], nil
-	}
-	return nil, code.Errorf("HTTP %d %s", int(code), http.StatusText(int(code)))
 }

@@ -2,7 +2,6 @@ package sqs
 
 import (
 	"errors"
-	"io"
 	"net/http"
 
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -11,15 +10,12 @@ import (
 // bodyMax is the longest request: a batch of 1 MiB may need six bytes for each of its own.
 const bodyMax = 8 << 20
 
-// discardMax is the longest oversized request that is read to its end. Many clients read no response before they have
-// sent everything, and would see only a closed connection.
+// discardMax is the longest refused request that is read to its end, so that its client sees the error. It applies
+// before authentication, because a signature covers the body.
 const discardMax = 32 << 20
 
-// refuseLarge discards a body of more than bodyMax, and returns the error for it.
+// refuseLarge returns the error for a body of more than bodyMax.
 func refuseLarge(r *http.Request) error {
-	if r.ContentLength <= discardMax && r.Header.Get("Expect") == "" {
-		_, _ = io.Copy(io.Discard, r.Body) // fails if the client has left
-	}
 	k := invalidParameter
 	if targetOf(r) == targetPrefix+"SendMessageBatch" {
 		k = batchTooLong

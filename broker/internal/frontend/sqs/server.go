@@ -58,7 +58,10 @@ func newServer(front *server.Server, opts Options) *Server {
 		opts.Now = time.Now
 	}
 	s := &Server{opts: opts, front: front}
-	front.HandleHTTP(server.HTTP{Handler: s, NotReady: s.respond, ReadTimeout: readTimeout, WriteTimeout: writeTimeout})
+	front.HandleHTTP(server.HTTP{
+		Handler: http.HandlerFunc(s.serve), NotReady: s.respond,
+		ReadTimeout: readTimeout, WriteTimeout: writeTimeout, DiscardBytes: discardMax,
+	})
 	return s
 }
 
@@ -77,8 +80,12 @@ type protocol interface {
 	fail(h http.Header, id string, f *fault) (contentType string, body []byte, err error)
 }
 
-// ServeHTTP implements http.Handler.
-func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.respond(w, r, nil) }
+// ServeHTTP implements http.Handler, for use with another HTTP server than that of Serve.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.front.DiscardingBodies(http.HandlerFunc(s.serve), discardMax).ServeHTTP(w, r)
+}
+
+func (s *Server) serve(w http.ResponseWriter, r *http.Request) { s.respond(w, r, nil) }
 
 // respond answers a request. If refusal is not nil, that is the answer.
 func (s *Server) respond(w http.ResponseWriter, r *http.Request, refusal error) {
