@@ -27,11 +27,13 @@ type Holding struct {
 	waited   time.Duration // for the client, since memory was last returned to the Budget
 }
 
-// UseShareOf moves a Holding that has reserved nothing to the share of a user.
-func (h *Holding) UseShareOf(who api.Principal) {
-	if h.reserved == 0 {
-		h.share = h.Server.Memory.ShareOf(who)
+// UseShareOf moves a Holding that has reserved nothing to the share of a user, and reports whether it has.
+func (h *Holding) UseShareOf(who api.Principal) bool {
+	if h.reserved > 0 {
+		return false
 	}
+	h.share = h.Server.Memory.ShareOf(who)
+	return true
 }
 
 func (h *Holding) budget() *Budget { return cmp.Or(h.share, h.Server.Memory) }

@@ -39,8 +39,7 @@ func (s *Server) HandleTCP(serve func(*Client)) {
 	}
 }
 
-// Client is a raw TCP connection with timeouts and a session. A protocol that sets its own deadlines uses Conn
-// directly. LogIn and Do must be called from one goroutine.
+// Client is a raw TCP connection. Reads have no timeout until the protocol sets one, as package pushconn does.
 type Client struct {
 	*Conn
 	// Listener is the name of the listener that accepted the connection.
@@ -49,8 +48,6 @@ type Client struct {
 	server  *Server
 	ctx     context.Context // ends when the session does, or when the server aborts
 	cancel  context.CancelFunc
-	login   api.Session
-	broker  api.Broker // nil until the client has authenticated
 	unwatch func()
 }
 
@@ -77,61 +74,16 @@ func (s *Server) ReadWithin(nc net.Conn, d time.Duration) {
 	}
 }
 
-// Read waits for up to LoginTimeout or IdleTimeout.
-func (c *Client) Read(b []byte) (int, error) {
-	if !c.known.Load() {
-		c.server.ReadWithin(c, LoginTimeout)
-	}
-	if c.authenticated() {
-		c.server.ReadWithin(c, IdleTimeout)
-	}
-	return c.Conn.Read(b)
-}
-
 // Write waits for up to StallTimeout.
 func (c *Client) Write(b []byte) (int, error) {
 	_ = c.SetWriteDeadline(time.Now().Add(StallTimeout))
 	return c.Conn.Write(b)
 }
 
-// LogIn authenticates the client with a password. A client with a certificate need not log in.
-func (c *Client) LogIn(user, password string) error {
-	s, err := c.server.Logins.Password(api.WithListener(c.ctx, c.Listener), HostOf(c.remote.String()), user, password)
-	if err == nil {
-		c.Identify(s, "")
-	}
-	return err
-}
-
-// Identify sets the session and client ID of later requests. The connection is closed when the session ends.
-func (c *Client) Identify(s api.Session, clientID string) {
+// Identify marks the client as authenticated, and closes the connection when its session ends. Only the handler's
+// goroutine may call it. A protocol on package pushconn calls SetSession instead, so that it can tell the client why.
+func (c *Client) Identify(s api.Session) {
 	c.Known()
 	c.unwatch()
-	c.login, c.unwatch = s, c.server.Logins.Watch(s, c.cancel)
-	c.broker = c.server.Access(
-		api.Caller{Principal: s.Principal, ClientID: clientID, Host: HostOf(c.remote.String()), Listener: c.Listener})
-}
-
-// Do runs one request with the client's permissions, after it has checked the session, applied the quota and reserved
-// size bytes of memory. A large request body should be read inside f. name is a metric label.
-func (c *Client) Do(name string, u api.Usage, size int, f func(context.Context, api.Broker) error) error {
-	if s, err := c.Session(); c.broker == nil && err == nil && s.Principal != (api.Principal{}) {
-		c.Identify(s, "")
-	}
-	if c.broker == nil || c.login.Over() {
-		return api.Errorf(api.CodeAuthenticationFailed, "authentication required")
-	}
-	if err := AdmitTenant(c.Conn, c.login.Principal); err != nil {
-		return err
-	}
-	defer func(began time.Time) { c.server.OnRequest(name, time.Since(began)) }(time.Now())
-	if err := Throttle(c.ctx, c.broker, u); err != nil {
-		return err
-	}
-	memory := c.server.Memory.ShareOf(c.login.Principal)
-	if err := memory.Reserve(c.ctx, int64(size), StallTimeout); err != nil {
-		return err
-	}
-	defer memory.Release(int64(size))
-	return f(api.WithSession(c.ctx, c.login), c.broker)
+	c.unwatch = c.server.Logins.Watch(s, c.cancel)
 }

@@ -104,7 +104,7 @@ func (ch *channel) close(*mq.Reader) error {
 	if err := c.awaitPublishes(c.ctx); err != nil {
 		return err
 	}
-	if err := c.runTasks(); err != nil { // a task reports a message that was not stored
+	if err := c.RunTasks(); err != nil { // a task reports a message that was not stored
 		return err
 	}
 	if err := ch.release(); err != nil {
@@ -136,7 +136,7 @@ func (ch *channel) fail(e exception) error {
 
 // failLater is fail for other goroutines than the reader. The caller holds conn.mu.
 func (ch *channel) failLater(e exception) {
-	ch.conn.later(func() error {
+	ch.conn.Later(func() error {
 		if ch.closed.Load() {
 			return nil
 		}
@@ -151,7 +151,7 @@ func (ch *channel) release() error {
 		return err
 	}
 	c.locked(func() { ch.closed.Store(true) })
-	c.release(ch.incoming.held)
+	c.Release(ch.incoming.held)
 	ch.incoming = incoming{}
 	if ch.tx != nil {
 		ch.discardTx()

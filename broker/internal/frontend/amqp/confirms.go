@@ -50,7 +50,7 @@ func (ch *channel) confirm(o outcome) {
 	switch ch.confirms.outcomes = append(ch.confirms.outcomes, o); len(ch.confirms.outcomes) {
 	case 1:
 		c.confirming = append(c.confirming, ch)
-		signal(c.wake)
+		c.Wake()
 	case outcomesMax:
 		c.pushConfirms()
 	}

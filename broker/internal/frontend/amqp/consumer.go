@@ -2,7 +2,6 @@ package amqp
 
 import (
 	"strings"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
@@ -32,7 +31,7 @@ func (k *consumer) Deliver(from mq.Consumer, deliveries []mq.Delivery) {
 		}
 		k.waiting, deliveries = append(k.waiting, deliveries...), nil
 	})
-	giveBack(from, deliveries)
+	mq.GiveBack(from, deliveries)
 }
 
 // push moves deliveries to the outbox, and returns those that must wait. The caller holds conn.mu.
@@ -67,27 +66,6 @@ func (ch *channel) resume() {
 	}
 }
 
-func (k *consumer) written(size int, delay time.Duration) {
-	if delay > 0 {
-		time.AfterFunc(delay, func() { k.source.Written(size) })
-	} else {
-		k.source.Written(size)
-	}
-}
-
-// giveBack returns deliveries that the client never saw.
-func giveBack(to mq.Consumer, deliveries []mq.Delivery) {
-	if len(deliveries) == 0 {
-		return
-	}
-	tokens, size := make([]mq.Token, len(deliveries)), 0
-	for i, d := range deliveries {
-		tokens[i], size = d.Token, size+d.Size
-	}
-	to.Settle(mq.Return, tokens...)
-	to.Written(size)
-}
-
 // Cancelled implements mq.Receiver.
 func (k *consumer) Cancelled(reason string) {
 	ch, c := k.channel, k.channel.conn
@@ -97,7 +75,7 @@ func (k *consumer) Cancelled(reason string) {
 		ch.failLater(preconditionFailed.errorf("%s", reason))
 		return
 	}
-	c.later(func() error {
+	c.Later(func() error {
 		if ch.consumers[k.tag] != k {
 			return nil
 		}
@@ -116,7 +94,7 @@ func (k *consumer) stop() {
 	ch := k.channel
 	var waiting []mq.Delivery
 	ch.conn.locked(func() { waiting, k.waiting, k.stopped = k.waiting, nil, true })
-	giveBack(k.source, waiting)
+	mq.GiveBack(k.source, waiting)
 	delete(ch.consumers, k.tag)
 	if ch.conn.consumers--; ch.replies == k {
 		ch.replies = nil

@@ -26,7 +26,7 @@ func (c *conn) dispatch(f frame) (err error) {
 		err = frameError.errorf("unknown_frame: type %d", f.kind)
 	case f.channel == 0:
 		err = c.handle(m)
-	case m != 0 && c.sessionOver():
+	case m != 0 && c.SessionOver():
 		err = errSessionOver
 	case ch == nil:
 		err = c.openChannel(f.channel, m)
@@ -53,7 +53,7 @@ func (c *conn) handle(m method) error {
 		if err := c.barrier(); err != nil {
 			return err
 		}
-		return cmp.Or(c.runTasks(), errClientClosed) // a task reports a message that was not stored
+		return cmp.Or(c.RunTasks(), errClientClosed) // a task reports a message that was not stored
 	case connectionUpdateSecret:
 		return c.updateSecret(&c.args)
 	case connectionBlocked, connectionUnblocked:

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -118,15 +117,9 @@ func (c *conn) introduce(properties mq.Table) {
 	c.info = server.ClientInfo{
 		Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener, Since: time.Now(),
 		ID: text("connection_name"), Software: text("product"), Version: text("version"),
-		Tenant: tenancy.Of(c.session.Load().Principal.Name),
+		Tenant: tenancy.Of(c.Principal().Name),
 	}
-	c.broker = c.server.Access(c.caller())
-}
-
-func (c *conn) caller() api.Caller {
-	return api.Caller{
-		Principal: c.session.Load().Principal, ClientID: c.info.ID, Host: c.host(), Listener: c.nc.Listener,
-	}
+	c.broker = c.server.Access(c.Caller(c.info.ID))
 }
 
 func (c *conn) tune() error {
@@ -144,7 +137,7 @@ func (c *conn) tune() error {
 		return notAllowed.errorf("negotiated frame_max = %d is not between %d and %d", size, frameMin, frameMax)
 	}
 	c.channelMax, c.frameMax, c.heartbeat = channels, int(size), time.Duration(seconds)*time.Second
-	c.writer.Go(c.write) // heartbeats begin now, because open may have to wait for the cluster
+	c.startWriter() // heartbeats begin now, because open may have to wait for the cluster
 	return nil
 }
 
@@ -174,7 +167,7 @@ func (c *conn) describe() mq.ConnectionInfo {
 	properties, _, _ := mq.ParseTable(c.properties) // start has checked them
 	return mq.ConnectionInfo{
 		User: c.user, Protocol: "AMQP 0-9-1", Mechanism: c.mechanism, Peer: c.info.Addr, Local: c.nc.LocalAddr().String(),
-		TLS: c.encrypted, Blocked: c.blocked.Load(), Channels: int(c.channelCount.Load()), Heartbeat: c.heartbeat,
+		TLS: c.encrypted, Blocked: c.Blocked(), Channels: int(c.channelCount.Load()), Heartbeat: c.heartbeat,
 		Since: c.info.Since, ClientProperties: properties,
 	}
 }

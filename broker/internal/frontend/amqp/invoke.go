@@ -2,6 +2,7 @@ package amqp
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/pushconn"
 )
 
 // operationTimeout is how long a method waits for the cluster. AMQP has no retriable errors, so the connection is
@@ -37,29 +39,19 @@ func (c *conn) complete(f func(context.Context) error) error {
 }
 
 // throttle stops reading until the client is within its quota.
-func (c *conn) throttle(u api.Usage) error {
-	if !server.Pause(c.ctx, c.broker.Throttled(u)) {
-		return context.Cause(c.ctx)
-	}
-	return nil
-}
+func (c *conn) throttle(u api.Usage) error { return c.Pause(c.broker.Throttled(u)) }
 
-// await blocks the reader until a counter is at most limit. Whoever lowers the counter signals c.progress.
+// await blocks the reader until a counter is at most limit. Whoever lowers the counter calls Progress.
 func (c *conn) await(ctx context.Context, counter *atomic.Int64, limit int64, what string) error {
-	if counter.Load() <= limit {
+	reached := func() bool { return counter.Load() <= limit }
+	if reached() {
 		return nil
 	}
-	timeout := time.After(operationTimeout)
-	for counter.Load() > limit {
-		select {
-		case <-c.progress:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-timeout:
-			return internalError.errorf("timed out after %s waiting for %s", operationTimeout, what)
-		}
+	err := c.AwaitUntil(ctx, time.After(operationTimeout), reached)
+	if errors.Is(err, pushconn.ErrWaitTimedOut) {
+		return internalError.errorf("timed out after %s waiting for %s", operationTimeout, what)
 	}
-	return nil
+	return err
 }
 
 func (c *conn) awaitPublishes(ctx context.Context) error {
@@ -71,7 +63,7 @@ func (c *conn) awaitWriter(limit int64) error {
 	if c.backlog.Load() <= limit {
 		return nil
 	}
-	defer c.evictIfSlow()()
+	defer c.EvictIfSlow()()
 	return c.await(c.ctx, &c.backlog, limit, "the client to read")
 }
 
@@ -92,11 +84,4 @@ func (c *conn) barrier() error {
 		}
 	}
 	return nil
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -58,38 +58,26 @@ func (c *conn) logIn(session api.Session, response []byte) (err error) {
 	if err := server.AdmitTenant(c.nc.Conn, session.Principal); err != nil {
 		return toException(err, connectionStartOK)
 	}
-	c.nc.Known()
-	c.memory.UseShareOf(session.Principal)
-	c.setSession(session)
+	c.SetSession(session)
 	return nil
 }
 
 // authenticate checks the user's password, or a JSON web token in its place.
 func (c *conn) authenticate(secret string) (api.Session, error) {
-	return c.server.CheckSecret(c.ctx, c.host(), c.user, secret)
+	return c.server.CheckSecret(c.ctx, c.Host(), c.user, secret)
 }
-
-func (c *conn) host() string { return server.HostOf(c.nc.RemoteAddr().String()) }
-
-func (c *conn) setSession(s api.Session) {
-	c.unwatch()
-	c.session.Store(&s)
-	c.unwatch = c.server.Logins.Watch(s, func() { c.abort(errSessionOver) })
-}
-
-func (c *conn) sessionOver() bool { return c.session.Load().Over() }
 
 func (c *conn) updateSecret(r *mq.Reader) error {
 	secret := string(r.Long())
 	if r.Err != nil {
 		return r.Err
 	}
-	if principal := c.session.Load().Principal; principal != api.Anonymous {
+	if principal := c.Principal(); principal != api.Anonymous {
 		session, err := c.authenticate(secret)
 		if err != nil || session.Principal != principal {
 			return notAllowed.errorf("New secret was refused")
 		}
-		c.setSession(session)
+		c.SetSession(session)
 	}
 	c.send(newMethod(0, connectionUpdateSecretOK))
 	return nil

@@ -47,7 +47,7 @@ func (c *conn) push(o output) {
 	}
 	if c.outbox == nil {
 		c.outbox = outboxes.Get().(*outbox)
-		signal(c.wake)
+		c.Wake()
 	}
 	c.outbox.outputs = append(c.outbox.outputs, o)
 	if o.consumer == nil {
@@ -68,7 +68,7 @@ func (c *conn) takeOutbox() (box *outbox, last bool) {
 
 func (c *conn) recycle(box *outbox) {
 	c.backlog.Add(-box.backlog)
-	signal(c.progress)
+	c.Progress()
 	clear(box.outputs)
 	*box = outbox{outputs: box.outputs[:0]}
 	outboxes.Put(box)
@@ -80,5 +80,5 @@ func (c *conn) seal() {
 	defer c.mu.Unlock()
 	c.pushConfirms()
 	c.sealed = true
-	signal(c.wake)
+	c.Wake()
 }

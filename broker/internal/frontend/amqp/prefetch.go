@@ -67,7 +67,7 @@ func (ch *channel) scheduleAdjustment() {
 		}
 		return nil
 	}
-	timer = time.AfterFunc(adjustAfter, func() { ch.conn.locked(func() { ch.conn.later(adjust) }) })
+	timer = time.AfterFunc(adjustAfter, func() { ch.conn.Later(adjust) })
 	ch.adjustment.timer = timer
 }
 

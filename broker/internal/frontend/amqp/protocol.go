@@ -1,9 +1,9 @@
 // Package amqp serves AMQP 0-9-1, as RabbitMQ 4 implements it, on the interfaces of package mq. It passes AMQP 1.0
 // clients to package amqp10.
 //
-// Each connection has two goroutines. The reader carries out the methods of all channels in the order of their arrival.
-// The writer sends what has collected in the outbox. Deliveries and confirms arrive on the broker's goroutines, which
-// only add to the outbox and never wait for a client.
+// Each connection has the two goroutines of package pushconn. The reader carries out the methods of all channels in the
+// order of their arrival. The writer sends what has collected in the outbox. Deliveries and confirms arrive on the
+// broker's goroutines, which only add to the outbox and never wait for a client.
 package amqp
 
 import (

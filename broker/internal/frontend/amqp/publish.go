@@ -62,7 +62,7 @@ func (ch *channel) receiveHeader(r *mq.Reader) error {
 
 func (c *conn) checkProperties(p *mq.Properties) error {
 	if p.Present&mq.HasUserID != 0 && p.UserID != c.user {
-		c.server.ReportForgedUser(c.caller(), p.UserID)
+		c.server.ReportForgedUser(c.Caller(c.info.ID), p.UserID)
 		return preconditionFailed.errorf("user_id property set to '%s' but authenticated user was '%s'", p.UserID, c.user)
 	}
 	if p.Present&mq.HasExpiration != 0 && !mq.ValidExpiration(p.Expiration) {
@@ -95,7 +95,7 @@ func (ch *channel) receiveBody(part []byte) error {
 		ch.tx.publishes = append(ch.tx.publishes, in)
 		return nil
 	}
-	defer ch.conn.release(in.held)
+	defer ch.conn.Release(in.held)
 	return ch.publish(in)
 }
 
@@ -140,9 +140,9 @@ func (ch *channel) Stored(sequence uint64, err error) {
 		ch.failLater(toException(err, basicPublish))
 	}
 	if c.unstored.Add(-1) == 0 {
-		signal(c.progress)
+		c.Progress()
 	}
 }
 
 // Blocked implements mq.Publisher.
-func (ch *channel) Blocked(reason string) { ch.conn.setBlocked(reason) }
+func (ch *channel) Blocked(reason string) { ch.conn.ReportBlocked(reason) }

@@ -63,7 +63,7 @@ func (ch *channel) rollback(*mq.Reader) error {
 // discardTx drops the publishes. The settled deliveries become unacknowledged again.
 func (ch *channel) discardTx() {
 	for _, in := range ch.tx.publishes {
-		ch.conn.release(in.held)
+		ch.conn.Release(in.held)
 	}
 	ch.conn.locked(func() { ch.unacked.restore(ch.tx.settled) })
 	*ch.tx = transaction{}

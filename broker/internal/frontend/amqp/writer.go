@@ -3,11 +3,9 @@ package amqp
 import (
 	"net"
 	"slices"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // flushBytes is how much the writer collects before it writes. Larger body frames are not copied.
@@ -18,45 +16,27 @@ type writer struct {
 	conn     *conn
 	buf      []byte
 	settling settlements // of consumers that do not acknowledge
-	failed   bool        // all further output is discarded
 }
 
-// write runs until the outbox is sealed. It outlasts a broken socket, because it must report all deliveries as written.
-func (c *conn) write() {
-	w := writer{conn: c}
-	var beat <-chan time.Time
-	if c.heartbeat > 0 {
-		beat = time.Tick(c.heartbeat / 2)
-	}
-	for {
-		select {
-		case <-beat:
-			c.send(beginFrame(nil, frameHeartbeat, 0))
-		case <-c.wake:
-		}
-		box, last := c.takeOutbox()
-		if box != nil {
-			w.check(c.server.Panics.Run(c.server.Name, "write", func() { w.writeAll(box.outputs) }))
-			c.recycle(box)
-		}
-		if last {
-			return
-		}
-	}
+// startWriter starts the writer and the heartbeats in both directions.
+func (c *conn) startWriter() {
+	c.SetSilence(c.heartbeat * 5 / 2) // two missed heartbeats, and time for the second to arrive
+	c.SetHeartbeat(c.heartbeat/2, func() { c.send(beginFrame(nil, frameHeartbeat, 0)) })
+	c.StartWriter((&writer{conn: c}).drain)
 }
 
-func (w *writer) check(err error) {
-	if err != nil {
-		w.failed = true
-		w.conn.cancelWrites(err)
+// drain writes the outbox. It reports all deliveries as written, even if the socket is broken.
+func (w *writer) drain() (last bool) {
+	c := w.conn
+	box, last := c.takeOutbox()
+	if box == nil {
+		return last
 	}
-}
-
-// cancelWrites ends a connection that cannot be written to. The reader first gets time for what has already arrived: a
-// client may publish or acknowledge, and exit at once.
-func (c *conn) cancelWrites(cause error) {
-	_ = c.nc.CloseWrite()
-	time.AfterFunc(closeTimeout, func() { c.abort(cause) })
+	if err := c.server.Panics.Run(c.server.Name, "write", func() { w.writeAll(box.outputs) }); err != nil {
+		c.FailWrites(err)
+	}
+	c.recycle(box)
+	return last
 }
 
 func (w *writer) writeAll(outputs []output) {
@@ -64,7 +44,7 @@ func (w *writer) writeAll(outputs []output) {
 	buf := largeBuffers.Get().(*largeBuffer)
 	defer largeBuffers.Put(buf)
 	w.buf = buf[:0]
-	for i := 0; i < len(outputs) && !w.failed; i++ {
+	for i := 0; i < len(outputs) && !w.conn.WritesFailed(); i++ {
 		if o := &outputs[i]; o.consumer != nil {
 			w.deliver(o)
 		} else if w.buf = append(w.buf, o.frames...); o.Message != nil {
@@ -111,21 +91,13 @@ func (w *writer) content(o *output) {
 // settles first, so that the client's next method sees the settlements.
 func (w *writer) flush(payload []byte) {
 	w.settling.flush()
-	b, nc := w.buf, w.conn.nc.Conn
-	if w.buf = b[:0]; w.failed || len(b) == 0 {
-		return
-	}
-	timeout := server.IdleTimeout // some clients do not read while they process a message
-	if w.conn.server.Limited() {
-		timeout = server.StallTimeout
-	}
-	_ = nc.SetWriteDeadline(time.Now().Add(timeout))
+	b := w.buf
+	w.buf = b[:0]
 	if payload != nil {
-		w.check(server.WriteBuffers(nc, net.Buffers{b, payload, {frameEnd}}))
-		return
+		w.conn.SendBuffers(net.Buffers{b, payload, {frameEnd}})
+	} else if len(b) > 0 {
+		w.conn.Send(b)
 	}
-	_, err := nc.Write(b)
-	w.check(err)
 }
 
 // reportWritten lets the broker deliver more, once the client is within its quota.
@@ -136,7 +108,7 @@ func (w *writer) reportWritten(outputs []output) {
 			sum += outputs[0].Size
 		}
 		if k != nil {
-			k.written(sum, w.conn.broker.Throttled(api.UsesFetch))
+			mq.WrittenAfter(k.source, sum, w.conn.broker.Throttled(api.UsesFetch))
 		}
 	}
 }

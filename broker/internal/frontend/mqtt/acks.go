@@ -74,7 +74,7 @@ func (p *pending) done(err error) {
 	for q.bytes -= p.reserved; q.first != nil && q.first.finished; q.first, q.count = q.first.next, q.count-1 {
 		c.answer(q.first)
 	}
-	c.signal()
+	c.Progress()
 }
 
 // answer ends the connection if the answer cannot say that the packet failed.
@@ -83,7 +83,7 @@ func (c *conn) answer(p *pending) {
 	if p.err != nil {
 		if ack.Reason = reasonOf(p.err); c.version < packet.V5 || p.id == 0 || !ack.Reason.AllowedIn(ack.Type) {
 			q.failed = true
-			c.abort(p.err)
+			c.Abort(p.err)
 		}
 		c.explain(&ack, p.err)
 		delete(q.unreleased, p.id)
@@ -97,29 +97,16 @@ func (c *conn) answer(p *pending) {
 func (c *conn) sendAcks() error {
 	var unsent []byte
 	c.locked(func() { unsent, c.acks.unsent = c.acks.unsent, nil })
-	c.signal()
+	c.Progress()
 	c.write(unsent)
 	return nil
 }
 
 // await blocks the reader until a condition holds. The condition is called with mu held.
 func (c *conn) await(ctx context.Context, condition func() bool) error {
-	for {
-		var met bool
-		if c.locked(func() { met = condition() }); met {
-			return nil
-		}
-		select {
-		case <-c.progress:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-}
-
-func (c *conn) signal() {
-	select {
-	case c.progress <- struct{}{}:
-	default:
-	}
+	return c.Await(ctx, func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return condition()
+	})
 }

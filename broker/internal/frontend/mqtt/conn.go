@@ -5,23 +5,23 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/pushconn"
 	"github.com/flotilla-log/flotilla/broker/internal/server/wsconn"
 )
 
 // conn is a connection. The reader waits for the tasks in finish. The lock order is subscribing, writing, mu. Neither
 // the session nor the network is called while mu is held.
 type conn struct {
+	*pushconn.Conn
 	server *listener
 	nc     *server.Client
 	stream *wsconn.Conn
-	ctx    context.Context
-	cancel context.CancelCauseFunc
+	ctx    context.Context // of Conn
 
 	// These do not change after CONNACK.
 	peer
@@ -29,11 +29,10 @@ type conn struct {
 	session mqtt.Session
 
 	// These belong to the reader.
-	in       input
-	deadline time.Time // for CONNECT and its authentication; zero afterwards
-	auth     authentication
-	topics   incomingAliases
-	ending   mqtt.Disconnect
+	in     input
+	auth   authentication
+	topics incomingAliases
+	ending mqtt.Disconnect
 
 	// These belong to the task delivering.
 	aliases      outgoingAliases
@@ -43,8 +42,7 @@ type conn struct {
 	writing     sync.Mutex
 	writeErr    error // guarded by writing
 
-	yielding atomic.Bool   // another connection waits for the session
-	progress chan struct{} // wakes the reader in await
+	yielding atomic.Bool // another connection waits for the session
 	tasks    sync.WaitGroup
 
 	mu                        sync.Mutex
@@ -58,11 +56,11 @@ func (s *listener) serve(nc *server.Client) {
 	if err != nil {
 		return
 	}
-	c := &conn{server: s, nc: nc, stream: stream, progress: make(chan struct{}, 1),
-		deadline: time.Now().Add(server.LoginTimeout), auth: authentication{unwatch: func() {}}}
+	c := &conn{server: s, nc: nc, stream: stream}
+	c.Conn = pushconn.New(s.Server, nc,
+		pushconn.Options{Stream: stream, ErrShutdown: errShutdown, ErrSessionOver: errSessionOver})
+	c.ctx = c.Context()
 	c.acknowledging.run, c.delivering.run = c.sendAcks, c.deliver
-	c.ctx, c.cancel = context.WithCancelCause(api.WithListener(s.Aborting, nc.Listener))
-	defer context.AfterFunc(s.Stopping, func() { c.abort(errShutdown) })()
 	defer func() { c.finish(err) }()
 	var p packet.Packet
 	for err = c.connect(); err == nil; p = (packet.Packet{}) { // an idle connection keeps no packet
@@ -73,7 +71,7 @@ func (s *listener) serve(nc *server.Client) {
 }
 
 func (c *conn) handle(p *packet.Packet) error {
-	if c.auth.session.Over() {
+	if c.SessionOver() {
 		return errSessionOver
 	}
 	switch p.Type {
@@ -114,28 +112,16 @@ func (c *conn) locked(f func()) {
 	f()
 }
 
-// abort ends the connection from any goroutine.
-func (c *conn) abort(cause error) {
-	if c.ctx.Err() == nil {
-		c.cancel(cause)
-		_ = c.nc.SetReadDeadline(time.Unix(1, 0))
-	}
-}
-
 // finish closes the session before the socket, so that a client that reconnects does not trigger its own will.
 func (c *conn) finish(err error) {
-	c.cancel(err)
-	err = context.Cause(c.ctx)
-	c.server.Logger.Debug("MQTT connection closed", "client", c.nc.RemoteAddr(), "reason", err)
-	c.auth.unwatch()
+	err = c.End(err)
 	c.server.open.Delete(c)
 	c.releaseInput()
 	c.in.discard()
-	stalled := time.AfterFunc(2*closeTimeout, func() { _ = c.nc.Close() })
-	defer stalled.Stop()
+	defer c.CloseAfter(2 * pushconn.CloseTimeout)()
 	if c.session != nil {
 		c.session.Close(c.ending)
-		ctx, cancel := context.WithTimeout(c.server.Aborting, closeTimeout)
+		ctx, cancel := context.WithTimeout(c.server.Aborting, pushconn.CloseTimeout)
 		defer cancel()
 		_ = c.await(ctx, c.acks.complete) // each acknowledgement saves the client a duplicate
 	}

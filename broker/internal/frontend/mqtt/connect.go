@@ -20,7 +20,6 @@ type peer struct {
 	persistent    bool
 	wantsProblems bool
 	maxPacket     uint32 // 0: no limit
-	keepAlive     time.Duration
 }
 
 func (p *peer) fits(size int) bool { return p.maxPacket == 0 || int64(size) <= int64(p.maxPacket) }
@@ -35,7 +34,8 @@ func (c *conn) connect() error {
 	if err != nil {
 		return err
 	}
-	c.introduced, c.keepAlive = true, time.Duration(p.Login.KeepAlive)*time.Second
+	c.introduced = true
+	c.SetSilence(time.Duration(p.Login.KeepAlive) * time.Second * 3 / 2)
 	c.wantsProblems = p.Properties.Number(packet.RequestProblemInformation, 1) == 1
 	c.maxPacket = p.Properties.Number(packet.MaximumPacketSize, 0)
 	c.aliases.limit = int(min(p.Properties.Number(packet.TopicAliasMaximum, 0), aliasMax))
@@ -63,7 +63,8 @@ func (c *conn) connect() error {
 		return err
 	}
 	*maxPacket = uint32(min(max(c.session.MaxMessage(), controlMax), c.server.maxPacket))
-	ack.SessionPresent, c.deadline = c.session.Present(), time.Time{}
+	ack.SessionPresent = c.session.Present()
+	c.LiftDeadline()
 	c.write(ack.Append(nil, c.version))
 	c.locked(func() { c.serving = true })
 	c.wake()
@@ -91,11 +92,11 @@ func connectRequest(p *packet.Packet) (req mqtt.ConnectRequest, err error) {
 }
 
 func (c *conn) openSession(req mqtt.ConnectRequest) error {
-	who := c.auth.session.Principal
+	who := c.Principal()
 	if err := server.AdmitTenant(c.nc.Conn, who); err != nil {
 		return packet.QuotaExceeded.Errorf("%v", err)
 	}
-	c.broker = c.server.Access(api.Caller{Principal: who, ClientID: req.ClientID, Host: c.host(), Listener: c.nc.Listener})
+	c.broker = c.server.Access(c.Caller(req.ClientID))
 	c.persistent, req.Wake, req.Yield = req.Expiry > 0, c.wake, c.yield
 	return c.call("Connect", func(ctx context.Context) (err error) {
 		if c.session, err = mqtt.Connect(ctx, c.broker, req); err == nil {
@@ -113,14 +114,9 @@ func (c *conn) call(name string, f func(context.Context) error) error {
 		return err
 	}
 	defer func(began time.Time) { c.server.OnRequest(name, time.Since(began)) }(time.Now())
-	ctx, cancel := context.WithTimeout(api.WithSession(c.ctx, c.auth.session), operationTimeout)
+	ctx, cancel := context.WithTimeout(api.WithSession(c.ctx, c.Session()), operationTimeout)
 	defer cancel()
 	return f(ctx)
 }
 
-func (c *conn) throttle(u api.Usage) error {
-	if !server.Pause(c.ctx, c.broker.Throttled(u)) {
-		return context.Cause(c.ctx)
-	}
-	return nil
-}
+func (c *conn) throttle(u api.Usage) error { return c.Pause(c.broker.Throttled(u)) }

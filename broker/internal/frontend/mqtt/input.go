@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/pushconn"
 )
 
 const bufferSize = 16 << 10
@@ -125,26 +125,19 @@ func (in *input) discard() {
 	in.borrowed, in.unread = nil, in.small[:0]
 }
 
-// read counts only the time spent waiting for the client against its keep-alive.
+// read may return no bytes and no error.
 func (c *conn) read(b []byte) (int, error) {
-	deadline := c.deadline
-	if deadline.IsZero() && c.keepAlive > 0 {
-		deadline = time.Now().Add(c.keepAlive * 3 / 2)
-	}
-	_ = c.nc.SetReadDeadline(deadline)
-	if c.ctx.Err() != nil { // the new deadline may have replaced the one that abort set
-		return 0, context.Cause(c.ctx)
+	if err := c.RunTasks(); err != nil { // there are none, but this clears an interruption before yielding is checked
+		return 0, err
 	}
 	if c.yielding.Load() {
 		return c.readRest(b)
 	}
-	switch n, err := c.stream.Read(b); {
-	case err == nil:
+	switch n, err := c.ReadOnce(b); {
+	case err == nil, errors.Is(err, pushconn.ErrInterrupted): // the caller reads again
 		return n, nil
 	case c.server.Stopping.Err() != nil:
 		return n, errShutdown
-	case errors.Is(err, os.ErrDeadlineExceeded) && c.yielding.Load():
-		return n, nil // the caller reads again
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return n, errKeepAlive
 	default:

@@ -3,18 +3,13 @@ package mqtt
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
-	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
-// authentication is what the client has proved.
+// authentication is the state of enhanced authentication.
 type authentication struct {
-	session  api.Session
-	unwatch  func()
-	method   string    // the SASL mechanism of enhanced authentication, if CONNECT named one
+	method   string    // the SASL mechanism, if CONNECT named one
 	exchange api.Login // nil unless one is in progress
 }
-
-func (c *conn) host() string { return server.HostOf(c.nc.RemoteAddr().String()) }
 
 // logIn authenticates a CONNECT, and returns properties for its CONNACK. A listener without authentication accepts any
 // password. A password takes precedence over a certificate.
@@ -27,7 +22,7 @@ func (c *conn) logIn(p *packet.Packet) (packet.Properties, error) {
 	switch l := p.Login; {
 	case err != nil, session.Principal == api.Anonymous:
 	case l.Password != "":
-		session, err = c.server.CheckSecret(c.ctx, c.host(), l.User, l.Password)
+		session, err = c.server.CheckSecret(c.ctx, c.Host(), l.User, l.Password)
 	case session.Principal == api.Principal{}:
 		err = packet.NotAuthorized.Errorf("a password or a client certificate is required")
 	}
@@ -74,7 +69,7 @@ func (c *conn) authenticate(p *packet.Packet) (answer packet.Properties, done bo
 		return nil, false, packet.ProtocolError.Errorf("the authentication method has changed")
 	}
 	if a.exchange == nil {
-		if a.exchange, err = c.server.Logins.Begin(api.Mechanism(a.method), c.host()); err != nil {
+		if a.exchange, err = c.server.Logins.Begin(api.Mechanism(a.method), c.Host()); err != nil {
 			return nil, false, err
 		}
 	}
@@ -90,7 +85,7 @@ func (c *conn) authenticate(p *packet.Packet) (answer packet.Properties, done bo
 	case !done:
 		return nil, false, c.send(&packet.Packet{Type: packet.Auth, Reason: packet.ContinueAuthentication,
 			Properties: answer})
-	case c.session != nil && a.exchange.Session().Principal != a.session.Principal:
+	case c.session != nil && a.exchange.Session().Principal != c.Principal():
 		return nil, false, packet.NotAuthorized.Errorf("a connection cannot change its user")
 	}
 	c.identify(a.exchange.Session())
@@ -98,8 +93,6 @@ func (c *conn) authenticate(p *packet.Packet) (answer packet.Properties, done bo
 }
 
 func (c *conn) identify(s api.Session) {
-	c.nc.Known()
-	c.auth.unwatch()
-	c.auth.session, c.auth.exchange = s, nil
-	c.auth.unwatch = c.server.Logins.Watch(s, func() { c.abort(errSessionOver) })
+	c.auth.exchange = nil
+	c.SetSession(s)
 }

@@ -37,7 +37,7 @@ func (c *conn) write(parts ...[]byte) bool {
 		}
 	}
 	if errors.Is(c.writeErr, os.ErrDeadlineExceeded) {
-		c.abort(fmt.Errorf("%w: %w", errLost, c.writeErr))
+		c.Abort(fmt.Errorf("%w: %w", errLost, c.writeErr))
 	}
 	return c.writeErr == nil
 }

@@ -25,8 +25,6 @@ const (
 	controlMax   = 128 << 10
 	// operationTimeout is how long a request waits for the cluster.
 	operationTimeout = 30 * time.Second
-	// closeTimeout bounds each step of closing: the last acknowledgements, and then the last packet.
-	closeTimeout = time.Second
 )
 
 // Protocol is the entry for the registry.

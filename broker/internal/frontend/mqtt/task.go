@@ -22,7 +22,7 @@ func (c *conn) schedule(t *task) {
 			err = errInternal
 		}
 		if err != nil {
-			c.abort(err)
+			c.Abort(err)
 		}
 	})
 }

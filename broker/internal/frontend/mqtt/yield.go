@@ -27,9 +27,9 @@ func (c *conn) yield() {
 		return
 	}
 	c.yielding.Store(true)
-	c.signal()
-	_ = c.nc.SetReadDeadline(time.Now().Add(yieldStep))
-	timeout := time.AfterFunc(yieldTimeout, func() { c.abort(mqtt.ErrTakenOver) })
+	c.Progress()
+	c.Interrupt()
+	timeout := time.AfterFunc(yieldTimeout, func() { c.Abort(mqtt.ErrTakenOver) })
 	context.AfterFunc(c.ctx, func() { timeout.Stop() })
 }
 

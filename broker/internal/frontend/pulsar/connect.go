@@ -31,7 +31,7 @@ func (c *conn) connect() error {
 	}
 	s, addr, who := c.server, c.nc.RemoteAddr().String(), c.session.Principal
 	c.memory.Budget = s.Memory.ShareOf(who)
-	c.nc.Identify(c.session, "")
+	c.nc.Identify(c.session)
 	c.ctx, c.in = api.WithSession(c.ctx, c.session), bufio.NewReaderSize(c, 16<<10)
 	c.caller = api.Caller{Principal: who, Host: server.HostOf(addr), Listener: c.nc.Listener}
 	c.quota, c.version = s.Access(c.caller), strings.ToValidUTF8(fmt.Sprintf("%.*s", nameMax, r.ClientVersion), "?")

@@ -5,17 +5,13 @@ import (
 	"context"
 	"net"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/pushconn"
 )
-
-// closeTimeout bounds each step of closing a connection.
-const closeTimeout = time.Second
 
 var (
 	errClosed   = Errorf(Unavailable, "the connection is closed")
@@ -28,9 +24,8 @@ var (
 type Conn struct {
 	server *Server
 	nc     *server.Client
-	stream net.Conn
-	ctx    context.Context
-	cancel context.CancelCauseFunc
+	socket *pushconn.Conn
+	ctx    context.Context // of socket
 	// flushing outlasts ctx, so that a closing connection still reports what was stored.
 	flushing     context.Context
 	stopFlushing context.CancelFunc
@@ -42,27 +37,18 @@ type Conn struct {
 	owner      mq.Owner
 
 	// These belong to the reader.
-	loginBy       time.Time
-	silence       time.Duration
-	memory        server.Holding
 	consumers     map[*Consumer]struct{}
 	temporaries   map[Destination]struct{}
 	transactions  int
 	selectorBytes int
 	serial        uint64 // numbers messages and consumers
-	cleanups      []func()
 	closed        bool
 
-	session     atomic.Pointer[api.Session]
-	interrupted atomic.Bool
-	blocked     atomic.Bool
-	progress    chan struct{} // wakes the reader in awaitWriter
-	wake        chan struct{} // wakes the writer
-	stored      chan struct{} // wakes the flusher
-	workers     sync.WaitGroup
-	calling     sync.Mutex // held during a call of a Handler
-	writer      writer
-	lost        error // belongs to the flusher: the first epoch.lost
+	stored  chan struct{} // wakes the flusher
+	workers sync.WaitGroup
+	calling sync.Mutex // held during a call of a Handler
+	ended   bool       // belongs to the writer: the outbox is sealed
+	lost    error      // belongs to the flusher: the first epoch.lost
 
 	mu     sync.Mutex
 	outbox outbox
@@ -74,23 +60,14 @@ type Conn struct {
 
 // Accept starts a connection, which the caller must close. It uses stream in place of nc's socket, unless that is nil.
 func (s *Server) Accept(nc *server.Client, stream net.Conn) *Conn {
-	if stream == nil {
-		stream = nc.Conn
-	}
+	socket := pushconn.New(s.Server, nc,
+		pushconn.Options{Stream: stream, ErrShutdown: errShutdown, ErrSessionOver: errSessionOver})
 	c := &Conn{
-		server: s, nc: nc, stream: stream, loginBy: time.Now().Add(server.LoginTimeout), epoch: new(epoch),
-		memory: server.Holding{Server: s.Server}, consumers: map[*Consumer]struct{}{},
-		temporaries: map[Destination]struct{}{},
-		progress:    make(chan struct{}, 1), wake: make(chan struct{}, 1), stored: make(chan struct{}, 1),
+		server: s, nc: nc, socket: socket, ctx: socket.Context(), epoch: new(epoch), stored: make(chan struct{}, 1),
+		consumers: map[*Consumer]struct{}{}, temporaries: map[Destination]struct{}{},
 	}
-	c.session.Store(&api.Session{})
-	ctx := api.WithSession(api.WithListener(s.Aborting, nc.Listener),
-		api.Session{Revoked: func() bool { return c.session.Load().Over() }})
-	c.ctx, c.cancel = context.WithCancelCause(ctx)
-	c.flushing, c.stopFlushing = context.WithCancel(ctx)
-	stop := context.AfterFunc(s.Stopping, func() { c.Abort(errShutdown) })
-	c.cleanups = append(c.cleanups, func() { stop() })
-	c.workers.Go(c.write)
+	c.flushing, c.stopFlushing = context.WithCancel(socket.ClosingContext())
+	socket.StartWriter(c.drain)
 	return c
 }
 
@@ -104,10 +81,7 @@ func (c *Conn) locked(f func()) {
 func (c *Conn) Context() context.Context { return c.ctx }
 
 // Abort makes Read fail with cause. Any goroutine may call it.
-func (c *Conn) Abort(cause error) {
-	c.cancel(cause)
-	c.interrupt()
-}
+func (c *Conn) Abort(cause error) { c.socket.Abort(cause) }
 
 // Close releases all that the connection holds, and only then writes last. A client that reconnects at once thus finds
 // its messages requeued and its client ID free. Only the reader may call it.
@@ -116,12 +90,7 @@ func (c *Conn) Close(last []byte) {
 		return
 	}
 	c.closed = true
-	c.cancel(errClosed)
-	c.server.Logger.Debug("connection closed", "client", c.nc.RemoteAddr(), "reason", context.Cause(c.ctx))
-	for _, cleanup := range c.cleanups {
-		cleanup()
-	}
-	c.memory.Release(c.memory.Held())
+	_ = c.socket.End(errClosed) // the protocol has put the cause into last
 	for k := range c.consumers {
 		k.pause()
 	}
@@ -131,8 +100,9 @@ func (c *Conn) Close(last []byte) {
 		c.server.open.Delete(c)
 		c.registered.Close()
 	}
-	defer time.AfterFunc(5*closeTimeout, func() { _ = c.nc.Close() }).Stop()
+	defer c.socket.CloseAfter(5 * pushconn.CloseTimeout)()
 	c.Post(func() { c.seal(last) })
+	c.socket.WaitForWriter()
 	c.workers.Wait()
 	for k := range c.consumers {
 		k.releaseRetained()
@@ -141,7 +111,7 @@ func (c *Conn) Close(last []byte) {
 
 // cancelConsumers returns the messages that the client never saw, so that they do not count as redelivered.
 func (c *Conn) cancelConsumers() {
-	ctx, cancel := context.WithTimeout(c.flushing, closeTimeout)
+	ctx, cancel := context.WithTimeout(c.flushing, pushconn.CloseTimeout)
 	defer cancel()
 	for k := range c.consumers {
 		if k.source != nil && !k.private() {

@@ -3,7 +3,6 @@ package jms
 import (
 	"math"
 	"sync/atomic"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -113,7 +112,7 @@ func (k *Consumer) stop() {
 		k.conn.events -= len(events)
 	})
 	for _, e := range events {
-		giveBack(k.source, e.deliveries)
+		mq.GiveBack(k.source, e.deliveries)
 	}
 }
 
@@ -134,9 +133,5 @@ func (k *Consumer) written(size int) {
 	if size == 0 || k.source == nil {
 		return
 	}
-	if delay := k.conn.broker.Throttled(api.UsesFetch); delay > 0 {
-		time.AfterFunc(delay, func() { k.source.Written(size) })
-	} else {
-		k.source.Written(size)
-	}
+	mq.WrittenAfter(k.source, size, k.conn.broker.Throttled(api.UsesFetch))
 }

@@ -76,16 +76,3 @@ func byConsumer(deliveries []*Delivery) (runs []mq.Acks) {
 	}
 	return runs
 }
-
-// giveBack returns messages that the client never saw.
-func giveBack(to mq.Consumer, deliveries []mq.Delivery) {
-	if len(deliveries) == 0 {
-		return
-	}
-	tokens, size := make([]mq.Token, len(deliveries)), 0
-	for i, d := range deliveries {
-		tokens[i], size = d.Token, size+d.Size
-	}
-	to.Settle(mq.Return, tokens...)
-	to.Written(size)
-}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/server/pushconn"
 )
 
 // settlersMax is the number of consumers, closed ones included, at which an epoch ends by itself.
@@ -37,7 +39,7 @@ func (c *Conn) Flush() error {
 // flushBriefly is the last flush. Each outcome that the client still learns saves it a duplicate.
 func (c *Conn) flushBriefly() {
 	defer c.stopFlushing()
-	defer time.AfterFunc(closeTimeout, c.stopFlushing).Stop()
+	defer time.AfterFunc(pushconn.CloseTimeout, c.stopFlushing).Stop()
 	<-c.flushed()
 }
 

@@ -48,12 +48,12 @@ func (c *Conn) LogIn(user, password string) error {
 	if err != nil {
 		return err
 	}
-	if c.session.Load().Principal != (api.Principal{}) {
+	if c.socket.Principal() != (api.Principal{}) {
 		return Errorf(Invalid, "the client has logged in already")
 	}
 	c.user, c.encrypted = label(user), session.Principal != api.Anonymous
 	if c.encrypted && (password != "" || session.Principal == api.Principal{}) {
-		if session, err = c.server.CheckSecret(c.ctx, c.host(), user, password); api.CodeOf(err).Retriable() {
+		if session, err = c.server.CheckSecret(c.ctx, c.socket.Host(), user, password); api.CodeOf(err).Retriable() {
 			return err
 		} else if err != nil {
 			return errLogin
@@ -62,11 +62,10 @@ func (c *Conn) LogIn(user, password string) error {
 	if err := server.AdmitTenant(c.nc.Conn, session.Principal); err != nil {
 		return err
 	}
-	if c.nc.Known(); c.encrypted {
+	if c.encrypted {
 		c.user = tenancy.LoginName(session.Principal.Name)
 	}
-	c.session.Store(&session)
-	c.cleanups = append(c.cleanups, c.server.Logins.Watch(session, func() { c.Abort(errSessionOver) }))
+	c.socket.SetSession(session)
 	return nil
 }
 
@@ -76,11 +75,7 @@ func (c *Conn) User() string { return c.user }
 // ReportForgedUser tells the audit log that a message was refused because it named another user as its sender.
 func (c *Conn) ReportForgedUser(claimed string) { c.server.ReportForgedUser(c.caller(), claimed) }
 
-func (c *Conn) caller() api.Caller {
-	return api.Caller{Principal: c.session.Load().Principal, ClientID: c.clientID, Host: c.host(), Listener: c.nc.Listener}
-}
-
-func (c *Conn) host() string { return server.HostOf(c.nc.RemoteAddr().String()) }
+func (c *Conn) caller() api.Caller { return c.socket.Caller(c.clientID) }
 
 func label(s string) string {
 	return strings.Clone(strings.ToValidUTF8(s[:min(len(s), mq.MaxName)], ""))
@@ -88,7 +83,7 @@ func label(s string) string {
 
 // Open registers a connection that has logged in, and claims its client ID. It may be repeated after an error.
 func (c *Conn) Open(h Hello) error {
-	principal := c.session.Load().Principal
+	principal := c.socket.Principal()
 	switch {
 	case principal == api.Principal{}:
 		return errLogin
@@ -110,7 +105,7 @@ func (c *Conn) Open(h Hello) error {
 		c.broker = nil
 		return err
 	}
-	c.loginBy = time.Time{}
+	c.socket.LiftDeadline()
 	c.server.open.Store(c, info)
 	return nil
 }
@@ -140,7 +135,7 @@ func (c *Conn) register(h Hello, info server.ClientInfo) error {
 func (c *Conn) describe(protocol string, info server.ClientInfo) mq.ConnectionInfo {
 	return mq.ConnectionInfo{
 		User: c.user, Protocol: protocol, Peer: info.Addr, Local: c.nc.LocalAddr().String(), TLS: c.encrypted,
-		Blocked: c.blocked.Load(), Since: info.Since,
+		Blocked: c.socket.Blocked(), Since: info.Since,
 		ClientProperties: mq.Table{"connection_name": info.ID, "product": info.Software, "version": info.Version},
 	}
 }

@@ -12,7 +12,7 @@ type receiver struct{ *Consumer }
 // Deliver implements mq.Receiver.
 func (r receiver) Deliver(from mq.Consumer, deliveries []mq.Delivery) {
 	if !r.enqueue(event{deliveries: slices.Clone(deliveries)}) {
-		giveBack(from, deliveries)
+		mq.GiveBack(from, deliveries)
 	}
 }
 
@@ -60,7 +60,7 @@ func (k *Consumer) handleEvents() (size int) {
 	c.calling.Lock()
 	defer c.calling.Unlock()
 	active := false
-	if c.locked(func() { active = k.started && !k.stopped }); !active || c.ctx.Err() != nil || c.writer.failed {
+	if c.locked(func() { active = k.started && !k.stopped }); !active || c.ctx.Err() != nil || c.socket.WritesFailed() {
 		return 0
 	}
 	for _, e := range k.takeEvents() {
@@ -111,7 +111,7 @@ func (k *Consumer) deliverAll(deliveries []mq.Delivery) (size int) {
 		}
 	}
 	k.returned += int64(len(deliveries))
-	giveBack(k.source, deliveries)
+	mq.GiveBack(k.source, deliveries)
 	k.conn.Settle(mq.Ack, automatic...)
 	return size
 }

@@ -130,4 +130,4 @@ func (s *sending) finish(err error) {
 }
 
 // Blocked implements mq.Publisher.
-func (s *sending) Blocked(reason string) { s.conn.setBlocked(reason) }
+func (s *sending) Blocked(reason string) { s.conn.socket.ReportBlocked(reason) }

@@ -1,10 +1,10 @@
 // Package jms is the messaging model that AMQP 1.0, STOMP and OpenWire share. It maps the destinations, messages,
 // consumers and transactions of JMS, as ActiveMQ implements them, to package mq.
 //
-// A connection has two goroutines. The reader is the protocol's own. Only the reader may call Read, Send, and the other
-// methods that return an error or say so; they may block. The writer belongs to the Conn. It runs all callbacks, one
-// at a time and in order, and sends what Write has collected. A protocol must not hold a lock that its callbacks take
-// while it calls a method that may block.
+// A connection has the two goroutines of package pushconn. The reader is the protocol's own. Only the reader may call
+// Read, Send, and the other methods that return an error or say so; they may block. The writer belongs to the Conn. It
+// runs all callbacks, one at a time and in order, and sends what Write has collected. A protocol must not hold a lock
+// that its callbacks take while it calls a method that may block.
 package jms
 
 import (

@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"sync"
 	"time"
-
-	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 const (
@@ -34,14 +31,6 @@ type callback struct {
 	err  error
 }
 
-// writer is the state that belongs to the writing goroutine.
-type writer struct {
-	ticks  <-chan time.Time
-	beat   []byte
-	failed bool // all further output is discarded
-	ended  bool
-}
-
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // Write copies parts to the outbox, with nothing between them. It does not block.
@@ -53,7 +42,7 @@ func (c *Conn) Write(parts ...[]byte) {
 	}
 	if c.outbox.frames == nil {
 		c.outbox.frames = buffers.Get().(*bytes.Buffer)
-		signal(c.wake)
+		c.socket.Wake()
 	}
 	for _, part := range parts {
 		c.outbox.frames.Write(part)
@@ -67,17 +56,18 @@ func (c *Conn) Post(f func()) { c.locked(func() { c.post(callback{run: f}) }) }
 func (c *Conn) post(f callback) {
 	if !c.outbox.sealed {
 		c.outbox.callbacks = append(c.outbox.callbacks, f)
-		signal(c.wake)
+		c.socket.Wake()
 	}
 }
 
 // SetHeartbeat writes beat at least once per send, and makes Read fail if the client is silent for timeout. Zero
 // disables either. Only the reader may call it.
 func (c *Conn) SetHeartbeat(send time.Duration, beat []byte, timeout time.Duration) {
-	if c.silence = timeout; send > 0 {
+	c.socket.SetSilence(timeout)
+	if send > 0 {
 		send = max(send-send/4, beatMin)
 	}
-	c.Post(func() { c.writer.ticks, c.writer.beat = time.Tick(send), beat })
+	c.Post(func() { c.socket.SetHeartbeat(send, func() { c.Write(beat) }) })
 }
 
 func (c *Conn) backlog() int {
@@ -94,27 +84,21 @@ func (c *Conn) backlog() int {
 func (c *Conn) seal(last []byte) {
 	c.Write(last)
 	c.locked(func() { c.outbox.sealed = true })
-	c.writer.ended = true
+	c.ended = true
 }
 
-// write is the writer. It outlasts a broken socket, because callbacks must still run.
-func (c *Conn) write() {
-	for !c.writer.ended {
-		select {
-		case <-c.writer.ticks:
-			c.Write(c.writer.beat)
-		case <-c.wake:
+// drain is the writer's work. It runs the callbacks even if the socket is broken.
+func (c *Conn) drain() (last bool) {
+	var callbacks []callback
+	c.locked(func() { callbacks, c.outbox.callbacks = c.outbox.callbacks, nil })
+	for len(callbacks) > 0 {
+		if c.server.Panics.Run(c.server.Name, "write", func() { c.runCallbacks(&callbacks) }) != nil {
+			c.Abort(Errorf(Internal, "internal error: see the broker's log"))
 		}
-		var callbacks []callback
-		c.locked(func() { callbacks, c.outbox.callbacks = c.outbox.callbacks, nil })
-		for len(callbacks) > 0 {
-			if c.server.Panics.Run(c.server.Name, "write", func() { c.runCallbacks(&callbacks) }) != nil {
-				c.Abort(Errorf(Internal, "internal error: see the broker's log"))
-			}
-		}
-		c.writeOut(0)
-		signal(c.progress)
 	}
+	c.writeOut(0)
+	c.socket.Progress()
+	return c.ended
 }
 
 // runCallbacks removes each callback before it runs, so that a panic skips only that one.
@@ -140,23 +124,11 @@ func (c *Conn) writeOut(least int) {
 	if frames == nil {
 		return
 	}
-	if signal(c.progress); !c.writer.failed && frames.Len() > 0 {
-		c.writeSocket(frames.Bytes())
+	c.socket.Progress()
+	if frames.Len() > 0 {
+		c.socket.Send(frames.Bytes())
 	}
 	if frames.Reset(); frames.Cap() <= 4*flushBytes {
 		buffers.Put(frames)
-	}
-}
-
-func (c *Conn) writeSocket(b []byte) {
-	timeout := server.IdleTimeout // some clients do not read while they process a message
-	if c.server.Limited() || c.session.Load().Principal == (api.Principal{}) {
-		timeout = server.StallTimeout
-	}
-	_ = c.stream.SetWriteDeadline(time.Now().Add(timeout))
-	if _, err := c.stream.Write(b); err != nil {
-		c.writer.failed = true
-		// The reader gets time for what has arrived: a client may send or acknowledge, and exit at once.
-		time.AfterFunc(closeTimeout, func() { c.Abort(Errorf(Unavailable, "cannot write to the client: %v", err)) })
 	}
 }

@@ -123,16 +123,23 @@ func TestWindowCredit(t *testing.T) {
 	}
 }
 
-func TestKeepLocked(t *testing.T) {
+func TestSettleExtendsLocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := &endless{outcomes: map[byte]error{
 			0: api.Errorf(api.CodeLockLost, "lost"), 1: api.Errorf(api.CodeRequestTimedOut, "retriable")}}
 		w := NewWindow(WindowOptions[int]{Key: offsetOf, MaxMessages: 3})
 		go func() { _ = q.push(t.Context(), w) }()
-		go w.KeepLocked(t.Context(), q, api.QueueRef{}, lock)
-		q.expect(t, lock/2, 4) // message 0 is lost
-		q.expect(t, lock, 5)   // message 1 has expired
-		q.expect(t, time.Hour, 5)
+		q.expect(t, lock/2, 3)
+		keys := []int{0, 1, 2}
+		var list []api.Settlement
+		for _, key := range keys {
+			list = append(list, api.Settlement{Token: api.MessageToken{byte(key)}, Verb: api.SettleExtend, Lock: lock})
+		}
+		if _, err := w.Settle(t.Context(), q, api.QueueRef{}, keys, list); err != nil {
+			t.Fatal(err)
+		}
+		q.expect(t, 0, 4)        // message 0 is lost
+		q.expect(t, lock*3/4, 5) // message 1 has expired, and message 2 has not
 	})
 }
 

@@ -3,7 +3,6 @@ package delivery
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 )
@@ -32,25 +31,6 @@ func (w *Window[K]) Settle(
 		}
 	}
 	return outcomes, nil
-}
-
-// KeepLocked renews the locks of all unsettled messages until ctx is done. It is for protocols whose clients hold a
-// message for as long as they are connected. lock is the positive duration with which the messages are received.
-// Renewals run three times per lock, so one of them may fail.
-func (w *Window[K]) KeepLocked(ctx context.Context, b api.Queues, queue api.QueueRef, lock time.Duration) {
-	for wait(ctx, time.After(lock/3), nil) {
-		var keys []K
-		var list []api.Settlement
-		w.mu.Lock()
-		for key, m := range w.messages {
-			keys, list = append(keys, key), append(list, api.Settlement{Token: m.Token, Verb: api.SettleExtend, Lock: lock})
-		}
-		w.mu.Unlock()
-		for part := range slices.Chunk(list, settleMax) {
-			_, _ = w.Settle(ctx, b, queue, keys[:len(part)], part)
-			keys = keys[len(part):]
-		}
-	}
 }
 
 // Requeue releases the messages of a client that has disconnected. The client may have seen them, so the delivery

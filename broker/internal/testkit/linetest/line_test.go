@@ -110,7 +110,7 @@ func collect(t *testing.T) (_ *spans, url string) {
 	return found, "http://" + l.Addr().String()
 }
 
-// The protocol has no code for TLS, certificates, sessions, ACLs, quotas, audit, metrics, traces or PROXY headers.
+// The protocol has no code for TLS, revocation, ACLs, audit, traces or PROXY headers, and one call each for the rest.
 func TestNewProtocolGetsThePlatform(t *testing.T) {
 	dir := t.TempDir()
 	ca, _, err := secure.OpenAuthority(dir)

@@ -1,0 +1,82 @@
+package pushconn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+)
+
+// ErrWaitTimedOut is the result of an AwaitUntil whose timer has fired.
+var ErrWaitTimedOut = errors.New("the wait timed out")
+
+// LimitError says that a connection holds too much input. Its value is the limit in bytes.
+type LimitError int64
+
+func (e LimitError) Error() string {
+	return fmt.Sprintf("the connection's uncommitted and incomplete messages exceed %d bytes", int64(e))
+}
+
+// Hold waits until n more bytes of the client's input may be in memory. It fails with a LimitError, or with
+// server.ErrNoMemory.
+func (c *Conn) Hold(n int64) error {
+	if !c.onShare {
+		c.onShare = c.memory.UseShareOf(c.Principal())
+	}
+	if limit, ok := c.memory.Fits(n); !ok {
+		return LimitError(limit)
+	}
+	return c.memory.Hold(c.ctx, n, c.ReportBlocked)
+}
+
+// Release undoes Hold. It does nothing after End, which releases everything.
+func (c *Conn) Release(n int64) { c.memory.Release(min(n, c.memory.Held())) }
+
+// ReportBlocked records why the broker has stopped reading, or with an empty reason that it has resumed. Hold calls it
+// by itself. Any goroutine may call it.
+func (c *Conn) ReportBlocked(reason string) {
+	blocked := reason != ""
+	was := c.blocked.Swap(blocked)
+	if was != blocked && c.opts.OnBlocked != nil {
+		c.opts.OnBlocked(reason)
+	}
+}
+
+// Blocked reports whether the last ReportBlocked had a reason. Any goroutine may call it.
+func (c *Conn) Blocked() bool { return c.blocked.Load() }
+
+// EvictIfSlow disconnects a client that holds memory that others need, and keeps the reader waiting until done.
+func (c *Conn) EvictIfSlow() (done func()) { return c.memory.EvictIfSlow(c.client) }
+
+// Pause waits for d, which is usually the time until the client is within its quota. It fails if the connection ends
+// meanwhile. Any goroutine may call it.
+func (c *Conn) Pause(d time.Duration) error {
+	if !server.Pause(c.ctx, d) {
+		return context.Cause(c.ctx)
+	}
+	return nil
+}
+
+// Await blocks the reader until a condition holds or ctx ends. Whoever makes the condition true calls Progress.
+func (c *Conn) Await(ctx context.Context, condition func() bool) error {
+	return c.AwaitUntil(ctx, nil, condition)
+}
+
+// AwaitUntil is Await that also fails, with ErrWaitTimedOut, when a timer fires.
+func (c *Conn) AwaitUntil(ctx context.Context, timer <-chan time.Time, condition func() bool) error {
+	for !condition() {
+		select {
+		case <-c.progress:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-timer:
+			return ErrWaitTimedOut
+		}
+	}
+	return nil
+}
+
+// Progress makes Await check its condition again. Any goroutine may call it, and it never blocks.
+func (c *Conn) Progress() { signal(c.progress) }
