@@ -26,7 +26,9 @@ func (c *conn) yield() {
 	if c.ctx.Err() != nil {
 		return
 	}
-	c.yielding.Store(true)
+	if again := c.yielding.Swap(true); again { // a second interruption would use up one of the yieldReads
+		return
+	}
 	c.Progress()
 	c.Interrupt()
 	timeout := time.AfterFunc(yieldTimeout, func() { c.Abort(mqtt.ErrTakenOver) })

@@ -40,7 +40,7 @@ type endpoint struct {
 func start(front *server.Server, h server.Host) error {
 	s := &endpoint{front: front, host: h, router: newRouter()}
 	return rest.Handle(front, h, rest.API{
-		Listener: listener, Slots: requestsMax, ResponseBytes: getBytesMax, Route: s.route,
+		Listener: listener, Administrative: true, Slots: requestsMax, ResponseBytes: getBytesMax, Route: s.route,
 		Respond: func(w http.ResponseWriter, _ *http.Request, result any, err error) { replyTo(result, err).write(w) },
 	})
 }

@@ -12,18 +12,19 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
-// noQuotas is a broker for requests that are refused before they reach it.
-type noQuotas struct{ api.Broker }
+// permissive is a broker without quotas or ACLs, for requests that need nothing else from it.
+type permissive struct{ api.Broker }
 
-func (noQuotas) Busy() func()                      { return func() {} }
-func (noQuotas) Throttled(api.Usage) time.Duration { return 0 }
+func (permissive) Busy() func()                          { return func() {} }
+func (permissive) Throttled(api.Usage) time.Duration     { return 0 }
+func (permissive) MayAlterCluster(context.Context) error { return nil }
 
 func TestRefusalsOfTheRESTServer(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	front := server.NewServer(server.Config{Name: Protocol.Name, Access: api.Open(noQuotas{})})
+	front := server.NewServer(server.Config{Name: Protocol.Name, Access: api.Open(permissive{})})
 	if err := Protocol.Start(front, server.Host{Flags: Protocol.FlagSet()}); err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +32,7 @@ func TestRefusalsOfTheRESTServer(t *testing.T) {
 	defer front.Stop(context.Background())
 	const local = "Host: localhost"
 	for _, c := range []struct{ request, header, status, text string }{
-		{"GET /api/whoami/", local, "200", `"name"`},
+		{"PUT /api/whoami/", local, "405", "Allow: GET"},
 		{"GET /api/bindings/%2F/e/x/other/y", local, "404", `"error":"Object Not Found"`},
 		{"GET /api/exchanges/%2F//publish", local, "405", "Allow: POST"},
 		{"GET /api/whoami", "Host: other.test", "421", `"error":"misdirected_request"`},

@@ -55,7 +55,6 @@ type Conn struct {
 	epoch  *epoch   // collects new sends and settlements
 	epochs []*epoch // those that the flusher has yet to report
 	events int      // of all consumers
-	tasks  []func() error
 }
 
 // Accept starts a connection, which the caller must close. It uses stream in place of nc's socket, unless that is nil.

@@ -47,7 +47,7 @@ func (q *Request) Admit(urlToken string) error {
 	if err != nil {
 		return err
 	}
-	if err := server.AdmitTenant(server.ConnOf(q.HTTP), session.Principal); err != nil {
+	if err := s.admit(server.ConnOf(q.HTTP), session.Principal); err != nil {
 		return err
 	}
 	q.session = session

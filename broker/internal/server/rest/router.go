@@ -23,17 +23,18 @@ type Router[T any] struct {
 
 type route[T any] struct {
 	method   string
+	pattern  string // with the method
 	segments []string
 	target   T
 }
 
 // Add appends a route. A segment of the form {name} is a variable. The first route that fits a request wins.
 func (rt *Router[T]) Add(method, pattern string, target T) {
-	rt.routes = append(rt.routes, route[T]{method, strings.Split(pattern, "/"), target})
+	rt.routes = append(rt.routes, route[T]{method, method + " " + pattern, strings.Split(pattern, "/"), target})
 }
 
-// Match returns the target for the method of r and an escaped path, and sets the path values of r. It fails with an
-// *Error of status 404 or 405.
+// Match returns the target for the method of r and an escaped path, and sets the Pattern and the path values of r. It
+// fails with an *Error of status 404 or 405.
 func (rt *Router[T]) Match(r *http.Request, path string) (target T, _ *Error) {
 	method, segments := r.Method, strings.Split(path, "/")
 	if rt.HeadAsGet && method == http.MethodHead {
@@ -45,6 +46,7 @@ func (rt *Router[T]) Match(r *http.Request, path string) (target T, _ *Error) {
 			continue
 		}
 		if route.method == method {
+			r.Pattern = route.pattern
 			setPathValues(r, route.segments, segments)
 			return route.target, nil
 		}

@@ -14,12 +14,14 @@ package rest
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"os"
 	"strings"
 
 	"github.com/spf13/pflag"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
@@ -35,8 +37,9 @@ func hostsFlag(protocol string) string { return protocol + "-hosts" }
 type Server struct {
 	front    *server.Server
 	listener string
-	names    []string       // of this broker
-	slots    *server.Budget // nil unless Handle has made the Server
+	names    []string                            // of this broker
+	admit    func(net.Conn, api.Principal) error // counts a connection
+	slots    *server.Budget                      // nil unless Handle has made the Server
 }
 
 // NewServer returns a Server for the listener with the given name.
@@ -47,13 +50,16 @@ func NewServer(front *server.Server, h server.Host, listener string) (*Server, e
 	}
 	machine, _ := os.Hostname() // the other names work without it
 	names := append(strings.Fields(strings.ReplaceAll(more, ",", " ")), h.AdvertiseHost, machine)
-	return &Server{front: front, listener: listener, names: names}, nil
+	return &Server{front: front, listener: listener, names: names, admit: server.AdmitTenant}, nil
 }
 
 // API is what a protocol gives to Handle.
 type API struct {
 	// Listener is the listener's name, as in server.Protocol.
 	Listener string
+	// Administrative exempts connections from their tenant's limit, so that an administrator can close others at that
+	// limit. The shares of users and tenants still apply.
+	Administrative bool
 	// Slots bounds the requests in progress, and so the responses in memory. See Request.TakeSlots.
 	Slots int64
 	// ResponseBytes is the size of a large response. A client gets the time for that size while others wait.
@@ -74,6 +80,9 @@ func Handle(front *server.Server, h server.Host, a API) error {
 		return err
 	}
 	s.slots = front.NewSlots("slots", a.Slots)
+	if a.Administrative {
+		s.admit = server.AdmitUser
+	}
 	front.HandleHTTP(server.HTTP{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			q := s.NewRequest(r)

@@ -77,7 +77,7 @@ func respond(w http.ResponseWriter, _ *http.Request, result any, err error) {
 }
 
 // serve starts an API that echoes request bodies, and returns its URL. No tenant may connect to it.
-func serve(t *testing.T, secured bool) string {
+func serve(t *testing.T, secured, administrative bool) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +93,8 @@ func serve(t *testing.T, secured bool) string {
 	flags := pflag.NewFlagSet("test", pflag.ContinueOnError)
 	HostsFlag(flags, "test", "test API")
 	route := func(*http.Request) (Call, Handler, error) { return Call{Timeout: time.Minute}, echo, nil }
-	err = Handle(front, server.Host{Flags: flags}, API{Slots: testSlots, Route: route, Respond: respond})
+	err = Handle(front, server.Host{Flags: flags},
+		API{Administrative: administrative, Slots: testSlots, Route: route, Respond: respond})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +130,7 @@ func post(t *testing.T, url, body string, edit func(*http.Request)) string {
 
 // The cases that take a slot outnumber the slots, so they also show that slots are released.
 func TestSteps(t *testing.T) {
-	url := serve(t, true)
+	url := serve(t, true, false)
 	as := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) { r.SetBasicAuth(user, password) }
 	}
@@ -160,8 +161,16 @@ func TestSteps(t *testing.T) {
 	}
 }
 
+func TestAdministrativeAPIServesATenantAtItsLimit(t *testing.T) {
+	user := tenancy.NewKey("acme").Qualify("bob")
+	got := post(t, serve(t, true, true), "a", func(r *http.Request) { r.SetBasicAuth(user, "secret") })
+	if got != user+" sent a" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestUnsecuredListenerRefusesForeignHostNames(t *testing.T) {
-	url := serve(t, false)
+	url := serve(t, false, false)
 	for host, want := range map[string]string{"localhost": api.Anonymous.Name + " sent a", "other.test": "421"} {
 		if got := post(t, url, "a", func(r *http.Request) { r.Host = host }); got != want {
 			t.Errorf("%s: got %q, want %q", host, got, want)
