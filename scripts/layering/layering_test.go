@@ -44,7 +44,7 @@ var layers = []layer{
 		"mq/selector", "mqtt/filter", "pulsar/stored", "pulsar/wire", "schemas/payloads", "streams/shard",
 		"tenancy/tenantapi", "server/preauth", "server/readiness")), "proto base"},
 	// The core is the broker without its features: metadata, replicas, records, groups, queues and security.
-	{"core", append(within(internal, "leaders", "migrate", "module/...", "base/machine"), "broker/*/...",
+	{"core", append(within(internal, "leaders", "migrate", "module/...", "replicated"), "broker/*/...",
 		"partition/stable/boltfile"), "proto membership raftlog partition base contracts"},
 	// The server is what listeners share. Like them, it reaches stored data only through the contracts.
 	{"server", within(internal, "server/...", "mq/jms", "pulsar/admin"), "proto base contracts"},
