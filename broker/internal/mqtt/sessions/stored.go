@@ -53,7 +53,9 @@ func (c *coordinator) onStored(ctx context.Context, topics []string) (found Stor
 	for _, tenant := range slices.Sorted(maps.Keys(byTenant)) {
 		table := set.Of(tenant)
 		selected := selectTopics(tenant, table, byTenant[tenant])
-		c.read(func(s *state.State) { found.add(s, tenant, table, selected) })
+		if err := c.read(func(s *state.State) { found.add(s, tenant, table, selected) }); err != nil {
+			return found, err
+		}
 	}
 	return found, nil
 }
