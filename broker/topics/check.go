@@ -12,6 +12,13 @@ import (
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
+// alwaysReserved are refused even if Config.Reserved is empty, as it is in programs that predate that field.
+var alwaysReserved = []string{coordinators.Topic, "__flotilla_mqtt", "__flotilla_routing", "__flotilla_schemas"}
+
+func (ts *Topics) reserved(name string) bool {
+	return slices.Contains(alwaysReserved, name) || slices.Contains(ts.cfg.Reserved, name)
+}
+
 // checkNewTopic refuses what cannot be, and fills in defaults.
 func (ts *Topics) checkNewTopic(req *api.CreateTopicRequest) error {
 	if err := metadata.ValidateTopicName(req.Name); err != nil {
@@ -22,7 +29,7 @@ func (ts *Topics) checkNewTopic(req *api.CreateTopicRequest) error {
 	if s.Topic(req.Name) != nil {
 		return api.Errorf(api.CodeTopicAlreadyExists, "topic %q already exists", req.Name)
 	}
-	if local := tenancy.Local(req.Name); local == coordinators.Topic || slices.Contains(ts.cfg.Reserved, local) {
+	if ts.reserved(tenancy.Local(req.Name)) {
 		return api.Errorf(api.CodeInvalidTopic, "topic %q is internal: choose another name", req.Name)
 	}
 	if other := s.Colliding(req.Name); other != "" && !req.AllowCollision {
