@@ -3,6 +3,7 @@ package records
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -63,6 +64,11 @@ func (l *Log) withBlock(ctx context.Context, use func(*producerIDs)) error {
 func (l *Log) awaitProducerIDs(ctx context.Context) bool {
 	if l.producers.available.Load() {
 		return true
+	}
+	if deadline, ok := ctx.Deadline(); ok { // the other half is for the append without a producer ID
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
 	}
 	select {
 	case <-l.fetchBlock():

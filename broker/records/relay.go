@@ -137,7 +137,7 @@ func (r *relay) store(round []*relayBatch) {
 		case !retry && !bool(head.inDoubt):
 			r.reject(round, err)
 			return
-		case !retry || !awaited(round) || time.Now().After(head.parts[0].deadline) || !moved(r.log.ctx):
+		case !retry || !awaited(round) || time.Now().After(deadlineOf(round)) || !moved(r.log.ctx):
 			for _, b := range round {
 				b.fail(err)
 			}
@@ -147,6 +147,19 @@ func (r *relay) store(round []*relayBatch) {
 			r.producer.Resync(err, head.inDoubt)
 		}
 	}
+}
+
+// deadlineOf returns the latest deadline in a round. The batches of a round fail together, and a submission must not
+// fail because an older one has run out of time.
+func deadlineOf(round []*relayBatch) (latest time.Time) {
+	for _, b := range round {
+		for _, s := range b.parts {
+			if s.deadline.After(latest) {
+				latest = s.deadline
+			}
+		}
+	}
+	return latest
 }
 
 // reject follows the refusal of a round's first batch, without which the others cannot be stored either. The parts of a
@@ -176,7 +189,7 @@ func (r *relay) requeue(round []*relayBatch) {
 // attempt sends a round once. It returns the results of the stored batches, and the error of the next one.
 func (r *relay) attempt(round []*relayBatch) ([]api.AppendResult, error) {
 	router := r.log.route
-	ctx, cancel := context.WithDeadline(r.log.ctx, round[0].parts[0].deadline)
+	ctx, cancel := context.WithDeadline(r.log.ctx, deadlineOf(round))
 	defer cancel()
 	leader, err := router.FindLeader(r.tp)
 	if err != nil {
