@@ -318,3 +318,27 @@ func TestAllowedPurgeReportsNoRefusal(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// firstCommit is a group that commits its first offset, in the topic "secret", just after the guard has looked.
+type firstCommit struct {
+	api.Broker
+	reset *bool
+}
+
+func (firstCommit) FetchOffsets(context.Context, string, []api.TopicPartition) ([]api.OffsetCommit, error) {
+	return nil, nil
+}
+
+func (f firstCommit) ResetOffsets(_ context.Context, req api.ResetOffsetsRequest) ([]api.OffsetReset, error) {
+	*f.reset = !req.DryRun
+	return []api.OffsetReset{{TopicPartition: api.TopicPartition{Topic: "secret"}}}, nil
+}
+
+func TestResetLeavesUncheckedTopicsAlone(t *testing.T) {
+	rules, b := rulesOf(t, "allow User:ada * read group billing"), firstCommit{reset: new(bool)}
+	g := Guard(api.Open(b), func() *Rules { return rules }, unheard)(api.Caller{Principal: ada, Host: "h"})
+	resets, err := g.ResetOffsets(t.Context(), api.ResetOffsetsRequest{Group: "billing"})
+	if *b.reset || len(resets) != 0 || err != nil {
+		t.Errorf("reset: %t, result %v, %v", *b.reset, resets, err)
+	}
+}

@@ -35,7 +35,7 @@ var (
 	FetchOffsets = declare(&Op{Name: "FetchOffsets", Resource: group, Permission: describe, Hide: hideOffsets,
 		Tenant: InArg | InArg2 | InResult})
 	ResetOffsets = declare(&Op{Name: "ResetOffsets", Resource: group, Permission: read, Also: checkReset,
-		Tenant: InArg | InResult, Audited: true, Audit: func(c *Call) Event {
+		Hide: completeReset, Tenant: InArg | InResult, Audited: true, Audit: func(c *Call) Event {
 			return Event{Details: Details{"partitions": len(*c.Result.(*[]api.OffsetReset)),
 				"dry_run": c.Arg.(*api.ResetOffsetsRequest).DryRun}}
 		}})
@@ -112,7 +112,22 @@ func checkReset(g Guard) error {
 		// Topics in which the group commits only now were not checked, and are left alone.
 		req.Topics = slices.Compact(slices.Sorted(slices.Values(topics)))
 	}
+	if len(topics) == 0 { // an empty list would select all topics, so the call may only report its errors
+		g.State().Value = emptyReset{req.DryRun}
+		req.DryRun = true
+	}
 	return g.topics(read, topics)
+}
+
+// emptyReset is the state of a reset of a group that had no offsets when it was checked.
+type emptyReset struct{ dryRun bool }
+
+// completeReset removes what an emptyReset has found after all, and restores the request for the audit log.
+func completeReset(g Guard) {
+	if asked, ok := g.State().Value.(emptyReset); ok {
+		g.Arg.(*api.ResetOffsetsRequest).DryRun = asked.dryRun
+		*g.Result.(*[]api.OffsetReset) = nil
+	}
 }
 
 // completeDeleteOffsets gives the result one entry for each partition, also if the call failed.
