@@ -3,9 +3,9 @@ package mqtt
 import (
 	"context"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/filter"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
-	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
 )
 
 // request changes subscriptions, after the connection's earlier messages have been stored.

@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	"github.com/flotilla-log/flotilla/broker/internal/mqtt/filter"
+	"github.com/flotilla-log/flotilla/broker/internal/base/filter"
 )
 
 // Bounds on the unsettled messages of a shared subscription.

@@ -1,4 +1,5 @@
-// Package filter validates and matches MQTT topic names and topic filters.
+// Package filter validates and matches MQTT topic names and topic filters. ACLs and topic settings use the same
+// syntax.
 package filter
 
 import (
