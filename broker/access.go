@@ -56,3 +56,7 @@ func (named) After(*ops.Call) {}
 
 // guarded says that callers are kept to what they may do.
 func (b *Broker) guarded() bool { return b.security != nil && b.cfg.TLSMode == secure.Require }
+
+func (b *Broker) allowsWill(user, topic string) bool {
+	return !b.guarded() || b.admin.RulesNow().AllowsWill(user, topic)
+}

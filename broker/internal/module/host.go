@@ -39,6 +39,8 @@ type Host struct {
 	Now, Believed func() time.Time
 	// Reachable reports whether a broker is alive and its connection has not failed.
 	Reachable func(api.BrokerID) bool
+	// AllowsWill applies the current ACLs to the will of a user's MQTT session.
+	AllowsWill func(user, topic string) bool
 	// RunWhenReady runs a loop once the broker is ready, and again after a panic. The loop's context ends before
 	// Lifecycle.Stop, and the broker waits for the loop after Lifecycle.Close.
 	RunWhenReady func(name string, loop func(context.Context))

@@ -90,8 +90,14 @@ func authorizeCommit(g ops.Guard) error {
 		if len(r.To) == 0 {
 			continue
 		}
-		if err := checkSending(g.Permissions, r.To[0].Queue.Name.VHost, r.Message); err != nil {
+		vhost := r.To[0].Queue.Name.VHost
+		if err := checkSending(g.Permissions, vhost, r.Published); err != nil {
 			return err
+		}
+		for key := range routingKeys(r.Published) {
+			if denial := indirectDenial(g.Permissions, vhost, key); denial != nil && r.To[0].ViaTopics {
+				return denial()
+			}
 		}
 	}
 	return nil

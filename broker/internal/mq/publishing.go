@@ -16,6 +16,8 @@ type Publishing interface {
 
 // Publish is one message to publish.
 type Publish struct {
+	// Holder is charged for the message until it has an outcome. It may be nil, and must not change.
+	Holder  *Holder
 	VHost   string
 	Message *Message
 	// Publisher gets the outcome with Sequence, unless Publish returns an error or no queues.

@@ -45,6 +45,13 @@ type ConnectionRequest struct {
 // Connection is a registered connection.
 type Connection interface {
 	Owner() Owner
+	// Holder returns who is charged for the connection.
+	Holder() Holder
+	// Reserve charges the connection for the memory of something that it opens, such as a channel. It does not block,
+	// and refuses with Full beyond the share of the connection, its user or its tenant.
+	Reserve(bytes int) error
+	// Unreserve undoes Reserve. Close undoes all.
+	Unreserve(bytes int)
 	// Close cancels its consumers, requeues its unacknowledged messages and deletes its exclusive queues.
 	Close()
 }
@@ -250,4 +257,6 @@ type Directory interface {
 type Destination struct {
 	Queue *Queue
 	Delay time.Duration // set by a delayed-message exchange
+	// ViaTopics says that the message has reached TopicExchange or come from it through other exchanges.
+	ViaTopics bool
 }

@@ -47,6 +47,8 @@ type Transaction struct {
 type Routed struct {
 	Message *Message
 	To      []Destination
+	// Published is the message with the header BCC, for the checks at the commit.
+	Published *Message
 }
 
 // Add buffers a message. Only the implementation of Publishing calls it.

@@ -131,7 +131,8 @@ func (g Guard) extendsRetention(req *api.AlterGroupRequest) error {
 }
 
 // readsAsGroup checks that the caller may read with a group. Of a subscription, the caller must also be allowed to read
-// the topic: the one that it has, and the one that the request names.
+// the topic: the one that it has, and the one that the request names. Of a share group, that holds for all topics in
+// which it has begun.
 func (g Guard) readsAsGroup(req *api.AlterGroupRequest) error {
 	if err := g.Group(read, req.Group); err != nil {
 		return err
@@ -146,5 +147,12 @@ func (g Guard) readsAsGroup(req *api.AlterGroupRequest) error {
 			return g.Refuse(read, topic, name)
 		}
 	}
-	return nil
+	if req.Set["errors.deadletterqueue.topic.name"] == "" {
+		return nil
+	}
+	positions, err := g.Rest().SharePositions(g.Context, req.Group)
+	for i := 0; i < len(positions) && err == nil; i++ {
+		err = g.Topic(read, positions[i].Topic)
+	}
+	return err
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
+// channelBytes is what a channel is charged, with the names that it remembers.
+const channelBytes = 1 << 10
+
 // channel is an open channel, or one that waits for the client's close-ok.
 type channel struct {
 	conn   *conn
@@ -116,6 +119,7 @@ func (ch *channel) close(*mq.Reader) error {
 
 func (ch *channel) remove(answer bool) {
 	delete(ch.conn.channels, ch.id)
+	ch.conn.registered.Unreserve(channelBytes)
 	ch.conn.channelCount.Add(-1)
 	if answer {
 		ch.conn.send(ch.method(channelCloseOK))

@@ -29,6 +29,7 @@ type conn struct {
 	peer
 	broker     api.Broker
 	registered mq.Connection
+	holder     mq.Holder
 	owner      mq.Owner
 
 	// These belong to the reader.

@@ -67,6 +67,9 @@ func (c *conn) openChannel(id uint16, m method) error {
 	case id > c.channelMax:
 		return notAllowed.errorf("channel %d is above the negotiated channel_max (%d)", id, c.channelMax)
 	case m == channelOpen:
+		if err := c.registered.Reserve(channelBytes); err != nil {
+			return resourceError.errorf("%v", err)
+		}
 		c.channels[id] = &channel{conn: c, id: id, consumers: map[string]*consumer{}}
 		c.channelCount.Add(1)
 		c.send(newMethod(id, channelOpenOK).long(""))

@@ -83,6 +83,9 @@ func (b *fakeBroker) GetMessage(context.Context, mq.GetMessage) (mq.Got, error) 
 type fakeHandle struct{ b *fakeBroker }
 
 func (fakeHandle) Owner() mq.Owner              { return mq.Owner{Serial: 1} }
+func (fakeHandle) Holder() mq.Holder            { return mq.Holder{} }
+func (fakeHandle) Reserve(int) error            { return nil }
+func (fakeHandle) Unreserve(int)                {}
 func (fakeHandle) Cancel(context.Context) error { return nil }
 func (fakeHandle) Allow(int64)                  {}
 func (fakeHandle) Drain(done func())            { done() }

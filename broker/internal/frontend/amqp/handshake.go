@@ -157,7 +157,7 @@ func (c *conn) open() error {
 		}
 		return e
 	}
-	c.registered, c.owner = registered, registered.Owner()
+	c.registered, c.owner, c.holder = registered, registered.Owner(), registered.Holder()
 	c.server.open.Store(c, c.info)
 	c.send(newMethod(0, connectionOpenOK).short(""))
 	return nil

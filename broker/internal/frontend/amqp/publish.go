@@ -106,7 +106,7 @@ func (ch *channel) publish(in incoming) error {
 	var queues int
 	err := server.Retry(c.ctx, func() (err error) {
 		queues, err = ops.Invoke(c.ctx, c.broker, mq.OpPublish, mq.Publishing.Publish,
-			mq.Publish{VHost: c.vhost, Message: m, Publisher: ch, Sequence: ch.published})
+			mq.Publish{VHost: c.vhost, Message: m, Publisher: ch, Sequence: ch.published, Holder: &c.holder})
 		return err
 	})
 	switch {

@@ -14,6 +14,9 @@ const (
 	receiverSecond = 1
 )
 
+// What a session and a link are charged. A link also counts its name and its termini.
+const sessionBytes, linkBytes = 512, 512
+
 // link is a *producer, a *consumer, or an *endpoint that the broker has detached before the client.
 type link interface {
 	base() *endpoint
@@ -27,6 +30,7 @@ type link interface {
 type endpoint struct {
 	*session
 	handle  uint32
+	bytes   int             // that are reserved for the link
 	dynamic jms.Destination // the temporary destination that the link has created
 
 	// mu guards these.
@@ -74,6 +78,10 @@ func (s *session) attach(f *codec.Frame) error {
 	case s.links == linksMax:
 		return limitExceeded.errorf("a connection can have %d links", linksMax)
 	}
+	e.bytes = linkBytes + len(a.name) + len(a.source) + len(a.target)
+	if err := s.model.Reserve(e.bytes); err != nil {
+		return err
+	}
 	s.links++
 	s.handles[e.handle] = e
 	open, source, target := e.attachProducer, a.source, codec.Value(nil)
@@ -108,6 +116,7 @@ func (s *session) detach(f *codec.Frame) error {
 		return s.unattached(handle)
 	}
 	s.links--
+	s.model.Unreserve(l.base().bytes)
 	delete(s.handles, handle)
 	if l.base().detached {
 		return nil
@@ -127,7 +136,7 @@ func (s *session) fail(l link, cause error) error {
 		return nil
 	}
 	l.release(false)
-	s.handles[e.handle] = &endpoint{session: s, handle: e.handle, detached: true}
+	s.handles[e.handle] = &endpoint{session: s, handle: e.handle, bytes: e.bytes, detached: true}
 	return e.sendDetach(true, cause)
 }
 

@@ -39,6 +39,9 @@ func (c *conn) begin(f *codec.Frame) error {
 	case f.Channel >= sessionsMax:
 		return framingError.errorf("channel %d is above channel-max (%d)", f.Channel, sessionsMax-1)
 	}
+	if err := c.model.Reserve(sessionBytes); err != nil {
+		return err
+	}
 	c.sessions[s.channel], s.announced = s, s.nextIncoming
 	c.locked(func() { s.send(codec.Begin, s.channel, uint32(0), window, window) })
 	return nil
@@ -55,6 +58,7 @@ func (s *session) send(d codec.Descriptor, fields ...any) {
 func (s *session) handle(f *codec.Frame) error {
 	if f.Kind == codec.End {
 		delete(s.sessions, s.channel)
+		s.model.Unreserve(sessionBytes)
 	}
 	if s.ended {
 		return nil
@@ -98,6 +102,7 @@ func (s *session) releaseLinks(orderly bool) {
 	}
 	for _, l := range s.handles {
 		l.release(orderly)
+		s.model.Unreserve(l.base().bytes)
 	}
 	s.links -= len(s.handles)
 	clear(s.handles)

@@ -44,6 +44,15 @@ type consumer struct {
 	puller
 }
 
+// bytes is what a consumer is charged for its memory in the front end, here and at its home.
+func (c *consumer) bytes() int {
+	const consumerBytes, getBytes, selectorCopies = 2048, 1536, 3
+	if c.receiver == nil {
+		return getBytes
+	}
+	return consumerBytes + len(c.info.Tag) + selectorCopies*len(c.info.Selector)
+}
+
 func (c *consumer) registration() registration {
 	c.unreported, c.excused = 0, c.committing
 	return registration{

@@ -80,6 +80,9 @@ func (d *Dispatcher) register(ctx context.Context, name mq.Name, c *consumer) er
 	if err != nil {
 		return err
 	}
+	if err := d.cfg.Directory.Reserve(c.info.Owner, c.bytes()); err != nil {
+		return err
+	}
 	c.id, c.window = d.serial.Add(1), d.window(windowFirst)
 	c.answered, c.done = make(chan struct{}), make(chan struct{})
 	for added := false; !added; {
@@ -130,6 +133,9 @@ func (d *Dispatcher) disown(c *consumer) {
 	c.discharge(c.unwritten)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.owned[c.info.Owner][c.id] != nil { // a consumer can retire more than once
+		d.cfg.Directory.Unreserve(c.info.Owner, c.bytes())
+	}
 	delete(d.owned[c.info.Owner], c.id)
 	if len(d.owned[c.info.Owner]) == 0 {
 		delete(d.owned, c.info.Owner)

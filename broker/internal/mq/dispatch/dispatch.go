@@ -25,6 +25,9 @@ type Directory interface {
 	mq.Directory
 	// HolderOf returns who is charged for the messages of a volatile queue. It is called only during QueueChanged.
 	HolderOf(*mq.Queue) mq.Holder
+	// Reserve and Unreserve are those of an owner's mq.Connection.
+	Reserve(owner mq.Owner, bytes int) error
+	Unreserve(owner mq.Owner, bytes int)
 }
 
 // Config is what a Dispatcher needs. All but MemoryLimit is required.

@@ -34,6 +34,7 @@ type Conn struct {
 	identity
 	broker     api.Broker
 	registered mq.Connection
+	holder     mq.Holder
 	owner      mq.Owner
 
 	// These belong to the reader.

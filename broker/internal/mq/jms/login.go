@@ -128,7 +128,7 @@ func (c *Conn) register(h Hello, info server.ClientInfo) error {
 		registered.Close()
 		return err
 	}
-	c.registered = registered
+	c.registered, c.holder = registered, registered.Holder()
 	return nil
 }
 

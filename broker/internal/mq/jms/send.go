@@ -87,7 +87,7 @@ func messageID(source string, n uint64) string {
 
 // publish creates the destination if no queue takes the message.
 func (c *Conn) publish(m *Message, p mq.Publish) (queues int, err error) {
-	p.VHost = mq.DefaultVHost
+	p.VHost, p.Holder = mq.DefaultVHost, &c.holder
 	try := func() (err error) {
 		queues, err = ops.Invoke(c.ctx, c.broker, mq.OpPublish, mq.Publishing.Publish, p)
 		return err

@@ -18,6 +18,10 @@ const (
 	commitGrace = 3 * time.Second
 	// messageOverhead is the memory of an empty message.
 	messageOverhead = 512
+	// copyBytes is the memory for each queue that a message of a transaction goes to.
+	copyBytes = 48
+	// transactionBytes is what an empty transaction is charged, with its ID in the front end.
+	transactionBytes = 1 << 10
 )
 
 var errEnded = Errorf(Invalid, "the transaction has ended")
@@ -39,6 +43,9 @@ func (c *Conn) Begin() (*Tx, error) {
 	if c.transactions >= transactionsMax {
 		return nil, Errorf(LimitExceeded, "a connection may have %d open transactions", transactionsMax)
 	}
+	if err := c.Reserve(transactionBytes); err != nil {
+		return nil, err
+	}
 	c.transactions++
 	return &Tx{conn: c, sends: new(mq.Transaction)}, nil
 }
@@ -57,6 +64,10 @@ func (t *Tx) add(sent *Message, m *mq.Message) error {
 		return err
 	}
 	t.held += size
+	if err := t.conn.Hold(queues * copyBytes); err != nil {
+		return err
+	}
+	t.held += queues * copyBytes
 	return nil
 }
 
@@ -121,6 +132,7 @@ func (t *Tx) end(state deliveryState) {
 		}
 	})
 	c.Release(t.held)
+	c.Unreserve(transactionBytes)
 	c.transactions--
 	*t = Tx{conn: c}
 }

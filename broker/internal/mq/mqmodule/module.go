@@ -44,7 +44,7 @@ func New(started func(mq.Operations, mq.Directory)) *Module { return &Module{sta
 func (m *Module) Open(h *module.Host) {
 	m.host = h
 	homes := &homes{}
-	m.topology = topology.New(h.Route, topology.Config{Homes: homes,
+	m.topology = topology.New(h.Route, topology.Config{Homes: homes, MemoryLimit: h.Memory.Limit,
 		CreateRegistry: func(ctx context.Context) error { return h.CreateStateTopic(ctx, mq.RegistryTopic) },
 		Topics:         h.Topics.AllowOffline(), TopicSettings: durable.TopicSettings(h.MaxMessageBytes)})
 	stores := durable.New(durable.Config{Route: h.Route, Directory: m.topology, DeadLetters: m})
@@ -87,9 +87,9 @@ func (m *Module) Stop() {
 // Close waits for the dispatcher's goroutines.
 func (m *Module) Close() { m.dispatcher.Wait() }
 
-// Status describes the memory of the registry, of volatile queues and of consumers.
+// Status describes the memory of the registry, of volatile queues, of consumers and of publishers.
 func (m *Module) Status() module.Status {
-	return module.Status{Pools: slices.Concat(m.topology.Pools(), m.dispatcher.Pools())}
+	return module.Status{Pools: slices.Concat(m.topology.Pools(), m.dispatcher.Pools(), m.publisher.Pools())}
 }
 
 // DeadLetter implements mq.DeadLetters.

@@ -4,14 +4,16 @@ import (
 	"context"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
 const (
 	// brokerBytes bounds all outboxes of a broker without a memory limit. One outbox may use 1/outboxShare of the bound.
 	brokerBytes, outboxShare = 128 << 20, 16
-	// entryBytes is the memory of an entry and its receipt.
-	entryBytes = 128
+	// entryBytes is the memory of an entry, its receipt and an empty message.
+	entryBytes = 256
+	poolName   = "amqp_unconfirmed_messages"
 	// blockedAfter is how long a publisher waits for memory before it is told. Shorter waits are ordinary flow control.
 	blockedAfter = time.Second
 )
@@ -23,8 +25,8 @@ const (
 )
 
 // awaitRoom waits until the outboxes of a message are within their bounds. The message itself may exceed them.
-func (s *Service) awaitRoom(ctx context.Context, to []mq.Destination, p mq.Publisher) error {
-	if s.shortage(to) == "" {
+func (s *Service) awaitRoom(ctx context.Context, to []mq.Destination, p mq.Publisher, h *mq.Holder) error {
+	if s.shortage(to, h) == "" {
 		return nil
 	}
 	told, overdue, timeout := false, false, time.After(blockedAfter)
@@ -34,7 +36,7 @@ func (s *Service) awaitRoom(ctx context.Context, to []mq.Destination, p mq.Publi
 		}
 	}()
 	for {
-		freed, reason := s.freed.Wait(), s.shortage(to)
+		freed, reason := s.freed.Wait(), s.shortage(to, h)
 		if reason == "" {
 			return nil
 		}
@@ -46,6 +48,7 @@ func (s *Service) awaitRoom(ctx context.Context, to []mq.Destination, p mq.Publi
 		case <-freed:
 		case <-timeout:
 			overdue = true
+			s.warn(reason, to[0].Queue, h)
 		case <-ctx.Done():
 			return s.cfg.Route.Error(ctx.Err(), nil)
 		}
@@ -54,9 +57,13 @@ func (s *Service) awaitRoom(ctx context.Context, to []mq.Destination, p mq.Publi
 
 // shortage returns why a message has to wait, or "". An empty outbox takes a message even when the broker's bound is
 // reached, so that stalled queues do not stop the others.
-func (s *Service) shortage(to []mq.Destination) string {
+// No connection, user or tenant can take all of that reserve.
+func (s *Service) shortage(to []mq.Destination, h *mq.Holder) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if free := int64(2*s.limit - s.bytes); h != nil && s.bytes >= s.limit && s.shares.Exceeded(*h, 0, free, free) != "" {
+		return lowOnMemory
+	}
 	for _, d := range to {
 		switch o := s.outboxes[addressOf(d.Queue)]; {
 		case o != nil && o.alarm != "":
@@ -66,6 +73,25 @@ func (s *Service) shortage(to []mq.Destination) string {
 		}
 	}
 	return ""
+}
+
+// warn logs a wait for memory that is longer than flow control explains.
+func (s *Service) warn(reason string, q *mq.Queue, h *mq.Holder) {
+	if reason == lowOnMemory && h != nil {
+		s.full.Log("tenant", h.Tenant, "user", h.User, "queue", q.Name.Name)
+	}
+}
+
+// charge needs mu.
+func (s *Service) charge(h *mq.Holder, bytes int) {
+	if h != nil {
+		s.shares.Add(*h, int64(bytes))
+	}
+}
+
+// Pools describes the messages that have no outcome yet.
+func (s *Service) Pools() []pool.Usage {
+	return []pool.Usage{{Name: poolName, Used: int64(s.pendingBytes()), Limit: int64(2 * s.limit)}}
 }
 
 func (s *Service) setAlarm(o *outbox, reason string) {

@@ -22,6 +22,7 @@ const (
 // receipt combines the outcomes of a message's copies.
 type receipt struct {
 	publisher mq.Publisher // may be nil
+	holder    *mq.Holder   // may be nil
 	sequence  uint64
 	left      atomic.Int32
 	failure   atomic.Pointer[error]
@@ -97,6 +98,7 @@ func (s *Service) add(e entry) error {
 		o = s.newOutbox(addressOf(e.Queue))
 	}
 	o.waiting = append(o.waiting, e)
+	s.charge(e.receipt.holder, e.size)
 	o.waitingBytes, o.bytes, s.bytes = o.waitingBytes+e.size, o.bytes+e.size, s.bytes+e.size
 	if o.gate.Arrived(); !o.running {
 		o.running = true
@@ -179,14 +181,19 @@ func (s *Service) take(o *outbox, least, most int) []entry {
 
 // finish reports the outcome of entries, and clears them.
 func (s *Service) finish(o *outbox, entries []entry, err error) {
-	bytes := 0
 	for i := range entries {
-		bytes += entries[i].size
 		entries[i].receipt.done(err)
 	}
-	clear(entries)
+	defer clear(entries)
 	defer s.freed.Notify()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	o.bytes, s.bytes = o.bytes-bytes, s.bytes-bytes
+	run := 0 // the bytes of adjacent entries with one holder
+	for i, e := range entries {
+		run += e.size
+		if i+1 == len(entries) || entries[i+1].receipt.holder != e.receipt.holder {
+			s.charge(e.receipt.holder, -run)
+			o.bytes, s.bytes, run = o.bytes-run, s.bytes-run, 0
+		}
+	}
 }

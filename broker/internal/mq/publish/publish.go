@@ -13,6 +13,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -48,14 +49,16 @@ type Service struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
-	limit   int           // of bytes
+	limit   int // of bytes
+	full    *pool.Warning
 	freed   wake.Notifier // bytes has fallen, or an outbox's alarm has changed
 	inboxes sync.Map      // *inbox by api.BrokerID
 
 	mu       sync.Mutex // is never held during a call to a Publisher
 	outboxes map[address]*outbox
-	sweepAt  int // the number of outboxes at which those of deleted queues are removed
-	bytes    int // of all copies without an outcome
+	sweepAt  int       // the number of outboxes at which those of deleted queues are removed
+	bytes    int       // of all copies without an outcome
+	shares   mq.Shares // of those copies that have a holder
 	closed   bool
 }
 
@@ -63,6 +66,7 @@ type Service struct {
 func New(cfg Config) *Service {
 	s := &Service{
 		cfg: cfg, outboxes: map[address]*outbox{}, limit: int(cmp.Or(memlimit.For(cfg.MemoryLimit).Inflight, brokerBytes)),
+		full: pool.NewWarning(cfg.Route.Logger, poolName),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -109,7 +113,7 @@ func (s *Service) Publish(ctx context.Context, p mq.Publish) (int, error) {
 			return 0, err
 		}
 	}
-	r := &receipt{publisher: p.Publisher, sequence: p.Sequence}
+	r := &receipt{publisher: p.Publisher, sequence: p.Sequence, holder: p.Holder}
 	to, err := s.cfg.Directory.Route(ctx, p.VHost, p.Message, false, r.first[:0])
 	if err != nil || len(to) == 0 {
 		return 0, err
@@ -117,7 +121,7 @@ func (s *Service) Publish(ctx context.Context, p mq.Publish) (int, error) {
 	if p.Transaction != nil {
 		return s.buffer(ctx, p, to, r)
 	}
-	if err := s.awaitRoom(ctx, to, p.Publisher); err != nil {
+	if err := s.awaitRoom(ctx, to, p.Publisher, p.Holder); err != nil {
 		return 0, err
 	}
 	m := fromClient(p.Message)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/route"
 )
 
 // home has one volatile queue, with room for two bytes.
@@ -28,7 +29,7 @@ func (h *home) Enqueue(_ *mq.Queue, arrivals []mq.Arrival) []error {
 
 func TestRelayedMessagesArriveOnce(t *testing.T) {
 	h := new(home)
-	s := New(Config{Directory: h, Homes: h})
+	s := New(Config{Route: new(route.Router), Directory: h, Homes: h})
 	defer s.Close()
 	for _, step := range []struct {
 		name           string

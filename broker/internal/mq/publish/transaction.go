@@ -14,7 +14,7 @@ func (s *Service) buffer(ctx context.Context, p mq.Publish, to []mq.Destination,
 	if failure := r.failure.Load(); failure != nil {
 		return 0, *failure
 	}
-	if err := p.Transaction.Add(mq.Routed{Message: m, To: to}); err != nil {
+	if err := p.Transaction.Add(mq.Routed{Message: m, To: to, Published: p.Message}); err != nil {
 		return 0, err
 	}
 	return len(to), nil
@@ -62,7 +62,7 @@ func (p *producer) notePassed() {
 func (s *Service) SendCommitted(ctx context.Context, messages []mq.Routed) {
 	done := make(arrivals, len(messages))
 	for _, m := range messages {
-		_ = s.awaitRoom(ctx, m.To, nil) // the message is sent in any case
+		_ = s.awaitRoom(ctx, m.To, nil, nil) // the message is sent in any case
 		s.send(m.Message, m.To, &receipt{publisher: done})
 	}
 	for range messages {

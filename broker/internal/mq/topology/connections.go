@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
@@ -40,6 +41,7 @@ func (t *Topology) OpenConnection(ctx context.Context, req mq.ConnectionRequest)
 	if err != nil {
 		return nil, err
 	}
+	t.accounts.add(c.Holder())
 	return c, nil
 }
 
@@ -59,11 +61,20 @@ func (t *Topology) addConnection(c *connection, epoch uint64) error {
 
 func (c *connection) Owner() mq.Owner { return c.owner }
 
+func (c *connection) Holder() mq.Holder {
+	return mq.Holder{Tenant: tenancy.Of(c.VHost), User: c.user, Connection: c.owner}
+}
+
+func (c *connection) Reserve(bytes int) error { return c.topology.Reserve(c.owner, bytes) }
+
+func (c *connection) Unreserve(bytes int) { c.topology.Unreserve(c.owner, bytes) }
+
 func (c *connection) Close() {
 	c.closed.Do(func() {
 		t := c.topology
 		queues := t.removeConnection(c)
 		t.cfg.Homes.Release(c.owner)
+		t.accounts.remove(c.owner)
 		if len(queues) == 0 || t.route.Stopping() { // the end of the lease deletes all queues at once
 			return
 		}

@@ -19,7 +19,7 @@ const (
 	replyToPrefix = mq.ReplyTo + "."
 	// maxLocalBytes limits a broker's local queues. Each counts localQueueBytes and its arguments.
 	maxLocalBytes   = 64 << 20
-	localQueueBytes = 512
+	localQueueBytes = 1536
 )
 
 func isReplyTo(name string) bool { return strings.HasPrefix(name, replyToPrefix) }

@@ -15,10 +15,9 @@ import (
 // reviewPause is the shortest time between two reviews of all lasting checks.
 const reviewPause = 20 * time.Millisecond
 
-// checkTopics checks a message that has passed through several exchanges.
-func (w *walk) checkTopics(ctx context.Context) error {
-	check := mq.ChecksOf(ctx).Topics
-	if check != nil && slices.ContainsFunc(w.hops, func(h hop) bool { return h.exchange.Name.Name == mq.TopicExchange }) {
+// checkTopics checks a message that has passed through mq.TopicExchange and other exchanges.
+func checkTopics(ctx context.Context) error {
+	if check := mq.ChecksOf(ctx).Topics; check != nil {
 		return check()
 	}
 	return nil

@@ -96,8 +96,9 @@ func (t *Topology) routeByCopy(
 	if err == nil && !w.byName {
 		err = w.search(mq.Name{VHost: vhost, Name: m.Exchange}, internal)
 	}
-	if err == nil && len(w.hops) > 1 {
-		err = w.checkTopics(ctx)
+	viaTopics := len(w.hops) > 1 && slices.ContainsFunc(w.hops, isTopicExchange)
+	if err == nil && viaTopics {
+		err = checkTopics(ctx)
 	}
 	if err == nil && w.byName {
 		err = w.findByName(ctx, vhost)
@@ -105,8 +106,13 @@ func (t *Topology) routeByCopy(
 	if err != nil {
 		return to, err
 	}
+	for i := len(to); viaTopics && i < len(w.out); i++ {
+		w.out[i].ViaTopics = true
+	}
 	return w.out, nil
 }
+
+func isTopicExchange(h hop) bool { return h.exchange.Name.Name == mq.TopicExchange }
 
 func (w *walk) collectKeys() error {
 	w.keys = append(w.keys, w.message.RoutingKey)

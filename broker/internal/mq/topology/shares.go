@@ -16,8 +16,13 @@ const (
 )
 
 const (
-	// selectorFactor is the size of a compiled selector, as a multiple of its text.
-	selectorFactor = 2
+	// registryCopies turns the weight of an entry into memory. A broker has the entry in its replica of the registry, in
+	// its follower, in the shares, and decoded.
+	registryCopies = 4
+	// compiledFactor is the size of a compiled selector or an indexed binding key, as a multiple of its text.
+	compiledFactor = 2
+	// homeBytes is the weight of a volatile queue's store and dispatcher.
+	homeBytes = 600
 	// policyBytes is what a policy keeps of its compiled pattern.
 	policyBytes = 4 << 10
 )
@@ -34,10 +39,14 @@ func decodedBytes(e registry.Entry) int {
 	case registry.Exchange:
 		return readExchange(e, r).Arguments.Size()
 	case registry.Queue:
+		if e.Owner.Epoch != 0 {
+			return homeBytes + readTable(r).Size()
+		}
 		return readTable(r).Size()
 	case registry.QueueBinding, registry.ExchangeBinding:
 		arguments := readTable(r)
-		return arguments.Size() + selectorFactor*len(mq.Text(arguments[mq.SelectorArgument]))
+		text := len(e.RoutingKey) + len(mq.Text(arguments[mq.SelectorArgument]))
+		return arguments.Size() + compiledFactor*text
 	}
 	return 0
 }
@@ -140,13 +149,15 @@ func warn(w *pool.Warning, h mq.Holder, refusal error) error {
 	return refusal
 }
 
-// Pools describes the registry and this broker's local queues.
+// Pools describes the registry, and this broker's local queues and connections.
 func (t *Topology) Pools() []pool.Usage {
 	free, _ := t.registry.Free(tenancy.Default)
+	state := t.accounts.usage()
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return []pool.Usage{
-		{Name: registryPool, Used: registry.MaxBytes - free, Limit: registry.MaxBytes},
+		{Name: registryPool, Used: registryCopies * (registry.MaxBytes - free), Limit: registryCopies * registry.MaxBytes},
 		{Name: localPool, Used: t.local.Total(), Limit: maxLocalBytes},
+		state,
 	}
 }

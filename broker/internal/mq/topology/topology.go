@@ -30,6 +30,8 @@ type Config struct {
 	TopicSettings map[string]string
 	// Homes hears of changed queues while the copy is locked. It is not called before Start.
 	Homes mq.Homes
+	// MemoryLimit is the memory of the whole broker in bytes, or 0.
+	MemoryLimit int64
 }
 
 // Topology is one broker's view of virtual hosts, exchanges, queues, bindings and connections.
@@ -43,6 +45,7 @@ type Topology struct {
 	sweeps   chan struct{} // wakes the sweeper
 
 	localFull, registryFull *pool.Warning
+	accounts                *accounts
 
 	tenantRevision atomic.Uint64 // of the tenants whose default virtual hosts are in the copy
 
@@ -82,7 +85,7 @@ func New(r *route.Router, cfg Config) *Topology {
 		orphans: map[mq.Name]*mq.Queue{}, implicit: map[string]bool{}, checks: map[registry.Key][]lastingCheck{},
 		charges: map[registry.Key]charge{}, localFull: pool.NewWarning(r.Logger, localPool),
 		registryFull: pool.NewWarning(r.Logger, registryPool), backlogs: map[tenancy.Key]*backlog{},
-		rematching: map[string]bool{},
+		rematching: map[string]bool{}, accounts: newAccounts(cfg.MemoryLimit, pool.NewWarning(r.Logger, statePool)),
 	}
 	t.ctx, t.cancel = context.WithCancel(r.Context)
 	t.registry = registry.NewFollower(r, registry.Config{

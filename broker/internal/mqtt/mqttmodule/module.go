@@ -27,7 +27,7 @@ func New() *Module { return &Module{} }
 func (m *Module) Open(h *module.Host) {
 	m.host = h
 	m.service = sessions.New(sessions.Config{Route: h.Route, Log: h.Records, Create: m.createTopic,
-		Now: h.Now, Believed: h.Believed, MemoryLimit: h.Memory.Limit})
+		Now: h.Now, Believed: h.Believed, MemoryLimit: h.Memory.Limit, AllowsWill: h.AllowsWill})
 	h.Metrics.LookAtMQTT(m.service.Usage)
 }
 

@@ -49,12 +49,17 @@ func (c *coordinator) routeDue(ctx context.Context, wills []*state.Entry) (err e
 	var changes []state.Change
 	for _, will := range wills {
 		change := &state.RouteWill{ID: will.ID}
-		if to := set.Of(will.Tenant).Route(will.Message.Topic); to != nil {
+		if to := set.Of(will.Tenant).Route(will.Message.Topic); to != nil && c.permits(will) {
 			change.To = to.ID
 		}
 		changes = append(changes, change)
 	}
 	return c.propose(ctx, changes...)
+}
+
+// permits reports whether a will's user still has the permission to publish it.
+func (c *coordinator) permits(will *state.Entry) bool {
+	return will.User == "" || c.AllowsWill == nil || c.AllowsWill(will.User, will.Message.Topic)
 }
 
 // forward appends the current batch of each outbox, each in a goroutine of its own.

@@ -47,6 +47,8 @@ type Config struct {
 	// Believed is the clock for expiry. It follows no jump ahead, and is zero while a restore has paused expiry.
 	Now, Believed func() time.Time
 	MemoryLimit   int64 // of the broker; 0: none
+	// AllowsWill applies the current ACLs to a will that is due. It may be nil.
+	AllowsWill func(user, topic string) bool
 }
 
 // Service implements mqtt.Operations on one broker. It runs nothing until it is used. Close ends its goroutines.

@@ -192,6 +192,9 @@ func advanced(now, old state.Positions, records record.Offset) state.Positions {
 }
 
 func (x *session) Close(d mqtt.Disconnect) {
+	if !d.DiscardWill && x.req.Will != nil && x.req.Permissions != nil { // only here is the client's address known
+		d.DiscardWill = x.req.Permissions.Publish(x.req.Will.Topic) != nil
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.save(1)

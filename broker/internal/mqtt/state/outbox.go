@@ -34,6 +34,8 @@ type Entry struct {
 	// Lease gets an event with Ticket. Session forgets PacketID if the partition refuses the message.
 	Lease, Ticket, Session uint64
 	PacketID               uint16
+	// User has left a will. A checkpoint does not store it, so no command may depend on it.
+	User string
 }
 
 func (o *Outbox) seal() {
@@ -78,7 +80,8 @@ func (c *Publish) apply(s step) Outcome {
 		c.PacketID != 0 && !s.fits(tenant, sessionBytes, positionBytes, 100) {
 		return Full
 	}
-	e := &Entry{s.newID(), tenant, c.Message, s.conn.Lease, c.Ticket, x.ID, c.PacketID}
+	e := &Entry{ID: s.newID(), Tenant: tenant, Message: c.Message, Lease: s.conn.Lease, Ticket: c.Ticket, Session: x.ID,
+		PacketID: c.PacketID}
 	if s.stage(c.To, e); c.PacketID != 0 {
 		put(&x.Inbound, c.PacketID, e.ID)
 		s.account(x)

@@ -217,7 +217,7 @@ func (x *Session) deadline() int64 {
 func (s *State) expire(x *Session, nowMs int64) {
 	willMs, endMs := x.deadlines()
 	if x.Will != nil && willMs <= nowMs {
-		e := &Entry{ID: s.newID(), Tenant: x.Key.Tenant, Message: x.Will}
+		e := &Entry{ID: s.newID(), Tenant: x.Key.Tenant, Message: x.Will, User: x.User}
 		s.Wills[e.ID], x.Will = e, nil
 		s.countWill(e)
 	}

@@ -1,0 +1,25 @@
+package acl
+
+import (
+	"testing"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+)
+
+func TestAWillNeedsThePermissionFromSomeHost(t *testing.T) {
+	entry := func(filter, host string, p api.Permission) api.ACL {
+		return api.ACL{Type: api.ResourceMQTTTopic, Name: filter, Pattern: api.PatternLiteral, Principal: "User:ada",
+			Host: host, Operation: api.OpWrite, Permission: p}
+	}
+	r := NewRules([]api.ACL{
+		entry("any/#", "*", api.Allow), entry("any/denied", "*", api.Deny), entry("any/there", "10.0.0.2", api.Deny),
+		entry("one/#", "10.0.0.1", api.Allow), entry("one/denied", "10.0.0.1", api.Deny),
+	}, nil)
+	for topic, want := range map[string]bool{
+		"any/a": true, "any/there": true, "one/a": true, "any/denied": false, "one/denied": false, "other": false,
+	} {
+		if r.AllowsWill("ada", topic) != want || r.AllowsWill("bob", topic) {
+			t.Errorf("%s: want %t for ada, and false for bob", topic, want)
+		}
+	}
+}

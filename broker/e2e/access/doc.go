@@ -1,0 +1,3 @@
+// Package access lists every path by which a message enters or leaves a destination, and tests each of them with no
+// permission, with a denial, and after a revocation. Each protocol has a file with its paths and its client.
+package access

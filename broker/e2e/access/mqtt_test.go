@@ -1,0 +1,172 @@
+package access
+
+import (
+	"bufio"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+)
+
+var mqttWays = ways{listener: "mqtt", in: []path{
+	{name: "PUBLISH", kinds: anMQTTTopic, open: publishedOverMQTT(false)},
+	{name: "retained PUBLISH", kinds: anMQTTTopic, open: publishedOverMQTT(true)},
+	{name: "will", kinds: anMQTTTopic, silent: true, open: func(t *trial) func() {
+		var d *device
+		return t.ahead(func(body string) { d = t.leaveWill(body, 0) }, func() {
+			d.drop()
+			t.endSession()
+		})
+	}},
+	{name: "will at a takeover", kinds: anMQTTTopic, silent: true, open: func(t *trial) func() {
+		return t.ahead(func(body string) { t.leaveWill(body, 0) }, t.endSession)
+	}},
+	{name: "delayed will of an offline session", kinds: anMQTTTopic, silent: true, open: func(t *trial) func() {
+		return t.ahead(func(body string) { t.leaveWill(body, hour).drop() }, t.endSession)
+	}},
+}, out: []path{
+	{name: "SUBSCRIBE", kinds: anMQTTTopic, open: func(t *trial) func() {
+		d := t.device(packet.Login{CleanStart: true}).subscribe(t.name+"/#", t.own)
+		return func() { d.receiveBefore(t.own) }
+	}},
+	{name: "retained message", kinds: anMQTTTopic, open: func(t *trial) func() {
+		return func() {
+			t.note(t.rootMQTT().publish(t.key, t.body, true))
+			t.device(packet.Login{CleanStart: true}).subscribe(t.name+"/#", t.own).receiveBefore(t.own)
+		}
+	}},
+	{name: "shared subscription", kinds: anMQTTTopic, open: func(t *trial) func() {
+		d := t.device(packet.Login{CleanStart: true}).subscribe("$share/" + t.own + "/" + t.name + "/#")
+		return func() { d.receiveBefore(t.name + "/other") }
+	}},
+	{name: "offline session", kinds: anMQTTTopic, open: func(t *trial) func() {
+		t.device(packet.Login{}).subscribe(t.name+"/#", t.own).drop()
+		return func() {
+			d := t.device(packet.Login{})
+			d.receiveBefore(t.own)
+			d.drop()
+		}
+	}},
+}}
+
+const hour = 3600 // seconds
+
+// device is a client of MQTT 5.
+type device struct {
+	t    *trial
+	conn net.Conn
+	in   *bufio.Reader
+}
+
+func (t *trial) dialMQTT(config *tls.Config, login packet.Login) *device {
+	conn := t.dial("mqtt", config)
+	d := &device{t, conn, bufio.NewReader(conn)}
+	login.Version = packet.V5
+	d.send(packet.Packet{Type: packet.Connect, Login: &login,
+		Properties: packet.Properties{{ID: packet.SessionExpiry, Number: hour}}})
+	t.note(errorOf(d.read()))
+	return d
+}
+
+func (t *trial) dialRootMQTT() *device {
+	return t.dialMQTT(t.broker.root, packet.Login{ClientID: "root-" + t.own})
+}
+
+// device connects to the user's session.
+func (t *trial) device(login packet.Login) *device {
+	login.ClientID = t.own
+	return t.dialMQTT(t.certificate, login)
+}
+
+func (t *trial) useMQTT(operation api.Operation) {
+	t.put = func(body string) { must(t.T, t.rootMQTT().publish(t.key, body, false)) }
+	if operation != api.OpWrite {
+		return
+	}
+	watcher := t.dialMQTT(t.broker.root, packet.Login{ClientID: "watching-" + t.own}).subscribe(t.key)
+	t.nextArrival = func() string {
+		p, err := watcher.read()
+		must(t.T, err)
+		return string(p.Payload)
+	}
+}
+
+func (d *device) send(p packet.Packet) {
+	must(d.t.T, errorOf(d.conn.Write(p.Append(nil, packet.V5))))
+}
+
+// read returns the next packet, and its reason code as an error.
+func (d *device) read() (p packet.Packet, err error) {
+	size := 0
+	for n := 2; size == 0; n++ {
+		head, err := d.in.Peek(n)
+		must(d.t.T, err)
+		size, err = packet.Size(head)
+		must(d.t.T, err)
+	}
+	b := make([]byte, size)
+	must(d.t.T, errorOf(io.ReadFull(d.in, b)))
+	must(d.t.T, p.Decode(b, packet.V5))
+	switch {
+	case p.Reason == packet.NotAuthorized || slices.Contains(p.Reasons, packet.NotAuthorized):
+		err = errWithheld
+	case p.Reason >= packet.UnspecifiedError:
+		err = fmt.Errorf("%s with the reason %#x", p.Type, p.Reason)
+	}
+	return p, err
+}
+
+// drop closes the connection without a DISCONNECT.
+func (d *device) drop() { _ = d.conn.Close() }
+
+func (d *device) publish(topic, body string, retain bool) error {
+	d.send(packet.Packet{Type: packet.Publish, QoS: 1, ID: 1, Topic: topic, Payload: []byte(body), Retain: retain})
+	return errorOf(d.read())
+}
+
+func (d *device) subscribe(filters ...string) *device {
+	p := packet.Packet{Type: packet.Subscribe, ID: 1}
+	for _, filter := range filters {
+		p.Filters = append(p.Filters, packet.Filter{Text: filter, QoS: 1})
+	}
+	d.send(p)
+	d.t.note(errorOf(d.read()))
+	return d
+}
+
+// receiveBefore publishes a later message to another topic. What has not arrived before that one is withheld.
+func (d *device) receiveBefore(topic string) {
+	t := d.t
+	later := fmt.Sprint("later", t.moves)
+	must(t.T, t.rootMQTT().publish(topic, later, false))
+	t.receiveEventually(func() (any, error) {
+		p, err := d.read()
+		if string(p.Payload) == later {
+			err = errWithheld
+		}
+		return string(p.Payload), err
+	})
+}
+
+func publishedOverMQTT(retain bool) func(*trial) func() {
+	return func(t *trial) func() {
+		d := t.device(packet.Login{})
+		return func() { t.note(d.publish(t.key, t.body, retain)) }
+	}
+}
+
+func (t *trial) leaveWill(body string, delaySeconds uint32) *device {
+	return t.device(packet.Login{CleanStart: true, Will: &packet.Packet{Topic: t.key, Payload: []byte(body), QoS: 1,
+		Properties: packet.Properties{{ID: packet.WillDelay, Number: delaySeconds}}}})
+}
+
+// endSession makes the will due. The will is stored before any message of the next connection.
+func (t *trial) endSession() {
+	d := t.device(packet.Login{CleanStart: true})
+	must(t.T, d.publish(t.own, "", false))
+	d.drop()
+}

@@ -1,0 +1,134 @@
+package access
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+)
+
+// Pulsar's clients move dead letters and retries themselves, with a consumer and a producer.
+var pulsarWays = ways{listener: "pulsar", in: []path{
+	{name: "producer", kinds: aLog, open: producing(0)},
+	{name: "delayed message", kinds: aLog, open: producing(time.Hour)},
+}, out: []path{
+	{name: "subscription", kinds: aLog, open: func(t *trial) func() {
+		return t.dialPulsar().consume(&wire.Subscribe{Topic: namespace + t.name})
+	}},
+	{name: "shared subscription", kinds: aLog, open: func(t *trial) func() {
+		return t.dialPulsar().consume(&wire.Subscribe{Topic: namespace + t.name, Type: 1})
+	}},
+	{name: "reader", kinds: aLog, open: func(t *trial) func() {
+		return t.dialPulsar().consume(&wire.Subscribe{Topic: namespace + t.name, Durable: new(false)})
+	}},
+	{name: "pattern", kinds: aLog, open: func(t *trial) func() {
+		c := t.dialPulsar()
+		listed, ok := c.ask(&wire.GetTopics{Namespace: "public/default"}).(*wire.GetTopicsResponse)
+		if !ok || !slices.Equal(listed.Topics, []string{namespace + t.name}) {
+			t.Fatalf("the user, who may describe one topic, finds %+v", listed)
+		}
+		return c.consume(&wire.Subscribe{Topic: listed.Topics[0]})
+	}},
+}}
+
+var pulsarAdminWays = ways{listener: "pulsar-http", out: []path{
+	{name: "peek", kinds: aLog, open: func(t *trial) func() {
+		c, subscription := t.https("pulsar-http"), adminTopics+t.name+"/subscription/"+t.own
+		t.note(errorOf(c.do("PUT", subscription, "")))
+		return func() { t.receive(c.do("GET", fmt.Sprint(subscription, "/position/", t.moves), "")) }
+	}},
+	{name: "message by ID", kinds: aLog, open: func(t *trial) func() {
+		c := t.https("pulsar-http")
+		return func() {
+			id, err := c.do("GET", adminTopics+t.name+"/lastMessageId", "")
+			must(t.T, err)
+			t.receive(c.do("GET", adminTopics+t.name+"/ledger/"+t.field(id, "ledgerId")+"/entry/"+t.field(id, "entryId"), ""))
+		}
+	}},
+}}
+
+const (
+	namespace   = "persistent://public/default/"
+	adminTopics = "/admin/v2/persistent/public/default/"
+)
+
+// pulsarClient has at most one producer or consumer.
+type pulsarClient struct {
+	t       *trial
+	conn    net.Conn
+	content []byte // of the last frame
+}
+
+func (t *trial) dialPulsar() *pulsarClient {
+	c := &pulsarClient{t: t, conn: t.dial("pulsar", t.certificate)}
+	c.ask(&wire.Connect{ClientVersion: "Pulsar-Java-v4.0.0", ProtocolVersion: 21, AuthMethod: "tls"})
+	return c
+}
+
+func (c *pulsarClient) write(frame []byte) { must(c.t.T, errorOf(c.conn.Write(frame))) }
+
+func (c *pulsarClient) ask(command any) any {
+	c.write(wire.Append(nil, command))
+	return c.read()
+}
+
+// readFrame reads a frame that begins with its size.
+func (t *trial) readFrame(r io.Reader) []byte {
+	var size uint32
+	must(t.T, binary.Read(r, binary.BigEndian, &size))
+	frame := make([]byte, size)
+	must(t.T, errorOf(io.ReadFull(r, frame)))
+	return frame
+}
+
+// read returns the next command, and notes a refusal.
+func (c *pulsarClient) read() any {
+	command, content, err := wire.Decode(c.t.readFrame(c.conn))
+	must(c.t.T, err)
+	c.content = content
+	switch command := command.(type) {
+	case *wire.Ping:
+		return c.ask(&wire.Pong{})
+	case *wire.Error:
+		c.t.note(errors.New(command.Message))
+	case *wire.SendError:
+		c.t.note(errors.New(command.Message))
+	case *wire.CloseProducer, *wire.CloseConsumer:
+		c.t.note(errWithheld)
+	}
+	return command
+}
+
+func producing(delay time.Duration) func(*trial) func() {
+	return func(t *trial) func() {
+		c := t.dialPulsar()
+		c.ask(&wire.Producer{Topic: namespace + t.name})
+		return func() {
+			m := wire.Metadata{Sequence: int64(t.moves), PublishTime: time.Now().UnixMilli()}
+			if delay > 0 {
+				m.DeliverAt = m.PublishTime + delay.Milliseconds()
+			}
+			c.write(wire.AppendWith(nil, &wire.Send{Sequence: m.Sequence}, func(b []byte) []byte {
+				return append(m.Append(b), t.body...)
+			}))
+			c.read()
+		}
+	}
+}
+
+func (c *pulsarClient) consume(s *wire.Subscribe) (move func()) {
+	s.Subscription, s.Earliest = c.t.own, true
+	c.ask(s)
+	c.write(wire.Append(nil, &wire.Flow{Permits: 10}))
+	return func() {
+		c.t.receiveEventually(func() (any, error) {
+			c.read()
+			return string(c.content), nil
+		})
+	}
+}

@@ -1,0 +1,43 @@
+package volatile
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool/pooltest"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+func TestMessagesCostAtMostTwiceTheirCharge(t *testing.T) {
+	withHeaders := func(value func() any) func() mq.Arrival {
+		return func() mq.Arrival {
+			headers := mq.Table{}
+			for i := range 15 { // one more than a map of 16 slots holds
+				headers[strconv.Itoa(i)] = value()
+			}
+			return mq.Arrival{Message: &mq.Message{Properties: mq.Properties{Headers: headers}}}
+		}
+	}
+	for name, arrival := range map[string]func() mq.Arrival{
+		"empty":        func() mq.Arrival { return mq.Arrival{Message: &mq.Message{}} },
+		"delayed JMS":  func() mq.Arrival { return mq.Arrival{Message: &mq.Message{JMS: &mq.JMS{}}, Delay: time.Hour} },
+		"void headers": withHeaders(func() any { return nil }),
+		"empty tables": withHeaders(func() any { return mq.Table{} }),
+		"small tables": withHeaders(func() any { return mq.Table{"": nil} }),
+		"empty arrays": withHeaders(func() any { return []any{} }),
+	} {
+		t.Run(name, func(t *testing.T) {
+			budget := NewBudget(1 << 30)
+			s, _ := open(t, unlimited, budget)
+			pooltest.CheckCharge(t, func() (keep any, charged int64) {
+				for range 2000 {
+					if _, err := s.Add(arrival(), false); err != nil {
+						t.Fatal(err)
+					}
+				}
+				return s, budget.Used()
+			})
+		})
+	}
+}
