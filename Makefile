@@ -160,7 +160,7 @@ conformance-short: build ## Run a short case of each conformance suite, with Go 
 	$(GO) -C scripts/conformance/kafka test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
 
 matrix: build ## Run every protocol through every operation on a cluster; ARGS='-run Matrix/Kill -protocols mqtt', FROM=older binary
-	$(GO) -C scripts/conformance/matrix test -count=1 -timeout 20m . $(ARGS) -flotilla '$(CURDIR)/bin/flotilla' $(if $(FROM),-from '$(abspath $(FROM))')
+	$(GO) -C scripts/conformance/matrix test -vet=off -count=1 -timeout 20m . $(ARGS) -flotilla '$(CURDIR)/bin/flotilla' $(if $(FROM),-from '$(abspath $(FROM))')
 
 conformance-kafka: build ## Test with Kafka clients in five languages (installed into CONFORMANCE_CACHE)
 	./scripts/conformance/kafka/setup
