@@ -23,13 +23,14 @@ func (s *session) openWire(clientID string) (*openwire.Conn, error) {
 	return c, err
 }
 
-// openWireBacklog sends and acknowledges in transactions.
+// openWireBacklog sends and acknowledges in transactions. A message that was rolled back must not appear.
 func openWireBacklog(name, id string, destination func(string) openwire.Destination, subscription string) *state {
 	sender := func(s *session) (sendFunc, error) {
-		c, err := s.openWire(unique())
+		c, err := s.openWire("")
 		return func(ctx context.Context, body string) error {
 			defer closeAtEnd(ctx, c)()
-			return c.Call(openwire.Begin(), openwire.Send(destination(id), body), openwire.Commit())
+			return c.Call(openwire.Begin(), openwire.Send(destination(id), "rolled back"), openwire.Rollback(),
+				openwire.Begin(), openwire.Send(destination(id), body), openwire.Commit())
 		}, err
 	}
 	receiver := func(s *session) (receiveFunc, error) {

@@ -189,7 +189,7 @@ func (b *backlog) record(bodies []string) error {
 	for _, body := range bodies {
 		switch status, known := b.messages[body]; {
 		case !known:
-			return permanent{fmt.Errorf("a message of a deleted topic or tenant was delivered: %q", body)}
+			return permanent{fmt.Errorf("a message that this backlog should not have was delivered: %q", body)}
 		case status == acknowledged:
 			return permanent{fmt.Errorf("%s, such as %s", redelivered, body)}
 		case status == forbidden:
