@@ -1,8 +1,10 @@
 package console
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -10,12 +12,13 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 const (
 	// sessionLasts is how long somebody stays logged in.
 	sessionLasts = 12 * time.Hour
-	// sessionsMax bounds the sessions. When there are more, the oldest one ends.
+	// sessionsMax bounds the sessions. When there are more, one ends: see surplus.
 	sessionsMax = 10000
 )
 
@@ -37,19 +40,31 @@ func (s *sessions) begin(who api.Session) (token string) {
 		s.byToken = map[string]session{}
 	}
 	now := time.Now()
-	oldest := ""
-	for token, one := range s.byToken {
-		if now.After(one.ends) {
-			delete(s.byToken, token)
-		} else if oldest == "" || one.ends.Before(s.byToken[oldest].ends) {
-			oldest = token
-		}
-	}
+	maps.DeleteFunc(s.byToken, func(_ string, one session) bool { return now.After(one.ends) })
 	if len(s.byToken) >= sessionsMax {
-		delete(s.byToken, oldest)
+		delete(s.byToken, s.surplus())
 	}
 	token = rand.Text()
 	s.byToken[token] = session{who, now.Add(sessionLasts)}
+	return token
+}
+
+// surplus returns the oldest session of the user who has the most, in the tenant that has the most. So nobody can log
+// others out by logging in again and again.
+func (s *sessions) surplus() (token string) {
+	ofTenant, ofUser := map[tenancy.Key]int{}, map[string]int{}
+	for _, one := range s.byToken {
+		ofTenant[tenancy.Of(one.Principal.Name)]++
+		ofUser[one.Principal.Name]++
+	}
+	for candidate, one := range s.byToken {
+		chosen := s.byToken[token]
+		a, b := one.Principal.Name, chosen.Principal.Name
+		order := cmp.Or(ofTenant[tenancy.Of(a)]-ofTenant[tenancy.Of(b)], ofUser[a]-ofUser[b], chosen.ends.Compare(one.ends))
+		if token == "" || order > 0 {
+			token = candidate
+		}
+	}
 	return token
 }
 
