@@ -98,3 +98,13 @@ func TestRefuseKeepsItsFormat(t *testing.T) {
 	b := &Batch{Lease: 1, Sequence: 1, Commands: []Command{{7, &Refuse{Key{Tenant: "t", Name: "c"}}}}}
 	equal(t, "bytes", fmt.Sprintf("%x", Encode(b)), "800101000001070e01740163")
 }
+
+func TestWorstRetainedMessages(t *testing.T) {
+	pooltest.CheckCharge(t, func() (any, int64) {
+		s := New()
+		for i := range 4000 {
+			s.retain("", &Retained{Message: &mqtt.Message{Topic: fmt.Sprintf("%04d", i), Payload: []byte{1}, Retain: true}})
+		}
+		return s, int64(s.usage[""][retainedBytes])
+	})
+}

@@ -3,6 +3,7 @@ package dispatch
 import (
 	"testing"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool/pooltest"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -22,4 +23,18 @@ func TestExclusiveLeavesBudgetForShared(t *testing.T) {
 			t.Errorf("subscription %d tracks %d entries, want %d", i, s.open.Len(), want)
 		}
 	}
+}
+
+// Ascending IDs leave the nodes of both trees half empty.
+func TestWorstTrackedEntries(t *testing.T) {
+	pooltest.CheckCharge(t, func() (any, int64) {
+		l := &leader{service: &Service{}}
+		s, scheduled := newSubscription(l, "s", false, cursor.Cursor{}), newItems(byDue)
+		for id := range record.Offset(10_000) {
+			it := pivot(id)
+			s.track(it)
+			it.move(scheduled)
+		}
+		return s, l.service.tracked.Load()
+	})
 }

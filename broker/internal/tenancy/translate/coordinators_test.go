@@ -57,4 +57,8 @@ func TestUserCannotUseUpMemoryForGroups(t *testing.T) {
 	users[0].must(greedy("first"))
 	users[0].must(committer(second)("of another user"))
 	users[1].must(committer(users[1].certified)("of another tenant"))
+	users[0].ctx = t.Context()
+	page, err := users[0].get("console", "/metrics")
+	users[0].must(err)
+	users[0].has(page, `flotilla_memory_pool_limit_bytes{pool="groups"} 1.6777216e+07`)
 }
