@@ -41,7 +41,7 @@ var layers = []layer{
 	// Contracts are types, interfaces and the logic on top of them. They store nothing.
 	{"contracts", slices.Concat([]string{"broker/api/..."}, within(internal, features...), within(internal,
 		"ops/...", "catalog", "base/pool/...", "admin/queueadmin", "load/hotspots", "mq/importedhash", "mq/mqadmin",
-		"mq/selector", "mqtt/filter", "pulsar/stored", "pulsar/wire", "schemas/payloads", "streams/shard",
+		"mq/selector", "pulsar/stored", "pulsar/wire", "schemas/payloads", "streams/shard",
 		"tenancy/tenantapi", "server/preauth", "server/readiness")), "proto base"},
 	// The core is the broker without its features: metadata, replicas, records, groups, queues and security.
 	{"core", append(within(internal, "leaders", "migrate", "module/...", "replicated"), "broker/*/...",
