@@ -122,7 +122,8 @@ func TestViews(t *testing.T) {
 	top := &clustercmd.TopJSON{
 		Cluster: cluster, TrafficJSON: busy, AppendTimeUs: 2150, Refusals: 4,
 		Brokers: []clustercmd.TopBroker{{ID: 1, TrafficJSON: busy, DiskFree: 75_000_000_000}, {ID: 2}},
-		Topics:  []clustercmd.TopTopic{{"orders", busy}}, Groups: []clustercmd.TopGroup{{"billing", 12_000, 192_000}},
+		Topics:  []clustercmd.TopTopic{{Topic: "orders", TrafficJSON: busy}},
+		Groups:  []clustercmd.TopGroup{{Group: "billing", Lag: 12_000, LagTimeMs: 192_000}},
 	}
 	bench := &benchcmd.BenchReport{
 		Benchmark: "latency", Protocol: "kafka", Topic: "flotilla-bench", Records: 10000, Bytes: 10240000, Seconds: 10,
@@ -152,7 +153,9 @@ func TestViews(t *testing.T) {
 				{Group: "old", State: "Empty", Coordinator: -1}})
 		}},
 		{"resets", nil, func(w io.Writer) {
-			groupcmd.WriteResets(w, []groupcmd.OffsetResetJSON{{"orders", 0, 90, 0}, {"orders", 1, -1, 0}}, false)
+			groupcmd.WriteResets(w, []groupcmd.OffsetResetJSON{
+				{Topic: "orders", Partition: 0, From: 90, To: 0}, {Topic: "orders", Partition: 1, From: -1, To: 0},
+			}, false)
 		}},
 		{"txn", txn, func(w io.Writer) { groupcmd.WriteTransaction(w, &txn) }},
 		{"txns", nil, func(w io.Writer) { groupcmd.WriteTransactions(w, []groupcmd.TransactionJSON{txn, idle}) }},
