@@ -13,7 +13,7 @@ import (
 func (b *Broker) watchPools(requests *server.Budget, unauthenticated *preauth.Limiter) {
 	pools := []func() pool.Usage{
 		requests.Watch("requests", b.log), unauthenticated.Watch("unauthenticated", b.log),
-		b.groupMemory, b.transactionMemory,
+		b.groupMemory, b.transactionMemory, b.subscriptionMemory,
 	}
 	for _, s := range b.fronts {
 		pools = append(pools, s.Watch()...)

@@ -248,13 +248,13 @@ func (b *Broker) openServices(context.Context) error {
 		MemoryBytes: b.plan().Transactions,
 	})
 	b.records = records.New(b.route, records.Config{
-		Append: b.transactions.Append, Fetched: b.countFetched, FetchBytes: b.cfg.Memory.FetchBytes,
+		Append: b.appendAdmitted, Fetched: b.countFetched, FetchBytes: b.cfg.Memory.FetchBytes,
 		Rack: b.cfg.Rack, NoFollowerReads: b.cfg.NoFollowerReads, FetchedInRack: b.metrics.FetchedInRack,
 		ReadBytes: b.plan().Reads, ReadAheadBytes: int(b.plan().ReadAhead), Check: b.checkBatch,
 	})
 	b.queues = queues.New(b.route, queues.Config{Now: b.cfg.Seams.Now, Append: b.records.AppendOnce,
 		Guard: &b.logGuard, Sync: b.syncWithClock, OpenMax: b.cfg.Seams.QueueOpenMax, Believed: b.believedNow,
-		Validate: b.modules.Validator.CheckMessages})
+		Validate: b.modules.Validator.CheckMessages, Memory: b.newSubscriptionPool()})
 	b.groups = groups.New(b.route, groups.Config{
 		Settings:     group.Settings{OffsetsRetention: b.cfg.OffsetsRetention, SessionTimeoutMin: b.cfg.MinSessionTimeout},
 		Coordinators: b.coordinators, ListOffset: b.records.ListOffsetAnywhere, MayDescribe: b.admin.MayDescribe,

@@ -46,7 +46,12 @@ func (g *group) inFront(k key) []*message {
 }
 
 // backlogScale sizes the pages of keys. It is well below orderedMax, so that long backlogs leave memory early.
-func (s *Settings) backlogScale() int { return min(s.openMax(), 20_000) }
+func (s *Settings) backlogScale() int {
+	if s.pressure > WithinShare {
+		return min(s.configuredOpenMax(), allowances[BeyondShare].open)
+	}
+	return min(s.configuredOpenMax(), 20_000)
+}
 
 // frontMin is how many messages of a key stay in memory in front of its pages.
 func (s *Settings) frontMin() int { return max(s.backlogScale()/200, 1) }
@@ -66,7 +71,7 @@ func (s *Settings) enoughInFront(list []*message, now int64) int {
 // longestBacklog returns a page for the key with the most messages that can go to one; nil: it would be a small one.
 func (g *group) longestBacklog(now int64, settings *Settings) (ev *PageOut) {
 	most := settings.backlogScale()
-	if settings.NoKeyPages || !settings.Order || len(g.open) < most/4 || len(g.pages) >= pagesMax {
+	if settings.NoKeyPages || !settings.Order || len(g.open) < most/4 || len(g.pages) >= settings.allowance().pages {
 		return nil
 	}
 	var longest []*message
@@ -104,7 +109,7 @@ func (g *group) longestBacklog(now int64, settings *Settings) (ev *PageOut) {
 // runningOut finds a key with few messages left in front of its pages. It returns the first page, and how many messages
 // are to come back; 0: there is no such key. A key without any gets one even if there is no room.
 func (g *group) runningOut(now int64, settings *Settings) (first page, n int) {
-	room := min(settings.openMax()-len(g.open), 2*settings.frontMin())
+	room := min(settings.openMax(len(g.open))-len(g.open), 2*settings.frontMin())
 	for k, b := range g.backlogs {
 		if front := g.inFront(k); len(front) == 0 || room > 0 && len(front) < settings.enoughInFront(front, now) {
 			return b.first, max(room, 1)

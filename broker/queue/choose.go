@@ -64,7 +64,7 @@ func (d *dealing) pins() bool {
 func (p *pass) beginAt(g *group, now int64) {
 	p.deal.ev.Next = g.next
 	p.deal.ev.UpTo = g.next
-	p.room = min(p.settings.openMax()-len(g.open), giveAtOnce)
+	p.room = min(g.room(&p.settings), giveAtOnce)
 	p.clock = now
 	if n := len(g.seen.order); n > 0 {
 		p.lastSeenMs = g.seen.order[n-1].At

@@ -23,8 +23,14 @@ type Companion interface {
 	Leading(bool)
 }
 
-// Attach sets the companion, before the first call of Machine.
-func (s *Service) Attach(c Companion) { s.joined = &joined{s.cfg.Machine, c} }
+// Attach sets the companion, before the first call of Machine. A companion with a method ChargeTo(*Account) shares the
+// account of the partition.
+func (s *Service) Attach(c Companion) {
+	s.joined = &joined{s.cfg.Machine, c}
+	if charged, ok := c.(interface{ ChargeTo(*Account) }); ok {
+		charged.ChargeTo(s.cfg.Account)
+	}
+}
 
 // Companion returns what was attached, or nil.
 func (s *Service) Companion() Companion {

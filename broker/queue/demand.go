@@ -106,6 +106,6 @@ func (s *Service) awaitReady(ctx context.Context, req TakeRequest, news chan str
 // crowded says that the queue's own group has too many open messages to deliver new ones.
 func (s *Service) crowded() (full bool) {
 	settings := s.cfg.Settings("")
-	s.cfg.Machine.view("", func(g *group, _ int64) { full = len(g.open) >= settings.openMax() })
+	s.cfg.Machine.view("", func(g *group, _ int64) { full = g.room(&settings) <= 0 })
 	return full
 }

@@ -122,7 +122,7 @@ func (p *pass) forTenant(r *record.Record, due int64) bool {
 
 // addToTenant opens a new message. It returns false when the pass has read far enough, or when there is no room.
 func (p *pass) addToTenant(r *record.Record, due int64, f facts) bool {
-	ts, most := p.tenants, p.settings.openMax()
+	ts, most := p.tenants, p.settings.openMax(p.tenants.open)
 	enough := ts.count >= p.deal.most || ts.bytes >= giveBytes
 	far := ts.open >= most/2 || len(ts.waiting)+ts.keyless >= tenantsMax || ts.bytes >= fairBytes
 	if due <= p.clock || ts.open < most/4 { // further delayed messages go to pages, which have no keys

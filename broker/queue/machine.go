@@ -26,11 +26,15 @@ type Machine struct {
 	only func() []string
 	// leader is the running term, or nil. It is told of batches and commands. No command depends on it.
 	leader atomic.Pointer[term]
+	// account is nil without a memory limit. New sets it, before the machine runs. No command depends on it.
+	account *Account
+	ids     atomic.Int64 // the deduplication IDs of all groups, if there is an account
 
 	mu sync.RWMutex
 	state
-	clock  int64 // the time of the last command, Unix ms; not part of the state
-	failed error
+	charged int64 // bytes, to account
+	clock   int64 // the time of the last command, Unix ms; not part of the state
+	failed  error
 }
 
 // state is what a checkpoint holds.
@@ -68,7 +72,7 @@ func (m *Machine) Apply(cmd []byte, at time.Time, index raftlog.Index) any {
 	m.clock = at.UnixMilli()
 	results := make([]Result, len(events))
 	for i, ev := range events {
-		results[i] = m.step(ev, place{index, i})
+		results[i] = m.stepAndCharge(ev, place{index, i})
 	}
 	if t := m.leader.Load(); t != nil {
 		t.applied(events)
@@ -156,6 +160,7 @@ func (m *Machine) Restore(b []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.state, m.failed = restored, nil
+	m.recharge()
 	return nil
 }
 

@@ -14,8 +14,11 @@ import (
 )
 
 const (
-	// A subscription lists up to matchesMax matches. While the partition lists matchesTotal, it lists up to matchesMin.
+	// A subscription lists up to matchesMax matches. While the partition lists matchesTotal, or its tenant is
+	// beyond its share of memory, it lists up to matchesMin.
 	matchesMin, matchesMax, matchesTotal = 16, 10_000, 2_000_000
+	// matchesPerCharge is how many matches are charged at a time, to keep the shared counters off the path of each.
+	matchesPerCharge = 256
 	// matchWait is how long a call waits for a cursor to reach the end of the log.
 	matchWait = time.Second
 	// refreshAtOnce is how many groups an update refreshes before it lets receivers have the lock.
@@ -28,6 +31,7 @@ const (
 type matcher struct {
 	t        *term
 	watchers atomic.Int64 // calls of Watch that rely on the cursors
+	account  *Account     // ends with the term
 
 	mu      sync.Mutex // before the term's and the machine's
 	loaded  bool
@@ -39,6 +43,7 @@ type matcher struct {
 	stalled bool               // the queued ones have waited too long
 	awaited set[*subscription]
 	listed  int // the matches of all subscriptions
+	charged int // the part of listed that account knows of
 
 	// review has the groups that the next advance must look at. Any other follower of the floor has a cursor, and has no
 	// match before it.
@@ -117,6 +122,7 @@ func (m *matcher) refresh(name string, start record.Offset) *subscription {
 		m.detach(s)
 		delete(m.subs, name)
 		m.listed, s = m.listed-len(s.matches), nil
+		m.charge()
 	}
 	if !indexed {
 		if at.follows {
@@ -144,6 +150,7 @@ func (m *matcher) refresh(name string, start record.Offset) *subscription {
 func (m *matcher) prune(s *subscription, next record.Offset) {
 	passed, _ := slices.BinarySearch(s.matches, next)
 	s.from, s.matches, m.listed = max(s.from, next), s.matches[passed:], m.listed-passed
+	m.charge()
 	if s.pruned += passed; s.pruned > len(s.matches) {
 		s.matches, s.pruned = append([]record.Offset(nil), s.matches...), 0
 	}
@@ -174,7 +181,16 @@ func (m *matcher) add(s *subscription, offset record.Offset) bool {
 	if s.matches, s.to, m.listed = append(s.matches, offset), offset+1, m.listed+1; len(s.matches) == 1 {
 		m.announce(s)
 	}
-	return len(s.matches) < matchesMin || len(s.matches) < matchesMax && m.listed < matchesTotal
+	m.charge()
+	crowded := m.listed >= matchesTotal || m.account.Pressure() > WithinShare
+	return len(s.matches) < matchesMin || len(s.matches) < matchesMax && !crowded
+}
+
+// charge follows each change of listed.
+func (m *matcher) charge() {
+	rounded := m.listed - m.listed%matchesPerCharge
+	m.account.Add(int64(rounded-m.charged) * matchCharge)
+	m.charged = rounded
 }
 
 // live says that a cursor will list further matches.

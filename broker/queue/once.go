@@ -91,6 +91,11 @@ func (t *term) replace(ctx context.Context, ev Event) error {
 	case <-ctx.Done():
 		return service.TimedOut(ctx)
 	}
+	if copied, ok := ev.(*Copy); ok {
+		if err := t.s.admitCopy(copied); err != nil {
+			return err
+		}
+	}
 	_, err := t.propose(ctx, ev)
 	return err
 }

@@ -58,6 +58,7 @@ func seenOf(r *record.Record) (s Seen, ok bool) {
 type seenIDs struct {
 	at    map[[16]byte]int64
 	order []Seen
+	peak  int // the most IDs that at and order have had room for; not a part of the state
 }
 
 func (s *seenIDs) add(list []Seen, forget int64) {
@@ -68,6 +69,7 @@ func (s *seenIDs) add(list []Seen, forget int64) {
 		s.at[x.ID] = x.At
 		s.order = append(s.order, x)
 	}
+	s.peak = max(s.peak, len(s.order))
 	for len(s.order) > 0 && (s.order[0].At < forget || len(s.order) > seenMax) {
 		if s.at[s.order[0].ID] == s.order[0].At {
 			delete(s.at, s.order[0].ID)

@@ -62,7 +62,7 @@ func (t *term) moveToBack(policy *Policy, list []Settlement) {
 
 // awaitsUnread reports whether a message has moved behind messages that the group can still read.
 func (g *group) awaitsUnread(m *message, settings *Settings) bool {
-	return m.moved != nil && g.lane(m.priority).from < m.moved.behind && len(g.open) < settings.openMax()
+	return m.moved != nil && g.lane(m.priority).from < m.moved.behind && g.room(settings) > 0
 }
 
 // stops holds, by priority, the offset from which unread messages follow a message that has moved to the back.

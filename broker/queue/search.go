@@ -224,11 +224,12 @@ func (d *desk) pageOutSkipped(c *customer, settings *Settings) error {
 // surplus divides the messages that a Picker refuses into full pages. While there is room, the first messages stay in
 // memory, because their consumer may only lack credit.
 func (g *group) surplus(picker Picker, now int64, settings *Settings) (lists [][]message) {
-	size, keep := max(settings.openMax()/50, 1), settings.openMax()/10
+	most, pages := settings.openMax(len(g.open)), min(skippedPagesMax, settings.allowance().pages)
+	size, keep := max(most/50, 1), most/10
 	if g.nearlyFull(settings) {
 		keep = 0
 	}
-	if len(g.open) < 2*keep || len(g.pages) >= skippedPagesMax {
+	if len(g.open) < 2*keep || len(g.pages) >= pages {
 		return nil
 	}
 	var refused []*message
@@ -254,5 +255,5 @@ func (g *group) surplus(picker Picker, now int64, settings *Settings) (lists [][
 			list = nil
 		}
 	}
-	return lists[:min(len(lists), skippedPagesMax-len(g.pages))]
+	return lists[:min(len(lists), pages-len(g.pages))]
 }

@@ -36,7 +36,7 @@ type Service struct {
 	demand   demand
 }
 
-// Config is what a Service is made with. All of it is required, except Changes.
+// Config is what a Service is made with. All of it is required, except Changes and Account.
 type Config struct {
 	Partition service.Partition
 	Machine   *Machine
@@ -57,6 +57,8 @@ type Config struct {
 	// Guard watches time.Now, for the whole broker.
 	Guard  *wallclock.Guard
 	Logger hclog.Logger
+	// Account is charged for the state of the partition. Whoever has opened it closes it. nil: there is no memory limit.
+	Account *Account
 }
 
 // Records is what a Service needs of the partition's log. *partition.Replica implements it.
@@ -109,6 +111,7 @@ type Settings struct {
 	demandSince int64       // demand.since, if there is a policy
 
 	received int64     // see Service.received
+	pressure Pressure  // of the tenant
 	believed time.Time // when the Service asked for these settings, by a clock that does not jump ahead
 }
 
@@ -152,13 +155,6 @@ func (s *Settings) due(r *record.Record) int64 {
 		return at
 	}
 	return after(r, delay)
-}
-
-func (s *Settings) openMax() int {
-	if s.Order {
-		return cmp.Or(s.OpenMax, orderedMax)
-	}
-	return cmp.Or(s.OpenMax, openMax)
 }
 
 // ends says that messages may end by settings that were altered since.
@@ -238,6 +234,7 @@ func New(cfg Config) *Service {
 		settings.believed, _ = cfg.Guard.Believe(time.Now(), time.Now())
 		settings.FanOut = settings.FanOut && cfg.Changes != nil
 		settings.received = s.received.Load()
+		settings.pressure = cfg.Account.Pressure()
 		if settings.policy != nil {
 			settings.demandSince, _ = s.demand.current()
 			if t := cfg.Machine.leader.Load(); t != nil {
@@ -247,6 +244,8 @@ func New(cfg Config) *Service {
 		return settings
 	}
 	cfg.Machine.only = func() []string { return cfg.Settings("").Only }
+	cfg.Machine.account = cfg.Account
+	cfg.Machine.recharge()
 	s.Leadership = service.NewLeadership(cfg.Partition, s.begin)
 	return s
 }
@@ -453,9 +452,14 @@ func (s *Service) Ready(name string) (n int, next time.Time, err error) {
 		if n += turning; soonest > 0 && soonest != never {
 			next = time.UnixMilli(soonest)
 		}
-		if len(g.open) < settings.openMax() {
+		if g.room(&settings) > 0 {
 			fresh := matches.readable(max(g.next, offsets.LogStart)) + g.waiting()
 			n = int(min(int64(n)+fresh, readyMax))
+		} else if settings.pressure > WithinShare {
+			poll := time.Now().Add(pressurePoll)
+			if next.IsZero() || poll.Before(next) {
+				next = poll
+			}
 		}
 	})
 	return min(n+s.inStock(name, passed), readyMax), next, nil
@@ -476,7 +480,7 @@ func (s *Service) Watch(name string, ch chan<- struct{}) (cancel func()) {
 	}
 	commands, next, full, settings := t.subscribe(name, ch), log.Offsets().LogStart, false, s.cfg.Settings(name)
 	s.cfg.Machine.view(name, func(g *group, _ int64) {
-		next, full = max(g.next, next), len(g.open) >= settings.openMax()
+		next, full = max(g.next, next), g.room(&settings) <= 0
 	})
 	ended, records := context.AfterFunc(t.Context(), func() { wake.Up(ch) }), func() {}
 	if s.matchesOf(t.Context(), log, name, 0).live {

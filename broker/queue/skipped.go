@@ -88,11 +88,13 @@ func (g *group) expiredPage(now int64, settings *Settings) (page, bool) {
 	return g.pages[i], true
 }
 
-func (g *group) nearlyFull(settings *Settings) bool { return len(g.open) >= settings.openMax()*3/4 }
+func (g *group) nearlyFull(settings *Settings) bool {
+	return len(g.open) >= settings.openMax(len(g.open))*3/4
+}
 
 // skippedRoom is how many skipped messages may come back. They may exceed openMax, since open messages wait for them.
 func (g *group) skippedRoom(settings *Settings) int {
-	return max(settings.openMax()*5/4-len(g.open), 0)
+	return max(settings.openMax(len(g.open))*5/4-len(g.open), 0)
 }
 
 // skippedVersion is the format of checkpoints with such pages. It extends transactionsVersion: each page ends with a

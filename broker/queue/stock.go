@@ -208,7 +208,7 @@ func (d *desk) order(h record.Header) *shipment {
 		older := len(g.lanes)+len(g.backlogs) > 0 || len(g.due) > 0 && g.due[0].free <= now || g.nearing(now)
 		older = older || g.skippedCount() > 0
 		// A Take from offset 0 on would begin a group that was removed.
-		next = !older && g.next > 0 && h.Next()-g.next <= record.Offset(min(settings.openMax()-len(g.open), stockMax))
+		next = !older && g.next > 0 && h.Next()-g.next <= record.Offset(min(g.room(&settings), stockMax))
 	})
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -62,6 +62,7 @@ type tender struct {
 	atEnd  set[string]   // to be visited when the log has grown
 	timers map[string]*time.Timer
 	heads  finder
+	expiry idExpiry
 }
 
 // tend starts the tender, where the topic is a queue or somebody has used the partition as one.
@@ -146,7 +147,8 @@ func (r *tender) round() (more bool) {
 		}
 		visits.Wait()
 	}
-	return more
+	expiring := r.expireIDs(log)
+	return more || expiring
 }
 
 // due returns the named groups for this round.

@@ -75,6 +75,7 @@ func (s *Service) begin(st *service.Term) (_ *term, end func()) {
 		replacing: make(chan struct{}, 1), policyNews: make(chan struct{}, 1), measuring: make(chan struct{}, 1),
 		discards: make(chan struct{}, 1)}
 	t.matcher.t = t
+	t.matcher.account = s.cfg.Account.another()
 	s.cfg.Machine.leader.Store(t)
 	t.trackTTL(false)
 	if len(t.pinnedMessages((*message).discarded, 1)) > 0 {
@@ -85,6 +86,7 @@ func (s *Service) begin(st *service.Term) (_ *term, end func()) {
 
 func (t *term) end() {
 	t.s.cfg.Machine.leader.Store(nil)
+	t.matcher.account.Close()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.over = true

@@ -14,6 +14,7 @@
 //	subscriptions.go                subscriptions to one topic, and where they go on
 //	idle.go, retained.go            subscriptions that expire, or outlive their topic
 //	admin.go                        counting and browsing queues
+//	memory.go                       what replicas charge to the broker's memory
 //	purge.go                        purges, and their IDs
 //	once.go                         purges, seeks and drops that arrive twice
 //	calls.go                        what brokers ask one another for all that
@@ -38,7 +39,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record/filter"
 )
 
-// Config is what Queues need beside a Router. All of it is required, but for OpenMax and Believed.
+// Config is what Queues need beside a Router. All of it is required, but for OpenMax, Believed and Memory.
 type Config struct {
 	Now   func() time.Time // the wall clock
 	Guard *wallclock.Guard // of time.Now
@@ -53,6 +54,8 @@ type Config struct {
 	OpenMax int
 	// Believed is Now, but does not follow a jump ahead. Idle subscriptions expire by it; nil: they never do.
 	Believed func() time.Time
+	// Memory bounds the state of all subscriptions on this broker; nil: there is no limit.
+	Memory *queue.MemoryPool
 }
 
 // Queues are all queues of the cluster, as seen from one broker.
@@ -64,6 +67,7 @@ type Queues struct {
 	lookouts lookouts
 	spread   spread
 	activity activity
+	accounts accounts
 	policies Policies // may be nil
 
 	views         views
@@ -87,6 +91,7 @@ func New(r *route.Router, cfg Config) *Queues {
 		registrations: calls.NewBatches(methodWatch, r.Peers, r.CallTimeout),
 		notices:       calls.NewBatches(methodNotice, r.Peers, r.CallTimeout),
 	}
+	q.accounts.of = map[*replicas.Replica]*queue.Account{}
 	q.activity.wake = make(chan struct{}, 1)
 	q.takes.SetUndo(func(req api.ReceiveRequest, taken []api.Delivery) { q.giveBack(req.QueueRef, taken) })
 	return q
@@ -104,6 +109,9 @@ func (q *Queues) Serve() {
 	methodInherit.Handle(q.route.Peers, route.Coded(q.route, q.onInherit))
 	methodPositions.Handle(q.route.Peers, route.Coded(q.route, q.onPositions))
 	q.route.Go(q.watchViews)
+	if q.cfg.Memory != nil {
+		q.route.Go(q.releaseAccounts)
+	}
 	if q.cfg.Believed != nil {
 		q.route.Go(q.watchIdle)
 	}
@@ -125,7 +133,7 @@ func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 	settings := &settingsCache{topic: t.Name, id: id, latest: q.route.Metadata.Latest, parse: q.parseSettings}
 	return queue.New(q.withPolicy(t.Name, id, queue.Config{
 		Partition: h, Machine: queue.NewMachine(q.route.Logger), Settings: settings.get, Sync: q.cfg.Sync,
-		Guard: q.cfg.Guard, Logger: q.route.Logger, Changes: settings.changes,
+		Guard: q.cfg.Guard, Logger: q.route.Logger, Changes: settings.changes, Account: q.openAccount(h),
 		Records: func() queue.Records {
 			if r := h.Open(); r != nil {
 				return r

@@ -32,7 +32,28 @@ type state struct {
 	cursors   map[string]Cursor // nil until the first Put, because most partitions never have a cursor
 	producers []byte
 
-	ranges, pagesSize int64 // derived from cursors
+	ranges, pagesSize, cursorBytes int64 // derived from cursors
+}
+
+// These are estimates of heap bytes. They include the copy that a leader keeps, since any replica may come to lead.
+const (
+	cursorCharge = 1024
+	rangeCharge  = 48
+	pageCharge   = 128
+)
+
+// bytes estimates the memory of the state.
+func (s *state) bytes() int64 {
+	return s.cursorBytes + s.ranges*rangeCharge + s.pagesSize*pageCharge + int64(len(s.producers))
+}
+
+// bytesOf estimates the memory of a cursor without its ranges and pages. It is 0 if there is no such cursor.
+func (s *state) bytesOf(name string) int64 {
+	c, exists := s.cursors[name]
+	if !exists {
+		return 0
+	}
+	return cursorCharge + 2*int64(len(name)+len(c.Data))
 }
 
 func (s *state) apply(events []Event) any {
@@ -44,7 +65,7 @@ func (s *state) apply(events []Event) any {
 
 func (s *state) step(e Event) {
 	c, exists := s.cursors[e.Name]
-	before := len(c.Acked)
+	before, bytesBefore := len(c.Acked), s.bytesOf(e.Name)
 	switch {
 	case e.Kind == SetProducers:
 		s.producers = e.Data
@@ -74,6 +95,7 @@ func (s *state) step(e Event) {
 		delete(s.cursors, e.Name)
 	}
 	s.ranges += int64(len(s.cursors[e.Name].Acked) - before)
+	s.cursorBytes += s.bytesOf(e.Name) - bytesBefore
 }
 
 // encode returns no bytes for an empty state.
@@ -116,17 +138,26 @@ type Machine struct {
 	*replicated.Machine[state, []Event]
 	// These are copies from the state, so that an acknowledgement at the leader does not wait for Apply.
 	ranges, pagesSize atomic.Int64
+
+	charge  func(bytes int64)
+	charged int64 // the lock of the state guards it
 }
 
 // NewMachine returns a machine without cursors.
 func NewMachine() *Machine {
-	m := &Machine{}
+	m := &Machine{charge: func(int64) {}}
 	m.Machine = replicated.New(definition, func(s *state) {
 		m.ranges.Store(s.ranges)
 		m.pagesSize.Store(s.pagesSize)
+		m.charge(s.bytes() - m.charged)
+		m.charged = s.bytes()
 	})
 	return m
 }
+
+// OnGrowth has charge called with each change of the state's estimated bytes. It must be called before the machine
+// runs.
+func (m *Machine) OnGrowth(charge func(bytes int64)) { m.charge = charge }
 
 // Held returns the first offset that a cursor has not acknowledged. A stopped machine holds everything.
 func (m *Machine) Held() (first record.Offset, held bool) {

@@ -2,6 +2,7 @@ package cursor
 
 import (
 	"iter"
+	"math/bits"
 	"slices"
 	"sort"
 
@@ -45,6 +46,15 @@ func (s *Set) Add(r Range) {
 	default:
 		*s = slices.Replace(set, i, j, r)
 	}
+	s.shrink(len(set))
+}
+
+// shrink frees the room of merged ranges, each time that their number falls below a power of two.
+func (s *Set) shrink(before int) {
+	const keptRanges = 32
+	if before > keptRanges && bits.Len(uint(len(*s))) < bits.Len(uint(before)) {
+		*s = slices.Clone(*s)
+	}
 }
 
 // Within returns a copy of the offsets in r.
@@ -65,6 +75,7 @@ func (s *Set) Replace(r Range, part Set) {
 		merged.Add(Range{r.To, set[j].To})
 	}
 	*s = slices.Replace(set, i, j, merged...)
+	s.shrink(len(set))
 }
 
 // Touches reports whether r can be added without a new range.

@@ -16,7 +16,8 @@ import (
 )
 
 var errTooManyRanges = api.Errorf(api.CodePolicyViolation,
-	"too many gaps between acknowledged messages (%d per subscription, %d per partition): acknowledge older ones first",
+	"too many gaps between acknowledged messages (%d per subscription, %d per partition, and fewer while the tenant "+
+		"is beyond its share of memory): acknowledge older ones first",
 	rangesMax, partitionRangesMax)
 
 // acknowledge adds offsets to the cursor. It returns false if that would exceed the limit on ranges.
@@ -28,7 +29,7 @@ func (s *subscription) acknowledge(r cursor.Range) bool {
 	if r.From >= r.To {
 		return true
 	}
-	crowded := len(s.acked) >= rangesMax || s.leader.machine.Ranges() >= partitionRangesMax
+	crowded := len(s.acked) >= s.leader.allowance().ranges || s.leader.machine.Ranges() >= partitionRangesMax
 	if crowded && r.From > 0 && !s.acked.Touches(r) {
 		return false
 	}

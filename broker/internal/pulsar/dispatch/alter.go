@@ -64,6 +64,9 @@ func (l *leader) admit(user pulsar.User, durable bool) error {
 			"a partition may have %d durable subscriptions, as many readers of each user, and %d readers in all",
 			subscriptionsMax, readersMax)
 	}
+	if durable && alike >= l.allowance().cursors {
+		return errShareUsed
+	}
 	return nil
 }
 
@@ -158,6 +161,8 @@ func (l *leader) alter(ctx context.Context, req pulsar.AlterRequest, by *consume
 			if err = s.expire(ctx, at); err == nil {
 				err = l.flush()
 			}
+		case req.Action == pulsar.SetProperties && !s.mayHave(properties):
+			err = errShareUsed
 		case req.Action == pulsar.SetProperties:
 			if err = l.store(s, cursor.SetProperties, cursor.Cursor{Data: properties}); err == nil {
 				s.locked(func() { s.properties = properties })

@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
@@ -32,6 +33,7 @@ type leader struct {
 	ledger  pulsar.Ledger
 	log     *partition.Replica
 	machine *cursor.Machine
+	account *queue.Account
 
 	changed, awaited chan struct{} // wake the writer
 
@@ -49,11 +51,12 @@ type leader struct {
 }
 
 func newLeader(
-	s *Service, t *service.Term, tp api.TopicPartition, ledger pulsar.Ledger, log *partition.Replica, m *cursor.Machine,
+	s *Service, t *service.Term, tp api.TopicPartition, ledger pulsar.Ledger, log *partition.Replica, c *companion,
 ) *leader {
-	l := &leader{service: s, term: t, tp: tp, ledger: ledger, log: log, machine: m, subscriptions: map[key]*subscription{},
-		changed: make(chan struct{}, 1), awaited: make(chan struct{}, 1), control: make(chan struct{}, 1)}
-	for name, c := range m.Cursors() {
+	l := &leader{service: s, term: t, tp: tp, ledger: ledger, log: log, machine: c.Machine, account: c.account,
+		subscriptions: map[key]*subscription{}, changed: make(chan struct{}, 1),
+		awaited: make(chan struct{}, 1), control: make(chan struct{}, 1)}
+	for name, c := range l.machine.Cursors() {
 		l.subscriptions[key{name: name}] = newSubscription(l, name, true, c)
 	}
 	t.Go(l.write)

@@ -94,7 +94,7 @@ func (s *subscription) page(w *window, at moment) record.Offset {
 func (s *subscription) delayedLimit() int {
 	broker := s.leader.service
 	room := min((broker.budget/2-broker.tracked.Load())/itemBytes, partitionRangesMax/2-s.leader.machine.Ranges())
-	return min(max(s.delayed.Len()+int(room), openMin/2), broker.delayedMax)
+	return min(max(s.delayed.Len()+int(room), openMin/2), broker.delayedMax, s.leader.allowance().ranges/2)
 }
 
 func (s *subscription) nextEviction(at moment) *scan {

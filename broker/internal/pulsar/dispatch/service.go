@@ -47,6 +47,7 @@ func (s *Service) PageWrites() float64 { return float64(s.pageWrites.Load()) }
 // companion is the service of one partition. Its term starts with the first request, so that it costs nothing unused.
 type companion struct {
 	*cursor.Machine
+	account *queue.Account // nil without a memory limit
 
 	mu      sync.Mutex
 	leading bool
@@ -55,6 +56,12 @@ type companion struct {
 
 // NewCompanion returns what runs beside a partition's queue.
 func NewCompanion() queue.Companion { return &companion{Machine: cursor.NewMachine()} }
+
+// ChargeTo is called by queue.Service.Attach.
+func (c *companion) ChargeTo(a *queue.Account) {
+	c.account = a
+	c.OnGrowth(a.Add)
+}
 
 func (c *companion) Leading(leading bool) {
 	if terms := c.setLeading(false); terms != nil {
@@ -89,7 +96,7 @@ func (c *companion) current(s *Service, h *replicas.Replica, log *partition.Repl
 		}
 		ledger := pulsar.LedgerOf(state.Topic(h.TP.Topic).Incarnation)
 		terms := service.NewLeadership(h, func(t *service.Term) (*leader, func()) {
-			return newLeader(s, t, h.TP, ledger, log, c.Machine), func() {}
+			return newLeader(s, t, h.TP, ledger, log, c), func() {}
 		})
 		if terms.LeaderStart() != nil {
 			return nil

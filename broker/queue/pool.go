@@ -1,0 +1,158 @@
+package queue
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+// MemoryPoolName is the label of a MemoryPool in metrics and warnings.
+const MemoryPoolName = "subscription_state"
+
+// Pressure says how far a tenant is beyond its share of a MemoryPool.
+type Pressure uint8
+
+// The levels of Pressure, in ascending order. Other tenants can take a tenant no further than BeyondShare.
+const (
+	WithinShare   Pressure = iota
+	BeyondShare            // the tenant has over 1/8 of the limit, and over 15/16 of what others leave
+	BeyondCeiling          // the tenant alone has over 3/2 of the limit
+	BeyondDouble           // the tenant alone has over twice the limit
+)
+
+// MemoryPool adds up the subscription state of all replicas on a broker, by tenant. A follower must apply every
+// command, so the pool refuses nothing and has no reservations, unlike a pool.Ledger. Leaders read their tenant's
+// Pressure, and slow its growth before they propose. A nil MemoryPool has no limit.
+type MemoryPool struct {
+	limit   int64
+	warning *pool.Warning
+	used    atomic.Int64
+
+	mu      sync.Mutex // taken only to open and close accounts
+	tenants map[tenancy.Key]*tenantMemory
+}
+
+type tenantMemory struct {
+	key      tenancy.Key
+	used     atomic.Int64
+	accounts int // MemoryPool.mu guards it
+}
+
+// NewMemoryPool returns a pool of so many bytes, or nil for 0.
+func NewMemoryPool(limitBytes int64, logger hclog.Logger) *MemoryPool {
+	if limitBytes <= 0 {
+		return nil
+	}
+	return &MemoryPool{limit: limitBytes, warning: pool.NewWarning(logger, MemoryPoolName),
+		tenants: map[tenancy.Key]*tenantMemory{}}
+}
+
+// Usage returns the bytes that are charged, and the limit.
+func (p *MemoryPool) Usage() (used, limit int64) {
+	if p == nil {
+		return 0, 0
+	}
+	return p.used.Load(), p.limit
+}
+
+// Open returns an Account of a topic's tenant, which the caller must close.
+func (p *MemoryPool) Open(topic string) *Account {
+	if p == nil {
+		return nil
+	}
+	return p.open(tenancy.Of(topic))
+}
+
+func (p *MemoryPool) open(key tenancy.Key) *Account {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	tenant := p.tenants[key]
+	if tenant == nil {
+		tenant = &tenantMemory{key: key}
+		p.tenants[key] = tenant
+	}
+	tenant.accounts++
+	return &Account{pool: p, tenant: tenant}
+}
+
+// Account is one replica's part of a MemoryPool. It is safe for concurrent use. A nil Account counts nothing, and is
+// always WithinShare.
+type Account struct {
+	pool   *MemoryPool
+	tenant *tenantMemory
+
+	mu     sync.Mutex // before the pool's
+	bytes  int64
+	closed bool
+}
+
+// another opens a second Account of the same tenant.
+func (a *Account) another() *Account {
+	if a == nil {
+		return nil
+	}
+	return a.pool.open(a.tenant.key)
+}
+
+// Add charges bytes, or takes a charge back if bytes is negative. It does nothing after Close.
+func (a *Account) Add(bytes int64) {
+	if a == nil || bytes == 0 {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.closed {
+		return
+	}
+	a.add(bytes)
+	if bytes > 0 && a.Pressure() > WithinShare {
+		a.pool.warning.Log("tenant", a.tenant.key.Name(), "share", "tenant")
+	}
+}
+
+func (a *Account) add(bytes int64) {
+	a.bytes += bytes
+	a.tenant.used.Add(bytes)
+	a.pool.used.Add(bytes)
+}
+
+// Close takes back all that the Account was charged. It may be called twice.
+func (a *Account) Close() {
+	if a == nil {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.closed {
+		return
+	}
+	a.closed = true
+	a.add(-a.bytes)
+	a.pool.mu.Lock()
+	defer a.pool.mu.Unlock()
+	a.tenant.accounts--
+	if a.tenant.accounts == 0 {
+		delete(a.pool.tenants, a.tenant.key)
+	}
+}
+
+// Pressure returns the level of the Account's tenant. It takes no lock.
+func (a *Account) Pressure() Pressure {
+	if a == nil {
+		return WithinShare
+	}
+	limit, tenant := a.pool.limit, a.tenant.used.Load()
+	switch {
+	case tenant > 2*limit:
+		return BeyondDouble
+	case tenant > pool.Ceiling(limit):
+		return BeyondCeiling
+	case tenant > limit/8 && tenant > pool.TenantFactor*(limit-a.pool.used.Load()):
+		return BeyondShare
+	}
+	return WithinShare
+}

@@ -1,0 +1,49 @@
+package queues_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// TestSendsAreRefusedAtTheShare fills a pool of 128 KiB with the state of two queues.
+func TestSendsAreRefusedAtTheShare(t *testing.T) {
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(c *broker.Config) { c.FitMemory(1 << 20) }})
+	for _, name := range []string{"large", "larger", "small"} {
+		c.CreateTopic(name, 1, 1, "queue", "true", "queue.dedup.ms", "600000", "queue.lock.ms", "600000")
+		c.AwaitPreferred(name)
+	}
+	b, ids := c.Broker(1), 0
+	pass := func(name string, n int) error {
+		messages := make([]api.Message, n)
+		for i := range messages {
+			ids++
+			messages[i].Headers = []record.HeaderField{{Key: record.DedupHeader, Value: fmt.Append(nil, ids)}}
+		}
+		sent, err := b.SendMessages(t.Context(), name, messages)
+		if err != nil {
+			return err
+		}
+		if sent[0].Err != nil {
+			return sent[0].Err
+		}
+		got, err := b.ReceiveMessages(t.Context(), api.ReceiveRequest{QueueRef: api.QueueRef{Queue: name}, Max: n})
+		if err == nil && len(got) == 0 {
+			return fmt.Errorf("nothing was received from %s", name)
+		}
+		return err
+	}
+	c.Eventually("the first messages", func() error { return pass("large", 1000) })
+	c.Eventually("a small queue", func() error { return pass("small", 1) })
+	c.Eventually("twice the pool", func() error { return pass("larger", 1000) })
+	if err := pass("large", 1); api.CodeOf(err) != api.CodeStorageFull {
+		t.Errorf("a send to a large queue: %v", err)
+	}
+	if err := pass("small", 1); err != nil {
+		t.Errorf("a small queue: %v", err)
+	}
+}
