@@ -11,7 +11,7 @@ const storedPool = "mqtt_stored_sessions"
 // storedBytesMax is the memory for stored sessions, or 0 without a memory limit.
 func (s *Service) storedBytesMax() int64 { return s.MemoryLimit / 8 }
 
-// admit returns a batch without the new sessions and subscriptions that would exceed a share. Older brokers cannot
+// admit returns a batch without the sessions, wills and subscriptions that would exceed a share. Older brokers cannot
 // apply a refusal, so only the tenants' budgets apply until all are upgraded.
 func (c *coordinator) admit(b *state.Batch) *state.Batch {
 	if !c.ordered() {

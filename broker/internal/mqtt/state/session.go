@@ -107,7 +107,7 @@ func (s *State) account(x *Session) {
 	}
 	s.charge(x.Key.Tenant, transientBytes, n-x.chargedTransient)
 	x.chargedTransient = n
-	s.hold(x, x.Expiry > 0)
+	s.hold(x, true)
 }
 
 // Connect gives a connection the session of its client ID, and fences the previous owner.

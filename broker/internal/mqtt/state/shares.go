@@ -26,10 +26,27 @@ type holder struct {
 	user   string
 }
 
-// size has the bytes that count towards the budget, and an estimate of the heap.
-type size struct{ counted, heap int64 }
+// size is in bytes.
+type size struct {
+	counted int64 // towards the budget
+	live    int64 // the part of counted that is for wills and for sessions that end with their connection
+	heap    int64 // an estimate, for stored sessions only: the limit on connections bounds the others
+}
 
-// holdings sums the stored sessions.
+// sizeOf returns the size of n counted bytes of a session. In a stored session, will of them are for the will, and they
+// take extra bytes more on the heap.
+func sizeOf(t *Terms, n, will, extra int) size {
+	if t.Expiry == 0 {
+		return size{counted: int64(n), live: int64(n)}
+	}
+	return size{counted: int64(n), live: int64(will), heap: int64(n + extra)}
+}
+
+func (n size) plus(other size, sign int64) size {
+	return size{n.counted + sign*other.counted, n.live + sign*other.live, n.heap + sign*other.heap}
+}
+
+// holdings sums the sessions.
 type holdings struct {
 	byUser   map[holder]size
 	byTenant pool.Shares[struct{}] // of the heap
@@ -40,8 +57,7 @@ func (h *holdings) add(who holder, n size, sign int64) {
 		return
 	}
 	h.byTenant.Add(pool.Holder[struct{}]{Tenant: who.tenant}, sign*n.heap)
-	sum := h.byUser[who]
-	sum = size{sum.counted + sign*n.counted, sum.heap + sign*n.heap}
+	sum := h.byUser[who].plus(n, sign)
 	if sum == (size{}) {
 		delete(h.byUser, who)
 	} else {
@@ -49,14 +65,14 @@ func (h *holdings) add(who holder, n size, sign int64) {
 	}
 }
 
-// hold replaces a session's part of the holdings. The limit on connections bounds sessions that end with theirs.
-func (s *State) hold(x *Session, stored bool) {
+// hold replaces a session's part of the holdings.
+func (s *State) hold(x *Session, exists bool) {
 	s.held.add(x.holder, x.held, -1)
 	x.holder, x.held = holder{x.Key.Tenant, x.User}, size{}
-	if stored {
+	if exists {
 		extra := sessionExtra + entriesExtra(len(x.Subscriptions), subscriptionExtra) +
 			entriesExtra(len(x.Flights), flightExtra)
-		x.held = size{int64(x.charged), int64(x.charged + extra)}
+		x.held = sizeOf(&x.Terms, x.charged, MessageBytes(x.Will), extra)
 	}
 	s.held.add(x.holder, x.held, 1)
 }
@@ -86,61 +102,93 @@ func (c *Refuse) apply(s step) Outcome {
 	return Full
 }
 
-// Admit returns the commands to propose for a batch: a Refuse replaces each new stored session or subscription that
+// Admit returns the commands to propose for a batch: a Refuse replaces each Claim or Subscribe whose growth
 // would exceed a share. heapLimit is for all stored sessions; 0 means none. refused is called with the user of each.
 func (s *State) Admit(b *Batch, heapLimit int64, refused func(tenancy.Key, string)) []Command {
 	admitted := make([]Command, len(b.Commands))
 	var pending holdings
 	for i, c := range b.Commands {
 		admitted[i] = c
-		client, who, need := s.growthOf(Conn{b.Lease, c.Conn}, c.Change)
-		if need == (size{}) || s.hasShare(who, need, &pending, heapLimit) {
-			pending.add(who, need, 1)
+		g := s.growthOf(Conn{b.Lease, c.Conn}, c.Change)
+		if g.need.counted <= 0 {
 			continue
 		}
-		admitted[i].Change = &Refuse{Client: client}
-		refused(who.tenant, who.user)
+		if s.hasShare(g, &pending, heapLimit) {
+			pending.add(g.who, g.need, 1)
+			continue
+		}
+		admitted[i].Change = &Refuse{Client: g.client}
+		refused(g.who.tenant, g.who.user)
 	}
 	return admitted
 }
 
-// growthOf returns what a change adds to the stored sessions. Returning clients and their subscriptions add nothing.
-func (s *State) growthOf(conn Conn, change Change) (client Key, who holder, need size) {
+// increase is what a change adds to a user's sessions.
+type increase struct {
+	client Key
+	who    holder
+	need   size
+	stores bool // the change adds a stored session, or a subscription to one
+}
+
+// growthOf returns what a change adds. A returning client adds only the growth of its will, which may be negative.
+func (s *State) growthOf(conn Conn, change Change) increase {
 	switch c := change.(type) {
 	case *Claim:
-		if old := s.clients[c.Key]; c.Expiry > 0 && (old == nil || old.Expiry == 0) {
-			return c.Key, holder{c.Key.Tenant, c.User}, size{int64(c.bytes()), int64(c.bytes() + sessionExtra)}
+		old, who := s.clients[c.Key], holder{c.Key.Tenant, c.User}
+		if !c.mayUse(old) {
+			break
 		}
+		if c.Expiry > 0 && (old == nil || old.Expiry == 0) {
+			return increase{c.Key, who, sizeOf(&c.Terms, c.bytes(), MessageBytes(c.Will), sessionExtra), true}
+		}
+		n := c.growth(old)
+		return increase{c.Key, who, sizeOf(&c.Terms, n, n, 0), false}
 	case *Subscribe:
 		x := s.SessionOf(conn)
-		if x == nil || x.Expiry == 0 {
+		if x == nil {
 			break
 		}
 		if _, exists := x.Subscriptions[c.Filter]; !exists {
 			extra := entriesExtra(len(x.Subscriptions)+1, subscriptionExtra) -
 				entriesExtra(len(x.Subscriptions), subscriptionExtra)
-			return x.Key, x.holder, size{int64(c.bytes()), int64(c.bytes() + extra)}
+			return increase{x.Key, x.holder, sizeOf(&x.Terms, c.bytes(), 0, extra), x.Expiry > 0}
 		}
 	}
-	return Key{}, holder{}, size{}
+	return increase{}
 }
 
+// liveReserveDivisor gives the part of the budget that each user may have in wills and in sessions that end with their
+// connection, whatever its share is.
+const liveReserveDivisor = 32
+
 // hasShare lets a small user of a small tenant pass even if the memory is full, as it can be after an upgrade.
-func (s *State) hasShare(who holder, need size, pending *holdings, heapLimit int64) bool {
-	counted := s.held.byUser[who].counted + pending.byUser[who].counted + need.counted
-	budget := tenantBudget[sessionBytes]
+//
+// A user whose stored sessions fill its share must still be able to connect. Growth that stores no session or
+// subscription may therefore use the user's reserve, or a third of what the share leaves free. That still
+// keeps the user below the share of its tenant.
+func (s *State) hasShare(g increase, pending *holdings, heapLimit int64) bool {
+	who, budget := g.who, tenantBudget[sessionBytes]
 	if who.tenant == tenancy.Default {
 		budget = largeBudget[sessionBytes]
 	}
-	left := int64(budget/100*newPercent-s.usage[who.tenant][sessionBytes]) - pending.byUser[who].counted - need.counted
-	if who.user != "" && counted > pool.UserFactor*left {
+	added := pending.byUser[who].plus(g.need, 1)
+	user := s.held.byUser[who].plus(added, 1)
+	var userFactor, tenantFactor int64 = pool.UserFactor, pool.TenantFactor
+	if !g.stores {
+		if user.live <= int64(budget/liveReserveDivisor) {
+			return true
+		}
+		userFactor, tenantFactor = (3*userFactor+1)/2, (3*tenantFactor+1)/2
+	}
+	left := int64(budget/100*newPercent-s.usage[who.tenant][sessionBytes]) - added.counted
+	if who.user != "" && user.counted > userFactor*left {
 		return false
 	}
-	if heapLimit == 0 {
+	if heapLimit == 0 || g.need.heap == 0 {
 		return true
 	}
-	user := s.held.byUser[who].heap + pending.byUser[who].heap + need.heap
-	tenant := s.held.byTenant.OfTenant(who.tenant) + pending.byTenant.OfTenant(who.tenant) + need.heap
-	free := max(heapLimit-s.HeapBytes()-pending.byTenant.Total()-need.heap, heapLimit/16-tenant)
-	return tenant <= pool.TenantFactor*free && (who.user == "" || user <= pool.UserFactor*free)
+	tenant := s.held.byTenant.OfTenant(who.tenant) + pending.byTenant.OfTenant(who.tenant) + g.need.heap
+	free := max(heapLimit-s.HeapBytes()-pending.byTenant.Total()-g.need.heap, heapLimit/16-tenant)
+	return tenant <= tenantFactor*free && (who.user == "" || user.heap <= userFactor*free)
 }

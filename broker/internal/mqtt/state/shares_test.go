@@ -93,6 +93,56 @@ func TestOneUserCannotFillTheSessions(t *testing.T) {
 	}
 }
 
+func TestWillsCountTowardsTheShare(t *testing.T) {
+	const clients = 250
+	will := &mqtt.Message{Topic: "w", Payload: make([]byte, 64<<10)}
+	for name, c := range map[string]struct {
+		expiry    uint32
+		heapLimit int64
+	}{"returning": {mqtt.NeverExpires, 0}, "memory": {mqtt.NeverExpires, 4 << 20}, "transient": {0, 0}} {
+		t.Run(name, func(t *testing.T) {
+			s := New()
+			connect := func(conn int, claim *Claim) Outcome {
+				b := batchOf(s, Conn{one.Lease, uint64(conn)}, claim)
+				b.Commands = s.Admit(b, c.heapLimit, func(tenancy.Key, string) {})
+				outcomes, _ := s.Apply(b)
+				return outcomes[0]
+			}
+			for i := 0; c.expiry > 0 && i < clients; i++ {
+				equal(t, "a small session", propose(t, s, c.heapLimit, storedClaim("t", "noisy", fmt.Sprint(i))), Done)
+				do(s, one, closeStored)
+			}
+			var last Outcome
+			for i := range clients {
+				claim := storedClaim("t", "noisy", fmt.Sprint(i))
+				claim.Expiry, claim.Will = c.expiry, will
+				last = connect(100+i, claim)
+			}
+			equal(t, "the last will", last, Full)
+			equal(t, "another user", propose(t, s, c.heapLimit, storedClaim("t", "quiet", "new")), Done)
+			equal(t, "its subscription", propose(t, s, c.heapLimit, subscribeTo("a")), Done)
+			do(s, leader, &DropTenant{"t"})
+			equal(t, "users that remain", len(s.held.byUser), 0)
+		})
+	}
+}
+
+func TestUserAtItsShareCanConnect(t *testing.T) {
+	const heapLimit = 1 << 20
+	s := New()
+	outcome := Done
+	for i := 0; outcome == Done; i++ {
+		outcome = propose(t, s, heapLimit, storedClaim("t", "u", fmt.Sprint(i)))
+		do(s, one, closeStored)
+	}
+	returning, transient := storedClaim("t", "u", "0"), storedClaim("t", "u", "new")
+	returning.Will = &mqtt.Message{Topic: "w", Payload: make([]byte, 1<<10)}
+	transient.Will, transient.Expiry = returning.Will, 0
+	equal(t, "a returning client with a will", propose(t, s, heapLimit, returning), Present)
+	do(s, one, closeStored)
+	equal(t, "a clean session with a will", propose(t, s, heapLimit, transient), Done)
+}
+
 // The bytes are those of level 10: one Refuse of connection 7, for the client "c" of the tenant "t".
 func TestRefuseKeepsItsFormat(t *testing.T) {
 	b := &Batch{Lease: 1, Sequence: 1, Commands: []Command{{7, &Refuse{Key{Tenant: "t", Name: "c"}}}}}
