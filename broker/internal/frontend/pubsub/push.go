@@ -93,10 +93,11 @@ type pusher struct {
 	logger hclog.Logger
 	panics *panics.Reporter
 	memory *server.Budget // of the messages that are under way
+	spare  *server.Budget // counts messages: it has room for one that does not fit into memory
 }
 
 func newPusher(b api.Broker, logger hclog.Logger) *pusher {
-	return &pusher{broker: b, logger: logger, client: http.Client{
+	return &pusher{broker: b, logger: logger, spare: server.NewBudget(1), client: http.Client{
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: pushesMax,
 			IdleConnTimeout: time.Minute, TLSHandshakeTimeout: 10 * time.Second},
 		// Another place is not what the subscription names, so the message counts as not taken.
@@ -198,20 +199,19 @@ func (s *pushed) run(ctx context.Context) {
 			got, err = s.receive(ctx, most)
 			return err
 		})
-		memory, received := s.share(), len(got)
-		got = s.admit(ctx, memory, got)
-		for range most - len(got) {
+		admitted := s.admit(ctx, got, len(s.slots) == most)
+		for range most - len(admitted) {
 			<-s.slots
 		}
-		for _, d := range got {
+		for _, push := range admitted {
 			all.Go(func() {
 				defer func() { <-s.slots }()
-				defer memory.Release(pushBytes(memory, &d))
+				defer push.release()
 				// After a panic the lock expires, and the message is delivered again.
-				_ = s.panics.Run(panics.PubSub, "push", func() { s.deliver(ctx, &d) })
+				_ = s.panics.Run(panics.PubSub, "push", func() { s.deliver(ctx, push.Delivery) })
 			})
 		}
-		if len(got) < received {
+		if len(admitted) < len(got) {
 			server.Pause(ctx, pushPauseMin)
 		}
 		if err != nil && !server.Pause(ctx, time.Second) {

@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"context"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -13,6 +14,8 @@ const (
 	pushMemoryDefault = 512 << 20
 	// pushOverheadBytes is for the connection and the goroutines of one push.
 	pushOverheadBytes = 32 << 10
+	// spareWait is how long a message waits for the spare place. It is short, because the message is locked meanwhile.
+	spareWait = time.Second
 )
 
 // pushBytes counts a message three times: as a record, encoded, and in the request.
@@ -23,13 +26,31 @@ func pushBytes(memory *server.Budget, d *api.Delivery) int64 {
 // share is the part of the pool that the subscription may fill. It has the share of a user of its tenant.
 func (s *pushed) share() *server.Budget { return s.memory.ShareOf(api.Principal{Name: s.Subscription}) }
 
-// admit takes memory for as many messages as fit, and returns the others to the subscription.
-func (s *pushed) admit(ctx context.Context, memory *server.Budget, got []api.Delivery) (admitted []api.Delivery) {
+// admittedPush is a message that has memory until release is called.
+type admittedPush struct {
+	*api.Delivery
+	release func()
+}
+
+// admit takes memory for as many messages as fit, and returns the others to the subscription. idle says that the
+// subscription has no push under way.
+//
+// Slow endpoints can keep the pool too full for a large message. An idle subscription may then push one message from
+// the broker's spare place. Waiting for the pool instead would hold up the small messages of all tenants.
+func (s *pushed) admit(ctx context.Context, got []api.Delivery, idle bool) (admitted []admittedPush) {
+	memory := s.share()
 	for i := range got {
-		if err := memory.Reserve(ctx, pushBytes(memory, &got[i]), 0); err != nil {
-			api.ReturnMessages(ctx, s.broker, s.QueueRef, got[i:])
-			return got[:i]
+		from, n := memory, pushBytes(memory, &got[i])
+		err := from.Reserve(ctx, n, 0)
+		if err != nil && idle && i == 0 {
+			from, n = s.spare, 1
+			err = from.Reserve(ctx, n, spareWait)
 		}
+		if err != nil {
+			api.ReturnMessages(ctx, s.broker, s.QueueRef, got[i:])
+			break
+		}
+		admitted = append(admitted, admittedPush{&got[i], func() { from.Release(n) }})
 	}
-	return got
+	return admitted
 }
