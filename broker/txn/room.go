@@ -83,7 +83,8 @@ func growth(p *producer, ev Event) (n int64) {
 	return n
 }
 
-// forgetEarly proposes to forget the unused IDs of those who crowd the pool. The IDs of other users and tenants stay.
+// forgetEarly proposes to forget the unused IDs of those who crowd the pool. The IDs of other users and tenants stay,
+// with one exception: stored IDs name no user, so a tenant's IDs from before the term crowd the pool together.
 // Before feature.TransactionShares only all IDs can expire together, so they do that only near the partition's own
 // limit. forgetEarly returns the retention of all IDs.
 func (t *term) forgetEarly(now time.Time) time.Duration {

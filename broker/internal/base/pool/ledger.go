@@ -146,7 +146,7 @@ func (l *Ledger) exceeded(u user, creates bool) string {
 }
 
 // Crowds reports whether an item belongs to a large holder: its user has grown by an eighth of the limit, or its tenant
-// has inherited a quarter.
+// has inherited a quarter. The latter holds for every inherited item of the tenant, whichever user created it.
 func (l *Ledger) Crowds(name string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
