@@ -51,9 +51,13 @@ func TestSlowEndpointDoesNotStarveLargeMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPusher(&countsReturned{}, hclog.NewNullLogger())
 		p.memory = server.NewBudget(16 << 20)
+		tenants := map[string]tenancy.Key{}
+		for _, name := range []string{"slow", "first", "second", "small"} {
+			tenants[name] = tenancy.NewKey(name)
+		}
 		admit := func(tenant string, messages, bytes int, idle bool) []admittedPush {
 			s := &pushed{pusher: p}
-			s.Subscription = tenancy.NewKey(tenant).Qualify("s")
+			s.Subscription = tenants[tenant].Qualify("s")
 			got := make([]api.Delivery, messages)
 			for i := range got {
 				got[i].Value = make([]byte, bytes)
