@@ -149,6 +149,9 @@ const (
 
 	// TransactionShares: a transactional ID can expire alone, so that one user's IDs do not cost others theirs.
 	TransactionShares Level = 10
+
+	// TenantRelays: a broker sends messages for another's volatile queues in concurrent requests, one for each tenant.
+	TenantRelays Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/linger"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
@@ -17,6 +18,8 @@ const (
 	attemptTimeout, patience = 10 * time.Second, time.Minute
 	// idleTime is how long the goroutine of an empty outbox stays.
 	idleTime = time.Second
+	// sweepMin is the least number of new outboxes, or inboxes, between two searches for unused ones.
+	sweepMin = 64
 )
 
 // receipt combines the outcomes of a message's copies.
@@ -54,16 +57,17 @@ type entry struct {
 	size    int
 }
 
-// address names a durable queue, or the home of volatile queues.
+// address names a durable queue, or one tenant's volatile queues on another broker.
 type address struct {
-	topic string
-	id    mq.QueueID
-	home  api.BrokerID
+	topic  string
+	id     mq.QueueID
+	home   api.BrokerID
+	tenant tenancy.Key
 }
 
 func addressOf(q *mq.Queue) address {
 	if q.Topic == "" {
-		return address{home: q.Home}
+		return address{home: q.Home, tenant: tenancy.Of(q.Name.VHost)}
 	}
 	return address{topic: q.Topic, id: q.ID}
 }
@@ -109,19 +113,20 @@ func (s *Service) add(e entry) error {
 	return nil
 }
 
-// newOutbox adds an outbox. It stays as long as its queue, so that it needs one producer ID. The caller holds s.mu.
+// newOutbox adds an outbox. That of a durable queue stays as long as the queue, so that it needs one producer ID. The
+// caller holds s.mu.
 func (s *Service) newOutbox(a address) *outbox {
 	if len(s.outboxes) >= s.sweepAt {
 		for a, o := range s.outboxes {
-			if !o.running && a.topic != "" && s.topicOf(a) == nil {
+			if !o.running && (a.topic == "" || s.topicOf(a) == nil) {
 				delete(s.outboxes, a)
 			}
 		}
-		s.sweepAt = 2*len(s.outboxes) + 64
+		s.sweepAt = 2*len(s.outboxes) + sweepMin
 	}
 	o := &outbox{address: a, news: make(chan struct{}, 1), gate: linger.New()}
 	if a.topic == "" {
-		o.drain = newRelay(s, o).drain
+		o.drain = (&relay{s: s, o: o}).drain
 	} else {
 		o.drain = (&producer{s: s, o: o}).drain
 	}

@@ -1,14 +1,16 @@
 // Package publish implements mq.Publishing and mq.DeadLetters. It routes each message and copies it to its queues.
 //
-// Copies wait in an outbox: one for each durable queue, and one for each other broker with volatile queues. A goroutine
-// sends what has collected there, so batches grow with the load and nothing lingers.
+// Copies wait in an outbox: one for each durable queue, and one for each tenant's volatile queues on each other broker.
+// A goroutine sends what has collected there, so batches grow with the load and nothing lingers.
 package publish
 
 import (
 	"cmp"
 	"context"
+	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -52,11 +54,15 @@ type Service struct {
 	limit   int // of bytes
 	full    *pool.Warning
 	freed   wake.Notifier // bytes has fallen, or an outbox's alarm has changed
-	inboxes sync.Map      // *inbox by api.BrokerID
+	inboxes *inboxes
+
+	stream uint64        // see enqueueRequest
+	serial atomic.Uint64 // of the latest enqueueRequest
+	turns  sync.Map      // chan struct{} by api.BrokerID; see awaitTurn
 
 	mu       sync.Mutex // is never held during a call to a Publisher
 	outboxes map[address]*outbox
-	sweepAt  int       // the number of outboxes at which those of deleted queues are removed
+	sweepAt  int       // the number of outboxes at which idle ones of deleted or volatile queues are removed
 	bytes    int       // of all copies without an outcome
 	shares   mq.Shares // of those copies that have a holder
 	closed   bool
@@ -66,8 +72,10 @@ type Service struct {
 func New(cfg Config) *Service {
 	s := &Service{
 		cfg: cfg, outboxes: map[address]*outbox{}, limit: int(cmp.Or(memlimit.For(cfg.MemoryLimit).Inflight, brokerBytes)),
-		full: pool.NewWarning(cfg.Route.Logger, poolName),
+		full:   pool.NewWarning(cfg.Route.Logger, poolName),
+		stream: rand.Uint64(),
 	}
+	s.inboxes = newInboxes(s.tenantDeleted)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }

@@ -3,8 +3,6 @@ package publish
 import (
 	"context"
 	"math"
-	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -12,12 +10,13 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // enqueueRequest carries messages for the volatile queues of one broker.
 type enqueueRequest struct {
 	from           api.BrokerID
-	stream, serial uint64 // stream differs for each start of the sender; serial counts its requests
+	stream, serial uint64 // stream differs for each start of the sender; serial ascends with its requests
 	messages       []relayed
 }
 
@@ -57,12 +56,9 @@ var methodEnqueue = calls.Method[enqueueRequest, []failure]{
 
 // relay sends the entries of an outbox to the broker that holds their volatile queues, one request at a time.
 type relay struct {
-	s              *Service
-	o              *outbox
-	stream, serial uint64
+	s *Service
+	o *outbox
 }
-
-func newRelay(s *Service, o *outbox) *relay { return &relay{s: s, o: o, stream: rand.Uint64()} }
 
 func (r *relay) drain() {
 	for entries := r.s.take(r.o, 0, batchBytes); entries != nil; entries = r.s.take(r.o, 0, batchBytes) {
@@ -84,8 +80,14 @@ func (r *relay) drain() {
 // call retries up to patience, or until the queues have ended with their broker's lease.
 func (r *relay) call(entries []entry) ([]failure, error) {
 	router := r.s.cfg.Route
-	r.serial++
-	req := enqueueRequest{from: router.ID, stream: r.stream, serial: r.serial, messages: make([]relayed, len(entries))}
+	done, err := r.s.awaitTurn(r.o.home, router.Metadata.Level())
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	req := enqueueRequest{
+		from: router.ID, stream: r.s.stream, serial: r.s.serial.Add(1), messages: make([]relayed, len(entries)),
+	}
 	for i, e := range entries {
 		req.messages[i] = relayed{e.Queue.Name, e.Queue.ID, e.Delay, mq.AppendMessage(make([]byte, 0, e.size), e.message)}
 	}
@@ -103,52 +105,22 @@ func (r *relay) call(entries []entry) ([]failure, error) {
 	}
 }
 
-// inbox remembers the last request of another broker, so that a retry or a late attempt enqueues nothing.
-type inbox struct {
-	turn           chan struct{} // a lock, which is held while the directory catches up
-	stream, serial uint64
-	failures       []failure
-}
-
-func (s *Service) onEnqueue(ctx context.Context, req enqueueRequest) ([]failure, error) {
-	known, _ := s.inboxes.LoadOrStore(req.from, &inbox{turn: make(chan struct{}, 1)})
-	in := known.(*inbox)
+// awaitTurn waits until a relay may send a request to a broker. The caller calls done when the request has an outcome.
+//
+// Below feature.TenantRelays the receiver may remember only one request for all tenants. It would then apply a retry
+// twice, or drop a request that was overtaken. So all relays to that broker take turns.
+func (s *Service) awaitTurn(home api.BrokerID, level feature.Level) (done func(), err error) {
+	if level >= feature.TenantRelays {
+		return func() {}, nil
+	}
+	known, _ := s.turns.LoadOrStore(home, make(chan struct{}, 1))
+	turn := known.(chan struct{})
 	select {
-	case in.turn <- struct{}{}:
-		defer func() { <-in.turn }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	case turn <- struct{}{}:
+		return func() { <-turn }, nil
+	case <-time.After(patience):
+		return nil, api.Errorf(api.CodeLeaderNotAvailable, "broker %d has not accepted earlier messages yet", home)
+	case <-s.ctx.Done():
+		return nil, errClosed
 	}
-	if req.stream == in.stream && req.serial <= in.serial {
-		return slices.Clone(in.failures), nil
-	}
-	var failures []failure
-	for i, r := range req.messages {
-		m, _, err := mq.ParseMessage(slices.Clone(r.message)) // a queued body must not keep the whole request in memory
-		if err == nil {
-			err = s.enqueue(r.queue, r.id, mq.Arrival{Message: m, Delay: r.delay})
-		}
-		if err != nil {
-			failures = append(failures, failure{i, int(mq.RefusalOf(err)), err.Error()})
-		}
-	}
-	in.stream, in.serial, in.failures = req.stream, req.serial, failures
-	return slices.Clone(failures), nil
-}
-
-// enqueue adds a message to a volatile queue of this broker, unless another queue has taken its name.
-func (s *Service) enqueue(name mq.Name, id mq.QueueID, a mq.Arrival) error {
-	q, err := s.cfg.Directory.Queue(s.ctx, name)
-	if err == nil && (id == q.ID || id == mq.QueueID{}) {
-		err = s.cfg.Homes.Enqueue(q, []mq.Arrival{a})[0]
-	}
-	return unlessDeleted(err)
-}
-
-// unlessDeleted treats a message for a deleted queue as if it had arrived just before the deletion.
-func unlessDeleted(err error) error {
-	if err != nil && mq.RefusalOf(err) == mq.NotFound {
-		return nil
-	}
-	return err
 }
