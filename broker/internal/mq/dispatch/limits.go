@@ -16,7 +16,7 @@ const (
 	groupsMax = 16384
 
 	// messageSteps limits the work of all selectors of a queue for one message, and each has an equal part. A selector
-	// that needs more does not match.
+	// that needs more does not match, until the queue has fewer selectors.
 	messageSteps = 4_000_000
 	// lockSteps is the work of selectors after which a home releases its lock.
 	lockSteps = 100_000

@@ -53,6 +53,8 @@ type label struct {
 	newest  uint64 // the filters up to this ID were evaluated
 	matched filterIDs
 	group   groupID // left out if no consumer selects the message
+	// sharedBy is the number of filters that shared messageSteps if one of them ran out of steps, and otherwise 0.
+	sharedBy int
 }
 
 // filterIDs is a comparable list, with 8 bytes for each ID.
@@ -136,15 +138,23 @@ func (p *plan) Reset() {
 
 func (p *plan) Wants(stored any) bool {
 	l, ok := stored.(label)
-	return p.stepsLeft > 0 && (!ok || l.newest < p.newest || p.seatFor(&l) != nil)
+	return p.stepsLeft > 0 && (!ok || p.outdates(&l) || p.seatFor(&l) != nil)
 }
+
+// outdates reports whether a filter may match although the label does not list it: the filter is new, or it ran out of
+// steps and has more of them now.
+func (p *plan) outdates(l *label) bool { return l.newest < p.newest || l.sharedBy > len(p.filters) }
 
 func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
 	group, closes := groupOf(m)
 	l, lookup := label{group: group}, m.Identifier
 	var matched []byte
 	for _, f := range p.filters {
-		matches, steps := f.selector.MatchesWithin(lookup, messageSteps/len(p.filters))
+		limit := messageSteps / len(p.filters)
+		matches, steps := f.selector.MatchesWithin(lookup, limit)
+		if steps > limit {
+			l.sharedBy = len(p.filters)
+		}
 		p.stepsLeft -= steps
 		l.newest = max(l.newest, f.id)
 		if matches {

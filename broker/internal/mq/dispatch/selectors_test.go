@@ -1,6 +1,7 @@
 package dispatch_test
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -23,4 +24,27 @@ func TestSlowSelectorsAreBoundedAndKeepTheOrder(t *testing.T) {
 		withText(5, 1000, "b"))
 	c.consume(q, mq.ConsumerInfo{Selector: "text LIKE '%" + pattern + "'"}).drain(1, 2, 5)
 	c.consume(q, mq.ConsumerInfo{}).drain(1, 1, 3, 4)
+}
+
+func TestSelectorIsEvaluatedAgainWhenOthersLeave(t *testing.T) {
+	t.Parallel()
+	c := connect(t, start(t, 1), 1)
+	for _, durable := range []bool{false, true} {
+		q := named("durable-" + strconv.FormatBool(durable))
+		c.declare(mq.QueueDefinition{Name: q, Durable: durable})
+		var others []*reader
+		for n := range 63 {
+			others = append(others, c.consume(q, mq.ConsumerInfo{Selector: "n = " + strconv.Itoa(100+n)}))
+		}
+		r := c.consume(q, mq.ConsumerInfo{Selector: "text LIKE '%" + strings.Repeat("a", 1000) + "b'"})
+		costly, cheap := message(1, 4, mq.JMS{}), message(2, 4, mq.JMS{})
+		costly.Headers["text"] = strings.Repeat("a", 6000) + "b" // needs more than 1/64 of the steps
+		cheap.Headers["text"] = strings.Repeat("a", 1000) + "b"
+		c.send(q, costly, cheap)
+		r.expect(1, 2)
+		for _, other := range others {
+			must(t, other.Cancel(t.Context()))
+		}
+		r.expect(1, 1)
+	}
 }
