@@ -9,11 +9,14 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
 )
 
+const quotaPool = "quota_buckets"
+
 // watchPools gives the pools that clients share their metrics and warnings. It runs before the listeners accept.
 func (b *Broker) watchPools(requests *server.Budget, unauthenticated *preauth.Limiter) {
+	b.quotas.LogTo(b.log, quotaPool)
 	pools := []func() pool.Usage{
 		requests.Watch("requests", b.log), unauthenticated.Watch("unauthenticated", b.log),
-		b.groupMemory, b.transactionMemory, b.subscriptionMemory,
+		b.groupMemory, b.transactionMemory, b.subscriptionMemory, b.quotaMemory,
 	}
 	for _, s := range b.fronts {
 		pools = append(pools, s.Watch()...)
@@ -45,4 +48,9 @@ func (b *Broker) transactionMemory() pool.Usage {
 		sum.Add(c.Transactions.Memory())
 	}
 	return sum
+}
+
+func (b *Broker) quotaMemory() pool.Usage {
+	used, limit := b.quotas.Memory()
+	return pool.Usage{Name: quotaPool, Used: used, Limit: limit}
 }

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -19,6 +21,8 @@ const (
 	// bucketsMax bounds the buckets of client IDs and addresses. A user may have 7/8 of what others leave, and its further
 	// client IDs use one bucket together. Addresses beyond that share are not throttled.
 	bucketsMax = 100_000
+	// bucketBytes is what a bucket takes on the heap, with its key.
+	bucketBytes = 128
 	// sweepPause keeps a full table from being swept for each new client ID.
 	sweepPause = time.Second
 	// costMax bounds what a single use can cost.
@@ -55,6 +59,7 @@ func (s *share) cost(n float64) time.Duration {
 type buckets struct {
 	began time.Time
 	seed  maphash.Seed
+	full  atomic.Pointer[pool.Warning]
 
 	mu      sync.RWMutex
 	byShare map[bucketKey]*bucket
@@ -121,8 +126,10 @@ func (t *buckets) add(k bucketKey) *bucket {
 	}
 	if t.byShare[k] == nil && !t.hasRoom(k.holder) {
 		if k.holder == addresses {
+			t.full.Load().Log("share", "addresses")
 			return t.fresh()
 		}
+		t.full.Load().Log("tenant", k.tenant.Name(), "user", tenancy.LoginName(k.user))
 		k.client = 0
 	}
 	if t.byShare[k] == nil {
@@ -130,6 +137,18 @@ func (t *buckets) add(k bucketKey) *bucket {
 		t.counts[k.holder]++
 	}
 	return t.byShare[k]
+}
+
+// LogTo makes the Quotas warn when a client ID or an address gets no bucket of its own. name is the pool's in the log.
+func (q *Quotas) LogTo(logger hclog.Logger, name string) {
+	q.buckets.full.Store(pool.NewWarning(logger, name))
+}
+
+// Memory returns the bytes of the buckets, and their limit.
+func (q *Quotas) Memory() (used, limit int64) {
+	q.buckets.mu.RLock()
+	defer q.buckets.mu.RUnlock()
+	return bucketBytes * int64(len(q.buckets.byShare)), bucketBytes * bucketsMax
 }
 
 func (t *buckets) hasRoom(h holder) bool {

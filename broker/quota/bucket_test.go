@@ -2,9 +2,12 @@ package quota
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool/pooltest"
@@ -12,9 +15,11 @@ import (
 
 // A user with ever new client IDs gets one bucket for the rest of them, and leaves room for other users.
 func TestOneUserCannotFillTheBuckets(t *testing.T) {
-	const bucketBytes = 128 // docs/reference/limits.md states the table's size
 	synctest.Test(t, func(t *testing.T) {
-		table := newBuckets()
+		var log strings.Builder
+		q := New(nil, nil)
+		q.LogTo(hclog.New(&hclog.LoggerOptions{Output: &log}), "buckets")
+		table := q.buckets
 		of := func(user string, client int) *bucket {
 			return table.of(share{limit: api.ProduceRate, rate: 1, user: user, client: fmt.Sprintf("%0256d", client)})
 		}
@@ -22,8 +27,12 @@ func TestOneUserCannotFillTheBuckets(t *testing.T) {
 			for client := range bucketsMax {
 				of("noisy", client).spend(table.now(), time.Hour, false)
 			}
-			return table, int64(bucketBytes * len(table.byShare))
+			used, _ := q.Memory()
+			return table, used
 		})
+		if strings.Count(log.String(), "user=noisy") != 1 {
+			t.Errorf("want one warning that names the user, got %q", log.String())
+		}
 		if of("noisy", -1).debt(table.now()) == 0 {
 			t.Error("a further client ID is not throttled")
 		}
