@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
 )
@@ -16,7 +17,7 @@ func (b *Broker) watchPools(requests *server.Budget, unauthenticated *preauth.Li
 	b.quotas.LogTo(b.log, quotaPool)
 	pools := []func() pool.Usage{
 		requests.Watch("requests", b.log), unauthenticated.Watch("unauthenticated", b.log),
-		b.groupMemory, b.transactionMemory, b.subscriptionMemory, b.quotaMemory,
+		b.groupMemory, b.transactionMemory, b.subscriptionMemory, b.quotaMemory, b.catalogMemory,
 	}
 	for _, s := range b.fronts {
 		pools = append(pools, s.Watch()...)
@@ -53,4 +54,12 @@ func (b *Broker) transactionMemory() pool.Usage {
 func (b *Broker) quotaMemory() pool.Usage {
 	used, limit := b.quotas.Memory()
 	return pool.Usage{Name: quotaPool, Used: used, Limit: limit}
+}
+
+// catalogMemory reports no use until the metadata is open.
+func (b *Broker) catalogMemory() pool.Usage {
+	if n := b.nodeRef.Load(); n != nil {
+		return n.Latest().Catalog.Usage()
+	}
+	return catalog.Catalog{}.Usage()
 }

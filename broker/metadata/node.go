@@ -16,6 +16,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/partition/shim"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/partition/transport/election"
@@ -94,6 +96,8 @@ type Node struct {
 	reads   *readIndex
 	reports reportMerger
 
+	catalogFull *pool.Warning
+
 	observer      *raft.Observer
 	observations  chan raft.Observation
 	bootstrapping sync.Mutex
@@ -121,6 +125,7 @@ func Open(cfg Config) (*Node, error) {
 		cfg.Logger = hclog.NewNullLogger()
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger, fsm: newFSM(), observations: make(chan raft.Observation, 16)}
+	n.catalogFull = pool.NewWarning(n.log, catalog.PoolName)
 	n.fsm.onHalt, n.fsm.levels = n.fail, cfg.Levels
 	n.level.Store(int32(cfg.Identity.Level()))
 	n.ctx, n.cancel = context.WithCancel(context.Background())

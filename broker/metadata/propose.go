@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -33,6 +34,9 @@ var errNotProposed = errors.New("not proposed")
 // Errors: the command's own *api.Error, ErrNoLeader, ErrOutcomeUnknown, ErrClosed.
 func (n *Node) Propose(ctx context.Context, c Command) (Result, error) {
 	if err := c.check(n.Latest()); err != nil {
+		if errors.Is(err, catalog.ErrShare) {
+			n.catalogFull.Log("error", err)
+		}
 		return Result{}, err
 	}
 	data, err := encodeCommand(randomName(), c)

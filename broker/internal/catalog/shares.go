@@ -1,9 +1,11 @@
 package catalog
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -14,6 +16,17 @@ const (
 	// A tenant may have tenantFactor times what stays free. The margin is for writes that are proposed at the same time.
 	tenantFactor = 3
 )
+
+// PoolName names the catalog in warnings and metrics.
+const PoolName = "catalog"
+
+// ErrShare is the cause of the errors that CheckTopic returns beyond a share. Deleting objects makes room.
+var ErrShare = errors.New("share of the catalog")
+
+// Usage returns the bytes of all objects, and their limit.
+func (c Catalog) Usage() pool.Usage {
+	return pool.Usage{Name: PoolName, Used: int64(c.bytes), Limit: totalBytesMax}
+}
 
 // CheckTopic validates the writes of a topic's objects before they are proposed, and keeps the topic and its tenant to
 // their shares. It returns the errors of Check, and CodePolicyViolation beyond a share.
@@ -32,9 +45,10 @@ func (c Catalog) CheckTopic(level feature.Level, topic string, writes []Write) e
 	case growth <= 0:
 		return nil
 	case after.size() > topicBytesMax:
-		return api.Errorf(api.CodePolicyViolation, "topic %q: its catalog objects may have %d MiB", topic, topicBytesMax>>20)
+		return api.Errorf(api.CodePolicyViolation, "topic %q has used up its %w, which is %d MiB", topic, ErrShare,
+			topicBytesMax>>20)
 	case c.tenantBytes.At(tenancy.Of(topic))+growth > tenantFactor*(totalBytesMax-c.bytes-growth):
-		return api.Errorf(api.CodePolicyViolation, "topic %q: the tenant has used up its share of the catalog", topic)
+		return api.Errorf(api.CodePolicyViolation, "topic %q: the tenant has used up its %w", topic, ErrShare)
 	}
 	return nil
 }

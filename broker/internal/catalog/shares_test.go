@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -34,11 +35,14 @@ func TestOneTenantCannotFillTheCatalog(t *testing.T) {
 		}
 		return err
 	}
-	if err := fill(func(int) string { return "one" }); c.bytes > topicBytesMax {
+	if err := fill(func(int) string { return "one" }); c.bytes > topicBytesMax || !errors.Is(err, ErrShare) {
 		t.Errorf("one topic has %d bytes: %v", c.bytes, err)
 	}
 	if err := fill(func(i int) string { return fmt.Sprint(i) }); !strings.Contains(err.Error(), "its share") {
 		t.Error(err)
+	}
+	if u := c.Usage(); u.Used < u.Limit/2 || u.Used > u.Limit/4*3 {
+		t.Errorf("the usage is %+v", u)
 	}
 	if err := write(&c, tenancy.NewKey("other").Qualify("t"), large); err != nil {
 		t.Error(err)
