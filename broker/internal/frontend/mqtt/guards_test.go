@@ -80,7 +80,8 @@ func fullBudget(s secured) {
 	hoarder.disconnect()
 	persistent("new").want(packet.ConnAck, packet.QuotaExceeded)
 	s.awaitLine("broker.log", "refusing MQTT clients", "acme", "is full")
-	s.wantMetrics(`flotilla_tenant_mqtt_budget_used_ratio{budget="sessions",tenant="acme"} 0.99`,
+	// The user's share is 7/8 of the budget.
+	s.wantMetrics(`flotilla_tenant_mqtt_budget_used_ratio{budget="sessions",tenant="acme"} 0.87`,
 		"flotilla_mqtt_budget_refusals_total 1", `flotilla_mqtt_sessions{state="offline"}`)
 	sub := s.as("ada@acme", "").subscribe("devices/ada/clean")
 	s.as("ada@acme", "").publish("devices/ada/clean", "served")

@@ -132,7 +132,7 @@ groups:
           summary: "mirror {{ $labels.mirror }} cannot copy new topics, settings or group offsets"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillamirrorsyncfailing
       - alert: FlotillaMQTTBudgetFilling
-        expr: max by (job, tenant, budget) (flotilla_mqtt_budget_used_ratio or flotilla_tenant_mqtt_budget_used_ratio) > 0.9
+        expr: max by (job, tenant, budget) (flotilla_mqtt_budget_used_ratio or flotilla_tenant_mqtt_budget_used_ratio) > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
