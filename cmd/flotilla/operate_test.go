@@ -27,7 +27,8 @@ func TestOperating(t *testing.T) {
 	expect("broker 2\n", "cluster", "settings", "--broker", "2")
 	expect(`"key":"num.partitions","value":"6","source":"one-broker"`, "cluster", "settings", "--broker", "2", "--set",
 		"num.partitions=6", "-o", "json")
-	expect(`"key":"num.partitions","value":"5","source":"all-brokers"`, "cluster", "settings", "--broker", "3", "-o", "json")
+	expect(`"key":"num.partitions","value":"5","source":"all-brokers"`,
+		"cluster", "settings", "--broker", "3", "-o", "json")
 	expect(`"key":"num.partitions","value":"5","source":"all-brokers"`, "cluster", "settings", "--broker", "2", "--unset",
 		"num.partitions", "-o", "json")
 	for _, wrong := range []struct {

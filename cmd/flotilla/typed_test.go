@@ -29,7 +29,8 @@ func testBlankLines(t *inputTest) {
 	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "blank", Records: 2, Blank: 3},
 		"\n{\"k\":1}\n \t\r\n{\"k\":2}\n\n",
 		"--key-json", "k")
-	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "blank", Records: 1}, "\n") // without a key option, it is an empty record
+	// Without a key option, it is an empty record.
+	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "blank", Records: 1}, "\n")
 	t.stored("blank", `1={"k":1} 2={"k":2} = `)
 	if got := t.cli("a:1\n\n", "produce", "blank", "--key-separator", ":"); !strings.Contains(got.stdout, "1 blank line") {
 		t.Errorf("%+v", got)

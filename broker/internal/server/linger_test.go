@@ -60,6 +60,7 @@ func TestCloseWithUnreadInput(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			eachLayer(t, func(t *testing.T, s *Server, connect func() net.Conn) {
 				s.HandleTCP(func(c *Client) {
+					_, _ = c.Session() // the certificate authenticates the client
 					_, _ = c.Read(make([]byte, 1))
 					_, _ = io.WriteString(c, last)
 					end(c)

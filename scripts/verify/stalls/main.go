@@ -21,7 +21,8 @@ var (
 	// A stall stops the clock if a library's mutex is held meanwhile. memberlist holds one when it calls membership,
 	// and gRPC when it calls grpcdoor and preauth, so these are left out. brokertest and vfs simulate the world.
 	roots  = []string{"broker", "client", "partition", "raftlog"}
-	spared = []string{"broker/internal/server/grpcdoor", "broker/internal/server/preauth", "broker/brokertest", "raftlog/vfs"}
+	spared = []string{"broker/internal/server/grpcdoor", "broker/internal/server/preauth",
+		"broker/brokertest", "raftlog/vfs"}
 
 	mutex  = regexp.MustCompile(`(?m)^([^/\n]*)\bsync\.(Mutex|RWMutex|Once)\b`) // not in a comment
 	clause = regexp.MustCompile(`(?m)^package \w+$`)

@@ -54,8 +54,8 @@ func TestEveryOperationHasARule(t *testing.T) {
 	}
 }
 
-// untouched lists the types and fields that hold no stored name. All other strings, errors, callbacks and interfaces
-// in requests and results must be translated.
+// untouched lists the types and fields that hold no stored name, or that a listener only passes back to the broker. All
+// other strings, errors, callbacks and interfaces in requests and results must be translated.
 var untouched = strings.Fields(`
 	api.Endpoint api.Principal api.Message api.ObjectWrite api.Mechanism api.Measure api.ClientGroup api.ACLFilter
 	api.GroupProtocol api.JoinResult api.SyncResult record.Record time.Time mq.Message mq.Table mq.ConsumerInfo
@@ -70,7 +70,7 @@ var untouched = strings.Fields(`
 	Name.Name Scope.Queue Queue.Policy Exchange.Type Binding.Source Binding.Destination Binding.Key Browse.Selector
 	VHost.Description VHost.DefaultQueueType VHost.Tags Policy.Pattern Policy.ApplyTo
 	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local mq.Transaction Acks.Settler
-	AppendRequest.ID hotspots.Partition TopicMetadata.KeyPartitioner`)
+	AppendRequest.ID hotspots.Partition TopicMetadata.KeyPartitioner Publish.Holder`)
 
 type peer struct {
 	mq.Consumer
