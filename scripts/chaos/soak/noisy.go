@@ -68,7 +68,7 @@ func (s *soak) makeNoise(ctx context.Context, o options) error {
 	return errors.Join(err, s.reportLimits())
 }
 
-var limitWarning = regexp.MustCompile(`a shared pool has reached a limit: pool=(\S+)`)
+var limitWarning = regexp.MustCompile(`a shared pool has reached a limit:.*? pool=(\S+)`)
 
 // reportLimits shows how far the noisy tenant got, which depends on the time and the machine.
 func (s *soak) reportLimits() error {
