@@ -121,7 +121,7 @@ func (r *release) Import(name string) (*types.Package, error) {
 	if p := r.checked[name]; p != nil {
 		return p, nil
 	}
-	as := name
+	as := r.presentPath(name)
 	if m, ok := r.moves[name]; ok {
 		as = m.to.Path()
 	}

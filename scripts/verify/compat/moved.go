@@ -21,7 +21,7 @@ func (r *release) movedTo(p *types.Package) (to *types.Package) {
 			return nil
 		}
 		if named, ok := types.Unalias(obj.Type()).(*types.Named); ok {
-			if q := named.Obj().Pkg(); q != nil && strings.HasPrefix(q.Path(), r.module+"/") && r.files[q.Path()] == nil {
+			if q := named.Obj().Pkg(); q != nil && strings.HasPrefix(q.Path(), r.module+"/") && !r.has(q.Path()) {
 				to = q
 			}
 		}
