@@ -1,4 +1,5 @@
-module github.com/flotilla-log/flotilla/scripts/conformance/mqtt
+// The path is below broker, so that the benchmark may import the packet codec from broker/internal.
+module github.com/flotilla-log/flotilla/broker/mqtt/conformance
 
 go 1.26.0
 
