@@ -36,7 +36,7 @@ func installPaths(format string) map[string]string {
 }
 
 func (s source) packageFile(name string) string {
-	return filepath.Join(s.dir, "scripts", "release", "package", name)
+	return filepath.Join(s.dir, "scripts", "deploy", "release", "package", name)
 }
 
 func (r *release) staged(e entry) string { return filepath.Join(r.work, filepath.Base(e.name)) }
