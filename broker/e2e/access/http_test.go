@@ -60,11 +60,11 @@ var consoleWays = ways{listener: "console", in: []path{
 	}},
 }, out: []path{
 	{name: "records", kinds: aLog, open: func(t *trial) func() {
-		return func() { t.receive(t.https("console").do("GET", "/records?topic="+t.name, "")) }
+		return func() { t.receive(t.freshPage("/records?topic=" + t.name)) }
 	}},
 	{name: "queue", kinds: aQueue, open: func(t *trial) func() {
 		return func() {
-			page, err := t.https("console").do("GET", "/queue?name="+t.name, "")
+			page, err := t.freshPage("/queue?name=" + t.name)
 			must(t.T, err)
 			t.receive(page, errWithheld)
 		}
@@ -149,6 +149,11 @@ func requested(method, target string) func(*trial) func() {
 		c := t.https("http")
 		return func() { t.receive(c.do(method, fmt.Sprintf(target, t.name), "")) }
 	}
+}
+
+// freshPage uses a new address for each move, because the console repeats a user's page for almost a second.
+func (t *trial) freshPage(target string) (string, error) {
+	return t.https("console").do("GET", fmt.Sprint(target, "&move=", t.moves), "")
 }
 
 func (t *trial) submit(target string, form url.Values) {
