@@ -179,11 +179,12 @@ func (ts *Topics) planTopic(
 	if err := topicrules.CheckSettings(uses); err != nil {
 		return nil, err
 	}
+	now := time.Now()
 	if uses.Sharded {
-		cmd.Shards = topicrules.NewShardTable(req, len(assignment), time.Now())
+		cmd.Shards = topicrules.NewShardTable(req, len(assignment), now)
 	}
 	if ts.route.Metadata.Level() >= feature.TopicIdentity {
-		cmd.CreatedMs = time.Now().UnixMilli()
+		cmd.CreatedMs = now.UnixMilli()
 	}
 	_, _ = rand.Read(cmd.ID[:]) // never fails
 	return cmd, nil

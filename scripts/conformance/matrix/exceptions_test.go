@@ -56,6 +56,8 @@ var exceptions = []exception{
 		refusal: "sqs.queue attributes", reason: "Mirrors do not promise to copy every attribute of an SQS queue"},
 	{operation: "Switchover", states: kinesisStreams, refusal: "Kinesis stream",
 		reason: "Mirrors copy a stream as a plain topic"},
+	{operation: "Switchover", states: "kinesis-records", loss: "did not come from",
+		reason: "Stored sequence numbers are refused. Start again at a timestamp"},
 	{operation: "Switchover", states: "kinesis-shards", loss: "wrong shards",
 		reason: "Each partition becomes an open shard without a parent"},
 	{operation: "Switchover", states: "kinesis-consumers", loss: "wrong consumers and tags",
