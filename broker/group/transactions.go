@@ -209,7 +209,7 @@ func (m *Machine) dropTxn(producerID int64, group string) {
 }
 
 // noteTxns brings the index of groups by producer up to date. It may have too many: groups that have dropped their
-// offsets since, or were deleted. No group is charged for those, so the index is rebuilt before they outnumber the rest.
+// offsets since, or were deleted. No group is charged for those, so the index is rebuilt before they are the majority.
 func (m *Machine) noteTxns(g *group) {
 	m.indexTxns(g)
 	if m.txnsAdded <= 2*m.txnsRebuilt+len(m.groups)+staleTxnsMin {

@@ -455,7 +455,8 @@ func (b *blackBox) checkQueue() {
 func (b *blackBox) checkDiagnosis() {
 	b.t.Helper()
 	var top clustercmd.TopJSON
-	if b.json(&top, "top"); len(top.Brokers) != brokercmd.DevBrokers || !top.Cluster.Healthy() {
+	b.json(&top, "top")
+	if len(top.Brokers) != brokercmd.DevBrokers || !top.Cluster.Healthy() {
 		b.t.Errorf("%+v", top)
 	}
 	file := filepath.Join(b.dir, "diagnosis.zip")

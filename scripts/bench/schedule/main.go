@@ -4,7 +4,7 @@
 // Three brokers run as processes. First a few messages are scheduled, and then very many, in random order. They are due
 // at a steady rate, and workers receive them. At last all brokers are killed and started, and it is measured again.
 //
-//	go build -o bin/flotilla ./cmd/flotilla && go run ./scripts/bench/schedule -flotilla bin/flotilla -messages 10000000 -in 5m
+//	make schedule ARGS='-messages 10000000 -in 5m'
 package main
 
 import (

@@ -1,9 +1,9 @@
 // Package stall has goroutines of a simulation stand still at locks, as they do on a busy machine.
 //
 // On a virtual clock a goroutine takes no time from one step to the next. So nothing ever happens between two of its
-// steps that takes time: no call ends, no leader changes. scripts/verify/stalls makes a build in which the mutexes of brokers
-// and clients are those of this package. In each run some of the places that lock or unlock one are slow, like the
-// BUGGIFY points of FoundationDB (Zhou et al., SIGMOD 2021, section 4). In other builds the package does nothing.
+// steps that takes time: no call ends, no leader changes. scripts/verify/stalls makes a build in which the mutexes of
+// brokers and clients are those of this package. In each run some of the places that lock or unlock one are slow, like
+// the BUGGIFY points of FoundationDB (Zhou et al., SIGMOD 2021, section 4). In other builds the package does nothing.
 package stall
 
 import (

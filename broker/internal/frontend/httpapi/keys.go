@@ -151,7 +151,8 @@ func (q *request) appendProblem(err error, text []byte, starts []int) *problem {
 	case anywhere.OutcomeUnknown(err):
 		p.more["outcome"] = "unknown"
 	case ok && e.Code == api.CodeKeyConflict:
-		if p.more["last_offset"] = e.LastOffset; e.LastOffset != keys.NoOffset {
+		p.more["last_offset"] = e.LastOffset
+		if e.LastOffset != keys.NoOffset {
 			q.w.Header().Set("ETag", entityTag(e.LastOffset))
 		}
 	case culprit >= 0 && culprit < len(starts):

@@ -136,7 +136,9 @@ func (q *request) take(count int, verb mq.Verb) (taken []mq.Got, err error) {
 		if got.Message == nil {
 			break
 		}
-		if taken, bytes = append(taken, got), bytes+got.Size; q.in.Reserve(q.ctx, int64(got.Size)) != nil {
+		taken = append(taken, got)
+		bytes += got.Size
+		if err := q.in.Reserve(q.ctx, int64(got.Size)); err != nil {
 			break
 		}
 	}

@@ -60,7 +60,8 @@ func (k *Consumer) handleEvents() (size int) {
 	c.calling.Lock()
 	defer c.calling.Unlock()
 	active := false
-	if c.locked(func() { active = k.started && !k.stopped }); !active || c.ctx.Err() != nil || c.socket.WritesFailed() {
+	c.locked(func() { active = k.started && !k.stopped })
+	if !active || c.ctx.Err() != nil || c.socket.WritesFailed() {
 		return 0
 	}
 	for _, e := range k.takeEvents() {

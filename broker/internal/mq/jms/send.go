@@ -53,7 +53,8 @@ func (c *Conn) admit(m *Message) (*mq.Message, error) {
 	if c.broker == nil {
 		return nil, errNotOpen
 	}
-	if server.Pause(c.ctx, c.broker.Throttled(api.UsesProduce)); c.ctx.Err() != nil {
+	server.Pause(c.ctx, c.broker.Throttled(api.UsesProduce))
+	if c.ctx.Err() != nil {
 		return nil, context.Cause(c.ctx)
 	}
 	s, err := toStored(m)

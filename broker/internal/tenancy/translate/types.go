@@ -52,7 +52,8 @@ func (t *translator) records(value any) bool {
 	case *[]api.FetchResult:
 		list(t, v)
 	case *ops.FoundTopic:
-		if t.Name(&v.Name); t.Foreign {
+		t.Name(&v.Name)
+		if t.Foreign {
 			v.OK, t.Foreign = false, false
 		}
 	default:

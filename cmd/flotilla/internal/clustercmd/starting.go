@@ -27,7 +27,8 @@ func clusterStatus(ctx context.Context, a *cli.App, admin *client.Admin) (client
 	wg.Go(func() {
 		select {
 		case <-time.After(min(statusPatience, a.Timeout/2)):
-			if starting = startingBrokers(ctx, a); len(starting.Brokers) > 0 {
+			starting = startingBrokers(ctx, a)
+			if len(starting.Brokers) > 0 {
 				cancel()
 			}
 		case <-ctx.Done():

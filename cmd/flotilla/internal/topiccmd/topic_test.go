@@ -12,7 +12,8 @@ func TestLeaderlessPartitionsAreAnError(t *testing.T) {
 	topic := client.TopicDescription{Topic: "t",
 		Partitions: []client.PartitionDescription{{Partition: 0, Leader: 1}, {Partition: 1, Leader: -1, Problem: "no room"}}}
 	err := ErrLeaderless(&topic)
-	const want = "1 of 2 partitions without a leader, which cannot be used yet (t/1: no room); 'flotilla cluster status' shows when they can"
+	const want = "1 of 2 partitions without a leader, which cannot be used yet (t/1: no room); " +
+		"'flotilla cluster status' shows when they can"
 	if err == nil || err.Error() != want || cli.ExitCode(err) != cli.ExitUnavailable {
 		t.Errorf("%v", err)
 	}
