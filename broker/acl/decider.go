@@ -20,10 +20,10 @@ func (d *decider) Operations(who *api.Caller, t api.ResourceType, name string) a
 }
 
 func (d *decider) AllowsFilter(who *api.Caller, op api.Operation, name string) bool {
-	return d.rules().allowsMQTT(who, op, name)
+	return d.rules().allowsFilter(who, op, name)
 }
 
-func (d *decider) AllowsSomeFilter(who *api.Caller) bool { return d.rules().usesMQTT(who) }
+func (d *decider) AllowsSomeFilter(who *api.Caller) bool { return d.rules().usesFilters(who) }
 
 func (d *decider) OnTopic(who api.Principal, host string, op api.Operation, topic string) (allowed, denied bool) {
 	v := d.rules().decide(who, host, op, api.ResourceTopic, topic)

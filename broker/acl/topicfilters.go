@@ -44,8 +44,8 @@ func covers(pattern, name, user string) bool {
 	return !more
 }
 
-// allowsMQTT decides on a topic or filter in the caller's own tenant.
-func (r *Rules) allowsMQTT(c *api.Caller, op api.Operation, name string) bool {
+// allowsFilter decides on a topic or filter in the caller's own tenant.
+func (r *Rules) allowsFilter(c *api.Caller, op api.Operation, name string) bool {
 	_, r, who := r.of(c.Principal)
 	if r == nil || r.supers[who] {
 		return r != nil
@@ -64,8 +64,8 @@ func (r *Rules) allowsMQTT(c *api.Caller, op api.Operation, name string) bool {
 	return allowed
 }
 
-// usesMQTT reports whether any ACL on MQTT topics allows the caller something.
-func (r *Rules) usesMQTT(c *api.Caller) bool {
+// usesFilters reports whether any ACL on MQTT topics allows the caller something.
+func (r *Rules) usesFilters(c *api.Caller) bool {
 	_, r, who := r.of(c.Principal)
 	if r == nil {
 		return false

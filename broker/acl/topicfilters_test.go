@@ -22,7 +22,7 @@ func TestMQTTFilters(t *testing.T) {
 		{"+", "d/+/x", false}, {"#", "d/#", false}, {"ada/x", "d/ada/x", false},
 	} {
 		caller := &api.Caller{Principal: api.Principal{Type: api.UserPrincipal, Name: c.user}}
-		if r.allowsMQTT(caller, api.OpRead, c.name) != c.want || r.allowsMQTT(caller, api.OpWrite, c.name) {
+		if r.allowsFilter(caller, api.OpRead, c.name) != c.want || r.allowsFilter(caller, api.OpWrite, c.name) {
 			t.Errorf("%s on %s: want read %t and no write", c.user, c.name, c.want)
 		}
 	}

@@ -6,7 +6,7 @@ import "github.com/flotilla-log/flotilla/broker/api"
 // address, so it is enough that the user may write to the topic from some host.
 func (r *Rules) AllowsWill(user, topic string) bool {
 	c := api.Caller{Principal: api.Principal{Type: api.UserPrincipal, Name: user}}
-	if r.allowsMQTT(&c, api.OpWrite, topic) { // from a host that no ACL names
+	if r.allowsFilter(&c, api.OpWrite, topic) { // from a host that no ACL names
 		return true
 	}
 	_, own, who := r.of(c.Principal)
@@ -16,7 +16,7 @@ func (r *Rules) AllowsWill(user, topic string) bool {
 	for _, entries := range [...][]filterEntry{own.filters[who], own.filters[everybody]} {
 		for _, e := range entries {
 			c.Host = e.host.text
-			if !e.deny && c.Host != all && covers(e.filter, topic, who.Name) && r.allowsMQTT(&c, api.OpWrite, topic) {
+			if !e.deny && c.Host != all && covers(e.filter, topic, who.Name) && r.allowsFilter(&c, api.OpWrite, topic) {
 				return true
 			}
 		}

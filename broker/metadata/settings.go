@@ -91,7 +91,7 @@ type setting struct {
 }
 
 // settings is the table, by key. Keys, meanings and, where not said otherwise, defaults are Kafka's.
-var settings = []setting{
+var settings = withProtocolSettings([]setting{
 	{"cleanup.policy", "delete",
 		"Cleanup policy. delete: remove whole segments according to retention.ms and retention.bytes. compact: keep " +
 			"the latest record of each key; records must have a key. compact,delete: both. Empty: keep all records.",
@@ -169,10 +169,6 @@ var settings = []setting{
 		"Minimum number of replicas that store a record before it is acknowledged. Always a majority; higher values " +
 			"are refused.",
 		number(1, maxReplicas, ignored)},
-	{topicrules.MQTTFiltersSetting, "",
-		"MQTT topic filters, separated by commas. The topic stores the MQTT messages that match, and its records " +
-			"reach MQTT subscribers. Flotilla-specific.",
-		func(_ *TopicConfig, value string) error { return topicrules.CheckMQTTFilters(value) }},
 	{AutoPartitionsRate, "10485760",
 		"The write throughput per partition above which partitions.auto.max adds partitions, in bytes per second as " +
 			"stored (default 10 MiB). A partition above it is reported as hot. From 1 KiB to 1 TiB. Flotilla-specific.",
@@ -185,14 +181,6 @@ var settings = []setting{
 		"How long the throughput must stay high before each step of growth, in milliseconds (default 5 minutes). Up " +
 			"to 1 day. Flotilla-specific.",
 		number(1, 86_400_000, ignored)},
-	{api.PubSubSchema, "",
-		"The Pub/Sub schema that values must match, as projects/PROJECT/schemas/NAME. Such values carry no schema ID. " +
-			"Flotilla-specific, like all pubsub settings.",
-		matching("|projects/[^/]{1,255}/schemas/[^/]{1,255}", "projects/PROJECT/schemas/NAME")},
-	{api.PubSubEncoding, "JSON", "The encoding of values with pubsub.schema: JSON or BINARY.",
-		matching("JSON|BINARY", "JSON or BINARY")},
-	{api.PubSubFirstRevision, "", "The oldest accepted revision of pubsub.schema. Empty: no limit.", parseRevision},
-	{api.PubSubLastRevision, "", "The newest accepted revision of pubsub.schema. Empty: no limit.", parseRevision},
 	{"queue", "false",
 		"Whether the topic is a queue, whose records are delivered and acknowledged individually. Retention keeps " +
 			"unacknowledged messages. Flotilla-specific, like all queue settings.",
@@ -271,7 +259,7 @@ var settings = []setting{
 	{ValueValidationLevel, "id",
 		"What " + ValueValidation + " checks. id: the schema ID. payload: the value must also decode. Flotilla-specific.",
 		parseValidationLevel},
-}
+})
 
 // The bounds of max.message.bytes.
 const (

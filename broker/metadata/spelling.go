@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -69,17 +68,20 @@ func canonical(key, value string) string {
 
 // beforeKafkaSettings returns an equivalent value for brokers without feature.KafkaSettings, if there is one.
 func beforeKafkaSettings(key, value string) (string, bool) {
-	switch own := topicKey(key); own {
+	own := topicKey(key)
+	if isProtocolSetting(own) {
+		return value, false
+	}
+	switch own {
 	case "delete.retention.ms", "retention.ms", "segment.ms":
 		if n, err := strconv.ParseInt(value, 10, 64); err == nil && n > maxMs {
 			return strconv.FormatInt(maxMs, 10), true
 		}
 	case "cleanup.policy":
 		return value, value != ""
-	case localRetentionMs, localRetentionBytes, remoteCopyDisable, topicrules.MQTTFiltersSetting,
+	case localRetentionMs, localRetentionBytes, remoteCopyDisable,
 		AutoPartitionsMax, AutoPartitionsRate, AutoPartitionsWindow,
-		KeyValidation, KeyStrategy, KeyValidationLevel, ValueValidation, ValueStrategy, ValueValidationLevel,
-		api.PubSubSchema, api.PubSubEncoding, api.PubSubFirstRevision, api.PubSubLastRevision:
+		KeyValidation, KeyStrategy, KeyValidationLevel, ValueValidation, ValueStrategy, ValueValidationLevel:
 		return value, false
 	case KeyIndex, KeyPartitioner: // feature.KeyIndex
 		return value, false

@@ -1,7 +1,9 @@
 package metadata
 
 import (
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
@@ -14,6 +16,20 @@ func protocolSettings() (defs []BrokerSettingDef) {
 		defs = append(defs, BrokerSettingDef{s.Key, s.Doc, s.Type, "", wholeNumber(s.Least, s.Most, s.Besides...)})
 	}
 	return defs
+}
+
+// withProtocolSettings adds the topic settings that package topicrules defines, and sorts the table.
+func withProtocolSettings(table []setting) []setting {
+	for _, s := range topicrules.TopicSettings {
+		parse := func(_ *TopicConfig, value string) error { return s.Check(value) }
+		table = append(table, setting{s.Key, s.Default, s.Doc, parse})
+	}
+	slices.SortFunc(table, func(a, b setting) int { return strings.Compare(a.key, b.key) })
+	return table
+}
+
+func isProtocolSetting(key string) bool {
+	return slices.ContainsFunc(topicrules.TopicSettings, func(s topicrules.TopicSetting) bool { return s.Key == key })
 }
 
 // checkProtocolLevels refuses settings that older brokers would ignore.

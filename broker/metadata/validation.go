@@ -2,9 +2,10 @@ package metadata
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 )
 
 // The topic settings of schema validation.
@@ -38,16 +39,8 @@ func parseStrategy(_ *TopicConfig, value string) error {
 
 // matching accepts the values that match a pattern as a whole.
 func matching(pattern, description string) func(*TopicConfig, string) error {
-	re := regexp.MustCompile("^(" + pattern + ")$")
-	return func(_ *TopicConfig, value string) error {
-		if !re.MatchString(value) {
-			return errors.New("it must be " + description)
-		}
-		return nil
-	}
+	check := topicrules.Matching(pattern, description)
+	return func(_ *TopicConfig, value string) error { return check(value) }
 }
 
-var (
-	parseValidationLevel = matching("id|payload", "id or payload")
-	parseRevision        = matching("|[0-9a-f]{8}", "a revision ID of 8 hexadecimal digits")
-)
+var parseValidationLevel = matching("id|payload", "id or payload")

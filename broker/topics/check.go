@@ -7,13 +7,14 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // alwaysReserved are refused even if Config.Reserved is empty, as it is in programs that predate that field.
-var alwaysReserved = []string{coordinators.Topic, "__flotilla_mqtt", "__flotilla_routing", "__flotilla_schemas"}
+var alwaysReserved = append([]string{coordinators.Topic}, topicrules.ReservedNames...)
 
 func (ts *Topics) reserved(name string) bool {
 	return slices.Contains(alwaysReserved, name) || slices.Contains(ts.cfg.Reserved, name)

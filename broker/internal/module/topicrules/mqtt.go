@@ -31,8 +31,7 @@ func SplitMQTTFilters(value string) (filters []string) {
 	return filters
 }
 
-// CheckMQTTFilters validates a value of MQTTFiltersSetting.
-func CheckMQTTFilters(value string) error {
+func checkMQTTFilters(value string) error {
 	if len(value) > maxFiltersBytes {
 		return fmt.Errorf("it must not be longer than %d bytes", maxFiltersBytes)
 	}

@@ -25,6 +25,9 @@ type Topic struct {
 	Traits   catalog.Traits
 }
 
+// ReservedNames are the internal topics of the released protocols.
+var ReservedNames = []string{"__flotilla_mqtt", "__flotilla_routing", "__flotilla_schemas"}
+
 // FixedPartitions names the first use of a topic that rules out automatic growth, or returns "".
 func FixedPartitions(t Topic) string {
 	switch {
