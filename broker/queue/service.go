@@ -2,7 +2,8 @@
 //
 // Its state is part of the state machine of the partition that holds the messages (Machine), so it is on a quorum's
 // disks, and there is nothing to hand over when another broker leads. A Service is what runs on the leader.
-// docs/internals/queues.md says how a message passes through.
+// docs/internals/queues.md says how a message passes through, and desk.go begins with the design of the dispatcher:
+// its problem, invariants and goroutines.
 package queue
 
 import (
