@@ -154,10 +154,13 @@ test-overload: build ## Overload all listeners of three brokers in cgroups of 51
 conformance: conformance-pulsar conformance-kinesis conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
 
 conformance-short: export FLOTILLA_BINARY = $(CURDIR)/bin/flotilla
-conformance-short: build ## Run a short case of each conformance suite, with Go clients only
+conformance-short: build ## Run a short case of each suite that has a Go client; 'make matrix' has cases for the others
 	$(GO) -C scripts/conformance/sqs test -count=1 -v -run '^(TestIsolation|TestSDKs)$$/^go$$' .
 	$(GO) -C scripts/conformance/pubsub test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
 	$(GO) -C scripts/conformance/kafka test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
+	$(GO) -C scripts/conformance/kinesis test -count=1 -v -run '^TestSDKs$$/^go$$' .
+	$(GO) -C scripts/conformance/registry test -count=1 -v -run '^TestFranz$$' .
+	$(GO) -C scripts/conformance/jms test -count=1 -v -run '^TestGoAMQP$$' .
 
 matrix: build ## Run every protocol through every operation on a cluster; ARGS='-run Matrix/Kill -protocols mqtt', FROM=older binary
 	$(GO) -C scripts/conformance/matrix test -vet=off -count=1 -timeout 20m . $(ARGS) -flotilla '$(CURDIR)/bin/flotilla' $(if $(FROM),-from '$(abspath $(FROM))')
