@@ -252,7 +252,7 @@ test-object-store: build ## Test against SeaweedFS behind a fault-injecting prox
 		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) -C scripts/conformance/kafka test -count=1 -v -run '^TestTieredReplay$$' .
 
 MIRROR_JARS = $${CONFORMANCE_CACHE:-$${XDG_CACHE_HOME:-$$HOME/.cache}/flotilla/conformance}
-MIRROR_TEST = $(GO) test -count=1 ./scripts/mirroring -flotilla "$(CURDIR)/bin/flotilla" -jars "$(MIRROR_JARS)"
+MIRROR_TEST = $(GO) test -count=1 ./scripts/verify/mirroring -flotilla "$(CURDIR)/bin/flotilla" -jars "$(MIRROR_JARS)"
 
 test-mirror: build ## Test mirrors from a real Kafka and between two clusters (needs Java)
 	@./scripts/conformance/kafka/setup
