@@ -46,7 +46,7 @@ func TestFrozenLeader(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Options{AMQP: true, Tune: func(cfg *broker.Config) {
 		withSQS(cfg)
 		withPubSub(cfg)
-		cfg.OffsetsPartitions, cfg.Timing.PreferredAfter = 1, brokertest.Patience
+		cfg.OffsetsPartitions, cfg.AutoBalanceLeaders = 1, false
 		if err := errors.Join(cfg.SetOption("http-addr", "127.0.0.1:0"),
 			cfg.SetOption("mqtt-addr", "127.0.0.1:0")); err != nil {
 			t.Fatal(err)
@@ -251,7 +251,7 @@ func connectMQTT(ctx context.Context, addr string, id byte) error {
 func TestLeaderCallRule(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{
-		Tune: func(cfg *broker.Config) { cfg.Timing.PreferredAfter = brokertest.Patience }})
+		Tune: func(cfg *broker.Config) { cfg.AutoBalanceLeaders = false }})
 	c.CreateTopic("t", 1, 3)
 	c.WaitReplicated("t", 0, 1, 2, 3)
 	ctx, cancel := c.Context()

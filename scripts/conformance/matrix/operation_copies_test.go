@@ -39,11 +39,23 @@ func restoreTopics(tr *trial) {
 	tr.deleteTopics(c, topics)
 	for _, topic := range topics { // A cluster restores one topic at a time.
 		if slices.ContainsFunc(tr.states, func(st *state) bool { return st.owns(topic.Topic) }) {
-			c.await(func(ctx context.Context) error { return c.admin.RestoreTopic(ctx, id, topic.Topic, topic.Topic) })
+			c.restoreTopic(id, topic.Topic)
 		}
 	}
 	c.awaitHealth()
 	tr.verify(e)
+}
+
+func (c *cluster) restoreTopic(backup, topic string) {
+	timedOut := false // Such an attempt may have created the topic.
+	c.await(func(ctx context.Context) error {
+		err := c.admin.RestoreTopic(ctx, backup, topic, topic)
+		if timedOut && errors.Is(err, client.CodeTopicAlreadyExists) {
+			return nil
+		}
+		timedOut = timedOut || ctx.Err() != nil
+		return err
+	})
 }
 
 const mirrorName = "standby"

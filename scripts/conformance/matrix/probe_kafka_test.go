@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -84,12 +85,21 @@ func kafkaGroup() *state {
 
 func kafkaShareGroup() *state {
 	const id = "kafka-share"
-	group := []kgo.Opt{kgo.ShareGroup(id)}
+	var failure atomic.Pointer[error] // FlushAcks does not return the broker's errors.
+	group := []kgo.Opt{kgo.ShareGroup(id), kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
+		if err := results.Error(); err != nil {
+			failure.Store(&err)
+		}
+	})}
 	return kafkaBacklog("share group", id, group, func(ctx context.Context, k *kgo.Client, rs []*kgo.Record) error {
 		for _, r := range rs {
 			r.Ack(kgo.AckAccept)
 		}
-		return k.FlushAcks(ctx)
+		err := k.FlushAcks(ctx)
+		if refused := failure.Swap(nil); refused != nil {
+			return *refused
+		}
+		return err
 	})
 }
 
