@@ -122,20 +122,29 @@ func FuzzSequence(f *testing.F) {
 	})
 }
 
-func FuzzPutScanner(f *testing.F) {
-	const usual = `{"StreamName": "s", "Records": [{"Data":"aGk=","PartitionKey":"é"},{"Data":"","ExplicitHashKey":"1"}]}`
-	if _, ok := scanPutRecords([]byte(usual)); !ok {
-		f.Fatal("the scanner gave up on a usual request")
+const usualPut = `{"StreamName": "s", ` +
+	`"Records": [{"Data":"aGk=","PartitionKey":"é"},{"Data":"","ExplicitHashKey":"1"}]}`
+
+func checkPutScanner(t *testing.T, body []byte) {
+	var want putRecordsRequest
+	if got, ok := scanPutRecords(body); ok && (json.Unmarshal(body, &want) != nil || !reflect.DeepEqual(got, want)) {
+		t.Errorf("%q: %+v, want %+v", body, got, want)
 	}
-	for i := range len(usual) + 1 {
+}
+
+func TestPutScannerAgreesWithTheJSONDecoder(t *testing.T) {
+	if _, ok := scanPutRecords([]byte(usualPut)); !ok {
+		t.Fatal("the scanner gave up on a usual request")
+	}
+	for i := range len(usualPut) + 1 {
 		for _, extra := range []string{" ", "\n", ",", `\"`, `\u0041`, "\xff", `"Records":[{"PartitionKey":"k"}],`} {
-			f.Add([]byte(usual[:i] + extra + usual[i:]))
+			checkPutScanner(t, []byte(usualPut[:i]+extra+usualPut[i:]))
 		}
 	}
-	f.Fuzz(func(t *testing.T, body []byte) {
-		var want putRecordsRequest
-		if got, ok := scanPutRecords(body); ok && (json.Unmarshal(body, &want) != nil || !reflect.DeepEqual(got, want)) {
-			t.Errorf("%q: %+v, want %+v", body, got, want)
-		}
-	})
+}
+
+func FuzzPutScanner(f *testing.F) {
+	f.Add([]byte(usualPut))
+	f.Add([]byte(`{"Records":[{"PartitionKey":"\u0041\"","Data":null}],"StreamARN":"a"}`))
+	f.Fuzz(checkPutScanner)
 }
