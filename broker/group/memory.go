@@ -41,6 +41,16 @@ func (c *Coordinator) Memory() (used, limit int64) {
 	return usage.Used, usage.Limit
 }
 
+// Waiting returns the bytes of the events that wait to be proposed, and their limit. Both are 0 unless the coordinator
+// serves.
+func (c *Coordinator) Waiting() (used, limit int64) {
+	t, err := c.lead()
+	if err != nil {
+		return 0, 0
+	}
+	return t.queue.Usage()
+}
+
 // chargeTo keeps a ledger up to date with all groups. nil ends that.
 func (m *Machine) chargeTo(l *pool.Ledger) {
 	m.mu.Lock()

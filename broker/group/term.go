@@ -49,7 +49,7 @@ func (c *Coordinator) begin(st *service.Term) (_ *term, end func()) {
 		tickets: txnTickets{inUse: map[*TxnTicket]struct{}{}}}
 	limits := service.QueueLimits{
 		EventBytes: c.settings.CommandBytesMax - commandOverhead, QueueBytes: c.settings.QueueBytesMax,
-		ProposeTimeout: c.settings.ProposeTimeout,
+		ProposeTimeout: c.settings.ProposeTimeout, Logger: c.logger,
 	}
 	t.queue = service.NewQueue[Result](st, limits, c.command)
 	t.assigner = newAssigner(t)
@@ -84,7 +84,7 @@ func (t *term) propose(ctx context.Context, ev Event) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	return t.queue.ProposeThen(ctx, encodeEvent(ev), nil, release)
+	return t.queue.ProposeThen(service.OnBehalf(ctx, ev.groupID()), encodeEvent(ev), nil, release)
 }
 
 // post replicates an event without waiting.
@@ -98,7 +98,7 @@ func (t *term) postFor(ctx context.Context, ev Event, done func(Result, *api.Err
 	if err != nil {
 		return err
 	}
-	err = t.queue.Add(encodeEvent(ev), func(res Result, err *api.Error) {
+	err = t.queue.AddFor(ctx, encodeEvent(ev), func(res Result, err *api.Error) {
 		release()
 		done(res, err)
 	})

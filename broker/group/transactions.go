@@ -379,7 +379,8 @@ func (t *term) postTxnCommit(ctx context.Context, ticket *TxnTicket, ev *TxnComm
 		return api.Errorf(api.CodeConcurrentTransactions, "group %q: the transaction of producer %d was ended meanwhile",
 			ev.Group, ticket.producerID)
 	}
-	return t.postFor(ctx, ev, func(res Result, err *api.Error) { done <- outcome(res, err) })
+	return t.postFor(service.OnBehalf(ctx, ev.groupID()), ev,
+		func(res Result, err *api.Error) { done <- outcome(res, err) })
 }
 
 func outcome(res Result, err *api.Error) error {

@@ -7,7 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
@@ -27,10 +30,12 @@ type Queue[R any] struct {
 	wake   chan struct{}
 	// sending are the events that the proposer has taken and not answered. After a panic, close fails them.
 	sending []*pending[R]
+	warning *pool.Warning
 
 	mu     sync.Mutex
 	events []*pending[R]
 	bytes  int
+	shares pool.Shares[*pending[R]] // of the events that have a holder
 	closed bool
 }
 
@@ -39,17 +44,22 @@ type QueueLimits struct {
 	EventBytes     int           // of one event
 	QueueBytes     int           // of all that wait; more is refused with CodeThrottled
 	ProposeTimeout time.Duration // of one command
+	Logger         hclog.Logger  // is warned when an event is refused; nil: none
 }
 
 // pending is one event on its way. done is called once, on the proposer's goroutine, and must not block.
 type pending[R any] struct {
-	event []byte
-	done  func(R, *api.Error)
+	event  []byte
+	done   func(R, *api.Error)
+	holder pool.Holder[*pending[R]] // the zero value for an event of the broker itself
 }
 
 // NewQueue starts a queue that ends with the term.
 func NewQueue[R any](t *Term, limit QueueLimits, encode func(events [][]byte) []byte) *Queue[R] {
 	q := &Queue[R]{t: t, limit: limit, encode: encode, wake: make(chan struct{}, 1)}
+	if limit.Logger != nil {
+		q.warning = pool.NewWarning(limit.Logger, QueuePoolName)
+	}
 	t.Go(q.run)
 	return q
 }
@@ -79,7 +89,7 @@ func (q *Queue[R]) ProposeThen(ctx context.Context, event []byte, check func() e
 		then()
 		ch <- outcome{res, err}
 	}
-	if err := q.add(event, check, done); err != nil {
+	if err := q.add(ctx, event, check, done); err != nil {
 		then()
 		return none, err
 	}
@@ -103,7 +113,14 @@ func TimedOut(ctx context.Context) *api.Error {
 
 // Add queues an event. Unless it returns an error, done will be called once, on the proposer's goroutine; it must not
 // block.
-func (q *Queue[R]) Add(event []byte, done func(R, *api.Error)) error { return q.add(event, nil, done) }
+func (q *Queue[R]) Add(event []byte, done func(R, *api.Error)) error {
+	return q.AddFor(context.Background(), event, done)
+}
+
+// AddFor is Add for a client's call. The context only names who is charged: see OnBehalf.
+func (q *Queue[R]) AddFor(ctx context.Context, event []byte, done func(R, *api.Error)) error {
+	return q.add(ctx, event, nil, done)
+}
 
 // AddNext queues a small event in front of all that wait; nobody hears of its result. Only the done of an event that
 // has succeeded may call it. No command is on its way then, so the event meets the state that done has seen.
@@ -114,7 +131,7 @@ func (q *Queue[R]) AddNext(event []byte) {
 	q.bytes += len(event)
 }
 
-func (q *Queue[R]) add(event []byte, check func() error, done func(R, *api.Error)) error {
+func (q *Queue[R]) add(ctx context.Context, event []byte, check func() error, done func(R, *api.Error)) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if check != nil {
@@ -129,10 +146,15 @@ func (q *Queue[R]) add(event []byte, check func() error, done func(R, *api.Error
 		return api.Errorf(api.CodeMessageTooLarge, "%s: a request of %d bytes exceeds the limit of %d",
 			q.t.partition.Name(), len(event), q.limit.EventBytes)
 	case q.bytes+len(event) > q.limit.QueueBytes:
+		q.warning.Log("partition", q.t.partition.Name())
 		return api.Errorf(api.CodeThrottled, "%s: the coordinator has %d bytes waiting; try again",
 			q.t.partition.Name(), q.bytes)
 	}
-	q.events = append(q.events, &pending[R]{event: event, done: done})
+	p := &pending[R]{event: event, done: done}
+	if err := q.charge(ctx, p); err != nil {
+		return err
+	}
+	q.events = append(q.events, p)
 	q.bytes += len(event)
 	wake.Up(q.wake)
 	return nil
@@ -159,6 +181,7 @@ func (q *Queue[R]) take() []*pending[R] {
 	n, size := 0, 0
 	for n < len(q.events) && (n == 0 || size+len(q.events[n].event) <= commandBytes) {
 		size += len(q.events[n].event)
+		q.discharge(q.events[n])
 		n++
 	}
 	batch := q.events[:n:n]

@@ -71,7 +71,8 @@ func (c *Coordinator) begin(st *service.Term) (_ *term, end func()) {
 		Term: st, c: c, machine: c.cfg.Machine, timers: service.NewTimers[string](),
 		decided: map[string]*decision{}, begunOn: map[string]uint64{}, firstConnection: api.NextConnection(),
 	}
-	limits := service.QueueLimits{EventBytes: eventBytes, QueueBytes: queueBytes, ProposeTimeout: proposeTimeout}
+	limits := service.QueueLimits{EventBytes: eventBytes, QueueBytes: queueBytes, ProposeTimeout: proposeTimeout,
+		Logger: c.logger}
 	t.queue = service.NewQueue[Result](st, limits, func(events [][]byte) []byte {
 		return encodeCommand(Limits{StateBytesMax: pool.Ceiling(c.settings.StateBytesMax)}, events)
 	})
@@ -235,6 +236,7 @@ func (t *term) proposeOnce(ctx context.Context, ev Event) (Result, error) {
 			return Result{}, err
 		}
 	}
+	ctx = service.OnBehalf(ctx, ev.transactionalID())
 	return t.queue.ProposeThen(ctx, encodeEvent(ev), func() error { return t.checkConnection(ev) }, release)
 }
 

@@ -105,7 +105,7 @@ func (l *Ledger) Reserve(ctx context.Context, name string, bytes int64) (release
 	it.reserved += bytes
 	it.recent = max(it.recent, it.size+it.reserved)
 	grows := it.recent > it.peak
-	if who, ok := ctx.Value(userKey{}).(string); ok && grows {
+	if who, ok := UserOf(ctx); ok && grows {
 		it.user.name = who
 	}
 	l.put(name, it)
@@ -194,4 +194,10 @@ type userKey struct{}
 // WithUser names the user whom a Ledger charges for a call.
 func WithUser(ctx context.Context, who api.Principal) context.Context {
 	return context.WithValue(ctx, userKey{}, who.Name)
+}
+
+// UserOf returns the user of WithUser.
+func UserOf(ctx context.Context) (name string, ok bool) {
+	name, ok = ctx.Value(userKey{}).(string)
+	return name, ok
 }
