@@ -34,11 +34,13 @@ func (b *Broker) access(frontEnd string) api.Access {
 }
 
 // named passes the caller to the operations that record it: as a queue's worker, as a push subscription's owner, or
-// as the user who is charged for a coordinator's memory.
+// as the user who is charged for a producer ID or a coordinator's memory.
 type named struct{}
 
 func (named) Before(c *ops.Call) error {
 	switch c.Op {
+	case ops.Append, ops.AppendAsync, ops.AppendAnywhere:
+		c.Arg.(*api.AppendRequest).User = c.Caller().Principal.Name
 	case ops.ReceiveMessages:
 		c.Arg.(*api.ReceiveRequest).Worker = c.Caller().String()
 	case ops.ReceiveShared:
@@ -46,7 +48,8 @@ func (named) Before(c *ops.Call) error {
 	case ops.AlterGroup:
 		c.Context = admin.WithCaller(c.Context, *c.Caller())
 	case ops.JoinGroup, ops.SyncGroup, ops.JoinAndSync, ops.ConsumerHeartbeat, ops.CommitOffsets, ops.ResetOffsets,
-		ops.InitTransactions, ops.AddPartitions, ops.AddGroup, ops.CommitTransactionOffsets:
+		ops.InitTransactions, ops.AddPartitions, ops.AddGroup, ops.CommitTransactionOffsets, ops.EndTransaction,
+		ops.AbortTransaction, ops.LeaveGroup, ops.DeleteGroup, ops.DeleteOffsets:
 		c.Context = pool.WithUser(c.Context, c.Caller().Principal)
 	}
 	return nil

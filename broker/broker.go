@@ -135,6 +135,8 @@ type Broker struct {
 	backups      *backup.Engine
 	mirrors      *links.Engine
 
+	producerMemory *records.ProducerMemory
+
 	cfg Config
 	log hclog.Logger
 

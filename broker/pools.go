@@ -8,6 +8,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
+	"github.com/flotilla-log/flotilla/broker/records"
+	"github.com/flotilla-log/flotilla/broker/service"
 )
 
 const quotaPool = "quota_buckets"
@@ -18,6 +20,7 @@ func (b *Broker) watchPools(requests *server.Budget, unauthenticated *preauth.Li
 	pools := []func() pool.Usage{
 		requests.Watch("requests", b.log), unauthenticated.Watch("unauthenticated", b.log),
 		b.groupMemory, b.transactionMemory, b.subscriptionMemory, b.quotaMemory, b.catalogMemory,
+		b.producerTables, b.coordinatorCommands,
 	}
 	for _, s := range b.fronts {
 		pools = append(pools, s.Watch()...)
@@ -49,6 +52,23 @@ func (b *Broker) transactionMemory() pool.Usage {
 		sum.Add(c.Transactions.Memory())
 	}
 	return sum
+}
+
+// coordinatorCommands is the sum over the coordinator partitions that this broker leads.
+func (b *Broker) coordinatorCommands() pool.Usage {
+	sum := pool.Usage{Name: service.QueuePoolName}
+	for _, c := range b.coordinators.All() {
+		sum.Add(c.Groups.Waiting())
+		sum.Add(c.Transactions.Waiting())
+	}
+	return sum
+}
+
+// producerTables is the sum over all replicas on this broker.
+func (b *Broker) producerTables() pool.Usage {
+	usage := pool.Usage{Name: records.ProducerPoolName}
+	usage.Add(b.producerMemory.Usage())
+	return usage
 }
 
 func (b *Broker) quotaMemory() pool.Usage {

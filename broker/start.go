@@ -247,6 +247,7 @@ func (b *Broker) openServices(context.Context) error {
 		Guard:    &b.logGuard, Check: b.checkBatch, CheckKeys: b.modules.KeyPlacer.CheckPlacement,
 		MemoryBytes: b.plan().Transactions,
 	})
+	b.producerMemory = records.NewProducerMemory(b.plan().Limit/16, b.log)
 	b.records = records.New(b.route, records.Config{
 		Append: b.appendAdmitted, Fetched: b.countFetched, FetchBytes: b.cfg.Memory.FetchBytes,
 		Rack: b.cfg.Rack, NoFollowerReads: b.cfg.NoFollowerReads, FetchedInRack: b.metrics.FetchedInRack,
@@ -288,7 +289,7 @@ func (b *Broker) openReplicas(context.Context) error {
 		Moved:      b.route.Notify, SettingsAltered: b.applyBrokerSettings,
 		Synced: b.gate.IsOpen, SyncMetadata: b.syncWithClock, Alive: b.isAlive, BalancesLeaders: b.admin.BalancesLeaders,
 		RebuildsDiffering: b.admin.RebuildsDiffering, Stopping: b.stopping.Load, Killed: b.killed.Load,
-		TopicScopedServices: true,
+		TopicScopedServices: true, OpenProducerAccount: b.producerMemory.Open,
 	})
 	if err != nil {
 		return err

@@ -26,6 +26,9 @@ type AppendRequest struct {
 	IfKey *KeyCondition
 	// MaxBytes replaces Settings.MaxMessageBytes for this batch if it is larger.
 	MaxBytes int
+	// User is whom the batch's producer ID counts for. The empty name is the broker's own, and is never refused with
+	// ErrTooManyProducers.
+	User string
 }
 
 // AppendResult says where a batch went.

@@ -3,6 +3,7 @@ package partition
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"testing"
 
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -99,6 +100,7 @@ func FuzzDecodeCommand(f *testing.F) {
 	f.Add(trimCommand{logStart: 1, index: 2}.encode())
 	f.Add(cleanCommand{upTo: 300}.encode())
 	f.Add(rewindCommand{}.encode())
+	f.Add(expireProducersCommand{ids: []int64{7, 300}}.encode())
 	f.Add([]byte{0xF1, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := decodeCommand(b)
@@ -108,7 +110,7 @@ func FuzzDecodeCommand(f *testing.F) {
 		if trim, ok := c.(trimCommand); ok && trim.logStart < 0 {
 			t.Fatalf("negative log start %d", trim.logStart)
 		}
-		if again, err := decodeCommand(c.encode()); err != nil || again != c {
+		if again, err := decodeCommand(c.encode()); err != nil || !reflect.DeepEqual(again, c) {
 			t.Fatalf("%+v comes back as %+v, %v", c, again, err)
 		}
 	})

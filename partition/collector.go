@@ -93,6 +93,12 @@ func (s *sequencer) removeLocked(p *proposal) []func(proposalResult) {
 		close(p.done)
 	}
 	s.inflight.pop()
+	if p == s.expiry {
+		s.expiry = nil
+	}
+	if p.owner != nil {
+		s.state.ownProducer(p.header.ProducerID, *p.owner)
+	}
 	if p.batch && p.header.Idempotent() {
 		pipe := s.producers[p.header.ProducerID]
 		pipe.batches = slices.Delete(pipe.batches, 0, 1) // which lets go of its bytes

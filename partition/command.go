@@ -81,6 +81,8 @@ func decodeCommand(b []byte) (c command, err error) {
 		c = trimCommand{logStart: r.offset(), index: raftlog.Index(r.uvarint())}
 	case commandForgetProducers:
 		c = forgetProducersCommand{}
+	case commandExpireProducers:
+		c = r.expireProducersCommand()
 	case commandClean:
 		c = cleanCommand{upTo: r.offset()}
 	case commandArchive, commandEvict, commandForget:

@@ -39,7 +39,12 @@ type Config struct {
 	MayCondense func() bool
 	// MayRewind says whether the clock may be set back (see Rewinder), which older releases cannot do. nil: it may not.
 	MayRewind func() bool
-	Machine   Machine // nil: none
+	// MayExpireProducers says whether the leader may choose producers to forget, which older releases cannot follow.
+	// nil: it may not. Then a full table forgets its oldest producer, and no producer is refused.
+	MayExpireProducers func() bool
+	// OpenProducerAccount is called once by Open. The replica closes the account. nil: there is none.
+	OpenProducerAccount func() ProducerAccount
+	Machine             Machine // nil: none
 	// OnlyMachine: there are no records, and what a checkpoint covers of the log may go.
 	OnlyMachine bool
 	Budget      *Budget             // of the whole broker; nil: only the partition's own limit

@@ -28,6 +28,9 @@ var (
 	ErrNotRegistered = errors.New("the transaction is not registered for this partition")
 	// ErrTooManyTransactions: as many producers as possible have an open transaction. Definite; try again later.
 	ErrTooManyTransactions = errors.New("too many open transactions")
+	// ErrTooManyProducers: memory is short, and the batch's user has as many producers here as ProducerAccount allows.
+	// Definite; try again later.
+	ErrTooManyProducers = errors.New("too many idempotent producers: reuse producers, or try again later")
 	// ErrMarkerFenced: a later transaction is open, or a later coordinator has registered it. Definite. The marker's
 	// own transaction is over here.
 	ErrMarkerFenced = errors.New("the marker is of an earlier transaction or coordinator")

@@ -146,6 +146,6 @@ func (t *producerTable) endMirrored(id int64) error {
 		return fmt.Errorf("producer %d: %w: no transaction is open", id, errDiverged)
 	}
 	t.open.unlink(p)
-	delete(t.byID, id)
+	t.remove(p)
 	return nil
 }

@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"maps"
+
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -37,6 +39,7 @@ type producer struct {
 	open    *openTransaction              // nil: none
 	newer   *producer                     // in one of the lists of producerTable
 	older   *producer
+	owner   *producerOwner // not replicated; nil: it has not written while this replica led
 }
 
 // openTransaction is a transaction whose marker was not applied yet.
@@ -50,7 +53,7 @@ func (p *producer) view() producerView {
 	if p == nil {
 		return producerView{}
 	}
-	v := producerView{known: true, epoch: p.epoch}
+	v := producerView{known: true, owned: p.owner != nil, epoch: p.epoch}
 	if p.n > 0 {
 		v.wrote, v.next = true, record.AddSequence(p.last().lastSequence(), 1)
 	}
@@ -88,6 +91,11 @@ type producerTable struct {
 	byID map[int64]*producer
 	idle producerList // without an open transaction, by when they were last heard of
 	open producerList // with one, by its first offset: these are never forgotten
+
+	// The rest is not replicated, and has no effect on what apply forgets.
+	owners     map[string]*producerOwner
+	ownerBytes int64
+	removed    int // since the maps were made
 }
 
 func (t *producerTable) get(id int64) *producer { return t.byID[id] }
@@ -144,7 +152,18 @@ func (t *producerTable) take(id int64) *producer {
 func (t *producerTable) forget(clock int64) {
 	for p := t.idle.oldest; p != nil && (t.idle.len > maxProducers || clock-p.seen > producerExpiryNs); p = t.idle.oldest {
 		t.idle.unlink(p)
-		delete(t.byID, p.id)
+		t.remove(p)
+	}
+}
+
+// remove forgets a producer that is in no list. A Go map never gives memory back, so remove copies the maps when they
+// have lost more entries than they hold.
+func (t *producerTable) remove(p *producer) {
+	delete(t.byID, p.id)
+	t.disown(p)
+	t.removed++
+	if t.removed > len(t.byID) {
+		t.byID, t.owners, t.removed = maps.Collect(maps.All(t.byID)), maps.Collect(maps.All(t.owners)), 0
 	}
 }
 

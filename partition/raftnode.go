@@ -19,7 +19,8 @@ const (
 	// followerBytes bounds what raft reads into memory at a time for one follower that is behind, counted in batches of
 	// the largest size.
 	followerBytes = 64 << 20
-	// queueReserve is room in raft's queue for what the sequencer does not count: a barrier, and an urgent command.
+	// queueReserve is room in raft's queue for what the sequencer does not count: a barrier, an urgent command, and an
+	// expiry of producers.
 	queueReserve = 4
 	// raftQueueMax bounds the proposals in raft's queue, and so those in flight.
 	raftQueueMax = 128

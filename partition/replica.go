@@ -96,7 +96,11 @@ func Open(cfg Config) (*Replica, error) {
 	if err := r.openLog(); err != nil {
 		return nil, fmt.Errorf("%s: %w", cfg.Name, err)
 	}
+	if cfg.OpenProducerAccount != nil {
+		r.state.account = cfg.OpenProducerAccount()
+	}
 	if err := r.openRaft(); err != nil {
+		r.state.closeAccount()
 		r.stop()
 		r.keeper.work.close()
 		r.uncacher.work.close()
@@ -213,7 +217,7 @@ func (r *Replica) newSequencer() *sequencer {
 	return &sequencer{
 		name: r.cfg.Name, raft: raftNode{r.raft}, state: r.state, space: r.space,
 		budget: NewBudget(l.InflightBytes, l.Waiters), least: l.InflightBytes / int64(l.Inflight), shared: r.cfg.Budget,
-		ready: r.cfg.Timing.Ready, opened: r.opened,
+		ready: r.cfg.Timing.Ready, opened: r.opened, mayExpire: r.cfg.MayExpireProducers,
 	}
 }
 
@@ -341,6 +345,7 @@ func (r *Replica) Close(ctx context.Context) error {
 }
 
 func (r *Replica) close(ctx context.Context) error {
+	defer r.state.closeAccount()
 	closed := fmt.Errorf("%s: %w", r.cfg.Name, ErrClosed)
 	abrupt := ctx.Err() != nil
 	r.seq.close(closed)

@@ -48,6 +48,7 @@ func (r *Replica) runUpkeep() {
 	_, _ = r.cfg.Guard.Believe(r.cfg.Now(), time.Now()) // followers too: they may lead when the clock jumps
 	if r.IsLeader() {
 		r.rewindClock()
+		r.seq.relieveProducers()
 	}
 	r.contained(TaskRetention, r.applyRetention)()
 	r.considerKeyIndex()

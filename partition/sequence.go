@@ -10,6 +10,7 @@ import (
 // producerView is what the sequencer knows of a producer when a batch arrives: what it wrote, applied or in flight.
 type producerView struct {
 	known bool
+	owned bool // its user is known, or will be when its batches in flight are applied
 	epoch int16
 	wrote bool                 // with this epoch: a marker may begin a new one
 	next  int32                // the sequence number that follows; 0 if it has not written
@@ -21,6 +22,7 @@ func (v producerView) appended(h record.Header, begins *raftlog.Transaction) pro
 	if begins != nil {
 		v.open = begins
 	}
+	v.owned = true
 	v.known, v.epoch, v.wrote, v.next = true, h.ProducerEpoch, true, record.AddSequence(h.LastSequence(), 1)
 	return v
 }

@@ -66,6 +66,8 @@ type sequencer struct {
 	ready  time.Duration
 	// opened is called when a term's first barrier is through. Like all callbacks it is called without mu.
 	opened func(term uint64)
+	// mayExpire is Config.MayExpireProducers, and may be nil.
+	mayExpire func() bool
 	// urgent is set while a command is in flight that was not charged; see chargeCommand.
 	urgent atomic.Bool
 
@@ -76,6 +78,7 @@ type sequencer struct {
 	next       record.Offset       // the offset that the next batch will be stamped with; phaseReady only
 	inflight   fifo                // in raft's order
 	producers  map[int64]*pipeline // with batches in flight
+	expiry     *proposal           // the expireProducersCommand in flight; nil: none
 	tickets    tickets
 	keyWatches keyWatches
 	role       Role   // as applied; phaseReady only
@@ -99,6 +102,7 @@ type proposal struct {
 	retries []func(proposalResult) // of the same batch, that came while it was in flight
 	settled bool
 	keys    *batchKeys
+	owner   *string       // the user whom the batch's producer is to count for; nil: no change
 	done    chan struct{} // closed when it is settled; nil: no conditional append waits for it
 }
 
@@ -155,6 +159,8 @@ type submission struct {
 	reply    func(proposalResult) // called once, from another goroutine, if submit returned nil
 	wanted   Role                 // Settings.Role, for a producer's batch
 	epoch    uint64               // AppendRequest.ShardEpoch
+	user     string               // AppendRequest.User
+	owner    *string              // for proposal.owner
 	keys     *batchKeys
 	watch    *keyWatch // of a conditional append
 	// enter replaces sequencer.enter, for mirrored batches and changes of role.
@@ -280,6 +286,14 @@ func (s *sequencer) enterBatch(sub submission) error {
 	if err := s.space.check(len(sub.data), false); err != nil {
 		return fmt.Errorf("%s: %w", s.name, err)
 	}
+	if sub.header.Idempotent() && !view.known {
+		if err := s.admitProducer(sub.user); err != nil {
+			return err
+		}
+	}
+	if sub.header.Idempotent() && (!view.owned || s.expiry != nil) { // an expiry in flight may forget the owner
+		sub.owner = new(sub.user)
+	}
 	if begins != nil {
 		extensions = begins.Extensions()
 	}
@@ -297,7 +311,7 @@ func (s *sequencer) stampAndPropose(sub submission, view producerView, extension
 		extensions, sub.reply = s.piggyback(h, sub)
 	}
 	p := &proposal{future: s.raft.propose(sub.data, extensions), header: h, batch: true, marker: sub.marker != nil,
-		reply: sub.reply, keys: sub.keys}
+		reply: sub.reply, keys: sub.keys, owner: sub.owner}
 	s.enqueue(p)
 	if !p.marker {
 		s.keyWatches.touch(sub.keys)

@@ -24,9 +24,11 @@ type state struct {
 	appliedTerm uint64
 	config      raft.Configuration // the last committed one
 	configIndex raftlog.Index
-	host        Machine // nil: none
-	marks       marks   // digests, see digest.go
-	torn        bool    // a panic has interrupted an entry: the state must not be checkpointed or compared
+	host        Machine         // nil: none
+	marks       marks           // digests, see digest.go
+	torn        bool            // a panic has interrupted an entry: the state must not be checkpointed or compared
+	account     ProducerAccount // nil: none
+	charged     int64           // to account, in bytes
 	// sums knows the CRC-32C of the payloads of entries that were written a moment ago; nil: none.
 	sums func(index uint64, payload []byte) (uint32, bool)
 }
@@ -44,6 +46,7 @@ type applyResult struct {
 func (s *state) apply(l *raft.Log) (applyResult, error) {
 	s.tick(l.AppendedAt)
 	res, err := s.applyEntry(l)
+	s.chargeProducers()
 	if err != nil {
 		return res, fmt.Errorf("entry %d: %w", l.Index, err)
 	}
@@ -197,6 +200,8 @@ func (s *state) applyOwn(l *raft.Log) (applyResult, error) {
 		return s.applyTrim(c), nil
 	case forgetProducersCommand:
 		s.producers = producerTable{}
+	case expireProducersCommand:
+		c.apply(&s.producers)
 	case remoteCommand:
 		changed := c.apply(&s.snapshot, l.Term)
 		return applyResult{value: changed, trimmed: changed}, nil
@@ -268,6 +273,7 @@ func (s *state) restore(cp raftlog.Checkpoint) error {
 	}
 	snap.machine = nil
 	s.snapshot = *snap
+	s.chargeProducers()
 	s.applied, s.appliedTerm = cp.Index, cp.Term
 	s.marks = marks{since: cp.Index}
 	s.config, s.configIndex = cp.Configuration, cp.ConfigurationIndex

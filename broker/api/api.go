@@ -127,6 +127,8 @@ type AppendRequest struct {
 	// MaxBytes replaces a smaller max.message.bytes, for a listener that has advertised this size.
 	// A front end must never take it from a client.
 	MaxBytes int
+	// User is whom the batch's producer ID counts for. Front ends leave it empty. It is not sent to other brokers.
+	User string
 }
 
 // AppendResult says where a batch went.

@@ -44,10 +44,15 @@ type tenantMemory struct {
 
 // NewMemoryPool returns a pool of so many bytes, or nil for 0.
 func NewMemoryPool(limitBytes int64, logger hclog.Logger) *MemoryPool {
+	return NewNamedMemoryPool(MemoryPoolName, limitBytes, logger)
+}
+
+// NewNamedMemoryPool is NewMemoryPool for other state that every replica holds. Warnings show the name.
+func NewNamedMemoryPool(name string, limitBytes int64, logger hclog.Logger) *MemoryPool {
 	if limitBytes <= 0 {
 		return nil
 	}
-	return &MemoryPool{limit: limitBytes, warning: pool.NewWarning(logger, MemoryPoolName),
+	return &MemoryPool{limit: limitBytes, warning: pool.NewWarning(logger, name),
 		tenants: map[tenancy.Key]*tenantMemory{}}
 }
 

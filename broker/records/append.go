@@ -3,6 +3,7 @@
 //
 //	append.go     appending, here and by way of another broker
 //	producers.go  IDs for producers
+//	producermemory.go  the pool of the partitions' producer tables
 //	offsets.go    finding offsets
 //	fetch.go      reading many partitions at once
 //	latereads.go  reads that take too long for the fetch that began them

@@ -3,12 +3,19 @@ package records
 import (
 	"testing"
 
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/calls/callstest"
 )
 
 func TestCallsCarryEverything(t *testing.T) {
 	callstest.Carry(t, methodListOffset)
-	callstest.Carry(t, methodAppend)
+	withUser := methodAppend // only the broker's own producers append through another broker, so no user is sent
+	withUser.Request = func(f *calls.Fields, r *api.AppendRequest) {
+		appendFields(f, r)
+		calls.String(f, &r.User)
+	}
+	callstest.Carry(t, withUser)
 	callstest.Carry(t, methodLease)
 	callstest.Carry(t, methodWatch)
 }

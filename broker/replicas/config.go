@@ -86,6 +86,8 @@ type Config struct {
 	Decoders int
 	// Remote returns a partition's part of the object store. It may be nil, or return nil.
 	Remote func(topicID [16]byte, number int32) partition.RemoteStore
+	// OpenProducerAccount returns what the producer table of a topic's replica is charged to. It may be nil.
+	OpenProducerAccount func(topic string) partition.ProducerAccount
 	// TopicScopedServices says that the services of data partitions depend only on their own topic, its groups and
 	// dead-letter topics. They are then not told about other topics.
 	TopicScopedServices bool

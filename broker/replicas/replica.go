@@ -380,6 +380,10 @@ func (h *Replica) config(topic *metadata.Topic, failure chan error) partition.Co
 	if cfg.Remote != nil {
 		remote = cfg.Remote(topic.ID, h.TP.Partition)
 	}
+	var openAccount func() partition.ProducerAccount
+	if cfg.OpenProducerAccount != nil {
+		openAccount = func() partition.ProducerAccount { return cfg.OpenProducerAccount(h.TP.Topic) }
+	}
 	return partition.Config{
 		Name: h.name, Group: h.Group, Dir: filepath.Join(h.m.dir, h.dirName), FS: h.m.fs(),
 		LocalID: raft.ServerID(h.ServerID), LocalAddr: metadata.ServerAddress(cfg.ID),
@@ -390,6 +394,9 @@ func (h *Replica) config(topic *metadata.Topic, failure chan error) partition.Co
 		Timing:    partition.Timing{Heartbeat: cfg.Timing.Heartbeat, Retention: cfg.Timing.RetentionEvery},
 		Now:       cfg.Now, Guard: cfg.Guard, Logger: cfg.Logger.Named("partition"), Meter: cfg.Metrics.Topic(h.TP.Topic),
 		OnEvent: func(e partition.Event) { h.onEvent(e, failure) }, Contain: h.containTask, Remote: remote,
+
+		MayExpireProducers:  func() bool { return cfg.Metadata.Level() >= feature.ProducerShares },
+		OpenProducerAccount: openAccount,
 	}
 }
 

@@ -28,6 +28,7 @@ var errorCodes = []struct {
 	{partition.ErrProducerFenced, api.CodeProducerFenced},
 	{partition.ErrNotRegistered, api.CodeConcurrentTransactions},
 	{partition.ErrTooManyTransactions, api.CodeThrottled},
+	{partition.ErrTooManyProducers, api.CodeThrottled},
 	{partition.ErrMarkerFenced, api.CodeTransactionCoordinatorFenced},
 	{partition.ErrExpectedOffset, api.CodeExpectedOffsetMismatch},
 	{partition.ErrOffsetOutOfRange, api.CodeOffsetOutOfRange},

@@ -64,7 +64,7 @@ type appending struct {
 
 func (a appending) submit(r *partition.Replica, t *partition.Ticket) {
 	r.AppendAsync(a.ctx, partition.AppendRequest{Batch: a.req.Batch, Expected: a.req.Expected, Ticket: t, Check: a.check,
-		ShardEpoch: a.req.ShardEpoch, MaxBytes: a.req.MaxBytes}, a.done)
+		ShardEpoch: a.req.ShardEpoch, MaxBytes: a.req.MaxBytes, User: a.req.User}, a.done)
 }
 
 // once returns an append that reports only its first outcome. The caller of AppendAsync reuses its callback, so a

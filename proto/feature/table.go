@@ -150,6 +150,9 @@ const (
 	// TransactionShares: a transactional ID can expire alone, so that one user's IDs do not cost others theirs.
 	TransactionShares Level = 10
 
+	// ProducerShares: a partition's leader chooses which idempotent producers are forgotten.
+	ProducerShares Level = 10
+
 	// TenantRelays: a broker sends messages for another's volatile queues in concurrent requests, one for each tenant.
 	TenantRelays Level = 10
 )

@@ -1,0 +1,248 @@
+package partition
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// A full producer table forgets its oldest producer, whichever user that belongs to, and the tables of a broker have no
+// common limit. Apply cannot do better, because the log names no users and replicas have different memory limits. So
+// the leader decides, and replicates its decision as an expireProducersCommand:
+//
+//  1. A producer belongs to the user of its first batch under this replica's leadership. Producers that have sent no
+//     such batch count together as one more user.
+//  2. Before the table is full, the leader forgets the oldest producers of the largest users. A user with at most half
+//     as many as the largest loses none. No batch is refused for this.
+//  3. While memory is short, the leader forgets the producers that have been silent for silentAfter. It never forgets
+//     others to save memory, because their retries could be stored twice. It refuses a user's new producers beyond the
+//     allowance instead.
+//
+// The sequencer has at most one such command in flight, and does not choose a producer with a batch in flight.
+
+const (
+	// crowdedProducers is where the leader begins to make room. The rest of the table is for the batches in flight.
+	crowdedProducers = maxProducers - 4*raftQueueMax
+	// crowdedExpiries is how many producers go at a time then, which spreads the cost of reading the table.
+	crowdedExpiries = 500
+	// expiriesMax bounds the producers in one command.
+	expiriesMax = 5_000
+	// silentAfter is three times the longest default delivery timeout of Kafka's clients, which is librdkafka's.
+	silentAfter = 15 * time.Minute
+)
+
+// What the parts of a producer table take on the heap, with their entries in maps.
+const (
+	producerHeapBytes    = 224
+	transactionHeapBytes = 32
+	ownerHeapBytes       = 96
+)
+
+// ProducerAccount charges one replica's producer table to a pool of its broker. Its methods are called from any
+// goroutine, and must not block or call the replica.
+type ProducerAccount interface {
+	// Add charges bytes, or takes a charge back if bytes is negative. It does nothing after Close.
+	Add(bytes int64)
+	// Allowance returns how many producers each user may have in the partition. It is 0 unless memory is short.
+	Allowance() int
+	// Limited is told of a user whose new producer has met the allowance or a full table.
+	Limited(user string)
+	// Close takes back all charges.
+	Close()
+}
+
+// producerOwner is a user with producers in a table.
+type producerOwner struct {
+	name      string
+	producers int
+}
+
+// ownProducer makes a producer count for a user, unless it is unknown or already has an owner.
+func (s *state) ownProducer(id int64, user string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p := s.producers.get(id); p != nil && p.owner == nil {
+		s.producers.own(p, user)
+		s.chargeProducers()
+	}
+}
+
+func (t *producerTable) own(p *producer, user string) {
+	owner := t.owners[user]
+	if owner == nil {
+		if t.owners == nil {
+			t.owners = map[string]*producerOwner{}
+		}
+		owner = &producerOwner{name: strings.Clone(user)}
+		t.owners[owner.name] = owner
+		t.ownerBytes += ownerHeapBytes + int64(len(user))
+	}
+	owner.producers++
+	p.owner = owner
+}
+
+func (t *producerTable) disown(p *producer) {
+	if p.owner == nil {
+		return
+	}
+	p.owner.producers--
+	if p.owner.producers == 0 {
+		delete(t.owners, p.owner.name)
+		t.ownerBytes -= ownerHeapBytes + int64(len(p.owner.name))
+	}
+}
+
+// chargeProducers brings the account up to date. The caller holds mu for writing.
+func (s *state) chargeProducers() {
+	t := &s.producers
+	bytes := int64(t.len())*producerHeapBytes + int64(t.open.len)*transactionHeapBytes + t.ownerBytes
+	if bytes != s.charged && s.account != nil {
+		s.account.Add(bytes - s.charged)
+		s.charged = bytes
+	}
+}
+
+func (s *state) closeAccount() {
+	if s.account != nil {
+		s.account.Close()
+	}
+}
+
+func (s *state) allowance() int {
+	if s.account == nil {
+		return 0
+	}
+	return s.account.Allowance()
+}
+
+func (s *state) reportLimited(user string) {
+	if s.account != nil {
+		s.account.Limited(user)
+	}
+}
+
+// admitProducer makes room for a producer that is new to the partition, or refuses it. The caller holds mu.
+func (s *sequencer) admitProducer(user string) error {
+	if s.mayExpire == nil || !s.mayExpire() {
+		return nil
+	}
+	expire, err := s.roomFor(user)
+	s.expire(expire)
+	return err
+}
+
+// roomFor returns the producers to forget for a new one of a user.
+func (s *sequencer) roomFor(user string) (expire []int64, _ error) {
+	s.state.mu.RLock()
+	defer s.state.mu.RUnlock()
+	table := &s.state.producers
+	if allowance := s.state.allowance(); allowance > 0 {
+		if silent := s.silentProducers(); len(silent) > 0 {
+			return silent, nil // the table does not grow
+		}
+		if owner := table.owners[user]; user != "" && owner != nil && owner.producers >= allowance {
+			s.state.reportLimited(user)
+			return nil, fmt.Errorf("%s: %w: the broker's memory is short, and the user has %d in this partition",
+				s.name, ErrTooManyProducers, owner.producers)
+		}
+	}
+	if table.len() < crowdedProducers || s.expiry != nil {
+		return nil, nil
+	}
+	s.state.reportLimited(user)
+	return s.crowdingProducers(), nil
+}
+
+// relieveProducers forgets silent producers while memory is short, also in a partition that gets no new ones.
+func (s *sequencer) relieveProducers() {
+	if s.state.allowance() == 0 || s.mayExpire == nil || !s.mayExpire() {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.phase != phaseReady {
+		return
+	}
+	s.state.mu.RLock()
+	silent := s.silentProducers()
+	s.state.mu.RUnlock()
+	if len(silent) > 0 && s.space.check(binary.MaxVarintLen64*len(silent), true) == nil {
+		s.expire(silent)
+	}
+}
+
+// silentProducers returns the producers that have been silent for silentAfter, or none while an expiry is in flight.
+// The caller holds mu and the state's.
+func (s *sequencer) silentProducers() (ids []int64) {
+	if s.expiry != nil {
+		return nil
+	}
+	sinceLastBatch := max(time.Since(time.Unix(0, s.state.lastBatch)), 0) // raft stamps entries with time.Now
+	before := s.state.writing + int64(sinceLastBatch-silentAfter)
+	for p := s.state.producers.idle.oldest; p != nil && p.seen <= before && len(ids) < expiriesMax; p = p.newer {
+		if s.producers[p.id] == nil {
+			ids = append(ids, p.id)
+		}
+	}
+	return ids
+}
+
+// crowdingProducers returns the oldest producers of the largest users. The caller holds mu and the state's.
+func (s *sequencer) crowdingProducers() (ids []int64) {
+	idle := &s.state.producers.idle
+	counts, largest := map[*producerOwner]int{}, 0
+	for p := idle.oldest; p != nil; p = p.newer {
+		counts[p.owner]++
+		largest = max(largest, counts[p.owner])
+	}
+	for p := idle.oldest; p != nil && len(ids) < crowdedExpiries; p = p.newer {
+		if counts[p.owner] > largest/2 && s.producers[p.id] == nil {
+			counts[p.owner]--
+			ids = append(ids, p.id)
+		}
+	}
+	return ids
+}
+
+// expire proposes to forget producers. The caller holds mu.
+func (s *sequencer) expire(ids []int64) {
+	if len(ids) > 0 {
+		s.expiry = &proposal{future: s.raft.propose(expireProducersCommand{ids}.encode(), nil)}
+		s.enqueue(s.expiry)
+	}
+}
+
+// expireProducersCommand forgets producers. It skips those that are unknown or have an open transaction.
+//
+//	0xF1  version 1 of this package's commands
+//	0x14  expire producers
+//	uvarint  their number, at most expiriesMax
+//	varint   the ID of each
+type expireProducersCommand struct{ ids []int64 }
+
+const commandExpireProducers = 20
+
+func (c expireProducersCommand) encode() []byte {
+	b := binary.AppendUvarint([]byte{ownCommandMin | commandVersion, commandExpireProducers}, uint64(len(c.ids)))
+	for _, id := range c.ids {
+		b = binary.AppendVarint(b, id)
+	}
+	return b
+}
+
+func (r *reader) expireProducersCommand() (c expireProducersCommand) {
+	for range r.count(expiriesMax) {
+		c.ids = append(c.ids, r.varint())
+	}
+	return c
+}
+
+func (c expireProducersCommand) apply(t *producerTable) {
+	for _, id := range c.ids {
+		if p := t.get(id); p != nil && p.open == nil {
+			t.idle.unlink(p)
+			t.remove(p)
+		}
+	}
+}
