@@ -200,7 +200,7 @@ func (p *pass) offer(r *record.Record) bool {
 	f, due := p.settings.facts(r), p.settings.due(r)
 	p.deal.measure(r)
 	switch {
-	case f.expires > 0 && f.expires <= p.settings.expiryTime(p.clock) && p.settings.demandSince == 0:
+	case f.expires > 0 && f.expires <= p.settings.expiryTime(p.clock) && !p.settings.awaitsNew(r, f):
 		return p.confirmed && p.settings.drops(r, p.clock) || p.postpone(r, f.expires, f)
 	case p.ahead != nil:
 		return p.lineUp(r, due, f)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 const (
@@ -14,31 +16,66 @@ const (
 )
 
 // demand records that a consumer has emptied the queue and waits for more. A message that arrives then goes straight
-// to that consumer: under a Policy it neither expires nor counts against the length limit.
+// to that consumer: under a Policy it does not count against the length limit, and even a TTL of 0 is long enough.
 type demand struct {
 	mu     sync.Mutex
-	since  int64     // when the queue was last empty, Unix ms; 0: nobody waits
-	until  time.Time // zero during Await
+	since  int64         // when the queue was last empty, Unix ms; 0: nobody waits
+	from   record.Offset // the end of the log when the consumer began to wait
+	until  time.Time     // zero during Await
 	credit int
 }
 
-func (d *demand) current() (since int64, credit int) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.since == 0 || !d.until.IsZero() && time.Now().After(d.until) {
-		return 0, 0
-	}
-	return d.since, d.credit
+// look is the time and the end of the log just before a consumer looks for messages.
+type look struct {
+	at  time.Time
+	end record.Offset
 }
 
-func (d *demand) begin(at time.Time, credit int) {
+func lookAt(log Records) look { return look{time.Now(), log.Offsets().Stable} }
+
+func (d *demand) current() (since int64, from record.Offset, credit int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.since, d.until, d.credit = at.UnixMilli(), time.Time{}, credit
+	if !d.active() {
+		return 0, 0, 0
+	}
+	return d.since, d.from, d.credit
+}
+
+func (d *demand) active() bool {
+	return d.since > 0 && (d.until.IsZero() || !time.Now().After(d.until))
+}
+
+func (d *demand) begin(began look, credit int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.renew(began, time.Time{}, credit)
+}
+
+func (d *demand) renew(began look, until time.Time, credit int) {
+	if !d.active() {
+		d.from = began.end
+	}
+	d.since, d.until, d.credit = began.at.UnixMilli(), until, credit
+}
+
+// awaitsNew reports whether a waiting consumer gets a new message that has expired. The message must have arrived
+// during the wait, and must not have expired before it was enqueued or due. The log's timestamp may be a little later
+// than the one from which the sender has counted the TTL.
+func (s *Settings) awaitsNew(r *record.Record, f facts) bool {
+	if s.demandSince == 0 || r.Offset < s.demandFrom {
+		return false
+	}
+	return later(f.expires, demandGrace.Milliseconds()) >= r.Timestamp && f.expires > s.due(r)
+}
+
+// awaitsOpen is awaitsNew for an open message. One that has expired before it was due is free only from its expiry on.
+func (s *Settings) awaitsOpen(m *message) bool {
+	return s.demandSince > 0 && m.turn == 0 && m.expires > s.demandSince && m.free < m.expires
 }
 
 // served notes the answer to a request. A consumer that does not keep up stops waiting after demandGrace.
-func (d *demand) served(req TakeRequest, began time.Time, got []Message) {
+func (d *demand) served(req TakeRequest, began look, got []Message) {
 	bytes := 0
 	for i := range got {
 		bytes += sizeOf(&got[i].Record)
@@ -49,7 +86,7 @@ func (d *demand) served(req TakeRequest, began time.Time, got []Message) {
 	case n == 0, n == req.Max && n < demandBatch:
 		d.since = 0
 	case n < req.Max && bytes < req.MaxBytes:
-		d.since, d.until, d.credit = began.UnixMilli(), time.Now().Add(demandGrace), req.Max-n
+		d.renew(began, time.Now().Add(demandGrace), req.Max-n)
 	case d.until.IsZero():
 		d.until = time.Now().Add(demandGrace)
 	}
@@ -62,14 +99,18 @@ func (s *Service) Await(ctx context.Context, req TakeRequest) (got []Message, er
 	if err != nil {
 		return nil, err
 	}
-	var began time.Time
+	log, err := s.records()
+	if err != nil {
+		return nil, err
+	}
+	var began look
 	defer func() { s.demand.served(req, began, got) }()
 	for news := make(chan struct{}, 1); ; {
-		if err := s.awaitReady(ctx, req, news); err != nil {
+		if err := s.awaitReady(ctx, log, req, news); err != nil {
 			s.Expect("", 0, req.Lock)
 			return nil, err
 		}
-		began = time.Now()
+		began = lookAt(log)
 		if got, err = s.Take(t.Context(), req); err != nil || len(got) > 0 {
 			return got, err
 		}
@@ -77,9 +118,9 @@ func (s *Service) Await(ctx context.Context, req TakeRequest) (got []Message, er
 	}
 }
 
-func (s *Service) awaitReady(ctx context.Context, req TakeRequest, news chan struct{}) error {
+func (s *Service) awaitReady(ctx context.Context, log Records, req TakeRequest, news chan struct{}) error {
 	for ctx.Err() == nil {
-		cancel, began := s.Watch("", news), time.Now()
+		cancel, began := s.Watch("", news), lookAt(log)
 		n, next, err := s.Ready("")
 		if err != nil || n > 0 {
 			cancel()

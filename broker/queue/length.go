@@ -140,7 +140,7 @@ func (t *term) overflowing(ctx context.Context, sizes []int) (refused []int, err
 	if err != nil {
 		return nil, err
 	}
-	_, credit := t.s.demand.current()
+	_, _, credit := t.s.demand.current()
 	credit -= int(ready.count)
 	if settings.policy.CountDead && !settings.policy.allows(ready) {
 		credit = 0

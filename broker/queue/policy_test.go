@@ -151,6 +151,42 @@ func TestWaitingConsumerBeatsZeroLimits(t *testing.T) {
 	}
 }
 
+func TestWaitingConsumerGetsNothingThatHasExpiredEarlier(t *testing.T) {
+	in := func(key string, d time.Duration) record.HeaderField {
+		return numberHeader(key, time.Now().Add(d).UnixMilli())
+	}
+	for _, priorities := range []bool{false, true} {
+		withPolicy(t, func(p *Policy) { p.Priorities = priorities }, func(t *testing.T, p *fakePartition) {
+			waiting := p.await(10)
+			time.Sleep(time.Minute)
+			p.sendWith(1, numberHeader(record.ExpiresHeader, 1))
+			p.sendWith(1, in(record.ExpiresHeader, -time.Second))
+			p.sendWith(1, in(record.DueHeader, time.Hour), in(record.ExpiresHeader, time.Second))
+			p.wantDead(time.Minute, "0 expired", "1 expired", "2 expired")
+			p.sendWith(1, in(record.DueHeader, time.Second), in(record.ExpiresHeader, time.Second)) // a TTL of 0
+			if got := <-waiting; len(got) != 1 || got[0].Offset != 3 {
+				t.Fatalf("%+v", got)
+			}
+		})
+	}
+}
+
+// A Take passes a limited number of expired messages, so an answer that is not full does not prove an empty queue.
+func TestShortAnswerRevivesNoBacklog(t *testing.T) {
+	withPolicy(t, func(*Policy) {}, func(t *testing.T, p *fakePartition) {
+		p.send(1)
+		p.sendWith(2*giveAtOnce, numberHeader(record.ExpiresHeader, time.Now().Add(time.Second).UnixMilli()))
+		p.send(1)
+		time.Sleep(time.Minute)
+		for _, want := range []record.Offset{0, 2*giveAtOnce + 1} {
+			got, err := p.service.Await(t.Context(), holding(10))
+			if err != nil || len(got) != 1 || got[0].Offset != want {
+				t.Fatalf("got %d messages, %v; want only offset %d", len(got), err, want)
+			}
+		}
+	})
+}
+
 func TestDiscardedMessagesWaitForTheirDeadLetters(t *testing.T) {
 	withPolicy(t, func(p *Policy) { p.Redeliveries = 1 }, func(t *testing.T, p *fakePartition) {
 		p.refuseDead(errors.New("no leader"))

@@ -107,9 +107,10 @@ type Settings struct {
 	// ExpiryStopsAt is the time of the backup, Unix ms, while expiry is paused after a restore. Otherwise it is 0.
 	ExpiryStopsAt int64
 
-	policy      *Policy     // see With
-	ttls        *ttlHistory // the leader's, if there is a policy
-	demandSince int64       // demand.since, if there is a policy
+	policy      *Policy       // see With
+	ttls        *ttlHistory   // the leader's, if there is a policy
+	demandSince int64         // demand.since, if there is a policy
+	demandFrom  record.Offset // demand.from
 
 	received int64     // see Service.received
 	pressure Pressure  // of the tenant
@@ -182,6 +183,9 @@ func (s *Settings) facts(r *record.Record) (f facts) {
 		at := later(max(r.Timestamp, s.due(r), 1), ttl)
 		f.expires = min(cmp.Or(f.expires, at), at)
 	}
+	if s.policy != nil && f.expires > 0 && f.expires == s.due(r) {
+		f.expires = later(f.expires, 1) // so that awaitsOpen can tell a TTL of 0 from an expiry before the due time
+	}
 	return f
 }
 
@@ -194,8 +198,7 @@ func (s *Settings) drops(r *record.Record, now int64) bool {
 func (s *Settings) dead(m *message, now int64) bool { return s.exhausted(m) || s.expired(m, now) }
 
 func (s *Settings) expired(m *message, now int64) bool {
-	awaited := s.demandSince > 0 && m.turn == 0 && m.expires > s.demandSince
-	return !awaited && m.expired(s.expiryTime(now))
+	return !s.awaitsOpen(m) && m.expired(s.expiryTime(now))
 }
 
 // exhausted says that a message has had its last delivery. Under a policy's limit, that delivery leaves an expired
@@ -237,7 +240,7 @@ func New(cfg Config) *Service {
 		settings.received = s.received.Load()
 		settings.pressure = cfg.Account.Pressure()
 		if settings.policy != nil {
-			settings.demandSince, _ = s.demand.current()
+			settings.demandSince, settings.demandFrom, _ = s.demand.current()
 			if t := cfg.Machine.leader.Load(); t != nil {
 				settings.ttls = t.ttl.current.Load()
 			}
