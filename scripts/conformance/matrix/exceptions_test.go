@@ -15,8 +15,6 @@ type exception struct {
 	refusal string
 	// loss is a part of the error with which their verification fails afterwards.
 	loss string
-	// racy says that the loss depends on timing. The test then also accepts an intact state.
-	racy bool
 	// reason explains the outcome in the manual.
 	reason string
 }
@@ -31,7 +29,6 @@ func exceptionFor(operation string, st *state) (all exception) {
 		if e.covers(operation, st) {
 			all.refusal = cmp.Or(all.refusal, e.refusal)
 			all.loss = cmp.Or(all.loss, e.loss)
-			all.racy = all.racy || e.racy
 		}
 	}
 	return all
@@ -115,8 +112,6 @@ var exceptions = []exception{
 		reason: "Sessions lose their backlog with the deleted topic, and receive only new messages"},
 	{operation: "Restore a topic", states: "pulsar-ids", loss: "got first",
 		reason: "The topic has a new ledger ID, so a reader with an old message ID starts at the first message"},
-	{operation: "Restore a topic", states: "pulsar-deduplication", loss: "have started again", racy: true,
-		reason: "The sequence IDs of about the last 5 s before the backup are missing, so a resend is stored twice"},
 	{operation: "Restore a topic", states: subjects, refusal: errNoTopic.Error(), reason: noTopic},
 
 	{operation: "Revoke", states: "mqtt-session", loss: undelivered,

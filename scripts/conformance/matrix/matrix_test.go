@@ -133,7 +133,7 @@ func (tr *trial) verify(e endpoint) {
 			switch err := st.verify(ctx, e); {
 			case listed.loss == "":
 				return err
-			case err == nil && !listed.racy:
+			case err == nil:
 				return permanent{fmt.Errorf("the state is intact, but an exception lists the loss %q", listed.loss)}
 			default:
 				return unless(listed.loss, err)

@@ -37,6 +37,8 @@ type snapshot struct {
 	// Next is the first offset that Producers does not cover, or -1 if no producer may have written since.
 	Next      record.Offset `pb:"2!"`
 	Producers []progress    `pb:"3"`
+	// Partition is the ID that the entries from Next on carry. Earlier releases omit it, and skip it when they read.
+	Partition api.PartitionID `pb:"4"`
 }
 
 // progress is how far a producer has come.
@@ -71,11 +73,15 @@ type history struct {
 	leader pulsar.Leader
 	log    api.Log
 	tp     api.TopicPartition
+	id     api.PartitionID
 	tag    record.HeaderField
 	epoch  atomic.Int64 // of exclusive access; -1 before the first
 
-	mu        sync.Mutex // held during reads and replication
-	next      record.Offset
+	mu   sync.Mutex // held during reads and replication
+	next record.Offset
+	// writtenAs is the ID that the entries from next on carry. A restored partition has a new ID, so writtenAs differs
+	// from id until catchUp has read the entries that the backup has behind its snapshot.
+	writtenAs api.PartitionID
 	producers map[string]progress
 	users     int
 	following bool
@@ -88,13 +94,15 @@ func loadHistory(leader pulsar.Leader, log api.Log, tp api.TopicPartition, id ap
 		return nil, fmt.Errorf("reading the state of Pulsar producers: %w", err)
 	}
 	h := &history{leader: leader, log: log, tp: tp, next: s.Next, saved: saved, producers: map[string]progress{},
-		tag: record.HeaderField{Key: deduplicatedHeader, Value: strconv.AppendUint(nil, uint64(id), 10)}}
+		id: id, writtenAs: cmp.Or(s.Partition, id), tag: record.HeaderField{Key: deduplicatedHeader, Value: tagOf(id)}}
 	h.epoch.Store(s.Epoch)
 	for _, p := range s.Producers {
 		h.producers[p.Name] = p
 	}
 	return h, nil
 }
+
+func tagOf(id api.PartitionID) []byte { return strconv.AppendUint(nil, uint64(id), 10) }
 
 // attach returns the progress of a producer that has no append in flight. If it succeeds, detach must follow.
 func (h *history) attach(ctx context.Context, s *listener, name string) (progress, error) {
@@ -159,6 +167,9 @@ func (h *history) catchUp(ctx context.Context) error {
 	for err == nil && h.next < end.Offset {
 		err = cmp.Or(h.readOn(ctx), ctx.Err())
 	}
+	if err == nil {
+		h.writtenAs = h.id
+	}
 	return err
 }
 
@@ -184,21 +195,22 @@ func (h *history) readOn(ctx context.Context) error {
 	if err := cmp.Or(read.Err, err); err != nil {
 		return err
 	}
+	tag := tagOf(h.writtenAs)
 	for _, batch := range batches {
 		records, err := h.leader.Ledger().Decode(batch, max(pulsar.DecodedBytesMax, len(batch)))
 		if err != nil {
 			return err
 		}
 		for i := range records {
-			h.count(&records[i])
+			h.count(&records[i], tag)
 		}
 	}
 	h.next = max(h.next, read.Next)
 	return nil
 }
 
-func (h *history) count(r *record.Record) {
-	if tag, _ := r.Header(h.tag.Key); r.Offset < h.next || !bytes.Equal(tag, h.tag.Value) {
+func (h *history) count(r *record.Record, want []byte) {
+	if tag, _ := r.Header(deduplicatedHeader); r.Offset < h.next || !bytes.Equal(tag, want) {
 		return
 	}
 	if m := new(wire.Metadata); stored.Origin(r, m) && len(m.Producer) <= nameMax {
@@ -211,7 +223,7 @@ func (h *history) count(r *record.Record) {
 
 // save forgets the producers that have been silent longest if they do not all fit.
 func (h *history) save(ctx context.Context) error {
-	s, size := snapshot{Epoch: h.epoch.Load(), Next: h.next}, 0
+	s, size := snapshot{Epoch: h.epoch.Load(), Next: h.next, Partition: h.writtenAs}, 0
 	newestFirst := func(a, b progress) int { return cmp.Compare(b.Offset, a.Offset) }
 	for _, p := range slices.SortedFunc(maps.Values(h.producers), newestFirst) {
 		if size += len(p.Name) + progressBytes; size <= historyBytes {
