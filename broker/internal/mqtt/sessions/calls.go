@@ -112,12 +112,17 @@ func (s *Service) attempt(
 // ask calls the coordinator until it answers, for up to requestTimeout. A batch of commands has a sequence number,
 // which makes it idempotent.
 func ask[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req, Resp], req Req) (Resp, error) {
+	return askAnew(ctx, s, m, func() Req { return req })
+}
+
+// askAnew is ask with a new request for each attempt.
+func askAnew[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req, Resp], next func() Req) (Resp, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	c := route.LeaderCall{Partition: statePartition, Idempotent: true, AttemptTimeout: attemptTimeout,
 		AlsoRetry: unanswered, Lifetime: s.ctx}
 	resp, err := route.CallLeader(ctx, s.Route, c, func(ctx context.Context, to raft.ServerAddress) (Resp, error) {
-		return m.Call(ctx, s.Route.Peers, to, req)
+		return m.Call(ctx, s.Route.Peers, to, next())
 	})
 	if err != nil && unanswered(err) {
 		s.Route.Logger.Debug("the MQTT coordinator does not answer", "error", err)

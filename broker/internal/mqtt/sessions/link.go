@@ -25,7 +25,7 @@ const (
 // too long, or the lease has expired, the link ends with all its sessions. The next connection starts another.
 type link struct {
 	service *Service
-	id      uint64
+	id      uint64 // open sets it
 	ctx     context.Context
 	cancel  context.CancelFunc
 	work    chan struct{}
@@ -64,7 +64,7 @@ func (s *Service) currentLink() *link {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.link == nil || s.link.ctx.Err() != nil {
-		l := &link{service: s, id: rand.Uint64() | 1, work: make(chan struct{}, 1), sessions: map[uint64]*session{}}
+		l := &link{service: s, work: make(chan struct{}, 1), sessions: map[uint64]*session{}}
 		l.ctx, l.cancel = context.WithCancel(s.ctx)
 		s.link = l
 		s.spawn(l.run)
@@ -108,8 +108,7 @@ func await(ctx context.Context, reply <-chan result) result {
 
 func (l *link) run() {
 	defer l.end()
-	// The batch that opens the lease is empty, because a late copy of it can open the lease again.
-	if l.ctx.Err() != nil || l.send(1, nil) != nil || !l.service.spawn(l.poll) {
+	if l.ctx.Err() != nil || l.open() != nil || !l.service.spawn(l.poll) {
 		return
 	}
 	for sequence := uint64(2); ; sequence++ {
@@ -122,6 +121,17 @@ func (l *link) run() {
 			return
 		}
 	}
+}
+
+// open sends batch 1, which opens the lease. The state forgets a lease that has ended, so a late copy of that batch
+// would open the lease again, and late copies of the following batches would apply twice. Therefore no copy is sent:
+// each attempt opens a lease with a new ID. The leases of unanswered attempts stay empty, and expire.
+func (l *link) open() error {
+	_, err := askAnew(l.ctx, l.service, methodBatch, func() []byte {
+		l.id = rand.Uint64() | 1
+		return state.Encode(&state.Batch{Lease: l.id, Sequence: 1})
+	})
+	return err
 }
 
 // weight estimates the bytes of a change and its result.
