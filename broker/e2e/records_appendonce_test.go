@@ -2,14 +2,18 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/records"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition/transport"
@@ -116,6 +120,81 @@ func TestAppendOnce(t *testing.T) {
 	if !slices.Equal(values, []string{"answer lost", "next"}) {
 		t.Errorf("the partition has %q", values)
 	}
+}
+
+// switchedPeers fail each call with an error, until that is set to nil.
+type switchedPeers struct {
+	calls.Peers
+	err atomic.Pointer[error]
+}
+
+func (p *switchedPeers) Call(ctx context.Context, to raft.ServerAddress, m transport.Method, b []byte) ([]byte, error) {
+	if err := p.err.Load(); err != nil {
+		return nil, *err
+	}
+	return p.Peers.Call(ctx, to, m, b)
+}
+
+// TestRelayKeepsEachDeadline: an append waits beyond AppendTimeout if its caller does, and others do not wait with it.
+func TestRelayKeepsEachDeadline(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 2})
+	c.CreateTopic("t", 1, 1)
+	cfg := inside(c.Broker(others(c, c.Leader("t", 0))[0])).Route.Config
+	peers := &switchedPeers{Peers: cfg.Peers}
+	cfg.Peers, cfg.LeaderWait, cfg.AppendTimeout = peers, brokertest.Patience, 300*time.Millisecond
+	router := route.New(cfg)
+	defer router.Close()
+	log := records.New(router, records.Config{})
+	defer log.Close()
+	patient, cancel := c.Context()
+	defer cancel()
+	if _, err := log.InitProducer(patient); err != nil { // so that no append waits for a block of IDs
+		t.Fatal(err)
+	}
+	start := func(ctx context.Context, value string) <-chan error {
+		outcome := make(chan error, 1)
+		req := api.AppendRequest{TopicPartition: api.TopicPartition{Topic: "t"}, Batch: recordtest.Strings([]string{value})}
+		anywhere.Append(ctx, appender{log: log}, req, func(_ api.AppendResult, err error) { outcome <- err })
+		return outcome
+	}
+
+	peers.err.Store(&transport.ErrUnreachable)
+	first := start(patient, "unreachable")
+	if err := <-start(t.Context(), "hurried"); err == nil || anywhere.OutcomeUnknown(err) || patient.Err() != nil {
+		t.Errorf("an append without a deadline: %v", err)
+	}
+	peers.err.Store(nil)
+	if err := <-first; err != nil {
+		t.Errorf("an append with a long deadline: %v", err)
+	}
+
+	peers.err.Store(&transport.ErrConnLost)
+	began := time.Now()
+	second := start(patient, "in doubt")
+	c.Eventually("AppendTimeout has passed", func() error {
+		if time.Since(began) < 2*cfg.AppendTimeout {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+	peers.err.Store(nil)
+	if err := <-second; err != nil {
+		t.Errorf("an append in doubt with a long deadline: %v", err)
+	}
+	if stored := c.ReadAll("t", 0); len(stored) != 2 {
+		t.Errorf("the partition has %d records", len(stored))
+	}
+}
+
+// appender is the part of api.Log that anywhere.Append uses.
+type appender struct {
+	api.Log
+	log *records.Log
+}
+
+func (a appender) AppendAsync(ctx context.Context, req api.AppendRequest, done func(api.AppendResult, error)) {
+	a.log.AppendAsync(ctx, req, done)
 }
 
 // TestSendByFeatureLevel: brokers below level 9 have no relay, so a send has a producer ID only from that level on.

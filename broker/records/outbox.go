@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,11 +27,16 @@ const validatedBytes = 64 << 20
 type submission struct {
 	api.AppendRequest
 	ctx      context.Context
-	deadline time.Time
+	deadline time.Time // after AppendTimeout, or that of ctx if it is later
 	done     func(api.AppendResult, error)
 	alone    bool         // it must not be merged
 	invalid  error        // the outcome of schema validation, which the relay reports in order
 	state    atomic.Int32 // unsent, sent or withdrawn
+}
+
+// overdue reports whether a caller still waits for an outcome although its deadline has passed.
+func (s *submission) overdue() bool {
+	return s.state.Load() != withdrawn && time.Now().After(s.deadline)
 }
 
 // outboxes holds the submissions that wait for their partition's relay.
@@ -66,6 +72,9 @@ func (l *Log) submit(s *submission, validate bool) (*relay, error) {
 		s.invalid = l.validate(s.ctx, *req)
 	}
 	s.deadline = time.Now().Add(l.route.AppendTimeout)
+	if own, ok := s.ctx.Deadline(); ok && own.After(s.deadline) {
+		s.deadline = own
+	}
 	s.alone = req.Expected != nil || h.Attributes != 0
 	o, id := &l.outboxes, api.PartitionID(p.Group)
 	o.mu.Lock()
@@ -114,6 +123,13 @@ func (o *outboxes) take(r *relay) bool {
 		r.queue = nil
 	}
 	return r.running
+}
+
+// anyOverdue reports whether a submission that the relay has not taken yet is overdue.
+func (o *outboxes) anyOverdue(r *relay) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.ContainsFunc(r.waiting, (*submission).overdue)
 }
 
 func (o *outboxes) close() {

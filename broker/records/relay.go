@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -74,8 +75,7 @@ func (r *relay) nextRound() (round []*relayBatch) {
 	for total := 0; len(r.queue) > 0; r.queue[0], r.queue = nil, r.queue[1:] {
 		s := r.queue[0]
 		if s.ctx.Err() != nil || time.Now().After(s.deadline) {
-			s.done(api.AppendResult{}, api.Errorf(api.CodeLeaderNotAvailable,
-				"the records were not sent, because earlier ones failed or the request ended"))
+			s.done(api.AppendResult{}, errNotSent())
 			continue
 		}
 		if s.invalid != nil {
@@ -108,7 +108,7 @@ func (r *relay) mergeLimit() int {
 
 // store gives each batch of a round an outcome, or returns it to the queue.
 func (r *relay) store(round []*relayBatch) {
-	for len(round) > 0 {
+	for began := time.Now(); len(round) > 0; {
 		moved := r.log.route.WatchLeaders()
 		stored, err := r.attempt(round)
 		if len(stored) == 1 {
@@ -138,15 +138,57 @@ func (r *relay) store(round []*relayBatch) {
 			r.reject(round, err)
 			return
 		case !retry || !awaited(round) || time.Now().After(deadlineOf(round)) || !moved(r.log.ctx):
-			for _, b := range round {
-				b.fail(err)
+			r.giveUp(round, err)
+			return
+		case time.Since(began) > r.log.route.AppendTimeout && r.delaysOverdue(round):
+			if head.inDoubt {
+				r.giveUp(round, err)
+			} else {
+				r.requeue(round)
+				r.failOverdue()
 			}
-			r.producer.Restart()
 			return
 		case outOfStep:
 			r.producer.Resync(err, head.inDoubt)
 		}
 	}
+}
+
+func (r *relay) giveUp(round []*relayBatch, err error) {
+	for _, b := range round {
+		b.fail(err)
+	}
+	r.producer.Restart()
+}
+
+// delaysOverdue reports whether a submission in a round, or behind it, is overdue. A round that one caller's long
+// deadline has extended beyond AppendTimeout must not keep other callers waiting.
+func (r *relay) delaysOverdue(round []*relayBatch) bool {
+	for _, b := range round {
+		if slices.ContainsFunc(b.parts, (*submission).overdue) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(r.queue, (*submission).overdue) || r.log.outboxes.anyOverdue(r)
+}
+
+// failOverdue removes the overdue submissions from the queue, also those that the next round would not reach.
+func (r *relay) failOverdue() {
+	r.log.outboxes.take(r)
+	var kept []*submission
+	for _, s := range r.queue {
+		if s.overdue() {
+			s.done(api.AppendResult{}, errNotSent())
+		} else {
+			kept = append(kept, s)
+		}
+	}
+	r.queue = kept
+}
+
+func errNotSent() error {
+	return api.Errorf(api.CodeLeaderNotAvailable,
+		"the records were not sent, because earlier ones failed or the request ended")
 }
 
 // deadlineOf returns the latest deadline in a round. The batches of a round fail together, and a submission must not
@@ -189,7 +231,7 @@ func (r *relay) requeue(round []*relayBatch) {
 // attempt sends a round once. It returns the results of the stored batches, and the error of the next one.
 func (r *relay) attempt(round []*relayBatch) ([]api.AppendResult, error) {
 	router := r.log.route
-	ctx, cancel := context.WithDeadline(r.log.ctx, deadlineOf(round))
+	ctx, cancel := context.WithTimeout(r.log.ctx, min(time.Until(deadlineOf(round)), router.AppendTimeout))
 	defer cancel()
 	leader, err := router.FindLeader(r.tp)
 	if err != nil {
