@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/semaphore"
@@ -34,7 +35,8 @@ type Budget struct {
 
 // NewBudget returns a Budget of the given size.
 func NewBudget(bytes int64) *Budget {
-	s := &budgetShares{tenants: map[tenancy.Key]*Budget{}, users: map[string]*Budget{}}
+	s := &budgetShares{tenants: map[tenancy.Key]*Budget{}, users: map[string]*Budget{},
+		retired: map[string]weak.Pointer[Budget]{}}
 	s.whole = newBudget(bytes, s)
 	return s.whole
 }

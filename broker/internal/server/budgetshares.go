@@ -4,13 +4,14 @@ import (
 	"maps"
 	"net"
 	"sync"
+	"weak"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
-// idleSharesMax is how many shares of users are added before the idle ones are dropped. Certificates and tokens can
+// idleSharesMax is how many shares of users are added before the idle ones are retired. Certificates and tokens can
 // name any number of users.
 const idleSharesMax = 4096
 
@@ -22,7 +23,20 @@ type budgetShares struct {
 	mu      sync.Mutex
 	tenants map[tenancy.Key]*Budget
 	users   map[string]*Budget
+	// retired has the shares that were idle. An open connection may still point to one, and use it at any time. So a
+	// share stays its user's until the garbage collector has found it unreachable.
+	retired map[string]weak.Pointer[Budget]
 	added   int
+}
+
+func (s *budgetShares) retireIdle() {
+	maps.DeleteFunc(s.retired, func(_ string, share weak.Pointer[Budget]) bool { return share.Value() == nil })
+	for name, share := range s.users {
+		if share.used.Load() == 0 {
+			s.retired[name] = weak.Make(share)
+			delete(s.users, name)
+		}
+	}
 }
 
 // identified reports whether shares apply to a client. On an unsecured cluster, all clients are the same.
@@ -42,15 +56,24 @@ func (b *Budget) ShareOf(who api.Principal) *Budget {
 	}
 	s.added++
 	if s.added%idleSharesMax == 0 {
-		maps.DeleteFunc(s.users, func(_ string, share *Budget) bool { return share.used.Load() == 0 })
+		s.retireIdle()
 	}
+	share := s.retired[who.Name].Value()
+	if share == nil {
+		share = s.newShare(who)
+	}
+	delete(s.retired, who.Name)
+	s.users[who.Name] = share
+	return share
+}
+
+func (s *budgetShares) newShare(who api.Principal) *Budget {
 	k := tenancy.Of(who.Name)
 	if s.tenants[k] == nil {
 		s.tenants[k] = s.whole.divide(pool.TenantFactor)
 	}
 	share := s.tenants[k].divide(pool.UserFactor)
 	share.user = tenancy.LoginName(who.Name)
-	s.users[who.Name] = share
 	return share
 }
 

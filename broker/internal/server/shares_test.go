@@ -2,6 +2,8 @@ package server
 
 import (
 	"net"
+	"runtime"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -47,6 +49,24 @@ func TestOthersPassAUserAtItsShare(t *testing.T) {
 			t.Errorf("evicted: %t; %d bytes are still held", evicted.Load(), b.used.Load())
 		}
 	})
+}
+
+// A connection keeps the share that it got at its login, however long it is idle.
+func TestIdleConnectionStaysWithinItsShare(t *testing.T) {
+	b := NewBudget(160)
+	idle := b.ShareOf(greedy)
+	for i := range 4 * idleSharesMax {
+		if i%idleSharesMax == 0 {
+			runtime.GC()
+		}
+		b.ShareOf(api.Principal{Type: "User", Name: strconv.Itoa(i)})
+	}
+	if !idle.TryAcquire(140) || b.ShareOf(greedy).TryAcquire(1) {
+		t.Error("the user's connections have separate shares")
+	}
+	if n := len(b.shares.users) + len(b.shares.retired); n > 2*idleSharesMax {
+		t.Errorf("%d shares are remembered", n)
+	}
 }
 
 func TestSharesOfConnections(t *testing.T) {
