@@ -164,7 +164,7 @@ func queueSends(ctx context.Context, t *testing.T, c *brokertest.Cluster) []lead
 
 func amqpRequests(t *testing.T, c *brokertest.Cluster) []leaderRequest {
 	message := amqp.Publishing{Body: []byte("m")}
-	for _, name := range []string{"confirmed", "committed"} {
+	for _, name := range []string{"confirmed", "committed", "purged"} {
 		if _, err := dialConfirming(t, c, 1).QueueDeclare(name, true, false, false, false, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -187,6 +187,13 @@ func amqpRequests(t *testing.T, c *brokertest.Cluster) []leaderRequest {
 			p.ok(ch.Tx())
 			return func(int) error {
 				return errors.Join(ch.Publish("", "committed", false, false, message), ch.TxCommit())
+			}
+		}},
+		{"AMQP purge", "purged", false, func(via api.BrokerID) func(int) error {
+			p := dialConfirming(t, c, via)
+			return func(int) error {
+				_, err := p.QueuePurge("purged", false)
+				return err
 			}
 		}},
 		{"AMQP declare", mq.RegistryTopic, false, func(via api.BrokerID) func(int) error {

@@ -24,6 +24,7 @@ const leaderCheck = 200 * time.Millisecond
 //
 // The partition's deletion ends the call with CodeUnknownTopicOrPartition.
 type LeaderCall struct {
+	// Partition may be empty in Repeat, if an attempt goes to several leaders or to a fixed broker.
 	Partition api.TopicPartition
 	// ID, unless it is 0, keeps attempts from reaching a recreated topic of the same name.
 	ID api.PartitionID
@@ -111,6 +112,9 @@ func (r *Router) mayRepeat(c *LeaderCall, err error) bool {
 
 // deleted reports whether this broker, too, lacks the partition. Otherwise the leader's metadata may lag.
 func (r *Router) deleted(c *LeaderCall) bool {
+	if c.Partition.Topic == "" {
+		return false
+	}
 	_, err := r.leaderFor(c)
 	return api.CodeOf(err) == api.CodeUnknownTopicOrPartition
 }

@@ -103,31 +103,27 @@ func (s *Service) store(ctx context.Context, p *plan) error {
 			return err
 		}
 	}
-	for {
-		moved := s.route.WatchLeaders()
-		again, err := s.attempt(ctx, p)
-		if !again || ctx.Err() != nil || !moved(ctx) {
-			return err
-		}
-	}
+	// An attempt is as good as idempotent, because it hides the code of every error after which it may have committed.
+	rule := route.LeaderCall{Idempotent: true, AlsoRetry: passing}
+	return s.route.Repeat(ctx, &rule, func() error { return s.attempt(ctx, p) })
 }
 
-// attempt tries to commit. With again, it has certainly failed, and another attempt may succeed.
-func (s *Service) attempt(ctx context.Context, p *plan) (again bool, err error) {
+// attempt tries to commit. After any error but one of errUnknown, it has certainly failed.
+func (s *Service) attempt(ctx context.Context, p *plan) (err error) {
 	if err := s.fit(ctx, p); err != nil {
-		return passing(err), err
+		return err
 	}
 	switch {
 	case len(p.sends)+len(p.acks) == 0:
-		return false, nil
+		return nil
 	case len(p.sends) == 0 && len(p.acks) == 1:
 		return s.commitAcks(ctx, only(p.acks))
 	}
 	producer, err := s.pool.take(ctx)
 	if err != nil {
-		return false, s.route.Error(err, nil)
+		return s.route.Error(err, nil)
 	}
-	defer func() { s.pool.put(producer, again) }()
+	defer func() { s.pool.put(producer, passing(err)) }()
 	if len(p.acks) == 0 && len(p.sends) == 1 && len(only(p.sends).batches) == 1 {
 		return s.commitBatch(ctx, producer, only(p.sends))
 	}

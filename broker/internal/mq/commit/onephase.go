@@ -8,15 +8,15 @@ import (
 )
 
 // commitAcks commits the acknowledgements of one queue with one command.
-func (s *Service) commitAcks(ctx context.Context, part *acks) (again bool, err error) {
+func (s *Service) commitAcks(ctx context.Context, part *acks) error {
 	return outcome(s.prepare(ctx, part, prepareRequest{number: rand.Uint64()}))
 }
 
 // commitBatch commits the messages for one queue as one batch of an idempotent producer.
-func (s *Service) commitBatch(ctx context.Context, p *producer, part *sends) (again bool, err error) {
+func (s *Service) commitBatch(ctx context.Context, p *producer, part *sends) error {
 	p.onePhase.Restart()
 	if err := p.onePhase.Init(ctx, s.cfg.Log); err != nil {
-		return passing(err), err
+		return err
 	}
 	doubtful, err := s.append(ctx, part, api.TransactionRef{Producer: p.onePhase.ID()})
 	if api.CodeOf(err) == api.CodeProducerFenced {
@@ -25,9 +25,9 @@ func (s *Service) commitBatch(ctx context.Context, p *producer, part *sends) (ag
 	return outcome(doubtful, err)
 }
 
-func outcome(doubtful bool, err error) (again bool, _ error) {
+func outcome(doubtful bool, err error) error {
 	if err != nil && doubtful {
-		return false, errUnknown(err)
+		return errUnknown(err)
 	}
-	return passing(err), err
+	return err
 }

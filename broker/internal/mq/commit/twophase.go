@@ -36,22 +36,22 @@ func (p *plan) concurrency() int {
 }
 
 // commitAll commits through a coordinator.
-func (s *Service) commitAll(ctx context.Context, x *producer, p *plan) (again bool, err error) {
+func (s *Service) commitAll(ctx context.Context, x *producer, p *plan) error {
 	if err := s.begin(ctx, x, p.timeout()); err != nil {
-		return passing(err), err
+		return err
 	}
 	if err := s.prepareAll(ctx, x, p); err != nil {
 		s.abort(x)
-		return passing(err), err
+		return err
 	}
 	switch err := s.end(ctx, x, true); {
 	case err == nil:
-		return false, nil
+		return nil
 	case api.CodeOf(err) == api.CodeInvalidTransactionState:
-		return true, api.Errorf(api.CodeRequestTimedOut, "the transaction timed out and was rolled back")
+		return api.Errorf(api.CodeRequestTimedOut, "the transaction timed out and was rolled back")
 	default:
 		s.abort(x) // has no effect after a commit
-		return false, errUnknown(err)
+		return errUnknown(err)
 	}
 }
 

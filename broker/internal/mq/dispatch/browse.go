@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/hashicorp/raft"
+
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wire"
 )
 
@@ -43,8 +43,8 @@ func (d *Dispatcher) BrowseQueue(ctx context.Context, req mq.Browse) (page mq.Pa
 	if err := d.checkSelector(req.Selector); err != nil {
 		return page, err
 	}
-	err = d.atHome(ctx, req.Queue, req.Owner, func(ctx context.Context, q *mq.Queue, id api.BrokerID) (err error) {
-		page, err = d.browse(ctx, id, browseRequest{q.ID, req.Selector, max(req.From, 0)})
+	err = d.atHome(ctx, req.Queue, req.Owner, func(ctx context.Context, q *mq.Queue, to raft.ServerAddress) (err error) {
+		page, err = d.browse(ctx, to, browseRequest{q.ID, req.Selector, max(req.From, 0)})
 		return err
 	})
 	return page, err
@@ -57,10 +57,10 @@ func (d *Dispatcher) checkSelector(text string) error {
 	return mq.RequireJMS(d.route.Level)
 }
 
-func (d *Dispatcher) browse(ctx context.Context, id api.BrokerID, req browseRequest) (mq.Page, error) {
+func (d *Dispatcher) browse(ctx context.Context, to raft.ServerAddress, req browseRequest) (mq.Page, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.route.CallTimeout)
 	defer cancel()
-	reply, err := methodBrowse.Call(ctx, d.route.Peers, metadata.ServerAddress(id), req)
+	reply, err := methodBrowse.Call(ctx, d.route.Peers, to, req)
 	if err != nil {
 		return mq.Page{}, d.route.CallError(err, nil)
 	}

@@ -3,8 +3,12 @@ package dispatch
 import (
 	"context"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/route"
 )
 
 // Consume implements mq.Consuming.
@@ -43,9 +47,9 @@ func (d *Dispatcher) find(ctx context.Context, name mq.Name, owner mq.Owner) (*m
 	return q, err
 }
 
-// atHome makes a call to a queue's home after this broker's settlements are stored, and retries it if the home moves.
+// atHome makes a call to a queue's home after this broker's settlements are stored. The call must be idempotent.
 func (d *Dispatcher) atHome(
-	ctx context.Context, name mq.Name, owner mq.Owner, call func(context.Context, *mq.Queue, api.BrokerID) error,
+	ctx context.Context, name mq.Name, owner mq.Owner, call func(context.Context, *mq.Queue, raft.ServerAddress) error,
 ) error {
 	ctx, cancel := d.route.Deadline(ctx)
 	defer cancel()
@@ -56,20 +60,29 @@ func (d *Dispatcher) atHome(
 	if err := d.flush(ctx, q); err != nil {
 		return err
 	}
-	for {
-		moved := d.route.WatchLeaders()
-		if id := d.locate(q); id == api.NoBroker {
-			err = api.Errorf(api.CodeLeaderNotAvailable, "queue %q has no leader", q.Name.Name)
-		} else {
-			err = call(ctx, q, id)
-		}
+	// The directory decides whether the queue is deleted, so the rule is given no partition.
+	rule := route.LeaderCall{Idempotent: true, AlsoRetry: route.Retriable}
+	return d.route.Repeat(ctx, &rule, func() error {
+		err := d.tryHome(ctx, q, func(ctx context.Context, to raft.ServerAddress) error { return call(ctx, q, to) })
 		if err != nil && d.isGone(q) {
 			return errNoQueue(q.Name)
 		}
-		if err == nil || !api.CodeOf(err).Retriable() || !moved(ctx) {
-			return err
-		}
+		return err
+	})
+}
+
+// tryHome makes one attempt of atHome. The home of a volatile queue never moves.
+func (d *Dispatcher) tryHome(
+	ctx context.Context, q *mq.Queue, call func(context.Context, raft.ServerAddress) error,
+) error {
+	if q.Topic == "" {
+		return call(ctx, metadata.ServerAddress(q.Home))
 	}
+	c := route.LeaderCall{Partition: api.TopicPartition{Topic: q.Topic}, Idempotent: true}
+	_, err := route.TryLeader(ctx, d.route, &c, func(ctx context.Context, to raft.ServerAddress) (struct{}, error) {
+		return struct{}{}, call(ctx, to)
+	})
+	return err
 }
 
 // register waits for the home's answer to a new consumer or a get.

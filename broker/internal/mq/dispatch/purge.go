@@ -3,15 +3,15 @@ package dispatch
 import (
 	"context"
 
-	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/hashicorp/raft"
+
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
 // PurgeReady implements mq.Consuming.
 func (d *Dispatcher) PurgeReady(ctx context.Context, req mq.PurgeReady) (count int64, err error) {
-	err = d.atHome(ctx, req.Queue, req.Owner, func(ctx context.Context, q *mq.Queue, id api.BrokerID) (err error) {
-		count, err = d.purge(ctx, q, id)
+	err = d.atHome(ctx, req.Queue, req.Owner, func(ctx context.Context, q *mq.Queue, to raft.ServerAddress) (err error) {
+		count, err = d.purge(ctx, q, to)
 		return err
 	})
 	return count, err
@@ -19,13 +19,13 @@ func (d *Dispatcher) PurgeReady(ctx context.Context, req mq.PurgeReady) (count i
 
 // purge first fetches a ticket that is valid once. A call that is delayed or duplicated therefore cannot remove
 // messages that were published after PurgeReady succeeded.
-func (d *Dispatcher) purge(ctx context.Context, q *mq.Queue, id api.BrokerID) (int64, error) {
-	replies, err := d.askStatus(ctx, id, statusRequest{queues: []mq.QueueID{q.ID}})
+func (d *Dispatcher) purge(ctx context.Context, q *mq.Queue, to raft.ServerAddress) (int64, error) {
+	replies, err := d.askStatus(ctx, to, statusRequest{queues: []mq.QueueID{q.ID}})
 	if err != nil {
 		return 0, err
 	}
 	req := purgeRequest{queue: q.ID, ticket: replies[0].purgeTicket}
-	count, err := methodPurge.Call(ctx, d.route.Peers, metadata.ServerAddress(id), req)
+	count, err := methodPurge.Call(ctx, d.route.Peers, to, req)
 	return count, d.route.CallError(err, nil)
 }
 

@@ -6,15 +6,20 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/wire"
 )
 
 // statusBatch is the number of queues in one call of methodStatus.
 const statusBatch = 512
+
+var errHomesMissing = api.Errorf(api.CodeLeaderNotAvailable, "the leaders of some queues have not answered")
 
 // Statuses implements mq.Homes. It waits for elections, but not for the broker of a volatile queue.
 func (d *Dispatcher) Statuses(ctx context.Context, queues []*mq.Queue, asker mq.Owner, use bool) []mq.QueueStatus {
@@ -28,16 +33,18 @@ func (d *Dispatcher) Statuses(ctx context.Context, queues []*mq.Queue, asker mq.
 			_ = d.flush(ctx, q) // if it fails, the queue is reported as down
 		}
 	}
-	for {
-		moved := d.route.WatchLeaders()
+	// When the time is up, the queues that are left are reported as down.
+	_ = d.route.Repeat(ctx, &route.LeaderCall{Idempotent: true}, func() error {
 		d.askHomes(ctx, open, use)
 		open = slices.DeleteFunc(open, func(s *mq.QueueStatus) bool {
 			return !s.Down || s.Topic == "" || d.isGone(&s.Queue)
 		})
-		if len(open) == 0 || !moved(ctx) {
-			return out
+		if len(open) > 0 {
+			return errHomesMissing
 		}
-	}
+		return nil
+	})
+	return out
 }
 
 // flush waits until this broker's settlements for a queue are stored.
@@ -64,26 +71,40 @@ func (d *Dispatcher) askHomes(ctx context.Context, statuses []*mq.QueueStatus, u
 	for id, all := range byHome {
 		wg.Go(func() {
 			for part := range slices.Chunk(all, statusBatch) {
-				req := statusRequest{use: use}
-				for _, s := range part {
-					req.queues = append(req.queues, s.ID)
-				}
-				replies, _ := d.askStatus(ctx, id, req) // without a reply, a queue stays down
-				for i, r := range replies {
-					s := part[i]
-					s.Down, s.Ready, s.Unacknowledged, s.Dead = !r.found, r.ready, r.locked, r.dead
-					s.ConsumerCount, s.Consumers = r.consumerCount, r.consumers
-				}
+				d.askHome(ctx, id, part, use)
 			}
 		})
 	}
 	wg.Wait()
 }
 
-func (d *Dispatcher) askStatus(ctx context.Context, id api.BrokerID, req statusRequest) ([]statusReply, error) {
+// askHome fills in the statuses of queues at one broker. Without a reply, they stay down.
+//
+// A frozen broker loses all its leaderships, so the first queue's leader stands for the others. A call about a volatile
+// queue is not cancelled, because that queue is asked about only once.
+func (d *Dispatcher) askHome(ctx context.Context, id api.BrokerID, statuses []*mq.QueueStatus, use bool) {
+	req, durable := statusRequest{use: use}, true
+	for _, s := range statuses {
+		req.queues = append(req.queues, s.ID)
+		durable = durable && s.Topic != ""
+	}
+	if durable {
+		var cancel context.CancelFunc
+		ctx, cancel = d.route.Attempt(ctx, api.TopicPartition{Topic: statuses[0].Topic}, id, 0)
+		defer cancel()
+	}
+	replies, _ := d.askStatus(ctx, metadata.ServerAddress(id), req)
+	for i, r := range replies {
+		s := statuses[i]
+		s.Down, s.Ready, s.Unacknowledged, s.Dead = !r.found, r.ready, r.locked, r.dead
+		s.ConsumerCount, s.Consumers = r.consumerCount, r.consumers
+	}
+}
+
+func (d *Dispatcher) askStatus(ctx context.Context, to raft.ServerAddress, req statusRequest) ([]statusReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.route.CallTimeout)
 	defer cancel()
-	replies, err := methodStatus.Call(ctx, d.route.Peers, metadata.ServerAddress(id), req)
+	replies, err := methodStatus.Call(ctx, d.route.Peers, to, req)
 	if err != nil || len(replies) != len(req.queues) {
 		return nil, d.route.CallError(cmp.Or(err, wire.ErrMalformed), nil)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -91,18 +92,27 @@ func (r *relay) call(entries []entry) ([]failure, error) {
 	for i, e := range entries {
 		req.messages[i] = relayed{e.Queue.Name, e.Queue.ID, e.Delay, mq.AppendMessage(make([]byte, 0, e.size), e.message)}
 	}
-	for since := time.Now(); ; {
-		pause := router.WatchLeaders()
-		ctx, cancel := context.WithTimeout(r.s.ctx, router.CallTimeout)
-		failures, err := methodEnqueue.Call(ctx, router.Peers, metadata.ServerAddress(r.o.home), req)
-		cancel()
-		if err != nil && !r.s.cfg.Directory.Leased(r.o.home) {
-			return nil, mq.Refuse(mq.NotFound, "the queue was lost with broker %d", r.o.home)
-		}
-		if err == nil || time.Since(since) > patience || !pause(r.s.ctx) {
-			return failures, router.CallError(err, nil)
-		}
+	ctx, cancel := context.WithTimeout(r.s.ctx, patience)
+	defer cancel()
+	var failures []failure
+	rule := route.LeaderCall{Idempotent: true, AlsoRetry: func(err error) bool { return mq.RefusalOf(err) == 0 }}
+	err = router.Repeat(ctx, &rule, func() (err error) {
+		failures, err = r.attempt(ctx, req)
+		return err
+	})
+	return failures, err
+}
+
+// attempt sends a request once. It returns a refusal only if the queues are lost.
+func (r *relay) attempt(ctx context.Context, req enqueueRequest) ([]failure, error) {
+	router := r.s.cfg.Route
+	ctx, cancel := context.WithTimeout(ctx, router.CallTimeout)
+	defer cancel()
+	failures, err := methodEnqueue.Call(ctx, router.Peers, metadata.ServerAddress(r.o.home), req)
+	if err != nil && !r.s.cfg.Directory.Leased(r.o.home) {
+		return nil, mq.Refuse(mq.NotFound, "the queue was lost with broker %d", r.o.home)
 	}
+	return failures, router.CallError(err, nil)
 }
 
 // awaitTurn waits until a relay may send a request to a broker. The caller calls done when the request has an outcome.
