@@ -24,6 +24,7 @@ func startTopology(t *testing.T) *topologyCluster {
 	c := &topologyCluster{}
 	c.Cluster = brokertest.Start(t, brokertest.Options{AMQP: true, Tune: func(cfg *broker.Config) {
 		id := cfg.ID
+		cfg.AutoBalanceLeaders = false // a change of leader may repeat a dead letter
 		cfg.Seams.Topology = func(t mq.Topology, _ mq.Directory) { c.topologies.Store(id, t) }
 	}})
 	return c

@@ -61,7 +61,7 @@ func start(t *fixture) *cluster {
 	c := new(cluster)
 	c.Cluster = brokertest.Start(t.T, brokertest.Options{Brokers: 3, AMQP: true, Tune: func(cfg *broker.Config) {
 		cfg.TLSDir, cfg.SuperUsers = filepath.Join(dir, fmt.Sprint(cfg.ID)), super
-		cfg.Timing.PreferredAfter = time.Hour // a change of leader may repeat a dead letter
+		cfg.AutoBalanceLeaders = false // a change of leader may repeat a dead letter
 	}})
 	t.must(ca.IssueClient(filepath.Join(dir, "operator"), "operator", time.Hour))
 	c.certified, err = client.LoadTLS(filepath.Join(dir, "operator"))

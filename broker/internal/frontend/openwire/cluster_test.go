@@ -30,7 +30,7 @@ var prefetching = codec.ConsumerInfo{Prefetch: 100}
 func TestCluster(t *testing.T) {
 	cluster := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
 		withOpenWire(cfg)
-		cfg.Timing.PreferredAfter = time.Hour // a change of leader may repeat a dead letter
+		cfg.AutoBalanceLeaders = false // a change of leader may repeat a dead letter
 	}})
 	for name, run := range map[string]func(*peer){
 		"bodies": bodies, "acknowledgements": acknowledgements, "pulls": pulls, "window": window, "topics": topics,

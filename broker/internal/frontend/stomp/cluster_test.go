@@ -33,7 +33,7 @@ func TestCluster(t *testing.T) {
 	t.Parallel()
 	brokers := brokertest.Start(t, brokertest.Options{AMQP: true, Tune: func(cfg *broker.Config) {
 		must(t, cfg.SetOption("stomp-addr", "127.0.0.1:0"))
-		cfg.Timing.PreferredAfter = time.Hour // a change of leader may repeat a dead letter
+		cfg.AutoBalanceLeaders = false // a change of leader may repeat a dead letter
 	}})
 	var wg sync.WaitGroup
 	for name, test := range map[string]func(cluster){

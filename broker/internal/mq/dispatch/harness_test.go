@@ -20,6 +20,7 @@ var operations sync.Map
 func start(t testing.TB, brokers int) *brokertest.Cluster {
 	return brokertest.Start(t, brokertest.Options{Brokers: brokers, Tune: func(cfg *broker.Config) {
 		cfg.Memory.LimitBytes = 256 << 20
+		cfg.AutoBalanceLeaders = false // a change of leader may repeat a dead letter
 		cfg.Seams.Messaging = func(b *broker.Broker, ops mq.Operations) { operations.Store(b, ops) }
 	}})
 }
