@@ -49,7 +49,7 @@ func (s *soak) makeNoise(ctx context.Context, o options) error {
 	s.undisturbed.Store(true)
 	defer s.undisturbed.Store(false)
 	n.pushListeners()
-	if err := errors.Join(n.pushState(), n.pushReaders()); err != nil {
+	if err := errors.Join(n.pushState(), n.pushPartitions(), n.pushWeb(), n.pushReaders()); err != nil {
 		return err
 	}
 	err := s.watchMemory(ctx, o.time)
@@ -134,8 +134,17 @@ func (n *noisyTenant) create(ctx context.Context) error {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w: %s", cmd, err, out)
 	}
-	n.certificate, err = client.LoadTLS(n.tlsDir("client", appUser+"@"+key))
-	return err
+	if n.certificate, err = client.LoadTLS(n.tlsDir("client", appUser+"@"+key)); err != nil {
+		return err
+	}
+	c, err := n.dialGo(noisyUser, n.procs.Addrs()...)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }()
+	own, deduplicated := &cluster{admin: c.Admin()}, map[string]string{"queue": "true", "queue.dedup.ms": "43200000"}
+	return errors.Join(own.createTopic(ctx, noisyProducersTopic, noisyPartitions, nil),
+		own.createTopic(ctx, noisyQueue, replicas, deduplicated), n.createStream(ctx))
 }
 
 // push calls f with i = 0, 1, 2, ... in a new goroutine, and counts its successes. It slows down at a limit, so that

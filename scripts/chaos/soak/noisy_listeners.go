@@ -26,6 +26,17 @@ type noisyListener struct {
 
 func bigEndian(n uint32) string { return string(binary.BigEndian.AppendUint32(nil, n)) }
 
+// addrOf returns the address of a broker's listener.
+func (n *noisyTenant) addrOf(listener string, broker int) string {
+	switch listener {
+	case "kafka":
+		return n.procs.KafkaAddrs()[broker]
+	case "console":
+		return n.procs.MetricsAddr(broker)
+	}
+	return n.addrs[listener][broker]
+}
+
 func (n *noisyTenant) listeners() []noisyListener {
 	web := func(name, path string, bytes int) noisyListener {
 		head := "POST " + path + " HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: "
@@ -61,6 +72,9 @@ func (n *noisyTenant) listeners() []noisyListener {
 		web("pubsub", "/v1/projects/soak/topics/"+noisyTopic+":publish", 4<<20),
 		web("pulsar-http", "/admin/v2/persistent/public/default/"+noisyTopic+"/deduplicationEnabled", 1<<20),
 		web("rabbitmq-http", "/api/definitions", 1<<20),
+		{"console", n.addrOf("console", 0), "GET /topics HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n",
+			"POST /produce HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/x-www-form-urlencoded\r\n" +
+				"Content-Length: 4000000\r\n\r\nvalue="},
 	}
 }
 

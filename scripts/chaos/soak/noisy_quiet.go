@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -38,6 +39,7 @@ func quietTenant(ctx context.Context, w *workload) error {
 	err = w.probe(ctx, "new groups and IDs", func(ctx context.Context) error {
 		return errors.Join(commitOffsets(ctx, k, rand.Text(), quietTopic, 1, ""), initTransactions(ctx, k, rand.Text()))
 	}, 3*time.Second)
+	err = errors.Join(err, w.probeConsole(ctx))
 	for _, i := range w.members {
 		err = errors.Join(err, w.probeBroker(ctx, i))
 	}
@@ -58,6 +60,27 @@ func (w *workload) probe(ctx context.Context, name string, f func(context.Contex
 		return nil
 	})
 	return nil
+}
+
+// probeConsole logs in once, at the broker where the noisy tenant keeps beginning sessions.
+func (w *workload) probeConsole(ctx context.Context) error {
+	web := w.webClient(w.serverTLS)
+	cookie, err := w.consoleLogin(ctx, web, 1)
+	if err != nil {
+		return err
+	}
+	return w.probe(ctx, "console pages", func(ctx context.Context) error {
+		resp, err := openWeb(ctx, web, http.MethodGet, w.procs.MetricsAddr(1)+"/records?topic="+quietTopic, "",
+			http.Header{"Cookie": {cookie}})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = resp.Body.Close() }()
+		if resp.StatusCode != http.StatusOK {
+			return fmt.Errorf("the session has ended: %s", resp.Status)
+		}
+		return nil
+	}, 3*time.Second)
 }
 
 func (w *workload) probeBroker(ctx context.Context, i int) error {

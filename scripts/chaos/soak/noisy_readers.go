@@ -70,6 +70,7 @@ func (n *noisyTenant) stalledReaders() []stalledReader {
 			sqs("ReceiveMessage", `{"QueueUrl":"https://127.0.0.1/000000000000/idle","WaitTimeSeconds":20}`), "QueueUrl"},
 		{"pubsub", 50, send("PUT", subscription, asJSON, `{"topic":"projects/soak/topics/`+noisyTopic+`"}`) +
 			strings.Repeat(send("POST", subscription+":pull", asJSON, `{"maxMessages":1000}`), 10), "receivedMessages"},
+		{"console", 30, strings.Repeat(send("GET", "/records?topic="+noisyTopic, "Accept: text/html", ""), 5), "200 OK"},
 	}
 }
 
@@ -100,13 +101,9 @@ func (n *noisyTenant) pushReaders() error {
 		return k.ProduceSync(ctx, r).FirstErr()
 	})
 	for index, r := range n.stalledReaders() {
-		addrs := n.addrs[r.listener]
-		if r.listener == "kafka" {
-			addrs = n.procs.KafkaAddrs()
-		}
 		served := n.counter("stalled " + r.listener + " readers")
 		n.loop(time.Second, func(round int) error {
-			err := n.stall(addrs[(index+round)%replicas], r, served)
+			err := n.stall(n.addrOf(r.listener, (index+round)%replicas), r, served)
 			if err != nil && n.ctx.Err() == nil {
 				n.clientErrors.add(fmt.Errorf("stalled %s readers: %w", r.listener, err))
 			}

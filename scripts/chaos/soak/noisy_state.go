@@ -14,8 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sr"
-	"google.golang.org/grpc"
-	grpccredentials "google.golang.org/grpc/credentials"
 
 	flotillav1 "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -206,12 +204,10 @@ func (n *noisyTenant) pushCalls() error {
 	const connections, streamsPerRound, streamsMax = 5, 40, 4400
 	var clients []flotillav1.LogClient
 	for range connections {
-		conn, err := grpc.NewClient("passthrough:///"+n.procs.Addrs()[2], grpc.WithNoProxy(),
-			grpc.WithTransportCredentials(grpccredentials.NewTLS(n.certificate)))
+		conn, err := n.dialGRPC(2)
 		if err != nil {
 			return err
 		}
-		n.cleanup(func() { _ = conn.Close() })
 		clients = append(clients, flotillav1.NewLogClient(conn))
 	}
 	n.push("rounds of gRPC streams", 200*time.Millisecond, func(_ context.Context, i int) error {
