@@ -75,9 +75,9 @@ type desk struct {
 	waiting []*customer
 	open    bool // its goroutine runs
 	stock   stock
+	caches  caches
 
-	head  head                  // of the messages that nobody has had
-	tally atomic.Pointer[tally] // of the same; nil while a count uses it
+	head head // of the messages that nobody has had
 
 	// Only the desk's goroutine uses these.
 	shelf shelf            // messages that nobody has had
@@ -162,8 +162,12 @@ func (t *term) desk(name string) *desk {
 // the state any more.
 func (t *term) dropDesk(name string) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	d := t.desks[name]
 	delete(t.desks, name)
+	t.mu.Unlock()
+	if d != nil {
+		d.dropCaches()
+	}
 }
 
 // start runs f unless the term is over.
@@ -244,6 +248,7 @@ func (d *desk) serve(customers []*customer) {
 		customers, rest = together(customers)
 		shares := make([][]Message, len(customers))
 		searched, err := d.give(customers, shares)
+		d.chargeCaches()
 		for i, c := range customers {
 			if err == nil && len(shares[i]) == 0 && searched < c.end && time.Since(c.came) < searchMax {
 				rest = append(rest, c)

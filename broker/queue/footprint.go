@@ -10,8 +10,9 @@ import (
 
 // These are estimates of heap bytes. footprint_test.go compares them with the worst shapes.
 const (
-	messageCharge = 112 // an open message
-	slotCharge    = 48  // the room that an open message leaves in group.open, group.due and group.keys
+	groupCharge   = 1536 // with its desk, since any replica may come to lead
+	messageCharge = 112  // an open message
+	slotCharge    = 48   // the room that an open message leaves in group.open, group.due and group.keys
 	keyCharge     = 64
 	pageCharge    = 128
 	backlogCharge = 256
@@ -29,8 +30,8 @@ func footprintOf(g *group) footprint {
 	if g == nil {
 		return footprint{}
 	}
-	bytes := len(g.due)*messageCharge + cap(g.due)*slotCharge + len(g.keys)*keyCharge + cap(g.pages)*pageCharge +
-		len(g.backlogs)*backlogCharge + g.seen.peak*idCharge
+	bytes := groupCharge + len(g.due)*messageCharge + cap(g.due)*slotCharge + len(g.keys)*keyCharge +
+		cap(g.pages)*pageCharge + len(g.backlogs)*backlogCharge + g.seen.peak*idCharge
 	return footprint{bytes: int64(bytes), ids: int64(len(g.seen.order))}
 }
 
@@ -64,9 +65,13 @@ func (m *Machine) stepAndCharge(ev Event, at place) Result {
 	if m.account == nil {
 		return m.step(ev, at)
 	}
-	before := footprintOf(m.groups[ev.group()])
-	res := m.step(ev, at)
 	g := m.groups[ev.group()]
+	if g != nil {
+		g.baseline = g.baselineAt(m.account.Pressure())
+	}
+	before := footprintOf(g)
+	res := m.step(ev, at)
+	g = m.groups[ev.group()]
 	if g != nil {
 		g.shrink()
 	}

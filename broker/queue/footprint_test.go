@@ -91,7 +91,7 @@ func TestChargeFollowsTheState(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.Apply(encoded(accepting(shapeSize)), time.Now(), 2)
-	expect("all is settled", 0, 0)
+	expect("all is settled", groupCharge, groupCharge)
 	if err := m.Restore(checkpoint); err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,6 @@ const (
 type matcher struct {
 	t        *term
 	watchers atomic.Int64 // calls of Watch that rely on the cursors
-	account  *Account     // ends with the term
 
 	mu      sync.Mutex // before the term's and the machine's
 	loaded  bool
@@ -43,7 +42,7 @@ type matcher struct {
 	stalled bool               // the queued ones have waited too long
 	awaited set[*subscription]
 	listed  int // the matches of all subscriptions
-	charged int // the part of listed that account knows of
+	charged int // the part of listed that the term's account knows of
 
 	// review has the groups that the next advance must look at. Any other follower of the floor has a cursor, and has no
 	// match before it.
@@ -182,14 +181,14 @@ func (m *matcher) add(s *subscription, offset record.Offset) bool {
 		m.announce(s)
 	}
 	m.charge()
-	crowded := m.listed >= matchesTotal || m.account.Pressure() > WithinShare
+	crowded := m.listed >= matchesTotal || m.t.account.Pressure() > WithinShare
 	return len(s.matches) < matchesMin || len(s.matches) < matchesMax && !crowded
 }
 
 // charge follows each change of listed.
 func (m *matcher) charge() {
 	rounded := m.listed - m.listed%matchesPerCharge
-	m.account.Add(int64(rounded-m.charged) * matchCharge)
+	m.t.account.Add(int64(rounded-m.charged) * matchCharge)
 	m.charged = rounded
 }
 

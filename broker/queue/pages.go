@@ -141,7 +141,7 @@ func (g *group) thinnest(most int) []page {
 		return nil
 	}
 	delayed := slices.DeleteFunc(slices.Clone(g.pages), page.isSkipped)
-	if len(delayed) <= 16+2*(g.paged()-g.skippedCount())/(most/10) {
+	if len(delayed) <= 16+2*(g.paged()-g.skippedCount())/max(most/10, 1) {
 		return nil
 	}
 	return []page{slices.MinFunc(delayed, func(a, b page) int { return cmp.Compare(a.left, b.left) })}
@@ -158,7 +158,7 @@ func (g *group) late(now int64, settings *Settings) (list []Waiting) {
 	if len(list) < most/20 {
 		return nil
 	}
-	return lastDue(list, most/10)
+	return lastDue(list, max(most/10, 1))
 }
 
 // lastDue returns those n messages that are due last, in order.
@@ -229,7 +229,7 @@ func (d *desk) turns(log Records, from []page, room, pages int, until int64) (ou
 	if d.pages == nil || len(d.pages) > pages {
 		d.pages = map[place]pageRead{} // the queue was purged
 	}
-	reads := 0
+	reads, cached := 0, min(listedMax, allowances[d.t.account.Pressure()].cached)
 	for _, p := range from {
 		if p.due > until || room <= 0 || reads == readPages {
 			break
@@ -249,7 +249,7 @@ func (d *desk) turns(log Records, from []page, room, pages int, until int64) (ou
 		room -= len(t.List)
 		if list = list[len(t.List):]; len(list) > 0 { // else it has ended, or is not in the log any more, as its messages
 			t.Left, t.Due, t.Oldest = p.left-len(t.List), list[0].Due, list[0].oldest
-			d.pages[p.place] = pageRead{p.read + len(t.List), slices.Clone(list[:min(len(list), listedMax/pages)])}
+			d.pages[p.place] = pageRead{p.read + len(t.List), slices.Clone(list[:min(len(list), cached/pages)])}
 		} else {
 			delete(d.pages, p.place)
 		}

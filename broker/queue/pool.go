@@ -22,6 +22,7 @@ const (
 	BeyondShare            // the tenant has over 1/8 of the limit, and over 15/16 of what others leave
 	BeyondCeiling          // the tenant alone has over 3/2 of the limit
 	BeyondDouble           // the tenant alone has over twice the limit
+	Exhausted              // the tenant alone has over 5/2 of the limit
 )
 
 // MemoryPool adds up the subscription state of all replicas on a broker, by tenant. A follower must apply every
@@ -152,6 +153,8 @@ func (a *Account) Pressure() Pressure {
 	}
 	limit, tenant := a.pool.limit, a.tenant.used.Load()
 	switch {
+	case 2*tenant > 5*limit:
+		return Exhausted
 	case tenant > 2*limit:
 		return BeyondDouble
 	case tenant > pool.Ceiling(limit):

@@ -3,6 +3,7 @@ package queue
 import (
 	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -15,21 +16,27 @@ import (
 //     slows a queue whose consumers keep up, until its IDs expire (expireids.go). A backlog needs no sends, so from
 //     BeyondCeiling on a group with its allowance of IDs also opens no more messages. No ID is forgotten early.
 //  3. Settling, redelivering, purging and deleting are never refused.
+//  4. A partition with its allowance of subscriptions takes no new one. Those that exist have been charged about as
+//     much as the smallest allowance, so their sum stays bounded however many of them fill it later.
 
 // allowance is what a group may grow to at one level of Pressure. docs/reference/limits.md lists the values.
 type allowance struct {
 	open, pages int
 	ids         int
 	sendIDs     int64 // of all groups of a partition; with more, appends are refused
+	cached      int   // entries in each cache of the group's desk: see caches.go
+	groups      int   // with a name, in a partition
 }
 
 const unlimited = math.MaxInt32
 
 var allowances = [...]allowance{
-	WithinShare:   {open: unlimited, pages: pagesMax, ids: unlimited, sendIDs: math.MaxInt64},
-	BeyondShare:   {open: 1000, pages: pagesMax, ids: unlimited, sendIDs: 5000},
-	BeyondCeiling: {open: 1000, pages: 1000, ids: 10_000, sendIDs: 5000},
-	BeyondDouble:  {open: 100, pages: 100, ids: 100, sendIDs: 50},
+	WithinShare: {open: unlimited, pages: pagesMax, ids: unlimited, sendIDs: math.MaxInt64, cached: unlimited,
+		groups: unlimited},
+	BeyondShare:   {open: 1000, pages: pagesMax, ids: unlimited, sendIDs: 5000, cached: 1000, groups: 16},
+	BeyondCeiling: {open: 1000, pages: 1000, ids: 10_000, sendIDs: 5000, cached: 1000, groups: 16},
+	BeyondDouble:  {open: 100, pages: 100, ids: 100, sendIDs: 50, groups: 1},
+	Exhausted:     {open: 4, pages: 2, ids: 4, sendIDs: 2, groups: 1},
 }
 
 // pressurePoll is how often waiting receivers look whether the pressure has ended, since no command tells them.
@@ -60,6 +67,35 @@ func (g *group) room(settings *Settings) int {
 	return room
 }
 
+// baseline is the fewest open messages that a group has had since the pressure last rose. Skipped messages that return
+// from pages may exceed it by a quarter. If they were measured against the current number, each return would raise
+// their limit. It is not a part of the state.
+type baseline struct {
+	pressure Pressure
+	open     int
+}
+
+// baselineAt returns the group's baseline, brought up to date.
+func (g *group) baselineAt(pressure Pressure) baseline {
+	if pressure == WithinShare || pressure > g.baseline.pressure {
+		return baseline{pressure, len(g.open)}
+	}
+	return baseline{pressure, min(g.baseline.open, len(g.open))}
+}
+
+// AdmitSubscription returns CodeStorageFull if a group does not exist in the partition, and there is no memory for
+// another. It is not for a subscription that exists elsewhere and only begins in an added partition.
+func (s *Service) AdmitSubscription(name string) error {
+	pressure := s.cfg.Account.Pressure()
+	if pressure == WithinShare || name == "" || s.Begun(name) {
+		return nil
+	}
+	if s.SubscriberCount() < allowances[pressure].groups || slices.Contains(s.cfg.Settings("").Only, name) {
+		return nil
+	}
+	return s.shareUsed("messages have been acknowledged or subscriptions deleted")
+}
+
 // AdmitSend returns CodeStorageFull if the partition should take no more messages until deduplication IDs have expired.
 func (s *Service) AdmitSend() error {
 	ids := s.cfg.Machine.ids.Load()
@@ -78,7 +114,7 @@ func (s *Service) admitCopy(ev *Copy) error {
 	m := s.cfg.Machine
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	allowed := int64(allowances[pressure].open) * (messageCharge + slotCharge)
+	allowed := groupCharge + int64(allowances[pressure].open)*(messageCharge+slotCharge)
 	if footprintOf(m.groups[ev.From]).bytes <= max(allowed, footprintOf(m.groups[ev.Group]).bytes) {
 		return nil
 	}

@@ -57,7 +57,7 @@ func TestTenantAtItsShareLeavesOthersWorking(t *testing.T) {
 		}
 		noisy := start(tenancy.Default, 90_000)
 		held := noisy.hoard()
-		if used, _ := memory.Usage(); used > testPoolBytes || len(held) < 30_000 || len(held) > 60_000 {
+		if used, _ := memory.Usage(); used > testPoolBytes+groupCharge || len(held) < 30_000 || len(held) > 60_000 {
 			t.Fatalf("%d open messages take %d bytes", len(held), used)
 		}
 		if n, next, _ := noisy.service.Ready(""); n != 0 || time.Until(next) > pressurePoll {
@@ -81,7 +81,7 @@ func TestPressureKeepsTheDeduplicationWindow(t *testing.T) {
 		memory := newTestPool()
 		p.chargeTo(memory.Open("jobs"))
 		others := memory.Open("others")
-		others.Add(3 * testPoolBytes)
+		others.Add(testPoolBytes * 9 / 4)
 		p.sendIDs(time.Now().UnixMilli(), 0, 150)
 		p.sendIDs(time.Now().UnixMilli(), 0, 150)
 		p.expectDelivered("a backlog under pressure", 100)
@@ -153,8 +153,8 @@ func TestMatchesAreCharged(t *testing.T) {
 			t.Errorf("%d matches are listed under pressure", len(list.offsets))
 		}
 		p.service.LeaderStop()
-		if used, _ := memory.Usage(); used != testPoolBytes {
-			t.Errorf("%d bytes are left after the term", used-testPoolBytes)
+		if used, _ := memory.Usage(); used != testPoolBytes+p.machine.charged {
+			t.Errorf("%d bytes are left after the term", used-testPoolBytes-p.machine.charged)
 		}
 	})
 }

@@ -42,13 +42,13 @@ func (x *pageIndex) retain(pages []page) {
 }
 
 // refused notes that a receive has refused all messages of a page, with these labels.
-func (x *pageIndex) refused(at place, c *customer, labels set[any]) {
+func (x *pageIndex) refused(at place, c *customer, labels set[any], pressure Pressure) {
 	if x.pages == nil {
 		x.pages = map[place]pageLabels{}
 	}
 	x.labels -= len(x.pages[at].distinct)
 	known := pageLabels{refusedBy: c.search}
-	if x.labels+len(labels) <= pageLabelsMax {
+	if x.labels+len(labels) <= min(pageLabelsMax, allowances[pressure].cached) {
 		known.distinct = slices.Collect(maps.Keys(labels))
 		x.labels += len(labels)
 	}
@@ -89,7 +89,7 @@ func (d *desk) searchSkipped(log Records, customers []*customer) (barrier *messa
 		room, until := 0, maxOffset
 		d.t.s.cfg.Machine.view(d.name, func(g *group, now int64) {
 			if !g.anyBefore(barrier, c.picker, now, &settings) {
-				room = g.skippedRoom(&settings)
+				room = g.roomFor(pages[0], now, &settings)
 			}
 			// Pages may overlap. Messages that have to wait for the next page must not use up the remaining room.
 			if g.nearlyFull(&settings) && len(pages) > 1 && pages[1].skipped.priority == barrier.priority {
@@ -163,7 +163,7 @@ func (d *desk) inspect(log Records, p page, c *customer) (bool, error) {
 		}
 		labels.add(label)
 	}
-	d.index.refused(p.place, c, labels)
+	d.index.refused(p.place, c, labels, d.t.account.Pressure())
 	return false, nil
 }
 
@@ -214,7 +214,7 @@ func (d *desk) pageOutSkipped(c *customer, settings *Settings) error {
 		}
 		d.t.s.cfg.Machine.view(d.name, func(g *group, _ int64) {
 			if n := len(g.pages); n > 0 && g.pages[n-1].oldest == list[0].offset {
-				d.index.refused(g.pages[n-1].place, c, labels)
+				d.index.refused(g.pages[n-1].place, c, labels, d.t.account.Pressure())
 			}
 		})
 	}

@@ -451,7 +451,7 @@ func (s *Service) Ready(name string) (n int, next time.Time, err error) {
 				soonest = p.due
 			}
 		}
-		n += min(g.skippedCount(), g.skippedRoom(&settings))
+		n += g.skippedReady(now, &settings)
 		_, turning := g.runningOut(now, &settings)
 		if n += turning; soonest > 0 && soonest != never {
 			next = time.UnixMilli(soonest)

@@ -94,7 +94,51 @@ func (g *group) nearlyFull(settings *Settings) bool {
 
 // skippedRoom is how many skipped messages may come back. They may exceed openMax, since open messages wait for them.
 func (g *group) skippedRoom(settings *Settings) int {
-	return max(settings.openMax(len(g.open))*5/4-len(g.open), 0)
+	return max(settings.openMax(g.baselineAt(settings.pressure).open)*5/4-len(g.open), 0)
+}
+
+// roomFor is how many messages may come back from a page of skipped messages. Under pressure, all room may be taken by
+// messages that wait behind the first page and cannot return to pages. That page then has a little room of its own,
+// which only the messages before it use up, so the queue goes on as they are settled.
+func (g *group) roomFor(p page, now int64, settings *Settings) int {
+	room := g.skippedRoom(settings)
+	if room > 0 || settings.pressure == WithinShare {
+		return room
+	}
+	if first, ok := g.firstSkipped(); !ok || first.place != p.place {
+		return 0
+	}
+	room = max(settings.openMax(0)/4, 1)
+	head := p.head()
+	for i := 0; i < len(g.due) && room > 0; i++ {
+		m := g.due[i]
+		delayed := m.turn == 0 && m.free > now
+		if !delayed && inDelivery(m, head) < 0 {
+			room--
+		}
+	}
+	return room
+}
+
+// firstSkipped returns the page of skipped messages that is delivered first.
+func (g *group) firstSkipped() (first page, ok bool) {
+	for _, p := range g.pages {
+		if p.isSkipped() && (!ok || inDelivery(p.head(), first.head()) < 0) {
+			first, ok = p, true
+		}
+	}
+	return first, ok
+}
+
+// skippedReady is how many skipped messages a receive without a selector could bring back now.
+func (g *group) skippedReady(now int64, settings *Settings) int {
+	room := g.skippedRoom(settings)
+	if room == 0 {
+		if first, ok := g.firstSkipped(); ok {
+			room = g.roomFor(first, now, settings)
+		}
+	}
+	return min(g.skippedCount(), room)
 }
 
 // skippedVersion is the format of checkpoints with such pages. It extends transactionsVersion: each page ends with a

@@ -25,6 +25,7 @@ type group struct {
 
 	backlogs map[key]backlog // of the keys that have pages
 	txns     transactions
+	baseline baseline
 
 	follows bool   // next is at least the floor: see floor.go
 	entry   *entry // in the ledger, if there is one

@@ -27,6 +27,20 @@ type tally struct {
 	delayed  []Later
 	repeats  []repeat
 	firsts   map[[16]byte]firstSend // by deduplication ID
+	charged  int64                  // bytes, to the term's account
+}
+
+func (t *tally) entries() int { return len(t.delayed) + len(t.repeats) + len(t.firsts) }
+
+// bytes estimates the memory of the tally.
+func (t *tally) bytes() int64 {
+	return int64(cap(t.delayed)*laterCharge + cap(t.repeats)*repeatCharge + len(t.firsts)*firstCharge)
+}
+
+// charge brings the tally's part of an account up to date.
+func (t *tally) charge(a *Account) {
+	a.Add(t.bytes() - t.charged)
+	t.charged = t.bytes()
 }
 
 // tallyRules are the settings that a tally depends on.
@@ -51,11 +65,10 @@ type repeat struct {
 func (s *Service) withTally(ctx context.Context, log Records, name string, matches matchList, f func(*tally)) error {
 	d := s.knownDesk(name)
 	t := new(tally)
-	if d != nil { // a concurrent count finds no tally, and makes its own
-		if kept := d.tally.Swap(nil); kept != nil {
-			t = kept
-		}
-		defer d.tally.Store(t)
+	var account *Account // a tally without a desk ends with this call, and is not charged
+	if d != nil {
+		t, account = d.takeTally(), d.t.account
+		defer d.keepTally(t)
 	}
 	offsets, settings := log.Offsets(), s.cfg.Settings(name)
 	s.cfg.Machine.view(name, func(g *group, _ int64) {
@@ -66,6 +79,11 @@ func (s *Service) withTally(ctx context.Context, log Records, name string, match
 		reads = deepCountBytes / countBytes
 	}
 	for end := min(offsets.Stable, t.from+tallyMax); reads > 0 && t.to < end; {
+		t.charge(account)
+		most := allowances[account.Pressure()].cached
+		if t.entries() >= most {
+			break
+		}
 		var read shelf
 		if err := read.load(ctx, log, t.to, countBytes); err != nil {
 			return err
@@ -73,6 +91,10 @@ func (s *Service) withTally(ctx context.Context, log Records, name string, match
 		bytes := 0
 		s.cfg.Machine.view(name, func(g *group, now int64) {
 			for i, _ := read.find(t.to); i < len(read.records) && read.records[i].Offset < end; i++ {
+				if t.entries() >= most {
+					end = read.records[i].Offset
+					break
+				}
 				t.add(&read.records[i], g, now, &settings)
 				bytes += sizeOf(&read.records[i])
 			}
@@ -90,14 +112,23 @@ func (t *tally) moveTo(next record.Offset, s *Settings) {
 		by.dedup = 0
 	}
 	if by != t.by || next < t.from || next >= t.to {
-		*t = tally{by: by, to: next, firsts: map[[16]byte]firstSend{}}
+		*t = tally{by: by, to: next, firsts: map[[16]byte]firstSend{}, charged: t.charged}
 	}
 	t.from = next
-	t.delayed = slices.DeleteFunc(t.delayed, func(l Later) bool { return l.Offset < next })
-	t.repeats = slices.DeleteFunc(t.repeats, func(r repeat) bool { return r.offset < next })
+	t.delayed = fitted(slices.DeleteFunc(t.delayed, func(l Later) bool { return l.Offset < next }))
+	t.repeats = fitted(slices.DeleteFunc(t.repeats, func(r repeat) bool { return r.offset < next }))
 	if len(t.firsts) > 2*int(t.to-next) {
 		maps.DeleteFunc(t.firsts, func(_ [16]byte, f firstSend) bool { return f.offset < next })
+		t.firsts = rebuilt(t.firsts)
 	}
+}
+
+// fitted returns a copy of a list that has lost most of its entries, and any other list as it is.
+func fitted[T any](list []T) []T {
+	if len(list) < cap(list)/4 {
+		return append([]T(nil), list...)
+	}
+	return list
 }
 
 func (t *tally) add(r *record.Record, g *group, now int64, s *Settings) {

@@ -28,7 +28,8 @@ const (
 // Most partitions are no queues, so a term begins without goroutines. They start when somebody comes.
 type term struct {
 	*service.Term
-	s *Service
+	s       *Service
+	account *Account // for what only the leader keeps; it is closed with the term
 
 	mu        sync.Mutex // after a desk's, and before the machine's
 	over      bool       // nothing may start any more
@@ -75,7 +76,7 @@ func (s *Service) begin(st *service.Term) (_ *term, end func()) {
 		replacing: make(chan struct{}, 1), policyNews: make(chan struct{}, 1), measuring: make(chan struct{}, 1),
 		discards: make(chan struct{}, 1)}
 	t.matcher.t = t
-	t.matcher.account = s.cfg.Account.another()
+	t.account = s.cfg.Account.another()
 	s.cfg.Machine.leader.Store(t)
 	t.trackTTL(false)
 	if len(t.pinnedMessages((*message).discarded, 1)) > 0 {
@@ -86,7 +87,7 @@ func (s *Service) begin(st *service.Term) (_ *term, end func()) {
 
 func (t *term) end() {
 	t.s.cfg.Machine.leader.Store(nil)
-	t.matcher.account.Close()
+	t.account.Close()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.over = true
