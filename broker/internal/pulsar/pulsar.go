@@ -161,6 +161,8 @@ type Leader interface {
 	// ProducerState returns what SaveProducerState has replicated last, in any period. It must not be changed.
 	ProducerState() []byte
 	SaveProducerState(ctx context.Context, state []byte) error
+	// AdmitProducer returns an error if there is no memory to add another name to a state that has so many.
+	AdmitProducer(names int) error
 	// AddProducer lists a producer in Stats until remove is called. Unloading the partition calls unload.
 	AddProducer(p ProducerStats, unload func()) (remove func())
 }

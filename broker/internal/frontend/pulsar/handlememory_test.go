@@ -14,16 +14,17 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 )
 
-var handlesGauge = regexp.MustCompile(`flotilla_memory_pool_used_bytes\{pool="pulsar_handles"\} (\S+)`)
+func (c cluster) handleMemory() int64 { return c.poolBytes("pulsar_handles") }
 
-func (c cluster) handleMemory() int64 {
+func (c cluster) poolBytes(name string) int64 {
+	gauge := regexp.MustCompile(`flotilla_memory_pool_used_bytes\{pool="` + name + `"\} (\S+)`)
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Get("http://" + c.any().MetricsAddr() + "/metrics")
 	must(c, err)
 	defer resp.Body.Close()
 	page, err := io.ReadAll(resp.Body)
 	must(c, err)
-	found := handlesGauge.FindSubmatch(page)
+	found := gauge.FindSubmatch(page)
 	if found == nil {
 		c.Fatal("the pool has no gauge")
 	}

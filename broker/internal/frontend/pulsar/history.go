@@ -111,6 +111,11 @@ func (h *history) attach(ctx context.Context, s *listener, name string) (progres
 	if err := h.catchUp(ctx); err != nil {
 		return progress{}, err
 	}
+	if _, known := h.producers[name]; !known {
+		if err := h.leader.AdmitProducer(len(h.producers) + h.users); err != nil {
+			return progress{}, err
+		}
+	}
 	if h.users == 0 {
 		if err := h.save(ctx); err != nil {
 			return progress{}, err

@@ -20,10 +20,20 @@ func TestWorstCursors(t *testing.T) {
 		empty = append(empty, Event{Put, fmt.Sprint(i), Cursor{}})
 		described = append(described, Event{Put, fmt.Sprintf("%512d", i), Cursor{Data: make([]byte, 4096)}})
 	}
+	var pages, removed Pages
+	for i := range record.Offset(20_000) {
+		pages = append(pages, Page{Range: Range{i * pageOffsets, i*pageOffsets + 1}, Count: 1})
+		if i < 19_000 {
+			removed = append(removed, Page{Range: pages[i].Range})
+		}
+	}
+	withPages := []Event{{Put, "s", Cursor{}}, {SetPages, "s", Cursor{Pages: pages}}}
 	withGaps := Event{Put, "s", Cursor{Acked: gaps}}
 	for name, events := range map[string][]Event{
 		"cursors":              empty,
 		"names and properties": described,
+		"pages":                withPages,
+		"most pages are gone":  append(withPages, Event{SetPages, "s", Cursor{Pages: removed}}),
 		"gaps":                 {withGaps},
 		"most gaps are closed": {withGaps, {Acknowledge, "s", Cursor{Acked: Before(2 * ranges * 95 / 100)}}},
 	} {

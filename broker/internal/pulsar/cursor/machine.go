@@ -40,11 +40,16 @@ const (
 	cursorCharge = 1024
 	rangeCharge  = 48
 	pageCharge   = 128
+	// producersFactor multiplies the encoded state of producers, which the leader also keeps in a map.
+	producersFactor = 12
 )
+
+// PositionBytes estimates the memory of so many acknowledged ranges, and of pages with that Pages.Size.
+func PositionBytes(ranges, pagesSize int64) int64 { return ranges*rangeCharge + pagesSize*pageCharge }
 
 // bytes estimates the memory of the state.
 func (s *state) bytes() int64 {
-	return s.cursorBytes + s.ranges*rangeCharge + s.pagesSize*pageCharge + int64(len(s.producers))
+	return s.cursorBytes + PositionBytes(s.ranges, s.pagesSize) + producersFactor*int64(len(s.producers))
 }
 
 // bytesOf estimates the memory of a cursor without its ranges and pages. It is 0 if there is no such cursor.

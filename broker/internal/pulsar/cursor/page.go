@@ -63,6 +63,7 @@ func (ps *Pages) Put(p Page) (grown int64) {
 		p.Except = nil
 	}
 	grown = p.Size() - ps.At(p.From).Size()
+	before := len(*ps)
 	switch i, found := ps.search(p.From); {
 	case p.Count > 0 && found:
 		(*ps)[i] = p
@@ -73,6 +74,7 @@ func (ps *Pages) Put(p Page) (grown int64) {
 	case found:
 		*ps = slices.Delete(*ps, i, i+1)
 	}
+	shrink(ps, before)
 	return grown
 }
 

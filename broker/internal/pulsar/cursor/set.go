@@ -46,13 +46,13 @@ func (s *Set) Add(r Range) {
 	default:
 		*s = slices.Replace(set, i, j, r)
 	}
-	s.shrink(len(set))
+	shrink(s, len(set))
 }
 
-// shrink frees the room of merged ranges, each time that their number falls below a power of two.
-func (s *Set) shrink(before int) {
-	const keptRanges = 32
-	if before > keptRanges && bits.Len(uint(len(*s))) < bits.Len(uint(before)) {
+// shrink frees the room of removed ranges or pages, each time that their number falls below a power of two.
+func shrink[S ~[]E, E any](s *S, before int) {
+	const kept = 32
+	if before > kept && bits.Len(uint(len(*s))) < bits.Len(uint(before)) {
 		*s = slices.Clone(*s)
 	}
 }
@@ -75,7 +75,7 @@ func (s *Set) Replace(r Range, part Set) {
 		merged.Add(Range{r.To, set[j].To})
 	}
 	*s = slices.Replace(set, i, j, merged...)
-	s.shrink(len(set))
+	shrink(s, len(set))
 }
 
 // Touches reports whether r can be added without a new range.

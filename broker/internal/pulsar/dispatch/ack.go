@@ -34,6 +34,7 @@ func (s *subscription) acknowledge(r cursor.Range) bool {
 		return false
 	}
 	s.acked.Add(r)
+	s.recharge()
 	s.save(r)
 	finished := make([]*item, 0, 8)
 	s.open.DescendLessOrEqual(pivot(r.To-1), func(it *item) bool {

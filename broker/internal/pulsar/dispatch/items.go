@@ -100,7 +100,16 @@ func (s *subscription) full() bool {
 	if !s.shared() { // these deliver without tracking, and leave the rest to those that cannot
 		budget /= 4
 	}
-	return n >= openMax || n >= openMin && broker.tracked.Load() >= budget
+	return n >= openMax || n >= broker.openMin() && broker.tracked.Load() >= budget
+}
+
+// openMin is how many entries each subscription may track although the budget is used up. When these minimums have
+// filled the budget a second time, it falls to about what a consumer is charged for.
+func (s *Service) openMin() int {
+	if s.tracked.Load() > 2*s.budget {
+		return openMin / 10
+	}
+	return openMin
 }
 
 func (s *subscription) track(it *item) {

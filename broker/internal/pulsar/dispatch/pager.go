@@ -94,7 +94,7 @@ func (s *subscription) page(w *window, at moment) record.Offset {
 func (s *subscription) delayedLimit() int {
 	broker := s.leader.service
 	room := min((broker.budget/2-broker.tracked.Load())/itemBytes, partitionRangesMax/2-s.leader.machine.Ranges())
-	return min(max(s.delayed.Len()+int(room), openMin/2), broker.delayedMax, s.leader.allowance().ranges/2)
+	return min(max(s.delayed.Len()+int(room), broker.openMin()/2), broker.delayedMax, s.leader.allowance().ranges/2)
 }
 
 func (s *subscription) nextEviction(at moment) *scan {
@@ -187,7 +187,7 @@ func (s *subscription) stopsAtPage() bool {
 
 // wantsDue reports whether there is room or demand for more due messages.
 func (s *subscription) wantsDue() bool {
-	if s.open.Len()-s.delayed.Len() < openMin/2 {
+	if s.open.Len()-s.delayed.Len() < s.leader.service.openMin()/2 {
 		return true
 	}
 	return !s.full() && s.ready.Len() == 0 && s.pick() != nil

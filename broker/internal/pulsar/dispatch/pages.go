@@ -25,13 +25,14 @@ func firstDue(pages cursor.Pages) int64 {
 }
 
 func (s *subscription) pagesFull() bool {
-	return max(s.pagesSize, s.leader.machine.PagesSize()) >= pagesMax
+	return max(s.pagesSize, s.leader.machine.PagesSize()) >= s.leader.allowance().pages
 }
 
 // setCursor replaces the position of a subscription without consumers.
 func (s *subscription) setCursor(c cursor.Cursor) {
 	s.acked, s.unsaved, s.unsavedSpans = c.Acked, nil, nil
 	s.pages, s.pagesSize, s.pagesDueMs = c.Pages, c.Pages.Size(), firstDue(c.Pages)
+	s.recharge()
 }
 
 func (s *subscription) firstUnacknowledged() record.Offset {
@@ -44,6 +45,7 @@ func (s *subscription) putPage(p cursor.Page) {
 	if p.Count > 0 {
 		s.pagesDueMs = min(s.pagesDueMs, p.DueMs)
 	}
+	s.recharge()
 	s.saveSpan(p.From)
 }
 

@@ -1,7 +1,10 @@
 package dispatch
 
 import (
+	"math"
+
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 	"github.com/flotilla-log/flotilla/broker/queue"
 )
 
@@ -10,18 +13,47 @@ var errShareUsed = api.Errorf(api.CodePolicyViolation,
 
 // allowance is what cursors may grow to at their tenant's queue.Pressure. docs/reference/limits.md lists the values.
 type allowance struct {
-	cursors int // of a partition
-	ranges  int // of a subscription
+	cursors   int   // of a partition
+	ranges    int   // of a subscription
+	pages     int64 // cursor.Pages.Size of a partition, and of a non-durable subscription
+	producers int   // names in the deduplication state of a partition
 }
 
-func (l *leader) allowance() allowance {
-	switch l.account.Pressure() {
-	case queue.WithinShare:
-		return allowance{cursors: subscriptionsMax, ranges: rangesMax}
-	case queue.BeyondDouble:
-		return allowance{cursors: 1, ranges: 100}
+var allowances = [...]allowance{
+	queue.WithinShare:   {cursors: subscriptionsMax, ranges: rangesMax, pages: pagesMax, producers: math.MaxInt},
+	queue.BeyondShare:   {cursors: 16, ranges: 1000, pages: 10_000, producers: math.MaxInt},
+	queue.BeyondCeiling: {cursors: 16, ranges: 1000, pages: 1000, producers: 1000},
+	queue.BeyondDouble:  {cursors: 1, ranges: 100, pages: 100, producers: 100},
+	queue.Exhausted:     {cursors: 1, ranges: 20, pages: 10, producers: 10},
+}
+
+func (l *leader) allowance() allowance { return allowances[l.account.Pressure()] }
+
+// AdmitProducer refuses the new name, because forgetting an old one would let its duplicates through.
+func (l *leader) AdmitProducer(names int) error {
+	if names >= l.allowance().producers {
+		return errShareUsed
 	}
-	return allowance{cursors: 16, ranges: 1000}
+	return nil
+}
+
+// recharge follows each change of acked and pages. The machine charges those of a durable subscription. The first range
+// of a non-durable one is part of its consumer's charge.
+func (s *subscription) recharge() {
+	if s.durable {
+		return
+	}
+	bytes := cursor.PositionBytes(int64(max(len(s.acked)-1, 0)), s.pagesSize)
+	s.leader.account.Add(bytes - s.charged)
+	s.charged = bytes
+}
+
+// dropGaps frees the memory of a non-durable subscription that has lost its last consumer. The leader forgets it only
+// at a later request. A consumer that arrives at this moment may get messages again, but misses none.
+func (s *subscription) dropGaps() {
+	if !s.durable {
+		s.setCursor(cursor.Cursor{Acked: cursor.Before(s.firstUnacknowledged())})
+	}
 }
 
 // mayHave reports whether there is memory for new properties. It needs leader.control.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool/pooltest"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/queue"
@@ -47,5 +49,74 @@ func TestTenantAtItsShareOfCursors(t *testing.T) {
 	}
 	if err := quiet.admit(first.user, true); err != nil || gaps(quiet.subscriptions[first]) != 2000 {
 		t.Errorf("another tenant is limited: %v", err)
+	}
+}
+
+// newReader returns the consumer of a non-durable subscription that has acknowledged every other message.
+func newReader(t *testing.T, l *leader, gaps record.Offset) *consumer {
+	s := newSubscription(l, "reader", false, cursor.Cursor{})
+	s.running = true
+	c, err := s.attach(pulsar.SubscribeRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for o := range gaps {
+		s.acknowledge(cursor.Range{From: 2 * o, To: 2*o + 1})
+	}
+	return c.(*consumer)
+}
+
+func TestWorstReaders(t *testing.T) {
+	const limit = 4 << 20
+	memory := queue.NewMemoryPool(limit, hclog.NewNullLogger())
+	l := &leader{service: &Service{}, machine: cursor.NewMachine(), account: memory.Open("t")}
+	var readers []*consumer
+	pooltest.CheckCharge(t, func() (any, int64) {
+		for range 500 {
+			readers = append(readers, newReader(t, l, 30_000))
+		}
+		used, _ := memory.Usage()
+		return readers, used
+	})
+	if used, _ := memory.Usage(); used > 3*limit {
+		t.Errorf("%d bytes are charged", used)
+	}
+	for _, c := range readers {
+		c.Close()
+		if first := c.sub.firstUnacknowledged(); first != 1 || len(c.sub.acked) != 1 {
+			t.Fatalf("a closed reader is at %d, with %d ranges", first, len(c.sub.acked))
+		}
+	}
+	if used, _ := memory.Usage(); used != 0 {
+		t.Errorf("%d bytes are charged without a reader", used)
+	}
+}
+
+// Scheduled messages that get no page wait in memory or unread, and none is lost.
+func TestPagesUnderPressure(t *testing.T) {
+	const messages, dueMs = 60 * 4096, 100_000
+	r := newRig(t, delayedMax, func(record.Offset) int64 { return dueMs })
+	r.sub.leader.account = queue.NewMemoryPool(1, hclog.NewNullLogger()).Open("t")
+	r.sub.leader.account.Add(3)
+	r.end = messages
+	next := record.Offset(0)
+	run := func() {
+		for r.step(func(o record.Offset) {
+			if o != next || r.nowMs < dueMs {
+				t.Fatalf("message %d arrived at %d ms, want %d", o, r.nowMs, next)
+			}
+			next++
+		}) {
+		}
+	}
+	run()
+	if pages := r.sub.pagesSize; pages != allowances[queue.Exhausted].pages {
+		t.Errorf("there are %d pages", pages)
+	}
+	for r.nowMs = dueMs; next < messages && r.nowMs < 2*dueMs; r.nowMs += 1000 {
+		run()
+	}
+	if next != messages {
+		t.Errorf("%d of %d messages were delivered", next, messages)
 	}
 }

@@ -30,6 +30,7 @@ type subscription struct {
 	properties     []byte // changes under leader.control too
 	acked, unsaved cursor.Set
 	keepUntil      time.Time // of a non-durable subscription without consumers
+	charged        int64     // bytes, to the leader's account: see recharge
 	counters       pulsar.Counters
 
 	pages        cursor.Pages
@@ -132,6 +133,7 @@ func (s *subscription) rebalance() {
 	case len(s.consumers) == 0:
 		s.active = nil
 		s.rewind()
+		s.dropGaps()
 	case s.shared():
 		s.open.Ascend(func(it *item) bool {
 			if it.owner != nil && it.owner.closed {
