@@ -137,7 +137,7 @@ func (c *coordinator) onBatch(ctx context.Context, encoded []byte) (reply batchR
 	outcomes, err := c.replicate(ctx, c.admit(&b))
 	c.read(func(s *state.State) {
 		for i, outcome := range outcomes {
-			reply.outcomes = append(reply.outcomes, byte(outcome))
+			reply.outcomes = append(reply.outcomes, byte(c.withThrottle(s, &b, i, outcome)))
 			if !returnsSession(b.Commands[i].Change, outcome) {
 				continue
 			}

@@ -14,6 +14,8 @@ type round struct {
 	bytes    int
 	unloaded bool // more could be sent after a load
 
+	waitsForWindow bool // more could be sent if the session were not throttled
+
 	progress   state.Progress
 	mustWait   bool          // progress must be replicated before out is sent
 	replicated <-chan result // set if so
@@ -100,6 +102,10 @@ func (r *round) take(o *outgoing) bool {
 		return false
 	case o.QoS > 0 && r.unacked >= r.req.ReceiveMaximum:
 		r.blocked = true
+		return false
+	case r.throttled(o):
+		r.blocked, r.waitsForWindow = true, true
+		r.mustWait = r.mustWait || r.window == windowUnknown // the answer to the Progress tells the window
 		return false
 	default:
 		r.deliver(o)

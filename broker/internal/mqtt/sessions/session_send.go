@@ -23,6 +23,7 @@ type sender struct {
 	lastID   uint16
 	blocked  bool     // a message waits for an acknowledgement
 	releases []uint16 // PUBRELs to send
+	window   window
 	// first has the flights of the previous connection, and retained messages. These and the results of lookups go
 	// before all other messages.
 	first         []*outgoing
@@ -31,6 +32,34 @@ type sender struct {
 	retainedBytes int
 	shared        []*outgoing
 	sharedTurn    bool
+}
+
+// window is what the coordinator has last said about the flights of a stored session. Until it has answered, the
+// session counts as throttled, or each new connection could add a full window.
+type window byte
+
+const (
+	windowUnknown window = iota
+	windowThrottled
+	windowOpen
+)
+
+// throttled reports whether a message has to wait because it would add a stored flight.
+func (x *session) throttled(o *outgoing) bool {
+	stored := x.persistent && o.repeats == nil && o.QoS > 0 && (o.group == 0 || o.QoS != 1)
+	return stored && x.window != windowOpen && len(x.flights) >= state.ThrottledInFlight
+}
+
+// setWindow takes the result of a Progress, and reports whether more messages may be sent than before.
+func (x *session) setWindow(progress result) (opened bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	before := x.window
+	x.window = windowOpen
+	if progress.present {
+		x.window = windowThrottled
+	}
+	return x.window == windowOpen && before != windowOpen
 }
 
 // flight is a delivery that the client has not completed.
@@ -84,8 +113,14 @@ func (x *session) Next(ctx context.Context) ([]mqtt.Delivery, error) {
 		if err := r.collect(); err != nil {
 			return nil, err
 		}
-		if err := await(ctx, r.replicated).err; err != nil {
-			return nil, err
+		progress := await(ctx, r.replicated)
+		if progress.err != nil {
+			return nil, progress.err
+		}
+		if r.replicated != nil {
+			if opened := x.setWindow(progress); opened && r.waitsForWindow {
+				x.req.Wake()
+			}
 		}
 		if len(r.out) > 0 || !r.unloaded {
 			return r.out, nil

@@ -19,6 +19,9 @@ func (s *State) fields(codec *Codec) {
 	if codec.extended {
 		table(codec, &s.Waiting, Key.Compare, key, func(c *Codec, v *[]Conn) { list(c, v, conn) })
 	}
+	if codec.users {
+		table(codec, &s.WillUsers, cmp.Compare, number, text)
+	}
 	if codec.decoding && codec.in.Err() == nil && !s.derive() {
 		codec.in.Fail("inconsistent state")
 	}
@@ -140,7 +143,8 @@ func (s *State) derive() bool {
 		}
 		s.deriveSession(x)
 	}
-	for _, e := range s.Wills {
+	for id, e := range s.Wills {
+		e.User = s.WillUsers[id]
 		s.countWill(e)
 	}
 	for client, queue := range s.Waiting {

@@ -11,7 +11,8 @@ import (
 // field, and decoding copies all bytes.
 type Codec struct {
 	decoding bool
-	extended bool // the encoding has extendedFormat
+	extended bool // the encoding has extendedFormat, or willUsersFormat
+	users    bool // the encoding has willUsersFormat
 	in       wire.Reader
 	out      []byte
 }
@@ -26,6 +27,9 @@ const format = 0x80
 // which takes a command of that level.
 const extendedFormat = 0x81
 
+// willUsersFormat adds State.WillUsers to extendedFormat. It is written from the first Claim on.
+const willUsersFormat = 0x82
+
 type extensible interface{ extended() bool }
 
 // Encode returns the stored form of v.
@@ -33,6 +37,9 @@ func Encode(v Encodable) []byte {
 	c := Codec{out: append(make([]byte, 0, 128), format)}
 	if e, ok := v.(extensible); ok && e.extended() {
 		c.extended, c.out[0] = true, extendedFormat
+	}
+	if s, ok := v.(*State); ok && s.WillUsers != nil {
+		c.extended, c.users, c.out[0] = true, true, willUsersFormat
 	}
 	v.fields(&c)
 	return c.out
@@ -43,7 +50,9 @@ func Decode(b []byte, v Encodable) error {
 	c := Codec{decoding: true, in: wire.NewReader(b)}
 	first := c.in.Byte()
 	_, mayExtend := v.(extensible)
-	c.extended = mayExtend && first == extendedFormat
+	_, isState := v.(*State)
+	c.users = isState && first == willUsersFormat
+	c.extended = c.users || mayExtend && first == extendedFormat
 	if first != format && !c.extended {
 		c.in.FailWith(wire.ErrNewerFormat)
 	}

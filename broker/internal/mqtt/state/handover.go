@@ -36,6 +36,9 @@ func waiterBytes(client Key) int { return itemOverhead + len(client.Tenant) + le
 type Claim struct{ Connect }
 
 func (c *Claim) apply(s step) Outcome {
+	if s.WillUsers == nil {
+		s.WillUsers = map[uint64]string{}
+	}
 	x := s.clients[c.Key]
 	switch {
 	case !c.mayUse(x):

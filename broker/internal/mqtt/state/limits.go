@@ -26,6 +26,14 @@ var (
 	tenantBudget = usage{16 << 20, 8 << 20, 8 << 20, 2 << 20, 1 << 20, 250}
 )
 
+// budgetOf returns the limits of one tenant.
+func budgetOf(tenant tenancy.Key) usage {
+	if tenant == tenancy.Default {
+		return largeBudget
+	}
+	return tenantBudget
+}
+
 // What the parts of the state are charged besides their strings, in bytes.
 const (
 	sessionOverhead = 96

@@ -34,7 +34,8 @@ type Entry struct {
 	// Lease gets an event with Ticket. Session forgets PacketID if the partition refuses the message.
 	Lease, Ticket, Session uint64
 	PacketID               uint16
-	// User has left a will. A checkpoint does not store it, so no command may depend on it.
+	// User has published the message, or left the will. A checkpoint stores it only as State.WillUsers, so no command
+	// may depend on it.
 	User string
 }
 
@@ -56,7 +57,7 @@ func (s *State) stage(to api.PartitionID, e *Entry) {
 	s.Outboxes[to].Entries = append(s.Outboxes[to].Entries, e)
 	s.unstored[e.client()]++
 	s.charge(e.Tenant, outboxBytes, MessageBytes(e.Message))
-	s.charge(e.Tenant, retainedBytes, reservedBytes(e.Message))
+	s.chargeRetained(e.Tenant, e.User, reservedBytes(e.Message))
 }
 
 // Publish puts a message in an outbox, unless the session has its packet ID. A Stored event follows the outcome Done.
@@ -81,7 +82,7 @@ func (c *Publish) apply(s step) Outcome {
 		return Full
 	}
 	e := &Entry{ID: s.newID(), Tenant: tenant, Message: c.Message, Lease: s.conn.Lease, Ticket: c.Ticket, Session: x.ID,
-		PacketID: c.PacketID}
+		PacketID: c.PacketID, User: x.User}
 	if s.stage(c.To, e); c.PacketID != 0 {
 		put(&x.Inbound, c.PacketID, e.ID)
 		s.account(x)
@@ -126,12 +127,13 @@ func (c *RouteWill) apply(s step) Outcome {
 		return Full
 	}
 	delete(s.Wills, c.ID)
+	delete(s.WillUsers, c.ID)
 	s.charge(e.Tenant, sessionBytes, -MessageBytes(e.Message))
 	s.charge(e.Tenant, transientBytes, -MessageBytes(e.Message))
 	if c.To != 0 {
 		m := *e.Message
 		m.Time, m.Retain = time.UnixMilli(s.nowMs), m.Retain && s.canRetain(e.Tenant, &m)
-		s.stage(c.To, &Entry{ID: e.ID, Tenant: e.Tenant, Message: &m})
+		s.stage(c.To, &Entry{ID: e.ID, Tenant: e.Tenant, Message: &m, User: e.User})
 		if s.Outboxes[c.To].Stalled {
 			s.reportBlocked(e.client())
 		}
@@ -204,11 +206,11 @@ func (c *Appended) apply(s step) Outcome {
 
 func (s *State) finish(e *Entry, at Ref, refusal Refusal) {
 	s.charge(e.Tenant, outboxBytes, -MessageBytes(e.Message))
-	s.charge(e.Tenant, retainedBytes, -reservedBytes(e.Message))
+	s.chargeRetained(e.Tenant, e.User, -reservedBytes(e.Message))
 	s.notify(e.Lease, Event{Kind: Stored, ID: e.Ticket, Refusal: refusal})
 	s.retire(e)
 	if refusal.Text == "" {
-		s.retain(e.Tenant, &Retained{e.Message, at})
+		s.retain(e.Tenant, &Retained{Message: e.Message, Ref: at, user: e.User})
 	} else if x := s.Sessions[e.Session]; x != nil && x.Inbound[e.PacketID] == e.ID {
 		delete(x.Inbound, e.PacketID)
 		s.account(x)

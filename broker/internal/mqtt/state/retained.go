@@ -20,6 +20,7 @@ const (
 type Retained struct {
 	Message *mqtt.Message
 	Ref     Ref
+	user    string // see State.retainedBy
 }
 
 // Expired reports whether a message's expiry interval has passed.
@@ -41,21 +42,40 @@ func reservedBytes(m *mqtt.Message) int {
 }
 
 func (s *State) canRetain(tenant tenancy.Key, m *mqtt.Message) bool {
+	return s.fits(tenant, retainedBytes, s.retainedGrowth(tenant, m), 100)
+}
+
+// retainedGrowth is what a message adds to the retained store. It may be negative.
+func (s *State) retainedGrowth(tenant tenancy.Key, m *mqtt.Message) int {
 	growth := reservedBytes(m)
 	if i, ok := s.findRetained(tenant, m.Topic); ok {
 		growth -= MessageBytes(s.Retained[tenant][i].Message)
 	}
-	return s.fits(tenant, retainedBytes, growth, 100)
+	return growth
+}
+
+// chargeRetained charges a tenant, and its user unless that is empty.
+func (s *State) chargeRetained(tenant tenancy.Key, user string, n int) {
+	s.charge(tenant, retainedBytes, n)
+	if user == "" || n == 0 {
+		return
+	}
+	who := holder{tenant, user}
+	put(&s.retainedBy, who, s.retainedBy[who]+n)
+	if s.retainedBy[who] == 0 {
+		delete(s.retainedBy, who)
+	}
 }
 
 func (s *State) retain(tenant tenancy.Key, r *Retained) {
 	if !r.Message.Retain {
 		return
 	}
-	list, growth := s.Retained[tenant], reservedBytes(r.Message)
+	s.chargeRetained(tenant, r.user, reservedBytes(r.Message))
+	list := s.Retained[tenant]
 	i, found := s.findRetained(tenant, r.Message.Topic)
 	if found {
-		growth -= MessageBytes(list[i].Message)
+		s.chargeRetained(tenant, list[i].user, -MessageBytes(list[i].Message))
 	}
 	switch keep := len(r.Message.Payload) > 0; {
 	case found && keep:
@@ -65,26 +85,24 @@ func (s *State) retain(tenant tenancy.Key, r *Retained) {
 	case keep:
 		list = slices.Insert(list, i, r)
 	}
-	s.setRetained(tenant, list, growth)
+	s.setRetained(tenant, list)
 }
 
-func (s *State) setRetained(tenant tenancy.Key, list []*Retained, growth int) {
-	s.charge(tenant, retainedBytes, growth)
+func (s *State) setRetained(tenant tenancy.Key, list []*Retained) {
 	if s.Retained[tenant] = list; len(list) == 0 {
 		delete(s.Retained, tenant)
 	}
 }
 
 func (s *State) dropRetained(tenant tenancy.Key, drop func(*mqtt.Message) bool) {
-	growth := 0
 	list := slices.DeleteFunc(s.Retained[tenant], func(r *Retained) bool {
 		if !drop(r.Message) {
 			return false
 		}
-		growth -= MessageBytes(r.Message)
+		s.chargeRetained(tenant, r.user, -MessageBytes(r.Message))
 		return true
 	})
-	s.setRetained(tenant, list, growth)
+	s.setRetained(tenant, list)
 }
 
 // ExpireRetained removes a tenant's expired retained messages.

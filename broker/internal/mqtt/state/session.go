@@ -220,6 +220,9 @@ func (s *State) expire(x *Session, nowMs int64) {
 		e := &Entry{ID: s.newID(), Tenant: x.Key.Tenant, Message: x.Will, User: x.User}
 		s.Wills[e.ID], x.Will = e, nil
 		s.countWill(e)
+		if s.WillUsers != nil && e.User != "" {
+			s.WillUsers[e.ID] = e.User
+		}
 	}
 	delete(s.timed, x.ID)
 	if endMs > nowMs {

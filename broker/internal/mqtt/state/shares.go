@@ -17,7 +17,8 @@ const (
 	sessionExtra      = 512
 	firstEntryExtra   = 512
 	subscriptionExtra = 256
-	flightExtra       = 96
+	flightExtra       = 128
+	inboundExtra      = 24
 )
 
 // holder is a user of a tenant.
@@ -71,7 +72,7 @@ func (s *State) hold(x *Session, exists bool) {
 	x.holder, x.held = holder{x.Key.Tenant, x.User}, size{}
 	if exists {
 		extra := sessionExtra + entriesExtra(len(x.Subscriptions), subscriptionExtra) +
-			entriesExtra(len(x.Flights), flightExtra)
+			entriesExtra(len(x.Flights), flightExtra) + len(x.Inbound)*inboundExtra
 		x.held = sizeOf(&x.Terms, x.charged, MessageBytes(x.Will), extra)
 	}
 	s.held.add(x.holder, x.held, 1)
@@ -94,7 +95,7 @@ func copyOf[K comparable, V any](m map[K]V) map[K]V {
 // HeapBytes estimates the memory of the stored sessions.
 func (s *State) HeapBytes() int64 { return s.held.byTenant.Total() }
 
-// Refuse takes the place of a Claim or Subscribe that would exceed a share. It needs feature.MQTTOrder.
+// Refuse takes the place of a Claim, Subscribe or Publish that would exceed a share. It needs feature.MQTTOrder.
 type Refuse struct{ Client Key }
 
 func (c *Refuse) apply(s step) Outcome {
@@ -102,13 +103,22 @@ func (c *Refuse) apply(s step) Outcome {
 	return Full
 }
 
-// Admit returns the commands to propose for a batch: a Refuse replaces each Claim or Subscribe whose growth
+// Admit returns the commands to propose for a batch: a Refuse replaces each Claim, Subscribe or Publish whose growth
 // would exceed a share. heapLimit is for all stored sessions; 0 means none. refused is called with the user of each.
 func (s *State) Admit(b *Batch, heapLimit int64, refused func(tenancy.Key, string)) []Command {
 	admitted := make([]Command, len(b.Commands))
 	var pending holdings
+	var retaining map[holder]int
 	for i, c := range b.Commands {
 		admitted[i] = c
+		if p, ok := c.Change.(*OrderedPublish); ok {
+			x := s.SessionOf(Conn{b.Lease, c.Conn})
+			if x != nil && !s.admitsPublish(x, &p.Publish, &retaining, heapLimit) {
+				admitted[i].Change = &Refuse{Client: x.Key}
+				refused(x.Key.Tenant, x.User)
+			}
+			continue
+		}
 		g := s.growthOf(Conn{b.Lease, c.Conn}, c.Change)
 		if g.need.counted <= 0 {
 			continue
@@ -168,10 +178,7 @@ const liveReserveDivisor = 32
 // subscription may therefore use the user's reserve, or a third of what the share leaves free. That still
 // keeps the user below the share of its tenant.
 func (s *State) hasShare(g increase, pending *holdings, heapLimit int64) bool {
-	who, budget := g.who, tenantBudget[sessionBytes]
-	if who.tenant == tenancy.Default {
-		budget = largeBudget[sessionBytes]
-	}
+	who, budget := g.who, budgetOf(g.who.tenant)[sessionBytes]
 	added := pending.byUser[who].plus(g.need, 1)
 	user := s.held.byUser[who].plus(added, 1)
 	var userFactor, tenantFactor int64 = pool.UserFactor, pool.TenantFactor

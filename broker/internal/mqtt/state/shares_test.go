@@ -35,6 +35,7 @@ var closeStored = &Close{Expiry: mqtt.NeverExpires}
 func TestWorstShapes(t *testing.T) {
 	for _, shape := range []struct{ sessions, subscriptions, removed, flights int }{
 		{1800, 0, 0, 0}, {900, 1, 0, 1}, {100, 15, 0, 0}, {100, 1, 0, 57}, {100, 100, 100, 0},
+		{10, 1, 0, 897},
 	} {
 		pooltest.CheckCharge(t, func() (any, int64) {
 			s := New()

@@ -74,6 +74,9 @@ type State struct {
 	Bases Positions
 	// Waiting has the connections that wait for each client's session, in the order of their claims.
 	Waiting map[Key][]Conn
+	// WillUsers stores the Entry.User of Wills, so that a will is checked against the ACLs after a restart too. It is nil
+	// until the first Claim, which shows that all brokers have feature.MQTTOrder.
+	WillUsers map[uint64]string
 
 	clients  map[Key]*Session
 	shares   map[Key]*Group
@@ -82,6 +85,9 @@ type State struct {
 	usage    map[tenancy.Key]usage
 	combined usage // of all tenants but the default one
 	held     holdings
+	// retainedBy is each user's part of retainedBytes. Stored messages name no user, so those from a checkpoint count
+	// only for their tenant. No command may depend on it.
+	retainedBy map[holder]int
 }
 
 // New returns an empty state.
