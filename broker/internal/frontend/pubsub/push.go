@@ -94,6 +94,10 @@ type pusher struct {
 	panics *panics.Reporter
 	memory *server.Budget // of the messages that are under way
 	spare  *server.Budget // counts messages: it has room for one that does not fit into memory
+	// waiting is the memory of the subscriptions that have a goroutine. The others are polled: see pushpoll.go.
+	waiting *server.Budget
+	polled  polled
+	all     sync.WaitGroup // the goroutines of subscriptions, pollers and pushes
 }
 
 func newPusher(b api.Broker, logger hclog.Logger) *pusher {
@@ -115,9 +119,8 @@ type running struct {
 
 // run serves all push subscriptions that there are, until ctx ends.
 func (p *pusher) run(ctx context.Context) {
-	var all sync.WaitGroup
 	defer p.client.CloseIdleConnections()
-	defer all.Wait()
+	defer p.all.Wait()
 	now, changes := map[string]running{}, listing.FollowPushes(p.broker)
 	for ctx.Err() == nil {
 		changed := p.broker.MetadataChanged()
@@ -156,7 +159,7 @@ func (p *pusher) run(ctx context.Context) {
 			if name, err := parseName(d.Settings[pushNameNote], kindSubscription); err == nil {
 				s.project = name.project
 			}
-			all.Go(func() { s.run(own) })
+			p.start(ctx, job{own, s})
 		}
 		select {
 		case <-changed:
@@ -178,46 +181,54 @@ type pushed struct {
 
 	mu   sync.Mutex
 	wait time.Duration // before the next messages are taken
+
+	polledAt time.Time // only the poller uses it
 }
 
 // run takes messages and pushes them. With an order it takes them one by one: the next one with the same key comes only
 // when the one before it is settled.
 func (s *pushed) run(ctx context.Context) {
-	var all sync.WaitGroup
-	defer all.Wait()
 	for ctx.Err() == nil {
-		s.mu.Lock()
-		wait := s.wait
-		s.mu.Unlock()
-		server.Pause(ctx, wait)
-		most := s.reserve(ctx)
-		if most == 0 {
-			return
-		}
-		var got []api.Delivery
-		err := s.panics.Call(panics.PubSub, "push", func() (err error) {
-			got, err = s.receive(ctx, most)
-			return err
-		})
-		admitted := s.admit(ctx, got, len(s.slots) == most)
-		for range most - len(admitted) {
-			<-s.slots
-		}
-		for _, push := range admitted {
-			all.Go(func() {
-				defer func() { <-s.slots }()
-				defer push.release()
-				// After a panic the lock expires, and the message is delivered again.
-				_ = s.panics.Run(panics.PubSub, "push", func() { s.deliver(ctx, push.Delivery) })
-			})
-		}
-		if len(admitted) < len(got) {
-			server.Pause(ctx, pushPauseMin)
-		}
-		if err != nil && !server.Pause(ctx, time.Second) {
-			return
+		server.Pause(ctx, s.backoff())
+		if _, err := s.pushNext(ctx, pushWait); err != nil {
+			server.Pause(ctx, time.Second)
 		}
 	}
+}
+
+func (s *pushed) backoff() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.wait
+}
+
+// pushNext waits for a free slot, and up to wait for messages. It returns how many pushes it has begun.
+func (s *pushed) pushNext(ctx context.Context, wait time.Duration) (int, error) {
+	most := s.reserve(ctx)
+	if most == 0 {
+		return 0, ctx.Err()
+	}
+	var got []api.Delivery
+	err := s.panics.Call(panics.PubSub, "push", func() (err error) {
+		got, err = s.receive(ctx, most, wait)
+		return err
+	})
+	admitted := s.admit(ctx, got, len(s.slots) == most)
+	for range most - len(admitted) {
+		<-s.slots
+	}
+	for _, push := range admitted {
+		s.all.Go(func() {
+			defer func() { <-s.slots }()
+			defer push.release()
+			// After a panic the lock expires, and the message is delivered again.
+			_ = s.panics.Run(panics.PubSub, "push", func() { s.deliver(ctx, push.Delivery) })
+		})
+	}
+	if len(admitted) < len(got) {
+		server.Pause(ctx, pushPauseMin)
+	}
+	return len(admitted), err
 }
 
 // errPushStopped means that the subscription was paused, or has another endpoint.
@@ -225,9 +236,9 @@ var errPushStopped = errors.New("the subscription is no longer pushed to this en
 
 // receive waits for messages. pusher.run notices changes up to a second late, so receive checks the subscription again
 // after the wait. Messages that must not be pushed are returned without counting as a delivery.
-func (s *pushed) receive(ctx context.Context, most int) ([]api.Delivery, error) {
+func (s *pushed) receive(ctx context.Context, most int, wait time.Duration) ([]api.Delivery, error) {
 	got, err := s.broker.ReceiveMessages(ctx, api.ReceiveRequest{QueueRef: s.QueueRef, Max: most, MaxBytes: pullBytes,
-		Wait: pushWait, Lock: s.lock, Subscribed: true})
+		Wait: wait, Lock: s.lock, Subscribed: true})
 	if len(got) == 0 {
 		return nil, err
 	}

@@ -14,13 +14,20 @@ const (
 	pushMemoryDefault = 512 << 20
 	// pushOverheadBytes is for the connection and the goroutines of one push.
 	pushOverheadBytes = 32 << 10
+	// attributeBytes is for the map entries of one attribute.
+	attributeBytes = 256
 	// spareWait is how long a message waits for the spare place. It is short, because the message is locked meanwhile.
 	spareWait = time.Second
 )
 
-// pushBytes counts a message three times: as a record, encoded, and in the request.
+// pushBytes counts a message three times: as a record, encoded, and in the request. Attributes count twice as much,
+// because JSON has escapes of six bytes.
 func pushBytes(memory *server.Budget, d *api.Delivery) int64 {
-	return memory.Clamp(pushOverheadBytes + 3*int64(record.RecordSizeMax(d.Record)))
+	bytes := pushOverheadBytes + 3*record.RecordSizeMax(d.Record)
+	for _, h := range d.Headers {
+		bytes += attributeBytes + 3*(len(h.Key)+len(h.Value))
+	}
+	return memory.Clamp(int64(bytes))
 }
 
 // share is the part of the pool that the subscription may fill. It has the share of a user of its tenant.

@@ -44,6 +44,7 @@ type Server struct {
 	opts       Options
 	front      *server.Server
 	pushMemory *server.Budget
+	pushWaits  *server.Budget
 }
 
 // New makes a server that runs on its own, outside a broker.
@@ -69,7 +70,8 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterSubscriberServer(both, &subscriber{running: front.Stopping, held: newHeld(), begun: front.Go,
 		unsent: g.Unsent, now: opts.Now, believed: opts.Believed, recovery: g.Recovery})
 	return &Server{opts: opts, front: front,
-		pushMemory: front.NewPool("pushes", cmp.Or(front.Plan.Responses, pushMemoryDefault))}
+		pushMemory: front.NewPool("pushes", cmp.Or(front.Plan.Responses, pushMemoryDefault)),
+		pushWaits:  front.NewPool("push_subscriptions", cmp.Or(front.Plan.Limit/16, waitingDefault))}
 }
 
 // push serves the push subscriptions until Stop.
@@ -77,7 +79,7 @@ func (s *Server) push() {
 	// Old metadata may name an endpoint that has since been replaced.
 	if s.opts.Broker != nil && s.front.Gate.Wait(s.front.Stopping) {
 		p := newPusher(s.opts.Broker, s.front.Logger)
-		p.panics, p.memory = s.front.Panics, s.pushMemory
+		p.panics, p.memory, p.waiting = s.front.Panics, s.pushMemory, s.pushWaits
 		p.run(s.front.Stopping)
 	}
 }
