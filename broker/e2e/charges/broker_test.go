@@ -28,6 +28,8 @@ func start(t *testing.T) *fixture {
 	f := &fixture{T: t}
 	f.cluster = brokertest.Start(t, brokertest.Options{Brokers: 1, AMQP: true, Tune: func(cfg *broker.Config) {
 		f.must(cfg.SetOption("stomp-addr", "127.0.0.1:0"))
+		f.must(cfg.SetOption("openwire-addr", "127.0.0.1:0"))
+		cfg.MetricsAddr = "127.0.0.1:0"
 		cfg.Seams.Messaging = func(_ *broker.Broker, ops mq.Operations) { f.Operations = ops }
 		cfg.Seams.Topology = func(_ mq.Topology, d mq.Directory) { f.pools = d.(interface{ Pools() []pool.Usage }).Pools }
 	}})

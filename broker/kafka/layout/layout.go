@@ -118,9 +118,18 @@ func Known(key int16) bool {
 // Check returns an error that wraps ErrMalformed if a request claims more than it has, or has a long name before very
 // many elements. An API that is not Known is not checked. body begins after the header.
 func Check(key, version int16, body []byte) error {
+	_, err := Measure(key, version, body)
+	return err
+}
+
+// These estimate what kmsg allocates for an element of an array, and for a tagged field, in bytes.
+const scalarBytes, structBytes, tagBytes = 16, 64, 256
+
+// Measure is Check, and also estimates the memory that decoding allocates for arrays and tagged fields, in bytes.
+func Measure(key, version int16, body []byte) (decodedBytes int64, _ error) {
 	l, ok := layouts[key]
 	if !ok {
-		return nil
+		return 0, nil
 	}
 	w := walker{b: body, version: version, flexible: l.flexible >= 0 && version >= l.flexible, left: len(body)}
 	if key == produceKey {
@@ -128,9 +137,9 @@ func Check(key, version int16, body []byte) error {
 	}
 	w.fields(l.fields)
 	if w.bad {
-		return fmt.Errorf("API key %d version %d: %w", key, version, ErrMalformed)
+		return 0, fmt.Errorf("API key %d version %d: %w", key, version, ErrMalformed)
 	}
-	return nil
+	return w.decoded, nil
 }
 
 // walker steps over encoded fields. Once something does not fit, bad is set and nothing more is there.
@@ -138,9 +147,10 @@ type walker struct {
 	b        []byte
 	version  int16
 	flexible bool
-	left     int // elements of arrays and tagged fields that may still come
-	name     int // the length of the longest string so far, in the structs that the walk is in
-	repeated int // see repeatedMax
+	left     int   // elements of arrays and tagged fields that may still come
+	name     int   // the length of the longest string so far, in the structs that the walk is in
+	repeated int   // see repeatedMax
+	decoded  int64 // see Measure
 	bad      bool
 }
 
@@ -169,6 +179,7 @@ func (w *walker) value(f *field) {
 	case '<':
 		outer := w.name
 		for range w.array() {
+			w.decoded += scalarBytes
 			if w.value(&f.sub[0]); w.bad {
 				return
 			}
@@ -176,6 +187,7 @@ func (w *walker) value(f *field) {
 		w.name = outer
 	case '[':
 		for range w.array() {
+			w.decoded += structBytes
 			if w.fields(f.sub); w.bad {
 				return
 			}
@@ -276,6 +288,7 @@ func (w *walker) tags(fields []field) {
 			}
 		}
 		w.left = inner.left
+		w.decoded += tagBytes + inner.decoded
 		w.b = w.b[size:]
 		if inner.bad {
 			w.fail()

@@ -368,7 +368,7 @@ func (c *conn) charge(n int64) error {
 // answer was sent: a client that does not take its answers holds no memory of requests.
 func (c *conn) release(r *request) {
 	r.msg = nil
-	r.memory.Release(c.cost(r.key, r.size))
+	r.memory.Release(c.cost(r.key, r.size) + r.decoded)
 	c.bytes.Release(int64(r.size))
 }
 
@@ -391,6 +391,9 @@ func (c *conn) parse(r *request, body []byte) error {
 	msg.SetVersion(r.version)
 	body, err := r.parseClient(body, msg.IsFlexible())
 	if err != nil {
+		return err
+	}
+	if err := c.admitBody(r, body); err != nil {
 		return err
 	}
 	if s := c.service.Load(); s != nil {

@@ -16,11 +16,32 @@ const largeRequest = 64 << 10
 
 var decodeLarge sync.Mutex
 
-// decode reads a request's body. The message may keep parts of body. It never panics.
-func decode(msg kmsg.Request, body []byte) (err error) {
-	if err := layout.Check(msg.Key(), msg.GetVersion(), body); err != nil {
-		return fmt.Errorf("%w: %s: %w", errMalformed, kmsg.NameForKey(msg.Key()), err)
+// smallDecoded is the decoded size up to which a request is charged only for its bytes.
+const smallDecoded = 16 << 10
+
+// admitBody checks the layout of a request. Under a memory limit it also charges the decoded form, in which a request
+// can stay for long, for instance as a fetch that waits. release gives the memory back.
+func (c *conn) admitBody(r *request, body []byte) error {
+	bytes, err := layout.Measure(r.key, r.version, body)
+	if err != nil {
+		return fmt.Errorf("%w: %s: %w", errMalformed, kmsg.NameForKey(r.key), err)
 	}
+	if !c.s.front.Limited() || bytes <= smallDecoded {
+		return nil
+	}
+	if total := c.cost(r.key, r.size) + bytes; r.memory.Clamp(total) < total {
+		return fmt.Errorf("%w: a %s request that takes %d bytes when decoded exceeds the broker's request memory",
+			errMalformed, kmsg.NameForKey(r.key), total)
+	}
+	if err := c.charge(bytes); err != nil {
+		return err
+	}
+	r.decoded = bytes
+	return nil
+}
+
+// decode reads a body that has passed admitBody. The message may keep parts of body. It never panics.
+func decode(msg kmsg.Request, body []byte) (err error) {
 	if len(body) > largeRequest && msg.Key() != keyProduce {
 		decodeLarge.Lock()
 		defer decodeLarge.Unlock()

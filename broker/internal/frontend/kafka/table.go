@@ -40,8 +40,9 @@ type request struct {
 	msg  kmsg.Request
 	size int // bytes received
 	came time.Time
-	// memory is the share that size is charged to.
-	memory *server.Budget
+	// memory is the share that size and decoded are charged to.
+	memory  *server.Budget
+	decoded int64 // bytes; see admitBody
 }
 
 // entry is one API.

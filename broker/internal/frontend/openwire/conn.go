@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"io"
-	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +16,9 @@ import (
 
 // objectsMax limits a connection's consumers, and its producers that have a window.
 const objectsMax = 10_000
+
+// objectBytes is what such a consumer or producer is charged. Each subscription of a consumer is charged too.
+func objectBytes(id codec.ID) int { return 256 + len(id.Connection) }
 
 var errNotOpen = jms.Errorf(jms.Invalid, "the client has not logged in")
 
@@ -220,10 +222,14 @@ func (c *conn) remove(r *codec.RemoveInfo) (err error) {
 			r.ID.Type == codec.SessionID && id.Session == r.ID.Session
 	}
 	if r.ID.Type == codec.ProducerID {
-		delete(c.windows, r.ID)
+		c.removeProducer(r.ID)
 		return nil
 	}
-	maps.DeleteFunc(c.windows, func(id codec.ID, _ bool) bool { return within(id) })
+	for id := range c.windows {
+		if within(id) {
+			c.removeProducer(id)
+		}
+	}
 	if within(c.advisories.consumer) {
 		c.stopAdvisories()
 	}

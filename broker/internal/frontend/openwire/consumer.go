@@ -70,6 +70,9 @@ func (c *conn) addConsumer(info *codec.ConsumerInfo) error {
 	case len(parts) > 1 && info.Subscription != "":
 		return jms.Errorf(jms.Unsupported, "a durable subscription cannot have a composite destination")
 	}
+	if err := c.Reserve(objectBytes(info.ID)); err != nil {
+		return err
+	}
 	k := &consumer{
 		c: c, id: info.ID, destination: info.Destination, browser: info.Browser, held: map[record]*dispatch{},
 	}
@@ -178,6 +181,7 @@ func (k *consumer) dispatchNothing() {
 func (k *consumer) close(lastDelivered int64) (err error) {
 	c := k.c
 	delete(c.consumers, k.id)
+	c.Unreserve(objectBytes(k.id))
 	c.locked(func() {
 		k.closed = true
 		k.endPull()

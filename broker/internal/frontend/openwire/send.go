@@ -25,13 +25,23 @@ func (c *conn) addProducer(info *codec.ProducerInfo) error {
 			return err
 		}
 	}
-	if info.Window > 0 {
+	if info.Window > 0 && !c.windows[info.ID] {
 		if len(c.windows) >= objectsMax {
 			return jms.Errorf(jms.LimitExceeded, "a connection may have %d producers with a window", objectsMax)
+		}
+		if err := c.Reserve(objectBytes(info.ID)); err != nil {
+			return err
 		}
 		c.windows[info.ID] = true
 	}
 	return nil
+}
+
+func (c *conn) removeProducer(id codec.ID) {
+	if c.windows[id] {
+		delete(c.windows, id)
+		c.Unreserve(objectBytes(id))
+	}
 }
 
 // send responds when every part of the destination has the message.
