@@ -47,3 +47,33 @@ func TestSendsAreRefusedAtTheShare(t *testing.T) {
 		t.Errorf("a small queue: %v", err)
 	}
 }
+
+// TestNewSubscriptionsAreRefusedAtTheShare fills a pool of 128 KiB with empty subscriptions.
+func TestNewSubscriptionsAreRefusedAtTheShare(t *testing.T) {
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(c *broker.Config) { c.FitMemory(1 << 20) }})
+	c.CreateTopic("jobs", 1, 1, "queue", "true")
+	c.AwaitPreferred("jobs")
+	b := c.Broker(1)
+	ref := func(i int) api.QueueRef { return api.QueueRef{Queue: "jobs", Subscription: fmt.Sprint("s", i)} }
+	seek := func(i int) error { return b.SeekQueue(t.Context(), ref(i), api.QueuePosition{Kind: api.PositionEarliest}) }
+	receive := func(i int) ([]api.Delivery, error) {
+		return b.ReceiveMessages(t.Context(), api.ReceiveRequest{QueueRef: ref(i), Max: 1})
+	}
+	c.Eventually("the first subscription", func() error { return seek(0) })
+	var err error
+	for i := 1; err == nil && i < 100; i++ {
+		err = seek(i)
+	}
+	if api.CodeOf(err) != api.CodeStorageFull {
+		t.Fatalf("the last seek: %v", err)
+	}
+	if _, err := b.SendMessages(t.Context(), "jobs", make([]api.Message, 1)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := receive(100); api.CodeOf(err) != api.CodeStorageFull {
+		t.Errorf("a receive that would begin a subscription: %v", err)
+	}
+	if got, err := receive(0); err != nil || len(got) != 1 {
+		t.Errorf("an existing subscription has got %d messages: %v", len(got), err)
+	}
+}
