@@ -64,13 +64,13 @@ func TestNewSubscriptionsAreRefusedAtTheShare(t *testing.T) {
 	for i := 1; err == nil && i < 100; i++ {
 		err = seek(i)
 	}
-	if api.CodeOf(err) != api.CodeStorageFull {
+	if api.CodeOf(err) != api.CodePolicyViolation {
 		t.Fatalf("the last seek: %v", err)
 	}
 	if _, err := b.SendMessages(t.Context(), "jobs", make([]api.Message, 1)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := receive(100); api.CodeOf(err) != api.CodeStorageFull {
+	if _, err := receive(100); api.CodeOf(err) != api.CodePolicyViolation {
 		t.Errorf("a receive that would begin a subscription: %v", err)
 	}
 	if got, err := receive(0); err != nil || len(got) != 1 {
