@@ -55,7 +55,9 @@ func TestNewSubscriptionsAreRefusedAtTheShare(t *testing.T) {
 	c.AwaitPreferred("jobs")
 	b := c.Broker(1)
 	ref := func(i int) api.QueueRef { return api.QueueRef{Queue: "jobs", Subscription: fmt.Sprint("s", i)} }
-	seek := func(i int) error { return b.SeekQueue(t.Context(), ref(i), api.QueuePosition{Kind: api.PositionEarliest}) }
+	seek := func(i int) error {
+		return b.SeekQueue(t.Context(), ref(i), api.QueuePosition{Kind: api.PositionEarliest})
+	}
 	receive := func(i int) ([]api.Delivery, error) {
 		return b.ReceiveMessages(t.Context(), api.ReceiveRequest{QueueRef: ref(i), Max: 1})
 	}

@@ -18,6 +18,8 @@ type savedState struct {
 
 func (s *savedState) ProducerState() []byte { return s.state }
 
+func (*savedState) AdmitProducer(int) error { return nil }
+
 func (s *savedState) SaveProducerState(_ context.Context, state []byte) error {
 	s.state = state
 	return nil
