@@ -224,7 +224,7 @@ func (c *conn) next() (*request, error) {
 		c.bytes.Release(int64(size))
 		return nil, err
 	}
-	r := &request{header: h, conn: c, size: size, memory: c.memory, came: time.Now()}
+	r := &request{header: h, conn: c, size: size, memory: c.memory, charged: c.cost(h.key, size), came: time.Now()}
 	if err := c.s.front.Panics.Call(panics.Kafka, "decode", func() error { return c.parse(r, body) }); err != nil {
 		c.release(r)
 		return nil, err
@@ -368,7 +368,7 @@ func (c *conn) charge(n int64) error {
 // answer was sent: a client that does not take its answers holds no memory of requests.
 func (c *conn) release(r *request) {
 	r.msg = nil
-	r.memory.Release(c.cost(r.key, r.size) + r.decoded)
+	r.memory.Release(r.charged)
 	c.bytes.Release(int64(r.size))
 }
 

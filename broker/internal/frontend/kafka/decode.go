@@ -19,24 +19,33 @@ var decodeLarge sync.Mutex
 // smallDecoded is the decoded size up to which a request is charged only for its bytes.
 const smallDecoded = 16 << 10
 
-// admitBody checks the layout of a request. Under a memory limit it also charges the decoded form, in which a request
-// can stay for long, for instance as a fetch that waits. release gives the memory back.
+// admitBody checks the layout of a request. Under a memory limit it also charges the decoded form if that more than
+// doubles the request, which can stay for long, for instance as a fetch that waits. release gives the memory back.
 func (c *conn) admitBody(r *request, body []byte) error {
 	bytes, err := layout.Measure(r.key, r.version, body)
 	if err != nil {
 		return fmt.Errorf("%w: %s: %w", errMalformed, kmsg.NameForKey(r.key), err)
 	}
-	if !c.s.front.Limited() || bytes <= smallDecoded {
+	if bytes > smallDecoded && !c.known.Load() {
+		return fmt.Errorf("%w: a %s request with too many fields before the login", errMalformed, kmsg.NameForKey(r.key))
+	}
+	if !c.s.front.Limited() || bytes <= max(smallDecoded, r.charged) {
 		return nil
 	}
-	if total := c.cost(r.key, r.size) + bytes; r.memory.Clamp(total) < total {
+	total := r.charged + bytes
+	if r.memory.Clamp(total) < total {
 		return fmt.Errorf("%w: a %s request that takes %d bytes when decoded exceeds the broker's request memory",
 			errMalformed, kmsg.NameForKey(r.key), total)
 	}
-	if err := c.charge(bytes); err != nil {
-		return err
+	if taken := r.memory.TryAcquire(bytes); !taken {
+		// Requests that wait while they hold memory could wait for each other. Later ones queue behind this one.
+		r.memory.Release(r.charged)
+		r.charged = 0
+		if err := c.charge(total); err != nil {
+			return err
+		}
 	}
-	r.decoded = bytes
+	r.charged = total
 	return nil
 }
 

@@ -2,11 +2,14 @@ package kafka
 
 import (
 	"cmp"
+	"errors"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool/pooltest"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/kafka/layout"
 )
 
@@ -36,5 +39,53 @@ func TestWorstRequests(t *testing.T) {
 				return []any{msg, body}, int64(len(body)) + decoded
 			})
 		})
+	}
+}
+
+// admit holds the memory of a request's body, and returns the call of admitBody.
+func admit(t *testing.T, memory *server.Budget, req kmsg.Request, known bool) func() error {
+	front := &server.Server{}
+	front.Plan.Limit = 1 << 30
+	c := &conn{s: &Server{front: front, opts: Options{StallTimeout: time.Minute}}, ctx: t.Context(), memory: memory}
+	c.known.Store(known)
+	body := req.AppendTo(nil)
+	r := &request{conn: c, memory: memory, charged: int64(len(body))}
+	r.key, r.version = req.Key(), req.GetVersion()
+	if taken := memory.TryAcquire(r.charged); !taken {
+		t.Fatal("the body does not fit")
+	}
+	return func() error {
+		defer func() { memory.Release(r.charged) }()
+		return c.admitBody(r, body)
+	}
+}
+
+// Each request fits alone, but no decoded form fits beside both bodies.
+func TestDecodedRequestsDoNotWaitForEachOther(t *testing.T) {
+	const room = 85_000
+	fetch := &kmsg.FetchRequest{Version: 4,
+		Topics: []kmsg.FetchRequestTopic{{Partitions: make([]kmsg.FetchRequestTopicPartition, 1000)}}}
+	memory, done := server.NewBudget(room), make(chan error)
+	for _, call := range []func() error{admit(t, memory, fetch, true), admit(t, memory, fetch, true)} {
+		go func() { done <- call() }()
+	}
+	if err := errors.Join(<-done, <-done); err != nil {
+		t.Fatal(err)
+	}
+	if taken := memory.TryAcquire(room); !taken {
+		t.Error("memory was not given back")
+	}
+}
+
+func TestUnauthenticatedRequestsStaySmall(t *testing.T) {
+	versions := &kmsg.ApiVersionsRequest{Version: 3}
+	for tag := range uint32(1000) {
+		versions.UnknownTags.Set(tag, nil)
+	}
+	if err := admit(t, server.NewBudget(1<<20), versions, false)(); !errors.Is(err, errMalformed) {
+		t.Errorf("before the login: got %v, want a refusal", err)
+	}
+	if err := admit(t, server.NewBudget(1<<20), versions, true)(); err != nil {
+		t.Errorf("after the login: %v", err)
 	}
 }

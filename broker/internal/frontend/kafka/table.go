@@ -40,9 +40,9 @@ type request struct {
 	msg  kmsg.Request
 	size int // bytes received
 	came time.Time
-	// memory is the share that size and decoded are charged to.
+	// charged is how many bytes the request holds of memory, which is its user's share.
 	memory  *server.Budget
-	decoded int64 // bytes; see admitBody
+	charged int64
 }
 
 // entry is one API.
