@@ -30,6 +30,8 @@ type home struct {
 
 	latest     atomic.Pointer[mq.Queue] // from update
 	hadFilters atomic.Bool
+	// plans counts the plans, and refusals is the clock of condensed labels. Only plans use them, and one at a time.
+	plans, refusals uint64
 
 	mu          sync.Mutex
 	queue       *mq.Queue

@@ -48,35 +48,6 @@ func (h *home) removeFilter(text string) {
 // selective reports whether it matters which consumer gets a message.
 func (h *home) selective() bool { return h.grouped || len(h.filters) > 0 }
 
-// label is what a plan has to know of a message. Labels are comparable, so that a store can keep one for many.
-type label struct {
-	newest  uint64 // the filters up to this ID were evaluated
-	matched filterIDs
-	group   groupID // left out if no consumer selects the message
-	// sharedBy is the number of filters that shared messageSteps if one of them ran out of steps, and otherwise 0.
-	sharedBy int
-}
-
-// filterIDs is a comparable list, with 8 bytes for each ID.
-type filterIDs string
-
-func (f filterIDs) all(yield func(uint64) bool) {
-	for ; f != ""; f = f[8:] {
-		if !yield(binary.BigEndian.Uint64([]byte(f[:8]))) {
-			return
-		}
-	}
-}
-
-func (f filterIDs) contains(wanted uint64) bool {
-	for id := range f.all {
-		if id == wanted {
-			return true
-		}
-	}
-	return false
-}
-
 // seat is a consumer's place in a plan.
 type seat struct {
 	member   *member
@@ -103,6 +74,7 @@ type plan struct {
 
 	stepsLeft int // of selectors; without any, the plan wants no more messages
 
+	clock    *uint64 // home.refusals
 	turns    uint64
 	moved    map[groupID]*member // overrides owners; nil for a closed group
 	assigned map[int64]*member   // by offset
@@ -114,9 +86,14 @@ func (h *home) newPlan(members []*member) *plan {
 	p := &plan{
 		version: h.version, filters: slices.Collect(maps.Values(h.filters)), owners: h.owners, recovering: h.recovering(),
 		seats: make(map[*member]*seat, len(members)), byFilter: map[uint64][]*seat{}, turns: h.turns,
-		stepsLeft: math.MaxInt,
+		stepsLeft: math.MaxInt, clock: &h.refusals,
 	}
+	h.plans++
 	for _, m := range members {
+		if m.planned == 0 || m.planned != h.plans-1 {
+			m.unsureUntil = h.refusals
+		}
+		m.planned = h.plans
 		s := &seat{member: m, priority: m.info.Priority, credit: m.credit(), waited: m.turn}
 		if f := h.filters[m.info.Selector]; f != nil {
 			s.filter, p.newest, p.byFilter[f.id] = f.id, max(p.newest, f.id), append(p.byFilter[f.id], s)
@@ -145,8 +122,8 @@ func (p *plan) Wants(stored any) bool {
 // steps and has more of them now.
 func (p *plan) outdates(l *label) bool { return l.newest < p.newest || l.sharedBy > len(p.filters) }
 
-func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
-	group, closes := groupOf(m)
+// evaluate runs all filters on a message.
+func (p *plan) evaluate(m *mq.Message, group groupID) label {
 	l, lookup := label{group: group}, m.Identifier
 	var matched []byte
 	for _, f := range p.filters {
@@ -165,8 +142,17 @@ func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
 	if len(matched) == 0 && len(p.plain) == 0 {
 		l.group = 0
 	}
+	return l
+}
+
+func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
+	group, closes := groupOf(m)
+	l := p.evaluate(m, group)
 	s := p.seatFor(&l)
 	if s == nil {
+		if l.matched.count() > matchedMax {
+			p.condense(&l)
+		}
 		return false, l
 	}
 	p.turns++
@@ -182,14 +168,11 @@ func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
 // seatFor returns the consumer that gets a message, or nil.
 func (p *plan) seatFor(l *label) *seat {
 	if l.group != 0 {
-		owner, moved := p.moved[l.group]
-		if !moved {
-			owner = p.owners[l.group]
-		}
+		owner := p.ownerOf(l.group)
 		switch s := p.seats[owner]; {
 		case p.recovering:
 			return nil
-		case s != nil && s.used < s.credit && (s.filter == 0 || l.matched.contains(s.filter)):
+		case s != nil && s.used < s.credit && l.mayMatch(s):
 			return s
 		case owner != nil:
 			return nil
@@ -199,7 +182,21 @@ func (p *plan) seatFor(l *label) *seat {
 	for id := range l.matched.all {
 		best = bestSeat(best, p.byFilter[id])
 	}
+	if best == nil && l.condensed { // Only Wants asks, so any seat will do.
+		for _, s := range p.seats {
+			if s.used < s.credit && l.mayMatch(s) {
+				return s
+			}
+		}
+	}
 	return best
+}
+
+func (p *plan) ownerOf(group groupID) *member {
+	if owner, moved := p.moved[group]; moved {
+		return owner
+	}
+	return p.owners[group]
 }
 
 // bestSeat ranks the seats with credit as a rotation does.

@@ -18,6 +18,10 @@ type member struct {
 	turn  uint64        // when it last got a message
 	index int           // in roster.ready, or -1
 	dealt []mq.Delivery // not sent yet
+
+	// Only plans use these, and one at a time.
+	planned     uint64 // the number of the last plan with a seat for it
+	unsureUntil uint64 // it may match the messages that were refused up to this value of home.refusals
 }
 
 func (m *member) send(f frame) {
