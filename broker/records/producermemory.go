@@ -18,6 +18,7 @@ const partitionProducersName = "partition_producers"
 // producerAllowances is how many producers a user may have in a partition, by the pressure on the topic's tenant.
 var producerAllowances = [...]int{
 	queue.WithinShare: 0, queue.BeyondShare: 1000, queue.BeyondCeiling: 100, queue.BeyondDouble: 10,
+	queue.Exhausted: 10,
 }
 
 // ProducerMemory adds up the tables of idempotent producers of all replicas on a broker, by tenant.
