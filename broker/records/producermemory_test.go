@@ -1,15 +1,18 @@
 package records_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker"
@@ -63,6 +66,17 @@ func TestWorstProducerTables(t *testing.T) {
 	}
 }
 
+func TestAllowanceAtAnyPressure(t *testing.T) {
+	const limit = 1000
+	for used, want := range map[int64]int{0: 0, limit: 1000, 2 * limit: 100, 2*limit + 1: 10, 100 * limit: 10} {
+		account := records.NewProducerMemory(limit, hclog.NewNullLogger()).Open("t")
+		account.Add(used)
+		if got := account.Allowance(); got != want {
+			t.Errorf("with %d bytes the allowance is %d, want %d", used, got, want)
+		}
+	}
+}
+
 // produceAs sends the first batches of count producers to a topic in one Kafka request, and counts the refusals.
 func produceAs(t *testing.T, c *brokertest.Cluster, topic string, first, count int64) (refused int) {
 	req := &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 60_000,
@@ -111,6 +125,49 @@ func TestNewProducersAreThrottledWhileMemoryIsShort(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRefusedKafkaProducerKeepsItsLimits(t *testing.T) {
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		cfg.Memory.LimitBytes = 8 << 20 // the pool holds 2,340 producers
+	}})
+	for _, topic := range []string{"filler", "other", "crowded"} {
+		c.CreateTopic(topic, 1, 1)
+		c.Produce(topic, 0, "the leader serves")
+		if refused := produceAs(t, c, topic, 1<<50, 1000); refused > 0 {
+			t.Fatalf("%d producers were refused within the allowance", refused)
+		}
+	}
+	newProducer := func(limit kgo.Opt) (produce func() error) {
+		client, err := kgo.NewClient(kgo.SeedBrokers(c.Broker(1).KafkaAddr()), kgo.DefaultProduceTopic("crowded"),
+			kgo.MetadataMinAge(10*time.Millisecond), limit)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(client.Close)
+		return func() error {
+			outcome := make(chan error, 1)
+			client.Produce(t.Context(), kgo.StringRecord("v"), func(_ *kgo.Record, err error) { outcome <- err })
+			select {
+			case err := <-outcome:
+				return err
+			case <-time.After(brokertest.Patience):
+				return errors.New("the producer does not give up")
+			}
+		}
+	}
+	counted, timed := newProducer(kgo.RecordRetries(1)), newProducer(kgo.RecordDeliveryTimeout(time.Second))
+	if err := counted(); !errors.Is(err, kerr.NotEnoughReplicas) {
+		t.Errorf("with a retry limit: %v", err)
+	}
+	if err := timed(); !errors.Is(err, kgo.ErrRecordTimeout) {
+		t.Errorf("with a delivery timeout: %v", err)
+	}
+
+	brokertest.AskKafka[*kmsg.DeleteTopicsResponse](c, 1,
+		&kmsg.DeleteTopicsRequest{Version: 4, TopicNames: []string{"filler"}, TimeoutMillis: 60_000})
+	c.Eventually("the producer with a retry limit is admitted", counted)
+	c.Eventually("the producer with a delivery timeout is admitted", timed)
 }
 
 func metricsOf(t *testing.T, b *broker.Broker) string {

@@ -157,7 +157,7 @@ func (p *produced) appended(
 	if err != nil {
 		hint := p.hints.of(err)
 		part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = hint.id, hint.epoch
-		p.refuse(part, orOlder(codeOf(err, data), p.version, 11), err)
+		p.refuse(part, orOlder(produceCode(err), p.version, 11), err)
 		var e *api.Error
 		if errors.Is(err, api.ErrProducerNotKnown) && !p.firsts.missing(key) && errors.As(err, &e) {
 			// Without the log start, Java's client would repeat the batch as it is.
@@ -169,6 +169,15 @@ func (p *produced) appended(
 			int64(res.LogStart)
 	}
 	p.done()
+}
+
+// produceCode is the code of a failed append. A throttled batch is certainly not stored, so it must not get
+// REQUEST_TIMED_OUT: an idempotent producer of franz-go would then ignore its retry limit, timeout and context.
+func produceCode(err error) int16 {
+	if api.CodeOf(err) == api.CodeThrottled {
+		return errNotEnoughReplicas
+	}
+	return codeOf(err, data)
 }
 
 func (p *produced) done() {
