@@ -26,12 +26,19 @@ func (f *followerSpace) admit(logs []*raft.Log) error {
 	for _, l := range logs {
 		if raftlog.IsBatch(l.Type, l.Data) {
 			bytes += len(l.Data)
-		} else if l.Type == raft.LogCommand && len(l.Data) > 0 && l.Data[0] >= ownCommandMin {
-			return nil // it makes room
+		} else if mayMakeRoom(l) {
+			return nil
 		}
 	}
 	if bytes == 0 || logs[0].Index == f.replaces || f.needed() {
 		return nil
 	}
 	return f.space.leave(bytes, f.space.reserve/2)
+}
+
+// mayMakeRoom reports whether an entry is one of this package's commands, other than an expiry of producers. Expiries
+// free no disk space, and come with ordinary batches for as long as new producers do.
+func mayMakeRoom(l *raft.Log) bool {
+	own := l.Type == raft.LogCommand && len(l.Data) > 1 && l.Data[0] >= ownCommandMin
+	return own && l.Data[1] != commandExpireProducers
 }
