@@ -104,6 +104,7 @@ func (s *sequencer) removeLocked(p *proposal) []func(proposalResult) {
 		pipe.batches = slices.Delete(pipe.batches, 0, 1) // which lets go of its bytes
 		if len(pipe.batches) == 0 {
 			delete(s.producers, p.header.ProducerID)
+			s.noteHeard(p.header.ProducerID)
 		}
 	}
 	return append([]func(proposalResult){p.reply}, p.retries...)
@@ -150,6 +151,9 @@ func (s *sequencer) barrierDone(term uint64, err error) (opened uint64) {
 		s.state.mu.RLock()
 		s.next, s.role, s.shardEpoch = s.state.next, s.state.mirror.role, s.state.shardEpoch
 		s.state.mu.RUnlock()
+		if s.servingTerm != s.term {
+			s.servingTerm, s.servingSince = s.term, s.uptime()
+		}
 		s.setPhase(phaseReady)
 		return s.term
 	}

@@ -34,6 +34,7 @@ type producer struct {
 	id      int64
 	epoch   int16
 	n       int8                          // 0 after a marker that began the epoch
+	heard   uptime                        // not replicated, and guarded by sequencer.mu; see sequencer.noteHeard
 	batches [rememberedBatches]remembered // the newest n, oldest first
 	seen    int64                         // writing clock (ns) at the newest batch
 	open    *openTransaction              // nil: none

@@ -13,11 +13,15 @@ import (
 //
 //  1. A producer belongs to the user of its first batch under this replica's leadership. Producers that have sent no
 //     such batch count together as one more user.
-//  2. Before the table is full, the leader forgets the oldest producers of the largest users. A user with at most half
-//     as many as the largest loses none. No batch is refused for this.
-//  3. While memory is short, the leader forgets the producers that have been silent for silentAfter. It never forgets
-//     others to save memory, because their retries could be stored twice. It refuses a user's new producers beyond the
-//     allowance instead.
+//  2. Before the table is full, the leader forgets silent producers. If there are none, it forgets the oldest producers
+//     of the largest users, and a user with at most half as many as the largest loses none. No batch is refused for
+//     this.
+//  3. While memory is short, the leader forgets silent producers. It never forgets others to save memory, because their
+//     retries could be stored twice. It refuses a user's new producers beyond the allowance instead.
+//
+// A producer is silent once this leader has served for silentAfter without a batch of it. The leader measures that on
+// its monotonic clock. The state machine's clocks would also count a time without a leader, in which no producer could
+// retry, and a jump of the wall clock.
 //
 // The sequencer has at most one such command in flight, and does not choose a producer with a batch in flight.
 
@@ -30,6 +34,9 @@ const (
 	expiriesMax = 5_000
 	// silentAfter is three times the longest default delivery timeout of Kafka's clients, which is librdkafka's.
 	silentAfter = 15 * time.Minute
+	// ownProducersKept is how many of the broker's own producers never count as silent. They have no delivery timeout,
+	// so a retry may come at any time. They are never refused either, so only silence limits the memory of the rest.
+	ownProducersKept = 1_000
 )
 
 // What the parts of a producer table take on the heap, with their entries in maps.
@@ -138,7 +145,7 @@ func (s *sequencer) roomFor(user string) (expire []int64, _ error) {
 	defer s.state.mu.RUnlock()
 	table := &s.state.producers
 	if allowance := s.state.allowance(); allowance > 0 {
-		if silent := s.silentProducers(); len(silent) > 0 {
+		if silent := s.silentProducers(expiriesMax); len(silent) > 0 {
 			return silent, nil // the table does not grow
 		}
 		if owner := table.owners[user]; user != "" && owner != nil && owner.producers >= allowance {
@@ -149,6 +156,9 @@ func (s *sequencer) roomFor(user string) (expire []int64, _ error) {
 	}
 	if table.len() < crowdedProducers || s.expiry != nil {
 		return nil, nil
+	}
+	if silent := s.silentProducers(crowdedExpiries); len(silent) > 0 {
+		return silent, nil
 	}
 	s.state.reportLimited(user)
 	return s.crowdingProducers(), nil
@@ -165,25 +175,50 @@ func (s *sequencer) relieveProducers() {
 		return
 	}
 	s.state.mu.RLock()
-	silent := s.silentProducers()
+	silent := s.silentProducers(expiriesMax)
 	s.state.mu.RUnlock()
 	if len(silent) > 0 && s.space.check(binary.MaxVarintLen64*len(silent), true) == nil {
 		s.expire(silent)
 	}
 }
 
-// silentProducers returns the producers that have been silent for silentAfter, or none while an expiry is in flight.
-// The caller holds mu and the state's.
-func (s *sequencer) silentProducers() (ids []int64) {
+// uptime is a reading of the monotonic clock, in whole seconds since the sequencer was made.
+type uptime uint32
+
+func (s *sequencer) uptime() uptime { return uptime(time.Since(s.started) / time.Second) }
+
+// noteHeard records that a producer's last batch in flight has its outcome. The caller holds mu.
+func (s *sequencer) noteHeard(id int64) {
+	s.state.mu.RLock()
+	defer s.state.mu.RUnlock()
+	if p := s.state.producers.get(id); p != nil {
+		p.heard = s.uptime()
+	}
+}
+
+// silentProducers returns up to limit silent producers, oldest first, or none while an expiry is in flight. The caller
+// holds mu and the state's.
+func (s *sequencer) silentProducers(limit int) (ids []int64) {
 	if s.expiry != nil {
 		return nil
 	}
-	sinceLastBatch := max(time.Since(time.Unix(0, s.state.lastBatch)), 0) // raft stamps entries with time.Now
-	before := s.state.writing + int64(sinceLastBatch-silentAfter)
-	for p := s.state.producers.idle.oldest; p != nil && p.seen <= before && len(ids) < expiriesMax; p = p.newer {
-		if s.producers[p.id] == nil {
-			ids = append(ids, p.id)
+	table, now := &s.state.producers, s.uptime()
+	broker, surplus := table.owners[""], 0
+	if broker != nil {
+		surplus = broker.producers - ownProducersKept
+	}
+	for p := table.idle.oldest; p != nil && len(ids) < limit; p = p.newer {
+		if now-max(p.heard, s.servingSince) <= uptime(silentAfter/time.Second) {
+			break
 		}
+		own := broker != nil && p.owner == broker
+		if s.producers[p.id] != nil || own && surplus <= 0 {
+			continue
+		}
+		if own {
+			surplus--
+		}
+		ids = append(ids, p.id)
 	}
 	return ids
 }

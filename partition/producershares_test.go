@@ -3,10 +3,13 @@ package partition
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -108,13 +111,84 @@ func TestProducersCountForTheirUserAfterRestart(t *testing.T) {
 	}
 }
 
-// ageProducers makes all producers silent.
+// ageProducers moves the monotonic clock of all replicas beyond silentAfter.
 func (c *cluster) ageProducers() {
-	c.waitReplicated()
 	for _, n := range c.running() {
-		n.rep.state.mu.Lock()
-		n.rep.state.writing += int64(silentAfter)
-		n.rep.state.mu.Unlock()
+		n.rep.seq.mu.Lock()
+		n.rep.seq.started = n.rep.seq.started.Add(-silentAfter - time.Second)
+		n.rep.seq.mu.Unlock()
+	}
+}
+
+// wantSilent checks which producers the leader would forget for their silence.
+func (c *cluster) wantSilent(when string, want ...int64) {
+	c.t.Helper()
+	s := c.leader().rep.seq
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.state.mu.RLock()
+	defer s.state.mu.RUnlock()
+	if got := s.silentProducers(expiriesMax); !slices.Equal(got, want) {
+		c.t.Errorf("%s: producers %v are silent, want %v", when, got, want)
+	}
+}
+
+func TestSilenceBeginsWithTheLeadership(t *testing.T) {
+	c, _ := newSharingCluster(t, 2, true)
+	c.addProducers("user", 1, 1)
+	c.ageProducers()
+	c.wantSilent("under the first leader", 1)
+	for _, when := range []string{"under a new leader", "under the first leader again"} {
+		if err := c.leader().rep.TransferLeadership(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		c.mustAppend(recordtest.Batch(1, 1))
+		c.wantSilent(when)
+		c.ageProducers()
+		c.wantSilent("later "+when, 1)
+	}
+}
+
+func TestJumpOfTheWallClockSilencesNobody(t *testing.T) {
+	c, _ := newSharingCluster(t, 1, true)
+	c.addProducers("user", 1, 1)
+	c.ageProducers()
+	c.addProducers("user", 2, 1)
+	state := c.leader().rep.state
+	state.mu.Lock()
+	state.lastBatch -= int64(time.Hour)
+	state.mu.Unlock()
+	c.wantSilent("after the jump", 1)
+	c.addProducers("user", 3, 1) // moves the writing clock by the hour
+	c.wantSilent("after the next batch", 1)
+}
+
+func TestOnlySurplusProducersOfTheBrokerAreSilent(t *testing.T) {
+	c, _ := newSharingCluster(t, 1, true)
+	c.addProducers("", 1, ownProducersKept)
+	c.addProducers("user", 5000, 1)
+	c.ageProducers()
+	c.wantSilent("at the limit", 5000)
+	c.addProducers("", 6000, 2)
+	c.wantSilent("beyond the limit", 1, 2, 5000)
+}
+
+func TestCrowdedTableForgetsSilentProducersFirst(t *testing.T) {
+	const live, perUser = 300, 96
+	s := &sequencer{state: &state{}, started: time.Now().Add(-48 * time.Hour)}
+	table := &s.state.producers
+	for id := range int64(crowdedProducers) {
+		table.record(record.Header{ProducerID: id, Count: 1}, nil, 0)
+		if id < crowdedProducers-live {
+			table.own(table.get(id), fmt.Sprint("user ", id/perUser))
+		} else {
+			table.own(table.get(id), "application")
+			s.noteHeard(id)
+		}
+	}
+	ids, err := s.roomFor("application")
+	if err != nil || len(ids) != crowdedExpiries || slices.Max(ids) != crowdedExpiries-1 {
+		t.Errorf("the producers to forget are not the oldest %d: %v, %v", crowdedExpiries, ids, err)
 	}
 }
 
@@ -148,7 +222,9 @@ func TestProducersWhileMemoryIsShort(t *testing.T) {
 
 	c.ageProducers()
 	leader.runUpkeep()
-	c.eventually("nothing is charged", func() bool { return account.bytes.Load() == 0 })
+	c.eventually("only the broker's own producers are charged", func() bool {
+		return account.bytes.Load() == 2*5*producerHeapBytes+ownerHeapBytes // only the leader knows owners
+	})
 }
 
 func TestNoProducerExpiresOrIsRefusedBesideOlderReleases(t *testing.T) {

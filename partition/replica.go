@@ -217,7 +217,7 @@ func (r *Replica) newSequencer() *sequencer {
 	return &sequencer{
 		name: r.cfg.Name, raft: raftNode{r.raft}, state: r.state, space: r.space,
 		budget: NewBudget(l.InflightBytes, l.Waiters), least: l.InflightBytes / int64(l.Inflight), shared: r.cfg.Budget,
-		ready: r.cfg.Timing.Ready, opened: r.opened, mayExpire: r.cfg.MayExpireProducers,
+		ready: r.cfg.Timing.Ready, opened: r.opened, mayExpire: r.cfg.MayExpireProducers, started: time.Now(),
 	}
 }
 

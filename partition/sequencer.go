@@ -88,6 +88,10 @@ type sequencer struct {
 	changed    chan struct{} // closed at the next change of phase; nil: nobody waits
 	retry      *time.Timer
 	wg         sync.WaitGroup
+
+	started      time.Time // the origin of uptime
+	servingTerm  uint64    // the last term in which the sequencer was ready
+	servingSince uptime    // when it first was in that term
 }
 
 // proposal is one entry in flight.
