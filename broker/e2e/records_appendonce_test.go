@@ -2,7 +2,7 @@ package e2e
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -122,14 +122,18 @@ func TestAppendOnce(t *testing.T) {
 	}
 }
 
-// switchedPeers fail each call with an error, until that is set to nil.
+// switchedPeers fail each call with an error, until that is set to nil. A call fails only when its time is up, so a
+// relay's second call comes after AppendTimeout.
 type switchedPeers struct {
 	calls.Peers
-	err atomic.Pointer[error]
+	err    atomic.Pointer[error]
+	failed atomic.Int64
 }
 
 func (p *switchedPeers) Call(ctx context.Context, to raft.ServerAddress, m transport.Method, b []byte) ([]byte, error) {
 	if err := p.err.Load(); err != nil {
+		p.failed.Add(1)
+		<-ctx.Done()
 		return nil, *err
 	}
 	return p.Peers.Call(ctx, to, m, b)
@@ -158,27 +162,31 @@ func TestRelayKeepsEachDeadline(t *testing.T) {
 		anywhere.Append(ctx, appender{log: log}, req, func(_ api.AppendResult, err error) { outcome <- err })
 		return outcome
 	}
+	healAfterRetry := func() {
+		t.Helper()
+		c.Eventually("the relay tries again after AppendTimeout", func() error {
+			if n := peers.failed.Load(); n < 2 {
+				return fmt.Errorf("%d calls have failed", n)
+			}
+			return nil
+		})
+		peers.err.Store(nil)
+	}
 
 	peers.err.Store(&transport.ErrUnreachable)
 	first := start(patient, "unreachable")
 	if err := <-start(t.Context(), "hurried"); err == nil || anywhere.OutcomeUnknown(err) || patient.Err() != nil {
 		t.Errorf("an append without a deadline: %v", err)
 	}
-	peers.err.Store(nil)
+	healAfterRetry()
 	if err := <-first; err != nil {
 		t.Errorf("an append with a long deadline: %v", err)
 	}
 
+	peers.failed.Store(0)
 	peers.err.Store(&transport.ErrConnLost)
-	began := time.Now()
 	second := start(patient, "in doubt")
-	c.Eventually("AppendTimeout has passed", func() error {
-		if time.Since(began) < 2*cfg.AppendTimeout {
-			return errors.New("not yet")
-		}
-		return nil
-	})
-	peers.err.Store(nil)
+	healAfterRetry()
 	if err := <-second; err != nil {
 		t.Errorf("an append in doubt with a long deadline: %v", err)
 	}
