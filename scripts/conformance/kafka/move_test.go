@@ -143,9 +143,9 @@ func TestMoveFromKafka(t *testing.T) {
 		return
 	}
 	kafka, flotilla := startKafka(t, 1, "-Xmx512m"), startCluster(t)
-	kafka.createTopic(t, topic, partitions, "retention.ms", "7200000", "message.timestamp.before.max.ms", "360000000")
+	kafka.createTopic(t, topic, partitions, "retention.ms", "7200000", "unclean.leader.election.enable", "true")
 	said := kafkaCheck(t, kafka)
-	if len(said.Unread) > 0 || !slices.Equal(said.LeaveOut, []string{"message.timestamp.before.max.ms"}) ||
+	if len(said.Unread) > 0 || !slices.Equal(said.LeaveOut, []string{"unclean.leader.election.enable"}) ||
 		len(
 			said.Findings,
 		) != 2 || said.Findings[0].Kind != "missing" || !slices.Equal(said.Findings[0].Topics, []string{topic}) ||
