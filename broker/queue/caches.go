@@ -4,7 +4,8 @@ import "github.com/flotilla-log/flotilla/proto/record"
 
 // A desk has three caches that outlast its goroutine: the tally of its counts, the labels of pages of skipped messages,
 // and the rest of pages that it has begun to read. They are charged to the term's account. Under pressure each grows to
-// no more than its allowance, which makes counts less exact and has pages read more often.
+// no more than its allowance, which makes counts less exact and has pages read more often. A tally from before the
+// pressure is dropped at the next count or delivery, so that it does not keep its tenant throttled.
 
 // These are estimates of heap bytes. caches_test.go compares them with the worst shapes.
 const (
@@ -41,7 +42,7 @@ func (d *desk) keepTally(t *tally) {
 	d.dropTally()
 	t.charge(d.t.account)
 	d.caches.tally = t
-	if d.caches.dropped {
+	if d.caches.dropped || t.exceedsAllowance(d.t.account) {
 		d.dropTally()
 	}
 }
@@ -71,7 +72,7 @@ func (d *desk) chargeCaches() {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if t := d.caches.tally; t != nil && next >= t.to {
+	if t := d.caches.tally; t != nil && (next >= t.to || t.exceedsAllowance(d.t.account)) {
 		d.dropTally()
 	}
 	if !d.caches.dropped {

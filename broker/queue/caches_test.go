@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool/pooltest"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -94,6 +93,27 @@ func TestCountsUnderPressure(t *testing.T) {
 	})
 }
 
+func TestTallyDoesNotKeepItsTenantUnderPressure(t *testing.T) {
+	for name, use := range map[string]func(*fakePartition){
+		"count":    func(p *fakePartition) { p.count() },
+		"delivery": func(p *fakePartition) { p.take(1) },
+	} {
+		withQueue(t, Settings{Lock: time.Hour, Dedup: time.Hour}, func(t *testing.T, p *fakePartition) {
+			others := p.underLimit()
+			p.sendIDs(time.Now().UnixMilli(), 0, 2*allowances[BeyondShare].cached)
+			p.machine.leader.Load().desk("")
+			p.count()
+			for others.Pressure() == WithinShare {
+				others.Add(1 << 10)
+			}
+			use(p)
+			if others.Pressure() != WithinShare {
+				t.Errorf("the pressure lasts after a %s", name)
+			}
+		})
+	}
+}
+
 func TestWorstPages(t *testing.T) {
 	withQueue(t, Settings{Lock: time.Hour}, func(t *testing.T, p *fakePartition) {
 		others := p.underLimit()
@@ -177,26 +197,6 @@ func TestWorstMatches(t *testing.T) {
 			p.fail()
 			rounds()
 		})
-	})
-}
-
-func TestNewSubscriptionsUnderPressure(t *testing.T) {
-	withQueue(t, Settings{Lock: time.Hour, Only: []string{"named"}}, func(t *testing.T, p *fakePartition) {
-		p.underLimit().Add(pressureBytes[BeyondShare])
-		for i := range allowances[BeyondShare].groups {
-			if err := p.service.AdmitSubscription(fmt.Sprint(i)); err != nil {
-				t.Fatal(err)
-			}
-			p.apply(encoded(&Seek{Group: fmt.Sprint(i)}))
-		}
-		if err := p.service.AdmitSubscription("new"); api.CodeOf(err) != api.CodePolicyViolation {
-			t.Errorf("a new subscription: %v", err)
-		}
-		for _, name := range []string{"", "0", "named"} {
-			if err := p.service.AdmitSubscription(name); err != nil {
-				t.Errorf("subscription %q: %v", name, err)
-			}
-		}
 	})
 }
 

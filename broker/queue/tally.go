@@ -32,6 +32,10 @@ type tally struct {
 
 func (t *tally) entries() int { return len(t.delayed) + len(t.repeats) + len(t.firsts) }
 
+func (t *tally) exceedsAllowance(a *Account) bool {
+	return t.entries() > allowances[a.Pressure()].cached
+}
+
 // bytes estimates the memory of the tally.
 func (t *tally) bytes() int64 {
 	return int64(cap(t.delayed)*laterCharge + cap(t.repeats)*repeatCharge + len(t.firsts)*firstCharge)

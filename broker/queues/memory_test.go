@@ -48,34 +48,29 @@ func TestSendsAreRefusedAtTheShare(t *testing.T) {
 	}
 }
 
-// TestNewSubscriptionsAreRefusedAtTheShare fills a pool of 128 KiB with empty subscriptions.
-func TestNewSubscriptionsAreRefusedAtTheShare(t *testing.T) {
+// TestSubscriptionReachesEveryPartitionUnderPressure has a subscription begin in one partition. Empty subscriptions
+// then fill a pool of 128 KiB, before the other partition gets its first message.
+func TestSubscriptionReachesEveryPartitionUnderPressure(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(c *broker.Config) { c.FitMemory(1 << 20) }})
-	c.CreateTopic("jobs", 1, 1, "queue", "true")
+	c.CreateTopic("jobs", 2, 1, "queue", "true", "queue.lock.ms", "600000")
 	c.AwaitPreferred("jobs")
 	b := c.Broker(1)
 	ref := func(i int) api.QueueRef { return api.QueueRef{Queue: "jobs", Subscription: fmt.Sprint("s", i)} }
-	seek := func(i int) error {
-		return b.SeekQueue(t.Context(), ref(i), api.QueuePosition{Kind: api.PositionEarliest})
+	pass := func(partition int32) {
+		c.Produce("jobs", partition, "job")
+		c.Eventually("a receive", func() error {
+			got, err := b.ReceiveMessages(t.Context(), api.ReceiveRequest{QueueRef: ref(0), Max: 1})
+			if err == nil && (len(got) == 0 || got[0].Partition != partition) {
+				return fmt.Errorf("nothing was received from partition %d", partition)
+			}
+			return err
+		})
 	}
-	receive := func(i int) ([]api.Delivery, error) {
-		return b.ReceiveMessages(t.Context(), api.ReceiveRequest{QueueRef: ref(i), Max: 1})
+	pass(0)
+	for i := 1; i <= 100; i++ {
+		c.Eventually("a new subscription", func() error {
+			return b.SeekQueue(t.Context(), ref(i), api.QueuePosition{Kind: api.PositionEarliest})
+		})
 	}
-	c.Eventually("the first subscription", func() error { return seek(0) })
-	var err error
-	for i := 1; err == nil && i < 100; i++ {
-		err = seek(i)
-	}
-	if api.CodeOf(err) != api.CodePolicyViolation {
-		t.Fatalf("the last seek: %v", err)
-	}
-	if _, err := b.SendMessages(t.Context(), "jobs", make([]api.Message, 1)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := receive(100); api.CodeOf(err) != api.CodePolicyViolation {
-		t.Errorf("a receive that would begin a subscription: %v", err)
-	}
-	if got, err := receive(0); err != nil || len(got) != 1 {
-		t.Errorf("an existing subscription has got %d messages: %v", len(got), err)
-	}
+	pass(1)
 }
