@@ -160,6 +160,7 @@ func (r *round) newFlight(o *outgoing) *flight {
 		f.share = state.Share{Group: o.group, Ref: o.Ref}
 	} else if r.persistent {
 		f.stored, r.mustWait = true, true
+		r.storedFlights++
 		r.progress.Sent = append(r.progress.Sent, state.Flight{PacketID: f.id, QoS: o.QoS, Retain: o.Retain, Ref: o.Ref,
 			RetainedTopic: o.retainedTopic, SubscriptionIDs: o.SubscriptionIDs})
 	}

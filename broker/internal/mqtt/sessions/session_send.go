@@ -18,12 +18,13 @@ const (
 
 // sender is the part of a session that delivers messages.
 type sender struct {
-	flights  map[uint16]*flight
-	unacked  int // flights that this connection has sent
-	lastID   uint16
-	blocked  bool     // a message waits for an acknowledgement
-	releases []uint16 // PUBRELs to send
-	window   window
+	flights       map[uint16]*flight
+	unacked       int // flights that this connection has sent
+	storedFlights int // flights that the coordinator keeps
+	lastID        uint16
+	blocked       bool     // a message waits for an acknowledgement
+	releases      []uint16 // PUBRELs to send
+	window        window
 	// first has the flights of the previous connection, and retained messages. These and the results of lookups go
 	// before all other messages.
 	first         []*outgoing
@@ -47,7 +48,7 @@ const (
 // throttled reports whether a message has to wait because it would add a stored flight.
 func (x *session) throttled(o *outgoing) bool {
 	stored := x.persistent && o.repeats == nil && o.QoS > 0 && (o.group == 0 || o.QoS != 1)
-	return stored && x.window != windowOpen && len(x.flights) >= state.ThrottledInFlight
+	return stored && x.window != windowOpen && x.storedFlights >= state.ThrottledInFlight
 }
 
 // setWindow takes the result of a Progress, and reports whether more messages may be sent than before.
@@ -83,6 +84,7 @@ type outgoing struct {
 func (x *session) resend(stored state.Flight) {
 	f := &flight{id: stored.PacketID, qos: stored.QoS, released: stored.Released, stored: true}
 	x.flights[f.id], x.lastID = f, f.id
+	x.storedFlights++
 	if f.released {
 		x.markSent(f)
 		x.releases = append(x.releases, f.id)
@@ -224,6 +226,7 @@ func (x *session) complete(f *flight) {
 		x.unacked--
 	}
 	if f.stored {
+		x.storedFlights--
 		x.link.submit(x.conn, &state.Progress{Completed: []uint16{f.id}}, nil)
 	} else if f.share.Group != 0 {
 		x.link.submit(x.conn, &state.Progress{Settled: []state.Share{f.share}}, nil)
