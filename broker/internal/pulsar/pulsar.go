@@ -163,6 +163,8 @@ type Leader interface {
 	SaveProducerState(ctx context.Context, state []byte) error
 	// AdmitProducer returns an error if there is no memory to add another name to a state that has so many.
 	AdmitProducer(names int) error
+	// SilentProducersMax is how many names that have long been silent the state may keep at the moment.
+	SilentProducersMax() int
 	// AddProducer lists a producer in Stats until remove is called. Unloading the partition calls unload.
 	AddProducer(p ProducerStats, unload func()) (remove func())
 }

@@ -52,6 +52,8 @@ type progress struct {
 	ChunkTime     int64 `pb:"6"`
 }
 
+func newestFirst(a, b progress) int { return cmp.Compare(b.Offset, a.Offset) }
+
 // advance counts an entry. It is false for a duplicate.
 func (p *progress) advance(m *wire.Metadata) bool {
 	switch {
@@ -86,6 +88,7 @@ type history struct {
 	users     int
 	following bool
 	saved     []byte
+	silence   silence
 }
 
 func loadHistory(leader pulsar.Leader, log api.Log, tp api.TopicPartition, id api.PartitionID) (*history, error) {
@@ -98,6 +101,7 @@ func loadHistory(leader pulsar.Leader, log api.Log, tp api.TopicPartition, id ap
 	h.epoch.Store(s.Epoch)
 	for _, p := range s.Producers {
 		h.producers[p.Name] = p
+		h.silence.counted = max(h.silence.counted, p.Offset+1)
 	}
 	return h, nil
 }
@@ -144,14 +148,20 @@ func (h *history) detach() {
 func (h *history) checkpoint(ctx context.Context) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.catchUp(ctx) == nil {
-		if h.users == 0 {
-			h.next = -1
-		}
+	if h.refresh(ctx) == nil {
 		_ = h.save(ctx)
 	}
 	h.following = h.users > 0
 	return h.following
+}
+
+// refresh counts the rest of the log. If no producer is attached, a later leader will have nothing to read.
+func (h *history) refresh(ctx context.Context) error {
+	err := h.catchUp(ctx)
+	if err == nil && h.users == 0 {
+		h.next = -1
+	}
+	return err
 }
 
 func (h *history) saveEpoch(ctx context.Context) error {
@@ -222,6 +232,7 @@ func (h *history) count(r *record.Record, want []byte) {
 		p := h.of(m.Producer)
 		p.advance(m)
 		p.Offset = r.Offset
+		h.silence.counted = r.Offset + 1
 		h.producers[p.Name] = p
 	}
 }
@@ -229,7 +240,6 @@ func (h *history) count(r *record.Record, want []byte) {
 // save forgets the producers that have been silent longest if they do not all fit.
 func (h *history) save(ctx context.Context) error {
 	s, size := snapshot{Epoch: h.epoch.Load(), Next: h.next, Partition: h.writtenAs}, 0
-	newestFirst := func(a, b progress) int { return cmp.Compare(b.Offset, a.Offset) }
 	for _, p := range slices.SortedFunc(maps.Values(h.producers), newestFirst) {
 		if size += len(p.Name) + progressBytes; size <= historyBytes {
 			s.Producers = append(s.Producers, p)

@@ -43,7 +43,10 @@ func (s *listener) topicOf(leader pulsar.Leader, at target) (*topic, error) {
 	ctx, end := context.WithCancelCause(s.Aborting)
 	t := &topic{ctx: ctx, id: found[0].ID, history: h}
 	s.topics[leader] = t
+	leading, stop := context.WithCancel(s.Stopping)
+	s.Go(func() { h.keepExpiring(leading) })
 	s.Go(func() {
+		defer stop()
 		if await(s.Stopping, leader.Done()) == nil {
 			end(errMoved)
 			s.forget(leader)

@@ -11,31 +11,39 @@ import (
 var errShareUsed = api.Errorf(api.CodePolicyViolation,
 	"the tenant has used up its share of the broker's memory for subscriptions: acknowledge messages or unsubscribe")
 
+var errProducerNames = api.Errorf(api.CodeStorageFull,
+	"the tenant has used up its share of the broker's memory for subscriptions and deduplication: reuse a producer "+
+		"name, or try again when other producers of the partition have been silent for 15 minutes")
+
 // allowance is what cursors may grow to at their tenant's queue.Pressure. docs/reference/limits.md lists the values.
 type allowance struct {
 	cursors   int   // of a partition
 	ranges    int   // of a subscription
 	pages     int64 // cursor.Pages.Size of a partition, and of a non-durable subscription
 	producers int   // names in the deduplication state of a partition
+	silent    int   // of those names, the ones that have been silent for long; fewer than producers
 }
 
 var allowances = [...]allowance{
-	queue.WithinShare:   {cursors: subscriptionsMax, ranges: rangesMax, pages: pagesMax, producers: math.MaxInt},
-	queue.BeyondShare:   {cursors: 16, ranges: 1000, pages: 10_000, producers: math.MaxInt},
-	queue.BeyondCeiling: {cursors: 16, ranges: 1000, pages: 1000, producers: 1000},
-	queue.BeyondDouble:  {cursors: 1, ranges: 100, pages: 100, producers: 100},
-	queue.Exhausted:     {cursors: 1, ranges: 20, pages: 10, producers: 10},
+	queue.WithinShare: {cursors: subscriptionsMax, ranges: rangesMax, pages: pagesMax, producers: math.MaxInt,
+		silent: math.MaxInt},
+	queue.BeyondShare:   {cursors: 16, ranges: 1000, pages: 10_000, producers: math.MaxInt, silent: 100},
+	queue.BeyondCeiling: {cursors: 16, ranges: 1000, pages: 1000, producers: 1000, silent: 100},
+	queue.BeyondDouble:  {cursors: 1, ranges: 100, pages: 100, producers: 100, silent: 50},
+	queue.Exhausted:     {cursors: 1, ranges: 20, pages: 10, producers: 10, silent: 5},
 }
 
 func (l *leader) allowance() allowance { return allowances[l.account.Pressure()] }
 
-// AdmitProducer refuses the new name, because forgetting an old one would let its duplicates through.
+// AdmitProducer refuses the new name, because forgetting one that was used recently would let its duplicates through.
 func (l *leader) AdmitProducer(names int) error {
 	if names >= l.allowance().producers {
-		return errShareUsed
+		return errProducerNames
 	}
 	return nil
 }
+
+func (l *leader) SilentProducersMax() int { return l.allowance().silent }
 
 // recharge follows each change of acked and pages. The machine charges those of a durable subscription. The first range
 // of a non-durable one is part of its consumer's charge.
