@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool/pooltest"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -197,6 +198,26 @@ func TestWorstMatches(t *testing.T) {
 			p.fail()
 			rounds()
 		})
+	})
+}
+
+func TestNewSubscriptionsUnderPressure(t *testing.T) {
+	withQueue(t, Settings{Lock: time.Hour, Only: []string{"named"}}, func(t *testing.T, p *fakePartition) {
+		p.underLimit().Add(pressureBytes[BeyondDouble])
+		for i := range allowances[BeyondDouble].groups {
+			if err := p.service.AdmitSubscription(fmt.Sprint(i)); err != nil {
+				t.Fatal(err)
+			}
+			p.apply(encoded(&Seek{Group: fmt.Sprint(i)}))
+		}
+		if err := p.service.AdmitSubscription("new"); api.CodeOf(err) != api.CodePolicyViolation {
+			t.Errorf("a new subscription: %v", err)
+		}
+		for _, name := range []string{"", "0", "named"} {
+			if err := p.service.AdmitSubscription(name); err != nil {
+				t.Errorf("subscription %q: %v", name, err)
+			}
+		}
 	})
 }
 

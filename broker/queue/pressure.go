@@ -3,6 +3,7 @@ package queue
 import (
 	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -15,8 +16,8 @@ import (
 //     slows a queue whose consumers keep up, until its IDs expire (expireids.go). A backlog needs no sends, so from
 //     BeyondCeiling on a group with its allowance of IDs also opens no more messages. No ID is forgotten early.
 //  3. Settling, redelivering, purging and deleting are never refused.
-//  4. A group may always begin. A leader cannot tell a new subscription from one that has begun in other partitions,
-//     and retention keeps no messages for a group that has not begun.
+//  4. From BeyondDouble on, no group begins in a partition that has its allowance of them. This is the last resort
+//     before the broker runs out of memory, because it also stops a subscription that has begun in other partitions.
 
 // allowance is what a group may grow to at one level of Pressure. docs/reference/limits.md lists the values.
 type allowance struct {
@@ -24,16 +25,18 @@ type allowance struct {
 	ids         int
 	sendIDs     int64 // of all groups of a partition; with more, appends are refused
 	cached      int   // entries in each cache of the group's desk: see caches.go
+	groups      int   // with a name, in a partition
 }
 
 const unlimited = math.MaxInt32
 
 var allowances = [...]allowance{
-	WithinShare:   {open: unlimited, pages: pagesMax, ids: unlimited, sendIDs: math.MaxInt64, cached: unlimited},
-	BeyondShare:   {open: 1000, pages: pagesMax, ids: unlimited, sendIDs: 5000, cached: 1000},
-	BeyondCeiling: {open: 1000, pages: 1000, ids: 10_000, sendIDs: 5000, cached: 1000},
-	BeyondDouble:  {open: 100, pages: 100, ids: 100, sendIDs: 50},
-	Exhausted:     {open: 4, pages: 2, ids: 4, sendIDs: 2},
+	WithinShare: {open: unlimited, pages: pagesMax, ids: unlimited, sendIDs: math.MaxInt64, cached: unlimited,
+		groups: unlimited},
+	BeyondShare:   {open: 1000, pages: pagesMax, ids: unlimited, sendIDs: 5000, cached: 1000, groups: unlimited},
+	BeyondCeiling: {open: 1000, pages: 1000, ids: 10_000, sendIDs: 5000, cached: 1000, groups: unlimited},
+	BeyondDouble:  {open: 100, pages: 100, ids: 100, sendIDs: 50, groups: 16},
+	Exhausted:     {open: 4, pages: 2, ids: 4, sendIDs: 2, groups: 16},
 }
 
 // pressurePoll is how often waiting receivers look whether the pressure has ended, since no command tells them.
@@ -78,6 +81,21 @@ func (g *group) baselineAt(pressure Pressure) baseline {
 		return baseline{pressure, len(g.open)}
 	}
 	return baseline{pressure, min(g.baseline.open, len(g.open))}
+}
+
+// AdmitSubscription returns CodePolicyViolation if a group does not exist in the partition, and there is no memory for
+// another. It is not for a subscription that exists elsewhere and only begins in an added partition.
+func (s *Service) AdmitSubscription(name string) error {
+	pressure := s.cfg.Account.Pressure()
+	if allowances[pressure].groups == unlimited || name == "" || s.Begun(name) {
+		return nil
+	}
+	if s.SubscriberCount() < allowances[pressure].groups || slices.Contains(s.cfg.Settings("").Only, name) {
+		return nil
+	}
+	return api.Errorf(api.CodePolicyViolation,
+		"%s: the tenant has used up its share of the broker's memory for subscriptions: acknowledge messages or delete "+
+			"subscriptions before creating another", s.cfg.Partition.Name())
 }
 
 // AdmitSend returns CodeStorageFull if the partition should take no more messages until deduplication IDs have expired.

@@ -88,7 +88,10 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 			q.route.Sync(ctx) // a subscription that is gone must not begin anew here (begin)
 			err = p.Forget(ctx, attempt, name)
 		case opSeek:
-			if req.Browse.Partition == p.number {
+			if req.Browse.Partition != p.number {
+				break
+			}
+			if err = q.admitSubscription(p, req.Browse.QueueRef); err == nil {
 				err = p.Seek(ctx, attempt, name, req.Browse.From, false)
 			}
 		case opGoTo:

@@ -3,6 +3,7 @@ package queues
 import (
 	"bytes"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -79,3 +80,28 @@ func hasDeadLetters(batch []byte) bool {
 
 // Memory returns the bytes of the subscription state on this broker, and their limit. Both are 0 without a limit.
 func (q *Queues) Memory() (used, limit int64) { return q.cfg.Memory.Usage() }
+
+// admitSubscription says whether a group may begin in a partition. One that the metadata defines, or that may be about
+// to inherit an added partition, is not new.
+func (q *Queues) admitSubscription(p partition, ref api.QueueRef) error {
+	err := p.AdmitSubscription(ref.Subscription)
+	if err == nil || q.subscribes(ref.Subscription, ref.Queue) {
+		return nil
+	}
+	if q.route.Metadata.Latest().Topic(ref.Queue).AwaitsSubscriptions(p.number) {
+		return nil
+	}
+	return err
+}
+
+// admitting removes the partitions in which a group may not begin from a list, and returns the reason if there are any.
+func (q *Queues) admitting(list []partition, ref api.QueueRef) (rest []partition, refusal error) {
+	rest = slices.DeleteFunc(list, func(p partition) bool {
+		err := q.admitSubscription(p, ref)
+		if err != nil {
+			refusal = err
+		}
+		return err != nil
+	})
+	return rest, refusal
+}

@@ -67,10 +67,42 @@ func TestSubscriptionReachesEveryPartitionUnderPressure(t *testing.T) {
 		})
 	}
 	pass(0)
-	for i := 1; i <= 100; i++ {
+	for i := 1; i <= 60; i++ {
 		c.Eventually("a new subscription", func() error {
 			return b.SeekQueue(t.Context(), ref(i), api.QueuePosition{Kind: api.PositionEarliest})
 		})
 	}
 	pass(1)
+}
+
+// TestNewSubscriptionsAreRefusedFarBeyondTheShare fills a pool of 128 KiB twice with empty subscriptions.
+func TestNewSubscriptionsAreRefusedFarBeyondTheShare(t *testing.T) {
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(c *broker.Config) { c.FitMemory(1 << 20) }})
+	c.CreateTopic("jobs", 1, 1, "queue", "true")
+	c.AwaitPreferred("jobs")
+	b := c.Broker(1)
+	ref := func(i int) api.QueueRef { return api.QueueRef{Queue: "jobs", Subscription: fmt.Sprint("s", i)} }
+	seek := func(i int) error {
+		return b.SeekQueue(t.Context(), ref(i), api.QueuePosition{Kind: api.PositionEarliest})
+	}
+	receive := func(i int) ([]api.Delivery, error) {
+		return b.ReceiveMessages(t.Context(), api.ReceiveRequest{QueueRef: ref(i), Max: 1})
+	}
+	c.Eventually("the first subscription", func() error { return seek(0) })
+	var err error
+	for i := 1; err == nil && i < 400; i++ {
+		err = seek(i)
+	}
+	if api.CodeOf(err) != api.CodePolicyViolation {
+		t.Fatalf("the last seek: %v", err)
+	}
+	if _, err := b.SendMessages(t.Context(), "jobs", make([]api.Message, 1)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := receive(400); api.CodeOf(err) != api.CodePolicyViolation {
+		t.Errorf("a receive that would begin a subscription: %v", err)
+	}
+	if got, err := receive(0); err != nil || len(got) != 1 {
+		t.Errorf("an existing subscription has got %d messages: %v", len(got), err)
+	}
 }

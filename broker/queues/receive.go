@@ -152,6 +152,10 @@ func (q *Queues) takeHere(ctx context.Context, req api.ReceiveRequest) (out []ap
 	if err != nil {
 		return nil, err
 	}
+	list, err = q.admitting(list, req.QueueRef) // the call ends with the refusal unless it gets messages elsewhere
+	if len(list) == 0 {
+		return nil, err
+	}
 	first, began := q.spread.among(len(list)), time.Now()
 	for i := 0; i < len(list) && (i == 0 || time.Since(began) < nextPartitionWithin); i++ {
 		p := list[(first+i)%len(list)]

@@ -142,6 +142,9 @@ func (q *Queues) sharedQueue(
 	if s.Begun(group) {
 		return p, nil
 	}
+	if err := q.admitSubscription(p, api.QueueRef{Queue: tp.Topic, Subscription: group}); err != nil {
+		return partition{}, err
+	}
 	offsets := r.Offsets()
 	// A group begins only once. By old settings it could begin at the end, and would never get what is there.
 	if !synced() {

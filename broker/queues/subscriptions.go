@@ -104,6 +104,9 @@ func (q *Queues) SeekQueue(ctx context.Context, ref api.QueueRef, to api.QueuePo
 
 // goTo has a subscription go on at a position in a partition that this broker leads.
 func (q *Queues) goTo(ctx context.Context, a queue.Attempt, p partition, ref api.QueueRef, to api.QueuePosition) error {
+	if err := q.admitSubscription(p, ref); err != nil {
+		return err
+	}
 	if to.Kind == 0 {
 		return p.Like(ctx, a, ref.Subscription, to.Like)
 	}
