@@ -174,12 +174,17 @@ func (s *sequencer) relieveProducers() {
 	if s.phase != phaseReady {
 		return
 	}
-	s.state.mu.RLock()
-	silent := s.silentProducers(expiriesMax)
-	s.state.mu.RUnlock()
+	silent := s.allSilentProducers()
 	if len(silent) > 0 && s.space.check(binary.MaxVarintLen64*len(silent), true) == nil {
 		s.expire(silent)
 	}
+}
+
+// allSilentProducers returns as many silent producers as one command takes. The caller holds mu.
+func (s *sequencer) allSilentProducers() []int64 {
+	s.state.mu.RLock()
+	defer s.state.mu.RUnlock()
+	return s.silentProducers(expiriesMax)
 }
 
 // uptime is a reading of the monotonic clock, in whole seconds since the sequencer was made.
