@@ -176,6 +176,8 @@ func (h *home) runTakes(next *take) {
 		})
 		if err != nil && t.ctx.Err() == nil {
 			h.pauseAfter(err)
+		} else if err != nil {
+			h.closeIfDeposed() // A deposed store may still use the plan, so no other one must be made.
 		}
 		t.cancel()
 		h.do(func() {
