@@ -37,13 +37,30 @@ func (c *conn) admitBody(r *request, body []byte) error {
 		return fmt.Errorf("%w: a %s request that takes %d bytes when decoded exceeds the broker's request memory",
 			errMalformed, kmsg.NameForKey(r.key), total)
 	}
-	if taken := r.memory.TryAcquire(bytes); !taken {
-		// Requests that wait while they hold memory could wait for each other. Later ones queue behind this one.
-		r.memory.Release(r.charged)
+	return c.raiseCharge(r, total)
+}
+
+// unchargedMax bounds the bytes of all requests that have given their memory back to wait for more.
+const unchargedMax = 8 << 20
+
+// raiseCharge waits until a request holds total bytes. Requests that wait while they hold memory could wait for each
+// other until they time out, so a request first gives its memory back, as long as few others have.
+func (c *conn) raiseCharge(r *request, total int64) error {
+	if taken := r.memory.TryAcquire(total - r.charged); taken {
+		r.charged = total
+		return nil
+	}
+	held := r.charged
+	uncharged := c.s.uncharged.Add(held)
+	if uncharged > unchargedMax {
+		c.s.uncharged.Add(-held)
+	} else {
+		defer c.s.uncharged.Add(-held)
+		r.memory.Release(held)
 		r.charged = 0
-		if err := c.charge(total); err != nil {
-			return err
-		}
+	}
+	if err := c.charge(total - r.charged); err != nil {
+		return err
 	}
 	r.charged = total
 	return nil

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -29,6 +30,8 @@ type Server struct {
 	sessions *sessionCache
 	// shareSessions bounds the share sessions of all connections, in bytes.
 	shareSessions *server.Budget
+	// uncharged counts the bytes of requests that wait in raiseCharge without a charge.
+	uncharged atomic.Int64
 	// stopping and aborting are those of front.
 	stopping, aborting context.Context
 
