@@ -232,6 +232,10 @@ type Error struct {
 // the LogStart.
 var ErrProducerNotKnown = errors.New("unknown producer ID for this partition")
 
+// ErrProducerNotAdmitted is a cause of CodeThrottled: the partition has refused the first batch of a new producer, so
+// no earlier attempt has stored the batch either.
+var ErrProducerNotAdmitted = errors.New("the partition admits no new producer")
+
 // Errorf makes an Error; a %w argument becomes its cause.
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, args...)

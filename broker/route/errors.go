@@ -83,6 +83,8 @@ func (r *Router) Error(err error, tp *api.TopicPartition) error {
 		out.LogStart, out.HighWatermark = bounds.LogStart, bounds.HighWatermark
 	case errors.As(err, &unknown):
 		out.LogStart, out.Cause = unknown.LogStart, errors.Join(err, api.ErrProducerNotKnown)
+	case errors.Is(err, partition.ErrTooManyProducers):
+		out.Cause = errors.Join(err, api.ErrProducerNotAdmitted)
 	}
 	if out.Code == api.CodeLeaderNotAvailable && r.Stopping() {
 		out.Code = api.CodeShuttingDown

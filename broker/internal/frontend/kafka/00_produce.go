@@ -171,10 +171,10 @@ func (p *produced) appended(
 	p.done()
 }
 
-// produceCode is the code of a failed append. A throttled batch is certainly not stored, so it must not get
-// REQUEST_TIMED_OUT: an idempotent producer of franz-go would then ignore its retry limit, timeout and context.
+// produceCode is the code of a failed append. After REQUEST_TIMED_OUT, an idempotent producer of franz-go ignores its
+// retry limit, timeout and context. That is right for other throttled batches, which may be resends of stored ones.
 func produceCode(err error) int16 {
-	if api.CodeOf(err) == api.CodeThrottled {
+	if errors.Is(err, api.ErrProducerNotAdmitted) {
 		return errNotEnoughReplicas
 	}
 	return codeOf(err, data)
