@@ -126,7 +126,7 @@ func TestFairRetention(t *testing.T) {
 			p.sendKeyed(100, []byte("a"))
 			p.acceptAll(p.take(1))
 			p.service.LeaderStop()
-			p.settings.Expire = period
+			p.alter(func(s *Settings) { s.Expire = period })
 			p.fail()
 			time.Sleep(period - 5*tendEvery)
 			p.sendKeyed(2, []byte("a"))

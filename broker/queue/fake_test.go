@@ -20,7 +20,7 @@ import (
 // fakePartition is a partition with one replica, in memory.
 type fakePartition struct {
 	t        testing.TB
-	settings Settings
+	settings Settings    // see alter
 	saved    time.Time   // when savedGroup ends, if it is a saved position
 	alone    atomic.Bool // nobody tells whether the settings are up to date
 	guard    *wallclock.Guard
@@ -29,6 +29,8 @@ type fakePartition struct {
 	proposed atomic.Int32 // commands, without those that came with batches
 
 	configure func(*Config) // may be nil
+
+	settingsMu sync.Mutex
 
 	mu       sync.Mutex
 	machine  *Machine
@@ -55,6 +57,13 @@ func newFake(t testing.TB, s Settings) *fakePartition {
 	return p
 }
 
+// alter changes the settings while the service's goroutines may read them.
+func (p *fakePartition) alter(change func(*Settings)) {
+	p.settingsMu.Lock()
+	defer p.settingsMu.Unlock()
+	change(&p.settings)
+}
+
 // lead begins a term with a machine.
 func (p *fakePartition) lead(m *Machine) {
 	p.mu.Lock()
@@ -64,7 +73,9 @@ func (p *fakePartition) lead(m *Machine) {
 	cfg := Config{
 		Partition: p, Machine: m, Records: func() Records { return p }, Guard: p.guard,
 		Settings: func(group string) Settings {
+			p.settingsMu.Lock()
 			s := p.settings
+			p.settingsMu.Unlock()
 			if group == savedGroup {
 				s.Saved = p.saved
 			}

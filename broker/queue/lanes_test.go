@@ -51,7 +51,7 @@ func TestExpiryIsAltered(t *testing.T) {
 		p.send(2)
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		p.settings.Expire = time.Second
+		p.alter(func(s *Settings) { s.Expire = time.Second })
 		p.service.TopicsChanged()
 		time.Sleep(time.Minute)
 		if len(p.dead()) != 2 {
@@ -69,7 +69,7 @@ func TestOldSettingsExpireNothing(t *testing.T) {
 		p.send(2)
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		p.settings.Expire = 0
+		p.alter(func(s *Settings) { s.Expire = 0 })
 		p.alone.Store(false)
 		time.Sleep(time.Minute)
 		if got, err := p.service.Take(t.Context(), TakeRequest{Max: 2, MaxBytes: 1 << 10}); err != nil || len(got) != 2 {

@@ -60,7 +60,7 @@ func TestDeadLettersAreSwitchedOff(t *testing.T) {
 		p.take(3)
 		synctest.Wait()
 		p.mu.Lock()
-		p.sender = func() { p.settings.DeadLetter, p.settings.Deliveries = "", 0 }
+		p.sender = func() { p.alter(func(s *Settings) { s.DeadLetter, s.Deliveries = "", 0 }) }
 		p.mu.Unlock()
 		p.eventually("the messages are settled", func() bool { at, _ := p.service.Position(""); return at == 3 })
 		synctest.Wait()
@@ -78,7 +78,7 @@ func TestPrioritiesAreSwitchedOff(t *testing.T) {
 			p.send(3)
 			p.settle(p.take(1)[0], Settlement{Item: Item{Verb: Accept}})
 			synctest.Wait()
-			p.settings.Priorities, p.settings.Order, p.settings.Dedup = false, settings.Order, settings.Dedup
+			p.alter(func(s *Settings) { s.Priorities, s.Order, s.Dedup = false, settings.Order, settings.Dedup })
 			var got []record.Offset
 			for i := range 10 {
 				p.sendKeyed(1, []byte("k"), record.Priority(4+i%2), same)
@@ -105,7 +105,7 @@ func TestOwnExpiryWaitsForSettings(t *testing.T) {
 			t.Errorf("received %v", got)
 		}
 		synctest.Wait()
-		p.settings.DeadLetter = "dead"
+		p.alter(func(s *Settings) { s.DeadLetter = "dead" })
 		p.alone.Store(false)
 		p.eventually("there is one dead letter", func() bool { return len(p.dead()) == 1 })
 	})

@@ -308,7 +308,7 @@ func TestCutOffFromSettings(t *testing.T) {
 		if _, err := p.service.Take(t.Context(), TakeRequest{Max: 2, MaxBytes: 1 << 10}); err == nil {
 			t.Error("messages are given out, and others are not, by old settings")
 		}
-		p.settings.Expire, p.settings.DeadLetter = 0, "dead"
+		p.alter(func(s *Settings) { s.Expire, s.DeadLetter = 0, "dead" })
 		p.alone.Store(false)
 		got := p.take(2)
 		if len(got) != 2 {

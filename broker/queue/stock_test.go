@@ -61,7 +61,7 @@ func TestStockGoesBack(t *testing.T) {
 	for name, meanwhile := range map[string]func(*fakePartition){
 		"nobody comes":   func(*fakePartition) { time.Sleep(time.Hour) },
 		"another leader": (*fakePartition).fail,
-		"another lock":   func(p *fakePartition) { p.settings.Lock = time.Hour },
+		"another lock":   func(p *fakePartition) { p.alter(func(s *Settings) { s.Lock = time.Hour }) },
 		"set back":       func(p *fakePartition) { _ = p.service.Seek(p.t.Context(), Attempt{}, "", 1, false) },
 		"counted": func(p *fakePartition) {
 			if c, err := p.service.Count(p.t.Context(), ""); err != nil || c != (Counts{Ready: 2, Oldest: 1}) {
