@@ -18,8 +18,8 @@ import (
 // Equal states give equal bytes.
 const checkpointVersion = 2
 
-func encodeCheckpoint(groups map[string]*group) []byte {
-	b := []byte{1}
+func encodeCheckpoint(groups map[string]*group, expectedBytes int64) []byte {
+	b := append(make([]byte, 0, expectedBytes), 1)
 	b = wire.PutUint(b, uint64(len(groups)))
 	var scratch []byte
 	for _, id := range slices.Sorted(maps.Keys(groups)) {

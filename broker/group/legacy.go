@@ -51,7 +51,7 @@ func ConvertLegacyCheckpoint(b []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("group checkpoint of the first release: %w", err)
 	}
-	return encodeCheckpoint(groups), nil
+	return encodeCheckpoint(groups, 0), nil
 }
 
 func newLegacyReader(b []byte) *reader { return &reader{Reader: wire.NewReader(b), legacy: true} }

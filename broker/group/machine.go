@@ -33,6 +33,8 @@ type Machine struct {
 	failed error
 	clock  atomic.Int64 // of the newest command, Unix ms
 
+	checkpointBytes atomic.Int64 // of the last checkpoint
+
 	observer func(group string, actions []Action)
 	ledger   *pool.Ledger // of the running term, or nil
 	// txnsAdded counts the entries of txns since it was last rebuilt, when it had txnsRebuilt: see noteTxns.
@@ -197,7 +199,10 @@ func (m *Machine) Checkpoint() ([]byte, error) {
 	if m.failed != nil {
 		return nil, m.failed
 	}
-	return encodeCheckpoint(m.groups), nil
+	last := m.checkpointBytes.Load()
+	b := encodeCheckpoint(m.groups, last+last/8) // Growing the buffer would allocate five times its size.
+	m.checkpointBytes.Store(int64(len(b)))
+	return b, nil
 }
 
 // Restore replaces all groups by a checkpoint's; empty bytes mean none. After an error nothing has changed.

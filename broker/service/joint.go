@@ -1,6 +1,7 @@
 package service
 
 import (
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -87,19 +88,26 @@ func (j *Joint) Checkpoint() ([]byte, error) {
 	if j.failed != nil {
 		return nil, j.failed
 	}
-	var states []byte
-	n := 0
-	for _, p := range j.parts {
+	const headerBytes = 1 + binary.MaxVarintLen64 // of the whole, and of each state
+	states, count, size := make([][]byte, len(j.parts)), 0, headerBytes
+	for i, p := range j.parts {
 		b, err := p.Machine().Checkpoint()
 		if err != nil {
 			return nil, err
 		}
 		if len(b) > 0 {
-			n++
-			states = wire.PutBytes(append(states, p.Commands), b)
+			states[i] = b
+			count++
+			size += headerBytes + len(b)
 		}
 	}
-	return append(wire.PutUint([]byte{jointVersion}, uint64(n)), states...), nil
+	out := wire.PutUint(append(make([]byte, 0, size), jointVersion), uint64(count))
+	for i, p := range j.parts {
+		if states[i] != nil {
+			out = wire.PutBytes(append(out, p.Commands), states[i])
+		}
+	}
+	return out, nil
 }
 
 // Restore implements Machine.
