@@ -25,6 +25,10 @@ func (p pattern) matches(name string) bool {
 	return p.include.compiled().MatchString(name) && (p.exclude == nil || !p.exclude.compiled().MatchString(name))
 }
 
+func (p pattern) large() bool {
+	return p.include.kept == nil || p.exclude != nil && p.exclude.kept == nil
+}
+
 func compilePattern(expr string) (p pattern, err error) {
 	if len(expr) > maxPatternBytes {
 		return p, fmt.Errorf("it exceeds %d bytes", maxPatternBytes)

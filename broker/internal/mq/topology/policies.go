@@ -18,8 +18,10 @@ const quorumDeliveryLimit = 20
 
 type policy struct {
 	mq.Policy
-	pattern interface{ matches(name string) bool }
+	pattern nameMatcher
 }
+
+type nameMatcher interface{ matches(name string) bool }
 
 // policyRules has the keys of a policy. Those without a rule tune RabbitMQ's storage and placement, and are ignored.
 var policyRules = func() map[string]rule {

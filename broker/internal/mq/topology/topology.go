@@ -46,6 +46,7 @@ type Topology struct {
 
 	localFull, registryFull *pool.Warning
 	accounts                *accounts
+	pacers                  pacers
 
 	tenantRevision atomic.Uint64 // of the tenants whose default virtual hosts are in the copy
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // update applies changes of one tenant to the copy. It decodes them and matches the patterns of policies without the
@@ -67,7 +68,8 @@ func (u *update) addPolicy(c registry.Change) error {
 		if err != nil {
 			return err
 		}
-		next = &policy{definition, compiled}
+		t := u.topology
+		next = &policy{definition, t.pacers.pace(t.ctx, tenancy.Of(c.VHost), compiled)}
 	}
 	p := u.policies[c.VHost]
 	if p == nil {
