@@ -40,6 +40,9 @@ type fakeLog struct {
 	newest time.Time
 
 	topics sync.Map // name -> int32
+	// madeMu guards the rest. It is not mu, because coordinators identify partitions while they hold the lock of their
+	// machine, which a proposal takes under mu.
+	madeMu sync.Mutex
 	// partitions made by create have IDs; those of other topics are all 0.
 	made map[api.TopicPartition]api.PartitionID
 	next api.PartitionID
@@ -102,23 +105,23 @@ func (l *fakeLog) partitions(topic string) (int32, bool) {
 
 // create makes a topic, anew if it is there, or lets it grow, and tells the coordinators.
 func (l *fakeLog) create(topic string, from, to int32) {
-	l.set(func() {
-		if l.made == nil {
-			l.made, l.next = map[api.TopicPartition]api.PartitionID{}, 1
-		}
-		for p := from; p < to; p++ {
-			l.made[api.TopicPartition{Topic: topic, Partition: p}] = l.next
-			l.next++
-		}
-	})
+	l.madeMu.Lock()
+	if l.made == nil {
+		l.made, l.next = map[api.TopicPartition]api.PartitionID{}, 1
+	}
+	for p := from; p < to; p++ {
+		l.made[api.TopicPartition{Topic: topic, Partition: p}] = l.next
+		l.next++
+	}
+	l.madeMu.Unlock()
 	l.topics.Store(topic, to)
 	l.tell()
 }
 
 func (l *fakeLog) remove(topic string) {
-	l.set(func() {
-		maps.DeleteFunc(l.made, func(tp api.TopicPartition, _ api.PartitionID) bool { return tp.Topic == topic })
-	})
+	l.madeMu.Lock()
+	maps.DeleteFunc(l.made, func(tp api.TopicPartition, _ api.PartitionID) bool { return tp.Topic == topic })
+	l.madeMu.Unlock()
 	l.topics.Delete(topic)
 	l.tell()
 }
@@ -130,8 +133,8 @@ func (l *fakeLog) tell() {
 }
 
 func (l *fakeLog) identify(tp api.TopicPartition) (id, next api.PartitionID) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.madeMu.Lock()
+	defer l.madeMu.Unlock()
 	return l.made[tp], l.next
 }
 
