@@ -7,7 +7,8 @@
 //
 // A copy that starts at once still finds its own token. So a broker deletes nothing until it has seen a renewal since
 // its start, and a controller that has seen none first watches the object for three intervals. A running original
-// renews within that time.
+// renews within that time. A copy that was made during a renewal also accepts the next token, so the watch begins again
+// when the object changes.
 package ownership
 
 import (
@@ -75,6 +76,7 @@ type Fence struct {
 // comparison is the last definite result of reading the owner object.
 type comparison struct {
 	began time.Time
+	token string
 	err   error // nil, ErrFenced or ErrOtherStore
 }
 
@@ -184,7 +186,7 @@ func (f *Fence) compare(ctx context.Context, ageMax time.Duration) error {
 		err = f.renew(ctx, seen.expected.Epoch)
 	}
 	if err == nil || isMismatch(err) {
-		f.last.Store(&comparison{began, err})
+		f.last.Store(&comparison{began, seen.token, err})
 	}
 	return err
 }
@@ -224,10 +226,13 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // Run compares, and renews on the controller, until ctx ends. Call it once the metadata is current.
 func (f *Fence) Run(ctx context.Context) {
 	f.markSynced()
-	matches := 0
+	watched, matches := "", 0
 	for running := f.awaitUse(ctx); running; {
 		err := f.compare(ctx, 0)
 		if err == nil {
+			if token := f.last.Load().token; token != watched {
+				watched, matches = token, 0
+			}
 			matches++
 		}
 		if err == nil || isMismatch(err) {

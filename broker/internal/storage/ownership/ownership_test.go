@@ -119,6 +119,8 @@ func TestCloneNeverDeletes(t *testing.T) {
 			want(t, original.fences[1].CheckDelete(ctx), nil)
 			store.SetFaults(objectstore.Faults{Delay: 1, DelayMax: every / 4, LoseResponse: .2})
 			time.Sleep(time.Duration(seed) * time.Second) // some copies are made during a renewal
+			// An original that keeps losing responses can miss three intervals, and then looks as if it had stopped.
+			store.SetFaults(objectstore.Faults{Delay: 1, DelayMax: every / 4})
 			clone := start(t, original.State(), store.Direct(), store.Direct())
 			for range 100 {
 				if time.Sleep(time.Second); clone.fences[0].CheckDelete(ctx) == nil || original.fences[0].Fenced() {
@@ -129,6 +131,30 @@ func TestCloneNeverDeletes(t *testing.T) {
 			want(t, clone.fences[1].CheckEvict(), objectstore.ErrFenced)
 		})
 	}
+}
+
+// A copy that was made during a renewal also knows the next token, so it must wait for the one after that.
+func TestCloneWatchesAgainAfterTheAnnouncedToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, ctx := objectstore.NewMemory(1), t.Context()
+		original := start(t, nil, store)
+		f := original.fences[0]
+		want(t, f.CheckWrite(ctx), nil)
+		synctest.Wait() // for the end of a renewal
+		original.stop()
+		synctest.Wait()
+		want(t, f.announce(ctx, f.owner(), f.owner().Token), nil)
+
+		clone := start(t, original.State(), store)
+		<-time.After(3 * every / 2)
+		seen, err := f.observe(ctx)
+		want(t, err, nil)
+		want(t, f.complete(ctx, seen), nil)
+		<-time.After(watchIntervals * every)
+		want(t, clone.fences[0].CheckDelete(ctx), ErrUnconfirmed)
+		<-time.After(every) // The original has stopped, so the copy takes over.
+		want(t, clone.fences[0].CheckDelete(ctx), nil)
+	})
 }
 
 func TestClusterNeverFencesItself(t *testing.T) {
