@@ -155,6 +155,15 @@ const (
 
 	// TenantRelays: a broker sends messages for another's volatile queues in concurrent requests, one for each tenant.
 	TenantRelays Level = 10
+
+	// TopicQueues: AMQP and JMS use queues with several partitions, subscriptions as queues, and topics as streams.
+	TopicQueues Level = 10
+
+	// MessageProperties: a record also holds the properties of an AMQP or JMS message as text headers.
+	MessageProperties Level = 10
+
+	// MQTTCrossings: MQTT clients use any topic by its name, and their messages cross to and from amq.topic.
+	MQTTCrossings Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

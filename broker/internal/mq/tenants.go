@@ -32,6 +32,7 @@ func (p *Policy) Translate(t *tenancy.Translator) { p.Name.Translate(t) }
 func (q *Queue) Translate(t *tenancy.Translator) {
 	q.Name.Translate(t)
 	t.Name(&q.Topic)
+	t.Name(&q.Subscription)
 }
 
 // Translate implements tenancy.Translatable.

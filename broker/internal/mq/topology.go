@@ -92,6 +92,16 @@ type Queue struct {
 	Settings QueueSettings
 	Consumed bool // a durable auto-delete queue has had a consumer
 	Origin   Origin
+
+	// TopicID is the ID of Topic.
+	TopicID QueueID
+	// Subscription, unless it is empty, is the subscription to Topic that the queue stands for. Such a queue takes no
+	// messages of its own, and never changes or deletes the topic.
+	Subscription string
+	// Stream says that Topic is a plain topic. Each consumer reads it from an offset, and removes nothing.
+	Stream bool
+	// Partition is the partition of Topic that this value stands for. It is 0 except in a result of Part.
+	Partition int32
 }
 
 // Origin says how a durable queue came to exist.
@@ -104,7 +114,8 @@ const (
 	OriginAdopted               // its topic existed before
 )
 
-// QueueID distinguishes a queue from earlier and later ones with its name. For a durable queue it is the topic's ID.
+// QueueID distinguishes a queue from earlier and later ones with its name. For a queue with its own topic, it is the
+// topic's ID.
 type QueueID [16]byte
 
 // Unlimited is the value of a limit in QueueSettings that is not set. Zero is a valid limit.

@@ -41,7 +41,7 @@ func newQueue(name mq.Name, id mq.QueueID, holder mq.Owner) queue {
 	q.Name = name
 	switch {
 	case holder.Epoch == 0:
-		q.Durable, q.Topic, q.Home = true, name.Topic(), api.NoBroker
+		q.Durable, q.Topic, q.TopicID, q.Home = true, name.Topic(), id, api.NoBroker
 	case holder.Serial != 0:
 		q.Exclusive, q.Owner = true, holder
 	}
