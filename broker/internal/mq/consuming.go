@@ -11,7 +11,7 @@ type Consuming interface {
 	GetMessage(context.Context, GetMessage) (Got, error)
 	// PurgeReady removes the messages that no consumer holds, and returns their number.
 	PurgeReady(context.Context, PurgeReady) (int64, error)
-	// BrowseQueue lists messages in the order of their arrival, without locking them.
+	// BrowseQueue lists messages partition by partition in the order of their arrival, without locking them.
 	BrowseQueue(context.Context, Browse) (Page, error)
 }
 
@@ -85,6 +85,17 @@ type Token struct {
 	Offset    int64
 	Partition int32
 	Turn      uint16
+}
+
+// offsetBits is the part of a position that holds the offset.
+const offsetBits = 44
+
+// Position identifies a message within its queue. In partition 0 it is the offset.
+func (t Token) Position() int64 { return int64(t.Partition)<<offsetBits | t.Offset }
+
+// TokenAt returns the partition and the offset of a Position.
+func TokenAt(position int64) Token {
+	return Token{Partition: int32(position >> offsetBits), Offset: position & (1<<offsetBits - 1)}
 }
 
 // Delivery is a locked message.

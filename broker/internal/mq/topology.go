@@ -268,6 +268,8 @@ type Directory interface {
 type Destination struct {
 	Queue *Queue
 	Delay time.Duration // set by a delayed-message exchange
+	// Key is the key of the record in a durable queue, or empty. Publishing sets it, and replaces Queue by its Part.
+	Key string
 	// ViaTopics says that the message has reached TopicExchange or come from it through other exchanges.
 	ViaTopics bool
 }

@@ -13,13 +13,18 @@ import (
 	"github.com/flotilla-log/flotilla/broker/route"
 )
 
-// target is a durable queue.
+// target is a partition of a durable queue.
 type target struct {
 	topic string
-	id    mq.QueueID
+	id    mq.QueueID // of the topic
+	part  int32      // other than 0 from feature.TopicQueues on
 }
 
-func (t target) partition() api.TopicPartition { return api.TopicPartition{Topic: t.topic} }
+func targetOf(q *mq.Queue) target { return target{topic: q.Topic, id: q.TopicID, part: q.Partition} }
+
+func (t target) partition() api.TopicPartition {
+	return api.TopicPartition{Topic: t.topic, Partition: t.part}
+}
 
 type appendRequest struct {
 	target
@@ -59,6 +64,7 @@ var (
 			calls.String(f, &r.transactionalID)
 			calls.Bytes(f, &r.batch)
 			calls.List(f, &r.sizes, calls.Int)
+			calls.Int(f, &r.part)
 		},
 	}
 	// methodPrepare returns false if a lock is gone.
@@ -72,6 +78,7 @@ var (
 				calls.Int(f, &it.Offset)
 				calls.Uint(f, &it.Turn)
 			})
+			calls.Int(f, &r.part)
 		},
 	}
 )

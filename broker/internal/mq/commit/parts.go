@@ -19,7 +19,7 @@ const callTimeout = 10 * time.Second
 
 // prepare stores the acknowledgements for one queue. With doubtful, they may be stored in spite of an error.
 func (s *Service) prepare(ctx context.Context, part *acks, req prepareRequest) (doubtful bool, err error) {
-	req.target, req.deliveries = target{part.queue.Topic, part.queue.ID}, part.deliveries
+	req.target, req.deliveries = targetOf(part.queue), part.deliveries
 	var held bool
 	err = s.ask(ctx, req.partition(), func(ctx context.Context, to raft.ServerAddress) (err error) {
 		held, err = methodPrepare.Call(ctx, s.route.Peers, to, req)
@@ -35,7 +35,7 @@ func (s *Service) prepare(ctx context.Context, part *acks, req prepareRequest) (
 // append stores the messages for one queue. With doubtful, a batch may be stored in spite of an error.
 func (s *Service) append(ctx context.Context, part *sends, ref api.TransactionRef) (doubtful bool, err error) {
 	q := part.queue
-	req := appendRequest{target: target{q.Topic, q.ID}, transactionalID: ref.TransactionalID, sizes: part.sizes()}
+	req := appendRequest{target: targetOf(q), transactionalID: ref.TransactionalID, sizes: part.sizes()}
 	options := record.BuilderOptions{ProducerID: ref.Producer.ID, ProducerEpoch: ref.Producer.Epoch}
 	if ref.TransactionalID != "" {
 		options.Attributes = record.Transactional

@@ -13,7 +13,7 @@ import (
 // batchBytes bounds a batch of several messages.
 const batchBytes = 512 << 10
 
-// plan is a transaction, sorted by queue.
+// plan is a transaction, sorted by queue. Each partition of a queue counts as a queue of its own.
 type plan struct {
 	sends    map[mq.QueueID]*sends
 	acks     map[mq.QueueID]*acks
@@ -72,15 +72,16 @@ func newPlan(c mq.Commit) (*plan, error) {
 }
 
 func (p *plan) acknowledge(q *mq.Queue, tokens []mq.Token) {
-	if q.Topic == "" || len(tokens) == 0 {
+	if q.Topic == "" {
 		return
 	}
-	part := p.acks[q.ID]
-	if part == nil {
-		part = &acks{queue: q}
-		p.acks[q.ID] = part
-	}
 	for _, t := range tokens {
+		q = q.Part(t.Partition)
+		part := p.acks[q.ID]
+		if part == nil {
+			part = &acks{queue: q}
+			p.acks[q.ID] = part
+		}
 		part.deliveries = append(part.deliveries, queue.Item{Offset: record.Offset(t.Offset), Turn: t.Turn})
 	}
 }
@@ -113,7 +114,7 @@ func (s *Service) fit(ctx context.Context, p *plan) error {
 // topicOf returns nil if the queue is certainly deleted.
 func (s *Service) topicOf(ctx context.Context, q *mq.Queue) (*metadata.Topic, error) {
 	in := func(state *metadata.State) *metadata.Topic {
-		if t := state.Topic(q.Topic); t != nil && mq.QueueID(t.ID) == q.ID {
+		if t := state.Topic(q.Topic); t != nil && mq.QueueID(t.ID) == q.TopicID {
 			return t
 		}
 		return nil

@@ -43,10 +43,26 @@ func (d *Dispatcher) BrowseQueue(ctx context.Context, req mq.Browse) (page mq.Pa
 	if err := d.checkSelector(req.Selector); err != nil {
 		return page, err
 	}
-	err = d.atHome(ctx, req.Queue, req.Owner, func(ctx context.Context, q *mq.Queue, to raft.ServerAddress) (err error) {
-		page, err = d.browse(ctx, to, browseRequest{q.ID, req.Selector, max(req.From, 0)})
+	ctx, cancel := d.route.Deadline(ctx)
+	defer cancel()
+	q, err := d.find(ctx, req.Queue, req.Owner)
+	if err != nil {
+		return page, err
+	}
+	at, partitions := mq.TokenAt(max(req.From, 0)), d.partitions(q)
+	if at.Partition >= partitions {
+		return mq.Page{Next: req.From, End: true}, nil
+	}
+	part := q.Part(at.Partition)
+	err = d.atHome(ctx, part, func(ctx context.Context, to raft.ServerAddress) (err error) {
+		page, err = d.browse(ctx, to, browseRequest{part.ID, req.Selector, at.Offset})
 		return err
 	})
+	at.Offset = page.Next
+	if page.End && at.Partition+1 < partitions {
+		at, page.End = mq.Token{Partition: at.Partition + 1}, false
+	}
+	page.Next = at.Position()
 	return page, err
 }
 

@@ -17,6 +17,7 @@ type consumer struct {
 	id       uint64
 	info     mq.ConsumerInfo
 	receiver mq.Receiver // nil for a get
+	merger   *merger     // at part 0 of a queue with several partitions
 	phase    phase
 	rank     uint64
 	muted    bool // the receiver gets no more calls
@@ -51,6 +52,23 @@ func (c *consumer) bytes() int {
 		return getBytes
 	}
 	return consumerBytes + len(c.info.Tag) + selectorCopies*len(c.info.Selector)
+}
+
+// locked runs f with the proxy's mutex held.
+func (c *consumer) locked(f func()) {
+	c.p.mu.Lock()
+	defer c.p.mu.Unlock()
+	f()
+}
+
+// unlessMerged is locked for a call from the front end. If the consumer has a merger, it returns that instead.
+func (c *consumer) unlessMerged(f func()) *merger {
+	c.p.mu.Lock()
+	defer c.p.mu.Unlock()
+	if c.merger == nil {
+		f()
+	}
+	return c.merger
 }
 
 func (c *consumer) registration() registration {
@@ -119,7 +137,8 @@ func (c *consumer) deliver(f *frame) {
 }
 
 func (c *consumer) end(why *mq.Error) {
-	if c.phase == consuming && why != nil {
+	unawaited := c.phase == joining && c.p.queue.Partition > 0 // see merger.extend
+	if why != nil && (c.phase == consuming || unawaited) {
 		c.notifyCancelled(why.Text)
 	}
 	c.answer(why)
@@ -139,8 +158,13 @@ func (c *consumer) notifyCancelled(reason string) {
 
 // Settle implements mq.Settler. It ignores tokens that the consumer does not hold.
 func (c *consumer) Settle(verb mq.Verb, tokens ...mq.Token) {
-	c.p.mu.Lock()
-	defer c.p.mu.Unlock()
+	if m := c.unlessMerged(func() { c.settle(verb, tokens) }); m != nil {
+		m.settle(verb, tokens)
+	}
+}
+
+// settle returns the number of tokens that the consumer held.
+func (c *consumer) settle(verb mq.Verb, tokens []mq.Token) int {
 	held := make([]mq.Token, 0, len(tokens))
 	for _, t := range tokens {
 		if _, ok := c.held[t]; ok {
@@ -149,6 +173,7 @@ func (c *consumer) Settle(verb mq.Verb, tokens ...mq.Token) {
 		}
 	}
 	c.sendSettlement(verb, held)
+	return len(held)
 }
 
 func (c *consumer) sendSettlement(verb mq.Verb, tokens []mq.Token) {
@@ -168,10 +193,20 @@ func (c *consumer) sendSettlement(verb mq.Verb, tokens []mq.Token) {
 
 // Flush implements mq.Settler. It fails if the consumer has lost locks, because its settlements may have had no effect.
 func (c *consumer) Flush(ctx context.Context) error {
-	c.p.mu.Lock()
-	number := c.settled
-	c.p.mu.Unlock()
-	if err := c.p.flush(ctx, number); err != nil {
+	if m := c.unlessMerged(func() {}); m != nil {
+		return m.flush(ctx)
+	}
+	return c.flush(ctx)
+}
+
+func (c *consumer) awaitStored(ctx context.Context) error {
+	var number uint64
+	c.locked(func() { number = c.settled })
+	return c.p.flush(ctx, number)
+}
+
+func (c *consumer) flush(ctx context.Context) error {
+	if err := c.awaitStored(ctx); err != nil {
 		return err
 	}
 	c.p.mu.Lock()
@@ -186,9 +221,14 @@ func (c *consumer) Flush(ctx context.Context) error {
 
 // SetPrefetch implements mq.Consumer.
 func (c *consumer) SetPrefetch(n int) {
-	c.p.mu.Lock()
-	defer c.p.mu.Unlock()
-	c.info.Prefetch = min(max(n, 0), prefetchMax)
+	n = min(max(n, 0), prefetchMax)
+	if m := c.unlessMerged(func() { c.setPrefetch(n) }); m != nil {
+		m.setPrefetch(n)
+	}
+}
+
+func (c *consumer) setPrefetch(n int) {
+	c.info.Prefetch = n
 	c.p.send(frame{kind: kindPrefetch, consumer: c.id, number: uint64(c.info.Prefetch)})
 }
 
@@ -196,17 +236,19 @@ func (c *consumer) SetPrefetch(n int) {
 func (c *consumer) Cancel(ctx context.Context) error {
 	ctx, cancel := c.p.d.route.Deadline(ctx)
 	defer cancel()
-	c.cancel()
+	if m := c.unlessMerged(c.sendCancel); m != nil {
+		return m.cancel(ctx)
+	}
+	return c.awaitEnd(ctx)
+}
+
+func (c *consumer) awaitEnd(ctx context.Context) error {
 	err := c.p.d.await(ctx, c.done)
 	c.p.notifying(func() { c.muted = c.muted || err != nil }) // also waits for a delivery in progress
 	return err
 }
 
-func (c *consumer) cancel() {
-	c.p.mu.Lock()
-	defer c.p.mu.Unlock()
-	c.sendCancel()
-}
+func (c *consumer) cancel() { c.locked(c.sendCancel) }
 
 func (c *consumer) sendCancel() {
 	if c.phase != ended && c.phase != cancelling {
@@ -235,6 +277,13 @@ func (c *consumer) checkTimeout(timeout time.Duration) {
 		c.revoked = true
 		c.release(mq.Requeue)
 	}
+}
+
+func sizeOf(deliveries []mq.Delivery) (bytes int) {
+	for i := range deliveries {
+		bytes += deliveries[i].Size
+	}
+	return bytes
 }
 
 func tokensOf(deliveries []mq.Delivery) []mq.Token {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -19,17 +18,57 @@ func (d *Dispatcher) Consume(ctx context.Context, req mq.Consume) (mq.Consumer, 
 		}
 	}
 	req.Prefetch, req.Active = min(max(req.Prefetch, 0), prefetchMax), false
+	ctx, cancel := d.route.Deadline(ctx)
+	defer cancel()
+	q, err := d.find(ctx, req.Queue, req.Owner)
+	if err != nil {
+		return nil, err
+	}
 	c := &consumer{phase: joining, info: req.ConsumerInfo, receiver: req.Receiver}
-	if err := d.register(ctx, req.Queue, c); err != nil {
+	if n := d.partitions(q); n > 1 {
+		err = d.registerMerged(ctx, q, n, c)
+	} else {
+		err = d.register(ctx, q, c)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
+// registerMerged registers a consumer at the n parts of a queue.
+func (d *Dispatcher) registerMerged(ctx context.Context, q *mq.Queue, n int32, c *consumer) error {
+	m := newMerger(d, q, c)
+	err := d.register(ctx, q, c)
+	if err == nil {
+		err = m.extend(n)
+	}
+	if err == nil {
+		d.spawn(m.run)
+	} else if c.p != nil {
+		m.fail("")
+	}
+	return err
+}
+
 // GetMessage implements mq.Consuming.
 func (d *Dispatcher) GetMessage(ctx context.Context, req mq.GetMessage) (mq.Got, error) {
-	c := &consumer{phase: getting, info: mq.ConsumerInfo{Owner: req.Owner}}
-	if err := d.register(ctx, req.Queue, c); err != nil {
+	ctx, cancel := d.route.Deadline(ctx)
+	defer cancel()
+	q, err := d.find(ctx, req.Queue, req.Owner)
+	switch {
+	case err != nil:
+		return mq.Got{}, err
+	case d.partitions(q) > 1:
+		return d.getFromAny(ctx, q, req.Owner)
+	}
+	return d.get(ctx, q, req.Owner)
+}
+
+// get takes a message from one part.
+func (d *Dispatcher) get(ctx context.Context, q *mq.Queue, owner mq.Owner) (mq.Got, error) {
+	c := &consumer{phase: getting, info: mq.ConsumerInfo{Owner: owner}}
+	if err := d.register(ctx, q, c); err != nil {
 		return mq.Got{}, err
 	}
 	got := c.got
@@ -47,23 +86,17 @@ func (d *Dispatcher) find(ctx context.Context, name mq.Name, owner mq.Owner) (*m
 	return q, err
 }
 
-// atHome makes a call to a queue's home after this broker's settlements are stored. The call must be idempotent.
+// atHome makes a call to a part's home after this broker's settlements are stored. The call must be idempotent.
 func (d *Dispatcher) atHome(
-	ctx context.Context, name mq.Name, owner mq.Owner, call func(context.Context, *mq.Queue, raft.ServerAddress) error,
+	ctx context.Context, q *mq.Queue, call func(context.Context, raft.ServerAddress) error,
 ) error {
-	ctx, cancel := d.route.Deadline(ctx)
-	defer cancel()
-	q, err := d.find(ctx, name, owner)
-	if err != nil {
-		return err
-	}
 	if err := d.flush(ctx, q); err != nil {
 		return err
 	}
 	// The directory decides whether the queue is deleted, so the rule is given no partition.
 	rule := route.LeaderCall{Idempotent: true, AlsoRetry: route.Retriable}
 	return d.route.Repeat(ctx, &rule, func() error {
-		err := d.tryHome(ctx, q, func(ctx context.Context, to raft.ServerAddress) error { return call(ctx, q, to) })
+		err := d.tryHome(ctx, q, call)
 		if err != nil && d.isGone(q) {
 			return errNoQueue(q.Name)
 		}
@@ -78,7 +111,7 @@ func (d *Dispatcher) tryHome(
 	if q.Topic == "" {
 		return call(ctx, metadata.ServerAddress(q.Home))
 	}
-	c := route.LeaderCall{Partition: api.TopicPartition{Topic: q.Topic}, Idempotent: true}
+	c := route.LeaderCall{Partition: q.TopicPartition(), Idempotent: true}
 	_, err := route.TryLeader(ctx, d.route, &c, func(ctx context.Context, to raft.ServerAddress) (struct{}, error) {
 		return struct{}{}, call(ctx, to)
 	})
@@ -86,21 +119,11 @@ func (d *Dispatcher) tryHome(
 }
 
 // register waits for the home's answer to a new consumer or a get.
-func (d *Dispatcher) register(ctx context.Context, name mq.Name, c *consumer) error {
-	ctx, cancel := d.route.Deadline(ctx)
-	defer cancel()
-	q, err := d.find(ctx, name, c.info.Owner)
-	if err != nil {
-		return err
-	}
+func (d *Dispatcher) register(ctx context.Context, q *mq.Queue, c *consumer) error {
 	if err := d.cfg.Directory.Reserve(c.info.Owner, c.bytes()); err != nil {
 		return err
 	}
-	c.id, c.window = d.serial.Add(1), d.window(windowFirst)
-	c.answered, c.done = make(chan struct{}), make(chan struct{})
-	for added := false; !added; {
-		added = d.proxyFor(q).add(c)
-	}
+	d.add(q, c)
 	if err := d.await(ctx, c.answered); err != nil {
 		c.p.notifying(func() { c.release(mq.Return) })
 		return err
@@ -111,6 +134,15 @@ func (d *Dispatcher) register(ctx context.Context, name mq.Name, c *consumer) er
 	return nil
 }
 
+// add gives a consumer, whose memory is reserved, to the proxy of a part.
+func (d *Dispatcher) add(q *mq.Queue, c *consumer) {
+	c.id, c.window = d.serial.Add(1), d.window(windowFirst)
+	c.answered, c.done = make(chan struct{}), make(chan struct{})
+	for added := false; !added; {
+		added = d.proxyFor(q).add(c)
+	}
+}
+
 // Release implements mq.Homes. It waits up to releaseWait, so that the client's next connection sees the outcome.
 func (d *Dispatcher) Release(owner mq.Owner) {
 	consumers := d.ownedBy(owner)
@@ -118,13 +150,19 @@ func (d *Dispatcher) Release(owner mq.Owner) {
 		c.cancel()
 	}
 	for _, c := range consumers {
+		if m := c.unlessMerged(func() {}); m != nil {
+			m.stop("")
+		}
+	}
+	consumers = d.ownedBy(owner) // a merger may have added some
+	for _, c := range consumers {
 		c.p.notifying(func() { c.release(mq.Requeue) })
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, releaseWait)
 	defer cancel()
 	for _, c := range consumers {
 		if d.await(ctx, c.done) == nil {
-			_ = c.Flush(ctx) // the proxy keeps trying
+			_ = c.flush(ctx) // the proxy keeps trying
 		}
 	}
 }

@@ -24,8 +24,13 @@ type puller struct {
 
 // Allow implements mq.Consumer.
 func (c *consumer) Allow(total int64) {
-	c.p.mu.Lock()
-	defer c.p.mu.Unlock()
+	if m := c.unlessMerged(func() { c.allowNext(total) }); m != nil {
+		m.allow(total)
+	}
+}
+
+// allowNext is allow, but waits for the end of a drain.
+func (c *consumer) allowNext(total int64) {
 	if c.drain != 0 {
 		c.deferred = new(total)
 	} else {
@@ -53,8 +58,12 @@ func (c *consumer) bounce(n int) {
 
 // Drain implements mq.Consumer. A second call restarts the drain, with the credit that was granted in between.
 func (c *consumer) Drain(done func()) {
-	c.p.mu.Lock()
-	defer c.p.mu.Unlock()
+	if m := c.unlessMerged(func() { c.beginDrain(done) }); m != nil {
+		m.drain(done)
+	}
+}
+
+func (c *consumer) beginDrain(done func()) {
 	c.drained = append(c.drained, done)
 	if c.phase == ended {
 		c.p.d.spawn(func() { c.p.notifying(c.endDrain) })

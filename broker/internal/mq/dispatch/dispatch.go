@@ -60,13 +60,14 @@ type Dispatcher struct {
 	wg       sync.WaitGroup
 	watching sync.Once
 
-	mu      sync.RWMutex
-	queues  map[mq.QueueID]*mq.Queue
-	durable map[mq.QueueID]*mq.Queue
-	homes   map[mq.QueueID]*home
-	proxies map[mq.QueueID]*proxy
-	owned   map[mq.Owner]map[uint64]*consumer
-	links   map[api.BrokerID]*link
+	mu       sync.RWMutex
+	queues   map[mq.QueueID]*mq.Queue
+	durable  map[mq.QueueID]*mq.Queue
+	lastPart map[mq.QueueID]int32 // of the durable queues with several partitions; queues and durable have each part
+	homes    map[mq.QueueID]*home
+	proxies  map[mq.QueueID]*proxy
+	owned    map[mq.Owner]map[uint64]*consumer
+	links    map[api.BrokerID]*link
 }
 
 var (
@@ -81,6 +82,7 @@ func New(cfg Config) *Dispatcher {
 		queues: map[mq.QueueID]*mq.Queue{}, durable: map[mq.QueueID]*mq.Queue{}, homes: map[mq.QueueID]*home{},
 		proxies: map[mq.QueueID]*proxy{}, owned: map[mq.Owner]map[uint64]*consumer{},
 		links: map[api.BrokerID]*link{}, overBudget: rate.Sometimes{Interval: time.Minute},
+		lastPart: map[mq.QueueID]int32{},
 	}
 	d.serial.Store(rand.Uint64() >> 8)
 	d.budget, d.reading = volatile.NewBudget(d.limits.volatile), semaphore.NewWeighted(d.limits.reading)

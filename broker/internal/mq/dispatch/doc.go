@@ -17,6 +17,7 @@
 //	consumer    is a consumer or a single get, as its proxy knows it
 //	member      is the same, as the home knows it
 //	attachment  is one registration of a proxy at a home, with its members
+//	merger      joins the consumers at the partitions of a queue, each of which has its own home (parts.go)
 //	link        carries the frames of all queues between two brokers, or from a broker to itself
 //
 // # The steps of a delivery
@@ -66,9 +67,11 @@
 //   - One for each link sends its frames. Frames from another broker are handled on the goroutine of its call.
 //   - A durable home has one in runTakes while its members can take messages, and one in runRounds while settlements
 //     wait. They call the store without home.mu. A volatile store does not block, so it is called with home.mu held.
+//   - One for each merger calls its Receiver.
 //   - Others do one job: for example, they open a store, retry an attachment, or delete a queue.
 //
 // A Receiver is called with proxy.delivering held, which orders its calls, and without proxy.mu, so that it can settle.
 //
-// The lock order is link.receiving, proxy.delivering, proxy.mu or home.mu, Dispatcher.mu, link.mu, Dispatcher.life.
+// The lock order is link.receiving, proxy.delivering, merger.mu, proxy.mu or home.mu, Dispatcher.mu, link.mu,
+// Dispatcher.life.
 package dispatch

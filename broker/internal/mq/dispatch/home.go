@@ -109,7 +109,7 @@ func (h *home) open(q *mq.Queue) {
 func (h *home) openStore(q *mq.Queue) error {
 	ctx, cancel := context.WithTimeout(h.ctx, h.d.route.CallTimeout)
 	defer cancel()
-	replica, err := h.d.route.Records(ctx, api.TopicPartition{Topic: q.Topic})
+	replica, err := h.d.route.Records(ctx, q.TopicPartition())
 	if err != nil {
 		return err
 	}

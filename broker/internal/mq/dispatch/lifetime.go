@@ -34,7 +34,7 @@ func (l *lifetime) stopTimer() {
 // because its leader and the consumer's broker may fail together.
 func (h *home) markConsumed() bool {
 	q := h.queue
-	if !q.AutoDelete || q.Consumed || h.marked || h.volatile != nil {
+	if !q.AutoDelete || q.Partition > 0 || q.Consumed || h.marked || h.volatile != nil {
 		return true
 	}
 	if !h.marking {
@@ -50,7 +50,7 @@ func (h *home) markConsumed() bool {
 
 func (h *home) checkLifetime() {
 	q := h.queue
-	unused := h.consumers == 0 && len(h.joiners) == 0 && len(h.getters) == 0
+	unused := q.Partition == 0 && h.consumers == 0 && len(h.joiners) == 0 && len(h.getters) == 0
 	abandoned := unused && q.AutoDelete && (h.consumed || q.Consumed)
 	if unused && !h.removing && !h.recovering() && (abandoned || q.Settings.Expires > 0) {
 		if h.volatile == nil && !h.consumed && h.d.route.Metadata.Latest().ExpiryPaused(q.Topic) {
@@ -88,7 +88,7 @@ func (h *home) awaitDeadLetters() {
 		h.do(func() { rounds = h.rounds })
 		var dead int64
 		err := h.d.contain(func() (err error) {
-			_, _, dead, err = h.store.Counts(h.ctx)
+			dead, err = h.deadLetters()
 			return err
 		})
 		if err == nil && dead == 0 {
@@ -96,6 +96,21 @@ func (h *home) awaitDeadLetters() {
 			return
 		}
 	}
+}
+
+// deadLetters counts those of all parts that are not stored yet.
+func (h *home) deadLetters() (int64, error) {
+	var q *mq.Queue
+	h.do(func() { q = h.queue })
+	if q == nil || h.d.partitions(q) == 1 {
+		_, _, dead, err := h.store.Counts(h.ctx)
+		return dead, err
+	}
+	status := h.d.Statuses(h.ctx, []*mq.Queue{q}, mq.Owner{}, false)[0]
+	if status.Down {
+		return 0, errHomesMissing
+	}
+	return status.Dead, nil
 }
 
 // hasExpired sets the timer if the queue has time left.

@@ -151,7 +151,7 @@ func (d *Dispatcher) isGone(q *mq.Queue) bool {
 	if err != nil {
 		return mq.RefusalOf(err) == mq.NotFound
 	}
-	return now.ID != q.ID || q.Topic == "" && strings.HasPrefix(q.Name.Name, mq.GeneratedPrefix)
+	return now.Part(q.Partition).ID != q.ID || q.Topic == "" && strings.HasPrefix(q.Name.Name, mq.GeneratedPrefix)
 }
 
 // follow attaches to a new leader. A recall can be ahead of this broker's view, so a view that has not changed counts

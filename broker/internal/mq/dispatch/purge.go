@@ -5,15 +5,37 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
+// purgesAtOnce is the number of a queue's partitions that are purged at the same time.
+const purgesAtOnce = 8
+
 // PurgeReady implements mq.Consuming.
 func (d *Dispatcher) PurgeReady(ctx context.Context, req mq.PurgeReady) (count int64, err error) {
-	err = d.atHome(ctx, req.Queue, req.Owner, func(ctx context.Context, q *mq.Queue, to raft.ServerAddress) (err error) {
-		count, err = d.purge(ctx, q, to)
-		return err
-	})
+	ctx, cancel := d.route.Deadline(ctx)
+	defer cancel()
+	q, err := d.find(ctx, req.Queue, req.Owner)
+	if err != nil {
+		return 0, err
+	}
+	counts := make([]int64, d.partitions(q))
+	var parts panics.Group
+	parts.SetLimit(purgesAtOnce)
+	for i := range counts {
+		part := q.Part(int32(i))
+		parts.Go(func() error {
+			return d.atHome(ctx, part, func(ctx context.Context, to raft.ServerAddress) (err error) {
+				counts[i], err = d.purge(ctx, part, to)
+				return err
+			})
+		})
+	}
+	err = parts.Wait()
+	for _, n := range counts {
+		count += n
+	}
 	return count, err
 }
 

@@ -11,10 +11,21 @@ import (
 
 // QueueChanged implements mq.Homes.
 func (d *Dispatcher) QueueChanged(q *mq.Queue) {
+	if q.Stream { // it has no home
+		return
+	}
+	d.changePart(q)
+	for i := range lookup(d, d.lastPart, q.ID) {
+		d.changePart(q.Part(i + 1))
+	}
+	d.addParts(q.ID, d.partitions(q))
+	d.startWatching()
+}
+
+func (d *Dispatcher) changePart(q *mq.Queue) {
 	if h := d.record(q); h != nil {
 		h.update(q)
 	}
-	d.startWatching()
 }
 
 // record returns the home that has to learn of a change, or nil.
@@ -33,11 +44,27 @@ func (d *Dispatcher) record(q *mq.Queue) *home {
 
 // QueueRemoved implements mq.Homes.
 func (d *Dispatcher) QueueRemoved(q *mq.Queue) {
+	for i := range d.forgetParts(q) {
+		d.closePart(q.Part(i))
+	}
+}
+
+// forgetParts returns the number of parts that a queue had.
+func (d *Dispatcher) forgetParts(q *mq.Queue) int32 {
 	d.mu.Lock()
-	delete(d.queues, q.ID)
-	delete(d.durable, q.ID)
-	h, p := d.homes[q.ID], d.proxies[q.ID]
-	d.mu.Unlock()
+	defer d.mu.Unlock()
+	n := d.lastPart[q.ID] + 1
+	delete(d.lastPart, q.ID)
+	for i := range n {
+		id := q.Part(i).ID
+		delete(d.queues, id)
+		delete(d.durable, id)
+	}
+	return n
+}
+
+func (d *Dispatcher) closePart(q *mq.Queue) {
+	h, p := lookup(d, d.homes, q.ID), lookup(d, d.proxies, q.ID)
 	if h != nil {
 		h.soon(func() { h.close(errNoQueue(q.Name)) })
 	}
@@ -59,7 +86,7 @@ func (d *Dispatcher) locate(q *mq.Queue) api.BrokerID {
 	if q.Topic == "" {
 		return q.Home
 	}
-	if p := d.route.Metadata.Latest().Find(api.TopicPartition{Topic: q.Topic}); p != nil {
+	if p := d.route.Metadata.Latest().Find(q.TopicPartition()); p != nil {
 		return d.route.Leader(p)
 	}
 	return api.NoBroker
@@ -97,6 +124,9 @@ func (d *Dispatcher) watch() {
 		queues := snapshot(d, d.durable)
 		pause = watchPause + time.Duration(len(queues))*watchPausePerQueue
 		for _, q := range queues {
+			if q.Partition == 0 {
+				d.followGrowth(q)
+			}
 			d.homeOf(q.ID) // also unused queues expire and have locks to requeue
 			if p := lookup(d, d.proxies, q.ID); p != nil {
 				p.follow()

@@ -21,8 +21,8 @@ const statusBatch = 512
 
 var errHomesMissing = api.Errorf(api.CodeLeaderNotAvailable, "the leaders of some queues have not answered")
 
-// Statuses implements mq.Homes. It waits for elections, but not for the broker of a volatile queue.
-func (d *Dispatcher) Statuses(ctx context.Context, queues []*mq.Queue, asker mq.Owner, use bool) []mq.QueueStatus {
+// askAll asks the homes of some parts.
+func (d *Dispatcher) askAll(ctx context.Context, queues []*mq.Queue, asker mq.Owner, use bool) []mq.QueueStatus {
 	ctx, cancel := context.WithTimeout(ctx, d.route.LeaderWait+d.route.CallTimeout)
 	defer cancel()
 	out := make([]mq.QueueStatus, len(queues))
@@ -90,7 +90,7 @@ func (d *Dispatcher) askHome(ctx context.Context, id api.BrokerID, statuses []*m
 	}
 	if durable {
 		var cancel context.CancelFunc
-		ctx, cancel = d.route.Attempt(ctx, api.TopicPartition{Topic: statuses[0].Topic}, id, 0)
+		ctx, cancel = d.route.Attempt(ctx, statuses[0].TopicPartition(), id, 0)
 		defer cancel()
 	}
 	replies, _ := d.askStatus(ctx, metadata.ServerAddress(id), req)

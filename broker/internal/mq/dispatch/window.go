@@ -32,14 +32,24 @@ func (c *consumer) charge(deliveries []mq.Delivery) []mq.Delivery {
 		d.unwritten.Add(int64(size))
 	}
 	if rest := deliveries[n:]; len(rest) > 0 {
-		for i := range rest {
-			c.unreported += rest[i].Size
-		}
+		c.unreported += sizeOf(rest)
 		c.sendSettlement(mq.Return, tokensOf(rest))
 		c.returned = c.settled
 		c.bounce(len(rest))
 	}
 	return deliveries[:n]
+}
+
+// pause returns deliveries that the client has not seen. Until the queue has them back, charge also returns all that
+// follow.
+func (c *consumer) pause(unseen []mq.Delivery) {
+	c.discharge(sizeOf(unseen))
+	c.grant(0)
+	c.settle(mq.Return, tokensOf(unseen))
+	c.returned = c.settled
+	if c.p.d.hasRoom() {
+		c.resume()
+	}
 }
 
 func (c *consumer) discharge(bytes int) {
@@ -51,8 +61,12 @@ func (c *consumer) discharge(bytes int) {
 
 // Written implements mq.Consumer.
 func (c *consumer) Written(bytes int) {
-	c.p.mu.Lock()
-	defer c.p.mu.Unlock()
+	if m := c.unlessMerged(func() { c.written(bytes) }); m != nil {
+		m.written(bytes)
+	}
+}
+
+func (c *consumer) written(bytes int) {
 	c.discharge(bytes)
 	if c.window > 0 && c.unreported >= c.window/4 {
 		c.grant(c.p.d.window(2 * c.window))

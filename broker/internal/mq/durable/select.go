@@ -37,7 +37,7 @@ func (s *store) Select(ctx context.Context, by mq.Picker, limit, maxBytes int, w
 	out := make([]mq.Delivery, len(got))
 	for i := range got {
 		m := p.accepted[got[i].Offset]
-		out[i] = mq.Delivery{Token: tokenOf(&got[i]), Message: m, Count: int(got[i].Count), Size: m.Size()}
+		out[i] = mq.Delivery{Token: s.token(got[i].Offset, got[i].Turn), Message: m, Count: int(got[i].Count), Size: m.Size()}
 	}
 	return out, s.route.Error(err, nil)
 }
@@ -45,7 +45,7 @@ func (s *store) Select(ctx context.Context, by mq.Picker, limit, maxBytes int, w
 func (s *store) Scan(ctx context.Context, from int64, visit func(mq.Delivery) bool) (int64, bool, error) {
 	next, end, err := s.service.Scan(ctx, record.Offset(from), func(r *record.Record, count int) bool {
 		m := s.message(r)
-		return visit(mq.Delivery{Token: mq.Token{Offset: int64(r.Offset)}, Message: m, Count: count, Size: m.Size()})
+		return visit(mq.Delivery{Token: s.token(r.Offset, 0), Message: m, Count: count, Size: m.Size()})
 	})
 	return int64(next), end, s.route.Error(err, nil)
 }

@@ -6,9 +6,11 @@ import (
 	"math"
 	"slices"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -34,12 +36,17 @@ func (s *store) Done() <-chan struct{} { return s.term.Done() }
 func (s *store) Update(*mq.Queue) { s.service.TopicsChanged() }
 
 func (s *store) checkPartitions() error {
-	if t := s.route.Metadata.Latest().Topic(s.queue.Topic); t != nil && len(t.Partitions) > 1 {
-		return mq.Refuse(mq.PreconditionFailed,
-			"queue '%s' in vhost '%s' has %d partitions; this protocol consumes only from queues with one",
-			s.queue.Name.Name, s.queue.Name.VHost, len(t.Partitions))
+	t := s.route.Metadata.Latest().Topic(s.queue.Topic)
+	if t == nil || len(t.Partitions) == 1 {
+		return nil
 	}
-	return nil
+	level, err := s.route.Level(feature.TopicQueues, api.CodeLeaderNotAvailable)
+	if err != nil || level >= feature.TopicQueues {
+		return err
+	}
+	return mq.Refuse(mq.PreconditionFailed,
+		"queue '%s' in vhost '%s' has %d partitions, which needs feature level %d: upgrade all brokers first",
+		s.queue.Name.Name, s.queue.Name.VHost, len(t.Partitions), feature.TopicQueues)
 }
 
 func (s *store) Take(ctx context.Context, limit, maxBytes int, wait bool) ([]mq.Delivery, error) {
@@ -50,7 +57,7 @@ func (s *store) Take(ctx context.Context, limit, maxBytes int, wait bool) ([]mq.
 	out := make([]mq.Delivery, len(got))
 	for i := range got {
 		m := s.message(&got[i].Record)
-		out[i] = mq.Delivery{Token: tokenOf(&got[i]), Message: m, Count: int(got[i].Count), Size: m.Size()}
+		out[i] = mq.Delivery{Token: s.token(got[i].Offset, got[i].Turn), Message: m, Count: int(got[i].Count), Size: m.Size()}
 	}
 	return out, nil
 }
@@ -66,7 +73,9 @@ func messageOf(rt *route.Router, q *mq.Queue, r *record.Record) *mq.Message {
 	return m
 }
 
-func tokenOf(m *queue.Message) mq.Token { return mq.Token{Offset: int64(m.Offset), Turn: m.Turn} }
+func (s *store) token(offset record.Offset, turn uint16) mq.Token {
+	return mq.Token{Offset: int64(offset), Partition: s.queue.Partition, Turn: turn}
+}
 
 func (s *store) take(ctx context.Context, limit, maxBytes int, wait bool) (got []queue.Message, err error) {
 	if err := errors.Join(s.term.Err(), ctx.Err()); err != nil {
@@ -128,7 +137,7 @@ func (s *store) Purge(ctx context.Context) (purged int64, err error) {
 		}
 		tokens := make([]mq.Token, len(got))
 		for i := range got {
-			tokens[i] = tokenOf(&got[i])
+			tokens[i] = s.token(got[i].Offset, got[i].Turn)
 		}
 		if err := s.Settle(s.term, mq.Ack, tokens); err != nil {
 			s.abandon()

@@ -49,12 +49,15 @@ func New(cfg Config) *Stores { return &Stores{cfg: cfg} }
 
 // QueueChanged reports a queue that was created or has new settings. It does not block.
 func (s *Stores) QueueChanged(q *mq.Queue) {
-	if q.Topic == "" {
+	if q.Topic == "" || q.Stream {
 		return
 	}
 	s.policies.Store(q.ID, s.policyOf(q))
-	if service, err := s.service(q.Topic, q.ID); err == nil {
-		service.TopicsChanged()
+	t := s.cfg.Route.Metadata.Latest().Topic(q.Topic)
+	for i := 0; t != nil && i < len(t.Partitions); i++ {
+		if service, err := s.service(api.TopicPartition{Topic: q.Topic, Partition: int32(i)}, q.TopicID); err == nil {
+			service.TopicsChanged()
+		}
 	}
 }
 
@@ -79,7 +82,7 @@ func (s *Stores) Sync(ctx context.Context, topic string) bool {
 
 // Open returns the store of a queue that this broker leads, for one term.
 func (s *Stores) Open(ctx context.Context, q *mq.Queue) (mq.Store, error) {
-	service, err := s.service(q.Topic, q.ID)
+	service, err := s.service(q.TopicPartition(), q.TopicID)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +93,7 @@ func (s *Stores) Open(ctx context.Context, q *mq.Queue) (mq.Store, error) {
 	st := &store{route: s.cfg.Route, queue: q, service: service}
 	st.term, st.abandon = context.WithCancel(term)
 	for _, item := range held {
-		st.inherited = append(st.inherited, mq.Token{Offset: int64(item.Offset), Turn: item.Turn})
+		st.inherited = append(st.inherited, st.token(item.Offset, item.Turn))
 	}
 	// The locks of a queue that has grown since they were set must still be released.
 	if err := st.checkPartitions(); err != nil && len(held) == 0 {
@@ -102,17 +105,16 @@ func (s *Stores) Open(ctx context.Context, q *mq.Queue) (mq.Store, error) {
 
 // Admit is queue.Service.Admit for a queue that this broker leads.
 func (s *Stores) Admit(
-	ctx context.Context, topic string, id mq.QueueID, sizes []int, store func() error,
+	ctx context.Context, tp api.TopicPartition, id mq.QueueID, sizes []int, store func() error,
 ) (refused []int, err error) {
-	service, err := s.service(topic, id)
+	service, err := s.service(tp, id)
 	if err != nil {
 		return nil, err
 	}
 	return service.Admit(ctx, sizes, store)
 }
 
-func (s *Stores) service(topic string, id mq.QueueID) (*queue.Service, error) {
-	tp := api.TopicPartition{Topic: topic}
+func (s *Stores) service(tp api.TopicPartition, id mq.QueueID) (*queue.Service, error) {
 	h, err := s.cfg.Route.LedHereNow(tp)
 	if err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ type Delivery struct {
 	Message *Message
 	// Count is 1 for the first delivery.
 	Count int
-	// Sequence is the message's offset in its queue.
+	// Sequence is the message's position in its queue.
 	Sequence int64
 
 	consumer *Consumer

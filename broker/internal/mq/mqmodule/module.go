@@ -100,13 +100,16 @@ func (m *Module) DeadLetter(ctx context.Context, from *mq.Queue, why mq.DeathRea
 	return m.publisher.DeadLetter(ctx, from, why, list)
 }
 
-// validate checks a message that an exchange has routed to the queue with this topic.
-func (m *Module) validate(ctx context.Context, topic string, message *mq.Message) error {
-	t := m.host.Route.Metadata.Latest().Topic(topic)
+// validate checks a message that an exchange has routed to a durable queue.
+func (m *Module) validate(ctx context.Context, to mq.Destination, message *mq.Message) error {
+	t := m.host.Route.Metadata.Latest().Topic(to.Queue.Topic)
 	if !m.host.Validator.Validates(t) {
 		return nil
 	}
 	stored := api.Message{Value: message.Body, Headers: message.RecordHeaders()}
+	if to.Key != "" {
+		stored.Key = []byte(to.Key)
+	}
 	if stored.Value == nil {
 		stored.Value = []byte{} // an empty body is no tombstone
 	}

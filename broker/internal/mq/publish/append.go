@@ -13,10 +13,10 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// appendRequest is a batch for the first partition of a queue.
+// appendRequest is a batch for one partition of a queue.
 type appendRequest struct {
-	topic string
-	id    mq.QueueID
+	api.TopicPartition
+	id    mq.QueueID // of the topic
 	batch []byte
 	sizes []int // for Config.Admit; nil: the length limit does not apply
 }
@@ -25,10 +25,11 @@ type appendRequest struct {
 var methodAppend = calls.Method[appendRequest, []int]{
 	Number: peercall.MessagingAppend, Response: calls.ListOf(calls.Int[int]),
 	Request: func(f *calls.Fields, r *appendRequest) {
-		calls.String(f, &r.topic)
+		calls.String(f, &r.Topic)
 		idFields(f, &r.id)
 		calls.Bytes(f, &r.batch)
 		calls.List(f, &r.sizes, calls.Int)
+		calls.Int(f, &r.Partition) // other than 0 from feature.TopicQueues on
 	},
 }
 
@@ -55,7 +56,7 @@ func (a *attempt) stored() bool {
 func (p *producer) start(b *batch, sequence int32) *attempt {
 	s, router := p.s, p.s.cfg.Route
 	leader, err := p.leader()
-	ctx, cancel := router.Attempt(s.ctx, api.TopicPartition{Topic: p.o.topic}, leader, attemptTimeout)
+	ctx, cancel := router.Attempt(s.ctx, p.o.topicPartition(), leader, attemptTimeout)
 	a := &attempt{done: make(chan struct{})}
 	end := func(refused []int, err error) {
 		a.refused, a.err = refused, router.CallError(err, nil)
@@ -85,11 +86,11 @@ func (p *producer) start(b *batch, sequence int32) *attempt {
 }
 
 func (p *producer) leader() (api.BrokerID, error) {
-	t, tp := p.s.topicOf(p.o.address), api.TopicPartition{Topic: p.o.topic}
-	if t == nil {
+	t, tp := p.s.topicOf(p.o.address), p.o.topicPartition()
+	if t == nil || int(tp.Partition) >= len(t.Partitions) {
 		return api.NoBroker, route.UnknownPartition(tp)
 	}
-	leader := p.s.cfg.Route.Leader(t.Partitions[0])
+	leader := p.s.cfg.Route.Leader(t.Partitions[tp.Partition])
 	if leader == api.NoBroker {
 		return leader, p.s.cfg.Route.LeaderElsewhere(tp, leader)
 	}
@@ -104,7 +105,7 @@ func (p *producer) request(ctx context.Context, b *batch, sequence int32) (req a
 	if err := p.numbers.Init(ctx, p.s.cfg.Log); err != nil {
 		return req, err
 	}
-	req = appendRequest{topic: p.o.topic, id: p.o.id}
+	req = appendRequest{TopicPartition: p.o.topicPartition(), id: p.o.id}
 	// A batch that may be stored already must not be refused, so a failover can take a queue beyond its limit.
 	if b.limited() && !bool(b.inDoubt) {
 		now := p.s.cfg.Now().UnixMilli()
@@ -132,15 +133,14 @@ func (s *Service) onAppend(ctx context.Context, req appendRequest) ([]int, error
 	if req.sizes == nil {
 		return nil, store()
 	}
-	return s.cfg.Admit(ctx, req.topic, req.id, req.sizes, store)
+	return s.cfg.Admit(ctx, req.TopicPartition, req.id, req.sizes, store)
 }
 
 // appendHere gives a batch its place in the log, and returns a function that waits for the outcome.
 func (s *Service) appendHere(ctx context.Context, req appendRequest) (wait func() error) {
 	outcome := make(chan error, 1)
 	s.cfg.Log.AppendAsync(ctx,
-		api.AppendRequest{TopicPartition: api.TopicPartition{Topic: req.topic}, TopicID: req.id[:], Batch: req.batch,
-			SkipValidation: true},
+		api.AppendRequest{TopicPartition: req.TopicPartition, TopicID: req.id[:], Batch: req.batch, SkipValidation: true},
 		func(_ api.AppendResult, err error) { outcome <- err })
 	return func() error {
 		select {

@@ -23,7 +23,7 @@ func TestStalledQueuesBlockOnlyTheirPublishers(t *testing.T) {
 		s := New(Config{Route: new(route.Router), MemoryLimit: 64 << 20})
 		defer s.Close()
 		to := func(n byte) []mq.Destination {
-			return []mq.Destination{{Queue: &mq.Queue{Topic: "q", ID: mq.QueueID{n}}}}
+			return []mq.Destination{{Queue: &mq.Queue{Topic: "q", TopicID: mq.QueueID{n}}}}
 		}
 		for n := range byte(2 * outboxShare) {
 			o := s.newOutbox(addressOf(to(n)[0].Queue))
@@ -47,7 +47,7 @@ func TestStalledQueuesBlockOnlyTheirPublishers(t *testing.T) {
 
 // stalled returns a new queue whose outbox nothing drains.
 func (s *Service) stalled() []mq.Destination {
-	q := &mq.Queue{Topic: "q", ID: mq.QueueID{byte(len(s.outboxes))}}
+	q := &mq.Queue{Topic: "q", TopicID: mq.QueueID{byte(len(s.outboxes))}}
 	s.sweepAt = math.MaxInt
 	s.newOutbox(addressOf(q)).running = true
 	return []mq.Destination{{Queue: q}}

@@ -3,6 +3,7 @@ package publish
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -104,6 +105,9 @@ func (s *Service) routeDead(
 			outcomes[i] = err
 			continue
 		} else if err != nil {
+			return nil, nil, err
+		}
+		if err := s.place(ctx, m, to, binary.BigEndian.Uint64(from.ID[:])); err != nil {
 			return nil, nil, err
 		}
 		for _, d := range to {

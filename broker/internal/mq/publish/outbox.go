@@ -57,19 +57,24 @@ type entry struct {
 	size    int
 }
 
-// address names a durable queue, or one tenant's volatile queues on another broker.
+// address names a partition of a durable queue, or one tenant's volatile queues on another broker.
 type address struct {
-	topic  string
-	id     mq.QueueID
-	home   api.BrokerID
-	tenant tenancy.Key
+	topic     string
+	id        mq.QueueID // of the topic
+	partition int32
+	home      api.BrokerID
+	tenant    tenancy.Key
 }
 
 func addressOf(q *mq.Queue) address {
 	if q.Topic == "" {
 		return address{home: q.Home, tenant: tenancy.Of(q.Name.VHost)}
 	}
-	return address{topic: q.Topic, id: q.ID}
+	return address{topic: q.Topic, id: q.TopicID, partition: q.Partition}
+}
+
+func (a address) topicPartition() api.TopicPartition {
+	return api.TopicPartition{Topic: a.topic, Partition: a.partition}
 }
 
 // outbox holds the entries for one address, in order.

@@ -1,7 +1,7 @@
 // Package publish implements mq.Publishing and mq.DeadLetters. It routes each message and copies it to its queues.
 //
-// Copies wait in an outbox: one for each durable queue, and one for each tenant's volatile queues on each other broker.
-// A goroutine sends what has collected there, so batches grow with the load and nothing lingers.
+// Copies wait in an outbox: one for each partition of a durable queue, and one for each tenant's volatile queues on
+// each other broker. A goroutine sends what has collected there, so batches grow with the load and nothing lingers.
 package publish
 
 import (
@@ -38,11 +38,11 @@ type Config struct {
 	Log       Log
 	// Admit calls store if bodies of these sizes fit in a queue that this broker leads. Otherwise it returns the
 	// indexes of those that do not fit.
-	Admit       func(ctx context.Context, topic string, id mq.QueueID, sizes []int, store func() error) ([]int, error)
+	Admit       func(_ context.Context, _ api.TopicPartition, id mq.QueueID, sizes []int, store func() error) ([]int, error)
 	Now         func() time.Time
 	MemoryLimit int64 // of the broker; 0: none
 	// Validate checks a message against the schema settings of a durable queue's topic.
-	Validate func(ctx context.Context, topic string, m *mq.Message) error
+	Validate func(ctx context.Context, to mq.Destination, m *mq.Message) error
 }
 
 // Service publishes messages. Close stops its goroutines and waits for them.
@@ -126,6 +126,9 @@ func (s *Service) Publish(ctx context.Context, p mq.Publish) (int, error) {
 	if err != nil || len(to) == 0 {
 		return 0, err
 	}
+	if err := s.place(ctx, p.Message, to, senderOf(p.Holder)); err != nil {
+		return 0, err
+	}
 	if p.Transaction != nil {
 		return s.buffer(ctx, p, to, r)
 	}
@@ -148,7 +151,7 @@ func (s *Service) validate(ctx context.Context, m *mq.Message, to []mq.Destinati
 		if s.cfg.Validate == nil || d.Queue.Topic == "" {
 			return false
 		}
-		err := s.cfg.Validate(ctx, d.Queue.Topic, m)
+		err := s.cfg.Validate(ctx, d, m)
 		if err == nil {
 			return false
 		}

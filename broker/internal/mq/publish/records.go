@@ -26,6 +26,9 @@ func encode(entries []entry, now int64, options record.BuilderOptions) ([]byte, 
 func (e *entry) record(now int64) record.Record {
 	m := e.message
 	r := record.Record{Timestamp: now, Value: m.Body, Headers: m.RecordHeaders()}
+	if e.Key != "" {
+		r.Key = []byte(e.Key)
+	}
 	if r.Value == nil {
 		r.Value = []byte{} // Kafka clients take null for a tombstone
 	}
