@@ -81,7 +81,7 @@ DescribeCluster DescribeProducers DescribeTransactions ListTransactions Describe
 UpdateFeatures ConsumerGroupHeartbeat ConsumerGroupDescribe ListConfigResources ShareGroupHeartbeat ShareGroupDescribe
 Routing/ListExchanges Routing/ListBindings Routing/ListRoutedQueues Routing/ListConnections Routing/ListConsumers
 Routing/ExportDefinitions Routing/ImportDefinitions
-ShareFetch ShareAcknowledge DescribeShareGroupOffsets QueueAdmin/Redrive
+ShareFetch ShareAcknowledge DescribeShareGroupOffsets QueueAdmin/Redrive QueueAdmin/MoveMessages
 	Queues/Send Queues/Receive Queues/Take Queues/Settle
 Queues/Count Queues/Browse Queues/ListSubscribers
 `

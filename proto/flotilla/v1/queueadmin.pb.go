@@ -138,6 +138,165 @@ func (x *RedriveResponse) GetEndOffsets() map[int32]int64 {
 	return nil
 }
 
+type MoveMessagesRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Redrive *RedriveRequest        `protobuf:"bytes,1,opt,name=redrive,proto3" json:"redrive,omitempty"`
+	// The destination of all messages. If it is empty, each message goes back to its source.
+	ToTopic string `protobuf:"bytes,2,opt,name=to_topic,json=toTopic,proto3" json:"to_topic,omitempty"`
+	// The messages to move, at most 1,000. Empty moves all.
+	Messages      []*MessagePosition `protobuf:"bytes,3,rep,name=messages,proto3" json:"messages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveMessagesRequest) Reset() {
+	*x = MoveMessagesRequest{}
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveMessagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveMessagesRequest) ProtoMessage() {}
+
+func (x *MoveMessagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveMessagesRequest.ProtoReflect.Descriptor instead.
+func (*MoveMessagesRequest) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_queueadmin_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *MoveMessagesRequest) GetRedrive() *RedriveRequest {
+	if x != nil {
+		return x.Redrive
+	}
+	return nil
+}
+
+func (x *MoveMessagesRequest) GetToTopic() string {
+	if x != nil {
+		return x.ToTopic
+	}
+	return ""
+}
+
+func (x *MoveMessagesRequest) GetMessages() []*MessagePosition {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
+// MessagePosition identifies a message of a queue.
+type MessagePosition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partition     int32                  `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MessagePosition) Reset() {
+	*x = MessagePosition{}
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MessagePosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MessagePosition) ProtoMessage() {}
+
+func (x *MessagePosition) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MessagePosition.ProtoReflect.Descriptor instead.
+func (*MessagePosition) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_queueadmin_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *MessagePosition) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *MessagePosition) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+type MoveMessagesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Progress      *RedriveResponse       `protobuf:"bytes,1,opt,name=progress,proto3" json:"progress,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveMessagesResponse) Reset() {
+	*x = MoveMessagesResponse{}
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveMessagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveMessagesResponse) ProtoMessage() {}
+
+func (x *MoveMessagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveMessagesResponse.ProtoReflect.Descriptor instead.
+func (*MoveMessagesResponse) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_queueadmin_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *MoveMessagesResponse) GetProgress() *RedriveResponse {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
 var File_flotilla_v1_queueadmin_proto protoreflect.FileDescriptor
 
 const file_flotilla_v1_queueadmin_proto_rawDesc = "" +
@@ -157,10 +316,20 @@ const file_flotilla_v1_queueadmin_proto_rawDesc = "" +
 	"endOffsets\x1a=\n" +
 	"\x0fEndOffsetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x012T\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa1\x01\n" +
+	"\x13MoveMessagesRequest\x125\n" +
+	"\aredrive\x18\x01 \x01(\v2\x1b.flotilla.v1.RedriveRequestR\aredrive\x12\x19\n" +
+	"\bto_topic\x18\x02 \x01(\tR\atoTopic\x128\n" +
+	"\bmessages\x18\x03 \x03(\v2\x1c.flotilla.v1.MessagePositionR\bmessages\"G\n" +
+	"\x0fMessagePosition\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\"P\n" +
+	"\x14MoveMessagesResponse\x128\n" +
+	"\bprogress\x18\x01 \x01(\v2\x1c.flotilla.v1.RedriveResponseR\bprogress2\xab\x01\n" +
 	"\n" +
 	"QueueAdmin\x12F\n" +
-	"\aRedrive\x12\x1b.flotilla.v1.RedriveRequest\x1a\x1c.flotilla.v1.RedriveResponse0\x01B?Z=github.com/flotilla-log/flotilla/proto/flotilla/v1;flotillav1b\x06proto3"
+	"\aRedrive\x12\x1b.flotilla.v1.RedriveRequest\x1a\x1c.flotilla.v1.RedriveResponse0\x01\x12U\n" +
+	"\fMoveMessages\x12 .flotilla.v1.MoveMessagesRequest\x1a!.flotilla.v1.MoveMessagesResponse0\x01B?Z=github.com/flotilla-log/flotilla/proto/flotilla/v1;flotillav1b\x06proto3"
 
 var (
 	file_flotilla_v1_queueadmin_proto_rawDescOnce sync.Once
@@ -174,25 +343,33 @@ func file_flotilla_v1_queueadmin_proto_rawDescGZIP() []byte {
 	return file_flotilla_v1_queueadmin_proto_rawDescData
 }
 
-var file_flotilla_v1_queueadmin_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_flotilla_v1_queueadmin_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_flotilla_v1_queueadmin_proto_goTypes = []any{
-	(*RedriveRequest)(nil),  // 0: flotilla.v1.RedriveRequest
-	(*RedriveResponse)(nil), // 1: flotilla.v1.RedriveResponse
-	nil,                     // 2: flotilla.v1.RedriveRequest.EndOffsetsEntry
-	nil,                     // 3: flotilla.v1.RedriveResponse.EndOffsetsEntry
-	(*QueueRef)(nil),        // 4: flotilla.v1.QueueRef
+	(*RedriveRequest)(nil),       // 0: flotilla.v1.RedriveRequest
+	(*RedriveResponse)(nil),      // 1: flotilla.v1.RedriveResponse
+	(*MoveMessagesRequest)(nil),  // 2: flotilla.v1.MoveMessagesRequest
+	(*MessagePosition)(nil),      // 3: flotilla.v1.MessagePosition
+	(*MoveMessagesResponse)(nil), // 4: flotilla.v1.MoveMessagesResponse
+	nil,                          // 5: flotilla.v1.RedriveRequest.EndOffsetsEntry
+	nil,                          // 6: flotilla.v1.RedriveResponse.EndOffsetsEntry
+	(*QueueRef)(nil),             // 7: flotilla.v1.QueueRef
 }
 var file_flotilla_v1_queueadmin_proto_depIdxs = []int32{
-	4, // 0: flotilla.v1.RedriveRequest.queue:type_name -> flotilla.v1.QueueRef
-	2, // 1: flotilla.v1.RedriveRequest.end_offsets:type_name -> flotilla.v1.RedriveRequest.EndOffsetsEntry
-	3, // 2: flotilla.v1.RedriveResponse.end_offsets:type_name -> flotilla.v1.RedriveResponse.EndOffsetsEntry
-	0, // 3: flotilla.v1.QueueAdmin.Redrive:input_type -> flotilla.v1.RedriveRequest
-	1, // 4: flotilla.v1.QueueAdmin.Redrive:output_type -> flotilla.v1.RedriveResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	7, // 0: flotilla.v1.RedriveRequest.queue:type_name -> flotilla.v1.QueueRef
+	5, // 1: flotilla.v1.RedriveRequest.end_offsets:type_name -> flotilla.v1.RedriveRequest.EndOffsetsEntry
+	6, // 2: flotilla.v1.RedriveResponse.end_offsets:type_name -> flotilla.v1.RedriveResponse.EndOffsetsEntry
+	0, // 3: flotilla.v1.MoveMessagesRequest.redrive:type_name -> flotilla.v1.RedriveRequest
+	3, // 4: flotilla.v1.MoveMessagesRequest.messages:type_name -> flotilla.v1.MessagePosition
+	1, // 5: flotilla.v1.MoveMessagesResponse.progress:type_name -> flotilla.v1.RedriveResponse
+	0, // 6: flotilla.v1.QueueAdmin.Redrive:input_type -> flotilla.v1.RedriveRequest
+	2, // 7: flotilla.v1.QueueAdmin.MoveMessages:input_type -> flotilla.v1.MoveMessagesRequest
+	1, // 8: flotilla.v1.QueueAdmin.Redrive:output_type -> flotilla.v1.RedriveResponse
+	4, // 9: flotilla.v1.QueueAdmin.MoveMessages:output_type -> flotilla.v1.MoveMessagesResponse
+	8, // [8:10] is the sub-list for method output_type
+	6, // [6:8] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_flotilla_v1_queueadmin_proto_init() }
@@ -207,7 +384,7 @@ func file_flotilla_v1_queueadmin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_flotilla_v1_queueadmin_proto_rawDesc), len(file_flotilla_v1_queueadmin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

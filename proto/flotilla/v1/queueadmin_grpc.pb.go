@@ -19,7 +19,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	QueueAdmin_Redrive_FullMethodName = "/flotilla.v1.QueueAdmin/Redrive"
+	QueueAdmin_Redrive_FullMethodName      = "/flotilla.v1.QueueAdmin/Redrive"
+	QueueAdmin_MoveMessages_FullMethodName = "/flotilla.v1.QueueAdmin/MoveMessages"
 )
 
 // QueueAdminClient is the client API for QueueAdmin service.
@@ -35,6 +36,9 @@ type QueueAdminClient interface {
 	// POLICY_VIOLATION: a message remains because it is in flight or delayed, or because it names no source
 	// queue, or one that is not allowed.
 	Redrive(ctx context.Context, in *RedriveRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RedriveResponse], error)
+	// MoveMessages is Redrive with a destination, or for chosen messages. It is a method of its own, because a broker
+	// that ignored these fields would move other messages, or move them elsewhere.
+	MoveMessages(ctx context.Context, in *MoveMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[MoveMessagesResponse], error)
 }
 
 type queueAdminClient struct {
@@ -64,6 +68,25 @@ func (c *queueAdminClient) Redrive(ctx context.Context, in *RedriveRequest, opts
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type QueueAdmin_RedriveClient = grpc.ServerStreamingClient[RedriveResponse]
 
+func (c *queueAdminClient) MoveMessages(ctx context.Context, in *MoveMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[MoveMessagesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &QueueAdmin_ServiceDesc.Streams[1], QueueAdmin_MoveMessages_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[MoveMessagesRequest, MoveMessagesResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type QueueAdmin_MoveMessagesClient = grpc.ServerStreamingClient[MoveMessagesResponse]
+
 // QueueAdminServer is the server API for QueueAdmin service.
 // All implementations must embed UnimplementedQueueAdminServer
 // for forward compatibility.
@@ -77,6 +100,9 @@ type QueueAdminServer interface {
 	// POLICY_VIOLATION: a message remains because it is in flight or delayed, or because it names no source
 	// queue, or one that is not allowed.
 	Redrive(*RedriveRequest, grpc.ServerStreamingServer[RedriveResponse]) error
+	// MoveMessages is Redrive with a destination, or for chosen messages. It is a method of its own, because a broker
+	// that ignored these fields would move other messages, or move them elsewhere.
+	MoveMessages(*MoveMessagesRequest, grpc.ServerStreamingServer[MoveMessagesResponse]) error
 	mustEmbedUnimplementedQueueAdminServer()
 }
 
@@ -89,6 +115,9 @@ type UnimplementedQueueAdminServer struct{}
 
 func (UnimplementedQueueAdminServer) Redrive(*RedriveRequest, grpc.ServerStreamingServer[RedriveResponse]) error {
 	return status.Error(codes.Unimplemented, "method Redrive not implemented")
+}
+func (UnimplementedQueueAdminServer) MoveMessages(*MoveMessagesRequest, grpc.ServerStreamingServer[MoveMessagesResponse]) error {
+	return status.Error(codes.Unimplemented, "method MoveMessages not implemented")
 }
 func (UnimplementedQueueAdminServer) mustEmbedUnimplementedQueueAdminServer() {}
 func (UnimplementedQueueAdminServer) testEmbeddedByValue()                    {}
@@ -122,6 +151,17 @@ func _QueueAdmin_Redrive_Handler(srv interface{}, stream grpc.ServerStream) erro
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type QueueAdmin_RedriveServer = grpc.ServerStreamingServer[RedriveResponse]
 
+func _QueueAdmin_MoveMessages_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(MoveMessagesRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(QueueAdminServer).MoveMessages(m, &grpc.GenericServerStream[MoveMessagesRequest, MoveMessagesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type QueueAdmin_MoveMessagesServer = grpc.ServerStreamingServer[MoveMessagesResponse]
+
 // QueueAdmin_ServiceDesc is the grpc.ServiceDesc for QueueAdmin service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -133,6 +173,11 @@ var QueueAdmin_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Redrive",
 			Handler:       _QueueAdmin_Redrive_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "MoveMessages",
+			Handler:       _QueueAdmin_MoveMessages_Handler,
 			ServerStreams: true,
 		},
 	},
