@@ -67,7 +67,7 @@ func TestAMQPQueueKeepsOnePartition(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{AMQP: true})
 	p := dialConfirming(t, c, 1)
-	p.declare("declared", amqp.Table{})
+	p.declare("declared", amqp.Table{"x-max-priority": 3})
 	_, err := c.Broker(2).CreatePartitions(t.Context(), api.CreatePartitionsRequest{Name: "declared", Total: 2})
 	if api.CodeOf(err) != api.CodeInvalidPartitions {
 		t.Fatalf("adding a partition: %v", err)

@@ -104,7 +104,7 @@ func testDefinitions(m management) {
 	m.want("POST definitions/shop", `{"extra":[{}],
 		"parameters":[{"component":"shovel","name":"move","value":{"src-uri":"amqp://a:hunter2@b"}}],
 		"policies":[{"name":"f","pattern":"^f","definition":{"federation-upstream":"a","max-length":5}}],
-		"queues":[{"name":"orders"},{"name":"s","type":"stream"}],
+		"queues":[{"name":"orders"},{"name":"s","type":"stream","arguments":{"x-expires":1}}],
 		"bindings":[{"source":"events","destination":"s","destination_type":"queue"}]}`,
 		200, "extra", "shovel", "!hunter2", "federation-upstream", "inequivalent", "streams", "there is no queue")
 	m.want("GET policies/shop/f", "", 200, `{"max-length":5}`)

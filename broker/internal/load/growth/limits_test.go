@@ -45,14 +45,14 @@ func testRefusals(s suite) {
 	defer conn.Close()
 	ch, err := conn.Channel()
 	s.must(err)
-	s.ok(ch.QueueDeclare("AMQP", true, false, false, false, nil))
+	s.ok(ch.QueueDeclare("AMQP", true, false, false, false, amqp.Table{"x-max-length": 9}))
 	for topic, reason := range (settings{"Kinesis": "a Kinesis", "queue.order-subscribed": "queue.order=key of",
 		"Pulsar": "a non-partitioned", "Key_Shared": "the Key_Shared", "AMQP": "an AMQP queue"}) {
 		s.has(s.alter(topic, eager()), conflict+reason)
 	}
 	s.must(s.alter("grows", settings{"queue": "true"}))
-	_, err = ch.QueueDeclare("grows", true, false, false, false, nil)
-	s.has(err, "AMQP needs one partition")
+	_, err = ch.QueueDeclare("grows", true, false, false, false, amqp.Table{"x-max-priority": 9})
+	s.has(err, "it needs one partition")
 }
 
 // awaitHot writes one key to partition 0 until a check of that partition's load succeeds.

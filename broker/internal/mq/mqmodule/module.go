@@ -2,6 +2,7 @@
 //
 //	module.go      the parts, and the order in which they start and stop
 //	state.go       what backups, mirrors, tenants and partition growth need to know of queues
+//	streams.go     what goes to package stream instead of the dispatcher
 //	operations.go  the operations for front ends
 package mqmodule
 
@@ -18,6 +19,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/durable"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/publish"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/retention"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/stream"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/topology"
 	"github.com/flotilla-log/flotilla/broker/transactions"
 )
@@ -35,6 +37,7 @@ type Module struct {
 	dispatcher *dispatch.Dispatcher
 	committer  *commit.Service
 	retention  *retention.Reconciler
+	streams    *stream.Service
 }
 
 // New returns the module. Start ends with a call of started, which is for tests.
@@ -48,7 +51,7 @@ func (m *Module) Open(h *module.Host) {
 		CreateRegistry: func(ctx context.Context) error { return h.CreateStateTopic(ctx, mq.RegistryTopic) },
 		Topics:         h.Topics.AllowOffline(), TopicSettings: durable.TopicSettings(h.MaxMessageBytes)})
 	stores := durable.New(durable.Config{Route: h.Route, Directory: m.topology, DeadLetters: m})
-	m.dispatcher = dispatch.New(dispatch.Config{Route: h.Route, Directory: m.topology, DeadLetters: m,
+	m.dispatcher = dispatch.New(dispatch.Config{Route: h.Route, Directory: withoutStreams{m.topology}, DeadLetters: m,
 		Open: stores.Open, MemoryLimit: h.Memory.Limit})
 	m.publisher = publish.New(publish.Config{Route: h.Route, Directory: m.topology, Homes: m.dispatcher, Log: h.Records,
 		Admit: stores.Admit, Validate: m.validate, Now: h.Now, MemoryLimit: h.Memory.Limit})
@@ -56,7 +59,8 @@ func (m *Module) Open(h *module.Host) {
 		Coordinators: transactions.Internal{Transactions: h.Transactions}, CoordinatorOf: h.Coordinators.Partition,
 		Now: h.Now})
 	m.retention = &retention.Reconciler{Route: h.Route, Directory: m.topology, AlterTopic: h.Topics.AlterTopic}
-	homes.Homes, homes.stores, homes.retention = m.dispatcher, stores, m.retention
+	m.streams = stream.New(stream.Config{Route: h.Route, Log: h.Records})
+	homes.Homes, homes.stores, homes.retention, homes.streams = m.dispatcher, stores, m.retention, m.streams
 	h.Queues.SetPolicies(stores)
 }
 
@@ -121,11 +125,15 @@ type homes struct {
 	mq.Homes
 	stores    *durable.Stores
 	retention *retention.Reconciler
+	streams   *stream.Service
 }
 
 func (h *homes) QueueChanged(q *mq.Queue) {
-	h.stores.QueueChanged(q)
 	h.retention.QueueChanged(q)
+	if q.Stream {
+		return
+	}
+	h.stores.QueueChanged(q)
 	h.Homes.QueueChanged(q)
 }
 

@@ -9,10 +9,12 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/retention"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/topology"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/service"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 const queueKind = "AMQP or JMS queue"
@@ -79,30 +81,38 @@ func (m *Module) isQueue(t *metadata.Topic) bool {
 	return m.host.Route.Metadata.Latest().TopicConfig(t, m.host.Route.ID).Queue.Enabled
 }
 
-// CheckGrowth refuses partitions for a declared queue, whose consumers could never read it again.
+// CheckGrowth refuses partitions for a declared queue that needs to have one.
 func (m *Module) CheckGrowth(ctx context.Context, t *metadata.Topic, automatic bool) error {
 	if !m.isQueue(t) {
 		return nil
 	}
 	q, err := m.topology.QueueOfTopic(ctx, t.Name)
 	if err == nil {
-		_, err = m.topology.FindQueue(ctx, q.Name)
+		q, err = m.topology.FindQueue(ctx, q.Name)
 	}
-	switch {
-	case mq.RefusalOf(err) == mq.NotFound:
+	if mq.RefusalOf(err) == mq.NotFound {
 		return nil
-	case err != nil:
+	} else if err != nil {
 		return err
-	case automatic:
-		return metadata.GrowthConflict(t.Name, "an AMQP queue")
 	}
-	return api.Errorf(api.CodeInvalidPartitions, "topic %q is an AMQP queue, which must have one partition", t.Name)
+	what := fmt.Sprintf("an AMQP queue below feature level %d", feature.TopicQueues)
+	if m.host.Route.Metadata.Level() >= feature.TopicQueues {
+		key := topology.NeedsOnePartition(q.Settings)
+		if key == "" {
+			return nil
+		}
+		what = "an AMQP queue with " + key
+	}
+	if automatic {
+		return metadata.GrowthConflict(t.Name, what)
+	}
+	return api.Errorf(api.CodeInvalidPartitions, "topic %q is %s, which must have one partition", t.Name, what)
 }
 
-// Inherits is false, because a declared queue never grows.
+// Inherits is false, because a topic's own queue begins at the start of every partition.
 func (*Module) Inherits(*metadata.Topic) bool { return false }
 
-// FinishGrowth has nothing to copy, because a declared queue never grows.
+// FinishGrowth has nothing to copy. See Inherits.
 func (*Module) FinishGrowth(context.Context, *metadata.Topic) error { return nil }
 
 // Readers lists the queue that a topic stores.

@@ -59,13 +59,6 @@ func boolean(value any) string {
 	return ""
 }
 
-func supportedType(value any) string {
-	if value == "stream" {
-		return "streams are not supported: use a quorum queue, or read a topic with a Kafka client"
-	}
-	return oneOf(classic, quorum)(value)
-}
-
 // queueRules has the known queue arguments. Others are stored and ignored.
 var queueRules = map[string]rule{
 	"x-message-ttl":             between(0, maxMilliseconds),
@@ -80,7 +73,7 @@ var queueRules = map[string]rule{
 	"x-dead-letter-routing-key": shortText,
 	"x-dead-letter-strategy":    oneOf("at-most-once", "at-least-once"),
 	"x-single-active-consumer":  boolean,
-	"x-queue-type":              supportedType,
+	"x-queue-type":              oneOf(classic, quorum, mq.StreamType),
 	"x-queue-mode":              oneOf("default", "lazy"),
 }
 
@@ -151,10 +144,15 @@ func CheckQueue(d mq.QueueDefinition) error {
 	if err := checkObject(s, d.Arguments, queueRules); err != nil {
 		return err
 	}
+	if isStream(d) {
+		if err := checkStream(d); err != nil {
+			return err
+		}
+	}
 	if d.Arguments["x-dead-letter-routing-key"] != nil && d.Arguments["x-dead-letter-exchange"] == nil {
 		return invalidArgument(s, "x-dead-letter-routing-key", "it needs x-dead-letter-exchange")
 	}
-	if property := unfitForQuorum(d); property != "" && typeOf(d) == quorum {
+	if property := unfitForQuorum(d); property != "" && typeOf(d) != classic {
 		return mq.Refuse(mq.PreconditionFailed, "invalid property '%s' for %s", property, s)
 	}
 	return nil
@@ -221,7 +219,7 @@ func checkBindingTo(x mq.Exchange, b mq.Binding) error {
 
 // CheckVHost returns the refusal that storing a virtual host gets in any state.
 func CheckVHost(v mq.VHost) error {
-	switch problem := supportedType(cmp.Or(v.DefaultQueueType, classic)); {
+	switch problem := oneOf(classic, quorum)(cmp.Or(v.DefaultQueueType, classic)); {
 	case v.Name == "":
 		return mq.Refuse(mq.PreconditionFailed, "the vhost has no name")
 	case problem != "" && v.DefaultQueueType != "undefined": // RabbitMQ exports that for none

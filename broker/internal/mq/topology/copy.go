@@ -31,9 +31,13 @@ type queue struct {
 	*mq.Queue
 	holder  mq.Owner // the lease of a volatile queue
 	weight  int64    // of its entry, unless it is local
+	policy  *policy
 	adopted bool
 	local   bool // it has a generated name, and only its home knows it
 	offered bool // it is local, but a command to register it may take effect
+
+	implicit  bool // it is a plain topic without an entry, and not in the copy
+	unlimited bool // it ignores the length limits of its policy
 }
 
 func newQueue(name mq.Name, id mq.QueueID, holder mq.Owner) queue {

@@ -17,7 +17,7 @@ func TestRefusals(t *testing.T) {
 	for want, err := range map[string]error{
 		"invalid arg 'x-message-ttl'":    CheckQueue(q("x-message-ttl", "1")),
 		"invalid arg 'x-expires'":        CheckQueue(q("x-expires", int8(0))),
-		"streams are not supported":      CheckQueue(q("x-queue-type", "stream")),
+		"invalid arg 'x-queue-type'":     CheckQueue(q("x-queue-type", "log")),
 		"invalid property 'non-durable'": CheckQueue(q("x-queue-type", "quorum")),
 		"needs x-dead-letter-exchange":   CheckQueue(q("x-dead-letter-routing-key", "k")),
 		"exceed 65536 bytes":             CheckQueue(q("x", make([]byte, 1<<16))),

@@ -87,7 +87,7 @@ func withOrigin(e registry.Entry, origin mq.Origin) registry.Entry {
 func readQueue(e registry.Entry, r *wire.Reader) queue {
 	q := newQueue(nameOf(e.Key), e.ID, e.Owner)
 	q.AutoDelete, q.Arguments, q.Consumed = e.AutoDelete, readTable(r), e.Revision == consumed
-	q.adopted = e.Revision == adopted
+	q.adopted, q.Stream = e.Revision == adopted, isStream(q.QueueDefinition)
 	if r.More() {
 		q.Origin = mq.Origin(r.Byte())
 	}

@@ -102,6 +102,9 @@ func (t *Topology) prepareBinding(ctx context.Context, req mq.AlterBinding) (non
 	if q.local && !req.Delete {
 		err = t.askToRegister(ctx, q)
 	}
+	if q.Stream && !req.Delete {
+		err = t.prepareStream(ctx, q)
+	}
 	return q.ID, err
 }
 

@@ -48,20 +48,45 @@ func (t *Topology) QueueOfTopic(ctx context.Context, topic string) (*mq.Queue, e
 	return nil, mq.Refuse(mq.NotFound, "topic %q stores no AMQP queue", topic)
 }
 
-// find is lookup, and adopts a queue that was created through another protocol.
+// find is lookup, and also finds the queues and plain topics of other protocols.
 func (t *Topology) find(ctx context.Context, name mq.Name) (queue, error) {
 	q, err := t.lookup(ctx, name)
 	if err != nil || q.Queue != nil || !adoptable(name) {
 		return q, err
 	}
+	return t.adopt(ctx, name)
+}
+
+// findDestination is find for each message of the default exchange. It does not ask the controller about a plain topic
+// that this broker knows, because an append checks the topic's ID.
+func (t *Topology) findDestination(ctx context.Context, name mq.Name) (queue, error) {
+	q, err := t.lookup(ctx, name)
+	if err == nil && q.Queue == nil && adoptable(name) {
+		if stored := t.topicOf(name.Topic()); t.isPlain(stored) {
+			q, err = t.implicitStream(name, stored)
+		} else {
+			q, err = t.adopt(ctx, name)
+		}
+	}
+	if err == nil && q.Queue != nil && q.Stream {
+		err = t.checkPlacement(q.Queue)
+	}
+	return q, err
+}
+
+// adopt registers a queue that was created through another protocol. It returns a plain topic as an implicit stream.
+func (t *Topology) adopt(ctx context.Context, name mq.Name) (queue, error) {
 	if err := t.syncMetadata(ctx, name.Topic()); err != nil {
 		return queue{}, err
 	}
-	stored := t.route.Metadata.Latest().Topic(name.Topic())
+	stored := t.topicOf(name.Topic())
+	if t.isPlain(stored) {
+		return t.implicitStream(name, stored)
+	}
 	if !t.isQueue(stored) {
 		return queue{}, nil
 	}
-	if err := t.checkTopic(name, stored); err != nil {
+	if err := t.checkTopic(mq.QueueDefinition{Name: name}, stored); err != nil {
 		return queue{}, err
 	}
 	origin, err := t.newOrigin(true)
@@ -191,15 +216,16 @@ func (t *Topology) isQueue(stored *metadata.Topic) bool {
 	return stored != nil && !stored.Internal && t.route.Metadata.Latest().TopicConfig(stored, t.route.ID).Queue.Enabled
 }
 
-// checkTopic refuses an existing topic that cannot store a queue.
-func (t *Topology) checkTopic(name mq.Name, stored *metadata.Topic) error {
-	switch s := (subject{"queue", name}); {
+// checkTopic refuses an existing topic that cannot store a queue or a stream.
+func (t *Topology) checkTopic(d mq.QueueDefinition, stored *metadata.Topic) error {
+	switch s := (subject{"queue", d.Name}); {
+	case isStream(d) && t.isPlain(stored):
+		return nil
+	case isStream(d):
+		return mq.Refuse(mq.PreconditionFailed, "inequivalent arg 'x-queue-type' for %s: its topic is a queue", s)
 	case !t.isQueue(stored):
-		return mq.Refuse(mq.PreconditionFailed, "%s needs the topic '%s', which exists and is not a queue", s, stored.Name)
-	case stored.Grows():
-		return mq.Refuse(mq.PreconditionFailed, "%s has %s, and AMQP needs one partition", s, metadata.AutoPartitionsMax)
-	case len(stored.Partitions) != 1:
-		return mq.Refuse(mq.PreconditionFailed, "%s has %d partitions, and AMQP needs one", s, len(stored.Partitions))
+		return mq.Refuse(mq.PreconditionFailed, "%s is a plain topic: declare it as a stream or, %s", s,
+			mq.AsQueueHint(stored.Name))
 	}
-	return nil
+	return t.checkPartitions(d, stored)
 }

@@ -70,7 +70,7 @@ func (t *Topology) createLocal(req mq.DeclareQueue) (*mq.Queue, error) {
 	if v == nil {
 		return nil, errConflict
 	}
-	q.setPolicy(v.policies.choose(t.ctx, queueTarget(q.Queue)))
+	t.setPolicy(&q, v.policies.choose(t.ctx, queueTarget(q.Queue)))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.Alive(holder) || t.vhosts[v.Name] != v || t.rematching[v.Name] {

@@ -39,6 +39,7 @@ var policyRules = func() map[string]rule {
 		ha-promote-on-shutdown ha-promote-on-failure`) {
 		rules[key] = nil
 	}
+	maps.Copy(rules, streamPolicyRules)
 	return rules
 }()
 
@@ -69,6 +70,11 @@ func (t *Topology) AlterPolicy(ctx context.Context, req mq.AlterPolicy) (none st
 	if !req.Delete {
 		if err := CheckPolicy(req.Policy); err != nil {
 			return none, err
+		}
+		if hasStreamKeys(req.Definition) {
+			if err := t.requireTopicQueues("a policy for streams"); err != nil {
+				return none, err
+			}
 		}
 		req.ApplyTo = cmp.Or(req.ApplyTo, "all")
 		verb, e = registry.Put, policyEntry(req.Policy)
@@ -114,7 +120,12 @@ func (p *policy) appliesTo(o target) bool {
 	if o.queueType == "" {
 		return p.ApplyTo == "all" || p.ApplyTo == "exchanges"
 	}
-	return !isReplyTo(o.name.Name) && (p.ApplyTo == "all" || p.ApplyTo == "queues" || p.ApplyTo == o.queueType+"_queues")
+	anyQueue := p.ApplyTo == "all" || p.ApplyTo == "queues"
+	if o.queueType == mq.StreamType {
+		return (anyQueue || p.ApplyTo == "streams") && fitsStreams(p.Definition)
+	}
+	ofType := anyQueue || p.ApplyTo == o.queueType+"_queues"
+	return ofType && !isReplyTo(o.name.Name) && !hasStreamKeys(p.Definition)
 }
 
 // choose returns the first policy that matches, or nil. It can take long, so the caller must not hold the copy's lock.
@@ -137,12 +148,24 @@ func alternateOf(x mq.Exchange, p *policy) *string {
 }
 
 // setPolicy fills in the settings of q.Queue, which must not be shared yet. p may be nil.
-func (q queue) setPolicy(p *policy) {
+func (t *Topology) setPolicy(q *queue, p *policy) {
 	var applied mq.Policy
+	if keepsTopic(q.Queue) { // a policy must not trim the topic of another protocol
+		p = nil
+	}
 	if p != nil {
 		applied = p.Policy
 	}
-	q.Policy, q.Settings = applied.Name.Name, combine(q.Queue, applied.Definition)
+	q.policy, q.Policy = p, applied.Name.Name
+	q.unlimited = t.ignoresLimits(*q)
+	if q.Stream {
+		q.Settings = streamSettings(applied.Definition)
+		return
+	}
+	q.Settings = combine(q.Queue, applied.Definition)
+	if q.unlimited {
+		q.Settings.MaxLength, q.Settings.MaxBytes = mq.Unlimited, mq.Unlimited
+	}
 }
 
 var noSettings = combine(new(mq.Queue), nil)

@@ -51,7 +51,12 @@ func (t *Topology) declare(ctx context.Context, req mq.DeclareQueue) (none mq.Qu
 	case q.Exclusive != req.Exclusive || q.Exclusive && q.Owner != req.Owner:
 		return none, locked(req.Name)
 	}
-	if err := sameQueue(req.QueueDefinition, q.QueueDefinition); err != nil {
+	if q.Stream {
+		err = sameStream(req.QueueDefinition, q.Queue)
+	} else {
+		err = sameQueue(req.QueueDefinition, q.QueueDefinition)
+	}
+	if err != nil {
 		return none, err
 	}
 	return t.use(ctx, q, req.Owner)
@@ -67,6 +72,9 @@ func (t *Topology) use(ctx context.Context, q queue, asker mq.Owner) (mq.QueueSt
 	status := t.cfg.Homes.Statuses(ctx, []*mq.Queue{q.Queue}, asker, true)[0]
 	if status.Down {
 		return status, down(q.Name)
+	}
+	if q.implicit {
+		return status, nil
 	}
 	if now, err := t.lookup(ctx, q.Name); now.Queue == nil || now.ID != q.ID { // it was being deleted
 		return status, cmp.Or[error](err, errConflict)
@@ -89,6 +97,11 @@ func (t *Topology) create(ctx context.Context, req mq.DeclareQueue) (none mq.Que
 		arguments := mq.Table{"x-queue-type": quorum}
 		maps.Copy(arguments, req.Arguments)
 		req.Arguments = arguments
+	}
+	if isStream(req.QueueDefinition) {
+		if err := t.requireTopicQueues("a stream"); err != nil {
+			return none, err
+		}
 	}
 	if err := t.registry.Join(ctx); err != nil {
 		return none, err
@@ -136,15 +149,14 @@ func (t *Topology) createDurable(ctx context.Context, req mq.DeclareQueue) (none
 	if !t.registry.TenantHasRoom(e) {
 		return none, errTenantFull
 	}
-	_, err := t.cfg.Topics.CreateTopic(ctx, api.CreateTopicRequest{Name: name, Partitions: 1, AllowCollision: true,
-		Settings: maps.Clone(t.cfg.TopicSettings)})
+	_, err := t.cfg.Topics.CreateTopic(ctx, t.newTopic(req.QueueDefinition))
 	existed := err != nil && api.CodeOf(err) == api.CodeTopicAlreadyExists
 	if err != nil && !existed {
 		return none, err
 	}
 	stored, err := t.route.FindTopic(ctx, name)
 	if err == nil {
-		err = t.checkTopic(req.Name, stored)
+		err = t.checkTopic(req.QueueDefinition, stored)
 	}
 	if err != nil {
 		return none, err
@@ -154,6 +166,9 @@ func (t *Topology) createDurable(ctx context.Context, req mq.DeclareQueue) (none
 	if err != nil {
 		return none, err
 	}
+	if isStream(req.QueueDefinition) {
+		origin = t.streamOrigin(stored)
+	}
 	q, err := t.store(ctx, withOrigin(e, origin))
 	switch {
 	case err != nil:
@@ -162,6 +177,14 @@ func (t *Topology) createDurable(ctx context.Context, req mq.DeclareQueue) (none
 		return t.use(ctx, queue{Queue: q}, req.Owner)
 	}
 	return mq.QueueStatus{Queue: *q, Leader: t.route.Leader(stored.Partitions[0])}, nil
+}
+
+func (t *Topology) newTopic(d mq.QueueDefinition) api.CreateTopicRequest {
+	if isStream(d) {
+		return t.streamTopic(d)
+	}
+	return api.CreateTopicRequest{Name: d.Name.Topic(), Partitions: 1, AllowCollision: true,
+		Settings: maps.Clone(t.cfg.TopicSettings)}
 }
 
 // newOrigin returns the origin of a durable queue that is registered now.
@@ -186,7 +209,7 @@ func (t *Topology) store(ctx context.Context, e registry.Entry) (*mq.Queue, erro
 
 func (t *Topology) withSettings(e registry.Entry) queue {
 	q := readQueue(e, contents(e))
-	q.setPolicy(t.policiesOf(q.Name.VHost).choose(t.ctx, queueTarget(q.Queue)))
+	t.setPolicy(&q, t.policiesOf(q.Name.VHost).choose(t.ctx, queueTarget(q.Queue)))
 	return q
 }
 
@@ -210,7 +233,7 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 	began := time.Now()
 	err = t.attempt(ctx, req.Name.VHost, func(ctx context.Context) error {
 		q, err := t.findFor(ctx, req.Name, req.Owner)
-		if mq.RefusalOf(err) == mq.NotFound {
+		if mq.RefusalOf(err) == mq.NotFound || q.implicit {
 			return t.registry.Barrier(ctx)
 		} else if err != nil {
 			return err
@@ -230,17 +253,25 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 				return err
 			}
 		}
-		ready = status.Ready
+		if !keepsTopic(q.Queue) {
+			ready = status.Ready
+		}
 		return t.Remove(ctx, q.Queue)
 	})
 	return ready, err
 }
+
+// keepsTopic reports whether a queue's topic outlives it. Programs delete queues by name without knowing what they are.
+func keepsTopic(q *mq.Queue) bool { return q.Stream && q.Origin != mq.OriginCreated }
 
 // Remove implements mq.Directory. It deletes the topic, and then the entry. After a crash in between, the sweeper
 // deletes the entry.
 func (t *Topology) Remove(ctx context.Context, q *mq.Queue) error {
 	if t.dropLocal(q.Name, false) {
 		return nil
+	}
+	if keepsTopic(q) {
+		return t.unregister(ctx, q)
 	}
 	if q.Topic != "" {
 		if err := t.cfg.Topics.DeleteTopic(ctx, api.DeleteTopicRequest{Name: q.Topic, ID: q.ID}); err != nil {

@@ -252,7 +252,7 @@ func (w *walk) first(object any) bool {
 // findByName is the default exchange.
 func (w *walk) findByName(ctx context.Context, vhost string) error {
 	for _, key := range w.keys {
-		q, err := w.topology.find(ctx, mq.Name{VHost: vhost, Name: key})
+		q, err := w.topology.findDestination(ctx, mq.Name{VHost: vhost, Name: key})
 		if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 )
 
@@ -25,7 +26,9 @@ type fixture struct {
 }
 
 func newFixture(t testing.TB) fixture {
-	return fixture{New(&route.Router{Config: route.Config{Context: t.Context()}}, Config{Homes: noHomes{}}), t}
+	f := fixture{New(&route.Router{Config: route.Config{Context: t.Context()}}, Config{Homes: noHomes{}}), t}
+	f.topicOf = func(string) *metadata.Topic { return nil }
+	return f
 }
 
 func named(name string) mq.Name { return mq.Name{VHost: "/", Name: name} }

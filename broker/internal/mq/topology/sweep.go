@@ -33,6 +33,7 @@ func (t *Topology) sweep() {
 
 func (t *Topology) sweepOnce() {
 	t.sweepTenants()
+	t.followPartitions()
 	orphans, lost := t.leftovers()
 	if len(orphans)+len(lost) == 0 {
 		return

@@ -17,6 +17,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
@@ -43,6 +44,7 @@ type Topology struct {
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 	sweeps   chan struct{} // wakes the sweeper
+	topicOf  func(name string) *metadata.Topic
 
 	localFull, registryFull *pool.Warning
 	accounts                *accounts
@@ -88,6 +90,7 @@ func New(r *route.Router, cfg Config) *Topology {
 		registryFull: pool.NewWarning(r.Logger, registryPool), backlogs: map[tenancy.Key]*backlog{},
 		rematching: map[string]bool{}, accounts: newAccounts(cfg.MemoryLimit, pool.NewWarning(r.Logger, statePool)),
 	}
+	t.topicOf = func(name string) *metadata.Topic { return r.Metadata.Latest().Topic(name) }
 	t.ctx, t.cancel = context.WithCancel(r.Context)
 	t.registry = registry.NewFollower(r, registry.Config{
 		Create: cfg.CreateRegistry, Apply: t.apply, Lost: t.leaseLost, Decoded: decodedBytes,

@@ -108,7 +108,7 @@ func (u *update) add(c registry.Change) error {
 		step = func() { t.putExchange(x, p) }
 	case c.Kind == registry.Queue:
 		q := readQueue(c.Entry, r)
-		q.setPolicy(u.choose(queueTarget(q.Queue)))
+		t.setPolicy(&q, u.choose(queueTarget(q.Queue)))
 		q.weight = t.registry.Weight(c.Entry)
 		step = func() { t.putQueue(q) }
 	default:
@@ -193,8 +193,11 @@ func (t *Topology) assignPolicy(o target, p *policy) {
 	}
 	q := old
 	q.Queue = new(*old.Queue)
-	q.setPolicy(p)
+	t.setPolicy(&q, p)
 	if q.Policy != old.Policy || !reflect.DeepEqual(q.Settings, old.Settings) {
 		t.putQueue(q)
+		return
 	}
+	q.Queue = old.Queue
+	t.queues[o.name] = q
 }

@@ -1,0 +1,110 @@
+package amqpstreams
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/scripts/leaks"
+)
+
+func TestMain(m *testing.M) { leaks.Main(m, leaks.OfBrokers()...) }
+
+func TestStreams(t *testing.T) {
+	var topology mq.Topology
+	c := brokertest.Start(t, brokertest.Options{AMQP: true, Tune: func(cfg *broker.Config) {
+		cfg.AutoBalanceLeaders = false
+		if cfg.ID == 1 {
+			cfg.Seams.Topology = func(t mq.Topology, _ mq.Directory) { topology = t }
+		}
+	}})
+	for _, test := range []struct {
+		name string
+		run  func(suite)
+	}{
+		{"declaration", testDeclaration},
+		{"plain topic", testPlainTopic},
+		{"partitioned queue", testPartitionedQueue},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c.T = t
+			test.run(suite{t, c, topology})
+		})
+	}
+	c.T = t
+}
+
+type suite struct {
+	*testing.T
+	c        *brokertest.Cluster
+	topology mq.Topology // of broker 1
+}
+
+func (s suite) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s suite) ok(_ any, err error) {
+	s.Helper()
+	s.must(err)
+}
+
+// refused checks the reply code and a part of the text of an error.
+func (s suite) refused(err error, code int, text string) {
+	s.Helper()
+	if e, ok := err.(*amqp.Error); !ok || e.Code != code || !strings.Contains(e.Reason, text) {
+		s.Fatalf("got %v, want %d with %q", err, code, text)
+	}
+}
+
+// channel opens a channel on a new connection to broker 1.
+func (s suite) channel() *amqp.Channel {
+	s.Helper()
+	conn, err := amqp.Dial(s.c.AMQPURL(1))
+	s.must(err)
+	s.Cleanup(func() { _ = conn.Close() })
+	ch, err := conn.Channel()
+	s.must(err)
+	return ch
+}
+
+// declare declares a durable queue with pairs of keys and values as its arguments.
+func (s suite) declare(name string, arguments ...any) error {
+	_, err := s.channel().QueueDeclare(name, true, false, false, false, table(arguments...))
+	return err
+}
+
+func table(pairs ...any) amqp.Table {
+	t := amqp.Table{}
+	for i := 0; i < len(pairs); i += 2 {
+		t[pairs[i].(string)] = pairs[i+1]
+	}
+	return t
+}
+
+func (s suite) topic(name string) *metadata.Topic {
+	s.Helper()
+	state, err := inspect.Of(s.c.Broker(1)).Route.UpToDate(s.Context())
+	s.must(err)
+	return state.Topic(name)
+}
+
+func (s suite) awaitSetting(topic, key, want string) {
+	s.Helper()
+	s.c.Eventually(key, func() error {
+		if got := s.topic(topic).Settings[key]; got != want {
+			return fmt.Errorf("%q, want %q", got, want)
+		}
+		return nil
+	})
+}
