@@ -5,6 +5,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy/translate"
 	"github.com/flotilla-log/flotilla/broker/secure"
@@ -61,5 +62,15 @@ func (named) After(*ops.Call) {}
 func (b *Broker) guarded() bool { return b.security != nil && b.cfg.TLSMode == secure.Require }
 
 func (b *Broker) allowsWill(user, topic string) bool {
-	return !b.guarded() || b.admin.RulesNow().AllowsWill(user, topic)
+	if !b.guarded() {
+		return true
+	}
+	if name, _, named := mqtt.SplitNamed(topic); named {
+		return b.admin.RulesNow().AllowsWillOnTopic(user, name)
+	}
+	return b.admin.RulesNow().AllowsWill(user, topic)
+}
+
+func (b *Broker) routesWill(user, key string) bool {
+	return !b.guarded() || b.admin.RulesNow().RoutesWill(user, key)
 }

@@ -18,8 +18,9 @@ type Rules struct {
 	filters map[api.Principal][]filterEntry // the ACLs on MQTT topics
 	tenants map[tenancy.Key]*Rules
 
-	topicDenials bool   // an entry denies something on a topic
-	serial       uint64 // differs for each result of NewRules
+	topicDenials bool            // an entry denies something on a topic
+	topicHosts   map[string]bool // the hosts that the entries on topics name
+	serial       uint64          // differs for each result of NewRules
 }
 
 // lastSerial is the serial number of the latest Rules.
@@ -42,7 +43,7 @@ type entry struct {
 // NewRules arranges entries. supers may do everything, whatever the entries say.
 func NewRules(acls []api.ACL, supers []api.Principal) *Rules {
 	r := &Rules{supers: map[api.Principal]bool{}, filters: map[api.Principal][]filterEntry{}}
-	r.serial = lastSerial.Add(1)
+	r.serial, r.topicHosts = lastSerial.Add(1), map[string]bool{}
 	for _, s := range supers {
 		r.supers[s] = true
 	}
@@ -61,6 +62,9 @@ func NewRules(acls []api.ACL, supers []api.Principal) *Rules {
 		}
 		if e.deny && a.Type == api.ResourceTopic {
 			r.topicDenials = true
+		}
+		if a.Type == api.ResourceTopic && a.Host != all {
+			r.topicHosts[a.Host] = true
 		}
 		to := r.types[a.Type].literal
 		if a.Pattern == api.PatternPrefixed {

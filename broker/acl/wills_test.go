@@ -23,3 +23,19 @@ func TestAWillNeedsThePermissionFromSomeHost(t *testing.T) {
 		}
 	}
 }
+
+func TestAWillReachesAmqTopicOnlyWithThePermissionFromEveryHost(t *testing.T) {
+	entry := func(topic, host string, p api.Permission) api.ACL {
+		return api.ACL{Type: api.ResourceTopic, Name: topic, Pattern: api.PatternLiteral, Principal: "User:ada",
+			Host: host, Operation: api.OpWrite, Permission: p}
+	}
+	r := NewRules([]api.ACL{
+		entry("amq.topic.any", "*", api.Allow), entry("amq.topic.one", "10.0.0.1", api.Allow),
+		entry("amq.topic.most", "*", api.Allow), entry("amq.topic.most", "10.0.0.2", api.Deny),
+	}, nil)
+	for key, want := range map[string][2]bool{"any": {true, true}, "one": {true}, "most": {true}, "other": {}} {
+		if got := [2]bool{r.AllowsWillOnTopic("ada", "amq.topic."+key), r.RoutesWill("ada", key)}; got != want {
+			t.Errorf("%s: from some host and from every host: got %v, want %v", key, got, want)
+		}
+	}
+}

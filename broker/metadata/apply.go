@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // change is one command at work on a State: it copies what it changes, once, and leaves the rest shared with the old
@@ -99,6 +100,9 @@ func (c *InitCluster) apply(ch *change) (Result, error) {
 		return Result{}, api.Errorf(api.CodePolicyViolation, "the cluster is %s already, not %s", ch.s.ClusterID, c.ClusterID)
 	}
 	ch.s.ClusterID, ch.s.Level, ch.dirty = c.ClusterID, c.Level, true
+	if c.Level >= feature.MQTTCrossings {
+		ch.s.FirstLevel = c.Level
+	}
 	if c.Restore {
 		ch.s.Restored = &Restored{}
 	}

@@ -25,7 +25,7 @@ func (s *State) takeContents(from *State) {
 	s.Tenants, s.TenantRevision = from.Tenants, from.TenantRevision
 	s.Topics, s.GroupSettings, s.PushOwners, s.Catalog = from.Topics, from.GroupSettings, from.PushOwners, from.Catalog
 	s.Users, s.ACLs, s.Quotas = from.Users, from.ACLs, from.Quotas
-	s.Mirrors, s.LastIncarnation = from.Mirrors, from.LastIncarnation
+	s.Mirrors, s.LastIncarnation, s.FirstLevel = from.Mirrors, from.LastIncarnation, from.FirstLevel
 	s.BrokerSettings = nil
 	if all := from.BrokerSettings[""]; all != nil {
 		s.BrokerSettings = map[string]map[string]string{"": all}

@@ -38,6 +38,9 @@ type State struct {
 	LastIncarnation int64 `json:"last_incarnation,omitempty"`
 	// Level is the cluster's feature level. It never falls, and every registered broker supports it.
 	Level feature.Level `json:"level"`
+	// FirstLevel is the level at which the cluster began, or the one whose backup it began from. It selects the
+	// defaults that differ for new clusters. It is 0 if that level was below feature.MQTTCrossings.
+	FirstLevel feature.Level `json:"first_level,omitempty"`
 	// MigratedBelow is NextGroup as it was when the cluster was migrated from the first release; 0 in other clusters.
 	MigratedBelow transport.GroupID `json:"migrated_below,omitempty"`
 	// Restored is set in a cluster that began from a backup.

@@ -13,7 +13,11 @@ import (
 // protocolSettings are the settings of the cluster that package topicrules defines.
 func protocolSettings() (defs []BrokerSettingDef) {
 	for _, s := range topicrules.ClusterSettings {
-		defs = append(defs, BrokerSettingDef{s.Key, s.Doc, s.Type, "", wholeNumber(s.Least, s.Most, s.Besides...)})
+		parse := wholeNumber(s.Least, s.Most, s.Besides...)
+		if s.Type == api.ConfigBool {
+			parse = parseBool
+		}
+		defs = append(defs, BrokerSettingDef{s.Key, s.Doc, s.Type, "", parse})
 	}
 	return defs
 }
@@ -64,3 +68,14 @@ func (t *Topic) WithOwnDefaults(described []api.TopicSetting) []api.TopicSetting
 func (t *Topic) MQTTFilters() []string {
 	return topicrules.SplitMQTTFilters(t.Settings[topicrules.MQTTFiltersSetting])
 }
+
+// BridgesMQTT reports whether messages cross between MQTT and the exchange amq.topic.
+func (s *State) BridgesMQTT() bool {
+	if value, set := s.SetAt(api.NoBroker)[topicrules.MQTTBridgeSetting]; set {
+		return value == "true"
+	}
+	return s.BridgesMQTTByDefault()
+}
+
+// BridgesMQTTByDefault is BridgesMQTT without the setting. An older cluster's applications do not expect the messages.
+func (s *State) BridgesMQTTByDefault() bool { return s.FirstLevel >= feature.MQTTCrossings }

@@ -19,6 +19,9 @@ var (
 		"budget", "tenant")
 	mqttRefusals = mqttDesc("mqtt_budget_refusals_total",
 		"MQTT connections, subscriptions, messages and deliveries that were refused because a budget was full.")
+	mqttBridged = mqttDesc("mqtt_bridge_messages_total",
+		"Messages that were passed on between MQTT and amq.topic, or stayed on their own side: denied by an ACL, unfit "+
+			"for the other side, or refused by a queue after they were passed on.", "to", "outcome")
 )
 
 func mqttDesc(name, help string, labels ...string) *prometheus.Desc {
@@ -32,7 +35,8 @@ type mqttCollector struct{ look func() mqtt.Usage }
 
 // Describe implements prometheus.Collector.
 func (mqttCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{mqttSessions, mqttWaiting, mqttBudget, mqttTenantBudget, mqttRefusals} {
+	all := []*prometheus.Desc{mqttSessions, mqttWaiting, mqttBudget, mqttTenantBudget, mqttRefusals, mqttBridged}
+	for _, d := range all {
 		ch <- d
 	}
 }
@@ -44,6 +48,9 @@ func (c mqttCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	u := c.look()
 	ch <- prometheus.MustNewConstMetric(mqttRefusals, prometheus.CounterValue, float64(u.Refusals))
+	for _, b := range u.Bridged {
+		ch <- prometheus.MustNewConstMetric(mqttBridged, prometheus.CounterValue, float64(b.Messages), b.To, b.Outcome)
+	}
 	if u.State == nil {
 		return
 	}

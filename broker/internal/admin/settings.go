@@ -109,6 +109,7 @@ func (ad *Admin) texts(s Settings) map[string]string {
 		metadata.MinInsyncReplicas:        strconv.Itoa(ad.defaultMajority()),
 		metadata.RebuildDiffering:         strconv.FormatBool(s.RebuildDiffering),
 		metadata.ScrubRate:                number(s.ScrubBytesPerSecond),
+		mqtt.BridgeSetting:                strconv.FormatBool(ad.node.Latest().BridgesMQTTByDefault()),
 		mqtt.MaxSubscriptionsSetting:      number(mqtt.DefaultMaxSubscriptions),
 		mqtt.SessionExpirySetting:         "-1",
 	}

@@ -41,6 +41,10 @@ type Host struct {
 	Reachable func(api.BrokerID) bool
 	// AllowsWill applies the current ACLs to the will of a user's MQTT session.
 	AllowsWill func(user, topic string) bool
+	// RoutesWill reports whether such a will may also go to a routing key of amq.topic.
+	RoutesWill func(user, key string) bool
+	// Guarded reports whether the broker applies ACLs.
+	Guarded func() bool
 	// RunWhenReady runs a loop once the broker is ready, and again after a panic. The loop's context ends before
 	// Lifecycle.Stop, and the broker waits for the loop after Lifecycle.Close.
 	RunWhenReady func(name string, loop func(context.Context))

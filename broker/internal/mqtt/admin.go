@@ -57,7 +57,14 @@ type Usage struct {
 	// Refusals counts the requests that a full budget has refused.
 	Refusals int64
 	// State is nil unless the broker is the coordinator.
-	State *StateUsage
+	State   *StateUsage
+	Bridged []BridgeUsage
+}
+
+// BridgeUsage counts the messages that had one outcome on their way to "mqtt" or to "amq.topic".
+type BridgeUsage struct {
+	To, Outcome string
+	Messages    int64
 }
 
 // StateUsage describes the replicated state of all tenants.

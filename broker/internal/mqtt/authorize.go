@@ -3,12 +3,13 @@ package mqtt
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // authorizeConnect admits a caller that may use some topic, and gives its session the means to check each message.
 func authorizeConnect(g ops.Guard) error {
-	if !g.Rules().AllowsSomeFilter(g.Who) {
+	if !usesSomeTopic(g.Rules(), g.Who) {
 		g.Refused(*g.Who, api.OpRead, api.ResourceMQTTTopic, g.Scoped("*"))
 		return api.Errorf(api.CodeTopicNotAuthorized, "%s may not use any MQTT topic", g.Who.Principal)
 	}
@@ -17,6 +18,12 @@ func authorizeConnect(g ops.Guard) error {
 	req.Permissions = device{ops.Permissions{Authority: g.Authority, Who: new(*g.Who)}}
 	req.SuperUser = g.Rules().IsSuperUser(g.Who)
 	return nil
+}
+
+// usesSomeTopic also counts the Flotilla topics, which a client can use through NamedPrefix.
+func usesSomeTopic(rules ops.Rules, who *api.Caller) bool {
+	return rules.AllowsSomeFilter(who) || rules.AllowsSome(who, api.OpRead, api.ResourceTopic) ||
+		rules.AllowsSome(who, api.OpWrite, api.ResourceTopic)
 }
 
 func authorizePublish(g ops.Guard) error {
@@ -37,13 +44,26 @@ func (d device) Subscribe(share, filter string) error {
 	return d.check(api.OpRead, filter)
 }
 
+func (d device) Route(key string) bool {
+	need := destination.Access{Op: api.OpWrite, Scope: destination.OneTopic,
+		Name: destination.Name{VHost: d.acls.Tenant().Qualify(destination.DefaultVHost), Name: key}}
+	return need.Granted(d.acls.Rules(), d.acls.Who.Principal, d.acls.Who.Host)
+}
+
+// may applies the ACLs of the Flotilla topic to a name with NamedPrefix, and those of MQTT topics to all others.
 func (d device) may(op api.Operation, name string) bool {
+	if topic, _, named := SplitNamed(name); named {
+		return d.acls.May(op, api.ResourceTopic, d.acls.Tenant().Qualify(topic))
+	}
 	return d.acls.Rules().AllowsFilter(d.acls.Who, op, name)
 }
 
 func (d device) check(op api.Operation, name string) error {
 	if d.may(op, name) {
 		return nil
+	}
+	if topic, _, named := SplitNamed(name); named {
+		return d.refuse(op, api.ResourceTopic, topic)
 	}
 	return d.refuse(op, api.ResourceMQTTTopic, name)
 }

@@ -18,9 +18,10 @@ const (
 	DefaultTopic = "mqtt"
 	// FiltersSetting is the topic setting that lists, with commas, the filters whose messages the topic stores.
 	FiltersSetting = ops.FiltersSetting
-	// MaxSubscriptionsSetting and SessionExpirySetting are settings of the cluster.
+	// MaxSubscriptionsSetting, SessionExpirySetting and BridgeSetting are settings of the cluster.
 	MaxSubscriptionsSetting = "mqtt.max.subscriptions"
 	SessionExpirySetting    = "mqtt.session.expiry.ms"
+	BridgeSetting           = "mqtt.amq.topic.enable"
 
 	// NeverExpires is the expiry interval of a persistent MQTT 3.1.1 session.
 	NeverExpires = math.MaxUint32
@@ -45,6 +46,10 @@ var (
 	ErrUnavailable = errors.New("this broker lost contact with the MQTT coordinator")
 	ErrLimit       = errors.New("an MQTT limit was reached")
 )
+
+// ErrQueueRefused says that a message is stored for MQTT's subscribers, and that a queue behind amq.topic has refused
+// it. A client that cannot be told so gets an ordinary acknowledgement.
+var ErrQueueRefused = errors.New("a queue that is bound to amq.topic refused the message")
 
 // ErrNotOwner refuses a connection whose client ID is in use.
 var ErrNotOwner = api.Errorf(api.CodeClusterNotAuthorized, "the client ID belongs to a session of another user")
@@ -113,6 +118,8 @@ type Permissions interface {
 	// Subscribe takes the share name, which may be empty, and the filter without it.
 	Subscribe(share, filter string) error
 	Receive(topic string) bool
+	// Route reports whether the client may write to a routing key of amq.topic.
+	Route(key string) bool
 }
 
 // Subscription is a valid topic filter, which may begin with $share/NAME/, and its options.

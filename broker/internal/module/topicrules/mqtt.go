@@ -12,7 +12,9 @@ import (
 const (
 	// MQTTFiltersSetting lists the filters whose MQTT messages a topic stores.
 	MQTTFiltersSetting = mqtt.FiltersSetting
-	maxFiltersBytes    = 4096
+	// MQTTBridgeSetting connects MQTT and amq.topic.
+	MQTTBridgeSetting = mqtt.BridgeSetting
+	maxFiltersBytes   = 4096
 )
 
 // StoresMQTT reports whether a topic has MQTT filters, or is the default MQTT topic of a tenant.

@@ -77,11 +77,11 @@ func MessageBytes(t Topic) int {
 	return 0
 }
 
-// ClusterSetting is a whole number that can only be set for all brokers.
+// ClusterSetting is a whole number or a boolean that can only be set for all brokers.
 type ClusterSetting struct {
 	Key, Doc string
 	Type     api.ConfigType
-	// A value is from Least to Most, or one of Besides.
+	// A number is from Least to Most, or one of Besides.
 	Least, Most int64
 	Besides     []int64
 	// Since is the first level at which all brokers obey the setting. Below it, the setting is refused.
@@ -90,6 +90,9 @@ type ClusterSetting struct {
 
 // ClusterSettings are those of all protocols.
 var ClusterSettings = []ClusterSetting{
+	{Key: mqtt.BridgeSetting, Type: api.ConfigBool, Since: feature.MQTTCrossings,
+		Doc: "Whether MQTT messages are also routed through the exchange amq.topic, and its messages also reach MQTT " +
+			"subscribers. The default is false in a cluster that began below feature level 10. Flotilla-specific."},
 	{Key: mqtt.MaxSubscriptionsSetting, Type: api.ConfigInt, Least: 1, Most: 100_000, Since: feature.MQTTOrder,
 		Doc: "Maximum number of subscriptions of one MQTT session. Flotilla-specific."},
 	{Key: mqtt.SessionExpirySetting, Type: api.ConfigLong, Least: 1000, Most: math.MaxInt64 / int64(time.Millisecond),
