@@ -39,10 +39,10 @@ var layers = []layer{
 
 	{"base", []string{internal + "base/...", "broker/wake", "broker/wire", "broker/kafka/layout"}, "proto"},
 	// Contracts are types, interfaces and the logic on top of them. They store nothing.
-	{"contracts", slices.Concat([]string{"broker/api/..."}, within(internal, features...), within(internal,
-		"ops/...", "catalog", "base/pool/...", "admin/queueadmin", "load/hotspots", "mq/importedhash", "mq/mqadmin",
-		"mq/selector", "pulsar/stored", "pulsar/wire", "schemas/payloads", "streams/shard",
-		"tenancy/tenantapi", "server/preauth", "server/readiness")), "proto base"},
+	{"contracts", slices.Concat([]string{"broker/api/...", "internal/properties"}, within(internal, features...),
+		within(internal, "ops/...", "catalog", "base/pool/...", "admin/queueadmin", "load/hotspots", "mq/importedhash",
+			"mq/mqadmin", "mq/selector", "pulsar/stored", "pulsar/wire", "schemas/payloads", "streams/shard",
+			"tenancy/tenantapi", "server/preauth", "server/readiness")), "proto base"},
 	// The core is the broker without its features: metadata, replicas, records, groups, queues and security.
 	{"core", append(within(internal, "leaders", "migrate", "module/...", "replicated"), "broker/*/...",
 		"partition/stable/boltfile"), "proto membership raftlog partition base contracts"},

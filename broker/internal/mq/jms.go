@@ -28,7 +28,7 @@ type JMS struct {
 	Origin        string // identifies the publisher; see NoLocalArgument
 	// These replace the Properties of the same names, for values longer than MaxName.
 	MessageID, CorrelationID, Type string
-	// Opaque belongs to the front end. Any producer can write it.
+	// Opaque belongs to the front end, and is empty unless a JMS client sent the message. Any producer can write it.
 	Opaque []byte
 }
 
@@ -79,7 +79,7 @@ func (m *Message) Identifier(name string) any {
 			text = "PERSISTENT"
 		}
 	case "JMSPriority":
-		if m.JMS == nil && m.Priority == 0 && m.Present&HasPriority == 0 {
+		if len(j.Opaque) == 0 && m.Priority == 0 && m.Present&HasPriority == 0 {
 			return int64(defaultPriority)
 		}
 		return int64(min(m.Priority, maxPriority))

@@ -20,7 +20,7 @@ type Message struct {
 	Exchange, RoutingKey string
 	Properties
 	Body []byte
-	JMS  *JMS // nil unless a JMS front end published it
+	JMS  *JMS // nil unless a JMS front end published it, or it was read from a record with an expiry
 }
 
 // Properties are the standard properties of a message.

@@ -116,7 +116,11 @@ func copiedHeaders(s suite) {
 		s.produce(&kgo.Record{Topic: c.topic, Key: []byte(c.key), Value: []byte(c.value), Headers: headers})
 		d = connect()
 		got := d.receive(c.delivered, c.value)
-		if got.QoS != 1 || got.Retain || !slices.Equal(got.Properties, contentType) {
+		want := contentType
+		if c.key != c.delivered {
+			want = append(slices.Clip(want), packet.Property{ID: packet.UserProperty, Name: "x-record-key", Text: c.key})
+		}
+		if got.QoS != 1 || got.Retain || !slices.Equal(got.Properties, want) {
 			s.Errorf("got %+v", got)
 		}
 		d.answer(packet.PubAck, got).disconnect()

@@ -56,4 +56,7 @@ type Message struct {
 	// Native is what a protocol needs to restore the message exactly. Any producer can write it.
 	NativeFormat string
 	Native       []byte
+
+	// Foreign is set in a delivered message that no OpenWire, AMQP 1.0 or STOMP client has sent.
+	Foreign bool
 }

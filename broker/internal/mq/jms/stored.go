@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/internal/properties"
 )
 
 // What an mq.Message has no field for is stored in its JMS.Opaque:
@@ -108,11 +109,29 @@ func fromStored(s *mq.Message, from Destination) *Message {
 		delete(m.Properties, "x-death")
 	}
 	if !m.readOpaque(j.Opaque) {
-		if m.BodyType = guessBodyType(s); s.ReplyTo != "" {
-			m.ReplyTo = Destination{Queue, s.ReplyTo}
-		}
+		m.readForeign(s, from)
 	}
 	return m
+}
+
+// readForeign completes a message that no JMS client has sent.
+func (m *Message) readForeign(s *mq.Message, from Destination) {
+	m.Foreign, m.BodyType = true, guessBodyType(s)
+	if topic, _ := s.Headers[properties.ReplyToTopicHeader].(string); topic != "" && len(topic) <= mq.MaxName {
+		m.ReplyTo = Destination{Topic, topic}
+	} else if topic, ok := strings.CutPrefix(s.ReplyTo, properties.TopicScheme); ok && topic != "" {
+		m.ReplyTo = Destination{Topic, topic}
+	} else if s.ReplyTo != "" {
+		m.ReplyTo = Destination{Queue, s.ReplyTo}
+	}
+	// Only a topic or an exchange shows the routing key as the message's destination.
+	routed := s.RoutingKey != "" && (s.Exchange != "" || s.RoutingKey != from.Name)
+	if _, own := m.Properties[properties.RoutingKeyHeader]; from.Kind == Queue && routed && !own {
+		with := make(mq.Table, len(m.Properties)+1)
+		maps.Copy(with, m.Properties)
+		with[properties.RoutingKeyHeader] = s.RoutingKey
+		m.Properties = with
+	}
 }
 
 func (m *Message) readOpaque(b []byte) (valid bool) {
@@ -143,13 +162,13 @@ func guessBodyType(s *mq.Message) BodyType {
 }
 
 // scheduledDelay reads the properties of ActiveMQ's scheduler.
-func scheduledDelay(properties mq.Table) (ms int64, _ error) {
+func scheduledDelay(table mq.Table) (ms int64, _ error) {
 	for _, name := range [...]string{"AMQ_SCHEDULED_CRON", "AMQ_SCHEDULED_REPEAT"} {
-		if value := string(mq.Text(properties[name])); value != "" && value != "0" {
+		if value := string(mq.Text(table[name])); value != "" && value != "0" {
 			return 0, Errorf(Unsupported, "the property %s is not supported", name)
 		}
 	}
-	delay := string(mq.Text(properties[delayProperty]))
+	delay := string(mq.Text(table[delayProperty]))
 	if delay == "" {
 		return 0, nil
 	}
