@@ -57,6 +57,8 @@ func (g *Groups) onAdmin(ctx context.Context, req adminRequest) (adminReply, err
 	switch req.Op {
 	case opList:
 		return g.listHere(ctx)
+	case opListOf:
+		return g.listOfHere(ctx, req.partitions())
 	case opCommit:
 		return adminReply{}, g.commitHere(ctx, api.MemberRef{Group: req.Group, Generation: -1}, req.Offsets)
 	case opLowest:
@@ -102,8 +104,13 @@ func (g *Groups) listHere(ctx context.Context) (adminReply, error) {
 // ListGroups implements api.GroupAdmin. It fails rather than leave out the groups of a coordinator that does not
 // answer.
 func (g *Groups) ListGroups(ctx context.Context) ([]api.GroupSummary, error) {
+	return g.listAll(ctx, adminRequest{Op: opList})
+}
+
+// listAll joins the lists of all coordinators.
+func (g *Groups) listAll(ctx context.Context, req adminRequest) ([]api.GroupSummary, error) {
 	ask := func(ctx context.Context, leader raft.ServerAddress) (adminReply, error) {
-		return methodAdmin.Call(ctx, g.route.Peers, leader, adminRequest{Op: opList})
+		return methodAdmin.Call(ctx, g.route.Peers, leader, req)
 	}
 	replies, err := coordinators.AskAll(ctx, g.cfg.Coordinators, ask, func(r adminReply) []int32 { return r.Partitions })
 	if err != nil {

@@ -6,6 +6,7 @@
 //	admin.go   for operators
 //	reset.go   where the offsets of a group go when an operator resets them
 //	lag.go     how far groups are behind
+//	readers.go which groups read a topic
 //	calls.go   what brokers ask one another for all that
 package groups
 
@@ -28,7 +29,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
-// Config is what Groups need beside a Router. All of it is required.
+// Config is what Groups need beside a Router. All of it is required, except CheckReset.
 type Config struct {
 	Coordinators *coordinators.Finder
 	// ListOffset finds an offset, whichever broker leads the partition.
@@ -37,6 +38,9 @@ type Config struct {
 	MayDescribe func(principal, host, topic string) bool
 	// DropShareGroup has all partitions forget where a share group stands.
 	DropShareGroup func(ctx context.Context, group string) error
+	// CheckReset may refuse a reset that would give a group its first offsets in some topics. It gets no topics if the
+	// reset would change nothing.
+	CheckReset func(ctx context.Context, group string, topics []string) error
 	// Rebalanced is called when a group has begun to rebalance.
 	Rebalanced func()
 	// Guard watches time.Now, for the whole broker.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -28,14 +29,40 @@ func (g *Groups) ResetOffsets(ctx context.Context, req api.ResetOffsetsRequest) 
 		set.Offsets = append(set.Offsets, api.OffsetCommit{TopicPartition: tp, PartitionID: id, LeaderEpoch: -1})
 	}
 	resets, err := g.planReset(ctx, req, tps, committed)
-	if err != nil || req.DryRun || len(resets) == 0 {
-		return resets, err
+	if err == nil {
+		err = g.checkFirstOffsets(ctx, req.Group, tps, committed)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if req.DryRun || len(resets) == 0 {
+		return resets, nil
 	}
 	for i, r := range resets { // in the order of tps
 		set.Offsets[i].Offset = r.To
 	}
 	_, err = g.askCoordinator(ctx, set)
 	return resets, err
+}
+
+// checkFirstOffsets asks Config.CheckReset about the topics in which a group has no offsets yet. tps is sorted.
+func (g *Groups) checkFirstOffsets(
+	ctx context.Context, groupID string, tps []api.TopicPartition, committed map[api.TopicPartition]record.Offset,
+) error {
+	known := map[string]bool{}
+	for tp := range committed {
+		known[tp.Topic] = true
+	}
+	var topics []string
+	for _, tp := range tps {
+		if !known[tp.Topic] {
+			topics = append(topics, tp.Topic)
+		}
+	}
+	if g.cfg.CheckReset == nil || len(topics) == 0 && len(tps) > 0 {
+		return nil
+	}
+	return g.cfg.CheckReset(ctx, groupID, slices.Compact(topics))
 }
 
 // committedOffsets are the group's, refusing a group with members; a group that does not exist has none.
@@ -47,6 +74,10 @@ func (g *Groups) committedOffsets(ctx context.Context, groupID string) (map[api.
 	}
 	if err != nil {
 		return nil, err
+	}
+	if r.Description.Type == group.Share {
+		return nil, api.Errorf(api.CodePolicyViolation,
+			"%q is a share group, which has no committed offsets: use 'flotilla topic reset-reader'", groupID)
 	}
 	if n := len(r.Description.Members); n > 0 {
 		return nil, api.Errorf(api.CodeGroupNotEmpty, "group %q has %d members: stop them before its offsets are reset",

@@ -76,6 +76,9 @@ func among(values ...string) func(string) error {
 // OwnSetting is one that no other group has because of that: a note, or a setting of topics that subscriptions and
 // share groups can have, too. Where they do not set it, they have their topic's, or that of all share groups.
 func OwnSetting(key string) (GroupSettingDef, bool) {
+	if key == PausedTopics {
+		return pausedTopicsSetting, true
+	}
 	if isGroupNote(key) {
 		return GroupSettingDef{Key: key, Doc: noteDoc, Type: api.ConfigString,
 			parse: func(value string) error { return parseNote(nil, value) }}, true

@@ -112,6 +112,10 @@ var settings = withProtocolSettings([]setting{
 		"How long a compacted topic retains tombstones, in milliseconds (default 1 day). The period starts when all " +
 			"replicas have compacted the preceding records. A tombstone may remain up to twice as long.",
 		number(0, math.MaxInt64, func(c *TopicConfig, n int64) { c.TombstoneAge = milliseconds(n) })},
+	{DeliveryPaused, "false",
+		"Whether a queue delivers no messages to its own workers. Sends, acknowledgements and subscriptions go on. " +
+			"Flotilla-specific.",
+		anyBool},
 	{"flush", flushQuorum,
 		"When an append is acknowledged: quorum, when a quorum of replicas has it on disk; os, when a quorum has it in " +
 			"the page cache: a power failure may then lose records. Flotilla-specific.",

@@ -17,6 +17,10 @@ func StoredSettings(set map[string]string, level feature.Level) (map[string]stri
 	out := maps.Clone(set)
 	for _, key := range slices.Sorted(maps.Keys(set)) {
 		value := canonical(key, set[key])
+		if level < feature.Readers && (key == DeliveryPaused || key == PausedTopics) {
+			return nil, api.Errorf(api.CodeInvalidConfig,
+				"%s needs feature level %d and the cluster has %d: upgrade all brokers first", key, feature.Readers, level)
+		}
 		if level < feature.KafkaSettings {
 			var ok bool
 			if value, ok = beforeKafkaSettings(key, value); !ok {

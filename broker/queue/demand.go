@@ -126,7 +126,9 @@ func (s *Service) awaitReady(ctx context.Context, log Records, req TakeRequest, 
 			cancel()
 			return err
 		}
-		if !s.crowded() {
+		if s.cfg.Settings(req.Group).Paused {
+			s.demand.end()
+		} else if !s.crowded() {
 			s.demand.begin(began, req.Max)
 		}
 		s.Expect("", req.Max, req.Lock)

@@ -103,6 +103,7 @@ type Settings struct {
 	FanOut        bool // the cluster has feature.FanOut
 	TTLHistory    bool // the cluster has feature.QueuePolicies
 	SkippedPages  bool // the cluster has feature.SelectorBacklogs
+	Paused        bool // no message is delivered: see paused.go
 
 	// ExpiryStopsAt is the time of the backup, Unix ms, while expiry is paused after a restore. Otherwise it is 0.
 	ExpiryStopsAt int64
@@ -298,6 +299,7 @@ type TakeRequest struct {
 	Lock     time.Duration // 0: as the queue's settings say
 	Worker   string        // who gets the messages, for Browse
 	OneOfKey bool          // not several with the same key together, in a queue with an order
+	Purge    bool          // the caller discards the messages, so Settings.Paused does not apply
 
 	picker Picker // see Select
 	search uint64 // identifies the call of Select
@@ -326,7 +328,7 @@ func FramedSize(r *record.Record) int {
 // ends before that, the messages that were locked for the caller are given back to the queue.
 func (s *Service) Take(ctx context.Context, req TakeRequest) ([]Message, error) {
 	t, err := s.lead()
-	if err != nil || withheld(s.cfg.Records()) {
+	if err != nil || withheld(s.cfg.Records()) || s.holdsBack(&req) {
 		return nil, err
 	}
 	if req.Max > 0 {
@@ -422,6 +424,9 @@ func (s *Service) Ready(name string) (n int, next time.Time, err error) {
 		return 0, next, err
 	}
 	offsets, settings := log.Offsets(), s.cfg.Settings(name)
+	if settings.Paused {
+		return 0, time.Now().Add(withheldPoll), nil
+	}
 	matches := s.matchesOf(context.Background(), log, name, offsets.Stable)
 	var passed record.Offset
 	s.cfg.Machine.view(name, func(g *group, now int64) {
@@ -478,11 +483,12 @@ func (s *Service) Watch(name string, ch chan<- struct{}) (cancel func()) {
 		wake.Up(ch) // the next look says so
 		return func() {}
 	}
-	if withheld(log) {
+	settings := s.cfg.Settings(name)
+	if withheld(log) || settings.Paused {
 		timer := time.AfterFunc(withheldPoll, func() { wake.Up(ch) })
 		return func() { timer.Stop() }
 	}
-	commands, next, full, settings := t.subscribe(name, ch), log.Offsets().LogStart, false, s.cfg.Settings(name)
+	commands, next, full := t.subscribe(name, ch), log.Offsets().LogStart, false
 	s.cfg.Machine.view(name, func(g *group, _ int64) {
 		next, full = max(g.next, next), g.room(&settings) <= 0
 	})

@@ -198,7 +198,7 @@ func timeless(batch []byte) bool {
 // what is in stock, so that must not be the last one.
 func (s *Settings) stocks() bool {
 	return !s.NoStock && !s.Order && !s.Priorities && s.Delay == 0 && !s.ends() && s.Deliveries != 1 &&
-		!s.policy.limited()
+		!s.policy.limited() && !s.Paused
 }
 
 // order makes the Take for a batch. It returns nil if workers do not want that many messages, or older ones go first.

@@ -2,7 +2,7 @@ package queue
 
 import "time"
 
-// withheldPoll is how often a waiting receiver checks whether a mirror has been promoted.
+// withheldPoll is how often a waiting receiver checks whether a mirror has been promoted, or a pause has ended.
 const withheldPoll = 250 * time.Millisecond
 
 // withheld reports whether the log is a mirror or a demoted source. Its messages belong to the other cluster's

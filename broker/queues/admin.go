@@ -163,6 +163,9 @@ func (q *Queues) askEach(
 
 // CountMessages implements api.Queues.
 func (q *Queues) CountMessages(ctx context.Context, ref api.QueueRef) (sum api.QueueCounts, err error) {
+	if err := q.requireSubscription(ctx, ref); err != nil {
+		return sum, err
+	}
 	replies, err := q.askAll(ctx, adminRequest{Op: opCount, Browse: api.BrowseRequest{QueueRef: ref}})
 	if err != nil {
 		return sum, err
@@ -183,6 +186,9 @@ func (q *Queues) BrowseMessages(ctx context.Context, req api.BrowseRequest) ([]a
 	if req.Max < 1 || req.Max > api.MaxReceive || req.From < 0 {
 		return nil, api.Errorf(api.CodeInvalidRequest,
 			"from 1 to %d messages of each partition can be shown at a time, from an offset of 0 or more", api.MaxReceive)
+	}
+	if err := q.requireSubscription(ctx, req.QueueRef); err != nil {
+		return nil, err
 	}
 	replies, err := q.askAll(ctx, adminRequest{Op: opBrowse, Browse: req})
 	if err != nil {

@@ -14,6 +14,7 @@
 //	subscriptions.go                subscriptions to one topic, and where they go on
 //	idle.go, retained.go            subscriptions that expire, or outlive their topic
 //	admin.go                        counting and browsing queues
+//	exists.go                       whether a topic has a subscription
 //	memory.go                       what replicas charge to the broker's memory
 //	purge.go                        purges, and their IDs
 //	once.go                         purges, seeks and drops that arrive twice
@@ -209,6 +210,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 		}
 	}
 	out.SentDelay = group == ""
+	out.Paused = s.Paused(t, group)
 	addRetryRules(&out, s, topic, group)
 	out.Filter, _ = filter.Parse(c.Filter) // it was checked
 	return out

@@ -164,6 +164,9 @@ const (
 
 	// MQTTCrossings: MQTT clients use any topic by its name, and their messages cross to and from amq.topic.
 	MQTTCrossings Level = 10
+
+	// Readers: the settings that pause deliveries, and the calls that list and measure the readers of a topic.
+	Readers Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
+	"github.com/flotilla-log/flotilla/broker/groups"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
@@ -22,10 +23,12 @@ type Host struct {
 	Topics       *topics.Topics
 	Records      *records.Log
 	Queues       *queues.Queues
+	Groups       *groups.Groups
 	Transactions *transactions.Transactions
 	Coordinators *coordinators.Finder
 	Validator    Validator
 	Metrics      *metrics.Set
+	Modules      *Set
 
 	Memory memlimit.Plan
 	// MaxMessageBytes is the most that a topic may allow, and MaxBatchBytes returns what one topic allows.

@@ -7,7 +7,8 @@
 //
 //	module.go  what a module gives the broker
 //	host.go    what a module gets from the broker
-//	roles.go   checks of records, each of which exactly one module provides
+//	readers.go how a module lists and changes the readers of a topic
+//	roles.go   duties that exactly one module has
 //	set.go     all modules of one broker
 package module
 
@@ -28,6 +29,7 @@ type Module interface {
 	Lifecycle
 	Backups
 	Growth
+	ReaderSource
 
 	// Operations returns the value in which ops.Invoke finds the module's operations. It is called once, after Start.
 	Operations() any
@@ -41,8 +43,6 @@ type Module interface {
 	// must follow the metadata, and remove the state of tenants that no longer exist.
 	CheckTenantDeletion(context.Context, tenancy.Key) error
 
-	// Readers lists who reads a topic through this module. It works on any broker, and fails if it cannot tell.
-	Readers(context.Context, *metadata.Topic) ([]Reader, error)
 	// KeepsHistory reports whether the module needs a queue's acknowledged records. A broker that is low on disk space
 	// otherwise deletes them early. KeepsHistory must not block.
 	KeepsHistory(*metadata.State, *metadata.Topic) bool
@@ -120,17 +120,6 @@ type Item struct {
 	Kind, Name string
 	// Description names the item in a sentence: the Pulsar subscription "billing" of topic "orders".
 	Description string
-}
-
-// Reader is a subscription to a topic, or another set of clients that read it.
-type Reader struct {
-	// Kind and Name identify the reader within the topic: "Key_Shared subscription" and "billing". A reader without a
-	// name stands for all of its kind.
-	Kind, Name string
-	// Durable is set if the reader's position outlasts its connections.
-	Durable bool
-	// OrderedByKey is set if the reader relies on each key staying in its partition. It prevents automatic growth.
-	OrderedByKey bool
 }
 
 // Status is a module's part of the broker's status and metrics.

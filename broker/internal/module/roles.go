@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -26,6 +27,19 @@ type KeyPlacer interface {
 	CheckPlacement(t *metadata.Topic, p int32, next partition.Check) partition.Check
 	// VerifyPlacement checks the stored keys. See topics.Config.VerifyKeys.
 	VerifyPlacement(context.Context, *metadata.Topic, map[api.PartitionID]record.Offset) error
+}
+
+// Cursors is the module with State.NewCompanion, whose readers keep their positions in the partitions.
+type Cursors interface {
+	// EachCursor calls visit with the backlog and the first unacknowledged offset of each durable subscription in a
+	// partition. It reads only memory. Names lack the tenant's prefix, and visit must not block.
+	EachCursor(q *queue.Service, log record.Offsets, visit func(name string, backlog int64, first record.Offset))
+}
+
+// DeadLetterRouter is the module that routes dead letters by rules outside the metadata.
+type DeadLetterRouter interface {
+	// DeadLetterTopics returns the topics to which those rules lead.
+	DeadLetterTopics(context.Context) (map[string]bool, error)
 }
 
 // only returns the module that implements T. It panics unless there is exactly one.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
@@ -17,8 +18,10 @@ import (
 // Set has all modules of one broker. A method that shares its name with one of Module calls it on each module, in the
 // order of the list, and stops at the first error. Stop and Close go in reverse order.
 type Set struct {
-	Validator Validator
-	KeyPlacer KeyPlacer
+	Validator        Validator
+	KeyPlacer        KeyPlacer
+	Cursors          Cursors
+	DeadLetterRouter DeadLetterRouter
 
 	modules      []Module
 	services     map[string]func(*replicas.Replica) service.Service // by State.Topic
@@ -28,6 +31,7 @@ type Set struct {
 // NewSet panics if two modules claim the same topic, the companion or a role, or if a role has no module.
 func NewSet(modules []Module) *Set {
 	s := &Set{Validator: only[Validator](modules), KeyPlacer: only[KeyPlacer](modules), modules: modules,
+		Cursors: only[Cursors](modules), DeadLetterRouter: only[DeadLetterRouter](modules),
 		services: map[string]func(*replicas.Replica) service.Service{}}
 	for _, m := range modules {
 		s.claim(m.State())
@@ -157,14 +161,26 @@ func (s *Set) FinishGrowth(ctx context.Context, t *metadata.Topic) error {
 	return s.each(func(m Module) error { return m.FinishGrowth(ctx, t) })
 }
 
-// Readers returns the readers of all modules, ordered by kind and name.
-func (s *Set) Readers(ctx context.Context, t *metadata.Topic) (all []Reader, _ error) {
+// ReaderSources returns the modules through which clients read topics.
+func (s *Set) ReaderSources() (sources []ReaderSource) {
+	for _, m := range s.modules {
+		if len(m.ReaderKinds()) > 0 {
+			sources = append(sources, m)
+		}
+	}
+	return sources
+}
+
+// Readers returns the readers of all modules for a brief query, ordered by kind and name.
+func (s *Set) Readers(ctx context.Context, t *metadata.Topic) (all []readers.Reader, _ error) {
 	err := s.each(func(m Module) error {
-		readers, err := m.Readers(ctx, t)
-		all = append(all, readers...)
+		list, err := m.Readers(ctx, ReaderQuery{Topic: t, Brief: true})
+		all = append(all, list.Readers...)
 		return err
 	})
-	slices.SortFunc(all, func(a, b Reader) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(all, func(a, b readers.Reader) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
+	})
 	return all, err
 }
 

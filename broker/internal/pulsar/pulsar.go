@@ -217,9 +217,11 @@ type SubscriptionStats struct {
 	Durable                  bool
 	Properties               map[string]string
 	MarkDelete, ReadPosition record.Offset
-	Backlog, Delayed         int64
-	AckedRanges              int
-	ActiveConsumer           string
+	// FirstUnacknowledged is exact, whereas MarkDelete goes by entries. It needs feature.Readers.
+	FirstUnacknowledged record.Offset
+	Backlog, Delayed    int64
+	AckedRanges         int
+	ActiveConsumer      string
 	Counters
 	Consumers []ConsumerStats
 }

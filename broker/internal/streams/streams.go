@@ -112,3 +112,6 @@ func alter(ctx context.Context, b api.Broker, req shard.AlterRequest) error {
 	_, err := ops.Invoke(ctx, b, shard.OpAlterStream, shard.Operations.AlterStream, req)
 	return err
 }
+
+// ConsumerKind is the catalog kind of the consumers that are registered with a stream.
+const ConsumerKind = "kinesis.consumer"

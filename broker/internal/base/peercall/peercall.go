@@ -158,6 +158,13 @@ const (
 	PulsarSkipTo   = 0x0942
 )
 
+// The readers of topics.
+const (
+	ReadersEstimate = 0x0C40
+	ReadersMeasure  = 0x0C41
+	ReadersMQTT     = 0x0C42
+)
+
 // The simulation of large clusters. No broker serves this method.
 const (
 	SimulationSync = 0x0A21
@@ -267,6 +274,9 @@ var names = map[uint16]string{
 	MQTTList:              "mqtt.list",
 	MQTTDelete:            "mqtt.delete",
 	MQTTStored:            "mqtt.stored",
+	ReadersEstimate:       "readers.estimate",
+	ReadersMeasure:        "readers.measure",
+	ReadersMQTT:           "readers.mqtt",
 	PulsarAlter:           "pulsar.alter",
 	PulsarDescribe:        "pulsar.describe",
 	PulsarSkipTo:          "pulsar.skip-to",

@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/streams"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -31,7 +32,7 @@ var (
 		Name: "kinesis.stream", Scope: catalog.TopicScope, Since: feature.Streams, CountMax: 1, BytesMax: resourceBytesMax,
 	})
 	consumerKind = catalog.Register(catalog.Kind[resource]{
-		Name: "kinesis.consumer", Scope: catalog.TopicScope, Since: feature.Streams, CountMax: consumersMax,
+		Name: streams.ConsumerKind, Scope: catalog.TopicScope, Since: feature.Streams, CountMax: consumersMax,
 		BytesMax: resourceBytesMax,
 	})
 )

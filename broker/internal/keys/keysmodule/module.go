@@ -14,7 +14,11 @@ import (
 )
 
 // Module implements module.Module and module.KeyPlacer.
-type Module struct{ service *keyservice.Service }
+type Module struct {
+	module.NoReaders // a read by key leaves no state
+
+	service *keyservice.Service
+}
 
 // New returns the module.
 func New() *Module { return &Module{} }
@@ -74,9 +78,6 @@ func (*Module) Inherits(*metadata.Topic) bool { return false }
 
 // FinishGrowth has no subscriptions to copy.
 func (*Module) FinishGrowth(context.Context, *metadata.Topic) error { return nil }
-
-// Readers lists nobody, because a read by key leaves no state.
-func (*Module) Readers(context.Context, *metadata.Topic) ([]module.Reader, error) { return nil, nil }
 
 // KeepsHistory is true for a topic with a key index, whose old records can be read by key.
 func (*Module) KeepsHistory(s *metadata.State, t *metadata.Topic) bool {

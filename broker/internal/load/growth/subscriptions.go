@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -28,8 +29,8 @@ func (e *Engine) Check(ctx context.Context, t *metadata.Topic) error {
 		return err
 	}
 	for _, r := range readers {
-		if r.OrderedByKey {
-			return metadata.GrowthConflict(t.Name, fmt.Sprintf("the %s %q", r.Kind, r.Name))
+		if r.OrderedAs != "" {
+			return metadata.GrowthConflict(t.Name, fmt.Sprintf("the %s %q", r.OrderedAs, tenancy.Local(r.Name)))
 		}
 	}
 	return nil

@@ -51,10 +51,10 @@ func TestSwitchoverNamesWhatItWouldDrop(t *testing.T) {
 	defer conn.Close()
 	try(try(conn.Channel()).must(t).QueueDeclare("jobs", true, false, false, false, nil)).must(t)
 	parts := inspect.Of(from.b())
-	for topic, want := range map[string]string{"orders": "Pulsar subscription", "jobs": "AMQP or JMS queue"} {
+	for topic, want := range map[string]string{"orders": "pulsar-subscription", "jobs": "queue"} {
 		readers := try(parts.Modules.Readers(from.ctx, parts.Route.Metadata.Latest().Topic(topic))).must(t)
 		equal(t, len(readers), 1)
-		equal(t, readers[0].Kind, want)
+		equal(t, string(readers[0].Kind), want)
 	}
 	try(to.mirror(from, ".*")).must(t)
 	refusal := try(to.promote(switchover))

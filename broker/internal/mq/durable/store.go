@@ -50,7 +50,7 @@ func (s *store) checkPartitions() error {
 }
 
 func (s *store) Take(ctx context.Context, limit, maxBytes int, wait bool) ([]mq.Delivery, error) {
-	got, err := s.take(ctx, limit, maxBytes, wait)
+	got, err := s.take(ctx, queue.TakeRequest{Max: limit, MaxBytes: maxBytes}, wait)
 	if len(got) == 0 {
 		return nil, err
 	}
@@ -77,11 +77,11 @@ func (s *store) token(offset record.Offset, turn uint16) mq.Token {
 	return mq.Token{Offset: int64(offset), Partition: s.queue.Partition, Turn: turn}
 }
 
-func (s *store) take(ctx context.Context, limit, maxBytes int, wait bool) (got []queue.Message, err error) {
+func (s *store) take(ctx context.Context, req queue.TakeRequest, wait bool) (got []queue.Message, err error) {
 	if err := errors.Join(s.term.Err(), ctx.Err()); err != nil {
 		return nil, s.route.Error(err, nil)
 	}
-	req := queue.TakeRequest{Max: limit, MaxBytes: maxBytes, Lock: queue.UntilSettled}
+	req.Lock = queue.UntilSettled
 	if wait {
 		got, err = s.service.Await(ctx, req)
 	} else {
@@ -131,7 +131,8 @@ func (s *store) Purge(ctx context.Context) (purged int64, err error) {
 		return 0, err
 	}
 	for purged < ready {
-		got, err := s.take(ctx, int(min(ready-purged, commandMessages)), math.MaxInt, false)
+		req := queue.TakeRequest{Max: int(min(ready-purged, commandMessages)), MaxBytes: math.MaxInt, Purge: true}
+		got, err := s.take(ctx, req, false)
 		if len(got) == 0 {
 			return purged, err
 		}

@@ -2,6 +2,7 @@
 //
 //	module.go      the parts, and the order in which they start and stop
 //	state.go       what backups, mirrors, tenants and partition growth need to know of queues
+//	readers.go     the consumers of queues, and the queues that get dead letters
 //	streams.go     what goes to package stream instead of the dispatcher
 //	operations.go  the operations for front ends
 package mqmodule

@@ -115,18 +115,6 @@ func (*Module) Inherits(*metadata.Topic) bool { return false }
 // FinishGrowth has nothing to copy. See Inherits.
 func (*Module) FinishGrowth(context.Context, *metadata.Topic) error { return nil }
 
-// Readers lists the queue that a topic stores.
-func (m *Module) Readers(ctx context.Context, t *metadata.Topic) ([]module.Reader, error) {
-	if !m.isQueue(t) {
-		return nil, nil
-	}
-	q, err := m.queueOf(ctx, t)
-	if q == nil {
-		return nil, err
-	}
-	return []module.Reader{{Kind: queueKind, Name: q.Name.Name, Durable: true}}, nil
-}
-
 // KeepsHistory is true if a policy has set the topic's retention.
 func (*Module) KeepsHistory(s *metadata.State, t *metadata.Topic) bool {
 	return retention.ByPolicy(s, t)

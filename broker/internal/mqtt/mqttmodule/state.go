@@ -82,18 +82,6 @@ func (*Module) Inherits(*metadata.Topic) bool { return false }
 // FinishGrowth has nothing to copy. The coordinator follows the metadata, and gives new partitions their positions.
 func (*Module) FinishGrowth(context.Context, *metadata.Topic) error { return nil }
 
-// Readers lists one reader for all persistent sessions that subscribe to a topic, because there can be millions.
-func (m *Module) Readers(ctx context.Context, t *metadata.Topic) ([]module.Reader, error) {
-	if !topicrules.StoresMQTT(t.Name, t.Settings) {
-		return nil, nil
-	}
-	stored, err := m.service.StateIn(ctx, []string{t.Name})
-	if stored.Sessions == 0 {
-		return nil, err
-	}
-	return []module.Reader{{Kind: sessionsKind, Durable: true, OrderedByKey: true}}, nil
-}
-
 // KeepsHistory is true for MQTT's topics. Sessions keep their positions in State, where retention does not see them.
 func (*Module) KeepsHistory(_ *metadata.State, t *metadata.Topic) bool {
 	return topicrules.StoresMQTT(t.Name, t.Settings)

@@ -191,6 +191,16 @@ func (m *Machine) Cursors() map[string]Cursor {
 	return out
 }
 
+// EachBacklog calls visit with the number of offsets between start and end that each cursor has not acknowledged, and
+// with the first of them. visit must not call the machine.
+func (m *Machine) EachBacklog(start, end record.Offset, visit func(name string, backlog int64, first record.Offset)) {
+	m.Peek(func(s *state) {
+		for name, c := range s.cursors {
+			visit(name, c.Acked.CountMissing(Range{From: start, To: end})+c.Pages.From(start).Count(), max(c.First(), start))
+		}
+	})
+}
+
 // Producers returns the data of the last SetProducers.
 func (m *Machine) Producers() (data []byte) {
 	m.Peek(func(s *state) { data = s.producers })

@@ -57,6 +57,9 @@ type companion struct {
 // NewCompanion returns what runs beside a partition's queue.
 func NewCompanion() queue.Companion { return &companion{Machine: cursor.NewMachine()} }
 
+// CursorsOf returns the replicated cursors that are attached to a partition's queue.
+func CursorsOf(q *queue.Service) *cursor.Machine { return q.Companion().(*companion).Machine }
+
 // ChargeTo is called by queue.Service.Attach.
 func (c *companion) ChargeTo(a *queue.Account) {
 	c.account = a

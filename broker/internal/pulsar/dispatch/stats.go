@@ -63,6 +63,7 @@ func (s *subscription) stats(offsets record.Offsets, consumers ...*consumer) pul
 		MarkDelete: s.firstUnacknowledged() - 1, ReadPosition: s.acked.Missing(s.next), AckedRanges: len(s.acked),
 		Backlog: s.acked.CountMissing(cursor.Range{From: offsets.LogStart, To: offsets.Stable}) + paged,
 		Delayed: int64(s.delayed.Len()) + paged}
+	out.FirstUnacknowledged = max(out.MarkDelete+1, offsets.LogStart)
 	if s.acked.Missing(0) > 0 {
 		out.AckedRanges--
 	}

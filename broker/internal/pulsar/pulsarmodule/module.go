@@ -2,13 +2,11 @@
 package pulsarmodule
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
@@ -69,10 +67,10 @@ func (*Module) AdaptCopy(module.Copy) {}
 
 // Unmirrored lists the durable subscriptions, once for each partition, because mirrors do not copy cursors.
 func (m *Module) Unmirrored(ctx context.Context, topics []*metadata.Topic) (items []module.Item, _ error) {
-	err := m.eachSubscription(ctx, topics, func(topic string, sub pulsar.SubscriptionStats) {
+	err := m.eachSubscription(ctx, topics, func(tp api.TopicPartition, sub pulsar.SubscriptionStats) {
 		if sub.Durable {
-			items = append(items, module.Item{Topic: topic, Kind: subscriptionKind, Name: sub.Name,
-				Description: fmt.Sprintf("the %s %q of topic %q", subscriptionKind, sub.Name, topic)})
+			items = append(items, module.Item{Topic: tp.Topic, Kind: subscriptionKind, Name: sub.Name,
+				Description: fmt.Sprintf("the %s %q of topic %q", subscriptionKind, sub.Name, tp.Topic)})
 		}
 	})
 	return items, err
@@ -81,23 +79,9 @@ func (m *Module) Unmirrored(ctx context.Context, topics []*metadata.Topic) (item
 // CheckTenantDeletion accepts every deletion, because cursors are deleted with their topics.
 func (*Module) CheckTenantDeletion(context.Context, tenancy.Key) error { return nil }
 
-// Readers lists a topic's subscriptions. Each partition has its own copy of one, whose type its consumers choose.
-func (m *Module) Readers(ctx context.Context, t *metadata.Topic) ([]module.Reader, error) {
-	byName := map[string]module.Reader{}
-	err := m.eachSubscription(ctx, []*metadata.Topic{t}, func(_ string, sub pulsar.SubscriptionStats) {
-		r := cmp.Or(byName[sub.Name], module.Reader{Kind: subscriptionKind, Name: sub.Name})
-		r.Durable = r.Durable || sub.Durable
-		if sub.Type == pulsar.KeyShared {
-			r.Kind, r.OrderedByKey = keySharedKind, true
-		}
-		byName[sub.Name] = r
-	})
-	return slices.Collect(maps.Values(byName)), err
-}
-
 // eachSubscription visits the subscriptions of all partitions of the topics, one at a time.
 func (m *Module) eachSubscription(
-	ctx context.Context, topics []*metadata.Topic, visit func(topic string, sub pulsar.SubscriptionStats),
+	ctx context.Context, topics []*metadata.Topic, visit func(api.TopicPartition, pulsar.SubscriptionStats),
 ) error {
 	var mu sync.Mutex // is held during visit
 	g, ctx := panics.WithContext(ctx)
@@ -109,7 +93,7 @@ func (m *Module) eachSubscription(
 				mu.Lock()
 				defer mu.Unlock()
 				for _, sub := range stats.Subscriptions {
-					visit(t.Name, sub)
+					visit(p.TP(), sub)
 				}
 				return err
 			})

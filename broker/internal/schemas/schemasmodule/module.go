@@ -19,6 +19,8 @@ import (
 
 // Module implements module.Module and module.Validator.
 type Module struct {
+	module.NoReaders // the registry reads no topic
+
 	host      *module.Host
 	registry  *store.Registry
 	validator *validate.Validator
@@ -87,9 +89,6 @@ func (*Module) Inherits(*metadata.Topic) bool { return false }
 
 // FinishGrowth has no subscriptions to copy.
 func (*Module) FinishGrowth(context.Context, *metadata.Topic) error { return nil }
-
-// Readers lists nobody, because the registry reads no topic.
-func (*Module) Readers(context.Context, *metadata.Topic) ([]module.Reader, error) { return nil, nil }
 
 // KeepsHistory is false, because records are validated only when they are appended.
 func (*Module) KeepsHistory(*metadata.State, *metadata.Topic) bool { return false }

@@ -88,9 +88,6 @@ func (*Module) Inherits(*metadata.Topic) bool { return false }
 // FinishGrowth has no subscriptions to copy.
 func (*Module) FinishGrowth(context.Context, *metadata.Topic) error { return nil }
 
-// Readers lists nobody, because Kinesis clients keep their own positions.
-func (*Module) Readers(context.Context, *metadata.Topic) ([]module.Reader, error) { return nil, nil }
-
 // KeepsHistory is false, because a stream's retention is a setting of its topic, which is respected anyway.
 func (*Module) KeepsHistory(*metadata.State, *metadata.Topic) bool { return false }
 

@@ -57,6 +57,8 @@ func (counterService) TopicsChanged()             {}
 
 // Module implements module.Module and Operations.
 type Module struct {
+	module.NoReaders // the module reads no topic
+
 	host    *module.Host
 	applied atomic.Uint64 // the counter in this broker's replica
 }
@@ -136,9 +138,6 @@ func (*Module) Inherits(*metadata.Topic) bool { return false }
 
 // FinishGrowth has no subscriptions to copy.
 func (*Module) FinishGrowth(context.Context, *metadata.Topic) error { return nil }
-
-// Readers lists nobody, because the module reads no topic.
-func (*Module) Readers(context.Context, *metadata.Topic) ([]module.Reader, error) { return nil, nil }
 
 // KeepsHistory is false, because the module reads no topic.
 func (*Module) KeepsHistory(*metadata.State, *metadata.Topic) bool { return false }
