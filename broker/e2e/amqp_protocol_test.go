@@ -199,10 +199,11 @@ func wireOtherProtocols(t *testing.T, c *brokertest.Cluster, w *wireClient) {
 	defer cancel()
 	const never = "99999999999999"
 	typed := amqp091.Table{"city": "Zürich", "tries": int16(3), "tags": []any{"a", true}, "flotilla-due": never}
-	text := map[string]string{"city": "Zürich", "tries": "3", "tags": `["a",true]`, "amqp:header:flotilla-due": never}
+	text := map[string]string{"city": "Zürich", "tries": "3", "tags": `["a",true]`, "amqp:header:flotilla-due": never,
+		"content-type": "text/plain"}
 	w.declare("shared")
 	for range 2 {
-		w.send("shared", amqp091.Publishing{Headers: typed, Body: []byte("job")})
+		w.send("shared", amqp091.Publishing{Headers: typed, ContentType: "text/plain", Body: []byte("job")})
 	}
 	expect := func(body string, headers amqp091.Table) {
 		t.Helper()
@@ -233,6 +234,8 @@ func wireOtherProtocols(t *testing.T, c *brokertest.Cluster, w *wireClient) {
 	for name, value := range m["MessageAttributes"].(object) {
 		got[name], _ = value.(object)["StringValue"].(string)
 	}
+	delete(text, "amqp:header:flotilla-due") // SQS does not allow the name
+	text["flotilla-omitted"] = "1"
 	if m["Body"] != "job" || !maps.Equal(got, text) {
 		t.Errorf("SQS: %v", m)
 	}

@@ -141,6 +141,9 @@ func checkMQTTWill(s *session, name string) {
 			headers[h.GetKey()] = string(h.GetValue())
 		}
 		delete(headers, "mqtt-origin") // checkMQTTOrder covers it
+		for _, added := range []string{"content-type", client.CorrelationID, client.ReplyTo, "flotilla-expires"} {
+			delete(headers, added) // gRPC adds the text headers, which are not stored
+		}
 		equal(s, "headers", headers, settings{
 			"unit": "K", "mqtt-user-mqtt-qos": "own", "mqtt-client-id": name, "mqtt-qos": "2", "mqtt-retain": "1",
 			"mqtt-payload-format": "1", "mqtt-expiry": "4294967295", "mqtt-content-type": "text/plain",

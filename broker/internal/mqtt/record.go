@@ -30,8 +30,12 @@ const (
 	headerEscape = properties.MQTTEscape
 )
 
-// userPropertiesMax limits a message from another protocol. A client's packet can have 1,024 properties of all kinds.
-const userPropertiesMax = 1000
+const (
+	// propertiesMax is how many properties of all kinds a client's packet can have.
+	propertiesMax = 1024
+	// userPropertiesMax limits a message from another protocol, and leaves room for those that the conversion adds.
+	userPropertiesMax = 1000
+)
 
 // Record returns the stored form of m, which shares its payload.
 func (m *Message) Record() record.Record {
@@ -80,6 +84,10 @@ func FromRecord(r *record.Record, topic string) *Message {
 			m.addUserProperty(strings.Clone(name), string(h.Value))
 		}
 	}
+	if omitted := len(m.Properties) - userPropertiesMax; omitted > 0 && (!native || len(m.Properties) > propertiesMax) {
+		m.Properties = m.Properties[:userPropertiesMax]
+		m.addUserProperty(properties.OmittedHeader, strconv.Itoa(omitted))
+	}
 	if !native {
 		m.setProperties(r, &set)
 	}
@@ -118,10 +126,6 @@ func (m *Message) setKey(key []byte) {
 
 // setProperties takes the properties of a record from another protocol. Those without a field become user properties.
 func (m *Message) setProperties(r *record.Record, set *properties.Set) {
-	if omitted := len(m.Properties) - userPropertiesMax; omitted > 0 {
-		m.Properties = m.Properties[:userPropertiesMax]
-		m.addUserProperty(properties.OmittedHeader, strconv.Itoa(omitted))
-	}
 	if text := string(set.Get(properties.ContentType)); validText(text) {
 		m.ContentType = text
 	}

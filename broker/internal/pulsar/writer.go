@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/flotilla-log/flotilla/internal/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -16,7 +17,7 @@ const (
 	// writerHeader holds "PRODUCER/SEQUENCE": the producer ID and the base sequence of the record batch.
 	writerHeader = HeaderPrefix + "writer"
 	// PropertyPrefix precedes the name of a property that would be mistaken for one of the broker's headers.
-	PropertyPrefix = HeaderPrefix + "property:"
+	PropertyPrefix = properties.PulsarEscape
 )
 
 // Writer returns the header that makes the state in a record's other headers count. It needs feature.PulsarDelays.

@@ -17,6 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/internal/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/keyhash"
 	typed "github.com/flotilla-log/flotilla/proto/units"
@@ -359,7 +360,7 @@ func (s *scan) take(batch []byte, fate func(record.Header) string, to record.Off
 		}
 		s.next = r.Offset + 1
 		key, value := s.decoder.record(r)
-		r.Key, r.Value = key.data, value.data
+		r.Key, r.Value, r.Headers = key.data, value.data, properties.Complete(r)
 		if s.seen++; !s.match(r) {
 			return nil
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
+	"github.com/flotilla-log/flotilla/internal/properties"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -57,7 +58,7 @@ func fromRecord(r *pb.Record, now time.Time) record.Record {
 // refuse to encode the whole response.
 func toRecord(r record.Record) *pb.Record {
 	p := &pb.Record{Offset: int64(r.Offset), TimestampMs: r.Timestamp, Key: r.Key, Value: r.Value}
-	for _, h := range r.Headers {
+	for _, h := range properties.Complete(&r) {
 		p.Headers = append(p.Headers, &pb.RecordHeader{Key: strings.ToValidUTF8(h.Key, "\uFFFD"), Value: h.Value})
 	}
 	return p

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/flotilla-log/flotilla/internal/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -70,7 +71,7 @@ func (q *request) encoding() encoding {
 func (e encoding) appendRecord(b []byte, partition int32, r *record.Record) []byte {
 	b = fmt.Appendf(b, `"partition":%d,"offset":%d,"timestamp":%d`, partition, r.Offset, r.Timestamp)
 	b = append(e.appendData(e.appendData(b, "key", r.Key), "value", r.Value), `,"headers":[`...)
-	for _, h := range r.Headers {
+	for _, h := range properties.Complete(r) {
 		b = appendString(append(comma(b), `{"name":`...), bytes.ToValidUTF8([]byte(h.Key), []byte("\ufffd")))
 		b = append(e.appendData(b, "value", h.Value), '}')
 	}

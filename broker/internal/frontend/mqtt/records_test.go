@@ -108,7 +108,9 @@ func copiedHeaders(s suite) {
 		Properties: contentType}).publish("raw/a", "not local").publish("copy/a", "not local").disconnect()
 	var headers []kgo.RecordHeader
 	for _, h := range s.cluster.ReadAll("raw", 0)[0].GetHeaders() {
-		headers = append(headers, kgo.RecordHeader{Key: h.GetKey(), Value: h.GetValue()})
+		if h.GetKey() != "content-type" { // gRPC adds it, and Kafka's clients get only the stored headers
+			headers = append(headers, kgo.RecordHeader{Key: h.GetKey(), Value: h.GetValue()})
+		}
 	}
 	for _, c := range []struct{ topic, key, value, delivered string }{
 		{"copy", "raw/a", "v", "copy"}, {"raw", "raw/b", "v", "raw/b"}, {"raw", "raw/a", "changed", "raw/a"},

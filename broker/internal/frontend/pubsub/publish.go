@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -15,7 +14,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -86,8 +84,7 @@ func toMessage(m *pb.PubsubMessage) (out api.Message, err error) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(m.GetAttributes())) {
 		value := m.GetAttributes()[key]
-		if key == "" || len(key) > attributeKeyMax || len(value) > attributeValueMax ||
-			strings.HasPrefix(strings.ToLower(key), "goog") && !strings.HasPrefix(key, tracePrefix) {
+		if !validAttribute(key, value) {
 			return out, invalid("The attribute %q is invalid: a key has 1 to %d bytes and does not begin with goog, and a "+
 				"value has up to %d bytes.", clip(key), attributeKeyMax, attributeValueMax)
 		}
@@ -112,18 +109,10 @@ var deadAttributes = map[string]string{
 // fromDelivery makes the message that a client gets, whoever has written the record.
 func fromDelivery(d *api.Delivery) *pb.ReceivedMessage {
 	m := &pb.PubsubMessage{
-		Data: d.Value, OrderingKey: text(d.Key), MessageId: messageID(d.Partition, d.Offset),
+		Data: d.Value, MessageId: messageID(d.Partition, d.Offset),
 		PublishTime: timestamppb.New(time.UnixMilli(d.Timestamp)),
 	}
-	for _, h := range d.Headers {
-		name := h.Key
-		if api.IsControlHeader(name) {
-			name = deadAttributes[name]
-		}
-		if name != "" && name != mq.EnvelopeHeader && utf8.ValidString(name) {
-			setIn(&m.Attributes, name, text(h.Value))
-		}
-	}
+	setContent(m, &d.Record)
 	return &pb.ReceivedMessage{AckId: toAckID(d.Token), Message: m}
 }
 

@@ -16,8 +16,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/internal/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -44,9 +44,9 @@ func (v *value) bytes() []byte {
 // of the same name. These headers have the rest. No attribute can have such a name.
 const (
 	headerID     = api.MessageIDHeader
-	headerSender = "sqs:sender" // the user who has sent it, if the cluster asks who clients are
-	headerTrace  = "sqs:trace"  // the system attribute AWSTraceHeader
-	headerType   = "sqs:type:"  // followed by the name of an attribute: its type, if that is not String
+	headerSender = "sqs:sender"        // the user who has sent it, if the cluster asks who clients are
+	headerTrace  = properties.SQSTrace // the system attribute AWSTraceHeader
+	headerType   = "sqs:type:"         // followed by the name of an attribute: its type, if that is not String
 	// headerDeadQueue is written by the broker into dead letters: where they come from. There are others of deadHeaders,
 	// for those who read the topic.
 	headerDeadQueue = deadHeaders + "queue"
@@ -133,7 +133,8 @@ func (c *call) toMessage(q *api.QueueDescription, m *newMessage) (out api.Messag
 			len(m.MessageAttributes), attributesMax)
 	}
 	id = newID()
-	out = api.Message{Value: []byte(m.MessageBody)}
+	body, decoded := m.decodeBody()
+	out = api.Message{Value: body}
 	if m.MessageGroupId != nil {
 		out.Key = []byte(*m.MessageGroupId)
 	}
@@ -168,6 +169,9 @@ func (c *call) toMessage(q *api.QueueDescription, m *newMessage) (out api.Messag
 		if api.IsDeadLetterHeader(name) { // a dead letter that is sent on is a new message
 			continue
 		}
+		if decoded && name == properties.BodyEncodingHeader {
+			continue
+		}
 		add(name, v.bytes())
 		if v.DataType != typeString {
 			add(headerType+name, []byte(v.DataType))
@@ -197,33 +201,33 @@ type message struct {
 	MessageAttributes      values     `json:",omitempty" xml:"MessageAttribute"`
 }
 
-// fromDelivery makes the message that a client gets. Whoever has written the record, each of its headers is an
-// attribute, and a value that is no text is in base64. Of the attributes, the client gets those that it has asked for.
+// fromDelivery makes the message that a client gets, whoever has written the record. Of the attributes, the client gets
+// those that it has asked for.
 func (c *call) fromDelivery(d *api.Delivery, system, own []string) message {
 	out := message{ReceiptHandle: toReceipt(d.Token), Attributes: attributes{
 		sentAt: count(d.Timestamp), receiveCount: strconv.Itoa(d.Count), firstReceived: count(d.First.UnixMilli()),
-	}, MessageAttributes: values{}}
-	if out.Body = string(d.Value); !isText(out.Body) {
-		out.Body = base64.StdEncoding.EncodeToString(d.Value)
+	}}
+	var added []record.HeaderField
+	var encoding string
+	if out.Body, encoding = encodeBody(d.Value); encoding != "" {
+		added = append(added, record.HeaderField{Key: properties.BodyEncodingHeader, Value: []byte(encoding)})
 	}
 	out.MD5OfBody = md5Hex([]byte(out.Body))
 	// Where SQS clients have not written the record, its place in the log tells it from all others of the queue.
 	id := messageID{}
 	binary.BigEndian.PutUint64(id[8:], uint64(d.Offset))
 	binary.BigEndian.PutUint32(id[4:], uint32(d.Partition))
-	if key := string(d.Key); key != "" && isText(key) {
-		out.Attributes[groupID] = key
+	if validGroup.Match(d.Key) {
+		out.Attributes[groupID] = string(d.Key)
+	} else if len(d.Key) > 0 {
+		added = append(added, record.HeaderField{Key: properties.KeyHeader, Value: d.Key})
 	}
-	types := map[string]string{}
-	for _, h := range d.Headers {
-		if name, ok := strings.CutPrefix(h.Key, headerType); ok {
-			types[name] = string(h.Value)
-		}
-	}
+	native := false
 	for _, h := range d.Headers {
 		switch {
 		case h.Key == headerID && len(h.Value) == len(id):
 			copy(id[:], h.Value)
+			native = true
 			if out.Attributes[senderID] == "" {
 				out.Attributes[senderID] = api.Anonymous.Name
 			}
@@ -243,9 +247,12 @@ func (c *call) fromDelivery(d *api.Delivery, system, own []string) message {
 		case h.Key == headerDeadCount:
 			before, _ := strconv.Atoi(string(h.Value))
 			out.Attributes[receiveCount] = strconv.Itoa(d.Count + max(before, 0))
-		case strings.HasPrefix(h.Key, headerType), api.IsControlHeader(h.Key), h.Key == mq.EnvelopeHeader, !isText(h.Key):
-		default:
-			out.MessageAttributes[h.Key] = toValue(types[h.Key], h.Value)
+		}
+	}
+	if !native && out.Attributes[traceHeader] == "" {
+		set := properties.Of(&d.Record)
+		if trace := set.XRay(); trace != "" {
+			out.Attributes[traceHeader] = trace
 		}
 	}
 	out.MessageId = id.String()
@@ -254,9 +261,7 @@ func (c *call) fromDelivery(d *api.Delivery, system, own []string) message {
 		return !slices.Contains(system, name) &&
 			!slices.Contains(system, "All")
 	})
-	maps.DeleteFunc(out.MessageAttributes, func(name string, _ value) bool {
-		return !slices.ContainsFunc(own, func(want string) bool { return matches(want, name) })
-	})
+	out.MessageAttributes = toAttributes(&d.Record, native, added, own)
 	out.MD5OfMessageAttributes = md5OfAttributes(out.MessageAttributes)
 	return out
 }

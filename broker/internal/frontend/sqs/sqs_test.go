@@ -378,7 +378,8 @@ func TestOtherProducers(t *testing.T) {
 	}, Count: 1}, []string{"All"}, []string{"*"})
 	if m.Body != "/w==" || m.MessageId != "00000000-0000-0002-0000-000000000007" || m.Attributes[groupID] != "ada" ||
 		m.Attributes[receiveCount] != "6" || m.Attributes[sentAt] != "1234" ||
-		m.Attributes[deadSource] != "arn:aws:sqs:us-east-1:000000000000:jobs" || len(m.MessageAttributes) != 2 ||
+		m.Attributes[deadSource] != "arn:aws:sqs:us-east-1:000000000000:jobs" || len(m.MessageAttributes) != 3 ||
+		*m.MessageAttributes["flotilla-body-encoding"].StringValue != "base64" ||
 		*m.MessageAttributes["trace"].StringValue != "x" || m.MessageAttributes["raw"].DataType != "Binary" {
 		t.Errorf("%+v", m)
 	}

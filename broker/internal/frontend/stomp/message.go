@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
+	"github.com/flotilla-log/flotilla/internal/properties"
 )
 
 // reserved reports whether a header belongs to the protocol, and so is no message property.
@@ -103,10 +106,36 @@ func (c *conn) writeMessage(e *encoder, d *jms.Delivery) {
 	if m.GroupID != "" {
 		e.header("JMSXGroupID", m.GroupID).number("JMSXGroupSeq", int64(m.GroupSequence))
 	}
-	for name, value := range m.Properties {
-		if !reserved(name) {
-			e.header(name, string(mq.Text(value)))
+	e.properties(m)
+	c.Write(e.head(), body, frameEnd)
+}
+
+// properties appends a message's properties to its other headers. Those of another protocol's message are limited to
+// what a client can send in one frame.
+func (e *encoder) properties(m *jms.Message) {
+	if !m.Foreign {
+		for name, value := range m.Properties {
+			if !reserved(name) {
+				e.header(name, string(mq.Text(value)))
+			}
+		}
+		return
+	}
+	const protocolHeadersMax, spareBytes = 32, 64 // the spare bytes are for the count and the end of the head
+	written, omitted := 0, 0
+	for _, name := range slices.Sorted(maps.Keys(m.Properties)) {
+		if reserved(name) {
+			continue
+		}
+		start := len(e.b)
+		e.header(name, string(mq.Text(m.Properties[name])))
+		if written < headersMax-protocolHeadersMax && len(e.b) <= headBytesMax-spareBytes {
+			written++
+		} else {
+			e.b, omitted = e.b[:start], omitted+1
 		}
 	}
-	c.Write(e.head(), body, frameEnd)
+	if omitted > 0 {
+		e.number(properties.OmittedHeader, int64(omitted))
+	}
 }

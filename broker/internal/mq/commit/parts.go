@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/publish"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -42,7 +43,7 @@ func (s *Service) append(ctx context.Context, part *sends, ref api.TransactionRe
 	}
 	var inDoubt idempotent.Doubt
 	for _, batch := range part.batches {
-		if req.batch, err = encode(batch, options, s.cfg.Now().UnixMilli()); err != nil {
+		if req.batch, err = encode(batch, options, s.cfg.Now().UnixMilli(), s.route.Metadata.Level()); err != nil {
 			return bool(inDoubt), api.Errorf(api.CodeInvalidRecord, "encoding a message: %w", err)
 		}
 		var fits bool
@@ -65,10 +66,10 @@ func (s *Service) append(ctx context.Context, part *sends, ref api.TransactionRe
 	return false, nil
 }
 
-func encode(batch []entry, options record.BuilderOptions, now int64) ([]byte, error) {
+func encode(batch []entry, options record.BuilderOptions, now int64, level feature.Level) ([]byte, error) {
 	builder := record.NewBuilder(options)
 	for _, e := range batch {
-		if err := builder.Append(publish.Record(e.message, e.to, now)); err != nil {
+		if err := builder.Append(publish.Record(e.message, e.to, now, level)); err != nil {
 			return nil, err
 		}
 	}

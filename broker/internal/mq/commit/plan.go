@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/publish"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -134,7 +135,7 @@ func (s *sends) split(limit int, now int64) (total int) {
 	s.batches = nil
 	first, bytes := 0, record.HeaderSize
 	for i, e := range s.entries {
-		size := record.RecordSizeMax(publish.Record(e.message, e.to, now))
+		size := record.RecordSizeMax(publish.Record(e.message, e.to, now, feature.MessageProperties)) // the larger form
 		if i > first && bytes+size > limit {
 			s.batches, first, bytes = append(s.batches, s.entries[first:i]), i, record.HeaderSize
 		}

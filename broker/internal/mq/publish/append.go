@@ -118,7 +118,7 @@ func (p *producer) request(ctx context.Context, b *batch, sequence int32) (req a
 	}
 	id := p.numbers.ID()
 	panicked := p.s.cfg.Route.Contain(p.o.topic, func() {
-		req.batch, err = encode(b.entries, p.s.cfg.Now().UnixMilli(),
+		req.batch, err = encode(b.entries, p.s.cfg.Now().UnixMilli(), p.s.cfg.Route.Metadata.Level(),
 			record.BuilderOptions{ProducerID: id.ID, ProducerEpoch: id.Epoch, BaseSequence: sequence})
 	})
 	if panicked != nil {

@@ -3,14 +3,16 @@ package publish
 import (
 	"strconv"
 
+	"github.com/flotilla-log/flotilla/internal/properties"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // encode returns the record batch that stores entries. now is in Unix ms.
-func encode(entries []entry, now int64, options record.BuilderOptions) ([]byte, error) {
+func encode(entries []entry, now int64, level feature.Level, options record.BuilderOptions) ([]byte, error) {
 	records, size := make([]record.Record, len(entries)), record.HeaderSize
 	for i := range entries {
-		records[i] = entries[i].record(now)
+		records[i] = entries[i].record(now, level)
 		size += record.RecordSizeMax(records[i])
 	}
 	builder := record.NewBuilder(options)
@@ -23,9 +25,12 @@ func encode(entries []entry, now int64, options record.BuilderOptions) ([]byte, 
 	return builder.Take()
 }
 
-func (e *entry) record(now int64) record.Record {
+func (e *entry) record(now int64, level feature.Level) record.Record {
 	m := e.message
 	r := record.Record{Timestamp: now, Value: m.Body, Headers: m.RecordHeaders()}
+	if level >= feature.MessageProperties {
+		r.Headers = properties.AppendAMQPText(r.Headers)
+	}
 	if e.Key != "" {
 		r.Key = []byte(e.Key)
 	}

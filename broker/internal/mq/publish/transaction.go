@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -21,8 +22,8 @@ func (s *Service) buffer(ctx context.Context, p mq.Publish, to []mq.Destination,
 }
 
 // Record returns a message as a durable queue stores it. now is in Unix ms.
-func Record(m *mq.Message, to mq.Destination, now int64) record.Record {
-	return (&entry{Destination: to, message: m}).record(now)
+func Record(m *mq.Message, to mq.Destination, now int64, level feature.Level) record.Record {
+	return (&entry{Destination: to, message: m}).record(now, level)
 }
 
 // AwaitEarlier waits until the messages that were published to a durable queue before the call have an outcome.

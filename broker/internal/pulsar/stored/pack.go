@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/internal/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -101,7 +102,11 @@ func appendBatch(b []byte, e *pulsar.Entry, m *wire.Metadata, native bool) []byt
 func read(s *wire.Single, r *record.Record, sequence int64, native bool) {
 	*s = wire.Single{Properties: s.Properties[:0], Key: r.Key, Payload: r.Value, NullValue: r.Value == nil,
 		Sequence: sequence, Base64Key: !native && !utf8.Valid(r.Key)}
-	for _, h := range r.Headers {
+	headers := r.Headers
+	if !native {
+		headers = properties.Complete(r)
+	}
+	for _, h := range headers {
 		switch h.Key {
 		case pulsar.OrderingKeyHeader:
 			s.OrderingKey = h.Value
@@ -112,7 +117,7 @@ func read(s *wire.Single, r *record.Record, sequence int64, native bool) {
 		case sequenceHeader:
 			s.Sequence = number(h.Value, sequence)
 		default:
-			if name, escaped := strings.CutPrefix(h.Key, pulsar.PropertyPrefix); escaped || !reserved(name) {
+			if name, escaped := strings.CutPrefix(h.Key, pulsar.PropertyPrefix); escaped || isProperty(name, native) {
 				s.Properties = append(s.Properties, property(name, h.Value, native))
 			}
 		}
@@ -120,6 +125,14 @@ func read(s *wire.Single, r *record.Record, sequence int64, native bool) {
 	if s.Base64Key {
 		s.Key = base64.StdEncoding.AppendEncode([]byte{}, r.Key)
 	}
+}
+
+// isProperty is for a header that is not escaped. A Pulsar producer can use the names that only others reserve.
+func isProperty(name string, native bool) bool {
+	if native {
+		return !properties.Pulsar.Escapes(name)
+	}
+	return !properties.Internal(name)
 }
 
 // property converts another protocol's header to UTF-8. Some clients cannot read any property if one is not text.

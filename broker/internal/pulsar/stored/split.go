@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/internal/properties"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 	// propertyBytes is the most that a property takes beyond its name and value.
 	propertyBytes = 16
 	// omittedProperty counts the properties and keys that were too large for a frame.
-	omittedProperty = "flotilla-omitted"
+	omittedProperty = properties.OmittedHeader
 )
 
 // Fits reports whether clients accept what Append has written. They close the connection after a larger frame.

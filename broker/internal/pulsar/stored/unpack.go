@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/internal/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -28,10 +28,6 @@ const (
 )
 
 const schemaVersionSize = 8
-
-func reserved(name string) bool {
-	return strings.HasPrefix(name, pulsar.HeaderPrefix) || name == record.DueHeader
-}
 
 // Opaque reports whether an entry's payload is stored as it was sent.
 func Opaque(m *wire.Metadata) bool { return m.Chunks > 1 || len(m.EncryptionKeys) > 0 }
@@ -172,7 +168,7 @@ func (u *Unpacker) add(b *record.Builder, m *wire.Metadata, index int64, s *wire
 	}
 	hasState := len(u.headers) > 0
 	for _, p := range s.Properties {
-		if reserved(p.Key) {
+		if properties.Pulsar.Escapes(p.Key) {
 			p.Key = pulsar.PropertyPrefix + p.Key
 		}
 		u.header(p.Key, p.Value)

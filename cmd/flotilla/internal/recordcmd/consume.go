@@ -13,6 +13,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/internal/properties"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 type ConsumeOptions struct {
@@ -439,7 +441,7 @@ func FromClient(r *client.Record) *Consumed {
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, TimestampMs: r.Timestamp.UnixMilli(), Key: r.Key,
 		Value: r.Value,
 	}
-	for _, h := range r.Headers {
+	for _, h := range properties.Complete(&record.Record{Timestamp: c.TimestampMs, Headers: r.Headers}) {
 		c.Headers = append(c.Headers, Header{Key: h.Key, Value: h.Value})
 	}
 	return c

@@ -1,0 +1,64 @@
+package pubsub
+
+import (
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas/payloads"
+	"github.com/flotilla-log/flotilla/internal/properties"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// validAttribute reports whether a client may publish an attribute.
+func validAttribute(key, value string) bool {
+	if strings.HasPrefix(strings.ToLower(key), "goog") && !strings.HasPrefix(key, tracePrefix) {
+		return false
+	}
+	return key != "" && len(key) <= attributeKeyMax && len(value) <= attributeValueMax && utf8.ValidString(key)
+}
+
+// setContent gives a message the key and the headers of any record, as far as a client could publish them again. As
+// with Google, the attributes that the broker adds for schemas and dead letters do not count towards the limit.
+func setContent(m *pb.PubsubMessage, r *record.Record) {
+	omitted, counted, last := 0, 0, ""
+	if m.OrderingKey = text(r.Key); len(m.OrderingKey) > orderingKeyMax {
+		m.OrderingKey, omitted = "", 1
+	}
+	_, ownTrace := r.Header(properties.PubSubTrace)
+	_, textTrace := r.Header(properties.TraceHeader)
+	for _, h := range properties.Portable(r) {
+		value := text(h.Value)
+		_, repeated := m.Attributes[h.Key]
+		switch {
+		case h.Key == properties.TraceHeader && ownTrace && !textTrace:
+		case !validAttribute(h.Key, value):
+			omitted++
+		case repeated, strings.HasPrefix(h.Key, payloads.HeaderPrefix), api.IsDeadLetterHeader(h.Key):
+			setIn(&m.Attributes, h.Key, value)
+		case counted == attributesMax:
+			omitted++
+		default:
+			setIn(&m.Attributes, h.Key, value)
+			counted, last = counted+1, h.Key
+		}
+	}
+	if omitted > 0 {
+		if counted == attributesMax {
+			delete(m.Attributes, last)
+			omitted++
+		}
+		setIn(&m.Attributes, properties.OmittedHeader, strconv.Itoa(omitted))
+	}
+	for _, h := range r.Headers {
+		if name := deadAttributes[h.Key]; name != "" && validAttribute(name, text(h.Value)) {
+			setIn(&m.Attributes, name, text(h.Value))
+		}
+	}
+	if len(m.Data) == 0 && len(m.Attributes) == 0 {
+		setIn(&m.Attributes, properties.BodyEncodingHeader, properties.EmptyBody)
+	}
+}

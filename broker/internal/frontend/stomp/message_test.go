@@ -1,0 +1,27 @@
+package stomp
+
+import (
+	"testing"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
+	"github.com/flotilla-log/flotilla/broker/internal/testkit/anyrecord"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+func TestAnyRecordCanBeSentAgain(t *testing.T) {
+	anyrecord.Each(t, 300, func(r *record.Record) {
+		m := &jms.Message{Foreign: true, Properties: mq.FromRecord(mq.Name{}, r).Headers}
+		for _, v := range []version{v10, v11, v12} {
+			e := v.begin(nil, "SEND")
+			e.properties(m)
+			f, err := decode(v, string(e.end("")))
+			if err != nil {
+				t.Fatal(v, err)
+			}
+			if _, err := toMessage(f, 0); err != nil {
+				t.Error(v, err)
+			}
+		}
+	})
+}
