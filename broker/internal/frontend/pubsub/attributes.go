@@ -25,7 +25,8 @@ func validAttribute(key, value string) bool {
 // with Google, the attributes that the broker adds for schemas and dead letters do not count towards the limit.
 func setContent(m *pb.PubsubMessage, r *record.Record) {
 	omitted, counted, last := 0, 0, ""
-	if m.OrderingKey = text(r.Key); len(m.OrderingKey) > orderingKeyMax {
+	m.OrderingKey = text(r.Key)
+	if len(m.OrderingKey) > orderingKeyMax {
 		m.OrderingKey, omitted = "", 1
 	}
 	_, ownTrace := r.Header(properties.PubSubTrace)

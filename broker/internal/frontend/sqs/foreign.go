@@ -18,7 +18,8 @@ const emptyBody = " "
 
 // encodeBody returns the body for a record's value, and the properties.BodyEncodingHeader if the two differ.
 func encodeBody(value []byte) (body, encoding string) {
-	switch body = string(value); {
+	body = string(value)
+	switch {
 	case body == "":
 		return emptyBody, properties.EmptyBody
 	case !isText(body):

@@ -208,8 +208,9 @@ func (c *call) fromDelivery(d *api.Delivery, system, own []string) message {
 		sentAt: count(d.Timestamp), receiveCount: strconv.Itoa(d.Count), firstReceived: count(d.First.UnixMilli()),
 	}}
 	var added []record.HeaderField
-	var encoding string
-	if out.Body, encoding = encodeBody(d.Value); encoding != "" {
+	body, encoding := encodeBody(d.Value)
+	out.Body = body
+	if encoding != "" {
 		added = append(added, record.HeaderField{Key: properties.BodyEncodingHeader, Value: []byte(encoding)})
 	}
 	out.MD5OfBody = md5Hex([]byte(out.Body))
