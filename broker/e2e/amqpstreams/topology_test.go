@@ -1,6 +1,7 @@
 package amqpstreams
 
 import (
+	"fmt"
 	"maps"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -113,6 +114,12 @@ func testPartitionedQueue(s suite) {
 		"x-max-length-bytes", 1) {
 		s.refused(s.declare("wide", key, value), amqp.PreconditionFailed, "needs one partition")
 	}
+	s.setPolicy("wide", mq.Table{"max-length": 1, "message-ttl": 5000})
+	s.ok(s.channel().QueueDeclarePassive("wide", true, false, false, false, nil))
+	s.must(s.declare("wide"))
+	if set := s.listed("wide").Settings; set.MaxLength != mq.Unlimited || set.MessageTTL <= 0 {
+		s.Errorf("settings %+v", set)
+	}
 
 	s.must(s.declare("narrow"))
 	s.setPolicy("narrow", mq.Table{"max-length": 1})
@@ -121,4 +128,15 @@ func testPartitionedQueue(s suite) {
 	}
 	s.setPolicy("narrow", nil)
 	s.must(grow("narrow"))
+
+	s.c.CreateTopic("native", 1, 3, "queue", "true")
+	s.setPolicy("native", mq.Table{"max-length": 1})
+	s.ok(s.channel().QueueDeclarePassive("native", true, false, false, false, nil))
+	s.must(grow("native"))
+	s.c.Eventually("the limit of an undeclared queue ends with its growth", func() error {
+		if limit := s.listed("native").Settings.MaxLength; limit != mq.Unlimited {
+			return fmt.Errorf("limit %d", limit)
+		}
+		return nil
+	})
 }
