@@ -57,21 +57,25 @@ var amqpWays = ways{listener: "amqp", in: []path{
 		t.bindToOwnExchange(t.own)
 		return func() { t.publish(t.own, t.key, nil) }
 	}},
+	{name: "basic.publish to a stream", kinds: aLog, open: func(t *trial) func() {
+		return func() { t.publish("", t.name, nil) }
+	}},
+	{name: "binding of a stream", kinds: aLog, after: outlives, open: func(t *trial) func() {
+		t.bindToOwnExchange(t.name)
+		return func() { t.publish(t.own, "", nil) }
+	}},
 	{name: "queue binding", kinds: anAMQPQueue, after: outlives, open: func(t *trial) func() {
 		t.bindToOwnExchange(t.key)
 		return func() { t.publish(t.own, "", nil) }
 	}},
 }, out: []path{
 	{name: "basic.consume", kinds: anAMQPQueue | aTopic, open: func(t *trial) func() {
-		deliveries, err := t.amqp().Consume(t.queue(), "", true, false, false, false, nil)
-		t.note(err)
-		return func() {
-			d := await(t, deliveries)
-			if d.Body == nil { // the consumer was cancelled
-				t.note(errWithheld)
-			}
-			t.receive(string(d.Body), nil)
-		}
+		return t.delivery(t.amqp().Consume(t.queue(), "", true, false, false, false, nil))
+	}},
+	{name: "basic.consume of a stream", kinds: aLog, open: func(t *trial) func() {
+		ch := t.amqp()
+		t.note(ch.Qos(10, 0, false))
+		return t.delivery(ch.Consume(t.name, "", false, false, false, false, amqp091.Table{"x-stream-offset": "first"}))
 	}},
 	{name: "basic.get", kinds: anAMQPQueue | aTopic, open: func(t *trial) func() { return t.getter(t.queue()) }},
 	{name: "queue binding", kinds: aTopic | anExchange, after: outlives, open: bound(false, "")},
@@ -134,6 +138,18 @@ func (c *channel) publish(exchange, key string, m amqp091.Publishing) error {
 
 func (t *trial) publish(exchange, key string, headers amqp091.Table) {
 	t.note(t.amqp().publish(exchange, key, amqp091.Publishing{Body: []byte(t.body), Headers: headers}))
+}
+
+// delivery returns the step that receives a consumer's next message.
+func (t *trial) delivery(deliveries <-chan amqp091.Delivery, err error) func() {
+	t.note(err)
+	return func() {
+		d := await(t, deliveries)
+		if d.Body == nil { // the consumer was cancelled
+			t.note(errWithheld)
+		}
+		t.receive(string(d.Body), nil)
+	}
 }
 
 func publishing(t *trial) func() { return func() { t.publish(t.exchange, t.key, nil) } }

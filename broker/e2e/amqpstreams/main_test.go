@@ -21,6 +21,9 @@ func TestStreams(t *testing.T) {
 	var topology mq.Topology
 	c := brokertest.Start(t, brokertest.Options{AMQP: true, Tune: func(cfg *broker.Config) {
 		cfg.AutoBalanceLeaders = false
+		if err := cfg.SetOption("stomp-addr", "127.0.0.1:0"); err != nil {
+			t.Fatal(err)
+		}
 		if cfg.ID == 1 {
 			cfg.Seams.Topology = func(t mq.Topology, _ mq.Directory) { topology = t }
 		}
@@ -32,6 +35,15 @@ func TestStreams(t *testing.T) {
 		{"declaration", testDeclaration},
 		{"plain topic", testPlainTopic},
 		{"partitioned queue", testPartitionedQueue},
+		{"offsets", testOffsets},
+		{"refusals", testRefusals},
+		{"credit", testCredit},
+		{"backlog", testBacklog},
+		{"Kafka transactions", testKafkaTransactions},
+		{"partitions", testPartitions},
+		{"AMQP 1.0", testAMQP10},
+		{"STOMP", testSTOMP},
+		{"failover", testFailover}, // last, because it stops a broker
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c.T = t

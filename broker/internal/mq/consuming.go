@@ -20,6 +20,8 @@ type Consume struct {
 	Queue Name
 	ConsumerInfo
 	Receiver Receiver
+	// Stream is nil for a consumer that cannot read a stream.
+	Stream *StreamOptions
 }
 
 // ConsumerInfo describes a consumer to its queue and to operators.
@@ -104,6 +106,8 @@ type Delivery struct {
 	Message *Message
 	Count   int // deliveries so far, including this one
 	Size    int // bytes of body and properties
+	// Stream says that the message is from a stream, and has a StreamOffsetHeader.
+	Stream bool
 }
 
 // Verb is the outcome of a delivery.

@@ -72,5 +72,5 @@ func (d QueueDefinition) Temporary() bool { return d.Exclusive || d.AutoDelete &
 // String is the refusal's name in metrics and the audit log.
 func (r Refusal) String() string {
 	return map[Refusal]string{NotFound: "NOT_FOUND", Locked: "RESOURCE_LOCKED", PreconditionFailed: "PRECONDITION_FAILED",
-		AccessRefused: "ACCESS_REFUSED", Full: "QUEUE_FULL"}[r]
+		AccessRefused: "ACCESS_REFUSED", Full: "QUEUE_FULL", NotImplemented: "NOT_IMPLEMENTED"}[r]
 }

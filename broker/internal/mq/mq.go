@@ -45,6 +45,7 @@ const (
 	PreconditionFailed         // an invalid or different argument, or an object that is in use or not empty
 	AccessRefused              // a reserved name, or a queue with an exclusive consumer
 	Full                       // the queue rejects messages at its length limit
+	NotImplemented             // the type of the queue does not support the request
 )
 
 // Error is a refusal with a text for the client.

@@ -92,6 +92,7 @@ const (
 	MessagingDispatch    = 0x0420
 	MessagingStatus      = 0x0421
 	MessagingPurge       = 0x0422
+	MessagingStreams     = 0x0430
 	MessagingAppend      = 0x0440
 	MessagingEnqueue     = 0x0441
 	MessagingBrowse      = 0x0800
@@ -233,6 +234,7 @@ var names = map[uint16]string{
 	MessagingDispatch:     "messaging.dispatch",
 	MessagingStatus:       "messaging.status",
 	MessagingPurge:        "messaging.purge",
+	MessagingStreams:      "messaging.streams",
 	MessagingAppend:       "messaging.append",
 	MessagingEnqueue:      "messaging.enqueue",
 	MessagingBrowse:       "messaging.browse",

@@ -26,6 +26,10 @@ func (ch *channel) consume(r *mq.Reader) error {
 	case tag == "":
 		tag = "amq.ctag-" + rand.Text()
 	}
+	stream, err := mq.ParseStreamOptions(arguments)
+	if err != nil {
+		return err
+	}
 	var name mq.Name
 	if queue == mq.ReplyTo {
 		name, err = ch.declareReplyQueue(noAck)
@@ -38,7 +42,7 @@ func (ch *channel) consume(r *mq.Reader) error {
 	ch.adjustment.reset()
 	k := &consumer{channel: ch, tag: tag, queue: name.Name, noAck: noAck, prefetch: ch.consumerPrefetch,
 		firstPrefetch: ch.consumerPrefetch}
-	source, err := invoke(c, mq.OpConsume, mq.Consuming.Consume, mq.Consume{Queue: name, Receiver: k,
+	source, err := invoke(c, mq.OpConsume, mq.Consuming.Consume, mq.Consume{Queue: name, Receiver: k, Stream: stream,
 		ConsumerInfo: mq.ConsumerInfo{
 			Owner: c.owner, Channel: ch.id, Tag: tag, Priority: priority, Prefetch: k.limit(), NoAck: noAck,
 			Exclusive: exclusive,
@@ -57,11 +61,8 @@ func (ch *channel) consume(r *mq.Reader) error {
 	return nil
 }
 
-// consumerPriority checks the arguments of basic.consume.
+// consumerPriority reads x-priority from the arguments of basic.consume.
 func consumerPriority(arguments mq.Table) (int32, error) {
-	if _, set := arguments["x-stream-offset"]; set {
-		return 0, preconditionFailed.errorf("invalid arg 'x-stream-offset': read the queue's topic with a Kafka client")
-	}
 	value, set := arguments["x-priority"]
 	priority, ok := mq.Integer(value)
 	if set && !ok {

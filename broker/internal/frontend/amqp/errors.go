@@ -69,6 +69,8 @@ func replyCodeOf(err error) replyCode {
 		return resourceLocked
 	case mq.PreconditionFailed, mq.Full:
 		return preconditionFailed
+	case mq.NotImplemented:
+		return notImplemented
 	case mq.AccessRefused:
 		return accessRefused
 	}

@@ -158,7 +158,12 @@ func (k *consumer) reportFlow() {
 
 // Deliver implements jms.Handler.
 func (k *consumer) Deliver(d *jms.Delivery) {
-	o := &outgoing{consumer: k, delivery: d, rest: encodeMessage(d.Message, d.Count, time.Now().UnixMilli())}
+	o := &outgoing{consumer: k, delivery: d}
+	if now := time.Now().UnixMilli(); d.Stream {
+		o.rest = encodeStreamed(d.Message, now)
+	} else {
+		o.rest = encodeMessage(d.Message, d.Count, now)
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.delivered, k.count, k.credit = k.delivered+1, k.count+1, max(k.credit, 1)-1

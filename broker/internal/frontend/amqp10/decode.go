@@ -49,6 +49,7 @@ func decodeMessage(b []byte, nowMs int64) (*jms.Message, error) {
 	if err := cmp.Or(s.readProperties(m), s.readHeader(m, nowMs), s.readApplicationProperties(m)); err != nil {
 		return nil, malformed("message", err)
 	}
+	s.readFilterValue(m)
 	annotations := s.value(codec.MessageAnnotations)
 	if at, ok := annotations.Lookup(timeAnnotation).Int(); ok {
 		m.DeliveryTime = at

@@ -37,7 +37,12 @@ func verbOf(state codec.Value) mq.Verb {
 // settlements collects deliveries by their outcome.
 type settlements [mq.Reject + 1][]*jms.Delivery
 
-func (s *settlements) add(verb mq.Verb, o *outgoing) { s[verb] = append(s[verb], o.delivery) }
+func (s *settlements) add(verb mq.Verb, o *outgoing) {
+	if verb == mq.Return && o.delivery.Stream { // a stream repeats no message that the client has released
+		verb = mq.Requeue
+	}
+	s[verb] = append(s[verb], o.delivery)
+}
 
 func (s *settlements) apply(model *jms.Conn) {
 	for verb, deliveries := range s {

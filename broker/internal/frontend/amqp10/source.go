@@ -50,7 +50,11 @@ func (k *consumer) setSource(a *attachment) (codec.Value, error) {
 	}
 	k.defaultVerb = cmp.Or(verbOf(t.defaultOutcome), k.defaultVerb)
 	filters, err := k.setFilters(t.filters)
-	return k.encodeSource(&t, filters), err
+	if err != nil {
+		return nil, err
+	}
+	ofStream, err := k.setStreamFilters(&t)
+	return k.encodeSource(&t, append(filters, ofStream...)), err
 }
 
 // setFilters returns the filters that are in effect. The client learns from their absence that others are not.

@@ -9,8 +9,13 @@ import (
 
 // The headers that RabbitMQ turns into queue arguments.
 var (
-	numberArguments = []string{"x-expires", "x-message-ttl", "x-max-length", "x-max-length-bytes", "x-max-priority"}
-	textArguments   = []string{"x-dead-letter-exchange", "x-dead-letter-routing-key", "x-overflow", "x-queue-type"}
+	numberArguments = []string{
+		"x-expires", "x-message-ttl", "x-max-length", "x-max-length-bytes", "x-max-priority",
+		"x-stream-max-segment-size-bytes", "x-stream-filter-size-bytes",
+	}
+	textArguments = []string{
+		"x-dead-letter-exchange", "x-dead-letter-routing-key", "x-overflow", "x-queue-type", "x-max-age",
+	}
 )
 
 // queueOptions reads RabbitMQ's description of a queue from a SEND or SUBSCRIBE. The declaration checks the values,

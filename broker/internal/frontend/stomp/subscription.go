@@ -78,7 +78,9 @@ func toSubscription(f *frame) (jms.Subscription, error) {
 	default:
 		return s, fmt.Errorf("the header ack must be auto, client or client-individual, not %.40q", mode)
 	}
-	err := cmp.Or(number(f, &s.Prefetch, 0, math.MaxInt32, "activemq.prefetchSize", "prefetch-count"),
+	var err error
+	s.Stream, err = streamOptions(f)
+	err = cmp.Or(err, number(f, &s.Prefetch, 0, math.MaxInt32, "activemq.prefetchSize", "prefetch-count"),
 		number(f, &s.Priority, math.MinInt32, math.MaxInt32, "activemq.priority", "x-priority"))
 	return s, err
 }

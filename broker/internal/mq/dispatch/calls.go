@@ -48,13 +48,14 @@ func statusReplyFields(f *calls.Fields, r *statusReply) {
 	calls.Bool(f, &r.found)
 	calls.Int(f, &r.ready)
 	calls.Int(f, &r.locked)
-	calls.List(f, &r.consumers, consumerFields)
+	calls.List(f, &r.consumers, ConsumerFields)
 	calls.Uint(f, &r.purgeTicket)
 	calls.Int(f, &r.consumerCount)
 	calls.Int(f, &r.dead)
 }
 
-func consumerFields(f *calls.Fields, c *mq.ConsumerInfo) {
+// ConsumerFields describes a consumer between brokers.
+func ConsumerFields(f *calls.Fields, c *mq.ConsumerInfo) {
 	calls.Int(f, &c.Owner.Broker)
 	calls.Uint(f, &c.Owner.Epoch)
 	calls.Uint(f, &c.Owner.Serial)

@@ -22,6 +22,8 @@ type Delivery struct {
 	Count int
 	// Sequence is the message's position in its queue.
 	Sequence int64
+	// Stream says that the message is from a stream.
+	Stream bool
 
 	consumer *Consumer
 	token    mq.Token

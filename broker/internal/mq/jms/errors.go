@@ -47,7 +47,7 @@ func Errorf(code Code, format string, args ...any) error {
 
 var refusals = map[mq.Refusal]Code{
 	mq.NotFound: NotFound, mq.Locked: InUse, mq.PreconditionFailed: Invalid, mq.AccessRefused: InUse,
-	mq.Full: LimitExceeded,
+	mq.Full: LimitExceeded, mq.NotImplemented: Unsupported,
 }
 
 // CodeOf classifies any error that this package returns.

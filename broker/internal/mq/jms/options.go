@@ -22,9 +22,16 @@ const (
 	deadLetterKey      = "x-dead-letter-routing-key"
 )
 
+func (o QueueOptions) stream() bool { return o.Arguments["x-queue-type"] == mq.StreamType }
+
+func (o QueueOptions) volatile() bool { return o.Exclusive || o.AutoDelete && !o.Durable }
+
 func (o QueueOptions) definition(name string) mq.QueueDefinition {
 	d := durableQueue(name)
-	if o.Exclusive || o.AutoDelete && !o.Durable {
+	if o.stream() {
+		d.Arguments = mq.Table{}
+	}
+	if o.volatile() {
 		d = mq.QueueDefinition{Name: d.Name, Exclusive: o.Exclusive, Arguments: queueArguments()}
 	}
 	d.AutoDelete = o.AutoDelete

@@ -120,7 +120,7 @@ func (k *Consumer) deliverAll(deliveries []mq.Delivery) (size int) {
 func (k *Consumer) deliver(from mq.Delivery, state deliveryState) *Delivery {
 	d := &Delivery{
 		Message: fromStored(from.Message, k.Destination), Count: max(from.Count, 1), Sequence: from.Token.Position(),
-		consumer: k, token: from.Token, size: from.Size, state: state,
+		Stream: from.Stream, consumer: k, token: from.Token, size: from.Size, state: state,
 	}
 	if d.Message.ID == "" {
 		d.Message.ID = messageID(k.idBase, uint64(d.Sequence)+1)

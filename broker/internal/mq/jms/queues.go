@@ -105,6 +105,9 @@ func (c *Conn) prepare(d Destination, o QueueOptions) error {
 			return err
 		}
 	}
+	if d.Kind == Queue && o.volatile() && c.isPlainTopic(name) {
+		return c.createQueue(name, o)
+	}
 	switch exists, err := c.exists(name); {
 	case exists || err != nil:
 		return err
@@ -112,6 +115,15 @@ func (c *Conn) prepare(d Destination, o QueueOptions) error {
 		return d.missing()
 	}
 	return c.createQueue(name, o)
+}
+
+// isPlainTopic reports whether a name is that of a stream that nobody has declared. A volatile queue may take it.
+func (c *Conn) isPlainTopic(name string) bool {
+	if _, err := c.find(name); mq.RefusalOf(err) != mq.NotFound {
+		return false
+	}
+	status, err := c.inspect(c.unchecked(), name)
+	return err == nil && status.Stream
 }
 
 func (c *Conn) createQueue(name string, o QueueOptions) error {

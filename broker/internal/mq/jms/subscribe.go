@@ -39,6 +39,8 @@ type Subscription struct {
 	// AutoAck acknowledges each message after Handler.Deliver.
 	AutoAck bool
 	Options QueueOptions
+	// Stream is nil unless the client can read a stream.
+	Stream *mq.StreamOptions
 }
 
 // private reports whether a subscription has a queue that ends with its consumer.
@@ -62,6 +64,8 @@ func (c *Conn) Subscribe(s Subscription, h Handler) (*Consumer, error) {
 	case exchange == "":
 		k.queue, k.Durable, k.Shared = key, false, false
 		err = k.joinQueue()
+	case s.needsStream():
+		err = Errorf(InvalidDestination, "only streams can be read from an offset")
 	case s.Browse:
 		err = Errorf(InvalidDestination, "only queues can be browsed")
 	case s.private():
@@ -111,7 +115,7 @@ func (k *Consumer) joinQueue() error {
 
 func (k *Consumer) tryQueue() error {
 	c := k.conn
-	if err := c.prepare(k.Destination, k.Options); err != nil {
+	if err := k.prepareQueue(); err != nil {
 		return err
 	}
 	k.idBase = digest(k.queue)
@@ -133,6 +137,16 @@ func (k *Consumer) tryQueue() error {
 	}
 	return k.consume(c.ctx, k.Selector)
 }
+
+// prepareQueue creates no ordinary queue for a consumer that needs a stream.
+func (k *Consumer) prepareQueue() error {
+	if k.needsStream() && !k.Options.stream() {
+		return nil
+	}
+	return k.conn.prepare(k.Destination, k.Options)
+}
+
+func (s Subscription) needsStream() bool { return s.Stream != nil && s.Stream.Required }
 
 func (k *Consumer) joinPrivate() error {
 	c, ctx := k.conn, k.conn.ctx
@@ -188,6 +202,6 @@ func (k *Consumer) consume(ctx context.Context, filter string) (err error) {
 		Prefetch: max(k.Prefetch, 0), NoAck: k.AutoAck, Exclusive: k.Durable && !k.Shared, Selector: filter, Pull: k.Pull,
 	}
 	k.source, err = invoke(ctx, c, mq.OpConsume, mq.Consuming.Consume,
-		mq.Consume{Queue: inVHost(k.queue), ConsumerInfo: info, Receiver: receiver{k}})
+		mq.Consume{Queue: inVHost(k.queue), ConsumerInfo: info, Receiver: receiver{k}, Stream: k.Stream})
 	return err
 }

@@ -60,7 +60,8 @@ func (m *Module) Open(h *module.Host) {
 		Coordinators: transactions.Internal{Transactions: h.Transactions}, CoordinatorOf: h.Coordinators.Partition,
 		Now: h.Now})
 	m.retention = &retention.Reconciler{Route: h.Route, Directory: m.topology, AlterTopic: h.Topics.AlterTopic}
-	m.streams = stream.New(stream.Config{Route: h.Route, Log: h.Records})
+	m.streams = stream.New(stream.Config{Route: h.Route, Log: h.Records, Accounts: m.topology, Reachable: h.Reachable,
+		MemoryLimit: h.Memory.Limit})
 	homes.Homes, homes.stores, homes.retention, homes.streams = m.dispatcher, stores, m.retention, m.streams
 	h.Queues.SetPolicies(stores)
 }
@@ -70,7 +71,9 @@ func (m *Module) Start() {
 	m.publisher.Serve()
 	m.dispatcher.Serve()
 	m.committer.Serve()
+	m.streams.Serve()
 	m.topology.Start()
+	m.host.RunWhenReady("stream consumers", m.streams.Watch)
 	m.host.RunWhenReady("retention policies", m.retention.Run)
 	m.started(m.operations(), m.topology)
 }
@@ -86,6 +89,7 @@ func (m *Module) Flush(ctx context.Context) {
 func (m *Module) Stop() {
 	m.publisher.Close()
 	m.dispatcher.Close()
+	m.streams.Close()
 	m.topology.Close()
 }
 
@@ -94,7 +98,8 @@ func (m *Module) Close() { m.dispatcher.Wait() }
 
 // Status describes the memory of the registry, of volatile queues, of consumers and of publishers.
 func (m *Module) Status() module.Status {
-	return module.Status{Pools: slices.Concat(m.topology.Pools(), m.dispatcher.Pools(), m.publisher.Pools())}
+	pools := slices.Concat(m.topology.Pools(), m.dispatcher.Pools(), m.streams.Pools(), m.publisher.Pools())
+	return module.Status{Pools: pools}
 }
 
 // DeadLetter implements mq.DeadLetters.

@@ -28,7 +28,8 @@ var _ mqadmin.Checker = (*operations)(nil)
 func (m *Module) Operations() any { return m.operations() }
 
 func (m *Module) operations() *operations {
-	return &operations{m.topology, m.topology, m.publisher, m.dispatcher, m.committer, m.host}
+	consumers := consuming{m.dispatcher, m.streams, m.topology}
+	return &operations{m.topology, m.topology, m.publisher, consumers, m.committer, m.host}
 }
 
 // CheckDefinition implements mqadmin.Checker.

@@ -2,9 +2,11 @@ package mqmodule
 
 import (
 	"context"
+	"errors"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/dispatch"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/stream"
 )
 
 // withoutStreams is the dispatcher's directory. A stream has no home, so it is a missing queue there.
@@ -21,9 +23,63 @@ func (e isStream) Unwrap() error { return e.error }
 func (d withoutStreams) Queue(ctx context.Context, name mq.Name) (*mq.Queue, error) {
 	q, err := d.Directory.Queue(ctx, name)
 	if err == nil && q.Stream {
-		return nil, isStream{mq.Refuse(mq.NotFound, "queue '%s' is a stream: %s", name.Name, mq.AsQueueHint(q.Topic)), q}
+		return nil, isStream{mq.Refuse(mq.NotFound, "queue '%s' is a stream", name.Name), q}
 	}
 	return q, err
+}
+
+// consuming passes the requests that the dispatcher has refused with isStream to package stream. Ordinary queues are
+// thus looked up only once.
+type consuming struct {
+	queues    mq.Consuming
+	streams   *stream.Service
+	directory mq.Directory
+}
+
+func (c consuming) Consume(ctx context.Context, req mq.Consume) (mq.Consumer, error) {
+	if req.Stream != nil && req.Stream.Required {
+		q, err := c.directory.Queue(ctx, req.Queue)
+		if err != nil {
+			return nil, err
+		}
+		if !q.Stream {
+			return nil, mq.Refuse(mq.PreconditionFailed, "invalid arg '%s' for queue '%s': it is not a stream",
+				mq.StreamOffsetHeader, q.Name.Name)
+		}
+		return c.streams.Consume(ctx, q, req)
+	}
+	consumer, err := c.queues.Consume(ctx, req)
+	if found, ok := errors.AsType[isStream](err); ok {
+		return c.streams.Consume(ctx, found.stream, req)
+	}
+	return consumer, err
+}
+
+func (c consuming) GetMessage(ctx context.Context, req mq.GetMessage) (mq.Got, error) {
+	got, err := c.queues.GetMessage(ctx, req)
+	return got, refuseStream(err, "basic.get")
+}
+
+func (c consuming) PurgeReady(ctx context.Context, req mq.PurgeReady) (int64, error) {
+	purged, err := c.queues.PurgeReady(ctx, req)
+	return purged, refuseStream(err, "queue.purge")
+}
+
+func (c consuming) BrowseQueue(ctx context.Context, req mq.Browse) (mq.Page, error) {
+	page, err := c.queues.BrowseQueue(ctx, req)
+	return page, refuseStream(err, "browsing")
+}
+
+func refuseStream(err error, what string) error {
+	if found, ok := errors.AsType[isStream](err); ok {
+		return stream.Unsupported(found.stream, mq.NotImplemented, what)
+	}
+	return err
+}
+
+func (h *homes) Release(owner mq.Owner) {
+	h.streams.Release(owner)
+	h.Homes.Release(owner)
 }
 
 // Statuses asks the dispatcher about queues, and package stream about streams.

@@ -2,25 +2,97 @@ package stream
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/dispatch"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// lookupsMax limits the concurrent lookups of offsets for one request.
-const lookupsMax = 16
+const (
+	// listTimeout is how long a list of consumers waits for another broker.
+	listTimeout = time.Second
+	// listedMax limits the consumers that one broker lists.
+	listedMax = 10_000
+)
 
-// Statuses counts the retained messages of streams. Like RabbitMQ, it reports them as ready.
+// listed is a consumer of a topic.
+type listed struct {
+	topic string
+	info  mq.ConsumerInfo
+}
+
+// methodConsumers lists a broker's consumers of some topics. Streams exist only when all brokers know it.
+var methodConsumers = calls.Method[[]string, []listed]{
+	Number: peercall.MessagingStreams, Request: calls.ListOf(calls.String[string]),
+	Response: calls.ListOf(func(f *calls.Fields, l *listed) {
+		calls.String(f, &l.topic)
+		calls.Part(f, &l.info, dispatch.ConsumerFields)
+	}),
+}
+
+// Serve answers other brokers from now on.
+func (s *Service) Serve() { methodConsumers.Handle(s.route.Peers, s.onConsumers) }
+
+func (s *Service) onConsumers(_ context.Context, topics []string) (list []listed, _ error) {
+	slices.Sort(topics)
+	for _, c := range s.consumers() {
+		if _, wanted := slices.BinarySearch(topics, c.queue.Topic); wanted && len(list) < listedMax {
+			info := c.describe()
+			info.Selector = "" // it can be long
+			list = append(list, listed{c.queue.Topic, info})
+		}
+	}
+	return list, nil
+}
+
+// Consumers returns the consumers of topics at all brokers that answer.
+func (s *Service) Consumers(ctx context.Context, topics ...string) map[string][]mq.ConsumerInfo {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	brokers := slices.Sorted(maps.Keys(s.route.Metadata.Latest().Brokers))
+	lists := make([][]listed, len(brokers))
+	var g panics.Group
+	for i, id := range brokers {
+		if id == s.route.ID || s.cfg.Reachable(id) {
+			g.Go(func() (err error) {
+				lists[i], err = methodConsumers.Call(ctx, s.route.Peers, metadata.ServerAddress(id), slices.Clone(topics))
+				return err
+			})
+		}
+	}
+	if err := g.Wait(); err != nil {
+		s.route.Logger.Debug("a broker is missing from a list of stream consumers", "error", err)
+	}
+	byTopic := map[string][]mq.ConsumerInfo{}
+	for _, l := range slices.Concat(lists...) {
+		byTopic[l.topic] = append(byTopic[l.topic], l.info)
+	}
+	return byTopic
+}
+
+// Statuses describes streams. Like RabbitMQ, it reports their retained messages as ready.
 func (s *Service) Statuses(ctx context.Context, streams []*mq.Queue) []mq.QueueStatus {
 	ctx, cancel := s.route.Deadline(ctx)
 	defer cancel()
+	topics := make([]string, len(streams))
+	for i, q := range streams {
+		topics[i] = q.Topic
+	}
+	consumers := s.Consumers(ctx, topics...)
 	out := make([]mq.QueueStatus, len(streams))
 	var g panics.Group
 	g.SetLimit(lookupsMax)
 	for i, q := range streams {
-		out[i] = mq.QueueStatus{Queue: *q, Leader: api.NoBroker, Down: true}
+		out[i] = mq.QueueStatus{Queue: *q, Leader: api.NoBroker, Down: true, Consumers: consumers[q.Topic],
+			ConsumerCount: len(consumers[q.Topic])}
 		g.Go(func() error { return s.count(ctx, &out[i]) })
 	}
 	if err := g.Wait(); err != nil {
@@ -29,21 +101,32 @@ func (s *Service) Statuses(ctx context.Context, streams []*mq.Queue) []mq.QueueS
 	return out
 }
 
+// count subtracts offsets, so it includes transaction markers and the gaps of compaction.
 func (s *Service) count(ctx context.Context, status *mq.QueueStatus) error {
 	t := s.topicOf(&status.Queue)
 	if t == nil {
 		return errNoStream(status.Name)
 	}
-	first, err := s.offsets(ctx, t, api.Position{Kind: api.PositionEarliest})
-	if err != nil {
+	counts := make([]record.Offset, len(t.Partitions))
+	var g panics.Group
+	g.SetLimit(lookupsMax)
+	for p := range counts {
+		g.Go(func() error {
+			tp := api.TopicPartition{Topic: t.Name, Partition: int32(p)}
+			first, err := s.offset(ctx, tp, api.PositionEarliest)
+			if err != nil {
+				return err
+			}
+			end, err := s.offset(ctx, tp, api.PositionLatest)
+			counts[p] = max(end-first, 0)
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
 		return err
 	}
-	end, err := s.offsets(ctx, t, api.Position{Kind: api.PositionLatest})
-	if err != nil {
-		return err
-	}
-	for p := range first {
-		status.Ready += int64(max(end[p]-first[p], record.Offset(0)))
+	for _, n := range counts {
+		status.Ready += int64(n)
 	}
 	status.Leader, status.Down = s.route.Leader(t.Partitions[0]), false
 	return nil

@@ -79,7 +79,8 @@ func (t *Topology) definitions(vhost string) (d mq.Definitions, bindings []keyed
 	return d, bindings
 }
 
-// QueueStatuses implements mq.Topology. It leaves out direct reply-to queues.
+// QueueStatuses implements mq.Topology. It leaves out direct reply-to queues, and implicit streams unless it is asked for
+// one by name.
 func (t *Topology) QueueStatuses(ctx context.Context, scope mq.Scope) ([]mq.QueueStatus, error) {
 	if err := t.checkScope(ctx, scope); err != nil {
 		return nil, err
@@ -88,6 +89,9 @@ func (t *Topology) QueueStatuses(ctx context.Context, scope mq.Scope) ([]mq.Queu
 		return inScope(scope.VHost, q.Name.VHost) && inScope(scope.Queue, q.Name.Name) && !isReplyTo(q.Name.Name)
 	}
 	queues := t.selectQueues(wanted)
+	if len(queues) == 0 {
+		queues = t.implicitStreams(scope)
+	}
 	if scope.Queue == "" || strings.HasPrefix(scope.Queue, mq.GeneratedPrefix) {
 		for _, e := range askOthers(ctx, t, methodQueues, mq.Name{VHost: scope.VHost}) {
 			if q := t.fromPeer(e); wanted(q) {

@@ -171,6 +171,20 @@ func (t *Topology) implicitStream(name mq.Name, stored *metadata.Topic) (queue, 
 	return q, nil
 }
 
+// implicitStreams returns the implicit stream that a scope names, if there is one.
+func (t *Topology) implicitStreams(scope mq.Scope) []*mq.Queue {
+	name := mq.Name{VHost: scope.VHost, Name: scope.Queue}
+	if !adoptable(name) {
+		return nil
+	}
+	if stored := t.topicOf(name.Topic()); t.isPlain(stored) {
+		if q, _ := t.implicitStream(name, stored); q.Queue != nil { // a list leaves out what is not known yet
+			return []*mq.Queue{q.Queue}
+		}
+	}
+	return nil
+}
+
 var implicitArguments = mq.Table{"x-queue-type": mq.StreamType}
 
 // prepareStream checks that a stream can be bound, and registers an implicit one.

@@ -108,6 +108,15 @@ var descriptors = map[string]Descriptor{
 	"apache.org:selector-filter:string": SelectorFilter,
 }
 
+// DescriptorName returns the descriptor of a described value if that is a name, or "".
+func (v Value) DescriptorName() string {
+	if v.code() != fDescribed {
+		return ""
+	}
+	name, _ := next(v[1:])
+	return name.Text()
+}
+
 // Described splits a described value. The descriptor is 0 if v has none, or has an unknown name.
 func (v Value) Described() (Descriptor, Value) {
 	if v.code() != fDescribed {
