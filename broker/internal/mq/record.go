@@ -111,6 +111,9 @@ func (m *Message) showsKey(key []byte) bool {
 	if own, ok := m.Headers[keyHeader]; ok && bytes.Equal(Text(own), key) {
 		return true
 	}
+	if len(key) > 0 && m.RecordKey() == string(key) {
+		return true
+	}
 	return m.RoutingKey == string(key) || m.JMS != nil && m.JMS.Group == string(key)
 }
 

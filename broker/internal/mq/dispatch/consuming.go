@@ -147,19 +147,36 @@ func (d *Dispatcher) add(q *mq.Queue, c *consumer) {
 func (d *Dispatcher) Release(owner mq.Owner) {
 	consumers := d.ownedBy(owner)
 	for _, c := range consumers { // first, or they would get each other's messages
-		c.cancel()
+		if !c.endsLast() {
+			c.cancel()
+		}
 	}
 	for _, c := range consumers {
 		if m := c.unlessMerged(func() {}); m != nil {
 			m.stop("")
 		}
 	}
-	consumers = d.ownedBy(owner) // a merger may have added some
-	for _, c := range consumers {
-		c.p.notifying(func() { c.release(mq.Requeue) })
+	var first, last []*consumer
+	for _, c := range d.ownedBy(owner) { // a merger may have added some
+		if c.endsLast() {
+			last = append(last, c)
+		} else {
+			first = append(first, c)
+		}
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, releaseWait)
 	defer cancel()
+	d.release(ctx, first)
+	d.release(ctx, last)
+}
+
+// endsLast reports whether the consumer's end may delete a queue with other parts. See merger.cancel.
+func (c *consumer) endsLast() bool { return c.p.queue.AutoDelete && c.unlessMerged(func() {}) != nil }
+
+func (d *Dispatcher) release(ctx context.Context, consumers []*consumer) {
+	for _, c := range consumers {
+		c.p.notifying(func() { c.release(mq.Requeue) })
+	}
 	for _, c := range consumers {
 		if d.await(ctx, c.done) == nil {
 			_ = c.flush(ctx) // the proxy keeps trying

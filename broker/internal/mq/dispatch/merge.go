@@ -213,14 +213,20 @@ func (m *merger) nextStep() (s step) {
 	}
 	s.deliveries = m.pass()
 	room := m.capacity(m.unsettled)
+	if room > 0 {
+		s.wait = m.takeTurns(room)
+	}
+	if s.wait > 0 {
+		return s
+	}
 	if m.drained != nil {
 		s.calls = m.continueDrain(room)
 	}
 	switch {
 	case len(m.ready) > 0:
 		s.wait = max(surplusWait-time.Since(m.ready[0].since), time.Nanosecond)
-	case m.drained == nil:
-		s.wait = m.grant(m.capacity(m.unsettled))
+	case m.drained == nil && m.capacity(m.unsettled) > 0:
+		m.grant()
 	}
 	return s
 }
@@ -291,11 +297,8 @@ func (m *merger) noteUnwritten(f *feed, bytes int) {
 	}
 }
 
-// grant gives credit while no message waits. It returns when a turn ends, or 0.
-func (m *merger) grant(room int) time.Duration {
-	if room == 0 {
-		return 0
-	}
+// takeTurns gives credit to the next feed that has returned messages. It returns the rest of that feed's turn, or 0.
+func (m *merger) takeTurns(room int) time.Duration {
 	if m.turn == nil && len(m.owed) > 0 {
 		m.turn, m.turnEnds = m.owed[0], time.Now().Add(turnWait)
 		m.owed = m.owed[1:]
@@ -308,7 +311,12 @@ func (m *merger) grant(room int) time.Duration {
 		}
 		m.endTurns()
 	}
-	// A feed gets an equal share, or more if its last delivery was large. One busy partition can then fill the client.
+	return 0
+}
+
+// grant gives each feed that has used its credit an equal share, or more if its last delivery was large. One busy
+// partition can then fill the client.
+func (m *merger) grant() {
 	most := m.capacity(0)
 	share := (most + len(m.feeds) - 1) / len(m.feeds)
 	for _, f := range m.spent {
@@ -316,7 +324,6 @@ func (m *merger) grant(room int) time.Duration {
 		f.allow(min(max(share, 2*f.burst), most))
 	}
 	m.spent = m.spent[:0]
-	return 0
 }
 
 // endTurns follows a turn without a message. Other consumers have then probably taken what all feeds returned.
@@ -343,6 +350,7 @@ func (m *merger) continueDrain(room int) (done []func()) {
 	done = m.drained
 	m.drained, m.drainAsked, m.allowed = nil, false, m.passed
 	m.allowDeferred()
+	wake.Up(m.news) // the client may have room again
 	return done
 }
 

@@ -82,21 +82,21 @@ func (p *proxy) mergers() (list []*merger) {
 	return list
 }
 
-// partStatuses returns the status of each part of some queues, in order.
-func (d *Dispatcher) partStatuses(ctx context.Context, queues []*mq.Queue, asker mq.Owner, use bool) []mq.QueueStatus {
+// partsOf returns the parts of some queues, in order.
+func (d *Dispatcher) partsOf(queues ...*mq.Queue) []*mq.Queue {
 	parts := make([]*mq.Queue, 0, len(queues))
 	for _, q := range queues {
 		for i := range d.partitions(q) {
 			parts = append(parts, q.Part(i))
 		}
 	}
-	return d.askAll(ctx, parts, asker, use)
+	return parts
 }
 
 // Statuses implements mq.Homes. It waits for elections, but not for the broker of a volatile queue. The counts of a
 // queue are the sums over its parts, and it is down if any part is.
 func (d *Dispatcher) Statuses(ctx context.Context, queues []*mq.Queue, asker mq.Owner, use bool) []mq.QueueStatus {
-	parts := d.partStatuses(ctx, queues, asker, use)
+	parts := d.askAll(ctx, d.partsOf(queues...), asker, use, nil)
 	out := parts[:0]
 	for _, part := range parts {
 		if part.Partition == 0 {
@@ -114,7 +114,7 @@ func (d *Dispatcher) Statuses(ctx context.Context, queues []*mq.Queue, asker mq.
 
 // getFromAny takes a message from one of the parts that have any. It reports an empty queue only if all parts answer.
 func (d *Dispatcher) getFromAny(ctx context.Context, q *mq.Queue, owner mq.Owner) (mq.Got, error) {
-	parts := d.partStatuses(ctx, []*mq.Queue{q}, owner, true)
+	parts := d.askAll(ctx, d.partsOf(q), owner, true, func(s mq.QueueStatus) bool { return s.Ready > 0 })
 	var ready int64
 	for i := range parts {
 		ready += parts[i].Ready

@@ -21,8 +21,10 @@ const statusBatch = 512
 
 var errHomesMissing = api.Errorf(api.CodeLeaderNotAvailable, "the leaders of some queues have not answered")
 
-// askAll asks the homes of some parts.
-func (d *Dispatcher) askAll(ctx context.Context, queues []*mq.Queue, asker mq.Owner, use bool) []mq.QueueStatus {
+// askAll asks the homes of some parts, until all have answered or one has a status that is enough, unless that is nil.
+func (d *Dispatcher) askAll(
+	ctx context.Context, queues []*mq.Queue, asker mq.Owner, use bool, enough func(mq.QueueStatus) bool,
+) []mq.QueueStatus {
 	ctx, cancel := context.WithTimeout(ctx, d.route.LeaderWait+d.route.CallTimeout)
 	defer cancel()
 	out := make([]mq.QueueStatus, len(queues))
@@ -36,6 +38,9 @@ func (d *Dispatcher) askAll(ctx context.Context, queues []*mq.Queue, asker mq.Ow
 	// When the time is up, the queues that are left are reported as down.
 	_ = d.route.Repeat(ctx, &route.LeaderCall{Idempotent: true}, func() error {
 		d.askHomes(ctx, open, use)
+		if enough != nil && slices.ContainsFunc(out, enough) {
+			return nil
+		}
 		open = slices.DeleteFunc(open, func(s *mq.QueueStatus) bool {
 			return !s.Down || s.Topic == "" || d.isGone(&s.Queue)
 		})
