@@ -50,7 +50,8 @@ func TestPropertiesOfOtherProtocols(t *testing.T) {
 	}{
 		"AMQP":                   {record.Record{Headers: amqp}, fromAMQP},
 		"AMQP with text headers": {record.Record{Key: []byte("topic"), Headers: properties.AppendAMQPText(amqp)}, fromAMQP},
-		"a binary key":           {record.Record{Key: []byte{0xff}}, Message{Properties: []Property{{"x-record-key", "/w=="}}}},
+		"a binary key": {record.Record{Key: []byte{0xff}},
+			Message{Properties: []Property{{"x-record-key", "/w=="}}}},
 		"text headers": {record.Record{Key: []byte("ada"), Headers: []record.HeaderField{
 			{Key: "content-type", Value: []byte("a/b")}, {Key: "flotilla-correlation-id", Value: []byte("c")},
 			{Key: "flotilla-reply-to", Value: []byte("topic://r.1")}, {Key: "flotilla-expires", Value: []byte("1001")},

@@ -2,6 +2,7 @@ package openwire
 
 import (
 	"cmp"
+	"maps"
 	"strconv"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
+	"github.com/flotilla-log/flotilla/internal/properties"
 )
 
 // firstDeathQueue is the property that names the queue from which a dead letter came.
@@ -40,11 +42,11 @@ func fromWire(w *codec.Message) (m jms.Message, err error) {
 	default:
 		return m, jms.Errorf(jms.Unsupported, "blob messages are not supported")
 	}
-	properties, malformed := codec.DecodeMap(w.Properties)
+	table, malformed := codec.DecodeMap(w.Properties)
 	if err = cmp.Or(err, malformed); err != nil {
 		return m, jms.Errorf(jms.Invalid, "%v", err)
 	}
-	m.Properties = propertyValue(properties).(mq.Table)
+	m.Properties = propertyValue(table).(mq.Table)
 	return m, nil
 }
 
@@ -81,8 +83,8 @@ func (c *conn) toWire(m *jms.Message, from jms.Destination) codec.Message {
 		w.OriginalDestination = nameable(jms.Destination{Kind: jms.Queue, Name: queue})
 	}
 	java := c.socket.software == "ActiveMQ"
-	if len(m.Properties) > 0 {
-		w.Properties = codec.AppendMap(nil, m.Properties, java)
+	if table := wireProperties(m); len(table) > 0 {
+		w.Properties = codec.AppendMap(nil, table, java)
 	}
 	switch m.BodyType {
 	case jms.NoBody:
@@ -97,6 +99,16 @@ func (c *conn) toWire(m *jms.Message, from jms.Destination) codec.Message {
 		w.Kind, w.Content = codec.StreamMessage, codec.AppendStream(nil, m.Stream)
 	}
 	return w
+}
+
+// wireProperties adds the content type of another protocol's message, for which OpenWire has no field.
+func wireProperties(m *jms.Message) mq.Table {
+	if _, own := m.Properties[properties.ContentTypeHeader]; own || !m.Foreign || m.ContentType == "" {
+		return m.Properties
+	}
+	table := mq.Table{properties.ContentTypeHeader: m.ContentType}
+	maps.Copy(table, m.Properties)
+	return table
 }
 
 // formatID returns the JMSMessageID.
