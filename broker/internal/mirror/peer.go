@@ -11,6 +11,9 @@ import (
 // JSON. Other Kafka brokers ignore it.
 const PeerTag = 0x464c
 
+// ClientID is the Kafka client ID of mirrors. A broker sends them batches exactly as they are stored.
+const ClientID = "flotilla-mirror"
+
 // MaxPeerRequestBytes bounds an encoded PeerRequest.
 const MaxPeerRequestBytes = 4 << 20
 

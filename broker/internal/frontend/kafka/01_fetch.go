@@ -87,7 +87,7 @@ func (s *service) fetchInto(ctx context.Context, r *request, req *kmsg.FetchRequ
 // again.
 func (s *service) fetchHeld(ctx context.Context, asked api.FetchRequest) ([]api.FetchResult, holding, error) {
 	h := holding{from: s.responses.ShareOf(s.caller.Principal)}
-	results, err := s.broker.Fetch(ctx, asked)
+	results, err := s.fetchComplete(ctx, asked)
 	n := recordBytes(results)
 	if err != nil || n == 0 {
 		return results, h, err
@@ -105,7 +105,7 @@ func (s *service) fetchHeld(ctx context.Context, asked api.FetchRequest) ([]api.
 	}
 	h.bytes = n
 	asked.MaxBytes, asked.MaxWait = int(n), 0
-	panics.Cleanup(func() { results, err = s.broker.Fetch(ctx, asked) }, func() { h.from.Release(n) })
+	panics.Cleanup(func() { results, err = s.fetchComplete(ctx, asked) }, func() { h.from.Release(n) })
 	if h.from.Clamp(recordBytes(results)) > n { // the log has changed, and the first batch is a larger one
 		dropRecords(results)
 	}

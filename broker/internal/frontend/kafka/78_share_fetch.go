@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/internal/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -232,7 +233,9 @@ func fillShared(out *kmsg.ShareFetchResponseTopicPartition, messages []api.Deliv
 		first, n := &messages[0], 0
 		b := record.NewBuilder(record.BuilderOptions{BaseOffset: first.Offset})
 		for n < len(messages) && messages[n].Offset == first.Offset+record.Offset(n) && messages[n].Count == first.Count {
-			if b.Append(messages[n].Record) != nil {
+			r := messages[n].Record
+			r.Headers = properties.Complete(&r)
+			if b.Append(r) != nil {
 				break // the next batch has the rest
 			}
 			n++

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 )
 
 const (
@@ -34,7 +36,7 @@ func New(cfg Config, dial Dialer) (*Client, error) {
 	}
 	secure, _ := cfg.tls()
 	mechanisms, _ := cfg.sasl()
-	c, err := kgo.NewClient(kgo.SeedBrokers(cfg.Brokers...), kgo.ClientID("flotilla-mirror"), kgo.SASL(mechanisms...),
+	c, err := kgo.NewClient(kgo.SeedBrokers(cfg.Brokers...), kgo.ClientID(mirror.ClientID), kgo.SASL(mechanisms...),
 		kgo.Dialer(connector(dial, secure)), kgo.DisableClientMetrics(), kgo.RequestTimeoutOverhead(requestTimeout),
 		kgo.RetryTimeout(retryTimeout), kgo.RequestRetries(3))
 	if err != nil {
