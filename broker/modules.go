@@ -20,11 +20,12 @@ import (
 // It is a variable so that a test can add a module.
 var newModules = func(b *Broker) []module.Module {
 	seams := &b.cfg.Seams
+	messaging := mqmodule.New(b.callMessagingSeams)
 	return []module.Module{
 		keysmodule.New(),
 		schemasmodule.New(),
-		mqmodule.New(b.callMessagingSeams),
-		mqttmodule.New(),
+		messaging,
+		mqttmodule.New(messaging),
 		pulsarmodule.New(seams.PulsarDelayedMax),
 		streamsmodule.New(seams.StreamInterval, seams.StreamHotRecords),
 	}

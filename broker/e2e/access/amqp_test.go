@@ -3,8 +3,12 @@ package access
 import (
 	"crypto/tls"
 	"fmt"
+	"strings"
 
 	"github.com/rabbitmq/amqp091-go"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
 var amqpWays = ways{listener: "amqp", in: []path{
@@ -64,6 +68,18 @@ var amqpWays = ways{listener: "amqp", in: []path{
 		t.bindToOwnExchange(t.name)
 		return func() { t.publish(t.own, "", nil) }
 	}},
+	{name: "amq.topic", kinds: anMQTTTopic, silent: true, open: func(t *trial) func() {
+		key := t.allowTopicExchange()
+		return func() { t.publish(mq.TopicExchange, key, nil) }
+	}},
+	{name: "exchange binding to amq.topic", kinds: anMQTTTopic, silent: true, open: func(t *trial) func() {
+		key := t.allowTopicExchange()
+		t.bindOwnExchange(t.amqp())
+		return func() { t.publish(t.own, key, nil) }
+	}},
+	{name: "open transaction at amq.topic", kinds: anMQTTTopic, silent: true, open: func(t *trial) func() {
+		return t.amqpTransaction(mq.TopicExchange, t.allowTopicExchange(), nil)
+	}},
 	{name: "queue binding", kinds: anAMQPQueue, after: outlives, open: func(t *trial) func() {
 		t.bindToOwnExchange(t.key)
 		return func() { t.publish(t.own, "", nil) }
@@ -109,6 +125,28 @@ var managementWays = ways{listener: "rabbitmq-http", in: []path{
 		}
 	}},
 }}
+
+// allowTopicExchange returns the routing key that stands for the trial's MQTT topic.
+func (t *trial) allowTopicExchange() (key string) {
+	t.exchange = mq.TopicExchange
+	t.grant(t.acl(api.OpWrite, api.ResourceTopic, mq.TopicExchange))
+	return strings.ReplaceAll(t.key, "/", ".")
+}
+
+// deadLettersStayOutOfMQTT checks a path that no permission opens, because a dead letter has no publisher.
+func (t *trial) deadLettersStayOutOfMQTT() {
+	key := t.allowTopicExchange()
+	t.grant(t.allowance)
+	t.declare(t.amqp(), t.own, false,
+		amqp091.Table{"x-message-ttl": 0, "x-dead-letter-exchange": t.exchange, "x-dead-letter-routing-key": key})
+	t.declare(t.rootAMQP(), "watching-"+t.own, false, nil)
+	t.note(t.rootAMQP().QueueBind("watching-"+t.own, key, t.exchange, false, nil))
+	nextDeadLetter := t.watch("watching-" + t.own)
+	t.expect(func() {
+		t.publish("", t.own, nil)
+		t.receive(nextDeadLetter(), nil)
+	}, false)
+}
 
 // channel has a connection of its own.
 type channel struct {

@@ -28,7 +28,43 @@ var mqttWays = ways{listener: "mqtt", in: []path{
 	{name: "delayed will of an offline session", kinds: anMQTTTopic, silent: true, open: func(t *trial) func() {
 		return t.ahead(func(body string) { t.leaveWill(body, hour).drop() }, t.endSession)
 	}},
+	{name: "PUBLISH to $topic", kinds: aLog, open: func(t *trial) func() {
+		t.useNamed()
+		return publishedOverMQTT(false)(t)
+	}},
+	{name: "delayed will to $topic", kinds: aLog, silent: true, open: func(t *trial) func() {
+		t.useNamed()
+		return t.ahead(func(body string) { t.leaveWill(body, hour).drop() }, t.endSession)
+	}},
+	{name: "PUBLISH through amq.topic", kinds: aTopic, silent: true, open: func(t *trial) func() {
+		t.allowAllMQTT()
+		return publishedOverMQTT(false)(t)
+	}},
+	{name: "will through amq.topic", kinds: aTopic, silent: true, open: func(t *trial) func() {
+		t.allowAllMQTT()
+		return t.ahead(func(body string) { t.leaveWill(body, 0) }, t.endSession)
+	}},
 }, out: []path{
+	{name: "SUBSCRIBE to $topic", kinds: aLog, open: func(t *trial) func() {
+		t.useNamed()
+		// After its first message, the witness is at the end of the log. It gets each later one together with the user.
+		witness := t.dialMQTT(t.broker.root, packet.Login{ClientID: "watching-" + t.own}).subscribe(t.key)
+		t.put("first")
+		must(t.T, errorOf(witness.read()))
+		d := t.device(packet.Login{CleanStart: true}).subscribe(t.key, t.own)
+		return func() {
+			must(t.T, errorOf(witness.read()))
+			d.receiveBefore(t.own)
+		}
+	}},
+	{name: "shared subscription to $topic", kinds: aLog, open: func(t *trial) func() {
+		t.useNamed()
+		d := t.device(packet.Login{CleanStart: true}).subscribe("$share/" + t.own + "/" + t.key)
+		return func() {
+			p, err := d.read()
+			t.receive(string(p.Payload), err)
+		}
+	}},
 	{name: "SUBSCRIBE", kinds: anMQTTTopic, open: func(t *trial) func() {
 		d := t.device(packet.Login{CleanStart: true}).subscribe(t.name+"/#", t.own)
 		return func() { d.receiveBefore(t.own) }
@@ -80,6 +116,16 @@ func (t *trial) dialRootMQTT() *device {
 func (t *trial) device(login packet.Login) *device {
 	login.ClientID = t.own
 	return t.dialMQTT(t.certificate, login)
+}
+
+// allowAllMQTT grants what must not be enough for a destination outside MQTT.
+func (t *trial) allowAllMQTT() {
+	t.grant(t.acl(api.OpAll, api.ResourceMQTTTopic, "#"), t.acl(api.OpAll, api.ResourceMQTTTopic, "$topic/#"))
+}
+
+func (t *trial) useNamed() {
+	t.key = "$topic/" + t.name
+	t.allowAllMQTT()
 }
 
 func (t *trial) useMQTT(operation api.Operation) {

@@ -80,6 +80,10 @@ func TestEveryPathIsGuarded(t *testing.T) {
 			b.try(t, protocol+"/out", p, api.OpRead)
 		}
 	}
+	t.Run("AMQP 0-9-1/in/dead letters/MQTT topic", func(t *testing.T) {
+		t.Parallel()
+		b.newTrial(t, path{silent: true}, anMQTTTopic, api.OpWrite).deadLettersStayOutOfMQTT()
+	})
 }
 
 func (b *securedBroker) try(t *testing.T, group string, p path, operation api.Operation) {

@@ -62,6 +62,7 @@ func indirectDenial(p ops.Permissions, vhost string, key any) func() error {
 func authorizePublish(g ops.Guard) error {
 	p := g.Arg.(*Publish)
 	m := p.Message
+	p.writer = g.Permissions
 	err := checkSending(g.Permissions, p.VHost, m)
 	if err != nil || m.Exchange == "" || !g.Rules().DeniesTopics(g.Who) {
 		return err
@@ -100,6 +101,7 @@ func authorizeCommit(g ops.Guard) error {
 			}
 		}
 	}
+	g.Arg.(*Commit).Transaction.dropForbiddenCopies(g.Permissions)
 	return nil
 }
 

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 // Publishing routes messages and stores them.
@@ -25,6 +27,8 @@ type Publish struct {
 	Sequence  uint64
 	// Transaction, if set, buffers the message for CommitMessages. Publisher is not called.
 	Transaction *Transaction
+
+	writer ops.Permissions // see Writer
 }
 
 // Publisher is the front end's side of Publish. Its methods must not block, and may be called before Publish returns.

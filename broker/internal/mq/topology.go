@@ -254,6 +254,8 @@ type Directory interface {
 	QueueOfTopic(ctx context.Context, topic string) (*Queue, error)
 	// Route appends the queues that get a message, each once. internal allows an internal exchange.
 	Route(ctx context.Context, vhost string, m *Message, internal bool, to []Destination) ([]Destination, error)
+	// Trace is Route, and also reports whether the message passes TopicExchange.
+	Trace(ctx context.Context, vhost string, m *Message, internal bool, to []Destination) ([]Destination, Passage, error)
 	// Remove deletes an auto-delete queue that lost its last consumer, or a queue that has expired.
 	Remove(context.Context, *Queue) error
 	// Alive reports whether the lease of an owner's broker still holds.
@@ -272,4 +274,6 @@ type Destination struct {
 	Key string
 	// ViaTopics says that the message has reached TopicExchange or come from it through other exchanges.
 	ViaTopics bool
+	// Copy is set in the destination of a Bridge, whose Queue stands for a partition and has no entry.
+	Copy BridgeCopy
 }

@@ -62,6 +62,8 @@ func TestCluster(t *testing.T) {
 		for name, test := range map[string]func(suite){
 			"properties": properties, "order": order, "aliases": aliases, "client limits": clientLimits,
 			"bad input": badInput, "keep-alive": keepAlive, "takeover": takeover, "kafka": kafka, "websocket": webSocket,
+			"named backlog": namedBacklog, "named transactions": namedTransactions, "named shared": namedShared,
+			"named beside filters": namedBesideFilters, "named writes": namedWrites, "named refusals": namedRefusals,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()

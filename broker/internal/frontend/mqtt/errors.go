@@ -31,6 +31,8 @@ func reasonOf(err error) packet.Reason {
 		return packet.SessionTakenOver
 	case errors.Is(err, mqtt.ErrLimit):
 		return packet.QuotaExceeded
+	case errors.Is(err, mqtt.ErrQueueRefused):
+		return packet.ImplementationSpecificError
 	}
 	switch api.CodeOf(err) {
 	case api.CodeAuthenticationFailed:

@@ -1,6 +1,9 @@
 package mqtt
 
 import (
+	"cmp"
+	"errors"
+
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
@@ -39,13 +42,28 @@ func (c *conn) publish(p *packet.Packet) error {
 	if err := checkPayload(m); err != nil {
 		a.done(err)
 	} else {
-		panics.Cleanup(func() { c.session.Publish(m, p.ID, a.done) }, func() { a.done(mqtt.ErrUnavailable) })
+		panics.Cleanup(func() { c.session.Publish(m, p.ID, a.published) }, func() { a.done(mqtt.ErrUnavailable) })
 	}
 	// The reader waits after a message, because it would hold request memory if it waited before one.
 	if err := c.await(c.ctx, c.acks.haveRoom); err != nil {
 		return err
 	}
 	return c.throttlePublisher()
+}
+
+// published is done for the outcome of a PUBLISH. A queue's refusal must not close the connection, because the client
+// would then repeat a message that MQTT's subscribers have, for as long as the queue refuses it.
+func (p *pending) published(err error) {
+	switch c := p.conn; {
+	case !errors.Is(err, mqtt.ErrQueueRefused):
+		p.done(err)
+	case c.version < packet.V5 || p.id == 0:
+		p.done(nil)
+	case p.answer == packet.PubRec: // the client will send no PUBREL, and may use the packet ID again
+		c.session.Release(p.id, func(_ bool, failure error) { p.done(cmp.Or(failure, err)) })
+	default:
+		p.done(err)
+	}
 }
 
 // holdID counts a message with QoS 2 against the Receive Maximum. Other messages only meet backpressure, and so do

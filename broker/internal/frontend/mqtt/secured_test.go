@@ -44,6 +44,7 @@ func startSecured(t *testing.T) (s secured) {
 	t.Cleanup(func() { _ = log.Close() })
 	s.cluster = brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
 		withMQTT(cfg)
+		must(t, cfg.SetOption("amqp-addr", "127.0.0.1:0"))
 		cfg.Logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: log})
 		cfg.AuditLog, cfg.MetricsAddr = filepath.Join(dir, "audit.log"), "127.0.0.1:0"
 		cfg.FitMemory(1 << 30)
@@ -94,7 +95,7 @@ func TestSecured(t *testing.T) {
 	}{
 		{"partition limit", partitionLimit}, {"full budget", fullBudget}, {"filter removal", filterRemoval},
 		{"ACLs", acls}, {"denied member", deniedMember}, {"session removal", sessionRemoval}, {"tenants", tenants},
-		{"SCRAM", enhanced}, {"quota", quota}, {"shutdown", shutdown},
+		{"tenants' crossings", tenantCrossings}, {"SCRAM", enhanced}, {"quota", quota}, {"shutdown", shutdown},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s.T = t

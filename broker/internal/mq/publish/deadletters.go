@@ -5,11 +5,13 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
@@ -46,7 +48,7 @@ func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.Deat
 		for i, l := range letters {
 			switch full := mq.RefusalOf(c.errs[i]) == mq.Full; {
 			case c.errs[i] == nil:
-				routed[l.index] = routed[l.index] || keep && s.exists(ctx, l.Queue)
+				routed[l.index] = routed[l.index] || keep && l.Copy == nil && s.exists(ctx, l.Queue)
 			case full && (!insist || l.Queue.Settings.Overflow == mq.RejectPublishDeadLetter):
 				routed[l.index] = routed[l.index] || l.Queue.Settings.DeadLetterExchange != nil
 			case l.Queue.Topic == "":
@@ -99,7 +101,9 @@ func (s *Service) routeDead(
 			routed = withHeaders(m)
 			delete(routed.Headers, "CC")
 		}
-		if to, err = s.cfg.Directory.Route(ctx, from.Name.VHost, routed, true, to[:0]); mq.RefusalOf(err) == mq.NotFound {
+		var via mq.Passage
+		to, via, err = s.cfg.Directory.Trace(ctx, from.Name.VHost, routed, true, to[:0])
+		if mq.RefusalOf(err) == mq.NotFound {
 			continue // the exchange is missing
 		} else if errors.Is(err, mq.ErrNoRoute) {
 			outcomes[i] = err
@@ -110,10 +114,12 @@ func (s *Service) routeDead(
 		if err := s.place(ctx, m, to, binary.BigEndian.Uint64(from.ID[:])); err != nil {
 			return nil, nil, err
 		}
+		to = slices.DeleteFunc(to, func(d mq.Destination) bool { return cycles(m, d.Queue.Name.Name) })
+		if len(to) > 0 || !from.Settings.KeepDeadLetters { // a dead letter that waits for a queue is routed again
+			to = s.withCopy(to, from.Name.VHost, m, via, ops.Permissions{})
+		}
 		for _, d := range to {
-			if !cycles(m, d.Queue.Name.Name) {
-				letters = append(letters, letter{d, m, i})
-			}
+			letters = append(letters, letter{d, m, i})
 		}
 	}
 	return letters, outcomes, nil

@@ -55,6 +55,7 @@ type Service struct {
 	full    *pool.Warning
 	freed   wake.Notifier // bytes has fallen, or an outbox's alarm has changed
 	inboxes *inboxes
+	bridge  mq.Bridge // may be nil
 
 	stream uint64        // see enqueueRequest
 	serial atomic.Uint64 // of the latest enqueueRequest
@@ -110,6 +111,10 @@ var errClosed = api.Errorf(api.CodeShuttingDown, "the broker is shutting down")
 
 // Publish implements mq.Publishing.
 func (s *Service) Publish(ctx context.Context, p mq.Publish) (int, error) {
+	return s.publish(ctx, p, true)
+}
+
+func (s *Service) publish(ctx context.Context, p mq.Publish, mayCross bool) (int, error) {
 	switch m := p.Message; {
 	case len(m.Body) > MaxBody:
 		return 0, mq.Refuse(mq.PreconditionFailed,
@@ -122,12 +127,18 @@ func (s *Service) Publish(ctx context.Context, p mq.Publish) (int, error) {
 		}
 	}
 	r := &receipt{publisher: p.Publisher, sequence: p.Sequence, holder: p.Holder}
-	to, err := s.cfg.Directory.Route(ctx, p.VHost, p.Message, false, r.first[:0])
-	if err != nil || len(to) == 0 {
+	to, via, err := s.cfg.Directory.Trace(ctx, p.VHost, p.Message, false, r.first[:0])
+	if err != nil {
 		return 0, err
 	}
 	if err := s.place(ctx, p.Message, to, senderOf(p.Holder)); err != nil {
 		return 0, err
+	}
+	if mayCross {
+		to = s.withCopy(to, p.VHost, p.Message, via, p.Writer())
+	}
+	if len(to) == 0 {
+		return 0, nil
 	}
 	if p.Transaction != nil {
 		return s.buffer(ctx, p, to, r)

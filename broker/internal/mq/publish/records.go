@@ -26,6 +26,9 @@ func encode(entries []entry, now int64, level feature.Level, options record.Buil
 }
 
 func (e *entry) record(now int64, level feature.Level) record.Record {
+	if e.Copy != nil {
+		return e.Copy.Record()
+	}
 	m := e.message
 	r := record.Record{Timestamp: now, Value: m.Body, Headers: m.RecordHeaders()}
 	if level >= feature.MessageProperties {

@@ -242,6 +242,9 @@ func (f *Follower) dropLease() uint64 {
 	return v.epoch
 }
 
+// Loaded reports whether this broker has a copy, which may be stale.
+func (f *Follower) Loaded() bool { return f.view.Load().version > 0 }
+
 // Epoch returns the epoch of this broker's lease, or 0. It changes before Config.Lost is called.
 func (f *Follower) Epoch() uint64 { return f.view.Load().epoch }
 

@@ -78,9 +78,17 @@ func (w *walk) release() {
 func (t *Topology) Route(
 	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination,
 ) ([]mq.Destination, error) {
+	to, _, err := t.Trace(ctx, vhost, m, internal, to)
+	return to, err
+}
+
+// Trace implements mq.Directory.
+func (t *Topology) Trace(
+	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination,
+) ([]mq.Destination, mq.Passage, error) {
 	if m.Exchange != "" {
 		if err := t.current(ctx, vhost); err != nil {
-			return to, err
+			return to, mq.Passage{}, err
 		}
 	}
 	return t.routeByCopy(ctx, vhost, m, internal, to)
@@ -88,7 +96,7 @@ func (t *Topology) Route(
 
 func (t *Topology) routeByCopy(
 	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination,
-) ([]mq.Destination, error) {
+) ([]mq.Destination, mq.Passage, error) {
 	w := walks.Get().(*walk)
 	defer w.release()
 	w.topology, w.message, w.out, w.byName = t, m, to, m.Exchange == ""
@@ -104,12 +112,12 @@ func (t *Topology) routeByCopy(
 		err = w.findByName(ctx, vhost)
 	}
 	if err != nil {
-		return to, err
+		return to, mq.Passage{}, err
 	}
 	for i := len(to); viaTopics && i < len(w.out); i++ {
 		w.out[i].ViaTopics = true
 	}
-	return w.out, nil
+	return w.out, w.passage(), nil
 }
 
 func isTopicExchange(h hop) bool { return h.exchange.Name.Name == mq.TopicExchange }

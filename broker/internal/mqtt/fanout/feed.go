@@ -26,6 +26,7 @@ const (
 // feed reads one partition.
 type feed struct {
 	hub         *Hub
+	view        *view
 	ctx         context.Context
 	stop        context.CancelFunc
 	source      *rules.Source
@@ -107,7 +108,7 @@ func (f *feed) begin(base, end record.Offset) *scan {
 	defer f.hub.mu.Unlock()
 	if f.live == nil && f.ctx.Err() == nil {
 		f.base, f.live = base, newScan(end)
-		for s := range f.hub.subscribers {
+		for s := range f.view.subscribers {
 			s.open(f)
 		}
 	}
@@ -194,6 +195,9 @@ func (f *feed) dispatch(s *scan, read *api.FetchResult) {
 
 func (f *feed) match(s *scan, r *record.Record) {
 	name, at := f.source.Name(r.Key), state.Ref{Partition: f.source.ID, Offset: r.Offset}
+	if f.source.Named == "" && mqtt.IsNamed(name) { // a key must not pass for a record of another topic
+		return
+	}
 	var m *mqtt.Message
 	f.hub.tree.Match(name, func(sub *subscription) {
 		c := sub.of.cursors[f]

@@ -3,6 +3,9 @@
 // A subscriber has a bounded queue, and a cursor in each partition. A cursor normally follows the partition's live
 // scan. If the queue is full, the cursor stops. Later it joins a catch-up scan, which it shares with other cursors that
 // are behind. So a slow subscriber neither loses a message nor delays others.
+//
+// A subscription to $topic/NAME reads that topic's partitions, and all others read the partitions of the rules. Each of
+// these sets is a view, which is read only while it has subscribers.
 package fanout
 
 import (
@@ -33,6 +36,8 @@ type Config struct {
 	Context context.Context
 	Go      func(func())
 	Log     Log
+	// Named returns the current partitions of a filter with mqtt.NamedPrefix. It is called under a hub's lock.
+	Named func(tenant tenancy.Key, filter string) rules.Sources
 	// Unreadable reports a batch that is skipped.
 	Unreadable func(*rules.Source, error)
 	// BudgetBytes is the total size of queues above which each one stays short.
@@ -52,11 +57,11 @@ type Hub struct {
 	cache  cache
 	tenant tenancy.Key
 
-	mu          sync.Mutex // guards the rest, with all subscribers, feeds, scans and cursors
-	sources     rules.Sources
-	feeds       map[api.PartitionID]*feed
-	subscribers map[*Subscriber]struct{} // those with a subscription
-	tree        filter.Tree[*subscription]
+	mu      sync.Mutex // guards the rest, with all subscribers, feeds, scans and cursors
+	sources rules.Sources
+	feeds   map[api.PartitionID]*feed
+	views   map[string]*view // see viewOf
+	tree    filter.Tree[*subscription]
 	// unreached has the subscribers that wait for the end of a partition. A goroutine runs findEnd for each key.
 	unreached map[api.PartitionID]map[*Subscriber]struct{}
 }
@@ -64,35 +69,23 @@ type Hub struct {
 // NewHub returns a hub without sources.
 func NewHub(cfg *Config, tenant tenancy.Key) *Hub {
 	return &Hub{cfg: cfg, cache: cache{turn: make(chan struct{}, 1)}, feeds: map[api.PartitionID]*feed{},
-		subscribers: map[*Subscriber]struct{}{}, unreached: map[api.PartitionID]map[*Subscriber]struct{}{}, tenant: tenant}
+		views: map[string]*view{}, unreached: map[api.PartitionID]map[*Subscriber]struct{}{}, tenant: tenant}
 }
 
-// SetSources replaces the partitions to read.
+// SetSources replaces the partitions of the rules, and looks up those of the named topics again.
 func (h *Hub) SetSources(sources rules.Sources) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.sources = sources
-	h.updateFeeds()
+	for _, v := range h.views {
+		h.updateFeeds(v)
+	}
 }
 
-func (h *Hub) updateFeeds() {
-	for id, f := range h.feeds {
-		if source := h.sources[id]; source != nil && len(h.subscribers) > 0 {
-			f.source = source
-			continue
-		}
-		f.stop()
-		delete(h.feeds, id)
-		for s := range h.subscribers {
-			delete(s.cursors, f)
-		}
+// source returns nil unless a partition belongs to the rules, or is being read.
+func (h *Hub) source(id api.PartitionID) *rules.Source {
+	if f := h.feeds[id]; f != nil {
+		return f.source
 	}
-	for id, source := range h.sources {
-		if h.feeds[id] == nil && len(h.subscribers) > 0 {
-			f := &feed{hub: h, source: source}
-			f.ctx, f.stop = context.WithCancel(h.cfg.Context)
-			h.feeds[id] = f
-			h.cfg.Go(func() { f.run(source) })
-		}
-	}
+	return h.sources[id]
 }

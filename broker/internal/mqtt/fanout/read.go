@@ -38,6 +38,13 @@ func decode(source *rules.Source, r *record.Record, name string) *mqtt.Message {
 	if mqtt.Copied(r, tenancy.Local(source.Topic)) { // these fields describe the publication of the original
 		m.ClientID, m.QoS, m.Retain = "", 1, false
 	}
+	if source.Named != "" {
+		m.Retain = false
+		if m.ClientID == "" { // no MQTT client has chosen a QoS, so the subscription's applies
+			m.QoS = 2
+		}
+		return m
+	}
 	if m.ClientID == "" || name == string(r.Key) {
 		return m
 	}

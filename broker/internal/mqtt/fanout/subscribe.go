@@ -16,6 +16,9 @@ const (
 	partitionOverhead    = 64
 )
 
+// namedFeedBytes is what a tenant is charged for each partition that its hub reads for named topics.
+const namedFeedBytes = scanBytes
+
 func subscriptionBytes(sub *state.Subscription) int64 {
 	return int64(subscriptionOverhead + 2*len(sub.Filter) + partitionOverhead*len(sub.Since))
 }
@@ -38,6 +41,12 @@ func (s *Subscriber) charge(bytes int64) {
 	c.subscribed.Add(s.holder(), bytes)
 }
 
+func (h *Hub) chargeFeeds(feeds int) {
+	h.cfg.mu.Lock()
+	defer h.cfg.mu.Unlock()
+	h.cfg.subscribed.Add(pool.Holder[*Subscriber]{Tenant: h.tenant}, int64(feeds)*namedFeedBytes)
+}
+
 // checkRoom is for new subscriptions. Those of a resumed session are always accepted.
 func (s *Subscriber) checkRoom(bytes int64) error {
 	c := s.hub.cfg
@@ -56,20 +65,23 @@ func (s *Subscriber) Subscribe(options mqtt.Subscription, ends state.Positions) 
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
 	for _, id := range s.start.Unreached {
-		s.reach(id, ends[id])
+		if end, ok := ends[id]; ok {
+			s.reach(id, end)
+		}
 	}
 	sub := state.Subscription{Subscription: options, Since: maps.Clone(ends)}
-	for id, f := range s.hub.feeds {
-		if f.live != nil {
-			sub.Since[id] = max(sub.Since[id], f.live.offset)
-		}
+	var newFeeds int64
+	if v := s.hub.views[viewOf(sub.Filter)]; v != nil {
+		v.advanceToLive(sub.Since)
+	} else if mqtt.IsNamed(sub.Filter) {
+		newFeeds = int64(len(ends))
 	}
 	if old := s.subscriptions[sub.Filter]; old != nil {
 		sub.Backlog = s.backlog(&old.Subscription, &sub)
 		old.Subscription.Subscription, old.Backlog = options, sub.Backlog
 		return sub, nil
 	}
-	if err := s.checkRoom(subscriptionBytes(&sub)); err != nil {
+	if err := s.checkRoom(subscriptionBytes(&sub) + newFeeds*namedFeedBytes); err != nil {
 		return sub, err
 	}
 	s.add(sub)
@@ -95,7 +107,7 @@ func (s *Subscriber) hasTaken(end state.Positions) bool {
 	taken := s.positions()
 	taken.Advance(s.start.Positions)
 	for id, offset := range end {
-		if s.hub.sources[id] != nil && taken[id] < offset {
+		if s.hub.source(id) != nil && taken[id] < offset {
 			return false
 		}
 	}

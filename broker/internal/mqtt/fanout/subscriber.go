@@ -74,28 +74,24 @@ func (h *Hub) NewSubscriber(start Start) *Subscriber {
 }
 
 func (s *Subscriber) add(subs ...state.Subscription) {
-	h, first := s.hub, len(s.subscriptions) == 0
+	added := map[string]int{}
 	for _, sub := range subs {
 		s.subscriptions[sub.Filter] = &subscription{sub, s}
 		s.charge(subscriptionBytes(&sub))
-		h.tree.Add(sub.Filter, s.subscriptions[sub.Filter])
+		s.hub.tree.Add(sub.Filter, s.subscriptions[sub.Filter])
+		added[viewOf(sub.Filter)]++
 	}
-	if !first || len(subs) == 0 {
-		return
-	}
-	h.subscribers[s] = struct{}{}
-	h.updateFeeds()
-	for _, f := range h.feeds {
-		if f.live != nil {
-			s.open(f)
-		}
+	for key, n := range added {
+		s.hub.enter(key, s, n)
 	}
 }
 
 func (s *Subscriber) open(f *feed) {
 	id, since := f.source.ID, record.Offset(math.MaxInt64)
-	for _, sub := range s.subscriptions {
-		since = min(since, sub.Since[id])
+	for filter, sub := range s.subscriptions {
+		if viewOf(filter) == f.view.named {
+			since = min(since, sub.Since[id])
+		}
 	}
 	s.cursors[f] = &cursor{feed: f, from: max(since, f.base, s.start.Positions[id])}
 	f.place(s.cursors[f])
@@ -113,16 +109,8 @@ func (s *Subscriber) Unsubscribe(filter string) {
 func (s *Subscriber) remove(filter string) {
 	s.charge(-subscriptionBytes(&s.subscriptions[filter].Subscription))
 	s.hub.tree.Remove(filter, s.subscriptions[filter])
-	if delete(s.subscriptions, filter); len(s.subscriptions) > 0 {
-		return
-	}
-	for _, c := range s.cursors {
-		c.leave()
-	}
-	clear(s.cursors)
-	s.stopped = nil
-	delete(s.hub.subscribers, s)
-	s.hub.updateFeeds()
+	delete(s.subscriptions, filter)
+	s.hub.exit(viewOf(filter), s)
 }
 
 // Close removes all subscriptions and messages.

@@ -72,7 +72,7 @@ func (h *Hub) waitingFor(id api.PartitionID) (*rules.Source, []*Subscriber) {
 	if len(h.unreached[id]) == 0 {
 		delete(h.unreached, id)
 	}
-	return h.sources[id], slices.Collect(maps.Keys(h.unreached[id]))
+	return h.source(id), slices.Collect(maps.Keys(h.unreached[id]))
 }
 
 func (h *Hub) foundEnd(id api.PartitionID, end record.Offset, waiting []*Subscriber) {

@@ -7,7 +7,10 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/bridge"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/sessions"
 )
 
@@ -16,18 +19,22 @@ const flushTimeout = time.Second
 
 // Module implements module.Module.
 type Module struct {
-	host    *module.Host
-	service *sessions.Service
+	messaging mq.BridgeEnd
+	host      *module.Host
+	service   *sessions.Service
 }
 
-// New returns the module.
-func New() *Module { return &Module{} }
+// New returns the module. It must open after the one that implements messaging.
+func New(messaging mq.BridgeEnd) *Module { return &Module{messaging: messaging} }
 
 // Open creates the service.
 func (m *Module) Open(h *module.Host) {
 	m.host = h
+	toQueues := bridge.New(bridge.Config{Broker: h.Route.ID, Messaging: m.messaging, Guarded: h.Guarded, Now: h.Now,
+		Rules: func() *rules.Set { return m.service.Rules() }})
 	m.service = sessions.New(sessions.Config{Route: h.Route, Log: h.Records, Create: m.createTopic,
-		Now: h.Now, Believed: h.Believed, MemoryLimit: h.Memory.Limit, AllowsWill: h.AllowsWill})
+		Now: h.Now, Believed: h.Believed, MemoryLimit: h.Memory.Limit, AllowsWill: h.AllowsWill,
+		RoutesWill: h.RoutesWill, Bridge: toQueues})
 	h.Metrics.LookAtMQTT(m.service.Usage)
 }
 

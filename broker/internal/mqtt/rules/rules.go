@@ -17,12 +17,17 @@ import (
 type Source struct {
 	ID api.PartitionID
 	api.TopicPartition
-	Of      *metadata.Topic
+	Of *metadata.Topic
+	// Named is the MQTT topic of all records of a named source, and empty in the others.
+	Named   string
 	filters []string
 }
 
 // Name returns the MQTT topic of a record. That is its key if the filters match the key, and else the topic's name.
 func (s *Source) Name(key []byte) string {
+	if s.Named != "" {
+		return s.Named
+	}
 	name, own := string(key), tenancy.Local(s.Topic)
 	matches := func(f string) bool { return filter.Match(f, name) }
 	if filter.ValidTopic(name) && (own == mqtt.DefaultTopic || slices.ContainsFunc(s.filters, matches)) {
@@ -52,7 +57,7 @@ type Table struct {
 // Set has the rules of one state of the metadata. It never changes.
 type Set struct {
 	Metadata *metadata.State
-	Sources  Sources
+	Sources  Sources // without the named ones
 	tables   map[tenancy.Key]*Table
 }
 
@@ -74,8 +79,8 @@ func New(cluster *metadata.State) *Set {
 			t.rules.Add(f, rule{rank(f), topic})
 		}
 		for _, p := range topic.Partitions {
-			source := &Source{api.PartitionID(p.Group), api.TopicPartition{Topic: topic.Name, Partition: p.Partition},
-				topic, filters}
+			source := &Source{ID: api.PartitionID(p.Group), Of: topic, filters: filters,
+				TopicPartition: api.TopicPartition{Topic: topic.Name, Partition: p.Partition}}
 			s.Sources[source.ID], t.Sources[source.ID] = source, source
 		}
 	}

@@ -140,7 +140,7 @@ func (c *coordinator) onDelete(ctx context.Context, req deleteRequest) (deleted 
 
 // Usage returns the figures for the metrics.
 func (s *Service) Usage() mqtt.Usage {
-	u := mqtt.Usage{Refusals: s.refusals.Load()}
+	u := mqtt.Usage{Refusals: s.refusals.Load(), Bridged: s.Bridge.Usage()}
 	if c, err := s.coordinator(); err == nil {
 		cluster := s.Route.Metadata.Latest()
 		exists := func(k tenancy.Key) bool { return k == tenancy.Default || cluster.Tenant(k) != nil }

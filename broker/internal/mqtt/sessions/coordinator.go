@@ -35,6 +35,7 @@ type coordinator struct {
 	// so since it was created.
 	newFrom    atomic.Uint64
 	storedFull *pool.Warning
+	crossed    map[uint64]bool // the due wills that crossWills has handled; only routeWills uses it
 }
 
 // hosted implements service.Service.
@@ -50,7 +51,7 @@ func (h *hosted) TopicsChanged()           {}
 func (s *Service) NewService(h *replicas.Replica) service.Service {
 	m := newMachine()
 	return &hosted{service.NewLeadership(h, func(t *service.Term) (*coordinator, func()) {
-		c := &coordinator{Service: s, machine: m, term: t, replica: h,
+		c := &coordinator{Service: s, machine: m, term: t, replica: h, crossed: map[uint64]bool{},
 			storedFull: pool.NewWarning(s.Route.Logger, storedPool)}
 		c.newFrom.Store(uint64(s.Route.Metadata.Latest().NextGroup))
 		for _, loop := range []func(context.Context){c.expire, c.followMetadata, c.routeWills, c.forward, c.dispatch} {
@@ -227,7 +228,8 @@ func (c *coordinator) onBase(ctx context.Context, id api.PartitionID) (base reco
 	if source == nil {
 		return 0, cmp.Or[error](err, errNoSource)
 	}
-	if uint64(id) < c.newFrom.Load() || source.Of.Origin != nil {
+	hasHistory := uint64(id) < c.newFrom.Load() || source.Of.Origin != nil
+	if hasHistory && source.Named == "" {
 		base, err = c.endOf(ctx, id)
 	}
 	if err == nil {

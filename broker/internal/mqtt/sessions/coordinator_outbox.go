@@ -40,20 +40,22 @@ func (c *coordinator) routeWills(ctx context.Context) {
 }
 
 func (c *coordinator) routeDue(ctx context.Context, wills []*state.Entry) (err error) {
-	set := c.rules()
-	if slices.ContainsFunc(wills, func(e *state.Entry) bool { return set.Of(e.Tenant).Default == nil }) {
+	set := c.Rules()
+	if slices.ContainsFunc(wills, func(e *state.Entry) bool { return set.Route(e.Tenant, e.Message) == nil }) {
 		if set, err = c.currentRules(ctx); err != nil {
 			return err
 		}
 	}
 	var changes []state.Change
+	var permitted []*state.Entry
 	for _, will := range wills {
 		change := &state.RouteWill{ID: will.ID}
-		if to := set.Of(will.Tenant).Route(will.Message.Topic); to != nil && c.permits(will) {
-			change.To = to.ID
+		if to := set.Route(will.Tenant, will.Message); to != nil && c.permits(will) {
+			change.To, permitted = to.ID, append(permitted, will)
 		}
 		changes = append(changes, change)
 	}
+	c.crossWills(ctx, permitted)
 	return c.propose(ctx, changes...)
 }
 

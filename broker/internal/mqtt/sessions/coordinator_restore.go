@@ -81,7 +81,7 @@ func (c *coordinator) readUncommitted(ctx context.Context, from *rules.Source, a
 	defer cancel()
 	results, err := anywhere.Fetch(ctx, c.Log, api.FetchRequest{MaxBytes: searchBytes, MaxWait: pollWait,
 		Partitions: []api.FetchPartition{
-			{TopicPartition: from.TopicPartition, ID: from.ID, Offset: at, MaxBytes: searchBytes}}})
+			{TopicPartition: from.TopicPartition, ID: from.PartitionID(), Offset: at, MaxBytes: searchBytes}}})
 	if err != nil {
 		return record.Read{}, err
 	}

@@ -80,7 +80,7 @@ func (c *coordinator) expireBefore(ctx context.Context, b *state.Batch) error {
 // retries what has failed.
 func (c *coordinator) followMetadata(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed, set := c.Route.Metadata.Changed(), c.rules()
+		changed, set := c.Route.Metadata.Changed(), c.Rules()
 		for id := range set.Sources {
 			_, _ = c.onBase(ctx, id)
 		}
@@ -101,12 +101,12 @@ func (c *coordinator) followMetadata(ctx context.Context) {
 func (c *coordinator) obsolete(set *rules.Set) (changes []state.Change) {
 	c.read(func(s *state.State) {
 		for id := range s.Bases {
-			if set.Sources[id] == nil {
+			if set.Source(id) == nil {
 				changes = append(changes, &state.Forget{Partition: id})
 			}
 		}
 		for id := range s.Outboxes {
-			if set.Sources[id] == nil {
+			if set.Source(id) == nil {
 				changes = append(changes, &state.Forget{Partition: id})
 			}
 		}

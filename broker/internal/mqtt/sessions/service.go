@@ -11,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/bridge"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/fanout"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -49,6 +50,9 @@ type Config struct {
 	MemoryLimit   int64 // of the broker; 0: none
 	// AllowsWill applies the current ACLs to a will that is due. It may be nil.
 	AllowsWill func(user, topic string) bool
+	// RoutesWill reports whether a will may also go to a routing key of amq.topic.
+	RoutesWill func(user, key string) bool
+	Bridge     *bridge.Bridge
 }
 
 // Service implements mqtt.Operations on one broker. It runs nothing until it is used. Close ends its goroutines.
@@ -76,6 +80,7 @@ func New(cfg Config) *Service {
 	s := &Service{Config: cfg, queries: make(chan struct{}, 64), spaces: map[tenancy.Key]*space{}}
 	s.ctx, s.cancel = context.WithCancel(cfg.Route.Context)
 	s.hubs = fanout.Config{Context: s.ctx, Go: func(f func()) { s.spawn(f) }, Log: reader{s}, BudgetBytes: queuesBytes,
+		Named: func(tenant tenancy.Key, filter string) rules.Sources { return s.Rules().NamedSources(tenant, filter) },
 		Unreadable: func(source *rules.Source, err error) {
 			s.Route.Logger.Warn("MQTT subscribers skip a batch", "topic", source.Topic, "error", err)
 		}}
@@ -146,8 +151,8 @@ func (s *Service) setting(key string, standard int64) int64 {
 	return n
 }
 
-// rules returns the rules of this broker's metadata.
-func (s *Service) rules() *rules.Set {
+// Rules returns the rules of this broker's metadata.
+func (s *Service) Rules() *rules.Set {
 	set, cluster := s.cached.Load(), s.Route.Metadata.Latest()
 	if set == nil || set.Metadata != cluster {
 		set = rules.New(cluster)
@@ -159,16 +164,16 @@ func (s *Service) rules() *rules.Set {
 // currentRules returns rules with every change that was committed before the call.
 func (s *Service) currentRules(ctx context.Context) (*rules.Set, error) {
 	_, err := s.Route.UpToDate(ctx)
-	return s.rules(), err
+	return s.Rules(), err
 }
 
 // source returns nil if a partition does not serve MQTT.
 func (s *Service) source(ctx context.Context, id api.PartitionID) (*rules.Source, error) {
-	if source := s.rules().Sources[id]; source != nil {
+	if source := s.Rules().Source(id); source != nil {
 		return source, nil
 	}
 	set, err := s.currentRules(ctx)
-	return set.Sources[id], err
+	return set.Source(id), err
 }
 
 // maintain follows the rules, and saves the positions of idle sessions.
@@ -202,7 +207,7 @@ func (s *Service) maintain() {
 func (s *Service) applyRules() (removed []*space) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	set := s.rules()
+	set := s.Rules()
 	for tenant, sp := range s.spaces {
 		sp.hub.SetSources(set.Of(tenant).Sources)
 		if tenant != tenancy.Default && set.Metadata.Tenant(tenant) == nil {
@@ -211,7 +216,7 @@ func (s *Service) applyRules() (removed []*space) {
 		}
 	}
 	for id := range s.bases.Range {
-		if set.Sources[id.(api.PartitionID)] == nil {
+		if set.Source(id.(api.PartitionID)) == nil {
 			s.bases.Delete(id)
 		}
 	}

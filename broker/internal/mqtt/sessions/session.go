@@ -33,6 +33,7 @@ type session struct {
 	err        error
 	subscriber *fanout.Subscriber // nil while connecting
 	filters    map[string]bool
+	named      int // counts the filters that name a topic
 	saved      state.Positions
 	closing    *state.Close // waits for earlier publications
 	handover
@@ -50,6 +51,11 @@ func (s *Service) ConnectMQTT(ctx context.Context, req mqtt.ConnectRequest) (mqt
 	sp := s.space(tenancy.FromContext(ctx))
 	if err := sp.prepare(ctx); err != nil {
 		return nil, err
+	}
+	if req.Will != nil {
+		if err := sp.checkNamedMessage(req.Will); err != nil {
+			return nil, err
+		}
 	}
 	l := s.currentLink()
 	x := &session{space: sp, link: l, conn: l.numbers.Add(1), req: req, persistent: req.Expiry > 0,
@@ -112,7 +118,7 @@ func (x *session) connect(ctx context.Context) (err error) {
 		ends, err = x.ends.Do(ctx)
 	}
 	if err == nil {
-		x.resume(&stored, ends)
+		x.resume(&stored, x.addNamedEnds(ctx, ends, &stored))
 	}
 	return err
 }
@@ -123,7 +129,7 @@ func (x *session) resume(stored *state.Session, ends logEnds) {
 	start := fanout.Start{ClientID: x.req.ClientID, Positions: stored.Positions, Connected: ends.Positions,
 		Unreached: ends.unreached, Wake: x.req.Wake, User: x.req.User}
 	for name, sub := range stored.Subscriptions {
-		x.filters[name] = true
+		x.addFilter(name)
 		if !isShared(name) {
 			start.Subscriptions = append(start.Subscriptions, sub)
 		}
@@ -148,7 +154,7 @@ func isShared(name string) bool {
 func (x *session) Present() bool { return x.present }
 
 func (x *session) MaxMessage() int {
-	return x.service.rules().Of(x.tenant).MaxBatchBytes - mqtt.RecordOverhead
+	return x.service.Rules().Of(x.tenant).MaxBatchBytes - mqtt.RecordOverhead
 }
 
 // locked calls f under the session's lock.
@@ -216,7 +222,7 @@ func (x *session) Close(d mqtt.Disconnect) {
 // finishClose gives up the session once neither a will nor a successor can overtake a publication. Each is then in the
 // log, or ahead of the Close on its way to an outbox. Without handovers, a successor does not wait for the Close.
 func (x *session) finishClose() {
-	if x.closing == nil || x.starting || len(x.waiting) > 0 {
+	if x.closing == nil || x.starting || len(x.waiting) > 0 || x.crossings > 0 {
 		return
 	}
 	appending := x.started > 0 && !x.staging

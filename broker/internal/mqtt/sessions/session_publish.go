@@ -35,6 +35,7 @@ type publisher struct {
 	started       int
 	staging       bool // the path of the started ones
 	stateful      int  // counts the waiting and started ones that need an outbox
+	crossings     int  // counts the ones that are on their way to the queues behind amq.topic
 }
 
 type publication struct {
@@ -46,6 +47,10 @@ type publication struct {
 }
 
 func (x *session) Publish(m *mqtt.Message, packetID uint16, done func(error)) {
+	if err := x.checkNamedMessage(m); err != nil {
+		done(err)
+		return
+	}
 	m.Time, m.ClientID = x.service.Now(), x.req.ClientID
 	p := &publication{message: m, stateful: m.Retain || m.QoS == 2 && x.persistent, done: done}
 	if m.QoS == 2 {
@@ -134,8 +139,11 @@ func (x *session) start(p *publication) error {
 	if err := x.awaitPredecessors(x.appending, requestTimeout); err != nil {
 		return err
 	}
-	to, err := x.route(p.message.Topic)
+	to, err := x.route(p.message)
 	if err != nil {
+		return err
+	}
+	if err := x.cross(p); err != nil {
 		return err
 	}
 	if p.staged {
@@ -161,6 +169,9 @@ func (s *Service) appendRequest(to *rules.Source, messages ...*mqtt.Message) (re
 	b.Use(make([]byte, 0, size))
 	for _, m := range messages {
 		r := m.Record()
+		if to.Named != "" {
+			r.Key = namedKey(m)
+		}
 		if s.ordered() {
 			mqtt.SetOrigin(&r, tenancy.Local(to.Topic))
 		}

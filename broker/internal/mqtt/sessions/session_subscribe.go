@@ -22,13 +22,15 @@ type lookup struct {
 func (x *session) Subscribe(ctx context.Context, subs []mqtt.Subscription) ([]error, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	ends, err := x.allEnds(ctx)
+	errs, replies := make([]error, len(subs)), make([]<-chan result, len(subs))
+	ends, err := x.admit(ctx, subs, errs)
 	if err != nil {
 		return nil, err
 	}
-	errs, replies := make([]error, len(subs)), make([]<-chan result, len(subs))
 	for i, sub := range subs {
-		replies[i], errs[i] = x.subscribe(sub, ends)
+		if errs[i] == nil {
+			replies[i], errs[i] = x.subscribe(sub, ends[namedPart(sub.Filter)])
+		}
 	}
 	defer x.req.Wake()
 	if err := x.loadRetained(ctx); err != nil {
@@ -45,6 +47,32 @@ func (x *session) Subscribe(ctx context.Context, subs []mqtt.Subscription) ([]er
 	return errs, nil
 }
 
+// admit sets the refusals of subscriptions, and returns where the others begin, by namedPart.
+func (x *session) admit(
+	ctx context.Context, subs []mqtt.Subscription, refusals []error,
+) (ends map[string]state.Positions, err error) {
+	ends = map[string]state.Positions{}
+	for i, sub := range subs {
+		refusals[i] = x.checkNamedFilter(sub.Filter)
+		if refusals[i] == nil {
+			refusals[i] = x.maySubscribe(sub.Filter)
+		}
+		switch named := namedPart(sub.Filter); {
+		case refusals[i] != nil, ends[named] != nil:
+		case named == "":
+			ends[named], err = awaitEnds(ctx, x.ends.Do)
+		case len(ends) > mqtt.MaxNamedTopics:
+			refusals[i] = errTooManyNamed
+		default:
+			ends[named], err = x.namedEnds(ctx, named)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return ends, nil
+}
+
 func (x *session) maySubscribe(name string) error {
 	if len(name) > mqtt.MaxFilter {
 		return api.Errorf(api.CodeInvalidRequest, "a topic filter must not exceed %d bytes", mqtt.MaxFilter)
@@ -56,9 +84,6 @@ func (x *session) maySubscribe(name string) error {
 }
 
 func (x *session) subscribe(options mqtt.Subscription, ends state.Positions) (_ <-chan result, err error) {
-	if err := x.maySubscribe(options.Filter); err != nil {
-		return nil, err
-	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	sub := state.Subscription{Subscription: options, Since: ends}
@@ -71,6 +96,9 @@ func (x *session) subscribe(options mqtt.Subscription, ends state.Positions) (_ 
 		return nil, fmt.Errorf("%w: a session has at most %d subscriptions (%s)", mqtt.ErrLimit, limit,
 			mqtt.MaxSubscriptionsSetting)
 	}
+	if !existed && namedPart(sub.Filter) != "" && x.named >= mqtt.MaxNamedTopics {
+		return nil, errTooManyNamed
+	}
 	if !shared {
 		sub, err = x.subscriber.Subscribe(options, ends)
 		if err != nil {
@@ -79,7 +107,7 @@ func (x *session) subscribe(options mqtt.Subscription, ends state.Positions) (_ 
 		}
 		x.addLookup(sub, existed)
 	}
-	x.filters[sub.Filter] = true
+	x.addFilter(sub.Filter)
 	switch {
 	case !x.persistent && !shared:
 		return nil, nil
@@ -89,8 +117,18 @@ func (x *session) subscribe(options mqtt.Subscription, ends state.Positions) (_ 
 	return x.link.call(x.conn, &state.Subscribe{Subscription: sub}), nil
 }
 
-// addLookup searches for retained messages, if the subscription asks for them.
+func (x *session) addFilter(name string) {
+	if !x.filters[name] && namedPart(name) != "" {
+		x.named++
+	}
+	x.filters[name] = true
+}
+
+// addLookup searches for retained messages, if the subscription asks for them. A named topic has none.
 func (x *session) addLookup(sub state.Subscription, existed bool) {
+	if mqtt.IsNamed(sub.Filter) {
+		return
+	}
 	if sub.RetainHandling == 0 || sub.RetainHandling == 1 && !existed {
 		x.dropLookup(sub.Filter)
 		if x.searches == nil {
@@ -129,6 +167,9 @@ func (x *session) Unsubscribe(ctx context.Context, filters []string) ([]bool, er
 }
 
 func (x *session) unsubscribe(name string) <-chan result {
+	if x.filters[name] && namedPart(name) != "" {
+		x.named--
+	}
 	delete(x.filters, name)
 	x.dropLookup(name)
 	x.subscriber.Unsubscribe(name)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/bridge"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/fanout"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
@@ -24,6 +25,7 @@ import (
 type space struct {
 	service *Service
 	tenant  tenancy.Key
+	vhost   string // see bridge.VHost
 	hub     *fanout.Hub
 	creates *rounds.Rounds[struct{}]
 	ends    *rounds.Rounds[logEnds]
@@ -42,12 +44,12 @@ func (s *Service) space(tenant tenancy.Key) *space {
 	defer s.mu.Unlock()
 	sp := s.spaces[tenant]
 	if sp == nil {
-		sp = &space{service: s, tenant: tenant, hub: fanout.NewHub(&s.hubs, tenant)}
+		sp = &space{service: s, tenant: tenant, vhost: bridge.VHost(tenant), hub: fanout.NewHub(&s.hubs, tenant)}
 		sp.creates = rounds.New(requestTimeout, sp.createTopics)
 		sp.ends = rounds.New(requestTimeout, func(ctx context.Context) (logEnds, error) {
-			return s.endsOf(ctx, s.rules().Of(tenant).Sources), nil
+			return s.endsOf(ctx, s.Rules().Of(tenant).Sources), nil
 		})
-		sp.hub.SetSources(s.rules().Of(tenant).Sources)
+		sp.hub.SetSources(s.Rules().Of(tenant).Sources)
 		s.spaces[tenant] = sp
 		s.watch.Do(func() { s.spawn(s.maintain) })
 	}
@@ -61,7 +63,7 @@ func (sp *space) close() {
 
 // prepare creates the topics that MQTT needs, unless they exist.
 func (sp *space) prepare(ctx context.Context) (err error) {
-	set := sp.service.rules()
+	set := sp.service.Rules()
 	if t := set.Metadata.Topic(mqtt.StateTopic); t == nil || !t.Internal || set.Of(sp.tenant).Default == nil {
 		_, err = sp.creates.Do(ctx)
 		if code := api.CodeOf(err); code == api.CodeCoordinatorNotAvailable || code == api.CodePolicyViolation {
@@ -114,16 +116,19 @@ func (sp *space) createTopics(ctx context.Context) (none struct{}, _ error) {
 	return none, err
 }
 
-// route returns the partition for a topic. The partition has a base, so subscribers read what is appended now.
-func (sp *space) route(topic string) (*rules.Source, error) {
-	s := sp.service
-	to := s.rules().Of(sp.tenant).Route(topic)
+// route returns the partition for a message. The partition has a base, so subscribers read what is appended now.
+func (sp *space) route(m *mqtt.Message) (*rules.Source, error) {
+	s, topic := sp.service, m.Topic
+	if mqtt.IsNamed(topic) {
+		return sp.routeNamed(m)
+	}
+	to := s.Rules().Of(sp.tenant).Route(topic)
 	if to == nil {
 		err := sp.prepare(s.ctx)
 		if api.CodeOf(err) == api.CodePolicyViolation {
 			return nil, err
 		}
-		to = s.rules().Of(sp.tenant).Route(topic)
+		to = s.Rules().Of(sp.tenant).Route(topic)
 		if to == nil {
 			return nil, api.Errorf(api.CodeUnknownTopicOrPartition, "no topic stores the message: %v", err)
 		}
@@ -132,10 +137,10 @@ func (sp *space) route(topic string) (*rules.Source, error) {
 	return to, err
 }
 
-// allEnds waits for partitions that have no leader.
-func (sp *space) allEnds(ctx context.Context) (state.Positions, error) {
+// awaitEnds calls find until all its partitions have a leader.
+func awaitEnds(ctx context.Context, find func(context.Context) (logEnds, error)) (state.Positions, error) {
 	for {
-		ends, err := sp.ends.Do(ctx)
+		ends, err := find(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -147,15 +152,17 @@ func (sp *space) allEnds(ctx context.Context) (state.Positions, error) {
 
 func (s *Service) endsOf(ctx context.Context, sources rules.Sources) logEnds {
 	var partitions []*metadata.Partition
-	for _, source := range sources {
+	var ids []api.PartitionID
+	for id, source := range sources {
 		partitions = append(partitions, source.Of.Partitions[source.Partition])
+		ids = append(ids, id)
 	}
 	ends := logEnds{Positions: state.Positions{}}
 	for i, status := range s.Route.Statuses(ctx, partitions) {
 		if p := partitions[i]; status.Leads {
-			ends.Positions[api.PartitionID(p.Group)] = status.HighWatermark
+			ends.Positions[ids[i]] = status.HighWatermark
 		} else {
-			ends.unreached = append(ends.unreached, api.PartitionID(p.Group))
+			ends.unreached = append(ends.unreached, ids[i])
 			ends.missing = api.Errorf(api.CodeLeaderNotAvailable, "%s/%d has no leader", tenancy.Local(p.Topic), p.Partition)
 		}
 	}
@@ -163,7 +170,7 @@ func (s *Service) endsOf(ctx context.Context, sources rules.Sources) logEnds {
 }
 
 func (s *Service) endOf(ctx context.Context, id api.PartitionID) (record.Offset, error) {
-	source := s.rules().Sources[id]
+	source := s.Rules().Source(id)
 	if source == nil {
 		return 0, errNoSource
 	}
@@ -181,7 +188,7 @@ func (r reader) Fetch(
 	defer cancel()
 	results, err := anywhere.Fetch(ctx, r.Log, api.FetchRequest{
 		Partitions: []api.FetchPartition{
-			{TopicPartition: from.TopicPartition, ID: from.ID, Offset: offset, MaxBytes: maxBytes}},
+			{TopicPartition: from.TopicPartition, ID: from.PartitionID(), Offset: offset, MaxBytes: maxBytes}},
 		MaxBytes: maxBytes, MaxWait: wait, Isolation: record.ReadCommitted,
 	})
 	if err != nil {

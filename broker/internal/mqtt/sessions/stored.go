@@ -86,9 +86,7 @@ func selectTopics(tenant tenancy.Key, table *rules.Table, topics []string) topic
 	}
 	serving[tenant.Qualify(mqtt.DefaultTopic)] = []string{"#"}
 	for _, name := range topics {
-		if filters := serving[name]; filters != nil {
-			selected[name] = filters
-		}
+		selected[name] = append(serving[name], mqtt.NamedPrefix+tenancy.Local(name))
 	}
 	return selected
 }
@@ -98,7 +96,10 @@ func (t topicFilters) reach(x *state.Session) bool {
 	for name := range x.Subscriptions {
 		_, subscribed := filter.SplitShared(name)
 		for _, filters := range t {
-			if slices.ContainsFunc(filters, func(f string) bool { return filter.Overlap(f, subscribed) }) {
+			overlaps := func(f string) bool {
+				return mqtt.IsNamed(f) == mqtt.IsNamed(subscribed) && filter.Overlap(f, subscribed)
+			}
+			if slices.ContainsFunc(filters, overlaps) {
 				return true
 			}
 		}

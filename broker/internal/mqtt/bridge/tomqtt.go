@@ -1,0 +1,98 @@
+package bridge
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/publish"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/internal/properties"
+	"github.com/flotilla-log/flotilla/proto/feature"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// queueName stands for MQTT's topics in the errors that a publisher gets. No client can declare a queue of this name.
+const queueName = "amq.mqtt"
+
+// Open implements mq.Bridge. The topics that it looks for exist from the tenant's first MQTT connection on.
+func (b *Bridge) Open(vhost string) bool {
+	tenant, local := tenancy.Split(vhost)
+	set := b.cfg.Rules()
+	if local != mq.DefaultVHost || len(set.Sources) == 0 || !set.Metadata.BridgesMQTT() {
+		return false
+	}
+	return set.Metadata.Topic(mqtt.StateTopic) != nil && set.Of(tenant).Default != nil
+}
+
+// Destination implements mq.Bridge.
+func (b *Bridge) Destination(
+	vhost string, m *mq.Message, via mq.Passage, writer ops.Permissions,
+) (mq.Destination, bool) {
+	set, now := b.cfg.Rules(), b.cfg.Now().UnixMilli()
+	c := &mqttCopy{bridge: b, tenant: tenancy.Of(vhost)}
+	topic, fits := topicName(m.RoutingKey)
+	c.topic = topic
+	delayed := via.Delay > 0 || m.JMS != nil && m.JMS.Due > now // MQTT would deliver the message at once
+	to := set.Of(c.tenant).Route(topic)
+	if !fits || delayed || to == nil {
+		b.toMQTT.unfit.Add(1)
+		return mq.Destination{}, false
+	}
+	if !c.Allowed(writer) {
+		return mq.Destination{}, false
+	}
+	c.record = toRecord(m, topic, to, now)
+	if record.HeaderSize+record.RecordSizeMax(c.record) > set.Metadata.TopicConfig(to.Of, api.NoBroker).MaxMessageBytes {
+		b.toMQTT.unfit.Add(1)
+		return mq.Destination{}, false
+	}
+	b.toMQTT.passed.Add(1)
+	q := &mq.Queue{ID: mq.QueueID(to.Of.ID), TopicID: mq.QueueID(to.Of.ID), Topic: to.Topic, Stream: true}
+	q.Name = mq.Name{VHost: vhost, Name: queueName}
+	return mq.Destination{Queue: q.Part(to.Partition), Key: topic, Copy: c}, true
+}
+
+// toRecord returns the record that MQTT would store for a message with QoS 1. now is in Unix ms.
+func toRecord(from *mq.Message, topic string, to *rules.Source, now int64) record.Record {
+	inQueue := publish.Record(from, mq.Destination{Queue: &mq.Queue{}}, now, feature.MessageProperties)
+	inQueue.Value = nil // FromRecord would copy it
+	inQueue.Headers = slices.DeleteFunc(inQueue.Headers, isMQTTField)
+	m := mqtt.FromRecord(&inQueue, topic)
+	m.Payload = from.Body
+	r := m.Record()
+	mqtt.SetOrigin(&r, tenancy.Local(to.Topic))
+	return r
+}
+
+// isMQTTField reports whether a header would set a field that only MQTT's publishers have, such as the client ID.
+func isMQTTField(h record.HeaderField) bool {
+	return strings.HasPrefix(h.Key, "mqtt-") && !strings.HasPrefix(h.Key, properties.MQTTEscape)
+}
+
+// mqttCopy implements mq.BridgeCopy.
+type mqttCopy struct {
+	bridge *Bridge
+	tenant tenancy.Key
+	topic  string
+	record record.Record
+}
+
+func (c *mqttCopy) Record() record.Record { return c.record }
+
+// Allowed counts a denial. Where ACLs apply, it denies a dead letter, whose publisher is unknown: anybody with a queue
+// of their own could otherwise write to every MQTT topic.
+func (c *mqttCopy) Allowed(writer ops.Permissions) bool {
+	allowed := !c.bridge.cfg.Guarded()
+	if writer.Who != nil {
+		allowed = writer.Tenant() == c.tenant && writer.Rules().AllowsFilter(writer.Who, api.OpWrite, c.topic)
+	}
+	if !allowed {
+		c.bridge.toMQTT.denied.Add(1)
+	}
+	return allowed
+}
