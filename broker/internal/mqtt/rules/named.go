@@ -9,9 +9,9 @@ import (
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
-// namedBit is set in the ID of a named source: a partition that clients use through mqtt.NamedPrefix. The same partition
-// can also be a source through its topic's filters. With two IDs, a session has a position in each, and gets a copy
-// under each name. The replicated state stores these IDs.
+// namedBit is set in the ID of a named source: a partition that clients use through mqtt.NamedPrefix. The same
+// partition can also be a source through its topic's filters. With two IDs, a session has a position in each, and gets
+// a copy under each name. The replicated state stores these IDs.
 const namedBit api.PartitionID = 1 << 62
 
 // PartitionID returns the ID under which the log knows the partition.

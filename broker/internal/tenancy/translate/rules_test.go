@@ -71,7 +71,8 @@ var untouched = strings.Fields(`
 	Name.Name Scope.Queue Queue.Policy Exchange.Type Binding.Source Binding.Destination Binding.Key Browse.Selector
 	VHost.Description VHost.DefaultQueueType VHost.Tags Policy.Pattern Policy.ApplyTo
 	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local mq.Transaction Acks.Settler
-	AppendRequest.ID AppendRequest.User hotspots.Partition TopicMetadata.KeyPartitioner Publish.Holder`)
+	AppendRequest.ID AppendRequest.User hotspots.Partition TopicMetadata.KeyPartitioner Publish.Holder
+	Publish.writer`)
 
 type peer struct {
 	mq.Consumer
