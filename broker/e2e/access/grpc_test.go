@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 
+	"github.com/rabbitmq/amqp091-go"
+
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
@@ -46,6 +48,20 @@ var grpcWays = ways{listener: "grpc", in: []path{
 			t.addDeadLetter()
 			stream, err := pb.NewQueueAdminClient(t.grpc()).Redrive(t.ctx,
 				&pb.RedriveRequest{Queue: &pb.QueueRef{Queue: t.own}, AllowedTopics: []string{t.name}})
+			for err == nil {
+				_, err = stream.Recv()
+			}
+			if !errors.Is(err, io.EOF) {
+				t.note(err)
+			}
+		}
+	}},
+	{name: "MoveMessages with x-death", kinds: aQueue | anAMQPQueue, open: func(t *trial) func() {
+		t.declare(t.amqp(), t.own, false, nil)
+		return func() {
+			t.publish("", t.own, amqp091.Table{"x-death": []any{amqp091.Table{"queue": "any"}}})
+			stream, err := pb.NewQueueAdminClient(t.grpc()).MoveMessages(t.ctx,
+				&pb.MoveMessagesRequest{Redrive: &pb.RedriveRequest{Queue: &pb.QueueRef{Queue: t.own}}, ToTopic: t.name})
 			for err == nil {
 				_, err = stream.Recv()
 			}

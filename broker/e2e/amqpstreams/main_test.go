@@ -43,6 +43,9 @@ func TestStreams(t *testing.T) {
 		{"partitions", testPartitions},
 		{"AMQP 1.0", testAMQP10},
 		{"STOMP", testSTOMP},
+		{"redrive", testRedrive},
+		{"forged dead letters", testForgedDeadLetters},
+		{"redrive for JMS", testRedriveForJMS},
 		{"failover", testFailover}, // last, because it stops a broker
 	} {
 		t.Run(test.name, func(t *testing.T) {

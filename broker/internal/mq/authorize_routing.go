@@ -63,6 +63,9 @@ func authorizePublish(g ops.Guard) error {
 	p := g.Arg.(*Publish)
 	m := p.Message
 	p.writer = g.Permissions
+	if p.Queue != "" {
+		return requireAccess(g.Permissions, objectAccess(api.OpWrite, Name{p.VHost, p.Queue}, false))
+	}
 	err := checkSending(g.Permissions, p.VHost, m)
 	if err != nil || m.Exchange == "" || !g.Rules().DeniesTopics(g.Who) {
 		return err

@@ -7,6 +7,9 @@ import (
 
 // Target is the name under which ACLs and metrics know the exchange, or the queue if that is the default exchange.
 func (p *Publish) Target() string {
+	if p.Queue != "" {
+		return Name{p.VHost, p.Queue}.Topic()
+	}
 	if p.Message.Exchange == "" {
 		return Name{p.VHost, p.Message.RoutingKey}.Topic()
 	}

@@ -22,6 +22,9 @@ type Publish struct {
 	Holder  *Holder
 	VHost   string
 	Message *Message
+	// Queue, unless it is empty, is the only queue that gets the message, whatever its exchange and routing keys are.
+	// It cannot be combined with Transaction.
+	Queue string
 	// Publisher gets the outcome with Sequence, unless Publish returns an error or no queues.
 	Publisher Publisher
 	Sequence  uint64

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -15,6 +16,9 @@ const sourceHeader = api.DeadHeaders + "queue"
 
 // Source returns the queue that a dead letter claims to come from, or "" if the message is no dead letter.
 func Source(d *api.Delivery) string {
+	if m := amqpLetter(d); m != nil {
+		return m.DeathQueue()
+	}
 	name, _ := d.Header(sourceHeader)
 	return string(name)
 }
@@ -29,6 +33,9 @@ func (e *SourceError) Error() string {
 
 // send sends a dead letter as a new message, without the dead-letter headers and without its old due time.
 func (r *Redrive) send(ctx context.Context, d *api.Delivery) error {
+	if m := amqpLetter(d); m != nil {
+		return r.publish(ctx, d, m)
+	}
 	to, err := r.destination(ctx, d)
 	if err != nil {
 		return err
@@ -63,13 +70,10 @@ func (r *Redrive) destination(ctx context.Context, d *api.Delivery) (string, err
 	if r.req.To != "" {
 		return r.req.To, nil
 	}
-	refuse := func(reason error) (string, error) {
-		return "", api.Errorf(api.CodePolicyViolation, "%s/%d, offset %d: %w", r.req.From.Queue, d.Partition, d.Offset,
-			reason)
-	}
 	to := Source(d)
 	if to == "" {
-		return refuse(fmt.Errorf("there is no header %s, so the source queue is unknown", sourceHeader))
+		return "", r.refuse(d, fmt.Errorf("there is no header %s or %s, so the source queue is unknown", sourceHeader,
+			mq.DeathHeader))
 	}
 	if to == r.req.From.Queue || slices.Contains(r.req.Allowed, to) {
 		return to, nil
@@ -84,5 +88,10 @@ func (r *Redrive) destination(ctx context.Context, d *api.Delivery) (string, err
 	}) {
 		return to, err
 	}
-	return refuse(&SourceError{to})
+	return "", r.refuse(d, &SourceError{to})
+}
+
+// refuse returns the error for a message that has to stay.
+func (r *Redrive) refuse(d *api.Delivery, reason error) error {
+	return api.Errorf(api.CodePolicyViolation, "%s/%d, offset %d: %w", r.req.From.Queue, d.Partition, d.Offset, reason)
 }

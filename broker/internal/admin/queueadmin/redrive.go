@@ -23,7 +23,7 @@ const (
 	grace = 2 * time.Second
 )
 
-// Broker is the part of api.Broker that a redrive uses.
+// Broker is the part of api.Broker that a redrive uses. The dead letters of AMQP and JMS need all of it.
 type Broker interface {
 	api.Queues
 	api.Anywhere
@@ -37,6 +37,8 @@ type RedriveRequest struct {
 	To string
 	// Allowed are sources that are accepted although their settings do not name From as the dead-letter queue.
 	Allowed []string
+	// Chosen, unless it is empty, has the only messages to move.
+	Chosen []Position
 	// Ends resumes an earlier redrive; see Redrive.Ends.
 	Ends map[int32]record.Offset
 }
@@ -46,18 +48,17 @@ type RedriveRequest struct {
 type Redrive struct {
 	b   Broker
 	req RedriveRequest
-	// newer are kept locked, so that they are not received again ahead of the remaining messages.
-	newer map[position]api.Settlement
-}
-
-type position struct {
-	partition int32
-	offset    record.Offset
+	// chosen has the messages that remain of RedriveRequest.Chosen. It is nil in a redrive of all messages.
+	chosen map[Position]bool
+	// newer, and messages that are not chosen, are kept locked, so that they are not received again ahead of the
+	// remaining messages.
+	newer map[Position]api.Settlement
 }
 
 // NewRedrive determines which messages to move. It changes nothing.
 func NewRedrive(ctx context.Context, b Broker, req RedriveRequest) (*Redrive, error) {
-	if len(req.Ends) == 0 {
+	resumed := len(req.Ends) > 0
+	if !resumed {
 		t, err := b.DescribeTopic(ctx, req.From.Queue)
 		if err != nil {
 			return nil, err
@@ -72,20 +73,36 @@ func NewRedrive(ctx context.Context, b Broker, req RedriveRequest) (*Redrive, er
 			req.Ends[p.Partition] = end.Offset
 		}
 	}
-	return &Redrive{b: b, req: req, newer: map[position]api.Settlement{}}, nil
+	r := &Redrive{b: b, req: req, newer: map[Position]api.Settlement{}}
+	if len(req.Chosen) > 0 {
+		if err := r.choose(ctx, resumed); err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
 }
 
 // Ends returns the first offset that is not moved, by partition. The map must not be changed.
 func (r *Redrive) Ends() map[int32]record.Offset { return r.req.Ends }
 
-func (r *Redrive) covers(d api.Delivery) bool { return d.Offset < r.req.Ends[d.Partition] }
+func (r *Redrive) covers(d api.Delivery) bool {
+	return d.Offset < r.req.Ends[d.Partition] && (r.chosen == nil || r.chosen[Position{d.Partition, d.Offset}])
+}
+
+// stepLimit lets the search for a few chosen messages take large steps, because it moves no more than these.
+func (r *Redrive) stepLimit() int {
+	if r.chosen != nil && len(r.chosen) <= stepMessages {
+		return api.MaxReceive
+	}
+	return stepMessages
+}
 
 // Run moves all messages. It calls report after each step, including one that failed, and stops if report fails. It
 // returns CodePolicyViolation if messages remain that it cannot receive.
 func (r *Redrive) Run(ctx context.Context, report func(moved int) error) (err error) {
 	defer func() { err = cmp.Or(err, r.Unlock(ctx)) }()
 	for {
-		p, err := r.Step(ctx, stepMessages)
+		p, err := r.Step(ctx, r.stepLimit())
 		if err = cmp.Or(err, report(p.Moved)); err != nil || p.Done {
 			return err
 		}
@@ -111,7 +128,13 @@ func (r *Redrive) Step(ctx context.Context, limit int) (Progress, error) {
 		return Progress{}, err
 	}
 	p := Progress{Received: len(letters)}
-	if p.Moved, err = r.move(ctx, letters); err != nil || p.Moved > 0 {
+	p.Moved, err = r.move(ctx, letters)
+	if err == nil && r.chosen != nil {
+		remain, err := r.chosenRemain(ctx)
+		p.Done = !remain
+		return p, err
+	}
+	if err != nil || p.Moved > 0 {
 		return p, err
 	}
 	first, err := r.b.BrowseMessages(ctx, api.BrowseRequest{QueueRef: r.req.From, Partition: -1, Max: 1})
@@ -126,7 +149,7 @@ func (r *Redrive) move(ctx context.Context, letters []api.Delivery) (moved int, 
 	for _, d := range letters {
 		s := api.Settlement{Token: d.Token, Verb: api.SettleReturn}
 		if !r.covers(d) {
-			r.newer[position{d.Partition, d.Offset}] = s
+			r.newer[Position{d.Partition, d.Offset}] = s
 			continue
 		}
 		if failed = cmp.Or(failed, ctx.Err()); failed == nil {

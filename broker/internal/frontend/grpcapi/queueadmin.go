@@ -1,6 +1,8 @@
 package grpcapi
 
 import (
+	"context"
+
 	"google.golang.org/grpc"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -16,20 +18,44 @@ type queueAdminService struct {
 }
 
 func (s *queueAdminService) Redrive(req *pb.RedriveRequest, out grpc.ServerStreamingServer[pb.RedriveResponse]) error {
-	ctx, cancel := joinStop(out.Context(), s.queues.stopping)
+	return s.redrive(out.Context(), &pb.MoveMessagesRequest{Redrive: req}, out.Send)
+}
+
+func (s *queueAdminService) MoveMessages(
+	req *pb.MoveMessagesRequest, out grpc.ServerStreamingServer[pb.MoveMessagesResponse],
+) error {
+	return s.redrive(out.Context(), req, func(progress *pb.RedriveResponse) error {
+		return out.Send(&pb.MoveMessagesResponse{Progress: progress})
+	})
+}
+
+func fromMoveRequest(move *pb.MoveMessagesRequest) queueadmin.RedriveRequest {
+	req := move.GetRedrive()
+	out := queueadmin.RedriveRequest{From: fromQueueRef(req.GetQueue()), To: move.GetToTopic(),
+		Allowed: req.GetAllowedTopics(), Ends: convertOffsets[record.Offset](req.GetEndOffsets())}
+	for _, m := range move.GetMessages() {
+		out.Chosen = append(out.Chosen,
+			queueadmin.Position{Partition: m.GetPartition(), Offset: record.Offset(m.GetOffset())})
+	}
+	return out
+}
+
+func (s *queueAdminService) redrive(
+	ctx context.Context, req *pb.MoveMessagesRequest, send func(*pb.RedriveResponse) error,
+) error {
+	ctx, cancel := joinStop(ctx, s.queues.stopping)
 	defer cancel()
 	b := brokerOf(ctx)
 	b.Busy()()
 	// report sends a response, and waits until the caller's quotas allow the next step.
 	report := func(resp *pb.RedriveResponse) error {
-		if err := out.Send(resp); err != nil {
+		if err := send(resp); err != nil {
 			return err
 		}
 		server.Pause(ctx, max(b.Throttled(api.UsesFetch), b.Throttled(api.UsesProduce)))
 		return ctx.Err()
 	}
-	redrive, err := queueadmin.NewRedrive(ctx, b, queueadmin.RedriveRequest{From: fromQueueRef(req.GetQueue()),
-		Allowed: req.GetAllowedTopics(), Ends: convertOffsets[record.Offset](req.GetEndOffsets())})
+	redrive, err := queueadmin.NewRedrive(ctx, b, fromMoveRequest(req))
 	if err == nil {
 		err = report(&pb.RedriveResponse{EndOffsets: convertOffsets[int64](redrive.Ends())})
 	}

@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// deathHeader lists a table for each queue and reason of a message's deaths, the most recent first.
-	deathHeader = "x-death"
 	// republished marks the first table of a history that came from a client. The next death starts a new history, so
 	// that a message which a client sends through the same queues again does not look like a cycle.
 	republished = "republished"
@@ -31,7 +29,7 @@ func fromClient(m *mq.Message) *mq.Message {
 		first := mq.Table{}
 		maps.Copy(first, history[0].(mq.Table))
 		first[republished] = true
-		out.Headers[deathHeader] = append([]any{first}, history[1:]...)
+		out.Headers[mq.DeathHeader] = append([]any{first}, history[1:]...)
 	}
 	return out
 }
@@ -46,7 +44,7 @@ func withHeaders(m *mq.Message) *mq.Message {
 
 // deaths returns the history that brokers have written, or nil. Each element is an mq.Table.
 func deaths(m *mq.Message) []any {
-	history, _ := m.Headers[deathHeader].([]any)
+	history, _ := m.Headers[mq.DeathHeader].([]any)
 	foreign := func(v any) bool {
 		death, ok := v.(mq.Table)
 		return !ok || death[republished] != nil
@@ -81,7 +79,7 @@ func deadLetterOf(m *mq.Message, from *mq.Queue, reason mq.DeathReason, now time
 			history = append(history, earlier)
 		}
 	}
-	out.Headers[deathHeader] = history
+	out.Headers[mq.DeathHeader] = history
 	out.Exchange, out.Expiration, out.Present = *from.Settings.DeadLetterExchange, "", m.Present&^mq.HasExpiration
 	if m.JMS != nil {
 		out.JMS = new(*m.JMS)

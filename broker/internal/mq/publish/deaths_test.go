@@ -62,7 +62,7 @@ func TestMalformedHistory(t *testing.T) {
 		"text", []any{}, []any{nil}, []any{mq.Table(nil)}, []any{mq.Table{"queue": []any{}, "reason": mq.Table{}}},
 		[]any{mq.Table{"queue": "a", "reason": "expired", "count": "many"}},
 	} {
-		sent := &mq.Message{Properties: mq.Properties{Headers: mq.Table{deathHeader: history}}}
+		sent := &mq.Message{Properties: mq.Properties{Headers: mq.Table{mq.DeathHeader: history}}}
 		for _, m := range []*mq.Message{sent, fromClient(sent)} {
 			if m = die(m, "a", mq.Expired, "", 0); deaths(m)[0].(mq.Table)["count"] != int64(1) || cycles(m, "b") {
 				t.Errorf("%v became %v", history, m.Headers)

@@ -127,7 +127,11 @@ func (s *Service) publish(ctx context.Context, p mq.Publish, mayCross bool) (int
 		}
 	}
 	r := &receipt{publisher: p.Publisher, sequence: p.Sequence, holder: p.Holder}
-	to, via, err := s.cfg.Directory.Trace(ctx, p.VHost, p.Message, false, r.first[:0])
+	routed := p.Message
+	if p.Queue != "" {
+		routed = &mq.Message{RoutingKey: p.Queue}
+	}
+	to, via, err := s.cfg.Directory.Trace(ctx, p.VHost, routed, false, r.first[:0])
 	if err != nil {
 		return 0, err
 	}

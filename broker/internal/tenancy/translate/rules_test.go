@@ -72,7 +72,7 @@ var untouched = strings.Fields(`
 	VHost.Description VHost.DefaultQueueType VHost.Tags Policy.Pattern Policy.ApplyTo
 	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local mq.Transaction Acks.Settler
 	AppendRequest.ID AppendRequest.User hotspots.Partition TopicMetadata.KeyPartitioner Publish.Holder
-	Publish.writer`)
+	Publish.writer Publish.Queue mq.StreamOptions`)
 
 type peer struct {
 	mq.Consumer

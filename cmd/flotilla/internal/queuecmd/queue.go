@@ -576,34 +576,6 @@ but 'flotilla consume' can read them until retention deletes them. Confirm at th
 	return cmd
 }
 
-func queueRedriveCommand(a *cli.App) *cobra.Command {
-	var allowed []string
-	cmd := &cobra.Command{
-		Use:   "redrive QUEUE",
-		Short: "Move dead letters back to their source queues",
-		Long: `Move the messages of a dead-letter queue back to their source queues, as new messages. If the
-command is interrupted, a few messages may be in both queues.
-
-Anyone who can write to the dead-letter queue can forge a message's source. Messages therefore go
-only to queues whose queue.dead.letter.topic names this queue, and to topics in --allow. A
-subscription with its own dead-letter topic requires --allow.`,
-		Example: "  flotilla queue redrive mails.dead",
-		Args:    cli.ExactArgs("QUEUE"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return withQueue(cmd.Context(), a, args[0], "", func(q *client.Queue) error {
-				n, err := q.Redrive(cmd.Context(), allowed...)
-				return errors.Join(err, a.Emit(struct {
-					Sent int `json:"sent"`
-				}{n}, func(w io.Writer) { cli.Printf(w, "sent %s back\n", cli.Count(n, "message")) }))
-			})
-		},
-	}
-	cmd.Flags().StringArrayVar(&allowed, "allow", nil,
-		"additional topic that messages can be redriven to; may be repeated")
-	cli.CLIOnly(cmd, "allow")
-	return cmd
-}
-
 func queueRequestCommand(a *cli.App) *cobra.Command {
 	var replies string
 	var wait time.Duration
