@@ -92,7 +92,8 @@ func (s suite) kafka(options ...kgo.Opt) *kgo.Client {
 func testOffsets(s suite) {
 	s.c.CreateTopic("offsets", 1, 3, "retention.ms", "-1")
 	old := time.Now().Add(-2 * time.Hour)
-	s.must(s.kafka().ProduceSync(s.Context(), &kgo.Record{Topic: "offsets", Value: []byte("a"), Timestamp: old}).FirstErr())
+	first := &kgo.Record{Topic: "offsets", Value: []byte("a"), Timestamp: old}
+	s.must(s.kafka().ProduceSync(s.Context(), first).FirstErr())
 	s.c.Produce("offsets", 0, "b")
 	s.c.Produce("offsets", 0, "c", "d")
 	readers := map[string][]reader{}

@@ -72,7 +72,7 @@ func testAMQP10(s suite) {
 	}
 }
 
-// stomp sends frames whose lines are separated by "|", and returns the next frames up to the first that contains a text.
+// stomp sends frames whose lines are separated by "|", and returns the replies up to the first that contains a text.
 func (s suite) stomp(until string, frames ...string) (replies string) {
 	s.Helper()
 	conn, err := net.Dial("tcp", s.c.Broker(3).Addr("stomp"))

@@ -79,8 +79,8 @@ func (t *Topology) definitions(vhost string) (d mq.Definitions, bindings []keyed
 	return d, bindings
 }
 
-// QueueStatuses implements mq.Topology. It leaves out direct reply-to queues, and implicit streams unless it is asked for
-// one by name.
+// QueueStatuses implements mq.Topology. It leaves out direct reply-to queues, and implicit streams unless it is asked
+// for one by name.
 func (t *Topology) QueueStatuses(ctx context.Context, scope mq.Scope) ([]mq.QueueStatus, error) {
 	if err := t.checkScope(ctx, scope); err != nil {
 		return nil, err
