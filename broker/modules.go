@@ -40,7 +40,7 @@ func (b *Broker) openModules(context.Context) error {
 		Memory: b.plan(), MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, MaxBatchBytes: b.maxBatchBytes,
 		SuperUsers: b.cfg.SuperUsers, StateReplicas: b.internalReplicationFactor,
 		Now: b.cfg.Seams.Now, Believed: b.believedNow, Reachable: b.answers, RunWhenReady: b.runWhenReady,
-		AllowsWill: b.allowsWill, RoutesWill: b.routesWill, Guarded: b.guarded,
+		AllowsWill: b.allowsWill, RoutesWill: b.routesWill, Guarded: b.guarded, AlterGroup: b.AlterGroup,
 	})
 	b.closers = append(b.closers, b.modules.Close)
 	return nil

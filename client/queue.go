@@ -240,6 +240,26 @@ func (q *Queue) Alter(ctx context.Context, set map[string]string, unset ...strin
 	})
 }
 
+// SubscriptionQueueSpec describes a subscription that is a queue.
+type SubscriptionQueueSpec struct {
+	// Latest makes a new subscription begin at the end of its topic, instead of with the oldest record.
+	Latest bool
+	// Set and Unset change the settings, as in Alter.
+	Set   map[string]string
+	Unset []string
+}
+
+// CreateAsQueue makes the name of a subscription a queue for AMQP, STOMP, JMS and SQS. Its topic need not be a queue,
+// and may have any number of partitions. If that queue exists, only its settings change. Drop removes it.
+// CodeTopicAlreadyExists: a topic, or a queue on another topic, has the name.
+func (q *Queue) CreateAsQueue(ctx context.Context, spec SubscriptionQueueSpec) error {
+	req := &pb.CreateSubscriptionQueueRequest{Queue: q.ref, Latest: spec.Latest, Set: spec.Set, Unset: spec.Unset}
+	return q.client.callAny(ctx, "CreateSubscriptionQueue", func(ctx context.Context, cn *conn) error {
+		_, err := pb.NewQueueAdminClient(cn.cc).CreateSubscriptionQueue(ctx, req)
+		return err
+	})
+}
+
 // Subscriptions names the subscriptions that have begun in the queue or are in its subscriptions.only, in order. It
 // keeps what any of them has not settled, so one that nobody uses any more has to go.
 func (q *Queue) Subscriptions(ctx context.Context) ([]string, error) {

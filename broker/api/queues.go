@@ -17,6 +17,7 @@ import (
 // it as any other topic.
 type Queues interface {
 	// DescribeQueue tells how a queue is set up. CodeUnknownTopicOrPartition, CodeInvalidRequest if the topic is no queue.
+	// Like ListQueues, it also finds the subscriptions that are queues.
 	DescribeQueue(ctx context.Context, queue string) (QueueDescription, error)
 	// ListQueues describes all queues that the caller may know of, by name.
 	ListQueues(ctx context.Context) ([]QueueDescription, error)
@@ -45,7 +46,8 @@ type Queues interface {
 	// subscriptions.only, as far as the caller may know of them. A queue keeps what any of them has not settled.
 	ListSubscribers(ctx context.Context, topic string) ([]string, error)
 	// DropSubscription removes a subscription. What only it had not settled may go from the log. One with a topic
-	// of its own (SubscriptionTopic) has to be detached first: CodePolicyViolation.
+	// of its own (SubscriptionTopic) has to be detached first: CodePolicyViolation. A SubscriptionQueue need not be, and
+	// loses its settings too.
 	DropSubscription(ctx context.Context, queue QueueRef) error
 	ShareGroups
 }
@@ -107,6 +109,14 @@ type QueueRef struct {
 // TopicAndID. Such a subscription gets all records of partitions that are added to the topic later.
 const SubscriptionTopic = "subscription.topic"
 
+// SubscriptionQueue is the setting that makes the name of a subscription with a SubscriptionTopic the name of a queue,
+// for AMQP, STOMP, JMS and SQS. Its value is 16 random bytes in hexadecimal, which tell the queue from earlier and
+// later ones with its name. No topic can have that name, and the queue is deleted with its topic.
+const SubscriptionQueue = "subscription.queue"
+
+// SQSReceiveWait is the default wait of an SQS receive, in seconds. It is a note of a topic or a SubscriptionQueue.
+const SQSReceiveWait = SQSPrefix + "ReceiveMessageWaitTimeSeconds"
+
 // TopicAndID tells a topic from others that have the same name earlier or later.
 func TopicAndID(name string, id [16]byte) string { return fmt.Sprintf("%s/%x", name, id) }
 
@@ -123,6 +133,11 @@ type SubscriptionDescription struct {
 	// PushPaused is the reason why messages must not be sent to the PushEndpoint: the principal that set it has lost a
 	// permission, or was deleted. It is empty otherwise.
 	PushPaused string
+}
+
+// IsQueue reports whether the subscription is a SubscriptionQueue that has not been deleted.
+func (d SubscriptionDescription) IsQueue() bool {
+	return d.Topic != "" && d.Settings[SubscriptionQueue] != "" && d.Settings[SubscriptionDetached] == ""
 }
 
 // QueuePosition is where a subscription is to go on.
@@ -150,6 +165,16 @@ type QueueDescription struct {
 	Notes map[string]string
 	// MaxBatchBytes is the topic's max.message.bytes.
 	MaxBatchBytes int
+	// Topic is empty unless the queue is a subscription (SubscriptionQueue). It is then the topic that has its messages.
+	Topic string
+}
+
+// Ref returns the name under which the queue's messages are received, counted and settled.
+func (d QueueDescription) Ref() QueueRef {
+	if d.Topic == "" {
+		return QueueRef{Queue: d.Name}
+	}
+	return QueueRef{Queue: d.Topic, Subscription: d.Name}
 }
 
 // MayGoBack says whether a message of the queue dead may be sent to the topic that its header names. Whoever may write
@@ -161,7 +186,7 @@ func MayGoBack(ctx context.Context, b interface {
 	if CodeOf(err) == CodeInvalidRequest { // it is no queue
 		return false, nil
 	}
-	return err == nil && (q.DeadLetter == dead || to == dead), err
+	return err == nil && q.Topic == "" && (q.DeadLetter == dead || to == dead), err
 }
 
 // The prefixes of settings that mean nothing to the brokers. Users and front ends keep with a topic what they like.

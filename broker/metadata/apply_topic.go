@@ -15,6 +15,9 @@ func (c *CreateTopic) apply(ch *change) (Result, error) {
 		}
 		return Result{}, api.Errorf(api.CodeTopicAlreadyExists, "topic %q already exists", c.Name)
 	}
+	if q, ok := ch.s.SubscriptionQueue(c.Name); ok {
+		return Result{}, q.NameTaken()
+	}
 	if err := ch.s.AdmitPartitions(c.Name, len(c.Assignment)); err != nil {
 		return Result{}, err
 	}
@@ -148,6 +151,7 @@ func (c *DeleteTopic) apply(ch *change) (Result, error) {
 	if c.ID != [16]byte{} && c.ID != t.ID {
 		return Result{}, api.Errorf(api.CodeUnknownTopicOrPartition, "topic %q was recreated", c.Name)
 	}
+	ch.removeSubscriptionQueues(t)
 	ch.removeTopic(t)
 	if c.KeepBacklog && ch.s.hasSubscribers(t) {
 		return Result{}, ch.retain(t)

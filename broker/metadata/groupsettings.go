@@ -185,19 +185,27 @@ func (c *AlterGroup) apply(ch *change) (Result, error) {
 	if err := ch.writeGroupObjects(c.Group, next, c.Objects); err != nil {
 		return Result{}, err
 	}
+	if err := ch.s.checkSubscriptionQueue(c.Group, old, next); err != nil {
+		return Result{}, err
+	}
 	c.applyPushOwner(ch, old, next)
 	if maps.Equal(next, old) {
 		return Result{}, nil
 	}
 	ch.dirty = true
 	if len(next) == 0 {
-		ch.s.stored.groups = ch.s.stored.groups.Delete(c.Group)
-		for link := range ch.s.Mirrors {
-			ch.markCopied(link, c.Group, false)
-		}
+		ch.removeGroup(c.Group)
 	} else {
 		ch.s.stored.groups = ch.s.stored.groups.Set(c.Group, next)
 	}
 	ch.updateRetained(old)
 	return Result{}, nil
+}
+
+// removeGroup removes the settings of a group.
+func (ch *change) removeGroup(name string) {
+	ch.s.stored.groups = ch.s.stored.groups.Delete(name)
+	for link := range ch.s.Mirrors {
+		ch.markCopied(link, name, false)
+	}
 }

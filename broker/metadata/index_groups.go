@@ -22,6 +22,7 @@ type groupIndex struct {
 // subscribers describes the subscriptions of one topic.
 type subscribers struct {
 	settings    pmap.Map[string, map[string]string]
+	queues      pmap.Map[string, bool]       // those with api.SubscriptionQueue
 	delivering  int                          // all but snapshots and detached subscriptions
 	extensions  pmap.Map[time.Duration, int] // how many have each retention extension
 	deadLetters pmap.Map[string, int]        // how many have each dead-letter topic
@@ -60,6 +61,9 @@ func (x *groupIndex) countGroup(b *pmap.Batch, s *State, name string, delta int)
 		subs.settings.Put(b, name, set)
 	} else {
 		subs.settings.Remove(b, name)
+	}
+	if set[api.SubscriptionQueue] != "" {
+		store(b, &subs.queues, name, delta > 0)
 	}
 	if !traits.Detached && traits.SavedUntil.IsZero() {
 		subs.delivering += delta

@@ -34,7 +34,8 @@ func isNote(key string) bool { return begins(key, notePrefixes) }
 
 // isGroupNote says whether a group may have a setting without being asked what it means.
 func isGroupNote(key string) bool {
-	return key == api.SubscriptionTopic || begins(key, groupNotePrefixes)
+	return key == api.SubscriptionTopic || key == api.SubscriptionQueue || key == api.SQSReceiveWait ||
+		begins(key, groupNotePrefixes)
 }
 
 func begins(key string, prefixes []string) bool {

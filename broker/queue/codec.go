@@ -73,6 +73,8 @@ func encodeEvent(ev Event) []byte {
 		b = wire.PutList(b, e.Items, putItem)
 	case *Prepare:
 		b = wire.PutList(putTransaction(b, e.Transaction), e.Deliveries, putDelivery)
+	case *namedPrepare:
+		b = wire.PutList(putTransaction(b, e.Transaction), e.Deliveries, putDelivery)
 	case *Resolve:
 		b = wire.PutBool(putTransaction(b, e.Transaction), e.Commit)
 	case *Purge:
@@ -200,6 +202,8 @@ func (r *reader) payload(kind eventKind) Event {
 		return &Settle{Group: name, Items: wire.List(&r.Reader, 5, r.item)}
 	case kindPrepare:
 		return &Prepare{Transaction: r.transaction(), Deliveries: wire.List(&r.Reader, 2, r.delivery)}
+	case kindNamedPrepare:
+		return &namedPrepare{name, Prepare{r.transaction(), wire.List(&r.Reader, 2, r.delivery)}}
 	case kindResolve:
 		return &Resolve{Transaction: r.transaction(), Commit: r.Bool()}
 	case kindPurge:

@@ -37,6 +37,7 @@ func oneOfEach() []Event {
 		&advance{moves: []move{{"h", 70, 1 << 40, true}}, floor: 1 << 41},
 		&setTTLs{ttlHistory{{0, noTTL}, {1 << 40, 5000}}},
 		&PageOut{Group: "l", List: []Waiting{{Later: Later{Offset: 6}}}, Skipped: true},
+		&namedPrepare{"g", Prepare{Transaction{1 << 40, 6}, []Item{{Offset: 3, Turn: 2}}}},
 	}
 }
 

@@ -92,10 +92,10 @@ func (d *demand) served(req TakeRequest, began look, got []Message) {
 	}
 }
 
-// Await is Take for the queue's own group, but waits for the first message. It finishes a Take that has begun, so it
-// may return messages after ctx has ended. Only one call may run at a time.
+// Await is Take for a Subscription, but waits for the first message. It finishes a Take that has begun, so it may
+// return messages after ctx has ended. Only one call for a group may run at a time.
 func (s *Service) Await(ctx context.Context, req TakeRequest) (got []Message, err error) {
-	t, err := s.lead()
+	g, err := s.Subscription(req.Group).lead()
 	if err != nil {
 		return nil, err
 	}
@@ -104,34 +104,43 @@ func (s *Service) Await(ctx context.Context, req TakeRequest) (got []Message, er
 		return nil, err
 	}
 	var began look
-	defer func() { s.demand.served(req, began, got) }()
+	defer func() { g.demand.served(req, began, got) }()
 	for news := make(chan struct{}, 1); ; {
-		if err := s.awaitReady(ctx, log, req, news); err != nil {
-			s.Expect("", 0, req.Lock)
+		if err := g.awaitReady(ctx, log, req, news); err != nil {
+			s.Expect(g.name, 0, req.Lock)
 			return nil, err
 		}
 		began = lookAt(log)
-		if got, err = s.Take(t.Context(), req); err != nil || len(got) > 0 {
+		if got, err = g.take(req); err != nil || len(got) > 0 {
 			return got, err
 		}
 		time.Sleep(time.Millisecond) // Ready may count messages that cannot be delivered yet
 	}
 }
 
-func (s *Service) awaitReady(ctx context.Context, log Records, req TakeRequest, news chan struct{}) error {
+// take is Take for a consumer that has waited. The consumer gets nothing of a later group with the same name.
+func (g *groupTerm) take(req TakeRequest) ([]Message, error) {
+	if g.t.knownGroupTerm(g.name) != g {
+		return nil, g.t.s.errNotBegun(g.name)
+	}
+	return g.t.s.Take(g.t.Context(), req)
+}
+
+func (g *groupTerm) awaitReady(ctx context.Context, log Records, req TakeRequest, news chan struct{}) error {
+	s := g.t.s
 	for ctx.Err() == nil {
-		cancel, began := s.Watch("", news), lookAt(log)
-		n, next, err := s.Ready("")
+		cancel, began := s.Watch(g.name, news), lookAt(log)
+		n, next, err := s.Ready(g.name)
 		if err != nil || n > 0 {
 			cancel()
 			return err
 		}
-		if s.cfg.Settings(req.Group).Paused {
-			s.demand.end()
-		} else if !s.crowded() {
-			s.demand.begin(began, req.Max)
+		if g.settings().Paused {
+			g.demand.end()
+		} else if !g.crowded() {
+			g.demand.begin(began, req.Max)
 		}
-		s.Expect("", req.Max, req.Lock)
+		s.Expect(g.name, req.Max, req.Lock)
 		var due <-chan time.Time
 		if !next.IsZero() && !pinned(next.UnixMilli()) {
 			due = time.After(min(time.Until(next), tendEvery))
@@ -146,9 +155,9 @@ func (s *Service) awaitReady(ctx context.Context, log Records, req TakeRequest, 
 	return ctx.Err()
 }
 
-// crowded says that the queue's own group has too many open messages to deliver new ones.
-func (s *Service) crowded() (full bool) {
-	settings := s.cfg.Settings("")
-	s.cfg.Machine.view("", func(g *group, _ int64) { full = g.room(&settings) <= 0 })
+// crowded says that the group has too many open messages to deliver new ones.
+func (g *groupTerm) crowded() (full bool) {
+	settings := g.settings()
+	g.t.s.cfg.Machine.view(g.name, func(g *group, _ int64) { full = g.room(&settings) <= 0 })
 	return full
 }

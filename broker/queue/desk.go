@@ -104,6 +104,8 @@ type customer struct {
 	state atomic.Uint32
 }
 
+func (c *customer) pins() bool { return c.Lock == UntilSettled }
+
 // served is what a customer comes back with.
 type served struct {
 	messages []Message
@@ -319,8 +321,9 @@ func (d *desk) give(customers []*customer, shares [][]Message) (searched record.
 	if d.inStock(ev.Next) > 0 { // these have come meanwhile, and go first
 		return searchedNothing, nil
 	}
-	// To look at a group that was removed must not begin it anew.
-	if len(ev.Give)+len(ev.Gone)+len(ev.Lanes) == 0 && ev.UpTo <= ev.Next || deal.most == 0 && d.absent() {
+	// To look at a group that was removed must not begin it anew, and neither must a consumer that is being cancelled.
+	mayBegin := deal.most > 0 && !slices.ContainsFunc(customers, (*customer).pins)
+	if len(ev.Give)+len(ev.Gone)+len(ev.Lanes) == 0 && ev.UpTo <= ev.Next || !mayBegin && d.absent() {
 		if searching || deal.last != nil && len(deal.labels) > 0 { // more messages are to be looked at
 			return searchedNothing, nil
 		}

@@ -25,26 +25,31 @@ var discardReasons = map[int64]string{
 	pinRejected: ReasonRejected, pinExpired: ReasonExpired, pinLength: ReasonLength, pinDeliveries: ReasonDeliveries,
 }
 
-// Discard rejects deliveries of the queue's own group. It does not wait for their dead letters. It reads only the
-// Offset and Turn of the items, and ignores those that hold no lock. It needs feature.Routing.
+// Discard is Subscription.Discard for the queue's own group.
 func (s *Service) Discard(ctx context.Context, deliveries []Item) error {
-	t, err := s.lead()
+	return s.Subscription("").Discard(ctx, deliveries)
+}
+
+// Discard rejects deliveries. It does not wait for their dead letters. It reads only the Offset and Turn of the items,
+// and ignores those that hold no lock. It needs feature.Routing.
+func (sub Subscription) Discard(ctx context.Context, deliveries []Item) error {
+	g, err := sub.lead()
 	if err != nil {
 		return err
 	}
-	ev := &Settle{Items: make([]Item, len(deliveries))}
+	ev := &Settle{Group: g.name, Items: make([]Item, len(deliveries))}
 	for i, d := range deliveries {
 		ev.Items[i] = Item{Offset: d.Offset, Turn: d.Turn, Verb: Extend, Ms: pinRejected, Strict: true}
 	}
-	_, err = t.propose(ctx, ev)
-	t.discarded(err)
+	_, err = g.t.propose(ctx, ev)
+	g.discarded(err)
 	return err
 }
 
 // discardDead discards the messages that have expired or were delivered too often.
-func (t *term) discardDead(settings *Settings) error {
+func (g *groupTerm) discardDead(settings *Settings) error {
 	var dead []Give
-	t.s.cfg.Machine.view("", func(g *group, now int64) {
+	g.t.s.cfg.Machine.view(g.name, func(g *group, now int64) {
 		g.free(now, func(m *message) bool {
 			if settings.exhausted(m) {
 				dead = append(dead, Give{Offset: m.offset, LockMs: pinDeliveries})
@@ -56,8 +61,9 @@ func (t *term) discardDead(settings *Settings) error {
 	})
 	slices.SortFunc(dead, func(a, b Give) int { return cmp.Compare(a.Offset, b.Offset) })
 	for part := range slices.Chunk(dead, giveAtOnce) {
-		_, err := t.propose(t.Context(), &Take{Give: part})
-		if t.discarded(err); err != nil {
+		_, err := g.t.propose(g.ctx, &Take{Group: g.name, Give: part})
+		g.discarded(err)
+		if err != nil {
 			return err
 		}
 	}
@@ -65,16 +71,16 @@ func (t *term) discardDead(settings *Settings) error {
 }
 
 // discarded follows each command that discards messages. A command that has failed may still be applied later.
-func (t *term) discarded(err error) {
+func (g *groupTerm) discarded(err error) {
 	if err != nil {
-		t.uncertain.Store(true)
+		g.uncertain.Store(true)
 	}
-	t.forwardSoon()
+	g.forwardSoon()
 }
 
-func (t *term) forwardSoon() {
-	t.forwarding.Do(func() { _ = t.start(t.forward) }) // it fails only if the term is over
-	wake.Up(t.discards)
+func (g *groupTerm) forwardSoon() {
+	g.forwarding.Do(func() { _ = g.t.start(g.forward) }) // it fails only if the term is over
+	wake.Up(g.discards)
 }
 
 // unfitLetters holds the messages whose dead letters have failed with ErrUnfit, for example for lack of a route. They
@@ -97,47 +103,50 @@ func (u *unfitLetters) schedule() {
 
 func nextForwardPause(pause time.Duration) time.Duration { return min(2*pause+tendEvery/4, buryAgain) }
 
-// forward writes the dead letters of discarded messages until the term ends.
-func (t *term) forward() {
+// forward writes the dead letters of discarded messages.
+func (g *groupTerm) forward() {
+	t := g.t
 	var unfit unfitLetters
-	for pause := time.Duration(0); t.Context().Err() == nil; {
+	for pause := time.Duration(0); g.ctx.Err() == nil; {
 		reported := len(unfit.offsets) > 0
-		n, err := t.forwardSome(&unfit.offsets)
-		if err != nil && !t.Over() && (!reported || !errors.Is(err, ErrUnfit)) {
+		n, err := g.forwardSome(&unfit.offsets)
+		if err != nil && g.ctx.Err() == nil && (!reported || !errors.Is(err, ErrUnfit)) {
 			t.s.cfg.Logger.Warn("could not write dead letters; will retry",
-				"partition", t.s.cfg.Partition.Name(), "deliveries_blocked", t.s.crowded(), "error", err)
+				"partition", t.s.cfg.Partition.Name(), "subscription", g.name, "deliveries_blocked", g.crowded(),
+				"error", err)
 		}
 		if n == 0 && err != nil {
 			pause = nextForwardPause(pause)
-			wake.Pause(t.Context(), pause)
+			wake.Pause(g.ctx, pause)
 			continue
 		}
 		pause = 0
 		if n > 0 {
-			wake.Up(t.discards)
+			wake.Up(g.discards)
 		}
 		if n < giveAtOnce {
 			unfit.schedule()
 		}
 		var recheck <-chan time.Time
-		if t.uncertain.Load() {
+		if g.uncertain.Load() {
 			recheck = time.After(tendEvery)
 		}
 		select {
-		case <-t.discards:
+		case <-g.discards:
 		case <-recheck:
 		case <-unfit.retry:
 			unfit = unfitLetters{pause: unfit.pause}
-		case <-t.Context().Done():
+		case <-g.ctx.Done():
 		}
 	}
 }
 
 // forwardSome returns how many messages have left the queue or were added to unfit, and why any could not leave.
-func (t *term) forwardSome(unfit *set[record.Offset]) (int, error) {
+func (g *groupTerm) forwardSome(unfit *set[record.Offset]) (int, error) {
+	t := g.t
 	var list []Settlement
 	due := func(m *message) bool { return m.discarded() && !(*unfit)[m.offset] }
-	for _, m := range t.pinnedMessages(due, giveAtOnce) {
+	for _, m := range t.pinnedMessages(g.name, due, giveAtOnce) {
 		list = append(list, Settlement{
 			Item: Item{Offset: m.offset, Turn: m.turn, Verb: Accept}, Reject: true, Reason: discardReasons[m.free],
 		})
@@ -145,11 +154,11 @@ func (t *term) forwardSome(unfit *set[record.Offset]) (int, error) {
 	if len(list) == 0 {
 		return 0, nil
 	}
-	if err := t.confirm(t.Context()); err != nil {
+	if err := t.confirm(g.ctx); err != nil {
 		return 0, err
 	}
-	settings, unfitBefore := t.s.cfg.Settings(""), len(*unfit)
-	done, errs := new(Settle), t.bury(t.Context(), "", settings, list, 0)
+	settings, unfitBefore := g.settings(), len(*unfit)
+	done, errs := &Settle{Group: g.name}, t.bury(g.ctx, g.name, settings, list, 0)
 	for i, err := range errs {
 		if err == nil {
 			done.Items = append(done.Items, list[i].Item)
@@ -158,23 +167,23 @@ func (t *term) forwardSome(unfit *set[record.Offset]) (int, error) {
 		}
 	}
 	if len(done.Items) > 0 {
-		if _, err := t.propose(t.Context(), done); err != nil {
+		if _, err := t.propose(g.ctx, done); err != nil {
 			return 0, err
 		}
 	}
 	if !settings.buries() {
-		t.reportDropped(list)
+		g.reportDropped(list)
 	}
 	return len(done.Items) + len(*unfit) - unfitBefore, cmp.Or(failure(errs), cmp.Or(errs...))
 }
 
 // reportDropped logs that a delivery limit has dropped messages, which may happen by default. It logs once a minute.
-func (t *term) reportDropped(list []Settlement) {
+func (g *groupTerm) reportDropped(list []Settlement) {
 	i := slices.IndexFunc(list, func(s Settlement) bool { return s.Reason == ReasonDeliveries })
-	if i < 0 || time.Since(t.dropReported) < time.Minute {
+	if i < 0 || time.Since(g.dropReported) < time.Minute {
 		return
 	}
-	t.dropReported = time.Now()
-	t.s.cfg.Logger.Warn("dropped a message at its delivery limit; set a dead-letter exchange to keep such messages",
-		"partition", t.s.cfg.Partition.Name(), "offset", list[i].Offset)
+	g.dropReported = time.Now()
+	g.t.s.cfg.Logger.Warn("dropped a message at its delivery limit; set a dead-letter exchange to keep such messages",
+		"partition", g.t.s.cfg.Partition.Name(), "subscription", g.name, "offset", list[i].Offset)
 }

@@ -37,8 +37,9 @@ const (
 	kindSetTTLs
 	// kindPageOutSkipped is a PageOut with Skipped.
 	kindPageOutSkipped
+	kindNamedPrepare
 
-	kindLast = kindPageOutSkipped
+	kindLast = kindNamedPrepare
 )
 
 // Take gives messages to workers.

@@ -79,7 +79,8 @@ func (t *term) trim(ctx context.Context) error {
 			req.Max, req.MaxBytes = giveAtOnce, int(over.bytes)
 		}
 		dropped, err := t.take(t.Context(), req)
-		if t.discarded(err); err != nil || len(dropped) == 0 {
+		t.own.discarded(err)
+		if err != nil || len(dropped) == 0 {
 			return err
 		}
 	}
@@ -140,7 +141,7 @@ func (t *term) overflowing(ctx context.Context, sizes []int) (refused []int, err
 	if err != nil {
 		return nil, err
 	}
-	_, _, credit := t.s.demand.current()
+	_, _, credit := t.own.demand.current()
 	credit -= int(ready.count)
 	if settings.policy.CountDead && !settings.policy.allows(ready) {
 		credit = 0

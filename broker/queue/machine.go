@@ -44,6 +44,8 @@ type state struct {
 	floor  floor
 	ttls   ttlHistory
 	ledger *ledger // nil before the first advance
+
+	preparing set[string] // the groups with prepared transactions; it is derived from groups
 }
 
 // NewMachine returns a machine that nobody has used.
@@ -71,11 +73,20 @@ func (m *Machine) Apply(cmd []byte, at time.Time, index raftlog.Index) any {
 	}
 	m.clock = at.UnixMilli()
 	results := make([]Result, len(events))
+	var implied []Event
 	for i, ev := range events {
 		results[i] = m.stepAndCharge(ev, place{index, i})
+		m.notePrepared(ev.group())
+		if resolve, ok := ev.(*Resolve); ok {
+			for _, named := range m.namedResolves(resolve) {
+				m.stepAndCharge(named, place{index, i})
+				m.notePrepared(named.group())
+				implied = append(implied, named)
+			}
+		}
 	}
 	if t := m.leader.Load(); t != nil {
-		t.applied(events)
+		t.applied(append(events, implied...))
 	}
 	return results
 }
@@ -160,6 +171,9 @@ func (m *Machine) Restore(b []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.state, m.failed = restored, nil
+	for name := range m.groups {
+		m.notePrepared(name)
+	}
 	m.recharge()
 	return nil
 }

@@ -27,10 +27,10 @@ type Picker interface {
 	Wants(label any) bool
 }
 
-// Select is Take for the messages of the queue's own group that a Picker accepts. With wait, it blocks for the first
+// Select is Take for the messages of a Subscription that a Picker accepts. With wait, it blocks for the first
 // one. It finishes a Take that has begun, so it may return messages after ctx has ended.
 func (s *Service) Select(ctx context.Context, req TakeRequest, p Picker, wait bool) ([]Message, error) {
-	t, err := s.lead()
+	g, err := s.Subscription(req.Group).lead()
 	if err != nil {
 		return nil, err
 	}
@@ -38,12 +38,12 @@ func (s *Service) Select(ctx context.Context, req TakeRequest, p Picker, wait bo
 	if err != nil {
 		return nil, err
 	}
-	news := make(chan struct{}, 1)
-	defer t.subscribe("", news)()
+	t, news := g.t, make(chan struct{}, 1)
+	defer t.subscribe(g.name, news)()
 	req.search = t.searches.Add(1)
 	for req.picker = p; ctx.Err() == nil; {
 		began, end := time.Now(), log.Offsets().Stable
-		got, err := s.Take(t.Context(), req)
+		got, err := g.take(req)
 		switch {
 		case err != nil || len(got) > 0:
 			return got, err
@@ -55,8 +55,8 @@ func (s *Service) Select(ctx context.Context, req TakeRequest, p Picker, wait bo
 		cancel := log.Watch(end, record.ReadCommitted, news)
 		select {
 		case <-news:
-		case <-time.After(s.untilDue(began)):
-		case <-t.Context().Done():
+		case <-time.After(s.untilDue(g.name, began)):
+		case <-g.ctx.Done():
 		case <-ctx.Done():
 		}
 		cancel()
@@ -65,9 +65,9 @@ func (s *Service) Select(ctx context.Context, req TakeRequest, p Picker, wait bo
 }
 
 // untilDue is the wait for the first message that was not free at a time, up to tendEvery.
-func (s *Service) untilDue(since time.Time) time.Duration {
+func (s *Service) untilDue(name string, since time.Time) time.Duration {
 	var next int64
-	s.cfg.Machine.view("", func(g *group, _ int64) {
+	s.cfg.Machine.view(name, func(g *group, _ int64) {
 		next = g.free(since.UnixMilli(), func(*message) bool { return true })
 	})
 	return time.Duration(min(cmp.Or(next, never)-time.Now().UnixMilli(), tendEvery.Milliseconds())) * time.Millisecond

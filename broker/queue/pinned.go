@@ -37,31 +37,36 @@ func lockEnd(at, ms int64) int64 {
 func (m *message) pinned() bool    { return m.locked && pinned(m.free) }
 func (m *message) discarded() bool { return m.pinned() && m.free != pinHeld }
 
-// Adopt lists the messages of the queue's own group that are locked UntilSettled, by offset. The caller becomes
-// responsible for them. The context that it returns ends with this leader's term.
+// Adopt is Subscription.Adopt for the queue's own group.
 func (s *Service) Adopt(ctx context.Context) (term context.Context, held []Item, err error) {
-	t, err := s.lead()
+	return s.Subscription("").Adopt(ctx)
+}
+
+// Adopt lists the messages that are locked UntilSettled, by offset. The caller becomes responsible for them. The
+// context that it returns ends with this leader's term, or when the group is removed.
+func (sub Subscription) Adopt(ctx context.Context) (term context.Context, held []Item, err error) {
+	g, err := sub.lead()
 	if err != nil {
 		return nil, nil, err
 	}
-	if t.adopted.Load() { // an earlier caller may have left stock, or a Take that is not applied yet
-		if err := t.desk("").expectNobody(ctx); err != nil {
+	if g.adopted.Load() { // an earlier caller may have left stock, or a Take that is not applied yet
+		if err := g.t.desk(g.name).expectNobody(ctx); err != nil {
 			return nil, nil, err
 		}
-		if _, err := t.propose(ctx, &Take{}); err != nil {
+		if _, err := g.t.propose(ctx, &Take{Group: g.name}); err != nil {
 			return nil, nil, err
 		}
 	}
-	for _, m := range t.pinnedMessages(func(m *message) bool { return !m.discarded() }, orderedMax) {
+	for _, m := range g.t.pinnedMessages(g.name, func(m *message) bool { return !m.discarded() }, orderedMax) {
 		held = append(held, Item{Offset: m.offset, Turn: m.turn})
 	}
-	t.adopted.Store(true)
-	return t.Context(), held, nil
+	g.adopted.Store(true)
+	return g.ctx, held, nil
 }
 
 // pinnedMessages returns the first messages with a pinned lock that a function selects.
-func (t *term) pinnedMessages(selected func(*message) bool, most int) (out []message) {
-	t.s.cfg.Machine.view("", func(g *group, _ int64) {
+func (t *term) pinnedMessages(name string, selected func(*message) bool, most int) (out []message) {
+	t.s.cfg.Machine.view(name, func(g *group, _ int64) {
 		var found []*message
 		for _, m := range g.due {
 			if m.pinned() && selected(m) {

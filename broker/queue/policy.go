@@ -8,10 +8,10 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// Policy holds rules for the queue's own group that do not come from its topic's settings. It is immutable. A negative
-// limit is not set; zero is a valid limit.
+// Policy holds rules that do not come from a topic's settings, for the queue's own group or one with Settings.AsQueue.
+// Only the own group can have length limits. A Policy is immutable. A negative limit is not set; zero is a valid limit.
 type Policy struct {
-	// TTL counts from when a message is due. A change applies to later messages only: see ttl.go.
+	// TTL counts from when a message is due. In the own group a change applies to later messages only: see ttl.go.
 	TTL time.Duration
 	// Adopted says that the topic is older than its first policy, whose TTL therefore spares the backlog.
 	Adopted bool
@@ -58,54 +58,74 @@ func (s *Settings) buries() bool { return s.DeadLetter != "" || s.policy.deadLet
 // enforceEvery is the shortest pause between two rounds of enforce in a queue whose policy routes dead letters.
 const enforceEvery = 20 * time.Millisecond
 
-// enforce applies the policy until the term ends, whether or not clients use the queue.
-func (t *term) enforce() {
+// addPolicyState completes the settings of a group that has a policy. t is nil unless this broker leads.
+func (t *term) addPolicyState(name string, settings *Settings) {
+	if t == nil {
+		return
+	}
+	if g := t.knownGroupTerm(name); g != nil {
+		settings.demandSince, settings.demandFrom, _ = g.demand.current()
+	}
+	if name == "" {
+		settings.ttls = t.ttl.current.Load()
+	}
+}
+
+// enforceSoon starts the goroutine of enforce, if the group has a policy.
+func (g *groupTerm) enforceSoon() {
+	if g.settings().policy != nil {
+		g.enforcing.Do(func() { _ = g.t.start(g.enforce) }) // it fails only if the term is over
+	}
+}
+
+// enforce applies the policy, whether or not clients use the queue.
+func (g *groupTerm) enforce() {
 	for {
 		began, pause := time.Now(), tendEvery
-		if t.s.cfg.Settings("").policy.deadLetters() {
+		if g.settings().policy.deadLetters() {
 			pause = enforceEvery
 		}
-		t.enforceAndWait()
-		if !wake.Pause(t.Context(), pause-time.Since(began)) {
+		g.enforceAndWait()
+		if !wake.Pause(g.ctx, pause-time.Since(began)) {
 			return
 		}
 	}
 }
 
 // enforceAndWait discards what the policy says, and returns when there may be more.
-func (t *term) enforceAndWait() {
-	log, err := t.s.records()
-	if err != nil || withheld(log) || t.confirm(t.Context()) != nil {
-		wake.Pause(t.Context(), tendEvery/4)
+func (g *groupTerm) enforceAndWait() {
+	log, err := g.t.s.records()
+	if err != nil || withheld(log) || g.t.confirm(g.ctx) != nil {
+		wake.Pause(g.ctx, tendEvery/4)
 		return
 	}
-	defer t.subscribe("", t.policyNews)()
-	defer log.Watch(log.Offsets().Stable, record.ReadCommitted, t.policyNews)()
+	defer g.t.subscribe(g.name, g.policyNews)()
+	defer log.Watch(log.Offsets().Stable, record.ReadCommitted, g.policyNews)()
 	var timeout <-chan time.Time
-	if next := t.enforceOnce(log); next > 0 {
+	if next := g.enforceOnce(log); next > 0 {
 		timeout = time.After(time.Duration(min(next-time.Now().UnixMilli(), tendEvery.Milliseconds())) * time.Millisecond)
 	}
 	select {
 	case <-timeout:
-	case <-t.policyNews:
-	case <-t.Context().Done():
+	case <-g.policyNews:
+	case <-g.ctx.Done():
 	}
 }
 
 // enforceOnce returns when to look again, in Unix ms; 0: after the next command or record.
-func (t *term) enforceOnce(log Records) (next int64) {
-	settings, head := t.s.cfg.Settings(""), int64(0)
+func (g *groupTerm) enforceOnce(log Records) (next int64) {
+	t, settings, head := g.t, g.settings(), int64(0)
 	if settings.policy == nil {
 		return 0
 	}
 	if settings.demandSince == 0 { // else the consumer is about to take what is new
-		head = t.passExpired("", log.Offsets())
+		head = t.passExpired(g.name, log.Offsets())
 	}
-	if t.discardDead(&settings) != nil || t.trimmed(t.Context(), func() {}) != nil {
+	if g.discardDead(&settings) != nil || g.name == "" && t.trimmed(t.Context(), func() {}) != nil {
 		return never
 	}
 	end := log.Offsets().Stable
-	t.s.cfg.Machine.view("", func(g *group, now int64) {
+	t.s.cfg.Machine.view(g.name, func(g *group, now int64) {
 		consider := func(at int64) {
 			if at > 0 && !pinned(at) && (next == 0 || at < next) {
 				next = at

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -10,7 +11,7 @@ import (
 
 // A transaction acknowledges messages that are locked UntilSettled. Between Prepare and Resolve they stay locked. A
 // settlement in that time, such as the release after a lost connection, takes effect only if the transaction aborts.
-// The events need feature.JMS, and concern the queue's own group.
+// The events need feature.JMS. A Prepare concerns one group, and a Resolve all in which its transaction is prepared.
 
 // commitsKept is how many one-phase commits a queue remembers, to recognise a retry.
 const commitsKept = 1024
@@ -39,6 +40,69 @@ func (*Prepare) kind() eventKind { return kindPrepare }
 func (*Resolve) kind() eventKind { return kindResolve }
 func (*Prepare) group() string   { return "" }
 func (*Resolve) group() string   { return "" }
+
+// namedPrepare is a Prepare for a group with a name. It needs feature.TopicQueues.
+type namedPrepare struct {
+	name string
+	Prepare
+}
+
+func (*namedPrepare) kind() eventKind { return kindNamedPrepare }
+func (e *namedPrepare) group() string { return e.name }
+
+// namedResolve is the part of a Resolve that concerns one group with a name. It is never stored.
+type namedResolve struct {
+	name string
+	Resolve
+}
+
+func (e *namedResolve) group() string { return e.name }
+
+// notePrepared keeps state.preparing up to date after a change of a group. The caller holds m.mu for writing.
+func (m *Machine) notePrepared(name string) {
+	if g := m.groups[name]; g != nil && len(g.txns.prepared) > 0 {
+		m.preparing.add(name)
+	} else {
+		delete(m.preparing, name)
+	}
+}
+
+// namedResolves returns what a Resolve amounts to in the groups with a name. The caller holds m.mu.
+func (m *Machine) namedResolves(e *Resolve) (events []Event) {
+	for _, name := range slices.Sorted(maps.Keys(m.preparing)) {
+		if name != "" && m.groups[name].txns.prepared[e.Producer] != nil {
+			events = append(events, &namedResolve{name, *e})
+		}
+	}
+	return events
+}
+
+// hasPrepared reports whether any group has a prepared transaction of a producer.
+func (m *Machine) hasPrepared(producer int64) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for name := range m.preparing {
+		if m.groups[name].txns.prepared[producer] != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// openTransactions returns the prepared transactions of all groups, by producer and number, without their messages.
+func (m *Machine) openTransactions() (open []prepared) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for name := range m.preparing {
+		for _, p := range m.groups[name].txns.prepared {
+			open = append(open, prepared{Transaction: p.Transaction, since: p.since})
+		}
+	}
+	slices.SortFunc(open, func(a, b prepared) int {
+		return cmp.Or(cmp.Compare(a.Producer, b.Producer), cmp.Compare(a.Number, b.Number))
+	})
+	return open
+}
 
 // transactions is a group's replicated state of transactions.
 type transactions struct {
@@ -128,12 +192,9 @@ func (g *group) resolve(e *Resolve, at int64) {
 // EndTransactions implements partition.TransactionalMachine.
 func (m *Machine) EndTransactions(committed func(producerID int64, number uint64) bool) []byte {
 	var events [][]byte
-	m.view("", func(g *group, _ int64) {
-		for _, producer := range slices.Sorted(maps.Keys(g.txns.prepared)) {
-			t := g.txns.prepared[producer].Transaction
-			events = append(events, encodeEvent(&Resolve{t, committed(producer, t.Number)}))
-		}
-	})
+	for _, p := range m.openTransactions() {
+		events = append(events, encodeEvent(&Resolve{p.Transaction, committed(p.Producer, p.Number)}))
+	}
 	if events == nil {
 		return nil
 	}

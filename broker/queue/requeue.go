@@ -37,7 +37,7 @@ func (p *Policy) movesBack(s *Settlement, m *message) bool {
 }
 
 // moveToBack ranks the messages that a list is about to release behind all others, if the policy says so.
-func (t *term) moveToBack(policy *Policy, list []Settlement) {
+func (t *term) moveToBack(name string, policy *Policy, list []Settlement) {
 	if policy == nil || !policy.NackToBack && policy.BackAfter == 0 {
 		return
 	}
@@ -48,7 +48,7 @@ func (t *term) moveToBack(policy *Policy, list []Settlement) {
 	end, machine := log.Offsets().Stable, t.s.cfg.Machine
 	machine.mu.Lock()
 	defer machine.mu.Unlock()
-	g := machine.groups[""]
+	g := machine.groups[name]
 	if g == nil {
 		return
 	}

@@ -14,18 +14,29 @@ const scanBytes = 32 << 20
 // scanPaged bounds the skipped messages on pages that one Scan visits.
 const scanPaged = 4096
 
-// Scan calls visit for the ready and the locked messages of the queue's own group, in the order of the log, from an
-// offset on. It stops after visit has returned false, or when it has read enough. It returns where to continue, and
-// whether that is the end. Scan replicates nothing.
+// Scan is Subscription.Scan for the queue's own group.
 func (s *Service) Scan(
 	ctx context.Context, from record.Offset, visit func(r *record.Record, deliveries int) bool,
 ) (next record.Offset, end bool, err error) {
+	return s.Subscription("").Scan(ctx, from, visit)
+}
+
+// Scan calls visit for the ready and the locked messages, in the order of the log, from an offset on. It stops after
+// visit has returned false, or when it has read enough. It returns where to continue, and whether that is the end.
+// Scan replicates nothing.
+func (sub Subscription) Scan(
+	ctx context.Context, from record.Offset, visit func(r *record.Record, deliveries int) bool,
+) (next record.Offset, end bool, err error) {
+	s := sub.s
+	if _, err := sub.lead(); err != nil {
+		return 0, false, err
+	}
 	log, err := s.records()
 	if err != nil {
 		return 0, false, err
 	}
-	sc := &scan{settings: s.cfg.Settings(""), open: map[record.Offset]int{}, visit: visit}
-	s.cfg.Machine.view("", func(g *group, now int64) { sc.begin(g, now, from) })
+	sc := &scan{settings: s.cfg.Settings(sub.name), open: map[record.Offset]int{}, visit: visit}
+	s.cfg.Machine.view(sub.name, func(g *group, now int64) { sc.begin(g, now, from) })
 	if err := sc.addPaged(log, from); err != nil {
 		return from, false, err
 	}

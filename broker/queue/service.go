@@ -34,7 +34,6 @@ type Service struct {
 	joined *joined // nil without a companion
 
 	received atomic.Int64 // when a receive last released dead letters, Unix ms; see received.go
-	demand   demand
 }
 
 // Config is what a Service is made with. All of it is required, except Changes and Account.
@@ -97,6 +96,7 @@ type Settings struct {
 	OpenMax    int           // how many messages may be open; 0: openMax, or orderedMax
 	Filter     filter.Filter // only messages that match are given out; the others end when the group passes them
 
+	AsQueue       bool // the group is a subscription that clients use as a queue: it may have pinned locks and a policy
 	DeadOnReceive bool // after its last delivery a message stays until the next receive; only for the queue's own group
 	LapseBackoff  bool // Backoff also follows an expired lock
 	SentDelay     bool // a message's api.DelayHeader overrides Delay
@@ -241,10 +241,7 @@ func New(cfg Config) *Service {
 		settings.received = s.received.Load()
 		settings.pressure = cfg.Account.Pressure()
 		if settings.policy != nil {
-			settings.demandSince, settings.demandFrom, _ = s.demand.current()
-			if t := cfg.Machine.leader.Load(); t != nil {
-				settings.ttls = t.ttl.current.Load()
-			}
+			cfg.Machine.leader.Load().addPolicyState(group, &settings)
 		}
 		return settings
 	}
@@ -274,7 +271,7 @@ func (s *Service) TopicsChanged() {
 	if t, err := s.lead(); err == nil {
 		t.tend()
 		wake.Up(t.news)
-		wake.Up(t.policyNews)
+		wake.Up(t.own.policyNews)
 	}
 }
 
@@ -335,6 +332,9 @@ func (s *Service) Take(ctx context.Context, req TakeRequest) ([]Message, error) 
 		s.deadOnReceive(ctx, req.Group)
 	}
 	if req.Group != "" {
+		if req.Lock == UntilSettled && !s.Begun(req.Group) {
+			return nil, s.errNotBegun(req.Group)
+		}
 		return t.take(ctx, req)
 	}
 	var got []Message
@@ -645,6 +645,7 @@ func (s *Service) Forget(ctx context.Context, a Attempt, name string) error {
 		err := t.replace(ctx, &Forget{Group: name})
 		if err == nil {
 			t.dropDesk(name)
+			t.endGroupTerm(name)
 		}
 		return err
 	})

@@ -103,8 +103,12 @@ func (g *group) step(ev Event, at int64, where place) Result {
 		return res
 	case *Prepare:
 		return Result{Outcomes: []Outcome{g.prepare(e, at)}}
+	case *namedPrepare:
+		return Result{Outcomes: []Outcome{g.prepare(&e.Prepare, at)}}
 	case *Resolve:
 		g.resolve(e, at)
+	case *namedResolve:
+		g.resolve(&e.Resolve, at)
 	case *Purge:
 		g.purge(e.UpTo)
 	case *Seek:

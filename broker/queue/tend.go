@@ -67,12 +67,9 @@ type tender struct {
 
 // tend starts the tender, where the topic is a queue or somebody has used the partition as one.
 func (t *term) tend() {
+	t.own.enforceSoon()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.enforcing && !t.over && t.s.cfg.Settings("").policy != nil {
-		t.enforcing = true
-		t.Go(t.enforce)
-	}
 	if t.tending || t.over || !t.tendsOwn() && t.s.SubscriberCount() == 0 {
 		return
 	}
@@ -204,6 +201,9 @@ func (g *group) restUntil(now int64, settings *Settings) int64 {
 	}
 	until := int64(never)
 	for _, m := range g.due {
+		if m.discarded() {
+			return now
+		}
 		if settings.exhausted(m) {
 			until = min(until, m.free)
 		} else {
@@ -252,9 +252,13 @@ func (r *tender) headRestsUntil(log Records, name string, next record.Offset, no
 
 // visit does what is due in a group.
 func (t *term) visit(log Records, name string) {
-	switch s := t.s.cfg.Settings(name); {
-	case s.policy != nil:
-		t.tend() // enforce looks after this group
+	s := t.s.cfg.Settings(name)
+	if s.AsQueue {
+		t.tendAsQueue(name, &s)
+	}
+	switch {
+	case s.policy != nil: // enforce looks after this group
+		t.own.enforceSoon()
 		return
 	case !s.Saved.IsZero():
 		if s.ExpiryStopsAt == 0 && s.believed.Sub(s.Saved) > savedSlack { // else retention would keep messages for it

@@ -51,20 +51,15 @@ type term struct {
 	replacing chan struct{}            // a lock, before all others: whoever has it may replace or remove groups
 	matcher   matcher
 
-	enforcing  bool          // the goroutine of enforce runs; mu guards it
-	policyNews chan struct{} // wakes it
-	measuring  chan struct{} // a lock, before a desk's: whoever has it may use gauge
-	gauge      gauge
-	forwarding sync.Once     // starts the goroutine of forward
-	discards   chan struct{} // wakes it
-	uncertain  atomic.Bool   // a command that discards messages had an unknown outcome
-	adopted    atomic.Bool   // see Adopt
-	tickets    sync.Map      // *ticket by producer ID
-	ttl        ttlTracker
-	moves      atomic.Uint64 // of messages to the back of the queue
-	searches   atomic.Uint64 // calls of Select
+	own   *groupTerm
+	named sync.Map // *groupTerm by group; mu guards changes
 
-	dropReported time.Time // only the goroutine of forward uses it
+	measuring chan struct{} // a lock, before a desk's: whoever has it may use gauge
+	gauge     gauge
+	tickets   sync.Map // *ticket by producer ID
+	ttl       ttlTracker
+	moves     atomic.Uint64 // of messages to the back of the queue
+	searches  atomic.Uint64 // calls of Select
 
 	watching sync.Mutex                   // after the machine's
 	watchers map[string][]chan<- struct{} // by group
@@ -73,14 +68,14 @@ type term struct {
 
 func (s *Service) begin(st *service.Term) (_ *term, end func()) {
 	t := &term{Term: st, s: s, news: make(chan struct{}, 1), burying: make(chan struct{}, 1),
-		replacing: make(chan struct{}, 1), policyNews: make(chan struct{}, 1), measuring: make(chan struct{}, 1),
-		discards: make(chan struct{}, 1)}
+		replacing: make(chan struct{}, 1), measuring: make(chan struct{}, 1)}
+	t.own = newGroupTerm(t, "")
 	t.matcher.t = t
 	t.account = s.cfg.Account.another()
 	s.cfg.Machine.leader.Store(t)
 	t.trackTTL(false)
-	if len(t.pinnedMessages((*message).discarded, 1)) > 0 {
-		t.forwardSoon()
+	if len(t.pinnedMessages("", (*message).discarded, 1)) > 0 {
+		t.own.forwardSoon()
 	}
 	return t, t.end
 }
@@ -116,7 +111,7 @@ func (t *term) queueFor(ev Event) *service.Queue[Result] {
 	}
 	q := t.commands
 	switch ev.(type) {
-	case *Settle, *Prepare, *Resolve:
+	case *Settle, *Prepare, *namedPrepare, *Resolve:
 		q = t.settles
 	}
 	return q
@@ -174,7 +169,7 @@ func (t *term) settle(ctx context.Context, name string, list []Settlement) ([]Ou
 func (t *term) proposeSettle(ctx context.Context, name string, list []Settlement) ([]Outcome, error) {
 	ev := &Settle{Group: name, Items: make([]Item, 0, len(list))}
 	settings := t.s.cfg.Settings(name)
-	t.moveToBack(settings.policy, list)
+	t.moveToBack(name, settings.policy, list)
 	var early map[record.Offset]bool
 	refused := func(i int) bool { return list[i].Verb == Finish && early[list[i].Offset] }
 	t.s.cfg.Machine.view(name, func(g *group, now int64) {

@@ -12,20 +12,33 @@ import (
 // it. So a Prepare is either in the log before its Resolve, or not at all.
 type ticket struct{ void atomic.Bool }
 
-// Prepare acknowledges deliveries in a producer's transaction, or at once if producer is 0. register adds the partition
-// to the transaction, and returns its number. Prepare returns false, and changes nothing, if a lock is gone. It may be
-// retried.
+// Prepare is Subscription.Prepare for the queue's own group.
 func (s *Service) Prepare(
 	ctx context.Context, producer int64, deliveries []Item, register func() (uint64, error),
 ) (bool, error) {
+	return s.Subscription("").Prepare(ctx, producer, deliveries, register)
+}
+
+// Prepare acknowledges deliveries in a producer's transaction, or at once if producer is 0. register adds the partition
+// to the transaction, and returns its number. Prepare returns false, and changes nothing, if a lock is gone. It may be
+// retried.
+func (sub Subscription) Prepare(
+	ctx context.Context, producer int64, deliveries []Item, register func() (uint64, error),
+) (bool, error) {
+	s := sub.s
 	t, err := s.lead()
 	if err != nil {
 		return false, err
 	}
 	found, _ := t.tickets.LoadOrStore(producer, new(ticket))
-	ev := &Prepare{Transaction: Transaction{Producer: producer}, Deliveries: deliveries}
-	if ev.Number, err = register(); err != nil {
+	number, err := register()
+	if err != nil {
 		return false, err
+	}
+	prepare := Prepare{Transaction{producer, number}, deliveries}
+	var ev Event = &prepare
+	if sub.name != "" {
+		ev = &namedPrepare{sub.name, prepare}
 	}
 	q := t.queueFor(ev)
 	if q == nil {
@@ -59,9 +72,7 @@ func (s *Service) Resolve(ctx context.Context, producer int64, number uint64, co
 			found.(*ticket).void.Store(true)
 		}
 	}
-	needed := found != nil || s.cfg.Machine.err() != nil
-	s.cfg.Machine.view("", func(g *group, _ int64) { needed = needed || g.txns.prepared[producer] != nil })
-	if !needed {
+	if found == nil && s.cfg.Machine.err() == nil && !s.cfg.Machine.hasPrepared(producer) {
 		return nil
 	}
 	t, err := s.lead()
@@ -80,7 +91,7 @@ func (s *Service) Resolve(ctx context.Context, producer int64, number uint64, co
 			t.tickets.CompareAndDelete(producer, found)
 		}
 		if !commit {
-			t.forwardSoon() // a postponed rejection may have taken effect
+			t.own.forwardSoon() // a postponed rejection may have taken effect; the tender finds those of other groups
 		}
 		done <- err
 	}); err != nil {
@@ -100,12 +111,10 @@ func (s *Service) Resolve(ctx context.Context, producer int64, number uint64, co
 // PreparedBefore returns the numbers of the transactions that have been open since before a time, by producer.
 func (s *Service) PreparedBefore(before time.Time) map[int64]uint64 {
 	numbers := map[int64]uint64{}
-	s.cfg.Machine.view("", func(g *group, _ int64) {
-		for _, p := range g.txns.prepared {
-			if p.since < before.UnixMilli() {
-				numbers[p.Producer] = p.Number
-			}
+	for _, p := range s.cfg.Machine.openTransactions() {
+		if _, earlier := numbers[p.Producer]; !earlier && p.since < before.UnixMilli() {
+			numbers[p.Producer] = p.Number
 		}
-	})
+	}
 	return numbers
 }

@@ -19,6 +19,7 @@ import (
 //  2. Until a new leader has confirmed its policy, it replicates nothing, and dates any change to the start of its
 //     term. A change that the previous leader has not replicated therefore takes effect there.
 //  3. A queue without a history has always had its present TTL, unless the policy is Adopted.
+//  4. A subscription has no history. Its present TTL applies to all messages that it has not read yet.
 
 const (
 	// ttlPeriodsMax bounds a history. Beyond it, the two oldest periods share the longer TTL.
@@ -70,6 +71,9 @@ func longerTTL(a, b int64) int64 {
 
 // ttl returns the TTL that the queue's policy gave a message, in ms, or noTTL.
 func (s *Settings) ttl(offset record.Offset) int64 {
+	if s.AsQueue && s.policy.expires() {
+		return s.policy.TTL.Milliseconds()
+	}
 	if s.ttls == nil {
 		return noTTL
 	}

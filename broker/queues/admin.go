@@ -210,7 +210,7 @@ func (q *Queues) ListSubscribers(ctx context.Context, topic string) (names []str
 	req := adminRequest{Op: opList}
 	req.Browse.Queue = topic
 	replies, err := q.askLeaders(ctx, topic, req)
-	names = q.named(topic)
+	names = append(q.subscriptionQueueNames(topic), q.named(topic)...)
 	for _, r := range replies {
 		names = append(names, r.Subscribers...)
 	}
@@ -225,8 +225,12 @@ func (q *Queues) DropSubscription(ctx context.Context, ref api.QueueRef) error {
 			"a queue is deleted with its topic; only subscriptions with a name can be dropped. "+
 				"If only those are used, name them in the setting subscriptions.only")
 	}
-	if _, err := q.route.UpToDate(ctx); err != nil {
+	s, err := q.route.UpToDate(ctx)
+	if err != nil {
 		return err
+	}
+	if id := settingsIn(s, ref.Queue, ref.Subscription)[api.SubscriptionQueue]; id != "" {
+		return q.dropQueue(ctx, ref, id)
 	}
 	if q.subscribes(ref.Subscription, ref.Queue) {
 		return api.Errorf(api.CodePolicyViolation, "%q is a Pub/Sub subscription and would receive all messages again: "+

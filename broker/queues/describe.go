@@ -2,6 +2,8 @@ package queues
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -9,8 +11,14 @@ import (
 
 // DescribeQueue implements api.Queues.
 func (q *Queues) DescribeQueue(ctx context.Context, name string) (api.QueueDescription, error) {
+	if d, ok := q.describeSubscriptionQueue(q.route.Metadata.Latest(), name); ok {
+		return d, nil
+	}
 	t, err := q.findQueue(ctx, api.QueueRef{Queue: name})
 	if err != nil {
+		if d, ok := q.describeSubscriptionQueue(q.route.Metadata.Latest(), name); ok { // findQueue has synchronised
+			return d, nil
+		}
 		return api.QueueDescription{}, err
 	}
 	return q.describe(q.route.Metadata.Latest(), t), nil
@@ -24,7 +32,12 @@ func (q *Queues) ListQueues(context.Context) ([]api.QueueDescription, error) {
 		if t.Kind == metadata.KindData && !t.Internal && s.TopicConfig(t, q.route.ID).Queue.Enabled {
 			out = append(out, q.describe(s, t))
 		}
+		for sub := range s.SubscriptionQueues(t) {
+			d, _ := q.describeSubscriptionQueue(s, sub.Name)
+			out = append(out, d)
+		}
 	}
+	slices.SortFunc(out, func(a, b api.QueueDescription) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
 }
 

@@ -94,7 +94,10 @@ func (q *Queues) onInherit(ctx context.Context, req inheritRequest) (out inherit
 			err = q.confirmLeader(ctx, req.topic, p)
 			// Pub/Sub subscriptions are in the metadata, and begin at the start by themselves.
 			out.names = append(out.names,
-				slices.DeleteFunc(p.Subscribers(), func(name string) bool { return q.subscribes(name, req.topic) })...)
+				slices.DeleteFunc(p.Subscribers(), func(name string) bool {
+					_, isQueue := q.route.Metadata.Latest().SubscriptionQueue(name)
+					return !isQueue && q.subscribes(name, req.topic)
+				})...)
 			slices.Sort(out.names)
 			out.names = slices.Compact(out.names)
 		case p.number < req.total:

@@ -14,6 +14,13 @@ type Policies interface {
 	Sync(ctx context.Context, topic string) bool
 }
 
+// SubscriptionPolicies are Policies that also have rules for the subscriptions that are queues.
+type SubscriptionPolicies interface {
+	Policies
+	// SubscriptionPolicy returns the policy of a subscription, or nil. It must not block.
+	SubscriptionPolicy(topicID [16]byte, subscription string) *queue.Policy
+}
+
 // SetPolicies must be called before the first NewService.
 func (q *Queues) SetPolicies(p Policies) { q.policies = p }
 
@@ -23,15 +30,23 @@ func (q *Queues) withPolicy(topic string, id [16]byte, cfg queue.Config) queue.C
 		return cfg
 	}
 	settings, sync := cfg.Settings, cfg.Sync
+	named, _ := q.policies.(SubscriptionPolicies)
 	cfg.Settings = func(group string) queue.Settings {
 		s := settings(group)
+		if s.AsQueue && !s.Order && named != nil {
+			return s.With(named.SubscriptionPolicy(id, group))
+		}
 		if group != "" || !takesPolicy(&s) {
 			return s
 		}
 		return s.With(q.policies.Policy(id))
 	}
 	cfg.Sync = func(ctx context.Context) bool {
-		return sync(ctx) && (!takesPolicy(new(settings(""))) || q.policies.Sync(ctx, topic))
+		if !sync(ctx) {
+			return false
+		}
+		needed := takesPolicy(new(settings(""))) || q.hasSubscriptionQueues(topic)
+		return !needed || q.policies.Sync(ctx, topic)
 	}
 	return cfg
 }

@@ -12,6 +12,7 @@
 //	retries.go                      the retry rules of SQS and Pub/Sub
 //	policies.go                     the rules of queues that are declared through AMQP
 //	subscriptions.go                subscriptions to one topic, and where they go on
+//	asqueue.go                      subscriptions that are queues
 //	idle.go, retained.go            subscriptions that expire, or outlive their topic
 //	admin.go                        counting and browsing queues
 //	exists.go                       whether a topic has a subscription
@@ -209,6 +210,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 			out.Expire, out.Drop = traits.DropAfter, true
 		}
 	}
+	out.AsQueue = own[api.SubscriptionQueue] != ""
 	out.SentDelay = group == ""
 	out.Paused = s.Paused(t, group)
 	addRetryRules(&out, s, topic, group)

@@ -42,6 +42,8 @@ type Host struct {
 	Now, Believed func() time.Time
 	// Reachable reports whether a broker is alive and its connection has not failed.
 	Reachable func(api.BrokerID) bool
+	// AlterGroup changes the settings of a group or subscription. It checks no ACLs.
+	AlterGroup func(context.Context, api.AlterGroupRequest) error
 	// AllowsWill applies the current ACLs to the will of a user's MQTT session.
 	AllowsWill func(user, topic string) bool
 	// RoutesWill reports whether such a will may also go to a routing key of amq.topic.

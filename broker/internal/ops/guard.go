@@ -68,12 +68,17 @@ func (p Permissions) Group(op api.Operation, name string) error { return p.Check
 // Cluster is Check for the cluster.
 func (p Permissions) Cluster(op api.Operation) error { return p.Check(op, cluster, api.ClusterName) }
 
-// Subscription protects a subscription that has a name like the consumer group of that name.
-func (p Permissions) Subscription(op api.Operation, name string) error {
-	if name == "" {
-		return nil
-	}
-	return p.Group(op, name)
+// DeniesTopic reports whether an ACL denies the caller an operation on a topic name.
+func (p Permissions) DeniesTopic(op api.Operation, name string) bool {
+	_, denied := p.Rules().OnTopic(p.Who.Principal, p.Who.Host, op, name)
+	return denied
+}
+
+// MayDescribeQueue decides on a subscription that is a queue. It needs the permission on its topic and its group, and
+// no denial of its name.
+func (p Permissions) MayDescribeQueue(q api.QueueRef) bool {
+	return p.May(describe, topic, q.Queue) && p.May(describe, group, q.Subscription) &&
+		!p.DeniesTopic(describe, q.Subscription)
 }
 
 func (p Permissions) topics(op api.Operation, names []string) (err error) {
@@ -142,6 +147,42 @@ func (p Permissions) Foreign(name string) bool {
 type Guard struct {
 	Permissions
 	*Call
+}
+
+// Subscription protects a subscription that has a name like the consumer group of that name. If the subscription is a
+// queue, a denial on the topic name of that queue applies too.
+func (g Guard) Subscription(op api.Operation, name string) error {
+	if name == "" {
+		return nil
+	}
+	if err := g.Group(op, name); err != nil {
+		return err
+	}
+	return g.queueNotDenied(op, name)
+}
+
+// queueNotDenied refuses a subscription that is a queue if an ACL denies the operation on its name.
+func (g Guard) queueNotDenied(op api.Operation, subscription string) error {
+	if !g.DeniesTopic(op, subscription) {
+		return nil
+	}
+	source, err := g.SourceOfQueue(subscription)
+	if source != "" {
+		return g.Refuse(op, topic, subscription)
+	}
+	return err
+}
+
+// SourceOfQueue returns the topic of a subscription that is a queue. For any other name it returns "".
+func (g Guard) SourceOfQueue(name string) (string, error) {
+	s, err := g.Rest().DescribeSubscription(g.Context, name)
+	switch {
+	case err != nil && api.CodeOf(err) != api.CodeUnknownGroup:
+		return "", err
+	case err == nil && s.IsQueue():
+		return s.Topic, nil
+	}
+	return "", nil
 }
 
 // CheckTarget checks the permission in the entry, on the resource that the call names.

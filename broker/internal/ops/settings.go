@@ -35,6 +35,9 @@ func checkGroupSettings(g Guard) error {
 	if err := g.extendsRetention(req); err != nil {
 		return err
 	}
+	if req.Set[api.SubscriptionQueue] != "" && g.DeniesTopic(create, req.Group) {
+		return g.Refuse(create, topic, req.Group)
+	}
 	return g.subscribes(req)
 }
 

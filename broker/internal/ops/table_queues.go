@@ -22,13 +22,15 @@ var (
 		Also:   func(g Guard) error { return g.Subscription(read, g.Arg.(*api.BrowseRequest).Subscription) },
 		Tenant: InArg | InResult, Quota: FetchBytes, Span: "browse"})
 	ReceiveShared = declare(&Op{Name: "ReceiveShared", Resource: group, Permission: read, Check: Twice,
+		Also:   func(g Guard) error { return g.queueNotDenied(read, g.Arg.(*api.SharedRequest).Group) },
 		Narrow: narrowShared, Hide: completeShared, GiveBack: returnAllShared,
 		Tenant: InArg | InResult, Quota: FetchBytes, Span: "receive"})
 )
 
 // Queues.
 var (
-	DescribeQueue = declare(&Op{Name: "DescribeQueue", Resource: topic, Permission: describe, Tenant: InArg | InResult})
+	DescribeQueue = declare(&Op{Name: "DescribeQueue", Resource: topic, Permission: describe,
+		Authorize: authorizeDescribeQueue, Tenant: InArg | InResult})
 	CountMessages = declare(&Op{Name: "CountMessages", Resource: topic, Permission: describe, Tenant: InArg})
 
 	ListQueues = declare(&Op{Name: "ListQueues", Resource: topic, Permission: describe, Check: Filter, Hide: hideQueues,
@@ -118,8 +120,26 @@ func returnShared(g Guard, p api.SharedPartition) {
 func hideQueues(g Guard) {
 	list := g.Result.(*[]api.QueueDescription)
 	*list = slices.DeleteFunc(*list, func(q api.QueueDescription) bool {
-		return tenancy.Of(q.Name) != g.Tenant() || !g.May(describe, topic, q.Name)
+		if tenancy.Of(q.Name) != g.Tenant() {
+			return true
+		}
+		if q.Topic != "" {
+			return !g.MayDescribeQueue(q.Ref())
+		}
+		return !g.May(describe, topic, q.Name)
 	})
+}
+
+// authorizeDescribeQueue needs no ACL for the name of a subscription that is a queue.
+func authorizeDescribeQueue(g Guard) error {
+	name := *g.Arg.(*string)
+	if !g.May(describe, topic, name) && g.May(describe, group, name) {
+		source, err := g.SourceOfQueue(name)
+		if err != nil || source != "" && g.MayDescribeQueue(api.QueueRef{Queue: source, Subscription: name}) {
+			return err
+		}
+	}
+	return g.CheckTarget()
 }
 
 // subscriber checks the permission to read a topic, and another one on its subscription.
@@ -130,12 +150,24 @@ func (g Guard) subscriber(op api.Operation, q api.QueueRef) error {
 	return g.Subscription(op, q.Subscription)
 }
 
-// authorizePurge needs no permission to delete from the topic if only a subscription is purged.
+// authorizePurge needs no permission to delete from the topic if only a subscription is purged. Whoever may read a
+// subscription that is a queue may purge it, as over AMQP.
 func authorizePurge(g Guard) error {
-	if q := g.Arg.(*api.QueueRef); q.Subscription != "" {
-		return g.subscriber(remove, *q)
+	q := g.Arg.(*api.QueueRef)
+	if q.Subscription == "" {
+		return g.CheckTarget()
 	}
-	return g.CheckTarget()
+	if err := g.Topic(read, q.Queue); err != nil {
+		return err
+	}
+	source, err := g.SourceOfQueue(q.Subscription)
+	if err != nil {
+		return err
+	}
+	if source == q.Queue {
+		return g.Subscription(read, q.Subscription)
+	}
+	return g.Subscription(remove, q.Subscription)
 }
 
 func checkSeek(g Guard) error {

@@ -297,6 +297,113 @@ func (x *MoveMessagesResponse) GetProgress() *RedriveResponse {
 	return nil
 }
 
+type CreateSubscriptionQueueRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The topic, and the name of the subscription.
+	Queue *QueueRef `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	// A new subscription begins at the end of the topic, instead of with its oldest record.
+	Latest bool `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"`
+	// As in AlterSubscriptionRequest.
+	Set           map[string]string `protobuf:"bytes,3,rep,name=set,proto3" json:"set,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Unset         []string          `protobuf:"bytes,4,rep,name=unset,proto3" json:"unset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateSubscriptionQueueRequest) Reset() {
+	*x = CreateSubscriptionQueueRequest{}
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateSubscriptionQueueRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateSubscriptionQueueRequest) ProtoMessage() {}
+
+func (x *CreateSubscriptionQueueRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateSubscriptionQueueRequest.ProtoReflect.Descriptor instead.
+func (*CreateSubscriptionQueueRequest) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_queueadmin_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CreateSubscriptionQueueRequest) GetQueue() *QueueRef {
+	if x != nil {
+		return x.Queue
+	}
+	return nil
+}
+
+func (x *CreateSubscriptionQueueRequest) GetLatest() bool {
+	if x != nil {
+		return x.Latest
+	}
+	return false
+}
+
+func (x *CreateSubscriptionQueueRequest) GetSet() map[string]string {
+	if x != nil {
+		return x.Set
+	}
+	return nil
+}
+
+func (x *CreateSubscriptionQueueRequest) GetUnset() []string {
+	if x != nil {
+		return x.Unset
+	}
+	return nil
+}
+
+type CreateSubscriptionQueueResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateSubscriptionQueueResponse) Reset() {
+	*x = CreateSubscriptionQueueResponse{}
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateSubscriptionQueueResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateSubscriptionQueueResponse) ProtoMessage() {}
+
+func (x *CreateSubscriptionQueueResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateSubscriptionQueueResponse.ProtoReflect.Descriptor instead.
+func (*CreateSubscriptionQueueResponse) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_queueadmin_proto_rawDescGZIP(), []int{6}
+}
+
 var File_flotilla_v1_queueadmin_proto protoreflect.FileDescriptor
 
 const file_flotilla_v1_queueadmin_proto_rawDesc = "" +
@@ -325,10 +432,20 @@ const file_flotilla_v1_queueadmin_proto_rawDesc = "" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\"P\n" +
 	"\x14MoveMessagesResponse\x128\n" +
-	"\bprogress\x18\x01 \x01(\v2\x1c.flotilla.v1.RedriveResponseR\bprogress2\xab\x01\n" +
+	"\bprogress\x18\x01 \x01(\v2\x1c.flotilla.v1.RedriveResponseR\bprogress\"\xfb\x01\n" +
+	"\x1eCreateSubscriptionQueueRequest\x12+\n" +
+	"\x05queue\x18\x01 \x01(\v2\x15.flotilla.v1.QueueRefR\x05queue\x12\x16\n" +
+	"\x06latest\x18\x02 \x01(\bR\x06latest\x12F\n" +
+	"\x03set\x18\x03 \x03(\v24.flotilla.v1.CreateSubscriptionQueueRequest.SetEntryR\x03set\x12\x14\n" +
+	"\x05unset\x18\x04 \x03(\tR\x05unset\x1a6\n" +
+	"\bSetEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"!\n" +
+	"\x1fCreateSubscriptionQueueResponse2\xa1\x02\n" +
 	"\n" +
 	"QueueAdmin\x12F\n" +
-	"\aRedrive\x12\x1b.flotilla.v1.RedriveRequest\x1a\x1c.flotilla.v1.RedriveResponse0\x01\x12U\n" +
+	"\aRedrive\x12\x1b.flotilla.v1.RedriveRequest\x1a\x1c.flotilla.v1.RedriveResponse0\x01\x12t\n" +
+	"\x17CreateSubscriptionQueue\x12+.flotilla.v1.CreateSubscriptionQueueRequest\x1a,.flotilla.v1.CreateSubscriptionQueueResponse\x12U\n" +
 	"\fMoveMessages\x12 .flotilla.v1.MoveMessagesRequest\x1a!.flotilla.v1.MoveMessagesResponse0\x01B?Z=github.com/flotilla-log/flotilla/proto/flotilla/v1;flotillav1b\x06proto3"
 
 var (
@@ -343,33 +460,40 @@ func file_flotilla_v1_queueadmin_proto_rawDescGZIP() []byte {
 	return file_flotilla_v1_queueadmin_proto_rawDescData
 }
 
-var file_flotilla_v1_queueadmin_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_flotilla_v1_queueadmin_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_flotilla_v1_queueadmin_proto_goTypes = []any{
-	(*RedriveRequest)(nil),       // 0: flotilla.v1.RedriveRequest
-	(*RedriveResponse)(nil),      // 1: flotilla.v1.RedriveResponse
-	(*MoveMessagesRequest)(nil),  // 2: flotilla.v1.MoveMessagesRequest
-	(*MessagePosition)(nil),      // 3: flotilla.v1.MessagePosition
-	(*MoveMessagesResponse)(nil), // 4: flotilla.v1.MoveMessagesResponse
-	nil,                          // 5: flotilla.v1.RedriveRequest.EndOffsetsEntry
-	nil,                          // 6: flotilla.v1.RedriveResponse.EndOffsetsEntry
-	(*QueueRef)(nil),             // 7: flotilla.v1.QueueRef
+	(*RedriveRequest)(nil),                  // 0: flotilla.v1.RedriveRequest
+	(*RedriveResponse)(nil),                 // 1: flotilla.v1.RedriveResponse
+	(*MoveMessagesRequest)(nil),             // 2: flotilla.v1.MoveMessagesRequest
+	(*MessagePosition)(nil),                 // 3: flotilla.v1.MessagePosition
+	(*MoveMessagesResponse)(nil),            // 4: flotilla.v1.MoveMessagesResponse
+	(*CreateSubscriptionQueueRequest)(nil),  // 5: flotilla.v1.CreateSubscriptionQueueRequest
+	(*CreateSubscriptionQueueResponse)(nil), // 6: flotilla.v1.CreateSubscriptionQueueResponse
+	nil,                                     // 7: flotilla.v1.RedriveRequest.EndOffsetsEntry
+	nil,                                     // 8: flotilla.v1.RedriveResponse.EndOffsetsEntry
+	nil,                                     // 9: flotilla.v1.CreateSubscriptionQueueRequest.SetEntry
+	(*QueueRef)(nil),                        // 10: flotilla.v1.QueueRef
 }
 var file_flotilla_v1_queueadmin_proto_depIdxs = []int32{
-	7, // 0: flotilla.v1.RedriveRequest.queue:type_name -> flotilla.v1.QueueRef
-	5, // 1: flotilla.v1.RedriveRequest.end_offsets:type_name -> flotilla.v1.RedriveRequest.EndOffsetsEntry
-	6, // 2: flotilla.v1.RedriveResponse.end_offsets:type_name -> flotilla.v1.RedriveResponse.EndOffsetsEntry
-	0, // 3: flotilla.v1.MoveMessagesRequest.redrive:type_name -> flotilla.v1.RedriveRequest
-	3, // 4: flotilla.v1.MoveMessagesRequest.messages:type_name -> flotilla.v1.MessagePosition
-	1, // 5: flotilla.v1.MoveMessagesResponse.progress:type_name -> flotilla.v1.RedriveResponse
-	0, // 6: flotilla.v1.QueueAdmin.Redrive:input_type -> flotilla.v1.RedriveRequest
-	2, // 7: flotilla.v1.QueueAdmin.MoveMessages:input_type -> flotilla.v1.MoveMessagesRequest
-	1, // 8: flotilla.v1.QueueAdmin.Redrive:output_type -> flotilla.v1.RedriveResponse
-	4, // 9: flotilla.v1.QueueAdmin.MoveMessages:output_type -> flotilla.v1.MoveMessagesResponse
-	8, // [8:10] is the sub-list for method output_type
-	6, // [6:8] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	10, // 0: flotilla.v1.RedriveRequest.queue:type_name -> flotilla.v1.QueueRef
+	7,  // 1: flotilla.v1.RedriveRequest.end_offsets:type_name -> flotilla.v1.RedriveRequest.EndOffsetsEntry
+	8,  // 2: flotilla.v1.RedriveResponse.end_offsets:type_name -> flotilla.v1.RedriveResponse.EndOffsetsEntry
+	0,  // 3: flotilla.v1.MoveMessagesRequest.redrive:type_name -> flotilla.v1.RedriveRequest
+	3,  // 4: flotilla.v1.MoveMessagesRequest.messages:type_name -> flotilla.v1.MessagePosition
+	1,  // 5: flotilla.v1.MoveMessagesResponse.progress:type_name -> flotilla.v1.RedriveResponse
+	10, // 6: flotilla.v1.CreateSubscriptionQueueRequest.queue:type_name -> flotilla.v1.QueueRef
+	9,  // 7: flotilla.v1.CreateSubscriptionQueueRequest.set:type_name -> flotilla.v1.CreateSubscriptionQueueRequest.SetEntry
+	0,  // 8: flotilla.v1.QueueAdmin.Redrive:input_type -> flotilla.v1.RedriveRequest
+	5,  // 9: flotilla.v1.QueueAdmin.CreateSubscriptionQueue:input_type -> flotilla.v1.CreateSubscriptionQueueRequest
+	2,  // 10: flotilla.v1.QueueAdmin.MoveMessages:input_type -> flotilla.v1.MoveMessagesRequest
+	1,  // 11: flotilla.v1.QueueAdmin.Redrive:output_type -> flotilla.v1.RedriveResponse
+	6,  // 12: flotilla.v1.QueueAdmin.CreateSubscriptionQueue:output_type -> flotilla.v1.CreateSubscriptionQueueResponse
+	4,  // 13: flotilla.v1.QueueAdmin.MoveMessages:output_type -> flotilla.v1.MoveMessagesResponse
+	11, // [11:14] is the sub-list for method output_type
+	8,  // [8:11] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_flotilla_v1_queueadmin_proto_init() }
@@ -384,7 +508,7 @@ func file_flotilla_v1_queueadmin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_flotilla_v1_queueadmin_proto_rawDesc), len(file_flotilla_v1_queueadmin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,8 +19,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	QueueAdmin_Redrive_FullMethodName      = "/flotilla.v1.QueueAdmin/Redrive"
-	QueueAdmin_MoveMessages_FullMethodName = "/flotilla.v1.QueueAdmin/MoveMessages"
+	QueueAdmin_Redrive_FullMethodName                 = "/flotilla.v1.QueueAdmin/Redrive"
+	QueueAdmin_CreateSubscriptionQueue_FullMethodName = "/flotilla.v1.QueueAdmin/CreateSubscriptionQueue"
+	QueueAdmin_MoveMessages_FullMethodName            = "/flotilla.v1.QueueAdmin/MoveMessages"
 )
 
 // QueueAdminClient is the client API for QueueAdmin service.
@@ -36,6 +37,11 @@ type QueueAdminClient interface {
 	// POLICY_VIOLATION: a message remains because it is in flight or delayed, or because it names no source
 	// queue, or one that is not allowed.
 	Redrive(ctx context.Context, in *RedriveRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RedriveResponse], error)
+	// CreateSubscriptionQueue creates a subscription whose name is a queue for AMQP, STOMP, JMS and SQS. The topic need
+	// not be a queue. If that queue exists, the call only changes its settings. Queues.DropSubscription removes it.
+	//
+	// TOPIC_ALREADY_EXISTS: a topic, or a queue on another topic, has the name.
+	CreateSubscriptionQueue(ctx context.Context, in *CreateSubscriptionQueueRequest, opts ...grpc.CallOption) (*CreateSubscriptionQueueResponse, error)
 	// MoveMessages is Redrive with a destination, or for chosen messages. It is a method of its own, because a broker
 	// that ignored these fields would move other messages, or move them elsewhere.
 	MoveMessages(ctx context.Context, in *MoveMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[MoveMessagesResponse], error)
@@ -67,6 +73,16 @@ func (c *queueAdminClient) Redrive(ctx context.Context, in *RedriveRequest, opts
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type QueueAdmin_RedriveClient = grpc.ServerStreamingClient[RedriveResponse]
+
+func (c *queueAdminClient) CreateSubscriptionQueue(ctx context.Context, in *CreateSubscriptionQueueRequest, opts ...grpc.CallOption) (*CreateSubscriptionQueueResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateSubscriptionQueueResponse)
+	err := c.cc.Invoke(ctx, QueueAdmin_CreateSubscriptionQueue_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
 
 func (c *queueAdminClient) MoveMessages(ctx context.Context, in *MoveMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[MoveMessagesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -100,6 +116,11 @@ type QueueAdminServer interface {
 	// POLICY_VIOLATION: a message remains because it is in flight or delayed, or because it names no source
 	// queue, or one that is not allowed.
 	Redrive(*RedriveRequest, grpc.ServerStreamingServer[RedriveResponse]) error
+	// CreateSubscriptionQueue creates a subscription whose name is a queue for AMQP, STOMP, JMS and SQS. The topic need
+	// not be a queue. If that queue exists, the call only changes its settings. Queues.DropSubscription removes it.
+	//
+	// TOPIC_ALREADY_EXISTS: a topic, or a queue on another topic, has the name.
+	CreateSubscriptionQueue(context.Context, *CreateSubscriptionQueueRequest) (*CreateSubscriptionQueueResponse, error)
 	// MoveMessages is Redrive with a destination, or for chosen messages. It is a method of its own, because a broker
 	// that ignored these fields would move other messages, or move them elsewhere.
 	MoveMessages(*MoveMessagesRequest, grpc.ServerStreamingServer[MoveMessagesResponse]) error
@@ -115,6 +136,9 @@ type UnimplementedQueueAdminServer struct{}
 
 func (UnimplementedQueueAdminServer) Redrive(*RedriveRequest, grpc.ServerStreamingServer[RedriveResponse]) error {
 	return status.Error(codes.Unimplemented, "method Redrive not implemented")
+}
+func (UnimplementedQueueAdminServer) CreateSubscriptionQueue(context.Context, *CreateSubscriptionQueueRequest) (*CreateSubscriptionQueueResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateSubscriptionQueue not implemented")
 }
 func (UnimplementedQueueAdminServer) MoveMessages(*MoveMessagesRequest, grpc.ServerStreamingServer[MoveMessagesResponse]) error {
 	return status.Error(codes.Unimplemented, "method MoveMessages not implemented")
@@ -151,6 +175,24 @@ func _QueueAdmin_Redrive_Handler(srv interface{}, stream grpc.ServerStream) erro
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type QueueAdmin_RedriveServer = grpc.ServerStreamingServer[RedriveResponse]
 
+func _QueueAdmin_CreateSubscriptionQueue_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateSubscriptionQueueRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(QueueAdminServer).CreateSubscriptionQueue(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: QueueAdmin_CreateSubscriptionQueue_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(QueueAdminServer).CreateSubscriptionQueue(ctx, req.(*CreateSubscriptionQueueRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _QueueAdmin_MoveMessages_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(MoveMessagesRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -168,7 +210,12 @@ type QueueAdmin_MoveMessagesServer = grpc.ServerStreamingServer[MoveMessagesResp
 var QueueAdmin_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "flotilla.v1.QueueAdmin",
 	HandlerType: (*QueueAdminServer)(nil),
-	Methods:     []grpc.MethodDesc{},
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "CreateSubscriptionQueue",
+			Handler:    _QueueAdmin_CreateSubscriptionQueue_Handler,
+		},
+	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "Redrive",

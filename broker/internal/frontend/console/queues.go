@@ -30,8 +30,8 @@ type queueCounts struct {
 	Age time.Duration // of the oldest message
 }
 
-func countQueue(ctx context.Context, b Broker, queue string) queueCounts {
-	c, err := b.CountMessages(ctx, api.QueueRef{Queue: queue})
+func countQueue(ctx context.Context, b Broker, queue api.QueueRef) queueCounts {
+	c, err := b.CountMessages(ctx, queue)
 	switch {
 	case err != nil:
 		return queueCounts{api.QueueCounts{Ready: -1, Locked: -1, Waiting: -1, Later: -1, Dead: -1}, -1}
@@ -51,7 +51,7 @@ func queuesPage(q *request) (any, string, error) {
 	shown, v.Pager = choose(q, all, func(d api.QueueDescription) string { return d.Name })
 	v.Rows = make([]queueRow, len(shown))
 	eachOf(q.Context(), len(shown), func(ctx context.Context, i int) {
-		v.Rows[i] = queueRow{shown[i].Name, countQueue(ctx, q.broker, shown[i].Name)}
+		v.Rows[i] = queueRow{shown[i].Name, countQueue(ctx, q.broker, shown[i].Ref())}
 	})
 	return v, "", nil
 }
@@ -88,21 +88,24 @@ func queuePage(q *request) (any, string, error) {
 	if err != nil {
 		return nil, name, err
 	}
-	v := &queueView{queueRow: queueRow{name, countQueue(q.Context(), q.broker, name)},
+	v := &queueView{queueRow: queueRow{name, countQueue(q.Context(), q.broker, d.Ref())},
 		Command: command("queue", "stats", name)}
+	if d.Topic != "" {
+		v.Command = command("queue", "subscriptions", d.Topic)
+	}
 	if to := d.DeadLetter; to != "" {
-		v.Dead = &queueRow{to, countQueue(q.Context(), q.broker, to)}
+		v.Dead = &queueRow{to, countQueue(q.Context(), q.broker, api.QueueRef{Queue: to})}
 	}
 	series, err := q.broker.History(q.Context(),
-		api.HistoryRequest{Type: api.ResourceTopic, Name: name, Points: api.HistoryPoints})
+		api.HistoryRequest{Type: api.ResourceTopic, Name: d.Ref().Queue, Points: api.HistoryPoints})
 	if err != nil {
 		return nil, name, err
 	}
 	v.Charts = []chart{newChart("Sent", history(series).sum(api.ProducedRecords, nil), perSecond(countOf[int64]))}
 	// Who may only describe the queue sees no messages.
 	list, err := q.broker.BrowseMessages(q.Context(),
-		api.BrowseRequest{QueueRef: api.QueueRef{Queue: name}, Partition: -1, Max: messagesShown})
-	if err != nil && api.CodeOf(err) != api.CodeTopicNotAuthorized {
+		api.BrowseRequest{QueueRef: d.Ref(), Partition: -1, Max: messagesShown})
+	if err != nil && api.CodeOf(err) != api.CodeTopicNotAuthorized && api.CodeOf(err) != api.CodeGroupNotAuthorized {
 		return nil, name, err
 	}
 	decoder := newSchemaDecoder(q)

@@ -17,6 +17,18 @@ type queueAdminService struct {
 	queues *queuesService
 }
 
+func (s *queueAdminService) CreateSubscriptionQueue(
+	ctx context.Context, req *pb.CreateSubscriptionQueueRequest,
+) (*pb.CreateSubscriptionQueueResponse, error) {
+	err := queueadmin.CreateSubscriptionQueue(ctx, brokerOf(ctx), queueadmin.SubscriptionQueue{
+		QueueRef: fromQueueRef(req.GetQueue()), Latest: req.GetLatest(), Set: req.GetSet(), Unset: req.GetUnset(),
+	})
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return &pb.CreateSubscriptionQueueResponse{}, nil
+}
+
 func (s *queueAdminService) Redrive(req *pb.RedriveRequest, out grpc.ServerStreamingServer[pb.RedriveResponse]) error {
 	return s.redrive(out.Context(), &pb.MoveMessagesRequest{Redrive: req}, out.Send)
 }

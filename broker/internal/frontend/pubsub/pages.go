@@ -38,7 +38,7 @@ func pageOfKind(
 	r := listing.Range{Prefix: groupOf(resource{kind: kind}), From: after(token), Topic: topic}
 	all := listing.Subscriptions(ctx, grpcdoor.BrokerOf(ctx), r)
 	return takePage(all, size, func(d *api.SubscriptionDescription) string {
-		if got, name := kindOf(d.Name); got == kind && keep(d) {
+		if got, name := kindOf(d.Name); got == kind && d.Settings[api.SubscriptionQueue] == "" && keep(d) {
 			return name
 		}
 		return ""

@@ -271,8 +271,8 @@ func find(ctx context.Context, b api.Broker, name, kind string) (resource, api.S
 		return r, api.SubscriptionDescription{}, err
 	}
 	s, err := b.DescribeSubscription(ctx, groupOf(r))
-	if api.CodeOf(err) == api.CodeUnknownGroup && err != nil {
-		return r, s, notFound(r)
+	if api.CodeOf(err) == api.CodeUnknownGroup && err != nil || s.Settings[api.SubscriptionQueue] != "" {
+		return r, api.SubscriptionDescription{}, notFound(r)
 	}
 	return r, s, err
 }

@@ -14,6 +14,7 @@ type queues interface {
 	api.Queues
 	CreateTopic(ctx context.Context, req api.CreateTopicRequest) (api.TopicDescription, error)
 	AlterTopic(ctx context.Context, req api.AlterTopicRequest) (api.TopicDescription, error)
+	AlterGroup(ctx context.Context, req api.AlterGroupRequest) error
 	DescribeTopic(ctx context.Context, name string) (api.TopicDescription, error)
 	DeleteTopic(ctx context.Context, req api.DeleteTopicRequest) error
 	Metadata(topics []string) api.Metadata
@@ -131,6 +132,9 @@ func (c *call) queue(ctx context.Context, url string) (api.QueueDescription, err
 // describe treats a topic that is no queue as a queue that does not exist.
 func (c *call) describe(ctx context.Context, name string) (api.QueueDescription, error) {
 	q, err := c.DescribeQueue(ctx, name)
+	if api.CodeOf(err) == api.CodeInvalidRequest && c.isDataTopic(name) {
+		return q, &plainTopicError{name}
+	}
 	if api.CodeOf(err) == api.CodeInvalidRequest {
 		err = queueDoesNotExist.errorf("The specified queue does not exist: %v", err)
 	}

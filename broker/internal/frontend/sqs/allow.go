@@ -71,6 +71,8 @@ func (c *call) checkDeadLetters(ctx context.Context, source *api.QueueDescriptio
 		return invalidValue(name, redrivePolicy, "Dead letter target does not exist.")
 	case err != nil:
 		return err
+	case target.Topic != "":
+		return takesNoMessages(&target)
 	case target.Order != source.Order:
 		return invalidValue(name, redrivePolicy, "Dead-letter queue must be same type of queue as the source.")
 	}

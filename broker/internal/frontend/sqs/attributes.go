@@ -48,7 +48,7 @@ var numbers = map[string]number{
 		standard: messageBytesMax},
 	delaySeconds: {setting: "queue.delay.ms", unit: 1000, most: 900,
 		of: func(q *api.QueueDescription) time.Duration { return q.Delay }},
-	receiveWait: {setting: api.SQSPrefix + receiveWait, unit: 1, most: 20},
+	receiveWait: {setting: api.SQSReceiveWait, unit: 1, most: 20},
 	retentionPeriod: {setting: "retention.ms", unit: 1000, least: 60, most: 1209600, standard: 345600,
 		of: retentionOf},
 	visibilityTimeout: {setting: "queue.lock.ms", unit: 1000, most: 43200, standard: 30, notBelowMilli: true,

@@ -77,12 +77,15 @@ func toFault(err error) *fault {
 	if errors.As(err, &f) {
 		return f
 	}
+	if plain, ok := errors.AsType[*plainTopicError](err); ok {
+		return queueDoesNotExist.errorf("The specified queue does not exist: %v", plain)
+	}
 	if errors.As(err, new(sigv4.Error)) {
 		return badSignature.errorf("%v", err)
 	}
 	code := api.CodeOf(err)
 	switch code {
-	case api.CodeUnknownTopicOrPartition:
+	case api.CodeUnknownTopicOrPartition, api.CodeUnknownGroup:
 		return queueDoesNotExist.errorf("The specified queue does not exist.")
 	case api.CodeTopicNotAuthorized, api.CodeGroupNotAuthorized, api.CodeClusterNotAuthorized:
 		return accessDenied.errorf("%v", err)

@@ -44,7 +44,7 @@ func toSent(id messageID, m *newMessage) sent {
 }
 
 func (c *call) sendMessage(ctx context.Context, req *sendRequest) (*sent, error) {
-	q, err := c.queue(ctx, req.QueueUrl)
+	q, err := c.destination(ctx, req.QueueUrl)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ type sendBatchResult struct {
 }
 
 func (c *call) sendMessageBatch(ctx context.Context, req *sendBatchRequest) (*sendBatchResult, error) {
-	q, err := c.queue(ctx, req.QueueUrl)
+	q, err := c.destination(ctx, req.QueueUrl)
 	if err == nil {
 		err = checkBatch(req.Entries, "SendMessageBatchRequestEntry")
 	}
@@ -223,7 +223,8 @@ func (c *call) receiveMessage(ctx context.Context, req *receiveRequest) (*receiv
 			return nil, invalidValue(wait, "WaitTimeSeconds", "Must be >= 0 and <= 20, if provided.")
 		}
 	}
-	get := api.ReceiveRequest{QueueRef: api.QueueRef{Queue: q.Name}, Max: most, Wait: time.Duration(wait) * time.Second}
+	get := api.ReceiveRequest{QueueRef: q.Ref(), Subscribed: q.Topic != "", Max: most,
+		Wait: time.Duration(wait) * time.Second}
 	get.Sweep = q.DeadLetter != "" && wait == 0 // in SQS it is a receive that moves dead letters
 	if req.VisibilityTimeout != nil {
 		if get.Lock, err = toLock(*req.VisibilityTimeout); err != nil {
@@ -255,11 +256,11 @@ func toLock(seconds int) (time.Duration, error) {
 }
 
 // settle says what became of messages. The errors are in the order of the settlements.
-func (c *call) settle(ctx context.Context, queue string, list []api.Settlement) ([]error, error) {
+func (c *call) settle(ctx context.Context, queue api.QueueRef, list []api.Settlement) ([]error, error) {
 	if len(list) == 0 {
 		return nil, nil
 	}
-	errs, err := c.SettleMessages(ctx, api.QueueRef{Queue: queue}, list)
+	errs, err := c.SettleMessages(ctx, queue, list)
 	for i := range errs {
 		if api.CodeOf(errs[i]) == api.CodeUnknownTopicOrPartition { // the token names a partition that there is not
 			errs[i] = invalidReceipt.errorf("The input receipt handle is not a valid receipt handle.")
@@ -312,7 +313,7 @@ func (c *call) settleAll(ctx context.Context, url string, n int, settlement func
 			list, places = append(list, s), append(places, i)
 		}
 	}
-	outcomes, err := c.settle(ctx, q.Name, list)
+	outcomes, err := c.settle(ctx, q.Ref(), list)
 	if err != nil {
 		return errs, err
 	}

@@ -69,6 +69,10 @@ func (c *call) queueByARN(ctx context.Context, arn, parameter string) (api.Queue
 	if queueDoesNotExist.is(err) {
 		err = resourceNotFound.errorf("The resource that you specified for the %s parameter doesn't exist.", parameter)
 	}
+	if q.Topic != "" {
+		err = invalidParameter.errorf("The %s names a subscription to the topic %s, which message move tasks cannot use.",
+			parameter, q.Topic)
+	}
 	return q, err
 }
 

@@ -67,7 +67,7 @@ func (c *call) createQueue(ctx context.Context, req *createQueueRequest) (*queue
 	}
 	_, err = c.CreateTopic(ctx, topic)
 	if api.CodeOf(err) == api.CodeTopicAlreadyExists {
-		old, err := c.DescribeQueue(ctx, req.QueueName)
+		old, err := c.describe(ctx, req.QueueName)
 		if err != nil {
 			return nil, queueNameExists.errorf("There is a topic of that name: %v", err)
 		}
@@ -112,6 +112,9 @@ func (c *call) deleteQueue(ctx context.Context, req *queueRequest) (empty, error
 	if err != nil {
 		return empty{}, err
 	}
+	if q.Topic != "" {
+		return empty{}, c.DropSubscription(ctx, q.Ref())
+	}
 	return empty{}, c.DeleteTopic(ctx, api.DeleteTopicRequest{Name: q.Name})
 }
 
@@ -121,7 +124,7 @@ func (c *call) getQueueURL(ctx context.Context, req *getQueueURLRequest) (*queue
 	if req.QueueName == "" {
 		return nil, missing("QueueName")
 	}
-	q, err := c.describe(ctx, req.QueueName)
+	q, err := orPlainTopic(c.describe(ctx, req.QueueName))
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +218,7 @@ func (c *call) getQueueAttributes(ctx context.Context, req *getAttributesRequest
 	all := slices.Contains(req.AttributeNames, "All")
 	has, counts := c.describeAttributes(&q), []string{visibleCount, lockedCount, delayedCount}
 	if all || slices.ContainsFunc(req.AttributeNames, func(name string) bool { return slices.Contains(counts, name) }) {
-		n, err := c.CountMessages(ctx, api.QueueRef{Queue: q.Name})
+		n, err := c.CountMessages(ctx, q.Ref())
 		if err != nil {
 			return nil, err
 		}
@@ -250,6 +253,9 @@ func (c *call) setQueueAttributes(ctx context.Context, req *setAttributesRequest
 		return empty{}, err
 	}
 	lowerFlags(req.Attributes)
+	if q.Topic != "" {
+		return empty{}, c.setSubscriptionAttributes(ctx, &q, req.Attributes)
+	}
 	set, unset, err := c.toSettings(q.Name, req.Attributes, q.Order)
 	if err != nil {
 		return empty{}, err
@@ -270,9 +276,13 @@ func (c *call) setQueueAttributes(ctx context.Context, req *setAttributesRequest
 
 func (c *call) alter(ctx context.Context, url string, set map[string]string, unset []string) error {
 	q, err := c.queue(ctx, url)
-	if err == nil {
-		_, err = c.AlterTopic(ctx, api.AlterTopicRequest{Name: q.Name, Set: set, Unset: unset})
+	if err != nil {
+		return err
 	}
+	if q.Topic != "" {
+		return c.AlterGroup(ctx, api.AlterGroupRequest{Group: q.Name, Set: set, Unset: unset})
+	}
+	_, err = c.AlterTopic(ctx, api.AlterTopicRequest{Name: q.Name, Set: set, Unset: unset})
 	return err
 }
 
@@ -284,7 +294,7 @@ func (c *call) purgeQueue(ctx context.Context, req *queueRequest) (empty, error)
 	if c.Metadata([]string{}).Level >= feature.PurgeID {
 		ctx = api.WithPurgeID(ctx, c.invocation)
 	}
-	return empty{}, c.PurgeQueue(ctx, api.QueueRef{Queue: q.Name})
+	return empty{}, c.PurgeQueue(ctx, q.Ref())
 }
 
 type tagQueueRequest struct {

@@ -171,7 +171,8 @@ func (c subscriptionCopy) remove(ctx context.Context, name string) error {
 		}
 		ref := api.QueueRef{Queue: s.SubscribedTopic(id), Subscription: name}
 		s = c.state()
-		if err := c.cfg.Queues.DropSubscription(ctx, ref); err != nil {
+		// A subscription that is a queue loses its settings when it is dropped.
+		if err := c.cfg.Queues.DropSubscription(ctx, ref); err != nil || s.Group(name)[api.SubscriptionQueue] != "" {
 			return err
 		}
 	case id != "", len(c.mirrored) < len(s.MirrorTopics(c.link.Name)), c.localReaders()[name]:

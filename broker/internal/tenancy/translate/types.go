@@ -135,6 +135,7 @@ func (t *translator) queues(value any) bool {
 	case *api.QueueDescription:
 		t.Name(&v.Name)
 		t.Reference(&v.DeadLetter)
+		t.Reference(&v.Topic)
 	case *[]api.QueueDescription:
 		list(t, v)
 	case *api.SubscriptionDescription:

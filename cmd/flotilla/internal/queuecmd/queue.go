@@ -618,8 +618,9 @@ arrives in time.`,
 }
 
 func queueSubscribeCommand(a *cli.App) *cobra.Command {
-	var filter string
+	var filter, from string
 	var set, unset []string
+	var asQueue bool
 	cmd := &cobra.Command{
 		Use:   "subscribe QUEUE SUBSCRIPTION",
 		Short: "Create or configure a subscription",
@@ -632,14 +633,25 @@ Filters match message headers and use the Google Pub/Sub syntax: attributes:NAME
 match are acknowledged automatically for that subscription.
 
 A subscription can override the topic's queue.* settings (see 'flotilla topic describe QUEUE').
-Overrides belong to the subscription name and apply in all queues.`,
+Overrides belong to the subscription name and apply in all queues.
+
+With --as-queue, the name of the subscription becomes a queue for AMQP, STOMP, JMS and SQS clients.
+QUEUE can then be any topic, with any number of partitions. No message is copied, and purging or
+deleting that queue leaves the topic as it is.`,
 		Example: `  flotilla queue subscribe orders billing --filter 'attributes.country = "de" AND NOT attributes:test'
   flotilla queue subscribe orders billing --set queue.lock.ms=600000
+  flotilla queue subscribe orders billing --as-queue --from latest
   flotilla queue receive orders --subscription billing`,
 		Args: cli.ExactArgs("QUEUE", "SUBSCRIPTION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[1] == "" { // as of a shell variable that is not set; the client would alter the queue itself
 				return cli.UsageErrorf("SUBSCRIPTION is empty: 'flotilla topic alter' changes the queue itself")
+			}
+			if from != "earliest" && from != "latest" {
+				return cli.UsageErrorf("--from must be earliest or latest")
+			}
+			if cmd.Flags().Changed("from") && !asQueue {
+				return cli.UsageErrorf("--from needs --as-queue")
 			}
 			settings, err := cli.ParseSettings("--set", set)
 			if err != nil {
@@ -652,16 +664,26 @@ Overrides belong to the subscription name and apply in all queues.`,
 				settings["queue.filter"] = filter
 			}
 			return withQueue(cmd.Context(), a, args[0], args[1], func(q *client.Queue) error {
-				if err := q.Alter(cmd.Context(), settings, unset...); err != nil {
+				state := "set up"
+				if asQueue {
+					state = "a queue for AMQP, STOMP, JMS and SQS"
+					err = q.CreateAsQueue(cmd.Context(),
+						client.SubscriptionQueueSpec{Latest: from == "latest", Set: settings, Unset: unset})
+				} else {
+					err = q.Alter(cmd.Context(), settings, unset...)
+				}
+				if err != nil {
 					return err
 				}
 				return a.Emit(struct {
 					Subscription string `json:"subscription"`
-				}{args[1]}, func(w io.Writer) { cli.Printf(w, "subscription %s of %s is set up\n", args[1], args[0]) })
+				}{args[1]}, func(w io.Writer) { cli.Printf(w, "subscription %s of %s is %s\n", args[1], args[0], state) })
 			})
 		},
 	}
 	fs := cmd.Flags()
+	fs.BoolVar(&asQueue, "as-queue", false, "make the subscription a queue for AMQP, STOMP, JMS and SQS")
+	fs.StringVar(&from, "from", "earliest", "with --as-queue: where a new subscription starts, earliest or latest")
 	fs.StringVar(&filter, "filter", "", "filter expression on message headers; empty: all messages")
 	fs.StringArrayVar(&set, "set", nil, "setting KEY=VALUE; may be repeated")
 	fs.StringArrayVar(&unset, "unset", nil, "setting KEY to reset to the topic's value; may be repeated")
@@ -731,7 +753,8 @@ func queueDropCommand(a *cli.App) *cobra.Command {
 		Use:   "drop QUEUE SUBSCRIPTION",
 		Short: "Remove a subscription",
 		Long: `Remove a subscription. An unused subscription prevents retention from deleting its unacknowledged
-messages. Confirm at the prompt, or pass --yes.`,
+messages. A subscription that is a queue is deleted with its settings, and its consumers are
+cancelled. Confirm at the prompt, or pass --yes.`,
 		Example: "  flotilla queue drop orders billing --yes",
 		Args:    cli.ExactArgs("QUEUE", "SUBSCRIPTION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
