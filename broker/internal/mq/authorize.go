@@ -47,6 +47,9 @@ func authorizeManaged(g ops.Guard, p Permission) error {
 		need.Scope = destination.TopicsLike
 	}
 	free := p == Permission{}
+	if d, ok := g.Arg.(*DeclareQueue); !ok || !d.Passive { // a front end manages no subscription
+		expectSource(g, "")
+	}
 	// The front end's own dead-letter queue needs no permission, but one that the client has chosen does.
 	if d, ok := g.Arg.(*DeclareQueue); ok && d.Arguments[DropTransientArgument] == nil {
 		read := destination.Access{Op: api.OpRead, Scope: need.Scope, Name: need.Name, Implied: free}
@@ -59,7 +62,10 @@ func authorizeManaged(g ops.Guard, p Permission) error {
 	}
 	need.Implied = p.Operation == api.OpCreate && g.MayOnCluster(api.OpCreate)
 	if c, ok := g.Arg.(*Consume); ok {
-		return guardReceiver(g, c, need)
+		guardReceiver(g, c, need)
+	}
+	if _, finds := g.Arg.(*Name); finds && p.Queue {
+		return precheckQueue(g, need)
 	}
 	return requireAccess(g.Permissions, need)
 }
@@ -103,7 +109,7 @@ func checkQueue(g ops.Guard, n Name, owner Owner) error {
 	if err != nil {
 		return err
 	}
-	return requireAccess(g.Permissions, objectAccess(g.Op.Permission, n, own))
+	return guardQueue(g, objectAccess(g.Op.Permission, n, own), nil)
 }
 
 // checkDeclaration accepts the permission to create topics on the cluster, as CreateTopic does, unless an ACL denies
@@ -112,15 +118,27 @@ func checkDeclaration(g ops.Guard, n Name, passive, implied bool) error {
 	if !passive {
 		return requireAccess(g.Permissions, objectAccess(api.OpCreate, n, implied || g.MayOnCluster(api.OpCreate)))
 	}
-	implied = implied || g.May(api.OpCreate, api.ResourceTopic, n.Topic())
-	return requireAccess(g.Permissions, objectAccess(api.OpDescribe, n, implied))
+	return requireAccess(g.Permissions, inspecting(g, n, implied))
+}
+
+// inspecting is what a passive declaration needs.
+func inspecting(g ops.Guard, n Name, implied bool) destination.Access {
+	return objectAccess(api.OpDescribe, n, implied || g.May(api.OpCreate, api.ResourceTopic, n.Topic()))
 }
 
 func authorizeDeclareQueue(g ops.Guard) error {
 	d := g.Arg.(*DeclareQueue)
 	n := d.Name
 	if d.Passive || strings.HasPrefix(n.Name, ReplyTo+".") { // declaring a reply address only checks it
-		return checkDeclaration(g, n, true, isGenerated(n.Name))
+		return guardQueue(g, inspecting(g, n, isGenerated(n.Name)), nil)
+	}
+	source, err := sourceOfDeclaration(g, d)
+	if err != nil {
+		return err
+	}
+	expectSource(g, source)
+	if source != "" {
+		return authorizeDeclareSubscription(g, d, source)
 	}
 	if n.Name == "" {
 		n.Name = GeneratedPrefix
@@ -135,14 +153,21 @@ func authorizeDeclareQueue(g ops.Guard) error {
 	return checkDeadLetters(g, objectAccess(api.OpRead, n, own), d.Arguments)
 }
 
+// isHarmless reports whether a declaration leaves the messages of an existing queue alone.
+func isHarmless(d *DeclareQueue) bool {
+	for key := range d.Arguments {
+		if key != "x-queue-type" && key != SourceArgument && key != SourceStartArgument {
+			return false
+		}
+	}
+	return !d.AutoDelete
+}
+
 // checkTakeover checks the first declaration of a queue that another protocol created. Arguments such as x-expires
 // would delete its messages.
 func checkTakeover(g ops.Guard, d *DeclareQueue) error {
-	topic, harmless := d.Name.Topic(), !d.AutoDelete
-	for key := range d.Arguments {
-		harmless = harmless && key == "x-queue-type"
-	}
-	if harmless || !d.Durable || g.May(api.OpDelete, api.ResourceTopic, topic) {
+	topic := d.Name.Topic()
+	if isHarmless(d) || !d.Durable || g.May(api.OpDelete, api.ResourceTopic, topic) {
 		return nil
 	}
 	if _, err := findQueue(g.Call, d.Name); RefusalOf(err) != NotFound {
@@ -200,7 +225,8 @@ func hideConnections(g ops.Guard) {
 }
 
 func hideQueues(g ops.Guard) {
-	ops.HideItems(g, g.Result.(*[]QueueStatus), api.ResourceTopic, func(q QueueStatus) string { return q.Name.Topic() })
+	list := g.Result.(*[]QueueStatus)
+	*list = slices.DeleteFunc(*list, func(q QueueStatus) bool { return !mayDescribe(g, &q.Queue) })
 }
 
 // hideTopology shows a virtual host to those who see something in it, and a binding to those who see both its ends.
@@ -214,7 +240,11 @@ func hideTopology(g ops.Guard) {
 		used[n.VHost] = used[n.VHost] || visible
 		return !visible
 	}
-	d.Queues = slices.DeleteFunc(d.Queues, func(q Queue) bool { return hidden(q.Name) })
+	d.Queues = slices.DeleteFunc(d.Queues, func(q Queue) bool {
+		visible := mayDescribe(g, &q)
+		used[q.Name.VHost] = used[q.Name.VHost] || visible
+		return !visible
+	})
 	d.Exchanges = slices.DeleteFunc(d.Exchanges, func(e Exchange) bool { return hidden(e.Name) })
 	d.Bindings = slices.DeleteFunc(d.Bindings,
 		func(b Binding) bool { return hidden(Name{b.VHost, b.Source}) || hidden(Name{b.VHost, b.Destination}) })

@@ -21,24 +21,33 @@ func authorizeConsume(g ops.Guard) error {
 	if err != nil {
 		return err
 	}
-	return guardReceiver(g, c, objectAccess(api.OpRead, c.Queue, own))
+	need := objectAccess(api.OpRead, c.Queue, own)
+	return guardQueue(g, need, guardReceiver(g, c, need).found)
 }
 
-func guardReceiver(g ops.Guard, c *Consume, need destination.Access) error {
-	c.Receiver = &guardedReceiver{Receiver: c.Receiver, Permissions: g.Permissions, need: need}
-	return requireAccess(g.Permissions, need)
+func guardReceiver(g ops.Guard, c *Consume, need destination.Access) *guardedReceiver {
+	r := &guardedReceiver{Receiver: c.Receiver, Permissions: g.Permissions, need: queueAccess{Access: need}}
+	c.Receiver = r
+	return r
 }
 
 // guardedReceiver cancels a consumer at the first delivery that it may no longer read.
 type guardedReceiver struct {
 	Receiver
 	ops.Permissions
-	need destination.Access
 
 	mu                 sync.Mutex
+	need               queueAccess
 	granted            uint64 // the revision of the last rules that allowed a delivery, or 0
 	revoked, cancelled bool
 	withheld           []Token // returned after the cancellation, or they would be delivered here again
+}
+
+// found sets what the queue that the consumer is about to join needs.
+func (r *guardedReceiver) found(need queueAccess) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.need, r.granted = need, 0
 }
 
 func (r *guardedReceiver) Deliver(from Consumer, deliveries []Delivery) {
@@ -56,12 +65,13 @@ func (r *guardedReceiver) withhold(from Consumer, deliveries []Delivery) bool {
 		if rules.Revision() == r.granted {
 			return false
 		}
-		if r.need.Granted(rules, r.Who.Principal, r.Who.Host) {
+		lost, lacks := r.need.lacking(rules, r.Who)
+		if !lacks {
 			r.granted = rules.Revision()
 			return false
 		}
 		r.revoked = true
-		go r.cancel(from)
+		go r.cancel(from, lost)
 	}
 	for _, d := range deliveries {
 		from.Written(d.Size)
@@ -74,13 +84,14 @@ func (r *guardedReceiver) withhold(from Consumer, deliveries []Delivery) bool {
 	return true
 }
 
-func (r *guardedReceiver) cancel(c Consumer) {
+func (r *guardedReceiver) cancel(c Consumer, lost resource) {
 	ctx, stop := context.WithTimeout(context.Background(), cancelTimeout)
 	defer stop()
-	r.Refused(*r.Who, api.OpRead, api.ResourceTopic, r.need.Resource())
+	r.Refused(*r.Who, lost.op, lost.kind, lost.name)
 	_ = c.Cancel(ctx) // after a failure, withhold returns what still arrives
 	c.Settle(Return, r.release()...)
-	r.Cancelled(fmt.Sprintf("%s may no longer read topic %q", r.Who.Principal, r.need.Resource()))
+	_, action := ops.Wording(api.OpRead, lost.kind)
+	r.Cancelled(fmt.Sprintf("%s may no longer %s %q", r.Who.Principal, action, lost.name))
 }
 
 func (r *guardedReceiver) release() []Token {

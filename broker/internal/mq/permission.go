@@ -32,6 +32,8 @@ type Permission struct {
 	// Name is a queue or exchange of the default virtual host or, with Topic, a binding key of its TopicExchange.
 	Name  string
 	Topic bool
+	// Queue says that a client has named the queue, so FindQueue also accepts the ACLs of a subscription with that name.
+	Queue bool
 }
 
 type permissionKey struct{}

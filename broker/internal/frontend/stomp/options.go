@@ -36,6 +36,11 @@ func queueOptions(f *frame) jms.QueueOptions {
 			set(name, text)
 		}
 	}
+	for _, name := range []string{mq.SourceArgument, mq.SourceStartArgument} {
+		if text, ok := f.headers[name]; ok && f.command == "SUBSCRIBE" {
+			set(name, text)
+		}
+	}
 	for _, name := range numberArguments {
 		if text, ok := f.headers[name]; ok {
 			set(name, integerOrText(text))

@@ -35,9 +35,10 @@ type appendRequest struct {
 
 type prepareRequest struct {
 	target
-	ref        api.TransactionRef // zero in a one-phase commit
-	number     uint64             // of a one-phase commit
-	deliveries []queue.Item
+	ref          api.TransactionRef // zero in a one-phase commit
+	number       uint64             // of a one-phase commit
+	deliveries   []queue.Item
+	subscription string // other than "" from feature.TopicQueues on
 }
 
 var (
@@ -79,6 +80,7 @@ var (
 				calls.Uint(f, &it.Turn)
 			})
 			calls.Int(f, &r.part)
+			calls.String(f, &r.subscription)
 		},
 	}
 )
@@ -126,7 +128,7 @@ func (s *Service) onPrepare(ctx context.Context, req prepareRequest) (bool, erro
 	if err != nil {
 		return false, err
 	}
-	return service.Prepare(ctx, req.ref.Producer.ID, req.deliveries, func() (uint64, error) {
+	return service.Subscription(req.subscription).Prepare(ctx, req.ref.Producer.ID, req.deliveries, func() (uint64, error) {
 		if req.ref.TransactionalID == "" {
 			return req.number, nil
 		}

@@ -21,6 +21,7 @@ const callTimeout = 10 * time.Second
 // prepare stores the acknowledgements for one queue. With doubtful, they may be stored in spite of an error.
 func (s *Service) prepare(ctx context.Context, part *acks, req prepareRequest) (doubtful bool, err error) {
 	req.target, req.deliveries = targetOf(part.queue), part.deliveries
+	req.subscription = part.queue.Subscription
 	var held bool
 	err = s.ask(ctx, req.partition(), func(ctx context.Context, to raft.ServerAddress) (err error) {
 		held, err = methodPrepare.Call(ctx, s.route.Peers, to, req)

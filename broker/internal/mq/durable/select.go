@@ -30,7 +30,8 @@ func (s *store) Select(ctx context.Context, by mq.Picker, limit, maxBytes int, w
 		return nil, s.route.Error(err, nil)
 	}
 	p := &picker{Picker: by, store: s, accepted: map[record.Offset]*mq.Message{}}
-	got, err := s.service.Select(ctx, queue.TakeRequest{Max: limit, MaxBytes: maxBytes, Lock: queue.UntilSettled}, p, wait)
+	req := queue.TakeRequest{Group: s.queue.Subscription, Max: limit, MaxBytes: maxBytes, Lock: queue.UntilSettled}
+	got, err := s.service.Select(ctx, req, p, wait)
 	if err != nil && !errors.Is(err, ctx.Err()) {
 		s.abandon()
 	}
@@ -43,7 +44,7 @@ func (s *store) Select(ctx context.Context, by mq.Picker, limit, maxBytes int, w
 }
 
 func (s *store) Scan(ctx context.Context, from int64, visit func(mq.Delivery) bool) (int64, bool, error) {
-	next, end, err := s.service.Scan(ctx, record.Offset(from), func(r *record.Record, count int) bool {
+	next, end, err := s.group().Scan(ctx, record.Offset(from), func(r *record.Record, count int) bool {
 		m := s.message(r)
 		return visit(mq.Delivery{Token: s.token(r.Offset, 0), Message: m, Count: count, Size: m.Size()})
 	})

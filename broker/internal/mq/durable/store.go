@@ -33,7 +33,9 @@ func (s *store) Inherited() []mq.Token { return s.inherited }
 func (s *store) Done() <-chan struct{} { return s.term.Done() }
 
 // Update only wakes the queue. Settings come through Stores.QueueChanged, which also reaches queues without a store.
-func (s *store) Update(*mq.Queue) { s.service.TopicsChanged() }
+func (s *store) Update(*mq.Queue) { s.group().PolicyChanged() }
+
+func (s *store) group() queue.Subscription { return s.service.Subscription(s.queue.Subscription) }
 
 func (s *store) checkPartitions() error {
 	t := s.route.Metadata.Latest().Topic(s.queue.Topic)
@@ -81,7 +83,7 @@ func (s *store) take(ctx context.Context, req queue.TakeRequest, wait bool) (got
 	if err := errors.Join(s.term.Err(), ctx.Err()); err != nil {
 		return nil, s.route.Error(err, nil)
 	}
-	req.Lock = queue.UntilSettled
+	req.Group, req.Lock = s.queue.Subscription, queue.UntilSettled
 	if wait {
 		got, err = s.service.Await(ctx, req)
 	} else {
@@ -112,14 +114,14 @@ func (s *store) settle(ctx context.Context, verb mq.Verb, tokens []mq.Token) err
 		for i, t := range tokens {
 			items[i] = queue.Item{Offset: record.Offset(t.Offset), Turn: t.Turn}
 		}
-		return s.service.Discard(ctx, items)
+		return s.group().Discard(ctx, items)
 	}
 	list, stored := make([]queue.Settlement, len(tokens)), verbs[verb]
 	for i, t := range tokens {
 		list[i].Item = queue.Item{Offset: record.Offset(t.Offset), Turn: t.Turn, Verb: stored, Strict: true}
 		list[i].Nack = verb == mq.Nack
 	}
-	_, err := s.service.Settle(ctx, "", list)
+	_, err := s.service.Settle(ctx, s.queue.Subscription, list)
 	return err
 }
 
@@ -150,11 +152,11 @@ func (s *store) Purge(ctx context.Context) (purged int64, err error) {
 }
 
 func (s *store) Empty() bool {
-	n, _, err := s.service.Ready("")
+	n, _, err := s.service.Ready(s.queue.Subscription)
 	return n == 0 && err == nil
 }
 
 func (s *store) Counts(ctx context.Context) (ready, locked, dead int64, err error) {
-	c, err := s.service.Count(ctx, "")
+	c, err := s.service.Count(ctx, s.queue.Subscription)
 	return int64(c.Ready), int64(c.Locked), int64(c.Dead), s.route.Error(err, nil)
 }

@@ -1,5 +1,5 @@
-// Package durable implements mq.Store for queues that are topics. Package queue keeps the state and applies the rules;
-// this package gives it each queue's settings as a policy, and translates messages.
+// Package durable implements mq.Store for topics and their subscriptions. Package queue keeps the state and applies
+// the rules; this package gives it each queue's settings as a policy, and translates messages.
 package durable
 
 import (
@@ -38,11 +38,19 @@ type Config struct {
 	DeadLetters mq.DeadLetters
 }
 
-// Stores opens the durable queues that this broker leads. It implements queues.Policies.
+// Stores opens the durable queues that this broker leads. It implements queues.SubscriptionPolicies.
 type Stores struct {
 	cfg      Config
-	policies sync.Map // *queue.Policy by mq.QueueID
+	policies sync.Map // *queue.Policy by policyKey
 }
+
+// policyKey is a topic's own queue, or one of its subscriptions.
+type policyKey struct {
+	topic        mq.QueueID
+	subscription string
+}
+
+func keyOf(q *mq.Queue) policyKey { return policyKey{q.TopicID, q.Subscription} }
 
 // New returns Stores. They have no goroutines.
 func New(cfg Config) *Stores { return &Stores{cfg: cfg} }
@@ -52,21 +60,24 @@ func (s *Stores) QueueChanged(q *mq.Queue) {
 	if q.Topic == "" || q.Stream {
 		return
 	}
-	s.policies.Store(q.ID, s.policyOf(q))
+	s.policies.Store(keyOf(q), s.policyOf(q))
 	t := s.cfg.Route.Metadata.Latest().Topic(q.Topic)
 	for i := 0; t != nil && i < len(t.Partitions); i++ {
 		if service, err := s.service(api.TopicPartition{Topic: q.Topic, Partition: int32(i)}, q.TopicID); err == nil {
-			service.TopicsChanged()
+			service.Subscription(q.Subscription).PolicyChanged()
 		}
 	}
 }
 
 // QueueRemoved reports a queue that was deleted.
-func (s *Stores) QueueRemoved(q *mq.Queue) { s.policies.Delete(q.ID) }
+func (s *Stores) QueueRemoved(q *mq.Queue) { s.policies.Delete(keyOf(q)) }
 
 // Policy implements queues.Policies.
-func (s *Stores) Policy(topicID [16]byte) *queue.Policy {
-	if p, ok := s.policies.Load(mq.QueueID(topicID)); ok {
+func (s *Stores) Policy(topicID [16]byte) *queue.Policy { return s.SubscriptionPolicy(topicID, "") }
+
+// SubscriptionPolicy implements queues.SubscriptionPolicies.
+func (s *Stores) SubscriptionPolicy(topicID [16]byte, subscription string) *queue.Policy {
+	if p, ok := s.policies.Load(policyKey{topicID, subscription}); ok {
 		return p.(*queue.Policy)
 	}
 	return nil
@@ -86,7 +97,10 @@ func (s *Stores) Open(ctx context.Context, q *mq.Queue) (mq.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	term, held, err := service.Adopt(ctx)
+	if err := s.begin(ctx, service, q); err != nil {
+		return nil, err
+	}
+	term, held, err := service.Subscription(q.Subscription).Adopt(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -101,6 +115,27 @@ func (s *Stores) Open(ctx context.Context, q *mq.Queue) (mq.Store, error) {
 		return nil, err
 	}
 	return st, nil
+}
+
+// begin checks that a queue's subscription exists, and has it begin in a partition that was added after it.
+func (s *Stores) begin(ctx context.Context, service *queue.Service, q *mq.Queue) error {
+	if q.Subscription == "" {
+		return nil
+	}
+	exists := func() bool {
+		sub, ok := s.cfg.Route.Metadata.Latest().SubscriptionQueue(q.Subscription)
+		return ok && sub.ID() == q.Part(0).ID
+	}
+	if exists() && service.Begun(q.Subscription) {
+		return nil
+	}
+	if !s.cfg.Route.Sync(ctx) {
+		return s.cfg.Route.CannotTell(q.TopicPartition())
+	}
+	if !exists() {
+		return route.UnknownPartition(q.TopicPartition())
+	}
+	return service.Seek(ctx, queue.Attempt{}, q.Subscription, 0, true)
 }
 
 // Admit is queue.Service.Admit for a queue that this broker leads.

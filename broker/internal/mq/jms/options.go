@@ -43,6 +43,9 @@ func (o QueueOptions) definition(name string) mq.QueueDefinition {
 func (o QueueOptions) check(d Destination) error {
 	exchange, name := d.route()
 	_, virtual := mq.VirtualTopic(name)
+	if o.Arguments[mq.SourceArgument] != nil && (d.Kind != Queue || exchange != "") {
+		return Errorf(Invalid, "%s is only for queues", mq.SourceArgument)
+	}
 	overflow := o.Arguments["x-overflow"]
 	if rejects := overflow != nil && overflow != "drop-head"; rejects && (exchange != "" || virtual) {
 		return Errorf(Invalid, "x-overflow must be drop-head for a subscription to a topic or exchange")

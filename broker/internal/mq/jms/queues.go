@@ -33,6 +33,11 @@ func (c *Conn) onTopic(op api.Operation, pattern string) context.Context {
 	return mq.WithPermission(c.ctx, mq.Permission{Operation: op, Name: mq.BindingKey(pattern), Topic: true})
 }
 
+// onQueue is for the first check of a queue that the client has named.
+func (c *Conn) onQueue(op api.Operation, name string) context.Context {
+	return mq.WithPermission(c.ctx, mq.Permission{Operation: op, Name: name, Queue: true})
+}
+
 // readingExchange is for calls that need the permission to bind a queue to an exchange.
 func (c *Conn) readingExchange(exchange, key string) context.Context {
 	if exchange == mq.TopicExchange {
@@ -101,7 +106,7 @@ func (c *Conn) prepare(d Destination, o QueueOptions) error {
 		return err
 	}
 	if !strings.HasPrefix(name, "amq.") { // generated names are no secret to a client that knows them
-		if err := c.require(mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpDescribe, Name: name})); err != nil {
+		if err := c.require(c.onQueue(api.OpDescribe, name)); err != nil {
 			return err
 		}
 	}
@@ -147,6 +152,14 @@ func (c *Conn) createQueue(name string, o QueueOptions) error {
 		}
 	}
 	return c.ensure(ctx, definition)
+}
+
+// declareSubscription declares a queue that is a subscription to a topic. Its dead letters go only where the client
+// says, because the readers of DeadLetterQueue may not be allowed to read that topic.
+func (c *Conn) declareSubscription(name string, o QueueOptions) error {
+	_, err := c.declare(c.ctx, mq.QueueDefinition{Name: inVHost(name), Durable: true, Exclusive: o.Exclusive,
+		AutoDelete: o.AutoDelete, Arguments: o.Arguments})
+	return err
 }
 
 // ensure declares a queue. It also accepts a queue that another client has just declared with other arguments.

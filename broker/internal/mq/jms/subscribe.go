@@ -100,8 +100,13 @@ func (c *Conn) checkSubscription(s Subscription) error {
 // joinQueue tries again if the queue is deleted meanwhile, as when the last consumer of an auto-delete queue leaves.
 func (k *Consumer) joinQueue() error {
 	c := k.conn
+	if k.Options.Arguments[mq.SourceArgument] != nil {
+		if err := c.declareSubscription(k.queue, k.Options); err != nil {
+			return err
+		}
+	}
 	if !strings.HasPrefix(k.queue, "amq.") { // a refused consumer must create nothing
-		if err := c.require(mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpRead, Name: k.queue})); err != nil {
+		if err := c.require(c.onQueue(api.OpRead, k.queue)); err != nil {
 			return err
 		}
 	}

@@ -50,7 +50,8 @@ func (m *Module) Open(h *module.Host) {
 	homes := &homes{}
 	m.topology = topology.New(h.Route, topology.Config{Homes: homes, MemoryLimit: h.Memory.Limit,
 		CreateRegistry: func(ctx context.Context) error { return h.CreateStateTopic(ctx, mq.RegistryTopic) },
-		Topics:         h.Topics.AllowOffline(), TopicSettings: durable.TopicSettings(h.MaxMessageBytes)})
+		Topics:         h.Topics.AllowOffline(), TopicSettings: durable.TopicSettings(h.MaxMessageBytes),
+		Subscriptions: subscriptions{h.Queues, h}})
 	stores := durable.New(durable.Config{Route: h.Route, Directory: m.topology, DeadLetters: m})
 	m.dispatcher = dispatch.New(dispatch.Config{Route: h.Route, Directory: withoutStreams{m.topology}, DeadLetters: m,
 		Open: stores.Open, MemoryLimit: h.Memory.Limit})

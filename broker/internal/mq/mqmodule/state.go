@@ -60,6 +60,14 @@ func (m *Module) Unmirrored(ctx context.Context, topics []*metadata.Topic) (item
 			items = append(items, module.Item{Topic: t.Name, Kind: queueKind, Name: q.Name.Name,
 				Description: fmt.Sprintf("the definition and bindings of the %s %q", queueKind, q.Topic)})
 		}
+		subscribed, err := m.topology.DeclaredSubscriptions(ctx, t)
+		if err != nil {
+			return nil, err
+		}
+		for _, q := range subscribed {
+			items = append(items, module.Item{Topic: t.Name, Kind: queueKind, Name: q.Name.Name,
+				Description: fmt.Sprintf("the definition of the %s %q", queueKind, q.Subscription)})
+		}
 	}
 	return items, nil
 }

@@ -52,7 +52,7 @@ type Reconciler struct {
 
 // QueueChanged reports a queue that was created or has new settings. It does not block.
 func (r *Reconciler) QueueChanged(q *mq.Queue) {
-	if q.Topic != "" {
+	if q.Topic != "" && q.Subscription == "" {
 		r.watched.Store(q.ID, q)
 	}
 }

@@ -74,6 +74,8 @@ var queueRules = map[string]rule{
 	"x-dead-letter-strategy":    oneOf("at-most-once", "at-least-once"),
 	"x-single-active-consumer":  boolean,
 	"x-queue-type":              oneOf(classic, quorum, mq.StreamType),
+	mq.SourceArgument:           topicName,
+	mq.SourceStartArgument:      oneOf("earliest", "latest"),
 	"x-queue-mode":              oneOf("default", "lazy"),
 }
 
@@ -143,6 +145,11 @@ func CheckQueue(d mq.QueueDefinition) error {
 	}
 	if err := checkObject(s, d.Arguments, queueRules); err != nil {
 		return err
+	}
+	if d.DeclaredSource() != "" {
+		if err := checkSubscription(d); err != nil {
+			return err
+		}
 	}
 	if isStream(d) {
 		if err := checkStream(d); err != nil {

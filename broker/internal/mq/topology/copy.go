@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -159,7 +160,7 @@ func (t *Topology) putQueue(q queue) {
 	t.queues[q.Name] = q
 	switch c := t.connections[q.Owner]; {
 	case q.Durable:
-		t.byTopic[q.Topic] = q.Queue
+		t.byTopic[storedAs(q.Queue)] = q.Queue
 		wake.Up(t.sweeps)
 	case c != nil:
 		c.queues[q.Name] = q.Queue
@@ -169,6 +170,9 @@ func (t *Topology) putQueue(q queue) {
 	}
 	t.unannounced = append(t.unannounced, q.Queue)
 }
+
+// storedAs is the key of a durable queue in Topology.byTopic.
+func storedAs(q *mq.Queue) string { return cmp.Or(q.Subscription, q.Topic) }
 
 // announce reports the final state of changed queues. A broker that catches up passes through old settings, and its
 // queues must not drop messages by those.
@@ -188,7 +192,7 @@ func (t *Topology) dropQueue(name mq.Name) {
 	}
 	t.forget(keyOf(registry.Queue, name))
 	delete(t.queues, name)
-	delete(t.byTopic, q.Topic)
+	delete(t.byTopic, storedAs(q.Queue))
 	delete(t.orphans, name)
 	if c := t.connections[q.Owner]; c != nil {
 		delete(c.queues, name)

@@ -84,12 +84,23 @@ func withOrigin(e registry.Entry, origin mq.Origin) registry.Entry {
 	return e
 }
 
+// withSource follows withOrigin in the entry of a queue that is a subscription. It needs feature.TopicQueues.
+func withSource(e registry.Entry, topic string, topicID mq.QueueID) registry.Entry {
+	e.Value += string(wire.PutBytes(wire.PutString(nil, topic), topicID[:]))
+	return e
+}
+
 func readQueue(e registry.Entry, r *wire.Reader) queue {
 	q := newQueue(nameOf(e.Key), e.ID, e.Owner)
 	q.AutoDelete, q.Arguments, q.Consumed = e.AutoDelete, readTable(r), e.Revision == consumed
 	q.adopted, q.Stream = e.Revision == adopted, isStream(q.QueueDefinition)
 	if r.More() {
 		q.Origin = mq.Origin(r.Byte())
+	}
+	if r.More() {
+		q.Subscription = q.Topic
+		q.Topic = r.Str()
+		copy(q.TopicID[:], r.Raw())
 	}
 	return q
 }

@@ -99,6 +99,9 @@ func (t *Topology) prepareBinding(ctx context.Context, req mq.AlterBinding) (non
 	if err != nil {
 		return none, err
 	}
+	if q.Subscription != "" && !req.Delete {
+		return none, takesNoMessages(q.Queue)
+	}
 	if q.local && !req.Delete {
 		err = t.askToRegister(ctx, q)
 	}

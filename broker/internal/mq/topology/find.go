@@ -19,7 +19,13 @@ func (t *Topology) Queue(ctx context.Context, name mq.Name) (*mq.Queue, error) {
 	if err == nil && q.Queue == nil {
 		err = notFound("queue", name)
 	}
-	return q.Queue, err
+	if err == nil {
+		err = mq.CheckSource(ctx, q.Source())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return q.Queue, nil
 }
 
 // FindQueue implements mq.Finder.
@@ -38,7 +44,7 @@ func (t *Topology) QueueOfTopic(ctx context.Context, topic string) (*mq.Queue, e
 			return nil, err
 		}
 	}
-	if q := get(t, t.byTopic, topic); q != nil {
+	if q := get(t, t.byTopic, topic); q != nil && q.Subscription == "" {
 		if deleted, err := t.topicDeleted(ctx, q); err != nil {
 			return nil, err
 		} else if !deleted {
@@ -78,6 +84,9 @@ func (t *Topology) findDestination(ctx context.Context, name mq.Name) (queue, er
 func (t *Topology) adopt(ctx context.Context, name mq.Name) (queue, error) {
 	if err := t.syncMetadata(ctx, name.Topic()); err != nil {
 		return queue{}, err
+	}
+	if sub, ok := t.subscriptionOf(name); ok {
+		return t.adoptSubscription(ctx, name, sub)
 	}
 	stored := t.topicOf(name.Topic())
 	if t.isPlain(stored) {
@@ -145,7 +154,7 @@ func (t *Topology) findFor(ctx context.Context, name mq.Name, asker mq.Owner) (q
 	case q.Exclusive && q.Owner != asker:
 		return q, locked(name)
 	}
-	return q, nil
+	return q, mq.CheckSource(ctx, q.Source())
 }
 
 func locked(name mq.Name) error {
@@ -187,8 +196,8 @@ func (t *Topology) checkStays(name mq.Name) error {
 	return nil
 }
 
-// topicDeleted reports whether a durable queue has lost its topic. A topic is created before its entry, so current
-// metadata can tell.
+// topicDeleted reports whether a durable queue has lost its topic or subscription. Those are created before the entry,
+// so current metadata can tell.
 func (t *Topology) topicDeleted(ctx context.Context, q *mq.Queue) (bool, error) {
 	if !t.topicMissing(q) {
 		return false, nil
@@ -200,6 +209,10 @@ func (t *Topology) topicDeleted(ctx context.Context, q *mq.Queue) (bool, error) 
 func (t *Topology) topicMissing(q *mq.Queue) bool {
 	if q.Topic == "" {
 		return false
+	}
+	if q.Subscription != "" {
+		sub, ok := t.subscriptionOf(q.Name)
+		return !ok || sub.ID() != q.ID
 	}
 	stored := t.route.Metadata.Latest().Topic(q.Topic)
 	return stored == nil || stored.ID != q.ID

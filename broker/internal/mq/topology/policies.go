@@ -163,6 +163,9 @@ func (t *Topology) setPolicy(q *queue, p *policy) {
 		return
 	}
 	q.Settings = combine(q.Queue, applied.Definition)
+	if q.Subscription != "" {
+		q.Settings = asSubscription(q.Settings)
+	}
 	if q.unlimited {
 		q.Settings.MaxLength, q.Settings.MaxBytes = mq.Unlimited, mq.Unlimited
 	}

@@ -51,10 +51,16 @@ func (t *Topology) declare(ctx context.Context, req mq.DeclareQueue) (none mq.Qu
 	case q.Exclusive != req.Exclusive || q.Exclusive && q.Owner != req.Owner:
 		return none, locked(req.Name)
 	}
+	if err := sameSource(req.QueueDefinition, q.Source()); err != nil {
+		return none, err
+	}
 	if q.Stream {
 		err = sameStream(req.QueueDefinition, q.Queue)
 	} else {
 		err = sameQueue(req.QueueDefinition, q.QueueDefinition)
+	}
+	if err == nil {
+		err = mq.CheckSource(ctx, q.Source())
 	}
 	if err != nil {
 		return none, err
@@ -109,6 +115,9 @@ func (t *Topology) create(ctx context.Context, req mq.DeclareQueue) (none mq.Que
 	if req.Durable {
 		return t.createDurable(ctx, req)
 	}
+	if err := mq.CheckSource(ctx, ""); err != nil {
+		return none, err
+	}
 	q, err := t.createVolatile(ctx, req)
 	if err != nil {
 		return none, err
@@ -127,7 +136,8 @@ func (t *Topology) createVolatile(ctx context.Context, req mq.DeclareQueue) (*mq
 	if req.Name.Name == "" || req.Name.Name == mq.ReplyTo {
 		return t.createLocal(req)
 	}
-	if adoptable(req.Name) && t.isQueue(t.route.Metadata.Latest().Topic(req.Name.Topic())) {
+	_, subscribed := t.subscriptionOf(req.Name)
+	if adoptable(req.Name) && (subscribed || t.isQueue(t.route.Metadata.Latest().Topic(req.Name.Topic()))) {
 		if q, err := t.find(ctx, req.Name); err != nil || q.Queue != nil {
 			return nil, cmp.Or[error](err, errConflict)
 		}
@@ -149,12 +159,21 @@ func (t *Topology) createDurable(ctx context.Context, req mq.DeclareQueue) (none
 	if !t.registry.TenantHasRoom(e) {
 		return none, errTenantFull
 	}
+	if _, subscribed := t.subscriptionOf(req.Name); subscribed || req.DeclaredSource() != "" {
+		return t.declareSubscription(ctx, req)
+	}
+	if err := mq.CheckSource(ctx, ""); err != nil {
+		return none, err
+	}
 	_, err := t.cfg.Topics.CreateTopic(ctx, t.newTopic(req.QueueDefinition))
 	existed := err != nil && api.CodeOf(err) == api.CodeTopicAlreadyExists
 	if err != nil && !existed {
 		return none, err
 	}
 	stored, err := t.route.FindTopic(ctx, name)
+	if _, subscribed := t.subscriptionOf(req.Name); subscribed { // FindTopic has brought the metadata up to date
+		return none, errConflict
+	}
 	if err == nil {
 		err = t.checkTopic(req.QueueDefinition, stored)
 	}
@@ -216,12 +235,15 @@ func (t *Topology) withSettings(e registry.Entry) queue {
 // MarkConsumed implements mq.Directory.
 func (t *Topology) MarkConsumed(ctx context.Context, q *mq.Queue) error {
 	return t.attempt(ctx, q.Name.VHost, func(ctx context.Context) error {
-		now := get(t, t.byTopic, q.Topic)
+		now := get(t, t.byTopic, storedAs(q))
 		if now == nil || now.ID != q.ID || now.Consumed {
 			return nil
 		}
-		e := queueEntry(now.QueueDefinition, q.ID, mq.Owner{}, consumed)
-		return t.submit(ctx, registry.Create, withOrigin(e, now.Origin))
+		e := withOrigin(queueEntry(now.QueueDefinition, q.ID, mq.Owner{}, consumed), now.Origin)
+		if now.Subscription != "" {
+			e = withSource(e, now.Topic, now.TopicID)
+		}
+		return t.submit(ctx, registry.Create, e)
 	})
 }
 
@@ -264,8 +286,8 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 // keepsTopic reports whether a queue's topic outlives it. Programs delete queues by name without knowing what they are.
 func keepsTopic(q *mq.Queue) bool { return q.Stream && q.Origin != mq.OriginCreated }
 
-// Remove implements mq.Directory. It deletes the topic, and then the entry. After a crash in between, the sweeper
-// deletes the entry.
+// Remove implements mq.Directory. It deletes the topic or subscription, and then the entry. After a crash in between,
+// the sweeper deletes the entry.
 func (t *Topology) Remove(ctx context.Context, q *mq.Queue) error {
 	if t.dropLocal(q.Name, false) {
 		return nil
@@ -273,7 +295,11 @@ func (t *Topology) Remove(ctx context.Context, q *mq.Queue) error {
 	if keepsTopic(q) {
 		return t.unregister(ctx, q)
 	}
-	if q.Topic != "" {
+	if q.Subscription != "" {
+		if err := t.cfg.Subscriptions.Drop(ctx, q.Subscription, q.ID); err != nil {
+			return err
+		}
+	} else if q.Topic != "" {
 		if err := t.cfg.Topics.DeleteTopic(ctx, api.DeleteTopicRequest{Name: q.Topic, ID: q.ID}); err != nil {
 			if deleted, _ := t.topicDeleted(ctx, q); !deleted {
 				return err

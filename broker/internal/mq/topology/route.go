@@ -109,7 +109,7 @@ func (t *Topology) routeByCopy(
 		err = checkTopics(ctx)
 	}
 	if err == nil && w.byName {
-		err = w.findByName(ctx, vhost)
+		err = w.findByName(ctx, vhost, internal)
 	}
 	if err != nil {
 		return to, mq.Passage{}, err
@@ -257,12 +257,18 @@ func (w *walk) first(object any) bool {
 	return len(w.seen) > before
 }
 
-// findByName is the default exchange.
-func (w *walk) findByName(ctx context.Context, vhost string) error {
+// findByName is the default exchange. A dead letter has no route to a subscription.
+func (w *walk) findByName(ctx context.Context, vhost string, deadLetter bool) error {
 	for _, key := range w.keys {
 		q, err := w.topology.findDestination(ctx, mq.Name{VHost: vhost, Name: key})
 		if err != nil {
 			return err
+		}
+		if q.Queue != nil && q.Subscription != "" {
+			if deadLetter {
+				continue
+			}
+			return takesNoMessages(q.Queue)
 		}
 		w.reach(q.Queue, w.byNameDelay)
 	}

@@ -27,6 +27,7 @@ type Config struct {
 	// CreateRegistry creates mq.RegistryTopic.
 	CreateRegistry func(context.Context) error
 	Topics         api.Topics
+	Subscriptions  Subscriptions
 	// TopicSettings are the settings of a new durable queue's topic.
 	TopicSettings map[string]string
 	// Homes hears of changed queues while the copy is locked. It is not called before Start.
@@ -63,7 +64,7 @@ type Topology struct {
 	exchanges   map[mq.Name]*exchange
 	bindings    map[mq.Name]map[registry.Key]*binding // by source
 	queues      map[mq.Name]queue
-	byTopic     map[string]*mq.Queue
+	byTopic     map[string]*mq.Queue // durable queues, by the name of their topic or subscription
 	unannounced []*mq.Queue
 	local       mq.Shares // of the queues that are not in the registry
 	registered  mq.Shares // of the registry, by the exclusive queues of this broker and their bindings
