@@ -39,7 +39,8 @@ func TestSubscriptionQueueNames(t *testing.T) {
 
 	refused("a topic with a queue's name", topic("billing", 2), api.CodeTopicAlreadyExists)
 	refused("a queue with a topic's name", queue("orders", nil), api.CodeTopicAlreadyExists)
-	for name := range strings.FieldsSeq("__routing amq.gen-1 ActiveMQ.DLQ jms.subscription.a Consumer.a.VirtualTopic.b a/b") {
+	const reserved = "__routing amq.gen-1 ActiveMQ.DLQ jms.subscription.a Consumer.a.VirtualTopic.b a/b"
+	for name := range strings.FieldsSeq(reserved) {
 		refused(name, queue(name, nil), api.CodeInvalidTopic)
 	}
 	for key, value := range map[string]string{

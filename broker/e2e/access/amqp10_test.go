@@ -25,7 +25,7 @@ var amqp10Ways = ways{listener: "amqp", in: []path{
 	}},
 	{name: "open transaction", kinds: anAMQPQueue | aTopic, open: amqp10Transaction},
 }, out: []path{
-	{name: "receiver", kinds: anAMQPQueue | aTopic, open: func(t *trial) func() {
+	{name: "receiver", kinds: aSubscription | anAMQPQueue | aTopic, open: func(t *trial) func() {
 		return t.receiver(t.jms().String(), amqp.ReceiverOptions{})
 	}},
 	{name: "durable subscription", kinds: aTopic, open: func(t *trial) func() {

@@ -85,7 +85,7 @@ var amqpWays = ways{listener: "amqp", in: []path{
 		return func() { t.publish(t.own, "", nil) }
 	}},
 }, out: []path{
-	{name: "basic.consume", kinds: anAMQPQueue | aTopic, open: func(t *trial) func() {
+	{name: "basic.consume", kinds: aSubscription | anAMQPQueue | aTopic, open: func(t *trial) func() {
 		return t.delivery(t.amqp().Consume(t.queue(), "", true, false, false, false, nil))
 	}},
 	{name: "basic.consume of a stream", kinds: aLog, open: func(t *trial) func() {
@@ -93,7 +93,19 @@ var amqpWays = ways{listener: "amqp", in: []path{
 		t.note(ch.Qos(10, 0, false))
 		return t.delivery(ch.Consume(t.name, "", false, false, false, false, amqp091.Table{"x-stream-offset": "first"}))
 	}},
-	{name: "basic.get", kinds: anAMQPQueue | aTopic, open: func(t *trial) func() { return t.getter(t.queue()) }},
+	{name: "basic.get", kinds: aSubscription | anAMQPQueue | aTopic,
+		open: func(t *trial) func() { return t.getter(t.queue()) }},
+	{name: "x-source-topic", kinds: aLog | aQueue, open: func(t *trial) func() {
+		t.grant(t.acl(api.OpAll, api.ResourceGroup, t.own+"-"))
+		t.declare(t.amqp(), t.own+"-queue", false, amqp091.Table{"x-source-topic": t.name})
+		return t.getter(t.own + "-queue")
+	}},
+	{name: "dead letters", kinds: aSubscription, after: outlives, open: func(t *trial) func() {
+		t.declare(t.amqp(), t.own, false, nil)
+		t.declare(t.amqp(), t.key, false,
+			amqp091.Table{"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": t.own})
+		return t.getter(t.own)
+	}},
 	{name: "queue binding", kinds: aTopic | anExchange, after: outlives, open: bound(false, "")},
 	{name: "queue binding with a wildcard", kinds: aTopic, after: outlives, open: bound(false, ".#")},
 	{name: "binding of an exclusive queue", kinds: aTopic | anExchange, after: disconnected, open: bound(true, "")},
@@ -117,7 +129,7 @@ var managementWays = ways{listener: "rabbitmq-http", in: []path{
 		}
 	}},
 }, out: []path{
-	{name: "get", kinds: anAMQPQueue | aTopic, open: func(t *trial) func() {
+	{name: "get", kinds: aSubscription | anAMQPQueue | aTopic, open: func(t *trial) func() {
 		target := "/api/queues/%2F/" + t.queue() + "/get"
 		return func() {
 			t.receive(t.https("rabbitmq-http").do("POST", target,

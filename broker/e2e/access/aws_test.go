@@ -11,7 +11,7 @@ import (
 type object = map[string]any
 
 var sqsWays = ways{listener: "sqs", in: []path{
-	{name: "SendMessage", kinds: aQueue, open: func(t *trial) func() {
+	{name: "SendMessage", kinds: aLog | aQueue, open: func(t *trial) func() {
 		return func() { t.sqs("SendMessage", object{"QueueUrl": t.name, "MessageBody": t.body}) }
 	}},
 	{name: "SendMessageBatch with a delay", kinds: aQueue, open: func(t *trial) func() {
@@ -40,8 +40,8 @@ var sqsWays = ways{listener: "sqs", in: []path{
 		}
 	}},
 }, out: []path{
-	{name: "ReceiveMessage", kinds: aQueue, open: func(t *trial) func() {
-		return func() { t.receive(t.sqs("ReceiveMessage", object{"QueueUrl": t.name, "WaitTimeSeconds": 20}), nil) }
+	{name: "ReceiveMessage", kinds: aSubscription | aQueue, open: func(t *trial) func() {
+		return func() { t.receive(t.sqs("ReceiveMessage", object{"QueueUrl": t.key, "WaitTimeSeconds": 20}), nil) }
 	}},
 	{name: "dead letters", kinds: aQueue, after: outlives, open: func(t *trial) func() {
 		receive := t.ownQueue()

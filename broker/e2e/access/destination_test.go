@@ -9,7 +9,7 @@ import (
 )
 
 // kinds is a set of the types of destination.
-type kinds uint8
+type kinds uint16
 
 const (
 	aLog kinds = 1 << iota // a topic as Kafka has it
@@ -20,13 +20,19 @@ const (
 	aTopic      // of JMS
 	anExchange
 	anMQTTTopic
+	// Both are subscriptions that are queues. The user has all permissions on the name of the first, and lacks its topic.
+	// The user lacks the group of the second, and is denied its name.
+	aSubscriptionOfATopic
+	aSubscriptionOfAGroup
 
-	anyAMQP = anAMQPQueue | aTopic | anExchange
+	aSubscription = aSubscriptionOfATopic | aSubscriptionOfAGroup
+	anyAMQP       = anAMQPQueue | aTopic | anExchange
 )
 
 var nouns = map[kinds]string{
 	aLog: "log", anIndexedLog: "indexed log", aQueue: "queue", anAMQPQueue: "AMQP queue", aReplyQueue: "reply queue",
 	aTopic: "JMS topic", anExchange: "exchange", anMQTTTopic: "MQTT topic",
+	aSubscriptionOfATopic: "subscription of a topic", aSubscriptionOfAGroup: "subscription of a group",
 }
 
 // recordKey is the key of all records.
@@ -64,6 +70,9 @@ func (t *trial) createDestination(kind kinds, name string, operation api.Operati
 		t.address = "/queue/" + name
 		t.declare(t.rootAMQP(), name, false, nil)
 		t.useLog()
+	case aSubscriptionOfATopic, aSubscriptionOfAGroup:
+		t.createSubscription()
+		return
 	case aReplyQueue:
 		t.createReplyQueue()
 		allowed = mq.Name{VHost: mq.DefaultVHost, Name: t.key}.Topic()
@@ -86,6 +95,29 @@ func (t *trial) createDestination(kind kinds, name string, operation api.Operati
 		own = append(own, t.acl(api.OpAll, resource, t.own))
 	}
 	t.allowance, t.denial = t.acl(operation, resource, allowed), t.acl(operation, resource, denied)
+	t.denial.Permission = api.Deny
+	t.grant(own...)
+}
+
+// createSubscription makes t.key a subscription to the topic t.name.
+func (t *trial) createSubscription() {
+	t.key = "queue-" + t.name
+	t.address = "/queue/" + t.key
+	t.createTopic(t.name, nil)
+	t.useLog()
+	must(t.T, errorOf(pb.NewQueueAdminClient(t.broker.rootConn).CreateSubscriptionQueue(t.ctx,
+		&pb.CreateSubscriptionQueueRequest{Queue: &pb.QueueRef{Queue: t.name, Subscription: t.key}})))
+	topic, group := t.acl(api.OpRead, api.ResourceTopic, t.name), t.acl(api.OpRead, api.ResourceGroup, t.key)
+	name := t.acl(api.OpAll, api.ResourceTopic, t.key)
+	own := []api.ACL{t.acl(api.OpAll, api.ResourceTopic, t.own), t.acl(api.OpAll, api.ResourceGroup, t.own),
+		t.acl(api.OpAlterConfigs, api.ResourceGroup, t.key), t.acl(api.OpDelete, api.ResourceGroup, t.key)}
+	if t.kind == aSubscriptionOfATopic {
+		t.allowance, t.denial = topic, topic
+		own = append(own, group, name)
+	} else {
+		t.allowance, t.denial = group, t.acl(api.OpRead, api.ResourceTopic, t.key)
+		own = append(own, topic)
+	}
 	t.denial.Permission = api.Deny
 	t.grant(own...)
 }

@@ -20,13 +20,13 @@ var openwireWays = ways{listener: "openwire", in: []path{
 	{name: "open transaction", kinds: anAMQPQueue | aTopic, open: openwireTransaction(unchanged)},
 	{name: "open transaction with BCC", kinds: aTopic, open: openwireTransaction(blindCopy)},
 }, out: []path{
-	{name: "consumer", kinds: anAMQPQueue | aTopic, open: func(t *trial) func() {
+	{name: "consumer", kinds: aSubscription | anAMQPQueue | aTopic, open: func(t *trial) func() {
 		return t.dialOpenWire().consume(t.jms(), codec.ConsumerInfo{Prefetch: 10})
 	}},
 	{name: "durable subscriber", kinds: aTopic, open: func(t *trial) func() {
 		return t.dialOpenWire().consume(t.jms(), codec.ConsumerInfo{Prefetch: 10, Subscription: "s"})
 	}},
-	{name: "pull", kinds: anAMQPQueue, open: func(t *trial) func() {
+	{name: "pull", kinds: aSubscription | anAMQPQueue, open: func(t *trial) func() {
 		c := t.dialOpenWire()
 		receive := c.consume(t.jms(), codec.ConsumerInfo{})
 		consumer := c.consumer
@@ -35,7 +35,7 @@ var openwireWays = ways{listener: "openwire", in: []path{
 			receive()
 		}
 	}},
-	{name: "browser", kinds: anAMQPQueue | aTopic, open: func(t *trial) func() {
+	{name: "browser", kinds: aSubscription | anAMQPQueue | aTopic, open: func(t *trial) func() {
 		queue := jms.Destination{Kind: jms.Queue, Name: t.queue()}
 		return func() { t.dialOpenWire().consume(queue, codec.ConsumerInfo{Browser: true, Prefetch: 10})() }
 	}},

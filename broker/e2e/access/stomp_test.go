@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
 )
 
 var stompWays = ways{listener: "stomp", in: []path{
@@ -23,12 +25,16 @@ var stompWays = ways{listener: "stomp", in: []path{
 	{name: "dead letters", kinds: anAMQPQueue | aTopic, after: outlives,
 		open: sentTo("OWN|x-message-ttl:0|x-dead-letter-exchange:EXCHANGE|x-dead-letter-routing-key:KEY")},
 }, out: []path{
-	{name: "SUBSCRIBE", kinds: anyAMQP, open: subscribedTo("ADDRESS")},
+	{name: "SUBSCRIBE", kinds: aSubscription | anyAMQP, open: subscribedTo("ADDRESS")},
+	{name: "x-source-topic", kinds: aLog, open: func(t *trial) func() {
+		t.grant(t.acl(api.OpAll, api.ResourceGroup, "queue-"+t.own))
+		return subscribedTo("/queue/queue-OWN|x-source-topic:KEY")(t)
+	}},
 	{name: "wildcard", kinds: aTopic, open: subscribedTo("ADDRESS.>")},
 	{name: "SUBSCRIBE to its exchange", kinds: aTopic, open: subscribedTo("/exchange/amq.topic/KEY")},
 	{name: "durable subscription", kinds: aTopic, open: subscribedTo("ADDRESS|durable:true|x-queue-name:KEY")},
 	{name: "virtual topic", kinds: aTopic, open: subscribedTo("Consumer.own.KEY")},
-	{name: "browser", kinds: anAMQPQueue | aTopic, open: func(t *trial) func() {
+	{name: "browser", kinds: aSubscription | anAMQPQueue | aTopic, open: func(t *trial) func() {
 		queue := t.queue()
 		return func() {
 			t.frame("SUBSCRIBE|id:b|browser:true|destination:" + queue + "|")

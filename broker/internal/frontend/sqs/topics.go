@@ -17,8 +17,8 @@ import (
 type plainTopicError struct{ topic string }
 
 func (e *plainTopicError) Error() string {
-	return fmt.Sprintf("%[1]s is a topic, to which SQS clients can only send. To receive its messages, create a queue with "+
-		"'flotilla queue subscribe %[1]s NAME --as-queue'.", e.topic)
+	return fmt.Sprintf("%[1]s is a topic, to which SQS clients can only send. To receive its messages, create a queue "+
+		"with 'flotilla queue subscribe %[1]s NAME --as-queue'.", e.topic)
 }
 
 func (c *call) isDataTopic(name string) bool {

@@ -128,7 +128,8 @@ func (s *Service) onPrepare(ctx context.Context, req prepareRequest) (bool, erro
 	if err != nil {
 		return false, err
 	}
-	return service.Subscription(req.subscription).Prepare(ctx, req.ref.Producer.ID, req.deliveries, func() (uint64, error) {
+	group := service.Subscription(req.subscription)
+	return group.Prepare(ctx, req.ref.Producer.ID, req.deliveries, func() (uint64, error) {
 		if req.ref.TransactionalID == "" {
 			return req.number, nil
 		}
