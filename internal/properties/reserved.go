@@ -83,3 +83,12 @@ func Internal(name string) bool { return reservationOf(name).internal }
 
 // Escapes reports whether the protocol's writers store an application's header with this name behind their prefix.
 func (p Protocol) Escapes(name string) bool { return reservationOf(name).escapedBy&p != 0 }
+
+// MarksWriter reports whether a header is one by which the records of AMQP, MQTT, Pulsar or SQS clients are known.
+func MarksWriter(h record.HeaderField) bool {
+	switch h.Key {
+	case AMQPEnvelope, SQSMessageID, "mqtt-client-id", "mqtt-origin", "pulsar:metadata", "pulsar:sequence":
+		return true
+	}
+	return false
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -54,7 +55,7 @@ func Of(r *record.Record) Set {
 	for i := len(r.Headers) - 1; i >= 0; i-- {
 		h := &r.Headers[i]
 		if p, ok := OfHeader(h.Key); !ok {
-			s.readStored(h, r.Timestamp)
+			s.readStored(h, r)
 		} else if p != Key {
 			text.fill(p, h.Value)
 		}
@@ -91,7 +92,7 @@ func (s *Set) readAMQP(r *record.Record) {
 }
 
 // readStored reads a header in which MQTT, SQS or Pub/Sub stores a property.
-func (s *Set) readStored(h *record.HeaderField, timestampMs int64) {
+func (s *Set) readStored(h *record.HeaderField, r *record.Record) {
 	const uuidBytes = 16
 	switch v, b := &s.values, h.Value; h.Key {
 	case MQTTContentType:
@@ -103,8 +104,9 @@ func (s *Set) readStored(h *record.HeaderField, timestampMs int64) {
 			v[ReplyTo], s.ResponseTopic = b, true
 		}
 	case MQTTExpiry:
-		if seconds, err := strconv.ParseUint(string(b), 10, 32); err == nil {
-			from := min(max(timestampMs, 0), math.MaxInt64/2)
+		_, dead := r.Header(api.DeadHeaders + "queue") // a dead letter does not expire again
+		if seconds, err := strconv.ParseUint(string(b), 10, 32); err == nil && !dead {
+			from := min(max(r.Timestamp, 0), math.MaxInt64/2)
 			v.fill(Expiry, strconv.AppendInt(nil, from+1000*int64(seconds), 10))
 		}
 	case SQSMessageID:

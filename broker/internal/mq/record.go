@@ -167,7 +167,8 @@ func (m *Message) setExpiry(expires int64, r *record.Record, foreign bool) {
 	if m.Expiration == "" {
 		m.Expiration = strconv.FormatInt(min(max(expires-stored, 0), expirationMsMax), 10)
 	}
-	if m.JMS != nil {
+	// A time to live of 0 asks for a delivery at once or not at all. A JMS client would discard that delivery.
+	if m.JMS != nil || !foreign && m.Expiration == "0" {
 		return
 	}
 	m.JMS = &JMS{Expires: max(expires, 1)}

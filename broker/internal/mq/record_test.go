@@ -93,3 +93,15 @@ func TestKeyOfAnAMQPRecord(t *testing.T) {
 		}
 	}
 }
+
+func TestJMSClientsGetNoExpiryThatQueuesIgnore(t *testing.T) {
+	immediate := &Message{Properties: Properties{Expiration: "0"}}
+	for name, headers := range map[string][]record.HeaderField{
+		"a time to live of 0": append(immediate.RecordHeaders(), textHeaders(record.ExpiresHeader, "5")...),
+		"an MQTT dead letter": textHeaders("mqtt-expiry", "60", "flotilla-dead-queue", "q"),
+	} {
+		if m := FromRecord(Name{}, &record.Record{Timestamp: 5, Headers: headers}); m.JMS != nil {
+			t.Errorf("%s expires at %d", name, m.JMS.Expires)
+		}
+	}
+}

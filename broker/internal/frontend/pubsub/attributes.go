@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -21,6 +22,21 @@ func validAttribute(key, value string) bool {
 	return key != "" && len(key) <= attributeKeyMax && len(value) <= attributeValueMax && utf8.ValidString(key)
 }
 
+// attributeHeaders returns the headers that become attributes. Pub/Sub escapes no names, so a publisher can use those
+// that other protocols reserve. They count as internal only in a record of such a protocol.
+func attributeHeaders(r *record.Record) []record.HeaderField {
+	if slices.ContainsFunc(r.Headers, properties.MarksWriter) {
+		return properties.Portable(r)
+	}
+	forQueues := func(h record.HeaderField) bool {
+		return properties.Internal(h.Key) && strings.HasPrefix(h.Key, "flotilla-")
+	}
+	if !slices.ContainsFunc(r.Headers, forQueues) {
+		return r.Headers
+	}
+	return slices.DeleteFunc(slices.Clone(r.Headers), forQueues)
+}
+
 // setContent gives a message the key and the headers of any record, as far as a client could publish them again. As
 // with Google, the attributes that the broker adds for schemas and dead letters do not count towards the limit.
 func setContent(m *pb.PubsubMessage, r *record.Record) {
@@ -31,7 +47,7 @@ func setContent(m *pb.PubsubMessage, r *record.Record) {
 	}
 	_, ownTrace := r.Header(properties.PubSubTrace)
 	_, textTrace := r.Header(properties.TraceHeader)
-	for _, h := range properties.Portable(r) {
+	for _, h := range attributeHeaders(r) {
 		value := text(h.Value)
 		_, repeated := m.Attributes[h.Key]
 		switch {

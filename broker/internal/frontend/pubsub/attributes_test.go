@@ -31,6 +31,7 @@ func TestAnyRecordCanBePublishedAgain(t *testing.T) {
 
 func TestOwnAttributesAreUnchanged(t *testing.T) {
 	sent := map[string]string{"content-type": "a/b", "flotilla-type": "", "flotilla-expires": "1",
+		"mqtt-content-type": "c/d", "mqtt-expiry": "60", "sqs:queue": "x", "pulsar:tenant": "y",
 		"googclient_traceparent": "00-5759e988bd862e3fe1be46a994272793-53995c3f42cd8ad8-01"}
 	for i := 0; len(sent) < attributesMax; i++ {
 		sent[fmt.Sprint(i)] = "v"

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/queue"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 func (s *Stores) policyOf(q *mq.Queue) *queue.Policy {
@@ -30,7 +31,7 @@ func (s *Stores) deadLetter(ctx context.Context, q *mq.Queue, dead []queue.Dead)
 		rest := dead[len(errs):]
 		var run []*mq.Message
 		for i := 0; i < len(rest) && rest[i].Reason == rest[0].Reason; i++ {
-			run = append(run, messageOf(s.cfg.Route, q, &rest[i].Record))
+			run = append(run, s.deadMessage(q, &rest[i].Record))
 		}
 		err := s.cfg.DeadLetters.DeadLetter(ctx, q, deathReason(rest[0].Reason), run)
 		each, partial := errors.AsType[mq.Outcomes](err)
@@ -48,6 +49,16 @@ func (s *Stores) deadLetter(ctx context.Context, q *mq.Queue, dead []queue.Dead)
 		}
 	}
 	return errs
+}
+
+// deadMessage decodes a dead letter. A record from another protocol reached its queue by the queue's name. Its text
+// header of the routing key must not choose the dead letter's route, because no exchange has checked that key.
+func (s *Stores) deadMessage(q *mq.Queue, r *record.Record) *mq.Message {
+	m := messageOf(s.cfg.Route, q, r)
+	if _, routed := r.Header(mq.EnvelopeHeader); !routed {
+		m.RoutingKey = q.Name.Name
+	}
+	return m
 }
 
 func deathReason(reason string) mq.DeathReason {

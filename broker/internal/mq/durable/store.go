@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/internal/properties"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -71,6 +72,11 @@ func messageOf(rt *route.Router, q *mq.Queue, r *record.Record) *mq.Message {
 	m := mq.FromRecord(q.Name, r)
 	if m.JMS != nil && mq.RefusalOf(mq.RequireJMS(rt.Level)) != 0 {
 		m.JMS = nil
+	}
+	if m.JMS != nil && rt.Metadata.Level() < feature.MessageProperties {
+		if _, stored := r.Header(properties.AMQPJMS); !stored { // an older broker would take it for a JMS client's
+			m.JMS = nil
+		}
 	}
 	return m
 }

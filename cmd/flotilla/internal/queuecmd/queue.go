@@ -395,7 +395,9 @@ func work(ctx context.Context, a *cli.App, queue string, program []string, o rec
 		}
 		err := cmd.Run()
 		var writeErr error
-		if asks := slices.ContainsFunc(m.Headers, func(h client.Header) bool { return h.Key == client.ReplyTo }); !asks {
+		// Another protocol's reply address is also a ReplyTo, but has no partition.
+		asks := slices.ContainsFunc(m.Headers, func(h client.Header) bool { return h.Key == client.ReplyPartition })
+		if !asks {
 			printing.Lock()
 			if _, writeErr = a.Stdout.Write(output.Bytes()); writeErr != nil {
 				printErr = writeErr
