@@ -40,7 +40,7 @@ var layers = []layer{
 
 	{"base", []string{internal + "base/...", "broker/wake", "broker/wire", "broker/kafka/layout"}, "proto"},
 	// Contracts are types, interfaces and the logic on top of them. They store nothing.
-	{"contracts", slices.Concat([]string{"broker/api/...", "internal/properties"}, within(internal, features...),
+	{"contracts", slices.Concat([]string{"broker/api/...", "broker/properties"}, within(internal, features...),
 		within(internal, "ops/...", "catalog", "base/pool/...", "admin/queueadmin", "load/hotspots", "mq/importedhash",
 			"mq/mqadmin", "mq/selector", "pulsar/stored", "pulsar/wire", "schemas/payloads", "streams/shard",
 			"tenancy/tenantapi", "server/preauth", "server/readiness")), "proto base"},

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/internal/properties"
+	"github.com/flotilla-log/flotilla/broker/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
-	"github.com/flotilla-log/flotilla/internal/properties"
+	"github.com/flotilla-log/flotilla/broker/properties"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
 )

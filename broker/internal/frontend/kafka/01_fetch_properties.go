@@ -6,7 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
-	"github.com/flotilla-log/flotilla/internal/properties"
+	"github.com/flotilla-log/flotilla/broker/properties"
 )
 
 // fetchComplete fetches records, and adds the text headers of properties that other protocols have stored in their own

@@ -10,7 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/payloads"
-	"github.com/flotilla-log/flotilla/internal/properties"
+	"github.com/flotilla-log/flotilla/broker/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
-	"github.com/flotilla-log/flotilla/internal/properties"
+	"github.com/flotilla-log/flotilla/broker/properties"
 )
 
 // reserved reports whether a header belongs to the protocol, and so is no message property.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/flotilla-log/flotilla/broker/properties"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
-	"github.com/flotilla-log/flotilla/internal/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
