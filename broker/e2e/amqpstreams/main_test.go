@@ -46,6 +46,7 @@ func TestStreams(t *testing.T) {
 		{"redrive", testRedrive},
 		{"forged dead letters", testForgedDeadLetters},
 		{"redrive for JMS", testRedriveForJMS},
+		{"redrive for a subscription", testRedriveForSubscription},
 		{"failover", testFailover}, // last, because it stops a broker
 	} {
 		t.Run(test.name, func(t *testing.T) {

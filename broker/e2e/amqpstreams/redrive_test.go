@@ -6,6 +6,7 @@ import (
 
 	amqp10 "github.com/Azure/go-amqp"
 	amqp "github.com/rabbitmq/amqp091-go"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/flotilla-log/flotilla/client"
 )
@@ -81,6 +82,26 @@ func testForgedDeadLetters(s suite) {
 	s.redrive("open.failed", client.RedriveOptions{Allowed: []string{"payments"}}, 1, "")
 	s.awaitReady("open.failed", 0)
 	s.awaitReady("payments", 1)
+}
+
+func testRedriveForSubscription(s suite) {
+	s.c.CreateTopic("sales", 1, 3)
+	s.must(s.declare("billing.failed"))
+	s.must(s.declare("billing", "x-source-topic", "sales", "x-dead-letter-exchange", "",
+		"x-dead-letter-routing-key", "billing.failed"))
+	s.c.Produce("sales", 0, "a")
+	s.must(await(s, s.consume("billing", 1).deliveries).Reject(false))
+	s.awaitReady("billing.failed", 1)
+	native := &kgo.Record{Topic: "billing.failed", Value: []byte("b"), Headers: []kgo.RecordHeader{
+		{Key: "flotilla-dead-queue", Value: []byte("sales")}, {Key: "flotilla-dead-subscription", Value: []byte("billing")},
+	}}
+	s.must(s.kafka().ProduceSync(s.Context(), native).FirstErr())
+	for at := range int64(2) {
+		s.redrive("billing.failed", client.RedriveOptions{Allowed: []string{"sales", "billing"},
+			Messages: []client.MessagePosition{{Offset: at}}}, 0, "--to")
+	}
+	s.redrive("billing.failed", client.RedriveOptions{To: "sales"}, 2, "")
+	s.consume("sales", 5, offset, "first").expect("a", "a", "b")
 }
 
 func testRedriveForJMS(s suite) {

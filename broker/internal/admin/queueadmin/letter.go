@@ -75,6 +75,15 @@ func (r *Redrive) destination(ctx context.Context, d *api.Delivery) (string, err
 		return "", r.refuse(d, fmt.Errorf("there is no header %s or %s, so the source queue is unknown", sourceHeader,
 			mq.DeathHeader))
 	}
+	if name, ok := d.Header(api.DeadHeaders + "subscription"); ok {
+		q, err := r.b.DescribeQueue(ctx, string(name)) // most subscriptions are no queues
+		if err != nil && api.CodeOf(err).Retriable() && api.CodeOf(err) != api.CodeUnknownTopicOrPartition {
+			return "", err
+		}
+		if err == nil && q.Topic == to {
+			return "", r.refuse(d, errSubscription(q.Name))
+		}
+	}
 	if to == r.req.From.Queue || slices.Contains(r.req.Allowed, to) {
 		return to, nil
 	}
