@@ -42,7 +42,7 @@ var administration = map[string]string{
 	"Storage/ResumeRetention": "ResumeRetention", "Storage/TakeOwnership": "TakeOwnership",
 	"Security/AlterUser": "AlterUser", "Security/CreateAcls": "CreateACLs", "Security/DeleteAcls": "DeleteACLs",
 	"Security/AlterQuotas": "AlterQuotas", "Queues/Purge": "PurgeQueue", "Queues/DropSubscription": "DropSubscription",
-	"Queues/AlterSubscription": "AlterGroup",
+	"Queues/AlterSubscription": "AlterGroup", "QueueAdmin/CreateSubscriptionQueue": "AlterGroup",
 
 	"Schemas/RegisterSchema": "RegisterSchema", "Schemas/DeleteSchemas": "DeleteSchemas",
 	"Schemas/AlterSchemaConfig": "AlterSchemaConfig",
