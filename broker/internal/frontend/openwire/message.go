@@ -101,9 +101,11 @@ func (c *conn) toWire(m *jms.Message, from jms.Destination) codec.Message {
 	return w
 }
 
-// wireProperties adds the content type of another protocol's message, for which OpenWire has no field.
+// wireProperties adds the content type of another protocol's message, for which OpenWire has no field. AMQP 1.0's JMS
+// clients give each object and bytes message a content type that only repeats its kind.
 func wireProperties(m *jms.Message) mq.Table {
-	if _, own := m.Properties[properties.ContentTypeHeader]; own || !m.Foreign || m.ContentType == "" {
+	implied := !m.Foreign && (m.BodyType == jms.ObjectBody || m.ContentType == "application/octet-stream")
+	if _, own := m.Properties[properties.ContentTypeHeader]; own || implied || m.ContentType == "" {
 		return m.Properties
 	}
 	table := mq.Table{properties.ContentTypeHeader: m.ContentType}

@@ -9,8 +9,10 @@ import (
 )
 
 func TestContentTypeOfOtherProtocols(t *testing.T) {
-	for foreign, want := range map[bool]mq.Table{false: {"a": "1"}, true: {"a": "1", "content-type": "a/b"}} {
-		m := &jms.Message{Foreign: foreign, ContentType: "a/b", Properties: mq.Table{"a": "1"}}
+	for contentType, want := range map[string]mq.Table{
+		"": {"a": "1"}, "application/octet-stream": {"a": "1"}, "a/b": {"a": "1", "content-type": "a/b"},
+	} {
+		m := &jms.Message{ContentType: contentType, Properties: mq.Table{"a": "1"}}
 		if got := wireProperties(m); !reflect.DeepEqual(got, want) || len(m.Properties) != 1 {
 			t.Errorf("%+v has the properties %v", m, got)
 		}
