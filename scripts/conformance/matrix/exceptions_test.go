@@ -35,8 +35,8 @@ func exceptionFor(operation string, st *state) (all exception) {
 }
 
 const (
-	amqpQueues = "amqp091-queue amqp091-bound amqp091-definitions amqp10-queue amqp10-durable stomp-queue " +
-		"stomp-durable openwire-queue openwire-durable"
+	jmsQueues      = "amqp10-queue amqp10-durable stomp-queue stomp-durable openwire-queue openwire-durable"
+	amqpQueues     = "amqp091-queue amqp091-bound amqp091-definitions amqp091-stream amqp091-source " + jmsQueues
 	kinesisStreams = "kinesis-records kinesis-shards kinesis-consumers"
 	subjects       = "registry-versions registry-ids"
 	noTopic        = "Subjects belong to no topic, so the operation does not affect them"
@@ -59,7 +59,7 @@ var exceptions = []exception{
 		reason: "Each partition becomes an open shard without a parent"},
 	{operation: "Switchover", states: "kinesis-consumers", loss: "wrong consumers and tags",
 		reason: "Register the consumers and set the tags again"},
-	{operation: "Switchover", states: "mqtt-session mqtt-shared", refusal: "MQTT sessions", loss: "has no session",
+	{operation: "Switchover", states: "mqtt-session mqtt-shared mqtt-named", refusal: "MQTT sessions", loss: "has no session",
 		reason: "Clients get new sessions, without their backlog"},
 	{operation: "Switchover", states: "mqtt-retained", refusal: "retained MQTT messages", loss: "got none",
 		reason: "The target has no retained messages"},
@@ -85,8 +85,8 @@ var exceptions = []exception{
 		reason: "New partitions would break ordering and deduplication"},
 	{operation: "Add partitions", states: kinesisStreams, refusal: "is a Kinesis stream",
 		reason: "A stream grows by `SplitShard` or `UpdateShardCount`"},
-	{operation: "Add partitions", states: amqpQueues, refusal: "must have one partition",
-		reason: "An AMQP or JMS queue has one partition"},
+	{operation: "Add partitions", states: "amqp091-definitions " + jmsQueues, refusal: "must have one partition",
+		reason: "Priorities need one partition, and the queues that JMS clients create have priorities"},
 	{operation: "Add partitions", states: subjects, refusal: errNoTopic.Error(), reason: noTopic},
 
 	{operation: "Recreate", states: subjects, refusal: errNoTopic.Error(), reason: noTopic},
@@ -110,11 +110,17 @@ var exceptions = []exception{
 		reason: "A queue's definition is deleted with it. Outside the virtual host `/`, it must be declared again"},
 	{operation: "Restore a topic", states: "mqtt-session mqtt-shared", loss: undelivered,
 		reason: "Sessions lose their backlog with the deleted topic, and receive only new messages"},
+	{operation: "Restore a topic", states: "mqtt-named", loss: redelivered,
+		reason: "The restored topic is a new one, so the session gets all of its records"},
+	{operation: "Restore a topic", states: "sqs-source", loss: "queue does not exist",
+		reason: "The queue is deleted with its topic. Create it again"},
+	{operation: "Restore a topic", states: "amqp091-source", loss: "no queue",
+		reason: "The queue is deleted with its topic. Declare it again"},
 	{operation: "Restore a topic", states: "pulsar-ids", loss: "got first",
 		reason: "The topic has a new ledger ID, so a reader with an old message ID starts at the first message"},
 	{operation: "Restore a topic", states: subjects, refusal: errNoTopic.Error(), reason: noTopic},
 
-	{operation: "Revoke", states: "mqtt-session", loss: undelivered,
+	{operation: "Revoke", states: "mqtt-session mqtt-named", loss: undelivered,
 		reason: "An ACL filters each delivery, so a connected client skips the messages that are denied to it"},
 	{operation: "Revoke", states: "mqtt-shared", loss: errSilence.Error(),
 		reason: "A connected member is unsubscribed, so that it takes no messages from the others. It must subscribe again"},

@@ -9,19 +9,20 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite the manual's page")
+var update = flag.Bool("update", false, "rewrite the manual's pages")
 
-const manualPage = "../../../docs/reference/protocol-matrix.md"
+func TestManualIsCurrent(t *testing.T) { checkPage(t, "protocol-matrix.md", manual()) }
 
-func TestManualIsCurrent(t *testing.T) {
-	want := manual()
+// checkPage compares a page of the manual's reference with its generated text.
+func checkPage(t *testing.T, name, want string) {
+	path := "../../../docs/reference/" + name
 	if *update {
-		must(t, os.WriteFile(manualPage, []byte(want), 0o644))
+		must(t, os.WriteFile(path, []byte(want), 0o644))
 	}
-	got, err := os.ReadFile(manualPage)
+	got, err := os.ReadFile(path)
 	must(t, err)
 	if string(got) != want {
-		t.Errorf("%s is stale: run make matrix ARGS='-run Manual -update'", manualPage)
+		t.Errorf("%s is stale: run make matrix ARGS='-run Current -update'", name)
 	}
 }
 
@@ -55,7 +56,7 @@ func TestStatesShareNoTopics(t *testing.T) {
 
 const manualHead = `# Protocols and operations
 
-<!-- Generated from scripts/conformance/matrix by make matrix ARGS='-run Manual -update'. Do not edit. -->
+<!-- Generated from scripts/conformance/matrix by make matrix ARGS='-run Current -update'. Do not edit. -->
 
 This page shows what becomes of each protocol's durable state under each operation on a cluster. The
 [matrix test](../internals/testing.md#matrix) checks every cell with real clients.

@@ -30,8 +30,8 @@ type operation struct {
 
 // operations begins with the slow ones, so that parallel tests end at about the same time.
 var operations = []operation{
-	{"Upgrade", "The state is created at feature level 9. The brokers are upgraded one at a time, with the state " +
-		"verified while they differ and after the level has risen.", upgrade},
+	{"Upgrade", "All state that feature level 9 has is created at that level. The brokers are upgraded one at a " +
+		"time, with the state verified while they differ and after the level has risen.", upgrade},
 	{"Switchover", "A second cluster mirrors all topics, and is promoted with `--switchover`. If that is refused, " +
 		"it is repeated with `--allow-state-loss`. Clients then use the second cluster.", switchOver},
 	{"Frozen leader", "One broker leads all partitions and gets SIGSTOP. Clients use another broker at once. The " +

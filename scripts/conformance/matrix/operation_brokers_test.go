@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -62,6 +63,7 @@ func upgrade(tr *trial) {
 	if from == "" {
 		from = buildAtOlderLevel(tr.t)
 	}
+	tr.states = slices.DeleteFunc(tr.states, func(st *state) bool { return st.newest })
 	e := tr.begin(from)
 	c := e.cluster
 	must(tr.t, c.Use(*brokerBinary))

@@ -6,11 +6,14 @@ import (
 	"fmt"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/flotilla-log/flotilla/client"
 )
 
 func amqp091States() []*state {
 	return []*state{amqpQueue("queue", "amqp091-queue", ""),
-		amqpQueue("exchanges and bindings", "amqp091-bound", "amqp091-exchange"), amqpDefinitions()}
+		amqpQueue("exchanges and bindings", "amqp091-bound", "amqp091-exchange"), amqpDefinitions(),
+		amqpSubscription(), amqpStream()}
 }
 
 // amqp091 opens a channel. Closing it waits until its acknowledgements are stored.
@@ -47,7 +50,11 @@ func amqpQueue(name, id, exchange string) *state {
 		}
 		return ch.QueueBind(id, "*", exchange, false, nil)
 	}
-	sender := func(s *session) (sendFunc, error) {
+	return &state{name: name, id: id, declare: declare, backlog: newBacklog(amqpSender(exchange, id), amqpReceiver(id))}
+}
+
+func amqpSender(exchange, key string) func(*session) (sendFunc, error) {
+	return func(s *session) (sendFunc, error) {
 		ch, err := s.amqp091("/")
 		if err != nil {
 			return nil, err
@@ -55,7 +62,7 @@ func amqpQueue(name, id, exchange string) *state {
 		returned := ch.NotifyReturn(make(chan amqp.Return, 1))
 		closed := ch.NotifyClose(make(chan *amqp.Error, 1))
 		return func(ctx context.Context, body string) error {
-			confirm, err := ch.PublishWithDeferredConfirm(exchange, id, true, false,
+			confirm, err := ch.PublishWithDeferredConfirm(exchange, key, true, false,
 				amqp.Publishing{Body: []byte(body), DeliveryMode: amqp.Persistent})
 			if err != nil {
 				return err
@@ -72,12 +79,15 @@ func amqpQueue(name, id, exchange string) *state {
 			return nil
 		}, ch.Confirm(false)
 	}
-	receiver := func(s *session) (receiveFunc, error) {
+}
+
+func amqpReceiver(queue string) func(*session) (receiveFunc, error) {
+	return func(s *session) (receiveFunc, error) {
 		ch, err := s.amqp091("/")
 		if err != nil {
 			return nil, err
 		}
-		deliveries, err := ch.Consume(id, "", false, false, false, false, nil)
+		deliveries, err := ch.Consume(queue, "", false, false, false, false, nil)
 		return func(ctx context.Context) ([]string, error) {
 			d, err := next(ctx, deliveries)
 			if err != nil {
@@ -86,7 +96,69 @@ func amqpQueue(name, id, exchange string) *state {
 			return []string{string(d.Body)}, d.Ack(false)
 		}, err
 	}
-	return &state{name: name, id: id, declare: declare, backlog: newBacklog(sender, receiver)}
+}
+
+// createPlainTopic creates a topic with three partitions.
+func createPlainTopic(s *session, topic string) (*client.Client, error) {
+	c, err := s.grpc()
+	if err != nil {
+		return nil, err
+	}
+	_, err = c.Admin().CreateTopic(s.ctx, client.TopicSpec{Name: topic, Partitions: 3})
+	return c, unless("already exists", err)
+}
+
+// amqpSubscription writes to a plain topic, and reads it through a subscription that is a queue.
+func amqpSubscription() *state {
+	const id, queue = "amqp091-source", "amqp091-source-reader"
+	declare := func(s *session) error {
+		if _, err := createPlainTopic(s, id); err != nil {
+			return err
+		}
+		ch, err := s.amqp091("/")
+		if err == nil {
+			_, err = ch.QueueDeclare(queue, true, false, false, false, amqp.Table{"x-source-topic": id})
+		}
+		return err
+	}
+	return &state{name: "queue on a topic", id: id, declare: declare, newest: true,
+		backlog: newBacklog(amqpSender("", id), amqpReceiver(queue))}
+}
+
+// amqpStream declares a stream with one message, which each check replays.
+func amqpStream() *state {
+	const id = "amqp091-stream"
+	body := unique()
+	declare := func(s *session) error {
+		ch, err := s.amqp091("/")
+		if err != nil {
+			return err
+		}
+		if _, err := ch.QueueDeclare(id, true, false, false, false, amqp.Table{"x-queue-type": "stream"}); err != nil {
+			return err
+		}
+		send, err := amqpSender("", id)(s)
+		if err != nil {
+			return err
+		}
+		return send(s.ctx, body)
+	}
+	check := func(s *session) error {
+		ch, err := s.amqp091("/")
+		if err != nil {
+			return err
+		}
+		read, err := consume091(s, ch, id, amqp.Table{"x-stream-offset": "first"})
+		if err != nil {
+			return err
+		}
+		got, err := read()
+		if err != nil {
+			return err
+		}
+		return expect("first message", got[0].body, body)
+	}
+	return &state{name: "stream", id: id, declare: declare, check: check, newest: true}
 }
 
 // next waits for a consumer's next message.

@@ -12,7 +12,7 @@ import (
 
 func mqttStates() []*state {
 	return []*state{mqttSession("persistent session", "mqtt-session", ""),
-		mqttSession("shared subscription", "mqtt-shared", "$share/workers/"), mqttRetained()}
+		mqttSession("shared subscription", "mqtt-shared", "$share/workers/"), mqttRetained(), mqttNamed()}
 }
 
 // mqttClient is one connection, with MQTT 3.1.1.
@@ -96,10 +96,32 @@ func mqttSession(name, id, share string) *state {
 		}
 		return c.subscribe(s.ctx, share+id+"/#")
 	}
+	return &state{name: name, id: id, declare: declare, backlog: mqttBacklog(id, id)}
+}
+
+// mqttNamed has a persistent session that subscribes to a plain topic by its name.
+func mqttNamed() *state {
+	const id = "mqtt-named"
+	declare := func(s *session) error {
+		if _, err := createPlainTopic(s, id); err != nil {
+			return err
+		}
+		c, err := s.mqtt(id, false)
+		if err != nil {
+			return err
+		}
+		return c.subscribe(s.ctx, "$topic/"+id)
+	}
+	return &state{name: "session on `$topic/`", id: id, declare: declare, newest: true,
+		backlog: mqttBacklog(id, "$topic/"+id)}
+}
+
+// mqttBacklog publishes below a prefix, and receives with the session of a client ID.
+func mqttBacklog(id, prefix string) *backlog {
 	sender := func(s *session) (sendFunc, error) {
 		c, err := s.mqtt(unique(), true)
 		return func(ctx context.Context, body string) error {
-			return c.await(ctx, c.Publish(id+"/"+body, 1, false, body))
+			return c.await(ctx, c.Publish(prefix+"/"+body, 1, false, body))
 		}, err
 	}
 	receiver := func(s *session) (receiveFunc, error) {
@@ -122,7 +144,7 @@ func mqttSession(name, id, share string) *state {
 			return []string{string(m.Payload())}, c.await(ctx, c.Unsubscribe(id+"/none/#"))
 		}, nil
 	}
-	return &state{name: name, id: id, declare: declare, backlog: newBacklog(sender, receiver)}
+	return newBacklog(sender, receiver)
 }
 
 func mqttRetained() *state {

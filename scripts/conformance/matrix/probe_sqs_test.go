@@ -8,12 +8,14 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
+
+	"github.com/flotilla-log/flotilla/client"
 )
 
 const awsRegion = "us-east-1"
 
 func sqsStates() []*state {
-	return []*state{sqsStandard(), sqsFIFO(), sqsInFlight(), sqsAttributes()}
+	return []*state{sqsStandard(), sqsFIFO(), sqsInFlight(), sqsAttributes(), sqsSubscription()}
 }
 
 func (s *session) awsKeys() aws.CredentialsProviderFunc {
@@ -67,6 +69,21 @@ func sqsStandard() *state {
 		backlog: newBacklog(
 			func(s *session) (sendFunc, error) { return s.sqs(id).send, nil },
 			func(s *session) (receiveFunc, error) { return s.sqs(id).receive, nil })}
+}
+
+// sqsSubscription sends to a plain topic, and receives through a subscription that is a queue.
+func sqsSubscription() *state {
+	const id, queue = "sqs-source", "sqs-reader"
+	declare := func(s *session) error {
+		c, err := createPlainTopic(s, id)
+		if err != nil {
+			return err
+		}
+		return c.Subscription(id, queue).CreateAsQueue(s.ctx, client.SubscriptionQueueSpec{})
+	}
+	return &state{name: "queue on a topic", id: id, declare: declare, newest: true, backlog: newBacklog(
+		func(s *session) (sendFunc, error) { return s.sqs(id).send, nil },
+		func(s *session) (receiveFunc, error) { return s.sqs(queue).receive, nil })}
 }
 
 // sqsFIFO repeats its first message before each later one. Without its deduplication ID, it would be delivered again.

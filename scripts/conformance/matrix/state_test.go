@@ -43,6 +43,8 @@ type state struct {
 	// A state has either check, which verifies what declare has created, or a backlog.
 	check   func(*session) error
 	backlog *backlog
+	// newest says that the state needs the newest feature level, so an upgrade cannot begin with it.
+	newest bool
 }
 
 func (st *state) String() string { return st.protocol + ": " + st.name }

@@ -1,7 +1,6 @@
 package openwire
 
 import (
-	"bytes"
 	"encoding/binary"
 	"slices"
 )
@@ -11,6 +10,7 @@ const (
 	connectionInfo, consumerInfo, transactionInfo, removeInfo = 3, 5, 7, 12
 	connectionError, consumerControl                          = 16, 17
 	messageDispatch, messageAck, bytesMessage                 = 21, 22, 24
+	textMessage                                               = 28
 	response, exceptionResponse                               = 30, 31
 	queue, topic, messageID, localTransaction                 = 100, 101, 110, 111
 	connectionID, consumerID                                  = 120, 122
@@ -41,13 +41,6 @@ func Rollback() []byte { return transaction(4) }
 
 func transaction(operation byte) []byte {
 	return command(transactionInfo, zeros(1), theTransaction, []byte{operation})
-}
-
-// Send returns the command that sends a persistent message in the transaction.
-func Send(to Destination, body string) []byte {
-	const persistent, present = 1, 1
-	return command(bytesMessage, zeros(1), to, theTransaction, zeros(9), []byte{persistent}, zeros(19),
-		[]byte{present}, sized([]byte(body)), zeros(38))
 }
 
 // Subscribe returns the command that starts the consumer. A subscription with a name is durable.
@@ -84,66 +77,4 @@ func text(s string) []byte {
 		return zeros(1)
 	}
 	return append(binary.BigEndian.AppendUint16([]byte{1}, uint16(len(s))), s...)
-}
-
-// Message is a delivered bytes message.
-type Message struct {
-	Body string
-	id   []byte // encoded
-}
-
-// decodeDispatch reads a MessageDispatch up to the message's content. A short one gives an empty body.
-func decodeDispatch(b *bytes.Buffer) (m Message) {
-	d := decoder{b}
-	d.Next(5)         // header
-	d.skipObjects(2)  // consumer, destination
-	d.Next(2 + 5)     // the message's type and header
-	d.skipObjects(4)  // producer, destination, transaction, original destination
-	rest := d.Bytes() // from the message's ID on
-	d.skipObjects(1)
-	m.id = rest[:len(rest)-d.Len()]
-	d.skipObjects(1) // original transaction
-	d.field(2)       // group
-	d.Next(4)        // group sequence
-	d.field(2)       // correlation ID
-	d.Next(10)       // persistence, expiration, priority
-	d.skipObjects(1) // reply-to
-	d.Next(8)        // timestamp
-	d.field(2)       // type
-	m.Body = string(d.field(4))
-	return m
-}
-
-type decoder struct{ *bytes.Buffer }
-
-func (d decoder) number(size int) (n int) {
-	for _, b := range d.Next(size) {
-		n = n<<8 | int(b)
-	}
-	return n
-}
-
-// field reads a string, whose length has two bytes, or a byte array, whose length has four.
-func (d decoder) field(lengthBytes int) []byte {
-	if d.number(1) == 0 {
-		return nil
-	}
-	return d.Next(d.number(lengthBytes))
-}
-
-// skipObjects skips destinations, and the IDs of messages, producers and consumers.
-func (d decoder) skipObjects(n int) {
-	for range n {
-		if d.number(1) == 0 {
-			continue
-		}
-		code := d.number(1)
-		d.field(2)
-		if code == messageID {
-			d.skipObjects(1)
-		}
-		if code >= messageID {
-			d.Next(16)
-		}
-	}
 }
