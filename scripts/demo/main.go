@@ -2,8 +2,9 @@
 //
 // It starts three brokers as processes of their own, produces 20,000 real events keyed by airport, lets a group of
 // three members consume them while the leader of a partition is killed and started again, replays one partition from an
-// offset and from a time, and compares everything with the source file. It exits with 0 only if all was as it must be.
-// Processes and files are gone when it ends.
+// offset and from a time, and compares everything with the source file. The last events are written through MQTT, and
+// all are read again through AMQP and SQS. It exits with 0 only if all was as it must be. Processes and files are gone
+// when it ends.
 //
 //	go run ./scripts/demo -flotilla bin/flotilla
 package main
@@ -24,7 +25,7 @@ import (
 
 const (
 	brokerCount = 3
-	demoTimeout = 58 * time.Second // bounds the whole
+	demoTimeout = 2 * time.Minute // bounds the whole
 )
 
 func main() {
@@ -77,7 +78,8 @@ func demo(ctx context.Context, binary string, s *story) (err error) {
 	if err != nil {
 		return err
 	}
-	cluster, err := procs.New(binary, brokerCount, "--fast-gossip")
+	cluster, err := procs.NewCluster(
+		procs.Config{Binary: binary, Brokers: brokerCount, Listeners: listeners, Extra: []string{"--fast-gossip"}})
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ type stage struct {
 	*story
 	cluster *procs.Cluster
 	client  *client.Client
-	events  []event
+	events  []event // those that the Go client produces
 
 	acknowledged atomic.Int64
 	consumed     atomic.Int64 // deliveries to the group, in all
@@ -49,8 +49,11 @@ func play(ctx context.Context, cluster *procs.Cluster, events []event, s *story)
 	if err != nil {
 		return err
 	}
-	st := &stage{story: s, cluster: cluster, client: c, events: events}
+	st := &stage{story: s, cluster: cluster, client: c, events: events[:len(events)-mqttEvents]}
 	err = st.acts(ctx)
+	if err == nil {
+		err = st.otherProtocols(ctx, events)
+	}
 	if closeErr := c.Close(); err == nil {
 		err = closeErr
 	}
@@ -61,7 +64,7 @@ func play(ctx context.Context, cluster *procs.Cluster, events []event, s *story)
 		return err
 	}
 	s.tell("All brokers stopped in order.")
-	s.tell("PASSED: every event is in the log exactly once and in order per key, and the group saw every one of them.")
+	s.tell("PASSED: every event is in the log exactly once and in order per key, and each reader saw every one of them.")
 	return nil
 }
 
@@ -363,7 +366,7 @@ func (st *stage) judge(log [][]stored, delivered []stored) error {
 	if v := verifyLog(st.events, log); v.count > 0 {
 		return fmt.Errorf("the log is not what was produced, %d violations:\n  %s", v.count, strings.Join(v.first, "\n  "))
 	}
-	st.tell("The log holds %d records: every event of the file exactly once, each airport's in order.", total)
+	st.tell("The log holds %d records: every produced event exactly once, each airport's in order.", total)
 	c, v := verifyGroup(log, delivered)
 	if v.count > 0 {
 		return fmt.Errorf("the group was not given what is in the log, %d violations:\n  %s", v.count,

@@ -2,7 +2,10 @@ package main
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"sort"
+	"strings"
 )
 
 // stored is a record as it was read back.
@@ -26,6 +29,38 @@ func (v *violations) add(format string, args ...any) {
 	if len(v.first) < violationsShown {
 		v.first = append(v.first, fmt.Sprintf(format, args...))
 	}
+}
+
+func (v violations) err() error {
+	if v.count == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d violations:\n  %s", v.count, strings.Join(v.first, "\n  "))
+}
+
+// verifyDeliveries checks that a queue has delivered each event once with its key, and with ordered in each key's order.
+func verifyDeliveries(events, delivered []event, ordered bool) (v violations) {
+	lines := func(list []event) map[string][]string {
+		byKey := map[string][]string{}
+		for _, e := range list {
+			byKey[e.key] = append(byKey[e.key], e.line)
+		}
+		return byKey
+	}
+	want, got := lines(events), lines(delivered)
+	if len(delivered) != len(events) {
+		v.add("%d deliveries of %d events", len(delivered), len(events))
+	}
+	for _, key := range slices.Sorted(maps.Keys(want)) {
+		if !ordered {
+			slices.Sort(want[key])
+			slices.Sort(got[key])
+		}
+		if !slices.Equal(got[key], want[key]) {
+			v.add("key %s: the %d deliveries are not its %d events", key, len(got[key]), len(want[key]))
+		}
+	}
+	return v
 }
 
 // verifyLog compares the log, partition by partition in order of offsets, with the events of the source file:

@@ -113,3 +113,22 @@ func TestLoadEvents(t *testing.T) {
 		t.Errorf("%d events, %d keys, %d of DFW; want 20000, 220, 1103", len(events), len(keys), keys["DFW"])
 	}
 }
+
+func TestVerifyDeliveries(t *testing.T) {
+	a1, a2, b := event{key: "a", line: "1"}, event{key: "a", line: "2"}, event{key: "b", line: "3"}
+	for name, c := range map[string]struct {
+		delivered      []event
+		ordered, wrong bool
+	}{
+		"keys interleave":  {[]event{b, a1, a2}, true, false},
+		"order is broken":  {[]event{a2, a1, b}, true, true},
+		"order is free":    {[]event{a2, a1, b}, false, false},
+		"one is missing":   {[]event{a1, b}, false, true},
+		"one is repeated":  {[]event{a1, a1, b}, false, true},
+		"a key is changed": {[]event{a1, a2, {key: "c", line: "3"}}, false, true},
+	} {
+		if err := verifyDeliveries([]event{a1, a2, b}, c.delivered, c.ordered).err(); (err != nil) != c.wrong {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
