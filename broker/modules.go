@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/mqttmodule"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/pulsarmodule"
+	"github.com/flotilla-log/flotilla/broker/internal/readers/readersmodule"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/schemasmodule"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/streamsmodule"
 	"github.com/flotilla-log/flotilla/partition"
@@ -28,6 +29,7 @@ var newModules = func(b *Broker) []module.Module {
 		mqttmodule.New(messaging),
 		pulsarmodule.New(seams.PulsarDelayedMax),
 		streamsmodule.New(seams.StreamInterval, seams.StreamHotRecords),
+		readersmodule.New(),
 	}
 }
 
@@ -65,6 +67,11 @@ func operationsOf[T any](b *Broker) T {
 		panic(fmt.Sprintf("broker: no module implements %T", new(T)))
 	}
 	return found
+}
+
+// checkOffsetsReset implements groups.Config.CheckReset.
+func (b *Broker) checkOffsetsReset(ctx context.Context, group string, topics []string) error {
+	return operationsOf[*readersmodule.Service](b).CheckOffsetsReset(ctx, group, topics)
 }
 
 // checkBatch returns the validation of one batch for a topic, or nil.

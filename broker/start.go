@@ -261,6 +261,7 @@ func (b *Broker) openServices(context.Context) error {
 		Coordinators: b.coordinators, ListOffset: b.records.ListOffsetAnywhere, MayDescribe: b.admin.MayDescribe,
 		Rebalanced:     b.metrics.Rebalances.Inc,
 		DropShareGroup: b.queues.DropShareGroup,
+		CheckReset:     b.checkOffsetsReset,
 		Guard:          &b.logGuard,
 		MemoryBytes:    b.plan().Groups,
 	})

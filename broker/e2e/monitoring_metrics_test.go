@@ -314,7 +314,8 @@ func TestMetricsDocumented(t *testing.T) {
 			continue
 		}
 		ofGroups := name[1] == "flotilla_groups" || strings.HasPrefix(name[1], "flotilla_consumergroup_") // there are none
-		if !ofGroups && !served[name[1]] {
+		ofReaders := strings.HasPrefix(name[1], "flotilla_reader_backlog_")                               // none exist, and e2e/readers checks them
+		if !ofGroups && !ofReaders && !served[name[1]] {
 			t.Errorf("%s is documented and not served", name[1])
 		}
 	}

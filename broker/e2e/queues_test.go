@@ -278,8 +278,11 @@ func TestSubscriptions(t *testing.T) {
 	if err := cl.Subscription("jobs", "mail").Drop(ctx); err != nil {
 		t.Error(err)
 	}
-	if counts, err := cl.Subscription("jobs", "mail").Count(ctx); err != nil || counts.Ready != 1 {
-		t.Errorf("a subscription that begins anew: %+v, %v", counts, err)
+	if counts, err := cl.Subscription("jobs", "mail").Count(ctx); !errors.Is(err, client.CodeUnknownGroup) {
+		t.Errorf("a subscription that was dropped: %+v, %v", counts, err)
+	}
+	if got, err := cl.Subscription("jobs", "mail").Receive(ctx, 5, 0); err != nil || len(got) != 1 {
+		t.Errorf("a subscription that begins anew: %d messages, %v", len(got), err)
 	}
 }
 

@@ -47,7 +47,7 @@ var administration = map[string]string{
 	"Schemas/RegisterSchema": "RegisterSchema", "Schemas/DeleteSchemas": "DeleteSchemas",
 	"Schemas/AlterSchemaConfig": "AlterSchemaConfig",
 
-	"MQTT/DeleteMQTTSessions": "DeleteMQTTSessions",
+	"MQTT/DeleteMQTTSessions": "DeleteMQTTSessions", "Readers/AlterReader": "AlterReader",
 
 	"Tenants/CreateTenant": "CreateTenant", "Tenants/AlterTenant": "AlterTenant", "Tenants/DeleteTenant": "DeleteTenant",
 
@@ -66,7 +66,7 @@ const changesNothing = `
 Tenants/ListTenants
 Schemas/CheckSchema Schemas/GetSchema Schemas/GetSchemaVersion Schemas/ListSchemas Schemas/GetSchemaConfig
 Admin/ListTopics Admin/DescribeTopic Admin/ListReassignments Admin/ListGroups Admin/DescribeGroup Cluster/GetMetadata
-Load/DescribeLoad Load/ListHotTopics MQTT/ListMQTTSessions
+Load/DescribeLoad Load/ListHotTopics MQTT/ListMQTTSessions Readers/ListReaders
 Cluster/WatchMetadata Cluster/Status Cluster/ListClients Cluster/GetHistory Cluster/Diagnose Cluster/DescribeSettings
 Groups/FindCoordinator Groups/Join Groups/Heartbeat Groups/Leave Groups/CommitOffsets Groups/FetchOffsets Log/Produce
 Log/ProduceStream Log/Fetch Log/Read Log/ListOffsets Log/InitProducer Security/ListUsers Security/ListAcls

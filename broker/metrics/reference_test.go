@@ -29,6 +29,7 @@ var referenceSections = []struct{ title, pattern string }{
 	{"Topics", `topic_|zone_|follower_fetched|key_index_|partitions_auto_|schema_`},
 	{"Requests", `append_|request_|operation|connections|inflight_|quota_|audit_`},
 	{"Consumer groups", `consumergroup_|group|coordinator_`},
+	{"Queues and subscriptions", `reader_`},
 	{"Messaging", `routed_|queue_|amqp_|mqtt_|pulsar_`},
 	{"Cluster", `cluster_|controller|load_balance_`},
 	{"Replication", `replicas|leader|failed_replicas|under_replicated_|follower_`},
@@ -57,6 +58,7 @@ func describeAll(t *testing.T) []described {
 	s := New("any")
 	s.Look(nil)
 	s.LookAtMirrors(nil, nil)
+	s.LookAtBacklogs(nil)
 	s.LookAtMQTT(nil)
 	s.LookAtPulsar(nil, nil)
 	s.LookAtStorage(nil)

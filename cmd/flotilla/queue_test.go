@@ -67,6 +67,8 @@ func TestForgottenSubscription(t *testing.T) {
 	expect(cli.ExitNotFound, "", "queue purge jobs --subscription biling --yes")
 	expect(cli.ExitNotFound, "", "queue purge jobs --subscription= --yes")
 	expect(cli.ExitNotFound, "", "queue subscriptions jbos")
+	expect(cli.ExitNotFound, "", "queue stats jobs --subscription biling")
+	expect(cli.ExitNotFound, "", "queue peek jobs --subscription biling")
 	if got := expect(cli.ExitOK, "", "queue subscriptions jobs"); strings.Count(got, "\n") != 2 ||
 		!strings.Contains(got, "billing") {
 		t.Errorf("before the drop: %s", got)

@@ -82,6 +82,29 @@ groups:
         annotations:
           summary: "group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in topic {{ $labels.topic }}"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillagroupbehind
+      - alert: FlotillaBacklogOld
+        expr: max by (job, topic, kind, reader) (flotilla_reader_backlog_age_seconds{kind!="dead-letter-queue"}) > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.kind }} {{ $labels.reader }} of topic {{ $labels.topic }} has a message that is {{ $value | humanizeDuration }} old"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillabacklogold
+      - alert: FlotillaBacklogGrowing
+        expr: >-
+          max by (job, topic, kind, reader) (flotilla_reader_backlog_messages{kind!="dead-letter-queue"})
+          > 1000 + max by (job, topic, kind, reader) (flotilla_reader_backlog_messages offset 10m)
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "the backlog of {{ $labels.kind }} {{ $labels.reader }} of topic {{ $labels.topic }} has grown to {{ $value }} messages"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillabackloggrowing
+      - alert: FlotillaDeadLetters
+        expr: max by (job, topic) (flotilla_reader_backlog_messages{kind="dead-letter-queue"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "dead-letter queue {{ $labels.topic }} holds {{ $value }} messages"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotilladeadletters
       - alert: FlotillaUploadBacklog
         expr: flotilla_tiered_backlog_bytes > 4 * 2^30 or (flotilla_tiered_backlog_bytes > 0 and flotilla_object_store_failing == 1)
         for: 15m

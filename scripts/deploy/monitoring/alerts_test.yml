@@ -128,3 +128,22 @@ tests:
         exp_samples:
           - {labels: '{alertname="FlotillaMQTTBudgetFilling", budget="sessions"}', value: 1}
           - {labels: '{alertname="FlotillaMQTTBudgetFilling", budget="retained", tenant="acme"}', value: 1}
+  - interval: 1m
+    name: backlogs that are old, grow, or hold dead letters
+    input_series:
+      - {series: 'flotilla_reader_backlog_messages{job="j", instance="a", topic="steady", kind="queue", reader="r"}', values: '50000x45'}
+      - {series: 'flotilla_reader_backlog_age_seconds{job="j", instance="a", topic="steady", kind="queue", reader="r"}', values: '30x45'}
+      - {series: 'flotilla_reader_backlog_messages{job="j", instance="a", topic="burst", kind="queue", reader="r"}', values: '0x10 90000-2000x34'}
+      - {series: 'flotilla_reader_backlog_age_seconds{job="j", instance="a", topic="stuck", kind="subscription", reader="r"}', values: '3600+60x45'}
+      - {series: 'flotilla_reader_backlog_messages{job="j", instance="a", topic="moved", kind="queue", reader="r"}', values: '0+500x20 stale'}
+      - {series: 'flotilla_reader_backlog_messages{job="j", instance="b", topic="moved", kind="queue", reader="r"}', values: '_x21 10500+500x24'}
+      - {series: 'flotilla_reader_backlog_messages{job="j", instance="a", topic="dead", kind="dead-letter-queue", reader="r"}', values: '0+500x45'}
+      - {series: 'flotilla_reader_backlog_age_seconds{job="j", instance="a", topic="dead", kind="dead-letter-queue", reader="r"}', values: '9000x45'}
+      - {series: 'flotilla_reader_backlog_messages{job="j", instance="a", topic="clean", kind="dead-letter-queue", reader="r"}', values: '0x45'}
+    promql_expr_test:
+      - expr: count by (alertname, topic) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="FlotillaBacklogOld", topic="stuck"}', value: 1}
+          - {labels: '{alertname="FlotillaBacklogGrowing", topic="moved"}', value: 1}
+          - {labels: '{alertname="FlotillaDeadLetters", topic="dead"}', value: 1}

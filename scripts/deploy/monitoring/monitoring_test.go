@@ -227,6 +227,10 @@ func TestRealPrometheus(t *testing.T) {
 	if _, err := cl.Admin().CreateTopic(ctx, client.TopicSpec{Name: "safe", Partitions: 3}); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := cl.Admin().CreateTopic(ctx,
+		client.TopicSpec{Name: "jobs", Partitions: 1, Settings: map[string]string{"queue": "true"}}); err != nil {
+		t.Fatal(err)
+	}
 	stop := traffic(t, cl)
 	p := watch(t, []string{brokers.MetricsAddr(0), brokers.MetricsAddr(1), brokers.MetricsAddr(2)})
 	p.fires()

@@ -234,20 +234,13 @@ type topicView struct {
 	Tiers         *storage.Sizes
 	Keeps, Left   string
 	Charts        []chart
-	Readers       []reader
+	Readers       readersView
 	Writers       []writer
 	MaySeeWriters bool
 	Hot           []hotspots.Partition
 	Shown         []api.PartitionDescription
 	Pager
 	Command string
-}
-
-// reader is a group that reads a topic.
-type reader struct {
-	Group string
-	Lag   int64
-	Time  time.Duration
 }
 
 // writer is a client that has written to a topic within the last hour.
@@ -315,27 +308,6 @@ func topicPage(q *request) (any, string, error) {
 		newChart("Records produced", h.sum(api.ProducedRecords, nil), perSecond(countOf[int64])),
 		newChart("Consumed", h.sum(api.ConsumedBytes, nil), perSecond(bytesOf)),
 	}
-	if series, err = q.broker.History(q.Context(), api.HistoryRequest{Type: api.ResourceGroup, Points: 1}); err != nil {
-		return nil, name, err
-	}
-	byGroup := map[string]*reader{}
-	for _, s := range series {
-		if s.Topic != name {
-			continue
-		}
-		if byGroup[s.Name] == nil {
-			byGroup[s.Name] = &reader{Group: s.Name}
-		}
-		if s.Measure == api.Lag {
-			byGroup[s.Name].Lag = last(s.Points)
-		} else {
-			byGroup[s.Name].Time = time.Duration(last(s.Points)) * time.Millisecond
-		}
-	}
-	for _, r := range byGroup {
-		v.Readers = append(v.Readers, *r)
-	}
-	slices.SortFunc(v.Readers,
-		func(x, y reader) int { return cmp.Or(cmp.Compare(y.Lag, x.Lag), cmp.Compare(x.Group, y.Group)) })
+	v.Readers = readersOf(q, name)
 	return v, name, nil
 }

@@ -137,6 +137,7 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterClusterServer(g, &clusterService{stopping: front.Stopping})
 	pb.RegisterLoadServer(g, loadService{})
 	pb.RegisterMQTTServer(g, mqttService{})
+	pb.RegisterReadersServer(g, readersService{})
 	pb.RegisterTenantsServer(g, tenantsService{})
 	pb.RegisterSchemasServer(g, schemasService{})
 	pb.RegisterSecurityServer(g, &securityService{})
@@ -156,7 +157,7 @@ func (s *Server) SetServing(serving bool) {
 	for _, name := range []string{
 		pb.Log_ServiceDesc.ServiceName, pb.Groups_ServiceDesc.ServiceName, pb.Transactions_ServiceDesc.ServiceName,
 		pb.Routing_ServiceDesc.ServiceName, pb.Keys_ServiceDesc.ServiceName,
-		pb.Load_ServiceDesc.ServiceName, pb.MQTT_ServiceDesc.ServiceName,
+		pb.Load_ServiceDesc.ServiceName, pb.MQTT_ServiceDesc.ServiceName, pb.Readers_ServiceDesc.ServiceName,
 		pb.Storage_ServiceDesc.ServiceName,
 		pb.Queues_ServiceDesc.ServiceName, pb.QueueAdmin_ServiceDesc.ServiceName,
 		pb.Admin_ServiceDesc.ServiceName, pb.Cluster_ServiceDesc.ServiceName, pb.Security_ServiceDesc.ServiceName,

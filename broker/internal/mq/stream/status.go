@@ -55,6 +55,15 @@ func (s *Service) onConsumers(_ context.Context, topics []string) (list []listed
 
 // Consumers returns the consumers of topics at all brokers that answer.
 func (s *Service) Consumers(ctx context.Context, topics ...string) map[string][]mq.ConsumerInfo {
+	byTopic, err := s.ListConsumers(ctx, topics...)
+	if err != nil {
+		s.route.Logger.Debug("a broker is missing from a list of stream consumers", "error", err)
+	}
+	return byTopic
+}
+
+// ListConsumers is Consumers, and also returns the error of a reachable broker that has not answered.
+func (s *Service) ListConsumers(ctx context.Context, topics ...string) (map[string][]mq.ConsumerInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	brokers := slices.Sorted(maps.Keys(s.route.Metadata.Latest().Brokers))
@@ -68,14 +77,12 @@ func (s *Service) Consumers(ctx context.Context, topics ...string) map[string][]
 			})
 		}
 	}
-	if err := g.Wait(); err != nil {
-		s.route.Logger.Debug("a broker is missing from a list of stream consumers", "error", err)
-	}
+	err := g.Wait()
 	byTopic := map[string][]mq.ConsumerInfo{}
 	for _, l := range slices.Concat(lists...) {
 		byTopic[l.topic] = append(byTopic[l.topic], l.info)
 	}
-	return byTopic
+	return byTopic, err
 }
 
 // Statuses describes streams. Like RabbitMQ, it reports their retained messages as ready.

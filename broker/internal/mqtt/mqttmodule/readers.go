@@ -15,8 +15,11 @@ func (*Module) ReaderKinds() []readers.Kind {
 	return []readers.Kind{readers.MQTTSession, readers.MQTTShared}
 }
 
-// Readers lists one reader for all persistent sessions that subscribe to a topic, because there can be millions.
+// Readers answers a brief query with one reader for all persistent sessions, because there can be millions.
 func (m *Module) Readers(ctx context.Context, q module.ReaderQuery) (list readers.List, _ error) {
+	if !q.Brief {
+		return m.service.Readers(ctx, q.Topic.Name, q.Name)
+	}
 	if !topicrules.StoresMQTT(q.Topic.Name, q.Topic.Settings) {
 		return list, nil
 	}

@@ -84,6 +84,7 @@ func (s *Service) handleCalls() {
 	handle(s, methodRetainedPages, (*coordinator).onRetainedPages)
 	handle(s, methodList, (*coordinator).onList)
 	handle(s, methodDelete, (*coordinator).onDelete)
+	handle(s, methodReaders, (*coordinator).onReaders)
 	handle(s, methodStored, (*coordinator).onStored)
 }
 

@@ -94,14 +94,22 @@ func selectTopics(tenant tenancy.Key, table *rules.Table, topics []string) topic
 // reach reports whether a record of the topics can match one of a session's subscriptions.
 func (t topicFilters) reach(x *state.Session) bool {
 	for name := range x.Subscriptions {
-		_, subscribed := filter.SplitShared(name)
-		for _, filters := range t {
-			overlaps := func(f string) bool {
-				return mqtt.IsNamed(f) == mqtt.IsNamed(subscribed) && filter.Overlap(f, subscribed)
-			}
-			if slices.ContainsFunc(filters, overlaps) {
-				return true
-			}
+		if t.matches(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// matches reports whether a record of the topics can match a subscription, which may be shared.
+func (t topicFilters) matches(subscription string) bool {
+	_, subscribed := filter.SplitShared(subscription)
+	overlaps := func(f string) bool {
+		return mqtt.IsNamed(f) == mqtt.IsNamed(subscribed) && filter.Overlap(f, subscribed)
+	}
+	for _, filters := range t {
+		if slices.ContainsFunc(filters, overlaps) {
+			return true
 		}
 	}
 	return false

@@ -64,6 +64,26 @@ func (s *State) leave(x *Session, name string) {
 	}
 }
 
+// Connected counts the members that have a connection.
+func (g *Group) Connected() (n int64) {
+	for _, x := range g.members {
+		if x.Owner != (Conn{}) {
+			n++
+		}
+	}
+	return n
+}
+
+// Persistent reports whether the session of some member outlasts its connection.
+func (g *Group) Persistent() bool {
+	for _, x := range g.members {
+		if x.Expiry > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 func (g *Group) count(c Conn, n int) {
 	if put(&g.held, c, g.held[c]+n); g.held[c] == 0 {
 		delete(g.held, c)

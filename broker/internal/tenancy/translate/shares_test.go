@@ -41,8 +41,9 @@ func TestPrefixOfUnknownTenantCountsInSubscriptionName(t *testing.T) {
 	longest := strings.Repeat("s", 249)
 	for _, u := range start(t)[:2] {
 		u.ok(u.admin.CreateTopic(t.Context(), client.TopicSpec{Name: "jobs", Partitions: 1}))
-		u.ok(u.native.Subscription("jobs", longest).Count(t.Context()))
-		_, err := u.broker.CountMessages(t.Context(),
+		_, err := u.native.Subscription("jobs", longest).Count(t.Context())
+		u.has(fmt.Sprint(err), "has no subscription")
+		_, err = u.broker.CountMessages(t.Context(),
 			api.QueueRef{Queue: u.key.Qualify("jobs"), Subscription: tenancy.NewKey("unknown").Qualify(longest)})
 		u.has(fmt.Sprint(err), "at most 249 bytes")
 	}

@@ -131,7 +131,8 @@ func groupResetCommand(a *cli.App) *cobra.Command {
 		Long: `Reset the committed offsets of a group that has no members.
 
 Without --execute, this is a dry run. Without --topics, it applies to all topics for which the group
-has offsets. New offsets are clamped to the range of the log.`,
+has offsets. New offsets are clamped to the range of the log. For a subscription or a share group,
+use 'flotilla topic reset-reader'.`,
 		Example: `  flotilla group reset-offsets billing --to earliest
   flotilla group reset-offsets billing --topics orders --to time:2026-01-31T00:00:00Z --execute
   flotilla group reset-offsets billing --topics orders --partitions 3 --to offset:1200 --execute
@@ -151,7 +152,7 @@ has offsets. New offsets are clamped to the range of the log.`,
 				if err != nil {
 					return err
 				}
-				return emitResets(a, list, o.execute)
+				return EmitResets(a, list, o.execute)
 			})
 		},
 	}
@@ -193,7 +194,8 @@ func parseResetTo(s string) (client.ResetTo, error) {
 	return client.ToPosition(start.Position()), nil
 }
 
-func emitResets(a *cli.App, list []client.OffsetReset, executed bool) error {
+// EmitResets reports the offsets of a reset or of its dry run.
+func EmitResets(a *cli.App, list []client.OffsetReset, executed bool) error {
 	resets := make([]OffsetResetJSON, len(list))
 	for i, r := range list {
 		resets[i] = OffsetResetJSON{Topic: r.Topic, Partition: r.Partition, From: r.From, To: r.To}

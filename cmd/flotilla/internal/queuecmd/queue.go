@@ -362,8 +362,9 @@ func receiveWithin(ctx context.Context, q *client.Queue, most int, o receiveOpti
 	}
 	messages, err := q.Receive(limited, most, o.lock)
 	if limited.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)) {
-		// The wait ends in the same way if brokers cannot be reached. Count needs an answer from each leader.
-		if _, err := q.Count(ctx); ctx.Err() == nil {
+		// The wait ends in the same way if brokers cannot be reached. Count needs an answer from each leader. It
+		// does not find a subscription that has yet to get its first message.
+		if _, err := q.Count(ctx); ctx.Err() == nil && !errors.Is(err, client.CodeUnknownGroup) {
 			return nil, err
 		}
 		return nil, nil

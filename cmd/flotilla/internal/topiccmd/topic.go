@@ -20,7 +20,9 @@ func TopicCommand(a *cli.App) *cobra.Command {
 		Example: "  flotilla topic create orders --partitions 12 --set retention.ms=604800000\n  flotilla topic describe orders",
 	}, topicCreateCommand(a), topicListCommand(a), topicDescribeCommand(a), topicAlterCommand(a),
 		topicDeleteCommand(a), deleteRecordsCommand(a),
-		topicReassignCommand(a), topicLoadCommand(a))
+		topicReassignCommand(a), topicLoadCommand(a),
+		topicReadersCommand(a), resetReaderCommand(a), pauseReaderCommand(a), resumeReaderCommand(a),
+		deleteReaderCommand(a))
 }
 
 func topicCreateCommand(a *cli.App) *cobra.Command {

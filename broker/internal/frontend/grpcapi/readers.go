@@ -1,0 +1,77 @@
+package grpcapi
+
+import (
+	"context"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
+	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
+)
+
+type readersService struct{ pb.UnimplementedReadersServer }
+
+func (readersService) ListReaders(ctx context.Context, req *pb.ListReadersRequest) (*pb.ListReadersResponse, error) {
+	list, err := readers.Of(ctx, brokerOf(ctx), readers.ListRequest{Topic: req.GetTopic(), Name: req.GetName()})
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	resp := &pb.ListReadersResponse{Omitted: list.Omitted}
+	for _, r := range list.Readers {
+		resp.Readers = append(resp.Readers, &pb.Reader{Kind: string(r.Kind), Name: strings.ToValidUTF8(r.Name, "\uFFFD"),
+			Protocol: r.Protocol, Durable: r.Durable, Paused: r.Paused, Backlog: ifKnown(r.Backlog),
+			OldestAgeMs: ifKnown(r.AgeMs), InFlight: ifKnown(r.InFlight), Clients: ifKnown(r.Clients)})
+	}
+	for _, u := range list.Unavailable {
+		out := &pb.UnavailableReaders{Reason: strings.ToValidUTF8(u.Err.Error(), "\uFFFD")}
+		for _, kind := range u.Kinds {
+			out.Kinds = append(out.Kinds, string(kind))
+		}
+		resp.Unavailable = append(resp.Unavailable, out)
+	}
+	return resp, nil
+}
+
+func ifKnown(figure int64) *int64 {
+	if figure == readers.Unknown {
+		return nil
+	}
+	return &figure
+}
+
+func (readersService) AlterReader(ctx context.Context, req *pb.AlterReaderRequest) (*pb.AlterReaderResponse, error) {
+	alter := readers.AlterRequest{Topic: req.GetTopic(), Kind: readers.Kind(req.GetKind()), Name: req.GetName()}
+	switch reset := req.GetResetTo(); {
+	case reset != nil:
+		alter.Action, alter.To, alter.DryRun = readers.Reset, resetTarget(reset), reset.GetDryRun()
+	case req.GetPause():
+		alter.Action = readers.Pause
+	case req.GetResume():
+		alter.Action = readers.Resume
+	case req.GetDelete():
+		alter.Action = readers.Delete
+	}
+	altered, err := readers.Alter(ctx, brokerOf(ctx), alter)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	resp := &pb.AlterReaderResponse{}
+	for _, m := range altered.Moves {
+		resp.Moves = append(resp.Moves,
+			&pb.ReaderMove{Partition: m.Partition, FromOffset: int64(m.From), ToOffset: int64(m.To)})
+	}
+	return resp, nil
+}
+
+// resetTarget returns the zero Position, which the broker refuses, for a reset without a target.
+func resetTarget(r *pb.ReaderReset) api.Position {
+	switch _, timed := r.GetTo().(*pb.ReaderReset_TimestampMs); {
+	case timed:
+		return api.Position{Kind: api.PositionTimestamp, Timestamp: r.GetTimestampMs()}
+	case r.GetEarliest():
+		return api.Position{Kind: api.PositionEarliest}
+	case r.GetLatest():
+		return api.Position{Kind: api.PositionLatest}
+	}
+	return api.Position{}
+}

@@ -1,0 +1,20 @@
+package topology
+
+import (
+	"context"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
+
+// QueuesOfTopic returns the queues that deliver a topic's messages: its own, and those of its subscriptions. It leaves
+// out streams, and adopts nothing.
+func (t *Topology) QueuesOfTopic(ctx context.Context, topic string) ([]*mq.Queue, error) {
+	if t.registry.Exists() {
+		if err := t.current(ctx, topic); err != nil {
+			return nil, err
+		}
+	}
+	queues := t.selectQueues(func(q queue) bool { return q.Topic == topic && !q.Stream })
+	return slices.DeleteFunc(queues, t.topicMissing), nil
+}

@@ -1,0 +1,119 @@
+package readersmodule
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/metrics"
+	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+const (
+	// The pause between two surveys is pauseFactor times as long as the last one took, within these bounds.
+	pauseMin, pauseMax = 5 * time.Second, 2 * time.Minute
+	pauseFactor        = 50
+	// deadLetterQueue is the kind, in the metrics, of a queue that gets dead letters.
+	deadLetterQueue = "dead-letter-queue"
+)
+
+// gauges has the backlogs of the topics whose partition 0 this broker leads, so that the cluster has one series for
+// each reader. A scrape only reads the last survey. Surveys begin with the first scrape, on the goroutine of run.
+type gauges struct {
+	survey *survey
+	router module.DeadLetterRouter
+	wanted chan struct{} // gets a value with each scrape
+	last   atomic.Pointer[metrics.Backlogs]
+
+	routed map[string]bool // the last result of router; only run uses it
+}
+
+// look leaves out the topics that another broker has taken over since the survey.
+func (g *gauges) look() (out metrics.Backlogs) {
+	wake.Up(g.wanted)
+	last := g.last.Load()
+	if last == nil {
+		return out
+	}
+	out.Omitted = last.Omitted
+	for _, b := range last.Readers {
+		if g.reportsOn(b.Topic) {
+			out.Readers = append(out.Readers, b)
+		}
+	}
+	return out
+}
+
+func (g *gauges) reportsOn(topic string) bool {
+	r := g.survey.route
+	p := r.Metadata.Latest().Find(api.TopicPartition{Topic: topic})
+	if p == nil {
+		return false
+	}
+	h := r.Replicas().Get(p)
+	return h != nil && h.Leads()
+}
+
+func (g *gauges) run(ctx context.Context) {
+	select {
+	case <-g.wanted:
+	case <-ctx.Done():
+	}
+	for ctx.Err() == nil {
+		began := time.Now()
+		g.last.Store(g.measure(ctx))
+		wake.Pause(ctx, min(max(pauseFactor*time.Since(began), pauseMin), pauseMax))
+	}
+}
+
+// measure leaves out a topic while one of its partitions has no leader, because a partial sum would look like progress.
+func (g *gauges) measure(ctx context.Context) *metrics.Backlogs {
+	s, out := g.survey.route.Metadata.Latest(), &metrics.Backlogs{}
+	var topics []*metadata.Topic
+	for name, t := range s.AllTopics() {
+		if t.Kind == metadata.KindData && !t.Internal && g.reportsOn(name) {
+			topics = append(topics, t)
+		}
+	}
+	if len(topics) == 0 || s.Level < feature.Readers {
+		return out
+	}
+	var refs []ref
+	refs, out.Omitted = g.survey.estimate(ctx, topics, true).largest()
+	if len(refs) > 0 {
+		g.findDeadLetterRoutes(ctx)
+	}
+	for r, m := range g.survey.measure(ctx, topics, refs, false).measures {
+		kind, name := g.labels(s, r)
+		out.Readers = append(out.Readers,
+			metrics.Backlog{Topic: r.Topic, Kind: kind, Reader: name, Messages: m.Backlog, AgeMs: m.AgeMs})
+	}
+	return out
+}
+
+// findDeadLetterRoutes keeps the last result after a failure, so that the labels of a series do not change.
+func (g *gauges) findDeadLetterRoutes(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, g.survey.route.CallTimeout)
+	defer cancel()
+	if routed, err := g.router.DeadLetterTopics(ctx); err == nil {
+		g.routed = routed
+	}
+}
+
+func (g *gauges) labels(s *metadata.State, r ref) (kind, name string) {
+	switch {
+	case r.Cursor:
+		return string(readers.PulsarSubscription), tenancy.Of(r.Topic).Prefix() + r.Name
+	case r.Name != "":
+		return string(subscriptionKind(s, s.Topic(r.Topic), r.Name)), r.Name
+	case g.routed[r.Topic] || s.MayGetDeadLetters(r.Topic):
+		return deadLetterQueue, r.Topic
+	}
+	return string(readers.Queue), r.Topic
+}

@@ -1,0 +1,179 @@
+package readersmodule
+
+import (
+	"context"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
+	"github.com/flotilla-log/flotilla/broker/queue"
+	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// matchWait is how long one measurement waits for the filters of subscriptions to reach the end of their logs. Records
+// that a filter has not seen count as backlog.
+const matchWait = time.Second
+
+// led is a partition that this broker leads.
+type led struct {
+	number int32
+	queue  *queue.Service
+	log    *partition.Replica
+}
+
+// ledHere returns false unless this broker serves all partitions of a share.
+func (s *survey) ledHere(sh *share) (list []led, ok bool) {
+	for _, number := range sh.Partitions {
+		h, err := s.route.LedHereNow(api.TopicPartition{Topic: sh.Topic, Partition: number})
+		if err != nil {
+			return nil, false
+		}
+		q, serves := h.Service().(*queue.Service)
+		log := h.Open()
+		if !serves || log == nil {
+			return nil, false
+		}
+		list = append(list, led{number, q, log})
+	}
+	return list, true
+}
+
+func (s *survey) onEstimate(ctx context.Context, q question) (a answer, _ error) {
+	for i := range q.Topics {
+		backlogs, ok := s.estimateHere(ctx, &q.Topics[i], q.Cursors)
+		a.Topics = append(a.Topics, outcome{q.Topics[i].Topic, !ok, int64(len(backlogs))})
+		for r, backlog := range backlogs {
+			a.Measures = append(a.Measures, measure{ref: r, Backlog: backlog})
+			if len(a.Measures) == 4*readers.ListMax {
+				a.Measures = keepLargest(a.Measures)
+			}
+		}
+	}
+	a.Measures = keepLargest(a.Measures)
+	return a, ctx.Err()
+}
+
+func (s *survey) estimateHere(ctx context.Context, sh *share, cursors bool) (_ map[ref]int64, ok bool) {
+	state := s.route.Metadata.Latest()
+	t := state.Topic(sh.Topic)
+	partitions, ok := s.ledHere(sh)
+	if !ok || t == nil {
+		return nil, false
+	}
+	backlogs, workers := map[ref]int64{}, hasWorkers(state, t)
+	for _, p := range partitions {
+		offsets := p.log.Offsets()
+		p.queue.Estimate(offsets, func(name string, backlog int64) { backlogs[ref{t.Name, name, false}] += backlog })
+		if cursors {
+			s.cursors.EachCursor(p.queue, offsets, func(name string, backlog int64, _ record.Offset) {
+				backlogs[ref{t.Name, name, true}] += backlog
+			})
+		}
+		if workers {
+			c, err := p.queue.Measure(ctx, "")
+			if err != nil {
+				return nil, false
+			}
+			backlogs[ref{Topic: t.Name}] += backlogOf(c)
+		}
+	}
+	// A subscription that the metadata defines and that has not begun will get all records.
+	notBegun := func(name string) {
+		if _, begun := backlogs[ref{t.Name, name, false}]; !begun {
+			backlogs[ref{t.Name, name, false}] = recordsIn(partitions)
+		}
+	}
+	for _, name := range retainsFor(state, t) {
+		notBegun(name)
+	}
+	for name := range state.Subscriptions(t.SubscribedAs()) {
+		notBegun(name)
+	}
+	for r := range backlogs {
+		if !r.Cursor && r.Name != "" && !reads(state, r.Name) {
+			delete(backlogs, r)
+		}
+	}
+	return backlogs, true
+}
+
+func recordsIn(partitions []led) (n int64) {
+	for _, p := range partitions {
+		offsets := p.log.Offsets()
+		n += int64(offsets.Stable - offsets.LogStart)
+	}
+	return n
+}
+
+// backlogOf leaves out the messages that only wait to become dead letters.
+func backlogOf(c queue.Counts) int64 { return int64(c.Ready + c.Locked + c.Waiting + c.Later) }
+
+func (s *survey) onMeasure(ctx context.Context, q question) (a answer, _ error) {
+	matching, cancel := context.WithTimeout(ctx, matchWait)
+	defer cancel()
+	for i := range q.Topics {
+		sh := &q.Topics[i]
+		sums := make([]measure, len(sh.Readers))
+		for j, r := range sh.Readers {
+			sums[j].ref = r
+		}
+		partitions, ok := s.ledHere(sh)
+		for _, p := range partitions {
+			ok = ok && ctx.Err() == nil && s.measureIn(matching, p, sums, q.Positions) == nil
+		}
+		a.Topics = append(a.Topics, outcome{Topic: sh.Topic, Failed: !ok})
+		a.Measures = append(a.Measures, sums...)
+	}
+	return a, nil
+}
+
+// measureIn adds one partition to the sums. ctx bounds only the wait for filters.
+func (s *survey) measureIn(ctx context.Context, p led, sums []measure, positions bool) error {
+	var cursors map[string]queue.Counts
+	ages := map[record.Offset]int64{} // many subscriptions are at the same offset
+	for i := range sums {
+		var c queue.Counts
+		var err error
+		if !sums[i].Cursor {
+			c, err = p.queue.Measure(ctx, sums[i].Name)
+		} else {
+			if cursors == nil {
+				cursors = s.countCursors(p)
+			}
+			c = cursors[sums[i].Name]
+		}
+		if err != nil {
+			return err
+		}
+		part := measure{Backlog: backlogOf(c), InFlight: int64(c.Locked)}
+		if part.Backlog > 0 {
+			part.AgeMs = ageOf(p.log, c.Oldest, ages)
+		}
+		if positions {
+			part.Positions = []position{{p.number, c.Oldest}}
+		}
+		sums[i].add(&part)
+	}
+	return nil
+}
+
+func (s *survey) countCursors(p led) map[string]queue.Counts {
+	counts := map[string]queue.Counts{}
+	s.cursors.EachCursor(p.queue, p.log.Offsets(), func(name string, backlog int64, first record.Offset) {
+		counts[name] = queue.Counts{Ready: int(backlog), Oldest: first}
+	})
+	return counts
+}
+
+func ageOf(log *partition.Replica, offset record.Offset, known map[record.Offset]int64) int64 {
+	ms, ok := known[offset]
+	if !ok {
+		ms = readers.Unknown
+		if age, err := log.Age(offset); err == nil && age >= 0 {
+			ms = age.Milliseconds()
+		}
+		known[offset] = ms
+	}
+	return ms
+}

@@ -1,0 +1,44 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+)
+
+func TestReaderCommands(t *testing.T) {
+	d := startDev(t, t.TempDir())
+	defer d.stop(t)
+	in := &inputTest{t, d.grpc}
+	in.topic("jobs", "queue=true")
+	for _, step := range []struct {
+		code        int
+		args, shows string
+	}{
+		{cli.ExitOK, "queue receive jobs --subscription billing --wait 100ms", ""},
+		{cli.ExitOK, "queue send jobs", ""},
+		{cli.ExitOK, "queue receive jobs --subscription billing --count 1", ""},
+		{cli.ExitOK, "topic pause-reader jobs billing", "paused the subscription billing of topic jobs"},
+		{cli.ExitOK, "topic readers jobs", "0 - yes"},
+		{cli.ExitOK, "topic readers jobs jobs -o json", `"clients":null`},
+		{cli.ExitOK, "topic resume-reader jobs billing", "resumed"},
+		{cli.ExitRefused, "group reset-offsets billing --topics jobs --to latest", "topic reset-reader jobs billing"},
+		{cli.ExitOK, "topic reset-reader jobs billing --to latest", "dry run"},
+		{cli.ExitOK, "topic readers jobs billing", "billing subscription any 1 "},
+		{cli.ExitOK, "topic reset-reader jobs billing --to latest --execute", ""},
+		{cli.ExitOK, "topic readers jobs billing", "billing subscription any 0 0s 0 - no"},
+		{cli.ExitUsage, "topic reset-reader jobs billing --to offset:1", "earliest, latest or time:T"},
+		{cli.ExitOK, "group reset-offsets jobs --topics jobs --to earliest --execute", ""},
+		{cli.ExitUsage, "topic pause-reader jobs jobs", "--kind consumer-group or queue"},
+		{cli.ExitRefused, "topic pause-reader jobs jobs --kind consumer-group", "fetch by offset"},
+		{cli.ExitOK, "topic delete-reader jobs billing --yes", "deleted"},
+		{cli.ExitNotFound, "topic readers jobs billing", "no reader"},
+	} {
+		got := in.cli("a\nb\n", strings.Fields(step.args)...)
+		text := strings.ReplaceAll(strings.Join(strings.Fields(got.stdout+" "+got.stderr), " "), `": `, `":`)
+		if got.code != step.code || !strings.Contains(text, step.shows) {
+			t.Fatalf("%s: %+v; want code %d and %q", step.args, got, step.code, step.shows)
+		}
+	}
+}
