@@ -85,18 +85,19 @@ func (l *ledger) checkRedelivery() error {
 	return nil
 }
 
-// checkOrder requires that a publisher's messages are stored in order. With one consumer at a time, their first
-// deliveries are in order too.
+// checkOrder requires that a publisher's messages are stored in order within each partition. With one consumer at a
+// time, their first deliveries are in that order too.
 func (l *ledger) checkOrder() error {
-	seen, last := map[posting]bool{}, map[int]*receipt{}
+	seen, last := map[posting]bool{}, map[[2]int]*receipt{}
 	for _, r := range l.receipts {
-		before := last[r.publisher]
+		lane := [2]int{r.publisher, int(r.token.Partition)}
+		before := last[lane]
 		if before != nil && (cmp.Compare(r.number, before.number) != cmp.Compare(r.token.Offset, before.token.Offset) ||
 			l.single && !seen[r.posting] && r.number < before.number) {
 			return fmt.Errorf("out of order: %+v after %+v", *r, *before)
 		}
 		if !seen[r.posting] {
-			seen[r.posting], last[r.publisher] = true, r
+			seen[r.posting], last[lane] = true, r
 		}
 	}
 	return nil

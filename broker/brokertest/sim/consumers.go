@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
@@ -18,6 +19,10 @@ const (
 	sharedQueue    = "consumers-shared"
 	singleQueue    = "consumers-single"
 	exclusiveQueue = "consumers-exclusive"
+	// These have three partitions. The second is a subscription to the plain topic sourceTopic.
+	partitionedQueue  = "consumers-partitioned"
+	subscriptionQueue = "consumers-subscription"
+	sourceTopic       = "consumers-source"
 
 	consumerPrefetch = 8
 )
@@ -63,6 +68,7 @@ func consumerFaults() Plan {
 		Step{At: 300 * milli, Fault: "reset", Victim: "queue:" + sharedQueue},
 		Step{At: 600 * milli, Fault: "restart", Victim: "queue:" + singleQueue, For: 200 * milli},
 		Step{At: 1800 * milli, Fault: "kill", Victim: "queue:" + exclusiveQueue, For: 300 * milli},
+		Step{At: 2300 * milli, Fault: "reset", Victim: "queue:" + sourceTopic},
 		Step{At: 2700 * milli, Fault: "restart", Victim: "queue:" + selectiveQueue, For: 200 * milli},
 		Step{At: 3500 * milli, Fault: "freeze", Victim: "queue:" + singleQueue, For: 900 * milli},
 		Step{At: 5000 * milli, Fault: "isolate-peers", Victim: "queue:" + sharedQueue, For: 6 * second},
@@ -80,7 +86,11 @@ func (r *run) startConsumers() error {
 	w := &r.consumers
 	w.r, w.ledgers, w.stop = r, map[string]*ledger{}, stop
 	rng := rand.New(rand.NewPCG(r.plan.Seed, 0x6d71))
-	for _, queue := range []string{sharedQueue, singleQueue, exclusiveQueue, selectiveQueue} {
+	if err := w.createPartitioned(); err != nil {
+		return err
+	}
+	queues := []string{sharedQueue, singleQueue, exclusiveQueue, selectiveQueue, partitionedQueue, subscriptionQueue}
+	for _, queue := range queues {
 		name, l := mq.Name{VHost: mq.DefaultVHost, Name: queue}, &ledger{single: queue != sharedQueue}
 		arguments := mq.Table{"x-single-active-consumer": queue == singleQueue}
 		if queue == selectiveQueue {
@@ -88,6 +98,9 @@ func (r *run) startConsumers() error {
 		}
 		if queue == sharedQueue {
 			arguments = mq.Table{"x-queue-type": "quorum", "x-delivery-limit": int32(-1)}
+		}
+		if queue == subscriptionQueue {
+			l, arguments = &ledger{}, mq.Table{"x-source-topic": sourceTopic}
 		}
 		w.ledgers[queue] = l
 		if err := r.eventually(servedWithin, func(ctx context.Context) error {
@@ -107,6 +120,24 @@ func (r *run) startConsumers() error {
 		for class := range classes {
 			consumer := connection{r: r, excluded: class, queue: name, ledger: l, rng: fork(rng)}
 			r.work.wg.Go(func() { w.reconnect(ctx, consumer, (*connection).consume) })
+		}
+	}
+	return nil
+}
+
+func (w *consumerWork) createPartitioned() error {
+	for _, topic := range []string{partitionedQueue, sourceTopic} {
+		req := api.CreateTopicRequest{Name: topic, Partitions: 3, ReplicationFactor: 3,
+			Settings: map[string]string{"queue": fmt.Sprint(topic == partitionedQueue)}}
+		err := w.r.eventually(servedWithin, func(ctx context.Context) error {
+			_, err := w.r.running().CreateTopic(ctx, req)
+			if api.CodeOf(err) == api.CodeTopicAlreadyExists {
+				return nil
+			}
+			return err
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -161,6 +192,12 @@ func (c *connection) publish() {
 		if c.ledger.grouped {
 			posting{c.id, n}.classify(m)
 		}
+		if c.queue.Name == subscriptionQueue {
+			m.RoutingKey = sourceTopic
+		}
+		if c.queue.Name == partitionedQueue || c.queue.Name == subscriptionQueue {
+			m.Headers = mq.Table{"x-record-key": int32(n % 7)}
+		}
 		req := mq.Publish{VHost: c.queue.VHost, Message: m, Publisher: c, Sequence: uint64(n)}
 		if _, err := c.broker.Publish(c.ctx, req); err != nil {
 			return
@@ -201,7 +238,8 @@ func (c *connection) Deliver(from mq.Consumer, deliveries []mq.Delivery) {
 // consume settles some messages, and then disconnects with those that it still holds.
 func (c *connection) consume() {
 	c.inbox = make(chan *receipt, consumerPrefetch)
-	info := mq.ConsumerInfo{Owner: c.owner, Prefetch: consumerPrefetch, Exclusive: c.queue.Name == exclusiveQueue}
+	info := mq.ConsumerInfo{Owner: c.owner, Prefetch: consumerPrefetch}
+	info.Exclusive = c.queue.Name == exclusiveQueue || c.queue.Name == partitionedQueue
 	if c.ledger.grouped {
 		c.selects(&info)
 	}
