@@ -136,13 +136,43 @@ func TestPermissions(t *testing.T) {
 		f := &File{Queues: []Queue{{VHost: "/", Name: "jobs"}},
 			Exchanges: []Exchange{{Queue: Queue{VHost: "/", Name: "events"}}},
 			Topics:    []permission{{User: "limited", VHost: mq.DefaultVHost, Exchange: "events", Write: "^a"}}}
-		acls := newTranslator(im, f, []api.TopicSummary{{Name: "jobs"}, {Name: "journal"}}).translate(c.permission)
+		topics := []api.TopicSummary{{Name: "jobs", Queue: true}, {Name: "journal"}}
+		acls := newTranslator(im, f, topics, nil).translate(c.permission)
 		got := strings.Join(Map(acls, func(a api.ACL) string {
 			return fmt.Sprint(map[api.Permission]string{api.Deny: "not "}[a.Permission], a.Operation, " ", a.Name,
 				map[api.PatternType]string{api.PatternPrefixed: "*"}[a.Pattern])
 		}), ", ")
 		if got != c.want || c.reported != (len(im.Omitted) > 0) {
 			t.Errorf("%+v: %s; %v", c.permission, got, im.Omitted)
+		}
+	}
+}
+
+func TestPermissionsOnTopicsOfOtherProtocols(t *testing.T) {
+	for name, c := range map[string]struct {
+		queue   *mq.Queue // nil: a dry run, which registers nothing
+		granted bool
+	}{
+		"created stream": {&mq.Queue{Stream: true, Origin: mq.OriginCreated}, true},
+		"adopted stream": {&mq.Queue{Stream: true, Origin: mq.OriginAdopted}, false},
+		"subscription":   {&mq.Queue{Subscription: "payments", Origin: mq.OriginCreated}, false},
+		"volatile queue": {&mq.Queue{}, false},
+		"dry run":        {nil, false},
+	} {
+		var queues []mq.Queue
+		if c.queue != nil {
+			c.queue.Name = mq.Name{VHost: "/", Name: "payments"}
+			queues = append(queues, *c.queue)
+		}
+		im := &importer{exists: map[id]bool{vhostID("/"): true, {kindQueue, "/", "payments"}: true}}
+		f := &File{Queues: []Queue{{VHost: "/", Name: "payments"}}}
+		for _, expression := range []string{".*", "^pay", "^payments$"} {
+			acls := newTranslator(im, f, []api.TopicSummary{{Name: "payments"}}, queues).translate(
+				permission{VHost: "/", Configure: expression, Write: expression, Read: expression})
+			granted := slices.ContainsFunc(acls, func(a api.ACL) bool { return strings.HasPrefix(a.Name, "pay") })
+			if granted != c.granted {
+				t.Errorf("%s, %s: %v", name, expression, acls)
+			}
 		}
 	}
 }

@@ -41,7 +41,11 @@ func (im *importer) importPermissions(f *File, existing []api.ACL) error {
 	if err != nil {
 		return err
 	}
-	t, have := newTranslator(im, f, topics), map[api.ACL]bool{}
+	now, err := im.Topology(im.ctx, "")
+	if err != nil {
+		return err
+	}
+	t, have := newTranslator(im, f, topics, now.Queues), map[api.ACL]bool{}
 	for _, a := range existing {
 		have[a] = true
 	}
@@ -66,7 +70,16 @@ func (im *importer) importPermissions(f *File, existing []api.ACL) error {
 	return nil
 }
 
-func newTranslator(im *importer, f *File, topics []api.TopicSummary) *translator {
+// newTranslator takes the cluster's topics and queues as they are after the import of the file's queues. A plain topic
+// belongs to the file only if the declaration of a stream has created it. Any other merely shares its name with a queue
+// of the file: a stream that has adopted it, a volatile queue or a subscription.
+func newTranslator(im *importer, f *File, topics []api.TopicSummary, queues []mq.Queue) *translator {
+	createdAsStream := map[string]bool{}
+	for _, q := range queues {
+		if q.Stream && q.Origin == mq.OriginCreated {
+			createdAsStream[q.Name.Topic()] = true
+		}
+	}
 	t, ours := &translator{importer: im, file: f, names: map[string][]string{}}, map[string]bool{}
 	for _, q := range f.Queues {
 		t.names[q.VHost] = append(t.names[q.VHost], q.Name)
@@ -79,7 +92,7 @@ func newTranslator(im *importer, f *File, topics []api.TopicSummary) *translator
 		t.names[vhost] = slices.Compact(slices.Sorted(slices.Values(append(names, predeclared...))))
 	}
 	for _, topic := range topics {
-		if !ours[topic.Name] {
+		if !ours[topic.Name] || !topic.Queue && !createdAsStream[topic.Name] {
 			t.foreign = append(t.foreign, topic.Name)
 		}
 	}
