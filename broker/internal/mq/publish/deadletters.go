@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -23,6 +24,19 @@ type letter struct {
 	mq.Destination
 	message *mq.Message
 	index   int // among the caller's messages
+}
+
+// unroutable reports whether the failure of a copy counts as the lack of a route to its destination, and so leaves the
+// dead letter's other copies valid. That holds if a stream rejects the message, and for each lasting failure of the
+// bridge's copy.
+func (l letter) unroutable(err error) bool {
+	switch code := api.CodeOf(err); {
+	case err == nil || code.Retriable():
+		return false
+	case code == api.CodeInternal, code == api.CodeProducerFenced, code == api.CodeOutOfOrderSequence:
+		return l.Copy != nil // the attempt has failed, and the topic may accept the next one
+	}
+	return l.Copy != nil || l.Queue.Stream
 }
 
 // DeadLetter implements mq.DeadLetters. It is exempt from backpressure, because publishers may be waiting for the queue
@@ -49,6 +63,7 @@ func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.Deat
 			switch full := mq.RefusalOf(c.errs[i]) == mq.Full; {
 			case c.errs[i] == nil:
 				routed[l.index] = routed[l.index] || keep && l.Copy == nil && s.exists(ctx, l.Queue)
+			case l.unroutable(c.errs[i]):
 			case full && (!insist || l.Queue.Settings.Overflow == mq.RejectPublishDeadLetter):
 				routed[l.index] = routed[l.index] || l.Queue.Settings.DeadLetterExchange != nil
 			case l.Queue.Topic == "":
@@ -82,7 +97,8 @@ func (s *Service) exists(ctx context.Context, q *mq.Queue) bool {
 	return err == nil && (now.ID == q.ID || q.ID == mq.QueueID{})
 }
 
-// routeDead returns the copies to store. The outcome of a message is set if its routing has exceeded a limit.
+// routeDead returns the copies to store. The outcome of a message is set if its routing is refused or has
+// exceeded a limit.
 func (s *Service) routeDead(
 	ctx context.Context, from *mq.Queue, reason mq.DeathReason, messages []*mq.Message,
 ) (letters []letter, outcomes mq.Outcomes, err error) {
@@ -107,6 +123,9 @@ func (s *Service) routeDead(
 			continue // the exchange is missing
 		} else if errors.Is(err, mq.ErrNoRoute) {
 			outcomes[i] = err
+			continue
+		} else if mq.RefusalOf(err) == mq.PreconditionFailed {
+			outcomes[i] = fmt.Errorf("%w: %w", mq.ErrNoRoute, err)
 			continue
 		} else if err != nil {
 			return nil, nil, err
@@ -164,6 +183,11 @@ func (s *Service) overflow(o *outbox, q *mq.Queue, entries []entry, refusal erro
 	c := s.sendLetters(letters)
 	s.wg.Go(func() {
 		<-c.done
+		for i, l := range letters {
+			if l.unroutable(c.errs[i]) {
+				c.errs[i] = nil
+			}
+		}
 		s.finish(o, entries, cmp.Or(cmp.Or(c.errs...), refusal))
 	})
 }

@@ -64,7 +64,8 @@ func (t *Topology) find(ctx context.Context, name mq.Name) (queue, error) {
 }
 
 // findDestination is find for each message of the default exchange. It does not ask the controller about a plain topic
-// that this broker knows, because an append checks the topic's ID.
+// that this broker knows, because an append checks the topic's ID. It returns a stream that AMQP cannot write to
+// together with the refusal.
 func (t *Topology) findDestination(ctx context.Context, name mq.Name) (queue, error) {
 	q, err := t.lookup(ctx, name)
 	if err == nil && q.Queue == nil && adoptable(name) {

@@ -257,10 +257,14 @@ func (w *walk) first(object any) bool {
 	return len(w.seen) > before
 }
 
-// findByName is the default exchange. A dead letter has no route to a subscription.
+// findByName is the default exchange. A dead letter has no route to a subscription, nor to a stream that AMQP cannot
+// write to.
 func (w *walk) findByName(ctx context.Context, vhost string, deadLetter bool) error {
 	for _, key := range w.keys {
 		q, err := w.topology.findDestination(ctx, mq.Name{VHost: vhost, Name: key})
+		if deadLetter && q.Queue != nil && mq.RefusalOf(err) == mq.PreconditionFailed {
+			continue
+		}
 		if err != nil {
 			return err
 		}
