@@ -28,6 +28,9 @@ func (r *Redrive) publish(ctx context.Context, d *api.Delivery, m *mq.Message) e
 	b, _ := r.b.(api.Broker)
 	target, err := ops.Invoke(ctx, b, mq.OpFindRedriveTarget, mq.Redriving.FindRedriveTarget,
 		mq.RedriveQuery{From: r.req.From.Queue, To: r.req.To, Message: m})
+	if mq.RefusalOf(err) != 0 {
+		return r.refuse(d, err)
+	}
 	if err != nil {
 		return err
 	}
