@@ -1,6 +1,7 @@
 package mq
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -164,7 +165,7 @@ func isHarmless(d *DeclareQueue) bool {
 }
 
 // checkTakeover checks the first declaration of a queue that another protocol created. Arguments such as x-expires
-// would delete its messages.
+// would delete its messages. Only the topology knows whether those of a stream take effect: see CheckStreamTakeover.
 func checkTakeover(g ops.Guard, d *DeclareQueue) error {
 	topic := d.Name.Topic()
 	if isHarmless(d) || !d.Durable || g.May(api.OpDelete, api.ResourceTopic, topic) {
@@ -174,11 +175,28 @@ func checkTakeover(g ops.Guard, d *DeclareQueue) error {
 		return err
 	}
 	_, err := g.Rest().DescribeTopic(g.Context, topic)
+	if err == nil && d.Arguments["x-queue-type"] == StreamType {
+		p := g.Permissions
+		refuse := func() error { return p.Refuse(api.OpDelete, api.ResourceTopic, topic) }
+		g.Context = context.WithValue(g.Context, takeoverKey{}, refuse)
+		return nil
+	}
 	if err == nil {
 		return g.Refuse(api.OpDelete, api.ResourceTopic, topic)
 	}
 	if api.CodeOf(err) != api.CodeUnknownTopicOrPartition {
 		return err
+	}
+	return nil
+}
+
+type takeoverKey struct{}
+
+// CheckStreamTakeover refuses the declaration of a stream on an existing topic if it has arguments and the caller may
+// not delete the topic. The topology calls it unless the stream only adopts a plain topic.
+func CheckStreamTakeover(ctx context.Context) error {
+	if refuse, ok := ctx.Value(takeoverKey{}).(func() error); ok {
+		return refuse()
 	}
 	return nil
 }

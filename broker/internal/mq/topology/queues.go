@@ -174,6 +174,9 @@ func (t *Topology) createDurable(ctx context.Context, req mq.DeclareQueue) (none
 	if _, subscribed := t.subscriptionOf(req.Name); subscribed { // FindTopic has brought the metadata up to date
 		return none, errConflict
 	}
+	if err == nil && existed && (!t.isPlain(stored) || t.streamOrigin(stored) == mq.OriginCreated) {
+		err = mq.CheckStreamTakeover(ctx)
+	}
 	if err == nil {
 		err = t.checkTopic(req.QueueDefinition, stored)
 	}
