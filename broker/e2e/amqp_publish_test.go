@@ -163,9 +163,8 @@ func TestAMQPDurableQueueRules(t *testing.T) {
 	})
 	run("partitions", func(p *confirming, q string) {
 		c.CreateTopic(q, 2, 3, "queue", "true")
-		if _, _, err := p.Get(q, true); err == nil || !strings.Contains(err.Error(), "has 2 partitions") {
-			p.t.Fatal(err)
-		}
+		p.send(q, "++", "a", "b")
+		p.expect(q, "a", "b")
 	})
 	run("volatile", func(p *confirming, q string) {
 		_, err := p.QueueDeclare(q, false, false, true, false, amqp.Table{"x-max-length": 3, "x-overflow": "reject-publish"})
