@@ -81,7 +81,7 @@ func TestLateDropBringsNothingBack(t *testing.T) {
 	} {
 		var peers echoingPeers
 		err := inside(b).QueuesBy(func(real calls.Peers) calls.Peers { peers.Peers = real; return &peers }, reset)
-		err = errors.Join(err, b.SeekQueue(ctx, audit, api.QueuePosition{Kind: api.PositionLatest}))
+		err = errors.Join(err, b.PurgeQueue(ctx, audit))
 		for _, echo := range peers.echoes {
 			err = errors.Join(err, echo())
 		}

@@ -54,9 +54,6 @@ func TestRepeatedPurgeSparesLaterMessages(t *testing.T) {
 		leftAfterPurge(c, q, 3, q.PurgeWithID(ctx, "nightly"))
 	}
 	audit := cl.Subscription("jobs", "audit")
-	if _, err := audit.Receive(ctx, 1, 0); err != nil {
-		t.Fatal(err)
-	}
 	leftAfterPurge(c, audit, 0, audit.PurgeWithID(ctx, "nightly"))
 
 	longest := strings.Repeat("x", api.MaxPurgeID)

@@ -30,13 +30,15 @@ func (q *Queues) definesSubscription(ref api.QueueRef) bool {
 }
 
 // requireSubscription refuses a name that no subscription has. The partitions would treat it as one that is about to
-// begin, with all messages of the log as its backlog.
+// begin, with all messages of the log as its backlog. That is right for a name with settings, which was set up for it.
 func (q *Queues) requireSubscription(ctx context.Context, ref api.QueueRef) error {
 	if ref.Subscription == "" {
 		return nil
 	}
 	exists, err := q.HasSubscription(ctx, ref)
-	if err == nil && !exists {
+	set := q.route.Metadata.Latest().Group(ref.Subscription)
+	configured := len(set) > 0 && set[api.SubscriptionTopic] == ""
+	if err == nil && !exists && !configured {
 		return api.Errorf(api.CodeUnknownGroup,
 			"topic %q has no subscription %q: 'flotilla topic readers' lists its readers", ref.Queue, ref.Subscription)
 	}

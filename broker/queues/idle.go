@@ -145,8 +145,11 @@ func (q *Queues) checkIdle(ctx context.Context, name string, availableFor time.D
 	if t.IdleTTL == 0 || id == "" {
 		return 0, false
 	}
-	// A TTL that was set as a plain group setting counts from now. Nobody can use a mirror before it is promoted.
-	if topic := s.Topic(s.SubscribedTopic(id)); t.LastActive.IsZero() || topic != nil && topic.ReadOnly() {
+	// A TTL that was set as a plain group setting counts from now. Nobody can use a mirror before it is promoted,
+	// nor a subscription while it is paused.
+	topic := s.Topic(s.SubscribedTopic(id))
+	unusable := topic != nil && (topic.ReadOnly() || s.Paused(topic, name) && !t.Deleting)
+	if t.LastActive.IsZero() || unusable {
 		q.touch(name)
 		return activityStep(t.IdleTTL) / 2, true
 	}

@@ -21,9 +21,6 @@ type purgeRequest struct {
 
 // PurgeQueue implements api.Queues.
 func (q *Queues) PurgeQueue(ctx context.Context, ref api.QueueRef) error {
-	if err := q.requireSubscription(ctx, ref); err != nil {
-		return err
-	}
 	req := adminRequest{Op: opPurge, Browse: api.BrowseRequest{QueueRef: ref}}
 	if id := api.PurgeIDOf(ctx); id != "" {
 		return q.purgeWithID(ctx, req, id)

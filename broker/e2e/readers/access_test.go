@@ -99,7 +99,7 @@ func (s scene) checkPermissions() {
 	}{
 		{readers.ConsumerGroup, "t-group", readers.Reset, reset},
 		{readers.ConsumerGroup, "t-group", readers.Delete, "topic:read group:delete"},
-		{readers.Queue, "t", readers.Reset, "topic:read"},
+		{readers.Queue, "t", readers.Reset, "topic:read topic:delete"},
 		{readers.Queue, "t", readers.Pause, "topic:describe topic:alter-configs"},
 		{readers.Queue, "t", readers.Resume, "topic:describe topic:alter-configs"},
 		{readers.Subscription, "t-named", readers.Reset, reset},

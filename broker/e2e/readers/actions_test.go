@@ -182,10 +182,24 @@ func testNoPretence(parent suite) {
 	missing := s.ref("missing")
 	_, counting := s.b.CountMessages(s.Context(), missing)
 	_, browsing := s.b.BrowseMessages(s.Context(), api.BrowseRequest{QueueRef: missing, Partition: -1, Max: 1})
-	for _, err := range []error{counting, browsing, s.b.PurgeQueue(s.Context(), missing)} {
+	for _, err := range []error{counting, browsing} {
 		if err == nil || api.CodeOf(err) != api.CodeUnknownGroup {
 			s.Errorf("a subscription that does not exist: %v", err)
 		}
 	}
 	s.await("honest", missing.Subscription)
+
+	// A subscription with settings has not begun either, but it will get the whole log.
+	s.must(s.b.AlterGroup(s.Context(), api.AlterGroupRequest{Group: missing.Subscription,
+		Set: map[string]string{"queue.lock.ms": "60000"}}))
+	if counts, err := s.b.CountMessages(s.Context(), missing); err != nil || counts.Ready == 0 {
+		s.Errorf("a subscription that was set up: %+v, %v", counts, err)
+	}
+
+	// The pause of a subscription outlasts its removal, so it must be possible to resume it.
+	named := client.ReaderRef{Topic: "honest", Kind: "subscription", Name: s.name("named")}
+	s.must(s.admin.PauseReader(s.Context(), named))
+	s.must(s.b.DropSubscription(s.Context(), s.ref("named")))
+	s.must(s.admin.ResumeReader(s.Context(), named))
+	s.receive(s.ref("named"), 1)
 }

@@ -38,6 +38,7 @@ type permission struct {
 
 var (
 	readTopic         = permission{api.ResourceTopic, api.OpRead}
+	deleteTopic       = permission{api.ResourceTopic, api.OpDelete}
 	describeTopic     = permission{api.ResourceTopic, api.OpDescribe}
 	seeTopicSettings  = permission{api.ResourceTopic, api.OpDescribeConfigs}
 	configureTopic    = permission{api.ResourceTopic, api.OpAlterConfigs}
@@ -61,7 +62,9 @@ type kindInfo struct {
 }
 
 var (
-	queueActions = map[Action][]permission{Reset: {readTopic}, Pause: {configureTopic}, Resume: {configureTopic}}
+	// A reset can discard a queue's messages, so it needs what a purge needs.
+	queueActions = map[Action][]permission{Reset: {readTopic, deleteTopic},
+		Pause: {configureTopic}, Resume: {configureTopic}}
 
 	subscriptionActions = map[Action][]permission{Reset: {readTopic, readGroup}, Delete: {readTopic, deleteGroup},
 		Pause: {readTopic, configureGroup}, Resume: {readTopic, configureGroup}}

@@ -37,14 +37,27 @@ func (s *Service) handleCalls() {
 	handle(s, methodAlter, func(l *leader, ctx context.Context, req pulsar.AlterRequest) (struct{}, error) {
 		return struct{}{}, l.alter(ctx, req, nil)
 	})
-	handle(s, methodDescribe, (*leader).describe)
+	describe := serving(s, (*leader).describe)
+	methodDescribe.Handle(s.route.Peers, route.Coded(s.route, func(ctx context.Context, c call) ([]byte, error) {
+		var req describeRequest
+		if json.Unmarshal(c.body, &req) == nil && req.IfUsed && s.unused(c.tp) {
+			return json.Marshal(pulsar.Stats{})
+		}
+		return describe(ctx, c)
+	}))
 	handle(s, methodSkipTo, (*leader).skipTo)
 }
 
 func handle[Req, Resp any](
 	s *Service, m calls.Method[call, []byte], serve func(*leader, context.Context, Req) (Resp, error),
 ) {
-	m.Handle(s.route.Peers, route.Coded(s.route, func(ctx context.Context, c call) ([]byte, error) {
+	m.Handle(s.route.Peers, route.Coded(s.route, serving(s, serve)))
+}
+
+func serving[Req, Resp any](
+	s *Service, serve func(*leader, context.Context, Req) (Resp, error),
+) func(context.Context, call) ([]byte, error) {
+	return func(ctx context.Context, c call) ([]byte, error) {
 		var req Req
 		if err := json.Unmarshal(c.body, &req); err != nil {
 			return nil, err
@@ -58,7 +71,7 @@ func handle[Req, Resp any](
 			return nil, err
 		}
 		return json.Marshal(resp)
-	}))
+	}
 }
 
 func ask[Resp any](
@@ -100,4 +113,12 @@ func (s *Service) AlterPulsarSubscription(ctx context.Context, req pulsar.AlterR
 // DescribePulsarTopic implements pulsar.Operations.
 func (s *Service) DescribePulsarTopic(ctx context.Context, tp api.TopicPartition) (pulsar.Stats, error) {
 	return ask[pulsar.Stats](ctx, s, methodDescribe, tp, struct{}{})
+}
+
+type describeRequest struct{ IfUsed bool }
+
+// DescribeIfUsed is DescribePulsarTopic for lists that are polled. For a partition that no Pulsar client uses, it
+// returns nothing, starts no term and asks no quorum.
+func (s *Service) DescribeIfUsed(ctx context.Context, tp api.TopicPartition) (pulsar.Stats, error) {
+	return ask[pulsar.Stats](ctx, s, methodDescribe, tp, describeRequest{IfUsed: true})
 }

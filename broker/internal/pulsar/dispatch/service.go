@@ -85,6 +85,22 @@ func (c *companion) setLeading(leading bool) *service.Leadership[leader] {
 	return c.terms
 }
 
+// unused reports whether this broker leads a partition that has neither cursors nor a running term.
+func (s *Service) unused(tp api.TopicPartition) bool {
+	h, err := s.route.LedHereNow(tp)
+	if err != nil {
+		return false
+	}
+	q, ok := h.Service().(*queue.Service)
+	return ok && q.Companion().(*companion).idle() && len(CursorsOf(q).Cursors()) == 0
+}
+
+func (c *companion) idle() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.leading && c.terms == nil
+}
+
 // current returns the running term, or nil.
 func (c *companion) current(s *Service, h *replicas.Replica, log *partition.Replica) *leader {
 	c.mu.Lock()

@@ -67,7 +67,7 @@ func (*Module) AdaptCopy(module.Copy) {}
 
 // Unmirrored lists the durable subscriptions, once for each partition, because mirrors do not copy cursors.
 func (m *Module) Unmirrored(ctx context.Context, topics []*metadata.Topic) (items []module.Item, _ error) {
-	err := m.eachSubscription(ctx, topics, func(tp api.TopicPartition, sub pulsar.SubscriptionStats) {
+	err := m.eachSubscription(ctx, topics, false, func(tp api.TopicPartition, sub pulsar.SubscriptionStats) {
 		if sub.Durable {
 			items = append(items, module.Item{Topic: tp.Topic, Kind: subscriptionKind, Name: sub.Name,
 				Description: fmt.Sprintf("the %s %q of topic %q", subscriptionKind, sub.Name, tp.Topic)})
@@ -81,15 +81,19 @@ func (*Module) CheckTenantDeletion(context.Context, tenancy.Key) error { return 
 
 // eachSubscription visits the subscriptions of all partitions of the topics, one at a time.
 func (m *Module) eachSubscription(
-	ctx context.Context, topics []*metadata.Topic, visit func(api.TopicPartition, pulsar.SubscriptionStats),
+	ctx context.Context, topics []*metadata.Topic, polled bool, visit func(api.TopicPartition, pulsar.SubscriptionStats),
 ) error {
+	describe := m.service.DescribePulsarTopic
+	if polled {
+		describe = m.service.DescribeIfUsed
+	}
 	var mu sync.Mutex // is held during visit
 	g, ctx := panics.WithContext(ctx)
 	g.SetLimit(describesAtOnce)
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			g.Go(func() error {
-				stats, err := m.service.DescribePulsarTopic(ctx, p.TP())
+				stats, err := describe(ctx, p.TP())
 				mu.Lock()
 				defer mu.Unlock()
 				for _, sub := range stats.Subscriptions {

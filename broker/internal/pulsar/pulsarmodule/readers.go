@@ -29,7 +29,8 @@ func (m *Module) Readers(ctx context.Context, q module.ReaderQuery) (readers.Lis
 		durable bool
 	}
 	found := map[key]readers.Reader{}
-	err := m.eachSubscription(ctx, []*metadata.Topic{q.Topic}, func(tp api.TopicPartition, sub pulsar.SubscriptionStats) {
+	topics, polled := []*metadata.Topic{q.Topic}, !q.Brief && q.Name == ""
+	err := m.eachSubscription(ctx, topics, polled, func(tp api.TopicPartition, sub pulsar.SubscriptionStats) {
 		k := key{sub.Name, sub.Durable}
 		r, known := found[k]
 		if !known {

@@ -75,7 +75,8 @@ func (s queueSource) choose(
 		if err != nil {
 			return nil, 0, err
 		}
-		if exists && reads(state, name) {
+		// A paused subscription cannot begin, and must be found to be resumed.
+		if (exists || state.Paused(t, name)) && reads(state, name) {
 			refs = append(refs, ref{Topic: t.Name, Name: name})
 		}
 	}

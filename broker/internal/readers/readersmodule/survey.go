@@ -169,13 +169,20 @@ func (f *findings) largest() (refs []ref, omitted int64) {
 	return refs, max(total, int64(len(all))) - int64(len(refs))
 }
 
-// keepLargest breaks ties by name, so that all leaders prefer the same readers. A queue precedes its subscriptions.
+// keepLargest puts queues with a backlog first, because the estimates of filtered subscriptions can be far too high. It
+// breaks ties by name, so that all leaders prefer the same readers.
 func keepLargest(list []measure) []measure {
 	if len(list) <= readers.ListMax {
 		return list
 	}
+	first := func(m measure) bool { return m.Name == "" && m.Backlog > 0 }
 	slices.SortFunc(list, func(a, b measure) int {
-		if a.Backlog != b.Backlog {
+		switch {
+		case first(a) && !first(b):
+			return -1
+		case first(b) && !first(a):
+			return 1
+		case a.Backlog != b.Backlog:
 			return cmp.Compare(b.Backlog, a.Backlog)
 		}
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Topic, b.Topic))

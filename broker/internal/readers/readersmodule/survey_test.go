@@ -38,3 +38,13 @@ func TestOneUnknownAgeMakesTheSumUnknown(t *testing.T) {
 		t.Errorf("the sum is %+v", sum)
 	}
 }
+
+func TestSubscriptionsDoNotDisplaceQueues(t *testing.T) {
+	list := []measure{{ref: ref{Topic: "dead"}, Backlog: 1}}
+	for i := range readers.ListMax {
+		list = append(list, measure{ref: ref{Topic: "t", Name: fmt.Sprint(i)}, Backlog: 1_000_000})
+	}
+	if kept := keepLargest(list); len(kept) != readers.ListMax || kept[0].Topic != "dead" {
+		t.Errorf("%d readers are kept, first %v", len(kept), kept[0].ref)
+	}
+}

@@ -1,6 +1,7 @@
 package groupcmd
 
 import (
+	"fmt"
 	"io"
 	"strconv"
 
@@ -151,6 +152,10 @@ use 'flotilla topic reset-reader'.`,
 				list, err := admin.ResetOffsets(cmd.Context(), req)
 				if err != nil {
 					return err
+				}
+				if len(list) == 0 && len(req.Topics) == 0 {
+					return fmt.Errorf("%q has no committed offsets, so nothing was reset: name the topics of a consumer "+
+						"group with --topics, or use 'flotilla topic reset-reader' for a subscription", req.Group)
 				}
 				return EmitResets(a, list, o.execute)
 			})
