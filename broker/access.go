@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy/translate"
 	"github.com/flotilla-log/flotilla/broker/secure"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // access is how the callers of a front end reach this broker. Every call passes these interceptors, from the top.
@@ -65,7 +66,7 @@ func (b *Broker) allowsWill(user, topic string) bool {
 	if !b.guarded() {
 		return true
 	}
-	if name, _, named := mqtt.SplitNamed(topic); named {
+	if name, _, named := mqtt.SplitNamed(topic); named && b.route.Metadata.Latest().Level >= feature.MQTTCrossings {
 		return b.admin.RulesNow().AllowsWillOnTopic(user, name)
 	}
 	return b.admin.RulesNow().AllowsWill(user, topic)

@@ -9,29 +9,50 @@ import (
 
 // authorizeConnect admits a caller that may use some topic, and gives its session the means to check each message.
 func authorizeConnect(g ops.Guard) error {
-	if !usesSomeTopic(g.Rules(), g.Who) {
-		g.Refused(*g.Who, api.OpRead, api.ResourceMQTTTopic, g.Scoped("*"))
-		return api.Errorf(api.CodeTopicNotAuthorized, "%s may not use any MQTT topic", g.Who.Principal)
+	d := device{acls: ops.Permissions{Authority: g.Authority, Who: new(*g.Who)}}
+	if err := d.admit(); err != nil {
+		return err
 	}
 	req := g.Arg.(*ConnectRequest)
 	req.User = g.Who.Principal.Name
-	req.Permissions = device{ops.Permissions{Authority: g.Authority, Who: new(*g.Who)}}
+	req.Permissions = d
 	req.SuperUser = g.Rules().IsSuperUser(g.Who)
 	return nil
 }
 
-// usesSomeTopic also counts the Flotilla topics, which a client can use through NamedPrefix.
-func usesSomeTopic(rules ops.Rules, who *api.Caller) bool {
-	return rules.AllowsSomeFilter(who) || rules.AllowsSome(who, api.OpRead, api.ResourceTopic) ||
-		rules.AllowsSome(who, api.OpWrite, api.ResourceTopic)
-}
-
+// authorizePublish does not know the feature level. So it passes a name with NamedPrefix that either kind of ACL
+// allows, and the session applies the kind that is in force.
 func authorizePublish(g ops.Guard) error {
-	return device{g.Permissions}.Publish(g.Arg.(*Traffic).Topic)
+	topic := g.Arg.(*Traffic).Topic
+	if IsNamed(topic) && g.Rules().AllowsFilter(g.Who, api.OpWrite, topic) {
+		return nil
+	}
+	return device{acls: g.Permissions}.Publish(topic)
 }
 
 // device implements Permissions with the ACLs in force.
-type device struct{ acls ops.Permissions }
+type device struct {
+	acls  ops.Permissions
+	named func() bool // nil stands for true
+}
+
+func (d device) namesTopics() bool { return d.named == nil || d.named() }
+
+func (d device) Bind(named func() bool) (Permissions, error) {
+	d.named = named
+	return d, d.admit()
+}
+
+// admit refuses a client that may use no topic. Flotilla topics count if NamedPrefix names them.
+func (d device) admit() error {
+	rules, who := d.acls.Rules(), d.acls.Who
+	onTopics := func(op api.Operation) bool { return d.namesTopics() && rules.AllowsSome(who, op, api.ResourceTopic) }
+	if rules.AllowsSomeFilter(who) || onTopics(api.OpRead) || onTopics(api.OpWrite) {
+		return nil
+	}
+	d.acls.Refused(*who, api.OpRead, api.ResourceMQTTTopic, d.acls.Tenant().Qualify("*"))
+	return api.Errorf(api.CodeTopicNotAuthorized, "%s may not use any MQTT topic", who.Principal)
+}
 
 func (d device) Publish(topic string) error { return d.check(api.OpWrite, topic) }
 
@@ -52,7 +73,7 @@ func (d device) Route(key string) bool {
 
 // may applies the ACLs of the Flotilla topic to a name with NamedPrefix, and those of MQTT topics to all others.
 func (d device) may(op api.Operation, name string) bool {
-	if topic, _, named := SplitNamed(name); named {
+	if topic, _, named := SplitNamed(name); named && d.namesTopics() {
 		return d.acls.May(op, api.ResourceTopic, d.acls.Tenant().Qualify(topic))
 	}
 	return d.acls.Rules().AllowsFilter(d.acls.Who, op, name)
@@ -62,7 +83,7 @@ func (d device) check(op api.Operation, name string) error {
 	if d.may(op, name) {
 		return nil
 	}
-	if topic, _, named := SplitNamed(name); named {
+	if topic, _, named := SplitNamed(name); named && d.namesTopics() {
 		return d.refuse(op, api.ResourceTopic, topic)
 	}
 	return d.refuse(op, api.ResourceMQTTTopic, name)

@@ -114,6 +114,9 @@ type ConnectRequest struct {
 
 // Permissions applies the current ACLs to one connection.
 type Permissions interface {
+	// Bind returns permissions that ask named whether NamedPrefix names Flotilla topics yet. It refuses a client that
+	// can use no topic at present.
+	Bind(named func() bool) (Permissions, error)
 	Publish(topic string) error
 	// Subscribe takes the share name, which may be empty, and the filter without it.
 	Subscribe(share, filter string) error

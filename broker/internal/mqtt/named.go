@@ -3,7 +3,7 @@ package mqtt
 import "strings"
 
 // NamedPrefix begins the MQTT topics that name a Flotilla topic: $topic/NAME, and for publishers also $topic/NAME/KEY.
-// They need feature.MQTTCrossings.
+// Below feature.MQTTCrossings, they are ordinary names.
 const NamedPrefix = "$topic/"
 
 // MaxNamedTopics bounds a session's subscriptions to such topics.

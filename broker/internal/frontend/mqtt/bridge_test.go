@@ -111,7 +111,8 @@ func TestBridge(t *testing.T) {
 		run  func(suite)
 	}{
 		{"one side", oneSide}, {"both ways", bothWays}, {"order", bridgeOrder}, {"indirect", indirect},
-		{"transaction", bridgeTransaction}, {"full queue", fullQueue}, {"unfit", unfit}, {"setting", bridgeSetting},
+		{"transaction", bridgeTransaction}, {"full queue", fullQueue}, {"unfit", unfit}, {"refused", refusedByMQTT},
+		{"setting", bridgeSetting},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(suite{t, cluster}) })
 	}
@@ -238,6 +239,19 @@ func unfit(s suite) {
 	c.send("unfit.large", strings.Repeat("x", mqtt.MaxMessage+mqtt.RecordOverhead))
 	c.send("unfit.not", "fit")
 	sub.wantAll("unfit/not fit")
+}
+
+// refusedByMQTT sends a message that is too large for its MQTT topic, directly and through an outbox.
+func refusedByMQTT(s suite) {
+	s.cluster.CreateTopic("small", 1, 3, mqtt.FiltersSetting, "small", "max.message.bytes", "1024")
+	c, pub := s.amqp(1).bind("small-queue", "small", nil), s.clean(1)
+	for _, retain := range []bool{false, true} {
+		m := message("small", strings.Repeat("x", 2048))
+		m.Retain = retain
+		pub.send(m).want(packet.PubAck, packet.ImplementationSpecificError)
+	}
+	pub.publish("small", "fits")
+	c.get("small-queue", "fits")
 }
 
 func bridgeSetting(s suite) {

@@ -3,12 +3,17 @@ package mqtt_test
 import (
 	"fmt"
 	"slices"
+	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -167,4 +172,49 @@ func namedRefusals(s suite) {
 		d.subscribe(fmt.Sprint("$topic/absent", i))
 	}
 	d.trySubscribe("$topic/more", packet.QuotaExceeded).subscribe("$topic/absent0").subscribe("absent")
+}
+
+// Below feature.MQTTCrossings, $topic/NAME is an ordinary name. Subscriptions from that time read no topic later.
+func TestNamedTopicsAcrossTheUpgrade(t *testing.T) {
+	t.Parallel()
+	const name, shared = "$topic/orders", "$share/g/$topic/orders"
+	s := suite{t, brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		withMQTT(cfg)
+		cfg.Seams.Levels = feature.Range{Oldest: feature.Oldest, Newest: feature.MQTTCrossings - 1}
+	}})}
+	s.cluster.CreateTopic("orders", 1, 1)
+	s.cluster.Produce("orders", 0, "history")
+	live := s.clean(1).subscribeQoS1("$topic/#")
+	s.clean(1).publish(name, "ordinary")
+	live.wantAll(name + " ordinary")
+	s.persistent(1, "own", false).subscribeQoS1(name).subscribeQoS1("$topic/+").disconnect()
+	for _, id := range []string{"member", "absent"} {
+		s.persistent(1, id, false).subscribeQoS1(shared).disconnect()
+	}
+
+	s.cluster.Stop(1)
+	s.cluster.Restart(1, func(cfg *broker.Config) { cfg.Seams.Levels = feature.Supported() })
+	s.cluster.Eventually("the new level", func() error {
+		if level := inspect.Of(s.cluster.Broker(1)).Route.Metadata.Level(); level < feature.MQTTCrossings {
+			return fmt.Errorf("the level is %d", level)
+		}
+		return nil
+	})
+	own := s.persistent(1, "own", true).subscribeQoS1(name)
+	member := s.persistent(1, "member", true).subscribeQoS1(shared)
+	s.cluster.Produce("orders", 0, "new")
+	own.wantAll(name + " new")
+	member.wantAll(name + " new")
+}
+
+func TestNamedPartitionsAreLimited(t *testing.T) {
+	t.Parallel()
+	const memory, limit = 128 << 20, 64
+	s := suite{t, brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		withMQTT(cfg)
+		cfg.Memory.LimitBytes = memory
+	}})}
+	s.cluster.CreateTopic("wide", limit+1, 1)
+	s.clean(1).trySubscribe("$topic/wide", packet.QuotaExceeded).
+		trySubscribe("$share/g/$topic/wide", packet.QuotaExceeded).subscribe("$share/g/$topic/mqtt")
 }

@@ -39,7 +39,7 @@ func (b *Bridge) Destination(
 	c.topic = topic
 	delayed := via.Delay > 0 || m.JMS != nil && m.JMS.Due > now // MQTT would deliver the message at once
 	to := set.Of(c.tenant).Route(topic)
-	if !fits || delayed || to == nil {
+	if !fits || delayed || to == nil || to.Of.ReadOnly() {
 		b.toMQTT.unfit.Add(1)
 		return mq.Destination{}, false
 	}

@@ -195,11 +195,14 @@ func (f *feed) dispatch(s *scan, read *api.FetchResult) {
 
 func (f *feed) match(s *scan, r *record.Record) {
 	name, at := f.source.Name(r.Key), state.Ref{Partition: f.source.ID, Offset: r.Offset}
-	if f.source.Named == "" && mqtt.IsNamed(name) { // a key must not pass for a record of another topic
+	if f.source.Hides(name) {
 		return
 	}
 	var m *mqtt.Message
 	f.hub.tree.Match(name, func(sub *subscription) {
+		if sub.view != f.view.named {
+			return
+		}
 		c := sub.of.cursors[f]
 		if c == nil || c.scan != s || r.Offset < c.from || r.Offset < sub.Since[at.Partition] {
 			return

@@ -42,13 +42,14 @@ type Config struct {
 	Unreadable func(*rules.Source, error)
 	// BudgetBytes is the total size of queues above which each one stays short.
 	BudgetBytes int64
-	// SubscriptionBytes bounds the memory of subscriptions.
+	// SubscriptionBytes bounds the memory of subscriptions, and separately each tenant's reads of named topics.
 	SubscriptionBytes int64
 
 	queued atomic.Int64
 
-	mu         sync.Mutex // guards subscribed, after a hub's lock
+	mu         sync.Mutex // guards the rest, after a hub's lock
 	subscribed pool.Shares[*Subscriber]
+	namedFeeds map[tenancy.Key]int
 }
 
 // Hub serves one tenant. It reads only while it has subscribers.

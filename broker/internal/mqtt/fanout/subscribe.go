@@ -16,9 +16,6 @@ const (
 	partitionOverhead    = 64
 )
 
-// namedFeedBytes is what a tenant is charged for each partition that its hub reads for named topics.
-const namedFeedBytes = scanBytes
-
 func subscriptionBytes(sub *state.Subscription) int64 {
 	return int64(subscriptionOverhead + 2*len(sub.Filter) + partitionOverhead*len(sub.Since))
 }
@@ -39,12 +36,6 @@ func (s *Subscriber) charge(bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.subscribed.Add(s.holder(), bytes)
-}
-
-func (h *Hub) chargeFeeds(feeds int) {
-	h.cfg.mu.Lock()
-	defer h.cfg.mu.Unlock()
-	h.cfg.subscribed.Add(pool.Holder[*Subscriber]{Tenant: h.tenant}, int64(feeds)*namedFeedBytes)
 }
 
 // checkRoom is for new subscriptions. Those of a resumed session are always accepted.
@@ -70,18 +61,18 @@ func (s *Subscriber) Subscribe(options mqtt.Subscription, ends state.Positions) 
 		}
 	}
 	sub := state.Subscription{Subscription: options, Since: maps.Clone(ends)}
-	var newFeeds int64
-	if v := s.hub.views[viewOf(sub.Filter)]; v != nil {
+	if v := s.hub.views[viewOf(&sub)]; v != nil {
 		v.advanceToLive(sub.Since)
-	} else if mqtt.IsNamed(sub.Filter) {
-		newFeeds = int64(len(ends))
 	}
 	if old := s.subscriptions[sub.Filter]; old != nil {
 		sub.Backlog = s.backlog(&old.Subscription, &sub)
 		old.Subscription.Subscription, old.Backlog = options, sub.Backlog
 		return sub, nil
 	}
-	if err := s.checkRoom(subscriptionBytes(&sub) + newFeeds*namedFeedBytes); err != nil {
+	if err := s.hub.checkFeeds(s.hub.newFeeds(sub.Filter, ends)); err != nil {
+		return sub, err
+	}
+	if err := s.checkRoom(subscriptionBytes(&sub)); err != nil {
 		return sub, err
 	}
 	s.add(sub)

@@ -59,7 +59,8 @@ type Subscriber struct {
 
 type subscription struct {
 	state.Subscription
-	of *Subscriber
+	of   *Subscriber
+	view string
 }
 
 // NewSubscriber returns a subscriber that must be closed.
@@ -76,10 +77,10 @@ func (h *Hub) NewSubscriber(start Start) *Subscriber {
 func (s *Subscriber) add(subs ...state.Subscription) {
 	added := map[string]int{}
 	for _, sub := range subs {
-		s.subscriptions[sub.Filter] = &subscription{sub, s}
+		s.subscriptions[sub.Filter] = &subscription{sub, s, viewOf(&sub)}
 		s.charge(subscriptionBytes(&sub))
 		s.hub.tree.Add(sub.Filter, s.subscriptions[sub.Filter])
-		added[viewOf(sub.Filter)]++
+		added[viewOf(&sub)]++
 	}
 	for key, n := range added {
 		s.hub.enter(key, s, n)
@@ -88,8 +89,8 @@ func (s *Subscriber) add(subs ...state.Subscription) {
 
 func (s *Subscriber) open(f *feed) {
 	id, since := f.source.ID, record.Offset(math.MaxInt64)
-	for filter, sub := range s.subscriptions {
-		if viewOf(filter) == f.view.named {
+	for _, sub := range s.subscriptions {
+		if sub.view == f.view.named {
 			since = min(since, sub.Since[id])
 		}
 	}
@@ -107,10 +108,11 @@ func (s *Subscriber) Unsubscribe(filter string) {
 }
 
 func (s *Subscriber) remove(filter string) {
-	s.charge(-subscriptionBytes(&s.subscriptions[filter].Subscription))
-	s.hub.tree.Remove(filter, s.subscriptions[filter])
+	sub := s.subscriptions[filter]
+	s.charge(-subscriptionBytes(&sub.Subscription))
+	s.hub.tree.Remove(filter, sub)
 	delete(s.subscriptions, filter)
-	s.hub.exit(viewOf(filter), s)
+	s.hub.exit(sub.view, s)
 }
 
 // Close removes all subscriptions and messages.

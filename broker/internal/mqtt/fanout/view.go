@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 )
@@ -17,10 +16,10 @@ type view struct {
 	subscribers map[*Subscriber]int // counts the subscriptions
 }
 
-// viewOf returns the key of the view that a filter reads.
-func viewOf(filter string) string {
-	if mqtt.IsNamed(filter) {
-		return filter
+// viewOf returns the key of the view that a subscription reads.
+func viewOf(sub *state.Subscription) string {
+	if sub.Since.Named() {
+		return sub.Filter
 	}
 	return ""
 }
@@ -107,6 +106,6 @@ func (h *Hub) updateFeeds(v *view) {
 		}
 	}
 	if v.named != "" {
-		h.chargeFeeds(len(v.feeds) - before)
+		h.countFeeds(len(v.feeds) - before)
 	}
 }

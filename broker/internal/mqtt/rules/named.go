@@ -23,9 +23,15 @@ func namedSource(t *metadata.Topic, partition int32) *Source {
 		Named:          mqtt.NamedPrefix + tenancy.Local(t.Name)}
 }
 
+// Hides reports whether a record with this name reaches no subscriber, because it would pass for one of another topic.
+func (s *Source) Hides(name string) bool { return s.reserved && mqtt.IsNamed(name) }
+
+// NamesTopics reports whether mqtt.NamedPrefix names Flotilla topics. Until then, it begins ordinary MQTT topics.
+func (s *Set) NamesTopics() bool { return s.Metadata.Level >= feature.MQTTCrossings }
+
 // reachable accepts nil.
 func (s *Set) reachable(t *metadata.Topic) bool {
-	return t != nil && !t.Internal && !api.IsRetainedTopic(t.Name) && s.Metadata.Level >= feature.MQTTCrossings
+	return t != nil && !t.Internal && !api.IsRetainedTopic(t.Name) && s.NamesTopics()
 }
 
 // namedTopic returns a tenant's topic, or nil if MQTT clients cannot use one of that name.
@@ -39,11 +45,7 @@ func (s *Set) namedTopic(tenant tenancy.Key, name string) *metadata.Topic {
 
 // CheckName returns why a tenant's clients cannot use a topic name after mqtt.NamedPrefix. The topic need not exist.
 func (s *Set) CheckName(tenant tenancy.Key, name string) error {
-	switch t := s.Metadata.Topic(tenant.Qualify(name)); {
-	case s.Metadata.Level < feature.MQTTCrossings:
-		return api.Errorf(api.CodeInvalidRequest, "%s needs feature level %d: upgrade all brokers first",
-			mqtt.NamedPrefix, feature.MQTTCrossings)
-	case tenancy.Local(name) != name, t != nil && !s.reachable(t):
+	if t := s.Metadata.Topic(tenant.Qualify(name)); tenancy.Local(name) != name || t != nil && !s.reachable(t) {
 		return api.Errorf(api.CodeInvalidTopic, "MQTT clients cannot use the topic %q", name)
 	}
 	return metadata.ValidateTopicName(name)
@@ -80,7 +82,7 @@ func (s *Set) Source(id api.PartitionID) *Source {
 // client ID selects the partition, which keeps the client's messages in order.
 func (s *Set) Route(tenant tenancy.Key, m *mqtt.Message) *Source {
 	name, key, named := mqtt.SplitNamed(m.Topic)
-	if !named {
+	if !named || !s.NamesTopics() {
 		return s.Of(tenant).Route(m.Topic)
 	}
 	t := s.namedTopic(tenant, name)

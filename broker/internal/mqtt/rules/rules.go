@@ -21,6 +21,8 @@ type Source struct {
 	// Named is the MQTT topic of all records of a named source, and empty in the others.
 	Named   string
 	filters []string
+	// reserved says that only named sources may deliver under a name with mqtt.NamedPrefix.
+	reserved bool
 }
 
 // Name returns the MQTT topic of a record. That is its key if the filters match the key, and else the topic's name.
@@ -79,7 +81,7 @@ func New(cluster *metadata.State) *Set {
 			t.rules.Add(f, rule{rank(f), topic})
 		}
 		for _, p := range topic.Partitions {
-			source := &Source{ID: api.PartitionID(p.Group), Of: topic, filters: filters,
+			source := &Source{ID: api.PartitionID(p.Group), Of: topic, filters: filters, reserved: s.NamesTopics(),
 				TopicPartition: api.TopicPartition{Topic: topic.Name, Partition: p.Partition}}
 			s.Sources[source.ID], t.Sources[source.ID] = source, source
 		}

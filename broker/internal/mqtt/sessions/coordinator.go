@@ -35,7 +35,7 @@ type coordinator struct {
 	// so since it was created.
 	newFrom    atomic.Uint64
 	storedFull *pool.Warning
-	crossed    map[uint64]bool // the due wills that crossWills has handled; only routeWills uses it
+	crossed    sync.Map // the IDs of the due wills that crossWills has handled
 }
 
 // hosted implements service.Service.
@@ -51,7 +51,7 @@ func (h *hosted) TopicsChanged()           {}
 func (s *Service) NewService(h *replicas.Replica) service.Service {
 	m := newMachine()
 	return &hosted{service.NewLeadership(h, func(t *service.Term) (*coordinator, func()) {
-		c := &coordinator{Service: s, machine: m, term: t, replica: h, crossed: map[uint64]bool{},
+		c := &coordinator{Service: s, machine: m, term: t, replica: h,
 			storedFull: pool.NewWarning(s.Route.Logger, storedPool)}
 		c.newFrom.Store(uint64(s.Route.Metadata.Latest().NextGroup))
 		for _, loop := range []func(context.Context){c.expire, c.followMetadata, c.routeWills, c.forward, c.dispatch} {

@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -19,24 +20,32 @@ const (
 	fullPause    = 250 * time.Millisecond
 )
 
-// routeWills moves wills that are due to the outboxes of their topics.
+// routeWills moves wills that are due to the outboxes of their topics. Each tenant's wills have a goroutine of their
+// own, because they may wait for the tenant's queues.
 func (c *coordinator) routeWills(ctx context.Context) {
-	var due []*state.Entry
-	find := func(s *state.State) bool {
-		due = nil
+	var busy sync.Map
+	c.waitFor(ctx, func(s *state.State) bool {
+		due := map[tenancy.Key][]*state.Entry{}
 		for _, will := range s.Wills {
 			if s.CanRoute(will) {
-				due = append(due, will)
+				due[will.Tenant] = append(due[will.Tenant], will)
 			}
 		}
-		return len(due) > 0
-	}
-	for c.waitFor(ctx, find) {
-		slices.SortFunc(due, func(a, b *state.Entry) int { return cmp.Compare(a.ID, b.ID) })
-		if c.routeDue(ctx, due) != nil {
-			wake.Pause(ctx, retryPause)
+		for tenant, wills := range due {
+			if _, running := busy.LoadOrStore(tenant, true); running {
+				continue
+			}
+			c.term.Go(func() {
+				slices.SortFunc(wills, func(a, b *state.Entry) int { return cmp.Compare(a.ID, b.ID) })
+				if c.routeDue(ctx, wills) != nil {
+					wake.Pause(ctx, retryPause)
+				}
+				busy.Delete(tenant)
+				c.applied.Notify()
+			})
 		}
-	}
+		return false
+	})
 }
 
 func (c *coordinator) routeDue(ctx context.Context, wills []*state.Entry) (err error) {

@@ -18,6 +18,7 @@ type dispatcher struct {
 	id         uint64
 	key        state.Key
 	subscriber *fanout.Subscriber
+	named      bool // the subscriber reads a named topic
 	last       state.Conn
 	// tried has the connections that were seen to hold a message after it had returned. If it returns again while they
 	// last, they have declined it.
@@ -97,12 +98,25 @@ func (c *coordinator) refresh(groups map[uint64]*dispatcher, arrived func()) {
 		if gone[id] != nil {
 			d.subscriber.Close()
 			delete(groups, id)
-		} else if d.subscriber == nil {
-			_, name := filter.SplitShared(d.key.Name)
-			d.subscriber = c.space(d.key.Tenant).hub.NewSubscriber(fanout.Start{Wake: arrived, Positions: d.positions,
-				Subscriptions: []state.Subscription{{Subscription: mqtt.Subscription{Filter: name}}}})
+		} else if d.subscriber == nil || d.named != d.positions.Named() {
+			d.subscribe(c.space(d.key.Tenant).hub, arrived)
 		}
 	}
+}
+
+// subscribe replaces the subscriber.
+func (d *dispatcher) subscribe(hub *fanout.Hub, arrived func()) {
+	if d.subscriber != nil {
+		d.subscriber.Close()
+	}
+	_, name := filter.SplitShared(d.key.Name)
+	sub := state.Subscription{Subscription: mqtt.Subscription{Filter: name}, Since: state.Positions{}}
+	d.named = d.positions.Named()
+	if d.named {
+		sub.Since.MarkNamed()
+	}
+	d.subscriber = hub.NewSubscriber(
+		fanout.Start{Wake: arrived, Positions: d.positions, Subscriptions: []state.Subscription{sub}})
 }
 
 func (d *dispatcher) observe(s *state.State, g *state.Group) {

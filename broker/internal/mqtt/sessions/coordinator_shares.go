@@ -1,6 +1,8 @@
 package sessions
 
 import (
+	"maps"
+
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -17,6 +19,7 @@ func (c *coordinator) admit(b *state.Batch) *state.Batch {
 	if !c.ordered() {
 		return b
 	}
+	c.refuseNamed(b)
 	admitted := *b
 	c.read(func(s *state.State) {
 		admitted.Commands = s.Admit(b, c.storedBytesMax(), func(tenant tenancy.Key, user string) {
@@ -24,6 +27,36 @@ func (c *coordinator) admit(b *state.Batch) *state.Batch {
 		})
 	})
 	return &admitted
+}
+
+// refuseNamed replaces a batch's shared subscriptions to named topics for which this broker's hubs lack room.
+func (c *coordinator) refuseNamed(b *state.Batch) {
+	var accepted map[tenancy.Key]map[string]state.Positions
+	for i, cmd := range b.Commands {
+		sub, ok := cmd.Change.(*state.Subscribe)
+		if !ok || !sub.Since.Named() || !isShared(sub.Filter) {
+			continue
+		}
+		var client state.Key
+		c.read(func(s *state.State) {
+			if x := s.SessionOf(state.Conn{Lease: b.Lease, Number: cmd.Conn}); x != nil {
+				client = x.Key
+			}
+		})
+		if client.Name == "" { // the command is fenced
+			continue
+		}
+		if accepted == nil {
+			accepted = map[tenancy.Key]map[string]state.Positions{}
+		}
+		wanted := map[string]state.Positions{namedPart(sub.Filter): sub.Since}
+		maps.Copy(wanted, accepted[client.Tenant])
+		if c.space(client.Tenant).hub.CheckNamed(wanted) == nil {
+			accepted[client.Tenant] = wanted
+		} else {
+			b.Commands[i].Change = &state.Refuse{Client: client}
+		}
+	}
 }
 
 // withThrottle returns the outcome of a batch's command as its broker is told. Present in place of Done says that the

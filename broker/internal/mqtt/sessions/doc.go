@@ -22,7 +22,7 @@
 //  2. The session appends most of the client's messages straight to their partitions. A retained message, or one with
 //     QoS 2 from a persistent session, enters an outbox in the replicated state instead. So does a will. The
 //     coordinator appends the outbox to the partition, and an event tells the session (session_publish.go). If
-//     something is bound to amq.topic, the message also goes to those queues (crossing.go).
+//     something is bound to amq.topic, the stored message then goes to those queues (crossing.go).
 //  3. The front end calls Next for deliveries. It gets the unfinished packets of the previous connection first, then
 //     retained messages, and then messages from the log (session_round.go). For a shared subscription, the coordinator
 //     reads the log, and assigns offsets to the members in turn (coordinator_shared.go).

@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // This file has what is special about the MQTT topics with mqtt.NamedPrefix. Their partitions are sources like the
@@ -20,12 +21,42 @@ import (
 var errTooManyNamed = fmt.Errorf("%w: a session has at most %d subscriptions to %sNAME", mqtt.ErrLimit,
 	mqtt.MaxNamedTopics, mqtt.NamedPrefix)
 
-// namedPart returns a filter without its share name if it names a topic, and else "".
+// namedPart returns a filter without its share name if it has mqtt.NamedPrefix, and else "".
 func namedPart(name string) string {
 	if _, rest := filter.SplitShared(name); mqtt.IsNamed(rest) {
 		return rest
 	}
 	return ""
+}
+
+// namesTopics reports whether mqtt.NamedPrefix names Flotilla topics according to this broker's metadata.
+func (s *Service) namesTopics() bool { return s.Route.Metadata.Latest().Level >= feature.MQTTCrossings }
+
+// names reports whether an MQTT topic or filter names a Flotilla topic. The error is retriable, and says that this
+// broker may not know the feature level.
+func (s *Service) names(topic string) (bool, error) {
+	if !mqtt.IsNamed(topic) {
+		return false, nil
+	}
+	level, err := s.Route.Level(feature.MQTTCrossings, api.CodeCoordinatorNotAvailable)
+	return level >= feature.MQTTCrossings, err
+}
+
+// admitNamed checks a message with mqtt.NamedPrefix, and reports whether it names a topic. It reads the level before
+// the ACLs do, so that a rising level lets no message into a topic without the permission on that topic.
+func (x *session) admitNamed(m *mqtt.Message) (named bool, err error) {
+	named, err = x.service.names(m.Topic)
+	if err != nil {
+		x.stop(err)
+		return false, err
+	}
+	if mqtt.IsNamed(m.Topic) && x.req.Permissions != nil {
+		err = x.req.Permissions.Publish(m.Topic)
+	}
+	if err == nil && named {
+		err = x.checkNamedMessage(m)
+	}
+	return named, err
 }
 
 // checkNamedFilter accepts every filter that names no topic.
@@ -89,15 +120,17 @@ func (sp *space) namedEnds(ctx context.Context, named string) (state.Positions, 
 		if err != nil {
 			return logEnds{}, err
 		}
-		return sp.service.endsOf(ctx, set.NamedSources(sp.tenant, named)), nil
+		ends := sp.service.endsOf(ctx, set.NamedSources(sp.tenant, named))
+		ends.MarkNamed()
+		return ends, nil
 	})
 }
 
 // addNamedEnds returns ends with those of the topics that a stored session subscribes to by name.
 func (sp *space) addNamedEnds(ctx context.Context, ends logEnds, stored *state.Session) logEnds {
 	set, sources := sp.service.Rules(), rules.Sources{}
-	for name := range stored.Subscriptions {
-		if mqtt.IsNamed(name) {
+	for name, sub := range stored.Subscriptions {
+		if sub.Since.Named() && !isShared(name) {
 			maps.Copy(sources, set.NamedSources(sp.tenant, name))
 		}
 	}

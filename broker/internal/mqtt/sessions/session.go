@@ -33,7 +33,7 @@ type session struct {
 	err        error
 	subscriber *fanout.Subscriber // nil while connecting
 	filters    map[string]bool
-	named      int // counts the filters that name a topic
+	named      map[string]bool // the filters that read a named topic; may be nil
 	saved      state.Positions
 	closing    *state.Close // waits for earlier publications
 	handover
@@ -42,7 +42,13 @@ type session struct {
 }
 
 // ConnectMQTT implements mqtt.Operations.
-func (s *Service) ConnectMQTT(ctx context.Context, req mqtt.ConnectRequest) (mqtt.Session, error) {
+func (s *Service) ConnectMQTT(ctx context.Context, req mqtt.ConnectRequest) (_ mqtt.Session, err error) {
+	if req.Permissions != nil {
+		req.Permissions, err = req.Permissions.Bind(s.namesTopics)
+		if err != nil {
+			return nil, err
+		}
+	}
 	if err := checkConnect(&req); err != nil {
 		return nil, err
 	}
@@ -52,7 +58,7 @@ func (s *Service) ConnectMQTT(ctx context.Context, req mqtt.ConnectRequest) (mqt
 	if err := sp.prepare(ctx); err != nil {
 		return nil, err
 	}
-	if req.Will != nil {
+	if req.Will != nil && s.namesTopics() {
 		if err := sp.checkNamedMessage(req.Will); err != nil {
 			return nil, err
 		}
@@ -129,7 +135,7 @@ func (x *session) resume(stored *state.Session, ends logEnds) {
 	start := fanout.Start{ClientID: x.req.ClientID, Positions: stored.Positions, Connected: ends.Positions,
 		Unreached: ends.unreached, Wake: x.req.Wake, User: x.req.User}
 	for name, sub := range stored.Subscriptions {
-		x.addFilter(name)
+		x.addFilter(&sub)
 		if !isShared(name) {
 			start.Subscriptions = append(start.Subscriptions, sub)
 		}

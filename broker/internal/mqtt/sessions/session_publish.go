@@ -23,6 +23,9 @@ const (
 	maxUnreleased = 16 * mqtt.MaxInFlight
 )
 
+var errEarlierFailed = api.Errorf(api.CodeLeaderNotAvailable,
+	"the message was not stored, because an earlier one failed")
+
 // publisher is the part of a session that stores the client's messages. Most go straight to their partition. Those that
 // also change replicated state are staged in an outbox. To keep their order, only one path is in use at a time.
 // A change of path waits for a quorum. So while any message needs an outbox, the others follow it there.
@@ -33,26 +36,30 @@ type publisher struct {
 	waiting       []*publication
 	starting      bool // a goroutine runs startWaiting
 	started       int
-	staging       bool // the path of the started ones
-	stateful      int  // counts the waiting and started ones that need an outbox
-	crossings     int  // counts the ones that are on their way to the queues behind amq.topic
+	staging       bool        // the path of the started ones
+	stateful      int         // counts the waiting and started ones that need an outbox
+	crossings     int         // counts the ones that go to the queues behind amq.topic and have not ended
+	uncrossed     []*crossing // those of them that wait for MQTT's log, in order
+	forwarding    bool        // a goroutine runs forwardFinished
 }
 
 type publication struct {
 	message  *mqtt.Message
 	packetID uint16 // only with QoS 2
 	stateful bool   // it changes replicated state, and so needs an outbox
+	named    bool   // its topic names a Flotilla topic
 	staged   bool   // set when it starts
 	done     func(error)
 }
 
 func (x *session) Publish(m *mqtt.Message, packetID uint16, done func(error)) {
-	if err := x.checkNamedMessage(m); err != nil {
+	named, err := x.admitNamed(m)
+	if err != nil {
 		done(err)
 		return
 	}
 	m.Time, m.ClientID = x.service.Now(), x.req.ClientID
-	p := &publication{message: m, stateful: m.Retain || m.QoS == 2 && x.persistent, done: done}
+	p := &publication{message: m, named: named, stateful: m.Retain || m.QoS == 2 && x.persistent, done: done}
 	if m.QoS == 2 {
 		p.packetID = packetID
 	}
@@ -134,12 +141,12 @@ func (x *session) nextWaiting() *publication {
 
 func (x *session) start(p *publication) error {
 	if x.appending.Err() != nil {
-		return api.Errorf(api.CodeLeaderNotAvailable, "the message was not stored, because an earlier one failed")
+		return errEarlierFailed
 	}
 	if err := x.awaitPredecessors(x.appending, requestTimeout); err != nil {
 		return err
 	}
-	to, err := x.route(p.message)
+	to, err := x.route(p.message, p.named)
 	if err != nil {
 		return err
 	}

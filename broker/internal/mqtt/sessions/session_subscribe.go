@@ -29,7 +29,7 @@ func (x *session) Subscribe(ctx context.Context, subs []mqtt.Subscription) ([]er
 	}
 	for i, sub := range subs {
 		if errs[i] == nil {
-			replies[i], errs[i] = x.subscribe(sub, ends[namedPart(sub.Filter)])
+			replies[i], errs[i] = x.subscribe(sub, ends[i])
 		}
 	}
 	defer x.req.Wake()
@@ -47,18 +47,23 @@ func (x *session) Subscribe(ctx context.Context, subs []mqtt.Subscription) ([]er
 	return errs, nil
 }
 
-// admit sets the refusals of subscriptions, and returns where the others begin, by namedPart.
-func (x *session) admit(
-	ctx context.Context, subs []mqtt.Subscription, refusals []error,
-) (ends map[string]state.Positions, err error) {
-	ends = map[string]state.Positions{}
+// admit sets the refusals of subscriptions, and returns where each of the others begins.
+func (x *session) admit(ctx context.Context, subs []mqtt.Subscription, refusals []error) ([]state.Positions, error) {
+	since := make([]state.Positions, len(subs))
+	ends := map[string]state.Positions{} // by the filter of a named topic, or ""
 	for i, sub := range subs {
-		refusals[i] = x.checkNamedFilter(sub.Filter)
+		named := namedPart(sub.Filter)
+		inForce, err := x.service.names(named)
+		if inForce {
+			refusals[i] = x.checkNamedFilter(sub.Filter)
+		} else {
+			named = ""
+		}
 		if refusals[i] == nil {
 			refusals[i] = x.maySubscribe(sub.Filter)
 		}
-		switch named := namedPart(sub.Filter); {
-		case refusals[i] != nil, ends[named] != nil:
+		switch {
+		case err != nil, refusals[i] != nil, ends[named] != nil:
 		case named == "":
 			ends[named], err = awaitEnds(ctx, x.ends.Do)
 		case len(ends) > mqtt.MaxNamedTopics:
@@ -69,8 +74,9 @@ func (x *session) admit(
 		if err != nil {
 			return nil, err
 		}
+		since[i] = ends[named]
 	}
-	return ends, nil
+	return since, nil
 }
 
 func (x *session) maySubscribe(name string) error {
@@ -96,8 +102,13 @@ func (x *session) subscribe(options mqtt.Subscription, ends state.Positions) (_ 
 		return nil, fmt.Errorf("%w: a session has at most %d subscriptions (%s)", mqtt.ErrLimit, limit,
 			mqtt.MaxSubscriptionsSetting)
 	}
-	if !existed && namedPart(sub.Filter) != "" && x.named >= mqtt.MaxNamedTopics {
-		return nil, errTooManyNamed
+	if ends.Named() && !x.named[sub.Filter] {
+		if len(x.named) >= mqtt.MaxNamedTopics {
+			return nil, errTooManyNamed
+		}
+		if existed { // an ordinary subscription from below feature.MQTTCrossings, whose Since cannot change
+			x.unsubscribe(sub.Filter)
+		}
 	}
 	if !shared {
 		sub, err = x.subscriber.Subscribe(options, ends)
@@ -107,7 +118,7 @@ func (x *session) subscribe(options mqtt.Subscription, ends state.Positions) (_ 
 		}
 		x.addLookup(sub, existed)
 	}
-	x.addFilter(sub.Filter)
+	x.addFilter(&sub)
 	switch {
 	case !x.persistent && !shared:
 		return nil, nil
@@ -117,16 +128,20 @@ func (x *session) subscribe(options mqtt.Subscription, ends state.Positions) (_ 
 	return x.link.call(x.conn, &state.Subscribe{Subscription: sub}), nil
 }
 
-func (x *session) addFilter(name string) {
-	if !x.filters[name] && namedPart(name) != "" {
-		x.named++
+func (x *session) addFilter(sub *state.Subscription) {
+	x.filters[sub.Filter] = true
+	if !sub.Since.Named() {
+		return
 	}
-	x.filters[name] = true
+	if x.named == nil {
+		x.named = map[string]bool{}
+	}
+	x.named[sub.Filter] = true
 }
 
 // addLookup searches for retained messages, if the subscription asks for them. A named topic has none.
 func (x *session) addLookup(sub state.Subscription, existed bool) {
-	if mqtt.IsNamed(sub.Filter) {
+	if sub.Since.Named() {
 		return
 	}
 	if sub.RetainHandling == 0 || sub.RetainHandling == 1 && !existed {
@@ -167,9 +182,7 @@ func (x *session) Unsubscribe(ctx context.Context, filters []string) ([]bool, er
 }
 
 func (x *session) unsubscribe(name string) <-chan result {
-	if x.filters[name] && namedPart(name) != "" {
-		x.named--
-	}
+	delete(x.named, name)
 	delete(x.filters, name)
 	x.dropLookup(name)
 	x.subscriber.Unsubscribe(name)

@@ -117,9 +117,9 @@ func (sp *space) createTopics(ctx context.Context) (none struct{}, _ error) {
 }
 
 // route returns the partition for a message. The partition has a base, so subscribers read what is appended now.
-func (sp *space) route(m *mqtt.Message) (*rules.Source, error) {
+func (sp *space) route(m *mqtt.Message, named bool) (*rules.Source, error) {
 	s, topic := sp.service, m.Topic
-	if mqtt.IsNamed(topic) {
+	if named {
 		return sp.routeNamed(m)
 	}
 	to := s.Rules().Of(sp.tenant).Route(topic)

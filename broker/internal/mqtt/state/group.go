@@ -47,6 +47,9 @@ func (s *State) join(x *Session, sub Subscription) bool {
 		s.Groups[g.ID], s.shares[key] = g, g
 		s.charge(key.Tenant, groupCount, 1)
 	}
+	if sub.Since.Named() && !g.Positions.Named() {
+		g.Positions.Advance(sub.Since)
+	}
 	put(&g.members, x.ID, x)
 	return true
 }
