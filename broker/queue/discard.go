@@ -75,6 +75,7 @@ func (g *groupTerm) discarded(err error) {
 	if err != nil {
 		g.uncertain.Store(true)
 	}
+	g.discarding.Store(true)
 	g.forwardSoon()
 }
 

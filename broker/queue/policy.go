@@ -81,15 +81,22 @@ func (g *groupTerm) enforceSoon() {
 // enforce applies the policy, whether or not clients use the queue.
 func (g *groupTerm) enforce() {
 	for {
-		began, pause := time.Now(), tendEvery
-		if g.settings().policy.deadLetters() {
-			pause = enforceEvery
-		}
+		began := time.Now()
 		g.enforceAndWait()
-		if !wake.Pause(g.ctx, pause-time.Since(began)) {
+		if !wake.Pause(g.ctx, g.enforcePause()-time.Since(began)) {
 			return
 		}
 	}
+}
+
+// enforcePause is the shortest time from the start of the last round to that of the next. Each append wakes all
+// subscriptions of a partition, so a subscription has the short pause only while it discards messages.
+func (g *groupTerm) enforcePause() time.Duration {
+	discarding := g.discarding.Swap(false)
+	if g.settings().policy.deadLetters() && (g.name == "" || discarding) {
+		return enforceEvery
+	}
+	return tendEvery
 }
 
 // enforceAndWait discards what the policy says, and returns when there may be more.

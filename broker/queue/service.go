@@ -636,7 +636,15 @@ func (s *Service) Like(ctx context.Context, a Attempt, name, other string) error
 
 // Forget removes a group.
 func (s *Service) Forget(ctx context.Context, a Attempt, name string) error {
+	return s.ForgetIf(ctx, a, name, func() (bool, error) { return true, nil })
+}
+
+// ForgetIf is Forget if a condition holds. No Seek of the group runs between the check and the removal.
+func (s *Service) ForgetIf(ctx context.Context, a Attempt, name string, condition func() (bool, error)) error {
 	return s.once(ctx, a, name, func(t *term) error {
+		if holds, err := condition(); err != nil || !holds {
+			return err
+		}
 		if d := s.knownDesk(name); d != nil { // given back later, its stock could be taken for that of a new group
 			if err := d.expectNobody(ctx); err != nil {
 				return err

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,6 +57,7 @@ type groupTerm struct {
 	forwarding sync.Once     // starts the goroutine of forward
 	discards   chan struct{} // wakes it
 	uncertain  atomic.Bool   // a command that discards messages had an unknown outcome
+	discarding atomic.Bool   // messages were discarded since enforce last paused
 
 	dropReported time.Time // only the goroutine of forward uses it
 }
@@ -122,6 +124,34 @@ func (t *term) tendAsQueue(name string, settings *Settings) {
 	}
 	g.enforceSoon()
 	if discarded {
+		g.forwardSoon()
+	}
+}
+
+// releaseAbandoned ends the pinned locks of a named group that is no queue, because nobody adopts them. A topic that is
+// restored under another name has such groups. The caller has confirmed the settings, and repeats the call while the
+// group has open messages.
+func (t *term) releaseAbandoned(name string) {
+	locked := t.pinnedMessages(name, func(*message) bool { return true }, orderedMax)
+	// The settings are read after the locks, because the group may just have become a queue with consumers.
+	if len(locked) == 0 || t.s.cfg.Settings(name).AsQueue {
+		return
+	}
+	var held []Item
+	for _, m := range locked {
+		if !m.discarded() {
+			held = append(held, Item{Offset: m.offset, Turn: m.turn, Verb: Release})
+		}
+	}
+	for part := range slices.Chunk(held, giveAtOnce) {
+		if _, err := t.propose(t.Context(), &Settle{Group: name, Items: part}); err != nil {
+			return
+		}
+	}
+	if len(held) == len(locked) {
+		return
+	}
+	if g, err := t.groupTerm(name); err == nil {
 		g.forwardSoon()
 	}
 }

@@ -3,6 +3,7 @@ package queue
 import (
 	"encoding/hex"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -183,6 +184,73 @@ func TestWaitingConsumerDoesNotReviveItsSubscription(t *testing.T) {
 		p.send(1)
 		if err := <-failed; api.CodeOf(err) != api.CodeUnknownGroup || term.Err() == nil || p.service.Begun("a") {
 			t.Fatalf("error %v, term %v, begun %t", err, term.Err(), p.service.Begun("a"))
+		}
+	})
+}
+
+// failWith starts a new leader whose settings pass through a function.
+func (p *fakePartition) failWith(edit func(name string, s Settings) Settings) {
+	configure := p.configure
+	p.configure = func(cfg *Config) {
+		configure(cfg)
+		settings := cfg.Settings
+		cfg.Settings = func(name string) Settings { return edit(name, settings(name)) }
+	}
+	p.fail()
+}
+
+func TestPinnedLocksEndInGroupThatIsNoQueue(t *testing.T) {
+	for _, fanOut := range []bool{false, true} {
+		withSubscriptions(t, func(*Policy) {}, func(t *testing.T, p *fakePartition) {
+			p.send(2)
+			a, b := p.holdIn("a", pickFrom(0), 2, 0, 1), p.holdIn("b", pickFrom(0), 2, 0, 1)
+			p.refuseDead(api.Errorf(api.CodeLeaderNotAvailable, "no leader"))
+			if err := p.service.Subscription("a").Discard(t.Context(), a[:1]); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			p.failWith(func(name string, s Settings) Settings {
+				if name == "a" {
+					return Settings{Lock: time.Minute, FanOut: fanOut}
+				}
+				return s
+			})
+			p.wantDead(time.Minute)
+			if c, err := p.service.Count(t.Context(), "a"); err != nil || c.Ready != 1 || c.Locked != 0 || c.Dead != 0 {
+				t.Fatalf("counts %+v, %v", c, err)
+			}
+			p.wantHeld("b", b)
+		})
+	}
+}
+
+func TestIdleSubscriptionDoesNotFollowEachAppend(t *testing.T) {
+	withSubscriptions(t, func(p *Policy) { p.TTL = time.Hour }, func(t *testing.T, p *fakePartition) {
+		var lookups atomic.Int64 // each round reads the settings several times
+		p.failWith(func(name string, s Settings) Settings {
+			if name == "a" {
+				lookups.Add(1)
+			}
+			return s
+		})
+		const appends = 500
+		for range appends {
+			p.send(1)
+			p.wantDead(enforceEvery)
+		}
+		if n := lookups.Load(); n == 0 || n > appends/2 {
+			t.Fatalf("%d lookups of the settings during %d appends", n, appends)
+		}
+	})
+}
+
+func TestForgetIfKeepsAnotherGroup(t *testing.T) {
+	withSubscriptions(t, func(*Policy) {}, func(t *testing.T, p *fakePartition) {
+		for _, meant := range []bool{false, true} {
+			err := p.service.ForgetIf(t.Context(), Attempt{}, "a", func() (bool, error) { return meant, nil })
+			if begun := p.service.Begun("a"); err != nil || begun == meant {
+				t.Fatalf("condition %t, begun %t, error %v", meant, begun, err)
+			}
 		}
 	})
 }

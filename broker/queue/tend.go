@@ -194,14 +194,14 @@ func (r *tender) rest(log Records, name string) bool {
 	return until > clock
 }
 
-// restUntil is the first time, in Unix ms, at which an open message may become a dead letter.
+// restUntil is the first time, in Unix ms, at which an open message may need a visit.
 func (g *group) restUntil(now int64, settings *Settings) int64 {
 	if len(g.pages)+len(g.lanes) > 0 || len(g.due) > restOpenMax {
 		return now
 	}
 	until := int64(never)
 	for _, m := range g.due {
-		if m.discarded() {
+		if m.discarded() || m.pinned() && !settings.AsQueue {
 			return now
 		}
 		if settings.exhausted(m) {
@@ -255,6 +255,8 @@ func (t *term) visit(log Records, name string) {
 	s := t.s.cfg.Settings(name)
 	if s.AsQueue {
 		t.tendAsQueue(name, &s)
+	} else if name != "" {
+		t.releaseAbandoned(name)
 	}
 	switch {
 	case s.policy != nil: // enforce looks after this group

@@ -35,6 +35,8 @@ type adminRequest struct {
 	Purge  purgeRequest
 	// OnlyNamed limits opList to the subscription in Browse. Older brokers list all.
 	OnlyNamed bool
+	// Nonce is the setting api.SubscriptionQueue of the subscription that opDrop is for. It is empty if that is no queue.
+	Nonce string
 }
 
 type adminReply struct {
@@ -85,8 +87,7 @@ func (q *Queues) onAdmin(ctx context.Context, req adminRequest) (out adminReply,
 			term, err = p.Term()
 			out.Terms = append(out.Terms, leaderTerm{p.id, term})
 		case opDrop:
-			q.route.Sync(ctx) // a subscription that is gone must not begin anew here (begin)
-			err = p.Forget(ctx, attempt, name)
+			err = q.dropIn(ctx, attempt, p, req)
 		case opSeek:
 			if req.Browse.Partition != p.number {
 				break
@@ -239,7 +240,7 @@ func (q *Queues) DropSubscription(ctx context.Context, ref api.QueueRef) error {
 	return q.drop(ctx, ref)
 }
 
-// drop has all partitions of a topic forget a subscription.
+// drop has all partitions of a topic forget a subscription that is no queue.
 func (q *Queues) drop(ctx context.Context, ref api.QueueRef) error {
 	return q.changeAll(ctx, adminRequest{Op: opDrop, Browse: api.BrowseRequest{QueueRef: ref}})
 }

@@ -106,6 +106,7 @@ func adminRequestFields(f *calls.Fields, r *adminRequest) {
 	calls.Int(f, &r.Purge.From)
 	calls.Int(f, &r.Purge.To)
 	calls.Bool(f, &r.OnlyNamed)
+	calls.String(f, &r.Nonce)
 }
 
 func termFields(f *calls.Fields, t *leaderTerm) {

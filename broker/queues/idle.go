@@ -109,7 +109,7 @@ func (q *Queues) alterIfSame(ctx context.Context, s *metadata.State, cmd *metada
 	return err == nil && res.Skipped == 0
 }
 
-// expiry is the controller's schedule of the subscriptions that have a TTL.
+// expiry is the controller's schedule of the subscriptions that have a TTL, or are queues that are being deleted.
 type expiry struct {
 	schedule                   // by Config.Believed
 	state      *metadata.State // whose changes are in the schedule
@@ -122,6 +122,8 @@ func (q *Queues) expireIdle(ctx context.Context, e *expiry) time.Duration {
 	for name := range changedSubscriptions(e.state, s) {
 		if e.remove(name); s.Catalog.Traits(catalog.Group(name)).IdleTTL > 0 {
 			e.set(name, now)
+		} else if isDeletingQueue(s, name) {
+			e.set(name, now.Add(finishDropPause))
 		}
 	}
 	e.state = s
@@ -141,6 +143,10 @@ func (q *Queues) expireIdle(ctx context.Context, e *expiry) time.Duration {
 // checkIdle advances the deletion of a subscription if it has expired. It returns when to check it again, if at all.
 func (q *Queues) checkIdle(ctx context.Context, name string, availableFor time.Duration) (time.Duration, bool) {
 	s := q.route.Metadata.Latest() // an earlier deletion may have taken seconds
+	if isDeletingQueue(s, name) {
+		q.finishDrop(ctx, s, name)
+		return finishDropPause, true
+	}
 	t, id := s.Catalog.Traits(catalog.Group(name)), s.Group(name)[api.SubscriptionTopic]
 	if t.IdleTTL == 0 || id == "" {
 		return 0, false

@@ -16,9 +16,10 @@ import (
 func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.Message) ([]api.SentMessage, error) {
 	t, err := q.findTopic(ctx, name)
 	if err != nil {
-		if sub, ok := q.route.Metadata.Latest().SubscriptionQueue(name); ok {
+		// The error does not name the topic, which the caller may not be allowed to know of.
+		if _, ok := q.route.Metadata.Latest().SubscriptionQueue(name); ok {
 			return nil, api.Errorf(api.CodeInvalidRequest, "queue %q is a subscription, and takes no messages of its own: "+
-				"send to its topic %q, all of whose readers get them", name, sub.Topic.Name)
+				"send to its topic, all of whose readers get them", name)
 		}
 		return nil, err
 	}

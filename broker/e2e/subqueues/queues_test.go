@@ -149,6 +149,48 @@ func testDeadLetters(s suite) {
 	}
 }
 
+func testDeadLetterLoops(s suite) {
+	expireTo := func(queue string) amqp.Table {
+		return amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue, "x-message-ttl": 1}
+	}
+	hasOne := func(topic string) {
+		s.Helper()
+		if n := len(s.c.ReadAll(topic, 0)); n != 1 {
+			s.Fatalf("%s has %d records", topic, n)
+		}
+	}
+	s.must(s.declare("purchases", "", nil))
+	s.must(s.declare("detour", "", expireTo("purchases")))
+	s.c.Produce("purchases", 0, "once")
+
+	s.must(s.declare("direct", "purchases", expireTo("purchases")))
+	s.awaitCounts("purchases", "direct", 0, 0)
+	hasOne("purchases")
+
+	s.must(s.declare("indirect", "purchases", expireTo("detour")))
+	s.awaitCounts("purchases", "indirect", 0, 0)
+	s.awaitCounts("detour", "", 0, 0)
+	hasOne("detour")
+	hasOne("purchases")
+}
+
+func testInterruptedDeletion(s suite) {
+	s.topic("visits")
+	s.must(s.subscribe("visits", "marked", false, nil))
+	s.must(s.c.Broker(1).AlterGroup(s.Context(), api.AlterGroupRequest{Group: "marked",
+		Set: map[string]string{api.SubscriptionDetached: api.SubscriptionDeleting}}))
+	s.awaitGone("visits", "marked")
+}
+
+func testReusedName(s suite) {
+	all := s.topic("clicks")
+	s.must(s.declare("reused", "clicks", amqp.Table{"x-message-ttl": 1}))
+	s.awaitCounts("clicks", "reused", 0, 0)
+	s.must(s.c.Broker(2).DropSubscription(s.Context(), api.QueueRef{Queue: "clicks", Subscription: "reused"}))
+	s.must(s.subscribe("clicks", "reused", false, nil))
+	s.same(s.drainSQS("reused", len(all)), all...)
+}
+
 func testTransactions(s suite) {
 	all := s.topic("payments")
 	ch := s.channel()

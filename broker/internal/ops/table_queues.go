@@ -30,7 +30,7 @@ var (
 // Queues.
 var (
 	DescribeQueue = declare(&Op{Name: "DescribeQueue", Resource: topic, Permission: describe,
-		Authorize: authorizeDescribeQueue, Tenant: InArg | InResult})
+		Authorize: authorizeDescribeQueue, Hide: hideSubscriptionQueue, Tenant: InArg | InResult})
 	CountMessages = declare(&Op{Name: "CountMessages", Resource: topic, Permission: describe, Tenant: InArg})
 
 	ListQueues = declare(&Op{Name: "ListQueues", Resource: topic, Permission: describe, Check: Filter, Hide: hideQueues,
@@ -140,6 +140,14 @@ func authorizeDescribeQueue(g Guard) error {
 		}
 	}
 	return g.CheckTarget()
+}
+
+// hideSubscriptionQueue refuses a subscription that is a queue to a caller who may only describe its name. The refusal
+// does not name the subscription's topic.
+func hideSubscriptionQueue(g Guard) {
+	if q := g.Result.(*api.QueueDescription); q.Topic != "" && !g.MayDescribeQueue(q.Ref()) {
+		g.Fail(g.Refuse(describe, topic, q.Name))
+	}
 }
 
 // subscriber checks the permission to read a topic, and another one on its subscription.

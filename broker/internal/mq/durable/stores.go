@@ -6,6 +6,7 @@ import (
 	"context"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -41,13 +42,20 @@ type Config struct {
 // Stores opens the durable queues that this broker leads. It implements queues.SubscriptionPolicies.
 type Stores struct {
 	cfg      Config
-	policies sync.Map // *queue.Policy by policyKey
+	policies sync.Map // *storedPolicy by policyKey
 }
 
 // policyKey is a topic's own queue, or one of its subscriptions.
 type policyKey struct {
 	topic        mq.QueueID
 	subscription string
+}
+
+// storedPolicy is the policy of one queue. A later subscription with the same name has the same key, but another ID.
+type storedPolicy struct {
+	policy *queue.Policy
+	id     mq.QueueID
+	nonce  atomic.Value // the setting api.SubscriptionQueue that is known to give id, which saves a hash per lookup
 }
 
 func keyOf(q *mq.Queue) policyKey { return policyKey{q.TopicID, q.Subscription} }
@@ -60,7 +68,7 @@ func (s *Stores) QueueChanged(q *mq.Queue) {
 	if q.Topic == "" || q.Stream {
 		return
 	}
-	s.policies.Store(keyOf(q), s.policyOf(q))
+	s.policies.Store(keyOf(q), &storedPolicy{policy: s.policyOf(q), id: q.Part(0).ID})
 	t := s.cfg.Route.Metadata.Latest().Topic(q.Topic)
 	for i := 0; t != nil && i < len(t.Partitions); i++ {
 		if service, err := s.service(api.TopicPartition{Topic: q.Topic, Partition: int32(i)}, q.TopicID); err == nil {
@@ -77,10 +85,28 @@ func (s *Stores) Policy(topicID [16]byte) *queue.Policy { return s.SubscriptionP
 
 // SubscriptionPolicy implements queues.SubscriptionPolicies.
 func (s *Stores) SubscriptionPolicy(topicID [16]byte, subscription string) *queue.Policy {
-	if p, ok := s.policies.Load(policyKey{topicID, subscription}); ok {
-		return p.(*queue.Policy)
+	found, _ := s.policies.Load(policyKey{topicID, subscription})
+	p, ok := found.(*storedPolicy)
+	if !ok || subscription != "" && !s.isCurrent(p, subscription) {
+		return nil
 	}
-	return nil
+	return p.policy
+}
+
+// isCurrent reports whether a policy belongs to the subscription that has a name now. The registry keeps the entry of a
+// dropped subscription for a while.
+func (s *Stores) isCurrent(p *storedPolicy, subscription string) bool {
+	state := s.cfg.Route.Metadata.Latest()
+	nonce := state.Group(subscription)[api.SubscriptionQueue]
+	if p.nonce.Load() == nonce {
+		return true
+	}
+	sub, ok := state.SubscriptionQueue(subscription)
+	if !ok || sub.ID() != p.id {
+		return false
+	}
+	p.nonce.Store(nonce)
+	return true
 }
 
 // Sync implements queues.Policies. The directory calls QueueChanged before it returns a queue.

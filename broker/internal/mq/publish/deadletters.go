@@ -133,9 +133,10 @@ func (s *Service) routeDead(
 		if err := s.place(ctx, m, to, binary.BigEndian.Uint64(from.ID[:])); err != nil {
 			return nil, nil, err
 		}
-		to = slices.DeleteFunc(to, func(d mq.Destination) bool { return cycles(m, d.Queue.Name.Name) })
+		loops := func(d mq.Destination) bool { return s.loops(m, from, d.Queue) }
+		to = slices.DeleteFunc(to, loops)
 		if len(to) > 0 || !from.Settings.KeepDeadLetters { // a dead letter that waits for a queue is routed again
-			to = s.withCopy(to, from.Name.VHost, m, via, ops.Permissions{})
+			to = slices.DeleteFunc(s.withCopy(to, from.Name.VHost, m, via, ops.Permissions{}), loops)
 		}
 		for _, d := range to {
 			letters = append(letters, letter{d, m, i})

@@ -93,15 +93,38 @@ func deadLetterOf(m *mq.Message, from *mq.Queue, reason mq.DeathReason, now time
 
 // cycles says that a dead letter has died in a queue before, and that no consumer has rejected it there or since.
 func cycles(m *mq.Message, queue string) bool {
+	return diedIn(m, func(name string) bool { return name == queue })
+}
+
+// diedIn is cycles for all queues whose names match.
+func diedIn(m *mq.Message, matches func(queue string) bool) bool {
 	for _, v := range deaths(m) {
-		switch death := v.(mq.Table); {
-		case death["reason"] == string(mq.Rejected):
+		death := v.(mq.Table)
+		if death["reason"] == string(mq.Rejected) {
 			return false
-		case death["queue"] == queue:
+		}
+		if name, ok := death["queue"].(string); ok && matches(name) {
 			return true
 		}
 	}
 	return false
+}
+
+// loops reports whether a dead letter must not go to a queue, because it would return to where it has died. A message
+// in a topic also reaches the topic's subscriptions. A subscription never dead-letters into its own topic, not even
+// after a rejection, because all other readers would get the message again.
+func (s *Service) loops(m *mq.Message, from, to *mq.Queue) bool {
+	if cycles(m, to.Name.Name) {
+		return true
+	}
+	if to.Topic == "" {
+		return false
+	}
+	state := s.cfg.Route.Metadata.Latest()
+	return to.Topic == from.Source() || diedIn(m, func(queue string) bool {
+		sub, ok := state.SubscriptionQueue(mq.Name{VHost: from.Name.VHost, Name: queue}.Topic())
+		return ok && sub.Topic.Name == to.Topic
+	})
 }
 
 // routingKeys lists the keys by which a message reached its queue. A dead-letter key, which shows in the history as a

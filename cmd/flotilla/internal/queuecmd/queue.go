@@ -212,7 +212,12 @@ func send(ctx context.Context, a *cli.App, queue string, values []string, key st
 // withQueue connects, and makes sure that there is such a topic.
 func withQueue(ctx context.Context, a *cli.App, queue, subscription string, f func(*client.Queue) error) error {
 	return a.WithClient(func(c *client.Client) error {
-		if _, err := cli.RequireTopic(ctx, c, queue); err != nil {
+		_, err := cli.RequireTopic(ctx, c, queue)
+		if cli.ExitCode(err) == cli.ExitNotFound && subscription == "" {
+			return fmt.Errorf("%w. If it is a subscription, name its topic instead, and pass '--subscription %s' to "+
+				"receive, stats, peek or purge", err, queue)
+		}
+		if err != nil {
 			return err
 		}
 		return f(c.Subscription(queue, subscription))
