@@ -90,6 +90,9 @@ var kinds = []kind{
 	{"skipped", feature.SelectorBacklogs, writeSkipped, checkSkipped},
 	{"mqtt-order", feature.MQTTOrder, writeMQTTOrder, checkMQTTOrder},
 	{"pulsar-pages", feature.PulsarDelays, writePulsarPages, checkPulsarPages},
+	{"amqp-stream", feature.TopicQueues, writeAMQPStream, checkAMQPStream},
+	{"source-queue", feature.TopicQueues, writeSourceQueue, checkSourceQueue},
+	{"named-session", feature.MQTTCrossings, writeNamedSession, checkNamedSession},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
