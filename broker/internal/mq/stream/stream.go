@@ -73,10 +73,10 @@ func New(cfg Config) *Service {
 
 // Close ends all consumers.
 func (s *Service) Close() {
+	defer s.wg.Wait()
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.cancel()
-	s.mu.Unlock()
-	s.wg.Wait()
 }
 
 // Consume starts a consumer of a stream. It has its positions when Consume returns.
@@ -129,12 +129,15 @@ func Unsupported(q *mq.Queue, r mq.Refusal, what string) error {
 
 // Release ends the consumers of a closed connection.
 func (s *Service) Release(owner mq.Owner) {
-	s.mu.Lock()
-	consumers := slices.Collect(maps.Keys(s.owned[owner]))
-	s.mu.Unlock()
-	for _, c := range consumers {
+	for _, c := range s.ownedBy(owner) {
 		c.release()
 	}
+}
+
+func (s *Service) ownedBy(owner mq.Owner) []*consumer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.owned[owner]))
 }
 
 // forget frees the account of a consumer that has ended. It may be called more than once.
