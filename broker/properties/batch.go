@@ -10,6 +10,10 @@ import (
 // The positions of a batch's length and checksum, and the number of bytes that the length leaves out.
 const lengthAt, checksumAt, lengthOverhead = 8, 17, 12
 
+// inspectedRecords is the number of a batch's first records that decide whether it is completed. Only small sends of
+// different protocols share a batch, and reading every record would slow down all Kafka consumers.
+const inspectedRecords = 4
+
 // CompleteBatch returns a batch in which each record has the headers of Complete, and is otherwise the same. That is
 // the given batch if no record lacks any, or if it does not parse. A compressed batch is not decoded either: that would
 // slow down all Kafka consumers, and the protocols with their own formats write uncompressed batches.
@@ -44,10 +48,10 @@ func CompleteBatch(batch []byte) []byte {
 	return out
 }
 
-// hasEncoded reports whether any of some records has a header with properties in a protocol's own format. It runs for
-// every batch that a Kafka client fetches, so it allocates nothing.
+// hasEncoded reports whether one of the first records has a header with properties in a protocol's own format. It runs
+// for every batch that a Kafka client fetches, so it allocates nothing.
 func hasEncoded(records []byte) bool {
-	for len(records) > 0 {
+	for i := 0; i < inspectedRecords && len(records) > 0; i++ {
 		var raw rawRecord
 		raw, records = cutRecord(records)
 		for headers := raw.headers; len(headers) > 0; {

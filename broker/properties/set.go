@@ -73,11 +73,26 @@ func Of(r *record.Record) Set {
 	return s
 }
 
-func (s *Set) readAMQP(r *record.Record) {
+// OfEnvelope is Of for a reader that has decoded a record's valid AMQPEnvelope itself, and found this content type. The
+// result answers only BeforeEnvelope and Application.
+func OfEnvelope(r *record.Record, contentType string) Set {
+	s := Set{envelopeEnd: envelopeIndex(r) + 1}
+	if text, ok := r.Header(ContentTypeHeader); ok && (contentType == "" || contentType == string(text)) {
+		s.values[ContentType] = text
+	}
+	return s
+}
+
+func envelopeIndex(r *record.Record) int {
 	i := len(r.Headers) - 1
 	for i >= 0 && r.Headers[i].Key != AMQPEnvelope {
 		i--
 	}
+	return i
+}
+
+func (s *Set) readAMQP(r *record.Record) {
+	i := envelopeIndex(r)
 	if i < 0 {
 		return
 	}

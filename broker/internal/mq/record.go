@@ -65,11 +65,13 @@ func (m *Message) setHeader(key string, value any) {
 // without a valid EnvelopeHeader appears as a persistent message that was published to the default exchange, with the
 // properties that its writer has set.
 func FromRecord(queue Name, r *record.Record) *Message {
-	set := properties.Of(r)
+	var set properties.Set
 	m := storedEnvelope(queue, r)
 	foreign := m == nil
 	if foreign {
-		m = defaultEnvelope(queue, r)
+		m, set = defaultEnvelope(queue, r), properties.Of(r)
+	} else {
+		set = properties.OfEnvelope(r, m.ContentType)
 	}
 	m.Body = r.Value
 	for i := len(r.Headers) - 1; i >= 0; i-- { // the last header of a name counts
