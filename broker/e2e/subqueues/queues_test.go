@@ -69,7 +69,7 @@ func testRefusals(s suite) {
 	_, err = s.c.Broker(1).CreateTopic(s.Context(), api.CreateTopicRequest{Name: "reader"})
 	s.refused(err, "a subscription is a queue")
 
-	s.refused(s.channel().QueueBind("reader", "", "amq.fanout", false, nil), "its topic 'source'")
+	s.refused(s.channel().QueueBind("reader", "", "amq.fanout", false, nil), "publish to its topic")
 	ch := s.channel()
 	s.must(ch.Tx())
 	closed := ch.NotifyClose(make(chan *amqp.Error, 1))
@@ -77,7 +77,7 @@ func testRefusals(s suite) {
 	if ch.TxCommit() == nil {
 		s.Fatal("a message was published to a subscription")
 	}
-	s.refused(<-closed, "its topic 'source'")
+	s.refused(<-closed, "publish to its topic")
 
 	s.ok(s.topology.AlterPolicy(s.Context(), mq.AlterPolicy{Policy: mq.Policy{Name: mq.Name{VHost: "/", Name: "short"},
 		Pattern: "^reader$", Definition: mq.Table{"max-length": int64(1), "retention-ms": int64(1)}}}))

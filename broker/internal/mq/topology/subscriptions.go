@@ -148,10 +148,11 @@ func (t *Topology) subscribe(ctx context.Context, d mq.QueueDefinition) error {
 	return err
 }
 
-// takesNoMessages refuses a publish or a binding. Every other reader of the topic would get the messages too.
+// takesNoMessages refuses a publish or a binding. Every other reader of the topic would get the messages too. The text
+// does not name the topic, because the caller may have a permission only on the queue's name.
 func takesNoMessages(q *mq.Queue) error {
-	return mq.Refuse(mq.AccessRefused, "%s is a subscription, and takes no messages of its own: publish to its topic '%s'",
-		subject{"queue", q.Name}, q.Topic)
+	return mq.Refuse(mq.AccessRefused, "%s is a subscription, and takes no messages of its own: publish to its topic",
+		subject{"queue", q.Name})
 }
 
 // DeclaredSubscriptions lists the subscriptions to a topic that clients have declared as queues.

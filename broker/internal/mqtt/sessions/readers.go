@@ -210,6 +210,9 @@ func (c *census) addGroup(s *state.State, g *state.Group) {
 	}
 	_, subscribed := filter.SplitShared(g.Key.Name)
 	subs := []state.Subscription{{Subscription: mqtt.Subscription{Filter: subscribed}}}
+	if g.Positions.Named() {
+		subs[0].Since = g.Positions
+	}
 	c.expect(s, r, fanout.Backlog{Subscriptions: subs, AtQoS0: true}, g.Positions)
 }
 
@@ -219,7 +222,7 @@ func (c *census) expect(s *state.State, r *readers.Reader, all fanout.Backlog, p
 		b := all
 		b.From = max(positions[id], s.Bases[id])
 		b.Subscriptions = slices.DeleteFunc(slices.Clone(all.Subscriptions), func(sub state.Subscription) bool {
-			return mqtt.IsNamed(sub.Filter) != (source.Named != "")
+			return sub.Since.Named() != (source.Named != "")
 		})
 		if len(b.Subscriptions) > 0 {
 			c.backlogs[id], c.of[&b] = append(c.backlogs[id], &b), r
