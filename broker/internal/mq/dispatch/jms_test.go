@@ -11,6 +11,7 @@ import (
 
 // message returns a JMS message whose ID is also its property n.
 func message(id int, priority uint8, j mq.JMS) *mq.Message {
+	j.Opaque = []byte{1} // as from a JMS client, whose priority 0 is not a missing one
 	return &mq.Message{JMS: &j, Properties: mq.Properties{
 		MessageID: strconv.Itoa(id), Priority: priority, Headers: mq.Table{"n": int32(id)},
 	}}
