@@ -255,7 +255,7 @@ type SubscriptionQueueSpec struct {
 func (q *Queue) CreateAsQueue(ctx context.Context, spec SubscriptionQueueSpec) error {
 	req := &pb.CreateSubscriptionQueueRequest{Queue: q.ref, Latest: spec.Latest, Set: spec.Set, Unset: spec.Unset}
 	return q.client.callAny(ctx, "CreateSubscriptionQueue", func(ctx context.Context, cn *conn) error {
-		_, err := pb.NewQueueAdminClient(cn.cc).CreateSubscriptionQueue(ctx, req)
+		_, err := pb.NewQueueManagementClient(cn.cc).CreateSubscriptionQueue(ctx, req)
 		return err
 	})
 }

@@ -81,16 +81,16 @@ func isPlainRedrive(req *pb.MoveMessagesRequest) bool {
 
 // startRedrive returns the function that receives a redrive's progress. It uses the older method if that suffices.
 func startRedrive(
-	ctx context.Context, admin pb.QueueAdminClient, req *pb.MoveMessagesRequest,
+	ctx context.Context, cn *conn, req *pb.MoveMessagesRequest,
 ) (receive func() (*pb.RedriveResponse, error), _ error) {
 	if isPlainRedrive(req) {
-		stream, err := admin.Redrive(ctx, req.Redrive)
+		stream, err := pb.NewQueueAdminClient(cn.cc).Redrive(ctx, req.Redrive)
 		if err != nil {
 			return nil, err
 		}
 		return stream.Recv, nil
 	}
-	stream, err := admin.MoveMessages(ctx, req)
+	stream, err := pb.NewQueueManagementClient(cn.cc).MoveMessages(ctx, req)
 	return func() (*pb.RedriveResponse, error) {
 		resp, err := stream.Recv()
 		return resp.GetProgress(), err
@@ -105,7 +105,7 @@ func (q *Queue) redriveStream(ctx context.Context, req *pb.MoveMessagesRequest) 
 	err := q.client.callOneOf(ctx, "Redrive", q.candidates, func(attempt context.Context, cn *conn) (err error) {
 		streaming, abort := context.WithCancel(ctx)
 		defer context.AfterFunc(attempt, abort)() // the attempt's timeout applies only to the first response
-		if receive, err = startRedrive(streaming, pb.NewQueueAdminClient(cn.cc), req); err != nil {
+		if receive, err = startRedrive(streaming, cn, req); err != nil {
 			return err
 		}
 		first, err := receive()

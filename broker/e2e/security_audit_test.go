@@ -42,7 +42,7 @@ var administration = map[string]string{
 	"Storage/ResumeRetention": "ResumeRetention", "Storage/TakeOwnership": "TakeOwnership",
 	"Security/AlterUser": "AlterUser", "Security/CreateAcls": "CreateACLs", "Security/DeleteAcls": "DeleteACLs",
 	"Security/AlterQuotas": "AlterQuotas", "Queues/Purge": "PurgeQueue", "Queues/DropSubscription": "DropSubscription",
-	"Queues/AlterSubscription": "AlterGroup", "QueueAdmin/CreateSubscriptionQueue": "AlterGroup",
+	"Queues/AlterSubscription": "AlterGroup", "QueueManagement/CreateSubscriptionQueue": "AlterGroup",
 
 	"Schemas/RegisterSchema": "RegisterSchema", "Schemas/DeleteSchemas": "DeleteSchemas",
 	"Schemas/AlterSchemaConfig": "AlterSchemaConfig",
@@ -81,7 +81,7 @@ DescribeCluster DescribeProducers DescribeTransactions ListTransactions Describe
 UpdateFeatures ConsumerGroupHeartbeat ConsumerGroupDescribe ListConfigResources ShareGroupHeartbeat ShareGroupDescribe
 Routing/ListExchanges Routing/ListBindings Routing/ListRoutedQueues Routing/ListConnections Routing/ListConsumers
 Routing/ExportDefinitions Routing/ImportDefinitions
-ShareFetch ShareAcknowledge DescribeShareGroupOffsets QueueAdmin/Redrive QueueAdmin/MoveMessages
+ShareFetch ShareAcknowledge DescribeShareGroupOffsets QueueAdmin/Redrive QueueManagement/MoveMessages
 	Queues/Send Queues/Receive Queues/Take Queues/Settle
 Queues/Count Queues/Browse Queues/ListSubscribers
 `

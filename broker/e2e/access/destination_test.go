@@ -105,7 +105,7 @@ func (t *trial) createSubscription() {
 	t.address = "/queue/" + t.key
 	t.createTopic(t.name, nil)
 	t.useLog()
-	must(t.T, errorOf(pb.NewQueueAdminClient(t.broker.rootConn).CreateSubscriptionQueue(t.ctx,
+	must(t.T, errorOf(pb.NewQueueManagementClient(t.broker.rootConn).CreateSubscriptionQueue(t.ctx,
 		&pb.CreateSubscriptionQueueRequest{Queue: &pb.QueueRef{Queue: t.name, Subscription: t.key}})))
 	topic, group := t.acl(api.OpRead, api.ResourceTopic, t.name), t.acl(api.OpRead, api.ResourceGroup, t.key)
 	name := t.acl(api.OpAll, api.ResourceTopic, t.key)

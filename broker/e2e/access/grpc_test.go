@@ -60,7 +60,7 @@ var grpcWays = ways{listener: "grpc", in: []path{
 		t.declare(t.amqp(), t.own, false, nil)
 		return func() {
 			t.publish("", t.own, amqp091.Table{"x-death": []any{amqp091.Table{"queue": "any"}}})
-			stream, err := pb.NewQueueAdminClient(t.grpc()).MoveMessages(t.ctx,
+			stream, err := pb.NewQueueManagementClient(t.grpc()).MoveMessages(t.ctx,
 				&pb.MoveMessagesRequest{Redrive: &pb.RedriveRequest{Queue: &pb.QueueRef{Queue: t.own}}, ToTopic: t.name})
 			for err == nil {
 				_, err = stream.Recv()

@@ -109,7 +109,7 @@ func (s suite) topic(name string) (values []string) {
 }
 
 func (s suite) subscribe(topic, name string, latest bool, set map[string]string) error {
-	_, err := pb.NewQueueAdminClient(s.c.Conn(2)).CreateSubscriptionQueue(s.Context(),
+	_, err := pb.NewQueueManagementClient(s.c.Conn(2)).CreateSubscriptionQueue(s.Context(),
 		&pb.CreateSubscriptionQueueRequest{Queue: &pb.QueueRef{Queue: topic, Subscription: name}, Latest: latest, Set: set})
 	return err
 }

@@ -441,10 +441,11 @@ const file_flotilla_v1_queueadmin_proto_rawDesc = "" +
 	"\bSetEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"!\n" +
-	"\x1fCreateSubscriptionQueueResponse2\xa1\x02\n" +
+	"\x1fCreateSubscriptionQueueResponse2T\n" +
 	"\n" +
 	"QueueAdmin\x12F\n" +
-	"\aRedrive\x12\x1b.flotilla.v1.RedriveRequest\x1a\x1c.flotilla.v1.RedriveResponse0\x01\x12t\n" +
+	"\aRedrive\x12\x1b.flotilla.v1.RedriveRequest\x1a\x1c.flotilla.v1.RedriveResponse0\x012\xde\x01\n" +
+	"\x0fQueueManagement\x12t\n" +
 	"\x17CreateSubscriptionQueue\x12+.flotilla.v1.CreateSubscriptionQueueRequest\x1a,.flotilla.v1.CreateSubscriptionQueueResponse\x12U\n" +
 	"\fMoveMessages\x12 .flotilla.v1.MoveMessagesRequest\x1a!.flotilla.v1.MoveMessagesResponse0\x01B?Z=github.com/flotilla-log/flotilla/proto/flotilla/v1;flotillav1b\x06proto3"
 
@@ -484,11 +485,11 @@ var file_flotilla_v1_queueadmin_proto_depIdxs = []int32{
 	10, // 6: flotilla.v1.CreateSubscriptionQueueRequest.queue:type_name -> flotilla.v1.QueueRef
 	9,  // 7: flotilla.v1.CreateSubscriptionQueueRequest.set:type_name -> flotilla.v1.CreateSubscriptionQueueRequest.SetEntry
 	0,  // 8: flotilla.v1.QueueAdmin.Redrive:input_type -> flotilla.v1.RedriveRequest
-	5,  // 9: flotilla.v1.QueueAdmin.CreateSubscriptionQueue:input_type -> flotilla.v1.CreateSubscriptionQueueRequest
-	2,  // 10: flotilla.v1.QueueAdmin.MoveMessages:input_type -> flotilla.v1.MoveMessagesRequest
+	5,  // 9: flotilla.v1.QueueManagement.CreateSubscriptionQueue:input_type -> flotilla.v1.CreateSubscriptionQueueRequest
+	2,  // 10: flotilla.v1.QueueManagement.MoveMessages:input_type -> flotilla.v1.MoveMessagesRequest
 	1,  // 11: flotilla.v1.QueueAdmin.Redrive:output_type -> flotilla.v1.RedriveResponse
-	6,  // 12: flotilla.v1.QueueAdmin.CreateSubscriptionQueue:output_type -> flotilla.v1.CreateSubscriptionQueueResponse
-	4,  // 13: flotilla.v1.QueueAdmin.MoveMessages:output_type -> flotilla.v1.MoveMessagesResponse
+	6,  // 12: flotilla.v1.QueueManagement.CreateSubscriptionQueue:output_type -> flotilla.v1.CreateSubscriptionQueueResponse
+	4,  // 13: flotilla.v1.QueueManagement.MoveMessages:output_type -> flotilla.v1.MoveMessagesResponse
 	11, // [11:14] is the sub-list for method output_type
 	8,  // [8:11] is the sub-list for method input_type
 	8,  // [8:8] is the sub-list for extension type_name
@@ -510,7 +511,7 @@ func file_flotilla_v1_queueadmin_proto_init() {
 			NumEnums:      0,
 			NumMessages:   10,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_flotilla_v1_queueadmin_proto_goTypes,
 		DependencyIndexes: file_flotilla_v1_queueadmin_proto_depIdxs,

@@ -19,9 +19,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	QueueAdmin_Redrive_FullMethodName                 = "/flotilla.v1.QueueAdmin/Redrive"
-	QueueAdmin_CreateSubscriptionQueue_FullMethodName = "/flotilla.v1.QueueAdmin/CreateSubscriptionQueue"
-	QueueAdmin_MoveMessages_FullMethodName            = "/flotilla.v1.QueueAdmin/MoveMessages"
+	QueueAdmin_Redrive_FullMethodName = "/flotilla.v1.QueueAdmin/Redrive"
 )
 
 // QueueAdminClient is the client API for QueueAdmin service.
@@ -37,14 +35,6 @@ type QueueAdminClient interface {
 	// POLICY_VIOLATION: a message remains because it is in flight or delayed, or because it names no source
 	// queue, or one that is not allowed.
 	Redrive(ctx context.Context, in *RedriveRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RedriveResponse], error)
-	// CreateSubscriptionQueue creates a subscription whose name is a queue for AMQP, STOMP, JMS and SQS. The topic need
-	// not be a queue. If that queue exists, the call only changes its settings. Queues.DropSubscription removes it.
-	//
-	// TOPIC_ALREADY_EXISTS: a topic, or a queue on another topic, has the name.
-	CreateSubscriptionQueue(ctx context.Context, in *CreateSubscriptionQueueRequest, opts ...grpc.CallOption) (*CreateSubscriptionQueueResponse, error)
-	// MoveMessages is Redrive with a destination, or for chosen messages. It is a method of its own, because a broker
-	// that ignored these fields would move other messages, or move them elsewhere.
-	MoveMessages(ctx context.Context, in *MoveMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[MoveMessagesResponse], error)
 }
 
 type queueAdminClient struct {
@@ -74,35 +64,6 @@ func (c *queueAdminClient) Redrive(ctx context.Context, in *RedriveRequest, opts
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type QueueAdmin_RedriveClient = grpc.ServerStreamingClient[RedriveResponse]
 
-func (c *queueAdminClient) CreateSubscriptionQueue(ctx context.Context, in *CreateSubscriptionQueueRequest, opts ...grpc.CallOption) (*CreateSubscriptionQueueResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(CreateSubscriptionQueueResponse)
-	err := c.cc.Invoke(ctx, QueueAdmin_CreateSubscriptionQueue_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *queueAdminClient) MoveMessages(ctx context.Context, in *MoveMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[MoveMessagesResponse], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &QueueAdmin_ServiceDesc.Streams[1], QueueAdmin_MoveMessages_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[MoveMessagesRequest, MoveMessagesResponse]{ClientStream: stream}
-	if err := x.ClientStream.SendMsg(in); err != nil {
-		return nil, err
-	}
-	if err := x.ClientStream.CloseSend(); err != nil {
-		return nil, err
-	}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type QueueAdmin_MoveMessagesClient = grpc.ServerStreamingClient[MoveMessagesResponse]
-
 // QueueAdminServer is the server API for QueueAdmin service.
 // All implementations must embed UnimplementedQueueAdminServer
 // for forward compatibility.
@@ -116,14 +77,6 @@ type QueueAdminServer interface {
 	// POLICY_VIOLATION: a message remains because it is in flight or delayed, or because it names no source
 	// queue, or one that is not allowed.
 	Redrive(*RedriveRequest, grpc.ServerStreamingServer[RedriveResponse]) error
-	// CreateSubscriptionQueue creates a subscription whose name is a queue for AMQP, STOMP, JMS and SQS. The topic need
-	// not be a queue. If that queue exists, the call only changes its settings. Queues.DropSubscription removes it.
-	//
-	// TOPIC_ALREADY_EXISTS: a topic, or a queue on another topic, has the name.
-	CreateSubscriptionQueue(context.Context, *CreateSubscriptionQueueRequest) (*CreateSubscriptionQueueResponse, error)
-	// MoveMessages is Redrive with a destination, or for chosen messages. It is a method of its own, because a broker
-	// that ignored these fields would move other messages, or move them elsewhere.
-	MoveMessages(*MoveMessagesRequest, grpc.ServerStreamingServer[MoveMessagesResponse]) error
 	mustEmbedUnimplementedQueueAdminServer()
 }
 
@@ -136,12 +89,6 @@ type UnimplementedQueueAdminServer struct{}
 
 func (UnimplementedQueueAdminServer) Redrive(*RedriveRequest, grpc.ServerStreamingServer[RedriveResponse]) error {
 	return status.Error(codes.Unimplemented, "method Redrive not implemented")
-}
-func (UnimplementedQueueAdminServer) CreateSubscriptionQueue(context.Context, *CreateSubscriptionQueueRequest) (*CreateSubscriptionQueueResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method CreateSubscriptionQueue not implemented")
-}
-func (UnimplementedQueueAdminServer) MoveMessages(*MoveMessagesRequest, grpc.ServerStreamingServer[MoveMessagesResponse]) error {
-	return status.Error(codes.Unimplemented, "method MoveMessages not implemented")
 }
 func (UnimplementedQueueAdminServer) mustEmbedUnimplementedQueueAdminServer() {}
 func (UnimplementedQueueAdminServer) testEmbeddedByValue()                    {}
@@ -175,56 +122,179 @@ func _QueueAdmin_Redrive_Handler(srv interface{}, stream grpc.ServerStream) erro
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type QueueAdmin_RedriveServer = grpc.ServerStreamingServer[RedriveResponse]
 
-func _QueueAdmin_CreateSubscriptionQueue_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(CreateSubscriptionQueueRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(QueueAdminServer).CreateSubscriptionQueue(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: QueueAdmin_CreateSubscriptionQueue_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(QueueAdminServer).CreateSubscriptionQueue(ctx, req.(*CreateSubscriptionQueueRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _QueueAdmin_MoveMessages_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(MoveMessagesRequest)
-	if err := stream.RecvMsg(m); err != nil {
-		return err
-	}
-	return srv.(QueueAdminServer).MoveMessages(m, &grpc.GenericServerStream[MoveMessagesRequest, MoveMessagesResponse]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type QueueAdmin_MoveMessagesServer = grpc.ServerStreamingServer[MoveMessagesResponse]
-
 // QueueAdmin_ServiceDesc is the grpc.ServiceDesc for QueueAdmin service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var QueueAdmin_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "flotilla.v1.QueueAdmin",
 	HandlerType: (*QueueAdminServer)(nil),
-	Methods: []grpc.MethodDesc{
-		{
-			MethodName: "CreateSubscriptionQueue",
-			Handler:    _QueueAdmin_CreateSubscriptionQueue_Handler,
-		},
-	},
+	Methods:     []grpc.MethodDesc{},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "Redrive",
 			Handler:       _QueueAdmin_Redrive_Handler,
 			ServerStreams: true,
 		},
+	},
+	Metadata: "flotilla/v1/queueadmin.proto",
+}
+
+const (
+	QueueManagement_CreateSubscriptionQueue_FullMethodName = "/flotilla.v1.QueueManagement/CreateSubscriptionQueue"
+	QueueManagement_MoveMessages_FullMethodName            = "/flotilla.v1.QueueManagement/MoveMessages"
+)
+
+// QueueManagementClient is the client API for QueueManagement service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// QueueManagement creates queues on topics, and moves chosen messages. Any broker answers for any queue. Older brokers
+// answer UNIMPLEMENTED.
+type QueueManagementClient interface {
+	// CreateSubscriptionQueue creates a subscription whose name is a queue for AMQP, STOMP, JMS and SQS. The topic need
+	// not be a queue. If that queue exists, the call only changes its settings. Queues.DropSubscription removes it.
+	//
+	// TOPIC_ALREADY_EXISTS: a topic, or a queue on another topic, has the name.
+	CreateSubscriptionQueue(ctx context.Context, in *CreateSubscriptionQueueRequest, opts ...grpc.CallOption) (*CreateSubscriptionQueueResponse, error)
+	// MoveMessages is QueueAdmin.Redrive with a destination, or for chosen messages. It is a method of its own, because
+	// a broker that ignored these fields would move other messages, or move them elsewhere.
+	MoveMessages(ctx context.Context, in *MoveMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[MoveMessagesResponse], error)
+}
+
+type queueManagementClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewQueueManagementClient(cc grpc.ClientConnInterface) QueueManagementClient {
+	return &queueManagementClient{cc}
+}
+
+func (c *queueManagementClient) CreateSubscriptionQueue(ctx context.Context, in *CreateSubscriptionQueueRequest, opts ...grpc.CallOption) (*CreateSubscriptionQueueResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateSubscriptionQueueResponse)
+	err := c.cc.Invoke(ctx, QueueManagement_CreateSubscriptionQueue_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *queueManagementClient) MoveMessages(ctx context.Context, in *MoveMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[MoveMessagesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &QueueManagement_ServiceDesc.Streams[0], QueueManagement_MoveMessages_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[MoveMessagesRequest, MoveMessagesResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type QueueManagement_MoveMessagesClient = grpc.ServerStreamingClient[MoveMessagesResponse]
+
+// QueueManagementServer is the server API for QueueManagement service.
+// All implementations must embed UnimplementedQueueManagementServer
+// for forward compatibility.
+//
+// QueueManagement creates queues on topics, and moves chosen messages. Any broker answers for any queue. Older brokers
+// answer UNIMPLEMENTED.
+type QueueManagementServer interface {
+	// CreateSubscriptionQueue creates a subscription whose name is a queue for AMQP, STOMP, JMS and SQS. The topic need
+	// not be a queue. If that queue exists, the call only changes its settings. Queues.DropSubscription removes it.
+	//
+	// TOPIC_ALREADY_EXISTS: a topic, or a queue on another topic, has the name.
+	CreateSubscriptionQueue(context.Context, *CreateSubscriptionQueueRequest) (*CreateSubscriptionQueueResponse, error)
+	// MoveMessages is QueueAdmin.Redrive with a destination, or for chosen messages. It is a method of its own, because
+	// a broker that ignored these fields would move other messages, or move them elsewhere.
+	MoveMessages(*MoveMessagesRequest, grpc.ServerStreamingServer[MoveMessagesResponse]) error
+	mustEmbedUnimplementedQueueManagementServer()
+}
+
+// UnimplementedQueueManagementServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedQueueManagementServer struct{}
+
+func (UnimplementedQueueManagementServer) CreateSubscriptionQueue(context.Context, *CreateSubscriptionQueueRequest) (*CreateSubscriptionQueueResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateSubscriptionQueue not implemented")
+}
+func (UnimplementedQueueManagementServer) MoveMessages(*MoveMessagesRequest, grpc.ServerStreamingServer[MoveMessagesResponse]) error {
+	return status.Error(codes.Unimplemented, "method MoveMessages not implemented")
+}
+func (UnimplementedQueueManagementServer) mustEmbedUnimplementedQueueManagementServer() {}
+func (UnimplementedQueueManagementServer) testEmbeddedByValue()                         {}
+
+// UnsafeQueueManagementServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to QueueManagementServer will
+// result in compilation errors.
+type UnsafeQueueManagementServer interface {
+	mustEmbedUnimplementedQueueManagementServer()
+}
+
+func RegisterQueueManagementServer(s grpc.ServiceRegistrar, srv QueueManagementServer) {
+	// If the following call panics, it indicates UnimplementedQueueManagementServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&QueueManagement_ServiceDesc, srv)
+}
+
+func _QueueManagement_CreateSubscriptionQueue_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateSubscriptionQueueRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(QueueManagementServer).CreateSubscriptionQueue(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: QueueManagement_CreateSubscriptionQueue_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(QueueManagementServer).CreateSubscriptionQueue(ctx, req.(*CreateSubscriptionQueueRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _QueueManagement_MoveMessages_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(MoveMessagesRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(QueueManagementServer).MoveMessages(m, &grpc.GenericServerStream[MoveMessagesRequest, MoveMessagesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type QueueManagement_MoveMessagesServer = grpc.ServerStreamingServer[MoveMessagesResponse]
+
+// QueueManagement_ServiceDesc is the grpc.ServiceDesc for QueueManagement service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var QueueManagement_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "flotilla.v1.QueueManagement",
+	HandlerType: (*QueueManagementServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "CreateSubscriptionQueue",
+			Handler:    _QueueManagement_CreateSubscriptionQueue_Handler,
+		},
+	},
+	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "MoveMessages",
-			Handler:       _QueueAdmin_MoveMessages_Handler,
+			Handler:       _QueueManagement_MoveMessages_Handler,
 			ServerStreams: true,
 		},
 	},

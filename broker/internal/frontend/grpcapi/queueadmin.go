@@ -14,6 +14,7 @@ import (
 
 type queueAdminService struct {
 	pb.UnimplementedQueueAdminServer
+	pb.UnimplementedQueueManagementServer
 	queues *queuesService
 }
 

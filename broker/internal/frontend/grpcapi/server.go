@@ -132,7 +132,9 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterStorageServer(g, &storageService{queues: queues})
 	pb.RegisterQueuesServer(g, queues)
 	pb.RegisterRoutingServer(g, routingService{})
-	pb.RegisterQueueAdminServer(g, &queueAdminService{queues: queues})
+	queueAdmin := &queueAdminService{queues: queues}
+	pb.RegisterQueueAdminServer(g, queueAdmin)
+	pb.RegisterQueueManagementServer(g, queueAdmin)
 	pb.RegisterAdminServer(g, &adminService{})
 	pb.RegisterClusterServer(g, &clusterService{stopping: front.Stopping})
 	pb.RegisterLoadServer(g, loadService{})
@@ -159,7 +161,7 @@ func (s *Server) SetServing(serving bool) {
 		pb.Routing_ServiceDesc.ServiceName, pb.Keys_ServiceDesc.ServiceName,
 		pb.Load_ServiceDesc.ServiceName, pb.MQTT_ServiceDesc.ServiceName, pb.Readers_ServiceDesc.ServiceName,
 		pb.Storage_ServiceDesc.ServiceName,
-		pb.Queues_ServiceDesc.ServiceName, pb.QueueAdmin_ServiceDesc.ServiceName,
+		pb.Queues_ServiceDesc.ServiceName, pb.QueueAdmin_ServiceDesc.ServiceName, pb.QueueManagement_ServiceDesc.ServiceName,
 		pb.Admin_ServiceDesc.ServiceName, pb.Cluster_ServiceDesc.ServiceName, pb.Security_ServiceDesc.ServiceName,
 	} {
 		s.health.SetServingStatus(name, status)
