@@ -14,7 +14,7 @@ func init() { register("crossings", crossings) }
 // crossings has a Kafka client write to a plain topic with three partitions. AMQP clients read it through a
 // subscription that is a queue, and as a stream.
 func crossings(ctx context.Context, w *workload) error {
-	const topic, queue = "shipments", "shipments-billing"
+	const topic, queue = "cargo", "cargo-billing"
 	if err := w.createTopic(ctx, topic, 3, nil); err != nil {
 		return err
 	}
