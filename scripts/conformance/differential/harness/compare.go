@@ -1,0 +1,130 @@
+package harness
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+)
+
+// attempts is how often a scenario is run before its result counts, each time with longer waits.
+const attempts = 3
+
+// runner runs scenarios against one server.
+type runner struct {
+	suite  *Suite
+	server *Server
+	// use is locked for reading by each scenario, and for writing by an exclusive one.
+	use sync.RWMutex
+}
+
+// run opens a session, and calls each for the steps in turn until it returns false.
+func (r *runner) run(ctx context.Context, s Scenario, each func(i int, session Session) bool) error {
+	lock := r.use.RLocker()
+	if s.Exclusive {
+		lock = &r.use
+	}
+	lock.Lock()
+	defer lock.Unlock()
+	session, err := r.suite.Open(ctx, r.server, newNamespace())
+	if err != nil {
+		return fmt.Errorf("open a session: %w", err)
+	}
+	defer session.Close()
+	for i := range s.Steps {
+		if !each(i, session) {
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+// record returns the scenario with the server's answers in Step.Real.
+func (r *runner) record(ctx context.Context, s Scenario, p pace) (Scenario, error) {
+	s = s.withSteps(s.Steps)
+	err := r.run(ctx, s, func(i int, session Session) bool {
+		s.Steps[i].Real = do(session, Call{Step: s.Steps[i], Context: ctx, pace: p})
+		return true
+	})
+	return s, err
+}
+
+// Difference is the first step of a scenario whose answer is not the expected one.
+type Difference struct {
+	// Steps are the steps up to and including that step.
+	Steps []Step
+	// Want is the expected answer, and Got is the one that was given.
+	Want, Got []string
+}
+
+// Step returns the step that differs.
+func (d Difference) Step() Step { return d.Steps[len(d.Steps)-1] }
+
+func (d Difference) String() string {
+	return fmt.Sprintf("step %d: %s\n%s%s", len(d.Steps), d.Step(), marked("want", d.Want), marked("got ", d.Got))
+}
+
+// compare returns the first difference from the scenario's answers, or nil.
+func (r *runner) compare(ctx context.Context, s Scenario, p pace) (*Difference, error) {
+	var found *Difference
+	err := r.run(ctx, s, func(i int, session Session) bool {
+		want := s.Steps[i].expected()
+		if r.server.Real {
+			want = s.Steps[i].Real
+		}
+		got := do(session, Call{Step: s.Steps[i], Context: ctx, pace: p, want: want, compares: true})
+		if !slices.Equal(got, want) {
+			found = &Difference{Steps: s.Steps[:i+1], Want: want, Got: got}
+		}
+		return found == nil
+	})
+	return found, err
+}
+
+// replay compares a golden trace. Scenarios with timers depend on the machine's speed, so it tries again after a
+// difference, and reports each one to note.
+func (r *runner) replay(ctx context.Context, s Scenario, note func(...any)) error {
+	var err error
+	for attempt := range attempts {
+		var found *Difference
+		found, err = r.compare(ctx, s, r.suite.pace(attempt))
+		if err == nil && found == nil {
+			return nil
+		}
+		if err == nil {
+			err = fmt.Errorf("%v", found)
+		}
+		note(fmt.Sprintf("attempt %d: %v", attempt+1, err))
+	}
+	return err
+}
+
+// recordStable records a scenario, and confirms that a second run gives the same answers.
+func (r *runner) recordStable(ctx context.Context, s Scenario) (Scenario, error) {
+	var found *Difference
+	for attempt := 1; attempt < attempts; attempt++ {
+		recorded, err := r.record(ctx, s, r.suite.pace(attempt))
+		if err != nil {
+			return s, err
+		}
+		found, err = r.compare(ctx, recorded, r.suite.pace(0))
+		if err != nil || found == nil {
+			return recorded, err
+		}
+	}
+	return s, fmt.Errorf("two runs against the same server differ at %v", found)
+}
+
+// inParallel calls do for 0 to n-1, with up to limit calls at a time.
+func inParallel(n, limit int, do func(i int)) {
+	slots := make(chan struct{}, limit)
+	var running sync.WaitGroup
+	for i := range n {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			do(i)
+		})
+	}
+	running.Wait()
+}

@@ -1,0 +1,137 @@
+package harness
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+const listFile = "differences.yaml"
+
+// keptDifference is an entry of differences.yaml. Its texts are Markdown.
+type keptDifference struct {
+	ID string `yaml:"id"`
+	// Page is the file in docs/protocols whose table has the entry.
+	Page     string `yaml:"page"`
+	Subject  string `yaml:"subject"`
+	Real     string `yaml:"real"`
+	Flotilla string `yaml:"flotilla"`
+	Reason   string `yaml:"reason"`
+	// Untested says why no golden trace shows the difference.
+	Untested string `yaml:"untested"`
+}
+
+func readList() ([]keptDifference, error) {
+	text, err := os.ReadFile(listFile)
+	if err != nil {
+		return nil, err
+	}
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	decoder.KnownFields(true)
+	var list []keptDifference
+	err = decoder.Decode(&list)
+	return list, err
+}
+
+// checkList requires that each entry has a reason, and that the entries and the golden traces refer to each other.
+func checkList(list []keptDifference, files []traceFile) error {
+	var errs []error
+	shown := map[string]bool{}
+	for _, file := range files {
+		for _, scenario := range file.scenarios {
+			for _, step := range scenario.Steps {
+				if step.Kept == "" {
+					continue
+				}
+				shown[step.Kept] = true
+				if slices.Equal(step.Real, step.Flotilla) {
+					errs = append(errs, fmt.Errorf("%s: %s does not differ at %q", scenario.Name, step.Kept, step))
+				}
+			}
+		}
+	}
+	for _, d := range list {
+		switch {
+		case slices.Contains([]string{d.ID, d.Page, d.Subject, d.Real, d.Flotilla, d.Reason}, ""):
+			errs = append(errs, fmt.Errorf("%q needs an id, a page, a subject, both behaviors and a reason", d.ID))
+		case strings.Contains(strings.ToLower(d.Reason), "not implemented"):
+			errs = append(errs, fmt.Errorf("%s: that something is not implemented is no reason to differ", d.ID))
+		case shown[d.ID] == (d.Untested != ""):
+			errs = append(errs, fmt.Errorf("%s needs either a golden trace or a reason why it is untested", d.ID))
+		}
+		delete(shown, d.ID)
+	}
+	for id := range shown {
+		errs = append(errs, fmt.Errorf("a golden trace names %s, which is not in %s", id, listFile))
+	}
+	return errors.Join(errs...)
+}
+
+// checkManual compares the tables of differences in the manual with the list.
+func checkManual(t *testing.T, server string, files []traceFile) {
+	list, err := readList()
+	if err == nil {
+		err = checkList(list, files)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages := map[string][]keptDifference{}
+	for _, d := range list {
+		pages[d.Page] = append(pages[d.Page], d)
+	}
+	folder, err := os.Getwd()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range slices.Sorted(maps.Keys(pages)) {
+		if err := checkTable(page, filepath.Base(folder), table(server, pages[page])); err != nil {
+			t.Errorf("%s: %v", page, err)
+		}
+	}
+}
+
+func table(server string, list []keptDifference) string {
+	cell := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	text := fmt.Sprintf("| Subject | In %s | In Flotilla | Reason |\n|---|---|---|---|\n", server)
+	for _, d := range list {
+		text += fmt.Sprintf("| %s | %s | %s | %s |\n", cell(d.Subject), cell(d.Real), cell(d.Flotilla), cell(d.Reason))
+	}
+	return text
+}
+
+// checkTable compares the table that follows the suite's comment in a page. With -update it replaces that table.
+func checkTable(page, suite, want string) error {
+	path := filepath.Join(root, "docs/protocols", page)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	comment := fmt.Sprintf("<!-- Generated from scripts/conformance/differential/%s/%s. -->\n\n", suite, listFile)
+	before, after, ok := strings.Cut(string(text), comment)
+	if !ok {
+		return fmt.Errorf("the page lacks the comment that precedes the table: %q", comment)
+	}
+	for strings.HasPrefix(after, "|") {
+		_, after, _ = strings.Cut(after, "\n")
+	}
+	if !strings.HasPrefix(after, "\n") {
+		after = "\n" + after
+	}
+	current := before + comment + want + after
+	if *updateFlag {
+		return os.WriteFile(path, []byte(current), 0o644)
+	}
+	if current != string(text) {
+		return errors.New("the table of differences is stale: run 'make docs'")
+	}
+	return nil
+}
