@@ -41,6 +41,7 @@ func TestSDKs(t *testing.T) {
 	t.Run("go", func(t *testing.T) { goSDK(t, goClient(addr)) })
 	for name, argv := range map[string][]string{
 		"python": {"python3", "client.py"},
+		"cli":    {"sh", "cli.sh"},
 		"node":   {"node", "client.js"},
 		"java": {"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", clienttest.Built("kinesis-jars/*"),
 			"Client.java"},

@@ -49,6 +49,11 @@ func TestTokens(t *testing.T) {
 	if got, err := parseToken(text, forRecords, 300_001); err != nil || got != want || len(text) > 512 {
 		t.Errorf("%s: %+v, %v", text, got, err)
 	}
+	for _, printed := range []string{`"` + text + `"`, `"` + text + "\"\r\n"} {
+		if got, err := parseToken(printed, forRecords, 1); err != nil || got != want {
+			t.Errorf("as the CLI prints it, %q: %+v, %v", printed, got, err)
+		}
+	}
 	if _, err := parseToken(text, forRecords, 300_002); kindOf(err) != expiredIterator {
 		t.Errorf("after five minutes: %v", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"hash/crc32"
+	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
@@ -48,7 +49,8 @@ func parseToken(text string, use tokenUse, now millis) (t token, err error) {
 	if use == forRecords {
 		member, expired = "ShardIterator", expiredIterator
 	}
-	b, err := strictBase64.DecodeString(text)
+	// AWS ignores the quotes that its CLI prints around a token, and AWS's tutorial passes them on.
+	b, err := strictBase64.DecodeString(strings.Trim(text, "\" \t\r\n"))
 	if err != nil || len(b) < crc32.Size || binary.BigEndian.Uint32(b) != crc32.ChecksumIEEE(b[crc32.Size:]) ||
 		cborDecoder.Unmarshal(b[crc32.Size:], &t) != nil || t.Use != use || t.Offset < 0 {
 		return t, invalidArgument.errorf("Invalid %s.", member)
