@@ -27,6 +27,10 @@ SIM_TIME  ?= 1m
 RUNS      ?= 1
 # Packages that a run is about; for instance: make test PKGS=./raftlog/...
 PKGS      ?= ./...
+# The real servers that differential compares with, how many generated scenarios it runs for each, and where they are installed.
+SERVERS   ?= rabbitmq activemq mosquitto pulsar kafka
+SEEDS     ?= 50
+SERVERS_DIR ?= $(CURDIR)/bin/servers
 # For bench, for instance ARGS='-flags "--record-bytes 100"'; for bench-peers ARGS=-quick (see docs/reference/performance.md).
 ARGS      ?=
 
@@ -76,8 +80,9 @@ clean: ## Remove build output
 check: check-go ## Check the format, run go vet, and run the tests that start no cluster
 	@GO='$(GO)' ./scripts/verify/check
 
-test: check-go ## Run all tests
+test: check-go ## Run all tests, and replay the real servers' answers
 	$(GO) test -vet=off -timeout $(TEST_TIMEOUT) $(PKGS)
+	$(if $(filter ./...,$(PKGS)),$(MAKE) --no-print-directory replay)
 
 fmt: check-go ## Format all Go files
 	gofmt -w $$(git ls-files -co --exclude-standard '*.go' | grep -v '\.pb\.go$$')
@@ -114,8 +119,9 @@ ci: ## What CI runs: tests, format, vet, lint, race detector, generated code, co
 ##@ Generate files
 .PHONY: docs proto proto-check
 
-docs: check-go ## Generate the references of the CLI, configuration, error codes and metrics
+docs: check-go ## Generate the references of the CLI, configuration, error codes and metrics, and the tables of differences
 	$(GO) test -count=1 ./cmd/flotilla ./broker/metrics -run '^TestReferencePages$$' -update
+	$(DIFFERENTIAL) $(SERVERS:%=./%) -run '^TestDifferential$$/^Manual$$' -update
 
 proto: check-go ## Generate the gRPC code from proto/
 	cd proto && $(GO) run $(BUF) lint && $(GO) run $(BUF) generate
@@ -149,7 +155,7 @@ test-overload: build ## Overload all listeners of three brokers in cgroups of 51
 ##@ Test with third-party clients
 .PHONY: conformance conformance-short conformance-kafka conformance-kgo conformance-amqp conformance-jms
 .PHONY: conformance-mqtt conformance-pulsar conformance-kinesis conformance-sqs conformance-pubsub
-.PHONY: conformance-registry matrix
+.PHONY: conformance-registry matrix differential replay bin/replay/flotilla
 
 conformance: conformance-pulsar conformance-kinesis conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
 
@@ -164,6 +170,20 @@ conformance-short: build ## Run a short case of each suite that has a Go client;
 
 matrix: build ## Run every protocol through every operation on a cluster; ARGS='-run Matrix/Kill -protocols mqtt', FROM=older binary
 	$(GO) -C scripts/conformance/matrix test -vet=off -count=1 -timeout 20m . $(ARGS) -flotilla '$(CURDIR)/bin/flotilla' $(if $(FROM),-from '$(abspath $(FROM))')
+
+DIFFERENTIAL = $(GO) -C scripts/conformance/differential test -vet=off -count=1
+
+differential: bin/replay/flotilla ## Compare with the real servers; SERVERS=rabbitmq, SEEDS=500, SEED=, ARGS=-update (needs Java, Maven and micromamba)
+	./scripts/conformance/differential/setup '$(SERVERS_DIR)' $(SERVERS)
+	$(DIFFERENTIAL) -p 1 -timeout 0 -v $(SERVERS:%=./%) -flotilla '$(CURDIR)/$<' -packages '$(SERVERS_DIR)' -real -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(ARGS)
+
+replay: bin/replay/flotilla ## Compare with the recorded answers of the real servers; SERVERS=rabbitmq, ARGS=-survey
+	$(DIFFERENTIAL) ./harness
+	$(DIFFERENTIAL) -p 2 -timeout $(TEST_TIMEOUT) $(SERVERS:%=./%) -flotilla '$(CURDIR)/$<' $(ARGS)
+
+# Without profile-guided optimisation, this binary is linked from the packages that the tests have compiled.
+bin/replay/flotilla: check-go
+	$(GO) build -pgo=off -o $@ ./cmd/flotilla
 
 conformance-kafka: build ## Test with Kafka clients in five languages (installed into CONFORMANCE_CACHE)
 	./scripts/conformance/kafka/setup

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -70,6 +71,9 @@ func Run(t *testing.T, suite Suite) {
 		t.Run("Record", func(t *testing.T) { record(t, reference, files) })
 	}
 	t.Run("Manual", func(t *testing.T) { checkManual(t, suite.Server, files) })
+	if onlyManual() {
+		return
+	}
 	e := explorer{suite: &suite, reference: reference, flotilla: &runner{suite: &suite, server: suite.startFlotilla(t)}}
 	t.Run("Replay", func(t *testing.T) { replay(t, e.flotilla, files) })
 	if *realFlag && *updateFlag && suite.GoldenSeeds > 0 {
@@ -82,6 +86,12 @@ func Run(t *testing.T, suite Suite) {
 	if *realFlag && *seedsFlag > 0 {
 		t.Run("Seeds", func(t *testing.T) { e.explore(t, cmp.Or(*seedFlag, uint64(time.Now().Unix())*1000), *seedsFlag) })
 	}
+}
+
+// onlyManual reports whether -run selects the subtest Manual, which needs no server.
+func onlyManual() bool {
+	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
+	return strings.Trim(subtests, "^$") == "Manual"
 }
 
 // eachScenario runs a subtest for each scenario, several at a time.
