@@ -314,7 +314,8 @@ func TestMetricsDocumented(t *testing.T) {
 			continue
 		}
 		ofGroups := name[1] == "flotilla_groups" || strings.HasPrefix(name[1], "flotilla_consumergroup_") // there are none
-		ofReaders := strings.HasPrefix(name[1], "flotilla_reader_backlog_")                               // none exist, and e2e/readers checks them
+		// There are no readers either. The tests in e2e/readers check their gauges.
+		ofReaders := strings.HasPrefix(name[1], "flotilla_reader_backlog_")
 		if !ofGroups && !ofReaders && !served[name[1]] {
 			t.Errorf("%s is documented and not served", name[1])
 		}

@@ -38,7 +38,8 @@ func (v violations) err() error {
 	return fmt.Errorf("%d violations:\n  %s", v.count, strings.Join(v.first, "\n  "))
 }
 
-// verifyDeliveries checks that a queue has delivered each event once with its key, and with ordered in each key's order.
+// verifyDeliveries checks that a queue has delivered each event once with its key. If ordered is set, it also checks
+// the order of each key's events.
 func verifyDeliveries(events, delivered []event, ordered bool) (v violations) {
 	lines := func(list []event) map[string][]string {
 		byKey := map[string][]string{}
