@@ -1,6 +1,9 @@
 package schema
 
-import "github.com/flotilla-log/flotilla/proto/schema/internal/protobuf"
+import (
+	"github.com/flotilla-log/flotilla/proto/schema/internal/avro"
+	"github.com/flotilla-log/flotilla/proto/schema/internal/protobuf"
+)
 
 // Validate checks a payload, which has no schema ID prefix. indexes selects a Protobuf message, by default the first.
 func (s *Schema) Validate(payload []byte, indexes []int) (err error) {
@@ -17,6 +20,25 @@ func (s *Schema) ToJSON(payload []byte, indexes []int) (text []byte, err error) 
 // FromJSON encodes JSON as a valid payload. The value of an Avro union may be given with or without its type name.
 func (s *Schema) FromJSON(text []byte, indexes []int) (payload []byte, err error) {
 	defer classify(ErrPayload, &err)
+	return s.parsed.FromJSON(text, indexes)
+}
+
+// ToReadableJSON is ToJSON with Avro's decimals, dates, times, timestamps, durations and UUIDs as text, such as "12.34"
+// or "2026-03-01". A value that has no such text appears as {"raw": VALUE}, with VALUE as ToJSON shows it.
+func (s *Schema) ToReadableJSON(payload []byte, indexes []int) (text []byte, err error) {
+	defer classify(ErrPayload, &err)
+	if a, ok := s.parsed.(*avro.Schema); ok {
+		return a.ToReadableJSON(payload)
+	}
+	return s.parsed.ToJSON(payload, indexes)
+}
+
+// FromReadableJSON is the inverse of ToReadableJSON. It refuses an Avro value that its type cannot hold exactly.
+func (s *Schema) FromReadableJSON(text []byte, indexes []int) (payload []byte, err error) {
+	defer classify(ErrPayload, &err)
+	if a, ok := s.parsed.(*avro.Schema); ok {
+		return a.FromReadableJSON(text)
+	}
 	return s.parsed.FromJSON(text, indexes)
 }
 

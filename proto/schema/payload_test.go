@@ -115,6 +115,7 @@ func TestInvalidPayloads(t *testing.T) {
 		{JSON, `{"properties":{"a":` + str + `}}`, `{"a":1}`, "'/a': got number, want string"},
 		{JSON, `{}`, nest("[", "", "]", MaxDepth+1), "levels deep"},
 		{JSON, integer, "1e999999999", "out of range"},
+		{JSON, `{"pattern":"a++"}`, `"a"`, "cannot be checked"},
 		{JSON, `{"pattern":"(?!a)"}`, `"b"`, "cannot be checked"},
 		{JSON, `{"items":{"allOf":[{"$ref":"#"},{"$ref":"#"}]}}`, nest("[", "", "]", 60), "too complex"},
 	} {

@@ -51,6 +51,8 @@ var avroRules = []ruleCase{
 		`{"type":"record","name":"S","aliases":["R"],"fields":[]}`, `{"type":"record","name":"S","fields":[]}`},
 	{"READER_FIELD_MISSING_DEFAULT_VALUE", "R.b", record(`{"name":"a","type":"int","aliases":["b"]}`),
 		record(`{"name":"b","type":"int","aliases":["a"]}`), record(`{"name":"b","type":"int"}`)},
+	{"AMBIGUOUS_ALIAS", "R.c", record(`{"name":"a","type":"int"},{"name":"b","type":"int"}`),
+		record(`{"name":"c","type":"int","aliases":["a"]}`), record(`{"name":"c","type":"int","aliases":["a","b"]}`)},
 	// Logical Types, Decimal. A higher precision loses nothing, so it is accepted.
 	{"DECIMAL_MISMATCH", "bytes", decimal(4, 2), decimal(5, 2), decimal(4, 1)},
 	{"DECIMAL_MISMATCH", "bytes", decimal(4, 2), `"bytes"`, decimal(3, 2)},

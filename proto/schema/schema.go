@@ -3,8 +3,10 @@
 package schema
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -64,6 +66,8 @@ type Schema struct {
 
 // Parse parses a schema. refs holds its direct and indirect references in any order; of two with the same name, the
 // first applies. A Protobuf schema is either source text or a FileDescriptorProto in base64.
+//
+// Parse accepts every schema whose payloads can be read. A new schema should also pass [Schema.Conforms].
 func Parse(t Type, text string, refs []Reference) (_ *Schema, err error) {
 	if t, err = ParseType(string(t)); err != nil {
 		return nil, err
@@ -137,10 +141,41 @@ func classify(kind error, err *error) {
 	}
 }
 
+// Conforms returns ErrInvalid if Confluent's registry and serializers cannot parse the schema, although Parse can.
+func (s *Schema) Conforms() (err error) {
+	defer classify(ErrInvalid, &err)
+	if a, ok := s.parsed.(*avro.Schema); ok {
+		return a.Flaw()
+	}
+	return nil
+}
+
+// Equivalent reports whether two schemas are spellings of one schema. For Avro it ignores the order of attributes and
+// aliases, and whether a type is defined in place or by a reference. For other formats it does not cover references.
+func (s *Schema) Equivalent(other *Schema) bool {
+	return s.typ == other.typ && s.parsed.Identity() == other.parsed.Identity()
+}
+
+// Unparsed returns the form in which to store an imported schema that Parse refuses. It reports false for text that
+// Confluent's registry cannot hold either. That registry imports any JSON as a JSON schema, and its Protobuf parser
+// accepts more than compilers do.
+func Unparsed(t Type, text string) (stored string, ok bool) {
+	var compact bytes.Buffer
+	switch {
+	case checkText(text, 0) != nil:
+	case t == Protobuf:
+		return text, true
+	case t == JSON && json.Compact(&compact, []byte(text)) == nil:
+		return compact.String(), true
+	}
+	return "", false
+}
+
 // Type returns the schema's format.
 func (s *Schema) Type() Type { return s.typ }
 
 // Text returns the form to store: compact JSON, or Protobuf source without comments. Parsing it gives the same Text.
+// Protobuf source with undeclared options or missing imports stays as it is.
 func (s *Schema) Text() string { return s.parsed.Text() }
 
 // Name returns the full name of the Avro type or of the first Protobuf message, or the title of a JSON schema.
@@ -170,6 +205,14 @@ func (s *Schema) Normalize() (*Schema, error) {
 		return s, nil
 	}
 	return Parse(s.typ, text, s.refs)
+}
+
+// Resolved returns an Avro schema with the types of its references defined in place, and the Text of any other schema.
+func (s *Schema) Resolved() string {
+	if a, ok := s.parsed.(*avro.Schema); ok {
+		return a.Resolved()
+	}
+	return s.Text()
 }
 
 // Serialized returns a Protobuf schema as a FileDescriptorProto in base64, and the Text of any other schema.

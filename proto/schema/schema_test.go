@@ -171,7 +171,11 @@ func TestReferencesAreNeverFetched(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, target := range []string{server.URL, "file://" + file, file} {
-		for layout, typ := range map[string]Type{`{"$ref":%q}`: JSON, `{"$schema":%q}`: JSON, `import %q;`: Protobuf} {
+		mustParse(t, JSON, fmt.Sprintf(`{"$schema":%q}`, target))
+		mustParse(t, Protobuf, fmt.Sprintf(`import %q;`, target))
+		for layout, typ := range map[string]Type{
+			`{"$ref":%q}`: JSON, `import %q; message M { optional N n = 1; }`: Protobuf,
+		} {
 			_, err := Parse(typ, fmt.Sprintf(layout, target), nil)
 			wantError(t, err, ErrInvalid, "not among the schema's references")
 		}
@@ -183,6 +187,11 @@ func nest(opening, inner, closing string, n int) string {
 }
 
 func TestInvalidSchemas(t *testing.T) {
+	var list strings.Builder
+	for i := range 20_000 {
+		fmt.Fprintf(&list, `"a%d",`, i)
+	}
+	aliases := list.String()
 	for _, c := range []struct {
 		typ        Type
 		text, want string
@@ -193,7 +202,7 @@ func TestInvalidSchemas(t *testing.T) {
 		{Avro, `"int" 1`, "invalid JSON"},
 		{Avro, nest(`{"type":"array","items":`, `"int"`, "}", MaxDepth+1), "levels deep"},
 		{Avro, doublingDefaults(30), "too complex"},
-		{Avro, withField(`"R","default":{}`), "levels deep"},
+		{Avro, enum(`[],"namespace":"` + strings.Repeat("n", 1000) + `","aliases":[` + aliases + `"a"]`), "too complex"},
 		{JSON, nest(`{"$id":"`+strings.Repeat("x", 1000)+`/","not":`, "{}", "}", 5), "$id"},
 		{JSON, `{"$schema":"https://json-schema.org/draft/2019-09/schema","not":{"type":"text"}}`, "/type"},
 		{JSON, `{"type":"text"}`, "/type"},
@@ -237,7 +246,10 @@ func TestInvalidAvroDefaultCountsAsNone(t *testing.T) {
 func wantStable(t *testing.T, s *Schema) {
 	t.Helper()
 	for _, text := range []string{s.Text(), s.Serialized()} {
-		if again := mustParse(t, s.Type(), text); again.Fingerprint() != s.Fingerprint() {
+		again := mustParse(t, s.Type(), text)
+		// A descriptor lacks the undeclared options of a source that is stored as given.
+		asGiven := s.Type() == Protobuf && text != s.Text() && mustParse(t, Protobuf, s.Text()+" ").Text() != s.Text()
+		if again.Fingerprint() != s.Fingerprint() && !asGiven {
 			t.Errorf("%s became %s", s.Text(), again.Text())
 		}
 	}
@@ -248,7 +260,9 @@ func wantStable(t *testing.T, s *Schema) {
 	if again, err := n.Normalize(); err != nil || again.Text() != n.Text() {
 		t.Errorf("normalizing %s again changes it: %v", n.Text(), err)
 	}
-	wantCompatible(t, n, s)
+	if Check(s, s) == nil { // an ambiguous alias keeps an Avro schema from reading its own data
+		wantCompatible(t, n, s)
+	}
 }
 
 func FuzzSchemas(f *testing.F) {

@@ -1,7 +1,6 @@
 package avro
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/proto/schema/internal/format"
@@ -28,10 +27,9 @@ func kindsMatch(r, w *node) bool {
 }
 
 func namesMatch(r, w *node) bool {
-	namespace, name := splitName(r.name)
+	_, name := splitName(r.name)
 	_, written := splitName(w.name)
-	return !isNamed(r.kind) || name == written ||
-		slices.ContainsFunc(r.def.Aliases, func(alias string) bool { return fullName(namespace, alias) == w.name })
+	return !isNamed(r.kind) || name == written || slices.Contains(r.aliases, w.name)
 }
 
 func (c checker) compare(path string, r, w *node) {
@@ -53,12 +51,11 @@ func (c checker) compare(path string, r, w *node) {
 		c.Pair(r, w, func() { c.enum(path, r, w) })
 	case r.kind == "array" || r.kind == "map":
 		c.compare(path, r.children[0], w.children[0])
-	case r.kind == "fixed" && r.def.Size != w.def.Size:
-		c.Report(path, "FIXED_SIZE_MISMATCH", "the reader has %d bytes and the writer has %d", r.def.Size, w.def.Size)
-	case r.def.LogicalType == "decimal" && w.def.LogicalType == "decimal" &&
-		(r.def.Scale != w.def.Scale || r.def.Precision < w.def.Precision):
-		c.Report(path, "DECIMAL_MISMATCH", "the writer's decimal(%d,%d) cannot be read as decimal(%d,%d)",
-			w.def.Precision, w.def.Scale, r.def.Precision, r.def.Scale)
+	case r.kind == "fixed" && r.size != w.size:
+		c.Report(path, "FIXED_SIZE_MISMATCH", "the reader has %d bytes and the writer has %d", r.size, w.size)
+	case r.logical.precision > 0 && w.logical.precision > 0 &&
+		(r.logical.scale != w.logical.scale || r.logical.precision < w.logical.precision):
+		c.Report(path, "DECIMAL_MISMATCH", "the writer's %s cannot be read as %s", w.logical, r.logical)
 	}
 }
 
@@ -76,29 +73,34 @@ func (c checker) union(path string, r, w *node) {
 }
 
 func (c checker) record(r, w *node) {
-	written := map[string]*node{}
-	for i, child := range w.children {
-		written[w.def.Fields[i].Name] = child
-	}
-	for i, child := range r.children {
-		f := &r.def.Fields[i]
-		source := written[f.Name]
-		for _, alias := range f.Aliases {
-			source = cmp.Or(source, written[alias])
+	for i, f := range r.fields {
+		var sources []*node
+		for _, name := range append([]string{f.name}, f.aliases...) {
+			if j, ok := w.fieldIndex[name]; ok {
+				sources = append(sources, w.children[j])
+			}
 		}
-		if path := r.name + "." + f.Name; source != nil {
-			c.compare(path, child, source)
-		} else if _, ok := r.defaults[i]; !ok {
+		_, declared := f.def.Values["default"]
+		_, valid := r.defaults[i]
+		switch path := r.name + "." + f.name; {
+		case len(sources) > 1:
+			c.Report(path, "AMBIGUOUS_ALIAS", "the field's name and aliases match the writer's fields more than once")
+		case len(sources) == 1:
+			c.compare(path, r.children[i], sources[0])
+		case !declared:
 			c.Report(path, "READER_FIELD_MISSING_DEFAULT_VALUE",
 				"the writer lacks this field and the reader has no valid default for it")
+		case !valid:
+			c.Report(path, "READER_FIELD_MISSING_DEFAULT_VALUE",
+				"the writer lacks this field and the reader has no valid default: its default is not a value of its type")
 		}
 	}
 }
 
 func (c checker) enum(path string, r, w *node) {
-	known := slices.Sorted(slices.Values(r.def.Symbols))
-	for _, symbol := range w.def.Symbols {
-		if _, ok := slices.BinarySearch(known, symbol); !ok && !r.def.HasEnumDefault {
+	known := slices.Sorted(slices.Values(r.symbols))
+	for _, symbol := range w.symbols {
+		if _, ok := slices.BinarySearch(known, symbol); !ok && !r.hasDefault {
 			c.Report(path, "MISSING_ENUM_SYMBOLS", "the reader's %s lacks %s and has no default", r.name, symbol)
 		}
 	}

@@ -18,8 +18,13 @@ func (s *Schema) Validate(payload []byte, _ []int) error {
 }
 
 // ToJSON converts the binary encoding to Avro's JSON encoding.
-func (s *Schema) ToJSON(payload []byte, _ []int) ([]byte, error) {
-	d := decoder{in: payload, convert: true}
+func (s *Schema) ToJSON(payload []byte, _ []int) ([]byte, error) { return s.toJSON(payload, false) }
+
+// ToReadableJSON is ToJSON with logical types as text.
+func (s *Schema) ToReadableJSON(payload []byte) ([]byte, error) { return s.toJSON(payload, true) }
+
+func (s *Schema) toJSON(payload []byte, readable bool) ([]byte, error) {
+	d := decoder{in: payload, convert: true, readable: readable}
 	if err := d.run(s.root); err != nil {
 		return nil, err
 	}
@@ -32,6 +37,8 @@ type decoder struct {
 	convert bool // write JSON to out
 	steps   int  // values left; a null or an empty record takes no bytes, so the input alone is no bound
 	err     error
+
+	readable bool // write logical types as text
 }
 
 func (d *decoder) run(root *node) error {
@@ -54,6 +61,12 @@ func (d *decoder) write(parts ...string) {
 		for _, part := range parts {
 			d.out = append(d.out, part...)
 		}
+	}
+}
+
+func (d *decoder) key(before, name string) {
+	if d.convert {
+		d.out = append(format.AppendString(append(d.out, before...), name), ':')
 	}
 }
 
@@ -91,9 +104,17 @@ func (d *decoder) value(n *node, depth int) {
 	case len(d.out) > format.MaxJSONBytes:
 		d.fail(format.ErrJSONTooLarge)
 	}
-	if d.err != nil {
-		return
+	switch {
+	case d.err != nil:
+	case d.readable && n.logical.name != "":
+		d.logicalValue(n, depth)
+	default:
+		d.plain(n, depth)
 	}
+}
+
+// plain reads a value without regard to its logical type.
+func (d *decoder) plain(n *node, depth int) {
 	switch n.kind {
 	case "null":
 		d.write("null")
@@ -116,10 +137,10 @@ func (d *decoder) value(n *node, depth int) {
 	case "bytes":
 		d.bytes(d.length())
 	case "fixed":
-		d.bytes(n.def.Size)
+		d.bytes(n.size)
 	case "enum":
-		if i := d.integer("enum index", 0, int64(len(n.def.Symbols)-1)); d.convert {
-			d.out = format.AppendString(d.out, n.def.Symbols[i])
+		if i := d.integer("enum index", 0, int64(len(n.symbols)-1)); d.convert {
+			d.out = format.AppendString(d.out, n.symbols[i])
 		}
 	case "union":
 		d.union(n, depth)
@@ -187,7 +208,7 @@ func (d *decoder) union(n *node, depth int) {
 	case n.children[i].kind == "null":
 		d.write("null")
 	default:
-		d.write("{\"", n.children[i].name, "\":")
+		d.key("{", n.children[i].name)
 		d.value(n.children[i], depth+1)
 		d.write("}")
 	}
@@ -197,8 +218,8 @@ func (d *decoder) record(n *node, depth int) {
 	d.write("{")
 	separator := ""
 	for i, child := range n.children {
-		name := n.def.Fields[i].Name
-		d.write(separator, "\"", name, "\":")
+		name := n.fields[i].name
+		d.key(separator, name)
 		separator = ","
 		if d.value(child, depth+1); d.err != nil {
 			d.err = format.InField(name, d.err)

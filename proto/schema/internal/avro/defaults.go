@@ -1,59 +1,42 @@
 package avro
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/proto/schema/internal/format"
 )
 
-// defaultKey is the custom attribute that carries a field's default through the parser, as JSON text. The parser would
-// expand a default without limit, and each level of nested records can double its size.
-const defaultKey = "flotilla.default"
-
-// forParser returns a schema with the defaults of its fields moved to defaultKey.
-func forParser(text string) (string, error) {
-	tree, err := format.ParseJSON(text)
-	if err != nil {
-		return "", err
+// floatDefault returns the default of a field. Java reads a quoted default of a float or a double as a number, and
+// refuses the schema if it is none.
+func floatDefault(n *node, v any) (_ any, ok bool) {
+	text, quoted := v.(string)
+	if !quoted || n.kind != "float" && n.kind != "double" || isFloatName(text) {
+		return v, true
 	}
-	if hasLongName(tree) {
-		return "", fmt.Errorf("a name or namespace is longer than %d bytes", maxNameBytes)
+	text = strings.TrimSpace(text)
+	if end := len(text) - 1; end > 0 && strings.ContainsAny(text[end:], "fFdD") {
+		text = text[:end]
 	}
-	hideDefaults(tree, false)
-	return string(format.AppendJSON(nil, tree)), nil
-}
-
-func hideDefaults(v any, isField bool) {
-	switch v := v.(type) {
-	case []any:
-		for _, item := range v {
-			hideDefaults(item, isField)
-		}
-	case *format.Object:
-		v.Delete(defaultKey)
-		if value, ok := v.Values["default"]; ok && isField {
-			v.Delete("default")
-			v.Set(defaultKey, string(format.AppendJSON(nil, value)))
-		}
-		for key, item := range v.Values {
-			hideDefaults(item, key == "fields")
-		}
+	if _, err := strconv.ParseFloat(text, 64); err != nil || !decimalText.MatchString(text) {
+		return v, false
 	}
+	return javaFloat(json.Number(text), 64), true
 }
 
 // loadDefaults reads the defaults of all records, and then drops those that are not values of their fields' types.
 // Confluent's registry accepts such defaults, so existing schemas have them.
-func (known names) loadDefaults() (err error) {
+func (known names) loadDefaults() error {
 	for _, n := range known {
 		n.defaults = map[int]any{}
-		for i := range n.children {
-			if text, ok := n.def.Fields[i].Props[defaultKey].(string); ok {
-				if n.defaults[i], err = format.ParseJSON(text); err != nil {
-					return err
-				}
+		for i, f := range n.fields {
+			if v, ok := f.def.Values["default"]; ok {
+				n.defaults[i], _ = floatDefault(n.children[i], v)
 			}
 		}
 	}
@@ -61,8 +44,8 @@ func (known names) loadDefaults() (err error) {
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		n := known[name]
 		for _, i := range slices.Sorted(maps.Keys(n.defaults)) {
-			if err := e.defaultValue(n, i, 0); errors.Is(err, format.ErrTooComplex) || errors.Is(err, format.ErrTooDeep) {
-				return fmt.Errorf("default of %s.%s: %w", name, n.def.Fields[i].Name, err)
+			if err := e.defaultValue(n, i, 0); errors.Is(err, format.ErrTooComplex) {
+				return fmt.Errorf("default of %s.%s: %w", name, n.fields[i].name, err)
 			} else if err != nil {
 				delete(n.defaults, i)
 			}

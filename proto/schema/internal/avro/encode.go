@@ -14,19 +14,39 @@ import (
 
 // FromJSON converts Avro's JSON encoding to the binary encoding. An omitted field takes its default, and an unknown
 // field is an error. A union value without a type name takes the first branch that fits.
-func (s *Schema) FromJSON(text []byte, _ []int) ([]byte, error) {
+func (s *Schema) FromJSON(text []byte, _ []int) ([]byte, error) { return s.fromJSON(text, input) }
+
+// FromReadableJSON is FromJSON with logical types as text. It refuses a value that the type cannot hold exactly.
+func (s *Schema) FromReadableJSON(text []byte) ([]byte, error) {
+	if err := format.CheckSurrogates(text); err != nil {
+		return nil, err
+	}
+	return s.fromJSON(text, readableInput)
+}
+
+func (s *Schema) fromJSON(text []byte, purpose purpose) ([]byte, error) {
 	v, err := format.ParseJSON(string(text))
 	if err != nil {
 		return nil, err
 	}
-	e := encoder{out: []byte{}, steps: format.PayloadSteps(len(text))}
+	e := encoder{out: []byte{}, steps: format.PayloadSteps(len(text)), purpose: purpose}
 	if err := e.value(s.root, v, 0); err != nil {
 		return nil, err
 	}
 	return e.out, s.Validate(e.out, nil)
 }
 
+// purpose says how strict an encoder is.
+type purpose int
+
+const (
+	schemaDefaults purpose = iota // accept what a reader accepts as a default
+	input
+	readableInput
+)
+
 type encoder struct {
+	purpose   purpose
 	out       []byte
 	steps     int  // left; defaults and the search for a branch make the work independent of the input's size
 	inDefault bool // a default never names the branch of a union
@@ -47,7 +67,25 @@ func (e *encoder) value(n *node, v any, depth int) error {
 		return format.ErrTooDeep
 	case n.kind == "union":
 		return e.union(n, v, depth)
+	case e.purpose == readableInput && n.logical.name != "" && !e.inDefault:
+		return e.logicalValue(n, v, depth)
 	}
+	if err := e.plain(n, v, depth); err != nil {
+		return err
+	}
+	if text, ok := v.(string); ok && n.logical.isDecimal() && e.purpose != schemaDefaults {
+		// Readers take the default "12.34" as five bytes, which is hardly what its author meant.
+		if e.purpose == readableInput && decimalText.MatchString(text) {
+			return fmt.Errorf("the default %.60q of this %s stands for bytes, not for that number: give a value",
+				text, n.logical)
+		}
+		return checkDecimalBytes(n.logical, text)
+	}
+	return nil
+}
+
+// plain encodes a value without regard to its logical type.
+func (e *encoder) plain(n *node, v any, depth int) error {
 	fits := false
 	switch v := v.(type) {
 	case nil:
@@ -58,7 +96,9 @@ func (e *encoder) value(n *node, v any, depth int) error {
 			e.out[len(e.out)-1] = 1
 		}
 	case json.Number:
-		fits = e.number(n, string(v))
+		if fits = e.number(n, string(v)); fits && e.purpose == readableInput {
+			return checkRounding(n, string(v))
+		}
 	case string:
 		fits = e.quoted(n, v)
 	case []any:
@@ -111,15 +151,37 @@ func (e *encoder) number(n *node, text string) bool {
 	return false
 }
 
+func floatBits(n *node) int {
+	if n.kind == "float" {
+		return 32
+	}
+	return 64
+}
+
+func isFloatName(s string) bool { return s == "NaN" || s == "Infinity" || s == "-Infinity" }
+
+// checkRounding refuses a number that would lose digits as a float or a double.
+func checkRounding(n *node, text string) error {
+	if n.kind != "float" && n.kind != "double" {
+		return nil
+	}
+	bits := floatBits(n)
+	if f, _ := strconv.ParseFloat(text, bits); !keepsDigits(text, f, bits) {
+		return fmt.Errorf("%.60s is not a value of this %s: the nearest is %s", text, n.kind,
+			strconv.FormatFloat(f, 'g', -1, bits))
+	}
+	return nil
+}
+
 // quoted encodes the types that JSON holds as a string.
 func (e *encoder) quoted(n *node, s string) bool {
-	e.steps -= len(s)/16 + len(n.def.Symbols)/256
+	e.steps -= len(s)/16 + len(n.symbols)/256
 	switch n.kind {
 	case "string":
 		e.text(s)
 		return true
 	case "enum":
-		i := slices.Index(n.def.Symbols, s)
+		i := slices.Index(n.symbols, s)
 		e.integer(i)
 		return i >= 0
 	case "bytes", "fixed":
@@ -133,9 +195,9 @@ func (e *encoder) quoted(n *node, s string) bool {
 			}
 			e.out = append(e.out, byte(r))
 		}
-		return n.kind == "bytes" || len(runes) == n.def.Size
+		return n.kind == "bytes" || len(runes) == n.size
 	}
-	return (s == "NaN" || s == "Infinity" || s == "-Infinity") && e.number(n, s)
+	return isFloatName(s) && e.number(n, s)
 }
 
 func (e *encoder) block(count int, item func(i int) error) error {
@@ -153,13 +215,14 @@ func (e *encoder) block(count int, item func(i int) error) error {
 
 func (e *encoder) record(n *node, o *format.Object, depth int) error {
 	for _, key := range o.Keys {
-		if e.steps--; !n.fields[key] {
+		e.steps--
+		if _, ok := n.fieldIndex[key]; !ok && !e.inDefault {
 			return format.InField(key, errors.New("the schema has no such field"))
 		}
 	}
 	for i, child := range n.children {
 		var err error
-		name := n.def.Fields[i].Name
+		name := n.fields[i].name
 		if v, ok := o.Values[name]; ok {
 			err = e.value(child, v, depth+1)
 		} else {
@@ -199,9 +262,20 @@ func (e *encoder) union(n *node, v any, depth int) error {
 		if err == nil || e.steps < 0 {
 			return err
 		}
-		if m, ok := errors.AsType[mismatch](err); !ok || m.n != branch {
-			closest = err
+		if m, ok := errors.AsType[mismatch](err); ok && m.n == branch {
+			continue
+		}
+		// Readers take a default as the first branch that fits it, so a later branch would be another value.
+		if closest = err; e.inDefault && e.purpose != schemaDefaults && e.fitsAsDefault(branch, v, depth+1) {
+			break
 		}
 	}
 	return closest
+}
+
+func (e *encoder) fitsAsDefault(n *node, v any, depth int) bool {
+	trial := encoder{steps: e.steps, inDefault: true}
+	err := trial.value(n, v, depth)
+	e.steps = trial.steps
+	return err == nil
 }

@@ -32,6 +32,7 @@ var (
 type Schema interface {
 	Text() string
 	Name() string
+	Identity() [32]byte
 	MemoryBytes() int
 	Normalized() (string, error)
 	Validate(payload []byte, indexes []int) error

@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -50,6 +53,30 @@ func CheckJSON(text []byte) error {
 	return nil
 }
 
+// CheckSurrogates refuses an escaped surrogate without its partner, which ParseJSON would replace with U+FFFD.
+func CheckSurrogates(text []byte) error {
+	const escapeBytes = len(`\u0000`)
+	unitAt := func(i int) rune {
+		if i+escapeBytes > len(text) || text[i] != '\\' || text[i+1] != 'u' {
+			return 0
+		}
+		unit, _ := strconv.ParseUint(string(text[i+2:i+escapeBytes]), 16, 16)
+		return rune(unit)
+	}
+	for i := 0; i < len(text); i++ {
+		switch unit := unitAt(i); {
+		case text[i] != '\\':
+		case !utf16.IsSurrogate(unit):
+			i++
+		case utf16.DecodeRune(unit, unitAt(i+escapeBytes)) == unicode.ReplacementChar:
+			return fmt.Errorf(`\u%04x is half of a character`, unit)
+		default:
+			i += 2*escapeBytes - 1
+		}
+	}
+	return nil
+}
+
 // Object is a JSON object that keeps the order of its keys.
 type Object struct {
 	Keys   []string
@@ -62,12 +89,6 @@ func (o *Object) Set(key string, v any) {
 		o.Keys = append(o.Keys, key)
 	}
 	o.Values[key] = v
-}
-
-// Delete removes a key.
-func (o *Object) Delete(key string) {
-	delete(o.Values, key)
-	o.Keys = slices.DeleteFunc(o.Keys, func(k string) bool { return k == key })
 }
 
 // ParseJSON returns text as a tree of *Object, []any, string, json.Number, bool and nil.

@@ -3,6 +3,7 @@ package jsonschema
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -166,10 +167,11 @@ type loader struct {
 	anchors      []string
 }
 
-// Load returns the schema or one of its references. The compiler has resolved location against a base URI, so a
-// relative name matches its end. The longest match applies.
-func (l *loader) Load(location string) (any, error) {
-	text, longest := "", 0
+// find returns the text of a reference, or "". The compiler has resolved location against a base URI, so a relative
+// name matches its end. The longest match applies.
+func (l *loader) find(location string) (text string) {
+	location, _, _ = strings.Cut(location, "#")
+	longest := 0
 	unescaped, _ := url.PathUnescape(location)
 	for _, name := range slices.Sorted(maps.Keys(l.schema.refs)) {
 		end, _, _ := strings.Cut("/"+strings.TrimLeft(name, "./"), "#")
@@ -177,6 +179,12 @@ func (l *loader) Load(location string) (any, error) {
 			text, longest = l.schema.refs[name], len(end)
 		}
 	}
+	return text
+}
+
+// Load returns the schema or one of its references.
+func (l *loader) Load(location string) (any, error) {
+	text := l.find(location)
 	if location == baseURL {
 		text = l.schema.text
 	}
@@ -192,6 +200,7 @@ func (l *loader) Load(location string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	l.tolerate(doc)
 	return doc, l.survey(doc, location+"#", 0)
 }
 
@@ -242,6 +251,9 @@ func (s *Schema) MemoryBytes() int { return s.memory }
 
 // Text returns the stored form.
 func (s *Schema) Text() string { return s.text }
+
+// Identity is a hash of the stored form.
+func (s *Schema) Identity() [sha256.Size]byte { return sha256.Sum256([]byte(s.text)) }
 
 // Name returns the title.
 func (s *Schema) Name() string { return s.root.Title }

@@ -19,6 +19,8 @@ var (
 	escape = regexp.MustCompile(`\\(u[0-9a-fA-F]{4}|.)`)
 	// ecmaOnly matches lookaround, backreferences and large counts, which are valid in JSON Schema but not in RE2.
 	ecmaOnly = regexp.MustCompile(`\(\?<?[=!]|\\[1-9k]|[0-9]{4},?\}`)
+	// javaOnly matches atomic groups, possessive counts and further escapes, which Confluent's registry accepts.
+	javaOnly = regexp.MustCompile(`\(\?>|[*+?}]\+|\\[pP]\{|\\[ceGhHRVXZ]`)
 )
 
 // pattern is a regular expression. A schema with one that RE2 cannot run can be registered and compared, but a value
@@ -64,7 +66,7 @@ func (ps *patterns) compile(source string) (lib.Regexp, error) {
 	p := &pattern{source: source}
 	tree, err := syntax.Parse(expr, syntax.Perl)
 	if err != nil {
-		if ecmaOnly.MatchString(source) {
+		if ecmaOnly.MatchString(source) || javaOnly.MatchString(source) {
 			return p, nil
 		}
 		return nil, err

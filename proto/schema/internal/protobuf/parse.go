@@ -3,14 +3,17 @@ package protobuf
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 	"text/scanner"
 
 	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
@@ -36,25 +39,39 @@ type Schema struct {
 	text, serialized string
 	file             linker.File
 	layouts          layouts
+	identity         [sha256.Size]byte
+	repaired         bool // text is the source as given, because file lacks a part of it or has more imports
 }
 
 // Parse parses source text or a FileDescriptorProto in base64. refs holds imports by path, in either form.
 func Parse(text string, refs map[string]string) (*Schema, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), format.Timeout)
 	defer cancel()
-	file, err := compile(ctx, text, refs)
+	files := sources{texts: map[string]string{}}
+	maps.Copy(files.texts, refs)
+	files.texts[rootFile] = text
+	file, err := files.compile(ctx, nil)
+	var root *repair
 	if err != nil {
-		return nil, err
+		if file, root = files.repair(ctx); file == nil {
+			return nil, err
+		}
 	}
-	s := &Schema{file: file}
+	s := &Schema{file: file, repaired: root != nil}
 	if s.text, err = printFile(file, false); err != nil {
 		return nil, err
 	}
 	// Compiling the stored form proves that it can be read back, and applies the checks that descriptors skip.
 	if s.text != text {
-		if s.file, err = compile(ctx, s.text, refs); err != nil {
+		files.texts[rootFile] = s.text
+		if s.file, err = files.compile(ctx, nil); err != nil {
 			return nil, err
 		}
+	}
+	if s.repaired {
+		s.identity, s.text = sha256.Sum256([]byte(s.text+strings.Join(root.dropped, "\n"))), text
+	} else {
+		s.identity = sha256.Sum256([]byte(s.text))
 	}
 	serialized, err := proto.MarshalOptions{Deterministic: true}.Marshal(protodesc.ToFileDescriptorProto(s.file))
 	if err != nil {
@@ -68,28 +85,19 @@ func Parse(text string, refs map[string]string) (*Schema, error) {
 var wellKnown = protocompile.WithStandardImports(protocompile.ResolverFunc(
 	func(string) (protocompile.SearchResult, error) { return protocompile.SearchResult{}, fs.ErrNotExist }))
 
-func compile(ctx context.Context, text string, refs map[string]string) (linker.File, error) {
-	find := func(path string) (protocompile.SearchResult, error) {
-		if path == rootFile {
-			return load(path, text)
-		}
-		if found, err := wellKnown.FindFileByPath(path); err == nil {
-			return found, nil
-		}
-		if text, ok := refs[path]; ok {
-			return load(path, text)
-		}
-		if text, ok := confluentFiles[path]; ok {
-			return load(path, text)
-		}
-		for _, file := range commonTypes {
-			if file.Path() == path {
-				return protocompile.SearchResult{Desc: file}, nil
-			}
-		}
-		return protocompile.SearchResult{}, fmt.Errorf("import %q is not among the schema's references", path)
-	}
-	compiler := protocompile.Compiler{Resolver: protocompile.ResolverFunc(find), MaxParallelism: 1}
+// sources holds the texts of a schema and its references by path.
+type sources struct {
+	texts   map[string]string
+	lenient bool // an import that has no text is an empty file
+	probing bool // source text is compiled as it is, so that each error has a position
+}
+
+// compile compiles the schema. With a reporter that returns nil, it goes on after an error as far as it can.
+func (s *sources) compile(ctx context.Context, report reporter.ErrorReporter) (linker.File, error) {
+	// The compiler can return while its goroutines still resolve imports, so they get a copy.
+	own := &sources{maps.Clone(s.texts), s.lenient, s.probing}
+	compiler := protocompile.Compiler{
+		Resolver: protocompile.ResolverFunc(own.find), MaxParallelism: 1, Reporter: reporter.NewReporter(report, nil)}
 	files, err := compiler.Compile(ctx, rootFile)
 	if err != nil {
 		return nil, err
@@ -97,7 +105,28 @@ func compile(ctx context.Context, text string, refs map[string]string) (linker.F
 	return files[0], nil
 }
 
-func load(path, text string) (found protocompile.SearchResult, err error) {
+func (s *sources) find(path string) (protocompile.SearchResult, error) {
+	if found, err := wellKnown.FindFileByPath(path); err == nil {
+		return found, nil
+	}
+	if text, ok := s.texts[path]; ok {
+		return s.load(path, text)
+	}
+	if text, ok := confluentFiles[path]; ok {
+		return s.load(path, text)
+	}
+	for _, file := range commonTypes {
+		if file.Path() == path {
+			return protocompile.SearchResult{Desc: file}, nil
+		}
+	}
+	if s.lenient {
+		return protocompile.SearchResult{Proto: &descriptorpb.FileDescriptorProto{Name: &path}}, nil
+	}
+	return protocompile.SearchResult{}, fmt.Errorf("import %q is not among the schema's references", path)
+}
+
+func (s *sources) load(path, text string) (found protocompile.SearchResult, err error) {
 	// Source text contains a semicolon or a brace, so it is never valid base64.
 	if raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text)); err == nil {
 		file := new(descriptorpb.FileDescriptorProto)
@@ -111,15 +140,11 @@ func load(path, text string) (found protocompile.SearchResult, err error) {
 		fillJSONNames(file.MessageType)
 		return protocompile.SearchResult{Proto: file}, nil
 	}
-	if err := checkSource(text); err != nil {
+	if found.AST, err = parseSource(path, text); err != nil {
 		return found, err
 	}
-	handler := reporter.NewHandler(nil)
-	if found.AST, err = parser.Parse(path, strings.NewReader(text), handler); err != nil {
-		return found, err
-	}
-	if strings.Contains(text, "map_entry") {
-		result, err := parser.ResultFromAST(found.AST, false, handler)
+	if strings.Contains(text, "map_entry") && !s.probing {
+		result, err := parser.ResultFromAST(found.AST, false, reporter.NewHandler(nil))
 		if err != nil {
 			return found, err
 		}
@@ -201,7 +226,22 @@ func (s *Schema) Text() string { return s.text }
 func (s *Schema) Serialized() string { return s.serialized }
 
 // Normalized returns the text with imports, fields, enum values and reservations sorted.
-func (s *Schema) Normalized() (string, error) { return printFile(s.file, true) }
+func (s *Schema) Normalized() (string, error) {
+	if s.repaired {
+		return s.text, nil
+	}
+	return printFile(s.file, true)
+}
+
+// Identity ignores layout and comments, also in a schema that is stored as given.
+func (s *Schema) Identity() [sha256.Size]byte { return s.identity }
+
+func parseSource(path, text string) (*ast.FileNode, error) {
+	if err := checkSource(text); err != nil {
+		return nil, err
+	}
+	return parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
+}
 
 // Name returns the full name of the first message, if there is one.
 func (s *Schema) Name() string {
