@@ -59,6 +59,14 @@ func TestSchemaCommands(t *testing.T) {
 	r.cli("consume t -n 5 --decode --format %k=%s;", "", cli.ExitOK,
 		`"7"={"id":1,"note":"7"};=[{"id":2}];={"b":3};=plain;=`+"\x00\x00\x00\x00\x63?;warning: partition 0, offset 4")
 
+	r.cli("schema register d - --type avro", `{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}`,
+		cli.ExitOK, "ID 6")
+	r.cli("topic create d --partitions 1 --replication-factor 1", "", cli.ExitOK, "")
+	r.cli("produce d --value-subject d", `"12.345"`, cli.ExitBadData, "2 digits after the point")
+	r.cli("produce d --value-subject d", `"12.34"`, cli.ExitOK, "")
+	r.cli("consume d -n 1", "", cli.ExitOK, "\x00\x00\x00\x00\x06\x04\x04\xd2\n")
+	r.cli("consume d -n 1 --decode", "", cli.ExitOK, `"12.34"`)
+
 	r.cli("schema delete o --version 0 -y", "", cli.ExitUsage, "positive")
 	r.cli("schema delete o -y", "", cli.ExitRefused, "")
 	r.cli("schema delete o --version 2 -y", "", cli.ExitOK, "1 version")

@@ -193,6 +193,18 @@ func TestSchemaRESTInheritsRules(t *testing.T) {
 		GET /subjects/o/versions/5 => 200 "schemaType":"AVRO",$1`)
 }
 
+func TestSchemaRESTVersionsAndFormats(t *testing.T) {
+	t.Parallel()
+	startRegistry(t, "").rest(`
+		POST /subjects/o/versions {$1} => 200 "version":1,"id":1
+		POST /subjects/l/versions {$list,$ref} => 200 "id":2
+		GET /schemas/ids/2?format=resolved => 200 \"items\":{\"type\":\"record\"
+		POST /subjects/o/versions {$2,"version":2} => 200 {"properties":{"confluent:version":"2"}}
+		POST /subjects/o/versions {$2,"version":-1} => 200 "version":2
+		PUT /config/o {"compatibility":"NONE"} => 200
+		POST /subjects/o/versions {$1,"version":-1} => 200 {"properties":{"confluent:version":"3"}}`)
+}
+
 func TestSchemaRESTSecured(t *testing.T) {
 	t.Parallel()
 	dir, r := t.TempDir(), testRegistry{T: t}

@@ -41,6 +41,10 @@ type RegisterRequest struct {
 	GUID        GUID
 	// Properties are stored with a new version. They are not part of the identity.
 	Properties map[string]string
+	// AsLatest adds a version unless the latest version has the schema. Confluent's API calls this version -1.
+	AsLatest bool
+	// Numbered adds the version's number to its metadata, except in the mode Import.
+	Numbered bool
 
 	// The other fields are for protocols with their own rules.
 

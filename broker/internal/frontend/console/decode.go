@@ -97,7 +97,7 @@ func (d *schemaDecoder) decode(cache map[schemaRef]loadedSchema, data, header []
 		data, indexes, err = frame.Payload(s.Type() == schema.Protobuf)
 	}
 	if err == nil {
-		data, err = s.ToJSON(data, indexes)
+		data, err = s.ToReadableJSON(data, indexes)
 	}
 	if err != nil {
 		out.note = "not decoded with schema " + name + ": " + err.Error()

@@ -89,7 +89,7 @@ func (p *producerV3) encode(choice schemaChoice, text []byte) (_ []byte, about o
 		p.codecs[choice] = c
 	}
 	defer p.broker.Busy()()
-	payload, err := c.parsed.FromJSON(text, nil)
+	payload, err := c.parsed.FromReadableJSON(text, nil)
 	if err != nil {
 		return nil, nil, invalid("data", "%v", err)
 	}

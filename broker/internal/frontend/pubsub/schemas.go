@@ -84,6 +84,9 @@ func parseDefinition(s *pb.Schema) (*schema.Schema, error) {
 		return nil, invalid("The schema type must be AVRO or PROTOCOL_BUFFER.")
 	}
 	parsed, err := schema.Parse(kind, s.GetDefinition(), nil)
+	if err == nil {
+		err = parsed.Conforms()
+	}
 	if err != nil {
 		return nil, invalid("Invalid schema definition: %s", clip(err.Error()))
 	}

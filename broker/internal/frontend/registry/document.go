@@ -72,7 +72,10 @@ func documentOf(v schemas.Version) *document {
 
 // formatted turns the result of a call into a document, and applies the parameter format.
 func (q *request) formatted(v schemas.Version, err error) (*document, error) {
-	if err != nil || v.Type != schemas.Protobuf || q.query.Get("format") != "serialized" {
+	format := q.query.Get("format")
+	serialized := v.Type == schemas.Protobuf && format == "serialized"
+	resolved := v.Type == schemas.Avro && format == "resolved" && len(v.References) > 0
+	if err != nil || !serialized && !resolved {
 		return documentOf(v), err
 	}
 	found, err := q.GetSchema(q.ctx, schemas.IDRequest{ID: v.ID, WithDependencies: true})
@@ -83,11 +86,13 @@ func (q *request) formatted(v schemas.Version, err error) (*document, error) {
 	for _, d := range found.Dependencies {
 		imports = append(imports, schema.Reference{Name: d.Name, Text: d.Text})
 	}
-	parsed, err := schema.Parse(schema.Protobuf, found.Text, imports)
+	parsed, err := schema.Parse(schema.Type(v.Type), found.Text, imports)
 	if err != nil {
 		return nil, schemas.InvalidSchema.Errorf("%v", err)
 	}
-	v.Text = parsed.Serialized()
+	if v.Text = parsed.Serialized(); resolved {
+		v.Text = parsed.Resolved()
+	}
 	return documentOf(v), nil
 }
 

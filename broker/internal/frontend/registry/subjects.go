@@ -34,13 +34,14 @@ func register(q *request) (any, error) {
 		return nil, err
 	}
 	req := schemas.RegisterRequest{
-		Subject: q.subject, Schema: d.schema(), Normalize: q.flag("normalize"), Version: max(d.Version, 0)}
+		Subject: q.subject, Schema: d.schema(), Normalize: q.flag("normalize"), Version: max(d.Version, 0),
+		AsLatest: d.Version == schemas.Latest, Numbered: d.Version != 0}
 	if d.ID > 0 { // clients send -1 for none
 		req.ID, req.GUID = d.ID, d.GUID
 	}
 	v, err := q.RegisterSchema(q.ctx, req)
 	inherited := req.Metadata == "" && v.Metadata != "" || req.RuleSet == "" && v.RuleSet != ""
-	if inherited || req.ReusesText() {
+	if inherited || req.Numbered || req.ReusesText() {
 		return documentOf(v), err
 	}
 	return document{ID: v.ID, Version: v.Version, GUID: v.GUID}, err

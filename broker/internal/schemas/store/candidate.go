@@ -23,9 +23,12 @@ type candidate struct {
 	def       *definition    // what a registration would store; it has no ID yet
 	asWritten fingerprint    // without normalisation
 	bare      bool           // the request has neither metadata nor rules, not even empty ones
-	parsed    *schema.Schema // nil for an opaque schema
-	configs   schemas.Configs
-	subject   subject
+	parsed    *schema.Schema // nil for an opaque schema, and for one that only an import can store
+	written   *schema.Schema // parsed, without normalisation
+	// invalid is the reason why only an import can add the schema. Versions that have it can still be looked up.
+	invalid error
+	configs schemas.Configs
+	subject subject
 }
 
 // resolve finds the references of a schema, and replaces Latest with a number.
@@ -64,15 +67,35 @@ func (r *request) prepare(name string, in schemas.Schema, normalize, deleted boo
 		return c, err
 	}
 	if c.parsed, err = r.parse(c.def); err != nil {
-		return c, err
+		return c, r.keepUnparsed(&c, err)
 	}
-	c.def.Text = c.parsed.Text()
+	if err := c.parsed.Conforms(); err != nil {
+		c.invalid = schemas.InvalidSchema.Errorf("%v", err)
+	}
+	c.def.Text, c.written = c.parsed.Text(), c.parsed
 	c.def.identify()
 	config := c.configs.Effective
-	if c.asWritten = c.def.fingerprint; normalize || *config.Normalize && config.Mode != schemas.Import {
+	if c.asWritten = c.def.fingerprint; (normalize || *config.Normalize) && config.Mode != schemas.Import {
 		err = r.parser.run(r.ctx, c.normalize)
 	}
 	return c, cmp.Or(err, checkSchema(c.def.Schema, false))
+}
+
+// keepUnparsed prepares a schema that the parser has refused with err, if an import can store it all the same.
+func (r *request) keepUnparsed(c *candidate, err error) error {
+	if schemas.CodeOf(err) != schemas.InvalidSchema {
+		return err
+	}
+	return r.parser.run(r.ctx, func() error {
+		text, ok := schema.Unparsed(schema.Type(c.def.Type), c.def.Text)
+		if !ok {
+			return err
+		}
+		c.def.Text, c.invalid = text, err
+		c.def.identify()
+		c.asWritten = c.def.fingerprint
+		return nil
+	})
 }
 
 func (r *request) parse(d *definition) (*schema.Schema, error) {
@@ -98,13 +121,6 @@ func (c *candidate) normalize() (err error) {
 	return nil
 }
 
-// matches reports whether a version has the schema. Serializers send no metadata or rules, which matches any.
-func (c *candidate) matches(v *version) bool {
-	a, b := c.def, v.def
-	return b.fingerprint == a.fingerprint || b.fingerprint == c.asWritten || c.bare &&
-		a.Type == b.Type && a.Text == b.Text && slices.Equal(a.References, b.References)
-}
-
 func (r *request) lookup(req schemas.LookupRequest) (none schemas.Version, _ error) {
 	c, err := r.prepare(req.Subject, req.Schema, req.Normalize, true)
 	if err != nil && c.configs == (schemas.Configs{}) {
@@ -118,17 +134,16 @@ func (r *request) lookup(req schemas.LookupRequest) (none schemas.Version, _ err
 		return none, err
 	}
 	c.inherit(req.Schema)
-	for _, v := range slices.Backward(versions) {
-		if c.matches(v) {
-			return v.describe(req.Subject, true), nil
-		}
+	v, err := r.findVersion(&c, versions)
+	if v == nil {
+		return none, cmp.Or(err, c.invalid, schemas.SchemaNotFound.Errorf("schema not found in subject %q", req.Subject))
 	}
-	return none, schemas.SchemaNotFound.Errorf("schema not found in subject %q", req.Subject)
+	return v.describe(req.Subject, true), nil
 }
 
 func (r *request) check(req schemas.CheckRequest) ([]string, error) {
 	c, err := r.prepare(req.Subject, req.Schema, req.Normalize, false)
-	if err != nil {
+	if err = cmp.Or(err, c.invalid); err != nil {
 		return nil, err
 	}
 	live := subject{versions: c.subject.visible(false)}

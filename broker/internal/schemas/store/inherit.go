@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"strconv"
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
@@ -49,18 +50,53 @@ func (c *candidate) inherit(sent schemas.Schema) {
 	c.def.identify()
 }
 
-// renumber updates versionProperty in inherited metadata, if it is there.
-func (c *candidate) renumber(number int32) error {
-	var metadata, properties map[string]json.RawMessage
-	if json.Unmarshal([]byte(c.def.Metadata), &metadata) != nil ||
-		json.Unmarshal(metadata["properties"], &properties) != nil || properties[versionProperty] == nil {
+// renumber sets versionProperty in the metadata, if it is there or if always is true.
+func (c *candidate) renumber(number int32, always bool) (err error) {
+	metadata, properties := splitMetadata(c.def.Metadata)
+	if properties[versionProperty] == nil && !always {
 		return nil
 	}
 	properties[versionProperty] = strconv.AppendQuote(nil, strconv.Itoa(int(number)))
-	var err error
-	metadata["properties"], err = json.Marshal(properties)
-	text, textErr := json.Marshal(metadata)
-	c.def.Metadata = string(text)
+	c.def.Metadata, err = joinMetadata(metadata, properties)
 	c.def.identify()
-	return cmp.Or(err, textErr)
+	return err
+}
+
+// sameMetadata reports whether a request's metadata is that of a version. Either may lack versionProperty.
+func sameMetadata(sent string, v *version) bool {
+	if sent == v.def.Metadata {
+		return true
+	}
+	var texts [2]string
+	for i, text := range []string{sent, v.def.Metadata} {
+		metadata, properties := splitMetadata(text)
+		if n := properties[versionProperty]; i == 0 && n != nil && string(n) != fmt.Sprintf(`"%d"`, v.number) {
+			return false
+		}
+		delete(properties, versionProperty)
+		texts[i], _ = joinMetadata(metadata, properties) // what was decoded can be encoded
+	}
+	return texts[0] == texts[1]
+}
+
+type object = map[string]json.RawMessage
+
+// splitMetadata returns metadata and its properties. Either is empty if it is not an object.
+func splitMetadata(text string) (metadata, properties object) {
+	if json.Unmarshal([]byte(text), &metadata) != nil || metadata == nil {
+		metadata = object{}
+	}
+	if json.Unmarshal(metadata["properties"], &properties) != nil || properties == nil {
+		properties = object{}
+	}
+	return metadata, properties
+}
+
+func joinMetadata(metadata, properties object) (string, error) {
+	var err error
+	if metadata["properties"], err = json.Marshal(properties); len(properties) == 0 {
+		delete(metadata, "properties")
+	}
+	text, textErr := json.Marshal(metadata)
+	return string(text), cmp.Or(err, textErr)
 }

@@ -62,14 +62,20 @@ func (r *request) planVersion(req schemas.RegisterRequest, out *change) (*versio
 		return nil, noSubject(req.Subject)
 	}
 	c.inherit(sent)
-	for _, v := range slices.Backward(live) {
-		if !req.Repeat && c.matches(v) && cmp.Or(req.ID, v.def.id) == v.def.id && cmp.Or(req.Version, v.number) == v.number {
-			return v, nil
-		}
+	if v, err := r.findVersion(&c, reusable(req, live)); v != nil || err != nil {
+		return v, err
+	}
+	importing := c.configs.Effective.Mode == schemas.Import
+	if c.invalid != nil && !importing {
+		return nil, c.invalid
 	}
 	number, err := c.newNumber(req)
-	if err == nil && sent.Metadata == "" {
-		err = c.renumber(number)
+	switch {
+	case err != nil:
+	case importing:
+		err = r.adoptText(&c, req.ID)
+	default:
+		err = c.renumber(number, req.Numbered)
 	}
 	if err != nil {
 		return nil, err
@@ -89,6 +95,16 @@ func (r *request) planVersion(req schemas.RegisterRequest, out *change) (*versio
 	}
 	v := &version{number: number, def: c.def, createdMs: r.now().UnixMilli(), properties: req.Properties}
 	return v, r.read(func(s *space) error { return r.addVersion(s, req, v, out) })
+}
+
+// reusable returns the live versions that a registration may return instead of adding one.
+func reusable(req schemas.RegisterRequest, live []*version) []*version {
+	if req.AsLatest {
+		live = live[max(0, len(live)-1):]
+	}
+	return slices.DeleteFunc(slices.Clone(live), func(v *version) bool {
+		return req.Repeat || cmp.Or(req.ID, v.def.id) != v.def.id || cmp.Or(req.Version, v.number) != v.number
+	})
 }
 
 // newNumber returns the number of a new version, if the subject's mode and limits allow one.

@@ -126,5 +126,5 @@ func (s cachedSchema) toJSON(frame schemaid.Frame) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.ToJSON(payload, indexes)
+	return s.ToReadableJSON(payload, indexes)
 }

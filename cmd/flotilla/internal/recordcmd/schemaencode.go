@@ -84,7 +84,7 @@ func (o *encodeOptions) encoder(ctx context.Context, admin *client.Admin) (func(
 	}
 	prefix := schemaid.Append(nil, schemaid.ID{Number: v.ID}, indexes)
 	return func(text []byte) ([]byte, error) {
-		payload, err := s.FromJSON(text, indexes)
+		payload, err := s.FromReadableJSON(text, indexes)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", o.part, err)
 		}

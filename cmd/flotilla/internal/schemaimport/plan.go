@@ -96,14 +96,15 @@ func sameSchema(local client.ResolvedSchema, source client.Schema) bool {
 	if local.Type != source.Type || slices.ContainsFunc(source.References, missing) {
 		return false
 	}
-	if local.Text == source.Text {
+	unparsed, _ := schema.Unparsed(schema.Type(source.Type), source.Text)
+	if local.Text == source.Text || local.Text == unparsed {
 		return true
 	}
 	var imports []schema.Reference
 	for _, d := range local.Dependencies {
 		imports = append(imports, schema.Reference(d))
 	}
-	var normal [2]string
+	var normal [2]*schema.Schema
 	for i, text := range []string{local.Text, source.Text} {
 		s, err := schema.Parse(schema.Type(local.Type), text, imports)
 		if err == nil {
@@ -112,7 +113,7 @@ func sameSchema(local client.ResolvedSchema, source client.Schema) bool {
 		if err != nil {
 			return false
 		}
-		normal[i] = s.Text()
+		normal[i] = s
 	}
-	return normal[0] == normal[1]
+	return normal[0].Equivalent(normal[1])
 }
