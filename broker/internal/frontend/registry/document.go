@@ -90,7 +90,8 @@ func (q *request) formatted(v schemas.Version, err error) (*document, error) {
 	if err != nil {
 		return nil, schemas.InvalidSchema.Errorf("%v", err)
 	}
-	if v.Text = parsed.Serialized(); resolved {
+	v.Text = parsed.Serialized()
+	if resolved {
 		v.Text = parsed.Resolved()
 	}
 	return documentOf(v), nil

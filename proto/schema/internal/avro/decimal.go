@@ -40,7 +40,8 @@ func parseNumber(text string) (n number, ok bool) {
 	shift, _ := strconv.Atoi(cmp.Or(exponent, "0"))
 	n.places = len(fraction) - shift
 	all := strings.TrimLeft(whole+fraction, "0")
-	if n.digits = strings.TrimRight(all, "0"); n.digits != "" {
+	n.digits = strings.TrimRight(all, "0")
+	if n.digits != "" {
 		n.negative, n.exponent = text[0] == '-', len(all)-len(n.digits)-n.places
 	}
 	return n, true

@@ -96,7 +96,8 @@ func (e *encoder) plain(n *node, v any, depth int) error {
 			e.out[len(e.out)-1] = 1
 		}
 	case json.Number:
-		if fits = e.number(n, string(v)); fits && e.purpose == readableInput {
+		fits = e.number(n, string(v))
+		if fits && e.purpose == readableInput {
 			return checkRounding(n, string(v))
 		}
 	case string:
@@ -265,8 +266,12 @@ func (e *encoder) union(n *node, v any, depth int) error {
 		if m, ok := errors.AsType[mismatch](err); ok && m.n == branch {
 			continue
 		}
+		closest = err
+		if !e.inDefault || e.purpose == schemaDefaults {
+			continue
+		}
 		// Readers take a default as the first branch that fits it, so a later branch would be another value.
-		if closest = err; e.inDefault && e.purpose != schemaDefaults && e.fitsAsDefault(branch, v, depth+1) {
+		if fits := e.fitsAsDefault(branch, v, depth+1); fits {
 			break
 		}
 	}

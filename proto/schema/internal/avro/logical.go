@@ -124,7 +124,8 @@ func (e *encoder) logicalValue(n *node, v any, depth int) error {
 	case string:
 		text = v
 	case json.Number:
-		if text = string(v); n.kind == "string" || n.kind == "fixed" && !n.logical.isDecimal() {
+		text = string(v)
+		if n.kind == "string" || n.kind == "fixed" && !n.logical.isDecimal() {
 			return mismatch{n, v}
 		}
 	case *format.Object:

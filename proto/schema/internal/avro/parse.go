@@ -158,7 +158,8 @@ func (p *parser) define(n *node, namespace string) (_ *node, err error) {
 	if max(len(name), len(namespace)) > maxNameBytes {
 		return nil, errLongName
 	}
-	if n.name = fullName(namespace, name); isPrimitive(n.name) {
+	n.name = fullName(namespace, name)
+	if isPrimitive(n.name) {
 		return nil, fmt.Errorf("a type cannot be named %q", n.name)
 	}
 	namespace, name = splitName(n.name)
@@ -240,7 +241,8 @@ func (p *parser) enum(n *node) error {
 		p.checkName(symbol)
 	}
 	symbol, ok := n.def.Values["default"].(string)
-	if n.hasDefault = ok && slices.Contains(n.symbols, symbol); ok && !n.hasDefault {
+	n.hasDefault = ok && slices.Contains(n.symbols, symbol)
+	if ok && !n.hasDefault {
 		p.flawed("the default %q is not a symbol of %q", symbol, n.name)
 	}
 	return nil

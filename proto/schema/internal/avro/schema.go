@@ -69,7 +69,8 @@ func Parse(text string, refs map[string]string) (*Schema, error) {
 	if s.root, err = p.link(root); err != nil {
 		return nil, err
 	}
-	if s.flaw = p.flaw; s.flaw != nil {
+	s.flaw = p.flaw
+	if s.flaw != nil {
 		s.text = string(format.AppendJSON(nil, tree))
 	} else {
 		s.text = s.print(style{})

@@ -105,7 +105,8 @@ func (l logical) parseTemporal(text string) (int64, error) {
 // fractionUnits converts the digits after the point of a second. It never rounds.
 func fractionUnits(fraction string, unit time.Duration) (int64, error) {
 	places := len(strconv.Itoa(int(time.Second/unit))) - 1
-	if fraction = strings.TrimRight(fraction, "0"); len(fraction) > places {
+	fraction = strings.TrimRight(fraction, "0")
+	if len(fraction) > places {
 		return 0, fmt.Errorf("its seconds have more than %d digits after the point", places)
 	}
 	return strconv.ParseInt(fraction+strings.Repeat("0", places-len(fraction)), 10, 64)
@@ -142,7 +143,8 @@ func parseDuration(text string) (b []byte, _ error) {
 		{0, 12}, {0, 1}, {1, 7}, {1, 1}, {2, 3_600_000}, {2, 60_000}, {2, 1000},
 	} {
 		v, err := strconv.ParseUint(cmp.Or(m[i+1], "0"), 10, 32)
-		if counts[part.count] += v * part.factor; err != nil || counts[part.count] > math.MaxUint32 {
+		counts[part.count] += v * part.factor
+		if err != nil || counts[part.count] > math.MaxUint32 {
 			return nil, errOutOfRange
 		}
 	}

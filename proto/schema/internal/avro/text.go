@@ -135,7 +135,8 @@ func (p printer) field(f field, n *node, namespace string) *format.Object {
 	}
 	if v, ok := f.def.Values["default"]; ok {
 		v, _ = floatDefault(n, v)
-		if v = p.value(v); p.normalized {
+		v = p.value(v)
+		if p.normalized {
 			v = withFractions(n, v)
 		}
 		o.Set("default", v)

@@ -53,7 +53,8 @@ func Parse(text string, refs map[string]string) (*Schema, error) {
 	file, err := files.compile(ctx, nil)
 	var root *repair
 	if err != nil {
-		if file, root = files.repair(ctx); file == nil {
+		file, root = files.repair(ctx)
+		if file == nil {
 			return nil, err
 		}
 	}

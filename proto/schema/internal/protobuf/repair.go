@@ -97,7 +97,8 @@ func (s *sources) fix(repairs map[string]*repair, positions []ast.SourcePos) (ch
 		for _, at := range positions {
 			r, known := repairs[at.Filename]
 			if !known {
-				if r = newRepair(at.Filename, s.texts[at.Filename]); r == nil {
+				r = newRepair(at.Filename, s.texts[at.Filename])
+				if r == nil {
 					return false
 				}
 				repairs[at.Filename] = r
