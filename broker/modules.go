@@ -38,7 +38,7 @@ func (b *Broker) openModules(context.Context) error {
 	b.modules.Open(&module.Host{
 		Route: b.route, Topics: b.topics, Records: b.records, Queues: b.queues, Transactions: b.transactions,
 		Coordinators: b.coordinators, Validator: b.modules.Validator, Metrics: b.metrics,
-		Groups: b.groups, Modules: b.modules,
+		Groups: b.groups, Modules: b.modules, Version: b.cfg.Version,
 		Memory: b.plan(), MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, MaxBatchBytes: b.maxBatchBytes,
 		SuperUsers: b.cfg.SuperUsers, StateReplicas: b.internalReplicationFactor,
 		Now: b.cfg.Seams.Now, Believed: b.believedNow, Reachable: b.answers, RunWhenReady: b.runWhenReady,

@@ -3,6 +3,7 @@ package access
 import (
 	"bufio"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 )
 
 var mqttWays = ways{listener: "mqtt", in: []path{
@@ -215,4 +217,47 @@ func (t *trial) endSession() {
 	d := t.device(packet.Login{CleanStart: true})
 	must(t.T, d.publish(t.own, "", false))
 	d.drop()
+}
+
+// topicsBefore publishes a message to the user's own topic, and returns the topics of the messages that precede it.
+func (d *device) topicsBefore() (topics []string) {
+	t := d.t
+	must(t.T, t.rootMQTT().publish(t.own, "", false))
+	for {
+		p, err := d.read()
+		must(t.T, err)
+		if p.Topic == t.own {
+			return topics
+		}
+		topics = append(topics, p.Topic)
+	}
+}
+
+// statisticsObeyACLs covers the topics below $SYS/, into which no message can be put.
+func (t *trial) statisticsObeyACLs() {
+	const uptime, version = "$SYS/broker/uptime", "$SYS/broker/version"
+	must(t.T, t.broker.AlterBroker(t.ctx,
+		api.AlterBrokerRequest{Broker: api.NoBroker, Set: map[string]string{mqtt.StatisticsIntervalSetting: "1000"}}))
+	d := t.device(packet.Login{CleanStart: true}).subscribe("$SYS/#", t.own)
+	if got := d.topicsBefore(); !errors.Is(t.failure, errWithheld) || len(got) > 0 {
+		t.Fatalf("without a permission, the user got %v and %v", got, t.failure)
+	}
+
+	allowance := t.acl(api.OpRead, api.ResourceMQTTTopic, "$SYS/#")
+	denial := t.acl(api.OpRead, api.ResourceMQTTTopic, version)
+	denial.Permission = api.Deny
+	t.grant(allowance, denial)
+	if got := d.subscribe("$SYS/broker/+").topicsBefore(); !slices.Contains(got, uptime) || slices.Contains(got, version) {
+		t.Fatalf("with a denial of %s, the user got %v", version, got)
+	}
+
+	t.revoke(allowance)
+	d.topicsBefore()
+	witness := t.dialMQTT(t.broker.root, packet.Login{ClientID: "watching-" + t.own}).subscribe(uptime)
+	for range 3 { // the retained message, and two updates. The user's session has been offered the first of those.
+		must(t.T, errorOf(witness.read()))
+	}
+	if got := d.topicsBefore(); len(got) > 0 {
+		t.Fatalf("after the revocation, the user got %v", got)
+	}
 }

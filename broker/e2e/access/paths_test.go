@@ -84,6 +84,10 @@ func TestEveryPathIsGuarded(t *testing.T) {
 		t.Parallel()
 		b.newTrial(t, path{silent: true}, anMQTTTopic, api.OpWrite).deadLettersStayOutOfMQTT()
 	})
+	t.Run("MQTT/out/statistics", func(t *testing.T) {
+		t.Parallel()
+		b.newTrial(t, path{}, anMQTTTopic, api.OpRead).statisticsObeyACLs()
+	})
 }
 
 func (b *securedBroker) try(t *testing.T, group string, p path, operation api.Operation) {

@@ -112,6 +112,7 @@ func (ad *Admin) texts(s Settings) map[string]string {
 		mqtt.BridgeSetting:                strconv.FormatBool(ad.node.Latest().BridgesMQTTByDefault()),
 		mqtt.MaxSubscriptionsSetting:      number(mqtt.DefaultMaxSubscriptions),
 		mqtt.SessionExpirySetting:         "-1",
+		mqtt.StatisticsIntervalSetting:    strconv.Itoa(mqtt.DefaultStatisticsIntervalMs),
 	}
 }
 

@@ -30,7 +30,9 @@ type Host struct {
 	Metrics      *metrics.Set
 	Modules      *Set
 
-	Memory memlimit.Plan
+	// Version is the program's version.
+	Version string
+	Memory  memlimit.Plan
 	// MaxMessageBytes is the most that a topic may allow, and MaxBatchBytes returns what one topic allows.
 	MaxMessageBytes int
 	MaxBatchBytes   func(topicID [16]byte) int

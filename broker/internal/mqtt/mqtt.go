@@ -160,6 +160,8 @@ type Session interface {
 	Present() bool
 	// MaxMessage returns the size of the largest message that one of the tenant's topics accepts.
 	MaxMessage() int
+	// Counters returns the counters of the tenant, to which the caller adds the connection's traffic.
+	Counters() *Counters
 	// Publish stores a message, in call order, and calls done when a quorum has it. With QoS 2, it ignores a packet ID
 	// that has not been released. It takes over m, and the caller accounts for its memory until done.
 	Publish(m *Message, packetID uint16, done func(error))
@@ -172,6 +174,8 @@ type Session interface {
 	// Next returns packets to send, in order. Call it after CONNACK and after each Wake, until it returns none. It may
 	// wait for a quorum, but never for a message. An error ends the connection.
 	Next(ctx context.Context) ([]Delivery, error)
+	// DeliveredQoS returns the QoS of the unfinished delivery with a packet ID, or 0.
+	DeliveredQoS(packetID uint16) byte
 	// Received handles a successful PUBREC. Next then returns the PUBREL, unless the packet ID is unknown.
 	Received(packetID uint16) (found bool)
 	// Acknowledge ends a delivery: on PUBACK, PUBCOMP or a PUBREC with an error, or if it is too large to send.

@@ -150,6 +150,7 @@ const (
 	MQTTList          = 0x0885
 	MQTTDelete        = 0x0886
 	MQTTStored        = 0x0887
+	MQTTTally         = 0x0888
 )
 
 // Pulsar.
@@ -276,6 +277,7 @@ var names = map[uint16]string{
 	MQTTList:              "mqtt.list",
 	MQTTDelete:            "mqtt.delete",
 	MQTTStored:            "mqtt.stored",
+	MQTTTally:             "mqtt.tally",
 	ReadersEstimate:       "readers.estimate",
 	ReadersMeasure:        "readers.measure",
 	ReadersMQTT:           "readers.mqtt",

@@ -90,6 +90,7 @@ func (c *conn) answer(p *pending) {
 	}
 	if p.id != 0 && !q.failed {
 		q.unsent = ack.Append(q.unsent, c.version)
+		countPacket(&c.counters.Sent, &ack)
 		c.schedule(&c.acknowledging)
 	}
 }

@@ -25,8 +25,9 @@ type conn struct {
 
 	// These do not change after CONNACK.
 	peer
-	broker  api.Broker
-	session mqtt.Session
+	broker   api.Broker
+	session  mqtt.Session
+	counters *mqtt.Counters // the connection's own until it has a session
 
 	// These belong to the reader.
 	in     input
@@ -56,7 +57,7 @@ func (s *listener) serve(nc *server.Client) {
 	if err != nil {
 		return
 	}
-	c := &conn{server: s, nc: nc, stream: stream}
+	c := &conn{server: s, nc: nc, stream: stream, counters: &mqtt.Counters{}}
 	c.Conn = pushconn.New(s.Server, nc,
 		pushconn.Options{Stream: stream, ErrShutdown: errShutdown, ErrSessionOver: errSessionOver})
 	c.ctx = c.Context()

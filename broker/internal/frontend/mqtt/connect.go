@@ -17,6 +17,7 @@ import (
 type peer struct {
 	introduced    bool // CONNECT was well formed
 	version       packet.Version
+	bridge        bool // see packet.Login
 	persistent    bool
 	wantsProblems bool
 	maxPacket     uint32 // 0: no limit
@@ -31,10 +32,14 @@ func (c *conn) connect() error {
 	if p.Login != nil {
 		c.version = p.Login.Version
 	}
+	if err == nil {
+		err = checkLogin(p.Login)
+	}
 	if err != nil {
 		return err
 	}
 	c.introduced = true
+	c.bridge = p.Login.Bridge
 	c.SetSilence(time.Duration(p.Login.KeepAlive) * time.Second * 3 / 2)
 	c.wantsProblems = p.Properties.Number(packet.RequestProblemInformation, 1) == 1
 	c.maxPacket = p.Properties.Number(packet.MaximumPacketSize, 0)
@@ -65,6 +70,8 @@ func (c *conn) connect() error {
 	*maxPacket = uint32(min(max(c.session.MaxMessage(), controlMax), c.server.maxPacket))
 	ack.SessionPresent = c.session.Present()
 	c.LiftDeadline()
+	c.countForTenant()
+	countPacket(&c.counters.Sent, ack)
 	c.write(ack.Append(nil, c.version))
 	c.locked(func() { c.serving = true })
 	c.wake()
@@ -80,6 +87,9 @@ func connectRequest(p *packet.Packet) (req mqtt.ConnectRequest, err error) {
 		if req.Expiry = mqtt.NeverExpires; l.ClientID == "" {
 			return req, packet.ClientIDNotValid.Errorf("a persistent session needs a client ID")
 		}
+	}
+	if l.Version == packet.V31 && l.ClientID == "" {
+		return req, packet.ClientIDNotValid.Errorf("MQTT 3.1 needs a client ID")
 	}
 	if len(l.ClientID) > mqtt.MaxClientID {
 		return req, packet.ClientIDNotValid.Errorf("a client ID may have at most %d bytes", mqtt.MaxClientID)

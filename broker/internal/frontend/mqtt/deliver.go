@@ -72,8 +72,10 @@ func (c *conn) sendBatch(batch []mqtt.Delivery) bool {
 			if p.ID != 0 {
 				c.session.Acknowledge(p.ID)
 			}
+			c.counters.Dropped.Add(1)
 			continue
 		}
+		countPacket(&c.counters.Sent, &p)
 		if p.Type == packet.Publish && c.fits(size+aliasOverhead) && c.aliases.apply(&p) {
 			head = p.AppendHead(out, c.version)
 		}
@@ -93,6 +95,9 @@ func (c *conn) sendBatch(batch []mqtt.Delivery) bool {
 
 // settle handles the client's answer to a delivery.
 func (c *conn) settle(p *packet.Packet) error {
+	if qos := c.session.DeliveredQoS(p.ID); qos != 0 && (qos == 1) != (p.Type == packet.PubAck) {
+		return packet.ProtocolError.Errorf("%s is no answer to a message with QoS %d", p.Type, qos)
+	}
 	if p.Type != packet.PubRec || p.Reason.Failed() {
 		c.session.Acknowledge(p.ID)
 	} else if !c.session.Received(p.ID) {

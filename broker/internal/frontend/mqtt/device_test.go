@@ -65,7 +65,7 @@ func (d *device) raw(wire string) *device {
 	return d
 }
 
-func (d *device) want(t packet.Type, reason packet.Reason) (p packet.Packet) {
+func (d *device) next() (p packet.Packet) {
 	d.Helper()
 	size := 0
 	for n := 2; size == 0; n++ {
@@ -77,7 +77,14 @@ func (d *device) want(t packet.Type, reason packet.Reason) (p packet.Packet) {
 	b := make([]byte, size)
 	_, err := io.ReadFull(d.in, b)
 	must(d.T, err)
-	if must(d.T, p.Decode(b, d.version)); p.Type != t || p.Reason != reason {
+	must(d.T, p.Decode(b, d.version))
+	return p
+}
+
+func (d *device) want(t packet.Type, reason packet.Reason) packet.Packet {
+	d.Helper()
+	p := d.next()
+	if p.Type != t || p.Reason != reason {
 		d.Fatalf("got %s %#x %v %.40q, want %s %#x", p.Type, p.Reason, p.Properties, p.Payload, t, reason)
 	}
 	return p

@@ -29,6 +29,8 @@ func reasonOf(err error) packet.Reason {
 		return e.Reason
 	case errors.Is(err, mqtt.ErrTakenOver):
 		return packet.SessionTakenOver
+	case errors.Is(err, mqtt.ErrReserved):
+		return packet.NotAuthorized
 	case errors.Is(err, mqtt.ErrLimit):
 		return packet.QuotaExceeded
 	case errors.Is(err, mqtt.ErrQueueRefused):

@@ -47,7 +47,10 @@ func (c *conn) next(p *packet.Packet) error {
 	}
 	b := c.in.unread[:size]
 	c.in.unread = c.in.unread[size:]
-	return p.Decode(b, c.version)
+	err = p.Decode(b, c.version)
+	c.counters.Received.Bytes.Add(int64(size))
+	countPacket(&c.counters.Received, p)
+	return err
 }
 
 func (c *conn) nextSize() (size int, err error) {

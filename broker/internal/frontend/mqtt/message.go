@@ -16,7 +16,7 @@ func toMessage(p *packet.Packet) *mqtt.Message {
 		case packet.PayloadFormat:
 			m.UTF8 = property.Number == 1
 		case packet.MessageExpiry:
-			m.Expires, m.Expiry = true, property.Number
+			m.Expires, m.Expiry = property.Number > 0, property.Number // as in Mosquitto, 0 means no expiry
 		case packet.ContentType:
 			m.ContentType = property.Text
 		case packet.ResponseTopic:

@@ -19,6 +19,7 @@ func (c *conn) send(p *packet.Packet) error {
 	if !c.fits(len(b)) {
 		return packet.PacketTooLarge.Errorf("%s exceeds the client's Maximum Packet Size", p.Type)
 	}
+	countPacket(&c.counters.Sent, p)
 	c.write(b)
 	return nil
 }
@@ -33,6 +34,7 @@ func (c *conn) write(parts ...[]byte) bool {
 			if c.writeErr == nil {
 				_ = c.nc.SetWriteDeadline(time.Now().Add(server.StallTimeout))
 				_, c.writeErr = c.stream.Write(chunk)
+				c.counters.Sent.Bytes.Add(int64(len(chunk)))
 			}
 		}
 	}

@@ -52,10 +52,11 @@ func (c *conn) publish(p *packet.Packet) error {
 }
 
 // published is done for the outcome of a PUBLISH. A queue's refusal must not close the connection, because the client
-// would then repeat a message that MQTT's subscribers have, for as long as the queue refuses it.
+// would then repeat a message that MQTT's subscribers have, for as long as the queue refuses it. The same holds for a
+// reserved topic, which no repetition can reach.
 func (p *pending) published(err error) {
 	switch c := p.conn; {
-	case !errors.Is(err, mqtt.ErrQueueRefused):
+	case !errors.Is(err, mqtt.ErrQueueRefused) && !errors.Is(err, mqtt.ErrReserved):
 		p.done(err)
 	case c.version < packet.V5 || p.id == 0:
 		p.done(nil)

@@ -95,7 +95,8 @@ func TestSecured(t *testing.T) {
 	}{
 		{"partition limit", partitionLimit}, {"full budget", fullBudget}, {"filter removal", filterRemoval},
 		{"ACLs", acls}, {"denied member", deniedMember}, {"session removal", sessionRemoval}, {"tenants", tenants},
-		{"tenants' crossings", tenantCrossings}, {"SCRAM", enhanced}, {"quota", quota}, {"shutdown", shutdown},
+		{"tenants' crossings", tenantCrossings}, {"tenants' statistics", tenantStatistics},
+		{"SCRAM", enhanced}, {"quota", quota}, {"shutdown", shutdown},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s.T = t

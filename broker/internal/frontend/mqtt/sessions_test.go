@@ -110,6 +110,8 @@ func TestBeforeHandovers(t *testing.T) {
 		cfg.Seams.Levels = feature.Range{Oldest: feature.Oldest, Newest: feature.MQTTOrder - 1}
 	}})}
 	takeoverOrder(s)
+	s.clean(1).subscribe("$SYS/broker/clients/+").subscribe("$SYS/broker/version").
+		receive("$SYS/broker/version", "flotilla version test")
 	d := s.persistent(1, "old", false).subscribe("kept").subscribe("lowered")
 	d.subscribeTo(packet.Filter{Text: "lowered"})
 	d.disconnect()

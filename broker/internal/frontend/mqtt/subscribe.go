@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"context"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/filter"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
@@ -11,11 +12,8 @@ import (
 // request changes subscriptions, after the connection's earlier messages have been stored.
 func (c *conn) request(name string, p *packet.Packet, change func(context.Context, *packet.Packet) error) error {
 	for _, f := range p.Filters {
-		if !filter.Valid(f.Text) {
-			return packet.MalformedPacket.Errorf("invalid topic filter %.100q", f.Text)
-		}
-		if share, _ := filter.SplitShared(f.Text); share != "" && f.NoLocal {
-			return packet.ProtocolError.Errorf("a shared subscription cannot have the No Local option")
+		if err := checkFilter(f); err != nil {
+			return err
 		}
 	}
 	return c.call(name, func(ctx context.Context) error {
@@ -26,11 +24,28 @@ func (c *conn) request(name string, p *packet.Packet, change func(context.Contex
 	})
 }
 
+func checkFilter(f packet.Filter) error {
+	switch share, rest := filter.SplitShared(f.Text); {
+	case f.Text == "$share", share != "" && rest == "":
+		return packet.ProtocolError.Errorf("the shared subscription %.100q has no topic filter", f.Text)
+	case !filter.Valid(f.Text), strings.ContainsFunc(f.Text, disallowed):
+		return packet.MalformedPacket.Errorf("invalid topic filter %.100q", f.Text)
+	case share != "" && f.NoLocal:
+		return packet.ProtocolError.Errorf("a shared subscription cannot have the No Local option")
+	}
+	return nil
+}
+
 func (c *conn) subscribe(ctx context.Context, p *packet.Packet) error {
 	subs := make([]mqtt.Subscription, len(p.Filters))
 	for i, f := range p.Filters {
 		subs[i] = mqtt.Subscription{Filter: f.Text, QoS: f.QoS, NoLocal: f.NoLocal, RetainHandling: f.RetainHandling,
 			RetainAsPublished: f.RetainAsPublished, ID: p.Properties.Number(packet.SubscriptionID, 0)}
+		if c.bridge {
+			share, _ := filter.SplitShared(f.Text)
+			subs[i].NoLocal = share == ""
+			subs[i].RetainAsPublished = true
+		}
 	}
 	c.subscribing.Lock()
 	defer c.subscribing.Unlock()

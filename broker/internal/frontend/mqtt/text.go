@@ -36,3 +36,11 @@ func checkText(p *packet.Packet) error {
 	}
 	return nil
 }
+
+// checkLogin refuses a client ID or a user name that Mosquitto refuses too.
+func checkLogin(l *packet.Login) error {
+	if strings.ContainsFunc(l.ClientID, disallowed) || strings.ContainsFunc(l.User, disallowed) {
+		return packet.MalformedPacket.Errorf("the client ID or the user name has a control character or a noncharacter")
+	}
+	return nil
+}

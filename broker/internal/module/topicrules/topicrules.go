@@ -100,4 +100,8 @@ var ClusterSettings = []ClusterSetting{
 		Doc: "How long an MQTT session without an expiry of its own, such as a persistent session of MQTT 3.1.1, " +
 			"outlasts its connection. It also applies to existing sessions. At least 1 second; -1: no limit. " +
 			"Flotilla-specific."},
+	{Key: mqtt.StatisticsIntervalSetting, Type: api.ConfigLong, Least: 1000, Most: 86_400_000, Besides: []int64{0},
+		Since: feature.MQTTOrder,
+		Doc: "How often the MQTT statistics below $SYS/ are updated. From 1 second to 1 day; 0: no statistics. " +
+			"Flotilla-specific."},
 }

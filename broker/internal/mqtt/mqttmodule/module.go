@@ -34,7 +34,7 @@ func (m *Module) Open(h *module.Host) {
 		Rules: func() *rules.Set { return m.service.Rules() }})
 	m.service = sessions.New(sessions.Config{Route: h.Route, Log: h.Records, Create: m.createTopic,
 		Now: h.Now, Believed: h.Believed, MemoryLimit: h.Memory.Limit, AllowsWill: h.AllowsWill,
-		RoutesWill: h.RoutesWill, Bridge: toQueues})
+		RoutesWill: h.RoutesWill, Bridge: toQueues, Version: h.Version})
 	h.Metrics.LookAtMQTT(m.service.Usage)
 }
 

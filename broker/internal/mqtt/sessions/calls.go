@@ -86,6 +86,7 @@ func (s *Service) handleCalls() {
 	handle(s, methodDelete, (*coordinator).onDelete)
 	handle(s, methodReaders, (*coordinator).onReaders)
 	handle(s, methodStored, (*coordinator).onStored)
+	handle(s, methodTally, (*coordinator).onTally)
 }
 
 func handle[Req, Resp any](

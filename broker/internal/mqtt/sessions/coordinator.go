@@ -36,6 +36,7 @@ type coordinator struct {
 	newFrom    atomic.Uint64
 	storedFull *pool.Warning
 	crossed    sync.Map // the IDs of the due wills that crossWills has handled
+	tallies    tallies
 }
 
 // hosted implements service.Service.

@@ -53,11 +53,13 @@ type Config struct {
 	// RoutesWill reports whether a will may also go to a routing key of amq.topic.
 	RoutesWill func(user, key string) bool
 	Bridge     *bridge.Bridge
+	Version    string // of the program
 }
 
 // Service implements mqtt.Operations on one broker. It runs nothing until it is used. Close ends its goroutines.
 type Service struct {
 	Config
+	started  time.Time
 	ctx      context.Context
 	cancel   context.CancelFunc
 	hubs     fanout.Config
@@ -78,6 +80,7 @@ type Service struct {
 // New returns a Service that answers other brokers.
 func New(cfg Config) *Service {
 	s := &Service{Config: cfg, queries: make(chan struct{}, 64), spaces: map[tenancy.Key]*space{}}
+	s.started = cfg.Now()
 	s.ctx, s.cancel = context.WithCancel(cfg.Route.Context)
 	s.hubs = fanout.Config{Context: s.ctx, Go: func(f func()) { s.spawn(f) }, Log: reader{s}, BudgetBytes: queuesBytes,
 		Named: func(tenant tenancy.Key, filter string) rules.Sources { return s.Rules().NamedSources(tenant, filter) },

@@ -39,6 +39,8 @@ type session struct {
 	handover
 	publisher
 	sender
+	watcher
+	sharedFilters int // counts the filters that are shared
 }
 
 // ConnectMQTT implements mqtt.Operations.
@@ -91,7 +93,9 @@ func checkConnect(req *mqtt.ConnectRequest) error {
 	}
 	req.Will = new(*req.Will)
 	req.Will.ClientID = req.ClientID
-	if req.Permissions != nil {
+	if mqtt.Reserved(req.Will.Topic) { // as in Mosquitto, the client connects, and its will is never published
+		req.Will = nil
+	} else if req.Permissions != nil {
 		return req.Permissions.Publish(req.Will.Topic)
 	}
 	return nil
@@ -140,6 +144,7 @@ func (x *session) resume(stored *state.Session, ends logEnds) {
 			start.Subscriptions = append(start.Subscriptions, sub)
 		}
 	}
+	x.outdated = len(x.watched) > 0
 	for id := range stored.Inbound {
 		x.inbound[id] = true
 	}

@@ -53,6 +53,10 @@ type publication struct {
 }
 
 func (x *session) Publish(m *mqtt.Message, packetID uint16, done func(error)) {
+	if mqtt.Reserved(m.Topic) {
+		done(mqtt.ErrReserved)
+		return
+	}
 	named, err := x.admitNamed(m)
 	if err != nil {
 		done(err)

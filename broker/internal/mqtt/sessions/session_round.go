@@ -35,6 +35,9 @@ func (r *round) collect() error {
 	}
 	r.releases = nil
 	r.drain(&r.first)
+	if len(r.first) == 0 {
+		r.drain(&r.updates)
+	}
 	switch {
 	case len(r.first) > 0:
 	case r.lookups.Len() > 0:
@@ -91,6 +94,8 @@ func (r *round) take(o *outgoing) bool {
 	switch {
 	case f != nil && (r.flights[f.id] != f || f.released): // the client has answered meanwhile
 	case m == nil, f == nil && state.Expired(m, r.nowMs):
+		r.discard(o)
+	case mqtt.IsStatistic(m.Topic) && !o.statistic: // another protocol or an earlier release has stored it
 		r.discard(o)
 	case r.req.Permissions != nil && !r.req.Permissions.Receive(m.Topic):
 		if o.group == 0 {

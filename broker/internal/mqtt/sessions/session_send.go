@@ -75,6 +75,7 @@ type flight struct {
 type outgoing struct {
 	fanout.Item
 	loaded        bool // Message stays nil if it no longer exists
+	statistic     bool
 	retainedTopic string
 	repeats       *flight
 	group         uint64
@@ -176,6 +177,15 @@ func (x *session) read(ctx context.Context, o *outgoing) (*mqtt.Message, error) 
 		return nil, err
 	}
 	return x.hub.Read(ctx, source, o.Ref.Offset)
+}
+
+func (x *session) DeliveredQoS(packetID uint16) byte {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if f := x.flights[packetID]; f != nil {
+		return f.qos
+	}
+	return 0
 }
 
 func (x *session) Received(packetID uint16) bool {

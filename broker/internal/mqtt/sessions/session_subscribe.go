@@ -28,6 +28,12 @@ func (x *session) Subscribe(ctx context.Context, subs []mqtt.Subscription) ([]er
 		return nil, err
 	}
 	for i, sub := range subs {
+		if errs[i] == nil && selectsStatistics(sub.Filter) {
+			x.refreshStatistics()
+			break
+		}
+	}
+	for i, sub := range subs {
 		if errs[i] == nil {
 			replies[i], errs[i] = x.subscribe(sub, ends[i])
 		}
@@ -129,7 +135,11 @@ func (x *session) subscribe(options mqtt.Subscription, ends state.Positions) (_ 
 }
 
 func (x *session) addFilter(sub *state.Subscription) {
+	if !x.filters[sub.Filter] && isShared(sub.Filter) {
+		x.sharedFilters++
+	}
 	x.filters[sub.Filter] = true
+	x.watch(sub.Subscription)
 	if !sub.Since.Named() {
 		return
 	}
@@ -182,6 +192,10 @@ func (x *session) Unsubscribe(ctx context.Context, filters []string) ([]bool, er
 }
 
 func (x *session) unsubscribe(name string) <-chan result {
+	if x.filters[name] && isShared(name) {
+		x.sharedFilters--
+	}
+	delete(x.watched, name)
 	delete(x.named, name)
 	delete(x.filters, name)
 	x.dropLookup(name)
@@ -240,6 +254,9 @@ func (x *session) addRetained(l *lookup, page state.Page) {
 	if e := x.searches[l.Filter]; e == nil || e.Value != l {
 		return
 	}
+	if l.from == "" {
+		x.addRetainedStatistics(l)
+	}
 	for _, r := range page.Messages {
 		if since, ok := l.Since[r.Ref.Partition]; ok && r.Ref.Offset >= since {
 			continue // the subscription gets it from the log
@@ -247,13 +264,19 @@ func (x *session) addRetained(l *lookup, page state.Page) {
 		if l.NoLocal && r.Message.ClientID == x.req.ClientID {
 			continue
 		}
-		o := &outgoing{Item: fanout.Item{Message: r.Message, Ref: r.Ref, Retain: true}, retainedTopic: r.Message.Topic,
-			loaded: true}
-		o.Add(&l.Subscription.Subscription)
-		x.first, x.retainedBytes = append(x.first, o), x.retainedBytes+state.MessageBytes(r.Message)
+		x.queueRetained(l, r)
 	}
 	l.from = page.Next
 	if l.from == "" {
 		x.dropLookup(l.Filter)
 	}
+}
+
+func (x *session) queueRetained(l *lookup, r *state.Retained) *outgoing {
+	o := &outgoing{Item: fanout.Item{Message: r.Message, Ref: r.Ref, Retain: true}, retainedTopic: r.Message.Topic,
+		loaded: true}
+	o.Add(&l.Subscription.Subscription)
+	x.first = append(x.first, o)
+	x.retainedBytes += state.MessageBytes(r.Message)
+	return o
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/fanout"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/statistics"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -30,6 +31,9 @@ type space struct {
 	creates *rounds.Rounds[struct{}]
 	ends    *rounds.Rounds[logEnds]
 	warned  sync.Map // the minute of the last warning, by the code of its error
+
+	statistics *statistics.Tree
+	sampling   sync.Mutex // held during an update of the statistics
 }
 
 // logEnds has the high watermarks of partitions. They are shared, and must not be changed.
@@ -45,13 +49,17 @@ func (s *Service) space(tenant tenancy.Key) *space {
 	sp := s.spaces[tenant]
 	if sp == nil {
 		sp = &space{service: s, tenant: tenant, vhost: bridge.VHost(tenant), hub: fanout.NewHub(&s.hubs, tenant)}
+		sp.statistics = statistics.New(s.Version, s.started, s.Now())
 		sp.creates = rounds.New(requestTimeout, sp.createTopics)
 		sp.ends = rounds.New(requestTimeout, func(ctx context.Context) (logEnds, error) {
 			return s.endsOf(ctx, s.Rules().Of(tenant).Sources), nil
 		})
 		sp.hub.SetSources(s.Rules().Of(tenant).Sources)
 		s.spaces[tenant] = sp
-		s.watch.Do(func() { s.spawn(s.maintain) })
+		s.watch.Do(func() {
+			s.spawn(s.maintain)
+			s.spawn(s.publishStatistics)
+		})
 	}
 	return sp
 }

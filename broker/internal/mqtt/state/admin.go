@@ -32,6 +32,9 @@ func (c *Delete) apply(s step) Outcome {
 	}
 	x.Expiry = 0
 	s.evict(x, s.nowMs)
+	if c.Idle.Required {
+		s.countExpired(x)
+	}
 	return Present
 }
 

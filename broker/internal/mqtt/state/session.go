@@ -253,6 +253,7 @@ func (c *Expire) apply(s step) Outcome {
 	}
 	for _, id := range sortedKeys(due) {
 		s.expire(due[id], c.UntilMs)
+		s.countExpired(due[id])
 	}
 	return Done
 }

@@ -88,6 +88,8 @@ type State struct {
 	// retainedBy is each user's part of retainedBytes. Stored messages name no user, so those from a checkpoint count
 	// only for their tenant. No command may depend on it.
 	retainedBy map[holder]int
+	// expired is for Tally.Expired. No checkpoint has it, so no command may depend on it.
+	expired map[tenancy.Key]int64
 }
 
 // New returns an empty state.
@@ -141,6 +143,7 @@ func (s *State) dropTenant(tenant tenancy.Key, nowMs int64) {
 		}
 	}
 	s.dropRetained(tenant, func(*mqtt.Message) bool { return true })
+	delete(s.expired, tenant)
 }
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

@@ -25,7 +25,7 @@ func (p *Packet) Decode(b []byte, v Version) error {
 	case remaining != len(r.rest):
 		r.fail(MalformedPacket, "the remaining length is wrong")
 	case p.Type == will || p.Type == Auth && v < V5:
-		r.fail(MalformedPacket, "packet type %d is reserved", p.Type)
+		r.fail(ProtocolError, "packet type %d is reserved", p.Type)
 	case p.Type == Publish:
 		r.publish(p, first)
 	case first&0x0f != p.Type.flags():
@@ -46,15 +46,15 @@ func (r *reader) body(p *Packet) {
 	case ConnAck:
 		r.connAck(p)
 	case PubAck, PubRec, PubRel, PubComp:
-		p.ID = r.id()
+		p.ID = r.id(ProtocolError)
 		r.outcome(p)
 	case Disconnect, Auth:
 		r.outcome(p)
 	case Subscribe, Unsubscribe:
-		p.ID, p.Properties = r.id(), r.properties(p.Type)
+		p.ID, p.Properties = r.id(MalformedPacket), r.properties(p.Type)
 		r.filters(p)
 	case SubAck, UnsubAck:
-		p.ID, p.Properties = r.id(), r.properties(p.Type)
+		p.ID, p.Properties = r.id(ProtocolError), r.properties(p.Type)
 		for len(r.rest) > 0 && (p.Type == SubAck || r.version == V5) {
 			p.Reasons = append(p.Reasons, r.reason(p.Type))
 		}
@@ -73,38 +73,41 @@ func (r *reader) outcome(p *Packet) {
 func (r *reader) publish(p *Packet, flags byte) {
 	p.Retain, p.QoS, p.Dup, p.Topic = flags&flagRetain != 0, r.qos(flags>>1), flags&flagDup != 0, r.text()
 	if p.QoS > 0 {
-		p.ID = r.id()
+		p.ID = r.id(ProtocolError)
 	} else if p.Dup {
 		r.fail(MalformedPacket, "a message with QoS 0 is marked as a duplicate")
 	}
 	if p.Properties = r.properties(Publish); p.Topic != "" || p.Properties.Number(TopicAlias, 0) == 0 {
-		r.checkTopic(p.Topic)
+		r.checkTopic(p.Topic, MalformedPacket)
 	}
 	p.Payload = r.take(len(r.rest))
 }
 
 func (r *reader) connect(p *Packet) {
-	name, v := r.text(), Version(r.byte())
-	if v < V31 || v > V5 || name != v.protocolName() {
+	name, level := r.text(), r.byte()
+	v, bridge := Version(level&^levelBridge), level&levelBridge != 0
+	if v < V31 || v > V5 || bridge && v == V5 || name != v.protocolName() {
 		reason := UnsupportedProtocolVersion
 		if name != V31.protocolName() && name != V5.protocolName() {
 			reason = MalformedPacket
 		}
-		r.fail(reason, "protocol %.10q with level %d is not supported", name, v)
+		r.fail(reason, "protocol %.10q with level %d is not supported", name, level)
 		return
 	}
 	flags := r.byte()
 	l := &Login{Version: v, KeepAlive: uint16(r.number(2)), CleanStart: flags&flagCleanStart != 0,
-		HasUser: flags&flagUser != 0, HasPassword: flags&flagPassword != 0}
+		HasUser: flags&flagUser != 0, HasPassword: flags&flagPassword != 0, Bridge: bridge}
 	p.Login, r.version = l, v
 	willQoS, willRetain := r.qos(flags>>3), flags&flagWillRetain != 0
-	if flags&1 != 0 || flags&flagWill == 0 && (willQoS > 0 || willRetain) || v < V5 && l.HasPassword && !l.HasUser {
+	// Version 3.1 ignores the flags that have no meaning.
+	unused := flags&1 != 0 || flags&flagWill == 0 && (willQoS > 0 || willRetain)
+	if unused && v != V31 || v < V5 && l.HasPassword && !l.HasUser {
 		r.fail(MalformedPacket, "invalid connect flags")
 	}
 	if p.Properties, l.ClientID = r.properties(Connect), r.text(); flags&flagWill != 0 {
 		l.Will = &Packet{QoS: willQoS, Retain: willRetain}
 		l.Will.Properties, l.Will.Topic, l.Will.Payload = r.properties(will), r.text(), r.binary()
-		r.checkTopic(l.Will.Topic)
+		r.checkTopic(l.Will.Topic, TopicNameInvalid)
 	}
 	if l.HasUser {
 		l.User = r.text()

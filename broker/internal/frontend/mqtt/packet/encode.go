@@ -68,7 +68,7 @@ func (l *Login) append(b []byte, ps Properties) []byte {
 	if w := l.Will; w != nil {
 		flags |= flagWill | w.QoS<<3 | bit(w.Retain, flagWillRetain)
 	}
-	b = append(appendText(b, l.Version.protocolName()), byte(l.Version), flags)
+	b = append(appendText(b, l.Version.protocolName()), byte(l.Version)|bit(l.Bridge, levelBridge), flags)
 	b = appendText(ps.append(binary.BigEndian.AppendUint16(b, l.KeepAlive), l.Version), l.ClientID)
 	if w := l.Will; w != nil {
 		b = appendText(appendText(w.Properties.append(b, l.Version), w.Topic), string(w.Payload))

@@ -71,10 +71,11 @@ func (r *reader) text() string {
 	return s
 }
 
-func (r *reader) id() uint16 {
+// id reads a packet identifier. The standard names no reason code for 0, so the callers pass Mosquitto's.
+func (r *reader) id(ifZero Reason) uint16 {
 	id := uint16(r.number(2))
 	if id == 0 {
-		r.fail(ProtocolError, "the packet identifier is 0")
+		r.fail(ifZero, "the packet identifier is 0")
 	}
 	return id
 }
@@ -94,11 +95,11 @@ func (r *reader) reason(t Type) Reason {
 	return reason
 }
 
-func (r *reader) checkTopic(name string) {
+func (r *reader) checkTopic(name string, ifWildcard Reason) {
 	if name == "" {
 		r.fail(ProtocolError, "a topic name is empty")
 	} else if strings.IndexByte(name, '+') >= 0 || strings.IndexByte(name, '#') >= 0 {
-		r.fail(TopicNameInvalid, "a topic name contains a wildcard")
+		r.fail(ifWildcard, "a topic name contains a wildcard")
 	}
 }
 
@@ -153,7 +154,7 @@ func (r *reader) property(id PropertyID) Property {
 	}
 	switch {
 	case id == ResponseTopic:
-		r.checkTopic(p.Text)
+		r.checkTopic(p.Text, ProtocolError)
 	case p.Number > 0:
 	case id == TopicAlias:
 		r.fail(TopicAliasInvalid, "the topic alias is 0")

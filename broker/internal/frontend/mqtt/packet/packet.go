@@ -23,6 +23,9 @@ func (v Version) protocolName() string {
 	return "MQTT"
 }
 
+// levelBridge is the bit of the protocol level that stands for Login.Bridge.
+const levelBridge = 0x80
+
 // Limits of the decoder. They bound the memory of a packet that consists of many small items.
 const (
 	MaxProperties = 1024
@@ -92,6 +95,9 @@ type Login struct {
 	HasUser, HasPassword     bool
 	ClientID, User, Password string
 	Will                     *Packet
+	// Bridge says that the client is another broker, which marks that in the protocol level before version 5. Its
+	// subscriptions have the options No Local and Retain As Published. Mosquitto's bridges use this extension.
+	Bridge bool
 }
 
 // Filter is a topic filter with its subscription options.

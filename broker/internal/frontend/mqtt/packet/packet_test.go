@@ -21,6 +21,8 @@ var valid = []struct {
 			Version: V5, KeepAlive: 10, CleanStart: true, ClientID: "c", HasUser: true, User: "u", HasPassword: true,
 			Password: "\xff", Will: &Packet{Topic: "t", Payload: []byte("w"), QoS: 1, Retain: true,
 				Properties: Properties{{ID: WillDelay, Number: 7}}}}}},
+	{V311, "\x10\x0d\x00\x04MQTT\x84\x00\x00\x00\x00\x01b",
+		Packet{Type: Connect, Login: &Login{Version: V311, ClientID: "b", Bridge: true}}},
 	{V311, "\x20\x02\x00\x05", Packet{Type: ConnAck, Reason: NotAuthorized}},
 	{V5, "\x20\x03\x01\x00\x00", Packet{Type: ConnAck, SessionPresent: true}},
 	{V311, "\x3d\x80\x01\x00\x01t\x01\x02" + strings.Repeat("\x00", 123),
@@ -53,7 +55,7 @@ func TestInvalid(t *testing.T) {
 	properties := Packet{Type: Disconnect, Properties: slices.Repeat(Properties{{ID: UserProperty}}, MaxProperties+1)}
 	for want, cases := range map[Reason]map[string]string{
 		MalformedPacket: {
-			"type 0":             "\x00\x00",
+			"wildcard":           "\x30\x04\x00\x01+\x00",
 			"long length":        "\x30\xff\xff\xff\xff\x01",
 			"padded length":      "\xc0\x80\x00",
 			"trailing data":      "\xc0\x01\x00",
@@ -68,6 +70,7 @@ func TestInvalid(t *testing.T) {
 			"reserved option":    "\x82\x07\x00\x01\x00\x00\x01#\x40",
 		},
 		ProtocolError: {
+			"type 0":            "\x00\x00",
 			"identifier 0":      "\x40\x02\x00\x00",
 			"foreign reason":    "\x40\x03\x00\x01\x8e",
 			"no topic":          "\x30\x03\x00\x00\x00",
@@ -75,7 +78,7 @@ func TestInvalid(t *testing.T) {
 			"repeated property": "\x30\x08\x00\x01t\x04\x01\x01\x01\x01",
 			"subscription ID 0": "\x82\x09\x00\x01\x02\x0b\x00\x00\x01#\x00",
 		},
-		TopicNameInvalid:           {"wildcard": "\x30\x04\x00\x01+\x00"},
+		TopicNameInvalid:           {"wildcard in a will": "\x10\x11\x00\x04MQTT\x04\x06\x00\x00\x00\x00\x00\x01+\x00\x00"},
 		TopicAliasInvalid:          {"alias 0": "\x30\x07\x00\x01t\x03\x23\x00\x00"},
 		UnsupportedProtocolVersion: {"level 6": "\x10\x07\x00\x04MQTT\x06"},
 		PacketTooLarge: {
