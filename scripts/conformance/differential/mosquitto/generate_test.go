@@ -20,6 +20,7 @@ type client struct {
 	name                  string
 	version               int
 	connected, persistent bool
+	bridge                bool
 	manual, limited       bool // it withholds acknowledgements; it has a Maximum Packet Size
 	will, delayed         bool // the session has a will; that will has a delay
 	window                int  // the Receive Maximum of all its connections, or 0
@@ -37,7 +38,8 @@ type generator struct {
 	shared   []string          // the words of the members' SUBSCRIBE
 	retained map[string]string // the publisher of each topic that may have a retained message
 	leastQoS int
-	withheld bool // some client has withheld acknowledgements
+	worker   client // the only member of a second shared subscription
+	withheld bool   // some client has withheld acknowledgements
 	mayWait  bool
 }
 
@@ -46,6 +48,7 @@ func generate(random *rand.Rand) harness.Scenario {
 	for _, name := range []string{"a", "b", "c"} {
 		g.clients = append(g.clients, &client{name: name, subscriptions: map[string][]string{}})
 	}
+	g.leastQoS = g.IntN(6) / 5
 	if g.IntN(4) == 0 {
 		g.clients[0].window = 1 + g.IntN(3)
 		g.leastQoS = 1 // avoids qos-0-behind-the-window
@@ -87,8 +90,10 @@ func (g *generator) step(c *client) {
 		g.unsubscribe(c)
 	case n < 80:
 		g.end(c)
-	case n < 85:
+	case n < 83:
 		g.changeMember()
+	case n < 86:
+		g.changeWorker()
 	case n < 90 && g.mayWait:
 		g.letTimePass(c)
 	case c.manual:
@@ -114,6 +119,10 @@ func (g *generator) connect(c *client) {
 		c.version = 5
 		c.manual = g.IntN(4) > 0
 		words = append(words, fmt.Sprint("receive-max=", c.window))
+	}
+	if c.version < 5 && g.IntN(5) == 0 {
+		c.bridge = true
+		words = append(words, fmt.Sprint("level=", 128+c.version))
 	}
 	g.withheld = g.withheld || c.manual
 	words = append(words, flagged(c.version < 5, fmt.Sprint("version=", c.version)), flagged(c.manual, "ack=manual"))
@@ -195,6 +204,13 @@ func (g *generator) subscribe(c *client) {
 	if !existed && c.version == 5 { // the options never change, which avoids replaced-options
 		options = []string{g.maybe(4, "no-local=true"), g.maybe(3, "as-published=true")}
 	}
+	var implied []string // the options of a client before version 5
+	if c.bridge {
+		implied = []string{"no-local=true", "as-published=true"}
+	}
+	if !existed && c.version < 5 {
+		options = implied
+	}
 	for other := range c.subscriptions {
 		if other != filter && overlap(other, filter) { // avoids overlapping-subscriptions
 			return
@@ -203,10 +219,10 @@ func (g *generator) subscribe(c *client) {
 	switch {
 	case filter == "gone/"+c.name: // avoids own-will
 	case existed && c.window > 0: // avoids options-of-a-backlog
-	case c.version < 5 && (strings.Join(options, "") != "" || g.retainedDiffer(c, filter, options)):
+	case c.version < 5 && (strings.Join(options, "") != strings.Join(implied, "") || g.retainedDiffer(c, filter, options)):
 	case c.version < 5:
 		c.subscriptions[filter] = options
-		g.add("subscribe", c.name, filter, g.qos("qos"))
+		g.add("subscribe", c.name, filter, g.maybe(4, "unused/#"), g.qos("qos"))
 	default:
 		handling := g.pick("", "", "handling=1", "handling=2")
 		if g.retainedDiffer(c, filter, options) {
@@ -237,7 +253,7 @@ func (g *generator) unsubscribe(c *client) {
 	}
 	filter := g.pick(append(slices.Sorted(maps.Keys(c.subscriptions)), g.pick(filters...))...)
 	delete(c.subscriptions, filter)
-	g.add("unsubscribe", c.name, filter)
+	g.add("unsubscribe", c.name, filter, g.maybe(4, "unknown"))
 }
 
 // publish always releases a message with QoS 2, which avoids delivery-before-the-release.
@@ -280,6 +296,22 @@ func (g *generator) changeMember() {
 		g.add("subscribe", append([]string{name}, g.shared...)...)
 	}
 	g.members[name] = !g.members[name]
+}
+
+// changeWorker connects or disconnects the worker, whose session is persistent. It is offline only in scenarios
+// without QoS 0, which avoids offline-members.
+func (g *generator) changeWorker() {
+	w := &g.worker
+	if w.connected && g.leastQoS > 0 {
+		g.add(g.pick("drop", "disconnect"), "worker")
+		w.connected = false
+		return
+	}
+	g.add("connect", "worker", "clean=false", g.broker(), g.pick("version=4", "session-expiry=3600"))
+	if !w.persistent || g.IntN(3) == 0 {
+		g.add("subscribe", "worker", "$share/h/t/#", g.qos("qos"))
+	}
+	w.connected, w.persistent = true, true
 }
 
 // letTimePass lets a message or a session expire.

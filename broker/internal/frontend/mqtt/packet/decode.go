@@ -99,9 +99,10 @@ func (r *reader) connect(p *Packet) {
 		HasUser: flags&flagUser != 0, HasPassword: flags&flagPassword != 0, Bridge: bridge}
 	p.Login, r.version = l, v
 	willQoS, willRetain := r.qos(flags>>3), flags&flagWillRetain != 0
-	// Version 3.1 ignores the flags that have no meaning.
-	unused := flags&1 != 0 || flags&flagWill == 0 && (willQoS > 0 || willRetain)
-	if unused && v != V31 || v < V5 && l.HasPassword && !l.HasUser {
+	// Version 3.1 ignores the flags that have no meaning, and only version 5 allows a password without a user name.
+	meaningless := flags&1 != 0 || flags&flagWill == 0 && (willQoS > 0 || willRetain)
+	onlyPassword := l.HasPassword && !l.HasUser
+	if meaningless && v != V31 || onlyPassword && v < V5 {
 		r.fail(MalformedPacket, "invalid connect flags")
 	}
 	if p.Properties, l.ClientID = r.properties(Connect), r.text(); flags&flagWill != 0 {
