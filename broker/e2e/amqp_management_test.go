@@ -85,6 +85,7 @@ func TestManagementAPI(t *testing.T) {
 	}
 	testDefinitions(m)
 	testManagedMessages(m)
+	testDelayedMessages(m)
 	testManagedObjects(m)
 	testManagedClients(m, c)
 }
@@ -106,7 +107,7 @@ func testDefinitions(m management) {
 		"policies":[{"name":"f","pattern":"^f","definition":{"federation-upstream":"a","max-length":5}}],
 		"queues":[{"name":"orders"},{"name":"s","type":"stream","arguments":{"x-expires":1}}],
 		"bindings":[{"source":"events","destination":"s","destination_type":"queue"}]}`,
-		200, "extra", "shovel", "!hunter2", "federation-upstream", "inequivalent", "streams", "there is no queue")
+		200, "extra", "shovel", "!hunter2", "federation-upstream", "inequivalent", "type stream", "there is no queue")
 	m.want("GET policies/shop/f", "", 200, `{"max-length":5}`)
 }
 
@@ -130,6 +131,20 @@ func testManagedMessages(m management) {
 	m.want("GET queues?page=9223372036854775807", "", 400)
 	m.want("DELETE queues/shop/orders/contents", "", 204)
 	m.want("GET queues/shop/orders", "", 200, `"messages":0`)
+}
+
+func testDelayedMessages(m management) {
+	m.want("PUT exchanges/shop/later", `{"type":"x-delayed-message","arguments":{"x-delayed-type":"fanout"}}`, 201)
+	for _, durable := range []string{"true", "false"} {
+		m.want("PUT queues/shop/waiting", `{"durable":`+durable+`}`, 201)
+		m.want("POST bindings/shop/e/later/q/waiting", "{}", 201)
+		m.want("POST exchanges/shop/later/publish", strings.Replace(managementMessage, `"n":`, `"x-delay":3600000,"n":`, 1),
+			200, "true")
+		m.want("GET queues/shop/waiting", "", 200, `"messages":1`, `"messages_delayed":1`, `"messages_ready":0`)
+		m.want("DELETE queues/shop/waiting?if-empty=true", "", 400, "not empty")
+		m.want("DELETE queues/shop/waiting", "", 204)
+	}
+	m.want("DELETE exchanges/shop/later", "", 204)
 }
 
 func testManagedObjects(m management) {
@@ -174,7 +189,7 @@ func testManagedClients(m management, c *brokertest.Cluster) {
 		}
 	}
 	_, metrics := console.ask("GET", "/metrics", nil)
-	for _, want := range []string{`"delivered",listener="rabbitmq-http"} 7`, `"published",listener="rabbitmq-http"} 4`} {
+	for _, want := range []string{`"delivered",listener="rabbitmq-http"} 7`, `"published",listener="rabbitmq-http"} 6`} {
 		if !strings.Contains(metrics, "flotilla_routed_messages_total{direction="+want+"\n") {
 			t.Errorf("the metrics lack %s", want)
 		}

@@ -139,7 +139,7 @@ func wireTransactions(t *testing.T, a, b *wireClient) {
 	first, second := a.get("tx"), a.get("tx")
 	a.must(second.Ack(true), a.TxRollback(), first.Ack(false), a.TxCommit(), second.Ack(false), a.Close())
 	if d := b.get("tx"); d.Type != "second" || !d.Redelivered || d.MessageCount != 0 ||
-		d.Headers["x-delivery-count"] != int64(1) {
+		d.Headers["x-delivery-count"] != nil {
 		t.Errorf("got %+v", d)
 	}
 }

@@ -105,6 +105,9 @@ func (d *desk) byPriority(log Records, p *pass, free []message, lanes map[uint8]
 	if err != nil {
 		return err
 	}
+	if p.preventsStarvation() {
+		return d.withoutStarvation(log, p, free, now)
+	}
 	slices.SortStableFunc(free, func(a, b message) int { return int(b.priority) - int(a.priority) })
 	for priority := record.PriorityMax; priority >= 0; priority-- {
 		if p.deal.stops.reached(uint8(priority+1), maxOffset) {
@@ -127,20 +130,7 @@ func (d *desk) byPriority(log Records, p *pass, free []message, lanes map[uint8]
 		if err != nil {
 			return err
 		}
-		shelf := d.laneShelf(uint8(priority), l.from)
-		l.from, err = shelf.walk(d.t.Context(), log, l.from, p.readFirst(), func(r *record.Record) bool {
-			if r.Offset >= ev.UpTo || l.left == 0 || !p.more() {
-				return false
-			}
-			if int(r.PriorityOf()) != priority || !laned(r) {
-				return true
-			}
-			if p.settings.Filter.Match(r) && !p.offer(r) {
-				return false
-			}
-			l.left--
-			return true
-		})
+		l, err = d.walkLane(log, p, uint8(priority), l, l.left)
 		now[uint8(priority)] = l
 		if err == nil {
 			err = d.again(log, p, failing)
@@ -151,6 +141,26 @@ func (d *desk) byPriority(log Records, p *pass, free []message, lanes map[uint8]
 		}
 	}
 	return nil
+}
+
+// walkLane offers up to most messages of a lane, and returns the rest of the lane.
+func (d *desk) walkLane(log Records, p *pass, priority uint8, l lane, most int64) (_ lane, err error) {
+	shelf := d.laneShelf(priority, l.from)
+	l.from, err = shelf.walk(d.t.Context(), log, l.from, p.readFirst(), func(r *record.Record) bool {
+		if r.Offset >= p.deal.ev.UpTo || l.left == 0 || !p.more() {
+			return false
+		}
+		if r.PriorityOf() != priority || !laned(r) {
+			return true
+		}
+		if most == 0 || p.settings.Filter.Match(r) && !p.offer(r) {
+			return false
+		}
+		l.left--
+		most--
+		return true
+	})
+	return l, err
 }
 
 // laneShelf has what was read last for a lane, unless the newest records have the same.

@@ -149,7 +149,7 @@ func (t *term) overflowing(ctx context.Context, sizes []int) (refused []int, err
 	for i, size := range sizes {
 		switch with := ready.plus(length{1, int64(size)}); {
 		case size < 0:
-		case credit > 0:
+		case credit > 0 && (!settings.policy.RefuseUnfit || settings.policy.allows(length{1, int64(size)})):
 			credit--
 		case settings.policy.allows(with):
 			ready = with

@@ -28,6 +28,10 @@ type Policy struct {
 	BackAfter  uint32
 	NackToBack bool
 	Priorities bool
+	// OldestEvery, unless it is 0, lets the oldest message go first at every n-th delivery of a queue with priorities.
+	OldestEvery int64
+	// RefuseUnfit has Admit refuse a message that exceeds the limits by itself, even if a consumer is waiting for it.
+	RefuseUnfit bool
 	// DeadLetter, unless it is nil, takes the place of the dead-letter topic. It returns an error or nil for each
 	// message. It may block for long, which delays only other dead letters.
 	DeadLetter func(context.Context, []Dead) []error

@@ -40,6 +40,8 @@ type BridgeCopy interface {
 	Record() record.Record
 	// Allowed checks the permission of the message's writer again.
 	Allowed(writer ops.Permissions) bool
+	// Wanted returns false if the copy would reach nobody. It may wait for other brokers.
+	Wanted(context.Context) bool
 }
 
 // Writer returns the permissions of the caller, or zero if no ACLs apply to it. They are valid during the call.

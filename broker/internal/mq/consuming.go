@@ -108,6 +108,8 @@ type Delivery struct {
 	Size    int // bytes of body and properties
 	// Stream says that the message is from a stream, and has a StreamOffsetHeader.
 	Stream bool
+	// Counted is Queue.CountsDeliveries. It is set only for a redelivery.
+	Counted bool
 }
 
 // Verb is the outcome of a delivery.

@@ -23,8 +23,11 @@ const (
 	HasClusterID
 )
 
-// Persistent is the DeliveryMode of a message that is meant to survive a restart.
-const Persistent = 2
+// The values of DeliveryMode. A persistent message is meant to survive a restart.
+const (
+	Transient  = 1
+	Persistent = 2
+)
 
 // AppendProperties appends the property flags and the property list of an AMQP 0-9-1 content header.
 func AppendProperties(dst []byte, p *Properties) []byte {

@@ -25,6 +25,9 @@ type Publish struct {
 	// Queue, unless it is empty, is the only queue that gets the message, whatever its exchange and routing keys are.
 	// It cannot be combined with Transaction.
 	Queue string
+	// Mandatory says that the publisher wants to know whether anybody gets the message. A Bridge without a subscriber
+	// then counts as no queue, and does not store the message.
+	Mandatory bool
 	// Publisher gets the outcome with Sequence, unless Publish returns an error or no queues.
 	Publisher Publisher
 	Sequence  uint64
@@ -92,14 +95,20 @@ type Store interface {
 	Inherited() []Token
 	// Purge removes the ready messages, and returns their number.
 	Purge(context.Context) (int64, error)
-	// Counts includes the dead letters that are not stored yet, and would be lost with the queue.
-	Counts(context.Context) (ready, locked, dead int64, err error)
+	Counts(context.Context) (Counts, error)
 	// Empty reports that no message is ready. It does not block, and returns false if in doubt.
 	Empty() bool
 	// Update applies new settings.
 	Update(*Queue)
 	// Done is closed when this broker is no longer the queue's home.
 	Done() <-chan struct{}
+}
+
+// Counts are the numbers of a queue's messages in each state.
+type Counts struct {
+	Ready, Locked int64
+	Delayed       int64 // not due yet, or waiting for the end of a retry delay
+	Dead          int64 // dead letters that are not stored yet, and would be lost with the queue
 }
 
 // Picker chooses the messages of one Store.Select, which offers them in the order of delivery. Its methods do not

@@ -13,6 +13,22 @@ import (
 // DeathHeader lists a table for each queue and reason of a message's deaths, the most recent first.
 const DeathHeader = "x-death"
 
+// RepublishedField marks the first table of a DeathHeader that came from a client. The next death starts a new history,
+// so that a message which a client sends through the same queues again does not look like a cycle.
+const RepublishedField = "republished"
+
+// AsPublished returns a stored message as consumers get it, which is without RepublishedField.
+func (m *Message) AsPublished() *Message {
+	if m.lastDeath()[RepublishedField] == nil {
+		return m
+	}
+	out, first := *m, maps.Clone(m.lastDeath())
+	delete(first, RepublishedField)
+	out.Headers = maps.Clone(m.Headers)
+	out.Headers[DeathHeader] = append([]any{first}, m.Headers[DeathHeader].([]any)[1:]...)
+	return &out
+}
+
 // DeathQueue returns the queue in which a dead letter claims to have died last, or "".
 func (m *Message) DeathQueue() string {
 	name, _ := m.lastDeath()["queue"].(string)

@@ -58,7 +58,9 @@ const streamFiltersMax = 256
 type StreamOptions struct {
 	// Required refuses a queue that is no stream.
 	Required bool
-	Start    StreamStart
+	// NoPrefetch says that the channel of a consumer with automatic acknowledgement has no prefetch count.
+	NoPrefetch bool
+	Start      StreamStart
 	// At is an offset, a time in Unix ms, or an age in ms, as Start says.
 	At int64
 	// Partition, unless it is nil, is the only one to read.
@@ -103,7 +105,7 @@ func ParseStreamOptions(arguments Table) (*StreamOptions, error) {
 		o.Partition = new(int32(n))
 	}
 	if value, set := arguments[StreamFilterArgument]; set {
-		o.Filter = filterValues(value)
+		o.Required, o.Filter = true, filterValues(value)
 		if o.Filter == nil {
 			return nil, invalid(StreamFilterArgument, fmt.Sprintf("1 to %d strings of at most %d bytes", streamFiltersMax,
 				MaxName))

@@ -16,7 +16,7 @@ type Topology interface {
 	CloseConnection(context.Context, CloseConnection) (struct{}, error)
 
 	DeclareQueue(context.Context, DeclareQueue) (QueueStatus, error)
-	// DeleteQueue returns the number of messages that were ready. Deleting a missing queue succeeds.
+	// DeleteQueue returns the number of messages that were ready or delayed. Deleting a missing queue succeeds.
 	DeleteQueue(context.Context, DeleteQueue) (int64, error)
 	DeclareExchange(context.Context, DeclareExchange) (struct{}, error)
 	DeleteExchange(context.Context, DeleteExchange) (struct{}, error)
@@ -128,6 +128,8 @@ type QueueSettings struct {
 	Overflow                             Overflow
 	MaxPriority                          uint8
 	SingleActive                         bool
+	// TwoPriorities says that messages above NormalPriorityMax go first, without starving the others.
+	TwoPriorities bool
 	// DeadLetterExchange and DeadLetterKey are nil if they are not set.
 	DeadLetterExchange, DeadLetterKey *string
 	// KeepDeadLetters is at-least-once dead-lettering: a dead letter without a route stays in its queue.
@@ -157,7 +159,7 @@ type QueueStatus struct {
 	Leader                api.BrokerID
 	Down                  bool // its broker did not answer, so the counts are unknown
 	Ready, Unacknowledged int64
-	Dead                  int64 // see Store.Counts
+	Delayed, Dead         int64 // see Counts
 	ConsumerCount         int
 	Consumers             []ConsumerInfo // DeclareQueue leaves them out
 }
@@ -179,9 +181,10 @@ type DeleteQueue struct {
 // Exchange routes messages to queues and other exchanges.
 type Exchange struct {
 	Name                          Name
-	Type                          string // direct, fanout, topic, headers, x-delayed-message or x-consistent-hash
+	Type                          string // such as direct or x-consistent-hash
 	Durable, AutoDelete, Internal bool
 	Arguments                     Table
+	Policy                        string // in Definitions: the name of the policy that applies
 }
 
 // DeclareExchange creates an exchange, or checks that it exists as defined.

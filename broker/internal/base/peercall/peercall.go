@@ -153,6 +153,12 @@ const (
 	MQTTTally         = 0x0888
 )
 
+// The search for an MQTT subscriber.
+const (
+	MQTTStoredSubscriber = 0x0890
+	MQTTLiveSubscriber   = 0x0891
+)
+
 // Pulsar.
 const (
 	PulsarAlter    = 0x0940
@@ -280,6 +286,8 @@ var names = map[uint16]string{
 	MQTTTally:             "mqtt.tally",
 	ReadersEstimate:       "readers.estimate",
 	ReadersMeasure:        "readers.measure",
+	MQTTStoredSubscriber:  "mqtt.stored-subscriber",
+	MQTTLiveSubscriber:    "mqtt.live-subscriber",
 	ReadersMQTT:           "readers.mqtt",
 	PulsarAlter:           "pulsar.alter",
 	PulsarDescribe:        "pulsar.describe",

@@ -30,6 +30,7 @@ func (ch *channel) consume(r *mq.Reader) error {
 	if err != nil {
 		return err
 	}
+	stream.NoPrefetch = ch.consumerPrefetch == 0
 	var name mq.Name
 	if queue == mq.ReplyTo {
 		name, err = ch.declareReplyQueue(noAck)

@@ -13,13 +13,14 @@ const (
 	omittedHeader       = "x-omitted-headers" // the number of headers that did not fit in the frame
 )
 
-// appendContentHeader appends the header frame for the count-th delivery of a message.
-func appendContentHeader(dst []byte, channel uint16, m *mq.Message, count int) []byte {
+// appendContentHeader appends the header frame of a delivery.
+func appendContentHeader(dst []byte, channel uint16, d *mq.Delivery) []byte {
+	m := d.Message
 	p := m.Properties
-	if count > 1 {
+	if d.Counted {
 		p.Headers = make(mq.Table, len(m.Headers)+1)
 		maps.Copy(p.Headers, m.Headers)
-		p.Headers[deliveryCountHeader] = int64(count - 1)
+		p.Headers[deliveryCountHeader] = int64(d.Count - 1)
 	}
 	e := beginFrame(dst, frameHeader, channel).uint16(basicPublish.class()).uint16(0).uint64(uint64(len(m.Body)))
 	b := mq.AppendProperties(e.b, &p)

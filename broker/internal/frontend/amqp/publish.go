@@ -2,6 +2,8 @@ package amqp
 
 import (
 	"cmp"
+	"maps"
+	"strconv"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -69,6 +71,10 @@ func (c *conn) checkProperties(p *mq.Properties) error {
 		return preconditionFailed.errorf("invalid expiration '%s': it must be milliseconds, from 0 to 10 years",
 			p.Expiration)
 	}
+	if len(p.Expiration) > 1 && p.Expiration[0] < '1' { // RabbitMQ drops a sign and leading zeros
+		ms, _ := strconv.ParseInt(p.Expiration, 10, 64)
+		p.Expiration = strconv.FormatInt(ms, 10)
+	}
 	for _, name := range [...]string{"CC", "BCC"} {
 		value, set := p.Headers[name]
 		if _, isArray := value.([]any); set && !isArray {
@@ -106,7 +112,8 @@ func (ch *channel) publish(in incoming) error {
 	var queues int
 	err := server.Retry(c.ctx, func() (err error) {
 		queues, err = ops.Invoke(c.ctx, c.broker, mq.OpPublish, mq.Publishing.Publish,
-			mq.Publish{VHost: c.vhost, Message: m, Publisher: ch, Sequence: ch.published, Holder: &c.holder})
+			mq.Publish{VHost: c.vhost, Message: m, Mandatory: in.mandatory, Publisher: ch, Sequence: ch.published,
+				Holder: &c.holder})
 		return err
 	})
 	switch {
@@ -114,13 +121,20 @@ func (ch *channel) publish(in incoming) error {
 		return nil
 	case err == nil && in.mandatory:
 		returned := ch.method(basicReturn).uint16(noRoute.number).short(noRoute.name).short(m.Exchange).short(m.RoutingKey)
-		c.sendContent(returned, ch.id, mq.Delivery{Message: m, Size: int(in.held)})
+		c.sendContent(returned, ch.id, mq.Delivery{Message: withoutBCC(m), Size: int(in.held)})
 	case err != nil && mq.RefusalOf(err) != mq.Full && !api.CodeOf(err).Retriable():
 		c.unstored.Add(-1)
 		return err
 	}
 	ch.Stored(ch.published, err)
 	return c.awaitWriter(backlogMax) // a large returned message keeps its reservation until it is written
+}
+
+func withoutBCC(m *mq.Message) *mq.Message {
+	out := *m
+	out.Headers = maps.Clone(m.Headers)
+	delete(out.Headers, "BCC")
+	return &out
 }
 
 // Stored implements mq.Publisher. Without confirms or a transaction, only closing the channel can tell the client that

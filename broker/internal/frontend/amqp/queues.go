@@ -39,7 +39,9 @@ func (ch *channel) declareQueue(r *mq.Reader) (err error) {
 		return r.Err
 	case isReplyQueue(name.Name):
 		return ch.checkReplyQueue(name, noWait)
-	case passive || name.Name != "":
+	case passive && name.Name == "":
+		return notFound.errorf("no queue '' in vhost '%s'", name.VHost)
+	case name.Name != "":
 		if name, err = ch.currentQueue(r, name.Name); err != nil {
 			return err
 		}

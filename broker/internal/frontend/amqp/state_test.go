@@ -82,7 +82,8 @@ func TestLedgerMatchesAList(t *testing.T) {
 
 func TestOversizedHeadersAreOmitted(t *testing.T) {
 	m := &mq.Message{Properties: mq.Properties{Headers: mq.Table{"small": "a", "large": make([]byte, frameMax)}}}
-	r := mq.Reader{Rest: appendContentHeader(nil, 1, m, 3)[framePrefix+12:]}
+	d := &mq.Delivery{Message: m, Count: 3, Counted: true}
+	r := mq.Reader{Rest: appendContentHeader(nil, 1, d)[framePrefix+12:]}
 	want := mq.Table{"small": "a", "x-omitted-headers": int64(1), "x-delivery-count": int64(2)}
 	if got := r.Properties().Headers; !reflect.DeepEqual(got, want) || len(m.Headers) != 2 {
 		t.Errorf("got %.40v", got)

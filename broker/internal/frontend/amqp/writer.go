@@ -75,7 +75,7 @@ func (w *writer) deliver(o *output) {
 }
 
 func (w *writer) content(o *output) {
-	w.buf = appendContentHeader(w.buf, o.channel, o.Message, o.Count)
+	w.buf = appendContentHeader(w.buf, o.channel, &o.Delivery)
 	for part := range slices.Chunk(o.Message.Body, w.conn.frameMax-frameOverhead) {
 		e := beginFrame(w.buf, frameBody, o.channel)
 		if len(e.b)+len(part) < flushBytes {

@@ -112,7 +112,7 @@ func TestBridge(t *testing.T) {
 	}{
 		{"one side", oneSide}, {"both ways", bothWays}, {"order", bridgeOrder}, {"indirect", indirect},
 		{"transaction", bridgeTransaction}, {"full queue", fullQueue}, {"unfit", unfit}, {"refused", refusedByMQTT},
-		{"setting", bridgeSetting},
+		{"mandatory", bridgeMandatory}, {"setting", bridgeSetting},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(suite{t, cluster}) })
 	}
@@ -156,6 +156,28 @@ func bothWays(s suite) {
 	sub.wantAll("sensors/both/up will") // and no second copy before it
 	c.get("both", "will")
 	c.get("both", "")
+}
+
+// bridgeMandatory has the subscribers that only the coordinator knows, and a topic that Kafka consumers may read.
+func bridgeMandatory(s suite) {
+	s.persistent(2, "mandatory", false).subscribeQoS1("mandatory/offline").disconnect()
+	s.clean(3).subscribeQoS1("$share/group/mandatory/shared")
+	c := s.amqp(1)
+	returns := c.NotifyReturn(make(chan amqp.Return, 4))
+	must(s.T, c.Confirm(false))
+	for key, want := range map[string]int{
+		"mandatory.offline": 0, "mandatory.shared": 0, "sensors.mandatory": 0, "mandatory.nobody": 1,
+	} {
+		confirm, err := c.PublishWithDeferredConfirm(mq.TopicExchange, key, true, false, amqp.Publishing{Body: []byte("m")})
+		must(s.T, err)
+		if !confirm.Wait() || len(returns) != want {
+			s.Fatalf("%s: confirmed: %t, %d returns", key, confirm.Acked(), len(returns))
+		}
+		for range want {
+			<-returns
+		}
+	}
+	s.persistent(1, "mandatory", true).wantAll("mandatory/offline m")
 }
 
 // bridgeOrder mixes the QoS levels, and so the paths to MQTT's log.

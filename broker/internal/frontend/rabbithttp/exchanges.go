@@ -9,8 +9,12 @@ import (
 func exchanges(q *request) ([]object, error) {
 	d, err := q.Topology(q.ctx, q.vhost)
 	return mqadmin.Map(d.Exchanges, func(e mq.Exchange) object {
-		return object{"vhost": e.Name.VHost, "name": e.Name.Name, "type": e.Type, "durable": e.Durable,
+		o := object{"vhost": e.Name.VHost, "name": e.Name.Name, "type": e.Type, "durable": e.Durable,
 			"auto_delete": e.AutoDelete, "internal": e.Internal, "arguments": mqadmin.Table(e.Arguments)}
+		if e.Policy != "" {
+			o["policy"] = e.Policy
+		}
+		return o
 	}), err
 }
 

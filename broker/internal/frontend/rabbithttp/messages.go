@@ -26,7 +26,7 @@ func (outcome) Blocked(string)               {}
 func (q *request) publish(m *mq.Message) (routed bool, err error) {
 	stored := make(outcome, 1)
 	queues, err := mqadmin.Retry(q.ctx, q.Admin, mq.OpPublish, mq.Publishing.Publish,
-		mq.Publish{VHost: q.vhost, Message: m, Publisher: stored, Sequence: 1})
+		mq.Publish{VHost: q.vhost, Message: m, Mandatory: true, Publisher: stored, Sequence: 1})
 	if err != nil || queues == 0 {
 		return false, err
 	}

@@ -1,17 +1,15 @@
 package rabbithttp
 
 import (
-	"cmp"
-
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 func queueJSON(s mq.QueueStatus, policies []mq.Policy) object {
-	kind, _ := s.Arguments["x-queue-type"].(string)
-	o := object{"vhost": s.Name.VHost, "name": s.Name.Name, "type": cmp.Or(kind, "classic"), "durable": s.Durable,
-		"exclusive": s.Exclusive, "auto_delete": s.AutoDelete, "arguments": mqadmin.Table(s.Arguments),
+	kind := s.Type()
+	o := object{"vhost": s.Name.VHost, "name": s.Name.Name, "type": kind, "durable": s.Durable,
+		"exclusive": s.Exclusive, "auto_delete": s.AutoDelete, "arguments": mqadmin.ArgumentsOf(s.QueueDefinition),
 		"node": nodeName(s.Leader), "state": "down", "effective_policy_definition": object{}}
 	if s.Topic != "" {
 		o["leader"], o["flotilla_topic"] = o["node"], s.Topic
@@ -31,10 +29,11 @@ func queueJSON(s mq.QueueStatus, policies []mq.Policy) object {
 	}
 	if !s.Down { // unknown counts must not look like an empty queue
 		o["state"], o["consumers"] = "running", len(s.Consumers)
-		o["messages"], o["messages_ready"] = s.Ready+s.Unacknowledged, s.Ready
-		o["messages_unacknowledged"] = s.Unacknowledged
+		messages := s.Ready + s.Unacknowledged + s.Delayed
+		o["messages"], o["messages_ready"] = messages, s.Ready
+		o["messages_unacknowledged"], o["messages_delayed"] = s.Unacknowledged, s.Delayed
 		if s.Settings.KeepDeadLetters {
-			o["messages"] = s.Ready + s.Unacknowledged + s.Dead
+			o["messages"] = messages + s.Dead
 			o["messages_dlx"] = s.Dead
 		} else if kind == "quorum" {
 			o["messages_dlx"] = 0

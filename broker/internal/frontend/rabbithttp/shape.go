@@ -68,7 +68,7 @@ func paginate(items []object, query url.Values, selected func(object) object) (a
 		return !filter.MatchString(name)
 	})
 	pages := (len(items) + size - 1) / size
-	if page > max(pages, 1) {
+	if page-1 > len(items)/size { // as in RabbitMQ, a page may begin right after the last item
 		return nil, problem(http.StatusBadRequest, "page_out_of_range", fmt.Sprintf("the last page is %d", max(pages, 1)))
 	}
 	shown := items[(page-1)*size : min(page*size, len(items))]

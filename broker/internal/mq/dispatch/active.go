@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
 // chooseActive selects the single active consumer, if the queue needs one.
@@ -47,7 +49,7 @@ func (h *home) activeIsDone() bool {
 
 // checkOutranked lets a consumer with a higher priority take over, as in RabbitMQ's quorum queues.
 func (h *home) checkOutranked(by *member) {
-	if by.info.Priority > h.active.info.Priority && h.queue.Arguments["x-queue-type"] == "quorum" {
+	if by.info.Priority > h.active.info.Priority && h.queue.Type() == mq.QuorumType {
 		h.outranked = true
 		h.refresh(h.active)
 	}

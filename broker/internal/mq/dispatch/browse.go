@@ -62,7 +62,7 @@ func (d *Dispatcher) BrowseQueue(ctx context.Context, req mq.Browse) (page mq.Pa
 	if page.End && at.Partition+1 < partitions {
 		at, page.End = mq.Token{Partition: at.Partition + 1}, false
 	}
-	page.Next = at.Position()
+	page.Messages, page.Next = forClients(q, page.Messages), at.Position()
 	return page, err
 }
 

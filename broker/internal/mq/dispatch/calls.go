@@ -25,7 +25,7 @@ type statusReply struct {
 	consumers     []mq.ConsumerInfo
 	purgeTicket   uint64
 	consumerCount int
-	dead          int64
+	dead, delayed int64
 }
 
 type purgeRequest struct {
@@ -52,6 +52,7 @@ func statusReplyFields(f *calls.Fields, r *statusReply) {
 	calls.Uint(f, &r.purgeTicket)
 	calls.Int(f, &r.consumerCount)
 	calls.Int(f, &r.dead)
+	calls.Int(f, &r.delayed)
 }
 
 // ConsumerFields describes a consumer between brokers.

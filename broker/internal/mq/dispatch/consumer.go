@@ -120,6 +120,7 @@ func (c *consumer) deliver(f *frame) {
 	if len(deliveries) == 0 {
 		return
 	}
+	deliveries = forClients(c.p.queue, deliveries)
 	if c.held == nil {
 		c.held = map[mq.Token]time.Time{}
 	}
@@ -134,6 +135,19 @@ func (c *consumer) deliver(f *frame) {
 	}
 	c.noteGroups(deliveries)
 	c.p.calls = append(c.p.calls, func() { c.receiver.Deliver(c, deliveries) })
+}
+
+// forClients completes deliveries from a queue's home. It does not change its argument, which a local home has made.
+func forClients(q *mq.Queue, deliveries []mq.Delivery) []mq.Delivery {
+	changes := func(d mq.Delivery) bool { return d.Count > 1 || d.Message.AsPublished() != d.Message }
+	if !slices.ContainsFunc(deliveries, changes) {
+		return deliveries
+	}
+	out := slices.Clone(deliveries)
+	for i, d := range out {
+		out[i].Message, out[i].Counted = d.Message.AsPublished(), d.Count > 1 && q.CountsDeliveries()
+	}
+	return out
 }
 
 func (c *consumer) end(why *mq.Error) {

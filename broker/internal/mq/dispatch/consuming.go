@@ -59,6 +59,9 @@ func (d *Dispatcher) GetMessage(ctx context.Context, req mq.GetMessage) (mq.Got,
 	switch {
 	case err != nil:
 		return mq.Got{}, err
+	case q.Settings.SingleActive && q.Type() == mq.QuorumType:
+		return mq.Got{}, mq.Refuse(mq.Locked, "quorum queue '%s' in vhost '%s' serves only its single active consumer",
+			q.Name.Name, q.Name.VHost)
 	case d.partitions(q) > 1:
 		return d.getFromAny(ctx, q, req.Owner)
 	}

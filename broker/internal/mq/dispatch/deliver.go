@@ -200,7 +200,8 @@ func (h *home) fetch(ctx context.Context, t *take) (taken []mq.Delivery, ready i
 	}
 	taken, err = h.store.Take(ctx, t.limit, t.bytes, t.wait)
 	if len(taken) > 0 && t.getters != nil {
-		ready, _, _, _ = h.store.Counts(ctx) // the count is only a hint
+		counts, _ := h.store.Counts(ctx) // the count is only a hint
+		ready = counts.Ready
 	}
 	return taken, ready, err
 }

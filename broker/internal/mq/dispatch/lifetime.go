@@ -103,8 +103,8 @@ func (h *home) deadLetters() (int64, error) {
 	var q *mq.Queue
 	h.do(func() { q = h.queue })
 	if q == nil || h.d.partitions(q) == 1 {
-		_, _, dead, err := h.store.Counts(h.ctx)
-		return dead, err
+		counts, err := h.store.Counts(h.ctx)
+		return counts.Dead, err
 	}
 	status := h.d.Statuses(h.ctx, []*mq.Queue{q}, mq.Owner{}, false)[0]
 	if status.Down {

@@ -21,8 +21,8 @@ func (h *home) add(a mq.Arrival, wanted bool) (mq.Delivery, error) {
 	if !h.overBudget {
 		return d, err
 	}
-	ready, locked, _, _ := h.volatile.Counts(h.ctx) // never fails
-	backlog := ready+locked > 0
+	counts, _ := h.volatile.Counts(h.ctx) // never fails
+	backlog := counts.Ready+counts.Locked > 0
 	if backlog && subscription {
 		h.endSubscription()
 		return d, nil

@@ -107,6 +107,7 @@ func (d *Dispatcher) Statuses(ctx context.Context, queues []*mq.Queue, asker mq.
 		sum.Down = sum.Down || part.Down
 		sum.Ready += part.Ready
 		sum.Unacknowledged += part.Unacknowledged
+		sum.Delayed += part.Delayed
 		sum.Dead += part.Dead
 	}
 	return out

@@ -102,6 +102,7 @@ func (d *Dispatcher) askHome(ctx context.Context, id api.BrokerID, statuses []*m
 	for i, r := range replies {
 		s := statuses[i]
 		s.Down, s.Ready, s.Unacknowledged, s.Dead = !r.found, r.ready, r.locked, r.dead
+		s.Delayed = r.delayed
 		s.ConsumerCount, s.Consumers = r.consumerCount, r.consumers
 	}
 }
@@ -141,10 +142,11 @@ func (h *home) status(ctx context.Context, use bool) (r statusReply) {
 	if !h.catchUp(ctx) {
 		return r
 	}
-	var err error
-	if r.ready, r.locked, r.dead, err = h.store.Counts(ctx); err != nil {
-		return statusReply{}
+	counts, err := h.store.Counts(ctx)
+	if err != nil {
+		return r
 	}
+	r.ready, r.locked, r.delayed, r.dead = counts.Ready, counts.Locked, counts.Delayed, counts.Dead
 	r.found = h.do(func() {
 		r.purgeTicket, r.consumerCount = h.purgeTicket, h.consumers
 		if use {

@@ -12,12 +12,19 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
+// oldestEvery gives the messages with normal priority a third of the deliveries, as in RabbitMQ's quorum queues.
+const oldestEvery = 3
+
 func (s *Stores) policyOf(q *mq.Queue) *queue.Policy {
 	set := &q.Settings
 	p := &queue.Policy{
 		TTL: set.MessageTTL, MaxLength: set.MaxLength, MaxBytes: set.MaxBytes, Refuse: set.Overflow != mq.DropHead,
 		Redeliveries: set.DeliveryLimit, Priorities: set.MaxPriority > 0, Adopted: q.Origin == mq.OriginAdopted,
 		CountDead: set.KeepDeadLetters, BackAfter: set.BackAfter, NackToBack: set.NackToBack,
+		RefuseUnfit: q.Type() == mq.ClassicType,
+	}
+	if set.TwoPriorities {
+		p.OldestEvery = oldestEvery
 	}
 	if set.DeadLetterExchange != nil {
 		p.DeadLetter = func(ctx context.Context, dead []queue.Dead) []error { return s.deadLetter(ctx, q, dead) }

@@ -134,12 +134,12 @@ func (s *store) settle(ctx context.Context, verb mq.Verb, tokens []mq.Token) err
 // Purge consumes as many messages as are ready when it begins. Unlike a purge of the whole log, that keeps the locked
 // and the delayed ones.
 func (s *store) Purge(ctx context.Context) (purged int64, err error) {
-	ready, _, _, err := s.Counts(ctx)
+	counts, err := s.Counts(ctx)
 	if err != nil {
 		return 0, err
 	}
-	for purged < ready {
-		req := queue.TakeRequest{Max: int(min(ready-purged, commandMessages)), MaxBytes: math.MaxInt, Purge: true}
+	for purged < counts.Ready {
+		req := queue.TakeRequest{Max: int(min(counts.Ready-purged, commandMessages)), MaxBytes: math.MaxInt, Purge: true}
 		got, err := s.take(ctx, req, false)
 		if len(got) == 0 {
 			return purged, err
@@ -162,7 +162,9 @@ func (s *store) Empty() bool {
 	return n == 0 && err == nil
 }
 
-func (s *store) Counts(ctx context.Context) (ready, locked, dead int64, err error) {
+func (s *store) Counts(ctx context.Context) (mq.Counts, error) {
 	c, err := s.service.Count(ctx, s.queue.Subscription)
-	return int64(c.Ready), int64(c.Locked), int64(c.Dead), s.route.Error(err, nil)
+	return mq.Counts{
+		Ready: int64(c.Ready), Locked: int64(c.Locked), Delayed: int64(c.Later + c.Waiting), Dead: int64(c.Dead),
+	}, s.route.Error(err, nil)
 }

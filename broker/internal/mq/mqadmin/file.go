@@ -172,8 +172,8 @@ func (a Admin) Export(ctx context.Context, vhost string) (*File, error) {
 	exported := map[mq.Name]bool{}
 	for _, q := range d.Queues {
 		if exported[q.Name] = !q.Exclusive && !reserved(q.Name.Name); exported[q.Name] {
-			f.Queues = append(f.Queues,
-				Queue{in(q.Name.VHost), q.Name.Name, new(Bool(q.Durable)), Bool(q.AutoDelete), Table(q.Arguments), ""})
+			f.Queues = append(f.Queues, Queue{in(q.Name.VHost), q.Name.Name, new(Bool(q.Durable)), Bool(q.AutoDelete),
+				ArgumentsOf(q.QueueDefinition), ""})
 		}
 	}
 	for _, b := range d.Bindings {
@@ -183,4 +183,11 @@ func (a Admin) Export(ctx context.Context, vhost string) (*File, error) {
 		}
 	}
 	return f, err
+}
+
+// ArgumentsOf returns the arguments of a queue with its type, which RabbitMQ always lists.
+func ArgumentsOf(q mq.QueueDefinition) Table {
+	arguments := Table{mq.TypeArgument: q.Type()}
+	maps.Copy(arguments, q.Arguments)
+	return arguments
 }

@@ -43,8 +43,8 @@ func (c consuming) Consume(ctx context.Context, req mq.Consume) (mq.Consumer, er
 			return nil, err
 		}
 		if !q.Stream {
-			return nil, mq.Refuse(mq.PreconditionFailed, "invalid arg '%s' for queue '%s': it is not a stream",
-				mq.StreamOffsetHeader, q.Name.Name)
+			return nil, mq.Refuse(mq.PreconditionFailed, "invalid arg '%s' or '%s' for queue '%s': it is not a stream",
+				mq.StreamOffsetHeader, mq.StreamFilterArgument, q.Name.Name)
 		}
 		return c.streams.Consume(ctx, q, req)
 	}

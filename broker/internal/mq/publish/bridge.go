@@ -29,3 +29,8 @@ func (s *Service) withCopy(
 	d.ViaTopics = m.Exchange != mq.TopicExchange
 	return append(to, d)
 }
+
+// isUnwantedCopy reports whether a message's only destination is the bridge, behind which nobody would get it.
+func isUnwantedCopy(ctx context.Context, to []mq.Destination) bool {
+	return len(to) == 1 && to[0].Copy != nil && !to[0].Copy.Wanted(ctx)
+}

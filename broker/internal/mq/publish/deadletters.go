@@ -138,6 +138,7 @@ func (s *Service) routeDead(
 		if len(to) > 0 || !from.Settings.KeepDeadLetters { // a dead letter that waits for a queue is routed again
 			to = slices.DeleteFunc(s.withCopy(to, from.Name.VHost, m, via, ops.Permissions{}), loops)
 		}
+		s.enablePriorities(m, to)
 		for _, d := range to {
 			letters = append(letters, letter{d, m, i})
 		}

@@ -8,13 +8,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
-const (
-	// republished marks the first table of a history that came from a client. The next death starts a new history, so
-	// that a message which a client sends through the same queues again does not look like a cycle.
-	republished = "republished"
-	// deathsMax bounds a history.
-	deathsMax = 100
-)
+// deathsMax bounds a history.
+const deathsMax = 100
 
 // fromClient returns a published message as queues store it.
 func fromClient(m *mq.Message) *mq.Message {
@@ -28,7 +23,7 @@ func fromClient(m *mq.Message) *mq.Message {
 	if history != nil {
 		first := mq.Table{}
 		maps.Copy(first, history[0].(mq.Table))
-		first[republished] = true
+		first[mq.RepublishedField] = true
 		out.Headers[mq.DeathHeader] = append([]any{first}, history[1:]...)
 	}
 	return out
@@ -47,7 +42,7 @@ func deaths(m *mq.Message) []any {
 	history, _ := m.Headers[mq.DeathHeader].([]any)
 	foreign := func(v any) bool {
 		death, ok := v.(mq.Table)
-		return !ok || death[republished] != nil
+		return !ok || death[mq.RepublishedField] != nil
 	}
 	if len(history) == 0 || slices.ContainsFunc(history, foreign) {
 		return nil

@@ -39,6 +39,7 @@ type Config struct {
 	// Admit calls store if bodies of these sizes fit in a queue that this broker leads. Otherwise it returns the
 	// indexes of those that do not fit.
 	Admit       func(_ context.Context, _ api.TopicPartition, id mq.QueueID, sizes []int, store func() error) ([]int, error)
+	AlterTopic  func(context.Context, api.AlterTopicRequest) (api.TopicDescription, error)
 	Now         func() time.Time
 	MemoryLimit int64 // of the broker; 0: none
 	// Validate checks a message against the schema settings of a durable queue's topic.
@@ -56,6 +57,8 @@ type Service struct {
 	freed   wake.Notifier // bytes has fallen, or an outbox's alarm has changed
 	inboxes *inboxes
 	bridge  mq.Bridge // may be nil
+
+	prioritiesAfter atomic.Int64 // Unix ns; see enablePriorities
 
 	stream uint64        // see enqueueRequest
 	serial atomic.Uint64 // of the latest enqueueRequest
@@ -141,9 +144,10 @@ func (s *Service) publish(ctx context.Context, p mq.Publish, mayCross bool) (int
 	if mayCross {
 		to = s.withCopy(to, p.VHost, p.Message, via, p.Writer())
 	}
-	if len(to) == 0 {
+	if len(to) == 0 || p.Mandatory && isUnwantedCopy(ctx, to) {
 		return 0, nil
 	}
+	s.enablePriorities(p.Message, to)
 	if p.Transaction != nil {
 		return s.buffer(ctx, p, to, r)
 	}

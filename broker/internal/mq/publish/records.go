@@ -59,6 +59,8 @@ func (e *entry) record(now int64, level feature.Level) record.Record {
 	}
 	if most := e.Queue.Settings.MaxPriority; most > 0 {
 		add(record.PriorityHeader, storedPriority(int64(m.QueuePriority()), int64(most)))
+	} else if isHighPriority(m, e.Queue) {
+		add(record.PriorityHeader, record.PriorityDefault+1)
 	}
 	return r
 }

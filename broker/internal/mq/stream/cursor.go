@@ -218,7 +218,8 @@ func (d *decoder) add(r *record.Record, p *position) error {
 
 // message replaces the position that a writer may have copied from another stream.
 func (d *decoder) message(r *record.Record, partition int32) *mq.Message {
-	m := mq.FromRecord(d.queue.Name, r)
+	m := mq.FromRecord(d.queue.Name, r).AsPublished()
+	m.DeliveryMode = max(m.DeliveryMode, mq.Transient) // as in RabbitMQ, it is always set
 	if m.Headers == nil {
 		m.Headers = mq.Table{}
 	}

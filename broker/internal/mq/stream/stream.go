@@ -112,12 +112,16 @@ func (s *Service) Consume(ctx context.Context, q *mq.Queue, req mq.Consume) (mq.
 func check(ctx context.Context, q *mq.Queue, req mq.Consume) error {
 	_, managed := mq.PermissionOf(ctx) // then the ACLs of another destination were checked
 	switch {
+	case req.NoAck && req.Stream != nil && req.Stream.NoPrefetch:
+		return Unsupported(q, mq.PreconditionFailed, "a consumer without a prefetch count")
 	case req.NoAck:
 		return Unsupported(q, mq.NotImplemented, "automatic acknowledgement")
 	case req.Stream == nil || managed:
 		return Unsupported(q, mq.PreconditionFailed, "a consumer of queues")
 	case req.Prefetch == 0 && !req.Pull:
 		return Unsupported(q, mq.PreconditionFailed, "a consumer without a prefetch count")
+	case req.Priority != 0:
+		return Unsupported(q, mq.PreconditionFailed, "a consumer priority")
 	}
 	return nil
 }

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -16,12 +14,6 @@ import (
 const (
 	maxArgumentBytes = 64 << 10                       // of one object, as mq.Table.Size counts them
 	maxMilliseconds  = 10 * 365 * 24 * 60 * 60 * 1000 // of a TTL or timeout
-)
-
-// The queue types.
-const (
-	classic = "classic"
-	quorum  = "quorum"
 )
 
 // rule returns what is wrong with a value, or "".
@@ -59,38 +51,10 @@ func boolean(value any) string {
 	return ""
 }
 
-// queueRules has the known queue arguments. Others are stored and ignored.
-var queueRules = map[string]rule{
-	"x-message-ttl":             between(0, maxMilliseconds),
-	"x-expires":                 between(1, maxMilliseconds),
-	"x-consumer-timeout":        between(1, maxMilliseconds),
-	"x-max-length":              between(0, math.MaxInt64),
-	"x-max-length-bytes":        between(0, math.MaxInt64),
-	"x-delivery-limit":          between(-1, math.MaxInt64),
-	"x-max-priority":            between(0, math.MaxUint8),
-	"x-overflow":                oneOf(overflows...),
-	"x-dead-letter-exchange":    shortText,
-	"x-dead-letter-routing-key": shortText,
-	"x-dead-letter-strategy":    oneOf("at-most-once", "at-least-once"),
-	"x-single-active-consumer":  boolean,
-	"x-queue-type":              oneOf(classic, quorum, mq.StreamType),
-	mq.SourceArgument:           topicName,
-	mq.SourceStartArgument:      oneOf("earliest", "latest"),
-	"x-queue-mode":              oneOf("default", "lazy"),
-}
-
-// overflows is indexed by mq.Overflow.
-var overflows = []string{"drop-head", "reject-publish", "reject-publish-dlx"}
-
-// comparedArguments must be equal when a queue is declared again.
-var comparedArguments = []string{
-	"x-expires", "x-message-ttl", "x-dead-letter-exchange", "x-dead-letter-routing-key", "x-max-length",
-	"x-max-length-bytes", "x-max-priority", "x-overflow", "x-single-active-consumer", "x-delivery-limit",
-}
-
 var (
-	routingTypes  = oneOf(direct, fanout, topic, headers, consistentHash)
-	exchangeRules = map[string]rule{
+	routingTypes  = oneOf(direct, fanout, topic, headers, consistentHash, localRandom)
+	exchangeRules = map[string]rule{"alternate-exchange": shortText}
+	hashRules     = map[string]rule{
 		"alternate-exchange": shortText,
 		"hash-header":        shortText,
 		"hash-property":      oneOf("message_id", "correlation_id", "timestamp"),
@@ -136,52 +100,6 @@ func reservedName(s subject) error {
 
 var errDefaultExchange = mq.Refuse(mq.AccessRefused, "operation not permitted on the default exchange")
 
-// CheckQueue returns the refusal that declaring a queue gets in any state.
-func CheckQueue(d mq.QueueDefinition) error {
-	s := subject{"queue", d.Name}
-	claimable := d.Name.Name == mq.ReplyTo || strings.HasPrefix(d.Name.Name, mq.ClaimPrefix)
-	if reserved(d.Name.Name) && (!claimable || !d.Exclusive) {
-		return reservedName(s)
-	}
-	if err := checkObject(s, d.Arguments, queueRules); err != nil {
-		return err
-	}
-	if d.DeclaredSource() != "" {
-		if err := checkSubscription(d); err != nil {
-			return err
-		}
-	}
-	if isStream(d) {
-		if err := checkStream(d); err != nil {
-			return err
-		}
-	}
-	if d.Arguments["x-dead-letter-routing-key"] != nil && d.Arguments["x-dead-letter-exchange"] == nil {
-		return invalidArgument(s, "x-dead-letter-routing-key", "it needs x-dead-letter-exchange")
-	}
-	if property := unfitForQuorum(d); property != "" && typeOf(d) != classic {
-		return mq.Refuse(mq.PreconditionFailed, "invalid property '%s' for %s", property, s)
-	}
-	return nil
-}
-
-func unfitForQuorum(d mq.QueueDefinition) (property string) {
-	switch {
-	case d.AutoDelete:
-		return "auto-delete"
-	case d.Exclusive:
-		return "exclusive-owner"
-	case !d.Durable:
-		return "non-durable"
-	}
-	return ""
-}
-
-func typeOf(d mq.QueueDefinition) string {
-	kind, _ := d.Arguments["x-queue-type"].(string)
-	return cmp.Or(kind, classic)
-}
-
 // CheckExchange returns the refusal that declaring an exchange gets in any state.
 func CheckExchange(x mq.Exchange) error {
 	s := subject{"exchange", x.Name}
@@ -194,10 +112,12 @@ func CheckExchange(x mq.Exchange) error {
 		return errDefaultExchange
 	case reserved(x.Name.Name) && predeclared[x.Name.Name] == "":
 		return reservedName(s)
+	case routingType(x) != consistentHash:
+		return checkObject(s, x.Arguments, exchangeRules)
 	case x.Arguments["hash-header"] != nil && x.Arguments["hash-property"] != nil:
 		return invalidArgument(s, "hash-header", "it cannot be combined with hash-property")
 	}
-	return checkObject(s, x.Arguments, exchangeRules)
+	return checkObject(s, x.Arguments, hashRules)
 }
 
 // CheckBinding returns the refusal that adding a binding gets in any state.
@@ -218,6 +138,8 @@ func checkBindingTo(x mq.Exchange, b mq.Binding) error {
 	switch kind := routingType(x); {
 	case kind == headers:
 		return checkObject(s, b.Arguments, headersRules)
+	case kind == localRandom && b.Key != "":
+		return mq.Refuse(mq.PreconditionFailed, "the key of %s must be empty, not '%s'", s, b.Key)
 	case kind == consistentHash && weightOf(b.Key) == 0:
 		return mq.Refuse(mq.PreconditionFailed, "the key of %s must be a positive integer, not '%s'", s, b.Key)
 	}
@@ -229,7 +151,7 @@ func CheckVHost(v mq.VHost) error {
 	switch problem := oneOf(classic, quorum)(cmp.Or(v.DefaultQueueType, classic)); {
 	case v.Name == "":
 		return mq.Refuse(mq.PreconditionFailed, "the vhost has no name")
-	case problem != "" && v.DefaultQueueType != "undefined": // RabbitMQ exports that for none
+	case problem != "" && v.DefaultQueueType != undefinedType:
 		return mq.Refuse(mq.PreconditionFailed, "invalid default queue type for vhost '%s': %s", v.Name, problem)
 	case len(vhostEntry(v).Value) > maxArgumentBytes:
 		return mq.Refuse(mq.PreconditionFailed, "the description and tags exceed %d bytes", maxArgumentBytes)
@@ -250,23 +172,6 @@ func sameValue(s subject, property string, received, current any) error {
 	}
 	return mq.Refuse(mq.PreconditionFailed, "inequivalent arg '%s' for %s: received %s but current is %s", property, s,
 		show(received), show(current))
-}
-
-func sameQueue(received, current mq.QueueDefinition) error {
-	s := subject{"queue", current.Name}
-	err := cmp.Or(sameValue(s, "durable", received.Durable, current.Durable),
-		sameValue(s, "auto_delete", received.AutoDelete, current.AutoDelete))
-	implicit := current.Arguments[mq.DropTransientArgument] == true // the broker chose the arguments of a JMS queue
-	for _, key := range comparedArguments {
-		if implicit && received.Arguments[key] == nil {
-			continue
-		}
-		err = cmp.Or(err, sameValue(s, key, received.Arguments[key], current.Arguments[key]))
-	}
-	if kind := received.Arguments["x-queue-type"]; kind != nil {
-		err = cmp.Or(err, sameValue(s, "x-queue-type", kind, typeOf(current)))
-	}
-	return err
 }
 
 func sameExchange(received, current mq.Exchange) error {

@@ -24,6 +24,7 @@ type vhost struct {
 type exchange struct {
 	mq.Exchange
 	alternate *string
+	policy    string
 	matcher   matcher
 }
 
@@ -111,7 +112,8 @@ func (t *Topology) dropVHost(name string) (evicted []*connection) {
 }
 
 func (t *Topology) putExchange(definition mq.Exchange, p *policy) {
-	x := &exchange{definition, alternateOf(definition, p), newMatcher(definition)}
+	x := &exchange{Exchange: definition, matcher: newMatcher(definition)}
+	x.setPolicy(p)
 	t.exchanges[x.Name] = x
 	bindings := t.bindings[x.Name] // a snapshot can replace an exchange and keep its bindings
 	for _, k := range slices.SortedFunc(maps.Keys(bindings), registry.Key.Compare) {

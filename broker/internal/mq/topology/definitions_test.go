@@ -14,6 +14,9 @@ func TestRefusals(t *testing.T) {
 	q := func(key string, value any) mq.QueueDefinition {
 		return mq.QueueDefinition{Name: named("q"), Arguments: mq.Table{key: value}}
 	}
+	same := func(received, current mq.QueueDefinition) error {
+		return sameQueue(received, &mq.Queue{QueueDefinition: current}, nil)
+	}
 	for want, err := range map[string]error{
 		"invalid arg 'x-message-ttl'":    CheckQueue(q("x-message-ttl", "1")),
 		"invalid arg 'x-expires'":        CheckQueue(q("x-expires", int8(0))),
@@ -30,15 +33,15 @@ func TestRefusals(t *testing.T) {
 		"'shards'":                       CheckPolicy(mq.Policy{Name: named("p"), Definition: mq.Table{"shards": true}}),
 		"invalid arg 'pattern'":          CheckPolicy(mq.Policy{Name: named("p"), Pattern: "^(?!a)b|a"}),
 		"instructions":                   CheckPolicy(mq.Policy{Name: named("p"), Pattern: "(abcdef){999}"}),
-		"'5' but current is none":        sameQueue(q("x-max-length", int8(5)), q("other", true)),
+		"'5' but current is none":        same(q("x-max-length", int8(5)), q("other", true)),
 	} {
 		if mq.RefusalOf(err) == 0 || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want a refusal with %q", err, want)
 		}
 	}
 	for _, err := range []error{
-		sameQueue(q("x-max-length", int8(5)), q("x-max-length", int64(5))),
-		sameQueue(q("x-queue-type", "classic"), q("unknown", true)),
+		same(q("x-max-length", int8(5)), q("x-max-length", int64(5))),
+		same(q("x-queue-type", "classic"), q("unknown", true)),
 	} {
 		if err != nil {
 			t.Error(err)
@@ -57,7 +60,7 @@ func TestPolicies(t *testing.T) {
 		Definition: mq.Table{"expires": 1, "alternate-exchange": "amq.fanout"}}))
 	want := noSettings
 	want.MessageTTL, want.MaxLength, want.DeadLetterExchange = 5*time.Millisecond, 0, new("")
-	want.Overflow, want.DeliveryLimit = mq.RejectPublish, 20
+	want.Overflow, want.DeliveryLimit, want.TwoPriorities = mq.RejectPublish, 20, true
 	before := f.queues[named("q")]
 	if got := f.queues[named("tmp.q")].Policy; got != "all" {
 		t.Errorf("the excluded queue has policy %q", got)

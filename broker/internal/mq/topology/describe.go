@@ -65,7 +65,9 @@ func (t *Topology) definitions(vhost string) (d mq.Definitions, bindings []keyed
 	}
 	for name, x := range t.exchanges {
 		if inScope(vhost, name.VHost) {
-			d.Exchanges = append(d.Exchanges, x.Exchange)
+			described := x.Exchange
+			described.Policy = x.policy
+			d.Exchanges = append(d.Exchanges, described)
 			for k, b := range t.bindings[name] {
 				bindings = append(bindings, keyedBinding{k, b})
 			}

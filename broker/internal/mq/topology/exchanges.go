@@ -16,6 +16,11 @@ func (t *Topology) DeclareExchange(ctx context.Context, req mq.DeclareExchange) 
 	if err := CheckExchange(req.Exchange); err != nil && !req.Passive {
 		return none, err
 	}
+	if routingType(req.Exchange) == localRandom && !req.Passive {
+		if err := t.requireTopicQueues("an exchange of type " + localRandom); err != nil {
+			return none, err
+		}
+	}
 	return none, t.attempt(ctx, req.Name.VHost, func(ctx context.Context) error {
 		if err := t.checkForwarding(ctx, req.Name.VHost, req.Arguments["alternate-exchange"]); err != nil {
 			return err

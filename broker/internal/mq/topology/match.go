@@ -2,6 +2,7 @@ package topology
 
 import (
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 
@@ -15,6 +16,7 @@ const (
 	topic          = "topic"
 	headers        = "headers"
 	consistentHash = "x-consistent-hash"
+	localRandom    = "x-local-random"
 	delayed        = "x-delayed-message"
 )
 
@@ -50,6 +52,8 @@ func newMatcher(x mq.Exchange) matcher {
 		return &trie{}
 	case headers:
 		return &headersMatcher{}
+	case localRandom:
+		return &randomMatcher{}
 	case consistentHash:
 		return &hashMatcher{arguments: x.Arguments}
 	}
@@ -114,6 +118,15 @@ func (m directMatcher) match(w *walk) {
 		if list := m[key]; list != nil {
 			list.match(w)
 		}
+	}
+}
+
+// randomMatcher picks one destination. Each broker serves all queues, so all of them count as local.
+type randomMatcher struct{ bindingList }
+
+func (*randomMatcher) narrow(w *walk) {
+	if n := len(w.candidates); n > 1 {
+		w.candidates = append(w.candidates[:0], w.candidates[rand.IntN(n)])
 	}
 }
 

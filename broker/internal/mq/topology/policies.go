@@ -29,19 +29,30 @@ var policyRules = func() map[string]rule {
 		"alternate-exchange": shortText,
 		"retention-ms":       between(-1, math.MaxInt64),
 		"retention-bytes":    between(-1, math.MaxInt64),
+		"consumer-timeout":   between(0, maxMilliseconds),
+		"delivery-limit":     between(math.MinInt64, math.MaxInt64),
 	}
-	for _, key := range strings.Fields(`message-ttl expires consumer-timeout max-length max-length-bytes delivery-limit
-		overflow dead-letter-exchange dead-letter-routing-key dead-letter-strategy queue-mode`) {
+	for _, key := range strings.Fields(`message-ttl expires max-length max-length-bytes overflow dead-letter-exchange
+		dead-letter-routing-key dead-letter-strategy queue-mode queue-version queue-leader-locator max-in-memory-length
+		max-in-memory-bytes`) {
 		rules[key] = queueRules["x-"+key]
 	}
-	for _, key := range strings.Fields(`queue-version queue-leader-locator queue-master-locator target-group-size
-		max-in-memory-length max-in-memory-bytes ha-mode ha-params ha-sync-mode ha-sync-batch-size
-		ha-promote-on-shutdown ha-promote-on-failure`) {
+	for _, key := range strings.Fields(`queue-master-locator target-group-size ha-mode ha-params ha-sync-mode
+		ha-sync-batch-size ha-promote-on-shutdown ha-promote-on-failure`) {
 		rules[key] = nil
 	}
 	maps.Copy(rules, streamPolicyRules)
 	return rules
 }()
+
+// foreignPolicyKeys has the keys of quorum queues that classic queues lack, and the other way round. As in RabbitMQ, a
+// policy with such a key passes the queue over.
+var foreignPolicyKeys = map[string][]string{
+	classic: strings.Fields(`delivery-limit dead-letter-strategy max-in-memory-length max-in-memory-bytes
+		target-group-size`),
+	quorum: strings.Fields(`queue-mode queue-master-locator ha-mode ha-params ha-sync-mode ha-promote-on-shutdown
+		ha-promote-on-failure`),
+}
 
 // CheckPolicy returns the refusal that storing a policy gets in any state.
 func CheckPolicy(p mq.Policy) error {
@@ -110,11 +121,15 @@ func (t *Topology) policiesOf(vhost string) policies {
 type target struct {
 	name      mq.Name
 	queueType string // empty for an exchange
+	anyKeys   bool   // foreignPolicyKeys do not apply
 }
 
 func exchangeTarget(name mq.Name) target { return target{name: name} }
 
-func queueTarget(q *mq.Queue) target { return target{q.Name, typeOf(q.QueueDefinition)} }
+func queueTarget(q *mq.Queue) target {
+	limitedClassic := q.Type() == classic && q.Arguments["x-delivery-limit"] != nil
+	return target{name: q.Name, queueType: q.Type(), anyKeys: predatesStrictRules(q) || limitedClassic}
+}
 
 func (p *policy) appliesTo(o target) bool {
 	if o.queueType == "" {
@@ -125,7 +140,9 @@ func (p *policy) appliesTo(o target) bool {
 		return (anyQueue || p.ApplyTo == "streams") && fitsStreams(p.Definition)
 	}
 	ofType := anyQueue || p.ApplyTo == o.queueType+"_queues"
-	return ofType && !isReplyTo(o.name.Name) && !hasStreamKeys(p.Definition)
+	has := func(key string) bool { return p.Definition[key] != nil }
+	fits := o.anyKeys || !slices.ContainsFunc(foreignPolicyKeys[o.queueType], has)
+	return ofType && fits && !isReplyTo(o.name.Name) && !hasStreamKeys(p.Definition)
 }
 
 // choose returns the first policy that matches, or nil. It can take long, so the caller must not hold the copy's lock.
@@ -139,12 +156,14 @@ func (list policies) choose(ctx context.Context, o target) *policy {
 	return nil
 }
 
-func alternateOf(x mq.Exchange, p *policy) *string {
+// setPolicy applies a policy, which may be nil. The exchange's own argument wins.
+func (x *exchange) setPolicy(p *policy) {
 	const key = "alternate-exchange"
-	if p == nil {
-		return firstText(x.Arguments[key])
+	var applied mq.Policy
+	if p != nil {
+		applied = p.Policy
 	}
-	return firstText(x.Arguments[key], p.Definition[key])
+	x.policy, x.alternate = applied.Name.Name, firstText(x.Arguments[key], applied.Definition[key])
 }
 
 // setPolicy fills in the settings of q.Queue, which must not be shared yet. p may be nil.
@@ -173,11 +192,14 @@ func (t *Topology) setPolicy(q *queue, p *policy) {
 
 var noSettings = combine(new(mq.Queue), nil)
 
-// combine merges arguments with a policy. The lower of two limits applies. Otherwise the argument wins.
+// combine merges arguments with a policy. The lower of two limits applies. Otherwise the argument wins, except for
+// the overflow of a quorum queue.
 func combine(d *mq.Queue, policy mq.Table) mq.QueueSettings {
 	text := func(key string) *string { return firstText(d.Arguments["x-"+key], policy[key]) }
 	limit := func(key string) int64 { return lowest(d.Arguments["x-"+key], policy[key]) }
-	duration := func(key string) time.Duration { return max(time.Duration(limit(key))*time.Millisecond, mq.Unlimited) }
+	duration := func(key string) time.Duration {
+		return max(time.Duration(min(limit(key), maxMilliseconds))*time.Millisecond, mq.Unlimited)
+	}
 	s := mq.QueueSettings{
 		MessageTTL: duration("message-ttl"), Expires: duration("expires"), ConsumerTimeout: duration("consumer-timeout"),
 		MaxLength: limit("max-length"), MaxBytes: limit("max-length-bytes"), DeliveryLimit: limit("delivery-limit"),
@@ -185,10 +207,14 @@ func combine(d *mq.Queue, policy mq.Table) mq.QueueSettings {
 		DeadLetterExchange: text("dead-letter-exchange"), DeadLetterKey: text("dead-letter-routing-key"),
 		RetentionMs: optionalInteger(policy["retention-ms"]), RetentionBytes: optionalInteger(policy["retention-bytes"]),
 	}
-	if overflow := text("overflow"); overflow != nil {
+	overflow := text("overflow")
+	if d.Type() == quorum && !predatesStrictRules(d) {
+		overflow = firstText(policy["overflow"], d.Arguments["x-overflow"])
+	}
+	if overflow != nil {
 		s.Overflow = mq.Overflow(max(slices.Index(overflows, *overflow), 0))
 	}
-	if typeOf(d.QueueDefinition) == quorum {
+	if d.Type() == quorum {
 		addQuorumRules(&s, d, policy)
 	} else if d.Arguments["x-delivery-limit"] == nil {
 		s.DeliveryLimit = mq.Unlimited // RabbitMQ's classic queues ignore the policy's limit
@@ -196,13 +222,14 @@ func combine(d *mq.Queue, policy mq.Table) mq.QueueSettings {
 	return s
 }
 
-// addQuorumRules sets what a quorum queue does with poison messages, and with dead letters that have no route.
+// addQuorumRules sets what a quorum queue does with priorities, poison messages, and dead letters without a route.
 func addQuorumRules(s *mq.QueueSettings, q *mq.Queue, policy mq.Table) {
 	strategy := firstText(q.Arguments["x-dead-letter-strategy"], policy["dead-letter-strategy"])
 	atLeastOnce := strategy != nil && *strategy == "at-least-once"
 	s.KeepDeadLetters = atLeastOnce && s.Overflow != mq.DropHead && s.DeadLetterExchange != nil
+	s.TwoPriorities = s.MaxPriority == 0
 	switch {
-	case q.Arguments["x-delivery-limit"] != nil || policy["delivery-limit"] != nil:
+	case optionalInteger(q.Arguments["x-delivery-limit"]) != nil || policy["delivery-limit"] != nil:
 		s.NackToBack = s.DeliveryLimit == mq.Unlimited
 	case s.DeadLetterExchange != nil || q.Origin != mq.OriginUnknown: // an upgrade must not make a queue drop messages
 		s.DeliveryLimit = quorumDeliveryLimit

@@ -17,7 +17,7 @@ func (t *Topology) DeclareQueue(ctx context.Context, req mq.DeclareQueue) (statu
 	try := t.declare
 	if req.Passive || isReplyTo(req.Name.Name) {
 		try = t.inspect
-	} else if err := CheckQueue(req.QueueDefinition); err != nil {
+	} else if err := checkDeclaration(req.QueueDefinition); err != nil {
 		return status, err
 	} else if req.Durable = req.Durable && !req.Exclusive; req.Durable && req.Name.Name == "" {
 		req.Name.Name = generateName(mq.GeneratedPrefix, newID(), mq.Owner{})
@@ -57,7 +57,7 @@ func (t *Topology) declare(ctx context.Context, req mq.DeclareQueue) (none mq.Qu
 	if q.Stream {
 		err = sameStream(req.QueueDefinition, q.Queue)
 	} else {
-		err = sameQueue(req.QueueDefinition, q.QueueDefinition)
+		err = sameQueue(req.QueueDefinition, q.Queue, get(t, t.vhosts, req.Name.VHost))
 	}
 	if err == nil {
 		err = mq.CheckSource(ctx, q.Source())
@@ -99,10 +99,10 @@ func (t *Topology) create(ctx context.Context, req mq.DeclareQueue) (none mq.Que
 		return none, noVHost(req.Name.VHost)
 	case req.Exclusive && get(t, t.connections, req.Owner) == nil:
 		return none, mq.Refuse(mq.PreconditionFailed, "an exclusive queue needs an open connection")
-	case v.DefaultQueueType == quorum && unfitForQuorum(req.QueueDefinition) == "":
-		arguments := mq.Table{"x-queue-type": quorum}
-		maps.Copy(arguments, req.Arguments)
-		req.Arguments = arguments
+	}
+	req.QueueDefinition = withDefaultType(req.QueueDefinition, v)
+	if err := cmp.Or(checkArguments(req.QueueDefinition), checkType(req.QueueDefinition)); err != nil {
+		return none, err
 	}
 	if isStream(req.QueueDefinition) {
 		if err := t.requireTopicQueues("a stream"); err != nil {
@@ -250,7 +250,7 @@ func (t *Topology) MarkConsumed(ctx context.Context, q *mq.Queue) error {
 	})
 }
 
-// deadLetterWait limits how long DeleteQueue waits for the queue's dead letters to be stored.
+// deadLetterWait is how long DeleteQueue waits for the queue's dead letters to be stored, before it refuses.
 const deadLetterWait = 15 * time.Second
 
 // DeleteQueue implements mq.Topology.
@@ -267,19 +267,22 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 		switch s := (subject{"queue", req.Name}); {
 		case status.Down && (req.IfUnused || req.IfEmpty):
 			return down(req.Name)
-		case req.IfEmpty && status.Ready > 0, req.IfEmpty && q.Settings.KeepDeadLetters && status.Dead > 0:
+		case req.IfEmpty && status.Ready+status.Delayed > 0, req.IfEmpty && q.Settings.KeepDeadLetters && status.Dead > 0:
 			return mq.Refuse(mq.PreconditionFailed, "%s not empty", s)
 		case req.IfUnused && len(status.Consumers) > 0:
 			return mq.Refuse(mq.PreconditionFailed, "%s in use", s)
 		case status.Dead > 0 && q.Settings.DeadLetterExchange != nil && time.Since(began) < deadLetterWait:
 			return api.Errorf(api.CodeRequestTimedOut, "%s is still storing dead letters", s)
+		case status.Dead > 0 && q.Settings.DeadLetterExchange != nil:
+			return mq.Refuse(mq.PreconditionFailed, "%s has %d dead letters that no queue has taken: repair their route, "+
+				"or drop them with `flotilla topic delete`", s, status.Dead)
 		case q.local && q.Home != t.route.ID:
 			if err := t.askToRegister(ctx, q); err != nil {
 				return err
 			}
 		}
-		if !keepsTopic(q.Queue) {
-			ready = status.Ready
+		if !q.Stream {
+			ready = status.Ready + status.Delayed
 		}
 		return t.Remove(ctx, q.Queue)
 	})

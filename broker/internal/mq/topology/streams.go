@@ -3,7 +3,6 @@ package topology
 import (
 	"cmp"
 	"context"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -36,19 +35,14 @@ const (
 	segmentBytesMin, segmentBytesMax = 64 << 10, 2 << 30
 )
 
-// streamRules has the arguments of a stream. The others of queueRules are refused.
-var streamRules = map[string]rule{
-	"x-queue-type":               oneOf(mq.StreamType),
-	"x-max-length-bytes":         queueRules["x-max-length-bytes"],
-	"x-max-age":                  age,
-	segmentArgument:              between(0, segmentArgumentMax),
-	"x-stream-filter-size-bytes": between(16, 255),
-	"x-initial-cluster-size":     between(1, math.MaxInt64),
-}
+// streamRules has the arguments that only streams check. The other queue types ignore them.
+var streamRules = map[string]rule{"x-stream-filter-size-bytes": between(16, 255)}
 
 // streamPolicyRules has the policy keys that only streams support.
 var streamPolicyRules = map[string]rule{
-	"max-age": age, "stream-max-segment-size-bytes": nil, "stream-filter-size-bytes": nil, "initial-cluster-size": nil,
+	"max-age": age, "stream-max-segment-size-bytes": between(0, segmentArgumentMax),
+	"stream-filter-size-bytes": streamRules["x-stream-filter-size-bytes"],
+	"initial-cluster-size":     between(0, math.MaxInt64),
 }
 
 // sharedPolicyKeys are the other keys that a policy for a stream may have.
@@ -64,21 +58,7 @@ func age(value any) string {
 	return ""
 }
 
-func isStream(d mq.QueueDefinition) bool { return typeOf(d) == mq.StreamType }
-
-// checkStream is the part of CheckQueue for streams.
-func checkStream(d mq.QueueDefinition) error {
-	s := subject{"queue", d.Name}
-	if d.Name.Name == "" {
-		return mq.Refuse(mq.PreconditionFailed, "a stream needs a name")
-	}
-	for _, key := range slices.Sorted(maps.Keys(d.Arguments)) {
-		if queueRules[key] != nil && streamRules[key] == nil {
-			return invalidArgument(s, key, "streams do not support it")
-		}
-	}
-	return checkObject(s, d.Arguments, streamRules)
-}
+func isStream(d mq.QueueDefinition) bool { return d.Type() == mq.StreamType }
 
 // sameStream is sameQueue for an existing stream.
 func sameStream(received mq.QueueDefinition, current *mq.Queue) (err error) {
@@ -87,10 +67,11 @@ func sameStream(received mq.QueueDefinition, current *mq.Queue) (err error) {
 		return mq.Refuse(mq.PreconditionFailed, "%v; %s",
 			sameValue(s, "x-queue-type", received.Arguments["x-queue-type"], mq.StreamType), mq.AsQueueHint(current.Topic))
 	}
+	err = cmp.Or(sameValue(s, "durable", received.Durable, true), sameValue(s, "auto_delete", received.AutoDelete, false))
 	if current.Origin != mq.OriginCreated { // the arguments have no effect
-		return nil
+		return err
 	}
-	for _, key := range []string{"x-max-age", "x-max-length-bytes", segmentArgument} {
+	for _, key := range typeArguments[mq.StreamType] {
 		err = cmp.Or(err, sameValue(s, key, received.Arguments[key], current.Arguments[key]))
 	}
 	return err

@@ -55,7 +55,7 @@ func sameSource(d mq.QueueDefinition, source string) error {
 // asSubscription removes what a policy may set, but what only a topic's own queue with one partition can have.
 func asSubscription(s mq.QueueSettings) mq.QueueSettings {
 	s.MaxLength, s.MaxBytes = mq.Unlimited, mq.Unlimited
-	s.MaxPriority, s.SingleActive = 0, false
+	s.MaxPriority, s.TwoPriorities, s.SingleActive = 0, false, false
 	s.RetentionMs, s.RetentionBytes = nil, nil
 	return s
 }

@@ -185,7 +185,7 @@ func (u *update) commit() {
 // assignPolicy changes the policy of an object, if that exists. It needs the write lock.
 func (t *Topology) assignPolicy(o target, p *policy) {
 	if x := t.exchanges[o.name]; x != nil && o == exchangeTarget(o.name) {
-		x.alternate = alternateOf(x.Exchange, p)
+		x.setPolicy(p)
 	}
 	old := t.queues[o.name]
 	if old.Queue == nil || o != queueTarget(old.Queue) {

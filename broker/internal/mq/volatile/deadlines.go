@@ -73,6 +73,7 @@ func (s *Store) advance() time.Time {
 			continue
 		}
 		s.timed.remove(e)
+		s.delayed--
 		if s.admit(e, now) {
 			s.makeReady(e, now)
 			s.trim()

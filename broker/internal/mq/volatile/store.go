@@ -34,6 +34,7 @@ type Store struct {
 	ready      entries
 	readyBytes int64   // of bodies
 	timed      entries // delayed messages, and ready ones that expire
+	delayed    int64   // how many of those are delayed
 	locked     map[int64]*entry
 	held       int64         // bytes of the budget
 	arrived    chan struct{} // not nil while a Take waits
@@ -72,6 +73,7 @@ func (s *Store) Add(a mq.Arrival, wanted bool) (mq.Delivery, error) {
 	switch {
 	case a.Delay > 0:
 		e.offset, e.delayed, e.deadline = s.nextOffset(), true, now.Add(a.Delay)
+		s.delayed++
 		s.schedule(e)
 	case !s.admit(e, now):
 		return mq.Delivery{}, mq.Refuse(mq.Full, "queue '%s' has reached its length limit", s.queue.Name.Name)
@@ -255,18 +257,18 @@ func (s *Store) purge() (count int64) {
 	return count
 }
 
-// Counts implements mq.Store. Delayed messages do not count, and dead letters outlive the queue.
-func (s *Store) Counts(context.Context) (ready, locked, dead int64, err error) {
+// Counts implements mq.Store. Dead letters do not count, because they outlive the queue.
+func (s *Store) Counts(context.Context) (mq.Counts, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.advance()
-	return int64(s.ready.Len()), int64(len(s.locked)), 0, nil
+	return mq.Counts{Ready: int64(s.ready.Len()), Locked: int64(len(s.locked)), Delayed: s.delayed}, nil
 }
 
 // Empty implements mq.Store.
 func (s *Store) Empty() bool {
-	ready, _, _, _ := s.Counts(s.cfg.Context)
-	return ready == 0
+	counts, _ := s.Counts(s.cfg.Context)
+	return counts.Ready == 0
 }
 
 // Update implements mq.Store. Messages keep the expiry that they got on arrival.

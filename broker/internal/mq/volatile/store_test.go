@@ -231,8 +231,8 @@ func runModel(t *testing.T, rng *rand.Rand) {
 		if dead := g.list(); !slices.Equal(dead, m.dead) { // before Counts, which would do the timer's work
 			t.Fatalf("step %d: dead letters %v, want %v", step, dead, m.dead)
 		}
-		if ready, locked, _, _ := s.Counts(ctx); int(ready) != len(m.ready) || int(locked) != len(m.locked) {
-			t.Fatalf("step %d: counts %d and %d, want %d and %d", step, ready, locked, len(m.ready), len(m.locked))
+		if c, _ := s.Counts(ctx); int(c.Ready) != len(m.ready) || int(c.Locked) != len(m.locked) {
+			t.Fatalf("step %d: counts %d and %d, want %d and %d", step, c.Ready, c.Locked, len(m.ready), len(m.locked))
 		}
 	}
 	if s.Close(); budget.Used() != 0 {

@@ -10,6 +10,7 @@
 package bridge
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Config is what a Bridge needs. All of it is required.
@@ -27,7 +29,9 @@ type Config struct {
 	Rules func() *rules.Set
 	// Guarded reports whether the broker applies ACLs.
 	Guarded func() bool
-	Now     func() time.Time
+	// Subscribed returns false if no subscription matches a topic.
+	Subscribed func(ctx context.Context, tenant tenancy.Key, topic string) bool
+	Now        func() time.Time
 }
 
 // Bridge implements mq.Bridge for one broker. It has no goroutine, and keeps no message.

@@ -12,11 +12,8 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// qosHeader tells AMQP consumers the QoS of a message, as RabbitMQ does.
-const qosHeader = "x-mqtt-publish-qos"
-
-// transient is the delivery mode of a message with QoS 0.
-const transient = 1
+// sessionHeaders describe how a message reached MQTT. As in RabbitMQ, the other side does not get them.
+var sessionHeaders = []string{"mqtt-client-id", "mqtt-qos", "mqtt-retain"}
 
 var (
 	// These errors name no queue, because the client may not be allowed to know of it.
@@ -92,12 +89,12 @@ func toMessage(from *mqtt.Message, key string) *mq.Message {
 	m := mq.FromRecord(mq.Name{}, &r)
 	m.Exchange, m.RoutingKey = mq.TopicExchange, key
 	if from.QoS == 0 {
-		m.DeliveryMode = transient
+		m.DeliveryMode = mq.Transient
 	}
-	if m.Headers == nil {
-		m.Headers = mq.Table{}
+	for _, name := range sessionHeaders {
+		delete(m.Headers, name)
 	}
-	m.Headers[qosHeader] = int8(from.QoS)
+	m.Timestamp = 0
 	return m
 }
 

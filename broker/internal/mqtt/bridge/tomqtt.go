@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -46,7 +47,7 @@ func (b *Bridge) Destination(
 	if !c.Allowed(writer) {
 		return mq.Destination{}, false
 	}
-	c.record = toRecord(m, topic, to, now)
+	c.record, c.filtered = toRecord(m, topic, to, now), tenancy.Local(to.Topic) != mqtt.DefaultTopic
 	if record.HeaderSize+record.RecordSizeMax(c.record) > set.Metadata.TopicConfig(to.Of, api.NoBroker).MaxMessageBytes {
 		b.toMQTT.unfit.Add(1)
 		return mq.Destination{}, false
@@ -80,9 +81,15 @@ type mqttCopy struct {
 	tenant tenancy.Key
 	topic  string
 	record record.Record
+	// filtered says that mqtt.filters has chosen the topic that stores the record, for the readers of other protocols.
+	filtered bool
 }
 
 func (c *mqttCopy) Record() record.Record { return c.record }
+
+func (c *mqttCopy) Wanted(ctx context.Context) bool {
+	return c.filtered || c.bridge.cfg.Subscribed(ctx, c.tenant, c.topic)
+}
 
 // Allowed counts a denial. Where ACLs apply, it denies a dead letter, whose publisher is unknown: anybody with a queue
 // of their own could otherwise write to every MQTT topic.

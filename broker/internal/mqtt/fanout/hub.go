@@ -90,3 +90,11 @@ func (h *Hub) source(id api.PartitionID) *rules.Source {
 	}
 	return h.sources[id]
 }
+
+// Matches reports whether a subscription matches a topic.
+func (h *Hub) Matches(topic string) (found bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.tree.Match(topic, func(*subscription) { found = true })
+	return found
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/bridge"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/sessions"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // flushTimeout bounds Flush.
@@ -31,9 +32,12 @@ func New(messaging mq.BridgeEnd) *Module { return &Module{messaging: messaging} 
 func (m *Module) Open(h *module.Host) {
 	m.host = h
 	toQueues := bridge.New(bridge.Config{Broker: h.Route.ID, Messaging: m.messaging, Guarded: h.Guarded, Now: h.Now,
-		Rules: func() *rules.Set { return m.service.Rules() }})
+		Rules: func() *rules.Set { return m.service.Rules() },
+		Subscribed: func(ctx context.Context, tenant tenancy.Key, topic string) bool {
+			return m.service.MayBeSubscribed(ctx, tenant, topic)
+		}})
 	m.service = sessions.New(sessions.Config{Route: h.Route, Log: h.Records, Create: m.createTopic,
-		Now: h.Now, Believed: h.Believed, MemoryLimit: h.Memory.Limit, AllowsWill: h.AllowsWill,
+		Now: h.Now, Believed: h.Believed, MemoryLimit: h.Memory.Limit, AllowsWill: h.AllowsWill, Reachable: h.Reachable,
 		RoutesWill: h.RoutesWill, Bridge: toQueues, Version: h.Version})
 	h.Metrics.LookAtMQTT(m.service.Usage)
 }

@@ -77,6 +77,8 @@ var (
 )
 
 func (s *Service) handleCalls() {
+	methodLiveSubscriber.Handle(s.Route.Peers, route.Coded(s.Route, s.onLiveSubscriber))
+	handle(s, methodStoredSubscriber, (*coordinator).onStoredSubscriber)
 	handle(s, methodBatch, (*coordinator).onBatch)
 	handle(s, methodPoll, (*coordinator).onPoll)
 	handle(s, methodRetained, (*coordinator).onRetained)

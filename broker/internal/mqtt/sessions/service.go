@@ -52,6 +52,7 @@ type Config struct {
 	AllowsWill func(user, topic string) bool
 	// RoutesWill reports whether a will may also go to a routing key of amq.topic.
 	RoutesWill func(user, key string) bool
+	Reachable  func(api.BrokerID) bool
 	Bridge     *bridge.Bridge
 	Version    string // of the program
 }

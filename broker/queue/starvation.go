@@ -1,0 +1,58 @@
+package queue
+
+import "math"
+
+// With Policy.OldestEvery, a steady flow of messages with a high priority does not starve the others. Requeued messages
+// go first, whatever their priority. Among the new ones, every n-th is the oldest instead of the one with the highest
+// priority. The count follows from the replicated state, so it continues after a leader change.
+
+// preventsStarvation reports whether a pass uses withoutStarvation.
+func (p *pass) preventsStarvation() bool {
+	policy := p.settings.policy
+	return policy != nil && policy.OldestEvery > 0 && p.deal.most > 0 && p.deal.picker == nil && p.deal.pins()
+}
+
+// withoutStarvation deals open messages, and then those of lanes. It updates the lanes.
+func (d *desk) withoutStarvation(log Records, p *pass, free []message, lanes map[uint8]lane) error {
+	if err := d.again(log, p, free); err != nil {
+		return err
+	}
+	for {
+		priority, most := p.nextLane(lanes)
+		if most == 0 {
+			return nil
+		}
+		before := lanes[priority]
+		after, err := d.walkLane(log, p, priority, before, most)
+		lanes[priority] = after
+		if err != nil || after.left == before.left {
+			return err
+		}
+	}
+}
+
+// nextLane returns the lane whose turn it is, and how many messages may leave it in that turn.
+func (p *pass) nextLane(lanes map[uint8]lane) (priority uint8, most int64) {
+	var highest, oldest uint8
+	passed, found := int64(p.deal.ev.UpTo), 0
+	for candidate, l := range lanes {
+		if l.left == 0 {
+			continue
+		}
+		highest = max(highest, candidate)
+		if found == 0 || l.from < lanes[oldest].from {
+			oldest = candidate
+		}
+		passed -= l.left
+		found++
+	}
+	switch {
+	case found == 0:
+		return 0, 0
+	case found == 1:
+		return highest, math.MaxInt64
+	case (passed+1)%p.settings.policy.OldestEvery == 0:
+		return oldest, 1
+	}
+	return highest, 1
+}
