@@ -136,8 +136,12 @@ func testRefusals(s suite) {
 	s.refused(err, amqp.NotImplemented, hint)
 	_, err = s.channel().QueuePurge("refusals", false)
 	s.refused(err, amqp.NotImplemented, hint)
-	_, err = s.channel().Consume("refusals", "", true, false, false, false, nil)
-	s.refused(err, amqp.NotImplemented, hint)
+	for prefetch, code := range []int{amqp.PreconditionFailed, amqp.NotImplemented} {
+		ch := s.channel()
+		s.must(ch.Qos(prefetch, 0, false))
+		_, err = ch.Consume("refusals", "", true, false, false, false, nil)
+		s.refused(err, code, hint)
+	}
 	_, err = s.tryConsume("refusals", 0)
 	s.refused(err, amqp.PreconditionFailed, hint)
 	for key, value := range table(offset, "soon", "x-stream-partition", 1, "x-stream-filter", 1) {

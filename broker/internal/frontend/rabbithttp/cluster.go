@@ -59,7 +59,7 @@ func overview(q *request) (any, error) {
 	for _, c := range connections {
 		channels += c.Channels
 	}
-	types := strings.Fields("direct fanout headers topic x-consistent-hash x-delayed-message")
+	types := strings.Fields("direct fanout headers topic x-consistent-hash x-delayed-message x-local-random")
 	return object{
 		"product_name": "Flotilla", "product_version": q.server.host.Version,
 		"rabbitmq_version": mqadmin.RabbitVersion, "management_version": mqadmin.RabbitVersion,
