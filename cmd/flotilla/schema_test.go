@@ -62,10 +62,13 @@ func TestSchemaCommands(t *testing.T) {
 	r.cli("schema register d - --type avro", `{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}`,
 		cli.ExitOK, "ID 6")
 	r.cli("topic create d --partitions 1 --replication-factor 1", "", cli.ExitOK, "")
-	r.cli("produce d --value-subject d", `"12.345"`, cli.ExitBadData, "2 digits after the point")
-	r.cli("produce d --value-subject d", `"12.34"`, cli.ExitOK, "")
+	r.cli("produce d --value-subject d", `12.345`, cli.ExitBadData, "2 digits after the point")
+	r.cli("produce d --value-subject d", `"12.34"`, cli.ExitBadData, "without quotes")
+	r.cli("produce d --value-subject d --readable", `"12.34"`, cli.ExitOK, "")
+	r.cli("produce d --value-subject d", "12.34\n"+`"\u0004Ò"`, cli.ExitOK, "")
 	r.cli("consume d -n 1", "", cli.ExitOK, "\x00\x00\x00\x00\x06\x04\x04\xd2\n")
-	r.cli("consume d -n 1 --decode", "", cli.ExitOK, `"12.34"`)
+	r.cli("consume d -n 3 --decode", "", cli.ExitOK, strings.Repeat(`"\u0004Ò"`+"\n", 3))
+	r.cli("consume d -n 3 --readable", "", cli.ExitOK, strings.Repeat(`"12.34"`+"\n", 3))
 
 	r.cli("schema delete o --version 0 -y", "", cli.ExitUsage, "positive")
 	r.cli("schema delete o -y", "", cli.ExitRefused, "")
@@ -147,4 +150,10 @@ func TestSchemaImport(t *testing.T) {
 		POST /subjects/next/versions {"schema":"\"int\""} => 200 "id":200001
 		PUT /mode/f?force=true {"mode":"IMPORT"} => 200
 		POST /subjects/f/versions {"schema":"\"long\"","id":90,"version":1} => 200 "id":90`)
+
+	lax := startRegistry(t, "")
+	lax.rest(`
+		PUT /mode {"mode":"IMPORT"} => 200
+		POST /subjects/j/versions {"schemaType":"JSON","schema":"{\"type\":1}","id":95} => 200`)
+	target.cli("schema import "+lax.url, "", cli.ExitOK, "warning: j version 1 was copied, but Flotilla cannot decode")
 }

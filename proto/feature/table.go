@@ -167,6 +167,9 @@ const (
 
 	// Readers: the settings that pause deliveries, and the calls that list and measure the readers of a topic.
 	Readers Level = 10
+
+	// LaxSchemas: the registry stores schemas that strict parsers refuse, and imported ones that do not compile.
+	LaxSchemas Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

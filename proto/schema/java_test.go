@@ -92,14 +92,16 @@ func compareSchema(t *testing.T, v verdict, counts map[string]int) *Schema {
 		t.Errorf("%s is not equivalent to %s: %v", v.Text, v.Schema, err)
 	}
 	tree, _ := format.ParseJSON(v.Text)
-	switch want := string(format.AppendJSON(nil, tree)); {
-	case s.Text() == v.Text:
-	case s.Text() == want:
+	switch got, err := s.Resolved(); {
+	case err != nil:
+		t.Errorf("%s: %v", v.Schema, err)
+	case got == v.Text:
+	case got == string(format.AppendJSON(nil, tree)):
 		counts["kept: other escapes"]++
-	case len(v.References) > 0 && s.Resolved() == want:
-		counts["kept: a type nested in a reference stays a name"]++
+	case len(v.References) > 0 && mustParse(t, Avro, got).Equivalent(s):
+		counts["kept: Java leaves a reference as a name"]++
 	default:
-		t.Errorf("%s: got %s, want %s", v.Schema, s.Text(), want)
+		t.Errorf("%s: got %s, want %s", v.Schema, got, v.Text)
 	}
 	if len(v.References) == 0 {
 		wantStable(t, s)
@@ -141,6 +143,42 @@ func TestStoredAvroSchemasOpen(t *testing.T) {
 		canonical := mustParse(t, Avro, string(old.Canonical()))
 		if found := slices.Concat(Check(s, canonical), Check(canonical, s)); found != nil {
 			t.Errorf("%s is not read as %s: %v", v.Schema, canonical.Text(), found)
+		}
+	}
+}
+
+// Brokers of feature level 9 parse with this library, and hide the defaults of fields from it.
+func TestOnlyLaxAvroSchemasNeedNewBrokers(t *testing.T) {
+	strict := 0
+	for _, v := range readVerdicts(t) {
+		s, err := v.parse(v.Schema)
+		if err != nil || len(v.References) > 0 || s.Lax() {
+			continue
+		}
+		strict++
+		tree, _ := format.ParseJSON(s.Text())
+		removeDefaults(tree, false)
+		if _, err := avro.Parse(string(format.AppendJSON(nil, tree))); err != nil {
+			t.Errorf("%s is not lax: %v", s.Text(), err)
+		}
+	}
+	if strict < 200 {
+		t.Errorf("only %d schemas are strict", strict)
+	}
+}
+
+func removeDefaults(v any, isField bool) {
+	switch v := v.(type) {
+	case []any:
+		for _, item := range v {
+			removeDefaults(item, isField)
+		}
+	case *format.Object:
+		if isField {
+			v.Delete("default")
+		}
+		for key, item := range v.Values {
+			removeDefaults(item, key == "fields")
 		}
 	}
 }

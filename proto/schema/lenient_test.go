@@ -2,6 +2,7 @@ package schema
 
 import (
 	"encoding/base64"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -20,6 +21,7 @@ func TestLaxAvroSchemasDecode(t *testing.T) {
 		if got := wantRoundTrip(t, s, c.json); string(got) != c.payload {
 			t.Errorf("%s: got %q", c.schema, got)
 		}
+		wantLax(t, s, true)
 		if err := s.Conforms(); c.flaw != "" {
 			wantError(t, err, ErrInvalid, c.flaw)
 		} else if err != nil {
@@ -53,6 +55,7 @@ func TestLaxProtobufDecodes(t *testing.T) {
 		}
 		wantRoundTrip(t, s, `{"a":"x"}`)
 		wantStable(t, s)
+		wantLax(t, s, true)
 		if !s.Equivalent(mustParse(t, Protobuf, strings.ReplaceAll(text, " = ", "="))) {
 			t.Errorf("white space changes %s", text)
 		}
@@ -74,6 +77,7 @@ func TestLaxProtobufReferences(t *testing.T) {
 		Reference{"a.proto", `import "b.proto"; message A { optional B b = 1 [(x) = 1]; }`},
 		Reference{"b.proto", `message B { optional google.protobuf.Duration d = 1; }`})
 	wantRoundTrip(t, s, `{"a":{"b":{"d":"1s"}},"b":{}}`)
+	wantLax(t, s, true)
 }
 
 func TestLaxJSONSchemas(t *testing.T) {
@@ -86,6 +90,45 @@ func TestLaxJSONSchemas(t *testing.T) {
 		if wantRoundTrip(t, s, `{"a":1}`); s.Text() != text {
 			t.Errorf("%s is stored as %s", text, s.Text())
 		}
+		wantLax(t, s, true)
 		wantError(t, s.Validate([]byte("{}"), nil), ErrPayload, "missing")
+	}
+}
+
+func wantLax(t *testing.T, s *Schema, want bool) {
+	t.Helper()
+	if s.Lax() != want {
+		t.Errorf("Lax is %v for %s", s.Lax(), s.Text())
+	}
+}
+
+func TestLax(t *testing.T) {
+	for _, text := range protobufFiles {
+		wantLax(t, mustParse(t, Protobuf, text), false)
+	}
+	wantLax(t, mustParse(t, Protobuf, `import "confluent/type/variant.proto"; message M {}`), true)
+	wantLax(t, mustParse(t, JSON, `{"required":[],"$comment":"c","pattern":"(?!a)"}`), false)
+	wantLax(t, mustParse(t, JSON, `{"pattern":"a++"}`), true)
+	wantLax(t, mustParse(t, Avro, withField(`"R","default":{}`)), true)
+	wantLax(t, mustParse(t, Avro, `"R"`, Reference{"a", withField(`"F"`)}, Reference{"b", fixedDecimal}), false)
+}
+
+// Each record uses the next one before its definition, so the types in place would be nested 5,000 levels deep.
+func TestChainOfForwardReferences(t *testing.T) {
+	var chain strings.Builder
+	for i := range 5000 {
+		fmt.Fprintf(&chain, `{"type":"record","name":"R%d","fields":[{"name":"a","type":["null","R%d"]}]},`, i, i+1)
+	}
+	s := mustParse(t, Avro, `"R0"`, Reference{"R0", "[" + chain.String() + `{"type":"fixed","name":"R5000","size":1}]`})
+	wantRoundTrip(t, s, `{"a":null}`)
+	_, err := s.Resolved()
+	wantError(t, err, ErrInvalid, "levels deep")
+}
+
+// A search to the end of the text for each of these would take hours.
+func TestUnclosedProtobufTokens(t *testing.T) {
+	for _, token := range []string{`/*a`, `a\"`, `a\'`} {
+		_, err := Parse(Protobuf, strings.Repeat(token, 200_000), nil)
+		wantError(t, err, ErrInvalid, "")
 	}
 }

@@ -42,6 +42,17 @@ func (s *Schema) FromReadableJSON(text []byte, indexes []int) (payload []byte, e
 	return s.parsed.FromJSON(text, indexes)
 }
 
+// FromMixedJSON is FromJSON for input that a person may have written. It also takes the forms of FromReadableJSON that
+// cannot be Avro's JSON encoding. It refuses a decimal or a duration in a string that may be text or bytes, such as
+// "12.34", so it never converts the output of ToJSON to another value.
+func (s *Schema) FromMixedJSON(text []byte, indexes []int) (payload []byte, err error) {
+	defer classify(ErrPayload, &err)
+	if a, ok := s.parsed.(*avro.Schema); ok {
+		return a.FromMixedJSON(text)
+	}
+	return s.parsed.FromJSON(text, indexes)
+}
+
 // MessageIndexes returns the indexes of a Protobuf message, named with or without its package. The empty name selects
 // the first message. Other formats have no indexes.
 func (s *Schema) MessageIndexes(name string) ([]int, error) {

@@ -39,6 +39,7 @@ var readableValues = []struct{ schema, input, standard, shown string }{
 	{fixedDecimal, `"-0.02"`, `"ÿÿÿþ"`, `"-0.02"`},
 	{logical("bytes", "big-decimal"), `"1.50"`, `"\u0004\u0000\u0096\u0004"`, `"1.50"`},
 	{logical("bytes", "big-decimal"), `1e3`, `"\u0002\u0001\u0005"`, `"1E+3"`},
+	{logical("bytes", "big-decimal"), `0e3`, `"\u0002\u0000\u0005"`, `"0E+3"`},
 	{date, `"1969-12-31"`, `-1`, `"1969-12-31"`},
 	{date, `19782`, `19782`, `"2024-02-29"`},
 	{date, `2147483647`, `2147483647`, `{"raw":2147483647}`},
@@ -136,6 +137,7 @@ func TestStandardJSONHasNoReadableForms(t *testing.T) {
 
 // wantShownAgain checks that what is shown of a valid payload converts to a payload that is shown the same.
 func wantShownAgain(t *testing.T, s *Schema, payload []byte) {
+	wantStandardKept(t, s, payload)
 	shown, err := s.ToReadableJSON(payload, nil)
 	if wantNoPanic(t, err); err != nil {
 		return
@@ -172,6 +174,8 @@ func FuzzReadableJSON(f *testing.F) {
 	f.Fuzz(func(t *testing.T, i uint8, data []byte) {
 		s := schemas[int(i)%len(schemas)]
 		wantShownAgain(t, s, data)
+		_, err := s.FromMixedJSON(data, nil)
+		wantNoPanic(t, err)
 		payload, err := s.FromReadableJSON(data, nil)
 		if wantNoPanic(t, err); err == nil {
 			wantShownAgain(t, s, payload)

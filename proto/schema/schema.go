@@ -150,8 +150,13 @@ func (s *Schema) Conforms() (err error) {
 	return nil
 }
 
+// Lax reports whether the schema or a reference relies on what Confluent's registry tolerates and strict parsers may
+// refuse, such as a hyphen in a namespace or an undeclared Protobuf option.
+func (s *Schema) Lax() bool { return s.parsed.Lax() }
+
 // Equivalent reports whether two schemas are spellings of one schema. For Avro it ignores the order of attributes and
-// aliases, and whether a type is defined in place or by a reference. For other formats it does not cover references.
+// aliases, attributes without effect, the spelling of numbers, and whether a type is defined in place or by a
+// reference. For other formats it does not cover references.
 func (s *Schema) Equivalent(other *Schema) bool {
 	return s.typ == other.typ && s.parsed.Identity() == other.parsed.Identity()
 }
@@ -208,11 +213,13 @@ func (s *Schema) Normalize() (*Schema, error) {
 }
 
 // Resolved returns an Avro schema with the types of its references defined in place, and the Text of any other schema.
-func (s *Schema) Resolved() string {
+// It returns ErrInvalid if the result would exceed the limits on nesting or names.
+func (s *Schema) Resolved() (text string, err error) {
+	defer classify(ErrInvalid, &err)
 	if a, ok := s.parsed.(*avro.Schema); ok {
 		return a.Resolved()
 	}
-	return s.Text()
+	return s.Text(), nil
 }
 
 // Serialized returns a Protobuf schema as a FileDescriptorProto in base64, and the Text of any other schema.

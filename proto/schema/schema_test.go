@@ -39,6 +39,10 @@ func TestStoredText(t *testing.T) {
 				`"fields":[{"name":"a","type":["null","R"],"default":null}],"z":1,"b":2}`,
 			`{"type":"record","name":"R","namespace":"n","doc":"<é>",` +
 				`"fields":[{"name":"a","type":["null","R"],"default":null}],"b":2,"z":1}`},
+		// Avro's Java library would drop the doc and the order, and write 1.5 and 1.0.
+		{Avro, withField(`{"doc":"d","type":"float"},"x":1.50,"order":"ascending","default":1`),
+			withField(`{"type":"float","doc":"d"},"default":1,"order":"ascending","x":1.50`),
+			withField(`{"type":"float","doc":"d"},"default":1,"order":"ascending","x":1.50`)},
 		{JSON, `{ "type": "number", "default": 9007199254740993 }`,
 			`{"type":"number","default":9007199254740993}`, `{"default":9007199254740993,"type":"number"}`},
 		{Protobuf, proto3("M b=2; /* comment */ int32 a=1 [deprecated=true];"),

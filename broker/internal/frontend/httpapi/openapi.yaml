@@ -258,6 +258,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/topic"
+        - $ref: "#/components/parameters/readable"
       requestBody:
         required: true
         content:
@@ -280,6 +281,11 @@ components:
     topic: {name: topic, in: path, required: true, schema: {type: string}}
     queue: {name: queue, in: path, required: true, schema: {type: string}}
     group: {name: group, in: path, required: true, schema: {type: string}}
+    readable:
+      name: readable
+      in: query
+      description: A string for an Avro decimal or duration is text, such as "12.34", and never bytes.
+      schema: {type: boolean, default: false}
     cluster: {name: cluster, in: path, required: true, schema: {type: string}}
     key: {name: key, in: path, required: true, description: Any bytes in percent-encoding., schema: {type: string}}
     key_encoding:

@@ -156,6 +156,22 @@ func schemasV3(c caller) {
 			}
 		}
 	}
+
+	c.create("decimals", 1, "")
+	value := func(data string) string {
+		return fmt.Sprintf(`{"value":{"type":"AVRO","schema":%q,"data":%s}}`,
+			`{"type":"bytes","logicalType":"decimal","precision":18,"scale":2}`, data)
+	}
+	c.want(c.v3("decimals"), value(`"12.34"`), 400, "without quotes")
+	c.want(c.v3("decimals")+"?readable=yes", value(`12.34`), 400, "readable")
+	c.want(c.v3("decimals")+"?readable=true", value(`"12.34"`), 200)
+	c.want(c.v3("decimals"), value(`12.34`), 200)
+	c.want(c.v3("decimals"), value(`"\u0004Ò"`), 200, `"offset":2`)
+	for _, r := range c.cluster.ReadAll("decimals", 0) {
+		if string(r.Value[5:]) != "\x04\x04\xd2" {
+			c.Errorf("12.34 is stored as %q", r.Value)
+		}
+	}
 }
 
 func validation(c caller) {

@@ -51,7 +51,8 @@ var routes = []call{
 		api.UsesFetch, (*request).receiveMessages},
 	{"settleMessages", "POST", "/v1/queues/{queue}/settle", "subscription", api.UsesTime, (*request).settleMessages},
 	{"listClustersV3", "GET", "/v3/clusters", "", api.UsesTime, (*request).listClusters},
-	{"produceV3", "POST", "/v3/clusters/{cluster}/topics/{topic}/records", "", api.UsesProduce, (*request).produceV3},
+	{"produceV3", "POST", "/v3/clusters/{cluster}/topics/{topic}/records", "readable",
+		api.UsesProduce, (*request).produceV3},
 }
 
 var router = newRouter()

@@ -34,6 +34,7 @@ func (q *request) listClusters() error {
 // producerV3 serves one request of Confluent's REST API v3. Each record succeeds or fails by itself.
 type producerV3 struct {
 	*request
+	readable bool // Avro values are in readable JSON
 	// These are renewed every second, because a stream can outlast changes of the topic and its schemas.
 	target    api.TopicMetadata
 	limit     int
@@ -53,7 +54,10 @@ func (q *request) produceV3() error {
 	if id := q.clusterID(); q.PathValue("cluster") != id {
 		return refuse(http.StatusNotFound, "there is no cluster %.60q: this is cluster %s", q.PathValue("cluster"), id)
 	}
-	p := &producerV3{request: q}
+	p := &producerV3{request: q, readable: q.choice("readable", "false", "true") == "true"}
+	if q.queryErr != nil {
+		return q.queryErr
+	}
 	if err := p.refresh(); err != nil {
 		return err
 	}

@@ -89,7 +89,11 @@ func (p *producerV3) encode(choice schemaChoice, text []byte) (_ []byte, about o
 		p.codecs[choice] = c
 	}
 	defer p.broker.Busy()()
-	payload, err := c.parsed.FromReadableJSON(text, nil)
+	fromJSON := c.parsed.FromMixedJSON
+	if p.readable {
+		fromJSON = c.parsed.FromReadableJSON
+	}
+	payload, err := fromJSON(text, nil)
 	if err != nil {
 		return nil, nil, invalid("data", "%v", err)
 	}

@@ -87,12 +87,15 @@ func (q *request) formatted(v schemas.Version, err error) (*document, error) {
 		imports = append(imports, schema.Reference{Name: d.Name, Text: d.Text})
 	}
 	parsed, err := schema.Parse(schema.Type(v.Type), found.Text, imports)
+	switch {
+	case err != nil:
+	case resolved:
+		v.Text, err = parsed.Resolved()
+	default:
+		v.Text = parsed.Serialized()
+	}
 	if err != nil {
 		return nil, schemas.InvalidSchema.Errorf("%v", err)
-	}
-	v.Text = parsed.Serialized()
-	if resolved {
-		v.Text = parsed.Resolved()
 	}
 	return documentOf(v), nil
 }

@@ -31,6 +31,9 @@ type candidate struct {
 	subject subject
 }
 
+// unparsed reports whether the parser has refused the schema.
+func (c *candidate) unparsed() bool { return c.parsed == nil && c.invalid != nil }
+
 // resolve finds the references of a schema, and replaces Latest with a number.
 func (s *space) resolve(in schemas.Schema, deleted bool) (*definition, error) {
 	d := &definition{Schema: in}

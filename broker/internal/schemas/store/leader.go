@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -22,6 +24,7 @@ type host struct {
 	current func(context.Context) (*metadata.State, error)
 	now     func() time.Time
 	parser  *parser
+	logger  hclog.Logger
 }
 
 // leader serves requests for one term.

@@ -12,9 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -26,13 +29,15 @@ type fixture struct {
 	time     time.Time
 	nonce    string
 	commands [][]byte
+	log      strings.Builder
 }
 
 func newFixture(t testing.TB) *fixture {
-	f := &fixture{TB: t, cluster: &metadata.State{ClusterID: "a"}, time: idEpoch.Add(time.Hour)}
+	f := &fixture{TB: t, cluster: &metadata.State{ClusterID: "a", Level: feature.Newest}, time: idEpoch.Add(time.Hour)}
 	f.leader = &leader{machine: newMachine(), host: host{parser: newParser(), now: func() time.Time { return f.time },
 		metadata: func() *metadata.State { return f.cluster },
 		current:  func(context.Context) (*metadata.State, error) { return f.cluster, nil }}}
+	f.leader.logger = hclog.New(&hclog.LoggerOptions{Output: &f.log})
 	f.leader.propose = func(_ context.Context, cmd []byte) (any, error) {
 		defer checkCheckpoint(t, f.leader.machine)
 		f.commands = append(f.commands, cmd)

@@ -6,8 +6,12 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
-// maxEquivalenceChecks limits the versions that one request parses to find another spelling of its schema.
-const maxEquivalenceChecks = 200
+// These limit the versions that one request parses to find another spelling of its schema, and their text with that of
+// their references. Every new version pays for the whole search.
+const (
+	maxEquivalenceChecks = 200
+	maxEquivalenceBytes  = 2 << 20
+)
 
 // findVersion returns the latest of versions that has the candidate's schema, or nil. A version with the same text
 // comes first. Otherwise an equivalent one counts, because serializers print a schema in their own way: Java's defines
@@ -18,7 +22,7 @@ func (r *request) findVersion(c *candidate, versions []*version) (*version, erro
 			return v, nil
 		}
 	}
-	for _, v := range slices.Backward(versions[max(0, len(versions)-maxEquivalenceChecks):]) {
+	for _, v := range slices.Backward(searchable(versions)) {
 		if !c.sameContract(v) {
 			continue
 		}
@@ -29,6 +33,22 @@ func (r *request) findVersion(c *candidate, versions []*version) (*version, erro
 		}
 	}
 	return nil, nil
+}
+
+// searchable returns the latest versions, as far as the limits allow, and at least one.
+func searchable(versions []*version) []*version {
+	versions = versions[max(0, len(versions)-maxEquivalenceChecks):]
+	bytes := 0
+	for i, v := range slices.Backward(versions) {
+		bytes += len(v.def.Text)
+		for _, d := range v.def.dependencies() {
+			bytes += len(d.Text)
+		}
+		if bytes > maxEquivalenceBytes {
+			return versions[min(i+1, len(versions)-1):]
+		}
+	}
+	return versions
 }
 
 // matches reports whether a version has the candidate's text.
@@ -58,7 +78,7 @@ func (r *request) equivalent(c *candidate, d *definition) (bool, error) {
 }
 
 // adoptText gives an imported schema the text that its ID already has, if that is another spelling of the schema.
-// Releases differ in how they print some schemas, and an import may be repeated after an upgrade.
+// Registries differ in how they print a schema, and a subject may be imported from more than one.
 func (r *request) adoptText(c *candidate, id int32) error {
 	var held *definition
 	err := r.read(func(s *space) error {

@@ -1,9 +1,11 @@
 package store
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 func withField(field string) schemas.Schema {
@@ -43,6 +45,9 @@ func TestOnlyAnImportAddsInvalidSchemas(t *testing.T) {
 			f.want(reg{Subject: "s", Schema: schemas.Schema{Type: kind, Text: "{"}, ID: 7}, schemas.InvalidSchema)
 		}
 		f.want(reg{Subject: "s", Schema: s, ID: 7}, "v1 id7")
+		if warned := strings.Contains(f.log.String(), "does not compile"); warned != (s.Text != flat.Text) {
+			t.Errorf("the import of %s has logged %q", s.Text, f.log.String())
+		}
 		f.setMode(schemas.ReadWrite)
 		f.want(schemas.LookupRequest{Subject: "s", Schema: s}, "v1 id7")
 		f.want(reg{Subject: "s", Schema: s}, "v1 id7")
@@ -78,4 +83,34 @@ func TestVersionProperty(t *testing.T) {
 	f.want(reg{Subject: "s", Schema: owned("a", "")}, "v2 id2")
 	f.want(schemas.LookupRequest{Subject: "s", Schema: owned("a", `,"confluent:version":"2"`)}, "v2 id2")
 	f.want(schemas.LookupRequest{Subject: "s", Schema: owned("a", `,"confluent:version":"1"`)}, schemas.SchemaNotFound)
+}
+
+func TestLaxSchemasNeedTheFeatureLevel(t *testing.T) {
+	for _, s := range []schemas.Schema{
+		{Text: `{"type":"fixed","name":"a-b.F","size":1}`},
+		{Type: schemas.JSON, Text: `{"required":["a","a"]}`},
+		{Type: schemas.JSON, Text: `{"type":1}`},
+		{Type: schemas.Protobuf, Text: `message M { optional int32 a = 1 [(x) = 1]; }`},
+	} {
+		f := newFixture(t)
+		f.cluster.Level = feature.LaxSchemas - 1
+		f.want(reg{Subject: "strict", Schema: record("a")}, "v1 id1")
+		f.setMode(schemas.Import)
+		f.want(reg{Subject: "s", Schema: s, ID: 7}, schemas.NotPermitted)
+		f.cluster.Level = feature.LaxSchemas
+		f.want(reg{Subject: "s", Schema: s, ID: 7}, "v1 id7")
+	}
+}
+
+func TestSearchForSpellingsIsBounded(t *testing.T) {
+	for size, want := range map[int]int{1: maxEquivalenceChecks, maxEquivalenceBytes / 4: 4, maxEquivalenceBytes + 1: 1} {
+		d := &definition{Schema: schemas.Schema{Text: strings.Repeat(" ", size)}}
+		var versions []*version
+		for i := range int32(300) {
+			versions = append(versions, &version{number: i + 1, def: d})
+		}
+		if got := searchable(versions); len(got) != want || got[want-1].number != 300 {
+			t.Errorf("%d versions of %d bytes are searched, want the latest %d", len(got), size, want)
+		}
+	}
 }

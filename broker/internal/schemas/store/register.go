@@ -7,8 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // maxVersions limits the versions of a subject, including soft-deleted ones.
@@ -69,6 +71,9 @@ func (r *request) planVersion(req schemas.RegisterRequest, out *change) (*versio
 	if c.invalid != nil && !importing {
 		return nil, c.invalid
 	}
+	if err := r.checkFeatureLevel(c); err != nil {
+		return nil, err
+	}
 	number, err := c.newNumber(req)
 	switch {
 	case err != nil:
@@ -94,7 +99,29 @@ func (r *request) planVersion(req schemas.RegisterRequest, out *change) (*versio
 		}
 	}
 	v := &version{number: number, def: c.def, createdMs: r.now().UnixMilli(), properties: req.Properties}
-	return v, r.read(func(s *space) error { return r.addVersion(s, req, v, out) })
+	err = r.read(func(s *space) error { return r.addVersion(s, req, v, out) })
+	if err == nil && c.unparsed() {
+		r.logger.Warn("importing a schema that does not compile, so its records cannot be decoded or validated",
+			"tenant", r.tenant.Name(), "subject", req.Subject, "version", number, "id", req.ID, "error", c.invalid)
+	}
+	return v, err
+}
+
+// checkFeatureLevel refuses a schema while a broker may be unable to parse it. That broker would refuse valid records.
+func (r *request) checkFeatureLevel(c candidate) error {
+	lax := c.unparsed() || c.parsed != nil && c.parsed.Lax()
+	if !lax || r.metadata().Level >= feature.LaxSchemas {
+		return nil
+	}
+	cluster, err := r.current(r.ctx)
+	switch {
+	case err != nil || cluster.Level >= feature.LaxSchemas:
+		return err
+	case cluster.Level == 0:
+		return api.Errorf(api.CodeCoordinatorNotAvailable, "the cluster has no feature level yet: try again shortly")
+	}
+	return schemas.NotPermitted.Errorf("older brokers may be unable to parse this schema, so it needs feature level %d "+
+		"and the cluster has %d: upgrade all brokers first", feature.LaxSchemas, cluster.Level)
 }
 
 // reusable returns the live versions that a registration may return instead of adding one.

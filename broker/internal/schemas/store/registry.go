@@ -46,6 +46,7 @@ func New(router *route.Router, cfg Config) *Registry {
 	r := &Registry{route: router, cfg: cfg,
 		host:  host{metadata: router.Metadata.Latest, current: router.UpToDate, now: cfg.Now, parser: newParser()},
 		cache: cache{subjects: map[subjectKey]*Subject{}, missed: make(chan struct{}, 1)}}
+	r.host.logger = router.Logger
 	r.host.parser.warning = pool.NewWarning(router.Logger, parsedPool)
 	if cfg.ParsedBytes > 0 {
 		r.host.parser.maxBytes = int(cfg.ParsedBytes)

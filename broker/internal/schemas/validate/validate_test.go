@@ -23,6 +23,7 @@ func TestValidation(t *testing.T) {
 	}{
 		{"levels", levels}, {"formats", formats}, {"strategies", strategies}, {"deletion", deletion},
 		{"kafka", kafka}, {"grpc", native}, {"sqs", sqs}, {"amqp", rabbit}, {"pubsub", pubsub}, {"console", console},
+		{"unparsed", unparsed},
 		{"absent registry", absentRegistry}, // stops brokers
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -77,6 +78,19 @@ func formats(u user) {
 		id := u.register(f.kind+"-value", f.kind, f.text)
 		u.rejects(u.append(f.kind, values(id+f.good, id+f.bad)...), 1)
 		u.ok(u.append(f.kind, values(id+f.good)...))
+	}
+}
+
+// An imported schema that does not compile accepts no payload.
+func unparsed(u user) {
+	const id = 50_000
+	u.topic("unparsed", checkPayload)
+	u.ok(u.client.Admin().AlterSchemaConfig(u.ctx, "unparsed-value",
+		client.SchemaConfigChange{Set: client.SchemaConfig{Mode: "IMPORT"}}))
+	must(u.client.Admin().RegisterSchema(u.ctx, client.SchemaSpec{Subject: "unparsed-value", ID: id,
+		Schema: client.Schema{Type: "JSON", Text: `{"$ref":"elsewhere.json"}`}}))
+	for range 2 {
+		u.rejects(u.append("unparsed", values(prefix(id)+"{}")...), 0)
 	}
 }
 

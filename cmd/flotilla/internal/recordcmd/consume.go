@@ -30,6 +30,7 @@ type ConsumeOptions struct {
 	committed      bool
 	rack           string
 	decode         bool
+	readable       bool
 
 	decodeSet bool
 	Start     StartAt
@@ -90,6 +91,8 @@ func ConsumeCommand(a *cli.App) *cobra.Command {
 	fs.StringVarP(&o.format, "format", "f", "", "format string for each record; see above")
 	fs.BoolVar(&o.decode, "decode", false,
 		"print keys and values that have a schema ID as JSON; the default for plain output to a terminal")
+	fs.BoolVar(&o.readable, "readable", false,
+		"like --decode, with Avro's decimals, dates, times, durations and UUIDs as text")
 	fs.BoolVar(&o.committed, "read-committed", false,
 		"read only committed records: wait for open transactions and skip aborted ones")
 	fs.StringVar(&o.rack, "rack", "", "rack or zone of this consumer: read from replicas in it where possible")

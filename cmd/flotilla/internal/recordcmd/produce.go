@@ -41,6 +41,7 @@ type ProduceOptions struct {
 	appendID        string
 
 	keySchema, valueSchema encodeOptions
+	readable               bool
 }
 
 const (
@@ -113,6 +114,8 @@ func ProduceCommand(a *cli.App) *cobra.Command {
 		"use the first capture group of this regular expression as the key, or the whole match if it has none")
 	o.keySchema.register(fs, "key")
 	o.valueSchema.register(fs, "value")
+	fs.BoolVar(&o.readable, "readable", false,
+		"with --key-subject or --value-subject: Avro's decimals and durations in quotes are text, never bytes")
 	fs.BoolVar(&o.emptyAsNull, "empty-as-null", false, "produce empty values as null (tombstones)")
 	fs.StringArrayVarP(&o.Headers, "header", "H", nil, "add a header NAME=VALUE to every record; may be repeated")
 	fs.Int32VarP(&o.Partition, "partition", "p", -1,
@@ -292,6 +295,7 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 			return err
 		}
 		for _, part := range []encodeOptions{o.keySchema, o.valueSchema} {
+			part.readable = o.readable
 			if toRecord, err = part.wrap(ctx, c.Admin(), toRecord); err != nil {
 				return err
 			}

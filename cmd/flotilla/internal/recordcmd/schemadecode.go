@@ -26,6 +26,7 @@ type schemaDecoder struct {
 	admin *client.Admin
 	// requested is set by --decode. Otherwise the decoder reports nothing, and gives up if the registry is unavailable.
 	requested, gaveUp bool
+	readable          bool
 	stderr            io.Writer
 	warnings          int
 	cache             map[schemaid.ID]cachedSchema
@@ -40,11 +41,13 @@ type cachedSchema struct {
 // decodeWith makes out decode records. Without --decode, only plain output to a terminal is decoded, so that programs
 // get the stored bytes.
 func decodeWith(ctx context.Context, a *cli.App, admin *client.Admin, out *RecordWriter, o ConsumeOptions) {
+	o.decode = o.decode || o.readable
 	automatic := !o.decodeSet && o.format == "" && a.Output == cli.OutputText && cli.IsTerminal(a.Stdout)
 	if !o.decode && !automatic {
 		return
 	}
-	d := &schemaDecoder{admin: admin, requested: o.decode, stderr: a.Stderr, cache: map[schemaid.ID]cachedSchema{}}
+	d := &schemaDecoder{admin: admin, requested: o.decode, readable: o.readable, stderr: a.Stderr,
+		cache: map[schemaid.ID]cachedSchema{}}
 	plain, printsKeys := out.append, a.Output == cli.OutputJSON || o.format != ""
 	out.append = func(dst []byte, r *Consumed) (_ []byte, err error) {
 		if printsKeys {
@@ -88,7 +91,7 @@ func (d *schemaDecoder) decode(ctx context.Context, r *Consumed, data []byte, he
 		}
 		d.gaveUp = !errors.Is(s.err, client.CodeClusterNotAuthorized)
 	}
-	text, err := s.toJSON(frame)
+	text, err := s.toJSON(frame, d.readable)
 	if err == nil {
 		return &decodedPart{SchemaID: s.id, Data: text}, nil
 	}
@@ -118,7 +121,7 @@ func (d *schemaDecoder) lookUp(ctx context.Context, id schemaid.ID) cachedSchema
 	return s
 }
 
-func (s cachedSchema) toJSON(frame schemaid.Frame) ([]byte, error) {
+func (s cachedSchema) toJSON(frame schemaid.Frame, readable bool) ([]byte, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
@@ -126,5 +129,8 @@ func (s cachedSchema) toJSON(frame schemaid.Frame) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.ToReadableJSON(payload, indexes)
+	if readable {
+		return s.ToReadableJSON(payload, indexes)
+	}
+	return s.ToJSON(payload, indexes)
 }

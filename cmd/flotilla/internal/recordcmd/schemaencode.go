@@ -22,6 +22,7 @@ type encodeOptions struct {
 	part             string // key or value
 	subject, message string
 	version          int32
+	readable         bool
 }
 
 func (o *encodeOptions) register(fs *pflag.FlagSet, part string) {
@@ -83,8 +84,12 @@ func (o *encodeOptions) encoder(ctx context.Context, admin *client.Admin) (func(
 		return nil, cli.UsageErrorf("--%s-message: %w", o.part, err)
 	}
 	prefix := schemaid.Append(nil, schemaid.ID{Number: v.ID}, indexes)
+	fromJSON := s.FromMixedJSON
+	if o.readable {
+		fromJSON = s.FromReadableJSON
+	}
 	return func(text []byte) ([]byte, error) {
-		payload, err := s.FromReadableJSON(text, indexes)
+		payload, err := fromJSON(text, indexes)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", o.part, err)
 		}

@@ -60,6 +60,9 @@ func schemaImportCommand(a *cli.App) *cobra.Command {
 				for _, problem := range report.Problems {
 					fmt.Fprintln(w, cli.Printable(problem))
 				}
+				for _, warning := range report.Warnings {
+					fmt.Fprintln(w, "warning:", cli.Printable(warning))
+				}
 				if *dryRun {
 					fmt.Fprint(w, "dry run: ")
 				}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/proto/schema"
 )
 
 // ErrConflict says that an ID or a version of the source has another meaning in the cluster.
@@ -21,6 +22,8 @@ type Report struct {
 	Present  int      `json:"present"`
 	Deleted  int      `json:"deleted"`
 	Problems []string `json:"problems,omitempty"`
+	// Warnings names the copied versions that do not compile.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 var importMode = client.SchemaConfigChange{Set: client.SchemaConfig{Mode: "IMPORT"}, Force: true}
@@ -87,6 +90,9 @@ func (c *copier) copyVersions(ctx context.Context, p plan) error {
 			client.SchemaSpec{Subject: v.Subject, Schema: v.Schema, Version: v.Version, ID: v.ID, GUID: v.GUID})
 		if err == nil {
 			c.Copied, p.lastID = c.Copied+1, max(p.lastID, v.ID)
+			if err := c.warnUnlessCompiles(ctx, v); err != nil {
+				return err
+			}
 			continue
 		}
 		if err := c.note(describe(v), err); err != nil {
@@ -105,6 +111,24 @@ func (c *copier) copyVersions(ctx context.Context, p plan) error {
 		} else if err := c.note(describe(v), err); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// warnUnlessCompiles checks a version that the registry has stored. The registry stores only Avro that it can parse.
+func (c *copier) warnUnlessCompiles(ctx context.Context, v client.SchemaVersion) (err error) {
+	if t := schema.Type(v.Type); t != schema.Protobuf && t != schema.JSON {
+		return nil
+	}
+	var found client.ResolvedSchema
+	if len(v.References) > 0 {
+		if found, err = c.admin.SchemaByID(ctx, v.ID); err != nil {
+			return err
+		}
+	}
+	if _, err := schema.Parse(schema.Type(v.Type), v.Text, importsOf(found)); err != nil {
+		c.Warnings = append(c.Warnings,
+			fmt.Sprintf("%s was copied, but Flotilla cannot decode or validate its records: %v", describe(v), err))
 	}
 	return nil
 }

@@ -100,13 +100,9 @@ func sameSchema(local client.ResolvedSchema, source client.Schema) bool {
 	if local.Text == source.Text || local.Text == unparsed {
 		return true
 	}
-	var imports []schema.Reference
-	for _, d := range local.Dependencies {
-		imports = append(imports, schema.Reference(d))
-	}
 	var normal [2]*schema.Schema
 	for i, text := range []string{local.Text, source.Text} {
-		s, err := schema.Parse(schema.Type(local.Type), text, imports)
+		s, err := schema.Parse(schema.Type(local.Type), text, importsOf(local))
 		if err == nil {
 			s, err = s.Normalize()
 		}
@@ -116,4 +112,11 @@ func sameSchema(local client.ResolvedSchema, source client.Schema) bool {
 		normal[i] = s
 	}
 	return normal[0].Equivalent(normal[1])
+}
+
+func importsOf(s client.ResolvedSchema) (imports []schema.Reference) {
+	for _, d := range s.Dependencies {
+		imports = append(imports, schema.Reference(d))
+	}
+	return imports
 }

@@ -67,6 +67,9 @@ func parseDecimal(n *node, text string) ([]byte, error) {
 		l.precision, l.scale = maxDigits, v.places
 	}
 	zeros := v.exponent + l.scale
+	if v.digits == "" { // zero fits any scale
+		zeros = 0
+	}
 	switch {
 	case l.precision == 0:
 		return nil, errInvalidDecimal
@@ -74,7 +77,7 @@ func parseDecimal(n *node, text string) ([]byte, error) {
 		return nil, errNotDecimal
 	case zeros < 0:
 		return nil, fmt.Errorf("it has more than %d digits after the point", l.scale)
-	case len(v.digits)+zeros > maxDigits && v.digits != "", max(l.scale, -l.scale, n.size) > maxDigits:
+	case len(v.digits)+zeros > maxDigits, max(l.scale, -l.scale, n.size) > maxDigits:
 		return nil, errTooManyDigits
 	case len(v.digits)+zeros > l.precision:
 		return nil, fmt.Errorf("it has more than %d digits before the point", l.precision-l.scale)

@@ -31,7 +31,8 @@ func floatDefault(n *node, v any) (_ any, ok bool) {
 
 // loadDefaults reads the defaults of all records, and then drops those that are not values of their fields' types.
 // Confluent's registry accepts such defaults, so existing schemas have them.
-func (known names) loadDefaults() error {
+func (p *parser) loadDefaults() error {
+	known := p.known
 	for _, n := range known {
 		n.defaults = map[int]any{}
 		for i, f := range n.fields {
@@ -48,6 +49,7 @@ func (known names) loadDefaults() error {
 				return fmt.Errorf("default of %s.%s: %w", name, n.fields[i].name, err)
 			} else if err != nil {
 				delete(n.defaults, i)
+				p.lax = p.lax || errors.Is(err, format.ErrTooDeep)
 			}
 		}
 	}

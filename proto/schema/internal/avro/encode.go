@@ -43,6 +43,7 @@ const (
 	schemaDefaults purpose = iota // accept what a reader accepts as a default
 	input
 	readableInput
+	mixedInput
 )
 
 type encoder struct {
@@ -69,13 +70,15 @@ func (e *encoder) value(n *node, v any, depth int) error {
 		return e.union(n, v, depth)
 	case e.purpose == readableInput && n.logical.name != "" && !e.inDefault:
 		return e.logicalValue(n, v, depth)
+	case e.purpose == mixedInput && n.logical.name != "" && !e.inDefault:
+		return e.mixedValue(n, v, depth)
 	}
 	if err := e.plain(n, v, depth); err != nil {
 		return err
 	}
 	if text, ok := v.(string); ok && n.logical.isDecimal() && e.purpose != schemaDefaults {
 		// Readers take the default "12.34" as five bytes, which is hardly what its author meant.
-		if e.purpose == readableInput && decimalText.MatchString(text) {
+		if e.purpose != input && decimalText.MatchString(text) {
 			return fmt.Errorf("the default %.60q of this %s stands for bytes, not for that number: give a value",
 				text, n.logical)
 		}
@@ -254,6 +257,12 @@ func (e *encoder) union(n *node, v any, depth int) error {
 			return e.value(n.children[i], o.Values[o.Keys[0]], depth+1)
 		}
 	}
+	if e.purpose == mixedInput && !e.inDefault {
+		if i := e.standardBranch(n, v, depth+1); i >= 0 {
+			e.integer(i)
+			return e.value(n.children[i], v, depth+1)
+		}
+	}
 	var closest error = mismatch{n, v}
 	start := len(e.out)
 	for i, branch := range n.children {
@@ -271,15 +280,16 @@ func (e *encoder) union(n *node, v any, depth int) error {
 			continue
 		}
 		// Readers take a default as the first branch that fits it, so a later branch would be another value.
-		if fits := e.fitsAsDefault(branch, v, depth+1); fits {
+		if fits := e.fits(branch, v, depth+1); fits {
 			break
 		}
 	}
 	return closest
 }
 
-func (e *encoder) fitsAsDefault(n *node, v any, depth int) bool {
-	trial := encoder{steps: e.steps, inDefault: true}
+// fits reports whether v is a value of n in Avro's JSON encoding, without regard to logical types.
+func (e *encoder) fits(n *node, v any, depth int) bool {
+	trial := encoder{steps: e.steps, inDefault: e.inDefault}
 	err := trial.value(n, v, depth)
 	e.steps = trial.steps
 	return err == nil

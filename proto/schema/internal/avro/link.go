@@ -44,12 +44,14 @@ func (p *parser) resolve(n *node) (*node, error) {
 		return n, nil
 	}
 	if found := p.known[n.name]; found != nil {
+		p.lax = p.lax || found.source == n.source || found.source == inSchema
 		return found, nil
 	}
 	found := p.known[n.written]
 	if found == nil {
 		return nil, fmt.Errorf("unknown type %q", n.name)
 	}
+	p.lax = p.lax || found.source == inSchema
 	if found.source == n.source {
 		p.flawedUse(n.name, n.written)
 	}

@@ -40,6 +40,7 @@ type parser struct {
 	parents []*node    // the types whose children link must resolve
 	repeats [][2]*node // a definition, and a later one of the same name
 	flaw    error
+	lax     bool // see Schema.Lax
 
 	expandedBytes int
 }
@@ -60,13 +61,13 @@ func (p *parser) flawed(layout string, args ...any) {
 	}
 }
 
-func (p *parser) document(text string, source int) (root *node, tree any, err error) {
-	if tree, err = format.ParseJSON(withoutComments(text)); err != nil {
-		return nil, nil, err
+func (p *parser) document(text string, source int) (*node, error) {
+	tree, err := format.ParseJSON(text)
+	if err != nil {
+		return nil, err
 	}
 	p.source = source
-	root, err = p.parse(tree, "")
-	return root, tree, err
+	return p.parse(tree, "")
 }
 
 // withoutComments removes the comments that Java allows before and within a schema.
@@ -131,6 +132,7 @@ func (p *parser) object(o *format.Object, namespace string) (*node, error) {
 		return nil, fmt.Errorf(`%.60s needs a "type" that is a string`, format.AppendJSON(nil, o))
 	}
 	n := &node{kind: kind, name: kind, def: o, source: p.source}
+	defer p.noteLaxType(n)
 	key, isComplex := contentKeys[kind]
 	switch content := o.Values[key]; {
 	case isPrimitive(kind):
@@ -173,7 +175,7 @@ func (p *parser) define(n *node, namespace string) (_ *node, err error) {
 	}
 	n.aliases = distinct(n.aliases)
 	if first := p.known[n.name]; first != nil {
-		p.repeats = append(p.repeats, [2]*node{first, n})
+		p.repeats, p.lax = append(p.repeats, [2]*node{first, n}), true
 	} else {
 		p.known[n.name] = n
 	}

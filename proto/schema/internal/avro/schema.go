@@ -1,5 +1,5 @@
 // Package avro implements Apache Avro schemas. Avro's Java library, with the settings of Confluent's registry, defines
-// which schemas are valid and how they are written.
+// which schemas are valid.
 package avro
 
 import (
@@ -17,6 +17,7 @@ type Schema struct {
 	text     string
 	root     *node
 	flaw     error
+	lax      bool
 	identity [sha256.Size]byte
 	memory   int
 }
@@ -57,39 +58,40 @@ func Parse(text string, refs map[string]string) (*Schema, error) {
 	const valueBytes = 256
 	s, p := new(Schema), parser{known: names{}}
 	for i, name := range slices.Sorted(maps.Keys(refs)) {
-		if _, _, err := p.document(refs[name], i); err != nil {
+		if _, err := p.document(withoutComments(refs[name]), i); err != nil {
 			return nil, fmt.Errorf("reference %q: %w", name, err)
 		}
 		s.memory += format.JSONMemory(refs[name], valueBytes)
 	}
-	root, tree, err := p.document(text, inSchema)
+	text = withoutComments(text)
+	root, err := p.document(text, inSchema)
 	if err != nil {
 		return nil, err
 	}
 	if s.root, err = p.link(root); err != nil {
 		return nil, err
 	}
-	s.flaw = p.flaw
-	if s.flaw != nil {
-		s.text = string(format.AppendJSON(nil, tree))
-	} else {
-		s.text = s.print(style{})
+	s.flaw, s.identity = p.flaw, identify(s.root, p.flaw != nil)
+	tree, err := format.ParseJSON(text) // a second tree, because arrange changes it
+	if err != nil {
+		return nil, err
 	}
-	if err := format.CheckJSON([]byte(s.text)); err != nil {
-		return nil, fmt.Errorf("after formatting: %w", err)
-	}
-	s.identity = sha256.Sum256(fmt.Append(nil, s.flaw != nil, s.print(style{resolved: true, sorted: true})))
+	s.text = string(format.AppendJSON(nil, arrange(tree, "", false)))
 	s.memory += format.JSONMemory(text, valueBytes) + p.expandedBytes
 	for name := range p.known {
 		s.memory += len(name)
 	}
-	return s, p.known.loadDefaults()
+	if err := p.loadDefaults(); err != nil {
+		return nil, err
+	}
+	s.lax = p.lax || p.flaw != nil
+	return s, nil
 }
 
 // MemoryBytes estimates the memory of the schema and its references.
 func (s *Schema) MemoryBytes() int { return s.memory }
 
-// Text returns the stored form. A schema with a flaw only loses its white space.
+// Text returns the stored form.
 func (s *Schema) Text() string { return s.text }
 
 // Name returns the full name of the top-level type.
@@ -98,7 +100,7 @@ func (s *Schema) Name() string { return s.root.name }
 // Flaw returns the first reason why Avro's Java library cannot parse the schema, or nil.
 func (s *Schema) Flaw() error { return s.flaw }
 
-// Identity ignores the order of attributes and aliases, and whether a type is defined in place or by a reference.
+// Identity ignores what normalization changes, and whether a type is defined in place or by a reference.
 // It tells a schema with a flaw from its corrected form, so that a correction can be registered.
 func (s *Schema) Identity() [sha256.Size]byte { return s.identity }
 

@@ -1,245 +1,98 @@
 package avro
 
 import (
-	"encoding/json"
-	"maps"
-	"math"
+	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/proto/schema/internal/format"
 )
 
-// Any other attribute of a type or a field is a custom one. A standard attribute that does not apply is dropped.
+// IDs are found by the fingerprint of the stored text, so every release must give a schema the same text.
+// The standard attributes come first, in the order in which Avro's Java library writes them.
 var (
-	typeKeys  = []string{"type", "name", "namespace", "doc", "fields", "symbols", "items", "values", "size", "aliases"}
+	typeOrder = []string{"type", "name", "namespace", "doc", "fields", "symbols", "items", "values", "size", "default"}
 	fieldKeys = []string{"name", "type", "doc", "default", "order", "aliases"}
 )
 
-// style selects a form of a schema. The zero value is the form that Avro's Java library writes.
-type style struct {
-	resolved   bool // the types of references are defined in place
-	sorted     bool // custom attributes, aliases and the keys of values are sorted
-	normalized bool // as Confluent normalizes: an empty doc is dropped, and the default of a float has a fraction
-	structure  bool // docs and aliases are dropped, and only the outermost named type is defined
-}
-
-// printer turns types into a JSON tree. It defines each named type at its first use.
-type printer struct {
-	style
-	defined map[string]bool
-}
-
-func (s *Schema) print(how style) string {
-	return string(format.AppendJSON(nil, printer{how, map[string]bool{}}.use(s.root, "")))
-}
-
-// structure returns what must be equal in two definitions of one name.
-func structure(n *node) string {
-	return string(format.AppendJSON(nil, printer{style: style{sorted: true, structure: true}}.definition(n, "")))
-}
-
 // Normalized returns the text with custom attributes, aliases and the keys of default values sorted.
 func (s *Schema) Normalized() (string, error) {
-	if s.flaw != nil {
-		return s.text, nil
+	tree, err := format.ParseJSON(s.text)
+	if err != nil {
+		return "", err
 	}
-	return s.print(style{sorted: true, normalized: true}), nil
+	format.SortKeys(tree)
+	return string(format.AppendJSON(nil, arrange(tree, "", true))), nil
 }
 
-// Resolved returns the text with the types of references defined in place.
-func (s *Schema) Resolved() string { return s.print(style{resolved: true}) }
-
-func (p printer) use(n *node, namespace string) any {
-	if n.kind == "union" {
-		var branches []any
-		for _, branch := range n.children {
-			branches = append(branches, p.use(branch, namespace))
-		}
-		return branches
-	}
-	if n.def == nil {
-		return n.kind
-	}
-	if isNamed(n.kind) {
-		if p.structure || p.defined[n.name] || n.source != inSchema && !p.resolved {
-			return relativeName(n.name, namespace)
-		}
-		p.defined[n.name] = true
-	}
-	o := p.definition(n, namespace)
-	if len(o.Keys) == 1 {
-		return n.kind
-	}
-	return o
-}
-
-func relativeName(full, namespace string) string {
-	space, name := splitName(full)
-	reserved := isPrimitive(name) || isNamed(name) || name == "array" || name == "map" || name == "union"
-	if space == namespace && !reserved {
-		return name
-	}
-	return full
-}
-
-func (p printer) definition(n *node, enclosing string) *format.Object {
-	o := &format.Object{Values: map[string]any{}}
-	o.Set("type", n.def.Values["type"])
-	namespace, name := splitName(n.name)
-	if isNamed(n.kind) {
-		o.Set("name", name)
-		if namespace != enclosing {
-			o.Set("namespace", namespace)
-		}
-		if doc, ok := n.def.Values["doc"].(string); ok && !p.structure && (doc != "" || !p.normalized) {
-			o.Set("doc", doc)
-		}
-	}
-	switch n.kind {
-	case "record":
-		var fields []any
-		for i, f := range n.fields {
-			fields = append(fields, p.field(f, n.children[i], namespace))
-		}
-		o.Set("fields", fields)
-	case "enum":
-		o.Set("symbols", n.def.Values["symbols"])
-		if n.hasDefault && !p.structure {
-			o.Set("default", n.def.Values["default"])
-		}
-	case "fixed":
-		o.Set("size", n.size)
-	case "array", "map":
-		o.Set(contentKeys[n.kind], p.use(n.children[0], enclosing))
-	}
-	if p.normalized {
-		for _, key := range n.logical.keys() {
-			o.Set(key, p.value(n.def.Values[key]))
-		}
-	}
-	p.custom(o, n.def, func(key string) bool {
-		return slices.Contains(typeKeys, key) || key == "default" && n.kind == "enum"
-	})
-	p.aliases(o, n.aliases, func(alias string) string { return relativeName(alias, namespace) })
-	return o
-}
-
-func (p printer) field(f field, n *node, namespace string) *format.Object {
-	o := &format.Object{Values: map[string]any{}}
-	o.Set("name", f.name)
-	o.Set("type", p.use(n, namespace))
-	if doc, ok := f.def.Values["doc"].(string); ok && !p.structure {
-		o.Set("doc", doc)
-	}
-	if v, ok := f.def.Values["default"]; ok {
-		v, _ = floatDefault(n, v)
-		v = p.value(v)
-		if p.normalized {
-			v = withFractions(n, v)
-		}
-		o.Set("default", v)
-	}
-	if f.order != "" {
-		o.Set("order", f.order)
-	}
-	p.aliases(o, f.aliases, func(alias string) string { return alias })
-	p.custom(o, f.def, func(key string) bool { return slices.Contains(fieldKeys, key) })
-	return o
-}
-
-func (p printer) keys(o *format.Object) []string {
-	if p.sorted {
-		return slices.Sorted(maps.Keys(o.Values))
-	}
-	return o.Keys
-}
-
-func (p printer) custom(to, from *format.Object, standard func(key string) bool) {
-	for _, key := range p.keys(from) {
-		if !standard(key) {
-			to.Set(key, p.value(from.Values[key]))
-		}
-	}
-}
-
-func (p printer) aliases(o *format.Object, aliases []string, spell func(string) string) {
-	if len(aliases) == 0 || p.structure {
-		return
-	}
-	if p.sorted {
-		aliases = slices.Sorted(slices.Values(aliases))
-	}
-	var list []any
-	for _, alias := range aliases {
-		list = append(list, spell(alias))
-	}
-	o.Set("aliases", list)
-}
-
-// value copies a default or a custom attribute, with numbers spelled as Java spells them.
-func (p printer) value(v any) any {
+// arrange gives the different spellings of a type one form. It leaves malformed parts for the parser to report.
+func arrange(v any, namespace string, normalize bool) any {
 	switch v := v.(type) {
-	case json.Number:
-		if strings.ContainsAny(string(v), ".eE") {
-			return javaFloat(v, 64)
-		}
-		if v == "-0" {
-			return json.Number("0")
+	case string:
+		space, name := splitName(v)
+		if space == namespace && !isReserved(name) && name != "error" {
+			return name
 		}
 	case []any:
-		var list []any
-		for _, item := range v {
-			list = append(list, p.value(item))
-		}
-		return list
-	case *format.Object:
-		o := &format.Object{Values: map[string]any{}}
-		p.custom(o, v, func(string) bool { return false })
-		return o
-	}
-	return v
-}
-
-// withFractions rewrites, in place, the numbers of a default that belong to a float or a double.
-func withFractions(n *node, v any) any {
-	if n.kind == "union" && len(n.children) > 0 {
-		n = n.children[0]
-	}
-	switch v := v.(type) {
-	case json.Number:
-		if n.kind == "float" || n.kind == "double" {
-			return javaFloat(v, floatBits(n))
-		}
-	case []any:
-		for i := 0; i < len(v) && n.kind == "array"; i++ {
-			v[i] = withFractions(n.children[0], v[i])
+		for i := range v {
+			v[i] = arrange(v[i], namespace, normalize)
 		}
 	case *format.Object:
-		for key, item := range v.Values {
-			if i, ok := n.fieldIndex[key]; ok || n.kind == "map" {
-				v.Values[key] = withFractions(n.children[i], item)
+		kind, _ := v.Values["type"].(string)
+		if isPrimitive(kind) && len(v.Keys) == 1 {
+			return kind
+		}
+		if isNamed(kind) || kind == "error" {
+			namespace = arrangeName(v, namespace)
+		}
+		for _, key := range []string{"items", "values"} {
+			if child, ok := v.Values[key]; ok {
+				v.Set(key, arrange(child, namespace, normalize))
 			}
 		}
+		fields, _ := v.Values["fields"].([]any)
+		for _, field := range fields {
+			if f, ok := field.(*format.Object); ok && f.Values["type"] != nil {
+				f.Set("type", arrange(f.Values["type"], namespace, normalize))
+				arrangeKeys(f, fieldKeys, normalize)
+			}
+		}
+		arrangeKeys(v, typeOrder, normalize)
 	}
 	return v
 }
 
-// javaFloat rounds a number to a float of the given size, and spells it as 1.0, 0.001 or 1.0E7.
-func javaFloat(number json.Number, bits int) json.Number {
-	f, err := strconv.ParseFloat(string(number), bits)
-	if err != nil {
-		return number
+// arrangeName splits a full name and omits an inherited namespace. It returns the type's namespace.
+func arrangeName(o *format.Object, enclosing string) string {
+	name, ok := o.Values["name"].(string)
+	if !ok {
+		return enclosing
 	}
-	text, exponent := strconv.FormatFloat(f, 'f', -1, bits), ""
-	if size := math.Abs(f); size != 0 && (size < 1e-3 || size >= 1e7) {
-		text, exponent, _ = strings.Cut(strconv.FormatFloat(f, 'E', -1, bits), "E")
-		e, _ := strconv.Atoi(exponent)
-		exponent = "E" + strconv.Itoa(e)
+	namespace, ok := o.Values["namespace"].(string)
+	if !ok {
+		namespace = enclosing
 	}
-	if !strings.Contains(text, ".") {
-		text += ".0"
+	if strings.Contains(name, ".") {
+		namespace, name = splitName(name)
 	}
-	return json.Number(text + exponent)
+	o.Set("name", name)
+	if namespace == enclosing {
+		o.Delete("namespace")
+	} else {
+		o.Set("namespace", namespace)
+	}
+	return namespace
+}
+
+func arrangeKeys(o *format.Object, first []string, normalize bool) {
+	rank := func(key string) int {
+		if i := slices.Index(first, key); i >= 0 {
+			return i
+		}
+		return len(first)
+	}
+	slices.SortStableFunc(o.Keys, func(a, b string) int { return rank(a) - rank(b) })
+	if aliases, ok := o.Values["aliases"].([]any); ok && normalize {
+		slices.SortFunc(aliases, func(a, b any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
+	}
 }

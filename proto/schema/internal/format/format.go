@@ -33,6 +33,7 @@ type Schema interface {
 	Text() string
 	Name() string
 	Identity() [32]byte
+	Lax() bool
 	MemoryBytes() int
 	Normalized() (string, error)
 	Validate(payload []byte, indexes []int) error

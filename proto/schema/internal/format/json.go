@@ -91,6 +91,12 @@ func (o *Object) Set(key string, v any) {
 	o.Values[key] = v
 }
 
+// Delete removes a key.
+func (o *Object) Delete(key string) {
+	delete(o.Values, key)
+	o.Keys = slices.DeleteFunc(o.Keys, func(k string) bool { return k == key })
+}
+
 // ParseJSON returns text as a tree of *Object, []any, string, json.Number, bool and nil.
 func ParseJSON(text string) (any, error) {
 	if err := CheckJSON([]byte(text)); err != nil {

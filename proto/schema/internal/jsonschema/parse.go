@@ -37,6 +37,7 @@ type Schema struct {
 	refs   map[string]string
 	root   *lib.Schema
 	memory int
+	lax    bool // the schema compiles only with loader.tolerate, or with patterns in Java's syntax
 
 	// A validator serves one goroutine at a time. One stays in idle, and the garbage collector may drop the others.
 	idle  atomic.Pointer[validator]
@@ -50,7 +51,12 @@ func Parse(text string, refs map[string]string) (*Schema, error) {
 		return nil, err
 	}
 	s := &Schema{text: string(format.AppendJSON(nil, tree)), refs: refs}
+	deadline := time.Now().Add(format.Timeout)
 	v, err := s.compile(format.Timeout)
+	if err != nil && !errors.Is(err, format.ErrTooComplex) {
+		s.lax = true
+		v, err = s.compile(time.Until(deadline))
+	}
 	if err != nil {
 		return nil, errors.New(strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), baseURL, "")), " "))
 	}
@@ -63,7 +69,7 @@ func (s *Schema) compile(timeout time.Duration) (*validator, error) {
 	v, l, c := new(validator), &loader{schema: s}, lib.NewCompiler()
 	c.DefaultDraft(lib.Draft7)
 	c.UseLoader(l)
-	regexps := new(patterns)
+	regexps := &patterns{lax: s.lax}
 	c.UseRegexpEngine(regexps.compile)
 	err := limitTime(c, time.Now().Add(timeout))
 	if err != nil {
@@ -200,7 +206,9 @@ func (l *loader) Load(location string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.tolerate(doc)
+	if l.schema.lax {
+		l.tolerate(doc)
+	}
 	return doc, l.survey(doc, location+"#", 0)
 }
 
@@ -254,6 +262,9 @@ func (s *Schema) Text() string { return s.text }
 
 // Identity is a hash of the stored form.
 func (s *Schema) Identity() [sha256.Size]byte { return sha256.Sum256([]byte(s.text)) }
+
+// Lax reports whether a strict validator refuses the schema.
+func (s *Schema) Lax() bool { return s.lax }
 
 // Name returns the title.
 func (s *Schema) Name() string { return s.root.Title }

@@ -50,7 +50,8 @@ func (p *pattern) tooSlowFor(s string) bool { return int64(p.size)*int64(len(s))
 type patterns struct {
 	compiled map[string]*pattern
 	size     int
-	memory   int // estimated, in bytes
+	memory   int  // estimated, in bytes
+	lax      bool // accept javaOnly
 }
 
 func (ps *patterns) compile(source string) (lib.Regexp, error) {
@@ -66,7 +67,7 @@ func (ps *patterns) compile(source string) (lib.Regexp, error) {
 	p := &pattern{source: source}
 	tree, err := syntax.Parse(expr, syntax.Perl)
 	if err != nil {
-		if ecmaOnly.MatchString(source) || javaOnly.MatchString(source) {
+		if ecmaOnly.MatchString(source) || ps.lax && javaOnly.MatchString(source) {
 			return p, nil
 		}
 		return nil, err

@@ -1,6 +1,9 @@
 package protobuf
 
 import (
+	"regexp"
+	"strings"
+
 	"google.golang.org/genproto/googleapis/type/calendarperiod"
 	"google.golang.org/genproto/googleapis/type/color"
 	"google.golang.org/genproto/googleapis/type/date"
@@ -68,3 +71,15 @@ extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
 extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
 extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
 extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`
+
+var laterBuiltIns = regexp.MustCompile(`confluent/type/variant\.proto|confluent\.Rule\b|_meta\)[^;]*\brules\b`)
+
+// usesLaterBuiltIns reports whether a text may use a part of confluentFiles that brokers of feature level 9 lack.
+func usesLaterBuiltIns(texts map[string]string) bool {
+	for _, text := range texts {
+		if strings.Contains(text, "confluent") && laterBuiltIns.MatchString(text) {
+			return true
+		}
+	}
+	return false
+}

@@ -41,6 +41,7 @@ type Schema struct {
 	layouts          layouts
 	identity         [sha256.Size]byte
 	repaired         bool // text is the source as given, because file lacks a part of it or has more imports
+	lax              bool
 }
 
 // Parse parses source text or a FileDescriptorProto in base64. refs holds imports by path, in either form.
@@ -52,13 +53,14 @@ func Parse(text string, refs map[string]string) (*Schema, error) {
 	files.texts[rootFile] = text
 	file, err := files.compile(ctx, nil)
 	var root *repair
+	lax := err != nil
 	if err != nil {
 		file, root = files.repair(ctx)
 		if file == nil {
 			return nil, err
 		}
 	}
-	s := &Schema{file: file, repaired: root != nil}
+	s := &Schema{file: file, repaired: root != nil, lax: lax}
 	if s.text, err = printFile(file, false); err != nil {
 		return nil, err
 	}
@@ -69,6 +71,7 @@ func Parse(text string, refs map[string]string) (*Schema, error) {
 			return nil, err
 		}
 	}
+	s.lax = s.lax || usesLaterBuiltIns(files.texts) // a descriptor is source text by now
 	if s.repaired {
 		s.identity, s.text = sha256.Sum256([]byte(s.text+strings.Join(root.dropped, "\n"))), text
 	} else {
@@ -236,6 +239,9 @@ func (s *Schema) Normalized() (string, error) {
 
 // Identity ignores layout and comments, also in a schema that is stored as given.
 func (s *Schema) Identity() [sha256.Size]byte { return s.identity }
+
+// Lax reports whether the schema or a reference needs a repair, or a later addition to Confluent's built-in files.
+func (s *Schema) Lax() bool { return s.lax }
 
 func parseSource(path, text string) (*ast.FileNode, error) {
 	if err := checkSource(text); err != nil {

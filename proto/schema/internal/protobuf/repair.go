@@ -32,6 +32,7 @@ import (
 type repair struct {
 	tree    *ast.FileNode
 	source  string
+	spans   [][2]int                  // by token
 	parts   []ast.Node                // options and imports, by position
 	lists   []*ast.CompactOptionsNode // options in brackets
 	cut     map[ast.Node]bool
@@ -84,7 +85,7 @@ func (s *sources) probe(ctx context.Context) ([]ast.SourcePos, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		positions = append(positions, err.GetPosition())
-		return nil
+		return ctx.Err() // the compiler itself would go on after the deadline
 	})
 	mu.Lock()
 	defer mu.Unlock()
@@ -125,7 +126,7 @@ func newRepair(path, source string) *repair {
 	if err != nil {
 		return nil
 	}
-	r := &repair{tree: tree, source: source, cut: map[ast.Node]bool{}, imports: map[string]bool{}}
+	r := &repair{tree: tree, source: source, spans: itemSpans(tree), cut: map[ast.Node]bool{}, imports: map[string]bool{}}
 	_ = ast.Walk(tree, ast.NoOpVisitor{}, ast.WithBefore(func(n ast.Node) error {
 		switch n := n.(type) {
 		case *ast.OptionNode:
@@ -144,9 +145,20 @@ func newRepair(path, source string) *repair {
 }
 
 func (r *repair) span(n ast.Node) (start, end int) {
-	start = r.tree.TokenInfo(n.Start()).Start().Offset
-	last := r.tree.TokenInfo(n.End())
-	return start, last.Start().Offset + len(last.RawText())
+	return r.spans[n.Start()][0], r.spans[n.End()][1]
+}
+
+// itemSpans returns where each token and comment starts and ends. The library's own positions take time in proportion
+// to the column, and a schema may have a single line.
+func itemSpans(tree *ast.FileNode) (spans [][2]int) {
+	items, end := tree.Items(), 0
+	for item, ok := items.First(); ok; item, ok = items.Next(item) {
+		info := tree.ItemInfo(item)
+		start := end + len(info.LeadingWhitespace())
+		end = start + len(info.RawText())
+		spans = append(spans, [2]int{start, end})
+	}
+	return spans
 }
 
 func (r *repair) addImport(path string) bool {

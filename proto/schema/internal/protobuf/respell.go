@@ -7,8 +7,9 @@ import (
 
 var (
 	// lexeme matches a string, a comment, a number, a dotted name, or a bracket with the equals sign before it.
+	// A string or a comment need not be closed. Otherwise each unclosed one would cost a search to the end of the text.
 	lexeme = regexp.MustCompile(
-		`"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|//.*|/\*(?s:.*?)\*/|\d[\w.+-]*|[A-Za-z_][\w.-]*|(?:=\s*)?\[|\]`)
+		`"(?:\\.|[^"\\])*"?|'(?:\\.|[^'\\])*'?|//.*|/\*(?s:.*?)(?:\*/|$)|\d[\w.+-]*|[A-Za-z_][\w.-]*|(?:=\s*)?\[|\]`)
 	nameStart    = regexp.MustCompile(`^[A-Za-z_]`)
 	leadingDigit = regexp.MustCompile(`\.(\d)`)
 )
