@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // Operations is what the broker implements behind its interceptors.
@@ -17,6 +18,7 @@ type Operations interface {
 	ProducePulsar(context.Context, api.TopicPartition) (Leader, error)
 	AlterPulsarSubscription(context.Context, AlterRequest) (struct{}, error)
 	DescribePulsarTopic(context.Context, api.TopicPartition) (Stats, error)
+	PeekPulsar(context.Context, PeekRequest) (Position, error)
 }
 
 // A durable subscription also needs the permission to read the group of its name. Results are not translated, because
@@ -36,6 +38,8 @@ var (
 		Resource: api.ResourceTopic, Permission: api.OpWrite, Tenant: ops.InArg})
 	OpDescribePulsarTopic = ops.Declare(Operations.DescribePulsarTopic, &ops.Op{Name: "DescribePulsarTopic",
 		Resource: api.ResourceTopic, Permission: api.OpDescribe, Tenant: ops.InArg})
+	OpPeekPulsar = ops.Declare(Operations.PeekPulsar, &ops.Op{Name: "PeekPulsar",
+		Resource: api.ResourceTopic, Permission: api.OpRead, Tenant: ops.InArg})
 	OpAlterPulsarSubscription = ops.Declare(Operations.AlterPulsarSubscription, &ops.Op{Name: "AlterPulsarSubscription",
 		Resource: api.ResourceTopic, Permission: api.OpRead, Also: checkAlter, Tenant: ops.InArg,
 		Audited: true, Audit: auditAlter})
@@ -105,6 +109,13 @@ func Alter(ctx context.Context, b api.Broker, req AlterRequest) error {
 // Describe asks a partition's leader for its subscriptions.
 func Describe(ctx context.Context, b api.Broker, tp api.TopicPartition) (Stats, error) {
 	return ops.Invoke(ctx, b, OpDescribePulsarTopic, Operations.DescribePulsarTopic, tp)
+}
+
+// Peek asks a partition's leader for the ID of an unacknowledged entry. It returns Latest if there are too few.
+func Peek(ctx context.Context, b api.Broker, req PeekRequest) (record.Offset, error) {
+	req.User = userOf(b)
+	at, err := ops.Invoke(ctx, b, OpPeekPulsar, Operations.PeekPulsar, req)
+	return at.Entry, err
 }
 
 // intercepted applies the caller's current ACLs and quotas to a consumer.

@@ -101,6 +101,8 @@ type Client struct {
 	Name, Address, Version string
 	Priority               int32 // 0 is the highest
 	Metadata               map[string]string
+	// AnySchema marks a consumer that adopts the topic's schema.
+	AnySchema bool `json:",omitempty"`
 }
 
 // Ack acknowledges an entry, except for the batch indexes whose bits are in AckSet.
@@ -165,8 +167,9 @@ type Leader interface {
 	AdmitProducer(names int) error
 	// SilentProducersMax is how many names that have long been silent the state may keep at the moment.
 	SilentProducersMax() int
-	// AddProducer lists a producer in Stats until remove is called. Unloading the partition calls unload.
-	AddProducer(p ProducerStats, unload func()) (remove func())
+	// AddProducer lists a producer in Stats, from when admitted is closed until remove is called. Unloading the
+	// partition calls unload.
+	AddProducer(p ProducerStats, admitted <-chan struct{}, unload func()) (remove func())
 }
 
 // ProducerStats describes a producer.
@@ -202,6 +205,13 @@ type AlterRequest struct {
 	Properties map[string]string
 }
 
+// PeekRequest asks for the unacknowledged entry of a subscription that has Preceding others before it.
+type PeekRequest struct {
+	Ref
+	User      User // set by Peek
+	Preceding int64
+}
+
 // Stats describes a partition. Counters start at zero with each leader.
 type Stats struct {
 	Start, End    record.Offset
@@ -222,6 +232,8 @@ type SubscriptionStats struct {
 	Backlog, Delayed    int64
 	AckedRanges         int
 	ActiveConsumer      string
+	// Untyped means that no consumer has attached since the partition was loaded, so that Type says nothing.
+	Untyped bool `json:",omitempty"`
 	Counters
 	Consumers []ConsumerStats
 }

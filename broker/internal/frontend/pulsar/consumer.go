@@ -91,7 +91,7 @@ func (k *consumer) attach(ctx context.Context, r *wire.Subscribe, t target) (err
 		Type: kind, Durable: orTrue(r.Durable), Start: t.startOf(r, c.server.host.Now()), Properties: mapOf(r.Properties),
 		Partitioned: t.Partitions > 0, Sticky: r.KeyShared.Sticky, OutOfOrder: r.KeyShared.OutOfOrder, Ledger: t.Ledger,
 		Client: pulsar.Client{Name: r.Name, Address: c.nc.RemoteAddr().String(), Version: c.version,
-			Priority: r.Priority, Metadata: mapOf(r.Metadata)},
+			Priority: r.Priority, Metadata: mapOf(r.Metadata), AnySchema: r.Schema != nil && r.Schema.Type == wire.AutoConsume},
 	}
 	for _, hashes := range r.KeyShared.Ranges {
 		req.Ranges = append(req.Ranges, pulsar.HashRange(hashes))

@@ -74,6 +74,8 @@ type pipeline struct {
 	progress progress            // including the flights
 	writer   idempotent.Producer // its sequence number is that of the next flight
 	unpacker stored.Unpacker
+	// deduplicates is the policy that the producer follows. While it is set, the producer is attached to the history.
+	deduplicates bool
 
 	refused         error // why the previous entry was refused, or nil
 	refusedSequence int64
@@ -94,7 +96,9 @@ func (w *pipeline) run() error {
 		case idle && len(w.queue) > 0 && w.queue[0].invalid != nil:
 			w.reject()
 		case w.launched < len(w.queue) && w.queue[w.launched].invalid == nil:
-			if err := w.launch(); err != nil {
+			if w.target.DeduplicatesNow() != w.deduplicates {
+				w.followDeduplication()
+			} else if err := w.launch(); err != nil {
 				w.fail(err)
 			}
 		default:
@@ -197,7 +201,7 @@ func (w *pipeline) unpack(entries []*entry, size int) *record.Builder {
 		if e.invalid = w.checkChunk(&e.metadata); e.invalid != nil {
 			return nil
 		}
-		if e.index = b.Len(); w.target.Deduplicate && !w.progress.advance(&e.metadata) {
+		if e.index = b.Len(); w.deduplicates && !w.progress.advance(&e.metadata) {
 			e.index = -1
 		} else if e.invalid = w.unpacker.Unpack(b, &e.metadata, e.payload); e.invalid != nil {
 			return nil
@@ -285,7 +289,7 @@ func (w *pipeline) reject() {
 	}
 	w.refusedSequence, w.refused = e.metadata.Sequence, e.invalid
 	// Any client resends the entry if the refusal is lost with the connection.
-	if m := &e.metadata; w.target.Deduplicate && (m.Chunk == nil || *m.Chunk >= m.Chunks-1) {
+	if m := &e.metadata; w.deduplicates && (m.Chunk == nil || *m.Chunk >= m.Chunks-1) {
 		skips = false
 	}
 	if w.drop(1); !skips {

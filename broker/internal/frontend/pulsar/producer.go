@@ -12,7 +12,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
-	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 const producerMetadataMax = 4 << 10
@@ -114,7 +113,7 @@ func (p *producer) start(ctx context.Context, r *wire.Producer, t target) error 
 	if err == nil {
 		reply := &wire.ProducerSuccess{RequestID: r.RequestID, Name: p.name, LastSequence: -1,
 			SchemaVersion: versionBytes(version)}
-		p.unlist = leader.AddProducer(p.stats(r), func() { p.stop(errMoved) })
+		p.unlist = leader.AddProducer(p.stats(r), p.admitted, func() { p.stop(errMoved) })
 		c.spawn(func() { p.run(reply, queued) })
 	}
 	return err
@@ -144,7 +143,7 @@ func (p *producer) run(reply *wire.ProducerSuccess, queued bool) {
 	}
 }
 
-func (p *producer) serve(reply *wire.ProducerSuccess) (err error) {
+func (p *producer) serve(reply *wire.ProducerSuccess) error {
 	if err := await(p.ctx, p.admitted); err != nil {
 		return err
 	}
@@ -159,12 +158,12 @@ func (p *producer) serve(reply *wire.ProducerSuccess) (err error) {
 			return err
 		}
 	}
-	if p.target.Deduplicate {
-		if w.progress, err = h.attach(p.ctx, p.conn.server, p.name); err != nil {
-			return err
-		}
-		defer h.detach()
-		reply.LastSequence, w.unpacker.Extra = w.progress.Sequence, []record.HeaderField{h.tag}
+	defer w.stopDeduplicating()
+	if err := w.setDeduplication(p.target.Deduplicate); err != nil {
+		return err
+	}
+	if w.deduplicates {
+		reply.LastSequence = w.progress.Sequence
 	}
 	p.locked(func() { p.open = true })
 	reply.Ready, reply.TopicEpoch = true, p.topicEpoch

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -87,7 +88,9 @@ func (c *conn) unsubscribe(ctx context.Context, r *wire.Unsubscribe) (any, error
 	}
 	k.unsubscribing.Lock()
 	defer k.unsubscribing.Unlock()
-	if err := k.Unsubscribe(ctx, r.Force); err != nil {
+	if err := k.Unsubscribe(ctx, r.Force); api.CodeOf(err) == pulsar.CodeBusy {
+		return nil, refuse(wire.MetadataError, "%v", err)
+	} else if err != nil {
 		return nil, err
 	}
 	k.stop(errClientClosed)

@@ -39,49 +39,46 @@ func getMessage(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
 	if id < s.Start || id >= s.End {
 		return nil, errNoMessage
 	}
-	return q.entry(t, id, id+1, 1)
+	return q.entry(t, id)
 }
 
-func peek(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
+func peek(q *request, t *admin.Topic, _ pulsar.Stats) (any, error) {
 	n, err := q.number("position")
 	if err != nil || n < 1 || n > peekMax {
 		return nil, refuse(http.StatusPreconditionFailed, "the position must be from 1 to %d", peekMax)
 	}
-	sub, err := q.subscription(s)
-	if err != nil || sub.Backlog == 0 {
+	ref := pulsar.Ref{TopicPartition: t.TopicPartition, Subscription: q.PathValue("subscription")}
+	id, err := pulsar.Peek(q.ctx, q.broker, pulsar.PeekRequest{Ref: ref, Preceding: n - 1})
+	if err != nil || id == pulsar.Latest {
 		return nil, cmp.Or(err, errNoMessage)
 	}
-	return q.entry(t, max(sub.MarkDelete+1, s.Start), s.End, n)
+	return q.entry(t, id)
 }
 
-// entry returns the nth entry with an offset of at least from and less than end.
-func (q *request) entry(t *admin.Topic, from, end record.Offset, n int64) (any, error) {
+// entry returns the entry that spans an offset.
+func (q *request) entry(t *admin.Topic, at record.Offset) (any, error) {
 	if err := server.Throttle(q.ctx, q.broker, api.UsesFetch); err != nil {
 		return nil, err
 	}
-	for from < end {
-		read, err := q.broker.FetchAnywhere(q.ctx, api.FetchAnywhereRequest{TopicPartition: t.TopicPartition, Offset: from,
-			MaxBytes: 1, Isolation: record.ReadCommitted})
-		if err = cmp.Or(err, read.Err); err != nil || read.Next <= from {
-			return nil, cmp.Or(err, errNoMessage)
+	read, err := q.broker.FetchAnywhere(q.ctx, api.FetchAnywhereRequest{TopicPartition: t.TopicPartition, Offset: at,
+		MaxBytes: 1, Isolation: record.ReadCommitted})
+	if err = cmp.Or(err, read.Err); err != nil {
+		return nil, err
+	}
+	var records []record.Record
+	batches, err := record.Visible(read.Batches, read.Aborted)
+	if len(batches) > 0 { // MaxBytes admits only one
+		records, err = t.Ledger.Decode(batches[0], q.host.MaxMessageBytes)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for len(records) > 0 {
+		e := pulsar.FirstEntry(records, read.Next)
+		if e.ID <= at && at < e.End() {
+			return q.entryReply(t, &e)
 		}
-		var records []record.Record
-		batches, err := record.Visible(read.Batches, read.Aborted)
-		if len(batches) > 0 { // MaxBytes admits only one
-			records, err = t.Ledger.Decode(batches[0], q.host.MaxMessageBytes)
-		}
-		if err != nil {
-			return nil, err
-		}
-		for len(records) > 0 {
-			e := pulsar.FirstEntry(records, read.Next)
-			if records = records[len(e.Records):]; e.End() > from && e.ID < end {
-				if n--; n == 0 {
-					return q.entryReply(t, &e)
-				}
-			}
-		}
-		from = read.Next
+		records = records[len(e.Records):]
 	}
 	return nil, errNoMessage
 }
@@ -102,10 +99,12 @@ func (q *request) entryReply(t *admin.Topic, e *pulsar.Entry) (any, error) {
 	set("producer-name", m.Producer)
 	set("sequence-id", strconv.FormatInt(m.Sequence, 10))
 	set("partition-key", string(m.Key))
-	set("partition-key-b64-encoded", strconv.FormatBool(m.Base64Key))
 	set("Base64-ordering-key", base64.StdEncoding.EncodeToString(m.OrderingKey))
-	set("Base64-schema-version-b64encoded", base64.StdEncoding.EncodeToString(m.SchemaVersion))
-	set("null-value", strconv.FormatBool(m.NullValue))
+	set("Base64-schema-version", base64.StdEncoding.EncodeToString(m.SchemaVersion))
+	set("Base64-schema-version-b64encoded", base64.StdEncoding.EncodeToString(m.SchemaVersion)) // for Java's client
+	set("uncompressed-size", fmt.Sprint(m.UncompressedSize))
+	set("Is-Encrypted", strconv.FormatBool(len(m.EncryptionKeys) > 0))
+	set("txn-uncommitted", "false")
 	set("PROPERTY", propertiesHeader(m.Properties))
 	times := map[string]int64{"publish": m.PublishTime, "event": int64(m.EventTime), "deliver-at": m.DeliverAt}
 	for name, ms := range times {
@@ -113,11 +112,26 @@ func (q *request) entryReply(t *admin.Topic, e *pulsar.Entry) (any, error) {
 			set(name+"-time", time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
 		}
 	}
-	if len(m.EncryptionKeys) > 0 {
-		set("Is-Encrypted", "true")
+	if m.Base64Key {
+		set("partition-key-b64-encoded", "true")
+	}
+	if m.NullValue {
+		set("null-value", "true")
+	}
+	if m.HighestSequence > m.Sequence {
+		set("highest-sequence-id", fmt.Sprint(m.HighestSequence))
+	}
+	if m.Chunks > 1 && m.Chunk != nil {
+		set("uuid", m.UUID)
+		set("total-chunk-msg-size", fmt.Sprint(m.ChunkedSize))
+		set("num-chunks-from-msg", fmt.Sprint(m.Chunks))
+		set("PROPERTY-TOTAL-CHUNKS", fmt.Sprint(m.Chunks))
+		set("chunk-id", fmt.Sprint(*m.Chunk))
+		set("PROPERTY-CHUNK-ID", fmt.Sprint(*m.Chunk))
 	}
 	if m.BatchSize != nil {
 		set("num-batch-message", strconv.Itoa(int(*m.BatchSize)))
+		set("batch-size", fmt.Sprint(len(content)-int(size)+4)) // Pulsar counts the length of the metadata too
 	}
 	return reply{http.StatusOK, h, content[size:]}, err
 }

@@ -31,7 +31,12 @@ func listNamespaces(q *request) (any, error) {
 }
 
 func getNamespace(_ *request, ns *admin.Namespace) (any, error) {
-	return namespaceDocument{ns.Policies, clusters}, nil
+	p := ns.Policies
+	p.SchemaRequired = cmp.Or(p.SchemaRequired, new(false))
+	return struct {
+		namespaceDocument
+		Properties map[string]string `json:"properties"` // also if there are none
+	}{namespaceDocument{p, clusters}, orEmpty(p.Properties)}, nil
 }
 
 func createNamespace(q *request) (any, error) {

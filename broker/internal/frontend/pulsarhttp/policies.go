@@ -99,11 +99,15 @@ func (p policy) setOnNamespace(q *request, ns *admin.Namespace) (any, error) {
 }
 
 func (p policy) ofTopic(q *request, t *admin.Topic) (any, error) {
-	_, err := q.broker.TopicSettings(q.ctx, t.Topic) // for its permission
+	settings, err := q.broker.TopicSettings(q.ctx, t.Topic) // also for its permission
 	if q.flag("applied") {
-		return p.get(&t.Applied), err
+		return p.get(new(t.Applied.WithDefaults(settings))), err
 	}
-	return p.get(&t.Own), err
+	value := p.get(&t.Own)
+	if strategy, ok := value.(*string); ok && *strategy == undefinedStrategy { // only namespaces show this name
+		value = (*string)(nil)
+	}
+	return value, err
 }
 
 func (p policy) setOnTopic(q *request, t *admin.Topic) (any, error) {

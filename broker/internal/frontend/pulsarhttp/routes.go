@@ -57,7 +57,7 @@ func routes() []route {
 		{"CreateTopic", "PUT" + topicPath, onNamespace(createTopic)},
 		{"CreateTopic", "PUT" + topicPath + "/partitions", onNamespace(createPartitioned)},
 		{"GetPartitions", "GET" + topicPath + "/partitions", getPartitions},
-		{"AddPartitions", "POST" + topicPath + "/partitions", onTopic(addPartitions)},
+		{"AddPartitions", "POST" + topicPath + "/partitions", addPartitions},
 		{"DeleteTopic", "DELETE" + topicPath, onTopic(deleteTopic)},
 		{"DeleteTopic", "DELETE" + topicPath + "/partitions", onTopic(deletePartitioned)},
 		{"Unload", "PUT" + topicPath + "/unload", alter(pulsar.Unload, nil)},

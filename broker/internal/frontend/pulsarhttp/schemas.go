@@ -25,7 +25,7 @@ func onSubject(handle func(*request, *admin.Subject) (any, error)) handler {
 	}
 }
 
-func withSchema(handle func(*request, *admin.Subject, *admin.Schema) (object, error)) handler {
+func withSchema(handle func(*request, *admin.Subject, *admin.Schema) (any, error)) handler {
 	return onSubject(func(q *request, s *admin.Subject) (any, error) {
 		schema, err := q.schema()
 		if err != nil {
@@ -109,26 +109,30 @@ func listSchemas(q *request, s *admin.Subject) (any, error) {
 	return object{"getSchemaResponses": list}, err
 }
 
-func addSchema(q *request, s *admin.Subject, schema *admin.Schema) (object, error) {
+func addSchema(q *request, s *admin.Subject, schema *admin.Schema) (any, error) {
 	number, err := s.Add(q.ctx, schema)
 	return object{"version": object{"version": number}}, err
 }
 
-func checkSchema(q *request, s *admin.Subject, schema *admin.Schema) (object, error) {
+func checkSchema(q *request, s *admin.Subject, schema *admin.Schema) (any, error) {
 	err := s.Check(q.ctx, schema)
 	if err != nil && statusOf(err) != http.StatusConflict {
 		return nil, err
 	}
-	return object{"compatibility": err == nil, "schemaCompatibilityStrategy": s.Strategy}, nil
+	result := object{"compatibility": err == nil, "schemaCompatibilityStrategy": s.Strategy}
+	return jsonReply(http.StatusAccepted, result), nil
 }
 
-func findSchema(q *request, s *admin.Subject, schema *admin.Schema) (object, error) {
+func findSchema(q *request, s *admin.Subject, schema *admin.Schema) (any, error) {
 	number, err := s.Find(q.ctx, schema)
 	return object{"version": number}, unlessNoSchema(err)
 }
 
 func deleteSchema(q *request, s *admin.Subject) (any, error) {
 	number, err := s.Delete(q.ctx, q.flag("force"))
+	if q.flag("force") {
+		number = -1
+	}
 	return object{"version": number}, unlessNoSchema(err)
 }
 

@@ -26,9 +26,13 @@ func (q *request) describe(t *admin.Topic) (all []pulsar.Stats, _ error) {
 
 func onPartition(handle func(*request, *admin.Topic, pulsar.Stats) (any, error)) handler {
 	return onTopic(func(q *request, t *admin.Topic) (any, error) {
-		if t.Partitioned() && strings.HasSuffix(strings.ToLower(q.Pattern), "stats") {
+		switch {
+		case !t.Partitioned():
+		case strings.HasSuffix(strings.ToLower(q.Pattern), "stats"):
 			return nil, refuse(http.StatusNotFound, "%s is partitioned: use partitioned-stats", t.Name)
-		} else if t.Partitioned() {
+		case strings.HasSuffix(q.Pattern, "lastMessageId"):
+			return nil, refuse(http.StatusNotFound, "%v", errPartitioned)
+		default:
 			return nil, errPartitioned
 		}
 		s, err := pulsar.Describe(q.ctx, q.broker, t.TopicPartition)
@@ -71,7 +75,8 @@ func partitionedStats(q *request, t *admin.Topic) (any, error) {
 // timestamp is a time in milliseconds. Partitions' timestamps do not add up.
 type timestamp int64
 
-// add sums the counters of a partition into total, and joins the lists.
+// add sums the counters of a partition into total, and so those of the producers and consumers at the same place in
+// their lists.
 func add(total, part object) {
 	for key, value := range part {
 		switch v := value.(type) {
@@ -82,10 +87,15 @@ func add(total, part object) {
 			latest, _ := total[key].(timestamp)
 			total[key] = max(latest, v)
 		case []object:
-			if total[key] == nil {
-				total[key] = []object{}
+			list, _ := total[key].([]object)
+			list = append([]object{}, list...)
+			for i, item := range v {
+				if i == len(list) {
+					list = append(list, object{})
+				}
+				add(list[i], item)
 			}
-			total[key] = append(total[key].([]object), v...)
+			total[key] = list
 		case object:
 			if total[key] == nil {
 				total[key] = object{}
@@ -130,16 +140,19 @@ func subscriptionStats(s *pulsar.SubscriptionStats, averageBytes int64) object {
 			ranges = append(ranges, [2]int32{r.Start, r.End})
 			o["keyHashRangeArrays"] = ranges
 		}
-		consumers = append(consumers, withCounters(c.Counters, withClient(c.Client, o)))
+		consumers = append(consumers, withCounters(s.Type, c.Counters, withClient(c.Client, o)))
 	}
 	o := object{"type": s.Type.String(), "durable": s.Durable, "isDurable": s.Durable, "consumers": consumers,
 		"msgBacklog": s.Backlog, "msgBacklogNoDelayed": s.Backlog - s.Delayed, "msgDelayed": s.Delayed,
 		"backlogSize": s.Backlog * averageBytes, "nonContiguousDeletedMessagesRanges": int64(s.AckedRanges),
 		"subscriptionProperties": orEmpty(s.Properties)}
+	if s.Untyped {
+		o["type"] = "None"
+	}
 	if s.ActiveConsumer != "" {
 		o["activeConsumerName"] = s.ActiveConsumer
 	}
-	return withCounters(s.Counters, o)
+	return withCounters(s.Type, s.Counters, o)
 }
 
 func withClient(c pulsar.Client, o object) object {
@@ -147,7 +160,11 @@ func withClient(c pulsar.Client, o object) object {
 	return o
 }
 
-func withCounters(c pulsar.Counters, o object) object {
+// withCounters reports unacknowledged messages only for the shared types, as Pulsar does.
+func withCounters(kind pulsar.Type, c pulsar.Counters, o object) object {
+	if kind != pulsar.Shared && kind != pulsar.KeyShared {
+		c.Unacked = 0
+	}
 	o["msgOutCounter"], o["bytesOutCounter"], o["unackedMessages"] = c.Messages, c.Bytes, c.Unacked
 	o["lastConsumedTimestamp"], o["lastAckedTimestamp"] = timestamp(c.LastConsumedMs), timestamp(c.LastAckedMs)
 	return o

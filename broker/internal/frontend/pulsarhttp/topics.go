@@ -84,7 +84,13 @@ func getPartitions(q *request) (any, error) {
 }
 
 // addPartitions also gives the subscriptions to the new partitions. Repeating the request completes that step.
-func addPartitions(q *request, t *admin.Topic) (any, error) {
+func addPartitions(q *request) (any, error) {
+	t, err := q.topic(false)
+	if admin.Missing(err) {
+		return nil, refuse(http.StatusConflict, "%v", err)
+	} else if err != nil {
+		return nil, err
+	}
 	var total int32
 	switch err := q.decode(&total); {
 	case err != nil:

@@ -55,10 +55,12 @@ func FuzzSchemas(f *testing.F) {
 		if s.validate() != nil {
 			return
 		}
-		var v schemas.Version
-		v.Schema, v.Properties = s.registered()
-		if got := schemaOf("", &v); !bytes.Equal(got.Data, data) || got.reads(s) != nil {
-			t.Fatalf("%+v returns as %+v", s, got)
+		forms, properties := s.registered()
+		for _, form := range forms {
+			got := schemaOf("", &schemas.Version{Schema: form, Properties: properties})
+			if !bytes.Equal(got.Data, data) || got.reads(s) != nil {
+				t.Fatalf("%+v returns as %+v", s, got)
+			}
 		}
 	})
 }

@@ -3,10 +3,14 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
+
+var errNoAutoUpdate = fmt.Errorf("%w: the namespace does not let clients register schemas", ErrIncompatible)
 
 // AddSchema admits a producer's schema and returns its version, which is -1 if schema is nil.
 func (s *Service) AddSchema(ctx context.Context, b api.Broker, n Name, schema *Schema) (int64, error) {
@@ -25,16 +29,16 @@ func (s *Service) AddSchema(ctx context.Context, b api.Broker, n Name, schema *S
 		}
 		return -1, err
 	}
-	if version, err := subject.Find(ctx, schema); err != ErrNoSchema {
+	if version, err := subject.findEqual(ctx, schema); err != ErrNoSchema {
 		return version, err
 	}
 	if !valueOr(policies.SchemaAutoUpdate, true) {
-		return -1, fmt.Errorf("%w: the namespace does not let clients register schemas", ErrIncompatible)
+		return -1, errNoAutoUpdate
 	}
 	return subject.Add(ctx, schema)
 }
 
-// CheckSchema admits a consumer's schema. It becomes the first version of a Pulsar topic that has none, if the consumer
+// CheckSchema admits a consumer's schema. It becomes the first version of an unused Pulsar topic, if the consumer
 // may register it.
 func (s *Service) CheckSchema(ctx context.Context, b api.Broker, n Name, schema *Schema) error {
 	if schema.absent() {
@@ -45,17 +49,46 @@ func (s *Service) CheckSchema(ctx context.Context, b api.Broker, n Name, schema 
 		return err
 	}
 	_, err = subject.Get(ctx, -1)
-	if t := subject.topic; err == ErrNoSchema && !t.foreign && valueOr(t.Applied.SchemaAutoUpdate, true) {
-		if _, err = subject.Add(ctx, schema); schemas.CodeOf(err) != schemas.Forbidden {
+	if err == ErrNoSchema && !subject.topic.foreign {
+		if err := subject.adopt(ctx, schema); err != nil {
 			return err
 		}
 	}
-	if level := strategies[subject.Strategy]; level == schemas.BackwardTransitive || level == schemas.FullTransitive {
-		subject.Strategy = "BACKWARD_TRANSITIVE"
-	} else if level != schemas.None {
+	switch subject.Strategy {
+	case "FORWARD", "FORWARD_TRANSITIVE", "FULL", frozen:
 		subject.Strategy = "BACKWARD"
 	}
 	return subject.Check(ctx, schema)
+}
+
+// adopt makes a consumer's schema the first version, unless the topic is already in use without a schema.
+func (s *Subject) adopt(ctx context.Context, schema *Schema) error {
+	stats, err := pulsar.Describe(ctx, s.topic.ns.broker, s.topic.TopicPartition)
+	if err != nil {
+		return err
+	}
+	// A client registers its schema before it appears in the statistics, so this call must follow the other.
+	switch _, err := s.Get(ctx, -1); {
+	case err != ErrNoSchema:
+		return err
+	case usedWithoutSchema(stats):
+		return fmt.Errorf("%w: the topic has messages, producers or consumers without a schema", ErrIncompatible)
+	case !valueOr(s.topic.Applied.SchemaAutoUpdate, true):
+		return errNoAutoUpdate
+	}
+	if _, err := s.Add(ctx, schema); schemas.CodeOf(err) != schemas.Forbidden {
+		return err
+	}
+	return nil
+}
+
+func usedWithoutSchema(stats pulsar.Stats) bool {
+	for _, s := range stats.Subscriptions {
+		if slices.ContainsFunc(s.Consumers, func(c pulsar.ConsumerStats) bool { return !c.AnySchema }) {
+			return true
+		}
+	}
+	return stats.End > stats.Start || len(stats.Producers) > 0
 }
 
 // Schema returns a version of a topic's schema, or with -1 the latest. ErrNoSchema.

@@ -7,6 +7,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -80,6 +81,20 @@ func (p Policies) inherit(namespace Policies) Policies {
 	p.SchemaRequired = cmp.Or(p.SchemaRequired, namespace.SchemaRequired)
 	p.SchemaAutoUpdate = cmp.Or(p.SchemaAutoUpdate, namespace.SchemaAutoUpdate)
 	return p
+}
+
+// WithDefaults fills in what applies to a topic with the given settings where no policy is set.
+func (p Policies) WithDefaults(settings []api.TopicSetting) Policies {
+	limit := func(key string, unit int64) int64 {
+		for _, s := range settings {
+			if n, err := strconv.ParseInt(s.Value, 10, 64); s.Key == key && err == nil && n >= 0 {
+				return n/unit + min(n%unit, 1)
+			}
+		}
+		return -1
+	}
+	retention := Retention{int32(min(limit("retention.ms", 60_000), math.MaxInt32)), limit("retention.bytes", 1<<20)}
+	return p.inherit(Policies{Deduplicate: new(false), Retention: &retention, Compatibility: new(defaultStrategy)})
 }
 
 // settings returns the changes to a topic's settings that put r in force. r may be nil.

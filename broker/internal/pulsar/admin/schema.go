@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/avro"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
-	"github.com/flotilla-log/flotilla/proto/schema"
 )
 
 // SchemaTypes has the admin API's name of each type, at its number in the binary protocol.
@@ -20,7 +21,9 @@ var SchemaTypes = []string{"NONE", "STRING", "JSON", "PROTOBUF", "AVRO", "BOOLEA
 // The types that need special treatment.
 const (
 	typeNone           = 0
+	typeString         = 1
 	typeJSON           = 2
+	typeProtobuf       = 3
 	typeAvro           = 4
 	TypeKeyValue       = 15
 	typeProtobufNative = 20
@@ -58,26 +61,65 @@ func (s *Schema) validate() error {
 	if len(s.Data) > schemas.MaxSchema {
 		return fmt.Errorf("%w: it exceeds %d bytes", ErrInvalidSchema, schemas.MaxSchema)
 	}
-	if _, ok := s.Halves(); s.Type == TypeKeyValue && !ok {
-		return fmt.Errorf("%w: it does not consist of a key schema and a value schema", ErrInvalidSchema)
+	if err := s.validateData(); err != nil {
+		return fmt.Errorf("%w: %v", ErrInvalidSchema, err)
 	}
 	return nil
 }
 
-// registered returns the registry's form of a valid schema.
-func (s *Schema) registered() (_ schemas.Schema, properties map[string]string) {
+func (s *Schema) validateData() error {
+	switch {
+	case s.avro():
+		t, err := avro.Parse(s.Data)
+		if err == nil && s.Type == typeAvro && t.IsUnion() {
+			return errors.New("an AVRO schema cannot be a union")
+		}
+		return err
+	case s.Type == TypeKeyValue:
+		halves, ok := s.Halves()
+		if !ok {
+			return errors.New("it does not consist of a key schema and a value schema")
+		}
+		return cmp.Or(halves[0].validateData(), halves[1].validateData())
+	case s.Type == typeProtobufNative:
+		if s.rootMessage() == "" {
+			return errors.New("it names no root message")
+		}
+	case s.Type == typeString && string(s.Data) == "null": // as Python's client writes it
+	case s.Type != typeNone && len(s.Data) > 0:
+		return fmt.Errorf("the type %s has no definition", SchemaTypes[s.Type])
+	}
+	return nil
+}
+
+// sameAs returns a function that reports whether Pulsar takes a schema for the same version as s, which must have a
+// valid Avro definition.
+func (s *Schema) sameAs() func(*Schema) bool {
+	ours, _ := avro.Parse(s.Data)
+	return func(other *Schema) bool {
+		if other.Type != s.Type {
+			return false
+		}
+		theirs, err := avro.Parse(other.Data)
+		return err == nil && avro.Equal(ours, theirs)
+	}
+}
+
+// registered returns the registry's forms of a valid schema, the preferred one first. An Avro definition that only
+// Pulsar's rules admit is stored as opaque.
+func (s *Schema) registered() (forms []schemas.Schema, properties map[string]string) {
 	properties = map[string]string{}
 	maps.Copy(properties, s.Properties)
 	properties[typeProperty] = SchemaTypes[s.Type]
 	if s.avro() {
-		return schemas.Schema{Type: schemas.Avro, Text: string(s.Data)}, properties
+		forms = append(forms, schemas.Schema{Type: schemas.Avro, Text: string(s.Data)})
 	}
 	name := SchemaTypes[s.Type]
 	if halves, ok := s.Halves(); ok { // primitive halves have no data to tell them apart
 		name += "<" + SchemaTypes[halves[0].Type] + "," + SchemaTypes[halves[1].Type] + ">"
 	}
 	text, _ := json.Marshal(opaque{name, s.Data})
-	return schemas.Schema{Type: schemas.Opaque, Text: string(text)}, properties
+	return append(forms, schemas.Schema{Type: schemas.Opaque, Text: string(text)}), properties
 }
 
 // schemaOf is the inverse of registered. Schemas from other clients are AVRO, or else NONE.
@@ -121,14 +163,15 @@ func (s *Schema) reads(writer *Schema) error {
 		return cmp.Or(ours[0].reads(&theirs[0]), ours[1].reads(&theirs[1]))
 	case s.Type == typeProtobufNative && s.rootMessage() != writer.rootMessage():
 		return fmt.Errorf("%w: the root message has changed", ErrIncompatible)
+	case s.Type == typeProtobuf: // Pulsar has no checker for this type by default
 	case s.avro() && !slices.Equal(s.Data, writer.Data):
-		ours, err := schema.Parse(schema.Avro, string(s.Data), nil)
-		theirs, err2 := schema.Parse(schema.Avro, string(writer.Data), nil)
+		ours, err := avro.Parse(s.Data)
+		theirs, err2 := avro.Parse(writer.Data)
 		if err = cmp.Or(err, err2); err != nil {
 			return fmt.Errorf("%w: %v", ErrInvalidSchema, err)
 		}
-		if found := schema.Check(ours, theirs); len(found) > 0 {
-			return fmt.Errorf("%w: %.1000s", ErrIncompatible, found[0])
+		if err := avro.Reads(ours, theirs); err != nil {
+			return fmt.Errorf("%w: %v", ErrIncompatible, err)
 		}
 	}
 	return nil

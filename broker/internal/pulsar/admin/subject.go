@@ -20,7 +20,10 @@ var (
 	ErrNoSchema      = errors.New("schema not found")
 )
 
-const frozen = "ALWAYS_INCOMPATIBLE"
+const (
+	defaultStrategy = "FULL"
+	frozen          = "ALWAYS_INCOMPATIBLE"
+)
 
 var strategies = map[string]schemas.Level{
 	"ALWAYS_COMPATIBLE": schemas.None, frozen: schemas.Full,
@@ -60,7 +63,7 @@ func (s *Service) Subject(ctx context.Context, b api.Broker, n Name) (*Subject, 
 }
 
 func (t *Topic) subject() *Subject {
-	return &Subject{valueOr(t.Applied.Compatibility, "FULL"), t, schemas.Client(t.ns.broker),
+	return &Subject{valueOr(t.Applied.Compatibility, defaultStrategy), t, schemas.Client(t.ns.broker),
 		t.ns.topic(t.Name) + "-value"}
 }
 
@@ -109,17 +112,38 @@ func (s *Subject) List(ctx context.Context, all bool) (versions []Version, _ err
 	return versions, nil
 }
 
-// Find returns the version that has a schema.
+// Find returns the version that has a schema with the same text, apart from its formatting.
 func (s *Subject) Find(ctx context.Context, schema *Schema) (int64, error) {
 	if err := schema.validate(); err != nil {
 		return -1, err
 	}
-	form, _ := schema.registered()
-	v, err := s.registry.LookupSchema(s.scoped(ctx), schemas.LookupRequest{Subject: s.name, Schema: form})
-	if found := s.version(&v); err == nil && found.Type == schema.Type {
-		return found.Number, nil
+	forms, _ := schema.registered()
+	for _, form := range forms {
+		v, err := s.registry.LookupSchema(s.scoped(ctx), schemas.LookupRequest{Subject: s.name, Schema: form})
+		if found := s.version(&v); err == nil && found.Type == schema.Type {
+			return found.Number, nil
+		}
+		if err != nil && schemaError(err) != ErrNoSchema && schemas.CodeOf(err) != schemas.InvalidSchema {
+			return -1, schemaError(err)
+		}
 	}
-	return -1, cmp.Or(schemaError(err), ErrNoSchema)
+	return -1, ErrNoSchema
+}
+
+// findEqual is like Find, but also accepts a version that differs only in what avro.Equal ignores.
+func (s *Subject) findEqual(ctx context.Context, schema *Schema) (int64, error) {
+	number, err := s.Find(ctx, schema)
+	if err != ErrNoSchema || !schema.avro() {
+		return number, err
+	}
+	versions, err := s.List(ctx, true)
+	same := schema.sameAs()
+	for _, v := range versions {
+		if ctx.Err() == nil && same(v.Schema) {
+			return v.Number, nil
+		}
+	}
+	return -1, cmp.Or(err, ctx.Err(), ErrNoSchema)
 }
 
 // Check returns ErrIncompatible unless the strategy admits a new version.
@@ -171,18 +195,23 @@ func (s *Subject) nextVersion(ctx context.Context) (int32, error) {
 }
 
 func (s *Subject) addAs(ctx context.Context, schema *Schema, version int32) (int64, error) {
-	if number, err := s.Find(ctx, schema); err != ErrNoSchema {
+	if number, err := s.findEqual(ctx, schema); err != ErrNoSchema {
 		return number, err
 	}
 	if err := s.Check(ctx, schema); err != nil {
 		return -1, err
 	}
 	req := schemas.RegisterRequest{Subject: s.name, Version: version, Level: schemas.None, Repeat: true, AllowOpaque: true}
-	req.Schema, req.Properties = schema.registered()
+	forms, properties := schema.registered()
+	req.Schema, req.Properties = forms[0], properties
 	if s.topic.foreign && schema.avro() {
 		req.Level = "" // a topic of another protocol also keeps the registry's level
 	}
 	v, err := s.registry.RegisterSchema(s.scoped(ctx), req)
+	if schemas.CodeOf(err) == schemas.InvalidSchema && len(forms) > 1 {
+		req.Schema = forms[1]
+		v, err = s.registry.RegisterSchema(s.scoped(ctx), req)
+	}
 	return int64(v.Version) - 1, schemaError(err)
 }
 

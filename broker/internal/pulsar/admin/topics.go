@@ -50,7 +50,23 @@ func (s *Service) Resolve(ctx context.Context, b api.Broker, n Name, create bool
 	if err := b.AwaitCurrent(ctx); err != nil {
 		return Topic{}, err
 	}
-	return ns.find(n)
+	t, err = ns.find(n)
+	if Missing(err) && create && auto.Allow && n.Partition >= 0 {
+		if _, err := ns.find(n.At(-1)); Missing(err) {
+			return t, api.Errorf(api.CodeInvalidRequest, "%s cannot be created without its partitioned topic", n)
+		}
+	}
+	return t, err
+}
+
+// DeduplicatesNow is like Deduplicate, but follows the changes of policies that this broker has learned of since.
+func (t *Topic) DeduplicatesNow() bool {
+	own, err := t.ns.topicObject(t.Name)
+	inherited, err2 := namespaces.Get(t.ns.service.clusterObjects(), t.ns.object(t.ns.name))
+	if err != nil || err2 != nil {
+		return t.Deduplicate
+	}
+	return valueOr(own.Value.inherit(inherited.Value).Deduplicate, false)
 }
 
 func (ns *Namespace) find(n Name) (Topic, error) {

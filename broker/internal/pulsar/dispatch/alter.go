@@ -147,7 +147,7 @@ func (l *leader) alter(ctx context.Context, req pulsar.AlterRequest, by *consume
 		case req.Action == pulsar.Unload && req.Subscription == "":
 			l.closeProducers()
 			for _, s := range l.subscriptions {
-				s.locked(s.closeAll)
+				s.locked(s.unload)
 			}
 			return nil
 		case err != nil:
@@ -203,7 +203,7 @@ func (l *leader) reset(s *subscription, to record.Offset) error {
 	return nil
 }
 
-// skipTo returns the position after the oldest req.Count unacknowledged messages.
+// skipTo returns the position after the oldest req.Count unacknowledged messages. It also serves peekAction.
 func (l *leader) skipTo(ctx context.Context, req pulsar.AlterRequest) (pulsar.Position, error) {
 	if req.Count < 0 {
 		return pulsar.Position{}, invalid("cannot skip %d messages", req.Count)
@@ -215,6 +215,10 @@ func (l *leader) skipTo(ctx context.Context, req pulsar.AlterRequest) (pulsar.Po
 	})
 	if err != nil {
 		return pulsar.Position{}, err
+	}
+	if req.Action == peekAction {
+		id, err := s.peek(ctx, req.Count)
+		return pulsar.Position{Entry: id}, err
 	}
 	offsets := l.log.Offsets()
 	at, err := s.after(ctx, cursor.Range{From: offsets.LogStart, To: offsets.Stable}, req.Count)

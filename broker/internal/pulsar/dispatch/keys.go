@@ -6,22 +6,28 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+	"strconv"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// hashOf returns the hash that Pulsar's sticky ranges refer to.
+// hashOf returns the hash that Pulsar's sticky ranges refer to. A message without a key goes by its producer
+// and sequence ID.
 func hashOf(r *record.Record) uint16 {
 	key, ok := r.Header(pulsar.OrderingKeyHeader)
 	if !ok {
 		key = r.Key
 	}
-	if key == nil { // no order to keep
-		return uint16(mix(uint32(r.Offset)))
+	if key == nil {
+		var m wire.Metadata
+		stored.Origin(r, &m)
+		key = strconv.AppendInt([]byte(m.Producer+"-"), m.Sequence, 10)
 	}
-	return uint16(murmur3(key))
+	return max(uint16(murmur3(key)), 1) // Pulsar reserves 0
 }
 
 // murmur3 is the 32-bit MurmurHash3 with seed 0.

@@ -37,7 +37,7 @@ type leader struct {
 
 	changed, awaited chan struct{} // wake the writer
 
-	producers sync.Map // *pulsar.ProducerStats -> func() that closes the producer
+	producers sync.Map // *producer -> func() that closes the producer
 
 	// control is held during each write of cursors, so that no acknowledgement from before a seek is written after it.
 	// It is a channel because simulated time stands still while a goroutine waits for a mutex.

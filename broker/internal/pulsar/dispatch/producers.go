@@ -6,14 +6,25 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 )
 
-func (l *leader) AddProducer(p pulsar.ProducerStats, unload func()) (remove func()) {
-	l.producers.Store(&p, unload)
-	return func() { l.producers.Delete(&p) }
+type producer struct {
+	stats    pulsar.ProducerStats
+	admitted <-chan struct{}
+}
+
+func (l *leader) AddProducer(stats pulsar.ProducerStats, admitted <-chan struct{}, unload func()) (remove func()) {
+	p := &producer{stats, admitted}
+	l.producers.Store(p, unload)
+	return func() { l.producers.Delete(p) }
 }
 
 func (l *leader) listProducers() (list []pulsar.ProducerStats) {
-	for p := range l.producers.Range {
-		list = append(list, *p.(*pulsar.ProducerStats))
+	for key := range l.producers.Range {
+		p := key.(*producer)
+		select {
+		case <-p.admitted:
+			list = append(list, p.stats)
+		default:
+		}
 	}
 	slices.SortFunc(list, func(a, b pulsar.ProducerStats) int { return a.Since.Compare(b.Since) })
 	return list

@@ -62,7 +62,7 @@ func (s *subscription) stats(offsets record.Offsets, consumers ...*consumer) pul
 	out := pulsar.SubscriptionStats{Name: s.name, Type: s.kind, Durable: s.durable, Counters: s.counters,
 		MarkDelete: s.firstUnacknowledged() - 1, ReadPosition: s.acked.Missing(s.next), AckedRanges: len(s.acked),
 		Backlog: s.acked.CountMissing(cursor.Range{From: offsets.LogStart, To: offsets.Stable}) + paged,
-		Delayed: int64(s.delayed.Len()) + paged}
+		Delayed: int64(s.delayed.Len()) + paged, Untyped: !s.typed}
 	out.FirstUnacknowledged = max(out.MarkDelete+1, offsets.LogStart)
 	if s.acked.Missing(0) > 0 {
 		out.AckedRanges--

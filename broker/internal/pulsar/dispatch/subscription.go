@@ -40,6 +40,7 @@ type subscription struct {
 	pager        pager
 
 	kind      pulsar.Type
+	typed     bool        // a consumer has set kind
 	consumers []*consumer // in order of arrival
 	active    *consumer   // of Exclusive and Failover
 	running   bool
@@ -86,6 +87,7 @@ func (s *subscription) attach(req pulsar.SubscribeRequest) (pulsar.Consumer, err
 	c := &consumer{sub: s, req: req, number: s.sequence, since: time.Now(), news: make(chan struct{}, 1),
 		waiting: newItems(byID), epoch: req.Epoch, announce: req.Type == pulsar.Failover}
 	s.kind, s.consumers, s.keepUntil = req.Type, append(s.consumers, c), time.Time{}
+	s.typed = true
 	s.rebalance()
 	if !s.running {
 		s.running = true
@@ -124,6 +126,11 @@ func (s *subscription) closeAll() {
 	}
 	s.consumers = nil
 	s.rebalance()
+}
+
+func (s *subscription) unload() {
+	s.closeAll()
+	s.typed = false
 }
 
 // rebalance follows each change of the consumers.
@@ -169,10 +176,10 @@ func (s *subscription) activate(c *consumer) {
 		return
 	}
 	s.rewind()
-	for _, changed := range []*consumer{s.active, c} {
-		if changed != nil && s.kind == pulsar.Failover {
-			changed.announce = true
-			wake.Up(changed.news)
+	if s.kind == pulsar.Failover {
+		for _, each := range s.consumers {
+			each.announce = true
+			wake.Up(each.news)
 		}
 	}
 	s.active = c

@@ -6,6 +6,7 @@ type Code int32
 // The codes that the broker sends.
 const (
 	UnknownError         Code = 0
+	MetadataError        Code = 1
 	PersistenceError     Code = 2
 	AuthenticationError  Code = 3
 	AuthorizationError   Code = 4

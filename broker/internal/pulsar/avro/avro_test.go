@@ -1,0 +1,71 @@
+package avro
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func mustParse(t *testing.T, text string) *Type {
+	t.Helper()
+	parsed, err := Parse([]byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return parsed
+}
+
+// chain defines records side by side, of which each contains the next.
+func chain(prefix string, n int) string {
+	var fields []string
+	for i := range n {
+		fields = append(fields, fmt.Sprintf(
+			`{"name":"f%d","type":{"type":"record","name":"%s%d","fields":[{"name":"next","type":"%s%d"}]}}`,
+			i, prefix, i, prefix, (i+1)%n))
+	}
+	return `{"type":"record","name":"Root","fields":[` + strings.Join(fields, ",") + `]}`
+}
+
+// The rules themselves are compared with Pulsar in scripts/conformance/differential/pulsar.
+func TestLimits(t *testing.T) {
+	deep := strings.Repeat(`{"type":"array","items":`, depthMax+1) + `"int"` + strings.Repeat("}", depthMax+1)
+	long := `{"type":"fixed","size":1,"name":"` + strings.Repeat("a", nameBytesMax+1) + `"}`
+	for _, text := range []string{deep, long} {
+		if _, err := Parse([]byte(text)); err == nil {
+			t.Errorf("%.50s was accepted", text)
+		}
+	}
+	if err := Reads(mustParse(t, chain("A", 100)), mustParse(t, chain("B", 100))); err != nil {
+		t.Errorf("a short chain: %v", err)
+	}
+	a, b := mustParse(t, chain("A", 2*recursionMax)), mustParse(t, chain("B", 2*recursionMax))
+	if err := Reads(a, b); !errors.Is(err, errTooComplex) {
+		t.Errorf("a long chain: %v", err)
+	}
+	if !Equal(a, mustParse(t, chain("A", 2*recursionMax))) || Equal(a, b) {
+		t.Error("Equal is wrong for a long chain")
+	}
+}
+
+func FuzzDefinitions(f *testing.F) {
+	f.Add(chain("A", 3), chain("B", 2))
+	f.Add(`["null",{"type":"enum","name":"a.E","symbols":["X"],"aliases":["F"]}]`, `{"type":"map","values":"int"}`)
+	f.Add(`{"type":"record","name":"R","fields":[{"name":"r","type":["R","null"],"default":{}}]}`,
+		`{"type":"record","name":"$","fields":[]}`)
+	f.Fuzz(func(t *testing.T, first, second string) {
+		a, err := Parse([]byte(first))
+		if err != nil {
+			return
+		}
+		if !Equal(a, mustParse(t, first)) {
+			t.Error("a definition differs from itself")
+		}
+		if b, err := Parse([]byte(second)); err == nil {
+			_ = Reads(a, b)
+			if Equal(a, b) != Equal(b, a) {
+				t.Error("Equal is not symmetric")
+			}
+		}
+	})
+}
