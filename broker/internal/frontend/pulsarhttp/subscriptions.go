@@ -112,6 +112,9 @@ func toMessage(q *request, req *pulsar.AlterRequest) error {
 	case *id.LedgerID == math.MaxInt64:
 		return nil
 	}
+	if req.Action == pulsar.Create { // a new subscription begins with a whole batch
+		id.BatchIndex = -1
+	}
 	req.Ledger = pulsar.Ledger(*id.LedgerID)
 	req.To = pulsar.Position{Entry: req.Ledger.EntryID(*id.LedgerID, id.EntryID), Index: int(max(id.BatchIndex, 0))}
 	if id.Excluded && id.BatchIndex >= 0 {

@@ -55,6 +55,8 @@ func (s *Service) CheckSchema(ctx context.Context, b api.Broker, n Name, schema 
 		}
 	}
 	switch subject.Strategy {
+	case "ALWAYS_COMPATIBLE":
+		return nil
 	case "FORWARD", "FORWARD_TRANSITIVE", "FULL", frozen:
 		subject.Strategy = "BACKWARD"
 	}

@@ -94,6 +94,13 @@
   flotilla: Each message counts.
   reason: Flotilla is safer here. Skipping N messages never drops more than N, and the backlog agrees with that.
 
+- id: delayed-count
+  page: pulsar-admin.md
+  subject: "`msgDelayed` after the last consumer has left"
+  real: It keeps its value.
+  flotilla: It counts only the scheduled messages that wait in the log. The backlog counts all.
+  reason: Flotilla is safer here. A subscription without consumers releases the memory of its scheduled messages.
+
 - id: backlog-size
   page: pulsar-admin.md
   subject: "`backlogSize`"
