@@ -124,6 +124,17 @@ func (s Settings) Validate() error {
 type GroupSettings struct {
 	Session   time.Duration // consumer.session.timeout.ms
 	Heartbeat time.Duration // consumer.heartbeat.interval.ms
+	// ShareSession and ShareHeartbeat are share.session.timeout.ms and share.heartbeat.interval.ms. If they are 0,
+	// share groups have Session and Heartbeat.
+	ShareSession, ShareHeartbeat time.Duration
+}
+
+// of returns the session timeout and the heartbeat interval of a group.
+func (s GroupSettings) of(share bool) (session, heartbeat time.Duration) {
+	if share && s.ShareSession > 0 {
+		return s.ShareSession, s.ShareHeartbeat
+	}
+	return s.Session, s.Heartbeat
 }
 
 // DefaultGroupSettings are Kafka's.

@@ -65,7 +65,7 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, req api.ConsumerHea
 			return api.ConsumerPlace{}, err
 		}
 	}
-	return t.placeOf(ev, before.parts)
+	return t.placeOf(ev, before)
 }
 
 // deletedOf returns the partitions that a member was given and that do not exist any more. It must not get new ones of
@@ -254,11 +254,11 @@ func (t *term) settle(ctx context.Context, id string, res Result, owned []api.To
 	return err
 }
 
-// placeOf answers a heartbeat. The assignment is told if it has changed, or if the member tells everything and so wants
-// to know everything.
-func (t *term) placeOf(ev *Heartbeat, before []part) (api.ConsumerPlace, error) {
-	settings := t.c.cfg.GroupSettings(ev.Group)
-	place := api.ConsumerPlace{MemberID: ev.MemberID, Interval: settings.Heartbeat}
+// placeOf answers a heartbeat. The answer has the assignment if that has changed, if the member has missed an answer,
+// or if the member tells everything and so wants to know everything.
+func (t *term) placeOf(ev *Heartbeat, before place) (api.ConsumerPlace, error) {
+	_, interval := t.c.cfg.GroupSettings(ev.Group).of(ev.Share)
+	place := api.ConsumerPlace{MemberID: ev.MemberID, Interval: interval}
 	var refused *api.Error
 	t.machine.view(ev.Group, func(g *group) {
 		var m *member
@@ -274,8 +274,8 @@ func (t *term) placeOf(ev *Heartbeat, before []part) (api.ConsumerPlace, error) 
 			place.Interval = min(place.Interval, hurry)
 		}
 		full := ev.RebalanceMs >= 0 && (ev.Topics != nil || ev.Regex != nil) && ev.Owned != nil
-		if full || ev.Epoch != m.epoch ||
-			!slices.EqualFunc(before, m.parts,
+		if full || ev.Epoch == 0 || ev.Epoch != before.epoch ||
+			!slices.EqualFunc(before.parts, m.parts,
 				func(a, b part) bool { return a.TopicPartition == b.TopicPartition && a.id == b.id }) {
 			place.Assignment = []api.TopicPartition{}
 			for _, p := range m.parts {
@@ -289,7 +289,7 @@ func (t *term) placeOf(ev *Heartbeat, before []part) (api.ConsumerPlace, error) 
 				}
 			}
 		}
-		t.touch(ev.Group, m)
+		t.touch(ev.Group, g.share(), m)
 	})
 	if refused != nil {
 		return place, refused

@@ -119,7 +119,7 @@ func (t *term) alive(ref api.MemberRef) {
 		}
 	})
 	if m != nil {
-		t.touch(ref.Group, m)
+		t.touch(ref.Group, false, m) // share groups commit no offsets
 	}
 }
 

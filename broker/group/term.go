@@ -232,7 +232,7 @@ func (t *term) armSession(g *group, id string) {
 		t.timers.Drop(key)
 		return
 	}
-	t.timers.Set(key, now.Add(t.session(g.id, m)), uint64(now.UnixMilli()))
+	t.timers.Set(key, now.Add(t.session(g.id, g.share(), m)), uint64(now.UnixMilli()))
 }
 
 // armMissingSessions starts the sessions that do not run. Static members that took no part in the rebalance have one
@@ -251,11 +251,12 @@ func (t *term) armMissingSessions(g *group) {
 func (m *member) session() time.Duration { return time.Duration(m.sessionMs) * time.Millisecond }
 
 // session is the member's own, or, in the newer protocol, the one that is set for its group.
-func (t *term) session(group string, m *member) time.Duration {
+func (t *term) session(group string, share bool, m *member) time.Duration {
 	if m.sessionMs > 0 {
 		return m.session()
 	}
-	return t.c.cfg.GroupSettings(group).Session
+	session, _ := t.c.cfg.GroupSettings(group).of(share)
+	return session
 }
 
 func (t *term) armJoin(g *group) {
@@ -282,7 +283,9 @@ func (t *term) beginSync(g *group) {
 }
 
 // touch prolongs a session that exists: what a member does says that it is alive.
-func (t *term) touch(group string, m *member) { t.extend(group, m.id, t.session(group, m)) }
+func (t *term) touch(group string, share bool, m *member) {
+	t.extend(group, m.id, t.session(group, share, m))
+}
 
 func (t *term) extend(group, member string, session time.Duration) {
 	t.timers.Extend(timerKey{sessionTimer, group, member}, time.Now().Add(session))

@@ -107,20 +107,24 @@ func (g *Groups) dataTopics() []string {
 
 // settingsOf are those in effect for a group that this broker coordinates.
 func (g *Groups) settingsOf(name string) group.GroupSettings {
-	out := group.DefaultGroupSettings
 	s := g.route.Metadata.Latest()
-	for _, def := range metadata.GroupSettings {
-		ms, err := strconv.Atoi(s.GroupValues(name, g.route.ID, def)[0].Value)
-		if err != nil {
-			continue // a setting of share groups
-		}
-		switch d := time.Duration(ms) * time.Millisecond; def.Key {
-		case metadata.ConsumerSession:
-			out.Session = d
-		case metadata.ConsumerHeartbeat:
-			out.Heartbeat = d
-		}
+	duration := func(key string) time.Duration {
+		ms, _ := strconv.Atoi(s.GroupValue(name, g.route.ID, key)) // what is stored was checked
+		return time.Duration(ms) * time.Millisecond
 	}
+	// Earlier releases have no share.* timeouts, and operators have set consumer.* for their share groups.
+	share := func(key, consumerKey string) time.Duration {
+		if _, own := s.Group(name)[key]; !own && len(s.BrokerValues(g.route.ID, "group."+key)) == 0 {
+			return duration(consumerKey)
+		}
+		return duration(key)
+	}
+	out := group.GroupSettings{
+		Session: duration(metadata.ConsumerSession), Heartbeat: duration(metadata.ConsumerHeartbeat),
+		ShareSession:   share(metadata.ShareSession, metadata.ConsumerSession),
+		ShareHeartbeat: share(metadata.ShareHeartbeat, metadata.ConsumerHeartbeat),
+	}
+	out.ShareHeartbeat = min(out.ShareHeartbeat, out.ShareSession/3)
 	out.Heartbeat = min(out.Heartbeat, out.Session/3)
 	return out
 }

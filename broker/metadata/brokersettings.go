@@ -149,9 +149,10 @@ func wholeNumber(least, most int64, besides ...int64) func(string) error {
 // TopicSettingType is the type of a topic setting.
 func TopicSettingType(key string) api.ConfigType {
 	switch key {
-	case "cleanup.policy":
+	case "cleanup.policy", "follower.replication.throttled.replicas", "leader.replication.throttled.replicas":
 		return api.ConfigList
-	case "max.message.bytes", "segment.bytes", MinInsyncReplicas:
+	case "max.message.bytes", "segment.bytes", MinInsyncReplicas, "compression.gzip.level", "compression.lz4.level",
+		"compression.zstd.level", "index.interval.bytes", "max.decompressed.message.bytes", "segment.index.bytes":
 		return api.ConfigInt
 	case "min.cleanable.dirty.ratio":
 		return api.ConfigDouble

@@ -68,7 +68,9 @@ const (
 func CompatibilitySettings() []api.TopicSetting {
 	var out []api.TopicSetting
 	for _, s := range granted {
-		out = append(out, api.TopicSetting{Key: s.key, Value: s.def, IsDefault: true, Documentation: s.doc})
+		out = append(out, api.TopicSetting{Key: s.key, Value: s.def, IsDefault: true, Documentation: s.doc,
+			Type: TopicSettingType(s.key), Source: api.SourceDefault,
+			Synonyms: []api.ConfigValue{{Key: s.key, Value: s.def, Source: api.SourceDefault}}})
 	}
 	slices.SortFunc(out, func(a, b api.TopicSetting) int { return strings.Compare(a.Key, b.Key) })
 	return out

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -22,7 +23,28 @@ const (
 	ShareLock         = "share.record.lock.duration.ms"
 	ShareDeadLetter   = "errors.deadletterqueue.topic.name"
 	ShareDeadCopy     = "errors.deadletterqueue.copy.record.enable"
+
+	// These need feature.ShareSettings.
+	ShareHeartbeat       = "share.heartbeat.interval.ms"
+	ShareLocks           = "share.partition.max.record.locks"
+	ShareRenew           = "share.renew.acknowledge.enable"
+	ShareSession         = "share.session.timeout.ms"
+	consumerAssignmentMs = "consumer.assignment.interval.ms"
+	shareAssignmentMs    = "share.assignment.interval.ms"
 )
+
+// needsShareSettings reports whether only brokers with feature.ShareSettings know a group setting, or its default.
+func needsShareSettings(key, value string) bool {
+	switch strings.TrimPrefix(key, "group.") {
+	case ShareHeartbeat, ShareLocks, ShareRenew, ShareSession, consumerAssignmentMs, shareAssignmentMs:
+		return true
+	case ShareReset:
+		return strings.HasPrefix(value, byDuration)
+	}
+	return false
+}
+
+const assignedAtOnce = "Ignored: each change of a group gets its assignment at once."
 
 // ShareEarliest is the value of ShareReset with which a share group begins with the oldest record.
 const ShareEarliest = "earliest"
@@ -38,6 +60,7 @@ type GroupSettingDef struct {
 
 // GroupSettings is the table of the settings of groups, by key.
 var GroupSettings = []GroupSettingDef{
+	{consumerAssignmentMs, "group." + consumerAssignmentMs, assignedAtOnce, "0", api.ConfigInt, wholeNumber(0, 15_000)},
 	{ConsumerHeartbeat, "group." + ConsumerHeartbeat,
 		"Heartbeat interval for the consumer protocol (KIP-848), in milliseconds.", "5000",
 		api.ConfigInt, wholeNumber(1000, 15_000)},
@@ -51,17 +74,30 @@ var GroupSettings = []GroupSettingDef{
 	{ShareDeadLetter, "group." + ShareDeadLetter,
 		"Dead-letter topic for records that a share group rejects or that reach the delivery limit. Empty: disabled.",
 		"", api.ConfigString, func(value string) error { return parseDeadLetter(&TopicConfig{}, value) }},
-	{ShareReset, "group." + ShareReset, "Initial position of a share group in a partition: latest or earliest.", "latest",
-		api.ConfigString, among("latest", ShareEarliest)},
+	{shareAssignmentMs, "group." + shareAssignmentMs, assignedAtOnce, "0", api.ConfigInt, wholeNumber(0, 15_000)},
+	{ShareReset, "group." + ShareReset,
+		"Initial position of a share group in a partition: latest, earliest, or by_duration:PnDTnHnMn.nS for the first " +
+			"record whose timestamp is at most that old.",
+		"latest", api.ConfigString, parseShareReset},
 	{ShareDeliveries, "group." + ShareDeliveries, "Maximum number of delivery attempts for a record in a share group.",
 		"5",
 		api.ConfigInt, wholeNumber(1, 1000)},
+	{ShareHeartbeat, "group." + ShareHeartbeat, "Heartbeat interval for share groups, in milliseconds.", "5000",
+		api.ConfigInt, wholeNumber(1000, 15_000)},
 	{ShareIsolation, "group." + ShareIsolation,
 		"Isolation level of share groups. Only read_committed is supported.", "read_committed",
 		api.ConfigString, among("read_committed")},
+	{ShareLocks, "group." + ShareLocks,
+		"Maximum number of records that a share group's members have locked in a partition (default no limit; Kafka's " +
+			"is 2000). Simultaneous fetches can exceed it.",
+		"2147483647", api.ConfigInt, wholeNumber(100, math.MaxInt32)},
 	{ShareLock, "group." + ShareLock,
 		"How long a record stays locked to a share group member before it is redelivered, in milliseconds.", "30000",
 		api.ConfigInt, wholeNumber(1000, api.MaxLock.Milliseconds())},
+	{ShareRenew, "group." + ShareRenew, "Whether members of a share group may renew their locks.", "true",
+		api.ConfigBool, parseBool},
+	{ShareSession, "group." + ShareSession, "Session timeout for share groups, in milliseconds.", "45000",
+		api.ConfigInt, wholeNumber(6000, 30*60_000)},
 }
 
 func among(values ...string) func(string) error {
@@ -128,6 +164,15 @@ func (s *State) GroupValues(group string, id api.BrokerID, def GroupSettingDef) 
 	}
 	out = append(out, s.BrokerValues(id, def.Broker)...)
 	return append(out, api.ConfigValue{Key: def.Broker, Value: def.Default, Source: api.SourceDefault})
+}
+
+// GroupValue returns the value in effect of one of GroupSettings, or "" for any other key.
+func (s *State) GroupValue(group string, id api.BrokerID, key string) string {
+	i := slices.IndexFunc(GroupSettings, func(def GroupSettingDef) bool { return def.Key == key })
+	if i < 0 {
+		return ""
+	}
+	return s.GroupValues(group, id, GroupSettings[i])[0].Value
 }
 
 // AlterGroup sets and unsets settings of a group, which need not exist yet. CodeInvalidConfig, CodePolicyViolation.

@@ -21,6 +21,11 @@ func StoredSettings(set map[string]string, level feature.Level) (map[string]stri
 			return nil, api.Errorf(api.CodeInvalidConfig,
 				"%s needs feature level %d and the cluster has %d: upgrade all brokers first", key, feature.Readers, level)
 		}
+		if level < feature.ShareSettings && needsShareSettings(key, value) {
+			return nil, api.Errorf(api.CodeInvalidConfig,
+				"%s=%q needs feature level %d and the cluster has %d: upgrade all brokers first",
+				key, set[key], feature.ShareSettings, level)
+		}
 		if level < feature.KafkaSettings {
 			var ok bool
 			if value, ok = beforeKafkaSettings(key, value); !ok {
@@ -42,7 +47,8 @@ func topicKey(key string) string {
 	return key
 }
 
-// canonical follows Kafka's ConfigDef: it trims values and list items, and ignores the case of booleans.
+// canonical follows Kafka's ConfigDef: it trims values and list items, drops repeated items, ignores the case of
+// booleans, and writes numbers in one way.
 func canonical(key, value string) string {
 	kind, ok := typeOf(key)
 	if !ok {
@@ -52,12 +58,19 @@ func canonical(key, value string) string {
 	switch {
 	case kind == api.ConfigBool:
 		return strings.ToLower(value)
-	case kind == api.ConfigList, strings.HasSuffix(key, ".throttled.replicas"):
-		items := strings.Split(value, ",")
-		for i := range items {
-			items[i] = strings.TrimSpace(items[i])
+	case kind == api.ConfigList:
+		var items []string
+		seen := map[string]bool{}
+		for item := range strings.SplitSeq(value, ",") {
+			item = strings.TrimSpace(item)
+			if !seen[item] || item == "" {
+				items = append(items, item)
+			}
+			seen[item] = true
 		}
 		return strings.Join(items, ",")
+	case kind == api.ConfigDouble:
+		return javaDouble(value)
 	case topicKey(key) == "retention.bytes":
 		if n, err := strconv.ParseInt(value, 10, 64); err == nil && n < 0 {
 			return "-1"
@@ -67,7 +80,31 @@ func canonical(key, value string) string {
 			return "-1"
 		}
 	}
+	if n, err := strconv.ParseInt(value, 10, 64); err == nil && (kind == api.ConfigInt || kind == api.ConfigLong) {
+		return strconv.FormatInt(n, 10)
+	}
 	return value
+}
+
+// javaDouble writes a ratio as Java's Double.toString does. It leaves other values as they are.
+func javaDouble(value string) string {
+	number := value
+	if strings.ContainsAny(value[max(len(value)-1, 0):], "fFdD") {
+		number = value[:len(value)-1]
+	}
+	f, err := strconv.ParseFloat(number, 64)
+	if err != nil || !(f >= 0 && f <= 1) {
+		return value
+	}
+	digits, exponent := strconv.FormatFloat(f, 'f', -1, 64), ""
+	if f > 0 && f < 0.001 {
+		digits, exponent, _ = strings.Cut(strconv.FormatFloat(f, 'E', -1, 64), "E-")
+		exponent = "E-" + strings.TrimLeft(exponent, "0")
+	}
+	if !strings.Contains(digits, ".") {
+		digits += ".0"
+	}
+	return digits + exponent
 }
 
 // beforeKafkaSettings returns an equivalent value for brokers without feature.KafkaSettings, if there is one.

@@ -3,6 +3,7 @@ package queues
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"sync"
@@ -98,9 +99,13 @@ func (q *Queues) takeShared(
 			if !soonest.IsZero() && (next.IsZero() || soonest.Before(next)) {
 				next = soonest
 			}
+			free := 0
 			if err = e; err == nil && ready > 0 {
-				messages, err = p.Take(ctx, queue.TakeRequest{Group: req.Group, Max: req.Max, MaxBytes: req.MaxBytes, Lock: lock,
-					Worker: req.Worker, Bound: bound})
+				free, err = q.freeLocks(ctx, p, req.Group)
+			}
+			if err == nil && free > 0 {
+				messages, err = p.Take(ctx, queue.TakeRequest{Group: req.Group, Max: min(req.Max, free),
+					MaxBytes: req.MaxBytes, Lock: lock, Worker: req.Worker, Bound: bound})
 			}
 		}
 		if ctx.Err() == nil && err != nil || len(messages) > 0 {
@@ -151,10 +156,13 @@ func (q *Queues) sharedQueue(
 		return partition{}, api.Errorf(api.CodeCoordinatorNotAvailable,
 			"broker %d cannot determine the start offset of group %q right now: try again shortly", q.route.ID, group)
 	}
-	at := offsets.End(record.ReadCommitted)
+	at, err := q.shareStart(r, group, offsets)
+	if err != nil {
+		return partition{}, err
+	}
 	// A subscription of Pub/Sub that has not begun here is in a partition that was added later, and gets all of it. One
 	// that the queue names gets all that was kept for it.
-	if q.beginsEarliest(group) || q.subscribes(group, tp.Topic) || slices.Contains(q.named(tp.Topic), group) ||
+	if q.subscribes(group, tp.Topic) || slices.Contains(q.named(tp.Topic), group) ||
 		q.route.Metadata.Latest().Topic(tp.Topic).AwaitsSubscriptions(tp.Partition) {
 		at = offsets.LogStart
 	}
@@ -305,11 +313,8 @@ func (q *Queues) isShareGroup(topic, subscription string) bool {
 // of deadLetter, with which a copy neither expires nor is a duplicate.
 func (q *Queues) shareDeadLetter(from api.TopicPartition, d queue.Dead, headers []record.HeaderField) record.Record {
 	r := record.Record{Timestamp: q.cfg.Now().UnixMilli()}
-	for _, def := range metadata.GroupSettings {
-		if def.Key == metadata.ShareDeadCopy &&
-			q.route.Metadata.Latest().GroupValues(d.Group, q.route.ID, def)[0].Value == "true" {
-			r.Key, r.Value, r.Headers = d.Record.Key, d.Record.Value, slices.DeleteFunc(headers, ofDeath)
-		}
+	if q.route.Metadata.Latest().GroupValue(d.Group, q.route.ID, metadata.ShareDeadCopy) == "true" {
+		r.Key, r.Value, r.Headers = d.Record.Key, d.Record.Value, slices.DeleteFunc(headers, ofDeath)
 	}
 	for _, h := range [][2]string{
 		{"topic", tenancy.Local(from.Topic)}, {"partition", fmt.Sprint(from.Partition)},
@@ -322,26 +327,44 @@ func (q *Queues) shareDeadLetter(from api.TopicPartition, d queue.Dead, headers 
 }
 
 // shareConfig is what share groups have that do not set it by the settings of queues.
-func (q *Queues) shareConfig(s *metadata.State, group string) (out metadata.QueueConfig) {
-	for _, def := range metadata.GroupSettings {
-		value := s.GroupValues(group, q.route.ID, def)[0].Value
-		n, _ := strconv.Atoi(value) // what is stored was checked
-		switch def.Key {
-		case metadata.ShareDeadLetter:
-			out.DeadLetter = value
-		case metadata.ShareDeliveries:
-			out.Deliveries = n
-		case metadata.ShareLock:
-			out.Lock = time.Duration(n) * time.Millisecond
-		}
+func (q *Queues) shareConfig(s *metadata.State, group string) metadata.QueueConfig {
+	number := func(key string) int {
+		n, _ := strconv.Atoi(s.GroupValue(group, q.route.ID, key)) // what is stored was checked
+		return n
 	}
-	return out
+	return metadata.QueueConfig{
+		DeadLetter: s.GroupValue(group, q.route.ID, metadata.ShareDeadLetter),
+		Deliveries: number(metadata.ShareDeliveries), Lock: time.Duration(number(metadata.ShareLock)) * time.Millisecond,
+	}
 }
 
-// beginsEarliest says whether a new share group begins with the oldest record.
-func (q *Queues) beginsEarliest(group string) bool {
-	s := q.route.Metadata.Latest()
-	return slices.ContainsFunc(metadata.GroupSettings, func(def metadata.GroupSettingDef) bool {
-		return def.Key == metadata.ShareReset && s.GroupValues(group, q.route.ID, def)[0].Value == metadata.ShareEarliest
-	})
+// timeIndex finds records by their timestamps.
+type timeIndex interface {
+	OffsetForTimestamp(ms int64, i ...record.Isolation) (offset record.Offset, ts int64, found bool, err error)
+}
+
+// shareStart returns where a new share group begins in a partition, by share.auto.offset.reset. The offsets must have
+// been read before the call, so that a record that arrives during the search is not skipped.
+func (q *Queues) shareStart(log timeIndex, group string, offsets record.Offsets) (record.Offset, error) {
+	reset := q.route.Metadata.Latest().GroupValue(group, q.route.ID, metadata.ShareReset)
+	if reset == metadata.ShareEarliest {
+		return offsets.LogStart, nil
+	}
+	if ageMs, ok := metadata.ShareResetAge(reset); ok {
+		at, _, found, err := log.OffsetForTimestamp(max(q.cfg.Now().UnixMilli()-ageMs, 0), record.ReadCommitted)
+		if found || err != nil {
+			return at, err
+		}
+	}
+	return offsets.End(record.ReadCommitted), nil
+}
+
+// freeLocks returns how many more records a share group may lock in a partition, by share.partition.max.record.locks.
+func (q *Queues) freeLocks(ctx context.Context, p partition, group string) (int, error) {
+	limit, _ := strconv.Atoi(q.route.Metadata.Latest().GroupValue(group, q.route.ID, metadata.ShareLocks))
+	if limit == math.MaxInt32 {
+		return limit, nil
+	}
+	counts, err := p.Count(ctx, group)
+	return limit - int(counts.Locked), err
 }

@@ -170,6 +170,9 @@ const (
 
 	// LaxSchemas: the registry stores schemas that strict parsers refuse, and imported ones that do not compile.
 	LaxSchemas Level = 10
+
+	// ShareSettings: more of Kafka's group settings, and share groups that begin some time before the present.
+	ShareSettings Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
