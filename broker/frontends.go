@@ -15,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 )
 
@@ -66,6 +67,7 @@ func (b *Broker) host(flags *pflag.FlagSet) server.Host {
 		Catalog: b.currentCatalog, CaughtUp: b.CaughtUp, Version: c.Version, Addr: b.Addr, FullDisks: b.fullDisks,
 		Secured: b.guarded(), LocalCatalog: func() catalog.Catalog { return b.route.Metadata.Latest().Catalog },
 		AddrOf: b.addrOf, ExpiresAtOnce: b.expiresAtOnce, LimitsBatches: b.limitsBatches, FollowTopics: b.followTopics,
+		TopicTraits: b.topicTraits, RenewsLocks: b.renewsLocks, IgnoredSettings: metadata.CompatibilitySettings(),
 		Metrics: func(rest http.Handler) http.Handler {
 			b.metrics.Look(b)
 			return b.withProbes(metrics.FilteredHandler(b.metrics, b.seesTenantMetrics,

@@ -1,6 +1,11 @@
 package broker
 
-import "context"
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
 
 // limitsBatches implements server.Host.LimitsBatches.
 func (b *Broker) limitsBatches(topicID [16]byte) bool {
@@ -37,4 +42,21 @@ func (b *Broker) followTopics(ctx context.Context, changed func(topics []string,
 			return
 		}
 	}
+}
+
+// topicTraits implements server.Host.TopicTraits.
+func (b *Broker) topicTraits(topicID [16]byte) server.TopicTraits {
+	name, _ := b.TopicName(topicID)
+	s := b.route.Metadata.Latest()
+	t := s.Topic(name)
+	if t == nil {
+		return server.TopicTraits{}
+	}
+	c := s.TopicConfig(t, b.route.ID)
+	return server.TopicTraits{CompactsOnly: c.Compacts && !c.Deletes, LogAppendTime: c.LogAppendTime}
+}
+
+// renewsLocks implements server.Host.RenewsLocks.
+func (b *Broker) renewsLocks(group string) bool {
+	return b.route.Metadata.Latest().GroupValue(group, b.route.ID, metadata.ShareRenew) == "true"
 }

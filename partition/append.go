@@ -133,7 +133,7 @@ func (r *Replica) convert(
 			return fmt.Errorf("%w: its records cannot be read: %v", record.ErrInvalid, err)
 		}
 		if err == nil {
-			err = checkTimestamps(s, times, r.cfg.Now)
+			err = checkBatchTimestamps(s, batch, times, r.cfg.Limits.StateBytes, r.cfg.Now)
 		}
 		if err == nil {
 			record.CorrectMaxTimestamp(batch, times)

@@ -30,3 +30,43 @@ func checkTimestamps(s *Settings, times record.TimeRange, now func() time.Time) 
 	}
 	return nil
 }
+
+// untimelyMax is how many records an error about timestamps names.
+const untimelyMax = 1000
+
+// untimelyError is ErrInvalidTimestamp with the records that caused it. errors.As finds them as a
+// *record.RejectedError, but the error is not record.ErrInvalid.
+type untimelyError struct {
+	error
+	rejected record.RejectedError
+}
+
+func (e *untimelyError) Unwrap() error { return e.error }
+
+func (e *untimelyError) As(target any) bool {
+	rejected, ok := target.(**record.RejectedError)
+	if ok {
+		*rejected = &e.rejected
+	}
+	return ok
+}
+
+// checkBatchTimestamps is checkTimestamps with an error that names the records (KIP-467). limit bounds the decompressed
+// batch, in bytes.
+func checkBatchTimestamps(s *Settings, batch []byte, times record.TimeRange, limit int, now func() time.Time) error {
+	err := checkTimestamps(s, times, now)
+	if err == nil {
+		return nil
+	}
+	out, index := &untimelyError{error: err}, int32(0)
+	_ = record.Walk(batch, limit, func(r *record.Record) error { // the batch has been inspected
+		own := record.TimeRange{Min: r.Timestamp, Max: r.Timestamp}
+		if r.Timestamp != -1 && len(out.rejected.Records) < untimelyMax && checkTimestamps(s, own, now) != nil { // -1: none
+			out.rejected.Records = append(out.rejected.Records,
+				record.Rejection{Index: index, Reason: ErrInvalidTimestamp.Error()})
+		}
+		index++
+		return nil
+	})
+	return out
+}

@@ -98,16 +98,16 @@ func (g *group) describeMember(m *member) api.GroupMember {
 		m.describeNewer(codecOf(g.id), &gm)
 		return gm
 	}
-	if g.state == Stable {
-		gm.Assignment = slices.Clone(m.assignment)
-	}
+	gm.Assignment = slices.Clone(m.assignment) // during a rebalance, that of the last generation
 	if g.protocolType == assign.ProtocolType {
 		metadata := gm.Metadata
 		if metadata == nil && len(m.protocols) > 0 {
 			metadata = m.protocols[0].Metadata // no protocol is chosen yet
 		}
 		gm.Topics, _ = codecOf(g.id).topics(metadata)
-		gm.Assigned, _ = codecOf(g.id).decodeAssignment(gm.Assignment)
+		if g.state == Stable {
+			gm.Assigned, _ = codecOf(g.id).decodeAssignment(gm.Assignment)
+		}
 	}
 	return gm
 }
@@ -115,7 +115,9 @@ func (g *group) describeMember(m *member) api.GroupMember {
 // describeNewer describes a member of a newer group. Metadata and Assignment are in the format of the classic protocol,
 // for tools that know only that.
 func (m *member) describeNewer(codec classicCodec, gm *api.GroupMember) {
-	gm.Topics, gm.Assigned = slices.Clone(m.topics), partitionsOf(m.parts)
+	held := slices.Concat(m.parts, m.revoking)
+	slices.SortFunc(held, compareParts)
+	gm.Topics, gm.Assigned = slices.Clone(m.topics), partitionsOf(held)
 	gm.Epoch, gm.Rack, gm.Regex, gm.Classic, gm.Target = m.epoch, m.rack, m.regex, m.classic(), partitionsOf(m.target)
 	gm.Metadata = codec.encodeSubscription(assign.Range, assign.Member{Topics: m.topics, Generation: m.epoch})
 	gm.Assignment = codec.encodeAssignment(gm.Assigned)

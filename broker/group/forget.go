@@ -84,6 +84,9 @@ func (c *Coordinator) Forget(
 	if err != nil {
 		return nil, err
 	}
+	if err := t.refuseShareOffsets(group); err != nil {
+		return nil, err
+	}
 	res, err := t.propose(ctx, ev)
 	if err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -144,6 +145,11 @@ func (t *term) join(ctx context.Context, ev *Join, isNew bool) (api.JoinResult, 
 		if err == nil && res.Joined != nil {
 			return *res.Joined, nil
 		}
+	}
+	if fenced, ok := errors.AsType[*api.Error](err); ok && fenced.Code == api.CodeFencedInstance {
+		named := *fenced
+		named.MemberID = res.MemberID
+		err = &named
 	}
 	if err != nil && isNew {
 		t.abandon(ev.Group, ev.NewID)

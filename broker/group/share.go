@@ -64,3 +64,13 @@ func strategy(assignor string) string {
 	}
 	return assign.Sticky
 }
+
+// refuseShareOffsets returns an error if a group is a share group, which has no committed offsets.
+func (t *term) refuseShareOffsets(name string) (err error) {
+	t.machine.view(name, func(g *group) {
+		if g != nil && g.share() {
+			err = g.refuses(&SetOffsets{})
+		}
+	})
+	return err
+}

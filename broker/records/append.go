@@ -18,6 +18,7 @@ package records
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -200,12 +201,25 @@ func (l *Log) appendTo(
 		return
 	}
 	l.cfg.Append(ctx, h, r, req, func(res partition.AppendResult, err error) {
-		if err = l.route.Error(err, &req.TopicPartition); lacksLeader(err) {
+		if err = l.appendError(err, r, req.TopicPartition); lacksLeader(err) {
 			go l.refuse(ctx, req.TopicPartition, err, done)
 			return
 		}
 		done(toAppendResult(res), err)
 	})
+}
+
+// appendError converts the error of an append. If the partition has refused the batch, the error has its log start.
+func (l *Log) appendError(err error, r *partition.Replica, tp api.TopicPartition) error {
+	if err == nil {
+		return nil
+	}
+	out := l.route.Error(err, &tp)
+	_, foreign := errors.AsType[*api.Error](err)
+	if e, ok := errors.AsType[*api.Error](out); ok && !foreign && e.LogStart == 0 {
+		e.LogStart, _ = r.Bounds()
+	}
+	return out
 }
 
 func toAppendResult(r partition.AppendResult) api.AppendResult {

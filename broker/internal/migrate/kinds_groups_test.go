@@ -89,6 +89,7 @@ func writeClassicGroup(s *session, name string) {
 	joined := try(join.RequestWith(s.ctx, s.kafka)).must(s)
 	ok(s, kerr.ErrorForCode(joined.ErrorCode))
 	sync := kmsg.SyncGroupRequest{Group: name, Generation: joined.Generation, MemberID: joined.MemberID, InstanceID: &name,
+		ProtocolType: &join.ProtocolType, Protocol: joined.Protocol,
 		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{
 			{MemberID: joined.MemberID, MemberAssignment: assignmentOf(name)},
 		}}

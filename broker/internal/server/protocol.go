@@ -92,6 +92,12 @@ type Host struct {
 	LocalCatalog func() catalog.Catalog
 	// TopicName resolves a topic ID regardless of ACLs.
 	TopicName func(id [16]byte) (name string, ok bool)
+	// TopicTraits returns some of a topic's settings regardless of ACLs.
+	TopicTraits func(id [16]byte) TopicTraits
+	// RenewsLocks returns a share group's share.renew.acknowledge.enable regardless of ACLs. It takes the stored name.
+	RenewsLocks func(group string) bool
+	// IgnoredSettings are the defaults of the topic settings that are accepted only for compatibility with Kafka.
+	IgnoredSettings []api.TopicSetting
 	// MaxBatchBytes returns a topic's max.message.bytes regardless of ACLs.
 	MaxBatchBytes func(topicID [16]byte) int
 	// LimitsBatches reports, regardless of ACLs, whether a topic is a queue or has a configured max.message.bytes.
@@ -103,4 +109,10 @@ type Host struct {
 	ExpiresAtOnce func(topicID [16]byte, timestampMs int64) bool
 	// Metrics returns a handler for metrics, profiles and probes that passes other requests to rest, which may be nil.
 	Metrics func(rest http.Handler) http.Handler
+}
+
+// TopicTraits are settings of a topic that change how a protocol answers. They are false for an unknown topic.
+type TopicTraits struct {
+	CompactsOnly  bool // cleanup.policy is compact, without delete
+	LogAppendTime bool // message.timestamp.type
 }

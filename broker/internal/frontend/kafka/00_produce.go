@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -31,13 +32,15 @@ type produced struct {
 	hints   hints
 	names   topicNames
 	firsts  *firstBatches // of the connection
+
+	transactional bool
 }
 
 // produce hands the batches to their partitions before it returns, and calls answer once all are stored or refused.
 func (s *service) produce(r *request, req *kmsg.ProduceRequest, answer func(reply, bool)) {
 	ctx, cancel := context.WithTimeout(s.aborting, s.appendTimeout(req.TimeoutMillis))
 	p := &produced{resp: req.ResponseKind().(*kmsg.ProduceResponse), finish: answer, acks: req.Acks, cancel: cancel,
-		version: req.Version, names: topicNames{s: s}, firsts: &r.conn.firsts}
+		version: req.Version, names: topicNames{s: s}, firsts: &r.conn.firsts, transactional: req.TransactionID != nil}
 	p.hints.listener = r.conn.listener
 	p.resp.Topics = make([]kmsg.ProduceResponseTopic, len(req.Topics))
 	p.left.Store(1) // for produce itself, until all batches are handed over
@@ -110,18 +113,33 @@ func (s *service) checkBatch(req *kmsg.ProduceRequest, records []byte) ([]byte, 
 	case len(records) > s.opts.MaxMessageBytes:
 		return refuse(errMessageTooLarge, "a batch of %d bytes; at most %d are allowed",
 			len(records), s.opts.MaxMessageBytes)
+	case len(records) > magicAt && records[magicAt] > 2:
+		return refuse(errCorruptMessage, "there is no message format %d", records[magicAt])
 	case len(records) > magicAt && records[magicAt] < 2:
 		return refuse(errInvalidRecord, "message format %d is not supported: 2 is the only one", records[magicAt])
 	}
-	batch, rest, err := record.Next(records)
-	if err == nil && len(rest) > 0 {
-		return refuse(errInvalidRecord, "a partition's records must be exactly one batch")
-	}
-	if err != nil {
+	h, err := record.ParseHeader(records)
+	switch {
+	case err != nil:
 		return nil, recordCode(err), err
+	case h.Size() != len(records):
+		return refuse(errInvalidRecord, "a partition's records must be exactly one batch")
+	case h.Attributes.IsTransactional() && req.TransactionID == nil:
+		return refuse(errTxnIDAuthorizationFailed, "a transactional batch needs a transactional ID")
+	case h.Attributes.Compression() == record.Zstd && req.Version < 7:
+		return refuse(errUnsupportedCompression, "zstd needs Produce version 7")
+	case h.BaseOffset != 0:
+		return refuse(errInvalidRecord, "the batch has the base offset %d: it must be 0", h.BaseOffset)
+	case h.Attributes.TimestampType() == record.LogAppendTime && h.CRC == record.Checksum(records):
+		// Only the topic's setting makes it the broker's time. Consumers trust that, and the limits rely on it.
+		records[timestampTypeAt] &^= timestampTypeBit
+		binary.BigEndian.PutUint32(records[checksumAt:], record.Checksum(records))
 	}
-	return batch, errNone, nil
+	return records, errNone, nil
 }
+
+// Places in the header of a record batch.
+const checksumAt, timestampTypeAt, timestampTypeBit = 17, 22, 0x08
 
 // keptShare is how many times larger than a batch its request may be, if the batch is to stay in the request's memory.
 // With three brokers and some partitions, a request has a few batches of one size: these are not worth a copy.
@@ -159,6 +177,9 @@ func (p *produced) appended(
 		part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = hint.id, hint.epoch
 		p.refuse(part, orOlder(produceCode(err), p.version, 11), err)
 		var e *api.Error
+		if errors.As(err, &e) && e.TP != nil && p.tellsLogStart(e.Code) {
+			part.LogStartOffset = int64(e.LogStart)
+		}
 		if errors.Is(err, api.ErrProducerNotKnown) && !p.firsts.missing(key) && errors.As(err, &e) {
 			// Without the log start, Java's client would repeat the batch as it is.
 			part.ErrorCode, part.LogStartOffset = errUnknownProducerID, int64(e.LogStart)
@@ -169,6 +190,19 @@ func (p *produced) appended(
 			int64(res.LogStart)
 	}
 	p.done()
+}
+
+// tellsLogStart reports whether a partition's error comes with its log start offset. By that, a producer tells whether
+// retention has removed its earlier batches.
+func (p *produced) tellsLogStart(code api.Code) bool {
+	switch code {
+	case api.CodeInvalidRecord, api.CodeInvalidTimestamp, api.CodeOutOfOrderSequence, api.CodeDuplicateSequence,
+		api.CodeUnsupportedCompression:
+		return true
+	case api.CodeProducerFenced:
+		return !p.transactional // in Kafka, the coordinator refuses such a batch
+	}
+	return false
 }
 
 // produceCode is the code of a failed append. After REQUEST_TIMED_OUT, an idempotent producer of franz-go ignores its

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -242,6 +243,9 @@ func (s *service) clampFetch(n int32) int { return min(max(int(n), 1), s.opts.Ma
 func (p *fetchedPartition) fill(r api.FetchResult, epoch int32) {
 	if r.Err != nil {
 		p.errorCode = codeOf(r.Err, data)
+		if p.errorCode == errOffsetOutOfRange { // a consumer with another epoch must not reset its position yet
+			p.errorCode = cmp.Or(checkEpoch(epoch, r.LeaderEpoch), p.errorCode)
+		}
 		if returnsToLeader(r, epoch) {
 			p.preferred = r.PreferredReplica
 		}

@@ -37,6 +37,7 @@ func (s *service) listOffsets(ctx context.Context, _ *request, req *kmsg.ListOff
 	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
 		in, out := &req.Topics[i], &resp.Topics[i]
+		in.Partitions = onceBy(in.Partitions, func(p kmsg.ListOffsetsRequestTopicPartition) int32 { return p.Partition })
 		out.Topic, out.Partitions = in.Topic, make([]kmsg.ListOffsetsResponseTopicPartition, len(in.Partitions))
 		for j := range in.Partitions {
 			g.do(func() {

@@ -43,7 +43,7 @@ func (s *service) metadata(ctx context.Context, r *request, req *kmsg.MetadataRe
 		if code := refused[t.Name]; t.Unknown && code != errNone {
 			out.ErrorCode = code
 		}
-		if req.IncludeTopicAuthorizedOperations && !t.Unknown && !t.Denied {
+		if req.IncludeTopicAuthorizedOperations && !t.Denied {
 			out.AuthorizedOperations = int32(s.broker.AuthorizedOperations(api.ResourceTopic, t.Name))
 		}
 		for i := range out.Partitions {

@@ -12,6 +12,10 @@ import (
 
 func (s *service) heartbeat(ctx context.Context, _ *request, req *kmsg.HeartbeatRequest) reply {
 	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
+	if req.Group == "" {
+		resp.ErrorCode = errInvalidGroupID
+		return resp
+	}
 	err := s.broker.Heartbeat(ctx, api.MemberRef{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: orEmpty(req.InstanceID), Generation: req.Generation,
 	})

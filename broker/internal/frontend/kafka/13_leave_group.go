@@ -12,6 +12,10 @@ import (
 
 func (s *service) leaveGroup(ctx context.Context, _ *request, req *kmsg.LeaveGroupRequest) reply {
 	resp := req.ResponseKind().(*kmsg.LeaveGroupResponse)
+	if req.Group == "" {
+		resp.ErrorCode = errInvalidGroupID
+		return resp
+	}
 	if req.Version < 3 {
 		resp.ErrorCode = codeOf(s.broker.LeaveGroup(ctx,
 			api.MemberRef{Group: req.Group, MemberID: req.MemberID, Generation: -1}), group)

@@ -12,6 +12,15 @@ import (
 
 func (s *service) syncGroup(ctx context.Context, _ *request, req *kmsg.SyncGroupRequest) reply {
 	resp := req.ResponseKind().(*kmsg.SyncGroupResponse)
+	resp.MemberAssignment = []byte{}
+	switch {
+	case req.Version >= 5 && (req.ProtocolType == nil || req.Protocol == nil):
+		resp.ErrorCode = errInconsistentProtocol
+		return resp
+	case req.Group == "":
+		resp.ErrorCode = errInvalidGroupID
+		return resp
+	}
 	in := api.SyncRequest{
 		MemberRef: api.MemberRef{Group: req.Group, MemberID: req.MemberID, InstanceID: orEmpty(req.InstanceID),
 			Generation: req.Generation},
@@ -22,7 +31,7 @@ func (s *service) syncGroup(ctx context.Context, _ *request, req *kmsg.SyncGroup
 	}
 	res, err := s.broker.SyncGroup(ctx, in)
 	if err != nil {
-		resp.ErrorCode, resp.MemberAssignment = codeOf(err, group), []byte{}
+		resp.ErrorCode = codeOf(err, group)
 		return resp
 	}
 	resp.ProtocolType, resp.Protocol, resp.MemberAssignment = orNil(res.ProtocolType), orNil(res.Protocol), res.Assignment

@@ -29,6 +29,7 @@ func (s *service) describeGroup(ctx context.Context, name string, version int16)
 	out := kmsg.NewDescribeGroupsResponseGroup()
 	out.Group = name
 	d, err := s.broker.DescribeGroup(ctx, name)
+	err = unknownIfUnnamed(name, err)
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = codeOf(err, group), messageOf(err)
 		if out.ErrorCode == errGroupIDNotFound {
@@ -39,8 +40,16 @@ func (s *service) describeGroup(ctx context.Context, name string, version int16)
 		}
 		return out
 	}
-	out.State, out.ProtocolType, out.Protocol = d.State, d.ProtocolType, d.Protocol
+	// During a rebalance of a classic group, the protocol and the subscriptions are about to change.
+	settled := d.State == "Stable" || d.Type == typeConsumer || d.Type == typeShare
+	out.State, out.ProtocolType = d.State, d.ProtocolType
+	if settled {
+		out.Protocol = d.Protocol
+	}
 	for _, m := range d.Members {
+		if !settled {
+			m.Metadata = nil
+		}
 		out.Members = append(out.Members, toGroupMember(m))
 	}
 	return out
@@ -51,4 +60,12 @@ func toGroupMember(m api.GroupMember) kmsg.DescribeGroupsResponseGroupMember {
 	out.MemberID, out.InstanceID, out.ClientID, out.ClientHost = m.MemberID, orNil(m.InstanceID), m.ClientID, m.ClientHost
 	out.ProtocolMetadata, out.MemberAssignment = append([]byte{}, m.Metadata...), append([]byte{}, m.Assignment...)
 	return out
+}
+
+// unknownIfUnnamed turns the refusal of an empty group name into the error for a group that does not exist.
+func unknownIfUnnamed(name string, err error) error {
+	if name == "" && codeOf(err, group) == errInvalidRequest {
+		return api.Errorf(api.CodeUnknownGroup, "there is no group without a name")
+	}
+	return err
 }

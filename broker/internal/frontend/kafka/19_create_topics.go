@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,6 +19,7 @@ func (s *service) createTopics(_ context.Context, r *request, req *kmsg.CreateTo
 	for _, t := range req.Topics {
 		count[t.Topic]++
 	}
+	req.Topics = onceBy(req.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 	resp.Topics = changeTopics(s, r, req.TimeoutMillis, len(req.Topics),
 		func(ctx context.Context, i int) kmsg.CreateTopicsResponseTopic {
 			in := &req.Topics[i]
@@ -25,7 +27,7 @@ func (s *service) createTopics(_ context.Context, r *request, req *kmsg.CreateTo
 				return createdTopic(in.Topic, api.TopicDescription{}, api.Errorf(api.CodeInvalidRequest, topicTwice))
 			}
 			d, err := s.createTopic(ctx, in, req.ValidateOnly)
-			return createdTopic(in.Topic, d, err)
+			return asSpelled(createdTopic(in.Topic, d, err), in)
 		}, func(i int) kmsg.CreateTopicsResponseTopic {
 			return createdTopic(req.Topics[i].Topic, api.TopicDescription{}, api.Errorf(api.CodeRequestTimedOut, tooLate))
 		})
@@ -37,9 +39,12 @@ func (s *service) createTopic(
 ) (api.TopicDescription, error) {
 	create, err := creation(in)
 	if err != nil {
-		// That a topic exists comes before what is wrong with the request, as in Kafka.
-		if m := s.broker.Metadata([]string{in.Topic}); !m.Topics[0].Unknown && !m.Topics[0].Denied {
-			err = api.Errorf(api.CodeTopicAlreadyExists, "topic %q already exists", in.Topic)
+		// As in Kafka, the name and the settings are checked before the numbers of partitions and replicas.
+		_, earlier := s.broker.CreateTopic(ctx,
+			api.CreateTopicRequest{Name: in.Topic, Partitions: 1, Settings: create.Settings, ValidateOnly: true})
+		if code := codeOf(earlier, admin); code == errInvalidTopic || code == errTopicAlreadyExists ||
+			code == errInvalidConfig {
+			err = earlier
 		}
 		return api.TopicDescription{}, err
 	}
@@ -54,23 +59,27 @@ func (s *service) createTopic(
 // creation turns a topic of the request into a request to the broker.
 func creation(in *kmsg.CreateTopicsRequestTopic) (api.CreateTopicRequest, error) {
 	create := api.CreateTopicRequest{Name: in.Topic, Settings: map[string]string{}}
-	byHand := len(in.ReplicaAssignment) > 0
-	switch {
-	case byHand && (in.NumPartitions != -1 || in.ReplicationFactor != -1):
-		return create, api.Errorf(api.CodeInvalidRequest,
-			"with a manual replica assignment, the partition count and replication factor must be -1")
-	case !byHand && (in.NumPartitions == 0 || in.NumPartitions < -1):
-		return create, api.Errorf(api.CodeInvalidPartitions, "a topic must have at least one partition")
-	case !byHand && (in.ReplicationFactor == 0 || in.ReplicationFactor < -1):
-		return create, api.Errorf(api.CodeInvalidReplicationFactor, "the replication factor must be at least 1")
-	}
-	create.Partitions, create.ReplicationFactor = max(in.NumPartitions, 0), max(in.ReplicationFactor, 0)
 	for _, c := range in.Configs {
 		if c.Value == nil {
 			return create, api.Errorf(api.CodeInvalidConfig, "%s has no value", c.Name)
 		}
 		create.Settings[c.Name] = *c.Value
 	}
+	byHand := len(in.ReplicaAssignment) > 0
+	switch {
+	case in.Topic == "__cluster_metadata":
+		return create, api.Errorf(api.CodeInvalidRequest, "Kafka reserves the name %s", in.Topic)
+	case byHand && (in.NumPartitions != -1 || in.ReplicationFactor != -1):
+		return create, api.Errorf(api.CodeInvalidRequest,
+			"with a manual replica assignment, the partition count and replication factor must be -1")
+	case !byHand && (in.ReplicationFactor == 0 || in.ReplicationFactor < -1):
+		return create, api.Errorf(api.CodeInvalidReplicationFactor, "the replication factor must be at least 1")
+	case !byHand && (in.NumPartitions == 0 || in.NumPartitions < -1):
+		return create, api.Errorf(api.CodeInvalidPartitions, "a topic must have at least one partition")
+	case in.NumPartitions > partitionsAtOnce:
+		return create, errTooManyPartitions()
+	}
+	create.Partitions, create.ReplicationFactor = max(in.NumPartitions, 0), max(in.ReplicationFactor, 0)
 	if byHand {
 		var ok bool
 		if create.Assignment, ok = assignmentOf(in.ReplicaAssignment); !ok {
@@ -97,6 +106,18 @@ func createdTopic(name string, d api.TopicDescription, err error) kmsg.CreateTop
 	return out
 }
 
+// asSpelled repeats the request's settings as the client has written them. Only DescribeConfigs normalizes them.
+func asSpelled(out kmsg.CreateTopicsResponseTopic, in *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
+	spelled := map[string]*string{}
+	for _, c := range in.Configs {
+		spelled[c.Name] = c.Value
+	}
+	for i, c := range out.Configs {
+		out.Configs[i].Value = cmp.Or(spelled[c.Name], c.Value)
+	}
+	return out
+}
+
 // assignmentOf returns the brokers by partition. It returns false unless the partitions are 0 to n-1, each once.
 func assignmentOf(list []kmsg.CreateTopicsRequestTopicReplicaAssignment) ([][]api.BrokerID, bool) {
 	out := make([][]api.BrokerID, len(list))
@@ -107,4 +128,11 @@ func assignmentOf(list []kmsg.CreateTopicsRequestTopicReplicaAssignment) ([][]ap
 		out[a.Partition] = brokerIDs(a.Replicas) // not nil
 	}
 	return out, true
+}
+
+// partitionsAtOnce is how many partitions Kafka creates with one request, and the most that a topic has here.
+const partitionsAtOnce = 10_000
+
+func errTooManyPartitions() error {
+	return api.Errorf(api.CodePolicyViolation, "a topic has at most %d partitions", partitionsAtOnce)
 }

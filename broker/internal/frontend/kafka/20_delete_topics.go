@@ -24,6 +24,13 @@ func (s *service) deleteTopics(_ context.Context, r *request, req *kmsg.DeleteTo
 			ids[t.TopicID]++
 		}
 	}
+	type identity struct {
+		name string
+		id   [16]byte
+	}
+	topics = onceBy(topics, func(t kmsg.DeleteTopicsRequestTopic) identity {
+		return identity{orEmpty(t.Topic), t.TopicID}
+	})
 	answer := func(i int, code int16, message *string) kmsg.DeleteTopicsResponseTopic {
 		out := kmsg.NewDeleteTopicsResponseTopic()
 		out.Topic, out.TopicID, out.ErrorCode, out.ErrorMessage = topics[i].Topic, topics[i].TopicID, code, message
@@ -43,12 +50,16 @@ func (s *service) deleteTopics(_ context.Context, r *request, req *kmsg.DeleteTo
 			if code != errNone {
 				return answer(i, code, nil)
 			}
+			before, _ := s.current(ctx, []string{name})
 			err := s.broker.DeleteTopic(ctx, api.DeleteTopicRequest{Name: name, ID: t.TopicID})
 			if byID && err != nil && api.CodeOf(err) == api.CodeUnknownTopicOrPartition {
 				return answer(i, errUnknownTopicID, nil)
 			}
 			out := answer(i, codeOf(err, admin), messageOf(err))
 			out.Topic = text(name)
+			if err == nil && !byID {
+				out.TopicID = byName(before)[name].ID
+			}
 			return out
 		}, func(i int) kmsg.DeleteTopicsResponseTopic { return answer(i, errRequestTimedOut, text(tooLate)) })
 	return resp

@@ -16,6 +16,10 @@ import (
 func (s *service) initProducerID(ctx context.Context, _ *request, req *kmsg.InitProducerIDRequest) reply {
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
+	if (req.ProducerID < 0) != (req.ProducerEpoch < 0) {
+		resp.ErrorCode = errInvalidRequest
+		return resp
+	}
 	if req.TransactionalID != nil {
 		s.initTransactions(ctx, req, resp)
 		return resp
@@ -39,10 +43,6 @@ func (s *service) initTransactions(
 ) {
 	init := api.InitTransactionsRequest{TransactionalID: *req.TransactionalID,
 		Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond}
-	if (req.ProducerID < 0) != (req.ProducerEpoch < 0) {
-		resp.ErrorCode = errInvalidRequest
-		return
-	}
 	if req.ProducerID >= 0 {
 		init.Producer = &api.ProducerID{ID: req.ProducerID, Epoch: req.ProducerEpoch}
 	}

@@ -20,6 +20,14 @@ func (s *service) addPartitionsToTxn(ctx context.Context, r *request, req *kmsg.
 	}
 	err := s.broker.AddPartitions(ctx, r.transaction(req.TransactionalID, req.ProducerID, req.ProducerEpoch), tps)
 	code, culprit := orOlder(codeOf(err, transaction), req.Version, 2), partitionOf(err)
+	var topics map[string]api.TopicMetadata
+	if culprit != nil {
+		names := make([]string, len(req.Topics))
+		for i, t := range req.Topics {
+			names[i] = t.Topic
+		}
+		topics = s.topicsNamed(once(names))
+	}
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	for _, t := range req.Topics {
 		out := kmsg.NewAddPartitionsToTxnResponseTopic()
@@ -28,13 +36,24 @@ func (s *service) addPartitionsToTxn(ctx context.Context, r *request, req *kmsg.
 			part := kmsg.NewAddPartitionsToTxnResponseTopicPartition()
 			part.Partition, part.ErrorCode = p, code
 			if culprit != nil && *culprit != (api.TopicPartition{Topic: t.Topic, Partition: p}) {
-				part.ErrorCode = errOperationNotAttempted
+				part.ErrorCode = notAdded(topics[t.Topic], p)
 			}
 			out.Partitions = append(out.Partitions, part)
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp
+}
+
+// notAdded returns the error of a partition in a request that has failed because of another one.
+func notAdded(t api.TopicMetadata, partition int32) int16 {
+	switch {
+	case t.Denied:
+		return errTopicAuthorizationFailed
+	case partition < 0 || int(partition) >= len(t.Partitions):
+		return errUnknownTopicOrPartition
+	}
+	return errOperationNotAttempted
 }
 
 // transaction identifies the producer that sent a request.

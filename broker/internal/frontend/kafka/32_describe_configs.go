@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -74,7 +75,7 @@ func (s *service) configsOf(
 ) ([]api.BrokerSetting, error) {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
-		settings, err := s.broker.TopicSettings(ctx, name)
+		settings, err := s.topicSettings(ctx, name)
 		if err != nil {
 			return nil, err
 		}
@@ -97,6 +98,20 @@ func (s *service) configsOf(
 		return s.broker.GroupSettings(ctx, name)
 	}
 	return nil, errKind(kind)
+}
+
+// topicSettings lists the settings of a topic. The list has the ignored settings even if they are not set.
+func (s *service) topicSettings(ctx context.Context, name string) ([]api.TopicSetting, error) {
+	settings, err := s.broker.TopicSettings(ctx, name)
+	if codeOf(err, admin) == errUnknownTopicOrPartition && unknownTopic(name, true) == errInvalidTopic {
+		err = api.Errorf(api.CodeInvalidTopic, "%q is not a valid topic name", name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	settings = onceBy(slices.Concat(settings, s.opts.IgnoredSettings), func(c api.TopicSetting) string { return c.Key })
+	slices.SortFunc(settings, func(a, b api.TopicSetting) int { return cmp.Compare(a.Key, b.Key) })
+	return settings, nil
 }
 
 // brokerNamed returns the broker that the name of a resource means: api.NoBroker for all of them.

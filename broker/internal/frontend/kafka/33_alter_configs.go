@@ -105,10 +105,13 @@ func errLeftOut(key, what string) error {
 // currentSettings returns the settings of a topic that a change begins with. By old ones, what was set a moment ago by
 // way of another broker would not be unset, and a list would lose what was added to it.
 func (s *service) currentSettings(ctx context.Context, topic string) ([]api.TopicSetting, error) {
+	if topic == "" {
+		return nil, api.Errorf(api.CodeInvalidRequest, "the topic has no name: defaults are settings of the brokers")
+	}
 	if err := s.broker.AwaitCurrent(ctx); err != nil {
 		return nil, err
 	}
-	return s.broker.TopicSettings(ctx, topic)
+	return s.topicSettings(ctx, topic)
 }
 
 func errNull(name string) error {

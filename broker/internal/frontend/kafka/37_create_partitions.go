@@ -16,6 +16,7 @@ func (s *service) createPartitions(_ context.Context, r *request, req *kmsg.Crea
 	for _, t := range req.Topics {
 		count[t.Topic]++
 	}
+	req.Topics = onceBy(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 	answer := func(i int, code int16, message *string) kmsg.CreatePartitionsResponseTopic {
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic, out.ErrorCode, out.ErrorMessage = req.Topics[i].Topic, code, message
@@ -32,6 +33,9 @@ func (s *service) createPartitions(_ context.Context, r *request, req *kmsg.Crea
 				grow.Assignment = append(grow.Assignment, brokerIDs(a.Replicas))
 			}
 			d, err := s.broker.CreatePartitions(ctx, grow)
+			if codeOf(err, admin) == errInvalidPartitions && in.Count > partitionsAtOnce {
+				err = errTooManyPartitions()
+			}
 			if err == nil && !req.ValidateOnly {
 				err = errLeaderless(&d)
 			}

@@ -62,6 +62,9 @@ func (s *service) changeTopic(
 	}
 	now := func(key string) (string, api.ConfigType) {
 		c, _ := settingNamed(settings, key)
+		if c.IsDefault && c.Value == "*" { // Kafka's lists of throttled replicas are empty by default
+			return "", c.Type
+		}
 		return c.Value, c.Type
 	}
 	set, unset, err := changes(in.Configs, now)

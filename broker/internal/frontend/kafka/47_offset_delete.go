@@ -13,6 +13,10 @@ import (
 
 func (s *service) offsetDelete(ctx context.Context, _ *request, req *kmsg.OffsetDeleteRequest) reply {
 	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
+	if req.Group == "" {
+		resp.ErrorCode = errInvalidGroupID
+		return resp
+	}
 	names := make([]string, len(req.Topics))
 	for i, t := range req.Topics {
 		names[i] = t.Topic

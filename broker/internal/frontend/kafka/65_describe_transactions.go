@@ -26,12 +26,12 @@ func describedTransaction(
 ) kmsg.DescribeTransactionsResponseTransactionState {
 	out := kmsg.NewDescribeTransactionsResponseTransactionState()
 	out.TransactionalID, out.ErrorCode = id, codeOf(err, transaction)
-	out.ProducerID, out.ProducerEpoch, out.StartTimestamp = -1, -1, -1
 	if err != nil {
 		return out
 	}
 	out.State, out.TimeoutMillis, out.ProducerID, out.ProducerEpoch = d.State, int32(d.Timeout.Milliseconds()),
 		d.Producer.ID, d.Producer.Epoch
+	out.StartTimestamp = -1
 	if !d.Began.IsZero() {
 		out.StartTimestamp = d.Began.UnixMilli()
 	}

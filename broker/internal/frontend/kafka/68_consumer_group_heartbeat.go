@@ -2,6 +2,8 @@ package kafka
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,6 +41,9 @@ func (s *service) heartbeatOf(
 		return api.ConsumerPlace{}, api.Errorf(api.CodeInvalidRequest,
 			"the member has no ID: since version 1 the client must generate it")
 	}
+	if err := refuseBlank(&req.Group, req.InstanceID, req.RackID); err != nil {
+		return api.ConsumerPlace{}, err
+	}
 	beat := api.ConsumerHeartbeat{
 		MemberRef: api.MemberRef{Group: req.Group, MemberID: req.MemberID, InstanceID: orEmpty(req.InstanceID),
 			Generation: req.MemberEpoch},
@@ -61,6 +66,14 @@ func (s *service) heartbeatOf(
 		}
 	}
 	return s.broker.ConsumerHeartbeat(ctx, beat)
+}
+
+// refuseBlank refuses a heartbeat in which a name is blank. A name may be null.
+func refuseBlank(names ...*string) error {
+	if slices.ContainsFunc(names, func(name *string) bool { return name != nil && strings.TrimSpace(*name) == "" }) {
+		return api.Errorf(api.CodeInvalidRequest, "the group ID, the instance ID and the rack must not be blank")
+	}
+	return nil
 }
 
 // eachTopic calls f for each topic among the partitions that still exists, with the numbers of its partitions.

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,6 +28,10 @@ func (s *service) consumerGroupDescribe(ctx context.Context, _ *request, req *km
 func (s *service) describeConsumerGroup(ctx context.Context, name string) kmsg.ConsumerGroupDescribeResponseGroup {
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
 	out.Group = name
+	if name == "" {
+		out.ErrorCode = errInvalidGroupID
+		return out
+	}
 	d, err := s.broker.DescribeGroup(ctx, name)
 	if err == nil && d.Type != typeConsumer {
 		// On this error clients ask DescribeGroups.
@@ -36,7 +41,8 @@ func (s *service) describeConsumerGroup(ctx context.Context, name string) kmsg.C
 		out.ErrorCode, out.ErrorMessage = codeOf(err, group), messageOf(err)
 		return out
 	}
-	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = d.State, d.Generation, d.TargetEpoch, d.Protocol
+	out.State, out.Epoch, out.AssignmentEpoch = d.State, d.Generation, d.TargetEpoch
+	out.AssignorName = cmp.Or(d.Protocol, "uniform") // the default, for a group without members
 	for _, m := range d.Members {
 		out.Members = append(out.Members, s.toConsumerMember(m))
 	}
@@ -47,7 +53,7 @@ func (s *service) toConsumerMember(m api.GroupMember) kmsg.ConsumerGroupDescribe
 	out := kmsg.NewConsumerGroupDescribeResponseGroupMember()
 	out.MemberID, out.InstanceID, out.RackID, out.MemberEpoch = m.MemberID, orNil(m.InstanceID), orNil(m.Rack), m.Epoch
 	out.ClientID, out.ClientHost, out.SubscribedTopics, out.SubscribedTopicRegex = m.ClientID, m.ClientHost,
-		append([]string{}, m.Topics...), orNil(m.Regex)
+		append([]string{}, m.Topics...), text(m.Regex)
 	out.Assignment, out.TargetAssignment = s.toAssignment(m.Assigned), s.toAssignment(m.Target)
 	if out.MemberType = 1; m.Classic {
 		out.MemberType = 0

@@ -24,6 +24,14 @@ func (s *service) describeTopicPartitions(
 	for _, t := range req.Topics {
 		names = append(names, t.Topic)
 	}
+	if c := req.Cursor; c != nil && (c.Partition < 0 || names != nil && !slices.Contains(names, c.Topic)) {
+		for _, name := range once(names) {
+			out := kmsg.NewDescribeTopicPartitionsResponseTopic()
+			out.Topic, out.ErrorCode = text(name), errInvalidRequest
+			resp.Topics = append(resp.Topics, out)
+		}
+		return resp
+	}
 	left, all := min(max(int(req.ResponsePartitionLimit), 1), describedMax), names == nil
 	var following string
 	if all {
@@ -54,7 +62,11 @@ func (s *service) describeTopicPartitions(
 			return resp
 		}
 		last := min(len(t.Partitions), first+left)
-		resp.Topics = append(resp.Topics, describedTopic(t, t.Partitions[first:last], alive, away, synced))
+		out := describedTopic(t, t.Partitions[first:last], alive, away, synced)
+		if !t.Denied {
+			out.AuthorizedOperations = int32(s.broker.AuthorizedOperations(api.ResourceTopic, t.Name))
+		}
+		resp.Topics = append(resp.Topics, out)
 		if left -= last - first; last < len(t.Partitions) {
 			resp.NextCursor = cursor(t.Name, last)
 			return resp

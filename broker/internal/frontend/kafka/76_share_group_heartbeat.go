@@ -21,8 +21,8 @@ func (s *service) shareGroupHeartbeat(ctx context.Context, r *request, req *kmsg
 		beat.RebalanceTimeout, beat.Owned = 0, []api.TopicPartition{}
 	}
 	var place api.ConsumerPlace
-	err := error(api.Errorf(api.CodeInvalidRequest, "the member has no ID: the client must generate it"))
-	if req.MemberID != "" {
+	err := checkShareHeartbeat(req)
+	if err == nil {
 		place, err = s.broker.ConsumerHeartbeat(ctx, beat)
 	}
 	if err != nil {
@@ -39,4 +39,14 @@ func (s *service) shareGroupHeartbeat(ctx context.Context, r *request, req *kmsg
 		})
 	}
 	return resp
+}
+
+func checkShareHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) error {
+	switch {
+	case req.MemberID == "":
+		return api.Errorf(api.CodeInvalidRequest, "the member has no ID: the client must generate it")
+	case req.MemberEpoch == 0 && req.SubscribedTopicNames == nil:
+		return api.Errorf(api.CodeInvalidRequest, "a joining member must send its subscription")
+	}
+	return refuseBlank(&req.GroupID, req.RackID)
 }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,12 +30,17 @@ func (s *service) shareGroupDescribe(ctx context.Context, _ *request, req *kmsg.
 func (s *service) describeShareGroup(ctx context.Context, name string) kmsg.ShareGroupDescribeResponseGroup {
 	out := kmsg.NewShareGroupDescribeResponseGroup()
 	out.GroupID = name
+	if name == "" {
+		out.ErrorCode = errInvalidGroupID
+		return out
+	}
 	d, err := s.shareGroup(ctx, name)
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = codeOf(err, group), messageOf(err)
 		return out
 	}
-	out.GroupState, out.GroupEpoch, out.AssignmentEpoch, out.Assignor = d.State, d.Generation, d.TargetEpoch, d.Protocol
+	out.GroupState, out.GroupEpoch, out.AssignmentEpoch = d.State, d.Generation, d.TargetEpoch
+	out.Assignor = cmp.Or(d.Protocol, "simple") // the only one, also for a group without members
 	for _, m := range d.Members {
 		member := kmsg.NewShareGroupDescribeResponseGroupMember()
 		member.MemberID, member.RackID, member.MemberEpoch = m.MemberID, orNil(m.Rack), m.Epoch

@@ -3,6 +3,7 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -33,6 +35,10 @@ func (r *shareReply) release() {
 
 func (s *service) shareFetch(ctx context.Context, r *request, req *kmsg.ShareFetchRequest) reply {
 	out := &shareReply{ShareFetchResponse: req.ResponseKind().(*kmsg.ShareFetchResponse)}
+	if err := checkShareFetch(req); err != nil {
+		out.ErrorCode, out.ErrorMessage = errInvalidRequest, messageOf(err)
+		return out
+	}
 	session, code := s.shareSession(r, req.GroupID, req.MemberID, req.ShareSessionEpoch)
 	if out.ErrorCode = code; code != errNone {
 		return out
@@ -66,12 +72,7 @@ func (s *service) shareFetch(ctx context.Context, r *request, req *kmsg.ShareFet
 		out.ErrorCode, out.ErrorMessage = errShareSessionLimit, text("the memory for share sessions is used up")
 		return out
 	}
-	if len(a.acks) > 0 && req.ShareSessionEpoch == shareEpochNew {
-		out.ErrorCode, out.ErrorMessage = errInvalidRequest,
-			text("the first request of a share session must not contain acknowledgements")
-		return out
-	}
-	a.acknowledge()
+	a.acknowledge(req.IsRenewAck)
 	for i := range req.ForgottenTopicsData {
 		for _, p := range req.ForgottenTopicsData[i].Partitions {
 			delete(session.parts, sharePart{req.ForgottenTopicsData[i].TopicID, p})
@@ -84,6 +85,21 @@ func (s *service) shareFetch(ctx context.Context, r *request, req *kmsg.ShareFet
 	}
 	a.fill(out.ShareFetchResponse)
 	return out
+}
+
+// checkShareFetch refuses a request before it changes a session.
+func checkShareFetch(req *kmsg.ShareFetchRequest) error {
+	if req.IsRenewAck && (req.MaxBytes != 0 || req.MinBytes != 0 || req.MaxRecords != 0 || req.MaxWaitMillis != 0) {
+		return errors.New("a request that renews locks must not ask for records")
+	}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			if req.ShareSessionEpoch == shareEpochNew && len(p.AcknowledgementBatches) > 0 {
+				return errors.New("the first request of a share session must not contain acknowledgements")
+			}
+		}
+	}
+	return nil
 }
 
 // shareAnswer collects the partitions of an answer.
@@ -129,10 +145,13 @@ func (a *shareAnswer) lead(p *kmsg.ShareFetchResponseTopicPartition, err error) 
 	}
 }
 
-// acknowledge is carried out also if the client leaves meanwhile.
-func (a *shareAnswer) acknowledge() {
+// acknowledge is carried out also if the client leaves meanwhile. renews is the request's IsRenewAck.
+func (a *shareAnswer) acknowledge(renews bool) {
 	var known []*shareAcks
+	allowed := a.s.opts.RenewsLocks
+	disabled := renews && allowed != nil && !allowed(tenancy.OfCaller(&a.s.caller).Qualify(a.session.group))
 	for _, w := range a.acks {
+		w.renews, w.renewalDisabled = renews, disabled
 		name, unknown := a.names.of("", w.part.topic, true)
 		w.tp = api.TopicPartition{Topic: name, Partition: w.part.partition}
 		if a.of(w.part).AcknowledgeErrorCode = unknown; unknown == errNone {
@@ -203,7 +222,7 @@ func (a *shareAnswer) fetch(ctx context.Context, req *kmsg.ShareFetchRequest, ou
 			continue
 		}
 		a.session.hold(p)
-		fillShared(part, p.Messages)
+		fillShared(part, p.Messages, a.s.traits(parts[p.TopicPartition].topic).LogAppendTime)
 		out.held.bytes += int64(len(part.Records))
 	}
 	return a.reserve(ctx, out, err)
@@ -225,8 +244,9 @@ func (a *shareAnswer) reserve(ctx context.Context, out *shareReply, err error) e
 	return nil
 }
 
-// fillShared makes a batch of each run of records that follow one another and were given out equally often.
-func fillShared(out *kmsg.ShareFetchResponseTopicPartition, messages []api.Delivery) {
+// fillShared makes a batch of each run of records that follow one another and were given out equally often. With
+// appendTime, the batches have the timestamp type LogAppendTime, so the records of each also share their timestamp.
+func fillShared(out *kmsg.ShareFetchResponseTopicPartition, messages []api.Delivery, appendTime bool) {
 	// Clients expect the order of the log, which is not always that in which a queue gives out messages.
 	slices.SortFunc(messages, func(a, b api.Delivery) int { return cmp.Compare(a.Offset, b.Offset) })
 	for len(messages) > 0 {
@@ -235,6 +255,9 @@ func fillShared(out *kmsg.ShareFetchResponseTopicPartition, messages []api.Deliv
 		for n < len(messages) && messages[n].Offset == first.Offset+record.Offset(n) && messages[n].Count == first.Count {
 			r := messages[n].Record
 			r.Headers = properties.Complete(&r)
+			if appendTime && r.Timestamp != first.Timestamp {
+				break
+			}
 			if b.Append(r) != nil {
 				break // the next batch has the rest
 			}
@@ -243,6 +266,9 @@ func fillShared(out *kmsg.ShareFetchResponseTopicPartition, messages []api.Deliv
 		batch, err := b.Take()
 		if err != nil {
 			return // no record is larger than a batch can be
+		}
+		if appendTime {
+			record.SetLogAppendTime(batch, first.Timestamp)
 		}
 		acquired := kmsg.NewShareFetchResponseTopicPartitionAcquiredRecord()
 		acquired.FirstOffset, acquired.LastOffset = int64(first.Offset), int64(first.Offset)+int64(n)-1

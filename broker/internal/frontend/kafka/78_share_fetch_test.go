@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -44,6 +45,7 @@ func (m *sharer) acknowledge(epoch int32, a ack) (int16, int16) {
 	m.t.Helper()
 	req := kmsg.NewPtrShareAcknowledgeRequest()
 	req.Version, req.GroupID, req.MemberID, req.ShareSessionEpoch = 2, text("g"), text("m"), epoch
+	req.IsRenewAck = slices.Contains(a.types, 4)
 	p := kmsg.NewShareAcknowledgeRequestTopicPartition()
 	p.AcknowledgementBatches = []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{FirstOffset: a.first,
 		LastOffset: a.last, AcknowledgeTypes: a.types}}
@@ -170,7 +172,7 @@ func TestShareAcknowledgeRepeatedPartition(t *testing.T) {
 		acks [2]ack
 		want int16
 	}{
-		{[2]ack{{0, 1, []int8{1}}, {0, 1, []int8{1}}}, errInvalidRecordState},
+		{[2]ack{{0, 1, []int8{1}}, {0, 1, []int8{1}}}, errInvalidRequest},
 		{[2]ack{{0, 0, []int8{1}}, {1, 1, []int8{1}}}, errNone},
 	} {
 		req := kmsg.NewPtrShareAcknowledgeRequest()

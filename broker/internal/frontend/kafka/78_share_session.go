@@ -3,6 +3,8 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -136,11 +138,38 @@ type shareAcks struct {
 	list    []api.Settlement
 	offsets []int64 // of list
 	err     error
+
+	renews          bool // the request's IsRenewAck
+	renewalDisabled bool // by share.renew.acknowledge.enable
 }
 
 // The verbs of acknowledgements by Kafka's numbers. A gap is an offset at which the client found no record.
 var shareVerbs = []api.SettleVerb{api.SettleAccept, api.SettleAccept, api.SettleRelease, api.SettleReject,
 	api.SettleExtend}
+
+// check validates the form of the acknowledgements.
+func (w *shareAcks) check() error {
+	last := int64(-1)
+	for _, a := range w.said {
+		n := a.last - a.first + 1
+		switch {
+		case a.first < 0 || n < 1 || len(a.verbs) != 1 && int64(len(a.verbs)) != n:
+			return fmt.Errorf("%d acknowledgements for the offsets %d to %d", len(a.verbs), a.first, a.last)
+		case a.first < last:
+			return errors.New("the acknowledgements are not in the order of their offsets")
+		}
+		last = a.last
+		for _, verb := range a.verbs {
+			switch {
+			case verb < 0 || int(verb) >= len(shareVerbs):
+				return fmt.Errorf("there is no acknowledgement of type %d", verb)
+			case shareVerbs[verb] == api.SettleExtend && !w.renews:
+				return errors.New("a renewal needs IsRenewAck")
+			}
+		}
+	}
+	return nil
+}
 
 // prepare finds the records. All that is said of a partition is refused if some of it makes no sense, or if the member
 // does not have one of the records.
@@ -150,20 +179,17 @@ func (s *shareSession) prepare(w *shareAcks) error {
 	if held != nil {
 		acquired = held.Len()
 	}
+	if err := w.check(); err != nil {
+		return api.Errorf(api.CodeInvalidRequest, "%s/%d: %v", tp.Topic, tp.Partition, err)
+	}
 	for _, a := range w.said {
-		n := a.last - a.first + 1
-		if a.first < 0 || n < 1 || len(a.verbs) != 1 && int64(len(a.verbs)) != n {
-			return api.Errorf(api.CodeInvalidRequest, "%s/%d: %d acknowledgements for the offsets %d to %d", tp.Topic,
-				tp.Partition, len(a.verbs), a.first, a.last)
-		}
-		for i := range n {
+		for i := range a.last - a.first + 1 {
 			verb := a.verbs[0]
 			if len(a.verbs) > 1 {
 				verb = a.verbs[i]
 			}
-			if verb < 0 || int(verb) >= len(shareVerbs) {
-				return api.Errorf(api.CodeInvalidRequest, "%s/%d: there is no acknowledgement of type %d", tp.Topic, tp.Partition,
-					verb)
+			if shareVerbs[verb] == api.SettleExtend && w.renewalDisabled {
+				return api.Errorf(api.CodeLockLost, "group %q has share.renew.acknowledge.enable=false", s.group)
 			}
 			var token api.MessageToken
 			if len(w.list) < acquired {

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -17,6 +18,8 @@ func (s *service) shareAcknowledge(_ context.Context, r *request, req *kmsg.Shar
 	a := s.newShareAnswer(r, session)
 	resp.AcquisitionLockTimeoutMillis = int32(session.lock.Milliseconds())
 	for i := range req.Topics {
+		req.Topics[i].Partitions = slices.DeleteFunc(req.Topics[i].Partitions,
+			func(p kmsg.ShareAcknowledgeRequestTopicPartition) bool { return len(p.AcknowledgementBatches) == 0 })
 		for _, p := range req.Topics[i].Partitions {
 			acks := make([]shareAck, len(p.AcknowledgementBatches))
 			for k, b := range p.AcknowledgementBatches {
@@ -25,7 +28,7 @@ func (s *service) shareAcknowledge(_ context.Context, r *request, req *kmsg.Shar
 			a.say(sharePart{req.Topics[i].TopicID, p.Partition}, acks)
 		}
 	}
-	a.acknowledge()
+	a.acknowledge(req.IsRenewAck)
 	for i := range req.Topics {
 		t := kmsg.NewShareAcknowledgeResponseTopic()
 		t.TopicID = req.Topics[i].TopicID
@@ -37,7 +40,9 @@ func (s *service) shareAcknowledge(_ context.Context, r *request, req *kmsg.Shar
 				done.CurrentLeader.LeaderEpoch
 			t.Partitions = append(t.Partitions, part)
 		}
-		resp.Topics = append(resp.Topics, t)
+		if len(t.Partitions) > 0 {
+			resp.Topics = append(resp.Topics, t)
+		}
 	}
 	if req.ShareSessionEpoch == shareEpochEnd {
 		a.end()

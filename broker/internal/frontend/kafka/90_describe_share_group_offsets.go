@@ -44,7 +44,7 @@ func (s *service) describeSharePositions(
 	if err == nil {
 		positions, err = s.broker.SharePositions(ctx, req.GroupID)
 	}
-	if err != nil {
+	if err != nil && api.CodeOf(err) != api.CodeUnknownGroup { // an unknown group has not begun anywhere
 		out.ErrorCode, out.ErrorMessage = codeOf(err, group), messageOf(err)
 		return out
 	}

@@ -171,7 +171,7 @@ func TestListOffsetsPositions(t *testing.T) {
 			}
 		}
 	}
-	if got := asked(5, -1, -2); fmt.Sprint(got) != fmt.Sprint([]int16{errInvalidRequest, errInvalidRequest}) {
+	if got := asked(5, -1, -2); fmt.Sprint(got) != fmt.Sprint([]int16{errInvalidRequest}) {
 		t.Errorf("twice: %v", got)
 	}
 }

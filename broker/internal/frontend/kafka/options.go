@@ -7,6 +7,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // Options bound what clients may ask for. Zero values get the defaults. Sizes are bytes.
@@ -18,6 +19,10 @@ type Options struct {
 	// TopicName resolves a topic ID regardless of ACLs. It only selects the error code for an ID that the caller cannot
 	// resolve: the name is never sent. If it is nil, such IDs are reported as unknown.
 	TopicName func(id [16]byte) (name string, ok bool)
+	// TopicTraits, RenewsLocks and IgnoredSettings are those of server.Host. They may be nil.
+	TopicTraits     func(id [16]byte) server.TopicTraits
+	RenewsLocks     func(group string) bool
+	IgnoredSettings []api.TopicSetting
 	// Logins finds out who clients are that have no certificate.
 	Logins api.Authenticator
 	// SessionLifetime is how long a login counts. Then the client has to log in again, as with

@@ -23,6 +23,7 @@ var Protocol = &server.Protocol{
 		newServer(front, Options{
 			Self: h.ID, LogDir: h.DataDir, TopicName: h.TopicName, SessionLifetime: h.SessionLifetime,
 			MaxMessageBytes: h.MaxMessageBytes, MaxFetchBytes: h.FetchBytes, AppendTimeout: h.AppendTimeout,
+			TopicTraits: h.TopicTraits, RenewsLocks: h.RenewsLocks, IgnoredSettings: h.IgnoredSettings,
 			MaxResponseBytes: front.Plan.Responses, MaxFetchSessionBytes: front.Plan.FetchSessions,
 		})
 		return nil

@@ -129,7 +129,7 @@ func TestProduceRefusals(t *testing.T) {
 		{"old API", 2, -1, 0, good(), errUnsupportedVersion},
 		{"old message format", 7, -1, 0, old, errInvalidRecord},
 		{"a flipped bit", 7, -1, 0, corrupt, errCorruptMessage},
-		{"a cut batch", 7, -1, 0, good()[:65], errCorruptMessage},
+		{"a cut batch", 7, -1, 0, good()[:65], errInvalidRecord},
 		{"nothing", 7, -1, 0, nil, errInvalidRecord},
 		{"two batches", 7, -1, 0, append(good(), good()...), errInvalidRecord},
 		{"too large", 7, -1, 0, batch(t, strings.Repeat("x", 5000)), errMessageTooLarge},

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -56,12 +57,7 @@ func (n *topicNames) find(id [16]byte) (name string, ok bool) {
 // once returns the elements of a list without repetitions. What a request names is described once, or the answer could
 // be any number of times larger than the request.
 func once[T comparable](list []T) []T {
-	seen := make(map[T]bool, len(list))
-	return slices.DeleteFunc(slices.Clone(list), func(x T) bool {
-		twice := seen[x]
-		seen[x] = true
-		return twice
-	})
+	return onceBy(slices.Clone(list), func(x T) T { return x })
 }
 
 func recordCode(err error) int16 {
@@ -140,4 +136,22 @@ func aliveBrokers(m api.Metadata) map[api.BrokerID]bool {
 		out[e.ID] = true
 	}
 	return out
+}
+
+// traits returns the settings of a topic that change the answers about it.
+func (s *service) traits(id [16]byte) server.TopicTraits {
+	if s.opts.TopicTraits == nil {
+		return server.TopicTraits{}
+	}
+	return s.opts.TopicTraits(id)
+}
+
+// onceBy returns the first element of a list for each key. It modifies the list.
+func onceBy[T any, K comparable](list []T, key func(T) K) []T {
+	seen := make(map[K]bool, len(list))
+	return slices.DeleteFunc(list, func(x T) bool {
+		twice := seen[key(x)]
+		seen[key(x)] = true
+		return twice
+	})
 }
