@@ -1,0 +1,442 @@
+- id: acks
+  page: kafka.md
+  subject: "`acks=1`, `acks=all`, `flush.ms`, `flush.messages`"
+  real: The leader, or all in-sync replicas, have the batch in memory. Syncs are off by default.
+  flotilla: Both wait for a sync on a majority, and the `flush` settings are described accordingly.
+  reason: Raft commits on a majority.
+
+- id: min-insync
+  page: kafka.md
+  subject: "`min.insync.replicas`"
+  real: Any value is accepted, and the default is 1.
+  flotilla: It is always a majority. Lower values have no effect, and higher ones are refused.
+  reason: Raft commits on a majority.
+
+- id: in-sync-replicas
+  page: kafka.md
+  subject: In-sync replicas
+  real: They are the replicas that have caught up.
+  flotilla: They are the voters whose brokers are alive.
+  reason: Raft keeps no in-sync set.
+  untested: The comparison has one Kafka node, and no failures.
+
+- id: unclean-election
+  page: kafka.md
+  subject: "`unclean.leader.election.enable`"
+  real: It can be turned on.
+  flotilla: "`true` is refused."
+  reason: It would lose acknowledged records.
+
+- id: leader-epoch
+  page: kafka.md
+  subject: Leader epoch
+  real: It begins at 0.
+  flotilla: It begins higher.
+  reason: It is the Raft term.
+
+- id: segment-bytes
+  page: kafka.md
+  subject: "`segment.bytes`"
+  real: It defaults to 1 GiB.
+  flotilla: It defaults to 128 MiB.
+  reason: Retention frees space in smaller steps.
+
+- id: future-timestamps
+  page: kafka.md
+  subject: "`message.timestamp.after.max.ms`"
+  real: It defaults to 1 hour.
+  flotilla: >-
+    It defaults to no limit. A segment with a future timestamp is sealed after `retention.ms` at the latest, and its age
+    counts from then.
+  reason: An upgrade must not make producers fail, and one wrong timestamp must not stop retention.
+
+- id: message-bytes
+  page: kafka.md
+  subject: "`max.message.bytes`, `max.decompressed.message.bytes`"
+  real: Any size is accepted.
+  flotilla: The first is from 1 KiB to 32 MiB. The second is refused below 64 MiB.
+  reason: A batch is one Raft entry, and may always decompress to 64 MiB.
+
+- id: ignored-settings
+  page: kafka.md
+  subject: >-
+    `preallocate`, `remote.copy.lag.ms`, [similar settings](../reference/configuration.md#topic-settings), and a group's
+    `*.assignment.interval.ms`
+  real: They tune storage and the coordinator.
+  flotilla: They have no effect, and their defaults describe what Flotilla does.
+  reason: Storage is tuned automatically, and assignments are computed at once.
+
+- id: setting-ranges
+  page: kafka.md
+  subject: Ranges of settings
+  real: Group settings have narrow bounds. `NaN` is a ratio, and any negative `retention.bytes` is kept.
+  flotilla: >-
+    Timeouts, delivery limits, `segment.bytes` and some ignored settings have wider ranges, and `compression.type` can
+    be `none`. `NaN` is refused, and a negative size reads -1.
+  reason: Other protocols share these settings, and released values stay valid.
+
+- id: own-settings
+  page: kafka.md
+  subject: DescribeConfigs
+  real: It lists Kafka's settings.
+  flotilla: It also lists Flotilla's. Each default has a broker setting as its synonym.
+  reason: Kafka's tools can then manage queues and the cluster's defaults.
+
+- id: replace-settings
+  page: kafka.md
+  subject: AlterConfigs
+  real: It resets all omitted settings.
+  flotilla: It fails with `INVALID_CONFIG` if it omits a queue's `queue` or a subscription's `subscription.topic`.
+  reason: Dropping them could lose messages.
+  untested: Kafka has no such settings.
+
+- id: tiering-off
+  page: kafka.md
+  subject: Turning off [tiered storage](../operating/tiered-storage.md#turning-it-off)
+  real: It needs `remote.log.delete.on.disable`, and deletes the remote records.
+  flotilla: It deletes nothing.
+  reason: Only retention deletes records.
+  untested: Kafka comes without an object store.
+
+- id: topic-creation
+  page: kafka.md
+  subject: Creating a topic
+  real: The answer does not wait for leaders. A Metadata request that creates a topic reports it as unknown.
+  flotilla: >-
+    CreateTopics waits up to 10 s for leaders, and creation continues after `REQUEST_TIMED_OUT`. Metadata describes the
+    new topic.
+  reason: Each partition elects its leader.
+
+- id: versions
+  page: kafka.md
+  subject: Request versions
+  real: >-
+    Version 4.0 removed the oldest ones. Produce 0-2 closes the connection. Topic IDs need Metadata 12, and members of
+    the consumer protocol need OffsetCommit 9.
+  flotilla: >-
+    The [versions above](#supported-apis) are served without these conditions. Produce 0-2 gets `UNSUPPORTED_VERSION`.
+    AddPartitionsToTxn 4-5 is not offered.
+  reason: Older clients keep working, and only Kafka's brokers send AddPartitionsToTxn 4-5.
+
+- id: several-faults
+  page: kafka.md
+  subject: A request with two faults, such as an unknown topic and an invalid value
+  real: One of the errors is reported.
+  flotilla: It may be the other one.
+  reason: The checks run on different brokers, and both errors are true.
+
+- id: malformed
+  page: kafka.md
+  subject: A batch with an unknown codec, no records or wrong offsets; an unknown config operation
+  real: >-
+    Most get `UNKNOWN_SERVER_ERROR`. An uncompressed batch with gaps is stored, and its offsets then overlap the next
+    batch's.
+  flotilla: Each is refused with a specific error, in part without the log start offset.
+  reason: "Kafka has a bug: it does not validate them."
+
+- id: recompression
+  page: kafka.md
+  subject: A batch that the Java client or librdkafka could not decompress
+  real: It is stored as it is, or refused.
+  flotilla: It is recompressed.
+  reason: Every client must be able to read the log.
+  untested: The client's compressors make no such batch.
+
+- id: unknown-producer
+  page: kafka.md
+  subject: Unknown producer
+  real: It may start at any sequence number.
+  flotilla: It must start at 0, or gets `UNKNOWN_PRODUCER_ID` and continues with a new epoch.
+  reason: A lost first batch must not go unnoticed.
+
+- id: duplicates
+  page: kafka.md
+  subject: A repeated batch
+  real: >-
+    One of the last five gets its own timestamp as the log append time. An older one gets
+    `OUT_OF_ORDER_SEQUENCE_NUMBER`.
+  flotilla: The log append time is that of the first answer. An older batch gets `DUPLICATE_SEQUENCE_NUMBER`.
+  reason: The producer learns that the records are stored, and does not write them again.
+
+- id: producer-memory
+  page: kafka.md
+  subject: Produce by a [new producer while memory is short](../reference/limits.md#idempotent-producers)
+  real: The number of producers has no limit.
+  flotilla: It gets `NOT_ENOUGH_REPLICAS`, with the reason in the message.
+  reason: Clients retry it, and know that the batch is not stored.
+  untested: It needs thousands of producers.
+
+- id: max-timestamp
+  page: kafka.md
+  subject: ListOffsets for the maximum timestamp
+  real: It can return a record that DeleteRecords has removed.
+  flotilla: It considers only the remaining records.
+  reason: "Kafka has a bug: that offset is out of range."
+
+- id: repeated-partition
+  page: kafka.md
+  subject: OffsetFetch that names a partition twice
+  real: The offset is returned twice.
+  flotilla: The repetition gets `INVALID_REQUEST`.
+  reason: A small request must not cause a huge response.
+
+- id: negative-offsets
+  page: kafka.md
+  subject: Committing a negative offset
+  real: It is stored.
+  flotilla: >-
+    -1 deletes the committed offset, and -2 commits the log start offset. Lower values, and all in a transaction, get
+    `INVALID_REQUEST`.
+  reason: Only real offsets are stored.
+
+- id: offset-retention
+  page: kafka.md
+  subject: Offset retention
+  real: OffsetCommit 2-4 can set it for each commit.
+  flotilla: That time is ignored. For an empty group, retention restarts when offsets are reset.
+  reason: Offsets expire per group, and a fresh reset must not expire.
+  untested: Kafka checks retention only every ten minutes.
+
+- id: unnamed-group
+  page: kafka.md
+  subject: A group with an empty name
+  real: It can have committed offsets, which is deprecated.
+  flotilla: FindCoordinator and the offset requests refuse it.
+  reason: Unrelated clients would overwrite each other's offsets.
+
+- id: unknown-group
+  page: kafka.md
+  subject: A member whose group no longer exists, or has returned to the classic protocol
+  real: Heartbeats and commits get `GROUP_ID_NOT_FOUND`. OffsetFetch does not check the member.
+  flotilla: They get `UNKNOWN_MEMBER_ID` or `ILLEGAL_GENERATION`, and so does OffsetFetch.
+  reason: On these errors the member joins again, instead of failing or reading without an assignment.
+
+- id: refused-join
+  page: kafka.md
+  subject: A refused first JoinGroup
+  real: It can leave an empty group behind.
+  flotilla: It creates nothing.
+  reason: A refused request must not use memory.
+
+- id: failover
+  page: kafka.md
+  subject: Coordinator failover
+  real: The new coordinator loads the groups, and only it answers for them.
+  flotilla: It causes no rebalance. Any broker answers the describe APIs, and OffsetFetch without a member epoch.
+  reason: Group state is replicated.
+  untested: The comparison has one Kafka node, and no failures.
+
+- id: static-subscription
+  page: kafka.md
+  subject: A static member returns with other topics
+  real: It keeps its old assignment.
+  flotilla: The group rebalances.
+  reason: The assignment must cover the new topics.
+
+- id: static-leader
+  page: kafka.md
+  subject: A static leader returns with JoinGroup before version 9
+  real: The response names its old member ID as the leader.
+  flotilla: It names no leader.
+  reason: The old ID is no longer replicated. Both answers make the client skip the assignment.
+
+- id: eager-assignment
+  page: kafka.md
+  subject: The target assignment after a member leaves or a topic changes
+  real: It is computed at the next heartbeat.
+  flotilla: It is computed in the background.
+  reason: The next heartbeat need not wait for it.
+  untested: How soon it is computed varies from run to run.
+
+- id: recreated-topic
+  page: kafka.md
+  subject: A partition of a re-created topic, in the consumer protocol
+  real: A member gets it at once.
+  flotilla: It first waits until the owner of the deleted partition has given that up.
+  reason: That owner can still commit an offset under the same name.
+
+- id: uniform-assignor
+  page: kafka.md
+  subject: The `uniform` assignor
+  real: It is balanced and sticky.
+  flotilla: It is too, but may choose other partitions. `range` matches Kafka.
+  reason: Several assignments are equally balanced.
+  untested: Kafka's choice depends on random topic IDs.
+
+- id: group-epoch
+  page: kafka.md
+  subject: Epochs and generations
+  real: The first member epoch is 2. The generation restarts when an empty group changes its protocol.
+  flotilla: The first epoch is 1, and the number never falls.
+  reason: Replicas of all releases must count alike, and clients only compare the numbers.
+
+- id: heartbeat-interval
+  page: kafka.md
+  subject: A member that waits for partitions
+  real: It keeps its heartbeat interval. A regular expression is resolved at a later heartbeat.
+  flotilla: Its interval is 500 ms. A regular expression is resolved at once.
+  reason: Partitions are without a consumer for less time.
+
+- id: describe-newer
+  page: kafka.md
+  subject: DescribeGroups of a consumer-protocol or share group
+  real: The group is reported as dead.
+  flotilla: The group is described.
+  reason: Monitoring tools that know no other request keep working.
+
+- id: offsets-topic
+  page: kafka.md
+  subject: "`__consumer_offsets`"
+  real: It is a topic.
+  flotilla: It is not listed in Metadata.
+  reason: It holds Raft commands, not records.
+  untested: Kafka's answer depends on whether any group has existed.
+
+- id: marker-timestamps
+  page: kafka.md
+  subject: The timestamps of transaction markers
+  real: ListOffsets can find a marker, and markers have the topic's timestamp type.
+  flotilla: ListOffsets finds only records, and markers have `CreateTime`.
+  reason: Applications never see markers.
+
+- id: pending-offsets
+  page: kafka.md
+  subject: OffsetDelete during a transaction
+  real: It also drops the transaction's pending offsets.
+  flotilla: They take effect if the transaction commits.
+  reason: Records and offsets of a transaction must commit together.
+
+- id: transaction-start
+  page: kafka.md
+  subject: The start time of a transaction
+  real: A finished transaction keeps it, and so matches the duration filter. An empty AddPartitionsToTxn starts one.
+  flotilla: Only an open transaction with a partition has one.
+  reason: The filter is for finding transactions that hang.
+
+- id: describe-producers
+  page: kafka.md
+  subject: DescribeProducers
+  real: The coordinator epoch and the timestamp come from the last marker.
+  flotilla: The epoch is that of the open transaction, and the timestamp that of the last batch of the producer's epoch.
+  reason: Aborting a hanging transaction needs its own coordinator epoch.
+
+- id: stale-end
+  page: kafka.md
+  subject: EndTxn before version 5
+  real: A delayed request can end the next transaction.
+  flotilla: >-
+    The broker closes the connection if it is older than the one that the transaction used, or than the coordinator's
+    term. The client retries.
+  reason: A delayed request must not end the next transaction.
+
+- id: empty-partition
+  page: kafka.md
+  subject: A partition that a transaction has added, but not written to
+  real: It gets a marker, which takes an offset.
+  flotilla: It gets no marker.
+  reason: A marker costs a Raft commit, and would have nothing to end.
+
+- id: resumed-producer
+  page: kafka.md
+  subject: InitProducerId by the current producer during its transaction
+  real: The transaction is aborted, and the state is then `Empty`.
+  flotilla: It is aborted, and the state stays `CompleteAbort`.
+  reason: Replicas of all releases must agree on the state. Both states allow the next transaction.
+
+- id: share-isolation
+  page: kafka.md
+  subject: "`share.isolation.level`"
+  real: It defaults to `read_uncommitted`.
+  flotilla: It is always `read_committed`.
+  reason: Workers must not act on records that are later aborted.
+
+- id: share-timeouts
+  page: kafka.md
+  subject: "`share.session.timeout.ms`, `share.heartbeat.interval.ms`"
+  real: They are independent of the `consumer.*` settings.
+  flotilla: Where they are not set, the `consumer.*` settings apply.
+  reason: Share groups keep their timeouts through an upgrade.
+
+- id: share-locks
+  page: kafka.md
+  subject: "`share.partition.max.record.locks`"
+  real: It defaults to 2000, and roughly bounds the distance from the oldest unsettled record.
+  flotilla: It defaults to no limit, and counts locked records.
+  reason: One slow record must not stop a partition.
+
+- id: share-duration
+  page: kafka.md
+  subject: "`by_duration` without a record that is recent enough"
+  real: ShareFetch fails with `OFFSET_NOT_AVAILABLE` until one arrives.
+  flotilla: The group begins at the end.
+  reason: It gets the same records without errors.
+
+- id: share-batches
+  page: kafka.md
+  subject: ShareFetch limits
+  real: "`MaxRecords` is rounded up to whole batches by default, and the fetch waits for `MinBytes`."
+  flotilla: "`MaxRecords` is exact, and the fetch returns when it has a record."
+  reason: Records are locked one by one, and locks would expire during the wait.
+
+- id: share-acknowledgements
+  page: kafka.md
+  subject: Acknowledging a record that the member does not have
+  real: It succeeds below the start offset, and gets `INVALID_REQUEST` beyond the last acquired record.
+  flotilla: It always gets `INVALID_RECORD_STATE`.
+  reason: The member learns that its acknowledgement had no effect.
+
+- id: share-offsets
+  page: kafka.md
+  subject: A share group's start offsets
+  real: They exist from the assignment on, as -1, and lag behind acknowledgements. Deleting missing ones fails.
+  flotilla: They exist from the first fetch on, and are current. Deleting missing ones succeeds.
+  reason: The partition leaders replicate this state, and a deletion may have to be repeated.
+
+- id: share-leader
+  page: kafka.md
+  subject: The leader hint in share responses without an error
+  real: It is broker 0.
+  flotilla: It is -1.
+  reason: "Kafka has a bug: it sends an unset field."
+
+- id: replication-throttle
+  page: kafka.md
+  subject: Replication throttle
+  real: Leaders and followers throttle the listed replicas.
+  flotilla: >-
+    `leader.replication.throttled.rate` applies to all replicas that are far behind. The follower rate and the lists
+    have no effect.
+  reason: Only the leader throttles.
+  untested: The comparison has one Kafka node, and no failures.
+
+- id: quotas
+  page: kafka.md
+  subject: Quotas
+  real: The connection that exceeds the quota is throttled.
+  flotilla: All connections that share the quota are throttled.
+  reason: More connections must not raise the rate.
+  untested: It depends on rates, which vary from run to run.
+
+- id: unregister-broker
+  page: kafka.md
+  subject: UnregisterBroker
+  real: It removes the registration.
+  flotilla: It decommissions the broker.
+  reason: Its replicas must move first.
+  untested: The comparison has one Kafka node, and no failures.
+
+- id: update-features
+  page: kafka.md
+  subject: UpdateFeatures
+  real: It raises or lowers a feature.
+  flotilla: It accepts only the current version.
+  reason: "[Feature levels](../operating/upgrading.md#feature-levels) rise automatically."
+  untested: It would change the server for all later scenarios.
+
+- id: log-directories
+  page: kafka.md
+  subject: Log directories
+  real: A broker can have several.
+  flotilla: A broker has one.
+  reason: All partitions share one journal.
+  untested: It depends on the server's configuration.
