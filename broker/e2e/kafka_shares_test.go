@@ -284,7 +284,10 @@ func TestShareGroupAdmin(t *testing.T) {
 	if err := c.Broker(1).DeleteGroup(t.Context(), "g"); err != nil {
 		t.Error(err)
 	}
-	if g := describe(); g.ErrorCode != 69 {
+	if g := brokertest.AskKafka[*kmsg.ShareGroupDescribeResponse](c, 1, info).Groups[0]; g.ErrorCode != 69 {
+		t.Errorf("%+v", g)
+	}
+	if g := describe(); g.ErrorCode != 0 || len(g.Topics) != 0 {
 		t.Errorf("%+v", g)
 	}
 }

@@ -69,7 +69,7 @@ func TestKafkaCreateTopics(t *testing.T) {
 		}
 	}
 	r := createTopics(c, 7, true, newTopic("planned", -1, -1), newTopic("v0", 1, 1))
-	if r[0].ErrorCode != 0 || r[0].NumPartitions != 1 || r[0].ReplicationFactor != 3 || r[0].TopicID != [16]byte{} ||
+	if r[0].ErrorCode != 0 || r[0].NumPartitions != 1 || r[0].ReplicationFactor != 3 || r[0].TopicID == [16]byte{} ||
 		len(r[0].Configs) == 0 || r[1].ErrorCode != kafkaTopicExists {
 		t.Errorf("validating only: %+v", r)
 	}
@@ -99,7 +99,7 @@ func TestKafkaCreateTopics(t *testing.T) {
 		}
 	}
 	if r := createTopics(c, 4, false, newTopic("twice", 1, 1),
-		newTopic("twice", 2, 1)); r[0].ErrorCode != kafkaInvalidRequest || r[1].ErrorCode != kafkaInvalidRequest {
+		newTopic("twice", 2, 1)); len(r) != 1 || r[0].ErrorCode != kafkaInvalidRequest {
 		t.Errorf("a topic named twice: %+v", r)
 	}
 }
@@ -253,10 +253,10 @@ func TestKafkaDeleteTopics(t *testing.T) {
 		want []int16
 	}{
 		{del(0, names("a", "nope")), []int16{0, kafkaUnknownTopic}},
-		{del(3, names("b", "b")), []int16{kafkaInvalidRequest, kafkaInvalidRequest}},
+		{del(3, names("b", "b")), []int16{kafkaInvalidRequest}},
 		{del(5, names("b")), []int16{0}},
 		{del(6, byID(ids[2], [16]byte{9}, [16]byte{})), []int16{0, 100, kafkaInvalidRequest}},
-		{del(6, byID(ids[3], ids[3])), []int16{kafkaInvalidRequest, kafkaInvalidRequest}},
+		{del(6, byID(ids[3], ids[3])), []int16{kafkaInvalidRequest}},
 		{del(6, byID(ids[3])), []int16{0}},
 		{del(1, names("d")), []int16{kafkaUnknownTopic}},
 	} {
