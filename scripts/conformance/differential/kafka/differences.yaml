@@ -255,6 +255,13 @@
   flotilla: It first waits until the owner of the deleted partition has given that up.
   reason: That owner can still commit an offset under the same name.
 
+- id: static-rejoin
+  page: kafka.md
+  subject: A fenced static member of the consumer protocol joins again with its member ID
+  real: It gets `UNRELEASED_INSTANCE_ID`.
+  flotilla: It joins.
+  reason: "Kafka has a bug: the member is locked out by itself until its session expires."
+
 - id: uniform-assignor
   page: kafka.md
   subject: The `uniform` assignor
@@ -298,6 +305,13 @@
   real: ListOffsets can find a marker, and markers have the topic's timestamp type.
   flotilla: ListOffsets finds only records, and markers have `CreateTime`.
   reason: Applications never see markers.
+
+- id: superseded-offset
+  page: kafka.md
+  subject: A plain commit after a transaction's pending one
+  real: The offset is unstable until the transaction ends.
+  flotilla: It is stable at once.
+  reason: The later commit wins, so the transaction can no longer change the offset.
 
 - id: pending-offsets
   page: kafka.md

@@ -21,5 +21,27 @@ func explain(d harness.Difference) string {
 			return e.id
 		}
 	}
+	step := d.Step()
+	refused := func(code string) bool { return strings.Contains(want, code) && !strings.Contains(got, code) }
+	switch {
+	case step.Verb == "beat" && step.Option("instance") != "" && refused("UNRELEASED_INSTANCE_ID"):
+		return "static-rejoin" // in generated scenarios, each instance ID belongs to one member
+	case step.Verb == "committed" && refused("UNSTABLE_OFFSET_COMMIT") && supersedes(d.Steps):
+		return "superseded-offset"
+	}
 	return ""
+}
+
+// supersedes reports whether a plain commit follows a transactional one for the same partition.
+func supersedes(steps []harness.Step) bool {
+	pending := map[string]bool{}
+	return slices.ContainsFunc(steps, func(step harness.Step) bool {
+		args := step.Args()
+		if len(args) == 0 {
+			return false
+		}
+		partition, _, _ := strings.Cut(args[len(args)-1], "@")
+		pending[partition] = pending[partition] || step.Verb == "txn-commit"
+		return step.Verb == "commit" && pending[partition]
+	})
 }

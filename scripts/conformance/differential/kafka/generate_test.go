@@ -268,10 +268,11 @@ func (g *generator) consumerGroups() (next func()) {
 		case 0, 1, 2:
 			g.add("beat", "g", name, "t", g.maybe(3, "u"), instances[name])
 		case 3, 4, 5, 6:
-			g.add("beat", "g", name, instances[name], g.maybe(8, "keep=true", "generation=3"))
+			g.add("beat", "g", name, instances[name], g.maybe(8, "keep=true", "generation=100"))
 		case 7:
 			g.add("beat", "g", name, instances[name], g.pick("MemberEpoch=-1", "MemberEpoch=-1", "MemberEpoch=-2"))
-			g.add("beat", "g", map[string]string{"a": "b", "b": "a"}[name], "t") // see eager-assignment
+			other := map[string]string{"a": "b", "b": "a"}[name]
+			g.add("beat", "g", other, "t", instances[other]) // see eager-assignment
 		case 8, 9:
 			g.add("describe-consumers", "g")
 		case 10:
@@ -301,7 +302,7 @@ func (g *generator) transactions() (next func()) {
 		switch partition := g.partition(); g.IntN(16) {
 		case 0, 1, 2, 3:
 			if old != "" && g.IntN(8) > 0 {
-				g.add("add", name, partition, epoch)
+				g.add("add", name, partition)
 			}
 			g.produce(partition, "by="+name, g.codec())
 			if g.IntN(8) == 0 {
