@@ -313,6 +313,13 @@
   flotilla: It is stable at once.
   reason: The later commit wins, so the transaction can no longer change the offset.
 
+- id: fenced-resume
+  page: kafka.md
+  subject: InitProducerId by a fenced producer that passes its old epoch
+  real: It is refused, but aborts its successor's open transaction.
+  flotilla: It is refused without any effect.
+  reason: A fenced producer must not disturb the current one.
+
 - id: pending-offsets
   page: kafka.md
   subject: OffsetDelete during a transaction
