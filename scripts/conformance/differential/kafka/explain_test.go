@@ -12,6 +12,7 @@ import (
 var explanations = []struct{ id, verbs, kafka, flotilla string }{
 	{"unknown-group", "commit txn-commit", "GROUP_ID_NOT_FOUND", "ILLEGAL_GENERATION"},
 	{"unknown-group", "beat", "GROUP_ID_NOT_FOUND", "UNKNOWN_MEMBER_ID"},
+	{"several-faults", "produce", "UNKNOWN_TOPIC_OR_PARTITION", "UNSUPPORTED_COMPRESSION_TYPE"},
 }
 
 func explain(d harness.Difference) string {
