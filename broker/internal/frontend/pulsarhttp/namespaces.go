@@ -34,9 +34,10 @@ func getNamespace(_ *request, ns *admin.Namespace) (any, error) {
 	p := ns.Policies
 	p.SchemaRequired = cmp.Or(p.SchemaRequired, new(false))
 	return struct {
-		namespaceDocument
+		admin.Policies
 		Properties map[string]string `json:"properties"` // also if there are none
-	}{namespaceDocument{p, clusters}, orEmpty(p.Properties)}, nil
+		Clusters   []string          `json:"replication_clusters"`
+	}{p, orEmpty(p.Properties), clusters}, nil
 }
 
 func createNamespace(q *request) (any, error) {
