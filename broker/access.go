@@ -62,6 +62,14 @@ func (named) After(*ops.Call) {}
 // guarded says that callers are kept to what they may do.
 func (b *Broker) guarded() bool { return b.security != nil && b.cfg.TLSMode == secure.Require }
 
+// authority returns nil unless the broker is guarded.
+func (b *Broker) authority() ops.Authority {
+	if !b.guarded() {
+		return nil
+	}
+	return acl.Interceptor(b.admin.RulesNow, b.audit.Refused).(ops.Authority)
+}
+
 func (b *Broker) allowsWill(user, topic string) bool {
 	if !b.guarded() {
 		return true

@@ -43,6 +43,7 @@ func (b *Broker) openModules(context.Context) error {
 		SuperUsers: b.cfg.SuperUsers, StateReplicas: b.internalReplicationFactor,
 		Now: b.cfg.Seams.Now, Believed: b.believedNow, Reachable: b.answers, RunWhenReady: b.runWhenReady,
 		AllowsWill: b.allowsWill, RoutesWill: b.routesWill, Guarded: b.guarded, AlterGroup: b.AlterGroup,
+		Authority: b.authority,
 	})
 	b.closers = append(b.closers, b.modules.Close)
 	return nil

@@ -173,6 +173,9 @@ const (
 
 	// ShareSettings: more of Kafka's group settings, and share groups that begin some time before the present.
 	ShareSettings Level = 10
+
+	// JMSScheduler: a scheduled message to a JMS topic waits in a queue, and is routed when it is due.
+	JMSScheduler Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

@@ -31,6 +31,12 @@ var stompWays = ways{listener: "stomp", in: []path{
 		return subscribedTo("/queue/queue-OWN|x-source-topic:KEY")(t)
 	}},
 	{name: "wildcard", kinds: aTopic, open: subscribedTo("ADDRESS.>")},
+	{name: "queue wildcard", kinds: anAMQPQueue, open: func(t *trial) func() {
+		below := t.acl(api.OpRead, api.ResourceTopic, t.key+".")
+		t.grant(below)
+		return subscribedTo("ADDRESS.>")(t)
+	}},
+	{name: "composite destination", kinds: anAMQPQueue | aTopic, open: subscribedTo("/temp-queue/t,ADDRESS")},
 	{name: "SUBSCRIBE to its exchange", kinds: aTopic, open: subscribedTo("/exchange/amq.topic/KEY")},
 	{name: "durable subscription", kinds: aTopic, open: subscribedTo("ADDRESS|durable:true|x-queue-name:KEY")},
 	{name: "virtual topic", kinds: aTopic, open: subscribedTo("Consumer.own.KEY")},

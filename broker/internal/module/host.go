@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/groups"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/queues"
@@ -50,6 +51,8 @@ type Host struct {
 	AllowsWill func(user, topic string) bool
 	// RoutesWill reports whether such a will may also go to a routing key of amq.topic.
 	RoutesWill func(user, key string) bool
+	// Authority returns the ACLs in force, or nil if the broker applies none.
+	Authority func() ops.Authority
 	// Guarded reports whether the broker applies ACLs.
 	Guarded func() bool
 	// RunWhenReady runs a loop once the broker is ready, and again after a panic. The loop's context ends before

@@ -101,6 +101,10 @@ func (m *Message) Identifier(name string) any {
 		text = j.Group
 	case "JMSXUserID":
 		text = m.UserID
+	case "JMSDestination":
+		text = cmp.Or(m.OriginalDestination(), jmsAddress(m.Exchange, m.RoutingKey))
+	case "JMSReplyTo":
+		text = m.replyAddress()
 	case "JMSXAppID":
 		text = m.AppID
 	}

@@ -59,7 +59,7 @@ func (m *Message) Revived() *Message {
 	out.Headers = maps.Clone(m.Headers)
 	maps.DeleteFunc(out.Headers, func(name string, _ any) bool {
 		return name == DeathHeader || name == "x-delivery-count" || strings.HasPrefix(name, "x-first-death-") ||
-			strings.HasPrefix(name, "x-last-death-")
+			strings.HasPrefix(name, "x-last-death-") || name == originalExpirationHeader || name == failureCauseHeader
 	})
 	out.Expiration, out.Present = "", m.Present&^HasExpiration
 	if m.JMS != nil {

@@ -25,6 +25,9 @@ func parseAddress(address string, otherwise jms.Kind) (d jms.Destination, err er
 	case strings.HasPrefix(address, queuesPath):
 		d.Kind = jms.Queue
 		d.Name, err = url.PathUnescape(address[len(queuesPath):])
+		if strings.Contains(d.Name, ",") { // RabbitMQ has no composite destinations
+			d = jms.Destination{Kind: jms.Exchange, Name: "/" + d.Name}
+		}
 	case strings.HasPrefix(address, exchangesPath):
 		path := address[len(exchangesPath):]
 		if exchange, _, _ := strings.Cut(path, "/"); strings.Contains(strings.ToUpper(exchange), "%2F") {
@@ -51,6 +54,14 @@ func addressOf(d jms.Destination) string {
 		return exchangesPath + url.PathEscape(exchange) + "/" + url.PathEscape(key)
 	}
 	return d.String()
+}
+
+// messageAddress is addressOf for a field of a message. As in ActiveMQ, a JMS client's queue has a prefix.
+func messageAddress(m *jms.Message, d jms.Destination) string {
+	if d.Kind == jms.Queue && !m.Foreign {
+		return d.String()
+	}
+	return addressOf(d)
 }
 
 // jmsKind returns one of the four kinds that JMS clients know.

@@ -118,7 +118,7 @@ func (c *conn) step() error {
 
 func (c *conn) close() error {
 	for _, s := range c.sessions {
-		s.releaseLinks(true)
+		s.releaseLinks(false) // Qpid JMS settles what its application has seen only when it closes a link
 	}
 	return cmp.Or(c.barrier(), errClientClosed)
 }

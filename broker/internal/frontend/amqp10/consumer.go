@@ -41,9 +41,6 @@ func (e *endpoint) attachConsumer(a *attachment) (err error) {
 	if err != nil {
 		return err
 	}
-	if k.subscription.Browse { // no prefetch limit would bound its unsettled deliveries
-		a.senderMode = senderSettled
-	}
 	e.handles[e.handle], k.presettled = k, a.senderMode == senderSettled
 	e.locked(func() { e.sendAttach(a, source, a.target) })
 	return nil

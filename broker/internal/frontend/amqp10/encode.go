@@ -10,8 +10,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
-// The number of fields in the properties, and the position of absolute-expiry-time.
-const propertyFields, expiryField = 13, 8
+// The number of fields in the properties, and the positions of absolute-expiry-time and creation-time.
+const propertyFields, expiryField, creationField = 13, 8, 9
 
 // encodeMessage returns the sections of a message for its count-th delivery.
 func encodeMessage(m *jms.Message, count int, nowMs int64) []byte {
@@ -43,7 +43,9 @@ func appendNative(header []byte, m *jms.Message) (b []byte, ok bool) {
 	if err != nil {
 		return nil, false
 	}
-	if m.Expiration == 0 {
+	if s.scheduled(m) {
+		b = s.asScheduled(b, m)
+	} else if m.Expiration == 0 {
 		b = s.withoutExpiry(b)
 	}
 	return b, true
@@ -55,14 +57,20 @@ func (s *sections) withoutExpiry(b []byte) []byte {
 	if _, f := old.Composite(); f.Skip(expiryField).Time() <= 0 {
 		return b
 	}
-	_, f := old.Composite()
+	fields := s.propertyFields()
+	fields[expiryField] = nil
+	end := s.bodyStart - len(s.section(codec.ApplicationProperties))
+	return slices.Replace(b, end-len(old), end, codec.Properties.With(fields...)...)
+}
+
+// propertyFields returns each field of the properties as a codec.Value.
+func (s *sections) propertyFields() []any {
+	_, f := s.section(codec.Properties).Composite()
 	fields := make([]any, propertyFields)
 	for i := range fields {
 		fields[i] = f.Next()
 	}
-	fields[expiryField] = nil
-	end := s.bodyStart - len(s.section(codec.ApplicationProperties))
-	return slices.Replace(b, end-len(old), end, codec.Properties.With(fields...)...)
+	return fields
 }
 
 // appendEnvelope appends the annotations and properties of a message from another protocol.
@@ -74,7 +82,7 @@ func appendEnvelope(b []byte, m *jms.Message) []byte {
 	if m.ReplyTo.Kind != 0 {
 		annotations = append(annotations, replyToAnnotation, int8(jmsKind(m.ReplyTo)-jms.Queue))
 	}
-	if m.DeliveryTime > 0 {
+	if m.DeliveryTime > 0 && m.Properties[jms.JobProperty] == nil {
 		annotations = append(annotations, timeAnnotation, m.DeliveryTime)
 	}
 	var user any
@@ -86,8 +94,8 @@ func appendEnvelope(b []byte, m *jms.Message) []byte {
 		contentType = serializedObject
 	}
 	b = codec.Properties.AppendFields(codec.MessageAnnotations.Append(b, annotations),
-		idValue(m.ID), user, optional(validText(addressOf(m.Destination))), optional(validText(m.Type)),
-		optional(validText(addressOf(m.ReplyTo))), idValue(m.CorrelationID),
+		idValue(m.ID), user, optional(validText(messageAddress(m, m.Destination))), optional(validText(m.Type)),
+		optional(validText(messageAddress(m, m.ReplyTo))), idValue(m.CorrelationID),
 		optional(codec.Symbol(validText(contentType))), optional(codec.Symbol(validText(m.ContentEncoding))),
 		optional(codec.Timestamp(m.Expiration)), optional(codec.Timestamp(m.Timestamp)),
 		optional(validText(m.GroupID)), optional(uint32(m.GroupSequence)))

@@ -52,7 +52,9 @@ func testBrowser(t *fixture) {
 	t.send(s, t.queue, "a", "b")
 	w.attachReceiver("r", codec.Source.With(t.queue, nil, nil, nil, nil, nil, codec.Symbol("copy")))
 	w.send(codec.Flow, zero, plenty, zero, plenty, zero, zero, one)
-	t.equal(w.expect(codec.Transfer).Skip(4).Bool(), true) // settled
+	t.equal(w.expect(codec.Transfer).Skip(4).Bool(), false) // unsettled
+	w.send(codec.Disposition, true, zero, zero, false, codec.Accepted.With())
+	t.equal(w.expect(codec.Disposition).Skip(3).Bool(), true)
 	w.drain(w.drain(1, "b"))
 	t.holds(s, "a", "b")
 }

@@ -58,14 +58,14 @@ func (c *conn) open() error {
 	}); err != nil {
 		return err
 	}
-	c.model.Write(openFrame(codec.Symbol("topic-prefix"), "topic://"))
+	c.model.Write(openFrame(codec.Symbol("topic-prefix"), "topic://", codec.Symbol("queue-prefix"), "queue://"))
 	c.model.SetHeartbeat(idle/2, []byte(codec.EmptyFrame), idleTimeout)
 	return nil
 }
 
-// openFrame returns the broker's open with one more property.
-func openFrame(key codec.Symbol, value any) []byte {
+// openFrame returns the broker's open with more properties, as keys and values.
+func openFrame(properties ...any) []byte {
 	return codec.AppendFrame(nil, 0, 0, codec.Open, "flotilla", nil, uint32(frameMax), uint16(sessionsMax-1),
 		uint32(idleTimeout.Milliseconds()/2), nil, nil, capabilities, nil,
-		codec.Map{codec.Symbol("product"), "Flotilla", key, value})
+		append(codec.Map{codec.Symbol("product"), "Flotilla"}, properties...))
 }

@@ -203,7 +203,7 @@ func (p *producer) publish(in *incoming) {
 		err = errUnknownTransaction
 	}
 	done := func(err error) {
-		if t != nil && t.refused == nil {
+		if t != nil && t.refused == nil && !jms.Abandoned(err) {
 			t.refused = err
 		}
 		p.answer(in, nil, err)

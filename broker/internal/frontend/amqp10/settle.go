@@ -67,12 +67,13 @@ func (s *session) disposition(f *codec.Frame) error {
 	case id != "" && t == nil:
 		verb = mq.Requeue // the transaction has ended, so this outcome cannot be committed
 	}
-	outcomes, n := s.retire(first, last, verb, settled, t)
+	outcomes, confirm := s.retire(first, last, verb, settled, t)
 	if t != nil {
 		t.Ack(outcomes[mq.Ack]...)
 		return nil
 	}
-	if outcomes.apply(s.model); n > 0 && !settled {
+	outcomes.apply(s.model)
+	if confirm && !settled {
 		s.model.AfterFlush(func(err error) {
 			if err != nil {
 				s.model.Abort(err)
@@ -84,13 +85,18 @@ func (s *session) disposition(f *codec.Frame) error {
 	return nil
 }
 
-// retire gives an outcome to the deliveries in a range that have none, and counts them. t may be nil.
-func (s *session) retire(first, last uint32, verb mq.Verb, settled bool, t *transaction) (outcomes settlements, n int) {
+// retire gives an outcome to the deliveries in a range that have none. t may be nil. It reports whether it has found
+// such a delivery, or no delivery at all, which is the case for those of a browser.
+func (s *session) retire(
+	first, last uint32, verb mq.Verb, settled bool, t *transaction,
+) (outcomes settlements, confirm bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, o := range s.between(first, last) {
+	found := s.between(first, last)
+	confirm = len(found) == 0
+	for _, o := range found {
 		if o.provisional == 0 {
-			n++
+			confirm = true
 			verb := cmp.Or(verb, o.consumer.defaultVerb)
 			if outcomes.add(verb, o); t != nil {
 				o.provisional, t.retired = verb, append(t.retired, o)
@@ -100,7 +106,7 @@ func (s *session) retire(first, last uint32, verb mq.Verb, settled bool, t *tran
 			delete(s.unsettled, o.id)
 		}
 	}
-	return outcomes, n
+	return outcomes, confirm
 }
 
 // between returns the unsettled deliveries in a range, in order. A wide range costs no more than their total number.

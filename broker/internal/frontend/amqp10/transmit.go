@@ -32,7 +32,8 @@ func (s *session) transmit(o *outgoing) bool {
 		}
 		if !o.begun {
 			o.begun, o.id = true, s.nextDelivery
-			if s.nextDelivery++; !k.presettled {
+			s.nextDelivery++
+			if !k.presettled && !k.subscription.Browse { // a browser's outcomes have no effect, and no limit bounds them
 				s.unsettled[o.id] = o
 			}
 		}

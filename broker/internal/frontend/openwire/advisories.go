@@ -2,7 +2,6 @@ package openwire
 
 import (
 	"strings"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -17,8 +16,6 @@ const (
 	advisoryTopics = "ActiveMQ.Advisory.TempQueue,ActiveMQ.Advisory.TempTopic"
 	// announcedMax limits the destinations that a client has to remember.
 	announcedMax = 20_000
-	// Every sweepInterval, up to sweepMax of the announced destinations are checked for deletion.
-	sweepInterval, sweepMax = 5 * time.Second, 500
 )
 
 type ownedTemporary struct {
@@ -27,9 +24,11 @@ type ownedTemporary struct {
 }
 
 type advisories struct {
-	consumer  codec.ID                      // only the reader changes it
-	announced map[jms.Destination]time.Time // when each was last named; nil without a consumer
-	sweep     *time.Timer                   // nil while no sweep is due
+	consumer codec.ID // only the reader changes it
+	// announced is nil without a consumer. Its value is true if a message has named the destination. The owner may then
+	// be at another broker, so this connection has to notice the deletion.
+	announced map[jms.Destination]bool
+	unchecked []jms.Destination // those that messages have named since the reader has last looked
 }
 
 // watchesTemporaries recognises the consumer that the library opens for itself.
@@ -40,7 +39,7 @@ func watchesTemporaries(info *codec.ConsumerInfo) bool {
 func (c *conn) startAdvisories(consumer codec.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.advisories.consumer, c.advisories.announced = consumer, map[jms.Destination]time.Time{}
+	c.advisories.consumer, c.advisories.announced = consumer, map[jms.Destination]bool{}
 	c.socket.watchers.Store(c, c.User())
 	for key, user := range c.socket.temporaries.Range {
 		if t := key.(ownedTemporary); user == c.User() && t.owner != c {
@@ -53,9 +52,6 @@ func (c *conn) stopAdvisories() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.socket.watchers.Delete(c)
-	if c.advisories.sweep != nil {
-		c.advisories.sweep.Stop()
-	}
 	c.advisories = advisories{}
 }
 
@@ -77,7 +73,7 @@ func (c *conn) publishTemporary(d jms.Destination, deleted bool) {
 	}
 }
 
-// announce needs mu, as do retract, advise and scheduleSweep.
+// announce needs mu, as do announceReplyTo, retract and advise.
 func (c *conn) announce(d jms.Destination) {
 	announced := c.advisories.announced
 	if announced == nil || !temporary(d) || len(d.Name) > mq.MaxName {
@@ -90,10 +86,24 @@ func (c *conn) announce(d jms.Destination) {
 			}
 			c.retract(other)
 		}
+		announced[d] = false
 		c.advise(codec.DestinationInfo{Destination: d})
 	}
-	announced[d] = time.Now()
-	c.scheduleSweep()
+}
+
+func (c *conn) announceReplyTo(d jms.Destination) {
+	c.announce(d)
+	a := &c.advisories
+	if named, known := a.announced[d]; !known || named {
+		return
+	}
+	a.announced[d] = true
+	if len(a.unchecked) == 0 {
+		c.Later(c.checkNamed)
+	}
+	if len(a.unchecked) < announcedMax {
+		a.unchecked = append(a.unchecked, d)
+	}
 }
 
 func (c *conn) retract(d jms.Destination) {
@@ -114,33 +124,36 @@ func (c *conn) advise(info codec.DestinationInfo) {
 	}})
 }
 
-func (c *conn) scheduleSweep() {
-	if a := &c.advisories; a.sweep == nil && len(a.announced) > 0 {
-		a.sweep = time.AfterFunc(sweepInterval, func() { c.Later(c.sweep) })
-	}
+// checkNamed retracts the newly named destinations that are gone already, and watches the others.
+func (c *conn) checkNamed() error {
+	err := c.Watch(c, c.sweep)
+	var named []jms.Destination
+	c.locked(func() { named, c.advisories.unchecked = c.advisories.unchecked, nil })
+	c.retractGone(named)
+	return err
 }
 
-// sweep retracts destinations that no longer exist. It stops early if lookups are slow, because commands wait for it.
+// sweep retracts the named destinations that no longer exist.
 func (c *conn) sweep() error {
-	var due []jms.Destination
-	began := time.Now()
+	var all []jms.Destination
 	c.locked(func() {
 		for d, named := range c.advisories.announced {
-			if len(due) < sweepMax && began.Sub(named) >= sweepInterval {
-				due = append(due, d)
+			if named {
+				all = append(all, d)
 			}
 		}
-		c.advisories.sweep = nil
-		c.scheduleSweep()
 	})
-	for _, d := range due {
-		if time.Since(began) < sweepInterval/100 && jms.CodeOf(c.Prepare(d)) == jms.NotFound {
-			c.locked(func() {
-				if c.advisories.announced[d].Before(began) {
-					c.retract(d)
-				}
-			})
+	if len(all) == 0 {
+		c.Unwatch(c)
+	}
+	c.retractGone(all)
+	return nil
+}
+
+func (c *conn) retractGone(destinations []jms.Destination) {
+	for _, d := range destinations {
+		if c.Gone(d) {
+			c.locked(func() { c.retract(d) })
 		}
 	}
-	return nil
 }

@@ -36,6 +36,7 @@ func TestCluster(t *testing.T) {
 		"bodies": bodies, "acknowledgements": acknowledgements, "pulls": pulls, "window": window, "topics": topics,
 		"temporaries": temporaries, "transactions": transactions, "replay": replay, "audit": audit,
 		"refusals": refusals, "malformed": malformed, "heartbeats": heartbeats, "exclusive": exclusive,
+		"padding": padding, "groups": groups, "abandoned reply": abandonedReply, "wildcard": wildcard,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -74,7 +75,7 @@ func bodies(p *peer) {
 		for _, sent := range []codec.Message{*m, *compressed(*m)} {
 			p.call(&sent)
 			got := await[*codec.MessageDispatch](p).Message
-			got.ID.BrokerSequence, got.BrokerOutTime = 0, 0
+			got.ID.BrokerSequence, got.BrokerOutTime, got.FirstOfGroup = 0, 0, false
 			p.equal(got, *m)
 		}
 	}
@@ -181,7 +182,7 @@ func temporaries(p *peer) {
 	p.holds(name, "reply")
 	p.call(&codec.DestinationInfo{Destination: to(name), Remove: true})
 	p.equal(near.expect("")[0].Message.Advisory.Remove, true)
-	near.refused(near.message(name, "late"), "InvalidDestinationException")
+	near.refused(near.message(name, "late"), "DestinationDoesNotExistException")
 }
 
 func transactions(p *peer) {
@@ -189,7 +190,7 @@ func transactions(p *peer) {
 	k := p.consume("in", prefetching)
 	ds := p.expect("a", "b")
 	p.call(p.transact(codec.Rollback, p.message("out", "rolled back"), ds...))
-	p.refused(p.transact(codec.Commit, p.message("temp-queue://gone", "failed"), ds...), "RolledBack")
+	p.refused(p.transact(codec.Commit, p.message("amq.missing", "failed"), ds...), "RolledBack")
 	commit := p.transact(codec.Commit, p.message("out", "once"), ds...)
 	p.call(commit)
 	p.refused(commit, "RolledBack")
@@ -261,7 +262,7 @@ func refusals(p *peer) {
 		p.refused(m, part)
 	}
 	p.write(p.message("temp-queue://gone", "asynchronous"))
-	p.equal(await[*codec.ConnectionError](p).Exception.Class, "javax.jms.InvalidDestinationException")
+	p.equal(await[*codec.ConnectionError](p).Exception.Class, "org.apache.activemq.DestinationDoesNotExistException")
 	p.holds("refusals")
 }
 
@@ -335,9 +336,10 @@ func TestSecured(t *testing.T) {
 	ada.call(&codec.ProducerInfo{ID: ada.id(codec.ProducerID), Destination: to("a")})
 	ada.send("a", "ada")
 	p.equal(len(ada.inbox), 0) // no advisory
-	root.refused(root.message("temp-queue://private", "root"), "InvalidDestination")
-	tenant.holds("a", "tenant")
-	root.holds("a", "root", "ada")
+	root.refused(root.message("temp-queue://private", "root"), "DestinationDoesNotExist")
+	tenant.holds(">", "tenant")
+	root.holds(">", "root", "ada")
+	scheduledTopics(admin, root, ada, tenant)
 	p.must(admin.SetPassword(t.Context(), "ada", "changed"))
 	ada.dropped()
 }

@@ -42,6 +42,7 @@ type conn struct {
 	sequence   int64    // of the last dispatch
 	alias      codec.ID // the producer in the message IDs that the broker makes up
 	advisories advisories
+	groups     map[uint64]struct{} // see opensGroup
 	scratch    []byte
 }
 
@@ -100,7 +101,7 @@ func (c *conn) serve(previous *codec.RemoveInfo) (removal *codec.RemoveInfo) {
 func (c *conn) close() {
 	c.stopAdvisories()
 	for d := range c.temporaries {
-		c.socket.temporaries.Delete(ownedTemporary{c, d})
+		c.publishTemporary(d, true)
 	}
 	for _, k := range c.consumers {
 		c.locked(k.endPull)

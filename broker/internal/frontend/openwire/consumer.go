@@ -1,7 +1,6 @@
 package openwire
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
@@ -18,29 +17,22 @@ type consumer struct {
 	id          codec.ID
 	destination jms.Destination
 	browser     bool
-	sources     []*source
-	finished    int // the number of sources that a browser has exhausted
+	source      *jms.Consumer
 	closed      bool
 
 	prefetch int
 	buffered int // the number of dispatches that count against prefetch
 	pulling  *pull
 
+	delivered, allowed int64 // totals, for the credit of source
+
 	unacked []*dispatch // in the order of dispatch
 	held    map[record]*dispatch
 }
 
-// source is the subscription to one part of a consumer's destination.
-type source struct {
-	*jms.Consumer
-	k                  *consumer
-	from               jms.Destination
-	delivered, allowed int64
-}
-
 // record identifies a stored message.
 type record struct {
-	source *source
+	from   jms.Destination
 	id     string
 	offset int64
 }
@@ -56,10 +48,9 @@ type dispatch struct {
 }
 
 func (c *conn) addConsumer(info *codec.ConsumerInfo) error {
-	parts, err := split(info.Destination)
 	switch {
-	case err != nil, c.consumers[info.ID] != nil:
-		return err
+	case c.consumers[info.ID] != nil:
+		return nil
 	case info.ID.Type != codec.ConsumerID:
 		return jms.Errorf(jms.Invalid, "the consumer has no ID")
 	case watchesTemporaries(info):
@@ -67,8 +58,6 @@ func (c *conn) addConsumer(info *codec.ConsumerInfo) error {
 		return nil
 	case len(c.consumers) >= objectsMax:
 		return jms.Errorf(jms.LimitExceeded, "a connection may have %d consumers", objectsMax)
-	case len(parts) > 1 && info.Subscription != "":
-		return jms.Errorf(jms.Unsupported, "a durable subscription cannot have a composite destination")
 	}
 	if err := c.Reserve(objectBytes(info.ID)); err != nil {
 		return err
@@ -76,24 +65,18 @@ func (c *conn) addConsumer(info *codec.ConsumerInfo) error {
 	k := &consumer{
 		c: c, id: info.ID, destination: info.Destination, browser: info.Browser, held: map[record]*dispatch{},
 	}
-	for _, part := range parts {
-		s := &source{k: k, from: part}
-		s.Consumer, err = c.subscribe(jms.Subscription{
-			Destination: part, Selector: info.Selector, Name: info.Subscription, Durable: info.Subscription != "",
-			NoLocal: info.NoLocal, Browse: info.Browser, Exclusive: info.Exclusive,
-			Priority: int32(int8(info.Priority)),
-			Pull:     true, // the client's window is not the number of unsettled messages
-		}, s)
-		if err != nil {
-			return cmp.Or(err, k.close(0))
-		}
-		k.sources = append(k.sources, s)
+	source, err := c.subscribe(jms.Subscription{
+		Destination: info.Destination, Selector: info.Selector, Name: info.Subscription, Durable: info.Subscription != "",
+		NoLocal: info.NoLocal, Browse: info.Browser, Exclusive: info.Exclusive, Priority: int32(int8(info.Priority)),
+		Pull: true, // the client's window is not the number of unsettled messages
+	}, k)
+	if err != nil {
+		c.Unreserve(objectBytes(info.ID))
+		return err
 	}
-	c.consumers[k.id] = k
+	k.source, c.consumers[k.id] = source, k
 	c.locked(func() { k.setPrefetch(info.Prefetch) })
-	for _, s := range k.sources {
-		s.Start() // clients accept dispatches before the response
-	}
+	source.Start() // clients accept dispatches before the response
 	return nil
 }
 
@@ -111,37 +94,36 @@ func (k *consumer) setPrefetch(n int32) {
 	k.grant()
 }
 
-// grant gives each source the credit that the client has room for.
+// grant passes on the credit that the client has room for.
 func (k *consumer) grant() {
 	room := max(k.prefetch-k.buffered, 0)
 	if k.pulling != nil {
 		room = max(room, 1)
 	}
-	for _, s := range k.sources {
-		if total := s.delivered + int64(room); total != s.allowed && !k.closed {
-			s.allowed = total
-			s.Allow(total)
-		}
+	if total := k.delivered + int64(room); total != k.allowed && !k.closed {
+		k.allowed = total
+		k.source.Allow(total)
 	}
 }
 
 // Deliver implements jms.Handler.
-func (s *source) Deliver(d *jms.Delivery) {
-	k, c := s.k, s.k.c
-	w := c.toWire(d.Message, s.from)
+func (k *consumer) Deliver(d *jms.Delivery) {
+	c := k.c
+	w := c.toWire(d.Message, k.destination)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer k.grant()
-	s.delivered++
-	r := record{s, strings.Clone(d.Message.ID), d.Sequence}
+	k.delivered++
+	r := record{d.From(), strings.Clone(d.Message.ID), d.Sequence}
 	if earlier := k.held[r]; earlier != nil && !k.browser {
 		// The queue has lost track of the earlier delivery. The client still has it, and will settle this one with it.
 		c.Settle(mq.Return, earlier.delivery)
 		earlier.delivery = d
 		return
 	}
-	w.ID = c.dispatchID(d, &w)
+	w.ID = c.dispatchID(d)
 	w.Producer, w.Redeliveries = w.ID.Producer, int32(max(d.Count-1, 0))
+	w.FirstOfGroup = k.opensGroup(d)
 	frame := codec.Append(c.scratch[:0], c.socket.version,
 		&codec.MessageDispatch{Consumer: k.id, Destination: w.Destination, Message: w, Redeliveries: w.Redeliveries})
 	if cap(frame) <= scratchMax {
@@ -151,13 +133,13 @@ func (s *source) Deliver(d *jms.Delivery) {
 	k.unacked, k.held[r] = append(k.unacked, e), e
 	k.buffered++
 	k.endPull()
-	c.announce(w.ReplyTo)
+	c.announceReplyTo(w.ReplyTo)
 	c.Write(frame)
 }
 
 // Ended implements jms.Handler.
-func (s *source) Ended(err error) {
-	k, c := s.k, s.k.c
+func (k *consumer) Ended(err error) {
+	c := k.c
 	if err != nil {
 		c.respond(codec.Header{}, err)
 		if jms.CodeOf(err) != jms.Unavailable {
@@ -165,11 +147,7 @@ func (s *source) Ended(err error) {
 		}
 		return
 	}
-	c.locked(func() {
-		if k.finished++; k.finished == len(k.sources) {
-			k.dispatchNothing()
-		}
-	})
+	c.locked(k.dispatchNothing)
 }
 
 func (k *consumer) dispatchNothing() {
@@ -186,9 +164,7 @@ func (k *consumer) close(lastDelivered int64) (err error) {
 		k.closed = true
 		k.endPull()
 	})
-	for _, s := range k.sources {
-		err = cmp.Or(err, s.Close())
-	}
+	err = k.source.Close()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var seen, unseen []*dispatch

@@ -1,32 +1,11 @@
 package openwire
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
-
-// compositeMax limits the parts of a composite destination.
-const compositeMax = 100
-
-// split returns the distinct parts of a destination such as "a,topic://b".
-func split(d jms.Destination) (parts []jms.Destination, err error) {
-	if !strings.Contains(d.Name, ",") {
-		return []jms.Destination{d}, nil
-	}
-	for name := range strings.SplitSeq(d.Name, ",") {
-		part := jms.ParseDestination(strings.TrimSpace(name), d.Kind)
-		if part.Name != "" && len(parts) <= compositeMax && !slices.Contains(parts, part) {
-			parts = append(parts, part)
-		}
-	}
-	if len(parts) == 0 || len(parts) > compositeMax {
-		return nil, jms.Errorf(jms.InvalidDestination, "a composite destination must have 1 to %d parts", compositeMax)
-	}
-	return parts, nil
-}
 
 func temporary(d jms.Destination) bool { return d.Kind == jms.TempQueue || d.Kind == jms.TempTopic }
 

@@ -7,7 +7,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
-// exceptionClasses are the only classes that the broker names. Clients for Jakarta Messaging translate "javax".
+// exceptionClasses and exception have the only classes that the broker names.
+// Clients for Jakarta Messaging translate "javax".
 var exceptionClasses = map[jms.Code]string{
 	jms.InvalidSelector:    "javax.jms.InvalidSelectorException",
 	jms.InvalidDestination: "javax.jms.InvalidDestinationException",
@@ -22,6 +23,9 @@ var exceptionClasses = map[jms.Code]string{
 
 func exception(err error) codec.Exception {
 	class := cmp.Or(exceptionClasses[jms.CodeOf(err)], "javax.jms.JMSException")
+	if jms.Abandoned(err) {
+		class = "org.apache.activemq.DestinationDoesNotExistException"
+	}
 	return codec.Exception{Class: class, Message: err.Error()}
 }
 

@@ -66,10 +66,10 @@ func (c *conn) mayLackAcks(t *transaction) bool {
 // A failover client refuses, as poison, an ID that it has seen at the same destination. That is right for the second
 // copy of a repeated send, so a first delivery keeps the ID of its OpenWire producer. It would be wrong for a
 // redelivery, for dead letters that are copies of one message, and for other protocols' IDs, which need not be unique.
-func (c *conn) dispatchID(d *jms.Delivery, w *codec.Message) codec.MessageID {
+func (c *conn) dispatchID(d *jms.Delivery) codec.MessageID {
 	alias := c.aliasID(d.Message.ID)
 	id, ok := parseID(d.Message.ID)
-	if !ok || c.faultTolerant && (d.Count > 1 || w.OriginalDestination.Kind != 0) {
+	if !ok || c.faultTolerant && (d.Count > 1 || d.Message.Properties[firstDeathQueue] != nil) {
 		return alias
 	}
 	id.BrokerSequence = alias.BrokerSequence

@@ -19,6 +19,7 @@ const firstDeathQueue = "x-first-death-queue"
 // fromWire converts a message whose content is not compressed.
 func fromWire(w *codec.Message) (m jms.Message, err error) {
 	m = jms.Message{
+		Destination: w.Destination, OriginalDestination: w.OriginalDestination,
 		ReplyTo: w.ReplyTo, ID: formatID(w.ID), CorrelationID: w.CorrelationID, Type: w.Type, GroupID: w.GroupID,
 		GroupSequence: w.GroupSequence, Persistent: w.Persistent, Priority: uint8(min(max(int8(w.Priority), 0), 9)),
 		Timestamp: w.Timestamp, Expiration: w.Expiration, UserID: w.UserID,
@@ -71,16 +72,11 @@ func propertyValue(v any) any {
 // toWire converts a message, except for its ID, for a consumer of the destination from.
 func (c *conn) toWire(m *jms.Message, from jms.Destination) codec.Message {
 	w := codec.Message{
-		Kind: codec.BytesMessage, Content: m.Body, Destination: from, ReplyTo: nameable(m.ReplyTo),
+		Kind: codec.BytesMessage, Content: m.Body, Destination: cmp.Or(nameable(m.Destination), from),
+		OriginalDestination: nameable(m.OriginalDestination), ReplyTo: nameable(m.ReplyTo),
 		CorrelationID: m.CorrelationID, Type: m.Type, GroupID: m.GroupID, GroupSequence: m.GroupSequence,
 		Persistent: m.Persistent, Priority: min(m.Priority, 9), Timestamp: m.Timestamp, Expiration: m.Expiration,
 		UserID: m.UserID, BrokerInTime: m.Timestamp, BrokerOutTime: time.Now().UnixMilli(),
-	}
-	if to := nameable(m.Destination); from.Kind == jms.Topic && to.Kind == jms.Topic {
-		w.Destination = to // the subscription may have wildcards
-	}
-	if queue, dead := m.Properties[firstDeathQueue].(string); dead {
-		w.OriginalDestination = nameable(jms.Destination{Kind: jms.Queue, Name: queue})
 	}
 	java := c.socket.software == "ActiveMQ"
 	if table := wireProperties(m); len(table) > 0 {

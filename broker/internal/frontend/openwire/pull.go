@@ -30,22 +30,16 @@ func (k *consumer) expire(p *pull) {
 	if k.pulling != p {
 		return
 	}
-	draining := len(k.sources)
-	for _, s := range k.sources {
-		s.Drain(func() {
-			k.c.mu.Lock()
-			defer k.c.mu.Unlock()
-			s.allowed = -1 // the drain may also have dropped the credit of a later pull
-			if draining--; draining > 0 {
-				return
-			}
-			if k.pulling == p {
-				k.endPull()
-				k.dispatchNothing()
-			}
-			k.grant()
-		})
-	}
+	k.source.Drain(func() {
+		k.c.mu.Lock()
+		defer k.c.mu.Unlock()
+		k.allowed = -1 // the drain may also have dropped the credit of a later pull
+		if k.pulling == p {
+			k.endPull()
+			k.dispatchNothing()
+		}
+		k.grant()
+	})
 }
 
 func (k *consumer) endPull() {

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"compress/zlib"
+	"encoding/binary"
 	"errors"
 	"io"
+	"math"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
@@ -16,12 +18,8 @@ const windowOverhead = 1024
 
 func (c *conn) addProducer(info *codec.ProducerInfo) error {
 	// The client does not learn that a replayed producer was refused, and would then wait for its window forever.
-	if d := info.Destination; d.Kind != 0 && !temporary(d) && !c.replaying {
-		parts, err := split(d)
-		for i := 0; i < len(parts) && err == nil; i++ {
-			err = c.Prepare(parts[i])
-		}
-		if err != nil {
+	if d := info.Destination; d.Kind != 0 && !c.replaying {
+		if err := c.Prepare(d); err != nil {
 			return err
 		}
 	}
@@ -48,8 +46,7 @@ func (c *conn) removeProducer(id codec.ID) {
 func (c *conn) send(w *codec.Message) {
 	t, err := c.transaction(w.Transaction)
 	done := c.completion(w, t, len(w.Content)+len(w.Properties))
-	parts, invalid := split(w.Destination)
-	if err = cmp.Or(err, invalid); err == nil && w.Compressed && len(w.Content) > 0 {
+	if err == nil && w.Compressed && len(w.Content) > 0 {
 		var held int
 		held, err = c.inflate(w)
 		defer c.Release(held)
@@ -66,16 +63,7 @@ func (c *conn) send(w *codec.Message) {
 	if t != nil {
 		tx, t.session, t.sent = t.Tx, w.Producer.Session, true
 	}
-	waiting := len(parts)
-	for _, part := range parts {
-		one := m
-		one.Destination = part
-		c.Send(&one, tx, func(outcome error) {
-			if err, waiting = cmp.Or(err, outcome), waiting-1; waiting == 0 {
-				done(err)
-			}
-		})
-	}
+	c.Send(&m, tx, done)
 }
 
 // completion returns the function that reports the outcome of a send. t may be nil.
@@ -89,10 +77,11 @@ func (c *conn) completion(w *codec.Message, t *transaction, size int) func(error
 		if ack != nil {
 			c.write(ack)
 		}
-		if t != nil && err != nil {
+		failsCommit := t != nil && err != nil && !jms.Abandoned(err)
+		if failsCommit {
 			c.locked(func() { t.failure = cmp.Or(t.failure, err) })
 		}
-		if t == nil || h.ResponseRequired {
+		if !failsCommit || h.ResponseRequired {
 			c.respond(h, err)
 		}
 	}
@@ -101,8 +90,9 @@ func (c *conn) completion(w *codec.Message, t *transaction, size int) func(error
 // inflate decompresses the content, so that all protocols can read it. The caller releases the memory that it holds.
 func (c *conn) inflate(w *codec.Message) (held int, err error) {
 	packed := w.Content
-	if w.Kind == codec.BytesMessage { // the original length comes first
-		packed = packed[min(4, len(packed)):]
+	length := uint32(math.MaxUint32)
+	if w.Kind == codec.BytesMessage && len(packed) >= 4 { // the length comes first; clients may compress padding too
+		length, packed = binary.BigEndian.Uint32(packed), packed[4:]
 	}
 	r, err := zlib.NewReader(bytes.NewReader(packed))
 	var content bytes.Buffer
@@ -120,6 +110,7 @@ func (c *conn) inflate(w *codec.Message) (held int, err error) {
 	if !errors.Is(err, io.EOF) {
 		return held, jms.Errorf(jms.Invalid, "the body cannot be decompressed: %v", err)
 	}
+	content.Truncate(int(min(int64(length), int64(content.Len()))))
 	w.Content = content.Bytes()
 	return held, nil
 }

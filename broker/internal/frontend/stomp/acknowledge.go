@@ -60,10 +60,14 @@ func (c *conn) acknowledge(f *frame) error {
 	if last == nil || last.verb != 0 {
 		return nil
 	}
-	if verb := verbOf(f, last.subscription); t != nil {
-		t.enlist(verb, last.covered())
+	verb, covered := verbOf(f, last.subscription), []*unacked{last}
+	if verb != mq.Reject || f.headers["requeue"] != "" { // ActiveMQ's NACK dead-letters one message in any mode
+		covered = last.covered()
+	}
+	if t != nil {
+		t.enlist(verb, covered)
 	} else {
-		c.settle(verb, last.covered()...)
+		c.settle(verb, covered...)
 	}
 	return nil
 }
@@ -82,8 +86,15 @@ func verbOf(f *frame, s *subscription) mq.Verb {
 // covered lists the deliveries that an acknowledgement of u applies to, oldest first.
 func (u *unacked) covered() []*unacked {
 	all := []*unacked{u}
-	for e := u.place.Prev(); e != nil && u.subscription.cumulative && e.Value.(*unacked).verb == 0; e = e.Prev() {
-		all = append(all, e.Value.(*unacked))
+	for e := u.place.Prev(); e != nil && u.subscription.cumulative; e = e.Prev() {
+		earlier := e.Value.(*unacked)
+		if earlier.verb == mq.Reject { // it has covered only itself
+			continue
+		}
+		if earlier.verb != 0 {
+			break
+		}
+		all = append(all, earlier)
 	}
 	slices.Reverse(all)
 	return all

@@ -198,7 +198,7 @@ func refusals(c cluster) {
 		"SEND|destination:/exchange/missing/key|":                          "no exchange",
 		"SEND|destination:" + strings.Repeat("q", 256) + "|":               "255 bytes",
 		"COMMIT|transaction:t|":                                            "no transaction",
-		"SUBSCRIBE|id:s|destination:q.>|":                                  "wildcard",
+		"SEND|destination:q.>|":                                            "wildcard",
 		"SUBSCRIBE|id:s|destination:q|selector:a =|":                       "selector",
 		"SUBSCRIBE|id:s|destination:/topic/t|activemq.subscriptionName:n|": "client ID",
 	} {

@@ -31,9 +31,24 @@ func (c *conn) resolve(text string) (none jms.Destination, _ error) {
 	if text == "" {
 		return none, errors.New("the header destination is missing")
 	}
-	if strings.Contains(text, ",") {
-		return none, fmt.Errorf("composite destinations such as %.80q are not supported", text)
+	if !strings.Contains(text, ",") {
+		return c.resolvePart(text)
 	}
+	var addresses []string
+	for part := range strings.SplitSeq(text, ",") {
+		d, err := c.resolvePart(strings.TrimSpace(part))
+		if err != nil {
+			return none, err
+		}
+		if d.Kind == jms.Exchange {
+			return none, fmt.Errorf("%.80q cannot be part of a composite destination", part)
+		}
+		addresses = append(addresses, d.String())
+	}
+	return jms.ParseDestination(strings.Join(addresses, ","), jms.Queue), nil
+}
+
+func (c *conn) resolvePart(text string) (none jms.Destination, _ error) {
 	for _, p := range prefixes {
 		if name, ok := strings.CutPrefix(text, p.text); ok && name == "" {
 			return none, fmt.Errorf("the destination %s has no name", text)

@@ -15,10 +15,13 @@ import (
 	"github.com/flotilla-log/flotilla/broker/properties"
 )
 
+// originalHeader is an ordinary property in a SEND frame.
+const originalHeader = "original-destination"
+
 // reserved reports whether a header belongs to the protocol, and so is no message property.
 func reserved(header string) bool {
 	switch header {
-	case "ack", "amq-msg-type", "browser", "content-encoding", "content-length", "content-type", "correlation-id",
+	case "ack", "browser", "content-encoding", "content-length", "content-type", "correlation-id",
 		"destination", "expires", "message-id", "persistent", "priority", "receipt", "redelivered", "reply-to",
 		"subscription", "timestamp", "transaction", "type", "JMSXDeliveryCount", "JMSXGroupID", "JMSXGroupSeq",
 		"JMSXUserID", "":
@@ -90,13 +93,19 @@ func (c *conn) writeMessage(e *encoder, d *jms.Delivery) {
 	case jms.StreamBody:
 		body, contentType = mq.Text(m.Stream), "application/json"
 	}
-	if m.BodyType != jms.TextBody || bytes.IndexByte(body, 0) >= 0 {
+	if m.NativeFormat != "" && contentType == "application/octet-stream" { // Qpid JMS gives it to each bytes message
+		contentType = ""
+	}
+	if m.BodyType != jms.TextBody && m.BodyType != jms.NoBody || bytes.IndexByte(body, 0) >= 0 {
 		e.number("content-length", int64(len(body)))
 	}
 	e.header("destination", c.format(m.Destination)).number("timestamp", m.Timestamp).number("expires", m.Expiration).
 		number("priority", int64(m.Priority)).optional("content-type", contentType).
 		optional("content-encoding", m.ContentEncoding).optional("correlation-id", m.CorrelationID).
 		optional("reply-to", c.format(m.ReplyTo)).optional("type", m.Type).optional("JMSXUserID", m.UserID)
+	if m.Properties[originalHeader] == nil {
+		e.optional(originalHeader, c.format(m.OriginalDestination))
+	}
 	if m.Persistent {
 		e.header("persistent", "true")
 	}

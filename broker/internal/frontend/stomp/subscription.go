@@ -3,6 +3,7 @@ package stomp
 import (
 	"cmp"
 	"container/list"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -54,6 +55,9 @@ func (c *conn) subscribe(f *frame) error {
 	}
 	if request.Destination, err = c.resolve(f.headers["destination"]); err != nil {
 		return err
+	}
+	if request.Destination.Kind == jms.Queue && f.headers["activemq.subscriptionName"] != "" {
+		return errors.New("a queue cannot have a durable subscription")
 	}
 	if s.Consumer, err = c.Subscribe(request, s); err == nil {
 		c.subscriptions[s.id] = s

@@ -40,7 +40,9 @@ type Conn struct {
 	// These belong to the reader.
 	consumers     map[*Consumer]struct{}
 	temporaries   map[Destination]struct{}
+	watchers      watchers
 	transactions  int
+	patterns      int // the wildcard queues of all consumers
 	selectorBytes int
 	serial        uint64 // numbers messages and consumers
 	closed        bool

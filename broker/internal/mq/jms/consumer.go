@@ -23,13 +23,17 @@ type Consumer struct {
 	handler Handler
 	queue   string
 	idBase  string      // for messages without an ID
-	source  mq.Consumer // nil for a browser
+	source  mq.Consumer // nil for a browser and a union
 	browser *browser
+	union   *union // set if the consumer has members
+	parent  *union // set in a member
+	matched bool   // a wildcard has led to this member
 	allowed atomic.Int64
 
 	// These belong to the writer.
 	delivered int64
 	returned  int64 // messages that arrived after their credit was withdrawn
+	returning bool  // see afterDeliveries
 
 	// These are guarded by conn.mu. Clearing started also takes conn.calling.
 	events           []event
@@ -42,6 +46,7 @@ type Consumer struct {
 type event struct {
 	deliveries []mq.Delivery
 	call       func()
+	needed     bool // the parent runs call if the member is closed before
 }
 
 // Start lets deliveries begin.
@@ -49,6 +54,13 @@ func (k *Consumer) Start() {
 	k.conn.locked(func() {
 		k.started = true
 		k.schedule()
+		if k.union == nil {
+			return
+		}
+		for _, m := range k.union.members {
+			m.started = true
+			m.schedule()
+		}
 	})
 }
 
@@ -56,6 +68,9 @@ func (k *Consumer) Start() {
 func (k *Consumer) SetPrefetch(n int) {
 	if k.source != nil {
 		k.source.SetPrefetch(n)
+	} else if k.union != nil {
+		k.union.prefetch.Store(int64(n))
+		k.conn.locked(k.schedule)
 	}
 }
 
@@ -74,6 +89,8 @@ func (k *Consumer) Drain(done func()) {
 	k.enqueue(event{call: func() {
 		if k.browser != nil {
 			k.browser.drain(done)
+		} else if k.union != nil {
+			k.union.drains = append(k.union.drains, done)
 		} else {
 			k.source.Drain(func() { k.enqueue(event{call: done}) })
 		}
@@ -90,7 +107,11 @@ func (k *Consumer) Close() error {
 	c.selectorBytes -= len(k.Selector)
 	defer k.releaseRetained()
 	defer k.stop() // after the cancellation, or the messages would come back
-	if k.pause(); k.source == nil {
+	k.pause()
+	if k.union != nil {
+		return k.union.close()
+	}
+	if k.source == nil {
 		return nil
 	}
 	return complete(c.ctx, k.source.Cancel)
@@ -113,6 +134,9 @@ func (k *Consumer) stop() {
 	})
 	for _, e := range events {
 		mq.GiveBack(k.source, e.deliveries)
+		if e.needed {
+			k.parent.consumer.enqueue(event{call: e.call})
+		}
 	}
 }
 

@@ -32,6 +32,9 @@ type Delivery struct {
 	state    deliveryState // guarded by Conn.mu
 }
 
+// From returns the destination, or the part or match of it, that the message was consumed from.
+func (d *Delivery) From() Destination { return d.consumer.Destination }
+
 // Retain is for a Handler.Deliver that cannot write the message yet. The message counts as unwritten, which slows the
 // consumer down, until written is called. written clears Message.
 func (d *Delivery) Retain() (written func()) {
@@ -44,13 +47,23 @@ func (d *Delivery) Retain() (written func()) {
 	})
 }
 
+// setState needs Conn.mu.
+func (d *Delivery) setState(state deliveryState) {
+	d.state = state
+	if u := d.consumer.parent; u != nil && state == settled && !u.consumer.Pull {
+		u.settled.Add(1)
+		u.consumer.schedule()
+	}
+}
+
 // Settle ends deliveries. It does not block. It ignores those that are settled, browsed, or in a transaction.
 func (c *Conn) Settle(verb mq.Verb, deliveries ...*Delivery) {
 	open := make([]*Delivery, 0, len(deliveries))
 	c.locked(func() {
 		for _, d := range deliveries {
 			if d.state == unsettled {
-				d.state, open = settled, append(open, d)
+				d.setState(settled)
+				open = append(open, d)
 			}
 		}
 	})

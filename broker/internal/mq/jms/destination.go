@@ -1,7 +1,6 @@
 package jms
 
 import (
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -22,18 +21,15 @@ const (
 	Exchange
 )
 
-var schemes = map[Kind]string{
-	Queue: "queue://", Topic: "topic://", TempQueue: "temp-queue://", TempTopic: "temp-topic://", Exchange: "exchange://",
-}
-
-// Destination is where messages are sent to or received from. The zero value is none.
+// Destination is where messages are sent to or received from. The zero value is none. A name with commas, such as
+// "a,topic://b", is a composite destination.
 type Destination struct {
 	Kind Kind
 	Name string
 }
 
 // String returns the name with a prefix such as "queue://".
-func (d Destination) String() string { return schemes[d.Kind] + d.Name }
+func (d Destination) String() string { return mq.JMSSchemes[min(d.Kind, Exchange)] + d.Name }
 
 // ParseDestination is the inverse of String. A name without a prefix is of the kind otherwise.
 func ParseDestination(s string, otherwise Kind) Destination {
@@ -41,7 +37,7 @@ func ParseDestination(s string, otherwise Kind) Destination {
 		return Destination{}
 	}
 	for kind := Queue; kind <= Exchange; kind++ {
-		if name, ok := strings.CutPrefix(s, schemes[kind]); ok {
+		if name, ok := strings.CutPrefix(s, mq.JMSSchemes[kind]); ok {
 			return Destination{kind, name}
 		}
 	}
@@ -64,7 +60,9 @@ func (d Destination) advisory() bool {
 	return d.Kind == Topic && strings.HasPrefix(d.Name, "ActiveMQ.Advisory.")
 }
 
-func (d Destination) missing() error { return Errorf(NotFound, "the destination %s does not exist", d) }
+func (d Destination) missing() error {
+	return &codedError{NotFound, "the destination " + d.String() + " does not exist", d.temporary()}
+}
 
 // route returns where messages to d are published. The key of a temporary topic also names the queue that claims it.
 func (d Destination) route() (exchange, key string) {
@@ -80,8 +78,4 @@ func (d Destination) route() (exchange, key string) {
 		return exchange, key
 	}
 	return "", d.Name
-}
-
-func hasWildcard(name string) bool {
-	return slices.ContainsFunc(strings.Split(name, "."), func(word string) bool { return word == "*" || word == ">" })
 }

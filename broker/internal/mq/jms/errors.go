@@ -34,15 +34,23 @@ const (
 var ErrXA = Errorf(Unsupported, "XA transactions are not supported: use a transacted session")
 
 type codedError struct {
-	code Code
-	text string
+	code      Code
+	text      string
+	abandoned bool
 }
 
 func (e *codedError) Error() string { return e.text }
 
 // Errorf returns an error with a code.
 func Errorf(code Code, format string, args ...any) error {
-	return &codedError{code, fmt.Sprintf(format, args...)}
+	return &codedError{code: code, text: fmt.Sprintf(format, args...)}
+}
+
+// Abandoned reports whether an error says that a temporary destination is gone. Its owner has left, and wants no reply.
+// That must not keep the sender from committing, or it would get the request again and again.
+func Abandoned(err error) bool {
+	e, ok := errors.AsType[*codedError](err)
+	return ok && e.abandoned
 }
 
 var refusals = map[mq.Refusal]Code{

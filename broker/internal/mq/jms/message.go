@@ -33,6 +33,8 @@ func (c Char) MarshalText() ([]byte, error) { return []byte(string(rune(c))), ni
 // Message is a message of any protocol. What it refers to must not be changed once it is sent or delivered.
 type Message struct {
 	Destination, ReplyTo Destination
+	// OriginalDestination is set if the message was sent to another destination than Destination.
+	OriginalDestination Destination
 	// Options apply if sending the message creates its queue. They are not stored with the message.
 	Options QueueOptions
 

@@ -73,6 +73,8 @@ func (k *Consumer) handleEvents() (size int) {
 	}
 	if k.browser != nil {
 		k.browser.advance()
+	} else if k.union != nil {
+		k.union.advance()
 	}
 	return size
 }
@@ -85,7 +87,7 @@ func (k *Consumer) takeEvents() (taken []event) {
 		for ; n < len(e.deliveries) && size < flushBytes; n++ {
 			size += e.deliveries[n].Size
 		}
-		taken = append(taken, event{e.deliveries[:n], e.call})
+		taken = append(taken, event{deliveries: e.deliveries[:n], call: e.call})
 		if e.deliveries = e.deliveries[n:]; len(e.deliveries) == 0 {
 			*e, k.events = event{}, k.events[1:]
 			k.conn.events--
@@ -97,7 +99,12 @@ func (k *Consumer) takeEvents() (taken []event) {
 	return taken
 }
 
-func (k *Consumer) hasCredit() bool { return !k.Pull || k.delivered < k.allowed.Load() }
+func (k *Consumer) hasCredit() bool {
+	if k.Pull && k.parent != nil {
+		return !k.returning && k.parent.room() > 0
+	}
+	return !k.Pull || k.delivered < k.allowed.Load()
+}
 
 // deliverAll returns the size of the messages that the handler has written.
 func (k *Consumer) deliverAll(deliveries []mq.Delivery) (size int) {
@@ -114,6 +121,9 @@ func (k *Consumer) deliverAll(deliveries []mq.Delivery) (size int) {
 	k.returned += int64(len(deliveries))
 	mq.GiveBack(k.source, deliveries)
 	k.conn.Settle(mq.Ack, automatic...)
+	if k.Pull && k.parent != nil {
+		k.afterDeliveries(len(deliveries))
+	}
 	return size
 }
 

@@ -98,7 +98,13 @@ func (c *Conn) require(ctx context.Context) error {
 }
 
 // Prepare creates a queue if it is missing, or checks that a temporary destination exists.
-func (c *Conn) Prepare(d Destination) error { return c.prepare(d, QueueOptions{}) }
+func (c *Conn) Prepare(d Destination) error {
+	parts, err := d.parts()
+	for i := 0; i < len(parts) && err == nil; i++ {
+		err = c.prepare(parts[i], QueueOptions{})
+	}
+	return err
+}
 
 func (c *Conn) prepare(d Destination, o QueueOptions) error {
 	exchange, name := d.route()
@@ -116,7 +122,8 @@ func (c *Conn) prepare(d Destination, o QueueOptions) error {
 	switch exists, err := c.exists(name); {
 	case exists || err != nil:
 		return err
-	case d.Kind != Queue || strings.HasPrefix(name, "amq.") || strings.HasPrefix(name, mq.SubscriptionPrefix):
+	case d.Kind != Queue || strings.HasPrefix(name, "amq.") || strings.HasPrefix(name, mq.SubscriptionPrefix),
+		name == mq.SchedulerQueue:
 		return d.missing()
 	}
 	return c.createQueue(name, o)
@@ -132,8 +139,8 @@ func (c *Conn) isPlainTopic(name string) bool {
 }
 
 func (c *Conn) createQueue(name string, o QueueOptions) error {
-	if _, virtual := mq.VirtualTopic(name); !virtual && hasWildcard(name) {
-		return Errorf(InvalidDestination, "the queue name %q has a wildcard: wildcards are supported only for topics", name)
+	if (Destination{Queue, name}).pattern() {
+		return Errorf(InvalidDestination, "the queue name %q has a wildcard, which only a consumer can use", name)
 	}
 	if err := o.check(Destination{Queue, name}); err != nil {
 		return err
@@ -151,7 +158,23 @@ func (c *Conn) createQueue(name string, o QueueOptions) error {
 			return err
 		}
 	}
-	return c.ensure(ctx, definition)
+	if err := c.ensure(ctx, definition); err != nil {
+		return err
+	}
+	if err := c.feed(name); CodeOf(err) != Forbidden { // the first consumer has the permission
+		return err
+	}
+	return nil
+}
+
+// feed binds the queue of a virtual topic to that topic. It leaves other queues alone.
+func (c *Conn) feed(queue string) error {
+	topic, ok := mq.VirtualTopic(queue)
+	if !ok {
+		return nil
+	}
+	return c.bind(c.onTopic(api.OpRead, topic),
+		mq.Binding{Source: mq.TopicExchange, Key: mq.BindingKey(topic), Destination: queue})
 }
 
 // declareSubscription declares a queue that is a subscription to a topic. Its dead letters go only where the client

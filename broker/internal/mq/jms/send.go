@@ -1,6 +1,7 @@
 package jms
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 
@@ -19,14 +20,63 @@ type sending struct {
 }
 
 // Send starts to store a message, or adds it to tx unless that is nil. done gets the outcome. A failure prevents the
-// commit of tx. Without tx and done, it aborts the connection. Each queue stores messages in the order of the calls.
+// commit of tx, unless it is Abandoned. Without tx and done, it aborts the connection. Each queue stores messages in
+// the order of the calls.
+//
+// Each part of a composite destination gets a copy, and so does each repetition of a scheduled message.
 func (c *Conn) Send(m *Message, tx *Tx, done func(error)) {
-	stored, err := c.admit(m)
+	now := c.server.now().UnixMilli()
+	plan, err := c.scheduleOf(m, now)
+	if err == nil && plan.job == "" && !m.Destination.composite() {
+		c.send(m, nil, tx, done)
+		return
+	}
+	parts, invalid := m.Destination.parts()
+	if err = cmp.Or(err, invalid); err != nil {
+		c.send(m, err, tx, done)
+		return
+	}
+	done = afterAll(len(parts)*int(plan.repeat+1), done)
+	for n := range plan.repeat + 1 {
+		one := plan.copyOf(*m, n, now)
+		if one.ID == "" {
+			one.ID = c.newID()
+		}
+		if m.Destination.composite() {
+			one.OriginalDestination = m.Destination
+		}
+		for _, part := range parts {
+			one.Destination = part
+			c.send(&one, nil, tx, done)
+		}
+	}
+}
+
+// afterAll returns a callback that passes the first error of n outcomes to done, which may be nil.
+func afterAll(n int, done func(error)) func(error) {
+	if done == nil {
+		return nil
+	}
+	var first error
+	return func(err error) {
+		first, n = cmp.Or(first, err), n-1
+		if n == 0 {
+			done(first)
+		}
+	}
+}
+
+// send is Send for one copy. It only reports err, unless that is nil.
+func (c *Conn) send(m *Message, err error, tx *Tx, done func(error)) {
+	var stored *mq.Message
+	if err == nil {
+		stored, err = c.admit(m)
+	}
 	if tx != nil {
 		if err == nil {
 			err = tx.add(m, stored)
 		}
-		if err != nil {
+		if err != nil && !Abandoned(err) {
 			tx.Fail(err)
 		}
 		if done != nil {
@@ -41,7 +91,7 @@ func (c *Conn) Send(m *Message, tx *Tx, done func(error)) {
 	})
 	if err == nil {
 		s.fanout = stored.Exchange != ""
-		queues, err = c.publish(m, mq.Publish{Message: stored, Publisher: s})
+		queues, err = c.publish(m.Destination, m.Options, mq.Publish{Message: stored, Publisher: s})
 	}
 	if err != nil || queues == 0 {
 		s.finish(err)
@@ -64,13 +114,8 @@ func (c *Conn) admit(m *Message) (*mq.Message, error) {
 	if len(s.Body) > c.server.MaxBody {
 		return nil, Errorf(TooLarge, "the message has %d bytes, and the limit is %d", len(s.Body), c.server.MaxBody)
 	}
-	delay, err := scheduledDelay(m.Properties)
-	if delay > 0 {
-		s.JMS.Due = c.server.now().UnixMilli() + delay
-	}
 	if m.ID == "" {
-		c.serial++
-		s.MessageID = messageID(c.unique, c.serial)
+		s.MessageID = c.newID()
 	}
 	if s.UserID != "" && c.encrypted { // consumers trust it
 		s.UserID = c.user
@@ -78,7 +123,12 @@ func (c *Conn) admit(m *Message) (*mq.Message, error) {
 	if s.Exchange != "" {
 		s.JMS.Origin = c.origin
 	}
-	return s, err
+	return s, nil
+}
+
+func (c *Conn) newID() string {
+	c.serial++
+	return messageID(c.unique, c.serial)
 }
 
 // messageID has the form that ActiveMQ's client can parse.
@@ -87,7 +137,7 @@ func messageID(source string, n uint64) string {
 }
 
 // publish creates the destination if no queue takes the message.
-func (c *Conn) publish(m *Message, p mq.Publish) (queues int, err error) {
+func (c *Conn) publish(to Destination, o QueueOptions, p mq.Publish) (queues int, err error) {
 	p.VHost, p.Holder = mq.DefaultVHost, &c.holder
 	try := func() (err error) {
 		queues, err = ops.Invoke(c.ctx, c.broker, mq.OpPublish, mq.Publishing.Publish, p)
@@ -96,11 +146,11 @@ func (c *Conn) publish(m *Message, p mq.Publish) (queues int, err error) {
 	if err := server.Retry(c.ctx, try); err != nil || queues > 0 {
 		return queues, err
 	}
-	if err := c.prepare(m.Destination, m.Options); err != nil || p.Message.Exchange != "" {
+	if err := c.prepare(to, o); err != nil || p.Message.Exchange != "" {
 		return 0, err
 	}
 	if err = server.Retry(c.ctx, try); err == nil && queues == 0 {
-		err = m.Destination.missing()
+		err = to.missing()
 	}
 	return queues, err
 }

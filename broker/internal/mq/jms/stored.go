@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"maps"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -18,12 +17,8 @@ import (
 //	native format (short string) | native data (the rest)
 const opaqueVersion = 1
 
-const (
-	// headersMax limits a message without its body, as mq.Message.Size counts it.
-	headersMax = 512 << 10
-	// delayProperty is ActiveMQ's delivery delay, in ms.
-	delayProperty = "AMQ_SCHEDULED_DELAY"
-)
+// headersMax limits a message without its body, as mq.Message.Size counts it.
+const headersMax = 512 << 10
 
 // toStored returns the form in which queues hold a message.
 func toStored(m *Message) (*mq.Message, error) {
@@ -42,6 +37,11 @@ func toStored(m *Message) (*mq.Message, error) {
 		ContentType: m.ContentType, ContentEncoding: m.ContentEncoding, Headers: m.Properties, DeliveryMode: 1,
 		Priority: min(m.Priority, MaxPriority), Timestamp: mq.Timestamp(max(m.Timestamp, 0) / 1000), UserID: m.UserID,
 	}}
+	if m.OriginalDestination.Kind != 0 {
+		s.Headers = mq.Table{}
+		maps.Copy(s.Headers, m.Properties)
+		s.Headers[mq.OriginalDestinationHeader] = m.OriginalDestination.String()
+	}
 	s.Exchange, s.RoutingKey = m.Destination.route()
 	s.MessageID, j.MessageID = shortOrLong(m.ID)
 	s.CorrelationID, j.CorrelationID = shortOrLong(m.CorrelationID)
@@ -104,14 +104,30 @@ func fromStored(s *mq.Message, from Destination) *Message {
 	if m.Body == nil {
 		m.Body = []byte{}
 	}
-	if _, dead := s.Headers["x-death"].([]any); dead { // a JMS property cannot be a list
-		m.Properties = maps.Clone(s.Headers)
-		delete(m.Properties, "x-death")
-	}
+	m.readOrigin(s, from)
 	if !m.readOpaque(j.Opaque) {
 		m.readForeign(s, from)
 	}
 	return m
+}
+
+// readOrigin sets OriginalDestination, and removes the headers that it comes from.
+func (m *Message) readOrigin(s *mq.Message, from Destination) {
+	if address := s.OriginalDestination(); address != "" && len(address) <= addressMax {
+		m.OriginalDestination = ParseDestination(strings.ToValidUTF8(address, "?"), Queue)
+	}
+	if _, virtual := mq.VirtualTopic(from.Name); virtual && from.Kind == Queue && s.Exchange == mq.TopicExchange {
+		m.OriginalDestination = Destination{Topic, s.RoutingKey}
+	}
+	_, dead := s.Headers[mq.DeathHeader].([]any)
+	if !dead && s.Headers[mq.OriginalDestinationHeader] == nil {
+		return
+	}
+	m.Properties = maps.Clone(s.Headers)
+	delete(m.Properties, mq.OriginalDestinationHeader)
+	if dead { // a JMS property cannot be a list
+		delete(m.Properties, mq.DeathHeader)
+	}
 }
 
 // readForeign completes a message that no JMS client has sent.
@@ -159,21 +175,4 @@ func guessBodyType(s *mq.Message) BodyType {
 		return TextBody
 	}
 	return BytesBody
-}
-
-// scheduledDelay reads the properties of ActiveMQ's scheduler.
-func scheduledDelay(table mq.Table) (ms int64, _ error) {
-	for _, name := range [...]string{"AMQ_SCHEDULED_CRON", "AMQ_SCHEDULED_REPEAT"} {
-		if value := string(mq.Text(table[name])); value != "" && value != "0" {
-			return 0, Errorf(Unsupported, "the property %s is not supported", name)
-		}
-	}
-	delay := string(mq.Text(table[delayProperty]))
-	if delay == "" {
-		return 0, nil
-	}
-	if !mq.ValidExpiration(delay) {
-		return 0, Errorf(Invalid, "the property %s must be milliseconds, from 0 to 10 years", delayProperty)
-	}
-	return strconv.ParseInt(delay, 10, 64)
 }

@@ -52,12 +52,35 @@ func (s Subscription) private() bool {
 // Subscribe creates a consumer, and its destination if that is missing. Deliveries begin with Consumer.Start.
 func (c *Conn) Subscribe(s Subscription, h Handler) (*Consumer, error) {
 	s.Selector = strings.TrimSpace(s.Selector)
-	if err := c.checkSubscription(s); err != nil {
+	parts, err := s.Destination.parts()
+	if err != nil {
 		return nil, err
 	}
-	c.forgetSettlers()
 	k := &Consumer{Subscription: s, conn: c, handler: h}
-	var err error
+	if len(parts) == 1 && !parts[0].pattern() {
+		k.Destination = parts[0]
+		err = c.open(k)
+	} else if err = c.checkSubscription(s); err == nil {
+		c.add(k)
+		err = k.joinAll(parts)
+	}
+	if err != nil {
+		return nil, cmp.Or(err, k.Close())
+	}
+	return k, nil
+}
+
+// open starts a consumer of one destination.
+func (c *Conn) open(k *Consumer) error {
+	s := k.Subscription
+	err := c.checkSubscription(s)
+	if err == nil {
+		err = cmp.Or(s.Destination.check(), s.Options.check(s.Destination), c.checkOwn(s.Destination))
+	}
+	if err != nil {
+		return err
+	}
+	c.forgetSettlers()
 	switch exchange, key := s.Destination.route(); {
 	case s.Destination.advisory():
 		k.browser = &browser{consumer: k, ended: true}
@@ -73,12 +96,15 @@ func (c *Conn) Subscribe(s Subscription, h Handler) (*Consumer, error) {
 	default:
 		err = k.joinNamed()
 	}
-	if err != nil {
-		return nil, err
+	if err == nil {
+		c.add(k)
 	}
+	return err
+}
+
+func (c *Conn) add(k *Consumer) {
 	c.consumers[k] = struct{}{}
 	c.selectorBytes += len(k.Selector)
-	return k, nil
 }
 
 func (c *Conn) checkSubscription(s Subscription) error {
@@ -94,7 +120,7 @@ func (c *Conn) checkSubscription(s Subscription) error {
 	if _, err := selector.Parse(s.Selector); err != nil {
 		return Errorf(InvalidSelector, "%v", err)
 	}
-	return cmp.Or(s.Destination.check(), s.Options.check(s.Destination), c.checkOwn(s.Destination))
+	return nil
 }
 
 // joinQueue tries again if the queue is deleted meanwhile, as when the last consumer of an auto-delete queue leaves.
@@ -112,7 +138,7 @@ func (k *Consumer) joinQueue() error {
 	}
 	for tries := 3; ; tries-- {
 		err := k.tryQueue()
-		if mq.RefusalOf(err) != mq.NotFound || tries == 0 {
+		if mq.RefusalOf(err) != mq.NotFound || tries == 0 || k.matched {
 			return err
 		}
 	}
@@ -131,21 +157,18 @@ func (k *Consumer) tryQueue() error {
 			}
 		}
 	}
+	if err := c.feed(k.queue); err != nil {
+		return err
+	}
 	if k.Browse {
 		return k.openBrowser()
-	}
-	if topic, ok := mq.VirtualTopic(k.queue); ok {
-		feed := mq.Binding{Source: mq.TopicExchange, Key: mq.BindingKey(topic), Destination: k.queue}
-		if err := c.bind(c.onTopic(api.OpRead, topic), feed); err != nil {
-			return err
-		}
 	}
 	return k.consume(c.ctx, k.Selector)
 }
 
-// prepareQueue creates no ordinary queue for a consumer that needs a stream.
+// prepareQueue creates no queue for a wildcard, and no ordinary queue for a consumer that needs a stream.
 func (k *Consumer) prepareQueue() error {
-	if k.needsStream() && !k.Options.stream() {
+	if k.matched || k.needsStream() && !k.Options.stream() {
 		return nil
 	}
 	return k.conn.prepare(k.Destination, k.Options)

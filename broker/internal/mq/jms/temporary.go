@@ -47,6 +47,13 @@ func (c *Conn) checkOwn(d Destination) error {
 	return cmp.Or(c.Prepare(d), Errorf(InvalidDestination, "%s belongs to another connection", d))
 }
 
+// Gone reports whether a temporary destination does not exist.
+func (c *Conn) Gone(d Destination) bool {
+	_, queue := d.route()
+	_, err := c.find(queue)
+	return mq.RefusalOf(err) == mq.NotFound
+}
+
 // DeleteDestination deletes a queue or a temporary destination that has no consumers. Deleting a missing one succeeds.
 func (c *Conn) DeleteDestination(d Destination) error {
 	if err := d.check(); err != nil || d.Kind == Topic || d.Kind == Exchange {

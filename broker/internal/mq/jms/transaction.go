@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
@@ -30,9 +32,18 @@ var errEnded = Errorf(Invalid, "the transaction has ended")
 type Tx struct {
 	conn    *Conn
 	sends   *mq.Transaction // nil when it has ended
+	waiting []unrouted
 	acks    []*Delivery
 	held    int
 	failure error // of the first send that failed
+}
+
+// unrouted is a message that the commit routes. A topic delivers to the subscriptions that exist then. The messages
+// after the first one to a topic wait too, so that each queue gets them in order.
+type unrouted struct {
+	to      Destination
+	options QueueOptions
+	message *mq.Message
 }
 
 // Begin starts a transaction.
@@ -58,16 +69,52 @@ func (t *Tx) add(sent *Message, m *mq.Message) error {
 	if err := t.conn.Hold(size); err != nil {
 		return err
 	}
-	queues, err := t.conn.publish(sent, mq.Publish{Message: m, Transaction: t.sends})
-	if err != nil || queues == 0 {
-		t.conn.Release(size)
-		return err
-	}
 	t.held += size
-	if err := t.conn.Hold(queues * copyBytes); err != nil {
+	u := unrouted{sent.Destination, sent.Options, m}
+	if u.to.Kind != Topic && u.to.Kind != TempTopic && len(t.waiting) == 0 {
+		return t.route(u)
+	}
+	if len(t.waiting) >= mq.MaxTransactionMessages {
+		return Errorf(Invalid, "a transaction can publish at most %d messages", mq.MaxTransactionMessages)
+	}
+	if err := t.conn.checkSend(u.to, u.options); err != nil {
 		return err
 	}
-	t.held += queues * copyBytes
+	t.waiting = append(t.waiting, u)
+	return nil
+}
+
+// checkSend reports early what would keep a message from being routed.
+func (c *Conn) checkSend(to Destination, o QueueOptions) (err error) {
+	switch {
+	case to.Kind == Topic:
+		err = c.require(c.onTopic(api.OpWrite, to.Name))
+	case to.Kind == Queue && !strings.HasPrefix(to.Name, "amq."):
+		err = c.require(c.onQueue(api.OpWrite, to.Name))
+	}
+	if err != nil {
+		return err
+	}
+	return c.prepare(to, o)
+}
+
+func (t *Tx) route(u unrouted) error {
+	queues, err := t.conn.publish(u.to, u.options, mq.Publish{Message: u.message, Transaction: t.sends})
+	if err == nil && queues > 0 {
+		err = t.conn.Hold(queues * copyBytes)
+	}
+	if err == nil {
+		t.held += queues * copyBytes
+	}
+	return err
+}
+
+func (t *Tx) routeWaiting() error {
+	for _, u := range t.waiting {
+		if err := t.route(u); err != nil && !Abandoned(err) {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -93,7 +140,10 @@ func (t *Tx) Commit() error {
 	}
 	c := t.conn
 	err := cmp.Or(t.failure, context.Cause(c.ctx))
-	if err == nil && (t.held > 0 || len(t.acks) > 0) {
+	if err == nil {
+		err = t.routeWaiting()
+	}
+	if err == nil && (len(t.sends.Messages()) > 0 || len(t.acks) > 0) {
 		ctx, cancel := context.WithCancel(c.flushing)
 		defer cancel()
 		defer context.AfterFunc(c.ctx, func() { time.AfterFunc(commitGrace, cancel) })()
@@ -128,7 +178,7 @@ func (t *Tx) end(state deliveryState) {
 	c := t.conn
 	c.locked(func() {
 		for _, d := range t.acks {
-			d.state = state
+			d.setState(state)
 		}
 	})
 	c.Release(t.held)

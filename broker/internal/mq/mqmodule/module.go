@@ -57,7 +57,7 @@ func (m *Module) Open(h *module.Host) {
 		Open: stores.Open, MemoryLimit: h.Memory.Limit})
 	m.publisher = publish.New(publish.Config{Route: h.Route, Directory: m.topology, Homes: m.dispatcher, Log: h.Records,
 		Admit: stores.Admit, Validate: m.validate, AlterTopic: h.Topics.AlterTopic,
-		Now: h.Now, MemoryLimit: h.Memory.Limit})
+		Now: h.Now, MemoryLimit: h.Memory.Limit, Scheduler: m.topology.Scheduler, Authority: h.Authority})
 	m.committer = commit.New(commit.Config{Route: h.Route, Publisher: m.publisher, Log: h.Records,
 		Coordinators: transactions.Internal{Transactions: h.Transactions}, CoordinatorOf: h.Coordinators.Partition,
 		Now: h.Now})

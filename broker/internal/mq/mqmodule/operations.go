@@ -17,6 +17,7 @@ type operations struct {
 	mq.Topology
 	mq.Finder
 	mq.Redriving
+	mq.Watching
 	mq.Publishing
 	mq.Consuming
 	mq.Committing
@@ -30,7 +31,7 @@ func (m *Module) Operations() any { return m.operations() }
 
 func (m *Module) operations() *operations {
 	consumers := consuming{m.dispatcher, m.streams, m.topology}
-	return &operations{m.topology, m.topology, m.topology, m.publisher, consumers, m.committer, m.host}
+	return &operations{m.topology, m.topology, m.topology, m.topology, m.publisher, consumers, m.committer, m.host}
 }
 
 // CheckDefinition implements mqadmin.Checker.

@@ -102,6 +102,9 @@ func (s *Service) exists(ctx context.Context, q *mq.Queue) bool {
 func (s *Service) routeDead(
 	ctx context.Context, from *mq.Queue, reason mq.DeathReason, messages []*mq.Message,
 ) (letters []letter, outcomes mq.Outcomes, err error) {
+	if from.IsScheduler() {
+		return s.routeDue(ctx, from, messages)
+	}
 	outcomes = make(mq.Outcomes, len(messages))
 	if from.Settings.DeadLetterExchange == nil {
 		return nil, outcomes, nil

@@ -75,6 +75,7 @@ func deadLetterOf(m *mq.Message, from *mq.Queue, reason mq.DeathReason, now time
 		}
 	}
 	out.Headers[mq.DeathHeader] = history
+	mq.DescribeJMSDeath(out.Headers, m, from, reason)
 	out.Exchange, out.Expiration, out.Present = *from.Settings.DeadLetterExchange, "", m.Present&^mq.HasExpiration
 	if m.JMS != nil {
 		out.JMS = new(*m.JMS)

@@ -17,6 +17,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
@@ -30,7 +31,8 @@ type Log interface {
 	AppendAsync(context.Context, api.AppendRequest, func(api.AppendResult, error))
 }
 
-// Config is what a Service needs. All of it is required, but for MemoryLimit and Validate.
+// Config is what a Service needs. All of it is required, but for MemoryLimit, Validate, and Scheduler with
+// Authority.
 type Config struct {
 	Route     *route.Router
 	Directory mq.Directory
@@ -44,6 +46,9 @@ type Config struct {
 	MemoryLimit int64 // of the broker; 0: none
 	// Validate checks a message against the schema settings of a durable queue's topic.
 	Validate func(ctx context.Context, to mq.Destination, m *mq.Message) error
+	// Scheduler returns the mq.SchedulerQueue of a virtual host, and Authority the ACLs in force, or nil.
+	Scheduler func(ctx context.Context, vhost string) (*mq.Queue, error)
+	Authority func() ops.Authority
 }
 
 // Service publishes messages. Close stops its goroutines and waits for them.
@@ -130,6 +135,13 @@ func (s *Service) publish(ctx context.Context, p mq.Publish, mayCross bool) (int
 		}
 	}
 	r := &receipt{publisher: p.Publisher, sequence: p.Sequence, holder: p.Holder}
+	scheduler, err := s.scheduler(ctx, p)
+	if err != nil {
+		return 0, err
+	}
+	if scheduler != nil {
+		p.Message, p.Queue = p.Message.Scheduled(p.Writer().Who), scheduler.Name.Name
+	}
 	routed := p.Message
 	if p.Queue != "" {
 		routed = &mq.Message{RoutingKey: p.Queue}

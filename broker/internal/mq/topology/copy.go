@@ -171,6 +171,9 @@ func (t *Topology) putQueue(q queue) {
 		wake.Up(t.sweeps)
 	}
 	t.unannounced = append(t.unannounced, q.Queue)
+	if !q.local {
+		t.queuesChanged.Notify()
+	}
 }
 
 // storedAs is the key of a durable queue in Topology.byTopic.
@@ -200,4 +203,7 @@ func (t *Topology) dropQueue(name mq.Name) {
 		delete(c.queues, name)
 	}
 	t.cfg.Homes.QueueRemoved(q.Queue)
+	if !q.local {
+		t.queuesChanged.Notify()
+	}
 }

@@ -172,6 +172,9 @@ func (t *Topology) setPolicy(q *queue, p *policy) {
 	if keepsTopic(q.Queue) { // a policy must not trim the topic of another protocol
 		p = nil
 	}
+	if q.IsScheduler() { // a limit or an expiry would drop its messages, or send them early
+		p = nil
+	}
 	if p != nil {
 		applied = p.Policy
 	}

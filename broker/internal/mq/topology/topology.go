@@ -47,6 +47,8 @@ type Topology struct {
 	sweeps   chan struct{} // wakes the sweeper
 	topicOf  func(name string) *metadata.Topic
 
+	queuesChanged wake.Notifier // a queue of the registry has been put or dropped
+
 	localFull, registryFull *pool.Warning
 	accounts                *accounts
 	pacers                  pacers

@@ -25,6 +25,7 @@ const (
 	EveryQueue              // of the virtual host
 	OneTopic                // a routing key of TopicExchange, which is a JMS topic
 	TopicsLike              // all routing keys that a binding key of TopicExchange matches
+	Reserved                // what no ACL can allow
 )
 
 // AnyKey is the binding key that matches all routing keys.
@@ -62,6 +63,8 @@ func (a Access) Granted(acls Topics, who api.Principal, host string) bool {
 		return (allowed || implied) && !denied
 	}
 	switch a.Scope {
+	case Reserved:
+		return false
 	case OneObject:
 		return permits(a.Name.Topic(), a.Implied)
 	case EveryQueue:
@@ -100,6 +103,12 @@ func cutWildcard(key string) (prefix, wildcard string) {
 // is the name under which ACLs know the queue, without its tenant.
 func Behind(op api.Operation, topic string) (_ Access, ok bool) {
 	a := Access{Op: op, Scope: TopicsLike, Name: Name{DefaultVHost, AnyKey}}
+	if topic == SchedulerQueue { // whoever writes to it can send in the name of any user
+		if op != api.OpRead && op != api.OpDelete {
+			a.Scope = Reserved
+		}
+		return a, op != api.OpDescribe && op != api.OpDescribeConfigs
+	}
 	if strings.HasPrefix(topic, SubscriptionPrefix) { // its name does not say which topic it holds
 		a.Implied = true
 		return a, op == api.OpRead || op == api.OpWrite

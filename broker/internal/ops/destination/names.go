@@ -21,6 +21,8 @@ const (
 	TopicExchange = "amq.topic"
 	// SubscriptionPrefix begins the names of the queues of durable and shared JMS subscriptions.
 	SubscriptionPrefix = "jms.subscription."
+	// SchedulerQueue holds the scheduled messages of JMS topics, with the names of their senders.
+	SchedulerQueue = "jms.scheduled-messages"
 	// consumerPrefix begins the names of the queues of virtual topics.
 	consumerPrefix = "Consumer."
 )

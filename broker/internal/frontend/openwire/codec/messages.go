@@ -37,6 +37,7 @@ type Message struct {
 	UserID              string
 	BrokerInTime        int64
 	BrokerOutTime       int64
+	FirstOfGroup        bool
 	Kind                byte
 	Advisory            DestinationInfo
 }
@@ -76,7 +77,7 @@ func (v *Message) fields(c *coder) {
 	c.long(&v.BrokerInTime)
 	c.long(&v.BrokerOutTime)
 	if c.version >= 10 {
-		c.skip(1) // first of its group
+		c.bool(&v.FirstOfGroup)
 	}
 	if v.Kind == BlobMessage {
 		c.string(new(string)) // location

@@ -1,0 +1,64 @@
+package publish
+
+import (
+	"context"
+	"encoding/binary"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+// scheduler returns the queue in which a message must wait for its routing, or nil.
+func (s *Service) scheduler(ctx context.Context, p mq.Publish) (*mq.Queue, error) {
+	if s.cfg.Scheduler == nil || p.Queue != "" || p.Message.JMS == nil {
+		return nil, nil
+	}
+	if !p.Message.AwaitsRouting(s.cfg.Now().UnixMilli()) {
+		return nil, nil
+	}
+	level, err := s.cfg.Route.Level(feature.JMSScheduler, api.CodeLeaderNotAvailable)
+	if err != nil || level < feature.JMSScheduler {
+		return nil, err
+	}
+	return s.cfg.Scheduler(ctx, p.VHost)
+}
+
+// routeDue is routeDead for mq.SchedulerQueue. It publishes each message as its sender would now, and so drops it if
+// the sender has lost the permission.
+func (s *Service) routeDue(
+	ctx context.Context, from *mq.Queue, messages []*mq.Message,
+) (letters []letter, _ mq.Outcomes, _ error) {
+	outcomes, vhost := make(mq.Outcomes, len(messages)), from.Name.VHost
+	for i, stored := range messages {
+		m, sender := stored.Released()
+		var writer ops.Permissions
+		if authority := s.cfg.Authority(); sender != nil && authority != nil {
+			writer = ops.Permissions{Authority: authority, Who: sender}
+		}
+		if writer.Who != nil && !mq.MayRelease(writer, vhost, m) {
+			continue
+		}
+		if m.JMS != nil { // the clock of this broker decides, also for a copy that crosses to MQTT
+			m.JMS = new(*m.JMS)
+			m.JMS.Due = min(m.JMS.Due, s.cfg.Now().UnixMilli())
+		}
+		to, via, err := s.cfg.Directory.Trace(ctx, vhost, m, true, nil)
+		if mq.RefusalOf(err) != 0 {
+			continue
+		}
+		if err == nil {
+			err = s.place(ctx, m, to, binary.BigEndian.Uint64(from.ID[:]))
+		}
+		if err != nil {
+			outcomes[i] = err
+			continue
+		}
+		m = fromClient(m)
+		for _, d := range s.validate(ctx, m, s.withCopy(to, vhost, m, via, writer), new(receipt)) {
+			letters = append(letters, letter{d, m, i})
+		}
+	}
+	return letters, outcomes, nil
+}
