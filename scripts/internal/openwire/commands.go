@@ -8,6 +8,7 @@ import (
 // The types of commands and objects.
 const (
 	connectionInfo, consumerInfo, transactionInfo, removeInfo = 3, 5, 7, 12
+	destinationInfo, removeSubscriptionInfo                   = 8, 9
 	connectionError, consumerControl                          = 16, 17
 	messageDispatch, messageAck, bytesMessage                 = 21, 22, 24
 	textMessage                                               = 28
@@ -55,6 +56,16 @@ func Acknowledge(m Message) []byte {
 	const individual = 4
 	return command(messageAck, zeros(1), theTransaction, theConsumer, []byte{individual}, m.id, m.id,
 		[]byte{0, 0, 0, 1}, zeros(1))
+}
+
+// Delete returns the command that deletes a destination.
+func (c *Conn) Delete(d Destination) []byte {
+	return command(destinationInfo, c.id, d, []byte{1}, zeros(9))
+}
+
+// Unsubscribe returns the command that deletes a durable subscription of the connection's client ID.
+func (c *Conn) Unsubscribe(clientID, subscription string) []byte {
+	return command(removeSubscriptionInfo, c.id, text(subscription), text(clientID))
 }
 
 // command returns a command that asks for a response.

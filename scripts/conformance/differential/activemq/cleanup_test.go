@@ -1,0 +1,64 @@
+package activemq
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"net"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/scripts/conformance/differential/harness"
+	"github.com/flotilla-log/flotilla/scripts/internal/openwire"
+)
+
+// leftovers are the objects that outlast a scenario's connections.
+type leftovers struct {
+	destinations  map[string]bool
+	subscriptions map[[2]string]bool // client ID and name
+}
+
+func (l leftovers) note(list string) {
+	for address := range strings.SplitSeq(list, ",") {
+		named := strings.HasPrefix(address, "queue://") || strings.HasPrefix(address, "topic://")
+		if named && !strings.ContainsAny(address, "*>") && !strings.Contains(address, "ActiveMQ.") {
+			l.destinations[address] = true
+		}
+	}
+}
+
+// delete ignores errors, because a scenario may have deleted an object, or failed to create it.
+func (l leftovers) delete(ctx context.Context, server *harness.Server) {
+	for s := range l.subscriptions {
+		_ = administer(ctx, server, s[0], func(c *openwire.Conn) []byte { return c.Unsubscribe(s[0], s[1]) })
+	}
+	for address := range l.destinations {
+		_ = destroy(ctx, server, address)
+	}
+}
+
+func destroy(ctx context.Context, server *harness.Server, address string) error {
+	kind, name, _ := strings.Cut(address, "://")
+	d := openwire.Queue(name)
+	if kind == "topic" {
+		d = openwire.Topic(name)
+	}
+	if administer(ctx, server, rand.Text(), func(c *openwire.Conn) []byte { return c.Delete(d) }) != nil {
+		return errors.New("refused")
+	}
+	return nil
+}
+
+// administer runs one OpenWire command on a connection of its own.
+func administer(ctx context.Context, server *harness.Server, id string, command func(*openwire.Conn) []byte) error {
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", server.Addr("openwire", 0))
+	if err != nil {
+		return err
+	}
+	defer socket.Close()
+	defer context.AfterFunc(ctx, func() { socket.Close() })()
+	c, err := openwire.Connect(socket, "", "", id)
+	if err != nil {
+		return err
+	}
+	return errors.Join(c.Call(command(c)), c.Disconnect())
+}
