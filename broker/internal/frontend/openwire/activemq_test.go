@@ -34,27 +34,37 @@ func groups(p *peer) {
 	}
 }
 
-// abandonedReply answers a requester that has left another broker.
+// abandonedReply answers a requester that has left another broker. The watchers of other tests are not at that one.
 func abandonedReply(p *peer) {
-	requester := p.connect(2, codec.ConnectionInfo{})
+	requester := p.connect(3, codec.ConnectionInfo{})
 	name := "temp-queue://" + requester.name + ":1"
 	requester.call(&codec.DestinationInfo{Destination: to(name)})
 	m := requester.message("abandoned", "request")
 	m.ReplyTo = to(name)
 	requester.call(m)
 	k := p.watch().consume("abandoned", prefetching)
-	p.expect("")
-	request := p.expect("request")
-	requester.call(&codec.RemoveInfo{ID: requester.id(codec.ConnectionID)})
-	for gone := false; !gone; { // advisories also report the temporary destinations of other tests
-		gone = p.expect("")[0].Message.Advisory == codec.DestinationInfo{Destination: to(name), Remove: true}
+	request := []*codec.MessageDispatch{await[*codec.MessageDispatch](p)}
+	for request[0].Consumer != k {
+		request[0] = await[*codec.MessageDispatch](p)
 	}
+	requester.call(&codec.RemoveInfo{ID: requester.id(codec.ConnectionID)})
+	p.awaitAdvisory(codec.DestinationInfo{Destination: to(name), Remove: true})
 	p.refused(&codec.ProducerInfo{ID: p.id(codec.ProducerID), Destination: to(name)}, "DestinationDoesNotExist")
 	commit := p.transact(codec.Commit, p.message(name, "reply"), request...)
 	await[*codec.ConnectionError](p)
 	p.call(commit)
 	p.call(&codec.RemoveInfo{ID: k})
-	p.connect(3, codec.ConnectionInfo{}).holds("abandoned")
+	returned := p.connect(3, codec.ConnectionInfo{})
+	returned.holds("abandoned")
+	returned.call(&codec.DestinationInfo{Destination: to(name)})
+	p.awaitAdvisory(codec.DestinationInfo{Destination: to(name)})
+}
+
+// awaitAdvisory skips the advisories about the temporary destinations of other tests.
+func (p *peer) awaitAdvisory(want codec.DestinationInfo) {
+	for found := false; !found; {
+		found = p.expect("")[0].Message.Advisory == want
+	}
 }
 
 // wildcard pulls one message at a time from queues that all have some, so that the others return theirs.

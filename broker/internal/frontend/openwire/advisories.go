@@ -1,7 +1,10 @@
 package openwire
 
 import (
+	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -16,6 +19,8 @@ const (
 	advisoryTopics = "ActiveMQ.Advisory.TempQueue,ActiveMQ.Advisory.TempTopic"
 	// announcedMax limits the destinations that a client has to remember.
 	announcedMax = 20_000
+	// Up to missingMax deleted destinations are announced again if they return within returnWait, as after a failover.
+	missingMax, returnWait = 1000, time.Minute
 )
 
 type ownedTemporary struct {
@@ -28,7 +33,8 @@ type advisories struct {
 	// announced is nil without a consumer. Its value is true if a message has named the destination. The owner may then
 	// be at another broker, so this connection has to notice the deletion.
 	announced map[jms.Destination]bool
-	unchecked []jms.Destination // those that messages have named since the reader has last looked
+	unchecked []jms.Destination             // those that messages have named since the reader has last looked
+	missing   map[jms.Destination]time.Time // since when each has been gone, of those that messages have named
 }
 
 // watchesTemporaries recognises the consumer that the library opens for itself.
@@ -40,6 +46,7 @@ func (c *conn) startAdvisories(consumer codec.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advisories.consumer, c.advisories.announced = consumer, map[jms.Destination]bool{}
+	c.advisories.missing = map[jms.Destination]time.Time{}
 	c.socket.watchers.Store(c, c.User())
 	for key, user := range c.socket.temporaries.Range {
 		if t := key.(ownedTemporary); user == c.User() && t.owner != c {
@@ -59,7 +66,7 @@ func (c *conn) stopAdvisories() {
 func (c *conn) publishTemporary(d jms.Destination, deleted bool) {
 	tell := (*conn).announce
 	if deleted {
-		tell = (*conn).retract
+		tell = (*conn).reportGone
 		delete(c.temporaries, d)
 		c.socket.temporaries.Delete(ownedTemporary{c, d})
 	} else {
@@ -73,7 +80,7 @@ func (c *conn) publishTemporary(d jms.Destination, deleted bool) {
 	}
 }
 
-// announce needs mu, as do announceReplyTo, retract and advise.
+// announce needs mu, as do announceReplyTo, reportGone, retract and advise.
 func (c *conn) announce(d jms.Destination) {
 	announced := c.advisories.announced
 	if announced == nil || !temporary(d) || len(d.Name) > mq.MaxName {
@@ -106,6 +113,13 @@ func (c *conn) announceReplyTo(d jms.Destination) {
 	}
 }
 
+func (c *conn) reportGone(d jms.Destination) {
+	if a := &c.advisories; a.announced[d] && len(a.missing) < missingMax {
+		a.missing[d] = time.Now()
+	}
+	c.retract(d)
+}
+
 func (c *conn) retract(d jms.Destination) {
 	if _, known := c.advisories.announced[d]; known {
 		delete(c.advisories.announced, d)
@@ -133,27 +147,37 @@ func (c *conn) checkNamed() error {
 	return err
 }
 
-// sweep retracts the named destinations that no longer exist.
+// sweep retracts the named destinations that no longer exist, and announces those that have returned.
 func (c *conn) sweep() error {
-	var all []jms.Destination
+	var all, missing []jms.Destination
 	c.locked(func() {
+		maps.DeleteFunc(c.advisories.missing, func(_ jms.Destination, at time.Time) bool {
+			return time.Since(at) > returnWait
+		})
+		missing = slices.Collect(maps.Keys(c.advisories.missing))
 		for d, named := range c.advisories.announced {
 			if named {
 				all = append(all, d)
 			}
 		}
 	})
-	if len(all) == 0 {
+	if len(all)+len(missing) == 0 {
 		c.Unwatch(c)
 	}
 	c.retractGone(all)
+	for _, d := range slices.DeleteFunc(missing, c.Gone) {
+		c.locked(func() {
+			delete(c.advisories.missing, d)
+			c.announceReplyTo(d)
+		})
+	}
 	return nil
 }
 
 func (c *conn) retractGone(destinations []jms.Destination) {
 	for _, d := range destinations {
 		if c.Gone(d) {
-			c.locked(func() { c.retract(d) })
+			c.locked(func() { c.reportGone(d) })
 		}
 	}
 }

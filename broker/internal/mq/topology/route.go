@@ -268,6 +268,9 @@ func (w *walk) findByName(ctx context.Context, vhost string, deadLetter bool) er
 		if err != nil {
 			return err
 		}
+		if q.Queue != nil && q.IsScheduler() && (deadLetter || w.message.Exchange != "") {
+			continue // no ACL has been checked for this name
+		}
 		if q.Queue != nil && q.Subscription != "" {
 			if deadLetter {
 				continue
