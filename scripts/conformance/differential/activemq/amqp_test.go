@@ -165,7 +165,8 @@ func (c *amqpClient) send(ctx context.Context, verb string, o options, got *amqp
 	}
 	m := amqpMessage(to, replyTo, o)
 	if verb == "forward" {
-		m.Annotations, m.ApplicationProperties, m.Value, m.Data = got.Annotations, got.ApplicationProperties, got.Value, got.Data
+		m.Annotations, m.ApplicationProperties = got.Annotations, got.ApplicationProperties
+		m.Value, m.Data = got.Value, got.Data
 	}
 	sender, err := c.session.NewSender(ctx, to, nil)
 	if err != nil {
@@ -314,7 +315,8 @@ func amqpFields(m *amqp.Message) map[string]string {
 		fields[fmt.Sprint("a.", name)] = fmt.Sprint(value)
 	}
 	for name, value := range m.ApplicationProperties {
-		fields["p."+name] = strings.TrimPrefix(strings.Replace(fmt.Sprintf("%T:%v", value, value), "int64", "long", 1), "string:")
+		withType := strings.Replace(fmt.Sprintf("%T:%v", value, value), "int64", "long", 1)
+		fields["p."+name] = strings.TrimPrefix(withType, "string:")
 	}
 	return fields
 }

@@ -15,6 +15,14 @@
   reason: >-
     Flotilla is safer: both kinds are in one log.
 
+- id: requeue-position
+  page: jms.md
+  subject: A requeued message
+  real: It overtakes earlier messages that a selector has skipped.
+  flotilla: It keeps its place.
+  reason: >-
+    Flotilla is safer: the order of the sends is kept.
+
 - id: group-priority
   page: jms.md
   subject: Priorities within a group
@@ -227,6 +235,14 @@
   real: It is an error.
   flotilla: It is ignored.
   reason: An error would close the connection, although the message is settled.
+
+- id: foreign-acknowledgement
+  page: stomp.md
+  subject: >-
+    `ACK` or `NACK` of a message whose ID an AMQP 1.0 client has chosen
+  real: The connection may be closed.
+  flotilla: The message is settled.
+  reason: ActiveMQ has a bug with message IDs that do not have its own format.
 
 - id: unknown-ack-mode
   page: stomp.md

@@ -28,7 +28,7 @@ func (g *generator) sendTo(p *peer, to string, more ...string) (body string) {
 		g.sometimes(2, "p.n=int:1", "p.n=long:2"), g.sometimes(4, "p.s=x", "p.s=yz"), g.sometimes(6, "type=order"),
 		g.sometimes(6, "correlation=c"),
 	}, more...)
-	if len(more) == 1 && !strings.HasPrefix(more[0], "reply") { // dead-letter-expiry
+	if len(more) == 1 && !strings.HasPrefix(more[0], "reply") { // not for timed messages and requests
 		words = append(words, g.sometimes(6, "reply="+queue2, "reply="+topic2),
 			when(!g.native(), g.sometimes(6, "ttl=600000")))
 	}

@@ -24,8 +24,8 @@ import (
 //	reply K BODY NEW      sends NEW to the reply address of a message that K has received
 //	forward K BODY DEST   sends a message that K has received
 //	consume C K DEST      selector, durable=NAME, nolocal, exclusive, priority, prefetch, browse, h.HEADER (stomp);
-//	                      sorted lists by body, where several queues feed K; all shows the fields that only one server has;
-//	                      uncounted hides redelivery flags and counts
+//	                      sorted lists by body, where several queues feed K; all shows the fields that only one
+//	                      server has; uncounted hides redelivery flags and counts
 //	receive               lists what has arrived at each consumer, and the errors that connections have got
 //	ack K BODY            also reject (amqp and stomp), release and modify (amqp)
 //	cancel K

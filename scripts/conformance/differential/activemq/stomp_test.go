@@ -147,7 +147,8 @@ func (c *stompClient) close() {
 }
 
 var stompAddress = strings.NewReplacer(
-	"temp-queue://", "/temp-queue/", "temp-topic://", "/temp-topic/", "queue://", "/queue/", "topic://", "/topic/").Replace
+	"temp-queue://", "/temp-queue/", "temp-topic://", "/temp-topic/",
+	"queue://", "/queue/", "topic://", "/topic/").Replace
 
 func (c *stompClient) do(ctx context.Context, verb string, o options, m *message) error {
 	f := stomp.Frame{Headers: o.prefixed("h.")}
