@@ -33,18 +33,23 @@ func (c *Coordinator) Describe(_ context.Context, name string) (api.GroupDescrip
 		return api.GroupDescription{}, err
 	}
 	var d api.GroupDescription
-	found := false
+	found, rebalancing := false, false
 	t.machine.view(name, func(g *group) {
 		if g != nil {
 			d, found = g.describe(c.positions(g)), true
+			rebalancing = g.state != Stable
 		}
 	})
 	if !found {
 		return d, api.Errorf(api.CodeUnknownGroup, "group %q: no such group", name)
 	}
 	d.Coordinator = c.cfg.Self
+	outdated := rebalancing && t.syncInterrupted(name) // Kafka clears the assignments at that point
 	for i := range d.Members {
 		m := &d.Members[i]
+		if outdated {
+			m.Assignment = nil
+		}
 		if ms := t.timers.Mark(timerKey{sessionTimer, name, m.MemberID}); ms > 0 {
 			m.Since = time.UnixMilli(int64(ms))
 		}

@@ -43,6 +43,12 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, req api.ConsumerHea
 	if req.OwnsDeleted && ev.Epoch > 0 {
 		ev.Owned = append(slices.Clip(ev.Owned), t.deletedOf(req.MemberRef)...)
 	}
+	if t.becomesStatic(ev) {
+		// A member's instance ID never changes. One that joins owns nothing, so it can leave first.
+		if _, err := t.propose(ctx, &Heartbeat{Group: ev.Group, MemberID: ev.MemberID, Epoch: -1}); err != nil {
+			return api.ConsumerPlace{}, err
+		}
+	}
 	before, changes, err := t.consider(ev)
 	if err != nil {
 		return api.ConsumerPlace{}, err
@@ -65,7 +71,21 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, req api.ConsumerHea
 			return api.ConsumerPlace{}, err
 		}
 	}
-	return t.placeOf(ev, before)
+	return t.placeOf(ev, before, req.OwnsDeleted)
+}
+
+// becomesStatic reports whether a dynamic member joins again with an instance ID that no member has.
+func (t *term) becomesStatic(ev *Heartbeat) (becomes bool) {
+	if ev.Epoch != 0 || ev.InstanceID == "" {
+		return false
+	}
+	t.machine.view(ev.Group, func(g *group) {
+		if g != nil && g.newer && !g.share() && g.static[ev.InstanceID] == "" {
+			m := g.members[ev.MemberID]
+			becomes = m != nil && !m.classic() && m.instanceID == ""
+		}
+	})
+	return becomes
 }
 
 // deletedOf returns the partitions that a member was given and that do not exist any more. It must not get new ones of
@@ -256,7 +276,7 @@ func (t *term) settle(ctx context.Context, id string, res Result, owned []api.To
 
 // placeOf answers a heartbeat. The answer has the assignment if that has changed, if the member has missed an answer,
 // or if the member tells everything and so wants to know everything.
-func (t *term) placeOf(ev *Heartbeat, before place) (api.ConsumerPlace, error) {
+func (t *term) placeOf(ev *Heartbeat, before place, ownsDeleted bool) (api.ConsumerPlace, error) {
 	_, interval := t.c.cfg.GroupSettings(ev.Group).of(ev.Share)
 	place := api.ConsumerPlace{MemberID: ev.MemberID, Interval: interval}
 	var refused *api.Error
@@ -274,9 +294,7 @@ func (t *term) placeOf(ev *Heartbeat, before place) (api.ConsumerPlace, error) {
 			place.Interval = min(place.Interval, hurry)
 		}
 		full := ev.RebalanceMs >= 0 && (ev.Topics != nil || ev.Regex != nil) && ev.Owned != nil
-		if full || ev.Epoch == 0 || ev.Epoch != before.epoch ||
-			!slices.EqualFunc(before.parts, m.parts,
-				func(a, b part) bool { return a.TopicPartition == b.TopicPartition && a.id == b.id }) {
+		if full || ev.Epoch == 0 || ev.Epoch != before.epoch || t.c.reassigned(ev, before, m.place, ownsDeleted) {
 			place.Assignment = []api.TopicPartition{}
 			for _, p := range m.parts {
 				if t.c.unheardOf(p) { // it cannot be named by its topic's ID, and the member would give it up
@@ -284,7 +302,7 @@ func (t *term) placeOf(ev *Heartbeat, before place) (api.ConsumerPlace, error) {
 						"group %q: its coordinator has no metadata for %s/%d yet: try again shortly", g.id, p.Topic, p.Partition)
 					break
 				}
-				if p.id == 0 || !t.c.gone(p.TopicPartition, p.id) {
+				if !t.c.deleted(p) {
 					place.Assignment = append(place.Assignment, p.TopicPartition)
 				}
 			}
@@ -296,6 +314,25 @@ func (t *term) placeOf(ev *Heartbeat, before place) (api.ConsumerPlace, error) {
 	}
 	return place, nil
 }
+
+// reassigned reports whether a heartbeat's answer must tell the member of a change in its partitions.
+//
+// A revocation does not end while the member owns any deleted partition (see deletedOf), and its place does not change
+// until then. So it is told at once to give up the deleted partitions that it was to keep, and not again afterwards.
+func (c *Coordinator) reassigned(ev *Heartbeat, before, now place, ownsDeleted bool) bool {
+	known := before.parts
+	if len(before.revoking) > 0 && ev.Owned != nil && slices.ContainsFunc(known, c.deleted) {
+		if ownsDeleted {
+			return true
+		}
+		known = slices.DeleteFunc(slices.Clone(known), c.deleted)
+	}
+	same := func(a, b part) bool { return a.TopicPartition == b.TopicPartition && a.id == b.id }
+	return !slices.EqualFunc(known, now.parts, same)
+}
+
+// deleted reports whether an assigned partition was deleted with its topic.
+func (c *Coordinator) deleted(p part) bool { return p.id != 0 && c.gone(p.TopicPartition, p.id) }
 
 // unheardOf says that an earlier coordinator has assigned a partition that is not in this broker's metadata yet.
 func (c *Coordinator) unheardOf(p part) bool {

@@ -122,6 +122,8 @@ func isNew(ref api.MemberRef) bool { return ref.MemberID == "" && ref.InstanceID
 func (t *term) join(ctx context.Context, ev *Join, isNew bool) (api.JoinResult, error) {
 	res, err := t.propose(ctx, ev)
 	switch {
+	case err == nil && res.Err != nil && res.Err.Code == api.CodeUnknownMember:
+		return api.JoinResult{}, withMemberID(res.Err, ev.MemberID)
 	case err == nil && res.Err != nil:
 		return api.JoinResult{}, res.Err
 	case err == nil && res.Joined != nil:
@@ -147,14 +149,19 @@ func (t *term) join(ctx context.Context, ev *Join, isNew bool) (api.JoinResult, 
 		}
 	}
 	if fenced, ok := errors.AsType[*api.Error](err); ok && fenced.Code == api.CodeFencedInstance {
-		named := *fenced
-		named.MemberID = res.MemberID
-		err = &named
+		err = withMemberID(fenced, res.MemberID)
 	}
 	if err != nil && isNew {
 		t.abandon(ev.Group, ev.NewID)
 	}
 	return joined, err
+}
+
+// withMemberID returns a copy of an error that names the member.
+func withMemberID(err *api.Error, id string) *api.Error {
+	named := *err
+	named.MemberID = id
+	return &named
 }
 
 // abandon removes a dynamic member whose call ended before it could learn its ID: nobody will ever speak for it, and

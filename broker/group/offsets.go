@@ -145,7 +145,7 @@ func (c *Coordinator) checkOffsets(group string, offsets []api.OffsetCommit, neg
 	return nil
 }
 
-// CheckMember is api.Groups' CheckMember.
+// CheckMember is api.Groups' CheckMember. Only groups of the consumer protocol check a caller that has no epoch.
 func (c *Coordinator) CheckMember(_ context.Context, ref api.MemberRef) error {
 	t, err := c.lead()
 	if err != nil {
@@ -158,6 +158,7 @@ func (c *Coordinator) CheckMember(_ context.Context, ref api.MemberRef) error {
 		}
 		m, err := g.check(ref.MemberID, ref.InstanceID)
 		switch {
+		case ref.Generation < 0 && (!g.newer || g.share()):
 		case err != nil:
 			refused = err
 		case g.newer:

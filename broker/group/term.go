@@ -41,6 +41,10 @@ type watch struct {
 	synced map[string]bool
 	// failed is why the coordinator could not make an assignment.
 	failed *api.Error
+	// syncing says that the latest generation has no assignment yet.
+	syncing bool
+	// interrupted says that a join phase has cut a sync phase short since the last assignment.
+	interrupted bool
 }
 
 // begin starts a term, with fresh deadlines for all members and phases.
@@ -167,6 +171,9 @@ func (t *term) react(id string, g *group, a Action) {
 		t.timers.Drop(timerKey{revokeTimer, id, a.Member})
 		t.wake(id)
 	case JoinPhase:
+		if w := t.watches[id]; w != nil && w.syncing {
+			w.interrupted = true
+		}
 		t.timers.Drop(timerKey{kind: syncTimer, group: id})
 		t.armJoin(g)
 		t.wake(id)
@@ -177,11 +184,13 @@ func (t *term) react(id string, g *group, a Action) {
 		t.beginSync(g)
 		t.wake(id)
 	case Assigned:
+		t.endSync(id)
 		t.wake(id)
 	case EpochRaised:
 		t.c.cfg.Rebalanced()
 		t.assigner.add(id)
 	case Upgraded:
+		t.endSync(id)
 		t.timers.Drop(timerKey{kind: joinTimer, group: id})
 		t.timers.Drop(timerKey{kind: syncTimer, group: id})
 		t.armMissingSessions(g)
@@ -276,10 +285,26 @@ func (t *term) beginSync(g *group) {
 	}
 	w := t.watch(g.id)
 	w.generation, w.synced, w.failed = g.generation, map[string]bool{}, nil
+	w.syncing = true
 	t.timers.Set(timerKey{kind: syncTimer, group: g.id}, time.Now().Add(g.rebalanceTimeout()), uint64(g.generation))
 	if g.members[g.leader].native {
 		t.assigner.add(g.id)
 	}
+}
+
+// endSync notes that the members have current assignments. It needs mu.
+func (t *term) endSync(group string) {
+	if w := t.watches[group]; w != nil {
+		w.syncing, w.interrupted = false, false
+	}
+}
+
+// syncInterrupted reports whether this term has seen a sync phase cut short since the group's last assignment.
+func (t *term) syncInterrupted(group string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	w := t.watches[group]
+	return w != nil && w.interrupted
 }
 
 // touch prolongs a session that exists: what a member does says that it is alive.

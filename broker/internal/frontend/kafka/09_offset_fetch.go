@@ -67,12 +67,16 @@ func (s *service) groupOffsets(
 	out = kmsg.NewOffsetFetchResponseGroup()
 	out.Group = in.Group
 	version := req.Version
-	if in.MemberID != nil && in.MemberEpoch >= 0 {
+	if in.MemberID != nil {
 		// A member that was removed, or whose epoch is old, must not go on from offsets that another member commits
 		// now. The check comes after the offsets are read, so that it holds for them.
 		defer func() {
-			if err := s.broker.CheckMember(ctx, api.MemberRef{Group: in.Group, MemberID: *in.MemberID,
-				Generation: in.MemberEpoch}); err != nil && out.ErrorCode == errNone {
+			err := s.broker.CheckMember(ctx, api.MemberRef{Group: in.Group, MemberID: *in.MemberID,
+				Generation: in.MemberEpoch})
+			if in.MemberEpoch < 0 && api.CodeOf(err) == api.CodeNotCoordinator {
+				return // any broker answers a caller that has no epoch
+			}
+			if err != nil && out.ErrorCode == errNone {
 				out.ErrorCode, out.Topics = codeOf(err, group), nil
 			}
 		}()

@@ -33,7 +33,8 @@ func (s *service) joinGroup(ctx context.Context, r *request, req *kmsg.JoinGroup
 	if err != nil {
 		refuseJoin(resp, req, codeOf(err, group))
 		var e *api.Error
-		if errors.As(err, &e) && e.MemberID != "" {
+		// A member that is removed while it waits gets an empty ID.
+		if errors.As(err, &e) && (e.MemberID != "" || e.Code == api.CodeUnknownMember) {
 			resp.MemberID = e.MemberID
 		}
 		return resp

@@ -461,3 +461,10 @@
   flotilla: A broker has one.
   reason: All partitions share one journal.
   untested: It depends on the server's configuration.
+
+- id: later-aborts
+  page: kafka.md
+  subject: The aborted transactions in a `read_committed` fetch
+  real: The list can include transactions that begin after the last stable offset.
+  flotilla: It leaves those out.
+  reason: The response has none of their records, so a client has no use for them.

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -29,6 +31,8 @@ func explain(d harness.Difference) string {
 		return "static-rejoin" // in generated scenarios, each instance ID belongs to one member
 	case step.Verb == "committed" && refused("UNSTABLE_OFFSET_COMMIT") && supersedes(d.Steps):
 		return "superseded-offset"
+	case step.Verb == "fetch" && listsLaterAborts(want, got):
+		return "later-aborts"
 	}
 	return ""
 }
@@ -45,4 +49,26 @@ func supersedes(steps []harness.Step) bool {
 		pending[partition] = pending[partition] || step.Verb == "txn-commit"
 		return step.Verb == "commit" && pending[partition]
 	})
+}
+
+var (
+	abortedList  = regexp.MustCompile(` AbortedTransactions:?(\s*\{[^}]*\})+`)
+	abortedEntry = regexp.MustCompile(`\{ProducerID=\w+(?: FirstOffset=(\d+))?\}`)
+	lastStable   = regexp.MustCompile(`LastStableOffset=(\d+)`)
+)
+
+// listsLaterAborts reports whether two answers to a fetch from one partition differ only in the aborted transactions
+// that Kafka lists at or after the last stable offset.
+func listsLaterAborts(want, got string) bool {
+	stable := lastStable.FindAllStringSubmatch(want, -1)
+	if len(stable) != 1 || abortedList.ReplaceAllString(want, "") != abortedList.ReplaceAllString(got, "") {
+		return false
+	}
+	var earlier []string
+	for _, entry := range abortedEntry.FindAllStringSubmatch(want, -1) {
+		if number[int64](cmp.Or(entry[1], "0")) < number[int64](stable[0][1]) {
+			earlier = append(earlier, entry[0])
+		}
+	}
+	return slices.Equal(earlier, abortedEntry.FindAllString(got, -1))
 }
