@@ -27,9 +27,15 @@ func Scheduler(vhost string) QueueDefinition {
 		Arguments: Table{schedulerArgument: true, "x-dead-letter-exchange": TopicExchange}}
 }
 
-// IsScheduler reports whether Scheduler has defined a queue.
-func (d QueueDefinition) IsScheduler() bool {
-	return d.Name.Name == SchedulerQueue && d.Durable && d.Arguments[schedulerArgument] == true
+// IsScheduler reports whether a queue has the definition of Scheduler, and was declared at feature.JMSScheduler or
+// later. Older brokers let ordinary users declare the name, and record no Origin.
+func (q *Queue) IsScheduler() bool {
+	if q.Name.Name != SchedulerQueue || q.Origin == OriginUnknown || !q.Durable || q.AutoDelete {
+		return false
+	}
+	arguments := maps.Clone(q.Arguments)
+	delete(arguments, TypeArgument) // a virtual host can add its default
+	return maps.Equal(arguments, Scheduler(q.Name.VHost).Arguments)
 }
 
 // AwaitsRouting reports whether a message is for a JMS topic, and becomes due later. now is in Unix ms.

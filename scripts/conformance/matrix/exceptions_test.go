@@ -45,6 +45,8 @@ const (
 var exceptions = []exception{
 	{operation: "Switchover", states: amqpQueues, refusal: "AMQP or JMS queue",
 		reason: "Mirrors copy a queue's messages and position, but not its definition"},
+	{operation: "Switchover", states: "jms.scheduled-messages", refusal: "AMQP or JMS queue",
+		reason: "The target routes the mirrored messages only from its first scheduled send to a topic on"},
 	{operation: "Switchover", states: "amqp091-bound", loss: "no exchange",
 		reason: "Import the exchanges and bindings on the target"},
 	{operation: "Switchover", states: "amqp091-definitions", loss: "vhost shop not found",

@@ -2,13 +2,15 @@ package matrix
 
 import (
 	"context"
+	"errors"
 
 	"github.com/flotilla-log/flotilla/scripts/internal/stomp"
 )
 
 func stompStates() []*state {
 	return []*state{stompBacklog("queue", "stomp-queue", "/queue/", ""),
-		stompBacklog("durable subscription", "stomp-durable", "/topic/", "\nactivemq.subscriptionName:reader")}
+		stompBacklog("durable subscription", "stomp-durable", "/topic/", "\nactivemq.subscriptionName:reader"),
+		stompScheduled()}
 }
 
 func (s *session) stomp(clientID string) (*stomp.Conn, error) {
@@ -46,4 +48,38 @@ func stompBacklog(name, id, prefix, subscribeHeaders string) *state {
 		}, c.Request("SUBSCRIBE\nid:s\nack:client-individual\ndestination:" + prefix + id + subscribeHeaders + "\n\n")
 	}
 	return subscribedBacklog(name, id, sender, receiver)
+}
+
+// stompScheduled leaves a message to a topic that is due in a day. Its check first schedules another one, which needs
+// the definition of the scheduler's queue.
+func stompScheduled() *state {
+	const id = "jms.scheduled-messages"
+	body := unique()
+	schedule := func(s *session, body string) (*stomp.Conn, error) {
+		c, err := s.stomp(unique())
+		if err != nil {
+			return nil, err
+		}
+		return c, c.Request("SEND\nAMQ_SCHEDULED_DELAY:86400000\ndestination:/topic/stomp-later\n\n" + body)
+	}
+	declare := func(s *session) error {
+		_, err := schedule(s, body)
+		return err
+	}
+	check := func(s *session) error {
+		c, err := schedule(s, "another")
+		if err != nil {
+			return err
+		}
+		defer closeAtEnd(s.ctx, c)()
+		err = c.Request("SUBSCRIBE\nid:s\nbrowser:true\ndestination:/queue/" + id + "\n\n")
+		for m := (stomp.Message{}); err == nil && m.Body != body; {
+			m, err = c.Receive()
+			if m.Header("browser") == "end" {
+				return errors.New("the scheduled message is missing")
+			}
+		}
+		return err
+	}
+	return &state{name: "scheduled messages of topics", id: id, declare: declare, check: check, newest: true}
 }

@@ -111,7 +111,7 @@ func (p *producer) request(ctx context.Context, b *batch, sequence int32) (req a
 		now := p.s.cfg.Now().UnixMilli()
 		req.sizes = make([]int, len(b.entries))
 		for i, e := range b.entries {
-			if req.sizes[i] = len(e.message.Body); e.due(now) > now {
+			if req.sizes[i] = len(e.message.Body); e.due(now) > now || e.receipt.due {
 				req.sizes[i] = -1
 			}
 		}

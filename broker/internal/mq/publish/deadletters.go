@@ -23,7 +23,14 @@ const fullPause = 250 * time.Millisecond
 type letter struct {
 	mq.Destination
 	message *mq.Message
-	index   int // among the caller's messages
+	index   int  // among the caller's messages
+	due     bool // it is a scheduled message that has become due
+}
+
+// attemptFailed reports whether an error that is not retriable still lets the topic accept the next attempt.
+func attemptFailed(err error) bool {
+	code := api.CodeOf(err)
+	return code == api.CodeInternal || code == api.CodeProducerFenced || code == api.CodeOutOfOrderSequence
 }
 
 // unroutable reports whether the failure of a copy counts as the lack of a route to its destination, and so leaves the
@@ -33,8 +40,8 @@ func (l letter) unroutable(err error) bool {
 	switch code := api.CodeOf(err); {
 	case err == nil || code.Retriable():
 		return false
-	case code == api.CodeInternal, code == api.CodeProducerFenced, code == api.CodeOutOfOrderSequence:
-		return l.Copy != nil // the attempt has failed, and the topic may accept the next one
+	case attemptFailed(err):
+		return l.Copy != nil
 	}
 	return l.Copy != nil || l.Queue.Stream
 }
@@ -69,6 +76,11 @@ func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.Deat
 			case l.Queue.Topic == "":
 			case insist && (full || api.CodeOf(c.errs[i]).Retriable()) && s.ctx.Err() == nil:
 				again = append(again, l)
+			case l.due && (attemptFailed(c.errs[i]) || s.readOnly(from)) && s.ctx.Err() == nil:
+				again = append(again, l)
+			case l.due && s.ctx.Err() == nil: // to keep the message would repeat its other copies without end
+				s.cfg.Route.Logger.Warn("dropped the copy of a scheduled message that its queue cannot store",
+					"topic", l.Queue.Topic, "error", c.errs[i])
 			default:
 				outcomes[l.index] = c.errs[i]
 			}
@@ -143,7 +155,7 @@ func (s *Service) routeDead(
 		}
 		s.enablePriorities(m, to)
 		for _, d := range to {
-			letters = append(letters, letter{d, m, i})
+			letters = append(letters, letter{Destination: d, message: m, index: i})
 		}
 	}
 	return letters, outcomes, nil
@@ -153,7 +165,7 @@ func (s *Service) routeDead(
 func (s *Service) sendLetters(letters []letter) *collector {
 	c := &collector{errs: make([]error, len(letters)), done: make(chan struct{})}
 	for i, l := range letters {
-		s.send(l.message, []mq.Destination{l.Destination}, &receipt{publisher: c, sequence: uint64(i)})
+		s.send(l.message, []mq.Destination{l.Destination}, &receipt{publisher: c, sequence: uint64(i), due: l.due})
 	}
 	return c
 }

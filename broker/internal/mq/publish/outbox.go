@@ -28,6 +28,7 @@ type receipt struct {
 	holder    *mq.Holder   // may be nil
 	sequence  uint64
 	left      atomic.Int32
+	due       bool // of a scheduled message, whose sender can no longer be refused, so no length limit rejects it
 	failure   atomic.Pointer[error]
 	first     [1]mq.Destination // saves an allocation in routing
 }

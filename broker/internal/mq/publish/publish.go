@@ -179,19 +179,24 @@ func (s *Service) publish(ctx context.Context, p mq.Publish, mayCross bool) (int
 // goroutine, so a bad message never enters or delays a batch of other publishers. Dead letters are not validated.
 func (s *Service) validate(ctx context.Context, m *mq.Message, to []mq.Destination, r *receipt) []mq.Destination {
 	return slices.DeleteFunc(to, func(d mq.Destination) bool {
-		if s.cfg.Validate == nil || d.Queue.Topic == "" {
-			return false
+		err := s.checkSchema(ctx, m, d)
+		if err != nil {
+			r.failure.CompareAndSwap(nil, new(err))
 		}
-		err := s.cfg.Validate(ctx, d, m)
-		if err == nil {
-			return false
-		}
-		if api.CodeOf(err) == api.CodeInvalidRecord {
-			err = mq.Refuse(mq.PreconditionFailed, "queue '%s': %v", d.Queue.Name.Name, err)
-		}
-		r.failure.CompareAndSwap(nil, new(err))
-		return true
+		return err != nil
 	})
+}
+
+// checkSchema returns a refusal if a queue's schema rejects a message, and another error if the check has failed.
+func (s *Service) checkSchema(ctx context.Context, m *mq.Message, d mq.Destination) error {
+	if s.cfg.Validate == nil || d.Queue.Topic == "" {
+		return nil
+	}
+	err := s.cfg.Validate(ctx, d, m)
+	if err != nil && api.CodeOf(err) == api.CodeInvalidRecord {
+		return mq.Refuse(mq.PreconditionFailed, "queue '%s': %v", d.Queue.Name.Name, err)
+	}
+	return err
 }
 
 // send starts to store a message in queues. It applies no backpressure.

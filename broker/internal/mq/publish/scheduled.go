@@ -56,9 +56,33 @@ func (s *Service) routeDue(
 			continue
 		}
 		m = fromClient(m)
-		for _, d := range s.validate(ctx, m, s.withCopy(to, vhost, m, via, writer), new(receipt)) {
-			letters = append(letters, letter{d, m, i})
+		to, outcomes[i] = s.validateDue(ctx, m, s.withCopy(to, vhost, m, via, writer))
+		s.enablePriorities(m, to)
+		for _, d := range to {
+			letters = append(letters, letter{Destination: d, message: m, index: i, due: true})
 		}
 	}
 	return letters, outcomes, nil
+}
+
+// validateDue returns the queues whose schemas accept a message. It returns none if a check has failed, because the
+// message then stays in mq.SchedulerQueue and is routed again.
+func (s *Service) validateDue(
+	ctx context.Context, m *mq.Message, to []mq.Destination,
+) (valid []mq.Destination, _ error) {
+	for _, d := range to {
+		if err := s.checkSchema(ctx, m, d); err == nil {
+			valid = append(valid, d)
+		} else if mq.RefusalOf(err) == 0 {
+			return nil, err
+		}
+	}
+	return valid, nil
+}
+
+// readOnly reports whether a mirror keeps producers from a queue. A switchover does that to the scheduler's queue and
+// to its targets together, and may yet be cancelled.
+func (s *Service) readOnly(q *mq.Queue) bool {
+	t := s.topicOf(addressOf(q))
+	return t != nil && t.ReadOnly()
 }
