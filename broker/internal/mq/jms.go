@@ -140,6 +140,20 @@ func RequireJMS(level func(feature.Level, api.Code) (feature.Level, error)) erro
 	return err
 }
 
+// RequireIdentifiers returns an error unless all brokers know the identifiers of a selector, which may be nil. Brokers
+// below feature.JMSScheduler take JMSDestination and JMSReplyTo for NULL.
+func RequireIdentifiers(s *selector.Selector, level func(feature.Level, api.Code) (feature.Level, error)) error {
+	if !s.Uses("JMSDestination") && !s.Uses("JMSReplyTo") {
+		return nil
+	}
+	have, err := level(feature.JMSScheduler, api.CodeCoordinatorNotAvailable)
+	if err == nil && have < feature.JMSScheduler {
+		return Refuse(PreconditionFailed, "JMSDestination and JMSReplyTo in a selector need feature level %d and the "+
+			"cluster has %d: upgrade all brokers first", feature.JMSScheduler, have)
+	}
+	return err
+}
+
 // groupPriority is the default priority of JMS.
 const groupPriority = 4
 

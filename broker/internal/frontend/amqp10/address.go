@@ -14,20 +14,21 @@ const (
 	managementPath = "/management"
 )
 
+// queuePrefix is announced in the broker's open frame.
+const queuePrefix = "queue://"
+
 func isTopic(k jms.Kind) bool { return k == jms.Topic || k == jms.TempTopic }
 
 // parseAddress returns no destination for an empty address. A plain name has the kind otherwise.
 func parseAddress(address string, otherwise jms.Kind) (d jms.Destination, err error) {
+	address = withoutAddedPrefix(address)
 	switch {
 	case address == "":
 	case address == managementPath:
 		return d, notImplemented.errorf("declare queues and exchanges with AMQP 0-9-1 or the management API")
 	case strings.HasPrefix(address, queuesPath):
-		d.Kind = jms.Queue
 		d.Name, err = url.PathUnescape(address[len(queuesPath):])
-		if strings.Contains(d.Name, ",") { // RabbitMQ has no composite destinations
-			d = jms.Destination{Kind: jms.Exchange, Name: "/" + d.Name}
-		}
+		d = jms.LiteralQueue(d.Name) // RabbitMQ has no composite destinations and no wildcard queues
 	case strings.HasPrefix(address, exchangesPath):
 		path := address[len(exchangesPath):]
 		if exchange, _, _ := strings.Cut(path, "/"); strings.Contains(strings.ToUpper(exchange), "%2F") {
@@ -42,6 +43,23 @@ func parseAddress(address string, otherwise jms.Kind) (d jms.Destination, err er
 		return jms.Destination{}, invalidField.errorf("invalid address: %v", err)
 	}
 	return d, nil
+}
+
+// withoutAddedPrefix removes the queuePrefix that Qpid JMS puts before a queue name that is an address itself. In a
+// composite destination, the prefix gives the kind of the parts that have none.
+func withoutAddedPrefix(address string) string {
+	rest, _ := strings.CutPrefix(address, queuePrefix)
+	rabbitMQ := rest == managementPath || strings.HasPrefix(rest, queuesPath) || strings.HasPrefix(rest, exchangesPath)
+	hasScheme := jms.ParseDestination(rest, 0).Kind != 0
+	if rabbitMQ || hasScheme && !strings.Contains(rest, ",") {
+		return rest
+	}
+	return address
+}
+
+// namesQueue reports whether a destination is a queue that is addressed through the default exchange.
+func namesQueue(d jms.Destination) bool {
+	return d.Kind == jms.Exchange && strings.HasPrefix(d.Name, "/")
 }
 
 // addressOf returns an address that a client can use without a capability.

@@ -58,7 +58,7 @@ func (c *conn) open() error {
 	}); err != nil {
 		return err
 	}
-	c.model.Write(openFrame(codec.Symbol("topic-prefix"), "topic://", codec.Symbol("queue-prefix"), "queue://"))
+	c.model.Write(openFrame(codec.Symbol("topic-prefix"), "topic://", codec.Symbol("queue-prefix"), queuePrefix))
 	c.model.SetHeartbeat(idle/2, []byte(codec.EmptyFrame), idleTimeout)
 	return nil
 }

@@ -35,7 +35,7 @@ func (k *consumer) setSource(a *attachment) (codec.Value, error) {
 	switch kind := sub.Destination.Kind; {
 	case kind == 0:
 		return nil, notFound.errorf("the source has no address")
-	case isTopic(kind) || kind == jms.Exchange:
+	case isTopic(kind) || kind == jms.Exchange && !namesQueue(sub.Destination):
 		sub.Durable, sub.Shared = t.durability > 0, t.capabilities.Has(shared)
 		if t.distribution = "copy"; sub.Shared {
 			sub.Name, sub.Global = subscriptionName(a.name), t.capabilities.Has(global)

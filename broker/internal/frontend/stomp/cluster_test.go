@@ -41,7 +41,8 @@ func TestCluster(t *testing.T) {
 		"selectors": selectors, "groups": groups, "topics": topics, "durable": durable, "temporary": temporary,
 		"transactions": transactions, "RabbitMQ": rabbitMQ, "refusals": refusals, "heartbeats": heartbeats,
 		"WebSocket": webSocket, "version 1.0": version10, "pipelining": pipelining, "AMQP 0-9-1": amqpServer,
-		"auto-delete": autoDelete, "queue arguments": queueArguments,
+		"auto-delete": autoDelete, "queue arguments": queueArguments, "due at a full queue": dueAtFullQueue,
+		"wildcard browser": wildcardBrowser,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, brokers}) }) })
 	}

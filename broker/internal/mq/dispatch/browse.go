@@ -67,7 +67,11 @@ func (d *Dispatcher) BrowseQueue(ctx context.Context, req mq.Browse) (page mq.Pa
 }
 
 func (d *Dispatcher) checkSelector(text string) error {
-	if _, err := mq.ParseSelector(text); err != nil {
+	s, err := mq.ParseSelector(text)
+	if err == nil {
+		err = mq.RequireIdentifiers(s, d.route.Level)
+	}
+	if err != nil {
 		return err
 	}
 	return mq.RequireJMS(d.route.Level)

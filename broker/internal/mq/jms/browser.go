@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// browsersMax is the limit on the browsers of a connection. Each holds up to one page.
+	// browsersMax is the limit on the browsers of a connection. Each holds up to one page, even if it is a union.
 	browsersMax = 64
 	// drainsMax is the limit on the unanswered drains of a browser.
 	drainsMax = 1024
@@ -22,6 +22,7 @@ type browser struct {
 	failure  error
 	fetching bool
 	ended    bool
+	finished bool // it has ended, and the handler retains none of its messages
 	drains   []func()
 }
 
@@ -44,8 +45,14 @@ func (b *browser) advance() {
 	case b.page.End || b.failure != nil:
 		b.ended, b.page = true, mq.Page{}
 		k.handler.Ended(b.failure)
-	case k.hasCredit() && retained == 0:
+	case k.hasCredit() && retained == 0 && b.hasTurn():
 		b.fetch()
+	}
+	finishes := b.ended && retained == 0 && !b.finished
+	b.finished = b.finished || finishes
+	usedUp := !k.hasCredit() && len(b.drains) > 0
+	if k.parent != nil && (finishes || usedUp) { // other members wait for their turn, or to answer a drain
+		k.conn.locked(k.parent.consumer.schedule)
 	}
 	if b.ended || !k.hasCredit() {
 		for _, done := range b.drains {
@@ -53,6 +60,11 @@ func (b *browser) advance() {
 		}
 		b.drains = nil
 	}
+}
+
+func (b *browser) hasTurn() bool {
+	u := b.consumer.parent
+	return u == nil || u.browsing == b.consumer
 }
 
 func (b *browser) fetch() {
@@ -72,11 +84,13 @@ func (k *Consumer) browse(from int64) (mq.Page, error) {
 		mq.Browse{Queue: inVHost(k.queue), Owner: k.conn.owner, Selector: k.Selector, From: from})
 }
 
-// openBrowser reads the first page, so that a refusal answers the client's request.
+// openBrowser reads the first page, so that a refusal answers the client's request. A later member of a union
+// keeps no messages, and reads them again in its turn.
 func (k *Consumer) openBrowser() error {
 	browsers := 0
 	for other := range k.conn.consumers {
-		if other.Browse {
+		own := k.parent != nil && other == k.parent.consumer
+		if other.Browse && other.parent == nil && !own {
 			browsers++
 		}
 	}
@@ -87,6 +101,9 @@ func (k *Consumer) openBrowser() error {
 		return err
 	}
 	page, err := k.browse(0)
+	if k.parent != nil && len(k.parent.joined) > 0 && len(page.Messages) > 0 {
+		page = mq.Page{}
+	}
 	k.browser = &browser{consumer: k, page: page}
 	return err
 }

@@ -47,6 +47,14 @@ func (d Destination) pattern() bool {
 	return slices.ContainsFunc(words, isWildcard)
 }
 
+// LiteralQueue returns the one queue with a name, in which commas and wildcards have no meaning.
+func LiteralQueue(name string) Destination {
+	if d := (Destination{Queue, name}); !d.composite() && !d.pattern() {
+		return d
+	}
+	return Destination{Exchange, "/" + name}
+}
+
 // literalPrefix returns what precedes the first wildcard of a pattern.
 func literalPrefix(pattern string) (prefix string) {
 	for word := range strings.SplitSeq(pattern, ".") {

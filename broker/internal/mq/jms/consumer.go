@@ -117,11 +117,19 @@ func (k *Consumer) Close() error {
 	return complete(c.ctx, k.source.Cancel)
 }
 
-// pause returns when the handler gets no more calls.
+// pause returns when the handler gets no more calls, also from the members of a union.
 func (k *Consumer) pause() {
 	k.conn.calling.Lock()
 	defer k.conn.calling.Unlock()
-	k.conn.locked(func() { k.started = false })
+	k.conn.locked(func() {
+		k.started = false
+		if k.union == nil {
+			return
+		}
+		for _, m := range k.union.members {
+			m.started = false
+		}
+	})
 }
 
 // stop returns the messages that the handler has not seen.

@@ -104,6 +104,16 @@ func (k *Consumer) joinNamed() error {
 	}
 }
 
+// hasLiteralTopic reports whether s resumes a subscription to one topic with a comma in its name. Brokers of feature
+// level 9 create these for AMQP 1.0 clients.
+func (c *Conn) hasLiteralTopic(s Subscription) bool {
+	if c.broker == nil || s.Name == "" || !s.Destination.composite() {
+		return false
+	}
+	q, err := c.find(subscriptionQueue(c.clientID, s))
+	return err == nil && s.describedBy(q.Arguments).Destination == s.Destination
+}
+
 // prepareNamed returns the queue of a subscription. It replaces one with another topic or selector, as JMS demands.
 func (c *Conn) prepareNamed(read context.Context, s Subscription) (none mq.Queue, _ error) {
 	name := subscriptionQueue(c.clientID, s)

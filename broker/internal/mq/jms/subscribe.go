@@ -57,6 +57,9 @@ func (c *Conn) Subscribe(s Subscription, h Handler) (*Consumer, error) {
 		return nil, err
 	}
 	k := &Consumer{Subscription: s, conn: c, handler: h}
+	if c.hasLiteralTopic(s) {
+		parts = []Destination{s.Destination}
+	}
 	if len(parts) == 1 && !parts[0].pattern() {
 		k.Destination = parts[0]
 		err = c.open(k)

@@ -31,9 +31,10 @@ type union struct {
 	prefetch, settled atomic.Int64
 
 	// These belong to the writer.
-	exhausted int      // the number of browsers that have delivered all
-	ended     bool     // the handler has been told
-	drains    []func() // those that have not begun
+	exhausted int       // the number of browsers that have delivered all
+	browsing  *Consumer // the one member that may hold a page
+	ended     bool      // the handler has been told
+	drains    []func()  // those that have not begun
 }
 
 // member is the Handler of a union's member.

@@ -28,10 +28,11 @@ func (u *union) advance() {
 	var members []*Consumer
 	k.conn.locked(func() { members = u.members })
 	returning := false
+	u.browsing = nil
 	for _, m := range members {
 		switch total := m.delivered + m.returned + u.room(); {
 		case m.browser != nil:
-			k.conn.locked(m.schedule)
+			u.advanceBrowser(m)
 		case m.returning:
 			returning = true
 		case m.Pull && total != m.allowed.Load():
@@ -45,6 +46,16 @@ func (u *union) advance() {
 	if !returning && len(u.drains) > 0 {
 		u.drain(members, u.drains)
 		u.drains = nil
+	}
+}
+
+// advanceBrowser lets the members list their queues one after the other.
+func (u *union) advanceBrowser(m *Consumer) {
+	if u.browsing == nil && !m.browser.finished {
+		u.browsing = m
+	}
+	if u.browsing == m || len(m.browser.drains) > 0 {
+		m.conn.locked(m.schedule)
 	}
 }
 

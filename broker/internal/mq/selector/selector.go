@@ -80,3 +80,21 @@ func (s *Selector) String() string {
 	}
 	return s.text
 }
+
+// Uses reports whether the selector contains an identifier.
+func (s *Selector) Uses(identifier string) bool {
+	if s == nil {
+		return false
+	}
+	for code := s.code; code != ""; {
+		op, operand := opcode(code[0]), ""
+		code = code[1:]
+		if op >= opIdentifier {
+			operand, code = cutOperand(code)
+		}
+		if op == opIdentifier && operand == identifier {
+			return true
+		}
+	}
+	return false
+}

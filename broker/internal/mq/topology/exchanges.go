@@ -80,6 +80,9 @@ func (t *Topology) AlterBinding(ctx context.Context, req mq.AlterBinding) (none 
 		case req.Delete:
 			return t.submit(ctx, registry.Delete, e)
 		}
+		if err := t.checkIdentifiers(req.Binding); err != nil {
+			return err
+		}
 		return t.submit(ctx, registry.Create, e)
 	})
 }

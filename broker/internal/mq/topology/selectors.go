@@ -48,3 +48,9 @@ func (t *Topology) checkRestriction(b mq.Binding) error {
 	}
 	return mq.RequireJMS(t.route.Level)
 }
+
+// checkIdentifiers is only for a new binding, so that an existing subscription can be resumed during an upgrade.
+func (t *Topology) checkIdentifiers(b mq.Binding) error {
+	s, _ := mq.ParseSelector(string(mq.Text(b.Arguments[mq.SelectorArgument]))) // checkRestriction has accepted it
+	return mq.RequireIdentifiers(s, t.route.Level)
+}
