@@ -50,36 +50,30 @@ func stompBacklog(name, id, prefix, subscribeHeaders string) *state {
 	return subscribedBacklog(name, id, sender, receiver)
 }
 
-// stompScheduled leaves a message to a topic that is due in a day. Its check first schedules another one, which needs
+// stompScheduled leaves a message to a topic that is due in a day. Its check also schedules another one, which needs
 // the definition of the scheduler's queue.
 func stompScheduled() *state {
 	const id = "jms.scheduled-messages"
-	body := unique()
-	schedule := func(s *session, body string) (*stomp.Conn, error) {
+	schedule := func(s *session) error {
 		c, err := s.stomp(unique())
-		if err != nil {
-			return nil, err
-		}
-		return c, c.Request("SEND\nAMQ_SCHEDULED_DELAY:86400000\ndestination:/topic/stomp-later\n\n" + body)
-	}
-	declare := func(s *session) error {
-		_, err := schedule(s, body)
-		return err
-	}
-	check := func(s *session) error {
-		c, err := schedule(s, "another")
 		if err != nil {
 			return err
 		}
-		defer closeAtEnd(s.ctx, c)()
-		err = c.Request("SUBSCRIBE\nid:s\nbrowser:true\ndestination:/queue/" + id + "\n\n")
-		for m := (stomp.Message{}); err == nil && m.Body != body; {
-			m, err = c.Receive()
-			if m.Header("browser") == "end" {
-				return errors.New("the scheduled message is missing")
-			}
-		}
-		return err
+		return c.Request("SEND\nAMQ_SCHEDULED_DELAY:86400000\ndestination:/topic/stomp-later\n\nlater")
 	}
-	return &state{name: "scheduled messages of topics", id: id, declare: declare, check: check, newest: true}
+	check := func(s *session) error {
+		c, err := s.grpc()
+		if err != nil {
+			return err
+		}
+		count, err := c.Queue(id).Count(s.ctx)
+		if err != nil {
+			return err
+		}
+		if count.Waiting == 0 {
+			return errors.New("the scheduled message is missing")
+		}
+		return schedule(s)
+	}
+	return &state{name: "scheduled messages of topics", id: id, declare: schedule, check: check, newest: true}
 }

@@ -43,15 +43,8 @@
   subject: A scheduled message in a queue with a backlog
   real: It joins the end when it is due.
   flotilla: It goes ahead of the backlog when it is due.
-  reason: The message is in the queue's log from its send on. To move it could store it twice after a leader change.
-
-- id: endless-schedules
-  page: jms.md
-  subject: >-
-    `AMQ_SCHEDULED_CRON`, a negative `AMQ_SCHEDULED_REPEAT`, and `ActiveMQ.Scheduler.Management`
-  real: Jobs run until a client removes them.
-  flotilla: Endless schedules are refused, and there are no jobs to list or remove.
-  reason: Each copy of a message is charged to its sender's quota at the send, which an endless schedule would escape.
+  reason: >-
+    A message keeps the position in the replicated log that its send has given it, and a queue delivers by position.
 
 - id: transient-dead-letters
   page: jms.md
@@ -73,9 +66,9 @@
   page: jms.md
   subject: Properties of a dead letter
   real: >-
-    `dlqDeliveryFailureCause` is set for expiry, and has the exception of an OpenWire client.
-  flotilla: It is always set, and names only the kind of cause. `x-first-death-*` and `x-last-death-*` are set too.
-  reason: RabbitMQ clients and the redrive read the same dead letters, and a rejection is replicated without a text.
+    `dlqDeliveryFailureCause` is missing after a STOMP client's rejection.
+  flotilla: It is always set. `x-first-death-*` and `x-last-death-*` are set too.
+  reason: RabbitMQ clients and the redrive read the same dead letters, and need their origin and cause.
 
 - id: send-to-wildcard
   page: jms.md
@@ -92,20 +85,6 @@
   flotilla: It gets the messages of all parts.
   reason: ActiveMQ silently ignores the other parts.
 
-- id: durable-composite
-  page: jms.md
-  subject: A durable subscription to a composite destination
-  real: It is accepted.
-  flotilla: It is refused. Use a wildcard, or one subscription for each topic.
-  reason: Each delivery is checked against the ACLs of the subscription's one topic or pattern.
-
-- id: topic-deletion
-  page: jms.md
-  subject: Deleting a topic
-  real: It is refused while the topic has subscriptions.
-  flotilla: It succeeds, and has no effect.
-  reason: A topic is a routing key, and stores nothing.
-
 - id: queue-no-local
   page: jms.md
   subject: >-
@@ -113,15 +92,15 @@
   real: The consumer skips the messages of its connection.
   flotilla: It has no effect.
   reason: >-
-    Flotilla is safer: JMS defines the option only for topics, and skipped messages would stay in the queue.
+    JMS leaves the option unspecified for queues, so a portable application cannot rely on it.
 
 - id: selector-extensions
   page: jms.md
   subject: >-
-    `XPATH`, `XQUERY` and functions such as `REGEX` in a selector
+    `XPATH` and `XQUERY` in a selector
   real: They are evaluated.
   flotilla: The selector is refused.
-  reason: Each selector has a budget of steps for a message, within which XML parsing and backtracking do not stay.
+  reason: Each selector has a budget of steps for a message, within which the parsing of an XML body does not stay.
 
 - id: selector-redelivery
   page: jms.md
@@ -271,9 +250,9 @@
 - id: structured-bodies
   page: stomp.md
   subject: Map and stream messages
-  real: The body is empty, unless the header `transformation` asks for XStream's XML or JSON.
-  flotilla: The body is JSON, and `transformation` is an ordinary header.
-  reason: ActiveMQ loses the body by default, and Flotilla's brokers never deserialise Java objects.
+  real: Without the header `transformation`, the body is empty.
+  flotilla: The body is JSON.
+  reason: ActiveMQ loses the body.
 
 - id: verbatim-headers
   page: stomp.md
