@@ -87,7 +87,7 @@ func TestDescribeSettings(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 	}
-	if flush := list[8]; !reflect.DeepEqual(flush.Value, "os") {
+	if flush := list[9]; !reflect.DeepEqual(flush.Value, "os") {
 		t.Errorf("%+v", flush)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -17,6 +18,10 @@ func StoredSettings(set map[string]string, level feature.Level) (map[string]stri
 	out := maps.Clone(set)
 	for _, key := range slices.Sorted(maps.Keys(set)) {
 		value := canonical(key, set[key])
+		if level < feature.QueuePolicies && key == topicrules.AMQPPriorities {
+			return nil, api.Errorf(api.CodeInvalidConfig,
+				"%s needs feature level %d and the cluster has %d: upgrade all brokers first", key, feature.QueuePolicies, level)
+		}
 		if level < feature.Readers && (key == DeliveryPaused || key == PausedTopics) {
 			return nil, api.Errorf(api.CodeInvalidConfig,
 				"%s needs feature level %d and the cluster has %d: upgrade all brokers first", key, feature.Readers, level)

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
@@ -55,7 +56,28 @@ func (t *term) trimmed(ctx context.Context, take func()) error {
 	})
 }
 
+// redeliveryWait is how long a queue stays over its limit if the Take after SettleForRedelivery does not come.
+const redeliveryWait = 5 * time.Second
+
+// SettleForRedelivery is Settle for releases in the queue's own group that a consumer is ready to take again. The
+// length limit discards nothing until the next Take has returned, because the released messages would be the first.
+func (s *Service) SettleForRedelivery(ctx context.Context, list []Settlement) (outcomes []Outcome, err error) {
+	t, err := s.lead()
+	if err != nil {
+		return nil, err
+	}
+	failed := t.trimmed(ctx, func() {
+		outcomes, err = t.settle(ctx, "", list)
+		t.trimAfter.Store(time.Now().Add(redeliveryWait).UnixMilli())
+	})
+	return outcomes, cmp.Or(failed, err)
+}
+
 func (t *term) trim(ctx context.Context) error {
+	if time.Now().UnixMilli() < t.trimAfter.Load() {
+		return nil
+	}
+	t.trimAfter.Store(0)
 	if err := t.confirm(ctx); err != nil {
 		return err
 	}

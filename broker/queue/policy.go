@@ -150,6 +150,9 @@ func (g *groupTerm) enforceOnce(log Records) (next int64) {
 		if len(g.pages) > 0 {
 			consider(never)
 		}
+		if settings.policy.dropsHead() {
+			consider(t.trimAfter.Load())
+		}
 		consider(g.free(now, func(m *message) bool {
 			consider(m.expires)
 			return true

@@ -338,7 +338,11 @@ func (s *Service) Take(ctx context.Context, req TakeRequest) ([]Message, error) 
 		return t.take(ctx, req)
 	}
 	var got []Message
-	if failed := t.trimmed(ctx, func() { got, err = t.take(ctx, req) }); failed != nil {
+	failed := t.trimmed(ctx, func() {
+		got, err = t.take(ctx, req)
+		t.trimAfter.Store(0)
+	})
+	if failed != nil {
 		return nil, failed
 	}
 	return got, err

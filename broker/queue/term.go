@@ -56,7 +56,8 @@ type term struct {
 
 	measuring chan struct{} // a lock, before a desk's: whoever has it may use gauge
 	gauge     gauge
-	tickets   sync.Map // *ticket by producer ID
+	trimAfter atomic.Int64 // Unix ms, or 0; see SettleForRedelivery
+	tickets   sync.Map     // *ticket by producer ID
 	ttl       ttlTracker
 	moves     atomic.Uint64 // of messages to the back of the queue
 	searches  atomic.Uint64 // calls of Select

@@ -31,6 +31,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
@@ -172,6 +173,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	if group != "" {
 		c = c.For(own)
 	} else {
+		c.Priorities = c.Priorities || t.Settings[topicrules.AMQPPriorities] == "true"
 		c = c.For(nil) // drops priorities that two alterations at the same time have put beside what excludes them
 	}
 	if c.DeadLetter == api.OriginalTopic(topic) { // else its dead letters would come back to it

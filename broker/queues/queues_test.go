@@ -3,6 +3,7 @@ package queues
 import (
 	"testing"
 
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -21,6 +22,19 @@ func TestPrioritiesGiveWay(t *testing.T) {
 			if got := q.parseSettings(s, "jobs", group).Priorities; got != (key == "queue.lock.ms") {
 				t.Errorf("with %s, subscription %q: priorities are %v", key, group, got)
 			}
+		}
+	}
+}
+
+func TestSubscriptionsDoNotInheritAMQPPriorities(t *testing.T) {
+	q := &Queues{route: &route.Router{}}
+	for order, want := range map[string]bool{"none": true, "key": false} {
+		set := map[string]string{"queue": "true", metadata.DeadLetterTopic: "dead", topicrules.AMQPPriorities: "true",
+			"queue.order": order}
+		s := &metadata.State{Level: feature.QueuePolicies, Topics: map[string]*metadata.Topic{"jobs": {Settings: set}}}
+		own, other := q.parseSettings(s, "jobs", "").Priorities, q.parseSettings(s, "jobs", "billing").Priorities
+		if err := metadata.CheckTogether(set, 3); err != nil || own != want || other {
+			t.Errorf("with queue.order=%s, the queue has priorities: %t, its subscription: %t; %v", order, own, other, err)
 		}
 	}
 }

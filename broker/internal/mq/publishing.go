@@ -104,6 +104,12 @@ type Store interface {
 	Done() <-chan struct{}
 }
 
+// Redeliverer is a Store that can deliver requeued messages again before it applies its length limit.
+type Redeliverer interface {
+	// Redeliver is Settle with a verb that requeues, for a caller that will call Take next.
+	Redeliver(ctx context.Context, verb Verb, tokens []Token) error
+}
+
 // Counts are the numbers of a queue's messages in each state.
 type Counts struct {
 	Ready, Locked int64

@@ -168,7 +168,9 @@ type QueueStatus struct {
 type DeclareQueue struct {
 	QueueDefinition
 	Passive bool // only check that it exists
-	Owner   Owner
+	// Imported drops the arguments that only other types of queues have, instead of refusing them.
+	Imported bool
+	Owner    Owner
 }
 
 // DeleteQueue deletes a queue and its bindings, and cancels its consumers.

@@ -13,8 +13,15 @@ type TopicSetting struct {
 	Check             func(value string) error
 }
 
+// AMQPPriorities is queue.priorities for the topic's own queue only. It needs feature.QueuePolicies.
+const AMQPPriorities = "amqp.priorities"
+
 // TopicSettings are those of all protocols.
 var TopicSettings = []TopicSetting{
+	{Key: AMQPPriorities, Default: "false", Check: Matching("true|false", "true or false"),
+		Doc: "Whether the topic's own queue, but no subscription, delivers by priority. A quorum queue sets it for its " +
+			"first message with a high priority. Ignored with queue.order, queue.dedup.ms or queue.delay.ms. " +
+			"Flotilla-specific."},
 	{Key: MQTTFiltersSetting, Check: checkMQTTFilters,
 		Doc: "MQTT topic filters, separated by commas. The topic stores the MQTT messages that match, and its records " +
 			"reach MQTT subscribers. Flotilla-specific."},

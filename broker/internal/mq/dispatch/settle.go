@@ -21,6 +21,7 @@ type round struct {
 	tokens   [mq.Nack + 1][]mq.Token // by verb
 	receipts []receipt
 	done     chan struct{} // nil if nobody waits
+	awaited  bool          // a consumer has credit for the messages that become ready again
 }
 
 // receipt is the last settlement of a proxy in a round.
@@ -76,6 +77,7 @@ func (h *home) nextRound() *round {
 		return nil
 	}
 	r := h.next
+	r.awaited = len(h.ready) > 0 && !h.selective()
 	h.next, h.settling = round{}, true
 	return &r
 }
@@ -99,8 +101,12 @@ func (h *home) runRounds(next *round) {
 
 func (h *home) storeRound(r *round) error {
 	for verb, tokens := range r.tokens {
+		settle := h.store.Settle
+		if store, ok := h.store.(mq.Redeliverer); ok && r.awaited && requeues(mq.Verb(verb)) {
+			settle = store.Redeliver
+		}
 		for part := range slices.Chunk(tokens, 8*takeMax) {
-			if err := h.store.Settle(h.ctx, mq.Verb(verb), part); err != nil {
+			if err := settle(h.ctx, mq.Verb(verb), part); err != nil {
 				return err
 			}
 		}

@@ -106,15 +106,26 @@ var verbs = map[mq.Verb]queue.Verb{
 }
 
 func (s *store) Settle(ctx context.Context, verb mq.Verb, tokens []mq.Token) error {
+	return s.settleAll(ctx, verb, tokens, false)
+}
+
+var _ mq.Redeliverer = (*store)(nil)
+
+// Redeliver follows RabbitMQ, where only a quorum queue serves its consumers before it applies the length limit.
+func (s *store) Redeliver(ctx context.Context, verb mq.Verb, tokens []mq.Token) error {
+	return s.settleAll(ctx, verb, tokens, s.queue.Type() == mq.QuorumType && s.queue.Subscription == "")
+}
+
+func (s *store) settleAll(ctx context.Context, verb mq.Verb, tokens []mq.Token, redeliver bool) error {
 	for part := range slices.Chunk(tokens, commandMessages) {
-		if err := s.settle(ctx, verb, part); err != nil {
+		if err := s.settle(ctx, verb, part, redeliver); err != nil {
 			return s.route.Error(err, nil)
 		}
 	}
 	return nil
 }
 
-func (s *store) settle(ctx context.Context, verb mq.Verb, tokens []mq.Token) error {
+func (s *store) settle(ctx context.Context, verb mq.Verb, tokens []mq.Token, redeliver bool) error {
 	if verb == mq.Reject {
 		items := make([]queue.Item, len(tokens))
 		for i, t := range tokens {
@@ -126,6 +137,10 @@ func (s *store) settle(ctx context.Context, verb mq.Verb, tokens []mq.Token) err
 	for i, t := range tokens {
 		list[i].Item = queue.Item{Offset: record.Offset(t.Offset), Turn: t.Turn, Verb: stored, Strict: true}
 		list[i].Nack = verb == mq.Nack
+	}
+	if redeliver {
+		_, err := s.service.SettleForRedelivery(ctx, list)
+		return err
 	}
 	_, err := s.service.Settle(ctx, s.queue.Subscription, list)
 	return err

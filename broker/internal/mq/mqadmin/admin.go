@@ -109,7 +109,7 @@ func (a Admin) ConsumersOf(ctx context.Context, vhost string, queues ...mq.Queue
 }
 
 // Create creates an mq.VHost, mq.Policy, mq.Exchange, mq.QueueDefinition or mq.Binding, unless it exists as defined.
-// It replaces the first two if they differ.
+// It replaces the first two if they differ. A queue may also be given as an mq.DeclareQueue.
 func (a Admin) Create(ctx context.Context, object any) (err error) {
 	switch o := object.(type) {
 	case mq.VHost:
@@ -120,6 +120,8 @@ func (a Admin) Create(ctx context.Context, object any) (err error) {
 		_, err = Retry(ctx, a, mq.OpDeclareExchange, mq.Topology.DeclareExchange, mq.DeclareExchange{Exchange: o})
 	case mq.QueueDefinition:
 		_, err = Retry(ctx, a, mq.OpDeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{QueueDefinition: o})
+	case mq.DeclareQueue:
+		_, err = Retry(ctx, a, mq.OpDeclareQueue, mq.Topology.DeclareQueue, o)
 	case mq.Binding:
 		_, err = Retry(ctx, a, mq.OpAlterBinding, mq.Topology.AlterBinding, mq.AlterBinding{Binding: o})
 	default:

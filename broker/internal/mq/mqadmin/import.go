@@ -226,7 +226,7 @@ func (im *importer) apply(stage []step) error {
 			refusals[i] = fmt.Errorf("there is no %s %q", s.needs[j].kind, s.needs[j].name)
 		} else if !im.dryRun && ctx.Err() == nil {
 			group.Go(func() error {
-				if refusals[i] = im.Create(ctx, s.object); interrupts(refusals[i]) {
+				if refusals[i] = im.Create(ctx, asImported(s.object)); interrupts(refusals[i]) {
 					return fmt.Errorf("the import stopped at %s %q, and can be repeated: %w", s.kind, s.name, refusals[i])
 				}
 				return nil
@@ -251,4 +251,11 @@ func (im *importer) apply(stage []step) error {
 func interrupts(err error) bool {
 	code := api.CodeOf(err)
 	return err != nil && mq.RefusalOf(err) == 0 && (code.Retriable() || code == api.CodeInternal)
+}
+
+func asImported(object any) any {
+	if d, ok := object.(mq.QueueDefinition); ok {
+		return mq.DeclareQueue{QueueDefinition: d, Imported: true}
+	}
+	return object
 }

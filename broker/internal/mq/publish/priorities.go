@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
@@ -13,7 +14,7 @@ import (
 // the first such message. It then applies to all messages that have not been delivered.
 
 const (
-	prioritiesSetting = "queue.priorities"
+	prioritiesSetting = topicrules.AMQPPriorities
 	// prioritiesTimeout bounds the wait for the setting. After a failure, no publisher waits for prioritiesPause.
 	prioritiesTimeout, prioritiesPause = 2 * time.Second, 10 * time.Second
 )
@@ -40,10 +41,14 @@ func (s *Service) enablePriorities(m *mq.Message, to []mq.Destination) {
 	}
 }
 
-// lacksPriorities returns false if an operator has chosen the setting, or one that excludes it.
+// lacksPriorities returns false if an operator has decided on priorities, or chosen a setting that excludes them. A
+// publisher also must not reorder a topic that is older than its queue, and so has consumers of other protocols.
 func (s *Service) lacksPriorities(q *mq.Queue) bool {
 	t := s.topicOf(addressOf(q))
-	if t == nil || t.Settings[prioritiesSetting] != "" || t.ReadOnly() {
+	if t == nil || q.Origin != mq.OriginCreated || t.ReadOnly() {
+		return false
+	}
+	if t.Settings[prioritiesSetting] != "" || t.Settings["queue.priorities"] != "" {
 		return false
 	}
 	c := s.cfg.Route.Metadata.Latest().TopicConfig(t, api.NoBroker).Queue

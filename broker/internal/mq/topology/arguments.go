@@ -37,7 +37,7 @@ var queueRules = map[string]rule{
 	mq.SourceStartArgument:        oneOf("earliest", "latest"),
 	"x-queue-mode":                oneOf("default", "lazy"),
 	"x-queue-version":             between(1, 2),
-	"x-queue-leader-locator":      oneOf("client-local", "balanced", "random", "least-leaders"),
+	"x-queue-leader-locator":      oneOf("client-local", "balanced", "random", "least-leaders", "min-masters"),
 	"x-quorum-initial-group-size": between(1, math.MaxInt64),
 	"x-initial-cluster-size":      between(1, math.MaxInt64),
 	"x-max-age":                   age,
@@ -64,9 +64,12 @@ var typeArguments = map[string][]string{
 	},
 }
 
-// CheckQueue returns the refusal that creating a queue gets in any state. If the definition leaves the type to the
+// CheckQueue returns the refusal that importing a queue gets in any state. If the definition leaves the type to the
 // virtual host, it does not check what depends on the type.
 func CheckQueue(d mq.QueueDefinition) error {
+	if hasType(d) {
+		d = withoutForeignArguments(d)
+	}
 	if err := cmp.Or(checkDeclaration(d), checkArguments(d)); err != nil || !hasType(d) {
 		return err
 	}
@@ -106,7 +109,7 @@ func checkDeclaration(d mq.QueueDefinition) error {
 func checkType(d mq.QueueDefinition) error {
 	s, kind := subject{"queue", d.Name}, d.Type()
 	for _, key := range slices.Sorted(maps.Keys(d.Arguments)) {
-		if isTypeArgument(key) && !slices.Contains(typeArguments[kind], key) {
+		if isForeignArgument(key, kind) {
 			return invalidArgument(s, key, "queues of type "+kind+" do not support it")
 		}
 	}
@@ -124,13 +127,24 @@ func checkType(d mq.QueueDefinition) error {
 	return nil
 }
 
-func isTypeArgument(key string) bool {
+// isForeignArgument reports whether only other types of queues have an argument.
+func isForeignArgument(key, kind string) bool {
 	for _, keys := range typeArguments {
 		if slices.Contains(keys, key) {
-			return true
+			return !slices.Contains(typeArguments[kind], key)
 		}
 	}
 	return false
+}
+
+// withoutForeignArguments removes the arguments of other types from a classic or quorum queue, on which they have no
+// effect. A queue that predatesStrictRules may have them, and so may its exported definition.
+func withoutForeignArguments(d mq.QueueDefinition) mq.QueueDefinition {
+	if kind := d.Type(); kind == classic || kind == quorum {
+		d.Arguments = maps.Clone(d.Arguments)
+		maps.DeleteFunc(d.Arguments, func(key string, _ any) bool { return isForeignArgument(key, kind) })
+	}
+	return d
 }
 
 func unfitForQuorum(d mq.QueueDefinition) (property string) {

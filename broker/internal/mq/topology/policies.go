@@ -50,8 +50,7 @@ var policyRules = func() map[string]rule {
 var foreignPolicyKeys = map[string][]string{
 	classic: strings.Fields(`delivery-limit dead-letter-strategy max-in-memory-length max-in-memory-bytes
 		target-group-size`),
-	quorum: strings.Fields(`queue-mode queue-master-locator ha-mode ha-params ha-sync-mode ha-promote-on-shutdown
-		ha-promote-on-failure`),
+	quorum: {"queue-mode", "queue-master-locator"},
 }
 
 // CheckPolicy returns the refusal that storing a policy gets in any state.
@@ -230,7 +229,8 @@ func addQuorumRules(s *mq.QueueSettings, q *mq.Queue, policy mq.Table) {
 	strategy := firstText(q.Arguments["x-dead-letter-strategy"], policy["dead-letter-strategy"])
 	atLeastOnce := strategy != nil && *strategy == "at-least-once"
 	s.KeepDeadLetters = atLeastOnce && s.Overflow != mq.DropHead && s.DeadLetterExchange != nil
-	s.TwoPriorities = s.MaxPriority == 0
+	// The backlog of an older queue is stored without priorities, so later messages of the same one would overtake it.
+	s.TwoPriorities = s.MaxPriority == 0 && !predatesStrictRules(q)
 	switch {
 	case optionalInteger(q.Arguments["x-delivery-limit"]) != nil || policy["delivery-limit"] != nil:
 		s.NackToBack = s.DeliveryLimit == mq.Unlimited

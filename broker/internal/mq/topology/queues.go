@@ -101,6 +101,9 @@ func (t *Topology) create(ctx context.Context, req mq.DeclareQueue) (none mq.Que
 		return none, mq.Refuse(mq.PreconditionFailed, "an exclusive queue needs an open connection")
 	}
 	req.QueueDefinition = withDefaultType(req.QueueDefinition, v)
+	if req.Imported {
+		req.QueueDefinition = withoutForeignArguments(req.QueueDefinition)
+	}
 	if err := cmp.Or(checkArguments(req.QueueDefinition), checkType(req.QueueDefinition)); err != nil {
 		return none, err
 	}
@@ -274,8 +277,7 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 		case status.Dead > 0 && q.Settings.DeadLetterExchange != nil && time.Since(began) < deadLetterWait:
 			return api.Errorf(api.CodeRequestTimedOut, "%s is still storing dead letters", s)
 		case status.Dead > 0 && q.Settings.DeadLetterExchange != nil:
-			return mq.Refuse(mq.PreconditionFailed, "%s has %d dead letters that no queue has taken: repair their route, "+
-				"or drop them with `flotilla topic delete`", s, status.Dead)
+			return deadLettersWaiting(q.Queue, status.Dead)
 		case q.local && q.Home != t.route.ID:
 			if err := t.askToRegister(ctx, q); err != nil {
 				return err
@@ -287,6 +289,15 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 		return t.Remove(ctx, q.Queue)
 	})
 	return ready, err
+}
+
+func deadLettersWaiting(q *mq.Queue, n int64) error {
+	advice := "repair their route"
+	if q.Subscription == "" { // the topic of a subscription has other readers
+		advice += ", or drop them with `flotilla topic delete`"
+	}
+	return mq.Refuse(mq.PreconditionFailed, "%s has %d dead letters that no queue has taken: %s",
+		subject{"queue", q.Name}, n, advice)
 }
 
 // keepsTopic reports whether a queue's topic outlives it. Programs delete queues by name without knowing what they are.

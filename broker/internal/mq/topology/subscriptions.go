@@ -33,7 +33,7 @@ func topicName(value any) string {
 func checkSubscription(d mq.QueueDefinition) error {
 	s := subject{"queue", d.Name}
 	switch key := NeedsOnePartition(combine(&mq.Queue{QueueDefinition: d}, nil)); {
-	case !d.Durable || d.Exclusive || d.Name.Name == "":
+	case !d.Durable || d.Exclusive || d.Name.Name == "" || reserved(d.Name.Name): // a generated name is reserved
 		return invalidArgument(s, mq.SourceArgument, "the queue must be durable, have a name, and not be exclusive")
 	case isStream(d):
 		return invalidArgument(s, "x-queue-type", "a subscription to a topic cannot be a stream")

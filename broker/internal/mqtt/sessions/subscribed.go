@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // subscribedTimeout bounds the search for a subscriber.
@@ -37,7 +38,7 @@ var (
 // MayBeSubscribed returns false if no subscription in the cluster matches a topic. If in doubt, it returns true.
 func (s *Service) MayBeSubscribed(ctx context.Context, tenant tenancy.Key, topic string) bool {
 	req := subscribedRequest{tenant, topic}
-	if s.hasLiveSubscriber(req) {
+	if s.Route.Metadata.Level() < feature.MQTTCrossings || s.hasLiveSubscriber(req) { // older brokers cannot be asked
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, subscribedTimeout)
@@ -78,10 +79,15 @@ func (s *Service) existingSpace(tenant tenancy.Key) *space {
 	return s.spaces[tenant]
 }
 
+// onStoredSubscriber confirms its leadership only for a negative answer, since a positive one may be wrong anyway.
 func (c *coordinator) onStoredSubscriber(ctx context.Context, req subscribedRequest) (found bool, _ error) {
+	search := func(s *state.State) { found = s.MayBeSubscribed(req.tenant, req.topic) }
+	if err := c.read(search); err != nil || found {
+		return found, err
+	}
 	if err := c.confirm(ctx); err != nil {
 		return false, err
 	}
-	err := c.read(func(s *state.State) { found = s.MayBeSubscribed(req.tenant, req.topic) })
+	err := c.read(search)
 	return found, err
 }

@@ -19,26 +19,6 @@
   reason: All durable queues are replicated.
   untested: It concerns capacity.
 
-- id: transient-queues
-  page: rabbitmq.md
-  subject: Non-durable queues
-  real: They move messages to the disk when memory is short.
-  flotilla: >-
-    They are never written to disk. At their [memory limit](../reference/limits.md#amqp-consumers), new messages are
-    nacked or dropped.
-  reason: Only replicated topics use the disk.
-  untested: A scenario would have to fill the memory.
-
-- id: channels
-  page: rabbitmq.md
-  subject: Channels
-  real: Each channel runs by itself.
-  flotilla: >-
-    A connection's methods run in order, so one that waits delays its other channels. Publish and consume on separate
-    connections.
-  reason: A method sees the effects of all earlier ones, although queues are on other brokers.
-  untested: It concerns timing.
-
 - id: unavailable-queues
   page: rabbitmq.md
   subject: Unavailable queues
@@ -92,7 +72,7 @@
   subject: Consumer timeout
   real: It is 30 minutes by default. A value of 0 closes the channel within a minute.
   flotilla: There is none by default, or with 0.
-  reason: A slow consumer is not interrupted unless you ask for it.
+  reason: Earlier releases have no default, and an upgrade must not close the channels of slow consumers.
   untested: RabbitMQ checks timeouts once a minute.
 
 - id: quorum-exclusive-consumer
@@ -165,7 +145,7 @@
   page: rabbitmq.md
   subject: Deleting a queue whose dead letters are waiting
   real: The dead letters are lost.
-  flotilla: The deletion waits 15 s for them, and then gets 406. `flotilla topic delete` drops them.
+  flotilla: The deletion waits 15 s for them, and then gets 406. Deleting the queue's own topic drops them.
   reason: >-
     Flotilla is safer here: it loses no dead letter silently.
 
@@ -192,13 +172,6 @@
   flotilla: The limit is exact.
   reason: >-
     Flotilla is safer here: the limit holds.
-
-- id: quorum-requeue-when-full
-  page: rabbitmq.md
-  subject: A message that is requeued to a full quorum queue with `drop-head`
-  real: A consumer that has room gets it again.
-  flotilla: It is the oldest, so it is discarded, as in RabbitMQ's classic queues.
-  reason: The requeue and the next delivery are separate replicated commands, and the limit holds between them.
 
 - id: quorum-reject-publish-dlx
   page: rabbitmq.md
@@ -233,7 +206,7 @@
   real: They route the dead letter too.
   flotilla: They are not stored.
   reason: >-
-    Flotilla is safer here: Kafka consumers can read all that is stored with a queue's messages.
+    Flotilla is safer here: these keys must stay hidden, and Kafka consumers can read all that is stored with a message.
 
 - id: quorum-dead-letter-count
   page: rabbitmq.md
@@ -282,7 +255,7 @@
     `x-local-random`
   real: It chooses among the queues on the publisher's node.
   flotilla: It chooses among all bound queues.
-  reason: Each broker serves all queues.
+  reason: Leaders of durable queues move between brokers. A message must not become unroutable when one has moved.
   untested: RabbitMQ runs as one node.
 
 - id: delayed-messages
@@ -302,7 +275,8 @@
   flotilla: >-
     Patterns are RE2, with an optional leading `^(?!...)`. Policies do not apply to SQS, Pub/Sub or key-ordered queues.
   reason: >-
-    Flotilla is safer here: matching takes linear time.
+    Flotilla is safer here: matching takes linear time, and a broad pattern does not discard another protocol's
+    messages.
 
 - id: default-vhost
   page: rabbitmq.md
@@ -311,16 +285,6 @@
   flotilla: It cannot be deleted.
   reason: It holds the other protocols' queues.
   untested: The scenarios with MQTT need it.
-
-- id: impersonator
-  page: rabbitmq.md
-  subject: >-
-    `user-id`
-  real: A user with the tag `impersonator` may set any value.
-  flotilla: It must be the name of the user.
-  reason: >-
-    Flotilla is safer here: the property always names the publisher.
-  untested: The brokers of the scenarios have no users.
 
 - id: mqtt-qos
   page: rabbitmq.md
@@ -338,14 +302,6 @@
   flotilla: They reach no MQTT subscriber.
   reason: >-
     RabbitMQ has a bug: the topic does not match the subscriber's filter, which MQTT forbids.
-
-- id: stream-default-type
-  page: rabbitmq-streams.md
-  subject: >-
-    `stream` as the default queue type
-  real: It is accepted.
-  flotilla: It is refused.
-  reason: JMS and STOMP clients create queues by using them, and could not consume from streams.
 
 - id: stream-offsets
   page: rabbitmq-streams.md
@@ -381,11 +337,11 @@
 
 - id: management-statistics
   page: rabbitmq-management.md
-  subject: Counts and statistics
-  real: Counts are samples. There are message rates, byte counts and Erlang statistics.
-  flotilla: Counts are current. There are no rates or byte counts, so autoscalers must use the queue length.
+  subject: Counts
+  real: They are samples.
+  flotilla: They are current.
   reason: >-
-    [Metrics](../operating/monitoring.md) have the rates of all protocols.
+    Flotilla is safer here: a queue that is reported as empty has no messages from the last seconds.
   untested: Samples differ from run to run.
 
 - id: management-fields
@@ -439,6 +395,5 @@
   real: An alarm is a lack of memory or disk space. `node-is-quorum-critical` looks at each queue.
   flotilla: >-
     An alarm is a full disk. `node-is-quorum-critical` fails while any broker is down or the cluster reports a problem.
-    It does not detect topics with fewer than three replicas.
   reason: A lack of memory throttles publishers without an alarm, and every broker has replicas of many topics.
   untested: Scenarios stop no brokers.

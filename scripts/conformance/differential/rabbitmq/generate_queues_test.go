@@ -12,7 +12,7 @@ type queueModel struct {
 	name        string
 	declaration []string
 
-	quorum, exclusive, singleActive, rejects, limited, limitedByPolicy bool
+	quorum, exclusive, singleActive, rejects, limitedByPolicy bool
 	// consumers and holders have the option on of each channel that consumes, or that may hold messages.
 	consumers, holders []string
 	priority           int // of the last consumer
@@ -37,7 +37,6 @@ func (g *generator) declare(name string) *queueModel {
 		q.limitedByPolicy = old.limitedByPolicy
 	}
 	limit := g.maybe(2, g.pick("x-max-length=1", "x-max-length=2", "x-max-length=4", "x-max-length-bytes=7"))
-	q.limited = limit != ""
 	words := []string{name, limit, g.maybe(6, "x-message-ttl=600000"), g.maybe(8, "x-expires=600000"),
 		g.maybe(8, "x-consumer-timeout=600000")}
 	if q.singleActive {
@@ -167,9 +166,6 @@ func (g *generator) settle() {
 
 func (g *generator) settleOn(q *queueModel, on string) {
 	verb, requeue := g.pick("ack", "ack", "nack", "nack", "reject", "reject", "recover"), g.maybe(2, "requeue=true")
-	if q.quorum && (q.limited || q.limitedByPolicy) && len(q.consumers) > 0 { // quorum-requeue-when-full
-		verb, requeue = g.pick("ack", "nack", "reject"), ""
-	}
 	switch verb {
 	case "recover":
 		g.add(verb, on)
