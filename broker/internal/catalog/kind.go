@@ -88,6 +88,9 @@ func (k *Kind[T]) Get(list Objects, name string) (Entry[T], error) {
 	return e, nil
 }
 
+// Version returns the version that Get would return, without decoding the object.
+func (k *Kind[T]) Version(list Objects, name string) uint64 { return list.get(k.Name, name).Version }
+
 // List decodes the objects of this kind, sorted by name.
 func (k *Kind[T]) List(list Objects) ([]Entry[T], error) {
 	var out []Entry[T]

@@ -18,7 +18,7 @@ type Operations interface {
 	ProducePulsar(context.Context, api.TopicPartition) (Leader, error)
 	AlterPulsarSubscription(context.Context, AlterRequest) (struct{}, error)
 	DescribePulsarTopic(context.Context, api.TopicPartition) (Stats, error)
-	PeekPulsar(context.Context, PeekRequest) (Position, error)
+	PeekPulsar(context.Context, PeekRequest) (Found, error)
 }
 
 // A durable subscription also needs the permission to read the group of its name. Results are not translated, because
@@ -39,7 +39,7 @@ var (
 	OpDescribePulsarTopic = ops.Declare(Operations.DescribePulsarTopic, &ops.Op{Name: "DescribePulsarTopic",
 		Resource: api.ResourceTopic, Permission: api.OpDescribe, Tenant: ops.InArg})
 	OpPeekPulsar = ops.Declare(Operations.PeekPulsar, &ops.Op{Name: "PeekPulsar",
-		Resource: api.ResourceTopic, Permission: api.OpRead, Tenant: ops.InArg})
+		Resource: api.ResourceTopic, Permission: api.OpRead, Tenant: ops.InArg, Quota: ops.FetchBytes})
 	OpAlterPulsarSubscription = ops.Declare(Operations.AlterPulsarSubscription, &ops.Op{Name: "AlterPulsarSubscription",
 		Resource: api.ResourceTopic, Permission: api.OpRead, Also: checkAlter, Tenant: ops.InArg,
 		Audited: true, Audit: auditAlter})

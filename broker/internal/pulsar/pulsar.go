@@ -101,7 +101,8 @@ type Client struct {
 	Name, Address, Version string
 	Priority               int32 // 0 is the highest
 	Metadata               map[string]string
-	// AnySchema marks a consumer that adopts the topic's schema.
+	// AnySchema marks a consumer that does not keep its topic from getting a first schema. It adopts the topic's schema,
+	// or has one that it may not register.
 	AnySchema bool `json:",omitempty"`
 }
 
@@ -211,6 +212,16 @@ type PeekRequest struct {
 	User      User // set by Peek
 	Preceding int64
 }
+
+// Found is the result of a search in a subscription's backlog.
+type Found struct {
+	Position
+	// PassedBytes is the size of the entries that were read on the way to the position.
+	PassedBytes int `json:",omitempty"`
+}
+
+// QuotaBytes is what the search is charged.
+func (f *Found) QuotaBytes() int { return f.PassedBytes }
 
 // Stats describes a partition. Counters start at zero with each leader.
 type Stats struct {

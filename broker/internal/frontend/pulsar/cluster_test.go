@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
 type cluster struct {
@@ -278,6 +279,19 @@ func schemaCommands(c cluster) {
 	equal(c, expect[wire.GetSchemaResponse](p.send(&wire.GetSchema{Topic: topic, Version: version})).Schema.Type, 1)
 	p.refused(&wire.Producer{Topic: topic, Schema: &wire.Schema{Type: 9}}, wire.IncompatibleSchema)
 	equal(c, expect[wire.ProducerSuccess](p.send(&wire.Producer{Topic: topic, Schema: &text})).SchemaVersion, version)
+
+	// Earlier releases have registered unions, which are no valid AVRO schemas.
+	c.create("union")
+	union := &wire.Schema{Type: 4, Data: []byte(`["null","int"]`)}
+	p = c.at("union")
+	p.refused(&wire.Producer{Topic: full("union"), Schema: union}, wire.IncompatibleSchema)
+	_, err := schemas.Client(c.any()).RegisterSchema(c.Context(), schemas.RegisterRequest{Subject: "union-value",
+		Schema: schemas.Schema{Type: schemas.Avro, Text: string(union.Data)}})
+	must(c, err)
+	expect[wire.ProducerSuccess](p.send(&wire.Producer{Topic: full("union"), Schema: union, ProducerID: 1}))
+	subscribe := subscription("union")
+	subscribe.Schema = union
+	expect[wire.Success](p.send(subscribe))
 }
 
 // Sequence IDs, an incomplete chunked message and the topic's epoch survive the leader.

@@ -81,17 +81,17 @@ func (k *consumer) attach(ctx context.Context, r *wire.Subscribe, t target) (err
 	case r.ReadCompacted && (kind == pulsar.Shared || kind == pulsar.KeyShared):
 		return refuse(wire.NotAllowed, "readCompacted needs an Exclusive or Failover subscription")
 	}
-	if s := schemaOf(r.Schema); s != nil {
-		if err := c.server.admin.CheckSchema(ctx, t.broker, t.name, s); err != nil {
-			return err
-		}
+	unregistered, err := c.server.admin.CheckSchema(ctx, t.broker, t.name, schemaOf(r.Schema))
+	if err != nil {
+		return err
 	}
+	anySchema := unregistered || r.Schema != nil && r.Schema.Type == wire.AutoConsume
 	req := pulsar.SubscribeRequest{
 		Ref:  pulsar.Ref{TopicPartition: t.TopicPartition, Subscription: r.Subscription},
 		Type: kind, Durable: orTrue(r.Durable), Start: t.startOf(r, c.server.host.Now()), Properties: mapOf(r.Properties),
 		Partitioned: t.Partitions > 0, Sticky: r.KeyShared.Sticky, OutOfOrder: r.KeyShared.OutOfOrder, Ledger: t.Ledger,
 		Client: pulsar.Client{Name: r.Name, Address: c.nc.RemoteAddr().String(), Version: c.version,
-			Priority: r.Priority, Metadata: mapOf(r.Metadata), AnySchema: r.Schema != nil && r.Schema.Type == wire.AutoConsume},
+			Priority: r.Priority, Metadata: mapOf(r.Metadata), AnySchema: anySchema},
 	}
 	for _, hashes := range r.KeyShared.Ranges {
 		req.Ranges = append(req.Ranges, pulsar.HashRange(hashes))

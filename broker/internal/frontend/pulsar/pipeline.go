@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -76,6 +77,7 @@ type pipeline struct {
 	unpacker stored.Unpacker
 	// deduplicates is the policy that the producer follows. While it is set, the producer is attached to the history.
 	deduplicates bool
+	policy       admin.DeduplicationCache
 
 	refused         error // why the previous entry was refused, or nil
 	refusedSequence int64
@@ -96,7 +98,7 @@ func (w *pipeline) run() error {
 		case idle && len(w.queue) > 0 && w.queue[0].invalid != nil:
 			w.reject()
 		case w.launched < len(w.queue) && w.queue[w.launched].invalid == nil:
-			if w.target.DeduplicatesNow() != w.deduplicates {
+			if w.target.DeduplicatesNow(&w.policy) != w.deduplicates {
 				w.followDeduplication()
 			} else if err := w.launch(); err != nil {
 				w.fail(err)

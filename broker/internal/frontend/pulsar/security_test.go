@@ -45,6 +45,7 @@ func TestSecured(t *testing.T) {
 			s.T = t
 			s.watchers()
 			s.permissions()
+			s.unregisteredSchemas()
 			s.readers()
 			s.revocation()
 			s.audits(c, filepath.Join(dir, "audit.log"))
@@ -112,4 +113,17 @@ func (s site) permissions() {
 	must(s, s.admin.SetPassword(s.Context(), "ada", "changed"))
 	reader.closed()
 	must(s, s.admin.SetPassword(s.Context(), "ada", "secret"))
+}
+
+// unregisteredSchemas attaches two consumers with a schema that their user may not register.
+func (s site) unregisteredSchemas() {
+	root := dial(s, s.addr, s.certified).connect("tls", "").subscribe("typed")
+	expect[wire.Success](root.send(&wire.Unsubscribe{}))
+	s.acl("read", "topic", "typed", false)
+	for range 2 {
+		subscribe := subscription("typed")
+		subscribe.Type, subscribe.Schema = 1, &wire.Schema{Type: 1} // Shared, STRING
+		expect[wire.Success](s.anonymous().connect("basic", s.login+":secret").send(subscribe))
+	}
+	equal(s, *expect[wire.GetSchemaResponse](root.send(&wire.GetSchema{Topic: full("typed")})).Code, wire.TopicNotFound)
 }

@@ -39,27 +39,35 @@ func getMessage(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
 	if id < s.Start || id >= s.End {
 		return nil, errNoMessage
 	}
+	if err := server.Throttle(q.ctx, q.broker, api.UsesFetch); err != nil {
+		return nil, err
+	}
 	return q.entry(t, id)
 }
 
-func peek(q *request, t *admin.Topic, _ pulsar.Stats) (any, error) {
+func peek(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
 	n, err := q.number("position")
 	if err != nil || n < 1 || n > peekMax {
 		return nil, refuse(http.StatusPreconditionFailed, "the position must be from 1 to %d", peekMax)
 	}
-	ref := pulsar.Ref{TopicPartition: t.TopicPartition, Subscription: q.PathValue("subscription")}
+	sub, err := q.subscription(s)
+	if err != nil || sub.Backlog == 0 {
+		return nil, cmp.Or(err, errNoMessage)
+	}
+	if err := server.Throttle(q.ctx, q.broker, api.UsesFetch); err != nil {
+		return nil, err
+	}
+	ref := pulsar.Ref{TopicPartition: t.TopicPartition, Subscription: sub.Name}
 	id, err := pulsar.Peek(q.ctx, q.broker, pulsar.PeekRequest{Ref: ref, Preceding: n - 1})
 	if err != nil || id == pulsar.Latest {
 		return nil, cmp.Or(err, errNoMessage)
 	}
-	return q.entry(t, id)
+	// For the first position, a leader of an earlier release answers with the start of the log.
+	return q.entry(t, max(id, sub.MarkDelete+1))
 }
 
-// entry returns the entry that spans an offset.
+// entry returns the entry that spans an offset. The caller has waited for the quota.
 func (q *request) entry(t *admin.Topic, at record.Offset) (any, error) {
-	if err := server.Throttle(q.ctx, q.broker, api.UsesFetch); err != nil {
-		return nil, err
-	}
 	read, err := q.broker.FetchAnywhere(q.ctx, api.FetchAnywhereRequest{TopicPartition: t.TopicPartition, Offset: at,
 		MaxBytes: 1, Isolation: record.ReadCommitted})
 	if err = cmp.Or(err, read.Err); err != nil {

@@ -18,18 +18,22 @@ import (
 // CodeNotEmpty refuses to delete a tenant with namespaces, or a namespace with topics.
 const CodeNotEmpty = api.CodeGroupSubscribedToTopic
 
-// Service has no state of its own.
+// parsingMax is how many requests of one listener parse or compare schemas at once.
+const parsingMax = 2
+
+// Service stores nothing of its own.
 type Service struct {
 	// BatchBytes is max.message.bytes of a new topic.
 	BatchBytes int
 
-	front *server.Server
-	host  server.Host
+	front   *server.Server
+	host    server.Host
+	parsing chan struct{} // a semaphore
 }
 
 // New returns the service of a listener.
 func New(front *server.Server, host server.Host) *Service {
-	return &Service{min(batchBytes, host.MaxMessageBytes), front, host}
+	return &Service{min(batchBytes, host.MaxMessageBytes), front, host, make(chan struct{}, parsingMax)}
 }
 
 // Enter returns the caller's broker if the caller may use the tenant, and the principal for server.AdmitTenant.

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,7 +11,10 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
-var errNoAutoUpdate = fmt.Errorf("%w: the namespace does not let clients register schemas", ErrIncompatible)
+var (
+	errNoAutoUpdate   = fmt.Errorf("%w: the namespace does not let clients register schemas", ErrIncompatible)
+	errMayNotRegister = errors.New("the user may not register schemas")
+)
 
 // AddSchema admits a producer's schema and returns its version, which is -1 if schema is nil.
 func (s *Service) AddSchema(ctx context.Context, b api.Broker, n Name, schema *Schema) (int64, error) {
@@ -39,28 +43,32 @@ func (s *Service) AddSchema(ctx context.Context, b api.Broker, n Name, schema *S
 }
 
 // CheckSchema admits a consumer's schema. It becomes the first version of an unused Pulsar topic, if the consumer
-// may register it.
-func (s *Service) CheckSchema(ctx context.Context, b api.Broker, n Name, schema *Schema) error {
+// may register it. If the consumer may not, unregistered is true.
+func (s *Service) CheckSchema(
+	ctx context.Context, b api.Broker, n Name, schema *Schema,
+) (unregistered bool, _ error) {
 	if schema.absent() {
-		return nil
+		return false, nil
 	}
 	subject, err := s.Subject(ctx, b, n)
 	if err != nil {
-		return err
+		return false, err
 	}
 	_, err = subject.Get(ctx, -1)
 	if err == ErrNoSchema && !subject.topic.foreign {
-		if err := subject.adopt(ctx, schema); err != nil {
-			return err
+		err := subject.adopt(ctx, schema)
+		unregistered = err == errMayNotRegister
+		if err != nil && !unregistered {
+			return false, err
 		}
 	}
 	switch subject.Strategy {
 	case "ALWAYS_COMPATIBLE":
-		return nil
+		return unregistered, nil
 	case "FORWARD", "FORWARD_TRANSITIVE", "FULL", frozen:
 		subject.Strategy = "BACKWARD"
 	}
-	return subject.Check(ctx, schema)
+	return unregistered, subject.Check(ctx, schema)
 }
 
 // adopt makes a consumer's schema the first version, unless the topic is already in use without a schema.
@@ -81,7 +89,7 @@ func (s *Subject) adopt(ctx context.Context, schema *Schema) error {
 	if _, err := s.Add(ctx, schema); schemas.CodeOf(err) != schemas.Forbidden {
 		return err
 	}
-	return nil
+	return errMayNotRegister
 }
 
 func usedWithoutSchema(stats pulsar.Stats) bool {

@@ -161,5 +161,9 @@ func (ns *Namespace) Visible(n Name) (Topic, bool) {
 }
 
 func (ns *Namespace) topicObject(n Name) (catalog.Entry[topicObject], error) {
-	return topicObjects.Get(ns.service.host.LocalCatalog().Of(catalog.Topic(ns.key.Qualify(ns.topic(n)))), "")
+	return topicObjects.Get(ns.objectsOf(n), "")
+}
+
+func (ns *Namespace) objectsOf(n Name) catalog.Objects {
+	return ns.service.host.LocalCatalog().Of(catalog.Topic(ns.key.Qualify(ns.topic(n))))
 }

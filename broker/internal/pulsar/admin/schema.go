@@ -54,12 +54,20 @@ func (s *Schema) avro() bool { return s.Type >= typeJSON && s.Type <= typeAvro }
 
 func schemaType(name string) int32 { return int32(max(slices.Index(SchemaTypes, name), typeNone)) }
 
-func (s *Schema) validate() error {
+// checkBounds is the part of validate that also holds for the versions that earlier releases have stored.
+func (s *Schema) checkBounds() error {
 	if s.Type < 0 || int(s.Type) >= len(SchemaTypes) {
 		return fmt.Errorf("%w: type %d is not supported", ErrInvalidSchema, s.Type)
 	}
 	if len(s.Data) > schemas.MaxSchema {
 		return fmt.Errorf("%w: it exceeds %d bytes", ErrInvalidSchema, schemas.MaxSchema)
+	}
+	return nil
+}
+
+func (s *Schema) validate() error {
+	if err := s.checkBounds(); err != nil {
+		return err
 	}
 	if err := s.validateData(); err != nil {
 		return fmt.Errorf("%w: %v", ErrInvalidSchema, err)

@@ -112,9 +112,22 @@ func (s *Subject) List(ctx context.Context, all bool) (versions []Version, _ err
 	return versions, nil
 }
 
-// Find returns the version that has a schema with the same text, apart from its formatting.
+// parsing calls f, which parses definitions, when fewer than parsingMax other calls run.
+func (s *Subject) parsing(ctx context.Context, f func() error) error {
+	running := s.topic.ns.service.parsing
+	select {
+	case running <- struct{}{}:
+		defer func() { <-running }()
+		return f()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Find returns the version that has a schema with the same text, apart from its formatting. A stored version need not
+// be valid, because earlier releases admit more. ErrNoSchema means that the schema is valid.
 func (s *Subject) Find(ctx context.Context, schema *Schema) (int64, error) {
-	if err := schema.validate(); err != nil {
+	if err := schema.checkBounds(); err != nil {
 		return -1, err
 	}
 	forms, _ := schema.registered()
@@ -127,7 +140,7 @@ func (s *Subject) Find(ctx context.Context, schema *Schema) (int64, error) {
 			return -1, schemaError(err)
 		}
 	}
-	return -1, ErrNoSchema
+	return -1, cmp.Or(s.parsing(ctx, schema.validate), ErrNoSchema)
 }
 
 // findEqual is like Find, but also accepts a version that differs only in what avro.Equal ignores.
@@ -137,18 +150,29 @@ func (s *Subject) findEqual(ctx context.Context, schema *Schema) (int64, error) 
 		return number, err
 	}
 	versions, err := s.List(ctx, true)
-	same := schema.sameAs()
-	for _, v := range versions {
-		if ctx.Err() == nil && same(v.Schema) {
-			return v.Number, nil
-		}
+	if err != nil {
+		return -1, err
 	}
-	return -1, cmp.Or(err, ctx.Err(), ErrNoSchema)
+	err = s.parsing(ctx, func() error {
+		same := schema.sameAs()
+		for _, v := range versions {
+			if ctx.Err() == nil && same(v.Schema) {
+				number = v.Number
+				return nil
+			}
+		}
+		return cmp.Or(ctx.Err(), ErrNoSchema)
+	})
+	return number, err
 }
 
 // Check returns ErrIncompatible unless the strategy admits a new version.
 func (s *Subject) Check(ctx context.Context, schema *Schema) error {
-	if err := schema.validate(); err != nil || strategies[s.Strategy] == schemas.None {
+	err := s.parsing(ctx, schema.validate)
+	if errors.Is(err, ErrInvalidSchema) {
+		_, err = s.Find(ctx, schema)
+	}
+	if err != nil || strategies[s.Strategy] == schemas.None {
 		return err
 	}
 	direction, transitive := strings.CutSuffix(s.Strategy, "_TRANSITIVE")
@@ -158,10 +182,10 @@ func (s *Subject) Check(ctx context.Context, schema *Schema) error {
 	}
 	for _, old := range versions {
 		if err = cmp.Or(err, ctx.Err()); err == nil && direction != "FORWARD" {
-			err = schema.reads(old.Schema)
+			err = s.parsing(ctx, func() error { return schema.reads(old.Schema) })
 		}
 		if err == nil && direction != "BACKWARD" {
-			err = old.reads(schema)
+			err = s.parsing(ctx, func() error { return old.reads(schema) })
 		}
 	}
 	return err

@@ -59,14 +59,27 @@ func (s *Service) Resolve(ctx context.Context, b api.Broker, n Name, create bool
 	return t, err
 }
 
+// DeduplicationCache holds a result of DeduplicatesNow until the policies change. The zero value is ready for use.
+type DeduplicationCache struct {
+	topicVersion, namespaceVersion uint64
+	on                             bool
+}
+
 // DeduplicatesNow is like Deduplicate, but follows the changes of policies that this broker has learned of since.
-func (t *Topic) DeduplicatesNow() bool {
-	own, err := t.ns.topicObject(t.Name)
-	inherited, err2 := namespaces.Get(t.ns.service.clusterObjects(), t.ns.object(t.ns.name))
+func (t *Topic) DeduplicatesNow(last *DeduplicationCache) bool {
+	ofTopic, ofCluster, namespace := t.ns.objectsOf(t.Name), t.ns.service.clusterObjects(), t.ns.object(t.ns.name)
+	if topicObjects.Version(ofTopic, "") == last.topicVersion &&
+		namespaces.Version(ofCluster, namespace) == last.namespaceVersion {
+		return last.on
+	}
+	own, err := topicObjects.Get(ofTopic, "")
+	inherited, err2 := namespaces.Get(ofCluster, namespace)
 	if err != nil || err2 != nil {
 		return t.Deduplicate
 	}
-	return valueOr(own.Value.inherit(inherited.Value).Deduplicate, false)
+	*last = DeduplicationCache{own.Version, inherited.Version,
+		valueOr(own.Value.inherit(inherited.Value).Deduplicate, false)}
+	return last.on
 }
 
 func (ns *Namespace) find(n Name) (Topic, error) {

@@ -48,6 +48,39 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+func TestExpandedNamesAreBounded(t *testing.T) {
+	const n = expandedBytesMax/900 + 1
+	uses := make([]string, n)
+	for i := range uses {
+		uses[i] = fmt.Sprintf(`"a%d"`, i)
+	}
+	list := "[" + strings.Join(uses, ",") + "]"
+	head := `{"type":"record","name":"R","namespace":"` + strings.Repeat("n", 900) + `",`
+	for _, rest := range []string{`"fields":[],"aliases":` + list + `}`, `"fields":[{"name":"f","type":` + list + `}]}`} {
+		if _, err := Parse([]byte(head + rest)); err == nil || !strings.Contains(err.Error(), "together") {
+			t.Errorf("%.40s: %v", rest, err)
+		}
+	}
+}
+
+func TestLongTextCountsAsSteps(t *testing.T) {
+	digits := strings.Repeat("1", 1000*stepBytes)
+	items := strings.Repeat(`{},`, stepsMax/1000) + `{}`
+	writer := mustParse(t, `{"type":"record","name":"Root","fields":[]}`)
+	for inner, want := range map[string]error{
+		`"name":"f","type":"string","default":"` + digits + `"`:   nil,
+		`"name":"f","type":"double","default":"0.` + digits + `"`: errTooComplex,
+		`"name":"f","type":"double","default":` + digits:          errTooComplex,
+		`"name":"f` + digits + `","type":"int","default":1`:       errTooComplex,
+	} {
+		reader := mustParse(t, `{"type":"record","name":"Root","fields":[{"name":"list","default":[`+items+
+			`],"type":{"type":"array","items":{"type":"record","name":"R","fields":[{`+inner+`}]}}}]}`)
+		if err := Reads(reader, writer); !errors.Is(err, want) {
+			t.Errorf("%.40s: %v", inner, err)
+		}
+	}
+}
+
 func FuzzDefinitions(f *testing.F) {
 	f.Add(chain("A", 3), chain("B", 2))
 	f.Add(`["null",{"type":"enum","name":"a.E","symbols":["X"],"aliases":["F"]}]`, `{"type":"map","values":"int"}`)

@@ -20,6 +20,8 @@ import (
 const (
 	depthMax     = 200
 	nameBytesMax = 1000
+	// expandedBytesMax bounds all full names together, since each repeats its namespace.
+	expandedBytesMax = 16 << 20
 )
 
 type object = map[string]any
@@ -35,6 +37,7 @@ type Type struct {
 	size       int64
 	aliases    []string // full names
 	properties object   // the attributes that Avro does not define, such as logicalType
+	textBytes  int      // of the symbols, and of the names and aliases of the fields
 }
 
 type field struct {
@@ -81,8 +84,9 @@ func Parse(definition []byte) (*Type, error) {
 
 // parser keeps the first error, and then parses no further types.
 type parser struct {
-	named map[string]*Type
-	err   error
+	named         map[string]*Type
+	expandedBytes int
+	err           error
 }
 
 func (p *parser) fail(format string, args ...any) {
@@ -128,8 +132,17 @@ func (p *parser) declare(full string) *Type {
 	}
 	if p.named[full] == nil {
 		p.named[full] = &Type{name: full}
+		p.keep(full)
 	}
 	return p.named[full]
+}
+
+// keep counts a full name that stays in memory.
+func (p *parser) keep(full string) {
+	p.expandedBytes += len(full)
+	if p.expandedBytes > expandedBytesMax {
+		p.fail("the full names are longer than %d bytes together", expandedBytesMax)
+	}
 }
 
 func (p *parser) union(branches []any, namespace string, depth int) *Type {
@@ -185,9 +198,13 @@ func (p *parser) define(begun *Type, o object, namespace string, depth int) *Typ
 	for _, alias := range p.strings(o, "aliases") {
 		if len(namespace)+len(alias) > nameBytesMax {
 			p.fail("an alias is longer than %d bytes", nameBytesMax)
+		}
+		if p.err != nil {
 			break
 		}
-		t.aliases = append(t.aliases, fullName(namespace, alias))
+		full := fullName(namespace, alias)
+		p.keep(full)
+		t.aliases = append(t.aliases, full)
 	}
 	switch t.kind {
 	case "enum":
@@ -207,6 +224,7 @@ func (p *parser) enum(t *Type, o object) {
 	}
 	for _, symbol := range t.symbols {
 		p.checkName(symbol)
+		t.textBytes += len(symbol)
 	}
 	if symbol, ok := o["default"].(string); ok && !slices.Contains(t.symbols, symbol) {
 		p.fail("the default of %q is not one of its symbols", t.name)
@@ -237,6 +255,10 @@ func (p *parser) record(t *Type, o object, namespace string, depth int) {
 		}
 		seen[f.name] = true
 		t.fields = append(t.fields, f)
+		t.textBytes += len(f.name)
+		for _, alias := range f.aliases {
+			t.textBytes += len(alias)
+		}
 	}
 }
 

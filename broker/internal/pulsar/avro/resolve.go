@@ -12,6 +12,7 @@ import (
 const (
 	stepsMax     = 1_000_000
 	recursionMax = 10 * depthMax
+	stepBytes    = 64 // of a name or a number, which count as one step
 )
 
 var errTooComplex = errors.New("the definitions are too complex to compare")
@@ -102,7 +103,7 @@ func (r *resolver) written(reader, writer *Type) map[string]*Type {
 			}
 		}
 	}
-	r.steps += len(reader.fields) + len(writer.fields)
+	r.steps += len(reader.fields) + len(writer.fields) + (reader.textBytes+writer.textBytes)/stepBytes
 	types := map[string]*Type{}
 	for _, f := range writer.fields {
 		name, ok := renamed[f.name]
@@ -234,7 +235,7 @@ func (r *resolver) fieldsMatch(reader, writer *Type) bool {
 
 // equivalent reports whether two types have the same encoding and the same names, apart from namespaces.
 func (r *resolver) equivalent(reader, writer *Type) bool {
-	allowed := r.enter(1 + len(reader.symbols))
+	allowed := r.enter(1 + len(reader.symbols) + reader.textBytes/stepBytes)
 	defer r.leave()
 	switch {
 	case !allowed, reader.kind != writer.kind, !r.sameShortName(reader, writer):
@@ -268,9 +269,14 @@ func (r *resolver) isValue(t *Type, value any) bool {
 	case bool:
 		return t.kind == "boolean"
 	case string:
+		if !t.floating() {
+			return slices.Contains([]string{"string", "bytes", "enum", "fixed"}, t.kind)
+		}
+		r.steps += len(v) / stepBytes
 		_, err := strconv.ParseFloat(v, 64)
-		return slices.Contains([]string{"string", "bytes", "enum", "fixed"}, t.kind) || t.floating() && err == nil
+		return err == nil
 	case json.Number:
+		r.steps += len(v) / stepBytes
 		n, err := v.Int64()
 		return t.floating() || err == nil && (t.kind == "long" || t.kind == "int" && n == int64(int32(n)))
 	case []any:
@@ -292,6 +298,7 @@ func (r *resolver) isObject(t *Type, o object) bool {
 		}
 		return true
 	}
+	r.steps += t.textBytes / stepBytes
 	return t.kind == "record" && !slices.ContainsFunc(t.fields, func(f field) bool {
 		value, given := o[f.name]
 		if !given {

@@ -204,9 +204,9 @@ func (l *leader) reset(s *subscription, to record.Offset) error {
 }
 
 // skipTo returns the position after the oldest req.Count unacknowledged messages. It also serves peekAction.
-func (l *leader) skipTo(ctx context.Context, req pulsar.AlterRequest) (pulsar.Position, error) {
+func (l *leader) skipTo(ctx context.Context, req pulsar.AlterRequest) (pulsar.Found, error) {
 	if req.Count < 0 {
-		return pulsar.Position{}, invalid("cannot skip %d messages", req.Count)
+		return pulsar.Found{}, invalid("cannot skip %d messages", req.Count)
 	}
 	var s *subscription
 	err := l.controlled(func() (err error) {
@@ -214,20 +214,19 @@ func (l *leader) skipTo(ctx context.Context, req pulsar.AlterRequest) (pulsar.Po
 		return err
 	})
 	if err != nil {
-		return pulsar.Position{}, err
+		return pulsar.Found{}, err
 	}
 	if req.Action == peekAction {
-		id, err := s.peek(ctx, req.Count)
-		return pulsar.Position{Entry: id}, err
+		return s.peek(ctx, req.Count)
 	}
 	offsets := l.log.Offsets()
 	at, err := s.after(ctx, cursor.Range{From: offsets.LogStart, To: offsets.Stable}, req.Count)
 	if err != nil {
-		return pulsar.Position{}, err
+		return pulsar.Found{}, err
 	}
 	w, err := l.read(ctx, at, 1)
 	if e := w.entryAt(at); e != nil {
-		return pulsar.Position{Entry: e.ID, Index: int(at - e.ID)}, nil
+		return pulsar.Found{Position: pulsar.Position{Entry: e.ID, Index: int(at - e.ID)}}, nil
 	}
-	return pulsar.Position{Entry: at}, err
+	return pulsar.Found{Position: pulsar.Position{Entry: at}}, err
 }

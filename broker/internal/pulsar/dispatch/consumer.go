@@ -14,6 +14,7 @@ import (
 // chunkPause delays the redelivery of chunks that a consumer names. When Java's client has sent a chunked message to
 // the dead-letter topic, it asks for the chunks again, and acknowledges the message up to 100 ms later. If the chunks
 // were delivered before that acknowledgement took effect, the client would send the message there a second time.
+// The chunks keep their place in their queue, so what follows them waits too.
 const chunkPause = 300 * time.Millisecond
 
 // consumer implements pulsar.Consumer. The subscription's lock guards it.
@@ -165,17 +166,14 @@ func (c *consumer) Redeliver(entries []record.Offset, epoch uint64) {
 		it, _ := s.open.Get(pivot(id))
 		take(it)
 	}
-	chunksDueMs := time.Now().Add(chunkPause).UnixMilli()
 	for _, it := range returned {
 		it.redeliveries++
 		c.counters.Redelivered += it.messages
 		s.counters.Redelivered += it.messages
 		if it.chunk != 0 && len(entries) > 0 {
-			it.due = chunksDueMs
-			it.move(s.delayed)
-		} else {
-			s.enqueue(it)
+			it.paused, s.resumeMs = true, time.Now().Add(chunkPause).UnixMilli()
 		}
+		s.enqueue(it)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -34,6 +35,7 @@ func TestSubscriptions(t *testing.T) {
 		name string
 		run  func(*topic)
 	}{{"exclusive", exclusive}, {"failover", failover}, {"shared", shared}, {"delay", delay}, {"chunks", chunks},
+		{"paused", pausedChunks}, {"peek", peekIsCharged},
 		{"keys", keys}, {"sticky", sticky}, {"reader", reader}, {"admin", admin}, {"unacked", unacked},
 		{"deleted", deleted}, {"aborted", aborted}, {"compacted", compacted},
 		{"retention", retention}, {"restart", restart}} {
@@ -110,6 +112,29 @@ func chunks(t *topic) {
 	t.expect(a, "0 1")
 	a.Close()
 	t.expect(b, "0 1 3")
+}
+
+// pausedChunks returns the first chunk of a message, which the second must not overtake.
+func pausedChunks(t *topic) {
+	c := t.subscribe(pulsar.Shared, 1)
+	t.send(with(pulsar.ChunkHeader, "0/2/x"), with(pulsar.ChunkHeader, "1/2/x"), singles(1))
+	t.expect(c, "0")
+	began := time.Now().UnixMilli()
+	c.Redeliver([]record.Offset{0}, 0)
+	c.Flow(9)
+	t.expect(c, "0' 1 2")
+	t.equal(time.Now().UnixMilli()-began >= 300, "true")
+}
+
+func peekIsCharged(t *topic) {
+	c := t.subscribe(pulsar.Shared, 0)
+	large := []record.Record{{Value: make([]byte, 1000)}}
+	t.send(large, large, large)
+	ref := pulsar.Ref{TopicPartition: t.TopicPartition, Subscription: c.Stats().Name}
+	found, err := ops.Invoke(t.ctx, t.anyBroker(), pulsar.OpPeekPulsar, pulsar.Operations.PeekPulsar,
+		pulsar.PeekRequest{Ref: ref, Preceding: 2})
+	t.ok(err)
+	t.equal([]any{found.Entry, found.QuotaBytes() / 1000, pulsar.OpPeekPulsar.Quota == ops.FetchBytes}, "[2 2 true]")
 }
 
 // keys moves some of 40 keys to a second consumer, which gets each only when the first has finished with it.

@@ -106,8 +106,9 @@ func (s *subscription) round(w windows, at moment) plan {
 	for it, ok := s.delayed.Min(); ok && it.due <= dueMs; it, ok = s.delayed.Min() {
 		s.enqueue(it)
 	}
+	pause := s.pauseLeft(at.nowMs)
 	if s.shared() {
-		p.replay = s.drainAll(w.replay, w.head)
+		p.replay = s.drainAll(w.replay, w.head, pause > 0)
 	}
 	next := s.next
 	p.page = s.page(w.page, at)
@@ -118,7 +119,18 @@ func (s *subscription) round(w windows, at moment) plan {
 		wake.Up(s.news)
 	}
 	p.wait = s.nextRound(at.nowMs)
+	if pause > 0 {
+		p.wait = min(cmp.Or(p.wait, pause), pause)
+	}
 	return p
+}
+
+// pauseLeft returns for how long paused chunks still wait. A clock that has stepped back by idleAfter ends the pause.
+func (s *subscription) pauseLeft(nowMs int64) time.Duration {
+	if left := s.resumeMs - nowMs; left > 0 && left <= (chunkPause+idleAfter).Milliseconds() {
+		return time.Duration(left) * time.Millisecond
+	}
+	return 0
 }
 
 // nextRound returns plan.wait.
@@ -147,11 +159,12 @@ func (s *subscription) pick() (best *consumer) {
 	return best
 }
 
-// drainAll delivers queued entries. It returns the first one that only lacks a window, or -1.
-func (s *subscription) drainAll(replay, head *window) record.Offset {
-	first := s.drain(s.ready, nil, replay, head)
+// drainAll delivers queued entries. It returns the first one that only lacks a window, or -1. While pausing, a paused
+// chunk stops its queue.
+func (s *subscription) drainAll(replay, head *window, pausing bool) record.Offset {
+	first := s.drain(s.ready, nil, replay, head, pausing)
 	for _, c := range s.consumers {
-		if at := s.drain(c.waiting, c, replay, head); at >= 0 && (first < 0 || at < first) {
+		if at := s.drain(c.waiting, c, replay, head, pausing); at >= 0 && (first < 0 || at < first) {
 			first = at
 		}
 	}
@@ -159,7 +172,7 @@ func (s *subscription) drainAll(replay, head *window) record.Offset {
 }
 
 // drain is drainAll for the queue of one consumer, or of any if owner is nil.
-func (s *subscription) drain(q *items, owner *consumer, replay, head *window) record.Offset {
+func (s *subscription) drain(q *items, owner *consumer, replay, head *window, pausing bool) record.Offset {
 	for it, ok := q.Min(); ok; it, ok = q.Min() {
 		if it.chunk != 0 { // its message may have changed hands
 			s.enqueue(it)
@@ -167,6 +180,9 @@ func (s *subscription) drain(q *items, owner *consumer, replay, head *window) re
 				wake.Up(s.news)
 				continue
 			}
+		}
+		if pausing && it.paused {
+			break
 		}
 		c, w := owner, head
 		if c == nil {

@@ -18,6 +18,7 @@ type item struct {
 	due          int64  // Unix ms
 	chunk        uint64 // identifies the large message that the entry is part of, or is 0
 	hash         uint16
+	paused       bool // a chunk that waits for subscription.resumeMs
 	redeliveries uint32
 	messages     int64 // counted against the owner
 	owner        *consumer
@@ -153,7 +154,7 @@ func (s *subscription) enqueue(it *item) {
 // assign makes c the owner of an item.
 func (s *subscription) assign(it *item, c *consumer, messages int64) {
 	it.move(nil)
-	it.owner, it.messages = c, messages
+	it.owner, it.messages, it.paused = c, messages, false
 	c.counters.Unacked += messages
 	if it.chunk != 0 {
 		s.chunks.add(it.chunk, c)

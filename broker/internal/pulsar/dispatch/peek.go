@@ -12,29 +12,31 @@ import (
 const peekAction pulsar.Action = "peek"
 
 // PeekPulsar implements pulsar.Operations.
-func (s *Service) PeekPulsar(ctx context.Context, req pulsar.PeekRequest) (pulsar.Position, error) {
+func (s *Service) PeekPulsar(ctx context.Context, req pulsar.PeekRequest) (pulsar.Found, error) {
 	req.Subscription = localName(req.Ref)
-	return ask[pulsar.Position](ctx, s, methodSkipTo, req.TopicPartition,
+	return ask[pulsar.Found](ctx, s, methodSkipTo, req.TopicPartition,
 		pulsar.AlterRequest{Ref: req.Ref, User: req.User, Action: peekAction, Count: req.Preceding})
 }
 
-// peek returns the ID of the entry that follows count unacknowledged ones, or pulsar.Latest. It takes the lock.
-func (s *subscription) peek(ctx context.Context, count int64) (record.Offset, error) {
+// peek finds the entry that follows count unacknowledged ones, or pulsar.Latest. It takes the lock.
+func (s *subscription) peek(ctx context.Context, count int64) (pulsar.Found, error) {
+	found := pulsar.Found{Position: pulsar.Position{Entry: pulsar.Latest}}
 	var w *window
 	for at := s.nextUnacknowledged(0); ; at = s.nextUnacknowledged(w.to) {
 		var err error
 		w, err = s.leader.read(ctx, at, replayBytes)
 		if err != nil || !w.covers(at) {
-			return pulsar.Latest, err
+			return found, err
 		}
 		for _, e := range w.after(at) {
-			if s.isAcknowledged(&e) {
-				continue
+			if !s.isAcknowledged(&e) {
+				count--
 			}
-			if count == 0 {
-				return e.ID, nil
+			if count < 0 {
+				found.Entry = e.ID
+				return found, nil
 			}
-			count--
+			found.PassedBytes += sizeOf(e.Records)
 		}
 	}
 }

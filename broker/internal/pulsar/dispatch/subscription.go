@@ -44,6 +44,7 @@ type subscription struct {
 	consumers []*consumer // in order of arrival
 	active    *consumer   // of Exclusive and Failover
 	running   bool
+	resumeMs  int64  // when the last chunkPause ends
 	sequence  uint64 // numbers consumers and deliveries
 
 	// next is where new entries are read. In the shared types, each entry before it is acknowledged, paged or open. The

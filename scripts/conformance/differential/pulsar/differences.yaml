@@ -32,7 +32,7 @@
   page: pulsar.md
   subject: A negatively acknowledged chunked message in a Shared or Key_Shared subscription
   real: It is delivered again at once.
-  flotilla: It is delivered again after 300 ms.
+  flotilla: It is delivered again after 300 ms, and the messages that are queued behind it wait too.
   reason: >-
     Flotilla is safer here. Java's client asks for a message again when it moves it to the dead-letter topic, and the
     pause lets its acknowledgement arrive first.
@@ -45,19 +45,14 @@
   flotilla: No chunk is stored, and each receipt reports a duplicate.
   reason: Pulsar has a bug. It leaves chunks in the backlog that never form a message.
 
-- id: deduplication-memory
-  page: pulsar.md
-  subject: Turning deduplication off and on again
-  real: All sequence IDs are forgotten.
-  flotilla: Only the sequence IDs of producers that connected or sent in between are forgotten.
-  reason: Flotilla is safer here. The other producers' sequence IDs still describe what they have stored.
-
 - id: creation-at-lookup
   page: pulsar.md
   subject: Asking for the partitions of a missing topic, if automatic creation is on
   real: A non-partitioned topic is created only by its first producer or consumer.
   flotilla: The request creates it.
-  reason: This follows from replication. The lookup that comes next must name the topic's elected leader.
+  reason: >-
+    This follows from replication. A leader is elected only after the creation, so a lookup before it can only guess the
+    broker, and the first producer would often get `ServiceNotReady`.
 
 - id: consumer-invalid-schema
   page: pulsar.md
@@ -92,7 +87,9 @@
   subject: Batches in statistics and in `skip`
   real: A batch counts as one in the backlog and in `skip`.
   flotilla: Each message counts.
-  reason: Flotilla is safer here. Skipping N messages never drops more than N, and the backlog agrees with that.
+  reason: >-
+    Flotilla is safer here. Skipping N messages never drops more than N, so skipping the reported backlog needs the same
+    unit. Released versions report it in messages.
 
 - id: delayed-count
   page: pulsar-admin.md
@@ -101,20 +98,14 @@
   flotilla: It counts only the scheduled messages that wait in the log. The backlog counts all.
   reason: Flotilla is safer here. A subscription without consumers releases the memory of its scheduled messages.
 
-- id: backlog-size
-  page: pulsar-admin.md
-  subject: "`backlogSize`"
-  real: It is the sum of the entries' sizes.
-  flotilla: It is estimated from the average size of a message.
-  reason: The log holds record batches that all protocols share, in which a message has no size of its own.
-  untested: Sizes depend on the stored format.
-
 - id: partitioned-stats
   page: pulsar-admin.md
   subject: The totals in `partitioned-stats`
   real: The deduplication status, the access mode and the active consumer are empty.
   flotilla: They are those of the last partition.
-  reason: Pulsar has a bug. It leaves these fields out when it adds up the partitions.
+  reason: >-
+    Pulsar has a bug. It leaves these fields out when it adds up the partitions. Released versions of Flotilla report
+    them.
 
 - id: default-retention
   page: pulsar-admin.md
@@ -130,13 +121,6 @@
   real: The request creates the subscription.
   flotilla: The status is 404.
   reason: Flotilla is safer here. A mistyped name would keep all later messages.
-
-- id: peek-compressed
-  page: pulsar-admin.md
-  subject: Peeking at a compressed message
-  real: The header `X-Pulsar-compression` names the producer's codec, although the body is not compressed.
-  flotilla: The header is absent.
-  reason: Compression belongs to the record batch, which can hold messages that were sent with different codecs.
 
 - id: expire-conflict
   page: pulsar-admin.md
@@ -176,10 +160,3 @@
   real: The deletion takes a version number, and earlier versions cannot be read.
   flotilla: The deletion takes no number, and earlier versions stay readable by theirs.
   reason: Flotilla is safer here. Consumers can still decode the stored messages.
-
-- id: schema-formatting
-  page: pulsar-admin.md
-  subject: The text of an Avro definition
-  real: It is returned as it was sent.
-  flotilla: It is returned in an equivalent form, without white space and with its attributes in Avro's order.
-  reason: The schema registry holds one form of a schema for the clients of all protocols.

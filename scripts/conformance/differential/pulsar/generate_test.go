@@ -312,7 +312,8 @@ func (g *generator) inspect() {
 	}
 }
 
-// toggleDeduplication turns it on, and later off for good (deduplication-memory).
+// toggleDeduplication turns it on, and later off for good. Unlike Pulsar, Flotilla would remember the sequence IDs of
+// idle producers if it were turned on again.
 func (g *generator) toggleDeduplication() {
 	if g.deduplication == 0 || g.deduplication == 1 && g.oneIn(3) {
 		g.deduplication++
