@@ -102,6 +102,8 @@ func (r *Replica) prepare(
 	if err := checkHeader(h); err != nil {
 		return h, nil, err
 	}
+	// Only the topic's setting makes a timestamp the broker's time. Consumers trust that, and the limits rely on it.
+	record.SetCreateTime(batch)
 	if batch, err = r.convert(ctx, s, h, batch, check); err != nil {
 		return h, nil, err
 	}

@@ -628,6 +628,30 @@ func TestLogAppendTime(t *testing.T) {
 	}
 }
 
+func TestProducerCannotClaimLogAppendTime(t *testing.T) {
+	c := newCluster(t, 1)
+	const claimed = 123456
+	batch := recordtest.Batch(3, 10)
+	record.SetLogAppendTime(batch, claimed)
+	c.mustAppend(batch)
+	stored := records(t, c.leader().rep)
+	if len(stored) != 3 || stored[0].Timestamp == claimed {
+		t.Errorf("stored %+v", stored)
+	}
+}
+
+func TestUntimelyRecordNamesItsLimit(t *testing.T) {
+	now := func() time.Time { return time.UnixMilli(1) }
+	times := record.TimeRange{Min: 1 << 50, Max: 1 << 50}
+	batch := recordtest.Batch(1, 10)
+	record.SetLogAppendTime(batch, times.Max)
+	err := checkBatchTimestamps(&Settings{TimestampAfterMax: time.Second}, batch, times, 1<<20, now)
+	var rejected *record.RejectedError
+	if !errors.As(err, &rejected) || len(rejected.Records) != 1 || rejected.Records[0].Reason != err.Error() {
+		t.Errorf("%v: %+v", err, rejected)
+	}
+}
+
 func TestExpectedOffset(t *testing.T) {
 	c := newCluster(t, 1)
 	c.fill(4, 10)

@@ -61,9 +61,10 @@ func checkBatchTimestamps(s *Settings, batch []byte, times record.TimeRange, lim
 	out, index := &untimelyError{error: err}, int32(0)
 	_ = record.Walk(batch, limit, func(r *record.Record) error { // the batch has been inspected
 		own := record.TimeRange{Min: r.Timestamp, Max: r.Timestamp}
-		if r.Timestamp != -1 && len(out.rejected.Records) < untimelyMax && checkTimestamps(s, own, now) != nil { // -1: none
-			out.rejected.Records = append(out.rejected.Records,
-				record.Rejection{Index: index, Reason: ErrInvalidTimestamp.Error()})
+		if r.Timestamp != record.NoTimestamp && len(out.rejected.Records) < untimelyMax {
+			if err := checkTimestamps(s, own, now); err != nil {
+				out.rejected.Records = append(out.rejected.Records, record.Rejection{Index: index, Reason: err.Error()})
+			}
 		}
 		index++
 		return nil

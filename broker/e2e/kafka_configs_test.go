@@ -204,6 +204,19 @@ func TestKafkaAutoCreation(t *testing.T) {
 	}
 }
 
+func TestKafkaConfigsPromiseNoSyncWithoutFlush(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	for flush, synced := range map[string]bool{"quorum": true, "os": false} {
+		c.CreateTopic(flush, 1, 3, "flush", flush)
+		for _, key := range []string{"flush.messages", "flush.ms"} {
+			if s, err := describeConfig(c, 1, topicConfig, flush, key); (err == nil) != synced {
+				t.Errorf("with flush=%s, %s is shown as %+v, %v", flush, key, s, err)
+			}
+		}
+	}
+}
+
 // Settings that ask for what Flotilla guarantees anyway are accepted and shown. What asks for less, or for more than
 // there is, is refused.
 func TestKafkaConfigsThatAreGranted(t *testing.T) {

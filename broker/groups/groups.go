@@ -112,17 +112,9 @@ func (g *Groups) settingsOf(name string) group.GroupSettings {
 		ms, _ := strconv.Atoi(s.GroupValue(name, g.route.ID, key)) // what is stored was checked
 		return time.Duration(ms) * time.Millisecond
 	}
-	// Earlier releases have no share.* timeouts, and operators have set consumer.* for their share groups.
-	share := func(key, consumerKey string) time.Duration {
-		if _, own := s.Group(name)[key]; !own && len(s.BrokerValues(g.route.ID, "group."+key)) == 0 {
-			return duration(consumerKey)
-		}
-		return duration(key)
-	}
 	out := group.GroupSettings{
 		Session: duration(metadata.ConsumerSession), Heartbeat: duration(metadata.ConsumerHeartbeat),
-		ShareSession:   share(metadata.ShareSession, metadata.ConsumerSession),
-		ShareHeartbeat: share(metadata.ShareHeartbeat, metadata.ConsumerHeartbeat),
+		ShareSession: duration(metadata.ShareSession), ShareHeartbeat: duration(metadata.ShareHeartbeat),
 	}
 	out.ShareHeartbeat = min(out.ShareHeartbeat, out.ShareSession/3)
 	out.Heartbeat = min(out.Heartbeat, out.Session/3)

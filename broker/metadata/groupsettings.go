@@ -44,6 +44,10 @@ func needsShareSettings(key, value string) bool {
 	return false
 }
 
+// defaultsFrom names the setting whose value is the default of another. Earlier releases have no share.* timeouts, and
+// operators have set consumer.* for their share groups.
+var defaultsFrom = map[string]string{ShareSession: ConsumerSession, ShareHeartbeat: ConsumerHeartbeat}
+
 const assignedAtOnce = "Ignored: each change of a group gets its assignment at once."
 
 // ShareEarliest is the value of ShareReset with which a share group begins with the oldest record.
@@ -161,6 +165,9 @@ func (s *State) GroupValues(group string, id api.BrokerID, def GroupSettingDef) 
 	}
 	if def.Broker == "" {
 		return out
+	}
+	if key, ok := defaultsFrom[def.Key]; ok {
+		def.Default = s.GroupValue(group, id, key)
 	}
 	out = append(out, s.BrokerValues(id, def.Broker)...)
 	return append(out, api.ConfigValue{Key: def.Broker, Value: def.Default, Source: api.SourceDefault})

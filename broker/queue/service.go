@@ -509,6 +509,20 @@ func (s *Service) Watch(name string, ch chan<- struct{}) (cancel func()) {
 	}
 }
 
+// WatchCommands is Watch for a worker that can take nothing before a lock ends. It ignores new and unread records.
+func (s *Service) WatchCommands(name string, ch chan<- struct{}) (cancel func()) {
+	t, err := s.lead()
+	if err != nil {
+		wake.Up(ch) // the next look says so
+		return func() {}
+	}
+	commands, ended := t.subscribe(name, ch), context.AfterFunc(t.Context(), func() { wake.Up(ch) })
+	return func() {
+		ended()
+		commands()
+	}
+}
+
 // records is the partition's log, if this broker leads.
 func (s *Service) records() (Records, error) {
 	if _, err := s.lead(); err != nil {

@@ -93,17 +93,18 @@ func (q *Queues) takeShared(
 		at := (first + i) % len(req.Partitions)
 		tp, p, err := req.Partitions[at], queues[at], errs[at]
 		var messages []queue.Message
+		var free int
 		if err == nil {
-			watches = append(watches, p.Watch(req.Group, news)) // before the look, so that nothing is missed
+			var unwatch func()
+			free, unwatch, err = q.watchShared(ctx, p, req.Group, news) // before the look, so that nothing is missed
+			watches = append(watches, unwatch)
+		}
+		if err == nil {
 			ready, soonest, e := p.Ready(req.Group)
 			if !soonest.IsZero() && (next.IsZero() || soonest.Before(next)) {
 				next = soonest
 			}
-			free := 0
-			if err = e; err == nil && ready > 0 {
-				free, err = q.freeLocks(ctx, p, req.Group)
-			}
-			if err == nil && free > 0 {
+			if err = e; err == nil && ready > 0 && free > 0 {
 				messages, err = p.Take(ctx, queue.TakeRequest{Group: req.Group, Max: min(req.Max, free),
 					MaxBytes: req.MaxBytes, Lock: lock, Worker: req.Worker, Bound: bound})
 			}
@@ -359,12 +360,24 @@ func (q *Queues) shareStart(log timeIndex, group string, offsets record.Offsets)
 	return offsets.End(record.ReadCommitted), nil
 }
 
-// freeLocks returns how many more records a share group may lock in a partition, by share.partition.max.record.locks.
-func (q *Queues) freeLocks(ctx context.Context, p partition, group string) (int, error) {
+// watchShared returns how many more records a share group may lock in a partition, by share.partition.max.record.locks.
+// It sends on news when the group may be able to take more. Without a free lock, a backlog is no news. The caller calls
+// unwatch, also after an error.
+func (q *Queues) watchShared(
+	ctx context.Context, p partition, group string, news chan<- struct{},
+) (free int, unwatch func(), _ error) {
 	limit, _ := strconv.Atoi(q.route.Metadata.Latest().GroupValue(group, q.route.ID, metadata.ShareLocks))
 	if limit == math.MaxInt32 {
-		return limit, nil
+		return limit, p.Watch(group, news), nil
 	}
+	commands := p.WatchCommands(group, news)
 	counts, err := p.Count(ctx, group)
-	return limit - int(counts.Locked), err
+	if err != nil || counts.Locked >= limit {
+		return 0, commands, err
+	}
+	all := p.Watch(group, news)
+	return limit - counts.Locked, func() {
+		commands()
+		all()
+	}, nil
 }

@@ -192,7 +192,7 @@ func (ts *Topics) planTopic(
 
 func (ts *Topics) describePlan(cmd *metadata.CreateTopic) api.TopicDescription {
 	planned := metadata.Topic{Name: cmd.Name, Settings: cmd.Settings}
-	d := api.TopicDescription{Name: cmd.Name, ID: cmd.ID, ReplicationFactor: cmd.ReplicationFactor,
+	d := api.TopicDescription{Name: cmd.Name, ReplicationFactor: cmd.ReplicationFactor,
 		Settings: planned.WithOwnDefaults(ts.cfg.Describe(cmd.Settings, cmd.ReplicationFactor))}
 	for i, brokers := range cmd.Assignment {
 		d.Partitions = append(d.Partitions, api.PartitionDescription{

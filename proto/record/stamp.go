@@ -18,6 +18,15 @@ func SetLogAppendTime(b []byte, ms int64) {
 	seal(b)
 }
 
+// SetCreateTime gives the records their own timestamps back, in place, if the batch has LogAppendTime. It leaves the
+// maximum timestamp to CorrectMaxTimestamp. b must be one whole batch that has passed Validate.
+func SetCreateTime(b []byte) {
+	if a := Attributes(binary.BigEndian.Uint16(b[posAttributes:])); a&attrLogAppendTime != 0 {
+		binary.BigEndian.PutUint16(b[posAttributes:], uint16(a&^attrLogAppendTime))
+		seal(b)
+	}
+}
+
 // SetProducer writes an idempotent producer's identity and the sequence number of the first record into a batch, in
 // place, and renews the CRC. A batch that has been sent once must not be given another sequence number: the broker
 // could no longer tell that it is the same. id -1, epoch -1, sequence -1 make the batch an ordinary one.

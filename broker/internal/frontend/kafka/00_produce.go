@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -130,16 +129,9 @@ func (s *service) checkBatch(req *kmsg.ProduceRequest, records []byte) ([]byte, 
 		return refuse(errUnsupportedCompression, "zstd needs Produce version 7")
 	case h.BaseOffset != 0:
 		return refuse(errInvalidRecord, "the batch has the base offset %d: it must be 0", h.BaseOffset)
-	case h.Attributes.TimestampType() == record.LogAppendTime && h.CRC == record.Checksum(records):
-		// Only the topic's setting makes it the broker's time. Consumers trust that, and the limits rely on it.
-		records[timestampTypeAt] &^= timestampTypeBit
-		binary.BigEndian.PutUint32(records[checksumAt:], record.Checksum(records))
 	}
 	return records, errNone, nil
 }
-
-// Places in the header of a record batch.
-const checksumAt, timestampTypeAt, timestampTypeBit = 17, 22, 0x08
 
 // keptShare is how many times larger than a batch its request may be, if the batch is to stay in the request's memory.
 // With three brokers and some partitions, a request has a few batches of one size: these are not worth a copy.

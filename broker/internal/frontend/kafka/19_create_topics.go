@@ -3,6 +3,7 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -52,6 +53,9 @@ func (s *service) createTopic(
 	d, err := s.broker.CreateTopic(ctx, create)
 	if err == nil && !validateOnly {
 		err = errLeaderless(&d)
+	}
+	if err == nil && validateOnly { // Kafka answers with an ID that no topic will have
+		_, _ = rand.Read(d.ID[:]) // never fails
 	}
 	return d, err
 }

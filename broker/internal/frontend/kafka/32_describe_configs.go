@@ -109,7 +109,13 @@ func (s *service) topicSettings(ctx context.Context, name string) ([]api.TopicSe
 	if err != nil {
 		return nil, err
 	}
-	settings = onceBy(slices.Concat(settings, s.opts.IgnoredSettings), func(c api.TopicSetting) string { return c.Key })
+	ignored := s.opts.IgnoredSettings
+	if slices.ContainsFunc(settings, func(c api.TopicSetting) bool { return c.Key == "flush" && c.Value != "quorum" }) {
+		// The defaults of flush.messages and flush.ms say that each append is synced.
+		ignored = slices.DeleteFunc(slices.Clone(ignored),
+			func(c api.TopicSetting) bool { return c.Key == "flush.messages" || c.Key == "flush.ms" })
+	}
+	settings = onceBy(slices.Concat(settings, ignored), func(c api.TopicSetting) string { return c.Key })
 	slices.SortFunc(settings, func(a, b api.TopicSetting) int { return cmp.Compare(a.Key, b.Key) })
 	return settings, nil
 }

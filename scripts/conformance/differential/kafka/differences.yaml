@@ -2,7 +2,9 @@
   page: kafka.md
   subject: "`acks=1`, `acks=all`, `flush.ms`, `flush.messages`"
   real: The leader, or all in-sync replicas, have the batch in memory. Syncs are off by default.
-  flotilla: Both wait for a sync on a majority, and the `flush` settings are described accordingly.
+  flotilla: >-
+    Both wait for a sync on a majority, and the `flush` settings are described accordingly. A topic with `flush=os` does
+    not sync, and does not list them.
   reason: Raft commits on a majority.
 
 - id: min-insync
@@ -52,10 +54,11 @@
 
 - id: message-bytes
   page: kafka.md
-  subject: "`max.message.bytes`, `max.decompressed.message.bytes`"
-  real: Any size is accepted.
-  flotilla: The first is from 1 KiB to 32 MiB. The second is refused below 64 MiB.
-  reason: A batch is one Raft entry, and may always decompress to 64 MiB.
+  subject: >-
+    `max.message.bytes`
+  real: It can be up to 2 GiB.
+  flotilla: It can be up to 32 MiB.
+  reason: A batch is one Raft entry, which is replicated as a whole.
 
 - id: ignored-settings
   page: kafka.md
@@ -105,7 +108,7 @@
   flotilla: >-
     CreateTopics waits up to 10 s for leaders, and creation continues after `REQUEST_TIMED_OUT`. Metadata describes the
     new topic.
-  reason: Each partition elects its leader.
+  reason: Each partition must first elect its leader. After the wait, a client can produce at once.
 
 - id: versions
   page: kafka.md
@@ -187,14 +190,14 @@
   flotilla: >-
     -1 deletes the committed offset, and -2 commits the log start offset. Lower values, and all in a transaction, get
     `INVALID_REQUEST`.
-  reason: Only real offsets are stored.
+  reason: Released versions give -1 and -2 these meanings, so a tool that resets a group with them keeps working.
 
 - id: offset-retention
   page: kafka.md
-  subject: Offset retention
-  real: OffsetCommit 2-4 can set it for each commit.
-  flotilla: That time is ignored. For an empty group, retention restarts when offsets are reset.
-  reason: Offsets expire per group, and a fresh reset must not expire.
+  subject: Offset retention of an empty group
+  real: It counts from when the last member left.
+  flotilla: It restarts when offsets are reset.
+  reason: A fresh reset must not expire.
   untested: Kafka checks retention only every ten minutes.
 
 - id: unnamed-group
@@ -233,13 +236,6 @@
   flotilla: The group rebalances.
   reason: The assignment must cover the new topics.
 
-- id: static-leader
-  page: kafka.md
-  subject: A static leader returns with JoinGroup before version 9
-  real: The response names its old member ID as the leader.
-  flotilla: It names no leader.
-  reason: The old ID is no longer replicated. Both answers make the client skip the assignment.
-
 - id: eager-assignment
   page: kafka.md
   subject: The target assignment after a member leaves or a topic changes
@@ -275,7 +271,7 @@
   subject: Epochs and generations
   real: The first member epoch is 2. The generation restarts when an empty group changes its protocol.
   flotilla: The first epoch is 1, and the number never falls.
-  reason: Replicas of all releases must count alike, and clients only compare the numbers.
+  reason: Clients are not affected, because they only compare the numbers.
 
 - id: heartbeat-interval
   page: kafka.md
@@ -304,7 +300,9 @@
   subject: The timestamps of transaction markers
   real: ListOffsets can find a marker, and markers have the topic's timestamp type.
   flotilla: ListOffsets finds only records, and markers have `CreateTime`.
-  reason: Applications never see markers.
+  reason: >-
+    A marker has the broker's time. It must not end a search among the producers' timestamps, and applications never
+    read it.
 
 - id: superseded-offset
   page: kafka.md
@@ -339,7 +337,8 @@
   subject: DescribeProducers
   real: The coordinator epoch and the timestamp come from the last marker.
   flotilla: The epoch is that of the open transaction, and the timestamp that of the last batch of the producer's epoch.
-  reason: Aborting a hanging transaction needs its own coordinator epoch.
+  reason: >-
+    Aborting a hanging transaction needs its own coordinator epoch, and finding one needs the time of its last write.
 
 - id: stale-end
   page: kafka.md
@@ -362,13 +361,13 @@
   subject: InitProducerId by the current producer during its transaction
   real: The transaction is aborted, and the state is then `Empty`.
   flotilla: It is aborted, and the state stays `CompleteAbort`.
-  reason: Replicas of all releases must agree on the state. Both states allow the next transaction.
+  reason: Producers are not affected, because both states allow the next transaction.
 
 - id: share-isolation
   page: kafka.md
   subject: "`share.isolation.level`"
   real: It defaults to `read_uncommitted`.
-  flotilla: It is always `read_committed`.
+  flotilla: It defaults to `read_committed`.
   reason: Workers must not act on records that are later aborted.
 
 - id: share-timeouts
@@ -411,7 +410,9 @@
   subject: A share group's start offsets
   real: They exist from the assignment on, as -1, and lag behind acknowledgements. Deleting missing ones fails.
   flotilla: They exist from the first fetch on, and are current. Deleting missing ones succeeds.
-  reason: The partition leaders replicate this state, and a deletion may have to be repeated.
+  reason: >-
+    Each partition's leader replicates this state, and learns of the group at its first fetch. A deletion may have to be
+    repeated.
 
 - id: share-leader
   page: kafka.md
@@ -427,7 +428,7 @@
   flotilla: >-
     `leader.replication.throttled.rate` applies to all replicas that are far behind. The follower rate and the lists
     have no effect.
-  reason: Only the leader throttles.
+  reason: In Raft the leader sends the records and knows which replicas lag. Followers have no fetches to throttle.
   untested: The comparison has one Kafka node, and no failures.
 
 - id: quotas
@@ -453,14 +454,6 @@
   flotilla: It accepts only the current version.
   reason: "[Feature levels](../operating/upgrading.md#feature-levels) rise automatically."
   untested: It would change the server for all later scenarios.
-
-- id: log-directories
-  page: kafka.md
-  subject: Log directories
-  real: A broker can have several.
-  flotilla: A broker has one.
-  reason: All partitions share one journal.
-  untested: It depends on the server's configuration.
 
 - id: later-aborts
   page: kafka.md
