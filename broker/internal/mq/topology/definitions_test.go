@@ -60,7 +60,7 @@ func TestPolicies(t *testing.T) {
 		Definition: mq.Table{"expires": 1, "alternate-exchange": "amq.fanout"}}))
 	want := noSettings
 	want.MessageTTL, want.MaxLength, want.DeadLetterExchange = 5*time.Millisecond, 0, new("")
-	want.Overflow, want.DeliveryLimit, want.TwoPriorities = mq.RejectPublish, 20, true
+	want.Overflow, want.DeliveryLimit = mq.RejectPublish, 20
 	before := f.queues[named("q")]
 	if got := f.queues[named("tmp.q")].Policy; got != "all" {
 		t.Errorf("the excluded queue has policy %q", got)
