@@ -41,8 +41,12 @@ func createTopics(
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.ValidateOnly, req.Topics = version, validateOnly, topics
 	resp := brokertest.AskKafka[*kmsg.CreateTopicsResponse](c, 1, req)
-	if len(resp.Topics) != len(topics) {
-		c.T.Fatalf("%d answers for %d topics", len(resp.Topics), len(topics))
+	names := map[string]bool{}
+	for _, t := range topics {
+		names[t.Topic] = true
+	}
+	if len(resp.Topics) != len(names) {
+		c.T.Fatalf("%d answers for %d topics", len(resp.Topics), len(names))
 	}
 	return resp.Topics
 }

@@ -120,6 +120,7 @@ func (s site) unregisteredSchemas() {
 	root := dial(s, s.addr, s.certified).connect("tls", "").subscribe("typed")
 	expect[wire.Success](root.send(&wire.Unsubscribe{}))
 	s.acl("read", "topic", "typed", false)
+	s.acl("read", "subject", "typed-value", false)
 	for range 2 {
 		subscribe := subscription("typed")
 		subscribe.Type, subscribe.Schema = 1, &wire.Schema{Type: 1} // Shared, STRING
