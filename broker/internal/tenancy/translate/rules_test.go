@@ -69,7 +69,7 @@ var untouched = strings.Fields(`
 	NativeJoinResult.Strategy ConsumerHeartbeat.Assignor OffsetCommit.Metadata GroupSummary.Type GroupDescription.Type
 	GroupDescription.Leader LogDir.Path ACL.Host User.Iterations
 	Name.Name Scope.Queue Queue.Policy Exchange.Type Binding.Source Binding.Destination Binding.Key Browse.Selector
-	Exchange.Policy
+	Exchange.Policy QueueWatch.Prefix QueueNames.Names
 	VHost.Description VHost.DefaultQueueType VHost.Tags Policy.Pattern Policy.ApplyTo
 	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local mq.Transaction Acks.Settler
 	AppendRequest.ID AppendRequest.User hotspots.Partition TopicMetadata.KeyPartitioner Publish.Holder
