@@ -93,6 +93,9 @@ var kinds = []kind{
 	{"amqp-stream", feature.TopicQueues, writeAMQPStream, checkAMQPStream},
 	{"source-queue", feature.TopicQueues, writeSourceQueue, checkSourceQueue},
 	{"named-session", feature.MQTTCrossings, writeNamedSession, checkNamedSession},
+	{"scheduled-topic", feature.JMSScheduler, writeScheduledTopic, checkScheduledTopic},
+	{"share-settings", feature.ShareSettings, writeShareSettings, checkShareSettings},
+	{"lax-schema", feature.LaxSchemas, writeLaxSchema, checkLaxSchema},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 

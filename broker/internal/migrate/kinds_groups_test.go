@@ -162,3 +162,23 @@ func checkShareGroup(s *session, name string) {
 	}
 	equal(s, "redelivered", redelivered, map[string]bool{"released": true, "new": false})
 }
+
+var shareSettings = settings{"share.auto.offset.reset": "by_duration:P36500D", "share.session.timeout.ms": "50000",
+	"share.partition.max.record.locks": "200", "share.renew.acknowledge.enable": "false"}
+
+// writeShareSettings leaves a share group that has not begun, and will begin a century before its first fetch.
+func writeShareSettings(s *session, name string) {
+	s.createTopic(name, nil)
+	s.produceValues(name, "earlier")
+	for key, value := range shareSettings {
+		s.setConfig(kmsg.ConfigResourceTypeGroupConfig, name, key, value)
+	}
+}
+
+func checkShareSettings(s *session, name string) {
+	for key, value := range shareSettings {
+		equal(s, key, s.config(kmsg.ConfigResourceTypeGroupConfig, name, key), value)
+	}
+	_, records := s.pollShare(name, 1)
+	equal(s, "first record", string(records[0].Value), "earlier")
+}

@@ -53,6 +53,22 @@ func checkSchemas(s *session, name string) {
 	equal(s, "ACLs", try(s.admin.ListACLs(s.ctx, subjectACL(name))).must(s), []client.ACL{subjectACL(name)})
 }
 
+// laxSchema has names that only a lax parser accepts.
+func laxSchema(subject string) client.SchemaSpec {
+	text := fmt.Sprintf(`{"type":"record","name":"Row","namespace":"shop-db.%s","fields":[{"name":"größe","type":"int"}]}`,
+		subject)
+	return client.SchemaSpec{Subject: subject, Schema: client.Schema{Text: text}}
+}
+
+func writeLaxSchema(s *session, name string) {
+	try(s.admin.RegisterSchema(s.ctx, laxSchema(name))).must(s)
+}
+
+func checkLaxSchema(s *session, name string) {
+	stored := try(s.admin.SchemaVersion(s.ctx, name, 1, false)).must(s)
+	equal(s, "ID of the same text", try(s.admin.RegisterSchema(s.ctx, laxSchema(name))).must(s).ID, stored.ID)
+}
+
 func TestSchemasSurviveRestarts(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
 	s := connectTo(t, c)

@@ -11,8 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 )
 
-// stomp connects with further CONNECT headers. expect reads a frame that begins with command, and returns its header
-// ack.
+// stomp connects with further CONNECT headers. expect reads a frame that begins with command, and returns it.
 func (s *session) stomp(headers string) (send func(format string, args ...any), expect func(command string) string) {
 	conn := try(net.Dial("tcp", s.at.later("stomp"))).must(s)
 	s.Cleanup(func() { _ = conn.Close() })
@@ -20,18 +19,22 @@ func (s *session) stomp(headers string) (send func(format string, args ...any), 
 	ok(s, conn.SetDeadline(deadline))
 	frames := bufio.NewReader(conn)
 	send = func(format string, args ...any) { try(fmt.Fprintf(conn, format+"\x00", args...)).must(s) }
-	expect = func(command string) (ack string) {
+	expect = func(command string) string {
 		frame := strings.TrimSpace(try(frames.ReadString(0)).must(s))
 		if !strings.HasPrefix(frame, command) {
 			s.Fatalf("got %q, want %s", frame, command)
 		}
-		_, ack, _ = strings.Cut(frame, "\nack:")
-		ack, _, _ = strings.Cut(ack, "\n")
-		return ack
+		return frame
 	}
 	send("CONNECT\naccept-version:1.2\nhost:/\n%s\n", headers)
 	expect("CONNECTED")
 	return send, expect
+}
+
+func ackOf(frame string) string {
+	_, ack, _ := strings.Cut(frame, "\nack:")
+	ack, _, _ = strings.Cut(ack, "\n")
+	return ack
 }
 
 const subscribeDurably = "SUBSCRIBE\nid:1\ndestination:/topic/%s\nactivemq.subscriptionName:s\n%s\n"
@@ -53,6 +56,35 @@ func checkDurable(s *session, name string) {
 	expect("MESSAGE")
 }
 
+const sendInNineYears = "SEND\ndestination:/topic/%s\nAMQ_SCHEDULED_DELAY:283824000000\nreceipt:1\n\nfor %[1]s"
+
+// writeScheduledTopic leaves a scheduled message to a JMS topic, and a durable subscription that will get it.
+func writeScheduledTopic(s *session, name string) {
+	send, expect := s.stomp("client-id:" + name + "\n")
+	send(subscribeDurably, name, "receipt:1\n")
+	expect("RECEIPT")
+	send(sendInNineYears, name)
+	expect("RECEIPT")
+	send("DISCONNECT\nreceipt:1\n\n")
+	expect("RECEIPT")
+}
+
+// checkScheduledTopic finds the message in the scheduler's queue or, once it is due, in the subscription. It first
+// schedules another message, which needs the stored definition of that queue.
+func checkScheduledTopic(s *session, name string) {
+	send, expect := s.stomp("")
+	send(sendInNineYears, name+"-another")
+	expect("RECEIPT")
+	send("SUBSCRIBE\nid:1\nbrowser:true\ndestination:/queue/jms.scheduled-messages\n\n")
+	for frame := ""; !strings.Contains(frame, "\nbrowser:end"); {
+		frame = expect("MESSAGE")
+		if strings.HasSuffix(frame, "\nfor "+name) {
+			return
+		}
+	}
+	checkDurable(s, name)
+}
+
 // writeTransacted commits over STOMP: an acknowledgement alone, and one with a send.
 func writeTransacted(s *session, name string) {
 	ch := s.channel("/")
@@ -62,7 +94,7 @@ func writeTransacted(s *session, name string) {
 	}
 	send, expect := s.stomp("")
 	send("SUBSCRIBE\nid:1\nack:client-individual\ndestination:/queue/%s\n\n", name)
-	acks := []string{expect("MESSAGE"), expect("MESSAGE"), expect("MESSAGE")}
+	acks := []string{ackOf(expect("MESSAGE")), ackOf(expect("MESSAGE")), ackOf(expect("MESSAGE"))}
 	for tx, ack := range acks[:2] {
 		send("BEGIN\ntransaction:%d\n\n", tx)
 		send("ACK\ntransaction:%d\nid:%s\n\n", tx, ack)
