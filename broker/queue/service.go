@@ -340,7 +340,9 @@ func (s *Service) Take(ctx context.Context, req TakeRequest) ([]Message, error) 
 	var got []Message
 	failed := t.trimmed(ctx, func() {
 		got, err = t.take(ctx, req)
-		t.trimAfter.Store(0)
+		if req.Max > 0 { // a count delivers nothing
+			t.trimAfter.Store(0)
+		}
 	})
 	if failed != nil {
 		return nil, failed

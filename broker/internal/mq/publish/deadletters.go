@@ -58,6 +58,7 @@ func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.Deat
 		return err
 	}
 	routed := make([]bool, len(messages))
+	var refusal readOnlyRefusal
 	for len(letters) > 0 {
 		c := s.sendLetters(letters)
 		select {
@@ -65,6 +66,7 @@ func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.Deat
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+		mayPass := refusal.mayPass(c.errs, from.IsScheduler() && s.readOnly(from), time.Now())
 		var again []letter
 		for i, l := range letters {
 			switch full := mq.RefusalOf(c.errs[i]) == mq.Full; {
@@ -76,7 +78,7 @@ func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.Deat
 			case l.Queue.Topic == "":
 			case insist && (full || api.CodeOf(c.errs[i]).Retriable()) && s.ctx.Err() == nil:
 				again = append(again, l)
-			case l.due && (attemptFailed(c.errs[i]) || s.readOnly(from)) && s.ctx.Err() == nil:
+			case l.due && (attemptFailed(c.errs[i]) || mayPass && isReadOnly(c.errs[i])) && s.ctx.Err() == nil:
 				again = append(again, l)
 			case l.due && s.ctx.Err() == nil: // to keep the message would repeat its other copies without end
 				s.cfg.Route.Logger.Warn("dropped the copy of a scheduled message that its queue cannot store",

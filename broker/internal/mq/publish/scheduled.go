@@ -3,6 +3,8 @@ package publish
 import (
 	"context"
 	"encoding/binary"
+	"slices"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -85,4 +87,21 @@ func (s *Service) validateDue(
 func (s *Service) readOnly(q *mq.Queue) bool {
 	t := s.topicOf(addressOf(q))
 	return t != nil && t.ReadOnly()
+}
+
+// readOnlyWait is how long a due message waits for a read-only target while the scheduler's queue is writable. At the
+// start of a switchover and after its cancellation, the partitions do not all change their role at the same moment.
+const readOnlyWait = 10 * time.Second
+
+func isReadOnly(err error) bool { return api.CodeOf(err) == api.CodePolicyViolation }
+
+// readOnlyRefusal times how long read-only targets have refused the copies of due messages.
+type readOnlyRefusal struct{ since time.Time }
+
+// mayPass notes the outcomes of an attempt, and reports whether a read-only target may yet become writable.
+func (r *readOnlyRefusal) mayPass(errs []error, switchingOver bool, now time.Time) bool {
+	if r.since.IsZero() || switchingOver || !slices.ContainsFunc(errs, isReadOnly) {
+		r.since = now
+	}
+	return now.Sub(r.since) < readOnlyWait
 }
