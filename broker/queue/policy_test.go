@@ -302,3 +302,17 @@ func (m *lengthModel) step() {
 		m.ready, m.dropped = m.ready[1:], m.dropped+1
 	}
 }
+
+func TestRequeueToAFullQueueOutlastsACount(t *testing.T) {
+	withPolicy(t, func(p *Policy) { p.MaxLength = 1 }, func(t *testing.T, p *fakePartition) {
+		p.send(1)
+		m := p.hold(1, 0)[0]
+		p.send(1)
+		release := Settlement{Item: Item{Offset: m.Offset, Turn: m.Turn, Verb: Release, Strict: true}}
+		if _, err := p.service.SettleForRedelivery(t.Context(), []Settlement{release}); err != nil {
+			t.Fatal(err)
+		}
+		p.count()
+		p.hold(1, 0)
+	})
+}
