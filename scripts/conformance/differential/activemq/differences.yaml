@@ -118,6 +118,27 @@
   reason: >-
     Flotilla is safer: one subscriber cannot fail the sends to a topic.
 
+- id: selector-cache
+  page: jms.md
+  subject: A selector whose text a STOMP client has used before
+  real: It converts strings to numbers, as the STOMP client's does.
+  flotilla: It follows the rules of JMS.
+  reason: ActiveMQ has a bug, and caches both selectors under one text.
+
+- id: composite-copies
+  page: jms.md
+  subject: One consumer gets two copies of a send to a composite destination
+  real: An acknowledgement can fail.
+  flotilla: Each copy is acknowledged by itself.
+  reason: ActiveMQ has a bug, and confuses the copies because they have one message ID.
+
+- id: browsed-group
+  page: jms.md
+  subject: A browser sees a message that is the first of its group for a consumer
+  real: It can have `JMSXGroupFirstForConsumer`.
+  flotilla: Only the consumer gets that property.
+  reason: The property describes one delivery, and no group is assigned to a browser.
+
 - id: refused-send
   page: jms.md
   subject: A send in a transaction is refused, and the destination is not temporary

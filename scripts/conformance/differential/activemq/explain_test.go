@@ -21,6 +21,10 @@ func explain(d harness.Difference) string {
 		return "redelivery-count"
 	case settles && converted && slices.Equal(d.Want, []string{"error closed"}) && len(d.Got) == 0:
 		return "foreign-acknowledgement"
+	case settles && len(d.Got) == 0 && slices.ContainsFunc(d.Steps, deliversTwoCopies):
+		return "composite-copies"
+	case slices.EqualFunc(d.Want, d.Got, onlyFirstOfGroup) && browses(d.Steps):
+		return "browsed-group"
 	case onlyReordered(d) && slices.ContainsFunc(d.Steps, selectsFromQueue):
 		return "requeue-position"
 	}
@@ -34,3 +38,25 @@ func onlyReordered(d harness.Difference) bool {
 func selectsFromQueue(s harness.Step) bool {
 	return s.Verb == "consume" && strings.HasPrefix(s.Arg(2), "queue:") && s.Option("selector") != "" && !s.Bool("browse")
 }
+
+// deliversTwoCopies reports whether one consumer has received a message from two queues of a composite destination.
+func deliversTwoCopies(s harness.Step) bool {
+	seen := map[[2]string]bool{}
+	return slices.ContainsFunc(s.Real, func(line string) bool {
+		fields := strings.Fields(line)
+		if !strings.Contains(line, " original=") {
+			return false
+		}
+		delivery := [2]string(fields[:2])
+		again := seen[delivery]
+		seen[delivery] = true
+		return again
+	})
+}
+
+func onlyFirstOfGroup(real, flotilla string) bool {
+	return real == flotilla || strings.Replace(real, " first=true", "", 1) == flotilla
+}
+
+// browses reports whether the last step receives from a browser that the step before it has opened.
+func browses(steps []harness.Step) bool { return len(steps) > 1 && steps[len(steps)-2].Bool("browse") }

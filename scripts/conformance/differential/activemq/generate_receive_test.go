@@ -13,6 +13,15 @@ var selectors = []string{
 	"JMSReplyTo IS NULL", "JMSDestination LIKE '%.1'", "s NOT IN ('x') OR JMSCorrelationID = 'c'",
 }
 
+// selector gives STOMP's selectors a text of their own (selector-cache).
+func (g *generator) selector(p *peer) string {
+	text := harness.Pick(g.Rand, selectors...)
+	if p.client == "stomp" {
+		text = "(" + text + ")"
+	}
+	return "selector=" + text
+}
+
 // consumersOf returns the consumers that compete for a queue.
 func (g *generator) consumersOf(queue string) []*receiver {
 	return slices.DeleteFunc(slices.Clone(g.receivers), func(r *receiver) bool {
@@ -26,7 +35,7 @@ func (g *generator) consume() {
 	p := g.pickPeer(g.amqpReceives)
 	r := &receiver{peer: p, name: g.next("k"), from: harness.Pick(g.Rand, queue1, queue1, queue1, queue2, bothQueues,
 		queue1+","+queue2, virtualQueue, topic1, topic1, "topic://$.t.*", "topic://$.t.>", virtualTopic)}
-	words := []string{g.sometimes(3, "selector="+harness.Pick(g.Rand, selectors...))}
+	words := []string{g.sometimes(3, g.selector(p))}
 	r.selective = words[0] != ""
 	if strings.HasPrefix(r.from, "topic:") {
 		taken := slices.ContainsFunc(g.receivers, func(o *receiver) bool { return o.peer == p && o.durable != "" })
@@ -61,7 +70,7 @@ func (g *generator) browse() {
 	g.endSends(nil)
 	g.receive()
 	g.add("consume", p.name, name, harness.Pick(g.Rand, queue1, queue1, queue2, virtualQueue), "browse=true",
-		"uncounted=true", g.sometimes(3, "selector="+harness.Pick(g.Rand, selectors...)))
+		"uncounted=true", g.sometimes(3, g.selector(p)))
 	g.add("receive")
 	g.add("cancel", name)
 }
