@@ -214,6 +214,13 @@
   flotilla: They get `UNKNOWN_MEMBER_ID` or `ILLEGAL_GENERATION`, and so does OffsetFetch.
   reason: On these errors the member joins again, instead of failing or reading without an assignment.
 
+- id: leave-while-syncing
+  page: kafka.md
+  subject: A waiting SyncGroup of a member that leaves
+  real: It goes on waiting.
+  flotilla: It gets `UNKNOWN_MEMBER_ID`.
+  reason: The member will never get an assignment, and its connection would stay blocked.
+
 - id: refused-join
   page: kafka.md
   subject: A refused first JoinGroup

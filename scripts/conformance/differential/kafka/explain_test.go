@@ -33,8 +33,16 @@ func explain(d harness.Difference) string {
 		return "superseded-offset"
 	case step.Verb == "fetch" && listsLaterAborts(want, got):
 		return "later-aborts"
+	case step.Verb == "leave" && strings.HasSuffix(want, " waits") && strings.HasSuffix(got, "=UNKNOWN_MEMBER_ID"):
+		return "leave-while-syncing"
+	case slices.ContainsFunc(d.Steps[:len(d.Steps)-1], resumesFenced):
+		return "fenced-resume"
 	}
 	return ""
+}
+
+func resumesFenced(step harness.Step) bool {
+	return step.Verb == "init" && step.Bool("resume") && strings.Contains(strings.Join(step.Real, " "), "PRODUCER_FENCED")
 }
 
 // supersedes reports whether a plain commit follows a transactional one for the same partition.
