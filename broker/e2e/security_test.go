@@ -341,7 +341,8 @@ func fillRequest(v reflect.Value, name string) {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			// With these the request is about something else, or contradicts itself.
-			without := []string{"Version", "UnknownTags", "Cursor", "Deletions", "ReplicaAssignment"}
+			without := []string{"Version", "UnknownTags", "Cursor", "Deletions", "ReplicaAssignment", "ProducerEpoch",
+				"AcknowledgementBatches"}
 			f := v.Type().Field(i)
 			optional := strings.HasPrefix(f.Name, "Transaction") && f.Type.Kind() == reflect.Pointer
 			if f.IsExported() && !optional && !slices.Contains(without, f.Name) {
