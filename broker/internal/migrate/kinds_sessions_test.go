@@ -78,7 +78,7 @@ func checkScheduledTopic(s *session, name string) {
 	send("SUBSCRIBE\nid:1\nbrowser:true\ndestination:/queue/jms.scheduled-messages\n\n")
 	for frame := ""; !strings.Contains(frame, "\nbrowser:end"); {
 		frame = expect("MESSAGE")
-		if strings.HasSuffix(frame, "\nfor "+name) {
+		if strings.HasSuffix(frame, "\nfor "+name+"\x00") {
 			return
 		}
 	}
