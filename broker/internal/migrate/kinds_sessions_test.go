@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,20 +70,18 @@ func writeScheduledTopic(s *session, name string) {
 	expect("RECEIPT")
 }
 
-// checkScheduledTopic finds the message in the scheduler's queue or, once it is due, in the subscription. It first
-// schedules another message, which needs the stored definition of that queue.
+// checkScheduledTopic schedules another message, whose delivery needs the stored definition of the scheduler's queue.
+// The stored message has then either arrived first, or still waits.
 func checkScheduledTopic(s *session, name string) {
-	send, expect := s.stomp("")
-	send(sendInNineYears, name+"-another")
-	expect("RECEIPT")
-	send("SUBSCRIBE\nid:1\nbrowser:true\ndestination:/queue/jms.scheduled-messages\n\n")
-	for frame := ""; !strings.Contains(frame, "\nbrowser:end"); {
-		frame = expect("MESSAGE")
-		if strings.HasSuffix(frame, "\nfor "+name+"\x00") {
-			return
-		}
+	const scheduler = "jms.scheduled-messages"
+	send, expect := s.stomp("client-id:" + name + "\n")
+	send(subscribeDurably, name, "")
+	send("SEND\ndestination:/topic/%s\nAMQ_SCHEDULED_DELAY:50\n\nsoon", name)
+	if strings.Contains(expect("MESSAGE"), "\nfor "+name) {
+		return
 	}
-	checkDurable(s, name)
+	equal(s, "messages wait", try(s.client.Queue(scheduler).Count(s.ctx)).must(s).Waiting > 0, true)
+	equal(s, "the message is stored", slices.Contains(valuesOf(s.read(scheduler, 0, false)), "for "+name), true)
 }
 
 // writeTransacted commits over STOMP: an acknowledgement alone, and one with a send.
