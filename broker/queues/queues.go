@@ -32,6 +32,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
@@ -190,7 +191,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	if own != nil {
 		out.Saved = s.Catalog.Traits(catalog.Group(group)).SavedUntil
 	}
-	if t.RetentionPaused() {
+	if t.RetentionPaused() && !routesOnExpiry(s, t) {
 		out.ExpiryStopsAt = t.Origin.TimeMs
 	}
 	if s.Level < feature.QueueFacts {
@@ -302,4 +303,11 @@ func (q *Queues) ledHere(topic string) ([]partition, error) {
 		return nil, api.Errorf(api.CodeNotLeader, "broker %d leads no partition of %q", q.route.ID, topic)
 	}
 	return out, nil
+}
+
+// routesOnExpiry reports whether a restored topic holds the scheduled messages of JMS topics, and has come with the
+// whole cluster, which has their routes. Its messages are delivered by expiring, so their expiry must not pause.
+func routesOnExpiry(s *metadata.State, t *metadata.Topic) bool {
+	withCluster := s.Restored != nil && s.Restored.Backup == t.Origin.Backup
+	return withCluster && t.Incarnation != 0 && tenancy.Local(t.Name) == destination.SchedulerQueue
 }
