@@ -69,7 +69,7 @@ var exceptions = []exception{
 		reason: "Consumers create new subscriptions, at their initial position"},
 	{operation: "Switchover", states: "pulsar-ids pulsar-deduplication pulsar-policies pulsar-schemas",
 		refusal: "pulsar.topic attributes", reason: "Mirrors do not copy the attributes of a Pulsar topic"},
-	{operation: "Switchover", states: "pulsar-policies", loss: "got UNDEFINED", reason: "The target has default policies"},
+	{operation: "Switchover", states: "pulsar-policies", loss: "got , want", reason: "The target has default policies"},
 	{operation: "Switchover", states: "pulsar-deduplication", loss: "have started again",
 		reason: "Deduplication is off on the target"},
 	{operation: "Switchover", states: "kafka-sequences", loss: "wrong offset of a repeated batch",
