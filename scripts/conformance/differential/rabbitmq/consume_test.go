@@ -145,6 +145,7 @@ func (ch *channel) takeTag(step harness.Step, multiple bool) (uint64, bool) {
 // recover is the verb "recover [requeue=false]".
 func (ch *channel) recover(call harness.Call) ([]string, error) {
 	ch.forgetUnacked()
+	//lint:ignore SA1019 Clients still send basic.recover, so it is compared.
 	return nil, ch.Recover(call.Option("requeue") != "false")
 }
 
