@@ -11,9 +11,7 @@ import (
 func TestGoAMQP(t *testing.T) {
 	const tests = "^Test(Integration.*|.*SessionsOpenClose|.*WithCancelledContext|ReceiverModeFirst|SenderExactlyOnce|" +
 		"ReceivingLotsOfSettledMessages|MultipleSendersSharedSession|DrainingLink|SenderNullValue)$"
-	// These cases put a comma into their address. As in ActiveMQ, that names two queues, so each message arrives twice.
-	const composite = "^TestIntegrationReceiverModeSecond$/^(3|1000)_roundtrip"
-	cmd := clienttest.Command(t, "go", "-C", "../../..", "test", "-count=1", "-v", "-run", tests, "-skip", composite,
+	cmd := clienttest.Command(t, "go", "-C", "../../..", "test", "-count=1", "-v", "-run", tests,
 		"github.com/Azure/go-amqp")
 	cmd.Env = append(os.Environ(), "AMQP_BROKER_ADDR=amqp://"+clienttest.Start(t, "amqp").Balanced["amqp"])
 	t.Log(clienttest.Output(t, cmd))

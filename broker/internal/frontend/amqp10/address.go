@@ -38,6 +38,8 @@ func parseAddress(address string, otherwise jms.Kind) (d jms.Destination, err er
 		d.Name, err = url.PathUnescape(path)
 	default:
 		d = jms.ParseDestination(address, otherwise)
+		// Clients that know nothing of ActiveMQ use plain names with commas.
+		d.Literal = strings.Contains(address, ",") && !strings.Contains(address, "://")
 	}
 	if err != nil {
 		return jms.Destination{}, invalidField.errorf("invalid address: %v", err)

@@ -10,7 +10,9 @@ import (
 // compositeMax limits the parts of a composite destination.
 const compositeMax = 100
 
-func (d Destination) composite() bool { return d.Kind != Exchange && strings.Contains(d.Name, ",") }
+func (d Destination) composite() bool {
+	return d.Kind != Exchange && !d.Literal && strings.Contains(d.Name, ",")
+}
 
 // parts returns the distinct parts of a destination such as "a,topic://b".
 func (d Destination) parts() (parts []Destination, err error) {
@@ -49,10 +51,10 @@ func (d Destination) pattern() bool {
 
 // LiteralQueue returns the one queue with a name, in which commas and wildcards have no meaning.
 func LiteralQueue(name string) Destination {
-	if d := (Destination{Queue, name}); !d.composite() && !d.pattern() {
+	if d := (Destination{Kind: Queue, Name: name}); !d.composite() && !d.pattern() {
 		return d
 	}
-	return Destination{Exchange, "/" + name}
+	return Destination{Kind: Exchange, Name: "/" + name}
 }
 
 // literalPrefix returns what precedes the first wildcard of a pattern.

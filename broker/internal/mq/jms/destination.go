@@ -26,6 +26,8 @@ const (
 type Destination struct {
 	Kind Kind
 	Name string
+	// Literal says that a comma belongs to the name, and does not make the destination composite.
+	Literal bool
 }
 
 // String returns the name with a prefix such as "queue://".
@@ -38,10 +40,10 @@ func ParseDestination(s string, otherwise Kind) Destination {
 	}
 	for kind := Queue; kind <= Exchange; kind++ {
 		if name, ok := strings.CutPrefix(s, mq.JMSSchemes[kind]); ok {
-			return Destination{kind, name}
+			return Destination{Kind: kind, Name: name}
 		}
 	}
-	return Destination{otherwise, s}
+	return Destination{Kind: otherwise, Name: s}
 }
 
 func (d Destination) check() error {

@@ -15,21 +15,21 @@ func TestPropertiesOfAnAMQPMessage(t *testing.T) {
 	}}
 	headers := append(s.RecordHeaders(), record.HeaderField{Key: record.ExpiresHeader, Value: []byte("105")})
 	m := fromStored(mq.FromRecord(inVHost(orders.Name), &record.Record{Timestamp: 100, Headers: headers}), orders)
-	if m.Expiration != 105 || m.Priority != DefaultPriority || m.ReplyTo != (Destination{Topic, "a.b"}) ||
+	if m.Expiration != 105 || m.Priority != DefaultPriority || m.ReplyTo != (Destination{Kind: Topic, Name: "a.b"}) ||
 		m.Properties["flotilla-routing-key"] != "k" {
 		t.Errorf("got %+v", m)
 	}
 }
 
 func TestReplyTopicAsText(t *testing.T) {
-	s, err := toStored(&Message{Destination: orders, ReplyTo: Destination{Topic, "a.b"}})
+	s, err := toStored(&Message{Destination: orders, ReplyTo: Destination{Kind: Topic, Name: "a.b"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	address, _ := (&record.Record{Headers: properties.AppendAMQPText(s.RecordHeaders())}).Header("flotilla-reply-to")
 	text := &record.Record{Headers: []record.HeaderField{{Key: "flotilla-reply-to", Value: address}}}
 	m := fromStored(mq.FromRecord(inVHost(orders.Name), text), orders)
-	if string(address) != "topic://a.b" || m.ReplyTo != (Destination{Topic, "a.b"}) {
+	if string(address) != "topic://a.b" || m.ReplyTo != (Destination{Kind: Topic, Name: "a.b"}) {
 		t.Errorf("the address %q is read as %v", address, m.ReplyTo)
 	}
 }

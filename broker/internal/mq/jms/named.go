@@ -46,7 +46,7 @@ func subscriptionQueue(clientID string, s Subscription) string {
 // describedBy returns s with what a queue's arguments say.
 func (s Subscription) describedBy(arguments mq.Table) Subscription {
 	topic, _ := arguments[topicArgument].(string)
-	s.Destination = Destination{Topic, topic}
+	s.Destination = Destination{Kind: Topic, Name: topic}
 	s.Selector, _ = arguments[selectorArgument].(string)
 	s.NoLocal, s.Shared = arguments[noLocalArgument] == true, arguments[sharedArgument] == true
 	return s

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSubscriptionMatchesAcrossProtocols(t *testing.T) {
-	s := Subscription{Destination: Destination{Topic, "prices"}, Durable: true, Selector: "n > 3"}
+	s := Subscription{Destination: Destination{Kind: Topic, Name: "prices"}, Durable: true, Selector: "n > 3"}
 	stored := s.definition("queue").Arguments
 	for text, want := range map[string]bool{
 		"n > 3": true, selector.ConvertStrings + "n > 3": true, selector.ConvertStrings + "n > 4": false, "": false,

@@ -139,10 +139,10 @@ func (c *Conn) isPlainTopic(name string) bool {
 }
 
 func (c *Conn) createQueue(name string, o QueueOptions) error {
-	if (Destination{Queue, name}).pattern() {
+	if (Destination{Kind: Queue, Name: name}).pattern() {
 		return Errorf(InvalidDestination, "the queue name %q has a wildcard, which only a consumer can use", name)
 	}
-	if err := o.check(Destination{Queue, name}); err != nil {
+	if err := o.check(Destination{Kind: Queue, Name: name}); err != nil {
 		return err
 	}
 	ctx := mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpCreate, Name: name})

@@ -117,7 +117,7 @@ func (m *Message) readOrigin(s *mq.Message, from Destination) {
 		m.OriginalDestination = ParseDestination(strings.ToValidUTF8(address, "?"), Queue)
 	}
 	if _, virtual := mq.VirtualTopic(from.Name); virtual && from.Kind == Queue && s.Exchange == mq.TopicExchange {
-		m.OriginalDestination = Destination{Topic, s.RoutingKey}
+		m.OriginalDestination = Destination{Kind: Topic, Name: s.RoutingKey}
 	}
 	_, dead := s.Headers[mq.DeathHeader].([]any)
 	if !dead && s.Headers[mq.OriginalDestinationHeader] == nil {
@@ -134,11 +134,11 @@ func (m *Message) readOrigin(s *mq.Message, from Destination) {
 func (m *Message) readForeign(s *mq.Message, from Destination) {
 	m.Foreign, m.BodyType = true, guessBodyType(s)
 	if topic, _ := s.Headers[properties.ReplyToTopicHeader].(string); topic != "" && len(topic) <= mq.MaxName {
-		m.ReplyTo = Destination{Topic, topic}
+		m.ReplyTo = Destination{Kind: Topic, Name: topic}
 	} else if topic, ok := strings.CutPrefix(s.ReplyTo, properties.TopicScheme); ok && topic != "" {
-		m.ReplyTo = Destination{Topic, topic}
+		m.ReplyTo = Destination{Kind: Topic, Name: topic}
 	} else if s.ReplyTo != "" {
-		m.ReplyTo = Destination{Queue, s.ReplyTo}
+		m.ReplyTo = Destination{Kind: Queue, Name: s.ReplyTo}
 	}
 	// Only a topic or an exchange shows the routing key as the message's destination.
 	routed := s.RoutingKey != "" && (s.Exchange != "" || s.RoutingKey != from.Name)
@@ -153,7 +153,7 @@ func (m *Message) readForeign(s *mq.Message, from Destination) {
 func (m *Message) readOpaque(b []byte) (valid bool) {
 	r := mq.Reader{Rest: b}
 	version, bodyType, null := r.Uint8(), BodyType(r.Uint8()), r.Uint8() == 1
-	replyTo, format := Destination{Kind(r.Uint8()), r.Short()}, r.Short()
+	replyTo, format := Destination{Kind: Kind(r.Uint8()), Name: r.Short()}, r.Short()
 	if r.Err != nil || version != opaqueVersion || bodyType > NativeBody || replyTo.Kind > Exchange {
 		return false
 	}

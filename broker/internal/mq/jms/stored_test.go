@@ -10,7 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-var orders = Destination{Queue, "orders"}
+var orders = Destination{Kind: Queue, Name: "orders"}
 
 func TestMessagesSurviveARecord(t *testing.T) {
 	values := []any{nil, true, int8(1), int16(2), int32(3), int64(4), float32(5), 6.0, "7", []byte{8}, Char('é')}
@@ -23,8 +23,9 @@ func TestMessagesSurviveARecord(t *testing.T) {
 		"map":        {BodyType: MapBody, Map: map[string]any{"all": values, "inner": map[string]any{"c": Char('x')}}},
 		"stream":     {BodyType: StreamBody, Stream: values},
 		"headers": {
-			BodyType: NoBody, ReplyTo: Destination{TempTopic, "ID:1"}, ID: "ID:2", CorrelationID: strings.Repeat("c", 300),
-			Type: "t", ContentType: "a/b", ContentEncoding: "gzip", GroupID: "g", UserID: "u", GroupSequence: -1,
+			BodyType: NoBody, ReplyTo: Destination{Kind: TempTopic, Name: "ID:1"}, ID: "ID:2",
+			CorrelationID: strings.Repeat("c", 300),
+			Type:          "t", ContentType: "a/b", ContentEncoding: "gzip", GroupID: "g", UserID: "u", GroupSequence: -1,
 			Persistent: true, Priority: 9, Timestamp: 1001, Expiration: 3003, DeliveryTime: 2002,
 			Properties: mq.Table{"n": int16(1), "s": "x"}, NativeFormat: "f", Native: []byte{1},
 		},
@@ -43,7 +44,7 @@ func TestMessagesSurviveARecord(t *testing.T) {
 
 func TestStoredFormats(t *testing.T) {
 	s, err := toStored(&Message{
-		Destination: orders, BodyType: StreamBody, Stream: []any{Char('a')}, ReplyTo: Destination{Topic, "r"},
+		Destination: orders, BodyType: StreamBody, Stream: []any{Char('a')}, ReplyTo: Destination{Kind: Topic, Name: "r"},
 		NativeFormat: "f", Native: []byte("n"),
 	})
 	if err != nil {

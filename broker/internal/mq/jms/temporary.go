@@ -13,7 +13,7 @@ const temporariesMax = 10_000
 
 // CreateTemporary creates a destination that ends with the connection. An empty name asks for a generated one.
 func (c *Conn) CreateTemporary(kind Kind, name string) (Destination, error) {
-	d := Destination{kind, strings.Clone(name)}
+	d := Destination{Kind: kind, Name: strings.Clone(name)}
 	if name == "" {
 		d.Name = rand.Text()
 	}

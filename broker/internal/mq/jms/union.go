@@ -105,7 +105,7 @@ func (u *union) match() error {
 			return err
 		}
 		for _, name := range found.Names {
-			d := Destination{Queue, name}
+			d := Destination{Kind: Queue, Name: name}
 			if u.joined[d] != nil || !matchesPattern(pattern, name) {
 				continue
 			}
