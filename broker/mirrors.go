@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/acl"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 type mirrorsAPI interface {
@@ -18,12 +19,13 @@ func (b *Broker) openMirrors(context.Context) error {
 	cfg := links.Config{Topics: b.topics, Groups: b.groups, Queues: b.queues, CheckACL: acl.Check,
 		AlterGroup:       b.admin.AlterGroup,
 		DescribeSettings: b.admin.DescribeSettings, Dial: b.cfg.Seams.MirrorDial, SyncEvery: 5 * time.Second,
-		Schemas: operationsOf[links.SchemaFollower](b), Modules: b.modules}
+		Schemas: operationsOf[links.SchemaFollower](b), Modules: b.modules, Copiers: b.modules.Copiers()}
 	if b.cfg.Timing.FastGossip {
 		cfg.SyncEvery = 300 * time.Millisecond
 	}
 	b.mirrors = links.New(b.route, cfg)
 	b.mirrorsAPI = b.mirrors
+	b.moduleOperations = ops.With(b.moduleOperations, b.mirrors)
 	b.metrics.LookAtMirrors(b.mirrors.Local, b.mirrors.SyncFailing)
 	b.closers = append(b.closers, b.mirrors.Close)
 	b.runWhenReady("mirrors", b.mirrors.Run)

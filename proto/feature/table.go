@@ -176,6 +176,12 @@ const (
 
 	// JMSScheduler: a scheduled message to a JMS topic waits in a queue, and is routed when it is due.
 	JMSScheduler Level = 10
+
+	// MirroredState: a mirror copies the state of queues, of modules and of the catalog, and optionally tenants and users.
+	MirroredState Level = 10
+
+	// Recovery: the record of a recovery from a lost quorum, and the commands that adapt state to shortened logs.
+	Recovery Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

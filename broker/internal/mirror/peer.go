@@ -29,6 +29,8 @@ type PeerRequest struct {
 	Switch  *SwitchRequest
 	// Schemas, if set, is a schemas.ExportRequest, and replaces Inspect.
 	Schemas json.RawMessage `json:",omitempty"`
+	// Export, if set, replaces Inspect.
+	Export *ExportRequest `json:",omitempty"`
 	// Secrets are those of Switch.Reverse.Source, whose own JSON has none.
 	Secrets struct{ CA, Cert, Key, Password string }
 }
@@ -79,6 +81,8 @@ type SwitchRequest struct {
 	ListUncopied bool
 	// Incarnations has those of the target's topics, by name.
 	Incarnations map[string]int64
+	// Copiers names the module.Copiers that the target runs.
+	Copiers []string
 }
 
 // Target names the link.
@@ -109,6 +113,9 @@ type PeerReply struct {
 	Uncopied []string
 	// Schemas is a schemas.Export.
 	Schemas json.RawMessage `json:",omitempty"`
+	// Copiers names the module.Copiers that the source answers. Exported is the reply of one.
+	Copiers  []string `json:",omitempty"`
+	Exported []byte   `json:",omitempty"`
 }
 
 // QueuePosition is a subscription's first unsettled message in a partition.

@@ -7,6 +7,7 @@
 //
 //	module.go  what a module gives the broker
 //	host.go    what a module gets from the broker
+//	mirrors.go how a module's state follows another cluster
 //	readers.go how a module lists and changes the readers of a topic
 //	roles.go   duties that exactly one module has
 //	set.go     all modules of one broker
@@ -28,15 +29,12 @@ import (
 type Module interface {
 	Lifecycle
 	Backups
+	Mirrors
 	Growth
 	ReaderSource
 
 	// Operations returns the value in which ops.Invoke finds the module's operations. It is called once, after Start.
 	Operations() any
-
-	// Unmirrored lists the state that depends on some topics and that a mirror of them would lack. A switchover is
-	// refused while there is any. Unmirrored fails if it cannot tell.
-	Unmirrored(context.Context, []*metadata.Topic) ([]Item, error)
 
 	// CheckTenantDeletion refuses a deletion without force if the tenant has state that holds messages outside its
 	// topics. The deletion is one metadata command, and its broker may crash right after it. So the module itself

@@ -131,9 +131,22 @@ func (s *Set) AdaptCopy(c Copy) {
 	}
 }
 
-// Unmirrored returns one list for each module.
-func (s *Set) Unmirrored(ctx context.Context, topics []*metadata.Topic) (lists [][]Item, _ error) {
+// Copiers returns those of all modules.
+func (s *Set) Copiers() (copiers []Copier) {
+	for _, m := range s.modules {
+		if c := m.Copier(); c != nil {
+			copiers = append(copiers, c)
+		}
+	}
+	return copiers
+}
+
+// Unmirrored returns one list for each module whose Copier is not among the named ones.
+func (s *Set) Unmirrored(ctx context.Context, topics []*metadata.Topic, copiers []string) (lists [][]Item, _ error) {
 	err := s.each(func(m Module) error {
+		if c := m.Copier(); c != nil && slices.Contains(copiers, c.Name()) {
+			return nil
+		}
 		items, err := m.Unmirrored(ctx, topics)
 		lists = append(lists, items)
 		return err

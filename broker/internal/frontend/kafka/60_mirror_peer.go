@@ -29,6 +29,8 @@ func (s *service) mirrorPeer(ctx context.Context, req *kmsg.DescribeClusterReque
 		out, err = ops.Invoke(ctx, s.broker, mirror.OpSwitchMirrorSource, mirror.Peer.SwitchMirrorSource, *in.Switch)
 	} else if err == nil && in.Schemas != nil {
 		out.Schemas, err = s.exportSchemas(ctx, in.Schemas)
+	} else if err == nil && in.Export != nil {
+		out, err = ops.Invoke(ctx, s.broker, mirror.OpExportMirrorState, mirror.Exporter.ExportMirrorState, *in.Export)
 	} else if err == nil {
 		out, err = ops.Invoke(ctx, s.broker, mirror.OpInspectMirrorSource, mirror.Peer.InspectMirrorSource, in.Inspect)
 	}

@@ -64,6 +64,9 @@ func (*Module) CheckCut(_, _ *metadata.State) error { return nil }
 // AdaptCopy keeps the settings, because the copy has the same partitions and so the same placement of keys.
 func (*Module) AdaptCopy(module.Copy) {}
 
+// Copier is nil, because each cluster derives the index from the records.
+func (*Module) Copier() module.Copier { return nil }
+
 // Unmirrored lists nothing, because a mirror has the records from which the index is derived.
 func (*Module) Unmirrored(context.Context, []*metadata.Topic) ([]module.Item, error) { return nil, nil }
 

@@ -45,9 +45,11 @@ type Config struct {
 	Dial             source.Dialer
 	SyncEvery        time.Duration
 	Modules          *module.Set
+	// Copiers run in this order.
+	Copiers []module.Copier
 }
 
-// Engine implements mirror.Admin and mirror.Peer. Run waits for the goroutines that it starts.
+// Engine implements mirror.Admin, mirror.Peer and mirror.Exporter. Run waits for the goroutines that it starts.
 type Engine struct {
 	route    *route.Router
 	cfg      Config

@@ -38,6 +38,8 @@ type outcome struct {
 	Refused  bool // trying again cannot help
 	Warnings []string
 	Skipped  string // a warning that prevents a promotion
+	// Lost names the state that copiers could not copy. It prevents a switchover that does not allow the loss.
+	Lost []string
 }
 
 // follower runs the rounds of one revision of a link, one at a time, so older offsets never replace newer ones.
@@ -97,14 +99,16 @@ func (e *Engine) follow(ctx context.Context, f *follower) {
 	defer src.Close()
 	backoff := pollEvery
 	var schemaToken string
+	var memory sync.Map
 	for req := (roundRequest{}); ; {
-		r := &round{Engine: e, src: src, link: f.link, final: req.final, schemaToken: &schemaToken}
+		r := &round{Engine: e, src: src, link: f.link, final: req.final, schemaToken: &schemaToken, memory: &memory}
 		panicked := e.route.Contain("mirror "+f.link.Name, func() { err = r.run(ctx) })
 		if ctx.Err() != nil {
 			return
 		}
 		slices.Sort(r.warnings)
-		last, next := f.last.Load(), outcome{Synced: time.Now(), Warnings: r.warnings, Skipped: orEmpty(r.skipped.Load())}
+		last, next := f.last.Load(), outcome{Synced: time.Now(), Warnings: r.warnings, Skipped: orEmpty(r.skipped.Load()),
+			Lost: r.lost}
 		if err = cmp.Or(panicked, err); err != nil {
 			next.Synced, next.Error, next.Refused = last.Synced, err.Error(), isRefusal(err)
 			next.Warnings = mergeWarnings(r.warnings, last.Warnings)
@@ -185,11 +189,11 @@ func (e *Engine) askController(ctx context.Context, m *metadata.Mirror, mode syn
 }
 
 // sync has the controller run a round that begins after this call.
-func (e *Engine) sync(ctx context.Context, m *metadata.Mirror, mode syncMode) error {
-	if err := e.unchanged(m); err != nil {
+func (p *promotion) sync(ctx context.Context, mode syncMode) error {
+	if err := p.unchanged(p.link); err != nil {
 		return err
 	}
-	out, err := e.askController(ctx, m, mode)
+	out, err := p.askController(ctx, p.link, mode)
 	switch {
 	case out.Refused:
 		return refused("%s", out.Error)
@@ -197,6 +201,8 @@ func (e *Engine) sync(ctx context.Context, m *metadata.Mirror, mode syncMode) er
 		return refused("%s; correct that, or force the promotion", out.Skipped)
 	case out.Error != "":
 		return errors.New(out.Error)
+	case p.req.Switchover && !p.req.AllowStateLoss && len(out.Lost) > 0:
+		return refuseLoss(out.Lost)
 	}
 	return err
 }

@@ -3,7 +3,6 @@ package links
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -12,15 +11,13 @@ import (
 // InspectMirrorSource implements mirror.Peer.
 func (e *Engine) InspectMirrorSource(ctx context.Context, req mirror.InspectRequest) (mirror.PeerReply, error) {
 	synced := e.route.Sync(ctx)
-	out := mirror.PeerReply{Upstream: map[string][]string{}, Incarnations: map[string]int64{}}
-	var topics []*metadata.Topic
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(req.Topics))) {
-		if t := e.state().Topic(name); t != nil && !t.Internal && mirrorable(name) {
-			topics = append(topics, t)
-			out.Incarnations[name] = t.Incarnation
-			if t.Mirror != nil && t.Mirror.Mode == metadata.MirrorFollowing {
-				out.Upstream[name] = t.Mirror.Upstream
-			}
+	out := mirror.PeerReply{Upstream: map[string][]string{}, Incarnations: map[string]int64{},
+		Copiers: e.copierNames()}
+	topics := exportedTopics(e.state(), req.Topics)
+	for _, t := range topics {
+		out.Incarnations[t.Name] = t.Incarnation
+		if t.Mirror != nil && t.Mirror.Mode == metadata.MirrorFollowing {
+			out.Upstream[t.Name] = t.Mirror.Upstream
 		}
 	}
 	views := e.survey(ctx, topics)

@@ -111,7 +111,7 @@ func (p *promotion) prepare(ctx context.Context) error {
 					t.Name)
 			}
 		}
-		if err := p.sync(ctx, p.link, syncNow); err != nil {
+		if err := p.sync(ctx, syncNow); err != nil {
 			return err
 		}
 		topics := p.topics()
@@ -129,7 +129,7 @@ func (p *promotion) drain(ctx context.Context, read endReader) error {
 		if err != nil {
 			return err
 		}
-		if err := p.sync(ctx, p.link, syncFinal); err != nil {
+		if err := p.sync(ctx, syncFinal); err != nil {
 			return err
 		}
 		p.result = p.status(ctx, p.link)

@@ -30,9 +30,13 @@ type round struct {
 	hasPositions bool
 	// schemaToken identifies the source's schemas as of the last round that copied them all.
 	schemaToken *string
+	// shared names the copiers that both clusters have, and memory has what each of them remembers.
+	shared []string
+	memory *sync.Map
 
 	warningsMu sync.Mutex
 	warnings   []string
+	lost       []string               // see outcome.Lost
 	skipped    atomic.Pointer[string] // see outcome.Skipped
 	postponed  atomic.Bool            // see postpone
 }
@@ -47,6 +51,17 @@ func (r *round) warn(format string, args ...any) {
 	defer r.warningsMu.Unlock()
 	if len(r.warnings) < maxWarnings {
 		r.warnings = append(r.warnings, fmt.Sprintf("%.512s", fmt.Sprintf(format, args...)))
+	}
+}
+
+// Lose implements module.Round.
+func (r *round) Lose(format string, args ...any) {
+	item := fmt.Sprintf("%.480s", fmt.Sprintf(format, args...))
+	r.warn("not copied: %s", item)
+	r.warningsMu.Lock()
+	defer r.warningsMu.Unlock()
+	if len(r.lost) < maxWarnings {
+		r.lost = append(r.lost, item)
 	}
 }
 
@@ -89,6 +104,7 @@ func (r *round) run(ctx context.Context) error {
 		r.warn("%v", errDenied)
 	}
 	r.hasPositions = len(peer.Positions) > 0
+	r.shared = r.sharedCopiers(peer.Copiers)
 	topicsErr := cmp.Or(r.copySchemas(ctx), r.copyTopics(ctx, theirs, peer))
 	var topics []*metadata.Topic
 	for _, t := range r.state().MirrorTopics(r.link.Name) {
@@ -101,8 +117,12 @@ func (r *round) run(ctx context.Context) error {
 			topics = append(topics, t)
 		}
 	}
+	matches, err := matcher(r.link.Groups)
+	if err != nil {
+		return err
+	}
 	if len(topics) == 0 {
-		return cmp.Or(topicsErr, r.copyACLs(ctx, nil, nil))
+		return cmp.Or(topicsErr, r.runCopiers(ctx, nil, nil, matches), r.copyACLs(ctx, nil, nil))
 	}
 	views := r.survey(ctx, topics)
 	if err := views.complete(topics); r.final && err != nil {
@@ -112,14 +132,11 @@ func (r *round) run(ctx context.Context) error {
 		return fmt.Errorf("at the source: %s", peer.Pending)
 	}
 	maps.DeleteFunc(views, func(_ api.TopicPartition, v leaderView) bool { return v.Status.Stopped != "" })
-	matches, err := matcher(r.link.Groups)
-	if err != nil {
-		return err
-	}
 	groups, groupsErr := r.copyGroups(ctx, views, matches)
 	groups = append(groups, subscriberNames(views, peer.Positions, matches)...)
 	return cmp.Or(topicsErr, groupsErr, r.copyPositions(ctx, views, peer.Positions, matches),
-		r.copySubscriptions(ctx, topics, peer, matches), r.copyACLs(ctx, namesOf(topics), groups))
+		r.copySubscriptions(ctx, topics, peer, matches), r.runCopiers(ctx, topics, views, matches),
+		r.copyACLs(ctx, namesOf(topics), groups))
 }
 
 // sameTopic reports whether the source still has the topic that t mirrors.

@@ -109,6 +109,7 @@ func (p *promotion) step(step string) mirror.PeerRequest {
 			Groups: m.Groups, ACLs: m.ACLs, BytesPerSecond: m.BytesPerSecond}}
 	if step == mirror.StepCheck || step == mirror.StepDemote {
 		req.Reverse.Source = p.reverseSource()
+		req.Copiers = p.copierNames()
 		req.ListUncopied = !p.req.AllowStateLoss
 		req.Incarnations = map[string]int64{}
 		for _, t := range p.topics() {

@@ -26,7 +26,7 @@ func (e *Engine) uncopied(ctx context.Context, req mirror.SwitchRequest) ([]stri
 			topics = append(topics, t)
 		}
 	}
-	ofModules, err := e.cfg.Modules.Unmirrored(ctx, topics)
+	ofModules, err := e.cfg.Modules.Unmirrored(ctx, topics, e.sharedCopiers(req.Copiers))
 	if err != nil {
 		return nil, fmt.Errorf("looking for state that mirrors do not copy: %w", err)
 	}
@@ -84,10 +84,14 @@ func (p *promotion) checkUncopied(reply mirror.PeerReply) error {
 		return refused("the source's release cannot list the state that mirrors do not copy: upgrade the source, " +
 			"or pass --allow-state-loss")
 	case len(reply.Uncopied) > 0:
-		return refused("the switchover would drop state that mirrors do not copy. Delete it at the source, "+
-			"or pass --allow-state-loss: %s", strings.Join(kindsFirst(reply.Uncopied), "; "))
+		return refuseLoss(reply.Uncopied)
 	}
 	return nil
+}
+
+func refuseLoss(items []string) error {
+	return refused("the switchover would drop state that the mirror does not copy. Delete it at the source, "+
+		"or pass --allow-state-loss: %s", strings.Join(kindsFirst(items), "; "))
 }
 
 // kindsFirst moves the first item of each kind to the front, because listeners cut the text of a long error. An item's

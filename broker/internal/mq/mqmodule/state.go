@@ -49,6 +49,9 @@ func (m *Module) queueOf(ctx context.Context, t *metadata.Topic) (*mq.Queue, err
 	return q, err
 }
 
+// Copier is nil, because mirrors do not copy the registry.
+func (*Module) Copier() module.Copier { return nil }
+
 // Unmirrored lists the definitions of queues, because mirrors do not copy the registry.
 func (m *Module) Unmirrored(ctx context.Context, topics []*metadata.Topic) (items []module.Item, _ error) {
 	for _, t := range topics {

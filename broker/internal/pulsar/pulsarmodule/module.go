@@ -65,6 +65,9 @@ func (*Module) CheckCut(_, _ *metadata.State) error { return nil }
 // AdaptCopy keeps the settings, because clients address a topic only by its name.
 func (*Module) AdaptCopy(module.Copy) {}
 
+// Copier is nil, because mirrors do not copy cursors.
+func (*Module) Copier() module.Copier { return nil }
+
 // Unmirrored lists the durable subscriptions, once for each partition, because mirrors do not copy cursors.
 func (m *Module) Unmirrored(ctx context.Context, topics []*metadata.Topic) (items []module.Item, _ error) {
 	err := m.eachSubscription(ctx, topics, false, func(tp api.TopicPartition, sub pulsar.SubscriptionStats) {

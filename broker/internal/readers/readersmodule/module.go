@@ -68,6 +68,9 @@ func (*Module) CheckCut(_, _ *metadata.State) error { return nil }
 // AdaptCopy keeps the settings, so the copy of a paused queue is paused.
 func (*Module) AdaptCopy(module.Copy) {}
 
+// Copier is nil, because the module keeps its state in settings.
+func (*Module) Copier() module.Copier { return nil }
+
 // Unmirrored lists nothing, because mirrors copy the settings of topics and subscriptions.
 func (*Module) Unmirrored(context.Context, []*metadata.Topic) ([]module.Item, error) { return nil, nil }
 

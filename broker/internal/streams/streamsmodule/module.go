@@ -65,6 +65,9 @@ func (*Module) CheckCut(before, after *metadata.State) error {
 // AdaptCopy keeps the settings, because clients address a stream only by its name.
 func (*Module) AdaptCopy(module.Copy) {}
 
+// Copier is nil, because mirrors do not copy shards.
+func (*Module) Copier() module.Copier { return nil }
+
 // Unmirrored lists the tables of shards, because the mirror of a stream is a plain topic.
 func (*Module) Unmirrored(_ context.Context, topics []*metadata.Topic) (items []module.Item, _ error) {
 	for _, t := range topics {

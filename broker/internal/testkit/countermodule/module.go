@@ -124,6 +124,9 @@ func (*Module) CheckCut(_, _ *metadata.State) error { return nil }
 // AdaptCopy keeps the settings, because the module has none.
 func (*Module) AdaptCopy(module.Copy) {}
 
+// Copier is nil, because the counter depends on no topic.
+func (*Module) Copier() module.Copier { return nil }
+
 // Unmirrored lists nothing, because the counter depends on no topic.
 func (*Module) Unmirrored(context.Context, []*metadata.Topic) ([]module.Item, error) { return nil, nil }
 
