@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/tiering"
+	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 // openTiering precedes the replicas, which read through it.
@@ -32,11 +33,26 @@ func (b *Broker) startTiering(context.Context) error {
 	return nil
 }
 
+// keptBefore protects the objects that lost brokers have uploaded and the survivor does not know. They may be the only
+// copy of their records. They stay until retention is resumed, and those of a recreated partition stay for good.
+func (b *Broker) keptBefore(group transport.GroupID) uint64 {
+	s := b.node.Latest()
+	p := s.PartitionOf(group)
+	switch {
+	case p == nil || p.Forced == nil:
+		return 0
+	case s.Topic(p.Topic).PausedByRecovery:
+		return p.Forced.Term
+	}
+	return p.RecreatedTerm
+}
+
 func (b *Broker) ledPartitions() (led []tiering.Partition) {
 	for _, h := range b.replicas.All() {
 		if r := h.Open(); r != nil && r.IsLeader() {
 			topic, _ := h.Assigned()
-			led = append(led, tiering.Partition{TopicPartition: h.TP, TopicID: topic.ID, Replica: r})
+			led = append(led, tiering.Partition{TopicPartition: h.TP, TopicID: topic.ID, Replica: r,
+				KeptBefore: func() uint64 { return b.keptBefore(h.Group) }})
 		}
 	}
 	return led

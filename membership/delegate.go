@@ -17,6 +17,7 @@ type delegate struct {
 	log    hclog.Logger
 	table  *table
 	notice chan struct{} // 1: a refusal is waiting
+	banned func(Meta) bool
 
 	mu      sync.Mutex
 	meta    wireMeta
@@ -111,6 +112,9 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	if err != nil {
 		d.tellUnreadable(n, err)
 		return err
+	}
+	if n.Name != d.name && d.banned != nil && d.banned(m.Meta) {
+		return fmt.Errorf("the data directory of broker %d is banned from the cluster", m.ID)
 	}
 	return d.checkCluster(m, n.Address())
 }

@@ -54,6 +54,8 @@ type Config struct {
 	// OnConflict is called (one call at a time; it must not call Close) when, after New, a broker of another
 	// cluster or with this broker's ID shows up. It was refused; the cluster goes on with whom it knew first.
 	OnConflict func(error)
+	// Banned says whether a member is ignored. It must not call the Membership. Nil means that none is.
+	Banned func(Meta) bool
 	// Keys encrypt the gossip; see SetKeys. None: it is open.
 	Keys [][]byte
 	// Encrypt says whether this broker's own messages are encrypted, and Strict whether others' must be. Both are false
@@ -136,6 +138,7 @@ func listen(ctx context.Context, cfg Config) (*Membership, error) {
 	if m.delegate, err = newDelegate(cfg.Meta, m.table, cfg.Logger); err != nil {
 		return nil, err
 	}
+	m.delegate.banned = cfg.Banned
 	mc, err := m.memberlistConfig(ctx)
 	if err != nil {
 		return nil, err

@@ -27,7 +27,7 @@ func NewView(s *metadata.State, members []membership.Member, now time.Time) View
 	v := View{State: s, Alive: map[api.BrokerID]bool{}, Full: map[api.BrokerID]bool{}, Now: now}
 	for _, m := range members {
 		b := s.Brokers[api.BrokerID(m.ID)]
-		if m.State == membership.Alive && b != nil && b.Incarnation == m.Incarnation {
+		if m.State == membership.Alive && b != nil && b.Incarnation == m.Incarnation && !s.IsLost(b.Member()) {
 			v.Alive[b.ID], v.Full[b.ID] = true, m.Full
 		}
 	}
@@ -125,6 +125,7 @@ func (v View) majority(l counts) bool {
 		switch {
 		case v.Alive[id]:
 			alive++
+		case v.State.IsLost(b.Member()): // the operator has said that it is not merely cut off
 		case b.AwaySinceMs == 0 || l.replicas[id] > 0:
 			missing++
 		}

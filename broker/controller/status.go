@@ -71,6 +71,8 @@ func problems(v View, p *metadata.Partition) []string {
 	}
 	for _, r := range p.Replicas {
 		switch b := v.State.Brokers[r.Broker]; {
+		case v.State.IsLost(r.Member()) && !v.Alive[r.Broker]:
+			out = append(out, fmt.Sprintf("1 of %d replicas lost with broker %d: add a broker", len(p.Replicas), r.Broker))
 		case b == nil || !v.Alive[r.Broker]:
 			out = append(out, fmt.Sprintf("1 of %d replicas on %s broker %d", len(p.Replicas), goneWord(b), r.Broker))
 		case incarnation(r) != b.Incarnation:

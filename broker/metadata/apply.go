@@ -128,6 +128,9 @@ func (c *RegisterBroker) apply(ch *change) (Result, error) {
 	if err := b.Levels.Check(ch.s.Level); err != nil {
 		return Result{}, api.Errorf(api.CodePolicyViolation, "broker %d: %v", b.ID, err)
 	}
+	if ch.s.IsLost(b.Member()) {
+		return Result{}, api.Errorf(api.CodePolicyViolation, "broker %d: %v", b.ID, ErrDeclaredLost)
+	}
 	old := ch.s.Brokers[b.ID]
 	if old != nil && old.Incarnation != b.Incarnation {
 		if ch.s.IsRetired(b.ID, b.Incarnation) {
@@ -140,7 +143,7 @@ func (c *RegisterBroker) apply(ch *change) (Result, error) {
 		}
 	}
 	b.Draining, b.AwaySinceMs, b.Left = ch.s.IsRetired(b.ID, b.Incarnation), 0, false
-	if old != nil {
+	if old != nil && !ch.s.IsLost(old.Member()) { // the replacement of a lost broker is not draining
 		b.Draining = old.Draining
 		if b.Equal(*old) {
 			return Result{}, nil

@@ -53,6 +53,10 @@ type identityRecord struct {
 	Member bool `json:"member,omitempty"`
 	// Migration is the progress of the migration from the first release; empty if the directory needed none.
 	Migration string `json:"migration,omitempty"`
+	// These three belong to recoveries from a lost quorum; see bans.go.
+	Lost         []Member `json:"lost,omitempty"`
+	Promise      Promise  `json:"recovery,omitzero"`
+	DeclaredLost bool     `json:"declared_lost,omitempty"`
 }
 
 // Pledge is a broker's promise to begin a cluster's life together with a set of brokers.

@@ -424,6 +424,7 @@ func (n *Node) settle() {
 	if s := n.Latest(); s.ClusterID != "" {
 		n.learn(s.ClusterID)
 		n.learnLevel(s.Level)
+		n.learnBans(s)
 		return
 	}
 	rec := n.cfg.Identity.record()

@@ -64,7 +64,7 @@ func (s *State) PartitionOf(group transport.GroupID) *Partition {
 
 // PartitionDeleted is GroupDeleted without the map of all groups.
 func (s *State) PartitionDeleted(group transport.GroupID) bool {
-	return group != Group && group < s.NextGroup && s.PartitionOf(group) == nil
+	return group != Group && group < s.NextGroup && s.PartitionOf(group) == nil && !s.keeps(group)
 }
 
 // AllPartitions yields the partitions by Raft group.

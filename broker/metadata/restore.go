@@ -33,18 +33,28 @@ type Origin struct {
 // AwaitsRestore reports whether the cluster is to begin from a backup, and does not have its metadata yet.
 func (s *State) AwaitsRestore() bool { return s.Restored != nil && s.Restored.Backup == "" }
 
-// ExpiryPaused reports whether nothing may expire in a topic, because it was restored and the operator has not resumed
-// retention. An empty name asks about what belongs to no topic.
+// ExpiryPaused reports whether nothing may expire in a topic, because it was restored or recovered and the operator
+// has not resumed retention. An empty name asks about what belongs to no topic.
 func (s *State) ExpiryPaused(topic string) bool {
 	if topic == "" {
-		return s.Restored != nil && s.Restored.Paused
+		return s.Restored != nil && s.Restored.Paused || s.Recovery != nil && s.Recovery.Paused
 	}
 	t := s.Topic(topic)
 	return t != nil && t.RetentionPaused()
 }
 
 // RetentionPaused is State.ExpiryPaused for this topic.
-func (t *Topic) RetentionPaused() bool { return t.Origin != nil && t.Origin.Paused }
+func (t *Topic) RetentionPaused() bool {
+	return t.PausedByRecovery || t.Origin != nil && t.Origin.Paused
+}
+
+// PausedAtMs is the time up to which the messages of a topic with RetentionPaused have expired.
+func (s *State) PausedAtMs(t *Topic) int64 {
+	if t.Origin != nil && t.Origin.Paused {
+		return t.Origin.TimeMs
+	}
+	return s.Recovery.StartedMs
+}
 
 // RestoreCluster gives the metadata of a backup to a cluster that awaits it, and does nothing in any other. Topics and
 // partitions keep their IDs, which offsets, queues and services refer to.
@@ -72,7 +82,7 @@ type FinishRestore struct {
 	TopicIDs [][16]byte `json:"topic_ids"`
 }
 
-// ResumeRetention ends the pause after a restore, for one topic or, without a name, for everything.
+// ResumeRetention ends the pause after a restore or a recovery, for one topic or, without a name, for everything.
 type ResumeRetention struct {
 	Topic string `json:"topic,omitempty"`
 }
@@ -161,17 +171,29 @@ func (c *ResumeRetention) apply(ch *change) (Result, error) {
 	if c.Topic != "" {
 		t, err := ch.topic(c.Topic)
 		if err == nil && t.RetentionPaused() {
-			ch.ownOrigin(c.Topic).Paused = false
+			ch.resume(c.Topic)
 		}
 		return Result{}, err
 	}
-	if ch.s.ExpiryPaused("") {
-		ch.s.Restored, ch.dirty = &Restored{Backup: ch.s.Restored.Backup}, true
+	if r := ch.s.Restored; r != nil && r.Paused {
+		ch.s.Restored, ch.dirty = &Restored{Backup: r.Backup}, true
+	}
+	if r := ch.s.Recovery; r != nil && r.Paused {
+		ch.s.Recovery, ch.dirty = new(*r), true
+		ch.s.Recovery.Paused = false
 	}
 	for name := range ch.old.PausedTopics() {
-		ch.ownOrigin(name).Paused = false
+		ch.resume(name)
 	}
 	return Result{}, nil
+}
+
+func (ch *change) resume(topic string) {
+	t := ch.ownTopic(topic)
+	t.PausedByRecovery = false
+	if t.Origin != nil {
+		ch.ownOrigin(topic).Paused = false
+	}
 }
 
 func (ch *change) ownOrigin(topic string) *Origin {

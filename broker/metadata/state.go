@@ -45,6 +45,11 @@ type State struct {
 	MigratedBelow transport.GroupID `json:"migrated_below,omitempty"`
 	// Restored is set in a cluster that began from a backup.
 	Restored *Restored `json:"restored,omitempty"`
+	// Recovery is the latest recovery from a lost quorum, or nil. Lost are the data directories that recoveries have
+	// banned. KeptGroups are sorted groups that a recovery found on disks but not in the metadata; their files stay.
+	Recovery   *Recovery           `json:"recovery,omitempty"`
+	Lost       []Member            `json:"lost,omitempty"`
+	KeptGroups []transport.GroupID `json:"kept_groups,omitempty"`
 	// Rebalance asks the controller to spread replicas and leaders evenly; it clears the flag when nothing is left to
 	// do.
 	Rebalance bool `json:"rebalance,omitempty"`
@@ -144,6 +149,8 @@ type Topic struct {
 	Shards *topicrules.ShardTable `json:"shards,omitempty"`
 	// Inheritance is set by the first GrowTopic with Inherit.
 	Inheritance Inheritance `json:"inheritance,omitzero"`
+	// PausedByRecovery is Origin.Paused for a recovery from a lost quorum.
+	PausedByRecovery bool `json:"paused_by_recovery,omitempty"`
 }
 
 // Partition is one partition's assignment and what its leader last reported.
@@ -178,6 +185,10 @@ type Partition struct {
 	Revision uint64 `json:"revision"`
 	// Settled is the Revision that the leader knew when it last reported that Voters are those desired. See Surplus.
 	Settled uint64 `json:"settled"`
+	// Forced is set by the latest recovery that found the partition without a majority.
+	Forced *Forced `json:"forced,omitempty"`
+	// RecreatedTerm is the term in which a recovery began the log anew. Tiered objects of earlier terms are kept.
+	RecreatedTerm uint64 `json:"recreated_term,omitempty"`
 }
 
 // Replica is one replica of a partition.
@@ -339,7 +350,7 @@ func (s *State) IsRetired(id api.BrokerID, incarnation string) bool {
 // lags behind: a group that is not known yet is at or above NextGroup. groups is the set of groups of all partitions,
 // as Groups returns it.
 func (s *State) GroupDeleted(id transport.GroupID, groups map[transport.GroupID]*Partition) bool {
-	return id != Group && id < s.NextGroup && groups[id] == nil
+	return id != Group && id < s.NextGroup && groups[id] == nil && !s.keeps(id)
 }
 
 // Groups maps Raft groups to partitions.

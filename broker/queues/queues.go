@@ -192,7 +192,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 		out.Saved = s.Catalog.Traits(catalog.Group(group)).SavedUntil
 	}
 	if t.RetentionPaused() && !routesOnExpiry(s, t) {
-		out.ExpiryStopsAt = t.Origin.TimeMs
+		out.ExpiryStopsAt = s.PausedAtMs(t)
 	}
 	if s.Level < feature.QueueFacts {
 		out.KeysOnly, out.Priorities = true, false
@@ -305,9 +305,9 @@ func (q *Queues) ledHere(topic string) ([]partition, error) {
 	return out, nil
 }
 
-// routesOnExpiry reports whether a restored topic holds the scheduled messages of JMS topics, and has come with the
-// whole cluster, which has their routes. Its messages are delivered by expiring, so their expiry must not pause.
+// routesOnExpiry reports whether a paused topic holds the scheduled messages of JMS topics, and was not restored apart
+// from the cluster that has their routes. Its messages are delivered by expiring, so their expiry must not pause.
 func routesOnExpiry(s *metadata.State, t *metadata.Topic) bool {
-	withCluster := s.Restored != nil && s.Restored.Backup == t.Origin.Backup
+	withCluster := t.Origin == nil || !t.Origin.Paused || s.Restored != nil && s.Restored.Backup == t.Origin.Backup
 	return withCluster && t.Incarnation != 0 && tenancy.Local(t.Name) == destination.SchedulerQueue
 }

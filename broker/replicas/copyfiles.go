@@ -144,7 +144,7 @@ func (m *Manager) openReplica(g transport.GroupID) (*partition.Replica, error) {
 func (h *Replica) copyFiles() error {
 	path := filepath.Join(h.m.dir, h.dirName)
 	topic, p := h.Assigned()
-	if p.Bootstraps(h.ServerID) {
+	if p.Bootstraps(h.ServerID) || h.chosen(p) {
 		return nil
 	}
 	if found, err := h.m.fs().ReadDir(path); err != nil || len(found) > 0 {

@@ -35,7 +35,7 @@ func (h *Replica) doDuties() time.Duration {
 	r := h.Open()
 	if r == nil || !r.IsLeader() {
 		h.stepDown()
-		return 0
+		return h.takeOver(r)
 	}
 	if _, term := r.Leader(); term != h.duties.term {
 		h.stepDown()
@@ -126,8 +126,9 @@ func (h *Replica) reconcile(r *partition.Replica) time.Duration {
 	if p == nil {
 		return every
 	}
-	done, err := r.Reconcile(ctx, metadata.Servers(p.Replicas), func(s raft.Server) bool { return h.caughtUp(ctx, r, s) })
-	h.report(r, p, done)
+	desired := h.attainable(p, r)
+	done, err := r.Reconcile(ctx, metadata.Servers(desired), func(s raft.Server) bool { return h.caughtUp(ctx, r, s) })
+	h.report(r, p, done && len(desired) == len(p.Replicas))
 	switch {
 	case err != nil:
 		h.log.Debug("moving the replicas", "error", err)

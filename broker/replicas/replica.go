@@ -130,6 +130,7 @@ func (h *Replica) assign(t *metadata.Topic, p *metadata.Partition) (altered, cha
 	defer h.mu.Unlock()
 	altered, changed = h.topic != t && !maps.Equal(h.topic.Settings, t.Settings), h.partition != p
 	altered = altered || h.topic.Origin != t.Origin || h.topic.Mirror != t.Mirror ||
+		h.topic.PausedByRecovery != t.PausedByRecovery ||
 		h.topic.AwaitsSubscriptions(h.TP.Partition) != t.AwaitsSubscriptions(h.TP.Partition)
 	h.topic, h.partition = t, p
 	return altered, changed

@@ -10,12 +10,13 @@ import (
 // A connection begins with one message each way:
 //
 //	hello    "FLOTILLA", length u16, { min version u16, max version u16, purpose u8, 0 u8,
-//	                                   cluster ID str, from str, to str, pledged str }
-//	welcome  "FLOTILLA", length u16, { status u8 (0 accepted, 1 refused), 0 u8, version u16,
-//	                                   cluster ID str, text str, pledged str }
+//	                                   cluster ID str, from str, to str, pledged str, incarnation str }
+//	welcome  "FLOTILLA", length u16, { status u8 (0 accepted, 1 refused), banned u8, version u16,
+//	                                   cluster ID str, text str, pledged str, incarnation str }
 //
-// Bytes after the fields known here are ignored, so that a later release may add some; "pledged" was added so, and is
-// absent in what the first releases send. The acceptor chooses the highest version that both speak.
+// Bytes after the fields known here are ignored, so that a later release may add some; "pledged" and "incarnation"
+// were added so, and are absent in what older releases send. "banned" is 1 if the dialler's incarnation is the reason
+// for a refusal. The acceptor chooses the highest version that both speak.
 const (
 	magic         = "FLOTILLA"
 	minVersion    = 1
@@ -58,6 +59,8 @@ type hello struct {
 	cluster  string
 	from, to raft.ServerAddress
 	pledged  string // the cluster that the sender is about to begin
+
+	incarnation string
 }
 
 type welcome struct {
@@ -66,6 +69,9 @@ type welcome struct {
 	cluster string
 	text    string
 	pledged string
+
+	incarnation string
+	banned      bool
 }
 
 func (h hello) encode() []byte {
@@ -78,6 +84,7 @@ func (h hello) encode() []byte {
 	e.str([]byte(h.from))
 	e.str([]byte(h.to))
 	e.str([]byte(h.pledged))
+	e.added(h.incarnation)
 	return greeting(e.b)
 }
 
@@ -89,29 +96,39 @@ func decodeHello(b []byte) (hello, error) {
 	h.from = raft.ServerAddress(d.str())
 	h.to = raft.ServerAddress(d.str())
 	h.pledged = d.added()
+	h.incarnation = d.added()
 	return h, d.err
 }
 
 func (w welcome) encode() []byte {
 	e := &encoder{}
 	e.u8(bit(w.refused, statusRefused))
-	e.u8(0)
+	e.u8(bit(w.banned, 1))
 	e.u16(w.version)
 	e.str([]byte(w.cluster))
 	e.str([]byte(w.text))
 	e.str([]byte(w.pledged))
+	e.added(w.incarnation)
 	return greeting(e.b)
 }
 
 func decodeWelcome(b []byte) (welcome, error) {
 	d := &decoder{b: b}
 	w := welcome{refused: d.u8() != statusOK}
-	d.u8()
+	w.banned = d.u8() == 1
 	w.version = d.u16()
 	w.cluster = string(d.str())
 	w.text = string(d.str())
 	w.pledged = d.added()
+	w.incarnation = d.added()
 	return w, d.err
+}
+
+// added writes a last field, unless it is empty.
+func (e *encoder) added(s string) {
+	if s != "" {
+		e.str([]byte(s))
+	}
 }
 
 // added reads a field that earlier releases do not send.
@@ -150,7 +167,8 @@ func readGreeting(r io.Reader) ([]byte, error) {
 // answerHello decides about a hello. The text says what is wrong in words that an operator can act on. An impostor
 // teaches this broker nothing.
 func (t *Transport) answerHello(h hello, impostor error) welcome {
-	w := welcome{version: min(h.max, maxVersion), cluster: t.clusterID(), pledged: t.pledged()}
+	w := welcome{version: min(h.max, maxVersion), cluster: t.clusterID(), pledged: t.pledged(),
+		incarnation: t.cfg.Incarnation}
 	switch {
 	case impostor != nil:
 		w.text = impostor.Error()
@@ -166,6 +184,8 @@ func (t *Transport) answerHello(h hello, impostor error) welcome {
 		w.text = fmt.Sprintf("a second broker says that it is broker %q", h.from)
 	case h.to != t.cfg.Local:
 		w.text = fmt.Sprintf("this is broker %s, not broker %s", t.cfg.Local, h.to)
+	case t.banned(h.from, h.incarnation):
+		w.text, w.banned = bannedText(h.from), true
 	default:
 		if err := t.agree(h.cluster); err != nil {
 			w.text = err.Error()
@@ -199,6 +219,14 @@ func (t *Transport) clusterID() string {
 	return t.cfg.ClusterID()
 }
 
+func (t *Transport) banned(peer raft.ServerAddress, incarnation string) bool {
+	return t.cfg.Banned != nil && t.cfg.Banned(peer, incarnation)
+}
+
+func bannedText(peer raft.ServerAddress) string {
+	return fmt.Sprintf("the data directory of broker %s is banned from the cluster", peer)
+}
+
 func (t *Transport) pledged() string {
 	if t.cfg.Pledged == nil {
 		return ""
@@ -224,7 +252,7 @@ func (t *Transport) agreedOn(w welcome) string {
 // greet runs the dialler's side of the handshake.
 func (t *Transport) greet(rw io.ReadWriter, to raft.ServerAddress, p purpose) (welcome, error) {
 	h := hello{min: t.oldestVersion(), max: maxVersion, purpose: p, cluster: t.clusterID(), from: t.cfg.Local, to: to,
-		pledged: t.pledged()}
+		pledged: t.pledged(), incarnation: t.cfg.Incarnation}
 	if _, err := rw.Write(h.encode()); err != nil {
 		return welcome{}, err
 	}
@@ -233,11 +261,17 @@ func (t *Transport) greet(rw io.ReadWriter, to raft.ServerAddress, p purpose) (w
 		return welcome{}, err
 	}
 	w, err := decodeWelcome(body)
-	switch {
-	case err != nil:
+	if err != nil {
 		return w, err
+	}
+	if w.banned && w.cluster == h.cluster && t.cfg.OnBanned != nil {
+		t.cfg.OnBanned(to)
+	}
+	switch {
 	case w.refused:
 		return w, fmt.Errorf("%w: %s", ErrRefused, w.text)
+	case t.banned(to, w.incarnation):
+		return w, fmt.Errorf("%w: %s", ErrRefused, bannedText(to))
 	case w.version < h.min || w.version > maxVersion:
 		return w, fmt.Errorf("%w: it chose transport version %d", ErrRefused, w.version)
 	}

@@ -42,6 +42,13 @@ type Config struct {
 	// Migrated says whether the cluster was migrated from the first release. Peers of releases that cannot take part in
 	// such a cluster are refused then. Nil means false.
 	Migrated func() bool
+	// Incarnation names this broker's data directory in handshakes. It may be empty.
+	Incarnation string
+	// Banned says whether a peer is refused because of the incarnation that it names, which is empty for older releases.
+	// Nil means that none is.
+	Banned func(peer raft.ServerAddress, incarnation string) bool
+	// OnBanned is called when a peer of the same cluster refuses this broker's incarnation. It may be nil.
+	OnBanned func(by raft.ServerAddress)
 
 	// Listener accepts peers; the transport closes it.
 	Listener net.Listener

@@ -71,19 +71,23 @@ func (ad *Admin) DefaultReplicationFactor() int16 {
 	return ad.DefaultRF(int16(ad.number(metadata.DefaultReplicationFactor, int64(ad.cfg.DefaultReplicationFactor))))
 }
 
-// DefaultRF is what was configured, or 3 if the cluster has so many brokers.
+// DefaultRF is what was configured, or 3 if the cluster has so many brokers. In a cluster that was recovered from a
+// lost quorum it is at most the number of brokers, so that topics can be created before the lost ones are replaced.
 func (ad *Admin) DefaultRF(configured int16) int16 {
-	if configured > 0 {
-		return configured
-	}
-	brokers := ad.cfg.BootstrapExpect
-	present := 0
-	for _, r := range ad.node.Latest().Brokers {
+	s, present := ad.node.Latest(), 0
+	for _, r := range s.Brokers {
 		if !r.Draining {
 			present++
 		}
 	}
-	return int16(min(3, max(brokers, present, 1)))
+	factor := int(configured)
+	if configured <= 0 {
+		factor = min(3, max(ad.cfg.BootstrapExpect, present, 1))
+	}
+	if s.Recovery != nil {
+		factor = min(factor, max(present, 1))
+	}
+	return int16(factor)
 }
 
 // CatchUpRate is in bytes per second.

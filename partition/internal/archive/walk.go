@@ -107,6 +107,13 @@ func (r Reader) Garbage(name string, term uint64) (bool, error) {
 	return true, nil
 }
 
+// UploadedBefore reports whether a name is that of an object, or of its key index file, from a term before term.
+func UploadedBefore(name string, term uint64) bool {
+	name, _, _ = strings.Cut(name, keyFileInfix)
+	o, ok := parseName(name)
+	return ok && o.Term < term
+}
+
 // passed reports whether the catalog has gone beyond the place where Archive could accept o.
 func (c *Catalog) passed(o Entry) bool {
 	return o.LastIndex <= c.Start.Index ||

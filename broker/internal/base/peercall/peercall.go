@@ -173,6 +173,14 @@ const (
 	ReadersMQTT     = 0x0C42
 )
 
+// Recovery from a lost quorum.
+const (
+	RecoveryProbe   = 0x0D80
+	RecoverySurvey  = 0x0D81
+	RecoveryBan     = 0x0D82
+	RecoveryPrepare = 0x0D83
+)
+
 // The simulation of large clusters. No broker serves this method.
 const (
 	SimulationSync = 0x0A21
@@ -292,6 +300,10 @@ var names = map[uint16]string{
 	PulsarAlter:           "pulsar.alter",
 	PulsarDescribe:        "pulsar.describe",
 	PulsarSkipTo:          "pulsar.skip-to",
+	RecoveryProbe:         "recovery.probe",
+	RecoverySurvey:        "recovery.survey",
+	RecoveryBan:           "recovery.ban",
+	RecoveryPrepare:       "recovery.prepare",
 	SimulationSync:        "simulation.sync",
 }
 

@@ -132,7 +132,11 @@ func (a *Admin) Warnings(ctx context.Context) (warnings []string) {
 		break
 	}
 	if paused {
-		warnings = append(warnings, "retention is paused after a restore: see 'flotilla backup resume-retention'")
+		cause := "a restore"
+		if s.Recovery != nil {
+			cause = "a restore or recovery"
+		}
+		warnings = append(warnings, "retention is paused after "+cause+": see 'flotilla backup resume-retention'")
 	}
 	return warnings
 }

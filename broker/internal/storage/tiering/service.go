@@ -45,6 +45,8 @@ type Partition struct {
 	api.TopicPartition
 	TopicID [16]byte
 	Replica *partition.Replica
+	// KeptBefore returns a term whose predecessors' objects are not deleted, or 0. It may be nil.
+	KeptBefore func() uint64
 }
 
 func (p Partition) String() string { return fmt.Sprintf("%s/%d", p.Topic, p.Partition) }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/partition"
 )
 
 // Sweeps without a new reason are this many grace periods apart.
@@ -16,16 +17,34 @@ const (
 // garbageTest is the result of partition.Replica.Garbage.
 type garbageTest func(ctx context.Context, name string) (bool, error)
 
+func (p Partition) keptBefore() uint64 {
+	if p.KeptBefore == nil {
+		return 0
+	}
+	return p.KeptBefore()
+}
+
+// garbage is partition.Replica.Garbage without the objects that are kept.
+func (p Partition) garbage() (garbageTest, error) {
+	unused, err := p.Replica.Garbage()
+	return func(ctx context.Context, name string) (bool, error) {
+		if partition.UploadedBefore(name, p.keptBefore()) {
+			return false, nil
+		}
+		return unused(ctx, name)
+	}, err
+}
+
 // sweepLoop deletes what was garbage a grace period earlier, so that reads in progress and followers that lag can
 // finish. It remembers a snapshot of the catalog, not a list of objects. A new leader starts the period again.
 func (w *worker) sweepLoop(ctx context.Context) {
-	swept := w.p.Replica.RemoteStatus().ArchivedStart
+	swept, kept := w.p.Replica.RemoteStatus().ArchivedStart, w.p.keptBefore()
 	for periods := 0; ctx.Err() == nil; periods-- {
 		start := w.p.Replica.RemoteStatus().ArchivedStart
-		if w.orphans.Swap(false) || start != swept {
-			periods = 0
+		if w.orphans.Swap(false) || start != swept || kept != w.p.keptBefore() {
+			periods, kept = 0, w.p.keptBefore()
 		}
-		garbage, err := w.p.Replica.Garbage()
+		garbage, err := w.p.garbage()
 		if wake.Pause(ctx, w.s.cfg.Grace); ctx.Err() != nil || err != nil || periods > 0 {
 			continue
 		}
