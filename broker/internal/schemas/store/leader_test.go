@@ -242,7 +242,33 @@ func TestRetriesApplyOnce(t *testing.T) {
 	}
 }
 
-func TestRestoresSkipIDs(t *testing.T) {
+func TestRestoresOfOneBackupIssueDifferentIDs(t *testing.T) {
+	original := newFixture(t)
+	original.want(add("s", "a"), "v1 id1")
+	backup := stateOf(original.leader.machine).encode()
+	issued := map[int32]bool{}
+	for _, id := range []string{"b", "c", "d"} {
+		f := newFixture(t)
+		f.cluster = &metadata.State{ClusterID: id, Level: feature.Newest, Restored: &metadata.Restored{}}
+		if err := f.leader.machine.Restore(backup); err != nil {
+			t.Fatal(err)
+		}
+		for i := range int32(3) {
+			name := id + string(rune('x'+i))
+			want := rangeStart(id) + i
+			f.want(add(name, name), fmt.Sprint("v1 id", want))
+			issued[want] = true
+		}
+		if id == "c" { // The next cluster is restored from a restored one.
+			backup = stateOf(f.leader.machine).encode()
+		}
+	}
+	if len(issued) != 9 {
+		t.Fatalf("the IDs collide: %v", issued)
+	}
+}
+
+func TestRestoresAtLevel9SkipIDs(t *testing.T) {
 	original := newFixture(t)
 	original.want(add("s", "a"), "v1 id1")
 	backup := stateOf(original.leader.machine).encode()

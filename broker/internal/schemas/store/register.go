@@ -2,22 +2,16 @@ package store
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
-	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // maxVersions limits the versions of a subject, including soft-deleted ones.
 const maxVersions = 10_000
-
-// idEpoch stands in for space.sinceMs if a backup has no schemas of a tenant.
-var idEpoch = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // registered is the receipt of a registration.
 type registered struct {
@@ -180,25 +174,6 @@ func (r *request) addVersion(s *space, req schemas.RegisterRequest, v *version, 
 	c.putVersion(req.Subject, *v)
 	c.putSubject(req.Subject, sub.config, "")
 	return nil
-}
-
-// newID returns an ID that has never been used.
-//
-// If the last ID came from a backup or a mirror, the cluster that issued it may have issued more. So the sequence skips
-// as many IDs as a tenant can have. It also skips one for each second, which sets two restores of one backup apart.
-func (s *space) newID(cluster *metadata.State, rank, nowMs int64, c *change) (int32, error) {
-	id := int64(s.lastID) + 1
-	if s.issuer != cluster.ClusterID {
-		if s.issuer != "" || cluster.Restored != nil {
-			id += maxIDs + max(0, nowMs-cmp.Or(s.sinceMs, idEpoch.UnixMilli()))/1000
-		}
-		id += maxIDs * rank
-		c.issuer, c.sinceMs = cluster.ClusterID, nowMs
-	}
-	if id > math.MaxInt32 {
-		return 0, schemas.NotPermitted.Errorf("no schema ID is left above %d", s.lastID)
-	}
-	return int32(id), nil
 }
 
 // define stores a schema under its ID, unless the ID or GUID has ever meant another schema. It fills in a zero GUID.
