@@ -32,8 +32,10 @@ type operation struct {
 var operations = []operation{
 	{"Upgrade", "All state that feature level 9 has is created at that level. The brokers are upgraded one at a " +
 		"time, with the state verified while they differ and after the level has risen.", upgrade},
-	{"Switchover", "A second cluster mirrors all topics, and is promoted with `--switchover`. If that is refused, " +
-		"it is repeated with `--allow-state-loss`. Clients then use the second cluster.", switchOver},
+	{"Switchover", "A second cluster mirrors all topics and users, and is promoted with `--switchover`. Clients use " +
+		"it, and then use the first cluster again after a switchover in the other direction.", switchOver},
+	{"Failover", "A second cluster mirrors all topics and users, and catches up. The first cluster is killed, and the " +
+		"second is promoted with `--force`.", failOver},
 	{"Frozen leader", "One broker leads all partitions and gets SIGSTOP. Clients use another broker at once. The " +
 		"state is verified again through the first broker after it has resumed.", freezeLeader},
 	{"Move", "Every partition moves a replica and its leadership to a new broker, and the old leader stops.", move},

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
+	"time"
 
 	"github.com/flotilla-log/flotilla/client"
 )
@@ -60,57 +60,77 @@ func (c *cluster) restoreTopic(backup, topic string) {
 
 const mirrorName = "standby"
 
-func switchOver(tr *trial) {
-	e := tr.begin(*brokerBinary)
-	source, target := e.cluster, tr.start(*brokerBinary)
+// standBy starts a second cluster that mirrors the first, and returns it with the same login.
+func (tr *trial) standBy(e endpoint) endpoint {
+	target := tr.start(*brokerBinary)
 	target.configure()
-	e = endpoint{cluster: target, login: target.addUser(e.login)} // Mirrors do not copy users.
-	target.mirror(source, e.login)
-
-	promote := func(allowStateLoss bool) error {
-		return eventually(tr.t.Context(), func(ctx context.Context) error {
-			_, err := target.admin.PromoteMirror(ctx, mirrorName,
-				client.PromoteOptions{Switchover: true, AllowStateLoss: allowStateLoss})
-			if says(err, "would drop state") {
-				return permanent{err}
-			}
-			return err
-		})
-	}
-	refused := promote(false)
-	tr.t.Log("without --allow-state-loss:", refused)
-	if says(refused, "--allow-state-loss") {
-		must(tr.t, promote(true))
-	} else {
-		must(tr.t, refused)
-	}
-	tr.each("switching over", func(_ context.Context, st *state) error {
-		if kind := exceptionFor(tr.operation, st).refusal; kind != "" && says(refused, kind) {
-			return nil // A long refusal names only some states of each kind.
-		}
-		return tr.checkRefusal(st, partAbout(st, refused))
-	})
-	tr.verify(e)
+	target.mirror(e.cluster)
+	return endpoint{cluster: target, login: e.login}
 }
 
-// partAbout returns the items of a switchover's refusal that name a state, or nil.
-func partAbout(st *state, refused error) error {
-	var items []error
-	for item := range strings.SplitSeq(fmt.Sprint(refused), "; ") {
-		if st.owns(item) {
-			items = append(items, errors.New(item))
+func switchOver(tr *trial) {
+	first := tr.begin(*brokerBinary)
+	second := tr.standBy(first)
+	for _, e := range []endpoint{second, first} {
+		e.cluster.promote(client.PromoteOptions{Switchover: true})
+		tr.verify(e)
+		if e.cluster == second.cluster {
+			tr.refill(e)
 		}
 	}
-	return errors.Join(items...)
+}
+
+func failOver(tr *trial) {
+	first := tr.begin(*brokerBinary)
+	second := tr.standBy(first)
+	caughtUp := time.Now()
+	// The second round to end from now on has begun after the records had arrived.
+	for range 2 {
+		caughtUp = second.cluster.awaitRound(caughtUp)
+	}
+	for i := range replicas {
+		first.cluster.Kill(i)
+	}
+	second.cluster.promote(client.PromoteOptions{Force: true})
+	tr.verify(second)
+}
+
+func (c *cluster) promote(opts client.PromoteOptions) {
+	c.await(func(ctx context.Context) error {
+		_, err := c.admin.PromoteMirror(ctx, mirrorName, opts)
+		if says(err, "would drop state") {
+			return permanent{err}
+		}
+		return err
+	})
+}
+
+// awaitRound returns the end of a round of the mirror that has ended after some time.
+func (c *cluster) awaitRound(after time.Time) (end time.Time) {
+	c.await(func(ctx context.Context) error {
+		list, err := c.admin.MirrorStatus(ctx, mirrorName)
+		if err != nil {
+			return err
+		}
+		end = list[0].LastSync
+		if !end.After(after) {
+			return fmt.Errorf("the mirror has finished no further round: %+v", list[0])
+		}
+		return nil
+	})
+	return end
 }
 
 // mirror returns when the cluster has a copy of each of the source's topics, and has caught up.
-func (c *cluster) mirror(source *cluster, l login) {
-	ca, err := os.ReadFile(filepath.Join(c.adminDir, "ca.crt"))
-	must(c.t, err)
-	spec := client.MirrorSpec{Name: mirrorName, Topics: ".*", Groups: ".*", Source: client.MirrorSource{
-		Brokers: source.KafkaAddrs()[:replicas], TLS: true, CA: string(ca),
-		Mechanism: "SCRAM-SHA-256", User: l.user, Password: l.password}}
+func (c *cluster) mirror(source *cluster) {
+	read := func(name string) string {
+		data, err := os.ReadFile(filepath.Join(c.adminDir, name))
+		must(c.t, err)
+		return string(data)
+	}
+	spec := client.MirrorSpec{Name: mirrorName, Topics: ".*", Options: client.MirrorOptions{Users: true},
+		Source: client.MirrorSource{Brokers: source.KafkaAddrs()[:replicas], TLS: true, CA: read("ca.crt"),
+			Cert: read("tls.crt"), Key: read("tls.key")}}
 	partitions := 0
 	for _, topic := range source.topics(false) {
 		partitions += len(topic.Partitions)
@@ -121,7 +141,8 @@ func (c *cluster) mirror(source *cluster, l login) {
 			_, err = c.admin.CreateMirror(ctx, spec)
 			return errors.Join(errors.New("the mirror has not started"), err)
 		}
-		if m := list[0]; m.LastSync.IsZero() || len(m.Partitions) < partitions || m.LagRecords > 0 {
+		if m := list[0]; m.LastSync.IsZero() || len(m.Partitions) < partitions || m.LagRecords > 0 ||
+			slices.ContainsFunc(m.Partitions, func(p client.MirrorPartition) bool { return p.SourceEnd < 0 }) {
 			return fmt.Errorf("the mirror has not caught up with %d partitions: %+v", partitions, m)
 		}
 		return nil
