@@ -6,7 +6,9 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/acl"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/items"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
@@ -16,10 +18,13 @@ type mirrorsAPI interface {
 }
 
 func (b *Broker) openMirrors(context.Context) error {
+	ofCluster, ofTopics := items.New(items.Config{Route: b.route, SuperUsers: b.cfg.SuperUsers,
+		CheckTenants: b.tenantEngine().CheckSecured})
 	cfg := links.Config{Topics: b.topics, Groups: b.groups, Queues: b.queues, CheckACL: acl.Check,
 		AlterGroup:       b.admin.AlterGroup,
 		DescribeSettings: b.admin.DescribeSettings, Dial: b.cfg.Seams.MirrorDial, SyncEvery: 5 * time.Second,
-		Schemas: operationsOf[links.SchemaFollower](b), Modules: b.modules, Copiers: b.modules.Copiers()}
+		Schemas: operationsOf[links.SchemaFollower](b), Modules: b.modules, Cluster: ofCluster,
+		Copiers: append([]module.Copier{ofTopics}, b.modules.Copiers()...)}
 	if b.cfg.Timing.FastGossip {
 		cfg.SyncEvery = 300 * time.Millisecond
 	}

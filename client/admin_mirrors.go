@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -29,6 +30,21 @@ type MirrorSpec struct {
 	Topics, Groups string
 	ACLs           bool
 	BytesPerSecond int64 // for the whole cluster; 0: no limit
+	Options        MirrorOptions
+}
+
+// MirrorOptions selects what a mirror copies from a Flotilla source besides the state of its topics. Tenants and Users
+// need a super user at the source.
+type MirrorOptions struct {
+	// Tenants is an RE2 pattern for whole names, and an empty one matches none. A tenant is copied with its users, ACLs,
+	// quotas and schemas, and with those of its topics and groups that match the mirror's patterns.
+	Tenants string
+	// Users copies the users of the default tenant with their credentials, and all of its ACLs.
+	Users bool
+	// Quotas copies those of the default tenant.
+	Quotas bool
+	// Settings copies the cluster-wide settings that concern clients.
+	Settings bool
 }
 
 // PromoteOptions takes at most one of Force, Switchover and Cancel. Without them, a promotion waits for a lag of 0.
@@ -43,7 +59,7 @@ type PromoteOptions struct {
 	// addresses, with the mirror's TLS and SASL options.
 	Reverse MirrorSource
 	Timeout time.Duration // 0: a minute; at most an hour
-	// AllowStateLoss lets a switchover proceed although the source has state that mirrors do not copy.
+	// AllowStateLoss lets a switchover proceed although the source has state that the mirror cannot copy.
 	AllowStateLoss bool
 }
 
@@ -57,6 +73,7 @@ type Mirror struct {
 	Topics, Groups  string
 	ACLs            bool
 	BytesPerSecond  int64
+	Options         MirrorOptions
 	// LastSync is when topics, settings and offsets were last copied. Error says why the latest attempt failed.
 	LastSync   time.Time
 	Error      string
@@ -90,6 +107,8 @@ func mirrorFrom(m *pb.Mirror) Mirror {
 		Topics: m.Topics, Groups: m.Groups, ACLs: m.Acls, BytesPerSecond: m.BytesPerSecond, Error: m.Error,
 		Warnings: m.Warnings, LagRecords: m.LagRecords, Lag: time.Duration(m.LagMs) * time.Millisecond,
 	}
+	o := m.GetOptions()
+	out.Options = MirrorOptions{o.GetTenants(), o.GetUsers(), o.GetQuotas(), o.GetSettings()}
 	if m.LastSyncMs != 0 {
 		out.LastSync = time.UnixMilli(m.LastSyncMs)
 	}
@@ -102,21 +121,26 @@ func mirrorFrom(m *pb.Mirror) Mirror {
 	return out
 }
 
-// changeMirror finds a ready broker within the request timeout. It then makes one attempt, which only ctx bounds.
+// readyForMirrors finds a ready broker within the request timeout.
+func (a *Admin) readyForMirrors(ctx context.Context, op string) (ready *conn, _ error) {
+	err := a.client.callAny(ctx, op, func(ctx context.Context, cn *conn) error {
+		ready = cn
+		_, err := pb.NewMirrorsClient(cn.cc).MirrorStatus(ctx, &pb.MirrorStatusRequest{})
+		return err
+	})
+	return ready, err
+}
+
+// changeMirror makes one attempt at a ready broker, which only ctx bounds.
 func changeMirror[Q any](
 	ctx context.Context, a *Admin, op string,
 	method func(pb.MirrorsClient, context.Context, Q, ...grpc.CallOption) (*pb.Mirror, error), q Q,
 ) (Mirror, error) {
-	var broker pb.MirrorsClient
-	err := a.client.callAny(ctx, op, func(ctx context.Context, cn *conn) error {
-		broker = pb.NewMirrorsClient(cn.cc)
-		_, err := broker.MirrorStatus(ctx, &pb.MirrorStatusRequest{})
-		return err
-	})
+	cn, err := a.readyForMirrors(ctx, op)
 	if err != nil {
 		return Mirror{}, err
 	}
-	m, err := method(broker, ctx, q)
+	m, err := method(pb.NewMirrorsClient(cn.cc), ctx, q)
 	if err == nil {
 		return mirrorFrom(m), nil
 	}
@@ -129,10 +153,16 @@ func changeMirror[Q any](
 // CreateMirror starts to copy topics from another cluster. Like the other changes of mirrors, it is not bounded by the
 // request timeout and is not retried. After ErrOutcomeUnknown, check MirrorStatus.
 func (a *Admin) CreateMirror(ctx context.Context, s MirrorSpec) (Mirror, error) {
-	return changeMirror(ctx, a, "CreateMirror", pb.MirrorsClient.CreateMirror, &pb.CreateMirrorRequest{
+	o := s.Options
+	m, err := changeMirror(ctx, a, "CreateMirror", pb.MirrorsClient.CreateMirror, &pb.CreateMirrorRequest{
 		Name: s.Name, Source: s.Source.proto(), Topics: s.Topics, Groups: s.Groups, Acls: s.ACLs,
 		BytesPerSecond: s.BytesPerSecond,
+		Options:        &pb.MirrorOptions{Tenants: o.Tenants, Users: o.Users, Quotas: o.Quotas, Settings: o.Settings},
 	})
+	if err == nil && m.Options != o {
+		return m, fmt.Errorf("mirror %q was created without its options, which the broker's release does not have", s.Name)
+	}
+	return m, err
 }
 
 // MirrorStatus describes one mirror, or all for an empty name.
@@ -159,11 +189,38 @@ func (a *Admin) ResumeMirror(ctx context.Context, name string) (Mirror, error) {
 
 // PromoteMirror makes a mirror's topics writable. The result has the lag that was left. It is safe to repeat.
 func (a *Admin) PromoteMirror(ctx context.Context, name string, o PromoteOptions) (Mirror, error) {
-	return changeMirror(ctx, a, "PromoteMirror", pb.MirrorsClient.PromoteMirror, &pb.PromoteMirrorRequest{
+	return changeMirror(ctx, a, "PromoteMirror", pb.MirrorsClient.PromoteMirror, o.proto(name))
+}
+
+func (o PromoteOptions) proto(name string) *pb.PromoteMirrorRequest {
+	return &pb.PromoteMirrorRequest{
 		Name: name, Force: o.Force, Switchover: o.Switchover, Cancel: o.Cancel, Reverse: o.Reverse.proto(),
 		AllowStateLoss: o.AllowStateLoss,
 		TimeoutMs:      int32(max(math.MinInt32, min(o.Timeout.Milliseconds(), math.MaxInt32))),
-	})
+	}
+}
+
+// PromotionCheck is the result of CheckPromotion.
+type PromotionCheck struct {
+	Mirror Mirror
+	// Losses names the records and the state that the source has, and that this cluster would lack.
+	Losses []string
+	// Refusal is why the promotion would be refused, or empty.
+	Refusal string
+}
+
+// CheckPromotion says what PromoteMirror would lose at this moment. It promotes nothing.
+func (a *Admin) CheckPromotion(ctx context.Context, name string, o PromoteOptions) (PromotionCheck, error) {
+	const op = "CheckPromotion"
+	cn, err := a.readyForMirrors(ctx, op)
+	if err != nil {
+		return PromotionCheck{}, err
+	}
+	r, err := pb.NewMirrorChecksClient(cn.cc).CheckPromotion(ctx, &pb.CheckPromotionRequest{Promotion: o.proto(name)})
+	if err != nil {
+		return PromotionCheck{}, toError(ctx, op, err)
+	}
+	return PromotionCheck{Mirror: mirrorFrom(cmp.Or(r.Mirror, &pb.Mirror{})), Losses: r.Losses, Refusal: r.Refusal}, nil
 }
 
 // DeleteMirror deletes a mirror that has no read-only topics, and returns its last status. It deletes no topic.

@@ -240,6 +240,7 @@ var kinds = map[string]func() Command{
 	"reassign":           func() Command { return &Reassign{} },
 	"set-mirror":         func() Command { return &SetMirror{} },
 	"mirror-copy":        func() Command { return &MirrorCopy{} },
+	"mirror-items":       func() Command { return &MirrorItems{} },
 	"mirror-topic":       func() Command { return &MirrorTopic{} },
 	"create-tenant":      func() Command { return &CreateTenant{} },
 	"alter-tenant":       func() Command { return &AlterTenant{} },

@@ -10,6 +10,10 @@ import (
 type MirrorCopies struct {
 	ACLs   []api.ACL `json:"acls,omitempty"`
 	Groups []string  `json:"groups,omitempty"` // those whose settings follow the source, sorted
+	// Items has the sorted keys of the copies that MirrorItems has made. Adopted is the Mirror.PeerAttempt of the last
+	// switchover after which this cluster took its own items as copies.
+	Items   []string `json:"items,omitempty"`
+	Adopted uint64   `json:"adopted,omitempty"`
 }
 
 // MirrorCopy changes ACLs or a group's settings for a link that still has the revision, and updates its MirrorCopies.

@@ -19,14 +19,15 @@ const (
 type Mirror struct {
 	Name string `json:"name"`
 	// Revision is the index of the last SetMirror.
-	Revision        uint64       `json:"revision"`
-	State           string       `json:"state"`
-	Source          MirrorSource `json:"source"`
-	SourceClusterID string       `json:"source_cluster_id"`
-	Topics          string       `json:"topics"`
-	Groups          string       `json:"groups,omitempty"`
-	ACLs            bool         `json:"acls,omitempty"`
-	BytesPerSecond  int64        `json:"bytes_per_second,omitempty"`
+	Revision        uint64        `json:"revision"`
+	State           string        `json:"state"`
+	Source          MirrorSource  `json:"source"`
+	SourceClusterID string        `json:"source_cluster_id"`
+	Topics          string        `json:"topics"`
+	Groups          string        `json:"groups,omitempty"`
+	ACLs            bool          `json:"acls,omitempty"`
+	BytesPerSecond  int64         `json:"bytes_per_second,omitempty"`
+	Options         MirrorOptions `json:"options,omitzero"`
 	// Attempt numbers the last switchover that this cluster began, and PeerAttempt the last that the other one began.
 	Attempt     uint64 `json:"attempt,omitempty"`
 	PeerAttempt uint64 `json:"peer_attempt,omitempty"`
@@ -115,6 +116,8 @@ type SetMirror struct {
 	Retry bool `json:"retry,omitempty"`
 	// Adopt, unless it is nil, replaces the link's topics by these writable ones.
 	Adopt []mirror.TopicPair `json:"adopt,omitzero"`
+	// Repoint says that the link's new source was restored from its old one. It needs feature.MirroredState.
+	Repoint bool `json:"repoint,omitempty"`
 }
 
 // MirrorTopic creates or grows a topic for a link that still has the revision.
@@ -135,6 +138,10 @@ func (c *SetMirror) check(s *State) error {
 			"mirrors need feature level %d and the cluster has %d: upgrade all brokers first", feature.Mirroring, s.Level)
 	case s.Mirrors[c.Link.Name] == nil && len(s.Mirrors) >= maxMirrors:
 		return api.Errorf(api.CodePolicyViolation, "the limit of %d mirrors is reached", maxMirrors)
+	case c.Repoint:
+		return needsMirroredState(s, "pointing a mirror at a restored source")
+	case c.Link.Options != MirrorOptions{}:
+		return needsMirroredState(s, "copying tenants, users, quotas or cluster settings")
 	}
 	return nil
 }
@@ -168,6 +175,9 @@ func (c *SetMirror) apply(ch *change) (Result, error) {
 	m.Copied = MirrorCopies{}
 	if old := ch.s.Mirrors[m.Name]; old != nil && old.SourceClusterID == m.SourceClusterID {
 		m.Copied = old.Copied
+	} else if old != nil && c.Repoint {
+		m.Copied = old.Copied
+		ch.repoint(m.Name, old.SourceClusterID, m.SourceClusterID)
 	}
 	m.Revision, ch.s.Mirrors[m.Name] = ch.index, &m
 	topics := keysOf(ch.old.labelled(labelMirror(m.Name)))

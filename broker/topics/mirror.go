@@ -49,6 +49,10 @@ func checkMirrorSettings(t *metadata.Topic, req api.AlterTopicRequest) error {
 	if !t.ReadOnly() {
 		return nil
 	}
+	if len(req.Objects) > 0 && t.Mirror.Mode == metadata.MirrorReadOnly { // the target may have made its last copy
+		return api.Errorf(api.CodePolicyViolation, "topic %q is read-only during the switchover of mirror %q", t.Name,
+			t.Mirror.Link)
+	}
 	for _, key := range slices.Concat(slices.Sorted(maps.Keys(req.Set)), req.Unset) {
 		before, was := t.Settings[key]
 		if after, is := req.Set[key]; (is != was || after != before) && !IsLocalSetting(key) {

@@ -22,6 +22,21 @@ type Admin interface {
 	DeleteMirror(context.Context, Ref) (Status, error)
 }
 
+// Checker makes dry runs.
+type Checker interface {
+	// CheckPromotion says what PromoteMirror would lose at this moment. It promotes nothing.
+	CheckPromotion(context.Context, PromoteRequest) (PromotionCheck, error)
+}
+
+// PromotionCheck is the result of a dry run.
+type PromotionCheck struct {
+	Status Status
+	// Losses names the records and the state that the source has, and that this cluster would lack.
+	Losses []string
+	// Refusal is why the promotion would be refused, or empty.
+	Refusal string
+}
+
 // Source says how to reach a cluster's Kafka listeners. Its JSON and its text contain no secrets.
 type Source struct {
 	Brokers            []string
@@ -47,6 +62,13 @@ type CreateRequest struct {
 	Topics, Groups string
 	ACLs           bool
 	BytesPerSecond int64 // for the whole cluster; 0: no limit
+	Options        Options
+}
+
+// Options selects what a link copies besides the state of its topics. See metadata.MirrorOptions.
+type Options struct {
+	Tenants                 string
+	Users, Quotas, Settings bool
 }
 
 // PromoteRequest waits for a lag of 0, unless one of Force, Switchover and Cancel is set.
@@ -62,7 +84,7 @@ type PromoteRequest struct {
 	// advertised addresses. Its TLS options and its login default to those of a link that uses TLS.
 	Reverse Source
 	Timeout time.Duration // 0: a minute; at most an hour
-	// AllowStateLoss lets a switchover proceed although the source has state that mirrors do not copy.
+	// AllowStateLoss lets a switchover proceed although the source has state that the mirror cannot copy.
 	AllowStateLoss bool
 }
 
@@ -94,6 +116,7 @@ type Status struct {
 	Topics, Groups  string
 	ACLs            bool
 	BytesPerSecond  int64
+	Options         Options
 	// LastSync is when topics, settings and offsets were last copied. Error says why the latest attempt failed.
 	LastSync time.Time
 	Error    string

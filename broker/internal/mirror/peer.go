@@ -57,7 +57,13 @@ func DecodePeerRequest(data []byte) (r PeerRequest, err error) {
 }
 
 // InspectRequest asks where topics come from, and for their queue positions.
-type InspectRequest struct{ Topics []string }
+type InspectRequest struct {
+	Topics []string
+	// Tenants, unless it is empty, is a pattern for the tenants of PeerReply.TenantTopics, and replaces Topics.
+	Tenants string `json:",omitempty"`
+	// Lineage asks for PeerReply.RestoredFrom.
+	Lineage bool `json:",omitempty"`
+}
 
 // Target is empty, because the request concerns the cluster.
 func (InspectRequest) Target() string { return "" }
@@ -102,6 +108,12 @@ type PeerReply struct {
 	Positions []QueuePosition
 	// Subscriptions names the topics' subscriptions and share groups that have settings, with their owners or nil.
 	Subscriptions map[string]*PushOwner
+	// Configured names the other groups that have settings.
+	Configured []string `json:",omitempty"`
+	// TenantTopics has the stored names of tenants' topics, which Kafka's list of all topics leaves out.
+	TenantTopics []string `json:",omitempty"`
+	// RestoredFrom is the ID of the cluster from whose backup the source began, if any.
+	RestoredFrom string `json:",omitempty"`
 	// Incarnations has the api.TopicMetadata.Incarnation of each topic. Older releases leave it nil.
 	Incarnations map[string]int64
 	// Ends has the end offsets after StepDemote, by topic and partition.

@@ -69,6 +69,11 @@ func (e Export) May(op api.Operation, t api.ResourceType, name string) bool {
 	return e.Permissions == nil || e.Permissions.May(op, t, name)
 }
 
+// IsSuperUser reports whether the mirror's user needs no ACLs.
+func (e Export) IsSuperUser() bool {
+	return e.Permissions == nil || e.Permissions.Rules().IsSuperUser(e.Permissions.Who)
+}
+
 // Round is one round of a link, as one Copier sees it. Its methods may be called concurrently.
 type Round interface {
 	// Link returns the link at the revision of this round.

@@ -21,6 +21,78 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// MirrorOptions selects what a mirror copies from a Flotilla source besides the state of its topics.
+type MirrorOptions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An RE2 pattern for the whole names of tenants. Empty: none.
+	Tenants string `protobuf:"bytes,1,opt,name=tenants,proto3" json:"tenants,omitempty"`
+	// The users of the default tenant, with all of its ACLs.
+	Users  bool `protobuf:"varint,2,opt,name=users,proto3" json:"users,omitempty"`
+	Quotas bool `protobuf:"varint,3,opt,name=quotas,proto3" json:"quotas,omitempty"`
+	// The cluster-wide settings that concern clients.
+	Settings      bool `protobuf:"varint,4,opt,name=settings,proto3" json:"settings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorOptions) Reset() {
+	*x = MirrorOptions{}
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorOptions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorOptions) ProtoMessage() {}
+
+func (x *MirrorOptions) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorOptions.ProtoReflect.Descriptor instead.
+func (*MirrorOptions) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *MirrorOptions) GetTenants() string {
+	if x != nil {
+		return x.Tenants
+	}
+	return ""
+}
+
+func (x *MirrorOptions) GetUsers() bool {
+	if x != nil {
+		return x.Users
+	}
+	return false
+}
+
+func (x *MirrorOptions) GetQuotas() bool {
+	if x != nil {
+		return x.Quotas
+	}
+	return false
+}
+
+func (x *MirrorOptions) GetSettings() bool {
+	if x != nil {
+		return x.Settings
+	}
+	return false
+}
+
 // MirrorSource says how to reach a cluster's Kafka listeners.
 type MirrorSource struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -40,7 +112,7 @@ type MirrorSource struct {
 
 func (x *MirrorSource) Reset() {
 	*x = MirrorSource{}
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[0]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -52,7 +124,7 @@ func (x *MirrorSource) String() string {
 func (*MirrorSource) ProtoMessage() {}
 
 func (x *MirrorSource) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[0]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -65,7 +137,7 @@ func (x *MirrorSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorSource.ProtoReflect.Descriptor instead.
 func (*MirrorSource) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{0}
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *MirrorSource) GetBrokers() []string {
@@ -153,13 +225,14 @@ type Mirror struct {
 	// The maximum over the partitions.
 	LagMs         int64              `protobuf:"varint,13,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
 	Partitions    []*MirrorPartition `protobuf:"bytes,14,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	Options       *MirrorOptions     `protobuf:"bytes,15,opt,name=options,proto3" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[1]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -171,7 +244,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[1]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -184,7 +257,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{1}
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Mirror) GetName() string {
@@ -285,6 +358,13 @@ func (x *Mirror) GetPartitions() []*MirrorPartition {
 	return nil
 }
 
+func (x *Mirror) GetOptions() *MirrorOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
 type MirrorPartition struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -304,7 +384,7 @@ type MirrorPartition struct {
 
 func (x *MirrorPartition) Reset() {
 	*x = MirrorPartition{}
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[2]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -316,7 +396,7 @@ func (x *MirrorPartition) String() string {
 func (*MirrorPartition) ProtoMessage() {}
 
 func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[2]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -329,7 +409,7 @@ func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
 func (*MirrorPartition) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{2}
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MirrorPartition) GetTopic() string {
@@ -399,13 +479,15 @@ type CreateMirrorRequest struct {
 	Acls   bool   `protobuf:"varint,5,opt,name=acls,proto3" json:"acls,omitempty"`
 	// For the whole cluster. 0: no limit.
 	BytesPerSecond int64 `protobuf:"varint,6,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Older brokers ignore them. The response has those that are in force.
+	Options       *MirrorOptions `protobuf:"bytes,7,opt,name=options,proto3" json:"options,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateMirrorRequest) Reset() {
 	*x = CreateMirrorRequest{}
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[3]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -417,7 +499,7 @@ func (x *CreateMirrorRequest) String() string {
 func (*CreateMirrorRequest) ProtoMessage() {}
 
 func (x *CreateMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[3]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -430,7 +512,7 @@ func (x *CreateMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMirrorRequest.ProtoReflect.Descriptor instead.
 func (*CreateMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{3}
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CreateMirrorRequest) GetName() string {
@@ -475,6 +557,13 @@ func (x *CreateMirrorRequest) GetBytesPerSecond() int64 {
 	return 0
 }
 
+func (x *CreateMirrorRequest) GetOptions() *MirrorOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
 type MirrorStatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -484,7 +573,7 @@ type MirrorStatusRequest struct {
 
 func (x *MirrorStatusRequest) Reset() {
 	*x = MirrorStatusRequest{}
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[4]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -496,7 +585,7 @@ func (x *MirrorStatusRequest) String() string {
 func (*MirrorStatusRequest) ProtoMessage() {}
 
 func (x *MirrorStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[4]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -509,7 +598,7 @@ func (x *MirrorStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorStatusRequest.ProtoReflect.Descriptor instead.
 func (*MirrorStatusRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{4}
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MirrorStatusRequest) GetName() string {
@@ -528,7 +617,7 @@ type MirrorStatusResponse struct {
 
 func (x *MirrorStatusResponse) Reset() {
 	*x = MirrorStatusResponse{}
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[5]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -540,7 +629,7 @@ func (x *MirrorStatusResponse) String() string {
 func (*MirrorStatusResponse) ProtoMessage() {}
 
 func (x *MirrorStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[5]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -553,7 +642,7 @@ func (x *MirrorStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorStatusResponse.ProtoReflect.Descriptor instead.
 func (*MirrorStatusResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{5}
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *MirrorStatusResponse) GetMirrors() []*Mirror {
@@ -572,7 +661,7 @@ type PauseMirrorRequest struct {
 
 func (x *PauseMirrorRequest) Reset() {
 	*x = PauseMirrorRequest{}
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[6]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +673,7 @@ func (x *PauseMirrorRequest) String() string {
 func (*PauseMirrorRequest) ProtoMessage() {}
 
 func (x *PauseMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[6]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +686,7 @@ func (x *PauseMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseMirrorRequest.ProtoReflect.Descriptor instead.
 func (*PauseMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{6}
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PauseMirrorRequest) GetName() string {
@@ -616,7 +705,7 @@ type ResumeMirrorRequest struct {
 
 func (x *ResumeMirrorRequest) Reset() {
 	*x = ResumeMirrorRequest{}
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[7]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -628,7 +717,7 @@ func (x *ResumeMirrorRequest) String() string {
 func (*ResumeMirrorRequest) ProtoMessage() {}
 
 func (x *ResumeMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[7]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -641,7 +730,7 @@ func (x *ResumeMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResumeMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{7}
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ResumeMirrorRequest) GetName() string {
@@ -665,7 +754,7 @@ type PromoteMirrorRequest struct {
 	Reverse *MirrorSource `protobuf:"bytes,5,opt,name=reverse,proto3" json:"reverse,omitempty"`
 	// 0: a minute. At most an hour.
 	TimeoutMs int32 `protobuf:"varint,6,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
-	// Switch over although the source has state that mirrors do not copy, such as Pulsar subscriptions.
+	// Switch over although the source has state that the mirror cannot copy.
 	AllowStateLoss bool `protobuf:"varint,7,opt,name=allow_state_loss,json=allowStateLoss,proto3" json:"allow_state_loss,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -673,7 +762,7 @@ type PromoteMirrorRequest struct {
 
 func (x *PromoteMirrorRequest) Reset() {
 	*x = PromoteMirrorRequest{}
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[8]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -685,7 +774,7 @@ func (x *PromoteMirrorRequest) String() string {
 func (*PromoteMirrorRequest) ProtoMessage() {}
 
 func (x *PromoteMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[8]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -698,7 +787,7 @@ func (x *PromoteMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteMirrorRequest.ProtoReflect.Descriptor instead.
 func (*PromoteMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{8}
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PromoteMirrorRequest) GetName() string {
@@ -750,6 +839,112 @@ func (x *PromoteMirrorRequest) GetAllowStateLoss() bool {
 	return false
 }
 
+type CheckPromotionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Promotion     *PromoteMirrorRequest  `protobuf:"bytes,1,opt,name=promotion,proto3" json:"promotion,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckPromotionRequest) Reset() {
+	*x = CheckPromotionRequest{}
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckPromotionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckPromotionRequest) ProtoMessage() {}
+
+func (x *CheckPromotionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckPromotionRequest.ProtoReflect.Descriptor instead.
+func (*CheckPromotionRequest) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *CheckPromotionRequest) GetPromotion() *PromoteMirrorRequest {
+	if x != nil {
+		return x.Promotion
+	}
+	return nil
+}
+
+type CheckPromotionResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Mirror *Mirror                `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	// The records and the state that the source has, and that this cluster would lack.
+	Losses []string `protobuf:"bytes,2,rep,name=losses,proto3" json:"losses,omitempty"`
+	// Why the promotion would be refused, or empty.
+	Refusal       string `protobuf:"bytes,3,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckPromotionResponse) Reset() {
+	*x = CheckPromotionResponse{}
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckPromotionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckPromotionResponse) ProtoMessage() {}
+
+func (x *CheckPromotionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckPromotionResponse.ProtoReflect.Descriptor instead.
+func (*CheckPromotionResponse) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *CheckPromotionResponse) GetMirror() *Mirror {
+	if x != nil {
+		return x.Mirror
+	}
+	return nil
+}
+
+func (x *CheckPromotionResponse) GetLosses() []string {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
+func (x *CheckPromotionResponse) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
 type DeleteMirrorRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -759,7 +954,7 @@ type DeleteMirrorRequest struct {
 
 func (x *DeleteMirrorRequest) Reset() {
 	*x = DeleteMirrorRequest{}
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[9]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -771,7 +966,7 @@ func (x *DeleteMirrorRequest) String() string {
 func (*DeleteMirrorRequest) ProtoMessage() {}
 
 func (x *DeleteMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_mirrors_proto_msgTypes[9]
+	mi := &file_flotilla_v1_mirrors_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -784,7 +979,7 @@ func (x *DeleteMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMirrorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{9}
+	return file_flotilla_v1_mirrors_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DeleteMirrorRequest) GetName() string {
@@ -798,7 +993,12 @@ var File_flotilla_v1_mirrors_proto protoreflect.FileDescriptor
 
 const file_flotilla_v1_mirrors_proto_rawDesc = "" +
 	"\n" +
-	"\x19flotilla/v1/mirrors.proto\x12\vflotilla.v1\"\xf4\x01\n" +
+	"\x19flotilla/v1/mirrors.proto\x12\vflotilla.v1\"s\n" +
+	"\rMirrorOptions\x12\x18\n" +
+	"\atenants\x18\x01 \x01(\tR\atenants\x12\x14\n" +
+	"\x05users\x18\x02 \x01(\bR\x05users\x12\x16\n" +
+	"\x06quotas\x18\x03 \x01(\bR\x06quotas\x12\x1a\n" +
+	"\bsettings\x18\x04 \x01(\bR\bsettings\"\xf4\x01\n" +
 	"\fMirrorSource\x12\x18\n" +
 	"\abrokers\x18\x01 \x03(\tR\abrokers\x12\x10\n" +
 	"\x03tls\x18\x02 \x01(\bR\x03tls\x12\x15\n" +
@@ -809,7 +1009,7 @@ const file_flotilla_v1_mirrors_proto_rawDesc = "" +
 	"serverName\x12\x1c\n" +
 	"\tmechanism\x18\a \x01(\tR\tmechanism\x12\x12\n" +
 	"\x04user\x18\b \x01(\tR\x04user\x12\x1a\n" +
-	"\bpassword\x18\t \x01(\tR\bpassword\"\xbd\x03\n" +
+	"\bpassword\x18\t \x01(\tR\bpassword\"\xf3\x03\n" +
 	"\x06Mirror\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12%\n" +
@@ -829,7 +1029,8 @@ const file_flotilla_v1_mirrors_proto_rawDesc = "" +
 	"\x06lag_ms\x18\r \x01(\x03R\x05lagMs\x12<\n" +
 	"\n" +
 	"partitions\x18\x0e \x03(\v2\x1c.flotilla.v1.MirrorPartitionR\n" +
-	"partitions\"\xde\x01\n" +
+	"partitions\x124\n" +
+	"\aoptions\x18\x0f \x01(\v2\x1a.flotilla.v1.MirrorOptionsR\aoptions\"\xde\x01\n" +
 	"\x0fMirrorPartition\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x10\n" +
@@ -840,14 +1041,15 @@ const file_flotilla_v1_mirrors_proto_rawDesc = "" +
 	"lagRecords\x12\x15\n" +
 	"\x06lag_ms\x18\x06 \x01(\x03R\x05lagMs\x12\x18\n" +
 	"\astopped\x18\a \x01(\tR\astopped\x12\x14\n" +
-	"\x05error\x18\b \x01(\tR\x05error\"\xca\x01\n" +
+	"\x05error\x18\b \x01(\tR\x05error\"\x80\x02\n" +
 	"\x13CreateMirrorRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x06source\x18\x02 \x01(\v2\x19.flotilla.v1.MirrorSourceR\x06source\x12\x16\n" +
 	"\x06topics\x18\x03 \x01(\tR\x06topics\x12\x16\n" +
 	"\x06groups\x18\x04 \x01(\tR\x06groups\x12\x12\n" +
 	"\x04acls\x18\x05 \x01(\bR\x04acls\x12(\n" +
-	"\x10bytes_per_second\x18\x06 \x01(\x03R\x0ebytesPerSecond\")\n" +
+	"\x10bytes_per_second\x18\x06 \x01(\x03R\x0ebytesPerSecond\x124\n" +
+	"\aoptions\x18\a \x01(\v2\x1a.flotilla.v1.MirrorOptionsR\aoptions\")\n" +
 	"\x13MirrorStatusRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"E\n" +
 	"\x14MirrorStatusResponse\x12-\n" +
@@ -866,7 +1068,13 @@ const file_flotilla_v1_mirrors_proto_rawDesc = "" +
 	"\areverse\x18\x05 \x01(\v2\x19.flotilla.v1.MirrorSourceR\areverse\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x06 \x01(\x05R\ttimeoutMs\x12(\n" +
-	"\x10allow_state_loss\x18\a \x01(\bR\x0eallowStateLoss\")\n" +
+	"\x10allow_state_loss\x18\a \x01(\bR\x0eallowStateLoss\"X\n" +
+	"\x15CheckPromotionRequest\x12?\n" +
+	"\tpromotion\x18\x01 \x01(\v2!.flotilla.v1.PromoteMirrorRequestR\tpromotion\"w\n" +
+	"\x16CheckPromotionResponse\x12+\n" +
+	"\x06mirror\x18\x01 \x01(\v2\x13.flotilla.v1.MirrorR\x06mirror\x12\x16\n" +
+	"\x06losses\x18\x02 \x03(\tR\x06losses\x12\x18\n" +
+	"\arefusal\x18\x03 \x01(\tR\arefusal\")\n" +
 	"\x13DeleteMirrorRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name2\xc1\x03\n" +
 	"\aMirrors\x12E\n" +
@@ -875,7 +1083,9 @@ const file_flotilla_v1_mirrors_proto_rawDesc = "" +
 	"\vPauseMirror\x12\x1f.flotilla.v1.PauseMirrorRequest\x1a\x13.flotilla.v1.Mirror\x12E\n" +
 	"\fResumeMirror\x12 .flotilla.v1.ResumeMirrorRequest\x1a\x13.flotilla.v1.Mirror\x12G\n" +
 	"\rPromoteMirror\x12!.flotilla.v1.PromoteMirrorRequest\x1a\x13.flotilla.v1.Mirror\x12E\n" +
-	"\fDeleteMirror\x12 .flotilla.v1.DeleteMirrorRequest\x1a\x13.flotilla.v1.MirrorB?Z=github.com/flotilla-log/flotilla/proto/flotilla/v1;flotillav1b\x06proto3"
+	"\fDeleteMirror\x12 .flotilla.v1.DeleteMirrorRequest\x1a\x13.flotilla.v1.Mirror2i\n" +
+	"\fMirrorChecks\x12Y\n" +
+	"\x0eCheckPromotion\x12\".flotilla.v1.CheckPromotionRequest\x1a#.flotilla.v1.CheckPromotionResponseB?Z=github.com/flotilla-log/flotilla/proto/flotilla/v1;flotillav1b\x06proto3"
 
 var (
 	file_flotilla_v1_mirrors_proto_rawDescOnce sync.Once
@@ -889,41 +1099,50 @@ func file_flotilla_v1_mirrors_proto_rawDescGZIP() []byte {
 	return file_flotilla_v1_mirrors_proto_rawDescData
 }
 
-var file_flotilla_v1_mirrors_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_flotilla_v1_mirrors_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_flotilla_v1_mirrors_proto_goTypes = []any{
-	(*MirrorSource)(nil),         // 0: flotilla.v1.MirrorSource
-	(*Mirror)(nil),               // 1: flotilla.v1.Mirror
-	(*MirrorPartition)(nil),      // 2: flotilla.v1.MirrorPartition
-	(*CreateMirrorRequest)(nil),  // 3: flotilla.v1.CreateMirrorRequest
-	(*MirrorStatusRequest)(nil),  // 4: flotilla.v1.MirrorStatusRequest
-	(*MirrorStatusResponse)(nil), // 5: flotilla.v1.MirrorStatusResponse
-	(*PauseMirrorRequest)(nil),   // 6: flotilla.v1.PauseMirrorRequest
-	(*ResumeMirrorRequest)(nil),  // 7: flotilla.v1.ResumeMirrorRequest
-	(*PromoteMirrorRequest)(nil), // 8: flotilla.v1.PromoteMirrorRequest
-	(*DeleteMirrorRequest)(nil),  // 9: flotilla.v1.DeleteMirrorRequest
+	(*MirrorOptions)(nil),          // 0: flotilla.v1.MirrorOptions
+	(*MirrorSource)(nil),           // 1: flotilla.v1.MirrorSource
+	(*Mirror)(nil),                 // 2: flotilla.v1.Mirror
+	(*MirrorPartition)(nil),        // 3: flotilla.v1.MirrorPartition
+	(*CreateMirrorRequest)(nil),    // 4: flotilla.v1.CreateMirrorRequest
+	(*MirrorStatusRequest)(nil),    // 5: flotilla.v1.MirrorStatusRequest
+	(*MirrorStatusResponse)(nil),   // 6: flotilla.v1.MirrorStatusResponse
+	(*PauseMirrorRequest)(nil),     // 7: flotilla.v1.PauseMirrorRequest
+	(*ResumeMirrorRequest)(nil),    // 8: flotilla.v1.ResumeMirrorRequest
+	(*PromoteMirrorRequest)(nil),   // 9: flotilla.v1.PromoteMirrorRequest
+	(*CheckPromotionRequest)(nil),  // 10: flotilla.v1.CheckPromotionRequest
+	(*CheckPromotionResponse)(nil), // 11: flotilla.v1.CheckPromotionResponse
+	(*DeleteMirrorRequest)(nil),    // 12: flotilla.v1.DeleteMirrorRequest
 }
 var file_flotilla_v1_mirrors_proto_depIdxs = []int32{
-	2,  // 0: flotilla.v1.Mirror.partitions:type_name -> flotilla.v1.MirrorPartition
-	0,  // 1: flotilla.v1.CreateMirrorRequest.source:type_name -> flotilla.v1.MirrorSource
-	1,  // 2: flotilla.v1.MirrorStatusResponse.mirrors:type_name -> flotilla.v1.Mirror
-	0,  // 3: flotilla.v1.PromoteMirrorRequest.reverse:type_name -> flotilla.v1.MirrorSource
-	3,  // 4: flotilla.v1.Mirrors.CreateMirror:input_type -> flotilla.v1.CreateMirrorRequest
-	4,  // 5: flotilla.v1.Mirrors.MirrorStatus:input_type -> flotilla.v1.MirrorStatusRequest
-	6,  // 6: flotilla.v1.Mirrors.PauseMirror:input_type -> flotilla.v1.PauseMirrorRequest
-	7,  // 7: flotilla.v1.Mirrors.ResumeMirror:input_type -> flotilla.v1.ResumeMirrorRequest
-	8,  // 8: flotilla.v1.Mirrors.PromoteMirror:input_type -> flotilla.v1.PromoteMirrorRequest
-	9,  // 9: flotilla.v1.Mirrors.DeleteMirror:input_type -> flotilla.v1.DeleteMirrorRequest
-	1,  // 10: flotilla.v1.Mirrors.CreateMirror:output_type -> flotilla.v1.Mirror
-	5,  // 11: flotilla.v1.Mirrors.MirrorStatus:output_type -> flotilla.v1.MirrorStatusResponse
-	1,  // 12: flotilla.v1.Mirrors.PauseMirror:output_type -> flotilla.v1.Mirror
-	1,  // 13: flotilla.v1.Mirrors.ResumeMirror:output_type -> flotilla.v1.Mirror
-	1,  // 14: flotilla.v1.Mirrors.PromoteMirror:output_type -> flotilla.v1.Mirror
-	1,  // 15: flotilla.v1.Mirrors.DeleteMirror:output_type -> flotilla.v1.Mirror
-	10, // [10:16] is the sub-list for method output_type
-	4,  // [4:10] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	3,  // 0: flotilla.v1.Mirror.partitions:type_name -> flotilla.v1.MirrorPartition
+	0,  // 1: flotilla.v1.Mirror.options:type_name -> flotilla.v1.MirrorOptions
+	1,  // 2: flotilla.v1.CreateMirrorRequest.source:type_name -> flotilla.v1.MirrorSource
+	0,  // 3: flotilla.v1.CreateMirrorRequest.options:type_name -> flotilla.v1.MirrorOptions
+	2,  // 4: flotilla.v1.MirrorStatusResponse.mirrors:type_name -> flotilla.v1.Mirror
+	1,  // 5: flotilla.v1.PromoteMirrorRequest.reverse:type_name -> flotilla.v1.MirrorSource
+	9,  // 6: flotilla.v1.CheckPromotionRequest.promotion:type_name -> flotilla.v1.PromoteMirrorRequest
+	2,  // 7: flotilla.v1.CheckPromotionResponse.mirror:type_name -> flotilla.v1.Mirror
+	4,  // 8: flotilla.v1.Mirrors.CreateMirror:input_type -> flotilla.v1.CreateMirrorRequest
+	5,  // 9: flotilla.v1.Mirrors.MirrorStatus:input_type -> flotilla.v1.MirrorStatusRequest
+	7,  // 10: flotilla.v1.Mirrors.PauseMirror:input_type -> flotilla.v1.PauseMirrorRequest
+	8,  // 11: flotilla.v1.Mirrors.ResumeMirror:input_type -> flotilla.v1.ResumeMirrorRequest
+	9,  // 12: flotilla.v1.Mirrors.PromoteMirror:input_type -> flotilla.v1.PromoteMirrorRequest
+	12, // 13: flotilla.v1.Mirrors.DeleteMirror:input_type -> flotilla.v1.DeleteMirrorRequest
+	10, // 14: flotilla.v1.MirrorChecks.CheckPromotion:input_type -> flotilla.v1.CheckPromotionRequest
+	2,  // 15: flotilla.v1.Mirrors.CreateMirror:output_type -> flotilla.v1.Mirror
+	6,  // 16: flotilla.v1.Mirrors.MirrorStatus:output_type -> flotilla.v1.MirrorStatusResponse
+	2,  // 17: flotilla.v1.Mirrors.PauseMirror:output_type -> flotilla.v1.Mirror
+	2,  // 18: flotilla.v1.Mirrors.ResumeMirror:output_type -> flotilla.v1.Mirror
+	2,  // 19: flotilla.v1.Mirrors.PromoteMirror:output_type -> flotilla.v1.Mirror
+	2,  // 20: flotilla.v1.Mirrors.DeleteMirror:output_type -> flotilla.v1.Mirror
+	11, // 21: flotilla.v1.MirrorChecks.CheckPromotion:output_type -> flotilla.v1.CheckPromotionResponse
+	15, // [15:22] is the sub-list for method output_type
+	8,  // [8:15] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_flotilla_v1_mirrors_proto_init() }
@@ -937,9 +1156,9 @@ func file_flotilla_v1_mirrors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_flotilla_v1_mirrors_proto_rawDesc), len(file_flotilla_v1_mirrors_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   13,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_flotilla_v1_mirrors_proto_goTypes,
 		DependencyIndexes: file_flotilla_v1_mirrors_proto_depIdxs,

@@ -327,3 +327,111 @@ var Mirrors_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "flotilla/v1/mirrors.proto",
 }
+
+const (
+	MirrorChecks_CheckPromotion_FullMethodName = "/flotilla.v1.MirrorChecks/CheckPromotion"
+)
+
+// MirrorChecksClient is the client API for MirrorChecks service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// MirrorChecks has dry runs. It is a service of its own, so that an older broker cannot mistake one for a promotion.
+type MirrorChecksClient interface {
+	// CheckPromotion says what a promotion would lose at this moment. It promotes nothing.
+	CheckPromotion(ctx context.Context, in *CheckPromotionRequest, opts ...grpc.CallOption) (*CheckPromotionResponse, error)
+}
+
+type mirrorChecksClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewMirrorChecksClient(cc grpc.ClientConnInterface) MirrorChecksClient {
+	return &mirrorChecksClient{cc}
+}
+
+func (c *mirrorChecksClient) CheckPromotion(ctx context.Context, in *CheckPromotionRequest, opts ...grpc.CallOption) (*CheckPromotionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckPromotionResponse)
+	err := c.cc.Invoke(ctx, MirrorChecks_CheckPromotion_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// MirrorChecksServer is the server API for MirrorChecks service.
+// All implementations must embed UnimplementedMirrorChecksServer
+// for forward compatibility.
+//
+// MirrorChecks has dry runs. It is a service of its own, so that an older broker cannot mistake one for a promotion.
+type MirrorChecksServer interface {
+	// CheckPromotion says what a promotion would lose at this moment. It promotes nothing.
+	CheckPromotion(context.Context, *CheckPromotionRequest) (*CheckPromotionResponse, error)
+	mustEmbedUnimplementedMirrorChecksServer()
+}
+
+// UnimplementedMirrorChecksServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedMirrorChecksServer struct{}
+
+func (UnimplementedMirrorChecksServer) CheckPromotion(context.Context, *CheckPromotionRequest) (*CheckPromotionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckPromotion not implemented")
+}
+func (UnimplementedMirrorChecksServer) mustEmbedUnimplementedMirrorChecksServer() {}
+func (UnimplementedMirrorChecksServer) testEmbeddedByValue()                      {}
+
+// UnsafeMirrorChecksServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to MirrorChecksServer will
+// result in compilation errors.
+type UnsafeMirrorChecksServer interface {
+	mustEmbedUnimplementedMirrorChecksServer()
+}
+
+func RegisterMirrorChecksServer(s grpc.ServiceRegistrar, srv MirrorChecksServer) {
+	// If the following call panics, it indicates UnimplementedMirrorChecksServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&MirrorChecks_ServiceDesc, srv)
+}
+
+func _MirrorChecks_CheckPromotion_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckPromotionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MirrorChecksServer).CheckPromotion(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: MirrorChecks_CheckPromotion_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MirrorChecksServer).CheckPromotion(ctx, req.(*CheckPromotionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// MirrorChecks_ServiceDesc is the grpc.ServiceDesc for MirrorChecks service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var MirrorChecks_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "flotilla.v1.MirrorChecks",
+	HandlerType: (*MirrorChecksServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "CheckPromotion",
+			Handler:    _MirrorChecks_CheckPromotion_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "flotilla/v1/mirrors.proto",
+}

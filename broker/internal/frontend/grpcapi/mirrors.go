@@ -2,7 +2,6 @@ package grpcapi
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
@@ -12,6 +11,7 @@ import (
 
 type mirrorsService struct {
 	pb.UnimplementedMirrorsServer
+	pb.UnimplementedMirrorChecksServer
 	queues *queuesService // knows when the server stops
 }
 
@@ -34,28 +34,34 @@ func fromMirrorSource(s *pb.MirrorSource) mirror.Source {
 }
 
 func toMirror(s mirror.Status) *pb.Mirror {
-	text := func(fromSource string) string { return strings.ToValidUTF8(fromSource, "\uFFFD") }
 	m := &pb.Mirror{
-		Name: s.Name, State: s.State, SourceBrokers: s.Source.Brokers, SourceClusterId: text(s.SourceClusterID),
-		Topics: s.Topics, Groups: s.Groups, Acls: s.ACLs, BytesPerSecond: s.BytesPerSecond, Error: text(s.Error),
+		Name: s.Name, State: s.State, SourceBrokers: s.Source.Brokers,
+		SourceClusterId: validText(s.SourceClusterID),
+		Topics:          s.Topics, Groups: s.Groups, Acls: s.ACLs, BytesPerSecond: s.BytesPerSecond,
+		Error:      validText(s.Error),
 		LagRecords: s.LagRecords, LagMs: s.Lag.Milliseconds(), LastSyncMs: max(s.LastSync.UnixMilli(), 0),
+		Options: &pb.MirrorOptions{Tenants: s.Options.Tenants, Users: s.Options.Users, Quotas: s.Options.Quotas,
+			Settings: s.Options.Settings},
 	}
 	for _, w := range s.Warnings {
-		m.Warnings = append(m.Warnings, text(w))
+		m.Warnings = append(m.Warnings, validText(w))
 	}
 	for _, p := range s.Partitions {
 		m.Partitions = append(m.Partitions, &pb.MirrorPartition{
 			Topic: p.Topic, Partition: p.Partition, End: p.End, SourceEnd: p.SourceEnd, LagRecords: p.LagRecords,
-			LagMs: p.Lag.Milliseconds(), Stopped: text(p.Stopped), Error: text(p.Error),
+			LagMs: p.Lag.Milliseconds(), Stopped: validText(p.Stopped), Error: validText(p.Error),
 		})
 	}
 	return m
 }
 
 func (s *mirrorsService) CreateMirror(ctx context.Context, req *pb.CreateMirrorRequest) (*pb.Mirror, error) {
+	o := req.GetOptions()
 	return changeMirror(ctx, s, mirror.OpCreateMirror, mirror.Admin.CreateMirror, mirror.CreateRequest{
 		Name: req.GetName(), Source: fromMirrorSource(req.GetSource()), Topics: req.GetTopics(),
 		Groups: req.GetGroups(), ACLs: req.GetAcls(), BytesPerSecond: req.GetBytesPerSecond(),
+		Options: mirror.Options{Tenants: o.GetTenants(), Users: o.GetUsers(), Quotas: o.GetQuotas(),
+			Settings: o.GetSettings()},
 	})
 }
 
@@ -71,12 +77,30 @@ func (s *mirrorsService) MirrorStatus(
 	return resp, toStatus(err)
 }
 
-func (s *mirrorsService) PromoteMirror(ctx context.Context, req *pb.PromoteMirrorRequest) (*pb.Mirror, error) {
-	return changeMirror(ctx, s, mirror.OpPromoteMirror, mirror.Admin.PromoteMirror, mirror.PromoteRequest{
+func fromPromotion(req *pb.PromoteMirrorRequest) mirror.PromoteRequest {
+	return mirror.PromoteRequest{
 		Name: req.GetName(), Force: req.GetForce(), Switchover: req.GetSwitchover(), Cancel: req.GetCancel(),
 		AllowStateLoss: req.GetAllowStateLoss(),
 		Reverse:        fromMirrorSource(req.GetReverse()), Timeout: time.Duration(req.GetTimeoutMs()) * time.Millisecond,
-	})
+	}
+}
+
+func (s *mirrorsService) PromoteMirror(ctx context.Context, req *pb.PromoteMirrorRequest) (*pb.Mirror, error) {
+	return changeMirror(ctx, s, mirror.OpPromoteMirror, mirror.Admin.PromoteMirror, fromPromotion(req))
+}
+
+func (s *mirrorsService) CheckPromotion(
+	ctx context.Context, req *pb.CheckPromotionRequest,
+) (*pb.CheckPromotionResponse, error) {
+	ctx, cancel := joinStop(ctx, s.queues.stopping)
+	defer cancel()
+	check, err := ops.Invoke(ctx, brokerOf(ctx), mirror.OpCheckPromotion, mirror.Checker.CheckPromotion,
+		fromPromotion(req.GetPromotion()))
+	resp := &pb.CheckPromotionResponse{Mirror: toMirror(check.Status), Refusal: validText(check.Refusal)}
+	for _, loss := range check.Losses {
+		resp.Losses = append(resp.Losses, validText(loss))
+	}
+	return resp, toStatus(s.queues.orStopping(err))
 }
 
 func (s *mirrorsService) PauseMirror(ctx context.Context, req *pb.PauseMirrorRequest) (*pb.Mirror, error) {

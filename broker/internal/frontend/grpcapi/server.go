@@ -129,6 +129,7 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterTransactionsServer(g, &transactionsService{})
 	queues := &queuesService{stopping: front.Stopping, unsent: s.unsent}
 	pb.RegisterMirrorsServer(g, &mirrorsService{queues: queues})
+	pb.RegisterMirrorChecksServer(g, &mirrorsService{queues: queues})
 	pb.RegisterStorageServer(g, &storageService{queues: queues})
 	pb.RegisterQueuesServer(g, queues)
 	pb.RegisterRoutingServer(g, routingService{})

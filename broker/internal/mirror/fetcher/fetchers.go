@@ -30,6 +30,7 @@ type Config struct {
 type Link struct {
 	Name           string
 	Source         source.Config
+	ClusterID      string // of the source; empty: it is not checked
 	Paused         bool
 	BytesPerSecond int64 // this broker's share; 0: no limit
 	Partitions     []Partition
@@ -132,7 +133,7 @@ func (f *Fetchers) Update(links []Link) {
 }
 
 func (f *Fetchers) linkFor(spec Link) (*link, error) {
-	if l := f.links[spec.Name]; l != nil && l.source.Equal(spec.Source) {
+	if l := f.links[spec.Name]; l != nil && l.source.Equal(spec.Source) && l.clusterID == spec.ClusterID {
 		return l, nil
 	}
 	return newLink(f.ctx, f.cfg, spec)

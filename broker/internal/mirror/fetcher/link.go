@@ -20,7 +20,8 @@ const metadataAge = 100 * time.Millisecond
 
 // link owns the connections to one source, and the goroutines of its copiers and pollers. cancel stops them.
 type link struct {
-	source source.Config
+	source    source.Config
+	clusterID string
 	// Only pollers use polls. Other fetches use lookups, so that they do not wait behind a long poll.
 	polls, lookups *source.Client
 	logger         hclog.Logger
@@ -54,6 +55,7 @@ type location struct {
 func newLink(ctx context.Context, cfg Config, spec Link) (_ *link, err error) {
 	l := &link{source: spec.Source, logger: cfg.Logger.With("link", spec.Name), metadata: make(chan metadata, 1),
 		copiers: map[Partition]context.CancelFunc{}, pollers: map[int32]*poller{}, contain: cfg.Contain}
+	l.clusterID = spec.ClusterID
 	l.metadata <- metadata{}
 	if l.polls, err = source.New(spec.Source, cfg.Dial); err != nil {
 		return nil, err
@@ -140,6 +142,10 @@ func (l *link) fetchMetadata() metadata {
 	m := metadata{asked: l.sourceTopics(), topics: map[string]kmsg.MetadataResponseTopic{}}
 	resp, err := l.polls.Metadata(l.ctx, m.asked)
 	if m.at, m.err = time.Now(), err; err != nil {
+		return m
+	}
+	if id := resp.ClusterID; id != nil && l.clusterID != "" && *id != l.clusterID {
+		m.err = stopf("the source's address belongs to another cluster: its ID was %q and is %.64q", l.clusterID, *id)
 		return m
 	}
 	for _, t := range resp.Topics {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/source"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -30,6 +31,8 @@ func newLink(req mirror.CreateRequest) (*metadata.Mirror, error) {
 		return nil, invalid("a mirror's name has 1 to 64 letters, digits, '.', '_' or '-', and begins with a letter or digit")
 	case req.Topics == "":
 		return nil, invalid("a mirror needs a topic pattern")
+	case (req.Options.Users || req.Options.Tenants != "") && s.User != "" && !s.TLS:
+		return nil, invalid("copying users or tenants needs TLS, because their credentials cross the link")
 	case req.BytesPerSecond < 0:
 		return nil, invalid("the bandwidth limit must not be negative")
 	case len(s.String()+s.CA+s.Cert+s.Key+s.ServerName+s.Mechanism+s.User+s.Password) > maxSourceBytes:
@@ -38,10 +41,12 @@ func newLink(req mirror.CreateRequest) (*metadata.Mirror, error) {
 	if err := source.Config(s).Validate(); err != nil {
 		return nil, invalid("%v", err)
 	}
-	_, topicsErr := matcher(req.Topics)
-	_, groupsErr := matcher(req.Groups)
+	_, topicsErr := compile(req.Topics)
+	_, groupsErr := compile(req.Groups)
+	_, tenantsErr := compile(req.Options.Tenants)
 	return &metadata.Mirror{Name: req.Name, Source: metadata.MirrorSource(s), Topics: req.Topics, Groups: req.Groups,
-		ACLs: req.ACLs, BytesPerSecond: req.BytesPerSecond}, cmp.Or(topicsErr, groupsErr)
+		ACLs: req.ACLs, BytesPerSecond: req.BytesPerSecond, Options: metadata.MirrorOptions(req.Options),
+	}, cmp.Or(topicsErr, groupsErr, tenantsErr)
 }
 
 // CreateMirror implements mirror.Admin.
@@ -57,9 +62,11 @@ func (e *Engine) CreateMirror(ctx context.Context, req mirror.CreateRequest) (no
 	if old := s.Mirrors[m.Name]; old != nil {
 		return e.replace(ctx, old, m)
 	}
-	if m.SourceClusterID, err = e.probe(ctx, m, true); err != nil {
+	found, err := e.probe(ctx, m, true)
+	if err != nil {
 		return none, err
 	}
+	m.SourceClusterID = found.id
 	if m, err = e.store(ctx, mirror.Active, metadata.SetMirror{Link: *m}); err != nil {
 		return none, err
 	}
@@ -73,48 +80,72 @@ func (e *Engine) CreateMirror(ctx context.Context, req mirror.CreateRequest) (no
 	return e.status(ctx, m), nil
 }
 
-// replace changes the options of a paused link, which keeps its source cluster and topics.
+// replace changes the options of a paused link. The link keeps its topics, and its source unless that was restored.
 func (e *Engine) replace(ctx context.Context, old, m *metadata.Mirror) (none mirror.Status, err error) {
 	if old.State != mirror.Paused || old.Topics != m.Topics {
 		return none, invalid("mirror %q already exists: to change its options, pause it and keep its topic pattern", m.Name)
 	}
-	m.Revision, m.SourceClusterID, m.PeerAttempt = old.Revision, old.SourceClusterID, old.PeerAttempt
-	if _, err = e.probe(ctx, m, false); err != nil {
+	if old.Options.Tenants != m.Options.Tenants {
+		if err := keepsTenants(m, e.state().MirrorTopics(m.Name)); err != nil {
+			return none, err
+		}
+	}
+	id, err := e.probeSuccessor(ctx, old, m)
+	if err != nil {
 		return none, err
 	}
-	if m, err = e.store(ctx, mirror.Paused, metadata.SetMirror{Link: *m}); err != nil {
+	m.Revision, m.SourceClusterID, m.PeerAttempt = old.Revision, id, old.PeerAttempt
+	cmd := metadata.SetMirror{Link: *m, Repoint: id != old.SourceClusterID}
+	if m, err = e.store(ctx, mirror.Paused, cmd); err != nil {
 		return none, err
 	}
 	return e.status(ctx, m), nil
 }
 
-// probe contacts a link's source and returns its cluster ID.
-func (e *Engine) probe(ctx context.Context, m *metadata.Mirror, refuseLoops bool) (string, error) {
+// keepsTenants refuses a pattern for tenants that leaves out a mirrored topic.
+func keepsTenants(m *metadata.Mirror, topics []*metadata.Topic) error {
+	covers := m.Options.TenantMatcher()
+	for _, t := range topics {
+		if k := tenancy.Of(t.Name); !covers(k) {
+			return invalid("mirror %q has topics of tenant %q: keep it in the pattern, or delete it here", m.Name, k.Name())
+		}
+	}
+	return nil
+}
+
+// contact is what the first contact with a source has found.
+type contact struct {
+	id     string
+	topics sourceTopics
+	reply  mirror.PeerReply // empty unless loops are refused
+}
+
+// probe contacts a link's source.
+func (e *Engine) probe(ctx context.Context, m *metadata.Mirror, refuseLoops bool) (found contact, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	r, err := e.connect(m)
 	if err != nil {
-		return "", err
+		return found, err
 	}
 	defer r.Close()
-	var reply mirror.PeerReply
-	id, topics, err := r.topics(ctx)
+	found.id, found.topics, err = r.topics(ctx)
 	if err == nil && refuseLoops {
-		reply, _, err = r.inspect(ctx, topics)
+		found.reply, _, err = r.inspect(ctx, mirror.InspectRequest{Topics: sortedKeys(found.topics), Lineage: true})
 	}
 	if err != nil {
-		return "", refused("%v", err)
+		return found, refused("%v", err)
 	}
 	self := e.state().ClusterID
-	if id == self {
-		return "", refused("the mirror would form a loop: %s belongs to this cluster", m.Source)
+	if found.id == self {
+		return found, refused("the mirror would form a loop: %s belongs to this cluster", m.Source)
 	}
-	for _, name := range sortedKeys(reply.Upstream) {
-		if slices.Contains(reply.Upstream[name], self) {
-			return "", refused("the mirror would form a loop: the source's topic %q is a mirror of this cluster's", name)
+	for _, name := range sortedKeys(found.reply.Upstream) {
+		if slices.Contains(found.reply.Upstream[name], self) {
+			return found, refused("the mirror would form a loop: the source's topic %q is a mirror of this cluster's", name)
 		}
 	}
-	return id, nil
+	return found, nil
 }
 
 func (e *Engine) find(ctx context.Context, name string) (*metadata.Mirror, error) {

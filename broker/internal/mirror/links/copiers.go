@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/items"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -21,7 +22,7 @@ func (e *Engine) copiers() []module.Copier {
 	if e.route.Metadata.Level() < feature.MirroredState {
 		return nil
 	}
-	return e.cfg.Copiers
+	return append([]module.Copier{e.cfg.Cluster}, e.cfg.Copiers...)
 }
 
 func (e *Engine) copierNames() (names []string) {
@@ -81,11 +82,33 @@ type copierRound struct {
 // hasCopier reports whether a copier runs in this round.
 func (r *round) hasCopier(name string) bool { return slices.Contains(r.shared, name) }
 
+// copyCluster runs Config.Cluster, and finds the tenants that the link copies.
+func (r *round) copyCluster(ctx context.Context) (err error) {
+	if !r.hasCopier(items.ClusterName) {
+		if r.link.Options != (metadata.MirrorOptions{}) {
+			r.Lose("tenants, users, quotas and cluster settings, which need a Flotilla source at feature level %d",
+				feature.MirroredState)
+		}
+		return nil
+	}
+	r.tenants, err = r.cfg.Cluster.FollowTenants(ctx, copierRound{round: r, name: items.ClusterName})
+	if err != nil {
+		return fmt.Errorf("copying the state of the cluster: %w", err)
+	}
+	slices.Sort(r.tenants)
+	return nil
+}
+
+func (r *round) copiesTenant(k tenancy.Key) bool {
+	_, found := slices.BinarySearch(r.tenants, k)
+	return found || k == tenancy.Default
+}
+
 // runCopiers runs the copiers that both clusters have. The failure of one does not keep the others from running.
 func (r *round) runCopiers(
 	ctx context.Context, topics []*metadata.Topic, views survey, matches func(string) bool,
 ) (failed error) {
-	for _, c := range r.copiers() {
+	for _, c := range r.cfg.Copiers {
 		if !r.hasCopier(c.Name()) {
 			continue
 		}
@@ -103,7 +126,7 @@ func (r *round) runCopiers(
 func (c copierRound) Link() *metadata.Mirror          { return c.link }
 func (c copierRound) Final() bool                     { return c.final }
 func (c copierRound) Topics() []*metadata.Topic       { return slices.Clone(c.topics) }
-func (c copierRound) CopiesTenant(k tenancy.Key) bool { return k == tenancy.Default }
+func (c copierRound) CopiesTenant(k tenancy.Key) bool { return c.copiesTenant(k) }
 func (c copierRound) CopiesGroup(name string) bool    { return c.matches(name) }
 func (c copierRound) Check() error                    { return c.unchanged(c.link) }
 func (c copierRound) Remember(value any)              { c.memory.Store(c.name, value) }

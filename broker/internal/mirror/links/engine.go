@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/fetcher"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/items"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/source"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -45,11 +46,12 @@ type Config struct {
 	Dial             source.Dialer
 	SyncEvery        time.Duration
 	Modules          *module.Set
-	// Copiers run in this order.
+	// Cluster runs before topics are copied. Copiers run afterwards, in this order.
+	Cluster *items.Copier
 	Copiers []module.Copier
 }
 
-// Engine implements mirror.Admin, mirror.Peer and mirror.Exporter. Run waits for the goroutines that it starts.
+// Engine implements the interfaces of package mirror. Run waits for the goroutines that it starts.
 type Engine struct {
 	route    *route.Router
 	cfg      Config
@@ -116,7 +118,8 @@ func (e *Engine) assignFetchers(s *metadata.State, local *localMirrors) {
 		if m.Mode() != metadata.MirrorFollowing {
 			continue
 		}
-		l := fetcher.Link{Name: m.Name, Source: source.Config(m.Source), Paused: m.State == mirror.Paused}
+		l := fetcher.Link{Name: m.Name, Source: source.Config(m.Source), ClusterID: m.SourceClusterID,
+			Paused: m.State == mirror.Paused}
 		l.Partitions = led[m.Name]
 		if total := local.totals[m.Name]; m.BytesPerSecond > 0 && total > 0 {
 			l.BytesPerSecond = max(m.BytesPerSecond/int64(total)*int64(len(l.Partitions)), 1)

@@ -40,6 +40,8 @@ type outcome struct {
 	Skipped  string // a warning that prevents a promotion
 	// Lost names the state that copiers could not copy. It prevents a switchover that does not allow the loss.
 	Lost []string
+	// RecordsOnly is set if the source is Flotilla, and a feature level keeps the copiers from running.
+	RecordsOnly bool
 }
 
 // follower runs the rounds of one revision of a link, one at a time, so older offsets never replace newer ones.
@@ -108,10 +110,12 @@ func (e *Engine) follow(ctx context.Context, f *follower) {
 		}
 		slices.Sort(r.warnings)
 		last, next := f.last.Load(), outcome{Synced: time.Now(), Warnings: r.warnings, Skipped: orEmpty(r.skipped.Load()),
-			Lost: r.lost}
+			Lost: r.lost, RecordsOnly: r.recordsOnly}
 		if err = cmp.Or(panicked, err); err != nil {
 			next.Synced, next.Error, next.Refused = last.Synced, err.Error(), isRefusal(err)
 			next.Warnings = mergeWarnings(r.warnings, last.Warnings)
+			next.Lost = mergeWarnings(r.lost, last.Lost)
+			next.RecordsOnly = next.RecordsOnly || last.RecordsOnly
 			if last.Error == "" {
 				e.route.Logger.Warn("a mirror cannot follow its source; will retry", "mirror", f.link.Name, "error", err)
 			}

@@ -5,11 +5,15 @@ import (
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
 // InspectMirrorSource implements mirror.Peer.
 func (e *Engine) InspectMirrorSource(ctx context.Context, req mirror.InspectRequest) (mirror.PeerReply, error) {
+	if req.Tenants != "" {
+		return e.tenantTopics(ctx, req.Tenants)
+	}
 	synced := e.route.Sync(ctx)
 	out := mirror.PeerReply{Upstream: map[string][]string{}, Incarnations: map[string]int64{},
 		Copiers: e.copierNames()}
@@ -20,12 +24,16 @@ func (e *Engine) InspectMirrorSource(ctx context.Context, req mirror.InspectRequ
 			out.Upstream[t.Name] = t.Mirror.Upstream
 		}
 	}
+	if req.Lineage {
+		out.RestoredFrom = restoredFrom(e.state())
+	}
 	views := e.survey(ctx, topics)
 	if err := views.complete(topics); err != nil {
 		out.Pending = err.Error()
 	}
 	if synced {
 		out.Subscriptions = subscriptionsOf(e.state(), topics, views)
+		out.Configured = configuredGroups(e.state(), topics, out.Subscriptions)
 	} else {
 		out.Pending = "the broker's metadata may be out of date"
 	}
@@ -33,6 +41,23 @@ func (e *Engine) InspectMirrorSource(ctx context.Context, req mirror.InspectRequ
 		for name, offset := range v.Queues {
 			out.Positions = append(out.Positions,
 				mirror.QueuePosition{TopicPartition: tp, Subscription: name, Offset: int64(offset)})
+		}
+	}
+	return out, nil
+}
+
+func (e *Engine) tenantTopics(ctx context.Context, pattern string) (out mirror.PeerReply, _ error) {
+	if _, err := compile(pattern); err != nil {
+		return out, err
+	}
+	s, err := e.route.UpToDate(ctx)
+	if err != nil {
+		return out, err
+	}
+	covers := metadata.MirrorOptions{Tenants: pattern}.TenantMatcher()
+	for name, t := range s.AllTopics() {
+		if k := tenancy.Of(name); k != tenancy.Default && !t.Internal && covers(k) {
+			out.TenantTopics = append(out.TenantTopics, name)
 		}
 	}
 	return out, nil

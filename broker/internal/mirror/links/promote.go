@@ -25,15 +25,22 @@ type promotion struct {
 	result mirror.Status
 }
 
-// PromoteMirror implements mirror.Admin.
-func (e *Engine) PromoteMirror(ctx context.Context, req mirror.PromoteRequest) (none mirror.Status, _ error) {
+func checkPromoteRequest(req mirror.PromoteRequest) error {
 	switch {
 	case req.Force && (req.Switchover || req.Cancel) || req.Switchover && req.Cancel:
-		return none, invalid("force, switchover and cancel exclude each other")
+		return invalid("force, switchover and cancel exclude each other")
 	case req.AllowStateLoss && !req.Switchover:
-		return none, invalid("--allow-state-loss requires --switchover")
+		return invalid("--allow-state-loss requires --switchover")
 	case req.Timeout < 0 || req.Timeout > maxTimeout:
-		return none, invalid("the timeout must be between 0 and %s", maxTimeout)
+		return invalid("the timeout must be between 0 and %s", maxTimeout)
+	}
+	return nil
+}
+
+// PromoteMirror implements mirror.Admin.
+func (e *Engine) PromoteMirror(ctx context.Context, req mirror.PromoteRequest) (none mirror.Status, _ error) {
+	if err := checkPromoteRequest(req); err != nil {
+		return none, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(req.Timeout, defaultTimeout))
 	defer cancel()

@@ -47,7 +47,7 @@ func TestPromotionCatchesUp(t *testing.T) {
 	try(to.promote(mirror.PromoteRequest{})).fails(t, "paused")
 	from.Produce("orders", 0, "d", "e")
 	from.commit("app", 4)
-	try(to.mirror(to, "orders.*")).fails(t, "belongs to cluster")
+	try(to.mirror(to, "orders.*")).fails(t, "belongs to this cluster")
 	changed := mirror.CreateRequest{Name: link.Name, Source: from.source(), Topics: "orders.*", Groups: "app"}
 	equal(t, try(to.b().CreateMirror(to.ctx, changed)).must(t).Groups, "app")
 	try(to.b().ResumeMirror(to.ctx, link)).must(t)

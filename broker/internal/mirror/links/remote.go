@@ -43,13 +43,11 @@ func (e *Engine) connect(m *metadata.Mirror) (remote, error) {
 
 func orEmpty(s *string) string { return *cmp.Or(s, new(string)) }
 
-// mirrorable excludes internal names and those of tenants.
-func mirrorable(name string) bool {
-	return !strings.HasPrefix(name, "__") && tenancy.Of(name) == tenancy.Default
-}
+// mirrorable excludes internal names.
+func mirrorable(name string) bool { return !strings.HasPrefix(tenancy.Local(name), "__") }
 
-// matcher compiles a pattern for whole names. An empty pattern matches all.
-func matcher(pattern string) (func(string) bool, error) {
+// compile compiles a pattern for whole names. An empty pattern matches all.
+func compile(pattern string) (*regexp.Regexp, error) {
 	if len(pattern) > maxPatternBytes {
 		return nil, invalid("a pattern has at most %d bytes", maxPatternBytes)
 	}
@@ -58,12 +56,30 @@ func matcher(pattern string) (func(string) bool, error) {
 		return nil, invalid("pattern %q: %v", pattern, err)
 	}
 	re.Longest()
-	return func(name string) bool { return name != "" && mirrorable(name) && re.FindString(name) == name }, nil
+	return re, nil
+}
+
+// matcher returns a function that selects stored names. The pattern applies to the names within each covered tenant.
+func matcher(pattern string, covers func(tenancy.Key) bool) (func(string) bool, error) {
+	re, err := compile(pattern)
+	return func(name string) bool {
+		tenant, local := tenancy.Split(name)
+		return local != "" && mirrorable(name) && covers(tenant) && re.FindString(local) == local
+	}, err
+}
+
+// checkCluster refuses a cluster that is not the link's source.
+func (r remote) checkCluster(id string) error {
+	if want := r.link.SourceClusterID; want != "" && id != want {
+		return refused("%s belongs to cluster %q, not to %q. If that was restored, fail over, or else pause the mirror "+
+			"and create it again", r.link.Source, id, want)
+	}
+	return nil
 }
 
 // topics returns the source's cluster ID and its topics that match the link.
 func (r remote) topics(ctx context.Context) (string, sourceTopics, error) {
-	matches, err := matcher(r.link.Topics)
+	matches, err := matcher(r.link.Topics, r.link.Options.TenantMatcher())
 	if err != nil {
 		return "", nil, err
 	}
@@ -72,16 +88,45 @@ func (r remote) topics(ctx context.Context) (string, sourceTopics, error) {
 		return "", nil, fmt.Errorf("cannot reach %s: %w", r.link.Source, err)
 	}
 	id := orEmpty(resp.ClusterID)
-	if want := r.link.SourceClusterID; want != "" && id != want {
-		return "", nil, refused("%s belongs to cluster %q, not to %q", r.link.Source, id, want)
+	if err := r.checkCluster(id); err != nil {
+		return "", nil, err
+	}
+	ofTenants, err := r.describeTenantTopics(ctx, matches)
+	if err != nil {
+		return "", nil, err
 	}
 	out := sourceTopics{}
-	for _, t := range resp.Topics {
+	for _, t := range slices.Concat(resp.Topics, ofTenants) {
 		if name := orEmpty(t.Topic); !t.IsInternal && matches(name) {
 			out[name] = t
 		}
 	}
 	return id, out, nil
+}
+
+// tenantTopics returns the stored names of the topics of some tenants. A source that does not tell has none.
+func (r remote) tenantTopics(ctx context.Context, pattern string) ([]string, error) {
+	if pattern == "" {
+		return nil, nil
+	}
+	reply, _, err := r.inspect(ctx, mirror.InspectRequest{Tenants: pattern})
+	return reply.TenantTopics, err
+}
+
+func (r remote) describeTenantTopics(
+	ctx context.Context, matches func(string) bool,
+) ([]kmsg.MetadataResponseTopic, error) {
+	names, err := r.tenantTopics(ctx, r.link.Options.Tenants)
+	names = slices.DeleteFunc(names, func(name string) bool { return !matches(name) })
+	if err != nil || len(names) == 0 {
+		return nil, err
+	}
+	resp, err := r.Metadata(ctx, names)
+	if err != nil {
+		return nil, fmt.Errorf("cannot reach %s: %w", r.link.Source, err)
+	}
+	deleted := func(t kmsg.MetadataResponseTopic) bool { return t.ErrorCode == kerr.UnknownTopicOrPartition.Code }
+	return slices.DeleteFunc(resp.Topics, deleted), nil
 }
 
 // peer sends a request that only Flotilla answers. Other sources give errNotFlotilla.
@@ -126,8 +171,8 @@ func (r remote) lacks(ctx context.Context, key int16) bool {
 }
 
 // inspect returns an empty reply if the source is not Flotilla, or denies the request.
-func (r remote) inspect(ctx context.Context, topics sourceTopics) (out mirror.PeerReply, denied bool, err error) {
-	out, err = r.peer(ctx, mirror.PeerRequest{Inspect: mirror.InspectRequest{Topics: sortedKeys(topics)}})
+func (r remote) inspect(ctx context.Context, req mirror.InspectRequest) (out mirror.PeerReply, denied bool, err error) {
+	out, err = r.peer(ctx, mirror.PeerRequest{Inspect: req})
 	if denied = err == errDenied; denied || err == errNotFlotilla {
 		err = nil
 	}

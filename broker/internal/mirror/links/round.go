@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -33,6 +35,10 @@ type round struct {
 	// shared names the copiers that both clusters have, and memory has what each of them remembers.
 	shared []string
 	memory *sync.Map
+	// tenants has those that the link copies, besides the default tenant.
+	tenants []tenancy.Key
+	// recordsOnly is set if the source is Flotilla, and no copier can run.
+	recordsOnly bool
 
 	warningsMu sync.Mutex
 	warnings   []string
@@ -56,12 +62,16 @@ func (r *round) warn(format string, args ...any) {
 
 // Lose implements module.Round.
 func (r *round) Lose(format string, args ...any) {
-	item := fmt.Sprintf("%.480s", fmt.Sprintf(format, args...))
+	item := fmt.Sprintf(format, args...)
 	r.warn("not copied: %s", item)
+	r.noteLoss(item)
+}
+
+func (r *round) noteLoss(item string) {
 	r.warningsMu.Lock()
 	defer r.warningsMu.Unlock()
 	if len(r.lost) < maxWarnings {
-		r.lost = append(r.lost, item)
+		r.lost = append(r.lost, fmt.Sprintf("%.512s", item))
 	}
 }
 
@@ -80,6 +90,15 @@ func (r *round) tolerate(err error, kind, name string) error {
 	return fmt.Errorf("%s %q: %w", kind, name, err)
 }
 
+// tolerateLoss is tolerate for an item without which an application would notice a switchover.
+func (r *round) tolerateLoss(err error, kind, name string) error {
+	transient := r.tolerate(err, kind, name)
+	if err != nil && transient == nil {
+		r.noteLoss(fmt.Sprintf("%s %q: %v", kind, name, err))
+	}
+	return transient
+}
+
 // require is tolerate for an item without which a promotion would lose or skip records.
 func (r *round) require(err error, kind, name string) error {
 	transient := r.tolerate(err, kind, name)
@@ -96,7 +115,7 @@ func (r *round) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	peer, denied, err := r.src.inspect(ctx, theirs)
+	peer, denied, err := r.src.inspect(ctx, mirror.InspectRequest{Topics: sortedKeys(theirs)})
 	if err != nil {
 		return err
 	}
@@ -105,19 +124,26 @@ func (r *round) run(ctx context.Context) error {
 	}
 	r.hasPositions = len(peer.Positions) > 0
 	r.shared = r.sharedCopiers(peer.Copiers)
-	topicsErr := cmp.Or(r.copySchemas(ctx), r.copyTopics(ctx, theirs, peer))
+	r.recordsOnly = len(r.shared) == 0 && peer.Upstream != nil
+	clusterErr := r.copyCluster(ctx)
+	if clusterErr != nil && r.link.Options.Tenants != "" { // it is unknown which tenants the source still has
+		return clusterErr
+	}
+	topicsErr := cmp.Or(clusterErr, r.copySchemas(ctx), r.copyTopics(ctx, theirs, peer))
 	var topics []*metadata.Topic
 	for _, t := range r.state().MirrorTopics(r.link.Name) {
 		switch {
 		case !sameTopic(t, theirs):
 			r.warn("topic %q was deleted or recreated at the source; its mirror is kept", t.Name)
+		case !r.copiesTenant(tenancy.Of(t.Name)):
+			r.Lose("the state of topic %q, because its tenant is not copied", t.Name)
 		case r.final && len(t.Partitions) != len(theirs[t.Name].Partitions):
 			return fmt.Errorf("topic %q has another number of partitions at the source", t.Name)
 		default:
 			topics = append(topics, t)
 		}
 	}
-	matches, err := matcher(r.link.Groups)
+	matches, err := matcher(r.link.Groups, r.copiesTenant)
 	if err != nil {
 		return err
 	}
@@ -133,6 +159,7 @@ func (r *round) run(ctx context.Context) error {
 	}
 	maps.DeleteFunc(views, func(_ api.TopicPartition, v leaderView) bool { return v.Status.Stopped != "" })
 	groups, groupsErr := r.copyGroups(ctx, views, matches)
+	r.addConsumerGroups(peer, groups)
 	groups = append(groups, subscriberNames(views, peer.Positions, matches)...)
 	return cmp.Or(topicsErr, groupsErr, r.copyPositions(ctx, views, peer.Positions, matches),
 		r.copySubscriptions(ctx, topics, peer, matches), r.runCopiers(ctx, topics, views, matches),

@@ -32,7 +32,7 @@ func (e *Engine) MirrorStatus(ctx context.Context, ref mirror.Ref) ([]mirror.Sta
 func describe(m *metadata.Mirror) mirror.Status {
 	return mirror.Status{Name: m.Name, State: m.State, Source: mirror.Source(m.Source.WithoutSecrets()),
 		SourceClusterID: m.SourceClusterID, Topics: m.Topics, Groups: m.Groups, ACLs: m.ACLs,
-		BytesPerSecond: m.BytesPerSecond}
+		BytesPerSecond: m.BytesPerSecond, Options: mirror.Options(m.Options)}
 }
 
 func (e *Engine) status(ctx context.Context, m *metadata.Mirror) mirror.Status {

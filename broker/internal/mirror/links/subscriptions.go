@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -35,6 +36,31 @@ func subscriptionsOf(s *metadata.State, topics []*metadata.Topic, views survey) 
 		}
 	}
 	return out
+}
+
+// configuredGroups returns PeerReply.Configured, for the tenants of some topics.
+func configuredGroups(s *metadata.State, topics []*metadata.Topic, listed map[string]*mirror.PushOwner) (out []string) {
+	tenants := map[tenancy.Key]bool{}
+	for _, t := range topics {
+		tenants[tenancy.Of(t.Name)] = true
+	}
+	for name, set := range s.AllGroups() {
+		if _, ok := listed[name]; !ok && set[api.SubscriptionTopic] == "" && tenants[tenancy.Of(name)] {
+			out = append(out, name)
+		}
+	}
+	return out
+}
+
+// addConsumerGroups adds the groups with settings to the subscriptions of a reply, if they have offsets in the mirrored
+// topics or have had their settings copied before.
+func (r *round) addConsumerGroups(peer mirror.PeerReply, withOffsets []string) {
+	wanted := slices.Sorted(slices.Values(slices.Concat(withOffsets, r.copied().Groups)))
+	for _, name := range peer.Configured {
+		if _, found := slices.BinarySearch(wanted, name); found && peer.Subscriptions != nil {
+			peer.Subscriptions[name] = nil
+		}
+	}
 }
 
 func (s survey) subscribers() map[string]bool {
@@ -114,7 +140,7 @@ func (c subscriptionCopy) copyAll(ctx context.Context, names []string) error {
 		if err == nil && len(want) > 0 && slices.Contains(names, res.ResourceName) {
 			err = c.copyOne(ctx, res.ResourceName, want)
 		}
-		return c.tolerate(err, "the configuration of subscription", res.ResourceName)
+		return c.tolerateLoss(err, "the configuration of subscription", res.ResourceName)
 	})
 }
 

@@ -106,7 +106,7 @@ func (p *promotion) step(step string) mirror.PeerRequest {
 	m := p.link
 	req := &mirror.SwitchRequest{Step: step, Attempt: m.Attempt, SourceClusterID: m.SourceClusterID,
 		TargetClusterID: p.state().ClusterID, Reverse: mirror.CreateRequest{Name: m.Name, Topics: m.Topics,
-			Groups: m.Groups, ACLs: m.ACLs, BytesPerSecond: m.BytesPerSecond}}
+			Groups: m.Groups, ACLs: m.ACLs, BytesPerSecond: m.BytesPerSecond, Options: mirror.Options(m.Options)}}
 	if step == mirror.StepCheck || step == mirror.StepDemote {
 		req.Reverse.Source = p.reverseSource()
 		req.Copiers = p.copierNames()

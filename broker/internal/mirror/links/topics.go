@@ -13,6 +13,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/topics"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -30,6 +31,7 @@ func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, peer mirror
 		switch t := s.Topic(name); {
 		case slices.Contains(peer.Upstream[name], s.ClusterID):
 			r.warn("topic %q is not copied: it comes from this cluster, which would form a loop", name)
+		case !r.copiesTenant(tenancy.Of(name)): // the tenant has a warning of its own
 		case t != nil && (t.Mirror == nil || t.Mirror.Link != r.link.Name):
 			r.warn("topic %q is not copied: it already exists in this cluster", name)
 		case t == nil && r.link.State == mirror.Draining:
@@ -84,6 +86,7 @@ func (r *round) settingsOf(res kmsg.DescribeConfigsResponseResource) map[string]
 		set, err := r.cfg.Topics.AcceptSettings(map[string]string{key: value})
 		if err != nil {
 			r.warn("setting %s of topic %q is not copied: %.120s", key, res.ResourceName, err)
+			r.noteLoss(fmt.Sprintf("setting %s of topic %q: %.120s", key, res.ResourceName, err))
 			return
 		}
 		maps.Copy(out, set)
@@ -133,5 +136,5 @@ func (r *round) copyTopic(
 	if err := r.unchanged(r.link); err != nil || len(alter.Set)+len(alter.Unset) == 0 {
 		return err
 	}
-	return r.tolerate(r.cfg.Topics.AlterMirror(ctx, alter), "the configuration of topic", t.Name)
+	return r.tolerateLoss(r.cfg.Topics.AlterMirror(ctx, alter), "the configuration of topic", t.Name)
 }

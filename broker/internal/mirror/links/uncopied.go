@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/items"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -34,7 +35,9 @@ func (e *Engine) uncopied(ctx context.Context, req mirror.SwitchRequest) ([]stri
 	for _, items := range ofModules {
 		lists = append(lists, descriptions(items))
 	}
-	lists = append(lists, catalogObjects(e.state().Catalog, topics))
+	if !slices.Contains(e.sharedCopiers(req.Copiers), items.TopicsName) {
+		lists = append(lists, catalogObjects(e.state().Catalog, topics))
+	}
 	all := []string{}
 	for _, items := range lists {
 		items = slices.Compact(slices.Sorted(slices.Values(items)))

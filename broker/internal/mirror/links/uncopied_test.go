@@ -13,10 +13,16 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 var lossySwitchover = mirror.PromoteRequest{Switchover: true, AllowStateLoss: true}
+
+// withoutCopiers keeps a cluster at the last feature level whose mirrors copy no state of modules.
+func withoutCopiers(cfg *broker.Config) {
+	cfg.Seams.Levels = feature.Range{Oldest: feature.Oldest, Newest: feature.MirroredState - 1}
+}
 
 // alterCursor changes the Pulsar subscription billing of the topic orders.
 func (s *site) alterCursor(action pulsar.Action) {
@@ -42,7 +48,7 @@ func (s *site) deleteAllRecords() {
 func TestSwitchoverNamesWhatItWouldDrop(t *testing.T) {
 	t.Parallel()
 	withAMQP := func(cfg *broker.Config) { equal(t, cfg.SetOption("amqp-addr", "127.0.0.1:0"), nil) }
-	from, to := start(t, 1, withAMQP), start(t, 1)
+	from, to := start(t, 1, withAMQP), start(t, 1, withoutCopiers)
 	from.topic("orders", nil)
 	from.alterCursor(pulsar.Create)
 	from.topic("tasks", settings{"queue": "true", api.SQSDropAfter: "600"})
@@ -67,7 +73,7 @@ func TestSwitchoverNamesWhatItWouldDrop(t *testing.T) {
 
 func TestLongRefusalBeginsWithEachKindOfState(t *testing.T) {
 	t.Parallel()
-	from, to := start(t, 1), start(t, 1)
+	from, to := start(t, 1), start(t, 1, withoutCopiers)
 	for i := range 10 {
 		name := fmt.Sprint(strings.Repeat("stream", 20), i)
 		equal(t, streams.Create(from.ctx, from.b(), streams.CreateRequest{Name: name, Shards: 1}), nil)

@@ -75,8 +75,8 @@ func (*Module) CheckCut(_, _ *metadata.State) error { return nil }
 // AdaptCopy keeps the settings, because validation attracts no traffic.
 func (*Module) AdaptCopy(module.Copy) {}
 
-// Copier is nil, because subjects travel in an exchange of their own, which feature level 9 has too.
-func (*Module) Copier() module.Copier { return nil }
+// Copier copies the subjects of tenants.
+func (m *Module) Copier() module.Copier { return tenantCopier{m} }
 
 // Unmirrored lists nothing. Mirrors copy every subject, and refuse a promotion if they had to skip one.
 func (*Module) Unmirrored(context.Context, []*metadata.Topic) ([]module.Item, error) { return nil, nil }

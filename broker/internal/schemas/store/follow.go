@@ -10,8 +10,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
-// Follow copies the default tenant's subjects from the cluster with the ID source. known is the token of the previous
-// call, or empty. Follow returns a token unless a subject was hidden or had a conflict.
+// Follow copies the subjects of the context's tenant from the cluster with the ID source. known is the token of the
+// previous call, or empty. Follow returns a token unless a subject was hidden or had a conflict.
 func (r *Registry) Follow(
 	ctx context.Context, source string, from schemas.Exporter, known string, conflict func(subject string, err error),
 ) (token string, hidden int, _ error) {

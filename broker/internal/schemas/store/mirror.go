@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -29,8 +28,8 @@ func linkFrom(cluster *metadata.State, source string) *metadata.Mirror {
 func (r *request) unlessMirrored(name string) func(*space, *metadata.State) error {
 	return func(s *space, cluster *metadata.State) error {
 		for _, m := range cluster.Mirrors {
-			if origin := s.subjects[name].origin; r.tenant == tenancy.Default && m.Mode() != metadata.MirrorWritable &&
-				(s.movedBy(m, cluster) || origin != "" && origin == m.SourceClusterID) {
+			if origin := s.subjects[name].origin; m.Mode() != metadata.MirrorWritable &&
+				(s.movedBy(m, cluster) || origin != "" && origin == m.SourceClusterID) && m.Options.TenantMatcher()(r.tenant) {
 				return schemas.NotPermitted.Errorf("%s is read-only: change it at the source of mirror %q", scopeName(name), m.Name)
 			}
 		}

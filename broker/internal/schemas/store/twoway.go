@@ -28,11 +28,20 @@ func sources(cluster *metadata.State) (ids []string) {
 func (r *request) idRank() int64 {
 	cluster := r.metadata()
 	ids := sources(cluster)
-	if len(ids) == 0 || r.tenant != tenancy.Default {
+	if len(ids) == 0 || r.tenant != tenancy.Default && !mirrorsTenant(cluster, r.tenant) {
 		return 0
 	}
 	lower, _ := slices.BinarySearch(ids, cluster.ClusterID)
 	return 1 + int64(lower)
+}
+
+func mirrorsTenant(cluster *metadata.State, k tenancy.Key) bool {
+	for _, m := range cluster.Mirrors {
+		if m.Mode() == metadata.MirrorFollowing && m.Options.TenantMatcher()(k) {
+			return true
+		}
+	}
+	return false
 }
 
 // switchoversTo identifies the switchovers from this cluster to another. It is empty while one is unfinished.

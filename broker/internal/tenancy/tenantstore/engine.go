@@ -27,8 +27,7 @@ type Engine struct {
 // Create creates a tenant, together with its first administrator.
 func (e *Engine) Create(ctx context.Context, req tenancy.CreateRequest) (none tenancy.Tenant, _ error) {
 	if !e.Secured {
-		return none, api.Errorf(api.CodePolicyViolation,
-			"tenants need a secured cluster: start all brokers with --tls-dir and --tls-mode require")
+		return none, errUnsecured
 	}
 	if err := tenancy.CheckName(req.Name); err != nil {
 		return none, err

@@ -28,6 +28,17 @@ func (e *Engine) Serve() {
 	})
 }
 
+var errUnsecured = api.Errorf(api.CodePolicyViolation,
+	"tenants need a secured cluster: start all brokers with --tls-dir and --tls-mode require")
+
+// CheckSecured refuses tenants in a cluster that does not authenticate its clients.
+func (e *Engine) CheckSecured(ctx context.Context) error {
+	if !e.Secured {
+		return errUnsecured
+	}
+	return e.checkBrokersSecured(ctx, e.Route.Metadata.Latest())
+}
+
 // checkBrokersSecured refuses the first tenant while it would stop a running broker. It ignores unreachable brokers.
 func (e *Engine) checkBrokersSecured(ctx context.Context, s *metadata.State) error {
 	if len(s.Tenants) > 0 {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -29,7 +28,7 @@ func mirrorCreateCommand(a *cli.App) *cobra.Command {
 	var source cli.MirrorSourceFlags
 	cmd := &cobra.Command{
 		Use:     "create NAME",
-		Short:   "Start to copy topics, their settings and group offsets",
+		Short:   "Start to copy topics with their settings, offsets and other state",
 		Example: "  flotilla mirror create dr --source east-1:9092 --topics 'orders.*' --bandwidth 50MiB",
 		Args:    cli.ExactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -54,6 +53,11 @@ func mirrorCreateCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&spec.Topics, "topics", "", "regular expression for whole topic names")
 	f.StringVar(&spec.Groups, "groups", "", "regular expression for the groups whose offsets are copied; empty: all")
 	f.BoolVar(&spec.ACLs, "acls", false, "copy the ACLs of these topics and groups")
+	f.StringVar(&spec.Options.Tenants, "tenants", "",
+		"regular expression for the tenants that are copied with their users, ACLs, quotas and topics; empty: none")
+	f.BoolVar(&spec.Options.Users, "users", false, "copy the users with their passwords, and all ACLs")
+	f.BoolVar(&spec.Options.Quotas, "quotas", false, "copy the quotas")
+	f.BoolVar(&spec.Options.Settings, "cluster-settings", false, "copy the cluster-wide settings that concern clients")
 	f.Var((*cli.ByteSize)(&spec.BytesPerSecond), "bandwidth", "bytes per second for the whole cluster; 0: no limit")
 	return cmd
 }
@@ -103,54 +107,4 @@ func mirrorVerb(
 			})
 		},
 	}
-}
-
-func mirrorPromoteCommand(a *cli.App) *cobra.Command {
-	var opts client.PromoteOptions
-	var reverse cli.MirrorSourceFlags
-	action := func(args []string) string {
-		switch {
-		case opts.Force:
-			return "promote mirror " + args[0] + " without the records that it has not copied"
-		case opts.Switchover:
-			return "make the source of mirror " + args[0] + " read-only, and reverse the mirror"
-		case opts.Cancel:
-			return "cancel the switchover of mirror " + args[0]
-		}
-		return "promote mirror " + args[0] + " and stop copying permanently"
-	}
-	cmd := a.Confirming(&cobra.Command{
-		Use:   "promote NAME",
-		Short: "Make a mirror's topics writable",
-		Long: `Wait until the mirror has caught up, then make its topics writable. Stop the source's producers first,
-unless you use --switchover. An interrupted promotion is safe to repeat.`,
-		Example: "  flotilla mirror promote dr\n  flotilla mirror promote dr --switchover",
-		Args:    cli.ExactArgs("NAME"),
-	}, action, func(ctx context.Context, admin *client.Admin, args []string) (err error) {
-		if opts.Reverse, err = reverse.Load(); err != nil {
-			return err
-		}
-		if r := opts.Reverse; !opts.Switchover && (len(r.Brokers) > 0 || r.TLS || r.User != "") {
-			return cli.UsageErrorf("the --reverse options require --switchover")
-		}
-		m, err := admin.PromoteMirror(ctx, args[0], opts)
-		switch {
-		case err != nil:
-			return err
-		case opts.Cancel:
-			return emitMirror(a, "canceled the switchover of", m)
-		}
-		view := mirrorToJSON(m)
-		return a.Emit(view, func(w io.Writer) { writeMirrors(w, []mirrorJSON{view}, true) })
-	})
-	f := cmd.Flags()
-	f.BoolVar(&opts.Force, "force", false, "do not contact the source, and lose the lag")
-	f.BoolVar(&opts.Switchover, "switchover", false, "make a Flotilla source read-only, and then a mirror of this cluster")
-	f.BoolVar(&opts.AllowStateLoss, "allow-state-loss", false,
-		"switch over without the state that mirrors do not copy, such as Pulsar subscriptions")
-	f.BoolVar(&opts.Cancel, "cancel", false, "make the source writable again after a failed switchover")
-	f.DurationVar(&opts.Timeout, "wait", time.Minute, "how long to wait for the mirror to catch up; at most 1h")
-	reverse.Register(f, "reverse", "Kafka addresses at which the source reaches this cluster; empty: the advertised ones")
-	cli.CLIOnly(cmd, "force", "switchover", "allow-state-loss", "cancel")
-	return cmd
 }

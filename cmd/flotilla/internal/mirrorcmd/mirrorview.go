@@ -20,6 +20,10 @@ type (
 		Topics          string                `json:"topics"`
 		Groups          string                `json:"groups"`
 		ACLs            bool                  `json:"acls"`
+		Tenants         string                `json:"tenants"`
+		Users           bool                  `json:"users"`
+		Quotas          bool                  `json:"quotas"`
+		ClusterSettings bool                  `json:"clusterSettings"`
 		BytesPerSecond  int64                 `json:"bytesPerSecond"`
 		LastSyncMs      int64                 `json:"lastSyncMs"`
 		LagRecords      int64                 `json:"lagRecords"`
@@ -46,6 +50,7 @@ func mirrorToJSON(m client.Mirror) mirrorJSON {
 		Topics: m.Topics, Groups: m.Groups, ACLs: m.ACLs, BytesPerSecond: m.BytesPerSecond, Error: m.Error,
 		LastSyncMs: cli.MillisOf(m.LastSync), LagRecords: m.LagRecords, LagSeconds: m.Lag.Seconds(),
 		Warnings: cli.OrEmpty(m.Warnings), Partitions: []mirrorPartitionJSON{},
+		Tenants: m.Options.Tenants, Users: m.Options.Users, Quotas: m.Options.Quotas, ClusterSettings: m.Options.Settings,
 	}
 	for _, p := range m.Partitions {
 		v.Partitions = append(v.Partitions, mirrorPartitionJSON{
