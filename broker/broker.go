@@ -47,6 +47,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/load/usage"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/recovery/reconcile"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
@@ -122,6 +123,8 @@ type Broker struct {
 	pulsarAPI
 	moduleOperations
 	modules      *module.Set
+	moduleHost   *module.Host
+	reconciler   *reconcile.Reconciler
 	records      *records.Log
 	topics       *topics.Topics
 	coordinators *coordinators.Finder

@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/pulsarmodule"
 	"github.com/flotilla-log/flotilla/broker/internal/readers/readersmodule"
+	"github.com/flotilla-log/flotilla/broker/internal/recovery/reconcile"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/schemasmodule"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/streamsmodule"
 	"github.com/flotilla-log/flotilla/partition"
@@ -35,7 +36,7 @@ var newModules = func(b *Broker) []module.Module {
 
 // openModules runs before the replicas open, because they may hold the state of modules.
 func (b *Broker) openModules(context.Context) error {
-	b.modules.Open(&module.Host{
+	b.moduleHost = &module.Host{
 		Route: b.route, Topics: b.topics, Records: b.records, Queues: b.queues, Transactions: b.transactions,
 		Coordinators: b.coordinators, Validator: b.modules.Validator, Metrics: b.metrics,
 		Groups: b.groups, Modules: b.modules, Version: b.cfg.Version,
@@ -44,7 +45,8 @@ func (b *Broker) openModules(context.Context) error {
 		Now: b.cfg.Seams.Now, Believed: b.believedNow, Reachable: b.answers, RunWhenReady: b.runWhenReady,
 		AllowsWill: b.allowsWill, RoutesWill: b.routesWill, Guarded: b.guarded, AlterGroup: b.AlterGroup,
 		Authority: b.authority,
-	})
+	}
+	b.modules.Open(b.moduleHost)
 	b.closers = append(b.closers, b.modules.Close)
 	return nil
 }
@@ -53,6 +55,7 @@ func (b *Broker) openModules(context.Context) error {
 func (b *Broker) startModules(context.Context) error {
 	b.moduleOperations = b.modules.Start()
 	b.closers = append(b.closers, b.modules.Stop)
+	b.reconciler = reconcile.New(b.moduleHost)
 	b.bindReleased()
 	b.metrics.LookAtPools(func() []pool.Usage { return b.modules.Status().Pools })
 	return nil

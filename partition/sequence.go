@@ -45,15 +45,16 @@ func (v producerView) ended(epoch int16) producerView {
 func (s *sequencer) checkSequence(v producerView, h record.Header) error {
 	switch {
 	case !v.known && h.BaseSequence != 0:
-		s.state.mu.RLock()
-		defer s.state.mu.RUnlock()
-		return &UnknownProducerError{ProducerID: h.ProducerID, Sequence: h.BaseSequence, LogStart: s.state.logStart}
+		return s.unknownProducer(h)
 	case !v.known:
 		return nil
 	case h.ProducerEpoch < v.epoch:
 		return fmt.Errorf("producer %d: %w: epoch %d, and %d has written", h.ProducerID, ErrProducerFenced,
 			h.ProducerEpoch, v.epoch)
 	case (h.ProducerEpoch > v.epoch || !v.wrote) && h.BaseSequence != 0:
+		if s.lostBatches(h.ProducerID) {
+			return s.unknownProducer(h)
+		}
 		return fmt.Errorf("producer %d: epoch %d is new, so its sequence begins at 0: %w: got %d", h.ProducerID,
 			h.ProducerEpoch, ErrOutOfOrderSequence, h.BaseSequence)
 	case h.ProducerEpoch > v.epoch, !v.wrote, h.BaseSequence == v.next:
@@ -61,8 +62,16 @@ func (s *sequencer) checkSequence(v producerView, h record.Header) error {
 	case isOld(h, v.next):
 		return fmt.Errorf("producer %d: %w: %d to %d was stored long ago", h.ProducerID, ErrDuplicateSequence, h.BaseSequence,
 			h.LastSequence())
+	case s.lostBatches(h.ProducerID): // some clients give up for good after any other error
+		return s.unknownProducer(h)
 	}
 	return fmt.Errorf("producer %d: %w: expected %d, got %d", h.ProducerID, ErrOutOfOrderSequence, v.next, h.BaseSequence)
+}
+
+func (s *sequencer) unknownProducer(h record.Header) error {
+	s.state.mu.RLock()
+	defer s.state.mu.RUnlock()
+	return &UnknownProducerError{ProducerID: h.ProducerID, Sequence: h.BaseSequence, LogStart: s.state.logStart}
 }
 
 // isOld says whether all of the batch lies before next. Sequence numbers wrap: what is up to half of the space behind

@@ -143,6 +143,8 @@ func payloadOf(ev Event) []byte {
 		return wire.PutInt(b, e.RetentionMs)
 	case *ForgetTopic:
 		return wire.PutUint(wire.PutString(b, e.Topic), uint64(e.Last))
+	case *PassGaps:
+		return e.payload()
 	case *Heartbeat:
 		return e.payload()
 	case *Advance:
@@ -239,6 +241,8 @@ func (r *reader) payload(kind eventKind) Event {
 		return &Forget{Group: r.Str(), Offsets: r.offsets()}
 	case kindForgetTopic:
 		return &ForgetTopic{Topic: r.Str(), Last: api.PartitionID(r.Uint())}
+	case kindPassGaps:
+		return r.passGaps()
 	case kindTxnCommit:
 		return &TxnCommit{
 			Group: r.Str(), MemberID: r.Str(), InstanceID: r.Str(), Generation: r.Int32(), ProducerID: r.Int(), Number: r.Uint(),

@@ -34,6 +34,7 @@ func oneOfEach() []Event {
 		&Delete{"g"},
 		&ExpireOffsets{1 << 33},
 		&ForgetTopic{"t", 1 << 50},
+		&PassGaps{[]Gap{{1 << 50, 7, 1 << 40}}},
 		&TxnCommit{"g", "m", "i", 4, 1 << 40, 5, offsets}, &TxnEnd{1 << 40, 5, true},
 		&Heartbeat{"g", "m", "i", 4, "c", "h", "User:u", "r", 2000, Subscription{[]string{"t", "u"}, &text, &text},
 			[]api.TopicPartition{tp}, true},
@@ -47,8 +48,8 @@ func TestCommandRoundTrip(t *testing.T) {
 	limits := Limits{GroupsMax: 1, MembersMax: 2, OffsetsMax: 3, StateBytesMax: 1 << 40, NextPartition: 1 << 50,
 		Ordered: true, Withheld: true}
 	want := oneOfEach()
-	if len(want) != int(kindRevokeDeadline) {
-		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindRevokeDeadline)
+	if len(want) != int(kindPassGaps) {
+		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindPassGaps)
 	}
 	b := EncodeCommand(limits, want...)
 	if b[0] < 0x80 {

@@ -33,6 +33,7 @@ const (
 	kindAdvance
 	kindTarget
 	kindRevokeDeadline
+	kindPassGaps
 )
 
 // Join is a call of JoinGroup.

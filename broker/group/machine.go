@@ -113,6 +113,9 @@ func (m *Machine) step(ev Event, at int64, index raftlog.Index, limits Limits) (
 	case *ForgetTopic:
 		m.forgetTopic(e)
 		return Result{}, nil
+	case *PassGaps:
+		m.passGaps(e)
+		return Result{}, nil
 	case *TxnEnd:
 		m.endTxn(e, limits.Ordered)
 		return Result{}, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/replicas"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // Lags is how far the groups are behind that this broker coordinates: those that are furthest behind, if there are
@@ -69,7 +70,7 @@ func (g *Groups) fillLag(ctx context.Context, offsets []api.GroupOffset) {
 		o.LogStart, o.HighWatermark, o.Lag, o.LagTime = -1, -1, -1, api.LagTimeUnknown
 		if s := bounds[o.TopicPartition]; s.Leads {
 			o.LogStart, o.HighWatermark = s.LogStart, s.HighWatermark
-			o.Lag = max(0, int64(s.HighWatermark-max(o.Offset, s.LogStart)))
+			o.Lag = record.Distance(max(o.Offset, s.LogStart), s.HighWatermark)
 		}
 	}
 	g.fillLagTime(ctx, offsets)

@@ -84,6 +84,8 @@ type Recovery struct {
 	FinishedMs int64         `json:"finished_ms,omitempty"`
 	Phase      RecoveryPhase `json:"phase"`
 	Lost       []Member      `json:"lost"`
+	// Number counts the cluster's recoveries from 1.
+	Number int64 `json:"number"`
 	// RecreateEmpty allows PartitionRecreated.
 	RecreateEmpty bool `json:"recreate_empty,omitempty"`
 	// MetadataForced is set if the metadata had lost its majority, and so may lack the latest changes.
@@ -212,7 +214,10 @@ func (c *BeginRecovery) apply(ch *change) (Result, error) {
 		MetadataForced: c.MetadataForced, MetadataSurvivor: c.MetadataSurvivor, MetadataIndex: c.MetadataIndex,
 		PreviousLevel: ch.s.Level, Paused: c.MetadataForced || old != nil && old.Paused}
 	ch.s.NextProducerID = max(ch.s.NextProducerID+producersSkipped, c.TimeMs<<8)
-	r.FirstProducerID = ch.s.NextProducerID
+	r.FirstProducerID, r.Number = ch.s.NextProducerID, 1
+	if old != nil {
+		r.Number += old.Number
+	}
 	if old.Unfinished() {
 		r.inherit(old)
 	}

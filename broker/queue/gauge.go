@@ -21,7 +21,8 @@ const (
 // each offset of the backlog. It is not replicated: a new leader reads the backlog again.
 type gauge struct {
 	base    record.Offset
-	entries []uint32 // size<<classBits | class, by offset from base
+	entries []uint32 // size<<classBits | class, by offset from base, without the holes
+	holes   []gaugeHole
 	classes []gaugeClass
 	open    map[record.Offset]int64 // the sizes of open messages that are ready
 	paged   map[page]int64          // the sizes of the pages of skipped messages
@@ -33,7 +34,44 @@ type gaugeClass struct {
 	length
 }
 
-func (g *gauge) end() record.Offset { return g.base + record.Offset(len(g.entries)) }
+// gaugeHole is at least gaugeHoleMin offsets without records, such as the gap of a recovery. Records follow it.
+type gaugeHole struct{ from, to record.Offset }
+
+const gaugeHoleMin = 1 << 16
+
+func (g *gauge) end() record.Offset {
+	end := g.base + record.Offset(len(g.entries))
+	for _, h := range g.holes {
+		end += h.to - h.from
+	}
+	return end
+}
+
+// index returns the number of entries before an offset.
+func (g *gauge) index(o record.Offset) int {
+	i := o - g.base
+	for _, h := range g.holes {
+		i -= max(min(o, h.to)-h.from, 0)
+	}
+	return min(int(i), len(g.entries))
+}
+
+// dropBefore forgets the offsets before one that is not beyond the end.
+func (g *gauge) dropBefore(first record.Offset) {
+	g.entries, g.base = g.entries[g.index(first):], first
+	g.holes = slices.DeleteFunc(g.holes, func(h gaugeHole) bool { return h.to <= first })
+	if len(g.holes) > 0 {
+		g.holes[0].from = max(g.holes[0].from, first)
+	}
+}
+
+// extend adds empty entries up to and including an offset that is not before the end.
+func (g *gauge) extend(to record.Offset) {
+	if end := g.end(); to-end >= gaugeHoleMin {
+		g.holes = append(g.holes, gaugeHole{end, to})
+	}
+	g.entries = append(g.entries, make([]uint32, to+1-g.end())...)
+}
 
 // measure reads the log up to end, and returns the length of the queue's own group.
 func (g *gauge) measure(
@@ -121,14 +159,14 @@ func (g *gauge) advance(from []record.Offset) {
 	}
 	for class := range g.classes {
 		c := &g.classes[class]
-		for ; c.count > 0 && c.from < from[class]; c.from++ {
-			if entry := g.entries[c.from-g.base]; int(entry%(1<<classBits)) == class {
+		for i, end := g.index(c.from), g.index(from[class]); c.count > 0 && i < end; i++ {
+			if entry := g.entries[i]; int(entry%(1<<classBits)) == class {
 				c.length = c.plus(length{-1, -int64(entry >> classBits)})
 			}
 		}
 		c.from = from[class]
 	}
-	g.entries, g.base = g.entries[first-g.base:], first
+	g.dropBefore(first)
 }
 
 func (g *gauge) read(ctx context.Context, log Records, end record.Offset, now int64, settings *Settings) error {
@@ -143,10 +181,10 @@ func (g *gauge) read(ctx context.Context, log Records, end record.Offset, now in
 		if laned(r) {
 			class = classLanes + int(r.PriorityOf())
 		}
-		g.entries = append(g.entries, make([]uint32, r.Offset+1-g.end())...)
+		g.extend(r.Offset)
 		if c := &g.classes[class]; r.Offset >= c.from && settings.due(r) <= now && settings.Filter.Match(r) {
 			c.length = c.plus(length{1, int64(len(r.Value))})
-			g.entries[r.Offset-g.base] = uint32(len(r.Value))<<classBits | uint32(class) // below batchBytesMax
+			g.entries[len(g.entries)-1] = uint32(len(r.Value))<<classBits | uint32(class) // below batchBytesMax
 		}
 		return true
 	})

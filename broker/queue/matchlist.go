@@ -49,7 +49,7 @@ func (l matchList) first(next record.Offset) record.Offset {
 // possible counts the offsets from next on that may match.
 func (l matchList) possible(next record.Offset) int64 {
 	l = l.since(next)
-	return int64(len(l.offsets)) + int64(max(l.end-l.to, 0))
+	return int64(len(l.offsets)) + record.Distance(l.to, l.end)
 }
 
 // readable counts the offsets that walk would read.

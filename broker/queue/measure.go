@@ -27,8 +27,8 @@ func (s *Service) Estimate(offsets record.Offsets, visit func(name string, backl
 		if name == "" {
 			continue
 		}
-		unread := max(offsets.Stable-max(m.floor.next(g), offsets.LogStart), 0)
-		backlog := int64(unread) + int64(len(g.open)) + g.waiting()
+		unread := record.Distance(max(m.floor.next(g), offsets.LogStart), offsets.Stable)
+		backlog := unread + int64(len(g.open)) + g.waiting()
 		for i := range g.pages {
 			backlog += int64(g.pages[i].left)
 		}

@@ -46,6 +46,9 @@ func (l *Log) withBlock(ctx context.Context, use func(*producerIDs)) error {
 		return api.Errorf(api.CodeRequestTimedOut,
 			"no producer ID yet, the metadata group does not answer: %w", ctx.Err())
 	}
+	if r := l.route.Metadata.Latest().Recovery; r != nil && ids.next < r.FirstProducerID {
+		ids.next = ids.end // so that an ID tells whether it is older than the recovery
+	}
 	if ids.next == ids.end {
 		res, err := l.route.Metadata.Propose(ctx, &metadata.AllocateProducerIDs{Count: producerBlock})
 		if err != nil {

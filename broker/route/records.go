@@ -31,8 +31,9 @@ func (r *Router) RecordsNow(tp api.TopicPartition) (*partition.Replica, error) {
 // metadata have been up to date once (see confirmTopic).
 func (r *Router) LocalRecords(tp api.TopicPartition) (*partition.Replica, error) {
 	synced := r.Synced() // before the State that it is about
-	if p := r.Metadata.Latest().Find(tp); p != nil && synced && !r.Stopping() {
-		if h := r.Replicas().Get(p); h != nil {
+	state := r.Metadata.Latest()
+	if p := state.Find(tp); p != nil && synced && !r.Stopping() {
+		if h := r.Replicas().Get(p); h != nil && !state.Recovering(p.Group) {
 			return r.RecordsOf(h)
 		}
 	}

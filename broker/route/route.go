@@ -130,11 +130,11 @@ func leaderless(err error) bool {
 
 // LedHereNow is LedHere without waiting.
 func (r *Router) LedHereNow(tp api.TopicPartition) (*replicas.Replica, error) {
-	if r.Stopping() {
-		return r.ledWhileStopping(tp)
-	}
 	synced := r.Synced() // before the State that it is about
 	p := r.Metadata.Latest().Find(tp)
+	if r.Stopping() {
+		return r.ledWhileStopping(tp, p, synced)
+	}
 	if p == nil {
 		if !synced {
 			return nil, r.CannotTell(tp)
@@ -143,7 +143,7 @@ func (r *Router) LedHereNow(tp api.TopicPartition) (*replicas.Replica, error) {
 	}
 	h := r.Replicas().Get(p)
 	if h != nil && h.Leads() {
-		return h, r.confirmTopic(tp, synced)
+		return h, r.confirmLed(tp, p, synced)
 	}
 	leader := r.leaderOf(p, h)
 	if leader == api.NoBroker {
@@ -157,12 +157,13 @@ func (r *Router) LedHereNow(tp api.TopicPartition) (*replicas.Replica, error) {
 }
 
 // ledWhileStopping serves what is led to the end, and sends everyone else away.
-func (r *Router) ledWhileStopping(tp api.TopicPartition) (*replicas.Replica, error) {
-	synced := r.Synced()
-	if p := r.Metadata.Latest().Find(tp); p != nil {
+func (r *Router) ledWhileStopping(
+	tp api.TopicPartition, p *metadata.Partition, synced bool,
+) (*replicas.Replica, error) {
+	if p != nil {
 		h := r.Replicas().Get(p)
 		if h != nil && h.Leads() {
-			return h, r.confirmTopic(tp, synced)
+			return h, r.confirmLed(tp, p, synced)
 		}
 		if leader := r.leaderOf(p, h); leader != api.NoBroker {
 			return nil, r.LeaderElsewhere(tp, leader)

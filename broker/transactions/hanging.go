@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/coordinators"
-	"github.com/flotilla-log/flotilla/broker/group"
+	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/txn"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
@@ -45,29 +45,41 @@ func (t *Transactions) endHanging() {
 func (t *Transactions) oldTransactions() (open []txn.Marker) {
 	before := time.Now().Add(-t.cfg.HangingAfter)
 	for _, h := range t.route.Replicas().All() {
-		r := h.Open()
-		if r == nil || !r.IsLeader() || r.Mirrored() { // a mirror's transactions have their coordinators at the source
-			continue
-		}
-		x := participantOf(h)
-		for _, o := range r.OpenTransactions() {
-			if o.Since.Before(before) {
-				open = append(open, txn.Marker{Participant: x, ProducerID: o.ProducerID, Epoch: o.Epoch,
-					CoordinatorEpoch: o.CoordinatorEpoch, Number: o.Number})
+		for m, since := range OpenIn(h) {
+			if since.Before(before) {
+				open = append(open, m)
 			}
-		}
-		open = append(open, oldAcknowledgements(h, before)...)
-		if c := coordinators.Of(h); c != nil {
-			open = append(open, oldOffsets(x, c.Groups, before)...)
 		}
 	}
 	return open
 }
 
-func oldOffsets(x txn.Participant, groups *group.Coordinator, before time.Time) (open []txn.Marker) {
-	for _, o := range groups.OpenTxns() {
-		if o.Since < before.UnixMilli() {
-			open = append(open, txn.Marker{Participant: x, ProducerID: o.ProducerID, Number: o.Number})
+// OpenIn returns the transactions that have records, acknowledgements or offsets open in a replica that leads. Each is
+// the marker that would abort it, with the time at which it began there. A mirror has none, because its transactions
+// have their coordinators at the source.
+func OpenIn(h *replicas.Replica) map[txn.Marker]time.Time {
+	r := h.Open()
+	if r == nil || !r.IsLeader() || r.Mirrored() {
+		return nil
+	}
+	x, open := participantOf(h), map[txn.Marker]time.Time{}
+	add := func(m txn.Marker, since time.Time) {
+		if earlier, known := open[m]; !known || since.Before(earlier) {
+			open[m] = since
+		}
+	}
+	for _, o := range r.OpenTransactions() {
+		add(txn.Marker{Participant: x, ProducerID: o.ProducerID, Epoch: o.Epoch, CoordinatorEpoch: o.CoordinatorEpoch,
+			Number: o.Number}, o.Since)
+	}
+	if acks, ok := h.Service().(acknowledgements); ok {
+		acks.EachPrepared(func(producer int64, number uint64, since time.Time) {
+			add(txn.Marker{Participant: x, ProducerID: producer, Number: number}, since)
+		})
+	}
+	if c := coordinators.Of(h); c != nil {
+		for _, o := range c.Groups.OpenTxns() {
+			add(txn.Marker{Participant: x, ProducerID: o.ProducerID, Number: o.Number}, time.UnixMilli(o.Since))
 		}
 	}
 	return open

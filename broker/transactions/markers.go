@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/txn"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
@@ -79,6 +80,11 @@ func (t *Transactions) markHere(ctx context.Context, m txn.Marker) error {
 	if err != nil {
 		return err
 	}
+	return t.MarkReplica(ctx, h, m)
+}
+
+// MarkReplica writes a marker to a replica that leads, also while a recovery keeps clients off it.
+func (t *Transactions) MarkReplica(ctx context.Context, h *replicas.Replica, m txn.Marker) error {
 	if m.Topic == coordinators.Topic {
 		c := coordinators.Of(h)
 		if c == nil {

@@ -12,7 +12,7 @@ import (
 // acknowledgements is the service of a partition whose messages transactions can acknowledge: a *queue.Service.
 type acknowledgements interface {
 	Resolve(ctx context.Context, producer int64, number uint64, commit bool) error
-	PreparedBefore(time.Time) map[int64]uint64
+	EachPrepared(visit func(producer int64, number uint64, since time.Time))
 }
 
 // Enlist adds a local partition to a transaction, wherever its coordinator is, and returns the transaction's number.
@@ -26,13 +26,4 @@ func resolveAcknowledgements(ctx context.Context, h *replicas.Replica, m txn.Mar
 		return acks.Resolve(ctx, m.ProducerID, m.Number, m.Commit)
 	}
 	return api.Errorf(api.CodeLeaderNotAvailable, "%s is starting", h.Name())
-}
-
-func oldAcknowledgements(h *replicas.Replica, before time.Time) (open []txn.Marker) {
-	if acks, ok := h.Service().(acknowledgements); ok {
-		for producer, number := range acks.PreparedBefore(before) {
-			open = append(open, txn.Marker{Participant: participantOf(h), ProducerID: producer, Number: number})
-		}
-	}
-	return open
 }

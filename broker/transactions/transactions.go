@@ -11,6 +11,7 @@
 //	queues.go        acknowledgements of queue messages
 //	reserved.go      the brokers' own transactional IDs
 //	hanging.go       ends what no coordinator knows
+//	recovery.go      what a coordinator leaves to a recovery from a lost quorum
 //	admin.go         for operators
 //	calls.go         what brokers ask one another for all that
 package transactions
@@ -83,9 +84,10 @@ func New(r *route.Router, cfg Config) *Transactions {
 // NewCoordinator makes the coordinator of one partition.
 func (t *Transactions) NewCoordinator(p service.Partition) (*txn.Coordinator, error) {
 	return txn.NewCoordinator(txn.Config{
-		Partition: p, Machine: txn.NewMachine(t.log), NewProducerID: t.cfg.NewProducerID, Mark: t.mark, Logger: t.log,
-		Settings: t.cfg.Settings, Guard: t.cfg.Guard, ClockChecked: t.route.Synced, Level: t.route.Metadata.Level,
-		MemoryBytes: t.cfg.Coordinators.PerPartition(t.cfg.MemoryBytes), Internal: isReserved,
+		Partition: p, Machine: txn.NewMachine(t.log), NewProducerID: t.cfg.NewProducerID, Mark: t.markFor(p),
+		Logger: t.log, Settings: t.cfg.Settings, Guard: t.cfg.Guard, ClockChecked: t.route.Synced,
+		Level: t.route.Metadata.Level, MemoryBytes: t.cfg.Coordinators.PerPartition(t.cfg.MemoryBytes),
+		Internal: isReserved,
 	})
 }
 

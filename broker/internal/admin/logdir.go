@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
 
@@ -39,7 +40,7 @@ func lagOf(replica, leader replicas.Status) int64 {
 	if replica.LastIndex >= leader.LastIndex {
 		return 0
 	}
-	return max(0, int64(leader.HighWatermark-replica.HighWatermark))
+	return record.Distance(replica.HighWatermark, leader.HighWatermark)
 }
 
 // openReplicasHere lists this broker's open replicas with their partitions, by name.

@@ -9,6 +9,7 @@
 //	host.go    what a module gets from the broker
 //	mirrors.go how a module's state follows another cluster
 //	readers.go how a module lists and changes the readers of a topic
+//	recoveries.go how a module's state agrees with the rest after a lost quorum
 //	roles.go   duties that exactly one module has
 //	set.go     all modules of one broker
 package module
@@ -30,6 +31,7 @@ type Module interface {
 	Lifecycle
 	Backups
 	Mirrors
+	Recoveries
 	Growth
 	ReaderSource
 

@@ -113,6 +113,12 @@ const (
 	MirrorSync      = 0x0601
 )
 
+// What follows a recovery from a lost quorum.
+const (
+	RecoveryReconcile = 0x0DC0
+	ShardsRepair      = 0x0DC1
+)
+
 // Tenants.
 const (
 	TenantsUsage   = 0x0640
@@ -224,6 +230,8 @@ var names = map[uint16]string{
 	RecordsWatch:          "records.watch",
 	KeysRead:              "keys.read",
 	KeysAppend:            "keys.append",
+	RecoveryReconcile:     "recovery.reconcile",
+	ShardsRepair:          "shards.repair",
 	ShardsEpoch:           "shards.epoch",
 	GroupsAdmin:           "groups.admin",
 	TransactionsRegister:  "transactions.register",

@@ -123,7 +123,7 @@ func addUp(partitions []api.PartitionDescription) (records, size int64, leaderle
 			records, size = -1, -1
 			continue
 		}
-		records += int64(p.HighWatermark - p.LogStart)
+		records += record.Distance(p.LogStart, p.HighWatermark)
 		size += p.SizeBytes
 	}
 	return records, size, leaderless

@@ -109,7 +109,7 @@ func add(total, part object) {
 
 func topicStats(t *admin.Topic, s pulsar.Stats, size int64) object {
 	var messages, bytes, backlog int64
-	average := size / max(int64(s.End-s.Start), 1)
+	average := size / max(record.Distance(s.Start, s.End), 1)
 	subscriptions, publishers := object{}, []object{}
 	for _, sub := range s.Subscriptions {
 		subscriptions[sub.Name] = subscriptionStats(&sub, average)
@@ -181,7 +181,8 @@ func internalStats(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
 		cursors[sub.Name] = object{"markDeletePosition": position(t, sub.MarkDelete),
 			"readPosition": position(t, sub.ReadPosition), "totalNonContiguousDeletedMessagesRange": sub.AckedRanges}
 	}
-	return object{"entriesAddedCounter": s.End, "numberOfEntries": s.End - s.Start, "totalSize": size,
+	entries := record.Distance(s.Start, s.End)
+	return object{"entriesAddedCounter": s.End, "numberOfEntries": entries, "totalSize": size,
 		"lastConfirmedEntry": position(t, s.Last.Entry), "cursors": cursors,
-		"ledgers": []object{{"ledgerId": t.Ledger, "entries": s.End - s.Start, "size": size}}}, err
+		"ledgers": []object{{"ledgerId": t.Ledger, "entries": entries, "size": size}}}, err
 }

@@ -47,6 +47,9 @@ type Follower struct {
 	// Only run uses these.
 	entries map[Key]*Entry
 	nonce   mq.QueueID // marks the lease that this broker has asked for
+	// recovery is the ID of the last recovery that followRecovery has seen. diverged lasts until the next snapshot.
+	recovery string
+	diverged bool
 }
 
 // view describes the copy. It is immutable.
@@ -120,6 +123,7 @@ func (f *Follower) run() {
 
 // follow polls once, and asks for a lease if this broker has none.
 func (f *Follower) follow(timeout time.Duration) error {
+	f.followRecovery()
 	v, sent := f.view.Load(), time.Now()
 	p := poll{epoch: v.epoch, version: v.version, wait: v.staleAt.Sub(sent) > 2*pollWait}
 	u, err := call(f.ctx, f, methodPoll, p, timeout)
@@ -127,7 +131,7 @@ func (f *Follower) follow(timeout time.Duration) error {
 		return err
 	}
 	defer f.keepLease(v)()
-	behind := u.behind
+	behind := u.behind || f.diverged
 	if behind {
 		u, err = call(f.ctx, f, methodSnapshot, struct{}{}, leaseTimeout)
 	}
@@ -139,7 +143,7 @@ func (f *Follower) follow(timeout time.Duration) error {
 		return err
 	}
 	if behind {
-		changes = difference(f.entries, changes)
+		changes, f.diverged = difference(f.entries, changes), false
 	}
 	v = f.apply(u, changes, sent)
 	switch {

@@ -125,7 +125,7 @@ func (s *Service) count(ctx context.Context, status *mq.QueueStatus) error {
 				return err
 			}
 			end, err := s.offset(ctx, tp, api.PositionLatest)
-			counts[p] = max(end-first, 0)
+			counts[p] = record.Offset(record.Distance(first, end))
 			return err
 		})
 	}

@@ -49,7 +49,7 @@ func (h *Hub) Count(ctx context.Context, source *rules.Source, end record.Offset
 		for i := range b.Subscriptions {
 			begin = min(begin, max(b.Subscriptions[i].Since[source.ID], b.From))
 		}
-		b.From, b.Known = begin, end-begin <= countRecords
+		b.From, b.Known = begin, record.Distance(begin, end) <= countRecords
 		if !b.Known {
 			continue
 		}

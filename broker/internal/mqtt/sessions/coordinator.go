@@ -67,6 +67,10 @@ func (s *Service) coordinator() (*coordinator, error) {
 	if err != nil {
 		return nil, err
 	}
+	return coordinatorOf(h)
+}
+
+func coordinatorOf(h *replicas.Replica) (*coordinator, error) {
 	if hosted, ok := h.Service().(*hosted); ok {
 		return hosted.Current()
 	}

@@ -153,6 +153,9 @@ func (c *coordinator) store(
 	if to == nil {
 		return 0, cmp.Or[error](err, errNoSource)
 	}
+	if c.predatesRecovery(producer) {
+		return c.findRecovered(ctx, to, producer, messages)
+	}
 	if offset, found, err := c.findRestored(ctx, to, producer, messages); found || err != nil {
 		return offset, err
 	}

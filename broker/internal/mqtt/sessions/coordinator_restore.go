@@ -28,12 +28,8 @@ func (c *coordinator) findRestored(
 	if _, done := c.searched.Load(in.ID); done || in.Of.Origin == nil {
 		return 0, false, nil
 	}
-	since := slices.MinFunc(messages, func(a, b *mqtt.Message) int { return a.Time.Compare(b.Time) }).Time
-	if since.Sub(time.UnixMilli(in.Of.Origin.TimeMs)) <= clockSkew {
-		if in.Of.Config().LogAppendTime {
-			since = since.Add(-clockSkew)
-		}
-		offset, found, err = c.findBatch(ctx, in, producer, since)
+	if oldest(messages).Sub(time.UnixMilli(in.Of.Origin.TimeMs)) <= clockSkew {
+		offset, found, err = c.findBatch(ctx, in, producer, earliestTimestamp(in, messages))
 	}
 	if err != nil { // always retriable: a failed read must not discard the batch
 		return 0, false, api.Errorf(api.CodeLeaderNotAvailable, "searching a restored partition: %v", err)
@@ -42,6 +38,18 @@ func (c *coordinator) findRestored(
 		c.searched.Store(in.ID, true)
 	}
 	return offset, found, nil
+}
+
+func oldest(messages []*mqtt.Message) time.Time {
+	return slices.MinFunc(messages, func(a, b *mqtt.Message) int { return a.Time.Compare(b.Time) }).Time
+}
+
+// earliestTimestamp is the lowest timestamp that a partition can have given to any of the messages.
+func earliestTimestamp(in *rules.Source, messages []*mqtt.Message) time.Time {
+	if in.Of.Config().LogAppendTime {
+		return oldest(messages).Add(-clockSkew)
+	}
+	return oldest(messages)
 }
 
 // findBatch returns the offset of the batch with a producer ID and epoch, whose timestamps are not before since.

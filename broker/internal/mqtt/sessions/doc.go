@@ -43,7 +43,8 @@
 //     failure that makes the client repeat a message, the connection starts no later one.
 //  5. The state fixes the contents and the producer epoch of an outbox's batch before anybody appends it. Every
 //     coordinator therefore sends the same batch, and the partition stores it once. A restored partition has forgotten
-//     its producers, so the coordinator first searches its log (coordinator_restore.go).
+//     its producers, so the coordinator first searches its log (coordinator_restore.go). After a recovery it does
+//     that too, and then replaces the producer (coordinator_recovery.go).
 //  6. From feature.MQTTOrder on, a connection publishes only when the wills and outbox entries of its client ID are in
 //     the log. An eviction cannot recall a direct append that the evicted connection has already sent.
 //  7. A subscription begins at offsets that are at least the high watermarks before its SUBACK. It gets a retained

@@ -33,6 +33,9 @@ var changes = map[byte]Change{
 	// These need feature.MQTTOrder.
 	claimTag: &Claim{}, withdrawTag: &Withdraw{}, 11: &Closing{}, 12: &Resubscribe{}, 13: &OrderedPublish{},
 	refuseTag: &Refuse{}, evictTag: &Evict{}, 46: &Delete{},
+
+	// This needs feature.Recovery.
+	63: &Recover{},
 }
 
 var tags = func() (byType map[reflect.Type]byte) {

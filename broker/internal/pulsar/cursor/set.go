@@ -111,7 +111,7 @@ func (s Set) Gaps(r Range) iter.Seq[Range] {
 // CountMissing counts the offsets of r that are not in the set.
 func (s Set) CountMissing(r Range) (n int64) {
 	for gap := range s.Gaps(r) {
-		n += int64(gap.To - gap.From)
+		n += record.Distance(gap.From, gap.To)
 	}
 	return n
 }

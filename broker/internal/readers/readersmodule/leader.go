@@ -101,7 +101,7 @@ func (s *survey) estimateHere(ctx context.Context, sh *share, cursors bool) (_ m
 func recordsIn(partitions []led) (n int64) {
 	for _, p := range partitions {
 		offsets := p.log.Offsets()
-		n += int64(offsets.Stable - offsets.LogStart)
+		n += record.Distance(offsets.LogStart, offsets.Stable)
 	}
 	return n
 }

@@ -24,8 +24,13 @@ const (
 // idEpoch stands in for space.sinceMs if a backup has no schemas of a tenant.
 var idEpoch = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-// issuerOf identifies a cluster as an issuer of IDs.
-func issuerOf(cluster *metadata.State) string { return cluster.ClusterID }
+// issuerOf identifies a cluster as an issuer of IDs. It is another one after each recovery.
+func issuerOf(cluster *metadata.State) string {
+	if r := cluster.Recovery; r != nil {
+		return cluster.ClusterID + "/" + r.ID
+	}
+	return cluster.ClusterID
+}
 
 func rangeStart(issuer string) int32 {
 	sum := sha256.Sum256([]byte(issuer))

@@ -43,6 +43,7 @@ func New(r *route.Router, cfg Config) *Engine {
 	cfg.Interval, cfg.HotRecords = cmp.Or(cfg.Interval, 10*time.Second), cmp.Or(cfg.HotRecords, 50_000)
 	e := &Engine{route: r, cfg: cfg}
 	methodEpoch.Handle(r.Peers, route.Coded(r, e.onEpoch))
+	methodRepair.Handle(r.Peers, route.Coded(r, e.onRepair))
 	return e
 }
 

@@ -23,6 +23,8 @@ type watched struct {
 	busy    atomic.Bool
 	checked time.Time
 	samples map[shard.ID]sample
+	// repaired is the ID of the last recovery after which the table was compared with the partitions.
+	repaired string
 }
 
 // Run does the controller's work whenever this broker is the controller. Streams do not wait for each other.
@@ -54,7 +56,7 @@ func (e *Engine) scan(ctx context.Context, before map[[16]byte]*watched, wg *syn
 			w = &watched{}
 		}
 		streams[t.ID] = w
-		if w.busy.Load() || !t.Shards.Updating() && time.Since(w.checked) < e.cfg.Interval {
+		if w.busy.Load() || !e.due(t, w) {
 			continue
 		}
 		w.busy.Store(true)
@@ -70,6 +72,15 @@ func (e *Engine) scan(ctx context.Context, before map[[16]byte]*watched, wg *syn
 	return streams
 }
 
+// due reports whether a stream that is not busy needs a step.
+func (e *Engine) due(t *metadata.Topic, w *watched) bool {
+	wait := e.cfg.Interval
+	if e.needsRepair(t, w) != nil {
+		wait = min(wait, leaderCheck)
+	}
+	return t.Shards.Updating() || time.Since(w.checked) >= wait
+}
+
 // step proposes at most one revision of a stream's table.
 func (e *Engine) step(ctx context.Context, t *metadata.Topic, w *watched) error {
 	ctx, cancel := e.route.Deadline(ctx)
@@ -78,6 +89,13 @@ func (e *Engine) step(ctx context.Context, t *metadata.Topic, w *watched) error 
 		return e.finish(ctx, t)
 	}
 	w.checked = time.Now()
+	if r := e.needsRepair(t, w); r != nil {
+		err := e.repair(ctx, t, r)
+		if err == nil {
+			w.repaired = r.ID
+		}
+		return err
+	}
 	if next := e.expire(ctx, t); next != nil {
 		return e.route.Change(ctx, setShards(t, next))
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 const (
@@ -64,7 +65,7 @@ func (e *Engine) scale(ctx context.Context, t *metadata.Topic, w *watched) error
 		now := sample{Status: status, at: time.Now(), trend: last.trend}
 		if known && now.Bytes >= last.Bytes { // after retention has removed a segment, the sizes give no rate
 			added := max(float64(now.Bytes-last.Bytes)/hotBytes,
-				float64(now.HighWatermark-last.HighWatermark)/float64(e.cfg.HotRecords))
+				float64(record.Distance(last.HighWatermark, now.HighWatermark))/float64(e.cfg.HotRecords))
 			now.trend = last.trend.Add(added / now.at.Sub(last.at).Seconds())
 		}
 		w.samples[id] = now
