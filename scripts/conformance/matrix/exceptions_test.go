@@ -36,21 +36,12 @@ func exceptionFor(operation string, st *state) (all exception) {
 
 const (
 	jmsQueues      = "amqp10-queue amqp10-durable stomp-queue stomp-durable openwire-queue openwire-durable"
-	amqpQueues     = "amqp091-queue amqp091-bound amqp091-definitions amqp091-stream amqp091-source " + jmsQueues
 	kinesisStreams = "kinesis-records kinesis-shards kinesis-consumers"
 	subjects       = "registry-versions registry-ids"
 	noTopic        = "Subjects belong to no topic, so the operation does not affect them"
 )
 
 var exceptions = []exception{
-	{operation: "Switchover", states: amqpQueues, refusal: "AMQP or JMS queue",
-		reason: "Mirrors copy a queue's messages and position, but not its definition"},
-	{operation: "Switchover", states: "jms.scheduled-messages", refusal: "AMQP or JMS queue",
-		reason: "The target routes the mirrored messages only from its first scheduled send to a topic on"},
-	{operation: "Switchover", states: "amqp091-bound", loss: "no exchange",
-		reason: "Import the exchanges and bindings on the target"},
-	{operation: "Switchover", states: "amqp091-definitions", loss: "vhost shop not found",
-		reason: "Import the definitions on the target"},
 	{operation: "Switchover", states: kinesisStreams, refusal: "Kinesis stream",
 		reason: "Mirrors copy a stream as a plain topic"},
 	{operation: "Switchover", states: "kinesis-records", loss: "did not come from",

@@ -53,8 +53,8 @@ func (h *home) checkLifetime() {
 	unused := q.Partition == 0 && h.consumers == 0 && len(h.joiners) == 0 && len(h.getters) == 0
 	abandoned := unused && q.AutoDelete && (h.consumed || q.Consumed)
 	if unused && !h.removing && !h.recovering() && (abandoned || q.Settings.Expires > 0) {
-		if h.volatile == nil && !h.consumed && h.d.route.Metadata.Latest().ExpiryPaused(q.Topic) {
-			h.used, abandoned = time.Now(), false
+		if h.isMirror() || h.volatile == nil && !h.consumed && h.d.route.Metadata.Latest().ExpiryPaused(q.Topic) {
+			h.used, h.consumed, abandoned = time.Now(), false, false
 		} else if h.unstored == 0 && (abandoned || h.hasExpired()) && h.drain() {
 			h.removing = true
 			h.d.spawn(func() { h.remove(q) })
@@ -67,6 +67,12 @@ func (h *home) checkLifetime() {
 		}
 		h.cancelled = nil
 	}
+}
+
+// isMirror reports whether the queue's topic is read-only. Its consumers are then in another cluster.
+func (h *home) isMirror() bool {
+	t := h.d.route.Metadata.Latest().Topic(h.queue.Topic)
+	return t != nil && t.ReadOnly()
 }
 
 // drain reports whether the queue has no dead letters left to store. Otherwise it starts to wait for that. Their target

@@ -37,6 +37,8 @@ type Config struct {
 	Route       *route.Router
 	Directory   mq.Directory
 	DeadLetters mq.DeadLetters
+	// Recover registers the queue of a topic again, if the topic has lost a definition that its messages depend on.
+	Recover func(ctx context.Context, topic string) error
 }
 
 // Stores opens the durable queues that this broker leads. It implements queues.SubscriptionPolicies.
@@ -113,6 +115,9 @@ func (s *Stores) isCurrent(p *storedPolicy, subscription string) bool {
 func (s *Stores) Sync(ctx context.Context, topic string) bool {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
+	if s.cfg.Recover(ctx, topic) != nil {
+		return false
+	}
 	_, err := s.cfg.Directory.QueueOfTopic(ctx, topic)
 	return err == nil || mq.RefusalOf(err) == mq.NotFound
 }

@@ -52,7 +52,8 @@ func (m *Module) Open(h *module.Host) {
 		CreateRegistry: func(ctx context.Context) error { return h.CreateStateTopic(ctx, mq.RegistryTopic) },
 		Topics:         h.Topics.AllowOffline(), TopicSettings: durable.TopicSettings(h.MaxMessageBytes),
 		Subscriptions: subscriptions{h.Queues, h}})
-	stores := durable.New(durable.Config{Route: h.Route, Directory: m.topology, DeadLetters: m})
+	stores := durable.New(durable.Config{Route: h.Route, Directory: m.topology, DeadLetters: m,
+		Recover: m.topology.RecoverScheduler})
 	m.dispatcher = dispatch.New(dispatch.Config{Route: h.Route, Directory: withoutStreams{m.topology}, DeadLetters: m,
 		Open: stores.Open, MemoryLimit: h.Memory.Limit})
 	m.publisher = publish.New(publish.Config{Route: h.Route, Directory: m.topology, Homes: m.dispatcher, Log: h.Records,

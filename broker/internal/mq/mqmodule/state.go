@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/copier"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/retention"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/topology"
@@ -49,10 +50,10 @@ func (m *Module) queueOf(ctx context.Context, t *metadata.Topic) (*mq.Queue, err
 	return q, err
 }
 
-// Copier is nil, because mirrors do not copy the registry.
-func (*Module) Copier() module.Copier { return nil }
+// Copier copies the durable definitions in the registry.
+func (m *Module) Copier() module.Copier { return copier.New(m.host.Route.Metadata.Latest, m.topology) }
 
-// Unmirrored lists the definitions of queues, because mirrors do not copy the registry.
+// Unmirrored lists the definitions of queues.
 func (m *Module) Unmirrored(ctx context.Context, topics []*metadata.Topic) (items []module.Item, _ error) {
 	for _, t := range topics {
 		q, err := m.queueOf(ctx, t)

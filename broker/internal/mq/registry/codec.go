@@ -56,7 +56,7 @@ func readCommand(r *wire.Reader) Command {
 	c := Command{Verb: readEnum(r, Create, verbs), slot: readEnum[uint8](r, 0, slots), epoch: r.Uint(),
 		sequence: r.Uint(), Entry: readEntry(r)}
 	if (c.Kind == Lease) != (c.Verb >= beginLease) || c.Kind == Lease && c.Key != leaseKey(c.Owner.Broker) ||
-		c.Verb == Put && c.Kind != VHost && c.Kind != Policy {
+		c.Verb == Put && !c.Kind.replaceable() {
 		r.Fail("a verb that does not apply to its entry")
 	}
 	return c

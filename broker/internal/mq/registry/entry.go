@@ -29,6 +29,8 @@ const (
 	Queue
 	QueueBinding
 	ExchangeBinding
+	// Copies lists entries that follow another cluster. It needs feature.MirroredState.
+	Copies
 	kinds
 )
 
@@ -39,7 +41,7 @@ const ReservedPrefix = "amq."
 type Key struct {
 	Kind        Kind
 	VHost, Name string // for a binding, Name is the source
-	// These are set for bindings only.
+	// These are set for bindings and Copies only.
 	Destination, RoutingKey, Arguments string
 }
 
@@ -69,7 +71,7 @@ type Verb uint8
 // The verbs. Their numbers are stored.
 const (
 	Create       Verb = iota + 1 // a different entry with the key is a Conflict
-	Put                          // creates or replaces a virtual host or policy
+	Put                          // creates an entry, or replaces one with the same ID and owner; see Kind.replaceable
 	Delete                       // removes the entry with the key and ID, if any, and all that depend on it
 	DeleteUnused                 // as Delete, but the source of a binding is InUse
 	beginLease                   // replaces the broker's lease if its epoch is Owner.Epoch; 0 is no lease
@@ -120,10 +122,13 @@ func leaseKey(id api.BrokerID) Key { return Key{Kind: Lease, Name: strconv.Itoa(
 
 func (k Key) isBinding() bool { return k.Kind == QueueBinding || k.Kind == ExchangeBinding }
 
+// replaceable reports whether Put applies to a kind. For exchanges and queues it needs feature.MirroredState.
+func (k Kind) replaceable() bool { return k != Lease && k != QueueBinding && k != ExchangeBinding }
+
 func (k Key) source() Key { return Key{Kind: Exchange, VHost: k.VHost, Name: k.Name} }
 
-// parents lists the entries that e cannot exist without.
-func (e Entry) parents() []Key {
+// Parents lists the entries that e cannot exist without.
+func (e Entry) Parents() []Key {
 	var out []Key
 	if e.Kind > VHost && e.VHost != mq.DefaultVHost {
 		out = append(out, Key{Kind: VHost, VHost: e.VHost})

@@ -44,9 +44,12 @@ type Follower struct {
 	creating chan struct{} // full while a caller creates the registry
 	shares   shares
 
+	// Only run changes entries, and it reads them without the lock.
+	entriesMu sync.Mutex
+	entries   map[Key]*Entry
+
 	// Only run uses these.
-	entries map[Key]*Entry
-	nonce   mq.QueueID // marks the lease that this broker has asked for
+	nonce mq.QueueID // marks the lease that this broker has asked for
 	// recovery is the ID of the last recovery that followRecovery has seen. diverged lasts until the next snapshot.
 	recovery string
 	diverged bool
@@ -180,16 +183,9 @@ func (f *Follower) keepLease(v *view) (stop func()) {
 func (f *Follower) apply(u update, changes []Change, sent time.Time) *view {
 	next := *f.view.Load()
 	next.version, next.epochs = u.version, maps.Clone(next.epochs)
+	next.bytes += f.changeEntries(changes)
 	for _, c := range changes {
 		f.shares.apply(c)
-		if old := f.entries[c.Key]; old != nil {
-			delete(f.entries, c.Key)
-			next.bytes -= old.size()
-		}
-		if !c.Removed {
-			f.entries[c.Key] = &c.Entry
-			next.bytes += c.size()
-		}
 		if c.Kind == Lease && c.Removed {
 			delete(next.epochs, c.Owner.Broker)
 		} else if c.Kind == Lease {
@@ -213,6 +209,30 @@ func (f *Follower) apply(u update, changes []Change, sent time.Time) *view {
 	f.view.Store(&next)
 	f.updated.Notify()
 	return &next
+}
+
+// changeEntries returns by how many bytes the entries have grown.
+func (f *Follower) changeEntries(changes []Change) (growth int) {
+	f.entriesMu.Lock()
+	defer f.entriesMu.Unlock()
+	for _, c := range changes {
+		if old := f.entries[c.Key]; old != nil {
+			delete(f.entries, c.Key)
+			growth -= old.size()
+		}
+		if !c.Removed {
+			f.entries[c.Key] = &c.Entry
+			growth += c.size()
+		}
+	}
+	return growth
+}
+
+// Entries returns the entries of one version, in no order. The caller must not change them.
+func (f *Follower) Entries() []*Entry {
+	f.entriesMu.Lock()
+	defer f.entriesMu.Unlock()
+	return slices.Collect(maps.Values(f.entries))
 }
 
 // difference returns the changes that turn entries into a snapshot.

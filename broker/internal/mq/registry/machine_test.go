@@ -126,6 +126,9 @@ func (f *fixture) draw(rng *rand.Rand) []byte {
 	case QueueBinding, ExchangeBinding:
 		e.Destination = name()
 	}
+	if e.Kind.replaceable() && rng.IntN(5) == 0 {
+		return f.command(Put, e)
+	}
 	return f.command([]Verb{Create, Create, Create, Delete, DeleteUnused}[rng.IntN(5)], e)
 }
 

@@ -96,7 +96,7 @@ func (s *state) store(c Command) Outcome {
 		}
 	case *old == c.Entry:
 		return Done
-	case c.Verb == Create && (old.Revision >= c.Revision || old.ID != c.ID):
+	case old.ID != c.ID, c.Verb == Create && old.Revision >= c.Revision, c.Verb == Put && old.Owner != c.Owner:
 		return Conflict
 	default:
 		growth -= old.size()
@@ -113,7 +113,7 @@ func (s *state) store(c Command) Outcome {
 }
 
 func (s *state) hasParents(e Entry) bool {
-	return !slices.ContainsFunc(e.parents(), func(k Key) bool {
+	return !slices.ContainsFunc(e.Parents(), func(k Key) bool {
 		p := s.entries[k]
 		return p == nil || k.Kind == Lease && p.Owner.Epoch != e.Owner.Epoch || k.Kind == Queue && p.ID != e.ID
 	})
@@ -157,7 +157,7 @@ func byKey(a, b *Entry) int { return a.Compare(b.Key) }
 func (s *state) link(e Entry) {
 	s.entries[e.Key] = &e
 	s.count(&e, 1)
-	for _, p := range e.parents() {
+	for _, p := range e.Parents() {
 		if s.children[p] == nil {
 			s.children[p] = map[*Entry]struct{}{}
 		}
@@ -171,7 +171,7 @@ func (s *state) link(e Entry) {
 func (s *state) unlink(e *Entry) {
 	delete(s.entries, e.Key)
 	s.count(e, -1)
-	for _, p := range e.parents() {
+	for _, p := range e.Parents() {
 		if delete(s.children[p], e); len(s.children[p]) == 0 {
 			delete(s.children, p)
 		}

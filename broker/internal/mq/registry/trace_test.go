@@ -30,7 +30,7 @@ func TestTraces(t *testing.T) {
 
 var (
 	kindNames = map[Kind]string{Lease: "lease", VHost: "vhost", Policy: "policy", Exchange: "exchange", Queue: "queue",
-		QueueBinding: "queue-binding", ExchangeBinding: "exchange-binding"}
+		QueueBinding: "queue-binding", ExchangeBinding: "exchange-binding", Copies: "copies"}
 	verbNames = map[string]Verb{"create": Create, "put": Put, "delete": Delete, "delete-unused": DeleteUnused,
 		"begin-lease": beginLease, "end-lease": endLease}
 	outcomeNames = map[Outcome]string{Done: "done", Conflict: "conflict", InUse: "in use", Full: "full",

@@ -35,7 +35,7 @@ type backlog struct {
 func (t *Topology) apply(changes []registry.Change) {
 	byTenant := map[tenancy.Key][]registry.Change{}
 	for _, c := range changes {
-		if c.Kind != registry.Lease {
+		if c.Kind != registry.Lease && c.Kind != registry.Copies {
 			k := tenancy.Of(c.VHost)
 			byTenant[k] = append(byTenant[k], c)
 		}

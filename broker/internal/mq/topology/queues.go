@@ -309,6 +309,9 @@ func (t *Topology) Remove(ctx context.Context, q *mq.Queue) error {
 	if t.dropLocal(q.Name, false) {
 		return nil
 	}
+	if err := t.checkRemoval(q); err != nil {
+		return err
+	}
 	if keepsTopic(q) {
 		return t.unregister(ctx, q)
 	}

@@ -91,7 +91,11 @@ func (t *Topology) Trace(
 			return to, mq.Passage{}, err
 		}
 	}
-	return t.routeByCopy(ctx, vhost, m, internal, to)
+	out, passage, err := t.routeByCopy(ctx, vhost, m, internal, to)
+	if m.Exchange != "" && len(out) > len(to)+1 {
+		out = out[:len(to)+len(withoutStandbyQueues(t.route.Metadata.Latest(), out[len(to):]))]
+	}
+	return out, passage, err
 }
 
 func (t *Topology) routeByCopy(

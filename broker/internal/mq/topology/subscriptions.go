@@ -134,6 +134,9 @@ func (t *Topology) subscribe(ctx context.Context, d mq.QueueDefinition) error {
 	if err := mq.CheckSource(ctx, source); err != nil {
 		return err
 	}
+	if stored := t.topicOf(source); isDemoted(stored) {
+		return mirroredQueue(d.Name, stored)
+	}
 	ref := api.QueueRef{Queue: source, Subscription: d.Name.Topic()}
 	err := t.cfg.Subscriptions.Create(ctx, ref, d.Arguments[mq.SourceStartArgument] == "latest")
 	if err == nil {

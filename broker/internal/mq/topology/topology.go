@@ -141,7 +141,19 @@ func (t *Topology) attempt(ctx context.Context, vhost string, try func(context.C
 	}
 }
 
+// submit executes a client's command. A switchover that begins meanwhile may not copy the change, so the client is then
+// told of a failure.
 func (t *Topology) submit(ctx context.Context, verb registry.Verb, e registry.Entry) error {
+	if err := t.checkSwitchover(e); err != nil {
+		return err
+	}
+	if err := t.execute(ctx, verb, e); err != nil {
+		return err
+	}
+	return t.checkSwitchover(e)
+}
+
+func (t *Topology) execute(ctx context.Context, verb registry.Verb, e registry.Entry) error {
 	if verb == registry.Create || verb == registry.Put {
 		if err := t.admit(ctx, e); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
@@ -32,10 +33,18 @@ func (t *Topology) AlterVHost(ctx context.Context, req mq.AlterVHost) (none stru
 // deleteVHost deletes the topics first, so that a crash leaves a virtual host that can be deleted again.
 func (t *Topology) deleteVHost(ctx context.Context, name string) error {
 	durable := t.selectQueues(func(q queue) bool { return q.Durable && q.Name.VHost == name })
+	e := vhostEntry(mq.VHost{Name: name})
+	refusal := t.checkSwitchover(e)
+	for _, q := range durable {
+		refusal = cmp.Or(refusal, t.checkRemoval(q))
+	}
+	if refusal != nil {
+		return refusal
+	}
 	if err := t.removeAll(ctx, durable); err != nil {
 		return err
 	}
-	return t.submit(ctx, registry.Delete, vhostEntry(mq.VHost{Name: name}))
+	return t.submit(ctx, registry.Delete, e)
 }
 
 func (t *Topology) removeAll(ctx context.Context, queues []*mq.Queue) error {

@@ -1,0 +1,2 @@
+// Package amqpmirror tests how mirrors copy the definitions of AMQP and JMS clients between two clusters.
+package amqpmirror

@@ -1,0 +1,300 @@
+package amqpmirror
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
+	"github.com/flotilla-log/flotilla/proto/feature"
+	"github.com/flotilla-log/flotilla/scripts/leaks"
+)
+
+func TestMain(m *testing.M) { leaks.Main(m, leaks.OfBrokers()...) }
+
+const linkName = "dr"
+
+// site is a cluster of one broker.
+type site struct {
+	*testing.T
+	c         *brokertest.Cluster
+	b         *broker.Broker
+	topology  mq.Topology
+	directory mq.Directory
+	// holdFinal fails the requests of the final round, so that the source stays demoted.
+	holdFinal atomic.Bool
+}
+
+type holdingConn struct {
+	net.Conn
+	hold *atomic.Bool
+}
+
+func (c holdingConn) Write(p []byte) (int, error) {
+	if c.hold.Load() && bytes.Contains(p, []byte(`"Final":true`)) {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(p)
+}
+
+func start(t *testing.T, tune ...func(*broker.Config)) *site {
+	s := &site{T: t}
+	s.c = brokertest.Start(t, brokertest.Options{Brokers: 1, AMQP: true, Tune: func(cfg *broker.Config) {
+		cfg.OffsetsPartitions = 1
+		s.must(cfg.SetOption("stomp-addr", "127.0.0.1:0"))
+		cfg.Seams.Topology = func(t mq.Topology, d mq.Directory) { s.topology, s.directory = t, d }
+		cfg.Seams.MirrorDial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := new(net.Dialer).DialContext(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return holdingConn{conn, &s.holdFinal}, nil
+		}
+		for _, f := range tune {
+			f(cfg)
+		}
+	}})
+	s.b = s.c.Broker(1)
+	s.until("the feature level", func() bool { return s.b.Metadata(nil).Level >= feature.MirroredState })
+	return s
+}
+
+func (s *site) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *site) ok(_ any, err error) {
+	s.Helper()
+	s.must(err)
+}
+
+func errorOf(_ any, err error) error { return err }
+
+func (s *site) refused(err error, texts ...string) {
+	s.Helper()
+	for _, text := range texts {
+		if err == nil || !strings.Contains(err.Error(), text) {
+			s.Fatalf("got %v, want an error with %q", err, text)
+		}
+	}
+}
+
+func (s *site) until(what string, done func() bool) {
+	s.Helper()
+	s.c.Eventually(what, func() error {
+		if done() {
+			return nil
+		}
+		all, _ := s.b.MirrorStatus(s.Context(), mirror.Ref{})
+		return fmt.Errorf("mirrors: %+v", all)
+	})
+}
+
+func (s *site) follow(source *site, name, topics string) {
+	s.Helper()
+	s.ok(s.b.CreateMirror(s.Context(), mirror.CreateRequest{Name: name, Topics: topics, Groups: ".*",
+		Source: mirror.Source{Brokers: []string{source.b.KafkaAddr()}}}))
+}
+
+func (s *site) status() mirror.Status {
+	all, _ := s.b.MirrorStatus(s.Context(), mirror.Ref{Name: linkName})
+	return append(all, mirror.Status{})[0]
+}
+
+// awaitRounds waits until a whole round has run, and the records are copied.
+func (s *site) awaitRounds() {
+	s.Helper()
+	for range 2 {
+		since := time.Now()
+		s.until("a round", func() bool {
+			status := s.status()
+			return status.LastSync.After(since) && status.LagRecords == 0
+		})
+	}
+}
+
+func (s *site) awaitWarning(text string) {
+	s.Helper()
+	s.until("a warning with "+text, func() bool { return strings.Contains(fmt.Sprint(s.status().Warnings), text) })
+}
+
+func (s *site) switchOver() error {
+	return errorOf(s.b.PromoteMirror(s.Context(), mirror.PromoteRequest{Name: linkName, Switchover: true}))
+}
+
+func (s *site) hasTopic(name string) bool {
+	return inspect.Of(s.b).Route.Metadata.Latest().Topic(name) != nil
+}
+
+// definitions lists the durable definitions, one in each line.
+func (s *site) definitions() (lines []string) {
+	s.Helper()
+	d, err := s.topology.DescribeTopology(s.Context(), mq.Scope{})
+	s.must(err)
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	for _, v := range d.VHosts {
+		add("vhost %v", v)
+	}
+	for _, p := range d.Policies {
+		add("policy %v", p)
+	}
+	for _, x := range d.Exchanges {
+		add("exchange %v", x)
+	}
+	for _, q := range d.Queues {
+		if q.Durable {
+			add("queue %v on %s, origin %d, policy %q", q.QueueDefinition, q.Topic, q.Origin, q.Policy)
+		}
+	}
+	for _, b := range d.Bindings {
+		add("binding %v", b)
+	}
+	return lines
+}
+
+func (s *site) has(text string) bool {
+	return strings.Contains(strings.Join(s.definitions(), "\n"), text)
+}
+
+func (s *site) awaitDefinitions(want []string) {
+	s.Helper()
+	s.c.Eventually("the definitions", func() error {
+		if got := s.definitions(); !slices.Equal(got, want) {
+			return errors.New(strings.Join(slices.Concat(got, []string{"want"}, want, s.status().Warnings), "\n"))
+		}
+		return nil
+	})
+}
+
+func (s *site) policy(name, pattern string, definition mq.Table) {
+	s.Helper()
+	s.ok(s.topology.AlterPolicy(s.Context(), mq.AlterPolicy{Delete: definition == nil,
+		Policy: mq.Policy{Name: mq.Name{VHost: "/", Name: name}, Pattern: pattern, Definition: definition}}))
+}
+
+func (s *site) channelIn(vhost string) *amqp.Channel {
+	s.Helper()
+	conn, err := amqp.DialConfig(s.c.AMQPURL(1), amqp.Config{Vhost: vhost})
+	s.must(err)
+	s.Cleanup(func() { _ = conn.Close() })
+	ch, err := conn.Channel()
+	s.must(err)
+	return ch
+}
+
+func (s *site) channel() *amqp.Channel { return s.channelIn("/") }
+
+func (s *site) exchange(name, kind string) {
+	s.Helper()
+	s.must(s.channel().ExchangeDeclare(name, kind, true, false, false, false, nil))
+}
+
+// queue declares a durable queue, and binds it to an exchange with each key.
+func (s *site) queue(name string, arguments amqp.Table, exchange string, keys ...string) {
+	s.Helper()
+	ch := s.channel()
+	s.ok(ch.QueueDeclare(name, true, false, false, false, arguments))
+	for _, key := range keys {
+		s.must(ch.QueueBind(name, key, exchange, false, nil))
+	}
+}
+
+func (s *site) publish(exchange, key, body string, confirmed bool) {
+	s.Helper()
+	ch := s.channel()
+	s.must(ch.Confirm(false))
+	confirm, err := ch.PublishWithDeferredConfirm(exchange, key, false, false,
+		amqp.Publishing{Body: []byte(body), DeliveryMode: amqp.Persistent})
+	s.must(err)
+	if got := confirm.Wait(); got != confirmed {
+		s.Fatalf("message %q was confirmed: %t", body, got)
+	}
+}
+
+// expect gets and acknowledges the next messages of a queue.
+func (s *site) expect(queue string, bodies ...string) {
+	s.Helper()
+	ch := s.channel()
+	for _, body := range bodies {
+		var d amqp.Delivery
+		s.until("message "+body, func() (found bool) {
+			var err error
+			d, found, err = ch.Get(queue, false)
+			s.must(err)
+			return found
+		})
+		if string(d.Body) != body {
+			s.Fatalf("queue %s has %q, want %q", queue, d.Body, body)
+		}
+		s.must(d.Ack(false))
+	}
+	s.must(ch.Close())
+}
+
+// stomp sends a frame on a new connection. It waits for the receipt and for n messages, and returns their bodies.
+func (s *site) stomp(command, rest string, n int) (bodies []string) {
+	s.Helper()
+	conn, err := net.Dial("tcp", s.b.Addr("stomp"))
+	s.must(err)
+	defer conn.Close()
+	s.must(conn.SetDeadline(time.Now().Add(brokertest.Patience)))
+	s.ok(io.WriteString(conn,
+		"CONNECT\naccept-version:1.2\nclient-id:app\n\n\x00"+command+"\nreceipt:r\n"+rest+"\x00"))
+	in := bufio.NewReader(conn)
+	readReceipt := func(messages int) {
+		for received := false; !received || len(bodies) < messages; {
+			frame, err := in.ReadString(0)
+			s.must(err)
+			head, body, _ := strings.Cut(strings.Trim(frame, "\n\x00"), "\n\n")
+			switch name, _, _ := strings.Cut(head, "\n"); name {
+			case "ERROR":
+				s.Fatal(frame)
+			case "MESSAGE":
+				bodies = append(bodies, body)
+			case "RECEIPT":
+				received = true
+			}
+		}
+	}
+	readReceipt(n)
+	s.ok(io.WriteString(conn, "DISCONNECT\nreceipt:d\n\n\x00"))
+	readReceipt(0)
+	return bodies
+}
+
+// subscribe resumes a durable JMS subscription with a selector, and expects messages.
+func (s *site) subscribe(want ...string) {
+	s.Helper()
+	got := s.stomp("SUBSCRIBE",
+		"id:s\ndestination:/topic/prices\nactivemq.subscriptionName:red\nselector:colour = 'red'\n\n", len(want))
+	if !slices.Equal(got, want) {
+		s.Fatalf("the subscription has %q, want %q", got, want)
+	}
+}
+
+func (s *site) send(colour, body string, delay time.Duration) {
+	s.Helper()
+	headers := "destination:/topic/prices\npersistent:true\ncolour:" + colour
+	if delay > 0 {
+		headers += fmt.Sprint("\nAMQ_SCHEDULED_DELAY:", delay.Milliseconds())
+	}
+	s.stomp("SEND", headers+"\n\n"+body, 0)
+}
