@@ -54,7 +54,7 @@ const (
 // Export is a request of a mirror's target.
 type Export struct {
 	TargetClusterID string
-	// Topics are those of the request that exist. The mirror's user may read them.
+	// Topics are those of the request, by name. The mirror's user may read them.
 	Topics []*metadata.Topic
 	// Final is set in the last round before a promotion. The reply must then include every acknowledged change.
 	Final   bool

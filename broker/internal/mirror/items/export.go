@@ -150,11 +150,12 @@ func visible(all []item, e module.Export) (shown []item, out reply) {
 }
 
 // mayRead asks for a super user where the item has secrets or belongs to a tenant. The secret key with which a user
-// signs AWS requests can be computed from the stored credentials.
+// signs AWS requests can be computed from the stored credentials, so a broker that does not authenticate every client
+// sends none.
 func mayRead(e module.Export, k kind, tenant tenancy.Key, name string) bool {
-	switch p := e.Permissions; {
-	case p == nil:
-		return true
+	switch {
+	case e.Permissions == nil:
+		return k != userKind
 	case k == topicObjectKind:
 		return e.May(api.OpDescribeConfigs, api.ResourceTopic, topicOf(name))
 	case k == userKind, k == aclKind, tenant != tenancy.Default:

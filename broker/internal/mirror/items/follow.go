@@ -20,8 +20,17 @@ const listBytesMax = 128 << 20
 
 var errChanged = errors.New("it changed at the source while it was read")
 
-// settled describes both clusters after a round that had nothing to write or to report.
-type settled struct{ source, target string }
+// settled describes both clusters after a round that had nothing to write, with what that round reported.
+type settled struct {
+	source, target string
+	reports
+}
+
+// reports has the lines for Round.Warn and Round.Lose.
+type reports struct{ warnings, losses []string }
+
+// reportsMax bounds each list of reports, and exceeds what a status shows.
+const reportsMax = 200
 
 // pass is one call of Follow.
 type pass struct {
@@ -29,8 +38,7 @@ type pass struct {
 	round module.Round
 	link  *metadata.Mirror
 	scope scope
-	// reported is set once the pass has named an item that it does not copy.
-	reported bool
+	reports
 }
 
 // Follow implements module.Copier.
@@ -54,20 +62,31 @@ func (c *Copier) FollowTenants(ctx context.Context, r module.Round) ([]tenancy.K
 	if err != nil {
 		return nil, err
 	}
-	if theirs.Token != known.source {
-		changes := p.compare(ours, theirs)
-		if err := p.write(ctx, changes); err != nil {
-			return nil, err
-		}
-		if len(changes) == 0 && !p.reported {
-			r.Remember(settled{theirs.Token, digest(ours)})
-		}
+	if theirs.Token == known.source {
+		p.reports = known.reports
+	} else if err := p.update(ctx, ours, theirs); err != nil {
+		return nil, err
+	}
+	for _, line := range p.warnings {
+		r.Warn("%s", line)
+	}
+	for _, line := range p.losses {
+		r.Lose("%s", line)
 	}
 	for _, k := range theirs.Hidden {
 		r.Lose("items of kind %.32q, because the mirror's user may not read them at the source", k)
 	}
 	missing := func(k tenancy.Key) bool { return p.state().Tenant(k) == nil || !p.scope.tenants(k) }
 	return slices.DeleteFunc(theirs.Tenants, missing), nil
+}
+
+func (p *pass) update(ctx context.Context, ours []item, theirs reply) error {
+	changes := p.compare(ours, theirs)
+	if len(changes) == 0 {
+		p.round.Remember(settled{theirs.Token, digest(ours), p.reports})
+		return nil
+	}
+	return p.write(ctx, changes)
 }
 
 func (p *pass) state() *metadata.State { return p.cfg.Route.Metadata.Latest() }
@@ -115,7 +134,7 @@ func (p *pass) adopt(ctx context.Context) error {
 		return nil
 	}
 	former, err := p.fetch(ctx, request{Former: true})
-	if err != nil {
+	if err != nil || len(former.Hidden) > 0 { // a later round tries again
 		return err
 	}
 	theirs, err := p.fetch(ctx, request{})
@@ -148,7 +167,8 @@ func valuesOf(all []item) map[key][]byte {
 	return values
 }
 
-// change makes one item equal to the source's. It removes the item if value is nil.
+// change makes one item equal to the source's. It removes the item if value is nil, and only the item's mark
+// if old is nil too.
 type change struct {
 	key        key
 	old, value []byte
@@ -158,13 +178,16 @@ type change struct {
 func (p *pass) compare(ours []item, theirs reply) (changes []change) {
 	have, want := valuesOf(ours), valuesOf(theirs.Items)
 	for _, it := range theirs.Items {
-		if it.Value == nil || !p.scope.covers(it.Key) {
-			continue
-		}
-		if c := (change{it.Key, have[it.Key], it.Value}); p.takes(c) {
+		c := change{it.Key, have[it.Key], it.Value}
+		switch {
+		case !p.scope.covers(it.Key):
+		case it.Value == nil && p.isMarked(it.Key) && p.state().ClusterID < p.link.SourceClusterID:
+			changes = append(changes, change{key: it.Key})
+		case it.Value != nil && p.takes(c):
 			changes = append(changes, c)
 		}
 	}
+	p.warnOfOwnAccess(ours, want, theirs.Hidden)
 	for _, k := range p.removable() {
 		kind, _, _ := k.split()
 		if _, exists := want[k]; exists || slices.Contains(theirs.Hidden, kind) {
@@ -177,6 +200,28 @@ func (p *pass) compare(ours []item, theirs reply) (changes []change) {
 		changes = append(changes, change{key: k, old: have[k]})
 	}
 	return changes
+}
+
+// warnOfOwnAccess names the users and ACLs that only this cluster has. After a failover they may be what the new source
+// has revoked since.
+func (p *pass) warnOfOwnAccess(ours []item, want map[key][]byte, hidden []kind) {
+	var own []key
+	for _, it := range ours {
+		kind, _, _ := it.Key.split()
+		_, shared := want[it.Key]
+		grants := (kind == userKind || kind == aclKind) && !slices.Contains(hidden, kind)
+		if grants && !shared && !p.isMarked(it.Key) && !p.isSuperUser(it.Key) {
+			own = append(own, it.Key)
+		}
+	}
+	if len(own) > 0 {
+		p.warn("this cluster keeps users or ACLs that the source lacks (%d, such as %s)", len(own), own[len(own)-1])
+	}
+}
+
+func (p *pass) isMarked(k key) bool {
+	_, found := slices.BinarySearch(p.copies().Items, string(k))
+	return found
 }
 
 // removable returns the keys of the copies, in order. It includes those that were deleted here and still have a mark.
@@ -195,16 +240,14 @@ func (p *pass) removable() (keys []key) {
 // takes reports whether the target must write an item of the source. It names an item that differs and stays.
 func (p *pass) takes(c change) bool {
 	kind, tenant, name := c.key.split()
-	equal := bytes.Equal(c.old, c.value)
-	_, marked := slices.BinarySearch(p.copies().Items, string(c.key))
 	switch {
 	case p.isSuperUser(c.key):
 		return false
+	case bytes.Equal(c.old, c.value):
+		return !p.isMarked(c.key)
 	case c.old == nil, kind == topicObjectKind, tenant != tenancy.Default,
 		copiedFrom(p.state(), p.link.SourceClusterID, c.key):
-		return !equal || !marked
-	case equal:
-		return false
+		return true
 	case kind == settingKind, kind == quotaKind, kind == userKind && name == p.link.Source.User:
 		p.warn("%s differs from the source's, and is kept", c.key)
 	default:
@@ -219,11 +262,13 @@ func (p *pass) isSuperUser(k key) bool {
 }
 
 func (p *pass) warn(format string, args ...any) {
-	p.reported = true
-	p.round.Warn(format, args...)
+	if len(p.warnings) < reportsMax {
+		p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
+	}
 }
 
 func (p *pass) lose(k key, reason error) {
-	p.reported = true
-	p.round.Lose("%.300s: %v", k, reason)
+	if len(p.losses) < reportsMax {
+		p.losses = append(p.losses, fmt.Sprintf("%.300s: %v", k, reason))
+	}
 }

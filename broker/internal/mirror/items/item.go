@@ -4,11 +4,12 @@
 // Both clusters list this state as items with a key and a value. The target compares the lists, and stores the keys of
 // its copies with the link.
 //
-//  1. The target changes and removes only copies. An item of a mirrored topic or tenant becomes one if the source has
-//     an item with that key.
+//  1. The target changes and removes only copies. An item of its own becomes one if it equals the source's, or if it
+//     belongs to a mirrored topic or tenant and the source has an item with its key.
 //  2. After a switchover, the old source takes the items that the new source had copied from it as its copies. So a
 //     later change or deletion follows, in either direction.
-//  3. When two clusters mirror each other, an item never returns to the cluster that it was copied from.
+//  3. When two clusters mirror each other, an item never returns to the cluster that it was copied from. If
+//     both have it as a copy, the one with the lower ID takes it as its own.
 //  4. A failure between two writes allows no more than either cluster did. See rank.
 //  5. The target's super users are never changed.
 //
@@ -111,12 +112,12 @@ func topicOf(name string) string {
 }
 
 // concernsClients reports whether a cluster-wide setting shapes what applications see. The others concern a cluster's
-// own replicas and machines.
+// own replicas and machines, or would delete records of topics that are not mirrored. A mirrored topic gets the source's
+// retention and cleanup policy as settings of its own.
 func concernsClients(setting string) bool {
-	prefixes := []string{"group.", "mqtt.", "log.", "compression.", "message.", metadata.DefaultPartitions,
+	prefixes := []string{"group.", "mqtt.", "log.message.", "compression.", "message.", metadata.DefaultPartitions,
 		metadata.AutoCreateTopics}
-	return setting != metadata.CompactionRate &&
-		slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(setting, prefix) })
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(setting, prefix) })
 }
 
 // scope selects the items of one copier of a link.

@@ -31,6 +31,8 @@ func (c change) rank() int {
 	kind, _, name := c.key.split()
 	var a api.ACL
 	switch {
+	case c.old == nil && c.value == nil:
+		return rankOther
 	case kind == tenantKind:
 		return rankTenant
 	case kind == userKind && c.value == nil:

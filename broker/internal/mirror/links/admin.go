@@ -94,7 +94,10 @@ func (e *Engine) replace(ctx context.Context, old, m *metadata.Mirror) (none mir
 	if err != nil {
 		return none, err
 	}
-	m.Revision, m.SourceClusterID, m.PeerAttempt = old.Revision, id, old.PeerAttempt
+	m.Revision, m.SourceClusterID = old.Revision, id
+	if id == old.SourceClusterID { // a restored cluster numbers its attempts anew
+		m.PeerAttempt = old.PeerAttempt
+	}
 	cmd := metadata.SetMirror{Link: *m, Repoint: id != old.SourceClusterID}
 	if m, err = e.store(ctx, mirror.Paused, cmd); err != nil {
 		return none, err

@@ -48,8 +48,12 @@ func (e *Engine) ExportMirrorState(ctx context.Context, req mirror.ExportRequest
 	if err != nil {
 		return none, err
 	}
+	topics := exportedTopics(s, req.Topics)
+	if len(topics) != len(req.Topics) { // the target would take the topic's state as deleted, although it keeps the topic
+		return none, api.Errorf(api.CodeUnknownTopicOrPartition, "a topic was deleted during the round")
+	}
 	data, err := copiers[i].Export(ctx, module.Export{TargetClusterID: req.TargetClusterID, Final: req.Final,
-		Topics: exportedTopics(s, req.Topics), Request: req.Request, Permissions: req.Permissions})
+		Topics: topics, Request: req.Request, Permissions: req.Permissions})
 	if err != nil {
 		return none, err
 	}
@@ -147,6 +151,7 @@ func (c copierRound) End(tp api.TopicPartition) (record.Offset, bool) {
 
 func (c copierRound) Fetch(ctx context.Context, topics []*metadata.Topic, request []byte) ([]byte, error) {
 	reply, err := c.src.peer(ctx, mirror.PeerRequest{Export: &mirror.ExportRequest{Copier: c.name, Final: c.final,
-		TargetClusterID: c.state().ClusterID, Topics: namesOf(topics), Request: request}})
+		TargetClusterID: c.state().ClusterID, Topics: slices.Compact(slices.Sorted(slices.Values(namesOf(topics)))),
+		Request: request}})
 	return reply.Exported, err
 }

@@ -56,7 +56,7 @@ func (p *promotion) rehearse(ctx context.Context) (uncopied []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, min(cmp.Or(p.req.Timeout, contactTimeout), contactTimeout))
 	defer cancel()
 	if p.req.Switchover && p.link.State == mirror.Draining {
-		return nil, nil
+		return nil, p.sync(ctx, syncNow)
 	}
 	refusal := p.prepare(ctx)
 	if !p.req.Switchover || p.link.State != mirror.Active || ctx.Err() != nil {

@@ -100,6 +100,15 @@ func TestItemsDoNotReturnInATwoWayMirror(t *testing.T) {
 	from.writeObject("", "pulsar.namespace", "public/east", "")
 	to.awaitObjects("public/west{}")
 	from.awaitObjects("public/west{}")
+
+	// An item that both have created ends up with one owner, and a change there reaches the other.
+	for _, s := range []*site{from, to} {
+		s.writeObject("", "pulsar.namespace", "public/both", "{}")
+	}
+	copies := func(s *site, link string) bool {
+		return strings.Contains(fmt.Sprint(s.state().Mirrors[link].Copied.Items), "public/both")
+	}
+	to.until("one owner", func() bool { return copies(from, "back") != copies(to, link.Name) })
 }
 
 func TestUsersQuotasAndSettingsAreOptions(t *testing.T) {
@@ -113,7 +122,7 @@ func TestUsersQuotasAndSettingsAreOptions(t *testing.T) {
 		Set: map[string]float64{api.ProduceRate: 1 << 20}}
 	try(inspect.Of(from.b()).Route.Metadata.Propose(ctx,
 		&metadata.AlterQuotas{Changes: []api.QuotaChange{limit}})).must(t)
-	equal(t, east.AlterBrokerSettings(ctx, -1, settings{metadata.DefaultPartitions: "4", metadata.ScrubRate: "2000000"},
+	equal(t, east.AlterBrokerSettings(ctx, -1, settings{metadata.DefaultPartitions: "4", "log.retention.ms": "60000"},
 		nil), nil)
 	summary := func(s *site) string {
 		state := s.state()
@@ -126,6 +135,7 @@ func TestUsersQuotasAndSettingsAreOptions(t *testing.T) {
 	to.until("the first round", func() bool { return !to.status().LastSync.IsZero() })
 	equal(t, summary(to), "[admin] 0 0 map[]")
 
+	equal(t, to.admin(source).CreateACLs(ctx, grant), nil) // It equals the source's, and so becomes a copy.
 	ownAdmin := fmt.Sprint(to.state().Users["admin"])
 	req.Options = mirror.Options{Users: true, Quotas: true, Settings: true}
 	try(to.b().PauseMirror(ctx, link)).must(t)
@@ -158,6 +168,18 @@ func TestOnlyASuperUserCopiesCredentials(t *testing.T) {
 	to.awaitWarning(`kind "user"`)
 	to.awaitWarning(`kind "tenant"`)
 	equal(t, len(to.state().Users)+len(to.state().Tenants), 1)
+}
+
+func TestUnsecuredSourceSendsNoCredentials(t *testing.T) {
+	t.Parallel()
+	from, to := start(t, 1), start(t, 1)
+	secret := metadata.Credential{Iterations: 4096, Salt: []byte{1}, StoredKey: []byte{2}, ServerKey: []byte{3}}
+	try(inspect.Of(from.b()).Route.Metadata.Propose(from.ctx,
+		&metadata.AlterUser{Name: "shop", Set: map[api.Mechanism]metadata.Credential{api.ScramSHA256: secret}})).must(t)
+	try(to.b().CreateMirror(to.ctx, mirror.CreateRequest{Name: link.Name, Source: from.source(), Topics: ".*",
+		Options: mirror.Options{Users: true}})).must(t)
+	to.awaitWarning(`kind "user"`)
+	equal(t, len(to.state().Users), 0)
 }
 
 func TestUnsecuredTargetTakesNoTenant(t *testing.T) {

@@ -121,6 +121,7 @@ func (r *round) run(ctx context.Context) error {
 	}
 	if denied {
 		r.warn("%v", errDenied)
+		r.noteLoss("all state but records, offsets and settings: " + errDenied.Error())
 	}
 	r.hasPositions = len(peer.Positions) > 0
 	r.shared = r.sharedCopiers(peer.Copiers)

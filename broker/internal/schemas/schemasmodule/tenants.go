@@ -50,7 +50,12 @@ func (c tenantCopier) Follow(ctx context.Context, r module.Round) (failed error)
 		if !r.CopiesTenant(k) {
 			continue
 		}
-		conflict := func(subject string, err error) { r.Lose("subject %q of tenant %q: %v", subject, name, err) }
+		// An ID that means another schema here prevents every promotion without force, so a conflict fails the round.
+		conflict := func(subject string, err error) {
+			r.Lose("subject %q of tenant %q: %v", subject, name, err)
+			failed = cmp.Or[error](failed, api.Errorf(api.CodePolicyViolation, "subject %q of tenant %q cannot be copied: %v",
+				subject, name, err))
+		}
 		token, _, err := c.registry.Follow(tenancy.WithKey(ctx, k), r.Link().SourceClusterID, tenantSource{r, k},
 			known[k], conflict)
 		tokens[k] = token
