@@ -342,6 +342,8 @@ type Seams struct {
 	ObjectStore objectstore.Store
 	// OwnerEvery is how often the controller renews its ownership of the object store; 0: 10 s, or 1 s with FastGossip.
 	OwnerEvery time.Duration
+	// RecoveryStep is called between the steps of a recovery from a lost quorum, so that it can end the broker there.
+	RecoveryStep func(step string)
 	// Topology is given the exchanges, queues and bindings of a broker that is starting.
 	Topology func(mq.Topology, mq.Directory)
 	// Messaging is given the operations of package mq, without access checks, of a broker that is starting.

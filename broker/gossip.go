@@ -29,7 +29,7 @@ func (b *Broker) gossipMeta(set []int32) membership.Meta {
 func (b *Broker) startGossip(ctx context.Context) error {
 	cfg := membership.Config{
 		Meta: b.gossipMeta(nil), BindAddr: b.cfg.GossipAddr, AdvertiseAddr: b.gossipAdvertise(), Join: b.cfg.Join,
-		OnEvent: b.onMember,
+		OnEvent: b.onMember, Banned: b.bansMember,
 		OnConflict: func(err error) {
 			b.log.Error("a rejected broker is taking part in gossip", "error", err)
 		},

@@ -89,6 +89,10 @@ func (b *Broker) observeCluster(s *metrics.State) {
 	}
 	controller := b.node.Leader()
 	s.Controller, s.MetadataLeader = controller == b.cfg.ID, controller != api.NoBroker
+	if s.Controller { // one broker is enough to visit all partitions
+		s.ClusterWithoutQuorum = v.WithoutQuorum()
+	}
+	s.MetadataWithoutQuorum = b.lacksMetadataQuorum()
 }
 
 // remember keeps the history of this broker, and looks after the lag of the groups that it coordinates.

@@ -59,6 +59,9 @@ func (b *Broker) awaitSynced(ctx context.Context) error {
 			}
 		}
 		cancel()
+		if err := b.checkNotBanned(ctx); err != nil {
+			return err
+		}
 		if err == nil {
 			if err := b.awaitRestored(ctx); err != nil {
 				return err
@@ -93,17 +96,13 @@ func (b *Broker) whyNotCurrent() string {
 	if leader := b.node.Leader(); leader != api.NoBroker {
 		return fmt.Sprintf("it is catching up with the metadata leader, broker %d", leader)
 	}
-	var voters, reachable []api.BrokerID
-	for _, s := range b.node.Servers() {
-		if s.Voter {
-			voters = append(voters, s.Broker)
-			if b.answers(s.Broker) {
-				reachable = append(reachable, s.Broker)
-			}
-		}
-	}
-	return fmt.Sprintf("it is waiting for a metadata quorum, which needs %d of the brokers %v; reachable: %v",
+	voters, reachable := b.metadataVoters()
+	why := fmt.Sprintf("it is waiting for a metadata quorum, which needs %d of the brokers %v; reachable: %v",
 		len(voters)/2+1, voters, reachable)
+	if 2*len(reachable) <= len(voters) {
+		why += "; " + recoveryHint
+	}
+	return why
 }
 
 // isOperator reports whether the broker's own configuration grants a principal all permissions.

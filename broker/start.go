@@ -74,6 +74,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openMirrors,
 		b.openGrowth,
 		b.openReclaim,
+		b.openRecovery,
 		b.serve,
 	} {
 		if err := step(ctx); err != nil { // it says which part it comes from
@@ -122,6 +123,9 @@ func (b *Broker) openDataDir(ctx context.Context) error {
 		return err
 	}
 	if b.identity, err = metadata.OpenIdentityOn(b.cfg.Seams.FS, b.cfg.DataDir, b.cfg.ID); err != nil {
+		return err
+	}
+	if err := b.identity.CheckNotLost(); err != nil {
 		return err
 	}
 	return b.cfg.Seams.Levels.Check(b.identity.Level())
@@ -181,6 +185,7 @@ func (b *Broker) openTransport(context.Context) error {
 	cfg := transport.Config{
 		Local: metadata.ServerAddress(b.cfg.ID), ClusterID: b.identity.ClusterID, Learned: b.identity.Learn,
 		Pledged: b.identity.Pledged, Migrated: b.inMigratedCluster,
+		Incarnation: b.identity.Incarnation(), Banned: b.bansPeer, OnBanned: b.onBanned,
 		Listener: b.peerLn, Dial: b.cfg.Seams.DialPeer, Resolve: b.resolve, Alive: b.peerAlive,
 		Logger:                b.log.Named("transport"),
 		CatchUpBytesPerSecond: b.cfg.CatchUpBytesPerSecond,

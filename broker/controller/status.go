@@ -51,6 +51,16 @@ func Problems(v View) []api.PartitionProblem {
 	return append(out, plan.Blocked[:min(len(plan.Blocked), maxProblems-len(out))]...)
 }
 
+// WithoutQuorum counts the partitions of which no majority of the voters is alive and intact.
+func (v View) WithoutQuorum() (n int) {
+	for p := range v.State.AllPartitions() {
+		if !v.hasQuorum(p) {
+			n++
+		}
+	}
+	return n
+}
+
 // GroupProblems returns a problem while the metadata group still has to replace, add or promote a member: until then it
 // may survive the loss of fewer brokers. servers is the group's configuration.
 func GroupProblems(v View, servers []metadata.Server) []api.PartitionProblem {

@@ -40,6 +40,7 @@ var administration = map[string]string{
 	"Mirrors/DeleteMirror": "DeleteMirror",
 	"Storage/CreateBackup": "CreateBackup", "Storage/DeleteBackup": "DeleteBackup", "Storage/RestoreTopic": "RestoreTopic",
 	"Storage/ResumeRetention": "ResumeRetention", "Storage/TakeOwnership": "TakeOwnership",
+	"Recovery/Recover":   "Recover",
 	"Security/AlterUser": "AlterUser", "Security/CreateAcls": "CreateACLs", "Security/DeleteAcls": "DeleteACLs",
 	"Security/AlterQuotas": "AlterQuotas", "Queues/Purge": "PurgeQueue", "Queues/DropSubscription": "DropSubscription",
 	"Queues/AlterSubscription": "AlterGroup", "QueueManagement/CreateSubscriptionQueue": "AlterGroup",

@@ -29,6 +29,10 @@ type State struct {
 	Topics            int
 	Controller        bool // this broker is the controller
 	MetadataLeader    bool // some controller is known
+	// MetadataWithoutQuorum says that too few voters answer to elect a controller. ClusterWithoutQuorum counts the
+	// partitions in that state, and is 0 except on the controller.
+	MetadataWithoutQuorum bool
+	ClusterWithoutQuorum  int
 
 	DiskFree, DiskReserve         int64 // bytes; free -1: not known
 	DiskFull                      bool  // producers are refused for it
@@ -127,6 +131,9 @@ var (
 	descClusterPart = desc("cluster_partitions", "Partitions of the cluster.")
 	descOffline     = desc("cluster_offline_partitions",
 		"Partitions of the cluster without a leader, as this broker sees it.")
+	descQuorumLost = desc("cluster_lost_quorums",
+		"Raft groups of which no majority is reachable and intact: the metadata, or partitions (on the controller).",
+		"of")
 	descMoving = desc("cluster_moving_partitions",
 		"Partitions in the cluster with replica moves in progress.")
 	descBrokers    = desc("cluster_brokers", "Registered brokers, by state as seen from this broker.", "state")
@@ -182,12 +189,12 @@ func (e emitter) gauge(d *prometheus.Desc, v float64, labels ...string) {
 	e.ch <- m
 }
 
-func (e emitter) flag(d *prometheus.Desc, on bool) {
+func (e emitter) flag(d *prometheus.Desc, on bool, labels ...string) {
 	v := 0.0
 	if on {
 		v = 1
 	}
-	e.gauge(d, v)
+	e.gauge(d, v, labels...)
 }
 
 // tally is what partitions add up to.
@@ -273,6 +280,8 @@ func (c *stateCollector) cluster(e emitter, s State) {
 	e.flag(descReady, s.Ready)
 	e.gauge(descClusterPart, float64(s.ClusterPartitions))
 	e.gauge(descOffline, float64(s.ClusterOffline))
+	e.flag(descQuorumLost, s.MetadataWithoutQuorum, "metadata")
+	e.gauge(descQuorumLost, float64(s.ClusterWithoutQuorum), "partitions")
 	e.gauge(descMoving, float64(s.ClusterMoving))
 	e.gauge(descBrokers, float64(s.BrokersAlive), "alive")
 	e.gauge(descBrokers, float64(s.BrokersAway), "away")

@@ -84,6 +84,8 @@ type Plan struct {
 	Promotions bool
 	// Newcomers connects a new client to each broker while it starts.
 	Newcomers bool
+	// Loss, unless it is nil, replaces the workload and the faults by the loss of a quorum and its recovery.
+	Loss *Loss
 	// MustCheck are the keys of Result.Checked without which the run is invalid.
 	MustCheck []string
 	// RoughStart: the founders are killed while they start for the first time.

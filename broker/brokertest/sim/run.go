@@ -122,6 +122,9 @@ func Run(p Plan, log hclog.Logger) Result {
 	r.c.Late, r.c.StartWithin = r.problem, p.startWithin()
 	r.faulting, r.heal = context.WithCancel(context.Background())
 	defer r.heal()
+	if p.Loss != nil {
+		return r.runLoss(fork(rng))
+	}
 	r.work = newWorkload(r.c, r.rec, p.Pace)
 	r.work.flush, r.work.absent, r.work.operated = p.Flush, p.Absent, p.Operated
 	r.work.copies, r.work.careless, r.work.jobs, r.work.queue = p.Copies, p.Careless, p.Jobs, p.Queue

@@ -131,6 +131,7 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterMirrorsServer(g, &mirrorsService{queues: queues})
 	pb.RegisterMirrorChecksServer(g, &mirrorsService{queues: queues})
 	pb.RegisterStorageServer(g, &storageService{queues: queues})
+	pb.RegisterRecoveryServer(g, &recoveryService{queues: queues})
 	pb.RegisterQueuesServer(g, queues)
 	pb.RegisterRoutingServer(g, routingService{})
 	queueAdmin := &queueAdminService{queues: queues}

@@ -23,13 +23,14 @@ const (
 )
 
 // admitStarting implements grpcdoor.Door.Starting. Health checks and diagnostics pass a closed gate, so that operators
-// can find out why it is closed.
+// can find out why it is closed. So does a recovery, which may be the only way to open it.
 func (s *Server) admitStarting(ctx context.Context, method string, who api.Principal) error {
 	gate := s.front.Gate
 	if method == healthpb.Health_Check_FullMethodName {
 		_ = grpc.SetTrailer(ctx, metadata.Pairs(BrokerIDTrailer, strconv.Itoa(int(gate.ID)), NotReadyTrailer, gate.Reason()))
 	}
 	if strings.HasPrefix(method, grpcdoor.HealthService) ||
+		method == pb.Recovery_Recover_FullMethodName || // its own check needs no metadata
 		method == pb.Cluster_Diagnose_FullMethodName && gate.Operator(who) {
 		return nil
 	}

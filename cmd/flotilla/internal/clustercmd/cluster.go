@@ -23,7 +23,7 @@ func ClusterCommand(a *cli.App) *cobra.Command {
 		Example: "  flotilla cluster status\n  flotilla cluster decommission 4 --wait",
 	}, clusterStatusCommand(a), clusterClientsCommand(a), clusterDiagnoseCommand(a), decommissionCommand(a),
 		recommissionCommand(a), rebalanceCommand(a), topiccmd.ElectCommand(a), clusterSettingsCommand(a),
-		takeOwnershipCommand(a))
+		takeOwnershipCommand(a), recoverCommand(a))
 }
 
 func clusterStatusCommand(a *cli.App) *cobra.Command {

@@ -1,0 +1,80 @@
+package engine
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/recovery"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+// reportOf puts a record, or a plan in the form of one, into words.
+func reportOf(s *metadata.State, r *metadata.Recovery) recovery.Report {
+	out := recovery.Report{ID: r.ID, ClusterID: s.ClusterID, Phase: string(r.Phase), StartedMs: r.StartedMs,
+		FinishedMs: r.FinishedMs, Lost: brokersOf(r.Lost), Warnings: warnings(s, r), Findings: r.Findings,
+		Metadata: recovery.Metadata{Forced: r.MetadataForced, Survivor: r.MetadataSurvivor, LastIndex: r.MetadataIndex,
+			Missing: "nothing"}}
+	if r.MetadataForced {
+		out.Metadata.Missing = "the latest changes of topics, settings, users and ACLs"
+	}
+	for _, p := range r.Partitions {
+		out.Partitions = append(out.Partitions, partitionReport(s, p))
+	}
+	slices.SortFunc(out.Partitions, func(a, b recovery.Partition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return out
+}
+
+func partitionReport(s *metadata.State, p metadata.RecoveredPartition) recovery.Partition {
+	out := recovery.Partition{TopicPartition: p.TP, Action: string(p.Action), Survivor: p.Survivor.Broker,
+		LastOffset: p.NextOffset - 1}
+	tail := fmt.Sprintf("records from offset %d on", p.NextOffset)
+	if t := s.Topic(p.TP.Topic); t != nil && t.Kind == metadata.KindCoordinator {
+		tail = "the latest changes of its state"
+	}
+	switch {
+	case p.Action == metadata.PartitionOffline:
+		out.Survivor, out.Missing = api.NoBroker, "everything"
+	case p.Action == metadata.PartitionRecreated:
+		out.Missing = "everything"
+	case p.Behind:
+		out.Missing = tail + " (the survivor was behind)"
+	case p.Led:
+		out.Missing = "probably nothing (the survivor was the leader)"
+	default:
+		out.Missing = tail + ", if there were any"
+	}
+	return out
+}
+
+func warnings(s *metadata.State, r *metadata.Recovery) []string {
+	count := map[metadata.RecoveryAction]int{}
+	for _, p := range r.Partitions {
+		count[p.Action]++
+	}
+	var out []string
+	add := func(applies bool, format string, args ...any) {
+		if applies {
+			out = append(out, fmt.Sprintf(format, args...))
+		}
+	}
+	add(true, "Never start brokers %v with their old data directories: together they can form a second cluster. "+
+		"Replace them with empty ones. Until then, new topics get fewer replicas.", brokersOf(r.Lost))
+	add(r.PreviousLevel < feature.Recovery, "The feature level rises from %d to %d. Older releases cannot run the "+
+		"cluster afterwards.", r.PreviousLevel, feature.Recovery)
+	add(r.MetadataForced, "Deleted users, ACLs and topics may be back, and changed passwords may be the old ones. "+
+		"Repeat the latest changes.")
+	add(r.MetadataForced && s.ObjectStore.InUse(), "The cluster takes a new token for the object store. That fences "+
+		"any other cluster with its ID, such as the original if this is a copy.")
+	add(r.MetadataForced || len(r.Partitions) > count[metadata.PartitionOffline], "Retention and message expiry are "+
+		"paused until you run 'flotilla backup resume-retention'.")
+	add(count[metadata.PartitionOffline] > 0, "Partitions without a survivor stay offline (%d). Delete or restore their "+
+		"topics, or repeat the command with --recreate-empty.", count[metadata.PartitionOffline])
+	add(count[metadata.PartitionRecreated] > 0, "Recreated partitions are empty (%d). Their tiered objects stay in the "+
+		"store, and consumers cannot read them.", count[metadata.PartitionRecreated])
+	return out
+}
