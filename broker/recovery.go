@@ -111,14 +111,15 @@ func (b *Broker) addQuorumStatus(status *api.ClusterStatus) {
 	v := b.view()
 	if b.lacksMetadataQuorum() {
 		voters, reachable := b.metadataVoters()
-		first = append(first, api.ClusterProblem("the metadata has lost its quorum: of its voters %v, only %v answer; %s",
-			voters, reachable, recoveryHint))
+		first = append(first, api.ClusterProblem(
+			"the metadata has lost its quorum: of its voters %v, only %v answer; %s", voters, reachable, recoveryHint))
 	} else if n := v.WithoutQuorum(); n > 0 {
-		status.Warnings = append(status.Warnings, fmt.Sprintf("partitions have lost their quorum (%d); %s", n, recoveryHint))
+		status.Warnings = append(status.Warnings,
+			fmt.Sprintf("partitions have lost their quorum (%d); %s", n, recoveryHint))
 	}
 	if r := v.State.Recovery; r.Unfinished() {
-		first = append(first, api.ClusterProblem("recovery %s is in phase %q; the controller's log says what it waits for",
-			r.ID, r.Phase))
+		first = append(first, api.ClusterProblem(
+			"recovery %s is in phase %q; the controller's log says what it waits for", r.ID, r.Phase))
 	}
 	status.Problems = append(first, status.Problems...)
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
-// Loss is a schedule in which brokers are lost for good, and an operator recovers the cluster. The broker that reaches a
-// step of the recovery first is killed there. Afterwards the lost brokers return with their disks, and are replaced.
+// Loss is a schedule in which brokers are lost for good, and an operator recovers the cluster. The first broker to reach
+// each step of the recovery is killed there. Afterwards the lost brokers return with their disks, and are replaced.
 type Loss struct {
 	// Lost are the brokers in the order of their failures. Clients write in between.
 	Lost []int32
@@ -185,7 +185,8 @@ func (l *lossRun) reassign(shift int32) error {
 	brokers := int32(len(l.c.Members()))
 	var targets []client.PartitionTarget
 	for p := range int32(lossPartitions) {
-		targets = append(targets, client.PartitionTarget{TopicPartition: client.TopicPartition{Topic: lossTopic, Partition: p},
+		tp := client.TopicPartition{Topic: lossTopic, Partition: p}
+		targets = append(targets, client.PartitionTarget{TopicPartition: tp,
 			Replicas: []int32{(p+shift)%brokers + 1, (p+shift+1)%brokers + 1, (p+shift+2)%brokers + 1}})
 	}
 	errs, err := l.client.Admin().Reassign(context.Background(), targets)
@@ -404,7 +405,7 @@ func (l *lossRun) readPartition(partition int32) error {
 			number, _ := strconv.Atoi(string(rec.Value))
 			want, acked := p.acked[rec.Offset]
 			if number <= last || acked && number != want {
-				return fmt.Errorf("offset %d has record %d, after record %d; acknowledged: %v", rec.Offset, number, last, p.acked)
+				return fmt.Errorf("offset %d has record %d after %d; acknowledged: %v", rec.Offset, number, last, p.acked)
 			}
 			if acked {
 				found++

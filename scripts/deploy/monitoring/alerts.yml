@@ -16,6 +16,13 @@ groups:
         annotations:
           summary: "the cluster has no controller: topics and assignments cannot change"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillanocontroller
+      - alert: FlotillaQuorumLost
+        expr: max by (job, of) (flotilla_cluster_lost_quorums) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "the quorum of the {{ $labels.of }} is lost: start the missing brokers, or recover the cluster"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillaquorumlost
       - alert: FlotillaBrokerAway
         expr: max by (job) (flotilla_cluster_brokers{state="away"}) > 0
         for: 5m

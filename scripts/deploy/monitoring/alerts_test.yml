@@ -51,6 +51,19 @@ tests:
             exp_annotations:
               summary: "group billing is 15m 0s behind in topic orders"
               runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillagroupbehind
+  - interval: 1m
+    name: a quorum is lost for longer than a restart takes
+    input_series:
+      - {series: 'flotilla_cluster_lost_quorums{job="f", instance="a", of="metadata"}', values: '1x10'}
+      - {series: 'flotilla_cluster_lost_quorums{job="f", instance="a", of="partitions"}', values: '0x7 4x3'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: FlotillaQuorumLost
+        exp_alerts:
+          - exp_labels: {severity: critical, job: f, of: metadata}
+            exp_annotations:
+              summary: "the quorum of the metadata is lost: start the missing brokers, or recover the cluster"
+              runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillaquorumlost
   - interval: 1h
     name: the background check does not get through
     input_series:

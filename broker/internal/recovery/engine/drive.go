@@ -108,6 +108,9 @@ func (d *driver) forcePartitions(ctx context.Context, r *metadata.Recovery) erro
 		}
 	}
 	cmd := &metadata.ForcePartitions{ID: r.ID, Partitions: held.plan(s, r.RecreateEmpty)}
+	for i := range cmd.Partitions {
+		cmd.Partitions[i].TP = api.TopicPartition{} // the command finds it by the group, and its size is limited
+	}
 	if _, err := d.node.Propose(ctx, cmd); err != nil {
 		return err
 	}
@@ -153,8 +156,8 @@ func (d *driver) addFindings(ctx context.Context, r *metadata.Recovery, findings
 	return err
 }
 
-// takeStore fences the lost brokers, which may form a majority of the old metadata. It also makes up for the renewals of
-// the token that the forced metadata has missed. The records on the disks matter more, so a failure is only a finding.
+// takeStore fences the lost brokers, which may form a majority of the old metadata. It also makes up for the renewals
+// of the token that the forced metadata has missed. The records on the disks matter more, so a failure is a finding.
 func (d *driver) takeStore(ctx context.Context, r *metadata.Recovery) error {
 	if !r.MetadataForced || d.storeDone == r.ID || !d.node.Latest().ObjectStore.InUse() {
 		return nil

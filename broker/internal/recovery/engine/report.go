@@ -72,8 +72,8 @@ func warnings(s *metadata.State, r *metadata.Recovery) []string {
 		"any other cluster with its ID, such as the original if this is a copy.")
 	add(r.MetadataForced || len(r.Partitions) > count[metadata.PartitionOffline], "Retention and message expiry are "+
 		"paused until you run 'flotilla backup resume-retention'.")
-	add(count[metadata.PartitionOffline] > 0, "Partitions without a survivor stay offline (%d). Delete or restore their "+
-		"topics, or repeat the command with --recreate-empty.", count[metadata.PartitionOffline])
+	add(count[metadata.PartitionOffline] > 0, "Partitions without a survivor stay offline (%d). Delete or "+
+		"restore their topics, or repeat the command with --recreate-empty.", count[metadata.PartitionOffline])
 	add(count[metadata.PartitionRecreated] > 0, "Recreated partitions are empty (%d). Their tiered objects stay in the "+
 		"store, and consumers cannot read them.", count[metadata.PartitionRecreated])
 	return out

@@ -163,7 +163,7 @@ func resumeRetentionCommand(a *cli.App) *cobra.Command {
 	action := func([]string) string { return "resume retention and delete the expired data of " + scope() }
 	return a.Confirming(&cobra.Command{
 		Use:   "resume-retention [TOPIC]",
-		Short: "Resume retention and expiry after a restore",
+		Short: "Resume retention and expiry after a restore or recovery",
 		Long: `Resume retention and expiry for a restored topic, or for the whole cluster. Restored data that is
 older than its retention is then deleted, so check the settings first.`,
 		Example: "  flotilla backup resume-retention orders-restored\n  flotilla backup resume-retention --yes",

@@ -38,7 +38,9 @@ The runbook is docs/operating/recovery.md.`,
 			if file != "" && !req.Execute {
 				return cli.UsageErrorf("--report needs --execute: for the plan in JSON, use -o json")
 			}
-			return a.WithAdmin(func(admin *client.Admin) error { return runRecovery(cmd.Context(), a, admin, req, file) })
+			return a.WithAdmin(func(admin *client.Admin) error {
+				return runRecovery(cmd.Context(), a, admin, req, file)
+			})
 		},
 	}
 	f := cmd.Flags()
