@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/items"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/module/partitioncopy"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
@@ -24,7 +25,8 @@ func (b *Broker) openMirrors(context.Context) error {
 		AlterGroup:       b.admin.AlterGroup,
 		DescribeSettings: b.admin.DescribeSettings, Dial: b.cfg.Seams.MirrorDial, SyncEvery: 5 * time.Second,
 		Schemas: operationsOf[links.SchemaFollower](b), Modules: b.modules, Cluster: ofCluster,
-		Copiers: append([]module.Copier{ofTopics}, b.modules.Copiers()...)}
+		Copiers: append([]module.Copier{ofTopics, partitioncopy.New(b.route, partitioncopy.Queues),
+			partitioncopy.New(b.route, partitioncopy.Producers)}, b.modules.Copiers()...)}
 	if b.cfg.Timing.FastGossip {
 		cfg.SyncEvery = 300 * time.Millisecond
 	}

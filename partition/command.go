@@ -83,6 +83,8 @@ func decodeCommand(b []byte) (c command, err error) {
 		c = forgetProducersCommand{}
 	case commandExpireProducers:
 		c = r.expireProducersCommand()
+	case commandImportProducers:
+		c = r.importProducersCommand()
 	case commandClean:
 		c = cleanCommand{upTo: r.offset()}
 	case commandArchive, commandEvict, commandForget:

@@ -72,7 +72,10 @@ func (c roleCommand) apply(s *snapshot, term uint64) {
 		if s.producers.open.len > 0 {
 			return
 		}
-		s.producers, m.flags = producerTable{}, 0 // the producer IDs of two clusters collide
+		m.flags = 0
+		if to.mirrored() { // a promotion keeps the producers of an importProducersCommand
+			s.producers = producerTable{}
+		}
 	}
 	if from != to && from != ModePromoting {
 		m.offset = s.next
@@ -109,6 +112,9 @@ func (c mirrorStatusCommand) apply(m *mirrorState) {
 func (s *state) applyMirrored(h record.Header, l *raft.Log) error {
 	if h.Count > 0 {
 		s.mirror.flags |= mirrorHasRecords
+	}
+	if s.producers.idle.len > 0 { // they were imported for an earlier end, so no transaction is open
+		s.producers = producerTable{}
 	}
 	if err := s.applyCommitted(l.Extensions); err != nil {
 		return err

@@ -202,6 +202,8 @@ func (s *state) applyOwn(l *raft.Log) (applyResult, error) {
 		s.producers = producerTable{}
 	case expireProducersCommand:
 		c.apply(&s.producers)
+	case importProducersCommand:
+		return applyResult{value: c.apply(&s.snapshot)}, nil
 	case remoteCommand:
 		changed := c.apply(&s.snapshot, l.Term)
 		return applyResult{value: changed, trimmed: changed}, nil

@@ -265,10 +265,10 @@ func (ch *change) forgetHands() {
 }
 
 func (c *AllocateProducerIDs) apply(ch *change) (Result, error) {
-	if c.Count < 0 || ch.s.NextProducerID > math.MaxInt64-c.Count {
+	first := max(ch.s.NextProducerID, c.From)
+	if c.Count < 0 || first > math.MaxInt64-c.Count {
 		return Result{}, api.Errorf(api.CodePolicyViolation, "all producer IDs are used up")
 	}
-	first := ch.s.NextProducerID
 	ch.s.NextProducerID, ch.dirty = first+c.Count, true
 	return Result{FirstProducerID: first}, nil
 }

@@ -196,6 +196,8 @@ type QuarantineReplica struct {
 // it.
 type AllocateProducerIDs struct {
 	Count int64 `json:"count"`
+	// From skips the IDs below it. It needs feature.MirroredState.
+	From int64 `json:"from,omitempty"`
 }
 
 // commandVersion is the format version of an encoded command.

@@ -85,6 +85,8 @@ func encodeEvent(ev Event) []byte {
 		if b = wire.PutBool(wire.PutUint(b, uint64(e.To)), e.Begin); e.Anew {
 			kind = kindSeekAnew
 		}
+	case mirrorEvent:
+		b = e.put(b)
 	case *advance:
 		b = putAdvance(b, e)
 	case *setTTLs:
@@ -214,6 +216,14 @@ func (r *reader) payload(kind eventKind) Event {
 		return &Seek{Group: name, To: r.offset(), Begin: r.Bool(), Anew: kind == kindSeekAnew}
 	case kindAdvance:
 		return r.advance()
+	case kindImportGroup:
+		return r.importGroup(name)
+	case kindImportPage:
+		return r.importPage(name)
+	case kindImportShared:
+		return r.importShared()
+	case kindMarkCopied:
+		return &markCopied{name}
 	case kindCopy:
 		return &Copy{Group: name, From: r.name()}
 	case kindSetTTLs:

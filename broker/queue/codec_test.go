@@ -38,6 +38,13 @@ func oneOfEach() []Event {
 		&setTTLs{ttlHistory{{0, noTTL}, {1 << 40, 5000}}},
 		&PageOut{Group: "l", List: []Waiting{{Later: Later{Offset: 6}}}, Skipped: true},
 		&namedPrepare{"g", Prepare{Transaction{1 << 40, 6}, []Item{{Offset: 3, Turn: 2}}}},
+		&importGroup{name: "m", was: summary{}.digest(nil), next: 9, turn: 3,
+			lanes: []Lane{{Priority: 2, From: 4, Left: 1}}, buckets: []byte{0}, ids: []Seen{{ID: [16]byte{1}, At: 7}},
+			messages: []message{{offset: 3, free: 5, locked: true, turn: 4, count: 2, first: 1, facts: facts{7, 1, 9}}}},
+		&importPage{"n", summary{}.digest(nil), page{left: 1, oldest: 7, due: 10, last: 10},
+			[]Waiting{{Later: Later{7, 10}}}},
+		&importShared{purges{{ID: 1, Partitions: 3}}, ttlHistory{{0, 5000}}, []uint16{7}},
+		&markCopied{"g"},
 	}
 }
 

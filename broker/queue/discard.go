@@ -109,6 +109,10 @@ func (g *groupTerm) forward() {
 	t := g.t
 	var unfit unfitLetters
 	for pause := time.Duration(0); g.ctx.Err() == nil; {
+		if withheld(t.s.cfg.Records()) {
+			wake.Pause(g.ctx, withheldPoll)
+			continue
+		}
 		reported := len(unfit.offsets) > 0
 		n, err := g.forwardSome(&unfit.offsets)
 		if err != nil && g.ctx.Err() == nil && (!reported || !errors.Is(err, ErrUnfit)) {

@@ -38,8 +38,12 @@ const (
 	// kindPageOutSkipped is a PageOut with Skipped.
 	kindPageOutSkipped
 	kindNamedPrepare
+	kindImportGroup
+	kindImportPage
+	kindImportShared
+	kindMarkCopied
 
-	kindLast = kindNamedPrepare
+	kindLast = kindMarkCopied
 )
 
 // Take gives messages to workers.

@@ -82,6 +82,7 @@ func (m *Machine) put(name string, g *group) {
 	}
 	if g == nil {
 		delete(m.groups, name)
+		delete(m.copied, name)
 	} else {
 		m.groups[name] = g
 	}

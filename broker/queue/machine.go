@@ -44,6 +44,7 @@ type state struct {
 	floor  floor
 	ttls   ttlHistory
 	ledger *ledger // nil before the first advance
+	mirrored
 
 	preparing set[string] // the groups with prepared transactions; it is derived from groups
 }
@@ -115,6 +116,8 @@ func (m *Machine) step(ev Event, at place) Result {
 	switch e := ev.(type) {
 	case *advance:
 		return m.advance(e)
+	case mirrorEvent:
+		return e.apply(m, at)
 	case *setTTLs:
 		m.ttls = e.history
 		return Result{}
@@ -157,14 +160,14 @@ func (m *Machine) Checkpoint() ([]byte, error) {
 		return nil, m.failed
 	}
 	if m.ledger != nil {
-		return m.ttls.wrap(m.encodeWithFloor()), nil
+		return m.mirrored.wrap(m.ttls.wrap(m.encodeWithFloor())), nil
 	}
-	return m.ttls.wrap(encodeCheckpoint(m.groups, m.purges)), nil
+	return m.mirrored.wrap(m.ttls.wrap(encodeCheckpoint(m.groups, m.purges))), nil
 }
 
 // Restore replaces the state by a checkpoint's. After an error nothing has changed.
 func (m *Machine) Restore(b []byte) error {
-	restored, err := decodeWithTTLs(b)
+	restored, err := decodeWithMirrored(b)
 	if err != nil {
 		return fmt.Errorf("checkpoint of queues: %w", err)
 	}

@@ -293,10 +293,10 @@ func readPage(log Records, p page) ([]listed, error) {
 		return nil, err
 	}
 	if p.event < len(events) {
-		if e, ok := events[p.event].(*PageOut); ok && len(e.List) == p.read+p.left {
+		if all := listOf(events[p.event]); len(all) == p.read+p.left {
 			list, oldest := make([]listed, p.left), record.Offset(math.MaxInt64)
 			for i := len(list) - 1; i >= 0; i-- {
-				w := e.List[p.read+i]
+				w := all[p.read+i]
 				oldest = min(oldest, w.Offset)
 				list[i] = listed{w, oldest}
 			}

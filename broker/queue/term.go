@@ -62,6 +62,8 @@ type term struct {
 	moves     atomic.Uint64 // of messages to the back of the queue
 	searches  atomic.Uint64 // calls of Select
 
+	pageHashes sync.Map // pageHash by place, while a mirror copies the partition
+
 	watching sync.Mutex                   // after the machine's
 	watchers map[string][]chan<- struct{} // by group
 	agenda   agenda
@@ -95,7 +97,14 @@ func (t *term) propose(ctx context.Context, ev Event) (Result, error) {
 	if q == nil {
 		return Result{}, t.Ended()
 	}
-	return q.Propose(ctx, encodeEvent(ev))
+	if err := t.s.checkWritable(ev); err != nil {
+		return Result{}, err
+	}
+	res, err := q.Propose(ctx, encodeEvent(ev))
+	if err != nil {
+		return res, err
+	}
+	return res, t.s.checkWritable(ev)
 }
 
 // queueFor returns the queue that proposes an event, or nil if the term is over.
@@ -149,6 +158,9 @@ func (t *term) confirm(ctx context.Context) error {
 func (t *term) settle(ctx context.Context, name string, list []Settlement) ([]Outcome, error) {
 	if !slices.ContainsFunc(list, func(s Settlement) bool { return s.Reject }) {
 		return t.proposeSettle(ctx, name, list)
+	}
+	if withheld(t.s.cfg.Records()) {
+		return nil, t.s.errWithheld()
 	}
 	if err := t.confirm(ctx); err != nil {
 		return nil, err

@@ -30,6 +30,7 @@ import (
 //	back N                            ... and has the first N of the oldest page back
 //	save, restore                     the position goes to another subscription, and comes back
 //	begin OFFSET                      the first worker says where the subscription begins
+//	switch [end=OFFSET]               a mirror that ends there copies the state, and the story goes on in the mirror
 //	wait D                            time passes
 func TestTraces(t *testing.T) {
 	tracetest.Play(t, func(t *testing.T) func(string) []string {
@@ -103,6 +104,8 @@ func (tr *tracer) play(w []string) (out []string) {
 		}
 	case "back":
 		tr.back(tr.int(w[1]))
+	case "switch":
+		tr.switchOver(w[1:])
 	case "purge":
 		tr.apply(&Purge{UpTo: tr.end})
 	case "forget":

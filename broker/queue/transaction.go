@@ -44,12 +44,18 @@ func (sub Subscription) Prepare(
 	if q == nil {
 		return false, t.Ended()
 	}
+	if err := s.checkWritable(ev); err != nil {
+		return false, err
+	}
 	res, err := q.ProposeIf(ctx, encodeEvent(ev), func() error {
 		if found.(*ticket).void.Load() {
 			return s.errConcurrent()
 		}
 		return nil
 	})
+	if err == nil {
+		err = s.checkWritable(ev)
+	}
 	if err == nil && res.Outcomes[0] == Early {
 		err = s.errConcurrent()
 	}

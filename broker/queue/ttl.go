@@ -106,6 +106,11 @@ func (t *term) trackTTL(confirmed bool) {
 	}
 	offsets := log.Offsets()
 	// The messages of a mirror were enqueued under the policy of their source.
+	if len(stored) > 0 && withheld(log) {
+		tr.first, tr.confirmed = offsets.HighWatermark, tr.confirmed || confirmed
+		tr.current.Store(&stored)
+		return
+	}
 	if current == nil && (len(stored) > 0 || settings.policy.Adopted && !withheld(log)) {
 		tr.first = offsets.HighWatermark
 	}
@@ -173,7 +178,7 @@ func (h ttlHistory) wrap(checkpoint []byte) []byte {
 	return wire.PutBytes(putTTLs([]byte{ttlVersion}, h), checkpoint)
 }
 
-// decodeWithTTLs reads a checkpoint of any version.
+// decodeWithTTLs reads a checkpoint of a version up to ttlVersion.
 func decodeWithTTLs(b []byte) (state, error) {
 	if len(b) == 0 || b[0] != ttlVersion {
 		return decodeState(b)

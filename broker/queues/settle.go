@@ -139,7 +139,9 @@ func (q *Queues) onSettle(ctx context.Context, req settleRequest) ([]*api.Error,
 			return nil, api.Errorf(api.CodeInvalidRequest, "a message's token has %d bytes", len(s.Token))
 		}
 		turn, id := binary.BigEndian.Uint16(s.Token[12:]), binary.BigEndian.Uint16(s.Token[14:])
-		if offset := binary.BigEndian.Uint64(s.Token); turn == 0 || id != uint16(p.id) || offset>>63 > 0 {
+		offset := record.Offset(binary.BigEndian.Uint64(s.Token))
+		fits := id == uint16(p.id) || p.AcceptsAlias(id, offset)
+		if turn == 0 || !fits || offset < 0 {
 			out[i] = lockLost(s)
 			continue
 		}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // producerIDs is this broker's block of producer IDs. The goroutine that holds turn (capacity 1) owns next and end,
@@ -46,11 +48,16 @@ func (l *Log) withBlock(ctx context.Context, use func(*producerIDs)) error {
 		return api.Errorf(api.CodeRequestTimedOut,
 			"no producer ID yet, the metadata group does not answer: %w", ctx.Err())
 	}
-	if r := l.route.Metadata.Latest().Recovery; r != nil && ids.next < r.FirstProducerID {
+	s := l.route.Metadata.Latest()
+	if r := s.Recovery; r != nil && ids.next < r.FirstProducerID {
 		ids.next = ids.end // so that an ID tells whether it is older than the recovery
 	}
+	if s.Level >= feature.MirroredState && ids.next < partition.FirstPortableProducerID {
+		ids.next = ids.end
+	}
 	if ids.next == ids.end {
-		res, err := l.route.Metadata.Propose(ctx, &metadata.AllocateProducerIDs{Count: producerBlock})
+		cmd := &metadata.AllocateProducerIDs{Count: producerBlock, From: lowestProducerID(s)}
+		res, err := l.route.Metadata.Propose(ctx, cmd)
 		if err != nil {
 			return l.route.Error(err, nil)
 		}

@@ -371,7 +371,7 @@ func (ts *Topics) CreatePartitions(ctx context.Context, req api.CreatePartitions
 func (ts *Topics) planGrowth(t *metadata.Topic, req api.CreatePartitionsRequest) (*metadata.GrowTopic, error) {
 	uses := topicrules.Topic{Name: t.Name, Settings: t.Settings, Sharded: t.Shards != nil,
 		Traits: ts.route.Metadata.Latest().Catalog.Traits(catalog.Topic(t.Name))}
-	if err := topicrules.CheckAddPartitions(uses); err != nil {
+	if err := topicrules.CheckAddPartitions(uses); err != nil && !(t.ReadOnly() && uses.Sharded) { // its source reshards
 		return nil, err
 	}
 	have := int32(len(t.Partitions))

@@ -27,11 +27,13 @@ type promoted struct {
 	rng          *rand.Rand // the operator's
 	sourcePaused atomic.Bool
 	done         atomic.Bool
+	accepted     acceptedMessages
 }
 
 func withPromotions(p Plan) Plan {
 	p.Promotions, p.Absent, p.Pace = true, allWork, 100*milli
-	p.MustCheck = []string{"promotions", "promoted records", "transactions between switchovers"}
+	p.MustCheck = []string{"promotions", "promoted records", "transactions between switchovers",
+		"acceptances between switchovers"}
 	return p
 }
 
@@ -53,6 +55,7 @@ func (r *run) startPromotions(rng *rand.Rand) error {
 			r.work.wg.Go(func() { p.write(s) })
 			if p.kind == switchover {
 				r.work.wg.Go(func() { p.transact(s) })
+				r.work.wg.Go(func() { p.consume(s) })
 			}
 		}
 		r.work.wg.Go(p.operate)

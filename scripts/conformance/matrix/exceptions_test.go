@@ -42,28 +42,10 @@ const (
 )
 
 var exceptions = []exception{
-	{operation: "Switchover", states: kinesisStreams, refusal: "Kinesis stream",
-		reason: "Mirrors copy a stream as a plain topic"},
-	{operation: "Switchover", states: "kinesis-records", loss: "did not come from",
-		reason: "Stored sequence numbers are refused. Start again at a timestamp"},
-	{operation: "Switchover", states: "kinesis-shards", loss: "wrong shards",
-		reason: "Each partition becomes an open shard without a parent"},
 	{operation: "Switchover", states: "mqtt-session mqtt-shared mqtt-named", refusal: "MQTT sessions",
 		loss: "has no session", reason: "Clients get new sessions, without their backlog"},
 	{operation: "Switchover", states: "mqtt-retained", refusal: "retained MQTT messages", loss: "got none",
 		reason: "The target has no retained messages"},
-	{operation: "Switchover", states: "pulsar-subscription", refusal: "Pulsar subscription", loss: undelivered,
-		reason: "Consumers create new subscriptions, at their initial position"},
-	{operation: "Switchover", states: "pulsar-deduplication", loss: "have started again",
-		reason: "Deduplication is off on the target"},
-	{operation: "Switchover", states: "kafka-sequences", loss: "wrong offset of a repeated batch",
-		reason: "A batch that is repeated across the switchover is stored twice"},
-	{operation: "Switchover", states: "grpc-delays", loss: "got [1 0]",
-		reason: "Mirrors copy only a queue's position, so a released message is ready at once"},
-	{operation: "Switchover", states: "sqs-in-flight", loss: "ReceiptHandle is invalid",
-		reason: "Mirrors copy only a queue's position, so a message in flight is delivered again"},
-	{operation: "Switchover", states: "sqs-ordered.fifo", loss: redelivered,
-		reason: "Mirrors copy only a queue's position, so a duplicate of an earlier message is delivered"},
 
 	{operation: "Add partitions", states: "grpc-keys http-idempotency", refusal: "has key.index=true",
 		reason: "New partitions would separate keys from their history"},

@@ -187,6 +187,13 @@ const (
 	RecoveryPrepare = 0x0D83
 )
 
+// The state inside partitions that mirrors copy.
+const (
+	MirrorQueues    = 0x0660
+	MirrorProducers = 0x0661
+	MirrorPulsar    = 0x0662
+)
+
 // The simulation of large clusters. No broker serves this method.
 const (
 	SimulationSync = 0x0A21
@@ -272,6 +279,9 @@ var names = map[uint16]string{
 	ReclaimDelete:         "reclaim.delete",
 	MirrorSurvey:          "mirror.survey",
 	MirrorSync:            "mirror.sync",
+	MirrorQueues:          "mirror.queues",
+	MirrorProducers:       "mirror.producers",
+	MirrorPulsar:          "mirror.pulsar",
 	TenantsUsage:          "tenants.usage",
 	TenantsSecured:        "tenants.secured",
 	TenantsClients:        "tenants.clients",

@@ -166,15 +166,15 @@ func (c *call) read(
 	ctx context.Context, t *token, want streams.ReadRequest,
 ) (s *streams.Stream, got streams.ReadResult, err error) {
 	s, err = c.cached(ctx, streamRef{StreamName: &t.Stream},
-		func(s *streams.Stream) bool { return s.TopicID == t.TopicID && s.Find(t.Shard) != nil })
+		func(s *streams.Stream) bool { return s.HasID(t.TopicID) && s.Find(t.Shard) != nil })
 	if err != nil {
 		return nil, got, err
-	} else if s.TopicID != t.TopicID {
+	} else if !s.HasID(t.TopicID) {
 		return nil, got, noStream(t.Stream)
 	}
 	want.Shard, want.Offset = t.Shard, t.Offset
 	if got, err = streams.Read(ctx, c.broker, s, want); err == nil {
-		t.Offset = got.Next
+		t.Offset, t.TopicID = got.Next, s.TopicID
 	}
 	return s, got, err
 }

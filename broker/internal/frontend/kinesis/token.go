@@ -85,7 +85,7 @@ func (c *call) resume(ctx context.Context, req listRequest, first token) (s *str
 	if s, err = c.current(ctx, req.streamRef); err != nil {
 		return nil, t, err
 	}
-	if created := req.StreamCreationTimestamp; req.NextToken != nil && t.TopicID != s.TopicID ||
+	if created := req.StreamCreationTimestamp; req.NextToken != nil && !s.HasID(t.TopicID) ||
 		created != nil && int64(*created)/1000 != s.CreatedMs/1000 {
 		return nil, t, noStream(s.Name)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/module/partitioncopy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -120,6 +121,9 @@ func (r *round) storeOffsets(ctx context.Context, group string, offsets []api.Of
 func (r *round) copyPositions(
 	ctx context.Context, views survey, positions []mirror.QueuePosition, matches func(string) bool,
 ) error {
+	if r.hasCopier(partitioncopy.Queues.Name) {
+		return nil
+	}
 	if !r.final {
 		positions = urgentPositions(views, positions, matches)
 	}

@@ -133,9 +133,9 @@ func TestDemotedSourceDeliversNothing(t *testing.T) {
 	to.failAt(switchover, mirror.StepReverse, false)
 	equal(t, from.status().State, mirror.Demoted)
 	equal(t, len(from.receive("work", 100*time.Millisecond)), 0)
-	ref, done := api.QueueRef{Queue: "orders", Subscription: "work"}, api.Settlement{Token: held.Token}
-	done.Verb = api.SettleAccept
-	equal(t, try(from.b().SettleMessages(from.ctx, ref, []api.Settlement{done})).must(t)[0], nil)
+	ref, done := api.QueueRef{Queue: "orders", Subscription: "work"}, api.Settlement{Verb: api.SettleAccept}
+	try(0, from.settleOne(ref, held, done)).fails(t, "read-only")
 	try(from.promote(force)).must(t)
+	equal(t, from.settleOne(ref, held, done), nil)
 	equal(t, string(from.receive("work", 20*time.Second)[0].Value), "b")
 }

@@ -90,7 +90,7 @@ func TestLongRefusalBeginsWithEachKindOfState(t *testing.T) {
 }
 
 func TestSwitchoverNoticesStateAfterItsFirstCheck(t *testing.T) {
-	from, to := pair(t)
+	from, to := pair(t, withoutCopiers)
 	to.failAt(switchover, mirror.StepDemote, false)
 	from.alterCursor(pulsar.Create)
 	try(to.promote(switchover)).fails(t, "billing")
@@ -100,7 +100,7 @@ func TestSwitchoverNoticesStateAfterItsFirstCheck(t *testing.T) {
 }
 
 func TestMirrorKeepsTheBacklogOfAPulsarSubscription(t *testing.T) {
-	from, to := pair(t)
+	from, to := pair(t, withoutCopiers)
 	from.alterCursor(pulsar.Create)
 	from.alterCursor(pulsar.Skip)
 	try(to.promote(lossySwitchover)).must(t)

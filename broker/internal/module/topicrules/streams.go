@@ -13,9 +13,9 @@ type ShardTable = shard.Table
 
 // NewShardTable returns the first table of a stream that has one partition for each shard.
 //
-// Sequence numbers contain the table's creation time. A mirror copies a stream as a plain topic, whose sequence numbers
-// contain its incarnation, which is at least now. The two must differ, because a shard of the stream need not be the
-// same partition as the copy's shard of that name.
+// Sequence numbers contain the table's creation time. A mirror without the table is a plain topic, whose sequence
+// numbers contain its incarnation, which is at least now. The two must differ, because a shard of the stream need not
+// be the same partition as the copy's shard of that name.
 func NewShardTable(req api.CreateTopicRequest, partitions int, now time.Time) *ShardTable {
 	return shard.New(partitions, req.Stream == api.StreamOnDemand, now.UnixMilli()-1)
 }

@@ -30,6 +30,8 @@ const (
 	SetProducers // replaces the producers' state by Data
 	// SetPages replaces the pages, and all of Acked in their spans, if the cursor exists. It needs feature.PulsarDelays.
 	SetPages
+	// MarkCopied notes that a cursor also exists in the other cluster of a mirror. It needs feature.MirroredState.
+	MarkCopied
 )
 
 // Event is a change of the state.
@@ -68,7 +70,7 @@ func decode(b []byte) ([]Event, error) {
 	}
 	events := wire.List(&r, 4, func() Event {
 		kind := Kind(r.Byte())
-		if kind < Put || kind > SetPages {
+		if kind < Put || kind > MarkCopied {
 			r.FailWith(fmt.Errorf("%w: Pulsar cursors, event kind %d", wire.ErrNewerFormat, kind))
 		}
 		e := Event{kind, r.Str(), Cursor{Acked: decodeSet(&r), Data: r.Bytes()}}

@@ -31,6 +31,7 @@ func (c Cursor) First() record.Offset {
 type state struct {
 	cursors   map[string]Cursor // nil until the first Put, because most partitions never have a cursor
 	producers []byte
+	copied    map[string]bool // the cursors that have had a MarkCopied
 
 	ranges, pagesSize, cursorBytes int64 // derived from cursors
 }
@@ -95,7 +96,13 @@ func (s *state) step(e Event) {
 			s.pagesSize += c.Pages.Put(p)
 		}
 		s.cursors[e.Name] = c
+	case e.Kind == MarkCopied:
+		if s.copied == nil {
+			s.copied = map[string]bool{}
+		}
+		s.copied[e.Name] = true
 	case e.Kind == Delete:
+		delete(s.copied, e.Name)
 		s.pagesSize -= c.Pages.Size()
 		delete(s.cursors, e.Name)
 	}
@@ -110,10 +117,9 @@ func (s *state) encode() []byte {
 	}
 	events := []Event{{Kind: SetProducers, Cursor: Cursor{Data: s.producers}}}
 	for _, name := range slices.Sorted(maps.Keys(s.cursors)) {
-		c := s.cursors[name]
-		events = append(events, Event{Put, name, c})
-		if len(c.Pages) > 0 {
-			events = append(events, Event{SetPages, name, Cursor{Acked: c.Acked, Pages: c.Pages}})
+		events = append(events, s.cursors[name].Events(name)...)
+		if s.copied[name] {
+			events = append(events, Event{Kind: MarkCopied, Name: name})
 		}
 	}
 	return Encode(events...)

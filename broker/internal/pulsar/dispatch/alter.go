@@ -75,6 +75,9 @@ func (l *leader) create(k key, durable bool, at record.Offset, properties []byte
 	if err := l.admit(k.user, durable); err != nil {
 		return nil, err
 	}
+	if err := l.checkNotDemoted(); err != nil && durable {
+		return nil, err
+	}
 	c := cursor.Cursor{Acked: cursor.Before(at), Data: properties}
 	s := newSubscription(l, k.name, durable, c)
 	s.user = k.user
@@ -107,6 +110,9 @@ func (l *leader) subscribe(ctx context.Context, req pulsar.SubscribeRequest) (c 
 			if s, err = l.create(k, req.Durable, at, properties); err != nil {
 				return err
 			}
+		}
+		if err := l.checkOwned(s); err != nil {
+			return err
 		}
 		c, err = s.attach(req)
 		return err
@@ -153,6 +159,8 @@ func (l *leader) alter(ctx context.Context, req pulsar.AlterRequest, by *consume
 		case err != nil:
 		case req.Action == pulsar.Unload:
 			s.locked(s.closeAll)
+		case l.checkOwned(s) != nil:
+			err = errReadOnly
 		case req.Action == pulsar.Delete:
 			err = l.delete(s, req.Force, by)
 		case req.Action == pulsar.Reset:

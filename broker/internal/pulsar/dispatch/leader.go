@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -38,6 +39,9 @@ type leader struct {
 	changed, awaited chan struct{} // wake the writer
 
 	producers sync.Map // *producer -> func() that closes the producer
+	// The listener keeps what ProducerState has returned for the whole term. A mirror outdates that, so the term is then
+	// replaced when the partition is writable again.
+	producersRead, producersStale atomic.Bool
 
 	// control is held during each write of cursors, so that no acknowledgement from before a seek is written after it.
 	// It is a channel because simulated time stands still while a goroutine waits for a mutex.
@@ -75,11 +79,20 @@ func (l *leader) checkLedger(expected pulsar.Ledger) error {
 	return nil
 }
 
-func (l *leader) ProducerState() []byte { return l.machine.Producers() }
+func (l *leader) ProducerState() []byte {
+	l.producersRead.Store(true)
+	if l.log.ReadOnly() {
+		l.producersStale.Store(true)
+	}
+	return l.machine.Producers()
+}
 
 func (l *leader) SaveProducerState(ctx context.Context, state []byte) error {
 	if len(state) > producersBytesMax {
 		return invalid("the producers' state of %d bytes exceeds the limit of %d", len(state), producersBytesMax)
+	}
+	if l.log.ReadOnly() || l.producersStale.Load() {
+		return api.Errorf(api.CodePolicyViolation, "the topic is read-only: it is a mirror or is being switched over")
 	}
 	return l.propose(ctx, cursor.Event{Kind: cursor.SetProducers, Cursor: cursor.Cursor{Data: state}})
 }

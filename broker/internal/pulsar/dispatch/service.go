@@ -85,6 +85,19 @@ func (c *companion) setLeading(leading bool) *service.Leadership[leader] {
 	return c.terms
 }
 
+// endTerm has the next request start a new term, unless another has replaced l already.
+func (c *companion) endTerm(l *leader) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.terms == nil {
+		return
+	}
+	if running, _ := c.terms.Current(); running == l {
+		c.terms.LeaderStop()
+		c.terms = nil
+	}
+}
+
 // unused reports whether this broker leads a partition that has neither cursors nor a running term.
 func (s *Service) unused(tp api.TopicPartition) bool {
 	h, err := s.route.LedHereNow(tp)
@@ -149,7 +162,13 @@ func (s *Service) leader(ctx context.Context, tp api.TopicPartition) (*leader, e
 			return nil, err
 		}
 		if q, ok := h.Service().(*queue.Service); ok {
-			if l := q.Companion().(*companion).current(s, h, log); l != nil {
+			c := q.Companion().(*companion)
+			l := c.current(s, h, log)
+			if l != nil && l.producersStale.Load() && !log.ReadOnly() {
+				c.endTerm(l)
+				continue
+			}
+			if l != nil {
 				return l, l.confirm(ctx)
 			}
 		}

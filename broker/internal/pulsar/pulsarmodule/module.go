@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/module/partitioncopy"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/dispatch"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -28,6 +29,7 @@ type Module struct {
 	delayedMax int
 	route      *route.Router
 	service    *dispatch.Service
+	copier     module.Copier
 }
 
 // New returns the module. delayedMax, unless it is 0, replaces the number of scheduled messages that a subscription
@@ -38,6 +40,7 @@ func New(delayedMax int) *Module { return &Module{delayedMax: delayedMax} }
 func (m *Module) Open(h *module.Host) {
 	m.route = h.Route
 	m.service = dispatch.New(h.Route, h.Memory.Limit, m.delayedMax)
+	m.copier = partitioncopy.New(h.Route, m.service.Mirrored())
 	h.Metrics.LookAtPulsar(m.service.TrackedBytes, m.service.PageWrites)
 }
 
@@ -65,10 +68,10 @@ func (*Module) CheckCut(_, _ *metadata.State) error { return nil }
 // AdaptCopy keeps the settings, because clients address a topic only by its name.
 func (*Module) AdaptCopy(module.Copy) {}
 
-// Copier is nil, because mirrors do not copy cursors.
-func (*Module) Copier() module.Copier { return nil }
+// Copier copies the cursors, and the deduplication state of producers.
+func (m *Module) Copier() module.Copier { return m.copier }
 
-// Unmirrored lists the durable subscriptions, once for each partition, because mirrors do not copy cursors.
+// Unmirrored lists the durable subscriptions, once for each partition.
 func (m *Module) Unmirrored(ctx context.Context, topics []*metadata.Topic) (items []module.Item, _ error) {
 	err := m.eachSubscription(ctx, topics, false, func(tp api.TopicPartition, sub pulsar.SubscriptionStats) {
 		if sub.Durable {

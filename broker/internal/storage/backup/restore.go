@@ -52,7 +52,8 @@ func (e *Engine) RestoreCluster(ctx context.Context, id string) error {
 	}
 	cmd := &metadata.RestoreCluster{Origin: m.origin()}
 	// The time sets two restores of one backup apart.
-	cmd.NextProducerID = max(m.state.NextProducerID+producerIDJump, e.cfg.Now().UnixMilli()<<8)
+	nowMs := e.cfg.Now().UnixMilli()
+	cmd.NextProducerID = max(m.state.NextProducerID+producerIDJump+(nowMs%producerIDJump)<<8, nowMs<<8)
 	if cmd.Assignments, err = e.place(topics); err != nil {
 		return err
 	}

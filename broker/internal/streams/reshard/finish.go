@@ -46,6 +46,9 @@ func (e *Engine) onEpoch(ctx context.Context, req epochRequest) (record.Offset, 
 	if err != nil {
 		return 0, err
 	}
+	if r.Mirrored() { // its end is not final
+		return 0, api.Errorf(api.CodeLeaderNotAvailable, "%s/%d is still a mirror", req.TP.Topic, req.TP.Partition)
+	}
 	return r.RaiseShardEpoch(ctx, req.Epoch)
 }
 
@@ -71,13 +74,27 @@ func (e *Engine) finish(ctx context.Context, t *metadata.Topic) error {
 func (e *Engine) raise(
 	ctx context.Context, t *metadata.Topic, shards []shard.Shard, epoch func(shard.ID) uint64,
 ) ([]record.Offset, error) {
-	ends, slots := make([]record.Offset, len(shards)), make(chan struct{}, callsMax)
+	targets := make([]epochTarget, len(shards))
+	for i, s := range shards {
+		targets[i] = epochTarget{s.Partition, epoch(s.ID)}
+	}
+	return e.raiseAll(ctx, t, targets)
+}
+
+// epochTarget is the shard epoch that a partition is to have.
+type epochTarget struct {
+	partition int32
+	epoch     uint64
+}
+
+func (e *Engine) raiseAll(ctx context.Context, t *metadata.Topic, targets []epochTarget) ([]record.Offset, error) {
+	ends, slots := make([]record.Offset, len(targets)), make(chan struct{}, callsMax)
 	ctx, cancel := context.WithTimeout(ctx, e.route.CallTimeout)
 	defer cancel()
 	var g panics.Group
-	for i, s := range shards {
-		req := epochRequest{TP: api.TopicPartition{Topic: t.Name, Partition: s.Partition},
-			ID: api.PartitionID(t.Partitions[s.Partition].Group), Epoch: epoch(s.ID)}
+	for i, s := range targets {
+		req := epochRequest{TP: api.TopicPartition{Topic: t.Name, Partition: s.partition},
+			ID: api.PartitionID(t.Partitions[s.partition].Group), Epoch: s.epoch}
 		slots <- struct{}{}
 		g.Go(func() (err error) {
 			defer func() { <-slots }()

@@ -64,6 +64,9 @@ func (e *Engine) DescribeStream(ctx context.Context, req shard.DescribeRequest) 
 		return shard.Stream{}, noStream(req.Name)
 	}
 	s := shard.Stream{Table: t.Shards, TopicID: t.ID, Retention: e.retention(t), MaxBatchBytes: e.cfg.MaxBatchBytes(t.ID)}
+	if t.Mirror != nil {
+		s.SourceID = t.Mirror.SourceID
+	}
 	if s.Table == nil {
 		// The incarnation stands for the creation time, which tells the sequence numbers of a recreated topic apart.
 		s.Table, s.Plain = shard.New(len(t.Partitions), false, t.Incarnation), true
@@ -88,7 +91,9 @@ func (e *Engine) AlterStream(ctx context.Context, req shard.AlterRequest) (struc
 		case t.Shards == nil:
 			return nil, api.Errorf(api.CodeInvalidRequest,
 				"topic %q was not created as a stream, so it cannot be resharded", t.Name)
-		case t.Shards.Updating():
+		case t.ReadOnly():
+			return nil, api.Errorf(api.CodeInvalidRequest, "stream %q cannot be changed while it is a mirror", t.Name)
+		case t.Shards.Updating() || t.Shards.Copied:
 			return nil, api.Errorf(api.CodeReassignmentInProgress,
 				"stream %q is being resharded: try again when it is active", t.Name)
 		case req.Action == shard.SetMode:

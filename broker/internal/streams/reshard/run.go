@@ -48,7 +48,7 @@ func (e *Engine) Run(ctx context.Context) {
 func (e *Engine) scan(ctx context.Context, before map[[16]byte]*watched, wg *sync.WaitGroup) map[[16]byte]*watched {
 	streams := make(map[[16]byte]*watched, len(before))
 	for _, t := range e.route.Metadata.Latest().Streams() {
-		if t.Internal {
+		if t.Internal || t.ReadOnly() {
 			continue
 		}
 		w := before[t.ID]
@@ -78,13 +78,16 @@ func (e *Engine) due(t *metadata.Topic, w *watched) bool {
 	if e.needsRepair(t, w) != nil {
 		wait = min(wait, leaderCheck)
 	}
-	return t.Shards.Updating() || time.Since(w.checked) >= wait
+	return t.Shards.Updating() || t.Shards.Copied || time.Since(w.checked) >= wait
 }
 
 // step proposes at most one revision of a stream's table.
 func (e *Engine) step(ctx context.Context, t *metadata.Topic, w *watched) error {
 	ctx, cancel := e.route.Deadline(ctx)
 	defer cancel()
+	if t.Shards.Copied {
+		return e.adopt(ctx, t)
+	}
 	if t.Shards.Updating() {
 		return e.finish(ctx, t)
 	}
@@ -99,7 +102,7 @@ func (e *Engine) step(ctx context.Context, t *metadata.Topic, w *watched) error 
 	if next := e.expire(ctx, t); next != nil {
 		return e.route.Change(ctx, setShards(t, next))
 	}
-	if !t.Shards.OnDemand || t.ReadOnly() {
+	if !t.Shards.OnDemand {
 		w.samples = nil
 		return nil
 	}

@@ -41,10 +41,17 @@ type Stream struct {
 	*Table
 	Name    string // as the caller knows it; package streams sets it
 	TopicID [16]byte
+	// SourceID is the topic's ID in the other cluster of its mirror, or zero.
+	SourceID [16]byte
 	// Plain marks a topic that was not created as a stream. Its partitions are shards with equal ranges.
 	Plain         bool
 	Retention     time.Duration // below 0: no limit
 	MaxBatchBytes int
+}
+
+// HasID reports whether an ID is that of the stream's topic, in this cluster or in the other one of its mirror.
+func (s *Stream) HasID(id [16]byte) bool {
+	return id == s.TopicID || id == s.SourceID && id != [16]byte{}
 }
 
 // DescribeRequest names a stream.

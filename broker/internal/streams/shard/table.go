@@ -83,6 +83,8 @@ type Table struct {
 	// Pending are the shards that a change adds once their parents are sealed.
 	Pending []Shard `json:"pending,omitempty"`
 	Spares  []Spare `json:"spares,omitempty"`
+	// Copied marks the table of a mirror until the promoted cluster has adopted it. It needs feature.MirroredState.
+	Copied bool `json:"copied,omitempty"`
 }
 
 // New returns a table of n shards with equal ranges.

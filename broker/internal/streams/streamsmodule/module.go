@@ -65,10 +65,10 @@ func (*Module) CheckCut(before, after *metadata.State) error {
 // AdaptCopy keeps the settings, because clients address a stream only by its name.
 func (*Module) AdaptCopy(module.Copy) {}
 
-// Copier is nil, because mirrors do not copy shards.
-func (*Module) Copier() module.Copier { return nil }
+// Copier copies the tables of shards.
+func (m *Module) Copier() module.Copier { return reshard.Copier{Route: m.host.Route} }
 
-// Unmirrored lists the tables of shards, because the mirror of a stream is a plain topic.
+// Unmirrored lists the tables of shards, without which the mirror of a stream is a plain topic.
 func (*Module) Unmirrored(_ context.Context, topics []*metadata.Topic) (items []module.Item, _ error) {
 	for _, t := range topics {
 		if t.Shards != nil {
