@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -12,6 +13,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/recovery"
 	"github.com/flotilla-log/flotilla/broker/internal/recovery/engine"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/ownership"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/membership"
 )
@@ -19,12 +22,27 @@ import (
 func (b *Broker) openRecovery(context.Context) error {
 	e := engine.New(b.route, engine.Config{
 		Identity: b.identity, Levels: b.cfg.Seams.Levels, Now: b.cfg.Seams.Now, Gossiping: b.gossiping,
-		TakeStore: b.fence.TakeOwnership, AtStep: b.cfg.Seams.RecoveryStep,
+		TakeStore: b.takeStore, AtStep: b.cfg.Seams.RecoveryStep,
 		Reconcile: b.reconciler.Run,
 	})
 	b.moduleOperations = ops.With(b.moduleOperations, e)
 	b.runWhenReady("recovery", e.Run)
 	return nil
+}
+
+// takeStore replaces only an owner object that exists. Creating one would hide a mistyped --object-store.
+func (b *Broker) takeStore(ctx context.Context) error {
+	if b.bucket == nil {
+		return ownership.ErrOtherStore
+	}
+	_, err := b.bucket.Stat(ctx, objectstore.OwnerName(b.identity.ClusterID()))
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return ownership.ErrOtherStore
+	}
+	if err != nil {
+		return err
+	}
+	return b.fence.TakeOwnership(ctx)
 }
 
 func (b *Broker) gossiping() (ids []api.BrokerID) {
