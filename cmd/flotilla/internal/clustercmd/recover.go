@@ -61,7 +61,8 @@ func runRecovery(ctx context.Context, a *cli.App, admin *client.Admin, req clien
 	var notSaved error
 	if req.Execute {
 		file = cmp.Or(file, "flotilla-recovery-"+report.ID+".json")
-		if notSaved = saveReport(file, view); notSaved == nil {
+		notSaved = saveReport(file, view)
+		if notSaved == nil {
 			view.ReportFile = file
 		}
 	}
