@@ -38,6 +38,9 @@ const (
 	DefaultMaxSubscriptions = 10_000
 	// MaxInFlight bounds a session's unacknowledged messages in each direction.
 	MaxInFlight = 1024
+	// MaxUnreleased bounds the messages that await a client's PUBREL. It exceeds MaxInFlight, because MQTT 3.1.1 cannot
+	// tell a client that limit.
+	MaxUnreleased = 16 * MaxInFlight
 )
 
 // Errors that have an MQTT reason code. Test for them with errors.Is. All others have an api.Code.

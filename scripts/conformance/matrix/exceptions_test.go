@@ -42,11 +42,6 @@ const (
 )
 
 var exceptions = []exception{
-	{operation: "Switchover", states: "mqtt-session mqtt-shared mqtt-named", refusal: "MQTT sessions",
-		loss: "has no session", reason: "Clients get new sessions, without their backlog"},
-	{operation: "Switchover", states: "mqtt-retained", refusal: "retained MQTT messages", loss: "got none",
-		reason: "The target has no retained messages"},
-
 	{operation: "Add partitions", states: "grpc-keys http-idempotency", refusal: "has key.index=true",
 		reason: "New partitions would separate keys from their history"},
 	{operation: "Add partitions", states: "sqs-ordered.fifo", refusal: "is an SQS FIFO queue",

@@ -159,6 +159,12 @@ const (
 	MQTTTally         = 0x0888
 )
 
+// Mirrors of MQTT's state.
+const (
+	MQTTExport = 0x08A0
+	MQTTImport = 0x08A1
+)
+
 // The search for an MQTT subscriber.
 const (
 	MQTTStoredSubscriber = 0x0890
@@ -313,6 +319,8 @@ var names = map[uint16]string{
 	ReadersEstimate:       "readers.estimate",
 	ReadersMeasure:        "readers.measure",
 	MQTTStoredSubscriber:  "mqtt.stored-subscriber",
+	MQTTExport:            "mqtt.export",
+	MQTTImport:            "mqtt.import",
 	MQTTLiveSubscriber:    "mqtt.live-subscriber",
 	ReadersMQTT:           "readers.mqtt",
 	PulsarAlter:           "pulsar.alter",

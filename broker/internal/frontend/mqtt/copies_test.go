@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 func TestRestoredTopicTakesNoLiveTraffic(t *testing.T) {
@@ -46,10 +47,12 @@ func TestRestoredTopicTakesNoLiveTraffic(t *testing.T) {
 	holds(map[string]int{"successor": 2, "sensors": 1, "copy": 0})
 }
 
-func TestSwitchoverNamesSessionsAndRetainedMessages(t *testing.T) {
+func TestSwitchoverToAnOlderClusterNamesSessionsAndRetainedMessages(t *testing.T) {
 	t.Parallel()
 	s := suite{t, brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: withMQTT})}
-	target := brokertest.Start(t, brokertest.Options{Brokers: 1}).Broker(1)
+	target := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		cfg.Seams.Levels = feature.Range{Oldest: feature.Oldest, Newest: feature.MirroredState - 1}
+	}}).Broker(1)
 	s.persistent(1, "thermostat", false).subscribe("hall/#").disconnect()
 	retained := message("hall/limit", "21")
 	retained.Retain = true

@@ -44,6 +44,9 @@ func (m *Module) AlterReader(ctx context.Context, c module.ReaderChange) error {
 		return c.Refuse("it ends with its last member: unsubscribe its members, or delete their sessions")
 	}
 	ctx = tenancy.WithKey(ctx, tenancy.Of(c.Topic.Name))
-	_, err := m.service.DeleteMQTTSessions(ctx, mqtt.DeleteRequest{ClientIDs: []string{c.Reader.Name}})
+	deleted, err := m.service.DeleteMQTTSessions(ctx, mqtt.DeleteRequest{ClientIDs: []string{c.Reader.Name}})
+	if err == nil && len(deleted) == 0 && c.Topic.ReadOnly() {
+		return c.Refuse("it follows a mirror: delete it at the source")
+	}
 	return err
 }

@@ -51,9 +51,6 @@ func unclaimedFilters(live *metadata.State, t *metadata.Topic) []string {
 	return filters
 }
 
-// Copier is nil, because mirrors do not copy sessions.
-func (*Module) Copier() module.Copier { return nil }
-
 // Unmirrored counts the persistent sessions and the retained messages that depend on the topics.
 func (m *Module) Unmirrored(ctx context.Context, topics []*metadata.Topic) (items []module.Item, _ error) {
 	names := make([]string, len(topics))

@@ -23,6 +23,19 @@ func namedSource(t *metadata.Topic, partition int32) *Source {
 		Named:          mqtt.NamedPrefix + tenancy.Local(t.Name)}
 }
 
+// ID returns the ID of a partition as a named source, or as a source of the rules. It is 0 for an unknown partition.
+func (s *Set) ID(tp api.TopicPartition, named bool) api.PartitionID {
+	t := s.Metadata.Topic(tp.Topic)
+	if t == nil || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
+		return 0
+	}
+	id := api.PartitionID(t.Partitions[tp.Partition].Group)
+	if named {
+		return id | namedBit
+	}
+	return id
+}
+
 // Hides reports whether a record with this name reaches no subscriber, because it would pass for one of another topic.
 func (s *Source) Hides(name string) bool { return s.reserved && mqtt.IsNamed(name) }
 

@@ -42,8 +42,9 @@ func (s *Source) Name(key []byte) string {
 type Sources map[api.PartitionID]*Source
 
 type rule struct {
-	rank  string
-	topic *metadata.Topic
+	rank   string
+	filter string
+	topic  *metadata.Topic
 }
 
 // Table has one tenant's rules.
@@ -54,6 +55,7 @@ type Table struct {
 	// MaxBatchBytes is the largest max.message.bytes of the topics.
 	MaxBatchBytes int
 	rules         filter.Tree[rule]
+	all           []rule
 }
 
 // Set has the rules of one state of the metadata. It never changes.
@@ -78,7 +80,9 @@ func New(cluster *metadata.State) *Set {
 		}
 		t.MaxBatchBytes = max(t.MaxBatchBytes, cluster.TopicConfig(topic, api.NoBroker).MaxMessageBytes)
 		for _, f := range filters {
-			t.rules.Add(f, rule{rank(f), topic})
+			r := rule{rank(f), f, topic}
+			t.rules.Add(f, r)
+			t.all = append(t.all, r)
 		}
 		for _, p := range topic.Partitions {
 			source := &Source{ID: api.PartitionID(p.Group), Of: topic, filters: filters, reserved: s.NamesTopics(),
@@ -106,11 +110,19 @@ func rank(f string) string {
 	return string(out)
 }
 
+// fallback is the rule of the default topic, which every other rule precedes.
+func (t *Table) fallback() rule { return rule{rank: "\xff", topic: t.Default} }
+
+// precedes reports whether r wins if both rules match a name.
+func (r rule) precedes(other rule) bool {
+	return other.topic == nil || cmp.Or(cmp.Compare(r.rank, other.rank), cmp.Compare(r.topic.Name, other.topic.Name)) < 0
+}
+
 // Route returns the partition that stores an MQTT topic, or nil. Among equal filters, the first topic by name wins.
 func (t *Table) Route(name string) *Source {
-	best := rule{"\xff", t.Default}
+	best := t.fallback()
 	t.rules.Match(name, func(r rule) {
-		if best.topic == nil || cmp.Or(cmp.Compare(r.rank, best.rank), cmp.Compare(r.topic.Name, best.topic.Name)) < 0 {
+		if r.precedes(best) {
 			best = r
 		}
 	})

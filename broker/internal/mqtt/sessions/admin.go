@@ -152,5 +152,6 @@ func (s *Service) Usage() mqtt.Usage {
 // Pools returns the memory that the sessions at this broker share.
 func (s *Service) Pools() []pool.Usage {
 	return []pool.Usage{{Name: "mqtt_subscriptions", Used: s.hubs.Subscribed(), Limit: s.hubs.SubscriptionBytes},
-		s.storedUsage(), {Name: "mqtt_named_reads", Used: s.hubs.NamedReads(), Limit: s.hubs.SubscriptionBytes}}
+		s.storedUsage(), {Name: "mqtt_named_reads", Used: s.hubs.NamedReads(), Limit: s.hubs.SubscriptionBytes},
+		s.journalUsage()}
 }

@@ -79,6 +79,8 @@ var (
 func (s *Service) handleCalls() {
 	methodLiveSubscriber.Handle(s.Route.Peers, route.Coded(s.Route, s.onLiveSubscriber))
 	handle(s, methodStoredSubscriber, (*coordinator).onStoredSubscriber)
+	handle(s, methodExport, (*coordinator).onExport)
+	handle(s, methodImport, (*coordinator).onImport)
 	handle(s, methodBatch, (*coordinator).onBatch)
 	handle(s, methodPoll, (*coordinator).onPoll)
 	handle(s, methodRetained, (*coordinator).onRetained)

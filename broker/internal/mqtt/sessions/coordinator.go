@@ -37,6 +37,7 @@ type coordinator struct {
 	storedFull *pool.Warning
 	crossed    sync.Map // the IDs of the due wills that crossWills has handled
 	tallies    tallies
+	linksMu    sync.Mutex // see withLinks
 }
 
 // hosted implements service.Service.
@@ -54,11 +55,13 @@ func (s *Service) NewService(h *replicas.Replica) service.Service {
 	return &hosted{service.NewLeadership(h, func(t *service.Term) (*coordinator, func()) {
 		c := &coordinator{Service: s, machine: m, term: t, replica: h,
 			storedFull: pool.NewWarning(s.Route.Logger, storedPool)}
+		m.journal.Stop()
 		c.newFrom.Store(uint64(s.Route.Metadata.Latest().NextGroup))
 		for _, loop := range []func(context.Context){c.expire, c.followMetadata, c.routeWills, c.forward, c.dispatch} {
 			t.Go(func() { loop(t.Context()) })
 		}
-		return c, func() {}
+		t.Go(func() { c.followLinks(t.Context()) })
+		return c, m.journal.Stop
 	}), m}
 }
 
@@ -137,6 +140,7 @@ func (c *coordinator) onBatch(ctx context.Context, encoded []byte) (reply batchR
 		return reply, err
 	}
 	c.heard.Store(b.Lease, true)
+	c.promoteBefore(ctx, &b)
 	if err := c.expireBefore(ctx, &b); err != nil {
 		return reply, err
 	}
@@ -221,7 +225,7 @@ func (c *coordinator) retainedPage(ctx context.Context, req retainedRequest) ([]
 }
 
 // onBase returns a partition's base. An existing topic that gets a rule begins at its end, so that subscribers do not
-// receive its history.
+// receive its history. A mirror begins at 0, because its copied sessions have the positions of the source.
 func (c *coordinator) onBase(ctx context.Context, id api.PartitionID) (base record.Offset, _ error) {
 	known := false
 	look := func(s *state.State) { base, known = s.Bases[id] }
@@ -234,7 +238,7 @@ func (c *coordinator) onBase(ctx context.Context, id api.PartitionID) (base reco
 		return 0, cmp.Or[error](err, errNoSource)
 	}
 	hasHistory := uint64(id) < c.newFrom.Load() || source.Of.Origin != nil
-	if hasHistory && source.Named == "" {
+	if hasHistory && source.Named == "" && !source.Of.ReadOnly() {
 		base, err = c.endOf(ctx, id)
 	}
 	if err == nil {

@@ -87,6 +87,9 @@ func (c *coordinator) refresh(groups map[uint64]*dispatcher, arrived func()) {
 	gone := maps.Clone(groups)
 	c.read(func(s *state.State) {
 		for id, g := range s.Groups {
+			if g.Mirror != "" {
+				continue
+			}
 			delete(gone, id)
 			if groups[id] == nil {
 				groups[id] = &dispatcher{id: id, key: g.Key, tried: map[state.Ref]map[state.Conn]bool{}}

@@ -63,8 +63,9 @@
 //   - When a publication ends and others of its session wait, one goroutine starts those.
 //   - The hubs read the log.
 //
-// The coordinator's goroutines end with its term: expire, followMetadata, routeWills, dispatch, forward, and one for
-// each outbox whose batch is being appended. They read the state under the machine's lock, and propose without it.
+// The coordinator's goroutines end with its term: expire, followMetadata, followLinks, routeWills, dispatch, forward,
+// and one for each outbox whose batch is being appended. They read the state under the machine's lock, and propose
+// without it.
 //
 // The lock order is Service.mu, space.sampling, session.loading, session.mu, the hub's lock, link.mu. A link calls back
 // without its lock. A session submits its subscriptions and deliveries under session.mu, which gives the commands their

@@ -56,6 +56,7 @@ var outcomeErrors = map[state.Outcome]error{
 	state.NotOwner:  mqtt.ErrNotOwner,
 	state.NoSpace:   api.Errorf(state.DiskFull.Code, "%s", state.DiskFull.Text),
 	state.Full:      fmt.Errorf("%w: the store of sessions or retained messages is full", mqtt.ErrLimit),
+	state.Mirrored:  errMirrored,
 	state.Crowded:   api.Errorf(api.CodeCoordinatorNotAvailable, "too many connections wait to take over a session"),
 	state.Congested: api.Errorf(api.CodeCoordinatorNotAvailable, "too many messages wait for their partitions"),
 }
@@ -277,6 +278,8 @@ func (l *link) handle(e state.Event) {
 	case x == nil:
 	case e.Kind == state.TakenOver:
 		x.takenOver()
+	case e.Kind == state.Moved:
+		x.stop(errMirrored)
 	case e.Kind == state.Assigned:
 		x.assign(e)
 	default:

@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/mirroring"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 	"github.com/flotilla-log/flotilla/broker/internal/replicated"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -30,11 +31,15 @@ var definition = &replicated.Definition[state.State, *state.Batch]{
 type machine struct {
 	*replicated.Machine[state.State, *state.Batch]
 	applied wake.Notifier
+	journal mirroring.Journal
 }
 
 func newMachine() *machine {
 	m := &machine{}
-	m.Machine = replicated.New(definition, func(*state.State) { m.applied.Notify() })
+	m.Machine = replicated.New(definition, func(s *state.State) {
+		m.journal.Record(s.Touched())
+		m.applied.Notify()
+	})
 	return m
 }
 

@@ -19,8 +19,6 @@ const (
 	maxFollower = 64 << 10
 	// stagedBytes is how much a broker has in outboxes before each session sends one message at a time.
 	stagedBytes = 1 << 20
-	// maxUnreleased exceeds mqtt.MaxInFlight, because MQTT 3.1.1 cannot tell a client that limit.
-	maxUnreleased = 16 * mqtt.MaxInFlight
 )
 
 var errEarlierFailed = api.Errorf(api.CodeLeaderNotAvailable,
@@ -85,8 +83,8 @@ func (x *session) enqueue(p *publication) (queued, start bool, _ error) {
 	case p.stateful && p.message.Size() > mqtt.MaxMessage:
 		return false, false, api.Errorf(api.CodeMessageTooLarge,
 			"a retained or QoS 2 message must not exceed %d bytes", mqtt.MaxMessage)
-	case p.packetID != 0 && !repeated && len(x.inbound) >= maxUnreleased:
-		return false, false, fmt.Errorf("%w: %d messages await PUBREL", mqtt.ErrLimit, maxUnreleased)
+	case p.packetID != 0 && !repeated && len(x.inbound) >= mqtt.MaxUnreleased:
+		return false, false, fmt.Errorf("%w: %d messages await PUBREL", mqtt.ErrLimit, mqtt.MaxUnreleased)
 	case p.packetID != 0:
 		x.inbound[p.packetID] = true
 	}

@@ -96,6 +96,9 @@ func (sp *space) reportFull(err error) {
 	sp.warn(err)
 }
 
+var errStateTopicTaken = api.Errorf(api.CodeCoordinatorNotAvailable, "MQTT needs the topic name %s: delete that topic",
+	mqtt.StateTopic)
+
 func (sp *space) createTopics(ctx context.Context) (none struct{}, _ error) {
 	s := sp.service
 	level, err := s.Route.Level(feature.MQTT, api.CodeCoordinatorNotAvailable)
@@ -106,7 +109,7 @@ func (sp *space) createTopics(ctx context.Context) (none struct{}, _ error) {
 		return none, api.Errorf(api.CodeCoordinatorNotAvailable,
 			"MQTT needs feature level %d and the cluster has %d: upgrade all brokers first", feature.MQTT, level)
 	case t != nil && !t.Internal:
-		return none, api.Errorf(api.CodeCoordinatorNotAvailable, "MQTT needs the topic name %s: delete that topic", t.Name)
+		return none, errStateTopicTaken
 	}
 	for _, name := range []string{mqtt.StateTopic, sp.tenant.Qualify(mqtt.DefaultTopic)} {
 		if s.Route.Metadata.Latest().Topic(name) != nil {

@@ -45,7 +45,8 @@ func describeEvent(lease uint64, e state.Event) string {
 		return fmt.Sprintf("%s is to deliver offset %d", conn, e.Ref.Offset)
 	}
 	return conn + map[state.EventKind]string{state.TakenOver: " has lost its session", state.Yield: " is to yield",
-		state.Turn: " is to claim again", state.CaughtUp: " may publish", state.Blocked: " waits for disk space"}[e.Kind]
+		state.Turn: " is to claim again", state.CaughtUp: " may publish", state.Blocked: " waits for disk space",
+		state.Moved: " has lost its session to another cluster"}[e.Kind]
 }
 
 func describe(m *machine) map[string]string {
@@ -87,7 +88,9 @@ func describeSession(x *state.Session, out map[string]string) {
 	var f facts
 	name := qualified(x.Key.Tenant, x.Key.Name)
 	f.note(x.Owner != state.Conn{}, "at %s", describeConn(x.Owner))
-	f.note(x.Owner == state.Conn{}, "offline since %d s", x.DisconnectedMs/1000)
+	f.note(x.Mirror != "", "follows %s", x.Mirror)
+	f.note(x.InUseElsewhere(), "in use there")
+	f.note(x.Owner == state.Conn{} && !x.InUseElsewhere(), "offline since %d s", x.DisconnectedMs/1000)
 	f.note(x.User != "", "user %s", x.User)
 	f.note(x.Will != nil, "has a will")
 	f.note(x.Behind, "behind")
@@ -108,6 +111,7 @@ func describeSession(x *state.Session, out map[string]string) {
 
 func describeGroup(g *state.Group) string {
 	f := facts{fmt.Sprint("position ", g.Positions[tracePartition])}
+	f.note(g.Mirror != "", "follows %s", g.Mirror)
 	for _, ref := range slices.SortedFunc(maps.Keys(g.Pending), state.Ref.Compare) {
 		holder := g.Pending[ref]
 		f.note(holder != state.Conn{}, "%d at %s", ref.Offset, describeConn(holder))

@@ -32,7 +32,7 @@ import (
 //	settle CONN OFFSET, decline CONN OFFSET        for a message of the shared subscription
 //	resend LEASE SEQUENCE    a copy of an earlier batch reaches the log
 //
-// The coordinator's commands:
+// The coordinator's commands, besides those of mirrorChange:
 //
 //	wait S                   time passes, and the coordinator expires what is due
 //	end-lease LEASE, evict CONN CLIENT, delete CLIENT, drop-tenant T
@@ -193,7 +193,7 @@ func (tr *tracer) publishOf(e *machinetest.Event, clientID string) state.Change 
 // coordinatorChanges returns false if the event is not the coordinator's.
 func (tr *tracer) coordinatorChanges(e *machinetest.Event) (changes []state.Change, ok bool) {
 	s := tr.Machine.current()
-	var change state.Change
+	change := mirrorChange(e)
 	switch e.Verb {
 	case "wait":
 		tr.nowMs += 1000 * e.Number(e.Next())
@@ -244,7 +244,7 @@ func outboxChange(e *machinetest.Event, producer api.ProducerID) state.Change {
 
 var outcomeNames = map[state.Outcome]string{state.Done: "done", state.Present: "present", state.Fenced: "fenced",
 	state.NotOwner: "not the owner", state.Full: "full", state.NoSpace: "no space", state.Queued: "queued",
-	state.Crowded: "crowded", state.Congested: "congested"}
+	state.Crowded: "crowded", state.Congested: "congested", state.Mirrored: "mirrored"}
 
 func describeResult(result any) (lines []string) {
 	outcomes, ok := result.([]state.Outcome)

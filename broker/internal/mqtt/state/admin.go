@@ -15,11 +15,11 @@ type Idle struct {
 }
 
 func (i Idle) selects(x *Session) bool {
-	return !i.Required || x.Owner == Conn{} && x.DisconnectedMs <= i.SinceMs
+	return !i.Required || x.Owner == Conn{} && x.Mirror == "" && x.DisconnectedMs <= i.SinceMs
 }
 
-// Delete ends a session as its expiry would, and disconnects its owner. The outcome is Present if it did. It needs
-// feature.MQTTOrder.
+// Delete ends a session as its expiry would, and disconnects its owner. The outcome is Present if it did. It leaves
+// a mirrored session. It needs feature.MQTTOrder.
 type Delete struct {
 	Client Key
 	Idle   Idle
@@ -27,7 +27,7 @@ type Delete struct {
 
 func (c *Delete) apply(s step) Outcome {
 	x := s.clients[c.Client]
-	if x == nil || !c.Idle.selects(x) {
+	if x == nil || x.Mirror != "" || !c.Idle.selects(x) {
 		return Done
 	}
 	x.Expiry = 0
@@ -80,6 +80,7 @@ func (x *Session) describe() mqtt.SessionInfo {
 	info := mqtt.SessionInfo{ClientID: x.Key.Name, User: tenancy.Local(x.User), Connected: x.Owner != Conn{},
 		Expiry: x.Expiry, Subscriptions: int32(len(x.Subscriptions)), Unacknowledged: int32(len(x.Flights)),
 		Bytes: int64(x.charged)}
+	info.Connected = info.Connected || x.InUseElsewhere()
 	if !info.Connected {
 		info.DisconnectedMs = x.DisconnectedMs
 	}

@@ -1,9 +1,6 @@
 package state
 
-import (
-	"cmp"
-	"math"
-)
+import "cmp"
 
 // This file is the stored format of checkpoints. A change needs a feature level.
 
@@ -18,6 +15,10 @@ func (s *State) fields(codec *Codec) {
 	positions(codec, &s.Bases)
 	if codec.extended {
 		table(codec, &s.Waiting, Key.Compare, key, func(c *Codec, v *[]Conn) { list(c, v, conn) })
+	}
+	if codec.mirrors {
+		s.mirrorFields(codec)
+		flag(codec, &codec.users)
 	}
 	if codec.users {
 		table(codec, &s.WillUsers, cmp.Compare, number, text)
@@ -94,11 +95,14 @@ func lease(c *Codec, p **Lease) {
 }
 
 func group(c *Codec, p **Group) {
-	v := target(c, p)
-	number(c, &v.ID)
-	key(c, &v.Key)
-	positions(c, &v.Positions)
-	table(c, &v.Pending, Ref.Compare, ref, conn)
+	target(c, p).fields(c)
+}
+
+func (g *Group) fields(c *Codec) {
+	number(c, &g.ID)
+	key(c, &g.Key)
+	positions(c, &g.Positions)
+	table(c, &g.Pending, Ref.Compare, ref, conn)
 }
 
 func entry(c *Codec, p **Entry) {
@@ -122,9 +126,12 @@ func outbox(c *Codec, p **Outbox) {
 }
 
 func retained(c *Codec, p **Retained) {
-	v := target(c, p)
-	message(c, &v.Message)
-	ref(c, &v.Ref)
+	target(c, p).fields(c)
+}
+
+func (r *Retained) fields(c *Codec) {
+	message(c, &r.Message)
+	ref(c, &r.Ref)
 }
 
 // derive builds the indexes and counters of a state from New. It returns false if the stored parts disagree.
@@ -167,6 +174,7 @@ func (s *State) derive() bool {
 			s.charge(tenant, retainedBytes, MessageBytes(r.Message))
 		}
 	}
+	s.touched = nil
 	return true
 }
 
@@ -174,17 +182,14 @@ func (s *State) deriveSession(x *Session) {
 	s.clients[x.Key] = x
 	if l := s.Leases[x.Owner.Lease]; l != nil {
 		put(&l.sessions, x.Owner.Number, x)
-	} else if x.deadline() != math.MaxInt64 {
-		s.timed[x.ID] = x
+	} else {
+		s.schedule(x)
 	}
-	for name, sub := range x.Subscriptions {
-		x.itemBytes += sub.bytes()
+	for name := range x.Subscriptions {
 		if g := s.shares[Key{x.Key.Tenant, name}]; g != nil {
 			put(&g.members, x.ID, x)
 		}
 	}
-	for _, f := range x.Flights {
-		x.itemBytes += f.bytes()
-	}
+	x.countItems()
 	s.account(x)
 }

@@ -11,13 +11,14 @@ import (
 // field, and decoding copies all bytes.
 type Codec struct {
 	decoding bool
-	extended bool // the encoding has extendedFormat, or willUsersFormat
-	users    bool // the encoding has willUsersFormat
+	extended bool // the encoding has extendedFormat, or a later one
+	users    bool // the encoding has State.WillUsers
+	mirrors  bool // the encoding has mirrorsFormat
 	in       wire.Reader
 	out      []byte
 }
 
-// Encodable is a pointer to a Batch, Session, Page, Events or State.
+// Encodable is a pointer to a Batch, Session, Group, Retained, Page, Events or State.
 type Encodable interface{ fields(*Codec) }
 
 // format begins each encoding. It lies in the range of a state machine's commands.
@@ -30,6 +31,10 @@ const extendedFormat = 0x81
 // willUsersFormat adds State.WillUsers to extendedFormat. It is written from the first Claim on.
 const willUsersFormat = 0x82
 
+// mirrorsFormat adds the links of sessions and groups to extendedFormat, and a flag that says whether State.WillUsers
+// follows. It is written while the state has Links, which takes a command of feature.MirroredState.
+const mirrorsFormat = 0x83
+
 type extensible interface{ extended() bool }
 
 // Encode returns the stored form of v.
@@ -40,6 +45,9 @@ func Encode(v Encodable) []byte {
 	}
 	if s, ok := v.(*State); ok && s.WillUsers != nil {
 		c.extended, c.users, c.out[0] = true, true, willUsersFormat
+	}
+	if s, ok := v.(*State); ok && len(s.Links) > 0 {
+		c.extended, c.mirrors, c.out[0] = true, true, mirrorsFormat
 	}
 	v.fields(&c)
 	return c.out
@@ -52,7 +60,8 @@ func Decode(b []byte, v Encodable) error {
 	_, mayExtend := v.(extensible)
 	_, isState := v.(*State)
 	c.users = isState && first == willUsersFormat
-	c.extended = c.users || mayExtend && first == extendedFormat
+	c.mirrors = isState && first == mirrorsFormat
+	c.extended = c.users || c.mirrors || mayExtend && first == extendedFormat
 	if first != format && !c.extended {
 		c.in.FailWith(wire.ErrNewerFormat)
 	}

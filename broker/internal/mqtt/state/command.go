@@ -50,6 +50,7 @@ const (
 	Queued            // the connection waits for earlier ones of its client ID
 	Crowded           // too many connections wait
 	Congested         // the outboxes are full for now
+	Mirrored          // the session is in use in another cluster
 )
 
 // EventKind says what an Event reports. The values are stored.
@@ -64,6 +65,7 @@ const (
 	Turn                       // Conn is to repeat its Claim
 	CaughtUp                   // the session of Conn is no longer Behind
 	Blocked                    // the session of Conn stays Behind, because of Refusal
+	Moved                      // Conn has lost its session to another cluster
 )
 
 // Event is news for a broker.
@@ -87,6 +89,7 @@ var DiskFull = Refusal{api.CodeStorageFull, "the disk is full: publish the messa
 // Apply returns an outcome for each command, which must not be changed. ok is false if the lease has ended, or has
 // gone past the batch.
 func (s *State) Apply(b *Batch) (outcomes []Outcome, ok bool) {
+	s.clearTouched()
 	l := s.Leases[b.Lease]
 	switch {
 	case b.Lease == 0:

@@ -34,6 +34,9 @@ var changes = map[byte]Change{
 	claimTag: &Claim{}, withdrawTag: &Withdraw{}, 11: &Closing{}, 12: &Resubscribe{}, 13: &OrderedPublish{},
 	refuseTag: &Refuse{}, evictTag: &Evict{}, 46: &Delete{},
 
+	// These need feature.MirroredState.
+	50: &CopySession{}, 51: &CopyGroup{}, 52: &CopyRetained{}, 53: &DropCopy{}, 54: &Demote{}, 55: &Promote{},
+
 	// This needs feature.Recovery.
 	63: &Recover{},
 }

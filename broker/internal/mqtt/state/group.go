@@ -12,7 +12,7 @@ const (
 	groupWindow  = 4096
 )
 
-// Group is a shared subscription. It exists while a session has its filter.
+// Group is a shared subscription. It exists while a session has its filter, or while it follows a mirror.
 type Group struct {
 	ID  uint64
 	Key Key
@@ -20,6 +20,8 @@ type Group struct {
 	Positions Positions
 	// Pending has the connection that is to deliver each message, or none if it has ended or declined.
 	Pending map[Ref]Conn
+	// Mirror names the link that the group follows, or is empty. See mirrored.go.
+	Mirror string
 
 	members map[uint64]*Session
 	held    map[Conn]int // counts Pending
@@ -31,9 +33,14 @@ type Share struct {
 	Ref   Ref
 }
 
+func isShared(name string) bool {
+	share, _ := filter.SplitShared(name)
+	return share != ""
+}
+
 // join returns false if there are too many groups. It ignores a subscription that is not shared.
 func (s *State) join(x *Session, sub Subscription) bool {
-	if name, _ := filter.SplitShared(sub.Filter); name == "" {
+	if !isShared(sub.Filter) {
 		return true
 	}
 	key := Key{x.Key.Tenant, sub.Filter}
@@ -51,6 +58,7 @@ func (s *State) join(x *Session, sub Subscription) bool {
 		g.Positions.Advance(sub.Since)
 	}
 	put(&g.members, x.ID, x)
+	s.touch(GroupItem, key)
 	return true
 }
 
@@ -59,12 +67,18 @@ func (s *State) leave(x *Session, name string) {
 	if g == nil {
 		return
 	}
-	if delete(g.members, x.ID); len(g.members) == 0 {
-		delete(s.Groups, g.ID)
-		delete(s.shares, g.Key)
-		s.charge(g.Key.Tenant, groupCount, -1)
-		s.charge(g.Key.Tenant, sessionBytes, -pendingBytes*len(g.Pending))
+	delete(g.members, x.ID)
+	s.touch(GroupItem, g.Key)
+	if len(g.members) == 0 && g.Mirror == "" {
+		s.endGroup(g)
 	}
+}
+
+func (s *State) endGroup(g *Group) {
+	delete(s.Groups, g.ID)
+	delete(s.shares, g.Key)
+	s.charge(g.Key.Tenant, groupCount, -1)
+	s.charge(g.Key.Tenant, sessionBytes, -pendingBytes*len(g.Pending))
 }
 
 // Connected counts the members that have a connection.
@@ -136,6 +150,7 @@ func (s *State) settle(c Conn, share Share) {
 	if g := s.Groups[share.Group]; g.holds(c, share.Ref) {
 		delete(g.Pending, share.Ref)
 		g.count(c, -1)
+		s.touch(GroupItem, g.Key)
 		s.charge(g.Key.Tenant, sessionBytes, -pendingBytes)
 	}
 }
@@ -161,7 +176,7 @@ type Assign struct {
 
 func (c *Assign) apply(s step) Outcome {
 	g := s.Groups[c.Group]
-	if g == nil {
+	if g == nil || g.Mirror != "" {
 		return Done
 	}
 	holder, pending := g.Pending[c.Ref]
@@ -178,6 +193,7 @@ func (c *Assign) apply(s step) Outcome {
 		s.notify(c.To.Lease, Event{Kind: Assigned, Conn: c.To.Number, ID: g.ID, Ref: c.Ref, Options: options})
 	}
 	g.hold(c.Ref, holder)
+	s.touch(GroupItem, g.Key)
 	return Done
 }
 
@@ -214,7 +230,9 @@ func (g *Group) Unwanted(declined map[Conn]bool) bool {
 type Discard struct{ Share }
 
 func (c *Discard) apply(s step) Outcome {
-	s.settle(Conn{}, c.Share)
+	if g := s.Groups[c.Group]; g != nil && g.Mirror == "" {
+		s.settle(Conn{}, c.Share)
+	}
 	return Done
 }
 
@@ -225,8 +243,9 @@ type Skip struct {
 }
 
 func (c *Skip) apply(s step) Outcome {
-	if g := s.Groups[c.Group]; g != nil {
+	if g := s.Groups[c.Group]; g != nil && g.Mirror == "" {
 		g.Positions.Advance(c.To)
+		s.touch(GroupItem, g.Key)
 	}
 	return Done
 }

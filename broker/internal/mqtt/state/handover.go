@@ -44,6 +44,9 @@ func (c *Claim) apply(s step) Outcome {
 	case !c.mayUse(x):
 		s.dequeue(c.Key, s.conn)
 		return NotOwner
+	case x != nil && x.Mirror != "":
+		s.dequeue(c.Key, s.conn)
+		return Mirrored
 	case !s.admitsClaim(&c.Terms, x):
 		s.dequeue(c.Key, s.conn)
 		return Full

@@ -15,6 +15,9 @@ func (p Positions) MarkNamed() { p[namedMark] = 1 }
 // Named reports whether the positions have the mark of MarkNamed.
 func (p Positions) Named() bool { return p[namedMark] != 0 }
 
+// IsPartition reports whether a key of Positions is not the mark.
+func IsPartition(id api.PartitionID) bool { return id != namedMark }
+
 // Partitions counts the positions without the mark.
 func (p Positions) Partitions() int {
 	if p.Named() {

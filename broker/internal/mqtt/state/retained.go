@@ -72,6 +72,7 @@ func (s *State) retain(tenant tenancy.Key, r *Retained) {
 		return
 	}
 	s.chargeRetained(tenant, r.user, reservedBytes(r.Message))
+	s.touch(RetainedItem, Key{tenant, r.Message.Topic})
 	list := s.Retained[tenant]
 	i, found := s.findRetained(tenant, r.Message.Topic)
 	if found {
@@ -100,6 +101,7 @@ func (s *State) dropRetained(tenant tenancy.Key, drop func(*mqtt.Message) bool) 
 			return false
 		}
 		s.chargeRetained(tenant, r.user, -MessageBytes(r.Message))
+		s.touch(RetainedItem, Key{tenant, r.Message.Topic})
 		return true
 	})
 	s.setRetained(tenant, list)

@@ -23,6 +23,8 @@ type Session struct {
 	Inbound map[uint16]uint64
 	// Behind says that messages of the client's earlier connections are not in the log yet.
 	Behind bool
+	// Mirror names the link that the session follows, or is empty. See mirrored.go.
+	Mirror string
 
 	itemBytes, charged, chargedTransient int
 	holder                               holder
@@ -97,9 +99,25 @@ type Flight struct {
 
 func (f Flight) bytes() int { return itemOverhead + len(f.RetainedTopic) + 4*len(f.SubscriptionIDs) }
 
+// countItems sets itemBytes.
+func (x *Session) countItems() {
+	x.itemBytes = 0
+	for _, sub := range x.Subscriptions {
+		x.itemBytes += sub.bytes()
+	}
+	for _, f := range x.Flights {
+		x.itemBytes += f.bytes()
+	}
+}
+
+func (x *Session) totalBytes() int {
+	return x.bytes() + x.itemBytes + positionBytes*(len(x.Positions)+len(x.Inbound))
+}
+
 // account charges a session's current size.
 func (s *State) account(x *Session) {
-	n := x.bytes() + x.itemBytes + positionBytes*(len(x.Positions)+len(x.Inbound))
+	s.touchSession(x)
+	n := x.totalBytes()
 	s.charge(x.Key.Tenant, sessionBytes, n-x.charged)
 	x.charged = n
 	if x.Expiry > 0 {
@@ -121,6 +139,9 @@ func (c *Connect) apply(s step) Outcome {
 	x := s.clients[c.Key]
 	if !c.mayUse(x) {
 		return NotOwner
+	}
+	if x != nil && x.Mirror != "" {
+		return Mirrored
 	}
 	if !s.admits(c.Key.Tenant, c.growth(x)) {
 		return Full
@@ -200,6 +221,9 @@ func (s *State) disconnect(x *Session, nowMs int64) {
 // deadlines returns when an offline session's will is due, and when the session ends.
 func (x *Session) deadlines() (willMs, endMs int64) {
 	willMs, endMs = math.MaxInt64, math.MaxInt64
+	if x.Mirror != "" && x.Expiry > 0 {
+		return willMs, endMs
+	}
 	if x.Expiry != mqtt.NeverExpires {
 		endMs = x.DisconnectedMs + 1000*int64(x.Expiry)
 	}
@@ -214,6 +238,13 @@ func (x *Session) deadline() int64 {
 	return min(willMs, endMs)
 }
 
+// schedule lets Expire find an offline session that has a deadline.
+func (s *State) schedule(x *Session) {
+	if x.deadline() != math.MaxInt64 {
+		s.timed[x.ID] = x
+	}
+}
+
 func (s *State) expire(x *Session, nowMs int64) {
 	willMs, endMs := x.deadlines()
 	if x.Will != nil && willMs <= nowMs {
@@ -226,11 +257,11 @@ func (s *State) expire(x *Session, nowMs int64) {
 	}
 	delete(s.timed, x.ID)
 	if endMs > nowMs {
-		if s.account(x); x.deadline() != math.MaxInt64 {
-			s.timed[x.ID] = x
-		}
+		s.account(x)
+		s.schedule(x)
 		return
 	}
+	s.touchSession(x)
 	for name := range x.Subscriptions {
 		s.leave(x, name)
 	}

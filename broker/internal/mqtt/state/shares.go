@@ -71,11 +71,16 @@ func (s *State) hold(x *Session, exists bool) {
 	s.held.add(x.holder, x.held, -1)
 	x.holder, x.held = holder{x.Key.Tenant, x.User}, size{}
 	if exists {
-		extra := sessionExtra + entriesExtra(len(x.Subscriptions), subscriptionExtra) +
-			entriesExtra(len(x.Flights), flightExtra) + len(x.Inbound)*inboundExtra
-		x.held = sizeOf(&x.Terms, x.charged, MessageBytes(x.Will), extra)
+		x.held = x.footprint(x.charged)
 	}
 	s.held.add(x.holder, x.held, 1)
+}
+
+// footprint returns the size of a session that is charged some bytes.
+func (x *Session) footprint(charged int) size {
+	extra := sessionExtra + entriesExtra(len(x.Subscriptions), subscriptionExtra) +
+		entriesExtra(len(x.Flights), flightExtra) + len(x.Inbound)*inboundExtra
+	return sizeOf(&x.Terms, charged, MessageBytes(x.Will), extra)
 }
 
 func entriesExtra(entries, each int) int { return min(entries, 1)*firstEntryExtra + entries*each }

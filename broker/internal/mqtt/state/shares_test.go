@@ -154,6 +154,7 @@ func TestWorstRetainedMessages(t *testing.T) {
 	pooltest.CheckCharge(t, func() (any, int64) {
 		s := New()
 		for i := range 4000 {
+			s.clearTouched() // as each batch does
 			s.retain("", &Retained{Message: &mqtt.Message{Topic: fmt.Sprintf("%04d", i), Payload: []byte{1}, Retain: true}})
 		}
 		return s, int64(s.usage[""][retainedBytes])

@@ -77,6 +77,8 @@ type State struct {
 	// WillUsers stores the Entry.User of Wills, so that a will is checked against the ACLs after a restart too. It is nil
 	// until the first Claim, which shows that all brokers have feature.MQTTOrder.
 	WillUsers map[uint64]string
+	// Links has, in order, the mirror links that have had a session or a group since their last Promote.
+	Links []string
 
 	clients  map[Key]*Session
 	shares   map[Key]*Group
@@ -90,6 +92,7 @@ type State struct {
 	retainedBy map[holder]int
 	// expired is for Tally.Expired. No checkpoint has it, so no command may depend on it.
 	expired map[tenancy.Key]int64
+	touched []Item
 }
 
 // New returns an empty state.
@@ -142,6 +145,7 @@ func (s *State) dropTenant(tenant tenancy.Key, nowMs int64) {
 			s.evict(x, nowMs)
 		}
 	}
+	s.releaseGroups(func(g *Group) bool { return g.Key.Tenant == tenant })
 	s.dropRetained(tenant, func(*mqtt.Message) bool { return true })
 	delete(s.expired, tenant)
 }

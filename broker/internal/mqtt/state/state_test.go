@@ -148,6 +148,10 @@ func randomBatch(rng *rand.Rand, s *State) *Batch {
 	if o := s.Outboxes[1]; o != nil {
 		producer = o.Producer
 	}
+	link, item := pick("x", "y"), Item{ItemKind(1 + id), Key{tenant, pick("a", "b", name)}}
+	copied := &Session{Terms: Terms{client, "u", rng.Uint32N(4), 1, m, 5}, DisconnectedMs: int64(id),
+		Subscriptions: map[string]Subscription{name: {mqtt.Subscription{Filter: name}, Positions{1: 1}, nil}},
+		Flights:       map[uint16]Flight{1: {Order: 1, PacketID: 1}}}
 	all := []Change{
 		&Decline{share}, &Discard{share}, &Stall{1, producer},
 		&Claim{Connect{Terms{client, "u", rng.Uint32N(4), rng.Uint32N(3), m, 5}, yes, yes}},
@@ -161,6 +165,9 @@ func randomBatch(rng *rand.Rand, s *State) *Batch {
 		&Close{yes, rng.Uint32N(3)}, &Expire{rng.Int64N(3000)}, &Adopt{share.Ref}, &Forget{1},
 		&Skip{share.Group, Positions{1: 2}}, &SetProducer{1, producer, api.ProducerID{ID: 5}},
 		&Withdraw{client}, &Evict{client, c}, &Closing{Close{yes, rng.Uint32N(3)}}, &Delete{client, Idle{yes, 0}},
+		&CopySession{link, copied}, &Promote{link}, &Demote{link, item}, &DropCopy{link, item},
+		&CopyGroup{link, &Group{Key: Key{tenant, "$share/g/a"}, Pending: map[Ref]Conn{share.Ref: {}}}},
+		&CopyRetained{tenant, &Retained{Message: m}},
 		&ExpireRetained{tenant, 5000}, &EndLease{c.Lease}, &DropTenant{tenant},
 	}
 	return batchOf(s, c, all[min(rng.IntN(len(all)), rng.IntN(len(all)))])
