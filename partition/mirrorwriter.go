@@ -159,7 +159,7 @@ func (w *MirrorWriter) propose(ctx context.Context, batch, extensions []byte) er
 		if err := s.checkOffset(sub); err != nil {
 			return err
 		}
-		if err := s.space.check(len(batch), h.Attributes.IsControl()); err != nil {
+		if err := s.space.check(len(batch), h.Attributes.IsControl() || h.Count == 0); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 		record.Stamp(batch, h.BaseOffset, int32(s.term))

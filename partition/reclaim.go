@@ -74,7 +74,7 @@ func (r *Replica) SettledBytes(before record.Offset) (n int64) {
 		case to >= seg.NextOffset: // the whole file goes, with the records that were deleted earlier
 			n += seg.Bytes
 		default:
-			n += int64(float64(seg.Bytes) * float64(count) / float64(seg.NextOffset-seg.BaseOffset))
+			n += shareOf(seg, from, to)
 		}
 	}
 	return n

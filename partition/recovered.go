@@ -17,7 +17,7 @@ import (
 
 const (
 	// A marker follows the first batch of its transaction by at most markerDelayMax, by clocks that may differ by
-	// markerSkewMax. The search for it reads at most markerSearchBytes.
+	// markerSkewMax. A search reads at most markerSearchBytes beyond the start of its last transaction.
 	markerSkewMax     = time.Minute
 	markerDelayMax    = 20 * time.Minute
 	markerSearchBytes = 1 << 30
@@ -61,42 +61,54 @@ func (s *sequencer) lostBatches(id int64) bool {
 	return s.next-p.last().base > record.RecoveryGap/2
 }
 
-// FindCommits reports for each of another partition's open transactions whether this log has its commit marker. It
-// uses their ProducerID, Number and Since.
-func (r *Replica) FindCommits(ctx context.Context, open []OpenTransaction) ([]bool, error) {
-	committed := make([]bool, len(open))
-	wanted, from, to := r.knownProducers(open)
+// CommitSearch asks whether a log has the commits of transactions that are open in other partitions.
+type CommitSearch struct {
+	// Open needs only ProducerID, Number and Since.
+	Open []OpenTransaction
+	// InCommand calls visit for each transaction that a command of the Machine commits. With nil, only markers count.
+	InCommand func(command []byte, visit func(producer int64, number uint64))
+}
+
+// FindCommits reports for each transaction whether the log has its commit. A marker in a dead entry counts too, because
+// it is only proposed after the decision. complete is false if the search has reached its limit.
+func (r *Replica) FindCommits(ctx context.Context, q CommitSearch) (committed []bool, complete bool, err error) {
+	committed = make([]bool, len(q.Open))
+	wanted, from, to := r.wantedCommits(q)
 	if len(wanted) == 0 {
-		return committed, nil
+		return committed, true, nil
 	}
+	note := func(producer int64, number uint64) {
+		for _, i := range wanted[producer] {
+			committed[i] = committed[i] || q.Open[i].Number == number
+		}
+	}
+	bytes := 0
 	index, last, err := r.firstEntrySince(from.Add(-markerSkewMax))
-	for bytes := 0; err == nil && index <= last && bytes < markerSearchBytes; index++ {
+	for ; err == nil && index <= last && bytes < markerSearchBytes; index++ {
 		var e raft.Log
 		if err = r.entry(index, &e); err != nil || e.AppendedAt.After(to.Add(markerDelayMax)) {
 			break
 		}
-		bytes += len(e.Data)
-		if producer, number, ok := commitMarker(&e); ok {
-			for _, i := range wanted[producer] {
-				committed[i] = committed[i] || open[i].Number == number
-			}
+		if e.AppendedAt.After(to) {
+			bytes += len(e.Data)
 		}
+		q.eachCommit(&e, note)
 		err = ctx.Err()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: searching for transaction markers: %w", r.cfg.Name, err)
+		return nil, false, fmt.Errorf("%s: searching for commits: %w", r.cfg.Name, err)
 	}
-	return committed, nil
+	return committed, bytes < markerSearchBytes, nil
 }
 
-// knownProducers returns the indexes of the transactions whose producers have written here, by producer, and the times
-// at which the first and the last of them began.
-func (r *Replica) knownProducers(open []OpenTransaction) (indexes map[int64][]int, from, to time.Time) {
+// wantedCommits returns the indexes of the transactions whose commits the log can have, by producer, and the times at
+// which the first and the last of them began.
+func (r *Replica) wantedCommits(q CommitSearch) (indexes map[int64][]int, from, to time.Time) {
 	r.state.mu.RLock()
 	defer r.state.mu.RUnlock()
 	indexes = map[int64][]int{}
-	for i, t := range open {
-		if t.Number == 0 || r.state.producers.get(t.ProducerID) == nil {
+	for i, t := range q.Open {
+		if t.Number == 0 || q.InCommand == nil && r.state.producers.get(t.ProducerID) == nil {
 			continue
 		}
 		if len(indexes) == 0 || t.Since.Before(from) {
@@ -133,16 +145,18 @@ func (r *Replica) entry(index uint64, e *raft.Log) error {
 	return nil
 }
 
-// commitMarker returns the transaction that an entry commits. A dead entry counts too, because a marker is only
-// proposed after the decision.
-func commitMarker(e *raft.Log) (producer int64, number uint64, ok bool) {
+func (q *CommitSearch) eachCommit(e *raft.Log, visit func(producer int64, number uint64)) {
 	if !raftlog.IsBatch(e.Type, e.Data) {
-		return 0, 0, false
+		if e.Type == raft.LogCommand && q.InCommand != nil {
+			q.InCommand(e.Data, visit)
+		}
+		return
 	}
 	t, ok, err := raftlog.TransactionOf(e.Extensions)
 	if err != nil || !ok {
-		return 0, 0, false
+		return
 	}
-	m, err := record.ParseMarker(e.Data)
-	return m.ProducerID, t.Number, err == nil && m.Commit
+	if m, err := record.ParseMarker(e.Data); err == nil && m.Commit {
+		visit(m.ProducerID, t.Number)
+	}
 }

@@ -108,8 +108,8 @@ func TestFindCommits(t *testing.T) {
 	since := asked[0].Since
 	asked = append(asked, OpenTransaction{ProducerID: 7, Number: 4, Since: since},
 		OpenTransaction{ProducerID: 8, Number: 1, Since: since})
-	got, err := r.FindCommits(ctx, asked)
-	if want := []bool{true, false, true, false, false}; err != nil || !slices.Equal(got, want) {
+	got, complete, err := r.FindCommits(ctx, CommitSearch{Open: asked})
+	if want := []bool{true, false, true, false, false}; err != nil || !complete || !slices.Equal(got, want) {
 		t.Fatalf("got %v, %v; want %v", got, err, want)
 	}
 }

@@ -64,3 +64,13 @@ func (r *reader) passGaps() *PassGaps {
 		return Gap{api.PartitionID(r.Uint()), record.Offset(r.Int()), record.Offset(r.Int())}
 	})}
 }
+
+// EachCommit calls visit for each transaction whose offsets a command commits. It ignores other bytes.
+func EachCommit(command []byte, visit func(producer int64, number uint64)) {
+	_, events, _ := decodeCommand(command)
+	for _, ev := range events {
+		if e, ok := ev.(*TxnEnd); ok && e.Commit {
+			visit(e.ProducerID, e.Number)
+		}
+	}
+}

@@ -46,10 +46,14 @@ func (l matchList) first(next record.Offset) record.Offset {
 	return l.to
 }
 
-// possible counts the offsets from next on that may match.
+// possible counts the offsets from next on that may match, without the gaps of recoveries.
 func (l matchList) possible(next record.Offset) int64 {
 	l = l.since(next)
-	return int64(len(l.offsets)) + record.Distance(l.to, l.end)
+	unread := record.Distance(l.to, l.end)
+	if (l.end-l.to)%record.RecoveryGap > 0 { // from the offset of a lost record, Distance is too low
+		unread = max(unread, 1)
+	}
+	return int64(len(l.offsets)) + unread
 }
 
 // readable counts the offsets that walk would read.
@@ -57,7 +61,7 @@ func (l matchList) readable(next record.Offset) int64 {
 	if l = l.since(next); l.live {
 		return int64(len(l.offsets))
 	}
-	return l.possible(next)
+	return int64(len(l.offsets)) + int64(max(l.end-l.to, 0))
 }
 
 // dense says that reading the log in sequence costs less than reading each of the next matches.

@@ -8,3 +8,16 @@ func (s *Service) EachPrepared(visit func(producer int64, number uint64, since t
 		visit(p.Producer, p.Number, time.UnixMilli(p.since))
 	}
 }
+
+// EachCommit calls visit for each transaction whose acknowledgements a command commits. It ignores other bytes.
+func EachCommit(command []byte, visit func(producer int64, number uint64)) {
+	events, _ := decodeCommand(command)
+	for _, ev := range events {
+		if e, ok := ev.(*Resolve); ok && e.Commit {
+			visit(e.Producer, e.Number)
+		}
+	}
+}
+
+// HasGroups reports whether the partition is read as a queue or by a subscription.
+func (s *Service) HasGroups() bool { return len(s.cfg.Machine.names()) > 0 }

@@ -20,6 +20,34 @@ func (p *fakePartition) skipGap() {
 	}
 }
 
+func TestGroupAtALostOffsetIsReady(t *testing.T) {
+	withQueue(t, Settings{Queue: true, Lock: time.Minute}, func(t *testing.T, p *fakePartition) {
+		p.skipGap()
+		p.send(2)
+		if err := p.service.Seek(t.Context(), Attempt{}, "", 500, false); err != nil {
+			t.Fatal(err)
+		}
+		if n, _, err := p.service.Ready(""); err != nil || n == 0 {
+			t.Errorf("%d messages are ready: %v", n, err)
+		}
+		if c, err := p.service.Count(t.Context(), ""); err != nil || c.Ready == 0 {
+			t.Errorf("%+v, %v", c, err)
+		}
+		p.hold(10, record.RecoveryGap, record.RecoveryGap+1)
+	})
+}
+
+func TestEachCommit(t *testing.T) {
+	var got []Transaction
+	for _, command := range [][]byte{nil, {0xF1, 1}, encodeCommand([][]byte{
+		encodeEvent(&Resolve{Transaction{7, 1}, false}), encodeEvent(&Resolve{Transaction{7, 2}, true})})} {
+		EachCommit(command, func(producer int64, number uint64) { got = append(got, Transaction{producer, number}) })
+	}
+	if len(got) != 1 || got[0] != (Transaction{7, 2}) {
+		t.Errorf("got %v", got)
+	}
+}
+
 func TestLengthLimitsAndCountsIgnoreTheGapOfARecovery(t *testing.T) {
 	const gap = record.RecoveryGap
 	for _, priorities := range []bool{false, true} {

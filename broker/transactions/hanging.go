@@ -27,6 +27,9 @@ func (t *Transactions) endHanging() {
 		if err != nil {
 			continue // as long as one coordinator is not asked, nobody knows
 		}
+		if !t.route.Sync(t.route.Context) || t.route.Metadata.Latest().Recovery.Unfinished() {
+			continue // a recovery may commit what a recovered coordinator does not know
+		}
 		for i, m := range open {
 			if !slices.ContainsFunc(replies, func(r adminReply) bool { return len(r.Running) == len(open) && r.Running[i] }) {
 				t.log.Warn("aborting a hanging transaction that no coordinator knows",

@@ -3,6 +3,7 @@ package transactions
 import (
 	"context"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/broker/txn"
@@ -19,4 +20,31 @@ func (t *Transactions) markFor(p service.Partition) func(context.Context, []txn.
 		}
 		return t.mark(ctx, markers)
 	}
+}
+
+// An unknown producer ID is fatal for clients of KIP-890, whereas older ones ask for a new ID. So a producer that a
+// recovery may have forgotten is told to abort, and the answer to its abort has a new ID. Its commit is still refused
+// as unknown, because the transaction may have been committed.
+
+// forgotten reports whether an error may be due to a recovery that has forgotten a producer.
+func (t *Transactions) forgotten(err error, producer api.ProducerID) bool {
+	if api.CodeOf(err) != api.CodeUnknownProducer {
+		return false
+	}
+	r := t.route.Metadata.Latest().Recovery
+	return r != nil && producer.ID < r.FirstProducerID
+}
+
+func errForgotten(ref api.TransactionRef) error {
+	return api.Errorf(api.CodeTransactionAbortable,
+		"transactional ID %q: the cluster was recovered from a lost quorum: abort the transaction", ref.TransactionalID)
+}
+
+func (t *Transactions) renew(ctx context.Context, ref api.TransactionRef) (api.ProducerID, error) {
+	c, err := t.coordinator(ctx, ref.TransactionalID)
+	if err != nil {
+		return api.ProducerID{}, err
+	}
+	id, err := c.Renew(ctx, ref)
+	return id, t.cfg.Coordinators.Error(err, ref.TransactionalID)
 }

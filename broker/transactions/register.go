@@ -56,5 +56,8 @@ func (t *Transactions) onRegister(ctx context.Context, req registerRequest) (reg
 	}
 	req.Ref.Connection = 0 // it may be one of another broker, whose numbers say nothing here
 	reg, err = c.TryRegister(ctx, req.Ref, req.Participants)
+	if t.forgotten(err, req.Ref.Producer) {
+		return reg, errForgotten(req.Ref)
+	}
 	return reg, t.cfg.Coordinators.Error(err, req.Ref.TransactionalID)
 }

@@ -219,7 +219,11 @@ func (t *Transactions) EndTransaction(ctx context.Context, req api.EndTransactio
 	if err := refuseReserved(req.TransactionalID); err != nil {
 		return api.ProducerID{}, err
 	}
-	return t.end(ctx, req)
+	id, err := t.end(ctx, req)
+	if req.NextEpoch && !req.Commit && t.forgotten(err, req.Producer) {
+		return t.renew(ctx, req.TransactionRef)
+	}
+	return id, err
 }
 
 func (t *Transactions) end(ctx context.Context, req api.EndTransactionRequest) (api.ProducerID, error) {

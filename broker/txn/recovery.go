@@ -67,3 +67,10 @@ func (c *Coordinator) ForgetAll(ctx context.Context) error {
 	}
 	return err
 }
+
+// Renew is Init for a producer whose transactional ID ForgetAll has forgotten. The producer's timeout is unknown, so it
+// gets the longest. CodeProducerFenced if another producer has taken the ID since.
+func (c *Coordinator) Renew(ctx context.Context, ref api.TransactionRef) (api.ProducerID, error) {
+	return c.Init(ctx, api.InitTransactionsRequest{TransactionalID: ref.TransactionalID, Producer: &ref.Producer,
+		Timeout: c.settings.TimeoutMax})
+}

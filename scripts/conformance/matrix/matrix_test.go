@@ -41,6 +41,8 @@ var operations = []operation{
 	{"Move", "Every partition moves a replica and its leadership to a new broker, and the old leader stops.", move},
 	{"Restart", "All brokers shut down, and start again.", restart},
 	{"Kill", "All brokers get SIGKILL, and start again.", kill},
+	{"Recover", "Two of three brokers lose their disks, and `cluster recover` continues with the third, which has " +
+		"all that was acknowledged.", recoverQuorum},
 	{"Add partitions", "Each topic gets two more partitions.", addPartitions},
 	{"Recreate", "Each topic is deleted, and its state is created again under the same names. No old message may " +
 		"appear, and no old position may skip a new message.", recreate},

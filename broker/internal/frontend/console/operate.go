@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // action is something that changes the cluster. It shows what it will do before it does it, and which command does the
@@ -517,7 +518,7 @@ func planReset(ctx context.Context, b Broker, f form) (plan, error) {
 	var skipped, repeated int64
 	for _, r := range resets {
 		from, effect := strconv.FormatInt(int64(r.From), 10), "starts here"
-		switch moved := int64(r.To - r.From); {
+		switch moved := record.Distance(r.From, r.To) - record.Distance(r.To, r.From); {
 		case r.From < 0:
 			from = "–"
 		case moved > 0:

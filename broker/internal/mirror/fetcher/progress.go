@@ -96,10 +96,19 @@ func (p *progress) status(end record.Offset, now time.Time) Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.advance(end)
-	s := Status{End: int64(end), SourceEnd: int64(p.last.end), LagRecords: int64(max(p.last.end-end, 0)),
+	s := Status{End: int64(end), SourceEnd: int64(p.last.end), LagRecords: LagBetween(end, p.last.end),
 		LastFetch: p.last.at, Bytes: p.bytes, Error: p.err}
 	if s.LagRecords > 0 || p.err != "" || now.Sub(p.last.at) > currentFor {
 		s.Lag = max(now.Sub(p.synced), 0)
 	}
 	return s
+}
+
+// LagBetween counts the records that a mirror lacks, without the gaps of recoveries. It is 0 only if the mirror has
+// reached the source's end.
+func LagBetween(end, sourceEnd record.Offset) int64 {
+	if end >= sourceEnd {
+		return 0
+	}
+	return max(record.Distance(end, sourceEnd), 1)
 }

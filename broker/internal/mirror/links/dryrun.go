@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror/fetcher"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/feature"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // lookTimeout bounds the questions of a dry run to a source that may be gone.
@@ -107,8 +109,9 @@ func (p *promotion) lostRecords(ctx context.Context, status *mirror.Status, reac
 		s := &status.Partitions[i]
 		if known := ends[s.Topic]; int(s.Partition) < len(known) && known[s.Partition] >= 0 && s.End >= 0 {
 			s.SourceEnd = known[s.Partition]
-			status.LagRecords += max(s.SourceEnd-s.End, 0) - s.LagRecords
-			s.LagRecords = max(s.SourceEnd-s.End, 0)
+			lag := fetcher.LagBetween(record.Offset(s.End), record.Offset(s.SourceEnd))
+			status.LagRecords += lag - s.LagRecords
+			s.LagRecords = lag
 		} else {
 			unknown++
 		}

@@ -35,7 +35,8 @@ type led struct {
 type work struct {
 	*Reconciler
 	request
-	recovery *metadata.Recovery
+	recovery  *metadata.Recovery
+	gapsAfter record.Offset
 }
 
 // onStep does a step for the partitions that this broker leads.
@@ -47,7 +48,7 @@ func (r *Reconciler) onStep(ctx context.Context, req request) (all reply, _ erro
 	if !state.Recovery.Unfinished() || state.Recovery.ID != req.Recovery {
 		return all, api.Errorf(api.CodeInvalidRequest, "recovery %s is not under way", req.Recovery)
 	}
-	w := &work{r, req, state.Recovery}
+	w := &work{r, req, state.Recovery, gapsAfter(state.Recovery)}
 	partitions := w.ledPartitions() // first, so that the modules see at least these
 	if req.Step == stepSkip {
 		if all.Findings, err = r.host.Modules.Reconcile(ctx, w.recovery); err != nil {
@@ -110,11 +111,21 @@ func (w *work) do(ctx context.Context, p led) (out reply, err error) {
 	return out, nil
 }
 
-// gapOf returns the offsets that a partition skips. The gap also passes those of earlier recoveries that the survivor
-// lacks. Its size is a multiple of record.RecoveryGap, so that record.Distance can leave it out.
-func gapOf(recovery *metadata.Recovery, p *metadata.RecoveredPartition) group.Gap {
+// gapsAfter returns how many gaps each recovered partition is to have, so that it also passes those of earlier
+// recoveries that its survivor lacks. A restored cluster or a promoted mirror has gaps that it has not counted.
+func gapsAfter(recovery *metadata.Recovery) record.Offset {
+	gaps := record.Offset(recovery.Number)
+	for _, p := range recovery.Partitions {
+		gaps = max(gaps, record.Offset(p.NextOffset)/record.RecoveryGap+1)
+	}
+	return gaps
+}
+
+// gapOf returns the offsets that a partition skips. They are a multiple of record.RecoveryGap, so that record.Distance
+// can leave them out.
+func gapOf(p *metadata.RecoveredPartition, gapsAfter record.Offset) group.Gap {
 	end := record.Offset(p.NextOffset)
-	gaps := max(record.Offset(recovery.Number)-end/record.RecoveryGap, 1)
+	gaps := gapsAfter - end/record.RecoveryGap
 	return group.Gap{Partition: api.PartitionID(p.Group), From: end, To: end + gaps*record.RecoveryGap}
 }
 
@@ -126,7 +137,7 @@ func (w *work) skip(ctx context.Context, p led) (out reply, _ error) {
 		out.Findings = append(out.Findings, fmt.Sprintf(
 			"the metadata has lost a promotion or switchover of topic %q: repeat it", t.Name))
 	}
-	gap := gapOf(w.recovery, p.recovered)
+	gap := gapOf(p.recovered, w.gapsAfter)
 	err := p.log.SkipOffsets(ctx, gap.To)
 	if errors.Is(err, partition.ErrReadOnly) {
 		out.Findings = append(out.Findings, fmt.Sprintf("topic %q shares its offsets with another cluster, so it has "+

@@ -32,6 +32,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
@@ -41,6 +42,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
+
+// intactWait is how long a recovery waits for the leader of a partition that has kept its majority.
+const intactWait = time.Minute
 
 // Reconciler is one broker's part. It has no state and no goroutines of its own.
 type Reconciler struct {
@@ -90,6 +94,12 @@ func (r *Reconciler) askAll(ctx context.Context, recovery *metadata.Recovery, re
 	var leaders []api.BrokerID
 	for _, p := range needed {
 		leader, err := r.route.FindLeader(p.TP())
+		if err != nil && r.mayLeaveOut(recovery, p) {
+			all.Led = append(all.Led, p.Group)
+			all.Findings = append(all.Findings, fmt.Sprintf("%s has kept its majority but has no leader: "+
+				"a transaction that is open there may be aborted although it is committed elsewhere", p))
+			continue
+		}
 		if err != nil {
 			return all, err
 		}
@@ -113,6 +123,12 @@ func (r *Reconciler) askAll(ctx context.Context, recovery *metadata.Recovery, re
 		return all, err
 	}
 	return all, checkCovered(needed, all.Led)
+}
+
+// mayLeaveOut reports whether the recovery has waited long enough for an intact partition with records.
+func (r *Reconciler) mayLeaveOut(recovery *metadata.Recovery, p *metadata.Partition) bool {
+	waited := r.host.Now().Sub(time.UnixMilli(recovery.StartedMs))
+	return recovery.Find(p.Group) == nil && p.Topic != coordinators.Topic && waited > intactWait
 }
 
 // partitionsOf returns the partitions that must do each step. An intact partition takes part because it may have a

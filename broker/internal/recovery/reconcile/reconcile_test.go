@@ -66,10 +66,12 @@ func TestDescribeHasOneLineForATransaction(t *testing.T) {
 func TestGapPassesThoseOfEarlierRecoveries(t *testing.T) {
 	const gap = record.RecoveryGap
 	for _, c := range []struct {
-		number    int64
-		end, want record.Offset
-	}{{1, 7, gap + 7}, {2, gap + 7, 2*gap + 7}, {2, 0, 2 * gap}, {1, 3*gap + 7, 4*gap + 7}} {
-		got := gapOf(&metadata.Recovery{Number: c.number}, &metadata.RecoveredPartition{NextOffset: int64(c.end)})
+		number           int64
+		end, other, want record.Offset
+	}{{1, 7, 9, gap + 7}, {2, gap + 7, 0, 2*gap + 7}, {2, 0, 0, 2 * gap}, {1, 0, 3*gap + 7, 4 * gap}} {
+		r := &metadata.Recovery{Number: c.number,
+			Partitions: []metadata.RecoveredPartition{{NextOffset: int64(c.end)}, {NextOffset: int64(c.other)}}}
+		got := gapOf(&r.Partitions[0], gapsAfter(r))
 		if got.From != c.end || got.To != c.want {
 			t.Errorf("%+v: got %+v", c, got)
 		}

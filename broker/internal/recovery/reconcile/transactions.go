@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/group"
+	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/transactions"
 	"github.com/flotilla-log/flotilla/broker/txn"
 	"github.com/flotilla-log/flotilla/partition"
@@ -55,30 +57,43 @@ func (w *work) abortOngoing(ctx context.Context, p led) (findings []string, _ er
 	return findings, nil
 }
 
-func (w *work) search(ctx context.Context, p led) (out reply, _ error) {
+// search finds commits in the coordinators' state, and in markers for records, offsets and acknowledgements.
+func (w *work) search(ctx context.Context, p led) (out reply, err error) {
+	var q partition.CommitSearch
+	if acks, ok := p.Service().(*queue.Service); ok && acks.HasGroups() {
+		q.InCommand = queue.EachCommit
+	}
 	if p.coordinators != nil {
-		producers := map[int64]bool{}
-		for _, o := range w.Open {
-			producers[o.ProducerID] = true
-		}
-		list, err := p.coordinators.Transactions.LatestOf(producers)
-		for _, latest := range list {
-			out.Coordinated = append(out.Coordinated, coordinated{latest, p.recovered == nil})
-		}
+		q.InCommand = group.EachCommit
+		out.Coordinated, err = w.coordinatedBy(p)
+	}
+	if err != nil || p.log.Mirrored() {
 		return out, err
 	}
-	if !p.hasRecords || p.log.Mirrored() {
-		return out, nil
+	for _, o := range w.Open {
+		q.Open = append(q.Open, partition.OpenTransaction{ProducerID: o.ProducerID, Number: o.Number, Since: o.Since})
 	}
-	wanted := make([]partition.OpenTransaction, len(w.Open))
-	for i, o := range w.Open {
-		wanted[i] = partition.OpenTransaction{ProducerID: o.ProducerID, Number: o.Number, Since: o.Since}
-	}
-	found, err := p.log.FindCommits(ctx, wanted)
+	found, complete, err := p.log.FindCommits(ctx, q)
 	for i, committed := range found {
 		if committed {
 			out.Committed = append(out.Committed, w.Open[i].id())
 		}
+	}
+	if err == nil && !complete {
+		out.Findings = append(out.Findings, fmt.Sprintf(
+			"the search for commits in %s has reached its limit, so an aborted transaction may be committed there", p.Name()))
+	}
+	return out, err
+}
+
+func (w *work) coordinatedBy(p led) (out []coordinated, _ error) {
+	producers := map[int64]bool{}
+	for _, o := range w.Open {
+		producers[o.ProducerID] = true
+	}
+	list, err := p.coordinators.Transactions.LatestOf(producers)
+	for _, latest := range list {
+		out = append(out, coordinated{latest, p.recovered == nil})
 	}
 	return out, err
 }

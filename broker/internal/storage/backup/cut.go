@@ -116,6 +116,9 @@ func (a *attempt) cut(ctx context.Context) (*manifest, error) {
 }
 
 func (a *attempt) findLeaders(s *metadata.State) error {
+	if s.Recovery.Unfinished() { // its transactions are ended in some partitions only
+		return api.Errorf(api.CodeLeaderNotAvailable, "the cluster is being recovered from a lost quorum")
+	}
 	if pending := pendingTopics(s); len(pending) > 0 {
 		return api.Errorf(api.CodeLeaderNotAvailable, "topic %q is still being restored", pending[0].Name)
 	}
