@@ -141,8 +141,12 @@ func (m *Mirror) Export(
 	var p patch
 	var pages []hashedPage
 	err = m.withHashedPages(name, func(g *group, all []hashedPage) {
-		end, pages = cutPages(all, min(end, g.next))
-		p.group, more = g.patchFor(have, end, digest, pages)
+		var cut record.Offset
+		cut, pages = cutPages(all, min(end, g.next))
+		setsBack := cut < min(end, g.next, have.next) // the target keeps its state until it has those pages' messages
+		if !setsBack {
+			p.group, more = g.patchFor(have, cut, digest, pages)
+		}
 	})
 	if err != nil || p.group == nil {
 		return nil, false, err

@@ -57,7 +57,7 @@ func (s *Service) checkWritable(ev Event) error {
 
 // givesBack reports whether a settlement only ends a lock early. The other cluster delivers the message anyway.
 func (it Item) givesBack() bool {
-	return it.Verb == Return || it.Verb == Recall || it.Verb == Release && it.Ms == 0 && !it.Strict
+	return it.Verb == Return || it.Verb == Recall || it.Verb == Release && it.Ms == 0
 }
 
 func (s *Service) errWithheld() error {

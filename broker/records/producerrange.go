@@ -17,6 +17,10 @@ func lowestProducerID(s *metadata.State) int64 {
 	if s.Level < feature.MirroredState {
 		return 0
 	}
-	sum := sha256.Sum256([]byte(s.ClusterID))
+	seed := s.ClusterID
+	if s.Recovery != nil { // the recovery may have lost the first allocation from the cluster's range
+		seed += s.Recovery.ID
+	}
+	sum := sha256.Sum256([]byte(seed))
 	return partition.FirstPortableProducerID + int64(binary.BigEndian.Uint64(sum[:])>>(64-bits))
 }

@@ -89,8 +89,8 @@ func Seek(ctx context.Context, b api.Broker, s *Stream, id shard.ID, pos api.Pos
 	return max(found.Offset, sh.Start), err
 }
 
-// Read waits up to MaxWait for records or the shard's end, and longer for an election. An offset beyond the end of the
-// shard's partition fails with CodeOffsetOutOfRange.
+// Read waits up to MaxWait for records or the shard's end, and longer for an election. An offset beyond the end of
+// an open shard fails with CodeOffsetOutOfRange.
 func Read(ctx context.Context, b api.Broker, s *Stream, req ReadRequest) (ReadResult, error) {
 	req.MaxRecords, req.MaxBytes = cmp.Or(req.MaxRecords, defaultReadRecords), cmp.Or(req.MaxBytes, defaultReadBytes)
 	for until := time.Now().Add(req.MaxWait); ; {
@@ -99,11 +99,9 @@ func Read(ctx context.Context, b api.Broker, s *Stream, req ReadRequest) (ReadRe
 			return ReadResult{}, err
 		}
 		req.Offset, req.MaxWait = max(req.Offset, sh.Start), min(max(time.Until(until), 0), closedCheck)
-		if sh.Closed && req.Offset >= sh.End {
-			req.MaxWait = 0
-		}
+		ended := sh.Closed && req.Offset >= sh.End // after a failover, a checkpoint may be beyond the partition's end
 		out := ReadResult{Next: req.Offset}
-		if sh.Partition != shard.NoPartition {
+		if sh.Partition != shard.NoPartition && !ended {
 			out, err = readPartition(ctx, b, partitionOf(s, sh), req)
 		}
 		if err == nil { // again, because the topic's name or the partition may have been reused during the read

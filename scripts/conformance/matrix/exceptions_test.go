@@ -42,6 +42,9 @@ const (
 )
 
 var exceptions = []exception{
+	{operation: "Failover", states: "kafka-sequences", loss: "wrong offset of a repeated batch",
+		reason: "A batch that is repeated across a failover is stored twice"},
+
 	{operation: "Add partitions", states: "grpc-keys http-idempotency", refusal: "has key.index=true",
 		reason: "New partitions would separate keys from their history"},
 	{operation: "Add partitions", states: "sqs-ordered.fifo", refusal: "is an SQS FIFO queue",

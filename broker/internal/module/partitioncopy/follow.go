@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -30,6 +31,9 @@ type follower struct {
 
 // Follow implements module.Copier.
 func (c *Copier) Follow(ctx context.Context, r module.Round) error {
+	if c.kind.FinalOnly && !r.Final() {
+		return nil
+	}
 	f := &follower{Copier: c, round: r, topics: map[string]*metadata.Topic{}, synced: map[api.PartitionID]sums{}}
 	if !r.Final() {
 		f.known, _ = r.Recall().(map[api.PartitionID]sums)
@@ -78,7 +82,8 @@ func (f *follower) copyPartitions(ctx context.Context, partitions []entry) error
 			continue
 		}
 		differ, gone := f.compare(p, theirs.items, ours.items)
-		if len(differ)+len(gone) == 0 {
+		lost := f.loseUncovered(p, theirs.items)
+		if len(differ)+len(gone)+lost == 0 {
 			f.synced[p.id] = sums{theirs.items.sum(), ours.items.sum()}
 		}
 		changed, removed = append(changed, differ...), append(removed, gone...)
@@ -155,6 +160,31 @@ func (f *follower) compare(p entry, source, target digests) (differ, gone []entr
 	return differ, gone
 }
 
+// loseUncovered reports and counts the source's subscriptions that the link leaves out, if the kind asks for that.
+func (f *follower) loseUncovered(p entry, source digests) (lost int) {
+	if !f.kind.LoseUncovered {
+		return 0
+	}
+	for _, k := range source.keys() {
+		if k.Subscription && !f.round.CopiesGroup(k.Name) {
+			p.Key = k
+			f.round.Lose("%s, because the mirror's groups do not include it", f.describe(p))
+			lost++
+		}
+	}
+	return lost
+}
+
+// refuse reports an item that cannot be copied. Its consumers could skip messages, so that also prevents a plain
+// promotion, which has no option to allow a loss.
+func (f *follower) refuse(e entry, reason []byte) {
+	item := fmt.Sprintf("%s, because %.300s", f.describe(e), reason)
+	f.round.Lose("%s", item)
+	if f.round.Final() && f.round.Link().State != mirror.Draining {
+		f.failed = api.Errorf(api.CodePolicyViolation, "not copied: %s; correct that, or force the promotion", item)
+	}
+}
+
 func (f *follower) copyItems(ctx context.Context, items []entry) error {
 	for patches := 0; len(items) > 0; patches++ {
 		if patches == patchesMax {
@@ -225,7 +255,7 @@ func (f *follower) each(ctx context.Context, s step, entries []entry, use func([
 			case statusFailed:
 				f.failed = cmp.Or(f.failed, fmt.Errorf("%s: %.300s", f.describe(entries[i]), res.data))
 			case statusRefused:
-				f.round.Lose("%s, because %.300s", f.describe(entries[i]), res.data)
+				f.refuse(entries[i], res.data)
 			default:
 				done = append(done, i)
 			}

@@ -56,7 +56,7 @@ type Patch struct {
 type Store interface {
 	// SourceDigests returns the TargetDigests of a mirror that has nothing left to copy. None is 0.
 	SourceDigests() (map[Key]uint64, error)
-	// TargetDigests has 0 for an item that the target has of its own. Such an item is replaced, but never removed.
+	// TargetDigests has 0 for an item that the target has of its own. Such an item is never removed.
 	TargetDigests() (map[Key]uint64, error)
 	// Base returns what Export needs beside the digest. The item need not exist.
 	Base(Key) ([]byte, error)
@@ -75,7 +75,11 @@ type Kind struct {
 	Noun string
 	// Method is from package peercall.
 	Method transport.Method
-	Open   func(*replicas.Replica, *partition.Replica) (Store, error)
+	// FinalOnly copies the state only in the last round before a promotion.
+	FinalOnly bool
+	// LoseUncovered reports the subscriptions that a link's groups leave out as lost.
+	LoseUncovered bool
+	Open          func(*replicas.Replica, *partition.Replica) (Store, error)
 }
 
 // Copier implements module.Copier.

@@ -8,10 +8,12 @@ import (
 	"github.com/flotilla-log/flotilla/partition"
 )
 
-// Producers is the sequence numbers of idempotent producers. They hold only for one end of the log, so they are copied
-// only while the mirror has the source's end. A promotion without force waits for that.
+// Producers is the sequence numbers of idempotent producers. They are copied only before a planned promotion. After a
+// failover they would have gaps, and some clients recover from an unknown producer ID but not from a gap.
 var Producers = Kind{Name: "producers/1", Noun: "producer sequence numbers", Method: peercall.MirrorProducers,
-	Open: func(_ *replicas.Replica, log *partition.Replica) (Store, error) { return producerStore{log}, nil }}
+	FinalOnly: true, Open: func(_ *replicas.Replica, log *partition.Replica) (Store, error) {
+		return producerStore{log}, nil
+	}}
 
 // producerStore has one item, with the zero Key.
 type producerStore struct{ log *partition.Replica }
@@ -33,7 +35,7 @@ func (producerStore) Seal(context.Context, []Key) error { return nil }
 
 func (s producerStore) Export(w Want) (patch []byte, more bool, err error) {
 	table, end := s.log.ExportProducers()
-	if end != w.End {
+	if end != w.End { // the promotion notices the new records, and repeats the round
 		return nil, false, nil
 	}
 	return w.Whole(table), false, nil
@@ -42,13 +44,7 @@ func (s producerStore) Export(w Want) (patch []byte, more bool, err error) {
 func (s producerStore) Import(ctx context.Context, patches []Patch) []error {
 	errs := make([]error, len(patches))
 	for i, p := range patches {
-		before := s.log.MirrorState()
-		if before.OpenTransactions > 0 {
-			continue
-		}
-		if err := s.log.ImportProducers(ctx, p.Data); s.log.MirrorState().End == before.End { // else the table is outdated
-			errs[i] = err
-		}
+		errs[i] = s.log.ImportProducers(ctx, p.Data)
 	}
 	return errs
 }

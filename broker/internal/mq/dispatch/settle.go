@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
@@ -87,6 +88,10 @@ func (h *home) runRounds(next *round) {
 		r := next
 		if err := h.d.contain(func() error { return h.storeRound(r) }); err != nil {
 			if !h.pauseAfter(err) {
+				return
+			}
+			if api.CodeOf(err) == api.CodePolicyViolation { // the queue is read-only, so its consumers lose their locks
+				h.close(nil)
 				return
 			}
 			continue

@@ -25,7 +25,7 @@ import (
 var (
 	errReadOnly = api.Errorf(api.CodePolicyViolation,
 		"the topic is a mirror or is being switched over: use this subscription where the topic is writable")
-	errInUse = api.Errorf(api.CodePolicyViolation, "a subscription of that name has consumers or readers in this cluster")
+	errInUse = api.Errorf(api.CodePolicyViolation, "this cluster has a subscription or reader of that name")
 )
 
 // checkOwned refuses a client's use of a subscription that belongs to the other cluster of a mirror.
@@ -53,7 +53,8 @@ func (s *Service) Mirrored() partitioncopy.Kind {
 		}
 		return &mirrorStore{s, h.TP, log, CursorsOf(q)}, nil
 	}
-	return partitioncopy.Kind{Name: "pulsar/1", Noun: "Pulsar state", Method: peercall.MirrorPulsar, Open: open}
+	return partitioncopy.Kind{Name: "pulsar/1", Noun: "Pulsar state", Method: peercall.MirrorPulsar, Open: open,
+		LoseUncovered: true}
 }
 
 // mirrorStore implements partitioncopy.Store. The producers have the zero key. Reading starts no term.
@@ -256,9 +257,7 @@ func (l *leader) checkCursor(name string, encoded []byte, added int) (cursor.Cur
 		}
 		return c, l.admit(key{}.user, true)
 	}
-	var used bool
-	old.locked(func() { used = len(old.consumers) > 0 || !old.durable })
-	if used && !l.machine.Copied(name) {
+	if !l.machine.Copied(name) {
 		return c, errInUse
 	}
 	return c, nil

@@ -118,6 +118,7 @@ func (c Copier) store(ctx context.Context, r module.Round, t *metadata.Topic, ta
 		if r.Final() {
 			return fmt.Errorf("stream %q has not been copied up to its open shards", t.Name)
 		}
+		r.Warn("the newest shards of stream %q are not copied yet, because its partitions lag", t.Name)
 		return nil
 	}
 	table.Copied = true
@@ -138,6 +139,17 @@ func reaches(r module.Round, t *metadata.Topic, table *shard.Table) bool {
 	})
 }
 
+// sharesOffsets reports whether each offset of a topic means the same in the other cluster of its mirror. After a
+// failover that is not so: the source may have used offsets that this cluster uses again.
+func (e *Engine) sharesOffsets(t *metadata.Topic) bool {
+	if t.Mirror == nil {
+		return false
+	}
+	link := e.route.Metadata.Latest().Mirrors[t.Mirror.Link]
+	switchedOver := link != nil && link.Attempt != 0
+	return t.ReadOnly() || switchedOver
+}
+
 // adopt seals and opens the partitions of a promoted mirror as its table says. It can be repeated.
 func (e *Engine) adopt(ctx context.Context, t *metadata.Topic) error {
 	var targets []epochTarget
@@ -152,6 +164,12 @@ func (e *Engine) adopt(ctx context.Context, t *metadata.Topic) error {
 	ends := map[int32]record.Offset{}
 	for i, target := range targets {
 		ends[target.partition] = found[i]
+	}
+	for _, s := range t.Shards.Spares {
+		if ends[s.Partition] > s.End {
+			e.route.Logger.Warn("a failover has lost the shard of some records; read them with a Kafka client",
+				"topic", t.Name, "partition", s.Partition, "offset", s.End)
+		}
 	}
 	return e.route.Change(ctx, setShards(t, t.Shards.Adopt(ends)))
 }

@@ -64,7 +64,7 @@ func (e *Engine) DescribeStream(ctx context.Context, req shard.DescribeRequest) 
 		return shard.Stream{}, noStream(req.Name)
 	}
 	s := shard.Stream{Table: t.Shards, TopicID: t.ID, Retention: e.retention(t), MaxBatchBytes: e.cfg.MaxBatchBytes(t.ID)}
-	if t.Mirror != nil {
+	if e.sharesOffsets(t) {
 		s.SourceID = t.Mirror.SourceID
 	}
 	if s.Table == nil {

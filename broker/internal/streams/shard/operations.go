@@ -41,7 +41,7 @@ type Stream struct {
 	*Table
 	Name    string // as the caller knows it; package streams sets it
 	TopicID [16]byte
-	// SourceID is the topic's ID in the other cluster of its mirror, or zero.
+	// SourceID is the topic's ID in the other cluster of its mirror. It is zero after a failover.
 	SourceID [16]byte
 	// Plain marks a topic that was not created as a stream. Its partitions are shards with equal ranges.
 	Plain         bool
