@@ -46,19 +46,11 @@ func remoteObject(e archive.Entry) RemoteObject {
 
 // RemoteObjects lists the objects and pages that the state in a checkpoint refers to, oldest first. load reads a page.
 func RemoteObjects(state []byte, load func(name string) ([]byte, error)) iter.Seq2[RemoteObject, error] {
-	return func(yield func(RemoteObject, error) bool) {
-		s, err := decodeSnapshot(state)
-		if err != nil {
-			yield(RemoteObject{}, err)
-			return
-		}
-		c := archive.Reader{Catalog: s.remote, Load: func(e archive.Entry) ([]byte, error) { return load(e.Name()) }}
-		for e, err := range c.All(func(archive.Entry) bool { return true }) {
-			if !yield(remoteObject(e), err) {
-				return
-			}
-		}
+	c, err := ReadRemoteCatalog(state)
+	if err != nil {
+		return func(yield func(RemoteObject, error) bool) { yield(RemoteObject{}, err) }
 	}
+	return c.Objects(func(RemoteObject) bool { return true }, load)
 }
 
 // RemoteStatus describes a replica's two tiers.

@@ -145,7 +145,7 @@ func VerifyObject(r io.Reader, want ObjectInfo) error {
 		return err
 	}
 	in := &sequentialReader{r: r}
-	seg, err := scanObject(in, want.SegmentBytes)
+	seg, err := scanObject(in, want.SegmentBytes, nil)
 	if in.err != nil {
 		return in.err
 	}
@@ -169,7 +169,8 @@ func VerifyObject(r io.Reader, want ObjectInfo) error {
 	return nil
 }
 
-func scanObject(in io.ReaderAt, end int64) (*segment, error) {
+// scanObject reads the frames of an object. visit may be nil.
+func scanObject(in io.ReaderAt, end int64, visit func(*segment, frame) error) (*segment, error) {
 	b, err := readRange(in, 0, segmentHeaderSize)
 	if err != nil {
 		return nil, err
@@ -183,6 +184,9 @@ func scanObject(in io.ReaderAt, end int64) (*segment, error) {
 	defer sc.close()
 	for sc.pos < end {
 		f, err := sc.read()
+		if err == nil && visit != nil {
+			err = visit(seg, f)
+		}
 		if err != nil {
 			return nil, err
 		}

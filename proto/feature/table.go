@@ -177,6 +177,9 @@ const (
 	// JMSScheduler: a scheduled message to a JMS topic waits in a queue, and is routed when it is due.
 	JMSScheduler Level = 10
 
+	// BackupGaps: a manifest may lack tiered objects that its partitions refer to.
+	BackupGaps Level = 10
+
 	// MirroredState: a mirror copies the state of queues, of modules and of the catalog, and optionally tenants and users.
 	MirroredState Level = 10
 

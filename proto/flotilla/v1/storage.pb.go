@@ -37,7 +37,9 @@ type Backup struct {
 	PauseMicros int64 `protobuf:"varint,8,opt,name=pause_micros,json=pauseMicros,proto3" json:"pause_micros,omitempty"`
 	Scheduled   bool  `protobuf:"varint,9,opt,name=scheduled,proto3" json:"scheduled,omitempty"`
 	// Set if the manifest cannot be read.
-	Problem       string `protobuf:"bytes,10,opt,name=problem,proto3" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,10,opt,name=problem,proto3" json:"problem,omitempty"`
+	// Names the records that the backup lacks, because their tiered objects were missing. Empty if it is complete.
+	Gaps          string `protobuf:"bytes,11,opt,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,6 +140,13 @@ func (x *Backup) GetScheduled() bool {
 func (x *Backup) GetProblem() string {
 	if x != nil {
 		return x.Problem
+	}
+	return ""
+}
+
+func (x *Backup) GetGaps() string {
+	if x != nil {
+		return x.Gaps
 	}
 	return ""
 }
@@ -454,7 +463,9 @@ func (x *RestoreTopicRequest) GetNewTopic() string {
 }
 
 type RestoreTopicResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The backup that was used. Its gaps are those of the restored topic. Older brokers do not set it.
+	Backup        *Backup `protobuf:"bytes,1,opt,name=backup,proto3" json:"backup,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -487,6 +498,13 @@ func (x *RestoreTopicResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use RestoreTopicResponse.ProtoReflect.Descriptor instead.
 func (*RestoreTopicResponse) Descriptor() ([]byte, []int) {
 	return file_flotilla_v1_storage_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *RestoreTopicResponse) GetBackup() *Backup {
+	if x != nil {
+		return x.Backup
+	}
+	return nil
 }
 
 type ResumeRetentionRequest struct {
@@ -571,7 +589,9 @@ func (*ResumeRetentionResponse) Descriptor() ([]byte, []int) {
 }
 
 type TakeOwnershipRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Take ownership although the store lacks the cluster's tiered objects or backups.
+	Force         bool `protobuf:"varint,1,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -604,6 +624,13 @@ func (x *TakeOwnershipRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use TakeOwnershipRequest.ProtoReflect.Descriptor instead.
 func (*TakeOwnershipRequest) Descriptor() ([]byte, []int) {
 	return file_flotilla_v1_storage_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *TakeOwnershipRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 type TakeOwnershipResponse struct {
@@ -903,7 +930,7 @@ var File_flotilla_v1_storage_proto protoreflect.FileDescriptor
 
 const file_flotilla_v1_storage_proto_rawDesc = "" +
 	"\n" +
-	"\x19flotilla/v1/storage.proto\x12\vflotilla.v1\"\xa9\x02\n" +
+	"\x19flotilla/v1/storage.proto\x12\vflotilla.v1\"\xbd\x02\n" +
 	"\x06Backup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -919,7 +946,8 @@ const file_flotilla_v1_storage_proto_rawDesc = "" +
 	"\fpause_micros\x18\b \x01(\x03R\vpauseMicros\x12\x1c\n" +
 	"\tscheduled\x18\t \x01(\bR\tscheduled\x12\x18\n" +
 	"\aproblem\x18\n" +
-	" \x01(\tR\aproblem\")\n" +
+	" \x01(\tR\aproblem\x12\x12\n" +
+	"\x04gaps\x18\v \x01(\tR\x04gaps\")\n" +
 	"\x13CreateBackupRequest\x12\x12\n" +
 	"\x04full\x18\x01 \x01(\bR\x04full\"\x14\n" +
 	"\x12ListBackupsRequest\"D\n" +
@@ -933,12 +961,14 @@ const file_flotilla_v1_storage_proto_rawDesc = "" +
 	"\x13RestoreTopicRequest\x12\x1b\n" +
 	"\tbackup_id\x18\x01 \x01(\tR\bbackupId\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1b\n" +
-	"\tnew_topic\x18\x03 \x01(\tR\bnewTopic\"\x16\n" +
-	"\x14RestoreTopicResponse\".\n" +
+	"\tnew_topic\x18\x03 \x01(\tR\bnewTopic\"C\n" +
+	"\x14RestoreTopicResponse\x12+\n" +
+	"\x06backup\x18\x01 \x01(\v2\x13.flotilla.v1.BackupR\x06backup\".\n" +
 	"\x16ResumeRetentionRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\"\x19\n" +
-	"\x17ResumeRetentionResponse\"\x16\n" +
-	"\x14TakeOwnershipRequest\"\x17\n" +
+	"\x17ResumeRetentionResponse\",\n" +
+	"\x14TakeOwnershipRequest\x12\x14\n" +
+	"\x05force\x18\x01 \x01(\bR\x05force\"\x17\n" +
 	"\x15TakeOwnershipResponse\"t\n" +
 	"\tTierSizes\x12\x1f\n" +
 	"\vlocal_bytes\x18\x01 \x01(\x03R\n" +
@@ -1007,32 +1037,33 @@ var file_flotilla_v1_storage_proto_goTypes = []any{
 }
 var file_flotilla_v1_storage_proto_depIdxs = []int32{
 	0,  // 0: flotilla.v1.ListBackupsResponse.backups:type_name -> flotilla.v1.Backup
-	13, // 1: flotilla.v1.DescribeStorageResponse.sizes:type_name -> flotilla.v1.TierSizes
-	18, // 2: flotilla.v1.DescribeTopicStorageResponse.partitions:type_name -> flotilla.v1.DescribeTopicStorageResponse.PartitionsEntry
-	13, // 3: flotilla.v1.DescribeTopicStorageResponse.PartitionsEntry.value:type_name -> flotilla.v1.TierSizes
-	1,  // 4: flotilla.v1.Storage.CreateBackup:input_type -> flotilla.v1.CreateBackupRequest
-	2,  // 5: flotilla.v1.Storage.ListBackups:input_type -> flotilla.v1.ListBackupsRequest
-	4,  // 6: flotilla.v1.Storage.VerifyBackup:input_type -> flotilla.v1.VerifyBackupRequest
-	5,  // 7: flotilla.v1.Storage.DeleteBackup:input_type -> flotilla.v1.DeleteBackupRequest
-	7,  // 8: flotilla.v1.Storage.RestoreTopic:input_type -> flotilla.v1.RestoreTopicRequest
-	9,  // 9: flotilla.v1.Storage.ResumeRetention:input_type -> flotilla.v1.ResumeRetentionRequest
-	11, // 10: flotilla.v1.Storage.TakeOwnership:input_type -> flotilla.v1.TakeOwnershipRequest
-	14, // 11: flotilla.v1.Storage.DescribeStorage:input_type -> flotilla.v1.DescribeStorageRequest
-	16, // 12: flotilla.v1.Storage.DescribeTopicStorage:input_type -> flotilla.v1.DescribeTopicStorageRequest
-	0,  // 13: flotilla.v1.Storage.CreateBackup:output_type -> flotilla.v1.Backup
-	3,  // 14: flotilla.v1.Storage.ListBackups:output_type -> flotilla.v1.ListBackupsResponse
-	0,  // 15: flotilla.v1.Storage.VerifyBackup:output_type -> flotilla.v1.Backup
-	6,  // 16: flotilla.v1.Storage.DeleteBackup:output_type -> flotilla.v1.DeleteBackupResponse
-	8,  // 17: flotilla.v1.Storage.RestoreTopic:output_type -> flotilla.v1.RestoreTopicResponse
-	10, // 18: flotilla.v1.Storage.ResumeRetention:output_type -> flotilla.v1.ResumeRetentionResponse
-	12, // 19: flotilla.v1.Storage.TakeOwnership:output_type -> flotilla.v1.TakeOwnershipResponse
-	15, // 20: flotilla.v1.Storage.DescribeStorage:output_type -> flotilla.v1.DescribeStorageResponse
-	17, // 21: flotilla.v1.Storage.DescribeTopicStorage:output_type -> flotilla.v1.DescribeTopicStorageResponse
-	13, // [13:22] is the sub-list for method output_type
-	4,  // [4:13] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	0,  // 1: flotilla.v1.RestoreTopicResponse.backup:type_name -> flotilla.v1.Backup
+	13, // 2: flotilla.v1.DescribeStorageResponse.sizes:type_name -> flotilla.v1.TierSizes
+	18, // 3: flotilla.v1.DescribeTopicStorageResponse.partitions:type_name -> flotilla.v1.DescribeTopicStorageResponse.PartitionsEntry
+	13, // 4: flotilla.v1.DescribeTopicStorageResponse.PartitionsEntry.value:type_name -> flotilla.v1.TierSizes
+	1,  // 5: flotilla.v1.Storage.CreateBackup:input_type -> flotilla.v1.CreateBackupRequest
+	2,  // 6: flotilla.v1.Storage.ListBackups:input_type -> flotilla.v1.ListBackupsRequest
+	4,  // 7: flotilla.v1.Storage.VerifyBackup:input_type -> flotilla.v1.VerifyBackupRequest
+	5,  // 8: flotilla.v1.Storage.DeleteBackup:input_type -> flotilla.v1.DeleteBackupRequest
+	7,  // 9: flotilla.v1.Storage.RestoreTopic:input_type -> flotilla.v1.RestoreTopicRequest
+	9,  // 10: flotilla.v1.Storage.ResumeRetention:input_type -> flotilla.v1.ResumeRetentionRequest
+	11, // 11: flotilla.v1.Storage.TakeOwnership:input_type -> flotilla.v1.TakeOwnershipRequest
+	14, // 12: flotilla.v1.Storage.DescribeStorage:input_type -> flotilla.v1.DescribeStorageRequest
+	16, // 13: flotilla.v1.Storage.DescribeTopicStorage:input_type -> flotilla.v1.DescribeTopicStorageRequest
+	0,  // 14: flotilla.v1.Storage.CreateBackup:output_type -> flotilla.v1.Backup
+	3,  // 15: flotilla.v1.Storage.ListBackups:output_type -> flotilla.v1.ListBackupsResponse
+	0,  // 16: flotilla.v1.Storage.VerifyBackup:output_type -> flotilla.v1.Backup
+	6,  // 17: flotilla.v1.Storage.DeleteBackup:output_type -> flotilla.v1.DeleteBackupResponse
+	8,  // 18: flotilla.v1.Storage.RestoreTopic:output_type -> flotilla.v1.RestoreTopicResponse
+	10, // 19: flotilla.v1.Storage.ResumeRetention:output_type -> flotilla.v1.ResumeRetentionResponse
+	12, // 20: flotilla.v1.Storage.TakeOwnership:output_type -> flotilla.v1.TakeOwnershipResponse
+	15, // 21: flotilla.v1.Storage.DescribeStorage:output_type -> flotilla.v1.DescribeStorageResponse
+	17, // 22: flotilla.v1.Storage.DescribeTopicStorage:output_type -> flotilla.v1.DescribeTopicStorageResponse
+	14, // [14:23] is the sub-list for method output_type
+	5,  // [5:14] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_flotilla_v1_storage_proto_init() }

@@ -35,7 +35,8 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Storage manages backups and the object store. Any broker answers. Older brokers answer UNIMPLEMENTED.
-// Calls return when their work is done, which can take hours. A backup ID may be "latest", except in DeleteBackup.
+// Calls return when their work is done, which can take hours. Except in DeleteBackup, a backup ID may be "latest" for
+// this cluster's newest backup, or "latest:CLUSTER-ID" for that of another cluster.
 type StorageClient interface {
 	// CreateBackup takes a consistent backup of the cluster.
 	CreateBackup(ctx context.Context, in *CreateBackupRequest, opts ...grpc.CallOption) (*Backup, error)
@@ -160,7 +161,8 @@ func (c *storageClient) DescribeTopicStorage(ctx context.Context, in *DescribeTo
 // for forward compatibility.
 //
 // Storage manages backups and the object store. Any broker answers. Older brokers answer UNIMPLEMENTED.
-// Calls return when their work is done, which can take hours. A backup ID may be "latest", except in DeleteBackup.
+// Calls return when their work is done, which can take hours. Except in DeleteBackup, a backup ID may be "latest" for
+// this cluster's newest backup, or "latest:CLUSTER-ID" for that of another cluster.
 type StorageServer interface {
 	// CreateBackup takes a consistent backup of the cluster.
 	CreateBackup(context.Context, *CreateBackupRequest) (*Backup, error)
