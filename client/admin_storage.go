@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,8 +13,12 @@ import (
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
-// LatestBackup stands for the ID of the newest backup.
+// LatestBackup stands for the ID of the cluster's newest backup. In a restored cluster that has taken none, it is the
+// backup that the cluster began from. LatestBackup + ":" + a cluster's ID is the newest backup of that cluster.
 const LatestBackup = "latest"
+
+// backupCoordinatorsMax is how many brokers CreateBackup asks in turn, if each is lost during the backup.
+const backupCoordinatorsMax = 3
 
 // Backup describes a backup in the object store.
 type Backup struct {
@@ -27,6 +32,8 @@ type Backup struct {
 	Scheduled bool
 	// Problem is set if the manifest cannot be read.
 	Problem string
+	// Gaps names the records that the backup lacks, one range per line. It is empty if the backup is complete.
+	Gaps string
 }
 
 // BackupOptions are those of CreateBackup.
@@ -98,15 +105,32 @@ func backupFrom(b *pb.Backup) Backup {
 		ID: b.Id, ClusterID: b.ClusterId, Time: time.UnixMilli(b.TimeMs), Topics: int(b.Topics),
 		Partitions: int(b.Partitions), Bytes: b.SizeBytes, UploadedBytes: b.UploadedBytes,
 		Pause: time.Duration(b.PauseMicros) * time.Microsecond, Scheduled: b.Scheduled, Problem: b.Problem,
+		Gaps: b.Gaps,
 	}
 }
 
 // CreateBackup takes a consistent backup of the cluster. Like the other calls on backups, it is not bounded by the
-// request timeout and is not retried. After ErrOutcomeUnknown, the backup may exist.
+// request timeout. If the broker that coordinates the backup is lost, another one repeats it, which can leave two
+// backups. After ErrOutcomeUnknown, the backup may exist. Check Backup.Gaps.
 func (a *Admin) CreateBackup(ctx context.Context, opts BackupOptions) (Backup, error) {
-	b, err := longStorageChange(ctx, a, "CreateBackup", pb.StorageClient.CreateBackup,
-		&pb.CreateBackupRequest{Full: opts.Full})
-	return backupFrom(b), err
+	var lost error // of the last coordinator
+	for range backupCoordinatorsMax {
+		b, err := longStorageChange(ctx, a, "CreateBackup", pb.StorageClient.CreateBackup,
+			&pb.CreateBackupRequest{Full: opts.Full})
+		switch {
+		case err != nil && lost != nil && !errors.Is(err, ErrOutcomeUnknown):
+			return Backup{}, errors.Join(err, lost)
+		case ctx.Err() != nil || !coordinatorLost(err):
+			return backupFrom(b), err
+		}
+		lost = err
+	}
+	return Backup{}, lost
+}
+
+// coordinatorLost reports whether a broker got a request, and then stopped or became unreachable.
+func coordinatorLost(err error) bool {
+	return errors.Is(err, ErrOutcomeUnknown) && (CodeOf(err) == CodeUnavailable || CodeOf(err) == CodeShuttingDown)
 }
 
 // ListBackups lists the backups of all clusters in the store, oldest first.
@@ -132,9 +156,16 @@ func (a *Admin) DeleteBackup(ctx context.Context, id string) error {
 
 // RestoreTopic creates newTopic from a topic in a backup. Its retention is paused until ResumeRetention.
 func (a *Admin) RestoreTopic(ctx context.Context, backupID, topic, newTopic string) error {
-	_, err := longStorageChange(ctx, a, "RestoreTopic", pb.StorageClient.RestoreTopic,
-		&pb.RestoreTopicRequest{BackupId: backupID, Topic: topic, NewTopic: newTopic})
+	_, err := a.RestoreTopicFrom(ctx, backupID, topic, newTopic)
 	return err
+}
+
+// RestoreTopicFrom is RestoreTopic, and describes the backup that was used, with the gaps of that topic. The
+// description is empty if the broker is of an older release.
+func (a *Admin) RestoreTopicFrom(ctx context.Context, backupID, topic, newTopic string) (Backup, error) {
+	r, err := longStorageChange(ctx, a, "RestoreTopic", pb.StorageClient.RestoreTopic,
+		&pb.RestoreTopicRequest{BackupId: backupID, Topic: topic, NewTopic: newTopic})
+	return backupFrom(r.GetBackup()), err
 }
 
 // ResumeRetention ends the pause that follows a restore. An empty topic resumes retention and expiry everywhere.
@@ -144,9 +175,17 @@ func (a *Admin) ResumeRetention(ctx context.Context, topic string) error {
 	return err
 }
 
-// TakeOwnership lets a fenced cluster write to its object store again, and fences the previous owner.
+// TakeOwnership lets a fenced cluster write to its object store again, and fences the previous owner. It is refused
+// while the store lacks the cluster's tiered objects or backups.
 func (a *Admin) TakeOwnership(ctx context.Context) error {
 	_, err := longStorageChange(ctx, a, "TakeOwnership", pb.StorageClient.TakeOwnership, &pb.TakeOwnershipRequest{})
+	return err
+}
+
+// ForceOwnership is TakeOwnership for a store that has lost the cluster's objects.
+func (a *Admin) ForceOwnership(ctx context.Context) error {
+	_, err := longStorageChange(ctx, a, "TakeOwnership", pb.StorageClient.TakeOwnership,
+		&pb.TakeOwnershipRequest{Force: true})
 	return err
 }
 

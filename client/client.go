@@ -28,6 +28,8 @@ type Client struct {
 
 	settler settler
 
+	explainer explainer
+
 	keyProducers sync.Map // *keyProducers by TopicPartition
 
 	ctx    context.Context // ends at Close
@@ -156,6 +158,7 @@ func (c *Client) callOneOf(
 	defer cancel()
 	var last error
 	var lastAddr string
+	began := time.Now()
 	for attempt := 0; ; attempt++ {
 		for _, addr := range candidates() {
 			err := c.callOne(ctx, op, addr, fn)
@@ -173,6 +176,7 @@ func (c *Client) callOneOf(
 				return giveUp(op, ctx, last)
 			}
 		}
+		c.explainWait(began, last)
 		if err := c.pause(ctx, attempt); err != nil {
 			return giveUp(op, ctx, last, err)
 		}
@@ -249,6 +253,7 @@ func (c *Client) callLeader(
 	defer cancel()
 	var last error
 	var h hunt
+	began := time.Now()
 	for attempt := 0; ; attempt++ {
 		n, err := c.partitions(ctx, tp.Topic)
 		if err != nil {
@@ -270,12 +275,12 @@ func (c *Client) callLeader(
 				continue
 			}
 		} else if last == nil {
-			last = &Error{Op: op, Code: CodeLeaderNotAvailable, Message: "no leader is known", Retriable: true, Topic: tp.Topic,
-				Partition: tp.Partition}
+			last = noLeader(op, tp)
 		}
 		if errors.Is(last, CodeUnknownTopicOrPartition) && attempt > 3 {
 			return last
 		}
+		c.explainWait(began, last)
 		if err := c.pauseFor(ctx, tp, attempt, &h); err != nil {
 			return giveUp(op, ctx, last, err)
 		}

@@ -110,6 +110,7 @@ func (k *Consumer) start(fs *fetchState, now time.Time, wake *alarm) (hunting bo
 	if !ok {
 		k.noteUnknown(fs, now)
 		fs.hunt.ask(now, k.client.meta, wake)
+		k.explainFetch(fs, noLeader("Fetch", fs.tp))
 		return true
 	}
 	fs.hunt.tries(leader, epoch)
@@ -202,6 +203,7 @@ func (k *Consumer) failed(fs *fetchState, err error) {
 			fs.retryAt = time.Time{}
 		}
 		fs.hunt.lost(time.Now(), k.client.meta)
+		k.explainFetch(fs, err)
 	case errors.Is(err, CodeUnknownTopicOrPartition):
 		k.client.meta.requestRefresh()
 		if fs.failures%8 == 0 {
@@ -211,6 +213,7 @@ func (k *Consumer) failed(fs *fetchState, err error) {
 		k.fail(err)
 	case IsRetriable(err):
 		fs.hunt.lost(time.Now(), k.client.meta)
+		k.explainFetch(fs, err)
 	default:
 		fs.stopped = true
 		k.fail(err)

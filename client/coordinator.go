@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -88,6 +89,7 @@ func (co *coordinator) call(
 	ctx, cancel := c.bounded(ctx)
 	defer cancel()
 	var last error // that a broker gave: it says more than a deadline that passed at a later try
+	began := time.Now()
 	for attempt := 0; ; attempt++ {
 		err := co.try(ctx, c, group, op, fn)
 		switch {
@@ -101,6 +103,7 @@ func (co *coordinator) call(
 		if last == nil || CodeOf(err) != CodeUnavailable && CodeOf(err) != CodeRequestTimedOut {
 			last = err
 		}
+		c.explainWait(began, last)
 		if err := c.pause(ctx, attempt); err != nil {
 			return giveUp(op, ctx, last, err)
 		}

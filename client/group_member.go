@@ -11,6 +11,7 @@ import (
 
 // run is the member's goroutine: join, take the assignment over, send heartbeats until the group rebalances, and again.
 func (g *GroupConsumer) run() {
+	var failing time.Time // since when rounds have failed
 	for attempt := 0; g.ctx.Err() == nil; attempt++ {
 		err := g.round()
 		if err == nil {
@@ -20,6 +21,10 @@ func (g *GroupConsumer) run() {
 		if g.ctx.Err() != nil || g.stop(err) {
 			return
 		}
+		if attempt == 0 {
+			failing = time.Now()
+		}
+		g.client.explainWait(failing, err)
 		g.client.cfg.logger.Debug("rejoining the group", "group", g.group, "error", err)
 		if g.client.pause(g.ctx, attempt) != nil {
 			return

@@ -18,6 +18,7 @@ type Option func(*config)
 type config struct {
 	clientID       string
 	logger         hclog.Logger
+	onWait         func(error)                      // nil: the logger
 	tracing        *tracing                         // nil: none
 	tls            credentials.TransportCredentials // nil: plain TCP
 	tlsDir         string

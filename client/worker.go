@@ -151,6 +151,7 @@ func (w *worker) finish() {
 func (w *worker) receive(ctx context.Context) error {
 	c := w.queue.client
 	_, _ = c.Partitions(ctx, w.queue.ref.Queue) // so that candidates knows the leader; any broker will do
+	failing := time.Now()
 	for attempt := 0; ctx.Err() == nil; attempt++ {
 		var err error
 		for _, addr := range w.queue.candidates() {
@@ -163,9 +164,13 @@ func (w *worker) receive(ctx context.Context) error {
 				return err
 			}
 			if time.Since(began) > c.cfg.backoffMax { // it has worked
-				attempt = 0
+				attempt, failing = 0, time.Now()
+			}
+			if errors.Is(err, CodeStorageError) { // the broker has waited for its object store already
+				failing = time.Time{}
 			}
 		}
+		c.explainWait(failing, err)
 		c.cfg.logger.Debug("no broker sends messages", "queue", w.queue.ref.Queue, "error", err)
 		if c.pause(ctx, attempt) != nil && c.ctx.Err() != nil {
 			return ErrClosed

@@ -1,0 +1,58 @@
+package client
+
+import (
+	"errors"
+	"sync"
+	"time"
+)
+
+const (
+	// explainAfter is how long retries stay silent. An election usually ends sooner.
+	explainAfter = 2 * time.Second
+	// explainEvery is the least time between two explanations of one client.
+	explainEvery = 10 * time.Second
+)
+
+// WithOnWait calls f with the error that keeps a consumer, a worker or a request waiting, once its retries have failed
+// for 2 s, and then at most every 10 s. The retries go on. f must return quickly, and must not call the client.
+// Default: the error is logged as a warning.
+func WithOnWait(f func(error)) Option { return func(c *config) { c.onWait = f } }
+
+// explainer paces the explanations of a client.
+type explainer struct {
+	mu   sync.Mutex
+	last time.Time
+}
+
+// explainWait reports the error of an operation that has been retried since a time.
+func (c *Client) explainWait(since time.Time, err error) {
+	if err == nil || time.Since(since) < explainAfter {
+		return
+	}
+	c.explainer.mu.Lock()
+	defer c.explainer.mu.Unlock()
+	if time.Since(c.explainer.last) < explainEvery {
+		return
+	}
+	c.explainer.last = time.Now()
+	if c.cfg.onWait != nil {
+		c.cfg.onWait(err)
+		return
+	}
+	c.cfg.logger.Warn("waiting; will retry", "error", err)
+}
+
+// explainFetch is explainWait for a partition of a consumer. A broker may have waited for its object store before it
+// reports a storage error, so that error is explained at once.
+func (k *Consumer) explainFetch(fs *fetchState, err error) {
+	since := fs.hunt.since
+	if errors.Is(err, CodeStorageError) {
+		since = time.Time{}
+	}
+	k.client.explainWait(since, err)
+}
+
+func noLeader(op string, tp TopicPartition) *Error {
+	return &Error{Op: op, Code: CodeLeaderNotAvailable, Message: "no leader is known", Retriable: true, Topic: tp.Topic,
+		Partition: tp.Partition}
+}
