@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -61,7 +62,7 @@ func (b *Broker) onProblems(_ context.Context, onRecord string) ([]api.Partition
 	case !isClosed(b.ready):
 		return append(b.problemsAndPanics(), api.ClusterProblem("broker %d is not ready yet", b.cfg.ID)), nil
 	}
-	return append(b.problemsAndPanics(), b.addressProblems()...), nil
+	return slices.Concat(b.problemsAndPanics(), b.addressProblems(), b.storage.Problems()), nil
 }
 
 // problemsAndPanics lists the problems of this broker's replicas, and its recent panics.

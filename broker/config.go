@@ -182,8 +182,9 @@ type Config struct {
 	// ObjectStore holds tiered segments and backups.
 	ObjectStore    ObjectStoreConfig
 	BackupSchedule BackupSchedule
-	// RestoreFrom is the ID of the backup that a new cluster begins from, or "latest". All bootstrap brokers need it.
-	// It has no effect once the cluster is restored.
+	// RestoreFrom is the ID of the backup that a new cluster begins from, or "latest:" and a cluster's ID, or "latest"
+	// if the store has the backups of only one cluster. All bootstrap brokers need it. It has no effect once the cluster
+	// is restored.
 	RestoreFrom string
 
 	Memory MemoryLimits

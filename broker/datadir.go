@@ -25,6 +25,7 @@ var (
 //
 //	LOCK         flock by the running process
 //	broker.json  identity: format, cluster, broker ID, incarnation
+//	location.json  tells a copy of the directory from the original; see package ownership
 //	metadata/    the metadata group's log and snapshots
 //	votes.log    terms, votes and markers of all Raft groups
 //	journal.log  small writes to the replicas' files, until those are synced

@@ -93,8 +93,13 @@ func (b *Broker) ownerEvery() time.Duration {
 }
 
 func (b *Broker) openFence(context.Context) error {
+	dir := ownership.DataDir{FS: b.cfg.Seams.FS, Path: b.cfg.DataDir}
+	copied, err := dir.CheckCopied()
+	if err != nil { // a full disk must not keep the broker from starting
+		b.log.Warn("cannot check whether the data directory is a copy", "error", err)
+	}
 	b.fence = ownership.New(ownership.Config{ID: b.cfg.ID, Incarnation: b.identity.Incarnation(), Metadata: b.node,
-		Store: b.bucket, Every: b.ownerEvery(), Logger: b.log.Named("objectstore")})
+		Store: b.bucket, Every: b.ownerEvery(), Logger: b.log.Named("objectstore"), Copied: copied, Adopt: dir.Adopt})
 	if b.bucket != nil {
 		b.objects = objectstore.Guard(b.bucket, b.fence)
 	}

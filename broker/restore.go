@@ -32,7 +32,7 @@ func (b *Broker) awaitRestored(ctx context.Context) error {
 			return b.failRestore(fmt.Errorf("cluster %s did not begin from a backup: remove --restore-from, or start "+
 				"all brokers with it on empty data directories", s.ClusterID))
 		case !s.AwaitsRestore():
-			if id != "" && id != backup.Latest && id != s.Restored.Backup {
+			if id != "" && !backup.IsLatest(id) && id != s.Restored.Backup {
 				b.log.Warn("ignoring --restore-from: the cluster is already restored", "from", s.Restored.Backup)
 			}
 			return nil
@@ -45,7 +45,10 @@ func (b *Broker) awaitRestored(ctx context.Context) error {
 			err = b.backups.RestoreCluster(ctx, id)
 		}
 		if backup.Unusable(err) {
-			return b.failRestore(err)
+			b.route.Sync(ctx) // a backup of the restored cluster itself makes "latest" ambiguous
+			if b.node.Latest().AwaitsRestore() {
+				return b.failRestore(err)
+			}
 		}
 		if err != nil && ctx.Err() == nil {
 			b.log.Warn("could not restore the cluster; will retry", "error", err)

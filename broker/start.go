@@ -244,6 +244,7 @@ func (b *Broker) openServices(context.Context) error {
 		Describe: b.admin.DescribeSettings, CheckGrowth: b.checkGrowth, VerifyKeys: b.modules.KeyPlacer.VerifyPlacement,
 		CheckAutoGrowth: b.checkAutoGrowth, Inherits: b.modules.Inherits, Reserved: b.modules.StateTopics(),
 		MaxMessageBytes: b.cfg.Memory.MaxMessageBytes, CreateWait: b.cfg.Timing.CreateWait, HasObjectStore: b.objects != nil,
+		CheckCompaction: func(ctx context.Context, topic string) error { return b.storage.CheckCompaction(ctx, topic) },
 	})
 	b.coordinators = coordinators.New(b.route, b.createCoordinators)
 	b.transactions = transactions.New(b.route, transactions.Config{

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
@@ -31,14 +32,27 @@ func (c *Config) validateSchedule(add func(ok bool, format string, args ...any))
 
 func (b *Broker) openStorageAdmin(context.Context) error {
 	b.storage = storageadmin.New(b.route, storageadmin.Config{
-		Backups: b.backups, Fence: b.fence, HasStore: b.bucket != nil, Tiered: b.tiering.Status, Now: b.cfg.Seams.Now,
+		Backups: b.backups, Fence: b.fence, Store: b.bucket, Tiered: b.tiering.Status, HoldsTiered: b.holdsTiered,
+		Now:         b.cfg.Seams.Now,
 		BackupEvery: b.cfg.BackupSchedule.Every, BackupRetention: b.cfg.BackupSchedule.Retention, Tick: b.ownerEvery(),
 	})
 	b.storageAPI = b.storage
+	b.moduleOperations = ops.With(b.moduleOperations, storage.Repairer(b.storage))
 	b.metrics.LookAtStorage(b.storage.Metrics)
 	b.runWhenReady("backup schedule", b.storage.RunSchedule)
 	b.runWhenReady("object store cleanup", func(ctx context.Context) { b.fence.Sweep(ctx, b.backups.Referenced) })
 	return nil
+}
+
+func (b *Broker) holdsTiered() bool {
+	for _, h := range b.replicas.All() {
+		if r := h.Open(); r != nil {
+			if s := r.RemoteStatus(); s.Enabled || s.RemoteBytes > 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Status implements api.Cluster.
@@ -60,7 +74,8 @@ func (c ObjectStoreConfig) ListBackups(ctx context.Context) ([]BackupInfo, error
 	})
 }
 
-// VerifyBackup reads all objects of a backup, whose ID may be "latest". It needs no cluster.
+// VerifyBackup reads all objects of a backup. It needs no cluster. The ID may be "latest:" and a cluster's ID, or
+// "latest" if the store has the backups of only one cluster.
 func (c ObjectStoreConfig) VerifyBackup(ctx context.Context, id string) (BackupInfo, error) {
 	return withStore(c, func(s objectstore.Store) (BackupInfo, error) {
 		return storageadmin.Describe(backup.Verify(ctx, s, id))

@@ -9,7 +9,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
-	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 )
 
 // With flush=os, a power failure can take entries that a backup already has. Others then get their indexes.
@@ -36,31 +35,6 @@ func TestBackupAfterLogWasRolledBack(t *testing.T) {
 	defer cancel()
 	c.must(c.engine(1).RestoreTopic(ctx, c.backup().ID, "t", "copy"))
 	c.wantContents("copy", want)
-}
-
-func TestBackupFailsWithoutTieredObject(t *testing.T) {
-	t.Parallel()
-	c := startBackupCluster(t, 1)
-	c.CreateTopic("t", 1, 1, "remote.storage.enable", "true", "segment.bytes", "65536")
-	c.fill("t", 8)
-	ctx := t.Context()
-	topic, err := c.Broker(1).DescribeTopic(ctx, "t")
-	c.must(err)
-	prefix := objectstore.TopicPrefix(c.backup().ClusterID, topic.ID)
-	c.until("the catalog has an object", func() bool { return len(c.objects(prefix)) > 1 })
-	lost := c.objects(prefix)[0]
-	c.must(c.store.Delete(ctx, lost))
-	_, err = c.engine(1).Create(ctx, backup.CreateOptions{})
-	c.wantError(err, lost)
-
-	_, err = c.Broker(1).DeleteRecords(ctx, api.TopicPartition{Topic: "t"}, 4)
-	c.must(err)
-	c.Eventually("backups work again", func() error {
-		_, err := c.engine(1).Create(ctx, backup.CreateOptions{})
-		return err
-	})
-	_, err = c.engine(1).Verify(ctx, backup.Latest)
-	c.must(err)
 }
 
 // Settings and in-memory queues can depend on brokers that the new cluster lacks.

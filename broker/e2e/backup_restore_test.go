@@ -232,7 +232,7 @@ func TestRestoreTieredTopicTwice(t *testing.T) {
 	for _, name := range before {
 		c.must(c.store.Delete(t.Context(), name))
 	}
-	c.restore(1, backup.Latest).wantContents("t", want)
+	c.restore(1, backup.Latest+":"+next.ClusterID).wantContents("t", want)
 }
 
 func TestRestoreSecuredCluster(t *testing.T) {

@@ -40,6 +40,8 @@ type Config struct {
 	CheckGrowth func(context.Context, *metadata.Topic) error
 	// CheckAutoGrowth returns why automatic growth must not be turned on for a topic, or nil.
 	CheckAutoGrowth func(context.Context, *metadata.Topic) error
+	// CheckCompaction returns why compaction must not be turned on for a topic, or nil.
+	CheckCompaction func(ctx context.Context, topic string) error
 	// Inherits reports whether added partitions get a topic's subscriptions even without automatic growth.
 	Inherits func(*metadata.Topic) bool
 	// Reserved are the names of internal topics other than that of the coordinators. Clients cannot create them.
@@ -288,6 +290,9 @@ func (ts *Topics) AlterTopic(ctx context.Context, req api.AlterTopicRequest) (ap
 			return nil, err
 		}
 		cmd, err := ts.planSettings(t, req)
+		if err == nil {
+			err = ts.checkCompaction(ctx, t, cmd)
+		}
 		if err != nil {
 			return nil, err
 		}

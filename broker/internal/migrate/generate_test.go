@@ -74,6 +74,8 @@ func generate(t *testing.T, c *procs.Cluster, at addresses, kinds []kind, object
 			c.Kill(0)
 		}
 		ok(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(c.Dir(0))))
+		// With this file, the unpacked directory would count as a copy, and its broker would be fenced.
+		ok(t, os.RemoveAll(filepath.Join(dir, name, "location.json")))
 		ok(t, os.CopyFS(filepath.Join(dir, name+objectsSuffix), os.DirFS(objects)))
 	}
 	m.Written = time.Now().UTC()

@@ -24,11 +24,15 @@ var (
 		Audited: true, Audit: func(c *ops.Call) ops.Event {
 			return ops.Event{On: ops.On("backup", string(*c.Arg.(*BackupID)))}
 		}})
-	OpRestoreTopic = ops.Declare(Admin.RestoreTopic, &ops.Op{Name: "RestoreTopic",
+	OpRestoreTopic = ops.Declare(Repairer.RestoreTopicFrom, &ops.Op{Name: "RestoreTopic",
 		Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.NoTenants,
 		Audited: true, Audit: func(c *ops.Call) ops.Event {
 			req := c.Arg.(*RestoreRequest)
-			return ops.Event{On: append(ops.On("backup", req.Backup), ops.On("topic", req.Topic, req.NewTopic)...)}
+			id := req.Backup
+			if c.Err == nil { // "latest" does not say which backup it was
+				id = c.Result.(*Backup).ID
+			}
+			return ops.Event{On: append(ops.On("backup", id), ops.On("topic", req.Topic, req.NewTopic)...)}
 		}})
 	OpResumeRetention = ops.Declare(Admin.ResumeRetention, &ops.Op{Name: "ResumeRetention",
 		Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.NoTenants,
@@ -42,8 +46,11 @@ var (
 
 // The object store.
 var (
-	OpTakeOwnership = ops.Declare(Admin.TakeOwnership, &ops.Op{Name: "TakeOwnership",
-		Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.NoTenants, Audited: true})
+	OpTakeOwnership = ops.Declare(Repairer.TakeOwnershipWith, &ops.Op{Name: "TakeOwnership",
+		Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.NoTenants,
+		Audited: true, Audit: func(c *ops.Call) ops.Event {
+			return ops.Event{Details: ops.Details{"force": c.Arg.(*OwnershipRequest).Force}}
+		}})
 	OpDescribeStorage = ops.Declare(Admin.DescribeStorage, &ops.Op{Name: "DescribeStorage",
 		Resource: api.ResourceCluster, Permission: api.OpDescribe, Tenant: ops.NoTenants})
 	OpDescribeTopicStorage = ops.Declare(Admin.DescribeTopicStorage, &ops.Op{Name: "DescribeTopicStorage",

@@ -19,6 +19,15 @@ type Admin interface {
 	DescribeTopicStorage(ctx context.Context, topic string) (TopicStatus, error)
 }
 
+// Repairer has the full forms of two methods of Admin. Those are methods of the broker too, so their types cannot
+// change.
+type Repairer interface {
+	// RestoreTopicFrom is RestoreTopic, and describes the backup that was used, with the gaps of that topic.
+	RestoreTopicFrom(context.Context, RestoreRequest) (Backup, error)
+	// TakeOwnershipWith is TakeOwnership with options.
+	TakeOwnershipWith(context.Context, OwnershipRequest) (struct{}, error)
+}
+
 // BackupID names a backup.
 type BackupID string
 
@@ -27,6 +36,9 @@ type CreateRequest struct{ Full bool }
 
 // RestoreRequest creates NewTopic from the Topic of a backup.
 type RestoreRequest struct{ Backup, Topic, NewTopic string }
+
+// OwnershipRequest has Force set to accept a store that lacks the cluster's objects.
+type OwnershipRequest struct{ Force bool }
 
 // ResumeRequest names a topic, or none for the whole cluster.
 type ResumeRequest struct{ Topic string }
@@ -41,6 +53,8 @@ type Backup struct {
 	Scheduled            bool
 	// Problem is set if the manifest cannot be read.
 	Problem string
+	// Gaps names the records that the backup lacks, one range per line. It is empty if the backup is complete.
+	Gaps string
 }
 
 // Sizes count one replica of each tiered partition. Data can be in both tiers.

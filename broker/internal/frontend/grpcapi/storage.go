@@ -14,9 +14,8 @@ type storageService struct {
 }
 
 // invokeStorage ends a long operation when the server stops.
-func invokeStorage[A, R any](
-	ctx context.Context, s *storageService, op *ops.Op, method func(storage.Admin, context.Context, A) (R, error),
-	arg A,
+func invokeStorage[T, A, R any](
+	ctx context.Context, s *storageService, op *ops.Op, method func(T, context.Context, A) (R, error), arg A,
 ) (R, error) {
 	ctx, cancel := joinStop(ctx, s.queues.stopping)
 	defer cancel()
@@ -28,7 +27,7 @@ func toBackup(b storage.Backup) *pb.Backup {
 	return &pb.Backup{
 		Id: b.ID, ClusterId: b.ClusterID, TimeMs: b.Time.UnixMilli(), Topics: int32(b.Topics),
 		Partitions: int32(b.Partitions), SizeBytes: b.Bytes, UploadedBytes: b.UploadedBytes,
-		PauseMicros: b.Pause.Microseconds(), Scheduled: b.Scheduled, Problem: b.Problem,
+		PauseMicros: b.Pause.Microseconds(), Scheduled: b.Scheduled, Problem: b.Problem, Gaps: b.Gaps,
 	}
 }
 
@@ -66,9 +65,9 @@ func (s *storageService) DeleteBackup(
 func (s *storageService) RestoreTopic(
 	ctx context.Context, req *pb.RestoreTopicRequest,
 ) (*pb.RestoreTopicResponse, error) {
-	_, err := invokeStorage(ctx, s, storage.OpRestoreTopic, storage.Admin.RestoreTopic,
+	b, err := invokeStorage(ctx, s, storage.OpRestoreTopic, storage.Repairer.RestoreTopicFrom,
 		storage.RestoreRequest{Backup: req.GetBackupId(), Topic: req.GetTopic(), NewTopic: req.GetNewTopic()})
-	return &pb.RestoreTopicResponse{}, err
+	return &pb.RestoreTopicResponse{Backup: toBackup(b)}, err
 }
 
 func (s *storageService) ResumeRetention(
@@ -80,9 +79,10 @@ func (s *storageService) ResumeRetention(
 }
 
 func (s *storageService) TakeOwnership(
-	ctx context.Context, _ *pb.TakeOwnershipRequest,
+	ctx context.Context, req *pb.TakeOwnershipRequest,
 ) (*pb.TakeOwnershipResponse, error) {
-	_, err := invokeStorage(ctx, s, storage.OpTakeOwnership, storage.Admin.TakeOwnership, struct{}{})
+	_, err := invokeStorage(ctx, s, storage.OpTakeOwnership, storage.Repairer.TakeOwnershipWith,
+		storage.OwnershipRequest{Force: req.GetForce()})
 	return &pb.TakeOwnershipResponse{}, err
 }
 

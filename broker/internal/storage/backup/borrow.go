@@ -164,27 +164,30 @@ func (x extent) copyTo(ctx context.Context, store objectstore.Store, name string
 	if _, err := store.Stat(ctx, name); err == nil {
 		return nil
 	}
-	return x.stream(ctx, store, func(source io.Reader) error {
-		r, w := io.Pipe()
-		var g panics.Group
-		g.Go(func() error {
-			defer w.Close()
-			// Only the last byte completes the upload, so it waits for the verification.
-			var last bytes.Buffer
-			err := x.verify(io.MultiReader(io.TeeReader(io.LimitReader(source, x.Info.Size-1), w), io.TeeReader(source, &last)))
-			if err == nil {
-				_, err = last.WriteTo(w)
-			}
-			return err
-		})
-		err := store.Create(ctx, name, r, x.Info.Size)
-		r.Close()
-		if invalid := g.Wait(); errors.Is(invalid, errCorrupt) {
-			return invalid
-		}
-		if errors.Is(err, objectstore.ErrConflict) {
-			return nil
+	return x.stream(ctx, store, func(source io.Reader) error { return x.create(ctx, store, name, source) })
+}
+
+// create stores source under a name if it is the extent's content, unless the name exists.
+func (x extent) create(ctx context.Context, store objectstore.Store, name string, source io.Reader) error {
+	r, w := io.Pipe()
+	var g panics.Group
+	g.Go(func() error {
+		defer w.Close()
+		// Only the last byte completes the upload, so it waits for the verification.
+		var last bytes.Buffer
+		err := x.verify(io.MultiReader(io.TeeReader(io.LimitReader(source, x.Info.Size-1), w), io.TeeReader(source, &last)))
+		if err == nil {
+			_, err = last.WriteTo(w)
 		}
 		return err
 	})
+	err := store.Create(ctx, name, r, x.Info.Size)
+	r.Close()
+	if invalid := g.Wait(); errors.Is(invalid, errCorrupt) {
+		return invalid
+	}
+	if errors.Is(err, objectstore.ErrConflict) {
+		return nil
+	}
+	return err
 }

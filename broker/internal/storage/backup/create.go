@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 const (
@@ -34,8 +35,12 @@ func (e *Engine) Create(ctx context.Context, opts CreateOptions) (info Info, err
 	err = e.exclusively(ctx, func(ctx context.Context, id string) error {
 		m, err := e.collect(ctx, opts)
 		if err == nil {
+			err = e.mend(ctx, m)
+		}
+		if err == nil {
 			m.info.ID, m.info.ClusterID, m.info.Scheduled = id, m.state.ClusterID, opts.Scheduled
 			m.count()
+			m.info = m.describe(m.state.SortedTopics())
 			err = e.commit(ctx, m)
 		}
 		if !errors.Is(err, errKeepLock) {
@@ -46,6 +51,9 @@ func (e *Engine) Create(ctx context.Context, opts CreateOptions) (info Info, err
 		}
 		info = m.info
 		e.log.Info("created a backup", "id", id, "bytes", info.Bytes, "uploaded", info.UploadedBytes, "pause", info.Pause)
+		if info.GapCount > 0 {
+			e.log.Error("the backup lacks records", "id", id, "gaps", info.Gaps)
+		}
 		return nil
 	})
 	return info, err
@@ -84,7 +92,7 @@ func (e *Engine) reusable(ctx context.Context) (logs, error) {
 	if err != nil {
 		return nil, err
 	}
-	gone, err := e.missingUnder(ctx, dataPrefix(e.clusterID()))
+	gone, err := missingUnder(ctx, e.cfg.Store, dataPrefix(e.clusterID()))
 	if err != nil {
 		return nil, err
 	}
@@ -95,8 +103,8 @@ func (e *Engine) reusable(ctx context.Context) (logs, error) {
 }
 
 // missingUnder tells which extents are not among the objects with a prefix.
-func (e *Engine) missingUnder(ctx context.Context, prefix string) (func(extent) bool, error) {
-	objects, err := listObjects(ctx, e.cfg.Store, prefix)
+func missingUnder(ctx context.Context, store objectstore.Store, prefix string) (func(extent) bool, error) {
+	objects, err := listObjects(ctx, store, prefix)
 	sizes := make(map[string]int64, len(objects))
 	for _, o := range objects {
 		sizes[o.Name] = o.Size
@@ -148,11 +156,14 @@ func (m *manifest) count() {
 }
 
 // checkStored finds a leader that has uploaded to another store, such as a directory that is not shared, and tiered
-// objects that are lost. A restore would refuse either backup.
+// objects that are lost and not recorded as such. A restore would refuse either backup.
 func (e *Engine) checkStored(ctx context.Context, m *manifest) error {
-	missing, err := e.missingUnder(ctx, objectstore.ClusterPrefix(e.clusterID()))
+	missing, err := missingUnder(ctx, e.cfg.Store, objectstore.ClusterPrefix(e.clusterID()))
 	if err != nil {
 		return err
+	}
+	if m.hasLost() && m.state.Level < feature.BackupGaps {
+		return errors.New("the feature level rose during the backup: take another one")
 	}
 	for _, l := range m.Logs {
 		if missing(l.Cut) {

@@ -97,10 +97,14 @@ func (e *Engine) List(ctx context.Context) ([]Info, error) {
 	return List(ctx, e.cfg.Store)
 }
 
-// Verify calls Verify with the broker's store.
+// Verify is the function Verify with the broker's store, and with this cluster's meaning of Latest.
 func (e *Engine) Verify(ctx context.Context, id string) (Info, error) {
 	if err := e.checkStore(); err != nil {
 		return Info{}, err
 	}
-	return Verify(ctx, e.cfg.Store, id)
+	m, err := e.load(ctx, id)
+	if err != nil {
+		return Info{}, coded(err)
+	}
+	return m.verifyAll(ctx, e.cfg.Store)
 }

@@ -27,7 +27,7 @@ func isAny(err error, targets ...error) bool {
 
 // Unusable reports whether an error is a fault of the backup, so that trying again cannot help.
 func Unusable(err error) bool {
-	return isAny(err, ErrNoBackup, errCorrupt, objectstore.ErrNotFound, raftlog.ErrNewerFormat)
+	return isAny(err, ErrNoBackup, errSeveralClusters, errCorrupt, objectstore.ErrNotFound, raftlog.ErrNewerFormat)
 }
 
 // retry repeats f while its error may be a temporary one of the store.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
@@ -77,21 +78,23 @@ func (e entry) load(ctx context.Context, store objectstore.Store) (*manifest, er
 	return m, nil
 }
 
-// find returns the manifest with an ID, which may be Latest. A corrupt one is not skipped.
+// find returns the manifest with an ID, for which IsLatest may be true. A corrupt one is not skipped.
 func find(ctx context.Context, store objectstore.Store, clusterID, id string) (entry, error) {
+	if named, ok := strings.CutPrefix(id, Latest+":"); ok {
+		clusterID = named
+	}
 	entries, err := listEntries(ctx, store, clusterID)
 	if err != nil {
 		return entry{}, err
 	}
-	for _, e := range slices.Backward(entries) {
-		if id != Latest && id != e.id {
-			continue
-		}
-		if _, err := e.read(ctx, store, headerBytesMax); !errors.Is(err, ErrNoBackup) {
-			return e, err
-		}
+	if !IsLatest(id) {
+		entries = slices.DeleteFunc(entries, func(e entry) bool { return e.id != id })
 	}
-	return entry{}, fmt.Errorf("%w in the object store: %.100q", ErrNoBackup, id)
+	e, err := findLatest(ctx, store, entries)
+	if errors.Is(err, ErrNoBackup) {
+		err = fmt.Errorf("%w in the object store: %.100q", ErrNoBackup, id)
+	}
+	return e, err
 }
 
 func loadManifest(ctx context.Context, store objectstore.Store, clusterID, id string) (*manifest, error) {
@@ -109,18 +112,33 @@ func List(ctx context.Context, store objectstore.Store) (all []Info, err error) 
 		return nil, coded(err)
 	}
 	for _, e := range entries {
-		data, err := e.read(ctx, store, headerBytesMax)
-		if errors.Is(err, ErrNoBackup) {
+		info, err := e.describe(ctx, store)
+		switch {
+		case errors.Is(err, ErrNoBackup):
 			continue
-		}
-		if err != nil {
+		case Unusable(err):
+			info = Info{ID: e.id, ClusterID: e.clusterID, Time: e.time, Problem: err.Error()}
+		case err != nil:
 			return nil, coded(err)
 		}
-		h, _, err := decodeHeader(data)
-		if err != nil {
-			h.Info = Info{ID: e.id, ClusterID: e.clusterID, Time: e.time, Problem: fmt.Sprintf("object %s: %v", e.Name, err)}
-		}
-		all = append(all, h.Info)
+		all = append(all, info)
 	}
 	return all, nil
+}
+
+// describe reads only the header, unless the backup has gaps.
+func (e entry) describe(ctx context.Context, store objectstore.Store) (Info, error) {
+	data, err := e.read(ctx, store, headerBytesMax)
+	if err != nil {
+		return Info{}, err
+	}
+	h, _, err := decodeHeader(data)
+	if err != nil || h.GapCount == 0 {
+		return h.Info, nameObject(e.Name, err)
+	}
+	m, err := e.load(ctx, store)
+	if err != nil {
+		return Info{}, err
+	}
+	return m.info, nil
 }

@@ -43,6 +43,9 @@ type Info struct {
 	// Pause is the longest that a commit waited for the cut.
 	Pause     time.Duration `json:"pause"`
 	Scheduled bool          `json:"scheduled,omitempty"`
+	// GapCount is how many ranges of records the backup lacks. Gaps names them, one per line.
+	GapCount int    `json:"gap_count,omitempty"`
+	Gaps     string `json:"-"`
 	// Problem says why the manifest cannot be read. Only ID, ClusterID and Time are set then.
 	Problem string `json:"-"`
 }
@@ -76,6 +79,8 @@ type partitionLog struct {
 	Compaction raftlog.Compaction `json:"compaction,omitzero"`
 	// Tiered are the objects and pages of the partition's catalog. Some of Ranges may be among them.
 	Tiered []extent `json:"tiered,omitempty"`
+	// Lost are those that the store lacked (feature.BackupGaps). They are not among Tiered.
+	Lost []lostObject `json:"lost,omitempty"`
 }
 
 // extent is a part of an object: a range of the log, or other bytes with their checksum.
@@ -165,6 +170,9 @@ func decodeManifest(data []byte) (*manifest, error) {
 	m.topics = map[[16]byte]*metadata.Topic{}
 	for _, t := range m.state.AllTopics() {
 		m.topics[t.ID] = t
+	}
+	if m.info.GapCount > 0 {
+		m.info = m.describe(m.state.SortedTopics())
 	}
 	return m, nil
 }

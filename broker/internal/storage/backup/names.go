@@ -9,7 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 )
 
-// Latest stands for the ID of the newest backup in the store.
+// Latest stands for the ID of a cluster's newest backup; see latest.go.
 const Latest = "latest"
 
 const (

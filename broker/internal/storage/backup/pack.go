@@ -19,9 +19,10 @@ const (
 
 // uploader stores extents, one at a time. Those in its pack are durable only after flush.
 type uploader struct {
-	ctx       context.Context
-	store     objectstore.Store
-	clusterID string
+	ctx        context.Context
+	store      objectstore.Store
+	clusterID  string
+	allowsGaps bool
 
 	done     logs
 	bytes    int64

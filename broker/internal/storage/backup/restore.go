@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -45,11 +46,13 @@ func (e *Engine) RestoreCluster(ctx context.Context, id string) error {
 	if err != nil {
 		return coded(err)
 	}
-	e.log.Info("verifying the backup to restore", "id", m.info.ID, "time", m.info.Time, "bytes", m.info.Bytes)
+	e.log.Info("verifying the backup to restore", "id", m.info.ID, "cluster", m.info.ClusterID, "time", m.info.Time,
+		"bytes", m.info.Bytes)
 	topics := m.state.SortedTopics()
 	if err := m.verify(ctx, e.cfg.Store, topics, verifiedTieredBytes); err != nil {
 		return coded(err)
 	}
+	e.prepareLost(m, topics)
 	cmd := &metadata.RestoreCluster{Origin: m.origin()}
 	// The time sets two restores of one backup apart.
 	nowMs := e.cfg.Now().UnixMilli()
@@ -149,14 +152,34 @@ func hasBeenLed(t *metadata.Topic) bool {
 	return !slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.LeaderEpoch == 0 })
 }
 
-func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*metadata.RestoreTopic, error) {
-	m, err := loadManifest(ctx, e.cfg.Store, "", id)
+// DescribeTopic describes the backup that RestoreTopic would use, with the gaps of that topic.
+func (e *Engine) DescribeTopic(ctx context.Context, id, topic string) (Info, error) {
+	if err := cmp.Or(e.checkStore(), e.checkLevel()); err != nil {
+		return Info{}, err
+	}
+	m, t, err := e.loadTopic(ctx, id, topic)
 	if err != nil {
-		return nil, err
+		return Info{}, coded(err)
+	}
+	return m.describe([]*metadata.Topic{t}), nil
+}
+
+func (e *Engine) loadTopic(ctx context.Context, id, topic string) (*manifest, *metadata.Topic, error) {
+	m, err := e.load(ctx, id)
+	if err != nil {
+		return nil, nil, err
 	}
 	t := m.state.Topic(topic)
 	if t == nil || t.Internal {
-		return nil, api.Errorf(api.CodeInvalidRequest, "backup %s has no topic %.300q", m.info.ID, topic)
+		return nil, nil, api.Errorf(api.CodeInvalidRequest, "backup %s has no topic %.300q", m.info.ID, topic)
+	}
+	return m, t, nil
+}
+
+func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*metadata.RestoreTopic, error) {
+	m, t, err := e.loadTopic(ctx, id, topic)
+	if err != nil {
+		return nil, err
 	}
 	t = new(*t)
 	t.Settings = e.settingsOfCopy(t, newName)
@@ -167,6 +190,7 @@ func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*met
 	if err := m.verify(ctx, e.cfg.Store, topics, verifiedTieredBytes); err != nil {
 		return nil, err
 	}
+	e.prepareLost(m, topics)
 	assignments, err := e.place(topics)
 	if err != nil {
 		return nil, err

@@ -3,12 +3,10 @@ package backup
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
-	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -26,7 +24,8 @@ func (s *session) upload(known logs) *uploadResult {
 	var g panics.Group
 	var workers [transfers]*uploader
 	for i := range workers {
-		workers[i] = &uploader{ctx: s.ctx, store: s.cfg.Store, clusterID: s.clusterID(), done: logs{}}
+		workers[i] = &uploader{ctx: s.ctx, store: s.cfg.Store, clusterID: s.clusterID(), done: logs{},
+			allowsGaps: s.route.Metadata.Level() >= feature.BackupGaps}
 		g.Go(func() error { return workers[i].run(queue, known) })
 	}
 	result := &uploadResult{Logs: logs{}}
@@ -79,7 +78,7 @@ func (u *uploader) uploadLog(p *source, known *partitionLog) (l *partitionLog, e
 			return nil, err
 		}
 	}
-	if l.Tiered, err = u.listTiered(p); err != nil {
+	if err := u.listTiered(p, l); err != nil {
 		return nil, err
 	}
 	stored := candidates(l, known, p.replica.SaltAt)
@@ -107,27 +106,6 @@ func (p *source) continues(stored []extent) bool {
 		return own.LastTerm == x.Info.LastTerm && own.NextOffset == x.Info.NextOffset
 	}
 	return true
-}
-
-func (u *uploader) listTiered(p *source) (all []extent, err error) {
-	prefix := objectstore.PartitionPrefix(u.clusterID, p.topic.ID, p.handle.TP.Partition)
-	loadPage := func(name string) (data []byte, err error) {
-		err = stream(u.ctx, u.store, prefix+name, 0, -1, func(r io.Reader) (err error) {
-			data, err = objectstore.ReadSmall(name, r)
-			return err
-		})
-		return data, err
-	}
-	for o, err := range partition.RemoteObjects(p.cut.State, loadPage) {
-		if err != nil {
-			return nil, err
-		}
-		if o.Page {
-			o.Info = raftlog.ObjectInfo{Size: o.Info.Size, Checksum: o.Info.Checksum}
-		}
-		all = append(all, extent{Object: prefix + o.Name, Info: o.Info})
-	}
-	return all, nil
 }
 
 // candidates returns the stored ranges that a log may reuse, in order of preference. known may be nil.

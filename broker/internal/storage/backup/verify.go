@@ -18,12 +18,17 @@ import (
 // transfers is how many objects one operation reads or writes at a time on a broker.
 const transfers = 4
 
-// Verify reads every byte that a backup needs. The error names an object that is missing or corrupt.
+// Verify reads every byte that a backup needs. The error names an object that is missing or corrupt. The gaps that the
+// backup was taken with are in the Info, and are no error.
 func Verify(ctx context.Context, store objectstore.Store, id string) (Info, error) {
 	m, err := loadManifest(ctx, store, "", id)
 	if err != nil {
 		return Info{}, coded(err)
 	}
+	return m.verifyAll(ctx, store)
+}
+
+func (m *manifest) verifyAll(ctx context.Context, store objectstore.Store) (Info, error) {
 	return m.info, coded(m.verify(ctx, store, m.state.SortedTopics(), math.MaxInt64))
 }
 

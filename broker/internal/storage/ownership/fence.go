@@ -8,7 +8,7 @@
 // A copy that starts at once still finds its own token. So a broker deletes nothing until it has seen a renewal since
 // its start, and a controller that has seen none first watches the object for three intervals. A running original
 // renews within that time. A copy that was made during a renewal also accepts the next token, so the watch begins again
-// when the object changes.
+// when the object changes. copied.go covers a copy that starts while the original is stopped.
 package ownership
 
 import (
@@ -59,6 +59,9 @@ type Config struct {
 	Store  objectstore.Store
 	Every  time.Duration
 	Logger hclog.Logger
+	// Copied is the result of DataDir.CheckCopied. Adopt is DataDir.Adopt, and is needed only then.
+	Copied bool
+	Adopt  func() error
 }
 
 // Fence implements objectstore.Fence.
@@ -70,6 +73,7 @@ type Fence struct {
 	turn       chan struct{} // held during a comparison
 	last       atomic.Pointer[comparison]
 	probed     atomic.Bool
+	copied     atomic.Bool
 	problem    atomic.Pointer[error] // of Run's last step
 }
 
@@ -84,6 +88,7 @@ type comparison struct {
 func New(cfg Config) *Fence {
 	f := &Fence{cfg: cfg, turn: make(chan struct{}, 1)}
 	f.startEpoch = sync.OnceValue(func() uint64 { return f.owner().Epoch })
+	f.copied.Store(cfg.Copied)
 	f.last.Store(&comparison{})
 	f.problem.Store(new(error))
 	return f
@@ -96,6 +101,18 @@ func (f *Fence) owner() metadata.StoreOwner {
 func (f *Fence) markSynced() {
 	f.startEpoch()
 	f.synced.Store(true)
+}
+
+// awaitSynced makes sure that startEpoch is known.
+func (f *Fence) awaitSynced(ctx context.Context) error {
+	if f.synced.Load() {
+		return nil
+	}
+	err := f.cfg.Metadata.Sync(ctx)
+	if err == nil {
+		f.markSynced()
+	}
+	return err
 }
 
 // confirmed reports whether the cluster has renewed its ownership since this broker started.
@@ -169,11 +186,8 @@ func (f *Fence) compare(ctx context.Context, ageMax time.Duration) error {
 	if last := f.last.Load(); time.Since(last.began) < ageMax {
 		return last.err
 	}
-	if !f.synced.Load() {
-		if err := f.cfg.Metadata.Sync(ctx); err != nil {
-			return err
-		}
-		f.markSynced()
+	if err := f.awaitSynced(ctx); err != nil {
+		return err
 	}
 	if unused := (metadata.StoreOwner{}); f.owner() == unused { // first, so that the status shows an unreachable store
 		if err := f.announce(ctx, unused, ""); err != nil {
@@ -184,6 +198,10 @@ func (f *Fence) compare(ctx context.Context, ageMax time.Duration) error {
 	seen, err := f.observe(ctx)
 	if err == nil && seen.expected.Token == "" {
 		err = f.renew(ctx, seen.expected.Epoch)
+	}
+	f.adoptIfConfirmed()
+	if f.awaitsOperator() && !isMismatch(err) {
+		err = ErrCopied
 	}
 	if err == nil || isMismatch(err) {
 		f.last.Store(&comparison{began, seen.token, err})
@@ -226,6 +244,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // Run compares, and renews on the controller, until ctx ends. Call it once the metadata is current.
 func (f *Fence) Run(ctx context.Context) {
 	f.markSynced()
+	f.adoptIfConfirmed()
 	watched, matches := "", 0
 	for running := f.awaitUse(ctx); running; {
 		err := f.compare(ctx, 0)
@@ -239,13 +258,16 @@ func (f *Fence) Run(ctx context.Context) {
 			err = errors.Join(err, f.report(ctx, err == nil))
 		}
 		pause := f.cfg.Every
-		if f.cfg.Metadata.IsLeader() && (f.confirmed() || matches > watchIntervals) {
+		if f.mayRenew(matches) {
 			if err == nil {
 				err = f.renew(ctx, f.owner().Epoch)
 			}
 			if err != nil && !isMismatch(err) {
 				pause /= 5 // a copy may be counting intervals
 			}
+		}
+		if f.last.Load().began.IsZero() {
+			pause = f.cfg.Every / 5 // the cluster's status fails until the first result
 		}
 		if before := *f.problem.Swap(&err); err != nil && ctx.Err() == nil &&
 			(before == nil || isMismatch(before) != isMismatch(err)) {

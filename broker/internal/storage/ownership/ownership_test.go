@@ -35,6 +35,7 @@ type cluster struct {
 	leaders  atomic.Int32 // a bit for each broker that takes itself for the controller
 	fences   []*Fence
 	backedUp sync.Map
+	adopted  atomic.Int32
 	stop     func()
 }
 
@@ -64,12 +65,22 @@ func (c *cluster) Propose(ctx context.Context, cmd metadata.Command) (metadata.R
 	return result, err
 }
 
+func (c *cluster) adopt() error {
+	c.adopted.Add(1)
+	return nil
+}
+
 func (c *cluster) referenced(context.Context) (func(string) bool, error) {
 	return func(name string) bool { _, ok := c.backedUp.Load(name); return ok }, nil
 }
 
 // start runs one broker for each store, on a state or as a new cluster.
 func start(t *testing.T, s *metadata.State, stores ...objectstore.Store) *cluster {
+	return startCopies(t, s, 0, stores...)
+}
+
+// startCopies is start with the first brokers on copied data directories.
+func startCopies(t *testing.T, s *metadata.State, copies int, stores ...objectstore.Store) *cluster {
 	if s == nil {
 		s = metadata.NewState()
 		s.ClusterID, s.Level = "c", feature.Tiering
@@ -83,7 +94,7 @@ func start(t *testing.T, s *metadata.State, stores ...objectstore.Store) *cluste
 	c.leaders.Store(1)
 	for id, store := range stores {
 		f := New(Config{ID: api.BrokerID(id), Incarnation: "i", Metadata: node{c, id}, Store: store, Every: every,
-			Logger: hclog.NewNullLogger()})
+			Logger: hclog.NewNullLogger(), Copied: id < copies, Adopt: c.adopt})
 		c.fences = append(c.fences, f)
 		go f.Run(ctx)
 		go f.Sweep(ctx, c.referenced)

@@ -144,6 +144,9 @@ func (f *Fence) probe(ctx context.Context, token string) error {
 
 // TakeOwnership overwrites a foreign owner object, or creates a missing one. That fences the previous owner.
 func (f *Fence) TakeOwnership(ctx context.Context) error {
+	if err := f.awaitSynced(ctx); err != nil {
+		return err
+	}
 	s := metadata.LatestOf(f.cfg.Metadata)
 	for range attemptsMax {
 		seen, err := f.observe(ctx)

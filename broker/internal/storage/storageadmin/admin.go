@@ -4,7 +4,6 @@ package storageadmin
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/ownership"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/tiering"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -20,9 +20,12 @@ import (
 
 // Config has the parts that Admin is built on.
 type Config struct {
-	Backups  *backup.Engine
-	Fence    *ownership.Fence
-	HasStore bool
+	Backups *backup.Engine
+	Fence   *ownership.Fence
+	// Store is nil if the broker has none.
+	Store objectstore.Store
+	// HoldsTiered reports whether a replica on this broker is tiered, or has records in the store.
+	HoldsTiered func() bool
 	// Tiered lists the tiered partitions that this broker leads.
 	Tiered func() []tiering.PartitionStatus
 	// BackupEvery and BackupRetention are the schedule. Tick is how often it is checked.
@@ -47,12 +50,19 @@ func New(r *route.Router, cfg Config) *Admin {
 }
 
 // Describe converts the engine's description of a backup.
-func Describe(b backup.Info, err error) (storage.Backup, error) { return storage.Backup(b), err }
+func Describe(b backup.Info, err error) (storage.Backup, error) { return describe(b), err }
+
+func describe(b backup.Info) storage.Backup {
+	return storage.Backup{
+		ID: b.ID, ClusterID: b.ClusterID, Time: b.Time, Topics: b.Topics, Partitions: b.Partitions, Bytes: b.Bytes,
+		UploadedBytes: b.UploadedBytes, Pause: b.Pause, Scheduled: b.Scheduled, Problem: b.Problem, Gaps: b.Gaps,
+	}
+}
 
 // DescribeAll is Describe for a list.
 func DescribeAll(list []backup.Info, err error) (out []storage.Backup, _ error) {
 	for _, b := range list {
-		out = append(out, storage.Backup(b))
+		out = append(out, describe(b))
 	}
 	return out, err
 }
@@ -108,7 +118,7 @@ func (a *Admin) VerifyBackup(ctx context.Context, id storage.BackupID) (storage.
 
 // DeleteBackup implements storage.Admin.
 func (a *Admin) DeleteBackup(ctx context.Context, id storage.BackupID) (none struct{}, _ error) {
-	if id == backup.Latest { // a repeated request would delete another backup
+	if backup.IsLatest(string(id)) { // a repeated request would delete another backup
 		return none, api.Errorf(api.CodeInvalidRequest, "to delete a backup, give its ID instead of %q", id)
 	}
 	if err := a.delete(ctx, string(id)); err != nil {
@@ -125,6 +135,15 @@ func (a *Admin) delete(ctx context.Context, id string) error {
 	return a.cfg.Backups.Delete(ctx, id)
 }
 
+// RestoreTopicFrom implements storage.Repairer.
+func (a *Admin) RestoreTopicFrom(ctx context.Context, req storage.RestoreRequest) (storage.Backup, error) {
+	b, err := a.cfg.Backups.DescribeTopic(ctx, req.Backup, req.Topic)
+	if err == nil {
+		err = a.cfg.Backups.RestoreTopic(ctx, b.ID, req.Topic, req.NewTopic)
+	}
+	return Describe(b, err)
+}
+
 // RestoreTopic implements storage.Admin.
 func (a *Admin) RestoreTopic(ctx context.Context, req storage.RestoreRequest) (none struct{}, _ error) {
 	return none, a.cfg.Backups.RestoreTopic(ctx, req.Backup, req.Topic, req.NewTopic)
@@ -133,16 +152,4 @@ func (a *Admin) RestoreTopic(ctx context.Context, req storage.RestoreRequest) (n
 // ResumeRetention implements storage.Admin.
 func (a *Admin) ResumeRetention(ctx context.Context, req storage.ResumeRequest) (none struct{}, _ error) {
 	return none, a.cfg.Backups.ResumeRetention(ctx, req.Topic)
-}
-
-// TakeOwnership implements storage.Admin.
-func (a *Admin) TakeOwnership(ctx context.Context, _ struct{}) (none struct{}, _ error) {
-	if !a.cfg.HasStore {
-		return none, api.Errorf(api.CodePolicyViolation, "broker %d has no object store: set --object-store", a.route.ID)
-	}
-	err := a.cfg.Fence.TakeOwnership(ctx)
-	if _, coded := errors.AsType[*api.Error](err); err != nil && !coded {
-		err = api.Errorf(api.CodeStorageError, "taking ownership of the object store: %v", err)
-	}
-	return none, err
 }

@@ -48,7 +48,7 @@ func (a *Admin) RunSchedule(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		// A new cluster without topics must not become the latest backup: it may stand in for one that lost its disks.
+		// A new cluster without topics must not make "latest" ambiguous: it may stand in for one that lost its disks.
 		if !a.route.Metadata.IsLeader() || time.Now().Before(next) || !a.hasTopics() {
 			continue
 		}
@@ -78,7 +78,7 @@ func (s *schedule) run(ctx context.Context) (time.Duration, error) {
 	list = slices.DeleteFunc(list, func(b backup.Info) bool { return !b.Scheduled })
 	for _, b := range slices.Backward(list) {
 		if age := s.now().Sub(b.Time); age.Abs() < s.every { // a backup dated far ahead must not stop the schedule
-			return s.every - age, nil
+			return s.every - age, gapsOf(b)
 		}
 	}
 	newest, err := s.create(ctx, backup.CreateOptions{Scheduled: true, Full: s.full})
@@ -86,13 +86,26 @@ func (s *schedule) run(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	s.full = false
-	err = s.prune(ctx, list, newest)
+	err = errors.Join(gapsOf(newest), s.prune(ctx, list, newest))
 	return s.every - s.now().Sub(newest.Time), err
+}
+
+// gapsOf returns an error for an incomplete backup, so that the status and the alert report it.
+func gapsOf(b backup.Info) error {
+	if b.GapCount == 0 {
+		return nil
+	}
+	return fmt.Errorf("backup %s lacks records, so more complete backups are kept: %s", b.ID, b.Gaps)
+}
+
+// replaces reports whether an older backup has expired, and has no fewer gaps than the newest.
+func (s *schedule) replaces(newest, older backup.Info) bool {
+	return newest.Time.Sub(older.Time) > s.retention && older.GapCount >= newest.GapCount
 }
 
 // prune deletes expired backups once the newest has been verified. That reads all data, so it happens at most daily.
 func (s *schedule) prune(ctx context.Context, older []backup.Info, newest backup.Info) error {
-	expired := slices.DeleteFunc(older, func(b backup.Info) bool { return newest.Time.Sub(b.Time) <= s.retention })
+	expired := slices.DeleteFunc(older, func(b backup.Info) bool { return !s.replaces(newest, b) })
 	if s.retention == 0 || len(expired) == 0 || newest.Time.Sub(s.pruned).Abs() < min(s.retention, verifyEveryMax) {
 		return nil
 	}

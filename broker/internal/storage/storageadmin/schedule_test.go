@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,6 +57,34 @@ func TestScheduleKeepsTheLastGoodBackup(t *testing.T) {
 		}
 		if fmt.Sprint(ids) != step.want || (err != nil) != (createErr != nil || verifyErr != nil) {
 			t.Fatalf("hour %d: %v, want %s: %v", step.hour, ids, step.want, err)
+		}
+	}
+}
+
+func TestScheduleKeepsBackupsThatAreMoreComplete(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	expired := func(id string, gaps int) backup.Info {
+		return backup.Info{ID: id, Time: now.Add(-100 * time.Hour), Scheduled: true, GapCount: gaps}
+	}
+	stored := []backup.Info{expired("complete", 0), expired("better", 1), expired("same", 2)}
+	newest := backup.Info{ID: "newest", Time: now, Scheduled: true, GapCount: 2, Gaps: "t/0: offsets 0 to 5"}
+	var deleted []string
+	s := schedule{every: time.Hour, retention: time.Hour, now: func() time.Time { return now }, engine: engine{
+		list:   func(context.Context) ([]backup.Info, error) { return slices.Clone(stored), nil },
+		verify: func(context.Context, string) (backup.Info, error) { return newest, nil },
+		create: func(context.Context, backup.CreateOptions) (backup.Info, error) {
+			stored = append(stored, newest)
+			return newest, nil
+		},
+		delete: func(_ context.Context, id string) error {
+			deleted = append(deleted, id)
+			return nil
+		},
+	}}
+	for range 2 { // a new controller reports the gap too
+		wait, err := s.run(t.Context())
+		if wait != time.Hour || !strings.Contains(fmt.Sprint(err), newest.Gaps) || fmt.Sprint(deleted) != "[same]" {
+			t.Fatalf("waits for %v, and has deleted %v: %v", wait, deleted, err)
 		}
 	}
 }

@@ -46,10 +46,14 @@ func sizesFields(f *calls.Fields, s *storage.Sizes) {
 	calls.Int(f, &s.BacklogBytes)
 }
 
+// oneLine shortens and cleans a text, which can come from the store.
+func oneLine(text string) string {
+	return fmt.Sprintf("%.500s", strings.ToValidUTF8(strings.Join(strings.Fields(text), " "), "?"))
+}
+
 func (a *Admin) report(topic string) (r report) {
-	problem := func(format string, args ...any) { // the text can come from the store
-		text := strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " ")
-		r.problems = append(r.problems, fmt.Sprintf("broker %d: %.500s", a.route.ID, strings.ToValidUTF8(text, "?")))
+	problem := func(format string, args ...any) {
+		r.problems = append(r.problems, fmt.Sprintf("broker %d: %s", a.route.ID, oneLine(fmt.Sprintf(format, args...))))
 	}
 	if err := a.cfg.Fence.Problem(); err != nil {
 		problem("object store: %v", err)
@@ -65,6 +69,9 @@ func (a *Admin) report(topic string) (r report) {
 	}
 	if err := *a.scheduleErr.Load(); err != nil && a.route.Metadata.IsLeader() {
 		problem("backup schedule: %v", err)
+	}
+	if text := a.compactionWarning(); text != "" {
+		problem("%s", text)
 	}
 	return r
 }
@@ -120,7 +127,7 @@ func (a *Admin) DescribeTopicStorage(ctx context.Context, topic string) (storage
 	return status, nil
 }
 
-// Warnings are for the cluster's status. They are not problems, since the remedy may be a rolling restart.
+// Warnings are for the cluster's status. Unlike Problems, they do not stop a rolling restart.
 func (a *Admin) Warnings(ctx context.Context) (warnings []string) {
 	for _, r := range a.reports(ctx, "") {
 		warnings = append(warnings, r.problems...)

@@ -284,7 +284,7 @@ func runBenchLatency(ctx context.Context, a *cli.App, topic string, o *benchOpti
 			})
 			return errors.Join(err, stop())
 		})
-	})
+	}, a.ExplainWaits())
 	report.EndToEnd = endToEnd.summary()
 	return printBench(a, report, err)
 }
@@ -403,7 +403,7 @@ func runBenchConsume(ctx context.Context, a *cli.App, topic string, o *benchOpti
 		err = measured(a, o, report, func() error { return drain(ctx, source, report, o.records) })
 		report.FinishCost(0, 0)
 		return errors.Join(err, source.Close())
-	})
+	}, a.ExplainWaits())
 	return printBench(a, report, err)
 }
 

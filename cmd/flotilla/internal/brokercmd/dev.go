@@ -157,6 +157,9 @@ func devConfigs(a *cli.App, o devOptions) ([]broker.Config, error) {
 		if cfg.ObjectStore, err = devObjectStore(o.store, o.dir); err != nil {
 			return nil, err
 		}
+		if o.store.URL == "" {
+			forgetLocation(cfg.DataDir)
+		}
 		cfg.BackupSchedule, cfg.RestoreFrom = o.backups, o.restore
 		cfg.SQSDisksEncrypted, cfg.Profiles = o.disksEncrypted, o.pprof
 		cfg.AuditLog = defaultAuditLog

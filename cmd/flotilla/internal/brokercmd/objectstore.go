@@ -2,6 +2,7 @@ package brokercmd
 
 import (
 	"net/url"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -37,10 +38,16 @@ func devObjectStore(c broker.ObjectStoreConfig, dir string) (broker.ObjectStoreC
 	return c, nil
 }
 
+// forgetLocation keeps a broker from taking its data directory for a copy; see broker/datadir.go. That is safe if the
+// object store is inside --dir, because a copy of that directory has its own objects.
+func forgetLocation(dataDir string) {
+	_ = os.Remove(filepath.Join(dataDir, "location.json")) // if it stays, a copy waits for 'cluster take-ownership'
+}
+
 func registerBackups(fs *pflag.FlagSet, s *broker.BackupSchedule, restoreFrom *string) {
 	fs.DurationVar(&s.Every, "backup-every", 0, "interval between scheduled backups; 0: no schedule")
 	fs.DurationVar(&s.Retention, "backup-retention", 7*24*time.Hour,
 		"age at which scheduled backups are deleted, once a newer one is verified; 0: never")
 	fs.StringVar(restoreFrom, "restore-from", "",
-		"backup ID, or latest, to restore when bootstrapping a new cluster; ignored once the cluster is restored")
+		"backup ID, latest or latest:CLUSTER-ID to restore when bootstrapping a new cluster; ignored once it is restored")
 }

@@ -32,6 +32,11 @@ func (a *App) WithClient(f func(c *client.Client) error, opts ...client.Option) 
 	return err
 }
 
+// ExplainWaits is the option of commands that consume. It prints why the command waits, since it retries for ever.
+func (a *App) ExplainWaits() client.Option {
+	return client.WithOnWait(func(err error) { Printf(a.Stderr, "flotilla: waiting: %v\n", err) })
+}
+
 // WithAdmin is WithClient for administrative requests, each of which the client bounds by --timeout.
 func (a *App) WithAdmin(f func(admin *client.Admin) error) error {
 	return a.WithClient(func(c *client.Client) error { return f(c.Admin()) })

@@ -12,7 +12,6 @@ import (
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/brokercmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
-	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/topiccmd"
 )
 
 func BackupCommand(a *cli.App) *cobra.Command {
@@ -21,7 +20,11 @@ func BackupCommand(a *cli.App) *cobra.Command {
 		Short: "Create, verify and restore backups",
 		Long: `Manage backups in the brokers' object store. These commands wait until their work is done; --timeout
 limits only the search for a broker. To restore a whole cluster, start new brokers with
---restore-from.`,
+--restore-from.
+
+BACKUP is an ID, 'latest' for this cluster's newest backup, or 'latest:CLUSTER-ID' for that of
+another cluster. If a backup lacks records because a tiered object was missing, create, verify and
+restore do their work, name the gaps, and exit with code 6.`,
 		Example: "  flotilla backup create\n  flotilla backup restore latest orders orders-restored",
 	}, backupCreateCommand(a), backupListCommand(a), backupVerifyCommand(a), backupDeleteCommand(a),
 		backupRestoreCommand(a), resumeRetentionCommand(a))
@@ -146,12 +149,11 @@ func backupRestoreCommand(a *cli.App) *cobra.Command {
 		Args:    cli.ExactArgs("BACKUP", "TOPIC", "NEW-TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.WithAdmin(func(admin *client.Admin) error {
-				if err := admin.RestoreTopic(cmd.Context(), args[0], args[1], args[2]); err != nil {
+				b, err := admin.RestoreTopicFrom(cmd.Context(), args[0], args[1], args[2])
+				if err != nil {
 					return err
 				}
-				return a.Emit(map[string]string{"restored": args[2]}, func(w io.Writer) {
-					cli.Printf(w, "restored %s as %s\n%s\n", args[1], args[2], topiccmd.RetentionPausedHint)
-				})
+				return emitRestored(a, args[1], args[2], b)
 			})
 		},
 	}

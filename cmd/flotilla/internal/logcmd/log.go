@@ -1,7 +1,9 @@
 package logcmd
 
 import (
+	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -10,6 +12,8 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/brokercmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -41,6 +45,7 @@ failure.`,
 type dumpOptions struct {
 	from, to uint64
 	records  bool
+	store    broker.ObjectStoreConfig
 }
 
 func logDumpCommand(a *cli.App) *cobra.Command {
@@ -53,23 +58,32 @@ func logDumpCommand(a *cli.App) *cobra.Command {
 With -o json there is one object per line: {"entry": ...} for each entry and {"log": ...} at the end
 of each log. On corruption, the command reports the file and position and exits with code 6.
 
+With --object-store, the log of a tiered topic begins with the entries that were evicted from the
+disk. Without it, or if an object is missing or corrupt, the command prints the rest, names the
+offsets that it lacks, and exits with code 6.
+
 ` + journalHelp,
 		Example: `  flotilla log dump /var/lib/flotilla/partitions/orders-0.17
   flotilla log dump /var/lib/flotilla/partitions/orders-0.17 --from-index 1000 --to-index 1010 --records
+  flotilla log dump /var/lib/flotilla/partitions/events-0.18 --records --object-store file:///mnt/flotilla
   flotilla log dump /var/lib/flotilla -o json | jq -c 'select(.log).log.segments[]'`,
 		Args: cli.ExactArgs("DIR"),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.store.Validate(); err != nil {
+				return cli.WithCode(cli.ExitUsage, err)
+			}
 			if o.to != 0 && o.to < o.from {
 				return cli.UsageErrorf("--to-index %d is before --from-index %d", o.to, o.from)
 			}
 			return inspectAll(args[0], func(fsys vfs.FS, dir string) (*raftlog.Report, error) {
-				return dumpLog(a, fsys, dir, o)
+				return dumpLog(cmd.Context(), a, fsys, dir, o)
 			})
 		},
 	}
 	cmd.Flags().Uint64Var(&o.from, "from-index", 0, "first Raft index to show")
 	cmd.Flags().Uint64Var(&o.to, "to-index", 0, "last Raft index to show; 0: no bound")
 	cmd.Flags().BoolVar(&o.records, "records", false, "show the records of each batch")
+	brokercmd.RegisterObjectStore(cmd.Flags(), &o.store, "read only the disk")
 	return cmd
 }
 
@@ -135,19 +149,35 @@ func writeFindings(w io.Writer, r *raftlog.Report) {
 	}
 }
 
-func dumpLog(a *cli.App, fsys vfs.FS, dir string, o dumpOptions) (*raftlog.Report, error) {
+func dumpLog(ctx context.Context, a *cli.App, fsys vfs.FS, dir string, o dumpOptions) (*raftlog.Report, error) {
 	opts := raftlog.InspectOptions{From: raftlog.Index(o.from), To: raftlog.Index(o.to), Verify: o.records}
-	report, err := raftlog.Inspect(fsys, dir, opts,
+	report, gaps, err := o.store.InspectLog(ctx, fsys, dir, opts,
 		func(e raftlog.EntryInfo) error { return dumpEntry(a, e, o.records) })
 	if err != nil {
 		return nil, err
 	}
 	if a.Output == cli.OutputJSON {
-		return report, cli.WriteJSON(a.Stdout, struct {
-			Log *raftlog.Report `json:"log"`
-		}{report})
+		err = cli.WriteJSON(a.Stdout, struct {
+			Log dumpedLog `json:"log"`
+		}{dumpedLog{report, gaps}})
+	} else {
+		err = a.Emit(nil, func(w io.Writer) { WriteLogReport(w, report) })
 	}
-	return report, a.Emit(nil, func(w io.Writer) { WriteLogReport(w, report) })
+	return report, errors.Join(err, gapsError(gaps))
+}
+
+// dumpedLog is the summary of a log in JSON.
+type dumpedLog struct {
+	*raftlog.Report
+	Missing []broker.LogGap `json:"missing,omitempty"`
+}
+
+func gapsError(gaps []broker.LogGap) error {
+	var errs []error
+	for _, g := range gaps {
+		errs = append(errs, fmt.Errorf("offsets %d to %d are missing: %s", g.FirstOffset, g.LastOffset, g.Reason))
+	}
+	return cli.WithCode(cli.ExitBadData, errors.Join(errs...))
 }
 
 // DumpedEntry is an entry in JSON.

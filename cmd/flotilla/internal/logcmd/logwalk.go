@@ -105,7 +105,7 @@ func (w *logWalk) walk(fsys vfs.FS, dir string, depth int) error {
 	case isLog:
 		w.logs++
 		report, err := w.inspect(fsys, dir)
-		if err == nil && !report.Healthy() {
+		if report != nil && !report.Healthy() {
 			w.damaged++
 		}
 		return err

@@ -221,7 +221,7 @@ func withQueue(ctx context.Context, a *cli.App, queue, subscription string, f fu
 			return err
 		}
 		return f(c.Subscription(queue, subscription))
-	})
+	}, a.ExplainWaits())
 }
 
 type receiveOptions struct {
@@ -428,7 +428,7 @@ func work(ctx context.Context, a *cli.App, queue string, program []string, o rec
 	if o.matching {
 		err = a.WithClient(func(c *client.Client) error {
 			return c.WorkMatching(ctx, queue, o.subscription, handle, opts...)
-		})
+		}, a.ExplainWaits())
 	} else {
 		err = withQueue(ctx, a, queue, o.subscription, func(q *client.Queue) error { return q.Work(ctx, handle, opts...) })
 	}

@@ -43,7 +43,8 @@ of --group.
 --from sets the start position. With --group it must be earliest or latest, and applies only to
 partitions without a committed offset. Partitions added later are always read from the beginning.
 --until sets when to stop: at the end offsets as of the start of the command, after a number of
-records, or never (Ctrl-C then exits normally).
+records, or never (Ctrl-C then exits normally). While records cannot be read, the command retries,
+and prints the reason to standard error every 10 s.
 
 Group offsets are committed only for printed records, every --commit-interval and on exit. Delivery
 is at least once: records may be printed again after a crash.
@@ -176,7 +177,7 @@ func runConsume(ctx context.Context, a *cli.App, topic string, o ConsumeOptions)
 		err = Pump(ctx, source, out, o.count)
 		closing = source.Close()
 		return err
-	})
+	}, a.ExplainWaits())
 	if errors.Is(err, context.Canceled) && o.count == 0 && !o.UntilEnd {
 		err = nil // Ctrl-C is the usual end
 	}

@@ -102,7 +102,7 @@ func runGet(ctx context.Context, a *cli.App, topic, name string, o getOptions) e
 			return err
 		}
 		return out.Write([]*client.Record{r})
-	})
+	}, a.ExplainWaits())
 	if errors.Is(err, client.ErrKeyNotFound) {
 		return cli.WithCode(cli.ExitNotFound, fmt.Errorf("no record of key %.200q found in topic %s", key, topic))
 	}

@@ -37,7 +37,7 @@ backup:
   every: ""
   # Empty: 7 days.
   retention: ""
-  # A backup ID or "latest", for an installation with empty volumes.
+  # A backup ID, "latest" or "latest:CLUSTER-ID", for an installation with empty volumes.
   restoreFrom: ""
 
 # The broker derives its memory budgets from the memory limit.
