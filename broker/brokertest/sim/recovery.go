@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,8 @@ type Loss struct {
 	ReplaceFirst bool
 	// Level9 runs a release without recoveries until the survivors restart.
 	Level9 bool
+	// Tiered tiers the topic, and leaves an object in the store that only the lost brokers knew.
+	Tiered bool
 }
 
 const (
@@ -62,6 +65,7 @@ type lossRun struct {
 	upgraded        atomic.Bool
 	killedAt        sync.Map // the keys are steps
 	restarts        sync.WaitGroup
+	unknownObject   string
 	partitions      [lossPartitions]lossPartition
 }
 
@@ -84,6 +88,7 @@ func (r *run) runLoss(rng *rand.Rand) Result {
 		{"starting", l.start}, {"losing brokers", l.lose}, {"refusals", l.refusals}, {"recovering", l.recoverCluster},
 		{"records", l.checkRecords}, {"new topic", l.checkNewTopic}, {"lost brokers return", l.returnLost},
 		{"replacing", l.replace}, {"repair", l.awaitRepair}, {"records after the repair", l.checkRecords},
+		{"unknown object", l.checkUnknownObject},
 	} {
 		r.logf("-- %s", step.name)
 		if err := step.do(); err != nil {
@@ -111,6 +116,9 @@ func (l *lossRun) tune(cfg *broker.Config) {
 	n := l.c.Nodes[cfg.ID-1]
 	cfg.Seams.ObjectStore = l.store
 	cfg.Seams.RecoveryStep = func(step string) { l.killAt(n, step) }
+	if l.Tiered {
+		cfg.Seams.RetentionEvery = 200 * milli // garbage is kept for ten times as long
+	}
 	if l.Restart {
 		cfg.Seams.MetadataSnapshotEvery = 0
 	}
@@ -167,6 +175,9 @@ func (l *lossRun) start() (err error) {
 	}
 	ctx, admin := context.Background(), l.client.Admin()
 	spec := client.TopicSpec{Name: lossTopic, Partitions: lossPartitions, ReplicationFactor: 3}
+	if l.Tiered {
+		spec.Settings = map[string]string{"remote.storage.enable": "true", "local.retention.ms": "100", "segment.ms": "300"}
+	}
 	if _, err := admin.CreateTopic(ctx, spec); err != nil {
 		return err
 	}
@@ -245,6 +256,9 @@ func (l *lossRun) lose() error {
 	for i := range l.partitions {
 		l.partitions[i].held = l.heldOf(int32(i))
 	}
+	if err := l.leaveUnknownObject(); err != nil {
+		return err
+	}
 	l.upgraded.Store(true)
 	if l.Restart {
 		for _, n := range l.survivors {
@@ -256,6 +270,38 @@ func (l *lossRun) lose() error {
 		return l.replace()
 	}
 	return nil
+}
+
+// leaveUnknownObject stores what a lost leader of term 2 could have uploaded beyond the survivor's log.
+func (l *lossRun) leaveUnknownObject() error {
+	if !l.Tiered {
+		return nil
+	}
+	m := l.survivors[0].Up().Metadata([]string{lossTopic})
+	l.unknownObject = objectstore.PartitionPrefix(m.ClusterID, m.Topics[0].ID, 0) +
+		fmt.Sprintf("%020d-%020d-2-%016x.0", 900, 999, 1)
+	return l.store.Create(context.Background(), l.unknownObject, strings.NewReader("x"), 1)
+}
+
+// checkUnknownObject expects the object to outlast several sweeps, and to go once retention is resumed.
+func (l *lossRun) checkUnknownObject() error {
+	if !l.Tiered {
+		return nil
+	}
+	ctx := context.Background()
+	_ = sleep(ctx, 15*time.Second)
+	if _, err := l.store.Stat(ctx, l.unknownObject); err != nil {
+		return fmt.Errorf("while retention is paused: %w", err)
+	}
+	if err := l.client.Admin().ResumeRetention(ctx, ""); err != nil {
+		return err
+	}
+	return poll(time.Minute, func(ctx context.Context) error {
+		if _, err := l.store.Stat(ctx, l.unknownObject); !errors.Is(err, objectstore.ErrNotFound) {
+			return fmt.Errorf("the object has outlasted the pause: %v", err)
+		}
+		return nil
+	})
 }
 
 // heldOf is the highest high watermark among the survivors. With three brokers, the last acknowledged record needed the
