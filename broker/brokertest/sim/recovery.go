@@ -176,7 +176,8 @@ func (l *lossRun) start() (err error) {
 	ctx, admin := context.Background(), l.client.Admin()
 	spec := client.TopicSpec{Name: lossTopic, Partitions: lossPartitions, ReplicationFactor: 3}
 	if l.Tiered {
-		spec.Settings = map[string]string{"remote.storage.enable": "true", "local.retention.ms": "100", "segment.ms": "300"}
+		spec.Settings = map[string]string{"remote.storage.enable": "true", "local.retention.ms": "100",
+			"segment.ms": "300"}
 	}
 	if _, err := admin.CreateTopic(ctx, spec); err != nil {
 		return err
