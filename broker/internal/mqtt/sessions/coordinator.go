@@ -37,7 +37,7 @@ type coordinator struct {
 	storedFull *pool.Warning
 	crossed    sync.Map // the IDs of the due wills that crossWills has handled
 	tallies    tallies
-	linksMu    sync.Mutex // see withLinks
+	linksTurn  chan struct{} // see withLinks
 }
 
 // hosted implements service.Service.
@@ -53,7 +53,7 @@ func (h *hosted) TopicsChanged()           {}
 func (s *Service) NewService(h *replicas.Replica) service.Service {
 	m := newMachine()
 	return &hosted{service.NewLeadership(h, func(t *service.Term) (*coordinator, func()) {
-		c := &coordinator{Service: s, machine: m, term: t, replica: h,
+		c := &coordinator{Service: s, machine: m, term: t, replica: h, linksTurn: make(chan struct{}, 1),
 			storedFull: pool.NewWarning(s.Route.Logger, storedPool)}
 		m.journal.Stop()
 		c.newFrom.Store(uint64(s.Route.Metadata.Latest().NextGroup))

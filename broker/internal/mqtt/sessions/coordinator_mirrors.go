@@ -25,8 +25,12 @@ const (
 // withLinks calls f with current rules. It orders the commands that depend on the state of a link, so that a copy or a
 // demotion from before a promotion cannot follow the Promote.
 func (c *coordinator) withLinks(ctx context.Context, f func(*rules.Set) error) error {
-	c.linksMu.Lock()
-	defer c.linksMu.Unlock()
+	select {
+	case c.linksTurn <- struct{}{}:
+		defer func() { <-c.linksTurn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	set, err := c.currentRules(ctx)
 	if err != nil {
 		return err
