@@ -71,7 +71,8 @@ func transactions(s *suite) (meanwhile, check func()) {
 	s.must(begin("h", "h", lagging))           // Only a group's offsets keep the commit.
 	s.must(begin("c", "c", lagging))           // It stays open, and loses a record.
 	s.awaitSurvivor(lagging)
-	g, err := s.client.NewGroupConsumer("e", []string{complete}, client.WithStart(client.Earliest()))
+	g, err := s.client.NewGroupConsumer("e", []string{complete}, client.WithStart(client.Earliest()),
+		client.WithAutoCommit(0))
 	s.must(err)
 	meanwhile = func() {
 		for _, id := range []string{"a", "b", "d"} {
@@ -79,8 +80,14 @@ func transactions(s *suite) (meanwhile, check func()) {
 		}
 		s.wantNext(g.Poll, "b")
 		s.must(errors.Join(open["h"].CommitOffsets(s.ctx, g, nil), open["h"].Commit(s.ctx)))
-		_, err := g.Committed(s.ctx, client.TopicPartition{Topic: complete}) // It waits for the marker.
-		s.must(errors.Join(err, g.Close(s.ctx)))
+		s.must(g.Close(s.ctx))
+		s.c.Eventually("the committed offset", func() error {
+			d, err := s.client.Admin().DescribeGroup(s.ctx, "e")
+			if err == nil && (len(d.Offsets) == 0 || d.Offsets[0].CommittedOffset <= 0) {
+				return fmt.Errorf("%+v", d.Offsets)
+			}
+			return err
+		})
 		s.wantNext(s.consumer(lagging).Poll, "a", "b", "d", "h")
 		s.produce(producers["c"], lagging, "c again")
 		s.must(begin("f", "f", complete)) // Its coordinator forgets it.
