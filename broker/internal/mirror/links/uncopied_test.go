@@ -90,7 +90,10 @@ func TestLongRefusalBeginsWithEachKindOfState(t *testing.T) {
 }
 
 func TestSwitchoverNoticesStateAfterItsFirstCheck(t *testing.T) {
-	from, to := pair(t, withoutCopiers)
+	from, to := twoSites(t, 1)
+	from.topic("orders", nil)
+	try(to.b().CreateMirror(to.ctx,
+		mirror.CreateRequest{Name: link.Name, Source: from.source(), Topics: "orders", Groups: "app"})).must(t)
 	to.failAt(switchover, mirror.StepDemote, false)
 	from.alterCursor(pulsar.Create)
 	try(to.promote(switchover)).fails(t, "billing")

@@ -181,7 +181,7 @@ func (f *follower) refuse(e entry, reason []byte) {
 	item := fmt.Sprintf("%s, because %.300s", f.describe(e), reason)
 	f.round.Lose("%s", item)
 	if f.round.Final() && f.round.Link().State != mirror.Draining {
-		f.failed = api.Errorf(api.CodePolicyViolation, "not copied: %s; correct that, or force the promotion", item)
+		f.failed = api.Errorf(api.CodeInvalidRequest, "not copied: %s; correct that, or force the promotion", item)
 	}
 }
 
