@@ -37,7 +37,7 @@ var administration = map[string]string{
 	"Cluster/ElectLeaders": "ElectLeaders", "Cluster/AlterSettings": "AlterBroker",
 	"Mirrors/CreateMirror": "CreateMirror", "Mirrors/PauseMirror": "PauseMirror",
 	"Mirrors/ResumeMirror": "ResumeMirror", "Mirrors/PromoteMirror": "PromoteMirror",
-	"Mirrors/DeleteMirror": "DeleteMirror",
+	"Mirrors/DeleteMirror": "DeleteMirror", "MirrorChecks/CheckPromotion": "CheckPromotion",
 	"Storage/CreateBackup": "CreateBackup", "Storage/DeleteBackup": "DeleteBackup", "Storage/RestoreTopic": "RestoreTopic",
 	"Storage/ResumeRetention": "ResumeRetention", "Storage/TakeOwnership": "TakeOwnership",
 	"Recovery/Recover":   "Recover",

@@ -118,13 +118,19 @@ func (r *round) runCopiers(
 		}
 		own := copierRound{round: r, name: c.Name(), topics: topics, views: views, matches: matches}
 		switch err := c.Follow(ctx, own); {
-		case errors.Is(err, errDenied):
+		case isDenied(err):
 			r.Lose("the state of kind %q: %v", c.Name(), err)
 		case err != nil:
 			failed = cmp.Or(failed, fmt.Errorf("copying the state of kind %q: %w", c.Name(), err))
 		}
 	}
 	return failed
+}
+
+// isDenied looks for errDenied itself. errors.Is would match every error with its code.
+func isDenied(err error) bool {
+	coded, ok := errors.AsType[*api.Error](err)
+	return ok && error(coded) == errDenied
 }
 
 func (c copierRound) Link() *metadata.Mirror          { return c.link }
