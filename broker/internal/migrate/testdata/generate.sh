@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the broker of a commit and writes NAME.zip and tenants/NAME.zip. Do not replace the fixtures of a release.
+# Builds the broker of a commit and writes NAME.zip, also in tenants and recovered. Do not replace the fixtures of a release.
 set -eu
 commit=${1:?usage: generate.sh COMMIT [NAME]}
 name=${2:-$commit}
