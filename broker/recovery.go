@@ -22,7 +22,8 @@ import (
 func (b *Broker) openRecovery(context.Context) error {
 	e := engine.New(b.route, engine.Config{
 		Identity: b.identity, Levels: b.cfg.Seams.Levels, Now: b.cfg.Seams.Now, Gossiping: b.gossiping,
-		TakeStore: b.takeStore, AtStep: b.cfg.Seams.RecoveryStep,
+		SeemsAlive: b.seemsAlive,
+		TakeStore:  b.takeStore, AtStep: b.cfg.Seams.RecoveryStep,
 		Reconcile: b.reconciler.Run,
 	})
 	b.moduleOperations = ops.With(b.moduleOperations, e)
@@ -63,6 +64,24 @@ func (b *Broker) bansPeer(addr raft.ServerAddress, incarnation string) bool {
 	return b.identity.Bans(metadata.Member{Broker: id, Incarnation: incarnation})
 }
 
+// refuseForgotten bans a lost data directory that the recovery did not know of, when the controller first sees it. The
+// controller's ban suffices: nobody else registers a broker, and a broker stops at the first refusal.
+func (b *Broker) refuseForgotten(s *metadata.State, seen membership.Member) error {
+	m := metadata.Member{Broker: api.BrokerID(seen.ID), Incarnation: seen.Incarnation}
+	// A new broker learns the cluster's level from the metadata, which it gets only after its registration.
+	hadMetadata := seen.ClusterID != "" && seen.Level > 0
+	if !hadMetadata || !engine.Forgotten(s, b.node.Servers(), m) {
+		return nil
+	}
+	if !b.identity.Bans(m) {
+		promise := b.identity.Promise()
+		if err := b.node.Ban([]metadata.Member{m}, promise, promise); err != nil {
+			return fmt.Errorf("banning a data directory that a recovery has lost: %w", err)
+		}
+	}
+	return errors.New("its data directory joined in a part of the metadata that a recovery has lost, and is banned")
+}
+
 // onBanned stops a lost broker that has come back. The mark keeps it from starting again, when it might reach only
 // other lost brokers.
 func (b *Broker) onBanned(by raft.ServerAddress) {
@@ -99,12 +118,14 @@ func (b *Broker) metadataVoters() (voters, reachable []api.BrokerID) {
 			continue
 		}
 		voters = append(voters, s.Broker)
-		if b.answers(s.Broker) && b.gossipsAs(s.Member()) {
+		if b.seemsAlive(s.Member()) {
 			reachable = append(reachable, s.Broker)
 		}
 	}
 	return voters, reachable
 }
+
+func (b *Broker) seemsAlive(m metadata.Member) bool { return b.answers(m.Broker) && b.gossipsAs(m) }
 
 func (b *Broker) gossipsAs(m metadata.Member) bool {
 	members := b.members.Load()

@@ -311,7 +311,7 @@ func (b *Broker) startController(context.Context) error {
 	cfg := controller.Config{
 		Node: b.node, Members: b.membersNow, ReplaceAfter: b.cfg.ReplaceAfter,
 		Now: b.cfg.Seams.Now, Logger: b.log.Named("controller"), Migrated: b.identity.Migrated(),
-		Load: b.clusterLoad, BalancesLeaders: b.admin.BalancesLeaders,
+		Load: b.clusterLoad, BalancesLeaders: b.admin.BalancesLeaders, Refuse: b.refuseForgotten,
 		Moved: b.metrics.LoadMoves(controller.LeaderForTraffic, controller.ReplicaForTraffic, controller.ReplicaForDisk),
 	}
 	if b.cfg.Timing.FastGossip {

@@ -70,6 +70,8 @@ type Config struct {
 	BalancesLeaders func() bool
 	// Moved, if set, is called for each partition that is changed because of load.
 	Moved func(reason string)
+	// Refuse, if set, is called before a broker is registered. An error is the reason to leave that broker out.
+	Refuse func(*metadata.State, membership.Member) error
 }
 
 func setDefault[T comparable](v *T, def T) {
@@ -89,6 +91,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.Monotonic == nil {
 		c.Monotonic = time.Now
+	}
+	if c.Refuse == nil {
+		c.Refuse = func(*metadata.State, membership.Member) error { return nil }
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
@@ -272,6 +277,10 @@ func (c *Controller) register(members []membership.Member) error {
 			if b.Equal(*old) {
 				continue
 			}
+		}
+		if err := c.cfg.Refuse(s, m); err != nil {
+			c.leaveOut(b, err.Error())
+			continue
 		}
 		cmd := &metadata.RegisterBroker{Broker: b, Rebalance: true}
 		if _, _, err := metadata.Next(s, s.Version, cmd); err != nil { // it would be refused, and end each look

@@ -39,7 +39,7 @@ func (s *State) Export() ([]byte, error) {
 	out.Topics = make(map[string]*Topic, s.TopicCount())
 	for name, t := range s.AllTopics() {
 		bare := *t
-		bare.Origin, bare.Partitions, bare.PausedByRecovery = nil, nil, false
+		bare.Origin, bare.Partitions, bare.PausedByRecovery, bare.PausedSinceMs = nil, nil, false, 0
 		for _, p := range t.Partitions { // a snapshot needs a replica for each partition
 			bare.Partitions = append(bare.Partitions, &Partition{Topic: name, Partition: p.Partition, Group: p.Group,
 				Generation: p.Generation, Replicas: []Replica{{}}})

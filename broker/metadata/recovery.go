@@ -90,6 +90,8 @@ type Recovery struct {
 	RecreateEmpty bool `json:"recreate_empty,omitempty"`
 	// MetadataForced is set if the metadata had lost its majority, and so may lack the latest changes.
 	MetadataForced bool `json:"metadata_forced,omitempty"`
+	// EverForced is set if this recovery or an earlier one has forced the metadata.
+	EverForced bool `json:"ever_forced,omitempty"`
 	// MetadataSurvivor had the best copy of the metadata, whose log ended with MetadataIndex.
 	MetadataSurvivor api.BrokerID `json:"metadata_survivor"`
 	MetadataIndex    uint64       `json:"metadata_index"`
@@ -120,12 +122,16 @@ type RecoveredPartition struct {
 	Behind bool `json:"behind,omitempty"`
 	// Led is set if the survivor was the last leader that the survivors know of.
 	Led bool `json:"led,omitempty"`
+	// CorruptOn lists the survivors that have a corrupt copy.
+	CorruptOn []api.BrokerID `json:"corrupt_on,omitempty"`
 }
 
 // Forced tells one replica of a partition to make itself the only voter, unless its log has reached Term.
 type Forced struct {
 	ServerID string `json:"server_id"`
 	Term     uint64 `json:"term"`
+	// Generation is the partition's last one before the recovery. Corrupt copies up to it stay on the disks.
+	Generation int32 `json:"generation,omitempty"`
 }
 
 // Unfinished reports whether a recovery is under way. r may be nil.
@@ -215,6 +221,7 @@ func (c *BeginRecovery) apply(ch *change) (Result, error) {
 		PreviousLevel: ch.s.Level, Paused: c.MetadataForced || old != nil && old.Paused}
 	ch.s.NextProducerID = max(ch.s.NextProducerID+producersSkipped, c.TimeMs<<8)
 	r.FirstProducerID, r.Number = ch.s.NextProducerID, 1
+	r.EverForced = c.MetadataForced || old != nil && old.EverForced
 	if old != nil {
 		r.Number += old.Number
 	}
@@ -229,10 +236,17 @@ func (c *BeginRecovery) apply(ch *change) (Result, error) {
 	if c.MetadataForced {
 		ch.s.NextGroup += groupsSkipped
 		for name := range ch.old.AllTopics() {
-			ch.ownTopic(name).PausedByRecovery = true
+			ch.pause(name)
 		}
 	}
 	return Result{}, nil
+}
+
+// pause stops retention and expiry in a topic. A topic that is paused already keeps the time of that pause.
+func (ch *change) pause(topic string) {
+	if t := ch.ownTopic(topic); !t.PausedByRecovery {
+		t.PausedByRecovery, t.PausedSinceMs = true, ch.s.Recovery.StartedMs
+	}
 }
 
 // inherit takes over from a recovery that has not finished.
@@ -316,11 +330,12 @@ func (c *ForcePartitions) apply(ch *change) (Result, error) {
 func (ch *change) force(p *Partition, e RecoveredPartition) RecoveredPartition {
 	e.TP = p.TP()
 	if e.Action == PartitionOffline || ch.s.Brokers[e.Survivor.Broker] == nil {
-		return RecoveredPartition{TP: e.TP, Group: e.Group, Action: PartitionOffline}
+		return RecoveredPartition{TP: e.TP, Group: e.Group, Action: PartitionOffline, CorruptOn: e.CorruptOn}
 	}
 	known := p.Known()
 	p = ch.ownPartition(p)
-	ch.ownTopic(p.Topic).PausedByRecovery = true
+	ch.pause(p.Topic)
+	before := p.Generation
 	if e.Action == PartitionRecreated {
 		e.Survivor = ch.name(p, e.Survivor.Broker)
 		p.RecreatedTerm = e.Term
@@ -330,7 +345,7 @@ func (ch *change) force(p *Partition, e RecoveredPartition) RecoveredPartition {
 	p.Replicas, p.Voters = ch.s.withSurvivor(p.Replicas, e.Survivor), []Replica{e.Survivor}
 	p.Former, p.Reassignment = ch.former(p, known), nil
 	p.Leader, p.LeaderEpoch = api.NoBroker, int32(e.Term)
-	p.Forced = &Forced{ServerID: e.Survivor.ServerID, Term: e.Term}
+	p.Forced = &Forced{ServerID: e.Survivor.ServerID, Term: e.Term, Generation: before}
 	p.Revision++
 	p.dropQuarantines()
 	return e

@@ -93,7 +93,7 @@ func TestForcingOverridesAMove(t *testing.T) {
 	c.do(&Report{Partitions: []PartitionReport{{TP: p.TP(), Group: 1, Leader: 2, Epoch: 9}}})
 	p = c.partition()
 	if !slices.Equal(BrokerIDs(p.Replicas), []api.BrokerID{1, 3, 4}) || !slices.Equal(p.Voters, []Replica{survivor}) ||
-		p.Reassignment != nil || p.Leader != api.NoBroker || *p.Forced != (Forced{survivor.ServerID, 10_002}) {
+		p.Reassignment != nil || p.Leader != api.NoBroker || *p.Forced != (Forced{survivor.ServerID, 10_002, 4}) {
 		t.Errorf("%+v", p)
 	}
 	if !c.Recovering(1) {
@@ -142,5 +142,15 @@ func TestFindingsAreBounded(t *testing.T) {
 	got := c.Recovery.Findings
 	if len(got) != findingsMax+1 || len(got[0]) != findingBytesMax || got[0] == got[1] {
 		t.Errorf("%d findings, the first of %d bytes", len(got), len(got[0]))
+	}
+}
+
+func TestLaterRecoveryKeepsThePauseAndTheMarkOfForcedMetadata(t *testing.T) {
+	c := newRecovering(t)
+	c.do(&BeginRecovery{ID: "first", TimeMs: 5, Lost: lostTwo, MetadataForced: true}, &ForcePartitions{ID: "first"},
+		&FinishRecovery{ID: "first"}, &BeginRecovery{ID: "second", TimeMs: 900, Lost: lostTwo, RecreateEmpty: true})
+	c.force("second", PartitionRecreated, Replica{Broker: 4})
+	if at := c.PausedAtMs(c.Topic("t")); at != 5 || !c.Recovery.EverForced {
+		t.Errorf("paused at %d, record %+v", at, c.Recovery)
 	}
 }

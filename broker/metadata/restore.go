@@ -53,7 +53,7 @@ func (s *State) PausedAtMs(t *Topic) int64 {
 	if t.Origin != nil && t.Origin.Paused {
 		return t.Origin.TimeMs
 	}
-	return s.Recovery.StartedMs
+	return t.PausedSinceMs
 }
 
 // RestoreCluster gives the metadata of a backup to a cluster that awaits it, and does nothing in any other. Topics and
@@ -190,7 +190,7 @@ func (c *ResumeRetention) apply(ch *change) (Result, error) {
 
 func (ch *change) resume(topic string) {
 	t := ch.ownTopic(topic)
-	t.PausedByRecovery = false
+	t.PausedByRecovery, t.PausedSinceMs = false, 0
 	if t.Origin != nil {
 		ch.ownOrigin(topic).Paused = false
 	}

@@ -151,6 +151,8 @@ type Topic struct {
 	Inheritance Inheritance `json:"inheritance,omitzero"`
 	// PausedByRecovery is Origin.Paused for a recovery from a lost quorum.
 	PausedByRecovery bool `json:"paused_by_recovery,omitempty"`
+	// PausedSinceMs is the start of the recovery that has set PausedByRecovery.
+	PausedSinceMs int64 `json:"paused_since_ms,omitempty"`
 }
 
 // Partition is one partition's assignment and what its leader last reported.

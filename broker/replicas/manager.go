@@ -57,6 +57,7 @@ type Manager struct {
 	reporter *leaders.Reporter
 
 	shortages shortages
+	tails     tailCache
 
 	loops      sync.WaitGroup
 	scrubbing  scrubbing
@@ -91,6 +92,7 @@ func New(cfg Config) (*Manager, error) {
 		hurry: make(chan struct{}, 1), done: make(chan struct{}), foreign: map[string]bool{},
 		pace:      rate.NewLimiter(deleteBytesPerSecond, deleteStep),
 		condemned: rate.NewLimiter(rate.Every(condemnEvery), condemnAtOnce),
+		tails:     tailCache{turn: make(chan struct{}, 1)},
 	}
 	m.removals = newRemovals(m)
 	m.reporter = leaders.NewReporter(cfg.Metadata, cfg.Timing.CallTimeout, m.log)
@@ -287,7 +289,7 @@ func (m *Manager) pass(s *metadata.State, current bool) error {
 	var in scope
 	if m.compared == nil {
 		m.applySettings() // see settingsOf
-	} else if !everything {
+	} else if !everything && m.compared.Recovery.Unfinished() == s.Recovery.Unfinished() { // see mayBeLastCopy
 		in = m.scopeOf(m.compared, s)
 	}
 	dirs = in.dirs(dirs)
@@ -456,7 +458,7 @@ func (m *Manager) openMissing(want map[transport.GroupID]wanted) {
 // clean deletes the directories that no replica can need any more. These are the directories of deleted partitions, and
 // of replicas that neither vote nor are to vote. Any State can tell, even an old one, since groups and generations are
 // never used twice. A directory that was set aside as damaged has to stay longer, until the partition has all the
-// replicas that it should have.
+// replicas that it should have. A copy that a recovery may need stays too; see mayBeLastCopy.
 func (m *Manager) clean(s *metadata.State, dirs []replicaDir, want map[transport.GroupID]wanted) {
 	for _, d := range dirs {
 		if d.deleted { // a broker that stopped has not come to the end of it
@@ -473,7 +475,7 @@ func (m *Manager) clean(s *metadata.State, dirs []replicaDir, want map[transport
 		}
 		deleted := s.PartitionDeleted(d.group)
 		surplus := p != nil && p.Surplus(id) && (!d.damaged || !p.Moving())
-		if deleted || surplus {
+		if deleted || surplus && !m.mayBeLastCopy(s, p, d) {
 			m.removals.begin(d, h == nil)
 		}
 	}

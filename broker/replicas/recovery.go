@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/partition/transport"
@@ -22,32 +24,80 @@ type Holding struct {
 	ServerID string
 	// Term is the replica's current Raft term.
 	Term uint64
+	// Corrupt is set for a replica that cannot be opened. Its Tail means nothing.
+	Corrupt bool
 	partition.Tail
 }
 
-// Holdings lists the intact replicas on the disk, including those that the metadata here does not know. It fails if a
-// replica cannot be read for another reason than corruption, since that one may be the best survivor.
-func (m *Manager) Holdings() ([]Holding, error) {
+// tailsAtOnce is how many replicas Holdings reads at a time.
+const tailsAtOnce = 16
+
+// tailCache has the tails of replicas that this process has never opened. After a restart without a quorum there can be
+// more of them than one call of Holdings has time for, so the next call continues.
+type tailCache struct {
+	turn  chan struct{} // is full during a call of Holdings
+	byDir sync.Map      // of partition.Tail
+}
+
+// Holdings lists the replicas on the disk, including those that the metadata here does not know. It fails if a replica
+// cannot be read for another reason than corruption, since that one may be the best survivor.
+func (m *Manager) Holdings(ctx context.Context) ([]Holding, error) {
+	select {
+	case m.tails.turn <- struct{}{}:
+		defer func() { <-m.tails.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	dirs, _, err := listReplicaDirs(m.fs(), m.dir)
 	if err != nil {
 		return nil, err
 	}
-	var out []Holding
-	for _, d := range dirs {
-		if d.damaged || d.deleted || !m.inUse(d) {
-			continue
-		}
-		tail, err := m.tailOf(d)
-		if _, corrupt := errors.AsType[*raftlog.DamageError](err); corrupt {
-			continue
-		}
-		if err != nil {
-			return nil, fmt.Errorf("reading replica %s: %w", d.name, err)
-		}
-		term, _ := m.cfg.Stable.Group(d.group).GetUint64(raftTermKey) // a replica without a term has term 0
-		out = append(out, Holding{Group: d.group, ServerID: m.serverID(d.generation), Term: term, Tail: tail})
+	if m.hasSeen(1) {
+		m.tails.byDir.Clear()
 	}
-	return out, nil
+	dirs = slices.DeleteFunc(dirs, func(d replicaDir) bool { return d.deleted || !d.damaged && !m.inUse(d) })
+	out := make([]Holding, len(dirs))
+	var g panics.Group
+	g.SetLimit(tailsAtOnce)
+	for i, d := range dirs {
+		g.Go(func() (err error) {
+			if err = ctx.Err(); err == nil {
+				out[i], err = m.holding(d)
+			}
+			return err
+		})
+	}
+	return out, g.Wait()
+}
+
+func (m *Manager) holding(d replicaDir) (h Holding, err error) {
+	h = Holding{Group: d.group, ServerID: m.serverID(d.generation), Corrupt: d.damaged}
+	if d.damaged {
+		return h, nil
+	}
+	h.Tail, err = m.cachedTailOf(d)
+	if _, corrupt := errors.AsType[*raftlog.DamageError](err); corrupt {
+		h.Corrupt = true
+	} else if err != nil {
+		return h, fmt.Errorf("reading replica %s: %w", d.name, err)
+	}
+	h.Term, _ = m.cfg.Stable.Group(d.group).GetUint64(raftTermKey) // a replica without a term has term 0
+	return h, nil
+}
+
+// cachedTailOf relies on pass, which closes no replica before the metadata has been current once.
+func (m *Manager) cachedTailOf(d replicaDir) (partition.Tail, error) {
+	if m.ByGroup(d.group) != nil || m.hasSeen(1) {
+		return m.tailOf(d)
+	}
+	if tail, ok := m.tails.byDir.Load(d.name); ok {
+		return tail.(partition.Tail), nil
+	}
+	tail, err := m.tailOf(d)
+	if err == nil {
+		m.tails.byDir.Store(d.name, tail)
+	}
+	return tail, err
 }
 
 var errOpening = errors.New("the replica is being opened")
@@ -66,6 +116,19 @@ func (m *Manager) tailOf(d replicaDir) (partition.Tail, error) {
 		return partition.Tail{}, nil
 	}
 	return partition.ReadTail(m.fs(), path)
+}
+
+// mayBeLastCopy reports whether a surplus directory may have records that exist nowhere else. A recovery can choose it
+// if the voters are lost. A copy that a recovery could not use stays until its topic is deleted.
+func (m *Manager) mayBeLastCopy(s *metadata.State, p *metadata.Partition, d replicaDir) bool {
+	if p.Forced != nil && d.generation <= p.Forced.Generation && (d.damaged || p.RecreatedTerm != 0 && !m.inUse(d)) {
+		return true
+	}
+	return s.Recovery.Unfinished() || !slices.ContainsFunc(p.Voters, func(r metadata.Replica) bool {
+		b := s.Brokers[r.Broker]
+		replaced := b != nil && b.Member() != r.Member()
+		return m.cfg.Alive(r.Broker) && !replaced && !s.IsLost(r.Member()) && !p.IsQuarantined(r.ServerID)
+	})
 }
 
 // chosen reports whether a recovery has chosen this replica to continue the partition.

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/time/rate"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition/stable"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
@@ -45,7 +46,7 @@ func removalFixture(t *testing.T) (*Manager, *slowFS, replicaDir) {
 	}
 	t.Cleanup(func() { _ = votes.Close() })
 	m, err := New(Config{ID: 1, Incarnation: "x", Dir: filepath.Join(dir, "partitions"), FS: fs, Stable: votes,
-		Logger: hclog.NewNullLogger()})
+		Logger: hclog.NewNullLogger(), Alive: func(api.BrokerID) bool { return true }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,6 +29,8 @@ type Loss struct {
 	Lost []int32
 	// Joiner adds a broker after the cluster has begun, which gets replicas and no vote in the metadata group.
 	Joiner bool
+	// Unseen adds a broker while the survivors are down. It is lost too, and the operator does not name it.
+	Unseen bool
 	// Moving reassigns all partitions just before the loss.
 	Moving bool
 	// Restart cuts the survivors' power after the loss. They have no snapshot of the metadata then.
@@ -240,7 +242,22 @@ func (p *lossPartition) append(ctx context.Context, producer *client.Producer, p
 	return nil
 }
 
+// joinUnseen stops the survivors, and adds a broker to the lost ones.
+func (l *lossRun) joinUnseen() error {
+	for _, n := range l.survivors {
+		n.Kill(true)
+	}
+	n := l.join()
+	l.lost = append(l.lost, n)
+	return n.Await(readyWithin)
+}
+
 func (l *lossRun) lose() error {
+	if l.Unseen {
+		if err := l.joinUnseen(); err != nil {
+			return err
+		}
+	}
 	if l.Moving {
 		if err := l.reassign(2); err != nil {
 			return err
@@ -249,9 +266,12 @@ func (l *lossRun) lose() error {
 	}
 	for i, n := range l.lost {
 		n.Kill(true)
-		if i < len(l.lost)-1 && !l.Moving {
+		if i < len(l.lost)-1 && !l.Moving && !l.Unseen {
 			_ = l.write(4 * time.Second) // some partitions have lost their majority already
 		}
+	}
+	if l.Unseen {
+		l.startAll(l.survivors...)
 	}
 	_ = sleep(context.Background(), 6*time.Second)
 	for i := range l.partitions {

@@ -154,7 +154,7 @@ func (e *Engine) onSurvey(ctx context.Context, req surveyRequest) (survey, error
 			return survey{}, err
 		}
 	}
-	holdings, err := e.route.Replicas().Holdings()
+	holdings, err := e.route.Replicas().Holdings(ctx)
 	return survey{Member: e.self(), Holdings: holdings}, err
 }
 

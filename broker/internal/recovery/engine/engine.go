@@ -33,14 +33,16 @@
 //  3. The chosen log has the highest last term, and then the highest index. All of it is kept, because its uncommitted
 //     tail may have been acknowledged.
 //  4. All survivors have banned the lost data directories before any group is forced. They refuse them in the gossip
-//     and at every connection, and a lost broker that is refused stops.
+//     and at every connection, and a lost broker that is refused stops. The controller bans a data directory that
+//     forced metadata has Forgotten when it returns.
 //  5. At most one survivor of a group is forced. For the metadata, all survivors have promised it to one broker. For a
-//     partition, the metadata names one replica. Among equal logs, an earlier choice stands.
+//     partition, the metadata names one replica. Among equal logs, an earlier choice stands, with its term.
 //  6. A forced term is termJump above every term that the survivors know, so leader epochs never repeat.
 //  7. Forced metadata deletes nothing. Its first command pauses retention and keeps the replicas that it does not know.
 //  8. A forced partition's move ends, and its survivor becomes the preferred leader.
 //  9. Every step can be repeated. Before step 3 is stored the operator repeats the command, and afterwards any
 //     controller continues from the record.
+//  10. No copy that a plan can choose is deleted before the end, and the corrupt copies stay afterwards.
 package engine
 
 import (
@@ -77,6 +79,8 @@ type Config struct {
 	Now      func() time.Time
 	// Gossiping lists the brokers that the gossip shows as alive.
 	Gossiping func() []api.BrokerID
+	// SeemsAlive reports whether the gossip shows a data directory as alive, and its connections have not failed.
+	SeemsAlive func(metadata.Member) bool
 	// TakeStore replaces the token in the object store, which fences any other cluster with this one's ID.
 	TakeStore func(context.Context) error
 	// Reconcile adapts dependent state once the forced partitions have leaders. It is repeated until it succeeds.

@@ -148,11 +148,36 @@ func lostMembers(
 		case slices.Contains(brokersOf(reached), id):
 			return nil, errAnswers(id)
 		default:
-			return nil, api.Errorf(api.CodeUnknownBroker, "there is no broker %d that holds data or a vote", id)
+			return nil, api.Errorf(api.CodeUnknownBroker, "the survivors know no broker %d that holds data or a vote: "+
+				"leave it out; if it joined without their knowledge, it is banned when it returns", id)
 		}
 	}
 	slices.SortFunc(lost, compareMembers)
 	return lost, nil
+}
+
+// checkSilent keeps a broker that is merely too busy for a probe from being banned. The error is retriable, because the
+// gossip needs some seconds to notice a failure.
+func checkSilent(s *metadata.State, lost []metadata.Member, seemsAlive func(metadata.Member) bool) error {
+	for _, m := range lost {
+		if !s.IsLost(m) && seemsAlive(m) {
+			return retriable("broker %d is named as lost, but the gossip shows it as alive: leave it out, or turn it off "+
+				"and repeat the command", m.Broker)
+		}
+	}
+	return nil
+}
+
+// Forgotten reports whether a data directory that has had the cluster's metadata joined among the entries that a
+// recovery has lost. Its metadata has diverged, and it may have the only copies of lost topics. s must be current.
+func Forgotten(s *metadata.State, servers []metadata.Server, m metadata.Member) bool {
+	if s.Recovery == nil || !s.Recovery.EverForced || s.IsRetired(m.Broker, m.Incarnation) {
+		return false
+	}
+	if b := s.Brokers[m.Broker]; b != nil && b.Member() == m {
+		return false
+	}
+	return !slices.Contains(membersOf(s, servers), m)
 }
 
 // isReplacement reports whether a member has taken the ID of a data directory that is still being replaced. The
@@ -174,13 +199,18 @@ func errAnswers(id api.BrokerID) error {
 type holdings struct {
 	survivors []metadata.Member
 	copies    map[transport.GroupID][]logCopy
+	corruptOn map[transport.GroupID][]api.BrokerID
 }
 
 func holdingsOf(surveys []survey) holdings {
-	all := holdings{copies: map[transport.GroupID][]logCopy{}}
+	all := holdings{copies: map[transport.GroupID][]logCopy{}, corruptOn: map[transport.GroupID][]api.BrokerID{}}
 	for _, s := range surveys {
 		all.survivors = append(all.survivors, s.Member)
 		for _, h := range s.Holdings {
+			if h.Corrupt {
+				all.corruptOn[h.Group] = slices.Compact(append(all.corruptOn[h.Group], s.Member.Broker))
+				continue
+			}
 			c := logCopy{Member: s.Member, ServerID: h.ServerID, Term: h.Term, LastIndex: h.LastIndex,
 				LastTerm: h.LastTerm, NextOffset: int64(h.NextOffset)}
 			for _, server := range h.Servers {
@@ -196,13 +226,9 @@ func holdingsOf(surveys []survey) holdings {
 
 // unknown lists the groups that the metadata has never assigned, sorted.
 func (h holdings) unknown(s *metadata.State) (groups []transport.GroupID) {
-	for g := range h.copies {
-		if g >= s.NextGroup {
-			groups = append(groups, g)
-		}
-	}
+	groups = slices.AppendSeq(slices.Collect(maps.Keys(h.copies)), maps.Keys(h.corruptOn))
 	slices.Sort(groups)
-	return groups
+	return slices.DeleteFunc(slices.Compact(groups), func(g transport.GroupID) bool { return g < s.NextGroup })
 }
 
 // plan decides on each partition that has lost its majority, in the order of their groups.
@@ -211,12 +237,17 @@ func (h holdings) plan(s *metadata.State, recreateEmpty bool) (out []metadata.Re
 	for p := range s.AllPartitions() {
 		copies := slices.DeleteFunc(slices.Clone(h.copies[p.Group]),
 			func(c logCopy) bool { return p.IsQuarantined(c.ServerID) })
-		if electable(copies) || h.canBootstrap(p) {
+		// A surplus replica stays closed, whatever the configuration in its own log says. It can only be forced.
+		open := slices.DeleteFunc(slices.Clone(copies), func(c logCopy) bool { return p.Surplus(c.ServerID) })
+		if electable(open) || h.canBootstrap(p) {
 			continue
 		}
-		e := metadata.RecoveredPartition{TP: p.TP(), Group: p.Group, Term: forcedTerm(uint64(p.LeaderEpoch), copies)}
+		e := metadata.RecoveredPartition{TP: p.TP(), Group: p.Group, Term: forcedTerm(uint64(p.LeaderEpoch), copies),
+			CorruptOn: h.corruptOn[p.Group]}
 		c, found := best(copies, func(c logCopy) bool { return p.Forced != nil && p.Forced.ServerID == c.ServerID })
 		switch {
+		case found && awaitsForce(s, p, c):
+			continue
 		case found:
 			e.Action, e.NextOffset = metadata.PartitionForced, c.NextOffset
 			e.Survivor = metadata.Replica{Broker: c.Member.Broker, ServerID: c.ServerID}
@@ -256,6 +287,13 @@ func (h holdings) canBootstrap(p *metadata.Partition) bool {
 	return p.LeaderEpoch == 0 && p.Revision == 0 && 2*intact > len(p.Initial)
 }
 
+// awaitsForce reports whether the unfinished recovery has chosen a copy that has yet to lead. The copy may do so at any
+// moment, and a leader would ignore a higher term.
+func awaitsForce(s *metadata.State, p *metadata.Partition, c logCopy) bool {
+	return s.Recovering(p.Group) && p.Forced != nil && p.Forced.ServerID == c.ServerID && c.LastTerm <= p.Forced.Term &&
+		p.LeaderEpoch == int32(p.Forced.Term)
+}
+
 // awaitsRecreation reports whether an earlier recovery has given the partition to a survivor that has yet to begin it.
 func (h holdings) awaitsRecreation(p *metadata.Partition) bool {
 	return p.Forced != nil && p.Forced.Term == p.RecreatedTerm && p.LeaderEpoch == int32(p.Forced.Term) &&
@@ -272,10 +310,20 @@ func covers(s *metadata.State, plan *metadata.Recovery) bool {
 		return false
 	}
 	if last.Unfinished() {
-		return (last.RecreateEmpty || !plan.RecreateEmpty) && !survivorCorrupt(s)
+		return (last.RecreateEmpty || !plan.RecreateEmpty) && !survivorCorrupt(s) && !leavesOut(last, plan)
 	}
 	return !slices.ContainsFunc(plan.Partitions,
 		func(p metadata.RecoveredPartition) bool { return p.Action != metadata.PartitionOffline })
+}
+
+// leavesOut reports whether a recovery has chosen its survivors without a partition that has lost its majority since,
+// or without a survivor that has appeared since.
+func leavesOut(r, plan *metadata.Recovery) bool {
+	return r.Phase == metadata.RecoveryReconciling &&
+		slices.ContainsFunc(plan.Partitions, func(p metadata.RecoveredPartition) bool {
+			e := r.Find(p.Group)
+			return e == nil || e.Action == metadata.PartitionOffline && p.Action != metadata.PartitionOffline
+		})
 }
 
 // survivorCorrupt reports whether a replica that the unfinished recovery has chosen was quarantined since.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -116,5 +117,77 @@ func TestOnlyUnreachableDataDirectoriesAreLost(t *testing.T) {
 			tt.refusal != "" && (err == nil || !strings.Contains(err.Error(), tt.refusal)) {
 			t.Errorf("%s: %v, %v", name, lost, err)
 		}
+	}
+}
+
+func holding(copies ...logCopy) holdings {
+	return holdings{survivors: []metadata.Member{member(1), member(4)}, copies: map[transport.GroupID][]logCopy{1: copies}}
+}
+
+func TestSurplusCopiesAreNoMajority(t *testing.T) {
+	s := fourBrokers(t)
+	p := s.PartitionOf(1)
+	p.Replicas, p.Voters = p.Replicas[1:2], p.Replicas[1:2]
+	const first = "1-old-1 2-old-2 3-old-3"
+	plan := holding(copyOf("1-old-1", 5, 9, first), copyOf("3-old-3", 5, 8, first)).plan(s, false)
+	if len(plan) != 1 || plan[0].Survivor.ServerID != "1-old-1" || !plan[0].Behind {
+		t.Errorf("%+v", plan)
+	}
+}
+
+func TestPendingForceKeepsItsTerm(t *testing.T) {
+	h := holding(copyOf("1-old-1", 7, 9, "1-old-1 2-old-2 3-old-3"))
+	s := fourBrokers(t, &metadata.BeginRecovery{ID: "a"},
+		&metadata.ForcePartitions{ID: "a", Partitions: h.plan(fourBrokers(t), false)},
+		&metadata.BeginRecovery{ID: "b", RecreateEmpty: true})
+	if plan := h.plan(s, true); len(plan) != 0 || s.Recovery.Find(1).Term != 7+termJump {
+		t.Errorf("plan %+v, record %+v", plan, s.Recovery)
+	}
+}
+
+func TestRepeatTakesOverWhenAnotherPartitionFails(t *testing.T) {
+	plan := &metadata.Recovery{Partitions: holding(copyOf("1-old-1", 7, 9, "1-old-1 2-old-2")).plan(fourBrokers(t), false)}
+	begin := &metadata.BeginRecovery{ID: "a"}
+	if !covers(fourBrokers(t, begin), plan) ||
+		!covers(fourBrokers(t, begin, &metadata.ForcePartitions{ID: "a", Partitions: plan.Partitions}), plan) {
+		t.Error("a repeat does not continue the recovery")
+	}
+	if covers(fourBrokers(t, begin, &metadata.ForcePartitions{ID: "a"}), plan) {
+		t.Error("a repeat waits for a recovery that has left the partition out")
+	}
+}
+
+func TestReportNamesCorruptCopies(t *testing.T) {
+	h := holdingsOf([]survey{{Member: member(1),
+		Holdings: []replicas.Holding{{Group: 1, Corrupt: true}, {Group: 9, Corrupt: true}}}})
+	s := fourBrokers(t, &metadata.BeginRecovery{ID: "a"},
+		&metadata.ForcePartitions{ID: "a", Partitions: h.plan(fourBrokers(t), false)})
+	report := reportOf(s, s.Recovery)
+	if got := report.Partitions[0].Missing; got != "everything; brokers [1] have a corrupt copy" {
+		t.Errorf("missing: %s", got)
+	}
+	if got := h.unknown(s); !slices.Equal(got, []transport.GroupID{9}) {
+		t.Errorf("unknown groups: %v", got)
+	}
+}
+
+func TestBrokerThatGossipsIsNotBanned(t *testing.T) {
+	lost, alive := []metadata.Member{member(2), member(3)}, func(m metadata.Member) bool { return m == member(3) }
+	if err := checkSilent(fourBrokers(t), lost, alive); err == nil || !strings.Contains(err.Error(), "broker 3") {
+		t.Errorf("before the ban: %v", err)
+	}
+	if err := checkSilent(fourBrokers(t, &metadata.BeginRecovery{ID: "a", Lost: lost}), lost, alive); err != nil {
+		t.Errorf("after the ban: %v", err)
+	}
+}
+
+func TestOnlyForcedMetadataForgetsDataDirectories(t *testing.T) {
+	newDisk := metadata.Member{Broker: 2, Incarnation: "new"}
+	forced := fourBrokers(t, &metadata.BeginRecovery{ID: "a", MetadataForced: true})
+	if !Forgotten(forced, nil, member(5)) || !Forgotten(forced, nil, newDisk) || Forgotten(forced, nil, member(4)) {
+		t.Error("forced metadata does not tell unknown data directories from known ones")
+	}
+	if Forgotten(fourBrokers(t, &metadata.BeginRecovery{ID: "a"}), nil, member(5)) {
+		t.Error("metadata that has kept its majority has forgotten a broker")
 	}
 }

@@ -138,6 +138,9 @@ func (e *Engine) planAndBegin(ctx context.Context, s situation, req recovery.Req
 	if err != nil {
 		return none, err
 	}
+	if err := checkSilent(s.state, lost, e.cfg.SeemsAlive); err != nil {
+		return none, err
+	}
 	if !s.hasLeader && electable(s.logs()) {
 		return none, retriable("the metadata has a majority, and has yet to elect a leader")
 	}

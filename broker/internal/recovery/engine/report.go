@@ -48,13 +48,19 @@ func partitionReport(s *metadata.State, p metadata.RecoveredPartition) recovery.
 	default:
 		out.Missing = tail + ", if there were any"
 	}
+	if len(p.CorruptOn) > 0 {
+		out.Missing += fmt.Sprintf("; brokers %v have a corrupt copy", p.CorruptOn)
+	}
 	return out
 }
 
 func warnings(s *metadata.State, r *metadata.Recovery) []string {
 	count := map[metadata.RecoveryAction]int{}
+	corrupt, tiered := 0, false
 	for _, p := range r.Partitions {
 		count[p.Action]++
+		corrupt += min(len(p.CorruptOn), 1)
+		tiered = tiered || p.Action == metadata.PartitionForced && s.ObjectStore.InUse()
 	}
 	var out []string
 	add := func(applies bool, format string, args ...any) {
@@ -66,6 +72,12 @@ func warnings(s *metadata.State, r *metadata.Recovery) []string {
 		"Replace them with empty ones. Until then, new topics get fewer replicas.", brokersOf(r.Lost))
 	add(r.PreviousLevel < feature.Recovery, "The feature level rises from %d to %d. Older releases cannot run the "+
 		"cluster afterwards.", r.PreviousLevel, feature.Recovery)
+	add(r.PreviousLevel < feature.Recovery, "A lost broker that runs an older release does not stop when the survivors "+
+		"refuse it. It goes on answering clients, so make sure that it stays off.")
+	add(corrupt > 0, "Partitions have corrupt copies that the recovery cannot use (%d). Their directories stay on the "+
+		"disks, and 'flotilla log dump' reads them up to the corruption.", corrupt)
+	add(tiered, "A survivor that was behind may list tiered objects that were deleted since. If consumers cannot read "+
+		"the oldest records of a tiered topic, remove those with 'flotilla topic delete-records'.")
 	add(r.MetadataForced, "Deleted users, ACLs and topics may be back, and changed passwords may be the old ones. "+
 		"Repeat the latest changes.")
 	add(r.MetadataForced && s.ObjectStore.InUse(), "The cluster takes a new token for the object store. That fences "+
@@ -73,7 +85,8 @@ func warnings(s *metadata.State, r *metadata.Recovery) []string {
 	add(r.MetadataForced || len(r.Partitions) > count[metadata.PartitionOffline], "Retention and message expiry are "+
 		"paused until you run 'flotilla backup resume-retention'.")
 	add(count[metadata.PartitionOffline] > 0, "Partitions without a survivor stay offline (%d). Delete or "+
-		"restore their topics, or repeat the command with --recreate-empty.", count[metadata.PartitionOffline])
+		"restore their topics, or repeat the command with --recreate-empty, which brings back no record, tiered or not.",
+		count[metadata.PartitionOffline])
 	add(count[metadata.PartitionRecreated] > 0, "Recreated partitions are empty (%d). Their tiered objects stay in the "+
 		"store, and consumers cannot read them.", count[metadata.PartitionRecreated])
 	return out
