@@ -28,12 +28,14 @@ type promoted struct {
 	sourcePaused atomic.Bool
 	done         atomic.Bool
 	accepted     acceptedMessages
+	device       *movingDevice // only in a switchover
 }
 
 func withPromotions(p Plan) Plan {
 	p.Promotions, p.Absent, p.Pace = true, allWork, 100*milli
 	p.MustCheck = []string{"promotions", "promoted records", "transactions between switchovers",
-		"acceptances between switchovers"}
+		"acceptances between switchovers",
+		"MQTT messages across switchovers"}
 	return p
 }
 
@@ -47,6 +49,12 @@ func (r *run) startPromotions(rng *rand.Rand) error {
 		}
 		if err := r.createMirrorLink(p.tp.Topic, p.tp); err != nil {
 			return err
+		}
+		if kind == switchover {
+			if err := p.startMovingDevice(); err != nil {
+				return err
+			}
+			r.work.wg.Go(func() { p.device.consume(r.work.ctx) })
 		}
 		r.mirrors.promoted = append(r.mirrors.promoted, p)
 	}
@@ -223,6 +231,9 @@ func (p *promoted) checkLogs(context.Context) (err error) {
 		}
 	}
 	if err := p.check(logs); err != nil {
+		return err
+	}
+	if err := p.device.check(logs[west]); err != nil {
 		return err
 	}
 	p.r.checked("promotions", len(p.promotions))
