@@ -128,6 +128,9 @@ func TestSwitchoverPublishesOnlyWillsThatAreDue(t *testing.T) {
 	west.mirror(east, linkName, ".*")
 	west.switchOver()
 	connected.want(packet.Disconnect, packet.ServerBusy)
+	status := message("status", "refused")
+	status.Retain = true
+	east.clean(1).send(status).want(packet.Disconnect, packet.ServerBusy)
 	west.awaitRecords(east, mqtt.DefaultTopic)
 
 	watcher := west.persistent(1, "watcher", true)
@@ -189,6 +192,10 @@ func TestCanceledSwitchoverReturnsTheSessions(t *testing.T) {
 	worker.wantClosed()
 	east.wantRefused(packet.Login{ClientID: "worker"})
 	west.wantRefused(packet.Login{ClientID: "worker"})
+	east.clean(1).send(message("jobs", "refused")).want(packet.Disconnect, packet.ServerBusy)
+	east.clean(1).send(exactlyOnce("jobs", "refused", 7)).want(packet.Disconnect, packet.ServerBusy)
+	late := east.persistent(1, "late", false)
+	late.send(packet.Packet{Type: packet.Subscribe, ID: 1, Filters: []packet.Filter{{Text: "jobs"}}}).wantClosed()
 	giveUp()
 	<-ended
 	must(t, west.promote(mirror.PromoteRequest{Cancel: true}))
@@ -242,9 +249,29 @@ func TestClustersThatMirrorEachOther(t *testing.T) {
 	if warnings := fmt.Sprint(west.status(linkName).Warnings, east.status("return").Warnings); warnings != "[] []" {
 		t.Fatal("the mirrors warn:", warnings)
 	}
+	east.leave(east.persistent(1, "sharing", false).subscribeQoS1("east/#").subscribeQoS1("$share/pool/west/#"), "sharing")
+	west.wantLoss(`"sharing"), because they share a subscription`)
+	east.deleteSession("sharing")
 	west.switchOver()
 	west.persistent(1, "both", true).receive("west/a", "waiting")
 	staying.wantAll("west/a taken", "west/a waiting").ping()
+}
+
+func TestRuleForMirroredTopicHidesItsHistory(t *testing.T) {
+	east, west := startSites(t)
+	east.cluster.CreateTopic("plant", 1, 1)
+	east.cluster.Produce("plant", 0, "history")
+	own := west.persistent(1, "own", false).subscribeQoS1("#")
+	west.mirror(east, linkName, "plant")
+	west.awaitRecords(east, "plant")
+	west.awaitRound(linkName)
+	_, err := east.broker().AlterTopic(t.Context(),
+		api.AlterTopicRequest{Name: "plant", Set: map[string]string{mqtt.FiltersSetting: "plant/#"}})
+	must(t, err)
+	west.awaitRound(linkName)
+	west.clean(1).send(message("plant/a", "refused")).want(packet.PubAck, packet.QuotaExceeded) // it fixes the base
+	east.cluster.Produce("plant", 0, "new")
+	own.receive("plant", "new")
 }
 
 func TestMirrorCopiesOnlyWhatItsUserMayRead(t *testing.T) {

@@ -76,6 +76,7 @@ type link struct {
 	source, target *cluster
 	progress       Progress
 	ends           []End
+	final          bool
 }
 
 func newLink(t testing.TB, end record.Offset) *link {
@@ -84,7 +85,7 @@ func newLink(t testing.TB, end record.Offset) *link {
 }
 
 func (l *link) export(req Request) *Page {
-	src := NewSource(l.source.rules, Export{Request: req, Target: "west", Topics: []string{"sensors"}})
+	src := NewSource(l.source.rules, Export{Request: req, Target: "west", Final: l.final, Topics: []string{"sensors"}})
 	return src.Page(l.source.state, &l.source.journal)
 }
 
@@ -103,6 +104,7 @@ type traffic struct{ pages, entries, commands int }
 func (l *link) round() (cost traffic) {
 	req, before := Request{Since: l.progress.Since(false)}, l.target.commands
 	var pass Pass
+	var deferred Deferred
 	for more := true; more; {
 		page := l.export(req)
 		encoded := page.Encode()
@@ -111,9 +113,19 @@ func (l *link) round() (cost traffic) {
 			l.target.t.Fatal(err)
 		}
 		pass.Add(page, len(encoded), result, false)
+		if err := deferred.Add(page, req.After); err != nil {
+			l.target.t.Fatal(err)
+		}
 		cost.pages++
 		cost.entries += len(page.Entries)
 		req.After, more = page.Last, page.More()
+	}
+	for _, groups := range deferred.Pages {
+		result, err := l.load(groups, state.Item{})
+		if err != nil {
+			l.target.t.Fatal(err)
+		}
+		pass.AddResult(result)
 	}
 	l.progress.Finish(&pass, l.ends)
 	cost.commands = l.target.commands - before

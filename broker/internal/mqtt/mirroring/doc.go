@@ -13,16 +13,17 @@
 //     source answers with the changed items. Otherwise it answers with all items.
 //  2. Each Page covers a range of items, in their order. A full page also says that the range has no other items.
 //  3. The target translates the positions, and proposes a command for each item that differs from its copy.
-//  4. The target keeps its old Mark until the mirror has the records to which the items refer (progress.go).
+//  4. After the last page, the target advances the groups of the earlier pages (Deferred).
+//  5. The target keeps its old Mark until the mirror has the records to which the items refer (progress.go).
 //
 // # Invariants
 //
-//  1. No position of a copy is beyond the mirror's end, and a group is copied before its members. So a failover may
-//     repeat a message, but skips none.
+//  1. No position of a copy is beyond the mirror's end, and a group is exported before its members but advances
+//     after them. So a failover may repeat a message, but skips none.
 //  2. A session is in use in one cluster. During a switchover, the source marks its sessions as mirrored before it
 //     exports them, and the target removes its marks only after the promotion.
 //  3. A will is copied only from a marked session, so at most one cluster publishes it.
-//  4. The packet IDs that await a client's PUBREL are copied only for a promotion. After a failover, an outdated ID
+//  4. The packet IDs that await a client's PUBREL are copied only from a marked session. Otherwise an outdated ID
 //     would make the target acknowledge a new message without storing it.
-//  5. A link changes no session or group that lacks its mark.
+//  5. A link changes no session or group that lacks its mark, and no retained message that another topic has stored.
 package mirroring

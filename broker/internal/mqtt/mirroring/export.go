@@ -212,22 +212,27 @@ func (e *exporter) addSession(item state.Item) {
 	used := e.usedBy(x)
 	if !e.follows(used...) {
 		loss := noLoss
-		if len(x.Subscriptions) == 0 && len(x.Inbound) > 0 && e.servesMQTT() { // it may publish to the link's topics
+		if len(x.Inbound) > 0 && e.servesMQTT() { // it may publish to the link's topics
 			loss = unreleased
 		}
 		e.put(item, nil, loss)
 		return
 	}
+	out, loss := e.session(x), e.lossIn(used)
 	for name := range x.Subscriptions {
-		if key := (state.Key{Tenant: e.tenant, Name: name}); e.state.Group(key) != nil {
-			e.addGroup(state.Item{Kind: state.GroupItem, Key: key})
+		g := e.state.Group(state.Key{Tenant: e.tenant, Name: name})
+		if g == nil {
+			continue
+		}
+		e.addGroup(state.Item{Kind: state.GroupItem, Key: g.Key})
+		if read := e.readBy(name, g.Positions); loss == noLoss && len(read) > 0 && !e.hasAny(read) {
+			loss = groupStays
 		}
 	}
-	out, loss := e.session(x), e.lossIn(used)
 	if x.Will != nil && x.Owner == (state.Conn{}) {
 		if !e.has(e.storing(x.Will)) {
 			loss = spansTopics
-		} else if x.Mirror != "" && x.Mirror == e.demoted {
+		} else if e.hasDemoted(x) {
 			out.Will, out.WillDelay = x.Will, x.WillDelay
 		}
 	}
@@ -255,7 +260,7 @@ func (e *exporter) session(x *state.Session) *state.Session {
 		f.Ref = e.ref(f.Ref)
 		out.Flights[id] = f
 	}
-	if e.promoting() {
+	if e.hasDemoted(x) {
 		out.Inbound = maps.Clone(x.Inbound)
 	}
 	return out

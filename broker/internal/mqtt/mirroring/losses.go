@@ -16,19 +16,21 @@ const (
 	spansTopics
 	tooLarge
 	unreleased
+	groupStays
 	inUse
 	noRoom
 	invalid
 	storedElsewhere
 	beforeBase
 
-	lastSourceReason = unreleased
+	lastSourceReason = groupStays
 )
 
 var reasons = map[Reason]string{
 	spansTopics:     "they also use topics that the mirror does not copy, and lose their messages there",
 	tooLarge:        fmt.Sprintf("each exceeds %d MiB", itemBytesMax>>20),
 	unreleased:      "they stay with a topic that the mirror does not copy, and have unreleased messages with QoS 2",
+	groupStays:      "they share a subscription to a topic of the target, and can get its messages again",
 	inUse:           "clients of the target use the same names",
 	noRoom:          "they exceed a limit of the target",
 	invalid:         "they are invalid",

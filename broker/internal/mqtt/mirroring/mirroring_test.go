@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -98,6 +99,84 @@ func TestPartitionThatIsNotReadyKeepsItsPositions(t *testing.T) {
 	equal(t, "the position", l.copyOf("device").Positions, state.Positions{targetID: 9})
 }
 
+func TestGroupAdvancesAfterItsMembers(t *testing.T) {
+	l, key := newLink(t, 10), state.Key{Name: "$share/pool/sensors/a"}
+	sessions := []*state.Session{session("worker", key.Name, 0)}
+	for i := range pageItems {
+		sessions = append(sessions, session(fmt.Sprint("device-", i), "sensors/a", 0))
+	}
+	l.source.add(sessions...)
+	l.round()
+	l.source.apply(&state.Skip{Group: l.source.state.Group(key).ID, To: state.Positions{sourceID: 7}})
+	_, err := l.load(l.export(Request{}).Encode(), state.Item{})
+	equal(t, "the error", err, nil)
+	equal(t, "after the first page", l.target.state.Group(key).Positions[targetID], 0)
+	l.source.journal.Stop()
+	l.round()
+	equal(t, "after the pass", l.target.state.Group(key).Positions[targetID], 7)
+}
+
+func TestSharedFlightOutlastsPartitionThatIsNotReady(t *testing.T) {
+	l, x := newLink(t, 10), session("worker", "$share/pool/sensors/a", 0)
+	x.Flights = map[uint16]state.Flight{3: {PacketID: 3, QoS: 2, Ref: state.Ref{Partition: sourceID, Offset: 6}}}
+	l.source.add(x)
+	l.round()
+	l.ends = nil
+	l.source.journal.Stop()
+	l.round()
+	equal(t, "the flight", l.copyOf("worker").Flights[3].Ref, state.Ref{Partition: targetID, Offset: 6})
+}
+
+func TestTargetKeepsItsOwnRetainedMessages(t *testing.T) {
+	l := newLink(t, 10)
+	for _, topic := range []string{"sensors/both", "sensors/own"} {
+		own := retained(topic, 1)
+		own.Retained.Ref.Partition = targetID + 1 // the default topic stored it before the mirror existed
+		l.target.apply(own)
+	}
+	l.source.apply(retained("sensors/both", 2))
+	equal(t, "commands", l.round().commands, 0)
+	equal(t, "losses", l.progress.losses, Losses{{state.RetainedItem, inUse, 1, "sensors/both"}})
+}
+
+func TestRecreatedTopicGetsNewPositions(t *testing.T) {
+	l := newLink(t, 10)
+	l.source.add(session("device", "sensors/a", 5))
+	l.progress.Track([]*metadata.Topic{{ID: [16]byte{1}}})
+	l.round()
+	l.target.rules = newCluster(t, 21).rules
+	l.progress.Track([]*metadata.Topic{{ID: [16]byte{2}}})
+	l.round()
+	equal(t, "the position", l.copyOf("device").Positions[21], 5)
+}
+
+func TestDeletedLinkLeavesOnlyPromotedSessions(t *testing.T) {
+	for _, promoted := range []bool{false, true} {
+		l := newLink(t, 10)
+		l.source.add(session("device", "$share/pool/sensors/a", 5))
+		l.round()
+		want := 0
+		if promoted {
+			l.target.rules.Metadata.Topic("sensors").Mirror = &metadata.TopicMirror{Mode: metadata.MirrorWritable}
+			want = 1
+		}
+		s := l.target.state
+		l.target.apply(Promotions(l.target.rules, s)...)
+		equal(t, "sessions, groups and links", []int{len(s.Sessions), len(s.Groups), len(s.Links)}, []int{want, want, 0})
+	}
+}
+
+func TestUnreleasedPacketIDs(t *testing.T) {
+	l := newLink(t, 10)
+	moving, staying := session("moving", "sensors/a", 5), session("staying", "other", 0)
+	moving.Inbound, staying.Inbound = map[uint16]uint64{7: 0}, map[uint16]uint64{7: 0}
+	l.source.add(moving, staying)
+	l.final = true
+	l.round()
+	equal(t, "packet IDs without a switchover", len(l.copyOf("moving").Inbound), 0)
+	equal(t, "losses", l.progress.losses, Losses{{state.SessionItem, unreleased, 1, "staying"}})
+}
+
 func TestBases(t *testing.T) {
 	l := newLink(t, 10)
 	l.source.apply(&state.Adopt{Base: state.Ref{Partition: sourceID, Offset: 4}})
@@ -118,8 +197,8 @@ func TestLossesLastUntilTheirCauseIsGone(t *testing.T) {
 	l.source.apply(retained("sensors/a", 2000))
 	for range 2 {
 		equal(t, "commands", l.round().commands, 0)
-		equal(t, "losses", l.progress.losses, Losses{{state.GroupItem, inUse, 1, "$share/pool/sensors/a"},
-			{state.SessionItem, inUse, 1, "device"}, {state.RetainedItem, noRoom, 1, "sensors/a"}})
+		equal(t, "losses", l.progress.losses, Losses{{state.SessionItem, inUse, 1, "device"},
+			{state.RetainedItem, noRoom, 1, "sensors/a"}, {state.GroupItem, inUse, 1, "$share/pool/sensors/a"}})
 	}
 	l.target.apply(deletion("device"), retained("other", 0))
 	equal(t, "commands", l.round().commands, 3)

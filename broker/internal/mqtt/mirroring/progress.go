@@ -2,10 +2,12 @@ package mirroring
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -41,6 +43,11 @@ func (p *Pass) Add(page *Page, bytes int, result Result, ownDefault bool) {
 	p.full = p.full && page.Full
 	p.denied = p.denied || page.Denied
 	p.defaultTaken = p.defaultTaken || ownDefault && page.UsesDefault
+	p.AddResult(result)
+}
+
+// AddResult counts the import of a page of Deferred.
+func (p *Pass) AddResult(result Result) {
 	for _, l := range result.Losses {
 		p.losses.add(l)
 	}
@@ -59,6 +66,19 @@ type Progress struct {
 	// Only a full pass can show that a gap has closed. roundsToRecheck counts down to the next one.
 	gaps
 	roundsToRecheck int
+	topicIDs        [][16]byte
+}
+
+// Track takes the link's topics at the target before each pass. If one was recreated, all items are copied again,
+// because their positions name its old partitions.
+func (p *Progress) Track(topics []*metadata.Topic) {
+	var ids [][16]byte
+	for _, t := range topics {
+		ids = append(ids, t.ID)
+	}
+	if !slices.Equal(ids, p.topicIDs) {
+		p.copied, p.waiting, p.topicIDs = Mark{}, nil, ids
+	}
 }
 
 // Since returns the mark for the requests of the next pass.

@@ -50,7 +50,8 @@ func NewSource(set *rules.Set, req Export) *Source {
 	return src
 }
 
-// Demotions returns the changes that must be applied before Page.
+// Demotions returns the changes that must be applied before Page. The groups come last, because they disconnect the
+// members that are left.
 func (src *Source) Demotions(s *state.State) (changes []state.Change) {
 	if src.demoted == "" {
 		return nil
@@ -59,6 +60,7 @@ func (src *Source) Demotions(s *state.State) (changes []state.Change) {
 	for _, t := range src.rules.Metadata.MirrorTopics(src.demoted) {
 		moving.topics[t.Name] = true
 	}
+	var groups []state.Change
 	for item := range s.Items(src.tenant) {
 		var used []*metadata.Topic
 		switch x, g := s.Session(item.Key), s.Group(item.Key); {
@@ -67,11 +69,20 @@ func (src *Source) Demotions(s *state.State) (changes []state.Change) {
 		case item.Kind == state.GroupItem && g.Mirror == "" && g.Persistent():
 			used = src.readBy(item.Name, g.Positions)
 		}
-		if moving.hasAny(used) {
-			changes = append(changes, &state.Demote{Link: src.demoted, Item: item})
+		switch demote := (&state.Demote{Link: src.demoted, Item: item}); {
+		case !moving.hasAny(used):
+		case item.Kind == state.GroupItem:
+			groups = append(groups, demote)
+		default:
+			changes = append(changes, demote)
 		}
 	}
-	return changes
+	return append(changes, groups...)
+}
+
+// hasDemoted reports whether the switchover has taken a session from its client, so that it no longer changes.
+func (src *Source) hasDemoted(x *state.Session) bool {
+	return x.Mirror != "" && x.Mirror == src.demoted
 }
 
 // promoting reports whether the target is about to be promoted with what it gets.

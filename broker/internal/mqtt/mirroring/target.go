@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 // Import is a page on its way to the target's coordinator.
@@ -50,6 +51,8 @@ type Target struct {
 	losses    Losses
 	changes   []state.Change
 	items     []state.Item // of the changes
+	// changedGroups keeps a group that the page creates from being written twice.
+	changedGroups map[string]bool
 }
 
 // NewTarget needs current rules. It fails if the page is malformed.
@@ -59,7 +62,8 @@ func NewTarget(set *rules.Set, req Import, limits Limits) (*Target, error) {
 		return nil, err
 	}
 	t := &Target{scope: newScope(set, req.After.Tenant, req.Topics), req: req, page: page, limits: limits,
-		orphans: newScope(set, req.After.Tenant, nil), admission: state.CopyAdmission{HeapLimit: limits.HeapBytes}}
+		orphans: newScope(set, req.After.Tenant, nil), admission: state.CopyAdmission{HeapLimit: limits.HeapBytes},
+		changedGroups: map[string]bool{}}
 	t.translator = newTranslator(t.scope, req.Ends, page.Partitions)
 	for _, topic := range set.Metadata.MirrorTopics(req.Link) {
 		t.orphans.topics[topic.Name] = !t.has(topic)
@@ -104,21 +108,29 @@ func (t *Target) Plan(s *state.State, ownEnds state.Positions) []state.Change {
 			}
 		}
 	}
+	var groups []Entry
 	for _, e := range t.page.Entries {
 		loss := noLoss
 		switch {
 		case len(e.Body) == 0:
 			t.drop(s, e.Item)
 		case e.Item.Kind == state.GroupItem:
-			loss = t.copyGroup(s, e, ownEnds)
+			if g := s.Group(e.Item.Key); g == nil || g.Mirror == "" { // its members must find it
+				t.copyGroup(s, e, ownEnds) // the call that advances it reports the loss
+			}
+			if !t.page.More() && t.page.covers(t.req.After, e.Item) {
+				groups = append(groups, e)
+			}
+			continue
 		case e.Item.Kind == state.SessionItem:
 			loss = t.copySession(s, e, ownEnds)
 		default:
 			loss = t.copyRetained(s, e)
 		}
-		if t.page.covers(t.req.After, e.Item) || !t.page.Full { // a group is counted once, in its own range
-			t.lose(e.Item, cmp.Or(loss, e.Loss))
-		}
+		t.lose(e.Item, cmp.Or(loss, e.Loss))
+	}
+	for _, e := range groups {
+		t.lose(e.Item, cmp.Or(t.copyGroup(s, e, ownEnds), e.Loss))
 	}
 	return t.changes
 }
@@ -147,6 +159,12 @@ func (t *Target) lose(item state.Item, why Reason) {
 }
 
 func (t *Target) change(item state.Item, c state.Change) {
+	if item.Kind == state.GroupItem {
+		if t.changedGroups[item.Name] {
+			return
+		}
+		t.changedGroups[item.Name] = true
+	}
 	t.changes, t.items = append(t.changes, c), append(t.items, item)
 }
 
@@ -162,11 +180,23 @@ func (t *Target) drop(s *state.State, item state.Item) {
 		copied = x != nil && x.Mirror == t.req.Link && !t.orphans.hasAny(t.usedBy(x))
 	case state.RetainedItem:
 		r := s.RetainedOn(item.Key)
-		copied = r != nil && t.has(t.storing(r.Message))
+		copied = r != nil && t.has(t.storing(r.Message)) && !t.isOwn(r.Ref)
 	}
 	if copied {
 		t.change(item, &state.DropCopy{Link: t.req.Link, Item: item})
 	}
+}
+
+// isOwn reports whether a place lies in an existing topic that does not belong to the link.
+func (t *Target) isOwn(at state.Ref) bool {
+	if at.Partition == 0 {
+		return false
+	}
+	if source := t.rules.Source(at.Partition); source != nil {
+		return !t.has(source.Of) && !t.orphans.has(source.Of)
+	}
+	p := t.rules.Metadata.PartitionOf(transport.GroupID(at.Partition))
+	return p != nil && !t.topics[p.Topic] && !t.orphans.topics[p.Topic]
 }
 
 func same(a, b state.Encodable) bool { return bytes.Equal(state.Encode(a), state.Encode(b)) }
@@ -180,8 +210,15 @@ func (t *Target) copyRetained(s *state.State, e Entry) Reason {
 		return storedElsewhere
 	}
 	r.Ref = t.ref(r.Ref) // without a place, every new subscription gets the message from the store
-	if old := s.RetainedOn(e.Item.Key); old != nil && same(old, r) {
+	if t.isOwn(r.Ref) {
+		r.Ref = state.Ref{}
+	}
+	switch old := s.RetainedOn(e.Item.Key); {
+	case old == nil:
+	case same(old, &state.Retained{Message: r.Message, Ref: old.Ref}) && (old.Ref == r.Ref || t.isOwn(old.Ref)):
 		return noLoss
+	case t.isOwn(old.Ref):
+		return inUse
 	}
 	c := &state.CopyRetained{Tenant: t.tenant, Retained: r}
 	if !c.Fits(s) {

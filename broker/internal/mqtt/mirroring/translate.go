@@ -129,7 +129,8 @@ func (t *translator) session(theirs, old *state.Session, ownEnds state.Positions
 	out := &state.Session{DisconnectedMs: theirs.DisconnectedMs, Positions: t.positions(theirs.Positions, old.Positions),
 		Terms: state.Terms{Key: theirs.Key, User: theirs.User, Expiry: theirs.Expiry, Will: theirs.Will,
 			WillDelay: theirs.WillDelay},
-		Subscriptions: map[string]state.Subscription{}, Flights: t.flights(theirs.Flights), Inbound: map[uint16]uint64{}}
+		Subscriptions: map[string]state.Subscription{}, Flights: t.flights(theirs.Flights, old.Flights),
+		Inbound: map[uint16]uint64{}}
 	for _, f := range old.Flights {
 		if !f.Released && f.RetainedTopic == "" {
 			t.rewind(out.Positions, f.Ref)
@@ -153,14 +154,19 @@ func (t *translator) session(theirs, old *state.Session, ownEnds state.Positions
 }
 
 // flights numbers the flights from 1. A flight with QoS 2 stays even without its record, because the client may
-// remember its packet ID. The session then sends the PUBREL.
-func (t *translator) flights(theirs map[uint16]state.Flight) map[uint16]state.Flight {
+// remember its packet ID. The session then sends the PUBREL. While its partition is not ready, it keeps the place that
+// it has in old, because no group has its message any more.
+func (t *translator) flights(theirs, old map[uint16]state.Flight) map[uint16]state.Flight {
 	out := map[uint16]state.Flight{}
 	byOrder := func(a, b state.Flight) int {
 		return cmp.Or(cmp.Compare(a.Order, b.Order), cmp.Compare(a.PacketID, b.PacketID))
 	}
 	for _, f := range slices.SortedFunc(maps.Values(theirs), byOrder) {
-		f.Ref, f.Order = t.ref(f.Ref), uint64(len(out)+1)
+		at, kept := t.ref(f.Ref), old[f.PacketID].Ref
+		if f.QoS == 2 && at.Partition == 0 && kept.Offset == f.Ref.Offset && !t.copied[kept.Partition] {
+			at = kept
+		}
+		f.Ref, f.Order = at, uint64(len(out)+1)
 		if f.Ref.Partition != 0 || f.QoS == 2 || f.RetainedTopic != "" {
 			out[f.PacketID] = f
 		}

@@ -120,9 +120,11 @@ func (f follower) follow(ctx context.Context, progress *mirroring.Progress) erro
 	link := f.round.Link()
 	req := mirroring.Import{Link: link.Name, Revision: link.Revision, After: state.Item{Key: state.Key{Tenant: f.tenant}},
 		Topics: namesOf(f.topics, f.tenant), Ends: f.ends()}
-	since := progress.Since(f.round.Final())
+	progress.Track(f.topics)
+	since, first := progress.Since(f.round.Final()), req
 	var pass mirroring.Pass
-	for {
+	var deferred mirroring.Deferred
+	for more := true; more; {
 		var err error
 		req.Page, err = f.round.Fetch(ctx, f.topics, mirroring.Request{Since: since, After: req.After}.Encode())
 		if err != nil {
@@ -137,12 +139,21 @@ func (f follower) follow(ctx context.Context, progress *mirroring.Progress) erro
 			return err
 		}
 		pass.Add(page, len(req.Page), result, f.ownDefault)
-		if !page.More() {
-			progress.Finish(&pass, req.Ends)
-			return nil
+		if err := deferred.Add(page, req.After); err != nil {
+			return err
 		}
-		req.After = page.Last
+		req.After, more = page.Last, page.More()
 	}
+	for _, groups := range deferred.Pages {
+		first.Page = groups
+		result, err := f.service.Import(ctx, first) // the coordinator checks the link's revision
+		if err != nil {
+			return err
+		}
+		pass.AddResult(result)
+	}
+	progress.Finish(&pass, req.Ends)
+	return nil
 }
 
 func (f follower) ends() (ends []mirroring.End) {

@@ -225,7 +225,7 @@ func (c *coordinator) retainedPage(ctx context.Context, req retainedRequest) ([]
 }
 
 // onBase returns a partition's base. An existing topic that gets a rule begins at its end, so that subscribers do not
-// receive its history. A mirror begins at 0, because its copied sessions have the positions of the source.
+// receive its history. For mirrors, see keepsHistory.
 func (c *coordinator) onBase(ctx context.Context, id api.PartitionID) (base record.Offset, _ error) {
 	known := false
 	look := func(s *state.State) { base, known = s.Bases[id] }
@@ -238,7 +238,7 @@ func (c *coordinator) onBase(ctx context.Context, id api.PartitionID) (base reco
 		return 0, cmp.Or[error](err, errNoSource)
 	}
 	hasHistory := uint64(id) < c.newFrom.Load() || source.Of.Origin != nil
-	if hasHistory && source.Named == "" && !source.Of.ReadOnly() {
+	if hasHistory && source.Named == "" && !c.keepsHistory(source) {
 		base, err = c.endOf(ctx, id)
 	}
 	if err == nil {

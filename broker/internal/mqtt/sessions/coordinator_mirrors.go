@@ -12,7 +12,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/mirroring"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 const (
@@ -122,24 +124,49 @@ func copyBatch(changes []state.Change) *state.Batch {
 	return b
 }
 
-// promotions returns a Promote for each link of the state that is writable or deleted.
-func (c *coordinator) promotions(cluster *metadata.State) (changes []state.Change) {
-	c.read(func(s *state.State) {
-		for _, link := range s.Links {
-			if m := cluster.Mirrors[link]; m == nil || m.Mode() == metadata.MirrorWritable {
-				changes = append(changes, &state.Promote{Link: link})
-			}
-		}
-	})
-	return changes
-}
-
 // promote takes the metadata that raises the suspicion, which may be out of date.
 func (c *coordinator) promote(ctx context.Context, cluster *metadata.State) error {
-	if len(c.promotions(cluster)) == 0 {
+	var ended []string
+	c.read(func(s *state.State) { ended = mirroring.Ended(cluster, s) })
+	if len(ended) == 0 {
 		return nil
 	}
-	return c.withLinks(ctx, func(set *rules.Set) error { return c.propose(ctx, c.promotions(set.Metadata)...) })
+	return c.withLinks(ctx, func(set *rules.Set) error {
+		var changes []state.Change
+		c.read(func(s *state.State) { changes = mirroring.Promotions(set, s) })
+		return c.propose(ctx, changes...)
+	})
+}
+
+// awaitImport is called after the log has taken some messages, and before they are retained. If their topic was a
+// mirror, an import from before the promotion may still run, and must not replace them. Later imports are refused.
+func (c *coordinator) awaitImport(ctx context.Context, id api.PartitionID, messages []*mqtt.Message) error {
+	to := c.Rules().Source(id)
+	if to == nil || to.Of.Mirror == nil || !slices.ContainsFunc(messages, func(m *mqtt.Message) bool { return m.Retain }) {
+		return nil
+	}
+	select {
+	case c.linksTurn <- struct{}{}:
+		<-c.linksTurn
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// keepsHistory reports whether an existing partition that gets a rule begins at 0. A mirror does so, because its copied
+// sessions have the positions of the source, unless clients of this cluster could then receive its history.
+func (c *coordinator) keepsHistory(source *rules.Source) bool {
+	if !source.Of.ReadOnly() || c.Route.Metadata.Level() < feature.MirroredState {
+		return false
+	}
+	tenant, hasClients := tenancy.Of(source.Topic), false
+	c.read(func(s *state.State) {
+		for _, x := range s.Sessions {
+			hasClients = hasClients || x.Mirror == "" && x.Key.Tenant == tenant
+		}
+	})
+	return !hasClients
 }
 
 // followLinks ends the marks of promoted links, and those of a canceled switchover.

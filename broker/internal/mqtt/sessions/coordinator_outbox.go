@@ -134,6 +134,7 @@ func (c *coordinator) appendBatch(
 		fresh, err := c.Log.InitProducer(ctx)
 		return &state.SetProducer{Partition: id, Old: producer, New: fresh}, err
 	case err == nil:
+		return done, c.awaitImport(ctx, id, messages)
 	case code.Retriable(), code == api.CodeInternal, code == api.CodeDuplicateSequence:
 		return nil, err
 	default:

@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"context"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
@@ -9,10 +10,27 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/mirroring"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/partition"
 )
 
 var errMirrored = api.Errorf(api.CodeCoordinatorNotAvailable,
 	"the session follows a mirror: connect to the mirror's source, or promote the mirror")
+
+// errSwitchedOver ends a connection, so that the client repeats its request at the other cluster.
+var errSwitchedOver = api.Errorf(api.CodeCoordinatorNotAvailable,
+	"a switchover has made the topic read-only: connect to the cluster where it is writable")
+
+// isSwitchedOver reports whether a message was refused because of a switchover. Only the text of the error survives the
+// way from another broker or through an outbox. This broker's metadata may not show the switchover yet.
+func (sp *space) isSwitchedOver(m *mqtt.Message, err error) bool {
+	if err == nil || api.CodeOf(err) != api.CodePolicyViolation ||
+		!strings.Contains(err.Error(), partition.ErrReadOnly.Error()) {
+		return false
+	}
+	set := sp.service.Rules()
+	to := set.Route(sp.tenant, m)
+	return to != nil && !mirroring.IsStandby(set.Metadata, to.Of)
+}
 
 // These calls need feature.MirroredState.
 var (

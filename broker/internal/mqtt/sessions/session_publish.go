@@ -199,6 +199,9 @@ func willBeRepeated(err error) bool {
 }
 
 func (x *session) finish(p *publication, err error) {
+	if x.isSwitchedOver(p.message, err) {
+		err = errSwitchedOver
+	}
 	if e, ok := err.(*api.Error); ok && x.tenant != tenancy.Default {
 		err = api.Errorf(e.Code, "%s", strings.ReplaceAll(e.Message, x.tenant.Prefix(), ""))
 	}

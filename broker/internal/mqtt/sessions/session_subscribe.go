@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/filter"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/fanout"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/mirroring"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 )
 
@@ -81,6 +82,9 @@ func (x *session) admit(ctx context.Context, subs []mqtt.Subscription, refusals 
 			return nil, err
 		}
 		since[i] = ends[named]
+		if refusals[i] == nil && x.persistent && mirroring.ReadsDemoted(x.service.Rules(), x.tenant, sub.Filter, since[i]) {
+			return nil, errSwitchedOver // the target may have made its last copy
+		}
 	}
 	return since, nil
 }

@@ -83,7 +83,7 @@ func (s *State) discardSession(x *Session) {
 	s.expire(x, x.DisconnectedMs)
 }
 
-// CopyGroup creates a link's group, or replaces its positions. It goes before the copies of the members, and the group
+// CopyGroup creates a link's group, or replaces its positions. A new group goes before its members, and the group
 // lasts without them. The outcome is NotOwner if clients of this cluster use the group.
 type CopyGroup struct {
 	Link  string
@@ -203,8 +203,9 @@ func (c *DropCopy) apply(s step) Outcome {
 	return Done
 }
 
-// Demote gives a persistent session or a group of this cluster to the link of a switchover. The session's connection
-// ends without its will, because the client has not failed.
+// Demote gives a persistent session or a group of this cluster to the link of a switchover. The connection of the
+// session, or of each member, ends without its will, because the client has not failed. A member that stayed connected
+// would deliver messages that the other cluster delivers too.
 type Demote struct {
 	Link string
 	Item Item
@@ -217,15 +218,14 @@ func (c *Demote) apply(s step) Outcome {
 	case c.Item.Kind == SessionItem && x != nil && x.Mirror == "" && x.Expiry > 0:
 		x.Mirror = c.Link
 		delete(s.timed, x.ID)
-		if x.Owner != (Conn{}) {
-			x.Will = nil
-			s.notify(x.Owner.Lease, Event{Kind: Moved, Conn: x.Owner.Number})
-			s.disconnect(x, 0)
-		}
+		s.sendAway(x, 0)
 	case c.Item.Kind == GroupItem && g != nil && g.Mirror == "":
 		g.Mirror = c.Link
 		for ref := range g.Pending {
 			g.hold(ref, Conn{})
+		}
+		for _, id := range sortedKeys(g.members) {
+			s.sendAway(g.members[id], s.nowMs)
 		}
 	default:
 		return Done
@@ -233,6 +233,15 @@ func (c *Demote) apply(s step) Outcome {
 	s.touch(c.Item.Kind, c.Item.Key)
 	s.addLink(c.Link)
 	return Done
+}
+
+// sendAway ends a session's connection, if it has one, without its will.
+func (s *State) sendAway(x *Session, nowMs int64) {
+	if x.Owner != (Conn{}) {
+		x.Will = nil
+		s.notify(x.Owner.Lease, Event{Kind: Moved, Conn: x.Owner.Number})
+		s.disconnect(x, nowMs)
+	}
 }
 
 // Promote makes a link's sessions and groups this cluster's own. A session that was in use counts as offline from now.
