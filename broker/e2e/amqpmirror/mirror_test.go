@@ -233,3 +233,16 @@ func TestOwnDefinitions(t *testing.T) {
 	east.queue("local", nil, "events", "")
 	east.publish("events", "", "at the old address", false)
 }
+
+func TestCopiedPolicyKeepsTheTargetsAlternateExchange(t *testing.T) {
+	east, west := start(t), start(t)
+	west.exchange("events", "direct")
+	west.exchange("unrouted", "fanout")
+	west.queue("leftovers", nil, "unrouted", "")
+	west.policy("own", "^events$", mq.Table{"alternate-exchange": "unrouted"})
+	east.policy("all", "^events$", mq.Table{"alternate-exchange": "elsewhere"})
+	west.follow(east, linkName, `east\..*`)
+	west.awaitWarning(`policy "all": it would change the routes`)
+	west.publish("events", "unbound", "kept", true)
+	west.expect("leftovers", "kept")
+}

@@ -39,6 +39,8 @@ type Registry interface {
 	Entries(context.Context) ([]*registry.Entry, error)
 	Import(context.Context, registry.Entry, *metadata.Topic) error
 	Discard(context.Context, registry.Entry) error
+	Alternates() map[mq.Name]string
+	ChangesAlternate(policy mq.Name, next *registry.Entry, exchanges map[mq.Name]bool) bool
 	AffectedByPolicy(name mq.Name, next *registry.Entry, queues []*mq.Queue) *mq.Queue
 }
 

@@ -70,6 +70,10 @@ func (s *site) Discard(_ context.Context, e registry.Entry) error {
 
 func (*site) AffectedByPolicy(mq.Name, *registry.Entry, []*mq.Queue) *mq.Queue { return nil }
 
+func (*site) Alternates() map[mq.Name]string { return nil }
+
+func (*site) ChangesAlternate(mq.Name, *registry.Entry, map[mq.Name]bool) bool { return false }
+
 func (s *site) wantExchanges(t *testing.T, want ...registry.Entry) {
 	t.Helper()
 	var got []registry.Entry

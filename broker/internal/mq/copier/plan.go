@@ -137,6 +137,8 @@ func (p *plan) topicOf(it item) *metadata.Topic {
 	return t
 }
 
+var errOwnRoutes = errors.New("it would change the routes to a queue that is writable in this cluster")
+
 // checkOwnQueues refuses a change that would affect a writable queue. next is nil for a removal.
 func (p *plan) checkOwnQueues(k registry.Key, next *registry.Entry) error {
 	switch {
@@ -144,9 +146,12 @@ func (p *plan) checkOwnQueues(k registry.Key, next *registry.Entry) error {
 		if q := p.registry.AffectedByPolicy(nameOf(k), next, p.ownQueues); q != nil {
 			return fmt.Errorf("it would change the queue %.100q, which is writable in this cluster", q.Name.Name)
 		}
+		if p.registry.ChangesAlternate(nameOf(k), next, p.ownRoutes) {
+			return errOwnRoutes
+		}
 	case k.Kind == registry.Exchange && p.ownRoutes[nameOf(k)],
 		k.Kind == registry.ExchangeBinding && p.ownRoutes[destinationOf(k)]:
-		return errors.New("it would change the routes to a queue that is writable in this cluster")
+		return errOwnRoutes
 	}
 	return nil
 }

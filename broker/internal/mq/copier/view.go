@@ -21,6 +21,7 @@ type view struct {
 	volatile    map[registry.Key]bool // the queues that are not durable
 	used        map[registry.Key]bool // the entries on which others depend
 	records     []*registry.Entry
+	alternates  map[mq.Name]string // by exchange
 }
 
 // definition is a durable entry of this cluster.
@@ -44,7 +45,7 @@ func (c *Copier) view(ctx context.Context) (*view, error) {
 		return nil, err
 	}
 	v := &view{state: c.metadata(), byKey: map[registry.Key]*definition{}, volatile: map[registry.Key]bool{},
-		used: map[registry.Key]bool{}}
+		used: map[registry.Key]bool{}, alternates: c.registry.Alternates()}
 	slices.SortFunc(entries, func(a, b *registry.Entry) int { return a.Compare(b.Key) })
 	for _, e := range entries {
 		if e.Kind == registry.Copies {
@@ -93,12 +94,11 @@ func (v *view) exchangesLeadingTo(selected func(*metadata.Topic) bool) map[mq.Na
 			}
 		case registry.ExchangeBinding:
 			sources[destinationOf(d.Key)] = append(sources[destinationOf(d.Key)], nameOf(d.Key))
-		case registry.Exchange:
-			if alternate := topology.AlternateOf(*d.Entry); alternate != nil {
-				to := mq.Name{VHost: d.VHost, Name: *alternate}
-				sources[to] = append(sources[to], nameOf(d.Key))
-			}
 		}
+	}
+	for x, alternate := range v.alternates {
+		to := mq.Name{VHost: x.VHost, Name: alternate}
+		sources[to] = append(sources[to], x)
 	}
 	found := map[mq.Name]bool{}
 	for ; len(todo) > 0; todo = todo[1:] {

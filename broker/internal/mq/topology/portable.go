@@ -45,9 +45,17 @@ func withTopicID(e registry.Entry, id mq.QueueID) registry.Entry {
 // QueueOf decodes the entry of a queue. The result has no settings.
 func QueueOf(e registry.Entry) *mq.Queue { return readQueue(e, contents(e)).Queue }
 
-// AlternateOf returns the alternate exchange in the arguments of an exchange's entry, or nil.
-func AlternateOf(e registry.Entry) *string {
-	return firstText(readExchange(e, contents(e)).Arguments["alternate-exchange"])
+// Alternates returns the alternate exchange in force for each exchange that has one, by its arguments or by a policy.
+func (t *Topology) Alternates() map[mq.Name]string {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	all := map[mq.Name]string{}
+	for name, x := range t.exchanges {
+		if x.alternate != nil {
+			all[name] = *x.alternate
+		}
+	}
+	return all
 }
 
 // IsPlaceholder reports whether the broker has created an entry only so that other entries can depend on it.
@@ -194,17 +202,50 @@ func (t *Topology) Discard(ctx context.Context, e registry.Entry) error {
 // IsConflict reports whether Import or Discard has failed because of a concurrent change.
 func IsConflict(err error) bool { return errors.Is(err, errConflict) }
 
-// AffectedByPolicy returns the first of some queues to which a policy applies now, or would apply if it had the
-// definition in next. It returns nil if there is none. next is nil for the deletion of the policy.
-func (t *Topology) AffectedByPolicy(name mq.Name, next *registry.Entry, queues []*mq.Queue) *mq.Queue {
-	before := t.policiesOf(name.VHost)
-	after := slices.DeleteFunc(slices.Clone(before), func(p *policy) bool { return p.Name == name })
+// withPolicy returns the policies of a virtual host, and what they would be if one had the definition in next. next is
+// nil for the deletion of the policy.
+func (t *Topology) withPolicy(name mq.Name, next *registry.Entry) (before, after policies) {
+	before = t.policiesOf(name.VHost)
+	after = slices.DeleteFunc(slices.Clone(before), func(p *policy) bool { return p.Name == name })
 	if next != nil {
 		definition := readPolicy(*next, contents(*next))
 		compiled, _ := compilePattern(definition.Pattern) // CheckPortable has accepted it
 		after = append(after, &policy{definition, t.pacers.pace(t.ctx, tenancy.Of(name.VHost), compiled)})
 		slices.SortFunc(after, byPriority)
 	}
+	return before, after
+}
+
+// ChangesAlternate reports whether a change of a policy would give one of some exchanges another alternate exchange.
+// See withPolicy.
+func (t *Topology) ChangesAlternate(name mq.Name, next *registry.Entry, exchanges map[mq.Name]bool) bool {
+	_, after := t.withPolicy(name, next)
+	for n := range exchanges {
+		if x := t.exchangeAsItIs(n); x != nil && n.VHost == name.VHost {
+			old := x.alternate
+			x.setPolicy(after.choose(t.ctx, exchangeTarget(n)))
+			if (old == nil) != (x.alternate == nil) || old != nil && *old != *x.alternate {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// exchangeAsItIs returns a copy of an exchange without its bindings, or nil.
+func (t *Topology) exchangeAsItIs(name mq.Name) *exchange {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if x := t.exchanges[name]; x != nil {
+		return &exchange{Exchange: x.Exchange, alternate: x.alternate}
+	}
+	return nil
+}
+
+// AffectedByPolicy returns the first of some queues to which a policy applies now, or would apply after a change. It
+// returns nil if there is none. See withPolicy.
+func (t *Topology) AffectedByPolicy(name mq.Name, next *registry.Entry, queues []*mq.Queue) *mq.Queue {
+	before, after := t.withPolicy(name, next)
 	for _, q := range queues {
 		if q.Name.VHost != name.VHost || keepsTopic(q) || q.IsScheduler() {
 			continue

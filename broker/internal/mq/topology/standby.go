@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -108,6 +109,13 @@ func withoutStandbyQueues(s *metadata.State, to []mq.Destination) []mq.Destinati
 	}
 	return slices.DeleteFunc(to, func(d mq.Destination) bool {
 		stored := s.Topic(d.Queue.Topic)
-		return stored != nil && stored.ReadOnly() && !hasMoved(s, stored)
+		return stored != nil && stored.ReadOnly() && !hasMoved(s, stored) && !isArriving(s, stored)
 	})
+}
+
+// isArriving reports whether a switchover is moving a read-only topic to this cluster. Its publishers may be here
+// already, and the source no longer takes their messages.
+func isArriving(s *metadata.State, stored *metadata.Topic) bool {
+	link := s.Mirrors[stored.Mirror.Link]
+	return link != nil && link.State == mirror.Draining
 }
