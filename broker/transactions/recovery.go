@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/broker/txn"
+	"github.com/flotilla-log/flotilla/partition"
 )
 
 // markFor returns txn.Config.Mark for a coordinator partition. While a recovery holds that partition, the coordinator
@@ -32,7 +33,12 @@ func (t *Transactions) forgotten(err error, producer api.ProducerID) bool {
 		return false
 	}
 	r := t.route.Metadata.Latest().Recovery
-	return r != nil && producer.ID < r.FirstProducerID
+	if r == nil {
+		return false
+	}
+	// Metadata that has lost the first allocation from the cluster's range knows no ID as high as those in use.
+	lostRange := r.EverForced && r.FirstProducerID < partition.FirstPortableProducerID
+	return producer.ID < r.FirstProducerID || lostRange
 }
 
 func errForgotten(ref api.TransactionRef) error {

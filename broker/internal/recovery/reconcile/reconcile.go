@@ -32,6 +32,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -46,10 +47,12 @@ import (
 // intactWait is how long a recovery waits for the leader of a partition that has kept its majority.
 const intactWait = time.Minute
 
-// Reconciler is one broker's part. It has no state and no goroutines of its own.
+// Reconciler is one broker's part. It has no goroutines of its own.
 type Reconciler struct {
 	host  *module.Host
 	route *route.Router
+	// leaderless has the time.Time since which each partition has been seen without a leader, by transport.GroupID.
+	leaderless sync.Map
 }
 
 // New returns a Reconciler that answers other brokers. The replicas must be open.
@@ -81,6 +84,9 @@ func (r *Reconciler) Run(ctx context.Context, recovery *metadata.Recovery) (find
 		run(request{Step: stepEnd, Open: ends})
 	}
 	run(request{Step: stepFinish, Gaps: gaps})
+	if err == nil {
+		r.leaderless.Clear()
+	}
 	return findings, err
 }
 
@@ -94,7 +100,8 @@ func (r *Reconciler) askAll(ctx context.Context, recovery *metadata.Recovery, re
 	var leaders []api.BrokerID
 	for _, p := range needed {
 		leader, err := r.route.FindLeader(p.TP())
-		if err != nil && r.mayLeaveOut(recovery, p) {
+		waited := r.timeWithoutLeader(p, err == nil)
+		if mayLeaveOut(recovery, p, waited) {
 			all.Led = append(all.Led, p.Group)
 			all.Findings = append(all.Findings, fmt.Sprintf("%s has kept its majority but has no leader: "+
 				"a transaction that is open there may be aborted although it is committed elsewhere", p))
@@ -125,9 +132,19 @@ func (r *Reconciler) askAll(ctx context.Context, recovery *metadata.Recovery, re
 	return all, checkCovered(needed, all.Led)
 }
 
+// timeWithoutLeader records whether a partition has a leader, and returns for how long it has been seen without one.
+func (r *Reconciler) timeWithoutLeader(p *metadata.Partition, hasLeader bool) time.Duration {
+	if hasLeader {
+		r.leaderless.Delete(p.Group)
+		return 0
+	}
+	now := r.host.Now()
+	since, _ := r.leaderless.LoadOrStore(p.Group, now)
+	return now.Sub(since.(time.Time))
+}
+
 // mayLeaveOut reports whether the recovery has waited long enough for an intact partition with records.
-func (r *Reconciler) mayLeaveOut(recovery *metadata.Recovery, p *metadata.Partition) bool {
-	waited := r.host.Now().Sub(time.UnixMilli(recovery.StartedMs))
+func mayLeaveOut(recovery *metadata.Recovery, p *metadata.Partition, waited time.Duration) bool {
 	return recovery.Find(p.Group) == nil && p.Topic != coordinators.Topic && waited > intactWait
 }
 
