@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
@@ -98,9 +99,11 @@ func gapsOf(b backup.Info) error {
 	return fmt.Errorf("backup %s lacks records, so more complete backups are kept: %s", b.ID, b.Gaps)
 }
 
-// replaces reports whether an older backup has expired, and has no fewer gaps than the newest.
+// replaces reports whether an older backup has expired, has no fewer gaps than the newest, and is not named for the
+// records of one of those.
 func (s *schedule) replaces(newest, older backup.Info) bool {
-	return newest.Time.Sub(older.Time) > s.retention && older.GapCount >= newest.GapCount
+	return newest.Time.Sub(older.Time) > s.retention && older.GapCount >= newest.GapCount &&
+		!strings.Contains(newest.Gaps, "backup "+older.ID+" ")
 }
 
 // prune deletes expired backups once the newest has been verified. That reads all data, so it happens at most daily.

@@ -66,8 +66,9 @@ func TestScheduleKeepsBackupsThatAreMoreComplete(t *testing.T) {
 	expired := func(id string, gaps int) backup.Info {
 		return backup.Info{ID: id, Time: now.Add(-100 * time.Hour), Scheduled: true, GapCount: gaps}
 	}
-	stored := []backup.Info{expired("complete", 0), expired("better", 1), expired("same", 2)}
-	newest := backup.Info{ID: "newest", Time: now, Scheduled: true, GapCount: 2, Gaps: "t/0: offsets 0 to 5"}
+	stored := []backup.Info{expired("complete", 0), expired("better", 1), expired("same", 2), expired("other", 2)}
+	newest := backup.Info{ID: "newest", Time: now, Scheduled: true, GapCount: 2,
+		Gaps: "t/0: offsets 0 to 5; backup other has these records"}
 	var deleted []string
 	s := schedule{every: time.Hour, retention: time.Hour, now: func() time.Time { return now }, engine: engine{
 		list:   func(context.Context) ([]backup.Info, error) { return slices.Clone(stored), nil },
