@@ -96,6 +96,7 @@ var kinds = []kind{
 	{"scheduled-topic", feature.JMSScheduler, writeScheduledTopic, checkScheduledTopic},
 	{"share-settings", feature.ShareSettings, writeShareSettings, checkShareSettings},
 	{"lax-schema", feature.LaxSchemas, writeLaxSchema, checkLaxSchema},
+	{"backup-gap", feature.BackupGaps, writeBackupGap, checkBackupGap},
 	{"mirrored", feature.MirroredState, writeMirrored, checkMirrored},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }

@@ -53,6 +53,7 @@ func TestGenerate(t *testing.T) {
 
 // generate writes both rounds of some kinds, and packs the copies into a fixture in the directory out.
 func generate(t *testing.T, c *procs.Cluster, at addresses, kinds []kind, objects, out string) {
+	generatorStore = objects
 	dir := t.TempDir()
 	var m manifest
 	for round, name := range copies {
