@@ -22,8 +22,9 @@ import (
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
-// Loss is a schedule in which brokers are lost for good, and an operator recovers the cluster. The first broker to reach
-// each step of the recovery is killed there. Afterwards the lost brokers return with their disks, and are replaced.
+// Loss is a schedule in which brokers are lost for good, and an operator recovers the cluster. The first broker to
+// reach each step of the recovery is killed there. Afterwards the lost brokers return with their disks, and are
+// replaced.
 type Loss struct {
 	// Lost are the brokers in the order of their failures. Clients write in between.
 	Lost []int32

@@ -112,8 +112,8 @@ func topicOf(name string) string {
 }
 
 // concernsClients reports whether a cluster-wide setting shapes what applications see. The others concern a cluster's
-// own replicas and machines, or would delete records of topics that are not mirrored. A mirrored topic gets the source's
-// retention and cleanup policy as settings of its own.
+// own replicas and machines, or would delete records of topics that are not mirrored. A mirrored topic gets the
+// source's retention and cleanup policy as settings of its own.
 func concernsClients(setting string) bool {
 	prefixes := []string{"group.", "mqtt.", "log.message.", "compression.", "message.", metadata.DefaultPartitions,
 		metadata.AutoCreateTopics}
