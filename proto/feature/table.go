@@ -188,6 +188,30 @@ const (
 
 	// Recovery: the record of a recovery from a lost quorum, and the commands that adapt state to shortened logs.
 	Recovery Level = 10
+
+	// HostPermissions: RabbitMQ's user tags and permissions, and the rule for connecting to a virtual host.
+	HostPermissions Level = 10
+
+	// HostParameters: RabbitMQ's operator policies, limits and parameters.
+	HostParameters Level = 10
+
+	// MessageRates: the calls with which brokers add up the message rates of queues, exchanges and subscriptions.
+	MessageRates Level = 10
+
+	// PulsarPolicies: Pulsar's message TTL, backlog quotas, subscription expiry, compaction and non-persistent topics.
+	PulsarPolicies Level = 10
+
+	// PulsarTransactions: acknowledgements of Pulsar subscriptions that wait for the end of a transaction.
+	PulsarTransactions Level = 10
+
+	// StreamsGroups: groups in the rebalance protocol of Kafka Streams (KIP-1071).
+	StreamsGroups Level = 10
+
+	// OffsetsTopic: the read-only topic __consumer_offsets.
+	OffsetsTopic Level = 10
+
+	// SchemaContexts: contexts and aliases in the schema registry.
+	SchemaContexts Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
@@ -200,5 +224,6 @@ type kafkaRow struct {
 var kafka = []kafkaRow{
 	{ConsumerProtocol, Kafka{"group.version", 1}},
 	{ShareGroups, Kafka{"share.version", 1}},
+	{StreamsGroups, Kafka{"streams.version", 1}},
 	{Transactions, Kafka{"transaction.version", 2}},
 }
