@@ -63,16 +63,22 @@ type SchemaFilter struct {
 	Deleted, LatestOnly bool
 }
 
-// SchemaConfig is the configuration of a subject or of the registry. Zero fields are not set.
+// SchemaConfig is the configuration of a subject or of a context. Zero fields are not set.
 type SchemaConfig struct {
 	Compatibility, Mode string
 	Normalize           *bool
+	// Alias is the subject that requests for this one lead to.
+	Alias string
+	// ValidateFields enforces the field names that a schema's metadata reserves.
+	ValidateFields *bool
+	// CompatibilityPolicy is STRICT or LENIENT, and applies to JSON schemas.
+	CompatibilityPolicy string
 }
 
 // SchemaConfigChange alters a SchemaConfig.
 type SchemaConfigChange struct {
 	Set SchemaConfig
-	// UnsetConfig removes Compatibility and Normalize.
+	// UnsetConfig removes all settings but Mode.
 	UnsetConfig, UnsetMode bool
 	// Force allows the mode IMPORT although versions exist.
 	Force bool
@@ -97,9 +103,15 @@ func (a *Admin) CheckSchema(ctx context.Context, subject string, version int32, 
 	return r.GetIncompatibilities(), err
 }
 
-// SchemaByID returns the schema of an ID. The result never changes.
+// SchemaByID returns the schema of an ID in the default context. The result never changes.
 func (a *Admin) SchemaByID(ctx context.Context, id int32) (ResolvedSchema, error) {
 	return a.resolveSchema(ctx, &pb.GetSchemaRequest{Id: id})
+}
+
+// SchemaInScope is SchemaByID for any context. scope is a context such as ":.eu:", or a subject, which need not have
+// the schema. A subject without a context selects the first context in which it has the ID, or else the default one.
+func (a *Admin) SchemaInScope(ctx context.Context, scope string, id int32) (ResolvedSchema, error) {
+	return a.resolveSchema(ctx, &pb.GetSchemaRequest{Id: id, Scope: scope})
 }
 
 // SchemaByGUID is SchemaByID for the identifier in record headers.
@@ -156,8 +168,22 @@ func (a *Admin) SchemaConfig(ctx context.Context, subject string) (own, effectiv
 func (a *Admin) AlterSchemaConfig(ctx context.Context, subject string, c SchemaConfigChange) error {
 	_, err := callSchemas(ctx, a, "AlterSchemaConfig", pb.SchemasClient.AlterSchemaConfig, &pb.AlterSchemaConfigRequest{
 		Subject: subject, UnsetConfig: c.UnsetConfig, UnsetMode: c.UnsetMode, Force: c.Force,
-		Set: &pb.SchemaConfig{Compatibility: c.Set.Compatibility, Normalize: c.Set.Normalize, Mode: c.Set.Mode}})
+		Set: &pb.SchemaConfig{Compatibility: c.Set.Compatibility, Normalize: c.Set.Normalize, Mode: c.Set.Mode,
+			Alias: c.Set.Alias, ValidateFields: c.Set.ValidateFields, CompatibilityPolicy: c.Set.CompatibilityPolicy}})
+	if err != nil || !c.Set.needsContexts() {
+		return err
+	}
+	own, _, err := a.SchemaConfig(ctx, subject) // a broker of an earlier release ignores the fields that it lacks
+	if err == nil && !own.needsContexts() {
+		err = &Error{Op: "AlterSchemaConfig", Code: CodeInvalidRequest, Partition: -1,
+			Message: "the broker has not stored an alias, validateFields or compatibilityPolicy: upgrade all brokers first"}
+	}
 	return err
+}
+
+// needsContexts reports whether a configuration changes the default of a setting that earlier releases lack.
+func (c SchemaConfig) needsContexts() bool {
+	return c.Alias != "" || c.CompatibilityPolicy == "LENIENT" || c.ValidateFields != nil && *c.ValidateFields
 }
 
 func callSchemas[Q, R any](
@@ -196,5 +222,6 @@ func schemaConfigFrom(c *pb.SchemaConfig) SchemaConfig {
 	if c == nil {
 		return SchemaConfig{}
 	}
-	return SchemaConfig{Compatibility: c.Compatibility, Mode: c.Mode, Normalize: c.Normalize}
+	return SchemaConfig{Compatibility: c.Compatibility, Mode: c.Mode, Normalize: c.Normalize, Alias: c.Alias,
+		ValidateFields: c.ValidateFields, CompatibilityPolicy: c.CompatibilityPolicy}
 }

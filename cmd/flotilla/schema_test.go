@@ -128,7 +128,7 @@ func TestSchemaImport(t *testing.T) {
 	var failed atomic.Bool
 	foreign := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, ok := map[string]string{
-			"/subjects": `["f",":.other:f"]`, "/subjects/f/versions": "[1,2]",
+			"/subjects": `["f",":.:f"]`, "/subjects/f/versions": "[1,2]",
 			"/subjects/f/versions/1": `{"id":90,"schema":"{"}`,
 			"/subjects/f/versions/2": fmt.Sprintf(`{"id":70,"schema":%q}`, " "+orderV1),
 		}[r.URL.Path]
@@ -141,7 +141,7 @@ func TestSchemaImport(t *testing.T) {
 	}))
 	defer foreign.Close()
 	for range 2 {
-		target.cli("schema import "+foreign.URL, "", cli.ExitBadData, "contexts are not supported\nf version 1: ")
+		target.cli("schema import "+foreign.URL, "", cli.ExitBadData, "another spelling of \"f\"\nf version 1: ")
 	}
 	target.rest(`
 		GET /subjects/f/versions => 200 [2]

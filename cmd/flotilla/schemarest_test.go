@@ -147,7 +147,7 @@ func TestSchemaREST(t *testing.T) {
 		GET /config/o => 404 40408
 		GET /config/o?defaultToGlobal=true => 200 BACKWARD
 		PUT /config/o {"compatibility":"some"} => 422 42203
-		PUT /config/o {"alias":"p"} => 422 42205
+		PUT /config/o {"compatibilityGroup":"p"} => 422 42205
 		PUT /config/o {"compatibility":"full"} => 200 {"compatibility":"FULL"}
 		DELETE /config/o => 200 "compatibilityLevel":"FULL"
 		GET /mode/o => 404 40409

@@ -20,7 +20,13 @@ func (i Incompatibility) String() string { return i.Path + ": " + i.Rule + ": " 
 // Check returns up to 20 reasons why reader cannot read data written with writer, or none if it can. Backward
 // compatibility is Check(new, old), and forward compatibility is Check(old, new). A check that exceeds its limits
 // reports the rule CHECK_TOO_COMPLEX.
-func Check(reader, writer *Schema) (found []Incompatibility) {
+func Check(reader, writer *Schema) []Incompatibility { return check(reader, writer, false) }
+
+// CheckLenient is like Check, but assumes that JSON objects have only the properties that their schema declares. A
+// reader may then add an optional property to an open object, or close the object. Confluent calls this LENIENT.
+func CheckLenient(reader, writer *Schema) []Incompatibility { return check(reader, writer, true) }
+
+func check(reader, writer *Schema, lenient bool) (found []Incompatibility) {
 	c := format.NewChecker()
 	switch {
 	case reader.typ != writer.typ:
@@ -30,7 +36,7 @@ func Check(reader, writer *Schema) (found []Incompatibility) {
 	case reader.typ == Protobuf:
 		protobuf.Check(c, reader.parsed.(*protobuf.Schema), writer.parsed.(*protobuf.Schema))
 	case reader.typ == JSON:
-		jsonschema.Check(c, reader.parsed.(*jsonschema.Schema), writer.parsed.(*jsonschema.Schema))
+		jsonschema.Check(c, reader.parsed.(*jsonschema.Schema), writer.parsed.(*jsonschema.Schema), lenient)
 	}
 	for _, issue := range c.Result() {
 		found = append(found, Incompatibility(issue))

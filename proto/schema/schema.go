@@ -186,6 +186,10 @@ func (s *Schema) Text() string { return s.parsed.Text() }
 // Name returns the full name of the Avro type or of the first Protobuf message, or the title of a JSON schema.
 func (s *Schema) Name() string { return s.parsed.Name() }
 
+// Fields returns the field names of an Avro record or of all top-level Protobuf messages, or the properties of a JSON
+// object. It does not look into nested types.
+func (s *Schema) Fields() []string { return s.parsed.Fields() }
+
 // MemoryBytes estimates the memory of the parsed schema with its references, which can be many times their text.
 func (s *Schema) MemoryBytes() int {
 	n := 1<<10 + s.parsed.MemoryBytes()

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,11 +12,12 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/store"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 // schemaWork registers and deletes schemas through all brokers, and checks these rules:
 //
-//   - An ID has one schema, and a schema has one ID, also after a permanent deletion.
+//   - Within a context, an ID has one schema and a schema has one ID, also after a permanent deletion.
 //   - After a change has returned, every broker and every refreshed cache shows it or fails.
 //   - A request that the broker retries takes effect once.
 //   - Of two incompatible schemas, a subject accepts at most one.
@@ -26,9 +26,15 @@ import (
 type schemaWork struct {
 	stop       atomic.Bool
 	running    atomic.Int32
-	texts, ids sync.Map // by ID, and by text
+	texts, ids sync.Map // by inContext of an ID, and of a text
 	kept       sync.Map // IDs by subject
 	removed    sync.Map // the same for deleted subjects
+}
+
+// inContext is an ID or a text within a schema context.
+type inContext struct {
+	context string
+	value   any
 }
 
 func withSchemas(p Plan) Plan {
@@ -62,7 +68,7 @@ func (r *run) startSchemas() error {
 			// A failed request may take effect later, so each round has its own subject.
 			for n := 1; !r.schemas.stop.Load() && r.work.taper(80*milli, n) == nil; n++ {
 				if brokers := r.schemaRegistries(); len(brokers) > 0 {
-					round(brokers, fmt.Sprint("subject-", i, "-", n), n)
+					round(brokers, subjectName(i, n), n)
 				}
 			}
 		})
@@ -70,11 +76,21 @@ func (r *run) startSchemas() error {
 	return nil
 }
 
+// subjectName puts every third subject into another context.
+func subjectName(worker, n int) string {
+	name := fmt.Sprint("subject-", worker, "-", n)
+	if n%3 == 0 {
+		return ":.other:" + name
+	}
+	return name
+}
+
 func (r *run) registerSchema(b schemas.Registry, req schemas.RegisterRequest) (schemas.Version, error) {
 	v, err := b.RegisterSchema(context.Background(), req)
 	if err == nil {
-		text, _ := r.schemas.texts.LoadOrStore(v.ID, req.Text)
-		if id, _ := r.schemas.ids.LoadOrStore(req.Text, v.ID); id != v.ID || text != req.Text {
+		scope := subjectname.Context(req.Subject)
+		text, _ := r.schemas.texts.LoadOrStore(inContext{scope, v.ID}, req.Text)
+		if id, _ := r.schemas.ids.LoadOrStore(inContext{scope, req.Text}, v.ID); id != v.ID || text != req.Text {
 			r.problem("%s got ID %d, but it had ID %d, and that ID meant %s", req.Text, v.ID, id, text)
 		}
 	}
@@ -173,10 +189,15 @@ func (r *run) checkRestoredSchemas(b schemas.Registry, taken takenBackup) error 
 		return nil
 	}
 	ctx := context.Background()
-	v, err := b.RegisterSchema(ctx, schemas.RegisterRequest{Subject: "restored", Schema: fixedSchema(99)})
-	if text, used := r.schemas.texts.Load(v.ID); used {
-		return fmt.Errorf("a new schema got ID %d, which meant %s", v.ID, text)
+	for _, scope := range []string{"", ":.other:"} {
+		v, err := b.RegisterSchema(ctx, schemas.RegisterRequest{Subject: scope + "restored", Schema: fixedSchema(99)})
+		if err != nil {
+			return err
+		}
+		if text, used := r.schemas.texts.Load(inContext{scope, v.ID}); used {
+			return fmt.Errorf("%s got ID %d, which meant %s", v.Subject, v.ID, text)
+		}
 	}
 	r.checked("restored registries", 1)
-	return cmp.Or(err, r.checkKept(ctx, b, taken.schemas))
+	return r.checkKept(ctx, b, taken.schemas)
 }

@@ -34,6 +34,7 @@ const (
 	IDMismatch            Code = 42207
 	InvalidSubject        Code = 42208
 	TooLarge              Code = 42209
+	ContextNotEmpty       Code = 42211
 )
 
 func (c Code) Error() string { return fmt.Sprintf("schema registry error %d", int32(c)) }

@@ -1,6 +1,8 @@
 package schemas
 
 import (
+	"fmt"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
@@ -20,27 +22,31 @@ var (
 			return ops.Event{Details: ops.Details{"version": req.Version, "permanent": req.Permanent}}
 		}})
 	OpAlterSchemaConfig = ops.Declare(Registry.AlterSchemaConfig, &ops.Op{Name: "AlterSchemaConfig",
-		Resource: api.ResourceSubject, Permission: api.OpAlterConfigs, Authorize: checkSubjectOrGlobal,
-		Also: checkImportMode, Tenant: ops.InContext, Audited: true, Audit: auditConfig})
+		Resource: api.ResourceSubject, Permission: api.OpAlterConfigs, Authorize: checkSubjectOrContext,
+		Also: checkSettings, Tenant: ops.InContext, Audited: true, Audit: auditConfig})
 )
 
 // Reads of one subject.
 var (
 	OpLookupSchema = ops.Declare(Registry.LookupSchema, &ops.Op{Name: "LookupSchema",
 		Resource: api.ResourceSubject, Permission: api.OpRead, Authorize: checkSubject, Tenant: ops.InContext,
-		Also: func(g ops.Guard) error { return checkReferences(g, g.Arg.(*LookupRequest).References) }})
+		Also: checkLookup})
 	OpCheckSchema = ops.Declare(Registry.CheckSchema, &ops.Op{Name: "CheckSchema",
 		Resource: api.ResourceSubject, Permission: api.OpRead, Authorize: checkSubject, Tenant: ops.InContext,
-		Also: func(g ops.Guard) error { return checkReferences(g, g.Arg.(*CheckRequest).References) }})
+		Also: checkComparison})
 	OpGetSchemaVersion = ops.Declare(Registry.GetSchemaVersion, &ops.Op{Name: "GetSchemaVersion",
 		Resource: api.ResourceSubject, Permission: api.OpRead, Authorize: checkSubject, Tenant: ops.InContext})
 	OpSchemaReferrers = ops.Declare(Registry.SchemaReferrers, &ops.Op{Name: "SchemaReferrers",
 		Resource: api.ResourceSubject, Permission: api.OpRead, Authorize: checkSubject, Hide: hideVersions,
 		Tenant: ops.InContext})
 	OpSchemaConfig = ops.Declare(Registry.SchemaConfig, &ops.Op{Name: "SchemaConfig",
-		Resource: api.ResourceSubject, Permission: api.OpDescribeConfigs, Authorize: checkSubjectOrGlobal,
+		Resource: api.ResourceSubject, Permission: api.OpDescribeConfigs, Authorize: checkSubjectOrContext,
 		Tenant: ops.InContext})
 )
+
+// OpResolveSubject needs no permission of its own, because the request that follows it is checked.
+var OpResolveSubject = ops.Declare(Resolver.ResolveSubject, &ops.Op{Name: "ResolveSubject",
+	Resource: api.ResourceSubject, Permission: api.OpDescribe, Check: ops.Filter, Hide: hideAlias, Tenant: ops.InContext})
 
 // Reads of one subject or of all.
 var (
@@ -62,6 +68,18 @@ func auditConfig(c *ops.Call) ops.Event {
 	req := c.Arg.(*AlterConfigRequest)
 	e := ops.Event{Details: ops.Details{"compatibility": ops.Clip(string(req.Set.Level)), "normalize": req.Set.Normalize,
 		"mode": ops.Clip(string(req.Set.Mode)), "unset_config": req.UnsetConfig, "unset_mode": req.UnsetMode}}
+	if req.Set.Alias != "" {
+		e.Details["alias"] = ops.Clip(req.Set.Alias)
+	}
+	if req.Set.ValidateFields != nil {
+		e.Details["validate_fields"] = *req.Set.ValidateFields
+	}
+	if req.Set.Policy != "" {
+		e.Details["compatibility_policy"] = ops.Clip(string(req.Set.Policy))
+	}
+	if req.Unset != (Settings{}) {
+		e.Details["unset"] = fmt.Sprintf("%+v", req.Unset)
+	}
 	if req.Subject == "" {
 		e.On = []string{"all subjects"}
 	}

@@ -45,6 +45,8 @@ type RegisterRequest struct {
 	AsLatest bool
 	// Numbered adds the version's number to its metadata, except in the mode Import.
 	Numbered bool
+	// IDContext is that of Resolved. With it, the ACLs of the references can be checked before the registry is asked.
+	IDContext string `json:",omitempty"`
 
 	// The other fields are for protocols with their own rules.
 
@@ -70,6 +72,7 @@ type LookupRequest struct {
 	Subject string
 	Schema
 	Normalize, Deleted bool
+	IDContext          string `json:",omitempty"` // as in RegisterRequest
 }
 
 // CheckRequest compares a schema with one version or Latest. Version 0 checks as a registration does.
@@ -78,6 +81,7 @@ type CheckRequest struct {
 	Schema
 	Version   int32
 	Normalize bool
+	IDContext string `json:",omitempty"` // as in RegisterRequest
 }
 
 // IDRequest names a schema by its GUID, or by its ID if the GUID is zero.
@@ -87,6 +91,10 @@ type IDRequest struct {
 	// Subject, unless it is empty, must have the schema.
 	Subject          string
 	WithDependencies bool
+	// Scope selects the context of ID if Subject is empty. It is a context, or a subject in any spelling, which need not
+	// have the schema. A subject without a context selects the first context in which that subject has the ID, or else
+	// the default context.
+	Scope string `json:",omitempty"`
 }
 
 // VersionRequest names a version or Latest. Deleted includes soft-deleted versions.
@@ -104,6 +112,11 @@ type ListRequest struct {
 	Deleted, DeletedOnly, LatestOnly bool
 	// WithText fills in each Schema, and needs the permission to read. Otherwise only the Type is set.
 	WithText bool
+	// Select replaces Prefix, except at the brokers of earlier releases. It is a context or subjectname.Any, followed by
+	// the prefix of the subjects in it.
+	Select string `json:",omitempty"`
+	// WithAliases fills in the selected aliases of each version, and also selects the subjects that they lead to.
+	WithAliases bool `json:",omitempty"`
 }
 
 // DeleteRequest deletes a version or Latest. Version 0 deletes the subject.
@@ -116,19 +129,24 @@ type DeleteRequest struct {
 	KeepOne bool
 }
 
-// ConfigRequest names a subject, or the global configuration if Subject is empty.
+// ConfigRequest names a subject or a context. The empty name is the default context.
 type ConfigRequest struct{ Subject string }
 
-// AlterConfigRequest changes the configuration of a subject, or the global one if Subject is empty.
+// AlterConfigRequest changes the configuration of a subject or a context. The empty name is the default context.
 type AlterConfigRequest struct {
 	Subject string
 	// Set has the fields to change.
 	Set Config
-	// UnsetConfig removes Level and Normalize, and UnsetMode removes Mode. SubjectNotFound if a subject has none.
+	// UnsetConfig removes all but Mode, and UnsetMode removes Mode. SubjectNotFound if a subject has none.
 	UnsetConfig, UnsetMode bool
 	// Force allows the mode Import although there are live versions.
 	Force bool
+	// Unset removes single settings.
+	Unset Settings `json:",omitzero"`
 }
+
+// Settings selects fields of a Config.
+type Settings struct{ Level, Normalize, Alias, ValidateFields, Policy bool }
 
 // Target returns the subject.
 func (r *RegisterRequest) Target() string { return r.Subject }

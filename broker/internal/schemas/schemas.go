@@ -3,6 +3,9 @@
 // The semantics are those of Confluent's registry. Each tenant has its own subjects, IDs and global configuration.
 // Subjects are never prefixed: a call belongs to the tenant of its context (tenancy.FromContext), which the tenant
 // interceptor sets. Every call is linearizable.
+//
+// Requests have stored names. The name of a subject includes its schema context, as package subjectname describes.
+// Resolving also takes aliases and other spellings.
 package schemas
 
 // Topic is the internal topic that replicates the registry.
@@ -41,10 +44,19 @@ const (
 	FullTransitive     Level = "FULL_TRANSITIVE"
 )
 
+// Policy says how strictly JSON schemas are compared. The default is Strict.
+type Policy string
+
+// The policies. Lenient stands for schema.CheckLenient.
+const (
+	Strict  Policy = "STRICT"
+	Lenient Policy = "LENIENT"
+)
+
 // Mode says which changes a subject accepts. The default is ReadWrite.
 type Mode string
 
-// The modes. As the global mode, ReadOnlyOverride takes precedence over the modes of subjects.
+// The modes. As the mode of a context, ReadOnlyOverride takes precedence over the modes of subjects.
 const (
 	ReadWrite        Mode = "READWRITE"
 	ReadOnly         Mode = "READONLY"
@@ -81,6 +93,8 @@ type Version struct {
 	Deleted    bool // soft-deleted
 	CreatedMs  int64
 	Properties map[string]string
+	// Aliases are the subjects whose alias leads to Subject. They are set only on request.
+	Aliases []string `json:",omitempty"`
 }
 
 // Dependency is a schema that another one imports as Name, directly or not.
@@ -98,14 +112,26 @@ type Found struct {
 	Uses []Version
 	// Dependencies come after those that they import. They are set only on request.
 	Dependencies []Dependency
+	// IDContext is the context that ID belongs to.
+	IDContext string `json:",omitempty"`
 }
 
-// Config is the configuration of a subject or of the registry. Zero fields are not set.
+// Config is the configuration of a subject or of a context. Zero fields are not set.
 type Config struct {
 	Level     Level
 	Normalize *bool
 	Mode      Mode
+	// Alias is the subject that requests for this one lead to, relative to this one's context. It is not inherited.
+	Alias string `json:",omitempty"`
+	// ValidateFields enforces the field names that a schema's metadata reserves.
+	ValidateFields *bool  `json:",omitempty"`
+	Policy         Policy `json:",omitempty"`
 }
 
-// Configs is a configuration as it is set, and as it applies. Effective has no zero field.
-type Configs struct{ Own, Effective Config }
+// Configs is a configuration as it is set, and as it applies. Effective always has Level, Normalize and Mode.
+type Configs struct {
+	Own, Effective Config
+	// IDContext is the context whose IDs the subject uses. That is its own, unless an earlier release has stored subjects
+	// of that context among those of the default one.
+	IDContext string `json:",omitempty"`
+}

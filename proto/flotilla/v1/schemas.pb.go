@@ -437,7 +437,10 @@ type GetSchemaRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// 16 bytes. Unless it is empty or zero, it replaces id.
-	Guid          []byte `protobuf:"bytes,2,opt,name=guid,proto3" json:"guid,omitempty"`
+	Guid []byte `protobuf:"bytes,2,opt,name=guid,proto3" json:"guid,omitempty"`
+	// Selects the context of id: a context such as ":.eu:", or a subject, which need not have the schema. A subject
+	// without a context selects the first context in which it has the ID. Otherwise the default context applies.
+	Scope         string `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -484,6 +487,13 @@ func (x *GetSchemaRequest) GetGuid() []byte {
 		return x.Guid
 	}
 	return nil
+}
+
+func (x *GetSchemaRequest) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
 }
 
 type GetSchemaResponse struct {
@@ -877,8 +887,14 @@ type SchemaConfig struct {
 	Compatibility string                 `protobuf:"bytes,1,opt,name=compatibility,proto3" json:"compatibility,omitempty"`
 	Normalize     *bool                  `protobuf:"varint,2,opt,name=normalize,proto3,oneof" json:"normalize,omitempty"`
 	Mode          string                 `protobuf:"bytes,3,opt,name=mode,proto3" json:"mode,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The subject that requests for this one lead to.
+	Alias string `protobuf:"bytes,4,opt,name=alias,proto3" json:"alias,omitempty"`
+	// Enforce the field names that a schema's metadata reserves.
+	ValidateFields *bool `protobuf:"varint,5,opt,name=validate_fields,json=validateFields,proto3,oneof" json:"validate_fields,omitempty"`
+	// STRICT or LENIENT, for JSON schemas.
+	CompatibilityPolicy string `protobuf:"bytes,6,opt,name=compatibility_policy,json=compatibilityPolicy,proto3" json:"compatibility_policy,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *SchemaConfig) Reset() {
@@ -928,6 +944,27 @@ func (x *SchemaConfig) GetNormalize() bool {
 func (x *SchemaConfig) GetMode() string {
 	if x != nil {
 		return x.Mode
+	}
+	return ""
+}
+
+func (x *SchemaConfig) GetAlias() string {
+	if x != nil {
+		return x.Alias
+	}
+	return ""
+}
+
+func (x *SchemaConfig) GetValidateFields() bool {
+	if x != nil && x.ValidateFields != nil {
+		return *x.ValidateFields
+	}
+	return false
+}
+
+func (x *SchemaConfig) GetCompatibilityPolicy() string {
+	if x != nil {
+		return x.CompatibilityPolicy
 	}
 	return ""
 }
@@ -1034,7 +1071,7 @@ type AlterSchemaConfigRequest struct {
 	// Empty: the registry.
 	Subject string        `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
 	Set     *SchemaConfig `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
-	// Unset compatibility and normalize.
+	// Unset all but the mode.
 	UnsetConfig bool `protobuf:"varint,3,opt,name=unset_config,json=unsetConfig,proto3" json:"unset_config,omitempty"`
 	UnsetMode   bool `protobuf:"varint,4,opt,name=unset_mode,json=unsetMode,proto3" json:"unset_mode,omitempty"`
 	// Allow the mode IMPORT although versions exist.
@@ -1180,10 +1217,11 @@ const file_flotilla_v1_schemas_proto_rawDesc = "" +
 	"\x06schema\x18\x02 \x01(\v2\x13.flotilla.v1.SchemaR\x06schema\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x05R\aversion\"C\n" +
 	"\x13CheckSchemaResponse\x12,\n" +
-	"\x11incompatibilities\x18\x01 \x03(\tR\x11incompatibilities\"6\n" +
+	"\x11incompatibilities\x18\x01 \x03(\tR\x11incompatibilities\"L\n" +
 	"\x10GetSchemaRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x12\n" +
-	"\x04guid\x18\x02 \x01(\fR\x04guid\"\x93\x01\n" +
+	"\x04guid\x18\x02 \x01(\fR\x04guid\x12\x14\n" +
+	"\x05scope\x18\x03 \x01(\tR\x05scope\"\x93\x01\n" +
 	"\x11GetSchemaResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12+\n" +
 	"\x06schema\x18\x02 \x01(\v2\x13.flotilla.v1.SchemaR\x06schema\x12A\n" +
@@ -1207,13 +1245,17 @@ const file_flotilla_v1_schemas_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x1c\n" +
 	"\tpermanent\x18\x03 \x01(\bR\tpermanent\"3\n" +
 	"\x15DeleteSchemasResponse\x12\x1a\n" +
-	"\bversions\x18\x01 \x03(\x05R\bversions\"y\n" +
+	"\bversions\x18\x01 \x03(\x05R\bversions\"\x84\x02\n" +
 	"\fSchemaConfig\x12$\n" +
 	"\rcompatibility\x18\x01 \x01(\tR\rcompatibility\x12!\n" +
 	"\tnormalize\x18\x02 \x01(\bH\x00R\tnormalize\x88\x01\x01\x12\x12\n" +
-	"\x04mode\x18\x03 \x01(\tR\x04modeB\f\n" +
+	"\x04mode\x18\x03 \x01(\tR\x04mode\x12\x14\n" +
+	"\x05alias\x18\x04 \x01(\tR\x05alias\x12,\n" +
+	"\x0fvalidate_fields\x18\x05 \x01(\bH\x01R\x0evalidateFields\x88\x01\x01\x121\n" +
+	"\x14compatibility_policy\x18\x06 \x01(\tR\x13compatibilityPolicyB\f\n" +
 	"\n" +
-	"_normalize\"2\n" +
+	"_normalizeB\x12\n" +
+	"\x10_validate_fields\"2\n" +
 	"\x16GetSchemaConfigRequest\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\"\x7f\n" +
 	"\x17GetSchemaConfigResponse\x12+\n" +

@@ -37,7 +37,7 @@ func exceptionFor(operation string, st *state) (all exception) {
 const (
 	jmsQueues      = "amqp10-queue amqp10-durable stomp-queue stomp-durable openwire-queue openwire-durable"
 	kinesisStreams = "kinesis-records kinesis-shards kinesis-consumers"
-	subjects       = "registry-versions registry-ids"
+	subjects       = "registry-versions registry-ids registry-contexts"
 	noTopic        = "Subjects belong to no topic, so the operation does not affect them"
 )
 

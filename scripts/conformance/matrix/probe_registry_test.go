@@ -9,7 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
-func registryStates() []*state { return []*state{registryVersions(), registryIDs()} }
+func registryStates() []*state {
+	return []*state{registryVersions(), registryIDs(), registryContexts()}
+}
 
 func avroRecord(field string) string {
 	return fmt.Sprintf(`{"type":"record","name":"R","fields":[{"name":%q,"type":"int"}]}`, field)
@@ -76,4 +78,27 @@ func registryIDs() *state {
 		return errors.Join(err, expect("schema", got.Schema, text))
 	}
 	return &state{name: "schema IDs", id: id, declare: declare, check: check}
+}
+
+// registryContexts reads a subject of another context through an alias, and its schema by the ID in that context.
+func registryContexts() *state {
+	const id, target = "registry-contexts", ":.matrix:registry-contexts"
+	text := avroRecord(unique())
+	var registered struct{ ID int }
+	declare := func(s *session) error {
+		registry := s.rest("registry", "")
+		err := registry.call(s.ctx, "POST /subjects/"+target+"/versions", fmt.Sprintf(`{"schema":%q}`, text), &registered)
+		if err != nil {
+			return err
+		}
+		return registry.call(s.ctx, "PUT /config/"+id, fmt.Sprintf(`{"alias":%q}`, target), &struct{}{})
+	}
+	check := func(s *session) error {
+		var byAlias, byID struct{ Schema string }
+		registry := s.rest("registry", "")
+		err := errors.Join(registry.call(s.ctx, "GET /subjects/"+id+"/versions/1", "", &byAlias),
+			registry.call(s.ctx, fmt.Sprint("GET /contexts/.matrix/schemas/ids/", registered.ID), "", &byID))
+		return errors.Join(err, expect("schema of the alias", byAlias.Schema, text), expect("schema", byID.Schema, text))
+	}
+	return &state{name: "contexts and aliases", id: id, declare: declare, check: check, newest: true}
 }

@@ -35,6 +35,17 @@ func underKills(t *testing.T, cluster *procs.Cluster, round func()) {
 	}
 }
 
+func TestPythonContexts(t *testing.T) {
+	_, url := start(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, built("registry-python/bin/python"), "contexts.py", url)
+	cmd.Env = []string{}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
+
 func TestPython(t *testing.T) {
 	cluster, url := start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)

@@ -23,6 +23,7 @@ const (
 type schemaDecoder struct {
 	ctx      context.Context
 	registry schemas.Registry
+	topic    string
 
 	mu           sync.Mutex
 	keys, values map[schemaRef]loadedSchema
@@ -32,6 +33,7 @@ type schemaDecoder struct {
 // schemaRef is a schema ID, or the revision of a Pub/Sub schema.
 type schemaRef struct {
 	id      schemaid.ID
+	scope   string // the topic's subject, which selects the context of id
 	subject string
 	version int32
 }
@@ -54,8 +56,8 @@ func (d decoded) content() content {
 	return c
 }
 
-func newSchemaDecoder(q *request) *schemaDecoder {
-	return &schemaDecoder{ctx: q.Context(), registry: q.registry(),
+func newSchemaDecoder(q *request, topic string) *schemaDecoder {
+	return &schemaDecoder{ctx: q.Context(), registry: q.registry(), topic: topic,
 		keys: map[schemaRef]loadedSchema{}, values: map[schemaRef]loadedSchema{}}
 }
 
@@ -68,13 +70,13 @@ func (d *schemaDecoder) record(r *record.Record) (key, value decoded) {
 		}
 		return last
 	}
-	var revision schemaRef
+	revision := schemaRef{scope: d.topic + "-value"}
 	if string(header(payloads.EncodingHeader)) == payloads.Binary {
 		if version, ok := payloads.Version(string(header(payloads.RevisionHeader))); ok {
 			revision = schemaRef{subject: payloads.Subject(string(header(payloads.NameHeader))), version: version}
 		}
 	}
-	return d.decode(d.keys, r.Key, header(schemaid.KeyHeader), schemaRef{}),
+	return d.decode(d.keys, r.Key, header(schemaid.KeyHeader), schemaRef{scope: d.topic + "-key"}),
 		d.decode(d.values, r.Value, header(schemaid.ValueHeader), revision)
 }
 
@@ -123,7 +125,8 @@ func (d *schemaDecoder) load(cache map[schemaRef]loadedSchema, ref schemaRef) lo
 			schemas.VersionRequest{Subject: ref.subject, Version: ref.version, Deleted: true})
 	}
 	if s.err == nil {
-		s.Schema, s.err = payloads.Load(ctx, d.registry, schemas.IDRequest{ID: v.ID, GUID: schemas.GUID(ref.id.GUID)})
+		s.Schema, s.err = payloads.Load(ctx, d.registry,
+			schemas.IDRequest{ID: v.ID, GUID: schemas.GUID(ref.id.GUID), Subject: ref.subject, Scope: ref.scope})
 	}
 	cache[ref], d.waited = s, d.waited+time.Since(began)
 	return s

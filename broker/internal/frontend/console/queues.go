@@ -108,7 +108,7 @@ func queuePage(q *request) (any, string, error) {
 	if err != nil && api.CodeOf(err) != api.CodeTopicNotAuthorized && api.CodeOf(err) != api.CodeGroupNotAuthorized {
 		return nil, name, err
 	}
-	decoder := newSchemaDecoder(q)
+	decoder := newSchemaDecoder(q, d.Ref().Queue)
 	for _, m := range list {
 		key, value := decoder.record(&m.Record)
 		v.Messages = append(v.Messages, messageRow{

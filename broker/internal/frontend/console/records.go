@@ -158,7 +158,7 @@ func (v *recordsView) browse(q *request) error {
 	scans := make([]*scan, len(partitions))
 	errs := make([]error, len(partitions))
 	share := scanBytes / min(len(partitions), 8)
-	decoder := newSchemaDecoder(q)
+	decoder := newSchemaDecoder(q, v.Topic)
 	eachOf(q.Context(), len(partitions), func(ctx context.Context, i int) {
 		scans[i] = &scan{broker: q.broker, tp: api.TopicPartition{Topic: v.Topic, Partition: partitions[i]},
 			match: parseFilter(v.Find), bytes: share, until: time.Now().Add(scanTime), decoder: decoder}

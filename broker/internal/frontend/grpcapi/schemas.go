@@ -14,7 +14,7 @@ type schemasService struct {
 	pb.UnimplementedSchemasServer
 }
 
-func registryOf(ctx context.Context) schemas.Registry { return schemas.Client(brokerOf(ctx)) }
+func registryOf(ctx context.Context) schemas.Registry { return schemas.Resolving(brokerOf(ctx)) }
 
 func (schemasService) RegisterSchema(ctx context.Context, q *pb.RegisterSchemaRequest) (*pb.SchemaVersion, error) {
 	guid, err := fromGUID(q.Guid)
@@ -37,7 +37,8 @@ func (schemasService) GetSchema(ctx context.Context, q *pb.GetSchemaRequest) (*p
 	if err != nil {
 		return nil, err
 	}
-	found, err := registryOf(ctx).GetSchema(ctx, schemas.IDRequest{ID: q.Id, GUID: guid, WithDependencies: true})
+	found, err := registryOf(ctx).GetSchema(ctx,
+		schemas.IDRequest{ID: q.Id, GUID: guid, Scope: q.Scope, WithDependencies: true})
 	resp := &pb.GetSchemaResponse{Id: found.ID, Schema: toSchema(found.Schema)}
 	for _, d := range found.Dependencies {
 		resp.Dependencies = append(resp.Dependencies, &pb.SchemaDependency{Name: d.Name, Text: d.Text})
@@ -83,7 +84,8 @@ func (schemasService) AlterSchemaConfig(
 	req := schemas.AlterConfigRequest{
 		Subject: q.Subject, UnsetConfig: q.UnsetConfig, UnsetMode: q.UnsetMode, Force: q.Force}
 	if c := q.Set; c != nil {
-		req.Set = schemas.Config{Level: schemas.Level(c.Compatibility), Normalize: c.Normalize, Mode: schemas.Mode(c.Mode)}
+		req.Set = schemas.Config{Level: schemas.Level(c.Compatibility), Normalize: c.Normalize, Mode: schemas.Mode(c.Mode),
+			Alias: c.Alias, ValidateFields: c.ValidateFields, Policy: schemas.Policy(c.CompatibilityPolicy)}
 	}
 	_, err := registryOf(ctx).AlterSchemaConfig(ctx, req)
 	return &pb.AlterSchemaConfigResponse{}, toSchemaStatus(err)
@@ -138,5 +140,6 @@ func toSchemaVersion(v schemas.Version) *pb.SchemaVersion {
 }
 
 func toSchemaConfig(c schemas.Config) *pb.SchemaConfig {
-	return &pb.SchemaConfig{Compatibility: string(c.Level), Normalize: c.Normalize, Mode: string(c.Mode)}
+	return &pb.SchemaConfig{Compatibility: string(c.Level), Normalize: c.Normalize, Mode: string(c.Mode),
+		Alias: c.Alias, ValidateFields: c.ValidateFields, CompatibilityPolicy: string(c.Policy)}
 }

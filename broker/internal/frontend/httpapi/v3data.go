@@ -131,7 +131,7 @@ func (p *producerV3) resolve(c schemaChoice) (*codec, error) {
 	if c.text != "" {
 		find = p.register
 	}
-	parsed, v, err := find(schemas.Client(p.broker), c)
+	parsed, v, err := find(schemas.Resolving(p.broker), c)
 	if err != nil {
 		return nil, err
 	}
@@ -166,14 +166,16 @@ func (p *producerV3) register(r schemas.Registry, c schemaChoice) (*schema.Schem
 
 // registered finds a schema by its ID, its version, or as the latest of its subject.
 func (p *producerV3) registered(r schemas.Registry, c schemaChoice) (_ *schema.Schema, v schemas.Version, err error) {
-	if v.ID = c.id; c.id == 0 {
+	req := schemas.IDRequest{ID: c.id, Scope: cmp.Or(c.subject, p.target.Name+"-"+c.part), WithDependencies: true}
+	if c.id == 0 {
 		v, err = r.GetSchemaVersion(p.ctx,
 			schemas.VersionRequest{Subject: c.subjectFor(p.target.Name, nil), Version: cmp.Or(c.version, schemas.Latest)})
 		if err != nil {
 			return nil, v, err
 		}
+		req.ID, req.Subject = v.ID, v.Subject
 	}
-	found, err := r.GetSchema(p.ctx, schemas.IDRequest{ID: v.ID, WithDependencies: true})
+	found, err := r.GetSchema(p.ctx, req)
 	if err != nil {
 		return nil, v, err
 	}
@@ -188,8 +190,12 @@ func (p *producerV3) registered(r schemas.Registry, c schemaChoice) (_ *schema.S
 		return parsed, v, nil
 	}
 	subject := c.subjectFor(p.target.Name, parsed)
+	stored, err := schemas.Resolve(p.ctx, p.broker, subject)
+	if err != nil && schemas.CodeOf(err) == 0 {
+		return nil, v, err
+	}
 	for _, use := range found.Uses {
-		if use.Subject == subject && !use.Deleted {
+		if use.Subject == stored.Subject && !use.Deleted {
 			return parsed, use, nil
 		}
 	}

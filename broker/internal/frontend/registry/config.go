@@ -6,15 +6,17 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 // config returns the subject's own configuration, or the effective one where the request asks for that.
 func (q *request) config() (schemas.Config, error) {
 	c, err := q.SchemaConfig(q.ctx, schemas.ConfigRequest{Subject: q.subject})
-	if q.subject == "" || q.flag("defaultToGlobal") {
+	name := subjectname.Canonical(q.subject)
+	if name == "" || name == subjectname.Global || q.flag("defaultToGlobal") {
 		return c.Effective, err
 	}
-	if c.Own.Normalize != nil { // clients expect a level in every configuration
+	if c.Own != (schemas.Config{Mode: c.Own.Mode}) { // clients expect a level in every configuration
 		c.Own.Level = c.Effective.Level
 	}
 	return c.Own, err
@@ -29,6 +31,15 @@ func configObject(levelKey string, c schemas.Config) object {
 	if c.Normalize != nil {
 		result["normalize"] = *c.Normalize
 	}
+	if c.Alias != "" {
+		result["alias"] = c.Alias
+	}
+	if c.ValidateFields != nil {
+		result["validateFields"] = *c.ValidateFields
+	}
+	if c.Policy != "" {
+		result["compatibilityPolicy"] = c.Policy
+	}
 	return result
 }
 
@@ -40,25 +51,57 @@ func getConfig(q *request) (any, error) {
 	return configObject("compatibilityLevel", c), err
 }
 
+// setting is a field of a request that changes a configuration. The value null removes the setting.
+type setting[T any] struct {
+	value *T
+	null  bool
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *setting[T]) UnmarshalJSON(text []byte) error {
+	s.null = string(text) == "null"
+	return json.Unmarshal(text, &s.value)
+}
+
+func (s setting[T]) orZero() T { return *cmp.Or(s.value, new(T)) }
+
+// configUpdate is the body of a request that changes a configuration.
+type configUpdate struct {
+	Compatibility, CompatibilityPolicy, Alias setting[string]
+	Normalize, ValidateFields                 setting[bool]
+	CompatibilityLevel                        string
+
+	// The other settings are not supported.
+	CompatibilityGroup, AliasForDeks                                   string
+	ValidateRules, ValidateNewSchemas                                  bool
+	DefaultMetadata, OverrideMetadata, DefaultRuleSet, OverrideRuleSet *json.RawMessage
+}
+
+func (u *configUpdate) hasUnsupported() bool {
+	defaults := cmp.Or(u.DefaultMetadata, u.OverrideMetadata, u.DefaultRuleSet, u.OverrideRuleSet)
+	return defaults != nil || cmp.Or(u.CompatibilityGroup, u.AliasForDeks) != "" ||
+		cmp.Or(u.ValidateRules, u.ValidateNewSchemas)
+}
+
 func putConfig(q *request) (any, error) {
-	var body struct {
-		Compatibility, CompatibilityLevel, Alias, CompatibilityGroup       string
-		Normalize                                                          *bool
-		DefaultMetadata, OverrideMetadata, DefaultRuleSet, OverrideRuleSet *json.RawMessage
-	}
-	if err := q.decode(&body); err != nil {
+	const supported = "compatibility, compatibilityPolicy, normalize, validateFields and alias"
+	var u configUpdate
+	if err := q.decode(&u); err != nil {
 		return nil, err
 	}
-	if body.Alias != "" || body.CompatibilityGroup != "" ||
-		cmp.Or(body.DefaultMetadata, body.OverrideMetadata, body.DefaultRuleSet, body.OverrideRuleSet) != nil {
-		return nil, schemas.NotPermitted.Errorf("only the settings compatibility and normalize are supported")
+	if u.hasUnsupported() {
+		return nil, schemas.NotPermitted.Errorf("only the settings %s are supported", supported)
 	}
-	level := strings.ToUpper(cmp.Or(body.Compatibility, body.CompatibilityLevel))
-	set := schemas.Config{Level: schemas.Level(level), Normalize: body.Normalize}
-	if set == (schemas.Config{}) {
-		return nil, schemas.InvalidLevel.Errorf("the request sets neither compatibility nor normalize")
+	set := schemas.Config{Normalize: u.Normalize.value, ValidateFields: u.ValidateFields.value, Alias: u.Alias.orZero(),
+		Level:  schemas.Level(strings.ToUpper(cmp.Or(u.Compatibility.orZero(), u.CompatibilityLevel))),
+		Policy: schemas.Policy(strings.ToUpper(u.CompatibilityPolicy.orZero()))}
+	unset := schemas.Settings{Level: u.Compatibility.null, Normalize: u.Normalize.null,
+		ValidateFields: u.ValidateFields.null, Policy: u.CompatibilityPolicy.null,
+		Alias: u.Alias.null || u.Alias.value != nil && set.Alias == ""}
+	if set == (schemas.Config{}) && unset == (schemas.Settings{}) {
+		return nil, schemas.InvalidLevel.Errorf("the request has none of the settings %s", supported)
 	}
-	_, err := q.AlterSchemaConfig(q.ctx, schemas.AlterConfigRequest{Subject: q.subject, Set: set})
+	_, err := q.AlterSchemaConfig(q.ctx, schemas.AlterConfigRequest{Subject: q.subject, Set: set, Unset: unset})
 	return configObject("compatibility", set), err
 }
 
@@ -90,6 +133,9 @@ func putMode(q *request) (any, error) {
 }
 
 func deleteMode(q *request) (any, error) {
+	if q.flag("recursive") && subjectname.IsContext(q.subject) {
+		return nil, schemas.NotPermitted.Errorf("recursive is not supported: delete the mode of each subject")
+	}
 	before, err := q.AlterSchemaConfig(q.ctx, schemas.AlterConfigRequest{Subject: q.subject, UnsetMode: true})
 	return object{"mode": cmp.Or(before.Own.Mode, before.Effective.Mode)}, err
 }

@@ -2,10 +2,12 @@ package registry
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/proto/schema"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 // document is a schema in a request or a response.
@@ -70,17 +72,35 @@ func documentOf(v schemas.Version) *document {
 	return d
 }
 
-// formatted turns the result of a call into a document, and applies the parameter format.
+// formatted turns the result of a call into a document, and applies the parameters format and referenceFormat.
 func (q *request) formatted(v schemas.Version, err error) (*document, error) {
-	format := q.query.Get("format")
-	serialized := v.Type == schemas.Protobuf && format == "serialized"
-	resolved := v.Type == schemas.Avro && format == "resolved" && len(v.References) > 0
-	if err != nil || !serialized && !resolved {
-		return documentOf(v), err
-	}
-	found, err := q.GetSchema(q.ctx, schemas.IDRequest{ID: v.ID, WithDependencies: true})
 	if err != nil {
 		return nil, err
+	}
+	return q.formattedIn(subjectname.Context(v.Subject), v)
+}
+
+// formattedIn is formatted for a schema of a context.
+func (q *request) formattedIn(context string, v schemas.Version) (*document, error) {
+	format := q.query.Get("format")
+	qualified := q.query.Get("referenceFormat") == "qualified" && len(v.References) > 0
+	serialized := v.Type == schemas.Protobuf && format == "serialized"
+	resolved := v.Type == schemas.Avro && format == "resolved" && len(v.References) > 0
+	if !serialized && !resolved && !qualified {
+		return documentOf(v), nil
+	}
+	found, err := q.GetSchema(q.ctx, schemas.IDRequest{ID: v.ID, Scope: context, WithDependencies: true})
+	if err != nil {
+		return nil, err
+	}
+	if qualified {
+		v.References = slices.Clone(v.References)
+		for i, r := range v.References {
+			v.References[i].Subject = schemas.ReferenceTarget(found.IDContext, r.Subject)
+		}
+	}
+	if !serialized && !resolved {
+		return documentOf(v), nil
 	}
 	var imports []schema.Reference
 	for _, d := range found.Dependencies {

@@ -15,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 // bodyBytesMax leaves room for the escapes in the largest schema.
@@ -28,15 +29,20 @@ type request struct {
 	release string // of this broker
 	ctx     context.Context
 
-	subject       string
-	version       int32 // 0 if the path has none
+	prefixed      bool   // the path begins with a context
+	context       string // of that prefix
+	subject       string // qualified; the context if the path has no subject
+	version       int32  // 0 if the path has none
 	query         url.Values
 	offset, limit int
 	body          []byte
 }
 
-func (q *request) run(in *rest.Request, r *route) (_ any, err error) {
+func (q *request) run(in *rest.Request, r *route, prefix string) (_ any, err error) {
 	defer in.Memory.Close() // the response does not need the body's memory
+	if err := q.parsePrefix(prefix); err != nil {
+		return nil, err
+	}
 	if err := q.parseURL(); err != nil {
 		return nil, err
 	}
@@ -50,7 +56,7 @@ func (q *request) run(in *rest.Request, r *route) (_ any, err error) {
 }
 
 func (q *request) parseURL() (err error) {
-	q.subject = q.PathValue("subject")
+	q.subject = q.qualify(q.PathValue("subject"))
 	if q.query, err = url.ParseQuery(q.URL.RawQuery); err != nil {
 		return badRequest.Errorf("invalid query: %v", err)
 	}
@@ -89,12 +95,18 @@ func (q *request) decode(into any) error {
 // flag reads a boolean parameter. Python sends "True".
 func (q *request) flag(name string) bool { return strings.EqualFold(q.query.Get(name), "true") }
 
-// selection reads the parameters of a list.
+// selection reads the parameters of a list of versions.
 func (q *request) selection() schemas.ListRequest {
 	only := q.flag("deletedOnly") || q.flag("deleted_only")
-	prefix := q.query.Get("subjectPrefix")
-	prefix = strings.TrimPrefix(strings.TrimPrefix(prefix, ":*:"), ":.:") // any context, and the default one
-	return schemas.ListRequest{Subject: q.subject, Prefix: prefix, Deleted: only || q.flag("deleted"), DeletedOnly: only}
+	return schemas.ListRequest{Deleted: only || q.flag("deleted"), DeletedOnly: only}
+}
+
+// search is selection for a list of the subjects with a prefix.
+func (q *request) search(prefix string) schemas.ListRequest {
+	req := q.selection()
+	req.Select = explicit(q.qualify(prefix))
+	req.Prefix = subjectname.Canonical(strings.TrimPrefix(req.Select, subjectname.Any))
+	return req
 }
 
 // page applies offset and limit. The result is never nil.

@@ -96,6 +96,10 @@ func respond(w http.ResponseWriter, r *http.Request, result any, err error) {
 		}
 		w.WriteHeader(int(code))
 	}
+	if _, ok := result.(noContent); ok {
+		w.WriteHeader(http.StatusNoContent)
+		return
+	}
 	if text, ok := result.(bareText); ok {
 		_, _ = io.WriteString(w, string(text))
 		return

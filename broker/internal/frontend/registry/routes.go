@@ -19,7 +19,8 @@ var routes = []route{
 	{"POST", "", fixed(object{})},
 	{"GET", "/v1/metadata/id", clusterID},
 	{"GET", "/v1/metadata/version", serverVersion},
-	{"GET", "/contexts", fixed([]string{"."})},
+	{"GET", "/contexts", listContexts},
+	{"DELETE", "/contexts/{context}", deleteContext},
 
 	{"GET", "/schemas", listSchemas},
 	{"GET", "/schemas/types", fixed([]schemas.Type{schemas.JSON, schemas.Protobuf, schemas.Avro})},

@@ -36,13 +36,15 @@ func start(front *server.Server, h server.Host) error {
 	return rest.Handle(front, h, rest.API{
 		Listener: listener, Slots: slots, ResponseBytes: bodyBytesMax, Respond: respond,
 		Route: func(r *http.Request) (rest.Call, rest.Handler, error) {
-			route, refusal := router.Match(r, rest.Path(r))
+			prefix, path := cutContext(r.Method, rest.Path(r))
+			route, refusal := router.Match(r, path)
 			if refusal != nil {
 				return rest.Call{}, nil, rest.Errorf(refusal.Status, "HTTP %d %s", refusal.Status, refusal.Message)
 			}
 			handle := func(ctx context.Context, in *rest.Request) (any, error) {
-				q := &request{Request: r, Registry: schemas.Client(in.Broker), broker: in.Broker, release: h.Version, ctx: ctx}
-				return q.run(in, route)
+				q := &request{Request: r, Registry: schemas.Resolving(in.Broker), broker: in.Broker, release: h.Version,
+					ctx: ctx}
+				return q.run(in, route, prefix)
 			}
 			return rest.Call{Name: route.name(), Usage: api.UsesTime, Timeout: requestTimeout}, handle, nil
 		},

@@ -31,7 +31,9 @@ func TestRefusalsOfTheRESTServer(t *testing.T) {
 	defer front.Stop(context.Background())
 	const local = "Host: localhost"
 	for _, c := range []struct{ request, header, status, text string }{
-		{"GET /contexts/", local, "200", `["."]`},
+		{"GET /schemas/types/", local, "200", `"AVRO"`},
+		{"GET /contexts/.eu/schemas/types", local, "200", `"AVRO"`},
+		{"GET /contexts/a:b/schemas/types", local, "400", "colon"},
 		{"DELETE /subjects/", local, "404", `{"error_code":404,"message":"HTTP 404 Not Found"}`},
 		{"PUT /subjects/..", local, "405", `{"error_code":405,"message":"HTTP 405 Method Not Allowed"}`},
 		{"GET /contexts", "Host: other.test", "421", "--registry-hosts"},

@@ -5,33 +5,52 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 func listSubjects(q *request) (any, error) {
-	names, err := q.ListSubjects(q.ctx, q.selection())
+	prefix := q.query.Get("subjectPrefix")
+	if !q.query.Has("subjectPrefix") && !q.prefixed {
+		prefix = subjectname.Any
+	}
+	names, err := q.ListSubjects(q.ctx, q.search(prefix))
 	return page(q, names), err
 }
 
 func listVersions(q *request) (any, error) {
-	versions, err := q.ListSchemas(q.ctx, q.selection())
+	req, negative := q.selection(), q.flag("deletedAsNegative")
+	req.Subject = q.subject
+	versions, err := q.ListSchemas(q.ctx, req)
 	var numbers []int32
 	for _, v := range versions {
+		if v.Deleted && negative {
+			v.Version = -v.Version
+		}
 		numbers = append(numbers, v.Version)
 	}
 	return page(q, numbers), err
 }
 
 func getVersion(q *request) (any, error) {
-	return q.formatted(q.GetSchemaVersion(q.ctx,
-		schemas.VersionRequest{Subject: q.subject, Version: q.version, Deleted: q.flag("deleted")}))
+	return q.formatted(q.inAnyContext(func(subject string) (schemas.Version, error) {
+		return q.GetSchemaVersion(q.ctx,
+			schemas.VersionRequest{Subject: subject, Version: q.version, Deleted: q.flag("deleted")})
+	}))
 }
 
 // register leaves the schema out of its response, because clients would cache it in place of the form that they sent.
 // The exception is a version that has inherited something: a serializer takes the rules to apply from the response.
 func register(q *request) (any, error) {
-	var d document
+	var d struct {
+		document
+		SchemaTagsToAdd, SchemaTagsToRemove [1]*struct{} // a longer list is cut
+		PropagateSchemaTags                 bool
+	}
 	if err := q.decode(&d); err != nil {
 		return nil, err
+	}
+	if d.SchemaTagsToAdd[0] != nil || d.SchemaTagsToRemove[0] != nil || d.PropagateSchemaTags {
+		return nil, schemas.NotPermitted.Errorf("the registry does not edit tags: write them into the schema")
 	}
 	req := schemas.RegisterRequest{
 		Subject: q.subject, Schema: d.schema(), Normalize: q.flag("normalize"), Version: max(d.Version, 0),
@@ -52,8 +71,10 @@ func lookup(q *request) (any, error) {
 	if err := q.decode(&d); err != nil {
 		return nil, err
 	}
-	return q.formatted(q.LookupSchema(q.ctx, schemas.LookupRequest{
-		Subject: q.subject, Schema: d.schema(), Normalize: q.flag("normalize"), Deleted: q.flag("deleted")}))
+	return q.formatted(q.inAnyContext(func(subject string) (schemas.Version, error) {
+		return q.LookupSchema(q.ctx, schemas.LookupRequest{
+			Subject: subject, Schema: d.schema(), Normalize: q.flag("normalize"), Deleted: q.flag("deleted")})
+	}))
 }
 
 func check(q *request) (any, error) {

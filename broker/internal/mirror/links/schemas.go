@@ -25,7 +25,8 @@ func (r *round) copySchemas(ctx context.Context) error {
 	token, hidden, err := r.cfg.Schemas.Follow(ctx, r.link.SourceClusterID, r.src, *r.schemaToken,
 		func(subject string, err error) { skip("subject %q is not copied: %v", subject, err) })
 	if *r.schemaToken = token; hidden > 0 {
-		skip("subjects are not copied: the mirror's user may not read %d of them at the source", hidden)
+		skip("subjects are not copied: the mirror's user may not read %d of them at the source, "+
+			"or they need a higher feature level here", hidden)
 	}
 	if err == nil || err == errNotFlotilla || err == errDenied { // the round has already warned of a denial
 		return nil

@@ -49,7 +49,7 @@ func (*Module) Stop() {}
 // Close does nothing, because the registry's service ends with its replica.
 func (*Module) Close() {}
 
-// Operations returns schemas.Registry and schemas.Exporter. Mirrors find their links.SchemaFollower in it too.
+// Operations returns the interfaces of package schemas. Mirrors find their links.SchemaFollower in it too.
 func (m *Module) Operations() any { return m.registry }
 
 // Validates implements module.Validator.
@@ -96,7 +96,7 @@ func (*Module) FinishGrowth(context.Context, *metadata.Topic) error { return nil
 // KeepsHistory is false, because records are validated only when they are appended.
 func (*Module) KeepsHistory(*metadata.State, *metadata.Topic) bool { return false }
 
-// Status describes the cache of parsed schemas.
+// Status describes the stored schemas, and the cache of parsed ones.
 func (m *Module) Status() module.Status {
-	return module.Status{Pools: []pool.Usage{m.registry.ParsedUsage()}}
+	return module.Status{Pools: []pool.Usage{m.registry.StoredUsage(), m.registry.ParsedUsage()}}
 }

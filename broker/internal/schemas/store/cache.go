@@ -33,6 +33,7 @@ const (
 type Subject struct {
 	Versions []*Entry // ascending
 
+	target string // the subject that its alias leads to, or empty
 	digest fingerprint
 	byID   map[int32]*Entry
 	byGUID map[schemas.GUID]*Entry
@@ -59,6 +60,7 @@ type Entry struct {
 	schemas.Version
 
 	tenant      tenancy.Key
+	idContext   string
 	fingerprint fingerprint
 	parser      *parser
 }
@@ -71,7 +73,8 @@ func (r *Registry) Parse(ctx context.Context, e *Entry) (*schema.Schema, error) 
 	if s := e.Parsed(); s != nil {
 		return s, nil
 	}
-	found, err := r.GetSchema(tenancy.WithKey(ctx, e.tenant), schemas.IDRequest{ID: e.ID, WithDependencies: true})
+	found, err := r.GetSchema(tenancy.WithKey(ctx, e.tenant),
+		schemas.IDRequest{ID: e.ID, Scope: e.idContext, WithDependencies: true})
 	if err != nil {
 		return nil, err
 	}
@@ -125,6 +128,24 @@ func (r *Registry) Refresh(ctx context.Context, tenant tenancy.Key, subject stri
 	case <-r.route.Context.Done():
 		return nil, api.Errorf(api.CodeShuttingDown, "the broker is shutting down")
 	}
+}
+
+// CachedTarget is like Cached, but follows the subject's alias.
+func (r *Registry) CachedTarget(tenant tenancy.Key, subject string) *Subject {
+	s := r.Cached(tenant, subject)
+	if s == nil || s.target == "" {
+		return s
+	}
+	return r.Cached(tenant, s.target)
+}
+
+// RefreshTarget is like Refresh, but follows the subject's alias.
+func (r *Registry) RefreshTarget(ctx context.Context, tenant tenancy.Key, subject string) (*Subject, error) {
+	s, err := r.Refresh(ctx, tenant, subject)
+	if err != nil || s.target == "" {
+		return s, err
+	}
+	return r.Refresh(ctx, tenant, s.target)
 }
 
 func (c *cache) miss(key subjectKey) *misses {
@@ -211,9 +232,10 @@ func (r *Registry) load(ctx context.Context, subjects map[subjectKey]*Subject) e
 
 // subjectCopy is a Subject between brokers. A request has only the key and the digest.
 type subjectCopy struct {
-	Key      subjectKey
-	Digest   []byte
-	Versions []versionCopy
+	Key               subjectKey
+	Digest            []byte
+	Versions          []versionCopy
+	Target, IDContext string `json:",omitempty"`
 }
 
 type versionCopy struct {
@@ -227,10 +249,10 @@ type refreshed struct {
 }
 
 func (c subjectCopy) index(p *parser) *Subject {
-	s := &Subject{byID: map[int32]*Entry{}, byGUID: map[schemas.GUID]*Entry{}}
+	s := &Subject{target: c.Target, byID: map[int32]*Entry{}, byGUID: map[schemas.GUID]*Entry{}}
 	copy(s.digest[:], c.Digest)
 	for _, v := range c.Versions {
-		e := &Entry{Version: v.Version, tenant: c.Key.Tenant, parser: p}
+		e := &Entry{Version: v.Version, tenant: c.Key.Tenant, idContext: c.IDContext, parser: p}
 		copy(e.fingerprint[:], v.Fingerprint)
 		s.Versions, s.byID[e.ID], s.byGUID[e.GUID] = append(s.Versions, e), e, e
 	}
@@ -242,11 +264,17 @@ func (r *request) refresh(known []subjectCopy) (out refreshed, err error) {
 	err = r.machine.Read(func(s *state) error {
 		out.Revision = s.revision
 		for _, c := range known {
-			live, records := s.space(c.Key.Tenant).subjects[c.Key.Name].visible(false), &change{}
+			sub, records := s.space(c.Key.Tenant).subjects[c.Key.Name], &change{}
+			live := sub.visible(false)
 			for _, v := range live {
 				records.putVersion("", *v)
+				c.IDContext = v.def.context
 			}
-			if digest := sha256.Sum256(appendChange(nil, records)); !bytes.Equal(digest[:], c.Digest) {
+			if sub.config.Alias != "" {
+				c.Target = schemas.AliasTarget(c.Key.Name, sub.config.Alias)
+			}
+			digest := sha256.Sum256(append(appendChange(nil, records), c.IDContext+c.Target...))
+			if !bytes.Equal(digest[:], c.Digest) {
 				c.Digest = digest[:]
 				for _, v := range live {
 					c.Versions = append(c.Versions, versionCopy{v.describe(c.Key.Name, false), v.def.fingerprint[:]})

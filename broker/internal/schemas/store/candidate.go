@@ -34,12 +34,13 @@ type candidate struct {
 // unparsed reports whether the parser has refused the schema.
 func (c *candidate) unparsed() bool { return c.parsed == nil && c.invalid != nil }
 
-// resolve finds the references of a schema, and replaces Latest with a number.
-func (s *space) resolve(in schemas.Schema, deleted bool) (*definition, error) {
-	d := &definition{Schema: in}
+// resolve finds the references of a schema, and replaces Latest with a number. Its ID will belong to context.
+func (s *space) resolve(context string, in schemas.Schema, deleted bool) (*definition, error) {
+	d := &definition{context: context, Schema: in}
 	d.Type, d.References = cmp.Or(d.Type, schemas.Avro), slices.Clone(d.References)
 	for i, ref := range d.References {
-		v, err := s.version(ref.Subject, ref.Version, deleted && ref.Version != schemas.Latest)
+		target := schemas.ReferenceTarget(context, ref.Subject)
+		v, err := s.version(target, ref.Version, deleted && ref.Version != schemas.Latest)
 		if err != nil {
 			return nil, schemas.InvalidSchema.Errorf("reference %.200q: %v", ref.Name, err)
 		}
@@ -55,15 +56,18 @@ func (s *space) resolve(in schemas.Schema, deleted bool) (*definition, error) {
 	return d, nil
 }
 
-// prepare parses a schema. With deleted, its references may be soft-deleted.
-func (r *request) prepare(name string, in schemas.Schema, normalize, deleted bool) (c candidate, err error) {
+// prepare parses a schema. With deleted, its references may be soft-deleted. checked is the request's IDContext.
+func (r *request) prepare(name, checked string, in schemas.Schema, normalize, deleted bool) (c candidate, err error) {
 	c.bare = in.Metadata == "" && in.RuleSet == ""
 	if err := cmp.Or(canonicalObject("metadata", &in.Metadata), canonicalObject("ruleSet", &in.RuleSet)); err != nil {
 		return c, err
 	}
 	err = r.read(func(s *space) error {
 		c.configs, c.subject.versions = s.configs(name), s.subjects[name].visible(true)
-		c.def, err = s.resolve(in, deleted || c.configs.Effective.Mode == schemas.Import)
+		if err := checkReferenceContext(in.References, checked, c.configs.IDContext); err != nil {
+			return err
+		}
+		c.def, err = s.resolve(c.configs.IDContext, in, deleted || c.configs.Effective.Mode == schemas.Import)
 		return err
 	})
 	if err != nil || c.def.Type == schemas.Opaque {
@@ -125,7 +129,7 @@ func (c *candidate) normalize() (err error) {
 }
 
 func (r *request) lookup(req schemas.LookupRequest) (none schemas.Version, _ error) {
-	c, err := r.prepare(req.Subject, req.Schema, req.Normalize, true)
+	c, err := r.prepare(req.Subject, req.IDContext, req.Schema, req.Normalize, true)
 	if err != nil && c.configs == (schemas.Configs{}) {
 		return none, err
 	}
@@ -145,10 +149,11 @@ func (r *request) lookup(req schemas.LookupRequest) (none schemas.Version, _ err
 }
 
 func (r *request) check(req schemas.CheckRequest) ([]string, error) {
-	c, err := r.prepare(req.Subject, req.Schema, req.Normalize, false)
+	c, err := r.prepare(req.Subject, req.IDContext, req.Schema, req.Normalize, false)
 	if err = cmp.Or(err, c.invalid); err != nil {
 		return nil, err
 	}
+	c.inherit(req.Schema)
 	live := subject{versions: c.subject.visible(false)}
 	switch at, found := live.find(req.Version); {
 	case req.Version < schemas.Latest:
@@ -165,8 +170,8 @@ func (r *request) check(req schemas.CheckRequest) ([]string, error) {
 
 // incompatibilities returns the reasons for the latest version that is incompatible.
 func (r *request) incompatibilities(c candidate, versions []*version, level rule) (reasons []string, err error) {
-	if level == (rule{}) {
-		return nil, nil
+	if violations := c.reservedViolations(versions); level == (rule{}) || len(violations) > 0 {
+		return violations, nil
 	}
 	began := time.Now()
 	for _, v := range slices.Backward(versions) {
@@ -193,8 +198,12 @@ func (r *request) compare(c candidate, v *version, level rule) (reasons []string
 	if err != nil {
 		return nil, fmt.Errorf("version %d: %w", v.number, err)
 	}
+	problems := schema.Check
+	if c.configs.Effective.Policy == schemas.Lenient {
+		problems = schema.CheckLenient
+	}
 	check := func(reader, writer *schema.Schema, direction string) {
-		for _, problem := range schema.Check(reader, writer) {
+		for _, problem := range problems(reader, writer) {
 			reasons = append(reasons, fmt.Sprintf("%.1000s (%s, version %d)", problem.String(), direction, v.number))
 		}
 	}

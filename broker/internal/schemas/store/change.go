@@ -1,30 +1,36 @@
 package store
 
 import (
+	"slices"
+
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
 // change has the records that one request writes to a space. The leader has made every decision.
 type change struct {
-	issuer   string // empty if it stays
-	sinceMs  int64
+	issuers  []issuerRecord
 	schemas  []schemaRecord // each after its imports
 	versions []versionRecord
 	subjects []subjectRecord
 }
 
+type issuerRecord struct {
+	context, issuer string
+	sinceMs         int64
+}
+
 type schemaRecord struct {
-	id          int32
+	schemaKey
 	guid        schemas.GUID
 	fingerprint fingerprint
 	schemas.Schema
-	imports []int32
+	imports []schemaKey
 }
 
 type versionRecord struct {
 	subject    string
 	number     int32
-	id         int32 // 0 removes the version
+	schemaKey  // the ID 0 removes the version
 	deleted    bool
 	createdMs  int64
 	properties map[string]string
@@ -37,16 +43,31 @@ type subjectRecord struct {
 
 func (c *change) empty() bool { return len(c.versions)+len(c.subjects) == 0 }
 
+// isExtended reports whether a change needs the formats of feature.SchemaContexts.
+func (c *change) isExtended() bool {
+	inContext := func(k schemaKey) bool { return k.context != "" }
+	return slices.ContainsFunc(c.issuers, func(r issuerRecord) bool { return r.context != "" }) ||
+		slices.ContainsFunc(c.versions, func(v versionRecord) bool { return inContext(v.schemaKey) }) ||
+		slices.ContainsFunc(c.subjects, func(s subjectRecord) bool { return isExtended(s.config) }) ||
+		slices.ContainsFunc(c.schemas, func(d schemaRecord) bool {
+			return inContext(d.schemaKey) || slices.ContainsFunc(d.imports, inContext)
+		})
+}
+
+func (c *change) putIssuer(context, issuer string, sinceMs int64) {
+	c.issuers = append(c.issuers, issuerRecord{context, issuer, sinceMs})
+}
+
 func (c *change) putSchema(d *definition) {
-	r := schemaRecord{id: d.id, guid: d.guid, fingerprint: d.fingerprint, Schema: d.Schema}
+	r := schemaRecord{schemaKey: d.key(), guid: d.guid, fingerprint: d.fingerprint, Schema: d.Schema}
 	for _, imported := range d.imports {
-		r.imports = append(r.imports, imported.id)
+		r.imports = append(r.imports, imported.key())
 	}
 	c.schemas = append(c.schemas, r)
 }
 
 func (c *change) putVersion(subject string, v version) {
-	c.versions = append(c.versions, versionRecord{subject, v.number, v.def.id, v.deleted, v.createdMs, v.properties})
+	c.versions = append(c.versions, versionRecord{subject, v.number, v.def.key(), v.deleted, v.createdMs, v.properties})
 }
 
 func (c *change) removeVersion(subject string, number int32) {
@@ -57,11 +78,17 @@ func (c *change) putSubject(name string, config schemas.Config, origin string) {
 	c.subjects = append(c.subjects, subjectRecord{name, origin, config})
 }
 
-// growth returns at least the bytes that a change adds to a space, and the IDs. Both are 0 for a deletion.
-func (c *change) growth(s *space) (bytes, ids int) {
+// growth returns at least the bytes that a change adds to a space, the IDs and the contexts. All are 0 for a deletion.
+func (c *change) growth(s *space) (bytes, ids, contexts int) {
+	added := map[string]bool{}
 	for _, d := range c.schemas {
-		if bytes += itemBytes + schemaBytes(d.Schema); s.ids[d.id] == nil {
+		bytes += namedBytes(d.context) + schemaBytes(d.Schema)
+		if s.slot(d.schemaKey) == nil {
 			ids++
+		}
+		if s.sequences[d.context] == nil && !added[d.context] {
+			added[d.context] = true
+			bytes += namedBytes(d.context)
 		}
 	}
 	for _, v := range c.versions {
@@ -73,9 +100,11 @@ func (c *change) growth(s *space) (bytes, ids int) {
 		}
 	}
 	for _, r := range c.subjects {
-		if _, found := s.subjects[r.name]; !found {
+		old, found := s.subjects[r.name]
+		if !found {
 			bytes += itemBytes + len(r.name)
 		}
+		bytes += max(0, len(r.config.Alias)-len(old.config.Alias))
 	}
-	return bytes, ids
+	return bytes, ids, len(added)
 }

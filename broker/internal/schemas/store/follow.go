@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // Follow copies the subjects of the context's tenant from the cluster with the ID source. known is the token of the
@@ -16,7 +17,8 @@ func (r *Registry) Follow(
 	ctx context.Context, source string, from schemas.Exporter, known string, conflict func(subject string, err error),
 ) (token string, hidden int, _ error) {
 	switchovers := switchoversTo(r.host.metadata(), source) // read first, so that the export is later than these
-	theirs, err := from.ExportSchemas(ctx, schemas.ExportRequest{Known: known})
+	contexts := r.host.metadata().Level >= feature.SchemaContexts
+	theirs, err := from.ExportSchemas(ctx, schemas.ExportRequest{Known: known, Contexts: contexts})
 	if token = known; err == nil && theirs.Token != known {
 		token, hidden, err = r.copyExport(ctx, source, from, theirs, conflict)
 	}
@@ -32,7 +34,7 @@ func (r *Registry) Follow(
 func (r *Registry) copyExport(
 	ctx context.Context, source string, from schemas.Exporter, theirs schemas.Export, conflict func(string, error),
 ) (token string, hidden int, _ error) {
-	ours, err := r.ExportSchemas(ctx, schemas.ExportRequest{})
+	ours, err := r.ExportSchemas(ctx, schemas.ExportRequest{Contexts: true})
 	if err == nil {
 		err = r.claimOrphans(ctx, source, ours, theirs)
 	}
@@ -77,7 +79,7 @@ func (f *follower) differing(ours, theirs schemas.Export) (out []schemas.Exporte
 		have, exists := local[sub.Name]
 		delete(local, sub.Name)
 		fromHere := sub.Origin == f.host.metadata().ClusterID
-		ownGlobal := sub.Name == "" && exists && have.Origin != f.source && !reflect.DeepEqual(have.Config, sub.Config)
+		ownGlobal := sub.IsContext() && exists && have.Origin != f.source && !reflect.DeepEqual(have.Config, sub.Config)
 		if sub.Origin = f.source; !fromHere && !ownGlobal && !reflect.DeepEqual(sub, have) {
 			out = append(out, sub)
 		}
@@ -121,22 +123,25 @@ func (f *follower) copy(ctx context.Context, sub schemas.ExportedSubject) error 
 		if req.Schemas != nil && !res.Changed {
 			return schemas.NotPermitted.Errorf("a reference of schema %d is missing or differs here", res.Missing[0])
 		}
-		if req.Schemas, err = f.fetch(ctx, sub.Name, res.Missing); err != nil {
+		if req.Schemas, err = f.fetch(ctx, sub, res.Missing); err != nil {
 			return err
 		}
 	}
 }
 
-func (f *follower) fetch(ctx context.Context, subject string, ids []int32) (map[int32]copiedSchema, error) {
-	export, err := f.from.ExportSchemas(ctx, schemas.ExportRequest{Subject: subject, IDs: ids})
-	if err == nil && len(export.Schemas) == 0 {
+func (f *follower) fetch(
+	ctx context.Context, sub schemas.ExportedSubject, ids []int32,
+) (map[int32]copiedSchema, error) {
+	export, err := f.from.ExportSchemas(ctx, schemas.ExportRequest{Subject: sub.Name, IDs: ids})
+	if err == nil && (len(export.Schemas) == 0 || export.Schemas[0].IDContext != idContextOf(sub)) {
 		err = errStale
 	}
 	out := map[int32]copiedSchema{}
 	for _, found := range export.Schemas {
 		s := copiedSchema{Schema: found.Schema}
 		for _, ref := range s.References {
-			s.Imports = append(s.Imports, f.guids[schemas.Reference{Subject: ref.Subject, Version: ref.Version}])
+			target := schemas.ReferenceTarget(idContextOf(sub), ref.Subject)
+			s.Imports = append(s.Imports, f.guids[schemas.Reference{Subject: target, Version: ref.Version}])
 		}
 		out[found.ID], err = s, cmp.Or(err, checkSchema(s.Schema, true))
 	}
@@ -144,7 +149,8 @@ func (f *follower) fetch(ctx context.Context, subject string, ids []int32) (map[
 }
 
 func checkExported(sub schemas.ExportedSubject) error {
-	err, last := cmp.Or(checkOptionalSubject(sub.Name), checkConfig(sub.Config)), int32(0)
+	err := cmp.Or(checkOptionalSubject(sub.Name), checkConfig(sub.Config), checkAlias(sub.Name, sub.Config.Alias))
+	last := int32(0)
 	for i, v := range sub.Versions {
 		if sub.Name == "" || i >= maxVersions || v.Version <= last || v.ID == 0 {
 			return schemas.InvalidVersion.Errorf("the source sent an invalid version %d", v.Version)

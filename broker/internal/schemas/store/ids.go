@@ -21,7 +21,7 @@ const (
 	rangeStarts = 3 << 28 // leaves room above for clusters that skip ahead
 )
 
-// idEpoch stands in for space.sinceMs if a backup has no schemas of a tenant.
+// idEpoch stands in for sequence.sinceMs if a backup has no schemas of a tenant.
 var idEpoch = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // issuerOf identifies a cluster as an issuer of IDs. It is another one after each recovery.
@@ -38,12 +38,12 @@ func rangeStart(issuer string) int32 {
 }
 
 // newID returns an ID that has never been used. rank is that of request.idRank.
-func (s *space) newID(cluster *metadata.State, rank, nowMs int64, c *change) (int32, error) {
+func (s *sequence) newID(cluster *metadata.State, rank, nowMs int64, c *change) (int32, error) {
 	issuer := issuerOf(cluster)
 	inherited := s.issuer != issuer && (s.issuer != "" || cluster.Restored != nil || issuer != cluster.ClusterID)
 	id := int64(s.lastID) + 1
 	if s.issuer != issuer {
-		c.issuer, c.sinceMs = issuer, nowMs
+		c.putIssuer(s.context, issuer, nowMs)
 		id += maxIDs * rank
 	}
 	// An issuer keeps to its range once it has begun it, because lastID may then be in the range of another.
@@ -62,7 +62,7 @@ func (s *space) newID(cluster *metadata.State, rank, nowMs int64, c *change) (in
 }
 
 // firstUnused looks at maxIDs IDs at most.
-func (s *space) firstUnused(id int32) int32 {
+func (s *sequence) firstUnused(id int32) int32 {
 	for s.ids[id] != nil {
 		id++
 	}

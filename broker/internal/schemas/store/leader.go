@@ -119,6 +119,11 @@ func (r *request) write(reply any, plan func(*change) error, allowed func(*space
 	if err != nil || c.change.empty() {
 		return err
 	}
+	if c.change.isExtended() {
+		if err := r.requireContexts(r.ctx); err != nil {
+			return err
+		}
+	}
 	cluster, err := r.current(r.ctx)
 	if err != nil {
 		return err

@@ -59,7 +59,10 @@ func checkCheckpoint(t testing.TB, m *machine) {
 		t.Fatalf("the checkpoint does not reproduce the state: %v", err)
 	}
 	for k, s := range stateOf(m).spaces {
-		if o := again.spaces[k]; s.bytes != o.bytes || s.lastID != o.lastID || !maps.Equal(s.byFingerprint, o.byFingerprint) {
+		o := again.spaces[k]
+		same := func(a, b *sequence) bool { return a.lastID == b.lastID && maps.Equal(a.byFingerprint, b.byFingerprint) }
+		if s.bytes != o.bytes || s.idCount != o.idCount || !maps.Equal(s.uses, o.uses) ||
+			!maps.EqualFunc(s.sequences, o.sequences, same) {
 			t.Fatalf("derived state differs after a checkpoint: %+v and %+v", s, o)
 		}
 	}
@@ -319,6 +322,7 @@ func FuzzCodec(f *testing.F) {
 	useReferences(seeds)
 	seeds.want(alter{Set: schemas.Config{Level: schemas.Full, Normalize: new(true)}}, nil)
 	seeds.want(reg{Subject: "p", Schema: record(""), Properties: map[string]string{"k": "v"}}, nil)
+	useContexts(seeds)
 	for _, cmd := range seeds.commands {
 		f.Add(stateOf(m).encode(), cmd)
 		m.Apply(cmd, time.Time{}, 0)

@@ -13,6 +13,7 @@ const (
 	maxTenantBytes  = 8 << 20  // of each other tenant
 	maxTenantsBytes = 96 << 20 // of all other tenants
 	maxIDs          = 100_000  // of each tenant, including those of removed schemas
+	maxContexts     = 1000     // of each tenant, besides the default one, including those whose subjects were removed
 	maxReceiptBytes = 512 << 10
 )
 
@@ -43,7 +44,7 @@ func (s *state) remember(r receipt) {
 
 func (s *state) checkRoom(tenant tenancy.Key, c *change) error {
 	sp := s.space(tenant)
-	bytes, ids := c.growth(sp)
+	bytes, ids, contexts := c.growth(sp)
 	limit, shared := maxDefaultBytes, 0
 	if tenant != tenancy.Default {
 		limit, shared = maxTenantBytes, bytes
@@ -54,8 +55,10 @@ func (s *state) checkRoom(tenant tenancy.Key, c *change) error {
 		}
 	}
 	switch {
-	case len(sp.ids)+ids > maxIDs:
+	case sp.idCount+ids > maxIDs:
 		return schemas.NotPermitted.Errorf("the schema registry has reached its limit of %d IDs", maxIDs)
+	case len(sp.sequences)-1+contexts > maxContexts:
+		return schemas.NotPermitted.Errorf("the schema registry has reached its limit of %d contexts", maxContexts)
 	case sp.bytes+bytes > limit:
 		return schemas.NotPermitted.Errorf("the schema registry is full (%d MiB): delete versions permanently", limit>>20)
 	case shared > maxTenantsBytes:

@@ -82,8 +82,8 @@ func (r *request) equivalent(c *candidate, d *definition) (bool, error) {
 func (r *request) adoptText(c *candidate, id int32) error {
 	var held *definition
 	err := r.read(func(s *space) error {
-		if s.holds(id) {
-			held = s.ids[id].def
+		if q := s.sequenceOf(c.def.context); q.holds(id) {
+			held = q.ids[id].def
 		}
 		return nil
 	})

@@ -65,7 +65,7 @@ func TestImportKeepsTheText(t *testing.T) {
 	f.want(reg{Subject: "s", Schema: unsorted, ID: 7, Normalize: true}, "v1 id7")
 	f.want(reg{Subject: "s", Schema: withField(`"type":"int","x":1,"y":2`), ID: 7, Version: 2}, "v2 id7")
 	f.want(reg{Subject: "s", Schema: withField(`"type":"long"`), ID: 7, Version: 3}, schemas.NotPermitted)
-	if got := stateOf(f.leader.machine).space("").ids[7].def.Text; got != unsorted.Text {
+	if got := stateOf(f.leader.machine).space("").slot(schemaKey{id: 7}).def.Text; got != unsorted.Text {
 		t.Errorf("stored %s", got)
 	}
 }

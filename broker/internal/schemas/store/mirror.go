@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 // maxExportBytes ends the schemas of one export.
@@ -57,7 +58,23 @@ func (r *request) export(req schemas.ExportRequest) (out schemas.Export, _ error
 		}
 		return nil
 	})
+	if !req.Contexts {
+		withholdContexts(&out)
+	}
 	return out, err
+}
+
+// withholdContexts prepares an export for a cluster without feature.SchemaContexts. That cluster would put the IDs of
+// other contexts among those of the default one, and drop the settings that it does not know. It cannot be promoted
+// while a subject counts as hidden.
+func withholdContexts(e *schemas.Export) {
+	for i, sub := range e.Subjects {
+		if sub.OwnIDs || isExtended(sub.Config) {
+			e.Hidden++
+			e.Subjects[i].Config = without(sub.Config, schemas.Settings{Alias: true, ValidateFields: true, Policy: true})
+		}
+	}
+	e.Subjects = slices.DeleteFunc(e.Subjects, func(sub schemas.ExportedSubject) bool { return sub.OwnIDs })
 }
 
 func (s *space) token(cluster *metadata.State) string {
@@ -80,6 +97,7 @@ func (s *space) exportSubjects(cluster *metadata.State) (out []schemas.ExportedS
 		}
 		for _, v := range sub.versions {
 			e.Versions = append(e.Versions, v.describe("", false))
+			e.OwnIDs = v.def.context != ""
 		}
 		if len(e.Versions) > 0 || e.Config != (schemas.Config{}) {
 			out = append(out, e)
@@ -91,8 +109,9 @@ func (s *space) exportSubjects(cluster *metadata.State) (out []schemas.ExportedS
 func (s *space) exportSchemas(req schemas.ExportRequest) (out []schemas.Found) {
 	bytes := 0
 	for _, id := range req.IDs {
-		if of := s.ids[id]; of != nil && of.subjects[req.Subject] > 0 && bytes < maxExportBytes {
-			out = append(out, schemas.Found{ID: id, GUID: of.def.guid, Schema: of.def.Schema})
+		of := s.slot(schemaKey{s.idContext(req.Subject), id})
+		if of != nil && of.subjects[req.Subject] > 0 && bytes < maxExportBytes {
+			out = append(out, schemas.Found{ID: id, IDContext: of.def.context, GUID: of.def.guid, Schema: of.def.Schema})
 			bytes += itemBytes + schemaBytes(of.def.Schema)
 		}
 	}
@@ -119,8 +138,8 @@ type copyResult struct {
 func (r *request) copySubject(req copyRequest) (out copyResult, err error) {
 	err = r.write(&out, func(c *change) error {
 		return r.read(func(s *space) error {
-			out.Missing, err = s.planCopy(req, r.metadata(), c)
-			out.Changed, c.sinceMs = !c.empty(), r.now().UnixMilli()
+			out.Missing, err = s.planCopy(req, r.metadata(), r.now().UnixMilli(), c)
+			out.Changed = !c.empty()
 			return err
 		})
 	}, func(_ *space, cluster *metadata.State) error {
@@ -132,32 +151,57 @@ func (r *request) copySubject(req copyRequest) (out copyResult, err error) {
 	return out, err
 }
 
-func (s *space) planCopy(req copyRequest, cluster *metadata.State, c *change) (missing []int32, _ error) {
-	name, ours := req.Subject.Name, s.subjects[req.Subject.Name]
+// idContextOf returns the context that the IDs of an exported subject belong to.
+func idContextOf(sub schemas.ExportedSubject) string {
+	if !sub.OwnIDs {
+		return ""
+	}
+	return subjectname.Context(sub.Name)
+}
+
+// checkIDContext refuses a copy after which a context would have both its own IDs and those of the default context.
+func (s *space) checkIDContext(sub schemas.ExportedSubject) error {
+	other := contextUse{context: subjectname.Context(sub.Name)}
+	if !sub.OwnIDs {
+		other.idContext = other.context
+	}
+	if len(sub.Versions) > 0 && s.uses[other] > len(s.subjects[sub.Name].versions) { // planRemovals covers the subject's
+		return schemas.NotPermitted.Errorf("only one of the clusters has separate IDs for the context %s", other.context)
+	}
+	return nil
+}
+
+func (s *space) planCopy(req copyRequest, cluster *metadata.State, nowMs int64, c *change) (missing []int32, _ error) {
+	name, ours, q := req.Subject.Name, s.subjects[req.Subject.Name], s.sequenceOf(idContextOf(req.Subject))
+	if err := s.checkIDContext(req.Subject); err != nil {
+		return nil, err
+	}
 	if err := s.planRemovals(req, cluster, c); err != nil {
 		return nil, err
 	}
 	added := map[int32]bool{}
 	for _, v := range req.Subject.Versions {
-		if old := s.ids[v.ID]; old != nil && old.def.guid != v.GUID {
+		if old := q.ids[v.ID]; old != nil && old.def.guid != v.GUID {
 			return nil, errIDTaken(v.ID)
 		}
-		if !s.holds(v.ID) && !added[v.ID] {
-			d := s.resolveCopy(req.Schemas[v.ID])
+		if !q.holds(v.ID) && !added[v.ID] {
+			d := s.resolveCopy(q.context, req.Schemas[v.ID])
 			if d == nil {
 				missing = append(missing, v.ID)
 				continue
 			}
 			d.id, d.guid, added[v.ID] = v.ID, v.GUID, true
-			if err := s.define(d, c); err != nil {
+			if err := q.define(d, c); err != nil {
 				return nil, err
 			}
 		}
-		if v.ID >= s.lastID && s.issuer != req.Source && (v.ID > s.lastID || ours.origin != req.Source) {
-			c.issuer = req.Source
+		if v.ID >= q.lastID && q.issuer != req.Source && (v.ID > q.lastID || ours.origin != req.Source) {
+			c.issuers = []issuerRecord{{q.context, req.Source, nowMs}}
 		}
-		if at, found := ours.find(v.Version); !found || !reflect.DeepEqual(ours.versions[at].describe("", false), v) {
-			c.versions = append(c.versions, versionRecord{name, v.Version, v.ID, v.Deleted, v.CreatedMs, v.Properties})
+		at, found := ours.find(v.Version)
+		key := schemaKey{q.context, v.ID}
+		if !found || ours.versions[at].def.key() != key || !reflect.DeepEqual(ours.versions[at].describe("", false), v) {
+			c.versions = append(c.versions, versionRecord{name, v.Version, key, v.Deleted, v.CreatedMs, v.Properties})
 		}
 	}
 	config := req.Subject.Config
@@ -170,15 +214,15 @@ func (s *space) planCopy(req copyRequest, cluster *metadata.State, c *change) (m
 
 // planRemovals removes the copied versions that the source no longer has. A version of another origin is a conflict.
 func (s *space) planRemovals(req copyRequest, cluster *metadata.State, c *change) error {
-	name, ours, theirs := req.Subject.Name, s.subjects[req.Subject.Name], map[int32]int32{}
+	name, ours, theirs := req.Subject.Name, s.subjects[req.Subject.Name], map[int32]schemaKey{}
 	if m := linkFrom(cluster, ours.origin); m != nil && ours.origin != req.Source {
 		return schemas.NotPermitted.Errorf("mirror %q copies it from another cluster", m.Name)
 	}
 	for _, v := range req.Subject.Versions {
-		theirs[v.Version] = v.ID
+		theirs[v.Version] = schemaKey{idContextOf(req.Subject), v.ID}
 	}
 	for _, v := range ours.versions {
-		if theirs[v.number] == v.def.id {
+		if theirs[v.number] == v.def.key() {
 			continue
 		}
 		if ours.origin != req.Source {
@@ -195,8 +239,8 @@ func (s *space) planRemovals(req copyRequest, cluster *metadata.State, c *change
 }
 
 // resolveCopy returns nil unless the references mean the same here as at the source. The text is not parsed again.
-func (s *space) resolveCopy(in copiedSchema) *definition {
-	d, err := s.resolve(in.Schema, true)
+func (s *space) resolveCopy(context string, in copiedSchema) *definition {
+	d, err := s.resolve(context, in.Schema, true)
 	if in.Type == "" || err != nil ||
 		!slices.EqualFunc(d.imports, in.Imports, func(d *definition, g schemas.GUID) bool { return d.guid == g }) {
 		return nil

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
@@ -9,17 +10,20 @@ import (
 // RegisterSchema implements schemas.Registry.
 func (r *Registry) RegisterSchema(ctx context.Context, req schemas.RegisterRequest) (schemas.Version, error) {
 	return callRegister.askOrCreate(ctx, r, req, checkSubject(req.Subject), checkSchema(req.Schema, req.AllowOpaque),
-		checkVersion(req.ID, req.Version, req.Properties), checkConfig(schemas.Config{Level: req.Level}))
+		checkVersion(req.ID, req.Version, req.Properties), checkConfig(schemas.Config{Level: req.Level}),
+		r.host.checkReferenceLevel(ctx, req.IDContext, req.Schema))
 }
 
 // LookupSchema implements schemas.Registry.
 func (r *Registry) LookupSchema(ctx context.Context, req schemas.LookupRequest) (schemas.Version, error) {
-	return callLookup.ask(ctx, r, req, checkSubject(req.Subject), checkSchema(req.Schema, true))
+	return callLookup.ask(ctx, r, req, checkSubject(req.Subject), checkSchema(req.Schema, true),
+		r.host.checkReferenceLevel(ctx, req.IDContext, req.Schema))
 }
 
 // CheckSchema implements schemas.Registry.
 func (r *Registry) CheckSchema(ctx context.Context, req schemas.CheckRequest) ([]string, error) {
-	return callCheck.ask(ctx, r, req, checkSubject(req.Subject), checkSchema(req.Schema, true))
+	return callCheck.ask(ctx, r, req, checkSubject(req.Subject), checkSchema(req.Schema, true),
+		r.host.checkReferenceLevel(ctx, req.IDContext, req.Schema))
 }
 
 // GetSchema implements schemas.Registry.
@@ -59,7 +63,11 @@ func (r *Registry) SchemaConfig(ctx context.Context, req schemas.ConfigRequest) 
 
 // AlterSchemaConfig implements schemas.Registry.
 func (r *Registry) AlterSchemaConfig(ctx context.Context, req schemas.AlterConfigRequest) (schemas.Configs, error) {
-	return callAlterConfig.askOrCreate(ctx, r, req, checkOptionalSubject(req.Subject), checkConfig(req.Set))
+	err := cmp.Or(checkOptionalSubject(req.Subject), checkConfig(req.Set), checkAlias(req.Subject, req.Set.Alias))
+	if err == nil {
+		err = r.host.fitConfig(ctx, &req)
+	}
+	return callAlterConfig.askOrCreate(ctx, r, req, err)
 }
 
 // ExportSchemas implements schemas.Exporter.

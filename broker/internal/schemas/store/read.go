@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 // maxListBytes limits the schemas in one list.
@@ -46,42 +47,91 @@ func (s *space) getVersion(req schemas.VersionRequest) (schemas.Version, error) 
 }
 
 func (s *space) getSchema(req schemas.IDRequest) (out schemas.Found, _ error) {
-	ids, label := []int32{req.ID}, any(req.ID)
-	if req.GUID != (schemas.GUID{}) {
-		ids, label = s.byGUID[req.GUID], req.GUID
-	}
-	for _, id := range ids {
-		of := s.ids[id]
+	var first *definition
+	for _, of := range s.slotsOf(req) {
 		if of == nil || len(of.subjects) == 0 || req.Subject != "" && of.subjects[req.Subject] == 0 {
 			continue
 		}
-		if out.ID == 0 {
-			if out.ID, out.GUID, out.Schema = id, of.def.guid, of.def.Schema; req.WithDependencies {
-				out.Dependencies = of.def.dependencies()
-			}
-		}
-		for _, name := range slices.Sorted(maps.Keys(of.subjects)) {
-			for _, v := range s.subjects[name].versions {
-				if v.def.id == id {
-					out.Uses = append(out.Uses, v.describe(name, false))
-				}
-			}
+		first = cmp.Or(first, of.def)
+		if of.def.fingerprint == first.fingerprint { // an import can give a GUID another meaning in another context
+			out.Uses = append(out.Uses, s.usesOf(of)...)
 		}
 	}
-	if out.ID == 0 {
-		return out, schemas.SchemaNotFound.Errorf("schema %v not found", label)
+	switch {
+	case first == nil && req.GUID != schemas.GUID{}:
+		return out, schemas.SchemaNotFound.Errorf("schema %v not found", req.GUID)
+	case first == nil:
+		return out, schemas.SchemaNotFound.Errorf("schema %d not found", req.ID)
+	case req.WithDependencies:
+		out.Dependencies = first.dependencies()
 	}
+	out.ID, out.IDContext, out.GUID, out.Schema = first.id, first.context, first.guid, first.Schema
 	return out, nil
+}
+
+// slotsOf returns the slots that a request may mean. One may be nil.
+func (s *space) slotsOf(req schemas.IDRequest) (out []*slot) {
+	switch {
+	case req.GUID != schemas.GUID{}:
+		for _, q := range s.allSequences() {
+			for _, id := range q.byGUID[req.GUID] {
+				out = append(out, q.ids[id])
+			}
+		}
+		return out
+	case req.Subject != "":
+		return []*slot{s.slot(schemaKey{s.idContext(req.Subject), req.ID})}
+	}
+	return []*slot{s.slot(schemaKey{s.contextOfID(req.ID, req.Scope), req.ID})}
+}
+
+// contextOfID applies IDRequest.Scope.
+func (s *space) contextOfID(id int32, scope string) string {
+	name := subjectname.Canonical(scope)
+	if alias := s.subjects[name].config.Alias; alias != "" {
+		target := schemas.AliasTarget(name, alias)
+		if s.hasID(target, id) || !s.hasID(name, id) { // records may still use the versions that the alias hides
+			name = target
+		}
+	}
+	context, subject := subjectname.Split(name)
+	if context != "" || subject == "" || s.hasID(name, id) {
+		return s.idContext(name)
+	}
+	for _, q := range s.allSequences() {
+		if s.hasID(q.context+subject, id) {
+			return s.idContext(q.context)
+		}
+	}
+	return ""
+}
+
+func (s *space) hasID(name string, id int32) bool {
+	of := s.slot(schemaKey{s.idContext(name), id})
+	return of != nil && of.subjects[name] > 0
+}
+
+func (s *space) usesOf(of *slot) (out []schemas.Version) {
+	for _, name := range slices.Sorted(maps.Keys(of.subjects)) {
+		for _, v := range s.subjects[name].versions {
+			if v.def.key() == of.def.key() {
+				out = append(out, v.describe(name, false))
+			}
+		}
+	}
+	return out
 }
 
 // referrers lists the versions that refer to one version, including soft-deleted ones.
 func (s *space) referrers(name string, to *version) (out []schemas.Version) {
-	if s.ids[to.def.id].importers == 0 {
+	if s.slot(to.def.key()).importers == 0 {
 		return nil
 	}
-	refers := func(r schemas.Reference) bool { return r.Version == to.number && r.Subject == name }
 	for other, sub := range s.subjects {
 		for _, v := range sub.versions {
+			refers := func(r schemas.Reference) bool {
+				return r.Version == to.number && schemas.ReferenceTarget(v.def.context, r.Subject) == name
+			}
 			if slices.ContainsFunc(v.def.References, refers) {
 				out = append(out, v.describe(other, false))
 			}
@@ -119,7 +169,7 @@ func (s *space) names(req schemas.ListRequest) ([]string, error) {
 		return []string{req.Subject}, nil
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.subjects)),
-		func(name string) bool { return !strings.HasPrefix(name, req.Prefix) }), nil
+		func(name string) bool { return !isSelected(name, req) }), nil
 }
 
 // listSubjects counts a subject as deleted only if it has no live version.
@@ -132,14 +182,35 @@ func (s *space) listSubjects(req schemas.ListRequest) ([]string, error) {
 
 func (s *space) listSchemas(req schemas.ListRequest) (out []schemas.Version, _ error) {
 	names, err := s.names(req)
+	aliases := map[string][]string{}
+	if req.WithAliases {
+		aliases = s.aliasesAmong(names)
+		names = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(names, maps.Keys(aliases)))))
+	}
 	bytes := 0
 	for _, name := range names {
+		aliasBytes := len(strings.Join(aliases[name], `","`))
 		for _, v := range s.selected(name, req) {
-			out = append(out, v.describe(name, req.WithText))
-			if bytes += schemaBytes(out[len(out)-1].Schema); bytes > maxListBytes {
+			described := v.describe(name, req.WithText)
+			described.Aliases = aliases[name]
+			out = append(out, described)
+			bytes += schemaBytes(described.Schema) + aliasBytes
+			if bytes > maxListBytes {
 				return nil, schemas.TooLarge.Errorf("the list exceeds %d MiB: select fewer subjects", maxListBytes>>20)
 			}
 		}
 	}
 	return out, err
+}
+
+// aliasesAmong returns the names that have an alias, by its target.
+func (s *space) aliasesAmong(names []string) map[string][]string {
+	aliases := map[string][]string{}
+	for _, name := range names {
+		if alias := s.subjects[name].config.Alias; alias != "" {
+			target := schemas.AliasTarget(name, alias)
+			aliases[target] = append(aliases[target], name)
+		}
+	}
+	return aliases
 }

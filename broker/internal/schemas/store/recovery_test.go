@@ -9,7 +9,7 @@ import (
 
 func TestRecoveredRegistryIssuesNoLostID(t *testing.T) {
 	for name, issuer := range map[string]string{"behind": "cluster", "empty": ""} {
-		s, issued := newSpace(), map[int32]bool{}
+		s, issued := newSequence(""), map[int32]bool{}
 		s.issuer = issuer
 		for _, recovery := range []string{"first", "second"} {
 			cluster := &metadata.State{ClusterID: "cluster", Level: feature.Recovery,

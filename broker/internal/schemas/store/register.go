@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -17,6 +16,7 @@ const maxVersions = 10_000
 type registered struct {
 	ID, Version int32
 	CreatedMs   int64
+	IDContext   string `json:",omitempty"`
 }
 
 func (r *request) register(req schemas.RegisterRequest) (out schemas.Version, _ error) {
@@ -24,7 +24,7 @@ func (r *request) register(req schemas.RegisterRequest) (out schemas.Version, _ 
 	err := r.write(&done, func(c *change) error {
 		v, err := r.planVersion(req, c)
 		if err == nil {
-			out, done = v.describe(req.Subject, true), registered{v.def.id, v.number, v.createdMs}
+			out, done = v.describe(req.Subject, true), registered{v.def.id, v.number, v.createdMs, v.def.context}
 		}
 		return err
 	}, r.unlessMirrored(req.Subject))
@@ -32,10 +32,11 @@ func (r *request) register(req schemas.RegisterRequest) (out schemas.Version, _ 
 		return out, err
 	}
 	err = r.read(func(s *space) error { // an earlier attempt has succeeded
-		if s.ids[done.ID] == nil {
+		of := s.slot(schemaKey{done.IDContext, done.ID})
+		if of == nil {
 			return noSubject(req.Subject)
 		}
-		v := version{done.Version, s.ids[done.ID].def, false, done.CreatedMs, req.Properties}
+		v := version{done.Version, of.def, false, done.CreatedMs, req.Properties}
 		out = v.describe(req.Subject, true)
 		return nil
 	})
@@ -47,7 +48,7 @@ func (r *request) planVersion(req schemas.RegisterRequest, out *change) (*versio
 	if err != nil {
 		return nil, err
 	}
-	c, err := r.prepare(req.Subject, sent, req.Normalize, false)
+	c, err := r.prepare(req.Subject, req.IDContext, sent, req.Normalize, false)
 	live := c.subject.visible(false)
 	switch {
 	case err != nil:
@@ -104,18 +105,15 @@ func (r *request) planVersion(req schemas.RegisterRequest, out *change) (*versio
 // checkFeatureLevel refuses a schema while a broker may be unable to parse it. That broker would refuse valid records.
 func (r *request) checkFeatureLevel(c candidate) error {
 	lax := c.unparsed() || c.parsed != nil && c.parsed.Lax()
-	if !lax || r.metadata().Level >= feature.LaxSchemas {
+	if !lax {
 		return nil
 	}
-	cluster, err := r.current(r.ctx)
-	switch {
-	case err != nil || cluster.Level >= feature.LaxSchemas:
+	level, err := r.levelAtLeast(r.ctx, feature.LaxSchemas)
+	if err != nil || level >= feature.LaxSchemas {
 		return err
-	case cluster.Level == 0:
-		return api.Errorf(api.CodeCoordinatorNotAvailable, "the cluster has no feature level yet: try again shortly")
 	}
 	return schemas.NotPermitted.Errorf("older brokers may be unable to parse this schema, so it needs feature level %d "+
-		"and the cluster has %d: upgrade all brokers first", feature.LaxSchemas, cluster.Level)
+		"and the cluster has %d: upgrade all brokers first", feature.LaxSchemas, level)
 }
 
 // reusable returns the live versions that a registration may return instead of adding one.
@@ -136,6 +134,8 @@ func (c *candidate) newNumber(req schemas.RegisterRequest) (int32, error) {
 	}
 	if len(versions) > 0 {
 		next = versions[len(versions)-1].number + 1
+	} else if err := checkNewSubject(req.Subject); err != nil {
+		return 0, err
 	}
 	number := cmp.Or(req.Version, next)
 	switch at, taken := c.subject.find(number); {
@@ -158,12 +158,13 @@ func (c *candidate) newNumber(req schemas.RegisterRequest) (int32, error) {
 
 func (r *request) addVersion(s *space, req schemas.RegisterRequest, v *version, c *change) (err error) {
 	d, sub := v.def, s.subjects[req.Subject]
-	if d.id, d.guid = cmp.Or(req.ID, s.byFingerprint[d.fingerprint]), req.GUID; d.id == 0 {
-		if d.id, err = s.newID(r.metadata(), r.idRank(), v.createdMs, c); err != nil {
+	q := s.sequenceOf(d.context)
+	if d.id, d.guid = cmp.Or(req.ID, q.byFingerprint[d.fingerprint]), req.GUID; d.id == 0 {
+		if d.id, err = q.newID(r.metadata(), r.idRank(), v.createdMs, c); err != nil {
 			return err
 		}
 	}
-	if err := s.define(d, c); err != nil {
+	if err := q.define(d, c); err != nil {
 		return err
 	}
 	for _, old := range sub.versions { // the new version replaces soft-deleted ones of the same schema
@@ -177,7 +178,7 @@ func (r *request) addVersion(s *space, req schemas.RegisterRequest, v *version, 
 }
 
 // define stores a schema under its ID, unless the ID or GUID has ever meant another schema. It fills in a zero GUID.
-func (s *space) define(d *definition, c *change) error {
+func (s *sequence) define(d *definition, c *change) error {
 	if old := s.ids[d.id]; old != nil {
 		if d.guid = cmp.Or(d.guid, old.def.guid); old.def.fingerprint != d.fingerprint || old.def.guid != d.guid {
 			return errIDTaken(d.id)

@@ -32,8 +32,8 @@ type Config struct {
 	ParsedBytes int64
 }
 
-// Registry is one broker's access to the schema registry. It implements schemas.Registry and schemas.Exporter, and
-// checks no ACLs.
+// Registry is one broker's access to the schema registry. It implements schemas.Registry, schemas.Resolver and
+// schemas.Exporter, and checks no ACLs.
 type Registry struct {
 	route *route.Router
 	cfg   Config
@@ -116,6 +116,23 @@ func (r *Registry) NewService(h *replicas.Replica) service.Service {
 		})
 		return l, func() {}
 	}), m}
+}
+
+// StoredUsage describes the stored subjects and schemas of all tenants. Only the registry's leader reports any.
+func (r *Registry) StoredUsage() pool.Usage {
+	usage := pool.Usage{Name: "stored_schemas", Limit: maxDefaultBytes + maxTenantsBytes}
+	h, err := r.route.LedHereNow(partitionName)
+	if err != nil {
+		return usage
+	}
+	if led, ok := h.Service().(*replica); ok {
+		led.machine.Peek(func(s *state) {
+			for _, sp := range s.spaces {
+				usage.Used += int64(sp.bytes)
+			}
+		})
+	}
+	return usage
 }
 
 // confirmedLeader returns this broker's leader, whose state has every change that returned before the call.

@@ -16,6 +16,7 @@ type fingerprint [sha256.Size]byte
 
 // definition is the meaning of an ID. It is immutable, so the leader can parse it without a lock.
 type definition struct {
+	context        string // that id belongs to
 	id             int32
 	guid           schemas.GUID
 	fingerprint    fingerprint
@@ -24,6 +25,8 @@ type definition struct {
 }
 
 func (d *definition) removed() bool { return d.Type == "" }
+
+func (d *definition) key() schemaKey { return schemaKey{d.context, d.id} }
 
 // identify sets the fingerprint. It covers what the references mean, because a version number can be used again.
 func (d *definition) identify() {
@@ -38,13 +41,13 @@ func (d *definition) identify() {
 func (d *definition) dependencies() (out []schemas.Dependency) {
 	type named struct {
 		name string
-		id   int32
+		key  schemaKey
 	}
 	seen := map[named]bool{}
 	var visit func(*definition)
 	visit = func(d *definition) {
 		for i, imported := range d.imports {
-			if key := (named{d.References[i].Name, imported.id}); !seen[key] {
+			if key := (named{d.References[i].Name, imported.key()}); !seen[key] {
 				seen[key] = true
 				visit(imported)
 				out = append(out, schemas.Dependency{Name: key.name, Schema: imported.Schema})
@@ -92,7 +95,7 @@ func (v *version) describe(subject string, withText bool) schemas.Version {
 	return out
 }
 
-// subject exists while it has versions or a configuration. The one without a name has the global configuration.
+// subject exists while it has versions or a configuration. A context has its configuration in such an entry too.
 type subject struct {
 	config   schemas.Config
 	origin   string     // the cluster that it was mirrored from, until it is changed here
@@ -103,7 +106,7 @@ func (s subject) bytes(name string) int {
 	if len(s.versions) == 0 && s.config == (schemas.Config{}) {
 		return 0
 	}
-	return itemBytes + len(name)
+	return itemBytes + len(name) + len(s.config.Alias)
 }
 
 func (s subject) find(number int32) (int, bool) {
@@ -115,106 +118,107 @@ func (s subject) visible(deleted bool) []*version {
 	return slices.DeleteFunc(slices.Clone(s.versions), func(v *version) bool { return v.deleted && !deleted })
 }
 
-// slot keeps an ID for ever, and its schema while a version or another schema uses it.
-type slot struct {
-	def       *definition
-	subjects  map[string]int // counts their versions with this ID
-	importers int
-}
-
 // space is the registry of one tenant.
 type space struct {
-	revision uint64 // the machine's, at the last change
-	// issuer is the cluster that issued lastID, and sinceMs is when it began to issue IDs. See newID.
-	issuer   string
-	sinceMs  int64
-	subjects map[string]subject
-	ids      map[int32]*slot
+	revision  uint64 // the machine's, at the last change
+	subjects  map[string]subject
+	sequences map[string]*sequence // by context; the default context always has one
 
 	// The other fields are derived.
-	lastID        int32
-	bytes         int
-	byFingerprint map[fingerprint]int32    // the lowest ID
-	byGUID        map[schemas.GUID][]int32 // ascending
+	bytes, idCount int
+	uses           map[contextUse]int // counts the versions outside the default context
 }
 
 func newSpace() *space {
-	return &space{subjects: map[string]subject{}, ids: map[int32]*slot{}, byFingerprint: map[fingerprint]int32{},
-		byGUID: map[schemas.GUID][]int32{}}
+	return &space{subjects: map[string]subject{}, sequences: map[string]*sequence{"": newSequence("")},
+		uses: map[contextUse]int{}}
 }
-
-func (s *space) holds(id int32) bool { return s.ids[id] != nil && !s.ids[id].def.removed() }
 
 // admits reports whether a change keeps the meaning of every ID, and uses only schemas that exist.
 func (s *space) admits(c *change) bool {
-	added := map[int32]bool{}
-	missing := func(id int32) bool { return !added[id] && !s.holds(id) }
+	added := map[schemaKey]bool{}
+	missing := func(k schemaKey) bool { return !added[k] && (s.slot(k) == nil || s.slot(k).def.removed()) }
 	for _, d := range c.schemas {
-		_, twice := added[d.id]
-		old := s.ids[d.id]
+		_, twice := added[d.schemaKey]
+		old := s.slot(d.schemaKey)
 		if twice || d.id <= 0 || len(d.imports) != len(d.References) || slices.ContainsFunc(d.imports, missing) ||
 			old != nil && (!old.def.removed() || old.def.fingerprint != d.fingerprint || old.def.guid != d.guid) {
 			return false
 		}
-		added[d.id] = d.Type != ""
+		added[d.schemaKey] = d.Type != ""
 	}
-	return !slices.ContainsFunc(c.versions, func(v versionRecord) bool { return v.id != 0 && missing(v.id) })
+	return !slices.ContainsFunc(c.versions, func(v versionRecord) bool { return v.id != 0 && missing(v.schemaKey) })
 }
 
 func (s *space) apply(c *change) {
-	if c.issuer != "" {
-		s.issuer, s.sinceMs = c.issuer, c.sinceMs
-	}
 	for _, d := range c.schemas {
 		s.putSchema(d)
 	}
-	var released []int32
+	for _, r := range c.issuers {
+		if q := s.sequences[r.context]; q != nil && r.issuer != "" {
+			q.issuer, q.sinceMs = r.issuer, r.sinceMs
+		}
+	}
+	var released []schemaKey
 	for _, v := range c.versions {
-		if id := s.putVersion(v); id != 0 {
-			released = append(released, id)
+		if previous := s.putVersion(v); previous.id != 0 {
+			released = append(released, previous)
 		}
 	}
 	for _, r := range c.subjects {
 		s.putSubject(r.name, subject{r.config, r.origin, s.subjects[r.name].versions})
 	}
-	for _, id := range released {
-		s.collect(s.ids[id])
+	for _, k := range released {
+		s.collect(s.slot(k))
 	}
 }
 
 func (s *space) putSchema(r schemaRecord) {
-	d := &definition{id: r.id, guid: r.guid, fingerprint: r.fingerprint, Schema: r.Schema}
-	for _, id := range r.imports {
-		s.ids[id].importers++
-		d.imports = append(d.imports, s.ids[id].def)
+	d := &definition{context: r.context, id: r.id, guid: r.guid, fingerprint: r.fingerprint, Schema: r.Schema}
+	for _, k := range r.imports {
+		s.slot(k).importers++
+		d.imports = append(d.imports, s.slot(k).def)
 	}
-	if s.ids[d.id] == nil {
-		s.bytes, s.lastID = s.bytes+itemBytes, max(s.lastID, d.id)
-		s.byFingerprint[d.fingerprint] = min(d.id, cmp.Or(s.byFingerprint[d.fingerprint], d.id))
-		at, _ := slices.BinarySearch(s.byGUID[d.guid], d.id)
-		s.byGUID[d.guid] = slices.Insert(s.byGUID[d.guid], at, d.id)
+	if s.sequences[d.context] == nil {
+		s.sequences[d.context] = newSequence(d.context)
+		s.bytes += namedBytes(d.context)
 	}
-	s.ids[d.id] = &slot{def: d, subjects: map[string]int{}}
+	q := s.sequences[d.context]
+	if q.ids[d.id] == nil {
+		s.bytes += namedBytes(d.context)
+		s.idCount++
+		q.lastID = max(q.lastID, d.id)
+		q.byFingerprint[d.fingerprint] = min(d.id, cmp.Or(q.byFingerprint[d.fingerprint], d.id))
+		at, _ := slices.BinarySearch(q.byGUID[d.guid], d.id)
+		q.byGUID[d.guid] = slices.Insert(q.byGUID[d.guid], at, d.id)
+	}
+	q.ids[d.id] = &slot{def: d, subjects: map[string]int{}}
 	s.bytes += schemaBytes(d.Schema)
 }
 
-// putVersion returns the ID that the version had before, or 0.
-func (s *space) putVersion(r versionRecord) (previous int32) {
+// namedBytes is what a context counts, and each of its IDs.
+func namedBytes(context string) int { return itemBytes + len(context) }
+
+// putVersion returns the schema that the version had before, or the zero key.
+func (s *space) putVersion(r versionRecord) (previous schemaKey) {
 	sub := s.subjects[r.subject]
 	at, found := sub.find(r.number)
 	if found {
-		previous = sub.versions[at].def.id
-		users := s.ids[previous].subjects
+		previous = sub.versions[at].def.key()
+		users := s.slot(previous).subjects
 		if users[r.subject]--; users[r.subject] == 0 {
 			delete(users, r.subject)
 		}
+		s.countUse(r.subject, previous.context, -1)
 		s.bytes -= versionBytes(r.subject, sub.versions[at].properties)
 		sub.versions = slices.Delete(sub.versions, at, at+1)
 	}
 	if r.id != 0 {
-		s.ids[r.id].subjects[r.subject]++
+		of := s.slot(r.schemaKey)
+		of.subjects[r.subject]++
+		s.countUse(r.subject, r.context, 1)
 		s.bytes += versionBytes(r.subject, r.properties)
-		v := &version{r.number, s.ids[r.id].def, r.deleted, r.createdMs, r.properties}
+		v := &version{r.number, of.def, r.deleted, r.createdMs, r.properties}
 		sub.versions = slices.Insert(sub.versions, at, v)
 	}
 	s.putSubject(r.subject, sub)
@@ -231,30 +235,33 @@ func (s *space) putSubject(name string, sub subject) {
 // collect removes a schema that nothing uses.
 func (s *space) collect(of *slot) {
 	if d := of.def; len(of.subjects) == 0 && of.importers == 0 {
-		of.def, of.subjects = &definition{id: d.id, guid: d.guid, fingerprint: d.fingerprint}, nil
+		of.def, of.subjects = &definition{context: d.context, id: d.id, guid: d.guid, fingerprint: d.fingerprint}, nil
 		s.bytes -= schemaBytes(d.Schema)
 		for _, imported := range d.imports {
-			s.ids[imported.id].importers--
-			s.collect(s.ids[imported.id])
+			s.slot(imported.key()).importers--
+			s.collect(s.slot(imported.key()))
 		}
 	}
 }
 
 // contents returns the change that makes this space from an empty one.
 func (s *space) contents() *change {
-	c, seen := &change{issuer: s.issuer, sinceMs: s.sinceMs}, map[int32]bool{}
+	c, seen := &change{}, map[schemaKey]bool{}
 	var visit func(*definition)
 	visit = func(d *definition) {
-		if !seen[d.id] {
-			seen[d.id] = true
+		if !seen[d.key()] {
+			seen[d.key()] = true
 			for _, imported := range d.imports {
 				visit(imported)
 			}
 			c.putSchema(d)
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(s.ids)) {
-		visit(s.ids[id].def)
+	for _, q := range s.allSequences() {
+		c.putIssuer(q.context, q.issuer, q.sinceMs)
+		for _, id := range slices.Sorted(maps.Keys(q.ids)) {
+			visit(q.ids[id].def)
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.subjects)) {
 		sub := s.subjects[name]

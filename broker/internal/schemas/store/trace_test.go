@@ -144,8 +144,10 @@ func describe(m *machine) map[string]string {
 		if tenant != tenancy.Default {
 			prefix = string(tenant) + "'s "
 		}
-		for id, slot := range sp.ids {
-			out[fmt.Sprint(prefix, "ID ", id)] = describeSchema(slot.def)
+		for context, q := range sp.sequences {
+			for id, slot := range q.ids {
+				out[fmt.Sprint(prefix, "ID ", context, id)] = describeSchema(slot.def)
+			}
 		}
 		for name, s := range sp.subjects {
 			out[prefix+"subject "+name] = describeSubject(s)
@@ -159,9 +161,12 @@ func derived(m *machine) any {
 	out := []any{s.receiptBytes}
 	for _, tenant := range slices.Sorted(maps.Keys(s.spaces)) {
 		sp := s.spaces[tenant]
-		out = append(out, sp.lastID, sp.bytes, sp.byFingerprint, sp.byGUID)
-		for _, id := range slices.Sorted(maps.Keys(sp.ids)) {
-			out = append(out, sp.ids[id].importers, fmt.Sprint(sp.ids[id].subjects))
+		out = append(out, sp.bytes, sp.idCount, sp.uses)
+		for _, q := range sp.allSequences() {
+			out = append(out, q.lastID, q.byFingerprint, q.byGUID)
+			for _, id := range slices.Sorted(maps.Keys(q.ids)) {
+				out = append(out, q.ids[id].importers, fmt.Sprint(q.ids[id].subjects))
+			}
 		}
 	}
 	return out

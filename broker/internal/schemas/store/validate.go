@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 // These checks run on the broker that was asked, because JSON would replace invalid UTF-8 on the way to the leader.
@@ -82,7 +84,21 @@ func checkConfig(c schemas.Config) error {
 	if c.Mode != "" && !slices.Contains(modes, c.Mode) {
 		return schemas.InvalidMode.Errorf("invalid mode %.32q: use one of %v", c.Mode, modes)
 	}
+	if c.Policy != "" && c.Policy != schemas.Strict && c.Policy != schemas.Lenient {
+		return schemas.InvalidLevel.Errorf("invalid compatibility policy %.32q: use STRICT or LENIENT", c.Policy)
+	}
 	return nil
+}
+
+func checkAlias(name, alias string) error {
+	if alias == "" {
+		return nil
+	}
+	if subjectname.IsContext(name) {
+		return schemas.InvalidSubject.Errorf("only a subject can have an alias")
+	}
+	target := schemas.AliasTarget(name, alias)
+	return cmp.Or(checkSubject(alias), checkSubject(target), checkNewSubject(target))
 }
 
 // canonicalObject sorts the keys of a JSON object and removes its white space. An empty object becomes no text.

@@ -132,7 +132,7 @@ func (f *field) find(id schemaid.ID) *binding {
 			b.add(entryOf(f.v.Registry.Cached(f.tenant, s.subject), id), s.message)
 		}
 	} else {
-		b.entry = entryOf(f.v.Registry.Cached(f.tenant, f.subject), id)
+		b.entry = entryOf(f.v.Registry.CachedTarget(f.tenant, f.subject), id)
 	}
 	if b.entry != nil && f.decode {
 		if b.parsed = b.entry.Parsed(); b.parsed == nil {
@@ -166,7 +166,7 @@ func (f *field) fetch(ctx context.Context) (err error) {
 	f.last = nil
 	var subject *store.Subject
 	if !f.byName {
-		if subject, err = f.v.Registry.Refresh(ctx, f.tenant, f.subject); err != nil {
+		if subject, err = f.v.Registry.RefreshTarget(ctx, f.tenant, f.subject); err != nil {
 			return err
 		}
 	}

@@ -29,7 +29,13 @@ type schemaDecoder struct {
 	readable          bool
 	stderr            io.Writer
 	warnings          int
-	cache             map[schemaid.ID]cachedSchema
+	cache             map[scopedID]cachedSchema
+}
+
+// scopedID is a schema ID with the subject of its topic, which selects the context.
+type scopedID struct {
+	schemaid.ID
+	subject string
 }
 
 type cachedSchema struct {
@@ -47,7 +53,7 @@ func decodeWith(ctx context.Context, a *cli.App, admin *client.Admin, out *Recor
 		return
 	}
 	d := &schemaDecoder{admin: admin, requested: o.decode, readable: o.readable, stderr: a.Stderr,
-		cache: map[schemaid.ID]cachedSchema{}}
+		cache: map[scopedID]cachedSchema{}}
 	plain, printsKeys := out.append, a.Output == cli.OutputJSON || o.format != ""
 	out.append = func(dst []byte, r *Consumed) (_ []byte, err error) {
 		if printsKeys {
@@ -84,7 +90,11 @@ func (d *schemaDecoder) decode(ctx context.Context, r *Consumed, data []byte, he
 	if data == nil || err != nil || frame.ID == (schemaid.ID{}) || d.gaveUp {
 		return nil, nil
 	}
-	s := d.lookUp(ctx, frame.ID)
+	subject := r.Topic + "-value"
+	if headerKey == schemaid.KeyHeader {
+		subject = r.Topic + "-key"
+	}
+	s := d.lookUp(ctx, scopedID{frame.ID, subject})
 	if s.err != nil && !client.IsSchemaNotFound(s.err) && !errors.Is(s.err, schema.ErrInvalid) {
 		if d.requested {
 			return nil, s.err
@@ -101,7 +111,7 @@ func (d *schemaDecoder) decode(ctx context.Context, r *Consumed, data []byte, he
 	return nil, nil
 }
 
-func (d *schemaDecoder) lookUp(ctx context.Context, id schemaid.ID) cachedSchema {
+func (d *schemaDecoder) lookUp(ctx context.Context, id scopedID) cachedSchema {
 	s, ok := d.cache[id]
 	if ok {
 		return s
@@ -110,7 +120,7 @@ func (d *schemaDecoder) lookUp(ctx context.Context, id schemaid.ID) cachedSchema
 	if id.HasGUID {
 		found, s.err = d.admin.SchemaByGUID(ctx, id.GUID)
 	} else {
-		found, s.err = d.admin.SchemaByID(ctx, id.Number)
+		found, s.err = d.admin.SchemaInScope(ctx, id.subject, id.Number)
 	}
 	s.id = found.ID
 	s.Schema, s.err = parseResolved(found, s.err)

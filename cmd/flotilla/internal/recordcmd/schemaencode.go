@@ -15,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/schemacmd"
 	"github.com/flotilla-log/flotilla/proto/schema"
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 // encodeOptions choose the schema with which produce encodes one part of each record.
@@ -75,7 +76,7 @@ func (o *encodeOptions) encoder(ctx context.Context, admin *client.Admin) (func(
 	if err != nil {
 		return nil, err
 	}
-	s, err := parseResolved(admin.SchemaByID(ctx, v.ID))
+	s, err := parseResolved(admin.SchemaInScope(ctx, subjectname.Context(v.Subject), v.ID))
 	if err != nil {
 		return nil, err
 	}

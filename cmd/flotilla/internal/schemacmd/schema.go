@@ -109,11 +109,15 @@ func schemaGetCommand(a *cli.App) *cobra.Command {
 	version := client.LatestSchema
 	cmd.Flags().Var((*SchemaVersion)(&version), "version", "version number, or latest")
 	id := cmd.Flags().Int32("id", 0, "schema ID, instead of a subject")
+	scope := cmd.Flags().String("scope", "", "context of --id, such as :.eu:, or a subject that has the ID")
 	deleted := cmd.Flags().Bool("deleted", false, "also find a soft-deleted version")
-	cli.CLIOnly(cmd, "version", "id")
+	cli.CLIOnly(cmd, "version", "id", "scope")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if (*id != 0) == (len(args) == 1) || *id != 0 && cmd.Flags().Changed("version") {
 			return cli.UsageErrorf("give either SUBJECT with an optional --version, or --id")
+		}
+		if *id == 0 && *scope != "" {
+			return cli.UsageErrorf("--scope needs --id")
 		}
 		return a.WithAdmin(func(admin *client.Admin) (err error) {
 			v := client.SchemaVersion{ID: *id}
@@ -121,7 +125,7 @@ func schemaGetCommand(a *cli.App) *cobra.Command {
 				v, err = admin.SchemaVersion(cmd.Context(), args[0], version, *deleted)
 			} else {
 				var found client.ResolvedSchema
-				found, err = admin.SchemaByID(cmd.Context(), *id)
+				found, err = admin.SchemaInScope(cmd.Context(), *scope, *id)
 				v.Schema = found.Schema
 			}
 			if err != nil {
@@ -198,38 +202,4 @@ Repeat the command with --permanent to remove them. An ID is never reused.`,
 			fmt.Fprintf(w, "deleted %s of %s: %s\n", cli.Count(len(versions), "version"), args[0], cli.JoinInts(versions))
 		})
 	})
-}
-
-func schemaConfigCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:     "config [SUBJECT]",
-		Short:   "Show or set the compatibility level and mode of a subject or of the registry",
-		Example: "  flotilla schema config orders-value --compatibility full_transitive",
-		Args:    optionalSubject,
-	}
-	level := cmd.Flags().String("compatibility", "", "none; or backward, forward or full, optionally with _transitive")
-	mode := cmd.Flags().String("mode", "", "readwrite, readonly, readonly_override or import")
-	cli.CLIOnly(cmd, "compatibility", "mode")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := cli.RefuseEmpty(cmd, "compatibility", "mode"); err != nil {
-			return err
-		}
-		ctx, subject := cmd.Context(), cmp.Or(args...)
-		set := client.SchemaConfig{Compatibility: strings.ToUpper(*level), Mode: strings.ToUpper(*mode)}
-		return a.WithAdmin(func(admin *client.Admin) error {
-			if set != (client.SchemaConfig{}) {
-				if err := admin.AlterSchemaConfig(ctx, subject, client.SchemaConfigChange{Set: set}); err != nil {
-					return err
-				}
-			}
-			_, c, err := admin.SchemaConfig(ctx, subject)
-			if err != nil {
-				return err
-			}
-			t := cli.NewTable("COMPATIBILITY", "MODE")
-			t.Row(c.Compatibility, c.Mode)
-			return a.Emit(map[string]any{"compatibility": c.Compatibility, "mode": c.Mode}, t.Write)
-		})
-	}
-	return cmd
 }

@@ -18,7 +18,8 @@ import (
 )
 
 const schemaImportLong = `Copy a registry that serves Confluent's REST API: its IDs, versions, references, soft-deleted
-versions, compatibility levels and the modes of its subjects. The global mode is not copied.
+versions, contexts, aliases, settings and the modes of its subjects. The modes of contexts and
+the global mode are not copied.
 
 Run the command again to copy later changes, or to finish an interrupted import. If an ID or a
 version has another meaning in this cluster, nothing is changed and the exit code is 5. Anything

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/schema"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 // ErrConflict says that an ID or a version of the source has another meaning in the cluster.
@@ -80,16 +82,17 @@ func (c *copier) copyVersions(ctx context.Context, p plan) error {
 			continue
 		}
 		importing[v.Subject] = true
-		if err := c.note(v.Subject, c.admin.AlterSchemaConfig(ctx, v.Subject, importMode)); err != nil {
+		if err := c.note(v.Subject, c.beginImport(ctx, v.Subject)); err != nil {
 			return err
 		}
 	}
-	var refusedID int32 // the highest
+	refused := highestIDs{}
 	for _, v := range p.register {
 		_, err := c.admin.RegisterSchema(ctx,
 			client.SchemaSpec{Subject: v.Subject, Schema: v.Schema, Version: v.Version, ID: v.ID, GUID: v.GUID})
 		if err == nil {
-			c.Copied, p.lastID = c.Copied+1, max(p.lastID, v.ID)
+			c.Copied++
+			p.lastIDs.add(v)
 			if err := c.warnUnlessCompiles(ctx, v); err != nil {
 				return err
 			}
@@ -98,11 +101,13 @@ func (c *copier) copyVersions(ctx context.Context, p plan) error {
 		if err := c.note(describe(v), err); err != nil {
 			return err
 		}
-		refusedID = max(refusedID, v.ID)
+		refused.add(v)
 	}
-	if refusedID > p.lastID {
-		if err := c.note(fmt.Sprint("reserving ID ", refusedID), c.reserve(ctx, refusedID)); err != nil {
-			return err
+	for _, scope := range slices.Sorted(maps.Keys(refused)) {
+		if id := refused[scope]; id > p.lastIDs[scope] {
+			if err := c.note(fmt.Sprint("reserving ID ", scope, id), c.reserve(ctx, scope, id)); err != nil {
+				return err
+			}
 		}
 	}
 	for _, v := range slices.Backward(p.remove) {
@@ -115,6 +120,18 @@ func (c *copier) copyVersions(ctx context.Context, p plan) error {
 	return nil
 }
 
+// beginImport sets the mode IMPORT. It also removes the settings of a subject with an alias, because the alias would
+// lead the versions to another subject. copyConfig sets them again.
+func (c *copier) beginImport(ctx context.Context, subject string) error {
+	have, _, err := c.admin.SchemaConfig(ctx, subject)
+	if err != nil {
+		return err
+	}
+	change := importMode
+	change.UnsetConfig = have.Alias != ""
+	return c.admin.AlterSchemaConfig(ctx, subject, change)
+}
+
 // warnUnlessCompiles checks a version that the registry has stored. The registry stores only Avro that it can parse.
 func (c *copier) warnUnlessCompiles(ctx context.Context, v client.SchemaVersion) (err error) {
 	if t := schema.Type(v.Type); t != schema.Protobuf && t != schema.JSON {
@@ -122,7 +139,7 @@ func (c *copier) warnUnlessCompiles(ctx context.Context, v client.SchemaVersion)
 	}
 	var found client.ResolvedSchema
 	if len(v.References) > 0 {
-		if found, err = c.admin.SchemaByID(ctx, v.ID); err != nil {
+		if found, err = c.admin.SchemaInScope(ctx, idOf(v).context, v.ID); err != nil {
 			return err
 		}
 	}
@@ -135,8 +152,9 @@ func (c *copier) warnUnlessCompiles(ctx context.Context, v client.SchemaVersion)
 
 // reserve keeps the registry from assigning IDs up to id, which records may carry. The registry assigns IDs above all
 // that it has ever had, so reserve registers and removes a placeholder. A gap leaves room for later imports.
-func (c *copier) reserve(ctx context.Context, id int32) error {
-	const subject, gap = "__flotilla_import", 100_000
+func (c *copier) reserve(ctx context.Context, scope string, id int32) error {
+	const gap = 100_000
+	subject := scope + "__flotilla_import"
 	if err := c.admin.AlterSchemaConfig(ctx, subject, importMode); err != nil {
 		return err
 	}
@@ -157,12 +175,12 @@ func (c *copier) copyConfig(ctx context.Context, s Subject) error {
 		return err
 	}
 	want := s.config
-	if s.name == "" {
+	if subjectname.IsContext(s.name) {
 		want.Mode = have.Mode
 	}
 	if reflect.DeepEqual(have, want) {
 		return nil
 	}
 	return c.admin.AlterSchemaConfig(ctx, s.name, client.SchemaConfigChange{Set: want, Force: true,
-		UnsetConfig: have.Compatibility != "" || have.Normalize != nil, UnsetMode: have.Mode != ""})
+		UnsetConfig: have != client.SchemaConfig{Mode: have.Mode}, UnsetMode: have.Mode != ""})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/schema"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 type versionKey struct {
@@ -14,11 +15,27 @@ type versionKey struct {
 	version int32
 }
 
+// idKey is an ID, which has a meaning only within its context.
+type idKey struct {
+	context string
+	id      int32
+}
+
+func idOf(v client.SchemaVersion) idKey { return idKey{subjectname.Context(v.Subject), v.ID} }
+
+// highestIDs has the highest of some IDs, by context.
+type highestIDs map[string]int32
+
+func (h highestIDs) add(v client.SchemaVersion) {
+	k := idOf(v)
+	h[k.context] = max(h[k.context], k.id)
+}
+
 // plan is the difference between the source and the cluster.
 type plan struct {
 	register, remove []client.SchemaVersion // each after the versions that it refers to
 	present          int
-	lastID           int32 // the highest of the present versions
+	lastIDs          highestIDs // of the present versions
 	conflicts        []string
 }
 
@@ -27,14 +44,15 @@ func newPlan(ctx context.Context, admin *client.Admin, subjects []Subject) (p pl
 	if err != nil {
 		return p, err
 	}
-	local, unchecked := map[versionKey]client.SchemaVersion{}, map[int32]bool{}
+	local, unchecked := map[versionKey]client.SchemaVersion{}, map[idKey]bool{}
+	p.lastIDs = highestIDs{}
 	for _, v := range existing {
-		local[versionKey{v.Subject, v.Version}], unchecked[v.ID] = v, true
+		local[versionKey{v.Subject, v.Version}], unchecked[idOf(v)] = v, true
 	}
 	for _, v := range inOrder(subjects) {
-		if unchecked[v.ID] {
-			delete(unchecked, v.ID)
-			found, err := admin.SchemaByID(ctx, v.ID)
+		if k := idOf(v); unchecked[k] {
+			delete(unchecked, k)
+			found, err := admin.SchemaInScope(ctx, k.context, k.id)
 			if err != nil {
 				return p, err
 			}
@@ -51,7 +69,8 @@ func newPlan(ctx context.Context, admin *client.Admin, subjects []Subject) (p pl
 			p.conflicts = append(p.conflicts,
 				fmt.Sprintf("%s: its ID is %d in the source and %d here", describe(v), v.ID, have.ID))
 		default:
-			p.present, p.lastID = p.present+1, max(p.lastID, v.ID)
+			p.present++
+			p.lastIDs.add(v)
 		}
 		if v.Deleted && !have.Deleted {
 			p.remove = append(p.remove, v)
@@ -79,7 +98,7 @@ func inOrder(subjects []Subject) (ordered []client.SchemaVersion) {
 		if v, ok := pending[key]; ok {
 			delete(pending, key)
 			for _, r := range v.References {
-				visit(versionKey{r.Subject, r.Version})
+				visit(versionKey{subjectname.Within(subjectname.Context(v.Subject), r.Subject), r.Version})
 			}
 			ordered = append(ordered, v)
 		}
@@ -92,7 +111,11 @@ func inOrder(subjects []Subject) (ordered []client.SchemaVersion) {
 
 // sameSchema ignores layout, because each registry prints schemas in its own way.
 func sameSchema(local client.ResolvedSchema, source client.Schema) bool {
-	missing := func(r client.SchemaReference) bool { return !slices.Contains(local.References, r) }
+	missing := func(r client.SchemaReference) bool {
+		respelled := r
+		respelled.Subject = subjectname.Canonical(r.Subject)
+		return !slices.Contains(local.References, r) && !slices.Contains(local.References, respelled)
+	}
 	if local.Type != source.Type || slices.ContainsFunc(source.References, missing) {
 		return false
 	}

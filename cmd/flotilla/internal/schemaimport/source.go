@@ -19,6 +19,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 // Readers is the number of concurrent requests to the source.
@@ -36,7 +37,7 @@ type Source struct {
 	bytesRead atomic.Int64
 }
 
-// Subject is what the source has under one name. The empty name holds the global configuration.
+// Subject is what the source has under one name. The name of a context holds its configuration.
 type Subject struct {
 	name     string
 	versions []client.SchemaVersion // ascending
@@ -51,26 +52,124 @@ func (s *Source) Read(ctx context.Context) ([]Subject, error) {
 	if err != nil {
 		return nil, err
 	}
-	subjects := make([]Subject, len(names)+1)
+	aliases, err := s.readAliases(ctx)
+	if err != nil {
+		return nil, err
+	}
+	names = withContexts(append(names, aliases...))
+	subjects := make([]Subject, len(names))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(Readers)
-	for i, name := range append(names, "") {
+	for i, name := range names {
 		subjects[i].name = name
 		group.Go(func() error { return s.readSubject(ctx, &subjects[i]) })
 	}
 	return subjects, group.Wait()
 }
 
-func (s *Source) readSubject(ctx context.Context, subject *Subject) error {
-	if subject.name == "" {
-		return s.readConfig(ctx, "/config", subject)
+// withContexts returns the distinct names of subjects, followed by those of the configurations that apply to them.
+func withContexts(names []string) []string {
+	contexts := []string{""}
+	for _, name := range names {
+		if context := subjectname.Context(name); context != "" {
+			contexts = append(contexts, context, subjectname.Global)
+		}
 	}
-	if strings.HasPrefix(subject.name, ":.") { // its IDs overlap with those of the default context
-		subject.skipped, subject.problems = true, []string{"contexts are not supported"}
+	slices.Sort(names)
+	slices.Sort(contexts)
+	return slices.Concat(slices.Compact(names), slices.Compact(contexts))
+}
+
+// listedVersion is an element of the list /schemas.
+type listedVersion struct {
+	Subject string
+	Version int32
+	Aliases []string
+	schemaBody
+}
+
+// readSchemas calls visit for each version in a list. Like list, it asks for pages until one has nothing new.
+func (s *Source) readSchemas(ctx context.Context, query string, visit func(listedVersion)) error {
+	for seen := (map[versionKey]bool{}); ; {
+		var page []listedVersion
+		known := len(seen)
+		if err := s.get(ctx, fmt.Sprintf("/schemas?%s&offset=%d", query, known), &page); err != nil {
+			return err
+		}
+		for _, v := range page {
+			if key := (versionKey{v.Subject, v.Version}); !seen[key] {
+				seen[key] = true
+				visit(v)
+			}
+		}
+		if len(seen) == known {
+			return nil
+		}
+	}
+}
+
+// readAliases returns the subjects that have an alias. Those without versions are not in the list of subjects.
+func (s *Source) readAliases(ctx context.Context) (names []string, _ error) {
+	err := s.readSchemas(ctx, "aliases=true&latestOnly=true&deleted=true&subjectPrefix="+url.QueryEscape(subjectname.Any),
+		func(v listedVersion) { names = append(names, v.Aliases...) })
+	if errors.Is(err, errNotFound) { // a registry without this list has no aliases either
+		return nil, nil
+	}
+	return names, err
+}
+
+func (s *Source) readSubject(ctx context.Context, subject *Subject) error {
+	escaped := url.PathEscape(subject.name)
+	switch canonical := subjectname.Canonical(subject.name); {
+	case subject.name == "":
+		return s.readConfig(ctx, "/config?defaultToGlobal=true", subject)
+	case canonical != subject.name:
+		subject.skipped = true
+		subject.problems = []string{fmt.Sprintf("its name is another spelling of %q", canonical)}
 		return nil
 	}
-	escaped := url.PathEscape(subject.name)
-	path := "/subjects/" + escaped + "/versions"
+	if err := s.readConfig(ctx, "/config/"+escaped, subject); err != nil || subjectname.IsContext(subject.name) {
+		return err
+	}
+	var mode struct{ Mode string }
+	if err := s.get(ctx, "/mode/"+escaped, &mode); err != nil && !errors.Is(err, errNotFound) {
+		return err
+	}
+	subject.config.Mode = mode.Mode
+	if subject.config.Alias != "" {
+		return s.readHiddenVersions(ctx, subject)
+	}
+	return s.readVersions(ctx, subject)
+}
+
+// readHiddenVersions reads the own versions of a subject with an alias. Records may still carry their IDs.
+func (s *Source) readHiddenVersions(ctx context.Context, subject *Subject) error {
+	query := "subjectPrefix=" + url.QueryEscape(subject.name)
+	var all []listedVersion
+	err := s.readSchemas(ctx, query+"&deleted=true", func(v listedVersion) {
+		if v.Subject == subject.name {
+			all = append(all, v)
+		}
+	})
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	live := map[versionKey]bool{}
+	err = s.readSchemas(ctx, query, func(v listedVersion) { live[versionKey{v.Subject, v.Version}] = true })
+	if err != nil {
+		return err
+	}
+	slices.SortFunc(all, func(a, b listedVersion) int { return cmp.Compare(a.Version, b.Version) })
+	for _, v := range all {
+		if err := subject.add(v.Version, v.schemaBody, !live[versionKey{v.Subject, v.Version}]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Source) readVersions(ctx context.Context, subject *Subject) error {
+	path := "/subjects/" + url.PathEscape(subject.name) + "/versions"
 	// In this order, a version that is added meanwhile is not mistaken for a deleted one.
 	all, err := list[int32](ctx, s, path+"?deleted=true")
 	if err != nil {
@@ -81,31 +180,27 @@ func (s *Source) readSubject(ctx context.Context, subject *Subject) error {
 		return err
 	}
 	for _, n := range all {
-		v, err := s.readVersion(ctx, fmt.Sprintf("%s/%d?deleted=true", path, n))
-		if err != nil {
+		var body schemaBody
+		if err := s.get(ctx, fmt.Sprintf("%s/%d?deleted=true", path, n), &body); err != nil {
 			return err
 		}
-		v.Subject, v.Version, v.Deleted = subject.name, n, !slices.Contains(live, n)
-		subject.versions = append(subject.versions, v)
+		if err := subject.add(n, body, !slices.Contains(live, n)); err != nil {
+			return err
+		}
 	}
-	var mode struct{ Mode string }
-	if err := s.get(ctx, "/mode/"+escaped, &mode); err != nil && !errors.Is(err, errNotFound) {
-		return err
-	}
-	subject.config.Mode = mode.Mode
-	return s.readConfig(ctx, "/config/"+escaped, subject)
+	return nil
 }
 
-func (s *Source) readVersion(ctx context.Context, path string) (v client.SchemaVersion, err error) {
-	var body struct {
-		ID                       int32
-		GUID, SchemaType, Schema string
-		References               []client.SchemaReference
-		Metadata, RuleSet        *json.RawMessage
-	}
-	if err := s.get(ctx, path, &body); err != nil {
-		return v, err
-	}
+// schemaBody is a schema in a response.
+type schemaBody struct {
+	ID                       int32
+	GUID, SchemaType, Schema string
+	References               []client.SchemaReference
+	Metadata, RuleSet        *json.RawMessage
+}
+
+func (s *Subject) add(number int32, body schemaBody, deleted bool) (err error) {
+	v := client.SchemaVersion{Subject: s.name, Version: number, Deleted: deleted}
 	v.ID, v.Type, v.Text, v.References = body.ID, cmp.Or(body.SchemaType, "AVRO"), body.Schema, body.References
 	if body.Metadata != nil {
 		v.Metadata = string(*body.Metadata)
@@ -116,7 +211,8 @@ func (s *Source) readVersion(ctx context.Context, path string) (v client.SchemaV
 	if body.GUID != "" {
 		v.GUID, err = schemaid.ParseGUID(body.GUID)
 	}
-	return v, err
+	s.versions = append(s.versions, v)
+	return err
 }
 
 func (s *Source) readConfig(ctx context.Context, path string, subject *Subject) error {
@@ -128,10 +224,14 @@ func (s *Source) readConfig(ctx context.Context, path string, subject *Subject) 
 	if normalize, ok := body["normalize"].(bool); ok {
 		subject.config.Normalize = &normalize
 	}
-	for _, key := range []string{
-		"alias", "compatibilityGroup", "defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet",
-	} {
-		if body[key] != nil && body[key] != "" {
+	if validate, ok := body["validateFields"].(bool); ok {
+		subject.config.ValidateFields = &validate
+	}
+	subject.config.CompatibilityPolicy, _ = body["compatibilityPolicy"].(string)
+	subject.config.Alias, _ = body["alias"].(string)
+	for _, key := range []string{"compatibilityGroup", "defaultMetadata", "overrideMetadata", "defaultRuleSet",
+		"overrideRuleSet", "aliasForDeks", "validateRules", "validateNewSchemas"} {
+		if body[key] != nil && body[key] != "" && body[key] != false {
 			subject.problems = append(subject.problems, "the setting "+key+" is not supported")
 		}
 	}

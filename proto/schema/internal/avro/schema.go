@@ -97,6 +97,14 @@ func (s *Schema) Text() string { return s.text }
 // Name returns the full name of the top-level type.
 func (s *Schema) Name() string { return s.root.name }
 
+// Fields returns the names of a record's fields.
+func (s *Schema) Fields() (names []string) {
+	for _, f := range s.root.fields {
+		names = append(names, f.name)
+	}
+	return names
+}
+
 // Flaw returns the first reason why Avro's Java library cannot parse the schema, or nil.
 func (s *Schema) Flaw() error { return s.flaw }
 

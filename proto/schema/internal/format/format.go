@@ -32,6 +32,7 @@ var (
 type Schema interface {
 	Text() string
 	Name() string
+	Fields() []string
 	Identity() [32]byte
 	Lax() bool
 	MemoryBytes() int

@@ -8,15 +8,20 @@ import (
 
 // Check tests whether the reader accepts every document that the writer accepts. The specification has no rules for
 // this, so the rule names and the exceptions for defaults are those of Confluent's registry.
-func Check(c *format.Checker, reader, writer *Schema) {
-	k := checker{c, terms{}}
+func Check(c *format.Checker, reader, writer *Schema, lenient bool) {
+	k := checker{c, terms{}, lenient}
 	k.compare("#", k.of(reader.root), k.of(writer.root))
 }
 
 type checker struct {
 	*format.Checker
 	terms
+	lenient bool
 }
+
+// lenientRules are the rules that a lenient check does not apply.
+var lenientRules = []string{propertyRules.addedToOpen, propertyRules.addedToPartial, propertyRules.removedFromPartial,
+	propertyRules.closed, propertyRules.narrowed}
 
 // compare checks two terms. path is for issues with anything and nothing, which have no location.
 func (c checker) compare(path string, r, w *term) {
@@ -35,6 +40,9 @@ func (c checker) try(path string, r, w *term) []format.Issue {
 
 // require reports rule, followed by its causes, unless r reads w.
 func (c checker) require(path string, r, w *term, rule, detail string) {
+	if c.lenient && slices.Contains(lenientRules, rule) {
+		return
+	}
 	if causes := c.try(path, r, w); causes != nil {
 		c.Report(path, rule, "%s", detail)
 		if r != nothing && w != anything {

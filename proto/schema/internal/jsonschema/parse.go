@@ -269,6 +269,9 @@ func (s *Schema) Lax() bool { return s.lax }
 // Name returns the title.
 func (s *Schema) Name() string { return s.root.Title }
 
+// Fields returns the names of the root's properties.
+func (s *Schema) Fields() []string { return slices.Sorted(maps.Keys(s.root.Properties)) }
+
 // Normalized returns the text with the keys of all objects sorted.
 func (s *Schema) Normalized() (string, error) {
 	tree, err := format.ParseJSON(s.text)

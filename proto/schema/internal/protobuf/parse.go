@@ -258,6 +258,16 @@ func (s *Schema) Name() string {
 	return string(s.file.Messages().Get(0).FullName())
 }
 
+// Fields returns the names of the fields of all top-level messages.
+func (s *Schema) Fields() (names []string) {
+	for _, m := range all(s.file.Messages()) {
+		for _, f := range all(m.Fields()) {
+			names = append(names, string(f.Name()))
+		}
+	}
+	return names
+}
+
 // Messages returns the full names of the top-level messages.
 func (s *Schema) Messages() (names []string) {
 	for _, m := range all(s.file.Messages()) {
