@@ -135,6 +135,9 @@ func hideVersions(g ops.Guard) {
 		v := &(*list)[i]
 		v.Aliases = slices.DeleteFunc(slices.Clone(v.Aliases), func(alias string) bool { return isHidden(g, alias) })
 	}
+	if req, ok := g.Arg.(*ListRequest); ok && req.WithAliases { // a hidden alias must not reveal its target
+		*list = slices.DeleteFunc(*list, func(v Version) bool { return len(v.Aliases) == 0 && !req.Selects(v.Subject) })
+	}
 }
 
 func hideExported(g ops.Guard) {

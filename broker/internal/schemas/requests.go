@@ -3,6 +3,8 @@ package schemas
 import (
 	"context"
 	"strings"
+
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 // Registry has the operations of the schema registry.
@@ -117,6 +119,22 @@ type ListRequest struct {
 	Select string `json:",omitempty"`
 	// WithAliases fills in the selected aliases of each version, and also selects the subjects that they lead to.
 	WithAliases bool `json:",omitempty"`
+}
+
+// Selects reports whether a request selects a subject by its own name.
+func (r *ListRequest) Selects(name string) bool {
+	switch {
+	case r.Subject != "":
+		return name == r.Subject
+	case r.Select == "":
+		return strings.HasPrefix(name, r.Prefix)
+	}
+	within, subject := subjectname.Split(name)
+	if prefix, ok := strings.CutPrefix(r.Select, subjectname.Any); ok {
+		return strings.HasPrefix(subject, prefix)
+	}
+	selected, prefix := subjectname.Split(r.Select)
+	return within == selected && strings.HasPrefix(subject, prefix)
 }
 
 // DeleteRequest deletes a version or Latest. Version 0 deletes the subject.

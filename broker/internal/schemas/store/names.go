@@ -74,16 +74,3 @@ func checkReferenceContext(references []schemas.Reference, checked, actual strin
 	}
 	return nil
 }
-
-// isSelected reports whether a list includes a name.
-func isSelected(name string, req schemas.ListRequest) bool {
-	if req.Select == "" {
-		return strings.HasPrefix(name, req.Prefix)
-	}
-	context, subject := subjectname.Split(name)
-	if prefix, ok := strings.CutPrefix(req.Select, subjectname.Any); ok {
-		return strings.HasPrefix(subject, prefix)
-	}
-	selected, prefix := subjectname.Split(req.Select)
-	return context == selected && strings.HasPrefix(subject, prefix)
-}

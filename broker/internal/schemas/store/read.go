@@ -169,7 +169,7 @@ func (s *space) names(req schemas.ListRequest) ([]string, error) {
 		return []string{req.Subject}, nil
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.subjects)),
-		func(name string) bool { return !isSelected(name, req) }), nil
+		func(name string) bool { return !req.Selects(name) }), nil
 }
 
 // listSubjects counts a subject as deleted only if it has no live version.
