@@ -12,7 +12,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 )
 
-// Pulsar's clients move dead letters and retries themselves, with a consumer and a producer.
+// Pulsar's clients move dead letters and retries themselves, with a consumer and a producer. A non-persistent topic
+// is a log under another name, with the paths "producer" and "reader".
 var pulsarWays = ways{listener: "pulsar", in: []path{
 	{name: "producer", kinds: aLog, open: producing(0)},
 	{name: "delayed message", kinds: aLog, open: producing(time.Hour)},
@@ -25,6 +26,9 @@ var pulsarWays = ways{listener: "pulsar", in: []path{
 	}},
 	{name: "reader", kinds: aLog, open: func(t *trial) func() {
 		return t.dialPulsar().consume(&wire.Subscribe{Topic: namespace + t.name, Durable: new(false)})
+	}},
+	{name: "compacted reader", kinds: aLog, open: func(t *trial) func() {
+		return t.dialPulsar().consume(&wire.Subscribe{Topic: namespace + t.name, Durable: new(false), ReadCompacted: true})
 	}},
 	{name: "pattern", kinds: aLog, open: func(t *trial) func() {
 		c := t.dialPulsar()

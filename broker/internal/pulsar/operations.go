@@ -47,7 +47,10 @@ var (
 
 func checkAlter(g ops.Guard) error {
 	req := g.Arg.(*AlterRequest)
-	if req.Subscription == "" { // concerns all subscriptions
+	if req.Action == Truncate {
+		return g.Topic(api.OpDelete, req.Topic)
+	}
+	if req.Subscription == "" || req.Action == Compact { // concerns all subscriptions
 		return g.Topic(api.OpAlter, req.Topic)
 	}
 	return g.Group(api.OpRead, req.Subscription)

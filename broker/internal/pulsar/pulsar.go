@@ -79,6 +79,8 @@ type SubscribeRequest struct {
 	Ranges     []HashRange
 	OutOfOrder bool
 	Epoch      uint64
+	// ReadCompacted passes over the messages that compaction has removed.
+	ReadCompacted bool
 	// User is set by Subscribe.
 	User User
 	Client
@@ -168,6 +170,8 @@ type Leader interface {
 	AdmitProducer(names int) error
 	// SilentProducersMax is how many names that have long been silent the state may keep at the moment.
 	SilentProducersMax() int
+	// CheckBacklog returns ErrProducerHeld or ErrProducerRefused while a backlog quota keeps producers out.
+	CheckBacklog(ctx context.Context) error
 	// AddProducer lists a producer in Stats, from when admitted is closed until remove is called. Unloading the
 	// partition calls unload.
 	AddProducer(p ProducerStats, admitted <-chan struct{}, unload func()) (remove func())
@@ -227,6 +231,7 @@ func (f *Found) QuotaBytes() int { return f.PassedBytes }
 type Stats struct {
 	Start, End    record.Offset
 	Last          LastID
+	Compaction    CompactionStatus    `json:",omitzero"`
 	Subscriptions []SubscriptionStats // sorted by name
 	Producers     []ProducerStats     // oldest first
 }

@@ -99,8 +99,9 @@ func (k *consumer) attach(ctx context.Context, r *wire.Subscribe, t target) (err
 	if k.hasEpoch = k.hasEpoch && int64(*r.Epoch) >= 0; k.hasEpoch {
 		req.Epoch = *r.Epoch
 	}
+	req.ReadCompacted = r.ReadCompacted
+	k.Consumer, err = subscribeTo(ctx, t, &req)
 	k.target, k.group = t, req.Group()
-	k.Consumer, err = pulsar.Subscribe(ctx, t.broker, req)
 	return err
 }
 

@@ -41,6 +41,10 @@ func codeOf(err error) wire.Code {
 		return wire.ChecksumError
 	case errors.Is(err, admin.ErrIncompatible):
 		return wire.IncompatibleSchema
+	case errors.Is(err, pulsar.ErrProducerHeld):
+		return wire.BacklogHeld
+	case errors.Is(err, pulsar.ErrProducerRefused):
+		return wire.BacklogExceeded
 	case errors.Is(err, admin.ErrNoSchema):
 		return wire.TopicNotFound
 	case errors.Is(err, pulsar.ErrClosed), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):

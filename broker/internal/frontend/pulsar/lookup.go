@@ -116,8 +116,9 @@ func (c *conn) listTopics(ctx context.Context, r *wire.GetTopics) (any, error) {
 	}
 	response := &wire.GetTopicsResponse{RequestID: r.RequestID}
 	b, err := c.enter(ctx, tenant)
-	if err == nil && r.Mode != wire.NonPersistent {
-		response.Topics, err = c.server.admin.Topics(ctx, b, tenant, namespace)
+	if err == nil {
+		response.Topics, err = c.server.admin.Topics(ctx, b, tenant, namespace,
+			admin.Domains{Persistent: r.Mode != wire.NonPersistent, NonPersistent: r.Mode != wire.Persistent})
 	}
 	return response, err
 }

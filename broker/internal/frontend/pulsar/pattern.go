@@ -19,7 +19,7 @@ const (
 	patternSizeMax = 2000
 )
 
-// pattern selects topics by TENANT/NAMESPACE/TOPIC, without a partition's suffix.
+// pattern selects persistent topics by TENANT/NAMESPACE/TOPIC, without a partition's suffix.
 type pattern struct {
 	whole *regexp.Regexp
 	size  int
@@ -60,7 +60,7 @@ func patternSize(re *syntax.Regexp) int {
 
 func (p pattern) matches(n admin.Name) bool {
 	path := n.Tenant + "/" + n.Namespace + "/" + n.Local
-	return p.whole.FindString(path) == path
+	return !n.NonPersistent && p.whole.FindString(path) == path
 }
 
 // hashTopics sorts the names, and returns the hash that clients compare with their own.

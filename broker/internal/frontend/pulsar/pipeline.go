@@ -203,6 +203,9 @@ func (w *pipeline) unpack(entries []*entry, size int) *record.Builder {
 		if e.invalid = w.checkChunk(&e.metadata); e.invalid != nil {
 			return nil
 		}
+		if w.target.name.NonPersistent {
+			e.metadata.DeliverAt = 0 // Pulsar delivers such a message at once
+		}
 		if e.index = b.Len(); w.deduplicates && !w.progress.advance(&e.metadata) {
 			e.index = -1
 		} else if e.invalid = w.unpacker.Unpack(b, &e.metadata, e.payload); e.invalid != nil {

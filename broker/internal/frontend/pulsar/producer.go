@@ -82,6 +82,8 @@ func (p *producer) start(ctx context.Context, r *wire.Producer, t target) error 
 		return refuse(wire.NotAllowed, "a producer's name may have %d bytes", nameMax)
 	case len(wire.Marshal(nil, &wire.Producer{Metadata: r.Metadata})) > producerMetadataMax:
 		return refuse(wire.NotAllowed, "a producer's properties may have %d bytes", producerMetadataMax)
+	case t.name.NonPersistent && r.InitialSubscription != "":
+		return errNonPersistent
 	case p.mode > wire.ExclusiveWithFencing:
 		return refuse(wire.NotAllowed, "unknown access mode %d", p.mode)
 	}
@@ -92,6 +94,9 @@ func (p *producer) start(ctx context.Context, r *wire.Producer, t target) error 
 	}
 	if leader.Ledger() != t.Ledger { // the topic was recreated meanwhile
 		return errMoved
+	}
+	if err := leader.CheckBacklog(ctx); err != nil {
+		return err
 	}
 	version, err := c.server.admin.AddSchema(ctx, t.broker, t.name, schemaOf(r.Schema))
 	if err != nil {

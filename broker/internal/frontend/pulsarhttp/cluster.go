@@ -18,6 +18,9 @@ var clusters = []string{clusterName}
 
 func listClusters(*request) (any, error) { return clusters, nil }
 
+// runtimeConfiguration has the one setting of Pulsar's brokers that applies here. pulsar-admin lists clusters with it.
+func runtimeConfiguration(*request) (any, error) { return object{"clusterName": clusterName}, nil }
+
 func version(q *request) (any, error) { return textReply(q.host.Version), nil }
 
 func health(q *request) (any, error) {

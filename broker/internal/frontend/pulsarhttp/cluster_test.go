@@ -40,7 +40,7 @@ func start(t *testing.T, brokers int, tlsDir string) caller {
 		}
 	}})
 	c.cluster.Eventually("the feature level", func() error {
-		if c.cluster.Broker(1).Metadata(nil).Level < feature.Pulsar {
+		if c.cluster.Broker(1).Metadata(nil).Level < feature.PulsarPolicies {
 			return os.ErrNotExist
 		}
 		return nil
@@ -106,9 +106,10 @@ func TestCluster(t *testing.T) {
 	c.run(`
 		GET /admin/v3/functions/public/default -> 405 Functions
 		GET /admin/v3/transactions/coordinators -> 405 transactions
-		POST namespaces/public/default/messageTTL 5 -> 405 messageTTL
-		PUT namespaces/public/n {"message_ttl_in_seconds":5} -> 412 message_ttl_in_seconds
+		POST namespaces/public/default/maxConsumersPerTopic 5 -> 405 maxConsumersPerTopic
+		PUT namespaces/public/n {"max_consumers_per_topic":5} -> 412 max_consumers_per_topic
 		PUT namespaces/public/n {"replication_clusters":["a","b"]} -> 412 geo-replication
+		PUT namespaces/public/cli {"replication_clusters":["standalone"],"clusterThatCanDeleteNamespace":"standalone"} -> 204
 		PUT namespaces/public/n {"offload_threshold":-1,"schema_compatibility_strategy":"UNDEFINED"} -> 204
 		PUT persistent/public/n/own -> 204
 		PUT persistent/public/n/inherited -> 204
@@ -228,6 +229,21 @@ func TestTenantsAndACLs(t *testing.T) {
 		PUT namespaces/public/n -> 403
 		GET namespaces/acme -> 403
 		GET namespaces/none -> 403`)
+	allow := func(operation string) {
+		root.must(native.Admin().CreateACLs(t.Context(),
+			client.ACL{Resource: "topic", Name: "open", Principal: "User:ada", Host: "*", Operation: operation}))
+	}
+	allow("read")
+	as("ada").run(`
+		POST persistent/public/default/open/messageTTL?messageTTL=1 -> 403
+		PUT non-persistent/public/default/open -> 403
+		PUT persistent/public/default/open/compaction -> 403`)
+	allow("alter")
+	as("ada").run(`
+		PUT persistent/public/default/open/compaction -> 204
+		DELETE persistent/public/default/open/truncate -> 403`)
+	allow("delete")
+	as("ada").run(`DELETE persistent/public/default/open/truncate -> 204`)
 
 	root.must(native.Admin().DeleteTenant(t.Context(), "acme", true))
 	for _, o := range state().Catalog.All() {

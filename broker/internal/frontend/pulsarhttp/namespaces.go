@@ -14,12 +14,16 @@ const policiesBytesMax = 64 << 10
 type namespaceDocument struct {
 	admin.Policies
 	Clusters []string `json:"replication_clusters"`
+	Allowed  []string `json:"allowed_clusters"`
 }
 
-// knownFields are those of a namespaceDocument, and bundles, which only spread Pulsar's load.
+// knownFields are those of a namespaceDocument, and two without effect: bundles only spread Pulsar's load, and Java's
+// client derives clusterThatCanDeleteNamespace from the clusters.
 var knownFields = []string{"deduplicationEnabled", "retention_policies", "autoTopicCreationOverride", "properties",
 	"schema_compatibility_strategy", "schema_validation_enforced", "is_allow_auto_update_schema", "replication_clusters",
-	"bundles"}
+	"allowed_clusters", "message_ttl_in_seconds", "subscription_expiration_time_minutes", "backlog_quota_map",
+	"compaction_threshold", "persistence", "deduplicationSnapshotIntervalSeconds", "bundles",
+	"clusterThatCanDeleteNamespace"}
 
 func listNamespaces(q *request) (any, error) {
 	names, err := q.admin.Namespaces(q.ctx, q.broker, q.tenant)
@@ -49,7 +53,7 @@ func createNamespace(q *request) (any, error) {
 	if err := cmp.Or(q.decode(&doc), q.decode(&fields)); err != nil {
 		return nil, err
 	}
-	if err := checkClusters(doc.Clusters); err != nil {
+	if err := cmp.Or(checkClusters(doc.Clusters), checkClusters(doc.Allowed)); err != nil {
 		return nil, err
 	}
 	if !q.host.Secured {

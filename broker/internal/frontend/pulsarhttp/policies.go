@@ -15,6 +15,7 @@ const undefinedStrategy = "UNDEFINED"
 
 func policyRoutes() []route {
 	return slices.Concat(
+		backlogRoutes(),
 		field("deduplication", "deduplicationEnabled", nil, func(p *policies) **bool { return &p.Deduplicate }),
 		field("retention", "retention", nil, func(p *policies) **admin.Retention { return &p.Retention }),
 		field("autoTopicCreation", "", nil, func(p *policies) **admin.AutoCreation { return &p.AutoCreation }),
@@ -35,6 +36,10 @@ type policy struct {
 
 // field returns the routes of a policy that is replaced as a whole. fallback is shown while it is not set.
 func field[T any](ofNamespace, ofTopic string, fallback *T, at func(*policies) **T) []route {
+	return replaced(fallback, at).routes(ofNamespace, ofTopic)
+}
+
+func replaced[T any](fallback *T, at func(*policies) **T) policy {
 	return policy{
 		get: func(p *policies) any { return cmp.Or(*at(p), fallback) },
 		edit: func(q *request, p *policies) error {
@@ -44,12 +49,12 @@ func field[T any](ofNamespace, ofTopic string, fallback *T, at func(*policies) *
 			if err := q.decode(at(p)); err != nil {
 				return err
 			}
-			if err := p.Retention.Validate(); err != nil { // other invalid policies get 412
+			if err := cmp.Or(p.Retention.Validate(), p.Persistence.Validate()); err != nil { // other policies get 412
 				return refuse(http.StatusBadRequest, "%v", err)
 			}
 			return nil
 		},
-	}.routes(ofNamespace, ofTopic)
+	}
 }
 
 func editProperties(q *request, p *policies) error {

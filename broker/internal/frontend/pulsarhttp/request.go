@@ -81,7 +81,9 @@ func (q *request) number(name string) (int64, error) {
 }
 
 func (q *request) name() (admin.Name, error) {
-	return admin.ParseTopic(q.tenant + "/" + q.PathValue("namespace") + "/" + q.PathValue("topic"))
+	n, err := admin.ParseTopic(q.tenant + "/" + q.PathValue("namespace") + "/" + q.PathValue("topic"))
+	n.NonPersistent = q.nonPersistent()
+	return n, err
 }
 
 func (q *request) topic(create bool) (*admin.Topic, error) {

@@ -32,6 +32,7 @@ func routes() []route {
 		{"GetCluster", "GET" + v2 + "/clusters/" + clusterName, getCluster},
 		{"ListBrokers", "GET" + v2 + "/brokers", listBrokers},
 		{"ListBrokers", "GET" + v2 + "/brokers/" + clusterName, listBrokers},
+		{"GetConfiguration", "GET" + v2 + "/brokers/configuration/runtime", runtimeConfiguration},
 		{"Health", "GET" + v2 + "/brokers/health", health},
 		{"Health", "GET" + v2 + "/brokers/ready", health},
 		{"Version", "GET" + v2 + "/brokers/version", version},
@@ -52,8 +53,6 @@ func routes() []route {
 		{"ListTopics", "GET" + namespacePath + "/topics", listTopics},
 		{"ListTopics", "GET" + topicsPath, listTopics},
 		{"ListTopics", "GET" + topicsPath + "/partitioned", onNamespace(listPartitioned)},
-		{"ListTopics", "GET" + v2 + "/non-persistent/{tenant}/{namespace}", onNamespace(listNonPersistent)},
-		{"ListTopics", "GET" + v2 + "/non-persistent/{tenant}/{namespace}/partitioned", onNamespace(listNonPersistent)},
 		{"CreateTopic", "PUT" + topicPath, onNamespace(createTopic)},
 		{"CreateTopic", "PUT" + topicPath + "/partitions", onNamespace(createPartitioned)},
 		{"GetPartitions", "GET" + topicPath + "/partitions", getPartitions},
@@ -91,7 +90,8 @@ func routes() []route {
 
 func newRouter() *rest.Router[route] {
 	router := &rest.Router[route]{HeadAsGet: true}
-	for _, r := range routes() {
+	all := routes()
+	for _, r := range append(all, nonPersistentRoutes(all)...) {
 		method, path, _ := strings.Cut(r.pattern, " ")
 		router.Add(method, path, r)
 	}
@@ -117,7 +117,7 @@ func unsupported(q *request) (any, error) {
 	case "transactions":
 		what = "Pulsar transactions"
 	case "non-persistent":
-		what = "non-persistent topics"
+		what = "this call for non-persistent topics"
 	}
 	if strings.Contains(what, "/permissions") {
 		what = "Pulsar's permissions: use 'flotilla acl'"

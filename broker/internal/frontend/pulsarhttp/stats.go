@@ -30,7 +30,7 @@ func onPartition(handle func(*request, *admin.Topic, pulsar.Stats) (any, error))
 		case !t.Partitioned():
 		case strings.HasSuffix(strings.ToLower(q.Pattern), "stats"):
 			return nil, refuse(http.StatusNotFound, "%s is partitioned: use partitioned-stats", t.Name)
-		case strings.HasSuffix(q.Pattern, "lastMessageId"):
+		case strings.HasSuffix(q.Pattern, "lastMessageId"), strings.HasSuffix(q.Pattern, "compaction"):
 			return nil, refuse(http.StatusNotFound, "%v", errPartitioned)
 		default:
 			return nil, errPartitioned

@@ -15,18 +15,21 @@ var (
 )
 
 func listTopics(q *request) (any, error) {
-	if q.URL.Query().Get("mode") == "NON_PERSISTENT" {
-		return onNamespace(listNonPersistent)(q)
-	}
-	return q.admin.Topics(q.ctx, q.broker, q.tenant, q.PathValue("namespace"))
+	return q.admin.Topics(q.ctx, q.broker, q.tenant, q.PathValue("namespace"), q.domains())
 }
 
-// listNonPersistent is part of every listing by PulsarAdmin.
-func listNonPersistent(*request, *admin.Namespace) (any, error) { return []string{}, nil }
+// domains returns the topics that a listing asks for.
+func (q *request) domains() admin.Domains {
+	mode := q.URL.Query().Get("mode")
+	if q.nonPersistent() || mode == "NON_PERSISTENT" {
+		return admin.Domains{NonPersistent: true}
+	}
+	return admin.Domains{Persistent: true, NonPersistent: mode == "ALL"}
+}
 
-func listPartitioned(_ *request, ns *admin.Namespace) (any, error) {
+func listPartitioned(q *request, ns *admin.Namespace) (any, error) {
 	names := []string{}
-	for _, t := range ns.Topics() {
+	for _, t := range ns.Topics(q.domains()) {
 		if t.Partitioned() {
 			names = append(names, t.Name.String())
 		}

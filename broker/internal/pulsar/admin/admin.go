@@ -52,7 +52,10 @@ type scope struct {
 	prefix string
 }
 
-func (sc scope) topic(n Name) string { return topicName(sc.prefix, n.Namespace, n.Local) }
+func (sc scope) topic(n Name) string {
+	n.Tenant = sc.prefix
+	return n.stored()
+}
 
 // object is the name of a namespace in the catalog.
 func (sc scope) object(namespace string) string { return sc.key.Qualify(sc.prefix + "/" + namespace) }

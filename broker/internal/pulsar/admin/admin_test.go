@@ -14,14 +14,15 @@ var storedNames = map[string]string{
 	"a-partition-01": "a-partition-01", "a-partition-0-s-DLQ": "a-partition-0-s-DLQ",
 	"public/shop/a.b_c": "pulsar.public.shop.a.b_c", "a.b/c/d_x:": "pulsar.a_x2Eb.c.d_x5Fx_x3A",
 	"pulsar.a.b.c": "pulsar.public.default.pulsar.a.b.c", "__a": "pulsar.public.default.__a",
-	"@é": "pulsar.public.default._x40_xC3_xA9",
-	"":   "", "a/b": "", "a/b/c/d": "", "persistent://a": "", "non-persistent://a/b/c": "", "@a@/b/c": "",
+	"@é": "pulsar.public.default._x40_xC3_xA9", "non-persistent://a/b/c": "pulsar._x.a.b.c",
+	"_x/a/b.c": "pulsar._x5Fx.a.b.c", "non-persistent://a": "",
+	"": "", "a/b": "", "a/b/c/d": "", "persistent://a": "", "@a@/b/c": "",
 }
 
 func TestStoredNames(t *testing.T) {
 	for text, want := range storedNames {
 		n, err := ParseTopic(text)
-		if got := topicName(n.Tenant, n.Namespace, n.Local); (err != nil) != (want == "") || err == nil && got != want {
+		if got := n.stored(); (err != nil) != (want == "") || err == nil && got != want {
 			t.Errorf("%q: got %q, %v; want %q", text, got, err, want)
 		}
 	}
@@ -37,12 +38,10 @@ func FuzzNames(f *testing.F) {
 			return
 		}
 		again, _ := ParseTopic(n.String())
-		topic := topicName(n.Tenant, n.Namespace, n.Local)
-		local, ok := localName(n.Tenant, n.Namespace, topic)
-		_, inDefault := localName(Public, DefaultNamespace, topic)
-		if again != n || !ok || local != n.Local || strings.TrimFunc(topic, legal) != "" ||
-			inDefault != (n.Tenant == Public && n.Namespace == DefaultNamespace) {
-			t.Fatalf("%v is stored as %q, and returns as %q", n, topic, local)
+		topic := n.stored()
+		found, ok := nameOf(topic)
+		if again != n || !ok || found != n.At(-1) || strings.TrimFunc(topic, legal) != "" {
+			t.Fatalf("%v is stored as %q, and returns as %v", n, topic, found)
 		}
 	})
 }

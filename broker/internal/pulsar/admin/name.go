@@ -19,12 +19,14 @@ const (
 
 const (
 	scheme          = "persistent://"
+	schemeNegation  = "non-"
 	partitionSuffix = "-partition-"
 	nameBytesMax    = 512
 
-	// These two are part of stored topic names.
-	longPrefix = "pulsar."
-	escapeMark = "_x"
+	// These are part of stored topic names. No escaped tenant is a bare escapeMark.
+	longPrefix          = "pulsar."
+	escapeMark          = "_x"
+	nonPersistentPrefix = longPrefix + escapeMark + "."
 )
 
 var entityName = regexp.MustCompile(`^[-=:.\w]{1,100}$`)
@@ -33,14 +35,15 @@ var entityName = regexp.MustCompile(`^[-=:.\w]{1,100}$`)
 type Name struct {
 	Tenant, Namespace, Local string
 	Partition                int32 // -1 without -partition-N
+	NonPersistent            bool
 }
 
-// ParseTopic accepts TOPIC, TENANT/NAMESPACE/TOPIC and persistent://TENANT/NAMESPACE/TOPIC. CodeInvalidTopic.
+// ParseTopic accepts TOPIC, TENANT/NAMESPACE/TOPIC and [non-]persistent://TENANT/NAMESPACE/TOPIC. CodeInvalidTopic.
 func ParseTopic(text string) (Name, error) {
-	if strings.HasPrefix(text, "non-"+scheme) {
-		return Name{}, api.Errorf(api.CodeInvalidTopic, "non-persistent topics are not supported: use %s", scheme)
+	path, nonPersistent := strings.CutPrefix(text, schemeNegation+scheme)
+	if !nonPersistent {
+		path = strings.TrimPrefix(text, scheme)
 	}
-	path := strings.TrimPrefix(text, scheme)
 	if !strings.Contains(text, "/") {
 		path = Public + "/" + DefaultNamespace + "/" + text
 	}
@@ -50,7 +53,7 @@ func ParseTopic(text string) (Name, error) {
 		return Name{}, api.Errorf(api.CodeInvalidTopic,
 			"invalid topic name %.200q: use %sTENANT/NAMESPACE/TOPIC, of up to %d bytes", text, scheme, nameBytesMax)
 	}
-	n := Name{parts[0], parts[1], parts[2], -1}
+	n := Name{parts[0], parts[1], parts[2], -1, nonPersistent}
 	if at := strings.LastIndex(n.Local, partitionSuffix); at > 0 {
 		digits := n.Local[at+len(partitionSuffix):]
 		if i, err := strconv.ParseUint(digits, 10, 31); err == nil && strconv.FormatUint(i, 10) == digits {
@@ -62,6 +65,9 @@ func ParseTopic(text string) (Name, error) {
 
 func (n Name) String() string {
 	text := scheme + n.Tenant + "/" + n.Namespace + "/" + n.Local
+	if n.NonPersistent {
+		text = schemeNegation + text
+	}
 	if n.Partition >= 0 {
 		text += partitionSuffix + strconv.Itoa(int(n.Partition))
 	}
@@ -74,23 +80,44 @@ func (n Name) At(partition int32) Name {
 	return n
 }
 
-// topicName returns the name that other protocols use. Different arguments give different names.
-func topicName(tenant, namespace, local string) string {
-	plain := !strings.ContainsFunc(local, func(r rune) bool { return !legal(r) }) && strings.Trim(local, ".") != "" &&
-		!strings.HasPrefix(local, longPrefix) && !strings.HasPrefix(local, "__")
-	if plain && tenant == Public && namespace == DefaultNamespace {
-		return local
+// stored returns the name that other protocols use for the whole topic. Different topics have different names.
+func (n Name) stored() string {
+	long := escape(n.Tenant, true) + "." + escape(n.Namespace, true) + "." + escape(n.Local, false)
+	switch {
+	case n.NonPersistent:
+		return nonPersistentPrefix + long
+	case n.Tenant == Public && n.Namespace == DefaultNamespace && plain(n.Local):
+		return n.Local
 	}
-	return longPrefix + escape(tenant, true) + "." + escape(namespace, true) + "." + escape(local, false)
+	return longPrefix + long
 }
 
-// localName is the inverse of topicName. It returns false for a topic outside the namespace.
-func localName(tenant, namespace, topic string) (string, bool) {
-	local := topic
-	if parts := strings.SplitN(topic, ".", 4); len(parts) == 4 && strings.HasPrefix(topic, longPrefix) {
-		local, _ = url.PathUnescape(strings.ReplaceAll(parts[3], escapeMark, "%"))
+func plain(local string) bool {
+	return !strings.ContainsFunc(local, func(r rune) bool { return !legal(r) }) && strings.Trim(local, ".") != "" &&
+		!strings.HasPrefix(local, longPrefix) && !strings.HasPrefix(local, "__")
+}
+
+// nameOf is the inverse of Name.stored. It returns false for a topic that Pulsar's clients cannot name.
+func nameOf(topic string) (Name, bool) {
+	n := Name{Tenant: Public, Namespace: DefaultNamespace, Local: topic, Partition: -1}
+	if plain(topic) {
+		return n, true
 	}
-	return local, local != "" && topicName(tenant, namespace, local) == topic
+	long, nonPersistent := strings.CutPrefix(topic, nonPersistentPrefix)
+	if !nonPersistent {
+		long = strings.TrimPrefix(topic, longPrefix)
+	}
+	parts := strings.SplitN(long, ".", 3)
+	if len(parts) != 3 {
+		return Name{}, false
+	}
+	n = Name{unescape(parts[0]), unescape(parts[1]), unescape(parts[2]), -1, nonPersistent}
+	return n, n.Local != "" && n.stored() == topic
+}
+
+func unescape(text string) string {
+	text, _ = url.PathUnescape(strings.ReplaceAll(text, escapeMark, "%"))
+	return text
 }
 
 func legal(r rune) bool {

@@ -73,7 +73,7 @@ func (s *Service) namespacesOf(sc scope) (names []string) {
 // CreateNamespace creates a namespace. CodeDuplicateResource.
 func (s *Service) CreateNamespace(ctx context.Context, b api.Broker, tenant, name string, p Policies) error {
 	sc, err := s.enter(ctx, b, tenant)
-	if err = cmp.Or(err, checkEntity("namespace", name)); err != nil {
+	if err = cmp.Or(err, checkEntity("namespace", name), s.checkPolicies(p)); err != nil {
 		return err
 	}
 	switch names := s.namespacesOf(sc); {
@@ -102,6 +102,9 @@ func (ns *Namespace) Delete(ctx context.Context) error {
 // SetPolicies stores the policies, and then gives a new retention to the Pulsar topics without their own. After a
 // failure between the two, setting the retention again completes the change.
 func (ns *Namespace) SetPolicies(ctx context.Context, p Policies) error {
+	if err := ns.service.checkPolicies(p); err != nil {
+		return err
+	}
 	err := write(ctx, ns.broker, namespaces.Put(ns.object(ns.name), p).If(ns.version))
 	if err != nil || p.Retention == ns.Policies.Retention {
 		return err
@@ -109,7 +112,7 @@ func (ns *Namespace) SetPolicies(ctx context.Context, p Policies) error {
 	set, unset := p.Retention.settings()
 	for _, n := range ns.AllNames() {
 		t, err := ns.find(n)
-		if err == nil && !t.foreign && t.Own.Retention == nil {
+		if err == nil && !t.foreign && !n.NonPersistent && t.Own.Retention == nil {
 			_, err = ns.broker.AlterTopic(ctx, api.AlterTopicRequest{Name: t.Topic, Set: set, Unset: unset})
 		}
 		if err != nil && !Missing(err) {
@@ -132,8 +135,9 @@ func (ns *Namespace) AllNames() []Name {
 func (ns *Namespace) Names(stored []string) (names []Name) {
 	for _, name := range stored {
 		key, topic := tenancy.Split(name)
-		if local, ok := localName(ns.prefix, ns.name, topic); ok && key == ns.key {
-			names = append(names, Name{ns.tenant, ns.name, local, -1})
+		if n, ok := nameOf(topic); ok && key == ns.key && n.Tenant == ns.prefix && n.Namespace == ns.name {
+			n.Tenant = ns.tenant
+			names = append(names, n)
 		}
 	}
 	slices.SortFunc(names, func(a, b Name) int { return cmp.Compare(a.Local, b.Local) })
@@ -141,9 +145,9 @@ func (ns *Namespace) Names(stored []string) (names []Name) {
 }
 
 // Topics lists the topics that the caller may describe.
-func (ns *Namespace) Topics() (topics []Topic) {
+func (ns *Namespace) Topics(d Domains) (topics []Topic) {
 	for _, n := range ns.AllNames() {
-		if t, visible := ns.Visible(n); visible {
+		if t, visible := ns.Visible(n); visible && d.Has(n) {
 			topics = append(topics, t)
 		}
 	}

@@ -39,6 +39,7 @@ type Policies struct {
 	SchemaRequired   *bool             `json:"schema_validation_enforced,omitempty"`
 	SchemaAutoUpdate *bool             `json:"is_allow_auto_update_schema,omitempty"`
 	Properties       map[string]string `json:"properties,omitempty"`
+	BacklogPolicies
 }
 
 // Retention limits the acknowledged messages of a partition. -1 means no limit.
@@ -70,7 +71,7 @@ func (p *Policies) validate() error {
 	if c := p.Compatibility; c != nil && strategies[*c] == "" {
 		return fmt.Errorf("unknown schema compatibility strategy %.40q", *c)
 	}
-	return p.Retention.Validate()
+	return cmp.Or(p.Retention.Validate(), p.BacklogPolicies.validate(), p.checkQuotasWithin(p.Retention))
 }
 
 // inherit fills in what a topic does not set.
@@ -80,6 +81,7 @@ func (p Policies) inherit(namespace Policies) Policies {
 	p.Compatibility = cmp.Or(p.Compatibility, namespace.Compatibility)
 	p.SchemaRequired = cmp.Or(p.SchemaRequired, namespace.SchemaRequired)
 	p.SchemaAutoUpdate = cmp.Or(p.SchemaAutoUpdate, namespace.SchemaAutoUpdate)
+	p.BacklogPolicies = p.BacklogPolicies.inherit(namespace.BacklogPolicies)
 	return p
 }
 
@@ -94,7 +96,8 @@ func (p Policies) WithDefaults(settings []api.TopicSetting) Policies {
 		return -1
 	}
 	retention := Retention{int32(min(limit("retention.ms", 60_000), math.MaxInt32)), limit("retention.bytes", 1<<20)}
-	return p.inherit(Policies{Deduplicate: new(false), Retention: &retention, Compatibility: new(defaultStrategy)})
+	return p.inherit(Policies{Deduplicate: new(false), Retention: &retention, Compatibility: new(defaultStrategy),
+		BacklogPolicies: backlogDefaults()})
 }
 
 // settings returns the changes to a topic's settings that put r in force. r may be nil.

@@ -63,8 +63,10 @@ func (s *Service) Subject(ctx context.Context, b api.Broker, n Name) (*Subject, 
 }
 
 func (t *Topic) subject() *Subject {
+	n := t.Name
+	n.NonPersistent = false // as in Pulsar, the name of a schema has no domain
 	return &Subject{valueOr(t.Applied.Compatibility, defaultStrategy), t, schemas.Client(t.ns.broker),
-		t.ns.topic(t.Name) + "-value"}
+		t.ns.topic(n) + "-value"}
 }
 
 func (s *Subject) scoped(ctx context.Context) context.Context {

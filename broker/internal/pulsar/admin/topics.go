@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -12,6 +13,9 @@ import (
 
 // batchBytes is the default of Service.BatchBytes. It leaves room to unpack Pulsar's largest batch, of 5 MiB.
 const batchBytes = 8 << 20
+
+// nonPersistentSegmentBytes is small, because deleted records stay on the disk until their segment is full.
+const nonPersistentSegmentBytes = 16 << 20
 
 // Topic is a topic, or one of its partitions, as one caller has found it.
 type Topic struct {
@@ -67,6 +71,9 @@ type DeduplicationCache struct {
 
 // DeduplicatesNow is like Deduplicate, but follows the changes of policies that this broker has learned of since.
 func (t *Topic) DeduplicatesNow(last *DeduplicationCache) bool {
+	if t.Name.NonPersistent {
+		return false
+	}
 	ofTopic, ofCluster, namespace := t.ns.objectsOf(t.Name), t.ns.service.clusterObjects(), t.ns.object(t.ns.name)
 	if topicObjects.Version(ofTopic, "") == last.topicVersion &&
 		namespaces.Version(ofCluster, namespace) == last.namespaceVersion {
@@ -90,10 +97,10 @@ func (ns *Namespace) find(n Name) (Topic, error) {
 	}
 	partitions := found[0].Partitions
 	e, err := ns.topicObject(n)
-	t := Topic{TopicPartition: tp, Name: n, Own: e.Value.Policies, Applied: e.Value.inherit(ns.Policies),
+	t := Topic{TopicPartition: tp, Name: n, Own: e.Value.Policies, Applied: applied(e, ns.Policies),
 		ns: ns, id: found[0].ID, version: e.Version, foreign: e.Version == 0 || e.Value.Foreign}
-	if t.foreign {
-		t.Applied.Retention = t.Own.Retention
+	if n.NonPersistent {
+		t.Applied.Deduplicate = nil
 	}
 	if e.Value.Partitioned || len(partitions) > 1 {
 		t.Partitions = len(partitions)
@@ -106,14 +113,22 @@ func (ns *Namespace) find(n Name) (Topic, error) {
 	return t, err
 }
 
+// Domains selects the topics of a listing.
+type Domains struct{ Persistent, NonPersistent bool }
+
+// Has reports whether a topic is selected.
+func (d Domains) Has(n Name) bool {
+	return n.NonPersistent && d.NonPersistent || !n.NonPersistent && d.Persistent
+}
+
 // Topics returns the full names of a namespace's non-partitioned topics and partitions.
-func (s *Service) Topics(ctx context.Context, b api.Broker, tenant, namespace string) ([]string, error) {
+func (s *Service) Topics(ctx context.Context, b api.Broker, tenant, namespace string, d Domains) ([]string, error) {
 	ns, err := s.Namespace(ctx, b, tenant, namespace)
 	if err != nil {
 		return nil, err
 	}
 	names := []string{}
-	for _, t := range ns.Topics() {
+	for _, t := range ns.Topics(d) {
 		for _, part := range t.Parts() {
 			names = append(names, part.Name.String())
 		}
@@ -128,7 +143,13 @@ func (ns *Namespace) CreateTopic(ctx context.Context, n Name, partitions int32, 
 	}
 	settings := map[string]string{"max.message.bytes": strconv.Itoa(ns.service.BatchBytes)}
 	retention, _ := ns.Policies.Retention.settings()
-	maps.Copy(settings, retention)
+	if !n.NonPersistent {
+		maps.Copy(settings, retention)
+	} else if err := ns.service.checkLevel("a non-persistent topic"); err != nil {
+		return err
+	} else {
+		settings["segment.bytes"] = strconv.Itoa(nonPersistentSegmentBytes)
+	}
 	object := topicObject{Partitioned: partitions > 0, Policies: Policies{Properties: properties}}
 	_, err := ns.broker.CreateTopic(ctx, api.CreateTopicRequest{
 		Name: ns.visited.Qualify(ns.topic(n)), Partitions: max(partitions, 1), Settings: settings, AllowCollision: true,
@@ -160,6 +181,9 @@ func (t *Topic) Parts() []Part {
 
 // SetPolicies replaces the topic's own policies.
 func (t *Topic) SetPolicies(ctx context.Context, p Policies) error {
+	if err := t.ns.service.checkPolicies(p); err != nil {
+		return err
+	}
 	req := api.AlterTopicRequest{Name: t.Topic,
 		Objects: []api.ObjectWrite{topicObjects.Put("", topicObject{t.Partitions > 0, t.foreign, p}).If(t.version)}}
 	if p.Retention != t.Own.Retention {
@@ -176,6 +200,11 @@ func (t *Topic) SetPolicies(ctx context.Context, p Policies) error {
 func (t *Topic) Delete(ctx context.Context) error {
 	if err := t.ns.broker.DeleteTopic(ctx, api.DeleteTopicRequest{Name: t.Topic, ID: t.id}); err != nil {
 		return err
+	}
+	twin := t.Name
+	twin.NonPersistent = !twin.NonPersistent
+	if slices.Contains(t.ns.AllNames(), twin.At(-1)) { // the two share their schemas
+		return nil
 	}
 	if _, err := t.subject().Delete(ctx, true); err != ErrNoSchema && schemas.CodeOf(err) == 0 {
 		return err

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -125,8 +126,11 @@ func (l *leader) alter(ctx context.Context, req pulsar.AlterRequest, by *consume
 	if err := l.checkLedger(req.Ledger); err != nil {
 		return err
 	}
+	if req.Action == pulsar.Truncate || req.Action == pulsar.Compact {
+		return l.alterPartition(ctx, req.Action)
+	}
 	properties, err := encodeProperties(req.Properties)
-	if err != nil {
+	if err := cmp.Or(err, checkReserved(req)); err != nil {
 		return err
 	}
 	if req.Action == pulsar.Create {
@@ -152,6 +156,7 @@ func (l *leader) alter(ctx context.Context, req pulsar.AlterRequest, by *consume
 			_, err = l.create(key{name: req.Subscription}, true, at, properties)
 		case req.Action == pulsar.Unload && req.Subscription == "":
 			l.closeProducers()
+			l.policy.loadedAt = l.log.Offsets().Stable
 			for _, s := range l.subscriptions {
 				s.locked(s.unload)
 			}

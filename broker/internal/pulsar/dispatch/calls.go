@@ -98,7 +98,8 @@ func ask[Resp any](
 // AlterPulsarSubscription implements pulsar.Operations.
 func (s *Service) AlterPulsarSubscription(ctx context.Context, req pulsar.AlterRequest) (none struct{}, err error) {
 	req.Subscription = localName(req.Ref)
-	if err := checkName(req.Subscription); err != nil && req.Action != pulsar.Unload {
+	nameless := req.Action == pulsar.Unload || req.Action == pulsar.Truncate || req.Action == pulsar.Compact
+	if err := checkName(req.Subscription); err != nil && !nameless {
 		return none, err
 	}
 	if req.Action == pulsar.Skip { // in two steps, so that a retry does not skip twice

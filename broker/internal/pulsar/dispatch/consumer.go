@@ -66,7 +66,7 @@ func (c *consumer) available() bool {
 // send puts an entry into the outbox, and returns the permits that it has used.
 func (c *consumer) send(w *window, e pulsar.Entry, redeliveries uint32) (messages int64) {
 	s, o := c.sub, &c.outbox
-	messages, e.AckSet = s.unacknowledged(&e)
+	messages, e.AckSet = c.pending(&e)
 	e.Redeliveries = redeliveries
 	if o.last != w {
 		o.last, o.before, o.memory = w, o.memory, o.memory+w.memory
@@ -190,7 +190,7 @@ func (c *consumer) LastID(ctx context.Context) (pulsar.LastID, error) {
 	if err := s.leader.confirm(ctx); err != nil {
 		return pulsar.LastID{}, err
 	}
-	last, err := s.leader.lastID(ctx)
+	last, err := c.lastID(ctx)
 	s.locked(func() { last.MarkDelete = s.markDelete(last) })
 	return last, err
 }

@@ -238,7 +238,7 @@ func (s *subscription) advance(w *window, dueMs int64) bool {
 		if s.stopsAtPage() {
 			return false
 		}
-		s.next = s.acked.Missing(s.next)
+		s.next = c.nextVisible(s.acked.Missing(s.next))
 		if !w.covers(s.next) {
 			return true
 		}
@@ -275,6 +275,10 @@ func (s *subscription) offer(w *window, e *pulsar.Entry, c *consumer, dueMs int6
 	it := s.newItem(e)
 	if !s.shared() {
 		if len(c.req.Ranges) > 0 && !c.covers(hashOf(&e.Records[0])) {
+			return
+		}
+		e = c.visible(e)
+		if e == nil {
 			return
 		}
 		if messages := c.send(w, *e, 0); !s.full() {

@@ -49,6 +49,8 @@
 // Each leader has one goroutine in write, which also sends the receipts. Each subscription has one in dispatch while it
 // has consumers. All end with the term. The consumer's methods run on the goroutines of the front end.
 //
-// The lock order is leader.control, subscription.mu, leader.mu. Nobody reads records or proposes a command while
-// holding subscription.mu, so a slow disk or quorum blocks only the calls that need it.
+// One goroutine per broker enforces the policies (enforce.go), and a compaction has one in its term (compact.go).
+//
+// The lock order is policyState.lock, leader.control, subscription.mu, leader.mu. Nobody reads records or proposes a
+// command while holding subscription.mu, so a slow disk or quorum blocks only the calls that need it.
 package dispatch

@@ -48,6 +48,8 @@ type leader struct {
 	control       chan struct{}
 	subscriptions map[key]*subscription
 
+	policy policyState
+
 	mu      sync.Mutex
 	dirty   []*subscription
 	waiters []func(error)
@@ -60,6 +62,7 @@ func newLeader(
 	l := &leader{service: s, term: t, tp: tp, ledger: ledger, log: log, machine: c.Machine, account: c.account,
 		subscriptions: map[key]*subscription{}, changed: make(chan struct{}, 1),
 		awaited: make(chan struct{}, 1), control: make(chan struct{}, 1)}
+	l.policy.lock, l.policy.loadedAt = make(chan struct{}, 1), log.Offsets().Stable
 	for name, c := range l.machine.Cursors() {
 		l.subscriptions[key{name: name}] = newSubscription(l, name, true, c)
 	}

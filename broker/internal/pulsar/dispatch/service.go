@@ -28,12 +28,16 @@ type Service struct {
 
 	delayedMax int
 	pageWrites atomic.Int64
+
+	clocks     Clocks
+	compacting chan struct{} // is full while a compaction runs
 }
 
 // New returns a service that answers the calls of other brokers. memoryLimit is the broker's, or 0. delayed, unless it
 // is 0, replaces the number of scheduled entries that a subscription keeps in memory.
-func New(r *route.Router, memoryLimit int64, delayed int) *Service {
-	s := &Service{route: r, budget: cmp.Or(memoryLimit/16, 256<<20), delayedMax: cmp.Or(delayed, delayedMax)}
+func New(r *route.Router, memoryLimit int64, delayed int, clocks Clocks) *Service {
+	s := &Service{route: r, budget: cmp.Or(memoryLimit/16, 256<<20), delayedMax: cmp.Or(delayed, delayedMax),
+		clocks: clocks, compacting: make(chan struct{}, 1)}
 	s.handleCalls()
 	return s
 }
@@ -188,6 +192,9 @@ func (s *Service) SubscribePulsar(ctx context.Context, req pulsar.SubscribeReque
 	req.Subscription = localName(req.Ref)
 	if err := checkConsumer(&req); err != nil {
 		return nil, err
+	}
+	if req.Subscription == pulsar.CompactionSubscription {
+		return nil, errCompactionName
 	}
 	l, err := s.leader(ctx, req.TopicPartition)
 	if err != nil {

@@ -20,6 +20,7 @@ func (l *leader) describe(ctx context.Context, _ struct{}) (pulsar.Stats, error)
 	}
 	offsets := l.log.Offsets()
 	out := pulsar.Stats{Start: offsets.LogStart, End: offsets.Stable, Last: last, Producers: l.listProducers()}
+	out.Compaction = l.compactionStatus()
 	err = l.controlled(func() error {
 		l.sweep()
 		keys := slices.SortedFunc(maps.Keys(l.subscriptions),

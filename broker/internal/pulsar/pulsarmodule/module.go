@@ -30,6 +30,8 @@ type Module struct {
 	route      *route.Router
 	service    *dispatch.Service
 	copier     module.Copier
+
+	runWhenReady func(name string, loop func(context.Context))
 }
 
 // New returns the module. delayedMax, unless it is 0, replaces the number of scheduled messages that a subscription
@@ -38,14 +40,14 @@ func New(delayedMax int) *Module { return &Module{delayedMax: delayedMax} }
 
 // Open creates the service.
 func (m *Module) Open(h *module.Host) {
-	m.route = h.Route
-	m.service = dispatch.New(h.Route, h.Memory.Limit, m.delayedMax)
+	m.route, m.runWhenReady = h.Route, h.RunWhenReady
+	m.service = dispatch.New(h.Route, h.Memory.Limit, m.delayedMax, dispatch.Clocks{Now: h.Now, Believed: h.Believed})
 	m.copier = partitioncopy.New(h.Route, m.service.Mirrored())
 	h.Metrics.LookAtPulsar(m.service.TrackedBytes, m.service.PageWrites)
 }
 
-// Start does nothing, because a partition's dispatcher starts with its first request.
-func (*Module) Start() {}
+// Start begins to enforce the policies. A partition's dispatcher starts with its first request.
+func (m *Module) Start() { m.runWhenReady("Pulsar policies", m.service.Enforce) }
 
 // Flush does nothing, because the module keeps nothing outside the leaders of partitions.
 func (*Module) Flush(context.Context) {}

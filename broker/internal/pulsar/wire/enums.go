@@ -12,6 +12,8 @@ const (
 	AuthorizationError   Code = 4
 	ConsumerBusy         Code = 5
 	ServiceNotReady      Code = 6
+	BacklogHeld          Code = 7 // ProducerBlockedQuotaExceededError
+	BacklogExceeded      Code = 8 // ProducerBlockedQuotaExceededException
 	ChecksumError        Code = 9
 	UnsupportedVersion   Code = 10
 	TopicNotFound        Code = 11
@@ -43,8 +45,11 @@ const (
 	LookupFailed  = 2
 )
 
-// NonPersistent is the GetTopics.Mode that excludes persistent topics.
-const NonPersistent = 1
+// Values of GetTopics.Mode. Any other selects all topics.
+const (
+	Persistent    = 0
+	NonPersistent = 1
+)
 
 // AutoConsume is the Schema.Type of a consumer that accepts any schema.
 const AutoConsume = 21

@@ -1,0 +1,19 @@
+package dispatch
+
+import (
+	"context"
+
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/partition"
+)
+
+// EnforceOnce is one round of Service.Enforce for a partition. It takes times that the admin API cannot express.
+func EnforceOnce(ctx context.Context, l pulsar.Leader, p pulsar.Policies) error {
+	return l.(*leader).enforce(ctx, p)
+}
+
+// Demote makes a partition read-only, as a switchover does.
+func Demote(ctx context.Context, l pulsar.Leader) error {
+	_, err := l.(*leader).log.SetRole(ctx, partition.Role{Mode: partition.ModeReadOnly, Epoch: 1})
+	return err
+}
