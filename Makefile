@@ -214,10 +214,12 @@ conformance-mqtt: build ## Run Paho and Mosquitto's clients while brokers are ki
 	@bin/mqtt-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/conformance/mqtt/requirements.txt
 	$(GO) -C scripts/conformance/mqtt test -count=1 -v . $(ARGS)
 
-conformance-pulsar: build ## Run Pulsar's Java client and pulsar-perf while brokers are killed (needs Java and Maven)
+conformance-pulsar: build ## Run Pulsar's Java client and pulsar-perf while brokers are killed, and pulsar-admin (needs Java and Maven)
 	@test -d bin/pulsar-jars || mvn -q -B -f scripts/conformance/pulsar/pom.xml dependency:copy-dependencies \
 		-DoutputDirectory='$(CURDIR)/bin/pulsar-jars'
-	javac -encoding UTF-8 -proc:none -cp 'bin/pulsar-jars/*' -d bin/pulsar-classes scripts/conformance/pulsar/*.java
+	@test -d bin/pulsar-admin-jars || mvn -q -B -f scripts/conformance/pulsar/admin.xml dependency:copy-dependencies \
+		-DoutputDirectory='$(CURDIR)/bin/pulsar-admin-jars'
+	javac -encoding UTF-8 -proc:none -cp 'bin/pulsar-jars/*:bin/pulsar-admin-jars/*' -d bin/pulsar-classes scripts/conformance/pulsar/*.java
 	$(GO) -C scripts/conformance/pulsar test -count=1 -v . $(ARGS)
 
 conformance-kinesis: build ## Run the AWS SDKs against the Kinesis listener (needs Java, Maven, Python and npm)

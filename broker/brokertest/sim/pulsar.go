@@ -32,6 +32,7 @@ var (
 //   - A restored cluster has the subscriptions, and no cursor is past the end of the log.
 type pulsarWork struct {
 	stop, stopped atomic.Bool
+	policies      pulsarPoliciesWork
 
 	mu     sync.Mutex
 	stored map[record.Offset]string // keys; empty for delayed messages
@@ -52,7 +53,8 @@ func (w *pulsarWork) locked(f func()) {
 
 func withPulsar(p Plan) Plan {
 	p.Pulsar, p.Pace, p.Absent = true, 100*milli, allWork
-	p.MustCheck = []string{"Pulsar deliveries", "Pulsar receipts", "partly acknowledged batches", "Pulsar messages"}
+	p.MustCheck = []string{"Pulsar deliveries", "Pulsar receipts", "partly acknowledged batches", "Pulsar messages",
+		"compacted tables"}
 	return p
 }
 
@@ -100,7 +102,7 @@ func (r *run) startPulsar() error {
 			}
 		}
 	})
-	return nil
+	return r.startPulsarPolicies()
 }
 
 func (r *run) producePulsar(b api.Broker, n int) {
@@ -231,6 +233,7 @@ func (r *run) endPulsar() error {
 		}
 		return err
 	})
+	err = errors.Join(err, r.endPulsarPolicies())
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r.checked("Pulsar messages", len(w.stored))

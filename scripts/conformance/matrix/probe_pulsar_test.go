@@ -10,7 +10,8 @@ import (
 )
 
 func pulsarStates() []*state {
-	return []*state{pulsarSubscription(), pulsarMessageIDs(), pulsarDeduplication(), pulsarPolicies(), pulsarSchemas()}
+	return []*state{pulsarSubscription(), pulsarMessageIDs(), pulsarDeduplication(), pulsarPolicies(), pulsarSchemas(),
+		pulsarCompaction()}
 }
 
 func (s *session) pulsar() (pulsar.Client, error) {

@@ -1,4 +1,5 @@
-// Package conformance runs Pulsar's Java client and pulsar-perf against broker processes: 'make conformance-pulsar'.
+// Package conformance runs Pulsar's Java client, pulsar-admin and pulsar-perf against broker processes:
+// 'make conformance-pulsar'.
 package conformance
 
 import (
@@ -23,7 +24,11 @@ var compare = flag.Bool("pulsar", false, "also run the programs against a standa
 type target struct{ service, admin string }
 
 func java(t testing.TB, args ...string) *exec.Cmd {
-	argv := []string{"java", "-cp", clienttest.Built("pulsar-classes") + ":" + clienttest.Built("pulsar-jars/*"),
+	jars := "pulsar-jars/*"
+	if args[0] == "Administration" { // pulsar-admin needs the libraries of its own release
+		jars = "pulsar-admin-jars/*"
+	}
+	argv := []string{"java", "-cp", clienttest.Built("pulsar-classes") + ":" + clienttest.Built(jars),
 		"-Dlog4j2.configurationFile=log4j2.properties", "-Djava.io.tmpdir=" + t.TempDir(),
 		"-Dio.netty.tryReflectionSetAccessible=true"}
 	for _, name := range []string{"java.io", "java.nio", "java.util.zip", "jdk.internal.misc", "sun.net"} {
@@ -77,12 +82,17 @@ func TestJava(t *testing.T) {
 	t.Run("kills", func(t *testing.T) { t.Log(c.UnderKills(t, "ready", java(t, "Ledger", at.service, at.admin))) })
 }
 
+func TestAdministration(t *testing.T) {
+	_, at := startFlotilla(t)
+	t.Log(clienttest.Output(t, java(t, "Administration", at.service, at.admin)))
+}
+
 func TestPulsarAgrees(t *testing.T) {
 	if !*compare {
 		t.Skip("needs -pulsar")
 	}
 	at := startPulsar(t)
-	for _, program := range []string{"Features", "Ledger"} {
+	for _, program := range []string{"Features", "Ledger", "Administration"} {
 		t.Run(program, func(t *testing.T) { t.Log(clienttest.Output(t, java(t, program, at.service, at.admin))) })
 	}
 }

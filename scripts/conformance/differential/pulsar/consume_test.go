@@ -61,7 +61,7 @@ func (s *session) consumerOptions(call harness.Call) pulsar.ConsumerOptions {
 	case call.Bool("pattern"):
 		o.TopicsPattern = s.topic(call.Arg(1))
 	case len(topics) == 1:
-		o.Topic = s.topic(topics[0])
+		o.Topic = s.topicOf(call.Step, topics[0])
 	default:
 		for _, topic := range topics {
 			o.Topics = append(o.Topics, s.topic(topic))
@@ -152,6 +152,9 @@ func (c *consumer) close() error {
 // acknowledgements, so the quiet period need not cover those.
 func (s *session) awaitConsumers(call harness.Call) {
 	for _, c := range s.consumers {
+		if c.step.Option("persistent") == "false" { // such a topic has no last message
+			continue
+		}
 		within(call, func() error {
 			_, err := c.lastIDs()
 			return err

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/flotilla-log/flotilla/scripts/conformance/differential/harness"
 )
@@ -86,6 +87,16 @@ func unlessEmpty(m map[string]string) string {
 		return ""
 	}
 	return compact(m)
+}
+
+// awaitCompaction is "compacted TOPIC". It answers with the status once a compaction has ended.
+func (s *session) awaitCompaction(call harness.Call) []string {
+	for {
+		answer := s.answer(call, s.call(call, http.MethodGet, s.topicsPath()+"/"+call.Arg(0)+"/compaction"))
+		if !strings.Contains(answer[0], "RUN") || !call.Pause(100*time.Millisecond) {
+			return answer
+		}
+	}
 }
 
 var messageLabel = regexp.MustCompile(`m[0-9]+`)

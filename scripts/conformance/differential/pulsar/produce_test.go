@@ -50,7 +50,7 @@ func (s *session) createProducer(call harness.Call) []string {
 		return []string{"already open"}
 	}
 	p := &producer{step: call.Step, ready: make(chan struct{})}
-	options := pulsar.ProducerOptions{Topic: s.topic(call.Arg(1)), Name: call.Option("name"),
+	options := pulsar.ProducerOptions{Topic: s.topicOf(call.Step, call.Arg(1)), Name: call.Option("name"),
 		ProducerAccessMode: accessModes[call.Option("mode")], CompressionType: compressions[call.Option("compression")],
 		DisableBatching: !call.Bool("batches"), BatchingMaxPublishDelay: time.Hour, Schema: schemaOf(call.Step),
 		Properties: pairs(call.Option("properties")), SendTimeout: operationTimeout / 2, BackOffPolicyFunc: newPromptly,
@@ -118,7 +118,7 @@ func (s *session) send(call harness.Call) []string {
 			p.client.SendAsync(context.Background(), m, func(id pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
 				defer pending.Done()
 				answers[i] = label + " " + receipt(id, err)
-				if err == nil && id.EntryID() >= 0 {
+				if err == nil && id.EntryID() >= 0 && p.step.Option("persistent") != "false" {
 					records[i] = &sent{id: id, topic: p.step.Arg(1), payload: m.Payload, before: before, after: time.Now()}
 				}
 			})

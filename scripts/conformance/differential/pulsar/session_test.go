@@ -56,7 +56,7 @@ var actions = map[string]verb{
 var queries = map[string]verb{
 	"last": (*session).last, "partitions": (*session).partitions, "admits": (*session).admits,
 	"get": (*session).get, "http": (*session).httpCall, "schemas": (*session).schemaCall,
-	"stats": (*session).stats, "peek": (*session).peek,
+	"stats": (*session).stats, "peek": (*session).peek, "compacted": (*session).awaitCompaction,
 }
 
 func open(ctx context.Context, server *harness.Server, namespace string) (harness.Session, error) {
@@ -196,6 +196,14 @@ func (s *session) client(call harness.Call) pulsar.Client {
 }
 
 func (s *session) topic(local string) string { return "persistent://" + s.namespace + "/" + local }
+
+// topicOf is topic for a step, which may have the option persistent=false.
+func (s *session) topicOf(step harness.Step, local string) string {
+	if step.Option("persistent") == "false" {
+		return "non-" + s.topic(local)
+	}
+	return s.topic(local)
+}
 
 // local removes the namespace from all names in a text.
 func (s *session) local(text string) string {
