@@ -68,6 +68,7 @@ func (b *Broker) host(flags *pflag.FlagSet) server.Host {
 		Secured: b.guarded(), LocalCatalog: func() catalog.Catalog { return b.route.Metadata.Latest().Catalog },
 		AddrOf: b.addrOf, ExpiresAtOnce: b.expiresAtOnce, LimitsBatches: b.limitsBatches, FollowTopics: b.followTopics,
 		TopicTraits: b.topicTraits, RenewsLocks: b.renewsLocks, IgnoredSettings: metadata.CompatibilitySettings(),
+		CertificateExpires: b.certificateExpires,
 		Metrics: func(rest http.Handler) http.Handler {
 			b.metrics.Look(b)
 			return b.withProbes(metrics.FilteredHandler(b.metrics, b.seesTenantMetrics,

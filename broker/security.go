@@ -55,6 +55,13 @@ func (b *Broker) protect(l net.Listener, protocols ...string) net.Listener {
 	return b.security.Listener(l, protocols...)
 }
 
+func (b *Broker) certificateExpires() time.Time {
+	if b.security == nil {
+		return time.Time{}
+	}
+	return b.security.Expires()
+}
+
 // protection returns server.Config.Protect for the protocol of a listener.
 func (b *Broker) protection(of listener) func(string, net.Listener, ...string) net.Listener {
 	return func(name string, l net.Listener, alpn ...string) net.Listener {

@@ -88,6 +88,8 @@ func TestManagementAPI(t *testing.T) {
 	testDelayedMessages(m)
 	testManagedObjects(m)
 	testManagedClients(m, c)
+	testParameterDefinitions(m)
+	testChannels(m, c)
 }
 
 func testDefinitions(m management) {

@@ -210,8 +210,11 @@ func TestSecuredManagement(t *testing.T) {
 		"DELETE queues/shop/orders", "GET nodes"} {
 		app.want(request, `{"pattern":"","definition":{"max-length":0}}`, 401)
 	}
+	testSecuredParameters(admin, ada)
 	s.must(s.onChannel(false, func(ch *amqp091.Channel) error {
 		closed := ch.NotifyClose(make(chan *amqp091.Error, 1))
+		as("bo:x@").want("GET channels", "", 200, "!ada")
+		ada.want("GET channels", "", 200, `"user":"ada"`)
 		app.want("GET connections", "", 200, "!ada")
 		app.want("DELETE connections/username/ada", "", 204)
 		admin.want("GET connections", "", 200, `"user":"ada"`)

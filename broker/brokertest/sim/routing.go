@@ -18,6 +18,7 @@ import (
 // routing changes the topology through all brokers, and checks these rules:
 //
 //   - After a bind or unbind has returned, every broker routes accordingly or fails.
+//   - After a change of a limit or an operator policy has returned, every broker reports it or fails.
 //   - No copy has a binding without its queue.
 //   - An exclusive queue exists until its connection is closed or disconnected. Then its name is free.
 //   - A broker that has lost its lease disconnects its clients.
@@ -50,7 +51,7 @@ const (
 
 func withRouting(p Plan) Plan {
 	p.Routing, p.Pace, p.Absent = true, 100*milli, allWork
-	p.MustCheck = []string{"routes", "exclusive queues", "equal topologies", "lost leases"}
+	p.MustCheck = []string{"routes", "parameters", "exclusive queues", "equal topologies", "lost leases"}
 	return p
 }
 
@@ -83,9 +84,12 @@ func (r *run) startRouting() error {
 	if _, err := r.routers()[0].DeclareQueue(r.work.ctx, mq.DeclareQueue{QueueDefinition: definition}); err != nil {
 		return err
 	}
-	for i := range 6 {
+	for i := range 7 {
 		w := &routingClient{r: r, name: fmt.Sprint("client-", i), rng: rand.New(rand.NewPCG(r.plan.Seed, uint64(40+i)))}
 		round := []func(context.Context, []*router){w.toggle, w.toggle, w.stayConnected, w.connect}[min(i, 3)]
+		if i == 6 {
+			round = w.restrict
+		}
 		r.routing.running.Add(1)
 		r.work.wg.Go(func() {
 			defer r.routing.running.Add(-1)

@@ -26,6 +26,12 @@ func TestSwitchoverAndBack(t *testing.T) {
 	east.ok(east.channelIn("shop").QueueDeclare("carts", true, false, false, false, nil))
 	east.must(east.channelIn("old").ExchangeDeclare("x", "direct", true, false, false, false, nil))
 	east.policy("limit", "^billing$", mq.Table{"max-length": int64(70)})
+	east.ok(east.topology.AlterPolicy(ctx, mq.AlterPolicy{Policy: mq.Policy{Name: mq.Name{VHost: "/", Name: "limit"},
+		Pattern: "^billing$", Operator: true, Definition: mq.Table{"max-length": int64(75)}}}))
+	east.parameter(mq.VHostLimit, "old", mq.MaxQueues, "5")
+	east.parameter(mq.VHostLimit, "shop", mq.MaxQueues, "5")
+	east.parameter(mq.GlobalParameter, "/", mq.ClusterName, `"east"`)
+	west.parameter(mq.GlobalParameter, "/", mq.ClusterName, `"west"`)
 	east.exchange("front", "fanout")
 	east.exchange("orders", "topic")
 	east.exchange("unused", "direct")
@@ -59,6 +65,7 @@ func TestSwitchoverAndBack(t *testing.T) {
 		errorOf(ch.QueueDelete("reader", false, false, false))))
 	west.ok(west.topology.AlterVHost(ctx, mq.AlterVHost{VHost: mq.VHost{Name: "old"}, Delete: true}))
 	west.policy("limit", "^billing$", mq.Table{"max-length": int64(80)})
+	west.parameter(mq.VHostLimit, "shop", mq.MaxQueues, "6")
 	west.queue("new", nil, "orders", "new")
 	east.ok(east.b.ResumeMirror(ctx, mirror.Ref{Name: linkName}))
 
@@ -245,4 +252,18 @@ func TestCopiedPolicyKeepsTheTargetsAlternateExchange(t *testing.T) {
 	west.awaitWarning(`policy "all": it would change the routes`)
 	west.publish("events", "unbound", "kept", true)
 	west.expect("leftovers", "kept")
+}
+
+func TestCopiedLimitsSpareTheTargetsQueues(t *testing.T) {
+	east, west := start(t), start(t)
+	west.queue("own", nil, "")
+	east.parameter(mq.VHostLimit, "/", mq.MaxConnections, "0")
+	east.ok(east.topology.AlterPolicy(t.Context(), mq.AlterPolicy{Policy: mq.Policy{Name: mq.Name{VHost: "/", Name: "cap"},
+		Operator: true, Definition: mq.Table{"max-length": int64(0)}}}))
+	west.follow(east, linkName, ".*")
+	west.awaitWarning(`parameter "max-connections": its virtual host has queues that are writable`)
+	west.awaitWarning(`operator policy "cap": it would change the queue "own"`)
+	if west.has("parameter {") || west.has("policy {") {
+		t.Errorf("the target has %q", west.definitions())
+	}
 }

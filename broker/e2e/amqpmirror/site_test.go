@@ -156,6 +156,11 @@ func (s *site) definitions() (lines []string) {
 	for _, p := range d.Policies {
 		add("policy %v", p)
 	}
+	for _, p := range d.Parameters {
+		if !p.IdentifiesCluster() {
+			add("parameter %v", p)
+		}
+	}
 	for _, x := range d.Exchanges {
 		add("exchange %v", x)
 	}
@@ -188,6 +193,12 @@ func (s *site) policy(name, pattern string, definition mq.Table) {
 	s.Helper()
 	s.ok(s.topology.AlterPolicy(s.Context(), mq.AlterPolicy{Delete: definition == nil,
 		Policy: mq.Policy{Name: mq.Name{VHost: "/", Name: name}, Pattern: pattern, Definition: definition}}))
+}
+
+func (s *site) parameter(component mq.Component, vhost, name, value string) {
+	s.Helper()
+	s.ok(s.topology.AlterParameter(s.Context(), mq.AlterParameter{
+		Parameter: mq.Parameter{Component: component, Name: mq.Name{VHost: vhost, Name: name}, Value: value}}))
 }
 
 func (s *site) channelIn(vhost string) *amqp.Channel {

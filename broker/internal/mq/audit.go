@@ -97,8 +97,11 @@ func auditVHost(c *ops.Call) ops.Event {
 }
 
 func auditPolicy(c *ops.Call) ops.Event {
-	p := c.Arg.(*AlterPolicy)
-	return audited(c, "policy", p.Name, func() ops.Details {
+	p, kind := c.Arg.(*AlterPolicy), "policy"
+	if p.Operator {
+		kind = "operator_policy"
+	}
+	return audited(c, kind, p.Name, func() ops.Details {
 		return ops.Details{"delete": p.Delete, "pattern": ops.Clip(p.Pattern), "definition": tableText(p.Definition)}
 	})
 }

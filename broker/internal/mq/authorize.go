@@ -252,6 +252,7 @@ func hideTopology(g ops.Guard) {
 	d := g.Result.(*Definitions)
 	ops.HideForeign(g, &d.VHosts, func(v VHost) string { return v.Name })
 	ops.HideForeign(g, &d.Policies, func(p Policy) string { return p.Name.VHost })
+	hideParameters(g, &d.Parameters)
 	used := map[string]bool{g.Tenant().Qualify(DefaultVHost): true}
 	hidden := func(n Name) bool {
 		visible := g.May(api.OpDescribe, api.ResourceTopic, n.Topic())

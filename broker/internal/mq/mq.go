@@ -41,7 +41,7 @@ type Refusal uint8
 // The refusals.
 const (
 	NotFound           Refusal = iota + 1
-	Locked                     // the queue is exclusive to another connection
+	Locked                     // the queue is exclusive to another connection, or the vhost is protected
 	PreconditionFailed         // an invalid or different argument, or an object that is in use or not empty
 	AccessRefused              // a reserved name, or a queue with an exclusive consumer
 	Full                       // the queue rejects messages at its length limit

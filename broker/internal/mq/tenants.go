@@ -42,6 +42,7 @@ func (d *Definitions) Translate(t *tenancy.Translator) {
 	tenancy.TranslateList(t, &d.Queues)
 	tenancy.TranslateList(t, &d.Bindings)
 	tenancy.TranslateList(t, &d.Policies)
+	tenancy.TranslateList(t, &d.Parameters)
 }
 
 // Translate implements tenancy.Translatable.

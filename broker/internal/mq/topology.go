@@ -23,6 +23,7 @@ type Topology interface {
 	AlterBinding(context.Context, AlterBinding) (struct{}, error)
 	AlterVHost(context.Context, AlterVHost) (struct{}, error)
 	AlterPolicy(context.Context, AlterPolicy) (struct{}, error)
+	AlterParameter(context.Context, AlterParameter) (struct{}, error)
 
 	// DescribeTopology lists the objects that the caller may describe, in order of their names.
 	DescribeTopology(context.Context, Scope) (Definitions, error)
@@ -31,13 +32,20 @@ type Topology interface {
 }
 
 // Scope selects a virtual host, and for QueueStatuses a queue. An empty field selects all.
-type Scope struct{ VHost, Queue string }
+type Scope struct {
+	VHost, Queue string
+	Channels     bool // ListConnections fills in OpenChannels
+}
 
 // ConnectionRequest describes a new connection.
 type ConnectionRequest struct {
 	VHost string
 	// Describe returns the connection's current state. The broker fills in Owner and VHost.
 	Describe func() ConnectionInfo
+	// Channels lists the connection's channels. It is nil if the protocol has none.
+	Channels func() []ChannelInfo
+	// Uncounted exempts a connection that serves one administrative request from MaxConnections.
+	Uncounted bool
 	// Disconnect tells the front end to close the connection. It must not block.
 	Disconnect func(reason string)
 }
@@ -52,6 +60,11 @@ type Connection interface {
 	Reserve(bytes int) error
 	// Unreserve undoes Reserve. Close undoes all.
 	Unreserve(bytes int)
+	// OpenChannel counts a channel, and refuses with Full beyond the user's MaxChannels. Where that limit is set, it
+	// waits for the other brokers.
+	OpenChannel(context.Context) error
+	// CloseChannel undoes OpenChannel. Close undoes all, and must not overlap with either.
+	CloseChannel()
 	// Close cancels its consumers, requeues its unacknowledged messages and deletes its exclusive queues.
 	Close()
 }
@@ -66,6 +79,7 @@ type ConnectionInfo struct {
 	Heartbeat                        time.Duration
 	Since                            time.Time
 	ClientProperties                 Table
+	OpenChannels                     []ChannelInfo // in order of their numbers; see Scope
 }
 
 // CloseConnection disconnects a client of any broker.
@@ -92,6 +106,11 @@ type Queue struct {
 	Settings QueueSettings
 	Consumed bool // a durable auto-delete queue has had a consumer
 	Origin   Origin
+
+	// OperatorPolicy is the name of the operator policy that applies, as Policy is that of the policy.
+	OperatorPolicy string
+	// Policies has the definitions of both.
+	Policies PolicyDefinitions
 
 	// TopicID is the ID of Topic.
 	TopicID QueueID
@@ -234,6 +253,9 @@ type Policy struct {
 	Pattern, ApplyTo string
 	Priority         int64
 	Definition       Table
+	// Operator marks an operator policy, which limits what policies and arguments may set. Operator policies have their
+	// own names and priorities, and apply only to queues.
+	Operator bool
 }
 
 // AlterPolicy creates, replaces or deletes a policy.
@@ -244,11 +266,12 @@ type AlterPolicy struct {
 
 // Definitions lists objects. It includes the predeclared exchanges, but not the default exchange's bindings.
 type Definitions struct {
-	VHosts    []VHost
-	Exchanges []Exchange
-	Queues    []Queue
-	Bindings  []Binding
-	Policies  []Policy
+	VHosts     []VHost
+	Exchanges  []Exchange
+	Queues     []Queue
+	Bindings   []Binding
+	Policies   []Policy // including operator policies
+	Parameters []Parameter
 }
 
 // Directory is a broker's copy of the topology, for the packages that move messages. It checks no ACLs.

@@ -13,7 +13,7 @@ import (
 func amqp091States() []*state {
 	return []*state{amqpQueue("queue", "amqp091-queue", ""),
 		amqpQueue("exchanges and bindings", "amqp091-bound", "amqp091-exchange"), amqpDefinitions(),
-		amqpSubscription(), amqpStream()}
+		amqpSubscription(), amqpStream(), amqpParameters()}
 }
 
 // amqp091 opens a channel. Closing it waits until its acknowledgements are stored.
@@ -206,4 +206,35 @@ func amqpDefinitions() *state {
 			expect("queue argument", got.Arguments["x-max-priority"], 7))
 	}
 	return &state{name: "virtual hosts, policies and arguments", id: id, declare: declare, check: check}
+}
+
+// amqpParameters has an operator policy, the limits of a virtual host and a user, and a global parameter.
+func amqpParameters() *state {
+	const id, vhost = "amqp091-parameters", "limited"
+	name := unique()
+	declare := func(s *session) error {
+		api := s.rest("rabbitmq-http", "/api")
+		return errors.Join(api.call(s.ctx, "PUT /vhosts/"+vhost, "{}", nil),
+			api.call(s.ctx, "PUT /operator-policies/"+vhost+"/cap", `{"pattern": "", "definition": {"max-length": 7}}`, nil),
+			api.call(s.ctx, "PUT /vhost-limits/"+vhost+"/max-queues", `{"value": 7}`, nil),
+			api.call(s.ctx, "PUT /user-limits/"+name+"/max-channels", `{"value": 7}`, nil),
+			api.call(s.ctx, "PUT /global-parameters/"+name, `{"value": {"n": 7}}`, nil))
+	}
+	check := func(s *session) error {
+		api := s.rest("rabbitmq-http", "/api")
+		type values struct{ Value, Definition map[string]any }
+		var got values // each response adds its keys
+		var ofUser []values
+		err := errors.Join(api.call(s.ctx, "GET /operator-policies/"+vhost+"/cap", "", &got),
+			api.call(s.ctx, "GET /parameters/vhost-limits/"+vhost+"/limits", "", &got),
+			api.call(s.ctx, "GET /global-parameters/"+name, "", &got),
+			api.call(s.ctx, "GET /user-limits/"+name, "", &ofUser))
+		if err != nil || len(ofUser) != 1 {
+			return errors.Join(err, expect("users with limits", len(ofUser), 1))
+		}
+		return errors.Join(expect("operator policy", got.Definition["max-length"], 7),
+			expect("limit of the virtual host", got.Value["max-queues"], 7), expect("global parameter", got.Value["n"], 7),
+			expect("limit of the user", ofUser[0].Value["max-channels"], 7))
+	}
+	return &state{name: "operator policies, limits and parameters", id: id, declare: declare, check: check, newest: true}
 }

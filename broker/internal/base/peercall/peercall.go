@@ -89,6 +89,7 @@ const (
 	MessagingRegister    = 0x0411
 	MessagingConnections = 0x0412
 	MessagingDisconnect  = 0x0413
+	MessagingUsage       = 0x0414
 	MessagingDispatch    = 0x0420
 	MessagingStatus      = 0x0421
 	MessagingPurge       = 0x0422
@@ -268,6 +269,7 @@ var names = map[uint16]string{
 	MessagingRegister:     "messaging.register",
 	MessagingConnections:  "messaging.connections",
 	MessagingDisconnect:   "messaging.disconnect",
+	MessagingUsage:        "messaging.usage",
 	MessagingDispatch:     "messaging.dispatch",
 	MessagingStatus:       "messaging.status",
 	MessagingPurge:        "messaging.purge",

@@ -18,15 +18,18 @@ type channel struct {
 	closed atomic.Bool // set while conn.mu is held
 
 	// These belong to the reader.
-	incoming         incoming
-	exchange, key    string // of the last publish
-	published        uint64
-	lastQueue        string // what an empty queue name stands for
+	incoming      incoming
+	exchange, key string // of the last publish
+	lastQueue     string // what an empty queue name stands for
+	adjustment    adjustment
+	replies       *consumer // of direct reply-to
+	unsettled     error     // why a settlement had no effect
+
+	published atomic.Uint64 // the sequence of the last publish
+
+	// The reader changes these while it holds conn.mu, and reads them freely.
 	consumers        map[string]*consumer
 	consumerPrefetch int // for new consumers
-	adjustment       adjustment
-	replies          *consumer // of direct reply-to
-	unsettled        error     // why a settlement had no effect
 
 	// These are guarded by conn.mu. Only the reader changes prefetch, tx and confirms, so it reads them freely.
 	prefetch int // for all consumers together
@@ -118,7 +121,8 @@ func (ch *channel) close(*mq.Reader) error {
 }
 
 func (ch *channel) remove(answer bool) {
-	delete(ch.conn.channels, ch.id)
+	ch.conn.locked(func() { delete(ch.conn.channels, ch.id) })
+	ch.conn.registered.CloseChannel()
 	ch.conn.registered.Unreserve(channelBytes)
 	ch.conn.channelCount.Add(-1)
 	if answer {

@@ -79,7 +79,8 @@ func (ch *channel) selectConfirms(r *mq.Reader) error {
 		if err := c.awaitPublishes(c.ctx); err != nil { // earlier messages get no confirm
 			return err
 		}
-		c.locked(func() { ch.confirms, ch.published = &confirms{}, 0 })
+		ch.published.Store(0)
+		c.locked(func() { ch.confirms = &confirms{} })
 	}
 	return ch.reply(r.Err, noWait, ch.method(confirmSelectOK))
 }

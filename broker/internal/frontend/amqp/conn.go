@@ -35,7 +35,7 @@ type conn struct {
 	// These belong to the reader.
 	in        input
 	args      mq.Reader
-	channels  map[uint16]*channel
+	channels  map[uint16]*channel // changed while mu is held, for describeChannels
 	consumers int
 	settling  settlements
 	taken     []unacked // scratch space of acknowledge

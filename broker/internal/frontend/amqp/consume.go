@@ -51,11 +51,11 @@ func (ch *channel) consume(r *mq.Reader) error {
 	if ch.reply(err, noWait, ch.method(basicConsumeOK).short(tag)) != nil {
 		return err
 	}
-	ch.consumers[tag] = k
 	if c.consumers++; queue == mq.ReplyTo {
 		ch.replies = k
 	}
 	c.locked(func() {
+		ch.consumers[tag] = k
 		k.source = source
 		k.resume()
 	})

@@ -93,9 +93,11 @@ func (k *consumer) cancel() error {
 func (k *consumer) stop() {
 	ch := k.channel
 	var waiting []mq.Delivery
-	ch.conn.locked(func() { waiting, k.waiting, k.stopped = k.waiting, nil, true })
+	ch.conn.locked(func() {
+		waiting, k.waiting, k.stopped = k.waiting, nil, true
+		delete(ch.consumers, k.tag)
+	})
 	mq.GiveBack(k.source, waiting)
-	delete(ch.consumers, k.tag)
 	if ch.conn.consumers--; ch.replies == k {
 		ch.replies = nil
 	}

@@ -70,7 +70,10 @@ func (c *conn) openChannel(id uint16, m method) error {
 		if err := c.registered.Reserve(channelBytes); err != nil {
 			return resourceError.errorf("%v", err)
 		}
-		c.channels[id] = &channel{conn: c, id: id, consumers: map[string]*consumer{}}
+		if err := c.registered.OpenChannel(c.ctx); err != nil {
+			return notAllowed.errorf("%v", err)
+		}
+		c.locked(func() { c.channels[id] = &channel{conn: c, id: id, consumers: map[string]*consumer{}} })
 		c.channelCount.Add(1)
 		c.send(newMethod(id, channelOpenOK).long(""))
 	case m == channelClose: // both sides closed the channel at the same time

@@ -82,16 +82,19 @@ func (b *fakeBroker) GetMessage(context.Context, mq.GetMessage) (mq.Got, error) 
 // fakeHandle is an mq.Connection and an mq.Consumer.
 type fakeHandle struct{ b *fakeBroker }
 
-func (fakeHandle) Owner() mq.Owner              { return mq.Owner{Serial: 1} }
-func (fakeHandle) Holder() mq.Holder            { return mq.Holder{} }
-func (fakeHandle) Reserve(int) error            { return nil }
-func (fakeHandle) Unreserve(int)                {}
-func (fakeHandle) Cancel(context.Context) error { return nil }
-func (fakeHandle) Allow(int64)                  {}
-func (fakeHandle) Drain(done func())            { done() }
-func (h fakeHandle) SetPrefetch(n int)          { h.b.prefetch.Store(int64(n)) }
-func (h fakeHandle) Close()                     { h.b.connections.Add(-1) }
-func (h fakeHandle) Written(n int)              { h.b.unwritten.Add(int64(-n)) }
+func (fakeHandle) Owner() mq.Owner   { return mq.Owner{Serial: 1} }
+func (fakeHandle) Holder() mq.Holder { return mq.Holder{} }
+func (fakeHandle) Reserve(int) error { return nil }
+func (fakeHandle) Unreserve(int)     {}
+
+func (fakeHandle) OpenChannel(context.Context) error { return nil }
+func (fakeHandle) CloseChannel()                     {}
+func (fakeHandle) Cancel(context.Context) error      { return nil }
+func (fakeHandle) Allow(int64)                       {}
+func (fakeHandle) Drain(done func())                 { done() }
+func (h fakeHandle) SetPrefetch(n int)               { h.b.prefetch.Store(int64(n)) }
+func (h fakeHandle) Close()                          { h.b.connections.Add(-1) }
+func (h fakeHandle) Written(n int)                   { h.b.unwritten.Add(int64(-n)) }
 
 func (h fakeHandle) Settle(verb mq.Verb, tokens ...mq.Token) {
 	if verb == mq.Ack {

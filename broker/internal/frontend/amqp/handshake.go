@@ -149,7 +149,7 @@ func (c *conn) open() error {
 		return c.args.Err
 	}
 	registered, err := invoke(c, mq.OpOpenConnection, mq.Topology.OpenConnection,
-		mq.ConnectionRequest{VHost: c.vhost, Describe: c.describe, Disconnect: c.disconnect})
+		mq.ConnectionRequest{VHost: c.vhost, Describe: c.describe, Channels: c.describeChannels, Disconnect: c.disconnect})
 	if err != nil {
 		e := toException(err, connectionOpen)
 		if e.soft {

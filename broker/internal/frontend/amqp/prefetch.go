@@ -39,7 +39,7 @@ func (ch *channel) qos(r *mq.Reader) error {
 		ch.setChannelPrefetch(count)
 		return nil
 	}
-	ch.consumerPrefetch = count
+	ch.conn.locked(func() { ch.consumerPrefetch = count })
 	if ch.adjustment.active {
 		ch.adjustConsumers()
 	} else if ch.adjustment.timer == nil && len(ch.consumers) > 0 {

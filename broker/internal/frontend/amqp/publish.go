@@ -98,7 +98,7 @@ func (ch *channel) receiveBody(part []byte) error {
 		return nil
 	}
 	if ch.incoming = (incoming{}); ch.tx != nil {
-		ch.tx.publishes = append(ch.tx.publishes, in)
+		ch.conn.locked(func() { ch.tx.publishes = append(ch.tx.publishes, in) })
 		return nil
 	}
 	defer ch.conn.Release(in.held)
@@ -107,12 +107,12 @@ func (ch *channel) receiveBody(part []byte) error {
 
 func (ch *channel) publish(in incoming) error {
 	c, m := ch.conn, in.message
-	ch.published++
+	sequence := ch.published.Add(1)
 	c.unstored.Add(1)
 	var queues int
 	err := server.Retry(c.ctx, func() (err error) {
 		queues, err = ops.Invoke(c.ctx, c.broker, mq.OpPublish, mq.Publishing.Publish,
-			mq.Publish{VHost: c.vhost, Message: m, Mandatory: in.mandatory, Publisher: ch, Sequence: ch.published,
+			mq.Publish{VHost: c.vhost, Message: m, Mandatory: in.mandatory, Publisher: ch, Sequence: sequence,
 				Holder: &c.holder})
 		return err
 	})
@@ -126,7 +126,7 @@ func (ch *channel) publish(in incoming) error {
 		c.unstored.Add(-1)
 		return err
 	}
-	ch.Stored(ch.published, err)
+	ch.Stored(sequence, err)
 	return c.awaitWriter(backlogMax) // a large returned message keeps its reservation until it is written
 }
 

@@ -51,7 +51,7 @@ func (ch *channel) acknowledge(m method, r *mq.Reader) error {
 	case !known:
 		return preconditionFailed.errorf("unknown delivery tag %d", tag)
 	case ch.tx != nil:
-		ch.tx.settled = append(ch.tx.settled, c.taken...)
+		c.locked(func() { ch.tx.settled = append(ch.tx.settled, c.taken...) })
 	default:
 		ch.settle(c.taken)
 	}

@@ -46,7 +46,7 @@ func (ch *channel) commit(*mq.Reader) error {
 		return preconditionFailed.errorf("partial tx completion: %v", err)
 	}
 	ch.settle(ch.tx.settled)
-	ch.tx.settled = nil
+	c.locked(func() { ch.tx.settled = nil })
 	ch.discardTx()
 	err = c.barrier()
 	return ch.reply(cmp.Or(err, ch.unsettled), false, ch.method(txCommitOK))
@@ -65,6 +65,8 @@ func (ch *channel) discardTx() {
 	for _, in := range ch.tx.publishes {
 		ch.conn.Release(in.held)
 	}
-	ch.conn.locked(func() { ch.unacked.restore(ch.tx.settled) })
-	*ch.tx = transaction{}
+	ch.conn.locked(func() {
+		ch.unacked.restore(ch.tx.settled)
+		*ch.tx = transaction{}
+	})
 }

@@ -48,8 +48,12 @@ func allBindings(q *request) (any, error) {
 	return q.listBindings(func(mq.Binding) bool { return true })
 }
 
+// bindingsToQueue adds the default binding itself, because the topology lacks unbound queues with generated names.
 func bindingsToQueue(q *request) (any, error) {
-	return q.listBindings(func(b mq.Binding) bool { return !b.ToExchange && b.Destination == q.name().Name })
+	name := q.name().Name
+	list, err := q.bindings(func(b mq.Binding) bool { return !b.ToExchange && b.Destination == name && b.Source != "" })
+	list = slices.Insert(list, 0, mq.Binding{VHost: q.vhost, Destination: name, Key: name})
+	return mqadmin.Map(list, bindingJSON), err
 }
 
 func bindingsToExchange(q *request) (any, error) {

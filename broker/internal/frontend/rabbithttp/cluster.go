@@ -32,10 +32,6 @@ func whoami(q *request) (any, error) {
 	return object{"name": q.user(), "tags": []string{tag}}, nil
 }
 
-func (q *request) clusterID() string { return q.Broker.Metadata([]string{}).ClusterID }
-
-func clusterName(q *request) (any, error) { return object{"name": q.clusterID()}, nil }
-
 // listeners lists those of this broker that RabbitMQ has too.
 func (s *endpoint) listeners() (out []object) {
 	for _, name := range []string{"amqp", protocolName} {
@@ -64,7 +60,8 @@ func overview(q *request) (any, error) {
 		"product_name": "Flotilla", "product_version": q.server.host.Version,
 		"rabbitmq_version": mqadmin.RabbitVersion, "management_version": mqadmin.RabbitVersion,
 		"erlang_version": "", "erlang_full_version": "", "rates_mode": "none", "message_stats": object{},
-		"cluster_name": q.clusterID(), "node": nodeName(q.server.host.ID), "listeners": q.server.listeners(),
+		"cluster_name": q.globalValue(d, mq.ClusterName), "is_op_policy_updating_enabled": true,
+		"node": nodeName(q.server.host.ID), "listeners": q.server.listeners(),
 		"contexts": []object{}, "default_queue_type": "classic", "disable_stats": false,
 		"exchange_types": mqadmin.Map(types, func(t string) object {
 			return object{"name": t, "description": t + " exchange", "enabled": true}
@@ -84,6 +81,7 @@ func nodes(q *request) ([]object, error) {
 	full := q.server.host.FullDisks()
 	return mqadmin.Map(status.Brokers, func(b api.BrokerStatus) object {
 		return object{"name": nodeName(b.ID), "type": "disc", "running": running(b),
-			"being_drained": b.State == api.BrokerDraining, "disk_free_alarm": slices.Contains(full, b.ID)}
+			"being_drained": b.State == api.BrokerDraining, "disk_free_alarm": slices.Contains(full, b.ID),
+			"mem_alarm": false, "partitions": []string{}} // a broker that is cut off counts as not running
 	}), err
 }

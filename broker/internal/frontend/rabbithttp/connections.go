@@ -50,7 +50,7 @@ func connections(q *request) ([]object, error) {
 
 func closeConnections(q *request) (any, error) {
 	list, err := q.selectConnections()
-	reason := fmt.Sprintf("%.200s", cmp.Or(q.Header.Get("X-Reason"), "closed through the management API"))
+	reason := fmt.Sprintf("%.200s", cmp.Or(q.Header.Get("X-Reason"), "Closed via management plugin"))
 	for _, c := range list {
 		_, err := ops.Invoke(q.ctx, q.Broker, mq.OpCloseConnection, mq.Topology.CloseConnection,
 			mq.CloseConnection{Owner: c.Owner, Reason: reason})
@@ -63,7 +63,7 @@ func closeConnections(q *request) (any, error) {
 
 func consumerJSON(c mqadmin.Consumer) object {
 	connection := mqadmin.ConnectionName(c.Connection)
-	channel := object{"connection_name": connection, "name": fmt.Sprintf("%s (%d)", connection, c.Channel),
+	channel := object{"connection_name": connection, "name": channelName(c.Connection, c.Channel),
 		"number": int(c.Channel), "node": nodeName(c.Owner.Broker), "user": c.Connection.User}
 	channel["peer_host"], channel["peer_port"] = splitAddr(c.Connection.Peer)
 	o := object{"queue": object{"vhost": c.Queue.VHost, "name": c.Queue.Name}, "consumer_tag": c.Tag,

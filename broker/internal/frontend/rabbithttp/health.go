@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -49,6 +50,21 @@ func quorumCritical(q *request) (any, error) {
 		func(b api.BrokerStatus) bool { return !running(b) && (b.Replicas > 0 || b.MetadataVoter) })
 	return verdict(!away && len(status.Problems) == 0 && len(status.Brokers) != 2,
 		"stopping this broker could cost a quorum: see 'flotilla cluster status'")
+}
+
+// daysPerUnit has the units of certificateExpiration.
+var daysPerUnit = map[string]int{"days": 1, "weeks": 7, "months": 31, "years": 365}
+
+// certificateExpiration fails if this broker's certificate expires within the time in the path.
+func certificateExpiration(q *request) (any, error) {
+	count, err := strconv.ParseUint(q.PathValue("count"), 10, 16)
+	days := int(count) * daysPerUnit[q.PathValue("unit")]
+	if err != nil || daysPerUnit[q.PathValue("unit")] == 0 {
+		return nil, badRequest("expected a number up to 65535, and days, weeks, months or years")
+	}
+	expires := q.server.host.CertificateExpires()
+	return verdict(expires.IsZero() || expires.After(q.server.host.Now().AddDate(0, 0, days)),
+		"the certificate expires at %s", expires.UTC().Format(time.RFC3339))
 }
 
 func (s *endpoint) listens(field string, value any) bool {

@@ -81,6 +81,7 @@ func (q *request) connect() (mq.Connection, error) {
 	q.ctx, cancel = context.WithCancel(q.ctx)
 	return mqadmin.Retry(q.ctx, q.Admin, mq.OpOpenConnection, mq.Topology.OpenConnection, mq.ConnectionRequest{
 		VHost: q.vhost, Describe: func() mq.ConnectionInfo { return info }, Disconnect: func(string) { cancel() },
+		Uncounted: true,
 	})
 }
 

@@ -6,21 +6,19 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
-func queueJSON(s mq.QueueStatus, policies []mq.Policy) object {
+func queueJSON(s mq.QueueStatus) object {
 	kind := s.Type()
 	o := object{"vhost": s.Name.VHost, "name": s.Name.Name, "type": kind, "durable": s.Durable,
 		"exclusive": s.Exclusive, "auto_delete": s.AutoDelete, "arguments": mqadmin.ArgumentsOf(s.QueueDefinition),
-		"node": nodeName(s.Leader), "state": "down", "effective_policy_definition": object{}}
+		"node": nodeName(s.Leader), "state": "down", "effective_policy_definition": mqadmin.Table(s.Policies.Effective())}
 	if s.Topic != "" {
 		o["leader"], o["flotilla_topic"] = o["node"], s.Topic
 	}
 	if s.Policy != "" {
 		o["policy"] = s.Policy
 	}
-	for _, p := range policies {
-		if p.Name == (mq.Name{VHost: s.Name.VHost, Name: s.Policy}) {
-			o["effective_policy_definition"] = mqadmin.Table(p.Definition)
-		}
+	if s.OperatorPolicy != "" {
+		o["operator_policy"] = s.OperatorPolicy
 	}
 	if s.Settings.DeliveryLimit != mq.Unlimited {
 		o["delivery_limit"] = s.Settings.DeliveryLimit
@@ -43,12 +41,13 @@ func queueJSON(s mq.QueueStatus, policies []mq.Policy) object {
 }
 
 func queues(q *request) ([]object, error) {
-	d, err := q.Topology(q.ctx, q.vhost)
-	if err != nil {
-		return nil, err
+	if q.vhost != "" {
+		if _, err := getVHost(q); err != nil { // the caller may not see it
+			return nil, err
+		}
 	}
 	list, err := q.Queues(q.ctx, mq.Scope{VHost: q.vhost})
-	return mqadmin.Map(list, func(s mq.QueueStatus) object { return queueJSON(s, d.Policies) }), err
+	return mqadmin.Map(list, queueJSON), err
 }
 
 func (q *request) queue() (mq.QueueStatus, error) {
@@ -66,15 +65,11 @@ func findQueue(q *request) (any, error) { return q.queue() }
 
 func getQueue(q *request) (any, error) {
 	s, err := q.queue()
-	var d mq.Definitions
-	if s.Policy != "" {
-		d, err = q.Topology(q.ctx, q.vhost)
-	}
 	if err != nil {
 		return nil, err
 	}
 	consumers, err := q.ConsumersOf(q.ctx, q.vhost, s)
-	o := queueJSON(s, d.Policies)
+	o := queueJSON(s)
 	o["consumer_details"] = mqadmin.Map(consumers, consumerJSON)
 	return o, err
 }

@@ -62,9 +62,14 @@ func (q *request) exchange() mq.Name {
 
 // put creates an object. get tells whether it existed.
 func (q *request) put(get handler, object any) (any, error) {
-	answer := noContent
-	if _, err := get(q); err != nil {
-		answer = &reply{status: http.StatusCreated}
-	}
+	answer := q.putStatus(get)
 	return answer, q.Create(q.ctx, object)
+}
+
+// putStatus returns the reply to a PUT that is about to be carried out.
+func (q *request) putStatus(get handler) *reply {
+	if _, err := get(q); err != nil {
+		return &reply{status: http.StatusCreated}
+	}
+	return noContent
 }

@@ -1,6 +1,8 @@
 package copier
 
 import (
+	"slices"
+
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -119,7 +121,7 @@ func parsePage(b []byte, after registry.Key) (p page, _ error) {
 	count := r.Count(itemBytesMin)
 	for i := 0; i < count && r.Err() == nil; i++ {
 		it := item{Entry: readEntry(&r), topicID: read16(&r), echo: r.Bool()}
-		if it.Kind < registry.VHost || it.Kind > registry.ExchangeBinding || it.Compare(after) <= 0 {
+		if !slices.Contains(copiedKinds, it.Kind) || it.Compare(after) <= 0 {
 			r.Fail("a definition that is out of order or of an unknown kind")
 		}
 		if i >= registry.MaxEntries {

@@ -1,8 +1,8 @@
 // Package copier copies the durable definitions of the routing registry through a mirror.
 //
-// The source exports its virtual hosts, policies, exchanges and the bindings between exchanges, and those queues with
-// their bindings whose topics the mirror copies. The target compares them with its own registry, and writes the
-// differences. It must tell its own definitions from those that follow the source:
+// The source exports its virtual hosts, policies, parameters, exchanges and the bindings between exchanges, and those
+// queues with their bindings whose topics the mirror copies. The target compares them with its own registry, and writes
+// the differences. It must tell its own definitions from those that follow the source:
 //
 //  1. The target records the digest of each definition that it has in common with the source, before it creates one.
 //     It replaces and removes only such shared definitions. A queue on a mirrored topic is always replaced.
@@ -11,7 +11,8 @@
 //     reaches it even if its mirror was not running at the time.
 //  3. A definition that a cluster has copied, and still follows, is exported to its origin as an echo. An echo creates
 //     nothing, so two clusters that mirror each other do not undo a deletion.
-//  4. No change alters the policy of a writable queue of the target, or the routes that lead to one.
+//  4. No change alters the policies of a writable queue of the target, the limits of its virtual host, or the routes
+//     that lead to it.
 //  5. A definition can be missing in an export because of the ACLs. The target asks the source before it removes any.
 //
 // The files:
@@ -40,8 +41,8 @@ type Registry interface {
 	Import(context.Context, registry.Entry, *metadata.Topic) error
 	Discard(context.Context, registry.Entry) error
 	Alternates() map[mq.Name]string
-	ChangesAlternate(policy mq.Name, next *registry.Entry, exchanges map[mq.Name]bool) bool
-	AffectedByPolicy(name mq.Name, next *registry.Entry, queues []*mq.Queue) *mq.Queue
+	ChangesAlternate(policy registry.Key, next *registry.Entry, exchanges map[mq.Name]bool) bool
+	AffectedByPolicy(policy registry.Key, next *registry.Entry, queues []*mq.Queue) *mq.Queue
 }
 
 // Copier implements module.Copier.

@@ -68,11 +68,11 @@ func (s *site) Discard(_ context.Context, e registry.Entry) error {
 	return nil
 }
 
-func (*site) AffectedByPolicy(mq.Name, *registry.Entry, []*mq.Queue) *mq.Queue { return nil }
+func (*site) AffectedByPolicy(registry.Key, *registry.Entry, []*mq.Queue) *mq.Queue { return nil }
 
 func (*site) Alternates() map[mq.Name]string { return nil }
 
-func (*site) ChangesAlternate(mq.Name, *registry.Entry, map[mq.Name]bool) bool { return false }
+func (*site) ChangesAlternate(registry.Key, *registry.Entry, map[mq.Name]bool) bool { return false }
 
 func (s *site) wantExchanges(t *testing.T, want ...registry.Entry) {
 	t.Helper()
@@ -320,6 +320,8 @@ func FuzzMessages(f *testing.F) {
 		{Key: registry.Key{Kind: registry.VHost, VHost: "v"}, Value: "\x00\x00\x00"},
 		{Key: registry.Key{Kind: registry.Policy, VHost: "v", Name: "p"}, Value: "\x01a\x03all\x00\x00"},
 		exchange("x", "topic"),
+		{Key: registry.Key{Kind: registry.Parameter, VHost: "/", Name: "max-queues", Destination: "vhost-limits"},
+			Value: "1"},
 		{Key: registry.Key{Kind: registry.Queue, VHost: "/", Name: "q"}, Value: "\x00\x01\x01t\x100123456789abcdef"},
 		{Key: registry.Key{Kind: registry.ExchangeBinding, VHost: "/", Name: "x", Destination: "x", Arguments: "\x00"}},
 	}

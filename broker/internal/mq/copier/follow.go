@@ -62,7 +62,7 @@ func (w *writer) run(ctx context.Context) error {
 		w.losses = append(w.losses, fmt.Sprintf("changes of AMQP definitions: %v", refusal))
 		w.stores = nil
 	}
-	for kind := registry.VHost; kind <= registry.ExchangeBinding; kind++ {
+	for _, kind := range copiedKinds {
 		if err := w.store(ctx, kind); err != nil {
 			return err
 		}

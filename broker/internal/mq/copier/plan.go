@@ -143,11 +143,15 @@ var errOwnRoutes = errors.New("it would change the routes to a queue that is wri
 func (p *plan) checkOwnQueues(k registry.Key, next *registry.Entry) error {
 	switch {
 	case k.Kind == registry.Policy:
-		if q := p.registry.AffectedByPolicy(nameOf(k), next, p.ownQueues); q != nil {
+		if q := p.registry.AffectedByPolicy(k, next, p.ownQueues); q != nil {
 			return fmt.Errorf("it would change the queue %.100q, which is writable in this cluster", q.Name.Name)
 		}
-		if p.registry.ChangesAlternate(nameOf(k), next, p.ownRoutes) {
+		if p.registry.ChangesAlternate(k, next, p.ownRoutes) {
 			return errOwnRoutes
+		}
+	case k.Kind == registry.Parameter && k.Destination == string(mq.VHostLimit):
+		if slices.ContainsFunc(p.ownQueues, func(q *mq.Queue) bool { return q.Name.VHost == k.VHost }) {
+			return errors.New("its virtual host has queues that are writable in this cluster")
 		}
 	case k.Kind == registry.Exchange && p.ownRoutes[nameOf(k)],
 		k.Kind == registry.ExchangeBinding && p.ownRoutes[destinationOf(k)]:

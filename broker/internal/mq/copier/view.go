@@ -12,6 +12,12 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
+// copiedKinds are the kinds of definitions, in the order in which a target stores them.
+var copiedKinds = []registry.Kind{
+	registry.VHost, registry.Policy, registry.Exchange, registry.Queue, registry.QueueBinding, registry.ExchangeBinding,
+	registry.Parameter,
+}
+
 // view is one version of this cluster's registry.
 type view struct {
 	state *metadata.State
@@ -74,6 +80,9 @@ func (v *view) add(e *registry.Entry) {
 		}
 	}
 	if hasQueue(e.Key) && d.topic == nil {
+		return
+	}
+	if e.Kind == registry.Parameter && topology.ParameterOf(*e).IdentifiesCluster() {
 		return
 	}
 	d.portable = topology.Portable(*e)
@@ -149,6 +158,14 @@ func describe(k registry.Key) (text string) {
 		return fmt.Sprintf("the virtual host %.100q", k.VHost)
 	case registry.Policy:
 		text = fmt.Sprintf("the AMQP policy %.100q", k.Name)
+		if k.Destination != "" {
+			text = fmt.Sprintf("the AMQP operator policy %.100q", k.Name)
+		}
+	case registry.Parameter:
+		text = fmt.Sprintf("the AMQP parameter %.100q", k.Name)
+		if k.RoutingKey != "" {
+			text += fmt.Sprintf(" of user %.100q", k.RoutingKey)
+		}
 	case registry.Exchange:
 		text = fmt.Sprintf("the exchange %.100q", k.Name)
 	case registry.Queue:

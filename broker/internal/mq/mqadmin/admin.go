@@ -52,7 +52,16 @@ func (a Admin) Queues(ctx context.Context, s mq.Scope) ([]mq.QueueStatus, error)
 
 // Connections lists connections in order of their names.
 func (a Admin) Connections(ctx context.Context, vhost string) ([]mq.ConnectionInfo, error) {
-	list, err := Retry(ctx, a, mq.OpListConnections, mq.Topology.ListConnections, mq.Scope{VHost: vhost})
+	return a.connections(ctx, mq.Scope{VHost: vhost})
+}
+
+// ConnectionsWithChannels is Connections, and also fills in their OpenChannels.
+func (a Admin) ConnectionsWithChannels(ctx context.Context, vhost string) ([]mq.ConnectionInfo, error) {
+	return a.connections(ctx, mq.Scope{VHost: vhost, Channels: true})
+}
+
+func (a Admin) connections(ctx context.Context, s mq.Scope) ([]mq.ConnectionInfo, error) {
+	list, err := Retry(ctx, a, mq.OpListConnections, mq.Topology.ListConnections, s)
 	slices.SortFunc(list, func(x, y mq.ConnectionInfo) int {
 		return cmp.Or(cmp.Compare(x.Peer, y.Peer), cmp.Compare(x.Local, y.Local))
 	})
@@ -108,14 +117,16 @@ func (a Admin) ConsumersOf(ctx context.Context, vhost string, queues ...mq.Queue
 	return out, err
 }
 
-// Create creates an mq.VHost, mq.Policy, mq.Exchange, mq.QueueDefinition or mq.Binding, unless it exists as defined.
-// It replaces the first two if they differ. A queue may also be given as an mq.DeclareQueue.
+// Create creates an mq.VHost, mq.Policy, mq.Parameter, mq.Exchange, mq.QueueDefinition or mq.Binding, unless it exists
+// as defined. It replaces the first three if they differ. A queue may also be given as an mq.DeclareQueue.
 func (a Admin) Create(ctx context.Context, object any) (err error) {
 	switch o := object.(type) {
 	case mq.VHost:
 		_, err = Retry(ctx, a, mq.OpAlterVHost, mq.Topology.AlterVHost, mq.AlterVHost{VHost: o})
 	case mq.Policy:
 		_, err = Retry(ctx, a, mq.OpAlterPolicy, mq.Topology.AlterPolicy, mq.AlterPolicy{Policy: o})
+	case mq.Parameter:
+		_, err = Retry(ctx, a, mq.OpAlterParameter, mq.Topology.AlterParameter, mq.AlterParameter{Parameter: o})
 	case mq.Exchange:
 		_, err = Retry(ctx, a, mq.OpDeclareExchange, mq.Topology.DeclareExchange, mq.DeclareExchange{Exchange: o})
 	case mq.QueueDefinition:

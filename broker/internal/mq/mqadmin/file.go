@@ -21,20 +21,20 @@ type File struct {
 	Product       string       `json:"product_name"`
 	OriginalVHost string       `json:"original_vhost_name,omitempty"`
 	Metadata      *Metadata    `json:"metadata,omitempty"`
-	Users         []user       `json:"users"`
-	Permissions   []permission `json:"permissions"`
-	Topics        []permission `json:"topic_permissions"`
-	Parameters    []parameter  `json:"parameters"`
-	Globals       []parameter  `json:"global_parameters"`
-	VHosts        []VHost      `json:"vhosts"`
+	Limits        Limits       `json:"limits,omitempty"`
+	Users         []user       `json:"users,omitzero"`
+	Permissions   []permission `json:"permissions,omitzero"`
+	Topics        []permission `json:"topic_permissions,omitzero"`
+	Parameters    []Parameter  `json:"parameters"`
+	Globals       []Parameter  `json:"global_parameters,omitzero"`
+	VHosts        []VHost      `json:"vhosts,omitzero"`
 	Policies      []Policy     `json:"policies"`
 	Exchanges     []Exchange   `json:"exchanges"`
 	Queues        []Queue      `json:"queues"`
 	Bindings      []Binding    `json:"bindings"`
-}
 
-// parameter omits the value, in which shovels and upstreams have passwords.
-type parameter struct{ Component, VHost, Name string }
+	limits []mq.Parameter // see expandParameters
+}
 
 // Metadata describes a virtual host.
 type Metadata struct {
@@ -49,7 +49,11 @@ type VHost struct {
 	Name string `json:"name"`
 	Metadata
 	Nested Metadata `json:"metadata"`
+	Limits Limits   `json:"limits,omitempty"`
 }
+
+// IsProtected reports whether the virtual host is to be protected from deletion.
+func (v VHost) IsProtected() bool { return bool(v.Protected || v.Nested.Protected) }
 
 // Model converts the virtual host.
 func (v VHost) Model() mq.VHost {
@@ -72,12 +76,13 @@ type Policy struct {
 	ApplyTo    string  `json:"apply-to"`
 	Priority   Int     `json:"priority"`
 	Definition Table   `json:"definition"`
+	Operator   bool    `json:"-"` // a file has operator policies among its parameters
 }
 
 // Model converts a policy that has a pattern.
 func (p Policy) Model() mq.Policy {
 	return mq.Policy{Name: mq.Name{VHost: p.VHost, Name: p.Name}, Pattern: *p.Pattern, ApplyTo: cmp.Or(p.ApplyTo, "all"),
-		Priority: int64(p.Priority), Definition: mq.Table(p.Definition)}
+		Priority: int64(p.Priority), Definition: mq.Table(p.Definition), Operator: p.Operator}
 }
 
 // Queue is the JSON of a queue.
@@ -148,19 +153,31 @@ func reserved(name string) bool { return name == "" || strings.HasPrefix(name, "
 func (a Admin) Export(ctx context.Context, vhost string) (*File, error) {
 	d, err := a.Topology(ctx, vhost)
 	f := &File{Version: RabbitVersion, Product: "Flotilla", OriginalVHost: vhost,
-		Users: []user{}, Permissions: []permission{}, Topics: []permission{}, Parameters: []parameter{},
-		Globals: []parameter{}, VHosts: []VHost{}, Exchanges: []Exchange{}, Queues: []Queue{}, Bindings: []Binding{}}
+		Policies: []Policy{}, Exchanges: []Exchange{}, Queues: []Queue{}, Bindings: []Binding{}}
+	if vhost == "" {
+		f.Users, f.Permissions, f.Topics = []user{}, []permission{}, []permission{}
+		f.Globals = a.GlobalParameters(d)
+	}
 	in := func(name string) string { return strings.TrimPrefix(name, vhost) } // empty in the file of one virtual host
+	protected := ProtectedVHosts(d)
 	for _, v := range d.VHosts {
-		m := Metadata{Description: v.Description, Tags: append(Tags{}, v.Tags...), DefaultQueueType: v.DefaultQueueType}
+		m := Metadata{Description: v.Description, Tags: append(Tags{}, v.Tags...), DefaultQueueType: v.DefaultQueueType,
+			Protected: Bool(protected[v.Name])}
 		if vhost == "" {
-			f.VHosts = append(f.VHosts, VHost{v.Name, m, m})
+			f.VHosts = append(f.VHosts, VHost{Name: v.Name, Metadata: m, Nested: m})
 		} else {
 			f.Metadata = &m
 		}
 	}
-	f.Policies = Map(d.Policies, func(p mq.Policy) Policy {
-		return Policy{in(p.Name.VHost), p.Name.Name, &p.Pattern, p.ApplyTo, Int(p.Priority), Table(p.Definition)}
+	for _, p := range d.Policies {
+		if !p.Operator {
+			f.Policies = append(f.Policies, Policy{VHost: in(p.Name.VHost), Name: p.Name.Name, Pattern: &p.Pattern,
+				ApplyTo: p.ApplyTo, Priority: Int(p.Priority), Definition: Table(p.Definition)})
+		}
+	}
+	f.Parameters = Map(RuntimeParameters(d), func(p Parameter) Parameter {
+		p.VHost = in(p.VHost)
+		return p
 	})
 	for _, e := range d.Exchanges {
 		if !reserved(e.Name.Name) {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -40,6 +39,8 @@ type Omission struct {
 const (
 	kindVHost, kindPolicy, kindExchange, kindQueue, kindBinding = "vhost", "policy", "exchange", "queue", "binding"
 	kindUser, kindPermission, kindACL                           = "user", "permission", "acl"
+
+	kindOperatorPolicy, kindGlobal = "operator policy", "global parameter"
 
 	// parallelWrites lets the writes of an import share syncs and elections.
 	parallelWrites = 8
@@ -132,19 +133,8 @@ func (im *importer) omitUnsupported(f *File, unknown []string) {
 	for _, p := range f.Parameters {
 		im.omit(id{"parameter", p.VHost, p.Name}, "the component %q is not supported", p.Component)
 	}
-	for _, p := range f.Globals {
-		// These identify the old cluster.
-		if !slices.Contains([]string{"internal_cluster_id", "cluster_name", "cluster_tags"}, p.Name) {
-			im.omit(id{"global parameter", "", p.Name}, "not supported")
-		}
-	}
 	for _, p := range f.Topics {
 		im.omit(id{"topic permission", p.VHost, p.User}, "ACLs cannot restrict the routing keys of exchange %q", p.Exchange)
-	}
-	for _, v := range f.VHosts {
-		if v.Protected || v.Nested.Protected {
-			im.omit(vhostID(v.Name), "protection from deletion is not supported")
-		}
 	}
 }
 
@@ -156,12 +146,21 @@ func (im *importer) omitClusterWide(f *File) {
 	) {
 		im.omit(o, "not part of an import into one virtual host")
 	}
-	f.VHosts, f.Users, f.Permissions = nil, nil, nil
+	for _, p := range f.Globals {
+		if !p.Global().IdentifiesCluster() {
+			im.omit(id{kindGlobal, "", p.Name}, "not part of an import into one virtual host")
+		}
+	}
+	f.VHosts, f.Users, f.Permissions, f.Globals = nil, nil, nil, nil
 }
 
-func (im *importer) check(object any) error {
-	_, err := ops.Invoke(im.ctx, im.Broker, OpCheckDefinition, Checker.CheckDefinition, object)
-	return err
+func (im *importer) check(object any) error { return im.Check(im.ctx, object) }
+
+func policyKind(operator bool) string {
+	if operator {
+		return kindOperatorPolicy
+	}
+	return kindPolicy
 }
 
 // plan returns the valid steps, in stages that depend only on earlier ones.
@@ -173,13 +172,16 @@ func (im *importer) plan(f *File) [][]step {
 		func(e Exchange) bool { return e.Name == "" || slices.Contains(predeclared, e.Name) })
 	stages := [][]step{
 		Map(f.VHosts, func(v VHost) step { return step{id: vhostID(v.Name), object: v.Model()} }),
-		Map(f.Policies, func(p Policy) step { return in(kindPolicy, p.VHost, p.Name, im.supported(p.Model())) }),
+		Map(f.Policies, func(p Policy) step {
+			return in(policyKind(p.Operator), p.VHost, p.Name, im.supported(p.Model()))
+		}),
 		Map(f.Exchanges, func(e Exchange) step { return in(kindExchange, e.VHost, e.Name, e.Model()) }),
 		Map(f.Queues, func(q Queue) step { return in(kindQueue, q.VHost, q.Name, q.Model()) }),
 		Map(f.Bindings, func(b Binding) step {
 			return in(kindBinding, b.VHost, fmt.Sprintf("%s -> %s (%s)", b.Source, b.Destination, b.Key), b.Model(),
 				id{kindExchange, b.VHost, b.Source}, id{b.DestinationType, b.VHost, b.Destination})
 		}),
+		parameterSteps(f), // last, so that max-queues does not refuse the file's own queues
 	}
 	seen := map[id]bool{}
 	for i := range stages {
@@ -210,8 +212,8 @@ func (im *importer) supported(p mq.Policy) mq.Policy {
 		}
 	}
 	if len(dropped) > 0 && im.check(mq.Policy{Name: p.Name, Pattern: p.Pattern, ApplyTo: p.ApplyTo}) == nil {
-		im.omit(id{kindPolicy, p.Name.VHost, p.Name.Name}, "imported without these unsupported or invalid keys: %s",
-			strings.Join(dropped, ", "))
+		im.omit(id{policyKind(p.Operator), p.Name.VHost, p.Name.Name},
+			"imported without these unsupported or invalid keys: %s", strings.Join(dropped, ", "))
 		p.Definition = kept
 	}
 	return p

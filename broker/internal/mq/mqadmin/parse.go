@@ -13,7 +13,7 @@ var (
 	sections = strings.Fields(
 		"users permissions topic_permissions parameters global_parameters vhosts policies exchanges queues bindings")
 	remarks = strings.Fields("rabbit_version rabbitmq_version product_name product_version rabbitmq_definition_format " +
-		"original_cluster_name original_vhost_name explanation description metadata")
+		"original_cluster_name original_vhost_name explanation description metadata limits")
 )
 
 // maxObjects limits each section of a file.
@@ -89,5 +89,6 @@ func (f *File) complete(vhost string) (err error) {
 			"a destination, and the destination_type queue or exchange")
 		place(&f.Bindings[i].VHost, "bindings", i)
 	}
-	return err
+	malformed := f.expandParameters(place)
+	return cmp.Or(err, malformed)
 }

@@ -21,7 +21,7 @@ type user struct {
 	Hash           string `json:"password_hash"`
 	Algorithm      string `json:"hashing_algorithm"`
 	Tags           Tags
-	Limits         Table
+	Limits         Limits
 }
 
 const iterations = 8192
@@ -91,9 +91,6 @@ func (im *importer) importUsers(f *File) error {
 		}
 		if tags := slices.DeleteFunc(u.Tags, func(t string) bool { return t == "management" }); len(tags) > 0 {
 			im.omit(id{"user tags", "", u.Name}, "%s: grant ACLs on the cluster instead", strings.Join(tags, ", "))
-		}
-		if len(u.Limits) > 0 {
-			im.omit(id{"user limits", "", u.Name}, "not supported")
 		}
 	}
 	return im.importPermissions(f, acls)

@@ -41,6 +41,8 @@ func (*operations) CheckDefinition(_ context.Context, object any) (none struct{}
 		return none, topology.CheckVHost(o)
 	case mq.Policy:
 		return none, topology.CheckPolicy(o)
+	case mq.Parameter:
+		return none, topology.CheckParameter(o)
 	case mq.Exchange:
 		return none, topology.CheckExchange(o)
 	case mq.QueueDefinition:

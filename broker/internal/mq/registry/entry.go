@@ -31,6 +31,8 @@ const (
 	ExchangeBinding
 	// Copies lists entries that follow another cluster. It needs feature.MirroredState.
 	Copies
+	// Parameter needs feature.HostParameters, as does a Policy with a Destination.
+	Parameter
 	kinds
 )
 
@@ -41,7 +43,7 @@ const ReservedPrefix = "amq."
 type Key struct {
 	Kind        Kind
 	VHost, Name string // for a binding, Name is the source
-	// These are set for bindings and Copies only.
+	// These are set only for bindings, Copies, parameters and operator policies.
 	Destination, RoutingKey, Arguments string
 }
 

@@ -30,9 +30,12 @@ var (
 	// methodRegister asks a home to register a local queue. It answers false if the registry is full.
 	methodRegister = calls.Method[mq.Name, bool]{Number: peercall.MessagingRegister, Request: nameFields,
 		Response: calls.Bool}
-	methodConnections = calls.Method[string, []mq.ConnectionInfo]{Number: peercall.MessagingConnections,
-		Request:  calls.String[string],
-		Response: calls.ListOf(connectionFields)}
+	methodConnections = calls.Method[mq.Scope, []mq.ConnectionInfo]{Number: peercall.MessagingConnections,
+		Response: calls.ListOf(connectionFields),
+		Request: func(f *calls.Fields, s *mq.Scope) {
+			calls.String(f, &s.VHost)
+			calls.Bool(f, &s.Channels)
+		}}
 	// methodDisconnect answers whether the connection was open.
 	methodDisconnect = calls.Method[mq.CloseConnection, bool]{Number: peercall.MessagingDisconnect,
 		Response: calls.Bool,
@@ -51,9 +54,10 @@ func (t *Topology) handleCalls() {
 		}
 		return false, nil
 	})
-	methodConnections.Handle(peers, func(_ context.Context, vhost string) ([]mq.ConnectionInfo, error) {
-		return t.describeConnections(vhost), nil
+	methodConnections.Handle(peers, func(_ context.Context, scope mq.Scope) ([]mq.ConnectionInfo, error) {
+		return t.describeConnections(scope), nil
 	})
+	methodUsage.Handle(peers, t.onUsage)
 	methodDisconnect.Handle(peers, func(_ context.Context, req mq.CloseConnection) (bool, error) {
 		c := get(t, t.connections, req.Owner)
 		if c != nil {
@@ -164,5 +168,17 @@ func connectionFields(f *calls.Fields, c *mq.ConnectionInfo) {
 	properties := putTable(nil, c.ClientProperties)
 	if calls.Bytes(f, &properties); c.ClientProperties == nil {
 		c.ClientProperties = readTable(new(wire.NewReader(properties)))
+	}
+	calls.List(f, &c.OpenChannels, channelFields)
+}
+
+func channelFields(f *calls.Fields, c *mq.ChannelInfo) {
+	calls.Uint(f, &c.Number)
+	calls.Bool(f, &c.Confirms)
+	calls.Bool(f, &c.Transactional)
+	for _, n := range []*int{
+		&c.Prefetch, &c.GlobalPrefetch, &c.Consumers, &c.Unacknowledged, &c.Unconfirmed, &c.Uncommitted, &c.UncommittedAcks,
+	} {
+		calls.Int(f, n)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -22,6 +23,7 @@ type connection struct {
 	owner    mq.Owner
 	user     string
 	closed   sync.Once
+	channels atomic.Int64          // those that OpenChannel has counted
 	queues   map[mq.Name]*mq.Queue // exclusive; guarded by topology.mu
 }
 
@@ -36,7 +38,14 @@ func (t *Topology) OpenConnection(ctx context.Context, req mq.ConnectionRequest)
 		if err := t.registry.Join(ctx); err != nil {
 			return err
 		}
-		return t.addConnection(c, epoch)
+		if err := c.takeLimits(ctx); err != nil {
+			return err
+		}
+		err := t.addConnection(c, epoch)
+		if err != nil {
+			c.releaseLimits()
+		}
+		return err
 	})
 	if err != nil {
 		return nil, err
@@ -73,6 +82,7 @@ func (c *connection) Close() {
 	c.closed.Do(func() {
 		t := c.topology
 		queues := t.removeConnection(c)
+		c.releaseLimits()
 		t.cfg.Homes.Release(c.owner)
 		t.accounts.remove(c.owner)
 		if len(queues) == 0 || t.route.Stopping() { // the end of the lease deletes all queues at once
@@ -118,21 +128,25 @@ func (t *Topology) ListConnections(ctx context.Context, scope mq.Scope) ([]mq.Co
 	if err := t.checkScope(ctx, scope); err != nil {
 		return nil, err
 	}
-	out := append(askOthers(ctx, t, methodConnections, scope.VHost), t.describeConnections(scope.VHost)...)
+	out := append(askOthers(ctx, t, methodConnections, scope), t.describeConnections(scope)...)
 	slices.SortFunc(out, func(a, b mq.ConnectionInfo) int {
 		return cmp.Or(cmp.Compare(a.Owner.Broker, b.Owner.Broker), cmp.Compare(a.Owner.Serial, b.Owner.Serial))
 	})
 	return out, nil
 }
 
-func (t *Topology) describeConnections(vhost string) (out []mq.ConnectionInfo) {
+func (t *Topology) describeConnections(scope mq.Scope) (out []mq.ConnectionInfo) {
 	room := maxListBytes
 	for _, c := range t.openConnections() {
-		if inScope(vhost, c.VHost) {
+		if inScope(scope.VHost, c.VHost) {
 			info := c.Describe()
 			info.Owner, info.VHost = c.owner, c.VHost
 			if room -= info.ClientProperties.Size(); room < 0 {
 				info.ClientProperties = nil
+			}
+			if scope.Channels && c.Channels != nil {
+				info.OpenChannels = c.Channels()
+				slices.SortFunc(info.OpenChannels, func(a, b mq.ChannelInfo) int { return cmp.Compare(a.Number, b.Number) })
 			}
 			out = append(out, info)
 		}

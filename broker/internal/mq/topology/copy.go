@@ -33,7 +33,7 @@ type queue struct {
 	*mq.Queue
 	holder  mq.Owner // the lease of a volatile queue
 	weight  int64    // of its entry, unless it is local
-	policy  *policy
+	policy  choice
 	adopted bool
 	local   bool // it has a generated name, and only its home knows it
 	offered bool // it is local, but a command to register it may take effect
@@ -69,6 +69,8 @@ func (t *Topology) drop(k registry.Key) {
 		t.dropQueue(nameOf(k))
 	case registry.QueueBinding, registry.ExchangeBinding:
 		t.dropBinding(k)
+	case registry.Parameter:
+		delete(t.parameters, k)
 	}
 }
 
@@ -84,7 +86,7 @@ func (t *Topology) putVHost(v mq.VHost) {
 	t.vhosts[v.Name] = &vhost{VHost: v}
 	for name, kind := range predeclared {
 		t.putExchange(mq.Exchange{Name: mq.Name{VHost: v.Name, Name: name}, Type: kind, Durable: true,
-			Internal: name == traceExchange}, nil)
+			Internal: name == traceExchange}, choice{})
 	}
 }
 
@@ -111,7 +113,7 @@ func (t *Topology) dropVHost(name string) (evicted []*connection) {
 	return evicted
 }
 
-func (t *Topology) putExchange(definition mq.Exchange, p *policy) {
+func (t *Topology) putExchange(definition mq.Exchange, p choice) {
 	x := &exchange{Exchange: definition, matcher: newMatcher(definition)}
 	x.setPolicy(p)
 	t.exchanges[x.Name] = x

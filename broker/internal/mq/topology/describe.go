@@ -33,8 +33,9 @@ func (t *Topology) DescribeTopology(ctx context.Context, scope mq.Scope) (mq.Def
 		return mq.Definitions{}, err
 	}
 	d, bindings := t.definitions(scope.VHost)
+	d.Parameters = t.describeParameters(scope.VHost)
 	slices.SortFunc(d.VHosts, func(a, b mq.VHost) int { return strings.Compare(a.Name, b.Name) })
-	slices.SortFunc(d.Policies, func(a, b mq.Policy) int { return byName(a.Name, b.Name) })
+	slices.SortFunc(d.Policies, func(a, b mq.Policy) int { return policyKey(a).Compare(policyKey(b)) })
 	slices.SortFunc(d.Exchanges, func(a, b mq.Exchange) int { return byName(a.Name, b.Name) })
 	slices.SortFunc(d.Queues, func(a, b mq.Queue) int { return byName(a.Name, b.Name) })
 	slices.SortFunc(bindings, func(a, b keyedBinding) int {

@@ -51,13 +51,25 @@ func readVHost(e registry.Entry, r *wire.Reader) mq.VHost {
 	return mq.VHost{Name: e.VHost, Description: r.Str(), DefaultQueueType: r.Str(), Tags: wire.List(r, 1, r.Str)}
 }
 
+// operatorMark is the Destination in the key of an operator policy.
+const operatorMark = "operator"
+
+func policyKey(p mq.Policy) registry.Key {
+	k := keyOf(registry.Policy, p.Name)
+	if p.Operator {
+		k.Destination = operatorMark
+	}
+	return k
+}
+
 func policyEntry(p mq.Policy) registry.Entry {
 	b := putTable(wire.PutInt(wire.PutStrings(nil, p.Pattern, p.ApplyTo), p.Priority), p.Definition)
-	return registry.Entry{Key: keyOf(registry.Policy, p.Name), Value: string(b)}
+	return registry.Entry{Key: policyKey(p), Value: string(b)}
 }
 
 func readPolicy(e registry.Entry, r *wire.Reader) mq.Policy {
-	return mq.Policy{Name: nameOf(e.Key), Pattern: r.Str(), ApplyTo: r.Str(), Priority: r.Int(), Definition: readTable(r)}
+	return mq.Policy{Name: nameOf(e.Key), Pattern: r.Str(), ApplyTo: r.Str(), Priority: r.Int(), Definition: readTable(r),
+		Operator: e.Destination == operatorMark}
 }
 
 func exchangeEntry(x mq.Exchange) registry.Entry {

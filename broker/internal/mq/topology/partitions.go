@@ -44,26 +44,34 @@ func (t *Topology) checkPartitions(d mq.QueueDefinition, stored *metadata.Topic)
 }
 
 func (t *Topology) requireTopicQueues(what string) error {
-	level, err := t.route.Level(feature.TopicQueues, api.CodeCoordinatorNotAvailable)
-	if err == nil && level < feature.TopicQueues {
+	return t.requireLevel(feature.TopicQueues, what)
+}
+
+func (t *Topology) requireLevel(needed feature.Level, what string) error {
+	level, err := t.route.Level(needed, api.CodeCoordinatorNotAvailable)
+	if err == nil && level < needed {
 		return mq.Refuse(mq.PreconditionFailed,
-			"%s needs feature level %d and the cluster has %d: upgrade all brokers first", what, feature.TopicQueues, level)
+			"%s needs feature level %d and the cluster has %d: upgrade all brokers first", what, needed, level)
 	}
 	return err
 }
 
-// ignoresLimits reports whether a queue must ignore length limits that its policy has.
+// ignoresLimits reports whether a queue must ignore length limits that its policies have.
 func (t *Topology) ignoresLimits(q queue) bool {
-	if !q.Durable || q.Stream || q.policy == nil {
+	if !q.Durable || q.Stream {
 		return false
 	}
-	if d := q.policy.Definition; d["max-length"] == nil && d["max-length-bytes"] == nil {
+	if !limitsLength(q.Policies.Regular) && !limitsLength(q.Policies.Operator) {
 		return false
 	}
 	if stored := t.topicOf(q.Topic); stored != nil && stored.ID == q.TopicID {
 		return isPartitioned(stored)
 	}
 	return q.Origin == mq.OriginAdopted // the metadata is behind; followPartitions corrects the guess
+}
+
+func limitsLength(policy mq.Table) bool {
+	return policy["max-length"] != nil || policy["max-length-bytes"] != nil
 }
 
 // followPartitions applies the policies of queues again whose topics have gained or lost the right to length limits.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // quorumDeliveryLimit is RabbitMQ's default for quorum queues.
@@ -20,6 +21,20 @@ type policy struct {
 	mq.Policy
 	pattern nameMatcher
 }
+
+// is reports whether a key is that of the policy, which may be nil.
+func (p *policy) is(k registry.Key) bool { return p != nil && policyKey(p.Policy) == k }
+
+// orNone returns the zero value if the policy is nil.
+func (p *policy) orNone() mq.Policy {
+	if p == nil {
+		return mq.Policy{}
+	}
+	return p.Policy
+}
+
+// choice has the policy and the operator policy of an object. Each is nil if none matches.
+type choice struct{ regular, operator *policy }
 
 type nameMatcher interface{ matches(name string) bool }
 
@@ -44,6 +59,10 @@ var policyRules = func() map[string]rule {
 	maps.Copy(rules, streamPolicyRules)
 	return rules
 }()
+
+// operatorPolicyKeys has the keys that an operator policy may have. RabbitMQ 3 also had those that begin with ha-.
+var operatorPolicyKeys = strings.Fields(`expires message-ttl max-length max-length-bytes max-in-memory-length
+	max-in-memory-bytes delivery-limit overflow queue-version target-group-size ha-mode ha-params ha-sync-mode`)
 
 // foreignPolicyKeys has the keys of quorum queues that classic queues lack, and the other way round. As in RabbitMQ, a
 // policy with such a key passes the queue over.
@@ -70,19 +89,27 @@ func CheckPolicy(p mq.Policy) error {
 		if _, known := policyRules[key]; !known {
 			return invalidArgument(s, key, "this policy setting is not supported")
 		}
+		if p.Operator && !slices.Contains(operatorPolicyKeys, key) {
+			return invalidArgument(s, key, "an operator policy cannot have this setting")
+		}
 	}
 	return checkObject(s, p.Definition, policyRules)
 }
 
 // AlterPolicy implements mq.Topology. Deleting a missing policy succeeds.
 func (t *Topology) AlterPolicy(ctx context.Context, req mq.AlterPolicy) (none struct{}, _ error) {
-	verb, e := registry.Delete, registry.Entry{Key: keyOf(registry.Policy, req.Name)}
+	verb, e := registry.Delete, registry.Entry{Key: policyKey(req.Policy)}
 	if !req.Delete {
 		if err := CheckPolicy(req.Policy); err != nil {
 			return none, err
 		}
 		if hasStreamKeys(req.Definition) {
 			if err := t.requireTopicQueues("a policy for streams"); err != nil {
+				return none, err
+			}
+		}
+		if req.Operator {
+			if err := t.requireLevel(feature.HostParameters, "an operator policy"); err != nil {
 				return none, err
 			}
 		}
@@ -94,7 +121,7 @@ func (t *Topology) AlterPolicy(ctx context.Context, req mq.AlterPolicy) (none st
 		if v == nil {
 			return noVHost(req.Name.VHost)
 		}
-		i := slices.IndexFunc(v.policies, func(p *policy) bool { return p.Name == req.Name })
+		i := slices.IndexFunc(v.policies, func(p *policy) bool { return p.is(e.Key) })
 		if i < 0 && req.Delete || i >= 0 && policyEntry(v.policies[i].Policy) == e {
 			return t.registry.Barrier(ctx)
 		}
@@ -132,7 +159,7 @@ func queueTarget(q *mq.Queue) target {
 
 func (p *policy) appliesTo(o target) bool {
 	if o.queueType == "" {
-		return p.ApplyTo == "all" || p.ApplyTo == "exchanges"
+		return !p.Operator && (p.ApplyTo == "all" || p.ApplyTo == "exchanges")
 	}
 	anyQueue := p.ApplyTo == "all" || p.ApplyTo == "queues"
 	if o.queueType == mq.StreamType {
@@ -144,46 +171,45 @@ func (p *policy) appliesTo(o target) bool {
 	return ofType && fits && !isReplyTo(o.name.Name) && !hasStreamKeys(p.Definition)
 }
 
-// choose returns the first policy that matches, or nil. It can take long, so the caller must not hold the copy's lock.
-// The result is void if ctx has ended.
-func (list policies) choose(ctx context.Context, o target) *policy {
+// choose returns the first policy and the first operator policy that match. It can take long, so the caller must not
+// hold the copy's lock. The result is void if ctx has ended.
+func (list policies) choose(ctx context.Context, o target) choice {
+	return choice{regular: list.first(ctx, o, false), operator: list.first(ctx, o, true)}
+}
+
+func (list policies) first(ctx context.Context, o target, operator bool) *policy {
 	for _, p := range list {
-		if ctx.Err() == nil && p.appliesTo(o) && p.pattern.matches(o.name.Name) {
+		if p.Operator == operator && ctx.Err() == nil && p.appliesTo(o) && p.pattern.matches(o.name.Name) {
 			return p
 		}
 	}
 	return nil
 }
 
-// setPolicy applies a policy, which may be nil. The exchange's own argument wins.
-func (x *exchange) setPolicy(p *policy) {
+// setPolicy applies a policy. The exchange's own argument wins.
+func (x *exchange) setPolicy(p choice) {
 	const key = "alternate-exchange"
-	var applied mq.Policy
-	if p != nil {
-		applied = p.Policy
-	}
+	applied := p.regular.orNone()
 	x.policy, x.alternate = applied.Name.Name, firstText(x.Arguments[key], applied.Definition[key])
 }
 
-// setPolicy fills in the settings of q.Queue, which must not be shared yet. p may be nil.
-func (t *Topology) setPolicy(q *queue, p *policy) {
-	var applied mq.Policy
+// setPolicy fills in the settings of q.Queue, which must not be shared yet.
+func (t *Topology) setPolicy(q *queue, p choice) {
 	if keepsTopic(q.Queue) { // a policy must not trim the topic of another protocol
-		p = nil
+		p = choice{}
 	}
 	if q.IsScheduler() { // a limit or an expiry would drop its messages, or send them early
-		p = nil
+		p = choice{}
 	}
-	if p != nil {
-		applied = p.Policy
-	}
-	q.policy, q.Policy = p, applied.Name.Name
+	regular, operator := p.regular.orNone(), p.operator.orNone()
+	q.policy, q.Policy, q.OperatorPolicy = p, regular.Name.Name, operator.Name.Name
+	q.Policies = mq.PolicyDefinitions{Regular: regular.Definition, Operator: operator.Definition}
 	q.unlimited = t.ignoresLimits(*q)
 	if q.Stream {
-		q.Settings = streamSettings(applied.Definition)
+		q.Settings = streamSettings(q.Policies.Effective())
 		return
 	}
-	q.Settings = combine(q.Queue, applied.Definition)
+	q.Settings = combine(q.Queue, q.Policies.Effective())
 	if q.Subscription != "" {
 		q.Settings = asSubscription(q.Settings)
 	}

@@ -78,6 +78,13 @@ func CheckPortable(e registry.Entry) error {
 	case registry.Policy:
 		p := readPolicy(e, r)
 		canonical, refusal = policyEntry(p), CheckPolicy(p)
+	case registry.Parameter:
+		p := ParameterOf(e)
+		canonical, refusal = parameterEntry(p), CheckParameter(p)
+		if p.IdentifiesCluster() {
+			refusal = mq.Refuse(mq.PreconditionFailed, "it identifies the other cluster")
+		}
+		r = contents(registry.Entry{}) // CheckParameter has read the value
 	case registry.Exchange:
 		x := readExchange(e, r)
 		canonical, refusal = exchangeEntry(x), CheckExchange(x)
@@ -204,9 +211,9 @@ func IsConflict(err error) bool { return errors.Is(err, errConflict) }
 
 // withPolicy returns the policies of a virtual host, and what they would be if one had the definition in next. next is
 // nil for the deletion of the policy.
-func (t *Topology) withPolicy(name mq.Name, next *registry.Entry) (before, after policies) {
+func (t *Topology) withPolicy(name registry.Key, next *registry.Entry) (before, after policies) {
 	before = t.policiesOf(name.VHost)
-	after = slices.DeleteFunc(slices.Clone(before), func(p *policy) bool { return p.Name == name })
+	after = slices.DeleteFunc(slices.Clone(before), func(p *policy) bool { return p.is(name) })
 	if next != nil {
 		definition := readPolicy(*next, contents(*next))
 		compiled, _ := compilePattern(definition.Pattern) // CheckPortable has accepted it
@@ -218,7 +225,7 @@ func (t *Topology) withPolicy(name mq.Name, next *registry.Entry) (before, after
 
 // ChangesAlternate reports whether a change of a policy would give one of some exchanges another alternate exchange.
 // See withPolicy.
-func (t *Topology) ChangesAlternate(name mq.Name, next *registry.Entry, exchanges map[mq.Name]bool) bool {
+func (t *Topology) ChangesAlternate(name registry.Key, next *registry.Entry, exchanges map[mq.Name]bool) bool {
 	_, after := t.withPolicy(name, next)
 	for n := range exchanges {
 		if x := t.exchangeAsItIs(n); x != nil && n.VHost == name.VHost {
@@ -244,14 +251,14 @@ func (t *Topology) exchangeAsItIs(name mq.Name) *exchange {
 
 // AffectedByPolicy returns the first of some queues to which a policy applies now, or would apply after a change. It
 // returns nil if there is none. See withPolicy.
-func (t *Topology) AffectedByPolicy(name mq.Name, next *registry.Entry, queues []*mq.Queue) *mq.Queue {
+func (t *Topology) AffectedByPolicy(name registry.Key, next *registry.Entry, queues []*mq.Queue) *mq.Queue {
 	before, after := t.withPolicy(name, next)
 	for _, q := range queues {
 		if q.Name.VHost != name.VHost || keepsTopic(q) || q.IsScheduler() {
 			continue
 		}
 		for _, list := range []policies{before, after} {
-			if p := list.choose(t.ctx, queueTarget(q)); p != nil && p.Name == name {
+			if p := list.choose(t.ctx, queueTarget(q)); p.regular.is(name) || p.operator.is(name) {
 				return q
 			}
 		}

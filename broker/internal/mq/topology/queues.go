@@ -115,6 +115,9 @@ func (t *Topology) create(ctx context.Context, req mq.DeclareQueue) (none mq.Que
 	if err := t.registry.Join(ctx); err != nil {
 		return none, err
 	}
+	if err := t.admitQueue(ctx, req.Name); err != nil {
+		return none, err
+	}
 	if req.Durable {
 		return t.createDurable(ctx, req)
 	}

@@ -79,7 +79,7 @@ func (t *Topology) tenantFull(k tenancy.Key, key registry.Key) bool {
 		}
 		vhosts++
 		for _, p := range v.policies {
-			if p.Name != nameOf(key) {
+			if !p.is(key) {
 				policies++
 			}
 		}

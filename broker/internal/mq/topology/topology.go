@@ -62,6 +62,7 @@ type Topology struct {
 	localFull, registryFull *pool.Warning
 	accounts                *accounts
 	pacers                  pacers
+	usage                   usage
 
 	tenantRevision atomic.Uint64 // of the tenants whose default virtual hosts are in the copy
 
@@ -75,6 +76,7 @@ type Topology struct {
 	implicit    map[string]bool // tenants' default virtual hosts that are not in the registry
 	exchanges   map[mq.Name]*exchange
 	bindings    map[mq.Name]map[registry.Key]*binding // by source
+	parameters  map[registry.Key]string
 	queues      map[mq.Name]queue
 	byTopic     map[string]*mq.Queue // durable queues, by the name of their topic or subscription
 	unannounced []*mq.Queue
@@ -102,6 +104,7 @@ func New(r *route.Router, cfg Config) *Topology {
 		charges: map[registry.Key]charge{}, localFull: pool.NewWarning(r.Logger, localPool),
 		registryFull: pool.NewWarning(r.Logger, registryPool), backlogs: map[tenancy.Key]*backlog{},
 		rematching: map[string]bool{}, accounts: newAccounts(cfg.MemoryLimit, pool.NewWarning(r.Logger, statePool)),
+		parameters: map[registry.Key]string{}, usage: usage{counts: map[limitKey]int64{}},
 	}
 	t.topicOf = func(name string) *metadata.Topic { return r.Metadata.Latest().Topic(name) }
 	t.ctx, t.cancel = context.WithCancel(r.Context)

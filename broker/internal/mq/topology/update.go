@@ -17,7 +17,7 @@ import (
 type update struct {
 	topology *Topology
 	policies map[string]*policyChange // by virtual host
-	chosen   map[target]*policy       // for new objects, and for those that a changed policy matches
+	chosen   map[target]choice        // for new objects, and for those that a changed policy matches
 	steps    []func()                 // they need the write lock
 	evicted  []*connection            // their virtual host was deleted
 }
@@ -29,7 +29,7 @@ type policyChange struct {
 }
 
 func (t *Topology) applyNow(changes []registry.Change) {
-	u := &update{topology: t, policies: map[string]*policyChange{}, chosen: map[target]*policy{}}
+	u := &update{topology: t, policies: map[string]*policyChange{}, chosen: map[target]choice{}}
 	for _, c := range changes {
 		if c.Kind == registry.Policy {
 			u.report(c, u.addPolicy(c))
@@ -39,7 +39,7 @@ func (t *Topology) applyNow(changes []registry.Change) {
 		u.report(c, u.add(c))
 	}
 	for _, o := range u.existingTargets() {
-		if u.policies[o.name.VHost].changed.choose(t.ctx, o) != nil {
+		if u.policies[o.name.VHost].changed.choose(t.ctx, o) != (choice{}) {
 			u.choose(o)
 		}
 	}
@@ -76,7 +76,7 @@ func (u *update) addPolicy(c registry.Change) error {
 		p = &policyChange{final: slices.Clone(u.topology.policiesOf(c.VHost))}
 		u.policies[c.VHost] = p
 	}
-	if i := slices.IndexFunc(p.final, func(old *policy) bool { return old.Name.Name == c.Name }); i >= 0 {
+	if i := slices.IndexFunc(p.final, func(old *policy) bool { return old.is(c.Key) }); i >= 0 {
 		p.changed = append(p.changed, p.final[i])
 		p.final = slices.Delete(p.final, i, i+1)
 	}
@@ -102,6 +102,8 @@ func (u *update) add(c registry.Change) error {
 	case c.Kind == registry.VHost:
 		v := readVHost(c.Entry, r)
 		step = func() { t.putVHost(v) }
+	case c.Kind == registry.Parameter:
+		step = func() { t.parameters[c.Key] = c.Value }
 	case c.Kind == registry.Exchange:
 		x := readExchange(c.Entry, r)
 		p := u.choose(exchangeTarget(x.Name))
@@ -120,8 +122,8 @@ func (u *update) add(c registry.Change) error {
 	return r.Err()
 }
 
-// choose returns the policy that an object has after the update.
-func (u *update) choose(o target) *policy {
+// choose returns the policies that an object has after the update.
+func (u *update) choose(o target) choice {
 	if p, known := u.chosen[o]; known {
 		return p
 	}
@@ -183,7 +185,7 @@ func (u *update) commit() {
 }
 
 // assignPolicy changes the policy of an object, if that exists. It needs the write lock.
-func (t *Topology) assignPolicy(o target, p *policy) {
+func (t *Topology) assignPolicy(o target, p choice) {
 	if x := t.exchanges[o.name]; x != nil && o == exchangeTarget(o.name) {
 		x.setPolicy(p)
 	}
@@ -194,7 +196,7 @@ func (t *Topology) assignPolicy(o target, p *policy) {
 	q := old
 	q.Queue = new(*old.Queue)
 	t.setPolicy(&q, p)
-	if q.Policy != old.Policy || !reflect.DeepEqual(q.Settings, old.Settings) {
+	if q.policy != old.policy || !reflect.DeepEqual(q.Settings, old.Settings) {
 		t.putQueue(q)
 		return
 	}

@@ -25,6 +25,8 @@ func (t *Topology) AlterVHost(ctx context.Context, req mq.AlterVHost) (none stru
 			return t.registry.Barrier(ctx)
 		case !req.Delete:
 			return t.submit(ctx, registry.Put, e)
+		case t.parameter(mq.DeletionProtection(req.Name)) != "":
+			return mq.Refuse(mq.Locked, "vhost '%s' is protected from deletion", req.Name)
 		}
 		return t.deleteVHost(ctx, req.Name)
 	})

@@ -185,7 +185,7 @@ func (u *user) amqpRead() {
 	}
 	for path, want := range map[string]string{"queues": "inbox", "queues/%2F/inbox": "inbox", "exchanges": "news",
 		"bindings": "news", "connections": "ada", "consumers": "inbox", "vhosts": `"/"`, "whoami": u.login,
-		"overview": "Flotilla", "nodes": "broker-1", "definitions": "inbox"} {
+		"channels": "ada", "overview": "Flotilla", "nodes": "broker-1", "definitions": "inbox"} {
 		u.has(u.ok(u.get("rabbitmq-http", "/api/"+path)), want)
 	}
 }
@@ -213,6 +213,9 @@ func (u *user) metrics() {
 
 func (u *user) importDefinitions() {
 	file := `{"vhosts":[{"name":"shop"}],"queues":[{"vhost":"shop","name":"cart-MARK","durable":true}],
+		"parameters":[{"vhost":"shop","component":"operator_policy","name":"cap-MARK",
+			"value":{"pattern":"","definition":{"max-length":4}}}],
+		"global_parameters":[{"name":"owner","value":"MARK"}],
 		"policies":[{"vhost":"shop","name":"MARK","pattern":".*","apply-to":"queues","definition":{"max-length":5}}]}`
 	u.ok(u.admin.ImportDefinitions(u.ctx, []byte(strings.ReplaceAll(file, "MARK", u.mark)), client.ImportOptions{}))
 }
@@ -220,6 +223,8 @@ func (u *user) importDefinitions() {
 func (u *user) administer() {
 	u.has(u.ok(u.get("rabbitmq-http", "/api/queues/shop")), `"policy":"`+u.mark)
 	u.has(u.ok(u.get("rabbitmq-http", "/api/policies")), u.mark)
+	u.has(u.ok(u.get("rabbitmq-http", "/api/operator-policies/shop")), "cap-"+u.mark)
+	u.has(u.ok(u.get("rabbitmq-http", "/api/global-parameters/owner")), u.mark)
 	_, err := u.admin.Rebalance(u.ctx, true)
 	if u.key != tenancy.Default {
 		u.has(fmt.Sprint(err), "not available to the users of a tenant")

@@ -71,6 +71,7 @@ var untouched = strings.Fields(`
 	Name.Name Scope.Queue Queue.Policy Exchange.Type Binding.Source Binding.Destination Binding.Key Browse.Selector
 	Exchange.Policy QueueWatch.Prefix QueueNames.Names
 	VHost.Description VHost.DefaultQueueType VHost.Tags Policy.Pattern Policy.ApplyTo
+	Queue.OperatorPolicy mq.Component Parameter.User Parameter.Value ConnectionRequest.Channels
 	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local mq.Transaction Acks.Settler
 	AppendRequest.ID AppendRequest.User hotspots.Partition TopicMetadata.KeyPartitioner Publish.Holder
 	Publish.writer Publish.Queue mq.StreamOptions`)

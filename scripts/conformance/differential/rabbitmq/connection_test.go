@@ -30,7 +30,8 @@ func (s *session) connection(name string) (*connection, error) {
 		return nil, err
 	}
 	opened, err := amqp.Open(socket, amqp.Config{
-		SASL: []amqp.Authentication{&amqp.PlainAuth{Username: "guest", Password: "guest"}}, Vhost: s.vhost, Locale: "en_US",
+		SASL:  []amqp.Authentication{&amqp.PlainAuth{Username: cmp.Or(s.user, "guest"), Password: "guest"}},
+		Vhost: s.vhost, Locale: "en_US",
 	})
 	if err != nil {
 		return nil, errors.Join(err, socket.Close())

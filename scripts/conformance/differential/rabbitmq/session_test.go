@@ -34,6 +34,7 @@ const (
 type session struct {
 	server           *harness.Server
 	namespace, vhost string
+	user             string // empty: guest
 
 	connections map[string]*connection
 	channels    map[string]*channel
@@ -96,7 +97,8 @@ var channelVerbs = map[string]func(*channel, harness.Call) ([]string, error){
 var sessionVerbs = map[string]func(*session, harness.Call) []string{
 	"see": (*session).see, "disconnect": (*session).disconnect, "default-vhost": (*session).useDefaultVHost,
 	"server": (*session).describeServer, "alarm": (*session).alarm,
-	"http": (*session).http, "policy": (*session).policy,
+	"own-user": (*session).useOwnUser,
+	"http":     (*session).http, "policy": (*session).policy,
 	"mqtt-subscribe": (*session).subscribeMQTT, "mqtt-publish": (*session).publishMQTT,
 }
 
