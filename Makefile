@@ -157,7 +157,7 @@ test-overload: build ## Overload all listeners of three brokers in cgroups of 51
 .PHONY: conformance-mqtt conformance-pulsar conformance-kinesis conformance-sqs conformance-pubsub
 .PHONY: conformance-registry matrix differential replay bin/replay/flotilla
 
-conformance: conformance-pulsar conformance-kinesis conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
+conformance: conformance-pulsar conformance-kinesis conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-rabbithttp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
 
 conformance-short: export FLOTILLA_BINARY = $(CURDIR)/bin/flotilla
 conformance-short: build ## Run a short case of each suite that has a Go client; 'make matrix' has cases for the others
@@ -200,6 +200,12 @@ conformance-amqp: build ## Run Celery, Spring AMQP and PerfTest while brokers ar
 			-DoutputDirectory='$(CURDIR)'/bin/amqp-$$c || exit 1; \
 	done
 	$(GO) -C scripts/conformance/amqp test -count=1 -v . $(ARGS)
+
+.PHONY: conformance-rabbithttp
+conformance-rabbithttp: build ## Run rabbit-hole's suite and rabbitmqadmin (needs Python, micromamba, and the ports 5672 and 15672)
+	./scripts/conformance/differential/setup '$(CURDIR)/bin/servers' rabbitmq
+	$(GO) -C scripts/conformance/rabbithttp test -vet=off -c -o '$(CURDIR)/bin/rabbithole.test' github.com/michaelklishin/rabbit-hole/v3
+	$(GO) -C scripts/conformance/rabbithttp test -count=1 -v . $(ARGS)
 
 conformance-jms: build ## Run Qpid JMS, activemq-client, Spring and stomp.py (needs Java, Maven and Python)
 	@test -d bin/jms-jars || mvn -q -B -f scripts/conformance/jms/pom.xml dependency:copy-dependencies \
