@@ -16,6 +16,10 @@ import (
 // firstDeathQueue is the property that names the queue from which a dead letter came.
 const firstDeathQueue = "x-first-death-queue"
 
+// userProperty is the name under which clients read the validated user ID. Any sender can set a property of that name,
+// and a consumer could not tell the two apart.
+const userProperty = "JMSXUserID"
+
 // fromWire converts a message whose content is not compressed.
 func fromWire(w *codec.Message) (m jms.Message, err error) {
 	m = jms.Message{
@@ -79,7 +83,12 @@ func (c *conn) toWire(m *jms.Message, from jms.Destination) codec.Message {
 		UserID: m.UserID, BrokerInTime: m.Timestamp, BrokerOutTime: time.Now().UnixMilli(),
 	}
 	java := c.socket.software == "ActiveMQ"
-	if table := wireProperties(m); len(table) > 0 {
+	table := wireProperties(m)
+	if _, claimed := table[userProperty]; claimed && c.Authenticated() {
+		table = maps.Clone(table)
+		delete(table, userProperty)
+	}
+	if len(table) > 0 {
 		w.Properties = codec.AppendMap(nil, table, java)
 	}
 	switch m.BodyType {

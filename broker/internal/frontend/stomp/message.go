@@ -39,6 +39,13 @@ func (c *conn) send(f *frame) error {
 	if err != nil {
 		return err
 	}
+	if user := f.headers["user-id"]; user != "" && c.Authenticated() { // RabbitMQ's header
+		if user != c.User() {
+			c.ReportForgedUser(user)
+			return jms.Errorf(jms.Forbidden, "user-id is not the authenticated user, %q", c.User())
+		}
+		m.UserID = user
+	}
 	if m.Destination, err = c.resolve(f.headers["destination"]); err != nil {
 		return err
 	}

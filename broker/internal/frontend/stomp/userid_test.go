@@ -32,6 +32,9 @@ func TestForgedUserIDIsAudited(t *testing.T) {
 			m := &amqp.Message{Value: "m", Properties: &amqp.MessageProperties{UserID: []byte(claimed)}}
 			return sender.Send(t.Context(), m, nil) == nil
 		},
+		"by-stomp": func(claimed string) bool {
+			return b.operator.root().ask("SEND|destination:/topic/k|user-id:" + claimed + "|m")["command"] != "ERROR"
+		},
 		"by-http": func(claimed string) bool {
 			web := http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
 			body := `{"routing_key":"k","payload":"m","payload_encoding":"string","properties":{"user_id":"` + claimed + `"}}`
@@ -54,4 +57,11 @@ func TestForgedUserIDIsAudited(t *testing.T) {
 			return err
 		})
 	}
+}
+
+func TestOwnUserIDIsDelivered(t *testing.T) {
+	t.Parallel()
+	p := startSecured(t).operator.root()
+	p.send("/queue/signed", "user-id:broker-1|m").subscribe("/queue/signed")
+	p.next("user-id:broker-1", "JMSXUserID:broker-1")
 }

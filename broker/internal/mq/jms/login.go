@@ -72,6 +72,9 @@ func (c *Conn) LogIn(user, password string) error {
 // User is the name with which the client has logged in.
 func (c *Conn) User() string { return c.user }
 
+// Authenticated reports whether the client has proved that it is User.
+func (c *Conn) Authenticated() bool { return c.encrypted }
+
 // ReportForgedUser tells the audit log that a message was refused because it named another user as its sender.
 func (c *Conn) ReportForgedUser(claimed string) { c.server.ReportForgedUser(c.caller(), claimed) }
 
