@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -83,7 +84,8 @@ func (q *request) formatted(v schemas.Version, err error) (*document, error) {
 // formattedIn is formatted for a schema of a context.
 func (q *request) formattedIn(context string, v schemas.Version) (*document, error) {
 	format := q.query.Get("format")
-	qualified := q.query.Get("referenceFormat") == "qualified" && len(v.References) > 0
+	referenceFormat := cmp.Or(q.query.Get("referenceFormat"), q.query.Get("reference_format")) // Python sends the latter
+	qualified := referenceFormat == "qualified" && len(v.References) > 0
 	serialized := v.Type == schemas.Protobuf && format == "serialized"
 	resolved := v.Type == schemas.Avro && format == "resolved" && len(v.References) > 0
 	if !serialized && !resolved && !qualified {

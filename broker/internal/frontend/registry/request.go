@@ -104,7 +104,8 @@ func (q *request) selection() schemas.ListRequest {
 // search is selection for a list of the subjects with a prefix.
 func (q *request) search(prefix string) schemas.ListRequest {
 	req := q.selection()
-	req.Select = explicit(q.qualify(prefix))
+	// The leader splits Select once for each subject, so it gets no more than twice the length of the longest name.
+	req.Select = explicit(q.qualify(prefix[:min(len(prefix), 2*schemas.MaxSubject)]))
 	req.Prefix = subjectname.Canonical(strings.TrimPrefix(req.Select, subjectname.Any))
 	return req
 }

@@ -95,7 +95,7 @@ func (s *space) contextOfID(id int32, scope string) string {
 		}
 	}
 	context, subject := subjectname.Split(name)
-	if context != "" || subject == "" || s.hasID(name, id) {
+	if context != "" || subject == "" || len(subject) > schemas.MaxSubject || s.hasID(name, id) {
 		return s.idContext(name)
 	}
 	for _, q := range s.allSequences() {
