@@ -11,8 +11,8 @@ import (
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
-// CompanionCommands is the first byte of a Companion's commands, whose lower half does not count. It also begins a
-// checkpoint in which the companion has state: that state follows with its length, and then the queue's checkpoint.
+// CompanionCommands is the first byte of a Companion's commands, whose lower half may be anything but 0. It also begins
+// a checkpoint in which the companion has state: that state follows with its length, and then the queue's checkpoint.
 const CompanionCommands = 0xB0
 
 // Companion is a second service on a partition with records. Unlike a service.Joint, it leaves the checkpoints of
@@ -69,6 +69,9 @@ type joined struct {
 func (j *joined) Held() (record.Offset, bool) { return j.companion.Held() }
 
 func (j *joined) Apply(cmd []byte, at time.Time, index raftlog.Index) any {
+	if cmd[0] == CompanionCommands {
+		return j.applyPair(cmd, at, index)
+	}
 	if cmd[0]&0xF0 == CompanionCommands {
 		return j.companion.Apply(cmd, at, index)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/txnid"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/txn"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -60,9 +61,16 @@ type appending struct {
 	req   api.AppendRequest
 	done  func(partition.AppendResult, error)
 	check partition.Check
+	// ofTerm says that the batch was numbered by this partition's leader, whose term ends with ctx. A later term gives
+	// the same numbers to another batch, which would count as a duplicate of this one.
+	ofTerm bool
 }
 
 func (a appending) submit(r *partition.Replica, t *partition.Ticket) {
+	if a.ofTerm && a.ctx.Err() != nil {
+		go a.done(partition.AppendResult{}, api.Errorf(api.CodeLeaderNotAvailable, "the partition has changed its leader"))
+		return
+	}
 	r.AppendAsync(a.ctx, partition.AppendRequest{Batch: a.req.Batch, Expected: a.req.Expected, Ticket: t, Check: a.check,
 		ShardEpoch: a.req.ShardEpoch, MaxBytes: a.req.MaxBytes, User: a.req.User}, a.done)
 }
@@ -90,6 +98,9 @@ func (t *Transactions) Append(ctx context.Context, h *replicas.Replica, r *parti
 	}
 	header, err := record.ParseHeader(a.req.Batch)
 	transactional := err == nil && header.Attributes.IsTransactional()
+	if transactional && req.TransactionalID == "" {
+		a.req.TransactionalID, a.ofTerm = txnid.From(ctx), true
+	}
 	if err == nil && transactional != (a.req.TransactionalID != "") {
 		go a.done(partition.AppendResult{},
 			fmt.Errorf("%s: %w: a transactional ID is required for transactional batches and not allowed for others",

@@ -103,7 +103,7 @@ func (t *Transactions) MarkReplica(ctx context.Context, h *replicas.Replica, m t
 	if err != nil {
 		return err
 	}
-	if err := resolveAcknowledgements(ctx, h, m); err != nil {
+	if err := t.resolveAcknowledgements(ctx, h, m); err != nil {
 		return err
 	}
 	_, err = r.EndTransaction(ctx, partition.Marker{

@@ -21,9 +21,19 @@ func (t *Transactions) Enlist(ctx context.Context, ref api.TransactionRef, h *re
 	return reg.Number, err
 }
 
-func resolveAcknowledgements(ctx context.Context, h *replicas.Replica, m txn.Marker) error {
-	if acks, ok := h.Service().(acknowledgements); ok {
-		return acks.Resolve(ctx, m.ProducerID, m.Number, m.Commit)
+// ResolveCursorsWith has each marker applied to the acknowledgements in a partition's queue.Companion too, before it is
+// written. It must be called before the replicas open.
+func (t *Transactions) ResolveCursorsWith(resolve func(context.Context, *replicas.Replica, txn.Marker) error) {
+	t.resolveCursors = resolve
+}
+
+func (t *Transactions) resolveAcknowledgements(ctx context.Context, h *replicas.Replica, m txn.Marker) error {
+	acks, ok := h.Service().(acknowledgements)
+	if !ok {
+		return api.Errorf(api.CodeLeaderNotAvailable, "%s is starting", h.Name())
 	}
-	return api.Errorf(api.CodeLeaderNotAvailable, "%s is starting", h.Name())
+	if err := acks.Resolve(ctx, m.ProducerID, m.Number, m.Commit); err != nil || t.resolveCursors == nil {
+		return err
+	}
+	return t.resolveCursors(ctx, h, m)
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/txnid"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 const reservedPrefix = "__mq-"
@@ -20,7 +22,7 @@ func isReserved(id string) bool {
 
 // refuseReserved keeps a client from fencing a broker's transaction, adding to it, or committing a part of it.
 func refuseReserved(id string) error {
-	if isReserved(id) {
+	if _, ofPulsar := txnid.PulsarSlot(tenancy.Local(id)); ofPulsar || isReserved(id) {
 		return api.Errorf(api.CodeTransactionalIDNotAuthorized, "the transactional ID %q is reserved for brokers", id)
 	}
 	return nil

@@ -8,7 +8,7 @@
 //	append.go        a batch that begins a transaction in a partition waits until the coordinator knows of it
 //	register.go      how the coordinator hears of participants
 //	markers.go       how participants hear of the end
-//	queues.go        acknowledgements of queue messages
+//	queues.go        acknowledgements of queue messages and of Pulsar subscriptions
 //	reserved.go      the brokers' own transactional IDs
 //	hanging.go       ends what no coordinator knows
 //	recovery.go      what a coordinator leaves to a recovery from a lost quorum
@@ -65,6 +65,8 @@ type Transactions struct {
 	registers *calls.Batches[registerRequest, txn.Registration]
 	marks     *calls.Batches[txn.Marker, struct{}]
 	first     firstBatches
+	// resolveCursors is set before the replicas open. It may be nil.
+	resolveCursors func(context.Context, *replicas.Replica, txn.Marker) error
 }
 
 var (

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -20,6 +21,8 @@ type Coordinator struct {
 	cfg      Config
 	settings Settings
 	logger   hclog.Logger
+
+	beginning sync.Map // the transactional IDs that a call of Begin has taken
 
 	now func() time.Time // the wall clock; a seam
 }

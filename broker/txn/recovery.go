@@ -21,9 +21,15 @@ func (c *Coordinator) LatestOf(producers map[int64]bool) ([]Latest, error) {
 	return c.latest(func(p *producer) bool { return producers[p.producerID] })
 }
 
-// OpenWith returns the transactions that are not complete, and have a participant that passes a test.
+// OpenWith returns the transactions that are not complete, and have a participant that passes a test. One without
+// participants is tested with the zero Participant.
 func (c *Coordinator) OpenWith(test func(Participant) bool) ([]Latest, error) {
-	return c.latest(func(p *producer) bool { return slices.ContainsFunc(p.participants, test) })
+	return c.latest(func(p *producer) bool {
+		if p.open() && len(p.participants) == 0 {
+			return test(Participant{})
+		}
+		return slices.ContainsFunc(p.participants, test)
+	})
 }
 
 func (c *Coordinator) latest(selects func(*producer) bool) (out []Latest, _ error) {

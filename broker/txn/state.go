@@ -16,7 +16,7 @@ type State uint8
 const (
 	// Empty: the ID has a producer that has not begun a transaction yet.
 	Empty State = iota
-	// Ongoing: a transaction has partitions, and nothing is decided.
+	// Ongoing: a transaction has begun, and nothing is decided.
 	Ongoing
 	// PrepareCommit: the transaction is committed, for good. Its markers are being written.
 	PrepareCommit

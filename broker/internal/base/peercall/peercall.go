@@ -178,6 +178,9 @@ const (
 	PulsarAlter    = 0x0940
 	PulsarDescribe = 0x0941
 	PulsarSkipTo   = 0x0942
+	PulsarTxnBegin = 0x0950
+	PulsarTxnLook  = 0x0951
+	PulsarTxnEnd   = 0x0952
 )
 
 // The readers of topics.
@@ -330,6 +333,9 @@ var names = map[uint16]string{
 	PulsarAlter:           "pulsar.alter",
 	PulsarDescribe:        "pulsar.describe",
 	PulsarSkipTo:          "pulsar.skip-to",
+	PulsarTxnBegin:        "pulsar.txn-begin",
+	PulsarTxnLook:         "pulsar.txn-look",
+	PulsarTxnEnd:          "pulsar.txn-end",
 	RecoveryProbe:         "recovery.probe",
 	RecoverySurvey:        "recovery.survey",
 	RecoveryBan:           "recovery.ban",

@@ -92,10 +92,6 @@ func lookups(c cluster) {
 	equal(c, *ask(full("wide-partition-1")), wire.PartitionsResponse{})
 	equal(c, *ask(full("missing")).Code, wire.TopicNotFound)
 	equal(c, *ask("persistent://public").Code, wire.InvalidTopicName)
-	equal(c, ask("persistent://pulsar/system/transaction_coordinator_assign").Message,
-		"Pulsar transactions are not supported")
-	equal(c, expect[wire.TransactionError](p.write(wire.AppendAs(nil, wire.TypeNewTxn, &wire.Success{}))).Code,
-		wire.NotAllowed)
 	topics := expect[wire.GetTopicsResponse](p.send(&wire.GetTopics{Namespace: "public/default"})).Topics
 	equal(c, slices.Contains(topics, full("wide-partition-1")), true)
 	p.refused(&wire.Producer{Topic: full("wide")}, wire.NotAllowed)

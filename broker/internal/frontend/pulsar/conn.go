@@ -99,14 +99,22 @@ func (c *conn) handle(f *frame) error {
 		return request(c, f, r.RequestID, c.lastID)
 	case *wire.ConsumerStats:
 		return request(c, f, r.RequestID, c.consumerStats)
+	case *wire.CoordinatorConnect:
+		return request(c, f, r.RequestID, c.connectCoordinator)
+	case *wire.NewTxn:
+		return request(c, f, r.RequestID, c.newTransaction)
+	case *wire.AddPartitionToTxn:
+		return request(c, f, r.RequestID, c.addPartition)
+	case *wire.AddSubscriptionToTxn:
+		return request(c, f, r.RequestID, c.addSubscription)
+	case *wire.EndTxn:
+		return request(c, f, r.RequestID, c.endTransaction)
 	case *wire.Flow:
 		if k := c.attached(r.ConsumerID); k != nil {
 			k.Flow(r.Permits)
 		}
 	case *wire.Redeliver:
 		c.redeliver(r)
-	case *wire.Unsupported:
-		c.unsupported(r)
 	case *wire.Ping:
 		c.send(&wire.Pong{})
 	case *wire.Pong:

@@ -27,6 +27,8 @@ type consumer struct {
 	memory   server.Account
 	// unsubscribing holds back the notice that would make the client create the subscription again.
 	unsubscribing sync.Mutex
+	// lastAck is closed when the latest acknowledgement in a transaction has been checked. The reader owns the field.
+	lastAck chan struct{}
 
 	// These are set before ready.
 	pulsar.Consumer

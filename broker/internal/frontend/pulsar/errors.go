@@ -24,7 +24,6 @@ func refuse(code wire.Code, format string, args ...any) error {
 }
 
 var (
-	errTransactions  = refuse(wire.NotAllowed, "Pulsar transactions are not supported")
 	errMoved         = refuse(wire.ServiceNotReady, "this broker no longer leads the topic")
 	errNoConsumer    = refuse(wire.ConsumerNotFound, "the consumer is not connected")
 	errNamespaceForm = refuse(wire.InvalidTopicName, "a namespace must have the form TENANT/NAMESPACE")
@@ -75,6 +74,9 @@ var codes = map[api.Code]wire.Code{
 	pulsar.CodeBusy:                 wire.ConsumerBusy,
 	pulsar.CodeNotFound:             wire.SubscriptionNotFound,
 	pulsar.CodeRanges:               wire.ConsumerAssignError,
+	pulsar.CodeNoTransaction:        wire.TransactionNotFound,
+	pulsar.CodeEnded:                wire.InvalidTxnStatus,
+	pulsar.CodeConflict:             wire.TransactionConflict,
 }
 
 // failure returns the response that refuses a request.
@@ -95,14 +97,4 @@ func failure(request any, id uint64, err error) any {
 		return &wire.AckResponse{ConsumerID: r.ConsumerID, RequestID: id, Code: &code, Message: text}
 	}
 	return &wire.Error{RequestID: id, Code: code, Message: text}
-}
-
-func (c *conn) unsupported(r *wire.Unsupported) {
-	switch r.Type {
-	case wire.TypeCoordinatorConnect: // its response has the fields of an Error
-		c.write(wire.AppendAs(nil, r.Type+1, failure(r, r.RequestID, errTransactions)))
-	default:
-		c.write(wire.AppendAs(nil, r.Type+1,
-			&wire.TransactionError{RequestID: r.RequestID, Code: wire.NotAllowed, Message: errTransactions.Error()}))
-	}
 }

@@ -5,14 +5,12 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
-
-// coordinatorTopic is what a client with transactions looks up first.
-const coordinatorTopic = "persistent://pulsar/system/transaction_coordinator_assign"
 
 // target is a topic, with the broker through which the client may use it.
 type target struct {
@@ -39,8 +37,8 @@ func (c *conn) enter(ctx context.Context, tenant string) (api.Broker, error) {
 
 // parse returns a target without its Topic.
 func (c *conn) parse(ctx context.Context, topic string) (t target, err error) {
-	if strings.HasPrefix(topic, coordinatorTopic) {
-		return t, errTransactions
+	if strings.HasPrefix(topic, pulsar.CoordinatorTopic) {
+		return t, refuse(wire.NotAllowed, "the topic of the transaction coordinators has no messages")
 	}
 	if t.name, err = admin.ParseTopic(topic); err == nil {
 		t.broker, err = c.enter(ctx, t.name.Tenant)
@@ -79,6 +77,9 @@ func (c *conn) atLeader(ctx context.Context, topic string, create bool, attach f
 }
 
 func (c *conn) partitions(ctx context.Context, r *wire.Partitions) (any, error) {
+	if strings.HasPrefix(r.Topic, pulsar.CoordinatorTopic) {
+		return c.coordinators(r)
+	}
 	t, err := c.resolve(ctx, r.Topic, orTrue(r.CreateTopic))
 	if t.name.Partition >= 0 {
 		t.Partitions = 0
@@ -89,6 +90,9 @@ func (c *conn) partitions(ctx context.Context, r *wire.Partitions) (any, error) 
 // lookup waits for a leader that answers. For a topic that does not exist it names this broker, where a producer or
 // consumer may create it.
 func (c *conn) lookup(ctx context.Context, r *wire.Lookup) (any, error) {
+	if strings.HasPrefix(r.Topic, pulsar.CoordinatorTopic) {
+		return c.lookupCoordinator(ctx, r)
+	}
 	for host := &c.server.host; ; {
 		t, err := c.resolve(ctx, r.Topic, false)
 		if t.broker != nil && api.CodeOf(err) == api.CodeUnknownTopicOrPartition {

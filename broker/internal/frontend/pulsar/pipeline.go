@@ -1,6 +1,7 @@
 package pulsar
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -36,16 +37,20 @@ type entry struct {
 	invalid  error // why it will be refused
 	alone    bool  // it was in a record batch that was refused
 	index    int   // of its first record in the batch, or -1 for a duplicate
+
+	transaction transaction
 }
 
 func newEntry(f *frame, r *wire.Send, p *producer) *entry {
 	e := &entry{frame: f, send: r, size: len(f.content) + len(p.name) + 128}
+	e.transaction = transactionOf(r.TxnMost, r.TxnLeast)
 	m := &e.metadata
 	if e.payload, e.invalid = m.Decode(f.content); e.invalid != nil {
 		return e
 	}
-	if e.invalid = stored.Check(m, p.conn.server.host.MaxMessageBytes); m.Transaction != nil {
-		e.invalid = errTransactions
+	e.invalid = stored.Check(m, p.conn.server.host.MaxMessageBytes)
+	if m.Transaction != nil && !e.transaction.named {
+		e.invalid = errTransactionMismatch
 	}
 	if e.invalid == nil && stored.Compression(m) != record.None {
 		e.size += int(m.UncompressedSize)
@@ -100,6 +105,8 @@ func (w *pipeline) run() error {
 		case w.launched < len(w.queue) && w.queue[w.launched].invalid == nil:
 			if w.target.DeduplicatesNow(&w.policy) != w.deduplicates {
 				w.followDeduplication()
+			} else if w.mustLand() {
+				w.land()
 			} else if err := w.launch(); err != nil {
 				w.fail(err)
 			}
@@ -142,7 +149,8 @@ func (w *pipeline) drop(n int) {
 func (w *pipeline) next(limit int) (entries []*entry, size int) {
 	entries = w.queue[w.launched:]
 	for i, e := range entries {
-		if i > 0 && (e.invalid != nil || e.alone || entries[0].alone || size+e.size > limit) {
+		apart := e.alone || entries[0].alone || e.transaction != entries[0].transaction
+		if i > 0 && (e.invalid != nil || apart || size+e.size > limit) {
 			return entries[:i], size
 		}
 		size += e.size
@@ -151,52 +159,64 @@ func (w *pipeline) next(limit int) (entries []*entry, size int) {
 }
 
 // launch appends the next entries, or marks one of them as invalid.
-func (w *pipeline) launch() (err error) {
+func (w *pipeline) launch() error {
 	limit := w.conn.server.host.MaxBatchBytes(w.topic.id)
 	if !server.Pause(w.ctx, w.target.broker.Throttled(api.UsesProduce)) || isClosed(w.topic.history.leader.Done()) {
 		return errMoved
+	}
+	if w.queue[w.launched].transaction.named {
+		w.launchInTransaction(limit)
+		return nil
 	}
 	if err := w.writer.Init(w.ctx, w.target.broker); err != nil {
 		return err
 	}
 	entries, size := w.next(min(mergedBytes, limit/2))
 	f := &flight{entries: len(entries), before: w.progress, first: w.writer.Sequence() == 0, done: make(chan struct{})}
-	switch b := w.unpack(entries, size); {
+	numbers := record.BuilderOptions{ProducerID: w.writer.ID().ID, ProducerEpoch: w.writer.ID().Epoch,
+		BaseSequence: w.writer.Sequence()}
+	switch b := w.unpack(entries, size, numbers); {
 	case b == nil:
 		w.progress = f.before
 		return nil
 	case b.Len() == 0:
 		close(f.done)
 	default:
-		if b.Size() > limit {
-			b.SetCompression(record.Zstd)
-		}
 		w.writer.Advance(b.Len())
-		req := api.AppendRequest{TopicPartition: w.target.TopicPartition, TopicID: w.topic.id[:]}
-		if req.Batch, err = b.Take(); err != nil {
+		if err := w.append(w.topic.ctx, b, limit, f); err != nil {
 			return err
 		}
-		if s := w.conn.server; len(req.Batch) > limit && !s.host.LimitsBatches(w.topic.id) {
-			req.MaxBytes = s.admin.BatchBytes
-		}
-		w.target.broker.AppendAsync(w.topic.ctx, req, func(res api.AppendResult, err error) {
-			f.base, f.err = res.BaseOffset, err
-			close(f.done)
-		})
 	}
 	w.flights, w.launched = append(w.flights, f), w.launched+f.entries
 	return nil
 }
 
-// unpack returns nil if it finds an invalid entry.
-func (w *pipeline) unpack(entries []*entry, size int) *record.Builder {
+// append sends a record batch. Unless it returns an error, f gets the outcome.
+func (w *pipeline) append(ctx context.Context, b *record.Builder, limit int, f *flight) (err error) {
+	if b.Size() > limit {
+		b.SetCompression(record.Zstd)
+	}
+	req := api.AppendRequest{TopicPartition: w.target.TopicPartition, TopicID: w.topic.id[:]}
+	if req.Batch, err = b.Take(); err != nil {
+		return err
+	}
+	if s := w.conn.server; len(req.Batch) > limit && !s.host.LimitsBatches(w.topic.id) {
+		req.MaxBytes = s.admin.BatchBytes
+	}
+	w.target.broker.AppendAsync(ctx, req, func(res api.AppendResult, err error) {
+		f.base, f.err = res.BaseOffset, err
+		close(f.done)
+	})
+	return nil
+}
+
+// unpack returns nil if it finds an invalid entry. options has the producer's numbers and the attributes.
+func (w *pipeline) unpack(entries []*entry, size int, options record.BuilderOptions) *record.Builder {
 	defer w.target.broker.Busy()()
-	id := w.writer.ID()
-	b := record.NewBuilder(record.BuilderOptions{Compression: stored.Compression(&entries[0].metadata),
-		ProducerID: id.ID, ProducerEpoch: id.Epoch, BaseSequence: w.writer.Sequence(),
-		MaxBytes: w.conn.server.host.MaxMessageBytes})
+	options.Compression, options.MaxBytes = stored.Compression(&entries[0].metadata), w.conn.server.host.MaxMessageBytes
+	b := record.NewBuilder(options)
 	if w.namesWriter() {
-		w.unpacker.Writer = pulsar.Writer(id.ID, w.writer.Sequence())
+		w.unpacker.Writer = pulsar.Writer(options.ProducerID, options.BaseSequence)
 	}
 	b.Use(make([]byte, 0, record.HeaderSize+size+size/64))
 	for _, e := range entries {

@@ -48,6 +48,7 @@ func TestSecured(t *testing.T) {
 			s.unregisteredSchemas()
 			s.readers()
 			s.revocation()
+			s.transactions(sites)
 			s.audits(c, filepath.Join(dir, "audit.log"))
 		})
 	}

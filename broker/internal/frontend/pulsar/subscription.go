@@ -41,22 +41,20 @@ func (c *conn) ack(f *frame, r *wire.Ack) error {
 			acks = append(acks, pulsar.Ack{Entry: record.Offset(id.Entry), AckSet: id.AckSet})
 		}
 	}
+	if transactionOf(r.TxnMost, r.TxnLeast).named {
+		return c.ackInTransaction(f, r, k, acks)
+	}
 	if r.RequestID == nil {
-		if c.release(f); r.Transaction != nil {
-			return errTransactions
-		}
+		c.release(f)
 		if k != nil {
 			k.Ack(acks, r.Cumulative, nil)
 		}
 		return nil
 	}
 	outcome := make(chan error, 1)
-	switch {
-	case r.Transaction != nil:
-		outcome <- errTransactions
-	case k == nil:
+	if k == nil {
 		outcome <- errNoConsumer
-	default:
+	} else {
 		k.Ack(acks, r.Cumulative, func(err error) { outcome <- err })
 	}
 	return request(c, f, *r.RequestID, func(ctx context.Context, r *wire.Ack) (any, error) {

@@ -105,7 +105,7 @@ func TestCluster(t *testing.T) {
 	c.common()
 	c.run(`
 		GET /admin/v3/functions/public/default -> 405 Functions
-		GET /admin/v3/transactions/coordinators -> 405 transactions
+		GET /admin/v3/transactions/coordinatorStats -> 405 transactions/coordinatorStats
 		POST namespaces/public/default/maxConsumersPerTopic 5 -> 405 maxConsumersPerTopic
 		PUT namespaces/public/n {"max_consumers_per_topic":5} -> 412 max_consumers_per_topic
 		PUT namespaces/public/n {"replication_clusters":["a","b"]} -> 412 geo-replication

@@ -3,6 +3,7 @@ package pulsarhttp
 import (
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
@@ -91,7 +92,7 @@ func routes() []route {
 func newRouter() *rest.Router[route] {
 	router := &rest.Router[route]{HeadAsGet: true}
 	all := routes()
-	for _, r := range append(all, nonPersistentRoutes(all)...) {
+	for _, r := range slices.Concat(transactionRoutes(), all, nonPersistentRoutes(all)) {
 		method, path, _ := strings.Cut(r.pattern, " ")
 		router.Add(method, path, r)
 	}
@@ -114,8 +115,6 @@ func unsupported(q *request) (any, error) {
 	switch path[3] {
 	case "functions", "sources", "source", "sinks", "sink", "worker", "worker-stats", "packages":
 		what = "Pulsar Functions or connectors"
-	case "transactions":
-		what = "Pulsar transactions"
 	case "non-persistent":
 		what = "this call for non-persistent topics"
 	}

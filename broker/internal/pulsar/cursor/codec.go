@@ -32,6 +32,9 @@ const (
 	SetPages
 	// MarkCopied notes that a cursor also exists in the other cluster of a mirror. It needs feature.MirroredState.
 	MarkCopied
+	// Prepare adds Acked to a transaction, if the cursor exists. It needs feature.PulsarTransactions, as does Resolve.
+	Prepare
+	Resolve // commits or aborts a transaction for all cursors
 )
 
 // Event is a change of the state.
@@ -70,12 +73,15 @@ func decode(b []byte) ([]Event, error) {
 	}
 	events := wire.List(&r, 4, func() Event {
 		kind := Kind(r.Byte())
-		if kind < Put || kind > MarkCopied {
+		if kind < Put || kind > Resolve {
 			r.FailWith(fmt.Errorf("%w: Pulsar cursors, event kind %d", wire.ErrNewerFormat, kind))
 		}
 		e := Event{kind, r.Str(), Cursor{Acked: decodeSet(&r), Data: r.Bytes()}}
 		if kind == SetPages {
 			e.Pages = decodePages(&r)
+		}
+		if err := e.checkData(); err != nil {
+			r.FailWith(err)
 		}
 		return e
 	})

@@ -77,6 +77,8 @@ func TestStoredPages(t *testing.T) {
 func FuzzCommand(f *testing.F) {
 	f.Add(example)
 	f.Add([]byte(pagedExample))
+	f.Add([]byte(prepareExample))
+	f.Add([]byte(resolveExample))
 	f.Fuzz(func(t *testing.T, cmd []byte) {
 		m, restored := NewMachine(), NewMachine()
 		m.Apply(example, time.Time{}, 1)

@@ -33,6 +33,8 @@ type state struct {
 	producers []byte
 	copied    map[string]bool // the cursors that have had a MarkCopied
 
+	transactions transactions
+
 	ranges, pagesSize, cursorBytes int64 // derived from cursors
 }
 
@@ -50,7 +52,8 @@ func PositionBytes(ranges, pagesSize int64) int64 { return ranges*rangeCharge + 
 
 // bytes estimates the memory of the state.
 func (s *state) bytes() int64 {
-	return s.cursorBytes + PositionBytes(s.ranges, s.pagesSize) + producersFactor*int64(len(s.producers))
+	return s.cursorBytes + PositionBytes(s.ranges+2*s.transactions.size, s.pagesSize) +
+		producersFactor*int64(len(s.producers))
 }
 
 // bytesOf estimates the memory of a cursor without its ranges and pages. It is 0 if there is no such cursor.
@@ -65,6 +68,7 @@ func (s *state) bytesOf(name string) int64 {
 func (s *state) apply(events []Event) any {
 	for _, e := range events {
 		s.step(e)
+		s.stepTransactions(e)
 	}
 	return nil
 }
@@ -122,7 +126,7 @@ func (s *state) encode() []byte {
 			events = append(events, Event{Kind: MarkCopied, Name: name})
 		}
 	}
-	return Encode(events...)
+	return Encode(append(events, s.transactions.events()...)...)
 }
 
 func parseState(checkpoint []byte) (*state, error) {

@@ -36,6 +36,12 @@ func (s *subscription) acknowledge(r cursor.Range) bool {
 	s.acked.Add(r)
 	s.recharge()
 	s.save(r)
+	s.forgetFinished(r)
+	return true
+}
+
+// forgetFinished removes the items that the acknowledgement of r has completed.
+func (s *subscription) forgetFinished(r cursor.Range) {
 	finished := make([]*item, 0, 8)
 	s.open.DescendLessOrEqual(pivot(r.To-1), func(it *item) bool {
 		if s.acked.Missing(it.From) >= it.To {
@@ -49,7 +55,6 @@ func (s *subscription) acknowledge(r cursor.Range) bool {
 		}
 		s.forget(it)
 	}
-	return true
 }
 
 // save schedules acknowledgements for the next write.
@@ -95,12 +100,13 @@ func (s *subscription) unacknowledged(e *pulsar.Entry) (messages int64, ackSet [
 		return int64(max(e.Opaque(), 1)), nil
 	}
 	r := cursor.Range{From: e.ID, To: e.End()}
-	messages = s.acked.CountMissing(r)
+	settled := s.settled(r)
+	messages = settled.CountMissing(r)
 	if messages == int64(e.Size) {
 		return messages, nil
 	}
 	ackSet = make([]int64, (e.Size+63)/64)
-	for gap := range s.acked.Gaps(r) {
+	for gap := range settled.Gaps(r) {
 		for i := gap.From - e.ID; i < gap.To-e.ID; i++ {
 			ackSet[i/64] |= 1 << (i % 64)
 		}
@@ -182,8 +188,13 @@ func (c *consumer) Flush(ctx context.Context) error {
 	if !c.sub.durable {
 		return nil
 	}
+	return c.sub.leader.awaitFlush(ctx)
+}
+
+// awaitFlush returns when the acknowledgements so far are stored.
+func (l *leader) awaitFlush(ctx context.Context) error {
 	stored := make(chan error, 1)
-	if err := c.sub.leader.afterFlush(func(err error) { stored <- err }); err != nil {
+	if err := l.afterFlush(func(err error) { stored <- err }); err != nil {
 		return err
 	}
 	select {

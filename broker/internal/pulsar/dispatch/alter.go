@@ -198,7 +198,7 @@ func (l *leader) delete(s *subscription, force bool, by *consumer) error {
 	}
 	s.locked(func() {
 		s.closeAll()
-		s.unsaved, s.unsavedSpans = nil, nil
+		s.unsaved, s.unsavedSpans, s.pending = nil, nil, pending{}
 	})
 	delete(l.subscriptions, s.key)
 	return nil

@@ -174,6 +174,10 @@ func (s *subscription) drainAll(replay, head *window, pausing bool) record.Offse
 // drain is drainAll for the queue of one consumer, or of any if owner is nil.
 func (s *subscription) drain(q *items, owner *consumer, replay, head *window, pausing bool) record.Offset {
 	for it, ok := q.Min(); ok; it, ok = q.Min() {
+		if s.withholds(it.Range) {
+			it.move(nil)
+			continue
+		}
 		if it.chunk != 0 { // its message may have changed hands
 			s.enqueue(it)
 			if it.queue != q {
@@ -274,7 +278,7 @@ func (s *subscription) wanted(e *pulsar.Entry) bool {
 func (s *subscription) offer(w *window, e *pulsar.Entry, c *consumer, dueMs int64) {
 	it := s.newItem(e)
 	if !s.shared() {
-		if len(c.req.Ranges) > 0 && !c.covers(hashOf(&e.Records[0])) {
+		if s.withholds(it.Range) || len(c.req.Ranges) > 0 && !c.covers(hashOf(&e.Records[0])) {
 			return
 		}
 		e = c.visible(e)
@@ -291,6 +295,9 @@ func (s *subscription) offer(w *window, e *pulsar.Entry, c *consumer, dueMs int6
 		return
 	}
 	s.track(it)
+	if s.withholds(it.Range) {
+		return
+	}
 	if it.due > dueMs {
 		it.move(s.delayed)
 		return

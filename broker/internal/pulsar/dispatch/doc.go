@@ -42,7 +42,8 @@
 //     are parked until the previous consumer has acknowledged or returned the ones that it has. Other keys go on.
 //  6. An Exclusive or Failover subscription has one active consumer, and queues nothing. It keeps the order by starting
 //     again at the first unacknowledged message, after a request for redelivery or a change of that consumer.
-//  7. A subscription reads only committed records, up to the last stable offset.
+//  7. A subscription reads only committed records, up to the last stable offset. transactions.go and
+//     pending.go have the rules for acknowledgements in transactions, and sequences.go those for sends.
 //
 // # Goroutines
 //

@@ -12,7 +12,7 @@ import (
 )
 
 // item is an entry that was read and is not fully acknowledged. It has an owner or is in a queue, or has neither if no
-// consumer covers its hash.
+// consumer covers its hash, or while transactions withhold it.
 type item struct {
 	cursor.Range
 	due          int64  // Unix ms

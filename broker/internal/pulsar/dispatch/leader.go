@@ -50,6 +50,9 @@ type leader struct {
 
 	policy policyState
 
+	participation participation
+	sequences     sequences
+
 	mu      sync.Mutex
 	dirty   []*subscription
 	waiters []func(error)
@@ -66,6 +69,7 @@ func newLeader(
 	for name, c := range l.machine.Cursors() {
 		l.subscriptions[key{name: name}] = newSubscription(l, name, true, c)
 	}
+	l.loadPending()
 	t.Go(l.write)
 	return l
 }
@@ -210,15 +214,21 @@ func (l *leader) controlled(f func() error) error {
 // flush writes all unsaved acknowledgements, and keeps them for a retry if that fails. It needs l.control.
 func (l *leader) flush() error {
 	var events []cursor.Event
+	endings := l.participation.takeEndings() // first, so that the write has all acknowledgements that precede them
 	for _, s := range l.takeDirty() {
 		s.locked(func() { events = append(events, s.takeUnsaved()...) })
+	}
+	unsaved := events
+	for _, e := range endings {
+		events = append(events, cursor.ResolveEvent(e.Transaction, e.commit))
 	}
 	if len(events) == 0 {
 		return nil
 	}
 	err := l.propose(l.term.Context(), events...)
+	l.settle(endings, err == nil)
 	if err != nil {
-		for _, e := range events {
+		for _, e := range unsaved {
 			s := l.subscriptions[key{name: e.Name}]
 			s.locked(func() { s.saveAgain(e) })
 		}

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -106,10 +107,11 @@ func (m *mirrorStore) Seal(ctx context.Context, keys []partitioncopy.Key) error 
 				marks = append(marks, cursor.Event{Kind: cursor.MarkCopied, Name: s.name})
 			}
 		}
-		if err := l.flush(); err != nil || len(marks) == 0 {
-			return err
+		err := l.flush()
+		if err == nil && len(marks) > 0 {
+			err = l.propose(l.term.Context(), marks...)
 		}
-		return l.propose(l.term.Context(), marks...)
+		return cmp.Or(err, l.checkResolved())
 	})
 }
 

@@ -31,6 +31,7 @@ func (s *subscription) pagesFull() bool {
 // setCursor replaces the position of a subscription without consumers.
 func (s *subscription) setCursor(c cursor.Cursor) {
 	s.acked, s.unsaved, s.unsavedSpans = c.Acked, nil, nil
+	s.pending = pending{}
 	s.pages, s.pagesSize, s.pagesDueMs = c.Pages, c.Pages.Size(), firstDue(c.Pages)
 	s.recharge()
 }
@@ -76,13 +77,16 @@ func (s *subscription) takeUnsaved() (events []cursor.Event) {
 		events = append(events, e)
 	}
 	s.unsaved, s.unsavedSpans = nil, nil
-	return events
+	return append(events, s.takeUnsavedPending()...)
 }
 
 // saveAgain schedules what an event of takeUnsaved has failed to write.
 func (s *subscription) saveAgain(e cursor.Event) {
 	if e.Kind == cursor.Acknowledge {
 		s.save(e.Acked...)
+	}
+	if e.Kind == cursor.Prepare {
+		s.prepareAgain(e)
 	}
 	for _, p := range e.Pages {
 		s.saveSpan(p.From)
@@ -128,6 +132,9 @@ func (s *subscription) rewritePage(sc *scan, fromMs int64) {
 
 // evictable reports whether a message outside the pages is delayed, or has yet to be read.
 func (s *subscription) evictable(it *item) bool {
+	if s.pending.overlaps(it.Range) {
+		return false
+	}
 	if open, ok := s.open.Get(it); ok {
 		return open.queue == s.delayed && open.Range == it.Range
 	}

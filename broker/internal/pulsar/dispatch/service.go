@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/coordination"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/queue"
@@ -21,6 +22,9 @@ import (
 
 // Service implements pulsar.Operations for one broker.
 type Service struct {
+	// Transactions must be set before the first request.
+	*coordination.Transactions
+
 	route *route.Router
 	// budget bounds the bytes in all outboxes, and separately those of all tracked entries.
 	budget            int64

@@ -33,6 +33,8 @@ type subscription struct {
 	charged        int64     // bytes, to the leader's account: see recharge
 	counters       pulsar.Counters
 
+	pending pending
+
 	pages        cursor.Pages
 	pagesSize    int64
 	pagesDueMs   int64 // no page is due earlier

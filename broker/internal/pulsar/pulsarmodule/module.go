@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/module/partitioncopy"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/coordination"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/dispatch"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -42,6 +43,8 @@ func New(delayedMax int) *Module { return &Module{delayedMax: delayedMax} }
 func (m *Module) Open(h *module.Host) {
 	m.route, m.runWhenReady = h.Route, h.RunWhenReady
 	m.service = dispatch.New(h.Route, h.Memory.Limit, m.delayedMax, dispatch.Clocks{Now: h.Now, Believed: h.Believed})
+	m.service.Transactions = coordination.New(h.Route, h.Coordinators, h.Transactions)
+	h.Transactions.ResolveCursorsWith(m.service.ResolveAcknowledgements)
 	m.copier = partitioncopy.New(h.Route, m.service.Mirrored())
 	h.Metrics.LookAtPulsar(m.service.TrackedBytes, m.service.PageWrites)
 }

@@ -39,7 +39,16 @@ var commands = map[Type]reflect.Type{
 	38: reflect.TypeFor[AckResponse](),
 	39: reflect.TypeFor[AddSchema](),
 	40: reflect.TypeFor[AddSchemaResponse](),
-	51: reflect.TypeFor[TransactionError](),
+	50: reflect.TypeFor[NewTxn](),
+	51: reflect.TypeFor[NewTxnResponse](),
+	52: reflect.TypeFor[AddPartitionToTxn](),
+	53: reflect.TypeFor[AddPartitionToTxnResponse](),
+	54: reflect.TypeFor[AddSubscriptionToTxn](),
+	55: reflect.TypeFor[AddSubscriptionToTxnResponse](),
+	56: reflect.TypeFor[EndTxn](),
+	57: reflect.TypeFor[EndTxnResponse](),
+	62: reflect.TypeFor[CoordinatorConnect](),
+	63: reflect.TypeFor[CoordinatorConnected](),
 	64: reflect.TypeFor[WatchTopics](),
 	65: reflect.TypeFor[WatchTopicsSuccess](),
 	66: reflect.TypeFor[WatchTopicsUpdate](),
@@ -121,9 +130,11 @@ type Producer struct {
 
 // Send publishes an entry.
 type Send struct {
-	ProducerID      uint64 `pb:"1!"`
-	Sequence        int64  `pb:"2!"`
-	HighestSequence int64  `pb:"6"`
+	ProducerID      uint64  `pb:"1!"`
+	Sequence        int64   `pb:"2!"`
+	TxnLeast        *uint64 `pb:"4"`
+	TxnMost         *uint64 `pb:"5"`
+	HighestSequence int64   `pb:"6"`
 }
 
 // SendReceipt confirms a Send.
@@ -153,11 +164,12 @@ type Message struct {
 
 // Ack acknowledges messages.
 type Ack struct {
-	ConsumerID  uint64      `pb:"1!"`
-	Cumulative  bool        `pb:"2!"`
-	IDs         []MessageID `pb:"3"`
-	Transaction *uint64     `pb:"6"`
-	RequestID   *uint64     `pb:"8"`
+	ConsumerID uint64      `pb:"1!"`
+	Cumulative bool        `pb:"2!"`
+	IDs        []MessageID `pb:"3"`
+	TxnLeast   *uint64     `pb:"6"`
+	TxnMost    *uint64     `pb:"7"`
+	RequestID  *uint64     `pb:"8"`
 }
 
 // Flow permits more deliveries.
@@ -351,11 +363,4 @@ type AddSchemaResponse struct {
 	Code      *Code  `pb:"2"`
 	Message   string `pb:"3"`
 	Version   []byte `pb:"4"`
-}
-
-// TransactionError refuses any request of a transaction. Its type follows that of the request.
-type TransactionError struct {
-	RequestID uint64 `pb:"1!"`
-	Code      Code   `pb:"4!"`
-	Message   string `pb:"5"`
 }

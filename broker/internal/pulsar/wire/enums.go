@@ -24,7 +24,11 @@ const (
 	InvalidTopicName     Code = 17
 	IncompatibleSchema   Code = 18
 	ConsumerAssignError  Code = 19
+	CoordinatorNotFound  Code = 20
+	InvalidTxnStatus     Code = 21
 	NotAllowed           Code = 22
+	TransactionConflict  Code = 23
+	TransactionNotFound  Code = 24
 	ProducerFenced       Code = 25
 )
 

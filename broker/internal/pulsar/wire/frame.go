@@ -34,18 +34,6 @@ var types = func() map[reflect.Type]Type {
 // Name returns the name of a command.
 func Name(command any) string { return reflect.TypeOf(command).Elem().Name() }
 
-// Unsupported stands for the requests of transactions.
-type Unsupported struct {
-	Type      Type
-	RequestID uint64
-}
-
-// Unsupported types. The requests of transactions have the even numbers from TypeNewTxn to TypeCoordinatorConnect.
-const (
-	TypeNewTxn             Type = 50
-	TypeCoordinatorConnect Type = 62
-)
-
 func cutSized(b []byte) (part, rest []byte, err error) {
 	if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
 		return nil, nil, malformed("a size exceeds the data")
@@ -78,9 +66,6 @@ func Decode(frame []byte) (command any, content []byte, err error) {
 	case commands[t] != nil:
 		command = reflect.New(commands[t]).Interface()
 		return command, content, Unmarshal(body.bytes, command)
-	case t >= TypeNewTxn && t <= TypeCoordinatorConnect && t%2 == 0:
-		id, err := find(body.bytes, 1)
-		return &Unsupported{Type: t, RequestID: id.value}, content, err
 	}
 	return nil, nil, malformed("unknown command %d", t)
 }
@@ -100,7 +85,7 @@ func Append(b []byte, command any) []byte {
 	return AppendAs(b, types[reflect.TypeOf(command).Elem()], command)
 }
 
-// AppendAs is Append for a struct that several types share.
+// AppendAs is Append with the given type.
 func AppendAs(b []byte, t Type, command any) []byte {
 	start := len(b)
 	b = appendNumber(append(b, 0, 0, 0, 0, 0, 0, 0, 0), 1, uint64(t))

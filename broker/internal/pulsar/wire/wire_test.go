@@ -57,7 +57,7 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		command, _, err := Decode(b)
-		if _, unsupported := command.(*Unsupported); err != nil || unsupported {
+		if err != nil {
 			return
 		}
 		encoded := Append(nil, command)

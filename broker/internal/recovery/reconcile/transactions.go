@@ -17,7 +17,7 @@ import (
 )
 
 // A transaction is committed if its coordinator or any partition has the commit, and otherwise aborted. That covers
-// those of Kafka and of transacted AMQP and JMS sessions, with their records, offsets and acknowledgements.
+// those of Kafka, Pulsar and transacted AMQP and JMS sessions, with their records, offsets and acknowledgements.
 
 // namedPartitionsMax bounds the partitions that one finding names.
 const namedPartitionsMax = 8
@@ -60,8 +60,8 @@ func (w *work) abortOngoing(ctx context.Context, p led) (findings []string, _ er
 // search finds commits in the coordinators' state, and in markers for records, offsets and acknowledgements.
 func (w *work) search(ctx context.Context, p led) (out reply, err error) {
 	var q partition.CommitSearch
-	if acks, ok := p.Service().(*queue.Service); ok && acks.HasGroups() {
-		q.InCommand = queue.EachCommit
+	if acks, ok := p.Service().(*queue.Service); ok {
+		q.InCommand = acks.CommitFinder()
 	}
 	if p.coordinators != nil {
 		q.InCommand = group.EachCommit

@@ -1,0 +1,121 @@
+package dispatch
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/txnid"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/service"
+	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// All Pulsar producers of a transaction share its producer ID, and so its sequence numbers in a partition. They take
+// turns, one record batch at a time. Between turns the partition's own state has the next number, also for a new
+// leader. The exception is a batch with an unknown outcome: it may still be stored, and a batch with its numbers would
+// then count as a duplicate. So its transaction can append nothing more in this term.
+
+// sequencesKept is how many sequences a leader keeps before it drops those that are not in use.
+const sequencesKept = 256
+
+var errInDoubt = api.Errorf(api.CodeInvalidRequest,
+	"an earlier send of the transaction has an unknown outcome: abort the transaction")
+
+// sequence numbers the batches of one transaction. Whoever has sent to turn owns next and known.
+type sequence struct {
+	turn  chan struct{}
+	next  int32
+	known bool
+
+	// sequences.mu guards these.
+	users   int
+	inDoubt bool
+}
+
+type sequences struct {
+	mu sync.Mutex
+	by map[api.ProducerID]*sequence
+}
+
+func (ss *sequences) acquire(producer api.ProducerID) *sequence {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	if ss.by[producer] == nil {
+		if ss.by == nil {
+			ss.by = map[api.ProducerID]*sequence{}
+		}
+		if len(ss.by) >= sequencesKept {
+			maps.DeleteFunc(ss.by, func(_ api.ProducerID, s *sequence) bool { return s.users == 0 && !s.inDoubt })
+		}
+		ss.by[producer] = &sequence{turn: make(chan struct{}, 1)}
+	}
+	ss.by[producer].users++
+	return ss.by[producer]
+}
+
+func (ss *sequences) locked(f func()) {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	f()
+}
+
+// AppendInTransaction implements pulsar.TransactionalLeader.
+func (l *leader) AppendInTransaction(ctx context.Context, t pulsar.Transaction, write pulsar.AppendFunc) error {
+	ref, err := l.service.Identify(ctx, t)
+	if err != nil {
+		return err
+	}
+	return l.service.Explain(ctx, t, l.appendInTurn(ctx, ref, write))
+}
+
+func (l *leader) appendInTurn(ctx context.Context, ref api.TransactionRef, write pulsar.AppendFunc) error {
+	s := l.sequences.acquire(ref.Producer)
+	defer l.sequences.locked(func() { s.users-- })
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return service.TimedOut(ctx)
+	}
+	var inDoubt bool
+	l.sequences.locked(func() { inDoubt = s.inDoubt })
+	if l.term.Over() {
+		return errDeposed
+	}
+	if inDoubt {
+		if err := l.confirm(ctx); err != nil { // mostly, the term is about to end
+			return err
+		}
+		return errInDoubt
+	}
+	if !s.known {
+		s.next = l.nextSequence(ref.Producer)
+	}
+	records, err := write(txnid.With(l.term.Context(), ref.TransactionalID), ref.Producer, s.next)
+	s.next, s.known = record.AddSequence(s.next, int32(records)), err == nil
+	if err != nil && records > 0 && idempotent.MayBeStored(err) {
+		l.sequences.locked(func() { s.inDoubt = true })
+	}
+	return err
+}
+
+// nextSequence asks the partition about a transaction that has no batch in flight.
+func (l *leader) nextSequence(producer api.ProducerID) int32 {
+	isOpen := func(t partition.OpenTransaction) bool {
+		return t.ProducerID == producer.ID && t.Epoch == producer.Epoch
+	}
+	if !slices.ContainsFunc(l.log.OpenTransactions(), isOpen) {
+		return 0
+	}
+	for _, p := range l.log.Producers() {
+		if p.ID == producer.ID && p.Epoch == producer.Epoch {
+			return record.AddSequence(p.LastSequence, 1)
+		}
+	}
+	return 0
+}
