@@ -42,6 +42,7 @@ func withBackups(p Plan) Plan {
 	p.Backups, p.Copies, p.Absent, p.MustCheck = true, true, allWork, []string{"restored copies", "restored registries"}
 	p.Pace, p.Schemas = 40*milli, true
 	p.Pulsar, p.MustCheck = true, append(p.MustCheck, "restored cursors")
+	p.Relay, p.MustCheck = true, append(p.MustCheck, "restored Pulsar transactions")
 	p.MQTT, p.MustCheck = true, append(p.MustCheck, "restored sessions")
 	return p
 }
@@ -165,7 +166,7 @@ func (r *run) restore(taken takenBackup, rng *rand.Rand) error {
 	defer reader.Close()
 	return errors.Join(r.checkRestored(reader, taken), r.checkRestoredSchemas(c.Nodes[0].Up(), taken),
 		r.checkRestoredPulsar(c.Nodes[0].Up()), r.checkRestoredMQTT(c.Nodes[0].Up()),
-		r.checkRestoredStream(c.Nodes[0].Up(), taken))
+		r.checkRestoredStream(c.Nodes[0].Up(), taken), r.checkRestoredRelay(c.Nodes[0].Up()))
 }
 
 // checkRestored requires that each partition has one copy of exactly the inputs below the committed offset.

@@ -64,6 +64,8 @@ type Plan struct {
 	Routing bool
 	// Pulsar adds Shared, Failover and Key_Shared subscriptions.
 	Pulsar bool
+	// Relay adds Pulsar transactions that acknowledge and send.
+	Relay bool
 	// MQTT adds devices with sessions, wills, retained messages and a shared subscription.
 	MQTT bool
 	// Schemas adds registrations and deletions of schemas.
@@ -203,6 +205,9 @@ func (p Plan) String() string {
 	if p.Tiering {
 		fmt.Fprintln(&b, "with tiered topics")
 	}
+	if p.Relay {
+		fmt.Fprintln(&b, "with Pulsar transactions")
+	}
 	if p.Pulsar {
 		fmt.Fprintln(&b, "with Pulsar")
 	}
@@ -313,6 +318,7 @@ var kinds = []kind{
 // purged. One seed in five has drawn record shapes, one has subscriptions, and one has new clients.
 // One in ten has routing, one in eleven has schemas, one in 13 has MQTT, and one in seven has publishing.
 // One in 17 has Pulsar subscriptions, and one in 17 has a stream. One in 17 has partition growth.
+// One in 17 has Pulsar transactions.
 func Random(seed uint64) Plan {
 	p := random(seed)
 	p.Copies, p.Jobs, p.Table = seed%3 == 0, seed%3 == 1, seed%3 == 2
@@ -327,6 +333,7 @@ func Random(seed uint64) Plan {
 	p.Routing = seed%10 == 4
 	p.FanOut = seed%19 == 18
 	p.Pulsar = seed%17 == 15
+	p.Relay = seed%17 == 14
 	p.MQTT = seed%13 == 12
 	p.Schemas = seed%11 == 10
 	p.Consumers = seed%20 == 9 || seed%40 == 20

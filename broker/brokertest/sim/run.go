@@ -90,6 +90,7 @@ type run struct {
 	schemas   schemaWork
 	mqtt      mqttWork
 	pulsar    pulsarWork
+	relay     relayWork
 	newcomers newcomers
 	streams   streamWork
 	growth    growthWork
@@ -153,6 +154,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"fan-out", r.startFanOut},
 		{"routing", r.startRouting},
 		{"Pulsar", r.startPulsar},
+		{"Pulsar transactions", r.startRelay},
 		{"MQTT", r.startMQTT},
 		{"schemas", r.startSchemas},
 		{"publishing", r.startPublishing},
@@ -182,6 +184,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of retries", r.endRetries},
 		{"end of routing", r.endRouting},
 		{"end of Pulsar", r.endPulsar},
+		{"end of Pulsar transactions", r.endRelay},
 		{"end of MQTT", r.endMQTT},
 		{"end of schemas", r.endSchemas},
 		{"end of publishing", r.endPublishing},

@@ -17,6 +17,7 @@ import (
 var pulsarWays = ways{listener: "pulsar", in: []path{
 	{name: "producer", kinds: aLog, open: producing(0)},
 	{name: "delayed message", kinds: aLog, open: producing(time.Hour)},
+	{name: "transaction", kinds: aLog, open: producingInTransactions},
 }, out: []path{
 	{name: "subscription", kinds: aLog, open: func(t *trial) func() {
 		return t.dialPulsar().consume(&wire.Subscribe{Topic: namespace + t.name})

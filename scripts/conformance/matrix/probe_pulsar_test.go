@@ -11,17 +11,21 @@ import (
 
 func pulsarStates() []*state {
 	return []*state{pulsarSubscription(), pulsarMessageIDs(), pulsarDeduplication(), pulsarPolicies(), pulsarSchemas(),
-		pulsarCompaction()}
+		pulsarCompaction(), pulsarTransactions()}
 }
 
-func (s *session) pulsar() (pulsar.Client, error) {
+func (s *session) pulsar(changes ...func(*pulsar.ClientOptions)) (pulsar.Client, error) {
 	password, err := pulsar.NewAuthenticationBasic(s.user, s.password)
 	if err != nil {
 		return nil, err
 	}
-	c, err := pulsar.NewClient(pulsar.ClientOptions{URL: "pulsar+ssl://" + s.addr("pulsar"), TLSConfig: s.trust(),
+	options := pulsar.ClientOptions{URL: "pulsar+ssl://" + s.addr("pulsar"), TLSConfig: s.trust(),
 		Authentication: password, Logger: pulsarlog.DefaultNopLogger(),
-		ConnectionTimeout: dialTimeout, KeepAliveInterval: dialTimeout, OperationTimeout: dialTimeout})
+		ConnectionTimeout: dialTimeout, KeepAliveInterval: dialTimeout, OperationTimeout: dialTimeout}
+	for _, change := range changes {
+		change(&options)
+	}
+	c, err := pulsar.NewClient(options)
 	if err == nil {
 		s.release(c.Close)
 	}

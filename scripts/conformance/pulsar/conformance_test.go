@@ -92,7 +92,7 @@ func TestPulsarAgrees(t *testing.T) {
 		t.Skip("needs -pulsar")
 	}
 	at := startPulsar(t)
-	for _, program := range []string{"Features", "Ledger", "Administration"} {
+	for _, program := range []string{"Features", "Ledger", "Administration", "Transactions", "Transform"} {
 		t.Run(program, func(t *testing.T) { t.Log(clienttest.Output(t, java(t, program, at.service, at.admin))) })
 	}
 }

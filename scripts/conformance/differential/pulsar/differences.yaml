@@ -21,6 +21,28 @@
   flotilla: It goes by the first message's ordering key.
   reason: Flotilla is safer here. Messages with one ordering key reach one consumer, whether they are batched or not.
 
+- id: aborted-go-sends
+  page: pulsar.md
+  subject: Messages that the Go client has sent in an aborted transaction
+  real: They are delivered after the abort.
+  flotilla: They are never delivered.
+  reason: Flotilla is safer here. It goes by the transaction in the send command, which the Go client does not repeat in the metadata.
+
+- id: aborted-go-index-acks
+  page: pulsar.md
+  subject: A batch index that the Go client has acknowledged in an aborted transaction
+  real: The message is not delivered again.
+  flotilla: It is delivered again.
+  reason: Flotilla is safer here.
+
+- id: cumulative-conflicts
+  page: pulsar.md
+  subject: A cumulative acknowledgement and another transaction's individual one cover the same message
+  real: Both are accepted.
+  flotilla: The later one gets `TransactionConflict`.
+  reason: Flotilla is safer here. Only one transaction can commit a message.
+  untested: The Go client has no cumulative acknowledgements in transactions.
+
 - id: index-acks-stored
   page: pulsar.md
   subject: Batch-index acknowledgements when a topic is unloaded

@@ -100,7 +100,7 @@ func (p *producer) close() error {
 }
 
 // send is "send PRODUCER MESSAGE...". A producer with batches=true sends the messages as one batch. The options are
-// partition, key, ordering-key, properties, event-time, delay, sequence (of the first message), size and null.
+// partition, key, ordering-key, properties, event-time, delay, sequence (of the first message), size, null and txn.
 func (s *session) send(call harness.Call) []string {
 	p := s.producers[call.Arg(0)]
 	if p == nil || !p.usable() {
@@ -115,6 +115,7 @@ func (s *session) send(call harness.Call) []string {
 		for i, label := range labels {
 			pending.Add(1)
 			m := message(call, label, i)
+			m.Transaction = s.transactions[call.Option("txn")]
 			p.client.SendAsync(context.Background(), m, func(id pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
 				defer pending.Done()
 				answers[i] = label + " " + receipt(id, err)

@@ -32,6 +32,8 @@ type session struct {
 	consumers map[string]*consumer
 	sent      map[string]*sent
 
+	transactions map[string]pulsar.Transaction
+
 	mu sync.Mutex
 	// events has what each producer and consumer has observed since the previous step.
 	events map[string][]event
@@ -49,6 +51,7 @@ var actions = map[string]verb{
 	"ack": (*session).ack, "nack": (*session).nack, "later": (*session).later, "seek": (*session).seek,
 	"unsubscribe": (*session).unsubscribe, "close": (*session).close, "reopen": (*session).reopen,
 	"topic": (*session).topicCall, "namespace": (*session).namespaceCall, "cursor": (*session).moveCursor,
+	"begin": (*session).begin, "commit": (*session).end, "abort": (*session).end,
 	"receive": func(*session, harness.Call) []string { return nil },
 }
 
@@ -62,7 +65,7 @@ var queries = map[string]verb{
 func open(ctx context.Context, server *harness.Server, namespace string) (harness.Session, error) {
 	s := &session{server: server, namespace: "public/" + namespace, clients: map[string]pulsar.Client{},
 		producers: map[string]*producer{}, consumers: map[string]*consumer{}, sent: map[string]*sent{},
-		events: map[string][]event{}}
+		events: map[string][]event{}, transactions: map[string]pulsar.Transaction{}}
 	if r := s.request(ctx, 0, http.MethodPut, s.namespacePath(), ""); r.status != http.StatusNoContent {
 		return nil, fmt.Errorf("create a namespace: %d %s", r.status, r.body)
 	}
@@ -183,12 +186,13 @@ func (s *session) client(call harness.Call) pulsar.Client {
 		url = "http://" + s.server.Addr("pulsar-http", call.Int("broker", 0))
 	}
 	// A single server has one address, and must get as many connections as a cluster.
-	key := fmt.Sprint(url, "#", call.Int("broker", 0))
+	key := fmt.Sprint(url, "#", call.Int("broker", 0), call.Verb == "begin")
 	if s.clients[key] == nil {
 		client, err := pulsar.NewClient(pulsar.ClientOptions{URL: url, Logger: log.DefaultNopLogger(),
-			OperationTimeout: operationTimeout, MetricsCardinality: pulsar.MetricsCardinalityNone})
+			OperationTimeout: operationTimeout, MetricsCardinality: pulsar.MetricsCardinalityNone,
+			EnableTransaction: call.Verb == "begin"})
 		if err != nil {
-			panic(err) // the options are constant
+			panic(err) // the options are constant, and both servers have transaction coordinators
 		}
 		s.clients[key] = client
 	}
@@ -229,6 +233,9 @@ func outcome(err error) string {
 		return "ok"
 	}
 	if code := serverError.FindStringSubmatch(err.Error()); code != nil {
+		return "error " + code[1]
+	}
+	if code := ackError.FindStringSubmatch(err.Error()); code != nil {
 		return "error " + code[1]
 	}
 	text, _, _ := strings.Cut(err.Error(), ":")

@@ -27,8 +27,11 @@ func (s *session) eachReceived(call harness.Call, do func(pulsar.Consumer, pulsa
 	return lines
 }
 
-// ack is "ack CONSUMER MESSAGE...", with the option cumulative.
+// ack is "ack CONSUMER MESSAGE...", with the option cumulative or txn.
 func (s *session) ack(call harness.Call) []string {
+	if call.Option("txn") != "" {
+		return s.ackInTransaction(call)
+	}
 	if call.Bool("cumulative") {
 		return s.eachReceived(call, pulsar.Consumer.AckCumulative)
 	}
