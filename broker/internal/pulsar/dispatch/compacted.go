@@ -34,7 +34,8 @@ func (c *consumer) visible(e *pulsar.Entry) *pulsar.Entry {
 	}
 	s, part := c.sub, *e
 	part.Records = slices.DeleteFunc(slices.Clone(e.Records), func(r record.Record) bool {
-		return s.leader.isHidden(r) || s.acked.Missing(r.Offset) != r.Offset
+		settled := s.acked.Missing(r.Offset) != r.Offset || s.pending.withheld.Missing(r.Offset) != r.Offset
+		return settled || s.leader.isHidden(r)
 	})
 	if len(part.Records) == 0 {
 		return nil
