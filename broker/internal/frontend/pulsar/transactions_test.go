@@ -356,8 +356,8 @@ func TestTransactionsNeedTheirFeatureLevel(t *testing.T) {
 	}
 }
 
+// This test is not parallel, because its load could cost the clusters of other tests their leaders.
 func TestOpenTransactionsAreBounded(t *testing.T) {
-	t.Parallel()
 	b := brokertest.Start(t, brokertest.Options{Brokers: 1}).Broker(1)
 	var open sync.Map // slot -> nil
 	var wg sync.WaitGroup
