@@ -33,3 +33,6 @@ require (
 )
 
 replace github.com/flotilla-log/flotilla => ../../..
+
+// The suite is written for this version. Later ones can drop a close event if its Go channel has no buffer.
+replace github.com/rabbitmq/amqp091-go => github.com/rabbitmq/amqp091-go v1.10.0

@@ -26,7 +26,13 @@ func vhosts(q *request) ([]object, error) {
 	}), err
 }
 
-func getVHost(q *request) (any, error) { return find(q, vhosts, q.vhost) }
+func getVHost(q *request) (any, error) {
+	v, err := find(q, vhosts, q.vhost)
+	if mq.RefusalOf(err) == mq.NotFound {
+		return nil, errNotFound // clients compare the whole body
+	}
+	return v, err
+}
 
 func putVHost(q *request) (any, error) {
 	var v struct {
