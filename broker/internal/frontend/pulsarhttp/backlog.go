@@ -67,17 +67,14 @@ func editQuota(q *request, p *policies) error {
 	if q.Method == http.MethodDelete {
 		return nil
 	}
-	doc := quotaDocument{BacklogQuota: admin.BacklogQuota{Bytes: -1}}
+	var doc admin.BacklogQuota
 	if err := q.decode(&doc); err != nil {
 		return err
 	}
 	if err := doc.Validate(); err != nil {
 		return refuse(http.StatusBadRequest, "%v", err)
 	}
-	if doc.Limit != nil && doc.Bytes < 0 {
-		doc.Bytes = *doc.Limit
-	}
-	quotas[kind] = doc.BacklogQuota
+	quotas[kind] = doc
 	return nil
 }
 

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -34,6 +35,23 @@ type BacklogQuota struct {
 	Bytes   int64              `json:"limitSize"`
 	Seconds int32              `json:"limitTime"`
 	Action  pulsar.QuotaAction `json:"policy"`
+}
+
+// UnmarshalJSON also accepts "limit", the former name of the size. A missing size is no limit, since 0 would evict all.
+func (q *BacklogQuota) UnmarshalJSON(data []byte) error {
+	type fields BacklogQuota
+	doc := struct {
+		fields
+		Limit int64 `json:"limit"`
+	}{fields{Bytes: -1}, -1}
+	if err := json.Unmarshal(data, &doc); err != nil {
+		return err
+	}
+	*q = BacklogQuota(doc.fields)
+	if q.Bytes < 0 && doc.Limit >= 0 {
+		q.Bytes = doc.Limit
+	}
+	return nil
 }
 
 // Persistence configures BookKeeper.
