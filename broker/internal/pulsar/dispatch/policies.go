@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -30,8 +31,14 @@ type policyState struct {
 	loggedAt             time.Time // of the last warning about a quota
 	idle                 map[*subscription]idleness
 
+	archived   atomic.Pointer[appendTime] // the last that was read from the object store
 	compaction compactionState
 	loadedAt   record.Offset // the end of the log when the term began, or at the last unload; under leader.control
+}
+
+type appendTime struct {
+	offset record.Offset
+	at     time.Time
 }
 
 // idleness says since when a subscription has had no consumer. A consumer or a seek changes its activity.
@@ -100,8 +107,21 @@ func (l *leader) backlogRange() (from, to record.Offset, err error) {
 func (l *leader) olderThan(o record.Offset, limit time.Duration) (bool, error) {
 	clocks := l.service.clocks
 	believed := clocks.Believed()
-	age, err := l.log.Age(o)
+	age, err := l.age(o)
 	return age-max(clocks.Now().Sub(believed), 0) > limit, l.coded(err)
+}
+
+// age keeps a backlog that begins in the object store from costing a request in each round.
+func (l *leader) age(o record.Offset) (time.Duration, error) {
+	now := l.service.clocks.Now
+	if known := l.policy.archived.Load(); known != nil && known.offset == o {
+		return now().Round(0).Sub(known.at), nil
+	}
+	age, err := l.log.Age(o)
+	if err == nil && age > 0 && o < l.log.LocalStart() {
+		l.policy.archived.Store(&appendTime{o, now().Round(0).Add(-age)})
+	}
+	return age, err
 }
 
 // firstYoung returns the first offset from one up to another that is not older than limit.
