@@ -61,6 +61,7 @@ func describeAll(t *testing.T) []described {
 	s.LookAtBacklogs(nil)
 	s.LookAtMQTT(nil)
 	s.LookAtPulsar(nil, nil)
+	s.LookAtPulsarPolicies(nil, nil)
 	s.LookAtStorage(nil)
 	s.LookAtTenants(nil)
 	s.LoadMoves()

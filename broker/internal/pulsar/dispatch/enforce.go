@@ -46,6 +46,12 @@ func (s *Service) Enforce(ctx context.Context) {
 	}
 }
 
+// ExpiredMessages counts the messages that a TTL or a backlog quota has acknowledged, once for each subscription.
+func (s *Service) ExpiredMessages() float64 { return float64(s.expired.messages.Load()) }
+
+// ExpiredSubscriptions counts the subscriptions that have expired, once for each partition.
+func (s *Service) ExpiredSubscriptions() float64 { return float64(s.expired.subscriptions.Load()) }
+
 func (e *enforcement) round(ctx context.Context) {
 	g, ctx := panics.WithContext(ctx)
 	g.SetLimit(enforcedAtOnce)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -200,8 +201,23 @@ func (l *leader) expireBefore(ctx context.Context, end record.Offset) error {
 		if l.expiryPaused() { // a switchover may have sealed the cursors meanwhile
 			return nil
 		}
+		l.service.expired.messages.Add(l.backlogsBefore(end))
 		return l.clearBacklogs(ctx, end)
 	})
+}
+
+// backlogsBefore counts what clearBacklogs would acknowledge. It needs l.control.
+func (l *leader) backlogsBefore(end record.Offset) (messages int64) {
+	start := min(l.log.Offsets().LogStart, end)
+	for _, s := range l.subscriptions {
+		if s.subjectToPolicies() {
+			s.locked(func() {
+				paged := s.pages.From(start).Count() - s.pages.From(end).Count()
+				messages += s.acked.CountMissing(cursor.Range{From: start, To: end}) + paged
+			})
+		}
+	}
+	return messages
 }
 
 // clearBacklogs needs l.control.
@@ -296,6 +312,7 @@ func (l *leader) expireSubscriptions(limit time.Duration) error {
 			if err := l.delete(s, false, nil); err != nil {
 				return err
 			}
+			l.service.expired.subscriptions.Add(1)
 			l.service.route.Logger.Info("a Pulsar subscription has expired", "partition", l.tp, "subscription", s.name)
 		}
 		return nil

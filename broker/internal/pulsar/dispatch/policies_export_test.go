@@ -12,6 +12,9 @@ func EnforceOnce(ctx context.Context, l pulsar.Leader, p pulsar.Policies) error 
 	return l.(*leader).enforce(ctx, p)
 }
 
+// ServiceOf returns the service of a leader's broker.
+func ServiceOf(l pulsar.Leader) *Service { return l.(*leader).service }
+
 // Demote makes a partition read-only, as a switchover does.
 func Demote(ctx context.Context, l pulsar.Leader) error {
 	_, err := l.(*leader).log.SetRole(ctx, partition.Role{Mode: partition.ModeReadOnly, Epoch: 1})

@@ -113,7 +113,10 @@ func eviction(t *topic) {
 	t.enforce(p)
 	t.equal(t.backlogs(), "map[s:9]")
 	send(11)
+	service := dispatch.ServiceOf(t.term())
+	before := service.ExpiredMessages()
 	t.enforce(p)
+	t.equal(service.ExpiredMessages()-before, "11")
 	t.equal(t.backlogs(), "map[s:9]")
 	t.equal(t.stats().Start, "0")
 }

@@ -33,6 +33,7 @@ type Service struct {
 	delayedMax int
 	pageWrites atomic.Int64
 
+	expired    struct{ messages, subscriptions atomic.Int64 }
 	clocks     Clocks
 	compacting chan struct{} // is full while a compaction runs
 }

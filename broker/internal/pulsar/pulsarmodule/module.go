@@ -47,6 +47,7 @@ func (m *Module) Open(h *module.Host) {
 	h.Transactions.ResolveCursorsWith(m.service.ResolveAcknowledgements)
 	m.copier = partitioncopy.New(h.Route, m.service.Mirrored())
 	h.Metrics.LookAtPulsar(m.service.TrackedBytes, m.service.PageWrites)
+	h.Metrics.LookAtPulsarPolicies(m.service.ExpiredMessages, m.service.ExpiredSubscriptions)
 }
 
 // Start begins to enforce the policies. A partition's dispatcher starts with its first request.
