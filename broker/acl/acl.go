@@ -4,6 +4,7 @@
 //	rules.go         the decision
 //	tenantrules.go   the decision across tenants
 //	topicfilters.go  the decision on resources that are named by topic filters
+//	accounts.go      the decisions that involve RabbitMQ's permissions
 //	host.go          how hosts are compared
 //	guard.go         the interceptor that asks for the decision, for all front ends alike
 //	decider.go       the decisions that an operation's entry can ask for

@@ -7,8 +7,11 @@ import (
 	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
 // Rules are all entries, arranged for decisions. They do not change.
@@ -21,6 +24,14 @@ type Rules struct {
 	topicDenials bool            // an entry denies something on a topic
 	topicHosts   map[string]bool // the hosts that the entries on topics name
 	serial       uint64          // differs for each result of NewRules
+
+	standings  map[api.Principal]ops.Standing
+	allowances map[api.Principal][]allowance
+
+	// Only NewClusterRules sets these.
+	tenant   tenancy.Key // of the rules in Rules.tenants
+	accounts *account.Index
+	latest   func() *metadata.State
 }
 
 // lastSerial is the serial number of the latest Rules.
@@ -44,6 +55,7 @@ type entry struct {
 func NewRules(acls []api.ACL, supers []api.Principal) *Rules {
 	r := &Rules{supers: map[api.Principal]bool{}, filters: map[api.Principal][]filterEntry{}}
 	r.serial, r.topicHosts = lastSerial.Add(1), map[string]bool{}
+	r.standings, r.allowances = map[api.Principal]ops.Standing{}, map[api.Principal][]allowance{}
 	for _, s := range supers {
 		r.supers[s] = true
 	}
@@ -56,6 +68,7 @@ func NewRules(acls []api.ACL, supers []api.Principal) *Rules {
 		}
 		kind, name, _ := strings.Cut(a.Principal, ":")
 		e := entry{api.Principal{Type: kind, Name: name}, parseHost(a.Host), a.Operation, a.Permission == api.Deny}
+		r.index(a, e)
 		if a.Type == api.ResourceMQTTTopic {
 			r.filters[e.who] = append(r.filters[e.who], filterEntry{a.Name, e})
 			continue

@@ -264,6 +264,7 @@ func TestAMQPLogins(t *testing.T) {
 	}
 	dialWire(t, url, with(s.adminTLS, &amqp091.ExternalAuth{})).declare("jobs")
 
+	s.allowOnly("read:unrelated") // a connection needs some ACL in the virtual host
 	ada := dialWire(t, url, with(s.userTLS, &amqp091.AMQPlainAuth{Username: "ada", Password: adaPassword}))
 	_, _, err := ada.Get("jobs", true)
 	wireRefused(t, err, amqp091.AccessRefused)

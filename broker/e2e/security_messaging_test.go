@@ -138,7 +138,7 @@ func awaitValue[T any](s *securedBroker, what string, from <-chan T) (v T) {
 }
 
 func testReplyQueuesNeedNoACL(s *securedBroker) {
-	s.allowOnly()
+	s.allowOnly("read:unrelated") // a connection needs some ACL in the virtual host
 	s.must(s.onChannel(false, func(ch *amqp091.Channel) error {
 		q, err := ch.QueueDeclare("", false, true, true, false, nil)
 		s.must(err)
@@ -193,18 +193,23 @@ func TestSecuredManagement(t *testing.T) {
 	admin, app, ada := as(""), as("shop-app:secret-1@"), as("ada:"+adaPassword+"@")
 	admin.client = &http.Client{Transport: &http.Transport{TLSClientConfig: s.adminTLS, DisableKeepAlives: true}}
 	for range 2 {
-		admin.want("POST definitions", rabbitExport(t), 200, `"acl":3`, `"name":"guest"`, "monitoring")
+		admin.want("POST definitions", rabbitExport(t), 200, `"permission":1`, `"name":"guest"`)
 	}
-	admin.want("POST definitions", `{"users":[{"name":"broker-1","password":"x"},{"name":"bo","password":"x"}]}`, 200,
+	admin.want("POST definitions",
+		`{"users":[{"name":"broker-1","password":"x"},{"name":"bo","password":"x","tags":"management"}]}`, 200,
 		"super user", `"user":1`)
 	as("bo:x@").want("GET whoami", "", 200, `"bo"`, `["management"]`)
 	for _, login := range []string{"", "guest:guest@", "broker-1:x@"} {
 		as(login).want("GET overview", "", 401)
 	}
+	app.want("GET whoami", "", 200, `["monitoring"]`)
+	admin.want("PUT users/shop-app", `{"password":"secret-1","tags":"management"}`, 204)
 	app.want("POST exchanges/shop/events/publish", managementMessage, 200, `"routed":true`)
-	app.want("GET queues?columns=name,messages", "", 200, `[{"messages":1,"name":"orders"}]`)
-	app.want("GET definitions", "", 200, `"policies":[]`, "order.#", "!café")
+	app.want("GET queues?columns=name,messages", "", 200, `{"messages":1,"name":"orders"}`)
+	app.want("GET definitions", "", 200, `"policies":[]`, "order.#", "!shop-app")
 	ada.want("GET definitions", "", 200, "!shop")
+	ada.want("GET aliveness-test/%2F", "", 401)
+	s.allowOnly("read:unrelated")
 	ada.want("GET aliveness-test/%2F", "", 200)
 	for _, request := range []string{"PUT vhosts/x", "DELETE vhosts/shop", "PUT policies/shop/p", "POST definitions",
 		"DELETE queues/shop/orders", "GET nodes"} {
@@ -223,9 +228,7 @@ func TestSecuredManagement(t *testing.T) {
 		return nil
 	}))
 	s.grant(api.ResourceCluster)
-	const readOrders = `{"permissions":[{"user":"bo","vhost":"/","read":"^ord"}]}` // orders is not a queue of this file
-	ada.want("POST definitions", readOrders, 200, `"imported":{}`, "describe on all topics")
-	admin.want("POST definitions", readOrders, 200, `"imported":{}`, "would allow more")
+	ada.want("PUT users/broker-1", `{"password":"x","tags":""}`, 401, "super user")
 	s.Eventually("one audit event for each change", func() error {
 		events, err := auditLog(log)
 		n := map[string]int{}

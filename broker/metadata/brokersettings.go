@@ -335,7 +335,7 @@ func (c *AlterBroker) apply(ch *change) (Result, error) {
 			return Result{}, err
 		}
 	}
-	return Result{}, ch.writeObjects(catalog.Cluster(), nil, c.Objects)
+	return Result{}, ch.writeClusterObjects(c.Objects)
 }
 
 func (ch *change) setBrokerSettings(id api.BrokerID, set map[string]string) {

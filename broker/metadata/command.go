@@ -257,6 +257,7 @@ var kinds = map[string]func() Command{
 	"forget-topics":      func() Command { return &ForgetDeletedTopics{} },
 	"set-last-backup":    func() Command { return &SetLastBackup{} },
 	"alter-user":         func() Command { return &AlterUser{} },
+	"alter-account":      func() Command { return &AlterAccount{} },
 	"alter-acls":         func() Command { return &AlterACLs{} },
 	"alter-quotas":       func() Command { return &AlterQuotas{} },
 }

@@ -119,13 +119,7 @@ func (c *MirrorItems) applyTenants(ch *change) error {
 
 func (c *MirrorItems) applyUsers(ch *change) error {
 	for _, u := range c.Users {
-		cmd := AlterUser{Name: u.Name, Set: u.Credentials}
-		if old := ch.s.Users[u.Name]; old != nil {
-			cmd.Remove = slices.Sorted(maps.Keys(old.Credentials))
-		} else if len(u.Credentials) == 0 {
-			continue
-		}
-		if _, err := cmd.apply(ch); err != nil {
+		if err := ch.replaceCredentials(u.Name, u.Credentials); err != nil {
 			return err
 		}
 	}

@@ -74,7 +74,7 @@ type State struct {
 	TenantRevision uint64             `json:"tenant_revision,omitempty"`
 	// Mirrors are the links to other clusters, by name.
 	Mirrors map[string]*Mirror `json:"mirrors,omitempty"`
-	// ACLs say who may do what. ACLRevision grows with each change of them.
+	// ACLs say who may do what. ACLRevision grows with each change of them, or of the permissions of a user.
 	ACLs        []api.ACL `json:"acls,omitempty"`
 	ACLRevision uint64    `json:"acl_revision,omitempty"`
 	// Quotas say how much clients may use. QuotaRevision grows with each change of them.

@@ -34,7 +34,8 @@ type Credential struct {
 }
 
 // AlterUser sets and removes credentials of a user, all or none of them. The user is created with its first
-// credential and deleted with its last. CodeUnknownUser if there is none to remove.
+// credential and deleted with its last, together with its tags and permissions. CodeUnknownUser if there is none to
+// remove.
 type AlterUser struct {
 	Name   string                       `json:"name"`
 	Set    map[api.Mechanism]Credential `json:"set,omitempty"`
@@ -83,8 +84,15 @@ func (c *AlterUser) check(s *State) error {
 }
 
 func (c *AlterUser) apply(ch *change) (Result, error) {
-	if err := ch.s.admitUser(c.Name); err != nil {
+	if err := c.alter(ch); err != nil || ch.s.Users[c.Name] != nil {
 		return Result{}, err
+	}
+	return Result{}, ch.deleteAccount(c.Name)
+}
+
+func (c *AlterUser) alter(ch *change) error {
+	if err := ch.s.admitUser(c.Name); err != nil {
+		return err
 	}
 	next := &User{Name: c.Name, Credentials: map[api.Mechanism]Credential{}}
 	if old := ch.s.Users[c.Name]; old != nil {
@@ -92,7 +100,7 @@ func (c *AlterUser) apply(ch *change) (Result, error) {
 	}
 	for _, m := range c.Remove {
 		if _, ok := next.Credentials[m]; !ok {
-			return Result{}, api.Errorf(api.CodeUnknownUser, "user %q has no credential for %s", c.Name, m)
+			return api.Errorf(api.CodeUnknownUser, "user %q has no credential for %s", c.Name, m)
 		}
 		delete(next.Credentials, m)
 	}
@@ -104,5 +112,5 @@ func (c *AlterUser) apply(ch *change) (Result, error) {
 	} else {
 		ch.s.Users[c.Name] = next
 	}
-	return Result{}, nil
+	return nil
 }

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -93,12 +95,14 @@ func (w *tenantWork) work() {
 	}
 }
 
-// objects returns commands for a user, an ACL, a group, and more topics than the limit allows.
+// objects returns commands for a user with a tag, an ACL, a group, and more topics than the limit allows.
 func (w *tenantWork) objects(s *metadata.State, k tenancy.Key) []metadata.Command {
 	name, key := k.Qualify(fmt.Sprint(w.rng.Uint32())), []byte{1}
 	cmds := []metadata.Command{
 		&metadata.AlterUser{Name: name, Set: map[api.Mechanism]metadata.Credential{
 			api.ScramSHA256: {Iterations: 4096, Salt: key, StoredKey: key, ServerKey: key}}},
+		&metadata.AlterAccount{Name: name, Account: account.Kind.Put(name, account.Account{Tags: []string{"a"}}).Value,
+			CountMax: account.Kind.CountMax},
 		&metadata.AlterACLs{Add: []api.ACL{{Type: api.ResourceTopic, Name: name}}},
 		&metadata.AlterGroup{Group: name, Set: map[string]string{metadata.ShareReset: metadata.ShareEarliest}},
 	}
@@ -153,6 +157,9 @@ func checkTenants(s *metadata.State, alive tenancy.Key, deleted map[tenancy.Key]
 		s.GroupNames())
 	for _, a := range s.ACLs {
 		names = append(names, a.Name)
+	}
+	for _, o := range s.Catalog.Of(catalog.Cluster()) {
+		names = append(names, o.Name)
 	}
 	for _, name := range names {
 		if k := tenancy.Of(name); k != tenancy.Default && s.Tenant(k) == nil {

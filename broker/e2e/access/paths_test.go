@@ -75,9 +75,11 @@ func TestEveryPathIsGuarded(t *testing.T) {
 	for protocol, w := range all {
 		for _, p := range w.in {
 			b.try(t, protocol+"/in", p, api.OpWrite)
+			b.tryPermission(t, protocol+"/in", w.listener, p, api.OpWrite)
 		}
 		for _, p := range w.out {
 			b.try(t, protocol+"/out", p, api.OpRead)
+			b.tryPermission(t, protocol+"/out", w.listener, p, api.OpRead)
 		}
 	}
 	t.Run("AMQP 0-9-1/in/dead letters/MQTT topic", func(t *testing.T) {

@@ -22,7 +22,7 @@ func (ad *Admin) RulesNow() *acl.Rules {
 	s := ad.node.Latest()
 	r := ad.rules.Load()
 	if r == nil || r.revision != s.ACLRevision {
-		r = &rulesAt{acl.NewTenantRules(s.ACLs, ad.cfg.SuperUsers, s.Tenants), s.ACLRevision}
+		r = &rulesAt{acl.NewClusterRules(s, ad.cfg.SuperUsers, ad.node.Latest), s.ACLRevision}
 		ad.rules.Store(r)
 	}
 	return r.Rules

@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -113,6 +114,7 @@ func (ad *Admin) texts(s Settings) map[string]string {
 		metadata.MinInsyncReplicas:        strconv.Itoa(ad.defaultMajority()),
 		metadata.RebuildDiffering:         strconv.FormatBool(s.RebuildDiffering),
 		metadata.ScrubRate:                number(s.ScrubBytesPerSecond),
+		account.ConnectSetting:            strconv.FormatBool(ad.node.Latest().RequiresVHostPermissionByDefault()),
 		mqtt.BridgeSetting:                strconv.FormatBool(ad.node.Latest().BridgesMQTTByDefault()),
 		mqtt.MaxSubscriptionsSetting:      number(mqtt.DefaultMaxSubscriptions),
 		mqtt.SessionExpirySetting:         "-1",
@@ -193,6 +195,9 @@ func (ad *Admin) AlterBroker(ctx context.Context, req api.AlterBrokerRequest) er
 		if slices.ContainsFunc(ad.cfg.FixedSettings(), func(f api.BrokerSetting) bool { return f.Key == key }) {
 			return api.Errorf(api.CodeInvalidRequest, "%s is fixed when a broker starts: it cannot be altered", key)
 		}
+	}
+	if slices.ContainsFunc(req.Objects, func(w api.ObjectWrite) bool { return w.Kind == account.Kind.Name }) {
+		return api.Errorf(api.CodeInvalidRequest, "the tags and permissions of users are no settings of the cluster")
 	}
 	if req.Set, err = metadata.StoredSettings(req.Set, ad.node.Level()); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash"
 	"testing"
@@ -235,10 +236,16 @@ func checkImportedUsers(s *session, name string) {
 	}
 }
 
-func checkImportedPasswords(t *testing.T, addr string, config *tls.Config, name string) {
+// checkImportedPasswords logs in as users without permissions. A cluster that requires some refuses them afterwards.
+func checkImportedPasswords(t *testing.T, addr string, config *tls.Config, name string, requiresPermission bool) {
 	for algorithm := range importedHashes {
 		conn, err := amqp.DialConfig("amqps://"+addr, amqp.Config{TLSClientConfig: config.Clone(),
 			SASL: []amqp.Authentication{&amqp.PlainAuth{Username: name + algorithm, Password: password}}})
+		if requiresPermission {
+			e, refused := errors.AsType[*amqp.Error](err)
+			equal(t, fmt.Sprint("refused after the login: ", err), refused && e.Code == amqp.NotAllowed, true)
+			continue
+		}
 		ok(t, err)
 		ok(t, conn.Close())
 	}

@@ -84,7 +84,7 @@ func testWithSecurity(t *testing.T, file string) {
 			t.Error("a deleted user logs in")
 		}
 		if m.Level >= feature.Routing {
-			checkImportedPasswords(t, c.Broker(1).Addr("amqp"), config, "imported"+round)
+			checkImportedPasswords(t, c.Broker(1).Addr("amqp"), config, "imported"+round, m.Level >= feature.HostPermissions)
 		}
 		equal(t, "pause without an owner", paused("pubsub"+round+"-push"), "")
 		if name := "owner" + round; m.Level >= feature.PushOwner {

@@ -7,19 +7,30 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
-// objectAccess is an access to a queue or an exchange. With implied, no ACL is needed, but one that denies applies.
+// objectAccess is an access to a queue. With implied, no ACL is needed, but one that denies applies.
 func objectAccess(op api.Operation, n Name, implied bool) destination.Access {
 	return destination.Access{Op: op, Name: destination.Name(n), Implied: implied}
+}
+
+// exchangeAccess is an access to an exchange that involves no key.
+func exchangeAccess(op api.Operation, n Name) destination.Access {
+	return destination.Access{Op: op, Name: destination.Name(n), Use: destination.Exchange}
+}
+
+// hasAccess reports whether the ACLs or the permissions of a caller grant an access. It records no refusal.
+func hasAccess(p ops.Permissions, need destination.Access) bool {
+	return need.Granted(p.Rules(), p.Who.Principal, p.Who.Host)
 }
 
 // requireAccess returns the refusal of the first access that a caller lacks.
 func requireAccess(p ops.Permissions, needs ...destination.Access) error {
 	for _, need := range needs {
-		if !need.Granted(p.Rules(), p.Who.Principal, p.Who.Host) {
+		if !hasAccess(p, need) {
 			return p.Refuse(need.Op, api.ResourceTopic, need.Resource())
 		}
 	}
@@ -47,6 +58,9 @@ func authorizeManaged(g ops.Guard, p Permission) error {
 	if p.Topic {
 		need.Scope = destination.TopicsLike
 	}
+	if p.BindingKey != nil {
+		need.Use, need.Key = destination.ExchangeWithKey, *p.BindingKey
+	}
 	free := p == Permission{}
 	if d, ok := g.Arg.(*DeclareQueue); !ok || !d.Passive { // a front end manages no subscription
 		expectSource(g, "")
@@ -62,6 +76,10 @@ func authorizeManaged(g ops.Guard, p Permission) error {
 		return nil
 	}
 	need.Implied = p.Operation == api.OpCreate && g.MayOnCluster(api.OpCreate)
+	if d, ok := g.Arg.(*DeclareQueue); ok && p.Operation == api.OpCreate && !p.Topic {
+		need.Use = useOfDeclared(d)
+		recheckWhenFound(g, need)
+	}
 	if c, ok := g.Arg.(*Consume); ok {
 		guardReceiver(g, c, need)
 	}
@@ -113,25 +131,30 @@ func checkQueue(g ops.Guard, n Name, owner Owner) error {
 	return guardQueue(g, objectAccess(g.Op.Permission, n, own), nil)
 }
 
-// checkDeclaration accepts the permission to create topics on the cluster, as CreateTopic does, unless an ACL denies
-// the name.
-func checkDeclaration(g ops.Guard, n Name, passive, implied bool) error {
-	if !passive {
-		return requireAccess(g.Permissions, objectAccess(api.OpCreate, n, implied || g.MayOnCluster(api.OpCreate)))
-	}
-	return requireAccess(g.Permissions, inspecting(g, n, implied))
+// creating also accepts the ACL to create topics on the cluster, as CreateTopic does, unless an ACL denies the name.
+func creating(g ops.Guard, need destination.Access) destination.Access {
+	need.Implied = need.Implied || g.MayOnCluster(api.OpCreate)
+	return need
 }
 
-// inspecting is what a passive declaration needs.
-func inspecting(g ops.Guard, n Name, implied bool) destination.Access {
-	return objectAccess(api.OpDescribe, n, implied || g.May(api.OpCreate, api.ResourceTopic, n.Topic()))
+// inspecting lets a passive declaration pass with the ACL to create the object.
+func inspecting(g ops.Guard, need destination.Access) destination.Access {
+	need.Implied = need.Implied || g.May(api.OpCreate, api.ResourceTopic, need.Name.Topic())
+	return need
+}
+
+func useOfDeclared(d *DeclareQueue) destination.Use {
+	if d.Durable && !d.Exclusive {
+		return destination.DurableQueue
+	}
+	return destination.Queue
 }
 
 func authorizeDeclareQueue(g ops.Guard) error {
 	d := g.Arg.(*DeclareQueue)
 	n := d.Name
 	if d.Passive || strings.HasPrefix(n.Name, ReplyTo+".") { // declaring a reply address only checks it
-		return guardQueue(g, inspecting(g, n, isGenerated(n.Name)), nil)
+		return guardQueue(g, inspecting(g, objectAccess(api.OpDescribe, n, isGenerated(n.Name))), nil)
 	}
 	source, err := sourceOfDeclaration(g, d)
 	if err != nil {
@@ -145,9 +168,12 @@ func authorizeDeclareQueue(g ops.Guard) error {
 		n.Name = GeneratedPrefix
 	}
 	own := d.Exclusive && isGenerated(n.Name)
-	if err := checkDeclaration(g, n, false, own); err != nil {
+	need := creating(g, objectAccess(api.OpCreate, n, own))
+	need.Use = useOfDeclared(d)
+	if err := requireAccess(g.Permissions, need); err != nil {
 		return err
 	}
+	recheckWhenFound(g, need)
 	if err := checkTakeover(g, d); err != nil {
 		return err
 	}
@@ -168,7 +194,7 @@ func isHarmless(d *DeclareQueue) bool {
 // would delete its messages. Only the topology knows whether those of a stream take effect: see CheckStreamTakeover.
 func checkTakeover(g ops.Guard, d *DeclareQueue) error {
 	topic := d.Name.Topic()
-	if isHarmless(d) || !d.Durable || g.May(api.OpDelete, api.ResourceTopic, topic) {
+	if isHarmless(d) || !d.Durable || hasAccess(g.Permissions, objectAccess(api.OpDelete, d.Name, false)) {
 		return nil
 	}
 	if _, err := findQueue(g.Call, d.Name); RefusalOf(err) != NotFound {
@@ -203,15 +229,28 @@ func CheckStreamTakeover(ctx context.Context) error {
 
 func authorizeDeclareExchange(g ops.Guard) error {
 	d := g.Arg.(*DeclareExchange)
-	if err := checkDeclaration(g, d.Name, d.Passive, false); err != nil || d.Passive {
+	if d.Passive {
+		return requireAccess(g.Permissions, inspecting(g, exchangeAccess(api.OpDescribe, d.Name)))
+	}
+	if err := requireAccess(g.Permissions, creating(g, exchangeAccess(api.OpCreate, d.Name))); err != nil {
 		return err
 	}
-	return checkForwarding(g, objectAccess(api.OpRead, d.Name, false), d.Arguments["alternate-exchange"], nil)
+	return checkForwarding(g, exchangeAccess(api.OpRead, d.Name), d.Arguments["alternate-exchange"], nil)
+}
+
+func authorizeDeleteExchange(g ops.Guard) error {
+	return requireAccess(g.Permissions, exchangeAccess(api.OpDelete, g.Arg.(*DeleteExchange).Name))
 }
 
 func authorizeConnection(g ops.Guard) error {
-	if vhost := g.Arg.(*ConnectionRequest).VHost; tenancy.Of(vhost) != g.Tenant() {
+	vhost := g.Arg.(*ConnectionRequest).VHost
+	if tenancy.Of(vhost) != g.Tenant() {
 		return Refuse(NotFound, "vhost %s not found", vhost)
+	}
+	if !g.Rules().MayConnect(g.Who, vhost) {
+		g.Refused(*g.Who, api.OpDescribe, api.ResourceTopic, Name{VHost: vhost}.Topic()+"*")
+		return api.Errorf(api.CodeTopicNotAuthorized, "access to vhost '%s' refused for user '%s': it has no permission "+
+			"and no ACL there", vhost, g.Who.Principal.Name)
 	}
 	return nil
 }
@@ -228,7 +267,8 @@ func authorizeClose(g ops.Guard) error {
 		return g.RefuseOutside()
 	}
 	own := func(c ConnectionInfo) bool { return c.User == g.Who.Principal.Name }
-	if !g.MayOnCluster(api.OpAlter) && connectionIs(own) {
+	administered := func(c ConnectionInfo) bool { return g.HasTagFor(account.Administrator, c.VHost) }
+	if !g.MayOnCluster(api.OpAlter) && connectionIs(func(c ConnectionInfo) bool { return own(c) || administered(c) }) {
 		return nil
 	}
 	return g.CheckTarget()
@@ -237,7 +277,7 @@ func authorizeClose(g ops.Guard) error {
 func hideConnections(g ops.Guard) {
 	list := g.Result.(*[]ConnectionInfo)
 	ops.HideForeign(g, list, func(c ConnectionInfo) string { return c.VHost })
-	if !g.MayOnCluster(api.OpDescribe) {
+	if !monitors(g) {
 		*list = slices.DeleteFunc(*list, func(c ConnectionInfo) bool { return c.User != g.Who.Principal.Name })
 	}
 }
@@ -253,9 +293,12 @@ func hideTopology(g ops.Guard) {
 	ops.HideForeign(g, &d.VHosts, func(v VHost) string { return v.Name })
 	ops.HideForeign(g, &d.Policies, func(p Policy) string { return p.Name.VHost })
 	hideParameters(g, &d.Parameters)
-	used := map[string]bool{g.Tenant().Qualify(DefaultVHost): true}
-	hidden := func(n Name) bool {
-		visible := g.May(api.OpDescribe, api.ResourceTopic, n.Topic())
+	defaultVHost := g.Tenant().Qualify(DefaultVHost)
+	used := map[string]bool{defaultVHost: g.Rules().MayConnect(g.Who, defaultVHost)}
+	monitoring := g.HasTag(account.Monitoring)
+	hidden := func(n Name, use destination.Use) bool {
+		visible := hasAccess(g.Permissions,
+			destination.Access{Op: api.OpDescribe, Name: destination.Name(n), Use: use, Implied: monitoring})
 		used[n.VHost] = used[n.VHost] || visible
 		return !visible
 	}
@@ -264,11 +307,17 @@ func hideTopology(g ops.Guard) {
 		used[q.Name.VHost] = used[q.Name.VHost] || visible
 		return !visible
 	})
-	d.Exchanges = slices.DeleteFunc(d.Exchanges, func(e Exchange) bool { return hidden(e.Name) })
-	d.Bindings = slices.DeleteFunc(d.Bindings,
-		func(b Binding) bool { return hidden(Name{b.VHost, b.Source}) || hidden(Name{b.VHost, b.Destination}) })
-	if !g.MayOnCluster(api.OpDescribe) {
+	d.Exchanges = slices.DeleteFunc(d.Exchanges, func(e Exchange) bool { return hidden(e.Name, destination.Exchange) })
+	d.Bindings = slices.DeleteFunc(d.Bindings, func(b Binding) bool {
+		use := destination.Queue
+		if b.ToExchange {
+			use = destination.Exchange
+		}
+		return hidden(Name{b.VHost, b.Source}, destination.Exchange) || hidden(Name{b.VHost, b.Destination}, use)
+	})
+	if !monitors(g) {
 		d.VHosts = slices.DeleteFunc(d.VHosts, func(v VHost) bool { return !used[v.Name] })
-		d.Policies = nil
+		d.Policies = slices.DeleteFunc(d.Policies,
+			func(p Policy) bool { return !g.HasTagFor(account.Policymaker, p.Name.VHost) })
 	}
 }

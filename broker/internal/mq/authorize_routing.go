@@ -9,6 +9,14 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 )
 
+// permittedKeysMax bounds the routing keys of one message that are matched against the expressions of a permission.
+const permittedKeysMax = 100
+
+// keyedAccess is an access to an exchange with a routing key or a binding key.
+func keyedAccess(op api.Operation, exchange Name, key string) destination.Access {
+	return destination.Access{Op: op, Name: destination.Name(exchange), Use: destination.ExchangeWithKey, Key: key}
+}
+
 // keyAccess is an access to the routing keys of a virtual host's TopicExchange.
 func keyAccess(op api.Operation, scope destination.Scope, vhost, key string) destination.Access {
 	return destination.Access{Op: op, Scope: scope, Name: destination.Name{VHost: vhost, Name: key}}
@@ -22,14 +30,19 @@ func sending(exchange Name, key string) destination.Access {
 	case TopicExchange:
 		return keyAccess(api.OpWrite, destination.OneTopic, exchange.VHost, key)
 	}
-	temporaryTopic := exchange.Name == DirectExchange && strings.HasPrefix(key, ClaimPrefix)
-	return objectAccess(api.OpWrite, exchange, temporaryTopic)
+	need := keyedAccess(api.OpWrite, exchange, key)
+	need.Implied = exchange.Name == DirectExchange && strings.HasPrefix(key, ClaimPrefix) // a temporary topic
+	return need
 }
 
 // forwarding is what it takes to have the broker pass messages on to an exchange. With a nil key they keep their own
 // keys, which can be any.
 func forwarding(exchange Name, key any) destination.Access {
 	switch {
+	case key != nil && exchange.Name == "":
+		need := sending(exchange, string(Text(key)))
+		need.Use = destination.DurableQueue
+		return need
 	case key != nil:
 		return sending(exchange, string(Text(key)))
 	case exchange.Name == "":
@@ -37,7 +50,7 @@ func forwarding(exchange Name, key any) destination.Access {
 	case exchange.Name == TopicExchange:
 		return keyAccess(api.OpWrite, destination.TopicsLike, exchange.VHost, destination.AnyKey)
 	}
-	return objectAccess(api.OpWrite, exchange, false)
+	return destination.Access{Op: api.OpWrite, Name: destination.Name(exchange), Use: destination.ExchangeWithAnyKey}
 }
 
 // receiving is what a binding needs at its source.
@@ -45,7 +58,7 @@ func receiving(exchange Name, key string) destination.Access {
 	if exchange.Name == TopicExchange {
 		return keyAccess(api.OpRead, destination.TopicsLike, exchange.VHost, key)
 	}
-	return objectAccess(api.OpRead, exchange, false)
+	return keyedAccess(api.OpRead, exchange, key)
 }
 
 // indirectDenial returns Checks.Topics for messages with a key, or nil if no ACL denies their JMS topic. Whoever
@@ -53,7 +66,7 @@ func receiving(exchange Name, key string) destination.Access {
 func indirectDenial(p ops.Permissions, vhost string, key any) func() error {
 	need := forwarding(Name{vhost, TopicExchange}, key)
 	need.Implied = true
-	if !p.Rules().DeniesTopics(p.Who) || need.Granted(p.Rules(), p.Who.Principal, p.Who.Host) {
+	if !p.Rules().DeniesTopics(p.Who) || hasAccess(p, need) {
 		return nil
 	}
 	return requireLater(p, need)
@@ -80,8 +93,31 @@ func authorizePublish(g ops.Guard) error {
 }
 
 func checkSending(p ops.Permissions, vhost string, m *Message) error {
+	keys := 0
 	for key := range routingKeys(m) {
-		if err := requireAccess(p, sending(Name{vhost, m.Exchange}, key)); err != nil {
+		need := sending(Name{vhost, m.Exchange}, key)
+		keys++
+		if keys > permittedKeysMax {
+			need.Use = destination.ACLsOnly
+		}
+		if err := requireAccess(p, need); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckRouted completes the authorisation of a message that the default exchange has routed. A name that was free at
+// the first check may have become that of a plain topic, which no permission covers.
+func (p *Publish) CheckRouted(to []Destination) error {
+	if p.writer.Who == nil || p.Message.Exchange != "" && p.Queue == "" {
+		return nil
+	}
+	for _, d := range to {
+		if !d.Queue.Stream || d.Queue.Origin == OriginCreated {
+			continue
+		}
+		if err := requireAccess(p.writer, objectAccess(api.OpWrite, d.Queue.Name, false)); err != nil {
 			return err
 		}
 	}
@@ -143,8 +179,11 @@ func authorizeBinding(g ops.Guard) (err error) {
 	b := g.Arg.(*AlterBinding)
 	source, to := Name{b.VHost, b.Source}, Name{b.VHost, b.Destination}
 	read, write := receiving(source, b.Key), objectAccess(api.OpWrite, to, false)
+	write.Use = destination.Exchange
 	if !b.ToExchange {
+		write.Use = destination.BoundQueue
 		write.Implied, err = ownsQueue(g, to, b.Owner)
+		recheckWhenFound(g, write)
 	}
 	switch {
 	case err != nil:

@@ -3,6 +3,7 @@ package mq
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 )
 
@@ -71,7 +72,7 @@ func sourceOf(g ops.Guard, n destination.Name) (string, error) {
 
 // precheckQueue passes a caller who has the access to a queue's name, or to the subscription with that name.
 func precheckQueue(g ops.Guard, byName destination.Access) error {
-	if byName.Granted(g.Rules(), g.Who.Principal, g.Who.Host) {
+	if hasAccess(g.Permissions, byName) {
 		return nil
 	}
 	source, err := sourceOf(g, byName.Name)
@@ -101,6 +102,18 @@ func expectSource(g ops.Guard, expected string) {
 			return Refuse(PreconditionFailed, "the queue is, or was, a subscription to a topic, which this call did not expect")
 		}
 		return nil
+	})
+}
+
+// recheckWhenFound checks an access again when the topology has found the queue, after any earlier check of its source.
+// A name that is free now may by then be that of a plain topic, which no permission covers.
+func recheckWhenFound(g ops.Guard, need destination.Access) {
+	p, earlier := g.Permissions, g.Context
+	g.Context = withSourceCheck(earlier, func(source string) error {
+		if err := CheckSource(earlier, source); err != nil {
+			return err
+		}
+		return requireAccess(p, need)
 	})
 }
 
@@ -145,10 +158,15 @@ func authorizeDeclareSubscription(g ops.Guard, d *DeclareQueue, source string) e
 	return checkDeadLetters(g, objectAccess(api.OpRead, d.Name, true), d.Arguments)
 }
 
-// mayDescribe decides whether a list shows a queue.
+// mayDescribe decides whether a list shows a queue. The monitoring tag shows all but the plain topics of other
+// protocols.
 func mayDescribe(g ops.Guard, q *Queue) bool {
-	if q.Subscription != "" {
+	monitored := g.HasTag(account.Monitoring) && (!q.Stream || q.Origin == OriginCreated)
+	if q.Subscription != "" && !monitored {
 		return g.MayDescribeQueue(api.QueueRef{Queue: q.Topic, Subscription: q.Subscription})
 	}
-	return g.May(api.OpDescribe, api.ResourceTopic, q.Name.Topic())
+	if q.Subscription != "" && g.DeniesTopic(api.OpDescribe, q.Topic) {
+		return false
+	}
+	return hasAccess(g.Permissions, objectAccess(api.OpDescribe, q.Name, monitored))
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // A queue or an exchange has the ACLs of the topic with its name; docs/operating/security.md has the table. The entries
-// refer to functions in authorize.go, authorize_routing.go, audit.go and tenants.go.
+// refer to functions in authorize*.go, audit.go and tenants.go.
 
 // Connections.
 var (
@@ -49,21 +49,18 @@ var (
 		Resource: api.ResourceTopic, Permission: api.OpCreate, Authorize: authorizeDeclareExchange, Tenant: ops.InArg,
 		Audited: true, BeforeAudit: watchRoutine, Audit: auditDeclareExchange})
 	OpDeleteExchange = ops.Declare(Topology.DeleteExchange, &ops.Op{Name: "DeleteExchange",
-		Resource: api.ResourceTopic, Permission: api.OpDelete,
-		Authorize: func(g ops.Guard) error { return g.Topic(api.OpDelete, g.Arg.(*DeleteExchange).Name.Topic()) },
-		Tenant:    ops.InArg, Audited: true, BeforeAudit: watchRoutine, Audit: auditDeleteExchange})
+		Resource: api.ResourceTopic, Permission: api.OpDelete, Authorize: authorizeDeleteExchange,
+		Tenant: ops.InArg, Audited: true, BeforeAudit: watchRoutine, Audit: auditDeleteExchange})
 	OpAlterBinding = ops.Declare(Topology.AlterBinding, &ops.Op{Name: "AlterBinding",
 		Resource: api.ResourceTopic, Permission: api.OpWrite, Authorize: unlessManaged(authorizeBinding),
 		Tenant: ops.InArg, Audited: true, BeforeAudit: watchRoutine, Audit: auditBinding})
 
 	OpAlterVHost = ops.Declare(Topology.AlterVHost, &ops.Op{Name: "AlterVHost",
-		Resource: api.ResourceCluster, Permission: api.OpAlter,
-		Authorize: func(g ops.Guard) error { return g.CheckConfined(g.Arg.(*AlterVHost).Name) },
-		Tenant:    ops.InArg, Audited: true, Audit: auditVHost})
+		Resource: api.ResourceCluster, Permission: api.OpAlter, Authorize: authorizeVHost,
+		Tenant: ops.InArg, Audited: true, Audit: auditVHost})
 	OpAlterPolicy = ops.Declare(Topology.AlterPolicy, &ops.Op{Name: "AlterPolicy",
-		Resource: api.ResourceCluster, Permission: api.OpAlter,
-		Authorize: func(g ops.Guard) error { return g.CheckConfined(g.Arg.(*AlterPolicy).Name.VHost) },
-		Tenant:    ops.InArg, Audited: true, Audit: auditPolicy})
+		Resource: api.ResourceCluster, Permission: api.OpAlter, Authorize: authorizePolicy,
+		Tenant: ops.InArg, Audited: true, Audit: auditPolicy})
 )
 
 // Descriptions of the topology.

@@ -34,6 +34,8 @@ type Permission struct {
 	Topic bool
 	// Queue says that a client has named the queue, so FindQueue also accepts the ACLs of a subscription with that name.
 	Queue bool
+	// BindingKey, unless it is nil, says that Name is an exchange, and is the key of the binding.
+	BindingKey *string
 }
 
 type permissionKey struct{}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -27,6 +28,12 @@ type Rules interface {
 	IsSuperUser(who *api.Caller) bool
 	// IsOperator reports whether a caller may alter the cluster itself, and not only a tenant.
 	IsOperator(who *api.Caller) bool
+	// Account returns the RabbitMQ tags and permissions of a user, or nil.
+	Account(who api.Principal) *account.Account
+	// Standing says whether a user is a super user, and whether ACLs name it.
+	Standing(who api.Principal) Standing
+	// MayConnect reports whether a caller may open a connection to a virtual host.
+	MayConnect(who *api.Caller, vhost string) bool
 	// Revision is equal only for equal rules. It identifies them without keeping them in memory.
 	Revision() uint64
 }

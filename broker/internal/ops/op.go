@@ -6,6 +6,7 @@
 //
 //	op.go        the fields of an entry
 //	guard.go     what an entry's functions use to check permissions
+//	tags.go      the checks that accept RabbitMQ's user tags
 //	event.go     what they use to describe a change for the audit log
 //	call.go      what an interceptor sees of a call
 //	chain.go     how a call passes the interceptors

@@ -4,11 +4,13 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 )
 
 // Reports on the cluster. The tenant interceptor confines them to the caller's tenant.
 var (
-	Status      = declare(&Op{Name: "Status", Resource: cluster, Permission: describe, Tenant: Answered})
+	Status = declare(&Op{Name: "Status", Resource: cluster, Permission: describe,
+		Authorize: orAcceptedTag(account.Monitoring), Tenant: Answered})
 	Quorum      = declare(&Op{Name: "Quorum", Resource: cluster, Permission: describe, Tenant: NoTenants})
 	LogDir      = declare(&Op{Name: "LogDir", Resource: cluster, Permission: describe, Tenant: InResult})
 	ListClients = declare(&Op{Name: "ListClients", Resource: cluster, Permission: describe, Tenant: NoNames})
@@ -22,7 +24,8 @@ var (
 	// Diagnose is for administrators, because the broker's log names topics, groups and clients.
 	Diagnose = declare(&Op{Name: "Diagnose", Resource: cluster, Permission: alter, Tenant: NoTenants})
 	// MayAlterCluster changes nothing. Imports of definitions call it.
-	MayAlterCluster = declare(&Op{Name: "MayAlterCluster", Resource: cluster, Permission: alter, Tenant: NoNames})
+	MayAlterCluster = declare(&Op{Name: "MayAlterCluster", Resource: cluster, Permission: alter,
+		Authorize: orAcceptedTag(account.Administrator), Tenant: NoNames})
 )
 
 // Changes of the cluster. A request with an empty list is not audited: it has no errors that would tell of a refusal.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -13,7 +14,7 @@ import (
 func amqp091States() []*state {
 	return []*state{amqpQueue("queue", "amqp091-queue", ""),
 		amqpQueue("exchanges and bindings", "amqp091-bound", "amqp091-exchange"), amqpDefinitions(),
-		amqpSubscription(), amqpStream(), amqpParameters()}
+		amqpSubscription(), amqpStream(), amqpParameters(), amqpPermissions()}
 }
 
 // amqp091 opens a channel. Closing it waits until its acknowledgements are stored.
@@ -159,6 +160,39 @@ func amqpStream() *state {
 		return expect("first message", got[0].body, body)
 	}
 	return &state{name: "stream", id: id, declare: declare, check: check, newest: true}
+}
+
+// amqpPermissions has a user without a password, with a tag, a permission and a topic permission.
+func amqpPermissions() *state {
+	const id = "amqp091-permissions"
+	value := unique()
+	requests := [][2]string{
+		{"/users/" + id, fmt.Sprintf(`{"tags": [%q]}`, value)},
+		{"/permissions/%2F/" + id, fmt.Sprintf(`{"configure": "", "write": "", "read": %q}`, value)},
+		{"/topic-permissions/%2F/" + id, fmt.Sprintf(`{"exchange": "amq.topic", "write": %q, "read": ""}`, value)},
+	}
+	declare := func(s *session) error {
+		for _, r := range requests {
+			if err := s.rest("rabbitmq-http", "/api").call(s.ctx, "PUT "+r[0], r[1], nil); err != nil {
+				return err
+			}
+		}
+		_, err := createPlainTopic(s, id) // for the operations on topics, which must leave the user alone
+		return err
+	}
+	check := func(s *session) error {
+		for _, r := range requests {
+			var got any
+			if err := s.rest("rabbitmq-http", "/api").call(s.ctx, "GET "+r[0], "", &got); err != nil {
+				return err
+			}
+			if !strings.Contains(fmt.Sprint(got), value) {
+				return fmt.Errorf("%s is %v, which lacks %s", r[0], got, value)
+			}
+		}
+		return nil
+	}
+	return &state{name: "users and permissions", id: id, declare: declare, check: check, newest: true}
 }
 
 // next waits for a consumer's next message.

@@ -315,6 +315,9 @@ func TestSecured(t *testing.T) {
 	p.tls = &tls.Config{RootCAs: p.tls.RootCAs, ServerName: p.tls.ServerName}
 	p.dial(1, nil).refused(&codec.ConnectionInfo{}, "SecurityException")
 	p.dial(1, nil).refused(&codec.ConnectionInfo{User: "ada", Password: "wrong"}, "SecurityException")
+	p.dial(1, nil).refused(&codec.ConnectionInfo{User: "ada", Password: "secret"}, "SecurityException") // has no ACL
+	p.must(admin.CreateACLs(t.Context(),
+		client.ACL{Resource: "topic", Name: "unrelated", Principal: "User:ada", Host: "*", Operation: "describe"}))
 	early := p.dial(1, nil)
 	early.request(early.message("a", "before the login"))
 	early.dropped()

@@ -22,16 +22,6 @@ func (q *request) user() string {
 	return tenancy.LoginName(q.who.Name)
 }
 
-func whoami(q *request) (any, error) {
-	tag := "management"
-	if may := q.Broker.AuthorizedOperations(api.ResourceCluster, api.ClusterName); may&(1<<api.OpAlter) != 0 {
-		tag = "administrator"
-	} else if may != 0 {
-		tag = "monitoring"
-	}
-	return object{"name": q.user(), "tags": []string{tag}}, nil
-}
-
 // listeners lists those of this broker that RabbitMQ has too.
 func (s *endpoint) listeners() (out []object) {
 	for _, name := range []string{"amqp", protocolName} {

@@ -13,7 +13,7 @@ func exportDefinitions(q *request) (any, error) { return q.Export(q.ctx, q.vhost
 
 // importDefinitions answers 204, as RabbitMQ does, unless it has something to report.
 func importDefinitions(q *request) (any, error) {
-	if err := q.Broker.MayAlterCluster(q.ctx); err != nil { // before the body takes memory
+	if err := q.MayImport(q.ctx); err != nil { // before the body takes memory
 		return nil, err
 	}
 	text, err := q.in.ReadBody(q.ctx, mqadmin.MaxFileBytes)

@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
@@ -26,6 +27,10 @@ func (q *request) run(r *route) (any, error) {
 	if err := q.in.TakeSlots(q.ctx, 1, requestTimeout); err != nil {
 		return nil, err
 	}
+	if err := q.admitUser(); err != nil {
+		return nil, err
+	}
+	q.ctx = ops.AcceptTags(q.ctx)
 	result, err := r.handle(q)
 	if err != nil || q.Method != http.MethodGet {
 		return result, err

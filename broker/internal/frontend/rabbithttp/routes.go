@@ -20,7 +20,6 @@ type route struct {
 // routes are tried in order.
 var routes = []route{
 	{"GET", "overview", overview},
-	{"GET", "whoami", whoami},
 	{"GET", "cluster-name", clusterName},
 	{"PUT", "cluster-name", putClusterName},
 	{"GET", "feature-flags", list(featureFlags)},
@@ -144,8 +143,8 @@ func (r *route) usage() api.Usage {
 
 func newRouter() *rest.Router[*route] {
 	router := &rest.Router[*route]{HeadAsGet: true, Accepts: accepts}
-	for i, r := range routes {
-		router.Add(r.method, "/api/"+r.path, &routes[i])
+	for _, r := range slices.Concat(routes, userRoutes) {
+		router.Add(r.method, "/api/"+r.path, &r)
 	}
 	return router
 }

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/rabbitmq/amqp091-go"
+
+	"github.com/flotilla-log/flotilla/client"
 )
 
-// A user without ACLs takes all that it can get of a pool, with several connections and ever smaller requests.
+// A user who may only connect takes all that it can get of a pool, with several connections and ever smaller requests.
 func TestOneUserCannotUseUpAPool(t *testing.T) {
 	t.Parallel()
 	declare := func(t *testing.T, ch *amqp091.Channel, name string, size int) (string, bool) {
@@ -19,6 +21,8 @@ func TestOneUserCannotUseUpAPool(t *testing.T) {
 		return q.Name, err == nil
 	}
 	b := startSecured(t)
+	must(t, b.operator.admin.CreateACLs(t.Context(),
+		client.ACL{Resource: "topic", Name: "unrelated", Principal: "User:*", Host: "*", Operation: "describe"}))
 	greedy, modest := b.certificate(t, "greedy"), b.certificate(t, "modest")
 	for pool, take := range map[string]func(t *testing.T, ch *amqp091.Channel, size int) bool{
 		"server-named queues": func(t *testing.T, ch *amqp091.Channel, size int) bool {

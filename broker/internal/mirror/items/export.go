@@ -158,7 +158,7 @@ func mayRead(e module.Export, k kind, tenant tenancy.Key, name string) bool {
 		return k != userKind
 	case k == topicObjectKind:
 		return e.May(api.OpDescribeConfigs, api.ResourceTopic, topicOf(name))
-	case k == userKind, k == aclKind, tenant != tenancy.Default:
+	case k == userKind, k == aclKind, isAccount(k, name), tenant != tenancy.Default:
 		return e.IsSuperUser()
 	}
 	return e.May(api.OpDescribeConfigs, api.ResourceCluster, api.ClusterName)

@@ -207,9 +207,9 @@ func (p *pass) compare(ours []item, theirs reply) (changes []change) {
 func (p *pass) warnOfOwnAccess(ours []item, want map[key][]byte, hidden []kind) {
 	var own []key
 	for _, it := range ours {
-		kind, _, _ := it.Key.split()
+		kind, _, name := it.Key.split()
 		_, shared := want[it.Key]
-		grants := (kind == userKind || kind == aclKind) && !slices.Contains(hidden, kind)
+		grants := (kind == userKind || kind == aclKind || isAccount(kind, name)) && !slices.Contains(hidden, kind)
 		if grants && !shared && !p.isMarked(it.Key) && !p.isSuperUser(it.Key) {
 			own = append(own, it.Key)
 		}

@@ -31,6 +31,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -111,12 +112,18 @@ func topicOf(name string) string {
 	return n.Topic
 }
 
+// isAccount reports whether an item has the RabbitMQ tags and permissions of a user. It is copied as ACLs are.
+func isAccount(k kind, name string) bool {
+	var n objectName
+	return k == clusterObjectKind && json.Unmarshal([]byte(name), &n) == nil && n.Kind == account.Kind.Name
+}
+
 // concernsClients reports whether a cluster-wide setting shapes what applications see. The others concern a cluster's
 // own replicas and machines, or would delete records of topics that are not mirrored. A mirrored topic gets the
 // source's retention and cleanup policy as settings of its own.
 func concernsClients(setting string) bool {
-	prefixes := []string{"group.", "mqtt.", "log.message.", "compression.", "message.", metadata.DefaultPartitions,
-		metadata.AutoCreateTopics}
+	prefixes := []string{"group.", "mqtt.", "amqp.", "log.message.", "compression.", "message.",
+		metadata.DefaultPartitions, metadata.AutoCreateTopics}
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(setting, prefix) })
 }
 
@@ -148,7 +155,7 @@ func (sc scope) covers(k key) bool {
 		return false
 	case tenant != tenancy.Default:
 		return kind != settingKind && tenant.Valid() && sc.tenants(tenant)
-	case kind == userKind, kind == aclKind:
+	case kind == userKind, kind == aclKind, isAccount(kind, name):
 		return sc.options.Users
 	case kind == quotaKind:
 		return sc.options.Quotas
@@ -225,6 +232,8 @@ func (k key) String() string {
 		return "the quota of " + name
 	case kind == settingKind || json.Unmarshal([]byte(name), &object) != nil:
 		return fmt.Sprintf("the %s %q", kind, name)
+	case object.Kind == account.Kind.Name:
+		return fmt.Sprintf("the tags and permissions of user %q", tenancy.LoginName(object.Name))
 	case object.Topic != "":
 		return fmt.Sprintf("the %s attributes of topic %q", object.Kind, object.Topic)
 	}

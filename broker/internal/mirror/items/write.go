@@ -35,8 +35,10 @@ func (c change) rank() int {
 		return rankOther
 	case kind == tenantKind:
 		return rankTenant
-	case kind == userKind && c.value == nil:
+	case (kind == userKind || isAccount(kind, name)) && c.value == nil:
 		return rankRestrict
+	case isAccount(kind, name):
+		return rankPermit
 	case kind != aclKind:
 		return rankOther
 	case json.Unmarshal([]byte(name), &a) == nil && (a.Permission == api.Allow) == (c.value == nil):

@@ -15,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
@@ -118,6 +119,9 @@ func TestUsersQuotasAndSettingsAreOptions(t *testing.T) {
 	try(east.SetPasswordAndKey(ctx, "shop", "the shop's password")).must(t)
 	grant := client.ACL{Resource: "topic", Name: "*", Principal: "User:shop", Host: "*", Operation: "all"}
 	equal(t, east.CreateACLs(ctx, grant), nil)
+	try(east.ImportDefinitions(ctx, []byte(`{"permissions":[{"user":"shop","vhost":"/","read":".*"}]}`),
+		client.ImportOptions{})).must(t)
+	permitted := func(s *site) bool { return account.NewIndex(s.state().Catalog).Of("shop").In("/") != nil }
 	limit := api.QuotaChange{Entity: api.QuotaEntity{User: api.QuotaName{Name: "shop"}},
 		Set: map[string]float64{api.ProduceRate: 1 << 20}}
 	try(inspect.Of(from.b()).Route.Metadata.Propose(ctx,
@@ -134,6 +138,7 @@ func TestUsersQuotasAndSettingsAreOptions(t *testing.T) {
 	try(to.b().CreateMirror(ctx, req)).must(t)
 	to.until("the first round", func() bool { return !to.status().LastSync.IsZero() })
 	equal(t, summary(to), "[admin] 0 0 map[]")
+	equal(t, permitted(to), false)
 
 	equal(t, to.admin(source).CreateACLs(ctx, grant), nil) // It equals the source's, and so becomes a copy.
 	ownAdmin := fmt.Sprint(to.state().Users["admin"])
@@ -143,6 +148,7 @@ func TestUsersQuotasAndSettingsAreOptions(t *testing.T) {
 	try(to.b().ResumeMirror(ctx, link)).must(t)
 	try(to.promote(switchover)).must(t)
 	equal(t, summary(to), "[admin shop] 1 1 map[num.partitions:4]")
+	equal(t, permitted(to), true)
 	equal(t, fmt.Sprint(to.state().Users["admin"]), ownAdmin)
 	equal(t, fmt.Sprint(to.state().Users["shop"]), fmt.Sprint(from.state().Users["shop"]))
 	shop := to.kafka(kgo.DialTLSConfig(trusting(source)),
@@ -153,6 +159,7 @@ func TestUsersQuotasAndSettingsAreOptions(t *testing.T) {
 	try(inspect.Of(to.b()).Route.Metadata.Propose(ctx, &metadata.AlterACLs{Remove: to.state().ACLs})).must(t)
 	equal(t, to.admin(source).DeleteUser(ctx, "shop"), nil)
 	from.until("the revocation", func() bool { return strings.HasPrefix(summary(from), "[admin] 0 1") })
+	from.until("the removal of the permission", func() bool { return !permitted(from) })
 }
 
 func TestOnlyASuperUserCopiesCredentials(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -90,6 +91,9 @@ type ClusterSetting struct {
 
 // ClusterSettings are those of all protocols.
 var ClusterSettings = []ClusterSetting{
+	{Key: account.ConnectSetting, Type: api.ConfigBool, Since: feature.HostPermissions,
+		Doc: "Whether an AMQP, STOMP or OpenWire client needs a permission or an ACL in a virtual host to connect to it. " +
+			"The default is false in a cluster that began below feature level 10. Flotilla-specific."},
 	{Key: mqtt.BridgeSetting, Type: api.ConfigBool, Since: feature.MQTTCrossings,
 		Doc: "Whether MQTT messages are also routed through the exchange amq.topic, and its messages also reach MQTT " +
 			"subscribers. The default is false in a cluster that began below feature level 10. Flotilla-specific."},

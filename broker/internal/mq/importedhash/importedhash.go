@@ -23,10 +23,13 @@ import (
 
 const saltBytes = 4
 
-var algorithms = map[string]func() hash.Hash{
-	"rabbit_password_hashing_sha256": sha256.New,
-	"rabbit_password_hashing_sha512": sha512.New,
-}
+// The algorithms, by RabbitMQ's names.
+const (
+	SHA256 = "rabbit_password_hashing_sha256"
+	SHA512 = "rabbit_password_hashing_sha512"
+)
+
+var algorithms = map[string]func() hash.Hash{SHA256: sha256.New, SHA512: sha512.New}
 
 // Parse returns the secret and the salt of the credential for an exported hash.
 func Parse(algorithm, encoded string) (secret string, salt []byte, err error) {
@@ -45,6 +48,23 @@ func Parse(algorithm, encoded string) (secret string, salt []byte, err error) {
 func Is(salt []byte) bool {
 	name, rest, _ := bytes.Cut(salt, []byte{0})
 	return algorithms[string(name)] != nil && len(rest) >= saltBytes
+}
+
+// Algorithm returns the algorithm in a salt from Parse, and "" for any other salt.
+func Algorithm(salt []byte) string {
+	if !Is(salt) {
+		return ""
+	}
+	name, _, _ := bytes.Cut(salt, []byte{0})
+	return string(name)
+}
+
+// Alike reports whether Secret treats every password the same with two salts.
+func Alike(a, b []byte) bool {
+	if !Is(a) || !Is(b) {
+		return Is(a) == Is(b)
+	}
+	return bytes.HasPrefix(b, a[:len(Algorithm(a))+1+saltBytes])
 }
 
 // Secret returns what a credential with this salt is derived from. Usually that is the password itself.

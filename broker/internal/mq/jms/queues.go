@@ -43,7 +43,7 @@ func (c *Conn) readingExchange(exchange, key string) context.Context {
 	if exchange == mq.TopicExchange {
 		return mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpRead, Name: key, Topic: true})
 	}
-	return mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpRead, Name: exchange})
+	return mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpRead, Name: exchange, BindingKey: &key})
 }
 
 // find looks at this broker's copy of the declared queues. It checks no ACL.

@@ -122,7 +122,7 @@ func (a Admin) ConsumersOf(ctx context.Context, vhost string, queues ...mq.Queue
 func (a Admin) Create(ctx context.Context, object any) (err error) {
 	switch o := object.(type) {
 	case mq.VHost:
-		_, err = Retry(ctx, a, mq.OpAlterVHost, mq.Topology.AlterVHost, mq.AlterVHost{VHost: o})
+		err = a.putVHost(ctx, o)
 	case mq.Policy:
 		_, err = Retry(ctx, a, mq.OpAlterPolicy, mq.Topology.AlterPolicy, mq.AlterPolicy{Policy: o})
 	case mq.Parameter:

@@ -17,21 +17,21 @@ const MaxFileBytes = 16 << 20
 
 // File is a definitions file. In the file of one virtual host, objects do not name theirs.
 type File struct {
-	Version       string       `json:"rabbit_version"`
-	Product       string       `json:"product_name"`
-	OriginalVHost string       `json:"original_vhost_name,omitempty"`
-	Metadata      *Metadata    `json:"metadata,omitempty"`
-	Limits        Limits       `json:"limits,omitempty"`
-	Users         []user       `json:"users,omitzero"`
-	Permissions   []permission `json:"permissions,omitzero"`
-	Topics        []permission `json:"topic_permissions,omitzero"`
-	Parameters    []Parameter  `json:"parameters"`
-	Globals       []Parameter  `json:"global_parameters,omitzero"`
-	VHosts        []VHost      `json:"vhosts,omitzero"`
-	Policies      []Policy     `json:"policies"`
-	Exchanges     []Exchange   `json:"exchanges"`
-	Queues        []Queue      `json:"queues"`
-	Bindings      []Binding    `json:"bindings"`
+	Version       string            `json:"rabbit_version"`
+	Product       string            `json:"product_name"`
+	OriginalVHost string            `json:"original_vhost_name,omitempty"`
+	Metadata      *Metadata         `json:"metadata,omitempty"`
+	Limits        Limits            `json:"limits,omitempty"`
+	Users         []UserRecord      `json:"users,omitzero"`
+	Permissions   []Permission      `json:"permissions,omitzero"`
+	Topics        []TopicPermission `json:"topic_permissions,omitzero"`
+	Parameters    []Parameter       `json:"parameters"`
+	Globals       []Parameter       `json:"global_parameters,omitzero"`
+	VHosts        []VHost           `json:"vhosts,omitzero"`
+	Policies      []Policy          `json:"policies"`
+	Exchanges     []Exchange        `json:"exchanges"`
+	Queues        []Queue           `json:"queues"`
+	Bindings      []Binding         `json:"bindings"`
 
 	limits []mq.Parameter // see expandParameters
 }
@@ -148,14 +148,14 @@ var predeclared = []string{"amq.direct", "amq.fanout", "amq.headers", "amq.match
 
 func reserved(name string) bool { return name == "" || strings.HasPrefix(name, "amq.") }
 
-// Export returns the definitions of a virtual host, or of all if vhost is empty. It omits users, and queues that are
-// exclusive or have generated names.
+// Export returns the definitions of a virtual host, or of all if vhost is empty. It omits passwords, and queues that
+// are exclusive or have generated names.
 func (a Admin) Export(ctx context.Context, vhost string) (*File, error) {
 	d, err := a.Topology(ctx, vhost)
 	f := &File{Version: RabbitVersion, Product: "Flotilla", OriginalVHost: vhost,
 		Policies: []Policy{}, Exchanges: []Exchange{}, Queues: []Queue{}, Bindings: []Binding{}}
 	if vhost == "" {
-		f.Users, f.Permissions, f.Topics = []user{}, []permission{}, []permission{}
+		f.Users, f.Permissions, f.Topics = []UserRecord{}, []Permission{}, []TopicPermission{}
 		f.Globals = a.GlobalParameters(d)
 	}
 	in := func(name string) string { return strings.TrimPrefix(name, vhost) } // empty in the file of one virtual host
@@ -198,6 +198,9 @@ func (a Admin) Export(ctx context.Context, vhost string) (*File, error) {
 			f.Bindings = append(f.Bindings,
 				Binding{in(b.VHost), b.Source, b.Destination, DestinationType(b), b.Key, Table(b.Arguments)})
 		}
+	}
+	if err == nil && vhost == "" {
+		err = a.exportUsers(ctx, f)
 	}
 	return f, err
 }

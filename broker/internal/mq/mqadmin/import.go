@@ -18,7 +18,6 @@ import (
 type Checker interface {
 	// CheckDefinition validates an argument of Admin.Create.
 	CheckDefinition(ctx context.Context, object any) (struct{}, error)
-	IsSuperUser(ctx context.Context, name string) (bool, error)
 }
 
 // Report is the outcome of an import.
@@ -38,7 +37,7 @@ type Omission struct {
 
 const (
 	kindVHost, kindPolicy, kindExchange, kindQueue, kindBinding = "vhost", "policy", "exchange", "queue", "binding"
-	kindUser, kindPermission, kindACL                           = "user", "permission", "acl"
+	kindUser, kindPermission                                    = "user", "permission"
 
 	kindOperatorPolicy, kindGlobal = "operator policy", "global parameter"
 
@@ -70,7 +69,7 @@ type importer struct {
 // Import adds the objects of a definitions file, all into vhost unless that is empty. It deletes nothing, and can be
 // repeated. A malformed file changes nothing. An object that is unsupported or conflicts is left out and reported.
 func (a Admin) Import(ctx context.Context, text []byte, vhost string, dryRun bool) (Report, error) {
-	if err := a.Broker.MayAlterCluster(ctx); err != nil {
+	if err := a.MayImport(ctx); err != nil {
 		return Report{}, err
 	}
 	f, unknown, err := parse(text, vhost)
@@ -133,16 +132,14 @@ func (im *importer) omitUnsupported(f *File, unknown []string) {
 	for _, p := range f.Parameters {
 		im.omit(id{"parameter", p.VHost, p.Name}, "the component %q is not supported", p.Component)
 	}
-	for _, p := range f.Topics {
-		im.omit(id{"topic permission", p.VHost, p.User}, "ACLs cannot restrict the routing keys of exchange %q", p.Exchange)
-	}
 }
 
 func (im *importer) omitClusterWide(f *File) {
 	for _, o := range slices.Concat(
 		Map(f.VHosts, func(v VHost) id { return vhostID(v.Name) }),
-		Map(f.Users, func(u user) id { return id{kindUser, "", u.Name} }),
-		Map(f.Permissions, func(p permission) id { return id{kindPermission, p.VHost, p.User} }),
+		Map(f.Users, func(u UserRecord) id { return id{kindUser, "", u.Name} }),
+		Map(f.Permissions, func(p Permission) id { return id{kindPermission, p.VHost, p.User} }),
+		Map(f.Topics, func(p TopicPermission) id { return id{kindTopicPermission, p.VHost, p.User} }),
 	) {
 		im.omit(o, "not part of an import into one virtual host")
 	}
@@ -151,7 +148,7 @@ func (im *importer) omitClusterWide(f *File) {
 			im.omit(id{kindGlobal, "", p.Name}, "not part of an import into one virtual host")
 		}
 	}
-	f.VHosts, f.Users, f.Permissions, f.Globals = nil, nil, nil, nil
+	f.VHosts, f.Users, f.Permissions, f.Topics, f.Globals = nil, nil, nil, nil, nil
 }
 
 func (im *importer) check(object any) error { return im.Check(im.ctx, object) }

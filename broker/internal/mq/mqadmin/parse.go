@@ -72,6 +72,9 @@ func (f *File) complete(vhost string) (err error) {
 	for i, p := range f.Permissions {
 		need(p.User != "" && p.VHost != "", "permissions", i, "a user and a vhost")
 	}
+	for i, p := range f.Topics {
+		need(p.User != "" && p.VHost != "", "topic_permissions", i, "a user and a vhost")
+	}
 	for i, p := range f.Policies {
 		need(p.Name != "" && p.Pattern != nil, "policies", i, "a name and a pattern")
 		place(&f.Policies[i].VHost, "policies", i)

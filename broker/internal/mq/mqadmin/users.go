@@ -1,123 +1,140 @@
 package mqadmin
 
 import (
-	"cmp"
-	"crypto/pbkdf2"
-	"crypto/rand"
-	"crypto/sha256"
-	"crypto/sha512"
-	"errors"
-	"hash"
+	"context"
 	"slices"
-	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mq/importedhash"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
-type user struct {
-	Name, Password string
-	Hash           string `json:"password_hash"`
-	Algorithm      string `json:"hashing_algorithm"`
-	Tags           Tags
-	Limits         Limits
+// Users manages users with their RabbitMQ tags and permissions.
+type Users interface {
+	// ListUsers lists the users of the tenant in the context, by name. Given a name, it returns exactly one User, which
+	// need not exist.
+	ListUsers(ctx context.Context, name string) ([]User, error)
+	// Identify describes the caller from this broker's metadata. The name counts only on a broker without ACLs.
+	Identify(ctx context.Context, name string) (Identity, error)
+	// ChangeUser applies all of a change or nothing. It refuses with mq.NotFound if the user or a virtual host is missing.
+	ChangeUser(context.Context, UserChange) (created bool, _ error)
 }
 
-const iterations = 8192
-
-// credentials derives what the user's password is checked with.
-func (u user) credentials() ([]api.NewCredential, error) {
-	var failure error
-	derive := func(m api.Mechanism, h func() hash.Hash, secret string, salt []byte) api.NewCredential {
-		salted, err := pbkdf2.Key(h, secret, salt, iterations, h().Size())
-		failure = cmp.Or(failure, err)
-		return api.NewCredential{Mechanism: m, Iterations: iterations, Salt: salt, SaltedPassword: salted}
-	}
-	var set []api.NewCredential
-	switch {
-	case u.Password != "":
-		set = append(set, derive(api.ScramSHA256, sha256.New, u.Password, []byte(rand.Text())),
-			derive(api.ScramSHA512, sha512.New, u.Password, []byte(rand.Text())))
-	case u.Hash != "":
-		secret, salt, err := importedhash.Parse(cmp.Or(u.Algorithm, "rabbit_password_hashing_sha256"), u.Hash)
-		if err != nil {
-			return nil, err
-		}
-		set = append(set, derive(api.ScramSHA512, sha512.New, secret, salt))
-	default:
-		return nil, errors.New("the user has no password")
-	}
-	return set, failure
+// User is a user that has a password, an account or both.
+type User struct {
+	Name    string
+	Account account.Account
+	// HasAccount is false for a user that was never changed through Users.
+	HasAccount bool
+	Password   PasswordKind
+	// Super says that the name needs no ACLs, and HasACLs that an ACL allows it something. Only the result for one name
+	// has HasACLs.
+	Super, HasACLs bool
 }
 
-// unsafeUser says why a name gets neither a password nor ACLs, or returns nothing.
-func unsafeUser(name string) string {
-	switch name {
-	case "guest":
-		return "RabbitMQ admits guest only from localhost, and Flotilla would admit it from everywhere"
-	case "*", api.Anonymous.Name:
-		return "this name stands for other users in ACLs"
-	}
-	return ""
+// PasswordKind says how the password of a user was given.
+type PasswordKind uint8
+
+// The kinds of password.
+const (
+	NoPassword     PasswordKind = iota
+	PlainPassword               // as text, or as a SHA-256 hash
+	SHA512Password              // as a SHA-512 hash
+)
+
+// Exists reports whether the cluster stores anything for the user.
+func (u User) Exists() bool { return u.HasAccount || u.Password != NoPassword }
+
+// Translate implements tenancy.Translatable.
+func (u *User) Translate(t *tenancy.Translator) { t.Name(&u.Name) }
+
+// Identity is the caller.
+type Identity struct {
+	User
+	ListsUsers bool // ListUsers would not refuse it
 }
 
-// importUsers creates the users before their ACLs, so that a repeated import does not take those for somebody else's.
-func (im *importer) importUsers(f *File) error {
-	if len(f.Users)+len(f.Permissions) == 0 {
+// UserChange creates, changes or deletes a user.
+type UserChange struct {
+	Name string
+	// Without Create, the user must exist. Delete removes its password, tags and permissions, but not its ACLs.
+	Create, Delete bool
+	// Password, unless it is nil, replaces the password. Its zero value leaves the user without one.
+	Password *Password
+	Edit     account.Edit
+}
+
+// Password is a password as text, or else RabbitMQ's hash of it.
+type Password struct{ Text, Hash, Algorithm string }
+
+// Translate implements tenancy.Translatable.
+func (c *UserChange) Translate(t *tenancy.Translator) { t.Name(&c.Name) }
+
+// reservedNames stand for other users in ACLs.
+var reservedNames = []string{"*", api.Anonymous.Name}
+
+// Check validates a change of a user that has an account, which may be empty. CodeInvalidRequest.
+func (c UserChange) Check(current account.Account) error {
+	if c.Delete {
 		return nil
 	}
-	users, err := im.Broker.DescribeUsers(im.ctx, nil)
-	if err != nil {
-		return err
+	if slices.Contains(reservedNames, tenancy.Local(c.Name)) {
+		return invalid("this name stands for other users in ACLs")
 	}
-	for _, u := range users {
-		im.add(id{kindUser, "", u.Name})
+	next := current.With(c.Edit)
+	if err := next.Check(); err != nil {
+		return invalid("%v", err)
 	}
-	acls, err := im.Broker.DescribeACLs(im.ctx,
-		api.ACLFilter{Type: api.ResourceAny, Pattern: api.PatternAny, Operation: api.OpAny, Permission: api.PermissionAny})
-	if err != nil {
-		return err
-	}
-	for _, u := range f.Users {
-		o := id{kindUser, "", u.Name}
-		if err := im.createUser(u, acls); interrupts(err) {
-			return err
-		} else if err != nil {
-			im.omit(o, "%v", err)
-		} else {
-			im.add(o)
-			im.Imported[kindUser]++
-		}
-		if tags := slices.DeleteFunc(u.Tags, func(t string) bool { return t == "management" }); len(tags) > 0 {
-			im.omit(id{"user tags", "", u.Name}, "%s: grant ACLs on the cluster instead", strings.Join(tags, ", "))
-		}
-	}
-	return im.importPermissions(f, acls)
+	return nil
 }
 
-func (im *importer) createUser(u user, acls []api.ACL) error {
-	super, err := ops.Invoke(im.ctx, im.Broker, OpIsSuperUser, Checker.IsSuperUser, u.Name)
-	switch err = cmp.Or(err, im.ctx.Err()); {
-	case err != nil:
-		return err
-	case unsafeUser(u.Name) != "":
-		return invalid("%s", unsafeUser(u.Name))
-	case im.exists[id{kindUser, "", u.Name}]:
-		return invalid("the user exists, and keeps the current password")
-	case super || slices.ContainsFunc(acls, func(a api.ACL) bool { return a.Principal == principal(u.Name) }):
-		return invalid("this name is a super user or has ACLs already: set its password yourself")
-	}
-	set, err := u.credentials()
-	if err != nil {
-		return invalid("%v: set a password, or use a client certificate", err)
-	}
-	if im.dryRun {
-		return nil
-	}
-	return im.Broker.AlterUser(im.ctx, api.AlterUserRequest{Name: u.Name, Set: set})
+// Users lists the users of the caller's tenant.
+func (a Admin) Users(ctx context.Context) ([]User, error) {
+	return Retry(ctx, a, OpListUsers, Users.ListUsers, "")
 }
 
-func principal(name string) string {
-	return api.Principal{Type: api.UserPrincipal, Name: name}.String()
+// User describes one user, which need not exist.
+func (a Admin) User(ctx context.Context, name string) (User, error) {
+	list, err := Retry(ctx, a, OpListUsers, Users.ListUsers, name)
+	if err != nil || len(list) != 1 {
+		return User{}, err
+	}
+	return list[0], nil
+}
+
+// Identify describes the caller. claimed is the name that the caller has given to a broker without authentication.
+func (a Admin) Identify(ctx context.Context, claimed string) (Identity, error) {
+	return ops.Invoke(ctx, a.Broker, OpIdentify, Users.Identify, claimed)
+}
+
+// ChangeUser is Users.ChangeUser, with retries.
+func (a Admin) ChangeUser(ctx context.Context, c UserChange) (created bool, _ error) {
+	return Retry(ctx, a, OpChangeUser, Users.ChangeUser, c)
+}
+
+// MayImport refuses a caller who may neither alter the cluster nor has the administrator tag.
+func (a Admin) MayImport(ctx context.Context) error {
+	return a.Broker.MayAlterCluster(ops.AcceptTags(ctx))
+}
+
+// putVHost creates or replaces a virtual host. As in RabbitMQ, an administrator gets all permissions in a new one.
+func (a Admin) putVHost(ctx context.Context, v mq.VHost) error {
+	me, err := a.Identify(ctx, "")
+	if err != nil {
+		return err
+	}
+	grants := me.Account.Has(account.Administrator) && !me.Super
+	if grants {
+		_, err = a.Topology(ctx, v.Name)
+		grants = mq.RefusalOf(err) == mq.NotFound
+	}
+	_, err = Retry(ctx, a, mq.OpAlterVHost, mq.Topology.AlterVHost, mq.AlterVHost{VHost: v})
+	if err != nil || !grants {
+		return err
+	}
+	all := account.Permission{VHost: v.Name, Configure: ".*", Write: ".*", Read: ".*"}
+	_, err = a.ChangeUser(ctx, UserChange{Name: me.Name, Edit: account.Edit{Grant: []account.Permission{all}}})
+	return err
 }

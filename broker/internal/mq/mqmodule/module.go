@@ -4,6 +4,8 @@
 //	state.go       what backups, mirrors, tenants and partition growth need to know of queues
 //	readers.go     the consumers of queues, and the queues that get dead letters
 //	streams.go     what goes to package stream instead of the dispatcher
+//	users.go       users with their tags and permissions
+//	passwords.go   the credentials of those users
 //	operations.go  the operations for front ends
 package mqmodule
 

@@ -2,14 +2,11 @@ package mqmodule
 
 import (
 	"context"
-	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/topology"
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // operations has all operations of packages mq and mqadmin.
@@ -21,7 +18,7 @@ type operations struct {
 	mq.Publishing
 	mq.Consuming
 	mq.Committing
-	host *module.Host
+	mqadmin.Users
 }
 
 var _ mqadmin.Checker = (*operations)(nil)
@@ -31,7 +28,8 @@ func (m *Module) Operations() any { return m.operations() }
 
 func (m *Module) operations() *operations {
 	consumers := consuming{m.dispatcher, m.streams, m.topology}
-	return &operations{m.topology, m.topology, m.topology, m.topology, m.publisher, consumers, m.committer, m.host}
+	return &operations{m.topology, m.topology, m.topology, m.topology, m.publisher, consumers, m.committer,
+		users{m.host, m.topology}}
 }
 
 // CheckDefinition implements mqadmin.Checker.
@@ -51,12 +49,4 @@ func (*operations) CheckDefinition(_ context.Context, object any) (none struct{}
 		return none, topology.CheckBinding(o)
 	}
 	return none, api.Errorf(api.CodeInternal, "a %T is no definition", object)
-}
-
-// IsSuperUser implements mqadmin.Checker.
-func (o *operations) IsSuperUser(_ context.Context, name string) (bool, error) {
-	if t := o.host.Route.Metadata.Latest().Tenant(tenancy.Of(name)); t != nil {
-		return slices.Contains(t.Admins, tenancy.Local(name)), nil
-	}
-	return slices.Contains(o.host.SuperUsers, api.Principal{Type: api.UserPrincipal, Name: name}), nil
 }

@@ -147,6 +147,9 @@ func (s *Service) publish(ctx context.Context, p mq.Publish, mayCross bool) (int
 		routed = &mq.Message{RoutingKey: p.Queue}
 	}
 	to, via, err := s.cfg.Directory.Trace(ctx, p.VHost, routed, false, r.first[:0])
+	if err == nil {
+		err = p.CheckRouted(to)
+	}
 	if err != nil {
 		return 0, err
 	}

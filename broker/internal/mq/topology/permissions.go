@@ -5,12 +5,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	useraccount "github.com/flotilla-log/flotilla/broker/internal/ops/account"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
-// This file applies the mq.Checks with which the authorizer passes a call on.
+// This file applies the mq.Checks with which the authorizer passes a call on. It also removes the permissions in a
+// virtual host that is deleted.
 
 // reviewPause is the shortest time between two reviews of all lasting checks.
 const reviewPause = 20 * time.Millisecond
@@ -141,4 +147,43 @@ func (t *Topology) openChecks() (open []lastingCheck) {
 		}
 	}
 	return open
+}
+
+// RequireVHost refuses with mq.NotFound unless a virtual host exists.
+func (t *Topology) RequireVHost(ctx context.Context, stored string) error {
+	if stored == "" {
+		return noVHost(stored)
+	}
+	return t.checkScope(ctx, mq.Scope{VHost: stored})
+}
+
+// revocationsMax bounds the accounts that one command changes.
+const revocationsMax = 100
+
+// RevokePermissions removes the permissions and topic permissions of all users in a virtual host.
+func (t *Topology) RevokePermissions(ctx context.Context, stored string) error {
+	s, err := t.route.UpToDate(ctx)
+	if err != nil {
+		return err
+	}
+	entries, err := useraccount.Kind.List(s.Catalog.Of(catalog.Cluster()))
+	if err != nil {
+		return err
+	}
+	tenant, vhost := tenancy.Split(stored)
+	var writes []api.ObjectWrite
+	for _, e := range entries {
+		next := e.Value.With(useraccount.Edit{Revoke: vhost, RevokeTopics: vhost})
+		changed := len(next.Permissions)+len(next.Topics) < len(e.Value.Permissions)+len(e.Value.Topics)
+		if changed && tenancy.Of(e.Name) == tenant {
+			writes = append(writes, useraccount.Kind.Put(e.Name, next).If(e.Version))
+		}
+	}
+	for chunk := range slices.Chunk(writes, revocationsMax) {
+		err := t.route.Change(ctx, &metadata.AlterBroker{Broker: api.NoBroker, Objects: catalog.Writes(chunk)})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -183,6 +183,9 @@ func (t *Topology) createDurable(ctx context.Context, req mq.DeclareQueue) (none
 	if err == nil && existed && (!t.isPlain(stored) || t.streamOrigin(stored) == mq.OriginCreated) {
 		err = mq.CheckStreamTakeover(ctx)
 	}
+	if err == nil && existed {
+		err = mq.CheckSource(ctx, "") // the topic may be newer than the first check
+	}
 	if err == nil {
 		err = t.checkTopic(req.QueueDefinition, stored)
 	}

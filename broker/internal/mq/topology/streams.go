@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -21,12 +22,6 @@ import (
 //   - The topic existed before it was declared or bound (mq.OriginAdopted).
 //   - The stream is implicit: a plain topic of the default virtual host without an entry. Reading and writing it
 //     change nothing in the registry, so its name stays free for a volatile queue.
-
-// createdAsStream marks the topics that declarations of streams create. Concurrent and repeated declarations find the
-// topic existing, and must still agree on its origin.
-var createdAsStream = catalog.Register(catalog.Kind[struct{}]{
-	Name: "amqp.stream", Scope: catalog.TopicScope, Since: feature.TopicQueues, CountMax: 1, BytesMax: 1 << 10,
-})
 
 const (
 	segmentArgument = "x-stream-max-segment-size-bytes"
@@ -125,13 +120,13 @@ func (t *Topology) streamTopic(d mq.QueueDefinition) api.CreateTopicRequest {
 		settings["segment.bytes"] = strconv.FormatInt(min(max(n, segmentBytesMin), segmentBytesMax), 10)
 	}
 	return api.CreateTopicRequest{Name: d.Name.Topic(), Partitions: 1, AllowCollision: true, Settings: settings,
-		Objects: []api.ObjectWrite{createdAsStream.Put("", struct{}{})}}
+		Objects: []api.ObjectWrite{destination.CreatedAsStream.Put("", struct{}{})}}
 }
 
 // streamOrigin returns the origin of a stream that is declared now.
 func (t *Topology) streamOrigin(stored *metadata.Topic) mq.Origin {
 	s := t.route.Metadata.Latest()
-	mark, _ := createdAsStream.Get(s.Catalog.Of(catalog.Topic(stored.Name)), "") // the catalog has validated it
+	mark, _ := destination.CreatedAsStream.Get(s.Catalog.Of(catalog.Topic(stored.Name)), "") // it was validated
 	if mark.Version == 0 {
 		return mq.OriginAdopted
 	}

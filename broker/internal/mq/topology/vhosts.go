@@ -32,7 +32,8 @@ func (t *Topology) AlterVHost(ctx context.Context, req mq.AlterVHost) (none stru
 	})
 }
 
-// deleteVHost deletes the topics first, so that a crash leaves a virtual host that can be deleted again.
+// deleteVHost deletes the topics and the permissions first, so that a crash leaves a virtual host that can be deleted
+// again.
 func (t *Topology) deleteVHost(ctx context.Context, name string) error {
 	durable := t.selectQueues(func(q queue) bool { return q.Durable && q.Name.VHost == name })
 	e := vhostEntry(mq.VHost{Name: name})
@@ -46,7 +47,13 @@ func (t *Topology) deleteVHost(ctx context.Context, name string) error {
 	if err := t.removeAll(ctx, durable); err != nil {
 		return err
 	}
-	return t.submit(ctx, registry.Delete, e)
+	if err := t.RevokePermissions(ctx, name); err != nil {
+		return err
+	}
+	if err := t.submit(ctx, registry.Delete, e); err != nil {
+		return err
+	}
+	return t.RevokePermissions(ctx, name) // those that were granted meanwhile
 }
 
 func (t *Topology) removeAll(ctx context.Context, queues []*mq.Queue) error {

@@ -14,6 +14,28 @@ type Access struct {
 	Name  Name
 	// Implied says that no ACL is needed. One that denies still applies.
 	Implied bool
+	// Use and Key matter only to RabbitMQ's permissions, which tell more cases apart than ACLs do.
+	Use Use
+	Key string
+}
+
+// Use says what the object of an access is, and how it is used.
+type Use uint8
+
+// The uses. All but ACLsOnly are for the scope OneObject.
+const (
+	Queue              Use = iota // writing to it means sending a message through the default exchange
+	BoundQueue                    // writing to it means binding it
+	DurableQueue                  // as Queue, and the access creates a topic or stays in force for a later one
+	Exchange                      // no key is involved
+	ExchangeWithKey               // with the routing key or binding key in Access.Key
+	ExchangeWithAnyKey            // with keys that are not known yet
+	ACLsOnly                      // no permission allows the access
+)
+
+// NamesQueue reports whether the access is to one queue.
+func (a Access) NamesQueue() bool {
+	return a.Scope == OneObject && (a.Use == Queue || a.Use == BoundQueue || a.Use == DurableQueue)
 }
 
 // Scope says what the name of an access stands for.
@@ -31,8 +53,10 @@ const (
 // AnyKey is the binding key that matches all routing keys.
 const AnyKey = "#"
 
-// Topics are the ACLs on topics.
+// Topics are the ACLs on topics, and the RabbitMQ permissions that stand in for them.
 type Topics interface {
+	// Permits reports whether a permission of the user covers an access. It does not look at ACLs that deny.
+	Permits(who api.Principal, a Access) bool
 	// OnTopic reports whether an entry allows an operation, and whether one denies it.
 	OnTopic(who api.Principal, host string, op api.Operation, topic string) (allowed, denied bool)
 	// PermitsAll reports whether an operation is allowed on every topic with a prefix. With implied, it is enough that
@@ -58,6 +82,18 @@ func (a Access) Resource() string {
 
 // Granted decides on an access. An ACL of TopicExchange covers all its keys.
 func (a Access) Granted(acls Topics, who api.Principal, host string) bool {
+	return a.grantedByACLs(acls, who, host) || a.grantedByPermission(acls, who, host)
+}
+
+func (a Access) grantedByPermission(acls Topics, who api.Principal, host string) bool {
+	if a.Implied || !acls.Permits(who, a) {
+		return false
+	}
+	a.Implied = true
+	return a.grantedByACLs(acls, who, host)
+}
+
+func (a Access) grantedByACLs(acls Topics, who api.Principal, host string) bool {
 	permits := func(topic string, implied bool) bool {
 		allowed, denied := acls.OnTopic(who, host, a.Op, topic)
 		return (allowed || implied) && !denied

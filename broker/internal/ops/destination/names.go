@@ -11,7 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 const (
@@ -27,10 +29,16 @@ const (
 	consumerPrefix = "Consumer."
 )
 
-const (
-	vhostPrefix = "vhost."
-	escapeMark  = "_-"
-)
+// VHostPrefix begins the topic names of all virtual hosts but the default one.
+const VHostPrefix = "vhost."
+
+const escapeMark = "_-"
+
+// CreatedAsStream marks the topics that declarations of streams create. Concurrent and repeated declarations find the
+// topic existing, and must still agree on its origin.
+var CreatedAsStream = catalog.Register(catalog.Kind[struct{}]{
+	Name: "amqp.stream", Scope: catalog.TopicScope, Since: feature.TopicQueues, CountMax: 1, BytesMax: 1 << 10,
+})
 
 // MaxTopicName is the length in bytes that no result of Name.Topic exceeds, apart from a tenant's prefix.
 const MaxTopicName = 249
@@ -54,13 +62,13 @@ func (n Name) localTopic() string {
 	reserved := -1 // the byte to escape in a name that has another meaning
 	switch {
 	case n.VHost != DefaultVHost:
-		out = append(out, vhostPrefix...)
+		out = append(out, VHostPrefix...)
 		for i := range len(n.VHost) {
 			out = appendEscaped(out, n.VHost, i, n.VHost[i] == '.')
 		}
 		out = append(out, '.')
-	case strings.HasPrefix(n.Name, vhostPrefix):
-		reserved = len(vhostPrefix) - 1
+	case strings.HasPrefix(n.Name, VHostPrefix):
+		reserved = len(VHostPrefix) - 1
 	case strings.HasPrefix(n.Name, "__"), n.Name == ".", n.Name == "..":
 		reserved = 0
 	}

@@ -32,7 +32,7 @@ func definitionsExportCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "export",
 		Short:   "Write definitions to standard output",
-		Long:    "Write the definitions that you may describe. Users, ACLs and exclusive queues are left out.",
+		Long:    "Write the definitions that you may describe. Passwords, ACLs and exclusive queues are left out.",
 		Example: "  flotilla definitions export > definitions.json",
 		Args:    cli.NoArgs,
 	}

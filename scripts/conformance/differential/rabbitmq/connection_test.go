@@ -25,12 +25,13 @@ func (s *session) connection(name string) (*connection, error) {
 	if c := s.connections[name]; c != nil && !c.IsClosed() {
 		return c, nil
 	}
-	socket, err := net.Dial("tcp", s.server.Addr(amqpListener, brokerOf(name)))
+	socket, err := s.dial(s.server.Addr(amqpListener, brokerOf(name)))
 	if err != nil {
 		return nil, err
 	}
+	user, password := s.credentials()
 	opened, err := amqp.Open(socket, amqp.Config{
-		SASL:  []amqp.Authentication{&amqp.PlainAuth{Username: cmp.Or(s.user, "guest"), Password: "guest"}},
+		SASL:  []amqp.Authentication{&amqp.PlainAuth{Username: cmp.Or(s.user, user), Password: password}},
 		Vhost: s.vhost, Locale: "en_US",
 	})
 	if err != nil {

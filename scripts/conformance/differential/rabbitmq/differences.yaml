@@ -382,6 +382,13 @@
   reason: >-
     RabbitMQ has a bug: its validation crashes.
 
+- id: management-monitoring
+  page: rabbitmq-management.md
+  subject: A `monitoring` user without a permission in a virtual host
+  real: It gets 401 for the list of that host's queues.
+  flotilla: It gets the list.
+  reason: The tag means the same on every path, and shows all queues.
+
 - id: management-mirroring-keys
   page: rabbitmq-management.md
   subject: The policy keys `ha-*`

@@ -16,14 +16,14 @@ import (
 
 // request calls the management API of a broker.
 func (s *session) request(ctx context.Context, broker int, method, path, body string) (int, []byte, error) {
-	address := "http://" + s.server.Addr(httpListener, broker) + "/api/" + path
+	address := s.scheme() + s.server.Addr(httpListener, broker) + "/api/" + path
 	req, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(body))
 	if err != nil {
 		return 0, nil, err
 	}
-	req.SetBasicAuth("guest", "guest")
+	req.SetBasicAuth(s.credentials())
 	req.Header.Set("Content-Type", "application/json")
-	response, err := http.DefaultClient.Do(req)
+	response, err := s.httpClient().Do(req)
 	if err != nil {
 		return 0, nil, err
 	}

@@ -15,7 +15,7 @@ import (
 
 func TestDifferential(t *testing.T) {
 	harness.Run(t, harness.Suite{
-		Server: "RabbitMQ", StartReal: startRabbitMQ, Open: open, Generate: generate,
+		Server: "RabbitMQ", StartReal: startRabbitMQ, StartFlotilla: startFlotilla, Open: open, Generate: generate,
 		GoldenSeeds: 24, Parallel: 16,
 	})
 }

@@ -35,6 +35,7 @@ type session struct {
 	server           *harness.Server
 	namespace, vhost string
 	user             string // empty: guest
+	access
 
 	connections map[string]*connection
 	channels    map[string]*channel
@@ -64,6 +65,8 @@ func open(ctx context.Context, server *harness.Server, namespace string) (harnes
 
 func (s *session) Close() {
 	ctx := context.Background()
+	defer s.deleteUsers(ctx)
+	s.loggedIn = ""
 	if s.alarmed != nil {
 		_ = s.setAlarm(ctx, false)
 	}
@@ -98,7 +101,8 @@ var sessionVerbs = map[string]func(*session, harness.Call) []string{
 	"see": (*session).see, "disconnect": (*session).disconnect, "default-vhost": (*session).useDefaultVHost,
 	"server": (*session).describeServer, "alarm": (*session).alarm,
 	"own-user": (*session).useOwnUser,
-	"http":     (*session).http, "policy": (*session).policy,
+	"secured":  (*session).useSecured, "login": (*session).login,
+	"http": (*session).http, "policy": (*session).policy,
 	"mqtt-subscribe": (*session).subscribeMQTT, "mqtt-publish": (*session).publishMQTT,
 }
 

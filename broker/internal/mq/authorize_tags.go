@@ -1,0 +1,83 @@
+package mq
+
+import (
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/regexlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+// A caller who may alter the cluster can give itself any ACL, so nothing more is checked. A tag gives less: its holder
+// must not get around an ACL that denies, or reach a plain topic.
+
+// monitors reports whether a caller sees all virtual hosts, policies and connections of its tenant.
+func monitors(g ops.Guard) bool {
+	return g.MayOnCluster(api.OpDescribe) || g.HasTag(account.Monitoring)
+}
+
+func authorizeVHost(g ops.Guard) error {
+	v := g.Arg.(*AlterVHost)
+	if err := g.CheckTag(account.Administrator, v.Name); err != nil || !v.Delete || g.MayOnCluster(api.OpAlter) {
+		return err
+	}
+	return requireUndenied(g, v.Name, api.OpDelete)
+}
+
+// requireUndenied refuses a caller to whom an ACL denies one of some operations on any name of a virtual host.
+func requireUndenied(g ops.Guard, vhost string, operations ...api.Operation) error {
+	for _, op := range operations {
+		need := destination.Access{Op: op, Scope: destination.EveryQueue, Name: destination.Name{VHost: vhost}, Implied: true}
+		if err := requireAccess(g.Permissions, need); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// authorizePolicy knows that a policy can move or drop the messages of every queue in its virtual host.
+func authorizePolicy(g ops.Guard) error {
+	p := g.Arg.(*AlterPolicy)
+	vhost, tag := p.Name.VHost, account.Policymaker
+	if p.Operator {
+		tag = account.Administrator
+	}
+	if err := g.CheckTag(tag, vhost); err != nil || g.MayOnCluster(api.OpAlter) {
+		return err
+	}
+	if err := requireUndenied(g, vhost, api.OpRead, api.OpWrite, api.OpDelete); err != nil || p.Delete {
+		return err
+	}
+	// The arguments of a queue override the policy's routing key, so that key does not limit where messages go.
+	toDefaultExchange := p.Definition["dead-letter-exchange"] == "" || p.Definition["alternate-exchange"] == ""
+	if toDefaultExchange && tenancy.Local(vhost) == DefaultVHost {
+		if err := requireAccess(g.Permissions, forwarding(Name{VHost: vhost}, nil)); err != nil {
+			return err
+		}
+	}
+	return checkMatchedSubscriptions(g, p.Policy)
+}
+
+// checkMatchedSubscriptions refuses a policy for a subscription to a topic, unless the caller could declare that
+// subscription with arguments.
+func checkMatchedSubscriptions(g ops.Guard, p Policy) error {
+	pattern, err := regexlimit.Compile(p.Pattern)
+	if err != nil {
+		return Refuse(PreconditionFailed, "invalid pattern: %v", err)
+	}
+	d, err := ops.Invoke(g.Context, g.Rest(), OpDescribeTopology, Topology.DescribeTopology, Scope{VHost: p.Name.VHost})
+	if err != nil || p.ApplyTo == "exchanges" {
+		return err
+	}
+	for i := range d.Queues {
+		q := &d.Queues[i]
+		if q.Subscription == "" || !pattern.MatchString(q.Name.Name) {
+			continue
+		}
+		if err := (queueAccess{objectAccess(api.OpCreate, q.Name, false), q.Source()}).require(g.Permissions); err != nil {
+			return err
+		}
+	}
+	return nil
+}
