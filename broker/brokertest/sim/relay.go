@@ -139,7 +139,7 @@ func (r *run) relayOne(c pulsar.Consumer, entry record.Offset, rng *rand.Rand) e
 	defer cancel()
 	var id pulsar.TransactionID
 	err := r.onBroker(api.NoBroker, rng, func(b api.Broker) (err error) {
-		id, err = pulsar.Begin(ctx, b, relayTimeout)
+		id, err = pulsar.Begin(ctx, b, rng.Uint64N(pulsar.Coordinators), relayTimeout)
 		return err
 	})
 	for p := int32(0); p < relayPartitions && err == nil; p++ {

@@ -79,10 +79,11 @@ type Transaction struct {
 	ID   TransactionID
 }
 
-// BeginRequest begins a transaction that is aborted after Timeout.
+// BeginRequest begins a transaction that is aborted after Timeout, and whose ID has the given Coordinator.
 type BeginRequest struct {
-	User    User
-	Timeout time.Duration
+	User        User
+	Coordinator uint64
+	Timeout     time.Duration
 }
 
 // EndRequest commits or aborts a transaction.
@@ -121,9 +122,9 @@ func usesSomeTopic(g ops.Guard) error {
 }
 
 // Begin begins a transaction of b's caller.
-func Begin(ctx context.Context, b api.Broker, timeout time.Duration) (TransactionID, error) {
+func Begin(ctx context.Context, b api.Broker, coordinator uint64, timeout time.Duration) (TransactionID, error) {
 	return ops.Invoke(ctx, b, OpBeginPulsarTransaction, Transactions.BeginPulsarTransaction,
-		BeginRequest{userOf(b), timeout})
+		BeginRequest{userOf(b), coordinator, timeout})
 }
 
 // CheckOpen returns nil if b's caller has this transaction open.

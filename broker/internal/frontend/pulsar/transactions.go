@@ -75,7 +75,8 @@ func (c *conn) connectCoordinator(_ context.Context, r *wire.CoordinatorConnect)
 
 func (c *conn) newTransaction(ctx context.Context, r *wire.NewTxn) (any, error) {
 	timeout := time.Duration(min(r.TimeoutMs, math.MaxInt32)) * time.Millisecond
-	id, err := pulsar.Begin(ctx, c.server.Access(c.caller), timeout)
+	id, err := pulsar.Begin(ctx, c.server.Access(c.caller), r.Coordinator, timeout)
+	id.Coordinator = r.Coordinator // also after an error
 	if err != nil && api.CodeOf(err) == api.CodeInvalidTransactionTimeout {
 		err = refuse(wire.NotAllowed, "the timeout of %v is not between 1ms and --transaction-max-timeout", timeout)
 	}

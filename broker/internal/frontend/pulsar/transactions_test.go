@@ -145,8 +145,18 @@ func coordinators(c cluster) {
 		equal(c, codeIn(expect[wire.CoordinatorConnected](p.send(&wire.CoordinatorConnect{Coordinator: number})).Code), want)
 	}
 	for _, ms := range []uint64{0, 1 << 63} {
-		equal(c, codeIn(expect[wire.NewTxnResponse](p.send(&wire.NewTxn{TimeoutMs: ms})).Code), wire.NotAllowed)
+		r := expect[wire.NewTxnResponse](p.send(&wire.NewTxn{TimeoutMs: ms, Coordinator: 3}))
+		equal(c, codeIn(r.Code), wire.NotAllowed)
+		equal(c, r.Most, 3)
 	}
+	// Java's client gives a response to the handler of the coordinator that its ID names.
+	for _, number := range []uint64{1, 7, pulsar.Coordinators - 1} {
+		r := expect[wire.NewTxnResponse](p.send(&wire.NewTxn{TimeoutMs: 60_000, Coordinator: number}))
+		equal(c, r.Most, number)
+		equal(c, p.end(txn{r.Most, r.Least}, wire.Commit), accepted)
+	}
+	unknown := &wire.NewTxn{TimeoutMs: 60_000, Coordinator: pulsar.Coordinators}
+	equal(c, codeIn(expect[wire.NewTxnResponse](p.send(unknown)).Code), wire.NotAllowed)
 	empty := p.begin(time.Minute)
 	equal(c, p.end(empty, 7), wire.NotAllowed)
 	equal(c, p.end(txn{empty.most, empty.least ^ 1<<50}, wire.Commit), wire.TransactionNotFound)
@@ -361,10 +371,10 @@ func TestOpenTransactionsAreBounded(t *testing.T) {
 	b := brokertest.Start(t, brokertest.Options{Brokers: 1}).Broker(1)
 	var open sync.Map // slot -> nil
 	var wg sync.WaitGroup
-	for range 64 {
+	for worker := range uint64(64) {
 		wg.Go(func() {
 			for {
-				id, err := pulsar.Begin(t.Context(), b, 15*time.Minute)
+				id, err := pulsar.Begin(t.Context(), b, worker%pulsar.Coordinators, 15*time.Minute)
 				if err != nil {
 					if !strings.Contains(err.Error(), "too many open transactions") {
 						t.Error(err)

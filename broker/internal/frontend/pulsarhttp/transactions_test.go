@@ -13,7 +13,7 @@ func TestTransactions(t *testing.T) {
 	c := start(t, 1, "")
 	var id pulsar.TransactionID
 	c.cluster.Eventually("a transaction", func() (err error) {
-		id, err = pulsar.Begin(t.Context(), c.cluster.Broker(1), 5*time.Minute)
+		id, err = pulsar.Begin(t.Context(), c.cluster.Broker(1), 0, 5*time.Minute)
 		return err
 	})
 	path := strconv.FormatUint(id.Coordinator, 10) + "/" + strconv.FormatUint(id.Number, 10)

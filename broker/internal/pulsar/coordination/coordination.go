@@ -31,9 +31,8 @@ import (
 const (
 	// slotRest is how long a slot stays unused while others are free. It is the default operation timeout of clients.
 	slotRest = 30 * time.Second
-	// The first probe is among the lowest firstSlots, and each further one among four times as many. A user with few
-	// transactions thus creates few transactional IDs.
-	firstSlots = pulsar.Coordinators
+	// coordinatorSlots is how many of a user's slots belong to each of the coordinators that clients see.
+	coordinatorSlots = txnid.PulsarSlots / pulsar.Coordinators
 	// restedProbes leave resting slots alone. The others of probesMax take any free slot.
 	restedProbes, probesMax = 7, 64
 	// producersMax bounds the cache of producer IDs.
@@ -76,6 +75,9 @@ func (s *Transactions) repeat(ctx context.Context, attempt func() error) error {
 func (s *Transactions) BeginPulsarTransaction(
 	ctx context.Context, req pulsar.BeginRequest,
 ) (id pulsar.TransactionID, err error) {
+	if req.Coordinator >= pulsar.Coordinators {
+		return id, api.Errorf(api.CodeInvalidRequest, "there are %d transaction coordinators", pulsar.Coordinators)
+	}
 	err = s.repeat(ctx, func() (err error) {
 		id, err = s.probe(ctx, req)
 		return err
@@ -83,12 +85,13 @@ func (s *Transactions) BeginPulsarTransaction(
 	return id, err
 }
 
-// probe tries slots until one is free.
+// probe tries the slots of the requested coordinator until one is free. It tries the lowest first, and then chooses
+// among four times as many each time. A user with few transactions thus creates few transactional IDs.
 func (s *Transactions) probe(ctx context.Context, req pulsar.BeginRequest) (pulsar.TransactionID, error) {
-	slots := firstSlots
+	slots := 1
 	for i := range probesMax {
-		slot := rand.IntN(slots)
-		slots = min(4*slots, txnid.PulsarSlots)
+		slot := rand.IntN(slots)*pulsar.Coordinators + int(req.Coordinator)
+		slots = min(4*slots, coordinatorSlots)
 		call := beginCall{user: string(req.User), id: req.User.TransactionalID(slot), timeout: req.Timeout}
 		if i < restedProbes {
 			call.rest = slotRest
@@ -103,7 +106,7 @@ func (s *Transactions) probe(ctx context.Context, req pulsar.BeginRequest) (puls
 		}
 	}
 	return pulsar.TransactionID{}, api.Errorf(api.CodePolicyViolation,
-		"too many open transactions: a user may have nearly %d", txnid.PulsarSlots)
+		"too many open transactions: a user may have nearly %d at each coordinator", coordinatorSlots)
 }
 
 func (s *Transactions) remember(id string, producer int64) {

@@ -19,6 +19,8 @@ type CoordinatorConnected struct {
 type NewTxn struct {
 	RequestID uint64 `pb:"1!"`
 	TimeoutMs uint64 `pb:"2"` // the protocol's name for it says seconds
+	// Coordinator must be the response's Most, even with an error: Java's client finds the request by it.
+	Coordinator uint64 `pb:"3"`
 }
 
 // AddPartitionToTxn precedes a transaction's first send to a partition. The broker does not need the topics' names.
