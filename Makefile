@@ -192,13 +192,14 @@ conformance-kafka: build ## Test with Kafka clients in five languages (installed
 conformance-kgo: build ## Run franz-go's own tests against a cluster (RECORDS= for its larger ones); ARGS=-kafka-go: those of kafka-go; ARGS='-librdkafka DIR': of librdkafka
 	cd scripts/conformance/kafka && $(GO) run ./suites -flotilla '$(CURDIR)/bin/flotilla' $(if $(RECORDS),-records $(RECORDS)) $(ARGS)
 
-conformance-amqp: build ## Run Celery, Spring AMQP and PerfTest while brokers are killed (needs Python, Java and Maven)
+conformance-amqp: build ## Run rabbitmq_exporter, and Celery, Spring AMQP and PerfTest while brokers are killed (needs Python, Java and Maven)
 	@test -x bin/amqp-python/bin/python || python3 -m venv bin/amqp-python
 	@bin/amqp-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/conformance/amqp/requirements.txt
 	@for c in spring perftest; do \
 		test -d bin/amqp-$$c || mvn -q -B -f scripts/conformance/amqp/$$c.xml dependency:copy-dependencies \
 			-DoutputDirectory='$(CURDIR)'/bin/amqp-$$c || exit 1; \
 	done
+	$(GO) -C scripts/conformance/amqp build -o '$(CURDIR)/bin/' github.com/kbudde/rabbitmq_exporter
 	$(GO) -C scripts/conformance/amqp test -count=1 -v . $(ARGS)
 
 .PHONY: conformance-rabbithttp

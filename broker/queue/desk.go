@@ -163,6 +163,7 @@ func (t *term) desk(name string) *desk {
 // dropDesk is for a group that was forgotten. Whoever still has its desk does no harm: it proposes what does not fit
 // the state any more.
 func (t *term) dropDesk(name string) {
+	t.dropMeter(name)
 	t.mu.Lock()
 	d := t.desks[name]
 	delete(t.desks, name)

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
@@ -36,7 +37,7 @@ type Service struct {
 	received atomic.Int64 // when a receive last released dead letters, Unix ms; see received.go
 }
 
-// Config is what a Service is made with. All of it is required, except Changes and Account.
+// Config is what a Service is made with. All of it is required, except Changes, Account and Inflow.
 type Config struct {
 	Partition service.Partition
 	Machine   *Machine
@@ -59,6 +60,8 @@ type Config struct {
 	Logger hclog.Logger
 	// Account is charged for the state of the partition. Whoever has opened it closes it. nil: there is no memory limit.
 	Account *Account
+	// Inflow tells Rates what producers have added to the partition.
+	Inflow func() rate.Readings
 }
 
 // Records is what a Service needs of the partition's log. *partition.Replica implements it.

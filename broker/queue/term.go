@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -36,6 +37,7 @@ type term struct {
 	commands  *service.Queue[Result]
 	settles   *service.Queue[Result] // of Settle, so that workers do not wait for one another's settlements
 	desks     map[string]*desk       // by group
+	meters    map[string]*rate.Meter // by group
 	expecting []*desk                // those whose workers wait: see stock.go
 	tending   bool                   // the goroutine of tend runs
 	news      chan struct{}          // wakes it

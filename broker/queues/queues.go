@@ -138,6 +138,7 @@ func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 	return queue.New(q.withPolicy(t.Name, id, queue.Config{
 		Partition: h, Machine: queue.NewMachine(q.route.Logger), Settings: settings.get, Sync: q.cfg.Sync,
 		Guard: q.cfg.Guard, Logger: q.route.Logger, Changes: settings.changes, Account: q.openAccount(h),
+		Inflow: h.Inflow,
 		Records: func() queue.Records {
 			if r := h.Open(); r != nil {
 				return r

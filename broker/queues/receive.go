@@ -174,6 +174,7 @@ func (q *Queues) takeHere(ctx context.Context, req api.ReceiveRequest) (out []ap
 			err = e
 			continue
 		}
+		p.countDeliveries(req.Subscription, messages)
 		out = appendDeliveries(out, p, messages)
 		for i := range messages {
 			req.MaxBytes -= queue.FramedSize(&messages[i].Record)

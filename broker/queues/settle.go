@@ -167,6 +167,7 @@ func (q *Queues) onSettle(ctx context.Context, req settleRequest) ([]*api.Error,
 	if err != nil {
 		return nil, err
 	}
+	p.countAcknowledgements(req.Subscription, settlements, outcomes)
 	for i, outcome := range outcomes {
 		s := &req.Settlements[known[i]]
 		ends := s.Verb == api.SettleAccept || s.Verb == api.SettleReject

@@ -107,6 +107,7 @@ func (q *Queues) takeShared(
 			if err = e; err == nil && ready > 0 && free > 0 {
 				messages, err = p.Take(ctx, queue.TakeRequest{Group: req.Group, Max: min(req.Max, free),
 					MaxBytes: req.MaxBytes, Lock: lock, Worker: req.Worker, Bound: bound})
+				p.countDeliveries(req.Group, messages)
 			}
 		}
 		if ctx.Err() == nil && err != nil || len(messages) > 0 {

@@ -17,6 +17,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
@@ -74,6 +75,8 @@ type Replica struct {
 	divergence divergence
 	suspended  sync.Map                  // task name to the error that suspended it; see contain.go
 	lastPiece  atomic.Pointer[time.Time] // when another broker last read from its files; see copyfiles.go
+
+	inflow atomic.Pointer[rate.Meter] // replaced when a leadership ends; see inflow.go
 }
 
 func newReplica(m *Manager, w wanted) *Replica {
@@ -88,6 +91,7 @@ func newReplica(m *Manager, w wanted) *Replica {
 	h.pauses = wake.NewBackoff(reopenMin, reopenMax)
 	h.again = time.AfterFunc(time.Hour, h.wakeUp)
 	h.again.Stop()
+	h.inflow.Store(new(rate.Meter))
 	return h
 }
 
@@ -393,7 +397,8 @@ func (h *Replica) config(topic *metadata.Topic, failure chan error) partition.Co
 		MayRewind: func() bool { return cfg.Metadata.Level() >= feature.Rewind },
 		Limits:    partition.Limits{ReserveBytes: cfg.DiskReserve},
 		Timing:    partition.Timing{Heartbeat: cfg.Timing.Heartbeat, Retention: cfg.Timing.RetentionEvery},
-		Now:       cfg.Now, Guard: cfg.Guard, Logger: cfg.Logger.Named("partition"), Meter: cfg.Metrics.Topic(h.TP.Topic),
+		Now:       cfg.Now, Guard: cfg.Guard, Logger: cfg.Logger.Named("partition"),
+		Meter:   inflowMeter{cfg.Metrics.Topic(h.TP.Topic), h},
 		OnEvent: func(e partition.Event) { h.onEvent(e, failure) }, Contain: h.containTask, Remote: remote,
 
 		MayExpireProducers:  func() bool { return cfg.Metadata.Level() >= feature.ProducerShares },
@@ -411,6 +416,8 @@ func (h *Replica) onEvent(e partition.Event, failure chan error) {
 		}
 	case partition.EventLeader:
 		h.m.cfg.Metrics.Elections.Inc()
+	case partition.EventNotLeader:
+		h.inflow.Store(new(rate.Meter))
 	}
 	h.wakeUp()
 	h.moved()

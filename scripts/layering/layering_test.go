@@ -38,7 +38,8 @@ var layers = []layer{
 	{"raftlog", []string{"raftlog/..."}, "proto"},
 	{"partition", []string{"partition/..."}, "proto raftlog"},
 
-	{"base", []string{internal + "base/...", "broker/wake", "broker/wire", "broker/kafka/layout"}, "proto"},
+	{"base", []string{internal + "base/...", "broker/rate", "broker/wake", "broker/wire", "broker/kafka/layout"},
+		"proto"},
 	// Contracts are types, interfaces and the logic on top of them. They store nothing.
 	{"contracts", slices.Concat([]string{"broker/api/...", "broker/properties"}, within(internal, features...),
 		within(internal, "ops/...", "catalog", "base/pool/...", "admin/queueadmin", "load/hotspots", "mq/importedhash",

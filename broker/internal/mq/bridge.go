@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -33,6 +34,8 @@ type BridgeEnd interface {
 type Passage struct {
 	Reached bool
 	Delay   time.Duration
+	// Meter is that of the exchange at which the routing began, whichever that is. It may be nil.
+	Meter *rate.Meter
 }
 
 // BridgeCopy is what a Bridge stores in place of a message.

@@ -128,6 +128,7 @@ const (
 type GetMessage struct {
 	Queue Name
 	Owner Owner
+	NoAck bool // as in ConsumerInfo
 }
 
 // Got is the result of GetMessage. Message is nil if the queue is empty.

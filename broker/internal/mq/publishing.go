@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
 // Publishing routes messages and stores them.
@@ -28,6 +29,8 @@ type Publish struct {
 	// Mandatory says that the publisher wants to know whether anybody gets the message. A Bridge without a subscriber
 	// then counts as no queue, and does not store the message.
 	Mandatory bool
+	// Confirm says that the client gets a publisher confirm. It affects only the statistics.
+	Confirm bool
 	// Publisher gets the outcome with Sequence, unless Publish returns an error or no queues.
 	Publisher Publisher
 	Sequence  uint64
@@ -96,6 +99,9 @@ type Store interface {
 	// Purge removes the ready messages, and returns their number.
 	Purge(context.Context) (int64, error)
 	Counts(context.Context) (Counts, error)
+	// Meter is where the home counts deliveries and acknowledgements. Rates also has the messages that have arrived.
+	Meter() *rate.Meter
+	Rates() rate.Readings
 	// Empty reports that no message is ready. It does not block, and returns false if in doubt.
 	Empty() bool
 	// Update applies new settings.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
 // Topology manages connections and the objects that route messages. When a change returns, all live brokers have it.
@@ -80,6 +81,9 @@ type ConnectionInfo struct {
 	Since                            time.Time
 	ClientProperties                 Table
 	OpenChannels                     []ChannelInfo // in order of their numbers; see Scope
+	// Traffic has the bytes from the client as rate.PublishedBytes, and those to it as rate.DeliveredBytes. It is nil if
+	// the front end does not count them.
+	Traffic rate.Readings
 }
 
 // CloseConnection disconnects a client of any broker.
@@ -181,6 +185,7 @@ type QueueStatus struct {
 	Delayed, Dead         int64 // see Counts
 	ConsumerCount         int
 	Consumers             []ConsumerInfo // DeclareQueue leaves them out
+	Statistics            QueueStatistics
 }
 
 // DeclareQueue creates a queue, or checks that it exists as defined. An empty name asks for a generated one.

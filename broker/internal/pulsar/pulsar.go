@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -182,6 +183,9 @@ type ProducerStats struct {
 	Client
 	Since      time.Time
 	AccessMode string
+	// Meter is where the front end counts the stored messages. In Stats, Rates has its readings.
+	Meter *rate.Meter   `json:"-"`
+	Rates rate.Readings `json:",omitempty"`
 }
 
 // Action is a change to a subscription.
@@ -234,6 +238,8 @@ type Stats struct {
 	Compaction    CompactionStatus    `json:",omitzero"`
 	Subscriptions []SubscriptionStats // sorted by name
 	Producers     []ProducerStats     // oldest first
+	// Inflow counts the records of all protocols, and their stored size.
+	Inflow rate.Readings `json:",omitempty"`
 }
 
 // SubscriptionStats describes a subscription. Counts are in messages.
@@ -251,6 +257,7 @@ type SubscriptionStats struct {
 	// Untyped means that no consumer has attached since the partition was loaded, so that Type says nothing.
 	Untyped bool `json:",omitempty"`
 	Counters
+	Rates     rate.Readings `json:",omitempty"`
 	Consumers []ConsumerStats
 }
 
@@ -262,9 +269,11 @@ type ConsumerStats struct {
 	Blocked bool // by too many unacknowledged messages
 	Ranges  []HashRange
 	Counters
+	Rates rate.Readings `json:",omitempty"`
 }
 
-// Counters count the traffic of a consumer or subscription.
+// Counters count the traffic of a consumer or subscription. The first three repeat totals of its Rates, which brokers
+// without feature.MessageRates neither send nor read.
 type Counters struct {
 	Messages, Bytes, Redelivered, Unacked int64
 	LastConsumedMs, LastAckedMs           int64

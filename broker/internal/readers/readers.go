@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -41,6 +42,9 @@ type Reader struct {
 	// Positions has the first unacknowledged offset of each partition for which it is known. A source that gives
 	// Positions and Backlog may leave AgeMs to its caller.
 	Positions map[int32]record.Offset
+	// Rates has the deliveries and acknowledgements of a queue or subscription. Except for Pulsar's, it also has the
+	// records that enter the topic. Consumer groups, MQTT sessions and stream consumers have none.
+	Rates rate.Readings
 }
 
 // New returns a durable reader whose figures are all unknown.

@@ -103,6 +103,12 @@ const (
 	MessagingTxnPrepare  = 0x0843
 )
 
+// The message rates of exchanges and streams.
+const (
+	RatesExchanges = 0x0450
+	RatesStreams   = 0x0451
+)
+
 // Storage, backups and mirrors.
 const (
 	BackupStep      = 0x0520
@@ -284,6 +290,8 @@ var names = map[uint16]string{
 	MessagingTxnEnd:       "messaging.txn-end",
 	MessagingTxnAppend:    "messaging.txn-append",
 	MessagingTxnPrepare:   "messaging.txn-prepare",
+	RatesExchanges:        "rates.exchanges",
+	RatesStreams:          "rates.streams",
 	BackupStep:            "backup.step",
 	BackupHoldsLock:       "backup.holds-lock",
 	StorageReport:         "storage.report",

@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/pushconn"
+	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
 var (
@@ -43,6 +44,7 @@ type conn struct {
 	channelCount atomic.Int32
 	unstored     atomic.Int64 // publishes without an outcome
 	backlog      atomic.Int64 // see backlogMax
+	traffic      rate.Meter   // see mq.ConnectionInfo.Traffic
 
 	mu         sync.Mutex
 	outbox     *outbox
@@ -55,8 +57,14 @@ func newConn(s *listener, nc *server.Client) *conn {
 	c := &conn{server: s, nc: nc, channels: map[uint16]*channel{}}
 	c.Conn = pushconn.New(s.Server, nc,
 		pushconn.Options{ErrShutdown: errShutdown, ErrSessionOver: errSessionOver, OnBlocked: c.tellBlocked})
-	c.ctx, c.in.read, c.frameMax = c.Context(), c.ReadOnce, loginFrameMax
+	c.ctx, c.in.read, c.frameMax = c.Context(), c.readCounted, loginFrameMax
 	return c
+}
+
+func (c *conn) readCounted(b []byte) (int, error) {
+	n, err := c.ReadOnce(b)
+	c.traffic.Add(rate.PublishedBytes, n)
+	return n, err
 }
 
 func (c *conn) locked(f func()) {

@@ -20,7 +20,8 @@ func (ch *channel) get(r *mq.Reader) error {
 	if memory != nil && !memory.Enter(c.ctx, operationTimeout) {
 		return server.ErrNoMemory
 	}
-	got, err := invoke(c, mq.OpGetMessage, mq.Consuming.GetMessage, mq.GetMessage{Queue: name, Owner: c.owner})
+	got, err := invoke(c, mq.OpGetMessage, mq.Consuming.GetMessage,
+		mq.GetMessage{Queue: name, Owner: c.owner, NoAck: noAck})
 	if err != nil || got.Message == nil {
 		return ch.reply(err, false, ch.method(basicGetEmpty).short(""))
 	}

@@ -168,6 +168,6 @@ func (c *conn) describe() mq.ConnectionInfo {
 	return mq.ConnectionInfo{
 		User: c.user, Protocol: "AMQP 0-9-1", Mechanism: c.mechanism, Peer: c.info.Addr, Local: c.nc.LocalAddr().String(),
 		TLS: c.encrypted, Blocked: c.Blocked(), Channels: int(c.channelCount.Load()), Heartbeat: c.heartbeat,
-		Since: c.info.Since, ClientProperties: properties,
+		Since: c.info.Since, ClientProperties: properties, Traffic: c.traffic.Read(),
 	}
 }

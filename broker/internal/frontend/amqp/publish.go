@@ -113,7 +113,7 @@ func (ch *channel) publish(in incoming) error {
 	err := server.Retry(c.ctx, func() (err error) {
 		queues, err = ops.Invoke(c.ctx, c.broker, mq.OpPublish, mq.Publishing.Publish,
 			mq.Publish{VHost: c.vhost, Message: m, Mandatory: in.mandatory, Publisher: ch, Sequence: sequence,
-				Holder: &c.holder})
+				Holder: &c.holder, Confirm: ch.confirms != nil})
 		return err
 	})
 	switch {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
 // flushBytes is how much the writer collects before it writes. Larger body frames are not copied.
@@ -93,6 +94,7 @@ func (w *writer) flush(payload []byte) {
 	w.settling.flush()
 	b := w.buf
 	w.buf = b[:0]
+	w.conn.traffic.Add(rate.DeliveredBytes, len(b)+len(payload))
 	if payload != nil {
 		w.conn.SendBuffers(net.Buffers{b, payload, {frameEnd}})
 	} else if len(b) > 0 {

@@ -265,6 +265,7 @@ func (w *pipeline) land() {
 		out = wire.Append(out, receipt)
 		s.OnRequest("Send", time.Since(e.arrived))
 	}
+	w.countStored(w.queue[:f.entries])
 	w.drop(f.entries)
 	w.flights, w.launched = slices.Delete(w.flights, 0, 1), w.launched-f.entries
 	w.conn.write(out)

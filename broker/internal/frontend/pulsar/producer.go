@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
 const producerMetadataMax = 4 << 10
@@ -29,6 +30,7 @@ type producer struct {
 	done      chan struct{}
 	wake      chan struct{}
 	memory    server.Account
+	meter     rate.Meter
 
 	target target
 	topic  *topic
@@ -126,8 +128,24 @@ func (p *producer) start(ctx context.Context, r *wire.Producer, t target) error 
 
 func (p *producer) stats(r *wire.Producer) pulsar.ProducerStats {
 	modes := [...]string{"Shared", "Exclusive", "WaitForExclusive", "ExclusiveWithFencing"}
-	return pulsar.ProducerStats{Since: time.Now(), AccessMode: modes[p.mode], Client: pulsar.Client{
+	return pulsar.ProducerStats{Since: time.Now(), AccessMode: modes[p.mode], Meter: &p.meter, Client: pulsar.Client{
 		Name: p.name, Address: p.conn.nc.RemoteAddr().String(), Version: p.conn.version, Metadata: mapOf(r.Metadata)}}
+}
+
+// countStored counts entries that have a receipt, with the size that the client has sent. Duplicates do not count.
+func (p *producer) countStored(entries []*entry) {
+	tally := p.meter.Tally()
+	for _, e := range entries {
+		if e.index < 0 {
+			continue
+		}
+		messages := 1
+		if size := e.metadata.BatchSize; size != nil {
+			messages = int(*size)
+		}
+		tally.Add(rate.Published, messages)
+		tally.Add(rate.PublishedBytes, len(e.content))
+	}
 }
 
 func (p *producer) run(reply *wire.ProducerSuccess, queued bool) {

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -139,5 +140,7 @@ func (c *conn) consumerStats(_ context.Context, r *wire.ConsumerStats) (any, err
 	own := s.Consumers[0]
 	return &wire.ConsumerStatsResponse{RequestID: r.RequestID, Name: own.Name, Permits: max(own.Permits, 0),
 		Unacked: own.Unacked, Blocked: own.Blocked, Address: own.Address, Since: own.Since.Format(time.RFC3339),
-		Type: s.Type.String(), Backlog: s.Backlog}, nil
+		Type: s.Type.String(), Backlog: s.Backlog, RateOut: own.Rates.Of(rate.Delivered).PerSecond,
+		ThroughputOut: own.Rates.Of(rate.DeliveredBytes).PerSecond, RateExpired: s.Rates.Of(rate.Expired).PerSecond,
+		RateRedeliver: own.Rates.Of(rate.Redelivered).PerSecond, AckRate: own.Rates.Of(rate.Acknowledged).PerSecond}, nil
 }

@@ -2,6 +2,7 @@ package pulsarhttp
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -75,6 +77,17 @@ func partitionedStats(q *request, t *admin.Topic) (any, error) {
 // timestamp is a time in milliseconds. Partitions' timestamps do not add up.
 type timestamp int64
 
+// averageSize is the size of the messages that have a rate. Partitions add up their rates, and not their averages.
+type averageSize struct{ bytesPerSecond, messagesPerSecond float64 }
+
+// MarshalJSON implements json.Marshaler.
+func (a averageSize) MarshalJSON() ([]byte, error) {
+	if a.messagesPerSecond == 0 {
+		return json.Marshal(0)
+	}
+	return json.Marshal(a.bytesPerSecond / a.messagesPerSecond)
+}
+
 // add sums the counters of a partition into total, and so those of the producers and consumers at the same place in
 // their lists.
 func add(total, part object) {
@@ -83,6 +96,12 @@ func add(total, part object) {
 		case int64:
 			sum, _ := total[key].(int64)
 			total[key] = sum + v
+		case float64:
+			sum, _ := total[key].(float64)
+			total[key] = sum + v
+		case averageSize:
+			sum, _ := total[key].(averageSize)
+			total[key] = averageSize{sum.bytesPerSecond + v.bytesPerSecond, sum.messagesPerSecond + v.messagesPerSecond}
 		case timestamp:
 			latest, _ := total[key].(timestamp)
 			total[key] = max(latest, v)
@@ -109,25 +128,46 @@ func add(total, part object) {
 
 func topicStats(t *admin.Topic, s pulsar.Stats, size int64) object {
 	var messages, bytes, backlog int64
+	var out rate.Readings
 	average := size / max(record.Distance(s.Start, s.End), 1)
 	subscriptions, publishers := object{}, []object{}
 	for _, sub := range s.Subscriptions {
 		subscriptions[sub.Name] = subscriptionStats(&sub, average)
+		out = out.Plus(sub.Rates)
 		if messages, bytes = messages+sub.Messages, bytes+sub.Bytes; sub.Durable {
 			backlog = max(backlog, sub.Backlog)
 		}
 	}
 	for _, p := range s.Producers {
 		publishers = append(publishers, withClient(p.Client,
-			object{"producerName": p.Name, "connectedSince": p.Since, "accessMode": p.AccessMode}))
+			withRatesIn(p.Rates, object{"producerName": p.Name, "connectedSince": p.Since, "accessMode": p.AccessMode})))
 	}
 	deduplication := "Disabled"
 	if t.Deduplicate {
 		deduplication = "Enabled"
 	}
-	return object{"msgInCounter": int64(s.End), "msgOutCounter": messages, "bytesOutCounter": bytes, "storageSize": size,
+	o := object{"msgInCounter": int64(s.End), "msgOutCounter": messages, "bytesOutCounter": bytes, "storageSize": size,
 		"backlogSize": backlog * average, "publishers": publishers, "subscriptions": subscriptions,
-		"replication": object{}, "deduplicationStatus": deduplication}
+		"replication": object{}, "deduplicationStatus": deduplication,
+		"bytesInCounter": s.Inflow.Of(rate.PublishedBytes).Total}
+	return withRatesIn(s.Inflow, withRatesOut(out, o))
+}
+
+func withRatesIn(r rate.Readings, o object) object {
+	messages, bytes := r.Of(rate.Published).PerSecond, r.Of(rate.PublishedBytes).PerSecond
+	o["msgRateIn"], o["msgThroughputIn"], o["averageMsgSize"] = messages, bytes, averageSize{bytes, messages}
+	return o
+}
+
+func withRatesOut(r rate.Readings, o object) object {
+	o["msgRateOut"], o["msgThroughputOut"] = r.Of(rate.Delivered).PerSecond, r.Of(rate.DeliveredBytes).PerSecond
+	return o
+}
+
+// withConsumerRates adds the rates that subscriptions and consumers have in common.
+func withConsumerRates(r rate.Readings, o object) object {
+	o["msgRateRedeliver"], o["messageAckRate"] = r.Of(rate.Redelivered).PerSecond, r.Of(rate.Acknowledged).PerSecond
+	return withRatesOut(r, o)
 }
 
 func subscriptionStats(s *pulsar.SubscriptionStats, averageBytes int64) object {
@@ -140,19 +180,21 @@ func subscriptionStats(s *pulsar.SubscriptionStats, averageBytes int64) object {
 			ranges = append(ranges, [2]int32{r.Start, r.End})
 			o["keyHashRangeArrays"] = ranges
 		}
-		consumers = append(consumers, withCounters(s.Type, c.Counters, withClient(c.Client, o)))
+		consumers = append(consumers, withCounters(s.Type, c.Counters, withClient(c.Client, withConsumerRates(c.Rates, o))))
 	}
 	o := object{"type": s.Type.String(), "durable": s.Durable, "isDurable": s.Durable, "consumers": consumers,
 		"msgBacklog": s.Backlog, "msgBacklogNoDelayed": s.Backlog - s.Delayed, "msgDelayed": s.Delayed,
 		"backlogSize": s.Backlog * averageBytes, "nonContiguousDeletedMessagesRanges": int64(s.AckedRanges),
 		"subscriptionProperties": orEmpty(s.Properties)}
+	expired := s.Rates.Of(rate.Expired)
+	o["msgRateExpired"], o["totalMsgExpired"] = expired.PerSecond, expired.Total
 	if s.Untyped {
 		o["type"] = "None"
 	}
 	if s.ActiveConsumer != "" {
 		o["activeConsumerName"] = s.ActiveConsumer
 	}
-	return withCounters(s.Type, s.Counters, o)
+	return withCounters(s.Type, s.Counters, withConsumerRates(s.Rates, o))
 }
 
 func withClient(c pulsar.Client, o object) object {

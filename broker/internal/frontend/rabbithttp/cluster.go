@@ -37,10 +37,10 @@ func overview(q *request) (any, error) {
 	d, err1 := q.Topology(q.ctx, "")
 	queues, err2 := q.Queues(q.ctx, mq.Scope{})
 	connections, err3 := q.Connections(q.ctx, "")
-	var ready, held int64
+	sum, err4 := q.clusterTotals(queues)
 	var consumers, channels int
 	for _, s := range queues {
-		ready, held, consumers = ready+s.Ready, held+s.Unacknowledged, consumers+len(s.Consumers)
+		consumers += len(s.Consumers)
 	}
 	for _, c := range connections {
 		channels += c.Channels
@@ -49,17 +49,17 @@ func overview(q *request) (any, error) {
 	return object{
 		"product_name": "Flotilla", "product_version": q.server.host.Version,
 		"rabbitmq_version": mqadmin.RabbitVersion, "management_version": mqadmin.RabbitVersion,
-		"erlang_version": "", "erlang_full_version": "", "rates_mode": "none", "message_stats": object{},
+		"erlang_version": "", "erlang_full_version": "", "rates_mode": "basic", "message_stats": sum.messageStats(),
 		"cluster_name": q.globalValue(d, mq.ClusterName), "is_op_policy_updating_enabled": true,
 		"node": nodeName(q.server.host.ID), "listeners": q.server.listeners(),
 		"contexts": []object{}, "default_queue_type": "classic", "disable_stats": false,
 		"exchange_types": mqadmin.Map(types, func(t string) object {
 			return object{"name": t, "description": t + " exchange", "enabled": true}
 		}),
-		"queue_totals": object{"messages": ready + held, "messages_ready": ready, "messages_unacknowledged": held},
+		"queue_totals": sum.depths(),
 		"object_totals": object{"connections": len(connections), "channels": channels, "consumers": consumers,
 			"exchanges": len(d.Exchanges), "queues": len(queues)},
-	}, cmp.Or(err1, err2, err3)
+	}, cmp.Or(err1, err2, err3, err4)
 }
 
 func running(b api.BrokerStatus) bool {

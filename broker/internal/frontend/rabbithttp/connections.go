@@ -25,6 +25,7 @@ func connectionJSON(c mq.ConnectionInfo) object {
 		"client_properties": mqadmin.Table(c.ClientProperties)}
 	o["host"], o["port"] = splitAddr(c.Local)
 	o["peer_host"], o["peer_port"] = splitAddr(c.Peer)
+	addTraffic(o, c.Traffic)
 	if c.Blocked {
 		o["state"] = "blocked"
 	}

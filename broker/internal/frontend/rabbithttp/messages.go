@@ -26,7 +26,7 @@ func (outcome) Blocked(string)               {}
 func (q *request) publish(m *mq.Message) (routed bool, err error) {
 	stored := make(outcome, 1)
 	queues, err := mqadmin.Retry(q.ctx, q.Admin, mq.OpPublish, mq.Publishing.Publish,
-		mq.Publish{VHost: q.vhost, Message: m, Mandatory: true, Publisher: stored, Sequence: 1})
+		mq.Publish{VHost: q.vhost, Message: m, Mandatory: true, Confirm: true, Publisher: stored, Sequence: 1})
 	if err != nil || queues == 0 {
 		return false, err
 	}
@@ -130,7 +130,7 @@ func (q *request) take(count int, verb mq.Verb) (taken []mq.Got, err error) {
 	defer conn.Close() // requeues the messages after an error
 	for bytes := 0; len(taken) < count && bytes < getBytesMax; {
 		got, err := ops.Invoke(q.ctx, q.Broker, mq.OpGetMessage, mq.Consuming.GetMessage,
-			mq.GetMessage{Queue: q.name(), Owner: conn.Owner()})
+			mq.GetMessage{Queue: q.name(), Owner: conn.Owner(), NoAck: verb == mq.Ack})
 		if err != nil {
 			return nil, err
 		}

@@ -27,6 +27,7 @@ func queueJSON(s mq.QueueStatus) object {
 	}
 	if !s.Down { // unknown counts must not look like an empty queue
 		o["state"], o["consumers"] = "running", len(s.Consumers)
+		addQueueStatistics(o, s)
 		messages := s.Ready + s.Unacknowledged + s.Delayed
 		o["messages"], o["messages_ready"] = messages, s.Ready
 		o["messages_unacknowledged"], o["messages_delayed"] = s.Unacknowledged, s.Delayed

@@ -35,6 +35,7 @@ func (q *request) run(r *route) (any, error) {
 	if err != nil || q.Method != http.MethodGet {
 		return result, err
 	}
+	q.applyStatisticsOptions(result)
 	return shape(result, q.URL.Query())
 }
 

@@ -123,5 +123,9 @@ func compare(x, y any) int {
 	if a, b := reflect.ValueOf(x), reflect.ValueOf(y); a.CanInt() && b.CanInt() {
 		return cmp.Compare(a.Int(), b.Int())
 	}
+	a, isRate := x.(float64)
+	if b, alsoRate := y.(float64); isRate || alsoRate { // an object without statistics has a rate of 0
+		return cmp.Compare(a, b)
+	}
 	return cmp.Compare(fmt.Sprint(x), fmt.Sprint(y))
 }

@@ -147,11 +147,14 @@ func (a *attachment) register(r *registration, claim func(mq.Token) bool) {
 // settle queues a settlement for the store. A token that cannot be claimed is settled already.
 func (a *attachment) settle(s settlement, claim func(mq.Token) bool) {
 	a.settled = s.number
+	claimed := 0
 	for _, t := range s.tokens {
 		if claim(t) {
 			a.h.queueSettlement(s.verb, t)
+			claimed++
 		}
 	}
+	a.countSettled(s, claimed)
 }
 
 func (a *attachment) setBlocked(blocked bool) {

@@ -26,6 +26,7 @@ type statusReply struct {
 	purgeTicket   uint64
 	consumerCount int
 	dead, delayed int64
+	statistics    mq.QueueStatistics
 }
 
 type purgeRequest struct {
@@ -53,6 +54,7 @@ func statusReplyFields(f *calls.Fields, r *statusReply) {
 	calls.Int(f, &r.consumerCount)
 	calls.Int(f, &r.dead)
 	calls.Int(f, &r.delayed)
+	calls.Part(f, &r.statistics, statisticsFields)
 }
 
 // ConsumerFields describes a consumer between brokers.

@@ -83,7 +83,7 @@ func testGet(t *testing.T, def mq.QueueDefinition, a, b *conn) {
 		}
 		got.Settler.Settle(verb, got.Token)
 	}
-	if n, err := b.b.PurgeReady(t.Context(), mq.PurgeReady(get)); n != 2 {
+	if n, err := b.b.PurgeReady(t.Context(), mq.PurgeReady{Queue: get.Queue, Owner: get.Owner}); n != 2 {
 		t.Fatalf("purged %d: %v", n, err)
 	}
 	a.consume(def.Name, mq.ConsumerInfo{})

@@ -63,14 +63,14 @@ func (d *Dispatcher) GetMessage(ctx context.Context, req mq.GetMessage) (mq.Got,
 		return mq.Got{}, mq.Refuse(mq.Locked, "quorum queue '%s' in vhost '%s' serves only its single active consumer",
 			q.Name.Name, q.Name.VHost)
 	case d.partitions(q) > 1:
-		return d.getFromAny(ctx, q, req.Owner)
+		return d.getFromAny(ctx, q, req)
 	}
-	return d.get(ctx, q, req.Owner)
+	return d.get(ctx, q, req)
 }
 
 // get takes a message from one part.
-func (d *Dispatcher) get(ctx context.Context, q *mq.Queue, owner mq.Owner) (mq.Got, error) {
-	c := &consumer{phase: getting, info: mq.ConsumerInfo{Owner: owner}}
+func (d *Dispatcher) get(ctx context.Context, q *mq.Queue, req mq.GetMessage) (mq.Got, error) {
+	c := &consumer{phase: getting, info: mq.ConsumerInfo{Owner: req.Owner, NoAck: req.NoAck}}
 	if err := d.register(ctx, q, c); err != nil {
 		return mq.Got{}, err
 	}

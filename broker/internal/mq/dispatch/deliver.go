@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
 // taker is the state of the goroutine that takes messages from a durable store.
@@ -228,10 +229,12 @@ func (h *home) distribute(t *take, taken []mq.Delivery, ready int64) {
 		switch {
 		case m.phase != getting:
 		case empty:
+			h.store.Meter().Add(rate.GotEmpty, 1)
 			m.send(frame{kind: kindEnded})
 			h.end(m)
 		case len(taken) > 0:
 			m.held[taken[0].Token] = struct{}{}
+			h.countGot(m, taken[:1])
 			m.send(frame{kind: kindDeliver, deliveries: taken[:1:1], number: uint64(ready) + uint64(len(taken)-1)})
 			m.send(frame{kind: kindEnded}) // for a get that is being cancelled
 			h.end(m)
@@ -291,6 +294,7 @@ func (h *home) give(m *member, d mq.Delivery) {
 
 func (h *home) sendDealt(served []*member) {
 	for _, m := range served {
+		h.countDelivered(m, m.dealt)
 		m.send(frame{kind: kindDeliver, deliveries: m.dealt})
 		m.dealt = nil
 		h.refresh(m)

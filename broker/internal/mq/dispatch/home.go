@@ -40,6 +40,7 @@ type home struct {
 	early       []earlyFrame
 	attachments map[*link]*attachment
 	purgeTicket uint64
+	trends      *trends // nil until somebody asks for statistics
 	recovery
 	roster
 	grouping

@@ -109,13 +109,14 @@ func (d *Dispatcher) Statuses(ctx context.Context, queues []*mq.Queue, asker mq.
 		sum.Unacknowledged += part.Unacknowledged
 		sum.Delayed += part.Delayed
 		sum.Dead += part.Dead
+		sum.Statistics.Add(part.Statistics)
 	}
 	return out
 }
 
 // getFromAny takes a message from one of the parts that have any. It reports an empty queue only if all parts answer.
-func (d *Dispatcher) getFromAny(ctx context.Context, q *mq.Queue, owner mq.Owner) (mq.Got, error) {
-	parts := d.askAll(ctx, d.partsOf(q), owner, true, func(s mq.QueueStatus) bool { return s.Ready > 0 })
+func (d *Dispatcher) getFromAny(ctx context.Context, q *mq.Queue, req mq.GetMessage) (mq.Got, error) {
+	parts := d.askAll(ctx, d.partsOf(q), req.Owner, true, func(s mq.QueueStatus) bool { return s.Ready > 0 })
 	var ready int64
 	for i := range parts {
 		ready += parts[i].Ready
@@ -125,7 +126,7 @@ func (d *Dispatcher) getFromAny(ctx context.Context, q *mq.Queue, owner mq.Owner
 			continue
 		}
 		ready -= parts[i].Ready
-		got, err := d.get(ctx, q.Part(parts[i].Partition), owner)
+		got, err := d.get(ctx, q.Part(parts[i].Partition), req)
 		if err != nil || got.Message != nil {
 			got.Ready += ready
 			return got, err
@@ -134,5 +135,5 @@ func (d *Dispatcher) getFromAny(ctx context.Context, q *mq.Queue, owner mq.Owner
 	if slices.ContainsFunc(parts, func(s mq.QueueStatus) bool { return s.Down }) && !d.isGone(q) {
 		return mq.Got{}, errHomesMissing
 	}
-	return d.get(ctx, q, owner)
+	return d.get(ctx, q, req)
 }

@@ -102,7 +102,7 @@ func (d *Dispatcher) askHome(ctx context.Context, id api.BrokerID, statuses []*m
 	for i, r := range replies {
 		s := statuses[i]
 		s.Down, s.Ready, s.Unacknowledged, s.Dead = !r.found, r.ready, r.locked, r.dead
-		s.Delayed = r.delayed
+		s.Delayed, s.Statistics = r.delayed, r.statistics
 		s.ConsumerCount, s.Consumers = r.consumerCount, r.consumers
 	}
 }
@@ -147,11 +147,15 @@ func (h *home) status(ctx context.Context, use bool) (r statusReply) {
 		return r
 	}
 	r.ready, r.locked, r.delayed, r.dead = counts.Ready, counts.Locked, counts.Delayed, counts.Dead
+	if !use {
+		r.statistics = h.measure(counts)
+	}
 	r.found = h.do(func() {
 		r.purgeTicket, r.consumerCount = h.purgeTicket, h.consumers
 		if use {
 			return
 		}
+		h.observeTrends(&r)
 		for _, m := range h.consuming() {
 			r.consumers = append(r.consumers, m.info)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/properties"
 	"github.com/flotilla-log/flotilla/broker/queue"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -24,6 +25,7 @@ type store struct {
 	queue     *mq.Queue
 	service   *queue.Service
 	inherited []mq.Token
+	meter     *rate.Meter
 
 	term context.Context
 	// abandon ends term early. It follows errors that may have left messages locked, which the next store inherits.
@@ -32,6 +34,8 @@ type store struct {
 
 func (s *store) Inherited() []mq.Token { return s.inherited }
 func (s *store) Done() <-chan struct{} { return s.term.Done() }
+func (s *store) Meter() *rate.Meter    { return s.meter }
+func (s *store) Rates() rate.Readings  { return s.service.Rates(s.queue.Subscription) }
 
 // Update only wakes the queue. Settings come through Stores.QueueChanged, which also reaches queues without a store.
 func (s *store) Update(*mq.Queue) { s.group().PolicyChanged() }

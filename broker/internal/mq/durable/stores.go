@@ -135,7 +135,7 @@ func (s *Stores) Open(ctx context.Context, q *mq.Queue) (mq.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	st := &store{route: s.cfg.Route, queue: q, service: service}
+	st := &store{route: s.cfg.Route, queue: q, service: service, meter: service.Meter(q.Subscription)}
 	st.term, st.abandon = context.WithCancel(term)
 	for _, item := range held {
 		st.inherited = append(st.inherited, st.token(item.Offset, item.Turn))

@@ -18,6 +18,7 @@ type operations struct {
 	mq.Publishing
 	mq.Consuming
 	mq.Committing
+	mq.Metering
 	mqadmin.Users
 }
 
@@ -29,7 +30,7 @@ func (m *Module) Operations() any { return m.operations() }
 func (m *Module) operations() *operations {
 	consumers := consuming{m.dispatcher, m.streams, m.topology}
 	return &operations{m.topology, m.topology, m.topology, m.topology, m.publisher, consumers, m.committer,
-		users{m.host, m.topology}}
+		m.topology, users{m.host, m.topology}}
 }
 
 // CheckDefinition implements mqadmin.Checker.

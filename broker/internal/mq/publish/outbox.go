@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/linger"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
@@ -26,6 +27,7 @@ const (
 type receipt struct {
 	publisher mq.Publisher // may be nil
 	holder    *mq.Holder   // may be nil
+	confirms  *rate.Meter  // counts the confirm, if the publisher gets one
 	sequence  uint64
 	left      atomic.Int32
 	due       bool // of a scheduled message, whose sender can no longer be refused, so no length limit rejects it
@@ -46,6 +48,9 @@ func (r *receipt) done(err error) {
 	}
 	if failure := r.failure.Load(); failure != nil {
 		err = *failure
+	}
+	if err == nil {
+		r.confirms.Add(rate.Confirmed, 1)
 	}
 	r.publisher.Stored(r.sequence, err)
 }

@@ -160,14 +160,20 @@ func (s *Service) publish(ctx context.Context, p mq.Publish, mayCross bool) (int
 		to = s.withCopy(to, p.VHost, p.Message, via, p.Writer())
 	}
 	if len(to) == 0 || p.Mandatory && isUnwantedCopy(ctx, to) {
+		countPublished(via.Meter, &p, 0)
 		return 0, nil
 	}
 	s.enablePriorities(p.Message, to)
 	if p.Transaction != nil {
+		countPublished(via.Meter, &p, len(to))
 		return s.buffer(ctx, p, to, r)
 	}
 	if err := s.awaitRoom(ctx, to, p.Publisher, p.Holder); err != nil {
 		return 0, err
+	}
+	countPublished(via.Meter, &p, len(to))
+	if p.Confirm {
+		r.confirms = via.Meter
 	}
 	m := fromClient(p.Message)
 	if valid := s.validate(ctx, m, to, r); len(valid) > 0 {

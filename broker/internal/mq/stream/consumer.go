@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
@@ -27,6 +28,7 @@ type consumer struct {
 	receiver mq.Receiver
 	reserved int     // bytes of the connection's account
 	cursor   *cursor // belongs to the goroutine
+	meter    *rate.Meter
 
 	ctx     context.Context
 	stop    context.CancelCauseFunc // the receiver is told a cause that is a refusal
@@ -81,6 +83,7 @@ func (c *consumer) step() {
 	list, credit, room, draining := c.plan(cancel)
 	switch {
 	case len(list) > 0:
+		mq.CountDeliveries(c.meter, rate.Delivered, list)
 		c.receiver.Deliver(c, list)
 	case draining && credit == 0:
 		c.endDrain()
@@ -184,6 +187,9 @@ func (c *consumer) update(change func()) {
 
 // Settle implements mq.Settler. As in RabbitMQ, a message that the client has seen is not delivered again.
 func (c *consumer) Settle(verb mq.Verb, tokens ...mq.Token) {
+	if verb == mq.Ack {
+		c.meter.Add(rate.Acknowledged, len(tokens))
+	}
 	c.update(func() {
 		c.unsettled = max(c.unsettled-len(tokens), 0)
 		if verb == mq.Return && c.ctx.Err() == nil {

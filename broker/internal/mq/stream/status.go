@@ -39,7 +39,10 @@ var methodConsumers = calls.Method[[]string, []listed]{
 }
 
 // Serve answers other brokers from now on.
-func (s *Service) Serve() { methodConsumers.Handle(s.route.Peers, s.onConsumers) }
+func (s *Service) Serve() {
+	methodConsumers.Handle(s.route.Peers, s.onConsumers)
+	methodRates.Handle(s.route.Peers, s.onRates)
+}
 
 func (s *Service) onConsumers(_ context.Context, topics []string) (list []listed, _ error) {
 	slices.Sort(topics)
@@ -64,25 +67,31 @@ func (s *Service) Consumers(ctx context.Context, topics ...string) map[string][]
 
 // ListConsumers is Consumers, and also returns the error of a reachable broker that has not answered.
 func (s *Service) ListConsumers(ctx context.Context, topics ...string) (map[string][]mq.ConsumerInfo, error) {
+	all, err := askBrokers(ctx, s, methodConsumers, topics)
+	byTopic := map[string][]mq.ConsumerInfo{}
+	for _, l := range all {
+		byTopic[l.topic] = append(byTopic[l.topic], l.info)
+	}
+	return byTopic, err
+}
+
+// askBrokers joins the lists of all reachable brokers about some topics. It also returns the first error.
+func askBrokers[T any](ctx context.Context, s *Service, m calls.Method[[]string, []T], topics []string) ([]T, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	brokers := slices.Sorted(maps.Keys(s.route.Metadata.Latest().Brokers))
-	lists := make([][]listed, len(brokers))
+	lists := make([][]T, len(brokers))
 	var g panics.Group
 	for i, id := range brokers {
 		if id == s.route.ID || s.cfg.Reachable(id) {
 			g.Go(func() (err error) {
-				lists[i], err = methodConsumers.Call(ctx, s.route.Peers, metadata.ServerAddress(id), slices.Clone(topics))
+				lists[i], err = m.Call(ctx, s.route.Peers, metadata.ServerAddress(id), slices.Clone(topics))
 				return err
 			})
 		}
 	}
 	err := g.Wait()
-	byTopic := map[string][]mq.ConsumerInfo{}
-	for _, l := range slices.Concat(lists...) {
-		byTopic[l.topic] = append(byTopic[l.topic], l.info)
-	}
-	return byTopic, err
+	return slices.Concat(lists...), err
 }
 
 // Statuses describes streams. Like RabbitMQ, it reports their retained messages as ready.
@@ -94,12 +103,13 @@ func (s *Service) Statuses(ctx context.Context, streams []*mq.Queue) []mq.QueueS
 		topics[i] = q.Topic
 	}
 	consumers := s.Consumers(ctx, topics...)
+	statistics := s.statistics(ctx, topics)
 	out := make([]mq.QueueStatus, len(streams))
 	var g panics.Group
 	g.SetLimit(lookupsMax)
 	for i, q := range streams {
 		out[i] = mq.QueueStatus{Queue: *q, Leader: api.NoBroker, Down: true, Consumers: consumers[q.Topic],
-			ConsumerCount: len(consumers[q.Topic])}
+			ConsumerCount: len(consumers[q.Topic]), Statistics: statistics[q.Topic]}
 		g.Go(func() error { return s.count(ctx, &out[i]) })
 	}
 	if err := g.Wait(); err != nil {

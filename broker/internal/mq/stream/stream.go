@@ -11,6 +11,7 @@
 //	start.go     the first positions
 //	memory.go    the budget
 //	status.go    counts, and the consumers of all brokers
+//	rates.go     message rates
 package stream
 
 import (
@@ -60,13 +61,14 @@ type Service struct {
 
 	mu sync.Mutex
 	// owned has the consumers that run, or whose deliveries are not written yet.
-	owned map[mq.Owner]map[*consumer]struct{}
+	owned  map[mq.Owner]map[*consumer]struct{}
+	meters map[mq.QueueID]*streamMeter // by the ID of the topic
 }
 
 // New returns a Service. Other brokers get answers from Serve on.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, route: cfg.Route, memory: newMemory(cfg.MemoryLimit),
-		owned: map[mq.Owner]map[*consumer]struct{}{}}
+		owned: map[mq.Owner]map[*consumer]struct{}{}, meters: map[mq.QueueID]*streamMeter{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -103,6 +105,7 @@ func (s *Service) Consume(ctx context.Context, q *mq.Queue, req mq.Consume) (mq.
 		s.owned[c.owner] = map[*consumer]struct{}{}
 	}
 	s.owned[c.owner][c] = struct{}{}
+	c.meter = s.meterOf(q)
 	c.ctx, c.stop = context.WithCancelCause(s.ctx)
 	s.wg.Go(c.run)
 	return c, nil
@@ -179,6 +182,7 @@ func (s *Service) Watch(ctx context.Context) {
 		for _, c := range s.consumers() {
 			c.checkTopic()
 		}
+		s.dropMeters()
 		select {
 		case <-changed:
 		case <-ctx.Done():

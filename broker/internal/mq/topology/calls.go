@@ -48,6 +48,7 @@ var (
 func (t *Topology) handleCalls() {
 	peers := t.route.Peers
 	methodQueues.Handle(peers, t.onQueues)
+	methodExchangeRates.Handle(peers, t.onExchangeRates)
 	methodRegister.Handle(peers, func(ctx context.Context, name mq.Name) (bool, error) {
 		if err := t.register(ctx, name); err != errFull {
 			return true, err
@@ -170,6 +171,7 @@ func connectionFields(f *calls.Fields, c *mq.ConnectionInfo) {
 		c.ClientProperties = readTable(new(wire.NewReader(properties)))
 	}
 	calls.List(f, &c.OpenChannels, channelFields)
+	calls.Readings(f, &c.Traffic)
 }
 
 func channelFields(f *calls.Fields, c *mq.ChannelInfo) {

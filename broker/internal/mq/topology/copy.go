@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
@@ -26,6 +27,7 @@ type exchange struct {
 	alternate *string
 	policy    string
 	matcher   matcher
+	meter     rate.Meter // of the messages that clients of this broker publish to it
 }
 
 // queue is a queue in the copy. The zero value is no queue.
@@ -40,6 +42,8 @@ type queue struct {
 
 	implicit  bool // it is a plain topic without an entry, and not in the copy
 	unlimited bool // it ignores the length limits of its policy
+
+	defaultExchange *exchange // of its virtual host; nil unless the queue is in the copy
 }
 
 func newQueue(name mq.Name, id mq.QueueID, holder mq.Owner) queue {
@@ -161,6 +165,7 @@ func (t *Topology) putQueue(q queue) {
 		t.dropQueue(q.Name)
 	}
 	t.chargeQueue(q)
+	q.defaultExchange = t.exchanges[mq.Name{VHost: q.Name.VHost}]
 	t.queues[q.Name] = q
 	switch c := t.connections[q.Owner]; {
 	case q.Durable:

@@ -53,6 +53,8 @@ type walk struct {
 	// byName: the search has reached the default exchange, with this delay.
 	byName      bool
 	byNameDelay time.Duration
+
+	defaultExchange *exchange // nil unless a queue of the copy was found by name
 }
 
 type hop struct {
@@ -121,7 +123,9 @@ func (t *Topology) routeByCopy(
 	for i := len(to); viaTopics && i < len(w.out); i++ {
 		w.out[i].ViaTopics = true
 	}
-	return w.out, w.passage(), nil
+	passage := w.passage()
+	passage.Meter = w.meter(vhost)
+	return w.out, passage, nil
 }
 
 func isTopicExchange(h hop) bool { return h.exchange.Name.Name == mq.TopicExchange }
@@ -281,6 +285,7 @@ func (w *walk) findByName(ctx context.Context, vhost string, deadLetter bool) er
 			}
 			return takesNoMessages(q.Queue)
 		}
+		w.defaultExchange = q.defaultExchange
 		w.reach(q.Queue, w.byNameDelay)
 	}
 	return nil

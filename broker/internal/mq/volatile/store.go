@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
 // Config is what a Store needs. All of it is required.
@@ -24,8 +25,9 @@ type Config struct {
 
 // Store is an mq.Store. Only a Take that waits can block.
 type Store struct {
-	cfg  Config
-	done chan struct{}
+	cfg   Config
+	done  chan struct{}
+	meter rate.Meter
 
 	mu         sync.Mutex
 	queue      *mq.Queue
@@ -62,6 +64,7 @@ func (s *Store) Add(a mq.Arrival, wanted bool) (mq.Delivery, error) {
 	}
 	now := s.advance()
 	e := &entry{message: a.Message, size: a.Message.Size()}
+	s.countArrival(e)
 	if !s.cfg.Budget.reserve(s.held, e.cost()) {
 		s.cfg.OverBudget()
 		return mq.Delivery{}, mq.Refuse(mq.Full, "queue '%s' has reached its memory limit", s.queue.Name.Name)

@@ -33,6 +33,7 @@ func (s *subscription) acknowledge(r cursor.Range) bool {
 	if crowded && r.From > 0 && !s.acked.Touches(r) {
 		return false
 	}
+	s.newlyAcked += s.acked.CountMissing(r)
 	s.acked.Add(r)
 	s.recharge()
 	s.save(r)
@@ -160,6 +161,7 @@ func (c *consumer) ackKnown(acks []pulsar.Ack, cumulative bool, w *window) (unkn
 	}
 	c.counters.LastAckedMs = time.Now().UnixMilli()
 	s.counters.LastAckedMs = c.counters.LastAckedMs
+	defer c.countAcknowledgedSince(s.newlyAcked)
 	for _, a := range acks {
 		ok := true
 		it, open := s.open.Get(pivot(a.Entry))

@@ -171,6 +171,9 @@ func (l *leader) alter(ctx context.Context, req pulsar.AlterRequest, by *consume
 		case req.Action == pulsar.Reset:
 			err = l.reset(s, at)
 		case req.Action == pulsar.Expire:
+			if isExpiry(&req) {
+				s.countExpired(at)
+			}
 			if err = s.expire(ctx, at); err == nil {
 				err = l.flush()
 			}

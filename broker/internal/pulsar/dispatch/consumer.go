@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -31,6 +32,7 @@ type consumer struct {
 	waiting  *items // entries that only this consumer may get
 	outbox   outbox
 	counters pulsar.Counters
+	meter    rate.Meter
 
 	announce bool // Next must report whether the consumer is active
 	idle     bool // Next waits
@@ -118,10 +120,7 @@ func (c *consumer) poll() (pulsar.Delivery, error) {
 	}
 	c.announce, c.starved, c.idle = false, false, len(o.entries) == 0
 	if !c.idle {
-		now := time.Now().UnixMilli()
-		for _, n := range []*pulsar.Counters{&c.counters, &s.counters} {
-			n.Messages, n.Bytes, n.LastConsumedMs = n.Messages+o.messages, n.Bytes+int64(o.bytes), now
-		}
+		c.countDelivered(&o)
 	}
 	return d, nil
 }
@@ -168,8 +167,7 @@ func (c *consumer) Redeliver(entries []record.Offset, epoch uint64) {
 	}
 	for _, it := range returned {
 		it.redeliveries++
-		c.counters.Redelivered += it.messages
-		s.counters.Redelivered += it.messages
+		c.count(rate.Redelivered, it.messages)
 		if it.chunk != 0 && len(entries) > 0 {
 			it.paused, s.resumeMs = true, time.Now().Add(chunkPause).UnixMilli()
 		}

@@ -202,6 +202,11 @@ func (l *leader) expireBefore(ctx context.Context, end record.Offset) error {
 			return nil
 		}
 		l.service.expired.messages.Add(l.backlogsBefore(end))
+		for _, s := range l.subscriptions {
+			if s.subjectToPolicies() {
+				s.countExpired(end)
+			}
+		}
 		return l.clearBacklogs(ctx, end)
 	})
 }

@@ -22,7 +22,9 @@ func (l *leader) listProducers() (list []pulsar.ProducerStats) {
 		p := key.(*producer)
 		select {
 		case <-p.admitted:
-			list = append(list, p.stats)
+			stats := p.stats
+			stats.Rates = stats.Meter.Read()
+			list = append(list, stats)
 		default:
 		}
 	}

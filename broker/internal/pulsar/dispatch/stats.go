@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -21,6 +23,9 @@ func (l *leader) describe(ctx context.Context, _ struct{}) (pulsar.Stats, error)
 	offsets := l.log.Offsets()
 	out := pulsar.Stats{Start: offsets.LogStart, End: offsets.Stable, Last: last, Producers: l.listProducers()}
 	out.Compaction = l.compactionStatus()
+	if h, err := l.service.route.LedHereNow(l.tp); err == nil {
+		out.Inflow = h.Inflow()
+	}
 	err = l.controlled(func() error {
 		l.sweep()
 		keys := slices.SortedFunc(maps.Keys(l.subscriptions),
@@ -60,10 +65,11 @@ func (c *consumer) Stats() (stats pulsar.SubscriptionStats) {
 
 func (s *subscription) stats(offsets record.Offsets, consumers ...*consumer) pulsar.SubscriptionStats {
 	paged := s.pages.From(offsets.LogStart).Count()
-	out := pulsar.SubscriptionStats{Name: s.name, Type: s.kind, Durable: s.durable, Counters: s.counters,
+	out := pulsar.SubscriptionStats{Name: s.name, Type: s.kind, Durable: s.durable, Rates: s.meter.Read(),
 		MarkDelete: s.firstUnacknowledged() - 1, ReadPosition: s.acked.Missing(s.next), AckedRanges: len(s.acked),
 		Backlog: s.acked.CountMissing(cursor.Range{From: offsets.LogStart, To: offsets.Stable}) + paged,
 		Delayed: int64(s.delayed.Len()) + paged, Untyped: !s.typed}
+	out.Counters = withTotals(s.counters, out.Rates)
 	out.FirstUnacknowledged = max(out.MarkDelete+1, offsets.LogStart)
 	if s.acked.Missing(0) > 0 {
 		out.AckedRanges--
@@ -74,8 +80,49 @@ func (s *subscription) stats(offsets record.Offsets, consumers ...*consumer) pul
 	}
 	for _, c := range consumers {
 		out.Unacked += c.counters.Unacked
+		rates := c.meter.Read()
 		out.Consumers = append(out.Consumers, pulsar.ConsumerStats{Client: c.req.Client, Since: c.since,
-			Permits: c.permits, Blocked: c.blocked(), Ranges: c.req.Ranges, Counters: c.counters})
+			Permits: c.permits, Blocked: c.blocked(), Ranges: c.req.Ranges, Counters: withTotals(c.counters, rates),
+			Rates: rates})
 	}
 	return out
+}
+
+func withTotals(c pulsar.Counters, r rate.Readings) pulsar.Counters {
+	c.Messages, c.Bytes = r.Of(rate.Delivered).Total, r.Of(rate.DeliveredBytes).Total
+	c.Redelivered = r.Of(rate.Redelivered).Total
+	return c
+}
+
+// count counts for a consumer and for its subscription.
+func (c *consumer) count(kind rate.Kind, n int64) {
+	c.meter.Add(kind, int(n))
+	c.sub.meter.Add(kind, int(n))
+}
+
+func (c *consumer) countDelivered(o *outbox) {
+	for _, tally := range [...]rate.Tally{c.meter.Tally(), c.sub.meter.Tally()} {
+		tally.Add(rate.Delivered, int(o.messages))
+		tally.Add(rate.DeliveredBytes, o.bytes)
+	}
+	c.counters.LastConsumedMs = time.Now().UnixMilli()
+	c.sub.counters.LastConsumedMs = c.counters.LastConsumedMs
+}
+
+// countAcknowledgedSince counts what a consumer has acknowledged since subscription.newlyAcked had a value. The lock
+// must have been held throughout. A repeated acknowledgement does not count.
+func (c *consumer) countAcknowledgedSince(before int64) {
+	c.count(rate.Acknowledged, c.sub.newlyAcked-before)
+}
+
+// isExpiry tells pulsar.Expire from a skip and from the clearing of a backlog, which arrive as the same action.
+func isExpiry(req *pulsar.AlterRequest) bool { return req.Count == 0 && req.To.Entry != pulsar.Latest }
+
+// countExpired counts the backlog before an offset as expired. Call it before expire. It takes the lock.
+func (s *subscription) countExpired(end record.Offset) {
+	start := s.leader.log.Offsets().LogStart
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	paged := s.pages.From(start).Count() - s.pages.From(max(start, end)).Count()
+	s.meter.Add(rate.Expired, int(s.acked.CountMissing(cursor.Range{From: start, To: end})+paged))
 }

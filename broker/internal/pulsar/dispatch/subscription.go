@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -32,6 +33,8 @@ type subscription struct {
 	keepUntil      time.Time // of a non-durable subscription without consumers
 	charged        int64     // bytes, to the leader's account: see recharge
 	counters       pulsar.Counters
+	meter          rate.Meter
+	newlyAcked     int64 // counts the offsets that acknowledge has added, for whatever reason
 
 	pending pending
 

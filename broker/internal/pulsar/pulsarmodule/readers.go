@@ -61,6 +61,7 @@ func newReader(topic string, sub *pulsar.SubscriptionStats) readers.Reader {
 func addPartition(r *readers.Reader, partition int32, sub *pulsar.SubscriptionStats) {
 	r.Backlog += sub.Backlog
 	r.InFlight += sub.Unacked
+	r.Rates = r.Rates.Plus(sub.Rates)
 	r.Clients = max(r.Clients, int64(len(sub.Consumers)))
 	r.Positions[partition] = sub.FirstUnacknowledged
 	if sub.Type == pulsar.KeyShared {

@@ -284,6 +284,12 @@ type ConsumerStatsResponse struct {
 	Since     string `pb:"12"`
 	Type      string `pb:"13"`
 	Backlog   int64  `pb:"15"`
+
+	RateOut       float64 `pb:"4"`
+	ThroughputOut float64 `pb:"5"`
+	RateRedeliver float64 `pb:"6"`
+	RateExpired   float64 `pb:"14"`
+	AckRate       float64 `pb:"16"`
 }
 
 // Seek moves a subscription.

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/bits"
 	"reflect"
 	"slices"
@@ -46,7 +47,9 @@ func (f *field) cut(b []byte) (rest []byte, err error) {
 		f.value, n = protowire.ConsumeVarint(b)
 	case protowire.BytesType:
 		f.bytes, n = protowire.ConsumeBytes(b)
-	case protowire.Fixed32Type, protowire.Fixed64Type:
+	case protowire.Fixed64Type:
+		f.value, n = protowire.ConsumeFixed64(b)
+	case protowire.Fixed32Type:
 		n = protowire.ConsumeFieldValue(f.number, f.kind, b)
 	default:
 		n = -1
@@ -123,6 +126,8 @@ func (d *decoder) value(f field, v reflect.Value) error {
 		v.SetUint(f.value)
 	case number && kind == reflect.Bool:
 		v.SetBool(f.value != 0)
+	case f.kind == protowire.Fixed64Type && kind == reflect.Float64:
+		v.SetFloat(math.Float64frombits(f.value))
 	case kind == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		return d.value(f, v.Elem())
@@ -187,6 +192,8 @@ func appendValue(b []byte, n protowire.Number, v reflect.Value) []byte {
 		return appendNumber(b, n, v.Uint())
 	case kind == reflect.Bool:
 		return appendNumber(b, n, protowire.EncodeBool(v.Bool()))
+	case kind == reflect.Float64:
+		return protowire.AppendFixed64(protowire.AppendTag(b, n, protowire.Fixed64Type), math.Float64bits(v.Float()))
 	case kind == reflect.Pointer:
 		return appendValue(b, n, v.Elem())
 	case kind == reflect.String:

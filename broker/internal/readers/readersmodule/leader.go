@@ -147,6 +147,9 @@ func (s *survey) measureIn(ctx context.Context, p led, sums []measure, positions
 			return err
 		}
 		part := measure{Backlog: backlogOf(c), InFlight: int64(c.Locked)}
+		if !sums[i].Cursor {
+			part.Rates = p.queue.Rates(sums[i].Name)
+		}
 		if part.Backlog > 0 {
 			part.AgeMs = ageOf(p.log, c.Oldest, ages)
 		}

@@ -153,7 +153,7 @@ func queueReader(s *metadata.State, t *metadata.Topic, m *measure) readers.Reade
 		r.Clients = 0 // its coordinator adds the members
 	}
 	r.Backlog, r.InFlight, r.AgeMs, r.Paused = m.Backlog, m.InFlight, m.AgeMs, s.Paused(t, m.Name)
-	r.Positions = map[int32]record.Offset{}
+	r.Positions, r.Rates = map[int32]record.Offset{}, m.Rates
 	for _, p := range m.Positions {
 		r.Positions[p.Partition] = p.Offset
 	}

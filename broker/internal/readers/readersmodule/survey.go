@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -72,6 +73,7 @@ type measure struct {
 	ref
 	Backlog, InFlight, AgeMs int64
 	Positions                []position
+	Rates                    rate.Readings
 }
 
 type position struct {
@@ -105,6 +107,7 @@ func answerFields(f *calls.Fields, a *answer) {
 			calls.Int(f, &p.Partition)
 			calls.Int(f, &p.Offset)
 		})
+		calls.Readings(f, &m.Rates)
 	})
 	calls.List(f, &a.Topics, func(f *calls.Fields, o *outcome) {
 		calls.String(f, &o.Topic)
@@ -147,6 +150,7 @@ func (f *findings) add(a *answer) {
 func (m *measure) add(part *measure) {
 	m.Backlog += part.Backlog
 	m.InFlight += part.InFlight
+	m.Rates = m.Rates.Plus(part.Rates)
 	m.AgeMs = older(m.AgeMs, part.AgeMs)
 	m.Positions = append(m.Positions, part.Positions...)
 }
