@@ -39,6 +39,14 @@ func testParameterDefinitions(m management) {
 	m.want("PUT global-parameters/mqtt_default_vhosts", `{"value":{}}`, 400)
 	m.want("PUT vhosts/ruled", `{"tracing":true}`, 400)
 
+	m.want("PUT users/limited", `{"password":"x","tags":""}`, 201)
+	m.want("PUT user-limits/limited/max-channels", `{"value":4}`, 204)
+	for _, path := range []string{"users/limited", "definitions"} {
+		m.want("GET "+path, "", 200, `"limits":{"max-channels":4}`)
+	}
+	m.want("DELETE users/limited", "", 204)
+	m.want("GET user-limits", "", 200, "!limited")
+
 	one := m.want("GET definitions/ruled", "", 200, "operator_policy", "max-queues", "protected_from_deletion", "!owner")
 	all := m.want("GET definitions", "", 200, `{"name":"owner","value":{"team":"shop"}}`)
 	for _, file := range []string{one, all} {

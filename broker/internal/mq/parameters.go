@@ -5,6 +5,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -67,7 +68,7 @@ type AlterParameter struct {
 // OpAlterParameter is the entry of Topology.AlterParameter.
 var OpAlterParameter = ops.Declare(Topology.AlterParameter, &ops.Op{Name: "AlterParameter",
 	Resource: api.ResourceCluster, Permission: api.OpAlter,
-	Authorize: func(g ops.Guard) error { return g.CheckConfined(g.Arg.(*AlterParameter).Name.VHost) },
+	Authorize: func(g ops.Guard) error { return g.CheckTag(account.Administrator, g.Arg.(*AlterParameter).Name.VHost) },
 	Tenant:    ops.InArg, Audited: true, Audit: auditParameter})
 
 // auditParameter leaves out the value of a global parameter, which can hold a password.
@@ -85,10 +86,15 @@ func auditParameter(c *ops.Call) ops.Event {
 	})
 }
 
-// hideParameters shows the name and tags of the cluster to all its users, and the rest to those who may describe it.
+// hideParameters shows the name and tags of the cluster to all its users. The tag monitoring adds the rest but the
+// other global parameters, which can hold passwords.
 func hideParameters(g ops.Guard, list *[]Parameter) {
 	ops.HideForeign(g, list, func(p Parameter) string { return p.Name.VHost })
-	if !g.MayOnCluster(api.OpDescribe) {
-		*list = slices.DeleteFunc(*list, func(p Parameter) bool { return !p.IdentifiesCluster() })
+	if g.MayOnCluster(api.OpDescribe) || g.HasTag(account.Administrator) {
+		return
 	}
+	monitoring := g.HasTag(account.Monitoring)
+	*list = slices.DeleteFunc(*list, func(p Parameter) bool {
+		return !p.IdentifiesCluster() && (!monitoring || p.Component == GlobalParameter)
+	})
 }

@@ -29,6 +29,28 @@ func userLimits(q *request) ([]object, error) {
 	return limitsJSON(mqadmin.UserLimits(d), "user", q.PathValue("user")), err
 }
 
+// withLimits adds their limits to the JSON of users.
+func (q *request) withLimits(users []object) ([]object, error) {
+	d, err := q.Topology(q.ctx, mq.DefaultVHost)
+	limits := mqadmin.UserLimits(d)
+	for _, u := range users {
+		if name, _ := u["name"].(string); limits[name] != nil {
+			u["limits"] = limits[name]
+		}
+	}
+	return users, err
+}
+
+func (q *request) deleteUserLimits(users ...string) error {
+	d, err := q.Topology(q.ctx, mq.DefaultVHost)
+	for _, p := range d.Parameters {
+		if err == nil && p.Component == mq.UserLimit && slices.Contains(users, p.User) {
+			err = q.DeleteParameter(q.ctx, p)
+		}
+	}
+	return err
+}
+
 // limit returns the limit of a virtual host or a user that the path names, without its value.
 func (q *request) limit() mq.Parameter {
 	if user := q.PathValue("user"); user != "" {

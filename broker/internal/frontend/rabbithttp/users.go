@@ -88,7 +88,10 @@ func (q *request) selectUsers() ([]mqadmin.User, error) {
 
 func users(q *request) ([]object, error) {
 	selected, err := q.selectUsers()
-	return mqadmin.Map(selected, userJSON), err
+	if err != nil {
+		return nil, err
+	}
+	return q.withLimits(mqadmin.Map(selected, userJSON))
 }
 
 func usersWithoutPermissions(q *request) ([]object, error) {
@@ -99,7 +102,10 @@ func usersWithoutPermissions(q *request) ([]object, error) {
 			out = append(out, userJSON(u))
 		}
 	}
-	return out, err
+	if err != nil {
+		return nil, err
+	}
+	return q.withLimits(out)
 }
 
 func getUser(q *request) (any, error) { return find(q, users, q.PathValue("user")) }
@@ -147,7 +153,12 @@ func stored(created bool, err error) (any, error) {
 	return noContent, err
 }
 
-func deleteUser(q *request) (any, error) { return noContent, q.removeUser(q.PathValue("user")) }
+func deleteUser(q *request) (any, error) {
+	if err := q.removeUser(q.PathValue("user")); err != nil {
+		return nil, err
+	}
+	return noContent, q.deleteUserLimits(q.PathValue("user"))
+}
 
 // removeUser succeeds if the user does not exist.
 func (q *request) removeUser(name string) error {
@@ -172,5 +183,5 @@ func deleteUsers(q *request) (any, error) {
 			return nil, err
 		}
 	}
-	return noContent, nil
+	return noContent, q.deleteUserLimits(*body.Users...)
 }

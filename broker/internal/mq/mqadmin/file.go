@@ -200,7 +200,7 @@ func (a Admin) Export(ctx context.Context, vhost string) (*File, error) {
 		}
 	}
 	if err == nil && vhost == "" {
-		err = a.exportUsers(ctx, f)
+		err = a.exportUsers(ctx, f, UserLimits(d))
 	}
 	return f, err
 }

@@ -3,6 +3,7 @@ package mqadmin
 import (
 	"context"
 	"encoding/base64"
+	"maps"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq/importedhash"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
@@ -83,7 +84,7 @@ func (u User) TopicPermissions() []TopicPermission {
 }
 
 // exportUsers adds users and permissions to a file, if the caller may list them.
-func (a Admin) exportUsers(ctx context.Context, f *File) error {
+func (a Admin) exportUsers(ctx context.Context, f *File, limits map[string]Limits) error {
 	me, err := a.Identify(ctx, "")
 	if err != nil || !me.ListsUsers {
 		return err
@@ -92,6 +93,7 @@ func (a Admin) exportUsers(ctx context.Context, f *File) error {
 	for _, u := range users {
 		r := u.Record()
 		r.Tags = append(Tags{}, u.Account.Tags...) // a super user of this cluster need not be one of another
+		maps.Copy(r.Limits, limits[r.Name])
 		f.Users = append(f.Users, r)
 		f.Permissions = append(f.Permissions, u.Permissions()...)
 		f.Topics = append(f.Topics, u.TopicPermissions()...)
